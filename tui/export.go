@@ -19,7 +19,7 @@ func (m *Model) saveReport() tea.Cmd {
 	if len(s.Events) > 0 {
 		from = s.Events[0].At
 	}
-	r := report.Of(s, s.Events, from)
+	r := report.New(s, s.Events, from)
 	js, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		return m.ctx.Status.Error("export: " + err.Error())

@@ -16,7 +16,7 @@ func (m *Model) renderHeader() string {
 	s, t := m.ctx.Snap, m.ctx.Theme
 	left := " " + t.Paint(style.Strong, m.cfg.Product) + "  " + component.Cut(s.Cluster, 20, t.Glyphs.Ellipsis) + "  " + m.modeBadge()
 	g, role := page.HealthStyle(t, s.Health)
-	health := t.Paint(role, g) + " " + t.Paint(style.Strong, t.Paint(role, s.Health.Word()))
+	health := t.Paint(role, g) + " " + t.Paint(style.Strong, t.Paint(role, s.Health.Label()))
 	quorum := fmt.Sprintf("quorum %d/%d", s.Quorum.Have, s.Quorum.Replicas)
 	if s.Quorum.Replicas == 0 {
 		quorum = fmt.Sprintf("%d members", s.Quorum.Have)
@@ -51,7 +51,7 @@ func (m *Model) renderHeader() string {
 // formatRates returns the leader's message rates, or the elapsed time during a failover.
 func formatRates(f page.Frame) (long, short string) {
 	s, t := f.Snap, f.Theme
-	if r := s.FailoverNow(); r != nil {
+	if r := s.ActiveFailover(); r != nil {
 		text := t.Paint(style.Bad, "failover "+component.Span(max(0, f.Now.Sub(r.Fault))))
 		return text, text
 	}
@@ -67,7 +67,7 @@ func formatRates(f page.Frame) (long, short string) {
 func (m *Model) modeBadge() string {
 	t := m.ctx.Theme
 	switch {
-	case m.ctx.Live.Player != nil:
+	case m.ctx.Live.Playback != nil:
 		return t.Paint(style.WarnBadge, "[recording]")
 	case m.cfg.ReadOnly && m.cfg.Launched:
 		return t.Paint(style.WarnBadge, "[READ ONLY]")
@@ -85,6 +85,6 @@ func summaryLine(f page.Frame) string {
 	g, role := page.HealthStyle(t, s.Health)
 	leader := cmp.Or(s.Leader, "no leader")
 	return component.Fit(f.W,
-		t.Paint(role, g+" "+s.Health.Word())+" "+leader+fmt.Sprintf(" %d/%d", s.Quorum.Have, s.Quorum.Replicas),
-		t.Paint(role, g+" "+s.Health.Word()), t.Paint(role, g))
+		t.Paint(role, g+" "+s.Health.Label())+" "+leader+fmt.Sprintf(" %d/%d", s.Quorum.Have, s.Quorum.Replicas),
+		t.Paint(role, g+" "+s.Health.Label()), t.Paint(role, g))
 }

@@ -14,7 +14,7 @@ type Hub struct {
 	Source
 	// Served, if not nil, returns the SSH server details that are added to the snapshots for the
 	// hub's own console. It must be set before Run.
-	Served func() *data.Served
+	Served func() *data.SSHInfo
 	mu     struct {
 		sync.Mutex
 		last    *data.Snapshot
@@ -40,7 +40,7 @@ func (h *Hub) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 		h.mu.Unlock()
 		if h.Served != nil {
 			own := *s
-			own.Served, s = h.Served(), &own
+			own.SSH, s = h.Served(), &own
 		}
 		publish(s)
 	})

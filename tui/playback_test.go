@@ -20,7 +20,7 @@ func modelAfterFailover(t *testing.T, th style.Theme) *Model {
 	r := after.Failovers[1]
 	before.At = r.Fault.Add(-200 * time.Millisecond)
 	before.Failovers = after.Failovers[:1]
-	before.Events, before.EventsAll = after.Events[:1], 1
+	before.Events, before.EventsTotal = after.Events[:1], 1
 	before.Derive()
 	after.Derive()
 	heard := *after
@@ -56,7 +56,7 @@ n2 serves clients. Producers find it and send again.
 A producer hears success again. Nothing that was receipted is lost.`, seen)
 	require.Contains(t, m.View(), "done in 93 ms")
 	press(m, "esc")
-	require.Nil(t, m.ctx.Snap.Player)
+	require.Nil(t, m.ctx.Snap.Playback)
 	require.Equal(t, "replication", m.ctx.Screen, "back where it was begun")
 }
 
@@ -68,7 +68,7 @@ func TestReplayAfterHistoryEviction(t *testing.T) {
 		s := *begin
 		s.At = r.Fault.Add(time.Duration(i-2) * 250 * time.Millisecond)
 		if s.At.Before(r.FirstReceipt) {
-			s.Failovers, s.Events, s.EventsAll = s.Failovers[:1], s.Events[:1], 1
+			s.Failovers, s.Events, s.EventsTotal = s.Failovers[:1], s.Events[:1], 1
 		}
 		m.Update(snapshotMsg{&s, time.Time{}})
 	}
@@ -96,7 +96,7 @@ func TestReplayOfFailoverBeforeStartup(t *testing.T) {
 			leaders = append(leaders, l)
 		}
 		for _, n := range m.ctx.Snap.Nodes {
-			states[n.ID+" "+n.State.Word()] = true
+			states[n.ID+" "+n.State.Label()] = true
 		}
 	}
 	require.Equal(t, []string{"n1", "", "n2"}, leaders)

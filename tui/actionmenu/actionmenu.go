@@ -54,7 +54,7 @@ type request struct{ action, target string }
 
 // String returns the request as shown in the status line, such as "kill n1".
 func (r request) String() string {
-	if r.target == data.Everything {
+	if r.target == data.TargetAll {
 		return r.action
 	}
 	return r.action + " " + r.target
@@ -122,7 +122,7 @@ func (m *Menu) PaletteEntries() []dialog.Entry {
 
 // faultBinding returns the binding that applies v to target, after confirmation if v has a warning.
 func (m *Menu) faultBinding(v data.Verb, target string) keymap.Binding {
-	r := request{v.Name, v.Aim(target)}
+	r := request{v.Name, v.EffectiveTarget(target)}
 	return keymap.Binding{Keys: []string{v.Key}, Label: v.Label, Help: v.Help, Mutates: true, Disabled: m.disabledReason(v, target),
 		Run: func() tea.Cmd {
 			m.target = target
@@ -145,7 +145,7 @@ func (m *Menu) disabledReason(v data.Verb, target string) string {
 	if target == "" && v.Scope != data.ScopeCluster {
 		return "no target"
 	}
-	return cmp.Or(keymap.Unless(m.cluster.Can(v.Name)), keymap.Unless(v.Fits(m.ctx.Live, target)))
+	return cmp.Or(keymap.Unless(m.cluster.Can(v.Name)), keymap.Unless(v.Applicable(m.ctx.Live, target)))
 }
 
 func (m *Menu) startAction(r request) tea.Cmd {
@@ -185,7 +185,7 @@ func (m *Menu) trackLastAction(events []adminapi.Event) {
 		if !e.At.After(m.lastSeen) {
 			return
 		}
-		if verb, target, ok := data.Done(e); ok {
+		if verb, target, ok := data.ParseActionEvent(e); ok {
 			m.lastSeen, m.undo = e.At, request{verb.Undo, target}
 			return
 		}

@@ -21,7 +21,7 @@ func (m *Menu) View(a dialog.Area) []string {
 	title, forecast, command := rows[cursor].Label, []string{rows[cursor].Detail}, ""
 	if cursor < len(verbs) {
 		v := verbs[cursor]
-		title, forecast, command = title+" "+v.Aim(m.target), v.Warning(live, m.target), v.Command(m.cli, m.target, live.Leader)
+		title, forecast, command = title+" "+v.EffectiveTarget(m.target), v.Warning(live, m.target), v.Command(m.cli, m.target, live.Leader)
 	}
 	lines := []string{targetsLine(t, live, m.target, inner), ""}
 	extra := forecastLines(t, title, forecast, command, inner)
@@ -81,7 +81,7 @@ func joinTargets(t style.Theme, s *data.Snapshot, target, gap string) string {
 		word := ""
 		if n := s.NodeByID(id); n != nil {
 			glyph, role = page.StateStyle(t, n.State)
-			word = " " + n.State.Word()
+			word = " " + n.State.Label()
 		} else if p := s.ProcessByName(id); p != nil {
 			if p.State != data.ProcessRunning {
 				glyph, role = t.Glyphs.Down, style.Bad

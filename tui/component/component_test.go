@@ -191,7 +191,7 @@ func TestCutMiddle(t *testing.T) {
 		require.Equal(t, c.want, got)
 	}
 	th := style.New(style.Mono, false, false)
-	require.Equal(t, "a "+th.Paint(style.Found, "Bc")+" d "+th.Paint(style.Found, "bC"), component.Mark(th, "a Bc d bC", "BC"))
+	require.Equal(t, "a "+th.Paint(style.Match, "Bc")+" d "+th.Paint(style.Match, "bC"), component.Mark(th, "a Bc d bC", "BC"))
 	require.Equal(t, "abc", component.Mark(th, "abc", ""))
 }
 

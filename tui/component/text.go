@@ -102,7 +102,7 @@ func Mark(t style.Theme, s, part string) string {
 		if from < 0 {
 			break
 		}
-		out += s[:from] + t.Paint(style.Found, s[from:to])
+		out += s[:from] + t.Paint(style.Match, s[from:to])
 		s = s[to:]
 	}
 	return out + s

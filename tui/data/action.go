@@ -29,17 +29,17 @@ func (s *Source) Do(ctx context.Context, action, node string) error {
 	if s.cfg.Local != nil {
 		err = s.cfg.Local.Do(ctx, action, node)
 	} else {
-		s.noteAction(action, node)
-		err = s.ask(ctx, action, node)
+		s.logAction(action, node)
+		err = s.doRemote(ctx, action, node)
 	}
 	if err != nil {
 		err = fmt.Errorf("%s %s: %w", action, node, err)
-		s.Note(KindConsole, node, "failed: "+err.Error())
+		s.AddEvent(KindConsole, node, "failed: "+err.Error())
 	}
 	return err
 }
 
-func (s *Source) noteAction(action, node string) {
+func (s *Source) logAction(action, node string) {
 	leader := s.Snapshot().Leader
 	e := adminapi.Event{At: s.cfg.Now(), Node: component.Clean(node), Kind: KindConsole, Text: component.Clean("you: " + action + " " + node)}
 	if v, ok := VerbByName(action); ok {
@@ -47,14 +47,14 @@ func (s *Source) noteAction(action, node string) {
 			e.Fields = map[string]string{FieldCommand: twin}
 		}
 	}
-	s.addNote(e)
+	s.appendEvent(e)
 }
 
-func (s *Source) addNote(e adminapi.Event) {
+func (s *Source) appendEvent(e adminapi.Event) {
 	s.mu.Lock()
 	s.mu.events.add(e)
 	s.mu.Unlock()
-	s.poke()
+	s.requestPublish()
 }
 
 // KindConsole is the kind of the events that record user actions.
@@ -67,7 +67,7 @@ const (
 )
 
 // doRemote performs an action through the admin API of an attached cluster.
-func (s *Source) ask(ctx context.Context, action, node string) error {
+func (s *Source) doRemote(ctx context.Context, action, node string) error {
 	v, _ := VerbByName(action) // Source.Can has validated the action
 	return v.Remote.Do(ctx, s.clientOf, s.Snapshot().Leader, node)
 }

@@ -20,39 +20,39 @@ func (s *Source) Snapshot() *Snapshot {
 	var runs []failover.Run
 	local := s.cfg.Local
 	if local != nil { // call Local without holding s.mu
-		processes, ledger, runs, links = Cleaned(local.Processes()), local.Ledger(), local.Failovers(), local.Links()
+		processes, ledger, runs, links = Sanitized(local.Processes()), local.Ledger(), local.Failovers(), local.Links()
 	} else {
 		s.mu.Lock()
 		runs = s.mu.runs.list()
 		s.mu.Unlock()
 	}
-	snap := s.collect()
+	snap := s.collectState()
 	snap.Links = links
 	if s.cfg.Lesson != nil {
 		snap.Lesson = s.cfg.Lesson()
 	}
 	snap.Processes, snap.Ledger, snap.Launched = processes, ledger, local != nil
-	snap.Failovers = cleanRuns(runs)
+	snap.Failovers = sanitizeRuns(runs)
 	snap.CompareChains()
-	snap.Self = s.self(snap.At)
-	snap.addMissing()
-	snap.levelLeaders()
-	snap.plays = &s.plays
+	snap.Usage = s.consoleUsage(snap.At)
+	snap.addUnseenNodes()
+	snap.alignLeaderPositions()
+	snap.forecasts = &s.forecasts
 	snap.Derive()
-	s.sample(snap)
+	s.sampleSeries(snap)
 	return snap
 }
 
-func (s *Source) collect() *Snapshot {
+func (s *Source) collectState() *Snapshot {
 	now := s.cfg.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.seq++
 	snap := &Snapshot{
 		At: now, Seq: s.mu.seq, Cluster: component.Clean(s.cfg.Cluster),
-		Queues: s.mu.queues.rows, QueuesOf: s.mu.queues.of, QueuesAt: s.mu.queues.at,
-		Events: s.mu.events.list(), EventsAll: s.mu.events.total,
-		Logs: s.mu.logs.list(), LogsAll: s.mu.logs.all, Servers: s.mu.servers,
+		Queues: s.mu.queues.rows, QueuesFrom: s.mu.queues.source, QueuesAt: s.mu.queues.at,
+		Events: s.mu.events.list(), EventsTotal: s.mu.events.total,
+		Logs: s.mu.logs.list(), LogsTotal: s.mu.logs.total, Servers: s.mu.servers,
 	}
 	newest := map[string]*poller{}
 	for _, p := range s.mu.pollers {
@@ -61,18 +61,18 @@ func (s *Source) collect() *Snapshot {
 		}
 	}
 	for _, p := range newest {
-		snap.Nodes = append(snap.Nodes, p.node(now))
+		snap.Nodes = append(snap.Nodes, p.nodeState(now))
 	}
 	slices.SortFunc(snap.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	snap.Tree = s.mu.tree
 	if s.cfg.Tree == nil {
-		snap.Tree = derivedTree(snap.Nodes, now)
+		snap.Tree = treeFromStatuses(snap.Nodes, now)
 	}
 	return snap
 }
 
 // nodeState returns the state of the polled node at the given time. The caller must hold Source.mu.
-func (p *poller) node(now time.Time) Node {
+func (p *poller) nodeState(now time.Time) Node {
 	cfg := p.source.cfg
 	n := Node{
 		ID: p.id, Admin: p.client.Address, SeenAt: p.seenAt, Error: p.err, Refused: p.refused,
@@ -88,12 +88,12 @@ func (p *poller) node(now time.Time) Node {
 		n.Fresh = Stale
 	default:
 		n.Fresh = Fresh
-		if cpu := p.rate(func(s sample) float64 { return s.cpu }); cpu >= 0 {
+		if cpu := p.counterRate(func(s sample) float64 { return s.cpu }); cpu >= 0 {
 			n.CPU = 100 * cpu
 		}
-		n.InRate = p.rate(func(s sample) float64 { return float64(s.enqueued) })
-		n.OutRate = p.rate(func(s sample) float64 { return float64(s.acked) })
-		n.ByteRate = p.rate(func(s sample) float64 { return float64(s.appended) })
+		n.InRate = p.counterRate(func(s sample) float64 { return float64(s.enqueued) })
+		n.OutRate = p.counterRate(func(s sample) float64 { return float64(s.acked) })
+		n.ByteRate = p.counterRate(func(s sample) float64 { return float64(s.appended) })
 	}
 	return n
 }
@@ -101,7 +101,7 @@ func (p *poller) node(now time.Time) Node {
 // alignLeaderPositions raises each leader's log position to the highest position of its in-sync
 // followers. Nodes are polled at different times, so a follower could otherwise appear ahead of its
 // leader.
-func (s *Snapshot) levelLeaders() {
+func (s *Snapshot) alignLeaderPositions() {
 	for i := range s.Nodes {
 		f := &s.Nodes[i].Status
 		if l := s.NodeByID(f.Leader); l != nil && l.Status.Epoch == f.Epoch && f.State == adminapi.StateInSync {
@@ -112,7 +112,7 @@ func (s *Snapshot) levelLeaders() {
 
 // addUnseenNodes adds the nodes that are registered in ZooKeeper or were launched, but have never
 // responded.
-func (s *Snapshot) addMissing() {
+func (s *Snapshot) addUnseenNodes() {
 	add := func(id string) {
 		if id != "" && s.NodeByID(id) == nil {
 			s.Nodes = append(s.Nodes, Node{ID: id, CPU: -1, InRate: -1, OutRate: -1, ByteRate: -1})
@@ -131,7 +131,7 @@ func (s *Snapshot) addMissing() {
 
 // sampleSeries appends one value per refresh interval to the rate and lag series, and sets the rate
 // series of snap.
-func (s *Source) sample(snap *Snapshot) {
+func (s *Source) sampleSeries(snap *Snapshot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if snap.At.Sub(s.mu.sampled) >= s.cfg.Refresh*9/10 {
@@ -155,7 +155,7 @@ func (s *Source) sample(snap *Snapshot) {
 
 // treeFromStatuses builds a Tree from the ZooKeeper session details that the nodes report. It is
 // used if the console has no ZooKeeper connection.
-func derivedTree(nodes []Node, now time.Time) Tree {
+func treeFromStatuses(nodes []Node, now time.Time) Tree {
 	t := Tree{Derived: true, At: now}
 	for _, n := range nodes {
 		z := n.Status.ZooKeeper
@@ -181,10 +181,10 @@ func derivedTree(nodes []Node, now time.Time) Tree {
 
 // sanitizeRuns returns runs with sanitized strings. It copies the slice only if a string changes,
 // so that snapshots normally share it.
-func cleanRuns(runs []failover.Run) []failover.Run {
+func sanitizeRuns(runs []failover.Run) []failover.Run {
 	for i := range runs {
 		if r := &runs[i]; component.Clean(r.Cause) != r.Cause || component.Clean(r.LeaderBefore) != r.LeaderBefore || component.Clean(r.LeaderAfter) != r.LeaderAfter {
-			return Cleaned(runs)
+			return Sanitized(runs)
 		}
 	}
 	return runs

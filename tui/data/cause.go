@@ -4,12 +4,12 @@ import "regexp"
 
 // netErrorPrefix matches the operation prefix of a Go network error, such as "dial tcp 127.0.0.1:1:
 // ".
-var wrapping = regexp.MustCompile(`(?:(?:Get|Post|Put|Delete) "[^"]*": |(?:dial|read|write|accept) (?:tcp|unix) ?[^ ]*(?:->[^ ]+)?: |(?:connect|read|write): )+`)
+var netErrorPrefix = regexp.MustCompile(`(?:(?:Get|Post|Put|Delete) "[^"]*": |(?:dial|read|write|accept) (?:tcp|unix) ?[^ ]*(?:->[^ ]+)?: |(?:connect|read|write): )+`)
 
 // CauseFirst rewrites a network error message so that the cause precedes the operation: "connection
 // refused (dial tcp 127.0.0.1:1)". Other messages are returned unchanged.
-func Cause(text string) string {
-	at := wrapping.FindStringIndex(text)
+func CauseFirst(text string) string {
+	at := netErrorPrefix.FindStringIndex(text)
 	if at == nil || at[1] == len(text) {
 		return text
 	}

@@ -8,7 +8,7 @@ import (
 	"baton/tui/data"
 )
 
-func TestCause(t *testing.T) {
+func TestCauseFirst(t *testing.T) {
 	for text, want := range map[string]string{
 		"dial tcp 127.0.0.1:1: connect: connection refused":                                     "connection refused (dial tcp 127.0.0.1:1: connect)",
 		`Get "http://127.0.0.1:1/v1/status": dial tcp 127.0.0.1:1: connect: connection refused`: `connection refused (Get "http://127.0.0.1:1/v1/status": dial tcp 127.0.0.1:1: connect)`,
@@ -17,6 +17,6 @@ func TestCause(t *testing.T) {
 		"n7 is a stranger: the cluster has its 3 members (n1, n2, n3)":                          "n7 is a stranger: the cluster has its 3 members (n1, n2, n3)",
 		"": "",
 	} {
-		require.Equal(t, want, data.Cause(text))
+		require.Equal(t, want, data.CauseFirst(text))
 	}
 }

@@ -31,14 +31,14 @@ type Check struct {
 // The first unmet condition has the state CheckWaiting.
 func (s *Snapshot) Checklist() []Check {
 	if s.Tree.Foreign {
-		return s.checklistForeign()
+		return s.checklistActiveMQ()
 	}
 	l := s.LeaderNode()
 	if l != nil && l.Fresh == Fresh && l.State == StateLeader {
 		return s.checklistServing(l)
 	}
 	if l != nil && l.Fresh == Fresh && l.State == StateNoQuorum {
-		return s.checklistAlone(l)
+		return s.checklistNoQuorum(l)
 	}
 	size := max(1, s.Quorum.Size)
 	checks := []Check{s.checkZooKeeper(), s.checkMembers(size), s.checkSuspicion(size), s.checkSealed(size), s.checkElected(), s.checkPromoted()}
@@ -57,36 +57,36 @@ func (s *Snapshot) Checklist() []Check {
 // NextLeader describes which node will lead if the current leader fails. If no leader is serving,
 // it describes the result of the pending election. If no node can lead, bad is true and text
 // includes the recovery steps.
-func (s *Snapshot) Next() (text string, bad bool) {
+func (s *Snapshot) NextLeader() (text string, bad bool) {
 	var f Forecast
 	if s.Tree.Foreign || s.Health == HealthUnknown || s.Health == HealthStarting || s.Tree.Epoch == 0 {
 		return "", false
 	}
 	if l := s.LeaderNode(); l != nil && l.State == StateLeader {
 		f = s.Forecast(ActionKill, l.ID)
-		text = "If " + l.ID + " dies: " + f.Who
+		text = "If " + l.ID + " dies: " + f.Outcome
 	} else {
-		f = s.Prospect()
-		text = f.Who
+		f = s.CurrentForecast()
+		text = f.Outcome
 		if s.NodeByID(strings.Fields(text + " -")[0]) == nil { // do not capitalize a node ID
-			text = upper(text)
+			text = capitalize(text)
 		}
 	}
-	if f.WayOut != "" {
-		text += ". The way out: " + f.WayOut
+	if f.Recovery != "" {
+		text += ". The way out: " + f.Recovery
 	}
 	return text, len(f.Candidates) == 0
 }
 
 // BlockingCondition describes, in full sentences, why no leader is serving. It includes the
 // recovery steps if no node can lead. It returns "" if nothing blocks the cluster.
-func (s *Snapshot) WaitsFor() string {
-	if text, bad := s.Next(); bad {
+func (s *Snapshot) BlockingCondition() string {
+	if text, bad := s.NextLeader(); bad {
 		return text + "."
 	}
 	for _, c := range s.Checklist() {
 		if c.State == CheckWaiting {
-			return upper(c.Text) + "."
+			return capitalize(c.Text) + "."
 		}
 	}
 	return ""
@@ -94,7 +94,7 @@ func (s *Snapshot) WaitsFor() string {
 
 func (s *Snapshot) checklistServing(l *Node) []Check {
 	q := s.Quorum
-	rule := s.rule(l.Status.Epoch)
+	rule := s.electionRule(l.Status.Epoch)
 	if rule == "" {
 		rule = "a quorum had sealed the epoch, and its log was the longest"
 	}
@@ -103,13 +103,13 @@ func (s *Snapshot) checklistServing(l *Node) []Check {
 		{"members", CheckDone, fmt.Sprintf("%d replicas, a quorum is %d", q.Replicas, q.Size)},
 		{"elected", CheckDone, fmt.Sprintf("epoch %d: %s", l.Status.Epoch, rule)},
 		{"promoted", CheckDone, l.ID + " committed the first record of its epoch"},
-		{"quorum", CheckDone, fmt.Sprintf("%d of %d are in sync; %s", q.Have, q.Replicas, spare(q.Have-q.Size))},
+		{"quorum", CheckDone, fmt.Sprintf("%d of %d are in sync; %s", q.Have, q.Replicas, describeTolerance(q.Have-q.Size))},
 	}
-	if s.Health == HealthDegraded && s.Trouble != "" {
-		checks = append(checks, Check{"degraded", CheckUnknown, s.Trouble})
+	if s.Health == HealthDegraded && s.DegradedReason != "" {
+		checks = append(checks, Check{"degraded", CheckUnknown, s.DegradedReason})
 	}
 	for i := range s.Nodes { // explain why each non-member was rejected
-		if n := &s.Nodes[i]; s.outsider(n) && n.Fresh == Fresh && n.Status.Reason != "" {
+		if n := &s.Nodes[i]; s.isNonMember(n) && n.Fresh == Fresh && n.Status.Reason != "" {
 			checks = append(checks, Check{n.ID, CheckUnknown, n.Status.Reason})
 		}
 	}
@@ -117,16 +117,16 @@ func (s *Snapshot) checklistServing(l *Node) []Check {
 }
 
 // checklistNoQuorum returns the checklist for a leader that has too few followers to commit.
-func (s *Snapshot) checklistAlone(l *Node) []Check {
+func (s *Snapshot) checklistNoQuorum(l *Node) []Check {
 	return []Check{
 		s.checkZooKeeper(),
 		{"elected", CheckDone, fmt.Sprintf("%s leads epoch %d", l.ID, l.Status.Epoch)},
-		{"quorum", CheckWaiting, fmt.Sprintf("%d of %d are in sync, a receipt needs %d; waits for %s", s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size, list(s.Quorum.Missing))},
+		{"quorum", CheckWaiting, fmt.Sprintf("%d of %d are in sync, a receipt needs %d; waits for %s", s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size, joinNames(s.Quorum.Missing))},
 		{"receipts", CheckLater, "producers wait, then get an error after the quorum timeout"},
 	}
 }
 
-func spare(n int) string {
+func describeTolerance(n int) string {
 	switch {
 	case n <= 0:
 		return "one more loss stops it"
@@ -138,17 +138,17 @@ func spare(n int) string {
 
 // electionRule returns the rule that decided the election of an epoch, or "" if that event was not
 // observed.
-func (s *Snapshot) rule(epoch uint64) string {
+func (s *Snapshot) electionRule(epoch uint64) string {
 	for i := len(s.Events) - 1; i >= 0; i-- {
 		if e := &s.Events[i]; e.Kind == adminapi.KindElected && e.Epoch == epoch && e.Fields["rule"] != "" {
-			return Rule(e.Fields["rule"])
+			return ElectionRule(e.Fields["rule"])
 		}
 	}
 	return ""
 }
 
 // ElectionRule returns the reason of an election without its prefix, which ends at the first colon.
-func Rule(reason string) string {
+func ElectionRule(reason string) string {
 	if _, after, ok := strings.Cut(reason, ": "); ok {
 		return after
 	}
@@ -178,7 +178,7 @@ func (s *Snapshot) voters() map[string]Member {
 }
 
 // countVoters returns the number of voters that satisfy pass, and the IDs of all other members.
-func (s *Snapshot) count(pass func(Member) bool) (n int, missing []string) {
+func (s *Snapshot) countVoters(pass func(Member) bool) (n int, missing []string) {
 	voters := s.voters()
 	ids := slices.Clone(s.Tree.Registered)
 	for id := range voters {
@@ -198,10 +198,10 @@ func (s *Snapshot) count(pass func(Member) bool) (n int, missing []string) {
 }
 
 func (s *Snapshot) checkMembers(size int) Check {
-	n, missing := s.count(func(Member) bool { return true })
+	n, missing := s.countVoters(func(Member) bool { return true })
 	c := Check{"members", CheckDone, fmt.Sprintf("%d of %d are in ZooKeeper, a quorum is %d", n, max(s.Quorum.Replicas, n), size)}
 	if n < size {
-		c.State, c.Text = CheckWaiting, c.Text+"; waits for "+list(missing)
+		c.State, c.Text = CheckWaiting, c.Text+"; waits for "+joinNames(missing)
 	}
 	return c
 }
@@ -213,19 +213,19 @@ func (s *Snapshot) checkSuspicion(size int) Check {
 	if s.Tree.Phase == "sealing" {
 		return Check{"suspicion", CheckDone, "a quorum gave the last leader up"}
 	}
-	n, missing := s.count(func(m Member) bool { return m.Suspect >= s.Tree.Epoch })
-	if s.electedAnew() {
+	n, missing := s.countVoters(func(m Member) bool { return m.Suspect >= s.Tree.Epoch })
+	if s.hasNewLeader() {
 		return Check{"suspicion", CheckDone, "a quorum gave the last leader up"}
 	}
 	c := Check{"suspicion", CheckDone, fmt.Sprintf("%d of %d suspect the leader of epoch %d", n, size, s.Tree.Epoch)}
 	if n < size {
-		c.State, c.Text = CheckWaiting, c.Text+"; not yet "+list(missing)
+		c.State, c.Text = CheckWaiting, c.Text+"; not yet "+joinNames(missing)
 	}
 	return c
 }
 
 // hasNewLeader reports whether ZooKeeper names a newly elected leader that no node follows yet.
-func (s *Snapshot) electedAnew() bool {
+func (s *Snapshot) hasNewLeader() bool {
 	if s.Tree.Phase != "elected" || slices.ContainsFunc(s.Tree.Members, func(m Member) bool { return m.Suspect >= s.Tree.Epoch }) {
 		return false
 	}
@@ -239,23 +239,23 @@ func (s *Snapshot) electedAnew() bool {
 
 func (s *Snapshot) checkSealed(size int) Check {
 	epoch := s.Tree.Epoch
-	if s.Tree.Phase != "sealing" && !s.electedAnew() {
+	if s.Tree.Phase != "sealing" && !s.hasNewLeader() {
 		return Check{"sealed", CheckWaiting, fmt.Sprintf("nobody has opened epoch %d yet", epoch+1)}
 	}
-	n, missing := s.count(func(m Member) bool { return m.Sealed >= epoch })
+	n, missing := s.countVoters(func(m Member) bool { return m.Sealed >= epoch })
 	c := Check{"sealed", CheckDone, fmt.Sprintf("%d of %d sealed epoch %d on disk", n, size, epoch)}
 	if n < size {
-		c.State, c.Text = CheckWaiting, c.Text+"; waits for "+list(missing)
+		c.State, c.Text = CheckWaiting, c.Text+"; waits for "+joinNames(missing)
 	}
 	return c
 }
 
 func (s *Snapshot) checkElected() Check {
-	if !s.electedAnew() {
+	if !s.hasNewLeader() {
 		return Check{"elected", CheckWaiting, "the longest log among those that sealed wins"}
 	}
 	text := s.Tree.Leader
-	if r := s.rule(s.Tree.Epoch); r != "" {
+	if r := s.electionRule(s.Tree.Epoch); r != "" {
 		text += ": " + r
 	}
 	return Check{"elected", CheckDone, text}
@@ -268,7 +268,7 @@ func (s *Snapshot) checkPromoted() Check {
 		case n.Fresh != Fresh:
 			c.Text = n.ID + " does not answer"
 		case n.State == StateNoQuorum:
-			c.Text = fmt.Sprintf("%s leads but lacks followers: %s", n.ID, list(s.Quorum.Missing))
+			c.Text = fmt.Sprintf("%s leads but lacks followers: %s", n.ID, joinNames(s.Quorum.Missing))
 		case n.Status.Reason != "":
 			c.Text = n.Status.Reason
 		}
@@ -276,7 +276,7 @@ func (s *Snapshot) checkPromoted() Check {
 	return c
 }
 
-func list(names []string) string {
+func joinNames(names []string) string {
 	if len(names) == 0 {
 		return "nobody"
 	}

@@ -6,7 +6,7 @@ import (
 	"baton/tui/component"
 )
 
-func clean(fields ...*string) {
+func sanitizeStrings(fields ...*string) {
 	for _, f := range fields {
 		*f = component.Clean(*f)
 	}
@@ -14,26 +14,26 @@ func clean(fields ...*string) {
 
 // Sanitized returns a copy of v with control characters removed from all exported strings. It
 // copies pointers, slices and maps before changing them, so shared data is not modified.
-func Cleaned[T any](v T) T {
-	cleanValue(reflect.ValueOf(&v).Elem())
+func Sanitized[T any](v T) T {
+	sanitizeValue(reflect.ValueOf(&v).Elem())
 	return v
 }
 
-func cleanValue(v reflect.Value) {
+func sanitizeValue(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.String:
 		v.SetString(component.Clean(v.String()))
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if f := v.Field(i); f.CanSet() { // skip unexported fields, such as those in time.Time
-				cleanValue(f)
+				sanitizeValue(f)
 			}
 		}
 	case reflect.Pointer:
 		if !v.IsNil() {
 			own := reflect.New(v.Type().Elem())
 			own.Elem().Set(v.Elem())
-			cleanValue(own.Elem())
+			sanitizeValue(own.Elem())
 			v.Set(own)
 		}
 	case reflect.Slice:
@@ -43,7 +43,7 @@ func cleanValue(v reflect.Value) {
 		own := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 		reflect.Copy(own, v)
 		for i := range own.Len() {
-			cleanValue(own.Index(i))
+			sanitizeValue(own.Index(i))
 		}
 		v.Set(own)
 	case reflect.Map:
@@ -55,8 +55,8 @@ func cleanValue(v reflect.Value) {
 			pair := [2]reflect.Value{reflect.New(key.Type()).Elem(), reflect.New(value.Type()).Elem()}
 			pair[0].Set(key)
 			pair[1].Set(value)
-			cleanValue(pair[0])
-			cleanValue(pair[1])
+			sanitizeValue(pair[0])
+			sanitizeValue(pair[1])
 			own.SetMapIndex(pair[0], pair[1])
 		}
 		v.Set(own)

@@ -13,17 +13,17 @@ import (
 
 // firstReceiptTimeout is how long a failover stays active after promotion without a first receipt.
 // The limit is needed because no receipt arrives if there are no producers.
-const receiptPatience = 5 * time.Second
+const firstReceiptTimeout = 5 * time.Second
 
 // Derive computes the leader, the node states and the cluster health from the collected data. Call
 // it once, before the snapshot is published.
 func (s *Snapshot) Derive() {
-	if s.plays == nil {
-		s.plays = &plays{}
+	if s.forecasts == nil {
+		s.forecasts = &forecastCache{}
 	}
-	s.joinParts()
+	s.linkNodeData()
 	if s.Tree.Foreign {
-		s.deriveForeign()
+		s.deriveActiveMQ()
 		return
 	}
 	s.findLeader()
@@ -32,11 +32,11 @@ func (s *Snapshot) Derive() {
 	}
 	s.deriveQuorum()
 	leader := s.LeaderNode()
-	s.QueuesStale = leader == nil || leader.Fresh != Fresh || s.QueuesOf != s.Leader
+	s.QueuesStale = leader == nil || leader.Fresh != Fresh || s.QueuesFrom != s.Leader
 	s.Health = s.deriveHealth(leader)
 }
 
-func (s *Snapshot) joinParts() {
+func (s *Snapshot) linkNodeData() {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		n.Process, n.Member, n.Follower = s.ProcessByName(n.ID), nil, nil
@@ -59,7 +59,7 @@ func (s *Snapshot) findLeader() {
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if n.Fresh != Fresh && n.Fresh != Stale || n.Status.Role != adminapi.RoleLeader || stopped(n.Process) {
+		if n.Fresh != Fresh && n.Fresh != Stale || n.Status.Role != adminapi.RoleLeader || isStopped(n.Process) {
 			continue
 		}
 		if n.Status.Epoch >= s.Epoch {
@@ -68,7 +68,7 @@ func (s *Snapshot) findLeader() {
 	}
 }
 
-func stopped(p *Process) bool {
+func isStopped(p *Process) bool {
 	return p != nil && (p.State == ProcessExited || p.State == ProcessPaused)
 }
 
@@ -85,7 +85,7 @@ func (s *Snapshot) deriveNode(n *Node) {
 	if n.Follower == nil && n.Fresh == Fresh && n.Status.Link != nil && n.Status.Link.Connected {
 		n.LagBytes, n.LagSeconds = float64(n.Status.Link.LagBytes), n.Status.Link.LagSeconds
 	}
-	n.Zombie = n.Fresh == Fresh && n.Status.Role == adminapi.RoleLeader && n.ID != s.Leader
+	n.StaleLeader = n.Fresh == Fresh && n.Status.Role == adminapi.RoleLeader && n.ID != s.Leader
 	n.State = s.stateOf(n)
 	n.NoSession = n.Fresh == Fresh && n.Status.ZooKeeper.Path != "" && !n.Status.ZooKeeper.Connected && s.ZooKeeperUp()
 }
@@ -113,8 +113,8 @@ func (s *Snapshot) stateOf(n *Node) State {
 		s.Tree.Epoch > n.Status.Epoch && n.Status.Role != adminapi.RoleLeader {
 		return StateElected
 	}
-	if n.Zombie {
-		return StateReplaced
+	if n.StaleLeader {
+		return StateStaleLeader
 	}
 	return roleState(n)
 }
@@ -182,7 +182,7 @@ func (s *Snapshot) deriveQuorum() {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		q.Replicas = max(q.Replicas, n.Status.Quorum.Replicas)
-		if s.votes(n) {
+		if s.canVote(n) {
 			q.Have++
 		} else {
 			q.Missing = append(q.Missing, n.ID)
@@ -215,11 +215,11 @@ func (s *Snapshot) deriveHealth(leader *Node) Health {
 	case down == len(s.Nodes): // every node is known to be down
 		return HealthNoQuorum
 	case leader != nil && leader.Fresh == Fresh:
-		return s.servedHealth()
-	case s.FailoverNow() != nil && s.Quorum.OK:
+		return s.healthWithLeader()
+	case s.ActiveFailover() != nil && s.Quorum.OK:
 		return HealthFailover
 	case fresh == 0, leader != nil: // the cluster may be running but unreachable
-		return HealthUnreached
+		return HealthUnreachable
 	case !s.Quorum.OK:
 		return HealthNoQuorum
 	case s.Epoch == 0:
@@ -230,18 +230,18 @@ func (s *Snapshot) deriveHealth(leader *Node) Health {
 
 // healthWithLeader evaluates the cluster with the same rules as baton status, and sets
 // s.DegradedReason.
-func (s *Snapshot) servedHealth() Health {
+func (s *Snapshot) healthWithLeader() Health {
 	var answers []adminapi.NodeReport
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		a := adminapi.NodeReport{Node: n.ID, Unreachable: s.silence(n.ID)}
+		a := adminapi.NodeReport{Node: n.ID, Unreachable: s.downReason(n.ID)}
 		if n.Fresh == Fresh {
 			a.Status = &n.Status
 		}
 		answers = append(answers, a)
 	}
 	v := adminapi.AssessHealth(s.Tree.Registered, answers)
-	s.Trouble = strings.TrimPrefix(strings.Join(append([]string{v.Reason}, adminapi.ConfigProblems(answers, v.Leader)...), "; "), "; ")
+	s.DegradedReason = strings.TrimPrefix(strings.Join(append([]string{v.Reason}, adminapi.ConfigProblems(answers, v.Leader)...), "; "), "; ")
 	switch {
 	case v.Condition == adminapi.NoQuorum:
 		return HealthNoQuorum
@@ -251,14 +251,14 @@ func (s *Snapshot) servedHealth() Health {
 		return HealthNoLeader
 	case !s.ZooKeeperUp():
 		return HealthZKDown
-	case v.Condition == adminapi.Healthy && s.Trouble == "":
+	case v.Condition == adminapi.Healthy && s.DegradedReason == "":
 		return HealthHealthy
 	}
 	return HealthDegraded
 }
 
 // isNonMember reports whether a node is neither a registered member nor in the process of joining.
-func (s *Snapshot) outsider(n *Node) bool {
+func (s *Snapshot) isNonMember(n *Node) bool {
 	return len(s.Tree.Registered) > 0 && !slices.Contains(s.Tree.Registered, n.ID) && !n.State.Leads() && !n.State.Follows()
 }
 
@@ -282,19 +282,19 @@ func (s *Snapshot) LastFailover() *failover.Run {
 // ActiveFailover returns the failover in progress, or nil. A failover ends when the new leader
 // serves clients. If the demo's load generator is running, it ends with the first confirmed send
 // instead. A false suspicion of a serving leader does not count.
-func (s *Snapshot) FailoverNow() *failover.Run {
+func (s *Snapshot) ActiveFailover() *failover.Run {
 	r := s.LastFailover()
 	if r == nil || r.Done() {
 		return nil
 	}
 	if r.Served() {
-		if !s.Ledger.OK || s.Ledger.Sent == 0 || s.At.Sub(r.Promoted) > receiptPatience {
+		if !s.Ledger.OK || s.Ledger.Sent == 0 || s.At.Sub(r.Promoted) > firstReceiptTimeout {
 			return nil
 		}
 		return r
 	}
 	if l := s.LeaderNode(); l != nil && l.Fresh == Fresh && l.State == StateLeader &&
-		l.Status.Epoch <= r.EpochBefore && (r.FalseAlarm() || s.At.Sub(r.Fault) > receiptPatience) {
+		l.Status.Epoch <= r.EpochBefore && (r.FalseAlarm() || s.At.Sub(r.Fault) > firstReceiptTimeout) {
 		return nil
 	}
 	return r

@@ -14,12 +14,12 @@ func TestHealth(t *testing.T) {
 	want := map[string]data.Health{
 		"healthy": data.HealthHealthy, "catching-up": data.HealthDegraded, "failover": data.HealthFailover,
 		"failed-over": data.HealthDegraded, "no-quorum": data.HealthNoQuorum, "zk-down": data.HealthZKDown,
-		"paused": data.HealthDegraded, "stale": data.HealthUnreached, "attached": data.HealthHealthy,
+		"paused": data.HealthDegraded, "stale": data.HealthUnreachable, "attached": data.HealthHealthy,
 		"starting": data.HealthStarting, "empty": data.HealthUnknown, "five": data.HealthHealthy,
 	}
 	for _, st := range tuitest.States() {
 		if h, ok := want[st.Name]; ok {
-			require.Equal(t, h.Word(), st.Snap.Health.Word(), st.Name)
+			require.Equal(t, h.Label(), st.Snap.Health.Label(), st.Name)
 		}
 	}
 }

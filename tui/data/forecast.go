@@ -15,27 +15,27 @@ import (
 // Forecast is the expected result of an action. It is computed from the election rules and from the
 // measured failovers.
 type Forecast struct {
-	Left, Size, Replicas int
-	Who                  string        // description of the next leader and the deciding rule
-	Candidates           []string      // possible winners, most likely first; empty if no node can lead
-	WayOut               string        // steps that restore a leader, such as "heal n1 or start n3"
-	Stall                time.Duration // expected producer stall; -1 if none or unknown
-	StallText            string
-	Runs                 int // number of measured failovers; Stall is their median
-	QuorumText           string
-	Bad                  bool // no leader will serve until an operator intervenes
+	Remaining, QuorumSize, Replicas int
+	Outcome                         string        // description of the next leader and the deciding rule
+	Candidates                      []string      // possible winners, most likely first; empty if no node can lead
+	Recovery                        string        // steps that restore a leader, such as "heal n1 or start n3"
+	Stall                           time.Duration // expected producer stall; -1 if none or unknown
+	StallText                       string
+	Runs                            int // number of measured failovers; Stall is their median
+	QuorumText                      string
+	Unavailable                     bool // no leader will serve until an operator intervenes
 }
 
 // Forecast predicts the result of applying an action to a target.
 func (s *Snapshot) Forecast(action, target string) Forecast {
-	f := Forecast{Left: s.Remaining(action, target), Size: s.Quorum.Size, Replicas: s.Quorum.Replicas, Stall: -1}
-	f.QuorumText = fmt.Sprintf("%d of %d nodes stay, a quorum is %d", f.Left, f.Replicas, f.Size)
+	f := Forecast{Remaining: s.VotersAfter(action, target), QuorumSize: s.Quorum.Size, Replicas: s.Quorum.Replicas, Stall: -1}
+	f.QuorumText = fmt.Sprintf("%d of %d nodes stay, a quorum is %d", f.Remaining, f.Replicas, f.QuorumSize)
 	effect := effectOf(action)
 	switch {
 	case !effect.TakesDown():
-	case f.Left < f.Size:
+	case f.Remaining < f.QuorumSize:
 		f.QuorumText += ": producers wait until a node is back"
-	case f.Left == f.Size:
+	case f.Remaining == f.QuorumSize:
 		f.QuorumText += ": one more loss stops the cluster"
 	}
 	if s.Tree.Foreign {
@@ -43,17 +43,17 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 	}
 	if effect == fault.EffectTransfer && target != s.Leader {
 		f.Candidates = []string{target}
-		f.Who = target + ", if it is caught up: the leader waits for that, then hands over"
+		f.Outcome = target + ", if it is caught up: the leader waits for that, then hands over"
 		s.forecastStall(&f, action)
 		return f
 	}
-	f.end(s, s.after(action, target), action, target)
+	f.setOutcome(s, s.situationAfter(action, target), action, target)
 	switch {
 	case len(f.Candidates) == 0:
-		f.Bad = true
+		f.Unavailable = true
 		f.StallText = "producers wait, then get an error after the quorum timeout"
 	case f.Candidates[0] == s.Leader:
-		f.Who = s.Leader + " stays the leader"
+		f.Outcome = s.Leader + " stays the leader"
 		if effect.TakesDown() {
 			f.StallText = "producers do not notice"
 		}
@@ -61,30 +61,30 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 		s.forecastStall(&f, action)
 	}
 	if effect == fault.EffectTransfer {
-		f.Who = strings.Replace(f.Who, "wins", "is asked", 1)
+		f.Outcome = strings.Replace(f.Outcome, "wins", "is asked", 1)
 	}
 	return f
 }
 
 // CurrentForecast predicts which node will lead if no further action is taken.
-func (s *Snapshot) Prospect() (f Forecast) {
+func (s *Snapshot) CurrentForecast() (f Forecast) {
 	if !s.Tree.Foreign {
-		f.end(s, s.situation(), "", "")
+		f.setOutcome(s, s.situation(), "", "")
 	}
 	return f
 }
 
 // setOutcome simulates the election for sit and sets the Outcome, Candidates and Recovery fields.
-func (f *Forecast) end(s *Snapshot, sit forecast.Situation, action, target string) {
-	r := s.plays.end(sit)
-	out := r.out
+func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, target string) {
+	r := s.forecasts.simulate(sit)
+	out := r.outcomes
 	if out[0].Leader == "" {
-		f.WayOut = s.wayOut(r.ways, action, target)
-		f.Who = "nobody can lead: "
+		f.Recovery = s.describeRecovery(r.recoveries, action, target)
+		f.Outcome = "nobody can lead: "
 		if l := s.LeaderNode(); l != nil && l.ID != target && l.State.Leads() {
-			f.Who = l.ID + " leads and cannot commit: "
+			f.Outcome = l.ID + " leads and cannot commit: "
 		}
-		f.Who += cmp.Or(s.absent(sit, target), out[0].OperatorAction, few(sit))
+		f.Outcome += cmp.Or(s.describeUnavailable(sit, target), out[0].OperatorAction, describeVoterCount(sit))
 		return
 	}
 	for _, o := range out {
@@ -93,18 +93,18 @@ func (f *Forecast) end(s *Snapshot, sit forecast.Situation, action, target strin
 	first, all := f.Candidates[0], strings.Join(f.Candidates, " or ")
 	switch {
 	case out[0].Rule == "":
-		f.Who = first + " leads already"
+		f.Outcome = first + " leads already"
 	case len(out) == 1:
-		f.Who = first + " wins: " + ruleText(out[0].Rule)
+		f.Outcome = first + " wins: " + ruleText(out[0].Rule)
 	case sit.Busy:
-		f.Who = all + " wins: the longest log at that moment; if they are equal " + first + ", " + tieText(out[0].Rule)
+		f.Outcome = all + " wins: the longest log at that moment; if they are equal " + first + ", " + tieText(out[0].Rule)
 	default:
-		f.Who = all + " wins: the logs are equal, so " + first + ", " + tieText(out[0].Rule) + ", unless the others seal sooner"
+		f.Outcome = all + " wins: the logs are equal, so " + first + ", " + tieText(out[0].Rule) + ", unless the others seal sooner"
 	}
 }
 
 // describeVoterCount returns the number of running voters and the quorum size as text.
-func few(sit forecast.Situation) string {
+func describeVoterCount(sit forecast.Situation) string {
 	there := 0
 	for _, n := range sit.Nodes {
 		if inc, voter := sit.Cluster.Members[n.ID]; voter && inc == n.Incarnation && !n.Down {
@@ -142,7 +142,7 @@ func tieText(rule string) string {
 
 // describeUnavailable lists the voters that cannot take part in an election, with the reason for
 // each. It omits the target of the action.
-func (s *Snapshot) absent(sit forecast.Situation, target string) string {
+func (s *Snapshot) describeUnavailable(sit forecast.Situation, target string) string {
 	var out []string
 	if !sit.ZooKeeper {
 		out = append(out, "without ZooKeeper no leader can be elected")
@@ -156,7 +156,7 @@ func (s *Snapshot) absent(sit forecast.Situation, target string) string {
 		switch {
 		case n.ID == target || !voter:
 		case n.Down:
-			out = append(out, n.ID+" "+s.silence(n.ID))
+			out = append(out, n.ID+" "+s.downReason(n.ID))
 		case alone[n.ID]:
 			out = append(out, n.ID+" is cut off")
 		case n.ZooKeeperUnreachable && sit.ZooKeeper:
@@ -177,7 +177,7 @@ func (s *Snapshot) absent(sit forecast.Situation, target string) string {
 }
 
 // downReason describes why a node is not running, for example "is paused".
-func (s *Snapshot) silence(id string) string {
+func (s *Snapshot) downReason(id string) string {
 	if n := s.NodeByID(id); n != nil {
 		switch n.State {
 		case StatePaused:
@@ -194,10 +194,10 @@ func (s *Snapshot) silence(id string) string {
 }
 
 // maxRecoveryOptions limits the number of recovery options in a forecast.
-const waysShown = 3
+const maxRecoveryOptions = 3
 
 // describeRecovery formats the alternative sets of steps that restore a leader.
-func (s *Snapshot) wayOut(ways [][]forecast.Remedy, action, target string) string {
+func (s *Snapshot) describeRecovery(ways [][]forecast.Remedy, action, target string) string {
 	if len(ways) == 0 {
 		return ""
 	}
@@ -206,7 +206,7 @@ func (s *Snapshot) wayOut(ways [][]forecast.Remedy, action, target string) strin
 	for _, set := range ways {
 		text, last := "", ""
 		for _, r := range set {
-			verb, name := s.remedy(r, action, target)
+			verb, name := s.describeRemedy(r, action, target)
 			verbs[verb], nodes[name] = true, true
 			switch {
 			case text == "":
@@ -221,18 +221,18 @@ func (s *Snapshot) wayOut(ways [][]forecast.Remedy, action, target string) strin
 		texts = append(texts, text)
 	}
 	size := len(ways[0])
-	if size > 1 && len(verbs) == 1 && len(ways) > 1 && len(ways) == choices(len(nodes), size) {
+	if size > 1 && len(verbs) == 1 && len(ways) > 1 && len(ways) == binomial(len(nodes), size) {
 		return fmt.Sprintf("%s any %d of %s", sortedKeys(verbs)[0], size, strings.Join(sortedKeys(nodes), ", "))
 	}
 	between := " or "
 	if size > 1 {
 		between = ", or "
 	}
-	return strings.Join(texts[:min(waysShown, len(texts))], between)
+	return strings.Join(texts[:min(maxRecoveryOptions, len(texts))], between)
 }
 
 // binomial returns the binomial coefficient "n choose k".
-func choices(n, k int) int {
+func binomial(n, k int) int {
 	out := 1
 	for i := range k {
 		out = out * (n - i) / (i + 1)
@@ -241,7 +241,7 @@ func choices(n, k int) int {
 }
 
 // describeRemedy returns the verb and the target of a recovery step, such as "start" and "n1".
-func (s *Snapshot) remedy(r forecast.Remedy, action, target string) (verb, name string) {
+func (s *Snapshot) describeRemedy(r forecast.Remedy, action, target string) (verb, name string) {
 	n := s.NodeByID(r.Node)
 	switch {
 	case r.Node == "":

@@ -12,7 +12,7 @@ import (
 
 // deriveActiveMQ computes the leader and the health of an ActiveMQ cluster. The leader is the
 // member that publishes an address.
-func (s *Snapshot) deriveForeign() {
+func (s *Snapshot) deriveActiveMQ() {
 	s.Leader, s.Epoch, s.QueuesStale = "", 0, true
 	s.Quorum, s.QuorumKnown = adminapi.Quorum{Have: len(s.Tree.Members), OK: true}, false
 	for i := range s.Tree.Members {
@@ -25,7 +25,7 @@ func (s *Snapshot) deriveForeign() {
 		s.Health = HealthZKDown
 	case s.Leader != "":
 		s.Health = HealthHealthy
-	case s.elected() != "":
+	case s.electedActiveMQNode() != "":
 		s.Health = HealthElecting
 	default:
 		s.Health = HealthNoLeader
@@ -34,7 +34,7 @@ func (s *Snapshot) deriveForeign() {
 
 // electedActiveMQNode returns the member that the elector has chosen, or "". The elector is the
 // member with the lowest sequence number.
-func (s *Snapshot) elected() string {
+func (s *Snapshot) electedActiveMQNode() string {
 	if len(s.Tree.Members) == 0 {
 		return ""
 	}
@@ -47,7 +47,7 @@ func (s *Snapshot) elected() string {
 }
 
 // checklistActiveMQ returns the election checklist of an ActiveMQ cluster.
-func (s *Snapshot) checklistForeign() []Check {
+func (s *Snapshot) checklistActiveMQ() []Check {
 	out := []Check{s.checkZooKeeper(), {"members", CheckDone, fmt.Sprintf("%d are in ZooKeeper; how many there should be is not kept there", len(s.Tree.Members))}}
 	if len(s.Tree.Members) == 0 {
 		return out
@@ -66,7 +66,7 @@ func (s *Snapshot) checklistForeign() []Check {
 		}
 	}
 	elected := Check{"elected", CheckWaiting, "waits for the elector, " + s.Tree.Members[0].Node}
-	if e := s.elected(); e != "" {
+	if e := s.electedActiveMQNode(); e != "" {
 		elected = Check{"elected", CheckDone, s.Tree.Members[0].Node + ", the elector, chose " + e}
 	}
 	serves := Check{"serves", CheckWaiting, "the elected member has not published an address"}

@@ -21,13 +21,13 @@ type series struct {
 }
 
 func (s *series) push(v float64) {
-	if n := s.max(); len(s.values) >= 2*n { // trim rarely, because trimming copies the slice
+	if n := s.maxLen(); len(s.values) >= 2*n { // trim rarely, because trimming copies the slice
 		s.values = append(make([]float64, 0, 2*n), s.values[len(s.values)-n+1:]...)
 	}
 	s.values = append(s.values, v)
 }
 
-func (s *series) max() int {
+func (s *series) maxLen() int {
 	if s.limit == 0 {
 		return seriesMax
 	}
@@ -35,7 +35,7 @@ func (s *series) max() int {
 }
 
 func (s *series) list() []float64 {
-	return s.values[max(0, len(s.values)-s.max()):len(s.values):len(s.values)]
+	return s.values[max(0, len(s.values)-s.maxLen()):len(s.values):len(s.values)]
 }
 
 // eventLog keeps the newest events of all nodes, sorted by time.
@@ -68,39 +68,39 @@ func (l *eventLog) list() []adminapi.Event {
 // failoverLog reconstructs failovers from node events. It recomputes the list after every new
 // event, because a newly contacted node delivers its whole history out of order with the other
 // nodes.
-type runLog struct {
-	events eventLog
-	runs   []failover.Run
-	of     uint64 // value of events.total when runs was computed
+type failoverLog struct {
+	events     eventLog
+	runs       []failover.Run
+	computedAt uint64 // value of events.total when runs was computed
 }
 
 // failoverEventsMax is enough events for several hundred failovers.
-const runEventsMax = 5000
+const failoverEventsMax = 5000
 
-func (l *runLog) add(e adminapi.Event) {
+func (l *failoverLog) add(e adminapi.Event) {
 	if failover.IsRelevant(e) {
-		l.events.limit = runEventsMax
+		l.events.limit = failoverEventsMax
 		l.events.add(e)
 	}
 }
 
-func (l *runLog) list() []failover.Run {
-	if l.of != l.events.total {
-		l.runs, l.of = failover.FromEvents(l.events.list()), l.events.total
+func (l *failoverLog) list() []failover.Run {
+	if l.computedAt != l.events.total {
+		l.runs, l.computedAt = failover.FromEvents(l.events.list()), l.events.total
 	}
 	return l.runs
 }
 
 // queueLog computes rates and depth trends from queue counters.
 type queueLog struct {
-	rows []QueueRow
-	of   string
-	at   time.Time
-	past map[string]*queuePast
-	beat time.Time // time of the last trend value
+	rows    []QueueRow
+	source  string
+	at      time.Time
+	history map[string]*queueHistory
+	trendAt time.Time // time of the last trend value
 }
 
-type queuePast struct {
+type queueHistory struct {
 	samples []queueSample
 	trend   series
 	seen    time.Time
@@ -116,7 +116,7 @@ const trendMax = 60
 
 // recordQueues stores the queue list of a leader. It ignores the list if any node has recently
 // reported a newer epoch.
-func (s *Source) tookQueues(st adminapi.Status, queues []adminapi.Queue) {
+func (s *Source) recordQueues(st adminapi.Status, queues []adminapi.Queue) {
 	for i := range queues {
 		queues[i].Name = component.Clean(queues[i].Name)
 	}
@@ -132,43 +132,43 @@ func (s *Source) tookQueues(st adminapi.Status, queues []adminapi.Queue) {
 }
 
 func (l *queueLog) observe(of string, nodeNow, now time.Time, queues []adminapi.Queue) {
-	if l.past == nil || l.of != of { // counters of different nodes are not comparable
+	if l.history == nil || l.source != of { // counters of different nodes are not comparable
 		l.dropSamples()
 	}
-	beat := now.Sub(l.beat) >= time.Second
+	beat := now.Sub(l.trendAt) >= time.Second
 	if beat {
-		l.beat = now
+		l.trendAt = now
 	}
 	rows := make([]QueueRow, len(queues))
 	for i, q := range queues {
-		past := l.past[q.Name]
+		past := l.history[q.Name]
 		if past == nil {
-			past = &queuePast{trend: series{limit: trendMax}}
-			l.past[q.Name] = past
+			past = &queueHistory{trend: series{limit: trendMax}}
+			l.history[q.Name] = past
 		}
-		rows[i] = past.row(q, nodeNow, beat)
+		rows[i] = past.addSample(q, nodeNow, beat)
 		past.seen = now
 	}
-	for name, past := range l.past {
+	for name, past := range l.history {
 		if past.seen != now && now.Sub(past.seen) > time.Minute {
-			delete(l.past, name)
+			delete(l.history, name)
 		}
 	}
-	l.rows, l.of, l.at = rows, of, now
+	l.rows, l.source, l.at = rows, of, now
 }
 
 func (l *queueLog) dropSamples() {
-	if l.past == nil {
-		l.past = map[string]*queuePast{}
+	if l.history == nil {
+		l.history = map[string]*queueHistory{}
 	}
-	for _, p := range l.past {
+	for _, p := range l.history {
 		p.samples = nil
 	}
 }
 
-func (p *queuePast) row(q adminapi.Queue, at time.Time, beat bool) QueueRow {
+func (p *queueHistory) addSample(q adminapi.Queue, at time.Time, beat bool) QueueRow {
 	p.samples = append(p.samples, queueSample{at, q.Enqueued, q.Acked})
-	for len(p.samples) > 2 && at.Sub(p.samples[1].at) >= ratesOver || len(p.samples) > 64 {
+	for len(p.samples) > 2 && at.Sub(p.samples[1].at) >= rateWindow || len(p.samples) > 64 {
 		p.samples = p.samples[1:]
 	}
 	if beat {

@@ -18,8 +18,8 @@ import (
 // Lines in other formats are only sanitized and truncated.
 func parseLog(l *LogLine) {
 	text := l.Text
-	if len(text) > logText {
-		text = text[:logText]
+	if len(text) > logLineMax {
+		text = text[:logLineMax]
 	}
 	l.Text = component.Clean(text)
 	var fields map[string]any
@@ -29,7 +29,7 @@ func parseLog(l *LogLine) {
 			return
 		}
 	case strings.HasPrefix(text, "time="):
-		if fields = textFields(l.Text); fields == nil {
+		if fields = parseTextFields(l.Text); fields == nil {
 			return
 		}
 	default:
@@ -56,14 +56,14 @@ func parseLog(l *LogLine) {
 	}
 	var attrs []string
 	for k, v := range fields {
-		attrs = append(attrs, k+"="+valueText(v))
+		attrs = append(attrs, k+"="+formatValue(v))
 	}
 	slices.SortFunc(attrs, cmp.Compare)
 	l.Text = strings.TrimSpace(msg + "  " + strings.Join(attrs, " "))
 }
 
 // formatValue formats a decoded JSON value for display. Strings are not quoted.
-func valueText(v any) string {
+func formatValue(v any) string {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
@@ -78,7 +78,7 @@ func valueText(v any) string {
 
 // parseTextFields parses the key=value pairs of slog's text format. It returns nil if the line has
 // another format.
-func textFields(s string) map[string]any {
+func parseTextFields(s string) map[string]any {
 	out := map[string]any{}
 	for s = strings.TrimSpace(s); s != ""; s = strings.TrimSpace(s) {
 		key, rest, ok := strings.Cut(s, "=")

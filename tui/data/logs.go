@@ -10,32 +10,32 @@ import (
 
 // Limits for collecting process output.
 const (
-	logsMax   = 5000
-	logsEvery = 200 * time.Millisecond
-	logText   = 2000 // maximum line length in bytes
+	logsMax      = 5000
+	logsInterval = 200 * time.Millisecond
+	logLineMax   = 2000 // maximum line length in bytes
 )
 
 // logBuffer holds the merged output of all processes.
-type logBook struct {
-	lines []LogLine // append-only, because snapshots share the array
-	all   uint64
-	seen  map[string]uint64 // last sequence number read, by process name
-	lost  map[string]uint64
+type logBuffer struct {
+	lines   []LogLine // append-only, because snapshots share the array
+	total   uint64
+	seen    map[string]uint64 // last sequence number read, by process name
+	dropped map[string]uint64
 }
 
 // runLocalLogs collects the output of the launched processes until ctx is done.
-func (s *Source) runLogs(ctx context.Context) {
-	every(ctx, logsEvery, s.collectLogs)
+func (s *Source) runLocalLogs(ctx context.Context) {
+	runEvery(ctx, logsInterval, s.collectLogs)
 }
 
 // runLocalEvents collects the node events and fault events of a launched cluster until ctx is done.
-func (s *Source) runWatched(ctx context.Context) {
+func (s *Source) runLocalEvents(ctx context.Context) {
 	after := uint64(0)
-	every(ctx, logsEvery/4, func() {
+	runEvery(ctx, logsInterval/4, func() {
 		var events []adminapi.Event
 		events, after = s.cfg.Local.Events(after)
 		for _, e := range events {
-			s.addNote(Cleaned(e))
+			s.appendEvent(Sanitized(e))
 		}
 	})
 }
@@ -43,14 +43,14 @@ func (s *Source) runWatched(ctx context.Context) {
 // remoteLogsInterval is the polling interval for the logs of an attached cluster. remoteLogsRetry
 // is the delay after a failed request.
 const (
-	remoteLogsEvery = time.Second
-	remoteLogsRetry = 15 * time.Second
+	remoteLogsInterval = time.Second
+	remoteLogsRetry    = 15 * time.Second
 )
 
 // runRemoteLogs collects the logs of an attached cluster through the admin API until ctx is done.
 func (s *Source) runRemoteLogs(ctx context.Context) {
 	after, refused := map[string]uint64{}, map[string]time.Time{}
-	every(ctx, remoteLogsEvery, func() {
+	runEvery(ctx, remoteLogsInterval, func() {
 		var fresh []LogLine
 		for _, n := range s.Snapshot().Nodes {
 			if n.Fresh != Fresh || s.cfg.Now().Sub(refused[n.ID]) < remoteLogsRetry {
@@ -79,7 +79,7 @@ func (s *Source) collectLogs() {
 	var dropped uint64
 	for _, p := range s.cfg.Local.Processes() {
 		s.mu.Lock()
-		after, lost := s.mu.logs.seen[p.Name], s.mu.logs.lost[p.Name]
+		after, lost := s.mu.logs.seen[p.Name], s.mu.logs.dropped[p.Name]
 		s.mu.Unlock()
 		lines, gone := s.cfg.Local.ProcessLogs(p.Name, after)
 		dropped += gone - min(gone, lost)
@@ -89,7 +89,7 @@ func (s *Source) collectLogs() {
 			parseLog(&lines[i])
 		}
 		s.mu.Lock()
-		s.mu.logs.seen[p.Name], s.mu.logs.lost[p.Name] = after, gone
+		s.mu.logs.seen[p.Name], s.mu.logs.dropped[p.Name] = after, gone
 		s.mu.Unlock()
 		fresh = append(fresh, lines...)
 	}
@@ -104,19 +104,19 @@ func (s *Source) addLogs(fresh []LogLine, dropped uint64) {
 	slices.SortStableFunc(fresh, func(a, b LogLine) int { return a.At.Compare(b.At) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.logs.all += dropped
+	s.mu.logs.total += dropped
 	for _, l := range fresh {
-		s.mu.logs.all++
-		l.Seq = s.mu.logs.all
+		s.mu.logs.total++
+		l.Seq = s.mu.logs.total
 		s.mu.logs.add(l)
 	}
 }
 
-func (b *logBook) add(l LogLine) {
+func (b *logBuffer) add(l LogLine) {
 	if len(b.lines) >= 2*logsMax { // trim rarely, because trimming copies the slice
 		b.lines = slices.Clone(b.list())
 	}
 	b.lines = append(b.lines, l)
 }
 
-func (b *logBook) list() []LogLine { return b.lines[max(0, len(b.lines)-logsMax):] }
+func (b *logBuffer) list() []LogLine { return b.lines[max(0, len(b.lines)-logsMax):] }

@@ -14,7 +14,7 @@ import (
 
 // simulatedRun feeds simulated time and data into a Source that is not running. Each step is 250 ms
 // of a busy cluster.
-type day struct {
+type simulatedRun struct {
 	source *Source
 	now    time.Time
 	step   int
@@ -22,8 +22,8 @@ type day struct {
 	held   []*Snapshot // snapshots that a console would retain
 }
 
-func newDay(t *testing.T) *day {
-	d := &day{now: time.Unix(1_700_000_000, 0)}
+func newSimulatedRun(t *testing.T) *simulatedRun {
+	d := &simulatedRun{now: time.Unix(1_700_000_000, 0)}
 	cfg := Config{Now: func() time.Time { return d.now }, Tree: func(context.Context) (Tree, error) { return Tree{}, nil }}
 	s, err := New(cfg)
 	require.NoError(t, err)
@@ -39,14 +39,14 @@ func newDay(t *testing.T) *day {
 // held is the number of snapshots that a console retains.
 const held = 480
 
-func (d *day) pass(steps int) {
+func (d *simulatedRun) advance(steps int) {
 	for range steps {
 		d.step++
 		d.now = d.now.Add(250 * time.Millisecond)
 		for i, p := range d.peers {
-			p.answered(d.status(p.id, i))
+			p.recordStatus(d.status(p.id, i))
 		}
-		d.source.tookQueues(adminapi.Status{Node: "n1", Epoch: 1, Now: d.now}, []adminapi.Queue{{Name: "orders", Depth: uint64(d.step)}, {Name: "payments"}})
+		d.source.recordQueues(adminapi.Status{Node: "n1", Epoch: 1, Now: d.now}, []adminapi.Queue{{Name: "orders", Depth: uint64(d.step)}, {Name: "payments"}})
 		if d.step%20 == 0 { // every five seconds, add one current and one late event
 			d.event(d.now)
 			d.event(d.now.Add(-3 * time.Second))
@@ -61,11 +61,11 @@ func (d *day) pass(steps int) {
 	}
 }
 
-func (d *day) event(at time.Time) {
-	d.source.tookEvent(adminapi.Event{Seq: uint64(d.step), At: at, Node: "n1", Kind: "test", Text: fmt.Sprint("event ", d.step)})
+func (d *simulatedRun) event(at time.Time) {
+	d.source.recordEvent(adminapi.Event{Seq: uint64(d.step), At: at, Node: "n1", Kind: "test", Text: fmt.Sprint("event ", d.step)})
 }
 
-func (d *day) status(id string, i int) adminapi.Status {
+func (d *simulatedRun) status(id string, i int) adminapi.Status {
 	st := adminapi.Status{Node: id, Role: adminapi.RoleFollower, State: adminapi.StateInSync, Epoch: 1, PID: 1 + i, Now: d.now}
 	if i == 0 {
 		st.Role, st.State = adminapi.RoleLeader, adminapi.StateServing
@@ -88,14 +88,14 @@ func heap() int64 {
 
 // A console retains two minutes of snapshots. They must use only a few megabytes, however long it
 // runs.
-func TestMemoryOfALongRun(t *testing.T) {
+func TestSourceMemoryIsBounded(t *testing.T) {
 	before := heap()
-	d := newDay(t)
-	d.pass(held)
+	d := newSimulatedRun(t)
+	d.advance(held)
 	require.Less(t, heap()-before, int64(8<<20), "two minutes of snapshots")
-	d.pass(5 * 60 * 4)
+	d.advance(5 * 60 * 4)
 	early := heap()
-	d.pass(15 * 60 * 4)
+	d.advance(15 * 60 * 4)
 	late := heap()
 	require.Less(t, late-early, int64(1<<20), "what a quarter of an hour added")
 	last := d.held[len(d.held)-1]
@@ -107,8 +107,8 @@ func TestMemoryOfALongRun(t *testing.T) {
 }
 
 // Later updates must not modify a published snapshot.
-func TestSnapshotsDoNotChange(t *testing.T) {
-	d := newDay(t)
+func TestSnapshotIsImmutable(t *testing.T) {
+	d := newSimulatedRun(t)
 	type copied struct {
 		snap   *Snapshot
 		lag    []float64
@@ -117,7 +117,7 @@ func TestSnapshotsDoNotChange(t *testing.T) {
 	}
 	var all []copied
 	for range 1500 {
-		d.pass(1)
+		d.advance(1)
 		s := d.held[len(d.held)-1]
 		all = append(all, copied{s, append([]float64(nil), s.Nodes[1].Lag...), append([]float64(nil), s.Queues[0].Trend...), append([]adminapi.Event(nil), s.Events...)})
 		if len(all) > 200 {
@@ -134,7 +134,7 @@ func TestSnapshotsDoNotChange(t *testing.T) {
 }
 
 // The event log keeps the newest events in time order, including events that arrive late.
-func TestEventLog(t *testing.T) {
+func TestEventLogKeepsNewestInOrder(t *testing.T) {
 	l := eventLog{limit: 10}
 	at := func(n int) time.Time { return time.Unix(int64(n), 0) }
 	for i := range 100 {

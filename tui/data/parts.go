@@ -40,10 +40,10 @@ type Link struct {
 }
 
 // Faulty reports whether the link is cut, delayed or throttled.
-func (l Link) Disturbed() bool { return l.Cut || l.Delay > 0 || l.Rate > 0 }
+func (l Link) Faulty() bool { return l.Cut || l.Delay > 0 || l.Rate > 0 }
 
 // ZKServer is the status that a ZooKeeper server reports for the srvr command.
-type Server struct {
+type ZKServer struct {
 	Address     string
 	At          time.Time // time of the last response; zero if none
 	Error       string    // error of the last request; "" on success
@@ -58,15 +58,15 @@ type Server struct {
 }
 
 // PlaybackStatus is the position and speed of a recording that is being played.
-type Player struct {
-	File    string
-	At      time.Duration // offset from the first frame
-	Length  time.Duration
-	Frame   int // zero-based frame index
-	Frames  int
-	Playing bool
-	Speed   float64
-	Torn    bool // the recording ends in the middle of a frame
+type PlaybackStatus struct {
+	File      string
+	At        time.Duration // offset from the first frame
+	Length    time.Duration
+	Frame     int // zero-based frame index
+	Frames    int
+	Playing   bool
+	Speed     float64
+	Truncated bool // the recording ends in the middle of a frame
 }
 
 // Aliases for the state of a running lesson, its steps and their checks.
@@ -77,7 +77,7 @@ type (
 )
 
 // FaultText describes the fault that is applied to the link. It returns "" if there is none.
-func (l Link) Trouble() string {
+func (l Link) FaultText() string {
 	switch {
 	case l.Cut:
 		return "cut"

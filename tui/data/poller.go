@@ -14,9 +14,9 @@ import (
 
 // poller polls the admin API of one node. The fields from id onward are guarded by Source.mu.
 type poller struct {
-	source *Source
-	client adminapi.Client
-	stream chan struct{} // signals that the event stream must reconnect
+	source    *Source
+	client    adminapi.Client
+	reconnect chan struct{} // signals that the event stream must reconnect
 	// queuesDue is the earliest time for the next queue request. Only runStatus accesses it.
 	queuesDue time.Time
 
@@ -25,7 +25,7 @@ type poller struct {
 	seenAt  time.Time
 	err     string
 	refused bool
-	answers []sample // recent samples for computing rates
+	samples []sample // recent samples for computing rates
 	lag     series
 }
 
@@ -42,7 +42,7 @@ type sample struct {
 func newPoller(s *Source, e Endpoint) *poller {
 	id := cmp.Or(e.ID, e.Admin)
 	return &poller{
-		source: s, id: component.Clean(id), stream: make(chan struct{}, 1),
+		source: s, id: component.Clean(id), reconnect: make(chan struct{}, 1),
 		client: adminapi.Client{Address: e.Admin, HTTP: s.cfg.HTTP},
 	}
 }
@@ -50,25 +50,25 @@ func newPoller(s *Source, e Endpoint) *poller {
 // runStatus polls the node's status until ctx is done. If the node is the leader, it also polls the
 // queues.
 func (p *poller) runStatus(ctx context.Context) {
-	every(ctx, p.source.cfg.Refresh, func() { p.ask(ctx) })
+	runEvery(ctx, p.source.cfg.Refresh, func() { p.pollOnce(ctx) })
 }
 
-func (p *poller) ask(ctx context.Context) {
+func (p *poller) pollOnce(ctx context.Context) {
 	call, cancel := context.WithTimeout(ctx, p.source.cfg.Timeout)
-	st, err := p.source.status(call, p.client)
+	st, err := p.source.fetchStatus(call, p.client)
 	cancel()
 	if ctx.Err() != nil {
 		return
 	}
 	if err != nil {
-		p.failed(err)
+		p.recordError(err)
 		return
 	}
-	st = Cleaned(st)
+	st = Sanitized(st)
 	if h := st.Halt; h != nil { // drop the raw error; Status.Reason describes it
 		st.Halt = &adminapi.Halt{Position: h.Position, Epoch: h.Epoch}
 	}
-	p.answered(st)
+	p.recordStatus(st)
 	if st.Role != adminapi.RoleLeader || p.source.cfg.Now().Before(p.queuesDue) {
 		return
 	}
@@ -76,7 +76,7 @@ func (p *poller) ask(ctx context.Context) {
 	queues, err := p.client.Queues(call)
 	cancel()
 	if err == nil {
-		p.source.tookQueues(st, queues)
+		p.source.recordQueues(st, queues)
 		p.queuesDue = p.source.cfg.Now().Add(time.Duration(len(queues)) * time.Second / queuesPerSecond)
 	}
 }
@@ -87,14 +87,14 @@ const queuesPerSecond = 2000
 
 // fetchStatus returns the status of a node. For a launched cluster it reuses the status that the
 // launcher polls.
-func (s *Source) status(ctx context.Context, c adminapi.Client) (adminapi.Status, error) {
+func (s *Source) fetchStatus(ctx context.Context, c adminapi.Client) (adminapi.Status, error) {
 	if s.cfg.Local != nil {
 		return s.cfg.Local.Status(ctx, c.Address)
 	}
 	return c.Status(ctx)
 }
 
-func (p *poller) failed(err error) {
+func (p *poller) recordError(err error) {
 	p.source.mu.Lock()
 	defer p.source.mu.Unlock()
 	p.err = component.Clean(strings.TrimPrefix(err.Error(), "ask node at "+p.client.Address+": ")) // the node's card shows the address
@@ -102,9 +102,9 @@ func (p *poller) failed(err error) {
 }
 
 // rateWindow is the period over which rates are averaged.
-const ratesOver = 1500 * time.Millisecond
+const rateWindow = 1500 * time.Millisecond
 
-func (p *poller) answered(st adminapi.Status) {
+func (p *poller) recordStatus(st adminapi.Status) {
 	s := p.source
 	now := s.cfg.Now()
 	s.mu.Lock()
@@ -112,17 +112,17 @@ func (p *poller) answered(st adminapi.Status) {
 	returned := !p.seenAt.IsZero() && now.Sub(p.seenAt) > s.cfg.UnknownAfter
 	moved := p.status.Role != st.Role || p.status.State != st.State
 	if restarted {
-		p.answers = nil
+		p.samples = nil
 	}
-	p.answers = append(p.answers, sample{
+	p.samples = append(p.samples, sample{
 		at: st.Now, pid: st.PID, cpu: st.Process.CPUSeconds, enqueued: st.Counters.Enqueued,
 		acked: st.Counters.Acked, appended: st.Positions.Append,
 	})
-	for len(p.answers) > 2 && st.Now.Sub(p.answers[1].at) >= ratesOver {
-		p.answers = p.answers[1:]
+	for len(p.samples) > 2 && st.Now.Sub(p.samples[1].at) >= rateWindow {
+		p.samples = p.samples[1:]
 	}
-	if len(p.answers) > 64 { // bound memory even if the node's clock stops
-		p.answers = p.answers[1:]
+	if len(p.samples) > 64 { // bound memory even if the node's clock stops
+		p.samples = p.samples[1:]
 	}
 	p.status, p.seenAt, p.err, p.refused = st, now, "", false
 	if st.Node != "" {
@@ -131,22 +131,22 @@ func (p *poller) answered(st adminapi.Status) {
 	s.mu.Unlock()
 	if restarted || returned {
 		select {
-		case p.stream <- struct{}{}:
+		case p.reconnect <- struct{}{}:
 		default:
 		}
 	}
 	if moved {
-		s.poke()
+		s.requestPublish()
 	}
 }
 
 // counterRate returns the increase of a counter per second over the recent samples, or -1 if it is
 // unknown. The caller must hold Source.mu.
-func (p *poller) rate(of func(sample) float64) float64 {
-	if len(p.answers) < 2 {
+func (p *poller) counterRate(of func(sample) float64) float64 {
+	if len(p.samples) < 2 {
 		return -1
 	}
-	first, last := p.answers[0], p.answers[len(p.answers)-1]
+	first, last := p.samples[0], p.samples[len(p.samples)-1]
 	dt := last.at.Sub(first.at).Seconds()
 	d := of(last) - of(first)
 	if dt <= 0 || d < 0 {
@@ -155,11 +155,11 @@ func (p *poller) rate(of func(sample) float64) float64 {
 	return d / dt
 }
 
-func (s *Source) tookEvent(e adminapi.Event) {
-	e = Cleaned(e)
+func (s *Source) recordEvent(e adminapi.Event) {
+	e = Sanitized(e)
 	s.mu.Lock()
 	s.mu.runs.add(e)
 	s.mu.events.add(e)
 	s.mu.Unlock()
-	s.poke()
+	s.requestPublish()
 }

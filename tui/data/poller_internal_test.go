@@ -15,7 +15,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-func TestManyQueuesAreAskedForLessOften(t *testing.T) {
+func TestPollerPollsLongQueueListLessOften(t *testing.T) {
 	for queues, want := range map[int]int32{100: 20, 5000: 2} {
 		var asked atomic.Int32
 		leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -27,48 +27,48 @@ func TestManyQueuesAreAskedForLessOften(t *testing.T) {
 			_ = json.NewEncoder(w).Encode(answer)
 		}))
 		defer leader.Close()
-		d := newDay(t)
+		d := newSimulatedRun(t)
 		d.source.cfg.Timeout = time.Minute
 		p := newPoller(d.source, Endpoint{Admin: leader.Listener.Addr().String()})
 		for range 20 {
-			p.ask(t.Context())
+			p.pollOnce(t.Context())
 			d.now = d.now.Add(250 * time.Millisecond)
 		}
 		require.Equal(t, want, asked.Load(), "%d queues", queues)
 	}
 }
 
-func TestQueuesOfAnOldLeaderAreNotTakenWhileNobodyLeads(t *testing.T) {
-	d := newDay(t)
-	d.peers[2].answered(adminapi.Status{Node: "n3", Role: adminapi.RoleElecting, Epoch: 3})
-	d.source.tookQueues(adminapi.Status{Node: "n1", Epoch: 2}, []adminapi.Queue{{Name: "old"}})
+func TestSourceIgnoresQueuesOfStaleLeader(t *testing.T) {
+	d := newSimulatedRun(t)
+	d.peers[2].recordStatus(adminapi.Status{Node: "n3", Role: adminapi.RoleElecting, Epoch: 3})
+	d.source.recordQueues(adminapi.Status{Node: "n1", Epoch: 2}, []adminapi.Queue{{Name: "old"}})
 	require.Empty(t, d.source.Snapshot().Queues)
 }
 
-func TestNoFollowerIsAheadOfItsLeader(t *testing.T) {
-	d := newDay(t)
+func TestSnapshotAlignsLeaderPosition(t *testing.T) {
+	d := newSimulatedRun(t)
 	for i, state := range []string{adminapi.StateServing, adminapi.StateInSync, adminapi.StateWaiting} {
 		st := adminapi.Status{Leader: "n1", Epoch: 1, State: state}
 		st.Positions.Append = uint64(100 * (i + 1))
-		d.peers[i].answered(st)
+		d.peers[i].recordStatus(st)
 	}
 	require.EqualValues(t, 200, d.source.Snapshot().NodeByID("n1").Status.Positions.Append, "n3 may have a tail of its own")
 }
 
 // In the scenario, n3 transferred leadership to n1. A minute later n1 was killed and lost its
 // events.
-func TestFailoversFromBeforeTheConsoleCame(t *testing.T) {
+func TestSourceReconstructsEarlierFailovers(t *testing.T) {
 	event := func(ms int64, node, kind string, epoch uint64) adminapi.Event {
 		return adminapi.Event{At: time.UnixMilli(ms), Node: node, Kind: kind, Epoch: epoch, Fields: map[string]string{"to": "n1", "leader": "n1"}}
 	}
 	n2 := []adminapi.Event{event(1030, "n2", adminapi.KindInSync, 2), event(60_000, "n2", adminapi.KindSuspected, 2), event(60_010, "n2", adminapi.KindServing, 3)}
 	n3 := []adminapi.Event{event(1, "n3", adminapi.KindServing, 1), event(1000, "n3", adminapi.KindTransfer, 1), event(1031, "n3", adminapi.KindInSync, 2)}
 	for _, told := range [][]adminapi.Event{slices.Concat(n2, n3), slices.Concat(n3, n2)} {
-		d := newDay(t)
-		d.peers[1].answered(adminapi.Status{Epoch: 3})
+		d := newSimulatedRun(t)
+		d.peers[1].recordStatus(adminapi.Status{Epoch: 3})
 		var s *Snapshot
 		for _, e := range told {
-			d.source.tookEvent(e)
+			d.source.recordEvent(e)
 			s = d.source.Snapshot()
 		}
 		var got []string

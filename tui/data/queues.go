@@ -35,9 +35,9 @@ func (s *Source) Browse(ctx context.Context, queue string, b adminapi.Browse) (a
 	p, err := c.Browse(ctx, queue, b)
 	for i := range p.Messages {
 		m := &p.Messages[i]
-		clean(&m.Ref, &m.ID)
+		sanitizeStrings(&m.Ref, &m.ID)
 		for j := range m.Headers {
-			clean(&m.Headers[j].Name, &m.Headers[j].Value)
+			sanitizeStrings(&m.Headers[j].Name, &m.Headers[j].Value)
 		}
 	}
 	return p, err
@@ -50,7 +50,7 @@ func (s *Source) Publish(ctx context.Context, queue, text string) (string, error
 		return "", err
 	}
 	id, err := c.Publish(ctx, queue, adminapi.Publish{Text: text})
-	s.noteMessages(err, fmt.Sprintf("publish %d bytes to %s", len(text), queue))
+	s.logQueueAction(err, fmt.Sprintf("publish %d bytes to %s", len(text), queue))
 	return component.Clean(id), err
 }
 
@@ -61,7 +61,7 @@ type Browser interface {
 
 // FetchMessage returns the message with the given reference. The body is truncated to
 // [adminapi.BrowseBodyMax] bytes. If the message has left the queue, found is false.
-func Fetch(ctx context.Context, from Browser, queue, ref string) (m adminapi.Message, found bool, err error) {
+func FetchMessage(ctx context.Context, from Browser, queue, ref string) (m adminapi.Message, found bool, err error) {
 	priority, number, _ := strings.Cut(ref, "-")
 	sequence, err := strconv.ParseUint(number, 10, 64)
 	if err != nil || sequence == 0 {
@@ -85,7 +85,7 @@ func (s *Source) Pause(ctx context.Context, queue string, paused bool) error {
 	if paused {
 		verb = "pause "
 	}
-	s.noteMessages(err, verb+queue)
+	s.logQueueAction(err, verb+queue)
 	return err
 }
 
@@ -105,7 +105,7 @@ func (s *Source) Disconnect(ctx context.Context, client uint64, keepOut time.Dur
 		return err
 	}
 	err = c.Disconnect(ctx, client, keepOut)
-	s.noteMessages(err, fmt.Sprintf("disconnect client %d, and keep it out for %s", client, keepOut))
+	s.logQueueAction(err, fmt.Sprintf("disconnect client %d, and keep it out for %s", client, keepOut))
 	return err
 }
 
@@ -122,7 +122,7 @@ func (s *Source) Purge(ctx context.Context, queue string, refs []string) (admina
 	} else {
 		p, err = c.Remove(ctx, queue, refs, nil)
 	}
-	s.noteMessages(err, fmt.Sprintf("purge %s: %d messages", queue, p.Done))
+	s.logQueueAction(err, fmt.Sprintf("purge %s: %d messages", queue, p.Done))
 	return p, err
 }
 
@@ -134,7 +134,7 @@ func (s *Source) MoveMessages(ctx context.Context, queue string, m adminapi.Move
 	}
 	p, err := c.MoveMessages(ctx, queue, m, nil)
 	to := cmp.Or(m.To, "where they came from")
-	s.noteMessages(err, fmt.Sprintf("move %d messages of %s to %s", p.Done, queue, to))
+	s.logQueueAction(err, fmt.Sprintf("move %d messages of %s to %s", p.Done, queue, to))
 	return p, err
 }
 
@@ -147,7 +147,7 @@ func (s *Source) Schedules(ctx context.Context, l adminapi.ListSchedules) (admin
 	p, err := c.Schedules(ctx, l)
 	for i := range p.Schedules {
 		x := &p.Schedules[i]
-		clean(&x.ID, &x.Destination, &x.Cron, &x.Zone)
+		sanitizeStrings(&x.ID, &x.Destination, &x.Cron, &x.Zone)
 	}
 	return p, err
 }
@@ -159,16 +159,16 @@ func (s *Source) RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter)
 		return 0, err
 	}
 	n, err := c.RemoveSchedules(ctx, p)
-	s.noteMessages(err, fmt.Sprintf("remove %d scheduled messages", n))
+	s.logQueueAction(err, fmt.Sprintf("remove %d scheduled messages", n))
 	return n, err
 }
 
 // logQueueAction adds a queue operation and its error, if any, to the event list.
-func (s *Source) noteMessages(err error, text string) {
+func (s *Source) logQueueAction(err error, text string) {
 	if err != nil {
 		text = "failed: " + text + ": " + err.Error()
 	}
-	s.Note(KindConsole, "", "you: "+text)
+	s.AddEvent(KindConsole, "", "you: "+text)
 }
 
 // Trace sends a test message through a dedicated queue and reports the timing of each stage.
@@ -185,7 +185,7 @@ func (s *Source) Trace(ctx context.Context) (trace.Trace, error) {
 	if snap.Leader == "" || len(cfg.Stomp) == 0 {
 		return trace.Trace{}, errNoLeader
 	}
-	s.Note(KindConsole, "", "you: trace a message")
+	s.AddEvent(KindConsole, "", "you: trace a message")
 	t, err := trace.Run(ctx, cfg)
 	t.ID = component.Clean(t.ID)
 	return t, err

@@ -33,19 +33,19 @@ func effectOf(action string) fault.Effect {
 
 // canVote reports whether a node can take part in an election. While ZooKeeper is down, it reports
 // whether the node can take part in a replication quorum.
-func (s *Snapshot) votes(n *Node) bool {
-	if disk, own := s.view().Cluster.Members[n.ID], n.Status.Incarnation; disk != "" && own != "" && disk != own {
+func (s *Snapshot) canVote(n *Node) bool {
+	if disk, own := s.electionView().Cluster.Members[n.ID], n.Status.Incarnation; disk != "" && own != "" && disk != own {
 		return false // the node has a new disk that is not registered yet
 	}
-	return n.State.Alive() && (!s.ZooKeeperUp() || !s.away(n))
+	return n.State.Alive() && (!s.ZooKeeperUp() || !s.lostZooKeeper(n))
 }
 
 // VotersAfter returns the number of nodes that can vote after an action is applied to target.
-func (s *Snapshot) Remaining(action, target string) int {
+func (s *Snapshot) VotersAfter(action, target string) int {
 	have, stays := 0, !effectOf(action).TakesDown()
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if s.votes(n) && (n.ID != target || stays) {
+		if s.canVote(n) && (n.ID != target || stays) {
 			have++
 		}
 	}
@@ -69,7 +69,7 @@ func (s *Snapshot) Risk(action, target string) []string {
 	if n.State.Leads() {
 		out = append(out, fmt.Sprintf("%s is the LEADER. %d clients are connected.", n.ID, n.Status.Clients.Connections))
 	}
-	left, size := s.Remaining(action, target), s.Quorum.Size
+	left, size := s.VotersAfter(action, target), s.Quorum.Size
 	switch {
 	case !n.State.Alive():
 	case left < size:
@@ -107,7 +107,7 @@ func (s *Snapshot) zooKeeperRisk(lost *Process) []string {
 }
 
 // blackoutRisk describes the effect of a power loss on all nodes.
-func (s *Snapshot) allAtRisk() []string {
+func (s *Snapshot) blackoutRisk() []string {
 	clients := 0
 	if l := s.LeaderNode(); l != nil {
 		clients = l.Status.Clients.Connections
@@ -115,13 +115,13 @@ func (s *Snapshot) allAtRisk() []string {
 	return []string{
 		fmt.Sprintf("All %d nodes go off at the same time. %d clients are connected.", len(s.Nodes), clients),
 		"Then nobody leads: producers wait until a quorum of nodes was started again, and has elected the longest log.",
-		s.onPowerLoss(len(s.Nodes)),
+		s.powerLossRisk(len(s.Nodes)),
 	}
 }
 
 // powerLossRisk describes whether the sync policy preserves confirmed messages if the given number
 // of nodes lose power at once.
-func (s *Snapshot) onPowerLoss(nodes int) string {
+func (s *Snapshot) powerLossRisk(nodes int) string {
 	policy := s.syncPolicy()
 	quorum := s.Quorum.Size
 	switch {

@@ -14,15 +14,15 @@ import (
 	"baton/tui/tuitest"
 )
 
-func state(s *data.Snapshot) *data.Snapshot { s.Derive(); return s }
+func derived(s *data.Snapshot) *data.Snapshot { s.Derive(); return s }
 
 // A halted leader means that no leader serves. A halted follower degrades the cluster.
-func TestHalted(t *testing.T) {
+func TestHealthWithHaltedNode(t *testing.T) {
 	halt := &adminapi.Halt{Position: 7, Epoch: 2, Error: "type-99"}
 	s := tuitest.Healthy()
 	l := &s.Nodes[0].Status
 	l.State, l.Halt, l.Reason = adminapi.StateHalted, halt, halt.String()
-	state(s)
+	derived(s)
 	require.Equal(t, data.HealthNoLeader, s.Health)
 	require.Equal(t, "halted", s.Nodes[0].State.Detail())
 	checks := s.Checklist()
@@ -30,12 +30,12 @@ func TestHalted(t *testing.T) {
 
 	s = tuitest.Healthy()
 	s.Nodes[1].Status.Halt = halt
-	require.Equal(t, data.HealthDegraded, state(s).Health)
+	require.Equal(t, data.HealthDegraded, derived(s).Health)
 }
 
 func TestChecklist(t *testing.T) {
 	waits := func(s *data.Snapshot) string {
-		for _, c := range state(s).Checklist() {
+		for _, c := range derived(s).Checklist() {
 			if c.State == data.CheckWaiting {
 				return c.Name + ": " + c.Text
 			}
@@ -66,12 +66,12 @@ func TestChecklist(t *testing.T) {
 
 // A rejected non-member does not degrade a complete cluster, and the checklist shows why it was
 // rejected.
-func TestOutsider(t *testing.T) {
+func TestNonMemberDoesNotAffectHealth(t *testing.T) {
 	s := tuitest.Healthy()
 	n := s.Nodes[2]
 	n.ID, n.Status.Node, n.Status.Role, n.Status.Reason = "n4", "n4", adminapi.RoleRefused, "n4 is a stranger: the cluster has its 3 members (n1, n2, n3)"
 	s.Nodes = append(s.Nodes, n)
-	state(s)
+	derived(s)
 	require.Equal(t, data.HealthHealthy, s.Health)
 	checks := s.Checklist()
 	require.Equal(t, data.Check{Name: "n4", State: data.CheckUnknown, Text: n.Status.Reason}, checks[len(checks)-1])
@@ -79,40 +79,40 @@ func TestOutsider(t *testing.T) {
 }
 
 func TestForecast(t *testing.T) {
-	healthy := state(tuitest.Healthy())
+	healthy := derived(tuitest.Healthy())
 	f := healthy.Forecast(data.ActionKill, "n1")
 	require.Equal(t, []string{"n2", "n3"}, f.Candidates)
-	require.Equal(t, []any{2, false}, []any{f.Left, f.Bad})
+	require.Equal(t, []any{2, false}, []any{f.Remaining, f.Unavailable})
 	require.Contains(t, f.QuorumText, "one more loss stops the cluster")
 	require.Contains(t, f.StallText, "a tenth of a second")
-	require.Equal(t, "n1 stays the leader", healthy.Forecast(data.ActionKill, "n2").Who)
+	require.Equal(t, "n1 stays the leader", healthy.Forecast(data.ActionKill, "n2").Outcome)
 	require.Contains(t, healthy.Forecast(data.ActionPause, "n1").StallText, "election timeout")
 
 	heavy := tuitest.Healthy() // weight breaks the tie
 	heavy.Tree.Members[2].Weight = 5
-	require.Equal(t, []string{"n3", "n2"}, state(heavy).Forecast(data.ActionKill, "n1").Candidates)
+	require.Equal(t, []string{"n3", "n2"}, derived(heavy).Forecast(data.ActionKill, "n1").Candidates)
 	oldest := tuitest.Healthy() // ZooKeeper's first sequence number is 0
 	oldest.Tree.Members[2].Eid = "0000000000"
-	require.Equal(t, []string{"n3", "n2"}, state(oldest).Forecast(data.ActionKill, "n1").Candidates)
-	behind := state(tuitest.CatchingUp()) // a lagging follower cannot win
+	require.Equal(t, []string{"n3", "n2"}, derived(oldest).Forecast(data.ActionKill, "n1").Candidates)
+	behind := derived(tuitest.CatchingUp()) // a lagging follower cannot win
 	require.Equal(t, []string{"n2"}, behind.Forecast(data.ActionKill, "n1").Candidates)
 
-	story := state(tuitest.Story()) // n1 is already down, and kills were measured
+	story := derived(tuitest.Story()) // n1 is already down, and kills were measured
 	f = story.Forecast(data.ActionKill, "n2")
-	require.True(t, f.Bad)
-	require.Equal(t, []string{"nobody can lead: n1 is down", "start n1 or start n2"}, []string{f.Who, f.WayOut})
+	require.True(t, f.Unavailable)
+	require.Equal(t, []string{"nobody can lead: n1 is down", "start n1 or start n2"}, []string{f.Outcome, f.Recovery})
 	measured := tuitest.CatchingUp()
-	require.Contains(t, state(measured).Forecast(data.ActionKill, "n1").StallText, "usually wait 96 ms (1 run)")
-	require.Contains(t, state(measured).Forecast(data.ActionPause, "n1").StallText, "election timeout", "no pause was measured")
+	require.Contains(t, derived(measured).Forecast(data.ActionKill, "n1").StallText, "usually wait 96 ms (1 run)")
+	require.Contains(t, derived(measured).Forecast(data.ActionPause, "n1").StallText, "election timeout", "no pause was measured")
 	measured.Failovers[0].Cause = "kill n3, pause n1"
-	require.Zero(t, state(measured).Forecast(data.ActionKill, "n1").Runs, "a failover with two causes is not counted")
+	require.Zero(t, derived(measured).Forecast(data.ActionKill, "n1").Runs, "a failover with two causes is not counted")
 
-	away := state(tuitest.ZooKeeperDown())
-	require.Contains(t, away.Forecast(data.ActionKill, "n1").Who, "without ZooKeeper")
+	away := derived(tuitest.ZooKeeperDown())
+	require.Contains(t, away.Forecast(data.ActionKill, "n1").Outcome, "without ZooKeeper")
 }
 
 // Every menu verb has a command line and can be used in a fault plan.
-func TestVerbsAreFaultsOfPlans(t *testing.T) {
+func TestVerbsHaveCommandsAndFaultPlans(t *testing.T) {
 	seen := map[string]bool{}
 	demo, attached := data.CLI{Launched: true, Flags: "--base-port 7000"}, data.CLI{Flags: "--zk h:1"}
 	for _, v := range data.Verbs() {
@@ -138,7 +138,7 @@ func TestVerbsAreFaultsOfPlans(t *testing.T) {
 		require.NoError(t, err, v.Name)
 		require.Equal(t, []fault.Fault{f}, plan)
 		if v.Confirm {
-			require.NotEmpty(t, v.Warning(state(tuitest.Healthy()), v.Aim("n1")), "%s says nothing before it asks", v.Name)
+			require.NotEmpty(t, v.Warning(derived(tuitest.Healthy()), v.EffectiveTarget("n1")), "%s says nothing before it asks", v.Name)
 		}
 	}
 	v, _ := data.VerbByName(data.ActionTransfer)
@@ -147,23 +147,23 @@ func TestVerbsAreFaultsOfPlans(t *testing.T) {
 }
 
 // A verb that changes the load applies in any node state, and its note is its only warning.
-func TestVerbsOfTheLoad(t *testing.T) {
-	s := state(tuitest.Healthy())
+func TestLoadVerbsIgnoreNodeState(t *testing.T) {
+	s := derived(tuitest.Healthy())
 	s.Nodes[1].State = data.StatePaused
 	v := data.Verb{Verb: fault.Verb{Name: "faster", Scope: data.ScopeCluster, Needs: fault.NeedsNothing, Confirm: true, Note: "Twice as much is sent."}}
-	ok, why := v.Fits(s, data.Everything)
+	ok, why := v.Applicable(s, data.TargetAll)
 	require.True(t, ok, why)
-	require.Equal(t, []string{"Twice as much is sent."}, v.Warning(s, data.Everything))
+	require.Equal(t, []string{"Twice as much is sent."}, v.Warning(s, data.TargetAll))
 }
 
 // The warning for a power loss depends on the sync policy.
-func TestForecastOfPowerLoss(t *testing.T) {
+func TestPowerLossWarningDependsOnSyncPolicy(t *testing.T) {
 	say := func(verb, policy string) string {
-		s := state(tuitest.Healthy())
+		s := derived(tuitest.Healthy())
 		s.LeaderNode().Status.Sync = policy
 		v, ok := data.VerbByName(verb)
 		require.True(t, ok)
-		return strings.Join(v.Warning(s, v.Aim("n1")), " ")
+		return strings.Join(v.Warning(s, v.EffectiveTarget("n1")), " ")
 	}
 	require.Contains(t, say(data.ActionBlackout, "quorum_disk"), "nothing that was receipted is lost")
 	require.Contains(t, say(data.ActionBlackout, "quorum_mem"), "messages are lost that were receipted")
@@ -171,22 +171,22 @@ func TestForecastOfPowerLoss(t *testing.T) {
 	require.Contains(t, say(data.ActionPowerLoss, "quorum_mem"), "another node has it")
 	require.Contains(t, say(data.ActionPowerLoss, "local_mem"), "messages are lost that were receipted")
 
-	s := state(tuitest.Healthy())
+	s := derived(tuitest.Healthy())
 	all, _ := data.VerbByName(data.ActionStartAll)
-	ok, why := all.Fits(s, data.Everything)
+	ok, why := all.Applicable(s, data.TargetAll)
 	require.False(t, ok)
 	require.Equal(t, "no node is down", why)
 	blackout, _ := data.VerbByName(data.ActionBlackout)
-	ok, _ = blackout.Fits(s, data.Everything)
+	ok, _ = blackout.Applicable(s, data.TargetAll)
 	require.True(t, ok)
 	s.Nodes[1].State = data.StatePaused
-	ok, why = blackout.Fits(s, data.Everything)
+	ok, why = blackout.Applicable(s, data.TargetAll)
 	require.False(t, ok)
 	require.Equal(t, "n2 is paused: continue it first", why)
 }
 
-func TestAskServer(t *testing.T) {
-	answer := func(text string) (data.Server, error) {
+func TestQueryZKServer(t *testing.T) {
+	answer := func(text string) (data.ZKServer, error) {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
 		defer ln.Close()
@@ -200,7 +200,7 @@ func TestAskServer(t *testing.T) {
 			_, _ = c.Write([]byte(text))
 			c.Close()
 		}()
-		return data.AskServer(t.Context(), ln.Addr().String(), time.Minute)
+		return data.QueryZKServer(t.Context(), ln.Addr().String(), time.Minute)
 	}
 	s, err := answer("Zookeeper version: 3.8.0-1, built on x\nLatency min/avg/max: 0/0.35/9\nReceived: 6\nConnections: 4\nOutstanding: 1\nZxid: 0x100000002\nMode: follower\x1b[2J\nNode count: 12\n")
 	require.NoError(t, err)
@@ -212,7 +212,7 @@ func TestAskServer(t *testing.T) {
 }
 
 func TestEpochsAndBallots(t *testing.T) {
-	s := state(tuitest.Story())
+	s := derived(tuitest.Story())
 	e := s.Epochs()
 	require.Len(t, e, 2)
 	require.Equal(t, []any{uint64(8), "n2", true, 66 * time.Millisecond}, []any{e[0].Number, e[0].Leader, e[0].To.IsZero(), e[0].Gap})
@@ -220,5 +220,5 @@ func TestEpochsAndBallots(t *testing.T) {
 	b, rule := data.Ballots(s.Events, 8)
 	require.Len(t, b, 2)
 	require.True(t, b[0].Won)
-	require.Equal(t, "highest position", data.Rule(rule))
+	require.Equal(t, "highest position", data.ElectionRule(rule))
 }

@@ -8,27 +8,27 @@ import (
 
 // ConsoleUsage is the resource usage of the console process. In a demo, that process also runs the
 // load generator and the network proxies.
-type Self struct {
+type ConsoleUsage struct {
 	Goroutines int
 	HeapBytes  uint64 // heap objects, including garbage not yet collected
 	TotalBytes uint64 // memory obtained from the OS and not released
 }
 
 // usageInterval is the sampling interval for ConsoleUsage.
-const selfEvery = 5 * time.Second
+const usageInterval = 5 * time.Second
 
 // consoleUsage returns the cached resource usage, and refreshes it every usageInterval.
-func (s *Source) self(now time.Time) Self {
+func (s *Source) consoleUsage(now time.Time) ConsoleUsage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.looked.IsZero() || now.Sub(s.mu.looked) >= selfEvery {
-		s.mu.self, s.mu.looked = ownUse(), now
+	if s.mu.looked.IsZero() || now.Sub(s.mu.looked) >= usageInterval {
+		s.mu.self, s.mu.looked = readUsage(), now
 	}
 	return s.mu.self
 }
 
 // readUsage reads the Go runtime metrics. It does not stop the world.
-func ownUse() Self {
+func readUsage() ConsoleUsage {
 	sample := []metrics.Sample{
 		{Name: "/memory/classes/heap/objects:bytes"},
 		{Name: "/memory/classes/total:bytes"},
@@ -41,5 +41,5 @@ func ownUse() Self {
 		}
 		return sample[i].Value.Uint64()
 	}
-	return Self{Goroutines: runtime.NumGoroutine(), HeapBytes: value(0), TotalBytes: value(1) - min(value(1), value(2))}
+	return ConsoleUsage{Goroutines: runtime.NumGoroutine(), HeapBytes: value(0), TotalBytes: value(1) - min(value(1), value(2))}
 }

@@ -15,12 +15,12 @@ import (
 
 // zkServerInterval is the polling interval for ZooKeeper servers. It is long because each request
 // opens a connection.
-const serversEvery = 2 * time.Second
+const zkServerInterval = 2 * time.Second
 
 // runZKServer polls the status of one ZooKeeper server until ctx is done.
-func (s *Source) runServers(ctx context.Context, address string) {
-	every(ctx, serversEvery, func() {
-		got, err := AskServer(ctx, address, s.cfg.Timeout)
+func (s *Source) runZKServer(ctx context.Context, address string) {
+	runEvery(ctx, zkServerInterval, func() {
+		got, err := QueryZKServer(ctx, address, s.cfg.Timeout)
 		if ctx.Err() != nil {
 			return
 		}
@@ -43,25 +43,25 @@ func (s *Source) runServers(ctx context.Context, address string) {
 }
 
 // errSrvrDisabled is returned if a ZooKeeper server's response to srvr contains no status.
-var errSilent = errors.New("it does not answer srvr: allow it with 4lw.commands.whitelist=srvr")
+var errSrvrDisabled = errors.New("it does not answer srvr: allow it with 4lw.commands.whitelist=srvr")
 
 // QueryZKServer returns the status of a ZooKeeper server. It uses the four-letter command srvr,
 // which is enabled by default.
-func AskServer(ctx context.Context, address string, timeout time.Duration) (Server, error) {
+func QueryZKServer(ctx context.Context, address string, timeout time.Duration) (ZKServer, error) {
 	begun := time.Now()
 	answer, err := fourletter.Send(ctx, address, "srvr", timeout)
 	if err != nil {
-		return Server{}, fmt.Errorf("ask ZooKeeper server %s: %w", address, err)
+		return ZKServer{}, fmt.Errorf("ask ZooKeeper server %s: %w", address, err)
 	}
 	out, err := parseSrvr(answer)
 	if err != nil {
-		return Server{}, fmt.Errorf("ask ZooKeeper server %s: %w", address, err)
+		return ZKServer{}, fmt.Errorf("ask ZooKeeper server %s: %w", address, err)
 	}
 	out.Address, out.Took = address, time.Since(begun)
 	return out, nil
 }
 
-func parseSrvr(answer string) (out Server, err error) {
+func parseSrvr(answer string) (out ZKServer, err error) {
 	for line := range strings.Lines(answer) {
 		key, value, ok := strings.Cut(component.Clean(strings.TrimSpace(line)), ": ")
 		if !ok {
@@ -90,7 +90,7 @@ func parseSrvr(answer string) (out Server, err error) {
 		}
 	}
 	if out.Mode == "" {
-		return out, errSilent
+		return out, errSrvrDisabled
 	}
 	return out, nil
 }

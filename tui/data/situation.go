@@ -18,7 +18,7 @@ func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys
 
 // situation converts the snapshot to the input of the election simulator.
 func (s *Snapshot) situation() forecast.Situation {
-	v := s.view()
+	v := s.electionView()
 	sit := forecast.Situation{ZooKeeper: s.ZooKeeperUp(), Exists: v.Exists, Cluster: v.Cluster, Cut: map[forecast.Route]bool{}}
 	var err error
 	if sit.Policy, err = quorum.Parse(s.syncPolicy()); err != nil {
@@ -27,9 +27,9 @@ func (s *Snapshot) situation() forecast.Situation {
 	leader := s.LeaderNode()
 	sit.Busy = leader != nil && leader.ByteRate > 0
 	for i := range s.Nodes {
-		sit.Nodes = append(sit.Nodes, s.candidate(&s.Nodes[i], v, leader))
+		sit.Nodes = append(sit.Nodes, s.forecastNode(&s.Nodes[i], v, leader))
 	}
-	level(sit.Nodes)
+	normalizePositions(sit.Nodes)
 	for _, l := range s.Links {
 		if l.Kind == LinkReplication && l.Cut {
 			sit.Cut[forecast.Route{From: l.From, To: l.To}] = true
@@ -45,7 +45,7 @@ func (s *Snapshot) situation() forecast.Situation {
 
 // normalizePositions replaces log positions with their ranks. Elections depend only on the order of
 // positions, and ranks keep the forecast cache key stable on a busy cluster.
-func level(nodes []forecast.Node) {
+func normalizePositions(nodes []forecast.Node) {
 	var ends []record.Position
 	for _, n := range nodes {
 		if ends = append(ends, n.End); n.Loss != (record.Loss{}) {
@@ -69,10 +69,10 @@ func level(nodes []forecast.Node) {
 
 // forecastNode converts a node to the input of the election simulator. An unreachable node keeps
 // its last reported log position. A node that never responded is assumed to be up to date.
-func (s *Snapshot) candidate(n *Node, v election.View, leader *Node) forecast.Node {
+func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast.Node {
 	st := &n.Status
 	f := forecast.Node{ID: n.ID, Incarnation: st.Incarnation, Replicas: cmp.Or(st.Quorum.Replicas, v.Cluster.Replicas), LastEpoch: record.Epoch(st.Epoch),
-		End: record.Position(min(st.Positions.Flush, st.Positions.Append)), Sealed: record.Epoch(st.Sealed), Down: !n.State.takesPart(), ZooKeeperUnreachable: s.away(n), Halted: st.Halt != nil}
+		End: record.Position(min(st.Positions.Flush, st.Positions.Append)), Sealed: record.Epoch(st.Sealed), Down: !n.State.isRunning(), ZooKeeperUnreachable: s.lostZooKeeper(n), Halted: st.Halt != nil}
 	for _, m := range v.Members {
 		if m.Node == n.ID && m.Sequence+1 >= f.Sequence { // ZooKeeper counts from 0; the simulator uses 0 for none
 			f.Sequence, f.Weight, f.LastEpoch, f.Loss = m.Sequence+1, m.Weight, max(m.LastEpoch, 0), m.Loss
@@ -104,7 +104,7 @@ func (s *Snapshot) candidate(n *Node, v election.View, leader *Node) forecast.No
 
 // electionView returns the election state in ZooKeeper. If the tree has no View, it builds one from
 // the other fields of the snapshot.
-func (s *Snapshot) view() election.View {
+func (s *Snapshot) electionView() election.View {
 	t := &s.Tree
 	if t.View.Exists {
 		return t.View
@@ -128,7 +128,7 @@ func (s *Snapshot) view() election.View {
 }
 
 // lostZooKeeper reports whether a node is disconnected from ZooKeeper.
-func (s *Snapshot) away(n *Node) bool {
+func (s *Snapshot) lostZooKeeper(n *Node) bool {
 	cut, links := 0, 0
 	for _, l := range s.Links {
 		if l.Kind == LinkZooKeeper && l.From == n.ID {
@@ -142,7 +142,7 @@ func (s *Snapshot) away(n *Node) bool {
 }
 
 // situationAfter returns the simulator input with an action applied to target.
-func (s *Snapshot) after(action, target string) forecast.Situation {
+func (s *Snapshot) situationAfter(action, target string) forecast.Situation {
 	sit, effect := s.situation(), effectOf(action)
 	switch {
 	case action == ActionCutZooKeeper, action == ActionCut:

@@ -77,20 +77,20 @@ var situations = []struct {
 }
 
 // Each forecast must match the simulated cluster, and each recovery option must restore a leader.
-func TestForecastsComeTrue(t *testing.T) {
+func TestForecastsMatchSimulatedCluster(t *testing.T) {
 	for _, c := range situations {
 		t.Run(strings.ReplaceAll(c.script, " ", "_"), func(t *testing.T) {
-			scene, last := play(c.replicas, c.script)
+			scene, last := runScript(c.replicas, c.script)
 			verb, target, _ := strings.Cut(last, " ")
-			s := seen(scene, strings.Contains(c.script, "busy"))
-			f := s.Prospect()
+			s := snapshotOf(scene, strings.Contains(c.script, "busy"))
+			f := s.CurrentForecast()
 			if verb != "" {
 				f = s.Forecast(verb, target)
 				scene.Do(last)
 			}
-			text := f.Who
-			if f.WayOut != "" {
-				text += "; " + f.WayOut
+			text := f.Outcome
+			if f.Recovery != "" {
+				text += "; " + f.Recovery
 			}
 			scene.Run(40 * time.Second)
 			leader, epoch := scene.Serves()
@@ -98,14 +98,14 @@ func TestForecastsComeTrue(t *testing.T) {
 			if len(f.Candidates) == 0 {
 				require.Empty(t, leader)
 				if strings.Contains(text, "has no vote yet") {
-					require.False(t, seen(scene, false).Quorum.OK, "a new disk is counted")
+					require.False(t, snapshotOf(scene, false).Quorum.OK, "a new disk is counted")
 				}
 			} else {
 				require.Contains(t, f.Candidates, leader)
 			}
 			require.Equal(t, c.want, text)
-			for _, way := range ways(f.WayOut) {
-				again, _ := play(c.replicas, c.script)
+			for _, way := range parseRecovery(f.Recovery) {
+				again, _ := runScript(c.replicas, c.script)
 				if verb != "" {
 					again.Do(last)
 				}
@@ -122,7 +122,7 @@ func TestForecastsComeTrue(t *testing.T) {
 }
 
 // parseRecovery parses the recovery text of a forecast into the commands of each option.
-func ways(text string) (out [][]string) {
+func parseRecovery(text string) (out [][]string) {
 	if verb, rest, ok := strings.Cut(text, " any 2 of "); ok {
 		names := strings.Split(rest, ", ")
 		return [][]string{{verb + " " + names[0], verb + " " + names[1]}, {verb + " " + names[1], verb + " " + names[2]}}
@@ -152,7 +152,7 @@ func ways(text string) (out [][]string) {
 
 // runScript runs a script. If the last step is a command, it returns that step instead of running
 // it.
-func play(replicas int, script string) (*sim.Scene, string) {
+func runScript(replicas int, script string) (*sim.Scene, string) {
 	scene := sim.NewScene(sim.Config{Seed: 1, Replicas: replicas, Policy: quorum.Default})
 	steps := strings.Split(script, ", ")
 	for i, step := range steps {
@@ -168,7 +168,7 @@ func play(replicas int, script string) (*sim.Scene, string) {
 }
 
 // snapshotOf returns the snapshot that a console would collect from a simulated cluster.
-func seen(c *sim.Scene, busy bool) *data.Snapshot {
+func snapshotOf(c *sim.Scene, busy bool) *data.Snapshot {
 	now := time.Unix(1000, 0)
 	v := c.ZooKeeper()
 	s := &data.Snapshot{At: now, Launched: true, Tree: data.Tree{At: now, Path: "/b", View: v, Replicas: v.Cluster.Replicas, Epoch: uint64(v.Cluster.Epoch),
@@ -186,7 +186,7 @@ func seen(c *sim.Scene, busy bool) *data.Snapshot {
 	}
 	for _, a := range c.Actors() {
 		p := data.Process{Name: a.ID, Kind: "node", State: data.ProcessRunning}
-		n := data.Node{ID: a.ID, Admin: a.ID + ":1", Fresh: data.Fresh, SeenAt: now, ByteRate: -1, Status: status(a, v.Cluster.Members[a.ID], uint64(v.Cluster.Epoch))}
+		n := data.Node{ID: a.ID, Admin: a.ID + ":1", Fresh: data.Fresh, SeenAt: now, ByteRate: -1, Status: statusOf(a, v.Cluster.Members[a.ID], uint64(v.Cluster.Epoch))}
 		switch {
 		case !a.Up:
 			p.State, n.Fresh = data.ProcessExited, data.Unknown
@@ -210,7 +210,7 @@ func seen(c *sim.Scene, busy bool) *data.Snapshot {
 }
 
 // statusOf returns the status that a simulated node would report.
-func status(a sim.Actor, registered string, epoch uint64) adminapi.Status {
+func statusOf(a sim.Actor, registered string, epoch uint64) adminapi.Status {
 	self, end := a.Self, uint64(a.End)
 	st := adminapi.Status{Node: a.ID, Incarnation: self.Incarnation, Role: adminapi.RoleElecting, State: adminapi.StateWaiting, Epoch: epoch, Sealed: uint64(self.Sealed),
 		Sync: "quorum_disk", Positions: adminapi.Positions{Append: end, Flush: end, Commit: end}, ZooKeeper: adminapi.ZooKeeper{Path: "/b", Connected: a.Connected},
@@ -243,11 +243,11 @@ func BenchmarkForecast(b *testing.B) {
 		replicas int
 		script   string
 	}{{"leader", 3, "busy, 1s"}, {"nobody", 3, "cut n1, 8s"}, {"seven", 7, "busy, 1s"}, {"five of seven down", 7, "kill n1, kill n2, kill n3, kill n4, kill n5, 8s"}} {
-		scene, _ := play(c.replicas, c.script)
+		scene, _ := runScript(c.replicas, c.script)
 		b.Run(c.name, func(b *testing.B) {
 			for b.Loop() {
 				b.StopTimer()
-				s := seen(scene, strings.HasPrefix(c.script, "busy")) // a new snapshot has an empty cache
+				s := snapshotOf(scene, strings.HasPrefix(c.script, "busy")) // a new snapshot has an empty cache
 				b.StartTimer()
 				s.Forecast(data.ActionKill, s.Leader)
 			}

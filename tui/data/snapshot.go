@@ -21,45 +21,45 @@ type Snapshot struct {
 	Seq     uint64    // increases by one with each snapshot
 	Cluster string
 
-	Nodes     []Node // sorted by ID
-	Tree      Tree
-	Queues    []QueueRow // sorted by name, as last reported by a leader
-	QueuesOf  string     // ID of the node that reported Queues
-	QueuesAt  time.Time  // time at which Queues was reported; zero if never
-	Events    []adminapi.Event
-	EventsAll uint64 // number of events received; Events holds only the newest
-	Failovers []failover.Run
-	Ledger    Ledger
-	Processes []Process // empty for an attached cluster
-	Launched  bool
+	Nodes       []Node // sorted by ID
+	Tree        Tree
+	Queues      []QueueRow // sorted by name, as last reported by a leader
+	QueuesFrom  string     // ID of the node that reported Queues
+	QueuesAt    time.Time  // time at which Queues was reported; zero if never
+	Events      []adminapi.Event
+	EventsTotal uint64 // number of events received; Events holds only the newest
+	Failovers   []failover.Run
+	Ledger      Ledger
+	Processes   []Process // empty for an attached cluster
+	Launched    bool
 
-	Servers []Server // ZooKeeper servers; empty if they are not polled
-	Links   []Link   // proxied links; empty for an attached cluster
-	Logs    []LogLine
-	LogsAll uint64  // number of log lines seen; Logs holds only the newest
-	Player  *Player // nil unless a recording is being played
-	Lesson  *Lesson // nil unless a lesson is running
-	Served  *Served // nil unless the console is shared over SSH
-	Chains  Chains
-	Self    Self // resource usage of the console process
+	Servers   []ZKServer // ZooKeeper servers; empty if they are not polled
+	Links     []Link     // proxied links; empty for an attached cluster
+	Logs      []LogLine
+	LogsTotal uint64          // number of log lines seen; Logs holds only the newest
+	Playback  *PlaybackStatus // nil unless a recording is being played
+	Lesson    *Lesson         // nil unless a lesson is running
+	SSH       *SSHInfo        // nil unless the console is shared over SSH
+	Chains    Chains
+	Usage     ConsoleUsage // resource usage of the console process
 
 	InRate  []float64 // enqueued messages per second, newest last; NaN if unknown
 	OutRate []float64
 
-	plays *plays // may be nil
+	forecasts *forecastCache // may be nil
 
 	// Derive sets the following fields.
-	Leader      string // ID of the leader of the newest epoch; "" if none
-	Epoch       uint64
-	Health      Health
-	Trouble     string          // problems of a cluster that has a leader; "" if none
-	Quorum      adminapi.Quorum // reported by the leader, or else counted by the console
-	QuorumKnown bool            // Quorum was reported by the leader
-	QueuesStale bool            // Queues does not come from a responsive current leader
+	Leader         string // ID of the leader of the newest epoch; "" if none
+	Epoch          uint64
+	Health         Health
+	DegradedReason string          // problems of a cluster that has a leader; "" if none
+	Quorum         adminapi.Quorum // reported by the leader, or else counted by the console
+	QuorumKnown    bool            // Quorum was reported by the leader
+	QueuesStale    bool            // Queues does not come from a responsive current leader
 }
 
 // SSHInfo describes how viewers connect to a console that is shared over SSH.
-type Served struct {
+type SSHInfo struct {
 	Command     string // ssh command line for viewers
 	Fingerprint string // SHA-256 fingerprint of the host key
 	Viewers     int
@@ -94,14 +94,14 @@ type Node struct {
 	Lag      []float64 // replication lag in bytes, newest last; NaN if unknown
 
 	// Derive sets the following fields.
-	State      State
-	Follower   *adminapi.Follower // the leader's view of this node; nil if unavailable
-	Process    *Process
-	Member     *Member
-	Zombie     bool // the node claims to lead an outdated epoch
-	NoSession  bool // ZooKeeper is up, but this node is disconnected from it
-	LagBytes   float64
-	LagSeconds float64 // LagSeconds and LagBytes are NaN if unknown
+	State       State
+	Follower    *adminapi.Follower // the leader's view of this node; nil if unavailable
+	Process     *Process
+	Member      *Member
+	StaleLeader bool // the node claims to lead an outdated epoch
+	NoSession   bool // ZooKeeper is up, but this node is disconnected from it
+	LagBytes    float64
+	LagSeconds  float64 // LagSeconds and LagBytes are NaN if unknown
 }
 
 // QueueRow is a queue with its message rates and depth trend. Rates are in messages per second, or

@@ -136,23 +136,23 @@ const pollersMax = 64
 
 // Source polls a cluster and publishes snapshots. It is safe for concurrent use.
 type Source struct {
-	cfg   Config
-	wake  chan struct{} // requests an early publication
-	plays plays
+	cfg       Config
+	wake      chan struct{} // requests an early publication
+	forecasts forecastCache
 
 	mu struct {
 		sync.Mutex
 		pollers map[string]*poller // keyed by admin address
 		tree    Tree
 		events  eventLog
-		runs    runLog // used only for attached clusters
-		logs    logBook
-		servers []Server
+		runs    failoverLog // used only for attached clusters
+		logs    logBuffer
+		servers []ZKServer
 		queues  queueLog
 		seq     uint64
 		rates   struct{ in, out series }
 		sampled time.Time
-		self    Self
+		self    ConsoleUsage
 		looked  time.Time // time of the last usage sample
 	}
 	running sync.WaitGroup
@@ -166,9 +166,9 @@ func New(cfg Config) (*Source, error) {
 	s := &Source{cfg: cfg.withDefaults(), wake: make(chan struct{}, 1)}
 	s.mu.pollers = map[string]*poller{}
 	s.mu.events.limit = s.cfg.EventsMax
-	s.mu.logs.seen, s.mu.logs.lost = map[string]uint64{}, map[string]uint64{}
+	s.mu.logs.seen, s.mu.logs.dropped = map[string]uint64{}, map[string]uint64{}
 	for _, a := range s.cfg.ZKServers {
-		s.mu.servers = append(s.mu.servers, Server{Address: component.Clean(a)})
+		s.mu.servers = append(s.mu.servers, ZKServer{Address: component.Clean(a)})
 	}
 	return s, nil
 }
@@ -189,11 +189,11 @@ func (s *Source) Run(ctx context.Context, publish func(*Snapshot)) error {
 		s.running.Go(func() { s.runTree(ctx) })
 	}
 	for _, a := range s.cfg.ZKServers {
-		s.running.Go(func() { s.runServers(ctx, a) })
+		s.running.Go(func() { s.runZKServer(ctx, a) })
 	}
 	if s.cfg.Local != nil {
-		s.running.Go(func() { s.runLogs(ctx) })
-		s.running.Go(func() { s.runWatched(ctx) })
+		s.running.Go(func() { s.runLocalLogs(ctx) })
+		s.running.Go(func() { s.runLocalEvents(ctx) })
 	} else {
 		s.running.Go(func() { s.runRemoteLogs(ctx) })
 	}
@@ -226,7 +226,7 @@ func (s *Source) runPublish(ctx context.Context, publish func(*Snapshot)) {
 	}
 }
 
-func (s *Source) poke() {
+func (s *Source) requestPublish() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -234,7 +234,7 @@ func (s *Source) poke() {
 }
 
 // runEvery calls do immediately and then at interval d until ctx is done.
-func every(ctx context.Context, d time.Duration, do func()) {
+func runEvery(ctx context.Context, d time.Duration, do func()) {
 	tick := time.NewTicker(d)
 	defer tick.Stop()
 	for {
@@ -258,7 +258,7 @@ func (s *Source) addNode(ctx context.Context, e Endpoint) {
 	s.mu.pollers[e.Admin] = p
 	s.running.Go(func() { p.runStatus(ctx) })
 	if s.cfg.Local == nil {
-		s.running.Go(func() { p.client.WatchEvents(ctx, s.cfg.Refresh, p.stream, s.tookEvent) })
+		s.running.Go(func() { p.client.WatchEvents(ctx, s.cfg.Refresh, p.reconnect, s.recordEvent) })
 	}
 }
 
@@ -286,11 +286,11 @@ func (s *Source) readTree(ctx context.Context) {
 	}
 	if err != nil {
 		s.mu.Lock()
-		s.mu.tree.Error = Cause(component.Clean(err.Error()))
+		s.mu.tree.Error = CauseFirst(component.Clean(err.Error()))
 		s.mu.Unlock()
 		return
 	}
-	t = Cleaned(t)
+	t = Sanitized(t)
 	if t.At.IsZero() {
 		t.At = s.cfg.Now()
 	}
@@ -303,6 +303,6 @@ func (s *Source) readTree(ctx context.Context) {
 }
 
 // AddEvent adds an event that originates in the console to the event list.
-func (s *Source) Note(kind, node, text string) {
-	s.addNote(adminapi.Event{At: s.cfg.Now(), Node: component.Clean(node), Kind: kind, Text: component.Clean(text)})
+func (s *Source) AddEvent(kind, node, text string) {
+	s.appendEvent(adminapi.Event{At: s.cfg.Now(), Node: component.Clean(node), Kind: kind, Text: component.Clean(text)})
 }

@@ -107,7 +107,7 @@ func (n *fakeNode) set(f func(*fakeNode)) {
 
 func (n *fakeNode) address() string { return strings.TrimPrefix(n.URL, "http://") }
 
-func (n *fakeNode) tell(kind, text string, epoch uint64) {
+func (n *fakeNode) emit(kind, text string, epoch uint64) {
 	n.set(func(n *fakeNode) {
 		n.events = append(n.events, adminapi.Event{Seq: uint64(len(n.events) + 1), At: time.Now(), Node: n.status.Node, Kind: kind, Epoch: epoch, Text: text})
 	})
@@ -156,7 +156,7 @@ func watch(t *testing.T, cfg data.Config) (*data.Source, func(what string, ok fu
 	}
 }
 
-func three(t *testing.T) (ns [3]*fakeNode, cfg data.Config) {
+func threeNodes(t *testing.T) (ns [3]*fakeNode, cfg data.Config) {
 	for i := range ns {
 		role := adminapi.RoleFollower
 		if i == 0 {
@@ -181,8 +181,8 @@ func allFresh(s *data.Snapshot) bool {
 	return len(s.Nodes) == 3 && s.Leader == "n1" && !s.QueuesStale
 }
 
-func TestSourceShowsACluster(t *testing.T) {
-	ns, cfg := three(t)
+func TestSourceCollectsClusterState(t *testing.T) {
+	ns, cfg := threeNodes(t)
 	_, wait := watch(t, cfg)
 	s := wait("healthy", func(s *data.Snapshot) bool { return allFresh(s) && s.Health == data.HealthHealthy })
 	require.Equal(t, "evil", s.Queues[0].Name, "text of the outside is cleaned")
@@ -203,8 +203,8 @@ func TestSourceShowsACluster(t *testing.T) {
 	wait("a rate", func(s *data.Snapshot) bool { return s.Queues[0].InRate > 100 && s.Queues[0].InRate < 3000 })
 }
 
-func TestHangingNodeBecomesStaleThenUnknownAndComesBack(t *testing.T) {
-	ns, cfg := three(t)
+func TestFreshnessOfUnresponsiveNode(t *testing.T) {
+	ns, cfg := threeNodes(t)
 	_, wait := watch(t, cfg)
 	wait("fresh", allFresh)
 	ns[2].set(func(n *fakeNode) { n.hang = true })
@@ -219,8 +219,8 @@ func TestHangingNodeBecomesStaleThenUnknownAndComesBack(t *testing.T) {
 	wait("fresh again", allFresh)
 }
 
-func TestQueuesOfALeaderThatIsGoneAreStale(t *testing.T) {
-	ns, cfg := three(t)
+func TestQueuesAreStaleAfterLeaderLoss(t *testing.T) {
+	ns, cfg := threeNodes(t)
 	cfg.Tree = func(context.Context) (data.Tree, error) {
 		return data.Tree{Path: "/b", Registered: []string{"n1"}}, nil
 	}
@@ -234,35 +234,37 @@ func TestQueuesOfALeaderThatIsGoneAreStale(t *testing.T) {
 	require.Empty(t, s.Leader)
 }
 
-func TestZombieLeaderIsNotTheLeader(t *testing.T) {
-	ns, cfg := three(t)
+func TestStaleLeaderIsNotReportedAsLeader(t *testing.T) {
+	ns, cfg := threeNodes(t)
 	_, wait := watch(t, cfg)
 	wait("fresh", allFresh)
 	ns[1].set(func(n *fakeNode) {
 		n.status.Role, n.status.State, n.status.Epoch = adminapi.RoleLeader, adminapi.StateServing, 8
 		n.queues = []adminapi.Queue{{Name: "new"}}
 	})
-	s := wait("n2 leads and its queues are shown", func(s *data.Snapshot) bool { return s.Leader == "n2" && s.QueuesOf == "n2" && s.NodeByID("n1").Zombie })
+	s := wait("n2 leads and its queues are shown", func(s *data.Snapshot) bool {
+		return s.Leader == "n2" && s.QueuesFrom == "n2" && s.NodeByID("n1").StaleLeader
+	})
 	require.Equal(t, "new", s.Queues[0].Name)
 }
 
-func TestEventsReconnectWithoutLossOrRepeat(t *testing.T) {
+func TestEventStreamReconnectsWithoutLossOrDuplicates(t *testing.T) {
 	n := newNode(t, "n1", adminapi.RoleLeader, 7)
 	_, wait := watch(t, data.Config{Nodes: []data.Endpoint{{ID: "n1", Admin: n.address()}}})
-	n.tell(adminapi.KindServing, "one", 7)
-	n.tell(adminapi.KindFirstReceipt, "two", 7)
+	n.emit(adminapi.KindServing, "one", 7)
+	n.emit(adminapi.KindFirstReceipt, "two", 7)
 	wait("two events", func(s *data.Snapshot) bool { return len(s.Events) == 2 })
 	n.CloseClientConnections()
-	n.tell(adminapi.KindSuspected, "three", 7)
+	n.emit(adminapi.KindSuspected, "three", 7)
 	s := wait("three events", func(s *data.Snapshot) bool { return len(s.Events) >= 3 })
 	require.Len(t, s.Events, 3)
-	require.EqualValues(t, 3, s.EventsAll)
+	require.EqualValues(t, 3, s.EventsTotal)
 	require.Len(t, s.Failovers, 1, "the own tracker times it")
 	require.Equal(t, "n1", s.Failovers[0].LeaderBefore)
 
 	// Restart the process. Its sequence numbers start again, so the console must reset its cursor.
 	n.set(func(n *fakeNode) { n.status.PID, n.events = 2, nil })
-	n.tell(adminapi.KindStarted, "again", 0)
+	n.emit(adminapi.KindStarted, "again", 0)
 	s = wait("events of the new process", func(s *data.Snapshot) bool { return len(s.Events) == 4 })
 	require.Equal(t, "again", s.Events[3].Text)
 }
@@ -271,11 +273,11 @@ func TestEventsAreMergedByTimeAndBounded(t *testing.T) {
 	a, b := newNode(t, "n1", adminapi.RoleLeader, 1), newNode(t, "n2", adminapi.RoleFollower, 1)
 	for i := range 40 {
 		for _, n := range []*fakeNode{a, b} {
-			n.tell(adminapi.KindInSync, strconv.Itoa(i), 1)
+			n.emit(adminapi.KindInSync, strconv.Itoa(i), 1)
 		}
 	}
 	_, wait := watch(t, data.Config{EventsMax: 30, Nodes: []data.Endpoint{{Admin: a.address()}, {Admin: b.address()}}})
-	s := wait("all events", func(s *data.Snapshot) bool { return s.EventsAll == 80 })
+	s := wait("all events", func(s *data.Snapshot) bool { return s.EventsTotal == 80 })
 	require.Len(t, s.Events, 30)
 	for i := 1; i < len(s.Events); i++ {
 		require.False(t, s.Events[i].At.Before(s.Events[i-1].At))
@@ -283,7 +285,7 @@ func TestEventsAreMergedByTimeAndBounded(t *testing.T) {
 	require.Equal(t, "39", s.Events[29].Text, "the newest are kept")
 }
 
-func TestTreeFindsNodesAndFailsApart(t *testing.T) {
+func TestTreeDiscoversNodesAndFailsIndependently(t *testing.T) {
 	n := newNode(t, "n1", adminapi.RoleLeader, 7)
 	var mu sync.Mutex
 	var broken error
@@ -306,36 +308,36 @@ func TestTreeFindsNodesAndFailsApart(t *testing.T) {
 }
 
 // fakeLocal is a fake launched cluster.
-type local struct {
+type fakeLocal struct {
 	mu  sync.Mutex
 	did []string
 	ps  []data.Process
 }
 
-func (l *local) Processes() []data.Process {
+func (l *fakeLocal) Processes() []data.Process {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return append([]data.Process(nil), l.ps...)
 }
-func (l *local) Do(_ context.Context, action, node string) error {
+func (l *fakeLocal) Do(_ context.Context, action, node string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.did = append(l.did, action+" "+node)
 	return nil
 }
-func (l *local) Ledger() data.Ledger              { return data.Ledger{OK: true, Sent: 5} }
-func (l *local) Failovers() []failover.Run        { return []failover.Run{{ID: 3}} }
-func (l *local) Supports(a string) (bool, string) { return a != data.ActionCut, "no proxies" }
-func (l *local) Links() []data.Link               { return nil }
+func (l *fakeLocal) Ledger() data.Ledger              { return data.Ledger{OK: true, Sent: 5} }
+func (l *fakeLocal) Failovers() []failover.Run        { return []failover.Run{{ID: 3}} }
+func (l *fakeLocal) Supports(a string) (bool, string) { return a != data.ActionCut, "no proxies" }
+func (l *fakeLocal) Links() []data.Link               { return nil }
 
-func (l *local) ProcessLogs(string, uint64) ([]data.LogLine, uint64) { return nil, 0 }
+func (l *fakeLocal) ProcessLogs(string, uint64) ([]data.LogLine, uint64) { return nil, 0 }
 
-func (l *local) Status(ctx context.Context, admin string) (adminapi.Status, error) {
+func (l *fakeLocal) Status(ctx context.Context, admin string) (adminapi.Status, error) {
 	return (&adminapi.Client{Address: admin}).Status(ctx)
 }
 
 // Events returns the recorded actions, as a launched cluster does.
-func (l *local) Events(after uint64) (out []adminapi.Event, last uint64) {
+func (l *fakeLocal) Events(after uint64) (out []adminapi.Event, last uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, did := range l.did[after:] {
@@ -345,8 +347,8 @@ func (l *local) Events(after uint64) (out []adminapi.Event, last uint64) {
 }
 
 func TestLocalCluster(t *testing.T) {
-	ns, cfg := three(t)
-	l := &local{ps: []data.Process{{Name: "n3", Kind: "node", State: data.ProcessPaused}}}
+	ns, cfg := threeNodes(t)
+	l := &fakeLocal{ps: []data.Process{{Name: "n3", Kind: "node", State: data.ProcessPaused}}}
 	cfg.Local = l
 	src, wait := watch(t, cfg)
 	s := wait("paused", func(s *data.Snapshot) bool { return allFresh(s) && s.NodeByID("n3").State == data.StatePaused })
@@ -361,8 +363,8 @@ func TestLocalCluster(t *testing.T) {
 	require.Empty(t, ns[2].posts)
 }
 
-func TestAttachedActionsGoThroughTheAdminListener(t *testing.T) {
-	ns, cfg := three(t)
+func TestAttachedActionsUseAdminAPI(t *testing.T) {
+	ns, cfg := threeNodes(t)
 	src, wait := watch(t, cfg)
 	wait("fresh", allFresh)
 	require.ErrorIs(t, src.Do(t.Context(), data.ActionKill, "n1"), data.ErrUnsupported)
@@ -372,7 +374,7 @@ func TestAttachedActionsGoThroughTheAdminListener(t *testing.T) {
 	require.Equal(t, []string{"/v1/shutdown"}, ns[2].posts)
 }
 
-func TestConfigIsChecked(t *testing.T) {
+func TestConfigValidation(t *testing.T) {
 	for _, cfg := range []data.Config{{}, {Nodes: []data.Endpoint{{ID: "n1"}}}, {Nodes: []data.Endpoint{{Admin: "a"}}, Refresh: -1}} {
 		_, err := data.New(cfg)
 		require.ErrorIs(t, err, data.ErrConfig)

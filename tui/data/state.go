@@ -7,32 +7,32 @@ type State uint8
 
 // Node states.
 const (
-	StateUnknown    State = iota // unreachable for an unknown reason
-	StateDown                    // the process has exited
-	StatePaused                  // the process is stopped by SIGSTOP
-	StateStarting                // the process runs but has not joined the cluster
-	StateLeader                  // leader that serves clients
-	StatePromoting               // leader that has not committed its first record yet
-	StateNoQuorum                // leader with too few followers to commit
-	StateHalted                  // leader that cannot apply its log
-	StateReplaced                // leader of an outdated epoch
-	StateInSync                  // follower that is in sync with the leader
-	StateCatchingUp              // follower that is copying missing records
-	StateProbing                 // follower that is comparing its log with the leader's
-	StateLagging                 // follower that has fallen behind
-	StateLearner                 // follower without a vote
-	StateSealed                  // has sealed an epoch and waits for its leader
-	StateElecting                // has no leader to follow
-	StateWaiting                 // waits for ZooKeeper, other members or the leader's address
-	StateElected                 // has won the election but is not leading yet
+	StateUnknown     State = iota // unreachable for an unknown reason
+	StateDown                     // the process has exited
+	StatePaused                   // the process is stopped by SIGSTOP
+	StateStarting                 // the process runs but has not joined the cluster
+	StateLeader                   // leader that serves clients
+	StatePromoting                // leader that has not committed its first record yet
+	StateNoQuorum                 // leader with too few followers to commit
+	StateHalted                   // leader that cannot apply its log
+	StateStaleLeader              // leader of an outdated epoch
+	StateInSync                   // follower that is in sync with the leader
+	StateCatchingUp               // follower that is copying missing records
+	StateProbing                  // follower that is comparing its log with the leader's
+	StateLagging                  // follower that has fallen behind
+	StateLearner                  // follower without a vote
+	StateSealed                   // has sealed an epoch and waits for its leader
+	StateElecting                 // has no leader to follow
+	StateWaiting                  // waits for ZooKeeper, other members or the leader's address
+	StateElected                  // has won the election but is not leading yet
 	StateRefused
 	StateFailed
 	StateStopping
 )
 
-var stateWords = map[State]string{
+var stateLabels = map[State]string{
 	StateUnknown: "NO ANSWER", StateDown: "DOWN", StatePaused: "PAUSED", StateStarting: "STARTING",
-	StateLeader: "LEADER", StatePromoting: "PROMOTING", StateNoQuorum: "LEADER", StateHalted: "LEADER", StateReplaced: "LEADER", StateInSync: "FOLLOWER",
+	StateLeader: "LEADER", StatePromoting: "PROMOTING", StateNoQuorum: "LEADER", StateHalted: "LEADER", StateStaleLeader: "LEADER", StateInSync: "FOLLOWER",
 	StateCatchingUp: "FOLLOWER", StateProbing: "FOLLOWER", StateLagging: "FOLLOWER", StateLearner: "LEARNER",
 	StateSealed: "SEALED", StateElecting: "ELECTING", StateWaiting: "WAITING", StateElected: "ELECTED",
 	StateRefused: "REFUSED", StateFailed: "FAILED", StateStopping: "STOPPING",
@@ -44,14 +44,14 @@ var stateDetails = map[State]string{
 }
 
 // Label returns the role or state in upper case, such as "FOLLOWER".
-func (s State) Word() string { return stateWords[s] }
+func (s State) Label() string { return stateLabels[s] }
 
 // Detail returns the qualifier of the label, such as "in sync", or "" if there is none.
 func (s State) Detail() string { return stateDetails[s] }
 
 // Detail is like [State.Detail], but also reports an outdated epoch or a lost ZooKeeper session.
 func (n *Node) Detail() string {
-	if n.State == StateReplaced {
+	if n.State == StateStaleLeader {
 		return fmt.Sprintf("of old epoch %d", n.Status.Epoch)
 	}
 	if n.NoSession && (n.State == StateLeader || n.State == StateInSync) {
@@ -61,7 +61,7 @@ func (n *Node) Detail() string {
 }
 
 // isRunning reports whether the node's process is active, with or without a vote.
-func (s State) takesPart() bool { return s.Alive() || s == StateLearner || s == StateRefused }
+func (s State) isRunning() bool { return s.Alive() || s == StateLearner || s == StateRefused }
 
 // Alive reports whether the node can take part in a quorum.
 func (s State) Alive() bool {
@@ -74,7 +74,7 @@ func (s State) Alive() bool {
 
 // Leads reports whether the node has the leader role, even if it cannot serve clients.
 func (s State) Leads() bool {
-	return s == StateLeader || s == StatePromoting || s == StateNoQuorum || s == StateHalted || s == StateReplaced
+	return s == StateLeader || s == StatePromoting || s == StateNoQuorum || s == StateHalted || s == StateStaleLeader
 }
 
 // Follows reports whether the node is connected or connecting to a leader.
@@ -91,23 +91,23 @@ type Health uint8
 
 // Health values.
 const (
-	HealthUnknown   Health = iota // no node has responded yet
-	HealthHealthy                 // the leader serves and all replicas are in sync
-	HealthDegraded                // the leader serves, but a replica is missing or behind
-	HealthZKDown                  // the leader serves, but failover is impossible
-	HealthElecting                // the cluster's first election is in progress
-	HealthFailover                // a new leader is being elected
-	HealthNoQuorum                // too few replicas are available, so producers block
-	HealthNoLeader                // no node serves clients
-	HealthUnreached               // the leader or all nodes are unreachable
-	HealthStarting                // the cluster was launched and no node has responded yet
+	HealthUnknown     Health = iota // no node has responded yet
+	HealthHealthy                   // the leader serves and all replicas are in sync
+	HealthDegraded                  // the leader serves, but a replica is missing or behind
+	HealthZKDown                    // the leader serves, but failover is impossible
+	HealthElecting                  // the cluster's first election is in progress
+	HealthFailover                  // a new leader is being elected
+	HealthNoQuorum                  // too few replicas are available, so producers block
+	HealthNoLeader                  // no node serves clients
+	HealthUnreachable               // the leader or all nodes are unreachable
+	HealthStarting                  // the cluster was launched and no node has responded yet
 )
 
-var healthWords = map[Health]string{
+var healthLabels = map[Health]string{
 	HealthUnknown: "CONNECTING", HealthHealthy: "HEALTHY", HealthDegraded: "DEGRADED", HealthZKDown: "ZK DOWN",
 	HealthElecting: "ELECTING", HealthFailover: "FAILOVER", HealthNoQuorum: "NO QUORUM", HealthNoLeader: "NO LEADER",
-	HealthUnreached: "NO ANSWER", HealthStarting: "STARTING",
+	HealthUnreachable: "NO ANSWER", HealthStarting: "STARTING",
 }
 
 // Label returns the health in upper case, such as "DEGRADED".
-func (h Health) Word() string { return healthWords[h] }
+func (h Health) Label() string { return healthLabels[h] }

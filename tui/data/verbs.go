@@ -8,7 +8,7 @@ import (
 )
 
 // TargetAll is the target of actions that apply to the whole cluster.
-const Everything = "all"
+const TargetAll = "all"
 
 // ScopeCluster is the scope of verbs that apply to all nodes at once.
 const ScopeCluster = fault.ScopeCluster
@@ -34,9 +34,9 @@ func VerbByName(name string) (Verb, bool) {
 }
 
 // EffectiveTarget returns [TargetAll] for a cluster-wide verb, and target otherwise.
-func (v Verb) Aim(target string) string {
+func (v Verb) EffectiveTarget(target string) string {
 	if v.Scope == ScopeCluster {
-		return Everything
+		return TargetAll
 	}
 	return target
 }
@@ -67,7 +67,7 @@ func (v Verb) Command(c CLI, target, leader string) string {
 
 // ParseActionEvent returns the verb and the target of a fault event. For any other event, ok is
 // false.
-func Done(e adminapi.Event) (v Verb, target string, ok bool) {
+func ParseActionEvent(e adminapi.Event) (v Verb, target string, ok bool) {
 	words := strings.Fields(e.Fields[FieldCommand])
 	if e.Kind != KindConsole || len(words) < 3 || words[1] != "chaos" {
 		return Verb{}, "", false
@@ -76,16 +76,16 @@ func Done(e adminapi.Event) (v Verb, target string, ok bool) {
 		return v, "", false
 	}
 	if v.Scope == ScopeCluster {
-		return v, Everything, true
+		return v, TargetAll, true
 	}
 	return v, e.Node, e.Node != ""
 }
 
 // Applicable reports whether the current state of target allows the verb. If it does not, the
 // string holds the reason.
-func (v Verb) Fits(s *Snapshot, target string) (bool, string) {
+func (v Verb) Applicable(s *Snapshot, target string) (bool, string) {
 	if v.Scope == ScopeCluster {
-		return v.fitsAll(s)
+		return v.applicableToCluster(s)
 	}
 	n, p := s.NodeByID(target), s.ProcessByName(target)
 	if n == nil && v.Scope == fault.ScopeNode {
@@ -116,7 +116,7 @@ func (v Verb) Fits(s *Snapshot, target string) (bool, string) {
 }
 
 // applicableToCluster implements Applicable for cluster-wide verbs.
-func (v Verb) fitsAll(s *Snapshot) (bool, string) {
+func (v Verb) applicableToCluster(s *Snapshot) (bool, string) {
 	down, paused := 0, ""
 	for i := range s.Nodes {
 		switch s.Nodes[i].State {
@@ -157,7 +157,7 @@ func (v Verb) Warning(s *Snapshot, target string) []string {
 	}
 	switch {
 	case v.Scope == ScopeCluster && v.Effect.TakesDown():
-		return s.allAtRisk()
+		return s.blackoutRisk()
 	case v.Scope == ScopeCluster:
 		return []string{v.Note}
 	}
@@ -169,25 +169,25 @@ func (v Verb) Warning(s *Snapshot, target string) []string {
 	if len(out) == 0 && v.Effect.TakesDown() {
 		out = append(out, f.QuorumText+".")
 	}
-	if f.Who != "" {
-		out = append(out, "Then "+f.Who+".")
+	if f.Outcome != "" {
+		out = append(out, "Then "+f.Outcome+".")
 	}
-	if f.WayOut != "" {
-		out = append(out, "The way out: "+f.WayOut+".")
+	if f.Recovery != "" {
+		out = append(out, "The way out: "+f.Recovery+".")
 	}
 	if f.StallText != "" {
-		out = append(out, upper(f.StallText)+".")
+		out = append(out, capitalize(f.StallText)+".")
 	}
 	if v.Note != "" {
 		out = append(out, v.Note)
 	}
 	if v.LosesUnsynced {
-		out = append(out, s.onPowerLoss(1))
+		out = append(out, s.powerLossRisk(1))
 	}
 	return out
 }
 
-func upper(s string) string {
+func capitalize(s string) string {
 	if s == "" {
 		return s
 	}

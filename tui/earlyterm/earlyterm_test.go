@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 
 // On a terminal that never responds, Bubble Tea would print a query and wait five seconds without
 // this package.
-func TestMuteTerminal(t *testing.T) {
+func TestNoQueryOnUnresponsiveTerminal(t *testing.T) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), "EARLYTERM_HELP=1", "TERM=xterm-256color", "STY=", "TMUX=")
 	tty, err := pty.Start(cmd)

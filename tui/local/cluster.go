@@ -18,15 +18,15 @@ import (
 
 // Cluster adapts a [cluster.Cluster] to the [data.Local] interface of the console.
 type Cluster struct {
-	c     *cluster.Cluster
-	begun time.Time // time origin for recorded fault plans
-	cli   data.CLI
+	c         *cluster.Cluster
+	startedAt time.Time // time origin for recorded fault plans
+	cli       data.CLI
 }
 
 // NewCluster returns the adapter for c. The times of recorded faults are relative to this call.
 // cli describes the command line with which another terminal reaches the cluster.
 func NewCluster(c *cluster.Cluster, cli data.CLI) *Cluster {
-	return &Cluster{c: c, begun: time.Now(), cli: cli}
+	return &Cluster{c: c, startedAt: time.Now(), cli: cli}
 }
 
 // Processes implements data.Local.
@@ -98,7 +98,7 @@ func (l *Cluster) Events(after uint64) ([]adminapi.Event, uint64) {
 
 // consoleEvent converts a fault event to the form that the console displays and records.
 func (l *Cluster) consoleEvent(e adminapi.Event) adminapi.Event {
-	f := fault.Fault{Name: e.Fields[cluster.FieldVerb], Node: e.Node, At: max(0, e.At.Sub(l.begun)).Round(100 * time.Millisecond)}
+	f := fault.Fault{Name: e.Fields[cluster.FieldVerb], Node: e.Node, At: max(0, e.At.Sub(l.startedAt)).Round(100 * time.Millisecond)}
 	e.Kind, e.Text, e.Fields = data.KindConsole, "you: "+e.Text, map[string]string{data.FieldPlan: "--fault " + f.String()}
 	if v, ok := data.VerbByName(f.Name); ok && (v.Scope == fault.ScopeCluster || f.Node != "") {
 		e.Fields[data.FieldCommand] = v.Command(l.cli, f.Node, "")

@@ -29,7 +29,7 @@ type Controller struct{ Source Source }
 // State returns the health of the cluster and the possible targets.
 func (c Controller) State() control.State {
 	s := c.Source.Snapshot()
-	return control.State{Cluster: s.Cluster, Health: s.Health.Word(), Leader: s.Leader, Targets: s.Targets()}
+	return control.State{Cluster: s.Cluster, Health: s.Health.Label(), Leader: s.Leader, Targets: s.Targets()}
 }
 
 // Do validates the request and computes its forecast. It then applies the verb, unless the request
@@ -68,7 +68,7 @@ func resolveRequest(src Source, r control.Request) (data.Verb, string, *data.Sna
 	if err != nil {
 		return v, "", nil, err
 	}
-	if ok, why := v.Fits(s, target); !ok && target != "" {
+	if ok, why := v.Applicable(s, target); !ok && target != "" {
 		return v, "", nil, fmt.Errorf("%w: %s %s: %s", control.ErrNotApplicable, v.Name, target, why)
 	}
 	return v, target, s, nil
@@ -77,10 +77,10 @@ func resolveRequest(src Source, r control.Request) (data.Verb, string, *data.Sna
 // resolveTarget validates a target name, and replaces "leader" or "follower" with a node ID.
 func resolveTarget(s *data.Snapshot, v data.Verb, name string) (string, error) {
 	if v.Scope == data.ScopeCluster {
-		if name != "" && name != data.Everything {
+		if name != "" && name != data.TargetAll {
 			return "", fmt.Errorf("%w: %s is done to all nodes and takes no target", control.ErrInvalidRequest, v.Name)
 		}
-		return data.Everything, nil
+		return data.TargetAll, nil
 	}
 	switch name {
 	case "":

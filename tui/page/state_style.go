@@ -13,7 +13,7 @@ func StateStyle(t style.Theme, s data.State) (glyph string, role style.Role) {
 		return g.Leader, style.Good
 	case data.StatePromoting, data.StateElected:
 		return g.Elected, style.Accent
-	case data.StateReplaced:
+	case data.StateStaleLeader:
 		return g.Leader, style.Warn
 	case data.StateNoQuorum, data.StateHalted:
 		return g.Leader, style.Bad

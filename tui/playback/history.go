@@ -34,7 +34,7 @@ type history struct {
 // addSnapshot appends s and evicts the oldest entries beyond the limits. It ignores snapshots from a
 // recording.
 func (h *history) addSnapshot(s *data.Snapshot) {
-	if s.Player != nil {
+	if s.Playback != nil {
 		return
 	}
 	e := entry{s, len(s.Queues) + 1 + len(s.Events)}
@@ -43,7 +43,7 @@ func (h *history) addSnapshot(s *data.Snapshot) {
 		if sharesEvents(last.Snapshot, s) {
 			e.rows -= len(s.Events)
 		}
-		if s.At.Sub(last.At) < minInterval && s.EventsAll == last.EventsAll {
+		if s.At.Sub(last.At) < minInterval && s.EventsTotal == last.EventsTotal {
 			h.rows -= last.rows
 			e.rows = max(e.rows, last.rows)
 			h.recent = h.recent[:n-1]
@@ -86,6 +86,6 @@ func (h *history) indexOf(s *data.Snapshot) int {
 // sharesEvents reports whether snapshot a and the newer snapshot b store their events in one array.
 func sharesEvents(a, b *data.Snapshot) bool {
 	last := len(a.Events) - 1
-	same := len(b.Events) - 1 - int(b.EventsAll-a.EventsAll)
-	return b.EventsAll >= a.EventsAll && last >= 0 && same >= 0 && same < len(b.Events) && &a.Events[last] == &b.Events[same]
+	same := len(b.Events) - 1 - int(b.EventsTotal-a.EventsTotal)
+	return b.EventsTotal >= a.EventsTotal && last >= 0 && same >= 0 && same < len(b.Events) && &a.Events[last] == &b.Events[same]
 }

@@ -35,9 +35,9 @@ func TestHistoryIsBounded(t *testing.T) {
 				s := *first
 				s.At = first.At.Add(time.Duration(i) * 250 * time.Millisecond)
 				s.Queues = queues
-				s.Events, s.EventsAll = shared, 5000
+				s.Events, s.EventsTotal = shared, 5000
 				if c.own {
-					s.Events, s.EventsAll = slices.Clone(shared), uint64(5000+i)
+					s.Events, s.EventsTotal = slices.Clone(shared), uint64(5000+i)
 				}
 				h.addSnapshot(&s)
 			}

@@ -48,9 +48,9 @@ type Controller struct {
 	now        time.Time      // stopwatch time on the clock of the live snapshot
 	ticking    bool           // a TickMsg is pending
 
-	replay     *record.Film // nil unless a failover of the live cluster is being replayed
-	advancedAt time.Time    // time of the last FrameMsg
-	generation int          // generation of the pending FrameMsg
+	replay     *record.Playback // nil unless a failover of the live cluster is being replayed
+	advancedAt time.Time        // time of the last FrameMsg
+	generation int              // generation of the pending FrameMsg
 }
 
 // New returns a controller that displays the live snapshot. The player is nil for a live cluster.
@@ -92,10 +92,10 @@ func (c *Controller) showSnapshot(frozen *data.Snapshot) tea.Cmd {
 	if frozen != nil {
 		c.ctx.Snap, c.ctx.Now = frozen, frozen.At
 	}
-	if c.ctx.Snap.Player == nil {
+	if c.ctx.Snap.Playback == nil {
 		c.ctx.Hints.Replay = replayKey
 	}
-	if frozen != nil || c.ticking || live.Player != nil || live.FailoverNow() == nil {
+	if frozen != nil || c.ticking || live.Playback != nil || live.ActiveFailover() == nil {
 		return nil
 	}
 	c.ticking = true
@@ -122,10 +122,10 @@ func (c *Controller) KeyMap() keymap.Map {
 	noData := c.ctx.NoSnapshot()
 	noFilm := keymap.Unless(c.hasFilm(), "only in a recording, or while a failover is shown again (A)")
 	skip := func(d time.Duration) func() tea.Cmd {
-		return func() tea.Cmd { return c.adjustFilm(func(f *record.Film) { f.Skip(d) }) }
+		return func() tea.Cmd { return c.adjustFilm(func(f *record.Playback) { f.Skip(d) }) }
 	}
 	speedUp := func(steps int) func() tea.Cmd {
-		return func() tea.Cmd { return c.adjustFilm(func(f *record.Film) { f.Faster(steps) }) }
+		return func() tea.Cmd { return c.adjustFilm(func(f *record.Playback) { f.StepSpeed(steps) }) }
 	}
 	return keymap.Map{
 		{Keys: []string{replayKey}, Label: "again, slowly", Help: "play the last failover again in ten seconds; - and + change the speed, any other time key steps, esc ends it",
@@ -147,9 +147,9 @@ func (c *Controller) KeyMap() keymap.Map {
 func (c *Controller) hasFilm() bool { return c.replay != nil || c.player != nil }
 
 // adjustFilm applies change to the current replay or recording. One of them must exist.
-func (c *Controller) adjustFilm(change func(*record.Film)) tea.Cmd {
+func (c *Controller) adjustFilm(change func(*record.Playback)) tea.Cmd {
 	if c.replay == nil {
-		c.player.Change(change)
+		c.player.Control(change)
 		return nil
 	}
 	change(c.replay)
@@ -162,7 +162,7 @@ func (c *Controller) stepSnapshot(step int) tea.Cmd {
 	all := c.history.recent
 	switch {
 	case c.hasFilm():
-		return c.adjustFilm(func(f *record.Film) { f.Step(step) })
+		return c.adjustFilm(func(f *record.Playback) { f.Step(step) })
 	case len(all) == 0:
 		return nil
 	}
@@ -171,11 +171,11 @@ func (c *Controller) stepSnapshot(step int) tea.Cmd {
 
 func (c *Controller) stepEvent(step int) tea.Cmd {
 	if c.hasFilm() {
-		return c.adjustFilm(func(f *record.Film) { f.Event(step) })
+		return c.adjustFilm(func(f *record.Playback) { f.StepEvent(step) })
 	}
 	all := c.history.recent
 	for i := c.history.indexOf(c.frozen) + step; i > 0 && i < len(all); i += step {
-		if all[i].EventsAll > all[i-1].EventsAll {
+		if all[i].EventsTotal > all[i-1].EventsTotal {
 			return c.showSnapshot(all[i].Snapshot)
 		}
 	}
@@ -185,7 +185,7 @@ func (c *Controller) stepEvent(step int) tea.Cmd {
 func (c *Controller) toggleFreeze() tea.Cmd {
 	switch {
 	case c.hasFilm():
-		return c.adjustFilm((*record.Film).Toggle)
+		return c.adjustFilm((*record.Playback).Toggle)
 	case c.frozen != nil:
 		return c.GoLive()
 	}

@@ -18,9 +18,9 @@ const replayMargin = time.Second
 type frames []entry
 
 func (f frames) Len() int                               { return len(f) }
-func (f frames) Begin() time.Time                       { return f[0].At }
+func (f frames) Start() time.Time                       { return f[0].At }
 func (f frames) Time(i int) time.Duration               { return f[i].At.Sub(f[0].At) }
-func (f frames) EventsBy(i int) uint64                  { return f[i].EventsAll }
+func (f frames) EventCount(i int) uint64                { return f[i].EventsTotal }
 func (f frames) Snapshot(i int) (*data.Snapshot, error) { return f[i].Snapshot, nil }
 
 // lastFinishedFailover returns the newest finished failover, or nil if there is none. Without
@@ -48,19 +48,19 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 	live, status := c.ctx.Live, &c.ctx.Status
 	r := lastFinishedFailover(live)
 	switch {
-	case r == nil && live.FailoverNow() != nil:
+	case r == nil && live.ActiveFailover() != nil:
 		return status.Info("the failover is still under way")
 	case r == nil:
 		return status.Info("there was no failover yet: on the leader's card, x and k cause one")
 	case c.player != nil:
 		c.nav.BeginReplay(false)
-	case live.Player != nil:
+	case live.Playback != nil:
 		return status.Info("whoever plays this recording can play it again")
 	default:
 		seen := slices.DeleteFunc(slices.Concat(c.history.pinned, c.history.recent), func(e entry) bool { return !inReplayWindow(r, e.At) })
 		if len(seen) < 2 || seen[0].At.After(r.Fault) {
 			// The console started after the fault. Reconstruct the earlier state from the nodes' events.
-			before := record.Before(live, *r)
+			before := record.ReconstructBefore(live, *r)
 			if before == nil {
 				return status.Info("this console was not there yet when it happened, and the nodes do not tell any more; a recording can show it: baton replay")
 			}
@@ -68,19 +68,19 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 		}
 		status.Clear()
 		c.nav.BeginReplay(c.replay == nil)
-		c.replay = record.NewFilm(frames(seen))
+		c.replay = record.NewPlayback(frames(seen))
 	}
-	return c.adjustFilm(func(f *record.Film) { f.Again(*r) })
+	return c.adjustFilm(func(f *record.Playback) { f.ReplayFailover(*r) })
 }
 
 // showReplayFrame displays the replay's current frame, and schedules the next one unless it is paused.
 func (c *Controller) showReplayFrame() tea.Cmd {
-	if s, err := c.replay.Show(); err == nil {
+	if s, err := c.replay.Current(); err == nil {
 		c.showSnapshot(s)
 	}
-	if !c.frozen.Player.Playing {
+	if !c.frozen.Playback.Playing {
 		return nil
 	}
 	generation := c.generation
-	return tea.Tick(c.replay.Wait(), func(at time.Time) tea.Msg { return FrameMsg{at, generation} })
+	return tea.Tick(c.replay.NextUpdate(), func(at time.Time) tea.Msg { return FrameMsg{at, generation} })
 }

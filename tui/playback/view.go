@@ -12,8 +12,8 @@ import (
 // Badge returns the playback indicator for the header. It is a single space while the display is live.
 func (c *Controller) Badge() string {
 	t := c.ctx.Theme
-	if s := c.ctx.Snap; s.Player != nil {
-		p := s.Player
+	if s := c.ctx.Snap; s.Playback != nil {
+		p := s.Playback
 		word := "held"
 		if p.Playing {
 			word = formatSpeed(p.Speed)
@@ -26,9 +26,9 @@ func (c *Controller) Badge() string {
 	if c.frozen == nil {
 		return " "
 	}
-	text := fmt.Sprintf(" FROZEN +%d ", c.ctx.Live.EventsAll-min(c.ctx.Live.EventsAll, c.frozen.EventsAll))
+	text := fmt.Sprintf(" FROZEN +%d ", c.ctx.Live.EventsTotal-min(c.ctx.Live.EventsTotal, c.frozen.EventsTotal))
 	if ago := c.ctx.Live.At.Sub(c.frozen.At); ago > time.Second {
-		text = fmt.Sprintf(" %s ago +%d ", component.Span(ago), c.ctx.Live.EventsAll-min(c.ctx.Live.EventsAll, c.frozen.EventsAll))
+		text = fmt.Sprintf(" %s ago +%d ", component.Span(ago), c.ctx.Live.EventsTotal-min(c.ctx.Live.EventsTotal, c.frozen.EventsTotal))
 	}
 	return "  " + t.Paint(style.WarnBadge, text) + " "
 }
@@ -45,7 +45,7 @@ func formatSpeed(speed float64) string {
 // returns "" at normal speed.
 func (c *Controller) Caption() string {
 	s, t := c.ctx.Snap, c.ctx.Theme
-	if s.Player == nil || s.Player.Speed >= 1 {
+	if s.Playback == nil || s.Playback.Speed >= 1 {
 		return ""
 	}
 	text, since := describePhase(s)

@@ -38,9 +38,9 @@ const Version = 1
 const magic = "baton recording"
 
 const (
-	lineMax   = 16 << 20
-	memoryMax = 2 << 30
-	keyEvery  = 40 // number of frames between key frames
+	lineMax          = 16 << 20
+	memoryMax        = 2 << 30
+	keyFrameInterval = 40 // number of frames between key frames
 )
 
 // Errors returned when reading a recording.
@@ -66,14 +66,14 @@ type Header struct {
 // them, because some hold NaN, which JSON cannot encode.
 type nodePart struct {
 	data.Node
-	Lag        *hidden `json:",omitempty"`
-	State      *hidden `json:",omitempty"`
-	Follower   *hidden `json:",omitempty"`
-	Process    *hidden `json:",omitempty"`
-	Member     *hidden `json:",omitempty"`
-	Zombie     *hidden `json:",omitempty"`
-	LagBytes   *hidden `json:",omitempty"`
-	LagSeconds *hidden `json:",omitempty"`
+	Lag         *omitted `json:",omitempty"`
+	State       *omitted `json:",omitempty"`
+	Follower    *omitted `json:",omitempty"`
+	Process     *omitted `json:",omitempty"`
+	Member      *omitted `json:",omitempty"`
+	StaleLeader *omitted `json:",omitempty"`
+	LagBytes    *omitted `json:",omitempty"`
+	LagSeconds  *omitted `json:",omitempty"`
 }
 
-type hidden struct{}
+type omitted struct{}

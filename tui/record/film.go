@@ -12,64 +12,64 @@ import (
 // Frames is a non-empty sequence of snapshots in time order.
 type Frames interface {
 	Len() int
-	Begin() time.Time         // time of the first frame
+	Start() time.Time         // time of the first frame
 	Time(i int) time.Duration // offset of frame i from the first frame
-	EventsBy(i int) uint64    // number of events up to and including frame i
+	EventCount(i int) uint64  // number of events up to and including frame i
 	Snapshot(i int) (*data.Snapshot, error)
 }
 
 // Playback plays frames at a variable speed. In slow motion it uses [Interpolate] to show the
 // states between frames. It is not safe for concurrent use; use a [Player] for that.
-type Film struct {
-	frames Frames
-	file   string
-	torn   bool
+type Playback struct {
+	frames    Frames
+	file      string
+	truncated bool
 
-	frame   int
-	within  time.Duration // offset from the current frame
-	playing bool
-	speed   float64
-	again   []stretch // segments of the failover replay; nil if none is active
-	lens    lens
+	frame    int
+	offset   time.Duration // offset from the current frame
+	playing  bool
+	speed    float64
+	segments []segment // segments of the failover replay; nil if none is active
+	cache    frameCache
 }
 
 // Limits of the playback speed, as multiples of real time.
 const (
-	SpeedLeast = 0.001
-	SpeedMost  = 30
+	MinSpeed = 0.001
+	MaxSpeed = 30
 )
 
 // speeds lists the presets for StepSpeed.
-var speeds = []float64{SpeedLeast, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10, SpeedMost}
+var speeds = []float64{MinSpeed, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10, MaxSpeed}
 
 const (
-	frameLeast = 40 * time.Millisecond // limits the display to 25 frames per second
-	gapMost    = 5 * time.Second       // longer gaps between frames are skipped
+	minFrameInterval = 40 * time.Millisecond // limits the display to 25 frames per second
+	maxGap           = 5 * time.Second       // longer gaps between frames are skipped
 )
 
 // NewPlayback returns a Playback that plays from the first frame at real-time speed.
-func NewFilm(frames Frames) *Film { return &Film{frames: frames, speed: 1, playing: true} }
+func NewPlayback(frames Frames) *Playback { return &Playback{frames: frames, speed: 1, playing: true} }
 
-func (f *Film) last() int { return f.frames.Len() - 1 }
+func (f *Playback) lastFrame() int { return f.frames.Len() - 1 }
 
-func (f *Film) now() time.Duration { return f.frames.Time(f.frame) + f.within }
+func (f *Playback) now() time.Duration { return f.frames.Time(f.frame) + f.offset }
 
 // shouldInterpolate reports whether playback is in slow motion and events occurred shortly after
 // the current frame.
-func (f *Film) between() bool {
-	speed, _ := f.pace()
-	return speed < 1 && f.frames.EventsBy(f.heard()) > f.frames.EventsBy(f.frame)
+func (f *Playback) shouldInterpolate() bool {
+	speed, _ := f.currentSpeed()
+	return speed < 1 && f.frames.EventCount(f.lookaheadFrame()) > f.frames.EventCount(f.frame)
 }
 
 // maxEventDelay is the longest expected time for an event to reach the console.
-const heardBy = 250 * time.Millisecond
+const maxEventDelay = 250 * time.Millisecond
 
 // lookaheadFrame returns the first later frame that contains all events up to the playback
 // position.
-func (f *Film) heard() int {
-	by := f.now() + heardBy
-	n := min(f.frame+1, f.last())
-	for n < f.last() && f.frames.Time(n) < by {
+func (f *Playback) lookaheadFrame() int {
+	by := f.now() + maxEventDelay
+	n := min(f.frame+1, f.lastFrame())
+	for n < f.lastFrame() && f.frames.Time(n) < by {
 		n++
 	}
 	return n
@@ -77,98 +77,98 @@ func (f *Film) heard() int {
 
 // currentSpeed returns the current speed and the offset from the first frame at which that speed
 // ends.
-func (f *Film) pace() (speed float64, until time.Duration) {
-	for i, s := range f.again {
-		if f.now() < s.end || i == len(f.again)-1 {
+func (f *Playback) currentSpeed() (speed float64, until time.Duration) {
+	for i, s := range f.segments {
+		if f.now() < s.end || i == len(f.segments)-1 {
 			return s.speed, s.end
 		}
 	}
-	return f.speed, f.frames.Time(f.last())
+	return f.speed, f.frames.Time(f.lastFrame())
 }
 
 // Advance moves the playback forward by an amount of wall-clock time, scaled by the speed. It does
 // nothing while playback is paused.
-func (f *Film) Advance(by time.Duration) {
+func (f *Playback) Advance(by time.Duration) {
 	if !f.playing {
 		return
 	}
-	speed, until := f.pace()
+	speed, until := f.currentSpeed()
 	to := f.now() + time.Duration(float64(by)*speed)
-	if f.frame < f.last() && f.within <= gapMost && to-f.frames.Time(f.frame) > gapMost {
+	if f.frame < f.lastFrame() && f.offset <= maxGap && to-f.frames.Time(f.frame) > maxGap {
 		to = max(to, f.frames.Time(f.frame+1))
 	}
 	f.goTo(min(to, until))
-	if f.frame == f.last() || f.again != nil && f.now() >= f.again[len(f.again)-1].end {
+	if f.frame == f.lastFrame() || f.segments != nil && f.now() >= f.segments[len(f.segments)-1].end {
 		f.playing = false
 	}
 }
 
 // NextUpdate returns the wall-clock time until the displayed snapshot changes.
-func (f *Film) Wait() time.Duration {
-	switch speed, _ := f.pace(); {
-	case !f.playing || f.frame == f.last():
+func (f *Playback) NextUpdate() time.Duration {
+	switch speed, _ := f.currentSpeed(); {
+	case !f.playing || f.frame == f.lastFrame():
 		return time.Hour
-	case f.between():
-		return frameLeast
+	case f.shouldInterpolate():
+		return minFrameInterval
 	default:
-		rest := min(f.frames.Time(f.frame+1)-f.now(), gapMost)
-		return max(frameLeast, time.Duration(float64(rest)/speed)+time.Millisecond)
+		rest := min(f.frames.Time(f.frame+1)-f.now(), maxGap)
+		return max(minFrameInterval, time.Duration(float64(rest)/speed)+time.Millisecond)
 	}
 }
 
 // goTo moves to an offset from the first frame, clamped to the recording.
-func (f *Film) goTo(t time.Duration) {
-	t = max(0, min(t, f.frames.Time(f.last())))
+func (f *Playback) goTo(t time.Duration) {
+	t = max(0, min(t, f.frames.Time(f.lastFrame())))
 	f.frame = max(0, sort.Search(f.frames.Len(), func(i int) bool { return f.frames.Time(i) > t })-1)
-	f.within = t - f.frames.Time(f.frame)
+	f.offset = t - f.frames.Time(f.frame)
 }
 
-func (f *Film) hold(frame int) {
-	f.frame, f.within, f.playing, f.again = max(0, min(frame, f.last())), 0, false, nil
+func (f *Playback) pauseAt(frame int) {
+	f.frame, f.offset, f.playing, f.segments = max(0, min(frame, f.lastFrame())), 0, false, nil
 }
 
 // Toggle pauses or resumes playback. At the last frame it restarts from the beginning.
-func (f *Film) Toggle() {
+func (f *Playback) Toggle() {
 	switch {
 	case f.playing:
-	case f.frame == f.last():
-		f.frame, f.within = 0, 0
-	case f.again != nil && f.now() >= f.again[len(f.again)-1].end:
-		f.again = nil // the failover replay has ended; resume at normal speed
+	case f.frame == f.lastFrame():
+		f.frame, f.offset = 0, 0
+	case f.segments != nil && f.now() >= f.segments[len(f.segments)-1].end:
+		f.segments = nil // the failover replay has ended; resume at normal speed
 	}
 	f.playing = !f.playing
 }
 
 // Step moves by a number of frames and pauses.
-func (f *Film) Step(frames int) { f.hold(f.frame + frames) }
+func (f *Playback) Step(frames int) { f.pauseAt(f.frame + frames) }
 
 // StepEvent moves to the next (step 1) or previous (step -1) frame that has a new event, and
 // pauses.
-func (f *Film) Event(step int) {
+func (f *Playback) StepEvent(step int) {
 	f.playing = false
-	for i := f.frame + step; i > 0 && i <= f.last(); i += step {
-		if f.frames.EventsBy(i) > f.frames.EventsBy(i-1) {
-			f.hold(i)
+	for i := f.frame + step; i > 0 && i <= f.lastFrame(); i += step {
+		if f.frames.EventCount(i) > f.frames.EventCount(i-1) {
+			f.pauseAt(i)
 			return
 		}
 	}
 }
 
 // Skip moves the position by d, which may be negative.
-func (f *Film) Skip(d time.Duration) { f.goTo(f.now() + d) }
+func (f *Playback) Skip(d time.Duration) { f.goTo(f.now() + d) }
 
 // Seek moves to an offset from the first frame.
-func (f *Film) Seek(t time.Duration) { f.goTo(t) }
+func (f *Playback) Seek(t time.Duration) { f.goTo(t) }
 
 // SetSpeed sets the speed, clamped to the range from [MinSpeed] to [MaxSpeed]. It ends a failover
 // replay.
-func (f *Film) SetSpeed(speed float64) {
-	f.speed, f.again = max(SpeedLeast, min(speed, SpeedMost)), nil
+func (f *Playback) SetSpeed(speed float64) {
+	f.speed, f.segments = max(MinSpeed, min(speed, MaxSpeed)), nil
 }
 
 // StepSpeed selects the next faster preset speed, or the next slower preset if step is negative.
-func (f *Film) Faster(step int) {
-	speed, _ := f.pace()
+func (f *Playback) StepSpeed(step int) {
+	speed, _ := f.currentSpeed()
 	if step < 0 {
 		for i := len(speeds) - 1; i >= 0; i-- {
 			if speeds[i] < speed {
@@ -188,29 +188,29 @@ func (f *Film) Faster(step int) {
 
 // ReplayFailover plays a failover in slow motion over ten seconds and then pauses. Each phase stays
 // on screen long enough to read.
-func (f *Film) Again(r failover.Run) {
-	fault := r.Fault.Sub(f.frames.Begin())
-	begin, all := stretches(r, fault)
-	f.again, f.playing = all, true
+func (f *Playback) ReplayFailover(r failover.Run) {
+	fault := r.Fault.Sub(f.frames.Start())
+	begin, all := replaySegments(r, fault)
+	f.segments, f.playing = all, true
 	f.goTo(begin)
 }
 
 // segment is a time range of a failover replay that has its own speed.
-type stretch struct {
+type segment struct {
 	end   time.Duration // offset from the first frame
 	speed float64
 }
 
 // Screen time of a whole failover replay, and minimum screen time of each phase.
 const (
-	againFor = 10 * time.Second
-	phaseFor = 1300 * time.Millisecond
+	replayDuration   = 10 * time.Second
+	minPhaseDuration = 1300 * time.Millisecond
 )
 
 // replaySegments divides replayDuration among the phases of a failover. Each phase gets
 // minPhaseDuration plus a share of the remainder in proportion to its real length. The first
 // segment shows the moment before the fault.
-func stretches(r failover.Run, fault time.Duration) (begin time.Duration, out []stretch) {
+func replaySegments(r failover.Run, fault time.Duration) (begin time.Duration, out []segment) {
 	ends := []time.Duration{0}
 	for _, p := range r.Phases() {
 		if p.At > ends[len(ends)-1] {
@@ -219,69 +219,71 @@ func stretches(r failover.Run, fault time.Duration) (begin time.Duration, out []
 	}
 	total := ends[len(ends)-1]
 	lead := max(time.Millisecond, min(total/8, 250*time.Millisecond))
-	out = append(out, stretch{fault, float64(lead) / float64(phaseFor)})
-	spare := float64(againFor - phaseFor*time.Duration(len(ends)))
+	out = append(out, segment{fault, float64(lead) / float64(minPhaseDuration)})
+	spare := float64(replayDuration - minPhaseDuration*time.Duration(len(ends)))
 	for i := 1; i < len(ends); i++ {
 		took := float64(ends[i] - ends[i-1])
-		out = append(out, stretch{fault + ends[i], took / (float64(phaseFor) + spare*took/float64(total))})
+		out = append(out, segment{fault + ends[i], took / (float64(minPhaseDuration) + spare*took/float64(total))})
 	}
 	return fault - lead, out
 }
 
 // position identifies the snapshot that a Playback displays.
-type spot struct {
-	frame   int
-	at      time.Time
-	between bool // show an interpolated state instead of the frame
-	heard   int  // later frame that supplies the events for interpolation
-	player  data.Player
+type position struct {
+	frame       int
+	at          time.Time
+	interpolate bool // show an interpolated state instead of the frame
+	lookahead   int  // later frame that supplies the events for interpolation
+	status      data.PlaybackStatus
 }
 
-func (f *Film) spot() spot {
-	speed, _ := f.pace()
-	return spot{frame: f.frame, at: f.frames.Begin().Add(f.now()), between: f.within > 0 && f.between(), heard: f.heard(),
-		player: data.Player{File: f.file, At: f.now(), Length: f.frames.Time(f.last()), Frame: f.frame, Frames: f.frames.Len(),
-			Playing: f.playing, Speed: speed, Torn: f.torn}}
+func (f *Playback) currentPosition() position {
+	speed, _ := f.currentSpeed()
+	return position{frame: f.frame, at: f.frames.Start().Add(f.now()), interpolate: f.offset > 0 && f.shouldInterpolate(), lookahead: f.lookaheadFrame(),
+		status: data.PlaybackStatus{File: f.file, At: f.now(), Length: f.frames.Time(f.lastFrame()), Frame: f.frame, Frames: f.frames.Len(),
+			Playing: f.playing, Speed: speed, Truncated: f.truncated}}
 }
 
 // Current returns the snapshot at the playback position, with its Playback field set.
-func (f *Film) Show() (*data.Snapshot, error) { return f.lens.show(f.frames, f.spot()) }
+func (f *Playback) Current() (*data.Snapshot, error) {
+	return f.cache.snapshotAt(f.frames, f.currentPosition())
+}
 
 // frameCache keeps the decoded frames from the playback position onward, because seeking backward
 // in a recording is expensive.
-type lens struct {
-	from int
-	held []*data.Snapshot // consecutive frames, starting at index from
+type frameCache struct {
+	from      int
+	snapshots []*data.Snapshot // consecutive frames, starting at index from
 }
 
-func (l *lens) frame(frames Frames, i int) (*data.Snapshot, error) {
-	for n := l.from + len(l.held); n <= i; n++ {
+func (l *frameCache) loadFrame(frames Frames, i int) (*data.Snapshot, error) {
+	for n := l.from + len(l.snapshots); n <= i; n++ {
 		s, err := frames.Snapshot(n)
 		if err != nil {
 			return nil, err
 		}
-		l.held = append(l.held, s)
+		l.snapshots = append(l.snapshots, s)
 	}
-	return l.held[i-l.from], nil
+	return l.snapshots[i-l.from], nil
 }
 
-func (l *lens) show(frames Frames, at spot) (*data.Snapshot, error) {
-	if at.frame < l.from || at.frame > l.from+len(l.held) {
-		l.from, l.held = at.frame, nil
+func (l *frameCache) snapshotAt(frames Frames, at position) (*data.Snapshot, error) {
+	if at.frame < l.from || at.frame > l.from+len(l.snapshots) {
+		l.from, l.snapshots = at.frame, nil
 	}
-	before, err := l.frame(frames, at.frame)
+	before, err := l.loadFrame(frames, at.frame)
 	if err != nil {
 		return nil, err
 	}
-	l.from, l.held = at.frame, slices.Clone(l.held[at.frame-l.from:])
+	l.from, l.snapshots = at.frame, slices.Clone(l.snapshots[at.frame-l.from:])
 	shown := *before
-	if at.between {
-		after, err := l.frame(frames, at.heard)
+	if at.interpolate {
+		after, err := l.loadFrame(frames, at.lookahead)
 		if err != nil {
 			return nil, err
 		}
-		shown = *Moment(before, after, at.at)
+		shown = *Interpolate(before, after, at.at)
 	}
-	shown.Player = &at.player
+	shown.Playback = &at.status
 	return &shown, nil
 }

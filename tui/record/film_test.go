@@ -14,16 +14,16 @@ import (
 )
 
 // fakeFrames implements Frames with a slice.
-type reel []*data.Snapshot
+type fakeFrames []*data.Snapshot
 
-func (r reel) Len() int                               { return len(r) }
-func (r reel) Begin() time.Time                       { return r[0].At }
-func (r reel) Time(i int) time.Duration               { return r[i].At.Sub(r[0].At) }
-func (r reel) EventsBy(i int) uint64                  { return r[i].EventsAll }
-func (r reel) Snapshot(i int) (*data.Snapshot, error) { return r[i], nil }
+func (r fakeFrames) Len() int                               { return len(r) }
+func (r fakeFrames) Start() time.Time                       { return r[0].At }
+func (r fakeFrames) Time(i int) time.Duration               { return r[i].At.Sub(r[0].At) }
+func (r fakeFrames) EventCount(i int) uint64                { return r[i].EventsTotal }
+func (r fakeFrames) Snapshot(i int) (*data.Snapshot, error) { return r[i], nil }
 
 // failedOver returns a failover of 93 ms that falls between two snapshots.
-func failedOver() (reel, failover.Run) {
+func failedOver() (fakeFrames, failover.Run) {
 	after := tuitest.FailedOver()
 	r := after.Failovers[len(after.Failovers)-1]
 	before := tuitest.Healthy()
@@ -31,11 +31,11 @@ func failedOver() (reel, failover.Run) {
 	for i := range before.Nodes {
 		before.Nodes[i].SeenAt = before.At
 	}
-	before.Failovers, before.Events, before.EventsAll = after.Failovers[:1], nil, 0
-	after.Events, after.EventsAll = nil, 0
+	before.Failovers, before.Events, before.EventsTotal = after.Failovers[:1], nil, 0
+	after.Events, after.EventsTotal = nil, 0
 	tell := func(at time.Time, node, kind string, epoch uint64, fields map[string]string) {
-		after.EventsAll++
-		after.Events = append(after.Events, adminapi.Event{Seq: after.EventsAll, At: at, Node: node, Kind: kind, Epoch: epoch, Fields: fields})
+		after.EventsTotal++
+		after.Events = append(after.Events, adminapi.Event{Seq: after.EventsTotal, At: at, Node: node, Kind: kind, Epoch: epoch, Fields: fields})
 	}
 	tell(r.Fault, "n1", data.KindConsole, 0, nil)
 	tell(r.Detected, "n2", adminapi.KindSuspected, 7, nil)
@@ -46,27 +46,27 @@ func failedOver() (reel, failover.Run) {
 	tell(r.Promoted, "n2", adminapi.KindServing, 8, nil)
 	tell(r.Promoted, "n3", adminapi.KindFollowing, 8, map[string]string{"leader": "n2"})
 	tell(r.FirstReceipt, "n3", adminapi.KindInSync, 8, map[string]string{"leader": "n2"})
-	return reel{before, after}, r
+	return fakeFrames{before, after}, r
 }
 
 // The replay of a failover between two snapshots takes ten seconds, shows each phase long enough to
 // read, and shows the correct node states.
-func TestAgain(t *testing.T) {
+func TestReplayFailoverShowsEveryPhase(t *testing.T) {
 	frames, r := failedOver()
-	f := record.NewFilm(frames)
-	f.Again(r)
+	f := record.NewPlayback(frames)
+	f.ReplayFailover(r)
 	states := map[string]time.Duration{} // screen time of each state
 	var order []string
 	took := time.Duration(0)
 	for ; took < time.Minute; took += 20 * time.Millisecond {
-		s, err := f.Show()
+		s, err := f.Current()
 		require.NoError(t, err)
-		now := s.NodeByID("n1").State.Word() + " " + s.NodeByID("n2").State.Word() + " " + s.NodeByID("n3").State.Word()
+		now := s.NodeByID("n1").State.Label() + " " + s.NodeByID("n2").State.Label() + " " + s.NodeByID("n3").State.Label()
 		if states[now] == 0 {
 			order = append(order, now)
 		}
 		states[now] += 20 * time.Millisecond
-		if !s.Player.Playing {
+		if !s.Playback.Playing {
 			require.Equal(t, r.FirstReceipt, s.At, "it holds when a producer hears success")
 			require.True(t, s.LastFailover().Done())
 			break
@@ -82,10 +82,10 @@ func TestAgain(t *testing.T) {
 }
 
 // Interpolate must not modify its arguments, because snapshots are shared.
-func TestMomentLeavesItsFramesAlone(t *testing.T) {
+func TestInterpolateDoesNotModifyFrames(t *testing.T) {
 	frames, r := failedOver()
 	for _, at := range []time.Time{r.Fault, r.Sealed, r.Promoted} {
-		record.Moment(frames[0], frames[1], at)
+		record.Interpolate(frames[0], frames[1], at)
 	}
 	again, _ := failedOver()
 	require.Equal(t, again[0].Nodes[1].Status, frames[0].Nodes[1].Status)
@@ -94,41 +94,41 @@ func TestMomentLeavesItsFramesAlone(t *testing.T) {
 }
 
 // In an attached cluster, only the followers' events show that the leader has failed.
-func TestSilentLeader(t *testing.T) {
+func TestInterpolateMarksSuspectedLeaderUnreachable(t *testing.T) {
 	frames, r := failedOver()
 	for _, s := range frames {
 		s.Processes = nil
 	}
 	frames[0].Nodes[1].SeenAt = r.Sealed // polled again before the next snapshot
-	s := record.Moment(frames[0], frames[1], r.Detected)
+	s := record.Interpolate(frames[0], frames[1], r.Detected)
 	require.Equal(t, data.StateUnknown, s.NodeByID("n1").State)
 	require.Empty(t, s.Leader)
 }
 
-func TestSpeeds(t *testing.T) {
+func TestPlaybackSpeeds(t *testing.T) {
 	frames, _ := failedOver()
-	f := record.NewFilm(frames)
+	f := record.NewPlayback(frames)
 	speed := func() float64 {
-		s, err := f.Show()
+		s, err := f.Current()
 		require.NoError(t, err)
-		return s.Player.Speed
+		return s.Playback.Speed
 	}
 	for range 20 {
-		f.Faster(-1)
+		f.StepSpeed(-1)
 	}
-	require.Equal(t, record.SpeedLeast, speed())
+	require.Equal(t, record.MinSpeed, speed())
 	f.Advance(10 * time.Second)
-	s, err := f.Show()
+	s, err := f.Current()
 	require.NoError(t, err)
 	require.Equal(t, 10*time.Millisecond, s.At.Sub(frames[0].At), "a thousandth of the real speed")
 	f.SetSpeed(0.03)
-	f.Faster(1)
+	f.StepSpeed(1)
 	require.Equal(t, 0.05, speed())
-	f.Faster(-1)
-	f.Faster(-1)
+	f.StepSpeed(-1)
+	f.StepSpeed(-1)
 	require.Equal(t, 0.01, speed())
 	for range 20 {
-		f.Faster(1)
+		f.StepSpeed(1)
 	}
-	require.EqualValues(t, record.SpeedMost, speed())
+	require.EqualValues(t, record.MaxSpeed, speed())
 }

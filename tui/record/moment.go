@@ -17,22 +17,22 @@ import (
 // A failover is often shorter than the polling interval, so no snapshot shows it. Interpolate
 // derives the intermediate roles from the timestamped node events. Counters keep their values from
 // the earlier snapshot.
-func Moment(before, after *data.Snapshot, at time.Time) *data.Snapshot {
+func Interpolate(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 	s := *before
 	s.At = at
 	s.Nodes, s.Tree.Members = slices.Clone(before.Nodes), slices.Clone(before.Tree.Members)
 	s.Processes = processesAt(before, after, at)
 	s.Failovers = runsAt(after.Failovers, at)
 	n := sort.Search(len(after.Events), func(i int) bool { return after.Events[i].At.After(at) })
-	s.Events, s.EventsAll = after.Events[:n:n], after.EventsAll-min(after.EventsAll, uint64(len(after.Events)-n))
+	s.Events, s.EventsTotal = after.Events[:n:n], after.EventsTotal-min(after.EventsTotal, uint64(len(after.Events)-n))
 	lines := len(after.Logs)
 	for lines > 0 && after.Logs[lines-1].At.After(at) {
 		lines--
 	}
-	s.Logs, s.LogsAll = after.Logs[:lines:lines], after.LogsAll-min(after.LogsAll, uint64(len(after.Logs)-lines))
-	from := sort.Search(n, func(i int) bool { return after.Events[i].At.After(before.At.Add(-eventsBefore)) })
+	s.Logs, s.LogsTotal = after.Logs[:lines:lines], after.LogsTotal-min(after.LogsTotal, uint64(len(after.Logs)-lines))
+	from := sort.Search(n, func(i int) bool { return after.Events[i].At.After(before.At.Add(-maxStatusAge)) })
 	for _, e := range s.Events[from:] {
-		tell(&s, after, e)
+		applyEvent(&s, after, e)
 	}
 	s.Derive()
 	return &s
@@ -40,7 +40,7 @@ func Moment(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 
 // maxStatusAge is the maximum age of a node status in a snapshot. Interpolate also applies the
 // events from this period, because the status may not reflect them.
-const eventsBefore = 2 * time.Second
+const maxStatusAge = 2 * time.Second
 
 func processesAt(before, after *data.Snapshot, at time.Time) []data.Process {
 	out := slices.Clone(after.Processes)
@@ -80,7 +80,7 @@ func runsAt(runs []failover.Run, at time.Time) []failover.Run {
 
 // applyEvent updates the node status and the ZooKeeper tree in s with an event. It ignores an event
 // that is older than the node's status.
-func tell(s, after *data.Snapshot, e adminapi.Event) {
+func applyEvent(s, after *data.Snapshot, e adminapi.Event) {
 	if e.Kind == adminapi.KindSuspected {
 		if l := s.NodeByID(leaderOf(s, e.Epoch)); l != nil && l.Process == nil && l.SeenAt.Before(e.At) {
 			l.Fresh = data.Unknown // in an attached cluster, the suspicion is the only sign of failure
@@ -144,7 +144,7 @@ func leaderOf(s *data.Snapshot, epoch uint64) string {
 // ReconstructBefore returns the presumed state just before a failover that the console did not
 // observe: the old leader with all other nodes in sync. Counters keep their current values. It
 // returns nil if the events of the failover are no longer available.
-func Before(now *data.Snapshot, r failover.Run) *data.Snapshot {
+func ReconstructBefore(now *data.Snapshot, r failover.Run) *data.Snapshot {
 	if !slices.ContainsFunc(now.Events, func(e adminapi.Event) bool { return e.Kind == adminapi.KindServing && e.Epoch == r.Epoch }) {
 		return nil
 	}
@@ -177,5 +177,5 @@ func Before(now *data.Snapshot, r failover.Run) *data.Snapshot {
 	if l := s.NodeByID(r.LeaderBefore); l != nil {
 		l.Status.Role, l.Status.State, l.Status.Link, l.Status.Followers = adminapi.RoleLeader, adminapi.StateServing, nil, followers
 	}
-	return Moment(&s, now, s.At)
+	return Interpolate(&s, now, s.At)
 }

@@ -18,7 +18,7 @@ type Player struct {
 
 	mu struct {
 		sync.Mutex
-		film  *Film
+		film  *Playback
 		since time.Time // wall-clock time of the last advance
 	}
 }
@@ -26,19 +26,19 @@ type Player struct {
 // NewPlayer returns a Player that starts at the first frame of r.
 func NewPlayer(r *Recording) *Player {
 	p := &Player{rec: r, wake: make(chan struct{}, 1)}
-	p.mu.film, p.mu.since = NewFilm(r), time.Now()
-	p.mu.film.file, p.mu.film.torn = component.Clean(filepath.Base(r.Path)), r.Torn
+	p.mu.film, p.mu.since = NewPlayback(r), time.Now()
+	p.mu.film.file, p.mu.film.truncated = component.Clean(filepath.Base(r.Path)), r.Truncated
 	return p
 }
 
 // Run publishes the frames at playback speed until ctx is done or a frame cannot be decoded.
 func (p *Player) Run(ctx context.Context, publish func(*data.Snapshot)) error {
-	var shown spot
-	var through lens
+	var shown position
+	var through frameCache
 	for {
 		at, wait := p.advance()
 		if at != shown {
-			s, err := through.show(p.rec, at)
+			s, err := through.snapshotAt(p.rec, at)
 			if err != nil {
 				return err
 			}
@@ -56,18 +56,18 @@ func (p *Player) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 
 // advance moves the playback to the current time. It returns the position and the time until the
 // next update.
-func (p *Player) advance() (spot, time.Duration) {
+func (p *Player) advance() (position, time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
 	p.mu.film.Advance(now.Sub(p.mu.since))
 	p.mu.since = now
-	return p.mu.film.spot(), p.mu.film.Wait()
+	return p.mu.film.currentPosition(), p.mu.film.NextUpdate()
 }
 
 // Control calls f with exclusive access to the playback, for example to pause or seek. The display
 // is then refreshed.
-func (p *Player) Change(f func(*Film)) {
+func (p *Player) Control(f func(*Playback)) {
 	p.advance()
 	p.mu.Lock()
 	f(p.mu.film)

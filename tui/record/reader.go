@@ -20,9 +20,9 @@ import (
 
 // Recording is a recording file loaded into memory. It is not safe for concurrent use.
 type Recording struct {
-	Header Header
-	Path   string
-	Torn   bool // the file ends in the middle of a frame
+	Header    Header
+	Path      string
+	Truncated bool // the file ends in the middle of a frame
 
 	frames []frame
 	events []adminapi.Event // in order of arrival
@@ -49,7 +49,7 @@ func Read(path string) (*Recording, error) {
 		return nil, fmt.Errorf("read recording: %w", err)
 	}
 	defer f.Close()
-	r, err := read(f)
+	r, err := decodeRecording(f)
 	if err != nil {
 		return nil, fmt.Errorf("read recording %s: %w", path, err)
 	}
@@ -57,7 +57,7 @@ func Read(path string) (*Recording, error) {
 	return r, nil
 }
 
-func read(from io.Reader) (*Recording, error) {
+func decodeRecording(from io.Reader) (*Recording, error) {
 	zip, err := gzip.NewReader(from)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
@@ -71,21 +71,21 @@ func read(from io.Reader) (*Recording, error) {
 			return nil, ErrTooBig
 		}
 		if n == 0 {
-			if err := r.header(lines.Bytes()); err != nil {
+			if err := r.parseHeader(lines.Bytes()); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		if err := r.add(lines.Bytes()); err != nil {
+		if err := r.addFrame(lines.Bytes()); err != nil {
 			if lines.Scan() { // only the last line may be incomplete
 				return nil, fmt.Errorf("%w: line %d: %w", ErrFormat, n+1, err)
 			}
-			r.Torn = true
+			r.Truncated = true
 		}
 	}
 	switch err := lines.Err(); {
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		r.Torn = true
+		r.Truncated = true
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
 	}
@@ -98,7 +98,7 @@ func read(from io.Reader) (*Recording, error) {
 	return r, nil
 }
 
-func (r *Recording) header(b []byte) error {
+func (r *Recording) parseHeader(b []byte) error {
 	if err := json.Unmarshal(b, &r.Header); err != nil || r.Header.Magic != magic {
 		return ErrFormat
 	}
@@ -109,7 +109,7 @@ func (r *Recording) header(b []byte) error {
 	return nil
 }
 
-func (r *Recording) add(b []byte) error {
+func (r *Recording) addFrame(b []byte) error {
 	var l frameLine
 	if err := json.Unmarshal(b, &l); err != nil {
 		return err
@@ -120,7 +120,7 @@ func (r *Recording) add(b []byte) error {
 	if n := len(r.frames); n > 0 && time.Duration(l.T) < r.frames[n-1].t {
 		l.T = int64(r.frames[n-1].t) // the clock moved backward
 	}
-	l.Events = data.Cleaned(l.Events)
+	l.Events = data.Sanitized(l.Events)
 	for i := range l.Logs {
 		l.Logs[i].Text, l.Logs[i].Source = component.Clean(l.Logs[i].Text), component.Clean(l.Logs[i].Source)
 	}
@@ -136,10 +136,10 @@ func (r *Recording) Len() int { return len(r.frames) }
 func (r *Recording) Time(i int) time.Duration { return r.frames[i].t - r.frames[0].t }
 
 // Start returns the time of the first frame.
-func (r *Recording) Begin() time.Time { return r.Header.At.Add(r.frames[0].t) }
+func (r *Recording) Start() time.Time { return r.Header.At.Add(r.frames[0].t) }
 
 // EventCount returns the number of events up to and including frame i.
-func (r *Recording) EventsBy(i int) uint64 { return uint64(r.frames[i].events) }
+func (r *Recording) EventCount(i int) uint64 { return uint64(r.frames[i].events) }
 
 // Events returns all events of the recording, sorted by time.
 func (r *Recording) Events() []adminapi.Event {
@@ -168,17 +168,17 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 	for s == nil || r.at < i {
 		if r.at < i {
 			r.at++
-			r.apply(r.frames[r.at])
+			r.applyFrame(r.frames[r.at])
 		}
 		var err error
-		if s, err = r.build(); err != nil {
+		if s, err = r.buildSnapshot(); err != nil {
 			return nil, fmt.Errorf("%w: frame %d: %w", ErrFormat, r.at, err)
 		}
 	}
 	return s, nil
 }
 
-func (r *Recording) apply(f frame) {
+func (r *Recording) applyFrame(f frame) {
 	if f.key {
 		r.parts = map[string]json.RawMessage{}
 	}
@@ -194,19 +194,19 @@ func (r *Recording) apply(f frame) {
 // eventsMax is the maximum number of events in a snapshot.
 const eventsMax = 2000
 
-func (r *Recording) build() (*data.Snapshot, error) {
+func (r *Recording) buildSnapshot() (*data.Snapshot, error) {
 	f := r.frames[r.at]
 	s := &data.Snapshot{At: r.Header.At.Add(f.t), Cluster: r.Header.Cluster}
 	var c counts
 	for name, to := range map[string]any{"counts": &c, "tree": &s.Tree, "queues": &s.Queues, "ledger": &s.Ledger, "processes": &s.Processes,
-		"failovers": &s.Failovers, "servers": &s.Servers, "links": &s.Links, "lesson": &s.Lesson, "chains": &s.Chains, "self": &s.Self} {
+		"failovers": &s.Failovers, "servers": &s.Servers, "links": &s.Links, "lesson": &s.Lesson, "chains": &s.Chains, "self": &s.Usage} {
 		if raw, ok := r.parts[name]; ok {
 			if err := json.Unmarshal(raw, to); err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
 		}
 	}
-	s.Seq, s.EventsAll, s.LogsAll, s.QueuesOf, s.QueuesAt, s.Launched = c.Seq, c.EventsAll, c.LogsAll, component.Clean(c.QueuesOf), c.QueuesAt, c.Launched
+	s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched = c.Seq, c.EventsAll, c.LogsAll, component.Clean(c.QueuesOf), c.QueuesAt, c.Launched
 	for name, raw := range r.parts {
 		if !strings.HasPrefix(name, "node/") {
 			continue
@@ -218,17 +218,17 @@ func (r *Recording) build() (*data.Snapshot, error) {
 		s.Nodes = append(s.Nodes, n)
 	}
 	slices.SortFunc(s.Nodes, func(a, b data.Node) int { return strings.Compare(a.ID, b.ID) })
-	*s = data.Cleaned(*s)
+	*s = data.Sanitized(*s)
 	s.Events = slices.Clone(r.events[max(0, f.events-eventsMax):f.events])
 	slices.SortStableFunc(s.Events, func(a, b adminapi.Event) int { return a.At.Compare(b.At) })
 	s.Logs = r.logs[max(0, f.logs-5000):f.logs]
 	s.Derive()
-	r.trends(s)
+	r.updateTrends(s)
 	return s, nil
 }
 
 // updateTrends rebuilds the time series for sparklines, which recordings do not store.
-func (r *Recording) trends(s *data.Snapshot) {
+func (r *Recording) updateTrends(s *data.Snapshot) {
 	again := len(r.stamps) > 0 && s.At.Equal(r.stamps[len(r.stamps)-1])
 	sample := !again && (len(r.stamps) == 0 || s.At.Sub(r.stamps[len(r.stamps)-1]) >= 200*time.Millisecond)
 	if sample {

@@ -27,7 +27,7 @@ func story(n int) []*data.Snapshot {
 		}
 		s.At = tuitest.At().Add(time.Duration(i) * 250 * time.Millisecond)
 		s.Ledger.Sent = uint64(1000 + i)
-		s.Logs, s.LogsAll = nil, uint64(i+1)
+		s.Logs, s.LogsTotal = nil, uint64(i+1)
 		for j := max(0, i-5); j <= i; j++ {
 			s.Logs = append(s.Logs, data.LogLine{Seq: uint64(j + 1), At: s.At, Source: "n1", Level: data.LevelInfo, Text: "line"})
 		}
@@ -41,31 +41,31 @@ func write(t *testing.T, path string, snaps []*data.Snapshot) {
 	t.Helper()
 	w, err := record.Create(record.Config{Path: path, Backlog: len(snaps), Header: record.Header{Cluster: "demo", At: snaps[0].At, Launched: true}})
 	require.NoError(t, err)
-	src := record.Tee{Live: script(snaps), To: w}
+	src := record.Tee{Source: fakeSource(snaps), To: w}
 	require.NoError(t, src.Run(t.Context(), func(*data.Snapshot) {}))
 	require.NoError(t, w.Close())
 	require.NoError(t, w.Close(), "closing twice is no error")
 }
 
 // fakeSource publishes its snapshots without delay.
-type script []*data.Snapshot
+type fakeSource []*data.Snapshot
 
-func (s script) Run(_ context.Context, publish func(*data.Snapshot)) error {
+func (s fakeSource) Run(_ context.Context, publish func(*data.Snapshot)) error {
 	for _, snap := range s {
 		publish(snap)
 	}
 	return nil
 }
-func (s script) Do(context.Context, string, string) error { return errors.New("no") }
-func (s script) Can(string) (bool, string)                { return true, "" }
+func (s fakeSource) Do(context.Context, string, string) error { return errors.New("no") }
+func (s fakeSource) Can(string) (bool, string)                { return true, "" }
 
-func TestWhatWasRecordedIsShown(t *testing.T) {
+func TestRecordingRoundTrip(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "sub", "run.baton")
 	snaps := story(120)
 	write(t, path, snaps)
 	r, err := record.Read(path)
 	require.NoError(t, err)
-	require.False(t, r.Torn)
+	require.False(t, r.Truncated)
 	require.Equal(t, len(snaps), r.Len())
 	for _, i := range []int{0, 3, 119, 7, 60, 59, 41, 118} { // seek forward and backward
 		got, err := r.Snapshot(i)
@@ -87,7 +87,7 @@ func TestWhatWasRecordedIsShown(t *testing.T) {
 	require.Equal(t, 6+6, len(r.Events()), "the six of each state, once")
 }
 
-func TestTornFileIsReadUpToThere(t *testing.T) {
+func TestReadAcceptsTruncatedFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run.baton")
 	write(t, path, story(90))
 	whole, err := os.ReadFile(path)
@@ -95,13 +95,13 @@ func TestTornFileIsReadUpToThere(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, whole[:len(whole)*2/3], 0o600))
 	r, err := record.Read(path)
 	require.NoError(t, err)
-	require.True(t, r.Torn)
+	require.True(t, r.Truncated)
 	require.Greater(t, r.Len(), 10)
 	_, err = r.Last()
 	require.NoError(t, err)
 }
 
-func TestStrangeFilesAreRefused(t *testing.T) {
+func TestReadRejectsInvalidFiles(t *testing.T) {
 	zipped := func(s string) []byte {
 		var b bytes.Buffer
 		z := gzip.NewWriter(&b)
@@ -132,14 +132,14 @@ func TestStrangeFilesAreRefused(t *testing.T) {
 	}
 }
 
-func TestNothingIsOverwritten(t *testing.T) {
+func TestCreateDoesNotOverwrite(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run.baton")
 	require.NoError(t, os.WriteFile(path, []byte("mine"), 0o600))
 	_, err := record.Create(record.Config{Path: path})
 	require.ErrorIs(t, err, os.ErrExist)
 }
 
-func TestFullFileEndsTheRecordingOnly(t *testing.T) {
+func TestSizeLimitStopsOnlyTheRecording(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run.baton")
 	snaps := story(40)
 	ended := make(chan error, 1)
@@ -171,10 +171,10 @@ func TestPlayer(t *testing.T) {
 	require.NoError(t, err)
 	p := record.NewPlayer(r)
 	ctx, cancel := context.WithCancel(t.Context())
-	got := make(chan data.Player, 1000)
+	got := make(chan data.PlaybackStatus, 1000)
 	ended := make(chan error, 1)
-	go func() { ended <- p.Run(ctx, func(s *data.Snapshot) { got <- *s.Player }) }()
-	wait := func(what string, ok func(data.Player) bool) {
+	go func() { ended <- p.Run(ctx, func(s *data.Snapshot) { got <- *s.Playback }) }()
+	wait := func(what string, ok func(data.PlaybackStatus) bool) {
 		t.Helper()
 		for deadline := time.After(time.Minute); ; {
 			select {
@@ -187,22 +187,22 @@ func TestPlayer(t *testing.T) {
 			}
 		}
 	}
-	wait("plays", func(s data.Player) bool { return s.Playing && s.Frame >= 1 })
-	p.Change(func(f *record.Film) { f.Step(5) })
-	wait("steps and holds", func(s data.Player) bool { return !s.Playing && s.Frame >= 6 })
-	p.Change(func(f *record.Film) { f.Seek(time.Hour) })
-	wait("the end", func(s data.Player) bool { return s.Frame == 99 })
-	p.Change(func(f *record.Film) { f.Event(-1) })
-	wait("the frame with the failover's events", func(s data.Player) bool { return s.Frame == 50 })
-	p.Change(func(f *record.Film) { f.Skip(-time.Second) })
-	wait("a second back", func(s data.Player) bool { return s.Frame == 46 })
+	wait("plays", func(s data.PlaybackStatus) bool { return s.Playing && s.Frame >= 1 })
+	p.Control(func(f *record.Playback) { f.Step(5) })
+	wait("steps and holds", func(s data.PlaybackStatus) bool { return !s.Playing && s.Frame >= 6 })
+	p.Control(func(f *record.Playback) { f.Seek(time.Hour) })
+	wait("the end", func(s data.PlaybackStatus) bool { return s.Frame == 99 })
+	p.Control(func(f *record.Playback) { f.StepEvent(-1) })
+	wait("the frame with the failover's events", func(s data.PlaybackStatus) bool { return s.Frame == 50 })
+	p.Control(func(f *record.Playback) { f.Skip(-time.Second) })
+	wait("a second back", func(s data.PlaybackStatus) bool { return s.Frame == 46 })
 	for range 10 {
-		p.Change(func(f *record.Film) { f.Faster(1) })
+		p.Control(func(f *record.Playback) { f.StepSpeed(1) })
 	}
-	p.Change((*record.Film).Toggle)
-	wait("plays to the end and holds", func(s data.Player) bool { return s.Frame == 99 && !s.Playing && s.Speed == 30 })
-	p.Change((*record.Film).Toggle)
-	wait("begins anew", func(s data.Player) bool { return s.Frame < 99 && s.Playing })
+	p.Control((*record.Playback).Toggle)
+	wait("plays to the end and holds", func(s data.PlaybackStatus) bool { return s.Frame == 99 && !s.Playing && s.Speed == 30 })
+	p.Control((*record.Playback).Toggle)
+	wait("begins anew", func(s data.PlaybackStatus) bool { return s.Frame < 99 && s.Playing })
 	ok, why := p.Can(data.ActionKill)
 	require.False(t, ok)
 	require.NotEmpty(t, why)

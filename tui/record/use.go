@@ -13,15 +13,15 @@ import (
 )
 
 // Usage is the resource usage of the console and the nodes at one point in a recording.
-type Use struct {
+type Usage struct {
 	At      time.Duration // offset from the first frame
-	Console data.Self
+	Console data.ConsoleUsage
 	Nodes   map[string]adminapi.Process // responsive nodes, by ID
 }
 
 // Usage samples the resource usage in the recording at the given interval.
-func (r *Recording) Use(every time.Duration) ([]Use, error) {
-	var out []Use
+func (r *Recording) Usage(every time.Duration) ([]Usage, error) {
+	var out []Usage
 	parts := map[string]json.RawMessage{}
 	next := time.Duration(0)
 	for i, f := range r.frames {
@@ -32,7 +32,7 @@ func (r *Recording) Use(every time.Duration) ([]Use, error) {
 		if r.Time(i) < next {
 			continue
 		}
-		u, err := useOf(parts)
+		u, err := decodeUsage(parts)
 		if err != nil {
 			return nil, fmt.Errorf("%w: frame %d: %w", ErrFormat, i, err)
 		}
@@ -43,8 +43,8 @@ func (r *Recording) Use(every time.Duration) ([]Use, error) {
 	return out, nil
 }
 
-func useOf(parts map[string]json.RawMessage) (Use, error) {
-	u := Use{Nodes: map[string]adminapi.Process{}}
+func decodeUsage(parts map[string]json.RawMessage) (Usage, error) {
+	u := Usage{Nodes: map[string]adminapi.Process{}}
 	for name, raw := range parts {
 		id, isNode := strings.CutPrefix(name, "node/")
 		switch {

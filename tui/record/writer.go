@@ -33,7 +33,7 @@ type Config struct {
 type Writer struct {
 	cfg   Config
 	file  *os.File
-	count counter
+	count countingWriter
 	zip   *gzip.Writer
 	inbox chan *data.Snapshot
 	done  chan struct{}
@@ -84,7 +84,7 @@ func Create(cfg Config) (*Writer, error) {
 		last: map[string][]byte{}, events: map[eventKey]struct{}{}}
 	w.count.to = f
 	w.zip = gzip.NewWriter(&w.count)
-	if err := w.line(cfg.Header); err != nil {
+	if err := w.writeLine(cfg.Header); err != nil {
 		return nil, errors.Join(fmt.Errorf("begin recording: %w", err), f.Close(), os.Remove(cfg.Path))
 	}
 	go w.runWrite()
@@ -133,10 +133,10 @@ func (w *Writer) runWrite() {
 		select {
 		case s, ok := <-w.inbox:
 			if !ok {
-				w.end(nil)
+				w.closeFile(nil)
 				return
 			}
-			err = w.frame(s)
+			err = w.writeFrame(s)
 		case <-flush.C:
 			err = w.zip.Flush()
 		}
@@ -144,13 +144,13 @@ func (w *Writer) runWrite() {
 			err = errFull
 		}
 	}
-	w.end(err)
+	w.closeFile(err)
 	w.cfg.OnEnd(err)
 	for range w.inbox { // discard snapshots until Close
 	}
 }
 
-func (w *Writer) end(err error) {
+func (w *Writer) closeFile(err error) {
 	err = errors.Join(err, w.zip.Close(), w.file.Close())
 	if err == nil || errors.Is(err, errFull) {
 		if err = durable.Sync(w.cfg.Path); errors.Is(err, os.ErrNotExist) { // the user moved or deleted the file
@@ -201,13 +201,13 @@ type counts struct {
 // not polled again.
 func sameRows(a, b []data.QueueRow) bool { return len(a) > 0 && len(a) == len(b) && &a[0] == &b[0] }
 
-func (w *Writer) frame(s *data.Snapshot) error {
-	f := frameLine{T: s.At.Sub(w.cfg.Header.At).Nanoseconds(), Key: w.frames%keyEvery == 0, Parts: map[string]json.RawMessage{}}
+func (w *Writer) writeFrame(s *data.Snapshot) error {
+	f := frameLine{T: s.At.Sub(w.cfg.Header.At).Nanoseconds(), Key: w.frames%keyFrameInterval == 0, Parts: map[string]json.RawMessage{}}
 	w.frames++
 	now := map[string]any{
 		"tree": s.Tree, "ledger": s.Ledger, "processes": s.Processes, "failovers": s.Failovers, "servers": s.Servers,
-		"links": s.Links, "lesson": s.Lesson, "chains": s.Chains, "self": s.Self,
-		"counts": counts{s.Seq, s.EventsAll, s.LogsAll, s.QueuesOf, s.QueuesAt, s.Launched},
+		"links": s.Links, "lesson": s.Lesson, "chains": s.Chains, "self": s.Usage,
+		"counts": counts{s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched},
 	}
 	for i := range s.Nodes {
 		n := nodePart{Node: s.Nodes[i]}
@@ -238,16 +238,16 @@ func (w *Writer) frame(s *data.Snapshot) error {
 		}
 	}
 	f.Events, f.Logs = w.newEvents(s), w.newLogs(s)
-	return w.line(f)
+	return w.writeLine(f)
 }
 
 // newEvents returns the events of s that are not yet recorded. Events are sorted by time, so new
 // events can appear anywhere in the list.
 func (w *Writer) newEvents(s *data.Snapshot) []adminapi.Event {
-	if s.EventsAll == w.counts.EventsAll {
+	if s.EventsTotal == w.counts.EventsTotal {
 		return nil
 	}
-	w.counts.EventsAll = s.EventsAll
+	w.counts.EventsTotal = s.EventsTotal
 	var fresh []adminapi.Event
 	seen := make(map[eventKey]struct{}, len(s.Events))
 	for _, e := range s.Events {
@@ -264,18 +264,18 @@ func (w *Writer) newEvents(s *data.Snapshot) []adminapi.Event {
 func (w *Writer) newLogs(s *data.Snapshot) []data.LogLine {
 	for i := len(s.Logs); i > 0; i-- {
 		if s.Logs[i-1].Seq <= w.logs {
-			return w.upTo(s, s.Logs[i:])
+			return w.markLogsWritten(s, s.Logs[i:])
 		}
 	}
-	return w.upTo(s, s.Logs)
+	return w.markLogsWritten(s, s.Logs)
 }
 
-func (w *Writer) upTo(s *data.Snapshot, fresh []data.LogLine) []data.LogLine {
-	w.logs = max(w.logs, s.LogsAll)
+func (w *Writer) markLogsWritten(s *data.Snapshot, fresh []data.LogLine) []data.LogLine {
+	w.logs = max(w.logs, s.LogsTotal)
 	return fresh
 }
 
-func (w *Writer) line(v any) error {
+func (w *Writer) writeLine(v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return fmt.Errorf("encode frame: %w", err)
@@ -287,19 +287,19 @@ func (w *Writer) line(v any) error {
 	return err
 }
 
-type counter struct {
+type countingWriter struct {
 	to io.Writer
 	n  int64
 }
 
-func (c *counter) Write(b []byte) (int, error) {
+func (c *countingWriter) Write(b []byte) (int, error) {
 	n, err := c.to.Write(b)
 	c.n += int64(n)
 	return n, err
 }
 
 // Source is a console source that can be recorded.
-type Live interface {
+type Source interface {
 	Run(ctx context.Context, publish func(*data.Snapshot)) error
 	Do(ctx context.Context, action, node string) error
 	Can(action string) (ok bool, why string)
@@ -307,13 +307,13 @@ type Live interface {
 
 // Tee is a [Source] that also records every snapshot that it publishes.
 type Tee struct {
-	Live
+	Source
 	To *Writer
 }
 
 // Run runs the wrapped source and records each snapshot before publishing it.
 func (t Tee) Run(ctx context.Context, publish func(*data.Snapshot)) error {
-	return t.Live.Run(ctx, func(s *data.Snapshot) {
+	return t.Source.Run(ctx, func(s *data.Snapshot) {
 		t.To.Record(s)
 		publish(s)
 	})

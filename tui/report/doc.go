@@ -19,17 +19,17 @@ import (
 // Report summarizes a run. In JSON, durations are in milliseconds, and a phase that was not reached
 // has no duration.
 type Report struct {
-	Cluster   string     `json:"cluster"`
-	From      time.Time  `json:"from"`
-	To        time.Time  `json:"to"`
-	Health    string     `json:"health"` // cluster health at the end of the run
-	Messages  *Messages  `json:"messages,omitempty"`
-	Lessons   []Lesson   `json:"lessons,omitempty"`
-	Failovers []Failover `json:"failovers"`
-	Compared  []Compared `json:"compared"` // failover statistics by action
-	Actions   []Action   `json:"actions"`
-	Nodes     []Node     `json:"nodes"`
-	Problems  []string   `json:"problems,omitempty"`
+	Cluster   string        `json:"cluster"`
+	From      time.Time     `json:"from"`
+	To        time.Time     `json:"to"`
+	Health    string        `json:"health"` // cluster health at the end of the run
+	Messages  *Messages     `json:"messages,omitempty"`
+	Lessons   []Lesson      `json:"lessons,omitempty"`
+	Failovers []Failover    `json:"failovers"`
+	Compared  []ActionStats `json:"compared"` // failover statistics by action
+	Actions   []Action      `json:"actions"`
+	Nodes     []Node        `json:"nodes"`
+	Problems  []string      `json:"problems,omitempty"`
 }
 
 // Messages counts the messages of the load generator by outcome.
@@ -70,7 +70,7 @@ type Phase struct {
 }
 
 // ActionStats summarizes the outage durations of all failovers that one action caused.
-type Compared struct {
+type ActionStats struct {
 	Action   string  `json:"action"`
 	Runs     int     `json:"runs"`
 	BestMS   float64 `json:"best_ms"`
@@ -80,10 +80,10 @@ type Compared struct {
 
 // Action is a fault or an operation that was applied to the cluster.
 type Action struct {
-	At   time.Time `json:"at"`
-	Text string    `json:"text"`
-	Twin string    `json:"cli,omitempty"`   // equivalent command line
-	Plan string    `json:"fault,omitempty"` // --fault flag that repeats it in a headless demo
+	At      time.Time `json:"at"`
+	Text    string    `json:"text"`
+	Command string    `json:"cli,omitempty"`   // equivalent command line
+	Plan    string    `json:"fault,omitempty"` // --fault flag that repeats it in a headless demo
 }
 
 // Node is the state of a node at the end of a run.
@@ -96,9 +96,9 @@ type Node struct {
 }
 
 // New builds a report from the last snapshot and the events of a run that started at from.
-func Of(s *data.Snapshot, events []adminapi.Event, from time.Time) Report {
-	r := Report{Cluster: s.Cluster, From: from, To: s.At, Health: strings.ToLower(s.Health.Word()), Lessons: lessonsOf(s.Lesson),
-		Failovers: []Failover{}, Compared: []Compared{}, Actions: []Action{}, Nodes: []Node{}}
+func New(s *data.Snapshot, events []adminapi.Event, from time.Time) Report {
+	r := Report{Cluster: s.Cluster, From: from, To: s.At, Health: strings.ToLower(s.Health.Label()), Lessons: lessonsOf(s.Lesson),
+		Failovers: []Failover{}, Compared: []ActionStats{}, Actions: []Action{}, Nodes: []Node{}}
 	if l := s.Ledger; l.OK {
 		r.Messages = &Messages{l.Sent, l.Receipted, l.Received, l.Lost, l.Duplicates, l.OutOfOrder, l.InDoubt, l.Resent}
 		if l.Lost > 0 {
@@ -112,7 +112,7 @@ func Of(s *data.Snapshot, events []adminapi.Event, from time.Time) Report {
 		if run.FalseAlarm() {
 			continue
 		}
-		f := OfRun(run, events)
+		f := NewFailover(run, events)
 		r.Failovers = append(r.Failovers, f)
 		if !run.Done() && s.Ledger.OK && s.Ledger.Sent > 0 && s.At.Sub(run.Fault) > 10*time.Second {
 			r.Problems = append(r.Problems, fmt.Sprintf("failover %d (%s) never came to a first receipt", f.ID, f.Cause))
@@ -121,12 +121,12 @@ func Of(s *data.Snapshot, events []adminapi.Event, from time.Time) Report {
 	r.Compared = Compare(s.Failovers)
 	for _, e := range events {
 		if e.Kind == data.KindConsole {
-			r.Actions = append(r.Actions, Action{At: e.At, Text: strings.TrimPrefix(e.Text, "you: "), Twin: e.Fields[data.FieldCommand], Plan: e.Fields[data.FieldPlan]})
+			r.Actions = append(r.Actions, Action{At: e.At, Text: strings.TrimPrefix(e.Text, "you: "), Command: e.Fields[data.FieldCommand], Plan: e.Fields[data.FieldPlan]})
 		}
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		state := n.State.Word()
+		state := n.State.Label()
 		if d := n.Detail(); d != "" {
 			state += ", " + d
 		}
@@ -136,25 +136,25 @@ func Of(s *data.Snapshot, events []adminapi.Event, from time.Time) Report {
 }
 
 // CauseVerb returns the first verb of a failover cause, such as "kill" for "kill n1".
-func Verb(cause string) string {
+func CauseVerb(cause string) string {
 	verb, _, _ := strings.Cut(cause, " ")
 	return strings.TrimSuffix(verb, ",")
 }
 
 // Compare returns statistics of the completed failovers by action, most frequent action first.
-func Compare(runs []failover.Run) []Compared {
+func Compare(runs []failover.Run) []ActionStats {
 	byVerb := map[string][]time.Duration{}
 	for _, r := range runs {
 		if r.Served() {
-			byVerb[Verb(r.Cause)] = append(byVerb[Verb(r.Cause)], r.Outage())
+			byVerb[CauseVerb(r.Cause)] = append(byVerb[CauseVerb(r.Cause)], r.Outage())
 		}
 	}
-	out := []Compared{}
+	out := []ActionStats{}
 	for verb, d := range byVerb {
 		slices.Sort(d)
-		out = append(out, Compared{verb, len(d), millis(d[0]), millis(d[len(d)/2]), millis(d[len(d)-1])})
+		out = append(out, ActionStats{verb, len(d), millis(d[0]), millis(d[len(d)/2]), millis(d[len(d)-1])})
 	}
-	slices.SortFunc(out, func(a, b Compared) int {
+	slices.SortFunc(out, func(a, b ActionStats) int {
 		if a.Runs != b.Runs {
 			return b.Runs - a.Runs
 		}

@@ -81,7 +81,7 @@ func stepOf(s data.LessonStep) LessonStep {
 }
 
 // choiceLines formats each choice with its letter and its number of audience votes.
-func (s LessonStep) letters() []string {
+func (s LessonStep) choiceLines() []string {
 	var out []string
 	for i, c := range s.Choices {
 		line := fmt.Sprintf("%c  %s", 'a'+i, c)
@@ -94,7 +94,7 @@ func (s LessonStep) letters() []string {
 }
 
 // resultText returns a sentence that compares the prediction with the correct answer.
-func (s LessonStep) verdict() string {
+func (s LessonStep) resultText() string {
 	switch {
 	case s.Answer == "":
 		return ""
@@ -110,7 +110,7 @@ func (s LessonStep) verdict() string {
 const handoutWidth = 100
 
 // writeWrapped writes indented text, wrapped at handoutWidth.
-func fold(b *strings.Builder, indent, text string) {
+func writeWrapped(b *strings.Builder, indent, text string) {
 	for _, l := range component.Wrap(text, handoutWidth-len(indent)) {
 		b.WriteString(indent + l + "\n")
 		indent = strings.Repeat(" ", len(indent))
@@ -123,11 +123,11 @@ func (l Lesson) Text() string {
 	fmt.Fprintf(&b, "Lesson: %s\n", l.Title)
 	for i, s := range l.Steps {
 		fmt.Fprintf(&b, "\n  %d  %s\n", i+1, s.Title)
-		fold(&b, "     ", s.Story)
+		writeWrapped(&b, "     ", s.Story)
 		if s.Question != "" {
 			fmt.Fprintf(&b, "     ? %s\n", s.Question)
 		}
-		for _, c := range s.letters() {
+		for _, c := range s.choiceLines() {
 			fmt.Fprintf(&b, "       %s\n", c)
 		}
 		if s.Did != "" {
@@ -136,8 +136,8 @@ func (l Lesson) Text() string {
 		for _, c := range s.Showed {
 			fmt.Fprintf(&b, "     + %s\n", c)
 		}
-		for _, t := range []string{s.verdict(), s.Explanation} {
-			fold(&b, "     ", t)
+		for _, t := range []string{s.resultText(), s.Explanation} {
+			writeWrapped(&b, "     ", t)
 		}
 	}
 	if l.Failed != "" {
@@ -152,38 +152,38 @@ func (l Lesson) Text() string {
 // Markdown renders the handout as Markdown.
 func (l Lesson) Markdown() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "## Lesson: %s\n", escape(l.Title))
+	fmt.Fprintf(&b, "## Lesson: %s\n", escapeMarkdown(l.Title))
 	for i, s := range l.Steps {
-		fmt.Fprintf(&b, "\n### %d. %s\n\n%s\n", i+1, escape(s.Title), escape(s.Story))
+		fmt.Fprintf(&b, "\n### %d. %s\n\n%s\n", i+1, escapeMarkdown(s.Title), escapeMarkdown(s.Story))
 		if s.Question != "" {
-			fmt.Fprintf(&b, "\n**%s**\n\n", escape(s.Question))
+			fmt.Fprintf(&b, "\n**%s**\n\n", escapeMarkdown(s.Question))
 		}
-		for _, c := range s.letters() {
-			fmt.Fprintf(&b, "- %s\n", escape(c))
+		for _, c := range s.choiceLines() {
+			fmt.Fprintf(&b, "- %s\n", escapeMarkdown(c))
 		}
 		if s.Did != "" {
-			fmt.Fprintf(&b, "\nDone: %s. The cluster showed:\n", escape(s.Did))
+			fmt.Fprintf(&b, "\nDone: %s. The cluster showed:\n", escapeMarkdown(s.Did))
 		} else if len(s.Showed) > 0 {
 			b.WriteString("\nThe cluster showed:\n")
 		}
 		b.WriteString("\n")
 		for _, c := range s.Showed {
-			fmt.Fprintf(&b, "- %s\n", escape(c))
+			fmt.Fprintf(&b, "- %s\n", escapeMarkdown(c))
 		}
-		for _, t := range []string{s.verdict(), s.Explanation} {
+		for _, t := range []string{s.resultText(), s.Explanation} {
 			if t != "" {
-				fmt.Fprintf(&b, "\n%s\n", escape(t))
+				fmt.Fprintf(&b, "\n%s\n", escapeMarkdown(t))
 			}
 		}
 	}
 	if l.Failed != "" {
-		fmt.Fprintf(&b, "\n**Not shown: %s**\n", escape(l.Failed))
+		fmt.Fprintf(&b, "\n**Not shown: %s**\n", escapeMarkdown(l.Failed))
 	}
 	if len(l.Scores) > 0 {
 		b.WriteString("\n| who | right | of |\n|---|--:|--:|\n")
 	}
 	for _, s := range l.Scores {
-		fmt.Fprintf(&b, "| %s | %d | %d |\n", escape(s.Name), s.Right, s.Asked)
+		fmt.Fprintf(&b, "| %s | %d | %d |\n", escapeMarkdown(s.Name), s.Right, s.Asked)
 	}
 	return b.String()
 }

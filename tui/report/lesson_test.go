@@ -12,13 +12,13 @@ import (
 
 // The handout lists the questions, predictions, results and explanations of the steps that were
 // reached, in lesson order.
-func TestALessonIsAHandout(t *testing.T) {
+func TestLessonHandout(t *testing.T) {
 	s := tuitest.Lesson()
 	step := &s.Lesson.Steps[1]
 	step.Guess, step.Right, step.Did, step.Explain, step.Tally = 0, 1, "kill n1", "Nobody waits for the session.", []int{3, 11, 6}
 	s.Lesson.Earlier = []data.Lesson{{Name: "transfer", Title: "A planned transfer", Step: 0, Steps: []data.LessonStep{{Title: "Hand over", Right: -1, Guess: -1}}}}
 	s.Derive()
-	r := report.Of(s, s.Events, s.At)
+	r := report.New(s, s.Events, s.At)
 	require.Len(t, r.Lessons, 2)
 	require.Equal(t, "A planned transfer", r.Lessons[0].Title)
 	require.Len(t, r.Lessons[1].Steps, 2, "the third was not reached")

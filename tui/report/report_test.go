@@ -13,10 +13,10 @@ import (
 	"baton/tui/tuitest"
 )
 
-func TestReportOfAStory(t *testing.T) {
+func TestReportDescribesFailover(t *testing.T) {
 	s := tuitest.Story()
 	s.Derive()
-	r := report.Of(s, s.Events, s.Events[0].At)
+	r := report.New(s, s.Events, s.Events[0].At)
 	require.Equal(t, "degraded", r.Health)
 	require.Len(t, r.Failovers, 2)
 	f := r.Failovers[1]
@@ -30,8 +30,8 @@ func TestReportOfAStory(t *testing.T) {
 	require.Equal(t, []data.Ballot{{Node: "n2", Position: "1048210", LastEpoch: "7", Won: true}, {Node: "n3", Position: "1048208", LastEpoch: "7"}}, f.Candidates)
 	require.Contains(t, f.Phases[0].Why, "n2 was the first to say so")
 	require.Contains(t, f.Phases[1].Why, "n2 at 1 048 210")
-	require.Equal(t, []report.Action{{At: s.Events[1].At, Text: "kill n1", Twin: "baton chaos kill n1", Plan: "--fault kill:n1@14m0s"}}, r.Actions)
-	require.Equal(t, report.Compared{Action: "kill", Runs: 2, BestMS: 93, MedianMS: 96, WorstMS: 96}, r.Compared[0])
+	require.Equal(t, []report.Action{{At: s.Events[1].At, Text: "kill n1", Command: "baton chaos kill n1", Plan: "--fault kill:n1@14m0s"}}, r.Actions)
+	require.Equal(t, report.ActionStats{Action: "kill", Runs: 2, BestMS: 93, MedianMS: 96, WorstMS: 96}, r.Compared[0])
 	require.Empty(t, r.Problems)
 
 	text, md := r.Text(), r.Markdown()
@@ -44,13 +44,13 @@ func TestReportOfAStory(t *testing.T) {
 	require.Contains(t, string(b), `"first receipt"`)
 }
 
-func TestLossAndAnUnfinishedFailoverAreProblems(t *testing.T) {
+func TestReportListsLossAndUnfinishedFailover(t *testing.T) {
 	s := tuitest.Story()
 	s.Ledger.Lost, s.Ledger.Duplicates = 2, 1
 	s.Failovers = append(s.Failovers, failover.Run{ID: 3, Cause: "pause n2", Fault: s.At.Add(-60e9), LeaderBefore: "n2", EpochBefore: 8},
 		failover.Run{ID: 4, Cause: "suspected", Fault: s.At.Add(-50e9), Alarm: true})
 	s.Derive()
-	r := report.Of(s, s.Events, s.At)
+	r := report.New(s, s.Events, s.At)
 	require.Len(t, r.Failovers, 3, "a false alarm is no failover")
 	require.Nil(t, r.Failovers[2].TotalMS)
 	require.Equal(t, []string{"2 receipted messages are lost", "1 message came twice", "failover 3 (pause n2) never came to a first receipt"}, r.Problems)
@@ -58,11 +58,11 @@ func TestLossAndAnUnfinishedFailoverAreProblems(t *testing.T) {
 }
 
 // Text from a node must not be able to inject a table row.
-func TestMarkdownKeepsTextOfTheOutside(t *testing.T) {
+func TestMarkdownEscapesUntrustedText(t *testing.T) {
 	s := tuitest.Story()
 	s.Failovers[1].Cause = "kill n1 | <b> | `x`\n| a | b |"
 	s.Derive()
-	md := report.Of(s, s.Events, s.At).Markdown()
+	md := report.New(s, s.Events, s.At).Markdown()
 	require.NotContains(t, md, "<b>")
 	for _, line := range strings.Split(md, "\n") {
 		require.False(t, strings.HasPrefix(line, "| a |"), line)

@@ -40,7 +40,7 @@ func (r Report) Text() string {
 		b.WriteString("\nWhat was done\n")
 		for _, a := range r.Actions {
 			line := fmt.Sprintf("  %s  %s", a.At.Format("15:04:05.000"), a.Text)
-			if twin := strings.Join(a.twins(), "; "); twin != "" {
+			if twin := strings.Join(a.repeatCommands(), "; "); twin != "" {
 				line += "   (" + twin + ")"
 			}
 			fmt.Fprintln(&b, line)
@@ -56,8 +56,8 @@ func (r Report) Text() string {
 }
 
 // repeatCommands returns the command and the --fault flag that repeat the action, if they exist.
-func (a Action) twins() []string {
-	return slices.DeleteFunc([]string{a.Twin, a.Plan}, func(s string) bool { return s == "" })
+func (a Action) repeatCommands() []string {
+	return slices.DeleteFunc([]string{a.Command, a.Plan}, func(s string) bool { return s == "" })
 }
 
 // Title returns a one-line summary of the failover.
@@ -86,9 +86,9 @@ func (f Failover) Text() string {
 // Markdown renders the report as Markdown.
 func (r Report) Markdown() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Run of %s\n\n%s to %s, ended %s.\n", escape(r.Cluster), r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"), r.Health)
+	fmt.Fprintf(&b, "# Run of %s\n\n%s to %s, ended %s.\n", escapeMarkdown(r.Cluster), r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"), r.Health)
 	for _, p := range r.Problems {
-		fmt.Fprintf(&b, "\n**%s**\n", escape(p))
+		fmt.Fprintf(&b, "\n**%s**\n", escapeMarkdown(p))
 	}
 	if m := r.Messages; m != nil {
 		fmt.Fprintf(&b, "\n| sent | receipted | received | lost | duplicates | out of order | in doubt |\n|--:|--:|--:|--:|--:|--:|--:|\n| %d | %d | %d | %d | %d | %d | %d |\n",
@@ -103,22 +103,22 @@ func (r Report) Markdown() string {
 	if len(r.Compared) > 0 {
 		b.WriteString("\n## Compared\n\n| action | runs | best ms | median ms | worst ms |\n|---|--:|--:|--:|--:|\n")
 		for _, c := range r.Compared {
-			fmt.Fprintf(&b, "| %s | %d | %.1f | %.1f | %.1f |\n", escape(c.Action), c.Runs, c.BestMS, c.MedianMS, c.WorstMS)
+			fmt.Fprintf(&b, "| %s | %d | %.1f | %.1f | %.1f |\n", escapeMarkdown(c.Action), c.Runs, c.BestMS, c.MedianMS, c.WorstMS)
 		}
 	}
 	if len(r.Actions) > 0 {
 		b.WriteString("\n## What was done\n\n| time | action | command |\n|---|---|---|\n")
 		for _, a := range r.Actions {
 			twin := ""
-			if t := a.twins(); len(t) > 0 {
+			if t := a.repeatCommands(); len(t) > 0 {
 				twin = "`" + strings.Join(t, "`, `") + "`"
 			}
-			fmt.Fprintf(&b, "| %s | %s | %s |\n", a.At.Format("15:04:05.000"), escape(a.Text), twin)
+			fmt.Fprintf(&b, "| %s | %s | %s |\n", a.At.Format("15:04:05.000"), escapeMarkdown(a.Text), twin)
 		}
 	}
 	b.WriteString("\n## Nodes at the end\n\n| node | state | epoch | append | commit |\n|---|---|--:|--:|--:|\n")
 	for _, n := range r.Nodes {
-		fmt.Fprintf(&b, "| %s | %s | %d | %d | %d |\n", escape(n.ID), escape(n.State), n.Epoch, n.Append, n.Commit)
+		fmt.Fprintf(&b, "| %s | %s | %d | %d | %d |\n", escapeMarkdown(n.ID), escapeMarkdown(n.State), n.Epoch, n.Append, n.Commit)
 	}
 	return b.String()
 }
@@ -126,9 +126,9 @@ func (r Report) Markdown() string {
 // Markdown renders the failover as Markdown.
 func (f Failover) Markdown() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "## %s\n\n| phase | took ms | since fault ms | why |\n|---|--:|--:|---|\n", escape(f.Title()))
+	fmt.Fprintf(&b, "## %s\n\n| phase | took ms | since fault ms | why |\n|---|--:|--:|---|\n", escapeMarkdown(f.Title()))
 	for _, p := range f.Phases {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", p.Name, msText("%+.1f", p.TookMS), msText("%.1f", p.AtMS), escape(p.Why))
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", p.Name, msText("%+.1f", p.TookMS), msText("%.1f", p.AtMS), escapeMarkdown(p.Why))
 	}
 	if len(f.Candidates) > 0 {
 		b.WriteString("\n| candidate | last epoch | durable end | |\n|---|--:|--:|---|\n")
@@ -137,7 +137,7 @@ func (f Failover) Markdown() string {
 			if c.Won {
 				won = "elected"
 			}
-			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", escape(c.Node), escape(c.LastEpoch), escape(c.Position), won)
+			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", escapeMarkdown(c.Node), escapeMarkdown(c.LastEpoch), escapeMarkdown(c.Position), won)
 		}
 	}
 	return b.String()
@@ -151,6 +151,6 @@ func msText(format string, v *float64) string {
 }
 
 // escapeMarkdown makes s safe to use in a Markdown table cell.
-func escape(s string) string {
+func escapeMarkdown(s string) string {
 	return strings.NewReplacer("|", `\|`, "*", `\*`, "_", `\_`, "`", "'", "<", "&lt;", "\n", " ").Replace(s)
 }

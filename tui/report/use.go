@@ -16,7 +16,7 @@ import (
 const WarmUp = 10 * time.Minute
 
 // Usage is a table of resource usage, with one row per sample time and one column per metric.
-type Use struct {
+type Usage struct {
 	At      []time.Duration // offsets from the first frame of the recording
 	Columns []Column
 }
@@ -31,8 +31,8 @@ type Column struct {
 const mib = 1 << 20
 
 // NewUsage builds the usage table from the samples of a recording.
-func OfUse(samples []record.Use) Use {
-	var u Use
+func NewUsage(samples []record.Usage) Usage {
+	var u Usage
 	var ids []string
 	for _, s := range samples {
 		u.At = append(u.At, s.At)
@@ -43,7 +43,7 @@ func OfUse(samples []record.Use) Use {
 		}
 	}
 	slices.Sort(ids)
-	add := func(name string, of func(record.Use) (v float64, known bool)) {
+	add := func(name string, of func(record.Usage) (v float64, known bool)) {
 		c := Column{Name: name}
 		for _, s := range samples {
 			v, known := of(s)
@@ -52,23 +52,23 @@ func OfUse(samples []record.Use) Use {
 			}
 			c.Values = append(c.Values, v)
 		}
-		c.Growth = growth(u.At, c.Values)
+		c.Growth = growthPerHour(u.At, c.Values)
 		u.Columns = append(u.Columns, c)
 	}
-	looked := func(s record.Use) bool { return s.Console.Goroutines > 0 }
-	add("console goroutines", func(s record.Use) (float64, bool) { return float64(s.Console.Goroutines), looked(s) })
-	add("console MiB", func(s record.Use) (float64, bool) { return float64(s.Console.TotalBytes) / mib, looked(s) })
-	add("of it heap", func(s record.Use) (float64, bool) { return float64(s.Console.HeapBytes) / mib, looked(s) })
+	looked := func(s record.Usage) bool { return s.Console.Goroutines > 0 }
+	add("console goroutines", func(s record.Usage) (float64, bool) { return float64(s.Console.Goroutines), looked(s) })
+	add("console MiB", func(s record.Usage) (float64, bool) { return float64(s.Console.TotalBytes) / mib, looked(s) })
+	add("of it heap", func(s record.Usage) (float64, bool) { return float64(s.Console.HeapBytes) / mib, looked(s) })
 	for _, id := range ids {
-		add(id+" goroutines", func(s record.Use) (float64, bool) { p, ok := s.Nodes[id]; return float64(p.Goroutines), ok })
-		add(id+" MiB", func(s record.Use) (float64, bool) { p, ok := s.Nodes[id]; return float64(p.RSSBytes) / mib, ok })
+		add(id+" goroutines", func(s record.Usage) (float64, bool) { p, ok := s.Nodes[id]; return float64(p.Goroutines), ok })
+		add(id+" MiB", func(s record.Usage) (float64, bool) { p, ok := s.Nodes[id]; return float64(p.RSSBytes) / mib, ok })
 	}
 	return u
 }
 
 // growthPerHour returns the least-squares slope of the values after WarmUp. It returns NaN if there
 // are fewer than three such values.
-func growth(at []time.Duration, values []float64) float64 {
+func growthPerHour(at []time.Duration, values []float64) float64 {
 	var x, y []float64
 	for i, v := range values {
 		if at[i] >= WarmUp && !math.IsNaN(v) {
@@ -95,7 +95,7 @@ func mean(v []float64) float64 {
 }
 
 // Text renders the table as plain text.
-func (u Use) Text() string {
+func (u Usage) Text() string {
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprint(t, "at\t")
@@ -106,13 +106,13 @@ func (u Use) Text() string {
 	for i, at := range u.At {
 		fmt.Fprintf(t, "%v\t", at.Round(time.Second))
 		for _, c := range u.Columns {
-			fmt.Fprint(t, figure(c.Values[i], "%.0f")+"\t")
+			fmt.Fprint(t, formatValue(c.Values[i], "%.0f")+"\t")
 		}
 		fmt.Fprintln(t)
 	}
 	fmt.Fprint(t, "growth per hour\t")
 	for _, c := range u.Columns {
-		fmt.Fprint(t, figure(c.Growth, "%+.1f")+"\t")
+		fmt.Fprint(t, formatValue(c.Growth, "%+.1f")+"\t")
 	}
 	fmt.Fprintln(t)
 	t.Flush()
@@ -120,7 +120,7 @@ func (u Use) Text() string {
 	return b.String()
 }
 
-func figure(v float64, format string) string {
+func formatValue(v float64, format string) string {
 	if math.IsNaN(v) {
 		return "-"
 	}
@@ -128,7 +128,7 @@ func figure(v float64, format string) string {
 }
 
 // MarshalJSON encodes each row as an object keyed by column name. Unknown values are null.
-func (u Use) MarshalJSON() ([]byte, error) {
+func (u Usage) MarshalJSON() ([]byte, error) {
 	known := func(v float64) *float64 {
 		if math.IsNaN(v) {
 			return nil

@@ -18,7 +18,7 @@ import (
 
 // In the 30-minute recording, n1 leaks 120 MiB per hour, n2 is down after minute 20, and the
 // console's usage is constant.
-func TestUseOfARun(t *testing.T) {
+func TestUsageReportsGrowth(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run.baton")
 	w, err := record.Create(record.Config{Path: path, Backlog: 200, Header: record.Header{At: tuitest.At()}})
 	require.NoError(t, err)
@@ -26,7 +26,7 @@ func TestUseOfARun(t *testing.T) {
 		s := tuitest.Healthy()
 		at := time.Duration(i) * 15 * time.Second
 		s.At = tuitest.At().Add(at)
-		s.Self = data.Self{Goroutines: 60, HeapBytes: 10 << 20, TotalBytes: 40 << 20}
+		s.Usage = data.ConsoleUsage{Goroutines: 60, HeapBytes: 10 << 20, TotalBytes: 40 << 20}
 		for j := range s.Nodes {
 			s.Nodes[j].Status.Process = adminapi.Process{Goroutines: 45 + j, RSSBytes: 30 << 20}
 		}
@@ -39,9 +39,9 @@ func TestUseOfARun(t *testing.T) {
 	require.NoError(t, w.Close())
 	rec, err := record.Read(path)
 	require.NoError(t, err)
-	samples, err := rec.Use(time.Minute)
+	samples, err := rec.Usage(time.Minute)
 	require.NoError(t, err)
-	u := report.OfUse(samples)
+	u := report.NewUsage(samples)
 	require.Len(t, u.At, 31, "once a minute")
 	by := map[string]report.Column{}
 	for _, c := range u.Columns {
@@ -59,8 +59,8 @@ func TestUseOfARun(t *testing.T) {
 }
 
 // A short run reports no growth, and neither does a recording without usage data.
-func TestUseOfAShortRun(t *testing.T) {
-	u := report.OfUse([]record.Use{{}, {At: time.Minute}})
+func TestUsageOmitsGrowthForShortRun(t *testing.T) {
+	u := report.NewUsage([]record.Usage{{}, {At: time.Minute}})
 	for _, c := range u.Columns {
 		require.True(t, math.IsNaN(c.Growth), c.Name)
 		require.True(t, math.IsNaN(c.Values[0]), c.Name)

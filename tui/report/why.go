@@ -15,23 +15,23 @@ import (
 )
 
 // NewFailover builds the report for one failover. The events may cover the whole run.
-func OfRun(run failover.Run, events []adminapi.Event) Failover {
+func NewFailover(run failover.Run, events []adminapi.Event) Failover {
 	f := Failover{ID: run.ID, Cause: run.Cause, At: run.Fault, LeaderBefore: run.LeaderBefore, LeaderAfter: run.LeaderAfter,
 		EpochBefore: run.EpochBefore, Epoch: run.Epoch}
-	own := within(run, events)
+	own := eventsOfRun(run, events)
 	f.Candidates, f.Rule = data.Ballots(own, run.Epoch)
 	f.Outcome = Outcome(run)
 	if run.Served() {
-		f.TotalMS = ms(run.Outage())
+		f.TotalMS = millisPtr(run.Outage())
 	}
-	if at := redundant(run, own); !at.IsZero() {
-		f.RedundantMS = ms(at.Sub(run.Fault))
+	if at := firstInSyncTime(run, own); !at.IsZero() {
+		f.RedundantMS = millisPtr(at.Sub(run.Fault))
 	}
 	before := time.Duration(0)
 	for i, p := range run.Phases() {
-		ph := Phase{Name: p.Name, Why: why(run, i, own, f)}
+		ph := Phase{Name: p.Name, Why: explainPhase(run, i, own, f)}
 		if p.At >= 0 {
-			ph.AtMS, ph.TookMS = ms(p.At), ms(max(0, p.At-before))
+			ph.AtMS, ph.TookMS = millisPtr(p.At), millisPtr(max(0, p.At-before))
 			before = max(before, p.At)
 		}
 		f.Phases = append(f.Phases, ph)
@@ -56,7 +56,7 @@ func Outcome(run failover.Run) string {
 
 // eventsOfRun returns the events from one second before the fault until at least 30 seconds after
 // the failover.
-func within(run failover.Run, events []adminapi.Event) []adminapi.Event {
+func eventsOfRun(run failover.Run, events []adminapi.Event) []adminapi.Event {
 	end := run.FirstReceipt
 	if end.IsZero() || !run.Heard {
 		end = run.Fault.Add(10 * time.Minute)
@@ -73,7 +73,7 @@ func within(run failover.Run, events []adminapi.Event) []adminapi.Event {
 
 // firstInSyncTime returns the time at which the first follower was in sync with the new leader, or
 // the zero time.
-func redundant(run failover.Run, events []adminapi.Event) time.Time {
+func firstInSyncTime(run failover.Run, events []adminapi.Event) time.Time {
 	for _, e := range events {
 		if e.Kind == adminapi.KindInSync && e.Epoch == run.Epoch && !e.At.Before(run.Fault) {
 			return e.At
@@ -83,14 +83,14 @@ func redundant(run failover.Run, events []adminapi.Event) time.Time {
 }
 
 // explainPhase returns the explanation of a failover phase, given its index in run.Phases.
-func why(run failover.Run, phase int, events []adminapi.Event, f Failover) string {
+func explainPhase(run failover.Run, phase int, events []adminapi.Event, f Failover) string {
 	if run.Phases()[phase].At < 0 && (phase > 0 || run.Served() && !run.Planned) {
-		return whyNotYet(run, phase)
+		return explainMissingPhase(run, phase)
 	}
 	after := cmp.Or(run.LeaderAfter, "the elected node")
 	switch phase {
 	case 0:
-		return whySuspected(run, events)
+		return explainDetection(run, events)
 	case 1:
 		if len(f.Candidates) == 0 {
 			return fmt.Sprintf("A quorum has to seal epoch %d on disk before anybody may lead it.", max(run.Epoch, run.EpochBefore+1))
@@ -117,7 +117,7 @@ func why(run failover.Run, phase int, events []adminapi.Event, f Failover) strin
 }
 
 // explainMissingPhase returns the explanation of a phase that was not reached or not observed.
-func whyNotYet(run failover.Run, phase int) string {
+func explainMissingPhase(run failover.Run, phase int) string {
 	next := max(run.Epoch, run.EpochBefore+1)
 	switch {
 	case run.Served() && phase == 4:
@@ -134,7 +134,7 @@ func whyNotYet(run failover.Run, phase int) string {
 		"Then producers hear success again."}[phase]
 }
 
-func whySuspected(run failover.Run, events []adminapi.Event) string {
+func explainDetection(run failover.Run, events []adminapi.Event) string {
 	who := ""
 	for _, e := range events {
 		if e.Kind == adminapi.KindSuspected && e.Epoch == run.EpochBefore && !e.At.Before(run.Fault) {
@@ -142,7 +142,7 @@ func whySuspected(run failover.Run, events []adminapi.Event) string {
 			break
 		}
 	}
-	verb := Verb(run.Cause)
+	verb := CauseVerb(run.Cause)
 	if run.Planned && verb != "stop" && verb != "restart" {
 		verb = "transfer"
 	}
@@ -161,7 +161,7 @@ func whySuspected(run failover.Run, events []adminapi.Event) string {
 	return "A follower lost its leader and could not reach it again." + who
 }
 
-func ms(d time.Duration) *float64 { v := millis(d); return &v }
+func millisPtr(d time.Duration) *float64 { v := millis(d); return &v }
 
 func millis(d time.Duration) float64 {
 	return math.Round(float64(d)/float64(time.Millisecond)*10) / 10

@@ -50,7 +50,7 @@ type Config struct {
 	Course         *runner.Course // lessons in which viewers can vote; may be nil
 	// OpenConsole, if not nil, returns a separate, writable console for each login, and Hub is not
 	// used. It may block until ctx is done. The server calls leave when the session ends.
-	Own         func(ctx context.Context, login string) (c tui.Config, leave func(), err error)
+	OpenConsole func(ctx context.Context, login string) (c tui.Config, leave func(), err error)
 	Console     tui.Config    // template for the viewers' consoles
 	ViewersMax  int           // maximum number of sessions; default 100
 	IdleTimeout time.Duration // idle sessions are closed after this time; default 2 h
@@ -67,7 +67,7 @@ func (c Config) Validate() error {
 	if loopback := host == "localhost" || ip != nil && ip.IsLoopback(); !loopback && c.AuthorizedKeys == "" {
 		return fmt.Errorf("%w: %s can be reached from other machines: say who may look with a file of authorized keys, or listen on 127.0.0.1", ErrConfig, c.Listen)
 	}
-	if c.Hub == nil && c.Own == nil || c.KeyFile == "" {
+	if c.Hub == nil && c.OpenConsole == nil || c.KeyFile == "" {
 		return fmt.Errorf("%w: no hub or no host key file", ErrConfig)
 	}
 	return nil
@@ -75,14 +75,14 @@ func (c Config) Validate() error {
 
 // Server is an SSH server that shows the console to viewers.
 type Server struct {
-	cfg     Config
-	ssh     *ssh.Server
-	ln      net.Listener
-	ctx     context.Context // canceled by Close
-	cancel  context.CancelFunc
-	wg      sync.WaitGroup // tracks runServe
-	shown   sync.WaitGroup // tracks the active sessions
-	viewers atomic.Int64
+	cfg      Config
+	ssh      *ssh.Server
+	ln       net.Listener
+	ctx      context.Context // canceled by Close
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup // tracks runServe
+	sessions sync.WaitGroup // tracks the active sessions
+	viewers  atomic.Int64
 
 	fingerprint string // SHA-256 fingerprint of the host key
 
@@ -111,7 +111,7 @@ func Start(cfg Config) (*Server, error) {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	options := []ssh.Option{
 		wish.WithHostKeyPath(cfg.KeyFile), wish.WithIdleTimeout(cfg.IdleTimeout),
-		wish.WithMiddleware(func(ssh.Handler) ssh.Handler { return s.show }),
+		wish.WithMiddleware(func(ssh.Handler) ssh.Handler { return s.handleSession }),
 	}
 	if cfg.AuthorizedKeys != "" {
 		options = append(options, wish.WithAuthorizedKeys(cfg.AuthorizedKeys))
@@ -120,7 +120,7 @@ func Start(cfg Config) (*Server, error) {
 	if s.ssh, err = wish.NewServer(options...); err != nil {
 		return nil, fmt.Errorf("start SSH server: %w", err)
 	}
-	if err := checkKey(cfg.KeyFile); err != nil {
+	if err := checkKeyMode(cfg.KeyFile); err != nil {
 		return nil, err
 	}
 	if errors.Is(keyErr, os.ErrNotExist) { // wish.NewServer generated the key
@@ -128,7 +128,7 @@ func Start(cfg Config) (*Server, error) {
 			return nil, fmt.Errorf("sync host key: %w", err)
 		}
 	}
-	if s.fingerprint, err = fingerprintOf(cfg.KeyFile); err != nil {
+	if s.fingerprint, err = keyFingerprint(cfg.KeyFile); err != nil {
 		return nil, err
 	}
 	if s.ln, err = net.Listen("tcp", cfg.Listen); err != nil {
@@ -139,7 +139,7 @@ func Start(cfg Config) (*Server, error) {
 }
 
 // checkKeyMode returns an error if the group or other users can access the host key file.
-func checkKey(path string) error {
+func checkKeyMode(path string) error {
 	st, err := os.Stat(path)
 	if err != nil {
 		return fmt.Errorf("read host key: %w", err)
@@ -157,7 +157,7 @@ func (s *Server) Addr() string { return s.ln.Addr().String() }
 func (s *Server) Viewers() int { return int(s.viewers.Load()) }
 
 // closeTimeout is how long Close waits for sessions to restore their terminals.
-const goodbye = 3 * time.Second
+const closeTimeout = 3 * time.Second
 
 // Close ends all sessions and waits for them. It keeps the connections open for up to three
 // seconds, so that each session can restore its terminal.
@@ -168,10 +168,10 @@ func (s *Server) Close() error {
 	s.cancel()
 	err := s.ln.Close() // the SSH server may not have registered the listener yet
 	left := make(chan struct{})
-	go func() { s.shown.Wait(); close(left) }()
+	go func() { s.sessions.Wait(); close(left) }()
 	select {
 	case <-left:
-	case <-time.After(goodbye):
+	case <-time.After(closeTimeout):
 	}
 	err = errors.Join(err, s.ssh.Close())
 	<-left
@@ -189,21 +189,21 @@ func (s *Server) runServe() {
 }
 
 // trackSession registers a session. It returns false if the server is closing.
-func (s *Server) enter() bool {
+func (s *Server) trackSession() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {
-		s.shown.Add(1)
+		s.sessions.Add(1)
 	}
 	return !s.closed
 }
 
 // handleSession runs the console for one SSH session.
-func (s *Server) show(sess ssh.Session) {
-	if !s.enter() {
+func (s *Server) handleSession(sess ssh.Session) {
+	if !s.trackSession() {
 		return
 	}
-	defer s.shown.Done()
+	defer s.sessions.Done()
 	defer func() { _ = sess.Exit(0) }() // has no effect if an exit status was already sent
 	if n := s.viewers.Add(1); int(n) > s.cfg.ViewersMax {
 		s.viewers.Add(-1)
@@ -220,14 +220,14 @@ func (s *Server) show(sess ssh.Session) {
 	defer cancel()
 	stop := context.AfterFunc(sess.Context(), cancel)
 	defer stop()
-	cfg, leave, err := s.console(ctx, sess)
+	cfg, leave, err := s.consoleConfig(ctx, sess)
 	if err != nil {
 		wish.Fatalln(sess, err.Error())
 		return
 	}
 	defer leave()
-	cfg.Theme = theme(sess.Environ(), pty.Term)
-	if err := tui.RunRemote(ctx, cfg, endingReader{sess, cancel}, sess, sizes(ctx, pty.Window, windows)); err != nil {
+	cfg.Theme = detectTheme(sess.Environ(), pty.Term)
+	if err := tui.RunRemote(ctx, cfg, cancelingReader{sess, cancel}, sess, windowSizes(ctx, pty.Window, windows)); err != nil {
 		s.cfg.Logger.Warn("viewer ended", "remote", sess.RemoteAddr().String(), "error", err)
 	}
 	if s.ctx.Err() != nil {
@@ -237,15 +237,15 @@ func (s *Server) show(sess ssh.Session) {
 
 // consoleConfig returns the console for a session: a read-only view of the hub, or the result of
 // Config.OpenConsole.
-func (s *Server) console(ctx context.Context, sess ssh.Session) (tui.Config, func(), error) {
-	if s.cfg.Own != nil {
-		return s.cfg.Own(ctx, LoginName(sess.User()))
+func (s *Server) consoleConfig(ctx context.Context, sess ssh.Session) (tui.Config, func(), error) {
+	if s.cfg.OpenConsole != nil {
+		return s.cfg.OpenConsole(ctx, LoginName(sess.User()))
 	}
 	cfg, viewer := s.cfg.Console, s.cfg.Hub.Viewer()
 	cfg.Source, cfg.ReadOnly, cfg.Launched, cfg.ExportDir = viewer, true, false, ""
 	cfg.Lesson, cfg.Player, cfg.Queues = nil, nil, nil
 	if s.cfg.Course != nil {
-		voter := s.voter(sess)
+		voter := s.newVoter(sess)
 		cfg.Lesson, viewer.FilterLesson = voter, voter.FilterView
 	}
 	cfg.ReadOnlyReason = "this screen is for looking only"
@@ -254,7 +254,7 @@ func (s *Server) console(ctx context.Context, sess ssh.Session) (tui.Config, fun
 
 // newVoter registers the viewer as a lesson voter. The voter's name is the login plus a number,
 // because viewers often share a login.
-func (s *Server) voter(sess ssh.Session) *runner.Voter {
+func (s *Server) newVoter(sess ssh.Session) *runner.Voter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.joined++
@@ -271,16 +271,16 @@ func LoginName(user string) string {
 const nameMax = 16
 
 // SSHInfo returns the connection details for viewers.
-func (s *Server) Served() *data.Served {
+func (s *Server) SSHInfo() *data.SSHInfo {
 	host, port, _ := net.SplitHostPort(s.Addr())
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
-		host = outward()
+		host = externalAddress()
 	}
-	return &data.Served{Command: "ssh -p " + port + " " + host, Fingerprint: s.fingerprint, Viewers: s.Viewers()}
+	return &data.SSHInfo{Command: "ssh -p " + port + " " + host, Fingerprint: s.fingerprint, Viewers: s.Viewers()}
 }
 
 // externalAddress returns a global unicast IPv4 address of this machine, or else its host name.
-func outward() string {
+func externalAddress() string {
 	addresses, _ := net.InterfaceAddrs()
 	for _, a := range addresses {
 		if n, ok := a.(*net.IPNet); ok && n.IP.IsGlobalUnicast() && n.IP.To4() != nil {
@@ -293,7 +293,7 @@ func outward() string {
 
 // keyFingerprint returns the SHA-256 fingerprint of a host key, in the format that SSH clients
 // display.
-func fingerprintOf(file string) (string, error) {
+func keyFingerprint(file string) (string, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
 		return "", fmt.Errorf("read host key: %w", err)
@@ -307,22 +307,22 @@ func fingerprintOf(file string) (string, error) {
 
 // cancelingReader cancels the session when a read fails. This detects dropped connections, and
 // clients that close the session but not the connection.
-type endingReader struct {
+type cancelingReader struct {
 	io.Reader
-	end func()
+	cancel func()
 }
 
 // Read implements io.Reader.
-func (r endingReader) Read(b []byte) (int, error) {
+func (r cancelingReader) Read(b []byte) (int, error) {
 	n, err := r.Reader.Read(b)
 	if err != nil {
-		r.end()
+		r.cancel()
 	}
 	return n, err
 }
 
 // windowSizes yields the initial terminal size and every later size until ctx is done.
-func sizes(ctx context.Context, size ssh.Window, more <-chan ssh.Window) iter.Seq2[int, int] {
+func windowSizes(ctx context.Context, size ssh.Window, more <-chan ssh.Window) iter.Seq2[int, int] {
 	return func(yield func(w, h int) bool) {
 		for ok := true; ok && yield(size.Width, size.Height); {
 			select {
@@ -335,7 +335,7 @@ func sizes(ctx context.Context, size ssh.Window, more <-chan ssh.Window) iter.Se
 }
 
 // detectTheme chooses a theme from the viewer's environment and terminal type.
-func theme(env []string, term string) style.Theme {
+func detectTheme(env []string, term string) style.Theme {
 	t, err := style.Detect(style.Options{}, func(key string) string {
 		if key == "TERM" {
 			return term

@@ -22,32 +22,32 @@ import (
 )
 
 // waitTimeout limits every wait. It is long because the machine may be busy.
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // fakeSource is a source that records every action.
-type acted struct {
+type fakeSource struct {
 	mu  sync.Mutex
 	did []string
 }
 
-func (a *acted) Run(ctx context.Context, publish func(*data.Snapshot)) error {
+func (a *fakeSource) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	s := tuitest.Healthy()
 	s.Derive()
 	publish(s)
 	<-ctx.Done()
 	return ctx.Err()
 }
-func (a *acted) Do(_ context.Context, action, node string) error {
+func (a *fakeSource) Do(_ context.Context, action, node string) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.did = append(a.did, action+" "+node)
 	return nil
 }
-func (a *acted) Can(string) (bool, string) { return true, "" }
+func (a *fakeSource) Can(string) (bool, string) { return true, "" }
 
-func start(t *testing.T) (*serve.Server, *acted, string) {
+func start(t *testing.T) (*serve.Server, *fakeSource, string) {
 	t.Helper()
-	src, key := &acted{}, filepath.Join(t.TempDir(), "ssh", "host_key")
+	src, key := &fakeSource{}, filepath.Join(t.TempDir(), "ssh", "host_key")
 	hub := tui.NewHub(src)
 	s, err := serve.Start(serve.Config{Listen: "127.0.0.1:0", KeyFile: key, Hub: hub, Console: tui.Config{Cluster: "demo"}, ViewersMax: 3})
 	require.NoError(t, err)
@@ -84,14 +84,14 @@ func (v *viewer) text() string {
 	return ansi.Strip(v.out.String())
 }
 
-func (v *viewer) sees(text string) {
+func (v *viewer) waitFor(text string) {
 	v.t.Helper()
-	require.Eventually(v.t, func() bool { return strings.Contains(v.text(), text) }, patience, 10*time.Millisecond, "never drawn: %q", text)
+	require.Eventually(v.t, func() bool { return strings.Contains(v.text(), text) }, waitTimeout, 10*time.Millisecond, "never drawn: %q", text)
 }
 
 func connect(t *testing.T, addr string) *gossh.Client {
 	t.Helper()
-	c, err := gossh.Dial("tcp", addr, &gossh.ClientConfig{User: "guest", HostKeyCallback: gossh.InsecureIgnoreHostKey(), Timeout: patience})
+	c, err := gossh.Dial("tcp", addr, &gossh.ClientConfig{User: "guest", HostKeyCallback: gossh.InsecureIgnoreHostKey(), Timeout: waitTimeout})
 	require.NoError(t, err)
 	t.Cleanup(func() { c.Close() })
 	return c
@@ -116,7 +116,7 @@ func (v *viewer) press(keys string) {
 	require.NoError(v.t, err)
 }
 
-func TestManyLookEachAtTheirOwn(t *testing.T) {
+func TestViewersHaveIndependentReadOnlyScreens(t *testing.T) {
 	t.Parallel()
 	s, src, key := start(t)
 	st, err := os.Stat(key)
@@ -124,47 +124,47 @@ func TestManyLookEachAtTheirOwn(t *testing.T) {
 	require.Equal(t, os.FileMode(0o600), st.Mode().Perm())
 
 	small, large := view(t, s.Addr(), 80, 24), view(t, s.Addr(), 140, 40)
-	small.sees("HEALTHY")
-	large.sees("zookeeper")
+	small.waitFor("HEALTHY")
+	large.waitFor("zookeeper")
 	require.Equal(t, 2, s.Viewers())
 	large.press("2")
-	large.sees("why is n1 the leader?")
+	large.waitFor("why is n1 the leader?")
 	require.NotContains(t, small.text(), "why is n1 the leader?", "the other screen stays what it was")
 	require.NoError(t, small.sess.WindowChange(30, 100))
 	small.press("3")
-	small.sees("positions of the log")
+	small.waitFor("positions of the log")
 
 	small.press("x")
-	small.sees("this screen is for looking only")
+	small.waitFor("this screen is for looking only")
 	small.press("ky:kill n1\ry\x1a") // kill, the palette and suspend must have no effect
-	small.sees("there is no shell behind this screen")
+	small.waitFor("there is no shell behind this screen")
 	small.press("E\x13")
-	small.sees("nothing can be saved from here")
+	small.waitFor("nothing can be saved from here")
 	require.Empty(t, src.did)
 
 	large.press("q")
 	select {
 	case <-large.done:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("q does not end the session")
 	}
-	require.Eventually(t, func() bool { return s.Viewers() == 1 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return s.Viewers() == 1 }, waitTimeout, time.Millisecond)
 	small.sess.Close() // simulate a dropped connection
-	require.Eventually(t, func() bool { return s.Viewers() == 0 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return s.Viewers() == 0 }, waitTimeout, time.Millisecond)
 }
 
 // The viewer's terminal is restored whether the viewer or the server ends the session.
-func TestTerminalsAreGivenBack(t *testing.T) {
+func TestServerRestoresTerminals(t *testing.T) {
 	t.Parallel()
 	s, _, _ := start(t)
 	first, second := view(t, s.Addr(), 80, 24), view(t, s.Addr(), 140, 40)
-	first.sees("HEALTHY")
-	second.sees("HEALTHY")
+	first.waitFor("HEALTHY")
+	second.waitFor("HEALTHY")
 	first.press("q")
 	require.NoError(t, <-first.done)
 	require.NoError(t, s.Close())
 	require.NoError(t, <-second.done)
-	second.sees("was closed")
+	second.waitFor("was closed")
 	for _, v := range []*viewer{first, second} {
 		all := v.out.String()
 		for _, mode := range []string{"?1049", "?2004"} { // alternate screen, bracketed paste
@@ -174,7 +174,7 @@ func TestTerminalsAreGivenBack(t *testing.T) {
 	}
 }
 
-func TestNoCommandNoForwardingNoCrowd(t *testing.T) {
+func TestServerRejectsCommandsForwardingAndExcessViewers(t *testing.T) {
 	s, _, _ := start(t)
 	c := connect(t, s.Addr())
 	sess, err := c.NewSession()
@@ -187,15 +187,15 @@ func TestNoCommandNoForwardingNoCrowd(t *testing.T) {
 	_, err = c.Listen("tcp", "127.0.0.1:0")
 	require.Error(t, err, "no forwarding back")
 	for range 3 {
-		view(t, s.Addr(), 80, 24).sees("HEALTHY")
+		view(t, s.Addr(), 80, 24).waitFor("HEALTHY")
 	}
 	fourth := view(t, s.Addr(), 80, 24)
 	require.Error(t, <-fourth.done)
 }
 
-func TestTheKeyIsKeptAndMustBeSecret(t *testing.T) {
+func TestHostKeyIsReusedAndMustBePrivate(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "host_key")
-	cfg := serve.Config{Listen: "127.0.0.1:0", KeyFile: key, Hub: tui.NewHub(&acted{})}
+	cfg := serve.Config{Listen: "127.0.0.1:0", KeyFile: key, Hub: tui.NewHub(&fakeSource{})}
 	s, err := serve.Start(cfg)
 	require.NoError(t, err)
 	require.NoError(t, s.Close())
@@ -213,9 +213,9 @@ func TestTheKeyIsKeptAndMustBeSecret(t *testing.T) {
 	require.ErrorContains(t, err, "chmod 600")
 }
 
-func TestConfigIsChecked(t *testing.T) {
+func TestConfigValidation(t *testing.T) {
 	for _, listen := range []string{"", "2222", "0.0.0.0:2222", ":2222", "example.org:22"} {
-		require.ErrorIs(t, serve.Config{Listen: listen, KeyFile: "k", Hub: tui.NewHub(&acted{})}.Validate(), serve.ErrConfig, listen)
+		require.ErrorIs(t, serve.Config{Listen: listen, KeyFile: "k", Hub: tui.NewHub(&fakeSource{})}.Validate(), serve.ErrConfig, listen)
 	}
-	require.NoError(t, serve.Config{Listen: "0.0.0.0:2222", KeyFile: "k", AuthorizedKeys: "f", Hub: tui.NewHub(&acted{})}.Validate())
+	require.NoError(t, serve.Config{Listen: "0.0.0.0:2222", KeyFile: "k", AuthorizedKeys: "f", Hub: tui.NewHub(&fakeSource{})}.Validate())
 }

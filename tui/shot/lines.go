@@ -13,19 +13,19 @@ func lineOf(s string) string {
 }
 
 // drawLines draws box-drawing characters as SVG paths, because fonts leave gaps between them.
-func (d *drawing) lines(x, y float64, cells []cell, colour string, faint bool) {
+func (d *drawing) drawLines(x, y float64, cells []cell, colour string, faint bool) {
 	opacity := ""
 	if faint {
 		opacity = ` opacity=".6"`
 	}
 	path := ""
 	for i, c := range cells {
-		path += d.strokes(lineOf(c.text), x+float64(i)*d.cw, y)
+		path += d.strokePath(lineOf(c.text), x+float64(i)*d.cw, y)
 	}
 	fmt.Fprintf(&d.out, `<path d="%s" fill="none" stroke="%s" stroke-width="1.1"%s/>`+"\n", path, colour, opacity)
 }
 
-func (d *drawing) strokes(s string, x, y float64) string {
+func (d *drawing) strokePath(s string, x, y float64) string {
 	mx, my, r, b := x+d.cw/2, y+d.ch/2, x+d.cw, y+d.ch
 	if s[0] == 'c' {
 		ex, ey := r, b

@@ -13,12 +13,12 @@ type sgr struct {
 }
 
 // applySequence applies the parameters of one SGR escape sequence.
-func (s *sgr) apply(params string) {
-	ps := numbers(params)
+func (s *sgr) applySequence(params string) {
+	ps := parseParams(params)
 	for i := 0; i < len(ps); i++ {
 		switch p := ps[i]; {
 		case p == 38 || p == 48:
-			c, used := extended(ps[i+1:])
+			c, used := parseExtendedColour(ps[i+1:])
 			i += used
 			if p == 38 {
 				s.fore = c
@@ -34,13 +34,13 @@ func (s *sgr) apply(params string) {
 		case p >= 100 && p <= 107:
 			s.back = base16[p-100+8]
 		default:
-			s.attribute(p)
+			s.applyAttribute(p)
 		}
 	}
 }
 
 // applyAttribute applies an SGR parameter that takes no arguments.
-func (s *sgr) attribute(p int) {
+func (s *sgr) applyAttribute(p int) {
 	switch p {
 	case 0:
 		*s = sgr{}
@@ -69,7 +69,7 @@ func (s *sgr) attribute(p int) {
 	}
 }
 
-func numbers(params string) []int {
+func parseParams(params string) []int {
 	var out []int
 	for f := range strings.FieldsFuncSeq(params, func(r rune) bool { return r == ';' || r == ':' }) {
 		n, err := strconv.Atoi(f)
@@ -85,7 +85,7 @@ func numbers(params string) []int {
 
 // parseExtendedColour parses the arguments of SGR parameter 38 or 48. It returns the colour and the
 // number of arguments consumed.
-func extended(ps []int) (colour string, used int) {
+func parseExtendedColour(ps []int) (colour string, used int) {
 	switch {
 	case len(ps) >= 2 && ps[0] == 5:
 		return colour256(ps[1]), 2
@@ -117,7 +117,7 @@ func colour256(n int) string {
 
 type colours struct{ fore, back string }
 
-func palette(light bool) colours {
+func defaultColours(light bool) colours {
 	if light {
 		return colours{"#24283b", "#fafafa"}
 	}

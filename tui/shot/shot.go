@@ -25,33 +25,33 @@ type Options struct {
 // Layout constants. The cell width equals the character advance of JetBrains Mono, which keeps runs
 // of text aligned with the grid.
 const (
-	advance = 0.6
-	leading = 1.25
-	margin  = 12.0
-	bar     = 38.0
+	cellWidthRatio  = 0.6
+	lineHeightRatio = 1.25
+	margin          = 12.0
+	titleBarHeight  = 38.0
 )
 
 // SVG renders a screen, given as newline-separated lines, as an SVG document.
 func SVG(screen string, o Options) []byte {
 	o.Size = cmp.Or(o.Size, 14)
-	rows := parse(strings.TrimRight(strings.ToValidUTF8(screen, "?"), "\n"))
-	d := drawing{o: o, pal: palette(o.Light), cw: o.Size * advance, ch: o.Size * leading, top: margin}
+	rows := parseScreen(strings.TrimRight(strings.ToValidUTF8(screen, "?"), "\n"))
+	d := drawing{o: o, pal: defaultColours(o.Light), cw: o.Size * cellWidthRatio, ch: o.Size * lineHeightRatio, top: margin}
 	cols, lines := o.Cols, max(o.Rows, len(rows))
 	for _, r := range rows {
-		cols = max(cols, width(r))
+		cols = max(cols, rowWidth(r))
 	}
 	if o.Title != "" {
-		d.top = bar
+		d.top = titleBarHeight
 	}
 	w, h := float64(cols)*d.cw+2*margin, float64(lines)*d.ch+d.top+margin
 	fmt.Fprintf(&d.out, `<svg xmlns="http://www.w3.org/2000/svg" width="%.0f" height="%.0f" viewBox="0 0 %.0f %.0f" `+
 		`font-family="'JetBrains Mono','DejaVu Sans Mono',Menlo,Consolas,monospace" font-size="%g">`+"\n", w, h, w, h, o.Size)
 	fmt.Fprintf(&d.out, `<rect width="100%%" height="100%%" rx="8" fill="%s"/>`+"\n", d.pal.back)
 	if o.Title != "" {
-		d.window(w)
+		d.drawTitleBar(w)
 	}
 	for y, r := range rows {
-		d.row(y, r)
+		d.drawRow(y, r)
 	}
 	d.out.WriteString("</svg>\n")
 	return d.out.Bytes()
@@ -64,43 +64,43 @@ type drawing struct {
 	out         bytes.Buffer
 }
 
-func (d *drawing) window(w float64) {
+func (d *drawing) drawTitleBar(w float64) {
 	for i, c := range []string{"#ff5f57", "#febc2e", "#28c840"} {
 		fmt.Fprintf(&d.out, `<circle cx="%d" cy="19" r="6" fill="%s"/>`, 20+i*20, c)
 	}
 	fmt.Fprintf(&d.out, `<text x="%.1f" y="23" text-anchor="middle" fill="%s" opacity=".7" font-size="13">%s</text>`+"\n",
-		w/2, d.pal.fore, escape(d.o.Title))
+		w/2, d.pal.fore, escapeXML(d.o.Title))
 }
 
 // drawRow draws each run of narrow characters with the same style as one text element. Wide
 // characters and block elements are placed separately to keep the grid aligned.
-func (d *drawing) row(y int, r []cell) {
+func (d *drawing) drawRow(y int, r []cell) {
 	x := 0
 	for i := 0; i < len(r); {
 		c := r[i]
 		j, w := i+1, c.width
-		for j < len(r) && c.width == 1 && r[j].style == c.style && r[j].width == 1 && joins(c.text, r[j].text) {
+		for j < len(r) && c.width == 1 && r[j].style == c.style && r[j].width == 1 && continuesRun(c.text, r[j].text) {
 			w++
 			j++
 		}
-		d.run(x, y, w, r[i:j])
+		d.drawRun(x, y, w, r[i:j])
 		x += w
 		i = j
 	}
 }
 
 // continuesRun reports whether the character next can extend a run that starts with first. Text
-// joins other text, but a block or line character joins only copies of itself.
-func joins(first, next string) bool {
-	return first == next || !drawn(first) && !drawn(next)
+// continuesRun other text, but a block or line character joins only copies of itself.
+func continuesRun(first, next string) bool {
+	return first == next || !isGraphic(first) && !isGraphic(next)
 }
 
-func drawn(s string) bool {
+func isGraphic(s string) bool {
 	_, block := blockOf(s)
 	return block || lineOf(s) != ""
 }
 
-func (d *drawing) run(x, y, w int, cells []cell) {
+func (d *drawing) drawRun(x, y, w int, cells []cell) {
 	s := cells[0].style
 	fore, back := s.fore, s.back
 	fore = cmp.Or(fore, d.pal.fore)
@@ -125,7 +125,7 @@ func (d *drawing) run(x, y, w int, cells []cell) {
 		return
 	}
 	if lineOf(cells[0].text) != "" {
-		d.lines(px, py, cells, fore, s.faint)
+		d.drawLines(px, py, cells, fore, s.faint)
 		return
 	}
 	var text strings.Builder
@@ -136,11 +136,11 @@ func (d *drawing) run(x, y, w int, cells []cell) {
 		return
 	}
 	fmt.Fprintf(&d.out, `<text x="%.2f" y="%.2f" fill="%s" xml:space="preserve"%s>%s</text>`+"\n",
-		px, py+d.ch*.76, fore, attributes(s), escape(text.String()))
+		px, py+d.ch*.76, fore, svgAttributes(s), escapeXML(text.String()))
 }
 
 // escapeXML escapes s and replaces the characters that XML forbids with "?".
-func escape(s string) string {
+func escapeXML(s string) string {
 	return html.EscapeString(strings.Map(func(r rune) rune {
 		if r < 0x20 || r == 0xfffe || r == 0xffff || r >= 0x7f && r < 0xa0 {
 			return '?'
@@ -149,7 +149,7 @@ func escape(s string) string {
 	}, strings.ToValidUTF8(s, "?")))
 }
 
-func attributes(s sgr) string {
+func svgAttributes(s sgr) string {
 	a := ""
 	if s.bold {
 		a += ` font-weight="700"`
@@ -197,7 +197,7 @@ type cell struct {
 	style sgr
 }
 
-func width(r []cell) int {
+func rowWidth(r []cell) int {
 	n := 0
 	for _, c := range r {
 		n += c.width
@@ -205,7 +205,7 @@ func width(r []cell) int {
 	return n
 }
 
-func parse(screen string) [][]cell {
+func parseScreen(screen string) [][]cell {
 	var rows [][]cell
 	var s sgr
 	p := ansi.NewParser()
@@ -218,7 +218,7 @@ func parse(screen string) [][]cell {
 			case w > 0:
 				row = append(row, cell{seq, w, s})
 			case strings.HasPrefix(seq, "\x1b[") && strings.HasSuffix(seq, "m"):
-				s.apply(seq[2 : len(seq)-1])
+				s.applySequence(seq[2 : len(seq)-1])
 			}
 			line, state = line[n:], next
 		}

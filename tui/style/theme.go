@@ -24,8 +24,8 @@ const (
 	Badge              // label in reverse video
 	BadBadge
 	WarnBadge
-	Found // search match
-	roles
+	Match // search match
+	numRoles
 )
 
 // Level is the set of terminal attributes that a theme may use.
@@ -62,7 +62,7 @@ func (t Theme) Paint(r Role, s string) string {
 	if s == "" || t.Level == Plain {
 		return s
 	}
-	code := t.code(r)
+	code := t.sgrCode(r)
 	if code == "" {
 		return s
 	}
@@ -74,7 +74,7 @@ func (t Theme) PaintAll(r Role, s string) string {
 	const reset = "\x1b[0m"
 	code := ""
 	if t.Level != Plain {
-		code = t.code(r)
+		code = t.sgrCode(r)
 	}
 	if code == "" || !strings.Contains(s, reset) {
 		return t.Paint(r, s)
@@ -82,11 +82,11 @@ func (t Theme) PaintAll(r Role, s string) string {
 	return t.Paint(r, strings.TrimSuffix(strings.ReplaceAll(s, reset, reset+"\x1b["+code+"m"), "\x1b["+code+"m"))
 }
 
-func (t Theme) code(r Role) string {
+func (t Theme) sgrCode(r Role) string {
 	if t.Level == Mono {
-		return monoCodes[r%roles]
+		return monoCodes[r%numRoles]
 	}
-	c := colourCodes[r%roles]
+	c := colourCodes[r%numRoles]
 	if c.hue == 0 {
 		return c.attr
 	}
@@ -101,9 +101,9 @@ func (t Theme) code(r Role) string {
 	return c.attr + ";" + hue
 }
 
-var monoCodes = [roles]string{
+var monoCodes = [numRoles]string{
 	Dim: "2", Strong: "1", Good: "1", Bad: "1", Focus: "1", Accent: "1",
-	Badge: "7", BadBadge: "1;7", WarnBadge: "7", Found: "4",
+	Badge: "7", BadBadge: "1;7", WarnBadge: "7", Match: "4",
 }
 
 type colour struct {
@@ -112,7 +112,7 @@ type colour struct {
 	bright bool
 }
 
-var colourCodes = [roles]colour{
+var colourCodes = [numRoles]colour{
 	Dim:       {attr: "2"},
 	Strong:    {attr: "1"},
 	Good:      {hue: 2, bright: true},
@@ -124,5 +124,5 @@ var colourCodes = [roles]colour{
 	Badge:     {attr: "7"},
 	BadBadge:  {attr: "1;7", hue: 1, bright: true},
 	WarnBadge: {attr: "7", hue: 3, bright: true},
-	Found:     {attr: "4", hue: 5, bright: true},
+	Match:     {attr: "4", hue: 5, bright: true},
 }

@@ -228,10 +228,10 @@ func Ensemble() *data.Snapshot {
 	for i, mode := range []string{"follower", "", "leader"} {
 		name, address := fmt.Sprintf("zookeeper%d", i+1), fmt.Sprintf("127.0.0.1:%d", 61610+10*i)
 		p := data.Process{Name: name, Kind: data.KindZooKeeper, State: data.ProcessRunning, PID: 4700 + i, Since: at.Add(-843 * time.Second), Mode: mode}
-		server := data.Server{Address: address, At: at.Add(-time.Second), Mode: mode, Version: "3.8.0", Connections: 2 + i, NodeCount: 11, Zxid: "0x10000002f", LatencyMS: 0.2, Took: 600 * time.Microsecond}
+		server := data.ZKServer{Address: address, At: at.Add(-time.Second), Mode: mode, Version: "3.8.0", Connections: 2 + i, NodeCount: 11, Zxid: "0x10000002f", LatencyMS: 0.2, Took: 600 * time.Microsecond}
 		if mode == "" {
 			p.State, p.PID, p.Exit, p.Since = data.ProcessExited, 0, "signal killed", at.Add(-7*time.Second)
-			server = data.Server{Address: address, At: at.Add(-9 * time.Second), Error: "dial tcp " + address + ": connect: connection refused"}
+			server = data.ZKServer{Address: address, At: at.Add(-9 * time.Second), Error: "dial tcp " + address + ": connect: connection refused"}
 		}
 		s.Processes, s.Servers = append(s.Processes, p), append(s.Servers, server)
 	}

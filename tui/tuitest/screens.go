@@ -11,8 +11,8 @@ import (
 )
 
 // standaloneServer returns a single healthy ZooKeeper server.
-func standaloneServer() []data.Server {
-	return []data.Server{{Address: "127.0.0.1:61610", At: at.Add(-time.Second), Mode: "standalone", Version: "3.8.0", Connections: 4, NodeCount: 9,
+func standaloneServer() []data.ZKServer {
+	return []data.ZKServer{{Address: "127.0.0.1:61610", At: at.Add(-time.Second), Mode: "standalone", Version: "3.8.0", Connections: 4, NodeCount: 9,
 		Zxid: "0x2f", LatencyMS: 0.2, Took: 600 * time.Microsecond}}
 }
 
@@ -35,21 +35,21 @@ func healthyLinks(n int) []data.Link {
 // given rule.
 func addElection(s *data.Snapshot, ago time.Duration, epoch uint64, leader, rule string, nodes ...string) {
 	for i, n := range nodes {
-		s.EventsAll++
-		s.Events = append(s.Events, adminapi.Event{Seq: s.EventsAll, At: s.At.Add(-ago), Node: n, Kind: adminapi.KindSealed, Epoch: epoch,
+		s.EventsTotal++
+		s.Events = append(s.Events, adminapi.Event{Seq: s.EventsTotal, At: s.At.Add(-ago), Node: n, Kind: adminapi.KindSealed, Epoch: epoch,
 			Text:   fmt.Sprintf("sealed epoch %d, log ends at (%d, %d)", epoch, epoch-1, position-2*i),
 			Fields: map[string]string{"position": fmt.Sprint(position - 2*i), "last_epoch": fmt.Sprint(epoch - 1)}})
 	}
-	s.EventsAll++
-	s.Events = append(s.Events, adminapi.Event{Seq: s.EventsAll, At: s.At.Add(-ago + 9*ms), Node: nodes[0], Kind: adminapi.KindElected, Epoch: epoch,
+	s.EventsTotal++
+	s.Events = append(s.Events, adminapi.Event{Seq: s.EventsTotal, At: s.At.Add(-ago + 9*ms), Node: nodes[0], Kind: adminapi.KindElected, Epoch: epoch,
 		Text: fmt.Sprintf("%s leads epoch %d: %s", leader, epoch, rule), Fields: map[string]string{"leader": leader, "rule": fmt.Sprintf("%s leads epoch %d: %s", leader, epoch, rule)}})
 }
 
 // addLogs appends the log lines and assigns their sequence numbers.
 func addLogs(s *data.Snapshot, lines ...data.LogLine) {
 	for _, l := range lines {
-		s.LogsAll++
-		l.Seq = s.LogsAll
+		s.LogsTotal++
+		l.Seq = s.LogsTotal
 		s.Logs = append(s.Logs, l)
 	}
 }
@@ -61,19 +61,19 @@ func logLine(ago time.Duration, source, level, text string) data.LogLine {
 // Story returns a cluster after two failovers, with the election events and logs of the second.
 func Story() *data.Snapshot {
 	s := FailedOver()
-	s.Events, s.EventsAll = nil, 0
+	s.Events, s.EventsTotal = nil, 0
 	at0 := 2 * time.Second
 	s.Events = append(s.Events,
 		adminapi.Event{Seq: 1, At: at.Add(-14 * time.Minute), Node: "n1", Kind: adminapi.KindServing, Epoch: 7, Text: "n1 serves clients in epoch 7"},
 		adminapi.Event{Seq: 2, At: at.Add(-at0), Node: "n1", Kind: data.KindConsole, Text: "you: kill n1", Fields: map[string]string{data.FieldCommand: "baton chaos kill n1", data.FieldPlan: "--fault kill:n1@14m0s"}},
 		adminapi.Event{Seq: 3, At: at.Add(-at0 + 12*ms), Node: "n2", Kind: adminapi.KindSuspected, Epoch: 7, Text: "n2 suspects the leader of epoch 7"})
-	s.EventsAll = 3
+	s.EventsTotal = 3
 	addElection(s, at0-24*ms, 8, "n2", "highest position", "n2", "n3")
 	s.Events = append(s.Events,
 		adminapi.Event{Seq: 7, At: at.Add(-at0 + 66*ms), Node: "n2", Kind: adminapi.KindServing, Epoch: 8, Text: "n2 serves clients in epoch 8"},
 		adminapi.Event{Seq: 8, At: at.Add(-at0 + 71*ms), Node: "n3", Kind: adminapi.KindInSync, Epoch: 8, Text: "n3 is in sync with n2"},
 		adminapi.Event{Seq: 9, At: at.Add(-at0 + 93*ms), Node: "n2", Kind: adminapi.KindFirstReceipt, Epoch: 8, Text: "first receipt of epoch 8"})
-	s.EventsAll = 9
+	s.EventsTotal = 9
 	addLogs(s,
 		logLine(20*time.Second, "zookeeper", data.LevelInfo, "session 1b established  timeout=4s"),
 		logLine(19*time.Second, "n1", data.LevelInfo, "serving  epoch=7 stomp=127.0.0.1:61613"),
@@ -105,7 +105,7 @@ func Lesson() *data.Snapshot {
 		}
 		s.Lesson.Book = append(s.Lesson.Book, e)
 	}
-	s.Served = &data.Served{Command: "ssh -p 2222 10.0.0.7", Fingerprint: "SHA256:flYuXaclV78WypFgGShZLbhIZYqohr71w+IPSAll12E", Viewers: 20}
+	s.SSH = &data.SSHInfo{Command: "ssh -p 2222 10.0.0.7", Fingerprint: "SHA256:flYuXaclV78WypFgGShZLbhIZYqohr71w+IPSAll12E", Viewers: 20}
 	return s
 }
 
@@ -113,7 +113,7 @@ func Lesson() *data.Snapshot {
 func Taught() *data.Snapshot {
 	s := Story()
 	asked := Lesson()
-	s.Lesson, s.Served = asked.Lesson, asked.Served
+	s.Lesson, s.SSH = asked.Lesson, asked.SSH
 	step := &s.Lesson.Steps[1]
 	step.Do, step.Ready, step.Guess, step.Right, step.Tally = "", true, 1, 1, []int{3, 11, 6}
 	step.Explain = "n2 took over after 93 ms. A killed process loses its sockets at once, and a link that cannot be opened again is reason enough to suspect: nobody waits for the session."
@@ -134,7 +134,7 @@ func Disturbed() *data.Snapshot {
 // Replayed returns a frame of a paused recording.
 func Replayed() *data.Snapshot {
 	s := Story()
-	s.Player = &data.Player{File: "run.baton", At: 12 * time.Second, Length: 95 * time.Second, Frame: 48, Frames: 380, Speed: 1}
+	s.Playback = &data.PlaybackStatus{File: "run.baton", At: 12 * time.Second, Length: 95 * time.Second, Frame: 48, Frames: 380, Speed: 1}
 	return s
 }
 

@@ -49,7 +49,7 @@ const position = 1_048_210
 func Healthy() *data.Snapshot {
 	s := &data.Snapshot{
 		At: at, Seq: 1, Cluster: "demo", Launched: true,
-		QueuesOf: "n1", QueuesAt: at.Add(-100 * time.Millisecond), Queues: sampleQueues(),
+		QueuesFrom: "n1", QueuesAt: at.Add(-100 * time.Millisecond), Queues: sampleQueues(),
 		InRate: waveSeries(240, 1250, 90), OutRate: waveSeries(240, 1180, 60),
 		Ledger:  data.Ledger{OK: true, Sent: 418_204, Receipted: 418_203, Received: 417_990, Rate: 1250},
 		Tree:    newTree(7, "elected", "n1", 3),
@@ -112,7 +112,7 @@ func makeLeader(s *data.Snapshot, which int, epoch uint64) {
 		}
 	}
 	q.OK = q.Have >= q.Size
-	s.QueuesOf = l.ID
+	s.QueuesFrom = l.ID
 }
 
 // followerStatus returns the leader's status record for a follower, or nil if there is none.
@@ -162,9 +162,9 @@ func addEvents(s *data.Snapshot, lines ...string) {
 		if err != nil {
 			panic(err)
 		}
-		s.EventsAll++
+		s.EventsTotal++
 		text := l[len(ago)+len(node)+len(kind)+3:]
-		s.Events = append(s.Events, adminapi.Event{Seq: s.EventsAll, At: s.At.Add(d), Node: node, Kind: kind, Text: text})
+		s.Events = append(s.Events, adminapi.Event{Seq: s.EventsTotal, At: s.At.Add(d), Node: node, Kind: kind, Text: text})
 	}
 }
 

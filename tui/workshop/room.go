@@ -59,17 +59,17 @@ func NewRoom(n int, open func(ctx context.Context, seat int) (*Cluster, error)) 
 // Join assigns a seat to the login and returns the configuration of its console. A returning login
 // gets its previous seat, unless a console is still open there. The caller must call leave when the
 // console closes.
-func (r *Room) Enter(_ context.Context, login string) (cfg tui.Config, leave func(), err error) {
+func (r *Room) Join(_ context.Context, login string) (cfg tui.Config, leave func(), err error) {
 	login = cmp.Or(login, "guest")
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var s *seat
 	for _, c := range r.seats {
-		if c.Who == login && c.Consoles == 0 {
+		if c.Login == login && c.Consoles == 0 {
 			s = c
 			break
 		}
-		if c.Who == "" && s == nil {
+		if c.Login == "" && s == nil {
 			s = c
 		}
 	}
@@ -81,7 +81,7 @@ func (r *Room) Enter(_ context.Context, login string) (cfg tui.Config, leave fun
 			return tui.Config{}, nil, fmt.Errorf("there is no cluster for you: %w", err)
 		}
 	}
-	s.Who = login
+	s.Login = login
 	s.Consoles++
 	c := s.cluster
 	cfg = tui.Config{Source: s.hub.Console(), Cluster: fmt.Sprintf("seat %d", s.Number), Launched: true, KeepRunning: true, CLI: c.CLI, Queues: c.Source, Lesson: c.Course}
@@ -102,7 +102,7 @@ func (r *Room) startClusterLocked(s *seat) error {
 	r.wg.Go(func() {
 		if err := c.Start(); err != nil && r.ctx.Err() == nil {
 			r.mu.Lock()
-			s.Problem = err.Error()
+			s.StartError = err.Error()
 			r.mu.Unlock()
 		}
 	})
@@ -117,7 +117,7 @@ func (r *Room) Seats() []Seat {
 	for _, s := range r.seats {
 		state := s.Seat
 		if s.cluster != nil {
-			state.Snap = s.hub.Last()
+			state.Snapshot = s.hub.Last()
 		}
 		out = append(out, state)
 	}
@@ -146,7 +146,7 @@ func (r *Room) forEachCluster(f func(*Cluster) error) ([]*seat, []error) {
 
 // InjectFault injects the same fault into every cluster concurrently and returns a one-line
 // summary.
-func (r *Room) Send(ctx context.Context, verb, target string) string {
+func (r *Room) InjectFault(ctx context.Context, verb, target string) string {
 	taken, errs := r.forEachCluster(func(c *Cluster) error {
 		_, err := local.Controller{Source: c.Source}.Do(ctx, control.Request{Verb: verb, Target: target})
 		return err

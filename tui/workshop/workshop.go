@@ -21,46 +21,46 @@ import (
 
 // Seat is the state of one participant's cluster.
 type Seat struct {
-	Number   int
-	Who      string // SSH login; "" if the seat is free
-	Consoles int    // number of open consoles
-	BasePort int
-	Problem  string         // error from starting the cluster; "" if none
-	Snap     *data.Snapshot // latest snapshot; nil before the first one
+	Number     int
+	Login      string // SSH login; "" if the seat is free
+	Consoles   int    // number of open consoles
+	BasePort   int
+	StartError string         // error from starting the cluster; "" if none
+	Snapshot   *data.Snapshot // latest snapshot; nil before the first one
 }
 
 // Config configures the trainer's screen. All function fields are required.
 type Config struct {
 	Seats func() []Seat // returns the seats in order; must not block
 	// InjectFault applies a verb to a target in every cluster and returns a one-line summary.
-	Send   func(ctx context.Context, verb, target string) string
-	Served func() *data.Served // returns the connection details; may return nil
-	Budget string              // one-line summary of the reserved resources
-	Theme  style.Theme
+	InjectFault func(ctx context.Context, verb, target string) string
+	SSHInfo     func() *data.SSHInfo // returns the connection details; may return nil
+	Budget      string               // one-line summary of the reserved resources
+	Theme       style.Theme
 }
 
 // refresh is the redraw interval of the seat table.
 const refresh = 500 * time.Millisecond
 
 // faultTimeout limits the time for injecting a fault into all clusters.
-const sendTimeout = 30 * time.Second
+const faultTimeout = 30 * time.Second
 
 type (
-	tickMsg struct{}
-	sentMsg struct{ text string }
+	tickMsg        struct{}
+	faultResultMsg struct{ text string }
 )
 
 // Model is the Bubble Tea model of the trainer's screen.
 type Model struct {
-	ctx     context.Context // parent context for fault injection
-	cfg     Config
-	w, h    int
-	cursor  page.Cursor
-	menu    bool
-	verb    page.Cursor
-	target  int // index into targets
-	leaving bool
-	said    string
+	ctx         context.Context // parent context for fault injection
+	cfg         Config
+	w, h        int
+	cursor      page.Cursor
+	menu        bool
+	verb        page.Cursor
+	target      int // index into targets
+	confirmQuit bool
+	status      string
 }
 
 // targets lists the fault targets that exist in every cluster.
@@ -98,31 +98,31 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		m.w, m.h = msg.Width, msg.Height
 	case tickMsg:
 		return m, tick()
-	case sentMsg:
-		m.said = msg.text
+	case faultResultMsg:
+		m.status = msg.text
 	case tea.KeyMsg:
-		return m, m.key(msg.String())
+		return m, m.handleKey(msg.String())
 	}
 	return m, nil
 }
 
-func (m *Model) key(k string) tea.Cmd {
+func (m *Model) handleKey(k string) tea.Cmd {
 	move, ok := page.ListKeys[k]
 	switch {
-	case m.leaving:
-		m.leaving = false
+	case m.confirmQuit:
+		m.confirmQuit = false
 		if k == "y" || k == "ctrl+c" {
 			return tea.Quit
 		}
 	case k == "q" && !m.menu || k == "ctrl+c":
-		m.leaving = true
+		m.confirmQuit = true
 	case m.menu && ok:
 		m.verb.Move(move, len(data.Verbs()), 10)
 	case m.menu && (k == "left" || k == "right" || k == "tab"):
 		m.target = 1 - m.target
 	case m.menu && k == "enter":
 		m.menu = false
-		return m.send(data.Verbs()[m.verb.At])
+		return m.injectFault(data.Verbs()[m.verb.At])
 	case m.menu:
 		m.menu = false
 	case ok:
@@ -133,13 +133,13 @@ func (m *Model) key(k string) tea.Cmd {
 	return nil
 }
 
-func (m *Model) send(v data.Verb) tea.Cmd {
-	target := v.Aim(targets[m.target])
-	m.said = "sending " + v.Name + " " + target + " to every seat" + m.cfg.Theme.Glyphs.Ellipsis
+func (m *Model) injectFault(v data.Verb) tea.Cmd {
+	target := v.EffectiveTarget(targets[m.target])
+	m.status = "sending " + v.Name + " " + target + " to every seat" + m.cfg.Theme.Glyphs.Ellipsis
 	return func() tea.Msg {
-		ctx, cancel := context.WithTimeout(m.ctx, sendTimeout)
+		ctx, cancel := context.WithTimeout(m.ctx, faultTimeout)
 		defer cancel()
-		return sentMsg{m.cfg.Send(ctx, v.Name, target)}
+		return faultResultMsg{m.cfg.InjectFault(ctx, v.Name, target)}
 	}
 }
 
@@ -149,13 +149,13 @@ func (m *Model) View() string {
 	seats := m.cfg.Seats()
 	taken := 0
 	for _, s := range seats {
-		if s.Who != "" {
+		if s.Login != "" {
 			taken++
 		}
 	}
 	lines := []string{component.FitSpread(m.w, [2]string{" " + t.Paint(style.Strong, "baton workshop") + fmt.Sprintf("  %d of %d seats taken", taken, len(seats)), m.cfg.Budget + " "},
 		[2]string{" " + t.Paint(style.Strong, "baton workshop") + fmt.Sprintf("  %d of %d seats taken", taken, len(seats)), ""})}
-	if a := m.cfg.Served(); a != nil {
+	if a := m.cfg.SSHInfo(); a != nil {
 		join, key := " "+t.Paint(style.Accent, a.Command), t.Paint(style.Dim, " host key "+a.Fingerprint)
 		if component.Width(join)+component.Width(key) < m.w { // otherwise the fingerprint gets its own line
 			join, key = join+" "+key, ""
@@ -166,14 +166,14 @@ func (m *Model) View() string {
 	}
 	table := component.Box{Title: t.Paint(style.Strong, "seats"), Focus: !m.menu}
 	height := m.h - len(lines) - 1
-	rows := m.rows(seats)
+	rows := m.seatRows(seats)
 	show := max(1, height-3)
 	from := component.Scroll(0, m.cursor.At, show, len(rows)-1)
 	shown := append([]string{rows[0]}, rows[1+from:min(len(rows), 1+from+show)]...)
 	lines = append(lines, table.Render(t, shown, m.w, height)...)
-	lines = append(lines, m.foot())
+	lines = append(lines, m.footerLine())
 	if m.menu {
-		box := m.choices()
+		box := m.faultMenu()
 		lines = component.Overlay(lines, box, max(0, (m.w-component.Width(box[0]))/2), max(0, (m.h-len(box))/2), m.w)
 	}
 	out := strings.Join(component.Clip(lines, m.w, m.h), "\n")
@@ -183,19 +183,19 @@ func (m *Model) View() string {
 	return out
 }
 
-func (m *Model) foot() string {
+func (m *Model) footerLine() string {
 	t := m.cfg.Theme
 	switch {
-	case m.leaving:
+	case m.confirmQuit:
 		return t.Paint(style.Bad, " stop all clusters and quit?") + "  y yes   any other key no"
-	case m.said != "":
-		return " " + component.Cut(t.Paint(style.Accent, m.said), m.w-30, t.Glyphs.Ellipsis) + t.Paint(style.Dim, "   x same fault for all   q quit")
+	case m.status != "":
+		return " " + component.Cut(t.Paint(style.Accent, m.status), m.w-30, t.Glyphs.Ellipsis) + t.Paint(style.Dim, "   x same fault for all   q quit")
 	}
 	return " " + t.Paint(style.Strong, "x") + t.Paint(style.Dim, " the same fault for all   ") + t.Paint(style.Strong, "q") + t.Paint(style.Dim, " quit")
 }
 
 // seatRows returns the table header and one line per seat.
-func (m *Model) rows(seats []Seat) []string {
+func (m *Model) seatRows(seats []Seat) []string {
 	t := m.cfg.Theme
 	cells := func(lead string, c ...string) string {
 		widths := []int{3, 13, 10, 7, 6, 10, 8, 5, 20}
@@ -220,29 +220,29 @@ func (m *Model) rows(seats []Seat) []string {
 		if i == m.cursor.At {
 			lead = t.Paint(style.Focus, t.Glyphs.Cursor) + " "
 		}
-		who := s.Who
+		who := s.Login
 		switch {
 		case who == "":
 			out = append(out, cells(lead, fmt.Sprint(s.Number), t.Paint(style.Dim, "free")))
 			continue
-		case s.Problem != "":
-			out = append(out, lead+fmt.Sprintf("%-3d%s ", s.Number, component.Pad(who, 12))+t.Paint(style.Bad, s.Problem))
+		case s.StartError != "":
+			out = append(out, lead+fmt.Sprintf("%-3d%s ", s.Number, component.Pad(who, 12))+t.Paint(style.Bad, s.StartError))
 			continue
 		case s.Consoles == 0:
 			who += " (away)"
 		}
-		if s.Snap == nil {
+		if s.Snapshot == nil {
 			out = append(out, cells(lead, fmt.Sprint(s.Number), who, t.Paint(style.Warn, "starting")))
 			continue
 		}
-		out = append(out, cells(lead, append([]string{fmt.Sprint(s.Number), who}, m.facts(s)...)...))
+		out = append(out, cells(lead, append([]string{fmt.Sprint(s.Number), who}, m.clusterCells(s)...)...))
 	}
 	return out
 }
 
 // clusterCells returns the table cells that describe the cluster of a seat.
-func (m *Model) facts(s Seat) []string {
-	t, snap := m.cfg.Theme, s.Snap
+func (m *Model) clusterCells(s Seat) []string {
+	t, snap := m.cfg.Theme, s.Snapshot
 	_, role := page.HealthStyle(t, snap.Health)
 	count, last := 0, ""
 	for _, r := range snap.Failovers {
@@ -266,11 +266,11 @@ func (m *Model) facts(s Seat) []string {
 			taken = l.Name + " " + t.Glyphs.OK
 		}
 	}
-	return []string{t.Paint(role, strings.ToLower(snap.Health.Word())), snap.Leader, fmt.Sprint(snap.Epoch), fmt.Sprint(count), last, lost, taken, fmt.Sprint(s.BasePort)}
+	return []string{t.Paint(role, strings.ToLower(snap.Health.Label())), snap.Leader, fmt.Sprint(snap.Epoch), fmt.Sprint(count), last, lost, taken, fmt.Sprint(s.BasePort)}
 }
 
 // faultMenu renders the menu of faults that can be injected into all clusters.
-func (m *Model) choices() []string {
+func (m *Model) faultMenu() []string {
 	t, verbs := m.cfg.Theme, data.Verbs()
 	show := max(1, min(len(verbs), m.h-8))
 	from := component.Scroll(0, m.verb.At, show, len(verbs))

@@ -13,21 +13,21 @@ import (
 )
 
 // The screen must fit every terminal size with seats in every state.
-func TestTheTrainerSeesAllAndSendsToAll(t *testing.T) {
+func TestTrainerScreenListsSeatsAndInjectsFaults(t *testing.T) {
 	story := tuitest.Story()
 	story.Derive()
 	var sent []string
 	m := workshop.New(t.Context(), workshop.Config{
 		Seats: func() []workshop.Seat {
-			return []workshop.Seat{{Number: 1, Who: "anna", Consoles: 1, BasePort: 61710, Snap: story}, {Number: 2, Who: "bert", Snap: story},
-				{Number: 3, Who: "cleo", Consoles: 1}, {Number: 4, Who: "dora", Consoles: 1, Problem: "no node came up"}, {Number: 5}}
+			return []workshop.Seat{{Number: 1, Login: "anna", Consoles: 1, BasePort: 61710, Snapshot: story}, {Number: 2, Login: "bert", Snapshot: story},
+				{Number: 3, Login: "cleo", Consoles: 1}, {Number: 4, Login: "dora", Consoles: 1, StartError: "no node came up"}, {Number: 5}}
 		},
-		Send: func(_ context.Context, verb, target string) string {
+		InjectFault: func(_ context.Context, verb, target string) string {
 			sent = append(sent, verb+" "+target)
 			return "done at 4 of 4 seats"
 		},
-		Served: func() *data.Served { return &data.Served{Command: "ssh -p 2222 10.0.0.1", Fingerprint: "SHA256:x"} },
-		Budget: "5 seats: up to 750 MiB",
+		SSHInfo: func() *data.SSHInfo { return &data.SSHInfo{Command: "ssh -p 2222 10.0.0.1", Fingerprint: "SHA256:x"} },
+		Budget:  "5 seats: up to 750 MiB",
 	})
 	for _, w := range [][2]int{{140, 40}, {80, 24}, {20, 5}} {
 		m.Update(tea.WindowSizeMsg{Width: w[0], Height: w[1]})

@@ -91,7 +91,7 @@ func judge(d cli.Cluster) clusterStatus {
 		}
 		ns := nodeStatus{Node: n.Member.Data.Node, Eid: n.Member.Eid}
 		if n.Err != nil {
-			ns.Error = "does not answer: " + data.Cause(n.Err.Error())
+			ns.Error = "does not answer: " + data.CauseFirst(n.Err.Error())
 		} else {
 			ns.Status = &n.Status
 		}

@@ -113,7 +113,7 @@ func printAnswer(w io.Writer, a control.Response, flags string) {
 		fmt.Fprintln(w, "  nothing is put at risk")
 	}
 	what := strings.TrimSpace(a.Verb + " " + a.Target)
-	if a.Target == data.Everything {
+	if a.Target == data.TargetAll {
 		what = a.Verb
 	}
 	if !a.Done {

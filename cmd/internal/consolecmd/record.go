@@ -95,11 +95,11 @@ func closeRecord(w *record.Writer, to io.Writer) {
 }
 
 // tee lets a source be recorded, if it is.
-func tee(src record.Live, w *record.Writer) record.Live {
+func tee(src record.Source, w *record.Writer) record.Source {
 	if w == nil {
 		return src
 	}
-	return record.Tee{Live: src, To: w}
+	return record.Tee{Source: src, To: w}
 }
 
 // exportDir is where the console saves reports and pictures, "" if there is no place.

@@ -41,8 +41,8 @@ func ReplayCommand() *cobra.Command {
 		Short: "Watch a recorded run again in the console: play, step, rewind",
 		Args:  oneFile,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if speed < record.SpeedLeast || speed > record.SpeedMost {
-				return cli.UsageError("--speed is %g: use %g to %g, 1 is as fast as it was", speed, record.SpeedLeast, float64(record.SpeedMost))
+			if speed < record.MinSpeed || speed > record.MaxSpeed {
+				return cli.UsageError("--speed is %g: use %g to %g, 1 is as fast as it was", speed, record.MinSpeed, float64(record.MaxSpeed))
 			}
 			theme, err := f.theme()
 			if err != nil {
@@ -56,7 +56,7 @@ func ReplayCommand() *cobra.Command {
 				return cli.Exit(tui.ExitCode(err), err)
 			}
 			player := record.NewPlayer(r)
-			player.Change(func(f *record.Film) {
+			player.Control(func(f *record.Playback) {
 				f.Seek(at)
 				f.SetSpeed(speed)
 			})

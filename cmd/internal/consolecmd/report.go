@@ -34,8 +34,8 @@ func ReportCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r := report.Of(last, rec.Events(), rec.Header.At)
-			if rec.Torn {
+			r := report.New(last, rec.Events(), rec.Header.At)
+			if rec.Truncated {
 				r.Problems = append(r.Problems, "the recording ends in the middle: what came after is not in it")
 			}
 			out := cmd.OutOrStdout()
@@ -60,11 +60,11 @@ func ReportCommand() *cobra.Command {
 
 // printUse says what the processes of a recorded run used, once a minute.
 func printUse(w io.Writer, rec *record.Recording, asJSON bool) error {
-	samples, err := rec.Use(time.Minute)
+	samples, err := rec.Usage(time.Minute)
 	if err != nil {
 		return err
 	}
-	u := report.OfUse(samples)
+	u := report.NewUsage(samples)
 	if !asJSON {
 		_, err = fmt.Fprint(w, u.Text())
 		return err

@@ -40,7 +40,7 @@ func (f *serveFlags) start(src tui.Source, course *runner.Course, cfg tui.Config
 	if err != nil {
 		return nil, nil, cli.Exit(cli.ExitUsage, fmt.Errorf("--serve: %w", err))
 	}
-	hub.Served = s.Served
+	hub.Served = s.SSHInfo
 	return hub, func() {
 		if err := s.Close(); err != nil {
 			fmt.Fprintln(to, "baton:", err)

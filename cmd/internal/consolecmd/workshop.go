@@ -139,14 +139,14 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	room := workshop.NewRoom(f.seats, func(ctx context.Context, seat int) (*workshop.Cluster, error) {
 		return f.openCluster(ctx, f.seatConfig(seat, zk.Addr()))
 	})
-	s, err := serve.Start(serve.Config{Listen: f.listen, AuthorizedKeys: f.keys, KeyFile: filepath.Join(state, "ssh_host_ed25519"), Own: room.Enter, ViewersMax: 3 * f.seats})
+	s, err := serve.Start(serve.Config{Listen: f.listen, AuthorizedKeys: f.keys, KeyFile: filepath.Join(state, "ssh_host_ed25519"), OpenConsole: room.Join, ViewersMax: 3 * f.seats})
 	if err != nil {
 		return cli.Exit(cli.ExitUsage, fmt.Errorf("--serve: %w", err))
 	}
-	out, at := cmd.OutOrStdout(), s.Served()
+	out, at := cmd.OutOrStdout(), s.SSHInfo()
 	fmt.Fprintf(out, "%s\n%s\nhost key %s\n", budget, at.Command, at.Fingerprint)
 	if cli.IsTerminal(os.Stdout) && cli.IsTerminal(os.Stdin) {
-		err = workshop.Run(cmd.Context(), workshop.Config{Seats: room.Seats, Send: room.Send, Served: s.Served, Budget: budget, Theme: theme})
+		err = workshop.Run(cmd.Context(), workshop.Config{Seats: room.Seats, InjectFault: room.InjectFault, SSHInfo: s.SSHInfo, Budget: budget, Theme: theme})
 	} else {
 		<-cmd.Context().Done()
 	}
@@ -161,8 +161,8 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 
 func printSeatSummaries(w io.Writer, seats []workshop.Seat) {
 	for _, s := range seats {
-		if s.Snap != nil {
-			fmt.Fprintf(w, "seat %d  %s: %d failovers, epoch %d, lost %d\n", s.Number, s.Who, len(s.Snap.Failovers), s.Snap.Epoch, s.Snap.Ledger.Lost)
+		if s.Snapshot != nil {
+			fmt.Fprintf(w, "seat %d  %s: %d failovers, epoch %d, lost %d\n", s.Number, s.Login, len(s.Snapshot.Failovers), s.Snapshot.Epoch, s.Snapshot.Ledger.Lost)
 		}
 	}
 }

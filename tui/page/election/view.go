@@ -125,13 +125,13 @@ func (v view) memberRow(r row) []string {
 	switch n := v.s.NodeByID(r.node); {
 	case n != nil && (r.member != nil || n.State.Leads() || n.State.Follows()):
 		g, role := page.StateStyle(v.t, n.State)
-		text := n.State.Word()
+		text := n.State.Label()
 		if d := n.Detail(); d != "" {
 			text += " " + d
 		}
 		switch {
-		case r.member == nil && n.State != data.StateReplaced: // the node is running without a ZooKeeper session
-			text, role = n.State.Word()+" no session", style.Warn
+		case r.member == nil && n.State != data.StateStaleLeader: // the node is running without a ZooKeeper session
+			text, role = n.State.Label()+" no session", style.Warn
 		case n.ID == v.s.Tree.Leader:
 			text += " " + v.t.Glyphs.Vote + " elected"
 		}
@@ -213,7 +213,7 @@ func (v view) renderChecklist(w, h int) []string {
 
 // forecastLines returns the prediction of the next leader, wrapped to w cells.
 func (v view) forecastLines(w int) (out []string) {
-	text, bad := v.s.Next()
+	text, bad := v.s.NextLeader()
 	role := style.Accent
 	if bad {
 		role = style.Warn
@@ -269,12 +269,12 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	}
 	lines := tb.Render(v.t, w-2, len(ballots)+1)
 	if rule != "" {
-		lines = append(lines, "", " rule: "+v.t.Paint(style.Accent, data.Rule(rule)))
+		lines = append(lines, "", " rule: "+v.t.Paint(style.Accent, data.ElectionRule(rule)))
 	}
 	why := "A quorum sealed, so its longest log holds every committed record."
 	if slices.ContainsFunc(v.s.Tree.View.Members, func(m rules.Member) bool { return m.Loss.Possible.Epoch > 0 }) {
 		why = "A node has lost data. Its seal counts only for a log that reaches its old end."
-	} else if data.Rule(rule) == "arrived first" {
+	} else if data.ElectionRule(rule) == "arrived first" {
 		why = "No log was longer, so the lowest znode wins: who arrived first."
 	}
 	for _, l := range component.Wrap(why, w-4) {
@@ -337,7 +337,7 @@ func (v view) renderEvents(w, h int) []string {
 	var lines []string
 	for _, e := range v.s.Events {
 		if strings.HasPrefix(e.Kind, "zk.") || strings.HasPrefix(e.Kind, "election.") || e.Kind == data.KindConsole {
-			lines = append(lines, component.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 9)+" ", data.Cause(e.Text), w-2)...)
+			lines = append(lines, component.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 9)+" ", data.CauseFirst(e.Text), w-2)...)
 		}
 	}
 	return component.Box{Title: v.paintTitle("events") + v.t.Paint(style.Dim, "  of ZooKeeper, elections and yours")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
@@ -378,7 +378,7 @@ func (v view) renderServers(w, h int) []string {
 
 // sharedHost returns the host that all servers share. It returns "" for different hosts, an IPv6
 // address or fewer than two servers.
-func sharedHost(servers []data.Server) string {
+func sharedHost(servers []data.ZKServer) string {
 	shared := ""
 	for i, z := range servers {
 		host, _, err := net.SplitHostPort(z.Address)

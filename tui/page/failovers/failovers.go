@@ -98,5 +98,5 @@ func (p *Page) selectedReport() (description, text string) {
 	if !ok {
 		return "", ""
 	}
-	return fmt.Sprintf("the report on failover %d", r.ID), report.OfRun(r, p.ctx.Snap.Events).Text()
+	return fmt.Sprintf("the report on failover %d", r.ID), report.NewFailover(r, p.ctx.Snap.Events).Text()
 }

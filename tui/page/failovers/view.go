@@ -23,7 +23,7 @@ func (p *Page) render(f page.Frame) []string {
 			"  a network. The actions under x cause one, and so does the first lesson under 7.", ""}
 		return component.Box{Title: t.Paint(style.Strong, "failovers"), Focus: true}.Render(t, lines, f.W, min(f.H, len(lines)+2))
 	}
-	v := view{Frame: f, t: t, s: f.Snap, scroll: p.scroll, r: run, rep: report.OfRun(run, f.Snap.Events), n: len(realFailovers(f.Snap))}
+	v := view{Frame: f, t: t, s: f.Snap, scroll: p.scroll, r: run, rep: report.NewFailover(run, f.Snap.Events), n: len(realFailovers(f.Snap))}
 	phases := min(9, f.H)
 	out := v.renderPhases(f.W, phases)
 	rest := f.H - phases
@@ -57,7 +57,7 @@ func (p *Page) render(f page.Frame) []string {
 
 // Chart draws the phases of a failover for use on another screen.
 func Chart(f page.Frame, r failover.Run, w, h int) []string {
-	return view{Frame: f, t: f.Theme, s: f.Snap, r: r, rep: report.OfRun(r, f.Snap.Events), n: len(realFailovers(f.Snap)), embedded: true}.renderPhases(w, h)
+	return view{Frame: f, t: f.Theme, s: f.Snap, r: r, rep: report.NewFailover(r, f.Snap.Events), n: len(realFailovers(f.Snap)), embedded: true}.renderPhases(w, h)
 }
 
 type view struct {
@@ -196,7 +196,7 @@ func (v view) renderCandidates(w, h int) []string {
 		lines = []string{v.t.Paint(style.Dim, "nobody was seen to seal")}
 	}
 	if v.rep.Rule != "" {
-		lines = append(lines, "", v.t.Paint(style.Accent, data.Rule(v.rep.Rule)))
+		lines = append(lines, "", v.t.Paint(style.Accent, data.ElectionRule(v.rep.Rule)))
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "who stood, where its log ended"), Pad: true}.Render(v.t, lines, w, h)
 }
@@ -224,7 +224,7 @@ func (v view) reasonLines(w int) []string {
 	}
 	running, waits := -1, ""
 	if v.isNewest() && v.r.Running() >= 0 { // list the phase in progress first
-		running, waits = v.r.Running(), v.s.WaitsFor()
+		running, waits = v.r.Running(), v.s.BlockingCondition()
 	}
 	if waits != "" {
 		explain(running, waits)
@@ -261,7 +261,7 @@ func (v view) renderTimeline(w, h int) []string {
 			sign, d = "-", -d
 		}
 		head := v.t.Paint(style.Dim, component.PadLeft(fmt.Sprintf("%s%.1f ms", sign, float64(d.Microseconds())/1000), 12)) + "  " + component.Pad(e.Node, 9) + " "
-		lines = append(lines, component.Hang(head, data.Cause(e.Text), w-2)...)
+		lines = append(lines, component.Hang(head, data.CauseFirst(e.Text), w-2)...)
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "timeline since the fault")}.Render(v.t, lines, w, h)
 }

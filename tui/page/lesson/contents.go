@@ -52,7 +52,7 @@ func (p *Page) selectedRow(all []lesson.CatalogEntry) int {
 // visibleRows returns how many of n lessons fit above the description of the selected lesson.
 func (p *Page) visibleRows(f page.Frame, n int) int {
 	about := 4
-	if f.Snap.Served != nil {
+	if f.Snap.SSH != nil {
 		about += 3
 	}
 	return max(1, min(n, f.H-2-about))
@@ -126,7 +126,7 @@ const maxScores = 5
 // audienceLines returns the SSH command for joining, the number of viewers and the scoreboard.
 func (v view) audienceLines(w int) []string {
 	var out []string
-	if a := v.s.Served; a != nil {
+	if a := v.s.SSH; a != nil {
 		viewers := fmt.Sprintf("%d look on", a.Viewers)
 		if a.Viewers == 1 {
 			viewers = "1 looks on"

@@ -80,14 +80,14 @@ func (v view) renderNodes(w, h int) []string {
 	for i := range v.s.Nodes {
 		n := &v.s.Nodes[i]
 		g, role := page.StateStyle(v.t, n.State)
-		text := n.State.Word()
+		text := n.State.Label()
 		if n.State.Follows() {
 			text = n.Detail()
 			if n.LagBytes > 0 && n.State != data.StateInSync {
 				text += " -" + component.BytesShort(n.LagBytes)
 			}
 		}
-		if n.State == data.StateReplaced { // distinguish a stale leader even without color
+		if n.State == data.StateStaleLeader { // distinguish a stale leader even without color
 			text += " " + n.Detail()
 		}
 		line += "  " + v.t.Paint(role, g) + " " + n.ID + " " + v.t.Paint(role, text)
@@ -127,7 +127,7 @@ func (v view) renderStepList(w, h int) []string {
 func (v view) renderEvents(w, h int) []string {
 	var lines []string
 	for _, e := range v.s.Events[max(0, len(v.s.Events)-(h-2)):] {
-		lines = append(lines, component.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 4)+" ", data.Cause(e.Text), w-2)...)
+		lines = append(lines, component.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 4)+" ", data.CauseFirst(e.Text), w-2)...)
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "events")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
 }

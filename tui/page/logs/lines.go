@@ -33,7 +33,7 @@ type lineCache struct {
 // allLines returns the log lines, events and separators sorted by time. It reuses the result until
 // one of them changes.
 func (p *Page) allLines(s *data.Snapshot) []line {
-	now := lineCache{logs: s.LogsAll, events: s.EventsAll}
+	now := lineCache{logs: s.LogsTotal, events: s.EventsTotal}
 	if len(s.Logs) > 0 {
 		now.first = &s.Logs[0]
 	}

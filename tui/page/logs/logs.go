@@ -180,7 +180,7 @@ func (p *Page) scrollBy(step int, f page.Frame) {
 func (p *Page) pauseAt(l line, s *data.Snapshot, was bool) {
 	p.paused, p.pausedAt, p.pausedSeq = true, l.at, l.seq
 	if !was {
-		p.totalAtPause = s.LogsAll + s.EventsAll
+		p.totalAtPause = s.LogsTotal + s.EventsTotal
 	}
 }
 

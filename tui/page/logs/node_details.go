@@ -15,7 +15,7 @@ import (
 func renderNodeDetails(f page.Frame, n *data.Node) []string {
 	t, st := f.Theme, n.Status
 	g, role := page.StateStyle(t, n.State)
-	word := strings.TrimSpace(n.State.Word() + " " + n.State.Detail())
+	word := strings.TrimSpace(n.State.Label() + " " + n.State.Detail())
 	box := component.Box{Title: t.Paint(style.Strong, n.ID) + " " + t.Paint(role, g+" "+word), Right: t.Paint(style.Dim, "version "+st.Version)}
 	w := f.W - 4
 	var lines []string

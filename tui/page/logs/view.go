@@ -30,10 +30,10 @@ func (p *Page) render(f page.Frame) []string {
 	}
 	right := t.Paint(style.Good, "following")
 	if p.paused {
-		right = t.Paint(style.WarnBadge, fmt.Sprintf(" HELD +%d new ", f.Snap.LogsAll+f.Snap.EventsAll-min(p.totalAtPause, f.Snap.LogsAll+f.Snap.EventsAll)))
+		right = t.Paint(style.WarnBadge, fmt.Sprintf(" HELD +%d new ", f.Snap.LogsTotal+f.Snap.EventsTotal-min(p.totalAtPause, f.Snap.LogsTotal+f.Snap.EventsTotal)))
 	}
 	foot := fmt.Sprintf("%d lines, %d hidden", len(lines), hidden)
-	if gone := f.Snap.LogsAll - min(f.Snap.LogsAll, uint64(len(f.Snap.Logs))); gone > 0 {
+	if gone := f.Snap.LogsTotal - min(f.Snap.LogsTotal, uint64(len(f.Snap.Logs))); gone > 0 {
 		foot += fmt.Sprintf(", %d older or dropped", gone)
 	}
 	if len(f.Snap.Logs) == 0 {

@@ -41,7 +41,7 @@ func (v view) renderCard(i, w, h int) []string {
 // stateLine returns the first line of a card, with the node's state on the left.
 func (v view) stateLine(n *data.Node, right string, w int) string {
 	g, role := page.StateStyle(v.t, n.State)
-	left := v.t.Paint(role, g) + " " + v.t.Paint(style.Strong, v.t.Paint(role, n.State.Word()))
+	left := v.t.Paint(role, g) + " " + v.t.Paint(style.Strong, v.t.Paint(role, n.State.Label()))
 	detail := n.Detail()
 	switch {
 	case n.State == data.StateSealed:
@@ -135,7 +135,7 @@ func (v view) unreachableCard(n *data.Node, w int) []string {
 		}
 		lines = append(lines, component.Cut(what, w, v.t.Glyphs.Ellipsis))
 	case n.Error != "":
-		lines = append(lines, v.wrapLimited(data.Cause(n.Error), w, 2)...)
+		lines = append(lines, v.wrapLimited(data.CauseFirst(n.Error), w, 2)...)
 	default:
 		lines = append(lines, "not in ZooKeeper, no address")
 	}

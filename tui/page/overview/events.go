@@ -29,7 +29,7 @@ func (v view) eventsPane(w, h int) []string {
 func (v view) activeWarnings() string {
 	var list []string
 	if v.s.Health == data.HealthDegraded && !v.tall { // the tall layout shows this in the ZooKeeper pane
-		list = append(list, v.s.Trouble)
+		list = append(list, v.s.DegradedReason)
 	}
 	for i := range v.s.Nodes {
 		if n := &v.s.Nodes[i]; n.Fresh == data.Fresh {
@@ -65,7 +65,7 @@ func (v view) renderEvent(e adminapi.Event, names, w, h int) []string {
 	if e.Kind == data.KindConsole {
 		group = "you"
 	}
-	text := data.Cause(strings.TrimPrefix(e.Text, "you: "))
+	text := data.CauseFirst(strings.TrimPrefix(e.Text, "you: "))
 	head := v.t.Paint(style.Dim, e.At.Format("15:04:05.000")) + " " + component.Pad(e.Node, names) + " " + v.t.Paint(role, component.Pad(group, 8)) + " "
 	lines := component.Hang(head, text, w)
 	if len(lines) > h {

@@ -60,11 +60,11 @@ func (v view) nodesLine(w int) string {
 		word := ""
 		switch {
 		case n.State.Leads():
-			word = " " + n.State.Word()
+			word = " " + n.State.Label()
 		case n.State.Follows():
 			word = " " + component.Bytes(n.LagBytes)
 		default:
-			word = " " + n.State.Word()
+			word = " " + n.State.Label()
 		}
 		long += v.t.Paint(role, g) + " " + n.ID + word + "  "
 		short += v.t.Paint(role, g) + n.ID + " "

@@ -16,7 +16,7 @@ import (
 // displayedFailover returns the failover in progress, or one that ended within f.ShowResult. It
 // returns nil if there is neither.
 func displayedFailover(f page.Frame) *failover.Run {
-	if r := f.Snap.FailoverNow(); r != nil {
+	if r := f.Snap.ActiveFailover(); r != nil {
 		return r
 	}
 	if r := f.Snap.LastFailover(); r != nil && r.Served() && f.Snap.At.Sub(r.Fault.Add(r.Outage())) < f.ShowResult {
@@ -97,7 +97,7 @@ func (v view) renderStopwatch(r *failover.Run, w, h int) []string {
 	st := phasesOf(r, v.Now)
 	elapsed := v.Now.Sub(r.Fault)
 	role, state := style.Bad, "running"
-	if v.s.FailoverNow() == nil {
+	if v.s.ActiveFailover() == nil {
 		elapsed, role, state = r.Outage(), style.Good, "done in"
 	}
 	title := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d", r.ID)) + "  " + r.Cause +
@@ -122,7 +122,7 @@ func (v view) renderStopwatch(r *failover.Run, w, h int) []string {
 	} else {
 		lines = v.phaseRows(st, inner)
 		if !r.Served() {
-			if way := v.s.Prospect().WayOut; way != "" {
+			if way := v.s.CurrentForecast().Recovery; way != "" {
 				box.Footer = v.t.Paint(style.Warn, "the way out: "+way)
 			}
 		}
@@ -215,8 +215,8 @@ func (v view) describePhase(r *failover.Run, s phase, i int) string {
 	case s.at >= 0:
 		return v.describeCompletedPhase(r, i)
 	case s.running:
-		if f := v.s.Prospect(); f.WayOut != "" {
-			return "the way out: " + f.WayOut
+		if f := v.s.CurrentForecast(); f.Recovery != "" {
+			return "the way out: " + f.Recovery
 		}
 		return []string{"until a follower gives its leader up", fmt.Sprintf("until a quorum has sealed epoch %d", max(r.Epoch, r.EpochBefore+1)),
 			"until the newest log is chosen", "until its first record is committed", "until a producer hears success"}[i]
@@ -256,7 +256,7 @@ func (v view) outcomeLine(r *failover.Run, w int) string {
 	if l.Lost > 0 {
 		lost = v.t.Paint(style.Bad, v.t.Glyphs.Down+" receipted messages lost "+component.Grouped(l.Lost))
 	}
-	if v.s.FailoverNow() != nil {
+	if v.s.ActiveFailover() != nil {
 		lost += " so far"
 	}
 	doubt := "in doubt " + component.Grouped(l.InDoubt)
@@ -325,7 +325,7 @@ func (v view) failoverPane(w, h int) []string {
 // failoverLine returns the number, cause and outcome of a failover on one line.
 func (v view) failoverLine(r *failover.Run, w int) string {
 	sum := v.t.Paint(style.Dim, "not finished")
-	switch now := v.s.FailoverNow(); {
+	switch now := v.s.ActiveFailover(); {
 	case now != nil && now.ID == r.ID:
 		sum = v.t.Paint(style.Warn, "running")
 	case r.Served():

@@ -84,7 +84,7 @@ func (v view) nodesTable(w, h int) []string {
 	for i := range v.s.Nodes {
 		n := &v.s.Nodes[i]
 		g, role := page.StateStyle(v.t, n.State)
-		word := n.State.Word()
+		word := n.State.Label()
 		if d := n.Detail(); d != "" {
 			word += " " + d
 		}

@@ -83,10 +83,10 @@ func (v view) forecastLines() []string {
 		return o.lines
 	}
 	*o = forecastCache{at: s.At, leader: s.Leader, health: s.Health, have: s.Quorum.Have}
-	if s.Health == data.HealthDegraded && s.Trouble != "" {
-		o.lines = append(o.lines, "Degraded: "+s.Trouble+".")
+	if s.Health == data.HealthDegraded && s.DegradedReason != "" {
+		o.lines = append(o.lines, "Degraded: "+s.DegradedReason+".")
 	}
-	if next, _ := s.Next(); next != "" {
+	if next, _ := s.NextLeader(); next != "" {
 		o.lines = append(o.lines, next+".")
 	}
 	if q := s.Quorum; q.Size > 0 {

@@ -143,7 +143,7 @@ func (p *Page) saveMessages() tea.Cmd {
 	return p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
 		var lines bytes.Buffer
 		for _, ref := range refs {
-			m, found, err := data.Fetch(ctx, q, name, ref)
+			m, found, err := data.FetchMessage(ctx, q, name, ref)
 			if err == nil && found {
 				err = json.NewEncoder(&lines).Encode(m)
 			}

@@ -80,7 +80,7 @@ func TestFindHighlightsAndWraps(t *testing.T) {
 	f.Theme = style.New(style.Colour, false, false)
 	view := strings.Join(l.Render(f, 80, 20, queuelist.Options{Title: "queues", Focus: true}), "\n")
 	require.Contains(t, view, "10/5000")
-	require.Contains(t, view, f.Theme.Paint(style.Found, "tenant-000000123"))
+	require.Contains(t, view, f.Theme.Paint(style.Match, "tenant-000000123"))
 	begin := l.Selected(s)
 	for range 10 {
 		require.Nil(t, l.Update(ctx, page.FindMsg(1)))

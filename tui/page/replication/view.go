@@ -59,8 +59,8 @@ func (v view) renderPositions(w, h int) []string {
 
 func (v view) nodeRow(n *data.Node) []string {
 	g, role := page.StateStyle(v.t, n.State)
-	word := n.State.Word()
-	if d := n.Detail(); n.State == data.StateReplaced {
+	word := n.State.Label()
+	if d := n.Detail(); n.State == data.StateStaleLeader {
 		word += " " + d
 	} else if d != "" {
 		word = d
@@ -189,7 +189,7 @@ func (v view) linkText(n *data.Node) string {
 		return fmt.Sprintf("in sync with %s, an append is flushed and acknowledged after %.1f ms", v.s.Leader, f.RTTMillis)
 	}
 	if l := n.Status.Link; l != nil && l.Error != "" && n.Fresh == data.Fresh {
-		return "link to " + l.Leader + ": " + data.Cause(l.Error)
+		return "link to " + l.Leader + ": " + data.CauseFirst(l.Error)
 	}
 	switch n.State {
 	case data.StateDown, data.StatePaused:
@@ -243,8 +243,8 @@ func (v view) renderThroughput(w, h int) []string {
 		}
 	}
 	for _, k := range v.s.Links {
-		if k.Kind == data.LinkReplication && k.Disturbed() {
-			lines = append(lines, v.t.Paint(style.Warn, v.t.Glyphs.Down+" link "+k.From+" "+v.t.Glyphs.Arrow+" "+k.To+": "+k.Trouble()))
+		if k.Kind == data.LinkReplication && k.Faulty() {
+			lines = append(lines, v.t.Paint(style.Warn, v.t.Glyphs.Down+" link "+k.From+" "+v.t.Glyphs.Arrow+" "+k.To+": "+k.FaultText()))
 		}
 	}
 	return component.Box{Title: v.paintTitle("flow")}.Render(v.t, lines, w, h)
