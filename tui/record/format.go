@@ -1,0 +1,55 @@
+package record
+
+import (
+	"errors"
+	"time"
+
+	"baton/tui/data"
+)
+
+// Version is the version of the recording format.
+const Version = 1
+
+// magic identifies a JSON stream as a recording.
+const magic = "baton recording"
+
+const (
+	lineMax          = 16 << 20
+	memoryMax        = 2 << 30
+	keyFrameInterval = 40 // number of frames between key frames
+)
+
+// Errors returned when reading a recording.
+var (
+	ErrFormat  = errors.New("record: not a recording of this program")
+	ErrVersion = errors.New("record: the recording is of a newer version")
+	ErrEmpty   = errors.New("record: the recording holds no frame")
+	ErrTooBig  = errors.New("record: the recording is too big")
+)
+
+// Header is the first line of a recording and describes the run.
+type Header struct {
+	Magic    string    `json:"format"`
+	Version  int       `json:"version"`
+	Product  string    `json:"product,omitempty"` // Baton version that wrote the recording
+	Cluster  string    `json:"cluster"`
+	Launched bool      `json:"launched"` // the console launched the cluster
+	At       time.Time `json:"at"`
+	Command  string    `json:"command,omitempty"` // command line that started the run
+}
+
+// nodePart is the stored form of a node. Its fields shadow the derived fields of data.Node to omit
+// them, because some hold NaN, which JSON cannot encode.
+type nodePart struct {
+	data.Node
+	Lag         *omitted `json:",omitempty"`
+	State       *omitted `json:",omitempty"`
+	Follower    *omitted `json:",omitempty"`
+	Process     *omitted `json:",omitempty"`
+	Member      *omitted `json:",omitempty"`
+	StaleLeader *omitted `json:",omitempty"`
+	LagBytes    *omitted `json:",omitempty"`
+	LagSeconds  *omitted `json:",omitempty"`
+}
+
+type omitted struct{}
