@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"baton/node/admin/events"
+	"baton/node/auth/certs"
 	"baton/node/broker/policy"
 	"baton/node/broker/schedule"
 	"baton/repl/election"
@@ -230,6 +231,20 @@ func (c Config) Validate() error {
 		return configError{errors.Join(errs...)}
 	}
 	return nil
+}
+
+// CheckConfig returns the [ErrConfig] that [Start] would return for the options and files of cfg.
+// It does not use the network or the data directory.
+func CheckConfig(cfg Config) error {
+	cfg = cfg.withDefaults()
+	if err := cfg.Validate(); err != nil {
+		return err
+	}
+	_, err := certs.DialZooKeeper(cfg.ZKTLS, cfg.ZK)
+	if err != nil {
+		err = configError{fmt.Errorf("--zk-tls: %w", err)}
+	}
+	return errors.Join((&certificates{cfg: &cfg}).load(), (&userFile{cfg: &cfg}).load(), err)
 }
 
 // ErrConfig means that an option is invalid. The error text names the option and the reason.

@@ -3,7 +3,6 @@ package benchcmd
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -14,35 +13,21 @@ import (
 	"baton/demo/cluster"
 )
 
-func BenchCommand() *cobra.Command {
-	c := &cobra.Command{
-		Use:   "bench",
-		Short: "Measure: bench failover, bench catchup, bench messages",
-		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cli.UsageError("say what to measure: baton bench failover, baton bench catchup, or baton bench messages")
-		},
-	}
-	c.AddCommand(benchFailoverCommand(), benchCatchUpCommand(), benchMessagesCommand(), rawProcessCommand())
-	return c
-}
-
-// printReport prints a measurement for people, or as JSON.
-func printReport(w io.Writer, r interface{ Text() string }, asJSON bool) error {
-	if !asJSON {
-		_, err := fmt.Fprint(w, r.Text())
-		return err
-	}
-	return cli.PrintJSON(w, r)
+// BenchCommands returns the verbs of "bench".
+func BenchCommands() []*cobra.Command {
+	return []*cobra.Command{benchMessagesCommand(), benchFailoverCommand(), benchCatchUpCommand(), rawProcessCommand()}
 }
 
 func benchFailoverCommand() *cobra.Command {
 	var cfg bench.FailoverConfig
-	var asJSON, tls bool
+	var tls bool
 	c := &cobra.Command{
 		Use:   "failover",
-		Short: "Make a local cluster's leader fail again and again, and time the phases",
-		Args:  cobra.NoArgs,
+		Short: "Measure failover time on a local cluster",
+		Long: `Start a local cluster under load, make its leader fail repeatedly, and report the
+duration of each failover phase.`,
+		Example: "  baton bench failover\n" +
+			"  baton bench failover --fault pause-leader --runs 50 -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := cfg.Validate(); err != nil {
 				return cli.Exit(cli.ExitUsage, err)
@@ -64,23 +49,22 @@ func benchFailoverCommand() *cobra.Command {
 			if err != nil {
 				return cli.LaunchFailure(err)
 			}
-			return errors.Join(printReport(cmd.OutOrStdout(), r, asJSON), r.Err())
+			return errors.Join(cli.Printf(cmd, r, "%s", r.Text()), r.Err())
 		},
 	}
 	f := c.Flags()
 	f.IntVar(&cfg.Runs, "runs", 20, "number of failovers")
-	f.StringVar(&cfg.Fault, "fault", "kill-leader", "kill-leader, pause-leader, cut-leader or transfer")
-	f.BoolVar(&asJSON, "json", false, "print JSON")
-	f.Float64Var(&cfg.Load.Rate, "rate", 300, "messages per second of all producers together")
-	f.IntVar(&cfg.Load.Producers, "producers", 4, "producers, each waits for its receipts")
-	f.IntVar(&cfg.Clients, "clients", 0, "further clients, each with one message to send when the leader has failed")
-	f.BoolVar(&tls, "tls", false, "all speak TLS, and clients log in")
+	f.StringVar(&cfg.Fault, "fault", "kill-leader", "`fault` to inject: kill-leader, pause-leader, cut-leader or transfer")
+	f.Float64Var(&cfg.Load.Rate, "rate", 300, "total messages per second")
+	f.IntVar(&cfg.Load.Producers, "producers", 4, "number of producers; each waits for its confirmations")
+	f.IntVar(&cfg.Clients, "clients", 0, "number of extra clients that each send one message after the failure")
+	f.BoolVar(&tls, "tls", false, "use TLS and authentication")
 	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // in the environment it is a node's folder
-	f.IntVar(&cfg.Cluster.BasePort, "base-port", cluster.DefaultBasePort, "first port of the cluster")
+	f.IntVar(&cfg.Cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
 	f.IntVar(&cfg.Cluster.Nodes, "nodes", 3, "number of nodes")
-	f.StringVar(&cfg.Cluster.Sync, "sync", "quorum_disk", "sync policy of the nodes")
+	f.StringVar(&cfg.Cluster.Sync, "sync", "quorum_disk", "sync `policy` of the nodes")
 	cli.AddLaunchZKFlag(f, &cfg.Cluster)
-	f.DurationVar(&cfg.Cluster.ZKSessionTimeout, "zk-session-timeout", 0, "of the nodes; 0 = their default of 4s")
-	f.DurationVar(&cfg.Cluster.ElectionTimeout, "election-timeout", 0, "of the nodes; 0 = their default of 400ms to 1s")
-	return c
+	f.DurationVar(&cfg.Cluster.ZKSessionTimeout, "zk-session-timeout", 0, "ZooKeeper session timeout of the nodes (default 4s)")
+	f.DurationVar(&cfg.Cluster.ElectionTimeout, "election-timeout", 0, "election timeout of the nodes (default: 400ms to 1s)")
+	return cli.AddOutputFlag(c)
 }

@@ -30,7 +30,6 @@ type benchMessages struct {
 	raw     bool
 	tls     bool
 	trust   cli.TLSFlags
-	json    bool
 
 	openwire bool
 }
@@ -39,42 +38,40 @@ func benchMessagesCommand() *cobra.Command {
 	var b benchMessages
 	c := &cobra.Command{
 		Use:   "messages",
-		Short: "Measure how many messages a broker takes and gives per second",
-		Long: `Starts a local cluster without load of its own, or takes the broker at --uri, and runs workloads against it.
-With --vs other brokers take turns with it in the same run, which makes the ratios worth something on a busy
-machine. --raw sets the rates beside what this machine allows: one batch at a time, synced to two of three files by
-processes that do nothing else. With --openwire all brokers are spoken to as JMS clients do, in place of STOMP.
+		Short: "Measure message throughput and latency",
+		Long: `Run workloads against a new local cluster, or against the broker at --uri. With
+--vs, other brokers take turns in the same run, so the ratios stay meaningful on
+a busy machine. --raw also measures the limit of this machine: minimal processes
+sync one batch at a time to two of three files.
 
 Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 		Example: "  baton bench messages --workload publish-window-256,consume-1 --raw\n" +
 			"  baton bench messages --uri stomp://127.0.0.1:61613 --vs activemq=stomp://127.0.0.1:61713 --vs-pid 4711\n" +
 			"  baton bench messages --openwire --base-port 62610 --vs activemq=tcp://127.0.0.1:61616",
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return b.run(cmd) },
 	}
 	f := c.Flags()
-	f.Var((*cli.CommaList)(&b.plan.Workloads), "workload", "workloads; empty = all that have one queue")
+	f.Var((*cli.CommaList)(&b.plan.Workloads), "workload", "`workloads` to run (default: all that use one queue)")
 	b.plan.Sizes = []int{1024}
-	f.Var(&sizeList{sizes: &b.plan.Sizes}, "size", "bytes of a message's body, one or several")
-	f.DurationVar(&b.plan.For, "for", 3*time.Second, "length of one measurement")
-	f.IntVar(&b.plan.Rounds, "rounds", 3, "measurements of each workload; the median counts")
-	f.IntVar(&b.plan.Backlog, "backlog", 20000, "messages that consumers find in their queue")
-	f.IntVar(&b.plan.Prefetch, "prefetch", 1000, "messages that a consumer holds without an acknowledgement")
-	f.StringVar(&b.uri, "uri", "", "measure this broker; empty = start a cluster")
-	f.IntSliceVar(&b.pids, "pid", nil, "process of the broker at --uri, for the processor time per message")
-	f.StringArrayVar(&b.vs, "vs", nil, "another broker in the same run, NAME=URI; may be given several times")
-	f.IntSliceVar(&b.vsPIDs, "vs-pid", nil, "process of the first --vs broker")
-	f.BoolVar(&b.openwire, "openwire", false, "speak OpenWire with all brokers; their addresses are tcp:// or ssl://")
-	f.BoolVar(&b.raw, "raw", false, "measure the raw limit of the disk too")
-	f.BoolVar(&b.tls, "tls", false, "measure a second cluster in turn, in which all speak TLS")
+	f.Var(&sizeList{sizes: &b.plan.Sizes}, "size", "one or more `sizes` of a message body")
+	f.DurationVar(&b.plan.For, "for", 3*time.Second, "duration of one measurement")
+	f.IntVar(&b.plan.Rounds, "rounds", 3, "measurements per workload; the median is reported")
+	f.IntVar(&b.plan.Backlog, "backlog", 20000, "number of messages in the queue when consumers start")
+	f.IntVar(&b.plan.Prefetch, "prefetch", 1000, "maximum number of unacknowledged messages per consumer")
+	f.StringVar(&b.uri, "uri", "", "`address` of the broker to measure (default: a new local cluster)")
+	f.IntSliceVar(&b.pids, "pid", nil, "process `IDs` of the broker at --uri, to measure CPU time per message")
+	f.StringArrayVar(&b.vs, "vs", nil, "another broker to compare, as `NAME=URI`; can be repeated")
+	f.IntSliceVar(&b.vsPIDs, "vs-pid", nil, "process `IDs` of the first --vs broker")
+	f.BoolVar(&b.openwire, "openwire", false, "use OpenWire instead of STOMP; addresses are tcp:// or ssl://")
+	f.BoolVar(&b.raw, "raw", false, "also measure the limit of the disk")
+	f.BoolVar(&b.tls, "tls", false, "also measure a second cluster that uses TLS")
 	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // in the environment it is a node's folder
 	b.trust.AddFlags(c)
-	f.BoolVar(&b.json, "json", false, "print JSON")
-	f.IntVar(&b.cluster.BasePort, "base-port", cluster.DefaultBasePort, "first port of the cluster")
+	f.IntVar(&b.cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
 	f.IntVar(&b.cluster.Nodes, "nodes", 3, "number of nodes")
-	f.StringVar(&b.cluster.Sync, "sync", "quorum_disk", "sync policy of the nodes")
-	f.StringVar(&b.cluster.DataDir, "data-dir", "", "keep the nodes' data here, and measure the raw limit here")
-	return c
+	f.StringVar(&b.cluster.Sync, "sync", "quorum_disk", "sync `policy` of the nodes")
+	f.StringVar(&b.cluster.DataDir, "data-dir", "", "`directory` for the nodes' data and for --raw")
+	return cli.AddOutputFlag(c)
 }
 
 // RawProcess is the subcommand of the processes that --raw starts.
@@ -142,7 +139,7 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	return printReport(cmd.OutOrStdout(), r, b.json)
+	return cli.Printf(cmd, r, "%s", r.Text())
 }
 
 // launchSecure starts a second cluster, in which all speak TLS.

@@ -18,30 +18,36 @@ import (
 	"baton/demo/torture"
 )
 
+// TortureCommand returns the command "dev torture".
 func TortureCommand() *cobra.Command {
 	var cfg torture.Config
 	var faults string
-	var asJSON, storageFaults bool
+	var storageFaults bool
 	c := &cobra.Command{
 		Use:   "torture",
-		Short: "Break a cluster at random for minutes or hours, and judge every message",
-		Long: `Starts three nodes on this machine and uses them in rounds, as clients of all kinds do: sends with and without
-ids, transactions, schedules, durable subscriptions, NACKs, expiry, composite destinations. Meanwhile nodes
-are killed, paused, cut off, wiped, lose their power, have bad disks, and ZooKeeper comes and goes. After each
-round everything is mended and the queues are drained; then the history of every message is judged.
+		Short: "Inject random faults into a local cluster and check every message",
+		Long: `Start a local three-node cluster and test it in rounds. Clients use plain and
+deduplicated sends, transactions, schedules, durable subscriptions, NACKs, expiry
+and composite destinations. Meanwhile nodes are killed, paused, partitioned and
+wiped, disks and power fail, and ZooKeeper stops. After each round, the faults
+are repaired, the queues are drained, and the history of every message is checked.
 
-Storage faults change the files of a node. With --fault they are written as in flip-tail:n2@5s:
+Storage faults change the files of a node. In --fault they are written as in
+flip-tail:n2@5s:
 
 ` + storageFaultTable() + `
-At most a minority of the nodes has an unrepaired storage fault or a wiped disk at any time. A directory is rolled
-back only after ZooKeeper has recorded later progress of its node. A fault that would break these rules is skipped,
-also with --fault. The run fails if a node exits by itself, or if damage remains at the end of a round.
+At most a minority of the nodes has an unrepaired storage fault or a wiped disk
+at any time. A directory is rolled back only after ZooKeeper has recorded later
+progress of its node. A fault that would break these rules is skipped, also with
+--fault. The run fails if a node exits by itself, or if corruption remains at the
+end of a round.
 
-It ends with exit code 0 only if nothing was lost, stored twice, delivered after its ACK was confirmed, or torn, no
-schedule fired too early or too often, and all nodes hold the same. Else it prints the history of the message, the
-flags that do the round again, and where the nodes' data and logs are.`,
-		Example: "  baton torture --for 10m\n  baton torture --seed 17 --round 30s --for 1s",
-		Args:    cobra.NoArgs,
+The exit code is 0 only if no message was lost, duplicated, corrupted or
+delivered after its confirmed acknowledgement, no schedule fired too early or too
+often, and all nodes hold the same log. Otherwise the command prints the
+message's history, the flags that repeat the round, and the data directory.`,
+		Example: "  baton dev torture --for 10m\n" +
+			"  baton dev torture --seed 17 --round 30s --for 1s",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			cli.IgnoreSIGPIPE()
 			if cmd.Flags().Changed("storage-faults") && faults != "" {
@@ -53,21 +59,20 @@ flags that do the round again, and where the nodes' data and logs are.`,
 			} else if cfg.Faults, err = fault.ParsePlan(faults); err != nil {
 				return cli.UsageError("--fault: %w", err)
 			}
-			return runTorture(cmd, cfg, asJSON)
+			return runTorture(cmd, cfg)
 		},
 	}
 	fl := c.Flags()
-	fl.DurationVar(&cfg.For, "for", time.Minute, "no round begins after this time")
-	fl.DurationVar(&cfg.Round, "round", 30*time.Second, "how long clients send in a round")
-	fl.Uint64Var(&cfg.Seed, "seed", 0, "of the first round, the next one has the next; 0 = a random one")
-	fl.Float64Var(&cfg.Rate, "rate", 100, "messages per second, about")
-	fl.StringVar(&faults, "fault", "", "NAME@TIME,... as of baton demo, in each round, in place of random ones; none = no faults")
+	fl.DurationVar(&cfg.For, "for", time.Minute, "start no new round after this time")
+	fl.DurationVar(&cfg.Round, "round", 30*time.Second, "how long the clients send in each round")
+	fl.Uint64Var(&cfg.Seed, "seed", 0, "seed of the first round, incremented for each round; 0 picks a random one")
+	fl.Float64Var(&cfg.Rate, "rate", 100, "approximate messages per second")
+	fl.StringVar(&faults, "fault", "", "`faults` for each round instead of random ones, as NAME@TIME,..., or none")
 	fl.BoolVar(&storageFaults, "storage-faults", true, "include bit flips, lost segments and rolled-back directories in random plans")
-	fl.StringVar(&cfg.Cluster.DataDir, "data-dir", "", "keep the nodes' data here; empty = a temporary directory, kept if a promise was broken")
-	fl.IntVar(&cfg.Cluster.BasePort, "base-port", cluster.DefaultBasePort, "first port of the cluster, as of baton demo")
-	fl.BoolVar(&asJSON, "json", false, "print the report as JSON")
+	fl.StringVar(&cfg.Cluster.DataDir, "data-dir", "", "keep the nodes' data in this `directory` (default: a temporary one, kept if the test fails)")
+	fl.IntVar(&cfg.Cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
 	cli.AddLaunchZKFlag(fl, &cfg.Cluster)
-	return c
+	return cli.AddOutputFlag(c)
 }
 
 func storageFaultTable() string {
@@ -84,7 +89,7 @@ func storageFaultTable() string {
 	return b.String()
 }
 
-func runTorture(cmd *cobra.Command, cfg torture.Config, asJSON bool) error {
+func runTorture(cmd *cobra.Command, cfg torture.Config) error {
 	if err := cfg.Validate(); err != nil {
 		return cli.Exit(cli.ExitUsage, err)
 	}
@@ -109,12 +114,11 @@ func runTorture(cmd *cobra.Command, cfg torture.Config, asJSON bool) error {
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
-	if asJSON {
-		if err := cli.PrintJSON(cmd.OutOrStdout(), r); err != nil {
-			return err
-		}
-	} else {
-		printTorture(cmd.OutOrStdout(), r)
+	if err := cli.Print(cmd, r, func(w io.Writer) error {
+		printTorture(w, r)
+		return nil
+	}); err != nil {
+		return err
 	}
 	return r.Err()
 }
@@ -138,7 +142,7 @@ func printTorture(w io.Writer, r torture.Report) {
 	}
 	for i, v := range r.Violations {
 		if i == storiesMax {
-			fmt.Fprintf(w, "and %d more (--json has all)\n", len(r.Violations)-i)
+			fmt.Fprintf(w, "and %d more (-o json has all)\n", len(r.Violations)-i)
 			break
 		}
 		fmt.Fprintf(w, "VIOLATION %s", v)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"baton/store/durable"
 )
 
 // ClustersDir holds a folder for each cluster that the commands know by name.
@@ -29,10 +31,33 @@ func KnownClusters() (names []string) {
 	return names
 }
 
+// currentContextFile holds the name of the current context, in [ClustersDir].
+const currentContextFile = ".current-context"
+
+// CurrentContext returns the context that baton context use has selected, or "".
+func CurrentContext() string {
+	dir, err := ClustersDir()
+	if err != nil {
+		return ""
+	}
+	name, _ := os.ReadFile(filepath.Join(dir, currentContextFile)) // empty if there is no file
+	return strings.TrimSpace(string(name))
+}
+
+// SetCurrentContext stores the name of the current context. An empty name clears it.
+func SetCurrentContext(name string) error {
+	dir, err := ClustersDir()
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(filepath.Join(dir, currentContextFile), []byte(name+"\n"))
+}
+
+// ClusterFlag is the name of the flag that selects a context.
 const ClusterFlag = "cluster"
 
 func addClusterFlag(c *cobra.Command) {
-	c.Flags().String(ClusterFlag, "", "a cluster that baton init has made known to you, in place of --zk and the like; with one alone, and no demo here, it is that")
+	c.Flags().String(ClusterFlag, "", "`context` created by baton cluster init (default: the current context, else the running demo or the only context)")
 }
 
 // applyCluster sets the flags that a known cluster has settings for, unless they stood on
@@ -53,13 +78,15 @@ func applyCluster(ctx context.Context, fs *pflag.FlagSet) error {
 	case OnCommandLine(fs, ClusterFlag):
 	case elsewhere:
 		return nil
+	case name == "" && CurrentContext() != "":
+		name = CurrentContext()
 	case name == "":
 		all := KnownClusters()
 		if len(all) == 0 {
 			return nil
 		}
 		if demos, _ := RunningDemos(ctx); len(demos) > 0 || len(all) > 1 {
-			return UsageError("say which cluster: --cluster %s, or where the demo is with --zk", strings.Join(all, ", --cluster "))
+			return UsageError("say which cluster: --cluster %s, or --zk for a demo; baton context use sets a default", strings.Join(all, ", --cluster "))
 		}
 		name = all[0]
 	}
@@ -69,7 +96,10 @@ func applyCluster(ctx context.Context, fs *pflag.FlagSet) error {
 	}
 	path := filepath.Join(dir, name, SettingsName)
 	if _, err := os.Stat(path); err != nil || name != filepath.Base(name) {
-		return UsageError("--cluster %s: there is no %s: baton init makes it, or copy the operator's folder of another machine", name, path)
+		return UsageError("context %q does not exist: there is no %s (see: baton context list)", name, path)
+	}
+	if err := f.Value.Set(name); err != nil {
+		return err
 	}
 	given := map[string]bool{}
 	fs.Visit(func(f *pflag.Flag) { given[f.Name] = OnCommandLine(fs, f.Name) })

@@ -14,7 +14,7 @@ import (
 func findDemo(ctx context.Context) (control.ZKLocation, error) {
 	switch all, names := RunningDemos(ctx); len(all) {
 	case 0:
-		return control.ZKLocation{}, UsageError("--zk is missing, and no demo runs here: say where your cluster is with --zk host:port,... or in the environment as BATON_ZK")
+		return control.ZKLocation{}, UsageError("--zk is missing, and no demo runs here: name the cluster with --zk host:port,... (or BATON_ZK), --endpoints or --cluster")
 	case 1:
 		return all[0].ZKLocation, nil
 	default:

@@ -2,18 +2,35 @@ package cli
 
 import (
 	"fmt"
+	"strings"
 )
 
-// Exit codes of all subcommands.
+// Exit codes of all commands. [ExitCodes] describes them.
 const (
 	ExitOK          = 0
-	ExitFailure     = 1   // it was tried and failed; of status: degraded
-	ExitUsage       = 2   // wrong flags, or no terminal; of status: no leader
-	ExitUnreachable = 3   // the cluster could not be launched or reached
-	exitInterrupted = 130 // ctrl+c
+	ExitFailure     = 1
+	ExitNoLeader    = 2
+	ExitUnreachable = 3
+	ExitLesson      = 4
+	ExitUsage       = 64 // EX_USAGE of sysexits.h
+	ExitInterrupted = 130
 )
 
-// ExitError carries an exit code with an error. An empty text prints nothing.
+// ExitCodes is the table of exit codes that the help shows.
+var ExitCodes = []struct {
+	Code    int
+	Meaning string
+}{
+	{ExitOK, "Success. For status: the cluster is healthy."},
+	{ExitFailure, "The operation failed or was declined, or a named node does not exist. For status: the cluster is degraded."},
+	{ExitNoLeader, "For status only: the cluster has no leader or no quorum."},
+	{ExitUnreachable, "The cluster could not be reached or started, it has no leader to run the command, or --timeout expired."},
+	{ExitLesson, "A headless lesson did not produce the expected result."},
+	{ExitUsage, "Usage error: an unknown command, or an invalid flag, argument or configuration, or a missing --yes or terminal."},
+	{ExitInterrupted, "The command was interrupted before it finished."},
+}
+
+// ExitError is an error with an exit code. If its text is empty, the program prints nothing.
 type ExitError struct {
 	Code int
 	err  error
@@ -28,12 +45,16 @@ func (e ExitError) Error() string {
 
 func (e ExitError) Unwrap() error { return e.err }
 
-// UsageError marks what the caller typed wrong.
+// Exit returns an error that ends the program with code. A nil err prints nothing.
+func Exit(code int, err error) error { return ExitError{code, err} }
+
+// UsageError returns a formatted error with the code [ExitUsage].
 func UsageError(format string, args ...any) error {
 	return Exit(ExitUsage, fmt.Errorf(format, args...))
 }
 
-// LaunchFailure gives what keeps a cluster from coming up its exit code.
+// LaunchFailure gives an error from starting a local cluster the code [ExitUnreachable]. It returns
+// nil if err is nil.
 func LaunchFailure(err error) error {
 	if err == nil {
 		return nil
@@ -41,5 +62,7 @@ func LaunchFailure(err error) error {
 	return Exit(ExitUnreachable, err)
 }
 
-// Exit returns an error that ends the program with code. A nil err prints nothing.
-func Exit(code int, err error) error { return ExitError{code, err} }
+// UnknownNode returns the error of all commands for a node ID that is not among known.
+func UnknownNode(id string, known []string) error {
+	return Exit(ExitFailure, fmt.Errorf("unknown node %q (known nodes: %s)", id, strings.Join(known, ", ")))
+}

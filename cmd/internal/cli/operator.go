@@ -3,9 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,13 +17,27 @@ type OperatorFlags struct {
 	Target
 	tokenFile string
 	LoginFlags
+	Timeout       time.Duration // default of --timeout; 0 means DefaultTimeout
 	authenticated bool
 }
 
+// AddFlags adds the global flags of a command that uses the admin API. Call it after c.RunE is set
+// and after [AddConfirmFlags].
 func (o *OperatorFlags) AddFlags(c *cobra.Command) {
 	AddDiscoveryFlags(c, &o.Target)
-	c.Flags().StringVar(&o.tokenFile, "token-file", "", "file with the bearer token of the nodes' control verbs")
+	AddTokenFlag(c, &o.tokenFile)
 	o.LoginFlags.AddFlags(c)
+	AddTimeoutFlag(c, cmp.Or(o.Timeout, DefaultTimeout), o.DescribeOutage)
+	AddOutputFlag(c)
+	if c.Flags().Lookup("yes") == nil { // scripts can pass it to commands that never ask
+		c.Flags().BoolP("yes", "y", false, "")
+		c.Flags().Lookup("yes").Hidden = true
+	}
+}
+
+// AddTokenFlag adds --token-file for the admin API.
+func AddTokenFlag(c *cobra.Command, file *string) {
+	c.Flags().StringVar(file, "token-file", "", "`file` containing the admin API token")
 }
 
 // Authenticate reads the token or the password, and configures o.Nodes to use it. Repeated calls
@@ -47,8 +61,8 @@ func (o *OperatorFlags) Authenticate() (err error) {
 type LoginFlags struct{ Login, PasscodeFile string }
 
 func (i *LoginFlags) AddFlags(c *cobra.Command) {
-	c.Flags().StringVar(&i.Login, "login", "", "who you are, if the cluster has users (environment: BATON_LOGIN)")
-	c.Flags().StringVar(&i.PasscodeFile, "passcode-file", "", "file with the passcode of --login (environment: BATON_PASSCODE_FILE)")
+	c.Flags().StringVar(&i.Login, "login", "", "`user` name, if the cluster requires authentication")
+	c.Flags().StringVar(&i.PasscodeFile, "passcode-file", "", "`file` containing the password of --login")
 }
 
 // Passcode is that of the login. Nodes take no login without one, whatever certificate comes with it.
@@ -59,24 +73,64 @@ func (i *LoginFlags) Passcode() (string, error) {
 	return ReadSecret("passcode-file", i.PasscodeFile)
 }
 
-// Leader finds the node that leads.
-func (o *OperatorFlags) Leader(ctx context.Context) (*adminapi.Client, error) {
+// Discover authenticates and requests the status of all nodes.
+func (o *OperatorFlags) Discover(ctx context.Context) (Cluster, error) {
 	if err := o.Authenticate(); err != nil {
-		return nil, err
+		return Cluster{}, err
 	}
-	d, err := Discover(ctx, o.Target)
+	return Discover(ctx, o.Target)
+}
+
+// Leader returns a client for the current leader.
+func (o *OperatorFlags) Leader(ctx context.Context) (*adminapi.Client, error) {
+	d, err := o.Discover(ctx)
 	if err != nil {
 		return nil, err
 	}
+	return o.LeaderOf(d)
+}
+
+// LeaderOf returns a client for the leader of d. Without a leader, the error has the code
+// [ExitUnreachable].
+func (o *OperatorFlags) LeaderOf(d Cluster) (*adminapi.Client, error) {
 	l, ok := d.Leader()
 	withheld := d.withheld()
 	if !ok {
-		return nil, Exit(ExitUnreachable, cmp.Or(withheld, errors.New("no node leads: see baton status")))
+		return nil, Exit(ExitUnreachable, cmp.Or(withheld, fmt.Errorf("%s: see baton status", d.Outage())))
 	}
 	if withheld != nil {
 		fmt.Fprintln(os.Stderr, "baton:", withheld)
 	}
 	return &adminapi.Client{Address: l.Member.Data.Admin, HTTP: o.Nodes}, nil
+}
+
+// NodeOf returns a client for one node of d. The error is from [UnknownNode], or it has the code
+// [ExitUnreachable].
+func (o *OperatorFlags) NodeOf(d Cluster, id string) (*adminapi.Client, error) {
+	if err := d.CheckNodes(id); err != nil {
+		return nil, err
+	}
+	n, listed := d.Node(id)
+	switch {
+	case !listed && d.WithoutZooKeeper:
+		return nil, Exit(ExitUnreachable, fmt.Errorf("%s does not respond at any address in --endpoints", id))
+	case !listed:
+		return nil, Exit(ExitUnreachable, fmt.Errorf("%s %s: see baton status", id, MemberDown))
+	case n.Err != nil:
+		return nil, Exit(ExitUnreachable, fmt.Errorf("%s is unreachable: %w", id, n.Err))
+	}
+	return &adminapi.Client{Address: n.Member.Data.Admin, HTTP: o.Nodes}, nil
+}
+
+// DescribeOutage returns the current [Cluster.Outage], or "" if that is unknown after a second.
+func (o *OperatorFlags) DescribeOutage(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	d, err := o.Discover(ctx)
+	if err != nil {
+		return ""
+	}
+	return d.Outage()
 }
 
 // OnLeader is what a command does with the node that leads.

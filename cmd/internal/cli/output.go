@@ -2,44 +2,147 @@ package cli
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/spf13/cobra"
 )
 
-func PrintJSON(w io.Writer, v any) error {
-	enc := json.NewEncoder(w)
-	enc.SetIndent("", "  ")
-	return enc.Encode(v)
+// Values of --output.
+const (
+	formatText = "text"
+	formatJSON = "json"
+	// FormatLegacyJSON is the format of the older flag --json. It keeps the keys and times of the
+	// admin API, and prints a list as one object per line.
+	FormatLegacyJSON = "legacy-json"
+)
+
+// output is the value of --output.
+type output struct {
+	format  string
+	printed bool // a JSON result was written
 }
 
-// PrintList prints a table, or JSON, an object a line.
-func PrintList[T any](out io.Writer, list []T, asJSON bool, table func(io.Writer, []T) error) error {
-	if !asJSON {
-		return table(out, list)
+func (o *output) String() string { return o.format }
+func (o *output) Type() string   { return "format" }
+
+func (o *output) Set(s string) error {
+	if s != formatText && s != formatJSON && s != FormatLegacyJSON {
+		return errors.New("use text or json")
 	}
-	enc := json.NewEncoder(out)
-	for _, x := range list {
-		if err := enc.Encode(x); err != nil {
+	o.format = s
+	return nil
+}
+
+// AddOutputFlag adds --output to a command that reports a result, and returns the command.
+func AddOutputFlag(c *cobra.Command) *cobra.Command {
+	c.Flags().VarP(&output{format: formatText}, "output", "o", "output format: text or json")
+	return c
+}
+
+func outputOf(cmd *cobra.Command) *output {
+	if f := cmd.Flags().Lookup("output"); f != nil {
+		return f.Value.(*output)
+	}
+	return &output{format: formatText}
+}
+
+// WantsJSON reports whether the user has selected one of the JSON formats.
+func WantsJSON(cmd *cobra.Command) bool { return outputOf(cmd).format != formatText }
+
+// WantsLegacyJSON reports whether the user has selected [FormatLegacyJSON].
+func WantsLegacyJSON(cmd *cobra.Command) bool { return outputOf(cmd).format == FormatLegacyJSON }
+
+// Print writes the result of a command to its standard output: v as JSON, or the output of text.
+func Print(cmd *cobra.Command, v any, text func(io.Writer) error) error {
+	if !WantsJSON(cmd) {
+		return text(cmd.OutOrStdout())
+	}
+	return writeJSON(cmd, v, watchInterval(cmd) == 0)
+}
+
+// Printf is like [Print] for a result whose text is a format string.
+func Printf(cmd *cobra.Command, v any, format string, args ...any) error {
+	return Print(cmd, v, func(w io.Writer) error {
+		_, err := fmt.Fprintf(w, format, args...)
+		return err
+	})
+}
+
+// PrintList is like [Print] for a list. An empty list is [] in JSON.
+func PrintList[T any](cmd *cobra.Command, list []T, table func(io.Writer, []T) error) error {
+	if !WantsLegacyJSON(cmd) {
+		return Print(cmd, append([]T{}, list...), func(w io.Writer) error { return table(w, list) })
+	}
+	for _, v := range list {
+		if err := PrintJSONLine(cmd, v); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// PrintFinal writes a line before the process ends. It does not wait for long for
-// somebody who reads it.
-func PrintFinal(to io.Writer, text string) {
-	said := make(chan struct{})
-	go func() {
-		defer close(said)
-		fmt.Fprintln(to, text)
-	}()
-	select {
-	case <-said:
-	case <-time.After(FlushTimeout):
+// PrintJSONLine writes v as JSON on one line, for results that arrive as a stream.
+func PrintJSONLine(cmd *cobra.Command, v any) error { return writeJSON(cmd, v, false) }
+
+// BeginJSONStream reports whether JSON is selected, for a command that writes the stream itself.
+// It prevents [PrintFailure] from adding an object of another shape to that stream.
+func BeginJSONStream(cmd *cobra.Command) bool {
+	outputOf(cmd).printed = true
+	return WantsJSON(cmd)
+}
+
+func writeJSON(cmd *cobra.Command, v any, indent bool) (err error) {
+	o := outputOf(cmd)
+	o.printed = true
+	if o.format == formatJSON {
+		if v, err = normalizeJSON(v); err != nil {
+			return err
+		}
 	}
+	enc := json.NewEncoder(cmd.OutOrStdout())
+	if indent {
+		enc.SetIndent("", "  ")
+	}
+	return enc.Encode(v)
+}
+
+// AlwaysJSON is the annotation of a command that reports a failure as JSON in the legacy format
+// too.
+const AlwaysJSON = "baton-always-json"
+
+// PrintFailure writes an error as a JSON object if JSON is selected and the command has not
+// written a result.
+func PrintFailure(cmd *cobra.Command, err error, code int) {
+	o := outputOf(cmd)
+	_, always := cmd.Annotations[AlwaysJSON]
+	if !o.printed && (o.format == formatJSON || always && WantsJSON(cmd)) {
+		_ = writeJSON(cmd, map[string]any{"error": err.Error(), "exit_code": code}, true) // err also goes to standard error
+	}
+}
+
+// Plural returns a count with its noun, as in "1 message" or "2 messages".
+func Plural[N int | uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // FlushTimeout is how long an exiting process waits for a blocked output stream.
 const FlushTimeout = time.Second
+
+// PrintFinal writes a line before the process exits. It gives up after [FlushTimeout].
+func PrintFinal(to io.Writer, text string) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		fmt.Fprintln(to, text)
+	}()
+	select {
+	case <-done:
+	case <-time.After(FlushTimeout):
+	}
+}

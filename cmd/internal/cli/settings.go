@@ -18,9 +18,6 @@ import (
 // a YAML file. The command line wins over the environment, and that over the
 // file. A key that is no flag is an error with its line.
 func BindSettings(c *cobra.Command) {
-	for _, sub := range c.Commands() {
-		BindSettings(sub)
-	}
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		err := applySettings(cmd.Flags())
@@ -52,24 +49,35 @@ func OnCommandLine(fs *pflag.FlagSet, name string) bool {
 	return f.Changed && !inherited
 }
 
+// EnvName returns the environment variable of a flag, such as BATON_ZK_PATH for zk-path.
+func EnvName(flag string) string {
+	return "BATON_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
+// applySettings sets the flags that are not on the command line from the environment, and then
+// from --config.
 func applySettings(fs *pflag.FlagSet) error {
 	given := map[string]bool{}
-	fs.Visit(func(f *pflag.Flag) { given[f.Name] = true })
-	var err error
+	fs.Visit(func(f *pflag.Flag) { given[currentName(f)] = true })
+	var current, aliases []*pflag.Flag
 	fs.VisitAll(func(f *pflag.Flag) {
-		env := "BATON_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
-		v, ok := os.LookupEnv(env)
-		if _, own := f.Annotations[CommandLineOnly]; own || !ok || given[f.Name] || f.Name == "help" || err != nil {
-			return
-		}
-		given[f.Name] = true
-		_ = fs.SetAnnotation(f.Name, fromEnvironment, nil) // it is a flag of ours
-		if e := fs.Set(f.Name, v); e != nil {
-			err = fmt.Errorf("environment variable %s is %q: %w", env, v, e)
+		if currentName(f) == f.Name {
+			current = append(current, f)
+		} else {
+			aliases = append(aliases, f)
 		}
 	})
-	if err != nil {
-		return err
+	for _, f := range append(current, aliases...) {
+		value, ok := os.LookupEnv(EnvName(f.Name))
+		name := currentName(f)
+		if _, excluded := f.Annotations[CommandLineOnly]; excluded || !ok || given[name] || name == "help" {
+			continue
+		}
+		given[name] = true
+		_ = fs.SetAnnotation(name, fromEnvironment, nil) // the flag exists
+		if err := fs.Set(f.Name, value); err != nil {
+			return fmt.Errorf("environment variable %s is %q: %w", EnvName(f.Name), value, err)
+		}
 	}
 	if f := fs.Lookup("config"); f != nil && f.Value.String() != "" {
 		return applyFile(fs, f.Value.(*ConfigFile), given)
@@ -85,12 +93,12 @@ type ConfigFile struct {
 }
 
 func (c *ConfigFile) String() string     { return c.path }
-func (c *ConfigFile) Type() string       { return "string" }
+func (c *ConfigFile) Type() string       { return "file" }
 func (c *ConfigFile) Set(s string) error { c.path = s; return nil }
 
 // besideFile are the options that name files which are copied together with the file of
 // settings: without a folder they are beside it.
-var besideFile = []string{"tls", "zk-tls", "ca", "cert", "users", "zk-password-file", "token-file", "admin-token-file", "passcode-file"}
+var besideFile = []string{"tls", "zk-tls", "ca", "cert", "users", "zk-password-file", "token-file", "repl-token-file", "admin-token-file", "passcode-file"}
 
 func applyFile(fs *pflag.FlagSet, file *ConfigFile, given map[string]bool) error {
 	path := file.path
@@ -112,6 +120,7 @@ func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, given map[string]bool
 		return err
 	}
 	var sections []func([]byte) error
+	seen := map[string]string{} // key in the file, by current flag name
 	for _, s := range settings {
 		if section := c.Sections[s.Key]; section != nil {
 			if s.Empty() {
@@ -127,7 +136,11 @@ func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, given map[string]bool
 		if err != nil {
 			return err
 		}
-		if given[s.Key] {
+		name := currentName(fs.Lookup(s.Key))
+		if other, ok := seen[name]; ok {
+			return strictyaml.Errorf(s.Line, "%q and %q are the same setting: remove one", other, s.Key)
+		}
+		if seen[name] = s.Key; given[name] {
 			continue
 		}
 		if slices.Contains(besideFile, s.Key) && value != "" && !filepath.IsAbs(value) {

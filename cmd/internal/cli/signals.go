@@ -7,12 +7,11 @@ import (
 	"syscall"
 )
 
-// SignalContext returns a context that ends when the process is told to stop. A
-// hangup that was ignored when the process started stays so: that is what nohup
-// promises. A node is not ended by one either: see onHangup.
-func SignalContext(args []string) (context.Context, context.CancelFunc) {
+// SignalContext returns a context that ends on SIGINT or SIGTERM. With endOnHangup it also ends on
+// SIGHUP, unless the process started with that signal ignored, as under nohup.
+func SignalContext(endOnHangup bool) (context.Context, context.CancelFunc) {
 	ending := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if node := len(args) > 1 && args[1] == "node"; !node && !signal.Ignored(syscall.SIGHUP) {
+	if endOnHangup && !signal.Ignored(syscall.SIGHUP) {
 		ending = append(ending, syscall.SIGHUP)
 	}
 	return signal.NotifyContext(context.Background(), ending...)

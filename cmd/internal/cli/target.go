@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"net/http"
 	"strconv"
 	"strings"
@@ -76,7 +75,7 @@ func AddDiscoveryFlags(c *cobra.Command, p *Target) {
 		panic("findFlags: " + c.Name() + " has no RunE yet")
 	}
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := p.Locate(cmd.Context()); err != nil {
+		if err := p.Locate(cmd); err != nil {
 			return err
 		}
 		return run(cmd, args)
@@ -88,19 +87,27 @@ func AddClusterFlags(c *cobra.Command, p *Target) {
 	AddZKFlags(c, p)
 	p.TLSFlags.AddFlags(c)
 	addClusterFlag(c)
-	c.Flags().Var((*endpointList)(&p.Endpoints), "endpoints", "admin addresses of nodes to use instead of ZooKeeper")
+	c.Flags().Var((*endpointList)(&p.Endpoints), "endpoints", "admin `addresses` of nodes as host:port,...; used instead of ZooKeeper")
 }
 
 // Locate fills in where the demo is, unless a cluster was named, and how its nodes are
 // spoken to.
-func (p *Target) Locate(ctx context.Context) (err error) {
+func (p *Target) Locate(cmd *cobra.Command) error {
 	if len(p.Servers) > 0 || len(p.Endpoints) > 0 {
 		return p.SetCredentials(adminapi.Credentials{})
 	}
-	at, err := findDemo(ctx)
+	at, err := findDemo(cmd.Context())
+	if err != nil {
+		return err
+	}
+	for _, name := range []string{"zk-path", "zk-tls", "zk-password-file", "ca", "cert"} {
+		if OnCommandLine(cmd.Flags(), name) && (name != "zk-path" || p.Path != at.Path) {
+			return UsageError("--%s does not apply to the running demo: name the cluster with --zk or --endpoints", name)
+		}
+	}
 	p.Servers, p.Path = at.ZooKeeper, at.Path
 	p.TLSFlags = TLSFlags{} // a demo has no TLS
-	return err
+	return nil
 }
 
 // SetCredentials sets p.Nodes to an HTTP client that authenticates with c where that is safe. See
@@ -121,15 +128,15 @@ func (p *Target) SetCredentials(c adminapi.Credentials) error {
 func AddTargetFlags(c *cobra.Command, p *Target) {
 	p.below = node.DefaultZKPath
 	p.join()
-	c.Flags().Var(placeServers{p}, "zk", "ZooKeeper servers, host:port,...; with a path behind them, --zk-path is below it (environment: BATON_ZK)")
-	c.Flags().Var(placePath{p}, "zk-path", "ZooKeeper path of the cluster (environment: BATON_ZK_PATH)")
+	c.Flags().Var(placeServers{p}, "zk", "ZooKeeper `servers` as host:port,..., with an optional chroot path")
+	c.Flags().Var(placePath{p}, "zk-path", "ZooKeeper `path` of the cluster")
 }
 
 // AddZKFlags adds those, and the flags that say how to speak to ZooKeeper.
 func AddZKFlags(c *cobra.Command, p *Target) {
 	AddTargetFlags(c, p)
-	c.Flags().StringVar(&p.ZKTLSDir, "zk-tls", "", "folder with tls.crt, tls.key and ca.crt: TLS to ZooKeeper, whose secureClientPort --zk names (environment: BATON_ZK_TLS)")
-	c.Flags().StringVar(&p.ZKPasswordFile, "zk-password-file", "", "file with user:password for ZooKeeper, the same for nodes and commands (environment: BATON_ZK_PASSWORD_FILE)")
+	c.Flags().StringVar(&p.ZKTLSDir, "zk-tls", "", "`directory` with tls.crt, tls.key and ca.crt for TLS to ZooKeeper")
+	c.Flags().StringVar(&p.ZKPasswordFile, "zk-password-file", "", "`file` containing user:password for ZooKeeper")
 }
 
 func (p *Target) join() {
@@ -180,8 +187,8 @@ const ensembleWord = "ensemble"
 type zkFlag struct{ cfg *cluster.Config }
 
 func AddLaunchZKFlag(fs *pflag.FlagSet, cfg *cluster.Config) {
-	fs.Var(zkFlag{cfg}, "zk", `"ensemble" starts three real ZooKeeper servers (ensemble:1 one) if Debian's packages are installed; `+
-		`host:port,... uses servers that run already; empty = the embedded one, whatever BATON_ZK says`)
+	fs.Var(zkFlag{cfg}, "zk", "ZooKeeper `servers` as host:port,..., or \"ensemble\" to start three from Debian's packages (\"ensemble:1\" starts one); "+
+		"the default is an embedded server, and BATON_ZK is not used")
 	_ = fs.SetAnnotation("zk", CommandLineOnly, nil) // it is there
 }
 

@@ -1,14 +1,10 @@
 package cli
 
 import (
-	"bufio"
-	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"github.com/charmbracelet/x/term"
-	"github.com/spf13/cobra"
 )
 
 // IsTerminal says whether a person is at a stream of the program.
@@ -19,6 +15,9 @@ func IsTerminal(stream any) bool {
 
 // TerminalSize is 0, 0 if out is no terminal.
 func TerminalSize(out io.Writer) (w, h int) {
+	if f, ok := out.(*frame); ok {
+		out = f.screen
+	}
 	f, ok := out.(*os.File)
 	if !ok || !term.IsTerminal(f.Fd()) {
 		return 0, 0
@@ -28,20 +27,4 @@ func TerminalSize(out io.Writer) (w, h int) {
 		return 0, 0
 	}
 	return w, h
-}
-
-// Confirm asks a person, and wants --yes of a script.
-func Confirm(cmd *cobra.Command, yes bool, question string) error {
-	if yes {
-		return nil
-	}
-	if !IsTerminal(cmd.InOrStdin()) {
-		return UsageError("this cannot be undone: say so with --yes")
-	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "%s Type yes: ", question)
-	line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
-	if strings.TrimSpace(line) != "yes" {
-		return UsageError("nothing was done")
-	}
-	return nil
 }

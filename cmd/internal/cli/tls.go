@@ -15,8 +15,8 @@ import (
 type TLSFlags struct{ CA, Cert string }
 
 func (t *TLSFlags) AddFlags(c *cobra.Command) {
-	c.Flags().StringVar(&t.CA, "ca", "", "certificate of the cluster's CA: nodes are spoken to over TLS, and nobody else is")
-	c.Flags().StringVar(&t.Cert, "cert", "", "your own certificate; its key is beside it, as tls.key is beside tls.crt")
+	c.Flags().StringVar(&t.CA, "ca", "", "CA certificate `file`; enables TLS and verifies the nodes")
+	c.Flags().StringVar(&t.Cert, "cert", "", "client certificate `file` for mutual TLS; the key has the same name with the extension .key")
 }
 
 // Keys are nil without TLS.

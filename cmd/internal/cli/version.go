@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"fmt"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -40,13 +39,16 @@ func Version() string { return thisBuild().version }
 // ImageTag is the version as a container image can have it.
 func ImageTag() string { return strings.NewReplacer("+", "-", "(", "", ")", "").Replace(Version()) }
 
+// VersionCommand returns the command "version".
 func VersionCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "version", Short: "Print the version, the commit and the Go release of this program", Args: cobra.NoArgs,
+	return AddOutputFlag(&cobra.Command{
+		Use:     "version",
+		Short:   "Print the version, the commit and the Go release",
+		Example: "  baton version",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			b := thisBuild()
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "baton %s\ncommit %s\n%s %s/%s\n", b.version, b.commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
-			return err
+			result := map[string]string{"version": b.version, "commit": b.commit, "go_version": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH}
+			return Printf(cmd, result, "baton %s\ncommit %s\n%s %s/%s\n", b.version, b.commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 		},
-	}
+	})
 }

@@ -18,18 +18,20 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-func AuditCommand() *cobra.Command {
+// AuditListCommand returns the command "audit list".
+func AuditListCommand() *cobra.Command {
 	var o cli.OperatorFlags
 	var match string
 	var since time.Duration
-	var asJSON bool
 	c := &cobra.Command{
-		Use:   "audit",
-		Short: "List who changed what: purges, moves, deletions, transfers, durable subscriptions",
-		Long: `Lists what was changed by operators, and by clients beside sending and receiving, the newest last. Each node keeps its
-newest thousand changes, and some more in audit.jsonl in its data directory. The log has each of them as well, and what was refused.`,
-		Example: "  baton audit --since 24h\n  baton audit --match purge --json",
-		Args:    cobra.NoArgs,
+		Use:   "list",
+		Short: "List administrative changes from the audit log",
+		Long: `List the changes that operators and clients have made, oldest first: purges,
+moves, deletions, leadership transfers and durable subscriptions. Each node
+returns its newest 1,000 entries and keeps more in audit.jsonl in its data
+directory. Denied requests appear in the node's logs.`,
+		Example: "  baton audit list --since 24h\n" +
+			"  baton audit list --match purge -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if since < 0 {
 				return cli.UsageError("--since is %s: it cannot be negative", since)
@@ -45,13 +47,12 @@ newest thousand changes, and some more in audit.jsonl in its data directory. The
 				text := strings.Join([]string{c.Node, c.User, c.Remote, c.Verb, c.What, c.Outcome}, " ")
 				return since > 0 && time.Since(c.At) > since || !strings.Contains(strings.ToLower(text), strings.ToLower(match))
 			})
-			return cli.PrintList(cmd.OutOrStdout(), list, asJSON, printChanges)
+			return cli.PrintList(cmd, list, printChanges)
 		},
 	}
 	o.AddFlags(c)
-	c.Flags().StringVar(&match, "match", "", "only changes with this text, in whatever case: a user, a queue, a verb")
-	c.Flags().DurationVar(&since, "since", 0, "only those of so long ago, 0 = all that are kept")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, one object a line")
+	c.Flags().StringVar(&match, "match", "", "list only entries that contain this `text`, ignoring case")
+	c.Flags().DurationVar(&since, "since", 0, "list only entries newer than this; 0 means all")
 	return c
 }
 

@@ -19,16 +19,23 @@ import (
 	"baton/store/snapshot"
 )
 
-func BackupCommand() *cobra.Command {
-	var o cli.OperatorFlags
+// BackupCommands returns the verbs of "backup".
+func BackupCommands() []*cobra.Command {
+	return []*cobra.Command{backupCreateCommand(), backupVerifyCommand(), restoreCommand()}
+}
+
+func backupCreateCommand() *cobra.Command {
+	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	c := &cobra.Command{
-		Use:   "backup FILE",
-		Short: "Copy everything that a cluster stores into one file, while it works",
-		Long: `Writes all queues with their messages, subscriptions and schedules into one file, from the leader. Whatever was
-acknowledged to its producer before this begins is in it. Each byte is verified on its way; if anything fails there is no FILE.
-restore makes a new cluster of it. It has all messages as they are: keep it where others cannot read it.`,
-		Example: "  baton backup monday.baton\n  baton restore --check monday.baton",
-		Args:    cobra.ExactArgs(1),
+		Use:   "create FILE",
+		Short: "Back up a running cluster to a file",
+		Long: `Copy all queues, messages, subscriptions and schedules from the leader into a new
+file, by convention named *.backup. The backup includes every message that was
+confirmed before the command started. It is verified as it is written, and FILE
+is created only if that succeeds.
+
+The backup is not encrypted. Store it where others cannot read it.`,
+		Example: "  baton backup create monday.backup",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := os.Lstat(args[0]); !errors.Is(err, fs.ErrNotExist) {
 				return cli.UsageError("%s is there already: name a new file", args[0])
@@ -42,32 +49,42 @@ restore makes a new cluster of it. It has all messages as they are: keep it wher
 				return err
 			}
 			defer from.Close()
-			if err := writeBackup(cmd.OutOrStdout(), args[0], from); err != nil {
+			m, err := writeBackup(args[0], from)
+			if err != nil {
 				return fmt.Errorf("back up to %s: %w", args[0], err)
 			}
-			return nil
+			return printBackup(cmd, args[0], m)
 		},
 	}
 	o.AddFlags(c)
 	return c
 }
 
-// writeBackup verifies a backup while it writes it. The file appears only when it
-// is complete.
-func writeBackup(out io.Writer, name string, from io.Reader) error {
-	var m snapshot.Manifest
-	err := durable.Write(name, func(f *os.File) (err error) {
+// writeBackup verifies a backup while it writes it. The file appears only when it is complete.
+func writeBackup(name string, from io.Reader) (m snapshot.Manifest, err error) {
+	err = durable.Write(name, func(f *os.File) (err error) {
 		w := bufio.NewWriterSize(f, 1<<20)
 		if m, err = verify(io.TeeReader(from, w)); err != nil {
 			return err
 		}
 		return w.Flush()
 	})
-	if err != nil {
-		return err
-	}
-	describeBackup(out, name, m)
-	return nil
+	return m, err
+}
+
+func backupVerifyCommand() *cobra.Command {
+	return cli.AddOutputFlag(&cobra.Command{
+		Use:     "verify FILE",
+		Short:   "Check that a backup is complete and not corrupt",
+		Example: "  baton backup verify monday.backup",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			m, err := verifyFile(args[0])
+			if err != nil {
+				return err
+			}
+			return printBackup(cmd, args[0], m)
+		},
+	})
 }
 
 func verify(from io.Reader) (m snapshot.Manifest, err error) {
@@ -85,45 +102,51 @@ func explainCut(err error) error {
 	return err
 }
 
-func checkBackup(out io.Writer, name string) error {
+func verifyFile(name string) (snapshot.Manifest, error) {
 	f, err := os.Open(name)
 	if err != nil {
-		return err
+		return snapshot.Manifest{}, err
 	}
 	defer f.Close()
 	m, err := verify(bufio.NewReaderSize(f, 1<<20))
 	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+		return m, fmt.Errorf("%s: %w", name, err)
 	}
-	describeBackup(out, name, m)
-	return nil
+	return m, nil
 }
 
-func describeBackup(out io.Writer, name string, m snapshot.Manifest) {
-	fmt.Fprintf(out, "%s is whole: cluster %s up to position %d of epoch %d, %d bytes of log\n", name, m.ClusterID, m.End, m.Epoch, m.End-m.Start)
+func printBackup(cmd *cobra.Command, name string, m snapshot.Manifest) error {
+	result := map[string]any{"file": name, "verified": true, "cluster_id": m.ClusterID, "position": m.End, "epoch": m.Epoch, "log_bytes": m.End - m.Start}
+	return cli.Printf(cmd, result, "%s is whole: cluster %s up to position %d of epoch %d, %d bytes of log\n", name, m.ClusterID, m.End, m.Epoch, m.End-m.Start)
 }
 
-func RestoreCommand() *cobra.Command {
+func restoreCommand() *cobra.Command {
 	var dir, id string
-	var check bool
 	c := &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Make a new cluster of a backup",
-		Long: `Creates the data directory of the first member of a new cluster from a backup, and prints the remaining steps:
-start that node under an unused --zk-path, start the other nodes with empty data directories, and add them with
-baton member add. The nodes may start in any order. If the empty nodes form a cluster first, that cluster adopts the
-backup, unless clients have already stored something in it. Nodes of the old cluster cannot join the new one.`,
-		Example: "  baton restore monday.baton --id n1 --data-dir /var/lib/baton",
-		Args:    cobra.ExactArgs(1),
+		Short: "Create a new cluster from a backup",
+		Long: `Create the data directory of the first member of a new cluster from a backup. The
+command never overwrites data. It prints the remaining steps: start that node
+under an unused --zk-path, start the other nodes with empty data directories, and
+add them with baton member add.
+
+The nodes may start in any order. If the empty nodes form a cluster first, that
+cluster adopts the backup, unless clients have already stored something in it.
+Nodes of the old cluster cannot join the new one.`,
+		Example: "  baton backup restore monday.backup --id n1 --data-dir /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if check {
-				return checkBackup(cmd.OutOrStdout(), args[0])
-			}
 			if dir == "" {
 				return cli.UsageError("say where the node is to keep its data: --data-dir")
 			}
 			if err := node.CheckID(id); err != nil {
 				return cli.UsageError("%w", err)
+			}
+			if cli.DryRun(cmd) {
+				_, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+					m, err := verifyFile(args[0])
+					return cli.Effectf("This restores %d bytes of log to %s as node %s, if that directory is empty.", m.End-m.Start, dir, id), err
+				})
+				return err
 			}
 			f, err := os.Open(args[0])
 			if err != nil {
@@ -134,14 +157,14 @@ backup, unless clients have already stored something in it. Nodes of the old clu
 			if err != nil {
 				return fmt.Errorf("restore %s: %w", args[0], explainCut(err))
 			}
-			fmt.Fprint(cmd.OutOrStdout(), restoreSteps(dir, id, m.ClusterID))
-			return nil
+			return cli.Printf(cmd, map[string]any{"node": id, "data_dir": dir, "cluster_id": m.ClusterID}, "%s", restoreSteps(dir, id, m.ClusterID))
 		},
 	}
-	c.Flags().StringVar(&dir, "data-dir", "", "the node's data directory; must be empty, or not there")
-	c.Flags().BoolVar(&check, "check", false, "only verify the backup")
-	c.Flags().StringVar(&id, "id", "n1", "the node's id")
-	return c
+	c.Flags().StringVar(&dir, "data-dir", "", "data `directory` of the node; must be empty or not exist (required)")
+	c.Flags().StringVar(&id, "id", "n1", "`ID` of the node")
+	cli.AddConfirmFlags(c)
+	c.Flags().Lookup("yes").Hidden = true // it never asks
+	return cli.AddOutputFlag(c)
 }
 
 // restoreSteps returns the procedure that turns a restored node into a cluster of three.

@@ -1,7 +1,6 @@
 package clustercmd
 
 import (
-	"io"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,8 +10,8 @@ import (
 
 func TestTransferThatAnotherNodeWins(t *testing.T) {
 	c := &group.ClusterData{Leader: "n2", Epoch: 7}
-	require.NoError(t, tellSuccessor(io.Discard, c, ""))
-	require.NoError(t, tellSuccessor(io.Discard, c, "n2"))
-	require.ErrorContains(t, tellSuccessor(io.Discard, c, "n1"), "n1 was not elected, n2 leads epoch 7")
-	require.ErrorContains(t, tellSuccessor(io.Discard, &group.ClusterData{}, "n1"), "no node leads now")
+	require.NoError(t, checkSuccessor(c, ""))
+	require.NoError(t, checkSuccessor(c, "n2"))
+	require.ErrorContains(t, checkSuccessor(c, "n1"), "n1 was not elected, n2 leads epoch 7")
+	require.ErrorContains(t, checkSuccessor(&group.ClusterData{}, "n1"), "no node leads now")
 }

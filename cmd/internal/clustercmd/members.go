@@ -14,120 +14,175 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/node"
 	"baton/node/admin/adminapi"
+	"baton/node/sleep"
 	"baton/zkclient/group"
 )
 
-const (
-	aboutJoining = `
-Start a new node as any other, before or after this, with an empty data directory. It copies everything first.`
-	aboutChanges = `
-The change is decided by a quorum of the old members and one of the new, and clients go on. This returns when it is done. If it is
-interrupted, or a leader dies, the cluster goes on with it; while it waits, the opposite command calls it off.`
-)
+// pollInterval is the time between two requests of a command that waits for the cluster.
+const pollInterval = 200 * time.Millisecond
 
-func GrowCommand() *cobra.Command {
-	return changeCommand(&cobra.Command{
-		Use:     "grow NODE...",
-		Short:   "Add members to a cluster while it works",
-		Long:    "Makes nodes members, so that the cluster has as many replicas more." + aboutJoining + aboutChanges,
-		Example: "  baton grow n4 n5",
-	}, func(args []string) (join, leave []string) { return args, nil })
-}
+const joinHelp = `Start each new node with an empty data directory, before or after this command.
+It becomes a member after it has copied the log.`
 
-func ShrinkCommand() *cobra.Command {
-	return changeCommand(&cobra.Command{
-		Use:     "shrink NODE...",
-		Short:   "Take members out of a cluster while it works",
-		Long:    "Takes members out, which may run, lead or be lost, so that the cluster has as many replicas fewer. Stop them afterwards." + aboutChanges,
-		Example: "  baton shrink n4 n5",
-	}, func(args []string) (join, leave []string) { return nil, args })
-}
+const changeHelp = `The change uses joint consensus: it needs a quorum of the old members and a
+quorum of the new members. Clients stay connected. The command returns when the
+change is complete. The cluster continues the change if the command is
+interrupted or the leader fails. While it waits for new nodes, the opposite
+command cancels it.`
 
-func ReplaceCommand() *cobra.Command {
+// MemberCommands returns the verbs of "member".
+func MemberCommands() []*cobra.Command {
 	var with string
-	c := changeCommand(&cobra.Command{
+	replace := withChange(&cobra.Command{
 		Use:     "replace NODE",
-		Short:   "Let a new node take the place of a member, while the cluster works",
-		Long:    "Lets a node with another --id take the place of a member, which may run, lead or be lost." + aboutJoining + aboutChanges,
-		Example: "  baton replace n3 --with n4",
-	}, func(args []string) (join, leave []string) {
-		if len(args) != 1 || with == "" {
-			return nil, nil
-		}
-		return []string{with}, args
-	})
-	c.Flags().StringVar(&with, "with", "", "id of the new node")
-	return c
+		Short:   "Replace a member with a new node",
+		Long:    "Replace a member with a node that has another ID. The member can be the leader or unreachable.\n\n" + joinHelp + "\n\n" + changeHelp,
+		Example: "  baton member replace n3 --with n4",
+	}, func(args []string) (join, leave []string) { return []string{with}, args })
+	replace.Flags().StringVar(&with, "with", "", "`ID` of the new node (required)")
+	add := withChange(&cobra.Command{
+		Use:     "add NODE...",
+		Short:   "Add nodes to the cluster",
+		Long:    "Add nodes to the cluster.\n\n" + joinHelp + "\n\n" + changeHelp,
+		Example: "  baton member add n4 n5",
+	}, func(args []string) (join, leave []string) { return args, nil })
+	add.Flags().Lookup("yes").Hidden = true // it never asks
+	remove := withChange(&cobra.Command{
+		Use:     "remove NODE...",
+		Short:   "Remove members from the cluster",
+		Long:    "Remove members from the cluster. You can remove any member, including the leader or an unreachable node. Stop the removed nodes afterwards.\n\n" + changeHelp,
+		Example: "  baton member remove n4 n5\n  baton member remove n4 n5 --dry-run",
+	}, func(args []string) (join, leave []string) { return nil, args })
+	return []*cobra.Command{memberListCommand(), add, remove, replace}
 }
 
-// changeCommand completes a command whose arguments say who joins and who leaves.
-func changeCommand(c *cobra.Command, who func(args []string) (join, leave []string)) *cobra.Command {
-	var ch memberChange
-	c.Args = func(_ *cobra.Command, args []string) error {
-		if ch.join, ch.leave = who(args); len(ch.join)+len(ch.leave) == 0 {
-			return cli.UsageError("name the nodes by their --id, as in: %s", strings.TrimSpace(c.Example))
+// withChange completes a command that changes the membership. parse returns the nodes that join
+// and the nodes that leave.
+func withChange(c *cobra.Command, parse func(args []string) (join, leave []string)) *cobra.Command {
+	ch := memberChange{OperatorFlags: cli.OperatorFlags{Timeout: cli.NoTimeout}}
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		ch.join, ch.leave = parse(args)
+		if slices.Contains(ch.join, "") {
+			return cli.UsageError("--with is missing, as in: %s", strings.TrimSpace(c.Example))
 		}
-		return nil
+		for _, id := range slices.Concat(ch.join, ch.leave) {
+			if err := node.CheckID(id); err != nil {
+				return cli.UsageError("%w", err)
+			}
+		}
+		d, err := ch.Discover(cmd.Context())
+		if err = cmp.Or(err, d.CheckNodes(ch.leave...)); err != nil {
+			return err
+		}
+		if len(ch.leave) > 0 || cli.DryRun(cmd) {
+			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) { return ch.describe(d) }); !ok {
+				return err
+			}
+		}
+		return ch.run(cmd)
 	}
-	c.RunE = func(cmd *cobra.Command, _ []string) error { return ch.run(cmd) }
+	cli.AddConfirmFlags(c)
 	ch.AddFlags(c)
 	return c
 }
 
+// memberChange is one request to change the membership.
 type memberChange struct {
 	cli.OperatorFlags
 	join, leave []string
+	target      []string // the new membership; nil until the leader has accepted the request
 }
 
-// run asks for the change and waits until ZooKeeper shows it.
+// describe states the membership that results from the change.
+func (ch *memberChange) describe(d cli.Cluster) (cli.Effect, error) {
+	if d.Snapshot.Cluster == nil {
+		return cli.Effect{}, cli.Exit(cli.ExitUnreachable, fmt.Errorf("the membership is not known: %s", cmp.Or(d.Outage(), "see baton status")))
+	}
+	before := slices.Sorted(maps.Keys(d.Snapshot.Cluster.Members))
+	after := slices.Compact(slices.Sorted(slices.Values(slices.Concat(before, ch.join))))
+	if after = slices.DeleteFunc(after, func(id string) bool { return slices.Contains(ch.leave, id) }); len(after) == 0 {
+		return cli.Effect{}, errors.New("a cluster needs at least one member")
+	}
+	effect := cli.Effectf("This changes the members from %s to %s. A quorum will be %d of %d.",
+		strings.Join(before, ", "), strings.Join(after, ", "), len(after)/2+1, len(after))
+	effect.Details = map[string]any{"members": after}
+	return effect, nil
+}
+
+// run requests the change and waits until it is complete. It reports progress on standard error.
 func (ch *memberChange) run(cmd *cobra.Command) error {
-	ctx, tick := cmd.Context(), time.NewTicker(200*time.Millisecond)
-	defer tick.Stop()
-	var wanted []string
-	for said := ""; ; {
-		var waits string
-		var err error
-		if wanted == nil {
-			if wanted, err = ch.ask(ctx); errors.Is(err, adminapi.ErrRetryLater) {
-				waits, err = "for a leader that has its quorum and no other change under way", nil
-			} else if err == nil {
-				continue
-			}
-		} else if snap, lost := cli.ReadTree(ctx, ch.Target); lost != nil || snap.Cluster == nil {
-			waits = "for ZooKeeper"
-		} else {
-			waits, err = progressOf(snap, wanted)
-		}
-		switch {
+	ctx, reported := cmd.Context(), "for the leader"
+	for {
+		waiting, err := ch.step(ctx)
+		switch n := len(ch.target); {
+		case err == nil && waiting == "":
+			return cli.Printf(cmd, map[string]any{"members": ch.target, "quorum": n/2 + 1},
+				"the members are %s; a quorum is %d of %d\n", strings.Join(ch.target, ", "), n/2+1, n)
+		case ctx.Err() != nil:
 		case err != nil:
 			return err
-		case waits == "":
-			fmt.Fprintf(cmd.OutOrStdout(), "the members are %s; a quorum is %d of %d\n", strings.Join(wanted, ", "), len(wanted)/2+1, len(wanted))
-			return nil
-		case waits != said:
-			said = waits
-			fmt.Fprintln(cmd.ErrOrStderr(), "waiting", waits)
+		case waiting != reported:
+			reported = waiting
+			fmt.Fprintln(cmd.ErrOrStderr(), "waiting", waiting)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("stopped waiting %s: what the cluster was asked for goes on", waits)
+		if !sleep.For(ctx, pollInterval) {
+			return cli.Exit(cli.ExitInterrupted, fmt.Errorf("stopped waiting %s; the cluster continues a change that it has accepted", reported))
 		}
 	}
 }
 
-// ask returns who the members are to be.
-func (ch *memberChange) ask(ctx context.Context) ([]string, error) {
+// step requests the change, or checks its progress. It returns the current reason to wait, or ""
+// if the change is complete.
+func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
+	if ch.target == nil {
+		if ch.target, err = ch.request(ctx); errors.Is(err, adminapi.ErrRetryLater) {
+			return ch.withOutage(ctx, "for a leader that has its quorum and no other change under way"), nil
+		} else if err != nil {
+			return "", err
+		}
+	}
+	snap, err := cli.ReadTree(ctx, ch.Target)
+	direct := len(ch.Endpoints) > 0
+	switch {
+	case (err != nil || snap.Cluster == nil) && direct:
+		return "for a node at --endpoints that knows the leader", nil
+	case err != nil || snap.Cluster == nil:
+		return "for ZooKeeper", nil
+	case direct:
+		// The leader's status does not show joint consensus, but the leader refuses requests during it.
+		if slices.Equal(slices.Sorted(maps.Keys(snap.Cluster.Members)), ch.target) {
+			if _, err := ch.request(ctx); err == nil {
+				return "", nil
+			}
+		}
+		return ch.withOutage(ctx, "for the members to become "+strings.Join(ch.target, ", ")), nil
+	}
+	if waiting, err = progressOf(snap, ch.target); waiting == waitingForQuorums {
+		waiting = ch.withOutage(ctx, waiting)
+	}
+	return waiting, err
+}
+
+const waitingForQuorums = "for a quorum of the old members and one of the new"
+
+// withOutage appends the names of the missing members to a reason to wait.
+func (ch *memberChange) withOutage(ctx context.Context, waiting string) string {
+	return strings.TrimSuffix(waiting+"; "+ch.DescribeOutage(ctx), "; ")
+}
+
+// request sends the change to the leader, and returns the new membership.
+func (ch *memberChange) request(ctx context.Context) ([]string, error) {
 	admin, err := ch.Leader(ctx)
 	if err != nil {
 		return nil, err
 	}
-	wanted, err := admin.ChangeMembers(ctx, ch.join, ch.leave)
+	target, err := admin.ChangeMembers(ctx, ch.join, ch.leave)
 	if _, broke := errors.AsType[*url.Error](err); broke {
-		err = fmt.Errorf("%w: the leader may have begun it; to repeat the command does no harm", err)
+		err = fmt.Errorf("%w: the leader may have begun the change; see baton member list", err)
 	}
-	return wanted, err
+	return target, err
 }
 
 // progressOf says what a change waits for, "" if the wanted are the members and one of them leads.
@@ -157,5 +212,5 @@ func progressOf(snap group.Snapshot, wanted []string) (waits string, err error) 
 			all = append(all, "for "+id+" to catch up")
 		}
 	}
-	return cmp.Or(strings.Join(all, ", "), "for a quorum of the old members and one of the new"), nil
+	return cmp.Or(strings.Join(all, ", "), waitingForQuorums), nil
 }

@@ -22,52 +22,87 @@ import (
 	"baton/zkclient/group"
 )
 
-func FormCommand() *cobra.Command {
-	var o cli.OperatorFlags
-	var discard, dryRun bool
-	var timeout time.Duration
+// RecoverCommand returns the command "cluster recover".
+func RecoverCommand() *cobra.Command {
+	o := cli.OperatorFlags{Timeout: 10 * time.Minute}
 	c := &cobra.Command{
-		Use:   "form",
-		Short: "Force recovery after a quorum of disks was lost (may lose messages)",
-		Long: `Makes a cluster serve again when no election is safe, because disks were
+		Use:   "recover",
+		Short: "Recover from permanent quorum loss (may lose messages)",
+		Long: `Make a cluster serve again when no election is safe, because disks were
 replaced, rolled back or corrupted.
 
 The command lists the log of every node, including quarantined logs, and states
-what would be lost. With --discard-history, the cluster then continues from the
-newest intact log. A single flipped bit in a batch is corrected. Logs that do
-not fit the new history are quarantined, not deleted.
+what would be lost. After you confirm, the cluster continues from the newest
+intact log. A single flipped bit in a batch is corrected. Logs that do not match
+the new history are quarantined, not deleted.
 
 A quorum of the members must be running. If a node that is down may still have
-the data, start that node instead.`,
-		Example: "  baton form --dry-run\n  baton form --discard-history",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if len(o.Endpoints) > 0 {
-				return cli.UsageError("forced recovery writes to ZooKeeper: use --zk instead of --endpoints")
-			}
-			if err := o.Authenticate(); err != nil {
-				return err
-			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
-			defer cancel()
-			r, err := planRecovery(ctx, o.Target)
-			if err != nil {
-				return err
-			}
-			if err := r.print(cmd.OutOrStdout()); err != nil || dryRun {
-				return err
-			}
-			if !discard {
-				return cli.UsageError("nothing was changed; to accept this result, run the command with --discard-history")
-			}
-			return r.apply(ctx, o.Target, cmd.OutOrStdout())
-		},
+the data, start that node instead. The command needs access to ZooKeeper.`,
+		Example: "  baton cluster recover --dry-run\n  baton cluster recover",
+		RunE:    func(cmd *cobra.Command, _ []string) error { return runRecovery(cmd, &o) },
 	}
+	cli.AddConfirmFlags(c)
+	_ = c.Flags().SetAnnotation("yes", cli.CommandLineOnly, nil) // BATON_YES must not accept a loss of data
 	o.AddFlags(c)
-	c.Flags().BoolVar(&discard, "discard-history", false, "continue from the newest intact log, and accept the loss")
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show the logs and what would be lost")
-	c.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "time limit for reading the logs and electing a leader")
 	return c
+}
+
+// recoveryReport describes a forced recovery.
+type recoveryReport struct {
+	Logs   []recoveryLog   `json:"logs"`
+	Source string          `json:"source"` // ID of the node whose log continues
+	End    adminapi.LogEnd `json:"end"`    // of that log
+	Loss   string          `json:"loss"`
+	Leader string          `json:"leader,omitempty"` // after the recovery
+	Epoch  uint64          `json:"epoch,omitempty"`  // after the recovery
+}
+
+// recoveryLog describes one log of a member. The fields are text for an operator.
+type recoveryLog struct {
+	Node       string `json:"node"`
+	Log        string `json:"log"`
+	State      string `json:"state"`
+	IntactUpTo string `json:"intact_up_to"`
+	HadReached string `json:"had_reached"`
+}
+
+func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
+	if len(o.Endpoints) > 0 {
+		return cli.UsageError("forced recovery writes to ZooKeeper: use --zk instead of --endpoints")
+	}
+	if err := o.Authenticate(); err != nil {
+		return err
+	}
+	r, err := planRecovery(cmd.Context(), o.Target)
+	if err != nil {
+		return err
+	}
+	report, prompted := r.report(), false
+	if !cli.WantsJSON(cmd) {
+		if err := report.print(cmd.OutOrStdout()); err != nil {
+			return err
+		}
+	}
+	if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+		prompted = true
+		return cli.Effect{Text: "This discards all history that is not in the log of " + r.chosen + ".", Details: report}, nil
+	}); !ok {
+		return err
+	}
+	if prompted { // nodes may have started or stopped in the meantime
+		if r, err = planRecovery(cmd.Context(), o.Target); err != nil {
+			return err
+		}
+		if !slices.Equal(r.report().Logs, report.Logs) {
+			return errors.New("the logs have changed since they were listed; nothing was changed, so run the command again")
+		}
+	}
+	leader, err := r.apply(cmd.Context(), o.Target)
+	if err != nil {
+		return err
+	}
+	report.Leader, report.Epoch = leader.Node, leader.Epoch
+	return cli.Printf(cmd, report, "\nRecovered: %s leads epoch %d.\n", leader.Node, leader.Epoch)
 }
 
 // recovery is a planned forced recovery.
@@ -187,20 +222,19 @@ func logEnd(e adminapi.LogEnd) record.LogEnd {
 	return record.LogEnd{Epoch: record.Epoch(e.Epoch), Position: record.Position(e.Position)}
 }
 
-// print lists the logs of all members and states the loss.
-func (r *recovery) print(w io.Writer) error {
-	t := cli.NewTable(w)
-	fmt.Fprintln(t, "NODE\tLOG\tSTATE\tINTACT UP TO\tHAD REACHED")
+// report lists the logs of all members and states the loss.
+func (r *recovery) report() recoveryReport {
+	var logs []recoveryLog
 	var newest record.LogEnd // that any log is known to have reached
 	var down []string
 	row := func(id, name, state, intact string, end record.LogEnd) {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", id, name, state, intact, describeEnd(end))
+		logs = append(logs, recoveryLog{id, name, state, intact, describeEnd(end)})
 		newest = newest.Max(end)
 	}
 	for _, id := range r.memberIDs() {
 		status, runs := r.running[id]
 		if !runs {
-			fmt.Fprintf(t, "%s\t?\tdown\t?\t%s\n", id, describeRecorded(r.progress[id].End))
+			logs = append(logs, recoveryLog{id, "?", "down", "?", describeRecorded(r.progress[id].End)})
 			newest, down = newest.Max(r.progress[id].End), append(down, id)
 			continue
 		}
@@ -216,12 +250,25 @@ func (r *recovery) print(w io.Writer) error {
 			row(id, c.Name, state, cmp.Or(c.Error, describeEnd(logEnd(c.Usable))), logEnd(c.End))
 		}
 	}
+	end := r.offers[r.chosen].End
+	return recoveryReport{Logs: logs, Source: r.chosen, End: apiLogEnd(end), Loss: r.describeLoss(end, newest, down)}
+}
+
+func (r recoveryReport) print(w io.Writer) error {
+	t := cli.NewTable(w)
+	fmt.Fprintln(t, "NODE\tLOG\tSTATE\tINTACT UP TO\tHAD REACHED")
+	for _, l := range r.Logs {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", l.Node, l.Log, l.State, l.IntactUpTo, l.HadReached)
+	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	end := r.offers[r.chosen].End
-	_, err := fmt.Fprintf(w, "\nForced recovery continues from the log of %s, up to: %s.\n%s\n", r.chosen, describeEnd(end), r.describeLoss(end, newest, down))
+	_, err := fmt.Fprintf(w, "\nForced recovery continues from the log of %s, up to: %s.\n%s\n", r.Source, describeEnd(logEnd(r.End)), r.Loss)
 	return err
+}
+
+func apiLogEnd(e record.LogEnd) adminapi.LogEnd {
+	return adminapi.LogEnd{Epoch: uint64(e.Epoch), Position: uint64(e.Position)}
 }
 
 // memberIDs lists the members. If ZooKeeper has lost the cluster node, the
@@ -278,8 +325,8 @@ func describeRecorded(e record.LogEnd) string {
 	return "at least " + e.String()
 }
 
-// apply writes the cluster node and waits until a leader serves.
-func (r *recovery) apply(ctx context.Context, at cli.Target, out io.Writer) error {
+// apply writes the cluster node and returns the status of the new leader when it serves.
+func (r *recovery) apply(ctx context.Context, at cli.Target) (adminapi.Status, error) {
 	err := withGroup(ctx, at, func(ctx context.Context, g *group.Group) error {
 		if !r.view.Exists {
 			return g.CreateCluster(ctx, node.ClusterData(r.next))
@@ -287,18 +334,17 @@ func (r *recovery) apply(ctx context.Context, at cli.Target, out io.Writer) erro
 		return g.WriteCluster(ctx, node.ClusterData(r.next), r.view.Version)
 	})
 	if err != nil {
-		return fmt.Errorf("start the forced recovery: %w; see baton status before you repeat the command", err)
+		return adminapi.Status{}, fmt.Errorf("start the forced recovery: %w; see baton status before you repeat the command", err)
 	}
 	for {
 		if d, err := cli.Discover(ctx, at); err == nil {
 			if l, ok := d.Leader(); ok && l.Status.Epoch >= uint64(r.next.Epoch) && l.Status.State != adminapi.StatePromoting {
-				_, err := fmt.Fprintf(out, "\nRecovered: %s leads epoch %d.\n", l.Status.Node, l.Status.Epoch)
-				return err
+				return l.Status, nil
 			}
 		}
 		select {
 		case <-ctx.Done():
-			return errors.New("the forced recovery has started, but no leader serves yet: see baton status")
+			return adminapi.Status{}, errors.New("the forced recovery has started, but no leader serves yet: see baton status")
 		case <-time.After(100 * time.Millisecond):
 		}
 	}

@@ -12,69 +12,66 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-func SkipCommand() *cobra.Command {
+// SkipBatchCommand returns the command "cluster skip-batch".
+func SkipBatchCommand() *cobra.Command {
 	var o cli.OperatorFlags
 	var position uint64
-	var yes, dry bool
 	c := &cobra.Command{
-		Use:   "skip",
-		Short: "Drop a batch of the log that no node can apply, so that the cluster serves again",
-		Long: `A node that comes to a committed batch which it cannot apply stays in front of it: it goes on as a member, and
-serves no clients. That is a fault of this program, or the batch was written by a newer one. If a version that can
-apply it exists, upgrade: nothing is lost then. Otherwise this command has a quorum decide that the batch does
-nothing, on all nodes and for good. Without --position it only shows what stands in the way.`,
-		Example: "  baton skip --zk 127.0.0.1:2181\n  baton skip --zk 127.0.0.1:2181 --position 4711",
-		Args:    cobra.NoArgs,
+		Use:   "skip-batch",
+		Short: "Skip a log batch that no node can apply (loses its messages)",
+		Long: `Skip a committed log batch that no node can apply, so that the cluster serves
+clients again. The records in the batch are lost permanently, on all nodes.
+
+A node halts at such a batch because of a bug, or because a newer version wrote
+it. If a version exists that can apply the batch, upgrade instead. Without
+--position, the command only shows the batch.`,
+		Example: "  baton cluster skip-batch\n  baton cluster skip-batch --position 4711",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
 			st, err := admin.Status(cmd.Context())
 			if err != nil {
 				return err
 			}
+			result := map[string]any{"node": st.Node, "halt": st.Halt, "skipped": false}
 			chosen := cmd.Flags().Changed("position")
 			switch {
 			case st.Halt == nil && chosen:
 				return fmt.Errorf("%s, which leads, can apply its whole log: nothing was dropped", st.Node)
 			case st.Halt == nil:
-				fmt.Fprintf(cmd.OutOrStdout(), "%s, which leads, can apply its whole log: there is nothing to drop\n", st.Node)
-				return nil
+				return cli.Printf(cmd, result, "%s, which leads, can apply its whole log: there is nothing to drop\n", st.Node)
 			}
-			if err := printHalt(cmd.OutOrStdout(), st); err != nil {
-				return err
+			if !cli.WantsJSON(cmd) {
+				if err := printHalt(cmd.OutOrStdout(), st); err != nil {
+					return err
+				}
 			}
 			if chosen && position != st.Halt.Position {
 				return fmt.Errorf("--position is %d, and %s stands in front of position %d: nothing was dropped", position, st.Node, st.Halt.Position)
 			}
-			if !chosen || dry {
-				fmt.Fprintf(cmd.OutOrStdout(), "\nnothing was dropped; to drop all of it: %s\n", st.Halt.Command)
-				return nil
+			if !chosen || cli.DryRun(cmd) {
+				return cli.Printf(cmd, result, "\nnothing was dropped; to drop all of it: %s\n", st.Halt.Command)
 			}
-			if err := cli.Confirm(cmd, yes, "All of this will be gone, on all nodes and for good."); err != nil {
+			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+				return cli.Effectf("This permanently drops %s at position %d on all nodes.", cli.Plural(st.Halt.Records, "record"), position), nil
+			}); !ok {
 				return err
 			}
-			return skip(cmd, admin, *st.Halt)
+			if err := admin.Skip(cmd.Context(), st.Halt.Skip()); err != nil {
+				return err
+			}
+			result["skipped"] = true
+			if err := cli.Printf(cmd, result, "a quorum has decided: the batch at position %d does nothing\n", position); err != nil {
+				return err
+			}
+			if st, err = admin.Status(cmd.Context()); err == nil && st.Halt != nil { // at a later batch
+				err = errors.New(st.Node + " " + st.Halt.String())
+			}
+			return err
 		}),
 	}
+	c.Flags().Uint64Var(&position, "position", 0, "log `position` of the batch, as shown without this flag")
+	cli.AddConfirmFlags(c)
 	o.AddFlags(c)
-	c.Flags().Uint64Var(&position, "position", 0, "position of the batch to drop, as shown without this flag")
-	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would be dropped")
-	c.Flags().BoolVar(&yes, "yes", false, "yes, drop it")
 	return c
-}
-
-// skip drops the batch and says what comes next.
-func skip(cmd *cobra.Command, admin *adminapi.Client, h adminapi.Halt) error {
-	if err := admin.Skip(cmd.Context(), h.Skip()); err != nil {
-		return err
-	}
-	fmt.Fprintf(cmd.OutOrStdout(), "a quorum has decided: the batch at position %d does nothing\n", h.Position)
-	st, err := admin.Status(cmd.Context())
-	if err != nil {
-		return err
-	}
-	if st.Halt != nil {
-		return errors.New(st.Node + " " + st.Halt.String())
-	}
-	return nil
 }
 
 func printHalt(w io.Writer, st adminapi.Status) error {

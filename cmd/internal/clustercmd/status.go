@@ -22,7 +22,8 @@ import (
 
 // clusterStatus is what baton status --json prints.
 type clusterStatus struct {
-	Health  string             `json:"health"` // healthy, degraded or no leader
+	Health  string             `json:"health"`          // healthy, degraded, no leader or unknown
+	Error   string             `json:"error,omitempty"` // why the health is unknown
 	Reason  string             `json:"reason,omitempty"`
 	Leader  string             `json:"leader,omitempty"`
 	Epoch   uint64             `json:"epoch"`
@@ -39,30 +40,29 @@ type nodeStatus struct {
 	Status *adminapi.Status `json:"status,omitempty"`
 }
 
+// StatusCommand returns the command "status".
 func StatusCommand() *cobra.Command {
-	var at cli.OperatorFlags
-	var asJSON bool
+	var o cli.OperatorFlags
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Show a cluster's health: exit 0 healthy, 1 degraded, 2 no leader",
-		Args:  cobra.NoArgs,
+		Short: "Show the health of a cluster",
+		Long: `Show the health of a cluster, and the role and log position of each node.
+
+The exit code is 0 if the cluster is healthy, 1 if it is degraded, 2 if it has no
+leader or no quorum, and 3 if it cannot be reached. If the status cannot be read,
+the JSON output has the health "unknown" and an error.`,
+		Example: "  baton status\n  baton status --watch\n  baton status --zk zk1:2181,zk2:2181,zk3:2181 -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := at.Authenticate(); err != nil {
-				return err
-			}
-			d, err := cli.Discover(cmd.Context(), at.Target)
+			d, err := o.Discover(cmd.Context())
 			if err != nil {
-				return err
+				unknown := clusterStatus{Health: "unknown", Reason: err.Error(), Error: err.Error(), Nodes: []nodeStatus{}}
+				return errors.Join(err, cli.Printf(cmd, unknown, ""))
 			}
 			s := judge(d)
-			if pace, ok := fourletter.QueryTiming(cmd.Context(), at.PlaintextServers()); ok {
+			if pace, ok := fourletter.QueryTiming(cmd.Context(), o.PlaintextServers()); ok {
 				s.Advice = pace.Advice()
 			}
-			if asJSON {
-				if err := cli.PrintJSON(cmd.OutOrStdout(), s); err != nil {
-					return err
-				}
-			} else if err := s.print(cmd.OutOrStdout()); err != nil {
+			if err := cli.Print(cmd, s, s.print); err != nil {
 				return err
 			}
 			switch s.Health {
@@ -71,11 +71,12 @@ func StatusCommand() *cobra.Command {
 			case "degraded":
 				return cli.Exit(cli.ExitFailure, nil)
 			}
-			return cli.Exit(cli.ExitUsage, nil)
+			return cli.Exit(cli.ExitNoLeader, nil)
 		},
 	}
-	at.AddFlags(c)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cli.Annotate(c, cli.AlwaysJSON)
+	cli.AddWatchFlag(c)
+	o.AddFlags(c)
 	return c
 }
 

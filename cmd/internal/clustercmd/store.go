@@ -15,20 +15,13 @@ import (
 	"baton/store/record"
 )
 
-func StoreCommand() *cobra.Command {
-	c := &cobra.Command{
-		Use:   "store",
-		Short: "Inspect or repair a data directory",
-		Long: `verify, stats and dump are read-only and take no lock, so they also work on a directory that is in use.
-Exit status: 0 if there are no findings, 1 if there are findings (one line each), 2 if the directory cannot be read.`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cli.UsageError("say what to do: verify, stats, dump or repair (see: %s --help)", cmd.CommandPath())
-		},
-	}
-	c.AddCommand(storeVerifyCommand(), storeStatsCommand(), storeDumpCommand(), storeRepairCommand())
-	return c
+// StoreCommands returns the verbs of "store".
+func StoreCommands() []*cobra.Command {
+	return []*cobra.Command{storeVerifyCommand(), storeStatsCommand(), storeDumpCommand(), storeRepairCommand()}
 }
+
+const inspectHelp = `The command is read-only and takes no lock, so the node can be running. The exit
+code is 1 if the log is corrupt, and 64 if the directory cannot be read.`
 
 // findings prints what is wrong and remembers that something was.
 type findings struct {
@@ -55,68 +48,73 @@ func (f *findings) end(err error) error {
 	return nil
 }
 
-func oneDir(cmd *cobra.Command, args []string) error {
-	if len(args) != 1 {
-		return cli.UsageError("give one data directory (see: %s --help)", cmd.CommandPath())
-	}
-	return nil
+func storeVerifyCommand() *cobra.Command {
+	return cli.AddOutputFlag(&cobra.Command{
+		Use:     "verify DIR",
+		Short:   "Check a data directory for corruption",
+		Long:    "Check the metadata and every segment, batch and record of a data directory.\n\n" + inspectHelp,
+		Example: "  baton store verify /var/lib/baton",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f, list := &findings{out: cmd.OutOrStdout()}, []inspect.Finding{}
+			w := inspect.Walker{Dir: args[0], Finding: f.add}
+			if cli.WantsJSON(cmd) {
+				w.Finding = func(x inspect.Finding) { f.n, list = f.n+1, append(list, x) }
+			}
+			w.Batch = w.CheckBodies
+			if err := w.Walk(); err != nil {
+				return f.end(err)
+			}
+			text, notes := "", verifyNotes(&w)
+			if f.n == 0 {
+				text = fmt.Sprintf("fine: %d segments, positions %d to %d, %d epochs\n", w.Segments, w.Start, w.End, len(w.Boundaries))
+			}
+			for _, note := range notes {
+				text += "note: " + note + "\n"
+			}
+			result := map[string]any{"ok": f.n == 0, "findings": list, "notes": notes, "segments": w.Segments, "start": w.Start, "end": w.End, "epochs": len(w.Boundaries)}
+			return f.end(cli.Printf(cmd, result, "%s", text))
+		},
+	})
 }
 
-func storeVerifyCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "verify DIR",
-		Short: "Check META, every segment, every batch and every record",
-		Args:  oneDir,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			f := &findings{out: cmd.OutOrStdout()}
-			w := inspect.Walker{Dir: args[0], Finding: f.add}
-			w.Batch = w.CheckBodies
-			err := w.Walk()
-			if err == nil && f.n == 0 {
-				fmt.Fprintf(cmd.OutOrStdout(), "fine: %d segments, positions %d to %d, %d epochs\n", w.Segments, w.Start, w.End, len(w.Boundaries))
-			}
-			for _, h := range w.SkippedBatches {
-				fmt.Fprintf(cmd.OutOrStdout(), "note: the batch of %d records at position %d of epoch %d cannot be applied, and is passed over, as the log says further on\n", h.Count, h.Position, h.Epoch)
-			}
-			for _, path := range w.Ignored {
-				fmt.Fprintf(cmd.OutOrStdout(), "note: %s is not part of the log and is ignored\n", path)
-			}
-			quarantined, _ := store.QuarantinedLogs(store.Config{Dir: w.Dir}) // Walk reports an unreadable directory
-			for _, name := range quarantined {
-				fmt.Fprintf(cmd.OutOrStdout(), "note: %s is a quarantined log\n", filepath.Join(w.Dir, name))
-			}
-			if err == nil && w.TornBytes > 0 {
-				fmt.Fprintf(cmd.OutOrStdout(), "note: %d bytes of a write that is under way or was cut short follow position %d; the node removes them when it starts\n", w.TornBytes, w.End)
-			}
-			return f.end(err)
-		},
+// verifyNotes returns the observations of a completed walk that are not corruption.
+func verifyNotes(w *inspect.Walker) []string {
+	notes := []string{}
+	for _, h := range w.SkippedBatches {
+		notes = append(notes, fmt.Sprintf("the batch of %d records at position %d of epoch %d cannot be applied, and is passed over, as the log says further on", h.Count, h.Position, h.Epoch))
 	}
+	for _, path := range w.Ignored {
+		notes = append(notes, path+" is not part of the log and is ignored")
+	}
+	quarantined, _ := store.QuarantinedLogs(store.Config{Dir: w.Dir}) // Walk reports an unreadable directory
+	for _, name := range quarantined {
+		notes = append(notes, filepath.Join(w.Dir, name)+" is a quarantined log")
+	}
+	if w.TornBytes > 0 {
+		notes = append(notes, fmt.Sprintf("%d bytes of a write that is under way or was cut short follow position %d; the node removes them when it starts", w.TornBytes, w.End))
+	}
+	return notes
 }
 
 func storeStatsCommand() *cobra.Command {
-	var asJSON bool
 	c := &cobra.Command{
-		Use:   "stats DIR",
-		Short: "Sum up the log: segments, positions, epochs, records, queues",
-		Args:  oneDir,
+		Use:     "stats DIR",
+		Short:   "Summarize the segments, epochs, records and queues of a log",
+		Long:    "Summarize the segments, epochs, records and queues of a data directory.\n\n" + inspectHelp,
+		Example: "  baton store stats /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f := &findings{out: cmd.ErrOrStderr()}
 			s, err := inspect.Summarize(args[0], f.add)
 			if err != nil {
 				return f.end(err)
 			}
-			if asJSON {
-				if err := cli.PrintJSON(cmd.OutOrStdout(), s); err != nil {
-					return err
-				}
-				return f.end(nil)
-			}
-			printStats(cmd.OutOrStdout(), s)
-			return f.end(nil)
+			return f.end(cli.Print(cmd, s, func(w io.Writer) error {
+				printStats(w, s)
+				return nil
+			}))
 		},
 	}
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return c
+	return cli.AddOutputFlag(c)
 }
 
 func printStats(w io.Writer, s inspect.Stats) {
@@ -143,18 +141,20 @@ func storeDumpCommand() *cobra.Command {
 	var o inspect.DumpOptions
 	var from, to uint64
 	c := &cobra.Command{
-		Use:   "dump DIR",
-		Short: "Print one line for each record",
-		Args:  oneDir,
+		Use:     "dump DIR",
+		Short:   "Print one line for each log record",
+		Long:    "Print one line for each record in the write-ahead log.\n\n" + inspectHelp,
+		Example: "  baton store dump /var/lib/baton --queue orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f := &findings{out: cmd.ErrOrStderr()}
+			o.JSON = cli.BeginJSONStream(cmd)
 			o.Range = inspect.Range{From: record.Position(from), To: record.Position(to)}
 			return f.end(inspect.Dump(args[0], o, cmd.OutOrStdout(), f.add))
 		},
 	}
-	c.Flags().BoolVar(&o.JSON, "json", false, "print JSON, one object a line")
-	c.Flags().Uint64Var(&from, "from", 0, "first position")
-	c.Flags().Uint64Var(&to, "to", 0, "position to stop before, 0 = the end")
-	c.Flags().StringVar(&o.Queue, "queue", "", "only records of this queue")
+	cli.AddOutputFlag(c)
+	c.Flags().Uint64Var(&from, "from", 0, "first log `position`")
+	c.Flags().Uint64Var(&to, "to", 0, "stop before this log `position`; 0 means the end")
+	c.Flags().StringVar(&o.Queue, "queue", "", "print only the records of this `queue`")
 	return c
 }

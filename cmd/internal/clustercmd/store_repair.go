@@ -7,16 +7,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"baton/cmd/internal/cli"
 	"baton/store"
 	"baton/store/inspect"
 )
 
 func storeRepairCommand() *cobra.Command {
-	var dryRun bool
 	c := &cobra.Command{
 		Use:   "repair DIR",
-		Short: "Let a single node start with the intact part of its corrupt log",
-		Long: `Quarantines a corrupt log and replaces it with a copy of its intact part. A
+		Short: "Replace the corrupt log of a single node with its intact part",
+		Long: `Quarantine a corrupt log and replace it with a copy of its intact part. A
 single flipped bit in a batch is corrected. Nothing is deleted.
 
 Stop the node first. If messages are missing afterwards, the node starts but
@@ -24,9 +24,8 @@ does not serve until you accept the loss with baton form.
 
 A member of a larger cluster does not need this command. Its leader repairs it.`,
 		Example: "  baton store repair /var/lib/baton --dry-run\n  baton store repair /var/lib/baton",
-		Args:    oneDir,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			out, cfg := cmd.OutOrStdout(), store.Config{Dir: args[0], DurableCommits: true}
+			cfg := store.Config{Dir: args[0], DurableCommits: true}
 			f := &findings{out: io.Discard}
 			if err := (&inspect.Walker{Dir: cfg.Dir, Finding: f.add}).Walk(); err != nil {
 				return f.end(err)
@@ -38,33 +37,40 @@ A member of a larger cluster does not need this command. Its leader repairs it.`
 			if f.n == 0 {
 				return fmt.Errorf("the log in %s is not corrupt; nothing was changed", cfg.Dir)
 			}
-			fmt.Fprintf(out, "Intact up to: %s.\nHad reached:  %s.\n", describeEnd(c.Usable), describeEnd(c.End))
-			if dryRun {
-				return nil
+			result := map[string]any{"intact_up_to": apiLogEnd(c.Usable), "had_reached": apiLogEnd(c.End)}
+			if !cli.WantsJSON(cmd) {
+				fmt.Fprintf(cmd.OutOrStdout(), "Intact up to: %s.\nHad reached:  %s.\n", describeEnd(c.Usable), describeEnd(c.End))
+			}
+			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+				return cli.Effect{Text: "This quarantines the log in " + cfg.Dir + " and replaces it with its intact part.", Details: result}, nil
+			}); !ok {
+				return err
 			}
 			kept, err := store.Repair(cmd.Context(), cfg)
 			if err != nil {
 				return err
 			}
-			return printRepair(out, cfg, kept.Usable.Before(c.End))
+			return printRepair(cmd, cfg, result, kept.Usable.Before(c.End))
 		},
 	}
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show how much of the log is intact")
-	return c
+	cli.Annotate(c, cli.Unattended)
+	cli.AddConfirmFlags(c)
+	return cli.AddOutputFlag(c)
 }
 
-func printRepair(out io.Writer, cfg store.Config, incomplete bool) error {
+// printRepair completes the result of a repair and prints it.
+func printRepair(cmd *cobra.Command, cfg store.Config, result map[string]any, incomplete bool) error {
 	names, err := store.QuarantinedLogs(cfg)
 	if err != nil {
 		return err
 	}
+	text := "No loss is known. Start the node, and check it with baton status."
+	if result["incomplete"] = incomplete; incomplete {
+		text = "Later messages are missing. Start the node. It serves after you accept the loss with: baton cluster recover"
+	}
 	if len(names) > 0 {
-		fmt.Fprintf(out, "The corrupt log is quarantined in %s.\n", filepath.Join(cfg.Dir, names[len(names)-1]))
+		result["quarantined"] = filepath.Join(cfg.Dir, names[len(names)-1])
+		text = fmt.Sprintf("The corrupt log is quarantined in %s.\n%s", result["quarantined"], text)
 	}
-	next := "No loss is known. Start the node, and check it with baton status."
-	if incomplete {
-		next = "Later messages are missing. Start the node. It serves after you accept the loss with: baton form --discard-history"
-	}
-	_, err = fmt.Fprintln(out, next)
-	return err
+	return cli.Printf(cmd, result, "%s\n", text)
 }

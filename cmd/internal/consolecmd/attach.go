@@ -24,10 +24,12 @@ type consoleFlags struct {
 }
 
 func (f *consoleFlags) add(c *cobra.Command) {
-	c.Flags().StringVar(&f.style.Theme, "theme", "auto", "auto, dark, light or mono")
-	c.Flags().StringVar(&f.style.Color, "color", "auto", "auto, always or never; NO_COLOR is honoured")
-	c.Flags().BoolVar(&f.style.ASCII, "ascii", false, "draw with ASCII characters only; a locale that is not UTF-8 does the same")
-	c.Flags().BoolVar(&f.noMouse, "no-mouse", false, "leave the mouse to the terminal")
+	cli.FlagSection(c, "Display flags", func() {
+		c.Flags().StringVar(&f.style.Theme, "theme", "auto", "color `theme`: auto, dark, light or mono")
+		c.Flags().StringVar(&f.style.Color, "color", "auto", "`when` to use color: auto, always or never; auto respects NO_COLOR")
+		c.Flags().BoolVar(&f.style.ASCII, "ascii", false, "draw with ASCII characters only; automatic if the locale is not UTF-8")
+		c.Flags().BoolVar(&f.noMouse, "no-mouse", false, "disable mouse support")
+	})
 }
 
 func (f *consoleFlags) theme() (style.Theme, error) {
@@ -36,6 +38,14 @@ func (f *consoleFlags) theme() (style.Theme, error) {
 		return t, cli.Exit(cli.ExitUsage, err)
 	}
 	return t, nil
+}
+
+// consoleError gives an error of the console its exit code.
+func consoleError(err error) error {
+	if errors.Is(err, tui.ErrNoTerminal) {
+		return cli.Exit(cli.ExitUsage, err)
+	}
+	return cli.Exit(tui.ExitCode(err), err)
 }
 
 // attachFlags are the flags of baton attach.
@@ -49,22 +59,27 @@ type attachFlags struct {
 	actions bool
 }
 
+// AttachCommand returns the command "attach".
 func AttachCommand() *cobra.Command {
 	var f attachFlags
 	c := &cobra.Command{
 		Use:   "attach",
-		Short: "Open the console on a live cluster, read-only",
-		Long: `Opens the console on a cluster that runs already. Its nodes are found in ZooKeeper, and remembered,
-so that they are found again while ZooKeeper is away. Nothing can be changed unless --allow-actions is given
-with the token of the nodes; what takes a node out of service then asks for the node's name. If several
-clusters are below --zk-path, you choose one. The tree of an ActiveMQ replicated store is shown as it is.`,
-		Args: cobra.NoArgs,
+		Short: "Open the console on a running cluster",
+		Long: `Open the console on a running cluster. The console is read-only unless you give
+--allow-actions with credentials. Actions that take a node out of service ask you
+to type its name.
+
+The nodes are discovered in ZooKeeper and cached, so the console also works while
+ZooKeeper is down. If several clusters are below --zk-path, you choose one. The
+console can also show the ZooKeeper tree of an ActiveMQ replicated store.`,
+		Example: "  baton attach --zk zk1:2181\n" +
+			"  baton attach --cluster prod --allow-actions",
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	cli.AddDiscoveryFlags(c, &f.Target)
-	c.Flags().StringVar(&f.tokenFile, "token-file", "", "file with the bearer token of the nodes' control verbs")
+	cli.AddTokenFlag(c, &f.tokenFile)
 	f.LoginFlags.AddFlags(c)
-	c.Flags().BoolVar(&f.actions, "allow-actions", false, "allow what the nodes' control verbs can do; needs --token-file, --login or --cert")
+	c.Flags().BoolVar(&f.actions, "allow-actions", false, "allow changes to the cluster; needs --token-file, --login or --cert")
 	f.console.add(c)
 	f.record.add(c)
 	f.serve.add(c)
@@ -84,7 +99,7 @@ func (f *attachFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	if err := tui.CheckTerminal(os.Stdin, os.Stdout); err != nil {
-		return cli.Exit(tui.ExitCode(err), err)
+		return consoleError(err)
 	}
 	if len(f.Endpoints) > 0 {
 		f.Path = strings.Join(f.Endpoints, ",") // the console shows it as the cluster's name
@@ -156,7 +171,7 @@ func (f *attachFlags) show(cmd *cobra.Command, token string, theme style.Theme) 
 	err = tui.Run(ctx, cfg)
 	keep(f.Target, src.Snapshot())
 	if err != nil {
-		return cli.Exit(tui.ExitCode(err), err)
+		return consoleError(err)
 	}
 	return nil
 }

@@ -1,8 +1,8 @@
 package consolecmd
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -21,20 +21,22 @@ import (
 	"baton/tui/local"
 )
 
+// ChaosCommand returns the command "chaos".
 func ChaosCommand() *cobra.Command {
 	var base int
 	var at cli.Target
-	var dry, asJSON bool
+	var dry bool
 	c := &cobra.Command{
 		Use:   "chaos [VERB [TARGET]]",
-		Short: "Do something to a demo that runs in another terminal: kill, pause, cut, fill a disk, ...",
-		Long: `Does to a running baton demo what its menu of actions (x) does, by the same table of verbs and with the
-same forecast, which is printed first. TARGET is a node, a ZooKeeper server, leader or follower. Without a
-verb it lists them all, and what can be the target now.
+		Short: "Inject a fault into a running demo",
+		Long: `Inject a fault into a demo that runs in another terminal, and print its expected
+effect. The verbs are those of the console's action menu (key x). TARGET is a
+node, a ZooKeeper server, leader or follower. Without a verb, the command lists
+the verbs and the current targets.
 
 ` + verbTable(),
-		Example: "  baton chaos kill leader\n  baton chaos --dry-run power-loss n2\n  baton chaos blackout && baton chaos start-all",
-		Args:    cobra.MaximumNArgs(2),
+		Example: "  baton chaos kill leader\n" +
+			"  baton chaos power-loss n2 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if base == 0 {
 				if base, err = demoAt(cmd.Context(), at, cmd.Flags().Changed("zk-path")); err != nil {
@@ -45,9 +47,9 @@ verb it lists them all, and what can be the target now.
 			if err != nil {
 				return err
 			}
-			client, out := control.Client{Path: path}, cmd.OutOrStdout()
+			client := control.Client{Path: path}
 			if len(args) == 0 {
-				return chaosState(cmd, client, asJSON)
+				return chaosState(cmd, client)
 			}
 			req := control.Request{Verb: args[0], DryRun: dry}
 			if len(args) > 1 {
@@ -55,20 +57,20 @@ verb it lists them all, and what can be the target now.
 			}
 			a, err := client.Do(cmd.Context(), req)
 			if err != nil {
-				return controlError(err)
+				return cmp.Or(checkTarget(cmd.Context(), client, req), controlError(err))
 			}
-			if asJSON {
-				return json.NewEncoder(out).Encode(a)
+			if cli.WantsJSON(cmd) {
+				return cli.PrintJSONLine(cmd, a)
 			}
-			printAnswer(out, a, chaosFlags(base))
+			printAnswer(cmd.OutOrStdout(), a, chaosFlags(base))
 			return nil
 		},
 	}
-	c.Flags().IntVar(&base, "base-port", 0, "of the demo, if several run here; --zk names one as well")
+	c.Flags().IntVar(&base, "base-port", 0, "base `port` of the demo, if several are running")
 	cli.AddTargetFlags(c, &at)
-	c.Flags().BoolVar(&dry, "dry-run", false, "say what will happen, and do nothing")
-	c.Flags().BoolVar(&asJSON, "json", false, "for scripts")
-	return c
+	c.Flags().BoolVar(&dry, "dry-run", false, "show the expected effect and change nothing")
+	cli.AddTimeoutFlag(c, cli.NoTimeout, nil)
+	return cli.AddOutputFlag(c)
 }
 
 // demoAt is the base port of the one demo that runs here at a place, as far as that is
@@ -127,16 +129,31 @@ func printAnswer(w io.Writer, a control.Response, flags string) {
 	fmt.Fprintln(w)
 }
 
-func chaosState(cmd *cobra.Command, client control.Client, asJSON bool) error {
+func chaosState(cmd *cobra.Command, client control.Client) error {
 	s, err := client.State(cmd.Context())
-	if asJSON && err == nil {
-		return json.NewEncoder(cmd.OutOrStdout()).Encode(s)
+	if cli.WantsJSON(cmd) && err == nil {
+		return cli.PrintJSONLine(cmd, s)
+	}
+	if cli.WantsJSON(cmd) {
+		return controlError(err)
 	}
 	if err == nil {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s is %s; targets: leader, follower, %s\n\n", s.Cluster, s.Health, strings.Join(s.Targets, ", "))
 	}
 	fmt.Fprint(cmd.OutOrStdout(), verbTable())
 	return controlError(err)
+}
+
+// checkTarget returns [cli.UnknownNode] if the verb of req needs a target that the demo lacks.
+func checkTarget(ctx context.Context, client control.Client, req control.Request) error {
+	if v, ok := data.VerbByName(req.Verb); !ok || v.Scope == data.ScopeCluster {
+		return nil
+	}
+	s, err := client.State(ctx)
+	if err != nil || slices.Contains(append(s.Targets, "", "leader", "follower"), req.Target) {
+		return nil
+	}
+	return cli.UnknownNode(req.Target, s.Targets)
 }
 
 // controlError gives what went wrong its exit code.

@@ -2,7 +2,6 @@ package consolecmd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -37,105 +36,130 @@ import (
 
 // demoFlags are the flags of baton demo.
 type demoFlags struct {
-	headless, asJSON bool
-	duration         time.Duration
-	faults           string
-	cluster          cluster.Config
-	load             load.Config
-	console          consoleFlags
-	record           recordFlags
-	serve            serveFlags
-	lesson           string
-	listLessons      bool
+	headless bool
+	duration time.Duration
+	faults   string
+	cluster  cluster.Config
+	load     load.Config
+	console  consoleFlags
+	record   recordFlags
+	serve    serveFlags
+	lesson   string
 }
 
+// DemoCommand returns the command "demo".
 func DemoCommand() *cobra.Command {
 	var f demoFlags
 	c := &cobra.Command{
 		Use:   "demo",
-		Short: "Run three nodes on this machine, under load, with the console",
-		Long: `Starts an embedded ZooKeeper (or real ones: --zk ensemble), three broker nodes as processes of their own, and producers and
-consumers that keep account of every message. The console shows it all and lets you kill, pause, cut off
-and restart nodes. With --headless it needs no terminal: it injects the faults you name and ends with a
-summary, and with exit code 0 only if nothing that was acknowledged was lost.`,
-		Example: "  baton demo\n  baton demo --headless --for 30s --rate 300 --fault kill-leader@5s,restart@12s --json\n" +
-			"  baton demo --zk ensemble --headless --for 30s --fault kill-zookeeper:leader@5s,start-zookeeper@12s,kill-leader@20s",
+		Short: "Run a local three-node cluster with a workload and the console",
+		Long: `Start ZooKeeper, three nodes, and producers and consumers that track every
+message. The console shows the cluster and lets you kill, pause, isolate and
+restart nodes.
+
+With --headless, the demo needs no terminal. It injects the faults in --fault and
+prints a report. The exit code is 0 only if no confirmed message was lost.
+
+A fault is written as NAME@TIME. The names are: ` + strings.Join(fault.FaultNames(), ", ") + `.
+
+These faults take a node, as in kill:n2@5s: ` + strings.Join(fault.NodeFaultNames(), ", ") + `.
+
+With --zk ensemble, a ZooKeeper fault can name one server, as in
+kill-zookeeper:2@5s or pause-zookeeper:leader@5s.
+
+For the base port B, ZooKeeper listens on B. Node i uses B+10(i-1), plus 1 for
+admin, 3 for STOMP, 6 for OpenWire and 9 for replication. Server k of an ensemble
+uses B+10(k-1), plus 0 for clients, 7 for peers and 8 for elections.`,
+		Example: "  baton demo\n  baton demo --headless --for 30s --fault kill-leader@5s,restart@12s -o json\n" +
+			"  baton demo --zk ensemble --headless --fault kill-zookeeper:leader@5s",
 		Args: noLessonName,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if f.cluster.Nodes < 1 || f.cluster.BasePort < 1 { // the packages below take 0 for their default
-				return cli.UsageError("--nodes is %d and --base-port %d: both are at least 1", f.cluster.Nodes, f.cluster.BasePort)
-			}
-			if err := f.check(cmd.Flags()); err != nil {
-				return err
-			}
-			if f.listLessons {
-				return listLessons(cmd.OutOrStdout())
-			}
-			if f.lesson != "" {
-				if err := f.prepareLesson(cmd); err != nil {
-					return err
-				}
-			}
-			cli.IgnoreSIGPIPE() // the nodes end with this process
-			if err := cli.CheckZooKeeper(cmd.Context(), f.cluster.ZooKeeper); err != nil {
-				return err
-			}
-			if f.headless {
-				return f.runHeadless(cmd)
-			}
-			return f.runConsole(cmd)
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	fl := c.Flags()
-	fl.BoolVar(&f.headless, "headless", false, "no console: run, inject --fault, drain, report")
-	fl.BoolVar(&f.asJSON, "json", false, "with --headless: print the report as JSON")
-	fl.DurationVar(&f.duration, "for", 20*time.Second, "with --headless: how long producers send")
-	fl.StringVar(&f.faults, "fault", "", "with --headless: NAME@TIME,... of "+strings.Join(fault.FaultNames(), ", ")+
-		", with a node "+strings.Join(fault.NodeFaultNames(), ", ")+" as in kill:n2@5s, and with --zk ensemble also of one server, "+
-		"by number or as the leader: kill-zookeeper:2@5s, pause-zookeeper:leader@5s")
-	fl.Float64Var(&f.load.Rate, "rate", 300, "messages per second of all producers together, 0 = no load")
-	fl.IntVar(&f.load.Producers, "producers", 4, "producers, each waits for its receipts")
-	fl.IntVar(&f.load.Consumers, "consumers", 2, "consumers, each acknowledges every message")
-	fl.Var(bytesize.Flag(&f.load.BodySize, 256), "body-size", "bytes of a message's body")
-	fl.Var((*cli.CommaList)(&f.load.Queues), "queues", "queues to use")
-	_ = fl.Set("queues", "orders,payments")
-	fl.Lookup("queues").Changed = false
-	fl.StringVar(&f.cluster.DataDir, "data-dir", "", "keep the nodes' data here; empty = a temporary directory, removed at the end")
-	fl.IntVar(&f.cluster.BasePort, "base-port", cluster.DefaultBasePort, "ZooKeeper at B; node i at B+10(i-1): admin +1, STOMP +3, OpenWire +6, replication +9; server k of a real ensemble at B+10(k-1): clients +0, peers +7, elections +8")
-	fl.IntVar(&f.cluster.Nodes, "nodes", 3, "number of nodes")
-	fl.StringVar(&f.cluster.Sync, "sync", "quorum_disk", "sync policy of the nodes")
-	cli.AddLaunchZKFlag(fl, &f.cluster)
-	fl.StringVar(&f.cluster.ZKPath, "zk-path", "", "ZooKeeper path; default /baton/demo, or one of this run with --zk")
-	_ = fl.SetAnnotation("zk-path", cli.CommandLineOnly, nil)
-	fl.DurationVar(&f.cluster.ElectionTimeout, "election-timeout", 0, "of the nodes; 0 = their default of 400ms to 1s")
-	fl.DurationVar(&f.cluster.ZKSessionTimeout, "zk-session-timeout", 0, "of the nodes; 0 = their default of 4s")
-	fl.StringVar(&f.lesson, "lesson", "", "take a guided lesson; with --headless it leads itself and exits 0 only if the cluster showed all of it")
-	fl.BoolVar(&f.listLessons, "list-lessons", false, "name the lessons and stop")
-	f.console.add(c)
-	f.record.add(c)
-	f.serve.add(c)
+	fl.DurationVar(&f.duration, "for", 20*time.Second, "with --headless: how long the producers send")
+	fl.StringVar(&f.faults, "fault", "", "with --headless: `faults` to inject, as NAME@TIME,...")
+	cli.FlagSection(c, "Cluster flags", func() {
+		fl.IntVar(&f.cluster.Nodes, "nodes", defaultNodes, "number of nodes")
+		fl.StringVar(&f.cluster.Sync, "sync", defaultSync, "sync `policy` of the nodes")
+	})
+	f.addFlags(c)
 	return c
 }
 
-// noLessonName says how to take the lesson that was named as if it were a command.
-func noLessonName(cmd *cobra.Command, args []string) error {
+// Defaults of a demo's cluster.
+const (
+	defaultNodes = 3
+	defaultSync  = "quorum_disk"
+)
+
+// addFlags adds the flags that the demo and the lessons share.
+func (f *demoFlags) addFlags(c *cobra.Command) {
+	fl := c.Flags()
+	fl.BoolVar(&f.headless, "headless", false, "run without the console, and print a report")
+	f.record.add(c)
+	f.serve.add(c)
+	cli.FlagSection(c, "Cluster flags", func() {
+		fl.StringVar(&f.cluster.DataDir, "data-dir", "", "keep the nodes' data in this `directory` (default: a temporary one)")
+		fl.IntVar(&f.cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
+		cli.AddLaunchZKFlag(fl, &f.cluster)
+		fl.StringVar(&f.cluster.ZKPath, "zk-path", "", "ZooKeeper `path` (default: /baton/demo, or a unique path with --zk)")
+		_ = fl.SetAnnotation("zk-path", cli.CommandLineOnly, nil)
+		fl.DurationVar(&f.cluster.ElectionTimeout, "election-timeout", 0, "election timeout of the nodes (default: 400ms to 1s)")
+		fl.DurationVar(&f.cluster.ZKSessionTimeout, "zk-session-timeout", 0, "ZooKeeper session timeout of the nodes (default 4s)")
+	})
+	cli.FlagSection(c, "Workload flags", func() {
+		fl.Float64Var(&f.load.Rate, "rate", 300, "total messages per second; 0 disables the workload")
+		fl.IntVar(&f.load.Producers, "producers", 4, "number of producers; each waits for its confirmations")
+		fl.IntVar(&f.load.Consumers, "consumers", 2, "number of consumers; each acknowledges every message")
+		fl.Var(bytesize.Flag(&f.load.BodySize, 256), "body-size", "size of a message body")
+		f.load.Queues = []string{"orders", "payments"}
+		fl.Var((*cli.CommaList)(&f.load.Queues), "queues", "`names` of the queues")
+	})
+	f.console.add(c)
+	cli.AddOutputFlag(c)
+}
+
+func (f *demoFlags) run(cmd *cobra.Command) error {
+	if f.cluster.Nodes < 1 || f.cluster.BasePort < 1 { // package cluster would replace 0 with its default
+		return cli.UsageError("--nodes is %d and --base-port %d: both are at least 1", f.cluster.Nodes, f.cluster.BasePort)
+	}
+	if err := f.check(cmd.Flags()); err != nil {
+		return err
+	}
+	if f.lesson != "" {
+		if err := f.prepareLesson(); err != nil {
+			return err
+		}
+	}
+	cli.IgnoreSIGPIPE() // the nodes end with this process
+	if err := cli.CheckZooKeeper(cmd.Context(), f.cluster.ZooKeeper); err != nil {
+		return err
+	}
+	if f.headless {
+		return f.runHeadless(cmd)
+	}
+	return f.runConsole(cmd)
+}
+
+// noLessonName rejects arguments, with a hint if the argument is a lesson.
+func noLessonName(_ *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	if _, err := lesson.Find(args[0]); err == nil {
-		return cli.UsageError("%q is a lesson; take it with: baton demo --lesson %s", args[0], args[0])
+		return cli.UsageError("%q is a lesson; take it with: baton lesson start %s", args[0], args[0])
 	}
-	return cli.UsageError("baton demo takes flags only, not %q; see baton demo --help, and baton demo --list-lessons", args[0])
+	return cli.UsageError("baton demo takes flags only, not %q; see baton demo --help, and baton lesson list", args[0])
 }
 
 // check refuses flags that have no meaning together, and what no node would take.
 func (f *demoFlags) check(fs *pflag.FlagSet) error {
-	others, why := []string{"for", "fault", "json"}, "--%s needs --headless: in the console you decide what happens"
+	others, why := []string{"for", "fault", "output"}, "--%s needs --headless: in the console you decide what happens"
 	if f.headless {
 		others, why = []string{"theme", "color", "ascii", "no-mouse", "serve", "serve-keys"}, "--%s is for the console: it does not go with --headless"
 	}
 	for _, name := range others {
-		if cli.OnCommandLine(fs, name) {
+		if fs.Lookup(name) != nil && cli.OnCommandLine(fs, name) {
 			return cli.UsageError(why, name)
 		}
 	}
@@ -154,16 +178,11 @@ func (f *demoFlags) tellPorts(w io.Writer, c *cluster.Cluster) {
 	}
 }
 
-// prepareLesson checks the flags that a lesson decides itself and sets what it needs.
-func (f *demoFlags) prepareLesson(cmd *cobra.Command) error {
+// prepareLesson configures the cluster and the workload for the lesson.
+func (f *demoFlags) prepareLesson() error {
 	l, err := lesson.Find(f.lesson)
 	if err != nil {
-		return cli.UsageError("--lesson: %w", err)
-	}
-	for _, name := range []string{"for", "fault", "sync", "nodes"} {
-		if cmd.Flags().Changed(name) {
-			return cli.UsageError("--%s does not go with --lesson: the lesson decides it", name)
-		}
+		return cli.UsageError("%w", err)
 	}
 	if l.Name == "zookeeper" && len(f.cluster.ZooKeeper) > 0 {
 		return cli.UsageError("the lesson zookeeper stops ZooKeeper: it needs one of its own, without --zk")
@@ -176,7 +195,7 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 	if f.lesson != "" {
 		l, err := lesson.Find(f.lesson)
 		if err != nil {
-			return cli.UsageError("--lesson: %w", err)
+			return cli.UsageError("%w", err)
 		}
 		return f.runLesson(cmd, l)
 	}
@@ -208,14 +227,8 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
-	if f.asJSON {
-		enc := json.NewEncoder(cmd.OutOrStdout())
-		enc.SetIndent("", "  ")
-		if err := enc.Encode(r); err != nil && !errors.Is(err, syscall.EPIPE) {
-			return err
-		}
-	} else {
-		fmt.Fprint(cmd.OutOrStdout(), r.Text())
+	if err := cli.Printf(cmd, r, "%s", r.Text()); err != nil && !errors.Is(err, syscall.EPIPE) {
+		return err
 	}
 	return r.Err()
 }
@@ -268,7 +281,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 		return err
 	}
 	if err := tui.CheckTerminal(os.Stdin, os.Stdout); err != nil {
-		return cli.Exit(tui.ExitCode(err), err)
+		return consoleError(err)
 	}
 	f.cluster.ClientProxies = true
 	c, err := cluster.Open(f.cluster)

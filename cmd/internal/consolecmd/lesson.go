@@ -20,16 +20,57 @@ import (
 	"baton/tui/record"
 )
 
-// exitLesson says that a lesson's cluster did not show what the lesson says.
-const exitLesson = 4
+// LessonCommands returns the verbs of "lesson".
+func LessonCommands() []*cobra.Command {
+	return []*cobra.Command{lessonListCommand(), lessonStartCommand()}
+}
 
-// listLessons prints the book.
-func listLessons(w io.Writer) error {
-	t := cli.NewTable(w)
-	for _, l := range lesson.Catalog() {
-		fmt.Fprintf(t, "%s\t%s\t%s\n", l.Name, l.Title, l.About)
+// lessonInfo is one row of baton lesson list.
+type lessonInfo struct {
+	Name    string `json:"name"`
+	Title   string `json:"title"`
+	Summary string `json:"summary"`
+	Passed  bool   `json:"passed"`
+}
+
+func lessonListCommand() *cobra.Command {
+	return cli.AddOutputFlag(&cobra.Command{
+		Use:     "list",
+		Short:   "List the lessons",
+		Example: "  baton lesson list",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var list []lessonInfo
+			passed := passedLessons()
+			for _, l := range lesson.Catalog() {
+				list = append(list, lessonInfo{l.Name, l.Title, l.About, slices.Contains(passed, l.Name)})
+			}
+			return cli.PrintList(cmd, list, func(w io.Writer, list []lessonInfo) error {
+				t := cli.NewTable(w)
+				for _, l := range list {
+					fmt.Fprintf(t, "%s\t%s\t%s\n", l.Name, l.Title, l.Summary)
+				}
+				return t.Flush()
+			})
+		},
+	})
+}
+
+func lessonStartCommand() *cobra.Command {
+	f := demoFlags{cluster: cluster.Config{Nodes: defaultNodes, Sync: defaultSync}}
+	c := &cobra.Command{
+		Use:   "start NAME",
+		Short: "Start a guided lesson on a local cluster",
+		Long: `Start a local cluster and take a guided lesson in the console. With --headless,
+the lesson performs its own steps and checks the results. The exit code is then 4
+if the cluster does not behave as the lesson describes.`,
+		Example: "  baton lesson start failover\n  baton lesson start failover --headless -o json",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f.lesson = args[0]
+			return f.run(cmd)
+		},
 	}
-	return t.Flush()
+	f.addFlags(c)
+	return c
 }
 
 // runLesson takes a lesson without a terminal: a test of the broker.
@@ -53,17 +94,11 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
-	if f.asJSON {
-		enc := json.NewEncoder(cmd.OutOrStdout())
-		enc.SetIndent("", "  ")
-		if err := enc.Encode(o); err != nil {
-			return err
-		}
-	} else {
-		fmt.Fprint(cmd.OutOrStdout(), o.Text())
+	if err := cli.Printf(cmd, o, "%s", o.Text()); err != nil {
+		return err
 	}
 	if err := o.Err(); err != nil {
-		return cli.Exit(exitLesson, err)
+		return cli.Exit(cli.ExitLesson, err)
 	}
 	return nil
 }

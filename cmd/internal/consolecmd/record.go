@@ -19,14 +19,14 @@ import (
 type recordFlags struct{ path string }
 
 func (f *recordFlags) add(c *cobra.Command) {
-	c.Flags().StringVar(&f.path, "record", "", `record the run in this file; empty = a new file below $XDG_STATE_HOME/baton/runs, "off" = do not`)
+	c.Flags().StringVar(&f.path, "record", "", "record the session in this `file`, or \"off\" (default: a new file in $XDG_STATE_HOME/baton/runs)")
 }
 
 // runsKept is how many recordings that got their names by themselves are kept.
 const runsKept = 20
 
 // recordSuffix ends the name of every recording.
-const recordSuffix = ".baton"
+const recordSuffix = ".recording"
 
 // open begins a recording. It returns nil if none is wanted; a run whose
 // recording got no name of its own goes on without one when that cannot be
@@ -74,7 +74,8 @@ func (f *recordFlags) end(w *record.Writer, began bool, to io.Writer) {
 
 // pruneRuns removes the oldest recordings that got their names by themselves.
 func pruneRuns(dir string) {
-	files, _ := filepath.Glob(filepath.Join(dir, "2???????-??????.???"+recordSuffix))
+	files, _ := filepath.Glob(filepath.Join(dir, "2???????-??????.???.*")) // older versions used another suffix
+	files = slices.DeleteFunc(files, func(f string) bool { return filepath.Ext(f) != recordSuffix && filepath.Ext(f) != ".baton" })
 	slices.Sort(files)
 	for len(files) > runsKept {
 		_ = os.Remove(files[0]) // it may be somebody's; then it stays

@@ -23,23 +23,19 @@ func readRecording(path string) (*record.Recording, error) {
 	return r, err
 }
 
-// oneFile is the argument check of commands on a recording.
-func oneFile(cmd *cobra.Command, args []string) error {
-	if len(args) != 1 {
-		return cli.UsageError("say which recording, as in: %s run%s", cmd.CommandPath(), recordSuffix)
-	}
-	return nil
-}
-
-func ReplayCommand() *cobra.Command {
+// PlayCommand returns the command "recording play".
+func PlayCommand() *cobra.Command {
 	var f consoleFlags
 	var others serveFlags
 	var at time.Duration
 	var speed float64
 	c := &cobra.Command{
-		Use:   "replay FILE",
-		Short: "Watch a recorded run again in the console: play, step, rewind",
-		Args:  oneFile,
+		Use:   "play FILE",
+		Short: "Play a recording in the console",
+		Long: `Play a recorded session in the console. You can pause, step and rewind. baton demo
+and baton attach record every session and print the file name when they end.`,
+		Example: "  baton recording play run.recording\n" +
+			"  baton recording play run.recording --at 30s --speed 0.1",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if speed < record.MinSpeed || speed > record.MaxSpeed {
 				return cli.UsageError("--speed is %g: use %g to %g, 1 is as fast as it was", speed, record.MinSpeed, float64(record.MaxSpeed))
@@ -53,7 +49,7 @@ func ReplayCommand() *cobra.Command {
 				return err
 			}
 			if err := tui.CheckTerminal(os.Stdin, os.Stdout); err != nil {
-				return cli.Exit(tui.ExitCode(err), err)
+				return consoleError(err)
 			}
 			player := record.NewPlayer(r)
 			player.Control(func(f *record.Playback) {
@@ -69,13 +65,13 @@ func ReplayCommand() *cobra.Command {
 			defer stop()
 			cfg.Source, cfg.Player = shown, player
 			if err := tui.Run(context.WithoutCancel(cmd.Context()), cfg); err != nil {
-				return cli.Exit(tui.ExitCode(err), err)
+				return consoleError(err)
 			}
 			return nil
 		},
 	}
-	c.Flags().DurationVar(&at, "at", 0, "begin at this time since the start of the run")
-	c.Flags().Float64Var(&speed, "speed", 1, "seconds of the run per second, from 0.001; + and - change it")
+	c.Flags().DurationVar(&at, "at", 0, "start at this offset from the beginning")
+	c.Flags().Float64Var(&speed, "speed", 1, "playback speed, from 0.001; the keys + and - change it")
 	f.add(c)
 	others.add(c)
 	return c

@@ -1,9 +1,6 @@
 package consolecmd
 
 import (
-	"encoding/json"
-	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,22 +10,24 @@ import (
 	"baton/tui/report"
 )
 
+// ReportCommand returns the command "recording report".
 func ReportCommand() *cobra.Command {
-	var asJSON, markdown, use bool
+	var markdown, use bool
 	c := &cobra.Command{
 		Use:   "report FILE",
-		Short: "Say what happened in a recorded run: failovers in phases, and why each took its time",
-		Args:  oneFile,
+		Short: "Summarize the failovers and actions in a recording",
+		Example: "  baton recording report run.recording\n" +
+			"  baton recording report run.recording --markdown",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if markdown && (asJSON || use) {
-				return cli.UsageError("--markdown goes neither with --json nor with --use")
+			if markdown && (cli.WantsJSON(cmd) || use) {
+				return cli.UsageError("--markdown cannot be combined with JSON output or --use")
 			}
 			rec, err := readRecording(args[0])
 			if err != nil {
 				return err
 			}
 			if use {
-				return printUse(cmd.OutOrStdout(), rec, asJSON)
+				return printUse(cmd, rec)
 			}
 			last, err := rec.Last()
 			if err != nil {
@@ -38,38 +37,23 @@ func ReportCommand() *cobra.Command {
 			if rec.Truncated {
 				r.Problems = append(r.Problems, "the recording ends in the middle: what came after is not in it")
 			}
-			out := cmd.OutOrStdout()
-			switch {
-			case asJSON:
-				enc := json.NewEncoder(out)
-				enc.SetIndent("", "  ")
-				return enc.Encode(r)
-			case markdown:
-				_, err = fmt.Fprint(out, r.Markdown())
-			default:
-				_, err = fmt.Fprint(out, r.Text())
+			if markdown {
+				return cli.Printf(cmd, r, "%s", r.Markdown())
 			}
-			return err
+			return cli.Printf(cmd, r, "%s", r.Text())
 		},
 	}
-	c.Flags().BoolVar(&asJSON, "json", false, "for scripts")
-	c.Flags().BoolVar(&markdown, "markdown", false, "for documents")
-	c.Flags().BoolVar(&use, "use", false, "instead: memory and goroutines of the console and the nodes, once a minute, and how much they grew")
-	return c
+	c.Flags().BoolVar(&markdown, "markdown", false, "print Markdown")
+	c.Flags().BoolVar(&use, "use", false, "show the memory and goroutine usage of the console and the nodes instead, once per minute")
+	return cli.AddOutputFlag(c)
 }
 
 // printUse says what the processes of a recorded run used, once a minute.
-func printUse(w io.Writer, rec *record.Recording, asJSON bool) error {
+func printUse(cmd *cobra.Command, rec *record.Recording) error {
 	samples, err := rec.Usage(time.Minute)
 	if err != nil {
 		return err
 	}
 	u := report.NewUsage(samples)
-	if !asJSON {
-		_, err = fmt.Fprint(w, u.Text())
-		return err
-	}
-	enc := json.NewEncoder(w)
-	enc.SetIndent("", "  ")
-	return enc.Encode(u)
+	return cli.Printf(cmd, u, "%s", u.Text())
 }

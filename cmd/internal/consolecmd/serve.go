@@ -18,8 +18,8 @@ import (
 type serveFlags struct{ listen, keys string }
 
 func (f *serveFlags) add(c *cobra.Command) {
-	c.Flags().StringVar(&f.listen, "serve", "", "let others look, read-only, over SSH at this address, as in 127.0.0.1:2222")
-	c.Flags().StringVar(&f.keys, "serve-keys", "", "file of authorized keys of those who may look; needed beyond loopback")
+	c.Flags().StringVar(&f.listen, "serve", "", "SSH `address` at which others can watch the console read-only, such as 127.0.0.1:2222")
+	c.Flags().StringVar(&f.keys, "serve-keys", "", "authorized_keys `file` of the viewers; required unless the address is loopback")
 }
 
 // start lets others look at a source. It returns what the console has to run

@@ -21,7 +21,6 @@ import (
 	"baton/demo/lesson/runner"
 	"baton/demo/load"
 	"baton/store/bytesize"
-	"baton/tui"
 	"baton/tui/local"
 	"baton/tui/serve"
 	"baton/tui/workshop"
@@ -52,27 +51,30 @@ type workshopFlags struct {
 	console      consoleFlags
 }
 
+// WorkshopCommand returns the command "workshop".
 func WorkshopCommand() *cobra.Command {
 	f := workshopFlags{}
 	c := &cobra.Command{
 		Use:   "workshop",
-		Short: "Give everybody who logs in over SSH a cluster and a console of their own",
-		Long: `Listens for SSH. Each login gets three nodes on this machine, a load that keeps account of every message, and a
-console that may do anything to them, lessons included. Who comes back under the same name finds the cluster as it was.
-You see all seats in one table and can send each of them the same fault. Without a terminal it only serves.
+		Short: "Give each SSH participant a cluster and a console",
+		Long: `Listen for SSH connections. Each participant gets a three-node cluster on this
+machine, with a workload and a console that can inject faults and run lessons.
+Participants who reconnect under the same name keep their cluster. They do not
+get a shell.
 
-All clusters share one embedded ZooKeeper. What the seats need is compared with what this machine has before anything
-starts. Nobody gets a shell. Beyond loopback name those who may log in with --serve-keys.`,
-		Example: "  baton workshop --seats 10\n  baton workshop --seats 20 --serve 0.0.0.0:2222 --serve-keys participants.pub",
-		Args:    cobra.NoArgs,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+On a terminal, you see all seats in one table and can inject a fault into all of
+them. The clusters share one embedded ZooKeeper. The command checks that the
+machine has enough memory and CPUs before it starts.`,
+		Example: "  baton workshop --seats 10\n" +
+			"  baton workshop --seats 20 --serve 0.0.0.0:2222 --serve-keys participants.pub",
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	fl := c.Flags()
-	fl.IntVar(&f.seats, "seats", 10, "how many clusters there may be")
-	fl.Var(bytesize.Flag(&f.memory, 0), "memory", "memory for all seats together; 0 = three quarters of what is free")
+	fl.IntVar(&f.seats, "seats", 10, "maximum number of participants")
+	fl.Var(bytesize.Flag(&f.memory, 0), "memory", "memory for all seats; 0 means three quarters of the free memory")
 	fl.Float64Var(&f.rate, "rate", 10, "messages per second in each cluster")
-	fl.StringVar(&f.listen, "serve", "127.0.0.1:2222", "address for SSH")
-	fl.StringVar(&f.keys, "serve-keys", "", "file of authorized keys of those who may log in; needed beyond loopback")
+	fl.StringVar(&f.listen, "serve", "127.0.0.1:2222", "SSH `address`")
+	fl.StringVar(&f.keys, "serve-keys", "", "authorized_keys `file` of the participants; required unless the address is loopback")
 	f.console.add(c)
 	return c
 }
@@ -154,7 +156,7 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	err = errors.Join(err, s.Close(), room.Close())
 	printSeatSummaries(out, room.Seats())
 	if err != nil {
-		return cli.Exit(tui.ExitCode(err), err)
+		return consoleError(err)
 	}
 	return nil
 }

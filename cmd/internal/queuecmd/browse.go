@@ -1,7 +1,6 @@
 package queuecmd
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"strconv"
@@ -15,37 +14,46 @@ import (
 	"baton/store/bytesize"
 )
 
-// queueName is the queue that an argument names: its name, or /queue/ and that.
-func queueName(arg string) string { return strings.TrimPrefix(arg, "/queue/") }
-
-func BrowseCommand() *cobra.Command {
-	var o cli.OperatorFlags
+func browseCommand() *cobra.Command {
+	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	var b adminapi.Browse
 	var count int
-	var asJSON bool
 	c := &cobra.Command{
 		Use:   "browse QUEUE",
-		Short: "Show the messages of a queue without taking them",
-		Long: `Shows messages in the order of delivery: a name that move takes, when it was sent, its size, what is
-known of it, and the beginning of its body. What consumers have at the moment is shown, too. --selector and --text search.`,
-		Example: "  baton browse orders --selector " + `"customer = '4711' AND priority > 4"` + "\n  baton browse DLQ --text timeout --count 0 --json",
-		Args:    oneArgument("queue to browse"),
+		Short: "Show the messages in a queue without consuming them",
+		Long: `Show the messages in a queue in delivery order, including unacknowledged ones.
+Each message begins with a reference such as 4-17, which the --message flag of
+purge, move and retry accepts.`,
+		Example: "  baton queue browse orders\n" +
+			"  baton queue browse orders --selector \"customer = '4711' AND priority > 4\"\n" +
+			"  baton queue browse DLQ --text timeout --count 0 -o json",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
-			show := printMessage
-			if asJSON {
-				enc := json.NewEncoder(cmd.OutOrStdout())
-				show = func(_ io.Writer, m adminapi.Message) error { return enc.Encode(m) }
+			if count < 0 {
+				return cli.UsageError("--count cannot be negative")
 			}
-			return browse(cmd, admin, queueName(args[0]), b, count, show)
+			var list []adminapi.Message // -o json prints one array; the other formats print page by page
+			err := browse(cmd, admin, queueName(args[0]), b, count, func(out io.Writer, m adminapi.Message) error {
+				switch {
+				case cli.WantsLegacyJSON(cmd):
+					return cli.PrintJSONLine(cmd, m)
+				case cli.WantsJSON(cmd):
+					list = append(list, m)
+					return nil
+				}
+				return printMessage(out, m)
+			})
+			if err != nil {
+				return err
+			}
+			return cli.PrintList(cmd, list, func(io.Writer, []adminapi.Message) error { return nil })
 		}),
 	}
 	o.AddFlags(c)
-	c.Flags().IntVar(&count, "count", 100, "messages to show, 0 = all")
-	c.Flags().Var(bodyLimit{bytesize.Flag(&b.Body, adminapi.BrowseBody), &b.Body}, "body", fmt.Sprintf("bytes of each body to show, at most %d; -1 = none", adminapi.BrowseBodyMax))
-	c.Flags().StringVar(&b.Selector, "selector", "", "only messages that a consumer with this selector would get")
-	c.Flags().StringVar(&b.Text, "text", "", "only messages with this text in their id, a header or the body")
-	c.Flags().StringVar(&b.After, "after", "", "begin behind the message of this name")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, one object a line")
+	c.Flags().IntVar(&count, "count", 100, "maximum number of messages; 0 means all")
+	c.Flags().Var(bodyLimit{bytesize.Flag(&b.Body, adminapi.BrowseBody), &b.Body}, "body", fmt.Sprintf("`bytes` of each body to show, at most %d; -1 shows none", adminapi.BrowseBodyMax))
+	c.Flags().StringVar(&b.Selector, "selector", "", "show only messages that match this JMS `selector`")
+	c.Flags().StringVar(&b.Text, "text", "", "show only messages whose ID, headers or body contain this `text`")
+	c.Flags().StringVar(&b.After, "after", "", "start after the message with this `reference`")
 	return c
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,17 +15,21 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-func ClientsCommand() *cobra.Command {
+// ClientCommands returns the verbs of "client".
+func ClientCommands() []*cobra.Command {
+	return []*cobra.Command{clientListCommand(), disconnectCommand()}
+}
+
+func clientListCommand() *cobra.Command {
 	var o cli.OperatorFlags
 	var queue string
-	var asJSON bool
 	c := &cobra.Command{
-		Use:   "clients",
-		Short: "List who is connected, and who holds messages",
-		Long: `Lists the clients of the leader, those first that hold the most messages without acknowledging them, and
-since when they have the oldest. With --queue only those that consume it, and what they hold of it.`,
-		Example: "  baton clients --queue orders\n  baton disconnect 17 --keep-out 1m",
-		Args:    cobra.NoArgs,
+		Use:   "list",
+		Short: "List connected clients",
+		Long: `List the clients that are connected to the leader. Clients with the most
+unacknowledged messages come first.`,
+		Example: "  baton client list\n" +
+			"  baton client list --queue orders --watch",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
 			list, err := admin.Connections(cmd.Context(), queueName(queue))
 			if err != nil {
@@ -33,12 +38,12 @@ since when they have the oldest. With --queue only those that consume it, and wh
 			slices.SortStableFunc(list, func(x, y adminapi.Connection) int {
 				return cmp.Or(cmp.Compare(y.Unacked, x.Unacked), cmp.Compare(y.UnackedMS, x.UnackedMS))
 			})
-			return cli.PrintList(cmd.OutOrStdout(), list, asJSON, printClients)
+			return cli.PrintList(cmd, list, printClients)
 		}),
 	}
+	cli.AddWatchFlag(c)
 	o.AddFlags(c)
-	c.Flags().StringVar(&queue, "queue", "", "only who consumes this queue")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, one object a line")
+	c.Flags().StringVar(&queue, "queue", "", "list only the consumers of this `queue`, and count only its messages")
 	return c
 }
 
@@ -69,51 +74,75 @@ func printClients(out io.Writer, list []adminapi.Connection) error {
 	return w.Flush()
 }
 
-func DisconnectCommand() *cobra.Command {
+func disconnectCommand() *cobra.Command {
 	var o cli.OperatorFlags
 	var keepOut time.Duration
 	c := &cobra.Command{
-		Use:   "disconnect ID",
-		Short: "End a client's connection, and keep the client out for a while",
-		Long: `Ends the connection that baton clients lists under a number. What the client has not acknowledged goes to
-other consumers at once. Most clients connect again by themselves: --keep-out refuses this one for a time, by its client id
-or, if it gave none, by its login, its name and the host it comes from. A change of leader ends that time.`,
-		Args: oneArgument("client to disconnect, by its number in baton clients"),
+		Use:   "disconnect CLIENT",
+		Short: "Close a client's connection",
+		Long: `Close a client's connection. CLIENT is a client ID, or a connection number from
+baton client list. The client's unacknowledged messages are redelivered at once.
+
+Most clients reconnect automatically. --keep-out blocks the client by its client
+ID, or else by its login, name and host. A failover ends the block.`,
+		Example: "  baton client disconnect billing-7\n  baton client disconnect 17 --keep-out 1m",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := strconv.ParseUint(args[0], 10, 64)
-			if err != nil {
-				return cli.UsageError("%q is no client: name it by its number in baton clients", args[0])
-			}
 			if keepOut < 0 || keepOut > adminapi.MaxBlockDuration {
-				return cli.UsageError("--keep-out is %s: from 0s to %s", keepOut, adminapi.MaxBlockDuration)
+				return cli.UsageError("--keep-out is %s: use 0s to %s", keepOut, adminapi.MaxBlockDuration)
 			}
 			admin, err := o.Leader(cmd.Context())
 			if err != nil {
 				return err
 			}
-			return admin.Disconnect(cmd.Context(), id, keepOut)
+			list, err := admin.Connections(cmd.Context(), "")
+			if err != nil {
+				return err
+			}
+			conn, err := findConnection(list, args[0])
+			if err != nil {
+				return err
+			}
+			name := fmt.Sprintf("connection %d from %s", conn.ID, conn.Address)
+			if conn.DisplayName() != "" {
+				name = fmt.Sprintf("client %q (%s)", conn.DisplayName(), name)
+			}
+			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+				return cli.Effectf("This disconnects %s and redelivers %s.", name, cli.Plural(conn.Unacked, "unacknowledged message")).Counting(uint64(conn.Unacked)), nil
+			}); !ok {
+				return err
+			}
+			if err := admin.Disconnect(cmd.Context(), conn.ID, keepOut); err != nil {
+				return err
+			}
+			result := map[string]any{"id": conn.ID, "client_id": conn.ClientID, "address": conn.Address, "disconnected": true}
+			return cli.Printf(cmd, result, "%s disconnected\n", name)
 		},
 	}
+	c.Flags().DurationVar(&keepOut, "keep-out", 0, "block reconnects for this long")
+	cli.Annotate(c, cli.Unattended)
+	cli.AddConfirmFlags(c)
 	o.AddFlags(c)
-	c.Flags().DurationVar(&keepOut, "keep-out", 0, "refuse the client for so long if it comes again")
 	return c
 }
 
-func PauseCommand(paused bool) *cobra.Command {
-	var o cli.OperatorFlags
-	use, short, long := "resume", "Let deliveries from a queue go on", "Ends what baton pause began."
-	if paused {
-		use, short, long = "pause", "Stop deliveries from a queue, until resume",
-			`Consumers get no more messages of the queue; they keep those that they have, and may acknowledge them. Producers go on. It is
-in the log like a message, so that it holds when another node leads.`
+// findConnection returns the one connection that name identifies. It tries the connection number,
+// the client ID and the CLIENT column of the list, in this order.
+func findConnection(list []adminapi.Connection, name string) (adminapi.Connection, error) {
+	number := func(c adminapi.Connection) string { return strconv.FormatUint(c.ID, 10) }
+	for _, key := range []func(adminapi.Connection) string{number, func(c adminapi.Connection) string { return c.ClientID }, adminapi.Connection.DisplayName} {
+		var found adminapi.Connection
+		var numbers []string
+		for _, c := range list {
+			if key(c) == name {
+				found, numbers = c, append(numbers, number(c))
+			}
+		}
+		if len(numbers) > 1 {
+			return found, fmt.Errorf("%q matches the connections %s: name one by its number", name, strings.Join(numbers, ", "))
+		}
+		if len(numbers) == 1 {
+			return found, nil
+		}
 	}
-	c := &cobra.Command{
-		Use: use + " QUEUE", Short: short, Long: long,
-		Args: oneArgument("queue to " + use),
-		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
-			return admin.PauseQueue(cmd.Context(), queueName(args[0]), paused)
-		}),
-	}
-	o.AddFlags(c)
-	return c
+	return adminapi.Connection{}, fmt.Errorf("client %q is not connected (see: baton client list)", name)
 }

@@ -14,15 +14,7 @@ import (
 	"baton/node/client/shovel"
 )
 
-func ForwardCommand() *cobra.Command {
-	from, to := clientFlags{shovel: true}, clientFlags{shovel: true}
-	var uris []string
-	var toQueue string
-	opts := shovel.Options{CheckOnCancel: true}
-	c := &cobra.Command{
-		Use:   "forward QUEUE",
-		Short: "Move messages from a queue to other brokers",
-		Long: `Sends the messages of a queue to every --to over STOMP. A message is acknowledged at the source after all
+const forwardHelp = `Send the messages of a queue to every --to over STOMP. A message is acknowledged at the source after all
 targets have confirmed it, so a failure cannot lose a persistent message between two queues. A Baton target
 stores each message once, also through its own failover. If the source is Baton too, the target also recognizes
 messages that are sent again within its --dedup-window after a source failover or a restart of the command.
@@ -38,10 +30,19 @@ would receive, so the message stays at the source and the command fails. Another
 confirms and discards such a message. No broker stores messages for a non-durable subscriber.
 
 The command ends after --count messages, when no message arrives for --idle, or with ctrl+c. Unless it has
-reached --count, it then reports the messages that are left for the queue and exits with 1 if there are any.`,
-		Example: "  baton forward orders --to stomp://backup:61613\n" +
-			"  baton forward DLQ --to 'failover:(stomp://a:61613,stomp://b:61613)' --to-queue orders --idle 1s",
-		Args: oneArgument("queue to take from"),
+reached --count, it then reports the messages that are left for the queue and exits with 1 if there are any.`
+
+func forwardCommand() *cobra.Command {
+	from, to := clientFlags{shovel: true}, clientFlags{shovel: true}
+	var uris []string
+	var toQueue string
+	opts := shovel.Options{CheckOnCancel: true}
+	c := &cobra.Command{
+		Use:   "forward QUEUE",
+		Short: "Move messages to other brokers over STOMP",
+		Long:  forwardHelp,
+		Example: "  baton queue forward orders --to stomp://backup:61613\n" +
+			"  baton queue forward DLQ --to-queue orders --idle 1s --to 'failover:(stomp://a:61613,stomp://b:61613)'",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			cli.IgnoreSIGPIPE()
 			source := &shovel.STOMPSource{Destination: destination(args[0]), Relay: true, MaxPrefetch: opts.Count, Timeout: from.timeout, Warn: warnOn(cmd)}
@@ -51,6 +52,11 @@ reached --count, it then reports the messages that are left for the queue and ex
 			}
 			overlap := shovel.Feeds(target.Destination, source.Destination)
 			if err := checkTargets(cmd, &from, uris, overlap); err != nil {
+				return err
+			}
+			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+				return cli.Effectf("This removes messages from %s at %s and sends them to %s at %s.", source.Destination, hostsOf(from.uri), target.Destination, hostsOf(uris...)), nil
+			}); !ok {
 				return err
 			}
 			to.timeout, to.TLSFlags = from.timeout, from.TLSFlags
@@ -71,16 +77,19 @@ reached --count, it then reports the messages that are left for the queue and ex
 				return outcome(err)
 			}
 			result, err := runShovel(cmd, source, target, opts, "forwarded", nil)
-			fmt.Fprintf(cmd.ErrOrStderr(), "%d forwarded from %s to %s of %d brokers\n", result.Stored, source.Destination, target.Destination, len(uris))
-			return errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss())
+			summary := map[string]any{"forwarded": result.Stored, "source": source.Destination, "target": target.Destination, "left": leftBehind(result)}
+			return printSummary(cmd, summary, errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss()),
+				fmt.Sprintf("%d forwarded from %s to %s of %d brokers", result.Stored, source.Destination, target.Destination, len(uris)))
 		},
 	}
 	from.add(c)
-	c.Flags().StringArrayVar(&uris, "to", nil, "broker to send to, in the forms of --uri; may be given several times")
-	c.Flags().StringVar(&toQueue, "to-queue", "", "queue to send to; default: the name it has here")
-	c.Flags().StringVar(&to.Login, "to-login", "", "login name at the brokers to send to")
-	c.Flags().StringVar(&to.PasscodeFile, "to-passcode-file", "", "file with the passcode for the brokers to send to")
+	c.Flags().StringArrayVar(&uris, "to", nil, "target broker `address`, in the forms of --uri; can be repeated (required)")
+	c.Flags().StringVar(&toQueue, "to-queue", "", "target `queue` (default: the name of the source)")
+	c.Flags().StringVar(&to.Login, "to-login", "", "`user` name at the target brokers")
+	c.Flags().StringVar(&to.PasscodeFile, "to-passcode-file", "", "`file` containing the password of --to-login")
 	addLimitFlags(c, &opts)
+	cli.Annotate(c, cli.Unattended)
+	cli.AddConfirmFlags(c)
 	return c
 }
 

@@ -2,6 +2,7 @@ package queuecmd
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -20,15 +21,7 @@ import (
 
 var errSameBroker = cli.UsageError("--from and --to are the same broker")
 
-func MigrateCommand() *cobra.Command {
-	var from, to migrateEnd
-	var t cli.TLSFlags
-	var timeout time.Duration
-	opts := shovel.Options{CheckOnCancel: true}
-	c := &cobra.Command{
-		Use:   "migrate [QUEUE...]",
-		Short: "Move the queues of an ActiveMQ broker to a cluster, or back",
-		Long: `Moves the messages in the queues of one broker to the queues of the same names on another, and prints the
+const migrateHelp = `Move the messages in the queues of one broker to the queues of the same names on another, and print the
 number for each queue. QUEUE is a name or a pattern such as orders.>. Without one, all queues are moved.
 The command uses OpenWire, so a message keeps its ID, type, properties, original destination, failure cause
 and redelivered flag.
@@ -38,9 +31,19 @@ failure, and you can run it again after it was stopped or killed. Baton stores a
 its --dedup-window. ActiveMQ does so while it still holds the first.
 
 At the end, the command reports the messages that are left at the source and exits with 1 if there are any.
-Examples are scheduled messages, messages in a paused queue, and messages that another consumer holds.`,
-		Example: "  baton migrate --from tcp://activemq:61616 --to 'failover:(tcp://n1:61616,tcp://n2:61616,tcp://n3:61616)'\n" +
-			"  baton migrate 'orders.>' --from tcp://n1:61616 --to tcp://activemq:61616 --idle 0",
+Examples are scheduled messages, messages in a paused queue, and messages that another consumer holds.`
+
+func migrateCommand() *cobra.Command {
+	var from, to migrateEnd
+	var t cli.TLSFlags
+	var timeout time.Duration
+	opts := shovel.Options{CheckOnCancel: true}
+	c := &cobra.Command{
+		Use:   "migrate [QUEUE...]",
+		Short: "Move queues between ActiveMQ and Baton over OpenWire",
+		Long:  migrateHelp,
+		Example: "  baton queue migrate --from tcp://activemq:61616 --to 'failover:(tcp://n1:61616,tcp://n2:61616,tcp://n3:61616)'\n" +
+			"  baton queue migrate 'orders.>' --from tcp://n1:61616 --to tcp://activemq:61616 --idle 0",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cli.IgnoreSIGPIPE()
 			if opts.Idle < 0 || timeout <= 0 {
@@ -60,6 +63,11 @@ Examples are scheduled messages, messages in a paused queue, and messages that a
 			if err != nil {
 				return err
 			}
+			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+				return cli.Effectf("This moves the messages of the queues that match %q from %s to %s.", strings.Join(queues, ","), hostsOf(from.uri), hostsOf(to.uri)), nil
+			}); !ok {
+				return err
+			}
 			source := &shovel.OpenWireSource{Endpoint: from.Endpoint, Queues: queues}
 			defer source.Close()
 			target := &shovel.OpenWireTarget{Endpoint: to.Endpoint}
@@ -72,20 +80,20 @@ Examples are scheduled messages, messages in a paused queue, and messages that a
 			if err == nil {
 				result, err = runShovel(cmd, source, target, opts, "moved", nil)
 			}
-			if printErr := printMoved(cmd.OutOrStdout(), result); err == nil {
-				err = printErr
-			}
 			if err == nil && len(result.Backlog.Left) == 0 {
 				warnOfEmptyQueues(warnOn(cmd), queues, result)
 			}
-			return shovelOutcome(cmd, result.Backlog, err)
+			return printMigration(cmd, result, shovelOutcome(cmd, result.Backlog, err))
 		},
 	}
-	from.add(c, "from", "broker to take messages from")
-	to.add(c, "to", "broker to put them into")
+	from.add(c, "from", "source")
+	to.add(c, "to", "target")
 	t.AddFlags(c)
-	c.Flags().DurationVar(&opts.Idle, "idle", 5*time.Second, "end when no message came for so long, 0 = wait for ever, while producers move")
-	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to look for a broker that serves")
+	cli.AddOutputFlag(c)
+	cli.Annotate(c, cli.Unattended)
+	cli.AddConfirmFlags(c)
+	c.Flags().DurationVar(&opts.Idle, "idle", 5*time.Second, "stop when no message arrives for this long; 0 means never")
+	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to wait for a broker that accepts connections")
 	return c
 }
 
@@ -96,9 +104,9 @@ type migrateEnd struct {
 }
 
 func (e *migrateEnd) add(c *cobra.Command, name, what string) {
-	c.Flags().StringVar(&e.uri, name, "", what+": tcp://host:port, ssl://host:port or failover:(tcp://host:port,...)")
-	c.Flags().StringVar(&e.login, name+"-login", "", "who you are there")
-	c.Flags().StringVar(&e.passcodeFile, name+"-passcode-file", "", "file with the passcode")
+	c.Flags().StringVar(&e.uri, name, "", what+" broker `address`: tcp://host:port, ssl://host:port or failover:(tcp://host:port,...) (required)")
+	c.Flags().StringVar(&e.login, name+"-login", "", "`user` name at the "+what+" broker")
+	c.Flags().StringVar(&e.passcodeFile, name+"-passcode-file", "", "`file` containing the password of --"+name+"-login")
 }
 
 // parse fills in the addresses, the credentials and the TLS configuration from the flags.
@@ -162,6 +170,16 @@ func warnOfEmptyQueues(warn func(string), queues []string, result shovel.Result)
 			warn(fmt.Sprintf("queue %s is empty or does not exist at the source", queue))
 		}
 	}
+}
+
+// printMigration prints the result as text or JSON, and returns err.
+func printMigration(cmd *cobra.Command, result shovel.Result, err error) error {
+	if !cli.WantsJSON(cmd) {
+		return errors.Join(err, printMoved(cmd.OutOrStdout(), result))
+	}
+	queues := map[string]int{}
+	maps.Copy(queues, result.ByQueue)
+	return printSummary(cmd, map[string]any{"moved": result.Stored, "queues": queues, "left": leftBehind(result)}, err, "")
 }
 
 // printMoved prints the number of moved messages for each queue, and the total.

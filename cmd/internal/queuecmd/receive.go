@@ -27,23 +27,25 @@ type received struct {
 	BodyBase64  string            `json:"body_base64,omitempty"`
 }
 
+// ReceiveCommand returns the command "receive".
 func ReceiveCommand() *cobra.Command {
 	f := clientFlags{shovel: true}
 	var opts shovel.Options
-	var asJSON bool
 	c := &cobra.Command{
 		Use:   "receive QUEUE",
-		Short: "Receive messages from a queue and acknowledge them",
-		Long: `Prints the body of each message on a line of its own, or with --json one object per line. A message is
-acknowledged after it is written. If the output fails, the remaining messages stay in the queue. A message
-that Baton redelivers after a failover is not printed again.
+		Short: "Receive and acknowledge messages",
+		Long: `Print the body of each message on its own line, or one JSON object per line with
+-o json. A message is acknowledged after it is written. If the output fails, the
+remaining messages stay in the queue. A message that Baton redelivers after a
+failover is not printed again.
 
 ` + topicSourceHelp + `
 
-The command ends after --count messages, when no message arrives for --idle, or with ctrl+c. If it ends
-because of --idle and the queue still holds messages, it reports them and exits with 1.`,
-		Example: "  baton receive orders --count 10\n  baton receive orders --json --idle 1s | jq .body",
-		Args:    oneArgument("queue to receive from"),
+The command ends after --count messages, when no message arrives for --idle, or
+with ctrl+c. If it ends because of --idle and the queue still holds messages, it
+reports them and exits with 1.`,
+		Example: "  baton receive orders --count 10\n" +
+			"  baton receive orders --idle 1s -o json | jq .body",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cli.IgnoreSIGPIPE() // so that printed messages are acknowledged when the pipe closes
 			if err := checkLimits(opts); err != nil {
@@ -57,7 +59,7 @@ because of --idle and the queue still holds messages, it reports them and exits 
 			source := &shovel.STOMPSource{Client: broker, Destination: destination(args[0]), MaxPrefetch: opts.Count, Timeout: f.timeout, Warn: warnOn(cmd)}
 			defer source.Close()
 			target := shovel.WriterTarget[*client.Message]{Out: cmd.OutOrStdout(), Format: formatBody}
-			if asJSON {
+			if cli.BeginJSONStream(cmd) {
 				target.Format = formatJSON
 			}
 			result, err := runShovel(cmd, source, target, opts, "received", target.Out)
@@ -67,7 +69,6 @@ because of --idle and the queue still holds messages, it reports them and exits 
 	}
 	f.add(c)
 	addLimitFlags(c, &opts)
-	c.Flags().BoolVar(&asJSON, "json", false, "print an object a line")
 	return c
 }
 

@@ -17,18 +17,26 @@ import (
 // scheduleBody is how much of each body is asked for, in bytes.
 const scheduleBody = 60
 
-func SchedulesCommand() *cobra.Command {
+// ScheduleCommands returns the verbs of "schedule".
+func ScheduleCommands() []*cobra.Command {
+	return []*cobra.Command{scheduleListCommand(), scheduleDeleteCommand()}
+}
+
+func scheduleListCommand() *cobra.Command {
 	var o cli.OperatorFlags
 	l := adminapi.ListSchedules{Body: scheduleBody}
 	var count int
-	var asJSON bool
 	c := &cobra.Command{
-		Use:   "schedules",
-		Short: "List the messages that are sent later, once or again and again",
-		Long: `Lists what producers have scheduled, the next one first: its id, where it goes, when next, how often
-after that, and the beginning of its body. What was sent has the id in its header scheduledJobId.`,
-		Args: cobra.NoArgs,
+		Use:   "list",
+		Short: "List scheduled and recurring messages",
+		Long: `List scheduled and recurring messages, ordered by their next delivery. A message
+that a schedule has sent carries the schedule's ID in the header scheduledJobId.`,
+		Example: "  baton schedule list\n" +
+			"  baton schedule list --queue orders --count 0",
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if count < 0 {
+				return cli.UsageError("--count cannot be negative")
+			}
 			l.Queue = queueName(l.Queue)
 			admin, err := o.Leader(cmd.Context())
 			if err != nil {
@@ -38,7 +46,7 @@ after that, and the beginning of its body. What was sent has the id in its heade
 			if err != nil {
 				return err
 			}
-			if err := cli.PrintList(cmd.OutOrStdout(), list, asJSON, printSchedules); err != nil {
+			if err := cli.PrintList(cmd, list, printSchedules); err != nil {
 				return err
 			}
 			if more {
@@ -47,10 +55,10 @@ after that, and the beginning of its body. What was sent has the id in its heade
 			return nil
 		},
 	}
+	cli.AddWatchFlag(c)
 	o.AddFlags(c)
-	c.Flags().StringVar(&l.Queue, "queue", "", "only what goes to this queue")
-	c.Flags().IntVar(&count, "count", 100, "schedules to show, 0 = all")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, one object a line")
+	c.Flags().StringVar(&l.Queue, "queue", "", "list only the schedules for this `queue`")
+	c.Flags().IntVar(&count, "count", 100, "maximum number of schedules; 0 means all")
 	return c
 }
 
@@ -90,16 +98,16 @@ func printSchedules(out io.Writer, list []adminapi.Schedule) error {
 	return w.Flush()
 }
 
-func UnscheduleCommand() *cobra.Command {
-	var o cli.OperatorFlags
+func scheduleDeleteCommand() *cobra.Command {
+	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	var p adminapi.ScheduleFilter
-	var yes bool
 	c := &cobra.Command{
-		Use:   "unschedule [ID]",
-		Short: "Remove messages that are scheduled, one or all",
-		Long: `Removes what schedules lists: the one of an id, those that go to a queue and nowhere else, or all.
-When it returns none of them is sent any more, whichever node leads.`,
-		Example: "  baton unschedule ID-n1-4-17\n  baton unschedule --queue orders",
+		Use:   "delete [ID]",
+		Short: "Delete scheduled messages",
+		Long: `Permanently delete one schedule by its ID, all schedules of a queue, or all
+schedules. After the command returns, no deleted schedule fires again.`,
+		Example: "  baton schedule delete ID-n1-4-17\n" +
+			"  baton schedule delete --queue orders --dry-run",
 		Args: func(_ *cobra.Command, args []string) error {
 			p.Queue = queueName(p.Queue)
 			if len(args) > 0 {
@@ -111,18 +119,18 @@ When it returns none of them is sent any more, whichever node leads.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			what := "Everything that is scheduled"
-			switch {
-			case p.ID != "":
-				what = fmt.Sprintf("What %s has scheduled", p.ID)
-			case p.Queue != "":
-				what = fmt.Sprintf("Everything that is scheduled for %q", p.Queue)
-			}
-			if err := cli.Confirm(cmd, yes, what+" will be gone."); err != nil {
-				return err
-			}
 			admin, err := o.Leader(cmd.Context())
 			if err != nil {
+				return err
+			}
+			notFound := fmt.Errorf("nothing is scheduled by %s: it was sent or deleted, or never existed", p.ID)
+			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+				n, err := countSchedules(cmd.Context(), admin, p)
+				if err == nil && n == 0 && p.ID != "" {
+					err = notFound
+				}
+				return cli.Effectf("This permanently deletes %s.", cli.Plural(n, "scheduled message")).Counting(n), err
+			}); !ok {
 				return err
 			}
 			n, err := admin.RemoveSchedules(cmd.Context(), p)
@@ -130,17 +138,27 @@ When it returns none of them is sent any more, whichever node leads.`,
 				return err
 			}
 			if n == 0 && p.ID != "" {
-				return fmt.Errorf("nothing is scheduled by %s: it was sent, or removed, or never there", p.ID)
+				return notFound
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%d removed\n", n)
-			return nil
+			return cli.Printf(cmd, adminapi.Removed{Removed: n}, "%d removed\n", n)
 		},
 	}
+	c.Flags().StringVar(&p.Queue, "queue", "", "delete the schedules whose only destination is this `queue`")
+	c.Flags().BoolVar(&p.All, "all", false, "delete all schedules")
+	cli.AddConfirmFlags(c)
 	o.AddFlags(c)
-	c.Flags().StringVar(&p.Queue, "queue", "", "what goes to this queue and nowhere else")
-	c.Flags().BoolVar(&p.All, "all", false, "everything that is scheduled")
-	c.Flags().BoolVar(&yes, "yes", false, "yes, remove it")
 	return c
+}
+
+// countSchedules returns the number of schedules that deleting p would remove now.
+func countSchedules(ctx context.Context, admin *adminapi.Client, p adminapi.ScheduleFilter) (n uint64, err error) {
+	list, _, err := schedules(ctx, admin, adminapi.ListSchedules{Queue: p.Queue}, 0)
+	for _, s := range list {
+		if (p.ID == "" || s.ID == p.ID) && (p.Queue == "" || s.Destination == "/queue/"+p.Queue) {
+			n++
+		}
+	}
+	return n, err
 }
 
 // scheduledQueue is a queue and what will be sent to it.

@@ -3,6 +3,7 @@ package queuecmd
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,9 +40,10 @@ type clientFlags struct {
 
 func (f *clientFlags) add(c *cobra.Command) {
 	cli.AddClusterFlags(c, &f.Target)
-	c.Flags().StringVar(&f.uri, "uri", "", "instead of --zk, any broker: failover:(stomp://host:port,...), stomp://host:port, or host:port,...; stomp+ssl:// for TLS")
+	c.Flags().StringVar(&f.uri, "uri", "", "broker `address` to use instead of --zk: stomp://host:port, stomp+ssl://host:port, host:port,... or failover:(stomp://host:port,...)")
 	f.LoginFlags.AddFlags(c)
-	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to look for a node that serves")
+	cli.AddOutputFlag(c)
+	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for a broker that accepts connections")
 }
 
 // dial starts a client. It says so if nobody serves yet: the first message may
@@ -65,6 +67,14 @@ func (f *clientFlags) dial(cmd *cobra.Command) (*client.Client, error) {
 // find fills in the address of a cluster that is named by its ZooKeeper.
 func (f *clientFlags) find(cmd *cobra.Command) error {
 	ctx, flags := cmd.Context(), cmd.Flags()
+	if f.timeout < 0 {
+		return cli.UsageError("--timeout cannot be negative")
+	}
+	if f.timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, f.timeout)
+		defer cancel()
+	}
 	for _, name := range []string{"zk", "zk-path"} {
 		switch {
 		case !cli.OnCommandLine(flags, name) || f.found:
@@ -80,7 +90,7 @@ func (f *clientFlags) find(cmd *cobra.Command) error {
 	if f.uri != "" {
 		return nil
 	}
-	if err := f.Locate(ctx); err != nil {
+	if err := f.Locate(cmd); err != nil {
 		return err
 	}
 	secure := f.CA != ""
@@ -170,6 +180,19 @@ func outcome(err error) error {
 	return err
 }
 
+const sendHelp = `Send --body, or each line of standard input, and wait until a quorum has
+confirmed each message. QUEUE is a name or a destination such as /topic/news.
+If a confirmation is lost in a failover, the message is sent again with the same
+deduplication ID, so the queue stores it once.
+
+--window sends several messages before it waits, which is much faster and keeps
+their order. If the broker rejects a message, later ones may have been stored.
+The error gives their number.
+
+If you set --timeout, it also limits the wait for each confirmation. Otherwise
+the command waits as long as the leader lacks a quorum or the queue is full.`
+
+// SendCommand returns the command "send".
 func SendCommand() *cobra.Command {
 	f := clientFlags{resend: true}
 	var body, contentType string
@@ -178,19 +201,19 @@ func SendCommand() *cobra.Command {
 	var transient bool
 	c := &cobra.Command{
 		Use:   "send QUEUE",
-		Short: "Send messages to a queue and wait for the receipts",
-		Long: `Sends --body, --count times, or every line of standard input as a message. A message counts as sent
-when the broker has said that a quorum has it. A message whose receipt was lost, as in a failover, is sent
-again under the same baton-dedup-id, so that the queue stores it once. QUEUE is a name or a destination such
-as /queue/orders.
-
-With --window N up to N messages await their receipts, which is many times faster. They are stored in their
-order, in a failover too. If the broker refuses one, some behind it may have been stored: the error says how many.`,
-		Example: "  baton send orders --body hello\n  seq 1 1000 | baton send orders",
-		Args:    oneArgument("queue to send to"),
+		Short: "Send messages to a queue or topic",
+		Long:  sendHelp,
+		Example: "  baton send orders --body hello\n" +
+			"  seq 1 1000 | baton send orders --window 100",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if window < 1 || window > windowMax {
 				return cli.UsageError("--window %d: want 1 to %d", window, windowMax)
+			}
+			if count < 0 {
+				return cli.UsageError("--count cannot be negative")
+			}
+			if cli.OnCommandLine(cmd.Flags(), "count") && !cmd.Flags().Changed("body") {
+				warnOn(cmd)("--count has no effect without --body")
 			}
 			if transient {
 				if headers == nil {
@@ -204,6 +227,9 @@ order, in a failover too. If the broker refuses one, some behind it may have bee
 			}
 			defer c.Close()
 			s := sender{stream: c.NewStream(window), to: destination(args[0]), contentType: contentType, headers: headers}
+			if cmd.Flags().Changed("timeout") {
+				s.timeout = f.timeout
+			}
 			if cmd.Flags().Changed("body") {
 				err = s.repeat(cmd.Context(), body, count)
 			} else {
@@ -212,53 +238,92 @@ order, in a failover too. If the broker refuses one, some behind it may have bee
 				}
 				err = s.lines(cmd.Context(), cmd.InOrStdin())
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "%d sent to %s\n", s.stream.Sent(), s.to)
-			return outcome(err)
+			if errors.Is(err, errUnconfirmed) {
+				err = cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w; %s", err, f.explainStall(cmd.Context())))
+			}
+			result := map[string]any{"sent": s.stream.Sent(), "destination": s.to}
+			return printSummary(cmd, result, outcome(err), fmt.Sprintf("%d sent to %s", s.stream.Sent(), s.to))
 		},
 	}
 	f.add(c)
-	c.Flags().StringVar(&body, "body", "", "body of the message; without it standard input is read")
-	c.Flags().IntVar(&count, "count", 1, "how often to send --body")
-	c.Flags().StringVar(&contentType, "content-type", "text/plain", "content type of the messages")
-	c.Flags().StringToStringVar(&headers, "header", nil, "header of the messages, name=value, may be given several times")
-	c.Flags().IntVar(&window, "window", 1, "how many messages may await their receipts")
-	c.Flags().BoolVar(&transient, "transient", false, "send persistent:false")
+	c.Flags().StringVar(&body, "body", "", "message `text`; without it, each line of standard input is a message")
+	c.Flags().IntVar(&count, "count", 1, "number of copies of --body")
+	c.Flags().StringVar(&contentType, "content-type", "text/plain", "content `type` of the messages")
+	c.Flags().StringToStringVar(&headers, "header", nil, "message header as `name=value`; can be repeated")
+	c.Flags().IntVar(&window, "window", 1, "maximum number of unconfirmed messages")
+	c.Flags().BoolVar(&transient, "transient", false, "send non-persistent messages")
 	return c
-}
-
-func oneArgument(what string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) != 1 {
-			return cli.UsageError("name the %s, as in: %s orders", what, cmd.CommandPath())
-		}
-		return nil
-	}
 }
 
 type sender struct {
 	stream          *client.Stream
 	to, contentType string
 	headers         map[string]string
+	timeout         time.Duration // limits each wait for confirmations; 0 means no limit
+}
+
+var errUnconfirmed = errors.New("no confirmation within --timeout")
+
+// withinTimeout calls f with a context that s.timeout limits.
+func (s *sender) withinTimeout(ctx context.Context, f func(context.Context) error) error {
+	if s.timeout == 0 {
+		return f(ctx)
+	}
+	// The client's search for a broker has the same limit and a more specific error, so it goes first.
+	ctx, cancel := context.WithTimeout(ctx, s.timeout+250*time.Millisecond)
+	defer cancel()
+	err := f(ctx)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) && !errors.Is(err, client.ErrNoServer) {
+		return fmt.Errorf("%w: %w", errUnconfirmed, err)
+	}
+	return err
+}
+
+func (s *sender) send(ctx context.Context, body []byte) error {
+	return s.withinTimeout(ctx, func(ctx context.Context) error { return s.stream.Send(ctx, s.to, s.contentType, body, s.headers) })
+}
+
+// explainStall returns the likely reason why a send was not confirmed.
+func (f *clientFlags) explainStall(ctx context.Context) string {
+	outage := ""
+	if f.found {
+		outage = (&cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}).DescribeOutage(ctx)
+	}
+	return cmp.Or(outage, "the broker may be unreachable or lack a quorum, or the queue may be full")
+}
+
+// printSummary ends a transfer of messages, and returns err. It writes line to standard error, or
+// result as JSON to standard output. The JSON includes err, because some messages may have been
+// transferred.
+func printSummary(cmd *cobra.Command, result map[string]any, err error, line string) error {
+	if !cli.WantsJSON(cmd) {
+		fmt.Fprintln(cmd.ErrOrStderr(), line)
+		return err
+	}
+	if err != nil {
+		result["error"] = err.Error()
+	}
+	return errors.Join(err, cli.Print(cmd, result, nil))
 }
 
 func (s *sender) repeat(ctx context.Context, body string, count int) error {
 	for range count {
-		if err := s.stream.Send(ctx, s.to, s.contentType, []byte(body), s.headers); err != nil {
+		if err := s.send(ctx, []byte(body)); err != nil {
 			return err
 		}
 	}
-	return s.stream.Flush(ctx)
+	return s.withinTimeout(ctx, s.stream.Flush)
 }
 
 func (s *sender) lines(ctx context.Context, in io.Reader) error {
 	sc := bufio.NewScanner(in)
 	sc.Buffer(make([]byte, 0, 64<<10), lineMax)
 	for sc.Scan() {
-		if err := s.stream.Send(ctx, s.to, s.contentType, bytes.Clone(sc.Bytes()), s.headers); err != nil {
+		if err := s.send(ctx, bytes.Clone(sc.Bytes())); err != nil {
 			return err
 		}
 	}
-	if err := s.stream.Flush(ctx); err != nil {
+	if err := s.withinTimeout(ctx, s.stream.Flush); err != nil {
 		return err
 	}
 	if err := sc.Err(); err != nil {

@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+	"baton/node/client"
 	"baton/node/client/shovel"
 )
 
@@ -21,8 +23,8 @@ an older Baton can drop messages without notice.`
 
 // addLimitFlags adds the flags that end receive and forward.
 func addLimitFlags(c *cobra.Command, opts *shovel.Options) {
-	c.Flags().IntVar(&opts.Count, "count", 0, "end after so many messages, 0 = no limit")
-	c.Flags().DurationVar(&opts.Idle, "idle", 0, "end when no message came for so long, 0 = wait for ever")
+	c.Flags().IntVar(&opts.Count, "count", 0, "stop after this many messages; 0 means no limit")
+	c.Flags().DurationVar(&opts.Idle, "idle", 0, "stop when no message arrives for this long; 0 means never")
 }
 
 // checkLimits validates the flags that end a shovel.
@@ -88,4 +90,19 @@ func shovelOutcome(cmd *cobra.Command, backlog shovel.Backlog, err error) error 
 		}
 	}
 	return fmt.Errorf("messages %s left at the source:%s", verb, list.String())
+}
+
+// hostsOf lists the addresses in valid broker URIs, without their credentials.
+func hostsOf(uris ...string) string {
+	var addresses []string
+	for _, uri := range uris {
+		cfg, _ := client.ParseURI(uri)
+		addresses = append(addresses, cfg.Addresses...)
+	}
+	return strings.Join(addresses, ",")
+}
+
+// leftBehind returns the messages that remain at the source, as a list that is never nil.
+func leftBehind(result shovel.Result) []adminapi.Backlog {
+	return append([]adminapi.Backlog{}, result.Backlog.Left...)
 }

@@ -1,6 +1,7 @@
 package queuecmd
 
 import (
+	"context"
 	"fmt"
 	"io"
 
@@ -10,23 +11,27 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-func SubscriptionsCommand() *cobra.Command {
+// SubscriptionCommands returns the verbs of "subscription".
+func SubscriptionCommands() []*cobra.Command {
+	return []*cobra.Command{subscriptionListCommand(), subscriptionDeleteCommand()}
+}
+
+func subscriptionListCommand() *cobra.Command {
 	var o cli.OperatorFlags
-	var asJSON bool
 	c := &cobra.Command{
-		Use:   "subscriptions",
-		Short: "List the durable subscriptions: topic, what waits in them, whether their client is there",
-		Args:  cobra.NoArgs,
+		Use:     "list",
+		Short:   "List durable subscriptions with their topic, depth and consumers",
+		Example: "  baton subscription list",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
 			list, err := admin.Subscriptions(cmd.Context())
 			if err != nil {
 				return err
 			}
-			return cli.PrintList(cmd.OutOrStdout(), list, asJSON, printSubscriptions)
+			return cli.PrintList(cmd, list, printSubscriptions)
 		}),
 	}
+	cli.AddWatchFlag(c)
 	o.AddFlags(c)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, one object a line")
 	return c
 }
 
@@ -48,33 +53,46 @@ func printSubscriptions(out io.Writer, list []adminapi.Subscription) error {
 	return w.Flush()
 }
 
-func UnsubscribeCommand() *cobra.Command {
+func subscriptionDeleteCommand() *cobra.Command {
 	var o cli.OperatorFlags
-	var yes bool
 	c := &cobra.Command{
-		Use:   "unsubscribe CLIENT NAME",
-		Short: "Remove a durable subscription whose client will not come back",
-		Long: `Removes a durable subscription, as subscriptions lists it, with the messages that wait in it. It is
-refused while a client consumes from it: that one has to leave first, or to UNSUBSCRIBE with the name itself.
-With - for CLIENT a virtual topic stops filling the queues of that name, which keep what they have.`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 2 {
-				return cli.UsageError("name the client id and the subscription, as in: baton unsubscribe billing invoices")
-			}
-			return nil
-		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cli.Confirm(cmd, yes, fmt.Sprintf("The subscription %q of client %q, and the messages in it, will be gone.", args[1], args[0])); err != nil {
+		Use:   "delete CLIENT NAME",
+		Short: "Delete a durable subscription and its messages",
+		Long: `Permanently delete a durable subscription and its messages. CLIENT is the client
+ID. A subscription cannot be deleted while it has a consumer.
+
+If CLIENT is -, a virtual topic stops copying messages to the consumer queues
+called NAME. These queues keep their messages.`,
+		Example: "  baton subscription delete billing invoices",
+		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+			client, name := args[0], args[1]
+			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) { return describeUnsubscribe(cmd.Context(), admin, client, name) }); !ok {
 				return err
 			}
-			admin, err := o.Leader(cmd.Context())
-			if err != nil {
+			if err := admin.Unsubscribe(cmd.Context(), client, name); err != nil {
 				return err
 			}
-			return admin.Unsubscribe(cmd.Context(), args[0], args[1])
-		},
+			return cli.Printf(cmd, map[string]any{"client_id": client, "name": name, "deleted": true}, "subscription %q of client %q deleted\n", name, client)
+		}),
 	}
+	cli.AddConfirmFlags(c)
 	o.AddFlags(c)
-	c.Flags().BoolVar(&yes, "yes", false, "yes, remove it")
 	return c
+}
+
+func describeUnsubscribe(ctx context.Context, admin *adminapi.Client, client, name string) (cli.Effect, error) {
+	list, err := admin.Subscriptions(ctx)
+	if err != nil {
+		return cli.Effect{}, err
+	}
+	for _, s := range list {
+		switch {
+		case s.Name != name:
+		case s.ClientID == client:
+			return cli.Effectf("This permanently deletes the subscription %q of client %q with %s.", name, client, cli.Plural(s.Depth, "message")).Counting(s.Depth), nil
+		case s.ClientID == "" && client == "-":
+			return cli.Effectf("This stops virtual topics from copying messages to the queues %q.", name), nil
+		}
+	}
+	return cli.Effect{}, fmt.Errorf("client %q has no subscription %q (see: baton subscription list)", client, name)
 }

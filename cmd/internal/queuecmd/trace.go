@@ -1,9 +1,6 @@
 package queuecmd
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,25 +10,25 @@ import (
 	"baton/node/admin/adminapi"
 )
 
+// TraceCommand returns the command "trace".
 func TraceCommand() *cobra.Command {
-	var o cli.OperatorFlags
-	var wait time.Duration
+	o := cli.OperatorFlags{Timeout: 10 * time.Second}
 	c := &cobra.Command{
 		Use:   "trace",
-		Short: "Send one message and follow it: logs, disks, commit, delivery, acknowledgement",
-		Long: `Sends a message through a queue of its own, /queue/baton.trace.NUMBER, and shows when it went through the logs and
-disks of the nodes. With logins, --login needs to send to and receive from /queue/baton.trace.>, and the role view.`,
-		Args: cobra.NoArgs,
+		Short: "Send a test message and time each replication step",
+		Long: `Send one message through the queue baton.trace.NUMBER, and show when it was
+written, synced, committed, delivered and acknowledged.
+
+With authentication, the user needs the role view and permission to send to and
+receive from /queue/baton.trace.>.`,
+		Example: "  baton trace",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := o.Authenticate(); err != nil {
-				return err
-			}
-			d, err := cli.Discover(cmd.Context(), o.Target)
+			d, err := o.Discover(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if _, ok := d.Leader(); !ok {
-				return cli.Exit(cli.ExitUnreachable, errors.New("no node leads: see baton status"))
+			if _, err := o.LeaderOf(d); err != nil {
+				return err
 			}
 			clients, err := o.NodeTLS()
 			if err != nil {
@@ -48,17 +45,13 @@ disks of the nodes. With logins, --login needs to send to and receive from /queu
 					cfg.Stomp = append(cfg.Stomp, n.Status.Addresses.Stomp)
 				}
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), wait)
-			defer cancel()
-			t, err := trace.Run(ctx, cfg)
+			t, err := trace.Run(cmd.Context(), cfg)
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprint(cmd.OutOrStdout(), t.Text())
-			return err
+			return cli.Printf(cmd, t, "%s", t.Text())
 		},
 	}
 	o.AddFlags(c)
-	c.Flags().DurationVar(&wait, "timeout", 10*time.Second, "how long the message may take")
 	return c
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,32 +14,45 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-func TransactionsCommand() *cobra.Command {
+// TransactionCommands returns the verbs of "transaction".
+func TransactionCommands() []*cobra.Command {
+	return []*cobra.Command{transactionListCommand(),
+		withDecision(true, &cobra.Command{
+			Use:   "commit ID",
+			Short: "Commit a prepared XA transaction",
+			Long: `Commit a prepared XA transaction without its coordinator. Its messages become
+visible, and the messages that it has acknowledged are deleted.`,
+			Example: "  baton transaction commit 131077:3137:3031",
+		}),
+		withDecision(false, &cobra.Command{
+			Use:   "rollback ID",
+			Short: "Roll back a prepared XA transaction",
+			Long: `Roll back a prepared XA transaction without its coordinator. Its messages are
+discarded, and the messages that it has acknowledged are redelivered.`,
+			Example: "  baton transaction rollback 131077:3137:3031",
+		})}
+}
+
+func transactionListCommand() *cobra.Command {
 	var o cli.OperatorFlags
-	var asJSON bool
 	c := &cobra.Command{
-		Use:   "transactions",
-		Short: "List the transactions that are prepared and not decided, or decide one",
-		Long: `Lists what coordinators of distributed transactions (XA) have prepared, the oldest first. Each stays until it is
-committed or rolled back: nobody sees the messages that it sends, and nobody gets those that it has acknowledged. If its
-coordinator is lost, look there what became of the other half, and decide likewise.`,
-		Example: "  baton transactions\n  baton transactions rollback 131077:3137:3031",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			admin, err := o.Leader(cmd.Context())
-			if err != nil {
-				return err
-			}
+		Use:   "list",
+		Short: "List prepared XA transactions",
+		Long: `List the prepared (in-doubt) XA transactions, oldest first. Until a transaction
+is committed or rolled back, its messages are invisible, and the messages that it
+has acknowledged are not redelivered. If its coordinator is lost, check the
+outcome in the other resources, and resolve it the same way here.`,
+		Example: "  baton transaction list",
+		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
 			list, err := admin.Transactions(cmd.Context())
 			if err != nil {
 				return err
 			}
-			return cli.PrintList(cmd.OutOrStdout(), list, asJSON, printTransactions)
-		},
+			return cli.PrintList(cmd, list, printTransactions)
+		}),
 	}
+	cli.AddWatchFlag(c)
 	o.AddFlags(c)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, one object a line")
-	c.AddCommand(decideCommand(true), decideCommand(false))
 	return c
 }
 
@@ -51,35 +66,32 @@ func printTransactions(out io.Writer, list []adminapi.Transaction) error {
 	return w.Flush()
 }
 
-func decideCommand(commit bool) *cobra.Command {
+// withDecision completes a command that commits or rolls back a prepared transaction.
+func withDecision(commit bool, c *cobra.Command) *cobra.Command {
 	var o cli.OperatorFlags
-	var yes bool
-	c := &cobra.Command{
-		Use: "commit ID", Short: "Commit a prepared transaction",
-		Long: "Commits a prepared transaction: its messages are sent, and those that it has acknowledged are gone.",
-	}
-	done := "committed"
+	verb, done := "commits", "committed"
 	if !commit {
-		c.Use, c.Short = "rollback ID", "Roll a prepared transaction back"
-		c.Long = "Rolls a prepared transaction back: nothing of it is sent, and what it has acknowledged is delivered again."
-		done = "rolled back"
+		verb, done = "rolls back", "rolled back"
 	}
-	c.Args = cobra.ExactArgs(1)
-	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := cli.Confirm(cmd, yes, fmt.Sprintf("The transaction %s will be %s, whatever its coordinator wants.", args[0], done)); err != nil {
+	c.RunE = o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+		id := args[0]
+		if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+			list, err := admin.Transactions(cmd.Context())
+			i := slices.IndexFunc(list, func(t adminapi.Transaction) bool { return strings.EqualFold(t.ID, id) })
+			if i < 0 {
+				return cli.Effect{}, cmp.Or(err, fmt.Errorf("transaction %q is not prepared (see: baton transaction list)", id))
+			}
+			return cli.Effectf("This %s the transaction %s with %s and %s, regardless of its coordinator.", verb, id,
+				cli.Plural(list[i].Sends, "send"), cli.Plural(list[i].Acks, "acknowledgement")), nil
+		}); !ok {
 			return err
 		}
-		admin, err := o.Leader(cmd.Context())
-		if err != nil {
+		if err := admin.ResolveTransaction(cmd.Context(), id, commit); err != nil {
 			return err
 		}
-		if err := admin.ResolveTransaction(cmd.Context(), args[0], commit); err != nil {
-			return err
-		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%s is %s\n", args[0], done)
-		return nil
-	}
+		return cli.Printf(cmd, map[string]any{"id": id, "committed": commit}, "%s is %s\n", id, done)
+	})
+	cli.AddConfirmFlags(c)
 	o.AddFlags(c)
-	c.Flags().BoolVar(&yes, "yes", false, "yes, decide it")
 	return c
 }

@@ -14,8 +14,8 @@ import (
 type logFlags struct{ level, format string }
 
 func (l *logFlags) add(c *cobra.Command) {
-	c.Flags().StringVar(&l.level, "log-level", "info", "debug, info, warn or error")
-	c.Flags().StringVar(&l.format, "log-format", "text", "text or json")
+	c.Flags().StringVar(&l.level, "log-level", "info", "`level`: debug, info, warn or error")
+	c.Flags().StringVar(&l.format, "log-format", "text", "`format`: text or json")
 }
 
 // logger returns a log that never makes its callers wait for w, and what

@@ -7,7 +7,7 @@ import (
 )
 
 func TestWatchdogIsOffByDefault(t *testing.T) {
-	enabled, err := NodeCommand().Flags().GetBool("watchdog")
+	enabled, err := RunCommand().Flags().GetBool("watchdog")
 	require.NoError(t, err)
 	require.False(t, enabled)
 }

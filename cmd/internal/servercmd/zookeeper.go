@@ -17,21 +17,25 @@ import (
 	"baton/zkclient/devserver"
 )
 
-func ZkCommand() *cobra.Command {
+// ZooKeeperCommand returns the command "dev zookeeper".
+func ZooKeeperCommand() *cobra.Command {
 	var listen, dir string
 	var parentFD, servers int
 	var tick time.Duration
 	var log logFlags
 	c := &cobra.Command{
-		Use:   "zk",
-		Short: "Run the embedded ZooKeeper-protocol server, for development",
-		Long: `Runs one server that speaks the ZooKeeper protocol. It is for development and demos: a single
-server is a single point of failure for elections. In production run three real ZooKeepers.
+		Use:   "zookeeper",
+		Short: "Run a ZooKeeper server for development",
+		Long: `Run the embedded ZooKeeper-compatible server. It is a single point of failure for
+elections, so use it only for development and demos. In production, run three
+ZooKeeper servers.
 
-With --ensemble 3 it runs three real ones on this machine instead, if Debian's packages are installed:
-server k listens 10(k-1) ports above --listen. That, too, is for development. They have what the embedded
-one leaves out, as containers, times to live, persistent watches and quotas.`,
-		Args: cobra.NoArgs,
+--ensemble runs real ZooKeeper servers on this machine instead, from Debian's
+packages. Server k listens 10(k-1) ports above --listen. Real servers support
+features that the embedded one lacks, such as container nodes, TTLs, persistent
+watches and quotas.`,
+		Example: "  baton dev zookeeper\n" +
+			"  baton dev zookeeper --ensemble 3 --data-dir zk-data",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cli.IgnoreSIGPIPE()
 			logger, lines, err := log.logger(cmd.ErrOrStderr())
@@ -65,10 +69,10 @@ one leaves out, as containers, times to live, persistent watches and quotas.`,
 			return s.Close()
 		},
 	}
-	c.Flags().StringVar(&listen, "listen", "127.0.0.1:2181", "address to serve clients on")
-	c.Flags().StringVar(&dir, "data-dir", "", "where tree and sessions are kept; empty = in memory only")
-	c.Flags().DurationVar(&tick, "tick-time", 2*time.Second, "ZooKeeper's tickTime: sessions last from 2 to 20 of them, whatever a client asks for")
-	c.Flags().IntVar(&servers, "ensemble", 0, "run so many real ZooKeeper servers (1, 3, 5 or 7) in place of the embedded one")
+	c.Flags().StringVar(&listen, "listen", "127.0.0.1:2181", "`address` for clients")
+	c.Flags().StringVar(&dir, "data-dir", "", "`directory` for the tree and the sessions (default: memory only)")
+	c.Flags().DurationVar(&tick, "tick-time", 2*time.Second, "ZooKeeper's tickTime; session timeouts are limited to 2 to 20 ticks")
+	c.Flags().IntVar(&servers, "ensemble", 0, "number of real ZooKeeper servers to run instead: 1, 3, 5 or 7")
 	addParentFlag(c, &parentFD)
 	log.add(c)
 	return c

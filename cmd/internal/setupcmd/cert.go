@@ -21,27 +21,28 @@ import (
 	"baton/node/auth/certs"
 )
 
-const certLong = `Makes a new certificate for a node or a user of a cluster that baton init has made, and puts it into that one's
-folder. A node takes in the new files, tls.crt and tls.key, within 10 s after they are copied to its folder, or at once by SIGHUP.
-A node's folder also gets the cluster's users.yaml as it is now.
-
-A name that has no folder is that of a new user or, with --address, of a new node. Only the folder of a user who has a role in
-users.yaml gets ZooKeeper's password, by which commands find the nodes: whoever has that can disturb elections.
-
-A user's certificate is good for its name until it ends: after a leak, remove the user and take another name.`
-
-func CertCommand() *cobra.Command {
+// CertIssueCommand returns the command "cert issue".
+func CertIssueCommand() *cobra.Command {
 	var address string
 	var life time.Duration
 	c := &cobra.Command{
-		Use: "cert NAME NODE", Short: "Renew the certificate of a node, or make one for a user", Long: certLong,
-		Example: "  baton cert prod n1\n  baton cert prod n3 --address 10.0.0.9    # n3 is another machine now\n  baton cert prod n4 --address 10.0.0.4    # one more, for baton replace\n  baton cert prod billing                  # a user",
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 2 {
-				return cli.UsageError("name the folder of the cluster, and whom the certificate is for, as in: baton cert prod n1")
-			}
-			return nil
-		},
+		Use:   "issue DIR NAME",
+		Short: "Issue or renew the certificate of a node or a user",
+		Long: `Issue a certificate for the node or user NAME, and write it to DIR/NAME. DIR is
+the directory that baton cluster init created. To rotate a node's certificate,
+copy tls.crt and tls.key to the node. It reloads them within 10 seconds, or at
+once on SIGHUP. A node's directory also gets the current users.yaml.
+
+A new NAME is a user, or a node if you give --address. The credentials of a user
+with a role include the ZooKeeper password. Anyone with this password can disrupt
+elections.
+
+Certificates cannot be revoked. If one leaks, remove the user and choose another
+name.`,
+		Example: "  baton cert issue prod n1\n" +
+			"  baton cert issue prod n3 --address 10.0.0.9  # n3 has moved\n" +
+			"  baton cert issue prod n4 --address 10.0.0.4  # a new node\n" +
+			"  baton cert issue prod billing                # a user",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if life <= 0 {
 				return cli.UsageError("--valid-for is %s: a certificate is good for some time", life)
@@ -49,9 +50,9 @@ func CertCommand() *cobra.Command {
 			return renew(cmd, args[0], args[1], address, life)
 		},
 	}
-	c.Flags().StringVar(&address, "address", "", "where others reach the node from now on")
-	c.Flags().DurationVar(&life, "valid-for", certs.Lifetime, "how long the certificate is good, at most until the CA ends")
-	return c
+	c.Flags().StringVar(&address, "address", "", "new `host` name or IP address of the node")
+	c.Flags().DurationVar(&life, "valid-for", certs.Lifetime, "validity period; it ends when the CA expires at the latest")
+	return cli.AddOutputFlag(c)
 }
 
 func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) error {
@@ -107,8 +108,8 @@ func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) erro
 	if ends.After(a.Expiry()) {
 		ends, note = a.Expiry(), "that is less than --valid-for: the CA ends then, and with it all that it signed\n"+note
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s has a new certificate for %s %s, good until %s\n%s", own, kind, id, ends.Format(time.DateOnly), note)
-	return nil
+	result := map[string]any{"directory": own, "kind": kind, "name": id, "expires": ends.UTC().Truncate(time.Second), "note": strings.TrimSpace(note)}
+	return cli.Printf(cmd, result, "%s has a new certificate for %s %s, good until %s\n%s", own, kind, id, ends.Format(time.DateOnly), note)
 }
 
 // equipUser gives an operator what commands need to find the cluster, and a program nothing:

@@ -48,33 +48,31 @@ type deployedServer struct {
 // deployKinds are the files that there are. Those that are of no use without addresses
 // need a cluster.
 var deployKinds = []struct {
-	name, short string
-	needs       bool
+	name, short, file string
+	needs             bool
 }{
-	{"systemd", "Print the unit of a node, for each machine", false},
-	{"zookeeper", "Print zoo.cfg for ZooKeeper's servers", true},
-	{"compose", "Print a compose file: nodes and ZooKeeper in containers", true},
-	{"k8s", "Print the objects of nodes and ZooKeeper for Kubernetes", false},
-	{"haproxy", "Print a configuration that leads clients to the node that serves", true},
-	{"alerts", "Print Prometheus' alert rules, and how it finds the nodes", false},
-	{"grafana", "Print a dashboard for Grafana", false},
+	{"systemd", "Print a systemd unit for a node", "/etc/systemd/system/baton.service", false},
+	{"zookeeper", "Print zoo.cfg for the ZooKeeper servers", "zoo.cfg", true},
+	{"compose", "Print a Compose file for the nodes and ZooKeeper", "compose.yaml", true},
+	{"k8s", "Print Kubernetes manifests for the nodes and ZooKeeper", "baton.k8s.yaml", false},
+	{"haproxy", "Print an HAProxy configuration that routes clients to the leader", "haproxy.cfg", true},
+	{"alerts", "Print Prometheus alert rules and a scrape configuration", "baton.rules.yml", false},
+	{"grafana", "Print a Grafana dashboard", "dashboard.json", false},
 }
 
-const deployLong = `Prints files that install and watch a cluster, made for this version of Baton. How to use each stands at its beginning.
+const deployLong = `Print files that install and monitor a cluster of this Baton version. Each file
+begins with instructions.
 
-Addresses are those of the folder that baton init made, if it is here, or of the cluster as it runs. After baton shrink or
-replace, stop the node that has left and remove its folder: until then it is listed.`
+The addresses come from the directory of baton cluster init if it is in the
+current directory, or else from the running cluster. After you remove or replace
+a member, stop that node and delete its directory. Until then it is listed.`
 
+// DeployCommand returns the command "deploy" with a subcommand for each kind of file.
 func DeployCommand() *cobra.Command {
-	c := &cobra.Command{
-		Use: "deploy", Short: "Print files for systemd, containers, Kubernetes, HAProxy, Prometheus and Grafana", Long: deployLong,
-		Example: "  baton deploy systemd >/etc/systemd/system/baton.service\n  baton deploy alerts --cluster prod >baton.rules.yml",
-		Args:    cli.NoSuchCommand,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
+	c := &cobra.Command{Use: "deploy", Short: "Print files for systemd, containers, HAProxy and monitoring", Long: deployLong}
 	for _, k := range deployKinds {
 		var at cli.Target
-		sub := &cobra.Command{Use: k.name, Short: k.short, Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
+		sub := &cobra.Command{Use: k.name, Short: k.short, Example: "  baton deploy " + k.name + " >" + k.file, RunE: func(cmd *cobra.Command, _ []string) error {
 			d := deployment{Version: cli.Version(), Tag: cli.ImageTag(), Pace: fourletter.RecommendedConfig()}
 			if err := d.find(cmd, at); err != nil && k.needs {
 				return err
@@ -89,6 +87,7 @@ func DeployCommand() *cobra.Command {
 			return err
 		}}
 		cli.AddClusterFlags(sub, &at)
+		cli.AddTimeoutFlag(sub, cli.DefaultTimeout, nil)
 		c.AddCommand(sub)
 	}
 	return c

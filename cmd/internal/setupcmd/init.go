@@ -55,37 +55,34 @@ type plan struct {
 	passcode string // of firstUser
 }
 
-const initLong = `Makes a folder NAME with all that a secure cluster needs: a folder for each node, with its certificate and
-its settings, and one for operators. Copy each node's folder to its machine and start it there; what to type is printed.
-
-ca.key in the folder makes certificates: whoever has it can make a node. It is needed by baton cert only, so keep it
-where the cluster does not run.`
-
+// InitCommand returns the command "cluster init".
 func InitCommand() *cobra.Command {
 	var p plan
 	c := &cobra.Command{
-		Use: "init NAME", Short: "Make the certificates and settings of a cluster on several machines", Long: initLong,
-		Example: "  baton init prod --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3 --zk 10.0.0.1,10.0.0.2,10.0.0.3",
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 1 {
-				return cli.UsageError("name the cluster, as in: baton init prod --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3 --zk 10.0.0.1")
-			}
-			return nil
-		},
+		Use:   "init NAME",
+		Short: "Create the certificates and configuration of a new cluster",
+		Long: `Create the directory NAME with everything that a secure cluster needs: a
+subdirectory for each node, with its certificate and configuration, and one for
+operators. The command also creates the context NAME, and prints the steps to
+start the nodes.
+
+NAME/ca.key can issue certificates for any node or user. Only baton cert issue
+needs it, so keep it off the cluster's machines.`,
+		Example: "  baton cluster init prod --nodes n1=mq1,n2=mq2,n3=mq3 --zk zk1,zk2,zk3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p.name = args[0]
-			return p.run(cmd.OutOrStdout())
+			return p.run(cmd)
 		},
 	}
-	c.Flags().Var(&p.nodes, "nodes", "the nodes and where the others and clients reach them, id=address,...")
-	c.Flags().StringVar(&p.zk, "zk", "", "ZooKeeper servers as the nodes reach them, host:port,...")
-	c.Flags().StringVar(&p.zkPath, "zk-path", "/baton", "ZooKeeper path of the cluster")
-	c.Flags().BoolVar(&p.zkTLS, "zk-tls", false, "speak TLS to ZooKeeper, too, at the secureClientPort that --zk names; what its servers need is made as well")
-	c.Flags().StringVar(&p.dataDir, "data-dir", "/var/lib/baton", "where each node keeps its data")
+	c.Flags().Var(&p.nodes, "nodes", "`nodes` as id=host,..., where host is the name or IP address that clients and other nodes use (required)")
+	c.Flags().StringVar(&p.zk, "zk", "", "ZooKeeper `servers` as host:port,... (required)")
+	c.Flags().StringVar(&p.zkPath, "zk-path", "/baton", "ZooKeeper `path` of the cluster")
+	c.Flags().BoolVar(&p.zkTLS, "zk-tls", false, "use TLS to ZooKeeper at the secureClientPort in --zk, and create certificates for its servers")
+	c.Flags().StringVar(&p.dataDir, "data-dir", "/var/lib/baton", "data `directory` on each node")
 	for _, name := range []string{"nodes", "zk", "zk-path", "zk-tls", "data-dir"} {
 		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil) // the environment names a cluster that is there
 	}
-	return c
+	return cli.AddOutputFlag(c)
 }
 
 // member is one node of a plan.
@@ -124,7 +121,7 @@ func isHost(address string) bool {
 }
 
 // run makes the folder, whole or not at all.
-func (p *plan) run(out io.Writer) (err error) {
+func (p *plan) run(cmd *cobra.Command) (err error) {
 	members, err := p.members()
 	if err != nil {
 		return err
@@ -154,7 +151,16 @@ func (p *plan) run(out io.Writer) (err error) {
 	if err := durable.Rename(made, p.name); err != nil {
 		return fmt.Errorf("make the folder: %w", err)
 	}
-	return p.tell(out, members)
+	contextDir, contextErr := remember(p.name, filepath.Join(p.name, operatorName))
+	dirs := map[string]string{}
+	for _, m := range members {
+		dirs[m.id] = filepath.Join(p.name, m.id)
+	}
+	result := map[string]any{"directory": p.name, "nodes": dirs, "user": firstUser, "password": p.passcode}
+	if result["context"] = contextDir; contextErr != nil {
+		result["context"], result["context_error"] = nil, contextErr.Error()
+	}
+	return cli.Print(cmd, result, func(w io.Writer) error { return p.printSteps(w, members, contextDir, contextErr) })
 }
 
 // fill writes all files below a folder.
@@ -238,8 +244,8 @@ func (p *plan) zkHosts() (hosts []string) {
 	return hosts
 }
 
-// tell says what is to be done now.
-func (p *plan) tell(out io.Writer, members []member) error {
+// printSteps prints how to start the cluster. known and err are the results of saving its context.
+func (p *plan) printSteps(out io.Writer, members []member, known string, err error) error {
 	fmt.Fprintf(out, "%s holds the certificates. Keep %s to yourself: it can make nodes.\n\nCopy each node's folder to its machine, and start it there:\n\n",
 		p.name, filepath.Join(p.name, authorityKey))
 	for _, m := range members {
@@ -261,7 +267,6 @@ func (p *plan) tell(out io.Writer, members []member) error {
 	if p.zkTLS {
 		fmt.Fprintf(out, "\nCopy %s to /etc/zookeeper/tls on ZooKeeper's servers, and add its tls.cfg to their zoo.cfg.\n", filepath.Join(p.name, zooKeeperName))
 	}
-	known, err := remember(p.name, filepath.Join(p.name, operatorName))
 	if err != nil {
 		fmt.Fprintf(out, "\nThe commands do not know the cluster yet (%v).\nCopy %s to %s\n", err, filepath.Join(p.name, operatorName), known)
 		return nil

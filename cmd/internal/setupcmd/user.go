@@ -2,13 +2,13 @@ package setupcmd
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/charmbracelet/x/term"
 	"github.com/spf13/cobra"
@@ -18,23 +18,25 @@ import (
 	places "baton/node/broker/destination"
 )
 
-const userLong = `Changes the file of users that baton node --users reads: who may connect, what each may send to and receive from,
-and what each may do as an operator. Only what is listed is allowed. A destination is a queue or a topic, or a pattern
-as /queue/orders.> of them. The right to receive from /queue/Consumer.X.> reads every virtual topic.
+const userLong = `Manage the users file that baton node run --users reads. It holds each user's
+password hash, destination permissions and operator role. Anything that it does
+not list is denied. A destination is a queue, a topic, or a pattern such as
+/queue/orders.>. Permission to receive from /queue/Consumer.X.> covers every
+virtual topic.
 
-Give all nodes the same file. They read it again within 10 s, and at SIGHUP: a login that is gone, or has lost a right, is
-disconnected. In a folder that baton init has made, the copies in the nodes' folders are replaced as well.`
+Give all nodes the same file. They reload it within 10 seconds, or on SIGHUP, and
+disconnect users that were removed or lost a permission. In a directory from
+baton cluster init, the nodes' copies are updated too.`
 
+// UserCommand returns the command "user" with its verbs.
 func UserCommand() *cobra.Command {
 	file := ""
-	c := &cobra.Command{
-		Use: "user", Short: "Say who may connect, and what each may do", Long: userLong,
-		Example: "  baton user add billing --send '/queue/invoices.>' --receive /queue/orders.billing\n  baton user add ann --role operate --own-passcode\n  baton user list",
-		Args:    cobra.NoArgs,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	c.PersistentFlags().StringVar(&file, "users", "users.yaml", "the file of users; add makes it")
+	c := &cobra.Command{Use: "user", Aliases: []string{"users"}, Short: "Manage users and permissions", Long: userLong}
+	c.PersistentFlags().StringVar(&file, "users", "users.yaml", "users `file`; baton user add creates it")
 	c.AddCommand(userAdd(&file), userList(&file), userRemove(&file), userPasscode(&file))
+	for _, verb := range c.Commands() {
+		cli.AddOutputFlag(verb)
+	}
 	return c
 }
 
@@ -42,7 +44,10 @@ func userAdd(file *string) *cobra.Command {
 	e := auth.Entry{}
 	own := false
 	c := &cobra.Command{
-		Use: "add NAME", Short: "Add a user, and print the passcode once", Args: oneUser,
+		Use:   "add NAME",
+		Short: "Add a user and print the generated password",
+		Example: "  baton user add billing --send '/queue/invoices.>' --receive orders\n" +
+			"  baton user add ann --role operate --own-passcode",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if e.Name = args[0]; auth.CheckName(e.Name) != nil {
 				return cli.UsageError("%w", auth.CheckName(e.Name))
@@ -64,15 +69,15 @@ func userAdd(file *string) *cobra.Command {
 					list[i] = parsed[0].String() // a bare name is that of a queue
 				}
 			}
-			return changeUsers(cmd, *file, own, func(text []byte, kept string) ([]byte, error) {
+			return changeUsers(cmd, *file, args[0], own, func(text []byte, kept string) ([]byte, error) {
 				e.Passcode = kept
 				return auth.Add(text, e)
 			})
 		},
 	}
-	c.Flags().StringSliceVar(&e.Send, "send", nil, "queues and topics that the user may send to")
-	c.Flags().StringSliceVar(&e.Receive, "receive", nil, "queues and topics that the user may receive from")
-	c.Flags().StringVar(&e.Role, "role", "", "what the user may do as an operator: view (no messages), operate, or admin")
+	c.Flags().StringSliceVar(&e.Send, "send", nil, "`destinations` that the user may send to")
+	c.Flags().StringSliceVar(&e.Receive, "receive", nil, "`destinations` that the user may receive from")
+	c.Flags().StringVar(&e.Role, "role", "", "operator `role`: view (cannot read messages), operate or admin")
 	ownFlag(c, &own)
 	return c
 }
@@ -88,31 +93,46 @@ func usersOfInit(file string) string {
 }
 
 func ownFlag(c *cobra.Command, own *bool) {
-	c.Flags().BoolVar(own, "own-passcode", false, fmt.Sprintf("ask for a passcode of at least %d characters, or read it from standard input, in place of making one", auth.MinPasswordLength))
-}
-
-func oneUser(cmd *cobra.Command, args []string) error {
-	if len(args) != 1 {
-		return cli.UsageError("name the user, as in: %s billing", cmd.CommandPath())
-	}
-	return nil
+	c.Flags().BoolVar(own, "own-passcode", false, fmt.Sprintf("prompt for a password of at least %d characters, or read it from standard input", auth.MinPasswordLength))
 }
 
 func userRemove(file *string) *cobra.Command {
-	return &cobra.Command{
-		Use: "remove NAME", Short: "Remove a user, whose connections end within 10 s", Args: oneUser,
-		RunE: func(_ *cobra.Command, args []string) error {
-			return rewrite(*file, func(text []byte) ([]byte, error) { return auth.Remove(text, args[0]) })
+	c := &cobra.Command{
+		Use:     "remove NAME",
+		Short:   "Remove a user",
+		Long:    "Remove a user. Nodes disconnect the user within 10 seconds after they get the new file.",
+		Example: "  baton user remove billing",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			remove := func(text []byte) ([]byte, error) { return auth.Remove(text, args[0]) }
+			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+				text, err := os.ReadFile(*file)
+				if err == nil {
+					_, err = remove(text)
+				}
+				return cli.Effectf("This removes the user %q from %s and ends the user's connections.", args[0], *file), err
+			}); !ok {
+				return err
+			}
+			if err := rewrite(*file, remove); err != nil {
+				return err
+			}
+			return cli.Printf(cmd, map[string]any{"user": args[0], "removed": true}, "user %q removed\n", args[0])
 		},
 	}
+	cli.Annotate(c, cli.Unattended)
+	cli.AddConfirmFlags(c)
+	return c
 }
 
 func userPasscode(file *string) *cobra.Command {
 	own := false
 	c := &cobra.Command{
-		Use: "passcode NAME", Short: "Give a user another passcode, and print it once", Args: oneUser,
+		Use:   "passwd NAME",
+		Short: "Replace a user's password and print the new one",
+		Example: "  baton user passwd billing\n" +
+			"  baton user passwd ann --own-passcode",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return changeUsers(cmd, *file, own, func(text []byte, kept string) ([]byte, error) { return auth.SetPasscode(text, args[0], kept) })
+			return changeUsers(cmd, *file, args[0], own, func(text []byte, kept string) ([]byte, error) { return auth.SetPasscode(text, args[0], kept) })
 		},
 	}
 	ownFlag(c, &own)
@@ -121,35 +141,50 @@ func userPasscode(file *string) *cobra.Command {
 
 func userList(file *string) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List the users and their rights", Args: cobra.NoArgs,
+		Use:     "list",
+		Short:   "List users with their roles and permissions",
+		Example: "  baton user list --users prod/users.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			users, err := auth.Load(*file)
 			if err != nil {
 				return err
 			}
-			w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-			fmt.Fprintln(w, "USER\tROLE\tMAY SEND TO\tMAY RECEIVE FROM")
+			var list []userInfo
 			for _, u := range users.List {
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", u.Name, u.Role, listed(u.Send), listed(u.Receive))
+				list = append(list, userInfo{u.Name, u.Role.String(), destinationNames(u.Send), destinationNames(u.Receive)})
 			}
-			return w.Flush()
+			return cli.PrintList(cmd, list, printUsers)
 		},
 	}
 }
 
-func listed(list []places.Destination) string {
-	if len(list) == 0 {
-		return "-"
+// userInfo is one row of baton user list.
+type userInfo struct {
+	Name    string   `json:"name"`
+	Role    string   `json:"role"`
+	Send    []string `json:"send"`
+	Receive []string `json:"receive"`
+}
+
+func printUsers(w io.Writer, list []userInfo) error {
+	t := cli.NewTable(w)
+	fmt.Fprintln(t, "USER\tROLE\tMAY SEND TO\tMAY RECEIVE FROM")
+	for _, u := range list {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", u.Name, u.Role, cmp.Or(strings.Join(u.Send, " "), "-"), cmp.Or(strings.Join(u.Receive, " "), "-"))
 	}
-	parts := make([]string, len(list))
+	return t.Flush()
+}
+
+func destinationNames(list []places.Destination) []string {
+	names := make([]string, len(list))
 	for i, d := range list {
-		parts[i] = d.String()
+		names[i] = d.String()
 	}
-	return strings.Join(parts, " ")
+	return names
 }
 
 // changeUsers changes a file with a passcode that is made, and printed once, or read.
-func changeUsers(cmd *cobra.Command, file string, own bool, change func(text []byte, kept string) ([]byte, error)) error {
+func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(text []byte, kept string) ([]byte, error)) error {
 	passcode, kept := auth.NewPasscode()
 	if own {
 		chosen, err := askPasscode(cmd)
@@ -163,11 +198,11 @@ func changeUsers(cmd *cobra.Command, file string, own bool, change func(text []b
 	if err := rewrite(file, func(text []byte) ([]byte, error) { return change(text, kept) }); err != nil {
 		return err
 	}
-	if !own {
-		fmt.Fprintln(cmd.OutOrStdout(), passcode)
-		fmt.Fprintln(cmd.ErrOrStderr(), "this is the passcode: it is kept nowhere, and shown only now")
+	if own {
+		return cli.Printf(cmd, map[string]string{"user": name}, "user %q saved\n", name)
 	}
-	return nil
+	defer fmt.Fprintln(cmd.ErrOrStderr(), "this is the passcode: it is kept nowhere, and shown only now")
+	return cli.Printf(cmd, map[string]string{"user": name, "password": passcode}, "%s\n", passcode)
 }
 
 // askPasscode reads a passcode: twice from a person, whose typing is not shown, or one line.

@@ -1,7 +1,6 @@
 package queuecmd
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -34,42 +33,36 @@ type queueList struct {
 	sort  string
 	match string
 	top   int
-	watch time.Duration
-	json  bool
 
 	leads *adminapi.Client // who was asked last, nil if nobody
 }
 
-func QueuesCommand() *cobra.Command {
+func queueListCommand() *cobra.Command {
 	var l queueList
 	c := &cobra.Command{
-		Use:   "queues",
-		Short: "List the queues: depth, rates, consumers, and why messages wait",
-		Long: `Lists the queues as the leader counts them. On a terminal long names are cut in the middle, and columns
-of nothing but zeros are left out when there is no room; anywhere else everything is printed.`,
-		Example: `  baton queues --sort oldest --top 10     # where messages wait longest
-  baton queues --match billing --watch    # again and again, through failovers too`,
-		Args: cobra.NoArgs,
+		Use:   "list",
+		Short: "List queues with their depth, rates and consumers",
+		Long: `List the queues with their depth, rates and consumers, and the reason if messages
+are not being delivered. On a narrow terminal, long names are shortened and
+columns that hold only zeros are omitted.`,
+		Example: "  baton queue list\n" +
+			"  baton queue list --sort oldest --top 10\n" +
+			"  baton queue list --match billing --watch",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if _, ok := queueOrders[strings.TrimPrefix(l.sort, "-")]; !ok && strings.TrimPrefix(l.sort, "-") != "name" {
 				return cli.UsageError("--sort is %q: use %s, with - before it for the other direction", l.sort, queueOrderNames)
 			}
-			if l.top < 0 || l.watch < 0 {
-				return cli.UsageError("--top and --watch cannot be negative")
+			if l.top < 0 {
+				return cli.UsageError("--top cannot be negative")
 			}
-			if l.watch > 0 {
-				return l.runWatch(cmd)
-			}
-			return l.print(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr())
+			return l.print(cmd)
 		},
 	}
+	cli.AddWatchFlag(c)
 	l.AddFlags(c)
-	c.Flags().StringVar(&l.sort, "sort", "name", queueOrderNames+": the highest first; -depth: the lowest")
-	c.Flags().StringVar(&l.match, "match", "", "only queues with this text in their names, in whatever case")
-	c.Flags().IntVar(&l.top, "top", 0, "so many queues, 0 = all")
-	c.Flags().DurationVar(&l.watch, "watch", 0, "list them again and again, every second or --watch=5s")
-	c.Flags().Lookup("watch").NoOptDefVal = "1s"
-	c.Flags().BoolVar(&l.json, "json", false, "print JSON, one object a line")
+	c.Flags().StringVar(&l.sort, "sort", "name", "sort by `column`: "+queueOrderNames+"; numbers sort highest first, and a leading - reverses the order")
+	c.Flags().StringVar(&l.match, "match", "", "list only queues whose name contains this `text`, ignoring case")
+	c.Flags().IntVar(&l.top, "top", 0, "maximum number of queues; 0 means all")
 	return c
 }
 
@@ -117,61 +110,18 @@ func (l *queueList) chosen(list []scheduledQueue) []scheduledQueue {
 	return list
 }
 
-func (l *queueList) print(ctx context.Context, out, warn io.Writer) error {
-	list, others, err := l.read(ctx, warn)
+func (l *queueList) print(cmd *cobra.Command) error {
+	list, others, err := l.read(cmd.Context(), cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}
-	if others > 0 && l.match == "" && !l.json {
-		fmt.Fprintf(warn, "%d messages are scheduled for topics, or for queues that are not there yet: baton schedules\n", others)
+	if others > 0 && l.match == "" && !cli.WantsJSON(cmd) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "%d messages are scheduled for topics, or for queues that are not there yet: baton schedule list\n", others)
 	}
-	w, _ := cli.TerminalSize(out)
-	return l.write(out, w, list)
-}
-
-// write prints queues in so many cells, 0 = as many as it takes.
-func (l *queueList) write(out io.Writer, width int, list []scheduledQueue) error {
-	return cli.PrintList(out, list, l.json, func(out io.Writer, list []scheduledQueue) error {
+	return cli.PrintList(cmd, list, func(out io.Writer, list []scheduledQueue) error {
+		width, _ := cli.TerminalSize(out)
 		return printQueues(&cli.Table{Out: out, Width: width}, list)
 	})
-}
-
-// runWatch prints the list until the user ends it; on a terminal always in the
-// same place, as many rows as it has. While nobody leads it says so and goes on.
-func (l *queueList) runWatch(cmd *cobra.Command) error {
-	ctx, out := cmd.Context(), cmd.OutOrStdout()
-	tick := time.NewTicker(l.watch)
-	defer tick.Stop()
-	for {
-		var text bytes.Buffer
-		w, h := cli.TerminalSize(out)
-		list, _, err := l.read(ctx, io.Discard)
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case err != nil:
-			fmt.Fprintf(&text, "%v; trying again\n", err)
-		default:
-			if h > 3 {
-				list = list[:min(len(list), h-3)]
-			}
-			if !l.json {
-				fmt.Fprintf(&text, "%s\n", time.Now().Format(time.TimeOnly))
-			}
-			_ = l.write(&text, w, list) // into memory
-		}
-		if h > 0 { // from the top, each line and the rest of the screen cleared
-			text = *bytes.NewBufferString("\x1b[H" + strings.ReplaceAll(text.String(), "\n", "\x1b[K\n") + "\x1b[J")
-		}
-		if _, err := out.Write(text.Bytes()); err != nil {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-	}
 }
 
 func printQueues(t *cli.Table, list []scheduledQueue) error {

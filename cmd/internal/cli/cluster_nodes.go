@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// NodeIDs returns the sorted IDs of the members, the nodes that are being added or removed, and
+// all other running nodes.
+func (d Cluster) NodeIDs() []string {
+	var ids []string
+	if c := d.Snapshot.Cluster; c != nil {
+		ids = slices.AppendSeq(slices.Clone(c.Target), maps.Keys(c.Members))
+		if c.Outgoing != nil {
+			ids = slices.AppendSeq(ids, maps.Keys(c.Outgoing.Members))
+		}
+	}
+	for _, n := range d.Nodes {
+		if id := n.Member.Data.Node; id != "" && id != n.Member.Data.Admin { // an unreachable endpoint has no ID
+			ids = append(ids, id)
+		}
+		for _, f := range n.Status.Followers {
+			ids = append(ids, f.Node)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// CheckNodes returns [UnknownNode] for the first ID that is not in [Cluster.NodeIDs].
+func (d Cluster) CheckNodes(ids ...string) error {
+	known := d.NodeIDs()
+	for _, id := range ids {
+		if !slices.Contains(known, id) {
+			return UnknownNode(id, known)
+		}
+	}
+	return nil
+}
+
+// Node returns the entry of a node. A killed process keeps its entry until its ZooKeeper session
+// expires, so an entry that responds is preferred.
+func (d Cluster) Node(id string) (found Node, ok bool) {
+	for _, n := range d.Nodes {
+		if n.Member.Data.Node == id && (!ok || found.Err != nil) {
+			found, ok = n, true
+		}
+	}
+	return found, ok
+}
+
+// Outage names the members that are missing from the cluster, or returns "" if there are none.
+func (d Cluster) Outage() string {
+	if l, ok := d.Leader(); ok {
+		q := l.Status.Quorum
+		missing := strings.Join(q.Missing, ", ")
+		switch {
+		case !q.OK:
+			return fmt.Sprintf("no quorum: %d of %d nodes in sync, %d required (missing: %s)", q.Have, q.Replicas, q.Size, missing)
+		case missing != "":
+			return "not in sync: " + missing
+		}
+		return ""
+	}
+	unreachable := slices.DeleteFunc(d.NodeIDs(), func(id string) bool {
+		n, ok := d.Node(id)
+		return ok && n.Err == nil
+	})
+	if len(unreachable) == 0 {
+		return "no node leads"
+	}
+	return "no node leads (unreachable: " + strings.Join(unreachable, ", ") + ")"
+}

@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"cmp"
+	"strconv"
+
+	"github.com/spf13/pflag"
+)
+
+// flagAlias is the value of a hidden flag that sets another flag.
+type flagAlias struct {
+	flags  *pflag.FlagSet
+	target *pflag.Flag
+	fixed  string // if not empty, the alias is a boolean that selects this value
+}
+
+func (a flagAlias) String() string { return "" }
+func (a flagAlias) Type() string   { return a.target.Value.Type() }
+
+func (a flagAlias) Set(s string) error {
+	if a.fixed != "" {
+		if on, err := strconv.ParseBool(s); err != nil || !on {
+			return err
+		}
+	}
+	return a.flags.Set(a.target.Name, cmp.Or(a.fixed, s))
+}
+
+// AddFlagAlias adds the hidden flag name, which sets the flag target. If fixed is not empty, the
+// alias is a boolean that sets target to that value. It does nothing if fs has no flag target.
+func AddFlagAlias(fs *pflag.FlagSet, name, target, fixed string) {
+	t := fs.Lookup(target)
+	if t == nil {
+		return
+	}
+	f := fs.VarPF(flagAlias{fs, t, fixed}, name, "", "")
+	f.Hidden, f.NoOptDefVal = true, t.NoOptDefVal
+	if fixed != "" {
+		f.NoOptDefVal = "true"
+	}
+}
+
+// currentName returns the name of the flag that f sets.
+func currentName(f *pflag.Flag) string {
+	if a, ok := f.Value.(flagAlias); ok {
+		return a.target.Name
+	}
+	return f.Name
+}

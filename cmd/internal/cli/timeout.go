@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+const (
+	// DefaultTimeout is the default of --timeout for commands that normally finish at once.
+	DefaultTimeout = 30 * time.Second
+	// NoTimeout is the default of --timeout for commands whose duration depends on the amount of data.
+	NoTimeout time.Duration = -1
+)
+
+// timeLimit is the state of --timeout. The command's context holds it under timeLimitKey.
+type timeLimit struct {
+	duration time.Duration   // 0 means no limit
+	parent   context.Context // ends only on a signal
+	cancel   context.CancelFunc
+}
+
+type timeLimitKey struct{}
+
+// AddTimeoutFlag adds --timeout, which limits the context of c.RunE. Call it after RunE is set.
+// A failure after the limit gets the code [ExitUnreachable]. If diagnose is not nil, its result is
+// appended to that error.
+func AddTimeoutFlag(c *cobra.Command, byDefault time.Duration, diagnose func(context.Context) string) {
+	limit, run := &timeLimit{cancel: func() {}}, c.RunE
+	c.Flags().DurationVar(&limit.duration, "timeout", max(byDefault, 0), "time limit for the command; 0 means no limit")
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if limit.duration < 0 {
+			return UsageError("--timeout cannot be negative")
+		}
+		limit.parent = context.WithValue(cmd.Context(), timeLimitKey{}, limit)
+		cmd.SetContext(limit.parent)
+		restartTimeout(cmd)
+		defer func() { limit.cancel() }()
+		err := run(cmd, args)
+		if err == nil || err.Error() == "" || !errors.Is(cmd.Context().Err(), context.DeadlineExceeded) {
+			return err
+		}
+		err = fmt.Errorf("timed out after %v: %w", limit.duration, err)
+		if diagnose != nil {
+			if cause := diagnose(limit.parent); !strings.Contains(err.Error(), cause) {
+				err = fmt.Errorf("%w; %s", err, cause)
+			}
+		}
+		return Exit(ExitUnreachable, err)
+	}
+}
+
+// restartTimeout gives the command a new context with the full --timeout.
+func restartTimeout(cmd *cobra.Command) {
+	if limit, ok := cmd.Context().Value(timeLimitKey{}).(*timeLimit); ok && limit.duration > 0 {
+		limit.cancel()
+		ctx, cancel := context.WithTimeout(limit.parent, limit.duration)
+		limit.cancel = cancel
+		cmd.SetContext(ctx)
+	}
+}
+
+// withoutTimeout returns the command's context without the limit of --timeout.
+func withoutTimeout(cmd *cobra.Command) context.Context {
+	if limit, ok := cmd.Context().Value(timeLimitKey{}).(*timeLimit); ok {
+		return limit.parent
+	}
+	return cmd.Context()
+}

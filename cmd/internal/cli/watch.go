@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// AddWatchFlag adds --watch, which repeats c.RunE until the user interrupts it. Call it after RunE
+// is set and before the connection flags are added, so that --timeout limits each repetition.
+func AddWatchFlag(c *cobra.Command) {
+	c.Flags().DurationP("watch", "w", 0, "refresh every second until interrupted; --watch=5s sets another interval")
+	c.Flags().Lookup("watch").NoOptDefVal = "1s"
+	run := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		interval := watchInterval(cmd)
+		if interval < 0 {
+			return UsageError("--watch cannot be negative")
+		}
+		if interval == 0 {
+			return run(cmd, args)
+		}
+		return Repeat(cmd, interval, func() error { return drawFrame(cmd, func() error { return run(cmd, args) }) })
+	}
+}
+
+func watchInterval(cmd *cobra.Command) time.Duration {
+	interval, _ := cmd.Flags().GetDuration("watch") // 0 without the flag
+	return interval
+}
+
+// Repeat calls step at each interval until it fails or the user interrupts the command. An
+// interruption is not an error. Each call has the full --timeout.
+func Repeat(cmd *cobra.Command, interval time.Duration, step func() error) error {
+	ctx, tick := withoutTimeout(cmd), time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		restartTimeout(cmd)
+		if err := step(); err != nil && ctx.Err() == nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+	}
+}
+
+// frame collects the output of one repetition. [TerminalSize] reports the size of its screen.
+type frame struct {
+	bytes.Buffer
+	screen io.Writer
+}
+
+// drawFrame calls run and writes its output at once. On a terminal, text replaces the previous
+// frame and is cut to the height of the screen. Of the errors of run, it returns only usage errors
+// and shows the others, so that a watch continues through a failover.
+func drawFrame(cmd *cobra.Command, run func() error) error {
+	out, errOut := cmd.OutOrStdout(), cmd.ErrOrStderr()
+	f := &frame{screen: out}
+	cmd.SetOut(f)
+	defer cmd.SetOut(out)
+	if !WantsJSON(cmd) {
+		cmd.SetErr(f)
+		defer cmd.SetErr(errOut)
+		fmt.Fprintln(f, time.Now().Format(time.TimeOnly))
+	}
+	err := run()
+	if e, ok := errors.AsType[ExitError](err); ok && e.Code == ExitUsage || withoutTimeout(cmd).Err() != nil {
+		return err
+	}
+	if err != nil && err.Error() != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "%v; retrying\n", err)
+	}
+	text := f.String()
+	if _, height := TerminalSize(out); height > 1 && !WantsJSON(cmd) {
+		const home, clearLine, clearRest = "\x1b[H", "\x1b[K\n", "\x1b[J"
+		lines := strings.Split(text, "\n")
+		text = home + strings.Join(lines[:min(len(lines)-1, height-1)], clearLine) + clearLine + clearRest
+	}
+	_, err = io.WriteString(out, text)
+	return err
+}

@@ -1,0 +1,68 @@
+package queuecmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+)
+
+// bulkResult is the result of a purge or a move.
+type bulkResult struct {
+	Queue string `json:"queue"`
+	adminapi.Progress
+	Deleted          bool `json:"deleted,omitempty"`           // the queue was deleted
+	SchedulesDeleted int  `json:"schedules_deleted,omitempty"` // number of scheduled messages
+}
+
+// runBulk runs a purge or a move and shows its progress: as JSON lines in the legacy format, or on
+// standard error if that is a terminal. verb describes a finished message, as in "purged".
+func runBulk(cmd *cobra.Command, verb string, run func(report func(adminapi.Progress)) (adminapi.Progress, error)) (adminapi.Progress, error) {
+	switch w := cmd.ErrOrStderr(); {
+	case cli.WantsLegacyJSON(cmd):
+		return run(func(p adminapi.Progress) { _ = cli.PrintJSONLine(cmd, p) })
+	case cli.IsTerminal(w):
+		defer fmt.Fprint(w, "\r\x1b[K")
+		return run(func(p adminapi.Progress) { fmt.Fprintf(w, "\r%d of %d %s", p.Done, p.Total, verb) })
+	}
+	return run(nil)
+}
+
+func (r bulkResult) print(cmd *cobra.Command, verb string) error {
+	if cli.WantsLegacyJSON(cmd) {
+		return nil // the last progress line is the result
+	}
+	text := fmt.Sprintf("%d %s", r.Done, verb)
+	if r.Kept > 0 {
+		text += fmt.Sprintf(", %d left: %s", r.Kept, r.Why)
+	}
+	if r.Deleted {
+		text += fmt.Sprintf(", queue %q deleted", r.Queue)
+	}
+	return cli.Printf(cmd, r, "%s\n", text)
+}
+
+// countSelected returns the number of messages that a purge or a move would take now: the messages
+// in refs, or else all that no consumer holds.
+func countSelected(ctx context.Context, admin *adminapi.Client, queue string, refs []string) (uint64, error) {
+	q, err := findQueue(ctx, admin, queue)
+	if len(refs) > 0 {
+		return min(uint64(len(refs)), q.Depth), err
+	}
+	return q.Depth - min(uint64(q.Pending), q.Depth), err
+}
+
+// addMessageFlag adds --message. Call it after c.RunE is set.
+func addMessageFlag(c *cobra.Command, refs *[]string) {
+	c.Flags().StringSliceVar(refs, "message", nil, "only the messages with these `references` from baton queue browse")
+	run := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("message") && len(*refs) == 0 { // it would select all messages
+			return cli.UsageError("--message is empty")
+		}
+		return run(cmd, args)
+	}
+}

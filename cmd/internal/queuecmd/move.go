@@ -1,0 +1,77 @@
+package queuecmd
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+)
+
+const moveHelp = `Each message is moved atomically, and unacknowledged messages are skipped. A
+message keeps its ID, original destination, failure cause and redelivered flag.
+Its redelivery count is reset. If any message is left behind, the exit code is 1.`
+
+func moveCommand() *cobra.Command {
+	var m adminapi.Move
+	c := withMove(&m, &cobra.Command{
+		Use:     "move QUEUE",
+		Short:   "Move messages to another queue",
+		Long:    "Move all messages of a queue, or those named with --message, to another queue.\n\n" + moveHelp,
+		Example: "  baton queue move orders --to orders.old\n  baton queue move orders --to orders.old --message 4-17,4-19",
+	})
+	c.Flags().StringVar(&m.To, "to", "", "target `queue` (required)")
+	run := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if m.To = queueName(m.To); m.To == "" {
+			return cli.UsageError("--to is missing: name the target queue, or use baton queue retry for dead letters")
+		}
+		return run(cmd, args)
+	}
+	return c
+}
+
+func retryCommand() *cobra.Command {
+	return withMove(&adminapi.Move{}, &cobra.Command{
+		Use:     "retry QUEUE",
+		Short:   "Move dead letters back to their original queues",
+		Long:    "Move the messages of a dead-letter queue back to their original queues.\n\n" + moveHelp,
+		Example: "  baton queue retry DLQ\n  baton queue retry DLQ --message 4-17",
+	})
+}
+
+// withMove completes a command that moves messages to m.To, or to their original queues if m.To is
+// empty.
+func withMove(m *adminapi.Move, c *cobra.Command) *cobra.Command {
+	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
+	c.RunE = o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+		r := bulkResult{Queue: queueName(args[0])}
+		ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+			target := "back to their original queues"
+			if m.To != "" {
+				target = fmt.Sprintf("to %q", m.To)
+			}
+			n, err := countSelected(cmd.Context(), admin, r.Queue, m.Refs)
+			return cli.Effectf("This moves %s from %q %s.", cli.Plural(n, "message"), r.Queue, target).Counting(n), err
+		})
+		if !ok {
+			return err
+		}
+		m.All = len(m.Refs) == 0
+		r.Progress, err = runBulk(cmd, "moved", func(report func(adminapi.Progress)) (adminapi.Progress, error) {
+			return admin.MoveMessages(cmd.Context(), r.Queue, *m, report)
+		})
+		if err != nil {
+			return err
+		}
+		if err := r.print(cmd, "moved"); err != nil || r.Kept == 0 {
+			return err
+		}
+		return cli.Exit(cli.ExitFailure, nil) // the output has the number and the reason
+	})
+	addMessageFlag(c, &m.Refs)
+	cli.AddConfirmFlags(c)
+	o.AddFlags(c)
+	return c
+}

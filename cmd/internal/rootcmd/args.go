@@ -1,0 +1,61 @@
+package rootcmd
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+)
+
+// checkArgs validates the arguments against the command's usage line, in which NAME is required,
+// [NAME] is optional and NAME... can be repeated.
+func checkArgs(cmd *cobra.Command, args []string) error {
+	if cmd.HasSubCommands() && len(args) > 0 {
+		return unknownCommand(cmd, args[0])
+	}
+	names := strings.Fields(cmd.Use)[1:]
+	switch {
+	case len(args) > len(names) && !strings.Contains(cmd.Use, "..."):
+		return cli.UsageError("unexpected argument %q (see: %s --help)", args[len(names)], cmd.CommandPath())
+	case len(args) < len(names) && !strings.HasPrefix(names[len(args)], "["):
+		return cli.UsageError("%s is missing, as in: %s", strings.TrimSuffix(names[len(args)], "..."), firstExample(cmd))
+	case slices.Contains(args, ""):
+		return cli.UsageError("an argument is empty (see: %s --help)", cmd.CommandPath())
+	}
+	return nil
+}
+
+// firstExample returns the first command line of the examples, on one line.
+func firstExample(cmd *cobra.Command) string {
+	line, _, _ := strings.Cut(strings.ReplaceAll(cmd.Example, "\\\n", ""), "\n")
+	return strings.Join(strings.Fields(line), " ")
+}
+
+// unknownCommand returns a usage error that suggests commands with a similar name.
+func unknownCommand(parent *cobra.Command, name string) error {
+	var similar []string
+
+	collect := func(c *cobra.Command) {
+		c.SuggestionsMinimumDistance = 2
+		for _, s := range c.SuggestionsFor(name) {
+			similar = append(similar, c.CommandPath()+" "+s)
+		}
+	}
+	if collect(parent); len(similar) == 0 {
+		for _, sub := range parent.Commands() {
+			collect(sub)
+		}
+	}
+	if len(similar) == 0 || len(similar) > 3 {
+		return cli.UsageError("unknown command %q (see: %s --help)", name, parent.CommandPath())
+	}
+	return cli.UsageError("unknown command %q: did you mean %s?", name, strings.Join(similar, ", or "))
+}
+
+// requireSubcommand runs in place of a command that only holds verbs.
+func requireSubcommand(cmd *cobra.Command, _ []string) error {
+	printHelp(cmd, nil)
+	return cli.UsageError("%s needs a command", cmd.CommandPath())
+}

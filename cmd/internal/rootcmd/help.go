@@ -1,0 +1,206 @@
+package rootcmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"baton/cmd/internal/cli"
+)
+
+const (
+	helpWidth   = 80
+	flagColumn  = 30 // where the descriptions of flags begin
+	globalTitle = "Global flags"
+)
+
+// globalFlags have the same meaning in all commands that accept them. The help lists them in this
+// order.
+var globalFlags = []string{"output", "yes", "timeout", "cluster", "endpoints", "zk", "zk-path", "zk-tls", "zk-password-file",
+	"ca", "cert", "token-file", "login", "passcode-file", "help", "version"}
+
+const globalFlagsHelp = `Global flags can come before or after the command. A command that has no use for
+one rejects it. Most flags can also be set in the environment, such as
+BATON_ZK_PATH for --zk-path. Destructive commands ask for confirmation on a
+terminal, and accept --yes and --dry-run.`
+
+func helpCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "help [COMMAND...]",
+		Short:   "Show the help of a command",
+		Example: "  baton help queue purge",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			target, resolved := resolve(cmd.Root(), append(args, "--help"))
+			if rest := resolved[len(strings.Fields(pathOf(target))):]; len(rest) > 1 {
+				return unknownCommand(target, rest[0])
+			}
+			return target.Help()
+		},
+	}
+}
+
+// printHelp writes the help of a command to its standard output, wrapped to helpWidth.
+func printHelp(c *cobra.Command, _ []string) {
+	w := &strings.Builder{}
+	writeText(w, cmp.Or(c.Long, c.Short+"."))
+	usage := c.CommandPath() + strings.TrimPrefix(c.Use, c.Name())
+	if c.HasSubCommands() {
+		usage += " COMMAND"
+	}
+	fmt.Fprintf(w, "\nUsage:\n  %s [flags]\n", usage)
+	for _, g := range c.Groups() {
+		writeCommands(w, c, g.Title, g.ID)
+	}
+	if c.HasParent() && c.HasSubCommands() {
+		writeCommands(w, c, "Commands", "")
+	}
+	fmt.Fprint(w, "\nExamples:\n")
+	for line := range strings.Lines(c.Example) {
+		writeExample(w, strings.TrimSuffix(line, "\n"))
+	}
+	writeFlags(w, c)
+	if c.HasParent() {
+		fmt.Fprint(w, "\nSee \"baton --help\" for exit codes and the JSON format.\n")
+	} else {
+		writeConventions(w)
+	}
+	_, _ = io.WriteString(c.OutOrStdout(), w.String()) // cobra's help function cannot return an error
+}
+
+func writeConventions(w io.Writer) {
+	fmt.Fprintln(w)
+	writeText(w, globalFlagsHelp)
+	fmt.Fprint(w, "\nExit codes:\n")
+	for _, e := range cli.ExitCodes {
+		writeRow(w, "  "+strconv.Itoa(e.Code), 8, e.Meaning)
+	}
+	fmt.Fprint(w, "\nJSON output:\n")
+	writeRow(w, "", 2, cli.JSONConvention)
+	fmt.Fprint(w, "\nRun \"baton COMMAND --help\" for the details of a command.\n")
+}
+
+// writeCommands lists the visible subcommands of c that belong to a group.
+func writeCommands(w io.Writer, c *cobra.Command, title, groupID string) {
+	fmt.Fprintf(w, "\n%s:\n", title)
+	for _, sub := range c.Commands() {
+		if !sub.Hidden && sub.GroupID == groupID {
+			writeRow(w, "  "+sub.Name(), sub.NamePadding()+4, sub.Short)
+		}
+	}
+}
+
+// writeFlags lists the flags of c by section, with the global flags last. For the root command it
+// lists all global flags.
+func writeFlags(w io.Writer, c *cobra.Command) {
+	if !c.HasParent() {
+		all := &cobra.Command{RunE: c.RunE}
+		cli.AddConfirmFlags(all)
+		new(cli.OperatorFlags).AddFlags(all)
+		all.Flags().Lookup("dry-run").Hidden = true
+		all.Flags().AddFlagSet(c.Flags())
+		c = all
+	}
+	var titles []string
+	sections := map[string][]*pflag.Flag{}
+	c.Flags().AddFlagSet(c.InheritedFlags())
+	c.Flags().SortFlags = false
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		title := cmp.Or(cli.SectionOf(f), "Flags")
+		if _, local := f.Annotations[cli.CommandLineOnly]; title == "Flags" && !local && slices.Contains(globalFlags, f.Name) {
+			title = globalTitle
+		}
+		if !f.Hidden {
+			if sections[title] == nil && title != globalTitle {
+				titles = append(titles, title)
+			}
+			sections[title] = append(sections[title], f)
+		}
+	})
+	slices.SortFunc(sections[globalTitle], func(a, b *pflag.Flag) int {
+		return slices.Index(globalFlags, a.Name) - slices.Index(globalFlags, b.Name)
+	})
+	for _, title := range append(titles, globalTitle) {
+		fmt.Fprintf(w, "\n%s:\n", title)
+		for _, f := range sections[title] {
+			name, usage := describeFlag(f)
+			writeRow(w, name, flagColumn, usage)
+		}
+	}
+}
+
+// describeFlag returns the two columns of a flag's help. A word in back quotes in the flag's usage
+// names its value.
+func describeFlag(f *pflag.Flag) (name, usage string) {
+	name = "      --" + f.Name
+	if f.Shorthand != "" {
+		name = "  -" + f.Shorthand + ", --" + f.Name
+	}
+	value, usage := pflag.UnquoteUsage(f)
+	if f.NoOptDefVal == "" {
+		name += " " + value
+	}
+	if !slices.Contains([]string{"", "0", "0s", "0B", "false", "[]"}, f.DefValue) {
+		usage += " (default " + strings.Trim(f.DefValue, "[]") + ")"
+	}
+	return name, usage
+}
+
+// writeText refills the paragraphs of text. An indented line keeps its layout. If it is too long,
+// its last column is wrapped.
+func writeText(w io.Writer, text string) {
+	for i, paragraph := range strings.Split(strings.TrimRight(text, "\n"), "\n\n") {
+		if i > 0 {
+			fmt.Fprintln(w)
+		}
+		if !strings.HasPrefix(paragraph, " ") {
+			writeRow(w, "", 0, paragraph)
+			continue
+		}
+		for line := range strings.SplitSeq(paragraph, "\n") {
+			column := strings.LastIndex(line, "  ") + 2
+			writeRow(w, strings.TrimRight(line[:column], " "), column, line[column:])
+		}
+	}
+}
+
+// writeExample writes a command line. A long one is continued on further lines, split before a
+// flag.
+func writeExample(w io.Writer, line string) {
+	for len(line) > helpWidth {
+		i := strings.LastIndex(line[:helpWidth], " --")
+		if i < 8 {
+			break
+		}
+		fmt.Fprintln(w, line[:i], `\`)
+		line = "     " + line[i:]
+	}
+	fmt.Fprintln(w, line)
+}
+
+// writeRow writes label, and text wrapped between column and helpWidth. If the label is too long,
+// the text begins on the next line.
+func writeRow(w io.Writer, label string, column int, text string) {
+	if label != "" && len(label)+2 > column {
+		fmt.Fprintln(w, label)
+		label = ""
+	}
+	line := fmt.Sprintf("%-*s", column, label)
+	for word := range strings.FieldsSeq(text) {
+		switch {
+		case len(line) == column:
+		case len(line)+1+len(word) > helpWidth:
+			fmt.Fprintln(w, line)
+			line = strings.Repeat(" ", column)
+		default:
+			line += " "
+		}
+		line += word
+	}
+	fmt.Fprintln(w, line)
+}

@@ -1,0 +1,204 @@
+package rootcmd
+
+import (
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"baton/cmd/internal/cli"
+)
+
+// split returns the command and the flag name of the old spelling. Either can be empty.
+func (a alias) split() (command, flag string) {
+	command, flag, _ = strings.Cut(a.old, "--")
+	return strings.TrimSpace(command), flag
+}
+
+// addLegacyFlags adds the flags of [aliases] to c and its subcommands as hidden flags.
+func addLegacyFlags(c *cobra.Command) {
+	for _, sub := range c.Commands() {
+		addLegacyFlags(sub)
+	}
+	for _, a := range aliases {
+		command, flag := a.split()
+		if flag == "" || command != "" && command != pathOf(c) {
+			continue
+		}
+		switch target, renamed := strings.CutPrefix(a.new, "--"); {
+		case renamed:
+			name, value, _ := strings.Cut(target, "=")
+			cli.AddFlagAlias(c.Flags(), flag, name, value)
+			continue
+		case takesArgs(findCommand(c.Root(), a.new)) && !takesArgs(c):
+			c.Flags().String(flag, "", "")
+		default:
+			c.Flags().Bool(flag, false, "")
+		}
+		c.Flags().Lookup(flag).Hidden = true
+	}
+}
+
+// resolve finds the command that args name. It returns args with the current name of that command
+// at the front. Errors are left for cobra to report.
+func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
+	cmd, typed, unattended := root, "", false
+	for cmd.HasSubCommands() {
+		i := indexOfWord(cmd, args)
+		if i < 0 {
+			break
+		}
+		spelling, next := strings.TrimSpace(typed+" "+args[i]), findChild(cmd, args[i])
+		if a, ok := findAlias(spelling); ok && next == nil {
+			next, unattended = findCommand(root, a.new), a.unattended
+		}
+		if next == nil {
+			break
+		}
+		cmd, typed, args = next, spelling, slices.Concat(args[:i], args[i+1:])
+	}
+	if a, ok := findAlias(typed); ok && cmd.HasSubCommands() {
+		if verb := findCommand(root, a.new); impliesVerb(verb, typed, args) {
+			cmd = verb
+		}
+	}
+	for _, a := range aliases {
+		if command, flag := a.split(); flag != "" && command == pathOf(cmd) && !strings.HasPrefix(a.new, "--") {
+			cmd, args = a.applyFlag(cmd, cmd.Flags().Lookup(flag), args)
+		}
+	}
+	if unattended {
+		cli.Annotate(cmd, cli.Unattended)
+	}
+	return cmd, append(strings.Fields(pathOf(cmd)), args...)
+}
+
+func findAlias(old string) (alias, bool) {
+	i := slices.IndexFunc(aliases, func(a alias) bool { return a.old == old })
+	if i < 0 {
+		return alias{}, false
+	}
+	return aliases[i], true
+}
+
+// impliesVerb reports whether a noun that was typed without a verb is the old spelling of verb. It
+// is not if args hold a mistyped verb or ask for the noun's help.
+func impliesVerb(verb *cobra.Command, typed string, args []string) bool {
+	switch {
+	case indexOfWord(verb, args) >= 0:
+		return takesArgs(verb)
+	case slices.Contains(args, "--help") || slices.Contains(args, "-h"):
+		return typed != verb.Parent().Name()
+	case len(args) > 0 || verb.Name() == "list":
+		return true
+	}
+	// The environment can hold the whole configuration of a node.
+	return slices.ContainsFunc([]string{"id", "config"}, func(name string) bool {
+		return verb.Flags().Lookup(name) != nil && os.Getenv(cli.EnvName(name)) != ""
+	})
+}
+
+// applyFlag returns the command a.new and its arguments if flag is set in args or in the
+// environment. Otherwise it returns cmd and args.
+func (a alias) applyFlag(cmd *cobra.Command, flag *pflag.Flag, args []string) (*cobra.Command, []string) {
+	target, value := findCommand(cmd.Root(), a.new), os.Getenv(cli.EnvName(flag.Name))
+	var kept []string
+	for i := 0; i < len(args); {
+		f, n := parseFlag(cmd, args[i:])
+		switch {
+		case f == flag && n == 2:
+			value = args[i+1]
+		case f == flag:
+			var explicit bool
+			if _, value, explicit = strings.Cut(args[i], "="); !explicit {
+				value = flag.NoOptDefVal
+			}
+		case f == nil || !a.lenient || target.Flags().Lookup(f.Name) != nil:
+			kept = append(kept, args[i:i+n]...)
+		}
+		i += n
+	}
+	if flag.NoOptDefVal == "" && value != "" {
+		return target, append([]string{value}, kept...)
+	}
+	if set, _ := strconv.ParseBool(value); set {
+		return target, kept
+	}
+	return cmd, args
+}
+
+// indexOfWord returns the index of the first argument that is neither a flag nor a flag's value.
+// It returns -1 if there is none, or if "--" or an unknown flag comes first.
+func indexOfWord(scope *cobra.Command, args []string) int {
+	for i := 0; i < len(args); {
+		if !strings.HasPrefix(args[i], "-") || args[i] == "-" {
+			return i
+		}
+		f, n := parseFlag(scope, args[i:])
+		if f == nil {
+			break
+		}
+		i += n
+	}
+	return -1
+}
+
+// parseFlag returns the flag at the start of args, and the number of arguments that it occupies.
+// The flag is nil if scope and its subcommands do not define it. "--" occupies all arguments.
+func parseFlag(scope *cobra.Command, args []string) (f *pflag.Flag, n int) {
+	arg, inline := args[0], false
+	switch {
+	case arg == "--":
+		return nil, len(args)
+	case strings.HasPrefix(arg, "--"):
+		arg, _, inline = strings.Cut(arg[2:], "=")
+		f = findFlag(scope, func(fs *pflag.FlagSet) *pflag.Flag { return fs.Lookup(arg) })
+	case strings.HasPrefix(arg, "-"): // short flags can be combined, as in -wo json
+		for i := 1; i < len(arg) && arg[i] != '=' && (i == 1 || f != nil && f.NoOptDefVal != ""); i++ {
+			f, inline = findFlag(scope, func(fs *pflag.FlagSet) *pflag.Flag { return fs.ShorthandLookup(arg[i : i+1]) }), i+1 < len(arg)
+		}
+	}
+	if f != nil && f.NoOptDefVal == "" && !inline && len(args) > 1 {
+		return f, 2
+	}
+	return f, 1
+}
+
+// findFlag returns the first flag that lookup finds in c or its subcommands.
+func findFlag(c *cobra.Command, lookup func(*pflag.FlagSet) *pflag.Flag) *pflag.Flag {
+	f := lookup(c.LocalFlags())
+	for _, sub := range c.Commands() {
+		if f == nil {
+			f = findFlag(sub, lookup)
+		}
+	}
+	return f
+}
+
+// findCommand returns the command at a path below c, such as "queue list". The path must exist.
+func findCommand(c *cobra.Command, path string) *cobra.Command {
+	for name := range strings.FieldsSeq(path) {
+		c = findChild(c, name)
+	}
+	return c
+}
+
+func findChild(c *cobra.Command, name string) *cobra.Command {
+	for _, sub := range c.Commands() {
+		if sub.Name() == name || sub.HasAlias(name) {
+			return sub
+		}
+	}
+	return nil
+}
+
+// pathOf returns the name of a command without the program name.
+func pathOf(c *cobra.Command) string {
+	_, path, _ := strings.Cut(c.CommandPath(), " ")
+	return path
+}
+
+func takesArgs(c *cobra.Command) bool { return strings.Contains(c.Use, " ") }

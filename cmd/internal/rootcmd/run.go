@@ -1,0 +1,52 @@
+package rootcmd
+
+import (
+	"context"
+	"errors"
+	"os"
+	"runtime"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/benchcmd"
+	"baton/cmd/internal/cli"
+	"baton/cmd/internal/servercmd"
+)
+
+// Run executes a command line without the program name, and returns the exit code. The caller must
+// be the main goroutine, because a node may replace the process; see [servercmd.RelaxTimers].
+func Run(args []string) int {
+	runtime.LockOSThread() // RelaxTimers needs the main thread
+	root := newTree()
+	target, args := resolve(root, args)
+	isNode := target.CommandPath() == "baton node run"
+	if isNode || target.Name() == benchcmd.RawProcess { // the benchmark compares itself with nodes
+		servercmd.RelaxTimers()
+	}
+	runtime.UnlockOSThread()
+	ctx, stop := cli.SignalContext(!isNode) // a node reloads its files on SIGHUP
+	defer stop()
+	return execute(ctx, root, args)
+}
+
+// execute runs resolved arguments, prints an error, and returns the exit code.
+func execute(ctx context.Context, root *cobra.Command, args []string) int {
+	root.SetArgs(args)
+	code := cli.ExitUsage // until the flags and arguments are valid
+	root.PersistentPreRun = func(*cobra.Command, []string) { code = cli.ExitFailure }
+	cmd, err := root.ExecuteContextC(ctx)
+	if err == nil {
+		return cli.ExitOK
+	}
+	if e, ok := errors.AsType[cli.ExitError](err); ok {
+		code = e.Code
+	}
+	if ctx.Err() != nil && (errors.Is(err, context.Canceled) || errors.Is(err, context.Cause(ctx))) {
+		code = cli.ExitInterrupted
+	}
+	if text := err.Error(); text != "" {
+		cli.PrintFailure(cmd, err, code)
+		cli.PrintFinal(os.Stderr, "baton: "+text)
+	}
+	return code
+}

@@ -1,0 +1,138 @@
+package rootcmd
+
+import (
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/benchcmd"
+	"baton/cmd/internal/cli"
+	"baton/cmd/internal/clustercmd"
+	"baton/cmd/internal/consolecmd"
+	"baton/cmd/internal/queuecmd"
+	"baton/cmd/internal/servercmd"
+	"baton/cmd/internal/setupcmd"
+)
+
+// newTree returns the root command with all subcommands.
+func newTree() *cobra.Command {
+	cobra.EnableCommandSorting = false
+	demo := consolecmd.DemoCommand()
+	root := &cobra.Command{
+		Use:   "baton",
+		Short: "A replicated message broker",
+		Long: `Baton is a replicated message broker for STOMP and OpenWire clients. A send is
+confirmed after a majority of the nodes has written it to disk. If the leader
+fails, the nodes use ZooKeeper to elect a follower with the newest log.
+
+On a terminal, baton without a command runs the demo.`,
+		Example:       "  baton demo\n  baton status --zk zk1:2181\n  baton queue list --endpoints 127.0.0.1:61611 -o json",
+		SilenceErrors: true,
+		SilenceUsage:  true,
+		Version:       cli.Version(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !cli.IsTerminal(os.Stdout) || !cli.IsTerminal(os.Stdin) {
+				return cmd.Help()
+			}
+			demo.SetContext(cmd.Context())
+			return demo.RunE(demo, nil)
+		},
+	}
+	addGroup(root, "Start", demo, clustercmd.StatusCommand(), consolecmd.AttachCommand())
+	addGroup(root, "Messaging", queuecmd.SendCommand(), queuecmd.ReceiveCommand(), queuecmd.TraceCommand(),
+		noun("queue", "Inspect and manage queues", queuecmd.QueueCommands()...),
+		noun("subscription", "List and delete durable subscriptions", queuecmd.SubscriptionCommands()...),
+		noun("schedule", "List and delete scheduled messages", queuecmd.ScheduleCommands()...),
+		noun("transaction", "List and resolve prepared XA transactions", queuecmd.TransactionCommands()...),
+		noun("client", "List and disconnect clients", queuecmd.ClientCommands()...))
+	addGroup(root, "Cluster",
+		noun("cluster", "Create a cluster, transfer leadership, recover from failures",
+			setupcmd.InitCommand(), clustercmd.TransferCommand(), clustercmd.RecoverCommand(), clustercmd.SkipBatchCommand()),
+		noun("member", "List and change the cluster membership", clustercmd.MemberCommands()...),
+		noun("node", "Run or stop a broker node, and read its logs", servercmd.RunCommand(), clustercmd.StopCommand(), clustercmd.LogsCommand()),
+		noun("config", "Validate a node's configuration", servercmd.ConfigCheckCommand()),
+		noun("context", "Select the cluster that commands connect to", setupcmd.ContextCommands()...),
+		noun("backup", "Create, verify and restore backups", clustercmd.BackupCommands()...),
+		noun("store", "Inspect or repair a data directory", clustercmd.StoreCommands()...),
+		setupcmd.DeployCommand())
+	addGroup(root, "Security", setupcmd.UserCommand(),
+		noun("cert", "Issue and renew TLS certificates", setupcmd.CertIssueCommand()),
+		noun("audit", "Read the audit log", clustercmd.AuditListCommand()))
+	addGroup(root, "Learn and test",
+		noun("lesson", "Take guided lessons on a local cluster", consolecmd.LessonCommands()...),
+		noun("recording", "Play or summarize a recorded console session", consolecmd.PlayCommand(), consolecmd.ReportCommand()),
+		consolecmd.WorkshopCommand(), consolecmd.ChaosCommand(),
+		noun("bench", "Measure throughput, failover time and catch-up speed", benchcmd.BenchCommands()...),
+		noun("dev", "Run tools for development and testing", servercmd.ZooKeeperCommand(), benchcmd.TortureCommand()))
+	help := helpCommand()
+	addGroup(root, "Other", cli.VersionCommand(), help)
+	addCompletion(root)
+	root.SetHelpCommand(help)
+	root.SetHelpFunc(printHelp)
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		return cli.UsageError("%w (see: %s --help)", err, cmd.CommandPath())
+	})
+	root.Flags().BoolP("version", "v", false, "print the version")
+	applyConventions(root)
+	addLegacyFlags(root)
+	return root
+}
+
+// addGroup adds commands that the help lists under title.
+func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title})
+	for _, c := range commands {
+		c.GroupID = title
+		root.AddCommand(c)
+	}
+}
+
+// noun returns a command that only holds verbs. It also accepts the plural of its name.
+func noun(name, short string, verbs ...*cobra.Command) *cobra.Command {
+	c := &cobra.Command{Use: name, Short: short, Aliases: []string{name + "s"}}
+	c.AddCommand(verbs...)
+	return c
+}
+
+// applyConventions gives c and its subcommands the behavior that all commands share.
+func applyConventions(c *cobra.Command) {
+	for _, sub := range c.Commands() {
+		applyConventions(sub)
+	}
+	c.Flags().BoolP("help", "h", false, "show this help")
+	if c.Args == nil {
+		c.Args = checkArgs
+	}
+	if c.Name() == "list" {
+		c.Aliases = append(c.Aliases, "ls")
+	}
+	switch {
+	case !c.HasSubCommands():
+		cli.BindSettings(c)
+	case c.HasParent():
+		c.RunE = requireSubcommand
+		for _, sub := range c.Commands() {
+			if !sub.Hidden {
+				c.Example += "  " + firstExample(sub) + "\n"
+			}
+		}
+	}
+}
+
+// addCompletion adds cobra's completion command to the last group, with shorter help.
+func addCompletion(root *cobra.Command) {
+	root.SetCompletionCommandGroupID(root.Groups()[len(root.Groups())-1].ID)
+	root.InitDefaultCompletionCmd()
+	c := findCommand(root, "completion")
+	c.Short, c.Long, c.Args = "Print a shell completion script", "", nil
+	for shell, destination := range map[string]string{
+		"bash":       " >/etc/bash_completion.d/baton",
+		"zsh":        ` >"${fpath[1]}/_baton"`,
+		"fish":       " >~/.config/fish/completions/baton.fish",
+		"powershell": " | Out-String | Invoke-Expression",
+	} {
+		sub := findCommand(c, shell)
+		sub.Short, sub.Long, sub.Args = "Print the completion script for "+shell, "", nil
+		sub.Example = "  baton completion " + shell + destination
+	}
+}

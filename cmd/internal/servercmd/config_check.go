@@ -1,0 +1,52 @@
+package servercmd
+
+import (
+	"io"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"baton/cmd/internal/cli"
+	"baton/node"
+)
+
+// ConfigCheckCommand returns the command "config check".
+func ConfigCheckCommand() *cobra.Command {
+	var s nodeSettings
+	c := &cobra.Command{
+		Use:   "check [FILE]",
+		Short: "Validate a node's configuration without starting it",
+		Long: `Validate the configuration that baton node run would use with the same file,
+flags and environment. The check covers values, destination policies, secrets,
+certificates and the users file. It does not open ports, contact ZooKeeper or
+touch the data directory. The exit code is 64 if the configuration is invalid.`,
+		Example: "  baton config check /etc/baton/baton.yaml\n  baton config check --config baton.yaml --id n2",
+		PreRunE: func(cmd *cobra.Command, args []string) error { // before the settings are applied
+			if len(args) == 0 {
+				return nil
+			}
+			if cmd.Flags().Changed("config") {
+				return cli.UsageError("give FILE or --config, not both")
+			}
+			return cmd.Flags().Set("config", args[0])
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			_, lines, err := s.log.logger(io.Discard)
+			if err != nil {
+				return err
+			}
+			lines.Close()
+			cfg, err := s.config()
+			if err != nil {
+				return err
+			}
+			if err := node.CheckConfig(cfg); err != nil {
+				return cli.Exit(cli.ExitUsage, err)
+			}
+			return cli.Printf(cmd, map[string]any{"valid": true, "node": cfg.ID}, "the configuration of node %q is valid\n", cfg.ID)
+		},
+	}
+	s.addFlags(c)
+	c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = f.Name != "config" }) // baton node run describes them
+	return cli.AddOutputFlag(c)
+}

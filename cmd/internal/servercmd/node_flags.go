@@ -1,0 +1,84 @@
+package servercmd
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node"
+	"baton/node/broker/policy"
+	"baton/store/bytesize"
+)
+
+// addFlags adds the flags of a node, in sections by topic.
+func (s *nodeSettings) addFlags(c *cobra.Command) {
+	f, cfg := c.Flags(), &s.cfg
+	cli.FlagSection(c, "Node flags", func() {
+		f.Var(&cli.ConfigFile{Sections: map[string]func([]byte) error{
+			"destinations": func(file []byte) error {
+				base, err := policy.Like(cfg.Like)
+				if err != nil {
+					return fmt.Errorf("like: %w", err)
+				}
+				cfg.Policies, err = policy.Parse(file, base)
+				return err
+			},
+		}}, "config", "YAML `file` with flags as keys, and with destination policies")
+		f.StringVar(&cfg.ID, "id", "", "node `ID`; unique in the cluster, and the same at every start (required)")
+		f.StringVar(&cfg.DataDir, "data-dir", "", "data `directory` of this node (required)")
+	})
+	cli.FlagSection(c, "ZooKeeper flags", func() {
+		cli.AddZKFlags(c, &s.zk)
+		f.DurationVar(&cfg.SessionTimeout, "zk-session-timeout", node.DefaultSessionTimeout, "requested ZooKeeper session timeout; failover does not wait for it")
+		f.StringVar(&cfg.Group, "group", "baton", "cluster `name` in the ZooKeeper member records")
+	})
+	cli.FlagSection(c, "Replication flags", func() {
+		f.IntVar(&cfg.Replicas, "replicas", 3, "size of a new cluster; replicas/2+1 make a quorum; use baton member add or remove to resize an existing cluster")
+		f.StringVar(&cfg.Sync, "sync", "quorum_disk", "`policy` for confirming a send: local_mem, local_disk, remote_mem, remote_disk, quorum_mem or quorum_disk; combine several with commas")
+		f.DurationVar(&cfg.QuorumTimeout, "quorum-timeout", node.DefaultQuorumTimeout, "how long a producer waits for a quorum before it gets an error")
+		f.DurationVar(&cfg.ElectionTimeout, "election-timeout", 0, "time without contact after which followers suspect the leader; 0 adapts between 400ms and 1s")
+		f.IntVar(&cfg.Weight, "weight", 1, "election priority; the highest wins among equally up-to-date nodes")
+		f.BoolVar(&cfg.Watchdog, "watchdog", false, "start a child process that disconnects clients if the leader process is stopped (Linux, needs ptrace rights); prefer client heartbeats in production")
+	})
+	cli.FlagSection(c, "Network flags", func() {
+		f.StringVar(&cfg.ListenStomp, "listen-stomp", "127.0.0.1:61613", "`address` for STOMP clients; open only on the leader")
+		f.StringVar(&cfg.ListenOpenwire, "listen-openwire", "", "`address` for OpenWire clients, or none; open only on the leader (default: three ports above --listen-stomp, if that port is free)")
+		f.StringVar(&cfg.ListenRepl, "listen-repl", "127.0.0.1:61619", "`address` for replication to followers")
+		f.StringVar(&cfg.ListenAdmin, "listen-admin", "127.0.0.1:61611", "`address` for the admin API and metrics")
+		f.StringVar(&cfg.AdvertiseStomp, "advertise-stomp", "", "`address` to publish instead of --listen-stomp")
+		f.StringVar(&cfg.AdvertiseRepl, "advertise-repl", "", "`address` to publish instead of --listen-repl")
+		f.StringVar(&cfg.AdvertiseAdmin, "advertise-admin", "", "`address` to publish instead of --listen-admin")
+		f.StringToStringVar(&cfg.ReplVia, "repl-via", nil, "replication `routes` as node=host:port,...; used instead of the address that the leader publishes")
+	})
+	cli.FlagSection(c, "Security flags", func() {
+		f.StringVar(&cfg.TLS, "tls", "", "`directory` with tls.crt, tls.key and ca.crt; enables TLS on all ports")
+		f.StringSliceVar(&cfg.Plain, "plain", nil, "`ports` that also accept plaintext, from stomp, openwire, repl and admin; for a TLS proxy or a migration to TLS")
+		f.StringVar(&cfg.Users, "users", "", "`file` with users and permissions, written by baton user; must be the same on all nodes")
+		f.StringVar(&s.replTokenFile, "repl-token-file", "", "`file` containing the shared secret that authenticates replication links")
+		f.StringVar(&s.adminTokenFile, "admin-token-file", "", "`file` containing the admin API token")
+	})
+	cli.FlagSection(c, "Messaging flags", func() {
+		f.StringVar(&cfg.Like, "like", "", "use the default policies of another `broker`: activemq")
+		f.StringVar(&cfg.CronTimeZone, "cron-time-zone", "", "time `zone` of new cron schedules, such as Europe/Berlin; must be the same on all nodes (default UTC)")
+		f.DurationVar(&cfg.DedupWindow, "dedup-window", node.DefaultDedupWindow, "how long message IDs are kept for deduplication")
+		f.Int64Var(&cfg.DedupCount, "dedup-count", node.DefaultDedupCount, "maximum number of message IDs kept for deduplication")
+		f.Var(bytesize.Flag(&cfg.DedupBytes, 0), "dedup-bytes", "maximum log size retained for deduplication IDs; 0 means the value of --compact-bytes")
+	})
+	cli.FlagSection(c, "Storage flags", func() {
+		f.Var(bytesize.Flag(&cfg.StoreLimit, 0), "store-limit", "total size of all queues at which producers are blocked; 0 means no limit")
+		f.Var(bytesize.Flag(&cfg.SegmentSize, node.DefaultSegmentSize), "segment-size", "size of one write-ahead log segment")
+		f.Var(bytesize.Flag(&cfg.RetainBytes, node.DefaultRetainBytes), "retain-bytes", "size of consumed log that the leader retains for lagging followers")
+		f.Var(bytesize.Flag(&cfg.CompactBytes, 0), "compact-bytes", "log size retained by old messages that triggers compaction; 0 means 8 segments")
+		f.Var(bytesize.Flag(&cfg.ScrubRate, node.DefaultScrubRate), "scrub-rate", "bytes per second at which the log is scanned for corruption")
+		f.DurationVar(&cfg.ScrubInterval, "scrub-pause", time.Minute, "minimum time between the starts of two scans for corruption")
+	})
+	cli.FlagSection(c, "Resource limit flags", func() { limitFlags(c, &cfg.Limits) })
+	cli.FlagSection(c, "Logging and testing flags", func() {
+		s.log.add(c)
+		f.StringVar(&s.drillFile, "disk-drill", "", "`file` that injects disk faults while it contains "+
+			`{"full":true}, {"hangs":true} or {"sync_delay_ms":200}; a new value of {"power_loss":"TEXT"} kills the node and discards unsynced writes`)
+	})
+	addParentFlag(c, &s.parentFD)
+}
