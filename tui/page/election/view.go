@@ -248,9 +248,7 @@ func (v view) renderDecision(all []row, w, h int) []string {
 		for _, l := range component.Wrap("It was made before this console looked.", w-3) {
 			lines = append(lines, v.t.Paint(style.Dim, l))
 		}
-		for _, l := range component.Wrap("The rule: among the members that sealed the epoch, a quorum of them, the highest (epoch, position) wins, then the weight, then who arrived first.", w-3) {
-			lines = append(lines, l)
-		}
+		lines = append(lines, component.Wrap("The rule: among the members that sealed the epoch, a quorum of them, the highest (epoch, position) wins, then the weight, then who arrived first.", w-3)...)
 		return box.Render(v.t, lines, w, h)
 	}
 	tb := component.Table{Columns: []component.Column{{Title: "NODE", Width: 5}, {Title: "EPOCH", Width: 5, Right: true}, {Title: "LOG ENDS AT", Width: 13, Right: true}, {Title: ""}}, Cursor: -1}
