@@ -165,6 +165,8 @@ func (s *Snapshot) describeUnavailable(sit forecast.Situation, target string) st
 			out = append(out, "the disk of "+n.ID+" is new and has no vote yet")
 		case n.Halted:
 			out = append(out, n.ID+" cannot apply its log")
+		case n.UnhealthyReason != "" && !n.Damaged: // for a corrupt log, Outcome.OperatorAction is more useful
+			out = append(out, n.ID+" is temporarily ineligible ("+n.UnhealthyReason+")")
 		default:
 			for _, m := range sit.Nodes[i+1:] {
 				if m.ID != target && !m.Down && !alone[m.ID] && sit.Partitioned(n.ID, m.ID) {

@@ -111,6 +111,18 @@ func TestForecast(t *testing.T) {
 	require.Contains(t, away.Forecast(data.ActionKill, "n1").Outcome, "without ZooKeeper")
 }
 
+// A node whose disk was full stays ineligible for some time after space is freed. It is running and
+// in sync, but it does not count for an election.
+func TestForecastNamesIneligibleNode(t *testing.T) {
+	s := tuitest.Healthy()
+	s.Tree.Members[2].Trouble = "the disk of n3 is full"
+	f := derived(s).Forecast(data.ActionKill, "n1")
+	require.Empty(t, f.Candidates)
+	require.Contains(t, f.Outcome, "n3 is temporarily ineligible (the disk of n3 is full)")
+	require.Equal(t, "start n1", f.Recovery)
+	require.Equal(t, []string{"n1"}, s.Forecast(data.ActionKill, "n2").Candidates, "an ineligible follower still replicates")
+}
+
 // Every menu verb has a command line and can be used in a fault plan.
 func TestVerbsHaveCommandsAndFaultPlans(t *testing.T) {
 	seen := map[string]bool{}
