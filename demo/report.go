@@ -12,7 +12,7 @@ import (
 	"baton/node/admin/failover"
 )
 
-// Report holds the results of a headless run. Its JSON form is the output of baton demo --json.
+// Report holds the results of a headless run. Its JSON form is the output of baton demo -o json.
 type Report struct {
 	ledger.Summary
 	Lost      uint64 `json:"lost"`       // confirmed but not received; reliable only if Drained is true

@@ -182,7 +182,7 @@ func (c Config) Validate() error {
 		bad("--data-dir is missing: say where this node keeps its data")
 	}
 	if len(c.ZK) == 0 {
-		bad("--zk is missing: give the ZooKeeper servers as host:port,host:port (start one for development with: baton zk)")
+		bad("--zk is missing: give the ZooKeeper servers as host:port,host:port (start one for development with: baton dev zookeeper)")
 	}
 	for _, a := range c.ZK {
 		if _, err := zkclient.FullAddress(a); err != nil {
@@ -269,12 +269,12 @@ func (c Config) checkListen(name, addr string) error {
 	case loopback, c.TLS != "" && !c.allowsPlaintext(port): // TLS clients need a certificate or a login
 		return nil
 	case !c.allowsPlaintext(port):
-		return fmt.Errorf("%s %s is reachable from outside, and what passes there could be read on its way: make certificates with baton init and give their folder with --tls, "+
+		return fmt.Errorf("%s %s is reachable from outside, and what passes there could be read on its way: make certificates with baton cluster init and give their folder with --tls, "+
 			"or say --plain %s if something else encrypts it", name, addr, port)
 	case c.Users != "" && port != portRepl: // encrypted externally, and clients need a login
 		return nil
 	case port == portRepl && c.Token == "":
-		return fmt.Errorf("%s %s takes plain connections from outside: give the cluster a shared secret with --token-file, or leave out --plain repl", name, addr)
+		return fmt.Errorf("%s %s takes plain connections from outside: give the cluster a shared secret with --repl-token-file, or leave out --plain repl", name, addr)
 	case port == portAdmin && c.AdminToken == "":
 		return fmt.Errorf("%s %s takes plain connections from outside: give it a token with --admin-token-file, or leave out --plain admin", name, addr)
 	case port == portStomp, port == portOpenwire:

@@ -62,7 +62,7 @@ func (t *haltTracker) describeBatch(e *store.HaltError) *adminapi.Halt {
 
 // skipCommand returns the command line that skips the batch at the given position.
 func (t *haltTracker) skipCommand(at record.Position) string {
-	c := "baton skip --zk " + strings.Join(t.cfg.ZK, ",")
+	c := "baton cluster skip-batch --zk " + strings.Join(t.cfg.ZK, ",")
 	if t.cfg.ZKPath != DefaultZKPath {
 		c += " --zk-path " + t.cfg.ZKPath
 	}

@@ -116,7 +116,7 @@ func (r *role) runTurn() time.Duration {
 func (r *role) reportDecision(d election.Decision) {
 	if d.Kind == election.Refuse && r.n.store.Meta().Restored() && r.Self.ClusterID != r.View.Cluster.ID {
 		d.Reason = fmt.Sprintf("%s holds a restored backup, but another cluster uses %s; it joins if that cluster has stored nothing, has room for it and has the same --replicas; "+
-			"otherwise start it under another --zk-path and move its messages with baton migrate", r.Self.Node, r.n.cfg.ZKPath)
+			"otherwise start it under another --zk-path and move its messages with baton queue migrate", r.Self.Node, r.n.cfg.ZKPath)
 	}
 	if d.Suspect != 0 && d.Suspect != r.last.Suspect {
 		r.n.events.Add(adminapi.KindSuspected, uint64(d.Suspect),

@@ -247,7 +247,7 @@ func (n *Node) queueAlarms() (list []string) {
 		}
 	}
 	if more > 0 {
-		list = append(list, fmt.Sprintf("and %d more queues: see baton queues", more))
+		list = append(list, fmt.Sprintf("and %d more queues: see baton queue list", more))
 	}
 	return list
 }

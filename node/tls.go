@@ -78,7 +78,7 @@ func (c *certificates) warnOfExpiry() {
 	file, at := c.keys.Expiry()
 	if about := file + at.String(); time.Until(at) < adminapi.ExpiryWarning && c.expiryWarned != about {
 		c.expiryWarned = about
-		c.events.Add(adminapi.KindCertificates, 0, fmt.Sprintf("%s ends on %s: make a new one with baton cert", file, at.UTC().Format(time.RFC1123)))
+		c.events.Add(adminapi.KindCertificates, 0, fmt.Sprintf("%s ends on %s: make a new one with baton cert issue", file, at.UTC().Format(time.RFC1123)))
 	}
 }
 
@@ -173,7 +173,7 @@ func (c *certificates) describe() adminapi.Security {
 	s.File, s.Expires = c.keys.Expiry()
 	s.TLS = true
 	if s.Problem == "" && time.Now().After(s.Expires) {
-		s.Problem = fmt.Sprintf("%s ended on %s: make a new one with baton cert", s.File, s.Expires.UTC().Format(time.DateOnly))
+		s.Problem = fmt.Sprintf("%s ended on %s: make a new one with baton cert issue", s.File, s.Expires.UTC().Format(time.DateOnly))
 	}
 	return s
 }

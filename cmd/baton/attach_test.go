@@ -25,7 +25,7 @@ func TestAttach(t *testing.T) {
 	require.NoError(t, os.WriteFile(token, []byte("s3cret"), 0o600))
 	cl := launch(t, func(c *cluster.Config) { c.NodeArgs = []string{"--admin-token-file", token} })
 	args := []string{"attach", "--zk", strings.Join(cl.ZooKeeper(), ","), "--zk-path", cl.ZKPath()}
-	baton(t, "", append(args, "--allow-actions")...).refused(t, 2, "--allow-actions needs --token-file")
+	baton(t, "", append(args, "--allow-actions")...).refused(t, exitUsage, "--allow-actions needs --token-file")
 
 	looking := openConsole(t, args...)
 	looking.until("attached READ ONLY")

@@ -23,7 +23,7 @@ import (
 func TestEveryVerbFromAnotherTerminal(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	base, dir := strconv.Itoa(clustertest.FreeBase(t)), t.TempDir()
-	file := filepath.Join(dir, "run.baton")
+	file := filepath.Join(dir, "run.recording")
 	demo := exec.Command(os.Getenv(builtAs), "demo", "--headless", "--json", "--for", "10m", "--base-port", base, "--record", file,
 		"--fault", "cut-clients:n1@9m") // only then it has proxies in front of the clients
 	demo.Env = append(cleanEnv(), "XDG_STATE_HOME="+dir)
@@ -67,14 +67,14 @@ func TestEveryVerbFromAnotherTerminal(t *testing.T) {
 	healthy()
 	require.Contains(t, batonWith(t, env, "", "chaos").stdout, "targets: leader", "the only demo needs no name, whatever its ports are")
 	require.Contains(t, batonWith(t, env, "", "chaos", "--zk", "127.0.0.1:"+base).stdout, "targets: leader")
-	batonWith(t, env, "", "chaos", "--zk", "127.0.0.1:1", "kill", "n1").refused(t, 2, "which demo", "--zk 127.0.0.1:"+base)
-	chaos("explode n2").refused(t, 2, "is no verb", "kill, stop")
+	batonWith(t, env, "", "chaos", "--zk", "127.0.0.1:1", "kill", "n1").refused(t, exitUsage, "which demo", "--zk 127.0.0.1:"+base)
+	chaos("explode n2").refused(t, exitUsage, "is no verb", "kill, stop")
 	chaos("start n2").refused(t, 1, "n2 is running")
 	require.NoError(t, demo.Process.Signal(os.Interrupt))
 	_ = demo.Wait() // interrupted is no success
 	chaos("kill n2").refused(t, 3, "no demo runs there", "baton demo")
 
-	o := baton(t, "", "report", file, "--json")
+	o := baton(t, "", "recording", "report", file, "--json")
 	require.Zero(t, o.code, o.stderr)
 	var got struct {
 		Messages struct{ Lost, Duplicates uint64 }

@@ -22,28 +22,11 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// commands lists the subcommands, as the help shows them.
-func commands(t *testing.T) []string {
-	t.Helper()
-	o := baton(t, "", "--help")
-	require.Zero(t, o.code)
-	_, list, ok := strings.Cut(o.stdout, "Available Commands:\n")
-	require.True(t, ok, o.stdout)
-	list, _, _ = strings.Cut(list, "\n\n")
-	var out []string
-	for line := range strings.SplitSeq(list, "\n") {
-		out = append(out, strings.Fields(line)[0])
-	}
-	return out
-}
-
 // TestHelpOnAMuteTerminal holds the import of tui/earlyterm in place: without it
 // the console's library asks the terminal a question while packages are being
 // initialised and waits for seconds.
 func TestHelpOnAMuteTerminal(t *testing.T) {
-	all := commands(t)
-	require.Subset(t, all, []string{"demo", "attach", "node", "zk", "status", "send", "receive", "forward", "queues", "browse", "purge", "move", "subscriptions", "unsubscribe", "transfer", "shutdown", "form"})
-	for _, name := range append(all, "") {
+	for _, name := range []string{"", "demo", "attach", "node run", "queue list"} {
 		t.Run(strings.TrimSpace("baton "+name), func(t *testing.T) {
 			cmd := exec.Command(os.Getenv(builtAs), append(strings.Fields(name), "--help")...)
 			cmd.Env = append(cleanEnv(), "TERM=xterm-256color", "STY=", "TMUX=")
@@ -65,17 +48,17 @@ func TestWhatIsTypedWrong(t *testing.T) {
 		args string
 		says string
 	}{
-		{"nonsense", `unknown command "nonsense": see baton --help`},
+		{"nonsense", `unknown command "nonsense" (see: baton --help)`},
 		{"dmeo", "did you mean baton demo?"},
-		{"demo failover", "take it with: baton demo --lesson failover"},
-		{"demo nonsense", "baton demo --list-lessons"},
+		{"demo failover", "take it with: baton lesson start failover"},
+		{"demo nonsense", "baton lesson list"},
 		{"demo --headless --theme dark", "--theme is for the console"},
 		{"demo --headless --serve 127.0.0.1:0", "--serve is for the console"},
 		{"demo --sync tape", "--sync: "},
 		{"--nonsense", "unknown flag: --nonsense"},
 		{"demo", "no terminal; use `baton status` or `baton demo --headless`"},
 		{"demo --for 3s", "--for needs --headless"},
-		{"demo --json", "--json needs --headless"},
+		{"demo --json", "--output needs --headless"},
 		{"demo --theme plaid", `theme "plaid"`},
 		{"demo --headless --fault frighten@1s", `"frighten" is unknown; known are kill-leader`},
 		{"demo --headless --rate -1", "rate -1"},
@@ -89,40 +72,42 @@ func TestWhatIsTypedWrong(t *testing.T) {
 		{"demo --headless --zk ensemble --fault kill-zookeeper:4@1s", "the servers are 1, 2, 3"},
 		{"attach --zk 127.0.0.1:1", "no terminal"},
 		{"attach", "--zk is missing, and no demo runs here"},
-		{"node --id n1 --data-dir d --zk :2181", `":2181" is not host:port`},
-		{"node --id n1 --data-dir d --zk 127.0.0.1:99999", `for "--zk" flag: "127.0.0.1:99999" has no port from 1 to 65535`},
+		{"node run --id n1 --data-dir d --zk :2181", `":2181" is not host:port`},
+		{"node run --id n1 --data-dir d --zk 127.0.0.1:99999", `for "--zk" flag: "127.0.0.1:99999" has no port from 1 to 65535`},
 		{"status --zk 127.0.0.1:1/a,127.0.0.1:2/a", `for "--zk" flag: path "/a,127.0.0.1:2/a" has a comma`},
-		{"node --id n1 --data-dir d --zk 127.0.0.1:1 --sync tape", "tape"},
-		{"node --id n1 --data-dir d --zk 127.0.0.1:1 --replicas many", `invalid argument "many" for "--replicas"`},
-		{"node --id n1 --data-dir d --zk 127.0.0.1:1 --token-file " + open, "can be read by others (mode 0644): run chmod 600"},
-		{"node --id n1 --data-dir d --zk 127.0.0.1:1 --log-level loud", `--log-level is "loud": use debug, info, warn or error`},
-		{"node --id n1 --data-dir d --zk 127.0.0.1:1 --listen-repl 0.0.0.0:1", "make certificates with baton init"},
-		{"zk --ensemble 3", "--ensemble needs --data-dir"},
-		{"zk --ensemble 2 --data-dir d", "2 servers: want 1, 3, 5 or 7"},
-		{"zk --ensemble 3 --data-dir d --listen :2181", "write 127.0.0.1:port"},
-		{"zk extra", `unknown command "extra"`},
+		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --sync tape", "tape"},
+		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --replicas many", `invalid argument "many" for "--replicas"`},
+		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --repl-token-file " + open, "can be read by others (mode 0644): run chmod 600"},
+		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --log-level loud", `--log-level is "loud": use debug, info, warn or error`},
+		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --listen-repl 0.0.0.0:1", "make certificates with baton cluster init"},
+		{"dev zookeeper --ensemble 3", "--ensemble needs --data-dir"},
+		{"dev zookeeper --ensemble 2 --data-dir d", "2 servers: want 1, 3, 5 or 7"},
+		{"dev zookeeper --ensemble 3 --data-dir d --listen :2181", "write 127.0.0.1:port"},
+		{"dev zookeeper extra", `unexpected argument "extra"`},
 		{"status", "--zk is missing"},
 		{"status --zk 127.0.0.1:1 --json=perhaps", "perhaps"},
-		{"send", "name the queue to send to, as in: baton send orders"},
-		{"send orders --body x", "--zk is missing, and no demo runs here: say where your cluster is with --zk host:port,... or in the environment as BATON_ZK"},
+		{"send", "QUEUE is missing, as in: baton send orders"},
+		{"send orders --body x", "--zk is missing, and no demo runs here: name the cluster with --zk host:port,... (or BATON_ZK)"},
 		{"receive orders", "--zk is missing"},
-		{"forward orders --to stomp://127.0.0.1:1", "--zk is missing"},
-		{"queues", "--zk is missing"},
-		{"send a b", "name the queue to send to"},
+		{"queue forward orders --to stomp://127.0.0.1:1", "--zk is missing"},
+		{"queue list", "--zk is missing"},
+		{"send a b", `unexpected argument "b"`},
 		{"send orders --uri ftp://x:1", "--uri"},
-		{"receive", "name the queue to receive from"},
-		{"browse", "name the queue to browse, as in: baton browse orders"},
-		{"purge orders --zk 127.0.0.1:1", "this cannot be undone: say so with --yes"},
-		{"move orders --zk 127.0.0.1:1", "say where to"},
-		{"move orders --back --to x --zk 127.0.0.1:1", "say where to"},
+		{"receive", "QUEUE is missing"},
+		{"queue browse", "QUEUE is missing, as in: baton queue browse orders"},
+		{"queue purge orders --message= --zk 127.0.0.1:1", "--message is empty"},
+		{"status --zk 127.0.0.1:1 --timeout -1s", "--timeout cannot be negative"},
+		{"status --zk 127.0.0.1:1 -o xml", "use text or json"},
+		{"queue move orders --zk 127.0.0.1:1", "--to is missing"},
+		{"move orders --back --to x --zk 127.0.0.1:1", "unknown flag: --to"},
 		{"workshop --seats 0", "--seats is 0: 1 to 50"},
 		{"workshop --seats 8 --memory 1GiB", "8 seats need 1200 MiB, and --memory is 1024 MiB: there is room for --seats 6"},
 		{"workshop --seats 1 --serve 0.0.0.0:0", "file of authorized keys"},
-		{"shutdown", "say which node to stop, as in: baton shutdown n2"},
+		{"node stop", "NODE is missing, as in: baton node stop n2"},
 	} {
 		t.Run(c.args, func(t *testing.T) {
 			t.Parallel()
-			baton(t, "", strings.Fields(c.args)...).refused(t, 2, c.says)
+			baton(t, "", strings.Fields(c.args)...).refused(t, exitUsage, c.says)
 		})
 	}
 }
@@ -146,7 +131,7 @@ func TestADemoTakesPortsAndAPlaceOfItsOwn(t *testing.T) {
 	o := baton(t, "", "send", "orders", "--body", "x")
 	require.Zero(t, o.code, o.stderr)
 	start(t, "demo", "--headless", "--for", "10m", "--rate", "20")
-	status("2 demos run here: choose with --zk 127.0.0.1:").refused(t, 2, "--zk-path /baton/demo")
+	status("2 demos run here: choose with --zk 127.0.0.1:").refused(t, exitUsage, "--zk-path /baton/demo")
 
 	ln, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(clustertest.FreeBase(t)))
 	require.NoError(t, err)
@@ -165,7 +150,7 @@ func TestConfigFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	run := func(t *testing.T, text string, env []string, args ...string) outcome {
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-		return batonWith(t, env, "", append([]string{"node", "--config", file}, args...)...)
+		return batonWith(t, env, "", append([]string{"node", "run", "--config", file}, args...)...)
 	}
 	for name, c := range map[string]struct{ text, says string }{
 		"a key that is no option":          {"id: n1\nidd: n2\n", `line 2: unknown key "idd"`},
@@ -184,33 +169,33 @@ func TestConfigFile(t *testing.T) {
 		"a mistake deep in a policy":       {"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: soon\n", `line 4: "soon" is not a time`},
 		"an option of the command, nested": {"id: {a: {b: c}}\n", "line 1: expected a single value"},
 	} {
-		t.Run(name, func(t *testing.T) { run(t, c.text, nil).refused(t, 2, c.says) })
+		t.Run(name, func(t *testing.T) { run(t, c.text, nil).refused(t, exitUsage, c.says) })
 	}
 	t.Run("a file that is not there", func(t *testing.T) {
-		baton(t, "", "node", "--config", file+".no").refused(t, 2, "read --config", file+".no")
+		baton(t, "", "node", "run", "--config", file+".no").refused(t, exitUsage, "read --config", file+".no")
 	})
 
 	// Which value was taken shows in what is wrong with it.
 	const rest = "data-dir: d\nzk: [127.0.0.1:1, 127.0.0.1:2]\n"
 	taken := func(id string) string { return fmt.Sprintf("--id is %q", id) }
 	t.Run("the file counts", func(t *testing.T) {
-		run(t, rest+"id: file/\n", nil).refused(t, 2, taken("file/"))
+		run(t, rest+"id: file/\n", nil).refused(t, exitUsage, taken("file/"))
 	})
 	t.Run("aliases and merge keys are resolved", func(t *testing.T) {
-		run(t, rest+"group: &name alias/\nsegment-size: 64MiB\n<<: {id: *name}\n", nil).refused(t, 2, taken("alias/"))
+		run(t, rest+"group: &name alias/\nsegment-size: 64MiB\n<<: {id: *name}\n", nil).refused(t, exitUsage, taken("alias/"))
 	})
 	t.Run("the environment wins over the file", func(t *testing.T) {
-		run(t, rest+"id: file/\n", []string{"BATON_ID=env/"}).refused(t, 2, taken("env/"))
+		run(t, rest+"id: file/\n", []string{"BATON_ID=env/"}).refused(t, exitUsage, taken("env/"))
 	})
 	t.Run("the command line wins over both", func(t *testing.T) {
-		run(t, rest+"id: file/\n", []string{"BATON_ID=env/"}, "--id", "line/").refused(t, 2, taken("line/"))
+		run(t, rest+"id: file/\n", []string{"BATON_ID=env/"}, "--id", "line/").refused(t, exitUsage, taken("line/"))
 	})
 	t.Run("a bad value in the environment is named", func(t *testing.T) {
-		run(t, rest, []string{"BATON_REPLICAS=many"}).refused(t, 2, `environment variable BATON_REPLICAS is "many"`)
+		run(t, rest, []string{"BATON_REPLICAS=many"}).refused(t, exitUsage, `environment variable BATON_REPLICAS is "many"`)
 	})
 	t.Run("the file may stand in the environment", func(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, []byte(rest+"id: file/\n"), 0o600))
-		batonWith(t, []string{"BATON_CONFIG=" + file}, "", "node").refused(t, 2, taken("file/"))
+		batonWith(t, []string{"BATON_CONFIG=" + file}, "", "node", "run").refused(t, exitUsage, taken("file/"))
 	})
 }
 
@@ -218,7 +203,7 @@ func TestTakenPorts(t *testing.T) {
 	at := takenPort(t)
 	t.Run("of a node", func(t *testing.T) {
 		for _, flag := range []string{"--listen-stomp", "--listen-repl", "--listen-admin"} {
-			args := []string{"node", "--id", "n1", "--data-dir", t.TempDir(), "--zk", "127.0.0.1:1"}
+			args := []string{"node", "run", "--id", "n1", "--data-dir", t.TempDir(), "--zk", "127.0.0.1:1"}
 			for _, f := range []string{"--listen-stomp", "--listen-repl", "--listen-admin"} {
 				if f != flag {
 					args = append(args, f, "127.0.0.1:0")
@@ -228,7 +213,7 @@ func TestTakenPorts(t *testing.T) {
 		}
 	})
 	t.Run("of the development ZooKeeper", func(t *testing.T) {
-		baton(t, "", "zk", "--listen", at).refused(t, 1, at, "stop the process that listens there or choose another address")
+		baton(t, "", "dev", "zookeeper", "--listen", at).refused(t, 1, at, "stop the process that listens there or choose another address")
 	})
 	t.Run("of the demo", func(t *testing.T) {
 		base := clustertest.FreeBase(t)
@@ -244,18 +229,18 @@ func TestTakenPorts(t *testing.T) {
 
 func TestNobodyThere(t *testing.T) {
 	zk := zooKeeper(t)
-	for _, args := range []string{"status --zk 127.0.0.1:1", "transfer --zk 127.0.0.1:1", "shutdown n1 --zk 127.0.0.1:1"} {
+	for _, args := range []string{"status --zk 127.0.0.1:1", "cluster transfer-leader --zk 127.0.0.1:1", "node stop n1 --zk 127.0.0.1:1"} {
 		t.Run(args, func(t *testing.T) {
 			t.Parallel() // each looks for seconds
-			baton(t, "", strings.Fields(args)...).refused(t, 3, "ZooKeeper does not answer (127.0.0.1:1: ", "baton zk")
+			baton(t, "", strings.Fields(args)...).refused(t, 3, "ZooKeeper does not answer (127.0.0.1:1: ", "baton dev zookeeper")
 		})
 	}
-	for _, args := range []string{"status", "transfer", "shutdown n1"} {
+	for _, args := range []string{"status", "cluster transfer-leader", "node stop n1"} {
 		t.Run(args+" without a cluster", func(t *testing.T) {
 			baton(t, "", append(strings.Fields(args), "--zk", zk, "--zk-path", "/nothing")...).refused(t, 3, "there is no cluster at /nothing on "+zk)
 		})
 	}
-	baton(t, "", "send", "orders", "--body", "x", "--zk", zk, "--uri", "127.0.0.1:1").refused(t, 2, "--uri and --zk name two places: leave one of them out")
+	baton(t, "", "send", "orders", "--body", "x", "--zk", zk, "--uri", "127.0.0.1:1").refused(t, exitUsage, "--uri and --zk name two places: leave one of them out")
 	for _, args := range []string{"send orders --body x", "receive orders"} {
 		t.Run(args, func(t *testing.T) {
 			t.Parallel()
@@ -319,12 +304,12 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		lines := "one\ntwo \x1b[2J\nthree\n" + strings.Repeat("more\n", 700)
 		require.Zero(t, baton(t, lines, append([]string{"send", "a/b"}, broker...)...).code)
 		await(t, "all are there", func() bool { return depthNow(c, "a/b") == 703 })
-		o := run(t, "", "browse", "/queue/a/b", "--count", "2")
+		o := run(t, "", "queue", "browse", "/queue/a/b", "--count", "2")
 		require.Zero(t, o.code, o.stderr)
 		require.Contains(t, o.stdout, "\tone\n")
 		require.Contains(t, o.stdout, `two \x1b[2J`, "a terminal is not at the mercy of a message")
 		require.Equal(t, "there are more: --after 4-2\n", o.stderr)
-		o = run(t, "", "browse", "a/b", "--count", "0", "--json", "--after", "4-2")
+		o = run(t, "", "queue", "browse", "a/b", "--count", "0", "--json", "--after", "4-2")
 		require.Equal(t, 701, strings.Count(o.stdout, "\n"), "page after page")
 		var m struct{ Ref, Text string }
 		line, _, _ := strings.Cut(o.stdout, "\n")
@@ -332,19 +317,19 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.Equal(t, []string{"4-3", "three"}, []string{m.Ref, m.Text})
 
 		require.Equal(t, outcome{code: 1, stdout: "2 moved, 1 left: some of the messages are not there any more\n"},
-			run(t, "", "move", "a/b", "--to", "/queue/c", "--message", "4-1,4-3", "--message", "4-9999"))
-		o = run(t, "", "queues")
+			run(t, "", "queue", "move", "--yes", "a/b", "--to", "/queue/c", "--message", "4-1,4-3", "--message", "4-9999"))
+		o = run(t, "", "queue", "list")
 		require.Regexp(t, `(?m)^c +2 .*no consumer$`, o.stdout)
-		run(t, "", "purge", "none", "--yes").refused(t, 1, "no such queue")
-		o = run(t, "", "purge", "a/b", "--yes", "--delete", "--json")
+		run(t, "", "queue", "purge", "none", "--yes").refused(t, 1, "no such queue")
+		o = run(t, "", "queue", "delete", "a/b", "--yes", "--json")
 		require.Zero(t, o.code, o.stderr)
 		require.Contains(t, o.stdout, `{"done":701,"kept":0,"total":701,"finished":true}`)
-		o = run(t, "", "queues", "--json")
+		o = run(t, "", "queue", "list", "--json")
 		require.NotContains(t, o.stdout, `"a/b"`)
 		require.Contains(t, o.stdout, `"name":"c","depth":2`)
 		require.Equal(t, outcome{code: 1, stdout: "0 moved, 2 left: some messages do not say which queue they came from: name the one to move them to\n"},
-			run(t, "", "move", "c", "--back"))
-		require.Equal(t, outcome{stdout: "2 purged\n"}, run(t, "", "purge", "c", "--yes"))
+			run(t, "", "queue", "retry", "c", "--yes"))
+		require.Equal(t, outcome{stdout: "2 purged\n"}, run(t, "", "queue", "purge", "c", "--yes"))
 	})
 	t.Run("schedules", func(t *testing.T) {
 		plan := func(to, body string, headers ...string) {
@@ -358,51 +343,51 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		plan("ticks", "later", "AMQ_SCHEDULED_DELAY=3600000")
 		plan("/queue/ticks,/queue/tocks", "nightly", "AMQ_SCHEDULED_CRON=0 3 * * *")
 		await(t, "some came", func() bool { return depthNow(c, "ticks") > 1 })
-		o := run(t, "", "schedules")
+		o := run(t, "", "schedule", "list")
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +0s +every 100ms +4 +"tick"$`, o.stdout)
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +(1h0m0s|59m\d+s) +- +5 +"later"$`, o.stdout)
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks,/queue/tocks +\S+ +\S+ +at each "0 3 \* \* \*" UTC +7 +"nightly"$`, o.stdout)
-		require.Regexp(t, `(?m)^ticks .*3 scheduled for it, next in 0s: baton schedules$`, run(t, "", "queues").stdout)
-		require.Contains(t, run(t, "", "queues", "--json").stdout, `"scheduled":3`)
+		require.Regexp(t, `(?m)^ticks .*3 scheduled for it, next in 0s: baton schedule list$`, run(t, "", "queue", "list").stdout)
+		require.Contains(t, run(t, "", "queue", "list", "--json").stdout, `"scheduled":3`)
 
-		run(t, "", "unschedule", "--yes").refused(t, 2, "say what to remove")
-		run(t, "", "unschedule", "x", "--all", "--yes").refused(t, 2, "say what to remove")
-		run(t, "", "unschedule", "--all").refused(t, 2, "--yes")
-		run(t, "", "unschedule", "x", "--yes").refused(t, 1, "nothing is scheduled by x")
-		o = run(t, "", "purge", "ticks", "--yes", "--delete")
+		run(t, "", "schedule", "delete", "--yes").refused(t, exitUsage, "say what to remove")
+		run(t, "", "schedule", "delete", "x", "--all", "--yes").refused(t, exitUsage, "say what to remove")
+		run(t, "", "schedule", "delete", "--all").refused(t, exitUsage, "--yes")
+		run(t, "", "schedule", "delete", "x", "--yes").refused(t, 1, "nothing is scheduled by x")
+		o = run(t, "", "queue", "delete", "ticks", "--yes")
 		require.Equal(t, 1, o.code, "the nightly one would make the queue anew")
-		require.Contains(t, o.stderr, "2 removed that were scheduled for it")
+		require.Contains(t, o.stderr, "2 scheduled messages deleted")
 		var s adminapi.Schedule
-		require.NoError(t, json.Unmarshal([]byte(run(t, "", "schedules", "--json", "--queue", "tocks").stdout), &s), "the only one that is left")
+		require.NoError(t, json.Unmarshal([]byte(run(t, "", "schedule", "list", "--json", "--queue", "tocks").stdout), &s), "the only one that is left")
 		require.Contains(t, o.stderr, "a message is scheduled for the queue, remove it first: "+s.ID)
-		require.Equal(t, outcome{stdout: "1 removed\n"}, run(t, "", "unschedule", s.ID, "--yes"))
-		require.Zero(t, run(t, "", "purge", "ticks", "--yes", "--delete").code)
-		require.NotContains(t, run(t, "", "queues").stdout, "ticks")
-		require.Equal(t, outcome{stdout: "0 removed\n"}, run(t, "", "unschedule", "--all", "--yes"))
+		require.Equal(t, outcome{stdout: "1 removed\n"}, run(t, "", "schedule", "delete", s.ID, "--yes"))
+		require.Zero(t, run(t, "", "queue", "delete", "ticks", "--yes").code)
+		require.NotContains(t, run(t, "", "queue", "list").stdout, "ticks")
+		require.Equal(t, outcome{stdout: "0 removed\n"}, run(t, "", "schedule", "delete", "--all", "--yes"))
 	})
 	t.Run("transactions", func(t *testing.T) {
-		require.Regexp(t, `^ID +PREPARED +AGO +SENDS +ACKS +LOGIN\n$`, run(t, "", "transactions").stdout)
-		run(t, "", "transactions", "commit", "1:2:3", "--yes").refused(t, 1, `no transaction "1:2:3" is prepared`)
-		run(t, "", "transactions", "rollback", "1:2:3").refused(t, 2, "--yes")
+		require.Regexp(t, `^ID +PREPARED +AGO +SENDS +ACKS +LOGIN\n$`, run(t, "", "transaction", "list").stdout)
+		run(t, "", "transaction", "commit", "1:2:3", "--yes").refused(t, 1, `no transaction "1:2:3" is prepared`)
+		run(t, "", "transaction", "rollback", "1:2:3").refused(t, 1, `transaction "1:2:3" is not prepared`)
 	})
 	t.Run("durable subscriptions", func(t *testing.T) {
 		me := connect(t, c, "client-id:me")
 		consume(t, me, "/topic/news.>", "activemq.subscriptionName:all the news", "selector:n > 0")
-		require.Regexp(t, `(?m)^"me" +"all the news" +/topic/news\.> +0 +1 +"n > 0"$`, run(t, "", "subscriptions").stdout)
-		run(t, "", "unsubscribe", "me", "all the news", "--yes").refused(t, 1, `a consumer has the subscription "all the news" of client "me"`)
+		require.Regexp(t, `(?m)^"me" +"all the news" +/topic/news\.> +0 +1 +"n > 0"$`, run(t, "", "subscription", "list").stdout)
+		run(t, "", "subscription", "delete", "me", "all the news", "--yes").refused(t, 1, `a consumer has the subscription "all the news" of client "me"`)
 		require.NoError(t, me.Request("UNSUBSCRIBE", "", "id:/topic/news.>"))
 		require.Zero(t, baton(t, "x\ny\n", append([]string{"send", "/topic/news.today", "--header", "n=1"}, broker...)...).code)
 		var s adminapi.Subscription
 		await(t, "both wait for it", func() bool {
-			require.NoError(t, json.Unmarshal([]byte(run(t, "", "subscriptions", "--json").stdout), &s))
+			require.NoError(t, json.Unmarshal([]byte(run(t, "", "subscription", "list", "--json").stdout), &s))
 			return s.Depth == 2
 		})
 		require.Equal(t, []any{"me", 0}, []any{s.ClientID, s.Consumers})
-		run(t, "", "unsubscribe", "me", "all the news").refused(t, 2, "--yes")
-		run(t, "", "unsubscribe", "me", "others", "--yes").refused(t, 1, `no such durable subscription: "others" of client "me"`)
-		run(t, "", "unsubscribe", "me").refused(t, 2, "name the client id and the subscription")
-		require.Equal(t, outcome{}, run(t, "", "unsubscribe", "me", "all the news", "--yes"))
-		require.Empty(t, run(t, "", "subscriptions", "--json").stdout)
+		run(t, "", "subscription", "delete", "me", "all the news").refused(t, exitUsage, "--yes")
+		run(t, "", "subscription", "delete", "me", "others", "--yes").refused(t, 1, `no such durable subscription: "others" of client "me"`)
+		run(t, "", "subscription", "delete", "me").refused(t, exitUsage, "NAME is missing")
+		require.Equal(t, outcome{stdout: `subscription "all the news" of client "me" deleted` + "\n"}, run(t, "", "subscription", "delete", "me", "all the news", "--yes"))
+		require.Empty(t, run(t, "", "subscription", "list", "--json").stdout)
 		await(t, "its messages go", func() bool { return depthNow(c, s.Queue) == 0 })
 	})
 	t.Run("status of a healthy cluster", func(t *testing.T) {
@@ -424,16 +409,16 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 				to = n
 			}
 		}
-		o := run(t, "", "transfer", "--to", to)
+		o := run(t, "", "cluster", "transfer-leader", "--to", to)
 		require.Zero(t, o.code, o.stderr)
 		require.True(t, strings.HasPrefix(o.stdout, to+" leads epoch "), o.stdout)
 		require.Equal(t, to, leaderOf(t, c))
 		require.NoError(t, c.WaitHealthy(within(t)))
-		run(t, "", "transfer", "--to", to).refused(t, 1, to+" leads already")
-		run(t, "", "transfer", "--to", "n9").refused(t, 1, "n9")
+		run(t, "", "cluster", "transfer-leader", "--to", to).refused(t, 1, to+" leads already")
+		run(t, "", "cluster", "transfer-leader", "--to", "n9").refused(t, 1, "n9")
 	})
 	t.Run("a history that works is not discarded", func(t *testing.T) {
-		run(t, "", "form", "--discard-history").refused(t, 1, "no data is lost", "nothing was changed")
+		run(t, "", "cluster", "recover", "--yes").refused(t, 1, "no data is lost", "nothing was changed")
 	})
 	t.Run("a leader without ZooKeeper is named, and found", func(t *testing.T) {
 		l := leaderOf(t, c)
@@ -455,8 +440,8 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 				followers = append(followers, n)
 			}
 		}
-		run(t, "", "shutdown", "n9").refused(t, 3, "n9 is not in the cluster at "+c.ZKPath())
-		o := run(t, "", "shutdown", followers[0])
+		run(t, "", "node", "stop", "--yes", "n9").refused(t, 1, `unknown node "n9"`)
+		o := run(t, "", "node", "stop", "--yes", followers[0])
 		require.Zero(t, o.code, o.stderr)
 		await(t, followers[0]+" ends", func() bool { return processOf(c, followers[0]).Exit != nil })
 		require.Equal(t, 0, processOf(c, followers[0]).Exit.Code)
@@ -466,7 +451,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		})
 		require.Equal(t, "degraded", statusJSON(t, o, 1).Health)
 		require.Regexp(t, followers[0]+` +\? +down`, run(t, "", "status").stdout, "who is missing has a name")
-		require.Contains(t, run(t, "", "audit").stderr, "the changes of "+followers[0]+" are missing")
+		require.Contains(t, run(t, "", "audit", "list").stderr, "the changes of "+followers[0]+" are missing")
 
 		require.NoError(t, c.Do(t.Context(), "kill", followers[1]))
 		await(t, "status knows no leader", func() bool {
@@ -498,10 +483,10 @@ func statusJSON(t *testing.T, o outcome, code int) status {
 }
 
 func TestZooKeeperCommand(t *testing.T) {
-	p := start(t, "zk", "--listen", "127.0.0.1:0", "--data-dir", t.TempDir())
+	p := start(t, "dev", "zookeeper", "--listen", "127.0.0.1:0", "--data-dir", t.TempDir())
 	at, ok := strings.CutPrefix(p.line(t), "listening on ")
 	require.True(t, ok)
-	baton(t, "", "zk", "--listen", at).refused(t, 1, at)
+	baton(t, "", "dev", "zookeeper", "--listen", at).refused(t, 1, at)
 	baton(t, "", "status", "--zk", at, "--zk-path", "/x").refused(t, 3, "there is no cluster at /x")
 }
 

@@ -120,7 +120,7 @@ func balanced(t *testing.T, dir, address string) {
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	startCommand(t, exec.Command("haproxy", "-db", "-f", path))
 	for _, to := range []string{"n2", "n3"} {
-		require.Contains(t, []int{0, 1}, baton(t, "", "transfer", "--to", to).code, "it may lead already")
+		require.Contains(t, []int{0, 1}, baton(t, "", "cluster", "transfer-leader", "--to", to).code, "it may lead already")
 		for _, address := range []string{address, openwire} {
 			await(t, "clients of "+address+" reach "+to, func() bool {
 				c, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true})
@@ -157,7 +157,7 @@ func TestNotify(t *testing.T) {
 	require.NoError(t, err)
 	defer c.Close()
 	t.Setenv("NOTIFY_SOCKET", path)
-	start(t, "node", "--id", "n1", "--data-dir", t.TempDir(), "--zk", zooKeeper(t), "--replicas", "1",
+	start(t, "node", "run", "--id", "n1", "--data-dir", t.TempDir(), "--zk", zooKeeper(t), "--replicas", "1",
 		"--listen-stomp", "127.0.0.1:0", "--listen-repl", "127.0.0.1:0", "--listen-admin", "127.0.0.1:0")
 	require.NoError(t, c.SetReadDeadline(time.Now().Add(patience)))
 	b := make([]byte, 100)
@@ -185,7 +185,7 @@ func TestAlarm(t *testing.T) {
 		o := ask("status")
 		return o.code == 1 && strings.Contains(o.stdout, "degraded: queue orders.eu "+says+"\n")
 	})
-	require.Regexp(t, `orders\.eu .* alarm: `+says, ask("queues").stdout)
+	require.Regexp(t, `orders\.eu .* alarm: `+says, ask("queue list").stdout)
 	resp, err := http.Get("http://" + c.AdminAddresses()[leaderOf(t, c)] + "/metrics")
 	require.NoError(t, err)
 	defer resp.Body.Close()

@@ -24,7 +24,7 @@ func TestEndpointsReplaceZooKeeper(t *testing.T) {
 		require.Equal(t, 0, o.code, o.stdout+o.stderr)
 		o = run(endpoints, "send", "orders", "--body", "hello")
 		require.Equal(t, 0, o.code, o.stderr)
-		require.Contains(t, run(endpoints, "queues").stdout, "orders")
+		require.Contains(t, run(endpoints, "queue", "list").stdout, "orders")
 	}
 	require.Equal(t, 1, run(admin[leader]+",127.0.0.1:1", "status").code, "a named node is unreachable")
 	run("127.0.0.1:1", "status").refused(t, 3, "no node at --endpoints responds")

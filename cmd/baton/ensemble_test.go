@@ -49,7 +49,7 @@ func TestZooKeeperCommandRunsRealServers(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
 	ensembletest.RequireInstalled(t)
 	base := ensembletest.FreeBase(t, 3)
-	p := start(t, "zk", "--ensemble", "3", "--listen", "127.0.0.1:"+strconv.Itoa(base), "--data-dir", t.TempDir())
+	p := start(t, "dev", "zookeeper", "--ensemble", "3", "--listen", "127.0.0.1:"+strconv.Itoa(base), "--data-dir", t.TempDir())
 	at, ok := strings.CutPrefix(p.line(t), "listening on ")
 	require.True(t, ok)
 	require.Len(t, strings.Split(at, ","), 3)

@@ -70,12 +70,12 @@ const firstSegment = "log/0000000000000000.log"
 func (o outageTest) force(cause string) string {
 	await(o.T, "status names the cause and the command", func() bool {
 		out := o.run("status")
-		return out.code == 2 && strings.Contains(out.stdout, cause) && strings.Contains(out.stdout, "baton form --discard-history")
+		return out.code == 2 && strings.Contains(out.stdout, cause) && strings.Contains(out.stdout, "baton cluster recover --yes")
 	})
-	preview := o.run("form", "--dry-run")
+	preview := o.run("cluster", "recover", "--dry-run")
 	require.Zero(o, preview.code, preview.stderr)
 	require.Equal(o, 2, o.run("status").code, "the preview changes nothing")
-	out := o.run("form", "--discard-history")
+	out := o.run("cluster", "recover", "--yes")
 	require.Zero(o, out.code, out.stderr)
 	return out.stdout
 }
@@ -151,7 +151,7 @@ func TestStoreRepairOfASingleNode(t *testing.T) {
 	o.do("kill", "n1")
 	baton(t, "", "store", "repair", o.dir("n1")).refused(t, 1, "is not corrupt")
 	o.corrupt("n1", firstSegment, "message-029")
-	baton(t, "", "node", "--id", "n1", "--replicas", "1", "--data-dir", o.dir("n1"), "--zk", o.c.ZooKeeper()[0], "--listen-stomp", "127.0.0.1:0",
+	baton(t, "", "node", "run", "--id", "n1", "--replicas", "1", "--data-dir", o.dir("n1"), "--zk", o.c.ZooKeeper()[0], "--listen-stomp", "127.0.0.1:0",
 		"--listen-openwire", "none", "--listen-repl", "127.0.0.1:0", "--listen-admin", "127.0.0.1:0", "--log-level", "error").refused(t, 1, "baton store repair")
 	require.Zero(t, baton(t, "", "store", "repair", o.dir("n1"), "--dry-run").code)
 	require.NoDirExists(t, filepath.Join(o.dir("n1"), "damaged-1"))

@@ -45,7 +45,7 @@ func TestForward(t *testing.T) {
 		from, a, b := brokerForTest(t), brokerForTest(t), brokerForTest(t)
 		fill(t, from, "/queue/q", 200)
 		b.Mute(true) // it stores, and tells nobody; it does not answer CONNECT either
-		p := start(t, "forward", "q", "--uri", from.Addr(), "--to", a.Addr(), "--to", "stomp://"+b.Addr(), "--to-queue", "r", "--count", "200")
+		p := start(t, "queue", "forward", "q", "--uri", from.Addr(), "--to", a.Addr(), "--to", "stomp://"+b.Addr(), "--to-queue", "r", "--count", "200")
 		b.Mute(false)
 		await(t, "the first is stored", func() bool { return b.Stats().Enqueued > 0 })
 		b.Mute(true)
@@ -69,7 +69,7 @@ func TestForward(t *testing.T) {
 	t.Run("a message that comes again is stored once", func(t *testing.T) {
 		from, to := brokerForTest(t), brokerForTest(t)
 		fill(t, from, "/queue/q", 50)
-		once := []string{"forward", "q", "--uri", from.Addr(), "--to", to.Addr(), "--count", "50"}
+		once := []string{"queue", "forward", "q", "--uri", from.Addr(), "--to", to.Addr(), "--count", "50"}
 		p := start(t, once...)
 		await(t, "under way", func() bool { return to.Stats().Enqueued > 0 })
 		from.Drop() // acks are lost, messages come again
@@ -81,7 +81,7 @@ func TestForward(t *testing.T) {
 		from, to := brokerForTest(t), brokerForTest(t)
 		fill(t, from, "/queue/q", 3)
 		to.Refuse("no room for you")
-		o := baton(t, "", "forward", "q", "--uri", from.Addr(), "--to", to.Addr(), "--idle", "1s")
+		o := baton(t, "", "queue", "forward", "q", "--uri", from.Addr(), "--to", to.Addr(), "--idle", "1s")
 		require.Equal(t, 1, o.code)
 		require.Contains(t, o.stderr, "which stays in the queue")
 		require.Contains(t, o.stderr, "no room for you")
@@ -90,25 +90,25 @@ func TestForward(t *testing.T) {
 	t.Run("ends when nothing comes, and with ctrl+c", func(t *testing.T) {
 		from, to := brokerForTest(t), brokerForTest(t)
 		fill(t, from, "/queue/q", 10)
-		o := baton(t, "", "forward", "q", "--uri", from.Addr(), "--to", to.Addr(), "--idle", "2s")
+		o := baton(t, "", "queue", "forward", "q", "--uri", from.Addr(), "--to", to.Addr(), "--idle", "2s")
 		require.Equal(t, outcome{stderr: "10 forwarded from /queue/q to /queue/q of 1 brokers\n"}, o)
-		p := start(t, "forward", "q", "--uri", from.Addr(), "--to", to.Addr())
+		p := start(t, "queue", "forward", "q", "--uri", from.Addr(), "--to", to.Addr())
 		fill(t, from, "/queue/q", 1)
 		await(t, "forwarded", func() bool { return from.Depth("/queue/q") == 0 })
 		require.NoError(t, p.cmd.Process.Signal(syscall.SIGINT))
 		require.NoError(t, p.cmd.Wait())
 	})
 	for args, want := range map[string]string{
-		"forward":          "name the queue to take from",
-		"forward q":        "--to is missing",
-		"forward q --to x": "--to",
-		"forward q --uri a:1,b:1 --to stomp://b:1": "is where the messages come from",
+		"queue forward":          "QUEUE is missing",
+		"queue forward q":        "--to is missing",
+		"queue forward q --to x": "--to",
+		"queue forward q --uri a:1,b:1 --to stomp://b:1": "is where the messages come from",
 	} {
-		t.Run(args, func(t *testing.T) { baton(t, "", strings.Fields(args)...).refused(t, 2, want) })
+		t.Run(args, func(t *testing.T) { baton(t, "", strings.Fields(args)...).refused(t, exitUsage, want) })
 	}
 }
 
-// What baton send and baton forward have sent is there once, though a leader
+// What baton send and baton queue forward have sent is there once, though a leader
 // dies under each.
 func TestSendAndForwardThroughALeaderKill(t *testing.T) {
 	longtest.Skip(t, "kills a leader")
@@ -145,7 +145,7 @@ func TestSendAndForwardThroughALeaderKill(t *testing.T) {
 	await(t, "all are there", func() bool { return depthNow(c, "a") == n })
 	require.NoError(t, c.WaitHealthy(within(t)))
 
-	forwarded := run("", "forward", "a", "--uri", uri(c), "--to", uri(c), "--to-queue", "b", "--count", fmt.Sprint(n))
+	forwarded := run("", "queue", "forward", "a", "--uri", uri(c), "--to", uri(c), "--to-queue", "b", "--count", fmt.Sprint(n))
 	kill(func() bool { return depthNow(c, "b") > n/10 })
 	forwarded()
 	await(t, "none is left", func() bool { return depthNow(c, "a") == 0 })

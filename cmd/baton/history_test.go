@@ -39,13 +39,13 @@ func TestAllDisksLost(t *testing.T) {
 	require.NoError(t, c.StartAll())
 	await(t, "status names the way out", func() bool {
 		o := run("status")
-		return o.code == 2 && strings.Contains(o.stdout, "baton form --discard-history")
+		return o.code == 2 && strings.Contains(o.stdout, "baton cluster recover --yes")
 	})
-	o = run("form")
-	require.Equal(t, 2, o.code)
-	require.Contains(t, o.stderr, "run the command with --discard-history")
+	o = run("cluster", "recover")
+	require.Equal(t, exitUsage, o.code)
+	require.Contains(t, o.stderr, "Use --yes to confirm")
 	require.Contains(t, o.stdout, "are LOST")
-	o = run("form", "--discard-history")
+	o = run("cluster", "recover", "--yes")
 	require.Zero(t, o.code, o.stderr)
 	require.Contains(t, o.stdout, "Recovered: ")
 	require.NoError(t, c.WaitHealthy(within(t)))
@@ -71,6 +71,6 @@ func TestBenchCatchUp(t *testing.T) {
 	require.True(t, r.ChainsEqual)
 	require.Zero(t, r.Lost)
 	for _, bad := range []string{"12", "two", "-1", "3TB"} {
-		baton(t, "", "bench", "catchup", "--bytes", bad).refused(t, 2)
+		baton(t, "", "bench", "catchup", "--bytes", bad).refused(t, exitUsage)
 	}
 }

@@ -170,7 +170,7 @@ func (h *hosts) setUp() (passcode string) {
 	require.NoError(h.t, errors.Join(os.Mkdir(bin, 0o700), os.Symlink(os.Getenv(builtAs), filepath.Join(bin, "baton")), os.WriteFile(filepath.Join(bin, "scp"), []byte(scp), 0o700)))
 	h.t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	h.t.Setenv("XDG_CONFIG_HOME", filepath.Join(h.dir, "config"))
-	lines := strings.Split(readme(h.t, "baton init "), "\n")
+	lines := strings.Split(readme(h.t, "baton cluster init "), "\n")
 	_, after, ok := strings.Cut(h.typed(lines[0]), "which is shown only now:")
 	require.True(h.t, ok)
 	for i := 1; i <= 3; i++ {

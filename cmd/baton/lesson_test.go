@@ -23,7 +23,7 @@ import (
 
 // lessons returns the names of all lessons.
 func lessons(t *testing.T) []string {
-	o := baton(t, "", "demo", "--list-lessons")
+	o := baton(t, "", "lesson", "list")
 	require.Zero(t, o.code)
 	var out []string
 	for line := range strings.SplitSeq(strings.TrimSpace(o.stdout), "\n") {
@@ -131,7 +131,7 @@ func TestLessonsByKeys(t *testing.T) {
 	longtest.Skip(t, "launches a cluster per lesson")
 	for _, name := range lessons(t) {
 		t.Run(name, func(t *testing.T) {
-			c := openConsole(t, "demo", "--lesson", name, "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+			c := openConsole(t, "lesson", "start", name, "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 			c.until("The lesson is done", "b", "\r", "")
 			require.NotContains(t, c.text(), "The lesson did not hold")
 			c.typed("qy")
@@ -145,7 +145,7 @@ func TestLessonsHeadless(t *testing.T) {
 	longtest.Skip(t, "launches a cluster per lesson")
 	for _, name := range lessons(t) {
 		t.Run(name, func(t *testing.T) {
-			o := baton(t, "", "demo", "--lesson", name, "--headless", "--json", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+			o := baton(t, "", "lesson", "start", name, "--headless", "--json", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 			require.Zero(t, o.code, "%s\n%s", o.stdout, o.stderr)
 			var got struct {
 				Held  bool
@@ -161,8 +161,8 @@ func TestLessonsHeadless(t *testing.T) {
 		})
 	}
 	t.Run("what does not go together", func(t *testing.T) {
-		baton(t, "", "demo", "--lesson", "nonsense", "--headless").refused(t, 2, "nonsense", "failover")
-		baton(t, "", "demo", "--lesson", "failover", "--headless", "--fault", "kill-leader@1s").refused(t, 2, "--fault does not go with --lesson")
+		baton(t, "", "lesson", "start", "nonsense", "--headless").refused(t, exitUsage, "nonsense", "failover")
+		baton(t, "", "lesson", "start", "failover", "--headless", "--fault", "kill-leader@1s").refused(t, exitUsage, "unknown flag: --fault")
 	})
 }
 
@@ -206,13 +206,13 @@ func TestPowerLoss(t *testing.T) {
 // TestARunIsRecordedReportedAndReplayed: what a headless run did is all in its file.
 func TestARunIsRecordedReportedAndReplayed(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
-	file := filepath.Join(t.TempDir(), "run.baton")
+	file := filepath.Join(t.TempDir(), "run.recording")
 	o := baton(t, "", "demo", "--headless", "--for", "4s", "--election-timeout", silence.String(), "--fault", "kill-leader@1s,restart@2s", "--record", file,
 		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
-	require.Contains(t, o.stderr, "baton report "+file)
+	require.Contains(t, o.stderr, "baton recording report "+file)
 
-	o = baton(t, "", "report", file, "--json")
+	o = baton(t, "", "recording", "report", file, "--json")
 	require.Zero(t, o.code, o.stderr)
 	var got struct {
 		Health    string
@@ -241,11 +241,11 @@ func TestARunIsRecordedReportedAndReplayed(t *testing.T) {
 	require.NotEmpty(t, got.Actions)
 	require.Contains(t, got.Actions[0].CLI, "baton chaos kill n")
 	require.Contains(t, got.Actions[0].Fault, "--fault kill:n")
-	require.Contains(t, baton(t, "", "report", file, "--markdown").stdout, "| phase | took ms |")
-	require.Contains(t, baton(t, "", "report", file).stdout, "Failover 1: kill n")
-	require.Regexp(t, `(?m)^ *0s +\d+ +\d+ `, baton(t, "", "report", file, "--use").stdout, "goroutines and memory of the console at the start")
+	require.Contains(t, baton(t, "", "recording", "report", file, "--markdown").stdout, "| phase | took ms |")
+	require.Contains(t, baton(t, "", "recording", "report", file).stdout, "Failover 1: kill n")
+	require.Regexp(t, `(?m)^ *0s +\d+ +\d+ `, baton(t, "", "recording", "report", file, "--use").stdout, "goroutines and memory of the console at the start")
 
-	c := openConsole(t, "replay", file)
+	c := openConsole(t, "recording", "play", file)
 	c.until("[recording]")
 	c.until("why is n", "2") // the election screen
 	c.until("1 of 1", "5")   // the failovers
@@ -254,6 +254,6 @@ func TestARunIsRecordedReportedAndReplayed(t *testing.T) {
 	c.typed("q")
 	require.Zero(t, c.leaves())
 
-	baton(t, "", "replay", filepath.Join(t.TempDir(), "none")).refused(t, 2, "no such file")
-	baton(t, "", "report", os.Getenv(builtAs)).refused(t, 2, "not a recording")
+	baton(t, "", "recording", "play", filepath.Join(t.TempDir(), "none")).refused(t, exitUsage, "no such file")
+	baton(t, "", "recording", "report", os.Getenv(builtAs)).refused(t, exitUsage, "not a recording")
 }

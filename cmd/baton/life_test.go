@@ -43,10 +43,10 @@ func TestLife(t *testing.T) {
 	require.Greater(t, l.logged("kind="+adminapi.KindTransfer), before, "at SIGTERM a leader hands over")
 	l.step("replace a follower", func() {
 		old := l.leaderLast()[0]
-		l.change([]string{"n4"}, []string{old}, "replace", old, "--with", "n4")
+		l.change([]string{"n4"}, []string{old}, "member", "replace", "--yes", old, "--with", "n4")
 	})
-	grow := func(a, b string) { l.change([]string{a, b}, nil, "grow", a, b) }
-	shrink := func(ids []string) { l.change(nil, ids, "shrink", ids[0], ids[1]) }
+	grow := func(a, b string) { l.change([]string{a, b}, nil, "member", "add", a, b) }
+	shrink := func(ids []string) { l.change(nil, ids, "member", "remove", "--yes", ids[0], ids[1]) }
 	l.step("grow to five", func() { grow("n5", "n6") })
 	l.step("shrink to three, the leader goes", func() { shrink(l.leaderLast()[3:]) })
 	l.step("shrink to one", func() { shrink(l.leaderLast()[:2]) })
@@ -57,19 +57,19 @@ func TestLife(t *testing.T) {
 	t.Logf("%+v", sum)
 	require.Empty(t, sum.Violations(true))
 	require.Zero(t, sum.Refused)
-	baton(t, "", "replace", "n9", "--with", "n10", "--zk", l.zk).refused(t, 1, "n9 is no member")
-	baton(t, "", "grow", "n9,n10", "--zk", l.zk).refused(t, 1, "cannot be the --id")
-	baton(t, "", "shrink", "n9,n10", "--zk", l.zk).refused(t, 1, "cannot be the --id")
-	baton(t, "", "shrink", "--zk", l.zk).refused(t, 2, "baton shrink n4 n5")
+	baton(t, "", "member", "replace", "--yes", "n9", "--with", "n10", "--zk", l.zk).refused(t, 1, `unknown node "n9"`)
+	baton(t, "", "member", "add", "n9,n10", "--zk", l.zk).refused(t, exitUsage, "cannot be the --id")
+	baton(t, "", "member", "remove", "--yes", "n9,n10", "--zk", l.zk).refused(t, exitUsage, "cannot be the --id")
+	baton(t, "", "member", "remove", "--yes", "--zk", l.zk).refused(t, exitUsage, "baton member remove n4 n5")
 }
 
-// A cluster that baton init has made for one machine gets two more.
+// A cluster that baton cluster init has made for one machine gets two more.
 func TestASecureClusterGrows(t *testing.T) {
 	longtest.Skip(t, "starts three nodes")
 	l := newLife(t)
 	dir := initializedAt(t, l.zk, l.net+"1")
 	run := func(id string) {
-		l.nodes[id] = start(t, "node", "--config", filepath.Join(dir, id, "baton.yaml"), "--data-dir", filepath.Join(l.dir, id), "--election-timeout", silence.String())
+		l.nodes[id] = start(t, "node", "run", "--config", filepath.Join(dir, id, "baton.yaml"), "--data-dir", filepath.Join(l.dir, id), "--election-timeout", silence.String())
 	}
 	works := func(args ...string) string {
 		o := baton(t, "", args...)
@@ -84,10 +84,10 @@ func TestASecureClusterGrows(t *testing.T) {
 	works("send", "news", "--body", "before")
 	require.Equal(t, "before", early.line(t))
 	for _, id := range []string{"n2", "n3"} {
-		works("cert", dir, id, "--address", l.net+id[1:])
+		works("cert", "issue", dir, id, "--address", l.net+id[1:])
 		run(id)
 	}
-	require.Equal(t, "the members are n1, n2, n3; a quorum is 2 of 3\n", works("grow", "n2", "n3"))
+	require.Equal(t, "the members are n1, n2, n3; a quorum is 2 of 3\n", works("member", "add", "n2", "n3"))
 	l.stop("n1")
 	works("send", "news", "--body", "after")
 	require.Equal(t, "after", early.line(t))
@@ -146,6 +146,7 @@ func (l *life) start(id, program string) {
 	log, err := os.OpenFile(filepath.Join(l.dir, "log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	require.NoError(l.t, err)
 	defer log.Close()
+	// The earlier program does not know the spelling "node run".
 	cmd := exec.Command(program, "node", "--id", id, "--data-dir", filepath.Join(l.dir, id), "--zk", l.zk, "--election-timeout", silence.String(),
 		"--listen-stomp", l.address(id, "61613"), "--listen-repl", l.address(id, "61619"), "--listen-admin", l.address(id, "61611"))
 	cmd.Stderr = log

@@ -52,7 +52,7 @@ func TestLimitsAreSettings(t *testing.T) {
 	} {
 		bad := filepath.Join(t.TempDir(), "bad.yaml")
 		require.NoError(t, os.WriteFile(bad, []byte(content), 0o600))
-		baton(t, "", "node", "--id", "n1", "--data-dir", t.TempDir(), "--zk", "127.0.0.1:1", "--config", bad).refused(t, 2, want)
+		baton(t, "", "node", "run", "--id", "n1", "--data-dir", t.TempDir(), "--zk", "127.0.0.1:1", "--config", bad).refused(t, exitUsage, want)
 	}
-	require.Contains(t, baton(t, "", "node", "--help").stdout, "--max-transaction-size bytes        largest transaction (default 64MiB)")
+	require.Contains(t, baton(t, "", "node", "run", "--help").stdout, "--max-transaction-size bytes        largest transaction (default 64MiB)")
 }

@@ -24,6 +24,9 @@ import (
 // patience bounds every wait: the machine may be busy.
 const patience = 90 * time.Second
 
+// exitUsage is the documented exit code of a usage error.
+const exitUsage = 64
+
 // builtAs is the environment variable by which TestMain tells the tests of this
 // process where the binary is.
 const builtAs = "BATON_BINARY_UNDER_TEST"

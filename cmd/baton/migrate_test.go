@@ -63,7 +63,7 @@ func moveThereAndBack(t *testing.T, there string) {
 	}
 	require.NoError(t, c.Request(within(t), &openwire.ProducerInfo{ProducerID: c.ProducerID(2)}), "all are sent")
 
-	killed := exec.Command(os.Getenv(builtAs), "migrate", "--from", "tcp://"+there, "--to", "tcp://"+here)
+	killed := exec.Command(os.Getenv(builtAs), "queue", "migrate", "--from", "tcp://"+there, "--to", "tcp://"+here)
 	killed.Env = cleanEnv()
 	require.NoError(t, killed.Start())
 	stored := func() int { return log.Depth("q.0") + log.Depth("q.1") }
@@ -71,9 +71,9 @@ func moveThereAndBack(t *testing.T, there string) {
 	require.NoError(t, killed.Process.Kill())
 	_ = killed.Wait()
 
-	require.Equal(t, 0, baton(t, "", "migrate", "q.0", "q.1", "--from", "tcp://"+there, "--to", "tcp://"+here, "--idle", "1s").code)
+	require.Equal(t, 0, baton(t, "", "queue", "migrate", "q.0", "q.1", "--from", "tcp://"+there, "--to", "tcp://"+here, "--idle", "1s").code)
 	require.Equal(t, messages, stored())
-	out := baton(t, "", "migrate", "q.>", "--from", "tcp://"+here, "--to", "tcp://"+there, "--idle", "1s")
+	out := baton(t, "", "queue", "migrate", "q.>", "--from", "tcp://"+here, "--to", "tcp://"+there, "--idle", "1s")
 	require.Equal(t, fmt.Sprintf("q.0    %[1]d\nq.1    %[1]d\nmoved  %[2]d\n", messages/2, messages), out.stdout, out.stderr)
 	require.Zero(t, stored())
 
@@ -108,7 +108,7 @@ func TestMigrateActiveMQEdgeCases(t *testing.T) {
 	stomp, there := activeMQ(t)
 	here := startBroker(t)
 	migrate := func(from, to string, queues ...string) outcome {
-		return baton(t, "", append([]string{"migrate", "--from", from, "--to", to, "--idle", "1s"}, queues...)...)
+		return baton(t, "", append([]string{"queue", "migrate", "--from", from, "--to", to, "--idle", "1s"}, queues...)...)
 	}
 	here.fillWithTwins(t, "twins", 5)
 	want := here.contents(t, "twins")
@@ -149,7 +149,7 @@ func TestMigrateSaysWhatIsWrong(t *testing.T) {
 		"connection refused":   {"--from", here, "--to", "127.0.0.1:1", "--timeout", "1s"},
 		"--from-passcode-file": {"--from", here, "--to", "a:1", "--from-passcode-file", "/nowhere"},
 	} {
-		out := baton(t, "", append([]string{"migrate"}, args...)...)
+		out := baton(t, "", append([]string{"queue", "migrate"}, args...)...)
 		require.NotZero(t, out.code, want)
 		require.Contains(t, out.stderr, want)
 	}

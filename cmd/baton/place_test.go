@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -35,7 +36,7 @@ func TestPathBehindTheServers(t *testing.T) {
 	} {
 		o := baton(t, "", append([]string{"status"}, flags...)...)
 		require.Zero(t, o.code, o.stderr)
-		require.Contains(t, baton(t, "", append([]string{"queues"}, flags...)...).stdout, "q ")
+		require.Contains(t, baton(t, "", append([]string{"queue", "list"}, flags...)...).stdout, "q ")
 		o = baton(t, "", append([]string{"send", "q", "--body", "found"}, flags...)...)
 		require.Zero(t, o.code, o.stderr)
 		o = baton(t, "", append([]string{"receive", "q", "--count", "1"}, flags...)...)
@@ -64,14 +65,14 @@ func TestPasswordOfZooKeeper(t *testing.T) {
 	o := baton(t, "", append([]string{"send", "q", "--body", "x"}, at...)...)
 	require.Zero(t, o.code, o.stderr)
 	o = baton(t, "", "status", "--zk", zk)
-	o.refused(t, 2, "/baton in ZooKeeper is protected by a password: give the file that the nodes have with --zk-password-file")
-	baton(t, "", "status", "--zk", zk, "--zk-password-file", other).refused(t, 2, "is not for the user and password in --zk-password-file "+other)
-	for _, command := range []string{"status", "queues", "clients", "transfer", "trace", "schedules"} {
-		o := batonWith(t, []string{"BATON_ZK=" + zk, "BATON_ZK_PASSWORD_FILE=" + file}, "", command)
+	o.refused(t, exitUsage, "/baton in ZooKeeper is protected by a password: give the file that the nodes have with --zk-password-file")
+	baton(t, "", "status", "--zk", zk, "--zk-password-file", other).refused(t, exitUsage, "is not for the user and password in --zk-password-file "+other)
+	for _, command := range []string{"status", "queue list", "client list", "cluster transfer-leader", "trace", "schedule list"} {
+		o := batonWith(t, []string{"BATON_ZK=" + zk, "BATON_ZK_PASSWORD_FILE=" + file}, "", strings.Fields(command)...)
 		require.NotContains(t, o.stderr, "ZooKeeper", command)
-		require.NotEqual(t, 2, o.code, "%s: %s", command, o.stderr)
+		require.NotEqual(t, exitUsage, o.code, "%s: %s", command, o.stderr)
 	}
-	baton(t, "", append([]string{"form", "--discard-history"}, at...)...).refused(t, 1, "n1 leads epoch")
+	baton(t, "", append([]string{"cluster", "recover", "--yes"}, at...)...).refused(t, 1, "n1 leads epoch")
 
 	resp, err := http.Get("http://" + admin + "/leaderz")
 	require.NoError(t, err)

@@ -17,7 +17,7 @@ import (
 	"baton/node/auth/certs"
 )
 
-// initialized is the folder of a cluster "prod" that baton init has made, with a node for
+// initialized is the folder of a cluster "prod" that baton cluster init has made, with a node for
 // each address. The commands of this test know it.
 func initialized(t *testing.T, addresses ...string) string {
 	t.Helper()
@@ -33,12 +33,12 @@ func initializedAt(t *testing.T, zk string, addresses ...string) string {
 	for i, a := range addresses {
 		nodes = append(nodes, fmt.Sprintf("n%d=%s", i+1, a))
 	}
-	o := baton(t, "", "init", "prod", "--nodes", strings.Join(nodes, ","), "--zk", zk, "--data-dir", filepath.Join(dir, "data"))
+	o := baton(t, "", "cluster", "init", "prod", "--nodes", strings.Join(nodes, ","), "--zk", zk, "--data-dir", filepath.Join(dir, "data"))
 	require.Zero(t, o.code, o.stderr)
 	return filepath.Join(dir, "prod")
 }
 
-// TestSecureCluster follows what baton init prints, with addresses of this machine for
+// TestSecureCluster follows what baton cluster init prints, with addresses of this machine for
 // three others.
 func TestSecureCluster(t *testing.T) {
 	net := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)) // with the usual ports, and nobody else
@@ -46,7 +46,7 @@ func TestSecureCluster(t *testing.T) {
 	dir := initialized(t, net+"1", net+"2", net+"3")
 	nodes := map[string]*process{}
 	for _, id := range []string{"n1", "n2", "n3"} {
-		nodes[id] = start(t, "node", "--config", filepath.Join(dir, id, "baton.yaml"), "--data-dir", filepath.Join(t.TempDir(), id))
+		nodes[id] = start(t, "node", "run", "--config", filepath.Join(dir, id, "baton.yaml"), "--data-dir", filepath.Join(t.TempDir(), id))
 	}
 	require.Eventually(t, func() bool { return baton(t, "", "status").code == 0 }, patience, 100*time.Millisecond, "one known cluster is found without a word")
 	require.Zero(t, baton(t, "", "send", "orders", "--cluster", "prod", "--body", "hello", "--count", "3").code)
@@ -76,7 +76,7 @@ func TestSecureCluster(t *testing.T) {
 		require.NotContains(t, o.stdout, "no leader", "who cannot ask does not know")
 	})
 	t.Run("a new certificate needs no restart", func(t *testing.T) {
-		renewed := baton(t, "", "cert", dir, "n1", "--valid-for", "48h")
+		renewed := baton(t, "", "cert", "issue", dir, "n1", "--valid-for", "48h")
 		require.Zero(t, renewed.code, renewed.stderr)
 		require.NoError(t, nodes["n1"].cmd.Process.Signal(syscall.SIGHUP))
 		require.Eventually(t, func() bool {
@@ -104,11 +104,11 @@ func TestInitRefuses(t *testing.T) {
 	require.Contains(t, string(settings), `listen-admin: "0.0.0.0:61611"`)
 	require.Contains(t, string(settings), `advertise-admin: "db.example.org:61611"`)
 
-	baton(t, "", "init", "prod", "--nodes", "n1=10.0.0.1", "--zk", "z1").refused(t, 2, "prod is there already, and nothing was changed")
-	baton(t, "", "init", "test", "--zk", "z1").refused(t, 2, "--nodes is missing")
-	baton(t, "", "init", "test", "--nodes", "n1=10.0.0.1").refused(t, 2, "--zk is missing")
-	baton(t, "", "init", "test", "--nodes", "n1=10.0.0.1:80", "--zk", "z1").refused(t, 2, "is not id=address")
-	baton(t, "", "init", "test", "--nodes", "n1=10.0.0.1,n1=10.0.0.2", "--zk", "z1").refused(t, 2, "n1 cannot name a node")
+	baton(t, "", "cluster", "init", "prod", "--nodes", "n1=10.0.0.1", "--zk", "z1").refused(t, exitUsage, "prod is there already, and nothing was changed")
+	baton(t, "", "cluster", "init", "test", "--zk", "z1").refused(t, exitUsage, "--nodes is missing")
+	baton(t, "", "cluster", "init", "test", "--nodes", "n1=10.0.0.1").refused(t, exitUsage, "--zk is missing")
+	baton(t, "", "cluster", "init", "test", "--nodes", "n1=10.0.0.1:80", "--zk", "z1").refused(t, exitUsage, "is not id=address")
+	baton(t, "", "cluster", "init", "test", "--nodes", "n1=10.0.0.1,n1=10.0.0.2", "--zk", "z1").refused(t, exitUsage, "n1 cannot name a node")
 	for nodes, says := range map[string]string{
 		"n1=0.0.0.0":    "is not id=address",
 		"n1=a b":        "is not id=address",
@@ -117,18 +117,18 @@ func TestInitRefuses(t *testing.T) {
 		"../x=db":       "cannot be the --id",
 		"..=db":         "cannot",
 	} {
-		baton(t, "", "init", "test", "--nodes", nodes, "--zk", "z1").refused(t, 2, says)
+		baton(t, "", "cluster", "init", "test", "--nodes", nodes, "--zk", "z1").refused(t, exitUsage, says)
 	}
 	require.NoDirExists(t, "x")
-	baton(t, "", "init", "a.b", "--nodes", "n1=10.0.0.1", "--zk", "z1").refused(t, 2, "cannot name a cluster")
-	baton(t, "", "status", "--cluster", "nope").refused(t, 2, "--cluster nope: there is no")
-	baton(t, "", "cert", "nope", "n1").refused(t, 2, "nope is no folder that baton init has made")
-	baton(t, "", "cert", dir, "operator", "--address", "1.2.3.4").refused(t, 2, "--address is for nodes")
+	baton(t, "", "cluster", "init", "a.b", "--nodes", "n1=10.0.0.1", "--zk", "z1").refused(t, exitUsage, "cannot name a cluster")
+	baton(t, "", "status", "--cluster", "nope").refused(t, exitUsage, `context "nope" does not exist`)
+	baton(t, "", "cert", "issue", "nope", "n1").refused(t, exitUsage, "nope is no folder that baton cluster init has made")
+	baton(t, "", "cert", "issue", dir, "operator", "--address", "1.2.3.4").refused(t, exitUsage, "--address is for nodes")
 	left, err := filepath.Glob(filepath.Join(filepath.Dir(dir), ".*"))
 	require.NoError(t, err)
 	require.Empty(t, left, "what was refused leaves nothing")
 
-	secure := baton(t, "", "init", "zk", "--nodes", "n1=10.0.0.1", "--zk", "z1:2281,10.0.0.7:2281", "--zk-tls")
+	secure := baton(t, "", "cluster", "init", "zk", "--nodes", "n1=10.0.0.1", "--zk", "z1:2281,10.0.0.7:2281", "--zk-tls")
 	require.Zero(t, secure.code, secure.stderr)
 	settings, err = os.ReadFile("zk/n1/baton.yaml")
 	require.NoError(t, err)
@@ -137,13 +137,13 @@ func TestInitRefuses(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(server.Leaf.VerifyHostname("z1"), server.Leaf.VerifyHostname("10.0.0.7")))
 
-	moved := baton(t, "", "cert", dir, "n1", "--address", "10.0.0.9")
+	moved := baton(t, "", "cert", "issue", dir, "n1", "--address", "10.0.0.9")
 	require.Zero(t, moved.code, moved.stderr)
 	settings, err = os.ReadFile(filepath.Join(dir, "n1", "baton.yaml"))
 	require.NoError(t, err)
 	require.Contains(t, string(settings), `listen-repl: "10.0.0.9:61619"`)
 	require.NotContains(t, string(settings), "10.0.0.1")
-	user := baton(t, "", "cert", dir, "billing")
+	user := baton(t, "", "cert", "issue", dir, "billing")
 	require.Zero(t, user.code, user.stderr)
 	k, err := certs.Open(certs.FilesIn(filepath.Join(dir, "billing")), "", nil)
 	require.NoError(t, err)
@@ -163,20 +163,20 @@ func TestWhatComesWithACertificate(t *testing.T) {
 		require.NoError(t, err)
 		return string(text)
 	}
-	baton(t, "", "user", "add", "billing").refused(t, 2, "--users prod/users.yaml")
-	require.Contains(t, do("cert prod billing").stdout, "baton user add billing --users prod/users.yaml")
+	baton(t, "", "user", "add", "billing").refused(t, exitUsage, "--users prod/users.yaml")
+	require.Contains(t, do("cert issue prod billing").stdout, "baton user add billing --users prod/users.yaml")
 	do("user add billing --send orders --users prod/users.yaml")
-	do("cert prod billing")
+	do("cert issue prod billing")
 	require.NoFileExists(t, filepath.Join(dir, "billing", "zk.secret"), "a program could stop the cluster with it")
 	do("user add ann --role operate --users prod/users.yaml")
-	do("cert prod ann")
+	do("cert issue prod ann")
 	require.Equal(t, read("n1/zk.secret"), read("ann/zk.secret"))
 
-	baton(t, "", "cert", "prod", "n4", "--address", "10.0.0.4:1").refused(t, 2, "name the machine alone")
-	require.Contains(t, do("cert prod n4").stdout, "if a node was meant")
-	baton(t, "", "cert", "prod", "n4", "--address", "10.0.0.4").refused(t, 2, "remove the folder prod/n4")
+	baton(t, "", "cert", "issue", "prod", "n4", "--address", "10.0.0.4:1").refused(t, exitUsage, "name the machine alone")
+	require.Contains(t, do("cert issue prod n4").stdout, "if a node was meant")
+	baton(t, "", "cert", "issue", "prod", "n4", "--address", "10.0.0.4").refused(t, exitUsage, "remove the folder prod/n4")
 	require.NoError(t, os.RemoveAll("prod/n4"))
-	made := do("cert prod n4 --address 10.0.0.4 --valid-for 200000h")
+	made := do("cert issue prod n4 --address 10.0.0.4 --valid-for 200000h")
 	require.Equal(t, strings.NewReplacer("id: n1", "id: n4", "10.0.0.1", "10.0.0.4").Replace(read("n1/baton.yaml")), read("n4/baton.yaml"))
 	require.Equal(t, read("users.yaml"), read("n4/users.yaml"))
 	require.Equal(t, read("n1/zk.secret"), read("n4/zk.secret"))
@@ -191,6 +191,6 @@ func TestWhatComesWithACertificate(t *testing.T) {
 	require.Equal(t, read("users.yaml"), read("n4/users.yaml"))
 	require.NoFileExists(t, "prod/ann/users.yaml")
 	require.NoError(t, os.WriteFile("prod/users.yaml", []byte(read("users.yaml")+"# by hand\n"), 0o600))
-	do("cert prod n1")
+	do("cert issue prod n1")
 	require.Equal(t, read("users.yaml"), read("n1/users.yaml"))
 }

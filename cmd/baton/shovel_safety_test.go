@@ -115,7 +115,7 @@ func TestReceiveFromTopicReportsOrAvoidsDrops(t *testing.T) {
 func TestForwardFromTopicDoesNotClaimThatARefusedMessageStays(t *testing.T) {
 	t.Parallel()
 	from, to := startBroker(t), startBroker(t)
-	p := startTopicShovel(t, from, "forward", "/topic/t", "--uri", from.stomp, "--to", to.stomp)
+	p := startTopicShovel(t, from, "queue", "forward", "/topic/t", "--uri", from.stomp, "--to", to.stomp)
 	require.Error(t, p.Wait())
 	require.Contains(t, p.stderr.String(), "which is lost")
 }
@@ -173,7 +173,7 @@ func startAckRejectingBroker(t *testing.T, rejections int) string {
 
 func TestSTOMPCommandsStopAfterRepeatedAckFailures(t *testing.T) {
 	t.Parallel()
-	for _, command := range [][]string{{"receive"}, {"forward", "--to", startBroker(t).stomp}} {
+	for _, command := range [][]string{{"receive"}, {"queue", "forward", "--to", startBroker(t).stomp}} {
 		succeeds(t, append(command, "q", "--idle", "500ms", "--uri", startAckRejectingBroker(t, 3))...)
 		o := baton(t, "", append(command, "q", "--idle", "500ms", "--uri", startAckRejectingBroker(t, 20))...)
 		require.Equal(t, 1, o.code, o.stderr)
@@ -193,9 +193,9 @@ func TestShovelRefusesLoops(t *testing.T) {
 	}
 	for from, to := range map[string]string{"o.a": "/queue/o.a", "o.>": "o.all", "x,o.*": "y,o.b", "/topic/t.>": "/topic/t.x",
 		"Consumer.A.VirtualTopic.t": "/topic/VirtualTopic.t", "Consumer.>": "/topic/VirtualTopic.t"} {
-		baton(t, "", forward(from, to)...).refused(t, 2, "is where the messages come from")
+		baton(t, "", forward(from, to)...).refused(t, exitUsage, "is where the messages come from")
 	}
-	baton(t, "", shovelCommands["migrate"]("empty", b, alias)...).refused(t, 2, "the same broker")
+	baton(t, "", shovelCommands["migrate"]("empty", b, alias)...).refused(t, exitUsage, "the same broker")
 	succeeds(t, forward("/topic/o.>", "o.all")...)
 	succeeds(t, forward("o.>", "p.all")...)
 	require.Equal(t, 3, b.log.Depth("p.all"))
@@ -204,7 +204,7 @@ func TestShovelRefusesLoops(t *testing.T) {
 func TestForwardReportsAnUnreachableTargetWhileIdle(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
-	o := baton(t, "", "forward", "q", "--uri", b.stomp, "--to", b.openwire, "--timeout", "1s", "--idle", "3s")
+	o := baton(t, "", "queue", "forward", "q", "--uri", b.stomp, "--to", b.openwire, "--timeout", "1s", "--idle", "3s")
 	require.NotZero(t, o.code)
 	require.Contains(t, o.stderr, "over STOMP")
 }
@@ -213,7 +213,7 @@ func TestMigrateExplainsWhyNothingMoved(t *testing.T) {
 	t.Parallel()
 	from, to := startBroker(t), startBroker(t)
 	for _, name := range []string{"/topic/t", "q,/topic/t", "topic://t", "/temp-queue/x", ""} {
-		baton(t, "", shovelCommands["migrate"](name, from, to)...).refused(t, 2, "is not a queue")
+		baton(t, "", shovelCommands["migrate"](name, from, to)...).refused(t, exitUsage, "is not a queue")
 	}
 	from.send(t, "/queue/q", 1)
 	o := succeeds(t, shovelCommands["migrate"]("q,nosuch,no.>", from, to)...)

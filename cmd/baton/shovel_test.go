@@ -98,10 +98,10 @@ func (b *testBroker) contents(t *testing.T, queue string) map[string]int {
 // shovelCommands build the arguments of forward and migrate for one queue.
 var shovelCommands = map[string]func(queue string, from, to *testBroker) []string{
 	"forward": func(queue string, from, to *testBroker) []string {
-		return []string{"forward", queue, "--uri", from.stomp, "--to", to.stomp, "--idle", "300ms"}
+		return []string{"queue", "forward", queue, "--uri", from.stomp, "--to", to.stomp, "--idle", "300ms"}
 	},
 	"migrate": func(queue string, from, to *testBroker) []string {
-		return []string{"migrate", queue, "--from", from.openwire, "--to", to.openwire, "--idle", "300ms"}
+		return []string{"queue", "migrate", queue, "--from", from.openwire, "--to", to.openwire, "--idle", "300ms"}
 	},
 }
 
@@ -278,7 +278,7 @@ func TestSTOMPCommandsLeaveObjectMessages(t *testing.T) {
 	for _, args := range [][]string{shovelCommands["forward"]("q", from, to), {"receive", "q", "--uri", from.stomp, "--idle", "300ms"}} {
 		o := baton(t, "", args...)
 		require.Equal(t, 1, o.code)
-		require.Contains(t, o.stderr, "use baton migrate")
+		require.Contains(t, o.stderr, "use baton queue migrate")
 		require.Equal(t, 1, from.log.Depth("q"))
 	}
 	require.NotContains(t, succeeds(t, "receive", "q", "--uri", to.stomp, "--count", "1", "--json").stdout, "content-length", "text stays text")
@@ -293,14 +293,14 @@ func TestForwardWithoutTheExtension(t *testing.T) {
 	defer plain.Close()
 	b := startBroker(t)
 	b.fillWithTwins(t, "q", 1)
-	require.Contains(t, succeeds(t, "forward", "q", "--uri", b.stomp, "--to", plain.Addr(), "--count", "2").stderr, "assigns new message IDs")
+	require.Contains(t, succeeds(t, "queue", "forward", "q", "--uri", b.stomp, "--to", plain.Addr(), "--count", "2").stderr, "assigns new message IDs")
 
 	c := dialSTOMP(t, client.Config{Addresses: []string{plain.Addr()}})
 	for range 2 { // this broker passes on both headers
 		_, err := c.Send(within(t), "/queue/q", "", nil, map[string]string{"message-id": "same", "baton-copy-id": "forged"})
 		require.NoError(t, err)
 	}
-	require.Contains(t, succeeds(t, "forward", "q", "--uri", plain.Addr(), "--to", b.stomp, "--idle", "300ms").stderr, "does not report whether messages are left")
+	require.Contains(t, succeeds(t, "queue", "forward", "q", "--uri", plain.Addr(), "--to", b.stomp, "--idle", "300ms").stderr, "does not report whether messages are left")
 	require.Equal(t, 4, b.log.Depth("q"))
 	require.Equal(t, 2, strings.Count(succeeds(t, "receive", "q", "--uri", b.stomp, "--count", "4", "--json").stdout, `"original-message-id":"ID-test-`))
 }

@@ -23,7 +23,7 @@ import (
 func single(t *testing.T, zk string) (args []string, stomp, admin string) {
 	base := clustertest.FreeBase(t)
 	at := func(port int) string { return fmt.Sprintf("127.0.0.1:%d", base+port) }
-	return []string{"node", "--id", "n1", "--replicas", "1", "--data-dir", t.TempDir(), "--zk", zk,
+	return []string{"node", "run", "--id", "n1", "--replicas", "1", "--data-dir", t.TempDir(), "--zk", zk,
 		"--listen-stomp", at(3), "--listen-repl", at(9), "--listen-admin", at(1)}, at(3), at(1)
 }
 
@@ -33,7 +33,7 @@ func TestHangupThatIsIgnored(t *testing.T) {
 	nohup := func(args ...string) *process {
 		return startCommand(t, exec.Command("/bin/sh", append([]string{"-c", `trap "" HUP; exec "$0" "$@"`, os.Getenv(builtAs)}, args...)...))
 	}
-	zk := nohup("zk", "--listen", "127.0.0.1:0")
+	zk := nohup("dev", "zookeeper", "--listen", "127.0.0.1:0")
 	args, stomp, _ := single(t, strings.TrimPrefix(zk.line(t), "listening on "))
 	node := nohup(args...)
 	require.Zero(t, baton(t, "", "send", "q", "--uri", stomp, "--body", "before").code)
@@ -78,7 +78,7 @@ func TestNobodyReadsTheOutput(t *testing.T) {
 	out.Close()
 	defer end.Close()
 	var said strings.Builder
-	cmd := command("node", "--help")
+	cmd := command("node", "run", "--help")
 	cmd.Stdout, cmd.Stderr = end, &said
 	require.Error(t, cmd.Run())
 	require.Equal(t, syscall.SIGPIPE, cmd.ProcessState.Sys().(syscall.WaitStatus).Signal())

@@ -139,11 +139,11 @@ func (h *hosts) answers(leader *process, passcode string) {
 	says("CONNECTED", passcode, ca)
 	says("login or passcode is not accepted", passcode+"x", ca)
 	says("this port speaks TLS", passcode, "")
-	h.typed("XDG_CONFIG_HOME=$PWD/other-config baton init other --nodes n1=10.0.0.1 --zk 10.0.0.1")
+	h.typed("XDG_CONFIG_HOME=$PWD/other-config baton cluster init other --nodes n1=10.0.0.1 --zk 10.0.0.1")
 	says("certificate verify failed", passcode, filepath.Join(h.dir, "other", "ca.crt"))
 
 	renew := func(life string) {
-		h.typed(fmt.Sprintf("baton cert prod %s --valid-for %s; scp -r prod/%s/. %s:/etc/baton", id, life, id, h.address(l)))
+		h.typed(fmt.Sprintf("baton cert issue prod %s --valid-for %s; scp -r prod/%s/. %s:/etc/baton", id, life, id, h.address(l)))
 		require.NoError(h.t, leader.cmd.Process.Signal(syscall.SIGHUP))
 	}
 	renew("8s")
@@ -153,7 +153,7 @@ func (h *hosts) answers(leader *process, passcode string) {
 	renew("720h")
 	says("CONNECTED", passcode, ca)
 
-	out, err := h.on(l%3+1, "baton", "node", "--config", "/etc/baton/baton.yaml", "--id", id, "--data-dir", "/var/lib/x").CombinedOutput()
+	out, err := h.on(l%3+1, "baton", "node", "run", "--config", "/etc/baton/baton.yaml", "--id", id, "--data-dir", "/var/lib/x").CombinedOutput()
 	require.Error(h.t, err)
 	require.Contains(h.t, string(out), fmt.Sprintf("is for node n%d, and this is node %s", l%3+1, id))
 }
@@ -167,7 +167,7 @@ func (h *hosts) strangers() {
 			require.Contains(h.t, out, node, "on host %d", i)
 		}
 	}
-	out, err := h.in(0, "baton", "node", "--id", "n4", "--data-dir", filepath.Join(h.dir, "n4"), "--zk", h.address(1),
+	out, err := h.in(0, "baton", "node", "run", "--id", "n4", "--data-dir", filepath.Join(h.dir, "n4"), "--zk", h.address(1),
 		"--zk-password-file", filepath.Join(h.dir, "prod", "n1", "zk.secret"), "--zk-session-timeout", "1s").CombinedOutput()
 	require.Error(h.t, err)
 	require.Contains(h.t, string(out), "cannot reach n4 at 127.0.0.1:61611: give an address of this machine with --listen-admin, as in "+h.address(0)+":61611")

@@ -98,15 +98,15 @@ func TestCommandsSyncTheirFiles(t *testing.T) {
 	at := startSingleNode(t)
 	require.Zero(t, baton(t, "", append([]string{"send", "q", "--body", "x"}, at...)...).code)
 	for _, args := range []string{
-		"init prod --nodes n1=10.0.0.1,n2=10.0.0.2 --zk 10.0.0.1 --zk-tls",
+		"cluster init prod --nodes n1=10.0.0.1,n2=10.0.0.2 --zk 10.0.0.1 --zk-tls",
 		"user add ann --users prod/users.yaml --role view",
-		"user passcode ann --users prod/users.yaml",
-		"cert prod ann",
-		"cert prod n1",
-		"cert prod n3 --address 10.0.0.3",
+		"user passwd ann --users prod/users.yaml",
+		"cert issue prod ann",
+		"cert issue prod n1",
+		"cert issue prod n3 --address 10.0.0.3",
 		"user remove ann --users prod/users.yaml",
-		"backup monday.baton " + strings.Join(at, " "),
-		"restore monday.baton --data-dir new/nested/n1/",
+		"backup create monday.backup " + strings.Join(at, " "),
+		"backup restore monday.backup --data-dir new/nested/n1/",
 	} {
 		requireSynced(t, dir, strings.Fields(args)...)
 	}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,13 +17,16 @@ import (
 // commandsWithFlag returns the commands below parent whose help lists a flag.
 func commandsWithFlag(t *testing.T, flag string, parent ...string) (list []string) {
 	help := baton(t, "", append(parent, "--help")...).stdout
-	if regexp.MustCompile(`(?m)^ +` + flag + ` `).MatchString(help) {
-		list = append(list, strings.Join(parent, " "))
+	if !strings.Contains(help, " COMMAND [flags]") {
+		if strings.Contains(help, "      "+flag+" ") {
+			return []string{strings.Join(parent, " ")}
+		}
+		return nil
 	}
-	_, commands, _ := strings.Cut(help, "Available Commands:\n")
-	commands, _, _ = strings.Cut(commands, "\n\n")
-	for line := range strings.Lines(commands) {
-		list = append(list, commandsWithFlag(t, flag, append(parent[:len(parent):len(parent)], strings.Fields(line)[0])...)...)
+	_, help, _ = strings.Cut(help, " COMMAND [flags]\n")
+	help, _, _ = strings.Cut(help, "Examples:")
+	for _, name := range regexp.MustCompile(`(?m)^  (\S+)`).FindAllStringSubmatch(help, -1) {
+		list = append(list, commandsWithFlag(t, flag, append(slices.Clone(parent), name[1])...)...)
 	}
 	return list
 }
@@ -31,7 +35,7 @@ func commandsWithFlag(t *testing.T, flag string, parent ...string) (list []strin
 func startSingleNode(t *testing.T, flags ...string) (at []string) {
 	at = []string{"--zk", zooKeeper(t), "--zk-path", "/single"}
 	stomp := "127.0.0.1:" + strconv.Itoa(clustertest.FreeBase(t))
-	start(t, append(append([]string{"node", "--id", "n1", "--replicas", "1", "--data-dir", t.TempDir(), "--listen-stomp", stomp,
+	start(t, append(append([]string{"node", "run", "--id", "n1", "--replicas", "1", "--data-dir", t.TempDir(), "--listen-stomp", stomp,
 		"--listen-openwire", "none", "--listen-repl", "127.0.0.1:0", "--listen-admin", "127.0.0.1:0"}, at...), flags...)...)
 	await(t, "the node serves", func() bool { return baton(t, "", append([]string{"status"}, at...)...).code == 0 })
 	return at
@@ -49,7 +53,6 @@ func TestEveryCommandWithAToken(t *testing.T) {
 	require.Zero(t, sent.code, sent.stderr)
 
 	tested := map[string]bool{
-		"node":   true, // its --token-file is the replication secret
 		"attach": true, // needs a terminal; TestEveryClientMethodWithEveryCredential in node/admin covers its requests
 	}
 	for _, x := range []struct {
@@ -58,33 +61,37 @@ func TestEveryCommandWithAToken(t *testing.T) {
 		output        string
 	}{
 		{"status", "", 0, "n1"},
-		{"queues", "", 0, "a/b%"},
-		{"browse", "a/b%", 0, "4-5"},
-		{"pause", "a/b%", 0, ""},
-		{"resume", "a/b%", 0, ""},
-		{"move", "a/b% --to c --message 4-1", 0, "1 moved"},
-		{"purge", "a/b% --yes --message 4-2", 0, "1 purged"},
-		{"purge", "a/b% --yes", 0, "3 purged"},
-		{"purge", "c --yes --delete", 0, "1 purged"},
-		{"clients", "", 0, ""},
-		{"disconnect", "999", 1, "no such client"},
-		{"schedules", "", 0, ""},
-		{"unschedule", "--all --yes", 0, "0 removed"},
-		{"subscriptions", "", 0, ""},
-		{"unsubscribe", "me name --yes", 1, "no such durable subscription"},
-		{"transactions", "", 0, ""},
-		{"transactions commit", "1:2:3 --yes", 1, "no transaction"},
-		{"transactions rollback", "1:2:3 --yes", 1, "no transaction"},
+		{"queue list", "", 0, "a/b%"},
+		{"queue info", "a/b%", 0, "a/b%"},
+		{"queue browse", "a/b%", 0, "4-5"},
+		{"queue pause", "a/b%", 0, "paused"},
+		{"queue resume", "a/b%", 0, "resumed"},
+		{"queue move", "a/b% --to c --message 4-1 --yes", 0, "1 moved"},
+		{"queue retry", "c --yes", 1, "0 moved"},
+		{"queue purge", "a/b% --yes --message 4-2", 0, "1 purged"},
+		{"queue purge", "a/b% --yes", 0, "3 purged"},
+		{"queue delete", "c --yes", 0, "1 purged"},
+		{"client list", "", 0, ""},
+		{"client disconnect", "999", 1, "is not connected"},
+		{"schedule list", "", 0, ""},
+		{"schedule delete", "--all --yes", 0, "0 removed"},
+		{"subscription list", "", 0, ""},
+		{"subscription delete", "me name --yes", 1, "no such durable subscription"},
+		{"transaction list", "", 0, ""},
+		{"transaction commit", "1:2:3 --yes", 1, "no transaction"},
+		{"transaction rollback", "1:2:3 --yes", 1, "no transaction"},
 		{"trace", "", 0, ""},
-		{"audit", "", 0, "purge"},
-		{"backup", filepath.Join(dir, "backup"), 0, "backup"},
-		{"skip", "", 0, ""},
-		{"form", "--dry-run", 1, "no data is lost"},
-		{"transfer", "--to n9", 1, "n9"},
-		{"grow", "n1", 0, "n1"},
-		{"shrink", "n1", 1, "member"},
-		{"replace", "n8 --with n9", 1, "n8"},
-		{"shutdown", "n1", 0, ""},
+		{"audit list", "", 0, "purge"},
+		{"backup create", filepath.Join(dir, "backup"), 0, "backup"},
+		{"cluster skip-batch", "", 0, ""},
+		{"cluster recover", "--dry-run", 1, "no data is lost"},
+		{"cluster transfer-leader", "--to n1", 1, "leads already"},
+		{"member list", "", 0, "n1"},
+		{"member add", "n1", 0, "n1"},
+		{"member remove", "n1 --yes", 1, "member"},
+		{"member replace", "n1 --with n1 --yes", 1, "its own place"},
+		{"node logs", "n1", 0, "started"},
+		{"node stop", "n1 --yes", 0, "stopping"},
 	} {
 		tested[x.command] = true
 		o := baton(t, "", append(append(strings.Fields(x.command+" "+x.args), at...), "--token-file", token)...)
@@ -93,7 +100,7 @@ func TestEveryCommandWithAToken(t *testing.T) {
 		}
 	}
 	commands := commandsWithFlag(t, "--token-file")
-	require.Contains(t, commands, "purge")
+	require.Contains(t, commands, "queue purge")
 	for _, command := range commands {
 		require.True(t, tested[command], "add %q to this test", command)
 	}
@@ -112,9 +119,9 @@ func TestTokenGoesToARemoteAddressOnlyWithEndpoints(t *testing.T) {
 
 	require.Zero(t, run(viaZooKeeper, "status").code, "the status needs no token")
 	require.Zero(t, baton(t, "", append([]string{"send", "orders", "--body", "x"}, viaZooKeeper...)...).code)
-	o := run(viaZooKeeper, "pause", "orders")
+	o := run(viaZooKeeper, "queue", "pause", "orders")
 	require.NotZero(t, o.code)
 	require.Contains(t, o.stderr, "--endpoints "+remote)
-	o = run([]string{"--endpoints", remote}, "pause", "orders")
+	o = run([]string{"--endpoints", remote}, "queue", "pause", "orders")
 	require.Zero(t, o.code, o.stderr)
 }

@@ -26,7 +26,7 @@ func TestTrace(t *testing.T) {
 	first, _, _ := strings.Cut(o.stdout, "committed: a quorum has it")
 	require.GreaterOrEqual(t, strings.Count(first, "on disk"), 2, "a quorum of disks comes before the commit:\n%s", o.stdout)
 	require.NotContains(t, o.stdout, "not seen")
-	queues := baton(t, "", "queues", "--zk", strings.Join(cl.ZooKeeper(), ","), "--zk-path", cl.ZKPath())
+	queues := baton(t, "", "queue", "list", "--zk", strings.Join(cl.ZooKeeper(), ","), "--zk-path", cl.ZKPath())
 	require.Zero(t, queues.code, queues.stderr)
 	require.NotContains(t, queues.stdout, "baton.trace")
 }

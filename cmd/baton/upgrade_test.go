@@ -44,7 +44,7 @@ func TestPlainClusterGetsTLS(t *testing.T) {
 			require.NoError(t, p.cmd.Process.Signal(syscall.SIGTERM))
 			require.NoError(t, p.cmd.Wait())
 		}
-		args := []string{"node", "--id", id, "--data-dir", filepath.Join(data, id), "--zk", zk, "--users", filepath.Join(dir, "users.yaml"),
+		args := []string{"node", "run", "--id", id, "--data-dir", filepath.Join(data, id), "--zk", zk, "--users", filepath.Join(dir, "users.yaml"),
 			"--listen-stomp", fmt.Sprint(net, i, ":61613"), "--listen-repl", fmt.Sprint(net, i, ":61619"), "--listen-admin", fmt.Sprint(net, i, ":61611")}
 		nodes[i] = start(t, append(args, more...)...)
 	}

@@ -168,7 +168,7 @@ func TestAWorkshopOfTenSeats(t *testing.T) {
 // what happens then is the score.
 func TestAnAudienceVotesOverSSH(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
-	c := openConsole(t, "demo", "--lesson", "failover", "--serve", "127.0.0.1:0", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+	c := openConsole(t, "lesson", "start", "failover", "--serve", "127.0.0.1:0", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	c.until("ssh -p ")
 	c.until("step 2 of 4", "\r", "", "") // which asks
 	var port string

@@ -213,7 +213,7 @@ func (c *Cluster) nodeArgs(m *member) []string {
 		}
 	}
 	args := []string{
-		"node", "--id", m.name, "--data-dir", c.NodeDir(m.name),
+		"node", "run", "--id", m.name, "--data-dir", c.NodeDir(m.name),
 		"--zk", strings.Join(zk, ","), "--zk-path", c.cfg.ZKPath,
 		"--replicas", strconv.Itoa(c.cfg.Nodes), "--sync", c.cfg.Sync,
 		"--listen-stomp", m.stomp, "--listen-openwire", m.openwire, "--listen-repl", m.repl, "--listen-admin", m.admin,
@@ -243,7 +243,7 @@ func (c *Cluster) nodeArgs(m *member) []string {
 
 // clearedEnv unsets the variables that hold credentials and TLS settings for other clusters, so
 // that demo nodes do not inherit them.
-var clearedEnv = []string{"BATON_ZK_PASSWORD_FILE=", "BATON_TOKEN_FILE=", "BATON_ADMIN_TOKEN_FILE=", "BATON_TLS=", "BATON_PLAIN=", "BATON_ZK_TLS="}
+var clearedEnv = []string{"BATON_ZK_PASSWORD_FILE=", "BATON_TOKEN_FILE=", "BATON_REPL_TOKEN_FILE=", "BATON_ADMIN_TOKEN_FILE=", "BATON_TLS=", "BATON_PLAIN=", "BATON_ZK_TLS="}
 
 func (c *Cluster) newProcess(name string, args []string, m *member) (*supervisor.Process, error) {
 	return supervisor.New(supervisor.Config{

@@ -45,7 +45,7 @@ func (c *Cluster) openZooKeeper() (zooKeeper, error) {
 		return zooKeeper{addresses: e.Addresses(), ensemble: e}, nil
 	}
 	address := loopbackAddr(c.cfg.BasePort)
-	args := []string{"zk", "--listen", address, "--data-dir", filepath.Join(c.dir, "zk"),
+	args := []string{"dev", "zookeeper", "--listen", address, "--data-dir", filepath.Join(c.dir, "zk"),
 		"--parent-fd", strconv.Itoa(supervisor.ParentFD)}
 	if d := c.cfg.ZKSessionTimeout; d > 0 { // ZooKeeper allows session timeouts of 2 to 20 ticks
 		args = append(args, "--tick-time", (d / 4).String())

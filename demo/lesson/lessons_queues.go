@@ -41,7 +41,7 @@ func deadLetterLesson() Lesson {
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("It was delivered %d times in %.0f s. Then it went to the queue %s, with its headers and the name of the queue that it came from. When the consumer is mended, baton move %s --back sends it there again.",
+						return fmt.Sprintf("It was delivered %d times in %.0f s. Then it went to the queue %s, with its headers and the name of the queue that it came from. When the consumer is mended, baton queue retry %s sends it there again.",
 							s.Now.Nacks-s.AtAction.Nacks, s.Elapsed().Seconds(), deadLetters, deadLetters)
 					},
 				},

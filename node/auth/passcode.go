@@ -65,7 +65,7 @@ func (s passcodeHash) String() string {
 }
 
 // errNotHashed omits the rejected value, which may be a plaintext passcode.
-var errNotHashed = errors.New("a passcode does not stand here in clear, but as baton user add and baton user passcode write it")
+var errNotHashed = errors.New("a passcode does not stand here in clear, but as baton user add and baton user passwd write it")
 
 func parsePasscodeHash(text string) (s passcodeHash, err error) {
 	kind, rest, _ := strings.Cut(text, ":")

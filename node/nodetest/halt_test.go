@@ -123,7 +123,7 @@ func TestSkipUnappliableBatch(t *testing.T) {
 	require.Equal(t, []string{"ack", "enqueue"}, []string{h.Contents[0].Type, h.Contents[1].Type})
 	require.Equal(t, []string{"late", "ID-never"}, []string{h.Contents[1].Queue, h.Contents[1].ID})
 	require.Contains(t, leader.Reason, "serves nobody until it is dropped")
-	require.Contains(t, leader.Reason, "baton skip --zk "+c.NodeConfig(first).ZK[0]+" --position ")
+	require.Contains(t, leader.Reason, "baton cluster skip-batch --zk "+c.NodeConfig(first).ZK[0]+" --position ")
 
 	other := c.Followers(leader.Node)[0]
 	require.ErrorContains(t, adminOf(c, other).Skip(ctx, h.Skip()), "does; ask it")

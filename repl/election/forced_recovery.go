@@ -13,7 +13,7 @@ import (
 )
 
 // forceCommand is the command that performs a forced recovery.
-const forceCommand = "baton form --discard-history"
+const forceCommand = "baton cluster recover --yes"
 
 // Forced is an operator's decision to continue from one log, although committed
 // records may be missing from it. Each node applies it before it seals Epoch.

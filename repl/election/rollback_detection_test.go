@@ -65,5 +65,5 @@ func TestClusterThatHadDataIsNotFormedEmpty(t *testing.T) {
 		Progress: election.Progress{"n1": {Incarnation: "old", End: end5(900)}}}
 	d := election.New(election.Config{}).Decide(t0, v, election.Self{Node: "n1", Incarnation: "new", Replicas: 1, Sealed: 5})
 	require.Equal(t, election.Wait, d.Kind)
-	require.Contains(t, d.Reason, "baton form --discard-history")
+	require.Contains(t, d.Reason, "baton cluster recover --yes")
 }

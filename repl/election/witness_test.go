@@ -63,7 +63,7 @@ func TestElectionWithLostData(t *testing.T) {
 				d = e.Decide(t0.Add(time.Hour), v, s)
 				require.Equal(t, election.Wait, d.Kind, "a new epoch would not help")
 				require.Contains(t, d.Reason, "the log of n1 is corrupt")
-				require.Contains(t, d.Reason, "baton form --discard-history")
+				require.Contains(t, d.Reason, "baton cluster recover --yes")
 			}
 		})
 	}

@@ -21,7 +21,7 @@ func TestEmptyNodesFormNoClusterBesideDamagedNode(t *testing.T) {
 	d := election.New(election.Config{}).Decide(t0, v, election.Self{Node: "n2", Incarnation: "i2", Replicas: 3})
 	require.Equal(t, election.Wait, d.Kind)
 	require.True(t, d.NeedsOperator)
-	require.Contains(t, d.Reason, "baton form")
+	require.Contains(t, d.Reason, "baton cluster recover")
 }
 
 // The learner n3 sealed epoch 9 before ZooKeeper was wiped. It cannot follow epoch 5.

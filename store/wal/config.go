@@ -80,7 +80,7 @@ func (e *CorruptionError) Unwrap() error { return e.Err }
 // HintRepair is the recovery advice for a corrupt log. It never suggests restoring a copy of the
 // files, because an older copy lacks messages that the node has acknowledged.
 const HintRepair = "a cluster member repairs its log from the leader when it runs; " +
-	"for a single node, restore a backup into a new directory (baton restore) or keep the intact part (baton store repair DIR)"
+	"for a single node, restore a backup into a new directory (baton backup restore) or keep the intact part (baton store repair DIR)"
 
 const hintUpgrade = "start it with the program version that wrote it, or a newer one"
 

@@ -154,8 +154,8 @@ func TestVerbsHaveCommandsAndFaultPlans(t *testing.T) {
 		}
 	}
 	v, _ := data.VerbByName(data.ActionTransfer)
-	require.Equal(t, "baton transfer --to n2 --zk h:1", v.Command(attached, "n2", "n1"))
-	require.Equal(t, "baton transfer --zk h:1", v.Command(attached, "n1", "n1"), "away from the leader")
+	require.Equal(t, "baton cluster transfer-leader --to n2 --zk h:1", v.Command(attached, "n2", "n1"))
+	require.Equal(t, "baton cluster transfer-leader --zk h:1", v.Command(attached, "n1", "n1"), "away from the leader")
 }
 
 // A verb that changes the load applies in any node state, and its note is its only warning.

@@ -59,7 +59,7 @@ func (v Verb) Command(c CLI, target, leader string) string {
 	case words == nil:
 		return ""
 	case v.Effect == fault.EffectTransfer && target == leader:
-		words = words[:2] // omit --to, so that the leader picks its successor
+		words = words[:len(words)-2] // omit --to, so that the leader picks its successor
 	}
 	command := strings.ReplaceAll(strings.Join(words, " "), "TARGET", target)
 	return strings.TrimSpace(command + " " + c.Flags)

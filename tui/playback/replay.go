@@ -62,7 +62,7 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 			// The console started after the fault. Reconstruct the earlier state from the nodes' events.
 			before := record.ReconstructBefore(live, *r)
 			if before == nil {
-				return status.Info("this console was not there yet when it happened, and the nodes do not tell any more; a recording can show it: baton replay")
+				return status.Info("this console was not there yet when it happened, and the nodes do not tell any more; a recording can show it: baton recording play")
 			}
 			seen = []entry{{Snapshot: before}, {Snapshot: live}}
 		}

@@ -101,7 +101,7 @@ func Lesson() *data.Snapshot {
 	for i, l := range lesson.Catalog() {
 		e := lesson.CatalogEntry{Name: l.Name, Title: l.Title, About: l.About, Passed: i < 3}
 		if l.Sync != "" {
-			e.Why = "it needs nodes with sync " + l.Sync + ": baton demo --lesson " + l.Name
+			e.Why = "it needs nodes with sync " + l.Sync + ": baton lesson start " + l.Name
 		}
 		s.Lesson.Book = append(s.Lesson.Book, e)
 	}

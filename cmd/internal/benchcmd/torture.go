@@ -148,7 +148,7 @@ func printTorture(w io.Writer, r torture.Report) {
 		fmt.Fprintf(w, "VIOLATION %s", v)
 	}
 	if r.Again != "" {
-		fmt.Fprintf(w, "again: baton torture --for 1s %s\n", r.Again)
+		fmt.Fprintf(w, "again: baton dev torture --for 1s %s\n", r.Again)
 		return
 	}
 	fmt.Fprintln(w, "every promise was kept")

@@ -61,7 +61,7 @@ func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Clien
 }
 
 func silentZooKeeper(tried string) error {
-	return Exit(ExitUnreachable, fmt.Errorf("ZooKeeper does not answer (%s): check --zk, or start one for development with: baton zk", tried))
+	return Exit(ExitUnreachable, fmt.Errorf("ZooKeeper does not answer (%s): check --zk, or start one for development with: baton dev zookeeper", tried))
 }
 
 // refusals says what came of a connection to each server, and whether all of

@@ -20,7 +20,7 @@ import (
 	"baton/zkclient/group"
 )
 
-// clusterStatus is what baton status --json prints.
+// clusterStatus is what baton status -o json prints.
 type clusterStatus struct {
 	Health  string             `json:"health"`          // healthy, degraded, no leader or unknown
 	Error   string             `json:"error,omitempty"` // why the health is unknown

@@ -20,7 +20,7 @@ func storeRepairCommand() *cobra.Command {
 single flipped bit in a batch is corrected. Nothing is deleted.
 
 Stop the node first. If messages are missing afterwards, the node starts but
-does not serve until you accept the loss with baton form.
+does not serve until you accept the loss with baton cluster recover.
 
 A member of a larger cluster does not need this command. Its leader repairs it.`,
 		Example: "  baton store repair /var/lib/baton --dry-run\n  baton store repair /var/lib/baton",

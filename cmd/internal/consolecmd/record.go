@@ -92,7 +92,7 @@ func closeRecord(w *record.Writer, to io.Writer) {
 		fmt.Fprintln(to, "baton:", err)
 		return
 	}
-	fmt.Fprintf(to, "recorded; look at it with: baton report %s, baton replay %s\n", w.Path(), w.Path())
+	fmt.Fprintf(to, "recorded; look at it with: baton recording report %s, baton recording play %s\n", w.Path(), w.Path())
 }
 
 // tee lets a source be recorded, if it is.

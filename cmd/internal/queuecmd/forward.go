@@ -21,7 +21,7 @@ messages that are sent again within its --dedup-window after a source failover o
 Other failures can produce duplicates.
 
 A Baton target keeps the message ID, headers, original destination and redelivered flag. JMS properties become
-strings, and map and stream messages become JSON. To keep JMS types, use baton migrate.
+strings, and map and stream messages become JSON. To keep JMS types, use baton queue migrate.
 
 ` + topicSourceHelp + `
 

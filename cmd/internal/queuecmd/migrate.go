@@ -146,7 +146,7 @@ func migrateQueues(args []string) (queues []string, err error) {
 			name = strings.TrimSpace(name)
 			parsed, _ := places.Append(nil, name) // ActiveMQ accepts more names than Baton
 			if queueName(name) == "" || strings.HasPrefix(name, "topic://") || len(parsed) == 1 && parsed[0].Kind != places.Queue {
-				return nil, cli.UsageError("%q is not a queue that can be migrated: name a queue or a pattern; baton forward can subscribe to a topic", name)
+				return nil, cli.UsageError("%q is not a queue that can be migrated: name a queue or a pattern; baton queue forward can subscribe to a topic", name)
 			}
 			queues = append(queues, queueName(name))
 		}

@@ -16,7 +16,7 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// received is one line of baton receive --json. Body holds text; a body that
+// received is one line of baton receive -o json. Body holds text; a body that
 // is not UTF-8 stands in body_base64 instead.
 type received struct {
 	ID          string            `json:"id"`

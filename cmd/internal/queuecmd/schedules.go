@@ -114,7 +114,7 @@ schedules. After the command returns, no deleted schedule fires again.`,
 				p.ID = args[0]
 			}
 			if len(args) > 1 || !p.Valid() {
-				return cli.UsageError("say what to remove: one id, as baton schedules lists it, or --queue, or --all")
+				return cli.UsageError("say what to remove: one id, as baton schedule list lists it, or --queue, or --all")
 			}
 			return nil
 		},

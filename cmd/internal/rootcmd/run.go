@@ -3,7 +3,6 @@ package rootcmd
 import (
 	"context"
 	"errors"
-	"os"
 	"runtime"
 
 	"github.com/spf13/cobra"
@@ -46,7 +45,7 @@ func execute(ctx context.Context, root *cobra.Command, args []string) int {
 	}
 	if text := err.Error(); text != "" {
 		cli.PrintFailure(cmd, err, code)
-		cli.PrintFinal(os.Stderr, "baton: "+text)
+		cli.PrintFinal(root.ErrOrStderr(), "baton: "+text)
 	}
 	return code
 }

@@ -13,7 +13,7 @@ import (
 	"baton/node/auth/certs"
 )
 
-// SecureBenchCluster gives a cluster that is to be measured what baton init makes: certificates for
+// SecureBenchCluster gives a cluster that is to be measured what baton cluster init makes: certificates for
 // its nodes, and a user with a passcode. It returns how that one connects.
 func SecureBenchCluster(dir string, cfg *cluster.Config) (who load.Config, err error) {
 	a, err := certs.NewAuthority("bench", time.Now())

@@ -59,7 +59,7 @@ func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) erro
 	cert, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
 	key, err2 := os.ReadFile(filepath.Join(dir, authorityKey))
 	if err := cmp.Or(err, err2); err != nil {
-		return cli.UsageError("%s is no folder that baton init has made, or has lost its %s: %w", dir, authorityKey, err)
+		return cli.UsageError("%s is no folder that baton cluster init has made, or has lost its %s: %w", dir, authorityKey, err)
 	}
 	a, err := certs.ParseAuthority(cert, key)
 	if err != nil {
@@ -127,7 +127,7 @@ func equipUser(dir, name string) (note string, err error) {
 	case u.Role == auth.NoRole:
 		return "", nil
 	}
-	return "commands use it once the folder is copied to where baton init put that of the operator\n",
+	return "commands use it once the folder is copied to where baton cluster init put that of the operator\n",
 		copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.SettingsName, zkSecretName)
 }
 

@@ -118,7 +118,7 @@ func portOf(address string) string {
 	return port
 }
 
-// find learns the addresses: from the folder that baton init made, or from the cluster.
+// find learns the addresses: from the folder that baton cluster init made, or from the cluster.
 // The error says what to do if there is neither.
 func (d *deployment) find(cmd *cobra.Command, at cli.Target) error {
 	d.Name = cmd.Flag(cli.ClusterFlag).Value.String()
@@ -136,7 +136,7 @@ func (d *deployment) find(cmd *cobra.Command, at cli.Target) error {
 	case len(folder) > 0:
 		at.Servers = folder
 	case len(at.Servers) == 0 && len(at.Endpoints) == 0:
-		return cli.UsageError("say which cluster, with --cluster or --zk, or make one first: baton init %s", d.Name)
+		return cli.UsageError("say which cluster, with --cluster or --zk, or make one first: baton cluster init %s", d.Name)
 	default:
 		if err = at.SetCredentials(adminapi.Credentials{}); err != nil {
 			return err

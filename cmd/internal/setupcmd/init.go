@@ -134,7 +134,7 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 		return cli.UsageError("--zk is missing: say where ZooKeeper is, as in --zk 10.0.0.1,10.0.0.2,10.0.0.3")
 	}
 	if _, err := os.Lstat(p.name); err == nil {
-		return cli.UsageError("%s is there already, and nothing was changed: choose another name, or renew certificates with baton cert", p.name)
+		return cli.UsageError("%s is there already, and nothing was changed: choose another name, or renew certificates with baton cert issue", p.name)
 	}
 	a, err := certs.NewAuthority(p.name, time.Now())
 	if err != nil {
@@ -253,7 +253,7 @@ func (p *plan) printSteps(out io.Writer, members []member, known string, err err
 		if strings.Contains(host, ":") {
 			host = "[" + host + "]"
 		}
-		fmt.Fprintf(out, "  scp -r %s %s:/etc/baton        # there: baton node --config /etc/baton/%s\n", filepath.Join(p.name, m.id), host, cli.SettingsName)
+		fmt.Fprintf(out, "  scp -r %s %s:/etc/baton        # there: baton node run --config /etc/baton/%s\n", filepath.Join(p.name, m.id), host, cli.SettingsName)
 	}
 	fmt.Fprintf(out, "\nClients connect to stomp+ssl://%s and the others, with %s, as the user %s with this passcode, which is shown only now:\n\n  %s\n\nbaton user --users %s makes others; copy the file to all nodes.\n",
 		net.JoinHostPort(members[0].address, "61613"), filepath.Join(p.name, "ca.crt"), firstUser, p.passcode, filepath.Join(p.name, usersName))

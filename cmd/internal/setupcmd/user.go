@@ -82,7 +82,7 @@ func userAdd(file *string) *cobra.Command {
 	return c
 }
 
-// usersOfInit is the file of users that baton init has made below this folder, "" if
+// usersOfInit is the file of users that baton cluster init has made below this folder, "" if
 // there is none or file is there.
 func usersOfInit(file string) string {
 	made, _ := filepath.Glob(filepath.Join("*", operatorName, cli.SettingsName))

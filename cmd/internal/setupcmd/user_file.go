@@ -37,7 +37,7 @@ func rewrite(path string, change func([]byte) ([]byte, error)) error {
 	return nil
 }
 
-// copiesOf lists the files of users in the nodes' folders, if path is the one that baton init
+// copiesOf lists the files of users in the nodes' folders, if path is the one that baton cluster init
 // has put above them. A folder with an old copy would bring removed users back.
 func copiesOf(path string) (copies []string) {
 	dir := filepath.Dir(path)

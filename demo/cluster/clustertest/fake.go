@@ -44,13 +44,13 @@ const Env = "BATON_TEST_CLUSTER"
 // Main runs the subcommand in args and returns its exit code.
 func Main(args []string) int {
 	var err error
-	switch args[0] {
-	case "zk":
-		err = runZooKeeper(args[1:])
-	case "node":
-		err = runNode(args[1:])
+	switch command := args[0] + " " + args[1]; command {
+	case "dev zookeeper":
+		err = runZooKeeper(args[2:])
+	case "node run":
+		err = runNode(args[2:])
 	default:
-		err = fmt.Errorf("unknown subcommand %q", args[0])
+		err = fmt.Errorf("unknown subcommand %q", command)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stdout, err) // the supervisor captures stdout as the process log

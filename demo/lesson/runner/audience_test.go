@@ -73,7 +73,7 @@ func TestCourseRejectsUnsupportedLesson(t *testing.T) {
 	}
 	require.Empty(t, why["failover"])
 	require.Empty(t, why["sync-quorum"])
-	require.Contains(t, why["sync-local"], "baton demo --lesson sync-local")
+	require.Contains(t, why["sync-local"], "baton lesson start sync-local")
 	require.ErrorContains(t, c.Start(t.Context(), "sync-local"), "it needs nodes with sync local_disk")
 	require.ErrorIs(t, c.Start(t.Context(), "nonsense"), lesson.ErrUnknown)
 }

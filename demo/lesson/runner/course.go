@@ -70,13 +70,13 @@ func unsupportedReason(l lesson.Lesson, c cluster.Config) string {
 	const usual = "quorum_disk"
 	switch sync := cmp.Or(l.Sync, usual); {
 	case sync != cmp.Or(c.Sync, usual):
-		return "it needs nodes with sync " + sync + ": baton demo --lesson " + l.Name
+		return "it needs nodes with sync " + sync + ": baton lesson start " + l.Name
 	case c.Nodes != 0 && c.Nodes != 3:
-		return "it needs three nodes: baton demo --lesson " + l.Name
+		return "it needs three nodes: baton lesson start " + l.Name
 	case l.OwnZooKeeper && len(c.ZooKeeper) > 0:
 		return "it stops ZooKeeper, and this one is not the demo's own"
 	case l.Policies != "" && l.Policies != c.Policies:
-		return "its queue has no limit here: baton demo --lesson " + l.Name
+		return "its queue has no limit here: baton lesson start " + l.Name
 	}
 	return ""
 }

@@ -207,7 +207,7 @@ func (s *Status) SecurityWarnings(now time.Time) (list []string) {
 		list = append(list, fmt.Sprintf("%s takes connections without TLS: --plain %s", s.Node, strings.Join(sec.Plain, ",")))
 	}
 	if left := sec.Expires.Sub(now); sec.TLS && left < ExpiryWarning {
-		list = append(list, fmt.Sprintf("%s's certificate ends in %d days: make a new one with baton cert", s.Node, int((left+12*time.Hour)/(24*time.Hour))))
+		list = append(list, fmt.Sprintf("%s's certificate ends in %d days: make a new one with baton cert issue", s.Node, int((left+12*time.Hour)/(24*time.Hour))))
 	}
 	return list
 }

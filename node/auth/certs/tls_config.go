@@ -65,7 +65,7 @@ func (f Files) readContents() (t pemContents, err error) {
 		}
 		b, err := os.ReadFile(x.path)
 		if err != nil {
-			return t, fmt.Errorf("%w: a folder for TLS has tls.crt, tls.key and ca.crt, as baton init makes them", err)
+			return t, fmt.Errorf("%w: a folder for TLS has tls.crt, tls.key and ca.crt, as baton cluster init makes them", err)
 		}
 		*x.into = string(b)
 	}

@@ -48,7 +48,7 @@ func parseBundle(f Files, t pemContents, node string, now time.Time) (*bundle, e
 			h.trackExpiry(f.CA, c)
 		}
 		if now.After(h.expiry) {
-			return nil, fmt.Errorf("%s: the CA's certificate ended on %s, and with it all that it signed: make a new one with baton init", f.CA, formatTime(h.expiry))
+			return nil, fmt.Errorf("%s: the CA's certificate ended on %s, and with it all that it signed: make a new one with baton cluster init", f.CA, formatTime(h.expiry))
 		}
 	}
 	if f.Cert == "" {
@@ -60,12 +60,12 @@ func parseBundle(f Files, t pemContents, node string, now time.Time) (*bundle, e
 	}
 	leaf := list[0]
 	name, named := NameOf(leaf)
-	renew := "make a new one with: baton cert " + name.Cluster + " " + name.ID
+	renew := "make a new one with: baton cert issue " + name.Cluster + " " + name.ID
 	switch {
 	case !named && node != "":
-		return nil, fmt.Errorf("%s: the certificate is not for a node: it needs the name baton://CLUSTER/node/%s, as those of baton init have", f.Cert, node)
+		return nil, fmt.Errorf("%s: the certificate is not for a node: it needs the name baton://CLUSTER/node/%s, as those of baton cluster init have", f.Cert, node)
 	case node != "" && (name.Kind != Node || name.ID != node):
-		return nil, fmt.Errorf("%s is for %s %s, and this is node %s: take the files of %s, or make some with: baton cert %s %s",
+		return nil, fmt.Errorf("%s is for %s %s, and this is node %s: take the files of %s, or make some with: baton cert issue %s %s",
 			f.Cert, name.Kind, name.ID, node, node, name.Cluster, node)
 	case !named:
 		renew = "get a new one"

@@ -38,7 +38,7 @@ var errNoQueueList = errors.New("the source does not list its queues")
 // noQueueListError returns errNoQueueList with advice for the kind of broker.
 func noQueueListError(baton bool) error {
 	if baton {
-		return fmt.Errorf("%w because it runs an older Baton; check it with baton queues, or name each queue", errNoQueueList)
+		return fmt.Errorf("%w because it runs an older Baton; check it with baton queue list, or name each queue", errNoQueueList)
 	}
 	return fmt.Errorf("%w; enable ActiveMQ's advisories or its statisticsBrokerPlugin, or name each queue", errNoQueueList)
 }

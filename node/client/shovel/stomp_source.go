@@ -173,7 +173,7 @@ func stompCopy(m *client.Message) STOMPCopy {
 	if m.Peer().Shovel { // otherwise a producer could have set these headers
 		copyID = m.Get(stomp.HeaderCopyID)
 		if m.Get(stomp.HeaderOpaque) == "true" {
-			c.Err = fmt.Errorf("message %s of %s %s: STOMP cannot carry the body of a JMS object or blob message; use baton migrate or baton move",
+			c.Err = fmt.Errorf("message %s of %s %s: STOMP cannot carry the body of a JMS object or blob message; use baton queue migrate or baton queue move",
 				m.ID, m.Destination, c.afterFailure())
 		}
 	}
@@ -226,7 +226,7 @@ func (s *STOMPSource) countAckFailure(connection int) error {
 	if s.ackFailures < ackFailureLimit {
 		return ErrAckInDoubt
 	}
-	return fmt.Errorf("the source has confirmed no acknowledgement on %d connections in a row, so messages stay there and may have been transferred repeatedly; check its log, or use baton migrate: %w",
+	return fmt.Errorf("the source has confirmed no acknowledgement on %d connections in a row, so messages stay there and may have been transferred repeatedly; check its log, or use baton queue migrate: %w",
 		s.ackFailures, s.ackError)
 }
 

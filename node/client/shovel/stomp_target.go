@@ -46,7 +46,7 @@ func (t *STOMPTarget) sendCopies(ctx context.Context, c *client.Client, copies [
 	}
 	if !peer.Shovel && t.Warn != nil {
 		t.warnedIDs.Do(func() {
-			t.Warn(fmt.Sprintf("%s assigns new message IDs over STOMP. The old ID and redelivered flag are sent as the headers %s and %s. baton migrate keeps both.",
+			t.Warn(fmt.Sprintf("%s assigns new message IDs over STOMP. The old ID and redelivered flag are sent as the headers %s and %s. baton queue migrate keeps both.",
 				peer.Address, headerOriginalID, headerOriginalRedelivered))
 		})
 	}

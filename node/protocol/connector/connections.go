@@ -11,7 +11,7 @@ import (
 )
 
 // ErrNoClient means that no connection has the given ID.
-var ErrNoClient = errors.New("no such client: see baton clients")
+var ErrNoClient = errors.New("no such client: see baton client list")
 
 // clientInfo identifies a logged-in client. The name is only for display.
 type clientInfo struct{ clientID, login, name, host string }

@@ -39,7 +39,9 @@ func (s *Sim) operatorView() (v election.View, ok bool) {
 func (s *Sim) needsForcedRecovery() bool {
 	v, ok := s.operatorView()
 	if !v.Exists {
-		asks := func(n *node) bool { return n.proc != nil && strings.Contains(n.proc.role.last.Reason, "baton form") }
+		asks := func(n *node) bool {
+			return n.proc != nil && strings.Contains(n.proc.role.last.Reason, "baton cluster recover")
+		}
 		return ok && slices.ContainsFunc(s.nodes, asks)
 	}
 	return ok && election.Diagnose(v).Forcible

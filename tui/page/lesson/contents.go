@@ -19,7 +19,7 @@ func catalogOf(l *data.Lesson) []lesson.CatalogEntry {
 	}
 	var out []lesson.CatalogEntry
 	for _, b := range lesson.Catalog() {
-		out = append(out, lesson.CatalogEntry{Name: b.Name, Title: b.Title, About: b.About, Why: "lessons are taken in a demo: baton demo --lesson " + b.Name})
+		out = append(out, lesson.CatalogEntry{Name: b.Name, Title: b.Title, About: b.About, Why: "lessons are taken in a demo: baton lesson start " + b.Name})
 	}
 	return out
 }
