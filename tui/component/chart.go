@@ -30,7 +30,7 @@ func renderSpark(t style.Theme, values []float64, w int, room, floor float64) st
 		return ""
 	}
 	cells := Resample(values, w)
-	top := max(floor, chartMax(cells)*room)
+	top := max(floor, Peak(cells)*room)
 	var b strings.Builder
 	for _, v := range cells {
 		b.WriteString(sparkCell(t, v, top))
@@ -57,7 +57,7 @@ func Chart(t style.Theme, values []float64, w, h int, floor float64) []string {
 		return nil
 	}
 	cells := Resample(values, w)
-	top := math.Max(chartMax(cells), floor)
+	top := math.Max(Peak(cells), floor)
 	if h > 1 {
 		top *= float64(8*h) / float64(8*h-3) // leave a gap above the highest bar
 	}
@@ -120,7 +120,8 @@ func maxKnown(values []float64) float64 {
 	return m
 }
 
-func chartMax(values []float64) float64 {
+// Peak returns the highest value that is not NaN. It returns 0 if there is none or it is infinite.
+func Peak(values []float64) float64 {
 	m := maxKnown(values)
 	if math.IsNaN(m) || math.IsInf(m, 0) {
 		return 0

@@ -59,7 +59,7 @@ func (v view) lagRows(n *data.Node, w, rows int) []string {
 	}
 	lines := component.Chart(v.t, recent, chart, rows, page.LagFloor)
 	out := make([]string, rows)
-	top := maxOf(recent)
+	top := component.Peak(recent)
 	for i := range lines {
 		left, right := component.Pad("", component.Width(name)), ""
 		if i == 0 && rows > 1 && top > 0 {
@@ -71,16 +71,6 @@ func (v view) lagRows(n *data.Node, w, rows int) []string {
 		out[i] = left + " " + v.t.Paint(role, lines[i]) + " " + right
 	}
 	return out
-}
-
-func maxOf(values []float64) float64 {
-	top := 0.0
-	for _, x := range values {
-		if x > top { // false for NaN
-			top = x
-		}
-	}
-	return top
 }
 
 // noLagReason returns the reason why the node's lag is unknown.

@@ -115,7 +115,7 @@ func (v view) renderLagCharts(w, h int) []string {
 	}
 	shared := 0.0
 	for _, n := range followers {
-		shared = max(shared, maxValue(n.Lag))
+		shared = max(shared, component.Peak(n.Lag))
 	}
 	text := "  two minutes, one scale: " + component.Bytes(max(shared, page.LagFloor))
 	if v.separateScales {
@@ -145,7 +145,7 @@ func (v view) renderLagChart(n *data.Node, w, h int, shared float64) []string {
 	if n.LagBytes > 0 && n.LagSeconds > 0 {
 		now += ", " + component.Seconds(n.LagSeconds)
 	}
-	top := "most " + component.Bytes(maxValue(n.Lag))
+	top := "most " + component.Bytes(component.Peak(n.Lag))
 	lagRole := page.LagRole(n)
 	bar := max(1, w-8-22)
 	if h == 1 {
@@ -248,14 +248,4 @@ func (v view) renderThroughput(w, h int) []string {
 		}
 	}
 	return component.Box{Title: v.paintTitle("flow")}.Render(v.t, lines, w, h)
-}
-
-func maxValue(values []float64) float64 {
-	m := 0.0
-	for _, x := range values {
-		if x > m {
-			m = x
-		}
-	}
-	return m
 }
