@@ -101,7 +101,7 @@ func (c *Client) Verify(ctx context.Context) {
 		return
 	}
 	if _, _, err := c.Exists(ctx, "/"); errors.Is(err, context.DeadlineExceeded) {
-		c.log.Info("the ZooKeeper server does not answer, trying another one", "server", st.Server)
+		c.log.Debug("ZooKeeper probe timed out; switching servers", "server", st.Server)
 		l.Close()
 	}
 }

@@ -1,6 +1,9 @@
 package zkclient
 
-import "time"
+import (
+	"log/slog"
+	"time"
+)
 
 // State is a snapshot of a client's connection state.
 type State struct {
@@ -36,13 +39,12 @@ func (c *Client) changeLocked(s State) {
 // runStateLogger logs state changes in its own goroutine, so that a slow logger cannot block
 // go-zookeeper. It may skip intermediate states, but always logs the latest one.
 func (c *Client) runStateLogger() {
-	last, said := State{}, time.Time{}
+	l := stateLogger{log: c.log, servers: c.cfg.serverList()}
 	for c.ctx.Err() == nil {
 		c.mu.Lock()
 		s, changed := c.mu.state, c.mu.changed
 		c.mu.Unlock()
-		c.logStateChange(last, s, &said)
-		last = s
+		l.logChange(s)
 		select {
 		case <-c.ctx.Done():
 		case <-changed:
@@ -50,21 +52,29 @@ func (c *Client) runStateLogger() {
 	}
 }
 
-// unreachableInterval is the minimum time between two log lines about failed connection attempts,
-// which can occur several times a second.
-const unreachableInterval = 10 * time.Second
+// stateLogger logs the start and the end of each outage once, however many connection attempts fail
+// in between.
+type stateLogger struct {
+	log     *slog.Logger
+	servers string
+	last    State
+	outage  bool // the start of an outage has been logged, but not its end
+}
 
-func (c *Client) logStateChange(last, s State, said *time.Time) {
-	if s.Expiries != last.Expiries {
-		c.log.Warn("ZooKeeper session lost, its ephemeral nodes are gone", "expiries", s.Expiries)
+func (l *stateLogger) logChange(s State) {
+	if !s.Connected && !l.outage && (l.last.Connected || s.Err != nil) {
+		l.outage = true
+		l.log.Warn("ZooKeeper server unreachable", "servers", l.servers, "error", s.Err)
+	}
+	if s.Expiries != l.last.Expiries {
+		l.log.Warn("ZooKeeper session expired", "expiries", s.Expiries)
 	}
 	switch {
-	case s.Connected && (!last.Connected || s.SessionID != last.SessionID || s.Server != last.Server):
-		c.log.Debug("connected to ZooKeeper", "server", s.Server, "session", formatSessionID(s.SessionID), "session_timeout", s.SessionTimeout)
-	case !s.Connected && last.Connected:
-		c.log.Warn("disconnected from ZooKeeper", "session", formatSessionID(s.SessionID), "error", s.Err)
-	case !s.Connected && s.Err != nil && time.Since(*said) > unreachableInterval:
-		*said = time.Now()
-		c.log.Info("ZooKeeper cannot be reached", "servers", c.cfg.serverList(), "error", s.Err)
+	case s.Connected && l.outage:
+		l.outage = false
+		l.log.Info("ZooKeeper connection restored", "server", s.Server, "session", formatSessionID(s.SessionID))
+	case s.Connected && (s.SessionID != l.last.SessionID || s.Server != l.last.Server):
+		l.log.Debug("connected to ZooKeeper", "server", s.Server, "session", formatSessionID(s.SessionID), "session_timeout", s.SessionTimeout)
 	}
+	l.last = s
 }
