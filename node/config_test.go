@@ -23,7 +23,7 @@ func TestConfigValidation(t *testing.T) {
 		"an id that is too long":          {func(c *node.Config) { c.ID = string(make([]byte, 64)) }, "--id is "},
 		"no directory":                    {func(c *node.Config) { c.DataDir = "" }, "--data-dir is missing"},
 		"no ZooKeeper":                    {func(c *node.Config) { c.ZK = nil }, "--zk is missing"},
-		"a ZooKeeper at no port":          {func(c *node.Config) { c.ZK = []string{"127.0.0.1:99999"} }, `--zk: "127.0.0.1:99999" has no port from 1 to 65535`},
+		"a ZooKeeper at no port":          {func(c *node.Config) { c.ZK = []string{"127.0.0.1:99999"} }, `--zk: "127.0.0.1:99999" must have a port between 1 and 65535`},
 		"a relative path":                 {func(c *node.Config) { c.ZKPath = "baton" }, `--zk-path is "baton"`},
 		"the root as path":                {func(c *node.Config) { c.ZKPath = "/" }, `--zk-path is "/"`},
 		"a path that ends with a slash":   {func(c *node.Config) { c.ZKPath = "/a/" }, `--zk-path is "/a/"`},

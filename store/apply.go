@@ -27,7 +27,7 @@ func (s *Store) openIndex() error {
 	if why == "" {
 		s.recovered.Applied, _ = ix.Applied()
 		if s.recovered.Applied == 0 && s.recovered.Log.Commit > 0 {
-			s.recovered.IndexRebuilt = "there was no index"
+			s.recovered.IndexRebuilt = "the index is missing"
 		}
 	} else {
 		s.recovered.IndexRebuilt = why
@@ -36,7 +36,7 @@ func (s *Store) openIndex() error {
 		}
 	}
 	if why := s.recovered.IndexRebuilt; why != "" {
-		s.cfg.Logger.Warn("rebuilding the index from the log", "why", why, "position", s.recovered.Log.Commit)
+		s.cfg.Logger.Warn("rebuilding the index from the log", "reason", why, "position", s.recovered.Log.Commit)
 	}
 	// Apply at least up to the position recorded by the last trim, which is known to be committed.
 	// Below it, the index may still refer to trimmed messages.
@@ -53,16 +53,16 @@ func (s *Store) indexMismatch(ix *index.Index) string {
 	applied, _ := ix.Applied()
 	pos := s.log.Positions()
 	if applied == 0 && pos.Start > 0 {
-		return "there was no index"
+		return "the index is missing"
 	}
 	if applied < pos.Start {
-		return fmt.Sprintf("index is at position %d, log begins at %d", applied, pos.Start)
+		return fmt.Sprintf("the index is at position %d, but the log starts at %d", applied, pos.Start)
 	}
 	if applied > pos.Append {
-		return fmt.Sprintf("index is at position %d, log ends at %d", applied, pos.Append)
+		return fmt.Sprintf("the index is at position %d, but the log ends at %d", applied, pos.Append)
 	}
 	if end := ix.SkippedUpTo(); end > pos.Append {
-		return fmt.Sprintf("index passes over a batch as was decided below position %d, log ends at %d", end, pos.Append)
+		return fmt.Sprintf("the index depends on a skip record that ends at position %d, but the log ends at %d", end, pos.Append)
 	}
 	if applied == 0 {
 		return ""
@@ -74,7 +74,7 @@ func (s *Store) indexMismatch(ix *index.Index) string {
 		}
 	}
 	if has := ix.AppliedEpoch(); has != epoch {
-		return fmt.Sprintf("index is at position %d of epoch %d, there the log has epoch %d", applied, has, epoch)
+		return fmt.Sprintf("at position %d, the index has epoch %d but the log has epoch %d", applied, has, epoch)
 	}
 	return ""
 }
@@ -154,7 +154,7 @@ func (s *Store) Apply(to record.Position, sink index.Sink) error {
 	if at, _ := ix.Applied(); at > before {
 		before = at
 	}
-	s.cfg.Logger.Warn("rebuilding the index from the log", "why", err, "position", before)
+	s.cfg.Logger.Warn("rebuilding the index from the log", "reason", err, "position", before)
 	if err := s.rebuildIndex(before); err != nil {
 		return err
 	}
@@ -248,7 +248,7 @@ func (s *Store) ReadAhead(at []record.Position) []record.Enqueue {
 
 func messageOf(r record.Record, at record.Position) (record.Enqueue, error) {
 	if r.Type != record.TypeEnqueue && r.Type != record.TypeMove {
-		return record.Enqueue{}, fmt.Errorf("read message at position %d: the record is of type %s", at, r.Type)
+		return record.Enqueue{}, fmt.Errorf("read message at position %d: unexpected record type %s", at, r.Type)
 	}
 	return record.ParseMessage(r)
 }
@@ -264,12 +264,12 @@ func (s *Store) Truncate(to record.Position) error {
 		return ErrClosed
 	}
 	if to < s.start.Applied {
-		return fmt.Errorf("%w: cut to %d asked for, segments below %d were freed by what lies below %d; "+
-			"empty the data directory so that the node copies everything from its peers", ErrTrimmed, to, s.start.Base, s.start.Applied)
+		return fmt.Errorf("%w (requested position %d, log start %d, lowest allowed position %d); "+
+			"empty the data directory so that the node copies the log from the leader", ErrTrimmed, to, s.start.Base, s.start.Applied)
 	}
 	s.halt = haltState{}
 	if applied, _ := ix.Applied(); applied > to || ix.SkippedUpTo() > to {
-		s.cfg.Logger.Warn("truncating below what the index reflects: it starts again", "position", to, "applied", applied)
+		s.cfg.Logger.Warn("rebuilding the index from the log", "reason", "log truncated below the applied position", "position", to, "applied", applied)
 		if err := s.rebuildIndex(0); err != nil {
 			return err
 		}

@@ -9,7 +9,7 @@ import (
 
 // ErrAbandoned is returned by an Apply that was waiting for disk space when [Store.Abandon] was
 // called.
-var ErrAbandoned = errors.New("store: the log is about to be removed")
+var ErrAbandoned = errors.New("the log is about to be removed")
 
 // Abandon makes current and future Apply calls fail instead of waiting for disk space. Call it
 // before [Store.Clear], which a waiting Apply would block forever.
@@ -28,7 +28,7 @@ func (s *Store) Clear() error {
 	if err != nil {
 		return fmt.Errorf("remove log: %w", err)
 	}
-	s.cfg.Logger.Warn("removed the log, of which nothing was needed, to make room: this node joins as a new one", "dir", s.cfg.Dir)
+	s.cfg.Logger.Warn("obsolete log removed to free disk space; the node rejoins with an empty log", "dir", s.cfg.Dir)
 	return nil
 }
 

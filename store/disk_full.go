@@ -25,7 +25,7 @@ const (
 // space to reopen it. before is the position up to which the sink has been notified. The caller
 // holds s.applying.
 func (s *Store) retryApplyWhenSpaceFrees(before, to record.Position, sink index.Sink, err error) error {
-	s.cfg.Logger.Warn("the disk is full: the index waits for space", "dir", s.cfg.Dir, "error", err)
+	s.cfg.Logger.Warn("disk full; index writes are paused", "dir", s.cfg.Dir, "error", err)
 	for vfs.IsFull(err) {
 		if !s.useReserve(s.reserves.index, 0) {
 			<-time.After(spacePollInterval)
@@ -34,10 +34,10 @@ func (s *Store) retryApplyWhenSpaceFrees(before, to record.Position, sink index.
 		closed, abandoned := s.mu.closed, s.mu.abandoned
 		s.mu.Unlock()
 		if abandoned {
-			return fmt.Errorf("%w: the disk was full: %w", ErrAbandoned, err)
+			return fmt.Errorf("%w while waiting for disk space: %w", ErrAbandoned, err)
 		}
 		if closed {
-			return fmt.Errorf("%w: the disk was full: %w", ErrClosed, err)
+			return fmt.Errorf("%w while waiting for disk space: %w", ErrClosed, err)
 		}
 		if s.probeFreeSpace() != nil {
 			continue // any probe error leaves the index untouched, so keep waiting

@@ -62,7 +62,7 @@ func (r *reserve) fill() error {
 		r.size = r.target
 		return nil
 	}
-	err = fmt.Errorf("fill %s: %w", r.path, err)
+	err = fmt.Errorf("allocate disk reserve %s: %w", r.path, err)
 	if r.size == 0 {
 		err = errors.Join(err, r.removeFile())
 	}
@@ -169,9 +169,9 @@ func (s *Store) useReserve(r *reserve, keep int64) bool {
 	}
 	bytes := r.size - keep
 	if err := r.shrinkTo(keep); err != nil {
-		s.cfg.Logger.Warn("could not give the reserve free", "file", r.path, "err", err)
+		s.cfg.Logger.Warn("cannot release the disk reserve", "file", r.path, "error", err)
 	}
-	s.cfg.Logger.Warn("the disk is full: using the reserve", "file", r.path, "bytes", bytes)
+	s.cfg.Logger.Warn("disk full; using the disk reserve", "file", r.path, "bytes", bytes)
 	s.startRefill()
 	return true
 }
@@ -230,7 +230,7 @@ func (s *Store) tryRefill(said *string) bool {
 	if err := s.fillReserves(); err != nil {
 		if !vfs.IsFull(err) && err.Error() != *said {
 			*said = err.Error()
-			s.cfg.Logger.Warn("could not fill the reserve; trying again", "err", err)
+			s.cfg.Logger.Warn("cannot restore the disk reserve; retrying", "error", err)
 		}
 		return false
 	}

@@ -71,11 +71,11 @@ func decodeMeta(b []byte) (Meta, error) {
 		return m, fmt.Errorf("%w: %w", ErrMeta, err)
 	}
 	if e.Version > metaVersion {
-		return m, fmt.Errorf("%w %d, this program knows %d: start the version that wrote the file; if there is none, "+
-			"the file is corrupt: delete it, and the node joins as a new disk with its log", ErrVersion, e.Version, metaVersion)
+		return m, fmt.Errorf("%w %d (supported: %d); run the Baton version that wrote the file. If no newer version has run here, "+
+			"the file is corrupt: delete it, and the node keeps its log and rejoins as a new disk", ErrVersion, e.Version, metaVersion)
 	}
 	if crc := crc32.Checksum(e.Meta, castagnoli); e.Version < 1 || crc != e.CRC {
-		return m, fmt.Errorf("%w: version %d, checksum %#x where the file says %#x", ErrMeta, e.Version, crc, e.CRC)
+		return m, fmt.Errorf("%w: version %d, checksum is %#x, expected %#x", ErrMeta, e.Version, crc, e.CRC)
 	}
 	d := json.NewDecoder(bytes.NewReader(e.Meta))
 	d.DisallowUnknownFields()
@@ -83,7 +83,7 @@ func decodeMeta(b []byte) (Meta, error) {
 		return m, fmt.Errorf("%w: %w", ErrMeta, err)
 	}
 	if m.Incarnation == "" {
-		return m, fmt.Errorf("%w: no incarnation", ErrMeta)
+		return m, fmt.Errorf("%w: the incarnation ID is missing", ErrMeta)
 	}
 	return m, nil
 }
@@ -126,7 +126,7 @@ func newIncarnation() string {
 // ParseMeta decodes a META file. Errors: ErrMeta, ErrVersion.
 func ParseMeta(b []byte) (Meta, error) {
 	if len(b) > metaLimit {
-		return Meta{}, fmt.Errorf("%w: %d bytes, at most %d", ErrMeta, len(b), metaLimit)
+		return Meta{}, fmt.Errorf("%w: size of %d bytes exceeds the limit of %d", ErrMeta, len(b), metaLimit)
 	}
 	return decodeMeta(b)
 }

@@ -72,7 +72,7 @@ func (s *Store) reopenWithoutLog(cause error) (*Store, error) {
 	if err = errors.Join(err, s.lock.Close()); err != nil {
 		return nil, errors.Join(cause, fmt.Errorf("quarantine the corrupt log: %w", err))
 	}
-	s.cfg.Logger.Error("corrupt log quarantined", "dir", moved, "err", cause)
+	s.cfg.Logger.Error("corrupt log quarantined", "dir", moved, "error", cause)
 	again := newStore(s.cfg)
 	if err := again.openFiles(); err != nil {
 		return nil, errors.Join(err, again.closeAndUnlock())

@@ -37,7 +37,7 @@ func Restore(ctx context.Context, cfg Config, node string, backup io.Reader) (Me
 	fsys, dir := cfg.withDefaults().FS, cfg.Dir
 	list, _ := fsys.List(dir) // Open creates the directory or reports the error
 	if slices.ContainsFunc(list, func(e vfs.Info) bool { return e.Name != lostAndFound }) {
-		return Meta{}, fmt.Errorf("%s is not empty", dir)
+		return Meta{}, fmt.Errorf("%s is not empty; restore into a new or empty directory", dir)
 	}
 	s, err := Open(cfg)
 	if err != nil {
@@ -72,7 +72,7 @@ func checkRestoreComplete(fsys vfs.FS, dir string) error {
 	_, err := fsys.Stat(filepath.Join(dir, restoringFile))
 	switch {
 	case err == nil:
-		return fmt.Errorf("a restore to %s has not come to its end: empty the directory, and restore again", dir)
+		return fmt.Errorf("%s contains an incomplete restore; empty the directory and restore the backup again", dir)
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	}

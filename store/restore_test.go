@@ -89,7 +89,7 @@ func TestRestoreRejectsCorruptBackup(t *testing.T) {
 		bad[n] ^= 4
 		require.Error(t, verifyBackup(bad), "byte %d", n)
 	}
-	require.ErrorContains(t, verifyBackup(append(bytes.Clone(whole), 0)), "behind its end")
+	require.ErrorContains(t, verifyBackup(append(bytes.Clone(whole), 0)), "after the end of the backup")
 	require.ErrorIs(t, verifyBackup([]byte("PK\x03\x04 something else altogether")), snapshot.ErrNoBackup)
 }
 
@@ -125,5 +125,5 @@ func TestInterruptedRestore(t *testing.T) {
 	}))
 	require.Error(t, err)
 	_, err = store.Open(after)
-	require.ErrorContains(t, err, "restore again")
+	require.ErrorContains(t, err, "restore the backup again")
 }

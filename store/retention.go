@@ -220,7 +220,7 @@ func (s *Store) ScanLive(from, to record.Position, yield func(l index.Live, e re
 	for at := base.Position; at < to; {
 		raw, err := log.Read(at, applyChunk)
 		if err != nil {
-			return fmt.Errorf("look for live records from position %d: %w", at, err)
+			return fmt.Errorf("scan for live records from position %d: %w", at, err)
 		}
 		for h, b := range record.Batches(raw) {
 			if ix.IsSkipped(h) {

@@ -30,7 +30,7 @@ func (s *Store) writeBase(ix *index.Index, at record.Position) {
 	data, path := ix.Base().Encode(), wal.BasePath(s.cfg.Dir, at)
 	if has, err := vfs.ReadFile(s.cfg.FS, path, baseLimit); err != nil || !bytes.Equal(has, data) {
 		if err := s.withReserve(s.keptForSeals(), func() error { return vfs.WriteFile(s.cfg.FS, path, data) }); err != nil {
-			s.cfg.Logger.Warn("could not note what a segment begins with: the log cannot be shortened to it", "position", at, "err", err)
+			s.cfg.Logger.Warn("cannot write the base file of a segment; retention is delayed until the next segment", "position", at, "error", err)
 			return
 		}
 	}
@@ -49,10 +49,10 @@ func (s *Store) readBase(at record.Position) (index.Base, error) {
 		b, err = index.DecodeBase(data)
 	}
 	if err == nil && b.Position != at {
-		err = fmt.Errorf("%w: it is of position %d", index.ErrBase, b.Position)
+		err = fmt.Errorf("%w: it belongs to position %d", index.ErrBase, b.Position)
 	}
 	if err != nil {
-		return b, &wal.CorruptionError{File: path, Position: at, Expected: "the queues as of the start of the log",
+		return b, &wal.CorruptionError{File: path, Position: at, Expected: "a valid base file for the start of the log",
 			Found: err.Error(), Hint: wal.HintRepair, Err: err}
 	}
 	return b, nil
@@ -112,7 +112,7 @@ func (s *Store) dropFiles(gone func(name string) bool) error {
 		err = s.cfg.FS.SyncDir(dir)
 	}
 	if err != nil {
-		return fmt.Errorf("remove side files of the log: %w", err)
+		return fmt.Errorf("remove the START and base files of the log: %w", err)
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func openSalvageSource(cfg Config, name string) (src salvageSource, err error) {
 // [Store.Install].
 func (s *Store) Salvage(ctx context.Context) (LogCopy, error) {
 	if s.Log().Positions().Append != 0 {
-		return LogCopy{}, errors.New("salvage: the current log is not empty")
+		return LogCopy{}, errors.New("cannot salvage a quarantined log because the current log is not empty")
 	}
 	best, err := s.BestQuarantined(ctx)
 	if err != nil || best.Name == "" {

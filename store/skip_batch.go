@@ -41,7 +41,7 @@ func (s *Store) handleApplyError(ix *index.Index, to record.Position, sink index
 	switch {
 	case errors.As(err, &bad):
 		if bad.Stack != "" {
-			s.cfg.Logger.Error("a panic while a batch was applied", "err", bad.Err, "stack", bad.Stack)
+			s.cfg.Logger.Error("panic while applying a batch", "error", bad.Err, "stack", bad.Stack)
 		}
 		return ix, s.findSkipDecision(ix, &HaltError{bad.Header, bad.Err}, to)
 	case errors.As(err, &late) && sink != nil:
@@ -61,7 +61,7 @@ func (s *Store) findSkipDecision(ix *index.Index, bad *HaltError, to record.Posi
 	for s.halt.searched < to {
 		raw, err := s.log.Read(s.halt.searched, int(min(to-s.halt.searched, applyChunk)))
 		if err != nil {
-			return fmt.Errorf("look for a decision from position %d: %w", s.halt.searched, err)
+			return fmt.Errorf("scan for a skip record from position %d: %w", s.halt.searched, err)
 		}
 		if raw = batchesUpTo(raw, to); len(raw) == 0 {
 			break
@@ -69,7 +69,7 @@ func (s *Store) findSkipDecision(ix *index.Index, bad *HaltError, to record.Posi
 		for h, b := range record.Batches(raw) {
 			if containsSkip(b, record.SkipOf(bad.Header)) {
 				ix.Skip(index.Skipped{Skip: record.SkipOf(bad.Header), Decided: h.End()})
-				s.cfg.Logger.Warn("passing over a batch, as was decided", "position", bad.Header.Position, "epoch", bad.Header.Epoch, "decided", h.Position)
+				s.cfg.Logger.Warn("batch skipped", "position", bad.Header.Position, "epoch", bad.Header.Epoch, "skip_position", h.Position)
 				s.halt = haltState{}
 				return nil
 			}
@@ -97,8 +97,8 @@ func containsSkip(batch []byte, skip record.Skip) bool {
 func (s *Store) rebuildWithoutBatch(ix *index.Index, late index.Skipped) (*index.Index, error) {
 	if start := s.log.Positions().Start; late.Position < start {
 		return ix, &wal.CorruptionError{File: filepath.Join(s.cfg.Dir, logDir), Position: late.Position,
-			Expected: "a batch that the cluster passes over, to make the index without it",
-			Found:    fmt.Sprintf("a log that begins at %d, behind it", start), Hint: wal.HintRepair}
+			Expected: "the skipped batch, which is required to rebuild the index",
+			Found:    fmt.Sprintf("a log that starts later, at position %d", start), Hint: wal.HintRepair}
 	}
 	if there, err := s.hasBatch(late.Skip); err != nil {
 		return ix, err
@@ -107,7 +107,7 @@ func (s *Store) rebuildWithoutBatch(ix *index.Index, late index.Skipped) (*index
 		return ix, nil
 	}
 	at, _ := ix.Applied()
-	s.cfg.Logger.Warn("rebuilding the index from the log: the cluster passes over a batch that was applied here",
+	s.cfg.Logger.Warn("rebuilding the index from the log", "reason", "the cluster skipped a batch that this node had applied",
 		"position", late.Position, "epoch", late.Epoch)
 	err := s.rebuildIndex(at, append(slices.Clone(ix.Skips()), late)...)
 	return s.Index(), err
@@ -125,7 +125,7 @@ func (s *Store) hasBatch(skip record.Skip) (bool, error) {
 	for {
 		raw, err := s.log.Read(at, applyChunk)
 		if err != nil {
-			return false, fmt.Errorf("look for the batch at position %d, which is to be passed over: %w", skip.Position, err)
+			return false, fmt.Errorf("read the skipped batch at position %d: %w", skip.Position, err)
 		}
 		for h := range record.Batches(raw) {
 			if h.Position >= skip.Position {

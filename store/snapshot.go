@@ -46,7 +46,7 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	}
 	if err != nil {
 		release()
-		return nil, fmt.Errorf("make snapshot of the log from %d: %w", p.Start, err)
+		return nil, fmt.Errorf("create snapshot from position %d: %w", p.Start, err)
 	}
 	return snap, nil
 }
@@ -55,7 +55,7 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 // until [Store.Install]. The caller must close the Receiver.
 func (s *Store) Receive(m snapshot.Manifest) (*snapshot.Receiver, error) {
 	if has := s.Meta().ClusterID; has != m.ClusterID {
-		return nil, fmt.Errorf("%w: the snapshot is of cluster %q, this directory of %q", snapshot.ErrForeign, m.ClusterID, has)
+		return nil, fmt.Errorf("%w (snapshot: %q, data directory: %q)", snapshot.ErrForeign, m.ClusterID, has)
 	}
 	r, err := snapshot.Receive(s.cfg.walConfig(), m)
 	s.mu.Lock()
@@ -87,7 +87,7 @@ func (s *Store) Install() error {
 		return fmt.Errorf("install snapshot: %w", err)
 	}
 	p := s.log.Positions()
-	s.cfg.Logger.Warn("installed a snapshot", "start", p.Start, "position", p.Append)
+	s.cfg.Logger.Warn("snapshot installed", "start", p.Start, "position", p.Append)
 	return nil
 }
 

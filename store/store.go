@@ -38,20 +38,20 @@ const (
 // Errors returned by this package. Test for them with errors.Is.
 var (
 	// ErrLocked means that another process has the directory open.
-	ErrLocked = errors.New("store: data directory is in use")
+	ErrLocked = errors.New("data directory is in use")
 	// ErrMeta means that the META file is corrupt.
-	ErrMeta = errors.New("store: META is damaged")
+	ErrMeta = errors.New("corrupt META file")
 	// ErrVersion means that a newer version of Baton wrote META.
-	ErrVersion = errors.New("store: unknown META version")
+	ErrVersion = errors.New("unsupported META version")
 	// ErrForeign means that the directory belongs to another cluster or node.
-	ErrForeign = errors.New("store: data directory belongs to another")
+	ErrForeign = errors.New("data directory belongs to another")
 	// ErrSealed means that a higher epoch was sealed.
-	ErrSealed = errors.New("store: a higher epoch is sealed")
+	ErrSealed = errors.New("a higher epoch is already sealed")
 	// ErrTrimmed means that the log cannot be truncated, because an earlier trim relied on the
 	// records to be removed.
-	ErrTrimmed = errors.New("store: the start of the log stands on these records")
+	ErrTrimmed = errors.New("cannot truncate records that log retention depends on")
 	// ErrClosed means that the Store has been closed.
-	ErrClosed = errors.New("store: closed")
+	ErrClosed = errors.New("the store was closed")
 )
 
 // Config configures a Store. Dir is required.
@@ -83,7 +83,7 @@ func (c Config) withDefaults() Config {
 // Validate returns an error for the first invalid setting.
 func (c Config) Validate() error {
 	if c.Dir == "" {
-		return errors.New("store: no data directory given")
+		return errors.New("a data directory is required")
 	}
 	return c.walConfig().Validate()
 }
@@ -176,11 +176,11 @@ func Open(cfg Config) (*Store, error) {
 	err := s.openFiles()
 	if s.canQuarantine(err) {
 		if s, err = s.reopenWithoutLog(err); s == nil {
-			return nil, fmt.Errorf("open store %s: %w", cfg.Dir, err)
+			return nil, fmt.Errorf("open data directory %s: %w", cfg.Dir, err)
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open store %s: %w", cfg.Dir, err), s.closeAndUnlock())
+		return nil, errors.Join(fmt.Errorf("open data directory %s: %w", cfg.Dir, err), s.closeAndUnlock())
 	}
 	s.recovered.Took = time.Since(began)
 	return s, nil
@@ -199,7 +199,7 @@ func (s *Store) openFiles() error {
 	}
 	lock, err := s.cfg.FS.Lock(filepath.Join(s.cfg.Dir, lockFile))
 	if errors.Is(err, vfs.ErrLocked) {
-		return fmt.Errorf("%w: stop the other process or choose another directory: %w", ErrLocked, err)
+		return fmt.Errorf("%w (%w); stop the other process or choose another directory", ErrLocked, err)
 	}
 	if err != nil {
 		return err
@@ -251,7 +251,7 @@ func (s *Store) openMeta() error {
 	s.meta.Meta = m
 	if found && m.HasLog && !hasLog {
 		s.recovered.LogLost = true
-		s.cfg.Logger.Warn("the log is gone: starting empty, as a new incarnation", "dir", s.cfg.Dir)
+		s.cfg.Logger.Warn("log missing; the node starts empty and rejoins as a new disk", "dir", s.cfg.Dir)
 	}
 	if s.recovered.MetaLost != "" && hasLog {
 		s.meta.HasLog, s.meta.Incarnation = true, newIncarnation() // rebuildMeta saves these values later
@@ -270,7 +270,7 @@ func (s *Store) rebuildMeta() error {
 	if s.recovered.MetaLost == "" {
 		return nil
 	}
-	s.cfg.Logger.Error("META is unusable: keeping the log and joining as a new disk", "dir", s.cfg.Dir, "err", s.recovered.MetaLost)
+	s.cfg.Logger.Error("META file unusable; the node keeps its log and rejoins as a new disk", "dir", s.cfg.Dir, "error", s.recovered.MetaLost)
 	start, _, _ := s.LastEpochStart()
 	return s.updateMeta(func(m *Meta) {
 		m.becomeNewDisk()
@@ -336,11 +336,11 @@ func (s *Store) SetIdentity(clusterID, node string) error {
 	s.meta.saving.Lock()
 	defer s.meta.saving.Unlock()
 	if has := s.meta.ClusterID; has != "" && clusterID != "" && has != clusterID {
-		return fmt.Errorf("%w cluster: %s holds data of cluster %s, not of %s; give this node a directory of its own",
+		return fmt.Errorf("%w cluster: %s was created for cluster %s, not %s; use a separate data directory for this node",
 			ErrForeign, s.cfg.Dir, has, clusterID)
 	}
 	if has := s.meta.Node; has != "" && node != "" && has != node {
-		return fmt.Errorf("%w node: %s holds data of node %s, not of %s; give this node a directory of its own",
+		return fmt.Errorf("%w node: %s was created for node %s, not %s; use a separate data directory for each node",
 			ErrForeign, s.cfg.Dir, has, node)
 	}
 	return s.saveMeta(func(m *Meta) {
@@ -359,7 +359,7 @@ func (s *Store) Seal(e record.Epoch) error {
 	s.meta.saving.Lock()
 	defer s.meta.saving.Unlock()
 	if e < s.meta.Sealed {
-		return fmt.Errorf("%w: %d, asked to seal %d", ErrSealed, s.meta.Sealed, e)
+		return fmt.Errorf("%w (sealed %d, requested %d)", ErrSealed, s.meta.Sealed, e)
 	}
 	return s.saveMeta(func(m *Meta) { m.Sealed = e })
 }

@@ -215,14 +215,14 @@ func TestIndexIsRebuilt(t *testing.T) {
 		name, why string
 		harm      func(t *testing.T, mem *vfstest.Mem, at []record.Position)
 	}{
-		{"lost", "no index", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {
+		{"lost", "index is missing", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {
 			infos, err := mem.List("/data/index")
 			require.NoError(t, err)
 			for _, info := range infos {
 				require.NoError(t, mem.Remove("/data/index/"+info.Name))
 			}
 		}},
-		{"damaged", "damaged", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {
+		{"damaged", "corrupt", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {
 			require.NoError(t, vfs.WriteFile(mem, "/data/index/CURRENT", []byte("what?")))
 		}},
 		{"of an earlier format", "format 4", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {

@@ -26,7 +26,7 @@ func (s *Store) VerifyFiles() error {
 	}
 	t, err := s.readStart()
 	if err == nil && t.Base == 0 {
-		err = &wal.CorruptionError{File: wal.StartPath(s.cfg.Dir), Position: start, Expected: "the start of the log", Found: "no such file", Hint: wal.HintRepair}
+		err = &wal.CorruptionError{File: wal.StartPath(s.cfg.Dir), Position: start, Expected: "a valid START file", Found: "no such file", Hint: wal.HintRepair}
 	}
 	if err == nil {
 		_, err = s.readBase(t.Base)
@@ -46,7 +46,7 @@ func (s *Store) readStart() (index.Trim, error) {
 	}
 	t, err := index.DecodeTrim(data)
 	if err != nil {
-		return index.Trim{}, &wal.CorruptionError{File: path, Expected: "the start of the log", Found: err.Error(), Hint: wal.HintRepair, Err: err}
+		return index.Trim{}, &wal.CorruptionError{File: path, Expected: "a valid START file", Found: err.Error(), Hint: wal.HintRepair, Err: err}
 	}
 	return t, nil
 }

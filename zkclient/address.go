@@ -33,7 +33,7 @@ func ParseServers(s string) (servers []string, root string, err error) {
 		servers = append(servers, server)
 	}
 	if root != "" && len(servers) == 0 {
-		return nil, "", fmt.Errorf("%q names no server: write host:port%s", s, root)
+		return nil, "", fmt.Errorf("%q contains no server address; use host:port%s", s, root)
 	}
 	return servers, root, nil
 }
@@ -41,11 +41,11 @@ func ParseServers(s string) (servers []string, root string, err error) {
 // checkRoot returns an error unless root is a single valid znode path.
 func checkRoot(root string) error {
 	if strings.Contains(root, ",") {
-		return fmt.Errorf("path %q has a comma: the path stands once, behind the last server, and is that of all", root)
+		return fmt.Errorf("path %q contains a comma; write the path once, after the last server, as in host1:2181,host2:2181/path", root)
 	}
 	for part := range strings.SplitSeq(root[1:], "/") {
 		if part == "" || part == "." || part == ".." {
-			return fmt.Errorf("path %q is none of ZooKeeper's: write it as in host:port/path", root)
+			return fmt.Errorf("%q is not a valid ZooKeeper path; use host:port/path", root)
 		}
 	}
 	return nil
@@ -58,10 +58,10 @@ func FullAddress(s string) (string, error) {
 	}
 	host, port, err := net.SplitHostPort(s)
 	if err != nil || host == "" || strings.ContainsAny(host, " \t/") {
-		return "", fmt.Errorf("%q is not host:port", s)
+		return "", fmt.Errorf("%q must have the form host:port", s)
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return "", fmt.Errorf("%q has no port from 1 to 65535", s)
+		return "", fmt.Errorf("%q must have a port between 1 and 65535", s)
 	}
 	return s, nil
 }
@@ -93,5 +93,5 @@ func Resolve(ctx context.Context, servers []string) (some string, err error) {
 	if len(texts) < len(servers) {
 		return some, nil
 	}
-	return "", fmt.Errorf("no ZooKeeper server has an address (%s): check the names, and that this machine can resolve them", some)
+	return "", fmt.Errorf("cannot resolve any ZooKeeper server (%s); check the host names and the DNS configuration", some)
 }

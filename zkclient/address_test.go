@@ -26,19 +26,19 @@ func TestParseServers(t *testing.T) {
 		require.Equal(t, want.root, root, in)
 	}
 	for in, says := range map[string]string{
-		"127.0.0.1:99999":   `"127.0.0.1:99999" has no port from 1 to 65535`,
-		"zk1:2181,zk2:0":    `"zk2:0" has no port`,
-		"zk1:":              `"zk1:" has no port`,
-		"zk1:client":        `"zk1:client" has no port`,
-		":2181":             `":2181" is not host:port`,
-		"zk1:2181:3":        `is not host:port`,
-		"z k:2181":          `is not host:port`,
-		"/brokers":          `names no server`,
-		"zk1/a,zk2/a":       `has a comma`,
-		"zk1:2181//a":       `is none of ZooKeeper's`,
-		"zk1:2181/a/":       `is none of ZooKeeper's`,
-		"zk1:2181/a/../b":   `is none of ZooKeeper's`,
-		"zk1:2181/a,zk2:21": `the path stands once`,
+		"127.0.0.1:99999":   `"127.0.0.1:99999" must have a port between 1 and 65535`,
+		"zk1:2181,zk2:0":    `"zk2:0" must have a port`,
+		"zk1:":              `"zk1:" must have a port`,
+		"zk1:client":        `"zk1:client" must have a port`,
+		":2181":             `":2181" must have the form host:port`,
+		"zk1:2181:3":        `must have the form host:port`,
+		"z k:2181":          `must have the form host:port`,
+		"/brokers":          `contains no server address`,
+		"zk1/a,zk2/a":       `contains a comma`,
+		"zk1:2181//a":       `is not a valid ZooKeeper path`,
+		"zk1:2181/a/":       `is not a valid ZooKeeper path`,
+		"zk1:2181/a/../b":   `is not a valid ZooKeeper path`,
+		"zk1:2181/a,zk2:21": `write the path once`,
 	} {
 		_, _, err := zkclient.ParseServers(in)
 		require.ErrorContains(t, err, says, in)
@@ -50,5 +50,5 @@ func TestResolve(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, some, "name with spaces")
 	_, err = zkclient.Resolve(t.Context(), []string{"nowhere.invalid:2181"})
-	require.ErrorContains(t, err, "no ZooKeeper server has an address (lookup nowhere.invalid")
+	require.ErrorContains(t, err, "cannot resolve any ZooKeeper server (lookup nowhere.invalid")
 }

@@ -109,9 +109,9 @@ func (c *Client) Verify(ctx context.Context) {
 // timeoutError returns the error for a call whose context ended before the reply arrived.
 func (c *Client) timeoutError(ctx context.Context) error {
 	if last := c.State().Err; last != nil {
-		return fmt.Errorf("%w: ZooKeeper at %s does not answer (%w): %v", ErrDisconnected, c.cfg.serverList(), context.Cause(ctx), last)
+		return fmt.Errorf("%w at %s (%w): %v", ErrDisconnected, c.cfg.serverList(), context.Cause(ctx), last)
 	}
-	return fmt.Errorf("%w: ZooKeeper at %s does not answer (%w)", ErrDisconnected, c.cfg.serverList(), context.Cause(ctx))
+	return fmt.Errorf("%w at %s (%w)", ErrDisconnected, c.cfg.serverList(), context.Cause(ctx))
 }
 
 // runSessions opens a new session whenever the current one ends. go-zookeeper could do this itself,
@@ -133,7 +133,7 @@ func (c *Client) runSessions(s *Session) {
 			}
 			// The configuration was valid for the first session, so this error is unexpected.
 			// Retry.
-			c.log.Error("open ZooKeeper session", "error", err)
+			c.log.Error("cannot open a ZooKeeper session", "error", err)
 			select {
 			case <-c.ctx.Done():
 				return
@@ -157,7 +157,7 @@ func (c *Client) watchSession(s *Session) {
 			return
 		case <-tick.C:
 			if s.refusedFor() > c.cfg.RefusedLimit {
-				s.markEnded(fmt.Errorf("%w: given up after %v", ErrRefused, c.cfg.RefusedLimit))
+				s.markEnded(fmt.Errorf("%w for more than %v", ErrRefused, c.cfg.RefusedLimit))
 			}
 		}
 	}

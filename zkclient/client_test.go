@@ -546,7 +546,7 @@ func TestNoZooKeeper(t *testing.T) {
 	_, _, err := c.Get(within(t, 100*time.Millisecond), "/x")
 	require.ErrorIs(t, err, zkclient.ErrDisconnected)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
-	require.Contains(t, err.Error(), "ZooKeeper at "+addr+" does not answer")
+	require.Contains(t, err.Error(), "cannot reach ZooKeeper at "+addr)
 	require.Contains(t, err.Error(), "refused")
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

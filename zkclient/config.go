@@ -73,21 +73,21 @@ func (c Config) withDefaults() Config {
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	if len(c.Servers) == 0 {
-		return errors.New("zkclient: no ZooKeeper server given")
+		return errors.New("at least one ZooKeeper server is required")
 	}
 	for _, s := range c.Servers {
 		if _, err := FullAddress(s); err != nil {
-			return fmt.Errorf("zkclient: ZooKeeper address %w", err)
+			return fmt.Errorf("ZooKeeper address %w", err)
 		}
 	}
 	if c.SessionTimeout < sessionTimeoutMin || c.SessionTimeout > sessionTimeoutMax {
-		return fmt.Errorf("zkclient: session timeout %v is not within %v and %v", c.SessionTimeout, sessionTimeoutMin, sessionTimeoutMax)
+		return fmt.Errorf("ZooKeeper session timeout %v is out of range: it must be between %v and %v", c.SessionTimeout, sessionTimeoutMin, sessionTimeoutMax)
 	}
 	if user, password, _ := strings.Cut(c.digestCredentials(), ":"); c.Password != "" && (user == "" || password == "") {
-		return errors.New("zkclient: the password of ZooKeeper is not user:password")
+		return errors.New("the ZooKeeper password must have the form user:password")
 	}
 	if c.RefusedLimit < 0 {
-		return fmt.Errorf("zkclient: refused limit %v is negative", c.RefusedLimit)
+		return fmt.Errorf("the time limit for refused ZooKeeper sessions (%v) must not be negative", c.RefusedLimit)
 	}
 	return nil
 }

@@ -12,30 +12,30 @@ import (
 var (
 	// ErrDisconnected means that ZooKeeper did not reply. A read can be retried. The outcome of a
 	// write is unknown.
-	ErrDisconnected = errors.New("zkclient: no answer from ZooKeeper")
+	ErrDisconnected = errors.New("cannot reach ZooKeeper")
 	// ErrSessionExpired means that the call's session and its ephemeral znodes are gone. A write
 	// may have been executed before the expiry, but not after it.
-	ErrSessionExpired = errors.New("zkclient: session expired")
+	ErrSessionExpired = errors.New("ZooKeeper session expired")
 	// ErrVersion means that the znode's version differs from the expected version.
-	ErrVersion = errors.New("zkclient: node has another version")
+	ErrVersion = errors.New("znode version conflict")
 	// ErrNoNode means that the znode, or the parent of a new znode, does not exist.
-	ErrNoNode = errors.New("zkclient: node does not exist")
+	ErrNoNode = errors.New("znode does not exist")
 	// ErrNodeExists means that the znode to create already exists.
-	ErrNodeExists = errors.New("zkclient: node exists")
+	ErrNodeExists = errors.New("znode already exists")
 	// ErrNotEmpty means that the znode to delete has children.
-	ErrNotEmpty = errors.New("zkclient: node has children")
+	ErrNotEmpty = errors.New("znode has children")
 	// ErrAuth means that the server or the znode's ACL denied access. The usual cause is a wrong
 	// ZooKeeper password.
-	ErrAuth = errors.New("zkclient: ZooKeeper denied access")
+	ErrAuth = errors.New("ZooKeeper denied access")
 	// ErrTooLarge means that the data exceeds [DataMax]. The request was not sent.
-	ErrTooLarge = errors.New("zkclient: data too large for a node")
+	ErrTooLarge = errors.New("data is too large for a znode")
 	// ErrClosed means that the client was closed.
-	ErrClosed = errors.New("zkclient: client closed")
+	ErrClosed = errors.New("the ZooKeeper client is closed")
 	// ErrRefused means that a server closed the connection during the handshake. The server has no
 	// quorum, has too many connections, or has lost data that this client has seen.
-	ErrRefused = errors.New("zkclient: server refuses the session")
+	ErrRefused = errors.New("the ZooKeeper server refused the session")
 	// ErrProtocol means that the peer does not speak the ZooKeeper protocol.
-	ErrProtocol = errors.New("zkclient: not a ZooKeeper answer")
+	ErrProtocol = errors.New("invalid ZooKeeper response")
 )
 
 // errorMappings maps the errors of go-zookeeper to the errors of this package.
@@ -80,10 +80,10 @@ func wrapError(verb, path string, err error) error {
 	// requires authentication.
 	if code, ok := strings.CutPrefix(err.Error(), "unknown error: "); ok {
 		if code == "-124" {
-			return fmt.Errorf("%s %s: %w (the server demands authentication)", verb, path, ErrAuth)
+			return fmt.Errorf("%s %s: %w (the server requires authentication)", verb, path, ErrAuth)
 		}
 		if code != "-4" && code != "-7" { // -4 is connection loss; -7 is operation timeout
-			return fmt.Errorf("%s %s: ZooKeeper answered error %s", verb, path, code)
+			return fmt.Errorf("%s %s: ZooKeeper returned error code %s", verb, path, code)
 		}
 	}
 	return fmt.Errorf("%s %s: %w (%w)", verb, path, ErrDisconnected, err)

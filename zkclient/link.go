@@ -174,7 +174,7 @@ func (l *link) readFrame() error {
 	}
 	n := int(binary.BigEndian.Uint32(head))
 	if n < replyLenMin || n > answerMax {
-		return fmt.Errorf("read from %s: %w: frame of %d bytes", l.address, ErrProtocol, n)
+		return fmt.Errorf("read from %s: %w: invalid frame length of %d bytes", l.address, ErrProtocol, n)
 	}
 	l.frame = slices.Grow(head, n)[:4+n]
 	if _, err := io.ReadFull(l.Conn, l.frame[4:]); err != nil {
@@ -208,7 +208,7 @@ func (l *link) readHandshake() error {
 	if err == nil {
 		n := binary.BigEndian.Uint32(frame)
 		if n < handshakeLenMin || n > handshakeLenMax {
-			return fmt.Errorf("handshake with %s: %w: frame of %d bytes", l.address, ErrProtocol, n)
+			return fmt.Errorf("handshake with %s: %w: invalid frame length of %d bytes", l.address, ErrProtocol, n)
 		}
 		frame = frame[:4+n]
 		_, err = io.ReadFull(l.Conn, frame[4:])
@@ -242,7 +242,7 @@ type handshake struct {
 
 func parseHandshake(b []byte) (handshake, error) {
 	if len(b) < handshakeLenMin {
-		return handshake{}, fmt.Errorf("%w: answer of %d bytes", ErrProtocol, len(b))
+		return handshake{}, fmt.Errorf("%w: the handshake has only %d bytes", ErrProtocol, len(b))
 	}
 	h := handshake{
 		timeout: time.Duration(int32(binary.BigEndian.Uint32(b[4:]))) * time.Millisecond,
@@ -250,11 +250,11 @@ func parseHandshake(b []byte) (handshake, error) {
 	}
 	password := int64(int32(binary.BigEndian.Uint32(b[16:])))
 	if rest := int64(len(b) - handshakeLenMin); password < -1 || password > rest {
-		return handshake{}, fmt.Errorf("%w: password of %d bytes", ErrProtocol, password)
+		return handshake{}, fmt.Errorf("%w: invalid password length of %d bytes", ErrProtocol, password)
 	}
 	// go-zookeeper derives its ping interval from the timeout and panics if the interval is 0.
 	if h.id != 0 && (h.timeout < grantedMin || h.timeout > sessionTimeoutMax) {
-		return handshake{}, fmt.Errorf("%w: session timeout %v", ErrProtocol, h.timeout)
+		return handshake{}, fmt.Errorf("%w: invalid session timeout %v", ErrProtocol, h.timeout)
 	}
 	return h, nil
 }
@@ -273,8 +273,8 @@ func (s *Session) recordHandshake(h handshake, address string) error {
 	if id != 0 && id != h.id {
 		// A server must report that the old session expired. If it silently opens a new one,
 		// callers would wrongly assume that their ephemeral znodes still exist.
-		s.markEnded(fmt.Errorf("%w: server at %s opened another one unasked", ErrSessionExpired, address))
-		return fmt.Errorf("%w: session %s instead of %s", ErrProtocol, formatSessionID(h.id), formatSessionID(id))
+		s.markEnded(fmt.Errorf("%w: the server at %s replaced it with a new session", ErrSessionExpired, address))
+		return fmt.Errorf("%w: received session ID %s, expected %s", ErrProtocol, formatSessionID(h.id), formatSessionID(id))
 	}
 	return nil
 }

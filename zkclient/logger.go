@@ -11,6 +11,6 @@ type libraryLog struct{ *slog.Logger }
 
 func (l libraryLog) Printf(format string, args ...any) {
 	if l.Enabled(context.Background(), slog.LevelDebug) {
-		l.Debug("zk library: " + fmt.Sprintf(format, args...))
+		l.Debug("ZooKeeper library message", "text", fmt.Sprintf(format, args...))
 	}
 }

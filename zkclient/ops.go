@@ -78,7 +78,7 @@ func (o Ops) ChildrenW(ctx context.Context, path string) (names []string, stat S
 
 // Exists reports whether a znode exists.
 func (o Ops) Exists(ctx context.Context, path string) (exists bool, stat Stat, err error) {
-	r, err := runCall(ctx, o, "look for", path, func(c *zk.Conn) (r result, err error) {
+	r, err := runCall(ctx, o, "check", path, func(c *zk.Conn) (r result, err error) {
 		r.exists, r.stat, err = c.Exists(path)
 		return r, err
 	})
@@ -87,7 +87,7 @@ func (o Ops) Exists(ctx context.Context, path string) (exists bool, stat Stat, e
 
 // ExistsW is like Exists, and also watches for the creation, change or deletion of the znode.
 func (o Ops) ExistsW(ctx context.Context, path string) (exists bool, stat Stat, watch <-chan Event, err error) {
-	r, err := runCall(ctx, o, "look for", path, func(c *zk.Conn) (r result, err error) {
+	r, err := runCall(ctx, o, "check", path, func(c *zk.Conn) (r result, err error) {
 		r.exists, r.stat, r.watch, err = c.ExistsW(path)
 		return r, err
 	})
@@ -149,7 +149,7 @@ func (o Ops) Delete(ctx context.Context, path string, version int32) error {
 // WorldWritable reports whether the znode's ACL lets unauthenticated clients modify the znode or
 // its children.
 func (o Ops) WorldWritable(ctx context.Context, path string) (bool, error) {
-	r, err := runCall(ctx, o, "read access list of", path, func(c *zk.Conn) (r result, err error) {
+	r, err := runCall(ctx, o, "read ACL of", path, func(c *zk.Conn) (r result, err error) {
 		acl, _, err := c.GetACL(path)
 		for _, a := range acl {
 			if a.Scheme == "world" && a.Perms&(zk.PermWrite|zk.PermCreate|zk.PermDelete|zk.PermAdmin) != 0 {

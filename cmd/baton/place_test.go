@@ -84,7 +84,7 @@ func TestPasswordOfZooKeeper(t *testing.T) {
 // demo too, whose nodes reach ZooKeeper through a proxy.
 func TestNamesWithoutAnAddress(t *testing.T) {
 	args, _, _ := single(t, "nowhere.invalid:2181")
-	baton(t, "", args...).refused(t, 1, "--zk: no ZooKeeper server has an address (lookup nowhere.invalid", "check the names")
+	baton(t, "", args...).refused(t, 1, "--zk: cannot resolve any ZooKeeper server (lookup nowhere.invalid", "check the host names")
 	baton(t, "", "status", "--zk", "nowhere.invalid").refused(t, 3, "lookup nowhere.invalid")
 	baton(t, "", "demo", "--headless", "--zk", "nowhere.invalid").refused(t, 3, "lookup nowhere.invalid")
 }

@@ -34,7 +34,7 @@ func TestFailedFsyncStopsNode(t *testing.T) {
 	err := c.Ended(leader)
 	require.ErrorIs(t, err, syscall.EIO)
 	require.ErrorContains(t, err, "sync ")
-	require.ErrorContains(t, err, "the log failed and accepts nothing more")
+	require.ErrorContains(t, err, "the write-ahead log stopped after an I/O error")
 	orders.AwaitReceipts(100)
 	require.NotEqual(t, leader, c.Leader())
 	stop()

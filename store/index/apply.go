@@ -105,7 +105,7 @@ func (ix *Index) applyChangeSet(raw []byte, sink Sink) (rest []byte, err error) 
 			continue
 		}
 		if h.Position != c.applied {
-			return nil, fmt.Errorf("%w: batch of position %d, applied up to %d", ErrGap, h.Position, c.applied)
+			return nil, fmt.Errorf("%w: the batch starts at position %d, but the applied position is %d", ErrGap, h.Position, c.applied)
 		}
 		if err := c.applyBatch(h, b); err != nil {
 			return nil, err
@@ -229,7 +229,7 @@ func (c *changeSet) applyRecord(h record.Header, r record.Record) error {
 	case record.TypePause:
 		return c.applyPause(r)
 	}
-	return fmt.Errorf("%w: unknown type", record.ErrVersion)
+	return fmt.Errorf("%w: unknown record type", record.ErrVersion)
 }
 
 func (c *changeSet) applyEnqueue(r record.Record) error {
@@ -359,7 +359,7 @@ func (c *changeSet) publish() {
 	c.publishIDs()
 	c.publishSubscriptions()
 	if err := c.kv.Replay(ix.mu.pending); err != nil {
-		panic("index: batch that was never a file: " + err.Error())
+		panic("index: cannot decode an in-memory batch: " + err.Error())
 	}
 	for _, p := range c.points {
 		ix.mu.points.add(p.Position, p.Chain)

@@ -68,7 +68,7 @@ const (
 )
 
 // ErrBase means that an encoded Base or Trim is corrupt or has an unknown version.
-var ErrBase = errors.New("index: damaged base")
+var ErrBase = errors.New("corrupt base or START file")
 
 var (
 	trimKey    = []byte("mtrim")
@@ -171,7 +171,7 @@ func DecodeBase(data []byte) (Base, error) {
 			return b, fmt.Errorf("%w: %w", ErrBase, err)
 		}
 	} else if len(start) > 0 {
-		return b, fmt.Errorf("%w: an epoch start without epoch", ErrBase)
+		return b, fmt.Errorf("%w: an epoch-start record has no epoch", ErrBase)
 	}
 	if version > 1 {
 		b.IDs, b.Floor = d.nextUvarint(), record.Sequence(d.nextUvarint())
@@ -195,7 +195,7 @@ func DecodeBase(data []byte) (Base, error) {
 			b.Paused = append(b.Paused, string(d.nextBytes(d.nextUvarint())))
 		}
 		if !slices.IsSorted(b.Paused) {
-			return b, fmt.Errorf("%w: paused queues out of order", ErrBase)
+			return b, fmt.Errorf("%w: paused queues are out of order", ErrBase)
 		}
 	}
 	if err := d.finishValue("base"); err != nil {
@@ -207,7 +207,7 @@ func DecodeBase(data []byte) (Base, error) {
 func (b *Base) decodeQueues(d *fieldReader, version uint32) error {
 	n := d.nextUvarint()
 	if n > uint64(len(d.b))/4 {
-		return fmt.Errorf("%w: %d queues in %d bytes", ErrBase, n, len(d.b))
+		return fmt.Errorf("%w: %d queues cannot fit in %d bytes", ErrBase, n, len(d.b))
 	}
 	b.Queues = make([]BaseQueue, 0, n)
 	last := uint64(0)
@@ -218,13 +218,13 @@ func (b *Base) decodeQueues(d *fieldReader, version uint32) error {
 		}
 		q.Name = string(d.nextBytes(d.nextUvarint()))
 		if d.err == nil && (q.ID <= last || version > 1 && q.ID > b.IDs || q.Next == 0) {
-			return fmt.Errorf("%w: queue %q has id %d of %d after %d, next sequence %d", ErrBase, q.Name, q.ID, b.IDs, last, q.Next)
+			return fmt.Errorf("%w: invalid entry for queue %q (ID %d, highest ID %d, previous ID %d, next sequence %d)", ErrBase, q.Name, q.ID, b.IDs, last, q.Next)
 		}
 		last = q.ID
 		b.Queues = append(b.Queues, q)
 	}
 	if version == 1 && d.err == nil && last != n {
-		return fmt.Errorf("%w: %d queues with ids up to %d", ErrBase, n, last)
+		return fmt.Errorf("%w: the number of queues (%d) does not match the highest queue ID (%d)", ErrBase, n, last)
 	}
 	return nil
 }
@@ -266,7 +266,7 @@ func DecodeTrim(data []byte) (Trim, error) {
 	t := Trim{Base: record.Position(d.nextUvarint()), Applied: record.Position(d.nextUvarint())}
 	n := d.nextUvarint()
 	if n > uint64(len(d.b)) {
-		return t, fmt.Errorf("%w: %d void records in %d bytes", ErrBase, n, len(d.b))
+		return t, fmt.Errorf("%w: %d void records cannot fit in %d bytes", ErrBase, n, len(d.b))
 	}
 	for range n {
 		t.Void = append(t.Void, record.Position(d.nextUvarint()))
@@ -275,7 +275,7 @@ func DecodeTrim(data []byte) (Trim, error) {
 		return t, fmt.Errorf("%w: %w", ErrBase, err)
 	}
 	if t.Base > t.Applied || !slices.IsSorted(t.Void) {
-		return t, fmt.Errorf("%w: base %d, applied %d, void records out of order", ErrBase, t.Base, t.Applied)
+		return t, fmt.Errorf("%w: positions are out of order (base %d, applied %d)", ErrBase, t.Base, t.Applied)
 	}
 	return t, nil
 }
@@ -284,14 +284,14 @@ func DecodeTrim(data []byte) (Trim, error) {
 // body.
 func parseFrame(data []byte, magic string, newest uint32) (body []byte, version uint32, err error) {
 	if len(data) < frameSize || string(data[:8]) != magic {
-		return nil, 0, fmt.Errorf("%w: %d bytes that do not begin with %s", ErrBase, len(data), magic)
+		return nil, 0, fmt.Errorf("%w: the file (%d bytes) does not start with %s", ErrBase, len(data), magic)
 	}
 	body = data[:len(data)-4]
 	if want, got := binary.LittleEndian.Uint32(data[len(body):]), crc32.Checksum(body, castagnoli); want != got {
-		return nil, 0, fmt.Errorf("%w: checksum %#x where it says %#x", ErrBase, got, want)
+		return nil, 0, fmt.Errorf("%w: checksum is %#x, expected %#x", ErrBase, got, want)
 	}
 	if version = binary.LittleEndian.Uint32(body[8:]); version == 0 || version > newest {
-		return nil, 0, fmt.Errorf("%w: version %d, this program knows %d", ErrBase, version, newest)
+		return nil, 0, fmt.Errorf("%w: unsupported version %d (supported: up to %d)", ErrBase, version, newest)
 	}
 	return body[12:], version, nil
 }
@@ -345,7 +345,7 @@ func (ix *Index) InitFromBase(b Base, t Trim) error {
 		err = ix.storage.flushJournal()
 	}
 	if err != nil {
-		return fmt.Errorf("begin index at position %d: %w", b.Position, classifyError(err))
+		return fmt.Errorf("initialize index at position %d: %w", b.Position, classifyError(err))
 	}
 	ix.trim = &t
 	ix.written, ix.synced = b.Position, b.Position

@@ -124,7 +124,7 @@ func (s *slotSet) decode(value []byte) error {
 	present, special := d.nextWord(), d.nextWord()
 	s.present, s.list = 0, s.list[:0]
 	if d.err == nil && (present == 0 || special&^present != 0) {
-		return fmt.Errorf("%w: block of the entries %#x, special ones %#x", ErrCorrupt, present, special)
+		return fmt.Errorf("%w: invalid block bitmaps %#x and %#x", ErrCorrupt, present, special)
 	}
 	var before slot
 	for left := present; left != 0 && d.err == nil; left &= left - 1 {
@@ -138,7 +138,7 @@ func (s *slotSet) decode(value []byte) error {
 			redeliveries = d.nextUvarint()
 		}
 		if d.err == nil && (size <= 0 || size > math.MaxUint32 || redeliveries > math.MaxUint32) {
-			return fmt.Errorf("%w: block with an entry of %d bytes, %d redeliveries", ErrCorrupt, size, redeliveries)
+			return fmt.Errorf("%w: invalid block entry (%d bytes, %d redeliveries)", ErrCorrupt, size, redeliveries)
 		}
 		p.size, p.redeliveries = uint32(size), uint32(redeliveries)
 		s.set(offset, p)
@@ -156,7 +156,7 @@ func blockKey(id blockID) []byte { return appendBlockKey(make([]byte, 0, 17), id
 
 func decodeBlockKey(key []byte) (blockID, error) {
 	if len(key) != 17 {
-		return blockID{}, fmt.Errorf("%w: block key of %d bytes", ErrCorrupt, len(key))
+		return blockID{}, fmt.Errorf("%w: invalid block key of %d bytes", ErrCorrupt, len(key))
 	}
 	return blockID{binary.BigEndian.Uint64(key[1:]), binary.BigEndian.Uint64(key[9:])}, nil
 }

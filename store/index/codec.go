@@ -49,7 +49,7 @@ func (s state) encode() []byte {
 func decodeState(value []byte) (state, error) {
 	d := fieldReader{b: value}
 	if f := d.nextUvarint(); d.err == nil && f != stateFormat {
-		return state{}, fmt.Errorf("%w: format %d, this program knows %d", ErrCorrupt, f, stateFormat)
+		return state{}, fmt.Errorf("%w: unsupported format %d (supported: %d)", ErrCorrupt, f, stateFormat)
 	}
 	s := state{applied: record.Position(d.nextUvarint()), epoch: record.Epoch(d.nextUvarint()), chain: d.nextUvarint(),
 		queues: d.nextUvarint(), deleted: d.nextUvarint(), floor: record.Sequence(d.nextUvarint()), ids: d.nextUvarint(), ignored: d.nextUvarint()}
@@ -62,7 +62,7 @@ type fieldReader struct {
 	err error
 }
 
-var errField = errors.New("bad number")
+var errField = errors.New("invalid varint")
 
 func (d *fieldReader) nextUvarint() uint64 {
 	v, n := binary.Uvarint(d.b)
@@ -100,7 +100,7 @@ func (d *fieldReader) finishValue(what string) error {
 		return fmt.Errorf("%w: %s: %w", ErrCorrupt, what, d.err)
 	}
 	if len(d.b) > 0 {
-		return fmt.Errorf("%w: %s has %d bytes left over", ErrCorrupt, what, len(d.b))
+		return fmt.Errorf("%w: %s has %d trailing bytes", ErrCorrupt, what, len(d.b))
 	}
 	return nil
 }

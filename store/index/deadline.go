@@ -23,7 +23,7 @@ func appendDeadlineKey(b []byte, deadline int64, m messageID) []byte {
 
 func decodeDeadlineKey(key []byte) (deadline int64, m messageID, err error) {
 	if len(key) != 25 {
-		return 0, m, fmt.Errorf("%w: deadline key of %d bytes", ErrCorrupt, len(key))
+		return 0, m, fmt.Errorf("%w: invalid deadline key of %d bytes", ErrCorrupt, len(key))
 	}
 	deadline = int64(binary.BigEndian.Uint64(key[1:]))
 	return deadline, messageID{binary.BigEndian.Uint64(key[9:]), record.Sequence(binary.BigEndian.Uint64(key[17:]))}, nil
@@ -68,7 +68,7 @@ func (ix *Index) DueBefore(t int64, after Due, limit int) ([]Due, error) {
 		}
 		e, ok, err := ix.lookupEntry(m)
 		if err != nil {
-			return out, fmt.Errorf("read message that is due: %w", err)
+			return out, fmt.Errorf("read due message: %w", err)
 		}
 		if !ok || e.Deadline != deadline {
 			continue // the message was acknowledged or moved after the cursor was created
@@ -97,7 +97,7 @@ func (ix *Index) checkDeadline(queue uint64, e Entry) error {
 		return nil
 	}
 	if _, ok, err := ix.getValue(appendDeadlineKey(nil, e.Deadline, messageID{queue, e.Seq})); !ok {
-		return fmt.Errorf("%w: message %d of queue id %d is not under its deadline %d: %w", ErrCorrupt, e.Seq, queue, e.Deadline, err)
+		return fmt.Errorf("%w: message %d of queue ID %d is not indexed by its deadline %d: %w", ErrCorrupt, e.Seq, queue, e.Deadline, err)
 	}
 	return nil
 }

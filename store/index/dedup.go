@@ -44,7 +44,7 @@ func (r dedupEntry) encode() []byte {
 
 func decodeDedupEntry(key, value []byte) (dedupEntry, error) {
 	if len(key) != 9 {
-		return dedupEntry{}, fmt.Errorf("%w: id key of %d bytes", ErrCorrupt, len(key))
+		return dedupEntry{}, fmt.Errorf("%w: invalid deduplication key of %d bytes", ErrCorrupt, len(key))
 	}
 	d := fieldReader{b: value}
 	r := dedupEntry{at: record.Position(binary.BigEndian.Uint64(key[1:])), time: d.nextSigned()}
@@ -117,7 +117,7 @@ func writtenID(db *leveldb.DB, key []byte) (record.Position, error) {
 	}
 	d := fieldReader{b: value}
 	at := record.Position(d.nextUvarint())
-	return at, d.finishValue("position of an id")
+	return at, d.finishValue("position of a deduplication ID")
 }
 
 // applyForget expires the deduplication IDs below the position in a Forget record.
@@ -173,7 +173,7 @@ func (c *changeSet) publishIDs() {
 		}
 		m.newIDs.list = kept
 		if err := c.expiredIDs.Replay(&c.ix.changed.ids); err != nil {
-			panic("index: batch that was never a file: " + err.Error())
+			panic("index: cannot decode an in-memory batch: " + err.Error())
 		}
 	}
 	for _, r := range c.newIDs {
@@ -189,7 +189,7 @@ func (c *changeSet) publishIDs() {
 // putIDs adds the unwritten changes to deduplication IDs to a database batch.
 func (ix *Index) putIDs(kv *leveldb.Batch) {
 	if err := ix.changed.ids.Replay(kv); err != nil {
-		panic("index: batch that was never a file: " + err.Error())
+		panic("index: cannot decode an in-memory batch: " + err.Error())
 	}
 	for _, r := range ix.mu.newIDs.list {
 		kv.Put(r.key(), binary.AppendUvarint(nil, uint64(r.at)))
@@ -206,7 +206,7 @@ func (ix *Index) idsFrom(from record.Position, yield func(dedupEntry) bool) erro
 	snap, err := ix.mu.db.GetSnapshot() // taken under the lock, so no ID is missed or repeated
 	ix.mu.RUnlock()
 	if err != nil {
-		return fmt.Errorf("scan ids: %w", err)
+		return fmt.Errorf("scan deduplication IDs: %w", err)
 	}
 	defer snap.Release()
 	more := true
@@ -245,7 +245,7 @@ func (ix *Index) writtenIDs(snap *leveldb.Snapshot, from record.Position, yield 
 		}
 	}
 	if err := it.Error(); err != nil {
-		return fmt.Errorf("scan ids: %w", classifyError(err))
+		return fmt.Errorf("scan deduplication IDs: %w", classifyError(err))
 	}
 	return nil
 }

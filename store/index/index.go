@@ -24,13 +24,13 @@ import (
 // Errors returned by this package. Test for them with errors.Is.
 var (
 	// ErrCorrupt means that the index is corrupt. Wipe it and apply the log again.
-	ErrCorrupt = errors.New("index: damaged")
+	ErrCorrupt = errors.New("the index is corrupt")
 	// ErrGap means that the batches do not start at the applied position.
-	ErrGap = errors.New("index: batch does not continue what is applied")
+	ErrGap = errors.New("cannot apply a non-contiguous batch")
 	// ErrRecord means that a record cannot be decoded or applied. No later record may be applied.
-	ErrRecord = errors.New("index: record cannot be applied")
+	ErrRecord = errors.New("cannot apply record")
 	// ErrNoQueue means that the queue does not exist.
-	ErrNoQueue = errors.New("index: no such queue")
+	ErrNoQueue = errors.New("no such queue")
 )
 
 // QueueInfo describes a queue as of the applied position.
@@ -128,7 +128,7 @@ type Index struct {
 // call [Wipe] and open it again.
 func Open(fsys vfs.FS, dir string) (*Index, error) {
 	if err := vfs.MkdirAll(fsys, dir); err != nil {
-		return nil, fmt.Errorf("make index directory: %w", err)
+		return nil, fmt.Errorf("create index directory: %w", err)
 	}
 	storage := newFileStorage(fsys, dir)
 	db, err := openDB(storage)
@@ -174,11 +174,11 @@ func (ix *Index) Reopen() error {
 	ix.mu.db.Close() // ignore the error, because the database has already failed
 	db, err := openDB(ix.storage)
 	if err != nil {
-		return fmt.Errorf("open index again: %w", err)
+		return fmt.Errorf("reopen index: %w", err)
 	}
 	ix.mu.db = db
 	if err := ix.checkWritten(); err != nil {
-		return fmt.Errorf("open index again: %w", err)
+		return fmt.Errorf("reopen index: %w", err)
 	}
 	ix.failed = nil
 	return nil
@@ -195,7 +195,7 @@ func (ix *Index) checkWritten() error {
 		err = nil
 	}
 	if err == nil && has.applied != ix.written && has.applied != ix.mu.applied {
-		err = fmt.Errorf("%w: it is at position %d, and was written up to %d of %d", ErrCorrupt, has.applied, ix.written, ix.mu.applied)
+		err = fmt.Errorf("%w: the stored position is %d, expected %d (applied: %d)", ErrCorrupt, has.applied, ix.written, ix.mu.applied)
 	}
 	return classifyError(err)
 }
@@ -218,16 +218,16 @@ func Wipe(fsys vfs.FS, dir string) error {
 			continue // subdirectories are not part of the index
 		}
 		if err := fsys.Remove(filepath.Join(dir, info.Name)); err != nil {
-			return fmt.Errorf("wipe index: %w", err)
+			return fmt.Errorf("delete index: %w", err)
 		}
 		if info.Name == currentFile {
 			if err := fsys.SyncDir(dir); err != nil {
-				return fmt.Errorf("wipe index: %w", err)
+				return fmt.Errorf("delete index: %w", err)
 			}
 		}
 	}
 	if err := fsys.SyncDir(dir); err != nil {
-		return fmt.Errorf("wipe index: %w", err)
+		return fmt.Errorf("delete index: %w", err)
 	}
 	return nil
 }
@@ -296,7 +296,7 @@ func (ix *Index) loadQueues() error {
 	err := ix.loadEach('q', func(key, value []byte) error {
 		q, err := decodeQueue(string(key[1:]), value)
 		if err == nil && (q.ID == 0 || q.ID > m.state.queues) {
-			err = fmt.Errorf("%w: queue %q has id %d of %d", ErrCorrupt, q.Name, q.ID, m.state.queues)
+			err = fmt.Errorf("%w: queue %q has invalid ID %d (highest ID: %d)", ErrCorrupt, q.Name, q.ID, m.state.queues)
 		}
 		if err == nil {
 			ix.addQueue(&queue{QueueInfo: *q})
@@ -307,7 +307,7 @@ func (ix *Index) loadQueues() error {
 		return err
 	}
 	if n := uint64(len(m.queues)); n != m.state.queues-m.state.deleted || len(m.names) != len(m.queues) {
-		return fmt.Errorf("%w: %d queues with %d ids, %d expected", ErrCorrupt, n, len(m.names), m.state.queues-m.state.deleted)
+		return fmt.Errorf("%w: found %d queues with %d IDs, expected %d", ErrCorrupt, n, len(m.names), m.state.queues-m.state.deleted)
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (s *fileStorage) GetMeta() (storage.FileDesc, error) {
 	name, ok := strings.CutSuffix(string(b), "\n")
 	fd, known := parseFileName(name)
 	if !ok || !known || fd.Type != storage.TypeManifest {
-		return storage.FileDesc{}, &storage.ErrCorrupted{Err: fmt.Errorf("%s holds %q", currentFile, b)}
+		return storage.FileDesc{}, &storage.ErrCorrupted{Err: fmt.Errorf("%s has invalid content %q", currentFile, b)}
 	}
 	if _, err := s.fs.Stat(s.path(fd)); err != nil {
 		return storage.FileDesc{}, &storage.ErrCorrupted{Fd: fd, Err: err}
@@ -119,7 +119,7 @@ func (s *fileStorage) Create(fd storage.FileDesc) (storage.Writer, error) {
 	s.mu.Unlock()
 	if fd.Type == storage.TypeJournal && before != nil {
 		if err := before.Sync(); err != nil {
-			return nil, fmt.Errorf("sync journal before the next: %w", err)
+			return nil, fmt.Errorf("sync the previous journal: %w", err)
 		}
 	}
 	f, err := s.fs.Create(s.path(fd))

@@ -58,7 +58,7 @@ func (ix *Index) StartSegment() {
 func (c *changeSet) countLive(by int, at record.Position, size uint32) error {
 	i := spanOf(c.ix.mu.spans, at)
 	if i < 0 {
-		return fmt.Errorf("%w: position %d is below what is counted", ErrCorrupt, at)
+		return fmt.Errorf("%w: position %d is before the first tracked segment", ErrCorrupt, at)
 	}
 	s := c.spans[i]
 	if s == nil {
@@ -66,7 +66,7 @@ func (c *changeSet) countLive(by int, at record.Position, size uint32) error {
 		s, c.spans[i] = &draft, &draft
 	}
 	if by < 0 && (s.records == 0 || s.bytes < uint64(size)) {
-		return fmt.Errorf("%w: %d records, %d bytes live from position %d on, and one of %d bytes goes",
+		return fmt.Errorf("%w: live count underflow (%d records, %d bytes in the segment at position %d; removing %d bytes)",
 			ErrCorrupt, s.records, s.bytes, s.start, size)
 	}
 	s.records += uint64(by)
@@ -107,7 +107,7 @@ func (ix *Index) loadSpans() error {
 			return err
 		}
 		if len(key) != 9 {
-			return fmt.Errorf("%w: span key of %d bytes", ErrCorrupt, len(key))
+			return fmt.Errorf("%w: invalid segment key of %d bytes", ErrCorrupt, len(key))
 		}
 		s.start = record.Position(binary.BigEndian.Uint64(key[1:]))
 		ix.mu.spans = append(ix.mu.spans, s)

@@ -120,7 +120,7 @@ func (ix *Index) ForgetBelow(base record.Position) error {
 		gone = append(gone, bytes.Clone(it.Key()))
 	}
 	if err := it.Error(); err != nil {
-		return fmt.Errorf("forget void records: %w", err)
+		return fmt.Errorf("delete void records: %w", err)
 	}
 	ix.mu.Lock()
 	defer ix.mu.Unlock()

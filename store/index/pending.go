@@ -41,7 +41,7 @@ func (p *pendingWrites) Delete(key []byte) {
 
 func (p *pendingWrites) set(key []byte) {
 	if err := p.DB.Put(key, p.value); err != nil {
-		panic("index: table in memory: " + err.Error()) // unreachable: memdb.Put never fails
+		panic("index: write to the in-memory table: " + err.Error()) // unreachable: memdb.Put never fails
 	}
 }
 

@@ -120,14 +120,14 @@ func (ix *Index) Dump() (string, error) {
 			}
 		}
 		if n != q.Depth || bytes != q.Bytes {
-			return "", fmt.Errorf("%w: queue %q holds %d messages, %d bytes, and says %d, %d", ErrCorrupt, q.Name, n, bytes, q.Depth, q.Bytes)
+			return "", fmt.Errorf("%w: queue %q has %d messages and %d bytes, expected %d and %d", ErrCorrupt, q.Name, n, bytes, q.Depth, q.Bytes)
 		}
 	}
 	if err := counted.compare(ix); err != nil {
 		return "", err
 	}
 	if n, err := ix.countDeadlines(); err != nil || n != timed {
-		return "", fmt.Errorf("%w: %d messages with deadlines in queues, %d by deadline: %w", ErrCorrupt, timed, n, err)
+		return "", fmt.Errorf("%w: %d messages have a deadline, but the deadline table has %d entries: %w", ErrCorrupt, timed, n, err)
 	}
 	for _, name := range ix.Paused() {
 		fmt.Fprintf(&b, "paused %q\n", name)
@@ -155,7 +155,7 @@ func (ix *Index) dumpIDs(b *strings.Builder, want uint64) error {
 			at, err = writtenID(db, r.key())
 		}
 		if err != nil || at != r.at {
-			bad = fmt.Errorf("%w: id %q of queue %q at position %d, by name at %d: %w", ErrCorrupt, r.id, r.queue, r.at, at, err)
+			bad = fmt.Errorf("%w: deduplication ID %q of queue %q has conflicting positions %d and %d: %w", ErrCorrupt, r.id, r.queue, r.at, at, err)
 		}
 		return bad == nil
 	})
@@ -164,7 +164,7 @@ func (ix *Index) dumpIDs(b *strings.Builder, want uint64) error {
 	}
 	named, err := ix.countNamedIDs()
 	if err == nil && (n != want || named != want) {
-		err = fmt.Errorf("%w: %d ids by position, %d by name, %d expected", ErrCorrupt, n, named, want)
+		err = fmt.Errorf("%w: found %d deduplication IDs by position and %d by name, expected %d", ErrCorrupt, n, named, want)
 	}
 	return err
 }
@@ -216,7 +216,7 @@ func (r spanTotals) compare(ix *Index) error {
 	defer ix.mu.RUnlock()
 	for i, s := range ix.mu.spans {
 		if r[i] != s {
-			return fmt.Errorf("%w: from position %d on %d records, %d bytes are live, and it says %d, %d",
+			return fmt.Errorf("%w: the segment at position %d has %d live records and %d live bytes, expected %d and %d",
 				ErrCorrupt, s.start, r[i].records, r[i].bytes, s.records, s.bytes)
 		}
 	}

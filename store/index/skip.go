@@ -37,7 +37,7 @@ type SkipError struct {
 }
 
 func (e *SkipError) Error() string {
-	return fmt.Sprintf("index: the batch at position %d of epoch %d is to be passed over, and was applied", e.Position, e.Epoch)
+	return fmt.Sprintf("the batch at position %d of epoch %d must be skipped but was already applied", e.Position, e.Epoch)
 }
 
 func (s Skipped) key() []byte {
@@ -67,11 +67,11 @@ func (ix *Index) loadSkips() error {
 	return ix.loadEach('k', func(key, value []byte) error {
 		d := fieldReader{b: value}
 		s := Skipped{Decided: record.Position(d.nextUvarint())}
-		if err := d.finishValue("batch passed over"); err != nil {
+		if err := d.finishValue("skipped batch"); err != nil {
 			return err
 		}
 		if len(key) != 21 {
-			return fmt.Errorf("%w: key of a batch passed over has %d bytes", ErrCorrupt, len(key))
+			return fmt.Errorf("%w: invalid skipped-batch key of %d bytes", ErrCorrupt, len(key))
 		}
 		s.Skip = record.Skip{Position: record.Position(binary.BigEndian.Uint64(key[1:])),
 			Epoch: record.Epoch(binary.BigEndian.Uint64(key[9:])), BodyCRC: binary.BigEndian.Uint32(key[17:])}

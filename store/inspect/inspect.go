@@ -34,7 +34,7 @@ func (f Finding) String() string {
 
 const (
 	hintRepair  = wal.HintRepair
-	hintUpgrade = "use the program version that wrote it, or a newer one"
+	hintUpgrade = "use the Baton version that wrote this file, or a newer version"
 	readSize    = 1 << 20
 )
 
@@ -115,7 +115,7 @@ func (w *Walker) Walk() error {
 	w.checkStart()
 	w.checkMark()
 	if record.FlushedEnd(w.End, w.Boundaries).Before(w.loss.Known) {
-		w.reportFinding(Finding{filepath.Join(w.Dir, "META"), w.End, "a log that reaches " + w.loss.Known.String(), "the rest lost in a storage fault", hintRepair})
+		w.reportFinding(Finding{filepath.Join(w.Dir, "META"), w.End, "a log that reaches " + w.loss.Known.String(), "a log that was shortened by a storage fault", hintRepair})
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (w *Walker) checkMark() {
 	path := filepath.Join(w.Dir, store.MarkFile)
 	mark, _ := os.ReadFile(path)
 	if end := record.FlushedEnd(w.End, w.Boundaries); w.Segments > 0 && end.Before(w.marked) && wal.ParseMarkFile(mark) == w.marked {
-		w.reportFinding(Finding{path, w.End, "a log that reaches the flushed " + w.marked.String(), "its end", hintRepair})
+		w.reportFinding(Finding{path, w.End, "a log that reaches the flushed " + w.marked.String(), "the end of the log", hintRepair})
 	}
 }
 
@@ -139,11 +139,11 @@ func (w *Walker) checkMeta() {
 	}
 	w.loss = m.Loss
 	if err != nil {
-		hint := "start the node: it keeps its log and joins as a new disk"
+		hint := "start the node, which keeps its log and rejoins as a new disk"
 		if errors.Is(err, store.ErrVersion) {
 			hint = hintUpgrade
 		}
-		w.reportFinding(Finding{path, 0, "what the node has sealed", err.Error(), hint})
+		w.reportFinding(Finding{path, 0, "a valid META file", err.Error(), hint})
 	}
 }
 
@@ -151,7 +151,7 @@ func (w *Walker) listSegments() (bases []record.Position, err error) {
 	dir := filepath.Join(w.Dir, "log")
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		w.reportFinding(Finding{dir, 0, "the log", "no such directory", hintRepair})
+		w.reportFinding(Finding{dir, 0, "the log directory", "no such directory", hintRepair})
 		return nil, nil
 	}
 	if err != nil {
@@ -203,7 +203,7 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 	if i == 0 {
 		w.Start, w.End, w.Boundaries = base, base, head.Boundaries
 	} else if w.End != base {
-		w.reportFinding(Finding{path, w.End, fmt.Sprintf("the log to go on at %d", w.End), fmt.Sprintf("a segment that begins at %d", base), hintRepair})
+		w.reportFinding(Finding{path, w.End, fmt.Sprintf("a segment that starts at position %d", w.End), fmt.Sprintf("one that starts at %d", base), hintRepair})
 		w.End = base
 	}
 	s.head = head
@@ -277,7 +277,7 @@ func (s *segmentScan) readBatch(p record.Position) (h record.Header, b []byte, b
 		h, bad = record.Verify(b)
 	}
 	if bad == nil && h.Position != p {
-		bad = fmt.Errorf("a batch of position %d", h.Position)
+		bad = fmt.Errorf("a batch for position %d", h.Position)
 	}
 	return h, b, bad, nil
 }
@@ -320,15 +320,15 @@ func (s *segmentScan) scanBatches() error {
 		if errors.Is(bad, record.ErrVersion) {
 			hint = hintUpgrade
 		}
-		found := fmt.Sprintf("%v; the next valid batch is at %d", bad, next)
+		found := fmt.Sprintf("%v (the next valid batch is at position %d)", bad, next)
 		if s.last && s.offset(next) >= s.size {
-			found = fmt.Sprintf("%v; no valid batch follows", bad)
+			found = fmt.Sprintf("%v (no valid batch follows)", bad)
 		}
 		s.addFinding(Finding{s.path, s.at, "a valid batch", found, hint})
 		s.at = next
 	}
 	if !s.last && s.at != s.flushed {
-		s.addFinding(Finding{s.path, s.at, fmt.Sprintf("batches up to %d, where the next segment begins", s.flushed), "the end of the file", hintRepair})
+		s.addFinding(Finding{s.path, s.at, fmt.Sprintf("batches up to position %d, where the next segment starts", s.flushed), "the end of the file", hintRepair})
 		s.at = s.flushed
 	}
 	if s.last && s.at < s.flushed {

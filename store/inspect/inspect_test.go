@@ -121,7 +121,7 @@ func TestTrimmedDirectory(t *testing.T) {
 	require.NoError(t, os.Remove(wal.StartPath(dir)))
 	_, found = verify(t, dir)
 	require.Len(t, found, 1)
-	require.Contains(t, found[0], fmt.Sprintf("expected a segment that holds this position, found a log that begins at %d", st.Start))
+	require.Contains(t, found[0], fmt.Sprintf("expected a segment that contains this position, found a log that starts at position %d", st.Start))
 }
 
 func TestDirectoryIsNotModified(t *testing.T) {
@@ -174,15 +174,15 @@ func TestCorruptDirectories(t *testing.T) {
 		"a flipped byte below the flush mark": {func(t *testing.T, dir string) { n := segments(t, dir); overwrite(t, n[len(n)-1], 4096+80, 0xff, 0xfe) },
 			[]string{"expected a valid batch"}},
 		"a header that is gone": {func(t *testing.T, dir string) { overwrite(t, segments(t, dir)[1], 0, 'X') },
-			[]string{"segment header with base position", `magic "XTNSEG1`}},
+			[]string{"segment header with base position", `magic number "XTNSEG1`}},
 		"a missing segment": {func(t *testing.T, dir string) { require.NoError(t, os.Remove(segments(t, dir)[1])) },
-			[]string{"batches up to", "where the next segment begins", "end of the file"}},
+			[]string{"batches up to", "where the next segment starts", "end of the file"}},
 		"a missing last segment": {func(t *testing.T, dir string) { n := segments(t, dir); require.NoError(t, os.Remove(n[len(n)-1])) },
 			[]string{"the next segment", "no such file"}},
 		"a segment that is too short": {func(t *testing.T, dir string) { require.NoError(t, os.Truncate(segments(t, dir)[1], 6000)) },
 			[]string{"position"}},
 		"a damaged META": {func(t *testing.T, dir string) { overwrite(t, filepath.Join(dir, "META"), 20, '#') },
-			[]string{"META", "sealed"}},
+			[]string{"META", "a valid META file"}},
 		"no META": {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "META"))) },
 			[]string{"META", "no such file"}},
 		"no log": {func(t *testing.T, dir string) { require.NoError(t, os.RemoveAll(filepath.Join(dir, "log"))) },
@@ -305,7 +305,7 @@ func TestStatsAndDumpCoverAllRecordTypes(t *testing.T) {
 	partly, err := inspect.Summarize(dir, note)
 	require.NoError(t, err)
 	require.Len(t, found, 1, "of the type that is not known")
-	require.Contains(t, partly.Uncounted, "unknown type")
+	require.Contains(t, partly.Uncounted, "unknown record type")
 	require.Empty(t, partly.Queues)
 	require.Contains(t, found[0].String(), "newer")
 	w := inspect.Walker{Dir: dir, Finding: func(f inspect.Finding) { found = append(found, f) }}
@@ -320,7 +320,7 @@ func TestStatsAndDumpCoverAllRecordTypes(t *testing.T) {
 	var out bytes.Buffer
 	require.NoError(t, inspect.Dump(dir, inspect.DumpOptions{}, &out, nil))
 	for _, want := range []string{"dedup-id=\"a\"", "deadline=5", "below=", "redeliveries=4", "sequence=2 from=", "delete-queue", `destination="t.>"`,
-		"unsubscribe", `client="c" name="r"`, "paused=true", "not known to this program"} {
+		"unsubscribe", `client="c" name="r"`, "paused=true", "unknown record type"} {
 		require.Contains(t, out.String(), want)
 	}
 }

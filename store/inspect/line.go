@@ -83,7 +83,7 @@ func findSkips(dir string) (map[record.Skip]record.Position, error) {
 }
 
 func undecodableRecord(dir string, r record.Record, err error) Finding {
-	return Finding{filepath.Join(dir, "log"), r.Position, "a record that can be read", fmt.Sprintf("%s: %v", r.Type, err), hintUpgrade}
+	return Finding{filepath.Join(dir, "log"), r.Position, "a valid record", fmt.Sprintf("%s: %v", r.Type, err), hintUpgrade}
 }
 
 // describeBody fills in the fields of l that come from the record body.
@@ -141,7 +141,7 @@ func (l *Line) describeBody(r record.Record) (err error) {
 		p, err = record.ParsePause(r.Body)
 		l.Queue, l.Detail = p.Queue, fmt.Sprintf("paused=%v", p.Paused)
 	default:
-		err = fmt.Errorf("%w: a record of this type is not known to this program", record.ErrVersion)
+		err = fmt.Errorf("%w: unknown record type", record.ErrVersion)
 	}
 	return err
 }

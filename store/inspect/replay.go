@@ -25,7 +25,7 @@ func readStart(dir string) (index.Trim, index.Base, *Finding) {
 		t, err = index.DecodeTrim(data)
 	}
 	if err != nil {
-		return t, index.Base{}, &Finding{path, 0, "why the log begins where it does", err.Error(), hintRepair}
+		return t, index.Base{}, &Finding{path, 0, "a valid START file", err.Error(), hintRepair}
 	}
 	path = wal.BasePath(dir, t.Base)
 	var b index.Base
@@ -33,10 +33,10 @@ func readStart(dir string) (index.Trim, index.Base, *Finding) {
 		b, err = index.DecodeBase(data)
 	}
 	if err == nil && b.Position != t.Base {
-		err = fmt.Errorf("the base of position %d", b.Position)
+		err = fmt.Errorf("the base file for position %d", b.Position)
 	}
 	if err != nil {
-		return t, b, &Finding{path, t.Base, "the queues as of the start of the log", err.Error(), hintRepair}
+		return t, b, &Finding{path, t.Base, "a valid base file for the start of the log", err.Error(), hintRepair}
 	}
 	return t, b, nil
 }
@@ -49,11 +49,11 @@ func (w *Walker) checkStart() {
 	case bad != nil:
 		w.reportFinding(*bad)
 	case w.Segments > 0 && w.Start > t.Base:
-		w.reportFinding(Finding{wal.StartPath(w.Dir), t.Base, "a segment that holds this position",
-			fmt.Sprintf("a log that begins at %d", w.Start), hintRepair})
+		w.reportFinding(Finding{wal.StartPath(w.Dir), t.Base, "a segment that contains this position",
+			fmt.Sprintf("a log that starts at position %d", w.Start), hintRepair})
 	case w.Segments > 0 && w.End < t.Applied:
-		w.reportFinding(Finding{wal.StartPath(w.Dir), w.End, fmt.Sprintf("a log that reaches position %d, on which its start stands", t.Applied),
-			"its end", hintRepair})
+		w.reportFinding(Finding{wal.StartPath(w.Dir), w.End, fmt.Sprintf("a log that reaches position %d, as recorded in START", t.Applied),
+			"the end of the log", hintRepair})
 	}
 }
 

@@ -53,7 +53,7 @@ func TestSkippedBatches(t *testing.T) {
 	w, found, st, _ := look()
 	require.Len(t, found, 1)
 	require.Empty(t, w.SkippedBatches)
-	require.Contains(t, st.Uncounted, "record cannot be applied")
+	require.Contains(t, st.Uncounted, "cannot apply record")
 
 	for _, h := range []record.Header{bad, good} {
 		appendBatch(t, s, func(b *record.Batch) { b.Add(record.TypeSkip, record.SkipOf(h).AppendTo) })
@@ -64,6 +64,6 @@ func TestSkippedBatches(t *testing.T) {
 	require.Empty(t, st.Uncounted)
 	require.Equal(t, inspect.QueueStats{"q0", 30, 20, 10, 0}, st.Queues[0])
 	lines := strings.Split(dump, "\n")
-	require.Contains(t, lines[0], "passed over: ")
+	require.Contains(t, lines[0], "skipped: ")
 	require.Contains(t, lines[2], fmt.Sprintf("position=%d epoch=2 ", bad.Position))
 }

@@ -73,7 +73,7 @@ func summarizeWithSkips(dir string, finding func(Finding), skips map[record.Skip
 	s.Records = map[string]uint64{}
 	count, err := newReplay(dir, skips)
 	if err != nil {
-		return s, false, fmt.Errorf("make an index to count with: %w", err)
+		return s, false, fmt.Errorf("create a temporary index: %w", err)
 	}
 	defer func() { err = errors.Join(err, count.close()) }()
 	w := Walker{Dir: dir, Finding: finding}
@@ -156,7 +156,7 @@ func Dump(dir string, o DumpOptions, out io.Writer, finding func(Finding)) error
 					return err
 				}
 				if passed {
-					l.Error = "passed over: " + l.Error
+					l.Error = "skipped: " + l.Error
 				}
 			}
 			if o.Queue != "" && l.Queue != o.Queue || r.Position < o.Range.From || o.Range.To != 0 && r.Position >= o.Range.To {

@@ -105,9 +105,9 @@ func (b *Batch) Err() error {
 	case b.err != nil:
 		return fmt.Errorf("%w: %w", ErrRefused, b.err)
 	case len(b.buf) > MaxBatchSize:
-		return fmt.Errorf("%w: %w: it has more than %d bytes", ErrRefused, ErrTooLarge, MaxBatchSize)
+		return fmt.Errorf("%w: %w: the batch is larger than %d bytes", ErrRefused, ErrTooLarge, MaxBatchSize)
 	case b.count == 0:
-		return fmt.Errorf("%w: it is empty", ErrRefused)
+		return fmt.Errorf("%w: the batch is empty", ErrRefused)
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func ParseHeader(b []byte) (Header, error) {
 		return Header{}, fmt.Errorf("%w: header has %d of %d bytes", ErrShort, len(b), HeaderSize)
 	}
 	if m := binary.LittleEndian.Uint32(b); m != batchMagic {
-		return Header{}, fmt.Errorf("%w: magic is %#x, expected %#x", ErrCorrupt, m, uint32(batchMagic))
+		return Header{}, fmt.Errorf("%w: magic number is %#x, expected %#x", ErrCorrupt, m, uint32(batchMagic))
 	}
 	want, got := binary.LittleEndian.Uint32(b[52:]), crc32.Checksum(b[:52], castagnoli)
 	if want != got {
@@ -213,10 +213,10 @@ func ParseHeader(b []byte) (Header, error) {
 		BodyCRC:  binary.LittleEndian.Uint32(b[48:]),
 	}
 	if h.Length > MaxBatchSize {
-		return Header{}, fmt.Errorf("%w: batch of %d bytes, at most %d", ErrTooLarge, h.Length, MaxBatchSize)
+		return Header{}, fmt.Errorf("%w: the batch has %d bytes (limit: %d)", ErrTooLarge, h.Length, MaxBatchSize)
 	}
 	if h.Count == 0 || uint64(h.Length) < HeaderSize+RecordHeaderSize*uint64(h.Count) {
-		return Header{}, fmt.Errorf("%w: %d records in %d bytes", ErrCorrupt, h.Count, h.Length)
+		return Header{}, fmt.Errorf("%w: %d records cannot fit in %d bytes", ErrCorrupt, h.Count, h.Length)
 	}
 	return h, nil
 }
@@ -250,7 +250,7 @@ func verifyBatch(b []byte, sizeOf func([]byte) (int, error)) (Header, error) {
 		off += size
 	}
 	if n != h.Count {
-		return h, fmt.Errorf("%w: %d records, header says %d", ErrCorrupt, n, h.Count)
+		return h, fmt.Errorf("%w: the batch has %d records, expected %d", ErrCorrupt, n, h.Count)
 	}
 	return h, nil
 }
@@ -295,7 +295,7 @@ func RecordLength(b []byte) (int, error) {
 	}
 	n := binary.LittleEndian.Uint32(b)
 	if n < RecordHeaderSize || n > MaxBatchSize {
-		return 0, fmt.Errorf("%w: record of %d bytes", ErrCorrupt, n)
+		return 0, fmt.Errorf("%w: invalid record size of %d bytes", ErrCorrupt, n)
 	}
 	return int(n), nil
 }
@@ -328,7 +328,7 @@ func framedSize(b []byte) (int, error) {
 		return 0, err
 	}
 	if n > len(b) {
-		return 0, fmt.Errorf("%w: record of %d bytes in %d", ErrShort, n, len(b))
+		return 0, fmt.Errorf("%w: the record needs %d bytes, but only %d remain", ErrShort, n, len(b))
 	}
 	if b[5] != 0 || b[6] != 0 || b[7] != 0 {
 		return 0, fmt.Errorf("%w: reserved bytes of a record are %#x", ErrVersion, b[5:8])

@@ -54,7 +54,7 @@ func (d *decoder) readEpochStart() (EpochStart, error) {
 	e.Replicas, e.Members = d.readMembers()
 	if len(d.b) > 0 {
 		if e.Changed = d.readUvarint(1 << 63); e.Changed == 0 && d.err == nil {
-			d.fail(fmt.Errorf("%w: a change of the members without a number", ErrCorrupt))
+			d.fail(fmt.Errorf("%w: a membership change has no sequence number", ErrCorrupt))
 		}
 		e.OldReplicas, e.OldMembers = d.readMembers()
 	}
@@ -136,7 +136,7 @@ func checkBody(t Type, b []byte) (err error) {
 	case TypePause:
 		_, err = d.readPause()
 	default:
-		err = fmt.Errorf("%w: a record of %s", ErrVersion, t)
+		err = fmt.Errorf("%w: record %s", ErrVersion, t)
 	}
 	return err
 }
@@ -170,11 +170,11 @@ func (d *decoder) readUvarint(limit uint64) uint64 {
 	}
 	v, n := binary.Uvarint(d.b)
 	if n <= 0 {
-		d.fail(fmt.Errorf("%w: bad number", ErrCorrupt))
+		d.fail(fmt.Errorf("%w: invalid varint", ErrCorrupt))
 		return 0
 	}
 	if v > limit {
-		d.fail(fmt.Errorf("%w: %d, at most %d", ErrTooLarge, v, limit))
+		d.fail(fmt.Errorf("%w: %d is greater than %d", ErrTooLarge, v, limit))
 		return 0
 	}
 	d.b = d.b[n:]
@@ -209,7 +209,7 @@ func (d *decoder) finishRecord(what string) error {
 		return fmt.Errorf("decode %s record: %w", what, d.err)
 	}
 	if len(d.b) != 0 {
-		return fmt.Errorf("decode %s record: %w: %d bytes left over", what, ErrCorrupt, len(d.b))
+		return fmt.Errorf("decode %s record: %w: %d trailing bytes", what, ErrCorrupt, len(d.b))
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func (d *decoder) readEnqueue() (Enqueue, error) {
 	}
 	flags := d.readByte()
 	if flags&^flagsKnown != 0 && d.err == nil {
-		d.fail(fmt.Errorf("%w: message flags %#x", ErrVersion, flags))
+		d.fail(fmt.Errorf("%w: unknown message flags %#x", ErrVersion, flags))
 	}
 	m.Transient = flags&flagTransient != 0
 	m.Priority = d.readByte()
@@ -114,7 +114,7 @@ func (d *decoder) readEnqueue() (Enqueue, error) {
 		m.Redeliveries = uint32(d.readUvarint(1<<32 - 1))
 	}
 	if d.err == nil && flags != m.flags() {
-		d.fail(fmt.Errorf("%w: message flags %#x announce fields that are empty", ErrCorrupt, flags))
+		d.fail(fmt.Errorf("%w: message flags %#x are set for empty fields", ErrCorrupt, flags))
 	}
 	m.Headers = d.readHeaders()
 	m.Body, d.b = d.b, nil

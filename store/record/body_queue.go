@@ -88,7 +88,7 @@ func (d *decoder) readPause() (Pause, error) {
 	p := Pause{Queue: d.readString()}
 	flags := d.readByte()
 	if flags&^flagPaused != 0 && d.err == nil {
-		d.fail(fmt.Errorf("%w: pause flags %#x", ErrVersion, flags))
+		d.fail(fmt.Errorf("%w: unknown pause flags %#x", ErrVersion, flags))
 	}
 	p.Paused = flags&flagPaused != 0
 	return p, d.finishRecord("pause")

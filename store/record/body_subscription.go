@@ -46,7 +46,7 @@ func (d *decoder) readSubscribe() (Subscribe, error) {
 	s := Subscribe{ClientID: d.readString(), Name: d.readString()}
 	flags := d.readByte()
 	if flags&^(flagNoLocal|flagOwner) != 0 && d.err == nil {
-		d.fail(fmt.Errorf("%w: subscription flags %#x", ErrVersion, flags))
+		d.fail(fmt.Errorf("%w: unknown subscription flags %#x", ErrVersion, flags))
 	}
 	s.NoLocal = flags&flagNoLocal != 0
 	s.Destination, s.Selector = d.readString(), d.readString()

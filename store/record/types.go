@@ -89,19 +89,19 @@ const (
 // Errors of the decoders and the log. Test for them with errors.Is.
 var (
 	// ErrShort means that the data ends before the end of the batch.
-	ErrShort = errors.New("record: batch is cut short")
+	ErrShort = errors.New("truncated batch")
 	// ErrCorrupt means that a checksum or the structure of the data is invalid.
-	ErrCorrupt = errors.New("record: corrupt bytes")
+	ErrCorrupt = errors.New("corrupt data")
 	// ErrVersion means that a newer version of Baton wrote the batch.
-	ErrVersion = errors.New("record: unknown format version")
+	ErrVersion = errors.New("unsupported record format")
 	// ErrTooLarge means that a length exceeds its limit.
-	ErrTooLarge = errors.New("record: size exceeds the limit")
+	ErrTooLarge = errors.New("size limit exceeded")
 	// ErrFull means that the log rejected an append because the disk is full. Appends succeed again
 	// once space is available.
 	ErrFull = errors.New("the disk is full")
 	// ErrRefused means that the log rejected an invalid batch; see [Batch.Err]. Retrying cannot
 	// succeed.
-	ErrRefused = errors.New("record: the log does not take this batch")
+	ErrRefused = errors.New("the log rejected the batch")
 )
 
 // IsDecodeError reports whether err means that encoded data is truncated, corrupt, too large or of

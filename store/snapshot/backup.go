@@ -14,7 +14,7 @@ import (
 // A backup file is a snapshot's manifest, side files and log, concatenated without padding.
 
 // ErrNoBackup means that a file does not start with a snapshot manifest.
-var ErrNoBackup = errors.New("this is no backup of Baton")
+var ErrNoBackup = errors.New("not a Baton backup")
 
 // backupChunk is the number of bytes of a backup that are buffered at a time, unless a single batch
 // is larger.
@@ -108,7 +108,7 @@ func ReadBackup(r io.Reader, begin func(Manifest) (ChunkWriter, error)) error {
 		}
 	}
 	if n, _ := io.ReadFull(r, make([]byte, 1)); n > 0 {
-		return fmt.Errorf("%w: there is something behind its end", ErrChunk)
+		return fmt.Errorf("%w: unexpected data after the end of the backup", ErrChunk)
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func readManifest(r io.Reader) (Manifest, error) {
 	}
 	size := binary.LittleEndian.Uint32(b[12:])
 	if size < fixedSize || size > MaxManifest {
-		return Manifest{}, fmt.Errorf("%w: %d bytes", ErrManifest, size)
+		return Manifest{}, fmt.Errorf("%w: invalid size of %d bytes", ErrManifest, size)
 	}
 	b = append(b, make([]byte, int(size)-len(b))...)
 	if _, err := io.ReadFull(r, b[16:]); err != nil {

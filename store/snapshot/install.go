@@ -15,10 +15,10 @@ import (
 // log must not be appended to once Commit is called.
 func Commit(fsys vfs.FS, dir string) error {
 	if err := fsys.Rename(filepath.Join(dir, IncomingDir), filepath.Join(dir, installDir)); err != nil {
-		return fmt.Errorf("install received log: %w", err)
+		return fmt.Errorf("commit the received snapshot: %w", err)
 	}
 	if err := fsys.SyncDir(dir); err != nil {
-		return fmt.Errorf("install received log: %w", err)
+		return fmt.Errorf("commit the received snapshot: %w", err)
 	}
 	return nil
 }
@@ -38,10 +38,10 @@ func Resume(fsys vfs.FS, dir string) (installed bool, err error) {
 			return false, err
 		}
 		if err := swapLogs(fsys, path); err != nil {
-			return false, fmt.Errorf("replace the log by the received one: %w", err)
+			return false, fmt.Errorf("replace the log with the snapshot: %w", err)
 		}
 		if err := fsys.SyncDir(dir); err != nil {
-			return false, fmt.Errorf("replace the log by the received one: %w", err)
+			return false, fmt.Errorf("replace the log with the snapshot: %w", err)
 		}
 	}
 	// Remove the old log only after the new log is durably in place.

@@ -28,19 +28,19 @@ const (
 // Errors returned by this package. Test for them with errors.Is.
 var (
 	// ErrManifest means that a manifest is corrupt or inconsistent.
-	ErrManifest = errors.New("snapshot: damaged manifest")
+	ErrManifest = errors.New("snapshot manifest is corrupt")
 	// ErrVersion means that a newer version of Baton wrote the manifest.
-	ErrVersion = errors.New("snapshot: unknown manifest version")
+	ErrVersion = errors.New("unsupported snapshot version")
 	// ErrChunk means that a chunk is corrupt or is not the requested one.
-	ErrChunk = errors.New("snapshot: chunk does not fit")
+	ErrChunk = errors.New("invalid snapshot data")
 	// ErrDiffers means that the received data does not match the hashes in the manifest.
-	ErrDiffers = errors.New("snapshot: the received log differs from the sender's")
+	ErrDiffers = errors.New("the snapshot does not match its source log")
 	// ErrForeign means that the snapshot belongs to another cluster.
-	ErrForeign = errors.New("snapshot: of another cluster")
+	ErrForeign = errors.New("the snapshot belongs to another cluster")
 	// ErrIncomplete means that the snapshot has not been fully received.
-	ErrIncomplete = errors.New("snapshot: not complete")
+	ErrIncomplete = errors.New("the snapshot is incomplete")
 	// ErrReleased means that the snapshot was read after Release.
-	ErrReleased = errors.New("snapshot: released")
+	ErrReleased = errors.New("the snapshot was released")
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -94,22 +94,22 @@ func Decode(b []byte) (Manifest, error) {
 	u32, u64 := binary.LittleEndian.Uint32, binary.LittleEndian.Uint64
 	switch {
 	case len(b) < fixedSize+4:
-		return bad("%d bytes", len(b))
+		return bad("truncated after %d bytes", len(b))
 	case len(b) > MaxManifest:
-		return bad("%d bytes, at most %d", len(b), MaxManifest)
+		return bad("size of %d bytes exceeds the limit of %d", len(b), MaxManifest)
 	case string(b[:8]) != magic:
-		return bad("magic %q", b[:8])
+		return bad("invalid magic number %q", b[:8])
 	case u32(b[8:]) != version:
-		return Manifest{}, fmt.Errorf("%w %d, this program knows %d: upgrade the older of the two", ErrVersion, u32(b[8:]), version)
+		return Manifest{}, fmt.Errorf("%w %d (supported: %d); use the same Baton version to write and read the snapshot", ErrVersion, u32(b[8:]), version)
 	case int(u32(b[12:])) != len(b):
-		return bad("%d bytes where it says %d", len(b), u32(b[12:]))
+		return bad("size is %d bytes, expected %d", len(b), u32(b[12:]))
 	}
 	if want, got := u32(b[len(b)-4:]), crc32.Checksum(b[:len(b)-4], castagnoli); want != got {
-		return bad("checksum %#x where it says %#x", got, want)
+		return bad("checksum is %#x, expected %#x", got, want)
 	}
 	idLen, n := int(u32(b[104:])), int(u32(b[108:]))
 	if idLen > maxClusterID || n > MaxBoundaries || fixedSize+idLen+16*n+4 != len(b) {
-		return bad("cluster id of %d bytes and %d epochs in %d bytes", idLen, n, len(b))
+		return bad("a cluster ID of %d bytes and %d epochs do not match the size of %d bytes", idLen, n, len(b))
 	}
 	m := Manifest{
 		Start: record.Position(u64(b[16:])), End: record.Position(u64(b[24:])), Epoch: record.Epoch(u64(b[32:])),
@@ -129,20 +129,20 @@ func Decode(b []byte) (Manifest, error) {
 func (m Manifest) findInconsistency() string {
 	switch {
 	case m.End > maxPosition || m.Start >= m.End:
-		return fmt.Sprintf("log from %d to %d", m.Start, m.End)
+		return fmt.Sprintf("invalid log range %d to %d", m.Start, m.End)
 	case m.Check < m.Start || m.Check > m.End:
-		return fmt.Sprintf("check position %d in a log from %d to %d", m.Check, m.Start, m.End)
+		return fmt.Sprintf("check position %d is outside the log range %d to %d", m.Check, m.Start, m.End)
 	case m.SideSize < 0 || m.SideSize > MaxSideSize:
-		return fmt.Sprintf("side files of %d bytes", m.SideSize)
+		return fmt.Sprintf("invalid side file size of %d bytes", m.SideSize)
 	case m.Start == 0 && (m.SideSize != 0 || m.StartChain != 0):
-		return "side files of a log from 0"
+		return "a log that starts at position 0 must not have side files"
 	case len(m.Boundaries) == 0 || m.Boundaries[len(m.Boundaries)-1].Epoch != m.Epoch:
 		return fmt.Sprintf("epoch %d is not the last of %d boundaries", m.Epoch, len(m.Boundaries))
 	}
 	var prev record.EpochBoundary
 	for i, e := range m.Boundaries {
 		if e.Epoch <= prev.Epoch || i > 0 && e.Start <= prev.Start || e.Start >= m.End {
-			return fmt.Sprintf("epoch %d at %d is out of order", e.Epoch, e.Start)
+			return fmt.Sprintf("epoch %d at position %d is out of order", e.Epoch, e.Start)
 		}
 		prev = e
 	}

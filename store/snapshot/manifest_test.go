@@ -36,7 +36,7 @@ func TestManifest(t *testing.T) {
 	newer[8] = 2
 	_, err = snapshot.Decode(newer)
 	require.ErrorIs(t, err, snapshot.ErrVersion)
-	require.ErrorContains(t, err, "upgrade")
+	require.ErrorContains(t, err, "use the same Baton version")
 }
 
 func TestDecodeRejectsInconsistentManifest(t *testing.T) {

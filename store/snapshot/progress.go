@@ -30,10 +30,10 @@ func (p *progress) Complete() bool { return p.sideAt == p.m.SideSize && p.end ==
 // checkChunk returns ErrChunk if a chunk is corrupt or is not the one that Next requested.
 func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha256.Size]byte) error {
 	if want, next := p.Next(); part != want || at != next {
-		return fmt.Errorf("%w: part %d at %d came, part %d at %d is next", ErrChunk, part, at, want, next)
+		return fmt.Errorf("%w: received part %d at position %d, expected part %d at position %d", ErrChunk, part, at, want, next)
 	}
 	if len(b) == 0 || sha256.Sum256(b) != sum {
-		return fmt.Errorf("%w: %d bytes at %d do not have the checksum that came with them", ErrChunk, len(b), at)
+		return fmt.Errorf("%w: checksum mismatch in %d bytes at position %d", ErrChunk, len(b), at)
 	}
 	if part == PartSide {
 		if p.sideAt+int64(len(b)) > p.m.SideSize {
@@ -47,7 +47,7 @@ func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha2
 			return fmt.Errorf("%w: %w", ErrChunk, err)
 		}
 		if h.End() > p.m.End || h.Epoch > p.m.Epoch {
-			return fmt.Errorf("%w: batch of epoch %d up to %d, the snapshot ends at %d in epoch %d", ErrChunk, h.Epoch, h.End(), p.m.End, p.m.Epoch)
+			return fmt.Errorf("%w: a batch of epoch %d ends at position %d, but the snapshot ends at %d in epoch %d", ErrChunk, h.Epoch, h.End(), p.m.End, p.m.Epoch)
 		}
 		at += int(h.Length)
 	}
@@ -64,7 +64,7 @@ func (p *progress) addSideChunk(b []byte) (*SideFiles, error) {
 	whole := p.side
 	p.side = nil
 	if sha256.Sum256(whole) != p.m.SideSum {
-		return nil, fmt.Errorf("%w: side files have another checksum", ErrDiffers)
+		return nil, fmt.Errorf("%w: checksum mismatch in the side files", ErrDiffers)
 	}
 	side, err := decodeSide(whole)
 	return &side, err
@@ -76,7 +76,7 @@ func (p *progress) hashBatches(b []byte) error {
 	for h, batch := range record.Batches(b) {
 		p.end, p.chain = h.End(), record.Chain(p.chain, batch)
 		if p.end == p.m.Check && p.chain != p.m.Chain {
-			return fmt.Errorf("%w: at position %d its running hash is %016x, here it is %016x", ErrDiffers, p.end, p.m.Chain, p.chain)
+			return fmt.Errorf("%w: at position %d, the running hash should be %016x but is %016x", ErrDiffers, p.end, p.m.Chain, p.chain)
 		}
 	}
 	return nil

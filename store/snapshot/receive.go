@@ -49,7 +49,7 @@ func Receive(cfg wal.Config, m Manifest) (*Receiver, error) {
 	// The existing data is corrupt or belongs to another snapshot, so start again.
 	r.Close()
 	if err := removeAll(cfg.FS, r.dir); err != nil {
-		return nil, fmt.Errorf("remove what was received before: %w", err)
+		return nil, fmt.Errorf("remove the previous partial snapshot: %w", err)
 	}
 	*r = Receiver{cfg: cfg, dir: r.dir, progress: progress{m: m}}
 	if err := r.openIncoming(); err != nil {
@@ -138,7 +138,7 @@ func (r *Receiver) Err() error { return r.log.Err() }
 // ErrIncomplete or an I/O error.
 func (r *Receiver) Finish(ctx context.Context) error {
 	if !r.Complete() {
-		return fmt.Errorf("%w: up to %d of %d", ErrIncomplete, r.end, r.m.End)
+		return fmt.Errorf("%w: received up to position %d of %d", ErrIncomplete, r.end, r.m.End)
 	}
 	if err := r.log.WaitFlushed(ctx, r.end); err != nil {
 		return fmt.Errorf("flush received log: %w", err)

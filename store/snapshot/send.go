@@ -60,7 +60,7 @@ func (s *Snapshot) Manifest() Manifest { return s.manifest }
 func (s *Snapshot) Chunk(part Part, at record.Position, max int) ([]byte, [sha256.Size]byte, error) {
 	b, err := s.readPart(part, at, max)
 	if err != nil {
-		return nil, [sha256.Size]byte{}, fmt.Errorf("read snapshot at %d: %w", at, err)
+		return nil, [sha256.Size]byte{}, fmt.Errorf("read snapshot at position %d: %w", at, err)
 	}
 	return b, sha256.Sum256(b), nil
 }
@@ -92,7 +92,7 @@ func (s *Snapshot) readPart(part Part, at record.Position, max int) ([]byte, err
 			n += int(h.Length)
 		}
 		if n == 0 {
-			return nil, fmt.Errorf("%w: no batch of the snapshot begins at %d", ErrChunk, at)
+			return nil, fmt.Errorf("%w: no batch starts at position %d", ErrChunk, at)
 		}
 		return b[:n], nil
 	}

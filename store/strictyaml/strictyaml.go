@@ -97,7 +97,7 @@ var translations = []struct {
 	{regexp.MustCompile(`(?s)field (.*) not found in type .*`), `unknown key "$1"`},
 	{regexp.MustCompile(`(?s)mapping key (.*) already defined at (.*)`), `duplicate key $1, first used on $2`},
 	{regexp.MustCompile(`(?s)cannot unmarshal .* into \[\].*`), `expected a list`},
-	{regexp.MustCompile(`(?s)cannot unmarshal .*`), `expected lines of key: value`},
+	{regexp.MustCompile(`(?s)cannot unmarshal .*`), `expected a mapping (key: value)`},
 }
 
 var anchorError = regexp.MustCompile(`anchor '(.*)'`)

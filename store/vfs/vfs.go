@@ -11,7 +11,7 @@ import (
 )
 
 // ErrLocked means that another process holds the lock. The returned error includes its process ID.
-var ErrLocked = errors.New("vfs: locked by another process")
+var ErrLocked = errors.New("locked by another process")
 
 // FS is a file system with slash-separated paths. Implementations are safe for concurrent use, and
 // report missing files as fs.ErrNotExist.
@@ -64,7 +64,7 @@ func MkdirAll(fsys FS, dir string) error {
 	parent := filepath.Dir(dir)
 	if info, err := fsys.Stat(dir); err == nil {
 		if !info.Dir {
-			return fmt.Errorf("make directory %s: a file has that name", dir)
+			return fmt.Errorf("create directory %s: a file with that name exists", dir)
 		}
 		if err := fsys.SyncDir(parent); err != nil && !errors.Is(err, fs.ErrPermission) {
 			return err
@@ -96,7 +96,7 @@ func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	if size > limit {
-		return nil, fmt.Errorf("read %s: %d bytes, expected at most %d", name, size, limit)
+		return nil, fmt.Errorf("read %s: size of %d bytes exceeds the limit of %d", name, size, limit)
 	}
 	b := make([]byte, size)
 	if _, err := f.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {

@@ -54,7 +54,7 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 	headers, err := verifyAll(b)
 	if err != nil {
-		return 0, fmt.Errorf("append raw batches: %w", err)
+		return 0, fmt.Errorf("append replicated batches: %w", err)
 	}
 	owned, sizes, u := append(reuse.Get(len(b)), b...), sizesOf(headers), replicated
 	if onlyUrgent(owned) {
@@ -68,10 +68,10 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 	at, epoch := l.mu.pos.Append, l.mu.pos.Epoch
 	for _, h := range headers {
 		if h.Position != at {
-			return 0, fmt.Errorf("%w: batch of position %d, log ends at %d", ErrGap, h.Position, at)
+			return 0, fmt.Errorf("%w: the batch starts at position %d, but the log ends at %d", ErrGap, h.Position, at)
 		}
 		if h.Epoch < epoch {
-			return 0, fmt.Errorf("%w: batch of epoch %d at position %d, log is in epoch %d", ErrEpoch, h.Epoch, at, epoch)
+			return 0, fmt.Errorf("%w: the batch has epoch %d at position %d, but the log is in epoch %d", ErrEpoch, h.Epoch, at, epoch)
 		}
 		at, epoch = h.End(), h.Epoch
 	}
@@ -83,7 +83,7 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 		return 0, err
 	}
 	if l.mu.pos.Append != headers[0].Position {
-		return 0, fmt.Errorf("%w: batch of position %d, log was cut to %d meanwhile", ErrGap, headers[0].Position, l.mu.pos.Append)
+		return 0, fmt.Errorf("%w: the batch starts at position %d, but the log was truncated to %d", ErrGap, headers[0].Position, l.mu.pos.Append)
 	}
 	for _, h := range headers {
 		l.advanceAppend(h.Epoch, h.Position, h.Commit, int64(h.Length))

@@ -38,25 +38,25 @@ const (
 var (
 	// ErrFailed means that an earlier I/O error has permanently stopped appends and flushes. The
 	// returned error also wraps that I/O error.
-	ErrFailed = errors.New("wal: the log failed and accepts nothing more")
+	ErrFailed = errors.New("the write-ahead log stopped after an I/O error")
 	// ErrFull means that an append was rejected because the disk is full. Appends succeed again
 	// once space is available.
 	ErrFull = record.ErrFull
 	// ErrClosed means that the log has been closed.
-	ErrClosed = errors.New("wal: log is closed")
+	ErrClosed = errors.New("the write-ahead log is closed")
 	// ErrBelowStart means that the position has been trimmed from the log.
-	ErrBelowStart = errors.New("wal: position is below the start of the log")
+	ErrBelowStart = errors.New("the position is before the start of the log")
 	// ErrPosition means that the position is beyond the end of the log or is not a batch boundary.
-	ErrPosition = errors.New("wal: no batch begins at the position")
+	ErrPosition = errors.New("invalid log position")
 	// ErrGap means that batches passed to AppendRaw do not start at the end of the log.
-	ErrGap = errors.New("wal: batch does not continue the log")
+	ErrGap = errors.New("non-contiguous batch")
 	// ErrEpoch means that a batch passed to AppendRaw has a lower epoch than the preceding batch.
-	ErrEpoch = errors.New("wal: batch goes back in epoch")
+	ErrEpoch = errors.New("batch from an older epoch")
 	// ErrTruncated means that the log was truncated below the position that WaitFlushed was waiting
 	// for.
-	ErrTruncated = errors.New("wal: position was truncated")
+	ErrTruncated = errors.New("the log was truncated")
 	// ErrVersion means that a newer version of Baton wrote the segment.
-	ErrVersion = errors.New("wal: unknown segment version")
+	ErrVersion = errors.New("unsupported segment version")
 )
 
 // CorruptionError reports that stored log data is corrupt or missing. The log never truncates or
@@ -71,7 +71,7 @@ type CorruptionError struct {
 }
 
 func (e *CorruptionError) Error() string {
-	return fmt.Sprintf("wal: %s is damaged at position %d: expected %s, found %s; %s",
+	return fmt.Sprintf("%s is corrupt at position %d: expected %s, found %s; %s",
 		e.File, e.Position, e.Expected, e.Found, e.Hint)
 }
 
@@ -79,10 +79,10 @@ func (e *CorruptionError) Unwrap() error { return e.Err }
 
 // HintRepair is the recovery advice for a corrupt log. It never suggests restoring a copy of the
 // files, because an older copy lacks messages that the node has acknowledged.
-const HintRepair = "a cluster member repairs its log from the leader when it runs; " +
+const HintRepair = "a running cluster member repairs its log from the leader automatically; " +
 	"for a single node, restore a backup into a new directory (baton backup restore) or keep the intact part (baton store repair DIR)"
 
-const hintUpgrade = "start it with the program version that wrote it, or a newer one"
+const hintUpgrade = "use the Baton version that wrote this file, or a newer version"
 
 // Config configures a Log. Dir is required.
 type Config struct {
@@ -142,19 +142,19 @@ func (c Config) withDefaults() Config {
 // Validate returns an error for the first invalid setting.
 func (c Config) Validate() error {
 	if c.Dir == "" {
-		return errors.New("wal: no directory given")
+		return errors.New("a log directory is required")
 	}
 	if s := c.SegmentSize; s != 0 && (s < minSegmentSize || s > maxSegmentSize) {
-		return fmt.Errorf("wal: segment size %d is not within %d and %d bytes", s, minSegmentSize, int64(maxSegmentSize))
+		return fmt.Errorf("segment size %d is out of range: it must be between %d and %d bytes", s, minSegmentSize, int64(maxSegmentSize))
 	}
 	if c.FlushInterval < 0 {
-		return fmt.Errorf("wal: flush interval %s is negative", c.FlushInterval)
+		return fmt.Errorf("flush interval %s must not be negative", c.FlushInterval)
 	}
 	if c.ReserveBytes < 0 {
-		return fmt.Errorf("wal: reserve of %d bytes is negative", c.ReserveBytes)
+		return fmt.Errorf("disk reserve of %d bytes must not be negative", c.ReserveBytes)
 	}
 	if c.QueueBytes < 0 {
-		return fmt.Errorf("wal: queue bound %d is negative", c.QueueBytes)
+		return fmt.Errorf("write queue limit %d must not be negative", c.QueueBytes)
 	}
 	return nil
 }

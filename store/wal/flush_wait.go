@@ -50,7 +50,7 @@ func (l *Log) completeWaiters(cut record.Position) {
 		case l.mu.err != nil:
 			w.done <- l.mu.err
 		case w.pos > cut:
-			w.done <- fmt.Errorf("%w: waited for %d, cut to %d", ErrTruncated, w.pos, cut)
+			w.done <- fmt.Errorf("%w to position %d before position %d was flushed", ErrTruncated, cut, w.pos)
 		case l.mu.closed && w.pos > l.mu.pos.Append: // Close still flushes all appended batches
 			w.done <- ErrClosed
 		default:

@@ -98,7 +98,7 @@ func Open(cfg Config) (*Log, Recovery, error) {
 	}
 	l.mu.told = l.mu.pos
 	if r := found.report; r.TornBytes > 0 {
-		cfg.Logger.Warn("cut the torn tail of the log", "file", r.TornFile, "position", r.Append, "bytes", r.TornBytes, "copy", r.TornCopy)
+		cfg.Logger.Warn("incomplete write removed from the end of the log", "file", r.TornFile, "position", r.Append, "bytes", r.TornBytes, "copy", r.TornCopy)
 	}
 	l.mu.space.tail = fileOffset{0, l.mu.segments[len(l.mu.segments)-1].offset(end)}
 	l.wg.Go(l.runWriter)

@@ -57,10 +57,10 @@ func (l *Log) viewAt(at record.Position) (segmentView, error) {
 	defer l.mu.Unlock()
 	pos := l.mu.pos
 	if at < pos.Start {
-		return segmentView{}, fmt.Errorf("%w: %d, start is %d", ErrBelowStart, at, pos.Start)
+		return segmentView{}, fmt.Errorf("%w (position %d, start %d)", ErrBelowStart, at, pos.Start)
 	}
 	if at > pos.Append {
-		return segmentView{}, fmt.Errorf("%w: %d, the log ends at %d", ErrPosition, at, pos.Append)
+		return segmentView{}, fmt.Errorf("%w %d: the log ends at %d", ErrPosition, at, pos.Append)
 	}
 	if at >= pos.Written {
 		return segmentView{end: at}, nil
@@ -168,7 +168,7 @@ func openError(path string, base record.Position, err error) error {
 
 func corruptBatchError(v segmentView, at record.Position, h record.Header, cause error) error {
 	if cause == nil {
-		cause = fmt.Errorf("%w: batch of position %d and %d bytes", record.ErrCorrupt, h.Position, h.Length)
+		cause = fmt.Errorf("%w: unexpected batch header (position %d, %d bytes)", record.ErrCorrupt, h.Position, h.Length)
 	}
 	hint := HintRepair
 	if errors.Is(cause, record.ErrVersion) {
@@ -195,7 +195,7 @@ func (l *Log) ReadRecords(at []record.Position) ([]record.Record, error) {
 	for {
 		v, err := l.viewAt(at[0])
 		if err == nil && v.end == at[0] {
-			err = fmt.Errorf("%w: %d, nothing is written there", ErrPosition, at[0])
+			err = fmt.Errorf("%w %d: no data has been written there", ErrPosition, at[0])
 		}
 		if err != nil {
 			return nil, err
@@ -254,7 +254,7 @@ func (l *Log) readRecords(v segmentView, at []record.Position) ([]record.Record,
 func recordFrom(f io.ReaderAt, v segmentView, at record.Position, head []byte) (record.Record, error) {
 	n, err := record.RecordLength(head)
 	if err == nil && int64(n) > int64(v.end-at) {
-		err = fmt.Errorf("%w: record of %d bytes reaches beyond the segment", record.ErrCorrupt, n)
+		err = fmt.Errorf("%w: a record of %d bytes extends past the end of the segment", record.ErrCorrupt, n)
 	}
 	if err != nil {
 		return record.Record{}, corruptBatchError(v, at, record.Header{}, err)

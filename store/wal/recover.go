@@ -57,7 +57,7 @@ type recoveredLog struct {
 func recoverLog(cfg Config, files *fileCache) (recoveredLog, error) {
 	dir := filepath.Join(cfg.Dir, cfg.Name)
 	if err := vfs.MkdirAll(cfg.FS, dir); err != nil {
-		return recoveredLog{}, fmt.Errorf("make log directory: %w", err)
+		return recoveredLog{}, fmt.Errorf("create log directory: %w", err)
 	}
 	segments, sizes, temps, err := listSegments(cfg, dir)
 	if err != nil {
@@ -140,7 +140,7 @@ func listSegments(cfg Config, dir string) (segments []*segment, sizes []int64, t
 func checkHeaders(cfg Config, segments []*segment, sizes []int64) (flushMark, error) {
 	if first := segments[0]; first.base > cfg.Start {
 		return flushMark{}, &CorruptionError{
-			File: segmentPath(cfg, cfg.Start), Position: cfg.Start, Expected: "a segment that holds this position",
+			File: segmentPath(cfg, cfg.Start), Position: cfg.Start, Expected: "a segment that contains this position",
 			Found: fmt.Sprintf("%s as the oldest segment", filepath.Base(first.path)), Hint: HintRepair,
 		}
 	}
@@ -159,7 +159,7 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (flushMark, er
 			return flushMark{}, &CorruptionError{
 				File: before.path, Position: min(end, s.base),
 				Expected: fmt.Sprintf("%d bytes up to the next segment %s", int64(s.base-before.base)+headerBlock, filepath.Base(s.path)),
-				Found:    fmt.Sprintf("%d bytes; the file is damaged or a segment is missing", sizes[i-1]), Hint: HintRepair,
+				Found:    fmt.Sprintf("%d bytes (the file is corrupt or a segment is missing)", sizes[i-1]), Hint: HintRepair,
 			}
 		}
 	}
@@ -243,7 +243,7 @@ func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed
 	}
 	r.report.TornBytes, r.report.TornFile, s.allocated = tail.Bytes, s.path, s.offset(end.Position)
 	if err := s.file.Truncate(s.allocated); err != nil {
-		return fmt.Errorf("cut torn tail of %s: %w", s.path, err)
+		return fmt.Errorf("remove the incomplete write at the end of %s: %w", s.path, err)
 	}
 	return nil
 }

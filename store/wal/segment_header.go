@@ -63,18 +63,18 @@ func (h segmentHeader) encode() []byte {
 // other error means corruption.
 func decodeHeader(b []byte) (segmentHeader, error) {
 	if len(b) < headerBlock {
-		return segmentHeader{}, fmt.Errorf("%d of %d bytes", len(b), headerBlock)
+		return segmentHeader{}, fmt.Errorf("a truncated header (%d of %d bytes)", len(b), headerBlock)
 	}
 	if string(b[:8]) != segmentMagic {
-		return segmentHeader{}, fmt.Errorf("magic %q", b[:8])
+		return segmentHeader{}, fmt.Errorf("invalid magic number %q", b[:8])
 	}
 	want := binary.LittleEndian.Uint32(b[headerCRC:])
 	if got := crc32.Checksum(b[:headerCRC], castagnoli); got != want {
-		return segmentHeader{}, fmt.Errorf("checksum %#x where the header says %#x", got, want)
+		return segmentHeader{}, fmt.Errorf("checksum %#x instead of %#x", got, want)
 	}
 	v := binary.LittleEndian.Uint32(b[8:])
 	if v != segmentVersion && v != recycledVersion {
-		return segmentHeader{}, fmt.Errorf("%w %d, this program knows %d", ErrVersion, v, recycledVersion)
+		return segmentHeader{}, fmt.Errorf("%w %d (supported: up to %d)", ErrVersion, v, recycledVersion)
 	}
 	h := segmentHeader{
 		Base:     record.Position(binary.LittleEndian.Uint64(b[16:])),
@@ -83,7 +83,7 @@ func decodeHeader(b []byte) (segmentHeader, error) {
 	}
 	n := int(binary.LittleEndian.Uint32(b[12:]))
 	if n > maxBoundaries {
-		return segmentHeader{}, fmt.Errorf("%d epoch boundaries, at most %d", n, maxBoundaries)
+		return segmentHeader{}, fmt.Errorf("%d epoch boundaries (limit: %d)", n, maxBoundaries)
 	}
 	for i := range n {
 		e := record.EpochBoundary{
@@ -91,7 +91,7 @@ func decodeHeader(b []byte) (segmentHeader, error) {
 			Start: record.Position(binary.LittleEndian.Uint64(b[headerFixed+16*i+8:])),
 		}
 		if e.Start >= h.Base || i > 0 && (e.Epoch <= h.Boundaries[i-1].Epoch || e.Start <= h.Boundaries[i-1].Start) {
-			return segmentHeader{}, fmt.Errorf("epoch %d at position %d out of order", e.Epoch, e.Start)
+			return segmentHeader{}, fmt.Errorf("out-of-order epoch %d at position %d", e.Epoch, e.Start)
 		}
 		h.Boundaries = append(h.Boundaries, e)
 	}
@@ -101,7 +101,7 @@ func decodeHeader(b []byte) (segmentHeader, error) {
 		}
 	}
 	if h.Commit > h.Base {
-		return segmentHeader{}, fmt.Errorf("commit position %d above base %d", h.Commit, h.Base)
+		return segmentHeader{}, fmt.Errorf("commit position %d beyond base position %d", h.Commit, h.Base)
 	}
 	return h, nil
 }

@@ -67,7 +67,7 @@ func (l *Log) rollSegment(old *segment, base record.Position) error {
 	}
 	l.endExclusive()
 	if err != nil {
-		return fmt.Errorf("begin segment at position %d: %w", base, err)
+		return fmt.Errorf("start a new segment at position %d: %w", base, err)
 	}
 	return nil
 }

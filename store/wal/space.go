@@ -108,7 +108,7 @@ func (l *Log) waitForSpace(u urgency, total int64, sizes ...int64) (fileOffset, 
 			return end, nil
 		}
 		if l.mu.space.full || l.mu.space.writeBlocked {
-			return fileOffset{}, fmt.Errorf("%w: %d bytes at position %d", ErrFull, total, l.mu.pos.Append)
+			return fileOffset{}, fmt.Errorf("%w: cannot append %d bytes at log position %d", ErrFull, total, l.mu.pos.Append)
 		}
 		l.requestSpace(end, sizes)
 		l.room.Wait()
@@ -173,9 +173,9 @@ func (l *Log) setFull(full bool) {
 	}
 	l.mu.space.full = full
 	if full {
-		l.cfg.Logger.Warn("the disk is full: the log accepts only what its reserve is for", "dir", l.cfg.Dir, "reserve_bytes", l.reserve)
+		l.cfg.Logger.Warn("disk full; the log rejects new messages but accepts acknowledgements", "dir", l.cfg.Dir, "reserve_bytes", l.reserve)
 	} else {
-		l.cfg.Logger.Info("the disk has space again", "dir", l.cfg.Dir)
+		l.cfg.Logger.Info("disk space available again", "dir", l.cfg.Dir)
 	}
 	l.notifySubscribers()
 	l.room.Broadcast()

@@ -102,7 +102,7 @@ func (s *scanner) readBatch(end record.LogEnd) (record.Header, []byte, error) {
 		}
 	}
 	if bad == nil && (h.Position != end.Position || h.Epoch < end.Epoch) {
-		bad = fmt.Errorf("batch of position %d, epoch %d", h.Position, h.Epoch)
+		bad = fmt.Errorf("a batch for position %d in epoch %d", h.Position, h.Epoch)
 	}
 	if bad != nil {
 		return h, nil, fmt.Errorf("%w: %w", errNoBatch, bad)
@@ -265,7 +265,7 @@ func saveTail(cfg Config, s *scanner, t Tail) (string, error) {
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("save torn tail: %w", err)
+		return "", fmt.Errorf("save a copy of the incomplete write: %w", err)
 	}
 	return path, nil
 }

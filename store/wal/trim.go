@@ -68,7 +68,7 @@ func (l *Log) TrimTo(base record.Position) error {
 	l.trim.gone = append(l.trim.gone, gone...)
 	for len(l.trim.gone) > 0 {
 		if err := l.retireSegment(l.trim.gone[0]); err != nil {
-			return fmt.Errorf("trim log to %d: %w", base, err)
+			return fmt.Errorf("trim log to position %d: %w", base, err)
 		}
 		l.trim.gone = l.trim.gone[1:]
 	}
@@ -183,7 +183,7 @@ func (l *Log) detachSegmentsBelow(base record.Position) ([]*segment, error) {
 	}
 	i := segmentOf(segments, base)
 	if segments[i].base != base {
-		return nil, fmt.Errorf("trim log: %w: %d is not where a segment begins", ErrPosition, base)
+		return nil, fmt.Errorf("trim log: %w %d: no segment starts there", ErrPosition, base)
 	}
 	l.mu.segments = slices.Clone(segments[i:])
 	l.mu.pos.Start = base

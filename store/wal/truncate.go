@@ -26,10 +26,10 @@ func (l *Log) TruncateTo(to record.Position) error {
 	}
 	l.wakeAll()
 	if err != nil {
-		return fmt.Errorf("truncate log to %d: %w", to, err)
+		return fmt.Errorf("truncate log to position %d: %w", to, err)
 	}
 	if from > to {
-		l.cfg.Logger.Warn("truncated the log", "position", to, "bytes", uint64(from-to))
+		l.cfg.Logger.Warn("log truncated", "position", to, "bytes", uint64(from-to))
 	}
 	return nil
 }
@@ -63,7 +63,7 @@ func (l *Log) truncateLog(to record.Position) (record.Position, error) {
 		return pos.Append, nil
 	}
 	if to < pos.Start {
-		return 0, fmt.Errorf("%w: start is %d", ErrBelowStart, pos.Start)
+		return 0, fmt.Errorf("%w (start %d)", ErrBelowStart, pos.Start)
 	}
 	if to > pos.Append {
 		return 0, fmt.Errorf("%w: the log ends at %d", ErrPosition, pos.Append)
@@ -134,7 +134,7 @@ func (l *Log) checkBoundary(to record.Position) error {
 	}
 	h, err := record.ParseHeader(b)
 	if err == nil && h.Position != to {
-		err = fmt.Errorf("a batch of position %d is there", h.Position)
+		err = fmt.Errorf("found a batch for position %d", h.Position)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrPosition, err)
@@ -147,7 +147,7 @@ func (l *Log) checkBoundary(to record.Position) error {
 func (l *Log) saveDiverged(from record.Position, pos record.Positions) error {
 	dir := filepath.Join(l.cfg.Dir, divergedDir)
 	if err := vfs.MkdirAll(l.cfg.FS, dir); err != nil {
-		return fmt.Errorf("make directory for the diverged tail: %w", err)
+		return fmt.Errorf("create directory for the diverged tail: %w", err)
 	}
 	name := fmt.Sprintf("%d-%016x-%016x%s", pos.Epoch, uint64(from), uint64(pos.Append), segmentExt)
 	return vfs.WriteFileFunc(l.cfg.FS, filepath.Join(dir, name), func(out vfs.File) error {
@@ -220,7 +220,7 @@ func (l *Log) truncateFiles(segments []*segment, keep int, to record.Position) e
 		return fmt.Errorf("reset flush mark of %s: %w", s.path, err)
 	}
 	if err := s.file.Truncate(s.offset(to)); err != nil {
-		return fmt.Errorf("cut %s: %w", s.path, err)
+		return fmt.Errorf("truncate %s: %w", s.path, err)
 	}
 	if err := s.file.Sync(); err != nil {
 		return fmt.Errorf("sync %s: %w", s.path, err)

@@ -38,7 +38,7 @@ type Config struct {
 }
 
 // ErrConfig is wrapped by the errors for an invalid Config. The error text names the field.
-var ErrConfig = errors.New("devserver: bad configuration")
+var ErrConfig = errors.New("invalid ZooKeeper server configuration")
 
 func (c Config) withDefaults() Config {
 	setDefault(&c.Listen, "127.0.0.1:2181")
@@ -64,21 +64,21 @@ func setDefault[T comparable](field *T, value T) {
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
-		return fmt.Errorf("%w: Listen %q: want host:port: %w", ErrConfig, c.Listen, err)
+		return fmt.Errorf("%w: listen address %q must have the form host:port: %w", ErrConfig, c.Listen, err)
 	}
 	switch {
 	case c.TickTime < time.Millisecond:
-		return fmt.Errorf("%w: TickTime %v: want at least 1ms", ErrConfig, c.TickTime)
+		return fmt.Errorf("%w: tick time %v must be at least 1ms", ErrConfig, c.TickTime)
 	case c.MinSessionTimeout < 10*time.Millisecond || c.MinSessionTimeout > c.MaxSessionTimeout:
-		return fmt.Errorf("%w: MinSessionTimeout %v: want 10ms to MaxSessionTimeout %v", ErrConfig, c.MinSessionTimeout, c.MaxSessionTimeout)
+		return fmt.Errorf("%w: minimum session timeout %v must be between 10ms and the maximum (%v)", ErrConfig, c.MinSessionTimeout, c.MaxSessionTimeout)
 	case c.MaxSessionTimeout > 24*time.Hour:
-		return fmt.Errorf("%w: MaxSessionTimeout %v: want at most 24h", ErrConfig, c.MaxSessionTimeout)
+		return fmt.Errorf("%w: maximum session timeout %v must be at most 24h", ErrConfig, c.MaxSessionTimeout)
 	case c.MaxConnections < 1:
-		return fmt.Errorf("%w: MaxConnections %d: want at least 1", ErrConfig, c.MaxConnections)
+		return fmt.Errorf("%w: connection limit %d must be at least 1", ErrConfig, c.MaxConnections)
 	case c.MaxQueuedBytes < 2<<20:
-		return fmt.Errorf("%w: MaxQueuedBytes %d: want at least 2 MiB", ErrConfig, c.MaxQueuedBytes)
+		return fmt.Errorf("%w: send queue limit %d must be at least 2 MiB", ErrConfig, c.MaxQueuedBytes)
 	case c.HandshakeTimeout < 0 || c.WriteTimeout < 0:
-		return fmt.Errorf("%w: HandshakeTimeout %v, WriteTimeout %v: want more than 0", ErrConfig, c.HandshakeTimeout, c.WriteTimeout)
+		return fmt.Errorf("%w: handshake timeout %v and write timeout %v must be positive", ErrConfig, c.HandshakeTimeout, c.WriteTimeout)
 	}
 	return nil
 }

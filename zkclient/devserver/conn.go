@@ -137,7 +137,7 @@ func (c *conn) enqueueFrame(frame []byte, answer bool) {
 	}
 	c.out.Unlock()
 	if tooMuch {
-		c.cfg.Logger.Warn("connection cut: the client does not read its events", "client", c.remote, "limit_bytes", c.cfg.MaxQueuedBytes)
+		c.cfg.Logger.Warn("connection closed: send queue limit exceeded", "client", c.remote, "limit_bytes", c.cfg.MaxQueuedBytes)
 		c.closeNow()
 	}
 	c.wakeWriter()

@@ -25,7 +25,7 @@ func (p *processor) handleConnect(c *conn, t task) {
 		return
 	}
 	if r.LastZxidSeen > p.db.zxid {
-		p.cfg.Logger.Warn("connection refused: the client has seen later changes than this server has",
+		p.cfg.Logger.Warn("connection refused: the client has a newer zxid than the server",
 			"client", c.remote, "client_zxid", sessionName(r.LastZxidSeen), "zxid", sessionName(p.db.zxid))
 		p.queueClose(c)
 		return

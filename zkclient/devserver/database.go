@@ -51,7 +51,7 @@ func (db *database) open(dir string, now time.Time) (err error) {
 	}
 	db.disk, err = leveldb.OpenFile(dir, &opt.Options{WriteBuffer: writeBuffer})
 	if errors.Is(err, syscall.EWOULDBLOCK) {
-		return errors.New("another server uses it: stop that server or choose another directory")
+		return errors.New("the directory is in use by another server; stop that server or choose another directory")
 	}
 	if err != nil {
 		return err
@@ -81,7 +81,7 @@ func (db *database) loadEntries(now time.Time) error {
 			db.sessions.Add(d.Int64(), d.Buffer(), time.Duration(d.Int64())*time.Millisecond, now)
 		}
 		if err := errors.Join(err, d.Err()); err != nil {
-			return fmt.Errorf("entry %q is not what this version writes: %w", key, err)
+			return fmt.Errorf("entry %q is corrupt or was written by another version: %w", key, err)
 		}
 	}
 	return all.Error()

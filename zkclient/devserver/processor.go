@@ -79,13 +79,13 @@ func newProcessor(cfg Config, now time.Time) (*processor, error) {
 		return nil, fmt.Errorf("open data directory %s: %w", cfg.DataDir, err)
 	}
 	if old, _ := filepath.Glob(filepath.Join(cfg.DataDir, "snapshot.*")); len(old) > 0 && p.db.zxid == 0 {
-		cfg.Logger.Warn("the tree that an earlier version left here is not read: clients begin anew", "data_dir", cfg.DataDir)
+		cfg.Logger.Warn("ignoring data in an older format; starting with an empty tree", "data_dir", cfg.DataDir)
 	}
 	p.db.beginEpoch(now)
 	if err := p.db.writeChanges(true); err != nil { // persist the new epoch before using it
 		return nil, errors.Join(fmt.Errorf("write data directory %s: %w", cfg.DataDir, err), p.db.close())
 	}
-	cfg.Logger.Info("state recovered", "data_dir", cfg.DataDir, "nodes", p.db.tree.Len(), "sessions", p.db.sessions.Len())
+	cfg.Logger.Info("state recovered", "data_dir", cfg.DataDir, "znodes", p.db.tree.Len(), "sessions", p.db.sessions.Len())
 	return p, nil
 }
 
@@ -216,7 +216,7 @@ func (p *processor) nextAlarm() time.Time {
 func (p *processor) expireSessions(now time.Time) {
 	p.now, p.looked = now, now
 	if late := now.Sub(p.alarm); late > lateAlarm {
-		p.cfg.Logger.Warn("the server was stopped for a while; sessions are given that time", "late", late)
+		p.cfg.Logger.Warn("server pause detected; extending session timeouts", "late", late)
 		p.db.sessions.Prolong(late, now)
 	}
 	for _, s := range p.db.sessions.Expire(now) {

@@ -13,10 +13,10 @@ import (
 // Errors returned by a [Server].
 var (
 	// ErrAddressInUse means that another process listens on the address.
-	ErrAddressInUse = errors.New("devserver: address is in use")
+	ErrAddressInUse = errors.New("address is in use")
 	// ErrStorage means that a write to the data directory failed. The server stops, because it can
 	// no longer guarantee durability.
-	ErrStorage = errors.New("devserver: data directory failed")
+	ErrStorage = errors.New("cannot write to the ZooKeeper data directory")
 )
 
 // Server is a running server. It is safe for concurrent use.
@@ -45,7 +45,7 @@ func Start(cfg Config) (*Server, error) {
 	cfg = cfg.withDefaults()
 	listener, err := net.Listen("tcp", cfg.Listen)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, fmt.Errorf("%w: %s: stop the process that listens there or choose another address", ErrAddressInUse, cfg.Listen)
+		return nil, fmt.Errorf("%w: %s; stop the process that listens on it or choose another address", ErrAddressInUse, cfg.Listen)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", cfg.Listen, err)
@@ -61,7 +61,7 @@ func Start(cfg Config) (*Server, error) {
 	context.AfterFunc(s.ctx, s.closeSockets)
 	s.wg.Go(s.runProcessor)
 	s.wg.Go(s.runAccept)
-	cfg.Logger.Info("zookeeper development server listens", "address", s.Addr(), "data_dir", cfg.DataDir)
+	cfg.Logger.Info("ZooKeeper development server started", "address", s.Addr(), "data_dir", cfg.DataDir)
 	return s, nil
 }
 
@@ -107,7 +107,7 @@ func (s *Server) runProcessor() {
 		s.mu.Lock()
 		s.mu.failed = fmt.Errorf("%w: %s: %w", ErrStorage, s.cfg.DataDir, err)
 		s.mu.Unlock()
-		s.cfg.Logger.Error("zookeeper development server stops: the data directory failed", "data_dir", s.cfg.DataDir, "error", err)
+		s.cfg.Logger.Error("ZooKeeper development server stopped after a storage error", "data_dir", s.cfg.DataDir, "error", err)
 	}
 }
 
@@ -121,7 +121,7 @@ func (s *Server) runAccept() {
 			return
 		}
 		if err != nil { // usually a temporary lack of file descriptors
-			s.cfg.Logger.Warn("accept connection", "error", err)
+			s.cfg.Logger.Warn("cannot accept a connection", "error", err)
 			select {
 			case <-time.After(50 * time.Millisecond):
 			case <-s.ctx.Done():

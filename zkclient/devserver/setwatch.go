@@ -12,7 +12,7 @@ func (p *processor) tooManyWatches(c *conn) bool {
 	if p.watches.LenOf(c) <= watchesMax {
 		return false
 	}
-	p.cfg.Logger.Warn("connection cut: too many watches", "client", c.remote, "limit", watchesMax)
+	p.cfg.Logger.Warn("connection closed: too many watches", "client", c.remote, "limit", watchesMax)
 	return true
 }
 

@@ -70,7 +70,7 @@ func (p *processor) applyChange(c *conn, tx *transaction, r wire.Change) (result
 	tx.sync = tx.sync || change.Kind != tree.SetData || n.Owner == 0
 	undo, err := p.db.tree.Apply(change, tx.zxid, tx.millis)
 	if err != nil {
-		panic(fmt.Sprintf("checked change does not fit: %v", err))
+		panic(fmt.Sprintf("cannot apply a validated change: %v", err))
 	}
 	tx.undo = append(tx.undo, undo)
 	if kind != 0 {

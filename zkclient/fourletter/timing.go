@@ -87,7 +87,7 @@ func (p Timing) Advice() string {
 	if notices <= noticeMax {
 		return ""
 	}
-	return fmt.Sprintf("ZooKeeper takes %s and more to notice that its leader is cut off (tickTime=%d, syncLimit=%d), and nobody takes over "+
-		"from a node that is cut off with it until then: set %s on its servers",
+	return fmt.Sprintf("ZooKeeper needs at least %s to detect that its own leader is unreachable (tickTime=%d, syncLimit=%d). This delays failover "+
+		"if both leaders fail together. Set %s on the ZooKeeper servers",
 		notices, p.Tick.Milliseconds(), limit, strings.Join(RecommendedConfig(), ", "))
 }

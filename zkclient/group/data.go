@@ -204,7 +204,7 @@ func DecodeCluster(b []byte) (ClusterData, error) {
 
 func decodeObject(b []byte, limit int, into any) error {
 	if len(b) > limit {
-		return fmt.Errorf("%w: %d bytes, at most %d are read", ErrMalformed, len(b), limit)
+		return fmt.Errorf("%w: size of %d bytes exceeds the limit of %d", ErrMalformed, len(b), limit)
 	}
 	// Reject JSON null, which Unmarshal would accept without setting any field.
 	if !bytes.HasPrefix(bytes.TrimSpace(b), []byte("{")) {

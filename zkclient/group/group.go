@@ -76,7 +76,7 @@ func (g *Group) Leave(ctx context.Context) error {
 		case <-g.ctx.Done():
 			return fmt.Errorf("leave group %s: %w", g.cfg.Path, ErrClosed)
 		case <-ctx.Done():
-			return fmt.Errorf("leave group %s: member node not yet removed: %w", g.cfg.Path, context.Cause(ctx))
+			return fmt.Errorf("leave group %s: the member znode has not been removed yet: %w", g.cfg.Path, context.Cause(ctx))
 		}
 	}
 }

@@ -80,7 +80,7 @@ func (k *keeper) run() {
 			continue // reconcile first waits for the connection
 		case err != nil:
 			k.g.setSelf(k.eid(), err)
-			k.g.log.Warn("keep member node", "error", err)
+			k.g.log.Warn("cannot update the member znode; retrying", "error", err)
 			pause(k.g.ctx, wait)
 			wait = min(2*wait, retryDelayMax)
 			continue
@@ -173,7 +173,7 @@ func (k *keeper) verifyZnode(who MemberData) error {
 func (k *keeper) reloadZnode() error {
 	data, stat, err := k.s.Get(k.g.ctx, k.path())
 	if errors.Is(err, zkclient.ErrNoNode) || (err == nil && stat.EphemeralOwner != k.s.ID()) {
-		k.g.log.Warn("member node was deleted by somebody, creating it again", "node", k.path())
+		k.g.log.Warn("member znode deleted by another client; recreating it", "znode", k.path())
 		k.name = ""
 		pause(k.g.ctx, conflictDelay)
 		return nil
@@ -182,7 +182,7 @@ func (k *keeper) reloadZnode() error {
 		return err
 	}
 	if stat.Version != k.version && !bytes.Equal(data, k.data) {
-		k.g.log.Warn("member node was overwritten by somebody, writing it again", "node", k.path())
+		k.g.log.Warn("member znode overwritten by another client; restoring it", "znode", k.path())
 		pause(k.g.ctx, conflictDelay)
 	}
 	k.data, k.version = data, stat.Version
@@ -282,7 +282,7 @@ func (k *keeper) createZnode(data []byte) error {
 	}
 	k.created = true
 	k.name, k.data, k.version, k.unsure = path[strings.LastIndexByte(path, '/')+1:], data, 0, false
-	k.g.log.Debug("joined the group", "znode", path)
+	k.g.log.Debug("registered in ZooKeeper", "znode", path)
 	k.warnIfWorldWritable()
 	return nil
 }
@@ -295,7 +295,7 @@ func (k *keeper) warnIfWorldWritable() {
 	}
 	k.warned = true
 	if open, err := k.s.WorldWritable(k.g.ctx, k.g.cfg.Path); err == nil && open {
-		k.g.log.Warn("ZooKeeper path is writable by anybody although a password is set: remove it or set its access list", "path", k.g.cfg.Path)
+		k.g.log.Warn("ZooKeeper path is writable without the password; restrict its ACL", "path", k.g.cfg.Path)
 	}
 }
 
@@ -319,7 +319,7 @@ func (k *keeper) deleteZnode() error {
 	if err != nil && !errors.Is(err, zkclient.ErrNoNode) {
 		return err
 	}
-	k.g.log.Info("left the group", "node", k.path())
+	k.g.log.Info("deregistered from ZooKeeper", "znode", k.path())
 	k.name = ""
 	return nil
 }
@@ -332,7 +332,7 @@ func (k *keeper) deleteLeftovers() error {
 		l := k.leftovers[0]
 		err := k.s.Delete(k.g.ctx, k.g.cfg.childPath(l.name), l.version)
 		if err != nil && !errors.Is(err, zkclient.ErrNoNode) && !errors.Is(err, zkclient.ErrVersion) {
-			return fmt.Errorf("remove leftover of an earlier session: %w", err)
+			return fmt.Errorf("remove the stale znode of an earlier session: %w", err)
 		}
 		k.leftovers = k.leftovers[1:]
 	}

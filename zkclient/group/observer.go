@@ -37,10 +37,10 @@ func (c Config) childPath(name string) string { return strings.TrimSuffix(c.Path
 // Validate returns an error if the client or the path is missing.
 func (c Config) Validate() error {
 	if c.Client == nil {
-		return errors.New("group: no ZooKeeper client given")
+		return errors.New("a ZooKeeper client is required")
 	}
 	if strings.Trim(c.Path, "/") == "" {
-		return errors.New("group: no ZooKeeper path given")
+		return errors.New("a ZooKeeper path is required")
 	}
 	return nil
 }

@@ -356,7 +356,7 @@ func (t *tracker) setDecodeError(path string, malformed error) {
 		return
 	}
 	if old := t.malformed[path]; old == nil || old.Error() != malformed.Error() {
-		t.o.log.Warn("ignore node of the group", "error", malformed)
+		t.o.log.Warn("ignoring a malformed znode", "error", malformed)
 	}
 	t.malformed[path] = malformed
 }

@@ -66,7 +66,7 @@ destinations:
 func TestParseErrorsIncludeLine(t *testing.T) {
 	for body, want := range map[string]string{
 		"destinations: 5":                                                                  "line 1: expected a list",
-		"destinations:\n  - a":                                                             "line 2: expected lines",
+		"destinations:\n  - a":                                                             "line 2: expected a mapping",
 		"destinations:\n  - prefetch: 5":                                                   "line 2: the rule has no match",
 		"destinations:\n  - match: orders":                                                 "line 2: ",
 		"destinations:\n  - match: /queue/a,/queue/b":                                      "line 2: ",
@@ -83,7 +83,7 @@ func TestParseErrorsIncludeLine(t *testing.T) {
 		"destinations:\n  - match: /queue/a\n    redelivery:\n      multiplier: NaN":       "line 4: multiplier",
 		"destinations:\n  - match: /queue/a\n    redelivery:\n      nack: drop":            "line 4: unknown nack",
 		"destinations:\n  - match: /queue/a\n    redelivery:\n      nock: redeliver":       `line 4: unknown key "nock"`,
-		"destinations:\n  - match: /queue/a\n    redelivery: 5":                            "line 3: expected lines",
+		"destinations:\n  - match: /queue/a\n    redelivery: 5":                            "line 3: expected a mapping",
 		"destinations:\n  - match: /queue/a\n    dead-letter:\n      queue: a.>":           "line 4: queue is",
 		"destinations:\n  - match: /queue/a\n    dead-letter:\n      queue: [a]":           "line 4: expected a single value",
 		"destinations:\n  - match: /queue/a\n    dead-letter:\n      expired: yes":         "line 4: \"yes\" is neither",

@@ -61,7 +61,7 @@ func CheckContract(t *testing.T, fsys vfs.FS) {
 	require.NoError(t, f.Close())
 	require.Equal(t, "abcd\x00\x00", Content(t, fsys, at("x")))
 	_, err = vfs.ReadFile(fsys, at("x"), 5)
-	require.ErrorContains(t, err, "at most 5")
+	require.ErrorContains(t, err, "limit of 5")
 
 	require.NoError(t, vfs.WriteFile(fsys, at("y"), []byte("one")))
 	require.NoError(t, vfs.WriteFile(fsys, at("y"), []byte("2")))

@@ -9,7 +9,7 @@ import (
 
 // ErrInapplicable means that a change does not apply to the tree, because its znode or parent is
 // missing or already exists. A validated request never causes it, but inconsistent stored data can.
-var ErrInapplicable = errors.New("tree: change does not fit the tree")
+var ErrInapplicable = errors.New("invalid znode change")
 
 // Kind is the type of a [Change].
 type Kind int32
@@ -44,7 +44,7 @@ func (t *Tree) Apply(c Change, zxid, now int64) (undo func(), err error) {
 	}
 	n := t.nodes[c.Path]
 	if n == nil {
-		return nil, fmt.Errorf("%w: change of %q, which does not exist", ErrInapplicable, c.Path)
+		return nil, fmt.Errorf("%w: %q does not exist", ErrInapplicable, c.Path)
 	}
 	old := *n
 	switch c.Kind {
@@ -73,13 +73,13 @@ func nextVersion(v int32) int32 {
 
 func (t *Tree) applyCreate(c Change, zxid, now int64) (func(), error) {
 	if !ValidPath(c.Path) || t.nodes[c.Path] != nil {
-		return nil, fmt.Errorf("%w: create of %q, which exists or is no path", ErrInapplicable, c.Path)
+		return nil, fmt.Errorf("%w: cannot create %q: the path exists or is invalid", ErrInapplicable, c.Path)
 	}
 	parentPath, _ := Split(c.Path)
 	t.touched[parentPath] = struct{}{}
 	parent := t.nodes[parentPath]
 	if parent == nil {
-		return nil, fmt.Errorf("%w: create of %q, which has no parent", ErrInapplicable, c.Path)
+		return nil, fmt.Errorf("%w: cannot create %q: the parent does not exist", ErrInapplicable, c.Path)
 	}
 	n := &Node{
 		Data: c.Data, ACL: c.ACL, Owner: c.Owner,
@@ -98,7 +98,7 @@ func (t *Tree) applyCreate(c Change, zxid, now int64) (func(), error) {
 func (t *Tree) applyDelete(c Change, zxid int64) (func(), error) {
 	n := t.nodes[c.Path]
 	if n == nil || Reserved(c.Path) || len(n.children) > 0 {
-		return nil, fmt.Errorf("%w: delete of %q, which is missing, in use or ZooKeeper's own", ErrInapplicable, c.Path)
+		return nil, fmt.Errorf("%w: cannot delete %q: the znode is missing, has children or is reserved", ErrInapplicable, c.Path)
 	}
 	parentPath, _ := Split(c.Path)
 	t.touched[parentPath] = struct{}{}
@@ -117,7 +117,7 @@ func (t *Tree) applyDelete(c Change, zxid int64) (func(), error) {
 func (t *Tree) Restore(path string, n *Node) error {
 	if old := t.nodes[path]; old != nil {
 		if !Reserved(path) {
-			return fmt.Errorf("%w: %q twice", ErrInapplicable, path)
+			return fmt.Errorf("%w: duplicate path %q", ErrInapplicable, path)
 		}
 		n.children = old.children
 		t.dataBytes -= int64(len(path) + len(old.Data))
@@ -125,7 +125,7 @@ func (t *Tree) Restore(path string, n *Node) error {
 		return nil
 	}
 	if !ValidPath(path) {
-		return fmt.Errorf("%w: %q is no path", ErrInapplicable, path)
+		return fmt.Errorf("%w: %q is not a valid path", ErrInapplicable, path)
 	}
 	if parent, _ := Split(path); t.nodes[parent] == nil {
 		return fmt.Errorf("%w: %q has no parent", ErrInapplicable, path)

@@ -8,9 +8,9 @@ import (
 // Decoding errors.
 var (
 	// ErrShort means that a record ends before its last field.
-	ErrShort = errors.New("wire: record is shorter than its fields")
+	ErrShort = errors.New("truncated record")
 	// ErrLength means that a record contains an invalid length or count.
-	ErrLength = errors.New("wire: record contains a length that does not fit in it")
+	ErrLength = errors.New("invalid field length in record")
 )
 
 // Decoder reads jute fields from one packet. After the first error, all reads return zero values,

@@ -21,7 +21,7 @@ type FrameLengthError struct {
 }
 
 func (e *FrameLengthError) Error() string {
-	return fmt.Sprintf("wire: frame length %d is not within 0..%d", int32(binary.BigEndian.Uint32(e.Prefix[:])), MaxFrame)
+	return fmt.Sprintf("frame length %d is outside the range 0 to %d", int32(binary.BigEndian.Uint32(e.Prefix[:])), MaxFrame)
 }
 
 // ReadFrame reads one packet and returns it without its length prefix. It returns io.EOF between
