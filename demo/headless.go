@@ -66,7 +66,7 @@ func (c Config) Validate() error {
 	c = c.withDefaults()
 	for _, f := range c.Faults {
 		if f.At >= c.For {
-			return fmt.Errorf("%w: %s comes after the end of the run (%v)", fault.ErrInvalid, f, c.For)
+			return fmt.Errorf("%w: %s is scheduled after the end of the run (%v)", fault.ErrInvalid, f, c.For)
 		}
 		if err := c.Cluster.CheckFault(f); err != nil {
 			return err
@@ -195,4 +195,4 @@ func awaitHealthy(ctx context.Context, cfg Config, c *cluster.Cluster, r *Report
 }
 
 // ErrFailed is wrapped by [Report.Err] if a run violated a guarantee or could not be checked.
-var ErrFailed = errors.New("demo: run failed")
+var ErrFailed = errors.New("the run failed")

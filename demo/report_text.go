@@ -10,7 +10,7 @@ import (
 // Text formats the report for a terminal with 80 columns.
 func (r Report) Text() string {
 	var b strings.Builder
-	verdict := "PASSED: nothing receipted was lost, the cluster ended healthy"
+	verdict := "PASSED: no confirmed message was lost, and the cluster is healthy"
 	if err := r.Err(); err != nil {
 		verdict = "FAILED"
 	}
@@ -21,39 +21,39 @@ func (r Report) Text() string {
 	if r.Interrupted {
 		fmt.Fprintln(&b, "The run was interrupted before its planned end.")
 	}
-	fmt.Fprintf(&b, "\nMessages   sent %d, receipted %d, received %d in %.1f s\n", r.Sent, r.Receipted, r.Received, float64(r.ElapsedMS)/1000)
+	fmt.Fprintf(&b, "\nMessages   sent %d, confirmed %d, received %d in %.1f s\n", r.Sent, r.Receipted, r.Received, float64(r.ElapsedMS)/1000)
 	fmt.Fprintf(&b, "           lost %d, duplicates %d, out of order %d\n", r.Lost, r.Duplicates, r.OutOfOrder)
-	fmt.Fprintf(&b, "           in doubt %d (recovered %d), sent again %d, refused %d, redelivered %d\n", r.InDoubt, r.Recovered, r.Resent, r.Refused, r.Redelivered)
-	fmt.Fprintf(&b, "           send p50 %.1f ms, p99 %.1f ms, longest gap %.0f ms\n", r.SendP50MS, r.SendP99MS, r.LongestGapMS)
+	fmt.Fprintf(&b, "           in doubt %d (recovered %d), resent %d, rejected %d, redelivered %d\n", r.InDoubt, r.Recovered, r.Resent, r.Refused, r.Redelivered)
+	fmt.Fprintf(&b, "           latency p50 %.1f ms, p99 %.1f ms, longest outage %.0f ms\n", r.SendP50MS, r.SendP99MS, r.LongestGapMS)
 	if len(r.Missing) > 0 {
 		fmt.Fprintf(&b, "           missing: %s\n", strings.Join(r.Missing, " "))
 	}
 	if len(r.Failovers) > 0 {
-		fmt.Fprintln(&b, "\nFailovers, milliseconds since the fault")
+		fmt.Fprintln(&b, "\nFailovers (milliseconds since the fault)")
 		w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(w, "  cause\tleader\tepoch\tsuspected\tsealed\telected\tpromoted\tfirst receipt")
+		fmt.Fprintln(w, "  cause\tleader\tepoch\tdetected\tsealed\telected\tpromoted\tconfirmed")
 		for _, f := range r.Failovers {
 			fmt.Fprintf(w, "  %s\t%s -> %s\t%d\t%s\t%s\t%s\t%s\t%s\n", f.Cause, cmp.Or(f.LeaderBefore, "-"), cmp.Or(f.LeaderAfter, "-"), f.Epoch,
 				formatMillis(f.DetectedMS), formatMillis(f.SealedMS), formatMillis(f.ElectedMS), formatMillis(f.PromotedMS), formatMillis(f.FirstReceiptMS))
 		}
 		w.Flush()
 	}
-	fmt.Fprintln(&b, "\nNodes at the end")
+	fmt.Fprintln(&b, "\nFinal node state")
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "  node\tprocess\trole\tepoch\tcommit\tchain")
+	fmt.Fprintln(w, "  node\tprocess\trole\tepoch\tcommit\tlog hash")
 	for _, n := range r.Nodes {
 		process, role := n.Process, strings.TrimSuffix(n.Role+", "+n.State, ", ")
 		if n.Cut {
-			process += ", cut off"
+			process += ", isolated"
 		}
 		if n.ExpectedDown {
-			process += " (on purpose)"
+			process += " (expected)"
 		}
 		fmt.Fprintf(w, "  %s\t%s\t%s\t%d\t%d\t%s at %d\n", n.Name, process, cmp.Or(strings.TrimPrefix(role, ", "), "-"), n.Epoch, n.Commit, cmp.Or(n.ChainHash, "-"), n.ChainPosition)
 	}
 	w.Flush()
 	if r.ChainsEqual {
-		fmt.Fprintln(&b, "  equal at every position that they share")
+		fmt.Fprintln(&b, "  The logs are identical at every position that the nodes share.")
 	}
 	return b.String()
 }

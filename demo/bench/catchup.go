@@ -61,10 +61,10 @@ func (c CatchUpConfig) withDefaults() CatchUpConfig {
 func (c CatchUpConfig) Validate() error {
 	c = c.withDefaults()
 	if c.Bytes < catchUpBytesMin || c.Bytes > 1<<40 {
-		return fmt.Errorf("demo: a follower that lacks %d bytes is no measure, want %d to %d", c.Bytes, int64(catchUpBytesMin), int64(1<<40))
+		return fmt.Errorf("invalid catch-up size of %d bytes: must be between %d and %d", c.Bytes, int64(catchUpBytesMin), int64(1<<40))
 	}
 	if c.Cluster.Nodes != 0 && c.Cluster.Nodes < 3 {
-		return errors.New("demo: catching up is measured with 3 nodes or more: the others have to be a quorum meanwhile")
+		return errors.New("the catch-up benchmark requires at least 3 nodes, so that a quorum remains while one follower is down")
 	}
 	return errors.Join(c.Cluster.Validate(), c.Load.Validate())
 }
@@ -98,11 +98,11 @@ type CatchUpReport struct {
 func (r CatchUpReport) Err() error {
 	switch {
 	case r.Lost > 0:
-		return fmt.Errorf("%d receipted messages were lost", r.Lost)
+		return fmt.Errorf("%d confirmed messages were lost", r.Lost)
 	case len(r.Problems) > 0:
 		return errors.New(strings.Join(r.Problems, "; "))
 	case !r.ChainsEqual:
-		return errors.New("the nodes do not hold the same log")
+		return errors.New("the logs of the nodes differ")
 	}
 	return nil
 }
@@ -110,10 +110,10 @@ func (r CatchUpReport) Err() error {
 // Text formats the report for a terminal.
 func (r CatchUpReport) Text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s was %.0f MB behind and took in %.0f MB in %.1f s: %.0f MB/s\n", r.Follower, toMB(float64(r.Behind)), toMB(float64(r.Bytes)), r.Seconds, toMB(r.Rate))
-	fmt.Fprintf(&b, "producers, receipts per second: %.0f before, %.0f while it was away, %.0f while it caught up, %.0f after\n", r.Before, r.Away, r.During, r.After)
-	fmt.Fprintf(&b, "that is %.0f %% of before, %.0f %% of while it was away\n", 100*r.ToBefore, 100*r.ToAway)
-	fmt.Fprintf(&b, "sent %d, receipted %d, lost %d\n", r.Sent, r.Receipted, r.Lost)
+	fmt.Fprintf(&b, "%s was %.0f MB behind and received %.0f MB in %.1f s: %.0f MB/s\n", r.Follower, toMB(float64(r.Behind)), toMB(float64(r.Bytes)), r.Seconds, toMB(r.Rate))
+	fmt.Fprintf(&b, "confirmed sends per second: %.0f before, %.0f with the follower down, %.0f during catch-up, %.0f after\n", r.Before, r.Away, r.During, r.After)
+	fmt.Fprintf(&b, "send rate during catch-up: %.0f %% of the initial rate, %.0f %% of the rate with the follower down\n", 100*r.ToBefore, 100*r.ToAway)
+	fmt.Fprintf(&b, "sent %d, confirmed %d, lost %d\n", r.Sent, r.Receipted, r.Lost)
 	return b.String()
 }
 
@@ -162,7 +162,7 @@ func (b *catchUpBench) measureRate(ctx context.Context, what string) (float64, e
 		return 0, ctx.Err()
 	}
 	r := m.rateSince(b.l)
-	b.cfg.Progress(fmt.Sprintf("producers %s: %.0f receipts/s", what, r))
+	b.cfg.Progress(fmt.Sprintf("send rate %s: %.0f messages/s", what, r))
 	return r, nil
 }
 
@@ -182,7 +182,7 @@ func (b *catchUpBench) measureBefore(ctx context.Context) (err error) {
 	if !sleep.For(ctx, time.Second) { // warm up connections and caches
 		return ctx.Err()
 	}
-	b.r.Before, err = b.measureRate(ctx, "with all in sync")
+	b.r.Before, err = b.measureRate(ctx, "with all nodes in sync")
 	return err
 }
 
@@ -191,13 +191,13 @@ func (b *catchUpBench) buildBacklog(ctx context.Context) (err error) {
 	if b.r.Follower, err = b.c.Inject(ctx, fault.Fault{Name: "kill-follower"}); err != nil {
 		return err
 	}
-	if b.r.Away, err = b.measureRate(ctx, "with "+b.r.Follower+" away"); err != nil {
+	if b.r.Away, err = b.measureRate(ctx, "with "+b.r.Follower+" down"); err != nil {
 		return err
 	}
 	b.l.SetRate(0)
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
 	defer cancel()
-	b.cfg.Progress(fmt.Sprintf("letting the log grow by %d bytes", b.cfg.Bytes))
+	b.cfg.Progress(fmt.Sprintf("waiting for the log to grow by %d bytes", b.cfg.Bytes))
 	err = b.growLog(ctx)
 	b.l.SetRate(fullRate)
 	return err
@@ -261,7 +261,7 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 			b.r.Bytes = f.Flushed - from
 			b.r.Rate = float64(b.r.Bytes) / b.r.Seconds
 			b.r.ToBefore, b.r.ToAway = b.r.During/b.r.Before, b.r.During/b.r.Away
-			b.cfg.Progress(fmt.Sprintf("caught up at %.0f MB/s, producers meanwhile: %.0f receipts/s", toMB(b.r.Rate), b.r.During))
+			b.cfg.Progress(fmt.Sprintf("caught up at %.0f MB/s; send rate during catch-up: %.0f messages/s", toMB(b.r.Rate), b.r.During))
 			return nil
 		case f.CatchUp != nil && !seen:
 			seen, b.r.StartMS = true, demo.Millis(time.Since(m.at))
@@ -270,18 +270,18 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 		case f.CatchUp != nil:
 			b.r.Samples++
 			if b.r.Samples%20 == 0 {
-				b.cfg.Progress(fmt.Sprintf("%.0f of %.0f MB, %.0f MB/s, %.0f s to go", toMB(float64(f.CatchUp.Done-from)),
+				b.cfg.Progress(fmt.Sprintf("%.0f of %.0f MB, %.0f MB/s, %.0f s remaining", toMB(float64(f.CatchUp.Done-from)),
 					toMB(float64(f.CatchUp.To-from)), toMB(f.CatchUp.Rate), f.CatchUp.ETASecs))
 			}
 		}
 		if !sleep.For(ctx, 50*time.Millisecond) {
-			return fmt.Errorf("%s did not catch up in time: it is %s, %d bytes behind", b.r.Follower, f.State, f.LagBytes)
+			return fmt.Errorf("%s did not catch up in time (state: %s, lag: %d bytes)", b.r.Follower, f.State, f.LagBytes)
 		}
 	}
 }
 
 func (b *catchUpBench) measureAfter(ctx context.Context) (err error) {
-	if b.r.After, err = b.measureRate(ctx, "with all in sync again"); err != nil {
+	if b.r.After, err = b.measureRate(ctx, "with all nodes in sync again"); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)

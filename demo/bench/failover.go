@@ -55,16 +55,16 @@ func (c FailoverConfig) withDefaults() FailoverConfig {
 func (c FailoverConfig) Validate() error {
 	c = c.withDefaults()
 	if _, ok := undoFault[c.Fault]; !ok {
-		return fmt.Errorf("%w: %q is no failover to measure; use kill-leader, pause-leader, cut-leader or transfer", fault.ErrInvalid, c.Fault)
+		return fmt.Errorf("%w: %q is not supported by the failover benchmark; use kill-leader, pause-leader, cut-leader or transfer", fault.ErrInvalid, c.Fault)
 	}
 	if c.Runs < 1 || c.Runs > 10000 {
-		return fmt.Errorf("demo: %d runs, want 1 to 10000", c.Runs)
+		return fmt.Errorf("invalid number of runs %d: must be between 1 and 10000", c.Runs)
 	}
 	if c.Clients < 0 || c.Clients > maxIdleClients {
-		return fmt.Errorf("demo: %d clients, want 0 to %d", c.Clients, maxIdleClients)
+		return fmt.Errorf("invalid number of clients %d: must be between 0 and %d", c.Clients, maxIdleClients)
 	}
 	if c.Load.Rate <= 0 {
-		return errors.New("demo: a failover is measured to the next receipt, so the rate must be above 0")
+		return errors.New("the rate must be greater than 0, because a failover is measured until the first confirmed send")
 	}
 	return errors.Join(c.Cluster.Validate(), c.Load.Validate())
 }
@@ -101,7 +101,7 @@ type FailoverReport struct {
 func (r FailoverReport) Err() error {
 	problems := r.Problems
 	if r.Lost > 0 {
-		problems = append(slices.Clip(problems), fmt.Sprintf("%d receipted messages were lost", r.Lost))
+		problems = append(slices.Clip(problems), fmt.Sprintf("%d confirmed messages were lost", r.Lost))
 	}
 	if len(problems) > 0 {
 		return errors.New(strings.Join(problems, "; "))
@@ -188,7 +188,7 @@ func measureFailover(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster
 			run = r
 		}
 		if !sleep.For(ctx, 5*time.Millisecond) {
-			return run, 0, errors.New("no producer heard success again in time")
+			return run, 0, errors.New("timed out waiting for a confirmed send after the fault")
 		}
 	}
 	last, err := served()
@@ -227,6 +227,6 @@ func (r FailoverReport) Text() string {
 		fmt.Fprintf(t, "%s\t%.1f\t%.1f\t%.1f\t\n", phaseAllClients, s.Min, s.Median, s.Max)
 	}
 	t.Flush()
-	fmt.Fprintf(&b, "\nsent %d, receipted %d, lost %d\n", r.Sent, r.Receipted, r.Lost)
+	fmt.Fprintf(&b, "\nsent %d, confirmed %d, lost %d\n", r.Sent, r.Receipted, r.Lost)
 	return b.String()
 }

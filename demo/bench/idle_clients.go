@@ -40,7 +40,7 @@ func (c idleClients) sendAll(ctx context.Context) (done func() (last time.Time, 
 		all.Go(func() error {
 			r, err := one.Send(ctx, "/queue/bench.clients", "text/plain", nil, nil)
 			if at[i] = r.At; err != nil {
-				return fmt.Errorf("client %d of %d was not served again in time: %w", i+1, len(c), err)
+				return fmt.Errorf("client %d of %d did not reconnect in time: %w", i+1, len(c), err)
 			}
 			return nil
 		})

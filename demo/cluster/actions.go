@@ -81,7 +81,7 @@ type action func(ctx context.Context, c *Cluster, v fault.Verb, target string) e
 func (c *Cluster) Do(ctx context.Context, verb, target string) error {
 	v, ok := fault.FindVerb(verb)
 	if !ok {
-		return fmt.Errorf("%w: %q is no verb", fault.ErrInvalid, verb)
+		return fmt.Errorf("%w: unknown action %q", fault.ErrInvalid, verb)
 	}
 	if v.Scope == fault.ScopeCluster {
 		target = ""

@@ -258,9 +258,9 @@ func (c *Cluster) newProcess(name string, args []string, m *member) (*supervisor
 func (c *Cluster) handleProcessEvent(m *member, e supervisor.Event) {
 	text := fmt.Sprintf("%s is %s", e.Name, e.State)
 	if e.State == supervisor.StateExited && e.Exit != nil {
-		text = fmt.Sprintf("%s ended: %s", e.Name, e.Exit)
+		text = fmt.Sprintf("%s exited: %s", e.Name, e.Exit)
 		if !e.Exit.Requested {
-			text += " (nobody asked for it)"
+			text += " (unexpected)"
 			c.recordUnexpectedExit(e)
 		}
 	}
@@ -275,7 +275,7 @@ func (c *Cluster) handleProcessEvent(m *member, e supervisor.Event) {
 }
 
 func (c *Cluster) recordUnexpectedExit(e supervisor.Event) {
-	text := fmt.Sprintf("%s ended by itself: %s", e.Name, e.Exit)
+	text := fmt.Sprintf("%s exited unexpectedly: %s", e.Name, e.Exit)
 	if p, err := c.findProcess(e.Name); err == nil {
 		text += p.LogTail()
 	}

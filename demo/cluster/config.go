@@ -18,17 +18,17 @@ import (
 
 var (
 	// ErrPortTaken is returned if another program listens on a port that the cluster needs.
-	ErrPortTaken = errors.New("cluster: port is taken")
+	ErrPortTaken = errors.New("port is in use")
 	// ErrUnknownNode is returned for an unknown node or process name.
-	ErrUnknownNode = errors.New("cluster: no such process")
+	ErrUnknownNode = errors.New("no such process")
 	// ErrExternal is returned for a fault that targets an external ZooKeeper.
-	ErrExternal = errors.New("cluster: ZooKeeper is external; stop and start it where it runs")
+	ErrExternal = errors.New("the demo cannot control an external ZooKeeper; stop or start it on its own host")
 	// ErrDirect is returned for a network fault if Config.Direct disables the proxies.
-	ErrDirect = errors.New("cluster: the links are direct and cannot be cut")
+	ErrDirect = errors.New("network faults are unavailable because the nodes are connected without proxies")
 	// ErrNoLoad is returned for a load fault if no load is running.
-	ErrNoLoad = errors.New("cluster: no load runs")
+	ErrNoLoad = errors.New("the load generator is not running")
 	// ErrNotReady is returned if the cluster does not become healthy in time.
-	ErrNotReady = errors.New("cluster: not healthy in time")
+	ErrNotReady = errors.New("the cluster did not become healthy")
 )
 
 // DefaultBasePort is the default of Config.BasePort.
@@ -72,7 +72,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Binary == "" {
 		exe, err := os.Executable()
 		if err != nil {
-			return c, fmt.Errorf("find this program: %w", err)
+			return c, fmt.Errorf("locate the baton executable: %w", err)
 		}
 		c.Binary = exe
 	}
@@ -115,14 +115,14 @@ func (c Config) defaultZKPath() string {
 // Validate returns an error if the configuration is invalid.
 func (c Config) Validate() error {
 	if c.Nodes < 0 || c.Nodes > nodesMax {
-		return fmt.Errorf("cluster: %d nodes, want 1 to %d", c.Nodes, nodesMax)
+		return fmt.Errorf("invalid number of nodes %d: must be between 1 and %d", c.Nodes, nodesMax)
 	}
 	if c.BasePort != 0 && (c.BasePort < 1 || c.BasePort+10*nodesMax > 65535) {
-		return fmt.Errorf("cluster: base port %d, want 1 to %d", c.BasePort, 65535-10*nodesMax)
+		return fmt.Errorf("invalid base port %d: must be between 1 and %d", c.BasePort, 65535-10*nodesMax)
 	}
 	if c.Ensemble != 0 {
 		if len(c.ZooKeeper) > 0 {
-			return errors.New("cluster: ZooKeeper is either external or a real ensemble to start, not both")
+			return errors.New("cannot both start a ZooKeeper ensemble and use external servers")
 		}
 		if err := (ensemble.Config{Servers: c.Ensemble, Dir: "any", BasePort: max(c.BasePort, 1)}).Validate(); err != nil {
 			return err
@@ -130,11 +130,11 @@ func (c Config) Validate() error {
 	}
 	for _, z := range c.ZooKeeper {
 		if _, _, err := net.SplitHostPort(z); err != nil {
-			return fmt.Errorf("cluster: ZooKeeper address %q is not host:port", z)
+			return fmt.Errorf("ZooKeeper address %q must have the form host:port", z)
 		}
 	}
 	if c.ZKPath != "" && (c.ZKPath[0] != '/' || len(c.ZKPath) > 1 && c.ZKPath[len(c.ZKPath)-1] == '/') {
-		return fmt.Errorf("cluster: ZooKeeper path %q must begin and not end with a slash", c.ZKPath)
+		return fmt.Errorf("ZooKeeper path %q must start with a slash and must not end with one", c.ZKPath)
 	}
 	return nil
 }
@@ -149,8 +149,8 @@ func (c Config) requiredPorts(base int) []ensemble.Port {
 	}
 	for i := range c.Nodes {
 		b := base + 10*i
-		out = append(out, ensemble.Port{Number: b + 1, Use: fmt.Sprintf("admin of n%d", i+1)},
-			ensemble.Port{Number: b + 3, Use: fmt.Sprintf("STOMP of n%d", i+1)}, ensemble.Port{Number: b + 6, Use: fmt.Sprintf("OpenWire of n%d", i+1)}, ensemble.Port{Number: b + 9, Use: fmt.Sprintf("replication of n%d", i+1)})
+		out = append(out, ensemble.Port{Number: b + 1, Use: fmt.Sprintf("admin port of n%d", i+1)},
+			ensemble.Port{Number: b + 3, Use: fmt.Sprintf("STOMP port of n%d", i+1)}, ensemble.Port{Number: b + 6, Use: fmt.Sprintf("OpenWire port of n%d", i+1)}, ensemble.Port{Number: b + 9, Use: fmt.Sprintf("replication port of n%d", i+1)})
 	}
 	return out
 }
@@ -184,7 +184,7 @@ func (c Config) reservePorts() (base int, claim net.Listener, err error) {
 func (c Config) claimPorts(base int) (net.Listener, *ensemble.Port) {
 	claim, err := net.Listen("tcp", loopbackAddr(base+2)) // no node or ZooKeeper server uses this port
 	if err != nil {
-		return nil, &ensemble.Port{Number: base + 2, Use: "claimed by a cluster"}
+		return nil, &ensemble.Port{Number: base + 2, Use: "reserved by another cluster"}
 	}
 	if taken, _ := ensemble.FirstTaken(c.requiredPorts(base)); taken != nil {
 		claim.Close()

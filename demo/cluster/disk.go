@@ -19,7 +19,7 @@ import (
 )
 
 // ErrNoDiskFaults is returned for a disk fault if Config.Direct disables disk fault injection.
-var ErrNoDiskFaults = errors.New("cluster: the disks are used directly here; nothing can be done to them")
+var ErrNoDiskFaults = errors.New("disk fault injection is not enabled for this cluster")
 
 func (c *Cluster) diskFaultFile(name string) string { return filepath.Join(c.dir, name+".drill") }
 
@@ -61,7 +61,7 @@ func (c *Cluster) clearDiskFaults(m *member) error {
 	defer m.mu.Unlock()
 	m.diskFaults = diskfault.Faults{}
 	if err := os.Remove(c.diskFaultFile(m.name)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("mend the disk of %s: %w", m.name, err)
+		return fmt.Errorf("remove the disk faults of %s: %w", m.name, err)
 	}
 	return nil
 }
@@ -128,7 +128,7 @@ func (c *Cluster) powerLossTargets(name string) ([]*member, error) {
 	case c.cfg.Direct:
 		return nil, ErrNoDiskFaults
 	case len(paused) > 0:
-		return nil, fmt.Errorf("%s: paused; resume it first, a paused process cannot lose what it wrote", strings.Join(paused, ", "))
+		return nil, fmt.Errorf("cannot simulate a power loss on a paused node; resume %s first", strings.Join(paused, ", "))
 	case len(hit) == 0:
 		return nil, fmt.Errorf("%s: %w", cmp.Or(name, "all nodes"), supervisor.ErrNotRunning)
 	}
@@ -149,7 +149,7 @@ func wipeDisk(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	deadline := time.Now().Add(c.cfg.StopTimeout)
 	for m.proc.Status().State.Alive() { // wait until the kernel has closed the node's files
 		if time.Now().After(deadline) || !sleep.For(c.ctx, time.Millisecond) {
-			return fmt.Errorf("%s was killed and does not end", name)
+			return fmt.Errorf("%s did not exit after it was killed", name)
 		}
 	}
 	if err := os.RemoveAll(c.NodeDir(name)); err != nil {

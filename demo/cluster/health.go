@@ -39,11 +39,11 @@ func EvaluateHealth(procs []Process, statuses []NodeStatus) Health {
 		case a.ExpectedDown:
 			h.ExpectedDown = append(h.ExpectedDown, p.Name)
 		case p.State == supervisor.StateExited:
-			a.Status, a.Unreachable = nil, fmt.Sprintf("ended by itself: %v", p.Exit)
+			a.Status, a.Unreachable = nil, fmt.Sprintf("exited unexpectedly: %v", p.Exit)
 		case statuses[i].Err != nil:
-			a.Status, a.Unreachable = nil, fmt.Sprintf("does not answer: %v", statuses[i].Err)
+			a.Status, a.Unreachable = nil, fmt.Sprintf("is unreachable: %v", statuses[i].Err)
 		case p.PID != statuses[i].Status.PID:
-			a.Status, a.Unreachable = nil, "has not answered since it was started"
+			a.Status, a.Unreachable = nil, "has not responded since it started"
 		}
 		answers = append(answers, a)
 	}
@@ -75,7 +75,7 @@ func (c *Cluster) WaitLogsEqual(ctx context.Context) error {
 			return nil
 		}
 		if !sleep.For(ctx, 50*time.Millisecond) {
-			return errors.New("the nodes' logs share no position to compare")
+			return errors.New("cannot compare the logs: the nodes have no position in common")
 		}
 	}
 }

@@ -43,7 +43,7 @@ func (c Config) CheckFault(f fault.Fault) error {
 	if v, _ := fault.FindVerb(f.Name); slices.Contains(ours, f.Node) && v.Scope == fault.ScopeProcess {
 		return nil
 	}
-	return fmt.Errorf("%w: %s: %w; the nodes are n1 to n%d, and leader", fault.ErrInvalid, f, ErrUnknownNode, n)
+	return fmt.Errorf("%w: %s: %w; use n1 to n%d, or leader", fault.ErrInvalid, f, ErrUnknownNode, n)
 }
 
 // leaderWait limits how long a fault that targets the leader waits for an election.
@@ -101,5 +101,5 @@ func (c *Cluster) anyFollower(ctx context.Context) (string, error) {
 			return m.name, nil
 		}
 	}
-	return "", errors.New("cluster: no follower is running")
+	return "", errors.New("no follower is running")
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrNoClientProxy is returned for a client network fault if the cluster has no client proxies.
-var ErrNoClientProxy = errors.New("cluster: clients dial the nodes directly here; their links cannot be cut")
+var ErrNoClientProxy = errors.New("client network faults are unavailable because clients are connected without proxies")
 
 // ProxiesClients reports whether client connections pass through proxies, which client network
 // faults require.

@@ -98,7 +98,7 @@ func (c *Cluster) Status(ctx context.Context, admin string) (adminapi.Status, er
 		}
 		return s.Status, s.Err
 	}
-	return adminapi.Status{}, fmt.Errorf("%w: nobody listens at %s", ErrUnknownNode, admin)
+	return adminapi.Status{}, fmt.Errorf("%w: no node has the admin address %s", ErrUnknownNode, admin)
 }
 
 // Poll requests the status of all running nodes, and then returns [Cluster.Statuses].
@@ -201,12 +201,12 @@ func (c *Cluster) WaitHealthy(ctx context.Context) error {
 		if _, epoch := c.tracker.Leader(); h.OK && epoch >= h.Epoch {
 			return nil
 		} else if h.OK {
-			h.Problem = fmt.Sprintf("%s leads, and its events are not heard yet", h.Leader)
+			h.Problem = fmt.Sprintf("%s is the leader, but its event stream is not connected yet", h.Leader)
 		}
 		for _, p := range c.Processes() {
 			if p.State == supervisor.StateExited && p.Exit != nil && !p.Exit.Requested {
 				proc, _ := c.findProcess(p.Name)
-				return fmt.Errorf("%w: %s ended by itself: %s%s", ErrNotReady, p.Name, p.Exit, proc.LogTail())
+				return fmt.Errorf("%w: %s exited unexpectedly: %s%s", ErrNotReady, p.Name, p.Exit, proc.LogTail())
 			}
 		}
 		if !sleep.For(ctx, 10*time.Millisecond) {

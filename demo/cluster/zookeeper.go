@@ -118,10 +118,10 @@ func (z *zooKeeper) waitEmbeddedReady(ctx context.Context) error {
 			return nil
 		}
 		if s := z.embedded.Status(); s.State == supervisor.StateExited {
-			return fmt.Errorf("%w: zookeeper ended at once: %s%s", ErrNotReady, s.Exit, z.embedded.LogTail())
+			return fmt.Errorf("%w: ZooKeeper exited during startup: %s%s", ErrNotReady, s.Exit, z.embedded.LogTail())
 		}
 		if !sleep.For(ctx, 2*time.Millisecond) {
-			return fmt.Errorf("%w: zookeeper does not listen at %s: %w", ErrNotReady, z.addresses[0], err)
+			return fmt.Errorf("%w: ZooKeeper is not listening on %s: %w", ErrNotReady, z.addresses[0], err)
 		}
 	}
 }
@@ -145,7 +145,7 @@ func (c Config) checkZooKeeperFault(f fault.Fault) error {
 	case f.Node == "":
 		return nil
 	case c.Ensemble == 0:
-		return fmt.Errorf("%w: %s: the embedded ZooKeeper is one server; use --zk ensemble", fault.ErrInvalid, f)
+		return fmt.Errorf("%w: %s: the embedded ZooKeeper has only one server; use --zk ensemble", fault.ErrInvalid, f)
 	case f.Node == fault.LeaderNode && f.Name != "start-zookeeper" && f.Name != "resume-zookeeper":
 		return nil
 	case !slices.Contains(c.serverNumbers(), f.Node):

@@ -47,21 +47,21 @@ func (c Client) roundTrip(ctx context.Context, method, path string, body io.Read
 	}
 	resp, err := (&http.Client{Transport: transport}).Do(req)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
-		return fmt.Errorf("%w: nobody listens at %s", ErrNoCluster, c.Path)
+		return fmt.Errorf("%w: no process is listening on %s", ErrNoCluster, c.Path)
 	}
 	if err != nil {
-		return fmt.Errorf("ask the demo at %s: %w", c.Path, err)
+		return fmt.Errorf("send a request to the demo at %s: %w", c.Path, err)
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, responseMax))
 	if err != nil {
-		return fmt.Errorf("ask the demo at %s: %w", c.Path, err)
+		return fmt.Errorf("send a request to the demo at %s: %w", c.Path, err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return decodeError(resp.StatusCode, b)
 	}
 	if err := json.Unmarshal(b, into); err != nil {
-		return fmt.Errorf("read the answer of the demo at %s: %w", c.Path, err)
+		return fmt.Errorf("read the response from the demo at %s: %w", c.Path, err)
 	}
 	return nil
 }

@@ -17,11 +17,11 @@ import (
 
 var (
 	// ErrInvalidRequest is returned for an unknown verb or an invalid target.
-	ErrInvalidRequest = errors.New("control: not understood")
+	ErrInvalidRequest = errors.New("invalid request")
 	// ErrNotApplicable is returned if the current state of the cluster does not allow the verb.
-	ErrNotApplicable = errors.New("control: not possible now")
+	ErrNotApplicable = errors.New("cannot apply the action")
 	// ErrNoCluster is returned if no server listens on the socket.
-	ErrNoCluster = errors.New("control: no demo runs there")
+	ErrNoCluster = errors.New("no demo is running")
 )
 
 // Handler executes the requests of a [Server].

@@ -36,24 +36,24 @@ type Server struct {
 // replaces a stale socket, but fails if another server listens on it.
 func Listen(path string, h Handler, at ZKLocation, logger *slog.Logger) (*Server, error) {
 	if len(path) > pathMax {
-		return nil, fmt.Errorf("listen for other terminals: the name %s is longer than a socket's may be (%d)", path, pathMax)
+		return nil, fmt.Errorf("open the control socket: the path %s exceeds the limit of %d bytes for socket paths", path, pathMax)
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return nil, fmt.Errorf("listen for other terminals: %w", err)
+		return nil, fmt.Errorf("open the control socket: %w", err)
 	}
 	if c, err := net.DialTimeout("unix", path, time.Second); err == nil {
 		c.Close()
-		return nil, fmt.Errorf("listen for other terminals: somebody listens at %s already", path)
+		return nil, fmt.Errorf("open the control socket: another process is listening on %s", path)
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("listen for other terminals: %w", err)
+		return nil, fmt.Errorf("open the control socket: %w", err)
 	}
 	ln, err := net.Listen("unix", path)
 	if err != nil {
-		return nil, fmt.Errorf("listen for other terminals: %w", err)
+		return nil, fmt.Errorf("open the control socket: %w", err)
 	}
 	if err := os.Chmod(path, 0o600); err != nil {
-		return nil, errors.Join(fmt.Errorf("listen for other terminals: %w", err), ln.Close())
+		return nil, errors.Join(fmt.Errorf("open the control socket: %w", err), ln.Close())
 	}
 	s := &Server{handler: h, location: at, path: path}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -68,7 +68,7 @@ func Listen(path string, h Handler, at ZKLocation, logger *slog.Logger) (*Server
 
 func (s *Server) runServe(ln net.Listener, logger *slog.Logger) {
 	if err := s.http.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
-		logger.Warn("no more commands from other terminals", "err", err)
+		logger.Warn("control socket failed; baton chaos is unavailable", "err", err)
 	}
 }
 

@@ -24,7 +24,7 @@ const (
 )
 
 // ErrNoTarget means that the directory lacks the data that a fault would damage.
-var ErrNoTarget = errors.New("corruption: nothing to damage")
+var ErrNoTarget = errors.New("no data to corrupt")
 
 // Func injects one fault into the data directory dir. It takes all random choices
 // from rng.

@@ -41,7 +41,7 @@ func listSegments(dir string, atLeast int) ([]segment, error) {
 		}
 	}
 	if len(segments) < atLeast {
-		return nil, fmt.Errorf("%w: the log has %d segments, the fault needs %d", ErrNoTarget, len(segments), atLeast)
+		return nil, fmt.Errorf("%w: the log has %d segments, but the fault requires %d", ErrNoTarget, len(segments), atLeast)
 	}
 	return segments, nil
 }

@@ -45,7 +45,7 @@ const pollInterval = 20 * time.Millisecond
 func Start(ctx context.Context, file string, logger *slog.Logger) *FS {
 	d := &FS{}
 	d.PowerLossFS = NewPowerLossFS(vfs.NewHook(vfs.OS{}, d.injectFaults))
-	logger.Warn("disk drill: this node's disk fails when a file says so", "file", file)
+	logger.Warn("disk fault injection enabled", "file", file)
 	d.powerLoss = d.reloadFaults(file, logger).PowerLoss
 	go d.runWatch(ctx, file, logger)
 	return d
@@ -61,10 +61,10 @@ func (d *FS) runWatch(ctx context.Context, file string, logger *slog.Logger) {
 
 // losePower discards all unsynced writes and kills the process with SIGKILL.
 func (d *FS) losePower(logger *slog.Logger) {
-	logger.Warn("disk drill: the power is lost, and with it what was not synced")
+	logger.Warn("simulating a power loss; discarding unsynced writes")
 	d.hangs.Store(false)
 	if err := d.PowerOff(); err != nil {
-		logger.Error("disk drill: not all that was not synced is lost", "err", err)
+		logger.Error("cannot discard all unsynced writes", "err", err)
 	}
 	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL) // a process may always signal itself
 }
@@ -84,7 +84,7 @@ func (d *FS) reloadFaults(file string, logger *slog.Logger) Faults {
 		d.freed.Store(0)
 	}
 	if full != f.Full || hangs != f.Hangs || delay != f.SyncDelayMS {
-		logger.Warn("disk drill", "full", f.Full, "hangs", f.Hangs, "sync_delay_ms", f.SyncDelayMS)
+		logger.Warn("injected disk faults changed", "full", f.Full, "hangs", f.Hangs, "sync_delay_ms", f.SyncDelayMS)
 	}
 	return f
 }

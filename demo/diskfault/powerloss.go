@@ -65,7 +65,7 @@ func (l *PowerLossFS) PowerOff() error {
 	var errs []error
 	for name, v := range l.mu.files { // the gate excludes all other access
 		if err := l.revertFile(name, v); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, fmt.Errorf("take back what was not synced in %s: %w", name, err))
+			errs = append(errs, fmt.Errorf("discard unsynced writes in %s: %w", name, err))
 		}
 	}
 	return errors.Join(errs...)

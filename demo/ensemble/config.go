@@ -17,9 +17,9 @@ import (
 
 var (
 	// ErrConfig is wrapped by errors about an invalid [Config].
-	ErrConfig = errors.New("ensemble: bad configuration")
+	ErrConfig = errors.New("invalid ZooKeeper ensemble configuration")
 	// ErrPortTaken is returned if another program listens on a port that a server needs.
-	ErrPortTaken = errors.New("ensemble: port is taken")
+	ErrPortTaken = errors.New("port is in use")
 )
 
 // serversMax is the size of the largest supported ensemble.
@@ -57,13 +57,13 @@ func (c Config) Validate() error {
 	c = c.withDefaults()
 	switch {
 	case c.Servers < 1 || c.Servers > serversMax || c.Servers%2 == 0:
-		return fmt.Errorf("%w: %d servers: want 1, 3, 5 or %d, as an even number survives no more failures than one less", ErrConfig, c.Servers, serversMax)
+		return fmt.Errorf("%w: %d servers requested; use 1, 3, 5 or %d, because an even number adds no fault tolerance", ErrConfig, c.Servers, serversMax)
 	case c.Dir == "":
-		return fmt.Errorf("%w: no directory", ErrConfig)
+		return fmt.Errorf("%w: a directory is required", ErrConfig)
 	case c.BasePort < 1 || c.BasePort+portStep*c.Servers > 65535:
-		return fmt.Errorf("%w: base port %d: want 1 to %d", ErrConfig, c.BasePort, 65535-portStep*c.Servers)
+		return fmt.Errorf("%w: base port %d must be between 1 and %d", ErrConfig, c.BasePort, 65535-portStep*c.Servers)
 	case c.StopTimeout < 0:
-		return fmt.Errorf("%w: stop timeout %v", ErrConfig, c.StopTimeout)
+		return fmt.Errorf("%w: stop timeout %v must not be negative", ErrConfig, c.StopTimeout)
 	}
 	return nil
 }
@@ -97,10 +97,10 @@ func PortsOf(base, servers int) []Port {
 	var out []Port
 	for n := 1; n <= servers; n++ {
 		p := PortsAt(base, n)
-		out = append(out, Port{p.Client, fmt.Sprintf("clients of ZooKeeper server %d", n)})
+		out = append(out, Port{p.Client, fmt.Sprintf("client port of ZooKeeper server %d", n)})
 		if servers > 1 {
-			out = append(out, Port{p.Peer, fmt.Sprintf("peers of ZooKeeper server %d", n)},
-				Port{p.Election, fmt.Sprintf("elections of ZooKeeper server %d", n)})
+			out = append(out, Port{p.Peer, fmt.Sprintf("peer port of ZooKeeper server %d", n)},
+				Port{p.Election, fmt.Sprintf("election port of ZooKeeper server %d", n)})
 		}
 	}
 	return out
@@ -110,7 +110,7 @@ func PortsOf(base, servers int) []Port {
 // exit or, if its peer port is taken, never form a quorum.
 func (c Config) checkPorts() error {
 	if p, err := FirstTaken(PortsOf(c.BasePort, c.Servers)); p != nil {
-		return fmt.Errorf("%w: %d (%s): stop the program that listens there or choose another base port: %w", ErrPortTaken, p.Number, p.Use, err)
+		return fmt.Errorf("%w: %d (%s); stop the process that listens on it or choose another base port: %w", ErrPortTaken, p.Number, p.Use, err)
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (c Config) checkDir() error {
 		}
 	}
 	if known != 0 && known != c.Servers {
-		return fmt.Errorf("%w: %s holds %d ZooKeeper servers, not %d: choose another directory", ErrConfig, c.Dir, known, c.Servers)
+		return fmt.Errorf("%w: %s was created for %d ZooKeeper servers, not %d; choose another directory", ErrConfig, c.Dir, known, c.Servers)
 	}
 	return nil
 }

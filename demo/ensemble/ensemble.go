@@ -22,9 +22,9 @@ const (
 
 var (
 	// ErrNotServing is returned if a server exits or does not become ready in time.
-	ErrNotServing = errors.New("ensemble: ZooKeeper does not serve")
+	ErrNotServing = errors.New("ZooKeeper is not available")
 	// ErrNoServer is returned by [Ensemble.Leader] if no server is the leader.
-	ErrNoServer = errors.New("ensemble: no such ZooKeeper server")
+	ErrNoServer = errors.New("no such ZooKeeper server")
 )
 
 // Server is one ZooKeeper server. Callers may kill, pause, stop and start its process at any time.
@@ -79,7 +79,7 @@ func Open(cfg Config) (*Ensemble, error) {
 		return nil, err
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create directory of ZooKeeper: %w", err)
+		return nil, fmt.Errorf("create the ZooKeeper directory: %w", err)
 	}
 	e := &Ensemble{cfg: cfg}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
@@ -145,7 +145,7 @@ func (e *Ensemble) Leader(ctx context.Context) (*Server, error) {
 			return s, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: none leads", ErrNoServer)
+	return nil, fmt.Errorf("%w: the ensemble has no leader", ErrNoServer)
 }
 
 // Start starts every server that is down. Use [Ensemble.Await] to wait until they are ready.
@@ -168,10 +168,10 @@ func (e *Ensemble) Await(ctx context.Context) error {
 		for _, s := range e.servers {
 			switch st := s.Process.Status(); {
 			case st.State == supervisor.StateExited && !st.Exit.Requested:
-				return fmt.Errorf("%w: server %d ended by itself: %s%s", ErrNotServing, s.Number, st.Exit, s.Process.LogTail())
+				return fmt.Errorf("%w: server %d exited unexpectedly: %s%s", ErrNotServing, s.Number, st.Exit, s.Process.LogTail())
 			case !st.State.Alive() || st.State == supervisor.StatePaused:
 			case !s.Mode().Serves():
-				waiting += fmt.Sprintf("; server %d at %s has no quorum or does not answer", s.Number, s.Address)
+				waiting += fmt.Sprintf("; server %d at %s has no quorum or is unreachable", s.Number, s.Address)
 			default:
 				up++
 			}
@@ -179,7 +179,7 @@ func (e *Ensemble) Await(ctx context.Context) error {
 		if waiting == "" && up > 0 {
 			return nil
 		}
-		waiting = cmp.Or(waiting, "; none of its servers is running")
+		waiting = cmp.Or(waiting, "; no server is running")
 		if !sleep.For(ctx, 10*time.Millisecond) {
 			return fmt.Errorf("%w: %s: %w", ErrNotServing, waiting[2:], context.Cause(ctx))
 		}

@@ -12,7 +12,7 @@ import (
 
 // ErrNotInstalled is returned if Java or ZooKeeper is missing. The wrapping error names the missing
 // parts and the packages to install.
-var ErrNotInstalled = errors.New("ensemble: a real ZooKeeper cannot be started")
+var ErrNotInstalled = errors.New("cannot start Apache ZooKeeper")
 
 // Installation locates the Java runtime and the ZooKeeper jars.
 type Installation struct {
@@ -33,7 +33,7 @@ func Find() (Installation, error) { return findInstallation(jarDir, os.Getenv("J
 
 func findInstallation(jars, javaHome string) (Installation, error) {
 	if runtime.GOOS != "linux" {
-		return Installation{}, fmt.Errorf("%w on %s, where its processes could outlive this one; use the embedded one, or name servers that run elsewhere", ErrNotInstalled, runtime.GOOS)
+		return Installation{}, fmt.Errorf("%w on %s, because its processes could outlive Baton; use the embedded server or external servers", ErrNotInstalled, runtime.GOOS)
 	}
 	var in Installation
 	var missing []string

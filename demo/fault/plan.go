@@ -11,7 +11,7 @@ import (
 )
 
 // ErrInvalid is wrapped by errors about an unknown or malformed fault.
-var ErrInvalid = errors.New("cluster: bad fault")
+var ErrInvalid = errors.New("invalid fault")
 
 // Fault is one step of a fault plan. At is relative to the start of the load.
 type Fault struct {
@@ -108,7 +108,7 @@ func ParsePlan(s string) ([]Fault, error) {
 	}
 	parts := strings.Split(s, ",")
 	if len(parts) > faultsMax {
-		return nil, fmt.Errorf("%w: more than %d", ErrInvalid, faultsMax)
+		return nil, fmt.Errorf("%w plan: more than %d faults", ErrInvalid, faultsMax)
 	}
 	var out []Fault
 	for _, p := range parts {
@@ -125,11 +125,11 @@ func ParsePlan(s string) ([]Fault, error) {
 func parseFault(s string) (Fault, error) {
 	what, when, ok := strings.Cut(s, "@")
 	if !ok {
-		return Fault{}, fmt.Errorf("%w: %q lacks its time; write for example %s@5s", ErrInvalid, s, cmp.Or(s, "kill-leader"))
+		return Fault{}, fmt.Errorf("%w: %q has no time; add one, as in %s@5s", ErrInvalid, s, cmp.Or(s, "kill-leader"))
 	}
 	at, err := time.ParseDuration(when)
 	if err != nil || at < 0 {
-		return Fault{}, fmt.Errorf("%w: %q is not a time after the start; write for example 5s or 1500ms", ErrInvalid, when)
+		return Fault{}, fmt.Errorf("%w: %q is not a valid time offset; use a duration such as 5s or 1500ms", ErrInvalid, when)
 	}
 	name, node, named := strings.Cut(what, ":")
 	takes := slices.Concat(NodeFaultNames(), ZooKeeperFaultNames())
@@ -139,6 +139,6 @@ func parseFault(s string) (Fault, error) {
 	if !named && slices.Contains(FaultNames(), name) {
 		return Fault{Name: name, At: at}, nil
 	}
-	return Fault{}, fmt.Errorf("%w: %q is unknown; known are %s, with a node %s:n2, and with a ZooKeeper server %s:2",
+	return Fault{}, fmt.Errorf("%w: %q is unknown. Faults without a target: %s. Faults for a node: %s:n2. Faults for a ZooKeeper server: %s:2",
 		ErrInvalid, what, strings.Join(FaultNames(), ", "), strings.Join(NodeFaultNames(), ":n2, "), strings.Join(ZooKeeperFaultNames(), ":2, "))
 }

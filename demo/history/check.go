@@ -93,7 +93,7 @@ type checker struct {
 func (h *History) Check() (Counts, []Violation) {
 	ch := &checker{h: h, doubts: map[*Message]*evidence{}, commits: map[*Transaction]*evidence{}, firstMessage: map[*Transaction]*Message{}, transactions: map[*Transaction]bool{}}
 	for _, d := range h.Unknown {
-		ch.violations = append(ch.violations, Violation{Kind: Phantom, Text: "nobody sent what was " + d.describe() + " at " + formatTime(d.At)})
+		ch.violations = append(ch.violations, Violation{Kind: Phantom, Text: "a message that was never sent was " + d.describe() + " at " + formatTime(d.At)})
 	}
 	for _, m := range h.Messages {
 		ch.checkMessage(m)
@@ -119,7 +119,7 @@ func (ch *checker) addViolation(kind string, m *Message, format string, args ...
 // checkAtomicity reports a violation if an in-doubt operation took effect only in part.
 func (ch *checker) checkAtomicity(m *Message, what string, e *evidence) {
 	if len(e.happened) > 0 && len(e.not) > 0 {
-		ch.addViolation(Torn, m, "%s happened in part: %s, but not %s", what, e.happened[0], e.not[0])
+		ch.addViolation(Torn, m, "%s was not atomic: %s took effect, but %s did not", what, e.happened[0], e.not[0])
 	}
 }
 
@@ -151,7 +151,7 @@ func (ch *checker) checkMessage(m *Message) {
 		k := copyKey{d.Place, d.ID}
 		copies[k] = append(copies[k], d)
 		if d.Corrupt {
-			ch.addViolation(Corrupted, m, "delivered from %s with another body than was sent", d.Place)
+			ch.addViolation(Corrupted, m, "delivered from %s with a modified body", d.Place)
 		}
 	}
 	firsts := map[string][]time.Duration{} // per place, the time of the first delivery of each copy
@@ -165,7 +165,7 @@ func (ch *checker) checkMessage(m *Message) {
 		delete(firsts, p.name)
 	}
 	for place := range firsts {
-		ch.addViolation(Phantom, m, "delivered from %s, where it was not sent", place)
+		ch.addViolation(Phantom, m, "delivered from %s, but not sent to that destination", place)
 	}
 }
 
@@ -250,13 +250,13 @@ func (ch *checker) checkArrivals(m *Message, outcome Outcome, p place, firsts []
 	slices.Sort(firsts)
 	switch {
 	case n > m.Times:
-		ch.addViolation(Twice, m, "%d messages came from %s, not %d", n, p.name, m.Times)
+		ch.addViolation(Twice, m, "%d copies were delivered from %s, expected %d", n, p.name, m.Times)
 	case n > 0 && outcome == Refused:
-		ch.addViolation(NotRefused, m, "it came from %s, though it was refused or its transaction aborted", p.name)
+		ch.addViolation(NotRefused, m, "delivered from %s, although the send was rejected or its transaction was aborted", p.name)
 	case n > 0 && n < m.Times:
-		ch.addViolation(Lost, m, "only %d of %d came from %s", n, m.Times, p.name)
+		ch.addViolation(Lost, m, "only %d of %d copies were delivered from %s", n, m.Times, p.name)
 	case n == 0 && p.required && outcome == Done:
-		ch.addViolation(Lost, m, "it never came from %s", p.name)
+		ch.addViolation(Lost, m, "never delivered from %s", p.name)
 	}
 	if outcome == InDoubt && p.required {
 		ch.sendEvidence(m).addEffect(n > 0, fmt.Sprintf("message %d to %s", m.Number, p.name))
@@ -271,7 +271,7 @@ func (ch *checker) checkArrivals(m *Message, outcome Outcome, p place, firsts []
 	}
 	for i, came := range firsts {
 		if due := first + wait + time.Duration(i)*m.Period; came < due-clockSlack {
-			ch.addViolation(TooEarly, m, "number %d came from %s at %s, and was due at %s at the earliest", i+1, p.name, formatTime(came), formatTime(due))
+			ch.addViolation(TooEarly, m, "copy %d was delivered from %s at %s, but was not due before %s", i+1, p.name, formatTime(came), formatTime(due))
 			return
 		}
 	}
@@ -328,7 +328,7 @@ func (ch *checker) epochOf(connection int) uint64 {
 // checkFencing reports a violation if a stale leader confirmed the operation.
 func (ch *checker) checkFencing(m *Message, o Operation) {
 	if o.Outcome == Done && ch.isStaleLeader(o.Connection, o.Began) {
-		ch.addViolation(TwoLeaders, m, "the leader of epoch %d confirmed what was asked at %s, when a later one served already", ch.epochOf(o.Connection), formatTime(o.Began))
+		ch.addViolation(TwoLeaders, m, "the leader of epoch %d confirmed a request sent at %s, after a newer leader had taken over", ch.epochOf(o.Connection), formatTime(o.Began))
 	}
 }
 
@@ -356,7 +356,7 @@ func (ch *checker) checkDeliveries(m *Message, k copyKey, chain []*Delivery) {
 			}
 			final = true
 			if s.effectiveOutcome() == Done && i+1 < len(chain) && !(s.Auto && ch.epochOf(chain[i+1].Connection) > ch.epochOf(d.Connection)) {
-				ch.addViolation(AfterAck, m, "delivered from %s at %s, though its ACK was confirmed on connection %d", k.place, formatTime(chain[i+1].At), d.Connection)
+				ch.addViolation(AfterAck, m, "delivered from %s at %s, although its ACK was confirmed on connection %d", k.place, formatTime(chain[i+1].At), d.Connection)
 			}
 			if s.effectiveOutcome() == InDoubt && s.Transaction != nil {
 				ch.commitEvidence(s.Transaction, m).addEffect(i+1 == len(chain), fmt.Sprintf("the ACK of message %d from %s", m.Number, k.place))
@@ -364,16 +364,16 @@ func (ch *checker) checkDeliveries(m *Message, k copyKey, chain []*Delivery) {
 		}
 		for _, before := range chain[:i] {
 			if before.Connection == d.Connection && (before.Dead == nil) == (d.Dead == nil) && !d.Redelivered {
-				ch.addViolation(Unmarked, m, "delivered again from %s at %s on the same connection, and not marked as redelivered", k.place, formatTime(d.At))
+				ch.addViolation(Unmarked, m, "redelivered from %s at %s on the same connection without the redelivered flag", k.place, formatTime(d.At))
 				break
 			}
 		}
 		if d.Dead == nil && m.Expires > 0 && d.At > m.Expires+expirySlack {
-			ch.addViolation(TooLate, m, "delivered from %s at %s", k.place, formatTime(d.At))
+			ch.addViolation(TooLate, m, "delivered from %s at %s, after it had expired", k.place, formatTime(d.At))
 		}
 	}
 	if !final && !ch.mayLoseMessages(k.place) {
-		ch.addViolation(Lost, m, "it came from %s, was not settled, and did not come again", k.place)
+		ch.addViolation(Lost, m, "delivered from %s, but neither acknowledged nor redelivered", k.place)
 	}
 	ch.checkDeadLetter(m, k.place, chain)
 }
@@ -404,20 +404,20 @@ func (ch *checker) checkDeadLetter(m *Message, place string, chain []*Delivery) 
 	most, limited := ch.h.Redeliveries[place]
 	losses := ch.h.Losses[place]
 	if limited && confirmed > most+1+losses {
-		ch.addViolation(DeadLetter, m, "%d NACKs were confirmed in %s, where a message is dead after %d", confirmed, place, most+1)
+		ch.addViolation(DeadLetter, m, "%d NACKs were confirmed in %s, but the message should be dead-lettered after %d", confirmed, place, most+1)
 	}
 	if at < 0 {
 		return
 	}
 	switch d := chain[at].Dead; {
 	case slices.ContainsFunc(chain[at:], func(d *Delivery) bool { return d.Dead == nil }):
-		ch.addViolation(DeadLetter, m, "delivered from %s again after it was a dead letter", place)
+		ch.addViolation(DeadLetter, m, "delivered from %s again after it was dead-lettered", place)
 	case d.Expired && (m.Expires == 0 || chain[at].At < m.Expires-clockSlack):
-		ch.addViolation(DeadLetter, m, "a dead letter from %s that expired, but its time was not up", place)
+		ch.addViolation(DeadLetter, m, "dead-lettered from %s as expired before its expiry time", place)
 	case !d.Expired && (!limited || d.Count != most+1):
-		ch.addViolation(DeadLetter, m, "a dead letter from %s that came back %d times, not %d", place, d.Count, most+1)
+		ch.addViolation(DeadLetter, m, "dead-lettered from %s after %d failed deliveries, expected %d", place, d.Count, most+1)
 	case !d.Expired && nacks+losses < d.Count:
-		ch.addViolation(DeadLetter, m, "a dead letter from %s that came back %d times; there were %d NACKs, and %d consumers were lost", place, d.Count, nacks, losses)
+		ch.addViolation(DeadLetter, m, "dead-lettered from %s after %d failed deliveries, but there were only %d NACKs and %d consumer disconnects", place, d.Count, nacks, losses)
 	}
 }
 
@@ -440,7 +440,7 @@ func (ch *checker) checkOrder(place string) {
 		if first := slices.Min(times); first >= latest {
 			latest, before = first, m.Number
 		} else {
-			ch.addViolation(OutOfOrder, m, "first delivered from %s before message %d, which was sent before it", place, before)
+			ch.addViolation(OutOfOrder, m, "first delivered from %s before message %d, which was sent earlier", place, before)
 		}
 	}
 }

@@ -176,15 +176,15 @@ func (d *Delivery) describe() string {
 		text += ", redelivered"
 	}
 	if d.Left {
-		text += ", to one who was leaving"
+		text += ", while the consumer was disconnecting"
 	}
 	if d.Corrupt {
 		text += ", CORRUPT"
 	}
 	if d.Dead != nil {
-		text += fmt.Sprintf(", as a dead letter that came back %d times", d.Dead.Count)
+		text += fmt.Sprintf(", as a dead letter after %d failed deliveries", d.Dead.Count)
 		if d.Dead.Expired {
-			text += " and expired"
+			text += " (expired)"
 		}
 	}
 	return text

@@ -44,7 +44,7 @@ func (k Key) String() string { return fmt.Sprintf("%d-%d", k.Producer, k.Seq) }
 func ParseKey(s string) (Key, error) {
 	var k Key
 	if _, err := fmt.Sscanf(s, "%d-%d", &k.Producer, &k.Seq); err != nil || k.String() != s || k.Producer < 0 || k.Seq == 0 {
-		return Key{}, fmt.Errorf("ledger: %q is not the id of a message", s)
+		return Key{}, fmt.Errorf("%q is not a valid message ID", s)
 	}
 	return k, nil
 }
@@ -212,7 +212,7 @@ func (l *Ledger) Resent(k Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, _, sent := l.findEntry(k); !sent {
-		panic(fmt.Sprintf("ledger: message %v was sent again and never sent", k))
+		panic(fmt.Sprintf("ledger: message %v was resent before its first send", k))
 	}
 	l.sum.Resent++
 }
@@ -227,7 +227,7 @@ func (l *Ledger) setOutcome(k Key, bit uint8, count *uint64) {
 	defer l.mu.Unlock()
 	_, e, _ := l.findEntry(k)
 	if e == nil || e.bits&(receipted|refused|inDoubt) != 0 {
-		panic(fmt.Sprintf("ledger: outcome %d of message %v, which was not sent or has one", bit, k))
+		panic(fmt.Sprintf("ledger: outcome %d of message %v, which was not sent or already has an outcome", bit, k))
 	}
 	e.bits |= bit
 	*count++

@@ -20,5 +20,5 @@ func Find(name string) (Lesson, error) {
 		}
 		names = append(names, l.Name)
 	}
-	return Lesson{}, fmt.Errorf("%w: %q; there are %s", ErrUnknown, name, strings.Join(names, ", "))
+	return Lesson{}, fmt.Errorf("%w %q (available: %s)", ErrUnknown, name, strings.Join(names, ", "))
 }

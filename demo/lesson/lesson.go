@@ -13,9 +13,9 @@ import (
 
 // Errors for an unknown lesson name, a failed lesson, and a step without a pending action.
 var (
-	ErrUnknown  = errors.New("lesson: there is no lesson of that name")
-	ErrFailed   = errors.New("lesson: the cluster did not show what the lesson says")
-	ErrNoAction = errors.New("lesson: nothing is to be done now")
+	ErrUnknown  = errors.New("unknown lesson")
+	ErrFailed   = errors.New("the lesson failed")
+	ErrNoAction = errors.New("this step has no pending action")
 )
 
 // Lesson is a named sequence of steps. Each session calls Steps once, so the steps may keep state

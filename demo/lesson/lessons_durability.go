@@ -10,22 +10,22 @@ import (
 )
 
 func divergentTailLesson() Lesson {
-	return Lesson{Name: "divergent", Title: "A divergent tail", About: "cut the leader off while it writes: what nobody else has is moved aside",
+	return Lesson{Name: "divergent", Title: "Log divergence", About: "Isolate the leader and see what happens to its unreplicated writes",
 		Steps: func() []Step {
 			return []Step{
-				introStep("A leader writes to its own log first. If it is cut off at that moment, its log holds records that no other node has, and that nobody was promised."),
+				introStep("The leader appends each message to its own log and then replicates it. If a network partition isolates the leader, its log can contain records that no other node has."),
 				{
-					Title:    "Cut the leader off",
-					Story:    "Its links to the followers and to ZooKeeper go silent. Its clients stay, and keep sending: it appends what they send, and waits for followers that hear nothing.",
-					Question: "What happens to those sends?", Choices: []string{"they are receipted: the leader has them on disk", "they are not receipted: one disk is no quorum", "the leader refuses them at once"},
+					Title:    "Isolate the leader",
+					Story:    "A network partition separates the leader from the followers and from ZooKeeper. Its clients stay connected and keep sending.",
+					Question: "What happens to those sends?", Choices: []string{"they are confirmed, because the leader has them on disk", "they are not confirmed, because one node is not a quorum", "the leader rejects them immediately"},
 					CorrectChoice: func(*Observation) int { return 1 },
 					Verb:          VerbCutAndSend, Target: rememberLeader,
 					Checks: []Check{
 						leaderChanged(),
-						{"producers found the new leader", func(s *Observation) bool {
+						{"producers have reconnected to the new leader", func(s *Observation) bool {
 							return s.Acted && s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+50 && outageDuration(s) >= 0
 						}},
-						{"the old leader's log is longer than what it could commit", func(s *Observation) bool {
+						{"the old leader has uncommitted records", func(s *Observation) bool {
 							n := s.Now.Node(s.Notes["leader"])
 							return s.Acted && n.Status.Positions.Append > n.Status.Positions.Commit
 						}},
@@ -33,22 +33,22 @@ func divergentTailLesson() Lesson {
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
 						n := s.Now.Node(s.Notes["leader"])
-						return fmt.Sprintf("The log of %s goes on %d bytes beyond what it committed. The new leader went another way from there: the two logs diverge.", n.ID, n.Status.Positions.Append-n.Status.Positions.Commit)
+						return fmt.Sprintf("The log of %s ends with %d uncommitted bytes. The new leader has written different records at the same positions, so the two logs have diverged.", n.ID, n.Status.Positions.Append-n.Status.Positions.Commit)
 					},
 				},
 				{
-					Title:    "Heal the network",
-					Story:    "The old leader hears of the higher epoch and follows. Its tail contradicts the log of the cluster.",
-					Question: "What becomes of the tail?", Choices: []string{"it is merged into the new leader's log", "it is moved aside and cut", "the node is refused until somebody wipes it"},
+					Title:    "Heal the partition",
+					Story:    "The old leader learns about the newer epoch and becomes a follower. The end of its log conflicts with the new leader's log.",
+					Question: "What happens to the conflicting records?", Choices: []string{"they are merged into the new leader's log", "they are saved to a file and removed from the log", "they block the node until an operator wipes its disk"},
 					CorrectChoice: func(*Observation) int { return 1 },
 					Verb:          "heal", Target: rememberedLeader,
 					Checks: []Check{
-						{"the old leader says that it moved its tail aside", func(s *Observation) bool { return s.HasEvent(adminapi.KindTruncated, s.Notes["leader"]) }},
+						{"the old leader has truncated its log", func(s *Observation) bool { return s.HasEvent(adminapi.KindTruncated, s.Notes["leader"]) }},
 						allInSync(),
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return "The tail lies in the directory diverged of " + s.Notes["leader"] + ", with its epoch and positions. It is never merged: nobody was told that those sends succeeded, and the producers have sent them again or know that they are in doubt."
+						return "The records are saved in the diverged/ directory of " + s.Notes["leader"] + " and are never merged. These sends were never confirmed, so their producers know that they must send them again."
 					},
 				},
 				verifyStep(),
@@ -57,16 +57,16 @@ func divergentTailLesson() Lesson {
 }
 
 func wipedDiskLesson() Lesson {
-	return Lesson{Name: "wiped-disk", Title: "A wiped disk", About: "empty a follower's disk: it learns before it votes",
+	return Lesson{Name: "wiped-disk", Title: "Disk replacement", About: "Wipe a follower's disk and see when the node may vote again",
 		Steps: func() []Step {
 			return []Step{
-				introStep("A disk dies and is replaced. The node comes back with its old name and an empty log: it has forgotten everything it ever promised."),
+				introStep("After a disk replacement, a node has its old name but an empty log. It no longer has the messages that it reported as stored."),
 				{
 					Title:    "Wipe a follower",
-					Story:    "A follower is killed, its data directory emptied, and it starts again. Producers go on.",
-					Question: "May it vote right away?", Choices: []string{"yes: it has the same name", "no: it learns first, and counts in no quorum until then", "never again"},
+					Story:    "A follower is killed and restarts with an empty data directory. Producers keep sending.",
+					Question: "Can the node vote immediately?", Choices: []string{"yes, because it has the same name", "no, it must copy the log first", "no, it can never vote again"},
 					CorrectChoice: func(*Observation) int { return 1 },
-					Hint:          "If an empty log counted, two of three might elect a leader that lacks what was acknowledged.",
+					Hint:          "If an empty node could vote, it could help to elect a leader that is missing confirmed messages.",
 					Verb:          "wipe", Target: func(s *Observation) string {
 						id := chosenFollower(s)
 						if s.Notes["incarnation"] == "" {
@@ -75,19 +75,19 @@ func wipedDiskLesson() Lesson {
 						return id
 					},
 					Checks: []Check{
-						{"it came back with another incarnation", func(s *Observation) bool {
+						{"the node restarted with a new incarnation (disk ID)", func(s *Observation) bool {
 							n := s.Now.Node(s.Notes["follower"])
 							return s.Acted && n.Responding && n.Status.Incarnation != "" && n.Status.Incarnation != s.Notes["incarnation"]
 						}},
-						{"it was a learner, or its leader registered it", func(s *Observation) bool {
+						{"the node joined as a non-voting learner", func(s *Observation) bool {
 							return s.Acted && (s.Now.Node(s.Notes["follower"]).Status.Role == adminapi.RoleLearner || incarnationRegistered(s))
 						}},
-						{"it was registered when it had everything, and is in sync", func(s *Observation) bool { return s.Acted && s.Now.AllInSync && incarnationRegistered(s) }},
-						sendsConfirmed("producers heard success all the while"),
+						{"the node copied the log and became a voter", func(s *Observation) bool { return s.Acted && s.Now.AllInSync && incarnationRegistered(s) }},
+						sendsConfirmed("sends are still confirmed"),
 					},
-					Forbidden: []Check{duplicateSeen(), {"leadership moved", func(s *Observation) bool { return s.Now.Epoch > s.AtStart.Epoch }}},
+					Forbidden: []Check{duplicateSeen(), {"the leader changed", func(s *Observation) bool { return s.Now.Epoch > s.AtStart.Epoch }}},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("%s had everything again after %.1f s. Until its leader registered the new incarnation, its acknowledgements counted for nothing.", s.Notes["follower"], s.Elapsed().Seconds())
+						return fmt.Sprintf("%s had the whole log again after %.1f s. It did not count toward the quorum until the leader registered its new disk.", s.Notes["follower"], s.Elapsed().Seconds())
 					},
 				},
 				verifyStep(),
@@ -107,10 +107,10 @@ func incarnationRegistered(s *Observation) bool {
 // backlogStep pauses the consumers, so that the queues hold messages that a fault could lose.
 func backlogStep() Step {
 	return Step{
-		Title:  "Let messages wait",
-		Story:  "The consumers are held, so that messages stay in the queues: what was consumed already cannot be lost any more.",
+		Title:  "Build a backlog",
+		Story:  "The consumers are paused, so that messages stay in the queues. Only a message that has not been consumed yet can be lost.",
 		Verb:   holdConsumers,
-		Checks: []Check{{"messages wait in the queues", func(s *Observation) bool { return s.Acted && s.Now.Messages.Outstanding > 30 }}},
+		Checks: []Check{{"the queues have a backlog", func(s *Observation) bool { return s.Acted && s.Now.Messages.Outstanding > 30 }}},
 	}
 }
 
@@ -120,8 +120,8 @@ func policyLesson(name, policy, title, about, promise string, steps func() []Ste
 	return Lesson{Name: name, Title: title, About: about,
 		Sync: policy,
 		Steps: func() []Step {
-			first := introStep("This cluster runs with sync " + policy + ". " + promise)
-			first.Explain = func(s *Observation) string { return s.Now.Leader + " leads. " + promise }
+			first := introStep("This cluster uses the sync policy " + policy + ". " + promise)
+			first.Explain = func(s *Observation) string { return s.Now.Leader + " is the leader. " + promise }
 			return append([]Step{first, backlogStep()}, steps()...)
 		}}
 }
@@ -129,24 +129,24 @@ func policyLesson(name, policy, title, about, promise string, steps func() []Ste
 // The two sync policy lessons inject the same faults and differ only in the policy.
 
 func syncLocalLesson() Lesson {
-	return syncLesson("sync-local", "local_disk", "What local_disk promises", "the same fault under sync local_disk: receipted messages are lost, and counted", true)
+	return syncLesson("sync-local", "local_disk", "Partition with local_disk", "Isolate the leader under local_disk and count the lost messages", true)
 }
 
 func syncQuorumLesson() Lesson {
-	return syncLesson("sync-quorum", "quorum_disk", "What quorum_disk promises", "the same fault under sync quorum_disk: nothing receipted is lost", false)
+	return syncLesson("sync-quorum", "quorum_disk", "Partition with quorum_disk", "Isolate the leader under quorum_disk and verify that no message is lost", false)
 }
 
 func syncLesson(name, policy, title, about string, loses bool) Lesson {
-	promise := "A receipt means: a quorum, two of three, has the message on disk."
+	promise := "A send is confirmed after a quorum (2 of 3 nodes) has the message on disk."
 	if loses {
-		promise = "A receipt means: the leader has the message on its disk, and nothing about the others. That is faster, and what a single broker gives."
+		promise = "A send is confirmed as soon as the leader has the message on its own disk. This is faster, but only as safe as a single broker."
 	}
 	return policyLesson(name, policy, title, about, promise, func() []Step {
 		return []Step{
 			{
-				Title:    "The leader is lost while it is alone",
-				Story:    "The leader is cut off from its followers and from ZooKeeper, while its clients stay connected for a while. Then another node leads, and what only the old leader has is gone for the cluster.",
-				Question: "Will receipted messages be lost?", Choices: []string{"no", "yes: those that only the cut off leader had"},
+				Title:    "Isolate the leader",
+				Story:    "A network partition separates the leader from the followers and from ZooKeeper. Its clients stay connected for a while. The followers elect a new leader, which lacks the old leader's latest messages.",
+				Question: "Will confirmed messages be lost?", Choices: []string{"no", "yes, the messages that only the isolated leader has"},
 				CorrectChoice: func(*Observation) int {
 					if loses {
 						return 1
@@ -154,19 +154,19 @@ func syncLesson(name, policy, title, about string, loses bool) Lesson {
 					return 0
 				},
 				Verb: "cut", Target: rememberLeader,
-				Checks: []Check{leaderChanged(), {"the old leader appended on", func(s *Observation) bool {
+				Checks: []Check{leaderChanged(), {"the old leader kept appending to its log", func(s *Observation) bool {
 					n := s.Now.Node(s.Notes["leader"])
 					return s.Acted && n.Status.Positions.Append > s.AtAction.Node(n.ID).Status.Positions.Append
 				}}},
 				Explain: func(*Observation) string {
-					return "Two leaders for a moment: one with a quorum, one with clients. What counts is what each of them receipted."
+					return "For a moment, two nodes acted as the leader. Only the new leader had a quorum. The sync policy determines whether the old leader could still confirm sends."
 				},
 			},
 			{
-				Title: "Heal, and settle the account",
-				Story: "The old leader comes back, follows, and moves its divergent tail aside. Then the producers stop, and the ledger is balanced.",
+				Title: "Heal the partition",
+				Story: "The old leader rejoins as a follower. It removes the records that the new leader does not have.",
 				Verb:  "heal", Target: rememberedLeader,
-				Checks: []Check{allInSync(), sendsConfirmed("producers hear success from the new leader")},
+				Checks: []Check{allInSync(), sendsConfirmed("the new leader confirms sends")},
 			},
 			countLossStep(loses),
 		}
@@ -176,12 +176,12 @@ func syncLesson(name, policy, title, about string, loses bool) Lesson {
 // countLossStep waits until the message counts have been stable for three seconds. It then checks
 // that confirmed messages are missing if and only if loses is true.
 func countLossStep(loses bool) Step {
-	text := "nothing that was receipted is missing"
+	text := "no confirmed message is missing"
 	if loses {
-		text = "receipted messages are missing, and stay so"
+		text = "some confirmed messages never arrive"
 	}
 	return Step{
-		Title: "What was lost?", Story: "The producers stop. What was receipted and has not been received when nothing moves any more is lost.",
+		Title: "Count the lost messages", Story: "The producers stop and the consumers drain the queues. Any confirmed message that does not arrive is lost.",
 		Verb: stopProducers,
 		Checks: []Check{{text, func(s *Observation) bool {
 			m := s.Now.Messages
@@ -196,9 +196,9 @@ func countLossStep(loses bool) Step {
 		Explain: func(s *Observation) string {
 			m := s.Now.Messages
 			if loses {
-				return fmt.Sprintf("%d messages were receipted and are lost. The policy was kept: it never promised more than one disk. Choose it when that is enough.", m.Outstanding)
+				return fmt.Sprintf("%d confirmed messages were lost, because local_disk guarantees only one copy. Use this policy only if you can accept the loss of recent messages in a failover.", m.Outstanding)
 			}
-			return fmt.Sprintf("%d receipted, none lost. The sends that only the old leader had were never receipted: their producers know that they are in doubt.", m.Receipted)
+			return fmt.Sprintf("%d messages were confirmed and none was lost. The isolated leader had no quorum, so it could not confirm any sends.", m.Receipted)
 		},
 	}
 }

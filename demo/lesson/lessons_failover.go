@@ -8,14 +8,14 @@ import (
 )
 
 func failoverLesson() Lesson {
-	return Lesson{Name: "failover", Title: "A leader is killed", About: "kill the leader, guess how long producers wait, see who takes over and why",
+	return Lesson{Name: "failover", Title: "Leader failure", About: "Kill the leader and measure how long the failover takes",
 		Steps: func() []Step {
 			return []Step{
-				introStep("Producers send messages, and each send is receipted only when the leader and at least one follower have it on disk. That is what makes it safe to lose a node: what was receipted is somewhere else, too."),
+				introStep("The leader accepts messages from producers and replicates them to two followers. It confirms a send only after a quorum (2 of 3 nodes) has the message on disk. A confirmed message therefore survives the loss of any one node."),
 				{
-					Title:    "Guess, then kill the leader",
-					Story:    "Now the leader dies: SIGKILL, no goodbye, nothing flushed. Its ZooKeeper session stays open for seconds, as nobody closes it.",
-					Question: "How long will producers wait?", Choices: []string{"not at all", "a few tenths of a second at most", "until the ZooKeeper session has expired (4 s)"},
+					Title:    "Kill the leader",
+					Story:    "The leader is killed with SIGKILL, so it cannot shut down cleanly. Its ZooKeeper session stays open until it expires several seconds later.",
+					Question: "How long will producers wait?", Choices: []string{"not at all", "at most a few tenths of a second", "until the ZooKeeper session expires (4 s)"},
 					CorrectChoice: func(s *Observation) int {
 						switch d := outageDuration(s); {
 						case d < 2*time.Millisecond:
@@ -25,26 +25,26 @@ func failoverLesson() Lesson {
 						}
 						return 2
 					},
-					Hint: "The followers hold a connection to the leader. What happens to the connections of a process that is killed?",
+					Hint: "Each follower has a TCP connection to the leader. What happens to the connections of a killed process?",
 					Verb: "kill", Target: rememberLeader,
 					Checks:    []Check{leaderChanged(), failoverComplete()},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
 						r, _ := s.LastFailover()
-						return fmt.Sprintf("%s took over after %d ms. A killed process loses its sockets at once, and a link that cannot be opened again is reason enough to suspect: nobody waits for the session.",
+						return fmt.Sprintf("%s became the leader, and producers waited %d ms. The operating system closed the old leader's connections immediately. The followers could not reconnect, so they started an election without waiting for the ZooKeeper session to expire.",
 							r.LeaderAfter, outageDuration(s).Milliseconds())
 					},
 				},
 				{
-					Title: "Bring the old leader back",
-					Story: "The node that was killed comes back with its old log. It does not resume its old epoch: it joins as any member and follows.",
+					Title: "Restart the old leader",
+					Story: "The old leader restarts with its existing log. The cluster is now in a newer epoch, so the node rejoins as a follower.",
 					Verb:  "start", Target: rememberedLeader,
-					Checks: []Check{allInSync(), {"the old leader follows", func(s *Observation) bool {
+					Checks: []Check{allInSync(), {"the old leader is a follower", func(s *Observation) bool {
 						return s.Acted && s.Now.Node(s.Notes["leader"]).Status.Role == adminapi.RoleFollower
 					}}},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return s.Notes["leader"] + " asked where its log continues, fetched what it had missed, and counts in the quorum again."
+						return s.Notes["leader"] + " compared its log with the leader's log and copied the missing records. It counts toward the quorum again."
 					},
 				},
 				verifyStep(),
@@ -53,26 +53,26 @@ func failoverLesson() Lesson {
 }
 
 func transferLesson() Lesson {
-	return Lesson{Name: "transfer", Title: "A planned transfer", About: "hand leadership over on request and compare it with a crash",
+	return Lesson{Name: "transfer", Title: "Leadership transfer", About: "Transfer leadership on request and compare the outage with a crash",
 		Steps: func() []Step {
 			return []Step{
-				introStep("Before maintenance nobody wants a crash. The leader can be asked to hand over: it waits until its successor has everything, then lets it be elected."),
+				introStep("Before you stop the leader for maintenance, you can transfer leadership to a follower. The leader waits until that follower has the whole log, and then starts an election."),
 				{
-					Title:    "Hand over",
-					Story:    "Leadership moves to a follower that is in sync. Nobody has to suspect anybody: that phase, which a crash begins with, is missing.",
-					Question: "What will producers notice?", Choices: []string{"nothing: not even a new connection", "a short wait and a new connection", "some messages are lost"},
+					Title:    "Transfer leadership",
+					Story:    "Leadership moves to a follower that is in sync. Unlike a crash, a transfer needs no failure detection.",
+					Question: "What will producers notice?", Choices: []string{"nothing; their connections stay open", "a short pause and a reconnect", "some messages are lost"},
 					CorrectChoice: func(*Observation) int { return 1 },
 					Verb:          "transfer", Target: func(s *Observation) string { rememberLeader(s); return chosenFollower(s) },
 					Checks: []Check{
-						{"the follower that was named leads", func(s *Observation) bool { return s.Acted && s.Now.Leader == s.Notes["follower"] }},
+						{"the chosen follower is the leader", func(s *Observation) bool { return s.Acted && s.Now.Leader == s.Notes["follower"] }},
 						failoverComplete(),
-						{"the old leader follows, its process never stopped", func(s *Observation) bool {
+						{"the old leader became a follower without restarting", func(s *Observation) bool {
 							return s.Acted && s.Now.Node(s.Notes["leader"]).Status.Role == adminapi.RoleFollower
 						}},
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("Producers waited %d ms. No phase was spent on noticing that something is wrong, for nothing was.", outageDuration(s).Milliseconds())
+						return fmt.Sprintf("Producers waited %d ms while they reconnected to the new leader. No time was spent on failure detection.", outageDuration(s).Milliseconds())
 					},
 				},
 				verifyStep(),
@@ -81,14 +81,14 @@ func transferLesson() Lesson {
 }
 
 func catchUpLesson() Lesson {
-	return Lesson{Name: "catch-up", Title: "A follower was away", About: "stop a follower, let the log grow, watch it catch up",
+	return Lesson{Name: "catch-up", Title: "Follower catch-up", About: "Stop a follower, restart it, and watch it catch up",
 		Steps: func() []Step {
 			return []Step{
-				introStep("A follower that is stopped misses records. The leader goes on: it and the other follower are a quorum."),
+				introStep("A stopped follower misses new log records. The cluster stays available, because the leader and the other follower still form a quorum."),
 				{
-					Title:    "Stop a follower, and let the log grow",
-					Story:    "One follower is stopped cleanly. Producers go on sending.",
-					Question: "What will producers notice?", Choices: []string{"nothing", "they wait until the follower is back", "they wait for a failover"},
+					Title:    "Stop a follower",
+					Story:    "One follower shuts down cleanly. Producers keep sending, so the leader's log grows.",
+					Question: "What will producers notice?", Choices: []string{"nothing", "they wait until the follower restarts", "they wait for a failover"},
 					CorrectChoice: func(s *Observation) int {
 						if _, failed := s.LastFailover(); failed {
 							return 2
@@ -98,32 +98,32 @@ func catchUpLesson() Lesson {
 					Verb: "stop", Target: chosenFollower,
 					Checks: []Check{
 						{"the follower is down", func(s *Observation) bool { return s.Acted && !s.Now.Node(s.Notes["follower"]).Up }},
-						sendsConfirmed("producers hear success all the same"),
+						sendsConfirmed("sends are still confirmed"),
 						{"the log has grown by 256 KiB", func(s *Observation) bool {
 							return s.Acted && s.Now.Node(s.Now.Leader).Status.Positions.Commit > s.AtAction.Node(s.AtAction.Leader).Status.Positions.Commit+256<<10
 						}},
 					},
-					Forbidden: []Check{{"leadership moved", func(s *Observation) bool { return s.Now.Leader != "" && s.Now.Leader != s.AtStart.Leader }}},
+					Forbidden: []Check{{"the leader changed", func(s *Observation) bool { return s.Now.Leader != "" && s.Now.Leader != s.AtStart.Leader }}},
 					Explain: func(s *Observation) string {
-						return "Two of three are a quorum, so every receipt still means two disks. One more loss, and producers would have to wait."
+						return "Two nodes still form a quorum, so every confirmed message is on two disks. If another node fails now, the cluster stops confirming sends."
 					},
 					Timeout: time.Minute,
 				},
 				{
-					Title: "Bring it back",
-					Story: "The follower starts, tells the leader where its log ends, and gets the rest, beside the records that are new.",
+					Title: "Restart the follower",
+					Story: "The follower restarts and reports where its log ends. The leader sends it the missing records while producers keep sending.",
 					Verb:  "start", Target: chosenFollower,
 					Checks: []Check{
-						{"it follows again", func(s *Observation) bool {
+						{"the node is a follower again", func(s *Observation) bool {
 							return s.Acted && s.Now.Node(s.Notes["follower"]).Status.Role == adminapi.RoleFollower
 						}},
 						allInSync(),
-						{"it holds as much as was committed when it came", func(s *Observation) bool {
+						{"the follower has every record that it missed", func(s *Observation) bool {
 							return s.Acted && s.Now.Node(s.Notes["follower"]).Status.Positions.Append >= s.AtAction.Node(s.AtAction.Leader).Status.Positions.Commit
 						}},
 					},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("%s was in sync again after %.1f s. It fetched only what it had missed, because its log and the leader's agree up to where it stopped.", s.Notes["follower"], s.Elapsed().Seconds())
+						return fmt.Sprintf("%s was in sync again after %.1f s. It copied only the missing records, because the rest of its log already matched the leader's log.", s.Notes["follower"], s.Elapsed().Seconds())
 					},
 				},
 				verifyStep(),

@@ -8,33 +8,33 @@ import (
 // The two power-loss lessons inject the same faults and differ only in the sync policy.
 
 func powerMemLesson() Lesson {
-	return powerLesson("power-mem", "quorum_mem", "The power fails, under quorum_mem", "all nodes lose their power under sync quorum_mem: receipted messages are lost, and counted", true)
+	return powerLesson("power-mem", "quorum_mem", "Power loss with quorum_mem", "Power off all nodes under quorum_mem and count the lost messages", true)
 }
 
 func powerDiskLesson() Lesson {
-	return powerLesson("power-disk", "quorum_disk", "The power fails, under quorum_disk", "all nodes lose their power under sync quorum_disk: nothing receipted is lost", false)
+	return powerLesson("power-disk", "quorum_disk", "Power loss with quorum_disk", "Power off all nodes under quorum_disk and verify that no message is lost", false)
 }
 
 func powerLesson(name, policy, title, about string, loses bool) Lesson {
-	promise := "A receipt means: two of three nodes have the message on their disks. The disk of each was asked to sync before anybody said so."
+	promise := "A send is confirmed after a quorum (2 of 3 nodes) has synced the message to disk with fsync."
 	if loses {
-		promise = "A receipt means: two of three nodes have the message in the memory of their machines. The disks get it within some fraction of a second."
+		promise = "A send is confirmed after a quorum (2 of 3 nodes) has the message in memory. The nodes sync it to disk a fraction of a second later."
 	}
 	return policyLesson(name, policy, title, about, promise, func() []Step {
 		return []Step{
 			slowDisksStep(loses),
 			{
-				Title:    "The power fails",
-				Story:    "All three machines go off at the same moment. A killed process would leave its writes to the operating system; here that is gone, too: only what a disk was made to sync is there when the power is back.",
-				Question: "Will receipted messages be lost?", Choices: []string{"no", "yes: those that no disk had yet"},
+				Title:    "Power off all nodes",
+				Story:    "All three hosts lose power at the same time. Unlike a process crash, a power loss also discards writes that the operating system has not yet synced to disk.",
+				Question: "Will confirmed messages be lost?", Choices: []string{"no", "yes, the messages that were not yet on any disk"},
 				CorrectChoice: func(*Observation) int { return choiceIndex(loses) },
-				Hint:          "Three copies help against the loss of one machine. Where is each of the three?",
+				Hint:          "Replication protects against the loss of one host. Where is each copy stored when the send is confirmed?",
 				Verb:          blackout,
 				Checks: []Check{{"all three nodes are down", func(s *Observation) bool {
 					return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return n.Up })
 				}}},
 				Explain: func(*Observation) string {
-					return "What was written and not synced has been taken from the files of each node, as a machine finds them when its power is back."
+					return "The demo simulated the power loss by removing all unsynced writes from the files of each node."
 				},
 			},
 			powerOnStep(loses),
@@ -46,20 +46,20 @@ func powerLesson(name, policy, title, about string, loses bool) Lesson {
 // slowDisksStep delays every sync, so that enough writes are unsynced when the power fails.
 func slowDisksStep(loses bool) Step {
 	return Step{
-		Title:    "Slow disks",
-		Story:    "Each sync takes 200 ms longer now, as on a disk that is busy.",
-		Question: "Will producers notice?", Choices: []string{"no: nobody waits for a disk", "yes: every receipt waits for the disks"},
+		Title:    "Slow down the disks",
+		Story:    "Every disk sync (fsync) now takes 200 ms longer, as it can on a busy disk.",
+		Question: "Will producers notice?", Choices: []string{"no, confirmations do not wait for the disks", "yes, every confirmation waits for the disks"},
 		CorrectChoice: func(*Observation) int { return choiceIndex(!loses) },
 		Verb:          slowAll,
-		Checks: []Check{{"producers hear success while every disk is slow", func(s *Observation) bool {
+		Checks: []Check{{"sends are confirmed while every disk is slow", func(s *Observation) bool {
 			return s.Acted && s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+20
 		}}},
 		Explain: func(s *Observation) string {
 			rate := float64(s.Now.Messages.Receipted-s.AtAction.Messages.Receipted) / max(0.1, s.Elapsed().Seconds())
 			if loses {
-				return fmt.Sprintf("%.0f receipts a second, as before: they do not wait for a disk. That is what quorum_mem buys.", rate)
+				return fmt.Sprintf("The cluster still confirms %.0f sends per second, because it does not wait for the disks. This is the benefit of quorum_mem.", rate)
 			}
-			return fmt.Sprintf("%.0f receipts a second: each waits until two disks have synced. That is what quorum_disk costs.", rate)
+			return fmt.Sprintf("The cluster now confirms %.0f sends per second, because each send waits for two disks to sync. This is the cost of quorum_disk.", rate)
 		},
 	}
 }
@@ -69,21 +69,21 @@ func slowDisksStep(loses bool) Step {
 func powerOnStep(loses bool) Step {
 	back := allInSync()
 	if loses {
-		back = Check{"all three nodes are in sync again, or one has stopped because it has more than the others", func(s *Observation) bool {
+		back = Check{"all nodes are in sync, or one has stopped because its log is ahead", func(s *Observation) bool {
 			return s.Acted && (s.Now.AllInSync || stoppedNode(s) != "")
 		}}
 	}
 	return Step{
-		Title:     "The power is back",
-		Story:     "The nodes start, with disks as good as ever. Each reads its log up to where it ends, they elect the one whose log is the longest, and the others follow it.",
+		Title:     "Restore the power",
+		Story:     "The nodes restart, and their disks run at normal speed again. Each node recovers its log. The candidate with the longest log becomes the leader.",
 		Verb:      VerbPowerOn,
-		Checks:    []Check{back, sendsConfirmed("producers hear success again")},
+		Checks:    []Check{back, sendsConfirmed("sends are confirmed again")},
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(s *Observation) string {
 			if n := stoppedNode(s); n != "" {
-				return fmt.Sprintf("%s leads. %s came after the election, with a log that ends later: it would have to cut off what was committed, and has stopped rather than do that. Take from its log what you need, then wipe it.", s.Now.Leader, n)
+				return fmt.Sprintf("%s is the leader. %s started after the election and has committed records that the leader lacks. It stopped instead of discarding them. An operator can recover the messages from its log and then wipe the node.", s.Now.Leader, n)
 			}
-			return fmt.Sprintf("%s leads epoch %d.", s.Now.Leader, s.Now.Epoch)
+			return fmt.Sprintf("%s is the leader in epoch %d.", s.Now.Leader, s.Now.Epoch)
 		},
 	}
 }
@@ -104,9 +104,9 @@ func countPowerLossStep(loses bool) Step {
 	st.Explain = func(s *Observation) string {
 		m := s.Now.Messages
 		if loses {
-			return fmt.Sprintf("%d messages were receipted and are lost: three machines had them in memory, and no disk. Replicas in one room share its fuse; with quorum_mem they need power supplies of their own, or senders that can send again.", m.Outstanding)
+			return fmt.Sprintf("%d confirmed messages were lost, because they were only in memory. With quorum_mem, give each node an independent power supply, or make sure that producers can send their messages again.", m.Outstanding)
 		}
-		return fmt.Sprintf("%d receipted, none lost. What no disk had was receipted to nobody: %d sends were in doubt when the power went, and their producers knew it and sent them again.", m.Receipted, m.Resent+m.InDoubt)
+		return fmt.Sprintf("%d messages were confirmed and none was lost. The power loss affected only unconfirmed sends. Producers knew that %d sends were in doubt and could send them again.", m.Receipted, m.Resent+m.InDoubt)
 	}
 	return st
 }

@@ -12,14 +12,14 @@ import (
 const deadLetters = "DLQ"
 
 func deadLetterLesson() Lesson {
-	return Lesson{Name: "dead-letter", Title: "A message that nobody can process", About: "send a message that its consumer refuses: it comes again, and then it is put aside",
+	return Lesson{Name: "dead-letter", Title: "Redelivery and dead letters", About: "Follow a poison message through redelivery to the dead-letter queue",
 		Steps: func() []Step {
 			return []Step{
-				introStep("A consumer answers for each message: it has processed it (ACK), or it could not (NACK). A message that is neither acknowledged nor refused comes again when its consumer is gone."),
+				introStep("A consumer acknowledges each message that it has processed (ACK) and rejects each message that it cannot process (NACK). If a consumer disconnects, its unacknowledged messages are redelivered."),
 				{
-					Title:    "One poisoned message",
-					Story:    "A message is sent that no consumer can process, among hundreds that are fine. Its consumer refuses it whenever it comes.",
-					Question: "What becomes of it?", Choices: []string{"it holds up the queue until somebody removes it", "it comes again some times, and is put aside then", "it is dropped at the first refusal"},
+					Title:    "Send a poison message",
+					Story:    "One message among hundreds cannot be processed. The consumer always rejects it.",
+					Question: "What happens to the poison message?", Choices: []string{"it blocks the queue until an operator removes it", "it is redelivered several times and then dead-lettered", "it is dropped after the first rejection"},
 					CorrectChoice: func(s *Observation) int {
 						switch again := s.Now.Nacks - s.AtAction.Nacks; {
 						case s.Now.Queue(deadLetters).Depth <= s.AtAction.Queue(deadLetters).Depth:
@@ -29,40 +29,40 @@ func deadLetterLesson() Lesson {
 						}
 						return 2
 					},
-					Hint: "The consumer may be refusing it because a database is away for a second. Or because of a bug.",
+					Hint: "The cause may be temporary (a database outage) or permanent (a bug).",
 					Verb: poison,
 					Checks: []Check{
-						{"its consumer has refused it", func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks }},
-						{"it came again, a second later, and was refused again", func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks+1 }},
-						sendsConfirmed("the other messages went on"),
-						{"it lies in the dead-letter queue", func(s *Observation) bool {
+						{"the consumer rejected the message", func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks }},
+						{"the message was redelivered and rejected again", func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks+1 }},
+						sendsConfirmed("other sends are still confirmed"),
+						{"the message is in the dead-letter queue", func(s *Observation) bool {
 							return s.Acted && s.Now.Queue(deadLetters).Depth > s.AtAction.Queue(deadLetters).Depth
 						}},
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("It was delivered %d times in %.0f s. Then it went to the queue %s, with its headers and the name of the queue that it came from. When the consumer is mended, baton queue retry %s sends it there again.",
+						return fmt.Sprintf("The message was delivered %d times in %.0f s. It then moved to the queue %s with its headers and the name of its original queue. After you fix the consumer, run \"baton queue retry %s\" to send it back.",
 							s.Now.Nacks-s.AtAction.Nacks, s.Elapsed().Seconds(), deadLetters, deadLetters)
 					},
 				},
 				{
-					Title:    "The leader is lost on the way",
-					Story:    "Another one is sent. When it has come twice, the leader is killed. The next leader has the message, as a quorum had it. Does it know how often it came back?",
-					Question: "What will the next leader do?", Choices: []string{"count from the beginning", "go on counting where the other one was"},
+					Title:    "Kill the leader during redelivery",
+					Story:    "A second poison message is sent. After two deliveries, the leader is killed. The new leader also has the message, because it was replicated to a quorum.",
+					Question: "How will the new leader count the deliveries?", Choices: []string{"it starts again from zero", "it continues from the old leader's count"},
 					CorrectChoice: func(s *Observation) int { return choiceIndex(s.Now.Nacks-s.AtAction.Nacks <= 8) },
 					Verb:          VerbPoisonAndKill, Target: rememberLeader,
 					Checks: []Check{
 						leaderChanged(),
-						{"the second message is a dead letter, too", func(s *Observation) bool {
+						{"the second message is in the dead-letter queue", func(s *Observation) bool {
 							return s.Acted && s.Now.Leader != s.Notes["leader"] && s.Now.Queue(deadLetters).Depth > s.AtAction.Queue(deadLetters).Depth
 						}},
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("It was refused %d times in all, under two leaders. How often a message came back is in the replicated log, as the message is.", s.Now.Nacks-s.AtAction.Nacks)
+						return fmt.Sprintf("The message was rejected %d times in total, under two leaders. The redelivery count is stored in the replicated log, so it survives a failover.", s.Now.Nacks-s.AtAction.Nacks)
 					},
 				},
-				{Title: "Bring the old leader back", Story: "It follows.", Verb: "start", Target: rememberedLeader, Checks: []Check{allInSync()}},
+				{Title: "Restart the old leader", Story: "The old leader restarts and rejoins as a follower.", Verb: "start", Target: rememberedLeader, Checks: []Check{allInSync()}},
 				verifyStep(),
 			}
 		}}
@@ -91,14 +91,14 @@ func oldestMessageAge(f *State) time.Duration {
 }
 
 func slowConsumerLesson() Lesson {
-	return Lesson{Name: "slow-consumer", Title: "A slow consumer", About: "let consumers take 50 ms for each message: a queue keeps apart what is fast and what is slow",
+	return Lesson{Name: "slow-consumer", Title: "Slow consumers", About: "Slow down the consumers and watch the queues absorb the backlog",
 		Steps: func() []Step {
 			return []Step{
-				introStep("A producer hears success when a quorum has its message. It does not know who will consume it, or when."),
+				introStep("A queue decouples producers from consumers. A send is confirmed when a quorum has stored the message, even if no consumer has received it yet."),
 				{
-					Title:    "Each message takes 50 ms",
-					Story:    "From now on a consumer needs 50 ms for a message, as if it wrote to a database: 20 a second. The producers send many more.",
-					Question: "What will producers notice?", Choices: []string{"nothing", "they are slowed down to the pace of the consumers", "their oldest messages are dropped"},
+					Title:    "Slow down the consumers",
+					Story:    "Each consumer now needs 50 ms per message, so it can process only 20 messages per second. The producers send much faster than that.",
+					Question: "What will producers notice?", Choices: []string{"nothing", "they are slowed to the speed of the consumers", "their oldest messages are dropped"},
 					CorrectChoice: func(s *Observation) int {
 						if s.Now.Messages.Receipted-s.AtAction.Messages.Receipted > 3*(s.Now.Messages.Received-s.AtAction.Messages.Received) {
 							return 0
@@ -107,23 +107,23 @@ func slowConsumerLesson() Lesson {
 					},
 					Verb: slowConsumers,
 					Checks: []Check{
-						{"500 messages wait in the queues", func(s *Observation) bool { return s.Acted && totalDepth(&s.Now) > 500 }},
-						sendsConfirmed("producers hear success all the same"),
-						{"consumers still get some, the oldest first", func(s *Observation) bool { return s.Acted && s.Now.Messages.Received > s.AtAction.Messages.Received }},
+						{"the backlog exceeds 500 messages", func(s *Observation) bool { return s.Acted && totalDepth(&s.Now) > 500 }},
+						sendsConfirmed("sends are still confirmed"),
+						{"consumers still receive messages, oldest first", func(s *Observation) bool { return s.Acted && s.Now.Messages.Received > s.AtAction.Messages.Received }},
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("%d messages wait, the oldest for %.1f s. The depth of a queue says little; the age of its oldest message is what your users feel, and what an alarm should be on.", totalDepth(&s.Now), oldestMessageAge(&s.Now).Seconds())
+						return fmt.Sprintf("The backlog is %d messages, and the oldest has waited %.1f s. Queue depth alone does not show the delay that users experience. Set an alarm on the age of the oldest message.", totalDepth(&s.Now), oldestMessageAge(&s.Now).Seconds())
 					},
 				},
 				{
-					Title:     "Fast again",
-					Story:     "The consumers are as fast as before. More consumers would help as well: each gets a share of the queue.",
+					Title:     "Drain the backlog",
+					Story:     "The consumers return to their normal speed. Adding consumers would also help, because the consumers of a queue share its messages.",
 					Verb:      normalLoad,
-					Checks:    []Check{{"the queues are as good as empty", func(s *Observation) bool { return s.Acted && totalDepth(&s.Now) < 100 }}},
+					Checks:    []Check{{"the queues are almost empty", func(s *Observation) bool { return s.Acted && totalDepth(&s.Now) < 100 }}},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("%d messages were taken within %.1f s. Nobody had to send anything again.", s.Now.Messages.Received-s.AtAction.Messages.Received, s.Elapsed().Seconds())
+						return fmt.Sprintf("The consumers processed %d messages in %.1f s. The producers did not have to send anything again.", s.Now.Messages.Received-s.AtAction.Messages.Received, s.Elapsed().Seconds())
 					},
 				},
 				verifyStep(),
@@ -133,14 +133,14 @@ func slowConsumerLesson() Lesson {
 
 func fullQueueLesson() Lesson {
 	small := func(f *State) adminapi.Queue { return f.Queue(fault.SmallQueue) }
-	return Lesson{Name: "full-queue", Title: "A full queue", About: "fill a queue that holds 100 messages and has no consumer: only its producer waits", Policies: fault.SmallPolicy,
+	return Lesson{Name: "full-queue", Title: "Backpressure", About: "Fill a queue to its limit and see that only its own producer is blocked", Policies: fault.SmallPolicy,
 		Steps: func() []Step {
 			return []Step{
-				introStep(fmt.Sprintf("A queue that nobody consumes would fill the disk of every node. So it can have a limit: here the queue %q holds %d messages.", fault.SmallQueue, fault.SmallQueueMax)),
+				introStep(fmt.Sprintf("A queue without consumers could fill the disk of every node. A queue limit prevents this. In this lesson, the queue %q is limited to %d messages.", fault.SmallQueue, fault.SmallQueueMax)),
 				{
-					Title:    "Fill it",
-					Story:    "One more producer sends to that queue, and nobody consumes from it.",
-					Question: fmt.Sprintf("What happens to message %d?", fault.SmallQueueMax+1), Choices: []string{"it takes the place of the oldest one", "its producer waits for the receipt", "it is stored: a limit is only a warning"},
+					Title:    "Fill the queue",
+					Story:    "An additional producer sends to the limited queue, which has no consumer.",
+					Question: fmt.Sprintf("What happens to message %d?", fault.SmallQueueMax+1), Choices: []string{"it replaces the oldest message", "its producer blocks until the queue has space", "it is stored, and the broker logs a warning"},
 					CorrectChoice: func(s *Observation) int {
 						switch q := small(&s.Now); {
 						case q.Depth > fault.SmallQueueMax:
@@ -152,28 +152,28 @@ func fullQueueLesson() Lesson {
 					},
 					Verb: fillQueue,
 					Checks: []Check{
-						{fmt.Sprintf("the queue holds %d messages", fault.SmallQueueMax), func(s *Observation) bool { return s.Acted && small(&s.Now).Depth == fault.SmallQueueMax }},
-						{"its producer waits", func(s *Observation) bool { return s.Acted && small(&s.Now).BlockedProducers > 0 }},
-						sendsConfirmed("producers of other queues hear success"),
+						{fmt.Sprintf("the queue contains %d messages", fault.SmallQueueMax), func(s *Observation) bool { return s.Acted && small(&s.Now).Depth == fault.SmallQueueMax }},
+						{"the producer is blocked", func(s *Observation) bool { return s.Acted && small(&s.Now).BlockedProducers > 0 }},
+						sendsConfirmed("sends to other queues are still confirmed"),
 					},
-					Forbidden: []Check{duplicateSeen(), {"the queue holds more than its limit", func(s *Observation) bool { return small(&s.Now).Depth > fault.SmallQueueMax }}},
+					Forbidden: []Check{duplicateSeen(), {"the queue exceeded its limit", func(s *Observation) bool { return small(&s.Now).Depth > fault.SmallQueueMax }}},
 					Explain: func(s *Observation) string {
-						return "The broker says of the queue: " + small(&s.Now).Blocked + ". Waiting is how a producer learns that nobody keeps up; after a time that the policy sets it gets an error instead."
+						return "The broker reports: " + small(&s.Now).Blocked + ". Blocking the producer is called backpressure or flow control. If the queue stays full for longer than the policy allows, the send fails."
 					},
 				},
 				{
-					Title: "Somebody consumes",
-					Story: "A consumer comes, and there is room.",
+					Title: "Start a consumer",
+					Story: "A consumer starts to receive from the full queue, which frees space.",
 					Verb:  drainQueue,
 					Checks: []Check{
-						{"the producer goes on", func(s *Observation) bool { return s.Acted && small(&s.Now).Enqueued > small(&s.AtAction).Enqueued+20 }},
-						{"nobody waits any more", func(s *Observation) bool {
+						{"the producer is sending again", func(s *Observation) bool { return s.Acted && small(&s.Now).Enqueued > small(&s.AtAction).Enqueued+20 }},
+						{"no producer is blocked", func(s *Observation) bool {
 							return s.Acted && small(&s.Now).BlockedProducers == 0 && small(&s.Now).Depth < fault.SmallQueueMax
 						}},
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(*Observation) string {
-						return "The message that waited was stored as soon as there was room, and its producer heard success then."
+						return "The broker stored and confirmed the blocked message as soon as the queue had space."
 					},
 				},
 				verifyStep(),

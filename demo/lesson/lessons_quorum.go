@@ -9,14 +9,14 @@ import (
 )
 
 func fencingLesson() Lesson {
-	return Lesson{Name: "fencing", Title: "A paused leader comes back", About: "pause the leader, let another be elected, wake it: the epoch fences it",
+	return Lesson{Name: "fencing", Title: "Fencing a stale leader", About: "Pause the leader during a failover and see how epochs prevent split brain",
 		Steps: func() []Step {
 			return []Step{
-				introStep("The worst kind of dead is the one that is not: a leader that stops for a while, by a pause of the machine, and wakes up believing that it still leads."),
+				introStep("A leader can freeze without crashing, for example when its virtual machine is paused. When it resumes, it still acts as the leader. Fencing stops this stale leader from causing a split brain."),
 				{
 					Title:    "Pause the leader",
-					Story:    "SIGSTOP: the process stays, its sockets stay open, it just says nothing. No connection breaks, so only silence can tell.",
-					Question: "When will the others act?", Choices: []string{"at once, as after a kill", "after the election timeout (0.4 to 1 s) of silence", "never: the session is still open"},
+					Story:    "SIGSTOP freezes the leader. Its connections stay open, but it stops sending heartbeats.",
+					Question: "When will the followers start an election?", Choices: []string{"immediately, as they do after a crash", "after the election timeout (0.4 to 1 s)", "never, because the connections are still open"},
 					CorrectChoice: func(s *Observation) int {
 						if d := outageDuration(s); d >= 250*time.Millisecond {
 							return 1
@@ -27,27 +27,27 @@ func fencingLesson() Lesson {
 					Checks:    []Check{leaderChanged(), failoverComplete()},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("After %.1f s of outage another node leads. Compare with a kill: there the sockets told at once.", outageDuration(s).Seconds())
+						return fmt.Sprintf("The outage lasted %.1f s. No connection was closed, so the followers had to wait for a timeout. This is why a freeze takes longer to detect than a crash.", outageDuration(s).Seconds())
 					},
 				},
 				{
-					Title:    "Wake it up",
-					Story:    "Now there are two processes that believe they lead, for a moment. The old one holds messages of clients, and may try to go on.",
-					Question: "What can the old leader still do?", Choices: []string{"acknowledge writes until ZooKeeper tells it", "nothing: it can gather no quorum, and steps down", "take leadership back, as its log is older"},
+					Title:    "Resume the old leader",
+					Story:    "The old leader resumes and has not seen the election. For a moment, two nodes act as the leader.",
+					Question: "What can the old leader still do?", Choices: []string{"confirm sends until ZooKeeper notifies it", "nothing; it cannot reach a quorum and steps down", "take leadership back, because it was elected first"},
 					CorrectChoice: func(*Observation) int { return 1 },
-					Hint:          "Every record and every acknowledgement carries the epoch. The followers have sealed a higher one on disk.",
+					Hint:          "Every replicated record carries the leader's epoch. The followers have sealed a newer epoch: they have promised to reject older ones.",
 					Verb:          "resume", Target: rememberedLeader,
 					Checks: []Check{
-						{"the old leader follows the new one", func(s *Observation) bool {
+						{"the old leader is a follower", func(s *Observation) bool {
 							n := s.Now.Node(s.Notes["leader"])
 							return s.Acted && n.Responding && n.Status.Role == adminapi.RoleFollower && n.Status.Epoch >= s.Now.Epoch
 						}},
 						allInSync(),
-						{"the new leader stayed", func(s *Observation) bool { return s.Acted && s.Now.Leader == s.AtStart.Leader }},
+						{"the new leader is still the leader", func(s *Observation) bool { return s.Acted && s.Now.Leader == s.AtStart.Leader }},
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(*Observation) string {
-						return "It met the higher epoch and stepped down. It could not have done harm: a receipt needs a quorum, and a quorum had sealed the new epoch: it listens to nobody older."
+						return "The old leader saw the newer epoch and stepped down. It could not confirm any sends, because a quorum had sealed the new epoch and rejects writes from older epochs. This is called fencing."
 					},
 				},
 				verifyStep(),
@@ -56,7 +56,7 @@ func fencingLesson() Lesson {
 }
 
 func noQuorumLesson() Lesson {
-	return Lesson{Name: "no-quorum", Title: "Loss of quorum", About: "kill both followers: the leader must stop acknowledging",
+	return Lesson{Name: "no-quorum", Title: "Quorum loss", About: "Kill both followers and see why the leader stops confirming sends",
 		Steps: func() []Step {
 			other := func(s *Observation) string {
 				first := chosenFollower(s)
@@ -68,25 +68,25 @@ func noQuorumLesson() Lesson {
 				return s.Notes["second"]
 			}
 			return []Step{
-				introStep("A leader alone is not a quorum. What should it do when both followers are gone: go on alone, or stop?"),
+				introStep("A cluster of three nodes tolerates the failure of one node. This lesson shows what the leader does when both followers fail."),
 				{
-					Title: "Kill the first follower", Story: "One follower dies. Two of three are left: still a quorum.",
+					Title: "Kill the first follower", Story: "One follower is killed. The remaining two nodes still form a quorum.",
 					Verb: "kill", Target: chosenFollower,
-					Checks: []Check{{"the follower is down", func(s *Observation) bool { return s.Acted && !s.Now.Node(s.Notes["follower"]).Up }}, sendsConfirmed("producers hear success all the same")},
+					Checks: []Check{{"the follower is down", func(s *Observation) bool { return s.Acted && !s.Now.Node(s.Notes["follower"]).Up }}, sendsConfirmed("sends are still confirmed")},
 				},
 				{
 					Title:    "Kill the second follower",
-					Story:    "Now the other follower dies, too. The leader is alive and well, with its clients connected.",
-					Question: "What will producers notice?", Choices: []string{"nothing: the leader goes on alone", "they wait, and get an error if it lasts", "they are sent to another node"},
+					Story:    "The second follower is killed too. The leader is still running, and its clients are still connected.",
+					Question: "What will producers notice?", Choices: []string{"nothing; the leader continues alone", "their sends block and eventually fail", "they are redirected to another node"},
 					CorrectChoice: func(*Observation) int { return 1 },
 					Verb:          "kill", Target: other,
 					Checks: []Check{
-						{"the leader says that it has no quorum", func(s *Observation) bool {
+						{"the leader reports that it has no quorum", func(s *Observation) bool {
 							return s.Acted && slices.ContainsFunc(s.Now.Nodes, func(n Node) bool {
 								return n.Responding && n.Status.Role == adminapi.RoleLeader && !n.Status.Quorum.OK
 							})
 						}},
-						{"for two seconds nobody heard success", func(s *Observation) bool {
+						{"no send has been confirmed for two seconds", func(s *Observation) bool {
 							at := s.Notes["silent"]
 							now := fmt.Sprint(s.Now.Messages.Receipted)
 							if at != now {
@@ -98,16 +98,16 @@ func noQuorumLesson() Lesson {
 						}},
 					},
 					Explain: func(*Observation) string {
-						return "It stops. If it went on alone and then died, what it had acknowledged would be on one lost disk. Not acknowledging is the only honest answer."
+						return "The leader stops confirming sends. Otherwise, confirmed messages would exist on only one disk, and one more failure could lose them. Baton chooses durability over availability."
 					},
 				},
 				{
-					Title: "Bring them back", Story: "The followers start again. As soon as one of them is in sync, there is a quorum.",
+					Title: "Restart the followers", Story: "Both followers restart. The quorum is restored as soon as one of them has caught up.",
 					Verb:      "start-all",
-					Checks:    []Check{sendsConfirmed("producers hear success again"), allInSync()},
+					Checks:    []Check{sendsConfirmed("sends are confirmed again"), allInSync()},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("Producers went on after %.1f s at most.", s.Elapsed().Seconds())
+						return fmt.Sprintf("The cluster recovered within %.1f s, without any manual repair.", s.Elapsed().Seconds())
 					},
 				},
 				verifyStep(),
@@ -116,14 +116,14 @@ func noQuorumLesson() Lesson {
 }
 
 func zooKeeperOutageLesson() Lesson {
-	return Lesson{Name: "zookeeper", Title: "ZooKeeper is away", About: "stop ZooKeeper: the cluster serves on, but cannot fail over", OwnZooKeeper: true,
+	return Lesson{Name: "zookeeper", Title: "ZooKeeper outage", About: "Stop ZooKeeper and see that the cluster keeps working but cannot fail over", OwnZooKeeper: true,
 		Steps: func() []Step {
 			return []Step{
-				introStep("ZooKeeper arbitrates who leads. It is not on the path of a message: no send asks it anything."),
+				introStep("The nodes use ZooKeeper to elect a leader. Messages are replicated directly between the nodes and never pass through ZooKeeper."),
 				{
 					Title:    "Stop ZooKeeper",
-					Story:    "The ZooKeeper server is stopped. Every session will be lost.",
-					Question: "What will producers notice?", Choices: []string{"nothing", "a failover", "they wait until it is back"},
+					Story:    "ZooKeeper is stopped, and every node loses its connection to it.",
+					Question: "What will producers notice?", Choices: []string{"nothing", "a failover", "they wait until ZooKeeper restarts"},
 					CorrectChoice: func(s *Observation) int {
 						if _, failed := s.LastFailover(); failed {
 							return 1
@@ -133,21 +133,21 @@ func zooKeeperOutageLesson() Lesson {
 					Verb: "stop-zookeeper",
 					Checks: []Check{
 						{"ZooKeeper is down", func(s *Observation) bool { return s.Acted && s.Now.ZKDown }},
-						{"every node has noticed", func(s *Observation) bool {
+						{"every node has lost its ZooKeeper connection", func(s *Observation) bool {
 							return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return !n.Responding || n.Status.ZooKeeper.Connected })
 						}},
-						{"producers hear success five seconds later: longer than a session lasts", func(s *Observation) bool {
+						{"sends are still confirmed after 5 s (longer than the session timeout)", func(s *Observation) bool {
 							return s.Elapsed() > 5*time.Second && s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+20 && s.Now.Leader == s.AtStart.Leader
 						}},
 					},
-					Forbidden: []Check{{"leadership moved", func(s *Observation) bool { return s.Now.Epoch > s.AtStart.Epoch }}},
+					Forbidden: []Check{{"the leader changed", func(s *Observation) bool { return s.Now.Epoch > s.AtStart.Epoch }}},
 					Explain: func(s *Observation) string {
-						return s.Now.Leader + " has its quorum of followers, and that is what safety rests on. Only one thing is missing: if it dies now, nobody can be elected."
+						return s.Now.Leader + " still has a quorum, so it can safely confirm sends. However, if it fails now, the cluster cannot elect a new leader until ZooKeeper is available again."
 					},
 				},
 				{
-					Title: "Start it again", Story: "ZooKeeper comes back. Everybody registers anew.",
-					Question: "Who will lead?", Choices: []string{"whoever registers first", "the same node, in the same epoch", "the node with the longest log"},
+					Title: "Restart ZooKeeper", Story: "ZooKeeper restarts, and the nodes reconnect to it.",
+					Question: "Which node will be the leader?", Choices: []string{"the first node to reconnect", "the same node, in the same epoch", "the node with the longest log"},
 					CorrectChoice: func(s *Observation) int {
 						if s.Now.Epoch == s.AtStart.Epoch {
 							return 1
@@ -156,15 +156,15 @@ func zooKeeperOutageLesson() Lesson {
 					},
 					Verb: "start-zookeeper",
 					Checks: []Check{
-						{"every node is registered again", func(s *Observation) bool {
+						{"every node is connected to ZooKeeper again", func(s *Observation) bool {
 							return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return !n.Responding || !n.Status.ZooKeeper.Connected })
 						}},
-						{"the same leader serves in the same epoch", func(s *Observation) bool {
+						{"the leader and the epoch are unchanged", func(s *Observation) bool {
 							return s.Elapsed() > 2*time.Second && s.Now.Leader == s.AtStart.Leader && s.Now.Epoch == s.AtStart.Epoch && s.Now.AllInSync
 						}},
 					},
 					Explain: func(*Observation) string {
-						return "Nobody was demoted: losing ZooKeeper is no reason to doubt a leader whose followers are there."
+						return "No election took place. The followers never lost contact with the leader, so they had no reason to replace it."
 					},
 				},
 				verifyStep(),

@@ -95,7 +95,7 @@ func (s *Session) evaluateStep(facts State) (act bool) {
 	}
 	for _, c := range step.Forbidden {
 		if m.seen.Acted && c.Holds(&m.seen) {
-			s.failLesson("step " + fmt.Sprint(i+1) + ": " + c.Text)
+			s.failLesson(fmt.Sprintf("step %d: unexpected result: %s", i+1, c.Text))
 			return false
 		}
 	}
@@ -112,7 +112,7 @@ func (s *Session) evaluateStep(facts State) (act bool) {
 	case s.auto && step.Verb != "" && !m.seen.Acted && !m.acting:
 		return true
 	case s.timedOut(step):
-		s.failLesson(fmt.Sprintf("step %d: not seen in time: %s", i+1, firstFailedCheck(*v)))
+		s.failLesson(fmt.Sprintf("step %d: timed out waiting for this check: %s", i+1, firstFailedCheck(*v)))
 	}
 	return false
 }

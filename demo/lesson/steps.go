@@ -23,7 +23,7 @@ func sendsConfirmed(text string) Check {
 
 // nothingLost checks that every confirmed message has been received.
 func nothingLost() Check {
-	return Check{"every receipted message was received, none was lost", func(s *Observation) bool {
+	return Check{"every confirmed message was received", func(s *Observation) bool {
 		m := s.Now.Messages
 		return s.Acted && m.Outstanding == 0 && m.Receipted > 0
 	}}
@@ -31,7 +31,7 @@ func nothingLost() Check {
 
 // duplicateSeen detects a duplicate delivery. It is meant for Step.Forbidden.
 func duplicateSeen() Check {
-	return Check{"a message came twice", func(s *Observation) bool { return s.Now.Messages.Duplicates > 0 }}
+	return Check{"a message was delivered twice", func(s *Observation) bool { return s.Now.Messages.Duplicates > 0 }}
 }
 
 // Verbs that the lessons use. The exported ones are not in package fault. They combine several
@@ -54,11 +54,11 @@ const (
 // describeVerb returns the text that the lesson screen shows for a verb.
 func describeVerb(verb string) string {
 	text, ok := map[string]string{
-		stopProducers: "stop the producers", holdConsumers: "hold the consumers", slowConsumers: "slow the consumers down", normalLoad: "let the consumers be fast again",
-		VerbCutAndSend: "cut", poison: "send a poisoned message", VerbPoisonAndKill: "send another one, and then kill",
+		stopProducers: "stop the producers", holdConsumers: "pause the consumers", slowConsumers: "slow down the consumers", normalLoad: "restore the normal consumer speed",
+		"cut": "isolate", VerbCutAndSend: "isolate", "heal": "reconnect", "transfer": "transfer leadership to", poison: "send a poison message", VerbPoisonAndKill: "send a poison message, then kill",
 		fillQueue: "send to the queue " + fault.SmallQueue, drainQueue: "consume from the queue " + fault.SmallQueue,
-		slowAll: "slow down every disk", blackout: "take the power from all nodes", VerbPowerOn: "heal the disks and start all nodes",
-		"start-all": "start every node that is down", "stop-zookeeper": "stop ZooKeeper", "start-zookeeper": "start ZooKeeper",
+		slowAll: "slow down every disk", blackout: "power off all nodes", VerbPowerOn: "restore the disks and start all nodes",
+		"start-all": "start all stopped nodes", "stop-zookeeper": "stop ZooKeeper", "start-zookeeper": "start ZooKeeper",
 	}[verb]
 	if !ok {
 		return verb
@@ -71,11 +71,11 @@ func introStep(story string) Step {
 	return Step{
 		Title: "The cluster and its quorum", Story: story,
 		Checks: []Check{
-			{"a leader serves and two followers are in sync", func(s *Observation) bool { return s.Now.AllInSync && s.Now.Leader != "" }},
-			{"producers hear success", func(s *Observation) bool { return s.Now.Messages.Receipted > 50 }},
+			{"the cluster has a leader and two in-sync followers", func(s *Observation) bool { return s.Now.AllInSync && s.Now.Leader != "" }},
+			{"sends are confirmed", func(s *Observation) bool { return s.Now.Messages.Receipted > 50 }},
 		},
 		Explain: func(s *Observation) string {
-			return fmt.Sprintf("%s leads epoch %d. Three replicas, so a quorum is two: every receipt so far means that two disks hold the message.", s.Now.Leader, s.Now.Epoch)
+			return fmt.Sprintf("%s is the leader in epoch %d. The epoch is a number that increases with every election. The quorum is 2 of 3 nodes, so every confirmed message is on at least two disks.", s.Now.Leader, s.Now.Epoch)
 		},
 	}
 }
@@ -84,14 +84,14 @@ func introStep(story string) Step {
 // message was lost.
 func verifyStep() Step {
 	return Step{
-		Title:     "Was anything lost?",
-		Story:     "The producers stop now, and the consumers take what is left. Every message carries a number, so a ledger knows which were receipted and which arrived.",
+		Title:     "Check for lost messages",
+		Story:     "The producers stop and the consumers drain the queues. Every message is numbered, so the demo can compare the confirmed messages with the received messages.",
 		Verb:      stopProducers,
 		Checks:    []Check{nothingLost(), {"the cluster is healthy", isHealthy}},
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(s *Observation) string {
 			m := s.Now.Messages
-			return fmt.Sprintf("%d sent, %d receipted, %d received. %d were in doubt: their connection broke before the receipt, and of those nobody was promised anything. Lost: %d.", m.Sent, m.Receipted, m.Received, m.InDoubt, m.Outstanding)
+			return fmt.Sprintf("%d messages were sent, %d confirmed and %d received. %d sends were in doubt because the connection closed before the confirmation arrived. Confirmed messages lost: %d.", m.Sent, m.Receipted, m.Received, m.InDoubt, m.Outstanding)
 		},
 	}
 }
@@ -118,7 +118,7 @@ func chosenFollower(s *Observation) string {
 
 // leaderChanged checks that a different node is the leader, in a higher epoch.
 func leaderChanged() Check {
-	return Check{"another node leads, in a higher epoch", func(s *Observation) bool {
+	return Check{"another node is the leader, in a newer epoch", func(s *Observation) bool {
 		return s.Acted && s.Now.Leader != "" && s.Now.Leader != s.Notes["leader"] && s.Now.Epoch > s.AtStart.Epoch
 	}}
 }
@@ -134,7 +134,7 @@ func outageDuration(s *Observation) time.Duration {
 
 // failoverComplete checks that a producer has received a receipt from the new leader.
 func failoverComplete() Check {
-	return Check{"a producer heard success from the new leader", func(s *Observation) bool { return outageDuration(s) >= 0 }}
+	return Check{"the new leader has confirmed a send", func(s *Observation) bool { return outageDuration(s) >= 0 }}
 }
 
 // rememberedLeader returns the node that rememberLeader stored in an earlier step.

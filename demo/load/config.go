@@ -72,17 +72,17 @@ func (c Config) withDefaults() Config {
 func (c Config) Validate() error {
 	switch {
 	case c.Rate < 0:
-		return fmt.Errorf("load: rate %v is negative", c.Rate)
+		return fmt.Errorf("message rate %v must not be negative", c.Rate)
 	case c.BodySize > bodyMax:
-		return fmt.Errorf("load: body of %d bytes is above %d", c.BodySize, bodyMax)
+		return fmt.Errorf("message size of %d bytes exceeds the limit of %d", c.BodySize, bodyMax)
 	case c.Producers > producersMax || c.Consumers > producersMax:
-		return fmt.Errorf("load: more than %d producers or consumers", producersMax)
+		return fmt.Errorf("the number of producers or consumers exceeds the limit of %d", producersMax)
 	case c.Consumers > 0 && c.Consumers < len(c.Queues):
-		return fmt.Errorf("load: %d consumers cannot drain %d queues", c.Consumers, len(c.Queues))
+		return fmt.Errorf("%d consumers cannot drain %d queues; use at least one consumer per queue", c.Consumers, len(c.Queues))
 	}
 	for _, q := range c.Queues {
 		if q == "" || strings.ContainsAny(q, "/,*>\n\r\x00") {
-			return fmt.Errorf("load: %q cannot name a queue", q)
+			return fmt.Errorf("%q is not a valid queue name", q)
 		}
 	}
 	return nil

@@ -31,7 +31,7 @@ func (l *Load) Drain(ctx context.Context) error {
 	select {
 	case <-stopped:
 	case <-ctx.Done():
-		return fmt.Errorf("drain: a send is still without receipt: %w", ctx.Err())
+		return fmt.Errorf("cannot drain the queues: a send is still unconfirmed: %w", ctx.Err())
 	}
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -39,7 +39,7 @@ func (l *Load) Drain(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("drain: %d receipted messages not received: %w", l.ledger.Summary().Outstanding, ctx.Err())
+			return fmt.Errorf("cannot drain the queues: %d confirmed messages were not received: %w", l.ledger.Summary().Outstanding, ctx.Err())
 		case now := <-tick.C:
 			s := l.ledger.Summary()
 			if s != last {

@@ -29,7 +29,7 @@ func shrinkOutputPipes(pid int) error {
 		}
 		f.Close()
 		if err != nil {
-			return fmt.Errorf("narrow output %d: %w", fd, err)
+			return fmt.Errorf("shrink the pipe buffer of descriptor %d: %w", fd, err)
 		}
 	}
 	return nil

@@ -181,7 +181,7 @@ func (w *lineWriter) flushPartialLine() {
 func (w *lineWriter) flushLocked() {
 	text := string(bytes.TrimSuffix(w.buf, []byte{'\r'}))
 	if w.truncated {
-		text += " [cut]"
+		text += " [truncated]"
 	}
 	w.buf, w.truncated = w.buf[:0], false
 	w.ring.addLine(text)

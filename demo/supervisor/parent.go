@@ -18,7 +18,7 @@ func WatchParent(fd int) (<-chan struct{}, error) {
 	}
 	var st syscall.Stat_t
 	if err := syscall.Fstat(fd, &st); err != nil {
-		return nil, fmt.Errorf("watch parent at descriptor %d: %w", fd, err)
+		return nil, fmt.Errorf("monitor the parent process on descriptor %d: %w", fd, err)
 	}
 	syscall.CloseOnExec(fd)
 	f := os.NewFile(uintptr(fd), "parent")

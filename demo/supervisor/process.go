@@ -57,10 +57,10 @@ func (c Config) withDefaults() Config {
 // Validate returns an error if the configuration is invalid.
 func (c Config) Validate() error {
 	if c.Name == "" || c.Name != filepath.Base(c.Name) {
-		return fmt.Errorf("supervisor: process name %q cannot name a file", c.Name)
+		return fmt.Errorf("process name %q is not a valid file name", c.Name)
 	}
 	if c.Path == "" {
-		return fmt.Errorf("supervisor: process %s has no program", c.Name)
+		return fmt.Errorf("process %s has no executable", c.Name)
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (p *Process) LogTail() string {
 	if len(lines) == 0 {
 		return ""
 	}
-	text := "; it said last:"
+	text := "; last output:"
 	for _, l := range lines[max(0, len(lines)-5):] {
 		text += "\n  " + l.Text
 	}
@@ -203,9 +203,9 @@ func (p *Process) recordExit(e Exit) {
 	p.mu.Unlock()
 	p.updateStatus(func(s *Status) { s.State, s.PID, s.Exit = StateExited, 0, &e })
 	if e.Requested {
-		p.cfg.Logger.Info("process ended", "process", p.cfg.Name, "how", e.String())
+		p.cfg.Logger.Info("process exited", "process", p.cfg.Name, "status", e.String())
 	} else {
-		p.cfg.Logger.Warn("process ended by itself", "process", p.cfg.Name, "how", e.String())
+		p.cfg.Logger.Warn("process exited unexpectedly", "process", p.cfg.Name, "status", e.String())
 	}
 }
 

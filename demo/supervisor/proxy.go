@@ -84,7 +84,7 @@ type ProxyState struct {
 // NewProxy starts a proxy. The caller must close it.
 func NewProxy(cfg ProxyConfig) (*Proxy, error) {
 	if cfg.Target == "" {
-		return nil, fmt.Errorf("supervisor: proxy %s has no target", cfg.Name)
+		return nil, fmt.Errorf("proxy %s has no target", cfg.Name)
 	}
 	if cfg.Listen == "" {
 		cfg.Listen = "127.0.0.1:0"
@@ -196,7 +196,7 @@ func (p *Proxy) runAccept() {
 			return
 		}
 		if err != nil { // probably out of file descriptors; retry
-			p.cfg.Logger.Warn("proxy cannot accept", "proxy", p.cfg.Name, "err", err)
+			p.cfg.Logger.Warn("proxy cannot accept a connection", "proxy", p.cfg.Name, "err", err)
 			sleep.For(p.ctx, 50*time.Millisecond)
 			continue
 		}

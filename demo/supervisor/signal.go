@@ -21,7 +21,7 @@ func (p *Process) killLocked() error {
 		return err
 	}
 	if !waitFor(exited, killWait) {
-		return fmt.Errorf("kill %s: it is still there after %v", p.cfg.Name, killWait)
+		return fmt.Errorf("kill %s: the process is still running after %v", p.cfg.Name, killWait)
 	}
 	return nil
 }
@@ -36,12 +36,12 @@ func (p *Process) ExpectExit(within time.Duration, cause func() error) error {
 	p.exitRequested = p.exitRequested || alive
 	p.mu.Unlock()
 	if !alive {
-		return fmt.Errorf("wait for the end of %s: %w", p.cfg.Name, ErrNotRunning)
+		return fmt.Errorf("wait for %s to exit: %w", p.cfg.Name, ErrNotRunning)
 	}
 	p.ReadOutput() // blocked output would delay the exit
 	err := cause()
 	if err == nil && !waitFor(exited, within) {
-		err = fmt.Errorf("wait for the end of %s: it is still there after %v", p.cfg.Name, within)
+		err = fmt.Errorf("wait for %s to exit: the process is still running after %v", p.cfg.Name, within)
 	}
 	if err != nil {
 		p.mu.Lock()
@@ -70,7 +70,7 @@ func (p *Process) stopLocked() error {
 	if waitFor(exited, p.cfg.StopTimeout) {
 		return nil
 	}
-	p.cfg.Logger.Warn("process did not stop in time and is killed", "process", p.cfg.Name, "timeout", p.cfg.StopTimeout)
+	p.cfg.Logger.Warn("shutdown timed out; killing the process", "process", p.cfg.Name, "timeout", p.cfg.StopTimeout)
 	if err := p.killLocked(); !errors.Is(err, ErrNotRunning) {
 		return err
 	}
@@ -110,10 +110,10 @@ func (p *Process) IgnoreOutput() error {
 	defer func() { <-p.op }()
 	s := p.Status()
 	if !s.State.Alive() {
-		return fmt.Errorf("ignore the output of %s: %w", p.cfg.Name, ErrNotRunning)
+		return fmt.Errorf("block the output of %s: %w", p.cfg.Name, ErrNotRunning)
 	}
 	if err := shrinkOutputPipes(s.PID); err != nil {
-		return fmt.Errorf("ignore the output of %s: %w", p.cfg.Name, err)
+		return fmt.Errorf("block the output of %s: %w", p.cfg.Name, err)
 	}
 	p.log.setBlocked(true)
 	return nil

@@ -9,13 +9,13 @@ import (
 
 var (
 	// ErrClosed is returned when a closed process is started.
-	ErrClosed = errors.New("supervisor: closed")
+	ErrClosed = errors.New("the process supervisor is closed")
 	// ErrRunning is returned when an operation requires the process to be down.
-	ErrRunning = errors.New("supervisor: process is already running")
+	ErrRunning = errors.New("process is already running")
 	// ErrNotRunning is returned when an operation requires a live process.
-	ErrNotRunning = errors.New("supervisor: process is not running")
+	ErrNotRunning = errors.New("process is not running")
 	// ErrNotPaused is returned by Resume if the process is not paused.
-	ErrNotPaused = errors.New("supervisor: process is not paused")
+	ErrNotPaused = errors.New("process is not paused")
 )
 
 // State is the lifecycle state of a process.

@@ -26,7 +26,7 @@ const (
 // budget keeps storage faults within the fault model:
 //
 //   - At most a minority of the nodes has an unrepaired storage fault or a new disk.
-//   - The loss of FLUSHED is not combined with another fault on the same node.
+//   - The loss of FLUSHED cannot be combined with another fault on the same node.
 //   - A directory is rolled back only if ZooKeeper has recorded later progress.
 //
 // It does no I/O apart from Damage.Present, and is not safe for concurrent use.
@@ -77,9 +77,9 @@ func (b *budget) check(name, node string) error {
 	case !isDamaging(name):
 		return nil
 	case d == nil && len(b.damaged) >= b.limit:
-		return fmt.Errorf("only a minority of the nodes may be damaged; unrepaired: %s", b)
+		return fmt.Errorf("only a minority of the nodes may have storage faults; unrepaired: %s", b)
 	case d != nil && (name == "lose-flushed" || slices.Contains(d.faults, "lose-flushed")):
-		return errors.New("the loss of FLUSHED is not combined with another storage fault")
+		return errors.New("the loss of FLUSHED cannot be combined with another storage fault")
 	case name == "roll-back-dir" && (b.copies[node] == nil || !b.copies[node].detectable):
 		return fmt.Errorf("the rollback would be undetectable: the node has not replicated for %v since copy-dir", evidenceTime)
 	}

@@ -47,7 +47,7 @@ func (r *round) injectFault(ctx context.Context, f fault.Fault) {
 		}
 		if err != nil {
 			r.report.Skipped[f.Name]++
-			r.logf("%s %s is skipped: %v", f.Name, f.Node, err)
+			r.logf("skipped %s %s: %v", f.Name, f.Node, err)
 			return
 		}
 		f.Node = node
@@ -97,23 +97,23 @@ func (r *round) recoverCluster(ctx context.Context) {
 	}
 	errs = append(errs, r.c.StartAll())
 	if err := errors.Join(errs...); err != nil {
-		r.addProblem("mend: %v", err)
+		r.addProblem("cannot remove the faults: %v", err)
 	}
 	began := time.Now()
 	err := r.c.WaitHealthy(ctx)
 	for r.observeCluster(); err == nil && len(r.budget.damaged) > 0; r.observeCluster() {
 		if !sleep.For(ctx, observeEvery) {
-			err = errors.New("the cluster is healthy, but the damage remains")
+			err = errors.New("the cluster is healthy, but the corruption was not repaired")
 		} else {
 			err = r.c.WaitHealthy(ctx)
 		}
 	}
 	elapsed := time.Since(began).Round(time.Millisecond)
 	if err != nil {
-		r.addProblem("%v after everything was mended: %v; unrepaired storage faults: %s", elapsed, err, r.budget)
+		r.addProblem("not recovered %v after all faults were removed: %v; unrepaired storage faults: %s", elapsed, err, r.budget)
 		return
 	}
-	r.logf("all is mended, and healthy after %v", elapsed)
+	r.logf("all faults removed; the cluster was healthy after %v", elapsed)
 }
 
 // removeLeftovers removes unused directory copies and quarantined logs after a
@@ -129,7 +129,7 @@ func (r *round) removeLeftovers() {
 			}
 		}
 		if err := errors.Join(append(errs, err)...); err != nil {
-			r.logf("remove the quarantined logs of %s: %v", node, err)
+			r.logf("cannot remove the quarantined logs of %s: %v", node, err)
 		}
 	}
 }

@@ -78,7 +78,7 @@ type Report struct {
 }
 
 // ErrFailed is wrapped by [Report.Err] if a round failed.
-var ErrFailed = errors.New("torture: a promise was broken")
+var ErrFailed = errors.New("the torture test failed")
 
 // Err returns [ErrFailed] if the run found a violation or another problem, and nil otherwise.
 func (r Report) Err() error {
@@ -95,7 +95,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 		return Report{}, err
 	}
 	if cfg.Cluster.DataDir == "" {
-		return Report{}, errors.New("torture: no data directory")
+		return Report{}, errors.New("a data directory is required")
 	}
 	cfg = cfg.withDefaults()
 	r := Report{Seed: cfg.Seed, Faults: map[string]int{}, Skipped: map[string]int{}, Refusals: map[string]int{}}
@@ -180,7 +180,7 @@ func (r *round) run(ctx context.Context) {
 	r.reportExits()
 	r.checkHistory(plan)
 	if err := r.w.deleteDurables(hard); err != nil && r.report.Err() == nil {
-		r.addProblem("remove the durable subscriptions: %v", err)
+		r.addProblem("cannot remove the durable subscriptions: %v", err)
 	}
 	if r.report.Err() == nil {
 		r.removeLeftovers()
@@ -212,7 +212,7 @@ func (r *round) drainQueues() {
 			return
 		case quiet > drainTimeout:
 			left = cmp.Or(left, "; the queues are empty")
-			r.addProblem("not drained: %d messages are missing%s", missing, left)
+			r.addProblem("cannot drain the queues: %d messages are missing%s", missing, left)
 			return
 		}
 	}
@@ -223,7 +223,7 @@ func (r *round) drainQueues() {
 func (r *round) describeBacklog(ctx context.Context) string {
 	leader, err := r.c.Leader(ctx)
 	if err != nil {
-		return "; nobody leads"
+		return "; the cluster has no leader"
 	}
 	queues, err := (&adminapi.Client{Address: r.c.AdminAddresses()[leader]}).Queues(ctx)
 	if err != nil {
@@ -232,7 +232,7 @@ func (r *round) describeBacklog(ctx context.Context) string {
 	text := ""
 	for _, q := range queues {
 		if q.Depth > 0 {
-			text += fmt.Sprintf("; %s holds %d, %d of them given to its %d consumers", q.Label(), q.Depth, q.Pending, q.Consumers)
+			text += fmt.Sprintf("; %s has %d messages (%d unacknowledged) and %d consumers", q.Label(), q.Depth, q.Pending, q.Consumers)
 		}
 	}
 	return text
@@ -252,7 +252,7 @@ func (r *round) checkHistory(plan []fault.Fault) {
 	r.report.Violations = violations
 	outage := r.w.rec.h.Outage().Milliseconds()
 	r.report.OutageMS = max(r.report.OutageMS, outage)
-	r.logf("%d messages, %d violations, no receipt for %d ms at the longest", counts.Messages, len(violations), outage)
+	r.logf("%d messages, %d violations, longest outage %d ms", counts.Messages, len(violations), outage)
 	if r.report.Err() != nil {
 		faults := "none"
 		if len(plan) > 0 {

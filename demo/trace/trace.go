@@ -22,7 +22,7 @@ import (
 )
 
 // ErrNotSeen is returned if the message does not reach a step in time.
-var ErrNotSeen = errors.New("trace: not seen in time")
+var ErrNotSeen = errors.New("the trace timed out")
 
 // Config configures a trace.
 type Config struct {
@@ -55,7 +55,7 @@ type Trace struct {
 // Text formats the trace as a table.
 func (t Trace) Text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "message %s, position %d of the log\n", t.ID, t.Position)
+	fmt.Fprintf(&b, "message %s at log position %d\n", t.ID, t.Position)
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, s := range t.Steps {
 		fmt.Fprintf(w, "  %s\t%s\t%s\n", s.When(), s.What, s.Node)
@@ -69,7 +69,7 @@ func (s Step) When() string {
 	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 	switch {
 	case s.At < 0:
-		return "not seen"
+		return "not observed"
 	case s.Within > 0:
 		return fmt.Sprintf("+%.1f ms ±%.1f", ms(s.At), ms(s.Within))
 	}
@@ -88,7 +88,7 @@ func Run(ctx context.Context, cfg Config) (Trace, error) {
 	t := Trace{Queue: fmt.Sprintf("baton.trace.%d", time.Now().UnixNano())}
 	broker := client.Config{Name: "trace", Addresses: cfg.Stomp, Secure: cfg.TLS != nil, TLS: cfg.TLS, Login: cfg.Login, Passcode: cfg.Passcode}
 	if i := slices.IndexFunc(cfg.Stomp, broker.Exposes); i >= 0 {
-		return t, fmt.Errorf("a node publishes %q, which could be anybody's, and the passcode is not sent there without TLS: give the cluster's --ca", cfg.Stomp[i])
+		return t, fmt.Errorf("refusing to send the password to the unverified address %q without TLS; pass the cluster's CA certificate with --ca", cfg.Stomp[i])
 	}
 	c, err := client.Dial(ctx, broker) // connect first, so that the trace excludes it
 	if err != nil {
@@ -98,9 +98,9 @@ func Run(ctx context.Context, cfg Config) (Trace, error) {
 	t.Begun = time.Now()
 	t.Steps = []Step{{What: "sent"}}
 	if _, err := c.Send(ctx, t.queueDestination(), "text/plain", []byte("trace"), nil); err != nil {
-		return t, fmt.Errorf("trace: send: %w", err)
+		return t, fmt.Errorf("send the trace message: %w", err)
 	}
-	t.addStep("receipted: the producer hears success", time.Now())
+	t.addStep("confirmed to the producer", time.Now())
 	if err = t.findMessage(ctx, cfg); err == nil {
 		linger, stop := context.WithTimeout(ctx, followerTimeout)
 		defer stop()
@@ -131,21 +131,21 @@ func (t *Trace) consumeMessage(ctx context.Context, c *client.Client) error {
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("trace: subscribe: %w", err)
+		return fmt.Errorf("subscribe to the trace queue: %w", err)
 	}
-	t.addStep("a consumer subscribes", subscribed)
+	t.addStep("consumer subscribed", subscribed)
 	select {
 	case m := <-got:
 		t.addStep("delivered to the consumer", time.Now())
 		if err := m.Ack(ctx); err != nil {
-			return fmt.Errorf("trace: acknowledge: %w", err)
+			return fmt.Errorf("acknowledge the trace message: %w", err)
 		}
-		t.addStep("the acknowledgement is committed", time.Now())
+		t.addStep("acknowledgement committed", time.Now())
 	case <-ctx.Done():
-		return fmt.Errorf("%w: the delivery", ErrNotSeen)
+		return fmt.Errorf("%w waiting for the delivery", ErrNotSeen)
 	}
 	if err := sub.Close(); err != nil {
-		return fmt.Errorf("trace: unsubscribe: %w", err)
+		return fmt.Errorf("unsubscribe from the trace queue: %w", err)
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func (t *Trace) deleteQueue(ctx context.Context, cfg Config) error {
 			_, _ = api.Purge(ctx, t.Queue, nil)
 		}
 		if !sleep.For(ctx, 5*pollInterval) {
-			return fmt.Errorf("trace: the queue %s could not be removed: %w", t.Queue, last)
+			return fmt.Errorf("delete the trace queue %s: %w", t.Queue, last)
 		}
 	}
 }
@@ -185,7 +185,7 @@ func (t *Trace) findMessage(ctx context.Context, cfg Config) error {
 			}
 		}
 		if !sleep.For(ctx, pollInterval) {
-			return fmt.Errorf("%w: the message in its queue: %w", ErrNotSeen, errors.Join(last, ctx.Err()))
+			return fmt.Errorf("%w waiting for the message to appear in its queue: %w", ErrNotSeen, errors.Join(last, ctx.Err()))
 		}
 	}
 }
@@ -240,10 +240,10 @@ func (t *Trace) addNodeSteps(stamps []nodeTimes) {
 			}
 			t.Steps = append(t.Steps, st)
 		}
-		step("in the log", s.Written)
-		step("on disk", s.Flushed)
+		step("written to the log", s.Written)
+		step("synced to disk", s.Flushed)
 		if s.Leads {
-			step("committed: a quorum has it", s.Committed)
+			step("committed by a quorum", s.Committed)
 		}
 		step("applied to the index", s.Applied)
 	}
@@ -269,6 +269,6 @@ func (s Step) mustPrecede(o Step) bool {
 
 // causalRank returns the position of a step in the causal order of all steps.
 func causalRank(what string) int {
-	return slices.IndexFunc([]string{"sent", "in the log", "on disk", "committed", "receipted", "applied", "a consumer", "delivered", "the ack"},
+	return slices.IndexFunc([]string{"sent", "written", "synced", "committed", "confirmed", "applied", "consumer", "delivered", "acknowledgement"},
 		func(begin string) bool { return strings.HasPrefix(what, begin) })
 }

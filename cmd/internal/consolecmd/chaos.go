@@ -160,7 +160,7 @@ func checkTarget(ctx context.Context, client control.Client, req control.Request
 func controlError(err error) error {
 	switch {
 	case errors.Is(err, control.ErrInvalidRequest):
-		return cli.Exit(cli.ExitUsage, errors.New(strings.TrimPrefix(err.Error(), "control: ")))
+		return cli.Exit(cli.ExitUsage, err)
 	case errors.Is(err, control.ErrNoCluster):
 		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w; start one with: baton demo", err))
 	}

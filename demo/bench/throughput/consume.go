@@ -107,7 +107,7 @@ func drainQueue(ctx context.Context, t Target, queue string, left *atomic.Int64,
 	}
 	for left.Load() > 0 && result.firstError() == nil {
 		if !sleep.For(ctx, 5*time.Millisecond) {
-			return fmt.Errorf("empty queue %s: %d messages are left: %w", queue, left.Load(), ctx.Err())
+			return fmt.Errorf("drain queue %s: %d messages remain: %w", queue, left.Load(), ctx.Err())
 		}
 	}
 	return result.firstError()

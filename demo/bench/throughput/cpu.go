@@ -13,11 +13,11 @@ func cpuTime(pids []int) (time.Duration, error) {
 	for _, pid := range pids {
 		p, err := procfs.NewProc(pid)
 		if err != nil {
-			return 0, fmt.Errorf("read processor time of process %d: %w", pid, err)
+			return 0, fmt.Errorf("read CPU time of process %d: %w", pid, err)
 		}
 		stat, err := p.Stat()
 		if err != nil {
-			return 0, fmt.Errorf("read processor time of process %d: %w", pid, err)
+			return 0, fmt.Errorf("read CPU time of process %d: %w", pid, err)
 		}
 		sum += time.Duration(stat.CPUTime() * float64(time.Second))
 	}

@@ -25,7 +25,7 @@ const (
 func Raw(ctx context.Context, command []string, dir string, size, writers int, d time.Duration) (float64, error) {
 	batch := make([]byte, writers*(size+rawFrame))
 	if len(batch) > rawFileSize {
-		return 0, fmt.Errorf("throughput: %d messages of %d bytes are more than the raw limit is measured with", writers, size)
+		return 0, fmt.Errorf("%d messages of %d bytes exceed the maximum batch size of the raw baseline", writers, size)
 	}
 	leader, err := startRaw(ctx, command, dir, rawReplicas-1)
 	if err != nil {

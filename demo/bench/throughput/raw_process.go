@@ -32,14 +32,14 @@ type rawProcess struct {
 func startRaw(ctx context.Context, command []string, dir string, followers int) (*rawProcess, error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, fmt.Errorf("listen for the raw limit: %w", err)
+		return nil, fmt.Errorf("listen for raw baseline processes: %w", err)
 	}
 	defer ln.Close()
 	args := append(command[1:len(command):len(command)], dir, ln.Addr().String(), strconv.Itoa(followers))
 	l := &rawProcess{cmd: exec.Command(command[0], args...), stderr: new(bytes.Buffer), exited: make(chan struct{})}
 	l.cmd.Stderr = l.stderr
 	if err := l.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start a process for the raw limit: %w", err)
+		return nil, fmt.Errorf("start a raw baseline process: %w", err)
 	}
 	accepting, done := context.WithTimeout(ctx, rawStartTimeout)
 	go func() {
@@ -52,7 +52,7 @@ func startRaw(ctx context.Context, command []string, dir string, followers int) 
 	if l.conn, err = ln.Accept(); err != nil {
 		_ = l.cmd.Process.Kill()
 		<-l.exited
-		return nil, errors.Join(fmt.Errorf("a process for the raw limit did not connect within %v", rawStartTimeout), l.stderrError())
+		return nil, errors.Join(fmt.Errorf("a raw baseline process did not connect within %v", rawStartTimeout), l.stderrError())
 	}
 	return l, nil
 }
@@ -76,7 +76,7 @@ func (l *rawProcess) append(b []byte) error {
 	}
 	if err != nil {
 		l.close()
-		return errors.Join(fmt.Errorf("ask a process for the raw limit: %w", err), l.stderrError())
+		return errors.Join(fmt.Errorf("send a request to a raw baseline process: %w", err), l.stderrError())
 	}
 	return nil
 }

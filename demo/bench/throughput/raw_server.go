@@ -21,12 +21,12 @@ const rawFileSize = 64 << 20 // size of the preallocated, circularly written fil
 // ServeRaw returns when the parent closes the connection.
 func ServeRaw(ctx context.Context, command, args []string) error {
 	if len(args) != 3 {
-		return errors.New("throughput: want a directory, an address and a number of followers")
+		return errors.New("expected three arguments: a directory, an address and the number of followers")
 	}
 	dir, address := args[0], args[1]
 	followers, err := strconv.Atoi(args[2])
 	if err != nil || followers < 0 || followers > rawReplicas {
-		return fmt.Errorf("throughput: %q is no number of followers", args[2])
+		return fmt.Errorf("invalid number of followers %q", args[2])
 	}
 	own, err := newRawLog(dir)
 	if err != nil {
@@ -44,7 +44,7 @@ func ServeRaw(ctx context.Context, command, args []string) error {
 	}
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
-		return fmt.Errorf("connect for the raw limit: %w", err)
+		return fmt.Errorf("connect to the raw baseline: %w", err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -69,7 +69,7 @@ func (n *rawNode) serve(conn net.Conn) error {
 		}
 		size := int(binary.LittleEndian.Uint32(length[:]))
 		if size > rawFileSize {
-			return fmt.Errorf("throughput: a batch of %d bytes", size)
+			return fmt.Errorf("invalid batch size of %d bytes", size)
 		}
 		buf := bufs[turn%2]
 		if cap(buf) < size {
@@ -118,7 +118,7 @@ func newRawLog(dir string) (*rawLog, error) {
 	name := filepath.Join(dir, "raw-"+strconv.Itoa(os.Getpid())+".log")
 	f, err := vfs.OS{}.Create(name)
 	if err != nil {
-		return nil, fmt.Errorf("make a file for the raw limit: %w", err)
+		return nil, fmt.Errorf("create the raw baseline file: %w", err)
 	}
 	err = os.Remove(name) // unlink now, so that the file disappears when the process exits
 	zeros := make([]byte, 1<<20)
@@ -129,7 +129,7 @@ func newRawLog(dir string) (*rawLog, error) {
 		err = f.Sync()
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("fill a file in %s for the raw limit: %w", dir, err), f.Close())
+		return nil, errors.Join(fmt.Errorf("preallocate the raw baseline file in %s: %w", dir, err), f.Close())
 	}
 	return &rawLog{f: f}, nil
 }
@@ -141,11 +141,11 @@ func (l *rawLog) append(b []byte) error {
 		l.at = 0
 	}
 	if _, err := l.f.WriteAt(b, l.at); err != nil {
-		return fmt.Errorf("write for the raw limit: %w", err)
+		return fmt.Errorf("write the raw baseline file: %w", err)
 	}
 	l.at += int64(len(b))
 	if err := l.f.Sync(); err != nil {
-		return fmt.Errorf("sync for the raw limit: %w", err)
+		return fmt.Errorf("sync the raw baseline file: %w", err)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ type Report struct {
 	Rows   []Row
 }
 
-// Row holds the results of one workload at one message size. Raw has no samples if the raw limit
+// Row holds the results of one workload at one message size. Raw has no samples if the raw baseline
 // was not measured.
 type Row struct {
 	Workload string
@@ -81,13 +81,13 @@ func (r Row) progressLine() string {
 	return b.String()
 }
 
-// Text formats the report as a table. The ratios compare median rates with the raw limit and with
+// Text formats the report as a table. The ratios compare median rates with the raw baseline and with
 // the first target.
 func (r Report) Text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "messages per second, %d rounds of %v each, targets in turns\n\n", r.Rounds, r.For)
+	fmt.Fprintf(&b, "messages per second (%d rounds of %v, alternating between brokers)\n\n", r.Rounds, r.For)
 	w := tabwriter.NewWriter(&b, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "workload\tbytes\tbroker\tlow\tmedian\thigh\tp50\tp99\tp99.9\tlongest\tcpu/message\tof raw\tto the first")
+	fmt.Fprintln(w, "workload\tbytes\tbroker\tlow\tmedian\thigh\tp50\tp99\tp99.9\tmax\tcpu/message\tvs raw\tvs first")
 	for _, row := range r.Rows {
 		for i, t := range row.Targets {
 			low, median, high := t.Rate()
@@ -99,7 +99,7 @@ func (r Report) Text() string {
 		}
 		if len(row.Raw.Samples) > 0 {
 			low, median, high := row.Raw.Rate()
-			fmt.Fprintf(w, "%s\t%d\traw limit\t%.0f\t%.0f\t%.0f\t\t\t\t\t\t\t\n", row.Workload, row.Size, low, median, high)
+			fmt.Fprintf(w, "%s\t%d\traw baseline\t%.0f\t%.0f\t%.0f\t\t\t\t\t\t\t\n", row.Workload, row.Size, low, median, high)
 		}
 	}
 	w.Flush() // writing to a strings.Builder cannot fail

@@ -49,7 +49,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	return r, nil
 }
 
-// measureRound measures each target once. For publish workloads, it also measures the raw limit.
+// measureRound measures each target once. For publish workloads, it also measures the raw baseline.
 func measureRound(ctx context.Context, cfg Config, w Workload, size, round int, row *Row) error {
 	for i, t := range cfg.Targets {
 		queue := fmt.Sprintf("bench.%s.%d.%d.%d", w.Name, size, os.Getpid(), round)

@@ -61,10 +61,10 @@ func TestRunMeasuresWorkloadsAndCleansUp(t *testing.T) {
 		spent += row.Targets[0].Samples[0].PerMsg
 	}
 	require.Positive(t, spent, "processor time of this process")
-	require.Contains(t, r.Text(), "raw limit")
+	require.Contains(t, r.Text(), "raw baseline")
 	left, err := filepath.Glob(filepath.Join(dir, "*"))
 	require.NoError(t, err)
-	require.Empty(t, left, "files of the raw limit stay behind")
+	require.Empty(t, left, "files of the raw baseline stay behind")
 
 	b, err := json.Marshal(r)
 	require.NoError(t, err)
@@ -83,7 +83,7 @@ func TestRunMeasuresWorkloadsAndCleansUp(t *testing.T) {
 func TestRawReportsHelperFailure(t *testing.T) {
 	t.Setenv(rawEnv, "1")
 	_, err := throughput.Raw(t.Context(), os.Args[:1], filepath.Join(t.TempDir(), "gone"), 1024, 1, time.Second)
-	require.ErrorContains(t, err, "make a file for the raw limit", "what the process said")
+	require.ErrorContains(t, err, "create the raw baseline file", "what the process said")
 }
 
 func TestRunFailsOnUnreachableBroker(t *testing.T) {

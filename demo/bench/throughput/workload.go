@@ -11,7 +11,7 @@ import (
 )
 
 // ErrWorkload is returned for an unknown workload name.
-var ErrWorkload = errors.New("throughput: no such workload")
+var ErrWorkload = errors.New("unknown workload")
 
 // Workload is a combination of producers and consumers. A workload without producers consumes from
 // a queue that was filled beforehand.
@@ -60,7 +60,7 @@ func Names() []string {
 func findWorkload(name string) (Workload, error) {
 	i := slices.IndexFunc(workloads, func(w Workload) bool { return w.Name == name })
 	if i < 0 {
-		return Workload{}, fmt.Errorf("%w: %q; there are %s", ErrWorkload, name, strings.Join(Names(), ", "))
+		return Workload{}, fmt.Errorf("%w %q (available: %s)", ErrWorkload, name, strings.Join(Names(), ", "))
 	}
 	return workloads[i], nil
 }
@@ -84,7 +84,7 @@ type Config struct {
 	Rounds    int           // measurements per workload and target; default 3
 	Backlog   int           // messages queued before a consume workload; default 20,000
 	Prefetch  int           // prefetch limit of each consumer; default 1000
-	RawDir    string        // directory for measuring the raw limit; empty skips it
+	RawDir    string        // directory for measuring the raw baseline; empty skips it
 
 	// RawCommand starts a helper process that calls [ServeRaw]. It is required if RawDir is set.
 	RawCommand []string
@@ -122,7 +122,7 @@ func (c Config) withDefaults() Config {
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	if len(c.Targets) == 0 {
-		return errors.New("throughput: no broker to measure")
+		return errors.New("at least one broker is required")
 	}
 	for _, name := range c.Workloads {
 		if _, err := findWorkload(name); err != nil {
@@ -131,14 +131,14 @@ func (c Config) Validate() error {
 	}
 	for _, s := range c.Sizes {
 		if s < 1 || s > sizeMax {
-			return fmt.Errorf("throughput: message size %d, want 1 to %d bytes", s, sizeMax)
+			return fmt.Errorf("invalid message size %d: must be between 1 and %d bytes", s, sizeMax)
 		}
 	}
 	if c.RawDir != "" && len(c.RawCommand) == 0 {
-		return errors.New("throughput: no command that starts the processes of the raw limit")
+		return errors.New("the raw baseline requires a command to start its processes")
 	}
 	if c.For < 100*time.Millisecond || c.Rounds < 1 || c.Rounds > roundsMax || c.Backlog < 1 || c.Prefetch < 1 {
-		return fmt.Errorf("throughput: want at least 100ms, 1 to %d rounds, and a backlog and a prefetch above 0", roundsMax)
+		return fmt.Errorf("the duration must be at least 100ms, the number of rounds between 1 and %d, and the backlog and prefetch greater than 0", roundsMax)
 	}
 	return nil
 }

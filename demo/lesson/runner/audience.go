@@ -10,7 +10,7 @@ import (
 )
 
 // ErrAudience is returned if a viewer attempts an action that only the trainer may perform.
-var ErrAudience = errors.New("lesson: who looks on predicts; the trainer does the rest")
+var ErrAudience = errors.New("viewers can only answer questions; the trainer controls the lesson")
 
 // poll holds the votes of the audience on the question of one step.
 type poll struct {

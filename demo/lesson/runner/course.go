@@ -70,13 +70,13 @@ func unsupportedReason(l lesson.Lesson, c cluster.Config) string {
 	const usual = "quorum_disk"
 	switch sync := cmp.Or(l.Sync, usual); {
 	case sync != cmp.Or(c.Sync, usual):
-		return "it needs nodes with sync " + sync + ": baton lesson start " + l.Name
+		return "this lesson requires the sync policy " + sync + "; run: baton lesson start " + l.Name
 	case c.Nodes != 0 && c.Nodes != 3:
-		return "it needs three nodes: baton lesson start " + l.Name
+		return "this lesson requires three nodes; run: baton lesson start " + l.Name
 	case l.OwnZooKeeper && len(c.ZooKeeper) > 0:
-		return "it stops ZooKeeper, and this one is not the demo's own"
+		return "this lesson stops ZooKeeper, so it cannot use an external ZooKeeper"
 	case l.Policies != "" && l.Policies != c.Policies:
-		return "its queue has no limit here: baton lesson start " + l.Name
+		return "this lesson requires a queue limit; run: baton lesson start " + l.Name
 	}
 	return ""
 }
@@ -135,7 +135,7 @@ func (c *Course) Start(ctx context.Context, name string) error {
 	}
 	c.mu.Unlock()
 	if busy {
-		return errors.New("a lesson is being started")
+		return errors.New("another lesson is already starting")
 	}
 	defer func() {
 		c.mu.Lock()
@@ -145,7 +145,7 @@ func (c *Course) Start(ctx context.Context, name string) error {
 	of, ld := c.cfg.Cluster, c.cfg.Load
 	Prepare(l, &of, &ld)
 	if err := newLiveCluster(c.cfg.Running).resetCluster(ctx, ld); err != nil {
-		return fmt.Errorf("put the cluster in order for the lesson: %w", err)
+		return fmt.Errorf("reset the cluster for the lesson: %w", err)
 	}
 	c.Begin(l)
 	return nil

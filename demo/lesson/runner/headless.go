@@ -59,7 +59,7 @@ func (o Outcome) Err() error {
 // Text formats the outcome for a terminal.
 func (o Outcome) Text() string {
 	var b strings.Builder
-	verdict := "HELD"
+	verdict := "PASSED"
 	if !o.Held {
 		verdict = "FAILED: " + o.Failed
 	}
@@ -71,14 +71,14 @@ func (o Outcome) Text() string {
 		}
 		b.WriteString("\n")
 		for _, c := range s.Checks {
-			mark := "ok "
+			mark := "ok  "
 			if !c.Held {
-				mark = "NOT"
+				mark = "FAIL"
 			}
 			fmt.Fprintf(&b, "   %s %s\n", mark, c.Text)
 		}
 		if s.Answer != "" {
-			fmt.Fprintf(&b, "   the right prediction: %s\n", s.Answer)
+			fmt.Fprintf(&b, "   Correct answer: %s\n", s.Answer)
 		}
 		if s.Explain != "" {
 			fmt.Fprintf(&b, "   %s\n", s.Explain)

@@ -120,7 +120,7 @@ func (w *liveCluster) sendPoisonAndWait(ctx context.Context) error {
 	}
 	for l.Nacks() < before+2 {
 		if !sleep.For(ctx, lesson.PollInterval) {
-			return fmt.Errorf("wait until the message has come twice: %w", ctx.Err())
+			return fmt.Errorf("wait for the second delivery of the poison message: %w", ctx.Err())
 		}
 	}
 	return nil
