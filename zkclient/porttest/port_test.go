@@ -46,7 +46,7 @@ func TestReservationsHoldAcrossProcesses(t *testing.T) {
 		_, _ = os.Stdin.Read(make([]byte, 1)) // until the parent has looked
 		return
 	}
-	cmd := exec.Command(os.Args[0], "-test.run=^TestPortsOfAnotherProcess$")
+	cmd := exec.Command(os.Args[0], "-test.run=^TestReservationsHoldAcrossProcesses$")
 	cmd.Env = append(os.Environ(), asChild+"=1")
 	in, err := cmd.StdinPipe()
 	require.NoError(t, err)
