@@ -23,18 +23,18 @@ import (
 func TestConfig(t *testing.T) {
 	require.NoError(t, devserver.Config{}.Validate())
 	bad := map[string]devserver.Config{
-		"Listen":             {Listen: "nowhere"},
-		"MinSessionTimeout":  {MinSessionTimeout: time.Hour},
-		"MaxSessionTimeout":  {MaxSessionTimeout: 48 * time.Hour},
-		"MaxConnections":     {MaxConnections: -1},
-		"MaxQueuedBytes":     {MaxQueuedBytes: 10},
-		"WriteTimeout":       {WriteTimeout: -1},
-		"HandshakeTimeout -": {HandshakeTimeout: -1},
+		"listen address":          {Listen: "nowhere"},
+		"minimum session timeout": {MinSessionTimeout: time.Hour},
+		"maximum session timeout": {MaxSessionTimeout: 48 * time.Hour},
+		"connection limit":        {MaxConnections: -1},
+		"send queue limit":        {MaxQueuedBytes: 10},
+		"write timeout -1":        {WriteTimeout: -1},
+		"handshake timeout -1":    {HandshakeTimeout: -1},
 	}
 	for field, cfg := range bad {
 		err := cfg.Validate()
 		require.ErrorIs(t, err, devserver.ErrConfig, field)
-		require.ErrorContains(t, err, strings.Fields(field)[0])
+		require.ErrorContains(t, err, field)
 		_, err = devserver.Start(cfg)
 		require.ErrorIs(t, err, devserver.ErrConfig, field)
 	}
