@@ -38,7 +38,7 @@ func TestAttach(t *testing.T) {
 	acting := openConsole(t, append(args, "--allow-actions", "--token-file", token)...)
 	acting.until("HEALTHY")
 	acting.typed("x")
-	acting.until("hand leadership over")
+	acting.until("transfer leadership without")
 	acting.typed("t")
 	leader := leaderOf(t, cl) // the cursor is on its card
 	acting.until("attached cluster: type " + leader + " to go on")

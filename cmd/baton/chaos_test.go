@@ -72,7 +72,7 @@ func TestEveryVerbFromAnotherTerminal(t *testing.T) {
 	chaos("start n2").refused(t, 1, "n2 is running")
 	require.NoError(t, demo.Process.Signal(os.Interrupt))
 	_ = demo.Wait() // interrupted is no success
-	chaos("kill n2").refused(t, 3, "no demo runs there", "baton demo")
+	chaos("kill n2").refused(t, 3, "no demo is running", "baton demo")
 
 	o := baton(t, "", "recording", "report", file, "--json")
 	require.Zero(t, o.code, o.stderr)
@@ -92,7 +92,7 @@ func TestChaosListsItsVerbs(t *testing.T) {
 	for _, v := range data.Verbs() {
 		require.Contains(t, o.stdout, v.Name)
 	}
-	batonWith(t, []string{"XDG_STATE_HOME=" + t.TempDir()}, "", "chaos", "kill", "n1").refused(t, 3, "no demo runs there")
+	batonWith(t, []string{"XDG_STATE_HOME=" + t.TempDir()}, "", "chaos", "kill", "n1").refused(t, 3, "no demo is running")
 }
 
 // TestForecastsOfARunningCluster: what is said before the leader is killed comes true

@@ -60,15 +60,15 @@ func TestWhatIsTypedWrong(t *testing.T) {
 		{"demo --for 3s", "--for needs --headless"},
 		{"demo --json", "--output needs --headless"},
 		{"demo --theme plaid", `theme "plaid"`},
-		{"demo --headless --fault frighten@1s", `"frighten" is unknown; known are kill-leader`},
+		{"demo --headless --fault frighten@1s", `"frighten" is unknown. Faults without a target: kill-leader`},
 		{"demo --headless --rate -1", "rate -1"},
 		{"demo --headless --nodes 0 --base-port 12990 --for 1ms", "--nodes is 0"},
-		{"demo --headless --nodes 10", "10 nodes, want 1 to 9"},
+		{"demo --headless --nodes 10", "invalid number of nodes 10: must be between 1 and 9"},
 		{"demo --headless --zk ensemble:two", `"two" is no number of servers; write for example ensemble:1`},
-		{"demo --headless --zk ensemble:2", "2 servers: want 1, 3, 5 or 7"},
+		{"demo --headless --zk ensemble:2", "2 servers requested; use 1, 3, 5 or 7"},
 		{"demo --headless --zk ensemble,h:1", `"ensemble" starts servers`},
 		{"demo --headless --zk 127.0.0.1:99999", `invalid argument "127.0.0.1:99999" for "--zk" flag`},
-		{"demo --headless --fault kill-zookeeper:2@1s", "the embedded ZooKeeper is one server; use --zk ensemble"},
+		{"demo --headless --fault kill-zookeeper:2@1s", "the embedded ZooKeeper has only one server; use --zk ensemble"},
 		{"demo --headless --zk ensemble --fault kill-zookeeper:4@1s", "the servers are 1, 2, 3"},
 		{"attach --zk 127.0.0.1:1", "no terminal"},
 		{"attach", "--zk is missing, and no demo runs here"},
@@ -81,7 +81,7 @@ func TestWhatIsTypedWrong(t *testing.T) {
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --log-level loud", `--log-level is "loud": use debug, info, warn or error`},
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --listen-repl 0.0.0.0:1", "make certificates with baton cluster init"},
 		{"dev zookeeper --ensemble 3", "--ensemble needs --data-dir"},
-		{"dev zookeeper --ensemble 2 --data-dir d", "2 servers: want 1, 3, 5 or 7"},
+		{"dev zookeeper --ensemble 2 --data-dir d", "2 servers requested; use 1, 3, 5 or 7"},
 		{"dev zookeeper --ensemble 3 --data-dir d --listen :2181", "write 127.0.0.1:port"},
 		{"dev zookeeper extra", `unexpected argument "extra"`},
 		{"status", "--zk is missing"},
@@ -139,7 +139,7 @@ func TestADemoTakesPortsAndAPlaceOfItsOwn(t *testing.T) {
 	_, port, _ := net.SplitHostPort(ln.Addr().String())
 	o = batonWith(t, []string{"BATON_RECORD="}, "", "demo", "--headless", "--base-port", port)
 	require.Equal(t, 3, o.code)
-	require.Contains(t, o.stderr, "port is taken: "+port)
+	require.Contains(t, o.stderr, "port is in use: "+port)
 	require.NotContains(t, o.stderr, "recorded")
 	runs, err := filepath.Glob(filepath.Join(state, "baton", "runs", "*"))
 	require.NoError(t, err)
@@ -213,7 +213,7 @@ func TestTakenPorts(t *testing.T) {
 		}
 	})
 	t.Run("of the development ZooKeeper", func(t *testing.T) {
-		baton(t, "", "dev", "zookeeper", "--listen", at).refused(t, 1, at, "stop the process that listens there or choose another address")
+		baton(t, "", "dev", "zookeeper", "--listen", at).refused(t, 1, at, "stop the process that listens on it or choose another address")
 	})
 	t.Run("of the demo", func(t *testing.T) {
 		base := clustertest.FreeBase(t)
@@ -222,7 +222,7 @@ func TestTakenPorts(t *testing.T) {
 		defer ln.Close()
 		o := baton(t, "", "demo", "--headless", "--for", "1s", "--base-port", strconv.Itoa(base))
 		require.Equal(t, 3, o.code, o.stderr)
-		require.Contains(t, o.stderr, fmt.Sprintf("port is taken: %d (STOMP of n2)", base+13))
+		require.Contains(t, o.stderr, fmt.Sprintf("port is in use: %d (STOMP port of n2)", base+13))
 		require.Contains(t, o.stderr, "choose other ports with --base-port")
 	})
 }

@@ -17,7 +17,7 @@ func TestTrace(t *testing.T) {
 	require.Zero(t, o.code, o.stderr)
 	t.Log("\n" + o.stdout)
 	before := -1
-	for _, step := range []string{"sent", "committed: a quorum has it", "delivered to the consumer", "the acknowledgement is committed"} {
+	for _, step := range []string{"sent", "committed by a quorum", "delivered to the consumer", "acknowledgement committed"} {
 		i := strings.Index(o.stdout, step)
 		require.Greater(t, i, before, "%s comes later:\n%s", step, o.stdout)
 		before = i

@@ -138,7 +138,7 @@ func TestAWorkshopOfTenSeats(t *testing.T) {
 				err = p.until("step 1 of 4", "7", "\r", "", "", "") // the first lesson
 			}
 			if err == nil {
-				err = p.until("took over after", "b", "\r", "")
+				err = p.until("became the leader, and", "b", "\r", "")
 			}
 			errs[i] = err
 		})

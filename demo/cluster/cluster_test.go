@@ -88,7 +88,7 @@ func TestUnexpectedExitIsReportedAfterARestart(t *testing.T) {
 	inject(t, c, "restart")
 	exits := c.TakeUnexpectedExits()
 	require.Len(t, exits, 1)
-	require.Contains(t, exits[0], "n2 ended by itself")
+	require.Contains(t, exits[0], "n2 exited unexpectedly")
 	require.Empty(t, c.TakeUnexpectedExits())
 }
 
@@ -201,7 +201,7 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 		require.NoError(t, c.WaitHealthy(testContext(t)), "it does not lose it again, though the file still says so")
 
 		require.NoError(t, c.Do(t.Context(), "pause", "n3"))
-		require.ErrorContains(t, c.Do(t.Context(), "blackout", ""), "n3: paused")
+		require.ErrorContains(t, c.Do(t.Context(), "blackout", ""), "paused node; resume n3")
 		require.NoError(t, c.Resume("n3"))
 		require.NoError(t, c.WaitHealthy(testContext(t)))
 		inject(t, c, "blackout")
@@ -244,7 +244,7 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 		p := process(c, "n1")
 		require.NoError(t, syscall.Kill(p.PID, syscall.SIGKILL)) // bypass the cluster, so that the exit is unexpected
 		require.Eventually(t, func() bool { return process(c, "n1").State == supervisor.StateExited }, waitTimeout, time.Millisecond)
-		require.Contains(t, c.Health(testContext(t)).Problem, "n1 ended by itself: signal killed")
+		require.Contains(t, c.Health(testContext(t)).Problem, "n1 exited unexpectedly: signal killed")
 	})
 }
 
@@ -291,13 +291,13 @@ func TestLaunchFails(t *testing.T) {
 		defer ln.Close()
 		_, err = cluster.Launch(testContext(t), cfg)
 		require.ErrorIs(t, err, cluster.ErrPortTaken)
-		require.ErrorContains(t, err, fmt.Sprintf("%d (STOMP of n2)", cfg.BasePort+13))
+		require.ErrorContains(t, err, fmt.Sprintf("%d (STOMP port of n2)", cfg.BasePort+13))
 		require.ErrorContains(t, err, "--base-port ")
 	})
 	t.Run("a node ends at once", func(t *testing.T) {
 		_, err := cluster.Launch(testContext(t), config(t, "die"))
 		require.ErrorIs(t, err, cluster.ErrNotReady)
-		require.ErrorContains(t, err, "n2 ended by itself: exit 1")
+		require.ErrorContains(t, err, "n2 exited unexpectedly: exit 1")
 		require.ErrorContains(t, err, "cannot open the store")
 	})
 	t.Run("no node responds", func(t *testing.T) {
@@ -305,7 +305,7 @@ func TestLaunchFails(t *testing.T) {
 		cfg.StartTimeout = 3 * time.Second // long enough for the processes to start
 		_, err := cluster.Launch(testContext(t), cfg)
 		require.ErrorIs(t, err, cluster.ErrNotReady)
-		require.ErrorContains(t, err, "n1 does not answer")
+		require.ErrorContains(t, err, "n1 is unreachable")
 	})
 	t.Run("no such program", func(t *testing.T) {
 		cfg := config(t, "")
@@ -359,9 +359,9 @@ func TestEvaluateHealth(t *testing.T) {
 		"killed on purpose":  {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Requested: true} }, "", []string{"n3"}},
 		"paused":             {func(n []pair) { n[1].p.State = "paused" }, "", []string{"n2"}},
 		"cut":                {func(n []pair) { n[1].p.Cut, n[1].s.Status.State = true, "probing" }, "", []string{"n2"}},
-		"crashed":            {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Code: 2} }, "n3 ended by itself: exit 2", nil},
-		"silent":             {func(n []pair) { n[1].s.Err = os.ErrDeadlineExceeded }, "n2 does not answer: i/o timeout", nil},
-		"answer of old life": {func(n []pair) { n[1].s.Status.PID = 6 }, "n2 has not answered since it was started", nil},
+		"crashed":            {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Code: 2} }, "n3 exited unexpectedly: exit 2", nil},
+		"silent":             {func(n []pair) { n[1].s.Err = os.ErrDeadlineExceeded }, "n2 is unreachable: i/o timeout", nil},
+		"answer of old life": {func(n []pair) { n[1].s.Status.PID = 6 }, "n2 has not responded since it started", nil},
 		"leader paused":      {func(n []pair) { n[0].p.State = "paused" }, "no node says that it leads", []string{"n1"}},
 		"promoting":          {func(n []pair) { n[0].s.Status.State = "promoting" }, "n1 was elected and waits for its quorum", nil},
 		"no quorum": {func(n []pair) { n[0].s.Status.Quorum = adminapi.Quorum{Missing: []string{"n2"}} },

@@ -88,7 +88,7 @@ func TestEnsembleReportsTakenPort(t *testing.T) {
 	defer ln.Close()
 	_, err = cluster.Launch(testContext(t), cfg)
 	require.ErrorIs(t, err, cluster.ErrPortTaken)
-	require.ErrorContains(t, err, fmt.Sprintf("%d (elections of ZooKeeper server 2)", cfg.BasePort+18))
+	require.ErrorContains(t, err, fmt.Sprintf("%d (election port of ZooKeeper server 2)", cfg.BasePort+18))
 	require.ErrorContains(t, err, "--base-port ")
 }
 

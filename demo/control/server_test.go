@@ -47,7 +47,7 @@ func TestSocketPermissionsAndCleanup(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o700), info.Mode().Perm())
 	_, err = control.Listen(c.Path, f, control.ZKLocation{}, slog.New(slog.DiscardHandler))
-	require.ErrorContains(t, err, "somebody listens")
+	require.ErrorContains(t, err, "another process is listening")
 	require.NoError(t, s.Close())
 	_, err = os.Stat(c.Path)
 	require.ErrorIs(t, err, os.ErrNotExist)
@@ -67,7 +67,7 @@ func TestSocketPermissionsAndCleanup(t *testing.T) {
 	require.NoError(t, again.Close())
 
 	_, err = control.Listen(filepath.Join(t.TempDir(), strings.Repeat("x", 120)), f, control.ZKLocation{}, slog.New(slog.DiscardHandler))
-	require.ErrorContains(t, err, "longer than")
+	require.ErrorContains(t, err, "exceeds the limit")
 }
 
 func TestCloseCancelsPendingRequest(t *testing.T) {

@@ -42,5 +42,5 @@ func TestPortsDoNotCollide(t *testing.T) {
 		require.Empty(t, taken[p.Number], p)
 		taken[p.Number] = p.Use
 	}
-	require.Equal(t, []Port{{100, "clients of ZooKeeper server 1"}}, PortsOf(100, 1))
+	require.Equal(t, []Port{{100, "client port of ZooKeeper server 1"}}, PortsOf(100, 1))
 }

@@ -146,7 +146,7 @@ func TestEnsembleRecoversFromQuorumLoss(t *testing.T) {
 	require.NoError(t, e.Start(), "starts those that are not there")
 	require.NoError(t, e.Await(timeoutContext(t, waitTimeout)))
 	require.NoError(t, e.Stop())
-	require.ErrorContains(t, e.Await(timeoutContext(t, 100*time.Millisecond)), "none of its servers is running")
+	require.ErrorContains(t, e.Await(timeoutContext(t, 100*time.Millisecond)), "no server is running")
 	require.NoError(t, e.Start())
 	require.NoError(t, e.Await(timeoutContext(t, waitTimeout)))
 	data, _, err := c.Get(timeoutContext(t, waitTimeout), "/kept")
@@ -184,7 +184,7 @@ func TestOpenRejectsInvalidSetup(t *testing.T) {
 		defer ln.Close()
 		err = open(t, ensemble.Config{Dir: t.TempDir(), BasePort: base})
 		require.ErrorIs(t, err, ensemble.ErrPortTaken)
-		require.ErrorContains(t, err, fmt.Sprintf("%d (elections of ZooKeeper server 2)", election))
+		require.ErrorContains(t, err, fmt.Sprintf("%d (election port of ZooKeeper server 2)", election))
 		require.NoError(t, open(t, ensemble.Config{Servers: 1, Dir: t.TempDir(), BasePort: base}), "one server has no such port")
 	})
 	t.Run("directory of another number of servers", func(t *testing.T) {
@@ -193,7 +193,7 @@ func TestOpenRejectsInvalidSetup(t *testing.T) {
 		require.NoError(t, open(t, ensemble.Config{Servers: 1, Dir: dir, BasePort: base}))
 		err := open(t, ensemble.Config{Servers: 3, Dir: dir, BasePort: base})
 		require.ErrorIs(t, err, ensemble.ErrConfig)
-		require.ErrorContains(t, err, dir+" holds 1 ZooKeeper servers, not 3")
+		require.ErrorContains(t, err, dir+" was created for 1 ZooKeeper servers, not 3")
 	})
 	t.Run("server that ends at once is quoted", func(t *testing.T) {
 		e, err := ensemble.Open(ensemble.Config{Servers: 1, Dir: t.TempDir(), BasePort: base,
@@ -203,7 +203,7 @@ func TestOpenRejectsInvalidSetup(t *testing.T) {
 		require.NoError(t, e.Start())
 		err = e.Await(timeoutContext(t, waitTimeout))
 		require.ErrorIs(t, err, ensemble.ErrNotServing)
-		require.ErrorContains(t, err, "server 1 ended by itself: exit 3; it said last:\n  no memory")
+		require.ErrorContains(t, err, "server 1 exited unexpectedly: exit 3; last output:\n  no memory")
 	})
 }
 

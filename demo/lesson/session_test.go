@@ -87,7 +87,7 @@ func TestSessionReportsFailures(t *testing.T) {
 		says string
 	}{
 		"a forbidden condition holds":  {func(w *fakeEnvironment) { w.facts.Messages = ledger.Summary{Outstanding: 1} }, "something was lost"},
-		"when the cluster is too slow": {func(w *fakeEnvironment) { w.facts.At = w.facts.At.Add(2 * time.Minute) }, "not seen in time: n1 is gone"},
+		"when the cluster is too slow": {func(w *fakeEnvironment) { w.facts.At = w.facts.At.Add(2 * time.Minute) }, "timed out waiting for this check: n1 is gone"},
 		"when the action fails":        {func(w *fakeEnvironment) { w.err = errors.New("no such process") }, "no such process"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -252,7 +252,7 @@ func TestIgnoreOutputBlocksProcess(t *testing.T) {
 
 func TestLongLineIsTruncated(t *testing.T) {
 	p, _ := start(t, "noisy", func(c *supervisor.Config) { c.LogRate, c.LogLineMax = 100<<20, 200 })
-	waitForOutput(t, p, strings.Repeat("y", 200)+" [cut]\n")
+	waitForOutput(t, p, strings.Repeat("y", 200)+" [truncated]\n")
 }
 
 func TestChildDiesWithParent(t *testing.T) {

@@ -30,18 +30,18 @@ var begun = time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 func at(ms int) time.Time { return begun.Add(time.Duration(ms) * time.Millisecond) }
 
 // Each node contributes its timestamps, only the leader contributes the commit, and missing steps
-// are marked as not seen.
+// are marked as not observed.
 func TestTraceMergesNodeTimestamps(t *testing.T) {
 	tr := Trace{Begun: begun, Steps: []Step{{What: "sent"}}}
-	tr.addStep("receipted: the producer hears success", at(5))
+	tr.addStep("confirmed to the producer", at(5))
 	tr.addNodeSteps([]nodeTimes{
 		{node: "n1", RecordTimes: adminapi.RecordTimes{Leads: true, Written: at(1), Flushed: at(3), Committed: at(4), Applied: at(4)}},
 		{node: "n2", RecordTimes: adminapi.RecordTimes{Written: at(2), Flushed: at(4), Committed: at(4), Applied: at(6)}},
 		{node: "n3"},
 	})
-	require.Equal(t, []string{"sent 0s", "n1 in the log 1ms", "n2 in the log 2ms", "n1 on disk 3ms", "n2 on disk 4ms", "n1 committed: a quorum has it 4ms", "n1 applied to the index 4ms",
-		"receipted: the producer hears success 5ms", "n2 applied to the index 6ms", "n3 in the log -1ns", "n3 on disk -1ns", "n3 applied to the index -1ns"}, stepTexts(tr))
-	require.Contains(t, tr.Text(), "not seen")
+	require.Equal(t, []string{"sent 0s", "n1 written to the log 1ms", "n2 written to the log 2ms", "n1 synced to disk 3ms", "n2 synced to disk 4ms", "n1 committed by a quorum 4ms", "n1 applied to the index 4ms",
+		"confirmed to the producer 5ms", "n2 applied to the index 6ms", "n3 written to the log -1ns", "n3 synced to disk -1ns", "n3 applied to the index -1ns"}, stepTexts(tr))
+	require.Contains(t, tr.Text(), "not observed")
 }
 
 // A clock offset of one hour is corrected. Steps within the clock uncertainty appear in causal
@@ -58,7 +58,7 @@ func TestTraceCorrectsClockOffset(t *testing.T) {
 		{node: "n2", offset: time.Hour, within: time.Millisecond, RecordTimes: adminapi.RecordTimes{Flushed: at(5).Add(time.Hour)}},
 		{node: "n3", offset: time.Hour, within: time.Millisecond, RecordTimes: adminapi.RecordTimes{Flushed: at(6).Add(time.Hour)}},
 	})
-	require.Equal(t, []string{"n1 on disk 3ms", "n2 on disk 5ms", "n1 committed: a quorum has it 4ms", "n3 on disk 6ms"}, stepTexts(tr)[:4])
+	require.Equal(t, []string{"n1 synced to disk 3ms", "n2 synced to disk 5ms", "n1 committed by a quorum 4ms", "n3 synced to disk 6ms"}, stepTexts(tr)[:4])
 	require.Contains(t, tr.Text(), "+5.0 ms ±1.0")
 }
 
@@ -95,7 +95,7 @@ func TestRunWaitsForSlowFollower(t *testing.T) {
 	defer cancel()
 	tr, err := Run(ctx, Config{Stomp: []string{broker.Addr()}, Nodes: nodes})
 	require.NoError(t, err)
-	require.NotContains(t, tr.Text(), "not seen")
+	require.NotContains(t, tr.Text(), "not observed")
 	require.Equal(t, 2, strings.Count(tr.Text(), "applied to the index"))
 	require.Greater(t, deleted.Load(), int64(2), "the queue is removed")
 }
@@ -104,5 +104,5 @@ func TestRunRefusesPlaintextPasswordToRemoteHost(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // prevent any connection attempt
 	_, err := Run(ctx, Config{Stomp: []string{"localhost:1", "[::1]:1", "192.0.2.1:1"}, Login: "ann", Passcode: "secret"})
-	require.ErrorContains(t, err, `"192.0.2.1:1", which could be anybody's, and the passcode is not sent`)
+	require.ErrorContains(t, err, `refusing to send the password to the unverified address "192.0.2.1:1"`)
 }

@@ -105,6 +105,6 @@ func (s *Queues) RemoveSchedules(_ context.Context, p adminapi.ScheduleFilter) (
 func (s *Queues) Trace(context.Context) (trace.Trace, error) {
 	s.Calls = append(s.Calls, "trace")
 	ms := time.Millisecond
-	return trace.Trace{ID: "n1-1-12", Position: 1_048_210, Steps: []trace.Step{{What: "sent"}, {At: ms, What: "in the log", Node: "n1"}, {At: 2 * ms, What: "on disk", Node: "n2"},
-		{At: 3 * ms, What: "receipted: the producer hears success"}, {At: -1, What: "on disk", Node: "n3"}, {At: 9 * ms, What: "delivered to the consumer"}}}, s.Err
+	return trace.Trace{ID: "n1-1-12", Position: 1_048_210, Steps: []trace.Step{{What: "sent"}, {At: ms, What: "written to the log", Node: "n1"}, {At: 2 * ms, What: "synced to disk", Node: "n2"},
+		{At: 3 * ms, What: "confirmed to the producer"}, {At: -1, What: "synced to disk", Node: "n3"}, {At: 9 * ms, What: "delivered to the consumer"}}}, s.Err
 }
