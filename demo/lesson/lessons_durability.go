@@ -63,10 +63,10 @@ func wipedDiskLesson() Lesson {
 				introStep("After a disk replacement, a node has its old name but an empty log. It no longer has the messages that it reported as stored."),
 				{
 					Title:    "Wipe a follower",
-					Story:    "A follower is killed and restarts with an empty data directory. Producers keep sending.",
+					Story:    "A follower is killed and restarts with an empty data directory.",
 					Question: "Can the node vote immediately?", Choices: []string{"yes, because it has the same name", "no, it must copy the log first", "no, it can never vote again"},
 					CorrectChoice: func(*Observation) int { return 1 },
-					Hint:          "If an empty node could vote, it could help to elect a leader that is missing confirmed messages.",
+					Hint:          "Could an empty node help to elect a leader with an incomplete log?",
 					Verb:          "wipe", Target: func(s *Observation) string {
 						id := chosenFollower(s)
 						if s.Notes["incarnation"] == "" {

@@ -18,7 +18,7 @@ func deadLetterLesson() Lesson {
 				introStep("A consumer acknowledges each message that it has processed (ACK) and rejects each message that it cannot process (NACK). If a consumer disconnects, its unacknowledged messages are redelivered."),
 				{
 					Title:    "Send a poison message",
-					Story:    "One message among hundreds cannot be processed. The consumer always rejects it.",
+					Story:    "The consumer always rejects one message, but processes all others.",
 					Question: "What happens to the poison message?", Choices: []string{"it blocks the queue until an operator removes it", "it is redelivered several times and then dead-lettered", "it is dropped after the first rejection"},
 					CorrectChoice: func(s *Observation) int {
 						switch again := s.Now.Nacks - s.AtAction.Nacks; {

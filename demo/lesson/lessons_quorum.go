@@ -32,7 +32,7 @@ func fencingLesson() Lesson {
 				},
 				{
 					Title:    "Resume the old leader",
-					Story:    "The old leader resumes and has not seen the election. For a moment, two nodes act as the leader.",
+					Story:    "The old leader resumes. For a moment, two nodes act as the leader.",
 					Question: "What can the old leader still do?", Choices: []string{"confirm sends until ZooKeeper notifies it", "nothing; it cannot reach a quorum and steps down", "take leadership back, because it was elected first"},
 					CorrectChoice: func(*Observation) int { return 1 },
 					Hint:          "Every replicated record carries the leader's epoch. The followers have sealed a newer epoch: they have promised to reject older ones.",
