@@ -102,7 +102,7 @@ const (
 // Verbs returns all verbs in menu order.
 func Verbs() []Verb {
 	return append([]Verb{
-		{Name: "kill", Key: "k", Label: "kill", Help: "SIGKILL: crash; connections close immediately", Confirm: true, Undo: "start",
+		{Name: "kill", Key: "k", Label: "kill", Help: "SIGKILL: crash; connections close at once", Confirm: true, Undo: "start",
 			Effect: EffectCrash},
 		{Name: "stop", Key: "t", Label: "terminate", Help: "SIGTERM: transfer leadership and shut down", Confirm: true, Undo: "start",
 			Needs: NeedsRunning, Effect: EffectShutdown,
@@ -123,7 +123,7 @@ func Verbs() []Verb {
 			Effect: EffectUnresponsive},
 		{Name: "cut-out", Key: "E", Label: "cut outgoing", Help: "one-way partition: drop outgoing traffic", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Effect: EffectUnresponsive},
-		{Name: "cut-zookeeper", Key: "z", Label: "cut zookeeper", Help: "partition from ZooKeeper; the session expires", Scope: ScopeNode, Confirm: true, Undo: "heal",
+		{Name: "cut-zookeeper", Key: "z", Label: "cut zookeeper", Help: "partition from ZooKeeper only", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "A leader keeps working without ZooKeeper as long as it has a quorum."},
 		{Name: "cut-clients", Key: "o", Label: "cut clients", Help: "partition the node from its clients", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "The nodes can still reach each other, so no failover occurs. Clients wait or try another node."},
@@ -145,7 +145,7 @@ func Verbs() []Verb {
 			Note: "A leader with a hung disk disconnects its clients, and another node becomes the leader. A follower falls behind."},
 		{Name: "ignore-log", Key: "L", Label: "block logging", Help: "stop reading the node's log output", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "The node keeps running and drops log lines when its buffer is full."},
-		{Name: "power-loss", Key: "P", Label: "power off", Help: "simulate a power loss; unsynced writes are lost", Scope: ScopeNode, Confirm: true, Undo: "start",
+		{Name: "power-loss", Key: "P", Label: "power off", Help: "simulate a power loss; drop unsynced writes", Scope: ScopeNode, Confirm: true, Undo: "start",
 			Note:  "Writes that the node has not synced are removed from its files.",
 			Needs: NeedsRunning, Effect: EffectCrash, LosesUnsynced: true},
 		{Name: "blackout", Key: "B", Label: "blackout", Help: "simulate a power loss on all nodes at once", Scope: ScopeCluster, Confirm: true, Undo: "start-all",
