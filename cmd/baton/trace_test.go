@@ -22,10 +22,10 @@ func TestTrace(t *testing.T) {
 		require.Greater(t, i, before, "%s comes later:\n%s", step, o.stdout)
 		before = i
 	}
-	require.Equal(t, 3, strings.Count(o.stdout, "on disk"))
-	first, _, _ := strings.Cut(o.stdout, "committed: a quorum has it")
-	require.GreaterOrEqual(t, strings.Count(first, "on disk"), 2, "a quorum of disks comes before the commit:\n%s", o.stdout)
-	require.NotContains(t, o.stdout, "not seen")
+	require.Equal(t, 3, strings.Count(o.stdout, "synced to disk"))
+	first, _, _ := strings.Cut(o.stdout, "committed by a quorum")
+	require.GreaterOrEqual(t, strings.Count(first, "synced to disk"), 2, "a quorum of disks comes before the commit:\n%s", o.stdout)
+	require.NotContains(t, o.stdout, "not observed")
 	queues := baton(t, "", "queue", "list", "--zk", strings.Join(cl.ZooKeeper(), ","), "--zk-path", cl.ZKPath())
 	require.Zero(t, queues.code, queues.stderr)
 	require.NotContains(t, queues.stdout, "baton.trace")
