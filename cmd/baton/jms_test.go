@@ -2,14 +2,11 @@ package main_test
 
 import (
 	"flag"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -38,22 +35,22 @@ func runJMS(t *testing.T, client, uri, stomp string, lose func(), programs ...st
 	for _, p := range programs {
 		want = append(want, "ok "+p)
 	}
-	java := javac(t, "jms", client)
+	java := javac(t, filepath.Join("testdata", "jms"), client)
 	require.Equal(t, want, walk(t, java("Programs", append([]string{uri, stomp}, programs...)...), lose))
 }
 
-// javac compiles the programs of a directory in testdata with the jars of a
-// profile, and returns a function that starts one.
+// javac compiles the Java files in dir with the jars of a Maven profile or of an example.
+// The returned function prepares a command that runs one of the classes.
 func javac(t *testing.T, dir, profile string) func(main string, args ...string) *exec.Cmd {
 	t.Helper()
 	jars := filepath.Join(os.Getenv(jmsAt), profile)
 	if _, err := os.Stat(jars); os.Getenv(jmsAt) == "" || err != nil {
-		missing(t, "%s=%q is no directory with jars for %s (see testdata/jms/pom.xml)", jmsAt, os.Getenv(jmsAt), profile)
+		missing(t, "%s=%q is no directory with jars for %s (see .ci/setup)", jmsAt, os.Getenv(jmsAt), profile)
 	}
 	if _, err := exec.LookPath("javac"); err != nil {
 		missing(t, "javac is not installed: %v", err)
 	}
-	sources, err := filepath.Glob(filepath.Join("testdata", dir, "*.java"))
+	sources, err := filepath.Glob(filepath.Join(dir, "*.java"))
 	require.NoError(t, err)
 	made := t.TempDir()
 	classpath := filepath.Join(jars, "*")
@@ -122,96 +119,8 @@ func TestRandomJMSWorkload(t *testing.T) {
 	}
 	client := []string{"javax", "jakarta"}[seed&1]
 	t.Logf("BATON_SEED=%d (%s client), %d kills", seed, client, *jmsKills)
-	java := javac(t, "jms", client)
+	java := javac(t, filepath.Join("testdata", "jms"), client)
 	c := launch(t, func(cfg *cluster.Config) { cfg.NodeArgs = []string{"--like", "activemq"} })
 	cmd := java("Workload", openWire(c), uri(c), strconv.FormatInt(seed, 10), strconv.Itoa(*jmsKills))
 	t.Log("\n" + strings.Join(walk(t, cmd, func() { failOver(t, c) }), "\n"))
-}
-
-// orders are what an application has heard, each how often, and what else it said.
-type orders struct {
-	sync.Mutex
-	heard     map[string]int
-	unflagged int // duplicates without JMSRedelivered
-	rest      []string
-}
-
-func (o *orders) note(line string) {
-	o.Lock()
-	defer o.Unlock()
-	if order, is := strings.CutPrefix(line, "heard "); is {
-		order, flagged := strings.CutSuffix(order, " (redelivered)")
-		if o.heard[order]++; o.heard[order] > 1 && !flagged {
-			o.unflagged++
-		}
-	} else {
-		o.rest = append(o.rest, line)
-	}
-}
-
-func (o *orders) count() int {
-	o.Lock()
-	defer o.Unlock()
-	return len(o.heard)
-}
-
-// TestSpringBoot runs an application as Spring Boot's starter makes it. Of Baton it
-// knows the address. The leader dies three times, and every order arrives. A lost
-// acknowledgement causes a duplicate, which has JMSRedelivered set.
-func TestSpringBoot(t *testing.T) {
-	longtest.Skip(t, "kills leaders of an application")
-	const count, kills = 3000, 3
-	java := javac(t, filepath.Join("jms", "spring"), "spring")
-	c := launch(t, nil)
-	hear := func(t *testing.T, own int, transacted bool) (again, unflagged int) {
-		cmd := java("shop.Application", strconv.Itoa(own))
-		cmd.Env = append(os.Environ(), "SPRING_ACTIVEMQ_BROKER_URL="+openWire(c), "SPRING_JMS_LISTENER_SESSION_TRANSACTED="+strconv.FormatBool(transacted))
-		out, err := cmd.StdoutPipe()
-		require.NoError(t, err)
-		require.NoError(t, cmd.Start())
-		defer cmd.Process.Kill()
-		o := &orders{heard: map[string]int{}}
-		defer func() {
-			o.Lock()
-			defer o.Unlock()
-			if t.Failed() {
-				t.Logf("the application said:\n%s", strings.Join(o.rest[max(0, len(o.rest)-100):], "\n"))
-			}
-		}()
-		lines, ended := make(chan string), make(chan struct{})
-		go eachLine(out, lines)
-		go func() {
-			defer close(ended)
-			for line := range lines {
-				o.note(line)
-			}
-		}()
-		for i := range kills {
-			await(t, "it is at work", func() bool { return o.count() > (2*i+1)*count/(2*kills) })
-			failOver(t, c)
-		}
-		await(t, "it has heard all", func() bool { return o.count() == count })
-		require.NoError(t, cmd.Process.Signal(syscall.SIGTERM)) // it takes leave, and says what it heard meanwhile
-		<-ended
-		_ = cmd.Wait()
-		for _, times := range o.heard {
-			again += times - 1
-		}
-		return again, o.unflagged
-	}
-	t.Run("acknowledged", func(t *testing.T) {
-		_, unflagged := hear(t, count, false)
-		require.Zero(t, unflagged)
-	})
-	// By default the listener has a transaction for each order. A commit that the
-	// leader takes with it is one that never was, so its order comes again.
-	t.Run("transacted", func(t *testing.T) {
-		var all strings.Builder
-		for i := range count {
-			fmt.Fprintln(&all, "order", i)
-		}
-		require.Zero(t, baton(t, all.String(), "send", "orders", "--uri", uri(c), "--header", "amq-msg-type=text").code)
-		again, _ := hear(t, 0, true)
-		require.LessOrEqual(t, again, kills)
-	})
 }

@@ -35,7 +35,7 @@ func TestSuiteOfActiveMQ(t *testing.T) {
 	require.NoError(t, err)
 	reasons, err := os.ReadFile(filepath.Join("..", "..", "node", "protocol", "openwireserver", "FEATURES.md"))
 	require.NoError(t, err)
-	java := javac(t, filepath.Join("jms", "suite"), "suite")
+	java := javac(t, filepath.Join("testdata", "jms", "suite"), "suite")
 	result := regexp.MustCompile(`(?m)^(ok|failed) (\w+).*`)
 	var passed, all atomic.Int64
 	t.Cleanup(func() { t.Logf("%s passes %d of %d", *suiteBroker, passed.Load(), all.Load()) })

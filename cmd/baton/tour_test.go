@@ -27,7 +27,7 @@ var features = []string{"receipts", "ack_client", "ack_individual", "nack", "tra
 // walks again.
 var tours = map[string]func(t *testing.T) func(addresses, prefix string) *exec.Cmd{
 	"stomp.py": func(t *testing.T) func(string, string) *exec.Cmd {
-		pythonClient(t)
+		requireStompPy(t)
 		return tour("/usr/bin/python3", "tour.py")
 	},
 	"Net::Stomp": func(t *testing.T) func(string, string) *exec.Cmd {
@@ -37,11 +37,11 @@ var tours = map[string]func(t *testing.T) func(addresses, prefix string) *exec.C
 		return tour("perl", "tour.pl")
 	},
 	"stompit": func(t *testing.T) func(string, string) *exec.Cmd {
-		stompitClient(t)
+		requireStompit(t)
 		return tour("node", "tour.js", "stompit")
 	},
 	"stompjs": func(t *testing.T) func(string, string) *exec.Cmd {
-		stompitClient(t)
+		requireStompit(t)
 		if _, err := os.Stat(filepath.Join(os.Getenv(stompitAt), "@stomp", "stompjs", "package.json")); err != nil {
 			missing(t, "%s names no directory with @stomp/stompjs: %v", stompitAt, err)
 		}

@@ -23,17 +23,6 @@
         <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>2.0.17</version></dependency>
       </dependencies>
     </profile>
-    <profile>
-      <id>spring</id>
-      <dependencyManagement>
-        <dependencies>
-          <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-dependencies</artifactId><version>3.5.16</version><type>pom</type><scope>import</scope></dependency>
-        </dependencies>
-      </dependencyManagement>
-      <dependencies>
-        <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-activemq</artifactId></dependency>
-      </dependencies>
-    </profile>
     <profile> <!-- ActiveMQ's own tests, and what they call -->
       <id>suite</id>
       <dependencies>

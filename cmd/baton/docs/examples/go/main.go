@@ -1,0 +1,121 @@
+// This program is an example of a Baton client that uses go-stomp.
+//
+// With the argument "produce", it sends each line of standard input to the queue "tasks".
+// With "consume", it prints and acknowledges the messages of that queue.
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/go-stomp/stomp/v3"
+)
+
+const queue = "/queue/tasks"
+
+func main() {
+	switch strings.Join(os.Args[1:], " ") {
+	case "produce":
+		produce()
+	case "consume":
+		for {
+			conn := connect()
+			log.Print(consume(conn))
+			_ = conn.MustDisconnect()
+			time.Sleep(100 * time.Millisecond)
+		}
+	default:
+		log.Fatal("usage: go run . produce|consume")
+	}
+}
+
+// connect tries each node in turn until the leader accepts the connection.
+func connect() *stomp.Conn {
+	brokers := cmp.Or(os.Getenv("BROKERS"), "127.0.0.1:61613,127.0.0.1:61623,127.0.0.1:61633")
+	for ; ; time.Sleep(100 * time.Millisecond) {
+		for _, address := range strings.Split(brokers, ",") {
+			conn, err := dial(address)
+			if err == nil {
+				log.Print("connected to ", address)
+				return conn
+			}
+			log.Print(err)
+		}
+	}
+}
+
+func dial(address string) (*stomp.Conn, error) {
+	// A frozen node accepts the connection but does not reply, so the timeout covers the login.
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := stomp.ConnectWithContext(ctx, socket,
+		stomp.ConnOpt.HeartBeat(2*time.Second, 2*time.Second),
+		stomp.ConnOpt.HeartBeatError(time.Second))
+	if err != nil {
+		socket.Close()
+	}
+	return conn, err
+}
+
+func produce() {
+	conn := connect()
+	lines := bufio.NewScanner(os.Stdin)
+	for lines.Scan() {
+		id := stomp.SendOpt.Header("baton-dedup-id", rand.Text()) // A resend uses the same ID.
+		for {
+			err := conn.Send(queue, "text/plain", []byte(lines.Text()), id, stomp.SendOpt.Receipt)
+			if err == nil {
+				break
+			}
+			if isRefusal(err) {
+				log.Fatal("refused: ", err)
+			}
+			log.Print(err)
+			_ = conn.MustDisconnect()
+			conn = connect()
+		}
+		fmt.Println("confirmed", lines.Text())
+	}
+	if err := lines.Err(); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// isRefusal reports whether the broker refused a message. Any other error leaves it in doubt.
+func isRefusal(err error) bool {
+	var e stomp.Error
+	return errors.As(err, &e) && e.Frame != nil &&
+		e.Frame.Header.Get("receipt-id") != "" && e.Frame.Header.Get("baton-outcome") != "in-doubt"
+}
+
+// consume receives messages until the connection fails.
+func consume(conn *stomp.Conn) error {
+	prefetch := stomp.SubscribeOpt.Header("activemq.prefetchSize", "10")
+	subscription, err := conn.Subscribe(queue, stomp.AckClientIndividual, prefetch)
+	if err != nil {
+		return err
+	}
+	for {
+		message, err := subscription.Read()
+		if err != nil {
+			return err
+		}
+		fmt.Println("received", string(message.Body))
+		if err := conn.Ack(message); err != nil { // Acknowledge only after the work is done.
+			return err
+		}
+	}
+}

@@ -1,0 +1,65 @@
+import jakarta.jms.BytesMessage;
+import jakarta.jms.Connection;
+import jakarta.jms.JMSException;
+import jakarta.jms.Message;
+import jakarta.jms.MessageConsumer;
+import jakarta.jms.MessageProducer;
+import jakarta.jms.Session;
+import jakarta.jms.TextMessage;
+import java.nio.charset.StandardCharsets;
+import java.util.Scanner;
+import org.apache.activemq.ActiveMQConnectionFactory;
+
+/**
+ * With the argument "produce", sends each line of standard input to the queue "tasks".
+ * With "consume", prints and acknowledges the messages of that queue.
+ */
+public class Tasks {
+    static final String BROKERS = System.getenv().getOrDefault("BROKERS",
+            "tcp://127.0.0.1:61616,tcp://127.0.0.1:61626,tcp://127.0.0.1:61636");
+
+    // The failover transport reconnects. maxInactivityDuration is the heartbeat timeout.
+    static final String URI = "failover:(" + BROKERS + ")?maxReconnectDelay=500"
+            + "&nested.connectionTimeout=5000&nested.wireFormat.maxInactivityDuration=5000";
+
+    public static void main(String[] args) throws JMSException {
+        try (Connection connection = new ActiveMQConnectionFactory(URI).createConnection()) {
+            connection.start();
+            Session session = connection.createSession(false, Session.CLIENT_ACKNOWLEDGE);
+            switch (String.join(" ", args)) {
+                case "produce" -> produce(session);
+                case "consume" -> consume(session);
+                default -> throw new IllegalArgumentException("usage: Tasks produce|consume");
+            }
+        }
+    }
+
+    static void produce(Session session) throws JMSException {
+        MessageProducer producer = session.createProducer(session.createQueue("tasks"));
+        for (Scanner lines = new Scanner(System.in); lines.hasNextLine(); ) {
+            String body = lines.nextLine();
+            // send blocks until the message is confirmed. After a reconnect, the library resends
+            // it with the same JMSMessageID, which Baton uses as the deduplication ID.
+            producer.send(session.createTextMessage(body));
+            System.out.println("confirmed " + body);
+        }
+    }
+
+    static void consume(Session session) throws JMSException {
+        MessageConsumer consumer = session.createConsumer(session.createQueue("tasks"));
+        for (Message message; (message = consumer.receive()) != null; ) {
+            System.out.println("received " + text(message));
+            message.acknowledge(); // Acknowledge only after the work is done.
+        }
+    }
+
+    // A STOMP message with a content-length header arrives as a BytesMessage.
+    static String text(Message message) throws JMSException {
+        if (message instanceof BytesMessage bytes) {
+            byte[] body = new byte[(int) bytes.getBodyLength()];
+            bytes.readBytes(body);
+            return new String(body, StandardCharsets.UTF_8);
+        }
+        return ((TextMessage) message).getText();
+    }
+}

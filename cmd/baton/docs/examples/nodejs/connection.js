@@ -1,0 +1,36 @@
+// Connects to the leader of a Baton cluster, and reconnects after a failure.
+'use strict';
+
+const net = require('node:net');
+const stompit = require('stompit');
+
+const brokers = process.env.BROKERS || '127.0.0.1:61613,127.0.0.1:61623,127.0.0.1:61633';
+
+// A frozen node accepts the connection but does not reply, so the socket needs a timeout.
+function openSocket({ host, port }, onOpen) {
+  const socket = net.connect({ host, port, timeout: 5000 }, onOpen);
+  return socket.on('timeout', () => socket.destroy(new Error('connection timed out')));
+}
+
+// connect calls onConnect(client) for the first connection and after each reconnect.
+module.exports = function connect(onConnect) {
+  const failover = new stompit.ConnectFailover(brokers.split(',').map((a) => `tcp://${a}`), {
+    maxReconnectDelay: 500,
+    connect: {
+      connect: openSocket,
+      heartbeatDelayMargin: 2000,
+      connectHeaders: { 'heart-beat': '2000,2000' },
+    },
+  });
+  failover.connect((error, client, reconnect, server) => {
+    if (error) throw error; // Every node refused the login.
+    const { host, port } = server.serverProperties.connectOptions;
+    console.error(`connected to ${host}:${port}`);
+    // stompit does not expose the headers of an ERROR frame, so every error causes a retry.
+    client.on('error', (cause) => {
+      console.error(`${host}:${port}: ${cause.message}`);
+      setTimeout(reconnect, cause.isApplicationError?.() ? 1000 : 0);
+    });
+    onConnect(client);
+  });
+};
