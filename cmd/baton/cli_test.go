@@ -49,7 +49,7 @@ func TestWhatIsTypedWrong(t *testing.T) {
 		says string
 	}{
 		{"nonsense", `unknown command "nonsense" (see: baton --help)`},
-		{"dmeo", "did you mean baton demo?"},
+		{"dmeo", "did you mean baton demo"},
 		{"demo failover", "take it with: baton lesson start failover"},
 		{"demo nonsense", "baton lesson list"},
 		{"demo --headless --theme dark", "--theme is for the console"},

@@ -82,6 +82,13 @@ func TestCommandConventions(t *testing.T) {
 		require.Regexp(t, `^client "billing-7" .* disconnected\n$`, run("client disconnect billing-7").stdout)
 		await(t, "the client is gone", func() bool { return !strings.Contains(run("client list").stdout, "billing-7") })
 	})
+	t.Run("a frozen follower does not use up the timeout", func(t *testing.T) {
+		follower := map[bool]string{true: "n2", false: "n1"}[leaderOf(t, c) == "n1"]
+		require.NoError(t, c.Do(t.Context(), "pause", follower))
+		o := run("queue list --timeout 2s")
+		require.NoError(t, c.Do(t.Context(), "resume", follower))
+		require.Zero(t, o.code, o.stderr)
+	})
 	t.Run("timeout names the missing nodes", func(t *testing.T) {
 		var followers []string
 		for _, n := range c.NodeNames() {

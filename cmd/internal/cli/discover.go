@@ -39,6 +39,16 @@ const DiscoverTimeout = 5 * time.Second
 // nodeTimeout bounds one status request.
 const nodeTimeout = 2 * time.Second
 
+// withNodeTimeout limits a status request to nodeTimeout, and to half of the time that ctx has
+// left. A frozen follower then cannot use up a short --timeout.
+func withNodeTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	limit := nodeTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	return context.WithTimeout(ctx, limit)
+}
+
 // ConnectZooKeeper returns a client that has a session. The caller closes it.
 func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Client, error) {
 	servers := cfg.Servers
@@ -177,7 +187,7 @@ func Discover(ctx context.Context, at Target) (Cluster, error) {
 
 // QueryNodes asks every node of a tree, and a leader that is missing there.
 func QueryNodes(ctx context.Context, at Target, snap group.Snapshot) (Cluster, error) {
-	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	ctx, cancel := withNodeTimeout(ctx)
 	defer cancel()
 	d := Cluster{Snapshot: snap, Nodes: make([]Node, len(snap.Members))}
 	var wg sync.WaitGroup

@@ -126,7 +126,7 @@ func (d *Cluster) addEndpoint(n Node) {
 
 // queryEndpoint requests the status at an admin address, and derives the member record from it.
 func queryEndpoint(ctx context.Context, at Target, address string) Node {
-	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	ctx, cancel := withNodeTimeout(ctx)
 	defer cancel()
 	n := Node{Member: group.Member{Data: group.MemberData{Node: address, Admin: address}}}
 	if n.requestStatus(ctx, at); n.Err != nil {

@@ -19,6 +19,7 @@ type OperatorFlags struct {
 	LoginFlags
 	Timeout       time.Duration // default of --timeout; 0 means DefaultTimeout
 	authenticated bool
+	discovered    bool // Discover has succeeded at least once
 }
 
 // AddFlags adds the global flags of a command that uses the admin API. Call it after c.RunE is set
@@ -27,7 +28,12 @@ func (o *OperatorFlags) AddFlags(c *cobra.Command) {
 	AddDiscoveryFlags(c, &o.Target)
 	AddTokenFlag(c, &o.tokenFile)
 	o.LoginFlags.AddFlags(c)
-	AddTimeoutFlag(c, cmp.Or(o.Timeout, DefaultTimeout), o.DescribeOutage)
+	AddTimeoutFlag(c, cmp.Or(o.Timeout, DefaultTimeout), func(ctx context.Context) string {
+		if !o.discovered { // another attempt would only delay the error
+			return ""
+		}
+		return o.DescribeOutage(ctx)
+	})
 	AddOutputFlag(c)
 	if c.Flags().Lookup("yes") == nil { // scripts can pass it to commands that never ask
 		c.Flags().BoolP("yes", "y", false, "")
@@ -78,7 +84,9 @@ func (o *OperatorFlags) Discover(ctx context.Context) (Cluster, error) {
 	if err := o.Authenticate(); err != nil {
 		return Cluster{}, err
 	}
-	return Discover(ctx, o.Target)
+	d, err := Discover(ctx, o.Target)
+	o.discovered = o.discovered || err == nil
+	return d, err
 }
 
 // Leader returns a client for the current leader.
