@@ -146,7 +146,7 @@ func measured(t *testing.T, source, text string) {
 		names.Write(b)
 	}
 	for _, m := range regexp.MustCompile(`\bbaton_([a-z_]+)`).FindAllStringSubmatch(text, -1) {
-		require.Contains(t, names.String(), `desc("`+m[1]+`"`)
+		require.Contains(t, names.String(), `newDesc("`+m[1]+`"`)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestAlarm(t *testing.T) {
 		cfg.Policies = "destinations:\n  - match: /queue/orders.>\n    alarm: {messages: 1, no-consumer: true}\n"
 	})
 	ask := func(command string) outcome {
-		return baton(t, "", command, "--zk", strings.Join(c.ZooKeeper(), ","), "--zk-path", c.ZKPath())
+		return baton(t, "", append(strings.Fields(command), "--zk", strings.Join(c.ZooKeeper(), ","), "--zk-path", c.ZKPath())...)
 	}
 	require.NoError(t, c.WaitHealthy(within(t)))
 	conn := connect(t, c)

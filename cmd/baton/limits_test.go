@@ -54,5 +54,5 @@ func TestLimitsAreSettings(t *testing.T) {
 		require.NoError(t, os.WriteFile(bad, []byte(content), 0o600))
 		baton(t, "", "node", "run", "--id", "n1", "--data-dir", t.TempDir(), "--zk", "127.0.0.1:1", "--config", bad).refused(t, exitUsage, want)
 	}
-	require.Contains(t, baton(t, "", "node", "run", "--help").stdout, "--max-transaction-size bytes        largest transaction (default 64MiB)")
+	require.Regexp(t, `--max-transaction-size bytes\s+maximum size of one transaction \(default 64MiB\)`, baton(t, "", "node", "run", "--help").stdout)
 }

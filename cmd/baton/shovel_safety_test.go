@@ -212,7 +212,7 @@ func TestForwardReportsAnUnreachableTargetWhileIdle(t *testing.T) {
 func TestMigrateExplainsWhyNothingMoved(t *testing.T) {
 	t.Parallel()
 	from, to := startBroker(t), startBroker(t)
-	for _, name := range []string{"/topic/t", "q,/topic/t", "topic://t", "/temp-queue/x", ""} {
+	for _, name := range []string{"/topic/t", "q,/topic/t", "topic://t", "/temp-queue/x", "q,"} {
 		baton(t, "", shovelCommands["migrate"](name, from, to)...).refused(t, exitUsage, "is not a queue")
 	}
 	from.send(t, "/queue/q", 1)
