@@ -16,8 +16,8 @@ import (
 
 // Errors returned by [Authenticator.Login]. Their text is safe to send to the client.
 var (
-	ErrRefused = errors.New("login or passcode is not accepted")
-	ErrBusy    = errors.New("the login could not be checked in time: try again")
+	ErrRefused = errors.New("authentication failed: wrong user name or password")
+	ErrBusy    = errors.New("authentication timed out because the node is busy; try again")
 )
 
 // Credentials are the data that a client presents to log in.
@@ -112,7 +112,7 @@ func (g *Authenticator) authenticate(ctx context.Context, c Credentials) (*User,
 		if u := users.Find(c.Certified); u != nil {
 			return u, nil
 		}
-		return nil, g.refuseLogin(c, "the certificate is for no user of the file")
+		return nil, g.refuseLogin(c, "the certificate's user is not in the users file")
 	}
 	u := users.Find(c.Login)
 	// A user-chosen passcode bypasses the throttle only from a known address. Otherwise an attacker
@@ -141,7 +141,7 @@ func (g *Authenticator) authenticate(ctx context.Context, c Credentials) (*User,
 			return u, nil
 		}
 	}
-	why := "wrong passcode"
+	why := "wrong password"
 	if u == nil {
 		why = "unknown user"
 	}
@@ -219,7 +219,7 @@ func (g *Authenticator) refuseLogin(c Credentials, why string) error {
 	g.failed.Add(1)
 	if more, ok := g.refusedLog.Allow(time.Now()); ok {
 		name := cmp.Or(c.Certified, c.Login)
-		g.log.Info("login refused", append(more, "user", name[:min(len(name), maxLoggedName)], "remote", c.Address, "why", why)...)
+		g.log.Warn("authentication failed", append(more, "user", name[:min(len(name), maxLoggedName)], "remote", c.Address, "reason", why)...)
 	}
 	return ErrRefused
 }
@@ -230,6 +230,6 @@ func (g *Authenticator) LogDenial(d *Denial, address string) {
 		if d.Closest != "" {
 			more = append(more, "closest_rule", d.Closest)
 		}
-		g.log.Info("refused: "+d.Error(), append(more, "user", d.User, "remote", address)...)
+		g.log.Warn("permission denied", append(more, "user", d.User, "operation", d.Verb, "destination", d.Destination.String(), "remote", address)...)
 	}
 }

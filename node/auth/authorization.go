@@ -20,7 +20,7 @@ type Denial struct {
 }
 
 func (d *Denial) Error() string {
-	return fmt.Sprintf("%s may not %s %s", d.User, d.Verb, d.Destination)
+	return fmt.Sprintf("permission denied: user %s may not %s %s", d.User, d.Verb, d.Destination)
 }
 
 const (

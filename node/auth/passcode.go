@@ -43,7 +43,7 @@ func NewPasscode() (passcode, hash string) {
 // fails if the passcode is shorter than [MinPasswordLength].
 func HashPassword(passcode string) (hash string, err error) {
 	if n := utf8.RuneCountInString(passcode); n < MinPasswordLength {
-		return "", fmt.Errorf("the passcode has %d characters: it needs at least %d", n, MinPasswordLength)
+		return "", fmt.Errorf("the password is too short (%d characters, minimum %d)", n, MinPasswordLength)
 	}
 	s := passcodeHash{rounds: roundsNew, salt: newSalt()}
 	s.hash = s.computeHash(passcode)
@@ -65,7 +65,7 @@ func (s passcodeHash) String() string {
 }
 
 // errNotHashed omits the rejected value, which may be a plaintext passcode.
-var errNotHashed = errors.New("a passcode does not stand here in clear, but as baton user add and baton user passwd write it")
+var errNotHashed = errors.New("the passcode must be a password hash, not plain text; set it with \"baton user add\" or \"baton user passwd\"")
 
 func parsePasscodeHash(text string) (s passcodeHash, err error) {
 	kind, rest, _ := strings.Cut(text, ":")
@@ -75,7 +75,7 @@ func parsePasscodeHash(text string) (s passcodeHash, err error) {
 		var rounds string
 		rounds, rest, _ = strings.Cut(rest, ":")
 		if s.rounds, err = strconv.Atoi(rounds); err != nil || s.rounds < roundsMin || s.rounds > roundsMax {
-			return passcodeHash{}, fmt.Errorf("a passcode of the kind p1 has %d to %d rounds", roundsMin, roundsMax)
+			return passcodeHash{}, fmt.Errorf("a p1 password hash must have %d to %d rounds", roundsMin, roundsMax)
 		}
 	default:
 		return passcodeHash{}, errNotHashed

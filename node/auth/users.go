@@ -35,7 +35,7 @@ func ParseRole(text string) (Role, error) {
 			return Role(r), nil
 		}
 	}
-	return NoRole, fmt.Errorf("%q is no role: it is view, operate or admin", text)
+	return NoRole, fmt.Errorf("unknown role %q: use view, operate or admin", text)
 }
 
 // User is one entry of the users file. It is immutable.
@@ -68,17 +68,17 @@ func Load(path string) (*Users, error) { return loadIfChanged(path, nil) }
 func loadIfChanged(path string, before *Users) (*Users, error) {
 	st, err := os.Stat(path)
 	if err != nil {
-		return nil, fmt.Errorf("read users: %w", err)
+		return nil, fmt.Errorf("cannot read the users file: %w", err)
 	}
 	if st.Size() > maxFileSize {
-		return nil, fmt.Errorf("read users: %s has %d bytes, at most %d", path, st.Size(), maxFileSize)
+		return nil, fmt.Errorf("the users file %s is too large (%d bytes, limit %d)", path, st.Size(), maxFileSize)
 	}
 	if st.Mode().Perm()&0o002 != 0 {
-		return nil, fmt.Errorf("read users: %s can be changed by anybody (mode %#o): run chmod 640 %s", path, st.Mode().Perm(), path)
+		return nil, fmt.Errorf("the users file %s is world-writable (mode %#o); run: chmod 640 %s", path, st.Mode().Perm(), path)
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("read users: %w", err)
+		return nil, fmt.Errorf("cannot read the users file: %w", err)
 	}
 	if before != nil && fileDigest(text) == before.Digest {
 		return before, nil
@@ -110,7 +110,7 @@ func Parse(text []byte) (*Users, error) {
 		return nil, err
 	}
 	if file.Users == nil && isBlank(text) { // a truncated file must not remove all users
-		return nil, errors.New("line 1: it is empty: it begins with users:, and baton user add writes it")
+		return nil, errors.New("line 1: the file is empty; create a user with \"baton user add\"")
 	}
 	u := &Users{Digest: fileDigest(text), byName: map[string]*User{}}
 	for _, item := range file.Users {
@@ -121,7 +121,7 @@ func Parse(text []byte) (*Users, error) {
 		case x.Name == "":
 			return nil, strictyaml.Errorf(item.Line, "the user has no name")
 		case u.byName[x.Name] != nil:
-			return nil, strictyaml.Errorf(item.Line, "there is a user %s before this one", x.Name)
+			return nil, strictyaml.Errorf(item.Line, "duplicate user %s", x.Name)
 		}
 		u.byName[x.Name] = x
 		u.List = append(u.List, x)
@@ -143,7 +143,7 @@ var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$`)
 // CheckName returns an error if name is not a valid user name.
 func CheckName(name string) error {
 	if !namePattern.MatchString(name) {
-		return fmt.Errorf("%q is no name of a user: it has 1 to 63 letters, digits, dots, dashes, underscores or @, and begins with a letter or digit", name)
+		return fmt.Errorf("invalid user name %q: use 1 to 63 letters, digits, dots, dashes, underscores or @, starting with a letter or digit", name)
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ type Entry struct {
 }
 
 // ErrNoUser is returned when the users file has no user with the given name.
-var ErrNoUser = errors.New("there is no such user")
+var ErrNoUser = errors.New("no such user")
 
 var errSideEffect = errors.New("the change would affect other users through YAML aliases: edit the file by hand")
 
@@ -131,7 +131,7 @@ func editUser(text []byte, name string, change func(key, list *yaml.Node, i int)
 	top, isNamed := doc.Content[0], func(u *User) bool { return u.Name == name }
 	k := keyIndex(top, "users")
 	if k < 0 || top.Content[k+1].Kind == yaml.AliasNode {
-		return nil, errors.New("line 1: users: is missing")
+		return nil, errors.New("line 1: the key \"users\" is missing")
 	}
 	if err := change(top.Content[k], top.Content[k+1], slices.IndexFunc(before.List, isNamed)); err != nil {
 		return nil, err

@@ -18,7 +18,7 @@ func (m *Message) Nack(ctx context.Context) error { return m.ackAndWait(ctx, sto
 
 func (m *Message) ackAndWait(ctx context.Context, command string) error {
 	if _, err := m.s.roundTrip(ctx, m.ackFrame(command)); err != nil {
-		return fmt.Errorf("%s message %s: %w", command, m.ID, err)
+		return fmt.Errorf("cannot %s message %s: %w", command, m.ID, err)
 	}
 	return nil
 }
@@ -29,12 +29,12 @@ func (m *Message) ackAndWait(ctx context.Context, command string) error {
 func (m *Message) AckAsync(done func(error)) error {
 	_, err := m.s.sendWithReceipt(m.sub.ctx, m.ackFrame(stomp.CmdAck), func(err error) {
 		if err != nil {
-			err = fmt.Errorf("ACK message %s: %w", m.ID, err)
+			err = fmt.Errorf("cannot ACK message %s: %w", m.ID, err)
 		}
 		done(err)
 	})
 	if err != nil {
-		return fmt.Errorf("ACK message %s: %w", m.ID, err)
+		return fmt.Errorf("cannot ACK message %s: %w", m.ID, err)
 	}
 	return nil
 }

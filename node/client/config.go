@@ -14,21 +14,21 @@ import (
 var (
 	// ErrInDoubt means that a frame was sent, but the connection failed or the wait timed out
 	// before the receipt arrived. The operation may or may not have been committed.
-	ErrInDoubt = errors.New("client: in doubt: no receipt for what was sent")
+	ErrInDoubt = errors.New("outcome in doubt: the broker sent no receipt")
 	// ErrNoServer means that no address accepted a connection in time.
-	ErrNoServer = errors.New("client: no server")
+	ErrNoServer = errors.New("no broker is reachable")
 	// ErrClosed means that the client or subscription was closed.
-	ErrClosed = errors.New("client: closed")
+	ErrClosed = errors.New("the client is closed")
 	// ErrRefused means that the server responded with an ERROR frame.
-	ErrRefused = errors.New("client: refused by the server")
+	ErrRefused = errors.New("rejected by the broker")
 	// ErrUntrusted means that the TLS handshake failed, typically because one side rejected the
 	// other's certificate.
-	ErrUntrusted = errors.New("client: no TLS")
+	ErrUntrusted = errors.New("TLS handshake failed")
 	// ErrStale means that a frame was not sent because its connection has ended. A message from
 	// that connection can no longer be acknowledged and will be redelivered.
-	ErrStale = errors.New("client: message of a lost connection")
+	ErrStale = errors.New("the connection that delivered the message was lost")
 	// ErrURI means that a broker URI or address is invalid.
-	ErrURI = errors.New("client: bad broker address")
+	ErrURI = errors.New("invalid broker address")
 )
 
 // Config configures a client. Only Addresses is required.
@@ -100,7 +100,7 @@ func (c Config) Exposes(address string) bool {
 // Validate returns an error if the configuration is invalid.
 func (c Config) Validate() error {
 	if len(c.Addresses) == 0 {
-		return fmt.Errorf("%w: no address", ErrURI)
+		return fmt.Errorf("%w: the address list is empty", ErrURI)
 	}
 	for _, a := range c.Addresses {
 		if err := checkAddress(a); err != nil {
@@ -109,11 +109,11 @@ func (c Config) Validate() error {
 	}
 	for _, s := range []string{c.Login, c.Passcode, c.VHost, c.ClientID} {
 		if strings.ContainsAny(s, "\r\n\x00") {
-			return fmt.Errorf("client: login, passcode, host and client id cannot hold a line break or NUL")
+			return fmt.Errorf("the user name, password, host and client ID must not contain a line break or a NUL byte")
 		}
 	}
 	if c.InitialReconnectDelay < 0 || c.MaxReconnectDelay < 0 || c.MaxReconnectAttempts < 0 || c.ProbeAfter < 0 {
-		return fmt.Errorf("client: delays and attempts cannot be negative")
+		return fmt.Errorf("reconnect delays and attempts must not be negative")
 	}
 	return nil
 }

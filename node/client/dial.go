@@ -123,7 +123,7 @@ const (
 	handshakeTimeoutMax = 40 * time.Second // limit for the handshake timeout, which doubles after each expiry
 )
 
-var errHandshakeTimeout = errors.New("no answer")
+var errHandshakeTimeout = errors.New("no response")
 
 // dialOnce connects to one address within ConnectTimeout. The whole attempt, including the TLS and
 // STOMP handshakes, must finish within timeout.
@@ -133,7 +133,7 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 	raw, err := c.cfg.Dial(dialing, "tcp", address)
 	cancel()
 	if err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", address, err)
+		return nil, fmt.Errorf("cannot connect to %s: %w", address, err)
 	}
 	ctx, cancel = context.WithDeadline(ctx, began.Add(timeout))
 	defer cancel()
@@ -149,12 +149,12 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 			if ctx.Err() == context.DeadlineExceeded {
 				err = fmt.Errorf("%w within %v", errHandshakeTimeout, timeout)
 			}
-			return nil, fmt.Errorf("connect to %s: %w", address, err)
+			return nil, fmt.Errorf("cannot connect to %s: %w", address, err)
 		}
 	}
 	conn := &activityConn{Conn: wire}
 	if _, err := conn.Write(c.connectFrame(address)); err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", address, err)
+		return nil, fmt.Errorf("cannot connect to %s: %w", address, err)
 	}
 	frames := stomp.NewDecoder(conn, frameLimits)
 	f, err := frames.Next()
@@ -164,19 +164,19 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 	if err != nil {
 		if no, ok := errors.AsType[*net.OpError](err); ok && no.Op == remoteError {
 			// TLS 1.3 reports this only after the handshake.
-			err = fmt.Errorf("%w: the server does not accept the client's certificate, or that there is none (%w)", ErrUntrusted, err)
+			err = fmt.Errorf("%w: the client certificate is missing, or the broker rejected it (%w)", ErrUntrusted, err)
 		}
 		if ctx.Err() == context.DeadlineExceeded {
 			err = fmt.Errorf("%w within %v", errHandshakeTimeout, timeout)
 		}
-		return nil, fmt.Errorf("connect to %s: %w", address, err)
+		return nil, fmt.Errorf("cannot connect to %s: %w", address, err)
 	}
 	switch f.Command {
 	case stomp.CmdConnected:
 	case stomp.CmdError:
-		return nil, fmt.Errorf("connect to %s: %w: %s", address, ErrRefused, errorText(f))
+		return nil, fmt.Errorf("cannot connect to %s: %w: %s", address, ErrRefused, errorText(f))
 	default:
-		return nil, fmt.Errorf("connect to %s: %s instead of CONNECTED", address, f.Command)
+		return nil, fmt.Errorf("cannot connect to %s: received a %s frame instead of CONNECTED", address, f.Command)
 	}
 	return newSession(c, conn, frames, address, f), nil
 }
@@ -192,7 +192,7 @@ func (c *Client) handshakeTLS(ctx context.Context, raw net.Conn, address string)
 	t := tls.Client(raw, cfg)
 	err := t.HandshakeContext(ctx)
 	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
-		err = errors.New("it does not speak TLS: write stomp:// for it")
+		err = errors.New("the broker does not use TLS on this port; use a stomp:// address")
 	}
 	if err == nil || ctx.Err() != nil || errors.Is(err, io.EOF) {
 		return t, err

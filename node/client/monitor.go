@@ -17,7 +17,7 @@ func (s *session) runMonitor() {
 			return
 		case now := <-tick.C:
 			if s.beatIn > 0 && s.sinceLastRead(now) > 3*s.beatIn {
-				s.closeWithError(fmt.Errorf("connection to %s lost: nothing heard for %v", s.address, s.sinceLastRead(now).Round(time.Millisecond)))
+				s.closeWithError(fmt.Errorf("connection to %s lost: no data or heartbeat received for %v", s.address, s.sinceLastRead(now).Round(time.Millisecond)))
 				return
 			}
 			if s.isOverdue(now) {
@@ -79,5 +79,5 @@ func (s *session) probeOtherNodes() {
 		next.discardUnstarted() // runSessions is already reconnecting
 		return
 	}
-	s.closeWithError(fmt.Errorf("connection to %s given up: %w", s.address, errMoved))
+	s.closeWithError(fmt.Errorf("connection to %s closed: %w", s.address, errMoved))
 }

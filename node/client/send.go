@@ -70,7 +70,7 @@ func (c *Client) resendInDoubt(ctx context.Context, doubt error, destination, co
 		case errors.Is(err, ErrInDoubt):
 			doubt = err
 		default: // the earlier attempt is still in doubt
-			return r, fmt.Errorf("%w (sent again: %w)", doubt, err)
+			return r, fmt.Errorf("%w (the retry also failed: %w)", doubt, err)
 		}
 	}
 	return Receipt{}, doubt
@@ -94,14 +94,14 @@ func (c *Client) sendOnce(ctx context.Context, destination, contentType string, 
 	for {
 		s, err := c.awaitSession(ctx)
 		if err != nil {
-			return Receipt{}, fmt.Errorf("send to %s: %w", destination, err)
+			return Receipt{}, fmt.Errorf("send to %s failed: %w", destination, err)
 		}
 		at, err := s.roundTrip(ctx, f)
 		if errors.Is(err, ErrStale) {
 			continue // the connection ended before the frame was queued
 		}
 		if err != nil {
-			return Receipt{}, fmt.Errorf("send to %s: %w", destination, err)
+			return Receipt{}, fmt.Errorf("send to %s failed: %w", destination, err)
 		}
 		return Receipt{Server: s.address, ConnectedAt: s.at, At: at}, nil
 	}
@@ -117,11 +117,11 @@ func (c *Client) SendAsync(ctx context.Context, destination, contentType string,
 	for {
 		s, err := c.awaitSession(ctx)
 		if err != nil {
-			return fmt.Errorf("send to %s: %w", destination, err)
+			return fmt.Errorf("send to %s failed: %w", destination, err)
 		}
 		_, err = s.sendWithReceipt(ctx, f, func(err error) {
 			if err != nil {
-				err = fmt.Errorf("send to %s: %w", destination, err)
+				err = fmt.Errorf("send to %s failed: %w", destination, err)
 			}
 			done(err)
 		})
@@ -129,7 +129,7 @@ func (c *Client) SendAsync(ctx context.Context, destination, contentType string,
 			continue // the connection ended before the frame was queued
 		}
 		if err != nil {
-			return fmt.Errorf("send to %s: %w", destination, err)
+			return fmt.Errorf("send to %s failed: %w", destination, err)
 		}
 		return nil
 	}

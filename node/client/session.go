@@ -19,7 +19,7 @@ const (
 )
 
 // errMoved ends a connection because another node has become the leader.
-var errMoved = errors.New("another server took over")
+var errMoved = errors.New("another node became the leader")
 
 // pendingReceipt is a frame that waits for its RECEIPT or ERROR.
 type pendingReceipt struct {

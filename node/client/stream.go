@@ -51,7 +51,7 @@ func (t *Stream) Send(ctx context.Context, destination, contentType string, body
 			return t.awaitReceipts(ctx, t.window-1)
 		}
 		if !errors.Is(err, ErrStale) {
-			return errors.Join(t.awaitReceipts(ctx, 0), fmt.Errorf("send to %s: %w", destination, err))
+			return errors.Join(t.awaitReceipts(ctx, 0), fmt.Errorf("send to %s failed: %w", destination, err))
 		}
 		// Resolve the in-doubt messages before using a new connection, to preserve the order.
 		if err := t.awaitReceipts(ctx, 0); err != nil {
@@ -115,9 +115,9 @@ func (t *Stream) drainAfterFailure(ctx context.Context, m *streamMessage, err er
 		}
 	}
 	t.inFlight, t.bytes, t.s = nil, 0, nil
-	err = fmt.Errorf("send message %d to %s: %w", t.sent+1, m.to, err)
+	err = fmt.Errorf("sending message %d to %s failed: %w", t.sent+1, m.to, err)
 	if stored+doubt > 0 {
-		err = fmt.Errorf("%w (of those behind it %d are stored all the same, and %d may be)", err, stored, doubt)
+		err = fmt.Errorf("%w (later messages: %d stored, %d in doubt)", err, stored, doubt)
 	}
 	return err
 }

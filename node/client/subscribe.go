@@ -78,7 +78,7 @@ func WithHeader(name, value string) Option {
 // this client, because a full buffer would block the receipt.
 func (c *Client) Subscribe(ctx context.Context, destination string, mode AckMode, prefetch int, handler func(*Message), opts ...Option) (*Subscription, error) {
 	if mode != AckAuto && mode != AckClient && mode != AckIndividual {
-		return nil, fmt.Errorf("client: unknown ack mode %q", mode)
+		return nil, fmt.Errorf("unknown ack mode %q", mode)
 	}
 	if prefetch <= 0 {
 		prefetch = prefetchDefault
@@ -98,7 +98,7 @@ func (c *Client) Subscribe(ctx context.Context, destination string, mode AckMode
 		err := c.stopErr
 		c.mu.Unlock()
 		sub.cancel()
-		return nil, fmt.Errorf("subscribe to %s: %w", destination, errors.Join(ErrClosed, err))
+		return nil, fmt.Errorf("cannot subscribe to %s: %w", destination, errors.Join(ErrClosed, err))
 	}
 	c.subs[sub.id] = sub
 	s := c.current
@@ -110,7 +110,7 @@ func (c *Client) Subscribe(ctx context.Context, destination string, mode AckMode
 	}
 	if err := sub.awaitConfirmation(ctx); err != nil {
 		sub.closeLocally(err)
-		return nil, fmt.Errorf("subscribe to %s: %w", destination, err)
+		return nil, fmt.Errorf("cannot subscribe to %s: %w", destination, err)
 	}
 	return sub, nil
 }
@@ -136,7 +136,7 @@ func (sub *Subscription) awaitConfirmation(ctx context.Context) error {
 			case <-wait.Done():
 			}
 		}
-		ended <- fmt.Errorf("not confirmed in time: %w", wait.Err())
+		ended <- fmt.Errorf("the broker did not confirm in time: %w", wait.Err())
 	}()
 	select {
 	case err := <-sub.first:

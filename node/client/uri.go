@@ -33,10 +33,10 @@ func ParseURI(s string) (Config, error) {
 	if inner, bracket := strings.CutPrefix(list, "("); failover && bracket {
 		inner, after, closed := strings.Cut(inner, ")")
 		if !closed {
-			return Config{}, fmt.Errorf("%w: failover:( lacks its closing bracket", ErrURI)
+			return Config{}, fmt.Errorf("%w: the closing parenthesis of failover:(...) is missing", ErrURI)
 		}
 		if after != "" && after[0] != '?' {
-			return Config{}, fmt.Errorf("%w: %q after failover:(...)", ErrURI, after)
+			return Config{}, fmt.Errorf("%w: unexpected text %q after failover:(...)", ErrURI, after)
 		}
 		list, options = inner, strings.TrimPrefix(after, "?")
 	} else if failover || strings.Contains(list, "://") {
@@ -78,7 +78,7 @@ func (c *Config) addAddress(s string) error {
 		}
 	}
 	if secure != c.Secure && len(c.Addresses) > 0 {
-		return fmt.Errorf("%w: some of the addresses are for TLS and others are not: write stomp+ssl:// before the first, or before none", ErrURI)
+		return fmt.Errorf("%w: the list mixes TLS and plain addresses; use the same scheme for all of them", ErrURI)
 	}
 	c.Secure = secure
 	if strings.Contains(s, "://") {
@@ -87,9 +87,9 @@ func (c *Config) addAddress(s string) error {
 		case err != nil:
 			return fmt.Errorf("%w: %v", ErrURI, err)
 		case u.Scheme != "stomp":
-			return fmt.Errorf("%w: scheme %q, only stomp:// and stomp+ssl:// are supported", ErrURI, u.Scheme)
+			return fmt.Errorf("%w: unsupported scheme %q; use stomp:// or stomp+ssl://", ErrURI, u.Scheme)
 		case u.Path != "" && u.Path != "/", u.RawQuery != "", u.Fragment != "":
-			return fmt.Errorf("%w: %q has more than host and port; options belong after the brackets", ErrURI, s)
+			return fmt.Errorf("%w: %q must contain only a host and a port; put options after the closing parenthesis", ErrURI, s)
 		}
 		address = u.Host
 		if u.User != nil {
@@ -109,11 +109,11 @@ func (c *Config) addAddress(s string) error {
 func checkAddress(a string) error {
 	host, port, err := net.SplitHostPort(a)
 	if err != nil {
-		return fmt.Errorf("%w: %q is not host:port", ErrURI, a)
+		return fmt.Errorf("%w: %q is not in the form host:port", ErrURI, a)
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 || host == "" || strings.ContainsAny(host, " \t\r\n\x00/?#@") {
-		return fmt.Errorf("%w: %q is not host:port", ErrURI, a)
+		return fmt.Errorf("%w: %q is not in the form host:port", ErrURI, a)
 	}
 	return nil
 }
@@ -128,7 +128,7 @@ func cutScheme(s, scheme string) (string, bool) {
 func (c *Config) parseOptions(query string) error {
 	q, err := url.ParseQuery(query)
 	if err != nil {
-		return fmt.Errorf("%w: options: %v", ErrURI, err)
+		return fmt.Errorf("%w: cannot parse the options: %v", ErrURI, err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(q)) {
 		if err := c.parseOption(name, q.Get(name)); err != nil {
@@ -160,15 +160,15 @@ func (c *Config) parseOption(name, value string) error {
 	case "maxReconnectAttempts":
 		n, err := strconv.Atoi(value)
 		if err != nil || n == 0 || n < -1 {
-			return fmt.Errorf("%w: maxReconnectAttempts=%s, want -1 (no limit) or at least 1", ErrURI, value)
+			return fmt.Errorf("%w: maxReconnectAttempts is %s, but must be -1 (no limit) or at least 1", ErrURI, value)
 		}
 		c.MaxReconnectAttempts = max(0, n)
 		return nil
 	case "randomize":
 		if _, err := strconv.ParseBool(value); err != nil {
-			return fmt.Errorf("%w: randomize=%s, want true or false", ErrURI, value)
+			return fmt.Errorf("%w: randomize is %s, but must be true or false", ErrURI, value)
 		}
 		return nil
 	}
-	return fmt.Errorf("%w: unknown option %q; known are initialReconnectDelay, maxReconnectDelay, maxReconnectAttempts, timeout, randomize", ErrURI, name)
+	return fmt.Errorf("%w: unknown option %q; the supported options are initialReconnectDelay, maxReconnectDelay, maxReconnectAttempts, timeout, randomize", ErrURI, name)
 }

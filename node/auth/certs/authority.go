@@ -41,7 +41,7 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("make a key: %w", err)
+		return nil, fmt.Errorf("cannot generate a private key: %w", err)
 	}
 	t := &x509.Certificate{
 		SerialNumber: newSerialNumber(), Subject: pkix.Name{CommonName: "baton " + cluster}, URIs: []*url.URL{{Scheme: scheme, Host: cluster}},
@@ -63,20 +63,20 @@ func ParseAuthority(cert, key []byte) (*Authority, error) {
 	}
 	block, _ := pem.Decode(key)
 	if block == nil {
-		return nil, errors.New("the key is not in PEM")
+		return nil, errors.New("the private key is not in PEM format")
 	}
 	k, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
-		return nil, fmt.Errorf("read the key: %w", err)
+		return nil, fmt.Errorf("cannot parse the private key: %w", err)
 	}
 	a := &Authority{cert: list[0]}
 	own, ok := k.(*ecdsa.PrivateKey)
 	if !ok || !own.PublicKey.Equal(a.cert.PublicKey) {
-		return nil, errors.New("the key does not belong to the certificate")
+		return nil, errors.New("the private key does not match the certificate")
 	}
 	a.key = own
 	if len(a.cert.URIs) != 1 || a.cert.URIs[0].Scheme != scheme || !a.cert.IsCA {
-		return nil, errors.New("the certificate is not that of a cluster's own CA")
+		return nil, errors.New("the certificate is not a Baton cluster CA certificate")
 	}
 	a.cluster = a.cert.URIs[0].Host
 	return a, nil
@@ -101,7 +101,7 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 	}
 	own, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, nil, fmt.Errorf("make a key: %w", err)
+		return nil, nil, fmt.Errorf("cannot generate a private key: %w", err)
 	}
 	t := &x509.Certificate{
 		SerialNumber: newSerialNumber(), Subject: pkix.Name{CommonName: id}, URIs: []*url.URL{name.uri()},
@@ -132,7 +132,7 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 func signCertificate(t, parent *x509.Certificate, public crypto.PublicKey, key crypto.Signer) (*x509.Certificate, error) {
 	der, err := x509.CreateCertificate(rand.Reader, t, parent, public, key)
 	if err != nil {
-		return nil, fmt.Errorf("make a certificate: %w", err)
+		return nil, fmt.Errorf("cannot create a certificate: %w", err)
 	}
 	return x509.ParseCertificate(der)
 }
@@ -153,7 +153,7 @@ func encodeCertificate(c *x509.Certificate) []byte {
 func encodeKey(key crypto.Signer) ([]byte, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return nil, fmt.Errorf("encode a key: %w", err)
+		return nil, fmt.Errorf("cannot encode the private key: %w", err)
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 }
@@ -166,12 +166,12 @@ func parseCertificates(b []byte) (list []*x509.Certificate, err error) {
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("read a certificate: %w", err)
+			return nil, fmt.Errorf("cannot parse a certificate: %w", err)
 		}
 		list = append(list, c)
 	}
 	if len(list) == 0 {
-		return nil, errors.New("there is no certificate in PEM")
+		return nil, errors.New("no PEM certificate found")
 	}
 	return list, nil
 }

@@ -65,7 +65,7 @@ func (f Files) readContents() (t pemContents, err error) {
 		}
 		b, err := os.ReadFile(x.path)
 		if err != nil {
-			return t, fmt.Errorf("%w: a folder for TLS has tls.crt, tls.key and ca.crt, as baton cluster init makes them", err)
+			return t, fmt.Errorf("%w; a TLS directory must contain tls.crt, tls.key and ca.crt (\"baton cluster init\" creates them)", err)
 		}
 		*x.into = string(b)
 	}
@@ -75,7 +75,7 @@ func (f Files) readContents() (t pemContents, err error) {
 			return t, err
 		}
 		if st.Mode().Perm()&0o007 != 0 {
-			return t, fmt.Errorf("%s can be read by everybody here (mode %#o): run chmod o= %s", f.Key, st.Mode().Perm(), f.Key)
+			return t, fmt.Errorf("the private key %s is world-readable (mode %#o); run: chmod o= %s", f.Key, st.Mode().Perm(), f.Key)
 		}
 	}
 	return t, nil
@@ -128,7 +128,7 @@ func (k *Keys) ServerConfig(ask ClientAuth) *tls.Config {
 func (k *Keys) verifyClient(h *bundle, s tls.ConnectionState, ask ClientAuth) error {
 	if len(s.PeerCertificates) == 0 {
 		if ask != OptionalCert {
-			return errors.New("the client shows no certificate, and needs one of this cluster")
+			return errors.New("the client sent no certificate; this port requires a certificate issued for this cluster")
 		}
 		return nil
 	}
@@ -139,9 +139,9 @@ func (k *Keys) verifyClient(h *bundle, s tls.ConnectionState, ask ClientAuth) er
 	switch {
 	case ask == OptionalCert:
 	case !ok || name.Cluster != h.name.Cluster || name.Kind == Server:
-		return fmt.Errorf("the client's certificate is not of cluster %s", h.name.Cluster)
+		return fmt.Errorf("the client's certificate was not issued for cluster %s", h.name.Cluster)
 	case ask == RequireNodeCert && name.Kind != Node:
-		return fmt.Errorf("the client's certificate is for %s %s, and only nodes may come here", name.Kind, name.ID)
+		return fmt.Errorf("the client's certificate is for %s %s, but this port accepts only nodes", name.Kind, name.ID)
 	}
 	return nil
 }
@@ -153,11 +153,11 @@ func (k *Keys) NodeClientConfig(id string) *tls.Config {
 		name, ok := NameOf(s.PeerCertificates[0])
 		switch {
 		case !ok || name.Kind != Node:
-			return errors.New("who answers there has no node's certificate")
+			return errors.New("the server's certificate is not a node certificate")
 		case h.name.Cluster != "" && name.Cluster != h.name.Cluster:
-			return fmt.Errorf("who answers there is a node of cluster %s, not of %s", name.Cluster, h.name.Cluster)
+			return fmt.Errorf("the server is a node of cluster %s, expected cluster %s", name.Cluster, h.name.Cluster)
 		case id != "" && name.ID != id:
-			return fmt.Errorf("who answers there is node %s, not %s: check the published addresses", name.ID, id)
+			return fmt.Errorf("the server is node %s, expected node %s; check the advertised addresses", name.ID, id)
 		}
 		return nil
 	})

@@ -191,7 +191,7 @@ func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 	if _, err := nc.Write(p.Hint); err == nil && closeWrite(nc) == nil {
 		io.CopyN(io.Discard, nc, 64<<10)
 	}
-	return nil, errors.New("the client speaks no TLS, and this port does")
+	return nil, errors.New("the client did not use TLS, which this port requires")
 }
 
 // peekedConn is a connection that replays the byte that was read for protocol detection.

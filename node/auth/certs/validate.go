@@ -36,7 +36,7 @@ func parseBundle(f Files, t pemContents, node string, now time.Time) (*bundle, e
 	if f.CA != "" {
 		list, err := parseCertificates([]byte(t.ca))
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w: it is to hold the certificate of the CA", f.CA, err)
+			return nil, fmt.Errorf("%s: %w; this file must contain the CA certificate", f.CA, err)
 		}
 		// Ignore expired CA certificates if the file also contains a valid one.
 		if good := slices.DeleteFunc(slices.Clone(list), func(c *x509.Certificate) bool { return now.After(c.NotAfter) }); len(good) > 0 {
@@ -48,7 +48,7 @@ func parseBundle(f Files, t pemContents, node string, now time.Time) (*bundle, e
 			h.trackExpiry(f.CA, c)
 		}
 		if now.After(h.expiry) {
-			return nil, fmt.Errorf("%s: the CA's certificate ended on %s, and with it all that it signed: make a new one with baton cluster init", f.CA, formatTime(h.expiry))
+			return nil, fmt.Errorf("%s: the CA certificate expired on %s, so all certificates that it signed are invalid; create a new CA with \"baton cluster init\"", f.CA, formatTime(h.expiry))
 		}
 	}
 	if f.Cert == "" {
@@ -60,34 +60,34 @@ func parseBundle(f Files, t pemContents, node string, now time.Time) (*bundle, e
 	}
 	leaf := list[0]
 	name, named := NameOf(leaf)
-	renew := "make a new one with: baton cert issue " + name.Cluster + " " + name.ID
+	renew := "issue a new certificate with: baton cert issue " + name.Cluster + " " + name.ID
 	switch {
 	case !named && node != "":
-		return nil, fmt.Errorf("%s: the certificate is not for a node: it needs the name baton://CLUSTER/node/%s, as those of baton cluster init have", f.Cert, node)
+		return nil, fmt.Errorf("%s is not a node certificate: it must contain the URI name baton://CLUSTER/node/%s (\"baton cluster init\" creates such certificates)", f.Cert, node)
 	case node != "" && (name.Kind != Node || name.ID != node):
-		return nil, fmt.Errorf("%s is for %s %s, and this is node %s: take the files of %s, or make some with: baton cert issue %s %s",
+		return nil, fmt.Errorf("%s is for %s %s, but this is node %s; use the files of %s, or issue new ones with: baton cert issue %s %s",
 			f.Cert, name.Kind, name.ID, node, node, name.Cluster, node)
 	case !named:
-		renew = "get a new one"
+		renew = "request a new certificate from its issuer"
 	}
 	pair, err := tls.X509KeyPair([]byte(t.cert), []byte(t.key))
 	if err != nil {
-		return nil, fmt.Errorf("%s does not belong to %s: copy both from the same folder, or %s", f.Key, f.Cert, renew)
+		return nil, fmt.Errorf("the private key %s does not match the certificate %s; copy both from the same directory, or %s", f.Key, f.Cert, renew)
 	}
 	if now.Before(leaf.NotBefore) {
-		return nil, fmt.Errorf("%s begins on %s, and here it is %s: set this machine's clock", f.Cert, leaf.NotBefore.Format(time.RFC3339), now.Format(time.RFC3339))
+		return nil, fmt.Errorf("%s is not valid until %s, but the current time is %s; check this host's clock", f.Cert, leaf.NotBefore.Format(time.RFC3339), now.Format(time.RFC3339))
 	}
 	if now.After(leaf.NotAfter) {
-		return nil, fmt.Errorf("%s ended on %s: %s", f.Cert, formatTime(leaf.NotAfter), renew)
+		return nil, fmt.Errorf("%s expired on %s; %s", f.Cert, formatTime(leaf.NotAfter), renew)
 	}
 	if h.roots != nil {
 		if err := h.verifyChain(list, now, x509.ExtKeyUsageAny); err != nil {
-			return nil, fmt.Errorf("%s %w: copy both from the same folder, or %s", f.Cert, err, renew)
+			return nil, fmt.Errorf("%s %w; copy the certificate and the CA certificate from the same directory, or %s", f.Cert, err, renew)
 		}
 	}
 	// Require both usages at startup. Otherwise the node would fail only when its role changes.
 	if node != "" && (h.verifyChain(list, now, x509.ExtKeyUsageServerAuth) != nil || h.verifyChain(list, now, x509.ExtKeyUsageClientAuth) != nil) {
-		return nil, fmt.Errorf("%s is not for both serverAuth and clientAuth, which a node needs to lead and to follow: have both put into its extended key usage, or %s", f.Cert, renew)
+		return nil, fmt.Errorf("%s must allow both serverAuth and clientAuth, because a node acts as server and as client; add both to its extended key usage, or %s", f.Cert, renew)
 	}
 	pair.Leaf = leaf
 	h.certificate, h.name = &pair, name
@@ -106,7 +106,7 @@ func (h *bundle) trackExpiry(file string, c *x509.Certificate) {
 // names.
 func (h *bundle) verifyChain(chain []*x509.Certificate, now time.Time, usage x509.ExtKeyUsage) error {
 	if now.After(chain[0].NotAfter) {
-		return fmt.Errorf("ended on %s", formatTime(chain[0].NotAfter))
+		return fmt.Errorf("expired on %s", formatTime(chain[0].NotAfter))
 	}
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {
@@ -116,12 +116,12 @@ func (h *bundle) verifyChain(chain []*x509.Certificate, now time.Time, usage x50
 	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
 		from := h.ca
 		if from == "" {
-			from = "this machine's list"
+			from = "the system trust store"
 		}
 		return fmt.Errorf("was not signed by the CA in %s, but by %q", from, chain[0].Issuer.CommonName)
 	}
 	if err != nil {
-		return fmt.Errorf("is not good: %w", err)
+		return fmt.Errorf("is invalid: %w", err)
 	}
 	return nil
 }

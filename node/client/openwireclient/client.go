@@ -26,7 +26,7 @@ const (
 )
 
 // ErrRefused means that the broker responded with an exception. The connection remains usable.
-var ErrRefused = errors.New("refused by the broker")
+var ErrRefused = errors.New("rejected by the broker")
 
 // Config configures a connection. Address is required.
 type Config struct {
@@ -79,7 +79,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	defer context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })()
 	if err := c.negotiateWireFormat(); err != nil {
 		nc.Close()
-		return nil, fmt.Errorf("greet %s: %w", cfg.Address, errors.Join(err, ctx.Err()))
+		return nil, fmt.Errorf("OpenWire handshake with %s failed: %w", cfg.Address, errors.Join(err, ctx.Err()))
 	}
 	go c.runRead()
 	err = c.Request(ctx, &openwire.ConnectionInfo{ConnectionID: c.id, ClientID: c.id.Value, UserName: cfg.Login, Password: cfg.Passcode, FaultTolerant: true})
@@ -88,7 +88,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	if err != nil {
 		c.Close()
-		return nil, fmt.Errorf("connect to %s: %w", cfg.Address, err)
+		return nil, fmt.Errorf("cannot connect to %s: %w", cfg.Address, err)
 	}
 	return c, nil
 }
@@ -143,7 +143,7 @@ func (c *Client) negotiateWireFormat() error {
 	}
 	info, ok := cmd.(*openwire.WireFormatInfo)
 	if !ok {
-		return fmt.Errorf("%w: no WireFormatInfo comes first", openwire.ErrMalformed)
+		return fmt.Errorf("%w: the first command is not WireFormatInfo", openwire.ErrMalformed)
 	}
 	c.peer, err = openwire.Negotiate(info)
 	return err
@@ -258,7 +258,7 @@ func (c *Client) runRead() {
 	}
 	c.nc.Close()
 	c.mu.Lock()
-	c.err = fmt.Errorf("connection to %s: %w", c.cfg.Address, err)
+	c.err = fmt.Errorf("connection to %s ended: %w", c.cfg.Address, err)
 	waiting := c.waiting
 	c.waiting = nil
 	c.mu.Unlock()
@@ -287,7 +287,7 @@ func (c *Client) handleCommand(cmd openwire.Command) error {
 	case *openwire.ExceptionResponse:
 		c.completeRequest(x.CorrelationID, fmt.Errorf("%w: %s (%s)", ErrRefused, x.Exception.Message, x.Exception.Class))
 	case *openwire.ConnectionError:
-		return fmt.Errorf("the broker reports: %s (%s)", x.Exception.Message, x.Exception.Class)
+		return fmt.Errorf("the broker reported an error: %s (%s)", x.Exception.Message, x.Exception.Class)
 	case *openwire.KeepAliveInfo:
 		if x.ResponseRequired {
 			return c.SendAsync(&openwire.KeepAliveInfo{}, nil)

@@ -38,7 +38,7 @@ var errNoQueueList = errors.New("the source does not list its queues")
 // noQueueListError returns errNoQueueList with advice for the kind of broker.
 func noQueueListError(baton bool) error {
 	if baton {
-		return fmt.Errorf("%w because it runs an older Baton; check it with baton queue list, or name each queue", errNoQueueList)
+		return fmt.Errorf("%w because it runs an older Baton; check it with \"baton queue list\", or name each queue", errNoQueueList)
 	}
 	return fmt.Errorf("%w; enable ActiveMQ's advisories or its statisticsBrokerPlugin, or name each queue", errNoQueueList)
 }
@@ -155,7 +155,7 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 	for _, queue := range c.queues {
 		count, err := in.countQueue(ctx, queue)
 		if err != nil {
-			return backlog, fmt.Errorf("browse %s: %w", queue, err)
+			return backlog, fmt.Errorf("cannot browse %s: %w", queue, err)
 		}
 		backlog.Left = append(backlog.Left, browsedBacklog(queue, count)...)
 	}
@@ -172,12 +172,12 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 func uncountablePlaces(c catalog, selected []string) (left []adminapi.Backlog) {
 	if len(c.topics) > 0 && slices.Contains(selected, ">") {
 		left = append(left, adminapi.Backlog{Place: "durable subscriptions to " + summarizeNames(c.topics), Unknown: true,
-			Reason: "ActiveMQ does not report them; let their subscribers finish, or name the queues to migrate"})
+			Reason: "ActiveMQ does not report their backlog; let the subscribers consume it, or name the queues to migrate"})
 	}
 	virtual := slices.DeleteFunc(slices.Clone(c.topics), func(name string) bool { return !strings.HasPrefix(name, "VirtualTopic.") })
 	if !c.complete && len(virtual) > 0 && slices.ContainsFunc(selected, coversConsumerGroups) {
 		left = append(left, adminapi.Backlog{Place: "queues of wildcard consumers of " + summarizeNames(virtual), Unknown: true,
-			Reason: "ActiveMQ lists them only with its statisticsBrokerPlugin; name each as its consumer does, such as 'Consumer.A.VirtualTopic.>'"})
+			Reason: "ActiveMQ lists them only with its statisticsBrokerPlugin; pass each queue name as its consumer writes it, such as 'Consumer.A.VirtualTopic.>'"})
 	}
 	return left
 }
@@ -224,7 +224,7 @@ func (in *inspector) countScheduled(ctx context.Context) (left []adminapi.Backlo
 		}
 	})
 	for _, to := range slices.Sorted(maps.Keys(counts)) {
-		left = append(left, adminapi.Backlog{Place: "the schedule for " + to, Messages: counts[to], Reason: "not due yet"})
+		left = append(left, adminapi.Backlog{Place: "scheduled messages for " + to, Messages: counts[to], Reason: "not due yet"})
 	}
 	return left, err
 }

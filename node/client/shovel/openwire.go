@@ -62,7 +62,7 @@ func (e *Endpoint) withDeadline(ctx context.Context, c *openwireclient.Client, f
 	defer context.AfterFunc(ctx, c.Abort)()
 	err := f(ctx)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("no answer from %s in time", e)
+		return fmt.Errorf("timed out waiting for a response from %s", e)
 	}
 	return err
 }
@@ -74,7 +74,7 @@ func (e *Endpoint) retryAfter(ctx context.Context, err error, failures int) erro
 	case errors.Is(err, openwireclient.ErrRefused) || errors.Is(err, ErrUnreachable) || ctx.Err() != nil:
 		return err
 	case failures >= reconnectLimit:
-		return fmt.Errorf("%d connections in a row have failed: %w", failures, err)
+		return fmt.Errorf("%d consecutive connections failed: %w", failures, err)
 	}
 	e.warnf("%v; reconnecting", err)
 	if !sleep.For(ctx, reconnectDelay) {

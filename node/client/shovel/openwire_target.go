@@ -33,7 +33,7 @@ func (t *OpenWireTarget) Connect(ctx context.Context) (err error) {
 		return err
 	}
 	if t.client.Baton() && !t.client.Shovel() {
-		t.warnf("%s runs an older Baton, which does not keep the original destination and the redelivered flag of a message", t)
+		t.warnf("%s runs an older Baton version, which does not keep the original destination and the redelivered flag of a message", t)
 	}
 	err = t.withDeadline(ctx, t.client, func(ctx context.Context) error {
 		return t.client.Request(ctx, &openwire.ProducerInfo{ProducerID: t.client.ProducerID(1)})

@@ -173,7 +173,7 @@ func stompCopy(m *client.Message) STOMPCopy {
 	if m.Peer().Shovel { // otherwise a producer could have set these headers
 		copyID = m.Get(stomp.HeaderCopyID)
 		if m.Get(stomp.HeaderOpaque) == "true" {
-			c.Err = fmt.Errorf("message %s of %s %s: STOMP cannot carry the body of a JMS object or blob message; use baton queue migrate or baton queue move",
+			c.Err = fmt.Errorf("message %s of %s %s: STOMP cannot carry the body of a JMS object or blob message; use \"baton queue migrate\" or \"baton queue move\"",
 				m.ID, m.Destination, c.afterFailure())
 		}
 	}
@@ -205,7 +205,7 @@ func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 			case errors.Is(err, client.ErrStale): // ErrStale does not include the reason why the connection ended
 				doubt, s.ackError = ErrAckInDoubt, cmp.Or(s.ackError, err)
 			default:
-				return fmt.Errorf("the message was passed on, but also stays in the queue: %w", err)
+				return fmt.Errorf("the message was transferred, but also remains in the source queue: %w", err)
 			}
 		case <-ctx.Done():
 			return ErrAckInDoubt
@@ -226,7 +226,7 @@ func (s *STOMPSource) countAckFailure(connection int) error {
 	if s.ackFailures < ackFailureLimit {
 		return ErrAckInDoubt
 	}
-	return fmt.Errorf("the source has confirmed no acknowledgement on %d connections in a row, so messages stay there and may have been transferred repeatedly; check its log, or use baton queue migrate: %w",
+	return fmt.Errorf("the source confirmed no acknowledgement on %d consecutive connections, so messages remain there and may have been transferred more than once; check its logs, or use \"baton queue migrate\": %w",
 		s.ackFailures, s.ackError)
 }
 
@@ -284,7 +284,7 @@ func (s *STOMPSource) browseQueue(ctx context.Context, q destination.Destination
 				return browsedBacklog(q.Name, count), nil
 			}
 		case <-afterOrNever(s.Timeout):
-			return nil, fmt.Errorf("browse %s: no answer within %v", q, s.Timeout)
+			return nil, fmt.Errorf("cannot browse %s: no response within %v", q, s.Timeout)
 		case <-sub.Done():
 			return nil, sub.Err()
 		case <-ctx.Done():
@@ -304,7 +304,7 @@ func browsedBacklog(queue string, count int) []adminapi.Backlog {
 // parseBacklog parses the message that the shovel extension sends to a browser.
 func parseBacklog(body []byte) (left []adminapi.Backlog, err error) {
 	if err := json.Unmarshal(body, &left); err != nil {
-		return nil, fmt.Errorf("parse the broker's answer: %w", err)
+		return nil, fmt.Errorf("cannot parse the broker's response: %w", err)
 	}
 	return left, nil
 }

@@ -35,7 +35,7 @@ func (t *STOMPTarget) Store(ctx context.Context, copies []STOMPCopy) (int, error
 	if n == len(copies) {
 		return n, nil
 	}
-	return n, fmt.Errorf("forward message %s, which %s: %w", copies[n].Message.ID, copies[n].afterFailure(), errors.Join(errs...))
+	return n, fmt.Errorf("cannot forward message %s, which %s: %w", copies[n].Message.ID, copies[n].afterFailure(), errors.Join(errs...))
 }
 
 // sendCopies sends copies to one broker. The stream keeps their order and resends those in doubt.
@@ -46,7 +46,7 @@ func (t *STOMPTarget) sendCopies(ctx context.Context, c *client.Client, copies [
 	}
 	if !peer.Shovel && t.Warn != nil {
 		t.warnedIDs.Do(func() {
-			t.Warn(fmt.Sprintf("%s assigns new message IDs over STOMP. The old ID and redelivered flag are sent as the headers %s and %s. baton queue migrate keeps both.",
+			t.Warn(fmt.Sprintf("%s assigns new message IDs over STOMP. The old ID and redelivered flag are sent as the headers %s and %s. \"baton queue migrate\" keeps both.",
 				peer.Address, headerOriginalID, headerOriginalRedelivered))
 		})
 	}

@@ -34,7 +34,7 @@ func (c *Conn) Login(req LoginRequest) error {
 		p.login = u.Name
 	}
 	if left := c.s.bans.remainingTime(p, time.Now()); left > 0 {
-		return newRefusedError("an operator keeps this client out for another %s", left.Round(time.Second))
+		return newRefusedError("an operator has blocked this client; try again in %s", left.Round(time.Second))
 	}
 	if err := c.acquireClientID(req.ID, req.ConnectionID); err != nil {
 		return err
@@ -115,6 +115,6 @@ func (c *Conn) refreshUser() {
 	if was == nil {
 		return
 	}
-	c.s.cfg.Logger.Info("disconnects a client whose login or rights are gone", "user", was.Name, "remote", c.Host)
-	c.evict("the login or its rights have changed: connect again")
+	c.s.cfg.Logger.Info("client disconnected because its credentials or permissions changed", "user", was.Name, "remote", c.Host)
+	c.evict("the user's credentials or permissions changed; reconnect to continue")
 }

@@ -116,7 +116,7 @@ func (in *bodyReader) Reserve(n, held int) error {
 		return err
 	}
 	if !in.s.bodies.acquire(need, timeout, in.socketClosed) {
-		return newRefusedError("no memory for a large body: other large messages are on their way; send it again later")
+		return newRefusedError("message rejected: other large messages are using all of --body-memory; send it again later")
 	}
 	in.reservedBytes += need
 	in.since, in.received = time.Now(), 0
@@ -139,7 +139,7 @@ func (in *bodyReader) readPart(p []byte) (int, error) {
 		n, err := in.nc.Read(p)
 		in.received += n
 		if in.isTooSlow() {
-			return 0, newRefusedError("a large body comes at less than %d bytes a second while others wait: send it again later", slowRate)
+			return 0, newRefusedError("message rejected: its body arrived at less than %d bytes per second while other clients waited for memory; send it again later", slowRate)
 		}
 		late := errors.Is(err, os.ErrDeadlineExceeded) && (in.ReadTimeout == 0 || time.Since(began) < in.ReadTimeout)
 		if n > 0 || !late {

@@ -81,7 +81,7 @@ func (c *Conn) acquireClientID(id, connectionID string) error {
 		case holderAlive:
 			return &ClientIDInUseError{id, holder.nc.RemoteAddr().String()}
 		case holderUnreachable:
-			c.s.cfg.Logger.Warn("cut off a connection whose client is back on another one", "client", id, "remote", holder.Host)
+			c.s.cfg.Logger.Warn("stale connection closed because the client reconnected", "client", id, "remote", holder.Host)
 			holder.Abort()
 			select {
 			case <-holder.released:

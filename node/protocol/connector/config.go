@@ -87,21 +87,21 @@ func (c Config) WithDefaults() Config {
 // Validate returns an error for the first invalid setting.
 func (c Config) Validate() error {
 	if c.Broker == nil {
-		return errors.New("connector: config lacks Broker")
+		return errors.New("invalid connector configuration: Broker is required")
 	}
 	if c.BodyMax > broker.BodyMax {
-		return fmt.Errorf("connector: config: BodyMax is %d bytes, at most %d", c.BodyMax, broker.BodyMax)
+		return fmt.Errorf("the maximum body size is %d bytes, but must not exceed %d", c.BodyMax, broker.BodyMax)
 	}
 	if d := c.WithDefaults(); d.BodyMemory < BodyCopies*d.BodyMax {
-		return fmt.Errorf("connector: config: BodyMemory is %d, must be at least %d: %d for each byte of the largest body", d.BodyMemory, BodyCopies*d.BodyMax, BodyCopies)
+		return fmt.Errorf("the body memory is %d bytes, but must be at least %d (%d times the maximum body size)", d.BodyMemory, BodyCopies*d.BodyMax, BodyCopies)
 	}
 	if d := c.WithDefaults(); d.OutputMemory < OutputBodies*d.BodyMax {
-		return fmt.Errorf("connector: config: OutputMemory is %d, must be at least %d: %d of the largest bodies", d.OutputMemory, OutputBodies*d.BodyMax, OutputBodies)
+		return fmt.Errorf("the output memory is %d bytes, but must be at least %d (%d times the maximum body size)", d.OutputMemory, OutputBodies*d.BodyMax, OutputBodies)
 	}
 	for _, group := range []any{c, c.Limits} {
 		for f, v := range reflect.ValueOf(group).Fields() {
 			if v.CanInt() && v.Int() < 0 {
-				return fmt.Errorf("connector: config: %s is %d, must not be negative", f.Name, v.Int())
+				return fmt.Errorf("the client limit %s is %d, but must not be negative", f.Name, v.Int())
 			}
 		}
 	}

@@ -133,7 +133,7 @@ func (c *Conn) runConn() {
 	// Session.Close can wait for sends that flow control has blocked. The connection counts towards
 	// MaxConnections until then, which bounds such sends.
 	if err = errors.Join(err, c.Session.Close(false)); err != nil && !errors.Is(err, broker.ErrClosed) {
-		c.s.cfg.Logger.Warn("close session", "error", err)
+		c.s.cfg.Logger.Warn("cannot close client session", "error", err)
 	}
 }
 
@@ -143,7 +143,7 @@ func (c *Conn) runHandler() (graceful bool) {
 	err := c.handler.ServeClient()
 	if p, ok := errors.AsType[*panics.ParserError](err); ok {
 		c.s.panics.Add(1)
-		c.s.cfg.Logger.Error("connection failed", "remote", c.Host, "panic", p.Value, "stack", p.Stack)
+		c.s.cfg.Logger.Error("client connection closed after a parser panic", "remote", c.Host, "panic", p.Value, "stack", p.Stack)
 	}
 	return err == nil
 }
@@ -219,7 +219,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 	if !c.receivedData && n > 0 {
 		c.receivedData = true
 		if c.listener.Port == nil && p[0] == certs.FirstByte {
-			c.s.cfg.Logger.Warn("client refused: it speaks TLS, and this node has no certificate: start it with --tls", "remote", c.Host)
+			c.s.cfg.Logger.Warn("TLS client rejected because TLS is not enabled", "remote", c.Host, "hint", "start the node with --tls")
 			return 0, ErrDisconnected
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrNoClient means that no connection has the given ID.
-var ErrNoClient = errors.New("no such client: see baton client list")
+var ErrNoClient = errors.New("no such client; list the connected clients with \"baton client list\"")
 
 // clientInfo identifies a logged-in client. The name is only for display.
 type clientInfo struct{ clientID, login, name, host string }
@@ -72,7 +72,7 @@ func (s *Server) Disconnect(number uint64, blockFor time.Duration) error {
 	}
 	info := *c.info.Load()
 	s.bans.add(&info, time.Now().Add(blockFor))
-	s.cfg.Logger.Info("an operator disconnects a client", "remote", c.nc.RemoteAddr(), "client", info.clientID, "login", info.login, "keep_out", blockFor)
+	s.cfg.Logger.Info("client disconnected by an operator", "remote", c.nc.RemoteAddr(), "client", info.clientID, "login", info.login, "blocked_for", blockFor)
 	c.evict("disconnected by an operator")
 	return nil
 }

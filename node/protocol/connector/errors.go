@@ -7,10 +7,10 @@ import (
 
 var (
 	// ErrClosed is returned by [Server.Serve] after the server is closed.
-	ErrClosed = errors.New("connector: closed")
+	ErrClosed = errors.New("the client listener is closed")
 	// ErrDisconnected means that the client has disconnected, or that the connection must end
 	// without a response.
-	ErrDisconnected = errors.New("connector: the client has gone")
+	ErrDisconnected = errors.New("the client disconnected")
 )
 
 // RefusedError is a fatal error whose text is sent to the client.
@@ -26,5 +26,5 @@ func newRefusedError(format string, args ...any) error {
 type ClientIDInUseError struct{ ClientID, Address string }
 
 func (t *ClientIDInUseError) Error() string {
-	return fmt.Sprintf("client %s already connected from %s", t.ClientID, t.Address)
+	return fmt.Sprintf("client ID %s is already connected from %s; use a unique client ID for each connection", t.ClientID, t.Address)
 }

@@ -121,7 +121,7 @@ func (s *Server) runAccept(l *Listener) error {
 		default:
 		}
 		if errors.Is(err, net.ErrClosed) {
-			return fmt.Errorf("accept client: %w", err)
+			return fmt.Errorf("cannot accept client connections: %w", err)
 		}
 		if errors.Is(err, syscall.EINVAL) { // the socket was shut down by another process
 			s.Abort("the watchdog closed the port while this process was stopped")
@@ -129,7 +129,7 @@ func (s *Server) runAccept(l *Listener) error {
 		}
 		// The error is temporary, such as a lack of file descriptors or an aborted connection.
 		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
-		s.cfg.Logger.Warn("cannot accept client", "error", err, "retry_in", pause)
+		s.cfg.Logger.Warn("cannot accept client connection", "error", err, "retry_in", pause)
 		if !sleep.For(s.ctx, pause) {
 			return ErrClosed
 		}
@@ -263,7 +263,7 @@ func (s *Server) Abort(reason string) {
 		for _, l := range s.listeners {
 			l.Close()
 		}
-		s.cfg.Logger.Info("closed to clients", "reason", reason, "connections", len(conns))
+		s.cfg.Logger.Info("stopped accepting client connections", "reason", reason, "connections", len(conns))
 	}
 	for _, c := range conns {
 		c.Abort()

@@ -29,7 +29,7 @@ func (c *Conn) writePart(part []byte) (n int, ok bool) {
 }
 
 // errSlow ends the connection of a client that does not read.
-var errSlow = errors.New("the client does not take what it is sent")
+var errSlow = errors.New("the client is not reading from its connection")
 
 // writeSome writes to the socket for at most slowInterval. It returns errSlow if the client has not
 // read partMax bytes within WriteTimeout. The limit is slowGrace instead if the client uses output
@@ -54,7 +54,7 @@ func (c *Conn) writeSome(b []byte) (n int, err error) {
 	case held >= c.s.cfg.WriteTimeout:
 		return n, errSlow
 	case held >= slowGrace && c.usesBudget() && c.s.outputs.waiterCount() > 0:
-		c.s.cfg.Logger.Warn("cut off a client that reads too slowly while others wait for its memory", "remote", c.Host)
+		c.s.cfg.Logger.Warn("slow client disconnected to free output memory", "remote", c.Host)
 		return n, errSlow
 	}
 	return n, nil

@@ -50,16 +50,16 @@ type Throwable struct{ Class, Message string }
 // returns [ErrMalformed] or [ErrType] for invalid input.
 func Decode(frame []byte) (Command, error) {
 	if len(frame) == 0 {
-		return nil, fmt.Errorf("%w: an empty frame", ErrMalformed)
+		return nil, fmt.Errorf("%w: the frame is empty", ErrMalformed)
 	}
 	cmd, ok := newStructure(Type(frame[0])).(Command)
 	if !ok {
-		return nil, fmt.Errorf("%w: %d is no command", ErrType, frame[0])
+		return nil, fmt.Errorf("%w: type %d is not a command", ErrType, frame[0])
 	}
 	c := codec{Cursor: primitive.Cursor{Buf: frame[1:]}}
 	cmd.visitFields(&c)
 	if err := c.End(); err != nil {
-		return nil, fmt.Errorf("command of type %d: %w", frame[0], err)
+		return nil, fmt.Errorf("cannot decode a command of type %d: %w", frame[0], err)
 	}
 	return cmd, nil
 }
@@ -86,7 +86,7 @@ func (c *codec) visitMagic() {
 	if c.writing {
 		c.Buf = append(c.Buf, magic...)
 	} else if b := c.Next(len(magic)); string(b) != magic {
-		c.Fail("no WireFormatInfo")
+		c.Fail("expected WireFormatInfo")
 	}
 }
 
@@ -98,7 +98,7 @@ func (c *codec) visitBool(v *bool) {
 		}
 	} else if b := c.Next(1); b != nil {
 		if b[0] > 1 {
-			c.Fail("a boolean is %d", b[0])
+			c.Fail("invalid boolean value %d", b[0])
 		}
 		*v = b[0] == 1
 	}
@@ -212,7 +212,7 @@ func (c *codec) variantHeader(t *Type, first, last Type) bool {
 		return false
 	}
 	if *t = Type(b[0]); *t < first || *t > last {
-		c.Fail("a field of type %d where %d is due", *t, first)
+		c.Fail("a field has type %d, expected type %d", *t, first)
 		return false
 	}
 	return true
@@ -228,7 +228,7 @@ func (c *codec) visitAny(v *Structure) {
 	}
 	if !c.writing {
 		if *v = newStructure(t); *v == nil {
-			c.Fail("a field of type %d", t)
+			c.Fail("a field has the unexpected type %d", t)
 			return
 		}
 	}
@@ -247,7 +247,7 @@ func (c *codec) visitMessage(v **Message) {
 	if m, ok := s.(*Message); ok {
 		*v = m
 	} else if s != nil {
-		c.Fail("a field of type %d where a message is due", s.Type())
+		c.Fail("a field has type %d, expected a message", s.Type())
 	}
 }
 
@@ -271,7 +271,7 @@ func (c *codec) visitArray(v *[]Structure) {
 	}
 	n := int(int16(binary.BigEndian.Uint16(b)))
 	if n < 0 || n > len(c.Buf) {
-		c.Fail("an array of %d elements in %d bytes", n, len(c.Buf))
+		c.Fail("an array of %d elements does not fit in the remaining %d bytes", n, len(c.Buf))
 		return
 	}
 	*v = []Structure{}

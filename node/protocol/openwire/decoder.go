@@ -46,7 +46,7 @@ type TooLargeError struct {
 }
 
 func (e *TooLargeError) Error() string {
-	return fmt.Sprintf("a command of %d bytes, at most %d are allowed", e.Size, e.Limit)
+	return fmt.Sprintf("the OpenWire command is too large (%d bytes, limit %d)", e.Size, e.Limit)
 }
 
 // Decoder reads commands from a stream. It is not safe for concurrent use. It reads from the stream
@@ -123,7 +123,7 @@ func (d *Decoder) Next() (Command, error) {
 // readFrame consumes the size prefix and returns the n bytes that follow it.
 func (d *Decoder) readFrame(n int) ([]byte, error) {
 	if n <= 0 {
-		return nil, fmt.Errorf("%w: a frame of %d bytes", ErrMalformed, n)
+		return nil, fmt.Errorf("%w: invalid frame size of %d bytes", ErrMalformed, n)
 	}
 	if n > d.limit {
 		return nil, d.rejectOversized(n)
@@ -144,7 +144,7 @@ func (d *Decoder) readFrame(n int) ([]byte, error) {
 
 func (d *Decoder) rejectOversized(n int) error {
 	if n < headerLength-sizeLength {
-		return fmt.Errorf("%w: a frame of %d bytes", ErrMalformed, n)
+		return fmt.Errorf("%w: invalid frame size of %d bytes", ErrMalformed, n)
 	}
 	if err := d.fillBuffer(headerLength); err != nil {
 		return err
@@ -159,7 +159,7 @@ func (d *Decoder) rejectOversized(n int) error {
 		m.visitFields(&codec{Cursor: primitive.Cursor{Buf: d.buf[d.begin:][sizeLength+1 : LoginMax]}})
 		// The ID follows the transaction field on the wire.
 		if m.MessageID == (MessageID{}) {
-			return fmt.Errorf("%w: a message of %d bytes without an id at its beginning", ErrMalformed, n)
+			return fmt.Errorf("%w: a message of %d bytes does not start with a message ID", ErrMalformed, n)
 		}
 		e.Producer, e.Transaction = m.ProducerID, m.TransactionID
 	}

@@ -16,7 +16,7 @@ const (
 )
 
 // ErrVersion means that the peer's version is older than [VersionMin].
-var ErrVersion = errors.New("unknown OpenWire version")
+var ErrVersion = errors.New("unsupported OpenWire version")
 
 const (
 	inactivity      = 30 * time.Second
@@ -62,7 +62,7 @@ type WireFormat struct {
 func Negotiate(client *WireFormatInfo) (WireFormat, error) {
 	a := WireFormat{Version: int(min(client.Version, VersionMax))}
 	if a.Version < VersionMin {
-		return a, fmt.Errorf("%w: %d, at least %d is needed, as since ActiveMQ 5.9", ErrVersion, client.Version, VersionMin)
+		return a, fmt.Errorf("%w %d: version %d or later is required; use a client from ActiveMQ 5.9 or later", ErrVersion, client.Version, VersionMin)
 	}
 	m, err := primitive.ParseMap(client.Properties)
 	if err != nil {

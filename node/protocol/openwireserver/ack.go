@@ -72,7 +72,7 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 			err = c.settleUnmatched(co, x)
 		}
 	default:
-		return c.Session.FailTransaction(tx, fmt.Errorf("acknowledgements of type %d are unknown", x.AckType))
+		return c.Session.FailTransaction(tx, fmt.Errorf("unknown acknowledgement type %d", x.AckType))
 	}
 	if broker.AlreadyReported(err) && !x.ResponseRequired {
 		return nil
@@ -138,7 +138,7 @@ const causeMax = 8 << 10
 // causeOf formats an exception as a dead-letter cause. Like ActiveMQ, it uses Java's "class:
 // message" form.
 func causeOf(x openwire.Throwable) string {
-	cause := cmp.Or(x.Class+x.Message, "a consumer refused the message")
+	cause := cmp.Or(x.Class+x.Message, "rejected by the consumer")
 	if x.Class != "" && x.Message != "" {
 		cause = x.Class + ": " + x.Message
 	}
@@ -195,7 +195,7 @@ func ackMatches(x *openwire.MessageAck, queue string, stored *record.Message) bo
 // rollback. Other consumers may receive the messages, so the results must not be committed.
 func (c *conn) refuseTransaction(x *openwire.MessageAck) error {
 	if !c.isPrepared(x.TransactionID) {
-		_ = c.Session.FailTransaction(transactionName(x.TransactionID), errors.New("it acknowledges messages that were requeued, typically by a failover"))
+		_ = c.Session.FailTransaction(transactionName(x.TransactionID), errors.New("the transaction acknowledges messages that were requeued, usually because of a failover"))
 	}
 	return c.sendResponse(&x.BaseCommand)
 }

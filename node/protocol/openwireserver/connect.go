@@ -48,7 +48,7 @@ func (c *conn) handleWireFormat(x *openwire.WireFormatInfo) error {
 		return err
 	}
 	if err != nil {
-		c.Config().Logger.Warn("client refused", "remote", c.Host, "error", err)
+		c.Config().Logger.Warn("client rejected", "remote", c.Host, "error", err)
 		return errUnexpected
 	}
 	c.format = agreed

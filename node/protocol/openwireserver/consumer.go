@@ -54,7 +54,7 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 		return c.addAdvisoryConsumer(x)
 	}
 	if len(c.consumers) >= c.Config().MaxSubscriptions {
-		return fmt.Errorf("%w: this connection has %d consumers, which is the limit", broker.ErrFull, len(c.consumers))
+		return fmt.Errorf("%w: this connection already has the maximum of %d consumers", broker.ErrFull, len(c.consumers))
 	}
 	from, err := c.parseDestinations(x.Destination)
 	if err != nil {

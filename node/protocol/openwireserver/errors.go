@@ -85,7 +85,7 @@ const idMax = 1024
 
 func checkID(of, id string) error {
 	if len(id) > idMax {
-		return fmt.Errorf("the id of a %s has %d bytes, at most %d are allowed", of, len(id), idMax)
+		return fmt.Errorf("the %s ID is too long (%d bytes, limit %d)", of, len(id), idMax)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ type replayedTx struct {
 	prepared bool  // the client has replayed the XA prepare
 }
 
-var errAckLost = errors.New("what it has acknowledged may have been lost in a failover")
+var errAckLost = errors.New("the transaction's acknowledgements may have been lost in a failover")
 
 // trackReplay records a command of a reconnected client. Call it before handling the command.
 func (c *conn) trackReplay(cmd openwire.Command) {

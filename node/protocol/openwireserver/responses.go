@@ -46,7 +46,7 @@ func operationError(op *broker.Op, why error) error {
 	case receiptType(op.Receipt) == (&openwire.IntegerResponse{}).Type():
 		return &xaException{xaRolledBack, why.Error()}
 	case op.Kind == broker.OpCommit:
-		return fmt.Errorf("%w: it was rolled back: %w", broker.ErrTransaction, why)
+		return fmt.Errorf("%w: the transaction was rolled back: %w", broker.ErrTransaction, why)
 	}
 	return why
 }

@@ -48,7 +48,7 @@ func (c *conn) handleProducerInfo(x *openwire.ProducerInfo) error {
 			return err
 		}
 		if len(c.windows) >= c.Config().MaxSubscriptions {
-			return fmt.Errorf("%w: this connection has %d producers with a window, which is the limit", broker.ErrFull, len(c.windows))
+			return fmt.Errorf("%w: this connection already has the maximum of %d producers that set producerWindowSize", broker.ErrFull, len(c.windows))
 		}
 		c.windows[x.ProducerID] = true
 	}
@@ -86,7 +86,7 @@ func (c *conn) refuseLarge(x *openwire.TooLargeError) {
 
 func (c *conn) submitMessage(x *openwire.Message) error {
 	if most := c.Config().BodyMax; int64(len(x.Content)) > most {
-		return fmt.Errorf("%w (its body has %d bytes, at most %d are allowed)", broker.ErrMessageSize, len(x.Content), most)
+		return fmt.Errorf("%w (the body has %d bytes, limit %d)", broker.ErrMessageSize, len(x.Content), most)
 	}
 	to, err := c.parseDestinations(x.Destination)
 	if err != nil {
@@ -96,7 +96,7 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 	if slices.ContainsFunc(to, func(d destination.Destination) bool {
 		return d.Kind == destination.Topic && strings.HasPrefix(d.Name, advisoryPrefix)
 	}) {
-		return fmt.Errorf("%w: nobody can send to %s", broker.ErrDestination, x.Destination)
+		return fmt.Errorf("%w: clients cannot send to %s", broker.ErrDestination, x.Destination)
 	}
 	if x.ReplyTo.Kind != 0 {
 		reply, err := panics.Parse(parseDestination, x.ReplyTo)

@@ -22,7 +22,7 @@ const (
 func (c *conn) handleDestinationInfo(x *openwire.DestinationInfo) error {
 	if x.Destination.Kind != openwire.ActiveMQTempQueue && x.Destination.Kind != openwire.ActiveMQTempTopic {
 		if x.OperationType == destinationRemove {
-			return fmt.Errorf("%w: only temporary destinations can be removed by a client", broker.ErrDestination)
+			return fmt.Errorf("%w: clients can delete only temporary destinations; use \"baton queue delete\" to delete a queue", broker.ErrDestination)
 		}
 		return c.sendResponse(&x.BaseCommand)
 	}
@@ -61,7 +61,7 @@ const advisoryConsumersMax = 8
 // bypass the broker's queues and are written directly to the connection.
 func (c *conn) addAdvisoryConsumer(x *openwire.ConsumerInfo) error {
 	if len(c.advisoryConsumers) >= advisoryConsumersMax {
-		return fmt.Errorf("%w: this connection has %d consumers of advisories, which is the limit", broker.ErrFull, len(c.advisoryConsumers))
+		return fmt.Errorf("%w: this connection already has the maximum of %d advisory consumers", broker.ErrFull, len(c.advisoryConsumers))
 	}
 	_ = c.sendResponse(&x.BaseCommand)
 	id, number, wants := x.ConsumerID, c.tagOffset, map[openwire.Type]bool{}

@@ -58,5 +58,5 @@ func (c *conn) handleTransaction(x *openwire.TransactionInfo) error {
 	case txEnd:
 		return c.sendResponse(&x.BaseCommand)
 	}
-	return fmt.Errorf("operation %d of a local transaction is unknown", x.Operation)
+	return fmt.Errorf("unknown local transaction operation %d", x.Operation)
 }

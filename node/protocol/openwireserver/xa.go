@@ -60,7 +60,7 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 		return c.endBranch(x, name)
 	case txPrepare:
 		if !open && !prepared {
-			return &xaException{xaUnknown, "there is no such transaction"}
+			return &xaException{xaUnknown, "unknown XA transaction"}
 		}
 		work, err := c.Session.Prepare(name, receipt)
 		if err == nil && !work && receipt != "" {
@@ -77,7 +77,7 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 			c.writeReceipt(receipt)
 			return nil
 		case !open:
-			return &xaException{xaUnknown, "there is no such transaction"}
+			return &xaException{xaUnknown, "unknown XA transaction"}
 		case x.Operation == txCommit:
 			return &xaException{xaProtocol, "the transaction is not prepared"}
 		}
@@ -86,7 +86,7 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 		}
 		return c.Session.Rollback(name, receipt)
 	}
-	return &xaException{xaInvalid, fmt.Sprintf("operation %d is unknown", x.Operation)}
+	return &xaException{xaInvalid, fmt.Sprintf("unknown XA operation %d", x.Operation)}
 }
 
 // completePrepared commits or rolls back a prepared transaction. It never reports a failure as a

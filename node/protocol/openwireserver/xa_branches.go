@@ -53,7 +53,7 @@ func (c *conn) endBranch(x *openwire.TransactionInfo, name string) error {
 		// Open the transaction so that the client's rollback succeeds. After a failed rollback, the
 		// client would acknowledge the consumed messages in its next transaction.
 		_ = c.joinTransaction(name, "")
-		return c.Session.FailTransaction(name, &xaException{xaRolledBack, "the work of this connection is not in the transaction"})
+		return c.Session.FailTransaction(name, &xaException{xaRolledBack, "the transaction does not contain the sends and acknowledgements of this connection"})
 	}
 	if len(w.done) >= branchesMax {
 		w.done = slices.DeleteFunc(w.done, func(n string) bool { return !c.Session.IsOpen(n) })

@@ -141,7 +141,7 @@ func (d *Decoder) readFrame() error {
 	}
 	d.frame.Command = commandName(bytes.TrimSpace(line))
 	if d.frame.Command == "" {
-		return malformedError("empty command")
+		return malformedError("the command is empty")
 	}
 	if err := d.readHeaders(); err != nil {
 		return err
@@ -166,7 +166,7 @@ func (d *Decoder) readHeaders() error {
 			break
 		}
 		if total += len(line) + 1; total > d.limits.HeaderBytes {
-			return tooLargeError("bytes of headers", d.limits.HeaderBytes)
+			return tooLargeError("total header size in bytes", d.limits.HeaderBytes)
 		}
 		if len(d.spans) == d.limits.Headers {
 			return tooLargeError("number of headers", d.limits.Headers)
@@ -186,7 +186,7 @@ func (d *Decoder) readHeaders() error {
 func (d *Decoder) addHeader(v Version, line []byte) error {
 	name, value, _ := bytes.Cut(line, []byte{':'}) // a line without a colon is a header with an empty value
 	if len(name) == 0 {
-		return malformedError("header without a name")
+		return malformedError("a header has no name")
 	}
 	if d.version == V10 && v == V10 {
 		name, value = bytes.TrimSpace(name), bytes.TrimSpace(value)
@@ -214,7 +214,7 @@ func (d *Decoder) readLine(what string, limit int) ([]byte, error) {
 			seen = d.end - d.begin
 		}
 		if seen > limit+1 { // allow one extra byte for a carriage return
-			return nil, tooLargeError("bytes of "+what, limit)
+			return nil, tooLargeError(what+" length in bytes", limit)
 		}
 		if i < 0 {
 			if err := d.fillBuffer(); err != nil {
@@ -231,10 +231,10 @@ func (d *Decoder) readLine(what string, limit int) ([]byte, error) {
 			line = line[:n-1]
 		}
 		if len(line) > limit {
-			return nil, tooLargeError("bytes of "+what, limit)
+			return nil, tooLargeError(what+" length in bytes", limit)
 		}
 		if bytes.IndexByte(line, 0) >= 0 {
-			return nil, malformedError("NUL in %s", what)
+			return nil, malformedError("the %s contains a NUL byte", what)
 		}
 		return line, nil
 	}
@@ -259,7 +259,7 @@ func (d *Decoder) readSizedBody(length string) error {
 		return malformedError("content-length is not a number")
 	}
 	if claimed > uint64(d.limits.Body) {
-		return tooLargeError("bytes of body", d.limits.Body)
+		return tooLargeError("body size in bytes", d.limits.Body)
 	}
 	n := int(claimed)
 	if err := d.countBytes(n + 1); err != nil {
@@ -297,7 +297,7 @@ func (d *Decoder) readSizedBody(length string) error {
 		}
 	}
 	if d.buf[d.begin] != 0 {
-		return malformedError("no NUL after the body of content-length bytes")
+		return malformedError("the body does not end with a NUL byte after content-length bytes")
 	}
 	d.begin++
 	return nil
@@ -323,7 +323,7 @@ func (d *Decoder) readUnsizedBody() error {
 			chunk = chunk[:i]
 		}
 		if len(d.body)+len(chunk) > d.limits.Body {
-			return tooLargeError("bytes of body", d.limits.Body)
+			return tooLargeError("body size in bytes", d.limits.Body)
 		}
 		if err := d.countBytes(len(chunk)); err != nil {
 			return err
@@ -347,7 +347,7 @@ func (d *Decoder) readUnsizedBody() error {
 
 func (d *Decoder) countBytes(n int) error {
 	if d.used += n; d.used > d.limits.Frame {
-		return tooLargeError("bytes of frame", d.limits.Frame)
+		return tooLargeError("frame size in bytes", d.limits.Frame)
 	}
 	return nil
 }

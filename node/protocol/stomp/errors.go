@@ -22,5 +22,5 @@ func malformedError(format string, args ...any) error {
 }
 
 func tooLargeError(what string, limit int) error {
-	return fmt.Errorf("%w (%s, at most %d)", ErrTooLarge, what, limit)
+	return fmt.Errorf("%w (the maximum %s is %d)", ErrTooLarge, what, limit)
 }

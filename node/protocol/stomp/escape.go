@@ -64,7 +64,7 @@ func appendUnescaped(dst []byte, v Version, s []byte) ([]byte, error) {
 		}
 		dst = append(dst, s[:i]...)
 		if i+1 == len(s) {
-			return dst, malformedError("header ends within an escape")
+			return dst, malformedError("a header ends with an incomplete escape sequence")
 		}
 		switch c := s[i+1]; {
 		case c == '\\':
@@ -76,7 +76,7 @@ func appendUnescaped(dst []byte, v Version, s []byte) ([]byte, error) {
 		case c == 'r' && v == V12:
 			dst = append(dst, '\r')
 		default:
-			return dst, malformedError("header has an escape that STOMP %s does not define", v)
+			return dst, malformedError("a header contains an escape sequence that STOMP %s does not define", v)
 		}
 		s = s[i+2:]
 	}

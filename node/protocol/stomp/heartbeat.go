@@ -24,7 +24,7 @@ func ParseHeartBeat(s string) (HeartBeat, error) {
 	x, errX := strconv.ParseUint(strings.TrimSpace(a), 10, 31)
 	y, errY := strconv.ParseUint(strings.TrimSpace(b), 10, 31)
 	if !ok || errX != nil || errY != nil {
-		return HeartBeat{}, malformedError("heart-beat is not two numbers of milliseconds")
+		return HeartBeat{}, malformedError("heart-beat must be two comma-separated numbers of milliseconds")
 	}
 	return HeartBeat{Offer: time.Duration(x) * time.Millisecond, Want: time.Duration(y) * time.Millisecond}, nil
 }

@@ -43,7 +43,7 @@ func Negotiate(accept string) (Version, error) {
 		}
 	}
 	if !found {
-		return V10, fmt.Errorf("%w (the server speaks 1.0, 1.1 and 1.2)", ErrVersion)
+		return V10, fmt.Errorf("%w (the server supports STOMP 1.0, 1.1 and 1.2)", ErrVersion)
 	}
 	return best, nil
 }

@@ -86,7 +86,7 @@ func (c *conn) ServeClient() error {
 		}
 		c.sendRefusal(no, receipt)
 		if no.fatal {
-			c.Config().Logger.Debug("client refused", "remote", c.Host, "error", no.text)
+			c.Config().Logger.Debug("client rejected", "remote", c.Host, "error", no.text)
 			return nil
 		}
 	}

@@ -40,7 +40,7 @@ func (c *conn) handleFrame(f *stomp.Frame) error {
 	case stomp.CmdConnect, stomp.CmdStomp:
 		return newRefusal("already connected")
 	}
-	return newFatalRefusal("unknown command")
+	return newFatalRefusal("unknown STOMP command")
 }
 
 // failTransaction converts the error of a frame to a refusal, and marks the frame's transaction, if
@@ -79,7 +79,7 @@ func clientError(err error) error {
 func (c *conn) handleTransaction(f *stomp.Frame) error {
 	name := f.Get("transaction")
 	if name == "" {
-		return newRefusal("%s needs a transaction header", f.Command)
+		return newRefusal("%s requires a transaction header", f.Command)
 	}
 	do := c.Session.Begin
 	switch f.Command {

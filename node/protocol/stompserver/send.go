@@ -205,7 +205,7 @@ func (c *conn) parseDeliveryHeader(m *record.Message, h *stomp.Header) error {
 		return parseBounded(h, &m.Deadline, 0, math.MaxInt64)
 	case DedupHeader:
 		if m.DedupID = h.Value; h.Value == "" || len(h.Value) > dedupMax {
-			return newRefusal("%s has %d bytes, it needs 1 to %d", h.Name, len(h.Value), dedupMax)
+			return newRefusal("%s is %d bytes long, but must be 1 to %d bytes", h.Name, len(h.Value), dedupMax)
 		}
 	case schedule.HeaderDelay:
 		return parseBounded(h, &c.plan.Delay, 0, math.MaxInt64)
@@ -232,7 +232,7 @@ func parseBounded(h *stomp.Header, to *int64, low, high int64) error {
 // refuseSendHeader rejects unsupported scheduling headers instead of ignoring them.
 func refuseSendHeader(name, value string) error {
 	if strings.HasPrefix(name, "AMQ_SCHEDULE") {
-		return newRefusal("%s is not supported", name)
+		return newRefusal("the %s header is not supported", name)
 	}
 	return nil
 }

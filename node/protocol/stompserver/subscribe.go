@@ -20,11 +20,11 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	id := f.Get("id")
 	switch {
 	case id == "" && c.stompVersion() != stomp.V10:
-		return newRefusal("SUBSCRIBE needs an id header")
+		return newRefusal("SUBSCRIBE requires an id header")
 	case c.byID[id] != nil:
-		return newRefusal("a subscription with this id exists already")
+		return newRefusal("a subscription with this ID already exists")
 	case len(c.consumers) >= c.Config().MaxSubscriptions:
-		return newRefusal("too many subscriptions on this connection, at most %d", c.Config().MaxSubscriptions)
+		return newRefusal("too many subscriptions on this connection (limit %d)", c.Config().MaxSubscriptions)
 	}
 	receipt := f.Get("receipt")
 	co := c.newConsumer(id, o.From)
@@ -58,10 +58,10 @@ func (c *conn) findConsumer(f *stomp.Frame) (*consumer, error) {
 		if co := c.byID[id]; co != nil {
 			return co, nil
 		}
-		return nil, newRefusal("there is no subscription with this id")
+		return nil, newRefusal("this connection has no subscription with this ID")
 	}
 	if c.stompVersion() != stomp.V10 {
-		return nil, newRefusal("UNSUBSCRIBE needs an id header")
+		return nil, newRefusal("UNSUBSCRIBE requires an id header")
 	}
 	destinations, err := c.parseDestinations(f)
 	if err != nil {
@@ -72,7 +72,7 @@ func (c *conn) findConsumer(f *stomp.Frame) (*consumer, error) {
 			return co, nil
 		}
 	}
-	return nil, newRefusal("there is no subscription to this destination")
+	return nil, newRefusal("this connection has no subscription to this destination")
 }
 
 // handleUnsubscribe handles UNSUBSCRIBE. No message of the subscription follows the receipt. If the
@@ -108,7 +108,7 @@ func durableName(f *stomp.Frame) (string, error) {
 	for _, header := range []string{"activemq.subscriptionName", "durable-subscription-name"} {
 		if name, ok := f.Lookup(header); ok {
 			if name = strings.TrimSpace(name); name == "" {
-				return "", newRefusal("%s is empty", header)
+				return "", newRefusal("the %s header is empty", header)
 			}
 			return name, nil
 		}
@@ -139,7 +139,7 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 	do := c.Session.Ack
 	if f.Command == stomp.CmdNack {
 		if c.stompVersion() == stomp.V10 {
-			return newRefusal("STOMP 1.0 has no NACK")
+			return newRefusal("NACK requires STOMP 1.1 or later")
 		}
 		do = c.Session.Nack
 	}
@@ -153,12 +153,12 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 	}
 	ref := broker.Ref{ID: f.Get("message-id")}
 	if ref.ID == "" {
-		return newRefusal("%s needs a message-id header", f.Command)
+		return newRefusal("%s requires a message-id header", f.Command)
 	}
 	if id := f.Get("subscription"); id != "" || c.stompVersion() == stomp.V11 {
 		co := c.byID[id]
 		if co == nil {
-			return newRefusal("there is no subscription with this id")
+			return newRefusal("this connection has no subscription with this ID")
 		}
 		return do(co.sub, ref, tx, receipt)
 	}
@@ -177,7 +177,7 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 func (c *conn) parseAckID(f *stomp.Frame) (*consumer, uint64, error) {
 	id, ok := f.Lookup("id")
 	if !ok {
-		return nil, 0, newRefusal("%s needs an id header", f.Command)
+		return nil, 0, newRefusal("%s requires an id header", f.Command)
 	}
 	a, b, _ := strings.Cut(id, "-")
 	number, errA := strconv.ParseUint(a, 10, 64)

@@ -48,7 +48,7 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 		o.NoSilentDrops = true
 	}
 	if o.NoLocal && !onTopics {
-		return o, newRefusal("activemq.noLocal is for topics")
+		return o, newRefusal("activemq.noLocal applies only to topics")
 	}
 	return o, nil
 }
@@ -78,7 +78,7 @@ func (c *conn) parseSubscribeOption(o *broker.SubscribeOptions, name, value stri
 		o.Priority, err = parseIntHeader(name, value, math.MinInt8, math.MaxInt8)
 	case "browser":
 		if o.Browse, err = parseBoolHeader(name, value); o.Browse && c.stompVersion() == stomp.V10 {
-			err = newRefusal("STOMP 1.0 has no queue browser")
+			err = newRefusal("queue browsing requires STOMP 1.1 or later")
 		}
 	}
 	return err

@@ -56,7 +56,7 @@ func TakePlan(m *openwire.Message, modified bool) (plan schedule.Plan, err error
 			plan.Cron = strings.TrimSpace(jms.FormatValue(e.Value))
 		case to != nil:
 			if *to, err = strconv.ParseInt(jms.FormatValue(e.Value), 10, 64); err != nil {
-				return plan, fmt.Errorf("%w: %s is no number", schedule.ErrPlan, e.Name)
+				return plan, fmt.Errorf("%w: %s must be a number", schedule.ErrPlan, e.Name)
 			}
 		default:
 			kept = append(kept, e)
@@ -74,16 +74,16 @@ const (
 
 func checkProperties(b []byte) error {
 	if len(b) > propertiesSizeMax {
-		return fmt.Errorf("%w: properties of %d bytes, at most %d are allowed", openwire.ErrMalformed, len(b), propertiesSizeMax)
+		return fmt.Errorf("%w: the message properties are too large (%d bytes, limit %d)", openwire.ErrMalformed, len(b), propertiesSizeMax)
 	}
 	if err := primitive.CheckMap(b); err != nil {
-		return fmt.Errorf("properties: %w", err)
+		return fmt.Errorf("cannot decode the message properties: %w", err)
 	}
 	if len(b) == 0 {
 		return nil
 	}
 	if n := int32(binary.BigEndian.Uint32(b)); n > propertiesMax {
-		return fmt.Errorf("%w: %d properties, at most %d are allowed", openwire.ErrMalformed, n, propertiesMax)
+		return fmt.Errorf("%w: the message has too many properties (%d, limit %d)", openwire.ErrMalformed, n, propertiesMax)
 	}
 	return nil
 }
