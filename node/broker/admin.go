@@ -19,9 +19,9 @@ var (
 	// ErrNoSubscription means that there is no such durable subscription.
 	ErrNoSubscription = errors.New("no such durable subscription")
 	// ErrInUse means that a queue or subscription cannot be deleted because it is in use.
-	ErrInUse = errors.New("it is in use")
+	ErrInUse = errors.New("still in use")
 	// ErrRef means that a message reference is malformed.
-	ErrRef = errors.New("no name of a message: it is a priority from 0 to 9, a dash and a sequence")
+	ErrRef = errors.New("not a valid message reference: use PRIORITY-SEQUENCE, such as 4-17")
 )
 
 const (
@@ -80,7 +80,7 @@ func checkQueue(name string) error {
 		return fmt.Errorf("%w: %w", ErrDestination, err)
 	}
 	if pattern {
-		return fmt.Errorf("%w: %q stands for many queues", ErrDestination, name)
+		return fmt.Errorf("%w: %q is a wildcard; specify a single queue", ErrDestination, name)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 	p := &proposal{}
 	for _, l := range levels {
 		if l.Depth > 0 {
-			return fmt.Errorf("%w: the queue holds messages, purge it first", ErrInUse)
+			return fmt.Errorf("%w: the queue is not empty; purge it first", ErrInUse)
 		}
 		p.addRecord(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 256)
 	}
@@ -119,7 +119,7 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 		return err
 	}
 	if scheduled != "" {
-		return fmt.Errorf("%w: a message is scheduled for the queue, remove it first: %s", ErrInUse, scheduled)
+		return fmt.Errorf("%w: the queue has a scheduled message; remove it first with: baton schedule delete %s", ErrInUse, scheduled)
 	}
 	return a.b.proposeAndWait(ctx, p).Err()
 }
@@ -179,7 +179,7 @@ func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progre
 			return adminapi.Progress{}, err
 		}
 		if to == name {
-			return adminapi.Progress{}, fmt.Errorf("%w (the messages are in it already)", ErrDestination)
+			return adminapi.Progress{}, fmt.Errorf("%w: the source and the target are the same queue", ErrDestination)
 		}
 	}
 	picked, err := parseRefs(refs)
@@ -199,7 +199,7 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) erro
 	if to == "" {
 		var why string
 		if to, why = originalQueue(&m); why != "" || to == w.name {
-			w.skipMessage("some messages do not say which queue they came from: name the one to move them to")
+			w.skipMessage("some messages have no original queue; specify a target queue")
 			return nil
 		}
 	}
@@ -228,7 +228,7 @@ func originalQueue(m *record.Message) (queue, why string) {
 			return name, ""
 		}
 	}
-	return "", "it has no header " + HeaderOriginalDestination
+	return "", "the message has no header " + HeaderOriginalDestination
 }
 
 // DurableSubscriptions returns the durable subscriptions, sorted by client ID and name. An entry
@@ -264,7 +264,7 @@ func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
 		return fmt.Errorf("%w: %q of client %q", ErrNoSubscription, name, client)
 	}
 	if !a.b.durables.tryAcquire(id) {
-		return fmt.Errorf("%w: a consumer has the subscription %q of client %q", ErrInUse, name, client)
+		return fmt.Errorf("%w: subscription %q of client %q has an active consumer", ErrInUse, name, client)
 	}
 	defer a.b.durables.release(id)
 	p := &proposal{}

@@ -40,7 +40,7 @@ func (w *bulkOperation) removeMessage(r messageRef, e Entry) (removed removal, o
 			return m
 		})
 		if inUse {
-			w.skipMessage("consumers have some of the messages")
+			w.skipMessage("some messages are delivered but unacknowledged")
 		}
 		if m == nil {
 			return removed, false
@@ -127,7 +127,7 @@ func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(me
 		for from := l.FirstSequence; from < l.NextSequence && ctx.Err() == nil; {
 			list, err := a.store.index.Scan(l.Name, from, bulkRecords)
 			if err != nil {
-				return fmt.Errorf("read queue %q: %w", l.Name, err)
+				return fmt.Errorf("cannot read queue %q: %w", l.Name, err)
 			}
 			if len(list) == 0 {
 				break
@@ -155,15 +155,15 @@ func (a *Admin) visitRefs(w *bulkOperation, refs []messageRef, visit func(messag
 	})
 	for _, r := range slices.Compact(refs) {
 		if _, ok := a.store.index.Queue(w.levelName(r.priority)); !ok {
-			w.skipMessage("some of the messages are not there any more")
+			w.skipMessage("some messages are no longer in the queue")
 			continue
 		}
 		found, err := a.store.index.Scan(w.levelName(r.priority), r.seq, 1)
 		if err != nil {
-			return fmt.Errorf("read queue %q: %w", w.name, err)
+			return fmt.Errorf("cannot read queue %q: %w", w.name, err)
 		}
 		if len(found) == 0 || found[0].Sequence != r.seq {
-			w.skipMessage("some of the messages are not there any more")
+			w.skipMessage("some messages are no longer in the queue")
 			continue
 		}
 		if err := visit(r, found[0]); err != nil {

@@ -52,7 +52,7 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 		for {
 			list, err := a.store.index.Scan(l.Name, from, want.scanSize(o.Limit-len(page.Messages)+1))
 			if err != nil {
-				return page, fmt.Errorf("read queue %q: %w", name, err)
+				return page, fmt.Errorf("cannot read queue %q: %w", name, err)
 			}
 			if len(list) == 0 {
 				break

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrPage means that a page token for the list of scheduled messages is invalid.
-var ErrPage = errors.New("no place in the schedule: use next of the page before")
+var ErrPage = errors.New("not a valid page token: use the \"next\" value of the previous page")
 
 // Schedules returns one page of scheduled messages in due order. Errors: ErrPage, and errors from
 // the index and the log.

@@ -69,7 +69,7 @@ func (d *dispatcher) fillSummary(row *adminapi.Queue) (oldest int64) {
 	s := d.queue.Summary()
 	row.Pending, row.Consumers, row.Delayed, row.Waiting = s.InFlight, s.Consumers, s.Deferred, s.Waiting
 	if d.broken {
-		row.Waiting = "the index or the log cannot be read"
+		row.Waiting = "delivery stopped: cannot read the index or the write-ahead log"
 	}
 	c := d.counters
 	row.Redelivered, row.Expired, row.DeadLettered, row.Discarded = d.queue.Redelivered, c.expired, c.deadLettered, c.discarded

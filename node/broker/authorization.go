@@ -103,7 +103,7 @@ func (s *Session) ownerOf(id durableID, d *durable) (owner string, err error) {
 		return s.login, nil
 	}
 	if s.permissions != nil && d.Owner != "" && d.Owner != s.login {
-		return "", fmt.Errorf("%w: the durable subscription %q of client %q belongs to another login", ErrDestination, id.name, id.client)
+		return "", fmt.Errorf("%w: the durable subscription %q of client %q belongs to another user", ErrDestination, id.name, id.client)
 	}
 	return d.Owner, nil
 }

@@ -76,7 +76,7 @@ func New(cfg Config) (*Broker, error) {
 		b.queues.findOrAdd(name).queue.Load(priority, info.FirstSequence, info.NextSequence, info.Depth == 0)
 	}
 	if err := b.xa.recoverAll(); err != nil {
-		return nil, fmt.Errorf("broker: load the prepared transactions: %w", err)
+		return nil, fmt.Errorf("cannot load the prepared transactions: %w", err)
 	}
 	b.startGoroutine(b.maintenance.runAutoAcks)
 	b.startGoroutine(b.maintenance.runQueueUpkeep)

@@ -40,7 +40,7 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 		return &browser{sub: sub, room: make(chan struct{}, 1), end: make(chan struct{})}, nil
 	}
 	if len(o.From) != 1 || o.From[0].IsTopic() || o.From[0].Pattern || o.Durable != "" {
-		return nil, fmt.Errorf("%w: only one queue by its name can be browsed", ErrDestination)
+		return nil, fmt.Errorf("%w: a browser requires a single queue name without wildcards", ErrDestination)
 	}
 	w := &browser{sub: sub, queue: o.From[0].Name, room: make(chan struct{}, 1), end: make(chan struct{})}
 	if o.From[0].Kind != destination.Queue {
@@ -164,7 +164,7 @@ func (w *browser) showLog() bool {
 const endSize = 256
 
 func (b *Broker) browseFailed(queue string, err error) {
-	b.reportFailure(fmt.Errorf("browse queue %q: %w", queue, err))
+	b.reportFailure(fmt.Errorf("cannot browse queue %q: %w", queue, err))
 }
 
 // showMessage delivers m if it matches the selector. It returns false if the browser has stopped.

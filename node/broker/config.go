@@ -89,22 +89,22 @@ var (
 	ErrNoQuorum = errors.New("no quorum: not enough replicas confirmed in time; the outcome is in doubt")
 	// ErrDiskFull is reported by a Proposer when the leader's disk has space only for
 	// acknowledgements. Nothing was stored.
-	ErrDiskFull = errors.New("disk full: the message was not stored; consume messages or free space on the leader's disk, then send again")
+	ErrDiskFull = errors.New("disk full: the message was not stored; consume messages or free space on the leader's disk, then try again")
 	// ErrBusy is reported by a Proposer when too many batches are uncommitted or a leadership
 	// transfer is in progress. Nothing was stored.
-	ErrBusy = errors.New("the leader is busy: nothing was stored; send again later")
+	ErrBusy = errors.New("the leader is busy: nothing was stored; try again later")
 	// ErrFull means that a queue or the store has reached its limit. The error text names the
 	// limit. Nothing was stored.
-	ErrFull = errors.New("no room, and nothing was consumed in time")
+	ErrFull = errors.New("resource limit reached")
 	// ErrClosed means that the session or the broker is closed.
-	ErrClosed = errors.New("broker: closed")
+	ErrClosed = errors.New("the session is closed or this node is no longer the leader")
 	// ErrDestination means that a destination does not exist or does not support the operation.
-	ErrDestination = errors.New("destination refused")
+	ErrDestination = errors.New("cannot use the destination")
 	// ErrMessageSize means that a message exceeds a size limit of the log or of its destination.
 	ErrMessageSize = errors.New("message is too large")
 	// ErrTransaction means that a transaction is unknown, is in the wrong state, or cannot be
 	// committed.
-	ErrTransaction = errors.New("transaction refused")
+	ErrTransaction = errors.New("transaction error")
 	// ErrUnknownMessage means that an ack or nack does not refer to an unacknowledged message of
 	// the subscription.
 	ErrUnknownMessage = queue.ErrUnknown
@@ -220,23 +220,23 @@ func (c Config) WithDefaults() Config {
 // Validate returns an error for the first invalid field.
 func (c Config) Validate() error {
 	if c.Proposer == nil || c.Index == nil || c.Messages == nil || c.IDPrefix == "" {
-		return errors.New("broker: config lacks Proposer, Index, Messages or IDPrefix")
+		return errors.New("invalid broker configuration: Proposer, Index, Messages and IDPrefix are required")
 	}
 	if c.BatchBytes > record.MaxBatchSize/8 {
-		return fmt.Errorf("broker: config: BatchBytes is %d, at most %d", c.BatchBytes, record.MaxBatchSize/8)
+		return fmt.Errorf("the batch size is %d bytes, but must not exceed %d", c.BatchBytes, record.MaxBatchSize/8)
 	}
 	if c.TransactionBytes > TransactionMax {
-		return fmt.Errorf("broker: config: TransactionBytes is %d, at most %d", c.TransactionBytes, TransactionMax)
+		return fmt.Errorf("the maximum transaction size is %d bytes, but must not exceed %d", c.TransactionBytes, TransactionMax)
 	}
 	for _, r := range c.IDPrefix {
 		if r != '-' && (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') {
-			return fmt.Errorf("broker: config: IDPrefix %q has %q, only letters, digits and dashes are allowed", c.IDPrefix, r)
+			return fmt.Errorf("the message ID prefix %q contains %q; use only letters, digits and dashes", c.IDPrefix, r)
 		}
 	}
 	for _, group := range []any{c, c.Limits} {
 		for f, v := range reflect.ValueOf(group).Fields() {
 			if v.CanInt() && v.Int() < 0 {
-				return fmt.Errorf("broker: config: %s is %d, must not be negative", f.Name, v.Int())
+				return fmt.Errorf("the broker limit %s is %d, but must not be negative", f.Name, v.Int())
 			}
 		}
 	}

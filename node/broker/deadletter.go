@@ -103,7 +103,7 @@ func (mt *maintenance) addDead(p *proposal, x *deadMessage) {
 		before := p.savepoint()
 		p.addRecord(record.TypeEnqueue, letter.AppendTo, len(e.Message.Body)+1024)
 		if err := p.checkBatch(before); err != nil {
-			mt.b.cfg.Logger.Error("a dead message cannot be put into its dead-letter queue; it stays where it is, undelivered",
+			mt.b.cfg.Logger.Error("cannot dead-letter a message; it remains in its queue and is not delivered",
 				"queue", d.name, "message", e.Message.ID, "error", err)
 			return
 		}

@@ -173,7 +173,7 @@ func (d *dispatcher) stopWithError(err error) {
 	d.mu.Lock()
 	d.broken = true
 	d.mu.Unlock()
-	d.b.reportFailure(fmt.Errorf("dispatch queue %q: %w", d.name, err))
+	d.b.reportFailure(fmt.Errorf("cannot deliver from queue %q: %w", d.name, err))
 }
 
 // withdrawMessage calls take to withhold a message whose index entry was read earlier. It returns
@@ -276,7 +276,7 @@ func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
 func (d *dispatcher) scanIndex(s queue.Scan) ([]queue.Entry, error) {
 	found, err := d.b.cfg.Index.Scan(destination.Level(d.name, s.Priority), s.From, s.Limit)
 	if err != nil {
-		return nil, fmt.Errorf("scan index from sequence %d: %w", s.From, err)
+		return nil, fmt.Errorf("cannot scan the index from sequence %d: %w", s.From, err)
 	}
 	return found, nil
 }

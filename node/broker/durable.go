@@ -33,7 +33,7 @@ func (ds *durables) newDurable(d Durable) *durable {
 		var err error
 		// Unexpected, because it was validated before it was stored.
 		if x.selector, err = selector.Parse(d.Selector); err != nil {
-			ds.b.cfg.Logger.Error("the selector of a durable subscription cannot be read; it gets everything",
+			ds.b.cfg.Logger.Error("invalid selector ignored; the durable subscription receives all messages",
 				"client", d.ClientID, "subscription", d.Name, "error", err)
 		}
 	}
@@ -175,7 +175,7 @@ func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (queueBinding, er
 		return queueBinding{}, err
 	}
 	if len(o.From) != 1 || o.From[0].Kind != destination.Topic {
-		return queueBinding{}, fmt.Errorf("%w: a durable subscription is one to a topic, not to a queue or to several destinations", ErrDestination)
+		return queueBinding{}, fmt.Errorf("%w: a durable subscription requires a single topic", ErrDestination)
 	}
 	want := record.Subscribe{ClientID: s.clientID, Name: o.Durable, Destination: o.From[0].Name, NoLocal: o.NoLocal}
 	if o.Selector != nil {
@@ -206,9 +206,9 @@ func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (queueBinding, er
 
 func (s *Session) checkDurable(name string) error {
 	if s.clientID == "" {
-		return fmt.Errorf("%w: a durable subscription needs a client-id header in CONNECT", ErrDestination)
+		return fmt.Errorf("%w: a durable subscription requires a client ID; in STOMP, set the client-id header of CONNECT", ErrDestination)
 	}
-	if err := destination.CheckIdentity("client id", s.clientID); err != nil {
+	if err := destination.CheckIdentity("client ID", s.clientID); err != nil {
 		return err
 	}
 	return destination.CheckIdentity("subscription name", name)
@@ -226,7 +226,7 @@ func (ds *durables) ensureSubscription(s *Session, want record.Subscribe) (queue
 			return d.queue, nil
 		}
 		if d == nil && n >= s.b.cfg.Durables {
-			return "", fmt.Errorf("%w: there are %d durable subscriptions, which is the limit; remove some by UNSUBSCRIBE with their names", ErrDestination, n)
+			return "", fmt.Errorf("%w: the cluster already has the maximum of %d durable subscriptions; remove unused ones with \"baton subscription delete\"", ErrDestination, n)
 		}
 		if err := ds.proposeRecord(s, id, record.TypeSubscribe, want.AppendTo); err != nil {
 			return "", err

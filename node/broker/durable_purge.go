@@ -45,7 +45,7 @@ func (ds *durables) deleteQueue(queue string) bool {
 		for {
 			found, err := ds.b.cfg.Index.Scan(name, 1, purgeStep)
 			if err != nil {
-				ds.b.reportFailure(fmt.Errorf("purge queue %q: %w", name, err))
+				ds.b.reportFailure(fmt.Errorf("cannot purge queue %q: %w", name, err))
 				return true // the next leader retries the purge
 			}
 			p, size := &proposal{}, 64+len(name)+6*len(found)

@@ -69,9 +69,9 @@ func (x *reservation) tryReserve(p *proposal, s *Session) error {
 	switch {
 	case messages == 0: // an empty queue admits any size, or an oversized send could never succeed
 	case most.Messages > 0 && messages+x.messages > most.Messages:
-		why = fmt.Sprintf("queue %q has %d messages, at most %d", d.name, messages, most.Messages)
+		why = fmt.Sprintf("queue %q is full (%d messages, limit %d)", d.name, messages, most.Messages)
 	case most.Bytes > 0 && bytes+x.bytes > most.Bytes:
-		why = fmt.Sprintf("queue %q has %d bytes, at most %d", d.name, bytes, most.Bytes)
+		why = fmt.Sprintf("queue %q is full (%d bytes, limit %d)", d.name, bytes, most.Bytes)
 	}
 	if why != "" {
 		d.flow.pending.Add(-x.messages)
@@ -81,7 +81,7 @@ func (x *reservation) tryReserve(p *proposal, s *Session) error {
 			}
 			d.flow.waiting[s], d.flow.why = struct{}{}, why
 		}
-		return fmt.Errorf("%w: %s", ErrFull, why)
+		return fmt.Errorf("%w: %s; consume messages or raise the limit", ErrFull, why)
 	}
 	delete(d.flow.waiting, s)
 	d.addReservation(p, x)

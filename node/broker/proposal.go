@@ -262,7 +262,7 @@ func (b *Broker) proposeMaintenance(p *proposal) Outcome {
 	switch {
 	case o.End != Refused:
 	case o.Permanent: // unexpected, because each message was validated
-		b.cfg.Logger.Error("the log refused work of the broker's own; it is left undone until another node leads", "error", o.Why)
+		b.cfg.Logger.Error("the write-ahead log rejected an internal update; the next leader will retry it", "error", o.Why)
 	case !sleep.For(b.ctx, retryInterval):
 		return Outcome{End: Deposed, Why: ErrClosed}
 	}

@@ -126,7 +126,7 @@ func (t *queueTable) checkConsumerLimit(from []destination.Destination) error {
 		}
 	}
 	if n > most {
-		return fmt.Errorf("%w: there would be %d consumers, of which %d is the limit", ErrDestination, n, most)
+		return fmt.Errorf("%w: too many consumers (%d, limit %d)", ErrDestination, n, most)
 	}
 	return nil
 }

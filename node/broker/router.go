@@ -84,7 +84,7 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 		}
 		switch {
 		case d.Pattern:
-			err = fmt.Errorf("%w: a message cannot be sent to wildcards", ErrDestination)
+			err = fmt.Errorf("%w: wildcards are not allowed when sending", ErrDestination)
 		case d.Kind == destination.Queue:
 			r.targets = append(r.targets, target{queue: d.Name, original: original, deadline: r.b.expiryFor(p, m)})
 		case d.Kind == destination.Topic:
@@ -133,7 +133,7 @@ func (r *router) applyQueuePolicies(m *record.Message) {
 // checkBodyLimit returns ErrMessageSize if the body exceeds the destination's limit.
 func checkBodyLimit(d destination.Destination, p *policy.Policy, m *record.Message) error {
 	if most := p.Limits.MessageSize; most > 0 && int64(len(m.Body)) > most {
-		return fmt.Errorf("%w (its body has %d bytes, %s takes at most %d)", ErrMessageSize, len(m.Body), d, most)
+		return fmt.Errorf("%w (the body has %d bytes; the limit for %s is %d)", ErrMessageSize, len(m.Body), d, most)
 	}
 	return nil
 }
@@ -184,7 +184,7 @@ func compositeText(to []destination.Destination) string {
 // checkCopiesSize returns ErrMessageSize if the copies of a message do not fit into one batch.
 func checkCopiesSize(m *record.Message, copies int) error {
 	if size := copies * recordSize(m); copies > 1 && size > BodyMax {
-		return fmt.Errorf("%w (its %d copies have %d bytes, at most %d)", ErrMessageSize, copies, size, BodyMax)
+		return fmt.Errorf("%w (its %d copies total %d bytes, limit %d)", ErrMessageSize, copies, size, BodyMax)
 	}
 	return nil
 }
@@ -306,15 +306,15 @@ func (p *publication) releaseRoom() {
 // checkSize returns ErrMessageSize if m exceeds the limits of the log format.
 func checkSize(m *record.Message) error {
 	if len(m.Headers) > HeadersMax {
-		return fmt.Errorf("%w (it has %d headers, at most %d)", ErrMessageSize, len(m.Headers), HeadersMax)
+		return fmt.Errorf("%w (%d headers, limit %d)", ErrMessageSize, len(m.Headers), HeadersMax)
 	}
 	for i := range m.Headers {
 		if n := max(len(m.Headers[i].Name), len(m.Headers[i].Value)); n > record.MaxStringSize {
-			return fmt.Errorf("%w (a header has %d bytes, at most %d)", ErrMessageSize, n, record.MaxStringSize)
+			return fmt.Errorf("%w (a header has %d bytes, limit %d)", ErrMessageSize, n, record.MaxStringSize)
 		}
 	}
 	if len(m.Body) > BodyMax {
-		return fmt.Errorf("%w (its body has %d bytes, at most %d)", ErrMessageSize, len(m.Body), BodyMax)
+		return fmt.Errorf("%w (the body has %d bytes, limit %d)", ErrMessageSize, len(m.Body), BodyMax)
 	}
 	return nil
 }

@@ -121,7 +121,7 @@ func (sc *scheduler) processAllDue(after *Due) (next time.Duration, leading bool
 		list, err = sc.b.cfg.Index.DueBefore(math.MaxInt64, *after, 1)
 	}
 	if err != nil {
-		sc.b.reportFailure(fmt.Errorf("read what is due: %w", err))
+		sc.b.reportFailure(fmt.Errorf("cannot read the expired and scheduled messages that are due: %w", err))
 		return dueWaitMax, true
 	}
 	if len(list) == 0 {
@@ -214,7 +214,7 @@ func (sc *scheduler) forEach(after Due, f func(Due, Scheduled) bool) error {
 	for {
 		list, err := sc.b.cfg.Index.DueBefore(math.MaxInt64, after, dueBatch)
 		if err != nil {
-			return fmt.Errorf("read the schedule: %w", err)
+			return fmt.Errorf("cannot read the scheduled messages: %w", err)
 		}
 		if len(list) == 0 {
 			return nil

@@ -59,9 +59,9 @@ func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Me
 		case d.Kind == destination.Queue && !d.Pattern:
 			copies++
 		case d.Pattern:
-			return fmt.Errorf("%w: a message cannot be sent to wildcards", ErrDestination)
+			return fmt.Errorf("%w: wildcards are not allowed when sending", ErrDestination)
 		case d.Temporary():
-			return fmt.Errorf("%w: a temporary destination may be gone when a scheduled message is due", ErrDestination)
+			return fmt.Errorf("%w: messages to a temporary destination cannot be scheduled", ErrDestination)
 		}
 	}
 	if p.Repeats() { // the next occurrence is stored in the same batch
@@ -80,7 +80,7 @@ func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Me
 	}
 	p.To = compositeText(to)
 	if len(p.Encode()) > record.MaxStringSize-planGrowth {
-		return fmt.Errorf("%w: its destination is too long", schedule.ErrPlan)
+		return fmt.Errorf("%w: the destination name is too long", schedule.ErrPlan)
 	}
 	m.Headers = withPlan(p, m.Headers)
 	m.Deadline = due.UnixMilli()
@@ -103,7 +103,7 @@ func withPlan(p schedule.Plan, headers []record.HeaderField) []record.HeaderFiel
 // Plan and the remaining headers with the error.
 func (sc *scheduler) splitPlan(m *record.Message) (p schedule.Plan, headers []record.HeaderField, err error) {
 	if len(m.Headers) == 0 || m.Headers[0].Name != headerPlan {
-		return p, m.Headers, errors.New("the message has no plan")
+		return p, m.Headers, errors.New("the message has no schedule")
 	}
 	headers = m.Headers[1:]
 	if p, err = schedule.Decode(m.Headers[0].Value); err != nil {
@@ -134,7 +134,7 @@ func (sc *scheduler) deliverDue(list []Due, now time.Time) (n int, stored, leadi
 	for ; n < len(list) && (p.batch == nil || p.batch.Len() < maintenanceBatchBytes); n++ {
 		e, gone, err := sc.b.store.readMessage(destination.Schedule, list[n].Sequence, list[n].Position)
 		if err != nil {
-			sc.b.reportFailure(fmt.Errorf("send what is scheduled: %w", err))
+			sc.b.reportFailure(fmt.Errorf("cannot send the scheduled messages: %w", err))
 		}
 		if gone || err != nil {
 			continue
@@ -177,7 +177,7 @@ func (sc *scheduler) awaitRemoval(seq record.Sequence) bool {
 	for sc.b.cfg.CatchUp(); ; {
 		found, err := sc.b.cfg.Index.Scan(destination.Schedule, seq, 1)
 		if err != nil {
-			sc.b.reportFailure(fmt.Errorf("read the schedule: %w", err))
+			sc.b.reportFailure(fmt.Errorf("cannot read the scheduled messages: %w", err))
 		} else if len(found) == 0 || found[0].Sequence != seq {
 			return true
 		}
@@ -296,13 +296,13 @@ func (sc *scheduler) appendDeadLetter(p *proposal, f *dueMessage, cause error) {
 	}
 	log := sc.b.cfg.Logger.With("job", f.job.ID, "destination", f.plan.To, "cause", cause)
 	if err != nil {
-		log.Error("a scheduled message can neither be sent nor be put into a dead-letter queue; it stays in the schedule", "error", err)
+		log.Error("cannot send or dead-letter a scheduled message; it remains scheduled", "error", err)
 		return
 	}
 	if kept {
 		sc.b.forceReserve(p, policy.DeadLetter.Queue, &e.Message)
 	}
-	log.Warn("a scheduled message could not be sent", "dead-letter-queue", policy.DeadLetter.Queue, "kept", kept)
+	log.Warn("cannot send a scheduled message", "dead_letter_queue", policy.DeadLetter.Queue, "dead_lettered", kept)
 }
 
 // firstDue validates a client's plan, including its cron expression, and returns its first due time.

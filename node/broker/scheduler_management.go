@@ -42,7 +42,7 @@ func (s *Session) ManageSchedule(topic []destination.Destination, header func(st
 		return err
 	}
 	if transaction != "" {
-		return fmt.Errorf("%w: %s cannot be part of a transaction: it is done at once", schedule.ErrPlan, schedulerAction)
+		return fmt.Errorf("%w: %s is not allowed in a transaction", schedule.ErrPlan, schedulerAction)
 	}
 	pick, err := parseTimeRange(header)
 	if err != nil {
@@ -58,11 +58,11 @@ func (s *Session) ManageSchedule(topic []destination.Destination, header func(st
 	case "REMOVE":
 		id, _ := header(HeaderJob)
 		if pick = (adminapi.ScheduleFilter{ID: id}); id == "" {
-			return fmt.Errorf("%w: %s needs the header %s: the id of what is to be removed", schedule.ErrPlan, action, HeaderJob)
+			return fmt.Errorf("%w: %s requires the %s header with the ID of the scheduled message", schedule.ErrPlan, action, HeaderJob)
 		}
 	case "REMOVEALL":
 	default:
-		return fmt.Errorf("%w: %s is %q, it must be BROWSE, REMOVE or REMOVEALL", schedule.ErrPlan, schedulerAction, action)
+		return fmt.Errorf("%w: %s is %q, but must be BROWSE, REMOVE or REMOVEALL", schedule.ErrPlan, schedulerAction, action)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), manageTimeout)
 	defer cancel()
@@ -85,12 +85,12 @@ func parseTimeRange(header func(string) (string, bool)) (p adminapi.ScheduleFilt
 	} {
 		if text, ok := header(x.name); ok {
 			if *x.to, err = strconv.ParseInt(strings.TrimSpace(text), 10, 64); err != nil || *x.to < 1 {
-				return p, fmt.Errorf("%w: %s must be a number from 1 on", schedule.ErrPlan, x.name)
+				return p, fmt.Errorf("%w: %s must be a positive number", schedule.ErrPlan, x.name)
 			}
 		}
 	}
 	if (p.From == 0) != (p.Until == 0) {
-		return p, fmt.Errorf("%w: %s and %s go together", schedule.ErrPlan, schedulerFrom, schedulerUntil)
+		return p, fmt.Errorf("%w: %s and %s must be set together", schedule.ErrPlan, schedulerFrom, schedulerUntil)
 	}
 	return p, nil
 }
@@ -99,7 +99,7 @@ func parseTimeRange(header func(string) (string, bool)) (p adminapi.ScheduleFilt
 func (s *Session) browseSchedule(replyTo string, pick adminapi.ScheduleFilter) error {
 	to, err := panics.Parse(destination.Parse, replyTo)
 	if err != nil {
-		return fmt.Errorf("%w: BROWSE needs the header reply-to: %w", schedule.ErrPlan, err)
+		return fmt.Errorf("%w: BROWSE requires a valid reply-to header: %w", schedule.ErrPlan, err)
 	}
 	var failed error
 	err = s.b.scheduler.forEach(Due{}, func(_ Due, x Scheduled) bool {

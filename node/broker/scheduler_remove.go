@@ -42,7 +42,7 @@ func (sc *scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (
 	select {
 	case <-sc.token:
 	case <-ctx.Done():
-		return 0, fmt.Errorf("wait for what is being sent: %w", ctx.Err())
+		return 0, fmt.Errorf("stopped waiting for scheduled sends in progress: %w", ctx.Err())
 	case <-sc.b.ctx.Done():
 		return 0, ErrClosed
 	}
@@ -75,7 +75,7 @@ func (sc *scheduler) findScheduled(pick scheduleFilter, from record.Sequence) (f
 	for next = info.NextSequence; from < next; {
 		list, err := sc.b.cfg.Index.Scan(destination.Schedule, from, bulkRecords)
 		if err != nil {
-			return nil, next, fmt.Errorf("read the schedule: %w", err)
+			return nil, next, fmt.Errorf("cannot read the scheduled messages: %w", err)
 		}
 		if len(list) == 0 {
 			break

@@ -52,6 +52,7 @@ type Session struct {
 	aliases   map[destination.Destination]*temporary // temporary destinations that this session owns
 	// clientID is empty if the client did not set one.
 	clientID    string
+	clientName string // optional label that the client chose
 	login       string      // "" if authentication is disabled
 	address     string      // client address for the audit log
 	permissions Permissions // nil allows every operation
@@ -96,6 +97,10 @@ func (b *Broker) NewSession(c Client) *Session {
 	s.mu.changed = sync.NewCond(&s.mu)
 	return s
 }
+
+// SetClientName sets the name that identifies a client without a client ID in logs and dead-letter
+// causes. It applies to later subscriptions.
+func (s *Session) SetClientName(name string) { s.clientName = name }
 
 // Ack acknowledges a message, and all earlier ones in mode Cumulative. In a transaction it takes
 // effect at the commit. Errors: ErrUnknownMessage, ErrTransaction, ErrClosed.

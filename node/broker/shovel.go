@@ -80,7 +80,7 @@ func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message
 func (w *browser) showBacklog() bool {
 	backlog, err := w.sub.b.admin.countBacklog(w.sub.session, w.sub.options)
 	if err != nil {
-		w.sub.b.reportFailure(fmt.Errorf("count the backlog: %w", err))
+		w.sub.b.reportFailure(fmt.Errorf("cannot count the backlog: %w", err))
 		return false
 	}
 	body, _ := json.Marshal(backlog) // strings and numbers always marshal
@@ -117,7 +117,7 @@ func (a *Admin) countBacklog(s *Session, o *SubscribeOptions) ([]adminapi.Backlo
 		return true
 	})
 	for _, to := range slices.Sorted(maps.Keys(scheduled)) {
-		backlog = append(backlog, adminapi.Backlog{Place: "the schedule for " + to, Messages: scheduled[to], Reason: "not due yet"})
+		backlog = append(backlog, adminapi.Backlog{Place: "scheduled messages for " + to, Messages: scheduled[to], Reason: "not due yet"})
 	}
 	if all {
 		backlog = append(backlog, a.backlogOutsideQueues(s)...)

@@ -34,6 +34,6 @@ func (st *storeUsage) checkLimit(b *Broker) error {
 		st.why = ""
 		return nil
 	}
-	st.why = fmt.Sprintf("all queues together have %d bytes, at most %d", st.bytes, b.cfg.StoreBytes)
-	return fmt.Errorf("%w: %s", ErrFull, st.why)
+	st.why = fmt.Sprintf("the store is full (%d bytes in all queues, limit %d)", st.bytes, b.cfg.StoreBytes)
+	return fmt.Errorf("%w: %s; consume messages or raise --store-limit", ErrFull, st.why)
 }

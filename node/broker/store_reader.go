@@ -27,12 +27,12 @@ func (st *storeReader) readMessage(name string, seq record.Sequence, at record.P
 	for {
 		e, err = st.messages.Enqueued(at)
 		if err == nil && e.Queue != name {
-			err = fmt.Errorf("broker: the message belongs to queue %q, not %q", e.Queue, name)
+			err = fmt.Errorf("the message belongs to queue %q, not %q", e.Queue, name)
 		}
 		if err == nil {
 			return e, false, nil
 		}
-		err = fmt.Errorf("read message %d at position %d: %w", seq, at, err)
+		err = fmt.Errorf("cannot read message %d at log position %d: %w", seq, at, err)
 		found, errScan := st.index.Scan(name, seq, 1)
 		if errScan != nil {
 			return e, false, errors.Join(err, errScan)
@@ -51,10 +51,10 @@ func (st *storeReader) readMessage(name string, seq record.Sequence, at record.P
 // are none.
 func (st *storeReader) indexLevels(name string) (levels []indexLevel, err error) {
 	if base, _ := destination.SplitLevel(name); base != name {
-		return nil, fmt.Errorf("%w: %q is the part of a queue", ErrNoQueue, name)
+		return nil, fmt.Errorf("%w: %q is an internal priority level of a queue", ErrNoQueue, name)
 	}
 	if !destination.Consumable(name) {
-		return nil, fmt.Errorf("%w: %q is none that clients can use", ErrNoQueue, name)
+		return nil, fmt.Errorf("%w: %q is an internal queue", ErrNoQueue, name)
 	}
 	for p := 9; p >= 0; p-- {
 		if info, ok := st.index.Queue(destination.Level(name, uint8(p))); ok {
@@ -73,7 +73,7 @@ func (st *storeReader) lookupEntries(name string, seqs []record.Sequence) (found
 	for len(seqs) > 0 {
 		list, err := st.index.Scan(name, seqs[0], min(len(seqs), bulkRecords))
 		if err != nil {
-			return nil, fmt.Errorf("read the index of %q: %w", name, err)
+			return nil, fmt.Errorf("cannot read the index of %q: %w", name, err)
 		}
 		if len(list) == 0 {
 			break
@@ -99,7 +99,7 @@ func (st *storeReader) isPaused(name string) bool {
 func (st *storeReader) appendMatches(found []storedMessage, queue string, l indexLevel, match func(string, *record.Message) bool) ([]storedMessage, error) {
 	list, err := st.index.Scan(destination.Level(queue, l.priority), l.FirstSequence, lateMax)
 	if err != nil {
-		return nil, fmt.Errorf("read queue %q: %w", queue, err)
+		return nil, fmt.Errorf("cannot read queue %q: %w", queue, err)
 	}
 	for _, e := range list {
 		m, gone, err := st.readMessage(l.Name, e.Sequence, e.Position)

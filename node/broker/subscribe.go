@@ -54,7 +54,7 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 		return nil, err
 	}
 	if o.Prefetch < 0 {
-		return nil, fmt.Errorf("broker: prefetch is %d, must not be negative", o.Prefetch)
+		return nil, fmt.Errorf("the prefetch is %d, but must not be negative", o.Prefetch)
 	}
 	if err := s.b.queues.checkConsumerLimit(o.From); err != nil {
 		return nil, err

@@ -58,6 +58,9 @@ type Ref = queue.Ref
 
 // A Subscription is a consumer that belongs to a Session.
 type Subscription struct {
+	clientName string // client ID or client name for logs; may be empty
+	clientAddress string
+
 	// Data is the value of SubscribeOptions.Data.
 	Data any
 
@@ -129,12 +132,13 @@ type queueConsumer struct {
 	origin   string // value for Delivery.Destination
 	d        *dispatcher
 	c        queue.Consumer
+	stall stallDetector // guarded by d.mu
 }
 
 func newQueueConsumer(sub *Subscription, of *composite, where queueBinding) *queueConsumer {
 	o := sub.options
 	p := &queueConsumer{sub: sub, of: of, binding: where}
-	p.c = queue.Consumer{Data: p, Options: queue.Options{Credit: p, Prefetch: int(sub.prefetch.Load()), AckWindow: sub.b.cfg.AckWindow,
+	p.c = queue.Consumer{Data: p, Options: queue.Options{Name: sub.clientName, Credit: p, Prefetch: int(sub.prefetch.Load()), AckWindow: sub.b.cfg.AckWindow,
 		Cumulative: sub.mode == Cumulative, Priority: o.Priority, Exclusive: o.Exclusive, Selective: o.Selector != nil && where.filters}}
 	return p
 }
@@ -217,7 +221,7 @@ func (p *queueConsumer) ackWritten(tag uint64) {
 
 func (p *queueConsumer) settleMessages(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error) {
 	if p.sub.mode == Auto {
-		return sets, fmt.Errorf("%w (its ack mode is auto)", ErrUnknownMessage)
+		return sets, fmt.Errorf("%w (the subscription uses ack mode auto)", ErrUnknownMessage)
 	}
 	var list []*queue.Message
 	var err error

@@ -61,7 +61,7 @@ func (b *Broker) findTemporary(from *Session, d destination.Destination) (*tempo
 	defer b.topics.RUnlock()
 	t := b.topics.temporary[d.Name]
 	if t == nil || t.topic != d.IsTopic() {
-		return nil, fmt.Errorf("%w: there is no such temporary destination; its connection may have ended", ErrDestination)
+		return nil, fmt.Errorf("%w: the temporary destination does not exist; the connection that created it may have closed", ErrDestination)
 	}
 	return t, nil
 }
@@ -82,7 +82,7 @@ func (r *router) toTemporary(d destination.Destination, m *record.Message) error
 			has = q.Reserve(queue.Demand{Messages: 1, Bytes: messageSize(m), Limit: queue.Unlimited})
 		})
 		if !has {
-			return fmt.Errorf("%w: the temporary queue is full; its owner must receive first", ErrDestination)
+			return fmt.Errorf("%w: the temporary queue is full; its owner must consume messages first", ErrDestination)
 		}
 		p.reserved = []*dispatcher{t.d}
 	}
@@ -98,7 +98,7 @@ func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOpti
 		return queueBinding{}, err
 	}
 	if t.owner != s {
-		return queueBinding{}, fmt.Errorf("%w: only the connection that a temporary destination belongs to receives from it", ErrDestination)
+		return queueBinding{}, fmt.Errorf("%w: only the connection that created a temporary destination can consume from it", ErrDestination)
 	}
 	if !t.topic {
 		return queueBinding{open: func() *dispatcher { return t.d }, filters: true}, nil

@@ -40,7 +40,7 @@ func (s *Session) DeleteTemporary(d destination.Destination) bool {
 // addTemporary creates a temporary destination that the session refers to as d.
 func (s *Session) addTemporary(d destination.Destination, name string, topic bool) (*temporary, error) {
 	if len(s.aliases) >= s.b.cfg.Temporaries {
-		return nil, fmt.Errorf("%w: this connection has %d temporary destinations, which is the limit", ErrDestination, len(s.aliases))
+		return nil, fmt.Errorf("%w: this connection already has the maximum of %d temporary destinations", ErrDestination, len(s.aliases))
 	}
 	t := &temporary{name: name, topic: topic, owner: s}
 	if topic {
@@ -52,7 +52,7 @@ func (s *Session) addTemporary(d destination.Destination, name string, topic boo
 	all.Lock()
 	defer all.Unlock()
 	if all.temporary[name] != nil {
-		return nil, fmt.Errorf("%w: another connection has the temporary destination %s", ErrDestination, d)
+		return nil, fmt.Errorf("%w: another connection owns the temporary destination %s", ErrDestination, d)
 	}
 	all.temporary[name] = t
 	close(all.announced)

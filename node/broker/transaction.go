@@ -92,7 +92,7 @@ func (t *transaction) confirmAcks(confirm func(*queue.Queue, uint64, []*queue.Me
 		})
 	}
 	if lost > 0 {
-		return fmt.Errorf("%d of the messages that it acknowledges are gone from their queues", lost)
+		return fmt.Errorf("%d of the acknowledged messages are no longer in their queues", lost)
 	}
 	return nil
 }
@@ -110,11 +110,11 @@ func (o *openTransactions) beginTransaction(name string, shared bool) error {
 	defer o.Unlock()
 	switch {
 	case name == "":
-		return fmt.Errorf("%w: it has no name", ErrTransaction)
+		return fmt.Errorf("%w: the transaction ID is empty", ErrTransaction)
 	case o.byName[name] != nil:
-		return fmt.Errorf("%w: %q was begun already", ErrTransaction, name)
+		return fmt.Errorf("%w: %q is already open", ErrTransaction, name)
 	case len(o.byName) >= o.s.b.cfg.Transactions:
-		return fmt.Errorf("%w: %d are open on this connection, which is the limit", ErrTransaction, len(o.byName))
+		return fmt.Errorf("%w: this connection already has the maximum of %d open transactions", ErrTransaction, len(o.byName))
 	}
 	t := newTransaction(o.s.b)
 	t.branch = branch{o.s.login, name}
@@ -157,7 +157,7 @@ func (s *Session) proposeTransaction(t *transaction, op Op) error {
 	t.acks, t.heldAcks = t.heldAcks, nil
 	if err != nil {
 		t.end(canceled)
-		return fmt.Errorf("%w: it was rolled back: %w", ErrTransaction, err)
+		return fmt.Errorf("%w: the transaction was rolled back: %w", ErrTransaction, err)
 	}
 	t.requeueNacks()
 	return s.submitProposal(t.proposal, []Op{op})
@@ -297,11 +297,11 @@ func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, n
 func (t *transaction) reserveMemory(n int) error {
 	b := t.b
 	if int64(t.memory+n) > b.cfg.TransactionBytes {
-		return fmt.Errorf("it would have %d bytes, at most %d fit into one", t.memory+n, b.cfg.TransactionBytes)
+		return fmt.Errorf("the transaction is too large (%d bytes, limit %d)", t.memory+n, b.cfg.TransactionBytes)
 	}
 	if b.inTransaction.Add(int64(n)) > b.cfg.TransactionMemory {
 		b.inTransaction.Add(int64(-n))
-		return fmt.Errorf("the open transactions of all clients may have %d bytes together; try again later", b.cfg.TransactionMemory)
+		return fmt.Errorf("the open transactions of all clients reached the memory limit of %d bytes; try again later", b.cfg.TransactionMemory)
 	}
 	t.memory += n
 	return nil
@@ -326,7 +326,7 @@ func (o *openTransactions) expireTransaction(t *transaction) {
 	defer o.Unlock()
 	for _, x := range o.byName {
 		if x == t {
-			t.markFailed(fmt.Errorf("it was open for longer than %s", o.s.b.cfg.TransactionTimeout), abandoned)
+			t.markFailed(fmt.Errorf("the transaction timed out after %s", o.s.b.cfg.TransactionTimeout), abandoned)
 			if o.s.onExpiry != nil {
 				o.s.onExpiry()
 			}

@@ -33,7 +33,7 @@ func (ds *durables) appendGroupTarget(targets []target, x *durable, topic destin
 			return targets, nil
 		}
 		if _, err := destination.CheckName(t.queue); err != nil {
-			return targets, fmt.Errorf("%w: the queue of %s for this topic: %w", ErrDestination, x.Name, err)
+			return targets, fmt.Errorf("%w: cannot create the virtual topic queue for %s: %w", ErrDestination, x.Name, err)
 		}
 	}
 	return append(targets, t), nil

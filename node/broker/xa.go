@@ -138,7 +138,7 @@ func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 	}
 	if err != nil {
 		t.end(canceled)
-		return false, fmt.Errorf("%w: it was rolled back: %w", ErrTransaction, err)
+		return false, fmt.Errorf("%w: the transaction was rolled back: %w", ErrTransaction, err)
 	}
 	return true, s.submitProposal(p, []Op{{OpPrepare, receipt, false}})
 }
@@ -216,7 +216,7 @@ func recordsOf(batch []byte) func(yield func(any, error) bool) {
 			case record.TypeAck:
 				body, err = record.ParseAck(r.Body)
 			default:
-				err = fmt.Errorf("a record of %s in a transaction", r.Type)
+				err = fmt.Errorf("unexpected %s record in a transaction", r.Type)
 			}
 			if !yield(body, err) || err != nil {
 				return
@@ -230,9 +230,9 @@ func (xa *xaTable) addPrepared(x *preparedTx) error {
 	defer xa.mu.Unlock()
 	switch {
 	case xa.byID[x.id] != nil:
-		return fmt.Errorf("another one has the id %q", x.id)
+		return fmt.Errorf("a prepared transaction with ID %q already exists", x.id)
 	case len(xa.byID) >= preparedMax && !x.recovered:
-		return fmt.Errorf("%d transactions are prepared and not decided, which is the limit; their coordinators must end them, or an operator", preparedMax)
+		return fmt.Errorf("the cluster already has the maximum of %d prepared transactions; commit or roll back some of them (see \"baton transaction list\")", preparedMax)
 	}
 	xa.byID[x.id] = x
 	return nil
@@ -244,7 +244,7 @@ func (xa *xaTable) markIndexed(entry Entry, e *record.Enqueue) {
 	if e == nil {
 		found, _, err := xa.b.store.readMessage(destination.Prepared, entry.Sequence, entry.Position)
 		if err != nil {
-			xa.b.reportFailure(fmt.Errorf("read a prepared transaction: %w", err))
+			xa.b.reportFailure(fmt.Errorf("cannot read a prepared transaction: %w", err))
 			return
 		}
 		e = &found
@@ -273,7 +273,7 @@ func (s *Session) Decide(id string, commit bool, receipt string) error {
 // decisionProposal returns the proposal that commits or rolls back x. If the proposal is refused, x
 // stays prepared.
 func (xa *xaTable) decisionProposal(ctx context.Context, x *preparedTx, id string, commit bool) (*proposal, error) {
-	unknown := fmt.Errorf("%w: no transaction %q is prepared", ErrTransaction, id)
+	unknown := fmt.Errorf("%w: no prepared transaction has the ID %q", ErrTransaction, id)
 	if x == nil || !x.acquireToken(ctx) {
 		return nil, cmp.Or(ctx.Err(), unknown)
 	}
@@ -313,11 +313,11 @@ func (xa *xaTable) addDecision(ctx context.Context, p *proposal, x *preparedTx, 
 		return err
 	}
 	if gone {
-		return fmt.Errorf("%w: %q was decided already", ErrTransaction, x.id)
+		return fmt.Errorf("%w: %q was already committed or rolled back", ErrTransaction, x.id)
 	}
 	for r, err := range recordsOf(e.Message.Body) {
 		if err != nil {
-			return fmt.Errorf("%w: what was prepared as %q cannot be read, it can only be rolled back: %w", ErrTransaction, x.id, err)
+			return fmt.Errorf("%w: prepared transaction %q is unreadable and can only be rolled back: %w", ErrTransaction, x.id, err)
 		}
 		switch r := r.(type) {
 		case record.Enqueue:

@@ -31,7 +31,7 @@ func (xa *xaTable) recoverAll() error {
 				continue
 			}
 			if err := xa.recoverPrepared(entry, &e.Message); err != nil {
-				xa.b.cfg.Logger.Error("a prepared transaction cannot be read; roll it back", "id", e.Message.ID, "error", err)
+				xa.b.cfg.Logger.Error("cannot read a prepared transaction; roll it back", "id", e.Message.ID, "error", err)
 			}
 		}
 	}

@@ -73,7 +73,7 @@ func Append(dst []Destination, text string) ([]Destination, error) {
 			continue
 		}
 		if len(dst)-first == PartsMax {
-			return dst[:first], invalidf("it has more than %d parts", PartsMax)
+			return dst[:first], invalidf("a composite destination can have at most %d parts", PartsMax)
 		}
 		dst = append(dst, d)
 	}
@@ -95,15 +95,15 @@ func parseOne(text string) (Destination, error) {
 			return Destination{}, err
 		}
 		if pattern && Kind(kind) >= TempQueue {
-			return Destination{}, invalidf("a temporary destination has no wildcards")
+			return Destination{}, invalidf("a temporary destination cannot contain wildcards")
 		}
 		return Destination{Kind(kind), pattern, name}, nil
 	}
 	if text == "" {
-		return Destination{}, invalidf("it is empty")
+		return Destination{}, invalidf("the name is empty")
 	}
 	if text[0] == '/' {
-		return Destination{}, invalidf("each must begin with /queue/, /topic/, /temp-queue/ or /temp-topic/")
+		return Destination{}, invalidf("the prefix must be /queue/, /topic/, /temp-queue/ or /temp-topic/")
 	}
 	pattern, err := CheckName(text)
 	if err != nil {
@@ -119,7 +119,7 @@ func CheckName(name string) (pattern bool, err error) {
 		return false, invalidf("the name is empty")
 	}
 	if len(name) > NameMax {
-		return false, invalidf("the name has %d bytes, at most %d", len(name), NameMax)
+		return false, invalidf("the name has %d bytes, limit %d", len(name), NameMax)
 	}
 	ascii, start := true, 0
 	for i := range len(name) {
@@ -127,22 +127,22 @@ func CheckName(name string) (pattern bool, err error) {
 		case c >= utf8.RuneSelf:
 			ascii = false
 		case c < ' ' || c == 0x7F:
-			return false, invalidf("the name has a control character")
+			return false, invalidf("the name contains a control character")
 		case c == ',':
-			return false, invalidf("the name has a comma")
+			return false, invalidf("the name contains a comma")
 		case c == '?':
 			return false, invalidf("options after a question mark are not supported; use headers")
 		case c == '.':
 			start = i + 1
 		case (c == '*' || c == '>') && i == start && (i+1 == len(name) || name[i+1] == '.'):
 			if c == '>' && i+1 < len(name) {
-				return false, invalidf("the level > must be the last")
+				return false, invalidf("the wildcard > must be the last segment of the name")
 			}
 			pattern = true
 		}
 	}
 	if !ascii && !isPrintable(name) {
-		return false, invalidf("the name is not UTF-8, or has a control character")
+		return false, invalidf("the name is not valid UTF-8 or contains a control character")
 	}
 	return pattern, nil
 }

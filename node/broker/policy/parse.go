@@ -59,9 +59,9 @@ func Parse(text []byte, base Policy) (Table, error) {
 		case err != nil:
 			return nil, err
 		case item.Fields.Match.Line == 0:
-			return nil, strictyaml.Errorf(item.Line, "the rule has no match: say which destinations it is for, as in /queue/orders.>")
+			return nil, strictyaml.Errorf(item.Line, "the rule has no \"match\" key: add one, such as match: /queue/orders.>")
 		case slices.ContainsFunc(t, func(earlier Rule) bool { return earlier.Match == r.Match }):
-			return nil, strictyaml.Errorf(item.Line, "there is a rule for %s before this one, which it would never reach", r.Match)
+			return nil, strictyaml.Errorf(item.Line, "duplicate rule for %s: only the first matching rule applies", r.Match)
 		case slowLine > 0 && r.Match.Kind != destination.Topic:
 			return nil, strictyaml.Errorf(slowLine, "slow-subscriber applies to topics, but the rule matches %s: use limits for queues", r.Match)
 		case slowLine > 0 && slow.Timeout > 0 && slow.Action != Block:
@@ -110,14 +110,14 @@ func ParseMatch(text string) (destination.Destination, error) {
 	case err != nil:
 		return destination.Destination{}, fmt.Errorf("match: %w", err)
 	case text[0] != '/' || len(list) != 1 || list[0].Kind != destination.Queue && list[0].Kind != destination.Topic:
-		return destination.Destination{}, fmt.Errorf("%q does not fit: it is one /queue/ or /topic/, which may have wildcards", text)
+		return destination.Destination{}, fmt.Errorf("invalid match %q: use a single /queue/ or /topic/ name, which may contain wildcards", text)
 	}
 	return list[0], nil
 }
 
 func parseQueueName(text string) (string, error) {
 	if pattern, err := destination.CheckName(text); err != nil || pattern {
-		return "", fmt.Errorf("queue is %q: it is the name of one queue", text)
+		return "", fmt.Errorf("invalid queue %q: use the name of a single queue", text)
 	}
 	return text, nil
 }
@@ -126,19 +126,19 @@ func parseMultiplier(text string) (float64, error) {
 	if v, err := strconv.ParseFloat(text, 64); err == nil && v >= 1 && v <= 1000 {
 		return v, nil
 	}
-	return 0, fmt.Errorf("multiplier is %q: it is a number from 1 to 1000", text)
+	return 0, fmt.Errorf("invalid multiplier %q: use a number from 1 to 1000", text)
 }
 
 func parseDuration(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil && d >= 0 {
 		return d, nil
 	}
-	return 0, fmt.Errorf("%q is not a time: write 500ms, 10s, 5m or 24h", text)
+	return 0, fmt.Errorf("invalid duration %q: use a value such as 500ms, 10s, 5m or 24h", text)
 }
 
 func parseBool(text string) (bool, error) {
 	if text != "true" && text != "false" {
-		return false, fmt.Errorf("%q is neither true nor false", text)
+		return false, fmt.Errorf("invalid value %q: use true or false", text)
 	}
 	return text == "true", nil
 }
@@ -147,7 +147,7 @@ func parseCount(text string) (int64, error) {
 	if v, err := strconv.ParseInt(text, 10, 64); err == nil && v >= 0 {
 		return v, nil
 	}
-	return 0, fmt.Errorf("%q is not a number from 0 up", text)
+	return 0, fmt.Errorf("invalid number %q: use a non-negative integer", text)
 }
 
 func intParser(key string, lowest int64) func(string) (int, error) {

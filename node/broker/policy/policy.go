@@ -92,13 +92,13 @@ type Alarm struct {
 // Evaluate returns the active alarms of a queue, or nil. oldest is the age of its oldest message.
 func (a Alarm) Evaluate(messages uint64, oldest time.Duration, consumers int) (list []adminapi.Alarm) {
 	if a.Messages > 0 && messages > uint64(a.Messages) {
-		list = append(list, adminapi.Alarm{Kind: "messages", Text: fmt.Sprintf("has %d messages, more than %d", messages, a.Messages)})
+		list = append(list, adminapi.Alarm{Kind: "messages", Text: fmt.Sprintf("has %d messages (alarm threshold %d)", messages, a.Messages)})
 	}
 	if a.Oldest > 0 && messages > 0 && oldest > a.Oldest {
-		list = append(list, adminapi.Alarm{Kind: "oldest", Text: fmt.Sprintf("has messages that are older than %s", a.Oldest)})
+		list = append(list, adminapi.Alarm{Kind: "oldest", Text: fmt.Sprintf("has messages older than %s", a.Oldest)})
 	}
 	if a.NoConsumer && messages > 0 && consumers == 0 {
-		list = append(list, adminapi.Alarm{Kind: "no-consumer", Text: "has messages and no consumer"})
+		list = append(list, adminapi.Alarm{Kind: "no-consumer", Text: "has messages but no consumer"})
 	}
 	return list
 }
@@ -132,7 +132,7 @@ func Like(broker string) (Policy, error) {
 		p.IgnorePriority = true
 		p.SlowSubscriber = SlowSubscriber{Action: Block}
 	default:
-		return p, fmt.Errorf("%q is no broker that Baton can be like: activemq is", broker)
+		return p, fmt.Errorf("unknown compatibility mode %q: the only supported value is activemq", broker)
 	}
 	return p, nil
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrUnknown means that a reference does not match an unacknowledged message of the consumer.
-var ErrUnknown = errors.New("message is not pending on this subscription")
+var ErrUnknown = errors.New("the subscription has no unacknowledged message with this ID")
 
 // Credit limits a consumer in addition to its prefetch, for example by output buffer space or a
 // shared prefetch. Its methods must not block or call the queue.
@@ -22,6 +22,7 @@ type Credit interface {
 
 // Options configures a Consumer.
 type Options struct {
+	Name string // client name for dead-letter causes; may be empty
 	Credit     Credit
 	Prefetch   int  // maximum number of messages in flight
 	AckWindow  int  // maximum number of uncommitted acks

@@ -28,6 +28,9 @@ const (
 // Expired is the cause for a message that expired according to the broker or its consumer.
 const Expired = "the message expired"
 
+// rejected is the cause for a message that is dead-lettered or dropped at its first nack.
+const rejected = "rejected by the consumer"
+
 // Cause is the reason for dead-lettering a message.
 type Cause struct {
 	Text    string // human-readable sentence
@@ -207,6 +210,7 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, reject string, now 
 	var back []*Message
 	for i, m := range list {
 		m.level.removeTracked(m)
+		from := m.consumer
 		m.state, m.consumer = waiting, nil
 		m.delivered = m.delivered || why != Undelivered
 		counts := why == Refused || why == Seen || why == Lost && i == 0
@@ -215,15 +219,18 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, reject string, now 
 			q.Redelivered++
 		}
 		if reject == "" && why == Refused && q.cfg.Policy.Redelivery.Nack == policy.NackDeadLetter {
-			reject = "a consumer refused the message"
+			reject = rejected
 		}
 		if cause, is := q.deadLetterCause(m, now.UnixMilli(), reject); is {
+			if counts && reject == "" && !cause.Expired {
+				cause.Text += "; last failure: " + describeFailure(why, from)
+			}
 			q.deadLetter(m, cause)
 			continue
 		}
 		if q.cfg.Memory != nil && m.payload == nil { // it was freed at delivery, or by Discard
 			if m.state = gone; why == Refused {
-				q.dropMessage(m, "a consumer refused the message")
+				q.dropMessage(m, rejected)
 			}
 			continue
 		}
@@ -238,6 +245,21 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, reject string, now 
 		back = append(back, m)
 	}
 	q.makeWaiting(back)
+}
+
+// describeFailure describes a failed delivery to c, which may be nil.
+func describeFailure(why Reason, c *Consumer) string {
+	name := "the consumer"
+	if c != nil && c.Name != "" {
+		name = c.Name
+	}
+	switch why {
+	case Refused:
+		return "NACK from " + name
+	case Lost:
+		return name + " disconnected"
+	}
+	return name + " unsubscribed without acknowledging"
 }
 
 // makeWaiting makes messages ready for delivery again.
@@ -269,7 +291,7 @@ func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bo
 		return Cause{Text: reject}, true
 	}
 	if r := &q.cfg.Policy.Redelivery; m.Redeliveries > 0 && r.Exhausted(m.Redeliveries) {
-		return Cause{Text: fmt.Sprintf("the message came back %d times; it is delivered again at most %d times", m.Redeliveries, r.Max)}, true
+		return Cause{Text: fmt.Sprintf("redelivery limit (%d) exceeded", r.Max)}, true
 	}
 	return Cause{}, false
 }

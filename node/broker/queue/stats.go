@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"fmt"
 	"slices"
 
 	"baton/store/record"
@@ -46,7 +45,6 @@ func (q *Queue) Summary() Summary {
 
 // whyWaiting explains why the ready messages are not being delivered, or returns "".
 func (q *Queue) whyWaiting() string {
-	const full = "take more now: %s as many messages as it takes before it acknowledges some, or does not read"
 	can := func(c *Consumer) bool { return c.hasCredit }
 	looks := func(c *Consumer) bool { return c.hasCredit && c.hasUnseen() }
 	switch {
@@ -55,13 +53,13 @@ func (q *Queue) whyWaiting() string {
 	case len(q.consumers) == 0:
 		return "no consumer"
 	case q.exclusive != nil && !q.exclusive.hasCredit:
-		return "the exclusive consumer cannot " + fmt.Sprintf(full, "it has")
+		return "exclusive consumer: " + q.exclusive.whyNoCredit()
 	case !slices.ContainsFunc(q.consumers, can):
-		return "no consumer can " + fmt.Sprintf(full, "each has")
+		return q.consumers[0].whyNoCredit()
 	case slices.ContainsFunc(q.selective, looks):
 		return ""
 	case q.withCredit == 0:
-		return "no consumer that can take more wants the messages: their selectors do not match, or their groups are with other consumers"
+		return "no available consumer matches the messages (selectors or message groups)"
 	}
 	for _, l := range q.levels {
 		if len(l.waiting) == 0 {
@@ -69,11 +67,24 @@ func (q *Queue) whyWaiting() string {
 		}
 		m := l.waiting[0]
 		if c := q.groups[m.group]; c != nil && (c.Selective || !c.hasCredit) {
-			return "the messages wait for the consumers that have their groups: those cannot take more now, or their selectors do not match"
+			return "the consumer that owns the message group is busy, or its selector does not match"
 		}
 		break
 	}
 	return ""
+}
+
+// whyNoCredit explains why an attached consumer of an unpaused queue cannot take a message.
+func (c *Consumer) whyNoCredit() string {
+	switch {
+	case c.Prefetch == 0 && !c.pulling:
+		return "consumer has not requested a message (prefetch 0)"
+	case c.freePrefetch() == 0:
+		return "prefetch limit reached"
+	case !c.ready:
+		return "consumer not reading"
+	}
+	return "acknowledgements are waiting to be committed"
 }
 
 // Peek returns a Scan for the first entry of a level that has nothing in memory, so that Summary

@@ -27,7 +27,7 @@ var (
 func ParseCron(text string) (Cron, error) {
 	f := strings.Fields(text)
 	if len(f) != 5 {
-		return Cron{}, fmt.Errorf("%w: %s has %d fields, it needs 5: minute, hour, day of month, month, day of week", ErrPlan, HeaderCron, len(f))
+		return Cron{}, fmt.Errorf("%w: %s has %d fields, but requires 5: minute, hour, day of month, month, day of week", ErrPlan, HeaderCron, len(f))
 	}
 	var c Cron
 	for i, field := range []struct {
@@ -41,7 +41,7 @@ func ParseCron(text string) (Cron, error) {
 	} {
 		bits, err := parseField(f[i], field.min, field.max, field.names)
 		if err != nil {
-			return Cron{}, fmt.Errorf("%w: %s: the %s is %q: %w", ErrPlan, HeaderCron, field.name, f[i], err)
+			return Cron{}, fmt.Errorf("%w: %s has an invalid %s field %q: %w", ErrPlan, HeaderCron, field.name, f[i], err)
 		}
 		*field.to = bits
 	}
@@ -69,7 +69,7 @@ func parseField(text string, first, last int, names []string) (bits uint64, err 
 				return 0, err
 			}
 			if hi < lo {
-				return 0, fmt.Errorf("%d is before %d", hi, lo)
+				return 0, fmt.Errorf("the range end %d is less than its start %d", hi, lo)
 			}
 		}
 		by := 1
@@ -139,7 +139,7 @@ func (c Cron) Next(after time.Time) (time.Time, error) {
 		}
 		from = end
 	}
-	return time.Time{}, fmt.Errorf("%w: %s never comes true", ErrPlan, HeaderCron)
+	return time.Time{}, fmt.Errorf("%w: %s never matches any date", ErrPlan, HeaderCron)
 }
 
 func utcOffset(t time.Time) time.Duration {

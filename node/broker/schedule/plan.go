@@ -44,13 +44,13 @@ type Plan struct {
 func (p *Plan) Check() error {
 	switch {
 	case p.Delay < 0 || p.Delay > timeMax:
-		return fmt.Errorf("%w: %s is %d, it is a number of milliseconds from 0 to %d", ErrPlan, HeaderDelay, p.Delay, int64(timeMax))
+		return fmt.Errorf("%w: %s is %d, but must be a number of milliseconds from 0 to %d", ErrPlan, HeaderDelay, p.Delay, int64(timeMax))
 	case p.Period < 0 || p.Period > timeMax:
-		return fmt.Errorf("%w: %s is %d, it is a number of milliseconds from 0 to %d", ErrPlan, HeaderPeriod, p.Period, int64(timeMax))
+		return fmt.Errorf("%w: %s is %d, but must be a number of milliseconds from 0 to %d", ErrPlan, HeaderPeriod, p.Period, int64(timeMax))
 	case p.Repeat < Forever || p.Repeat > 1<<31-1:
-		return fmt.Errorf("%w: %s is %d, it is -1 (for ever) or a number from 0 to %d", ErrPlan, HeaderRepeat, p.Repeat, 1<<31-1)
+		return fmt.Errorf("%w: %s is %d, but must be -1 (repeat forever) or a number from 0 to %d", ErrPlan, HeaderRepeat, p.Repeat, 1<<31-1)
 	case p.Repeat != 0 && p.Period == 0:
-		return fmt.Errorf("%w: %s needs %s", ErrPlan, HeaderRepeat, HeaderPeriod)
+		return fmt.Errorf("%w: %s requires %s", ErrPlan, HeaderRepeat, HeaderPeriod)
 	case p.Cron != "":
 		_, err := ParseCron(p.Cron)
 		return err
@@ -156,7 +156,7 @@ func (p *Plan) Encode() string {
 func Decode(text string) (Plan, error) {
 	var p Plan
 	if err := json.Unmarshal([]byte(text), &p); err != nil {
-		return p, fmt.Errorf("decode plan: %w", err)
+		return p, fmt.Errorf("cannot decode the schedule: %w", err)
 	}
 	return p, nil
 }

@@ -212,7 +212,7 @@ func (p *parser) parseLikeTest(left typedExpr) (expression, error) {
 	}
 	pattern, ok := parseLike(s, escape)
 	if !ok {
-		return nil, p.errorAt(at, "the pattern ends within an escape")
+		return nil, p.errorAt(at, "the pattern ends with an incomplete escape sequence")
 	}
 	f := left.expression
 	return func(m Properties) Value {

@@ -74,7 +74,7 @@ func (p *parser) nextToken() error {
 		n = i + utf8.RuneLen(r)
 	}
 	if n == 0 {
-		return p.errorAt(p.at, "this character has no meaning here; put identifiers with such characters in double quotes")
+		return p.errorAt(p.at, "unexpected character; put identifiers with special characters in double quotes")
 	}
 	p.next.class, p.next.word = classIdentifier, rest[:n]
 	if up := strings.ToUpper(rest[:n]); keywords[up] {
@@ -105,7 +105,7 @@ func (p *parser) scanQuoted(quote byte) error {
 		p.at = i + 1
 		return nil
 	}
-	return p.errorAt(start, "the quote is not closed")
+	return p.errorAt(start, "the closing quote is missing")
 }
 
 // scanNumber reads a decimal, hexadecimal, octal or floating-point literal.
@@ -122,7 +122,7 @@ func (p *parser) scanNumber() error {
 	literal := p.text[p.at:end]
 	v, ok := parseNumber(literal)
 	if !ok {
-		return p.errorAt(p.at, "this is not a number, or is too large")
+		return p.errorAt(p.at, "the number is invalid or too large")
 	}
 	p.next.class, p.next.value = classNumber, v
 	p.at = end

@@ -39,10 +39,10 @@ type Selector struct {
 func Parse(text string) (*Selector, error) {
 	p := &parser{text: text}
 	if len(text) > TextMax {
-		return nil, p.errorAt(0, "it has %d bytes, at most %d", len(text), TextMax)
+		return nil, p.errorAt(0, "the selector has %d bytes, limit %d", len(text), TextMax)
 	}
 	if !utf8.ValidString(text) {
-		return nil, p.errorAt(0, "it is not UTF-8")
+		return nil, p.errorAt(0, "the selector is not valid UTF-8")
 	}
 	if err := p.nextToken(); err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func Parse(text string) (*Selector, error) {
 		return nil, err
 	}
 	if p.next.class != classEnd {
-		return nil, p.errorAt(p.next.at, "expected AND, OR or the end")
+		return nil, p.errorAt(p.next.at, "expected AND, OR or the end of the selector")
 	}
 	root, err := p.asCondition(e)
 	if err != nil {
@@ -97,7 +97,7 @@ func (p *parser) expectToken(c class, word string) error {
 // parseNested calls parse one nesting level deeper. It fails beyond DepthMax.
 func (p *parser) parseNested(parse func() (typedExpr, error)) (typedExpr, error) {
 	if p.depth++; p.depth > DepthMax {
-		return typedExpr{}, p.errorAt(p.next.at, "nested more than %d deep", DepthMax)
+		return typedExpr{}, p.errorAt(p.next.at, "the expression is nested more than %d levels deep", DepthMax)
 	}
 	defer func() { p.depth-- }()
 	return parse()
@@ -278,5 +278,5 @@ func (p *parser) parsePrimary() (typedExpr, error) {
 		}
 		return e, p.expectToken(classOperator, ")")
 	}
-	return typedExpr{}, p.errorAt(t.at, "expected an identifier, a string, a number, TRUE, FALSE or a bracket")
+	return typedExpr{}, p.errorAt(t.at, "expected an identifier, a string, a number, TRUE, FALSE or a parenthesis")
 }

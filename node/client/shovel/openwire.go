@@ -91,7 +91,7 @@ func (r refusals) recordAs(action string) func(error) {
 	return func(err error) {
 		if errors.Is(err, openwireclient.ErrRefused) {
 			select {
-			case r <- fmt.Errorf("%s: %w", action, err):
+			case r <- fmt.Errorf("cannot %s: %w", action, err):
 			default:
 			}
 		}

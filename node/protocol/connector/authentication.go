@@ -42,6 +42,7 @@ func (c *Conn) Login(req LoginRequest) error {
 	c.info.Store(p)
 	c.refreshUser() // the users file may have been reloaded during the login
 	c.Session.SetClientID(req.ID)
+	c.Session.SetClientName(req.Name)
 	c.nc.SetReadDeadline(time.Time{})
 	return nil
 }

@@ -31,7 +31,7 @@ func (c *Cursor) Fail(format string, args ...any) {
 // error and returns nil.
 func (c *Cursor) Next(n int) []byte {
 	if n < 0 || n > len(c.Buf) {
-		c.Fail("a field of %d bytes, %d are left", n, len(c.Buf))
+		c.Fail("a field of %d bytes does not fit in the remaining %d bytes", n, len(c.Buf))
 		return nil
 	}
 	b := c.Buf[:n:n]
@@ -42,7 +42,7 @@ func (c *Cursor) Next(n int) []byte {
 // Enter starts a nested value. Beyond 8 levels it records an error and returns false.
 func (c *Cursor) Enter() bool {
 	if c.depth++; c.depth > depthMax {
-		c.Fail("more than %d structures within each other", depthMax)
+		c.Fail("structures are nested more than %d levels deep", depthMax)
 		return false
 	}
 	return true
@@ -54,7 +54,7 @@ func (c *Cursor) Leave() { c.depth-- }
 // End returns the first error. Unread input counts as an error.
 func (c *Cursor) End() error {
 	if c.Err == nil && len(c.Buf) > 0 {
-		c.Fail("%d bytes behind the end", len(c.Buf))
+		c.Fail("%d unexpected trailing bytes", len(c.Buf))
 	}
 	return c.Err
 }

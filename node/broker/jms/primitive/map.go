@@ -108,7 +108,7 @@ func (c *decoder) readMap() Map {
 		return nil
 	}
 	if n < 0 || int(n) > len(c.Buf)/entryMin {
-		c.Fail("a map of %d entries in %d bytes", n, len(c.Buf))
+		c.Fail("a map of %d entries does not fit in the remaining %d bytes", n, len(c.Buf))
 		return nil
 	}
 	if !c.Enter() {
@@ -127,7 +127,7 @@ func (c *decoder) readMap() Map {
 func (c *decoder) readList() []any {
 	n := int32(c.readUint(4))
 	if n < 0 || int(n) > len(c.Buf) {
-		c.Fail("a list of %d values in %d bytes", n, len(c.Buf))
+		c.Fail("a list of %d values does not fit in the remaining %d bytes", n, len(c.Buf))
 		return nil
 	}
 	if !c.Enter() {
@@ -169,7 +169,7 @@ func (c *decoder) readUint(n int) (x uint64) {
 
 func (c *decoder) readValue() any {
 	if c.values++; c.values > valuesMax {
-		c.Fail("more than %d values", valuesMax)
+		c.Fail("the data contains more than %d values", valuesMax)
 	}
 	switch code := c.readUint(1); code {
 	case codeNull:
@@ -201,7 +201,7 @@ func (c *decoder) readValue() any {
 	case codeBigString:
 		return c.decodeText(c.readBlock())
 	default:
-		c.Fail("a value with the code %d", code)
+		c.Fail("unknown value type %d", code)
 		return nil
 	}
 }
