@@ -266,7 +266,8 @@ func (p *blockedSends) countDropped(x *blockedSend, why string) {
 		return
 	}
 	for i := range x.published {
-		p.s.b.drops.countDrop(p.s.b, x.published[i].to.String(), why)
+		p.s.b.dropped.Add(1)
+		p.s.b.dropLog.addEvent(x.published[i].to.String(), why)
 	}
 }
 

@@ -44,12 +44,14 @@ type Broker struct {
 	cached          queue.Budget // cached bodies of undelivered messages
 	inMemory        queue.Budget // messages in in-memory queues
 
-	inTransaction atomic.Int64 // bytes held by open transactions
-	waiting       atomic.Int64 // bytes held by blocked sends
-	drops         dropCounter
+	inTransaction atomic.Int64  // bytes held by open transactions
+	waiting       atomic.Int64  // bytes held by blocked sends
+	dropped       atomic.Uint64 // messages dropped from in-memory queues
 	slow          slowSubscribers
 	delivered     atomic.Uint64
 	subscriptions atomic.Int64
+
+	dropLog, deadLetterLog logSummary
 }
 
 // New returns a broker for the queues in the index. The applier must call Enqueued, Acked and Moved
@@ -61,6 +63,8 @@ func New(cfg Config) (*Broker, error) {
 	b := &Broker{cfg: cfg.WithDefaults(), defaultPolicy: policy.Default()}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.began = b.cfg.Now()
+	b.dropLog = logSummary{logger: b.cfg.Logger, message: "messages dropped"}
+	b.deadLetterLog = logSummary{logger: b.cfg.Logger, message: "messages dead-lettered"}
 	b.store = &storeReader{index: cfg.Index, messages: cfg.Messages}
 	b.queues = &queueTable{b: b, byName: map[string]*dispatcher{}}
 	b.topics.init()
@@ -82,6 +86,7 @@ func New(cfg Config) (*Broker, error) {
 	b.startGoroutine(b.maintenance.runQueueUpkeep)
 	b.startGoroutine(b.durables.runPurges)
 	b.startGoroutine(b.scheduler.run)
+	b.startGoroutine(b.runStallChecks)
 	return b, nil
 }
 
@@ -95,7 +100,8 @@ func (b *Broker) Close() {
 	for _, d := range b.queues.sortedQueues() {
 		d.stopTimer()
 	}
-	b.drops.flushLog(b)
+	b.dropLog.flush()
+	b.deadLetterLog.flush()
 }
 
 // startGoroutine runs f in a goroutine that Close waits for. It returns false if the broker is
@@ -149,7 +155,7 @@ func (b *Broker) Stats() Stats {
 		Subscriptions: int(b.subscriptions.Load()),
 		CachedBytes:   b.cached.Used(),
 		MemoryBytes:   b.inMemory.Used(),
-		Dropped:       b.drops.total.Load(),
+		Dropped:       b.dropped.Load(),
 
 		BlockedBySubscribers: int(b.slow.blocked.Load()),
 		EvictedSubscribers:   b.slow.evicted.Load(),

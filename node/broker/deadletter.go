@@ -29,7 +29,8 @@ type deadMessage struct {
 	discarded bool // the message is dropped instead of dead-lettered
 }
 
-// end counts the message if its removal was stored. After a temporary refusal it schedules a retry.
+// end counts and logs the message if its removal was stored. After a temporary refusal it schedules
+// a retry.
 func (x *deadMessage) end(o Outcome) {
 	x.d.updateQueue(func(q *queue.Queue) {
 		switch {
@@ -39,6 +40,13 @@ func (x *deadMessage) end(o Outcome) {
 			x.d.counters.count(x)
 		}
 	})
+	switch {
+	case !o.Stored():
+	case !x.discarded:
+		x.d.b.deadLetterLog.addEvent(x.d.logName(), x.Text)
+	case !x.Expired: // dropping expired messages is routine
+		x.d.b.dropLog.addEvent(x.d.logName(), x.Text)
+	}
 }
 
 // deadCounters counts a queue's expired and dead-lettered messages in this leadership term.

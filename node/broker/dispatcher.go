@@ -46,6 +46,14 @@ func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory
 	return d
 }
 
+// logName returns the name of a stored queue as it appears in log messages.
+func (d *dispatcher) logName() string {
+	if client, name, _, ok := destination.SplitDurable(d.name); ok {
+		return "durable:" + client + ":" + name
+	}
+	return destination.Destination{Kind: destination.Queue, Name: d.name}.String()
+}
+
 // updateQueue calls f under the lock and then starts any resulting work.
 func (d *dispatcher) updateQueue(f func(q *queue.Queue)) {
 	d.mu.Lock()
@@ -67,7 +75,8 @@ func (d *dispatcher) afterChange() {
 func (d *dispatcher) forwardEvents() {
 	if d.inMemory {
 		for _, why := range d.queue.TakeLost() {
-			d.b.drops.countDrop(d.b, d.name, why)
+			d.b.dropped.Add(1)
+			d.b.dropLog.addEvent(d.name, why)
 		}
 		d.wakeWaiter()
 	}

@@ -130,7 +130,7 @@ func TestDroppedMessagesAreLogged(t *testing.T) {
 		c := attach(t, b)
 		c.subscribeTo(t, "/topic/t", 1)
 		count := func() (lines int, all uint64) {
-			for _, m := range regexp.MustCompile(`dropped" count=(\d+) last_of=/topic/t `).FindAllStringSubmatch(said.String(), -1) {
+			for _, m := range regexp.MustCompile(`dropped" destination=/topic/t count=(\d+) `).FindAllStringSubmatch(said.String(), -1) {
 				n, err := strconv.ParseUint(m[1], 10, 64)
 				require.NoError(t, err)
 				lines, all = lines+1, all+n

@@ -52,7 +52,7 @@ type Session struct {
 	aliases   map[destination.Destination]*temporary // temporary destinations that this session owns
 	// clientID is empty if the client did not set one.
 	clientID    string
-	clientName string // optional label that the client chose
+	clientName  string      // optional label that the client chose
 	login       string      // "" if authentication is disabled
 	address     string      // client address for the audit log
 	permissions Permissions // nil allows every operation

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 
 	"baton/node/broker/destination"
@@ -62,6 +63,7 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	sub := &Subscription{
 		Data: o.Data, b: s.b, client: s.client, session: s,
 		mode: o.Mode, options: &o,
+		clientName: fmt.Sprintf("%.64s", cmp.Or(s.clientID, s.clientName)), clientAddress: s.address,
 	}
 	sub.prefetch.Store(int64(min(o.Prefetch, s.b.cfg.PrefetchMax)))
 	if o.Browse {

@@ -58,7 +58,7 @@ type Ref = queue.Ref
 
 // A Subscription is a consumer that belongs to a Session.
 type Subscription struct {
-	clientName string // client ID or client name for logs; may be empty
+	clientName    string // client ID or client name for logs; may be empty
 	clientAddress string
 
 	// Data is the value of SubscribeOptions.Data.
@@ -132,13 +132,14 @@ type queueConsumer struct {
 	origin   string // value for Delivery.Destination
 	d        *dispatcher
 	c        queue.Consumer
-	stall stallDetector // guarded by d.mu
+	stall    stallDetector // guarded by d.mu
 }
 
 func newQueueConsumer(sub *Subscription, of *composite, where queueBinding) *queueConsumer {
 	o := sub.options
 	p := &queueConsumer{sub: sub, of: of, binding: where}
-	p.c = queue.Consumer{Data: p, Options: queue.Options{Name: sub.clientName, Credit: p, Prefetch: int(sub.prefetch.Load()), AckWindow: sub.b.cfg.AckWindow,
+	p.c = queue.Consumer{Data: p, Options: queue.Options{Name: sub.clientName, Credit: p, SharedPrefetch: of != nil,
+		Prefetch: int(sub.prefetch.Load()), AckWindow: sub.b.cfg.AckWindow,
 		Cumulative: sub.mode == Cumulative, Priority: o.Priority, Exclusive: o.Exclusive, Selective: o.Selector != nil && where.filters}}
 	return p
 }

@@ -22,7 +22,7 @@ type Credit interface {
 
 // Options configures a Consumer.
 type Options struct {
-	Name string // client name for dead-letter causes; may be empty
+	Name       string // client name for dead-letter causes; may be empty
 	Credit     Credit
 	Prefetch   int  // maximum number of messages in flight
 	AckWindow  int  // maximum number of uncommitted acks
@@ -30,6 +30,8 @@ type Options struct {
 	Priority   int  // consumers with higher values are served first
 	Exclusive  bool // the consumer requests exclusive delivery
 	Selective  bool // the consumer has a selector; see SelectorScan
+
+	SharedPrefetch bool // Credit also enforces a prefetch that other queues share
 }
 
 // A Consumer receives messages from one queue.

@@ -81,6 +81,8 @@ func (c *Consumer) whyNoCredit() string {
 		return "consumer has not requested a message (prefetch 0)"
 	case c.freePrefetch() == 0:
 		return "prefetch limit reached"
+	case !c.ready && c.SharedPrefetch:
+		return "shared prefetch limit reached, or consumer not reading"
 	case !c.ready:
 		return "consumer not reading"
 	}

@@ -1,0 +1,85 @@
+package broker
+
+import (
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// summaryInterval is the minimum time between two log lines about one destination.
+	summaryInterval = 10 * time.Second
+	// summaryLinesMax is the number of destinations that get their own line in one interval.
+	summaryLinesMax = 10
+	// loggedReasonMax limits the bytes of a logged reason, which a client may have supplied.
+	loggedReasonMax = 200
+)
+
+// A logSummary logs a frequent event as a rate-limited warning. It logs the first event
+// immediately. It then logs one line per destination and interval, with the number of events and
+// the most recent reason.
+type logSummary struct {
+	logger  *slog.Logger
+	message string
+
+	mu      sync.Mutex
+	pending []eventCount // events since the last lines, at most summaryLinesMax+1 entries
+	timer   *time.Timer  // non-nil while logging is rate-limited
+}
+
+type eventCount struct {
+	destination, reason string
+	count               int
+}
+
+func (l *logSummary) addEvent(destination, reason string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	i := slices.IndexFunc(l.pending, func(e eventCount) bool { return e.destination == destination })
+	switch {
+	case i >= 0:
+	case len(l.pending) < summaryLinesMax:
+		i, l.pending = len(l.pending), append(l.pending, eventCount{destination: destination})
+	case len(l.pending) == summaryLinesMax:
+		l.pending = append(l.pending, eventCount{destination: "(other destinations)"})
+		fallthrough
+	default:
+		i = summaryLinesMax
+	}
+	l.pending[i].reason = reason
+	l.pending[i].count++
+	if l.timer == nil {
+		l.logPending()
+		l.timer = time.AfterFunc(summaryInterval, l.onTimer)
+	}
+}
+
+func (l *logSummary) onTimer() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.pending) == 0 {
+		l.timer = nil
+		return
+	}
+	l.logPending()
+	l.timer.Reset(summaryInterval)
+}
+
+// logPending logs the events since the last lines. The caller holds l.mu.
+func (l *logSummary) logPending() {
+	for _, e := range l.pending {
+		l.logger.Warn(l.message, "destination", e.destination, "count", e.count, "reason", e.reason[:min(len(e.reason), loggedReasonMax)])
+	}
+	l.pending = l.pending[:0]
+}
+
+// flush stops the timer and logs any remaining events.
+func (l *logSummary) flush() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.timer != nil {
+		l.timer.Stop()
+		l.logPending()
+	}
+}

@@ -1,0 +1,68 @@
+package broker
+
+import (
+	"time"
+
+	"baton/node/sleep"
+)
+
+const (
+	// stallTimeout is how long a consumer may hold messages without settling any. It equals the
+	// default of ActiveMQ's abortSlowAckConsumerStrategy.
+	stallTimeout = 30 * time.Second
+	// stallCheckInterval is the time between checks for stalled consumers.
+	stallCheckInterval = 5 * time.Second
+	// stallLogInterval is the minimum time between two warnings about one consumer.
+	stallLogInterval = 5 * time.Minute
+	// stallLinesMax limits the warnings of one check. Later checks report the other consumers.
+	stallLinesMax = 5
+)
+
+// A stallDetector tracks the progress of one consumer between checks. It only samples counters that
+// the queue keeps anyway, so deliveries and acknowledgements do no extra work.
+type stallDetector struct {
+	settled  uint64    // number of settled deliveries at the last check
+	progress time.Time // last check that found a higher number
+	warned   time.Time
+}
+
+// A stalledConsumer is a consumer that is due for a warning.
+type stalledConsumer struct {
+	sub     *Subscription
+	unacked int
+	stalled time.Duration
+}
+
+// runStallChecks logs stalled consumers of queues and durable subscriptions until the broker closes.
+func (b *Broker) runStallChecks() {
+	for sleep.For(b.ctx, stallCheckInterval) {
+		left := stallLinesMax
+		for _, d := range b.queues.sortedQueues() {
+			for _, c := range d.takeStalled(b.cfg.Now(), left) {
+				left--
+				b.cfg.Logger.Warn("consumer stalled", "destination", d.logName(), "client", c.sub.clientName, "remote", c.sub.clientAddress,
+					"unacked", c.unacked, "prefetch", c.sub.prefetch.Load(), "stalled_for", c.stalled.Round(time.Second))
+			}
+		}
+	}
+}
+
+// takeStalled samples the progress of the queue's consumers. It returns up to limit stalled
+// consumers and marks them as reported.
+func (d *dispatcher) takeStalled(now time.Time, limit int) (list []stalledConsumer) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, c := range d.queue.Consumers() {
+		p := c.Data.(*queueConsumer)
+		unacked, oldest := c.Unsettled()
+		if settled := c.Delivered() - uint64(unacked); settled != p.stall.settled {
+			p.stall.settled, p.stall.progress = settled, now
+		}
+		stalled := min(now.Sub(p.stall.progress), now.Sub(time.UnixMilli(oldest)))
+		if unacked > 0 && stalled >= stallTimeout && now.Sub(p.stall.warned) >= stallLogInterval && len(list) < limit {
+			p.stall.warned = now
+			list = append(list, stalledConsumer{p.sub, unacked, stalled})
+		}
+	}
+	return list
+}
