@@ -316,7 +316,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(line), &m))
 		require.Equal(t, []string{"4-3", "three"}, []string{m.Ref, m.Text})
 
-		require.Equal(t, outcome{code: 1, stdout: "2 moved, 1 left: some of the messages are not there any more\n"},
+		require.Equal(t, outcome{code: 1, stdout: "2 moved, 1 left: some messages are no longer in the queue\n"},
 			run(t, "", "queue", "move", "--yes", "a/b", "--to", "/queue/c", "--message", "4-1,4-3", "--message", "4-9999"))
 		o = run(t, "", "queue", "list")
 		require.Regexp(t, `(?m)^c +2 .*no consumer$`, o.stdout)
@@ -327,7 +327,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		o = run(t, "", "queue", "list", "--json")
 		require.NotContains(t, o.stdout, `"a/b"`)
 		require.Contains(t, o.stdout, `"name":"c","depth":2`)
-		require.Equal(t, outcome{code: 1, stdout: "0 moved, 2 left: some messages do not say which queue they came from: name the one to move them to\n"},
+		require.Equal(t, outcome{code: 1, stdout: "0 moved, 2 left: some messages have no original queue; specify a target queue\n"},
 			run(t, "", "queue", "retry", "c", "--yes"))
 		require.Equal(t, outcome{stdout: "2 purged\n"}, run(t, "", "queue", "purge", "c", "--yes"))
 	})
@@ -359,7 +359,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.Contains(t, o.stderr, "2 scheduled messages deleted")
 		var s adminapi.Schedule
 		require.NoError(t, json.Unmarshal([]byte(run(t, "", "schedule", "list", "--json", "--queue", "tocks").stdout), &s), "the only one that is left")
-		require.Contains(t, o.stderr, "a message is scheduled for the queue, remove it first: "+s.ID)
+		require.Contains(t, o.stderr, "the queue has a scheduled message; remove it first with: baton schedule delete "+s.ID)
 		require.Equal(t, outcome{stdout: "1 removed\n"}, run(t, "", "schedule", "delete", s.ID, "--yes"))
 		require.Zero(t, run(t, "", "queue", "delete", "ticks", "--yes").code)
 		require.NotContains(t, run(t, "", "queue", "list").stdout, "ticks")
@@ -374,7 +374,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		me := connect(t, c, "client-id:me")
 		consume(t, me, "/topic/news.>", "activemq.subscriptionName:all the news", "selector:n > 0")
 		require.Regexp(t, `(?m)^"me" +"all the news" +/topic/news\.> +0 +1 +"n > 0"$`, run(t, "", "subscription", "list").stdout)
-		run(t, "", "subscription", "delete", "me", "all the news", "--yes").refused(t, 1, `a consumer has the subscription "all the news" of client "me"`)
+		run(t, "", "subscription", "delete", "me", "all the news", "--yes").refused(t, 1, `subscription "all the news" of client "me" has an active consumer`)
 		require.NoError(t, me.Request("UNSUBSCRIBE", "", "id:/topic/news.>"))
 		require.Zero(t, baton(t, "x\ny\n", append([]string{"send", "/topic/news.today", "--header", "n=1"}, broker...)...).code)
 		var s adminapi.Subscription

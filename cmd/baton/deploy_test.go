@@ -180,7 +180,7 @@ func TestAlarm(t *testing.T) {
 	for _, q := range []string{"orders.eu", "orders.eu", "other"} {
 		require.NoError(t, conn.Request("SEND", "x", "destination:/queue/"+q))
 	}
-	const says = "has 2 messages, more than 1, has messages and no consumer"
+	const says = "has 2 messages (alarm threshold 1), has messages but no consumer"
 	await(t, "status warns", func() bool {
 		o := ask("status")
 		return o.code == 1 && strings.Contains(o.stdout, "degraded: queue orders.eu "+says+"\n")

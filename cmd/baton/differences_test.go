@@ -42,7 +42,7 @@ func TestLikeActiveMQ(t *testing.T) {
 	stomptest.Run(t, stomptest.Baton, stompOf(t, c, leaderOf(t, c)), stomptest.Compatibility)
 
 	node := []string{"node", "run", "--id", "n1", "--data-dir", t.TempDir(), "--zk", "127.0.0.1:1"}
-	baton(t, "", append(node, "--like", "rabbitmq")...).refused(t, exitUsage, `--like: "rabbitmq" is no broker that Baton can be like: activemq is`)
+	baton(t, "", append(node, "--like", "rabbitmq")...).refused(t, exitUsage, `--like: unknown compatibility mode "rabbitmq": the only supported value is activemq`)
 	require.NoError(t, os.WriteFile(file, []byte("destinations: []\nlike: kafka\n"), 0o600))
-	baton(t, "", append(node, "--config", file)...).refused(t, exitUsage, `like: "kafka" is no broker`)
+	baton(t, "", append(node, "--config", file)...).refused(t, exitUsage, `like: unknown compatibility mode "kafka"`)
 }

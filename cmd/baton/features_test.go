@@ -384,7 +384,7 @@ func TestReplyToOverAKilledLeader(t *testing.T) {
 	consume(t, answers, "/queue/questions")
 	f := nextMessage(t, answers)
 	require.Equal(t, "question", string(f.Body))
-	require.ErrorContains(t, answers.Request("SEND", "answer", "destination:"+f.Get("reply-to")), "there is no such temporary destination; its connection may have ended")
+	require.ErrorContains(t, answers.Request("SEND", "answer", "destination:"+f.Get("reply-to")), "the temporary destination does not exist; the connection that created it may have closed")
 	ackOf(t, answers, f)
 
 	asks = connect(t, c)

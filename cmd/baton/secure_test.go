@@ -65,7 +65,7 @@ func TestSecureCluster(t *testing.T) {
 		}{
 			{[]string{"--uri", strings.ReplaceAll(all, "stomp+ssl", "stomp")}, "this port speaks TLS: connect with stomp+ssl://"},
 			{[]string{"--uri", all}, "signed by unknown authority"},
-			{[]string{"--uri", all, "--ca", ca}, "login or passcode is not accepted"},
+			{[]string{"--uri", all, "--ca", ca}, "authentication failed (wrong user name or password)"},
 		} {
 			o := baton(t, "", append([]string{"send", "orders", "--body", "x"}, c.args...)...)
 			require.NotZero(t, o.code)
@@ -120,7 +120,7 @@ func TestInitRefuses(t *testing.T) {
 		baton(t, "", "cluster", "init", "test", "--nodes", nodes, "--zk", "z1").refused(t, exitUsage, says)
 	}
 	require.NoDirExists(t, "x")
-	baton(t, "", "cluster", "init", "a.b", "--nodes", "n1=10.0.0.1", "--zk", "z1").refused(t, exitUsage, "cannot name a cluster")
+	baton(t, "", "cluster", "init", "a.b", "--nodes", "n1=10.0.0.1", "--zk", "z1").refused(t, exitUsage, "invalid cluster name")
 	baton(t, "", "status", "--cluster", "nope").refused(t, exitUsage, `context "nope" does not exist`)
 	baton(t, "", "cert", "issue", "nope", "n1").refused(t, exitUsage, "nope is no folder that baton cluster init has made")
 	baton(t, "", "cert", "issue", dir, "operator", "--address", "1.2.3.4").refused(t, exitUsage, "--address is for nodes")

@@ -137,7 +137,7 @@ func (h *hosts) answers(leader *process, passcode string) {
 		}, patience, 50*time.Millisecond, "%s, but:\n%s", what, &out)
 	}
 	says("CONNECTED", passcode, ca)
-	says("login or passcode is not accepted", passcode+"x", ca)
+	says("authentication failed (wrong user name or password)", passcode+"x", ca)
 	says("this port speaks TLS", passcode, "")
 	h.typed("XDG_CONFIG_HOME=$PWD/other-config baton cluster init other --nodes n1=10.0.0.1 --zk 10.0.0.1")
 	says("certificate verify failed", passcode, filepath.Join(h.dir, "other", "ca.crt"))
@@ -149,13 +149,13 @@ func (h *hosts) answers(leader *process, passcode string) {
 	renew("8s")
 	says("CONNECTED", passcode, ca)
 	says("expired", passcode, ca)
-	h.says("certificate ended on")
+	h.says("certificate expired on")
 	renew("720h")
 	says("CONNECTED", passcode, ca)
 
 	out, err := h.on(l%3+1, "baton", "node", "run", "--config", "/etc/baton/baton.yaml", "--id", id, "--data-dir", "/var/lib/x").CombinedOutput()
 	require.Error(h.t, err)
-	require.Contains(h.t, string(out), fmt.Sprintf("is for node n%d, and this is node %s", l%3+1, id))
+	require.Contains(h.t, string(out), fmt.Sprintf("is for node n%d, but this is node %s", l%3+1, id))
 }
 
 // strangers tries what should not join: a node that others cannot reach, and a copy

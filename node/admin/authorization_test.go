@@ -172,7 +172,7 @@ func TestAudit(t *testing.T) {
 		{"POST /v1/queues/orders/purge", "operate", `msg="audit: purge" user=operate remote=127.0.0.1:\d+ what=orders messages=\d+ outcome=done`},
 		{"POST /v1/queues/orders/purge", "view", `msg="audit: purge" user=view .* outcome="view has the role view, and this needs operate"`},
 		{"POST /v1/transfer?to=n2", "operate", `msg="audit: transfer" user=operate .* what="to=n2" outcome=done`},
-		{"POST /v1/shutdown", "nobody", `msg="audit: shutdown" user=anybody .* outcome="login or passcode is not accepted"`},
+		{"POST /v1/shutdown", "nobody", `msg="audit: shutdown" user=anybody .* outcome="authentication failed (wrong user name or password)"`},
 		{"GET /v1/status", "view", ""},
 	} {
 		before := len(p.log.lines())

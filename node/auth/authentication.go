@@ -16,7 +16,7 @@ import (
 
 // Errors returned by [Authenticator.Login]. Their text is safe to send to the client.
 var (
-	ErrRefused = errors.New("authentication failed: wrong user name or password")
+	ErrRefused = errors.New("authentication failed (wrong user name or password)")
 	ErrBusy    = errors.New("authentication timed out because the node is busy; try again")
 )
 

@@ -163,7 +163,7 @@ func TestFailedLoginsAreThrottled(t *testing.T) {
 		}
 		require.Equal(t, 40*time.Second, time.Since(begin))
 	})
-	require.LessOrEqual(t, strings.Count(log.String(), "login refused"), 60, "two minutes")
+	require.LessOrEqual(t, strings.Count(log.String(), "authentication failed"), 60, "two minutes")
 	require.NotContains(t, log.String(), made)
 	require.Contains(t, log.String(), "remote=10.0.0.1")
 }
@@ -208,7 +208,7 @@ func TestReload(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(path, []byte("users: [{name: a, passcode: clear}]"), 0o600))
 	_, err = g.Reload()
-	require.ErrorContains(t, err, "users.yaml, line 1: a passcode")
+	require.ErrorContains(t, err, "users.yaml, line 1: the passcode")
 	require.Same(t, u, g.Revalidate(u), "a bad file changes nothing")
 
 	for _, c := range []struct {
@@ -236,5 +236,5 @@ func TestLoadRejectsWorldWritableFile(t *testing.T) {
 	path := writeUsersFile(t, auth.Entry{Name: "a"})
 	require.NoError(t, os.Chmod(path, 0o666))
 	_, err := auth.Open(path, nil)
-	require.ErrorContains(t, err, "can be changed by anybody (mode 0666): run chmod 640")
+	require.ErrorContains(t, err, "is world-writable (mode 0666); run: chmod 640")
 }

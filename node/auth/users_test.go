@@ -24,25 +24,25 @@ func TestParse(t *testing.T) {
 	require.Len(t, u.Digest, 16)
 
 	for text, why := range map[string]string{
-		"":                                    "line 1: it is empty",
+		"":                                    "line 1: the file is empty",
 		"users:\n  - name: a\n    role:":      `line 3: "role" has no value`,
 		"users: []\n---\nusers: [{name: a}]":  "line 2: the file must contain only one YAML document",
 		"users: 3":                            "line 1: expected a list",
 		"user: []":                            `line 1: unknown key "user"`,
 		"users:\n  - name: a\n    sends: []":  `line 3: unknown key "sends"`,
-		"users:\n  - name: a\n  - name: a":    "line 3: there is a user a before this one",
+		"users:\n  - name: a\n  - name: a":    "line 3: duplicate user a",
 		"users:\n  - name: a\n    name: b":    `line 3: duplicate key "name"`,
 		"users:\n  - role: view":              "line 2: the user has no name",
-		"users:\n  - name: a:b":               "line 2: \"a:b\" is no name",
-		"users:\n  - name: a\n    role: root": "line 3: \"root\" is no role",
-		"users:\n  - name: a\n    send: [a]":  "does not fit: it is one /queue/ or /topic/",
-		"users:\n  - name: a\n    send: [\"/queue/a,/queue/b\"]": "does not fit: it is one /queue/ or /topic/",
-		"users:\n  - name: a\n    receive: [/temp-queue/a]":      "does not fit: it is one /queue/ or /topic/",
+		"users:\n  - name: a:b":               "line 2: invalid user name \"a:b\"",
+		"users:\n  - name: a\n    role: root": "line 3: unknown role \"root\"",
+		"users:\n  - name: a\n    send: [a]":  "use a single /queue/ or /topic/ name",
+		"users:\n  - name: a\n    send: [\"/queue/a,/queue/b\"]": "use a single /queue/ or /topic/ name",
+		"users:\n  - name: a\n    receive: [/temp-queue/a]":      "use a single /queue/ or /topic/ name",
 		"users:\n  - name: a\n    receive: /queue/a":             "line 3: expected a list",
-		"users:\n  - name: a\n    passcode: hunter2hunter2":      "line 3: a passcode does not stand here in clear",
-		"users:\n  - name: a\n    passcode: \"\"":                "line 3: a passcode does not stand here in clear",
-		"users:\n  - name: a\n    passcode: s1:abc:def":          "line 3: a passcode does not stand here in clear",
-		"users:\n  - name: a\n    passcode: p1:1:abc:def":        "line 3: a passcode of the kind p1 has",
+		"users:\n  - name: a\n    passcode: hunter2hunter2":      "line 3: the passcode must be a password hash",
+		"users:\n  - name: a\n    passcode: \"\"":                "line 3: the passcode must be a password hash",
+		"users:\n  - name: a\n    passcode: s1:abc:def":          "line 3: the passcode must be a password hash",
+		"users:\n  - name: a\n    passcode: p1:1:abc:def":        "line 3: a p1 password hash must have",
 	} {
 		_, err := auth.Parse([]byte(text))
 		require.ErrorContains(t, err, why, text)
@@ -58,7 +58,7 @@ func TestPasscodes(t *testing.T) {
 	require.GreaterOrEqual(t, len(one), 26, "130 bits, five in a character")
 	require.NotContains(t, kept, one)
 	_, err := auth.HashPassword("elevenchars")
-	require.ErrorContains(t, err, "at least 12")
+	require.ErrorContains(t, err, "minimum 12")
 	_, err = auth.HashPassword("twelve chars")
 	require.NoError(t, err)
 }
@@ -116,7 +116,7 @@ func TestAddRemoveAndSetPasscode(t *testing.T) {
 	text, err = auth.Add(text, auth.Entry{Name: "b", Role: "view"})
 	require.NoError(t, err)
 	_, err = auth.Add(text, auth.Entry{Name: "a"})
-	require.ErrorContains(t, err, "there is a user a before this one")
+	require.ErrorContains(t, err, "duplicate user a")
 	_, err = auth.Add(text, auth.Entry{Name: "c", Send: []string{"nonsense"}})
 	require.Error(t, err)
 

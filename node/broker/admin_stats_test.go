@@ -33,7 +33,7 @@ func TestSnapshotReportsCounters(t *testing.T) {
 	d := c.next(t, 1)[0]
 	q = row(b, "q")
 	require.Equal(t, []int{1, 1}, []int{q.Consumers, q.Pending})
-	require.Contains(t, q.Waiting, "no consumer can take more")
+	require.Contains(t, q.Waiting, "prefetch limit reached")
 	for n := 1; ; n++ { // each message comes twice
 		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())

@@ -66,7 +66,7 @@ func TestRedeliveryWithBackOff(t *testing.T) {
 		require.Equal(t, "1", string(m.Body))
 		require.Equal(t, id, m.ID)
 		require.Equal(t, "/queue/q", header(m, "original-destination"))
-		require.Equal(t, "the message came back 4 times; it is delivered again at most 3 times", header(m, "dlqDeliveryFailureCause"))
+		require.Equal(t, "redelivery limit (3) exceeded; last failure: NACK from the consumer", header(m, "dlqDeliveryFailureCause"))
 		require.Equal(t, "4", header(m, "dead-letter-redeliveries"))
 		require.Equal(t, strconv.FormatInt(time.Now().UnixMilli(), 10), header(m, "dead-letter-time"))
 		b.Close()
@@ -151,7 +151,7 @@ func TestNackAsActiveMQ(t *testing.T) {
 	sub = d.subscribe(t, "DLQ", broker.Individual, 1)
 	dead := d.next(t, 1)[0]
 	require.Equal(t, "kept", string(dead.Message.Body))
-	require.Equal(t, "a consumer refused the message", header(dead.Message, "dlqDeliveryFailureCause"))
+	require.Equal(t, "rejected by the consumer", header(dead.Message, "dlqDeliveryFailureCause"))
 
 	// There is nowhere to go from the dead-letter queue: nothing is lost there.
 	require.NoError(t, d.sess.Nack(sub, broker.Ref{Tag: dead.Tag}, "", ""))

@@ -220,7 +220,7 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 		},
 		"commit with a lost ack": func(r *reservationTest) {
 			r.loseAck()
-			require.ErrorContains(r, r.commit(), "gone from their queues")
+			require.ErrorContains(r, r.commit(), "no longer in their queues")
 		},
 		"blocked commit times out": func(r *reservationTest) {
 			r.fill("/topic/t")
@@ -250,14 +250,14 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 		},
 		"prepare with a lost ack": func(r *reservationTest) {
 			r.loseAck()
-			require.ErrorContains(r, r.prepare(), "gone from their queues")
+			require.ErrorContains(r, r.prepare(), "no longer in their queues")
 		},
 		"prepare with a duplicate ID": func(r *reservationTest) {
 			other := attach(r, r.b)
 			other.sess.Authorize("other", "", nil)
 			other.publish(r, "other", 1, 1)
 			other.prepare(r.T, "tx", "other")
-			require.ErrorContains(r, r.prepare(), "another one has the id")
+			require.ErrorContains(r, r.prepare(), "already exists")
 			require.NoError(r, other.sess.Decide("tx", true, ""))
 		},
 		"prepare refused": func(r *reservationTest) {

@@ -69,17 +69,17 @@ func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
 		dead   int
 		stays  int // in the schedule
 	}{
-		"a policy was tightened": {to: "/queue/small,/queue/q", body: make([]byte, 2000), cause: "takes at most 1000", dead: 3, stays: 1},
+		"a policy was tightened": {to: "/queue/small,/queue/q", body: make([]byte, 2000), cause: "the limit for /queue/small is 1000", dead: 3, stays: 1},
 		"durable subscriptions came": {to: "/topic/t", body: large, cause: "30 copies", dead: 3, stays: 1,
 			before: func(t *testing.T, log *brokertest.Log) {
 				for i := range 30 {
 					appendRecord(t, log, record.TypeSubscribe, record.Subscribe{ClientID: "c", Name: fmt.Sprint(i), Destination: "t"}.AppendTo)
 				}
 			}},
-		"it has no plan": {cause: "no plan", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
+		"it has no plan": {cause: "no schedule", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
 			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: record.Message{ID: "x", Deadline: 1, Priority: 4}}.AppendTo)
 		}},
-		"its plan cannot be read": {cause: "decode plan", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
+		"its plan cannot be read": {cause: "cannot decode the schedule", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
 			m := record.Message{ID: "x", Deadline: 1, Priority: 4, Headers: []record.HeaderField{{Name: "\x03plan", Value: "{"}}}
 			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
 		}},

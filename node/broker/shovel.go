@@ -117,7 +117,7 @@ func (a *Admin) countBacklog(s *Session, o *SubscribeOptions) ([]adminapi.Backlo
 		return true
 	})
 	for _, to := range slices.Sorted(maps.Keys(scheduled)) {
-		backlog = append(backlog, adminapi.Backlog{Place: "scheduled messages for " + to, Messages: scheduled[to], Reason: "not due yet"})
+		backlog = append(backlog, adminapi.Backlog{Place: "the schedule for " + to, Messages: scheduled[to], Reason: "not due yet"})
 	}
 	if all {
 		backlog = append(backlog, a.backlogOutsideQueues(s)...)

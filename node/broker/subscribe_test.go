@@ -87,7 +87,7 @@ func TestConsumersAreBounded(t *testing.T) {
 	c.subscribe(t, "q.0", broker.Auto, 1)
 	_, err := c.sess.Subscribe(broker.SubscribeOptions{From: pattern("q.*"), Prefetch: 1})
 	require.ErrorIs(t, err, broker.ErrDestination)
-	require.ErrorContains(t, err, "5 is the limit")
+	require.ErrorContains(t, err, "too many consumers (6, limit 5)")
 	c.listen(t, broker.SubscribeOptions{From: pattern("*.1"), Prefetch: 1})
 
 	topic := []destination.Destination{{Kind: destination.Topic, Name: "t"}}
@@ -95,7 +95,7 @@ func TestConsumersAreBounded(t *testing.T) {
 	sub := c.listen(t, broker.SubscribeOptions{From: topic, Durable: "a", Prefetch: 1})
 	c.sess.Unsubscribe(sub)
 	_, err = c.sess.Subscribe(broker.SubscribeOptions{From: topic, Durable: "b", Prefetch: 1})
-	require.ErrorContains(t, err, "1 durable subscriptions, which is the limit")
+	require.ErrorContains(t, err, "the maximum of 1 durable subscriptions")
 	require.NoError(t, c.sess.DeleteDurable("a"))
 	c.listen(t, broker.SubscribeOptions{From: topic, Durable: "b", Prefetch: 1})
 }

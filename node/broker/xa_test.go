@@ -177,7 +177,7 @@ func TestPreparedTransactionLimit(t *testing.T) {
 	for i := range 1000 {
 		require.NoError(t, prepare(fmt.Sprint(i)))
 	}
-	require.ErrorContains(t, prepare("one more"), "which is the limit")
+	require.ErrorContains(t, prepare("one more"), "the maximum of 1000 prepared transactions")
 	require.NoError(t, c.sess.Decide("0", false, ""))
 	require.NoError(t, c.sess.Drain())
 	require.NoError(t, prepare("one more"))

@@ -225,7 +225,7 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 		a.Mute(true)
 		select {
 		case err := <-lost:
-			require.ErrorContains(t, err, "nothing heard")
+			require.ErrorContains(t, err, "no data or heartbeat")
 		case <-time.After(patience):
 			t.Fatal("still connected")
 		}

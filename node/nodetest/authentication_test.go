@@ -47,7 +47,7 @@ func TestPasswordAuthentication(t *testing.T) {
 	require.NoError(t, a.Request("SEND", "one", "destination:/queue/orders"))
 	require.ErrorContains(t, a.Request("SUBSCRIBE", "", "id:1", "destination:/queue/orders"), "a may not receive from /queue/orders")
 	_, err = dial("c")
-	require.ErrorContains(t, err, "login or passcode is not accepted")
+	require.ErrorContains(t, err, "authentication failed (wrong user name or password)")
 
 	leader := c.Healthy()
 	ctx, cancel := context.WithTimeout(t.Context(), nodetest.WaitTimeout)
@@ -72,7 +72,7 @@ func TestPasswordAuthentication(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(path, []byte("users: [{name: b, passcode: clear}]"), 0o600))
 	c.Reload(leader)
-	c.AwaitEvent(leader, adminapi.KindUsers, func(e nodetest.Event) bool { return strings.Contains(e.Text, "line 1: a passcode does not stand here") })
+	c.AwaitEvent(leader, adminapi.KindUsers, func(e nodetest.Event) bool { return strings.Contains(e.Text, "line 1: the passcode must be a password hash") })
 	require.Contains(t, c.Status(leader).Users.Problem, "users.yaml, line 1")
 	require.NoError(t, b.Request("SEND", "", "destination:/temp-queue/x"), "it goes on")
 
@@ -106,13 +106,13 @@ func TestCertificateAuthentication(t *testing.T) {
 	ann, ben := certstest.Keys(t, a, certs.User, "ann"), certstest.Keys(t, a, certs.User, "ben")
 	require.NoError(t, send(ann, "/queue/orders"))
 	require.ErrorContains(t, send(ann, "/queue/other"), "ann may not send to /queue/other")
-	require.ErrorContains(t, send(ben, "/queue/orders"), "login or passcode is not accepted")
+	require.ErrorContains(t, send(ben, "/queue/orders"), "authentication failed (wrong user name or password)")
 	nobody, err := certs.Open(certs.Files{CA: certs.FilesIn(dirs["n1"]).CA}, "", nil)
 	require.NoError(t, err)
-	require.ErrorContains(t, send(nobody, "/queue/orders"), "login or passcode is not accepted")
+	require.ErrorContains(t, send(nobody, "/queue/orders"), "authentication failed (wrong user name or password)")
 	n1, err := certs.Open(certs.FilesIn(dirs["n1"]), "n1", nil)
 	require.NoError(t, err)
-	require.ErrorContains(t, send(n1, "/queue/orders"), "login or passcode is not accepted", "a node is no client")
+	require.ErrorContains(t, send(n1, "/queue/orders"), "authentication failed (wrong user name or password)", "a node is no client")
 
 	ask := func(as *certs.Keys) *adminapi.Client {
 		return &adminapi.Client{Address: c.Status(leader).Addresses.Admin, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: as.NodeClientConfig(leader)})}

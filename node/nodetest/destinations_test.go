@@ -93,7 +93,7 @@ func TestDestinationsSurviveFailover(t *testing.T) {
 		r := dialLeader(t, c)
 		subscribe(t, r, "ask")
 		to := message(t, r).Get("reply-to")
-		require.ErrorContains(t, r.Request("SEND", "answer", "destination:"+to), "its connection may have ended")
+		require.ErrorContains(t, r.Request("SEND", "answer", "destination:"+to), "the connection that created it may have closed")
 	})
 	c.StartNodes(leader)
 	c.Converged()

@@ -94,7 +94,7 @@ func TestClusterWithTLS(t *testing.T) {
 		cfg.TLS = dirs[leader]
 		_, err := node.Start(cfg)
 		require.ErrorIs(t, err, node.ErrConfig)
-		require.ErrorContains(t, err, "is for node "+leader+", and this is node "+follower)
+		require.ErrorContains(t, err, "is for node "+leader+", but this is node "+follower)
 
 		cfg.TLS = ""
 		c.StartAs(follower, cfg)

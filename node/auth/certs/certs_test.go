@@ -86,22 +86,22 @@ func TestOpenRejectsInvalidFiles(t *testing.T) {
 	}{
 		{"as they were made", nil, "n1", 0, ""},
 		{"a group may read the key, as on Kubernetes", mode(0o440), "n1", 0, ""},
-		{"all may", mode(0o444), "n1", 0, "run chmod o= "},
-		{"another node's", nil, "n2", 0, "is for node n1, and this is node n2: take the files of n2, or make some with: baton cert issue prod n2"},
-		{"a user's", take("tls.crt", folder(t, prod, certs.User, "ann", certs.Lifetime)), "n1", 0, "is for user ann, and this is node n1"},
-		{"the key of another", take("tls.key", folder(t, prod, certs.Node, "n1", certs.Lifetime)), "n1", 0, "tls.key does not belong to "},
-		{"the CA of another", take("ca.crt", folder(t, other, certs.Node, "n1", certs.Lifetime)), "n1", 0, `but by "baton prod": copy both from the same folder`},
-		{"ended", nil, "n1", certs.Lifetime + time.Second, "ended on 28 February 2031, 12:00:00 UTC: make a new one with: baton cert issue prod n1"},
-		{"the CA ended", nil, "n1", certs.AuthorityLifetime + time.Second, "the CA's certificate ended on"},
+		{"all may", mode(0o444), "n1", 0, "run: chmod o= "},
+		{"another node's", nil, "n2", 0, "is for node n1, but this is node n2; use the files of n2, or issue new ones with: baton cert issue prod n2"},
+		{"a user's", take("tls.crt", folder(t, prod, certs.User, "ann", certs.Lifetime)), "n1", 0, "is for user ann, but this is node n1"},
+		{"the key of another", take("tls.key", folder(t, prod, certs.Node, "n1", certs.Lifetime)), "n1", 0, "tls.key does not match the certificate "},
+		{"the CA of another", take("ca.crt", folder(t, other, certs.Node, "n1", certs.Lifetime)), "n1", 0, `but by "baton prod"; copy the certificate and the CA certificate from the same directory`},
+		{"ended", nil, "n1", certs.Lifetime + time.Second, "expired on 28 February 2031, 12:00:00 UTC; issue a new certificate with: baton cert issue prod n1"},
+		{"the CA ended", nil, "n1", certs.AuthorityLifetime + time.Second, "the CA certificate expired on"},
 		{"an earlier CA ended", put("ca.crt", string(ended)+string(current)), "n1", 0, ""},
-		{"a clock that is behind", nil, "n1", -24 * time.Hour, "set this machine's clock"},
-		{"for a server alone", reissueWithUsage(prod, x509.ExtKeyUsageServerAuth), "n1", 0, "is not for both serverAuth and clientAuth"},
-		{"for a client alone", reissueWithUsage(prod, x509.ExtKeyUsageClientAuth), "n1", 0, "is not for both serverAuth and clientAuth"},
+		{"a clock that is behind", nil, "n1", -24 * time.Hour, "check this host's clock"},
+		{"for a server alone", reissueWithUsage(prod, x509.ExtKeyUsageServerAuth), "n1", 0, "must allow both serverAuth and clientAuth"},
+		{"for a client alone", reissueWithUsage(prod, x509.ExtKeyUsageClientAuth), "n1", 0, "must allow both serverAuth and clientAuth"},
 		{"which is enough to dial with", reissueWithUsage(prod, x509.ExtKeyUsageClientAuth), "", 0, ""},
 		{"for whatever use", reissueWithUsage(prod), "n1", 0, ""},
-		{"no certificate in the file", put("tls.crt", "hello"), "n1", 0, "there is no certificate in PEM"},
-		{"half a file", put("ca.crt", "-----BEGIN CERTIFICATE-----\nAA"), "n1", 0, "it is to hold the certificate of the CA"},
-		{"no file", func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "tls.key"))) }, "n1", 0, "no such file or directory: a folder for TLS has"},
+		{"no certificate in the file", put("tls.crt", "hello"), "n1", 0, "no PEM certificate found"},
+		{"half a file", put("ca.crt", "-----BEGIN CERTIFICATE-----\nAA"), "n1", 0, "must contain the CA certificate"},
+		{"no file", func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "tls.key"))) }, "n1", 0, "no such file or directory; a TLS directory must contain"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := folder(t, prod, certs.Node, "n1", certs.Lifetime)
@@ -144,7 +144,7 @@ func TestNames(t *testing.T) {
 	_, foreign, err := authority(t, "prod").PEM()
 	require.NoError(t, err)
 	_, err = certs.ParseAuthority(cert, foreign)
-	require.ErrorContains(t, err, "does not belong")
+	require.ErrorContains(t, err, "does not match")
 }
 
 // exchangeMessages connects a client to a port over loopback and sends one message in each
@@ -201,16 +201,16 @@ func TestPeerVerification(t *testing.T) {
 		clientErr, why string // expected errors; "" means none
 	}{
 		{"node to node", n1, certs.RequireNodeCert, n2.NodeClientConfig("n1"), "", ""},
-		{"to another node than expected", n1, certs.RequireNodeCert, n2.NodeClientConfig("n3"), "is node n1, not n3", "certificate"},
-		{"a user where nodes meet", n1, certs.RequireNodeCert, ann.NodeClientConfig("n1"), "bad certificate", "is for user ann, and only nodes may come here"},
+		{"to another node than expected", n1, certs.RequireNodeCert, n2.NodeClientConfig("n3"), "is node n1, expected node n3", "certificate"},
+		{"a user where nodes meet", n1, certs.RequireNodeCert, ann.NodeClientConfig("n1"), "bad certificate", "is for user ann, but this port accepts only nodes"},
 		{"a user where members come", n1, certs.RequireClusterCert, ann.NodeClientConfig(""), "", ""},
-		{"nobody where members come", n1, certs.RequireClusterCert, nobody.NodeClientConfig(""), "bad certificate", "shows no certificate"},
+		{"nobody where members come", n1, certs.RequireClusterCert, nobody.NodeClientConfig(""), "bad certificate", "sent no certificate"},
 		{"nobody where anybody comes", n1, certs.OptionalCert, nobody.NodeClientConfig(""), "", ""},
 		{"a client of another CA", n1, certs.OptionalCert, &tls.Config{InsecureSkipVerify: true, GetClientCertificate: strange.NodeClientConfig("").GetClientCertificate}, "bad certificate", "was not signed by the CA in"},
 		{"a server of another CA", strange, certs.OptionalCert, n1.NodeClientConfig(""), "was not signed by the CA in", "certificate"},
-		{"a user as the server", ann, certs.OptionalCert, n1.NodeClientConfig(""), "the server's certificate is not good", "certificate"},
-		{"a client whose certificate has ended", late, certs.RequireNodeCert, brief.NodeClientConfig("n1"), "bad certificate", "the client's certificate ended on 1 March 2026, 12:00:20 UTC"},
-		{"a server whose certificate has ended", brief, certs.OptionalCert, late.NodeClientConfig(""), "the server's certificate ended on 1 March 2026, 12:00:20 UTC", "certificate"},
+		{"a user as the server", ann, certs.OptionalCert, n1.NodeClientConfig(""), "the server's certificate is invalid", "certificate"},
+		{"a client whose certificate has ended", late, certs.RequireNodeCert, brief.NodeClientConfig("n1"), "bad certificate", "the client's certificate expired on 1 March 2026, 12:00:20 UTC"},
+		{"a server whose certificate has ended", brief, certs.OptionalCert, late.NodeClientConfig(""), "the server's certificate expired on 1 March 2026, 12:00:20 UTC", "certificate"},
 		{"TLS 1.1", n1, certs.OptionalCert, &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS11, MaxVersion: tls.VersionTLS11}, "protocol version", "unsupported versions"},
 		{"a client that goes by the address alone", n1, certs.OptionalCert, nobody.ClientConfig(), "", ""},
 	} {
@@ -281,7 +281,7 @@ func TestReloadAppliesToNewConnections(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "tls.crt"), []byte("half"), 0o600))
 	_, err = k.Reload()
-	require.ErrorContains(t, err, "no certificate in PEM")
+	require.ErrorContains(t, err, "no PEM certificate found")
 	_, ends = k.Expiry()
 	require.Equal(t, start.Add(20*time.Second), ends, "the old one is in use")
 

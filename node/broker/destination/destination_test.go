@@ -39,25 +39,25 @@ func TestAppend(t *testing.T) {
 		require.Equal(t, want, got, text)
 	}
 	for text, why := range map[string]string{
-		"":                                    "it is empty",
-		"/queues/a":                           "must begin with",
-		"/queue/a,/b":                         "must begin with",
+		"":                                    "name is empty",
+		"/queues/a":                           "the prefix must be",
+		"/queue/a,/b":                         "the prefix must be",
 		"a?b":                                 "question mark",
-		"/queue/a,":                           "it is empty",
-		",":                                   "it is empty",
+		"/queue/a,":                           "name is empty",
+		",":                                   "name is empty",
 		"/queue/":                             "name is empty",
-		"/queue":                              "must begin with",
+		"/queue":                              "the prefix must be",
 		"/queue/a.>.b":                        "must be the last",
 		"/queue/a?consumer.priority=1":        "question mark",
 		"/queue/a\x01b":                       "control character",
 		"/queue/\x01" + "4a":                  "control character",
 		"/queue/a\x7fb":                       "control character",
 		"/queue/\xc2\x85":                     "control character",
-		"/queue/\xff":                         "not UTF-8",
-		"/temp-queue/*":                       "no wildcards",
-		"/queue/" + strings.Repeat("a", 1025): "1025 bytes, at most 1024",
-		strings.Join(numbered("/queue/", destination.PartsMax+1), ","):                   "more than 64 parts",
-		"/queue/a," + strings.Join(numbered("/topic/", destination.PartsMax), ",") + ",": "more than 64 parts",
+		"/queue/\xff":                         "not valid UTF-8",
+		"/temp-queue/*":                       "cannot contain wildcards",
+		"/queue/" + strings.Repeat("a", 1025): "1025 bytes, limit 1024",
+		strings.Join(numbered("/queue/", destination.PartsMax+1), ","):                   "at most 64 parts",
+		"/queue/a," + strings.Join(numbered("/topic/", destination.PartsMax), ",") + ",": "at most 64 parts",
 	} {
 		kept := []destination.Destination{{Name: "kept"}}
 		got, err := destination.Append(kept, text)

@@ -110,7 +110,7 @@ func ParseMatch(text string) (destination.Destination, error) {
 	case err != nil:
 		return destination.Destination{}, fmt.Errorf("match: %w", err)
 	case text[0] != '/' || len(list) != 1 || list[0].Kind != destination.Queue && list[0].Kind != destination.Topic:
-		return destination.Destination{}, fmt.Errorf("invalid match %q: use a single /queue/ or /topic/ name, which may contain wildcards", text)
+		return destination.Destination{}, fmt.Errorf("invalid destination %q: use a single /queue/ or /topic/ name, which may contain wildcards", text)
 	}
 	return list[0], nil
 }

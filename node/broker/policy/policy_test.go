@@ -67,7 +67,7 @@ func TestParseErrorsIncludeLine(t *testing.T) {
 	for body, want := range map[string]string{
 		"destinations: 5":                                                                  "line 1: expected a list",
 		"destinations:\n  - a":                                                             "line 2: expected a mapping",
-		"destinations:\n  - prefetch: 5":                                                   "line 2: the rule has no match",
+		"destinations:\n  - prefetch: 5":                                                   "line 2: the rule has no \"match\" key",
 		"destinations:\n  - match: orders":                                                 "line 2: ",
 		"destinations:\n  - match: /queue/a,/queue/b":                                      "line 2: ",
 		"destinations:\n  - match: /temp-queue/a":                                          "line 2: ",
@@ -75,19 +75,19 @@ func TestParseErrorsIncludeLine(t *testing.T) {
 		"destinations:\n  - match: /queue/a\n    prefetch: 99999999999":                    "line 3: prefetch",
 		"destinations:\n  - match: /queue/a\n    colour: red":                              `line 3: unknown key "colour"`,
 		"destinations:\n  - match: /queue/a\n    match: /queue/b":                          `line 3: duplicate key "match"`,
-		"destinations:\n  - match: /queue/a\n  - match: /queue/a":                          "line 3: there is a rule for /queue/a before",
+		"destinations:\n  - match: /queue/a\n  - match: /queue/a":                          "line 3: duplicate rule for /queue/a",
 		"destinations:\n  - match: /queue/a\n    redelivery:\n      max: -2":               "line 4: max",
-		"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: 5":              "line 4: \"5\" is not a time",
+		"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: 5":              "line 4: invalid duration \"5\"",
 		"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: -5s":            "line 4",
-		"destinations:\n  - match: /queue/a\n    redelivery:\n      multiplier: 0.5":       "line 4: multiplier",
-		"destinations:\n  - match: /queue/a\n    redelivery:\n      multiplier: NaN":       "line 4: multiplier",
+		"destinations:\n  - match: /queue/a\n    redelivery:\n      multiplier: 0.5":       "line 4: invalid multiplier",
+		"destinations:\n  - match: /queue/a\n    redelivery:\n      multiplier: NaN":       "line 4: invalid multiplier",
 		"destinations:\n  - match: /queue/a\n    redelivery:\n      nack: drop":            "line 4: unknown nack",
 		"destinations:\n  - match: /queue/a\n    redelivery:\n      nock: redeliver":       `line 4: unknown key "nock"`,
 		"destinations:\n  - match: /queue/a\n    redelivery: 5":                            "line 3: expected a mapping",
-		"destinations:\n  - match: /queue/a\n    dead-letter:\n      queue: a.>":           "line 4: queue is",
+		"destinations:\n  - match: /queue/a\n    dead-letter:\n      queue: a.>":           "line 4: invalid queue",
 		"destinations:\n  - match: /queue/a\n    dead-letter:\n      queue: [a]":           "line 4: expected a single value",
-		"destinations:\n  - match: /queue/a\n    dead-letter:\n      expired: yes":         "line 4: \"yes\" is neither",
-		"destinations:\n  - match: /queue/a\n    limits:\n      messages: -1":              "line 4: \"-1\" is not a number",
+		"destinations:\n  - match: /queue/a\n    dead-letter:\n      expired: yes":         "line 4: invalid value \"yes\"",
+		"destinations:\n  - match: /queue/a\n    limits:\n      messages: -1":              "line 4: invalid number \"-1\"",
 		"destinations:\n  - match: /queue/a\n    limits:\n      bytes: 1,5MB":              "line 4: \"1,5MB\" is not a size",
 		"destinations:\n  - match: /queue/a\n    limits:\n      bytes: 99999999999999 TiB": "line 4",
 	} {
@@ -122,7 +122,7 @@ destinations:
 func TestInvalidSlowSubscriberPolicy(t *testing.T) {
 	for rule, want := range map[string]string{
 		"match: /topic/a, slow-subscriber: {action: drop}":                    `unknown action "drop"`,
-		"match: /topic/a, slow-subscriber: {messages: -1}":                    "not a number",
+		"match: /topic/a, slow-subscriber: {messages: -1}":                    "invalid number",
 		"match: /topic/a, slow-subscriber: {timeout: 1s, action: disconnect}": "timeout has no effect",
 		"slow-subscriber: {action: block}, match: /queue/a":                   "applies to topics",
 	} {
@@ -180,7 +180,7 @@ func TestLike(t *testing.T) {
 	like, err := policy.Like("activemq")
 	require.NoError(t, err)
 	_, err = policy.Like("ActiveMQ")
-	require.ErrorContains(t, err, "no broker that Baton can be like")
+	require.ErrorContains(t, err, "unknown compatibility mode")
 
 	rules, err := policy.Parse([]byte("destinations:\n- match: /queue/a\n  dead-letter: {queue: mine}\n"), like)
 	require.NoError(t, err)

@@ -179,12 +179,12 @@ func TestDeadLetterCauses(t *testing.T) {
 				w.now = w.now.Add(time.Minute)
 				w.q.Tick(w.now)
 			}
-		}, "the message came back 7 times; it is delivered again at most 6 times"},
+		}, "redelivery limit (6) exceeded; last failure: NACK from the consumer"},
 		{"refused for good by the policy", func(w *harness, c *client) {
 			w.policy.Redelivery.Nack = policy.NackDeadLetter
 			w.run(nil)
 			require.NoError(w.t, w.refuse(c, 1))
-		}, "a consumer refused the message"},
+		}, "rejected by the consumer"},
 		{"rejected with a cause", func(w *harness, c *client) {
 			w.run(nil)
 			require.NoError(w.t, w.settleAs(c, 1, queue.Settlement{Requeue: true, Reject: "poison"}))
@@ -335,11 +335,11 @@ func TestSummaryExplainsBlockedDelivery(t *testing.T) {
 		do         func(w *harness)
 	}{
 		{"no consumer", "no consumer", func(w *harness) {}},
-		{"it is full", "no consumer can take more", func(w *harness) { w.consumer(1) }},
-		{"the exclusive one is full", "the exclusive consumer cannot take more", func(w *harness) { w.consumer(1, exclusive); w.consumer(9) }},
-		{"nobody wants them", "selectors do not match", func(w *harness) { w.selecting(9, none) }},
-		{"one wants none, the other is full", "selectors do not match", func(w *harness) { w.selecting(9, none); w.consumer(1) }},
-		{"the consumer of the group is full", "have their groups", func(w *harness) { w.consumer(1); w.run(nil); w.consumer(9) }},
+		{"it is full", "prefetch limit reached", func(w *harness) { w.consumer(1) }},
+		{"the exclusive one is full", "exclusive consumer: prefetch limit reached", func(w *harness) { w.consumer(1, exclusive); w.consumer(9) }},
+		{"nobody wants them", "no available consumer matches", func(w *harness) { w.selecting(9, none) }},
+		{"one wants none, the other is full", "no available consumer matches", func(w *harness) { w.selecting(9, none); w.consumer(1) }},
+		{"the consumer of the group is full", "owns the message group", func(w *harness) { w.consumer(1); w.run(nil); w.consumer(9) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newHarness(t)

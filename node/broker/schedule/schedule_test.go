@@ -46,14 +46,14 @@ func TestInvalidCronIsRejected(t *testing.T) {
 		"":                               "has 0 fields",
 		"* * * *":                        "has 4 fields",
 		"* * * * * *":                    "has 6 fields",
-		"60 * * * *":                     `the minute is "60": "60" is not a number from 0 to 59`,
-		"* 24 * * *":                     "the hour",
-		"* * 0 * *":                      "the day of month",
-		"* * * 13 *":                     "the month",
-		"* * * * 8":                      "the day of week",
+		"60 * * * *":                     `invalid minute field "60": "60" is not a number from 0 to 59`,
+		"* 24 * * *":                     "invalid hour",
+		"* * 0 * *":                      "invalid day of month",
+		"* * * 13 *":                     "invalid month",
+		"* * * * 8":                      "invalid day of week",
 		"*/0 * * * *":                    "step",
 		"*/x * * * *":                    "step",
-		"5-1 * * * *":                    "before",
+		"5-1 * * * *":                    "less than its start",
 		"1-2-3 * * * *":                  "not a number",
 		", * * * *":                      "not a number",
 		"-1 * * * *":                     "not a number",
@@ -67,7 +67,7 @@ func TestInvalidCronIsRejected(t *testing.T) {
 	c, err := schedule.ParseCron("0 0 30 2 *")
 	require.NoError(t, err)
 	_, err = c.Next(at(t, "2026-01-01 00:00:00"))
-	require.ErrorContains(t, err, "never comes true")
+	require.ErrorContains(t, err, "never matches any date")
 }
 
 // The next time is later and matches, across all offset changes of a zone.

@@ -224,7 +224,7 @@ func (in *inspector) countScheduled(ctx context.Context) (left []adminapi.Backlo
 		}
 	})
 	for _, to := range slices.Sorted(maps.Keys(counts)) {
-		left = append(left, adminapi.Backlog{Place: "scheduled messages for " + to, Messages: counts[to], Reason: "not due yet"})
+		left = append(left, adminapi.Backlog{Place: "the schedule for " + to, Messages: counts[to], Reason: "not due yet"})
 	}
 	return left, err
 }

@@ -98,7 +98,7 @@ func TestAuthorization(t *testing.T) {
 		{&openwire.TransactionInfo{ConnectionID: c.id, TransactionID: tx}, ""},
 		{send(queue("out.transacted"), func(m *openwire.Message) { m.TransactionID = tx }), ""},
 		{send(queue("secret"), func(m *openwire.Message) { m.TransactionID = tx }), noSend + "/queue/secret"},
-		{&openwire.TransactionInfo{ConnectionID: c.id, TransactionID: tx, Operation: 2}, "rolled back: " + noSend + "/queue/secret"},
+		{&openwire.TransactionInfo{ConnectionID: c.id, TransactionID: tx, Operation: 2}, "rolled back: permission denied: user " + noSend + "/queue/secret"},
 
 		{receive(queue("in.a"), nil), ""},
 		{receive(queue("in.*"), nil), ""},
@@ -121,15 +121,15 @@ func TestAuthorization(t *testing.T) {
 
 		{send(temporary, nil), ""},
 		{send(queue("out"), replyTo(temporary)), ""},
-		{receive(temporary, nil), "belongs to"},
-		{receive(queue("in.a,temp-queue://"+temporary.PhysicalName), nil), "belongs to"},
-		{announce(temporary, 0), "another connection has"},
+		{receive(temporary, nil), "only the connection that created"},
+		{receive(queue("in.a,temp-queue://"+temporary.PhysicalName), nil), "only the connection that created"},
+		{announce(temporary, 0), "another connection owns"},
 		{announce(temporary, 1), ""}, // removing an unknown temporary destination has no effect
-		{receive(temporary, nil), "belongs to"},
+		{receive(temporary, nil), "only the connection that created"},
 		{announce(queue("secret"), 0), ""}, // announcing a queue has no effect
 		{announce(queue("secret"), 1), "only temporary destinations"},
-		{&openwire.RemoveSubscriptionInfo{ConnectionID: root.id, ClientID: "shared", SubscriptionName: "d"}, "belongs to another login"},
-		{receive(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }), "belongs to another login"},
+		{&openwire.RemoveSubscriptionInfo{ConnectionID: root.id, ClientID: "shared", SubscriptionName: "d"}, "belongs to another user"},
+		{receive(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }), "belongs to another user"},
 	} {
 		got, refused := c.request(x.cmd).(*openwire.ExceptionResponse)
 		require.Equal(t, x.want != "", refused, "%d: %#v", i, x.cmd)

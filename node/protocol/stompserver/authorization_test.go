@@ -108,13 +108,13 @@ func TestAuthorization(t *testing.T) {
 		{"SEND;destination:/queue/secret;destination:/queue/out", send + "/queue/secret"},
 		{"SEND;destination:/queue/out.first;destination:/queue/secret", ""}, // the first destination header is used
 		{"SEND;destination:/queue/out.first;reply-to:/queue/out;reply-to:/queue/secret", ""},
-		{"SEND;destination:/remote-temp-queue/secret", "no such temporary destination"},
+		{"SEND;destination:/remote-temp-queue/secret", "temporary destination does not exist"},
 		{"SEND;destination:/queue/out?a=b", "options after a question mark"},
 		{"SEND;destination:queue://secret", send + "/queue/queue://secret"},
 		{"BEGIN;transaction:t", ""},
 		{"SEND;destination:/queue/out.transacted;transaction:t", ""},
 		{"SEND;destination:/queue/secret;transaction:t", send + "/queue/secret"},
-		{"COMMIT;transaction:t", "rolled back: " + send + "/queue/secret"},
+		{"COMMIT;transaction:t", "rolled back: permission denied: user " + send + "/queue/secret"},
 
 		{"SUBSCRIBE;destination:/queue/in.a", ""},
 		{"SUBSCRIBE;destination:/queue/in.*", ""},
@@ -134,15 +134,15 @@ func TestAuthorization(t *testing.T) {
 		{"SUBSCRIBE;destination:/queue/Consumer.a.>", receive + "/queue/Consumer.a.>"},
 		{"SUBSCRIBE;destination:/queue/secret;exclusive:true", receive + "/queue/secret"},
 		{"SUBSCRIBE;destination:/queue/in.a,/queue/in.>", receive + "/queue/in.>"},
-		{"SUBSCRIBE;destination:/remote-temp-topic/secret", "no such temporary destination"},
+		{"SUBSCRIBE;destination:/remote-temp-topic/secret", "temporary destination does not exist"},
 		{"UNSUBSCRIBE;activemq.subscriptionName:d", "in use"},
 		{"SUBSCRIBE;destination:/queue/secret;selector:a = 'b'", receive + "/queue/secret"},
 		{"SUBSCRIBE;destination:/queue/secret;browser:true", receive + "/queue/secret"},
 		{"SUBSCRIBE;destination:/topic/secret;activemq.subscriptionName:mine", receive + "/topic/secret"},
 		{"SUBSCRIBE;destination:/topic/t.mine;activemq.subscriptionName:mine", ""},
 		{"SUBSCRIBE;destination:/topic/t.durable;activemq.subscriptionName:d", "in use"},
-		{"SUBSCRIBE;destination:" + temporary, "only the connection that a temporary destination belongs to"},
-		{"SUBSCRIBE;destination:/queue/in.a," + temporary, "only the connection that a temporary destination belongs to"},
+		{"SUBSCRIBE;destination:" + temporary, "only the connection that created a temporary destination"},
+		{"SUBSCRIBE;destination:/queue/in.a," + temporary, "only the connection that created a temporary destination"},
 	} {
 		id := fmt.Sprint(i)
 		parts := strings.Split(x.frame, ";")
@@ -316,8 +316,8 @@ func TestDurableSubscriptionBelongsToUser(t *testing.T) {
 	a.frame("DISCONNECT", "receipt:d")
 	a.wantReceipt("d")
 	b := as("b")
-	ask(b, "SUBSCRIBE", "belongs to another login")
-	ask(b, "UNSUBSCRIBE", "belongs to another login")
+	ask(b, "SUBSCRIBE", "belongs to another user")
+	ask(b, "UNSUBSCRIBE", "belongs to another user")
 	a = as("a") // while b has the same client id
 	a.frame("SEND", "destination:/topic/t", "receipt:s")
 	a.wantReceipt("s")
@@ -354,7 +354,7 @@ func TestUsersFileReload(t *testing.T) {
 	require.True(t, changed)
 	s.RefreshUsers()
 	for _, name := range []string{"removed", "less"} {
-		clients[name].wantError("connect again")
+		clients[name].wantError("reconnect to continue")
 		clients[name].wantClosed()
 	}
 	clients["kept"].frame("SUBSCRIBE", "id:1", "destination:/queue/in", "receipt:s")

@@ -76,7 +76,7 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 							c.Socket.SetReadDeadline(time.Now().Add(time.Minute))
 							f, err := c.Decoder.Next()
 							if stored = err == nil && f.Command == "RECEIPT"; !stored {
-								if sized || err == nil && !strings.Contains(f.Get("message"), "no memory for a large body") {
+								if sized || err == nil && !strings.Contains(f.Get("message"), "using all of --body-memory") {
 									t.Errorf("client %d: %v %v", i, f, err)
 									return
 								}
@@ -146,7 +146,7 @@ func TestSlowLargeBodyIsEvictedForMemory(t *testing.T) {
 		for range slow {
 			why += <-told
 		}
-		require.Contains(t, why, "bytes a second while others wait")
+		require.Contains(t, why, "bytes per second while other clients waited")
 		for _, c := range slow {
 			c.Socket.Close()
 		}
@@ -180,7 +180,7 @@ func TestBodyMemoryWaitTimesOut(t *testing.T) {
 		for _, c := range []*client{late, last} {
 			command, what := c.nextWithin(t, time.Minute)
 			require.Equal(t, "ERROR", command)
-			require.Contains(t, what, "no memory for a large body")
+			require.Contains(t, what, "using all of --body-memory")
 		}
 		require.Equal(t, 30*time.Second, time.Since(began))
 		ask("until the leadership ends")

@@ -69,7 +69,7 @@ func TestBrowseEmptyQueue(t *testing.T) {
 	require.Empty(t, log.Queues())
 	old := dial(t, address, "1.0")
 	old.frame("SUBSCRIBE", "destination:/queue/q", "browser:true")
-	old.wantError("STOMP 1.0")
+	old.wantError("requires STOMP 1.1")
 }
 
 // A browser of a long queue applies backpressure to a slow client, and ends when the client

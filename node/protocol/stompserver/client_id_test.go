@@ -18,7 +18,7 @@ func refusedAs(t *testing.T, address, id string) {
 	t.Helper()
 	c := dialRaw(t, address)
 	c.frame("CONNECT", "client-id:"+id)
-	c.wantError("client " + id + " already connected from 127.0.0.1:")
+	c.wantError("client ID " + id + " is already connected from 127.0.0.1:")
 	c.wantClosed()
 }
 

@@ -114,7 +114,7 @@ func (c *client) wantBodies(bodies ...string) []*stomp.Frame {
 func (c *client) wantSilence() {
 	c.t.Helper()
 	c.frame("ABORT")
-	c.wantError("needs a transaction")
+	c.wantError("requires a transaction")
 }
 
 // wantClosed expects the end of the stream without another frame.

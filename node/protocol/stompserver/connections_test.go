@@ -65,7 +65,7 @@ func TestOperatorDisconnectsAndBlocksClient(t *testing.T) {
 	}
 	again := dialRaw(t, address)
 	again.frame("CONNECT", "accept-version:1.2", "host:test", "client-id:holder")
-	again.wantError("keeps this client out for another 1h0m0s")
+	again.wantError("blocked this client; try again in 1h0m0s")
 	dial(t, address, "1.2", "client-id:somebody")
 
 	require.NoError(t, s.Disconnect(s.Connections("q")[0].ID, 0))

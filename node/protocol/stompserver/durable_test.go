@@ -132,10 +132,10 @@ func TestDurableRefusals(t *testing.T) {
 		c            *client
 		headers, why string
 	}{
-		{nobody, "/topic/t", "needs a client-id"},
-		{c, "/queue/q", "not to a queue"},
-		{c, "/topic/t,/topic/u", "not to a queue or to several"},
-		{c, "/temp-topic/t", "one to a topic"},
+		{nobody, "/topic/t", "requires a client ID"},
+		{c, "/queue/q", "requires a single topic"},
+		{c, "/topic/t,/topic/u", "requires a single topic"},
+		{c, "/temp-topic/t", "requires a single topic"},
 	} {
 		x.c.frame("SUBSCRIBE", "id:1", "destination:"+x.headers, "activemq.subscriptionName:s", "receipt:r")
 		require.Equal(t, "r", x.c.wantError(x.why).Get("receipt-id"))

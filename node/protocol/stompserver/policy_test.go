@@ -21,10 +21,10 @@ func TestPrefetchAndMessageSizeByPolicy(t *testing.T) {
 	c := dial(t, address, "1.2")
 	c.publish("q", numbers(1, 5)...)
 	c.send("q", strings.Repeat("x", 11), "receipt:r")
-	f := c.wantError("its body has 11 bytes, /queue/q takes at most 10")
+	f := c.wantError("the body has 11 bytes; the limit for /queue/q is 10")
 	require.Equal(t, "r", f.Get("receipt-id"))
 	c.send("a,/queue/q", strings.Repeat("x", 11))
-	c.wantError("takes at most 10")
+	c.wantError("the limit for /queue/a is 10")
 	c.subscribe("q", "client-individual")
 	c.wantBodies("1", "2")
 	c.wantSilence()
@@ -67,7 +67,7 @@ func TestFullQueue(t *testing.T) {
 		}
 		e := patient()
 		require.Equal(t, []string{"ERROR", "late"}, []string{e.Command, e.Get("receipt-id")})
-		require.Contains(t, e.Get("message"), `queue "q" has 2 messages, at most 2`)
+		require.Contains(t, e.Get("message"), `queue "q" is full (2 messages, limit 2)`)
 		require.Equal(t, 20*time.Second, time.Since(began))
 		c.send("q", "last", "receipt:last")
 		c.frame("DISCONNECT", "receipt:bye") // DISCONNECT waits for the blocked send

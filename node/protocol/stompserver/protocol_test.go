@@ -60,7 +60,7 @@ func TestLogin(t *testing.T) {
 	for _, wrong := range [][]string{{"login:ann", "passcode:wrong"}, {"login:ann"}, {"login:ben", "passcode:" + users.passcode}, {"login:", "passcode:"}, nil} {
 		c := dialRaw(t, address)
 		c.frame("CONNECT", append([]string{"accept-version:1.2"}, wrong...)...)
-		require.Equal(t, "login or passcode is not accepted", c.wantError("").Get("message"), "the same for each: %q", wrong)
+		require.Equal(t, "authentication failed (wrong user name or password)", c.wantError("").Get("message"), "the same for each: %q", wrong)
 		c.wantClosed()
 	}
 }
@@ -71,25 +71,25 @@ func TestRefusals(t *testing.T) {
 	_, address := startServer(t, log, func(c *config) { c.MaxSubscriptions = 1 })
 	c := dial(t, address, "1.2")
 	for _, x := range []struct{ command, headers, want string }{
-		{"BEGIN", "transaction:", "needs a transaction"},
+		{"BEGIN", "transaction:", "requires a transaction"},
 		{"COMMIT", "transaction:t", `"t" is not open`},
 		{"ABORT", "transaction:t", `"t" is not open`},
 		{"SEND", "destination:/queue/q|transaction:t", `"t" is not open`},
 		{"SEND", "destination:/queue/q|transaction:", "header is empty"},
-		{"ACK", "id:1-1|transaction:t", "not pending"},
-		{"NACK", "id:1-1", "not pending"},
+		{"ACK", "id:1-1|transaction:t", "no unacknowledged message"},
+		{"NACK", "id:1-1", "no unacknowledged message"},
 		{"SEND", "a:b", "empty or 'null' Destination"},
-		{"SEND", "destination:/q", "begin with /queue/"},
-		{"SEND", "destination:/remote-temp-queue/t", "no such temporary"},
+		{"SEND", "destination:/q", "the prefix must be /queue/"},
+		{"SEND", "destination:/remote-temp-queue/t", "temporary destination does not exist"},
 		{"SEND", "destination:/queue/", "empty"},
-		{"SEND", "destination:/queue/a,/b", "begin with /queue/"},
-		{"SEND", "destination:/queue/a,/queue/b.*", "cannot be sent to wildcards"},
+		{"SEND", "destination:/queue/a,/b", "the prefix must be /queue/"},
+		{"SEND", "destination:/queue/a,/queue/b.*", "wildcards are not allowed"},
 		{"SEND", "destination:/queue/a.*", "wildcards"},
 		{"SEND", "destination:/queue/a.>", "wildcards"},
 		{"SEND", "destination:/queue/a?x=1", "options"},
 		{"SEND", `destination:/queue/a\nb`, "control character"},
 		{"SEND", "destination:/queue/\xff", "UTF-8"},
-		{"SEND", "destination:/queue/" + strings.Repeat("x", 1025), "at most 1024"},
+		{"SEND", "destination:/queue/" + strings.Repeat("x", 1025), "limit 1024"},
 		{"SEND", "destination:/queue/q|priority:high", "priority must be a number"},
 		{"SEND", "destination:/queue/q|timestamp:-1", "timestamp"},
 		{"SEND", "destination:/queue/q|timestamp:9223372036854775808", "timestamp"},
@@ -97,19 +97,19 @@ func TestRefusals(t *testing.T) {
 		{"SEND", "destination:/queue/q|expires:-1", "expires must be a number"},
 		{"SEND", "destination:/queue/q|AMQ_SCHEDULED_DELAY:-1", "AMQ_SCHEDULED_DELAY must be a number"},
 		{"SEND", "destination:/queue/q|AMQ_SCHEDULED_DELAY:9223372036854775807", "invalid schedule"},
-		{"SEND", "destination:/queue/q|AMQ_SCHEDULED_REPEAT:1|AMQ_SCHEDULED_DELAY:1", "needs AMQ_SCHEDULED_PERIOD"},
+		{"SEND", "destination:/queue/q|AMQ_SCHEDULED_REPEAT:1|AMQ_SCHEDULED_DELAY:1", "requires AMQ_SCHEDULED_PERIOD"},
 		{"SEND", "destination:/queue/q|AMQ_SCHEDULED_CRON:* * * *", "has 4 fields"},
-		{"SEND", "destination:/queue/q|AMQ_SCHEDULED_CRON:0 0 30 2 *", "never comes true"},
-		{"SEND", "destination:/queue/q|AMQ_SCHEDULER_ACTION:BROWSE", "AMQ_SCHEDULER_ACTION is not supported"},
-		{"SEND", "destination:/queue/q|baton-dedup-id:", "needs 1 to 256"},
-		{"SEND", "destination:/queue/q|baton-dedup-id:" + strings.Repeat("x", 257), "needs 1 to 256"},
+		{"SEND", "destination:/queue/q|AMQ_SCHEDULED_CRON:0 0 30 2 *", "never matches any date"},
+		{"SEND", "destination:/queue/q|AMQ_SCHEDULER_ACTION:BROWSE", "AMQ_SCHEDULER_ACTION header is not supported"},
+		{"SEND", "destination:/queue/q|baton-dedup-id:", "must be 1 to 256"},
+		{"SEND", "destination:/queue/q|baton-dedup-id:" + strings.Repeat("x", 257), "must be 1 to 256"},
 		{"SEND", "destination:/queue/q|amq-msg-type:map", "text or bytes"},
-		{"SUBSCRIBE", "destination:/queue/q", "needs an id"},
-		{"SUBSCRIBE", "id:1|destination:/topics/x", "begin with /queue/"},
+		{"SUBSCRIBE", "destination:/queue/q", "requires an id"},
+		{"SUBSCRIBE", "id:1|destination:/topics/x", "the prefix must be /queue/"},
 		{"SUBSCRIBE", "id:1|destination:/queue/a.>.b", "must be the last"},
-		{"SUBSCRIBE", "id:1|destination:/remote-temp-topic/x", "no such temporary"},
+		{"SUBSCRIBE", "id:1|destination:/remote-temp-topic/x", "temporary destination does not exist"},
 		{"SUBSCRIBE", "id:1|destination:/queue/q|ack:maybe", "ack must be"},
-		{"SUBSCRIBE", "id:1|destination:/queue/q.*|browser:true", "only one queue by its name"},
+		{"SUBSCRIBE", "id:1|destination:/queue/q.*|browser:true", "requires a single queue name"},
 		{"SUBSCRIBE", "id:1|destination:/queue/q|activemq.priority:128", "from -128 to 127"},
 		{"SUBSCRIBE", "id:1|destination:/queue/q|activemq.noLocal:true", "noLocal"},
 		{"SUBSCRIBE", "id:1|destination:/queue/q|activemq.subscriptionName:x", "durable"},
@@ -120,7 +120,7 @@ func TestRefusals(t *testing.T) {
 		{"SUBSCRIBE", "id:1|destination:/queue/q|activemq.prefetchSize:-5", "prefetchSize"},
 		{"SUBSCRIBE", "id:1|destination:/queue/q|activemq.prefetchSize:99999999999", "prefetchSize"},
 		{"UNSUBSCRIBE", "id:1", "no subscription"},
-		{"UNSUBSCRIBE", "destination:/queue/q", "needs an id"},
+		{"UNSUBSCRIBE", "destination:/queue/q", "requires an id"},
 	} {
 		c.frame(x.command, append(strings.Split(x.headers, "|"), "receipt:r")...)
 		require.Equal(t, "r", c.wantError(x.want).Get("receipt-id"), "%s %s", x.command, x.headers)
@@ -155,7 +155,7 @@ func TestFatalFrames(t *testing.T) {
 		"bad escape":      "SEND\ndestination:/queue/q\na:\\t\n\n\x00",
 		"negative length": "SEND\ndestination:/queue/q\ncontent-length:-1\n\n\x00",
 		"huge length":     "SEND\ndestination:/queue/q\ncontent-length:99999999999999\n\n",
-		"unknown command": "SENDING\ndestination:/queue/q\n\n\x00",
+		"unknown STOMP command": "SENDING\ndestination:/queue/q\n\n\x00",
 		"server's frame":  "MESSAGE\n\n\x00",
 		"random bytes":    "\x01\x02\xff\xfe:\n::\n\n\x00",
 		"long header":     "SEND\na:" + strings.Repeat("b", 11<<10),
@@ -224,9 +224,9 @@ func TestBodyWithNULAcrossVersions(t *testing.T) {
 	require.Empty(t, f.Get("ack"))
 	require.Empty(t, f.Get("subscription"))
 	old.frame("NACK", "message-id:"+f.Get("message-id"))
-	old.wantError("no NACK")
+	old.wantError("NACK requires STOMP 1.1")
 	old.frame("ACK", "message-id:nope")
-	old.wantError("not pending")
+	old.wantError("no unacknowledged message")
 	old.frame("ACK", "message-id:"+f.Get("message-id"), "receipt:1")
 	old.wantBoth("1")
 	old.frame("UNSUBSCRIBE", "destination:/queue/q", "receipt:2")

@@ -156,7 +156,7 @@ func TestAckModes(t *testing.T) {
 		c.wantReceipt("a")
 		require.Equal(t, 2, log.Depth("q"))
 		c.ack(got[0])
-		c.wantError("not pending")
+		c.wantError("no unacknowledged message")
 		c.Socket.Close()
 		d := dial(t, address, "1.2")
 		d.subscribe("q", "auto")
@@ -178,17 +178,17 @@ func TestAckModes(t *testing.T) {
 		_, c, _ := start(t, "auto")
 		c.wantBodies(numbers(1, 5)...)
 		c.frame("ACK", "id:1-1", "receipt:x")
-		require.Equal(t, "x", c.wantError("not pending").Get("receipt-id"))
+		require.Equal(t, "x", c.wantError("no unacknowledged message").Get("receipt-id"))
 	})
 	t.Run("unknown ids", func(t *testing.T) {
 		_, c, _ := start(t, "client")
 		c.wantBodies(numbers(1, 5)...)
 		for _, id := range []string{"", "1", "1-", "-1", "1-0", "1-99", "9-1", "x-y", "1-1-1", "18446744073709551616-1"} {
 			c.frame("ACK", "id:"+id)
-			c.wantError("not pending")
+			c.wantError("no unacknowledged message")
 		}
 		c.frame("ACK")
-		c.wantError("needs an id")
+		c.wantError("requires an id")
 	})
 	t.Run("nack puts it back", func(t *testing.T) {
 		log, c, _ := start(t, "client-individual", "activemq.prefetchSize:2")
@@ -200,7 +200,7 @@ func TestAckModes(t *testing.T) {
 		require.NotEqual(t, got[0].Get("ack"), f.Get("ack"))
 		require.Equal(t, got[0].Get("message-id"), f.Get("message-id"))
 		c.ack(got[0])
-		c.wantError("not pending")
+		c.wantError("no unacknowledged message")
 		require.Equal(t, 5, log.Depth("q"))
 	})
 	t.Run("nack is cumulative in client mode", func(t *testing.T) {
@@ -307,7 +307,7 @@ func TestNoQuorum(t *testing.T) {
 	log.FailProposals(nil)
 	log.Release()
 	c.frame("SEND", "destination:/nowhere")
-	_, doubtful := c.wantError("begin with").Lookup(stompserver.OutcomeHeader)
+	_, doubtful := c.wantError("the prefix must be").Lookup(stompserver.OutcomeHeader)
 	require.False(t, doubtful)
 	c.publish("q", "3") // the connection is still usable
 }

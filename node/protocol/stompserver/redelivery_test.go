@@ -39,7 +39,7 @@ func TestDeadLetter(t *testing.T) {
 	f = c.wantBodies("x")[0]
 	require.Equal(t, "/queue/DLQ", f.Get("destination"))
 	require.Equal(t, "/queue/q", f.Get("original-destination"))
-	require.Contains(t, f.Get("dlqDeliveryFailureCause"), "came back 2 times")
+	require.Contains(t, f.Get("dlqDeliveryFailureCause"), "redelivery limit (1) exceeded; last failure: NACK")
 	require.Equal(t, "yes", f.Get("mine"))
 	require.Equal(t, "6", f.Get("priority"))
 	require.Equal(t, id, f.Get("message-id"))

@@ -124,7 +124,7 @@ func TestSchedulerManagement(t *testing.T) {
 		browse(nil)
 
 		for _, x := range [][]string{{"BROWSE", "reply-to"}, {"REMOVE", "scheduledJobId"}, {"browse", "must be BROWSE"}, {"REMOVEALL", "transaction", "transaction:t"},
-			{"REMOVEALL", "go together", "ACTION_START_TIME:1"}, {"REMOVEALL", "must be a number", "ACTION_START_TIME:x", "ACTION_END_TIME:2"}} {
+			{"REMOVEALL", "must be set together", "ACTION_START_TIME:1"}, {"REMOVEALL", "must be a positive number", "ACTION_START_TIME:x", "ACTION_END_TIME:2"}} {
 			manage(x[0], x[2:]...)
 			c.wantError(x[1])
 		}

@@ -57,18 +57,18 @@ func TestErrorFrame(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	c := dial(t, address, "1.2")
 	c.frame("SEND", "destination:/nowhere", `receipt:r\c1`)
-	f := c.wantError("begin with /queue/")
+	f := c.wantError("the prefix must be /queue/")
 	require.Equal(t, "r:1", f.Get("receipt-id"))
 	require.Equal(t, f.Get("message"), string(f.Body))
 	require.Equal(t, "text/plain", f.Get("content-type"))
 	c.frame("SEND", "destination:/nowhere")
-	_, named := c.wantError("begin with /queue/").Lookup("receipt-id")
+	_, named := c.wantError("the prefix must be /queue/").Lookup("receipt-id")
 	require.False(t, named)
 	c.publish("q", "1")
 
 	// A fatal ERROR also identifies the frame.
 	c.frame("MESSAGE", "receipt:r")
-	require.Equal(t, "r", c.wantError("unknown command").Get("receipt-id"))
+	require.Equal(t, "r", c.wantError("unknown STOMP command").Get("receipt-id"))
 	c.wantClosed()
 
 	// A failed version negotiation lists the supported versions.
@@ -130,13 +130,13 @@ func TestFrameLimits(t *testing.T) {
 	})
 	bystander := dial(t, address, "1.2")
 	for in, want := range map[string]string{
-		strings.Repeat("S", 100):                                                     "command line, at most 64",
-		"SEND\na:" + strings.Repeat("b", 200):                                        "header line, at most 128",
-		"SEND\n" + strings.Repeat("a:b\n", 11):                                       "number of headers, at most 10",
-		"SEND\n" + strings.Repeat("a:"+strings.Repeat("b", 120)+"\n", 9):             "bytes of headers, at most 1024",
-		"SEND\ndestination:/queue/q\n\n" + strings.Repeat("x", 5000):                 "bytes of body, at most 4096",
-		"SEND\ndestination:/queue/q\ncontent-length:4097\n\n":                        "bytes of body, at most 4096",
-		"SEND\ndestination:/queue/q\ncontent-length:4294967296\n\n":                  "bytes of body, at most 4096",
+		strings.Repeat("S", 100):                                                     "command line length in bytes is 64",
+		"SEND\na:" + strings.Repeat("b", 200):                                        "header line length in bytes is 128",
+		"SEND\n" + strings.Repeat("a:b\n", 11):                                       "number of headers is 10",
+		"SEND\n" + strings.Repeat("a:"+strings.Repeat("b", 120)+"\n", 9):             "total header size in bytes is 1024",
+		"SEND\ndestination:/queue/q\n\n" + strings.Repeat("x", 5000):                 "body size in bytes is 4096",
+		"SEND\ndestination:/queue/q\ncontent-length:4097\n\n":                        "body size in bytes is 4096",
+		"SEND\ndestination:/queue/q\ncontent-length:4294967296\n\n":                  "body size in bytes is 4096",
 		"SEND\ndestination:/queue/q\ncontent-length:99999999999999999999999999\n\nx": "not a number",
 	} {
 		c := dial(t, address, "1.2")

@@ -104,7 +104,7 @@ func TestTLSOnPlaintextPort(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog(), func(c *config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 	_, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true})
 	require.Error(t, err)
-	require.Contains(t, log.String(), "start it with --tls")
+	require.Contains(t, log.String(), "start the node with --tls")
 }
 
 // Silent clients above the connection limit do not block the accept loop with their TLS handshakes.
@@ -197,6 +197,6 @@ func TestMutualTLSAuthentication(t *testing.T) {
 	bob.send("q", "x")
 	require.Contains(t, bob.want("ERROR").Get("message"), "bob may not send")
 
-	require.Contains(t, try(certstest.Keys(t, prod, certs.User, "eve")).want("ERROR").Get("message"), "not accepted")
-	require.Contains(t, try(certstest.Keys(t, prod, certs.Node, "n2")).want("ERROR").Get("message"), "not accepted", "a node is no user")
+	require.Contains(t, try(certstest.Keys(t, prod, certs.User, "eve")).want("ERROR").Get("message"), "authentication failed")
+	require.Contains(t, try(certstest.Keys(t, prod, certs.Node, "n2")).want("ERROR").Get("message"), "authentication failed", "a node is no user")
 }

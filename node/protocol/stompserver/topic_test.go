@@ -225,7 +225,7 @@ func TestTemporaryQueue(t *testing.T) {
 
 	// No other connection can consume from it, under any name.
 	thief.frame("SUBSCRIBE", "id:1", "destination:"+to)
-	thief.wantError("only the connection that a temporary destination belongs to")
+	thief.wantError("only the connection that created a temporary destination")
 	thief.listen("1", "/temp-queue/mine")
 	server.post(to, "second")
 	asker.wantBodies("second")
@@ -239,7 +239,7 @@ func TestTemporaryQueue(t *testing.T) {
 	asker.listen("later", "/temp-queue/later")
 	asker.wantBodies("early")
 	server.frame("SEND", "destination:"+strings.Replace(later, "queue", "topic", 1), "receipt:r")
-	server.wantError("no such temporary destination")
+	server.wantError("temporary destination does not exist")
 
 	// The queue is deleted with its connection.
 	asker.frame("DISCONNECT", "receipt:d")
@@ -247,7 +247,7 @@ func TestTemporaryQueue(t *testing.T) {
 	asker.wantClosed()
 	eventually(t, "the temporary queue is gone", func() bool { return b.Stats().MemoryBytes == 0 })
 	server.frame("SEND", "destination:"+to, "receipt:r")
-	require.Equal(t, "r", server.wantError("its connection may have ended").Get("receipt-id"))
+	require.Equal(t, "r", server.wantError("the connection that created it may have closed").Get("receipt-id"))
 	require.Len(t, log.Queues(), 1)
 }
 
@@ -312,7 +312,7 @@ func TestTemporaryLimit(t *testing.T) {
 	c.listen("1", "/temp-queue/a")
 	c.listen("2", "/temp-topic/a")
 	c.frame("SEND", "destination:/queue/q", "reply-to:/temp-queue/b", "receipt:r")
-	c.wantError("2 temporary destinations, which is the limit")
+	c.wantError("the maximum of 2 temporary destinations")
 	c.post("/temp-queue/a", "still works")
 	c.wantBodies("still works")
 }

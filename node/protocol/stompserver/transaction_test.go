@@ -80,7 +80,7 @@ func TestAbortRestoresUnacknowledgedMessages(t *testing.T) {
 			c.frame("NACK", "id:"+got[1].Get("ack"), "transaction:t")
 			got = append(got, c.wantBodies("4")...)
 			c.frame("NACK", "id:"+got[0].Get("ack"))
-			c.wantError("not pending")
+			c.wantError("no unacknowledged message")
 			c.frame("ABORT", "transaction:t", "receipt:gone")
 			c.wantReceipt("gone")
 			require.Zero(t, log.Depth("out"))
@@ -151,9 +151,9 @@ func TestTransactedAckInVersion10(t *testing.T) {
 func TestRefusedFrameFailsTransaction(t *testing.T) {
 	for _, x := range []struct{ name, frame, want string }{
 		{"bad header", "SEND\ndestination:/queue/q\npriority:x\ntransaction:t\n\n\x00", "priority"},
-		{"bad destination", "SEND\ndestination:/q\ntransaction:t\n\n\x00", "begin with"},
-		{"unknown message", "ACK\nid:1-99\ntransaction:t\n\n\x00", "not pending"},
-		{"too large", "SEND\ndestination:/queue/q\ntransaction:t\n\n" + strings.Repeat("x", 4000) + "\x00", "at most 4000"},
+		{"bad destination", "SEND\ndestination:/q\ntransaction:t\n\n\x00", "the prefix must be"},
+		{"unknown message", "ACK\nid:1-99\ntransaction:t\n\n\x00", "no unacknowledged message"},
+		{"too large", "SEND\ndestination:/queue/q\ntransaction:t\n\n" + strings.Repeat("x", 4000) + "\x00", "limit 4000"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			log := brokertest.NewLog()
@@ -186,14 +186,14 @@ func TestTransactionLimits(t *testing.T) {
 	c := dial(t, address, "1.2")
 	c.frame("BEGIN", "transaction:a")
 	c.frame("BEGIN", "transaction:a")
-	c.wantError("begun already")
+	c.wantError("already open")
 	c.frame("BEGIN", "transaction:b")
 	c.frame("BEGIN", "transaction:c")
-	c.wantError("2 are open")
+	c.wantError("the maximum of 2 open transactions")
 	c.send("q", strings.Repeat("x", 3500), "transaction:a", "receipt:1")
 	c.wantReceipt("1")
 	c.send("q", strings.Repeat("x", 3500), "transaction:b")
-	c.wantError("all clients may have 6000 bytes")
+	c.wantError("memory limit of 6000 bytes")
 	c.frame("COMMIT", "transaction:a", "receipt:2")
 	c.wantReceipt("2")
 	c.frame("ABORT", "transaction:b", "receipt:3") // a failed transaction can be aborted
@@ -301,7 +301,7 @@ func TestTransactionTimeout(t *testing.T) {
 		<-time.After(10*time.Minute + time.Second)
 		c.wantBodies("1")
 		c.frame("COMMIT", "transaction:t")
-		c.wantError("open for longer than 10m")
+		c.wantError("timed out after 10m")
 	})
 }
 
@@ -327,7 +327,7 @@ func TestTransactionFailsIfMessageWasMoved(t *testing.T) {
 		f, err := c.Next()
 		require.NoError(t, err)
 		if f.Command == "ERROR" {
-			require.Contains(t, f.Get("message"), "1 of the messages that it acknowledges are gone")
+			require.Contains(t, f.Get("message"), "1 of the acknowledged messages are no longer")
 			continue
 		}
 		require.Equal(t, "1", string(f.Body))
