@@ -52,6 +52,7 @@ type Broker struct {
 	subscriptions atomic.Int64
 
 	dropLog, deadLetterLog logSummary
+	dispatched             chan struct{} // wakes runStallChecks
 }
 
 // New returns a broker for the queues in the index. The applier must call Enqueued, Acked and Moved
@@ -60,7 +61,7 @@ func New(cfg Config) (*Broker, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	b := &Broker{cfg: cfg.WithDefaults(), defaultPolicy: policy.Default()}
+	b := &Broker{cfg: cfg.WithDefaults(), defaultPolicy: policy.Default(), dispatched: make(chan struct{}, 1)}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.began = b.cfg.Now()
 	b.dropLog = logSummary{logger: b.cfg.Logger, message: "messages dropped"}

@@ -145,6 +145,7 @@ func (d *dispatcher) runDispatch() {
 		if d.b.isClosed() {
 			return
 		}
+		trySignal(d.b.dispatched) // lock-free while stall checks run, because the channel stays full
 		var err error
 		switch {
 		case len(w.Deliveries) > 0:
@@ -279,6 +280,7 @@ func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
 	for i := range w.Deliveries {
 		k.Consumer.Data.(*queueConsumer).deliverMessage(&w.Deliveries[i])
 	}
+	trySignal(d.b.dispatched)
 	return nil
 }
 

@@ -33,28 +33,43 @@ type stalledConsumer struct {
 	stalled time.Duration
 }
 
-// runStallChecks logs stalled consumers of queues and durable subscriptions until the broker closes.
+// runStallChecks logs stalled consumers of queues and durable subscriptions until the broker
+// closes. It sleeps while no message is unacknowledged.
 func (b *Broker) runStallChecks() {
-	for sleep.For(b.ctx, stallCheckInterval) {
-		left := stallLinesMax
-		for _, d := range b.queues.sortedQueues() {
-			for _, c := range d.takeStalled(b.cfg.Now(), left) {
-				left--
-				b.cfg.Logger.Warn("consumer stalled", "destination", d.logName(), "client", c.sub.clientName, "remote", c.sub.clientAddress,
-					"unacked", c.unacked, "prefetch", c.sub.prefetch.Load(), "stalled_for", c.stalled.Round(time.Second))
-			}
+	for {
+		select {
+		case <-b.dispatched:
+		case <-b.ctx.Done():
+			return
+		}
+		for sleep.For(b.ctx, stallCheckInterval) && b.logStalledConsumers() {
 		}
 	}
 }
 
+// logStalledConsumers runs one check, and reports whether any message is unacknowledged.
+func (b *Broker) logStalledConsumers() (anyUnacked bool) {
+	left := stallLinesMax
+	for _, d := range b.queues.sortedQueues() {
+		list, unacked := d.takeStalled(b.cfg.Now(), left)
+		left, anyUnacked = left-len(list), anyUnacked || unacked
+		for _, c := range list {
+			b.cfg.Logger.Warn("consumer stalled", "destination", d.logName(), "client", c.sub.clientName, "remote", c.sub.clientAddress,
+				"unacked", c.unacked, "prefetch", c.sub.prefetch.Load(), "stalled_for", c.stalled.Round(time.Second))
+		}
+	}
+	return anyUnacked
+}
+
 // takeStalled samples the progress of the queue's consumers. It returns up to limit stalled
 // consumers and marks them as reported.
-func (d *dispatcher) takeStalled(now time.Time, limit int) (list []stalledConsumer) {
+func (d *dispatcher) takeStalled(now time.Time, limit int) (list []stalledConsumer, anyUnacked bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, c := range d.queue.Consumers() {
 		p := c.Data.(*queueConsumer)
 		unacked, oldest := c.Unsettled()
+		anyUnacked = anyUnacked || unacked > 0
 		if settled := c.Delivered() - uint64(unacked); settled != p.stall.settled {
 			p.stall.settled, p.stall.progress = settled, now
 		}
@@ -64,5 +79,5 @@ func (d *dispatcher) takeStalled(now time.Time, limit int) (list []stalledConsum
 			list = append(list, stalledConsumer{p.sub, unacked, stalled})
 		}
 	}
-	return list
+	return list, anyUnacked
 }
