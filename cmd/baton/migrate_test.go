@@ -144,7 +144,7 @@ func TestMigrateSaysWhatIsWrong(t *testing.T) {
 	for want, args := range map[string][]string{
 		"--from is missing":    {"--to", here},
 		"--to is missing":      {"--from", here},
-		"use stomp://":        {"--from", "http://a:1", "--to", here},
+		"use stomp://":         {"--from", "http://a:1", "--to", here},
 		"the same broker":      {"--from", here, "--to", "tcp://" + here},
 		"connection refused":   {"--from", here, "--to", "127.0.0.1:1", "--timeout", "1s"},
 		"--from-passcode-file": {"--from", here, "--to", "a:1", "--from-passcode-file", "/nowhere"},

@@ -72,7 +72,9 @@ func TestPasswordAuthentication(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(path, []byte("users: [{name: b, passcode: clear}]"), 0o600))
 	c.Reload(leader)
-	c.AwaitEvent(leader, adminapi.KindUsers, func(e nodetest.Event) bool { return strings.Contains(e.Text, "line 1: the passcode must be a password hash") })
+	c.AwaitEvent(leader, adminapi.KindUsers, func(e nodetest.Event) bool {
+		return strings.Contains(e.Text, "line 1: the passcode must be a password hash")
+	})
 	require.Contains(t, c.Status(leader).Users.Problem, "users.yaml, line 1")
 	require.NoError(t, b.Request("SEND", "", "destination:/temp-queue/x"), "it goes on")
 

@@ -22,7 +22,9 @@ type ParserError struct {
 	Stack string // stack trace of the panic
 }
 
-func (e *ParserError) Error() string { return fmt.Sprintf("internal error while parsing the input: %v", e.Value) }
+func (e *ParserError) Error() string {
+	return fmt.Sprintf("internal error while parsing the input: %v", e.Value)
+}
 
 // InParser reports whether err wraps a [*ParserError].
 func InParser(err error) bool {

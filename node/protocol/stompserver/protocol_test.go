@@ -151,16 +151,16 @@ func TestFatalFrames(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	bystander := dial(t, address, "1.2")
 	for name, in := range map[string]string{
-		"NUL missing":     "SEND\ndestination:/queue/q\ncontent-length:1\n\nabc\x00",
-		"bad escape":      "SEND\ndestination:/queue/q\na:\\t\n\n\x00",
-		"negative length": "SEND\ndestination:/queue/q\ncontent-length:-1\n\n\x00",
-		"huge length":     "SEND\ndestination:/queue/q\ncontent-length:99999999999999\n\n",
+		"NUL missing":           "SEND\ndestination:/queue/q\ncontent-length:1\n\nabc\x00",
+		"bad escape":            "SEND\ndestination:/queue/q\na:\\t\n\n\x00",
+		"negative length":       "SEND\ndestination:/queue/q\ncontent-length:-1\n\n\x00",
+		"huge length":           "SEND\ndestination:/queue/q\ncontent-length:99999999999999\n\n",
 		"unknown STOMP command": "SENDING\ndestination:/queue/q\n\n\x00",
-		"server's frame":  "MESSAGE\n\n\x00",
-		"random bytes":    "\x01\x02\xff\xfe:\n::\n\n\x00",
-		"long header":     "SEND\na:" + strings.Repeat("b", 11<<10),
-		"1001 headers":    "SEND\n" + strings.Repeat("a:b\n", 1001),
-		"HTTP":            "POST / HTTP/1.1\r\nHost: x\r\n\r\n",
+		"server's frame":        "MESSAGE\n\n\x00",
+		"random bytes":          "\x01\x02\xff\xfe:\n::\n\n\x00",
+		"long header":           "SEND\na:" + strings.Repeat("b", 11<<10),
+		"1001 headers":          "SEND\n" + strings.Repeat("a:b\n", 1001),
+		"HTTP":                  "POST / HTTP/1.1\r\nHost: x\r\n\r\n",
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := dial(t, address, "1.2")
