@@ -25,7 +25,7 @@ var (
 const suitePatience = 3 * time.Minute
 
 // TestSuiteOfActiveMQ runs ActiveMQ's own tests, each class with a new broker. Those may fail
-// for which node/protocol/openwireserver/FEATURES.md has a reason; it also says how to run this.
+// for which docs/reference/openwire.md has a reason; it also says how to run this.
 func TestSuiteOfActiveMQ(t *testing.T) {
 	if *suiteBroker == "" {
 		t.Skip("takes minutes: runs with -suite baton")
@@ -33,7 +33,7 @@ func TestSuiteOfActiveMQ(t *testing.T) {
 	require.Contains(t, []string{"baton", "activemq"}, *suiteBroker)
 	classes, err := os.ReadFile(*suiteClasses)
 	require.NoError(t, err)
-	reasons, err := os.ReadFile(filepath.Join("..", "..", "node", "protocol", "openwireserver", "FEATURES.md"))
+	reasons, err := os.ReadFile(filepath.Join("docs", "reference", "openwire.md"))
 	require.NoError(t, err)
 	java := javac(t, filepath.Join("testdata", "jms", "suite"), "suite")
 	result := regexp.MustCompile(`(?m)^(ok|failed) (\w+).*`)

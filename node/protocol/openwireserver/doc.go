@@ -1,6 +1,7 @@
 // Package openwireserver implements the server side of OpenWire. It validates client commands and
 // converts them to broker operations. Package connector handles connections, authentication and
-// resource limits. Package convert translates messages. FEATURES.md lists the supported features.
+// resource limits. Package convert translates messages.
+// The manual lists the supported features in cmd/baton/docs/reference/openwire.md.
 //
 // A command that requires a response gets exactly one. The response to a send or commit is written
 // when the operation's outcome is known; the encoded response is the operation's receipt. If a

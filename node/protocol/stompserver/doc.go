@@ -1,6 +1,6 @@
 // Package stompserver implements the server side of STOMP. It validates client frames and converts
 // them to broker operations. Package connector handles connections, authentication and resource
-// limits. FEATURES.md lists the supported features.
+// limits. The manual lists the supported features in cmd/baton/docs/reference/stomp.md.
 //
 // As in ActiveMQ, an ERROR about a single frame leaves the connection open. The connection is
 // closed after a malformed frame or a failed login.

@@ -27,11 +27,11 @@ func testsIn(t *testing.T, pkg string) map[string]bool {
 	return names
 }
 
-// Every row of both FEATURES.md files names at least one test, and all named tests exist.
+// Every row of both protocol references names at least one test, and all named tests exist.
 func TestFeaturesAreTested(t *testing.T) {
-	b, err := os.ReadFile("FEATURES.md")
+	b, err := os.ReadFile("../../../cmd/baton/docs/reference/stomp.md")
 	require.NoError(t, err)
-	jms, err := os.ReadFile(filepath.Join("..", "openwireserver", "FEATURES.md"))
+	jms, err := os.ReadFile("../../../cmd/baton/docs/reference/openwire.md")
 	require.NoError(t, err)
 	own, _, _ := strings.Cut(string(jms), "## ActiveMQ's own tests")
 	named := regexp.MustCompile("`([a-z/]+) (Test\\w+)`")
