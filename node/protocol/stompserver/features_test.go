@@ -1,6 +1,7 @@
 package stompserver_test
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -29,28 +30,30 @@ func testsIn(t *testing.T, pkg string) map[string]bool {
 
 // Every row of both protocol references names at least one test, and all named tests exist.
 func TestFeaturesAreTested(t *testing.T) {
-	b, err := os.ReadFile("../../../cmd/baton/docs/reference/stomp.md")
-	require.NoError(t, err)
-	jms, err := os.ReadFile("../../../cmd/baton/docs/reference/openwire.md")
-	require.NoError(t, err)
-	own, _, _ := strings.Cut(string(jms), "## ActiveMQ's own tests")
-	named := regexp.MustCompile("`([a-z/]+) (Test\\w+)`")
+	named := regexp.MustCompile("`(?:([a-z/]+) )?(Test\\w+)`")
 	known := map[string]map[string]bool{}
-	rows := 0
-	for line := range strings.Lines(string(b) + own) {
-		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), " | ")
-		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| feature") || strings.HasPrefix(line, "| ---") {
-			continue
-		}
-		rows++
-		tests := named.FindAllStringSubmatch(cells[len(cells)-1], -1)
-		require.NotEmpty(t, tests, "no test behind: %s", line)
-		for _, m := range tests {
-			if known[m[1]] == nil {
-				known[m[1]] = testsIn(t, m[1])
+	for _, protocol := range []string{"stomp", "openwire"} {
+		page, err := os.ReadFile(filepath.Join("..", "..", "..", "cmd", "baton", "docs", "reference", protocol+".md"))
+		require.NoError(t, err)
+		own, _, _ := strings.Cut(string(page), "## ActiveMQ's own tests")
+		rows := 0
+		for line := range strings.Lines(own) {
+			cells := strings.Split(strings.Trim(line, "| \n"), " | ")
+			last := cells[len(cells)-1]
+			if !strings.HasPrefix(line, "| ") || last == "Tests" || last == "---" {
+				continue
 			}
-			require.True(t, known[m[1]][m[2]], "there is no test %s in %s: %s", m[2], m[1], line)
+			rows++
+			tests := named.FindAllStringSubmatch(last, -1)
+			require.NotEmpty(t, tests, "the row names no test: %s", line)
+			for _, m := range tests {
+				pkg := cmp.Or(m[1], "node/protocol/"+protocol+"server")
+				if known[pkg] == nil {
+					known[pkg] = testsIn(t, pkg)
+				}
+				require.True(t, known[pkg][m[2]], "there is no test %s in %s: %s", m[2], pkg, line)
+			}
 		}
+		require.Greater(t, rows, 20, protocol)
 	}
-	require.Greater(t, rows, 50)
 }
