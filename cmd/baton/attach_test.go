@@ -93,7 +93,7 @@ func TestAttachChoosesAndShowsActiveMQ(t *testing.T) {
 	c.typed("7\n2\n")
 	c.until("an ActiveMQ store, read-only")
 	c.until("master tcp://10.0.0.2:61619")
-	c.until("the elector, chose broker-1")
+	c.until(") chose broker-1")
 	c.typed("q")
 	require.Zero(t, c.leaves())
 }

@@ -68,7 +68,7 @@ func TestEveryVerbFromAnotherTerminal(t *testing.T) {
 	require.Contains(t, batonWith(t, env, "", "chaos").stdout, "targets: leader", "the only demo needs no name, whatever its ports are")
 	require.Contains(t, batonWith(t, env, "", "chaos", "--zk", "127.0.0.1:"+base).stdout, "targets: leader")
 	batonWith(t, env, "", "chaos", "--zk", "127.0.0.1:1", "kill", "n1").refused(t, exitUsage, "which demo", "--zk 127.0.0.1:"+base)
-	chaos("explode n2").refused(t, exitUsage, "is no verb", "kill, stop")
+	chaos("explode n2").refused(t, exitUsage, "unknown fault", "kill, stop")
 	chaos("start n2").refused(t, 1, "n2 is running")
 	require.NoError(t, demo.Process.Signal(os.Interrupt))
 	_ = demo.Wait() // interrupted is no success
@@ -115,10 +115,10 @@ func TestForecastsOfARunningCluster(t *testing.T) {
 		return s
 	}
 	for name, c := range map[string]struct{ before, says string }{
-		"two leaders":     {"cut leader", `nobody can lead: (n\d) is cut off`},
-		"a cut follower":  {"cut follower", `nobody can lead: (n\d) is cut off`},
-		"a learner":       {"throttle follower, wipe follower", `nobody can lead: the disk of (n\d) is new and has no vote yet`},
-		"without trouble": {"", `n\d (or n\d )?wins: `},
+		"two leaders":     {"cut leader", `no leader can be elected: (n\d) is isolated`},
+		"a cut follower":  {"cut follower", `no leader can be elected: (n\d) is isolated`},
+		"a learner":       {"throttle follower, wipe follower", `no leader can be elected: (n\d) has a new disk and cannot vote yet`},
+		"without trouble": {"", `Forecast: .*becomes leader`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			until(t, "healthy", "--json", func(o outcome) bool { return state(o).Health == "HEALTHY" })
@@ -135,14 +135,14 @@ func TestForecastsOfARunningCluster(t *testing.T) {
 			o := until(t, "forecast", "--dry-run kill leader", func(o outcome) bool { return o.code == 0 && regexp.MustCompile(c.says).MatchString(o.stdout) })
 			leader := regexp.MustCompile(`kill (n\d): not done`).FindStringSubmatch(o.stdout)[1]
 			require.Zero(t, chaos("kill "+leader).code)
-			if !strings.Contains(o.stdout, "nobody can lead") {
+			if !strings.Contains(o.stdout, "no leader can be elected") {
 				s := state(until(t, "another leads", "--json", func(o outcome) bool { s := state(o); return s.Leader != "" && s.Leader != leader }))
 				require.Contains(t, o.stdout, s.Leader)
 				require.Zero(t, chaos("start "+leader).code)
 				return
 			}
 			until(t, "nobody leads", "--json", func(o outcome) bool { s := state(o); return s.Health == "NO QUORUM" || s.Health == "NO LEADER" })
-			way := regexp.MustCompile(`The way out: (\w+ n\d)`).FindStringSubmatch(o.stdout)[1]
+			way := regexp.MustCompile(`To recover, (\w+ n\d)`).FindStringSubmatch(o.stdout)[1]
 			require.Zero(t, chaos(way).code, way)
 			until(t, "somebody leads after "+way, "--json", func(o outcome) bool { s := state(o); return s.Health == "DEGRADED" || s.Health == "HEALTHY" })
 			require.Zero(t, chaos("heal").code)

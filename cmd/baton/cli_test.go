@@ -102,7 +102,7 @@ func TestWhatIsTypedWrong(t *testing.T) {
 		{"move orders --back --to x --zk 127.0.0.1:1", "unknown flag: --to"},
 		{"workshop --seats 0", "--seats is 0: 1 to 50"},
 		{"workshop --seats 8 --memory 1GiB", "8 seats need 1200 MiB, and --memory is 1024 MiB: there is room for --seats 6"},
-		{"workshop --seats 1 --serve 0.0.0.0:0", "file of authorized keys"},
+		{"workshop --seats 1 --serve 0.0.0.0:0", "authorized keys file"},
 		{"node stop", "NODE is missing, as in: baton node stop n2"},
 	} {
 		t.Run(c.args, func(t *testing.T) {

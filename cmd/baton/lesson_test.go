@@ -241,7 +241,7 @@ func TestARunIsRecordedReportedAndReplayed(t *testing.T) {
 	require.NotEmpty(t, got.Actions)
 	require.Contains(t, got.Actions[0].CLI, "baton chaos kill n")
 	require.Contains(t, got.Actions[0].Fault, "--fault kill:n")
-	require.Contains(t, baton(t, "", "recording", "report", file, "--markdown").stdout, "| phase | took ms |")
+	require.Contains(t, baton(t, "", "recording", "report", file, "--markdown").stdout, "| phase | duration ms |")
 	require.Contains(t, baton(t, "", "recording", "report", file).stdout, "Failover 1: kill n")
 	require.Regexp(t, `(?m)^ *0s +\d+ +\d+ `, baton(t, "", "recording", "report", file, "--use").stdout, "goroutines and memory of the console at the start")
 
@@ -255,5 +255,5 @@ func TestARunIsRecordedReportedAndReplayed(t *testing.T) {
 	require.Zero(t, c.leaves())
 
 	baton(t, "", "recording", "play", filepath.Join(t.TempDir(), "none")).refused(t, exitUsage, "no such file")
-	baton(t, "", "recording", "report", os.Getenv(builtAs)).refused(t, exitUsage, "not a recording")
+	baton(t, "", "recording", "report", os.Getenv(builtAs)).refused(t, exitUsage, "not a valid Baton recording")
 }

@@ -14,7 +14,7 @@ func (s *Source) Can(action string) (ok bool, why string) {
 		if v, known := VerbByName(action); known && v.Remote.Do != nil {
 			return true, ""
 		}
-		return false, "attached: the process is not ours"
+		return false, "available only in a demo cluster"
 	}
 	return s.cfg.Local.Supports(action)
 }

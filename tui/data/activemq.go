@@ -48,7 +48,7 @@ func (s *Snapshot) electedActiveMQNode() string {
 
 // checklistActiveMQ returns the election checklist of an ActiveMQ cluster.
 func (s *Snapshot) checklistActiveMQ() []Check {
-	out := []Check{s.checkZooKeeper(), {"members", CheckDone, fmt.Sprintf("%d are in ZooKeeper; how many there should be is not kept there", len(s.Tree.Members))}}
+	out := []Check{s.checkZooKeeper(), {"members", CheckDone, fmt.Sprintf("%d in ZooKeeper; ActiveMQ does not publish the cluster size", len(s.Tree.Members))}}
 	if len(s.Tree.Members) == 0 {
 		return out
 	}
@@ -58,20 +58,20 @@ func (s *Snapshot) checklistActiveMQ() []Check {
 			silent = append(silent, m.Node)
 		}
 	}
-	positions := Check{"positions", CheckDone, "every member published where its store ends"}
+	positions := Check{"positions", CheckDone, "every member published its log position"}
 	if len(silent) > 0 {
-		positions.Text = "published only while nobody serves; none from " + strings.Join(silent, ", ")
+		positions.Text = "published only during elections; missing from " + strings.Join(silent, ", ")
 		if s.Leader == "" {
 			positions.State = CheckWaiting
 		}
 	}
-	elected := Check{"elected", CheckWaiting, "waits for the elector, " + s.Tree.Members[0].Node}
+	elected := Check{"elected", CheckWaiting, "waiting for the elector (" + s.Tree.Members[0].Node + ")"}
 	if e := s.electedActiveMQNode(); e != "" {
-		elected = Check{"elected", CheckDone, s.Tree.Members[0].Node + ", the elector, chose " + e}
+		elected = Check{"elected", CheckDone, "the elector (" + s.Tree.Members[0].Node + ") chose " + e}
 	}
-	serves := Check{"serves", CheckWaiting, "the elected member has not published an address"}
+	serves := Check{"serving", CheckWaiting, "the elected member has not published an address"}
 	if s.Leader != "" {
-		serves = Check{"serves", CheckDone, s.Leader + " published its address"}
+		serves = Check{"serving", CheckDone, s.Leader + " published its address"}
 	}
 	return append(out, positions, elected, serves)
 }

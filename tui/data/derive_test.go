@@ -48,7 +48,7 @@ func TestRisk(t *testing.T) {
 	for _, name := range []string{"zookeeper1", "zookeeper2", "zookeeper3"} {
 		ensemble.Processes = append(ensemble.Processes, data.Process{Name: name, Kind: data.KindZooKeeper, State: data.ProcessRunning})
 	}
-	require.Contains(t, ensemble.Risk(data.ActionKill, "zookeeper1")[0], "2 of 3 ZooKeeper servers stay", "the other two go on")
+	require.Contains(t, ensemble.Risk(data.ActionKill, "zookeeper1")[0], "2 of 3 ZooKeeper servers remain", "the other two go on")
 	ensemble.Processes[len(ensemble.Processes)-1].State = data.ProcessExited
 	require.Len(t, ensemble.Risk(data.ActionKill, "zookeeper1"), 1, "the last one is no quorum")
 	for _, c := range cases {

@@ -64,7 +64,7 @@ func (s *Snapshot) NextLeader() (text string, bad bool) {
 	}
 	if l := s.LeaderNode(); l != nil && l.State == StateLeader {
 		f = s.Forecast(ActionKill, l.ID)
-		text = "If " + l.ID + " dies: " + f.Outcome
+		text = "If " + l.ID + " fails, " + f.Outcome
 	} else {
 		f = s.CurrentForecast()
 		text = f.Outcome
@@ -73,7 +73,7 @@ func (s *Snapshot) NextLeader() (text string, bad bool) {
 		}
 	}
 	if f.Recovery != "" {
-		text += ". The way out: " + f.Recovery
+		text += ". To recover, " + f.Recovery
 	}
 	return text, len(f.Candidates) == 0
 }
@@ -96,14 +96,14 @@ func (s *Snapshot) checklistServing(l *Node) []Check {
 	q := s.Quorum
 	rule := s.electionRule(l.Status.Epoch)
 	if rule == "" {
-		rule = "a quorum had sealed the epoch, and its log was the longest"
+		rule = "it had the longest log in the quorum"
 	}
 	checks := []Check{
 		s.checkZooKeeper(),
-		{"members", CheckDone, fmt.Sprintf("%d replicas, a quorum is %d", q.Replicas, q.Size)},
-		{"elected", CheckDone, fmt.Sprintf("epoch %d: %s", l.Status.Epoch, rule)},
+		{"members", CheckDone, fmt.Sprintf("%d replicas, quorum size %d", q.Replicas, q.Size)},
+		{"elected", CheckDone, fmt.Sprintf("%s won epoch %d because %s", l.ID, l.Status.Epoch, rule)},
 		{"promoted", CheckDone, l.ID + " committed the first record of its epoch"},
-		{"quorum", CheckDone, fmt.Sprintf("%d of %d are in sync; %s", q.Have, q.Replicas, describeTolerance(q.Have-q.Size))},
+		{"quorum", CheckDone, fmt.Sprintf("%d of %d nodes in sync; %s", q.Have, q.Replicas, describeTolerance(q.Have-q.Size))},
 	}
 	if s.Health == HealthDegraded && s.DegradedReason != "" {
 		checks = append(checks, Check{"degraded", CheckUnknown, s.DegradedReason})
@@ -121,27 +121,27 @@ func (s *Snapshot) checklistNoQuorum(l *Node) []Check {
 	return []Check{
 		s.checkZooKeeper(),
 		{"elected", CheckDone, fmt.Sprintf("%s leads epoch %d", l.ID, l.Status.Epoch)},
-		{"quorum", CheckWaiting, fmt.Sprintf("%d of %d are in sync, a receipt needs %d; waits for %s", s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size, joinNames(s.Quorum.Missing))},
-		{"receipts", CheckLater, "producers wait, then get an error after the quorum timeout"},
+		{"quorum", CheckWaiting, fmt.Sprintf("%d of %d nodes in sync, %d required; waiting for %s", s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size, joinNames(s.Quorum.Missing))},
+		{"sends", CheckLater, "producers block, then get an error after the quorum timeout"},
 	}
 }
 
 func describeTolerance(n int) string {
 	switch {
 	case n <= 0:
-		return "one more loss stops it"
+		return "no failure can be tolerated"
 	case n == 1:
-		return "one may be lost"
+		return "tolerates 1 failure"
 	}
-	return fmt.Sprintf("%d may be lost", n)
+	return fmt.Sprintf("tolerates %d failures", n)
 }
 
-// electionRule returns the rule that decided the election of an epoch, or "" if that event was not
+// electionRule explains the rule that decided the election of an epoch, or "" if that event was not
 // observed.
 func (s *Snapshot) electionRule(epoch uint64) string {
 	for i := len(s.Events) - 1; i >= 0; i-- {
 		if e := &s.Events[i]; e.Kind == adminapi.KindElected && e.Epoch == epoch && e.Fields["rule"] != "" {
-			return ElectionRule(e.Fields["rule"])
+			return ExplainRule(ElectionRule(e.Fields["rule"]))
 		}
 	}
 	return ""
@@ -157,9 +157,9 @@ func ElectionRule(reason string) string {
 
 func (s *Snapshot) checkZooKeeper() Check {
 	if s.ZooKeeperUp() {
-		return Check{"zookeeper", CheckDone, "answers at " + cmp.Or(s.Tree.Server, "its address")}
+		return Check{"zookeeper", CheckDone, "connected to " + cmp.Or(s.Tree.Server, "ZooKeeper")}
 	}
-	c := Check{"zookeeper", CheckWaiting, "does not answer: nobody can be elected"}
+	c := Check{"zookeeper", CheckWaiting, "ZooKeeper is unreachable, so no leader can be elected"}
 	if s.Tree.Error != "" {
 		c.Text = s.Tree.Error
 	}
@@ -199,27 +199,27 @@ func (s *Snapshot) countVoters(pass func(Member) bool) (n int, missing []string)
 
 func (s *Snapshot) checkMembers(size int) Check {
 	n, missing := s.countVoters(func(Member) bool { return true })
-	c := Check{"members", CheckDone, fmt.Sprintf("%d of %d are in ZooKeeper, a quorum is %d", n, max(s.Quorum.Replicas, n), size)}
+	c := Check{"members", CheckDone, fmt.Sprintf("%d of %d present, %d required", n, max(s.Quorum.Replicas, n), size)}
 	if n < size {
-		c.State, c.Text = CheckWaiting, c.Text+"; waits for "+joinNames(missing)
+		c.State, c.Text = CheckWaiting, c.Text+"; waiting for "+joinNames(missing)
 	}
 	return c
 }
 
 func (s *Snapshot) checkSuspicion(size int) Check {
 	if s.Tree.Epoch == 0 {
-		return Check{"suspicion", CheckDone, "not needed: the first election"}
+		return Check{"suspicion", CheckDone, "not required for the first election"}
 	}
 	if s.Tree.Phase == "sealing" {
-		return Check{"suspicion", CheckDone, "a quorum gave the last leader up"}
+		return Check{"suspicion", CheckDone, "the old leader is suspected"}
 	}
 	n, missing := s.countVoters(func(m Member) bool { return m.Suspect >= s.Tree.Epoch })
 	if s.hasNewLeader() {
-		return Check{"suspicion", CheckDone, "a quorum gave the last leader up"}
+		return Check{"suspicion", CheckDone, "the old leader is suspected"}
 	}
-	c := Check{"suspicion", CheckDone, fmt.Sprintf("%d of %d suspect the leader of epoch %d", n, size, s.Tree.Epoch)}
+	c := Check{"suspicion", CheckDone, fmt.Sprintf("%d of %d required nodes suspect the leader of epoch %d", n, size, s.Tree.Epoch)}
 	if n < size {
-		c.State, c.Text = CheckWaiting, c.Text+"; not yet "+joinNames(missing)
+		c.State, c.Text = CheckWaiting, c.Text+"; waiting for "+joinNames(missing)
 	}
 	return c
 }
@@ -240,35 +240,35 @@ func (s *Snapshot) hasNewLeader() bool {
 func (s *Snapshot) checkSealed(size int) Check {
 	epoch := s.Tree.Epoch
 	if s.Tree.Phase != "sealing" && !s.hasNewLeader() {
-		return Check{"sealed", CheckWaiting, fmt.Sprintf("nobody has opened epoch %d yet", epoch+1)}
+		return Check{"sealed", CheckWaiting, fmt.Sprintf("the election for epoch %d has not started", epoch+1)}
 	}
 	n, missing := s.countVoters(func(m Member) bool { return m.Sealed >= epoch })
-	c := Check{"sealed", CheckDone, fmt.Sprintf("%d of %d sealed epoch %d on disk", n, size, epoch)}
+	c := Check{"sealed", CheckDone, fmt.Sprintf("%d sealed epoch %d, %d required", n, epoch, size)}
 	if n < size {
-		c.State, c.Text = CheckWaiting, c.Text+"; waits for "+joinNames(missing)
+		c.State, c.Text = CheckWaiting, c.Text+"; waiting for "+joinNames(missing)
 	}
 	return c
 }
 
 func (s *Snapshot) checkElected() Check {
 	if !s.hasNewLeader() {
-		return Check{"elected", CheckWaiting, "the longest log among those that sealed wins"}
+		return Check{"elected", CheckWaiting, "the sealed node with the longest log wins"}
 	}
 	text := s.Tree.Leader
 	if r := s.electionRule(s.Tree.Epoch); r != "" {
-		text += ": " + r
+		text += " won because " + r
 	}
 	return Check{"elected", CheckDone, text}
 }
 
 func (s *Snapshot) checkPromoted() Check {
-	c := Check{"promoted", CheckWaiting, "the first record of the epoch must be on a quorum"}
+	c := Check{"promoted", CheckWaiting, "a quorum must store the first record of the epoch"}
 	if n := s.NodeByID(s.Tree.Leader); n != nil {
 		switch {
 		case n.Fresh != Fresh:
-			c.Text = n.ID + " does not answer"
+			c.Text = n.ID + " is unreachable"
 		case n.State == StateNoQuorum:
-			c.Text = fmt.Sprintf("%s leads but lacks followers: %s", n.ID, joinNames(s.Quorum.Missing))
+			c.Text = fmt.Sprintf("%s is leader but has no quorum; waiting for %s", n.ID, joinNames(s.Quorum.Missing))
 		case n.Status.Reason != "":
 			c.Text = n.Status.Reason
 		}
@@ -278,7 +278,7 @@ func (s *Snapshot) checkPromoted() Check {
 
 func joinNames(names []string) string {
 	if len(names) == 0 {
-		return "nobody"
+		return "more nodes"
 	}
 	return strings.Join(names, ", ")
 }

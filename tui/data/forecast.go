@@ -29,21 +29,21 @@ type Forecast struct {
 // Forecast predicts the result of applying an action to a target.
 func (s *Snapshot) Forecast(action, target string) Forecast {
 	f := Forecast{Remaining: s.VotersAfter(action, target), QuorumSize: s.Quorum.Size, Replicas: s.Quorum.Replicas, Stall: -1}
-	f.QuorumText = fmt.Sprintf("%d of %d nodes stay, a quorum is %d", f.Remaining, f.Replicas, f.QuorumSize)
+	f.QuorumText = fmt.Sprintf("%d of %d nodes remain, %d required", f.Remaining, f.Replicas, f.QuorumSize)
 	effect := effectOf(action)
 	switch {
 	case !effect.TakesDown():
 	case f.Remaining < f.QuorumSize:
-		f.QuorumText += ": producers wait until a node is back"
+		f.QuorumText += ". Producers block until a node returns"
 	case f.Remaining == f.QuorumSize:
-		f.QuorumText += ": one more loss stops the cluster"
+		f.QuorumText += ". One more failure stops the cluster"
 	}
 	if s.Tree.Foreign {
 		return f
 	}
 	if effect == fault.EffectTransfer && target != s.Leader {
 		f.Candidates = []string{target}
-		f.Outcome = target + ", if it is caught up: the leader waits for that, then hands over"
+		f.Outcome = target + " becomes leader as soon as it has caught up"
 		s.forecastStall(&f, action)
 		return f
 	}
@@ -51,17 +51,14 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 	switch {
 	case len(f.Candidates) == 0:
 		f.Unavailable = true
-		f.StallText = "producers wait, then get an error after the quorum timeout"
+		f.StallText = "producers block, then get an error after the quorum timeout"
 	case f.Candidates[0] == s.Leader:
-		f.Outcome = s.Leader + " stays the leader"
+		f.Outcome = s.Leader + " remains leader"
 		if effect.TakesDown() {
-			f.StallText = "producers do not notice"
+			f.StallText = "producers are not affected"
 		}
 	default:
 		s.forecastStall(&f, action)
-	}
-	if effect == fault.EffectTransfer {
-		f.Outcome = strings.Replace(f.Outcome, "wins", "is asked", 1)
 	}
 	return f
 }
@@ -80,9 +77,9 @@ func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, targe
 	out := r.outcomes
 	if out[0].Leader == "" {
 		f.Recovery = s.describeRecovery(r.recoveries, action, target)
-		f.Outcome = "nobody can lead: "
+		f.Outcome = "no leader can be elected: "
 		if l := s.LeaderNode(); l != nil && l.ID != target && l.State.Leads() {
-			f.Outcome = l.ID + " leads and cannot commit: "
+			f.Outcome = l.ID + " remains leader but cannot commit: "
 		}
 		f.Outcome += cmp.Or(s.describeUnavailable(sit, target), out[0].OperatorAction, describeVoterCount(sit))
 		return
@@ -93,13 +90,13 @@ func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, targe
 	first, all := f.Candidates[0], strings.Join(f.Candidates, " or ")
 	switch {
 	case out[0].Rule == "":
-		f.Outcome = first + " leads already"
+		f.Outcome = first + " is already the leader"
 	case len(out) == 1:
-		f.Outcome = first + " wins: " + ruleText(out[0].Rule)
+		f.Outcome = first + " becomes leader because " + ExplainRule(out[0].Rule)
 	case sit.Busy:
-		f.Outcome = all + " wins: the longest log at that moment; if they are equal " + first + ", " + tieText(out[0].Rule)
+		f.Outcome = fmt.Sprintf("the node with the longest log becomes leader (%s). Tie-break: %s (%s)", all, first, tieText(out[0].Rule))
 	default:
-		f.Outcome = all + " wins: the logs are equal, so " + first + ", " + tieText(out[0].Rule) + ", unless the others seal sooner"
+		f.Outcome = fmt.Sprintf("%s becomes leader. The logs are equal, so %s (%s) wins unless the others seal the epoch sooner", all, first, tieText(out[0].Rule))
 	}
 }
 
@@ -111,33 +108,33 @@ func describeVoterCount(sit forecast.Situation) string {
 			there++
 		}
 	}
-	return fmt.Sprintf("%d of %d nodes are left, a quorum is %d", there, sit.Cluster.Replicas, quorum.Size(sit.Cluster.Replicas))
+	return fmt.Sprintf("too few eligible nodes (%d of %d running, %d required)", there, sit.Cluster.Replicas, quorum.Size(sit.Cluster.Replicas))
 }
 
-// ruleText returns the explanation of a deciding rule from package election.
-func ruleText(rule string) string {
+// ExplainRule converts a deciding rule of package election to a clause that can follow "because".
+func ExplainRule(rule string) string {
 	switch rule {
 	case "the only candidate":
-		return "nobody else can"
+		return "it is the only candidate"
 	case "newest epoch":
-		return "its log is the newest"
+		return "its log has the newest epoch"
 	case "highest position":
-		return "its log is the longest"
+		return "it has the longest log"
 	case "preferred":
-		return "leadership is handed to it"
+		return "it is the target of a leadership transfer"
 	case "highest weight":
-		return "the logs are equal, and its weight is the highest"
+		return "the logs are equal and it has the highest weight"
 	case "arrived first":
-		return "the logs are equal, and it arrived first"
+		return "the logs are equal and it joined first"
 	}
 	return rule
 }
 
 func tieText(rule string) string {
 	if rule == "highest weight" {
-		return "whose weight is the highest"
+		return "highest weight"
 	}
-	return "which arrived first"
+	return "joined first"
 }
 
 // describeUnavailable lists the voters that cannot take part in an election, with the reason for
@@ -145,7 +142,7 @@ func tieText(rule string) string {
 func (s *Snapshot) describeUnavailable(sit forecast.Situation, target string) string {
 	var out []string
 	if !sit.ZooKeeper {
-		out = append(out, "without ZooKeeper no leader can be elected")
+		out = append(out, "ZooKeeper is unreachable")
 	}
 	alone := map[string]bool{} // nodes that are isolated from all other nodes
 	for _, n := range sit.Nodes {
@@ -158,11 +155,11 @@ func (s *Snapshot) describeUnavailable(sit forecast.Situation, target string) st
 		case n.Down:
 			out = append(out, n.ID+" "+s.downReason(n.ID))
 		case alone[n.ID]:
-			out = append(out, n.ID+" is cut off")
+			out = append(out, n.ID+" is isolated")
 		case n.ZooKeeperUnreachable && sit.ZooKeeper:
-			out = append(out, n.ID+" is cut off from ZooKeeper")
+			out = append(out, n.ID+" cannot reach ZooKeeper")
 		case inc != n.Incarnation:
-			out = append(out, "the disk of "+n.ID+" is new and has no vote yet")
+			out = append(out, n.ID+" has a new disk and cannot vote yet")
 		case n.Halted:
 			out = append(out, n.ID+" cannot apply its log")
 		case n.UnhealthyReason != "" && !n.Damaged: // for a corrupt log, Outcome.OperatorAction is more useful
@@ -170,7 +167,7 @@ func (s *Snapshot) describeUnavailable(sit forecast.Situation, target string) st
 		default:
 			for _, m := range sit.Nodes[i+1:] {
 				if m.ID != target && !m.Down && !alone[m.ID] && sit.Partitioned(n.ID, m.ID) {
-					out = append(out, n.ID+" and "+m.ID+" do not reach each other")
+					out = append(out, n.ID+" and "+m.ID+" cannot reach each other")
 				}
 			}
 		}
@@ -187,7 +184,7 @@ func (s *Snapshot) downReason(id string) string {
 		case StateStarting:
 			return "has not started yet"
 		case StateUnknown:
-			return "does not answer"
+			return "is unreachable"
 		case StateFailed:
 			return "has failed"
 		}
@@ -251,9 +248,9 @@ func (s *Snapshot) describeRemedy(r forecast.Remedy, action, target string) (ver
 	case r.Heal:
 		return "heal", r.Node
 	case r.Node == target && action == ActionPause, r.Node != target && n != nil && n.State == StatePaused:
-		return "continue", r.Node
+		return "resume", r.Node
 	case r.Node != target && n != nil && n.State == StateUnknown:
-		return "bring back", r.Node
+		return "reconnect", r.Node
 	}
 	return "start", r.Node
 }

@@ -34,16 +34,16 @@ func (s *Snapshot) forecastStall(f *Forecast, action string) {
 		if f.Runs == 1 {
 			runs = "1 run"
 		}
-		f.StallText = fmt.Sprintf("producers usually wait %s (%s), %s to %s", component.Span(f.Stall), runs, component.Span(stalls[0]), component.Span(stalls[len(stalls)-1]))
+		f.StallText = fmt.Sprintf("producers typically wait %s (%s, range %s to %s)", component.Span(f.Stall), runs, component.Span(stalls[0]), component.Span(stalls[len(stalls)-1]))
 		return
 	}
 	switch effectOf(action) {
 	case fault.EffectUnresponsive:
-		f.StallText = "producers wait for the election timeout and some tens of milliseconds: silence takes time to notice"
+		f.StallText = "producers wait slightly longer than the election timeout, which is the time needed to detect an unresponsive leader"
 	case fault.EffectTransfer, fault.EffectShutdown:
-		f.StallText = "producers wait some tens of milliseconds: it is planned, nobody has to notice anything"
+		f.StallText = "producers wait tens of milliseconds, because a planned transfer needs no failure detection"
 	default:
-		f.StallText = "producers wait about a tenth of a second: closed sockets are noticed at once"
+		f.StallText = "producers wait about 100 ms, because followers detect closed connections immediately"
 	}
 }
 

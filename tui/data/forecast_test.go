@@ -22,58 +22,58 @@ var situations = []struct {
 	script   string
 	want     string
 }{
-	{3, "kill n1", "n2 wins: the logs are equal, and it arrived first"},
-	{3, "kill n2", "n1 stays the leader"},
-	{3, "pause n1", "n2 wins: the logs are equal, and it arrived first"},
-	{3, "cut n1", "n2 wins: the logs are equal, and it arrived first"},
-	{3, "cut-zookeeper n1", "n1 stays the leader"},
-	{3, "busy, 1s, kill n1", "n2 or n3 wins: the longest log at that moment; if they are equal n2, which arrived first"},
-	{3, "busy, kill n3, 2s, kill n1", "nobody can lead: n3 is down; start n1 or start n3"},
-	{3, "heavy n3, 1s, kill n1", "n3 wins: the logs are equal, and its weight is the highest"},
-	{3, "kill n3, 8s, kill n1", "nobody can lead: n3 is down; start n1 or start n3"},
-	{3, "kill n3, 8s, kill n2", "n1 leads and cannot commit: n3 is down; start n2 or start n3"},
-	{3, "cut n1, 8s, kill n2", "nobody can lead: n1 is cut off; heal n1 or start n2"},
-	{3, "cut n1, 8s, kill n3", "n2 leads and cannot commit: n1 is cut off; heal n1 or start n3"},
-	{3, "cut n1, 8s, pause n2", "nobody can lead: n1 is cut off; heal n1 or continue n2"},
-	{3, "cut n1, 8s, kill n2, 8s", "nobody can lead: n1 is cut off, n2 is down; heal n1 or start n2"},
-	{3, "cut n1, 8s", "n2 leads already"},
-	{3, "cut n1, 8s, heal n1, 3s, kill n2", "n3 wins: the logs are equal, and it arrived first"},
-	{3, "zookeeper-down, 8s, kill n1", "nobody can lead: without ZooKeeper no leader can be elected; start ZooKeeper"},
-	{3, "zookeeper-down, 8s, kill n2", "n1 stays the leader"},
-	{3, "zookeeper-down, 8s, kill n1, 8s", "nobody can lead: without ZooKeeper no leader can be elected, n1 is down; start ZooKeeper"},
-	{3, "zookeeper-down, kill n3, 8s, kill n1", "nobody can lead: without ZooKeeper no leader can be elected, n3 is down; start ZooKeeper and n1, or start ZooKeeper and n3"},
-	{3, "cut-zookeeper n2, 8s, kill n1", "nobody can lead: n2 is cut off from ZooKeeper; start n1 or heal n2"},
-	{3, "cut-zookeeper n2, 8s, kill n3", "n1 stays the leader"},
-	{3, "cut-zookeeper n1, 8s, kill n2", "n1 stays the leader"},
-	{3, "cut-zookeeper n1, 8s, kill n1", "n2 wins: the logs are equal, and it arrived first"},
-	{3, "cut-zookeeper n2, cut-zookeeper n3, 8s, kill n1", "nobody can lead: n2 is cut off from ZooKeeper, n3 is cut off from ZooKeeper; start n1 and heal n2, or start n1 and heal n3, or heal n2 and n3"},
-	{3, "pause n2, 8s, kill n1", "nobody can lead: n2 is paused; start n1 or continue n2"},
-	{3, "pause n1, 8s, kill n2", "nobody can lead: n1 is paused; continue n1 or start n2"},
-	{3, "pause n1, 8s, continue n1, 3s, kill n2", "n3 wins: the logs are equal, and it arrived first"},
-	{3, "wipe n3, 100ms, kill n1", "n2 wins: the logs are equal, and it arrived first"},
-	{3, "wipe n3, 10s, kill n1", "n2 wins: the logs are equal, and it arrived first"},
-	{3, "cut n1 n3, wipe n3, 8s, kill n1", "nobody can lead: the disk of n3 is new and has no vote yet; start n1"},
-	{3, "cut n1 n2, 8s, kill n3", "n1 leads and cannot commit: n1 and n2 do not reach each other; heal n1 or heal n2 or start n3"},
-	{3, "cut n1 n2, 8s, kill n1", "n2 wins: the logs are equal, and it arrived first"},
-	{3, "cut n2 n3, 8s, kill n1", "nobody can lead: n2 and n3 do not reach each other; start n1 or heal n2 or heal n3"},
-	{3, "deaf n2 n1, 8s, kill n3", "n1 leads and cannot commit: n1 and n2 do not reach each other; heal n1 or heal n2 or start n3"},
-	{3, "deaf n1 n2, 8s, kill n3", "n1 leads and cannot commit: n1 and n2 do not reach each other; heal n1 or heal n2 or start n3"},
-	{3, "deaf n2 n3, 8s, kill n1", "nobody can lead: n2 and n3 do not reach each other; start n1 or heal n2 or heal n3"},
-	{3, "kill n1, 8s, start n1, 3s, kill n2", "n3 wins: the logs are equal, and it arrived first"},
-	{3, "kill n1, 8s, kill n2, 8s", "nobody can lead: n1 is down, n2 is down; start n1 or start n2"},
-	{3, "kill n1, kill n2, 8s, kill n3", "nobody can lead: n1 is down, n2 is down; start any 2 of n1, n2, n3"},
-	{3, "kill n1, kill n2, kill n3, 8s", "nobody can lead: n1 is down, n2 is down, n3 is down; start any 2 of n1, n2, n3"},
-	{3, "kill n3, 8s, cut n1", "nobody can lead: n3 is down; heal n1 or heal n2 or start n3"},
-	{3, "start n4, 3s, kill n1", "n2 wins: the logs are equal, and it arrived first"},
-	{5, "kill n1", "n2 or n3 wins: the logs are equal, so n2, which arrived first, unless the others seal sooner"},
-	{5, "kill n2, 8s, kill n1", "n3 wins: the logs are equal, and it arrived first"},
-	{5, "busy, 1s, kill n1", "n2 or n3 or n4 or n5 wins: the longest log at that moment; if they are equal n2, which arrived first"},
-	{7, "kill n1", "n2 or n3 or n4 wins: the logs are equal, so n2, which arrived first, unless the others seal sooner"},
-	{5, "kill n2, kill n3, 8s, kill n1", "nobody can lead: n2 is down, n3 is down; start n1 or start n2 or start n3"},
-	{5, "cut n1, 8s, cut n2, 8s, kill n3", "nobody can lead: n1 is cut off, n2 is cut off; heal n1 or heal n2 or start n3"},
-	{5, "pause n4, pause n5, 8s, cut n1", "nobody can lead: n4 is paused, n5 is paused; heal n1 or continue n4 or continue n5"},
-	{5, "pause n4, cut n5, kill n3, 8s", "n1 leads and cannot commit: n3 is down, n4 is paused, n5 is cut off; start n3 or continue n4 or heal n5"},
-	{1, "kill n1", "nobody can lead: 0 of 1 nodes are left, a quorum is 1; start n1"},
+	{3, "kill n1", "n2 becomes leader because the logs are equal and it joined first"},
+	{3, "kill n2", "n1 remains leader"},
+	{3, "pause n1", "n2 becomes leader because the logs are equal and it joined first"},
+	{3, "cut n1", "n2 becomes leader because the logs are equal and it joined first"},
+	{3, "cut-zookeeper n1", "n1 remains leader"},
+	{3, "busy, 1s, kill n1", "the node with the longest log becomes leader (n2 or n3). Tie-break: n2 (joined first)"},
+	{3, "busy, kill n3, 2s, kill n1", "no leader can be elected: n3 is down; start n1 or start n3"},
+	{3, "heavy n3, 1s, kill n1", "n3 becomes leader because the logs are equal and it has the highest weight"},
+	{3, "kill n3, 8s, kill n1", "no leader can be elected: n3 is down; start n1 or start n3"},
+	{3, "kill n3, 8s, kill n2", "n1 remains leader but cannot commit: n3 is down; start n2 or start n3"},
+	{3, "cut n1, 8s, kill n2", "no leader can be elected: n1 is isolated; heal n1 or start n2"},
+	{3, "cut n1, 8s, kill n3", "n2 remains leader but cannot commit: n1 is isolated; heal n1 or start n3"},
+	{3, "cut n1, 8s, pause n2", "no leader can be elected: n1 is isolated; heal n1 or resume n2"},
+	{3, "cut n1, 8s, kill n2, 8s", "no leader can be elected: n1 is isolated, n2 is down; heal n1 or start n2"},
+	{3, "cut n1, 8s", "n2 is already the leader"},
+	{3, "cut n1, 8s, heal n1, 3s, kill n2", "n3 becomes leader because the logs are equal and it joined first"},
+	{3, "zookeeper-down, 8s, kill n1", "no leader can be elected: ZooKeeper is unreachable; start ZooKeeper"},
+	{3, "zookeeper-down, 8s, kill n2", "n1 remains leader"},
+	{3, "zookeeper-down, 8s, kill n1, 8s", "no leader can be elected: ZooKeeper is unreachable, n1 is down; start ZooKeeper"},
+	{3, "zookeeper-down, kill n3, 8s, kill n1", "no leader can be elected: ZooKeeper is unreachable, n3 is down; start ZooKeeper and n1, or start ZooKeeper and n3"},
+	{3, "cut-zookeeper n2, 8s, kill n1", "no leader can be elected: n2 cannot reach ZooKeeper; start n1 or heal n2"},
+	{3, "cut-zookeeper n2, 8s, kill n3", "n1 remains leader"},
+	{3, "cut-zookeeper n1, 8s, kill n2", "n1 remains leader"},
+	{3, "cut-zookeeper n1, 8s, kill n1", "n2 becomes leader because the logs are equal and it joined first"},
+	{3, "cut-zookeeper n2, cut-zookeeper n3, 8s, kill n1", "no leader can be elected: n2 cannot reach ZooKeeper, n3 cannot reach ZooKeeper; start n1 and heal n2, or start n1 and heal n3, or heal n2 and n3"},
+	{3, "pause n2, 8s, kill n1", "no leader can be elected: n2 is paused; start n1 or resume n2"},
+	{3, "pause n1, 8s, kill n2", "no leader can be elected: n1 is paused; resume n1 or start n2"},
+	{3, "pause n1, 8s, continue n1, 3s, kill n2", "n3 becomes leader because the logs are equal and it joined first"},
+	{3, "wipe n3, 100ms, kill n1", "n2 becomes leader because the logs are equal and it joined first"},
+	{3, "wipe n3, 10s, kill n1", "n2 becomes leader because the logs are equal and it joined first"},
+	{3, "cut n1 n3, wipe n3, 8s, kill n1", "no leader can be elected: n3 has a new disk and cannot vote yet; start n1"},
+	{3, "cut n1 n2, 8s, kill n3", "n1 remains leader but cannot commit: n1 and n2 cannot reach each other; heal n1 or heal n2 or start n3"},
+	{3, "cut n1 n2, 8s, kill n1", "n2 becomes leader because the logs are equal and it joined first"},
+	{3, "cut n2 n3, 8s, kill n1", "no leader can be elected: n2 and n3 cannot reach each other; start n1 or heal n2 or heal n3"},
+	{3, "deaf n2 n1, 8s, kill n3", "n1 remains leader but cannot commit: n1 and n2 cannot reach each other; heal n1 or heal n2 or start n3"},
+	{3, "deaf n1 n2, 8s, kill n3", "n1 remains leader but cannot commit: n1 and n2 cannot reach each other; heal n1 or heal n2 or start n3"},
+	{3, "deaf n2 n3, 8s, kill n1", "no leader can be elected: n2 and n3 cannot reach each other; start n1 or heal n2 or heal n3"},
+	{3, "kill n1, 8s, start n1, 3s, kill n2", "n3 becomes leader because the logs are equal and it joined first"},
+	{3, "kill n1, 8s, kill n2, 8s", "no leader can be elected: n1 is down, n2 is down; start n1 or start n2"},
+	{3, "kill n1, kill n2, 8s, kill n3", "no leader can be elected: n1 is down, n2 is down; start any 2 of n1, n2, n3"},
+	{3, "kill n1, kill n2, kill n3, 8s", "no leader can be elected: n1 is down, n2 is down, n3 is down; start any 2 of n1, n2, n3"},
+	{3, "kill n3, 8s, cut n1", "no leader can be elected: n3 is down; heal n1 or heal n2 or start n3"},
+	{3, "start n4, 3s, kill n1", "n2 becomes leader because the logs are equal and it joined first"},
+	{5, "kill n1", "n2 or n3 becomes leader. The logs are equal, so n2 (joined first) wins unless the others seal the epoch sooner"},
+	{5, "kill n2, 8s, kill n1", "n3 becomes leader because the logs are equal and it joined first"},
+	{5, "busy, 1s, kill n1", "the node with the longest log becomes leader (n2 or n3 or n4 or n5). Tie-break: n2 (joined first)"},
+	{7, "kill n1", "n2 or n3 or n4 becomes leader. The logs are equal, so n2 (joined first) wins unless the others seal the epoch sooner"},
+	{5, "kill n2, kill n3, 8s, kill n1", "no leader can be elected: n2 is down, n3 is down; start n1 or start n2 or start n3"},
+	{5, "cut n1, 8s, cut n2, 8s, kill n3", "no leader can be elected: n1 is isolated, n2 is isolated; heal n1 or heal n2 or start n3"},
+	{5, "pause n4, pause n5, 8s, cut n1", "no leader can be elected: n4 is paused, n5 is paused; heal n1 or resume n4 or resume n5"},
+	{5, "pause n4, cut n5, kill n3, 8s", "n1 remains leader but cannot commit: n3 is down, n4 is paused, n5 is isolated; start n3 or resume n4 or heal n5"},
+	{1, "kill n1", "no leader can be elected: too few eligible nodes (0 of 1 running, 1 required); start n1"},
 }
 
 // Each forecast must match the simulated cluster, and each recovery option must restore a leader.
@@ -97,7 +97,7 @@ func TestForecastsMatchSimulatedCluster(t *testing.T) {
 			t.Logf("forecast %q, then %q leads epoch %d", text, leader, epoch)
 			if len(f.Candidates) == 0 {
 				require.Empty(t, leader)
-				if strings.Contains(text, "has no vote yet") {
+				if strings.Contains(text, "cannot vote yet") {
 					require.False(t, snapshotOf(scene, false).Quorum.OK, "a new disk is counted")
 				}
 			} else {
@@ -140,7 +140,7 @@ func parseRecovery(text string) (out [][]string) {
 				what = "zookeeper-up"
 			}
 			if what != "" {
-				set = append(set, what)
+				set = append(set, strings.Replace(what, "resume ", "continue ", 1))
 			}
 		}
 		if len(set) > 0 {

@@ -15,7 +15,7 @@ import (
 )
 
 // errNoLeader is returned by queue operations while the cluster has no leader.
-var errNoLeader = errors.New("no node leads: nobody can be asked about messages")
+var errNoLeader = errors.New("the cluster has no leader; try again after the election")
 
 // leaderClient returns an admin client for the leader, or errNoLeader.
 func (s *Source) leaderClient() (*adminapi.Client, error) {
@@ -65,7 +65,7 @@ func FetchMessage(ctx context.Context, from Browser, queue, ref string) (m admin
 	priority, number, _ := strings.Cut(ref, "-")
 	sequence, err := strconv.ParseUint(number, 10, 64)
 	if err != nil || sequence == 0 {
-		return m, false, fmt.Errorf("%q names no message", ref)
+		return m, false, fmt.Errorf("invalid message reference %q", ref)
 	}
 	p, err := from.Browse(ctx, queue, adminapi.Browse{After: fmt.Sprintf("%s-%d", priority, sequence-1), Limit: 1, Body: adminapi.BrowseBodyMax})
 	if err != nil || len(p.Messages) == 0 || p.Messages[0].Ref != ref {
@@ -105,7 +105,7 @@ func (s *Source) Disconnect(ctx context.Context, client uint64, keepOut time.Dur
 		return err
 	}
 	err = c.Disconnect(ctx, client, keepOut)
-	s.logQueueAction(err, fmt.Sprintf("disconnect client %d, and keep it out for %s", client, keepOut))
+	s.logQueueAction(err, fmt.Sprintf("disconnect client %d and block it for %s", client, keepOut))
 	return err
 }
 
@@ -133,8 +133,8 @@ func (s *Source) MoveMessages(ctx context.Context, queue string, m adminapi.Move
 		return adminapi.Progress{}, err
 	}
 	p, err := c.MoveMessages(ctx, queue, m, nil)
-	to := cmp.Or(m.To, "where they came from")
-	s.logQueueAction(err, fmt.Sprintf("move %d messages of %s to %s", p.Done, queue, to))
+	to := cmp.Or(m.To, "their original queues")
+	s.logQueueAction(err, fmt.Sprintf("move %d messages from %s to %s", p.Done, queue, to))
 	return p, err
 }
 

@@ -67,15 +67,15 @@ func (s *Snapshot) Risk(action, target string) []string {
 	}
 	var out []string
 	if n.State.Leads() {
-		out = append(out, fmt.Sprintf("%s is the LEADER. %d clients are connected.", n.ID, n.Status.Clients.Connections))
+		out = append(out, fmt.Sprintf("%s is the LEADER and has %d client connections.", n.ID, n.Status.Clients.Connections))
 	}
 	left, size := s.VotersAfter(action, target), s.Quorum.Size
 	switch {
 	case !n.State.Alive():
 	case left < size:
-		out = append(out, fmt.Sprintf("Only %d of %d nodes remain; a quorum is %d: producers will wait.", left, s.Quorum.Replicas, size))
+		out = append(out, fmt.Sprintf("The quorum will be lost: %d of %d nodes remain, %d required.", left, s.Quorum.Replicas, size))
 	case len(out) > 0 && left == size:
-		out = append(out, fmt.Sprintf("%d of %d nodes remain: one more loss stops the cluster.", left, s.Quorum.Replicas))
+		out = append(out, fmt.Sprintf("%d of %d nodes remain. One more failure stops the cluster.", left, s.Quorum.Replicas))
 	}
 	return out
 }
@@ -96,14 +96,14 @@ func (s *Snapshot) zooKeeperRisk(lost *Process) []string {
 	quorum := all/2 + 1
 	switch {
 	case up < quorum:
-		return []string{"Without ZooKeeper the leader goes on, but nobody can take over from it."}
+		return []string{"Without ZooKeeper, the leader keeps serving, but failover is impossible."}
 	case up == quorum:
 		return []string{
-			fmt.Sprintf("%d of %d ZooKeeper servers stay, a quorum of them is %d: one more loss, and nobody can take over from a leader.", up, all, quorum),
-			"Nodes that were connected to it go to another one; their sessions stay, and producers do not notice.",
+			fmt.Sprintf("%d of %d ZooKeeper servers remain, %d required. One more failure makes failover impossible.", up, all, quorum),
+			"Nodes reconnect to another server and keep their sessions. Producers are not affected.",
 		}
 	}
-	return []string{fmt.Sprintf("%d of %d ZooKeeper servers stay, a quorum of them is %d.", up, all, quorum)}
+	return []string{fmt.Sprintf("%d of %d ZooKeeper servers remain, %d required.", up, all, quorum)}
 }
 
 // blackoutRisk describes the effect of a power loss on all nodes.
@@ -113,8 +113,8 @@ func (s *Snapshot) blackoutRisk() []string {
 		clients = l.Status.Clients.Connections
 	}
 	return []string{
-		fmt.Sprintf("All %d nodes go off at the same time. %d clients are connected.", len(s.Nodes), clients),
-		"Then nobody leads: producers wait until a quorum of nodes was started again, and has elected the longest log.",
+		fmt.Sprintf("All %d nodes lose power at the same time. %d clients are connected.", len(s.Nodes), clients),
+		"Producers block until a quorum of nodes restarts and elects a leader.",
 		s.powerLossRisk(len(s.Nodes)),
 	}
 }
@@ -126,13 +126,13 @@ func (s *Snapshot) powerLossRisk(nodes int) string {
 	quorum := s.Quorum.Size
 	switch {
 	case policy == "":
-		return "Nobody tells the sync policy now; it decides whether something receipted is lost."
+		return "Confirmed messages may be lost, depending on the sync policy. No node has reported its policy."
 	case strings.Contains(policy, "quorum_disk"), strings.Contains(policy, "remote_disk") && nodes < quorum:
-		return "Under " + policy + " nothing that was receipted is lost: disks had it before the receipt."
+		return "With " + policy + ", no confirmed message is lost, because messages are written to disk before they are confirmed."
 	case strings.Contains(policy, "quorum_mem") && nodes < quorum:
-		return "Under " + policy + " nothing that was receipted is lost: another node has it."
+		return "With " + policy + ", no confirmed message is lost, because another node has a copy."
 	case strings.Contains(policy, "disk"):
-		return "Under " + policy + " what was receipted is on a disk, but it is lost if a node leads next that does not have it."
+		return "With " + policy + ", each confirmed message is on at least one disk. It is lost if the next leader does not have it."
 	}
-	return "Under " + policy + " messages are lost that were receipted: those that no disk has yet."
+	return "With " + policy + ", confirmed messages that are not yet on disk are lost."
 }

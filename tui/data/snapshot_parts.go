@@ -82,9 +82,9 @@ func (l Link) FaultText() string {
 	case l.Cut:
 		return "cut"
 	case l.Delay > 0 && l.Rate > 0:
-		return fmt.Sprintf("%v late, %.0f KiB/s", l.Delay, l.Rate/1024)
+		return fmt.Sprintf("%v delay, %.0f KiB/s", l.Delay, l.Rate/1024)
 	case l.Delay > 0:
-		return fmt.Sprintf("%v late", l.Delay)
+		return fmt.Sprintf("%v delay", l.Delay)
 	case l.Rate > 0:
 		return fmt.Sprintf("%.0f KiB/s", l.Rate/1024)
 	}

@@ -43,13 +43,13 @@ func TestChecklist(t *testing.T) {
 		return ""
 	}
 	require.Empty(t, waits(tuitest.Healthy()))
-	require.Equal(t, "quorum: 1 of 3 are in sync, a receipt needs 2; waits for n2, n3", waits(tuitest.NoQuorum()))
-	require.Equal(t, "promoted: the first record of the epoch must be on a quorum", waits(tuitest.Failover()))
+	require.Equal(t, "quorum: 1 of 3 nodes in sync, 2 required; waiting for n2, n3", waits(tuitest.NoQuorum()))
+	require.Equal(t, "promoted: a quorum must store the first record of the epoch", waits(tuitest.Failover()))
 	require.Contains(t, waits(tuitest.ZooKeeperDown()), "zookeeper: dial tcp")
 
 	s := tuitest.Failover() // no leader is elected yet, and only one node has sealed
 	s.Tree.Phase, s.Tree.Leader, s.Tree.Members[1].Sealed = "sealing", "", 7
-	require.Equal(t, "sealed: 1 of 2 sealed epoch 8 on disk; waits for n1, n3", waits(s))
+	require.Equal(t, "sealed: 1 sealed epoch 8, 2 required; waiting for n1, n3", waits(s))
 	s = tuitest.Failover() // the leader is down and one follower suspects it
 	s.Tree.Epoch, s.Tree.Phase, s.Tree.Leader = 7, "elected", "n1"
 	for i := range s.Tree.Members {
@@ -59,9 +59,9 @@ func TestChecklist(t *testing.T) {
 	for i := 1; i < 3; i++ {
 		s.Nodes[i].Status.Leader = "n1"
 	}
-	require.Equal(t, "suspicion: 1 of 2 suspect the leader of epoch 7; not yet n1, n3", waits(s))
+	require.Equal(t, "suspicion: 1 of 2 required nodes suspect the leader of epoch 7; waiting for n1, n3", waits(s))
 	s.Tree.Members = s.Tree.Members[:1]
-	require.Equal(t, "members: 1 of 3 are in ZooKeeper, a quorum is 2; waits for n1, n3", waits(s))
+	require.Equal(t, "members: 1 of 3 present, 2 required; waiting for n1, n3", waits(s))
 }
 
 // A rejected non-member does not degrade a complete cluster, and the checklist shows why it was
@@ -83,9 +83,9 @@ func TestForecast(t *testing.T) {
 	f := healthy.Forecast(data.ActionKill, "n1")
 	require.Equal(t, []string{"n2", "n3"}, f.Candidates)
 	require.Equal(t, []any{2, false}, []any{f.Remaining, f.Unavailable})
-	require.Contains(t, f.QuorumText, "one more loss stops the cluster")
-	require.Contains(t, f.StallText, "a tenth of a second")
-	require.Equal(t, "n1 stays the leader", healthy.Forecast(data.ActionKill, "n2").Outcome)
+	require.Contains(t, f.QuorumText, "One more failure stops the cluster")
+	require.Contains(t, f.StallText, "about 100 ms")
+	require.Equal(t, "n1 remains leader", healthy.Forecast(data.ActionKill, "n2").Outcome)
 	require.Contains(t, healthy.Forecast(data.ActionPause, "n1").StallText, "election timeout")
 
 	heavy := tuitest.Healthy() // weight breaks the tie
@@ -100,15 +100,15 @@ func TestForecast(t *testing.T) {
 	story := derived(tuitest.Story()) // n1 is already down, and kills were measured
 	f = story.Forecast(data.ActionKill, "n2")
 	require.True(t, f.Unavailable)
-	require.Equal(t, []string{"nobody can lead: n1 is down", "start n1 or start n2"}, []string{f.Outcome, f.Recovery})
+	require.Equal(t, []string{"no leader can be elected: n1 is down", "start n1 or start n2"}, []string{f.Outcome, f.Recovery})
 	measured := tuitest.CatchingUp()
-	require.Contains(t, derived(measured).Forecast(data.ActionKill, "n1").StallText, "usually wait 96 ms (1 run)")
+	require.Contains(t, derived(measured).Forecast(data.ActionKill, "n1").StallText, "typically wait 96 ms (1 run,")
 	require.Contains(t, derived(measured).Forecast(data.ActionPause, "n1").StallText, "election timeout", "no pause was measured")
 	measured.Failovers[0].Cause = "kill n3, pause n1"
 	require.Zero(t, derived(measured).Forecast(data.ActionKill, "n1").Runs, "a failover with two causes is not counted")
 
 	away := derived(tuitest.ZooKeeperDown())
-	require.Contains(t, away.Forecast(data.ActionKill, "n1").Outcome, "without ZooKeeper")
+	require.Contains(t, away.Forecast(data.ActionKill, "n1").Outcome, "ZooKeeper is unreachable")
 }
 
 // A node whose disk was full stays ineligible for some time after space is freed. It is running and
@@ -177,11 +177,11 @@ func TestPowerLossWarningDependsOnSyncPolicy(t *testing.T) {
 		require.True(t, ok)
 		return strings.Join(v.Warning(s, v.EffectiveTarget("n1")), " ")
 	}
-	require.Contains(t, say(data.ActionBlackout, "quorum_disk"), "nothing that was receipted is lost")
-	require.Contains(t, say(data.ActionBlackout, "quorum_mem"), "messages are lost that were receipted")
-	require.Contains(t, say(data.ActionBlackout, "local_disk"), "lost if a node leads next that does not have it")
-	require.Contains(t, say(data.ActionPowerLoss, "quorum_mem"), "another node has it")
-	require.Contains(t, say(data.ActionPowerLoss, "local_mem"), "messages are lost that were receipted")
+	require.Contains(t, say(data.ActionBlackout, "quorum_disk"), "no confirmed message is lost")
+	require.Contains(t, say(data.ActionBlackout, "quorum_mem"), "confirmed messages that are not yet on disk are lost")
+	require.Contains(t, say(data.ActionBlackout, "local_disk"), "lost if the next leader does not have it")
+	require.Contains(t, say(data.ActionPowerLoss, "quorum_mem"), "another node has a copy")
+	require.Contains(t, say(data.ActionPowerLoss, "local_mem"), "confirmed messages that are not yet on disk are lost")
 
 	s := derived(tuitest.Healthy())
 	all, _ := data.VerbByName(data.ActionStartAll)
@@ -194,7 +194,7 @@ func TestPowerLossWarningDependsOnSyncPolicy(t *testing.T) {
 	s.Nodes[1].State = data.StatePaused
 	ok, why = blackout.Applicable(s, data.TargetAll)
 	require.False(t, ok)
-	require.Equal(t, "n2 is paused: continue it first", why)
+	require.Equal(t, "n2 is paused; resume it first", why)
 }
 
 func TestQueryZKServer(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 
 // Errors returned by a Source.
 var (
-	ErrConfig      = errors.New("data: bad configuration")
-	ErrUnsupported = errors.New("data: action is not possible on this cluster")
+	ErrConfig      = errors.New("invalid console configuration")
+	ErrUnsupported = errors.New("unsupported action")
 )
 
 // Names of the actions that code refers to directly. Package fault defines the full list.
@@ -119,9 +119,9 @@ func (c Config) withDefaults() Config {
 func (c Config) Validate() error {
 	switch {
 	case len(c.Nodes) == 0 && c.Tree == nil:
-		return fmt.Errorf("%w: neither nodes nor a ZooKeeper reader", ErrConfig)
+		return fmt.Errorf("%w: node addresses or a ZooKeeper connection are required", ErrConfig)
 	case c.Refresh < 0 || c.Timeout < 0 || c.StaleAfter < 0 || c.UnknownAfter < 0 || c.EventsMax < 0:
-		return fmt.Errorf("%w: negative duration or size", ErrConfig)
+		return fmt.Errorf("%w: durations and sizes must not be negative", ErrConfig)
 	}
 	for _, n := range c.Nodes {
 		if n.Admin == "" {

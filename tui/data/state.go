@@ -52,7 +52,7 @@ func (s State) Detail() string { return stateDetails[s] }
 // Detail is like [State.Detail], but also reports an outdated epoch or a lost ZooKeeper session.
 func (n *Node) Detail() string {
 	if n.State == StateStaleLeader {
-		return fmt.Sprintf("of old epoch %d", n.Status.Epoch)
+		return fmt.Sprintf("stale (epoch %d)", n.Status.Epoch)
 	}
 	if n.NoSession && (n.State == StateLeader || n.State == StateInSync) {
 		return "no session"

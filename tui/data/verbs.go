@@ -89,7 +89,7 @@ func (v Verb) Applicable(s *Snapshot, target string) (bool, string) {
 	}
 	n, p := s.NodeByID(target), s.ProcessByName(target)
 	if n == nil && v.Scope == fault.ScopeNode {
-		return false, "only a node can be the target"
+		return false, "the target must be a broker node"
 	}
 	state := ProcessRunning
 	switch {
@@ -109,7 +109,7 @@ func (v Verb) Applicable(s *Snapshot, target string) (bool, string) {
 		return canTransfer(s, n, target)
 	case fault.NeedsRunning:
 		if state == ProcessPaused {
-			return false, target + " is paused: continue it first"
+			return false, target + " is paused; resume it first"
 		}
 	}
 	return state != ProcessExited, target + " is down"
@@ -132,7 +132,7 @@ func (v Verb) applicableToCluster(s *Snapshot) (bool, string) {
 	case v.Needs == fault.NeedsDown:
 		return down > 0, "no node is down"
 	case paused != "":
-		return false, paused + " is paused: continue it first"
+		return false, paused + " is paused; resume it first"
 	}
 	return down < len(s.Nodes), "all nodes are down"
 }
@@ -140,7 +140,7 @@ func (v Verb) applicableToCluster(s *Snapshot) (bool, string) {
 func canTransfer(s *Snapshot, n *Node, target string) (bool, string) {
 	switch {
 	case s.Leader == "":
-		return false, "no leader to hand over"
+		return false, "the cluster has no leader"
 	case n.ID == s.Leader && s.Quorum.Have < 2:
 		return false, "no follower is in sync"
 	case n.ID == s.Leader || n.State == StateInSync:
@@ -170,10 +170,10 @@ func (v Verb) Warning(s *Snapshot, target string) []string {
 		out = append(out, f.QuorumText+".")
 	}
 	if f.Outcome != "" {
-		out = append(out, "Then "+f.Outcome+".")
+		out = append(out, "Forecast: "+f.Outcome+".")
 	}
 	if f.Recovery != "" {
-		out = append(out, "The way out: "+f.Recovery+".")
+		out = append(out, "To recover, "+f.Recovery+".")
 	}
 	if f.StallText != "" {
 		out = append(out, capitalize(f.StallText)+".")

@@ -43,7 +43,7 @@ func (s *Source) runZKServer(ctx context.Context, address string) {
 }
 
 // errSrvrDisabled is returned if a ZooKeeper server's response to srvr contains no status.
-var errSrvrDisabled = errors.New("it does not answer srvr: allow it with 4lw.commands.whitelist=srvr")
+var errSrvrDisabled = errors.New("no response to the srvr command; set 4lw.commands.whitelist=srvr in zoo.cfg")
 
 // QueryZKServer returns the status of a ZooKeeper server. It uses the four-letter command srvr,
 // which is enabled by default.
@@ -51,11 +51,11 @@ func QueryZKServer(ctx context.Context, address string, timeout time.Duration) (
 	begun := time.Now()
 	answer, err := fourletter.Send(ctx, address, "srvr", timeout)
 	if err != nil {
-		return ZKServer{}, fmt.Errorf("ask ZooKeeper server %s: %w", address, err)
+		return ZKServer{}, fmt.Errorf("query ZooKeeper server %s: %w", address, err)
 	}
 	out, err := parseSrvr(answer)
 	if err != nil {
-		return ZKServer{}, fmt.Errorf("ask ZooKeeper server %s: %w", address, err)
+		return ZKServer{}, fmt.Errorf("query ZooKeeper server %s: %w", address, err)
 	}
 	out.Address, out.Took = address, time.Since(begun)
 	return out, nil
@@ -66,7 +66,7 @@ func parseSrvr(answer string) (out ZKServer, err error) {
 		key, value, ok := strings.Cut(component.Clean(strings.TrimSpace(line)), ": ")
 		if !ok {
 			if strings.Contains(line, "not currently serving") {
-				return out, errors.New("it runs, but its ensemble has no quorum")
+				return out, errors.New("the server is running, but the ensemble has no quorum")
 			}
 			continue
 		}

@@ -21,10 +21,10 @@ const (
 
 // Errors returned when reading a recording.
 var (
-	ErrFormat  = errors.New("record: not a recording of this program")
-	ErrVersion = errors.New("record: the recording is of a newer version")
-	ErrEmpty   = errors.New("record: the recording holds no frame")
-	ErrTooBig  = errors.New("record: the recording is too big")
+	ErrFormat  = errors.New("not a valid Baton recording")
+	ErrVersion = errors.New("unsupported recording version")
+	ErrEmpty   = errors.New("the recording is empty")
+	ErrTooBig  = errors.New("the recording is too large")
 )
 
 // Header is the first line of a recording and describes the run.

@@ -79,9 +79,9 @@ func (p *Player) Control(f func(*Playback)) {
 }
 
 // Can always reports false, because a recording accepts no actions.
-func (p *Player) Can(string) (bool, string) { return false, "a recording: what happened is done" }
+func (p *Player) Can(string) (bool, string) { return false, "not available in a recording" }
 
 // Do always returns an error that wraps [data.ErrUnsupported].
 func (p *Player) Do(_ context.Context, action, node string) error {
-	return fmt.Errorf("%w: %s %s: this is a recording", data.ErrUnsupported, action, node)
+	return fmt.Errorf("%w: %s %s is not available in a recording", data.ErrUnsupported, action, node)
 }

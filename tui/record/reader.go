@@ -103,7 +103,7 @@ func (r *Recording) parseHeader(b []byte) error {
 		return ErrFormat
 	}
 	if r.Header.Version != Version {
-		return fmt.Errorf("%w: %d, this program reads %d", ErrVersion, r.Header.Version, Version)
+		return fmt.Errorf("%w %d (supported: %d); open it with the Baton release that wrote it", ErrVersion, r.Header.Version, Version)
 	}
 	r.Header.Cluster, r.Header.Product, r.Header.Command = component.Clean(r.Header.Cluster), component.Clean(r.Header.Product), component.Clean(r.Header.Command)
 	return nil
@@ -115,7 +115,7 @@ func (r *Recording) addFrame(b []byte) error {
 		return err
 	}
 	if len(r.frames) == 0 && !l.Key {
-		return errors.New("the first frame is not whole")
+		return errors.New("the first frame is not a key frame")
 	}
 	if n := len(r.frames); n > 0 && time.Duration(l.T) < r.frames[n-1].t {
 		l.T = int64(r.frames[n-1].t) // the clock moved backward

@@ -85,7 +85,7 @@ func Create(cfg Config) (*Writer, error) {
 	w.count.to = f
 	w.zip = gzip.NewWriter(&w.count)
 	if err := w.writeLine(cfg.Header); err != nil {
-		return nil, errors.Join(fmt.Errorf("begin recording: %w", err), f.Close(), os.Remove(cfg.Path))
+		return nil, errors.Join(fmt.Errorf("write recording header: %w", err), f.Close(), os.Remove(cfg.Path))
 	}
 	go w.runWrite()
 	return w, nil
@@ -122,7 +122,7 @@ func (w *Writer) Close() error {
 }
 
 // errFull is passed to Config.OnEnd when the file reaches Config.BytesMax.
-var errFull = errors.New("record: the recording has reached its size; what follows is not in it")
+var errFull = errors.New("the file reached its size limit, so later events are not recorded")
 
 func (w *Writer) runWrite() {
 	defer close(w.done)
@@ -281,7 +281,7 @@ func (w *Writer) writeLine(v any) error {
 		return fmt.Errorf("encode frame: %w", err)
 	}
 	if len(b) > lineMax {
-		return fmt.Errorf("%w: a frame of %d bytes", ErrTooBig, len(b))
+		return fmt.Errorf("%w: one frame has %d bytes", ErrTooBig, len(b))
 	}
 	_, err = w.zip.Write(append(b, '\n'))
 	return err

@@ -47,11 +47,11 @@ func Outcome(run failover.Run) string {
 	case !run.Served():
 		return "not finished"
 	case !run.Done():
-		return "serves again after " + span + "; nobody has sent since"
+		return "service restored after " + span + "; no sends yet"
 	case run.Heard || run.Promoted.IsZero():
-		return span + " to the first receipt"
+		return span + " outage for clients"
 	}
-	return "serves again after " + span
+	return "service restored after " + span
 }
 
 // eventsOfRun returns the events from one second before the fault until at least 30 seconds after
@@ -82,6 +82,8 @@ func firstInSyncTime(run failover.Run, events []adminapi.Event) time.Time {
 	return time.Time{}
 }
 
+const electionRuleText = "The sealed node with the newest log wins. Ties are broken by weight, then by join order."
+
 // explainPhase returns the explanation of a failover phase, given its index in run.Phases.
 func explainPhase(run failover.Run, phase int, events []adminapi.Event, f Failover) string {
 	if run.Phases()[phase].At < 0 && (phase > 0 || run.Served() && !run.Planned) {
@@ -93,27 +95,26 @@ func explainPhase(run failover.Run, phase int, events []adminapi.Event, f Failov
 		return explainDetection(run, events)
 	case 1:
 		if len(f.Candidates) == 0 {
-			return fmt.Sprintf("A quorum has to seal epoch %d on disk before anybody may lead it.", max(run.Epoch, run.EpochBefore+1))
+			return fmt.Sprintf("A quorum must seal epoch %d on disk before a leader can be elected.", max(run.Epoch, run.EpochBefore+1))
 		}
 		var who []string
 		for _, b := range f.Candidates {
 			who = append(who, b.Node+" at "+component.GroupedText(b.Position))
 		}
-		return fmt.Sprintf("A quorum sealed epoch %d on disk and published where its durable logs end: %s.", run.Epoch, strings.Join(who, ", "))
+		return fmt.Sprintf("A quorum sealed epoch %d on disk and published its log positions: %s.", run.Epoch, strings.Join(who, ", "))
 	case 2:
-		rule := f.Rule
-		if rule == "" {
-			rule = "the highest epoch and position wins, then the weight, then who arrived first"
+		if f.Rule == "" {
+			return electionRuleText
 		}
-		return fmt.Sprintf("One version-checked write in ZooKeeper. The rule: %s.", strings.TrimSuffix(rule, "."))
+		return fmt.Sprintf("%s won because %s. The result was stored in ZooKeeper.", after, data.ExplainRule(data.ElectionRule(f.Rule)))
 	case 3:
-		return fmt.Sprintf("%s appended the first record of epoch %d, a quorum committed it, and its connectors opened.", after, max(run.Epoch, run.EpochBefore+1))
+		return fmt.Sprintf("%s committed the first record of epoch %d on a quorum and started to accept clients.", after, max(run.Epoch, run.EpochBefore+1))
 	}
 	if !run.Heard {
-		return fmt.Sprintf("A producer sent, and its receipt came back, %s after %s was ready. Whether it had waited is not known here.",
+		return fmt.Sprintf("The first send was confirmed %s after %s was ready. The producer may have been idle during that time.",
 			component.Span(max(0, run.FirstReceipt.Sub(run.Promoted))), after)
 	}
-	return "A producer reconnected, sent, and the receipt came back: the outage as clients feel it ends here."
+	return "A producer reconnected and its send was confirmed. This ends the outage for clients."
 }
 
 // explainMissingPhase returns the explanation of a phase that was not reached or not observed.
@@ -121,24 +122,24 @@ func explainMissingPhase(run failover.Run, phase int) string {
 	next := max(run.Epoch, run.EpochBefore+1)
 	switch {
 	case run.Served() && phase == 4:
-		return "Nobody has sent since. The first who does will hear success."
+		return "The new leader is ready, but no producer has sent a message yet."
 	case run.Served() && phase == 0:
-		return "Nobody had to suspect the leader: it gave up by itself."
+		return "No failure detection was needed, because the leader stepped down."
 	case run.Served():
-		return "It was not seen from here."
+		return "The console did not observe this phase."
 	}
 	return []string{"",
-		fmt.Sprintf("A quorum has to seal epoch %d on disk before anybody may lead it.", next),
-		"Then the newest log among those that sealed is elected: the highest epoch and position, then the weight, then who arrived first.",
-		fmt.Sprintf("Then a quorum has to commit the first record of epoch %d.", next),
-		"Then producers hear success again."}[phase]
+		fmt.Sprintf("A quorum must seal epoch %d on disk before a leader can be elected.", next),
+		electionRuleText,
+		fmt.Sprintf("The new leader must commit the first record of epoch %d on a quorum.", next),
+		"The outage ends when the new leader confirms a send."}[phase]
 }
 
 func explainDetection(run failover.Run, events []adminapi.Event) string {
 	who := ""
 	for _, e := range events {
 		if e.Kind == adminapi.KindSuspected && e.Epoch == run.EpochBefore && !e.At.Before(run.Fault) {
-			who = " " + e.Node + " was the first to say so."
+			who = " " + e.Node + " detected the failure first."
 			break
 		}
 	}
@@ -148,17 +149,17 @@ func explainDetection(run failover.Run, events []adminapi.Event) string {
 	}
 	switch verb {
 	case "kill":
-		return "A killed process loses its sockets at once, and the link could not be opened again: nobody waits for the ZooKeeper session to expire." + who
+		return "The killed leader's connections closed immediately, so the followers did not wait for its ZooKeeper session to expire." + who
 	case "pause", "cut":
-		return "Silence is only noticed when it has lasted: a follower suspects a leader that it has not heard for the election timeout." + who
+		return "The leader stopped responding. Followers suspect a leader after one election timeout without a heartbeat." + who
 	case "stop", "restart":
-		return "A leader that is stopped cleanly hands over first; what is left is its link going down." + who
+		return "On a clean shutdown, the leader transfers leadership before it closes its connections." + who
 	case "transfer":
-		return "Planned: the leader waited for its successor to be caught up and asked for the election itself."
+		return "This was a planned transfer. The leader started the election after its successor had caught up."
 	case "wipe":
-		return "The process was killed and its disk emptied: its sockets closed at once." + who
+		return "The leader was killed and its disk was erased. Its connections closed immediately." + who
 	}
-	return "A follower lost its leader and could not reach it again." + who
+	return "A follower lost its connection to the leader and could not reconnect." + who
 }
 
 func millisPtr(d time.Duration) *float64 { v := millis(d); return &v }

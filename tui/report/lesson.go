@@ -99,11 +99,11 @@ func (s LessonStep) resultText() string {
 	case s.Answer == "":
 		return ""
 	case s.Guess == "":
-		return "It went so: " + s.Answer + "."
+		return "Result: " + s.Answer + "."
 	case s.Guess == s.Answer:
-		return "Predicted, and so it went: " + s.Answer + "."
+		return "Predicted correctly: " + s.Answer + "."
 	}
-	return "Predicted: " + s.Guess + ". It went so: " + s.Answer + "."
+	return "Predicted: " + s.Guess + ". Result: " + s.Answer + "."
 }
 
 // handoutWidth is the line width of a text handout, in columns.
@@ -141,10 +141,10 @@ func (l Lesson) Text() string {
 		}
 	}
 	if l.Failed != "" {
-		fmt.Fprintf(&b, "\n  ! not shown: %s\n", l.Failed)
+		fmt.Fprintf(&b, "\n  ! not observed: %s\n", l.Failed)
 	}
 	for _, s := range l.Scores {
-		fmt.Fprintf(&b, "  %s: %d of %d predictions were right\n", s.Name, s.Right, s.Asked)
+		fmt.Fprintf(&b, "  %s: %d of %d predictions were correct\n", s.Name, s.Right, s.Asked)
 	}
 	return b.String()
 }
@@ -162,9 +162,9 @@ func (l Lesson) Markdown() string {
 			fmt.Fprintf(&b, "- %s\n", escapeMarkdown(c))
 		}
 		if s.Did != "" {
-			fmt.Fprintf(&b, "\nDone: %s. The cluster showed:\n", escapeMarkdown(s.Did))
+			fmt.Fprintf(&b, "\nAction: %s. Observed:\n", escapeMarkdown(s.Did))
 		} else if len(s.Showed) > 0 {
-			b.WriteString("\nThe cluster showed:\n")
+			b.WriteString("\nObserved:\n")
 		}
 		b.WriteString("\n")
 		for _, c := range s.Showed {
@@ -177,10 +177,10 @@ func (l Lesson) Markdown() string {
 		}
 	}
 	if l.Failed != "" {
-		fmt.Fprintf(&b, "\n**Not shown: %s**\n", escapeMarkdown(l.Failed))
+		fmt.Fprintf(&b, "\n**Not observed: %s**\n", escapeMarkdown(l.Failed))
 	}
 	if len(l.Scores) > 0 {
-		b.WriteString("\n| who | right | of |\n|---|--:|--:|\n")
+		b.WriteString("\n| participant | correct | questions |\n|---|--:|--:|\n")
 	}
 	for _, s := range l.Scores {
 		fmt.Fprintf(&b, "| %s | %d | %d |\n", escapeMarkdown(s.Name), s.Right, s.Asked)

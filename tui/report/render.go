@@ -12,13 +12,13 @@ import (
 // Text renders the report as plain text, about 100 columns wide.
 func (r Report) Text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s  %s to %s (%v)  ended %s\n", r.Cluster, r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"),
+	fmt.Fprintf(&b, "%s  %s to %s (%v)  final state: %s\n", r.Cluster, r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"),
 		r.To.Sub(r.From).Round(time.Second), r.Health)
 	for _, p := range r.Problems {
 		fmt.Fprintln(&b, "  ! "+p)
 	}
 	if m := r.Messages; m != nil {
-		fmt.Fprintf(&b, "\nMessages\n  sent %d, receipted %d, received %d\n  lost %d, duplicates %d, out of order %d, in doubt %d, sent again after a doubt %d\n",
+		fmt.Fprintf(&b, "\nMessages\n  sent %d, confirmed %d, received %d\n  lost %d, duplicates %d, out of order %d, in doubt %d, resent %d\n",
 			m.Sent, m.Receipted, m.Received, m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
 	}
 	for _, l := range r.Lessons {
@@ -28,7 +28,7 @@ func (r Report) Text() string {
 		b.WriteString("\n" + f.Text())
 	}
 	if len(r.Compared) > 0 {
-		b.WriteString("\nCompared, milliseconds without service\n")
+		b.WriteString("\nOutage by action, in milliseconds\n")
 		t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
 		fmt.Fprintln(t, "  action\truns\tbest\tmedian\tworst\t")
 		for _, c := range r.Compared {
@@ -37,7 +37,7 @@ func (r Report) Text() string {
 		t.Flush()
 	}
 	if len(r.Actions) > 0 {
-		b.WriteString("\nWhat was done\n")
+		b.WriteString("\nActions\n")
 		for _, a := range r.Actions {
 			line := fmt.Sprintf("  %s  %s", a.At.Format("15:04:05.000"), a.Text)
 			if twin := strings.Join(a.repeatCommands(), "; "); twin != "" {
@@ -46,10 +46,10 @@ func (r Report) Text() string {
 			fmt.Fprintln(&b, line)
 		}
 	}
-	b.WriteString("\nNodes at the end\n")
+	b.WriteString("\nFinal node states\n")
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, n := range r.Nodes {
-		fmt.Fprintf(t, "  %s\t%s\tepoch %d\tappend %d\tcommit %d\n", n.ID, n.State, n.Epoch, n.Append, n.Commit)
+		fmt.Fprintf(t, "  %s\t%s\tepoch %d\tlog position %d\tcommit %d\n", n.ID, n.State, n.Epoch, n.Append, n.Commit)
 	}
 	t.Flush()
 	return b.String()
@@ -62,7 +62,7 @@ func (a Action) repeatCommands() []string {
 
 // Title returns a one-line summary of the failover.
 func (f Failover) Title() string {
-	to := cmp.Or(f.LeaderAfter, "nobody yet")
+	to := cmp.Or(f.LeaderAfter, "(none yet)")
 	epochs := fmt.Sprintf("epoch %d", f.EpochBefore)
 	if f.Epoch != 0 {
 		epochs += fmt.Sprintf(" to %d", f.Epoch)
@@ -78,7 +78,7 @@ func (f Failover) Text() string {
 		fmt.Fprintf(&b, "  %-14s %10s %10s   %s\n", p.Name, msText("%+.1f", p.TookMS), msText("%.1f", p.AtMS), p.Why)
 	}
 	if f.RedundantMS != nil {
-		fmt.Fprintf(&b, "  redundant again after %.1f ms: a follower was in sync with the new leader\n", *f.RedundantMS)
+		fmt.Fprintf(&b, "  redundancy restored after %.1f ms, when a follower was in sync with the new leader\n", *f.RedundantMS)
 	}
 	return b.String()
 }
@@ -86,12 +86,12 @@ func (f Failover) Text() string {
 // Markdown renders the report as Markdown.
 func (r Report) Markdown() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Run of %s\n\n%s to %s, ended %s.\n", escapeMarkdown(r.Cluster), r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"), r.Health)
+	fmt.Fprintf(&b, "# Run of %s\n\n%s to %s. Final state: %s.\n", escapeMarkdown(r.Cluster), r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"), r.Health)
 	for _, p := range r.Problems {
 		fmt.Fprintf(&b, "\n**%s**\n", escapeMarkdown(p))
 	}
 	if m := r.Messages; m != nil {
-		fmt.Fprintf(&b, "\n| sent | receipted | received | lost | duplicates | out of order | in doubt |\n|--:|--:|--:|--:|--:|--:|--:|\n| %d | %d | %d | %d | %d | %d | %d |\n",
+		fmt.Fprintf(&b, "\n| sent | confirmed | received | lost | duplicates | out of order | in doubt |\n|--:|--:|--:|--:|--:|--:|--:|\n| %d | %d | %d | %d | %d | %d | %d |\n",
 			m.Sent, m.Receipted, m.Received, m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt)
 	}
 	for _, l := range r.Lessons {
@@ -101,13 +101,13 @@ func (r Report) Markdown() string {
 		b.WriteString("\n" + f.Markdown())
 	}
 	if len(r.Compared) > 0 {
-		b.WriteString("\n## Compared\n\n| action | runs | best ms | median ms | worst ms |\n|---|--:|--:|--:|--:|\n")
+		b.WriteString("\n## Outage by action\n\n| action | runs | best ms | median ms | worst ms |\n|---|--:|--:|--:|--:|\n")
 		for _, c := range r.Compared {
 			fmt.Fprintf(&b, "| %s | %d | %.1f | %.1f | %.1f |\n", escapeMarkdown(c.Action), c.Runs, c.BestMS, c.MedianMS, c.WorstMS)
 		}
 	}
 	if len(r.Actions) > 0 {
-		b.WriteString("\n## What was done\n\n| time | action | command |\n|---|---|---|\n")
+		b.WriteString("\n## Actions\n\n| time | action | command |\n|---|---|---|\n")
 		for _, a := range r.Actions {
 			twin := ""
 			if t := a.repeatCommands(); len(t) > 0 {
@@ -116,7 +116,7 @@ func (r Report) Markdown() string {
 			fmt.Fprintf(&b, "| %s | %s | %s |\n", a.At.Format("15:04:05.000"), escapeMarkdown(a.Text), twin)
 		}
 	}
-	b.WriteString("\n## Nodes at the end\n\n| node | state | epoch | append | commit |\n|---|---|--:|--:|--:|\n")
+	b.WriteString("\n## Final node states\n\n| node | state | epoch | log position | commit |\n|---|---|--:|--:|--:|\n")
 	for _, n := range r.Nodes {
 		fmt.Fprintf(&b, "| %s | %s | %d | %d | %d |\n", escapeMarkdown(n.ID), escapeMarkdown(n.State), n.Epoch, n.Append, n.Commit)
 	}
@@ -126,12 +126,12 @@ func (r Report) Markdown() string {
 // Markdown renders the failover as Markdown.
 func (f Failover) Markdown() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "## %s\n\n| phase | took ms | since fault ms | why |\n|---|--:|--:|---|\n", escapeMarkdown(f.Title()))
+	fmt.Fprintf(&b, "## %s\n\n| phase | duration ms | since fault ms | explanation |\n|---|--:|--:|---|\n", escapeMarkdown(f.Title()))
 	for _, p := range f.Phases {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", p.Name, msText("%+.1f", p.TookMS), msText("%.1f", p.AtMS), escapeMarkdown(p.Why))
 	}
 	if len(f.Candidates) > 0 {
-		b.WriteString("\n| candidate | last epoch | durable end | |\n|---|--:|--:|---|\n")
+		b.WriteString("\n| candidate | last epoch | log position | |\n|---|--:|--:|---|\n")
 		for _, c := range f.Candidates {
 			won := ""
 			if c.Won {

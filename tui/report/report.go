@@ -102,10 +102,10 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) Report {
 	if l := s.Ledger; l.OK {
 		r.Messages = &Messages{l.Sent, l.Receipted, l.Received, l.Lost, l.Duplicates, l.OutOfOrder, l.InDoubt, l.Resent}
 		if l.Lost > 0 {
-			r.Problems = append(r.Problems, plural(l.Lost, "receipted message is lost", "receipted messages are lost"))
+			r.Problems = append(r.Problems, plural(l.Lost, "confirmed message was lost", "confirmed messages were lost"))
 		}
 		if l.Duplicates > 0 {
-			r.Problems = append(r.Problems, plural(l.Duplicates, "message came twice", "messages came twice"))
+			r.Problems = append(r.Problems, plural(l.Duplicates, "message was delivered twice", "messages were delivered twice"))
 		}
 	}
 	for _, run := range s.Failovers {
@@ -115,7 +115,7 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) Report {
 		f := NewFailover(run, events)
 		r.Failovers = append(r.Failovers, f)
 		if !run.Done() && s.Ledger.OK && s.Ledger.Sent > 0 && s.At.Sub(run.Fault) > 10*time.Second {
-			r.Problems = append(r.Problems, fmt.Sprintf("failover %d (%s) never came to a first receipt", f.ID, f.Cause))
+			r.Problems = append(r.Problems, fmt.Sprintf("no send was confirmed after failover %d (%s)", f.ID, f.Cause))
 		}
 	}
 	r.Compared = Compare(s.Failovers)

@@ -28,14 +28,14 @@ func TestReportDescribesFailover(t *testing.T) {
 	}
 	require.InDelta(t, *f.TotalMS, sum, 0.5, "the phases are the whole")
 	require.Equal(t, []data.Ballot{{Node: "n2", Position: "1048210", LastEpoch: "7", Won: true}, {Node: "n3", Position: "1048208", LastEpoch: "7"}}, f.Candidates)
-	require.Contains(t, f.Phases[0].Why, "n2 was the first to say so")
+	require.Contains(t, f.Phases[0].Why, "n2 detected the failure first")
 	require.Contains(t, f.Phases[1].Why, "n2 at 1 048 210")
 	require.Equal(t, []report.Action{{At: s.Events[1].At, Text: "kill n1", Command: "baton chaos kill n1", Plan: "--fault kill:n1@14m0s"}}, r.Actions)
 	require.Equal(t, report.ActionStats{Action: "kill", Runs: 2, BestMS: 93, MedianMS: 96, WorstMS: 96}, r.Compared[0])
 	require.Empty(t, r.Problems)
 
 	text, md := r.Text(), r.Markdown()
-	for _, want := range []string{"Failover 2: kill n1, n1 to n2, epoch 7 to 8, 93 ms", "receipted 418203", "--fault kill:n1@14m0s"} {
+	for _, want := range []string{"Failover 2: kill n1, n1 to n2, epoch 7 to 8, 93 ms", "confirmed 418203", "--fault kill:n1@14m0s"} {
 		require.Contains(t, text, want)
 	}
 	require.Contains(t, md, "| suspected | +12.0 | 12.0 |")
@@ -53,8 +53,8 @@ func TestReportListsLossAndUnfinishedFailover(t *testing.T) {
 	r := report.New(s, s.Events, s.At)
 	require.Len(t, r.Failovers, 3, "a false alarm is no failover")
 	require.Nil(t, r.Failovers[2].TotalMS)
-	require.Equal(t, []string{"2 receipted messages are lost", "1 message came twice", "failover 3 (pause n2) never came to a first receipt"}, r.Problems)
-	require.Contains(t, r.Text(), "! 2 receipted messages are lost")
+	require.Equal(t, []string{"2 confirmed messages were lost", "1 message was delivered twice", "no send was confirmed after failover 3 (pause n2)"}, r.Problems)
+	require.Contains(t, r.Text(), "! 2 confirmed messages were lost")
 }
 
 // Text from a node must not be able to inject a table row.

@@ -30,6 +30,9 @@ type Column struct {
 
 const mib = 1 << 20
 
+// heapColumn is the JSON key of the console's heap size in MiB. The text table uses another title.
+const heapColumn = "of it heap"
+
 // NewUsage builds the usage table from the samples of a recording.
 func NewUsage(samples []record.Usage) Usage {
 	var u Usage
@@ -58,7 +61,7 @@ func NewUsage(samples []record.Usage) Usage {
 	looked := func(s record.Usage) bool { return s.Console.Goroutines > 0 }
 	add("console goroutines", func(s record.Usage) (float64, bool) { return float64(s.Console.Goroutines), looked(s) })
 	add("console MiB", func(s record.Usage) (float64, bool) { return float64(s.Console.TotalBytes) / mib, looked(s) })
-	add("of it heap", func(s record.Usage) (float64, bool) { return float64(s.Console.HeapBytes) / mib, looked(s) })
+	add(heapColumn, func(s record.Usage) (float64, bool) { return float64(s.Console.HeapBytes) / mib, looked(s) })
 	for _, id := range ids {
 		add(id+" goroutines", func(s record.Usage) (float64, bool) { p, ok := s.Nodes[id]; return float64(p.Goroutines), ok })
 		add(id+" MiB", func(s record.Usage) (float64, bool) { p, ok := s.Nodes[id]; return float64(p.RSSBytes) / mib, ok })
@@ -98,9 +101,9 @@ func mean(v []float64) float64 {
 func (u Usage) Text() string {
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprint(t, "at\t")
+	fmt.Fprint(t, "time\t")
 	for _, c := range u.Columns {
-		fmt.Fprint(t, c.Name+"\t")
+		fmt.Fprint(t, strings.Replace(c.Name, heapColumn, "console heap MiB", 1)+"\t")
 	}
 	fmt.Fprintln(t)
 	for i, at := range u.At {
@@ -116,7 +119,7 @@ func (u Usage) Text() string {
 	}
 	fmt.Fprintln(t)
 	t.Flush()
-	fmt.Fprintf(&b, "\nThe growth is the slope of the values after the first %v.\n", WarmUp)
+	fmt.Fprintf(&b, "\nGrowth is the linear trend of the values, excluding the first %v.\n", WarmUp)
 	return b.String()
 }
 

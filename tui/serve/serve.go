@@ -36,7 +36,7 @@ import (
 
 // Errors returned by a Server.
 var (
-	ErrConfig = errors.New("serve: bad configuration")
+	ErrConfig = errors.New("invalid SSH server configuration")
 )
 
 // Config configures a [Server].
@@ -61,14 +61,14 @@ type Config struct {
 func (c Config) Validate() error {
 	host, _, err := net.SplitHostPort(c.Listen)
 	if err != nil {
-		return fmt.Errorf("%w: %q is not host:port: %w", ErrConfig, c.Listen, err)
+		return fmt.Errorf("%w: listen address %q must be host:port: %w", ErrConfig, c.Listen, err)
 	}
 	ip := net.ParseIP(host)
 	if loopback := host == "localhost" || ip != nil && ip.IsLoopback(); !loopback && c.AuthorizedKeys == "" {
-		return fmt.Errorf("%w: %s can be reached from other machines: say who may look with a file of authorized keys, or listen on 127.0.0.1", ErrConfig, c.Listen)
+		return fmt.Errorf("%w: %s is reachable from other machines and requires authentication; provide an authorized keys file or listen on 127.0.0.1", ErrConfig, c.Listen)
 	}
 	if c.Hub == nil && c.OpenConsole == nil || c.KeyFile == "" {
-		return fmt.Errorf("%w: no hub or no host key file", ErrConfig)
+		return fmt.Errorf("%w: a console and a host key file are required", ErrConfig)
 	}
 	return nil
 }
@@ -104,7 +104,7 @@ func Start(cfg Config) (*Server, error) {
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if err := durable.MkdirAll(filepath.Dir(cfg.KeyFile)); err != nil {
-		return nil, fmt.Errorf("make room for the host key: %w", err)
+		return nil, fmt.Errorf("create the host key directory: %w", err)
 	}
 	_, keyErr := os.Stat(cfg.KeyFile)
 	s := &Server{cfg: cfg}
@@ -145,7 +145,7 @@ func checkKeyMode(path string) error {
 		return fmt.Errorf("read host key: %w", err)
 	}
 	if st.Mode().Perm()&0o077 != 0 {
-		return fmt.Errorf("%w: host key %s can be read by others (mode %#o): run chmod 600 %s", ErrConfig, path, st.Mode().Perm(), path)
+		return fmt.Errorf("%w: host key %s is accessible to other users (mode %#o); run chmod 600 %s", ErrConfig, path, st.Mode().Perm(), path)
 	}
 	return nil
 }
@@ -184,7 +184,7 @@ func (s *Server) Close() error {
 
 func (s *Server) runServe() {
 	if err := s.ssh.Serve(s.ln); err != nil && s.ctx.Err() == nil {
-		s.cfg.Logger.Error("ssh server ended", "error", err)
+		s.cfg.Logger.Error("SSH server failed", "error", err)
 	}
 }
 
@@ -207,13 +207,13 @@ func (s *Server) handleSession(sess ssh.Session) {
 	defer func() { _ = sess.Exit(0) }() // has no effect if an exit status was already sent
 	if n := s.viewers.Add(1); int(n) > s.cfg.ViewersMax {
 		s.viewers.Add(-1)
-		wish.Fatalln(sess, "too many are looking already")
+		wish.Fatalln(sess, "The viewer limit is reached. Try again later.")
 		return
 	}
 	defer s.viewers.Add(-1)
 	pty, windows, ok := sess.Pty()
 	if !ok || len(sess.Command()) > 0 {
-		wish.Fatalln(sess, "this is a screen to look at: connect with a terminal and without a command")
+		wish.Fatalln(sess, "This server only shows the Baton console. Connect from a terminal, without a command.")
 		return
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
@@ -228,10 +228,10 @@ func (s *Server) handleSession(sess ssh.Session) {
 	defer leave()
 	cfg.Theme = detectTheme(sess.Environ(), pty.Term)
 	if err := tui.RunRemote(ctx, cfg, cancelingReader{sess, cancel}, sess, windowSizes(ctx, pty.Window, windows)); err != nil {
-		s.cfg.Logger.Warn("viewer ended", "remote", sess.RemoteAddr().String(), "error", err)
+		s.cfg.Logger.Warn("SSH session failed", "remote", sess.RemoteAddr().String(), "error", err)
 	}
 	if s.ctx.Err() != nil {
-		wish.Println(sess, "The console that you looked at was closed.")
+		wish.Println(sess, "The host closed the console.")
 	}
 }
 
@@ -248,7 +248,7 @@ func (s *Server) consoleConfig(ctx context.Context, sess ssh.Session) (tui.Confi
 		voter := s.newVoter(sess)
 		cfg.Lesson, viewer.FilterLesson = voter, voter.FilterView
 	}
-	cfg.ReadOnlyReason = "this screen is for looking only"
+	cfg.ReadOnlyReason = "this console is read-only"
 	return cfg, func() {}, nil
 }
 

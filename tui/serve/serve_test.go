@@ -135,7 +135,7 @@ func TestViewersHaveIndependentReadOnlyScreens(t *testing.T) {
 	small.waitFor("positions of the log")
 
 	small.press("x")
-	small.waitFor("this screen is for looking only")
+	small.waitFor("this console is read-only")
 	small.press("ky:kill n1\ry\x1a") // kill, the palette and suspend must have no effect
 	small.waitFor("there is no shell behind this screen")
 	small.press("E\x13")
@@ -164,7 +164,7 @@ func TestServerRestoresTerminals(t *testing.T) {
 	require.NoError(t, <-first.done)
 	require.NoError(t, s.Close())
 	require.NoError(t, <-second.done)
-	second.waitFor("was closed")
+	second.waitFor("The host closed the console")
 	for _, v := range []*viewer{first, second} {
 		all := v.out.String()
 		for _, mode := range []string{"?1049", "?2004"} { // alternate screen, bracketed paste
@@ -181,7 +181,7 @@ func TestServerRejectsCommandsForwardingAndExcessViewers(t *testing.T) {
 	require.NoError(t, err)
 	out, err := sess.CombinedOutput("ls")
 	require.Error(t, err)
-	require.Contains(t, string(out), "a screen to look at")
+	require.Contains(t, string(out), "only shows the Baton console")
 	_, err = c.Dial("tcp", "127.0.0.1:22")
 	require.Error(t, err, "no forwarding")
 	_, err = c.Listen("tcp", "127.0.0.1:0")

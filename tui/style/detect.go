@@ -8,7 +8,7 @@ import (
 )
 
 // ErrBadOption is returned by [Detect] for an unknown theme or colour option.
-var ErrBadOption = errors.New("style: unknown option")
+var ErrBadOption = errors.New("invalid display option")
 
 // Options holds the user's display options. An empty string means "auto".
 type Options struct {
@@ -34,7 +34,7 @@ func Detect(o Options, env func(string) string) (Theme, error) {
 	case "never":
 		level = Mono
 	default:
-		return Theme{}, fmt.Errorf("%w: color %q, want auto, always or never", ErrBadOption, o.Color)
+		return Theme{}, fmt.Errorf("%w: unknown color mode %q (use auto, always or never)", ErrBadOption, o.Color)
 	}
 	light := false
 	switch o.Theme {
@@ -46,7 +46,7 @@ func Detect(o Options, env func(string) string) (Theme, error) {
 	case "mono":
 		level = Mono
 	default:
-		return Theme{}, fmt.Errorf("%w: theme %q, want auto, dark, light or mono", ErrBadOption, o.Theme)
+		return Theme{}, fmt.Errorf("%w: unknown theme %q (use auto, dark, light or mono)", ErrBadOption, o.Theme)
 	}
 	return New(level, light, ascii), nil
 }

@@ -74,11 +74,11 @@ func (r *Room) Join(_ context.Context, login string) (cfg tui.Config, leave func
 		}
 	}
 	if s == nil {
-		return tui.Config{}, nil, fmt.Errorf("all %d seats are taken: ask the trainer for one more (--seats)", len(r.seats))
+		return tui.Config{}, nil, fmt.Errorf("all %d seats are taken; ask the trainer to increase --seats", len(r.seats))
 	}
 	if s.cluster == nil {
 		if err := r.startClusterLocked(s); err != nil {
-			return tui.Config{}, nil, fmt.Errorf("there is no cluster for you: %w", err)
+			return tui.Config{}, nil, fmt.Errorf("cannot create your cluster: %w", err)
 		}
 	}
 	s.Login = login
@@ -157,7 +157,7 @@ func (r *Room) InjectFault(ctx context.Context, verb, target string) string {
 			failures = append(failures, fmt.Sprintf("; seat %d: %v", taken[i].Number, err))
 		}
 	}
-	return fmt.Sprintf("%s %s: done at %d of %d seats", verb, target, len(taken)-len(failures), len(taken)) + strings.Join(failures, "")
+	return fmt.Sprintf("%s %s: applied to %d of %d seats", verb, target, len(taken)-len(failures), len(taken)) + strings.Join(failures, "")
 }
 
 // Close stops all clusters concurrently and waits for them.

@@ -135,7 +135,7 @@ func (m *Model) handleKey(k string) tea.Cmd {
 
 func (m *Model) injectFault(v data.Verb) tea.Cmd {
 	target := v.EffectiveTarget(targets[m.target])
-	m.status = "sending " + v.Name + " " + target + " to every seat" + m.cfg.Theme.Glyphs.Ellipsis
+	m.status = "applying " + v.Name + " " + target + " to all seats" + m.cfg.Theme.Glyphs.Ellipsis
 	return func() tea.Msg {
 		ctx, cancel := context.WithTimeout(m.ctx, faultTimeout)
 		defer cancel()
@@ -187,11 +187,11 @@ func (m *Model) footerLine() string {
 	t := m.cfg.Theme
 	switch {
 	case m.confirmQuit:
-		return t.Paint(style.Bad, " stop all clusters and quit?") + "  y yes   any other key no"
+		return t.Paint(style.Bad, " stop all clusters and quit?") + "  y quit   any other key cancels"
 	case m.status != "":
-		return " " + component.Cut(t.Paint(style.Accent, m.status), m.w-30, t.Glyphs.Ellipsis) + t.Paint(style.Dim, "   x same fault for all   q quit")
+		return " " + component.Cut(t.Paint(style.Accent, m.status), m.w-30, t.Glyphs.Ellipsis) + t.Paint(style.Dim, "   x inject fault   q quit")
 	}
-	return " " + t.Paint(style.Strong, "x") + t.Paint(style.Dim, " the same fault for all   ") + t.Paint(style.Strong, "q") + t.Paint(style.Dim, " quit")
+	return " " + t.Paint(style.Strong, "x") + t.Paint(style.Dim, " inject a fault into all clusters   ") + t.Paint(style.Strong, "q") + t.Paint(style.Dim, " quit")
 }
 
 // seatRows returns the table header and one line per seat.
@@ -214,7 +214,7 @@ func (m *Model) seatRows(seats []Seat) []string {
 		}
 		return line
 	}
-	out := []string{t.Paint(style.Dim, cells("  ", "#", "WHO", "HEALTH", "LEADER", "EPOCH", "FAILOVERS", "LAST", "LOST", "LESSON", "PORTS"))}
+	out := []string{t.Paint(style.Dim, cells("  ", "#", "LOGIN", "HEALTH", "LEADER", "EPOCH", "FAILOVERS", "LAST", "LOST", "LESSON", "PORTS"))}
 	for i, s := range seats {
 		lead := "  "
 		if i == m.cursor.At {
@@ -229,7 +229,7 @@ func (m *Model) seatRows(seats []Seat) []string {
 			out = append(out, lead+fmt.Sprintf("%-3d%s ", s.Number, component.Pad(who, 12))+t.Paint(style.Bad, s.StartError))
 			continue
 		case s.Consoles == 0:
-			who += " (away)"
+			who += " (left)"
 		}
 		if s.Snapshot == nil {
 			out = append(out, cells(lead, fmt.Sprint(s.Number), who, t.Paint(style.Warn, "starting")))
@@ -250,7 +250,7 @@ func (m *Model) clusterCells(s Seat) []string {
 			continue
 		}
 		count++
-		last = "under way"
+		last = "ongoing"
 		if r.Done() {
 			last = component.Span(r.FirstReceipt.Sub(r.Fault))
 		}
@@ -274,7 +274,7 @@ func (m *Model) faultMenu() []string {
 	t, verbs := m.cfg.Theme, data.Verbs()
 	show := max(1, min(len(verbs), m.h-8))
 	from := component.Scroll(0, m.verb.At, show, len(verbs))
-	line := "  to every "
+	line := "  target: "
 	for i, name := range targets {
 		if i == m.target {
 			name = t.Paint(style.Badge, " "+name+" ")
@@ -289,6 +289,6 @@ func (m *Model) faultMenu() []string {
 		}
 		lines = append(lines, lead+t.Paint(style.Strong, component.Pad(verbs[i].Label, 17))+verbs[i].Help)
 	}
-	box := component.Box{Title: t.Paint(style.Strong, "the same for all seats"), Footer: t.Paint(style.Dim, "enter does it  ←→ target  esc close"), Focus: true}
+	box := component.Box{Title: t.Paint(style.Strong, "inject a fault into all clusters"), Footer: t.Paint(style.Dim, "enter apply  ←→ target  esc close"), Focus: true}
 	return box.Render(t, lines, min(76, m.w), len(lines)+2)
 }

@@ -24,7 +24,7 @@ func TestTrainerScreenListsSeatsAndInjectsFaults(t *testing.T) {
 		},
 		InjectFault: func(_ context.Context, verb, target string) string {
 			sent = append(sent, verb+" "+target)
-			return "done at 4 of 4 seats"
+			return "applied to 4 of 4 seats"
 		},
 		SSHInfo: func() *data.SSHInfo { return &data.SSHInfo{Command: "ssh -p 2222 10.0.0.1", Fingerprint: "SHA256:x"} },
 		Budget:  "5 seats: up to 750 MiB",
@@ -34,16 +34,16 @@ func TestTrainerScreenListsSeatsAndInjectsFaults(t *testing.T) {
 		require.NotEmpty(t, m.View())
 	}
 	m.Update(tea.WindowSizeMsg{Width: 140, Height: 40})
-	for _, want := range []string{"4 of 5 seats taken", "ssh -p 2222 10.0.0.1", "anna", "bert (away)", "starting", "no node came up", "free", "93 ms", "61710"} {
+	for _, want := range []string{"4 of 5 seats taken", "ssh -p 2222 10.0.0.1", "anna", "bert (left)", "starting", "no node came up", "free", "93 ms", "61710"} {
 		require.Contains(t, m.View(), want)
 	}
 	press := func(k tea.KeyMsg) tea.Cmd { _, cmd := m.Update(k); return cmd }
 	press(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune("x")})
-	require.Contains(t, m.View(), "the same for all seats")
+	require.Contains(t, m.View(), "enter apply")
 	press(tea.KeyMsg{Type: tea.KeyRight})
 	m.Update(press(tea.KeyMsg{Type: tea.KeyEnter})())
 	require.Equal(t, []string{"kill follower"}, sent)
-	require.Contains(t, m.View(), "done at 4 of 4 seats")
+	require.Contains(t, m.View(), "applied to 4 of 4 seats")
 	press(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune("q")})
 	require.Nil(t, press(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune("n")}), "any other key stays")
 	press(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune("q")})

@@ -126,7 +126,7 @@ func (n *node) startLoop() {
 		n.loop.Self.Following, n.loop.Self.FollowingAt, n.loop.Self.LinkUp = n.Following, l.ID, true
 	}
 	if n.Damaged {
-		n.loop.Self.Damaged = "its log is damaged"
+		n.loop.Self.Damaged = "its log is corrupt"
 	}
 	if n.UnhealthyReason != "" {
 		n.loop.UnhealthyReason = n.UnhealthyReason
@@ -399,7 +399,7 @@ func (n *node) SetClusterID(string) bool { return true }
 
 func (n *node) Lead(e record.Epoch, r election.Membership) error {
 	if n.LastEpoch >= e {
-		return errors.New("its log is of that epoch already")
+		return errors.New("the log already contains that epoch")
 	}
 	commit := n.End
 	n.LastEpoch, n.End = e, n.End+1

@@ -123,7 +123,7 @@ func (v view) renderStopwatch(r *failover.Run, w, h int) []string {
 		lines = v.phaseRows(st, inner)
 		if !r.Served() {
 			if way := v.s.CurrentForecast().Recovery; way != "" {
-				box.Footer = v.t.Paint(style.Warn, "the way out: "+way)
+				box.Footer = v.t.Paint(style.Warn, "to recover: "+way)
 			}
 		}
 	}
@@ -216,7 +216,7 @@ func (v view) describePhase(r *failover.Run, s phase, i int) string {
 		return v.describeCompletedPhase(r, i)
 	case s.running:
 		if f := v.s.CurrentForecast(); f.Recovery != "" {
-			return "the way out: " + f.Recovery
+			return "to recover: " + f.Recovery
 		}
 		return []string{"until a follower gives its leader up", fmt.Sprintf("until a quorum has sealed epoch %d", max(r.Epoch, r.EpochBefore+1)),
 			"until the newest log is chosen", "until its first record is committed", "until a producer hears success"}[i]
