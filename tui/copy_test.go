@@ -49,11 +49,11 @@ func TestCopySelectionToClipboard(t *testing.T) {
 	m := startModel(cfg, s, 140, 40)
 	press(m, "y")
 	require.Zero(t, clip.got.Len())
-	require.Contains(t, ansi.Strip(m.View()), "nothing is selected on this screen")
+	require.Contains(t, ansi.Strip(m.View()), "nothing to copy on this screen")
 
 	settle(t, m, "4", "y")
 	require.Contains(t, clip.text(t), s.Logs[len(s.Logs)-1].Text)
-	require.Contains(t, ansi.Strip(m.View()), "copied the last line, if the terminal allows it")
+	require.Contains(t, ansi.Strip(m.View()), "copied the last line (requires OSC 52")
 
 	settle(t, m, "5", "y")
 	require.Contains(t, clip.text(t), "Failover 2: kill n1, n1 to n2, epoch 7 to 8")
@@ -81,7 +81,7 @@ func TestCopyIsBounded(t *testing.T) {
 	m := startModel(cfg, s, 80, 24)
 	const copyMax = 64 << 10
 	deliver(t, m, m.ctx.Copy("much", strings.Repeat("日", copyMax))())
-	require.Contains(t, m.ctx.Status.Text, "much, its first 64 KiB")
+	require.Contains(t, m.ctx.Status.Text, "much (first 64 KiB)")
 	text := clip.text(t)
 	require.LessOrEqual(t, len(text), copyMax)
 	require.Greater(t, len(text), copyMax-3)

@@ -22,7 +22,7 @@ func (m *Model) saveReport() tea.Cmd {
 	r := report.New(s, s.Events, from)
 	js, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
-		return m.ctx.Status.Error("export: " + err.Error())
+		return m.ctx.Status.Error("cannot export the report: " + err.Error())
 	}
 	return m.ctx.Save("report-"+s.At.Format("20060102-150405"),
 		page.File{Ext: "md", Content: []byte(r.Markdown())}, page.File{Ext: "json", Content: append(js, '\n')}, page.File{Ext: "svg", Content: m.renderSVG()})
@@ -48,15 +48,15 @@ func (m *Model) renderSVG() []byte {
 // copySelection copies the item selected on the current screen to the terminal's clipboard.
 func copySelection(ctx *page.Context, state page.State) tea.Cmd {
 	if state.Selection == nil {
-		text := "copy: nothing is selected on this screen"
+		text := "nothing to copy on this screen"
 		if ctx.ExportDir != "" {
-			text += "; ctrl+s saves it"
+			text += "; press ctrl+s to save a screenshot"
 		}
 		return ctx.Status.Info(text)
 	}
 	description, text := state.Selection()
 	if text == "" {
-		return ctx.Status.Info("copy: nothing is selected")
+		return ctx.Status.Info("nothing is selected to copy")
 	}
 	return ctx.Copy(description, text)
 }

@@ -108,10 +108,10 @@ func (v *Viewer) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 }
 
 // ErrViewer is returned for every action of a [Viewer].
-var ErrViewer = errors.New("tui: this screen is for looking only")
+var ErrViewer = errors.New("this console is read-only")
 
 // Can implements [Source]. It always reports false.
-func (v *Viewer) Can(string) (bool, string) { return false, "this screen is for looking only" }
+func (v *Viewer) Can(string) (bool, string) { return false, "this console is read-only" }
 
 // Do implements [Source]. It always returns [ErrViewer].
 func (v *Viewer) Do(context.Context, string, string) error { return ErrViewer }

@@ -26,58 +26,58 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 	return slices.Concat(
 		keymap.Map{
 			{Keys: []string{"?"}, Label: "help", Help: "show or hide this help", InFooter: true, Run: m.openHelp},
-			{Keys: []string{"q"}, Label: "quit", Help: "leave; asks first when launched nodes would stop", InFooter: true, Run: m.requestQuit},
-		}.WithTopic("leave"),
-		m.navigationKeys(state).WithTopic("open"),
-		m.searchKeys(state).WithTopic("find"),
+			{Keys: []string{"q"}, Label: "quit", Help: "quit; asks first if this stops the demo cluster", InFooter: true, Run: m.requestQuit},
+		}.WithTopic("general"),
+		m.navigationKeys(state).WithTopic("navigation"),
+		m.searchKeys(state).WithTopic("search"),
 		local,
-		m.exportKeys(state).WithTopic("do"),
+		m.exportKeys(state).WithTopic("actions"),
 		m.router.screenKeys().WithTopic("screens"),
-		m.playback.KeyMap().WithTopic("time"),
+		m.playback.KeyMap().WithTopic("playback"),
 		m.router.collectKeys(keymap.Global),
-		m.movementKeys().WithTopic("move"),
+		m.movementKeys().WithTopic("cursor"),
 		keymap.Map{
-			{Keys: []string{"ctrl+l"}, Label: "redraw", Help: "draw the whole screen again", Run: func() tea.Cmd { return tea.ClearScreen }},
-			{Keys: []string{"ctrl+z"}, Label: "suspend", Help: "back to the shell; fg returns (launched nodes go on)", Run: m.suspendToShell},
-		}.WithTopic("leave"),
+			{Keys: []string{"ctrl+l"}, Label: "redraw", Help: "redraw the screen", Run: func() tea.Cmd { return tea.ClearScreen }},
+			{Keys: []string{"ctrl+z"}, Label: "suspend", Help: "suspend the console; the nodes keep running", Run: m.suspendToShell},
+		}.WithTopic("general"),
 	)
 }
 
 func (m *Model) navigationKeys(state page.State) keymap.Map {
 	return keymap.Map{
-		{Keys: []string{"enter", "d"}, Label: "open", Help: "open what has the focus: details, messages, a screen",
+		{Keys: []string{"enter", "d"}, Label: "open", Help: "open the selected node, queue or pane",
 			InFooter: true, FooterLabel: component.Cut(state.Link.Label, 24, m.ctx.Theme.Glyphs.Ellipsis),
-			Disabled: keymap.Unless(state.Link.Screen != "", "nothing to open has the focus: tab or the mouse choose"),
+			Disabled: keymap.Unless(state.Link.Screen != "", "nothing is selected; press tab or click an item"),
 			Run:      func() tea.Cmd { return m.ctx.Open(state.Link) }},
 		m.menu.OpenBinding(state.Node),
-		{Keys: []string{"i"}, Label: "explain", Help: "explain what has the focus, and its words", InFooter: true, Run: m.openExplanation},
-		{Keys: []string{"l"}, Label: "logs", Help: "logs of the node under the cursor", Disabled: m.ctx.NoSnapshot(),
+		{Keys: []string{"i"}, Label: "explain", Help: "explain the selected pane and its terms", InFooter: true, Run: m.openExplanation},
+		{Keys: []string{"l"}, Label: "logs", Help: "show the logs of the selected node", Disabled: m.ctx.NoSnapshot(),
 			Run: func() tea.Cmd { return m.ctx.Open(page.Link{Screen: page.LogsScreen, Item: state.Node}) }},
-		{Keys: []string{"esc"}, Label: "back", Help: "close, clear the filter, go back, go live", Run: m.goBack},
+		{Keys: []string{"esc"}, Label: "back", Help: "go back, clear the filter or end playback", Run: m.goBack},
 	}
 }
 
 func (m *Model) searchKeys(state page.State) keymap.Map {
-	noSort := keymap.Unless(state.Sortable, "this screen has no rows to sort: 6 lists the queues")
-	noFilter := keymap.Unless(state.Filterable, "nothing can be searched here: 4 has the logs, 6 the queues")
+	noSort := keymap.Unless(state.Sortable, "this screen cannot be sorted; press 6 for the queue list")
+	noFilter := keymap.Unless(state.Filterable, "this screen has no search; press 4 for logs or 6 for queues")
 	find := func(step page.FindMsg) func() tea.Cmd {
 		if state.Filter == "" {
 			return func() tea.Cmd {
-				return m.ctx.Status.Info("first / and a text; then n and N go from one match to the next")
+				return m.ctx.Status.Info("press / to search first; n and N then move between matches")
 			}
 		}
 		return m.sendAction(step)
 	}
 	return keymap.Map{
-		{Keys: []string{filterKey}, Label: "filter", Help: "show only what contains a text", InFooter: true, Disabled: noFilter, Run: func() tea.Cmd {
+		{Keys: []string{filterKey}, Label: "filter", Help: "filter by text", InFooter: true, Disabled: noFilter, Run: func() tea.Cmd {
 			m.filter = newFilterBar(m.ctx.Screen, state.Filter)
 			return nil
 		}},
-		{Keys: []string{"n"}, Label: "next match", Help: "next match; in logs among all lines", Disabled: noFilter, Run: find(1)},
-		{Keys: []string{"N"}, Label: "match before", Help: "match before", Disabled: noFilter, Run: find(-1)},
-		{Keys: []string{sortKey}, Label: "sort", Help: "order the queues by the next column", InFooter: true, Disabled: noSort, Run: m.sendAction(page.SortMsg{})},
-		{Keys: []string{"S"}, Label: "reverse", Help: "turn the order round", Disabled: noSort, Run: m.sendAction(page.SortMsg{Reverse: true})},
-		{Keys: []string{paletteKey}, Label: "command", Help: "find any action by its name and do it", InFooter: true,
+		{Keys: []string{"n"}, Label: "next match", Help: "next match; logs show it in context", Disabled: noFilter, Run: find(1)},
+		{Keys: []string{"N"}, Label: "previous match", Help: "previous match", Disabled: noFilter, Run: find(-1)},
+		{Keys: []string{sortKey}, Label: "sort", Help: "sort queues by the next column", InFooter: true, Disabled: noSort, Run: m.sendAction(page.SortMsg{})},
+		{Keys: []string{"S"}, Label: "reverse", Help: "reverse the sort order", Disabled: noSort, Run: m.sendAction(page.SortMsg{Reverse: true})},
+		{Keys: []string{paletteKey}, Label: "command", Help: "search for an action and run it", InFooter: true,
 			Run: func() tea.Cmd { return m.ctx.OpenDialog(dialog.NewPalette(m.paletteEntries, m.ctx.Run)) }},
 	}
 }
@@ -86,10 +86,10 @@ func (m *Model) exportKeys(state page.State) keymap.Map {
 	noExport := m.ctx.ExportDisabled()
 	return keymap.Map{
 		m.menu.UndoBinding(),
-		{Keys: []string{"E"}, Label: "export", Help: "write a report of this run, with a picture", InFooter: true, Disabled: noExport, Run: m.saveReport},
-		{Keys: []string{"y"}, Label: "copy", Help: "copy what is selected: a message, a log line, a report", Disabled: m.ctx.NoSnapshot(),
+		{Keys: []string{"E"}, Label: "export", Help: "save a report of this session", InFooter: true, Disabled: noExport, Run: m.saveReport},
+		{Keys: []string{"y"}, Label: "copy", Help: "copy the selected message, log line or report", Disabled: m.ctx.NoSnapshot(),
 			Run: func() tea.Cmd { return copySelection(m.ctx, state) }},
-		{Keys: []string{"ctrl+s"}, Label: "picture", Help: "save this screen as SVG and text", Disabled: noExport, Run: m.saveScreenshot},
+		{Keys: []string{"ctrl+s"}, Label: "screenshot", Help: "save this screen as SVG and text", Disabled: noExport, Run: m.saveScreenshot},
 	}
 }
 
@@ -99,16 +99,16 @@ func (m *Model) movementKeys() keymap.Map {
 	}
 	return keymap.Map{
 		move(page.NextPane, "next pane", "focus the next pane", "tab"),
-		move(page.PrevPane, "pane back", "focus the previous pane", "shift+tab"),
+		move(page.PrevPane, "previous pane", "focus the previous pane", "shift+tab"),
 		move(page.Left, "left", "previous node", "left", "h"),
 		move(page.Right, "right", "next node", "right"),
 		move(page.Up, "up", "one row up", "up", "k"),
 		move(page.Down, "down", "one row down", "down", "j"),
 		move(page.PageUp, "page up", "one page up", "pgup", "ctrl+u"),
 		move(page.PageDown, "page down", "one page down", "pgdown", "ctrl+d"),
-		move(page.Top, "top", "first row, oldest event", "home", "g"),
-		move(page.Bottom, "bottom", "last row, newest event", "end", "G"),
-		{Keys: []string{"m"}, Label: "mouse", Help: "mouse on or off; off lets the terminal select text", Run: m.toggleMouse},
+		move(page.Top, "top", "first row or oldest event", "home", "g"),
+		move(page.Bottom, "bottom", "last row or newest event", "end", "G"),
+		{Keys: []string{"m"}, Label: "mouse", Help: "toggle the mouse; turn it off to select text", Run: m.toggleMouse},
 	}
 }
 
@@ -154,24 +154,24 @@ func (m *Model) goBack() tea.Cmd {
 
 func (m *Model) toggleMouse() tea.Cmd {
 	if m.mouse = !m.mouse; m.mouse {
-		return tea.Batch(tea.EnableMouseCellMotion, m.ctx.Status.Info("mouse on; shift or option and drag selects text"))
+		return tea.Batch(tea.EnableMouseCellMotion, m.ctx.Status.Info("mouse on; hold shift or option and drag to select text"))
 	}
-	return tea.Batch(tea.DisableMouse, m.ctx.Status.Info("mouse off; the terminal selects text"))
+	return tea.Batch(tea.DisableMouse, m.ctx.Status.Info("mouse off; drag to select text"))
 }
 
 // foreignKeyHints maps keys that are common in other programs to the equivalent in this console.
 var foreignKeyHints = map[string]string{
-	"ctrl+k": "x, then k kills the node under the cursor", "K": "x, then k kills the node under the cursor", "R": "x, then R restarts the node under the cursor",
-	"p": "x, then p pauses the node under the cursor", "e": "E writes a report; queues are changed on their own screen", "z": "U takes the last action back",
-	"r": "the screen refreshes by itself", "ctrl+r": "the screen refreshes by itself", "f5": "the screen refreshes by itself",
-	"f": "/ filters, and 4 has the logs", "ctrl+f": "/ filters", "f1": "? is the help", "f10": "q leaves", "ctrl+w": "q leaves",
-	"backspace": "esc goes back", "o": "enter opens what has the focus", "w": "the table uses the whole width: 6 has all queues",
+	"ctrl+k": "press x, then k to kill the selected node", "K": "press x, then k to kill the selected node", "R": "press x, then R to restart the selected node",
+	"p": "press x, then p to pause the selected node", "e": "press E to export a report, or 6 to manage queues", "z": "press U to undo the last action",
+	"r": "the screen refreshes automatically", "ctrl+r": "the screen refreshes automatically", "f5": "the screen refreshes automatically",
+	"f": "press / to filter, or 4 for logs", "ctrl+f": "press / to filter", "f1": "press ? for help", "f10": "press q to quit", "ctrl+w": "press q to quit",
+	"backspace": "press esc to go back", "o": "press enter to open the selected item", "w": "press 6 for the full-width queue list",
 }
 
 // unboundKeyHint returns the status message for a key that has no binding.
 func unboundKeyHint(key string, screens int) string {
 	if key == "0" {
-		return fmt.Sprintf("1 to %d show the screens", min(screens, 9))
+		return fmt.Sprintf("press 1 to %d to switch screens", min(screens, 9))
 	}
-	return cmp.Or(foreignKeyHints[key], keymap.KeyName(key)+" does nothing here: ? lists the keys, : finds an action by its name")
+	return cmp.Or(foreignKeyHints[key], keymap.KeyName(key)+" has no function here; press ? for help or : to search for an action")
 }

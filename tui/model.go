@@ -52,7 +52,7 @@ type snapshotMsg struct {
 }
 
 // defaultReadOnlyReason is shown when a read-only console refuses an action.
-const defaultReadOnlyReason = "read only: start with --allow-actions to act on this cluster"
+const defaultReadOnlyReason = "this console is read-only; restart it with --allow-actions"
 
 // newModel returns a root model with the given screens. Its commands run under base.
 func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
@@ -209,9 +209,9 @@ func (m *Model) requestQuit() tea.Cmd {
 	if !m.cfg.Launched || m.cfg.KeepRunning || running == 0 {
 		return tea.Quit
 	}
-	text := fmt.Sprintf("%d launched processes stop with the console.", running)
+	text := fmt.Sprintf("Quitting stops the %d processes that this console started.", running)
 	if running == 1 {
-		text = "1 launched process stops with the console."
+		text = "Quitting stops the process that this console started."
 	}
 	m.quitDialog = &dialog.Confirm{Title: "stop the cluster and quit", Text: []string{text}, OnAccept: func() tea.Cmd { return tea.Quit }}
 	return m.ctx.OpenDialog(m.quitDialog)

@@ -27,15 +27,15 @@ func TestKeyBindings(t *testing.T) {
 		see, not    string
 	}{
 		{name: "x then k on the leader asks", state: "healthy", keys: []string{"x", "k"}, see: "kill n1?"},
-		{name: "y kills", state: "healthy", keys: []string{"x", "k", "y"}, did: []string{"kill n1"}, see: "kill n1: done", not: "one key acts"},
-		{name: "enter does not", state: "healthy", keys: []string{"x", "k", "enter"}, see: "one key acts"},
-		{name: "esc does not", state: "healthy", keys: []string{"x", "k", "esc", "esc"}, not: "one key acts"},
+		{name: "y kills", state: "healthy", keys: []string{"x", "k", "y"}, did: []string{"kill n1"}, see: "kill n1: done", not: "press a key to run"},
+		{name: "enter does not", state: "healthy", keys: []string{"x", "k", "enter"}, see: "press a key to run"},
+		{name: "esc does not", state: "healthy", keys: []string{"x", "k", "esc", "esc"}, not: "press a key to run"},
 		{name: "a follower dies after a question too", state: "healthy", keys: []string{"x", "right", "k"}, see: "n1 remains leader"},
-		{name: "and a yes", state: "healthy", keys: []string{"x", "right", "k", "y"}, did: []string{"kill n2"}, see: "U takes it back: start"},
+		{name: "and a yes", state: "healthy", keys: []string{"x", "right", "k", "y"}, did: []string{"kill n2"}, see: "U undo (start)"},
 		{name: "undo", state: "failed-over", keys: []string{"x", "k", "y", "U"}, did: []string{"kill n2", "start n2"}},
-		{name: "the leader has the focus first", state: "failed-over", keys: []string{"x"}, see: "kill n2: what will happen"},
+		{name: "the leader has the focus first", state: "failed-over", keys: []string{"x"}, see: "kill n2: forecast"},
 		{name: "enter does what the cursor is on", state: "healthy", keys: []string{"x", "right", "down", "enter", "y"}, did: []string{"stop n2"}},
-		{name: "the palette finds a page", state: "healthy", keys: []string{":", "r", "e", "p", "l", "enter"}, see: "positions of the log"},
+		{name: "the palette finds a page", state: "healthy", keys: []string{":", "r", "e", "p", "l", "enter"}, see: "log positions"},
 		{name: "the palette finds an action and its target", state: "healthy", keys: []string{":", "p", "a", "u", "s", "e", " ", "n", "3", "enter", "y"}, did: []string{"pause n3"}},
 		{name: "a number shows a screen", state: "healthy", keys: []string{"2"}, see: "why is n1 the leader?"},
 		{name: "esc goes back to the overview", state: "healthy", keys: []string{"3", "esc"}, see: "replication lag"},
@@ -52,35 +52,35 @@ func TestKeyBindings(t *testing.T) {
 		{name: "the palette knows it without a target", state: "healthy", keys: []string{":", "b", "l", "a", "c", "k", "enter", "y"}, did: []string{"blackout all"}},
 		{name: "transfer to a follower", state: "healthy", keys: []string{"x", "right", "T", "y"}, did: []string{"transfer n2"}},
 		{name: "transfer to one that lags", state: "catching-up", keys: []string{"right", "right", "x", "T"}, see: "n3 is not in sync"},
-		{name: "read only refuses the menu", state: "healthy", readOnly: true, keys: []string{"x", "k", "y", "x"}, see: "read only", not: "one key acts"},
+		{name: "read only refuses the menu", state: "healthy", readOnly: true, keys: []string{"x", "k", "y", "x"}, see: "is read-only", not: "press a key to run"},
 		{name: "no key of the overview kills", state: "healthy", keys: []string{"k", "K", "t", "p", "R", "z", "T", "w", "o", "b", "n", "y"}},
 		{name: "attached wants the name", state: "attached", attached: true, keys: []string{"x", "t", "y", "enter"}, see: "the name did not match"},
 		{name: "attached with the name", state: "attached", attached: true, keys: []string{"x", "t", "n", "1", "enter"}, did: []string{"stop n1"}},
-		{name: "q asks on a launched cluster", state: "healthy", keys: []string{"q"}, see: "4 launched processes stop"},
+		{name: "q asks on a launched cluster", state: "healthy", keys: []string{"q"}, see: "Quitting stops the 4 processes"},
 		{name: "q y leaves", state: "healthy", keys: []string{"q", "y"}, quit: true},
-		{name: "q n stays", state: "healthy", keys: []string{"q", "n"}, not: "launched processes stop"},
+		{name: "q n stays", state: "healthy", keys: []string{"q", "n"}, not: "Quitting stops"},
 		{name: "q leaves an attached one at once", state: "attached", attached: true, keys: []string{"q"}, quit: true},
-		{name: "ctrl+c asks too", state: "healthy", keys: []string{"x", "ctrl+c"}, see: "4 launched processes stop"},
+		{name: "ctrl+c asks too", state: "healthy", keys: []string{"x", "ctrl+c"}, see: "Quitting stops the 4 processes"},
 		{name: "ctrl+c twice always leaves", state: "healthy", keys: []string{"/", "ctrl+c", "ctrl+c"}, quit: true},
 		{name: "filter", state: "healthy", keys: []string{"/", "p", "a", "y"}, see: `filter "pay"`, not: "orders"},
-		{name: "filter is text, not keys", state: "healthy", keys: []string{"/", "q", "x"}, see: "no queue matches", not: "launched processes"},
+		{name: "filter is text, not keys", state: "healthy", keys: []string{"/", "q", "x"}, see: "no matching queues", not: "Quitting stops"},
 		{name: "filter esc brings back", state: "healthy", keys: []string{"/", "p", "a", "y", "esc"}, see: "orders"},
 		{name: "esc clears a kept filter", state: "healthy", keys: []string{"/", "p", "a", "y", "enter", "esc"}, see: "orders"},
-		{name: "sort by the next column", state: "healthy", keys: []string{"s"}, see: "sorted by in, most first"},
-		{name: "and the other way round", state: "healthy", keys: []string{"S"}, see: "sorted by depth, fewest first"},
+		{name: "sort by the next column", state: "healthy", keys: []string{"s"}, see: "sorted by in, highest first"},
+		{name: "and the other way round", state: "healthy", keys: []string{"S"}, see: "sorted by depth, lowest first"},
 		{name: "enter opens the node", state: "healthy", keys: []string{"right", "enter"}, see: "sealed 7; leader n1"},
 		{name: "and esc comes back", state: "healthy", keys: []string{"right", "enter", "esc"}, see: "replication lag"},
 		{name: "l is for logs", state: "story", keys: []string{"l"}, see: "source n2", not: "sealed 8; leader"},
 		{name: "enter opens the election", state: "healthy", keys: []string{"tab", "tab", "tab", "enter"}, see: "why is n1 the leader?"},
-		{name: "enter opens replication", state: "healthy", keys: []string{"tab", "tab", "tab", "tab", "enter"}, see: "positions of the log"},
+		{name: "enter opens replication", state: "healthy", keys: []string{"tab", "tab", "tab", "tab", "enter"}, see: "log positions"},
 		{name: "6 lists the queues", state: "healthy", keys: []string{"6"}, see: "OLDEST"},
 		{name: "n goes to the next match", state: "healthy", keys: []string{"/", "m", "enter", "n"}, see: "▸ mail.out"},
 		{name: "in logs n shows the newest match among all lines", state: "story", keys: []string{"4", "/", "e", "l", "e", "c", "t", "e", "d", "enter", "n"}, see: "link to the old leader failed"},
-		{name: "n without a search says so", state: "healthy", keys: []string{"n"}, see: "first / and a text"},
-		{name: "a key of another console says what to press", state: "healthy", keys: []string{"ctrl+k"}, see: "x, then k kills"},
-		{name: "an unknown key says where help is", state: "healthy", keys: []string{"Y"}, see: "Y does nothing here"},
-		{name: "i explains the focus", state: "healthy", keys: []string{"tab", "tab", "tab", "i"}, see: "promised on disk to follow no older leader"},
-		{name: "a key goes on out of the help", state: "healthy", keys: []string{"?", "x"}, see: "one key acts"},
+		{name: "n without a search says so", state: "healthy", keys: []string{"n"}, see: "press / to search first"},
+		{name: "a key of another console says what to press", state: "healthy", keys: []string{"ctrl+k"}, see: "press x, then k to kill"},
+		{name: "an unknown key says where help is", state: "healthy", keys: []string{"Y"}, see: "Y has no function here"},
+		{name: "i explains the focus", state: "healthy", keys: []string{"tab", "tab", "tab", "i"}, see: "has recorded the new epoch on disk"},
+		{name: "a key goes on out of the help", state: "healthy", keys: []string{"?", "x"}, see: "press a key to run"},
 		{name: "the palette knows the leader", state: "failed-over", keys: []string{":", "k", "i", "l", "l", " ", "l", "e", "a", "d", "e", "r", "enter", "y"}, did: []string{"kill n2"}},
 		{name: "help", state: "healthy", keys: []string{"?"}, see: "show or hide this help"},
 		{name: "help closes", state: "healthy", keys: []string{"?", "?"}, not: "show or hide this help"},
@@ -122,7 +122,7 @@ func TestConfirmRechecksPreconditions(t *testing.T) {
 	m.Update(snapshotMsg{tuitest.MustState("failed-over"), time.Time{}})
 	deliver(t, m, pagetest.Key("y"))
 	require.Empty(t, src.did)
-	require.Contains(t, m.View(), "not done: n1 is down")
+	require.Contains(t, m.View(), "action unavailable: n1 is down")
 }
 
 func TestFreezeKeepsDisplayedSnapshot(t *testing.T) {
@@ -180,7 +180,7 @@ func TestMultipleKeysInOneMessage(t *testing.T) {
 	require.Equal(t, []string{"stop n3"}, src.did)
 	bundle("xky", true)
 	require.Equal(t, []string{"stop n3"}, src.did, "a paste presses no keys")
-	require.NotContains(t, m.View(), "one key acts")
+	require.NotContains(t, m.View(), "press a key to run")
 	bundle("/pay", false)
 	require.Contains(t, m.View(), `filter "pay"`)
 	bundle("ments", true)
@@ -206,7 +206,7 @@ func TestMouse(t *testing.T) {
 	require.Contains(t, m.View(), "source n3", "a second one opens")
 	last := strings.Split(m.View(), "\n")[23]
 	click(ansi.StringWidth(last[:strings.Index(last, " 3 ")+1]), 23)
-	require.Contains(t, m.View(), "positions of the log", "screens and keys in the last line take clicks")
+	require.Contains(t, m.View(), "log positions", "screens and keys in the last line take clicks")
 	press(m, "6")
 	for _, want := range []string{"QUEUE▲", "QUEUE▼"} {
 		click(4, 2)
@@ -235,7 +235,7 @@ func TestViewBeforeFirstSnapshot(t *testing.T) {
 	m := newModel(t.Context(), Config{Source: &fakeSource{}, Cluster: "demo", Theme: plain()}, screens)
 	require.Contains(t, m.View(), "starting")
 	m.Update(tea.WindowSizeMsg{})
-	require.Contains(t, m.View(), "waiting for the first answer")
+	require.Contains(t, m.View(), "connecting to the cluster")
 	require.Equal(t, 80, m.w, "a terminal without a size is taken for 80x24")
 }
 

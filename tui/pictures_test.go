@@ -19,17 +19,17 @@ var pictures = []struct {
 	keys               []string
 }{
 	{name: "overview", title: "three nodes, one catching up", state: "catching-up", w: 140, h: 40},
-	{name: "election", title: "who leads, and why", state: "story", w: 120, h: 34, keys: []string{"2"}},
-	{name: "replication", title: "positions, lag, catch-up", state: "catching-up", w: 120, h: 30, keys: []string{"3"}},
-	{name: "logs", title: "all processes in one log", state: "story", w: 120, h: 18, keys: []string{"4"}},
-	{name: "failovers", title: "the report of a failover", state: "story", w: 120, h: 34, keys: []string{"5"}},
-	{name: "queue", title: "the messages of a queue", state: "healthy", w: 120, h: 28, keys: []string{"down", "enter"}},
+	{name: "election", title: "leader election", state: "story", w: 120, h: 34, keys: []string{"2"}},
+	{name: "replication", title: "replication lag and catch-up", state: "catching-up", w: 120, h: 30, keys: []string{"3"}},
+	{name: "logs", title: "merged logs", state: "story", w: 120, h: 18, keys: []string{"4"}},
+	{name: "failovers", title: "failover report", state: "story", w: 120, h: 34, keys: []string{"5"}},
+	{name: "queue", title: "message browser", state: "healthy", w: 120, h: 28, keys: []string{"down", "enter"}},
 	{name: "queues", title: "all queues", state: "many", w: 120, h: 16, keys: []string{"6"}},
-	{name: "clients", title: "who holds messages", state: "healthy", w: 120, h: 16, keys: []string{"6", "C"}},
+	{name: "clients", title: "clients and unacknowledged messages", state: "healthy", w: 120, h: 16, keys: []string{"6", "C"}},
 	{name: "lesson", title: "a lesson", state: "taught", w: 120, h: 32, keys: []string{"7"}},
 	{name: "lessons", title: "all lessons", state: "lesson", w: 140, h: 26, keys: []string{"7", "t"}},
-	{name: "actions", title: "what can be done, and what will happen", state: "catching-up", w: 100, h: 30, keys: []string{"x"}},
-	{name: "palette", title: "any action by its name", state: "healthy", w: 100, h: 30, keys: []string{":", "k", "i", "l", "l"}},
+	{name: "actions", title: "action menu with a forecast", state: "catching-up", w: 100, h: 30, keys: []string{"x"}},
+	{name: "palette", title: "command palette", state: "healthy", w: 100, h: 30, keys: []string{":", "k", "i", "l", "l"}},
 }
 
 // TestPictures checks that the README's screenshots are current. Use -update to regenerate them.
@@ -51,10 +51,10 @@ func TestPictures(t *testing.T) {
 	t.Run("again", func(t *testing.T) {
 		m := modelAfterFailover(t, style.New(style.Colour, false, false))
 		press(m, "A")
-		for at := time.Unix(0, 0); !strings.Contains(m.View(), "is elected:"); at = at.Add(40 * time.Millisecond) {
+		for at := time.Unix(0, 0); !strings.Contains(m.View(), "is elected because"); at = at.Add(40 * time.Millisecond) {
 			m.Update(playback.FrameMsg{At: at, Generation: 1})
 		}
-		checkPicture(t, "again", "a failover again, slowly", m)
+		checkPicture(t, "again", "slow-motion replay of a failover", m)
 	})
 }
 

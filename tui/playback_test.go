@@ -26,7 +26,7 @@ func modelAfterFailover(t *testing.T, th style.Theme) *Model {
 	heard := *after
 	heard.At = r.FirstReceipt.Add(300 * time.Millisecond)
 	m := startModel(Config{Launched: true, Theme: th}, before, 140, 40, "A")
-	require.Contains(t, m.View(), "this console was not there yet", "n3 was killed long before this console began")
+	require.Contains(t, m.View(), "this console has no data from that failover", "n3 was killed long before this console began")
 	m.Update(snapshotMsg{&heard, time.Time{}})
 	m.Update(snapshotMsg{after, time.Time{}})
 	return m
@@ -47,13 +47,13 @@ func TestReplayDescribesEachFailoverPhase(t *testing.T) {
 		}
 	}
 	require.Equal(t, `
-n1 leads epoch 7, and producers hear success.
-kill n1: nobody has noticed yet.
-A follower lost n1 for good. Now a quorum must seal epoch 8.
-A quorum sealed epoch 8: n1 can commit nothing any more.
-n2 is elected: no log is newer. It commits its first record.
-n2 serves clients. Producers find it and send again.
-A producer hears success again. Nothing that was receipted is lost.`, seen)
+n1 is the leader of epoch 7 and confirms sends.
+kill n1. No follower has detected it yet.
+A follower suspects that n1 failed. A quorum must seal epoch 8.
+A quorum sealed epoch 8, so n1 can no longer commit.
+n2 is elected because no log is newer. It commits its first record.
+n2 accepts clients. Producers reconnect and resend.
+Sends are confirmed again. No confirmed message was lost.`, seen)
 	require.Contains(t, m.View(), "done in 93 ms")
 	press(m, "esc")
 	require.Nil(t, m.ctx.Snap.Playback)

@@ -33,7 +33,7 @@ func TestQueueScreen(t *testing.T) {
 		queues := &pagetest.Queues{}
 		m := open(queues, Config{})
 		settle(t, m, "P")
-		require.Contains(t, m.View(), "gone for good")
+		require.Contains(t, m.View(), "deleted permanently")
 		settle(t, m, "n")
 		settle(t, m, "p", "h", "i", "esc", "M", "esc")
 		require.Equal(t, []string{"browse orders after "}, queues.Calls)
@@ -45,7 +45,7 @@ func TestQueueScreen(t *testing.T) {
 			}
 		}
 		require.Equal(t, []string{"publish orders hi", `move orders [4-1047006] all=false to=""`, `move orders [] all=true to="x"`, "purge orders"}, changes)
-		require.Contains(t, m.View(), "purged 1203 of 1204 messages, 1 stay: a consumer has it")
+		require.Contains(t, m.View(), "purged 1203 of 1204 messages, 1 kept: a consumer has it")
 	})
 	t.Run("read-only looks and changes nothing", func(t *testing.T) {
 		queues := &pagetest.Queues{}
@@ -58,12 +58,12 @@ func TestQueueScreen(t *testing.T) {
 	t.Run("what is scheduled for a queue", func(t *testing.T) {
 		queues := &pagetest.Queues{}
 		m := open(queues, Config{})
-		require.Contains(t, m.View(), "scheduled 2, next 12:50:00  T shows them")
+		require.Contains(t, m.View(), "scheduled 2, next 12:50:00  T list")
 		settle(t, m, "T")
 		settle(t, m, "down", "d")
-		require.Contains(t, m.View(), "remove what is scheduled for /queue/orders,/topic/audit?")
+		require.Contains(t, m.View(), "delete the scheduled message for /queue/orders,/topic/audit?")
 		settle(t, m, "n", "d", "y", "T", "D", "y")
-		require.Contains(t, m.View(), "2 removed from the schedule")
+		require.Contains(t, m.View(), "scheduled messages deleted: 2")
 		require.Subset(t, queues.Calls, []string{`unschedule id="n1-1-4" queue="" all=false`, `unschedule id="" queue="orders" all=false`})
 	})
 	t.Run("all that is scheduled", func(t *testing.T) {
@@ -78,7 +78,7 @@ func TestQueueScreen(t *testing.T) {
 		m := open(queues, Config{})
 		settle(t, m, "t")
 		require.Contains(t, queues.Calls, "trace")
-		require.Contains(t, m.View(), "position 1 048 210 of the log")
+		require.Contains(t, m.View(), "log position 1 048 210")
 	})
 	t.Run("an error is shown", func(t *testing.T) {
 		m := open(&pagetest.Queues{Err: errors.New("node at 127.0.0.1:1 refused: needs a token")}, Config{})
@@ -86,7 +86,7 @@ func TestQueueScreen(t *testing.T) {
 	})
 	t.Run("nothing is asked without a way to ask", func(t *testing.T) {
 		m := startModel(Config{Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 80, 24, "down", "enter")
-		require.Contains(t, m.View(), "messages cannot be looked at from here")
+		require.Contains(t, m.View(), "this console cannot browse messages")
 	})
 }
 
@@ -120,13 +120,13 @@ func TestDisconnectClient(t *testing.T) {
 	settle(t, m, "C")
 	settle(t, m, "d", "5", "m", "enter")
 	settle(t, m, "d", "x", "enter")
-	require.Contains(t, m.View(), "no time from")
+	require.Contains(t, m.View(), "invalid duration")
 	require.Equal(t, []string{"disconnect 7 for 5m0s"}, mutatingCalls(queues))
 	m = startModel(Config{Queues: queues, Theme: plain(), ReadOnly: true}, tuitest.MustState("healthy"), 80, 24)
 	settle(t, m, "down", "enter", "C")
 	require.Equal(t, "clients orders", queues.Calls[len(queues.Calls)-1])
 	settle(t, m, "d")
-	require.Contains(t, m.View(), "read only")
+	require.Contains(t, m.View(), "is read-only")
 }
 
 func TestAttachedMenuOmitsUnsupportedActions(t *testing.T) {
@@ -143,13 +143,13 @@ func TestMenuActsOnQueueWithLongName(t *testing.T) {
 	queues := &pagetest.Queues{}
 	m := startModel(Config{Theme: plain(), Queues: queues, Source: attachedSource}, manyQueues(0), 80, 24)
 	settle(t, m, "x", "Z")
-	require.Contains(t, m.View(), "open one with enter, then press Z")
+	require.Contains(t, m.View(), "open a queue with enter, then press Z")
 	require.Empty(t, mutatingCalls(queues))
 
 	settle(t, m, "enter", "x", "P")
 	name := strings.Fields(queues.Calls[0])[1]
 	end := name[len(name)-16:]
-	require.Contains(t, m.View(), "type "+end+" to go on")
+	require.Contains(t, m.View(), "type "+end+" to confirm")
 	settle(t, m, end, "enter", "x", "M")
 	m.Update(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune(name + ".old"), Paste: true})
 	settle(t, m, "enter")

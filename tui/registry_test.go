@@ -69,7 +69,7 @@ func TestAddedScreenGetsKeysCommandsAndHelp(t *testing.T) {
 	m = startModelWith(all, Config{ReadOnly: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24)
 	settle(t, m, "8", "+")
 	require.Contains(t, m.View(), "demo counted 0")
-	require.Contains(t, m.View(), "increment: read only")
+	require.Contains(t, m.View(), "increment: this console is read-only")
 }
 
 // forEachView calls f with a model for every registered screen, and for an open queue.

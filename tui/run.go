@@ -25,17 +25,17 @@ import (
 
 // Errors returned by [Run].
 var (
-	ErrNoTerminal = errors.New("tui: no terminal; use `baton status` or `baton demo --headless`")
-	ErrConfig     = errors.New("tui: bad configuration")
-	ErrStalled    = errors.New("tui: the terminal does not take output; left without restoring it")
-	ErrCrashed    = errors.New("tui: internal error")
+	ErrNoTerminal = errors.New("the console requires a terminal; use `baton status` or `baton demo --headless`")
+	ErrConfig     = errors.New("invalid console configuration")
+	ErrStalled    = errors.New("the terminal stopped accepting output and was not restored; run `reset` to restore it")
+	ErrCrashed    = errors.New("internal error in the console")
 )
 
 // SignalError reports that a signal terminated the console.
 type SignalError struct{ Signal syscall.Signal }
 
 // Error implements the error interface.
-func (e *SignalError) Error() string { return "tui: ended by " + e.Signal.String() }
+func (e *SignalError) Error() string { return "console stopped by signal: " + e.Signal.String() }
 
 // ExitCode returns the process exit status for an error from [Run]. It is 0 for nil, 2 for
 // [ErrNoTerminal], 128 plus the signal number for a [SignalError], and 1 otherwise.
@@ -113,7 +113,7 @@ func (c Config) withDefaults() Config {
 // Validate returns an error that wraps [ErrConfig] if the configuration is invalid.
 func (c Config) Validate() error {
 	if c.Source == nil {
-		return fmt.Errorf("%w: no source", ErrConfig)
+		return fmt.Errorf("%w: a data source is required", ErrConfig)
 	}
 	return nil
 }
@@ -191,7 +191,7 @@ func (c *console) startProgram(ctx context.Context) <-chan error {
 	c.startGoroutine(func() {
 		err := c.cfg.Source.Run(ctx, func(s *data.Snapshot) { newest.put(snapshotMsg{s, time.Now()}) })
 		if err != nil && ctx.Err() == nil {
-			c.reportError(fmt.Errorf("collect data: %w", err))
+			c.reportError(fmt.Errorf("cannot collect cluster data: %w", err))
 		}
 	})
 	ended := make(chan error, 1)
@@ -240,7 +240,7 @@ func (c *console) exitError(err error) error {
 	case errors.Is(err, tea.ErrProgramPanic):
 		return fmt.Errorf("%w: %w", ErrCrashed, err)
 	case err != nil:
-		return fmt.Errorf("run console: %w", err)
+		return fmt.Errorf("console failed: %w", err)
 	}
 	return nil
 }
@@ -278,6 +278,6 @@ func (c *console) waitForGoroutines() {
 	select {
 	case <-done:
 	case <-time.After(c.cfg.Grace):
-		c.cfg.Logger.Warn("console left while its source was still running")
+		c.cfg.Logger.Warn("console exited before its data source stopped")
 	}
 }

@@ -84,9 +84,9 @@ func (s *suspension) execCommand() tea.Cmd {
 func (m *Model) suspendToShell() tea.Cmd {
 	switch {
 	case m.cfg.Remote:
-		return m.ctx.Status.Info("suspend: there is no shell behind this screen")
+		return m.ctx.Status.Info("cannot suspend: this console was not started from a shell")
 	case m.suspension.requestStop():
 		return m.suspension.execCommand()
 	}
-	return m.ctx.Status.Info("suspend: no shell would bring the console back")
+	return m.ctx.Status.Info("cannot suspend: no shell with job control could resume the console")
 }

@@ -26,7 +26,7 @@ func (m *Model) renderLines() []string {
 	t := m.ctx.Theme
 	if m.ctx.Snap == nil {
 		return []string{" " + t.Paint(style.Strong, m.cfg.Product) + "  " + m.cfg.Cluster, "",
-			"  " + t.Paint(style.Warn, t.Glyphs.Starting) + " waiting for the first answer" + t.Glyphs.Ellipsis + "  (q quits)"}
+			"  " + t.Paint(style.Warn, t.Glyphs.Starting) + " connecting to the cluster" + t.Glyphs.Ellipsis + "  (press q to quit)"}
 	}
 	if m.w < minWidth || m.h < minHeight {
 		return m.ctx.Dialogs.Overlay([]string{summaryLine(m.ctx.Frame)}, m.w, m.h)

@@ -31,7 +31,7 @@ func TestAttach(t *testing.T) {
 	looking.until("attached READ ONLY")
 	looking.until("HEALTHY")
 	looking.typed("x")
-	looking.until("read only: start with --allow-actions")
+	looking.until("read-only; restart it with --allow-actions")
 	looking.typed("q")
 	require.Zero(t, looking.leaves())
 
@@ -41,7 +41,7 @@ func TestAttach(t *testing.T) {
 	acting.until("transfer leadership without")
 	acting.typed("t")
 	leader := leaderOf(t, cl) // the cursor is on its card
-	acting.until("attached cluster: type " + leader + " to go on")
+	acting.until("attached cluster: type " + leader + " to confirm")
 	acting.typed("n9\r") // another name is no
 	acting.until("the name did not match")
 	require.Equal(t, 3, len(up(cl)), "nothing was stopped")
@@ -91,7 +91,7 @@ func TestAttachChoosesAndShowsActiveMQ(t *testing.T) {
 	c.until("There are several clusters below /brokers")
 	c.until("/brokers/old  2 members  (ActiveMQ)")
 	c.typed("7\n2\n")
-	c.until("an ActiveMQ store, read-only")
+	c.until("ActiveMQ cluster, read-only")
 	c.until("master tcp://10.0.0.2:61619")
 	c.until(") chose broker-1")
 	c.typed("q")

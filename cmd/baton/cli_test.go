@@ -56,7 +56,7 @@ func TestWhatIsTypedWrong(t *testing.T) {
 		{"demo --headless --serve 127.0.0.1:0", "--serve is for the console"},
 		{"demo --sync tape", "--sync: "},
 		{"--nonsense", "unknown flag: --nonsense"},
-		{"demo", "no terminal; use `baton status` or `baton demo --headless`"},
+		{"demo", "requires a terminal; use `baton status` or `baton demo --headless`"},
 		{"demo --for 3s", "--for needs --headless"},
 		{"demo --json", "--output needs --headless"},
 		{"demo --theme plaid", `theme "plaid"`},

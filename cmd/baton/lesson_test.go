@@ -132,8 +132,8 @@ func TestLessonsByKeys(t *testing.T) {
 	for _, name := range lessons(t) {
 		t.Run(name, func(t *testing.T) {
 			c := openConsole(t, "lesson", "start", name, "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
-			c.until("The lesson is done", "b", "\r", "")
-			require.NotContains(t, c.text(), "The lesson did not hold")
+			c.until("Lesson complete", "b", "\r", "")
+			require.NotContains(t, c.text(), "The lesson failed")
 			c.typed("qy")
 			require.Zero(t, c.leaves(), tail(c.text()))
 		})

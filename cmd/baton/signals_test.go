@@ -114,7 +114,7 @@ read line
 fg
 echo "left with $?"`
 	c := onTerminal(t, t.TempDir(), exec.Command("/bin/sh", "-c", shell, os.Getenv(builtAs), zk.Addr()))
-	c.until("an ActiveMQ store, read-only")
+	c.until("ActiveMQ cluster, read-only")
 	stop := func(signal syscall.Signal) {
 		group, err := unix.IoctlGetInt(int(c.tty.Fd()), unix.TIOCGPGRP)
 		require.NoError(t, err)

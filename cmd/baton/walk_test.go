@@ -33,8 +33,8 @@ func TestTheWalkOfReadme(t *testing.T) {
 	require.Contains(t, section, map[int]string{6: "six", 7: "seven", 8: "eight"}[len(keys)-1]+" more", "keys: %v", keys)
 
 	// What each key brings to the screen. A failover can be played again only when it is over.
-	brings := []string{`If n\d fails, the node with the longest log`, "replication lag", "what will happen", `kill n\d\?`, "a producer hears success again",
-		"A producer hears success again", "replication lag", `won epoch 2 because`}
+	brings := []string{`If n\d fails, the node with the longest log`, "replication lag", ": forecast", `kill n\d\?`, "the new leader confirmed the first send",
+		"Sends are confirmed again", "replication lag", `won epoch 2 because`}
 	require.Len(t, keys, len(brings))
 	c := openConsole(t, "demo", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	c.until("the first producer heard success")

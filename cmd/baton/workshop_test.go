@@ -176,7 +176,7 @@ func TestAnAudienceVotesOverSSH(t *testing.T) {
 	_, err := fmt.Sscanf(after, "%s 127.0.0.1", &port)
 	require.NoError(t, err)
 
-	const tally = "the audience says   a 1   b 2   c 0"
+	const tally = "audience votes:   a 1   b 2   c 0"
 	said := map[string]string{"ada": "b", "bob": "a", "eve": "b"}
 	people := map[string]*participant{}
 	for name := range said {
@@ -186,7 +186,7 @@ func TestAnAudienceVotesOverSSH(t *testing.T) {
 		require.NoError(t, p.until("step 2 of 4", "7"))
 		people[name] = p
 	}
-	c.until("3 look on")
+	c.until("3 viewers")
 	for name, choice := range said {
 		_, err := io.WriteString(people[name].in, choice)
 		require.NoError(t, err)

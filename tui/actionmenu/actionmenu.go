@@ -75,8 +75,8 @@ func New(ctx *page.Context, cluster Cluster, cli data.CLI, screenRows func() key
 // OpenBinding returns the binding that opens the menu. A non-empty node becomes the target.
 func (m *Menu) OpenBinding(node string) keymap.Binding {
 	live := m.ctx.Live
-	return keymap.Binding{Keys: []string{OpenKey}, Label: "actions", Help: "what can be done to nodes, links, disks and load", InFooter: true,
-		Disabled: cmp.Or(m.ctx.ReadOnly, keymap.Unless(live != nil && len(live.Targets()) > 0, "no node is known yet")),
+	return keymap.Binding{Keys: []string{OpenKey}, Label: "actions", Help: "open the menu of node, network, disk and load actions", InFooter: true,
+		Disabled: cmp.Or(m.ctx.ReadOnly, keymap.Unless(live != nil && len(live.Targets()) > 0, "no nodes discovered yet")),
 		Run: func() tea.Cmd {
 			m.target, m.cursor = cmp.Or(node, m.target), 0
 			if targets := live.Targets(); !slices.Contains(targets, m.target) {
@@ -88,8 +88,8 @@ func (m *Menu) OpenBinding(node string) keymap.Binding {
 
 // UndoBinding returns the binding that reverses the last action.
 func (m *Menu) UndoBinding() keymap.Binding {
-	return keymap.Binding{Keys: []string{undoKey}, Label: "undo", Help: "take the last action back: start what was killed, heal what was cut", Mutates: true,
-		Disabled: keymap.Unless(m.undo.action != "", "nothing to take back"),
+	return keymap.Binding{Keys: []string{undoKey}, Label: "undo", Help: "undo the last action, such as a kill", Mutates: true,
+		Disabled: keymap.Unless(m.undo.action != "", "nothing to undo"),
 		Run: func() tea.Cmd {
 			r := m.undo
 			m.undo = request{}
@@ -133,7 +133,7 @@ func (m *Menu) faultBinding(v data.Verb, target string) keymap.Binding {
 			return m.ctx.Confirm(v.Label+" "+r.target, warning, r.target, func() tea.Cmd {
 				// The cluster may have changed while the dialog was open.
 				if reason := m.disabledReason(v, target); reason != "" {
-					return m.ctx.Status.Error("not done: " + reason)
+					return m.ctx.Status.Error("action unavailable: " + reason)
 				}
 				return m.startAction(r)
 			})
@@ -171,7 +171,7 @@ func (m *Menu) Update(msg tea.Msg) tea.Cmd {
 		m.undo = request{}
 		if v, ok := data.VerbByName(msg.action); ok && v.Undo != "" {
 			m.undo = request{v.Undo, msg.target}
-			text += "   " + undoKey + " takes it back: " + v.Undo
+			text += "   " + undoKey + " undo (" + v.Undo + ")"
 		}
 		return m.ctx.Status.Info(text)
 	}

@@ -35,7 +35,7 @@ func (m *Menu) View(a dialog.Area) []string {
 		lines = append(lines, rowLine(t, rows[i], i < len(verbs) && verbs[i].Confirm, i == cursor, inner))
 	}
 	lines = append(lines, extra...)
-	box := component.Box{Title: t.Paint(style.Strong, "actions") + t.Paint(style.Dim, "  one key acts on the target"),
+	box := component.Box{Title: t.Paint(style.Strong, "actions") + t.Paint(style.Dim, "  press a key to run an action"),
 		Footer: t.Paint(style.Dim, "↑↓ forecast  ←→ target  esc close"), Focus: true}
 	if visible < len(rows) {
 		box.Right = t.Paint(style.Dim, fmt.Sprintf("%d of %d", cursor+1, len(rows)))
@@ -45,9 +45,9 @@ func (m *Menu) View(a dialog.Area) []string {
 
 // forecastLines draws the expected effect of an action, followed by the equivalent shell command.
 func forecastLines(t style.Theme, title string, forecast []string, command string, w int) []string {
-	out := []string{t.Paint(style.Dim, " "+strings.Repeat(t.Glyphs.Border.H, 2)) + " " + t.Paint(style.Strong, title) + t.Paint(style.Dim, ": what will happen")}
+	out := []string{t.Paint(style.Dim, " "+strings.Repeat(t.Glyphs.Border.H, 2)) + " " + t.Paint(style.Strong, title) + t.Paint(style.Dim, ": forecast")}
 	if len(forecast) == 0 {
-		out = append(out, "   "+t.Paint(style.Dim, "nothing is put at risk: it happens at once"))
+		out = append(out, "   "+t.Paint(style.Dim, "This action is safe and runs without confirmation."))
 	}
 	for _, s := range forecast {
 		for _, l := range component.Wrap(s, w-5) {
@@ -55,9 +55,9 @@ func forecastLines(t style.Theme, title string, forecast []string, command strin
 		}
 	}
 	if command != "" {
-		line := "in another terminal: " + command
+		line := "command line: " + command
 		if component.Width(line) > w-4 {
-			line = component.Cut("y copies: "+command, w-4, t.Glyphs.Ellipsis)
+			line = component.Cut("y copy: "+command, w-4, t.Glyphs.Ellipsis)
 		}
 		out = append(out, "   "+t.Paint(style.Dim, line))
 	}

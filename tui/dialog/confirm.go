@@ -66,8 +66,8 @@ func (c *Confirm) View(a Area) []string {
 	if c.Word == "" {
 		lines = append(lines, "  "+t.Paint(style.Bad, "y")+" yes    "+t.Paint(style.Strong, "N")+" no (any other key)")
 	} else {
-		lines = append(lines, "  attached cluster: type "+t.Paint(style.Strong, c.Word)+" to go on", "  > "+c.wordInput().View(t),
-			"  "+t.Paint(style.Bad, "enter")+" do it    "+t.Paint(style.Strong, "esc")+" cancel")
+		lines = append(lines, "  attached cluster: type "+t.Paint(style.Strong, c.Word)+" to confirm", "  > "+c.wordInput().View(t),
+			"  "+t.Paint(style.Bad, "enter")+" confirm    "+t.Paint(style.Strong, "esc")+" cancel")
 	}
 	lines = append(lines, "")
 	box := component.Box{Title: t.Paint(style.Bad, component.CutAround(c.Title, max(8, w-10), "", t.Glyphs.Ellipsis)+"?"), Focus: true}

@@ -18,30 +18,30 @@ type Explanation struct {
 
 // glossary defines the terms that explanations can list.
 var glossary = map[string]string{
-	"applied":     "carried out on the node's queues, from its log",
-	"catching up": "a follower that is being sent what it missed",
-	"commit":      "a quorum has it, so no failover can lose it",
-	"consumers":   "subscriptions that take messages from a queue",
-	"dead letter": "a message that came back too often, and was put aside",
-	"depth":       "messages that are stored and not acknowledged",
-	"elected":     "chosen in ZooKeeper to be the next leader",
-	"epoch":       "number of a leadership; it rises with each election",
-	"flushed":     "synced to the node's own disk",
+	"applied":     "log records that the node has applied to its queues",
+	"catching up": "the follower is copying the records that it missed",
+	"commit":      "a record is committed when a quorum has stored it",
+	"consumers":   "subscriptions that receive messages from a queue",
+	"dead letter": "a message moved to the dead-letter queue, for example after too many redeliveries",
+	"depth":       "number of messages in the queue, ready or unacknowledged",
+	"elected":     "recorded in ZooKeeper as the next leader",
+	"epoch":       "a leader's term number; each election increases it",
+	"flushed":     "written to the node's disk with fsync",
 	"follower":    "a node that copies the leader's log",
-	"in doubt":    "sent, but the connection broke before the receipt: it is sent again",
-	"in sync":     "a follower that has all the leader has, but for moments",
-	"lag":         "what the leader has and the follower has not, yet",
-	"leader":      "the one node that serves clients",
-	"oldest":      "how long the first message of a queue has been in it",
-	"pending":     "delivered to a consumer that has not acknowledged it",
-	"position":    "how far the log reaches, in bytes since its beginning",
-	"promoted":    "the new leader committed its first record and serves",
-	"quorum":      "more than half of all replicas",
-	"receipted":   "the producer heard that its message is safe",
-	"redelivered": "given to a consumer again, for it was not acknowledged",
-	"sealed":      "promised on disk to follow no older leader",
-	"session":     "a node's presence in ZooKeeper; it ends some time after the node",
-	"suspected":   "a follower has lost the leader for good",
+	"in doubt":    "sent but not confirmed when the connection failed; the producer sends the message again",
+	"in sync":     "the follower's log is up to date with the leader's",
+	"lag":         "how far a follower's log is behind the leader's",
+	"leader":      "the only node that serves clients",
+	"oldest":      "age of the oldest message in the queue",
+	"unacked":     "delivered to a consumer but not yet acknowledged",
+	"position":    "a byte offset in the write-ahead log",
+	"promoted":    "the new leader has committed its first record and accepts clients",
+	"quorum":      "a majority of the nodes, such as 2 of 3",
+	"confirmed":   "the broker told the producer that the message is stored",
+	"redelivered": "delivered again because it was not acknowledged",
+	"sealed":      "the node has recorded the new epoch on disk and rejects leaders of older epochs",
+	"session":     "a node's registration in ZooKeeper; it expires after a timeout when the node fails",
+	"suspected":   "a follower considers the leader failed",
 }
 
 // Explain is the dialog that shows an [Explanation]. Any key closes it.
@@ -76,6 +76,6 @@ func (e *Explain) View(a Area) []string {
 			lines = append(lines, "  "+t.Paint(style.Focus, component.Pad(head, 13))+l)
 		}
 	}
-	box := component.Box{Title: t.Paint(style.Strong, e.Title), Focus: true, Footer: t.Paint(style.Dim, "tab goes on, esc closes")}
+	box := component.Box{Title: t.Paint(style.Strong, e.Title), Focus: true, Footer: t.Paint(style.Dim, "tab next pane  esc close")}
 	return box.Render(t, lines, w, min(len(lines)+2, a.H))
 }

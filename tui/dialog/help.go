@@ -101,11 +101,11 @@ func legendLines(t style.Theme) []string {
 		return t.Paint(r, glyph) + " " + component.Pad(word, 13)
 	}
 	return []string{
-		" " + t.Paint(style.Strong, "signs"),
+		" " + t.Paint(style.Strong, "symbols"),
 		"  " + sign(style.Good, g.Leader, "leader") + sign(style.Follow, g.Follower, "in sync"),
 		"  " + sign(style.Warn, g.CatchUp, "catching up") + sign(style.Accent, g.Elected, "elected"),
 		"  " + sign(style.Bad, g.Down, "down") + sign(style.Warn, g.Paused, "paused"),
-		"  " + sign(style.Warn, g.Unknown, "no answer") + "204? old",
+		"  " + sign(style.Warn, g.Unknown, "unreachable") + "204? stale value",
 	}
 }
 
@@ -114,9 +114,9 @@ func (h *Help) View(a Area) []string {
 	t, lines := a.Theme, h.renderColumns(a)
 	height := min(len(lines)+2, a.H)
 	offset := max(0, min(h.offset, len(lines)-(height-2))) // the terminal may have grown since the last key
-	box := component.Box{Title: t.Paint(style.Strong, "help"), Footer: t.Paint(style.Dim, "esc closes"), Focus: true}
+	box := component.Box{Title: t.Paint(style.Strong, "help"), Footer: t.Paint(style.Dim, "esc close"), Focus: true}
 	if len(lines) > height-2 {
-		box.Footer = t.Paint(style.Dim, "space scrolls  esc closes")
+		box.Footer = t.Paint(style.Dim, "space scroll  esc close")
 	}
 	return box.Render(t, lines[min(offset, len(lines)):], a.W, height)
 }

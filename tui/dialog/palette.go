@@ -94,8 +94,8 @@ func (p *Palette) View(a Area) []string {
 		lines = append(lines, mark+text)
 	}
 	if len(all) == 0 {
-		lines = append(lines, t.Paint(style.Dim, "  nothing is called that"))
+		lines = append(lines, t.Paint(style.Dim, "  no matches"))
 	}
-	box := component.Box{Title: t.Paint(style.Strong, "command"), Focus: true, Footer: t.Paint(style.Dim, "enter do  ↑↓ choose  esc close")}
+	box := component.Box{Title: t.Paint(style.Strong, "command"), Focus: true, Footer: t.Paint(style.Dim, "enter run  ↑↓ select  esc close")}
 	return box.Render(t, lines, w, h)
 }

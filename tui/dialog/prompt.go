@@ -35,6 +35,6 @@ func (p *Prompt) View(a Area) []string {
 	for _, l := range component.Wrap(p.Text, w-6) {
 		lines = append(lines, "  "+l)
 	}
-	lines = append(lines, "", "  > "+p.Input.View(t), "", "  "+t.Paint(style.Strong, "enter")+" do it    "+t.Paint(style.Strong, "esc")+" cancel")
+	lines = append(lines, "", "  > "+p.Input.View(t), "", "  "+t.Paint(style.Strong, "enter")+" confirm    "+t.Paint(style.Strong, "esc")+" cancel")
 	return component.Box{Title: t.Paint(style.Strong, p.Title), Focus: true}.Render(t, lines, w, min(a.H, len(lines)+2))
 }

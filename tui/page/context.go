@@ -68,7 +68,7 @@ func (c *Context) Refusal(b keymap.Binding) string {
 }
 
 // NoSnapshot returns a value for [keymap.Binding.Disabled] that is empty once a snapshot has arrived.
-func (c *Context) NoSnapshot() string { return keymap.Unless(c.Snap != nil, "nothing is known yet") }
+func (c *Context) NoSnapshot() string { return keymap.Unless(c.Snap != nil, "no cluster data yet") }
 
 // Run runs the action of b, or shows the reason why it is refused.
 func (c *Context) Run(b keymap.Binding) tea.Cmd {
@@ -95,7 +95,7 @@ func (c *Context) Confirm(title string, text []string, subject string, accept fu
 	d := &dialog.Confirm{Title: title, Text: text, OnAccept: accept}
 	if name := []rune(subject); !c.Launched {
 		d.Word = string(name[max(0, len(name)-16):])
-		d.OnMismatch = func() tea.Cmd { return c.Status.Info("not done: the name did not match") }
+		d.OnMismatch = func() tea.Cmd { return c.Status.Info("canceled: the name did not match") }
 	}
 	return c.OpenDialog(d)
 }

@@ -24,7 +24,7 @@ type File struct {
 
 // ExportDisabled returns the reason why files cannot be saved, or "" if they can.
 func (c *Context) ExportDisabled() string {
-	return keymap.Unless(c.Snap != nil && c.ExportDir != "", "nothing can be saved from here")
+	return keymap.Unless(c.Snap != nil && c.ExportDir != "", "this console cannot save files")
 }
 
 // Save returns a command that writes files with a common base name to ExportDir, and shows the result
@@ -33,7 +33,7 @@ func (c *Context) Save(name string, files ...File) tea.Cmd {
 	dir := c.ExportDir
 	return func() tea.Msg {
 		if err := durable.MkdirAll(dir); err != nil {
-			return resultMsg{err: fmt.Errorf("create %s: %w", dir, err)}
+			return resultMsg{err: fmt.Errorf("cannot create %s: %w", dir, err)}
 		}
 		base := filepath.Join(dir, name)
 		for i := 2; ; i++ {
@@ -45,7 +45,7 @@ func (c *Context) Save(name string, files ...File) tea.Cmd {
 		var exts []string
 		for _, f := range files {
 			if err := durable.WriteFile(base+"."+f.Ext, f.Content); err != nil {
-				return resultMsg{err: fmt.Errorf("save %s.%s: %w", base, f.Ext, err)}
+				return resultMsg{err: fmt.Errorf("cannot save %s.%s: %w", base, f.Ext, err)}
 			}
 			exts = append(exts, f.Ext)
 		}
@@ -65,13 +65,13 @@ func (c *Context) Copy(description, text string) tea.Cmd {
 			end--
 		}
 		text = text[:end]
-		description += fmt.Sprintf(", its first %d KiB", maxCopyBytes>>10)
+		description += fmt.Sprintf(" (first %d KiB)", maxCopyBytes>>10)
 	}
 	terminal := c.Clipboard
 	return func() tea.Msg {
 		if _, err := io.WriteString(terminal, ansi.SetSystemClipboard(text)); err != nil {
-			return resultMsg{err: fmt.Errorf("copy: %w", err)}
+			return resultMsg{err: fmt.Errorf("cannot copy: %w", err)}
 		}
-		return resultMsg{text: "copied " + description + ", if the terminal allows it (OSC 52)"}
+		return resultMsg{text: "copied " + description + " (requires OSC 52 support in the terminal)"}
 	}
 }

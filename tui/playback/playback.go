@@ -120,7 +120,7 @@ func (c *Controller) GoLive() tea.Cmd {
 // KeyMap returns the playback key bindings.
 func (c *Controller) KeyMap() keymap.Map {
 	noData := c.ctx.NoSnapshot()
-	noFilm := keymap.Unless(c.hasFilm(), "only in a recording, or while a failover is shown again (A)")
+	noFilm := keymap.Unless(c.hasFilm(), "available only in a recording or a failover replay (A)")
 	skip := func(d time.Duration) func() tea.Cmd {
 		return func() tea.Cmd { return c.adjustFilm(func(f *record.Playback) { f.Skip(d) }) }
 	}
@@ -128,17 +128,17 @@ func (c *Controller) KeyMap() keymap.Map {
 		return func() tea.Cmd { return c.adjustFilm(func(f *record.Playback) { f.StepSpeed(steps) }) }
 	}
 	return keymap.Map{
-		{Keys: []string{replayKey}, Label: "again, slowly", Help: "play the last failover again in ten seconds; - and + change the speed, any other time key steps, esc ends it",
+		{Keys: []string{replayKey}, Label: "replay", Help: "replay the last failover in slow motion",
 			Disabled: noData, Run: c.replayLastFailover},
-		{Keys: []string{" "}, Label: "freeze", Help: "hold the screen while the data goes on, or play and hold a recording", InFooter: true, Disabled: noData, Run: c.toggleFreeze},
-		{Keys: []string{"["}, Label: "back in time", Help: "one step back in time", Disabled: noData, Run: func() tea.Cmd { return c.stepSnapshot(-1) }},
-		{Keys: []string{"]"}, Label: "on in time", Help: "one step on in time", Disabled: noData, Run: func() tea.Cmd { return c.stepSnapshot(1) }},
-		{Keys: []string{"{"}, Label: "event back", Help: "back to where the last event came", Disabled: noData, Run: func() tea.Cmd { return c.stepEvent(-1) }},
-		{Keys: []string{"}"}, Label: "event on", Help: "on to where the next event came", Disabled: noData, Run: func() tea.Cmd { return c.stepEvent(1) }},
-		{Keys: []string{"L"}, Label: "live", Help: "back to now", Disabled: noData, Run: c.GoLive},
-		{Keys: []string{"("}, Label: "10 s back", Help: "ten seconds back in a recording", Disabled: noFilm, Run: skip(-10 * time.Second)},
-		{Keys: []string{")"}, Label: "10 s on", Help: "ten seconds on in a recording", Disabled: noFilm, Run: skip(10 * time.Second)},
-		{Keys: []string{"-"}, Label: "slower", Help: "play slower, down to a thousandth of the real speed", Disabled: noFilm, Run: speedUp(-1)},
+		{Keys: []string{" "}, Label: "freeze", Help: "freeze the screen, or pause and resume playback", InFooter: true, Disabled: noData, Run: c.toggleFreeze},
+		{Keys: []string{"["}, Label: "step back", Help: "show the previous snapshot", Disabled: noData, Run: func() tea.Cmd { return c.stepSnapshot(-1) }},
+		{Keys: []string{"]"}, Label: "step forward", Help: "show the next snapshot", Disabled: noData, Run: func() tea.Cmd { return c.stepSnapshot(1) }},
+		{Keys: []string{"{"}, Label: "previous event", Help: "jump to the previous event", Disabled: noData, Run: func() tea.Cmd { return c.stepEvent(-1) }},
+		{Keys: []string{"}"}, Label: "next event", Help: "jump to the next event", Disabled: noData, Run: func() tea.Cmd { return c.stepEvent(1) }},
+		{Keys: []string{"L"}, Label: "live", Help: "return to the live view", Disabled: noData, Run: c.GoLive},
+		{Keys: []string{"("}, Label: "10 s back", Help: "skip back 10 seconds", Disabled: noFilm, Run: skip(-10 * time.Second)},
+		{Keys: []string{")"}, Label: "10 s forward", Help: "skip forward 10 seconds", Disabled: noFilm, Run: skip(10 * time.Second)},
+		{Keys: []string{"-"}, Label: "slower", Help: "play slower, down to 1/1000 speed", Disabled: noFilm, Run: speedUp(-1)},
 		{Keys: []string{"+"}, Label: "faster", Help: "play faster", Disabled: noFilm, Run: speedUp(1)},
 	}
 }

@@ -49,20 +49,20 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 	r := lastFinishedFailover(live)
 	switch {
 	case r == nil && live.ActiveFailover() != nil:
-		return status.Info("the failover is still under way")
+		return status.Info("the failover is still in progress")
 	case r == nil:
-		return status.Info("there was no failover yet: on the leader's card, x and k cause one")
+		return status.Info("no failover yet; to cause one, select the leader and press x, then k")
 	case c.player != nil:
 		c.nav.BeginReplay(false)
 	case live.Playback != nil:
-		return status.Info("whoever plays this recording can play it again")
+		return status.Info("only the presenter can replay this recording")
 	default:
 		seen := slices.DeleteFunc(slices.Concat(c.history.pinned, c.history.recent), func(e entry) bool { return !inReplayWindow(r, e.At) })
 		if len(seen) < 2 || seen[0].At.After(r.Fault) {
 			// The console started after the fault. Reconstruct the earlier state from the nodes' events.
 			before := record.ReconstructBefore(live, *r)
 			if before == nil {
-				return status.Info("this console was not there yet when it happened, and the nodes do not tell any more; a recording can show it: baton recording play")
+				return status.Info("cannot replay: this console has no data from that failover")
 			}
 			seen = []entry{{Snapshot: before}, {Snapshot: live}}
 		}

@@ -14,12 +14,12 @@ func (c *Controller) Badge() string {
 	t := c.ctx.Theme
 	if s := c.ctx.Snap; s.Playback != nil {
 		p := s.Playback
-		word := "held"
+		word := "paused"
 		if p.Playing {
 			word = formatSpeed(p.Speed)
 		}
 		if c.replay != nil {
-			return "  " + t.Paint(style.WarnBadge, " again "+word+" ") + " "
+			return "  " + t.Paint(style.WarnBadge, " replay "+word+" ") + " "
 		}
 		return "  " + t.Paint(style.WarnBadge, fmt.Sprintf(" %s/%s %s ", component.Span(p.At), component.Span(p.Length), word)) + " "
 	}
@@ -54,9 +54,9 @@ func (c *Controller) Caption() string {
 	}
 	left := t.Paint(style.Accent, " "+t.Glyphs.Cursor+" ") + t.Paint(style.Strong, text)
 	right := t.Paint(style.Accent, since) + " "
-	keys := t.Paint(style.Dim, "space hold  - slower  + faster  ")
+	keys := t.Paint(style.Dim, "space pause  - slower  + faster  ")
 	if c.replay != nil {
-		keys += t.Paint(style.Dim, "esc now  ")
+		keys += t.Paint(style.Dim, "esc live  ")
 	}
 	return component.FitSpread(c.ctx.W, [2]string{left, keys + right}, [2]string{left, right}, [2]string{left, ""})
 }
@@ -68,25 +68,25 @@ func describePhase(s *data.Snapshot) (text, since string) {
 		if s.Leader == "" {
 			return "", ""
 		}
-		return fmt.Sprintf("%s leads epoch %d, and producers hear success.", s.Leader, s.Epoch), ""
+		return fmt.Sprintf("%s is the leader of epoch %d and confirms sends.", s.Leader, s.Epoch), ""
 	}
 	old, next := r.LeaderBefore, r.LeaderAfter
 	epoch := max(r.Epoch, r.EpochBefore+1)
 	switch {
 	case r.Done() && s.Ledger.OK && s.Ledger.Lost == 0:
-		text = "A producer hears success again. Nothing that was receipted is lost."
+		text = "Sends are confirmed again. No confirmed message was lost."
 	case r.Done():
-		text = "A producer hears success again."
+		text = "Sends are confirmed again."
 	case !r.Promoted.IsZero():
-		text = next + " serves clients. Producers find it and send again."
+		text = next + " accepts clients. Producers reconnect and resend."
 	case !r.Elected.IsZero():
-		text = next + " is elected: no log is newer. It commits its first record."
+		text = next + " is elected because no log is newer. It commits its first record."
 	case !r.Sealed.IsZero():
-		text = fmt.Sprintf("A quorum sealed epoch %d: %s can commit nothing any more.", epoch, old)
+		text = fmt.Sprintf("A quorum sealed epoch %d, so %s can no longer commit.", epoch, old)
 	case !r.Detected.IsZero():
-		text = fmt.Sprintf("A follower lost %s for good. Now a quorum must seal epoch %d.", old, epoch)
+		text = fmt.Sprintf("A follower suspects that %s failed. A quorum must seal epoch %d.", old, epoch)
 	default:
-		text = r.Cause + ": nobody has noticed yet."
+		text = r.Cause + ". No follower has detected it yet."
 	}
 	return text, "+" + component.Span(s.At.Sub(r.Fault))
 }

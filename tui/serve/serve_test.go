@@ -132,14 +132,14 @@ func TestViewersHaveIndependentReadOnlyScreens(t *testing.T) {
 	require.NotContains(t, small.text(), "why is n1 the leader?", "the other screen stays what it was")
 	require.NoError(t, small.sess.WindowChange(30, 100))
 	small.press("3")
-	small.waitFor("positions of the log")
+	small.waitFor("log positions")
 
 	small.press("x")
 	small.waitFor("this console is read-only")
 	small.press("ky:kill n1\ry\x1a") // kill, the palette and suspend must have no effect
-	small.waitFor("there is no shell behind this screen")
+	small.waitFor("was not started from a shell")
 	small.press("E\x13")
-	small.waitFor("nothing can be saved from here")
+	small.waitFor("this console cannot save files")
 	require.Empty(t, src.did)
 
 	large.press("q")

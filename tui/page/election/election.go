@@ -12,13 +12,13 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: "election", Help: "who leads, why, and who would be next",
+var Screen = page.Screen{Name: "election", Help: "current leader and likely successor",
 	New:       func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 	ShowFirst: func(s *data.Snapshot) bool { return s.Tree.Foreign },
 }
 
 var explanation = dialog.Explanation{Title: "election",
-	Text:  "Who leads, and by which rule it was chosen among the members. Only a node that the others have sealed their epoch for can lead, and the newest log goes first.",
+	Text:  "This screen shows the leader and the rule that elected it. First, a quorum of nodes seals the new epoch. Among those nodes, the one with the newest log becomes leader.",
 	Terms: []string{"epoch", "sealed", "quorum", "suspected", "position", "session"}}
 
 // Page is the model of the screen.
@@ -58,7 +58,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
-	return keymap.Map{{Keys: []string{"v"}, Label: "raw", Help: "the selected member as ZooKeeper holds it, or the decision", InFooter: true, Run: keymap.Toggle(&p.showZnode)}}
+	return keymap.Map{{Keys: []string{"v"}, Label: "raw", Help: "show the member's znode or the election result", InFooter: true, Run: keymap.Toggle(&p.showZnode)}}
 }
 
 // State implements [page.Page].

@@ -79,7 +79,7 @@ func (v view) renderMembers(all []row, w, h int) []string {
 	phase := cmp.Or(tr.Phase, "no election yet")
 	title := v.paintTitle(cmp.Or(tr.Path, "–")) + v.t.Paint(style.Dim, fmt.Sprintf("  epoch %d, %s", tr.Epoch, phase))
 	if tr.Foreign {
-		title = v.paintTitle(cmp.Or(tr.Path, "–")) + v.t.Paint(style.WarnBadge, " an ActiveMQ store, read-only ")
+		title = v.paintTitle(cmp.Or(tr.Path, "–")) + v.t.Paint(style.WarnBadge, " ActiveMQ cluster, read-only ")
 	}
 	if tr.Leader != "" {
 		title += " " + v.t.Paint(style.Good, tr.Leader)
@@ -89,10 +89,10 @@ func (v view) renderMembers(all []row, w, h int) []string {
 	case tr.Error != "":
 		right = v.t.Paint(style.Bad, "as of "+tr.At.Format("15:04:05")+": "+component.Cut(tr.Error, 50, v.t.Glyphs.Ellipsis))
 	case tr.Derived:
-		right = v.t.Paint(style.Dim, "as the nodes tell it")
+		right = v.t.Paint(style.Dim, "reported by the nodes")
 	}
 	tb := component.Table{
-		Columns: []component.Column{{Title: "NODE", Width: 6}, {Title: "STATE"}, {Title: "LOG ENDS AT", Width: 13, Right: true},
+		Columns: []component.Column{{Title: "NODE", Width: 6}, {Title: "STATE"}, {Title: "LOG POSITION", Width: 13, Right: true},
 			{Title: "EPOCH", Width: 5, Right: true}, {Title: "SEALED", Width: 6, Right: true}, {Title: "SUSPECTS", Width: 8, Right: true},
 			{Title: "ZNODE", Width: 10}, {Title: "SESSION", Width: 16}, {Title: "WEIGHT", Width: 6, Right: true}},
 		Cursor: min(v.cursor.At, len(all)-1), Focus: true, Dim: tr.Error != "",
@@ -111,12 +111,12 @@ func (v view) renderMembers(all []row, w, h int) []string {
 	}
 	tb.Offset = component.Scroll(0, max(0, tb.Cursor), h-3, len(tb.Rows))
 	if len(all) == 0 {
-		return component.Box{Title: title, Right: right, Focus: true}.Render(v.t, []string{"", component.Center(v.t.Paint(style.Dim, "no member is registered"), w-2)}, w, h)
+		return component.Box{Title: title, Right: right, Focus: true}.Render(v.t, []string{"", component.Center(v.t.Paint(style.Dim, "no members are registered"), w-2)}, w, h)
 	}
 	if tr.Foreign {
 		return component.Box{Title: title, Right: right, Focus: true}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 	}
-	foot := v.t.Paint(style.Dim, fmt.Sprintf("quorum %d of %d   session timeout %.1f s", v.s.Quorum.Size, v.s.Quorum.Replicas, float64(tr.SessionMS)/1000))
+	foot := v.t.Paint(style.Dim, fmt.Sprintf("%d of %d nodes required   session timeout %.1f s", v.s.Quorum.Size, v.s.Quorum.Replicas, float64(tr.SessionMS)/1000))
 	return component.Box{Title: title, Right: right, Footer: foot, Focus: true}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
@@ -201,7 +201,7 @@ func (v view) renderChecklist(w, h int) []string {
 	} else if l := v.s.LeaderNode(); l != nil && l.State == data.StateLeader && l.Fresh == data.Fresh {
 		title, role = "why is "+l.ID+" the leader?", style.Text
 	} else if l != nil && (l.State == data.StateNoQuorum || l.State == data.StateHalted) {
-		title = "why does " + l.ID + " not serve?"
+		title = "why is " + l.ID + " not serving?"
 	}
 	lines := v.forecastLines(w - 3) // the prediction of the next leader comes first
 	if len(lines) > 0 && h > 10 {
@@ -232,26 +232,26 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	if v.s.Tree.Foreign {
 		var lines []string
 		for _, p := range []string{
-			"The member with the lowest number is the elector.", "While nobody serves, every member publishes where its store ends; the elector writes the number of the highest into its own node.",
-			"The chosen one publishes its address when it serves. A position of -1 says nothing: it is not published while somebody serves.",
-			"There is no epoch: nothing tells a master that was replaced from one that was not."} {
+			"The member with the lowest znode is the elector.", "Without a master, each member publishes its log position. The elector chooses the highest.",
+			"The new master publishes its address. While a master exists, positions are -1 (not published).",
+			"ActiveMQ has no epochs, so it cannot fence a replaced master."} {
 			lines = append(lines, component.Wrap(p, w-3)...)
 		}
-		return component.Box{Title: v.paintTitle("how ActiveMQ elects"), Footer: v.t.Paint(style.Dim, "v raw znode")}.Render(v.t, lines, w, h)
+		return component.Box{Title: v.paintTitle("ActiveMQ's election"), Footer: v.t.Paint(style.Dim, "v raw znode")}.Render(v.t, lines, w, h)
 	}
 	epoch := v.s.Tree.Epoch
 	ballots, rule := data.Ballots(v.s.Events, epoch)
-	title := v.paintTitle(fmt.Sprintf("decision for epoch %d", epoch))
+	title := v.paintTitle(fmt.Sprintf("election for epoch %d", epoch))
 	box := component.Box{Title: title, Footer: v.t.Paint(style.Dim, "v raw znode")}
 	if len(ballots) == 0 {
 		var lines []string
-		for _, l := range component.Wrap("It was made before this console looked.", w-3) {
+		for _, l := range component.Wrap("No details were recorded.", w-3) {
 			lines = append(lines, v.t.Paint(style.Dim, l))
 		}
-		lines = append(lines, component.Wrap("The rule: among the members that sealed the epoch, a quorum of them, the highest (epoch, position) wins, then the weight, then who arrived first.", w-3)...)
+		lines = append(lines, component.Wrap("A quorum seals the epoch. The highest (epoch, position) among those nodes wins. Tie-breaks: weight, then join order.", w-3)...)
 		return box.Render(v.t, lines, w, h)
 	}
-	tb := component.Table{Columns: []component.Column{{Title: "NODE", Width: 5}, {Title: "EPOCH", Width: 5, Right: true}, {Title: "LOG ENDS AT", Width: 13, Right: true}, {Title: ""}}, Cursor: -1}
+	tb := component.Table{Columns: []component.Column{{Title: "NODE", Width: 5}, {Title: "EPOCH", Width: 5, Right: true}, {Title: "LOG POSITION", Width: 13, Right: true}, {Title: ""}}, Cursor: -1}
 	if w < 44 { // a narrow pane shows only the winner's symbol
 		tb.Columns[0].Width, tb.Columns[3].Width = 0, 1
 	}
@@ -269,11 +269,11 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	if rule != "" {
 		lines = append(lines, "", " rule: "+v.t.Paint(style.Accent, data.ElectionRule(rule)))
 	}
-	why := "A quorum sealed, so its longest log holds every committed record."
+	why := "The longest log in a quorum has every committed record."
 	if slices.ContainsFunc(v.s.Tree.View.Members, func(m rules.Member) bool { return m.Loss.Possible.Epoch > 0 }) {
-		why = "A node has lost data. Its seal counts only for a log that reaches its old end."
+		why = "A node lost data. It can vote only for a log as long as the one it had."
 	} else if data.ElectionRule(rule) == "arrived first" {
-		why = "No log was longer, so the lowest znode wins: who arrived first."
+		why = "The logs were equal, so the node that joined first won."
 	}
 	for _, l := range component.Wrap(why, w-4) {
 		lines = append(lines, v.t.Paint(style.Dim, " "+l))
@@ -282,9 +282,9 @@ func (v view) renderDecision(all []row, w, h int) []string {
 }
 
 func (v view) renderZnode(all []row, w, h int) []string {
-	box := component.Box{Title: v.paintTitle("znode"), Footer: v.t.Paint(style.Dim, "v decision")}
+	box := component.Box{Title: v.paintTitle("znode"), Footer: v.t.Paint(style.Dim, "v election result")}
 	if len(all) == 0 || all[min(v.cursor.At, len(all)-1)].member == nil {
-		return box.Render(v.t, []string{v.t.Paint(style.Dim, "this node has none: no session")}, w, h)
+		return box.Render(v.t, []string{v.t.Paint(style.Dim, "no znode: the node has no session")}, w, h)
 	}
 	m := all[min(v.cursor.At, len(all)-1)].member
 	box.Title = v.paintTitle("znode " + m.Eid)
@@ -309,7 +309,7 @@ func (v view) renderZnode(all []row, w, h int) []string {
 
 func (v view) renderEpochs(w, h int) []string {
 	tb := component.Table{Columns: []component.Column{{Title: "EPOCH", Width: 5, Right: true}, {Title: "LEADER", Width: 6}, {Title: "FROM", Width: 8}, {Title: "TO", Width: 8},
-		{Title: "ENDED BY"}, {Title: "GAP", Width: 8, Right: true}}, Cursor: -1}
+		{Title: "ENDED BY"}, {Title: "OUTAGE", Width: 8, Right: true}}, Cursor: -1}
 	for _, e := range v.s.Epochs() {
 		to, gap := "now", ""
 		if !e.To.IsZero() {
@@ -322,9 +322,9 @@ func (v view) renderEpochs(w, h int) []string {
 	}
 	lines := tb.Render(v.t, w-2, h-2)
 	if len(tb.Rows) == 0 {
-		lines = []string{v.t.Paint(style.Dim, "no election was seen yet")}
+		lines = []string{v.t.Paint(style.Dim, "no elections yet")}
 	}
-	return component.Box{Title: v.paintTitle("epochs"), Footer: v.t.Paint(style.Dim, "[ ] step in time")}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.paintTitle("epochs"), Footer: v.t.Paint(style.Dim, "[ ] step through history")}.Render(v.t, lines, w, h)
 }
 
 // renderEvents draws the ZooKeeper, election and console events.
@@ -338,12 +338,12 @@ func (v view) renderEvents(w, h int) []string {
 			lines = append(lines, component.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 9)+" ", data.CauseFirst(e.Text), w-2)...)
 		}
 	}
-	return component.Box{Title: v.paintTitle("events") + v.t.Paint(style.Dim, "  of ZooKeeper, elections and yours")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
+	return component.Box{Title: v.paintTitle("events") + v.t.Paint(style.Dim, "  ZooKeeper, elections and your actions")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
 }
 
 func (v view) renderServers(w, h int) []string {
-	tb := component.Table{Columns: []component.Column{{Title: "SERVER"}, {Title: "MODE", Width: 12}, {Title: "CONN", Width: 4, Right: true}, {Title: "NODES", Width: 5, Right: true},
-		{Title: "ANSWER", Width: 7, Right: true}}, Cursor: -1}
+	tb := component.Table{Columns: []component.Column{{Title: "SERVER"}, {Title: "MODE", Width: 12}, {Title: "CONN", Width: 4, Right: true}, {Title: "ZNODES", Width: 6, Right: true},
+		{Title: "LATENCY", Width: 7, Right: true}}, Cursor: -1}
 	host, title := "", v.paintTitle("zookeeper servers")
 	if w < 60 { // omit the shared host, so that the ports stay visible
 		host = sharedHost(v.s.Servers)
@@ -359,7 +359,7 @@ func (v view) renderServers(w, h int) []string {
 		case z.Mode == "follower":
 			mode, role = v.t.Glyphs.Follower+" follower", style.Follow
 		case z.At.IsZero():
-			mode, role = v.t.Glyphs.Starting+" asked", style.Dim
+			mode, role = v.t.Glyphs.Starting+" checking", style.Dim
 		}
 		cells := []string{strings.TrimPrefix(z.Address, host), v.t.Paint(role, mode), "", "", ""}
 		if z.Error == "" && !z.At.IsZero() {
@@ -369,7 +369,7 @@ func (v view) renderServers(w, h int) []string {
 	}
 	lines := tb.Render(v.t, w-2, h-2)
 	if len(tb.Rows) == 0 {
-		lines = []string{v.t.Paint(style.Dim, "their addresses are not known here")}
+		lines = []string{v.t.Paint(style.Dim, "server addresses unknown")}
 	}
 	return component.Box{Title: title}.Render(v.t, lines, w, h)
 }

@@ -17,14 +17,14 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: "failovers", Help: "every failover in phases, with reasons",
+var Screen = page.Screen{Name: "failovers", Help: "phases and causes of each failover",
 	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 }
 
 // Explanation describes this screen and the failover pane of the overview.
 var Explanation = dialog.Explanation{Title: "failovers",
-	Text:  "The last change of leader, phase by phase, from the fault until producers hear success again. A shows it again in ten seconds.",
-	Terms: []string{"suspected", "sealed", "elected", "promoted", "receipted", "in doubt"}}
+	Text:  "This shows each phase of a failover, from the fault to the first confirmed send. Press A to replay the last failover in slow motion.",
+	Terms: []string{"suspected", "sealed", "elected", "promoted", "confirmed", "in doubt"}}
 
 // Page is the model of the failover report screen.
 type Page struct {
@@ -98,5 +98,5 @@ func (p *Page) selectedReport() (description, text string) {
 	if !ok {
 		return "", ""
 	}
-	return fmt.Sprintf("the report on failover %d", r.ID), report.NewFailover(r, p.ctx.Snap.Events).Text()
+	return fmt.Sprintf("the report for failover %d", r.ID), report.NewFailover(r, p.ctx.Snap.Events).Text()
 }

@@ -18,9 +18,9 @@ func (p *Page) render(f page.Frame) []string {
 	t := f.Theme
 	run, ok := p.selectedFailover(f.Snap)
 	if !ok {
-		lines := []string{"", "  No leader was lost yet.", "",
-			"  The stopwatch starts by itself, whoever causes it: a fault of yours, a crash,",
-			"  a network. The actions under x cause one, and so does the first lesson under 7.", ""}
+		lines := []string{"", "  No failovers yet.", "",
+			"  Every failover is timed automatically, regardless of its cause.",
+			"  To cause one, press x and kill the leader, or press 7 and start lesson 1.", ""}
 		return component.Box{Title: t.Paint(style.Strong, "failovers"), Focus: true}.Render(t, lines, f.W, min(f.H, len(lines)+2))
 	}
 	v := view{Frame: f, t: t, s: f.Snap, scroll: p.scroll, r: run, rep: report.NewFailover(run, f.Snap.Events), n: len(realFailovers(f.Snap))}
@@ -89,7 +89,7 @@ func (v view) renderPhases(w, h int) []string {
 	}
 	redundant := ""
 	if v.rep.RedundantMS != nil {
-		redundant = fmt.Sprintf("a follower in sync again after %.0f ms ", *v.rep.RedundantMS)
+		redundant = fmt.Sprintf("redundancy restored after %.0f ms ", *v.rep.RedundantMS)
 	}
 	below := ""
 	if component.Width(title)+component.Width(right)+11 > w { // the outcome does not fit into the top border
@@ -150,11 +150,11 @@ func (v view) missingPhaseText(phase int) string {
 	case !v.r.Served() && phase > v.r.Running():
 		return "–"
 	case phase == 4:
-		return "nobody sent"
+		return "no sends"
 	case phase == 0:
 		return "not needed"
 	}
-	return "not seen"
+	return "unknown"
 }
 
 // isNewest reports whether the displayed failover is the most recent one.
@@ -165,22 +165,22 @@ func (v view) isNewest() bool {
 
 func (v view) renderMessageCounts(w, h int) []string {
 	l := v.s.Ledger
-	lines := []string{v.t.Paint(style.Dim, "the console has no load here:"), v.t.Paint(style.Dim, "nobody counts the messages")}
+	lines := []string{v.t.Paint(style.Dim, "Message counts require the"), v.t.Paint(style.Dim, "demo's load generator.")}
 	if l.OK {
 		verdict := v.t.Paint(style.Good, v.t.Glyphs.OK+" 0")
 		if l.Lost > 0 {
 			verdict = v.t.Paint(style.Bad, v.t.Glyphs.Down+" "+component.Grouped(l.Lost))
 		}
 		lines = []string{
-			component.Spread("receipted", component.Grouped(l.Receipted), w-4), component.Spread("received", component.Grouped(l.Received), w-4),
+			component.Spread("confirmed", component.Grouped(l.Receipted), w-4), component.Spread("received", component.Grouped(l.Received), w-4),
 			component.Spread("in doubt", component.Grouped(l.InDoubt), w-4), component.Spread("duplicates", component.Grouped(l.Duplicates), w-4),
-			component.Spread("out of order", component.Grouped(l.OutOfOrder), w-4), component.Spread("receipted and lost", verdict, w-4),
+			component.Spread("out of order", component.Grouped(l.OutOfOrder), w-4), component.Spread("confirmed but lost", verdict, w-4),
 		}
 		if h < 9 {
 			lines = append(lines[:4:4], lines[5])
 		}
 	}
-	return component.Box{Title: v.t.Paint(style.Strong, "messages of the run"), Pad: true}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.t.Paint(style.Strong, "message counts"), Pad: true}.Render(v.t, lines, w, h)
 }
 
 func (v view) renderCandidates(w, h int) []string {
@@ -193,12 +193,12 @@ func (v view) renderCandidates(w, h int) []string {
 		lines = append(lines, component.Spread(mark+b.Node+v.t.Paint(style.Dim, " epoch "+b.LastEpoch), b.Position, w-4))
 	}
 	if len(lines) == 0 {
-		lines = []string{v.t.Paint(style.Dim, "nobody was seen to seal")}
+		lines = []string{v.t.Paint(style.Dim, "no candidates recorded")}
 	}
 	if v.rep.Rule != "" {
 		lines = append(lines, "", v.t.Paint(style.Accent, data.ElectionRule(v.rep.Rule)))
 	}
-	return component.Box{Title: v.t.Paint(style.Strong, "who stood, where its log ended"), Pad: true}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.t.Paint(style.Strong, "candidates and log positions"), Pad: true}.Render(v.t, lines, w, h)
 }
 
 func (v view) renderComparison(w, h int) []string {
@@ -211,9 +211,9 @@ func (v view) renderComparison(w, h int) []string {
 		lines = append(lines, component.Spread(fmt.Sprintf("%s n=%d", component.Pad(c.Action, 9), c.Runs), figures, w-4))
 	}
 	if len(lines) == 0 {
-		lines = []string{v.t.Paint(style.Dim, "none is finished yet")}
+		lines = []string{v.t.Paint(style.Dim, "no completed failovers")}
 	}
-	return component.Box{Title: v.t.Paint(style.Strong, "compared") + v.t.Paint(style.Dim, "  best / median / worst"), Pad: true}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.t.Paint(style.Strong, "by cause") + v.t.Paint(style.Dim, "  best / median / worst"), Pad: true}.Render(v.t, lines, w, h)
 }
 
 // reasonLines returns an explanation of each phase's duration.
@@ -243,7 +243,7 @@ func (v view) renderReasons(lines []string, w, h int) []string {
 		foot = "↑↓ scroll  " + foot
 		lines = lines[min(v.scroll, over, len(lines)):]
 	}
-	return component.Box{Title: v.t.Paint(style.Strong, "why these numbers"), Footer: v.t.Paint(style.Dim, foot)}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.t.Paint(style.Strong, "explanation"), Footer: v.t.Paint(style.Dim, foot)}.Render(v.t, lines, w, h)
 }
 
 func (v view) renderTimeline(w, h int) []string {

@@ -19,7 +19,7 @@ func catalogOf(l *data.Lesson) []lesson.CatalogEntry {
 	}
 	var out []lesson.CatalogEntry
 	for _, b := range lesson.Catalog() {
-		out = append(out, lesson.CatalogEntry{Name: b.Name, Title: b.Title, About: b.About, Why: "lessons are taken in a demo: baton lesson start " + b.Name})
+		out = append(out, lesson.CatalogEntry{Name: b.Name, Title: b.Title, About: b.About, Why: "lessons require a demo cluster. Run: baton lesson start " + b.Name})
 	}
 	return out
 }
@@ -101,11 +101,11 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 		}
 	}
 	if e.Why != "" {
-		for _, w := range component.Wrap("Not here: "+e.Why, inner) {
+		for _, w := range component.Wrap("Unavailable: "+e.Why, inner) {
 			lines = append(lines, t.Paint(style.Warn, w))
 		}
 	} else if l != nil && !l.Watched {
-		lines = append(lines, t.Paint(style.Focus, t.Glyphs.Cursor)+" "+t.Paint(style.Strong, "enter")+" starts it in this cluster, which is put in order first")
+		lines = append(lines, t.Paint(style.Focus, t.Glyphs.Cursor)+" "+t.Paint(style.Strong, "enter")+" repair all faults in this cluster and start the lesson")
 	}
 	v := view{Page: p, Frame: f, t: t, s: f.Snap, l: l}
 	if who := v.audienceLines(inner); len(who) > 0 {
@@ -127,9 +127,9 @@ const maxScores = 5
 func (v view) audienceLines(w int) []string {
 	var out []string
 	if a := v.s.SSH; a != nil {
-		viewers := fmt.Sprintf("%d look on", a.Viewers)
+		viewers := fmt.Sprintf("%d viewers", a.Viewers)
 		if a.Viewers == 1 {
-			viewers = "1 looks on"
+			viewers = "1 viewer"
 		}
 		out = append(out, component.Spread(v.t.Paint(style.Strong, a.Command), viewers, w), v.t.Paint(style.Dim, component.Cut("host key "+a.Fingerprint, w, v.t.Glyphs.Ellipsis)))
 	}

@@ -18,14 +18,14 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: "lesson", Help: "all lessons; enter starts one",
+var Screen = page.Screen{Name: "lesson", Help: "guided lessons",
 	New:       func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 	ShowFirst: inProgress,
 }
 
 var explanation = dialog.Explanation{Title: "lesson",
-	Text:  "A story, a question, an action, and what the live cluster then has to show. Guess first: what surprises you is what you keep.",
-	Terms: []string{"quorum", "receipted", "in doubt"}}
+	Text:  "Each step describes a situation and asks you to predict the result. The step then runs an action on the live cluster and checks the outcome.",
+	Terms: []string{"quorum", "confirmed", "in doubt"}}
 
 // Time limits for the action of a step, and for preparing the cluster for a lesson.
 const (
@@ -86,12 +86,12 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
 	live, teacher := p.ctx.Live, p.ctx.Teacher
-	noTeacher := keymap.Unless(live.Lesson != nil && teacher != nil, "no lesson is led from here")
-	noLesson := keymap.Unless(inProgress(live), "no lesson is under way")
+	noTeacher := keymap.Unless(live.Lesson != nil && teacher != nil, "this console cannot control lessons")
+	noLesson := keymap.Unless(inProgress(live), "no lesson is in progress")
 	keys := keymap.Map{
-		{Keys: []string{"enter"}, Label: "go on", Help: "start the lesson, do what it asks for, or go on to its next step", InFooter: true, Mutates: true, Disabled: noTeacher, Run: p.advanceLesson},
-		{Keys: []string{"t"}, Label: "all lessons", Help: "the table of contents, or back to the lesson under way", InFooter: true, Disabled: noLesson, Run: p.toggleContents},
-		{Keys: []string{"r"}, Label: "reveal", Help: "show the audience what all have predicted", Disabled: noTeacher, Run: func() tea.Cmd {
+		{Keys: []string{"enter"}, Label: "continue", Help: "start the lesson, run its action or continue", InFooter: true, Mutates: true, Disabled: noTeacher, Run: p.advanceLesson},
+		{Keys: []string{"t"}, Label: "all lessons", Help: "show the lesson list or the current lesson", InFooter: true, Disabled: noLesson, Run: p.toggleContents},
+		{Keys: []string{"r"}, Label: "reveal", Help: "reveal the votes to the audience", Disabled: noTeacher, Run: func() tea.Cmd {
 			teacher.Reveal()
 			return nil
 		}},
@@ -101,7 +101,7 @@ func (p *Page) KeyMap() keymap.Map {
 		keys[0].FooterLabel = "start"
 	}
 	for i, key := range []string{"a", "b", "c", "d"} {
-		keys = append(keys, keymap.Binding{Keys: []string{key}, Label: "guess " + key, Help: "predict: choice " + key, Disabled: noTeacher, Run: func() tea.Cmd {
+		keys = append(keys, keymap.Binding{Keys: []string{key}, Label: "answer " + key, Help: "choose answer " + key, Disabled: noTeacher, Run: func() tea.Cmd {
 			teacher.Guess(i)
 			return nil
 		}})
@@ -124,20 +124,20 @@ func (p *Page) toggleContents() tea.Cmd {
 func (p *Page) advanceLesson() tea.Cmd {
 	l, teacher, status := p.ctx.Live.Lesson, p.ctx.Teacher, &p.ctx.Status
 	if name := p.lessonToStart(p.ctx.Live); name != "" {
-		return tea.Batch(status.Info("putting the cluster in order"+p.ctx.Theme.Glyphs.Ellipsis),
+		return tea.Batch(status.Info("repairing the cluster"+p.ctx.Theme.Glyphs.Ellipsis),
 			p.ctx.Async(startTimeout, func(ctx context.Context) tea.Msg { return doneMsg{started: true, err: teacher.Start(ctx, name)} }))
 	}
 	if l.Step >= len(l.Steps) || l.Failed != "" {
-		return status.Info("that was the last lesson; the cluster goes on")
+		return status.Info("that was the last lesson; the cluster keeps running")
 	}
 	switch step := l.Steps[l.Step]; {
 	case step.Ready:
 		teacher.Next()
 		return nil
 	case step.Ask != "" && step.Guess < 0:
-		return status.Info("guess first: press the letter of what you expect")
+		return status.Info("predict the result first: press the letter of your answer")
 	case step.Do == "":
-		return status.Info("wait until the cluster shows it")
+		return status.Info("waiting for the cluster to reach the expected state")
 	}
 	return p.ctx.Async(actionTimeout, func(ctx context.Context) tea.Msg { return doneMsg{err: teacher.Act(ctx)} })
 }

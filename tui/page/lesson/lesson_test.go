@@ -40,7 +40,7 @@ func TestKeysDriveTheTeacher(t *testing.T) {
 	d.Context.Teacher = teacher
 	l := d.Context.Live.Lesson
 	d.Send("enter")
-	require.Contains(t, d.Context.Status.Text, "guess first")
+	require.Contains(t, d.Context.Status.Text, "predict the result first")
 	d.Send("b", "r")
 	l.Steps[l.Step].Guess = 1
 	d.Send("enter")

@@ -48,10 +48,10 @@ func (p *textBuilder) addBlankLine() { p.lines = append(p.lines, "") }
 func (v view) stepLines(w, h int) []string {
 	p := &textBuilder{view: v, w: w}
 	if v.l.Failed != "" {
-		p.addItem(v.t.Paint(style.Bad, v.t.Glyphs.Down), style.Bad, "The lesson did not hold: "+v.l.Failed)
+		p.addItem(v.t.Paint(style.Bad, v.t.Glyphs.Down), style.Bad, "The lesson failed: "+v.l.Failed)
 		p.addBlankLine()
 		if !v.l.Watched {
-			p.addEnterHint("takes it again")
+			p.addEnterHint("restart the lesson")
 		}
 		return p.lines
 	}
@@ -71,7 +71,7 @@ func (v view) stepLines(w, h int) []string {
 	case s.Do != "" && v.l.Watched:
 		p.addItem(v.t.Paint(style.Dim, v.t.Glyphs.Cursor), style.Text, "the trainer will "+s.Do)
 	case s.Do != "" && (s.Ask == "" || s.Guess >= 0):
-		p.addEnterHint("does it: " + s.Do)
+		p.addEnterHint(s.Do)
 	}
 	for _, c := range s.Checks {
 		mark := v.t.Paint(style.Dim, v.t.Glyphs.Pending)
@@ -86,7 +86,7 @@ func (v view) stepLines(w, h int) []string {
 	if v.l.Step > 0 && !s.Ready && len(p.lines)+6 < h {
 		if last := v.l.Steps[v.l.Step-1]; last.Explain != "" {
 			p.addBlankLine()
-			p.addParagraph(style.Dim, "Before: "+last.Explain)
+			p.addParagraph(style.Dim, "Previous step: "+last.Explain)
 		}
 	}
 	if v.showHint && s.Hint != "" {
@@ -102,11 +102,11 @@ func (p *textBuilder) addEnterHint(what string) {
 
 // addSummary appends the end of a lesson, with the next lesson and the explanations of all steps.
 func (p *textBuilder) addSummary(h int) {
-	p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "The lesson is done: the cluster showed all of it.")
+	p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Lesson complete. All checks passed.")
 	p.addBlankLine()
 	if e, ok := nextLesson(p.l); ok && !p.l.Watched {
-		p.addParagraph(style.Strong, "next: "+e.Title)
-		p.addEnterHint("starts it")
+		p.addParagraph(style.Strong, "Next lesson: "+e.Title)
+		p.addEnterHint("start the next lesson")
 		p.addBlankLine()
 	}
 	for _, s := range p.l.Steps {
@@ -135,28 +135,28 @@ func (p *textBuilder) addQuestion(s data.LessonStep) {
 		p.addItem(p.t.Paint(role, mark+string(rune('a'+i))+" "), role, c)
 	}
 	if all > 0 {
-		line := p.t.Paint(style.Accent, "the audience says")
+		line := p.t.Paint(style.Accent, "audience votes:")
 		for i, n := range s.Tally {
 			line += p.t.Paint(style.Strong, fmt.Sprintf("   %c %d", 'a'+i, n))
 		}
 		if s.Open {
-			line += p.t.Paint(style.Dim, "   r reveals it")
+			line += p.t.Paint(style.Dim, "   r reveal")
 		}
 		p.lines = append(p.lines, line)
 	}
 	switch {
 	case s.Ready:
 	case s.Guess < 0 && p.l.Watched && !s.Open:
-		p.addParagraph(style.Dim, "too late to answer: it was revealed")
+		p.addParagraph(style.Dim, "Voting is closed.")
 	case s.Guess < 0:
-		p.addParagraph(style.Warn, "guess first: press its letter")
+		p.addParagraph(style.Warn, "Predict the result: press the letter of your answer.")
 	case p.l.Watched && s.Open:
-		p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "noted; another letter changes it until the trainer reveals what all have said")
+		p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Vote recorded. You can change it until the trainer reveals the votes.")
 	default:
-		p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "noted; now see for yourself")
+		p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Answer recorded.")
 	}
 	if s.Trainer != "" {
-		p.addParagraph(style.Accent, "the trainer says "+s.Trainer)
+		p.addParagraph(style.Accent, "The trainer's answer: "+s.Trainer)
 	}
 	p.addBlankLine()
 }
@@ -167,14 +167,14 @@ func (p *textBuilder) addResult(s data.LessonStep) {
 	switch {
 	case s.Right < 0 || s.Right >= len(s.Choices):
 	case s.Guess == s.Right:
-		p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "your prediction was right")
+		p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Your prediction was correct.")
 	case s.Guess >= 0:
-		p.addParagraph(style.Warn, "It went otherwise than you said: "+s.Choices[s.Right]+".")
+		p.addParagraph(style.Warn, fmt.Sprintf("Incorrect. The answer is %c: %s.", 'a'+s.Right, s.Choices[s.Right]))
 	default:
-		p.addParagraph(style.Text, "It went so: "+s.Choices[s.Right]+".")
+		p.addParagraph(style.Text, fmt.Sprintf("The answer is %c: %s.", 'a'+s.Right, s.Choices[s.Right]))
 	}
 	p.addParagraph(style.Text, s.Explain)
 	if !p.l.Watched {
-		p.addEnterHint("goes on")
+		p.addEnterHint("continue")
 	}
 }

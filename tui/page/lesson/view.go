@@ -102,11 +102,11 @@ func (v view) renderLedger(w, h int) []string {
 		lost = v.t.Paint(style.Bad, component.Grouped(l.Lost))
 	}
 	lines := []string{
-		fmt.Sprintf(" sent %s   receipted %s   received %s", component.Grouped(l.Sent), component.Grouped(l.Receipted), component.Grouped(l.Received)),
+		fmt.Sprintf(" sent %s   confirmed %s   received %s", component.Grouped(l.Sent), component.Grouped(l.Receipted), component.Grouped(l.Received)),
 		" lost " + lost + fmt.Sprintf("   duplicates %d   in doubt %d", l.Duplicates, l.InDoubt),
 		" in " + component.Spark(v.t, v.s.InRate, max(0, w-16)) + " " + component.Short(l.Rate) + "/s",
 	}
-	return component.Box{Title: v.t.Paint(style.Strong, "the counting producers")}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.t.Paint(style.Strong, "message counts")}.Render(v.t, lines, w, h)
 }
 
 func (v view) renderStepList(w, h int) []string {

@@ -16,14 +16,14 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: page.LogsScreen, Help: "what all processes say, merged by time",
+var Screen = page.Screen{Name: page.LogsScreen, Help: "merged logs of all processes",
 	New: func(ctx *page.Context) page.Page {
 		return &Page{ctx: ctx, minLevel: slices.Index(levels, data.LevelInfo)}
 	},
 }
 
 var explanation = dialog.Explanation{Title: "logs",
-	Text:  "What all processes write, merged by time; a line across marks the end of a failover. / finds a text, and n shows each place among the lines around it.",
+	Text:  "This screen merges the logs of all processes by time. A horizontal line marks the end of a failover. Press / to search and n to see each match in context.",
 	Terms: []string{"suspected", "sealed", "promoted"}}
 
 // Page is the model of the log screen.
@@ -60,7 +60,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		p.filter, p.showContext = string(msg), false
 	case page.FindMsg:
 		if !p.findMatch(int(msg), p.ctx.Frame) {
-			return p, p.ctx.Status.Info("no line matches; esc clears the search")
+			return p, p.ctx.Status.Info("no matches; press esc to clear the search")
 		}
 	}
 	return p, nil
@@ -69,10 +69,10 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
 	return keymap.Map{
-		{Keys: []string{"f"}, Label: "follow", Help: "hold the lines, or follow them again", InFooter: true, Run: p.toggleFollow},
-		{Keys: []string{"v"}, Label: "level", Help: "show lines from the next level up", InFooter: true, Run: p.cycleLevel},
-		{Keys: []string{"w"}, Label: "wrap", Help: "break long lines, or cut them", InFooter: true, Run: keymap.Toggle(&p.wrap)},
-		{Keys: []string{"d"}, Label: "details", Help: "show or hide the details of the chosen node", InFooter: true, Run: p.toggleDetails},
+		{Keys: []string{"f"}, Label: "follow", Help: "pause or follow the log", InFooter: true, Run: p.toggleFollow},
+		{Keys: []string{"v"}, Label: "level", Help: "change the minimum log level", InFooter: true, Run: p.cycleLevel},
+		{Keys: []string{"w"}, Label: "wrap", Help: "wrap or truncate long lines", InFooter: true, Run: keymap.Toggle(&p.wrap)},
+		{Keys: []string{"d"}, Label: "details", Help: "show or hide the details of the selected node", InFooter: true, Run: p.toggleDetails},
 	}
 }
 
@@ -88,24 +88,24 @@ func (p *Page) State() page.State {
 func (p *Page) toggleFollow() tea.Cmd {
 	if p.paused {
 		p.paused = false
-		return p.ctx.Status.Info("following")
+		return p.ctx.Status.Info("following the log")
 	}
 	lines, _ := p.visibleLines(p.ctx.Snap)
 	if len(lines) == 0 {
 		return nil
 	}
 	p.pauseAt(lines[len(lines)-1], p.ctx.Snap, false)
-	return p.ctx.Status.Info("held: f follows again")
+	return p.ctx.Status.Info("log paused; press f to follow it")
 }
 
 func (p *Page) cycleLevel() tea.Cmd {
 	p.minLevel = (p.minLevel + 1) % len(levels)
-	return p.ctx.Status.Info("lines from " + levels[p.minLevel] + " up")
+	return p.ctx.Status.Info("minimum log level: " + levels[p.minLevel])
 }
 
 func (p *Page) toggleDetails() tea.Cmd {
 	if p.ctx.Snap.NodeByID(p.logSource) == nil {
-		return p.ctx.Status.Info("choose a node first: tab")
+		return p.ctx.Status.Info("press tab to select a node first")
 	}
 	p.showDetails = !p.showDetails
 	return nil

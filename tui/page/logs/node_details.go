@@ -41,10 +41,10 @@ func renderNodeDetails(f page.Frame, n *data.Node) []string {
 func nodeFields(f page.Frame, n *data.Node) [][2]string {
 	st := n.Status
 	if n.SeenAt.IsZero() {
-		return [][2]string{{"admin", n.Admin + ", it has not answered yet"}}
+		return [][2]string{{"admin", n.Admin + " (no response yet)"}}
 	}
 	p, pr, z := st.Positions, st.Process, st.ZooKeeper
-	session := fmt.Sprintf("session %s of %s at %s, member %s", z.SessionID, component.Span(time.Duration(z.TimeoutMS)*time.Millisecond), z.Server, z.Eid)
+	session := fmt.Sprintf("session %s, timeout %s, server %s, znode %s", z.SessionID, component.Span(time.Duration(z.TimeoutMS)*time.Millisecond), z.Server, z.Eid)
 	if !z.Connected {
 		session = "not connected"
 	}

@@ -24,20 +24,20 @@ func (p *Page) render(f page.Frame) []string {
 		rest := p.filteredLines(f.Snap)[len(lines):]
 		lines = slices.Concat(lines, rest[:min(len(rest), f.H/2)])
 	}
-	title := t.Paint(style.Strong, "logs") + t.Paint(style.Dim, "  from "+levels[p.minLevel]+" up   source ") + cmp.Or(p.logSource, "all")
+	title := t.Paint(style.Strong, "logs") + t.Paint(style.Dim, "  level "+levels[p.minLevel]+"+   source ") + cmp.Or(p.logSource, "all")
 	if p.filter != "" {
 		title += t.Paint(style.Dim, "   match ") + t.Paint(style.Focus, `"`+p.filter+`"`)
 	}
 	right := t.Paint(style.Good, "following")
 	if p.paused {
-		right = t.Paint(style.WarnBadge, fmt.Sprintf(" HELD +%d new ", f.Snap.LogsTotal+f.Snap.EventsTotal-min(p.totalAtPause, f.Snap.LogsTotal+f.Snap.EventsTotal)))
+		right = t.Paint(style.WarnBadge, fmt.Sprintf(" PAUSED +%d new ", f.Snap.LogsTotal+f.Snap.EventsTotal-min(p.totalAtPause, f.Snap.LogsTotal+f.Snap.EventsTotal)))
 	}
 	foot := fmt.Sprintf("%d lines, %d hidden", len(lines), hidden)
 	if gone := f.Snap.LogsTotal - min(f.Snap.LogsTotal, uint64(len(f.Snap.Logs))); gone > 0 {
 		foot += fmt.Sprintf(", %d older or dropped", gone)
 	}
 	if len(f.Snap.Logs) == 0 {
-		foot = "what nodes tell; their log files stay where they run"
+		foot = "events only; log files are on each host"
 	}
 	box := component.Box{Title: title, Right: right, Footer: t.Paint(style.Dim, foot), Focus: true}
 	return append(head, box.Render(t, p.renderLines(f, lines, f.W-2, f.H-2), f.W, f.H)...)
@@ -46,7 +46,7 @@ func (p *Page) render(f page.Frame) []string {
 // renderLines draws the newest lines that fit into h rows.
 func (p *Page) renderLines(f page.Frame, lines []line, w, h int) []string {
 	if len(lines) == 0 {
-		return []string{f.Theme.Paint(style.Dim, " nothing passes: v changes the level, tab the source, esc clears the filter")}
+		return []string{f.Theme.Paint(style.Dim, " no matching lines (v change level, tab change source, esc clear filter)")}
 	}
 	names := 2
 	for _, l := range lines[max(0, len(lines)-200):] {

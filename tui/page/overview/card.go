@@ -131,13 +131,13 @@ func (v view) unreachableCard(n *data.Node, w int) []string {
 	case p != nil:
 		what := p.Exit
 		if p.State == data.ProcessPaused {
-			what = component.Fit(w, "stopped by SIGSTOP: alive but silent", "SIGSTOP: alive, silent", "silent")
+			what = component.Fit(w, "process frozen by SIGSTOP", "frozen by SIGSTOP", "frozen")
 		}
 		lines = append(lines, component.Cut(what, w, v.t.Glyphs.Ellipsis))
 	case n.Error != "":
 		lines = append(lines, v.wrapLimited(data.CauseFirst(n.Error), w, 2)...)
 	default:
-		lines = append(lines, "not in ZooKeeper, no address")
+		lines = append(lines, "address unknown")
 	}
 	if !n.SeenAt.IsZero() {
 		lines = append(lines, old(component.FitSpread(w,
@@ -145,13 +145,13 @@ func (v view) unreachableCard(n *data.Node, w int) []string {
 			[2]string{"last pos " + component.Grouped(st.Positions.Append), ""})))
 	}
 	if k := v.Hints.ActionMenu; k != "" && p != nil {
-		verb := "start it again"
+		verb := "start the node"
 		if p.State == data.ProcessPaused {
-			verb = "let it continue"
+			verb = "resume the node"
 		}
-		lines = append(lines, old(component.Fit(w, k+"  opens the menu to "+verb, k+"  "+verb)))
+		lines = append(lines, old(component.Fit(w, "press "+k+" to "+verb, k+"  "+verb)))
 	} else if n.Member != nil {
-		lines = append(lines, old(component.Fit(w, "its ZooKeeper session "+n.Member.Session+" is alive", "session "+n.Member.Session+" alive", "session alive")))
+		lines = append(lines, old(component.Fit(w, "ZooKeeper session "+n.Member.Session+" is active", "session "+n.Member.Session+" active", "session active")))
 	}
 	return lines
 }
@@ -170,7 +170,7 @@ func (v view) positionLine(n *data.Node, w int) string {
 		right = "lag " + lagText(n)
 		right = v.t.Paint(page.LagRole(n), right)
 	case n.State == data.StateElected:
-		right = v.t.Paint(style.Accent, "highest")
+		right = v.t.Paint(style.Accent, "newest")
 	}
 	pos := v.formatPosition(n)
 	return component.FitSpread(w, [2]string{"position " + pos, right}, [2]string{"pos " + pos, right}, [2]string{pos, right})
@@ -218,11 +218,11 @@ func (v view) linkLine(n *data.Node, w int) string {
 	l := n.Status.Link
 	switch {
 	case l == nil:
-		return v.t.Paint(style.Dim, "no link to a leader")
+		return v.t.Paint(style.Dim, "not connected to a leader")
 	case !l.Connected:
 		return component.FitSpread(w, [2]string{v.t.Paint(style.Bad, "link to "+l.Leader+" down"), l.Error}, [2]string{v.t.Paint(style.Bad, "link to "+l.Leader+" down"), ""})
 	}
-	rtt := "heard " + component.Span(time.Duration(l.LastHeardMS)*time.Millisecond) + " ago"
+	rtt := "last contact " + component.Span(time.Duration(l.LastHeardMS)*time.Millisecond) + " ago"
 	if n.Follower != nil {
 		rtt = fmt.Sprintf("ack in %.1f ms", n.Follower.RTTMillis)
 	}
@@ -258,14 +258,14 @@ func (v view) reasonLine(n *data.Node, w int) string {
 	case n.Member != nil && n.Member.Suspect > 0:
 		return v.t.Paint(style.Warn, component.Fit(w, fmt.Sprintf("suspects the leader of epoch %d", n.Member.Suspect), "suspects its leader"))
 	case n.State.Follows() && n.Follower != nil && !n.Follower.Voter:
-		return v.t.Paint(style.Warn, component.Fit(w, "learner: counts in no quorum yet", "no vote yet"))
+		return v.t.Paint(style.Warn, component.Fit(w, "learner: not yet part of the quorum", "learner (no vote)"))
 	case n.State.Follows() && n.Follower != nil:
 		flushed := "on disk " + component.Grouped(n.Follower.Flushed)
 		return component.FitSpread(w, [2]string{flushed, "sent " + component.Grouped(n.Follower.Next)}, [2]string{flushed, ""})
 	case n.State == data.StateElected, n.State == data.StatePromoting:
-		return v.t.Paint(style.Accent, component.Fit(w, "commits the first record of its epoch", "commits 1st record"))
+		return v.t.Paint(style.Accent, component.Fit(w, "committing the epoch's first record", "committing 1st record"))
 	case n.State == data.StateElecting, n.State == data.StateSealed, n.State == data.StateWaiting:
-		return v.t.Paint(style.Dim, component.Fit(w, "waits for a leader; its log is safe", "waits for a leader"))
+		return v.t.Paint(style.Dim, component.Fit(w, "waiting for a leader to be elected", "waiting for a leader"))
 	}
 	return ""
 }

@@ -53,7 +53,7 @@ func (v view) eventLines(w, h, back int) []string {
 		}
 	}
 	if len(lines) == 0 {
-		lines = append(lines, v.t.Paint(style.Dim, "nothing has happened yet"))
+		lines = append(lines, v.t.Paint(style.Dim, "no events yet"))
 	}
 	return lines
 }

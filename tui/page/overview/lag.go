@@ -81,20 +81,20 @@ func (v view) noLagReason(n *data.Node) string {
 	case data.StatePaused:
 		return "paused"
 	case data.StateUnknown:
-		return "no answer"
+		return "unreachable"
 	}
-	return "not attached"
+	return "not connected"
 }
 
 func (v view) commitLines(w int, both bool) []string {
 	l := v.s.LeaderNode()
 	if l == nil || l.Fresh != data.Fresh {
-		return []string{v.t.Paint(style.Warn, "nothing commits: no leader answers")}
+		return []string{v.t.Paint(style.Warn, "no commits: no leader is reachable")}
 	}
 	c := l.Status.Counters
 	left := fmt.Sprintf("commit p50 %.1f ms  p99 %.1f ms", c.CommitP50, c.CommitP99)
 	if q := l.Status.Quorum; l.State == data.StateNoQuorum || !q.OK {
-		left = v.t.Paint(style.Bad, "producers wait: no quorum for "+component.Span(time.Duration(c.NoQuorumMS)*time.Millisecond))
+		left = v.t.Paint(style.Bad, "sends blocked: no quorum for "+component.Span(time.Duration(c.NoQuorumMS)*time.Millisecond))
 	}
 	lines := []string{component.FitSpread(w, [2]string{left, l.Status.Sync}, [2]string{left, ""})}
 	if both {

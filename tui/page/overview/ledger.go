@@ -21,7 +21,7 @@ func (v view) ledgerLine(w int) string {
 		return s
 	}
 	head := t.Paint(style.Accent, " load") + " " + formatRate(l.Rate)
-	sent, got, recv := count("sent", l.Sent, style.Text), count("receipted", l.Receipted, style.Text), count("received", l.Received, style.Text)
+	sent, got, recv := count("sent", l.Sent, style.Text), count("confirmed", l.Receipted, style.Text), count("received", l.Received, style.Text)
 	dup, doubt := count("dup", l.Duplicates, style.Warn), count("in doubt", l.InDoubt, style.Warn)
 	order := count("out of order", l.OutOfOrder, style.Warn)
 	const gap = "   "

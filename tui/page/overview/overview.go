@@ -26,24 +26,24 @@ const (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: "overview", Help: "nodes, lag, queues, events, failover",
+var Screen = page.Screen{Name: "overview", Help: "nodes, lag, queues and events",
 	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx, queues: queuelist.New()} },
 }
 
 var explanations = []dialog.Explanation{
 	paneNode: {Title: "node",
-		Text:  "One node of the cluster: what it is now, how far its log reaches, and what it costs. The leader serves all clients; the followers copy its log and refuse clients.",
+		Text:  "Each card shows a node's role, log position and resource usage. The leader serves all clients. Followers replicate its log and refuse client connections.",
 		Terms: []string{"leader", "follower", "in sync", "position", "lag", "epoch"}},
 	paneTree: {Title: "zookeeper",
-		Text:  "What the nodes have written into ZooKeeper, by which they choose their leader. No message goes through it, so a leader serves on while it is away.",
+		Text:  "This pane shows the election state that the nodes store in ZooKeeper. Messages do not pass through ZooKeeper, so the leader keeps serving if ZooKeeper is down.",
 		Terms: []string{"epoch", "sealed", "elected", "suspected", "quorum", "session"}},
 	paneLag: {Title: "lag",
-		Text:  "How far each follower is behind the leader, in bytes and seconds, over the last minute. A follower that is behind takes over only if no other log is newer.",
+		Text:  "This pane shows each follower's replication lag over the last minute, in bytes and seconds. A lagging follower can become leader only if no other candidate has a newer log.",
 		Terms: []string{"lag", "in sync", "catching up", "commit"}},
 	paneQueues:    queuelist.Explanation,
 	paneFailovers: failovers.Explanation,
 	paneEvents: {Title: "events",
-		Text:  "What the nodes tell, and what was done to them, in the order of its time. Each event is one step in the life of a node.",
+		Text:  "This pane lists the state changes of the nodes and your own actions, oldest first.",
 		Terms: []string{"suspected", "sealed", "elected", "promoted"}},
 }
 

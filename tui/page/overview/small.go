@@ -70,7 +70,7 @@ func (v view) nodesLine(w int) string {
 		short += v.t.Paint(role, g) + n.ID + " "
 	}
 	if long == "" {
-		return v.t.Paint(style.Dim, component.Cut("no node has answered yet", w, ""))
+		return v.t.Paint(style.Dim, component.Cut("no node has responded yet", w, ""))
 	}
 	return component.Fit(w, " "+long, long, short)
 }

@@ -105,7 +105,7 @@ func (v view) renderStopwatch(r *failover.Run, w, h int) []string {
 	right := v.t.Paint(role, state+" "+component.Span(elapsed))
 	box := component.Box{Title: title, Right: right, Alarm: role, Pad: v.tall, Focus: v.hasFocus(paneFailovers)}
 	if r.Served() && v.Hints.Replay != "" {
-		box.Footer = v.t.Paint(style.Strong, v.Hints.Replay) + v.t.Paint(style.Dim, " again, slowly")
+		box.Footer = v.t.Paint(style.Strong, v.Hints.Replay) + v.t.Paint(style.Dim, " replay slowly")
 	}
 	inner := box.Inner(w)
 	var lines []string
@@ -218,10 +218,10 @@ func (v view) describePhase(r *failover.Run, s phase, i int) string {
 		if f := v.s.CurrentForecast(); f.Recovery != "" {
 			return "to recover: " + f.Recovery
 		}
-		return []string{"until a follower gives its leader up", fmt.Sprintf("until a quorum has sealed epoch %d", max(r.Epoch, r.EpochBefore+1)),
-			"until the newest log is chosen", "until its first record is committed", "until a producer hears success"}[i]
+		return []string{"waiting for a follower to detect the failure", fmt.Sprintf("waiting for a quorum to seal epoch %d", max(r.Epoch, r.EpochBefore+1)),
+			"electing the node with the newest log", "waiting for the first record to commit", "waiting for the first confirmed send"}[i]
 	case r.Served() && i == 4:
-		return "nobody has sent since"
+		return "no message was sent since the failover"
 	}
 	return ""
 }
@@ -229,11 +229,11 @@ func (v view) describePhase(r *failover.Run, s phase, i int) string {
 func (v view) describeCompletedPhase(r *failover.Run, i int) string {
 	after := cmp.Or(r.LeaderAfter, v.t.Glyphs.Ellipsis)
 	return []string{
-		"a follower lost its leader for good",
+		"a follower detected the failure",
 		fmt.Sprintf("a quorum sealed epoch %d on disk", max(r.Epoch, r.EpochBefore+1)),
-		"no log is newer than that of " + after,
-		after + " committed its first record, opened doors",
-		"a producer hears success again",
+		after + " won; no candidate has a newer log",
+		after + " committed a record and accepts clients",
+		"the new leader confirmed the first send",
 	}[i]
 }
 
@@ -252,9 +252,9 @@ func (v view) outcomeLine(r *failover.Run, w int) string {
 	if !l.OK {
 		return component.Spread(left, v.medianText(), w)
 	}
-	lost := v.t.Paint(style.Good, v.t.Glyphs.OK+" receipted messages lost 0")
+	lost := v.t.Paint(style.Good, v.t.Glyphs.OK+" confirmed messages lost 0")
 	if l.Lost > 0 {
-		lost = v.t.Paint(style.Bad, v.t.Glyphs.Down+" receipted messages lost "+component.Grouped(l.Lost))
+		lost = v.t.Paint(style.Bad, v.t.Glyphs.Down+" confirmed messages lost "+component.Grouped(l.Lost))
 	}
 	if v.s.ActiveFailover() != nil {
 		lost += " so far"
@@ -291,7 +291,7 @@ func (v view) failoverPane(w, h int) []string {
 	r := v.s.LastFailover()
 	if r == nil {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "none yet"),
-			v.t.Paint(style.Dim, component.Fit(inner, "the stopwatch starts by itself when a leader is lost", "starts when a leader is lost"))}, w, h)
+			v.t.Paint(style.Dim, component.Fit(inner, "the next failover is timed automatically", "timed automatically"))}, w, h)
 	}
 	lines := []string{v.failoverLine(r, inner)}
 	if displayedFailover(v.Frame) != nil { // the stopwatch shows the newest failover, so list the earlier ones
@@ -316,7 +316,7 @@ func (v view) failoverPane(w, h int) []string {
 		lines = append(lines, component.Pad(s.name, 14)+component.PadLeft(text, 9)+"  "+v.t.Paint(phaseRoles[i], strings.Repeat(v.phaseFill(i), n)))
 	}
 	if all := v.sortedOutages(); len(all) > 1 && h-2 > len(lines) {
-		lines = append(lines, v.t.Paint(style.Dim, component.Cut(fmt.Sprintf("best %s  median %s  n %d",
+		lines = append(lines, v.t.Paint(style.Dim, component.Cut(fmt.Sprintf("best %s  median %s  count %d",
 			component.Span(all[0]), component.Span(all[len(all)/2]), len(all)), inner, v.t.Glyphs.Ellipsis)))
 	}
 	return box.Render(v.t, lines, w, h)

@@ -44,9 +44,9 @@ func (v view) cardsRow() []string {
 		return v.nodesTable(v.w, v.cards)
 	}
 	if len(v.s.Nodes) == 0 {
-		text := "no node has answered yet"
+		text := "no node has responded yet"
 		if v.s.Tree.Foreign {
-			text = "an ActiveMQ store: its members tell nothing but to ZooKeeper, see 2"
+			text = "ActiveMQ cluster: only the election state is available; press 2"
 		}
 		return component.Box{Title: v.t.Paint(style.Strong, "nodes")}.Render(v.t,
 			[]string{"", component.Center(v.t.Paint(style.Dim, text), v.w-2)}, v.w, v.cards)

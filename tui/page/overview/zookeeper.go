@@ -26,7 +26,7 @@ func (v view) treePane(w, h int) []string {
 	case v.s.Tree.At.IsZero() && !v.s.Tree.Derived && v.s.Tree.Error == "":
 		box.Title = v.paintTitle("zookeeper") + " " + v.t.Paint(style.Warn, v.t.Glyphs.Unknown)
 	case !up:
-		box.Footer = v.t.Paint(style.Warn, component.Fit(w-6, "no failover until it is back; the leader goes on", "no failover until it is back", "no failover"))
+		box.Footer = v.t.Paint(style.Warn, component.Fit(w-6, "failover unavailable; the leader keeps serving", "failover unavailable", "no failover"))
 		if !box.Focus {
 			box.Alarm = style.Warn
 		}
@@ -90,7 +90,7 @@ func (v view) forecastLines() []string {
 		o.lines = append(o.lines, next+".")
 	}
 	if q := s.Quorum; q.Size > 0 {
-		o.lines = append(o.lines, fmt.Sprintf("%d of %d must seal; the newest log leads, then the weight, then who arrived first.", q.Size, q.Replicas))
+		o.lines = append(o.lines, fmt.Sprintf("An election needs %d of %d nodes. The newest log wins. Tie-breaks: weight, then join order.", q.Size, q.Replicas))
 	}
 	return o.lines
 }
@@ -99,7 +99,7 @@ func (v view) forecastLines() []string {
 func (v view) clusterLine(w int) string {
 	t := v.s.Tree
 	if t.At.IsZero() {
-		return v.t.Paint(style.Dim, "the tree was not read yet")
+		return v.t.Paint(style.Dim, "no data from ZooKeeper yet")
 	}
 	phase := t.Phase
 	if phase == "" && !t.Derived {

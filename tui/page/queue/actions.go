@@ -35,7 +35,7 @@ func (p *Page) startRequest(f func(context.Context, page.Queues) resultMsg) tea.
 // error, and reloads the open queue.
 func (p *Page) startChange(change func(context.Context, page.Queues) (string, error)) tea.Cmd {
 	p.ctx.Dialogs.Clear()
-	return tea.Batch(p.ctx.Status.Info("asked the leader"+p.ctx.Theme.Glyphs.Ellipsis), p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
+	return tea.Batch(p.ctx.Status.Info("waiting for the leader"+p.ctx.Theme.Glyphs.Ellipsis), p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
 		text, err := change(ctx, q)
 		return func() tea.Cmd {
 			cmd := p.ctx.Status.Report(text, err)
@@ -49,7 +49,7 @@ func (p *Page) startChange(change func(context.Context, page.Queues) (string, er
 
 func (p *Page) promptSearch() tea.Cmd {
 	return p.ctx.OpenDialog(&dialog.Prompt{Title: "search in " + p.name, Input: dialog.NewInput(p.search, maxInputLength),
-		Text: "A text that the id, a header or the body has; or = and a selector, as in =customer = '4711'. Nothing shows all messages.",
+		Text: "Enter text to find in the ID, headers or body. To use a selector, start with =, as in =customer = '4711'. Leave empty to show all messages.",
 		OnSubmit: func(text string) tea.Cmd {
 			p.search = strings.TrimSpace(text)
 			return p.turnToPage([]string{""})
@@ -59,14 +59,14 @@ func (p *Page) promptSearch() tea.Cmd {
 func (p *Page) promptPublish() tea.Cmd {
 	name := p.name
 	return p.ctx.OpenDialog(&dialog.Prompt{Title: "publish to " + name, Input: dialog.NewInput("", maxPublishLength),
-		Text: "The text becomes the body of a durable message.",
+		Text: "Enter the message body. The message is persistent.",
 		OnSubmit: func(text string) tea.Cmd {
 			if text == "" {
-				return p.ctx.Status.Info("nothing was published: the text is empty")
+				return p.ctx.Status.Info("not published: the message body is empty")
 			}
 			return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
 				id, err := q.Publish(ctx, name, text)
-				return "committed: " + id, err
+				return "published " + id, err
 			})
 		}})
 }
@@ -74,10 +74,10 @@ func (p *Page) promptPublish() tea.Cmd {
 func (p *Page) promptMove() tea.Cmd {
 	name, refs := p.name, p.selectedRefs()
 	if len(refs) == 0 {
-		return p.ctx.Status.Info("the queue shows no message to move")
+		return p.ctx.Status.Info("no message is selected to move")
 	}
 	return p.ctx.OpenDialog(&dialog.Prompt{Title: "move " + formatCount(len(refs)) + " from " + name, Input: dialog.NewInput("", maxInputLength),
-		Text: "Where to, as in /queue/orders? Nothing means where a dead letter came from. Begin with * to move all that are there.",
+		Text: "Enter the target queue, such as /queue/orders. Leave empty to return dead letters to their original queues. Start with * to move all messages.",
 		OnSubmit: func(text string) tea.Cmd {
 			move := adminapi.Move{Refs: refs}
 			if rest, all := strings.CutPrefix(text, "*"); all {
@@ -94,17 +94,17 @@ func (p *Page) promptMove() tea.Cmd {
 func (p *Page) confirmDelete() tea.Cmd {
 	refs := p.selectedRefs()
 	if len(refs) == 0 {
-		return p.ctx.Status.Info("the queue shows no message to delete")
+		return p.ctx.Status.Info("no message is selected to delete")
 	}
-	return p.ctx.Confirm("delete "+formatCount(len(refs))+" of "+p.name, []string{"Gone for good, but for what consumers have: that stays."}, p.name, p.purgeAction("deleted", refs))
+	return p.ctx.Confirm("delete "+formatCount(len(refs))+" from "+p.name, []string{"Deletion is permanent. Unacknowledged messages are kept."}, p.name, p.purgeAction("deleted", refs))
 }
 
 func (p *Page) confirmPurge() tea.Cmd {
 	var text []string
 	if q := p.ctx.Live.QueueByName(p.name); q != nil {
-		text = []string{fmt.Sprintf("%s messages are in %s; %d are with consumers and stay.", component.Grouped(q.Depth), q.Name, q.Pending)}
+		text = []string{fmt.Sprintf("%s messages are in %s. The %d unacknowledged messages are kept.", component.Grouped(q.Depth), q.Name, q.Pending)}
 	}
-	return p.ctx.Confirm("purge "+p.name, append(text, "What is purged is gone for good."), p.name, p.purgeAction("purged", nil))
+	return p.ctx.Confirm("purge "+p.name, append(text, "Purged messages are deleted permanently."), p.name, p.purgeAction("purged", nil))
 }
 
 // purgeAction returns an action that removes the given messages from the open queue. If refs is nil,
@@ -125,9 +125,9 @@ func (p *Page) togglePause() tea.Cmd {
 	name, row := p.name, p.ctx.Live.QueueByName(p.name)
 	paused := row != nil && row.Paused
 	return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
-		text := "deliveries from " + name + " have stopped, consumers keep what they have; Z lets them go on"
+		text := "queue " + name + " paused; press Z to resume delivery"
 		if paused {
-			text = "deliveries from " + name + " go on"
+			text = "queue " + name + " resumed"
 		}
 		return text, q.Pause(ctx, name, !paused)
 	})
@@ -153,7 +153,7 @@ func (p *Page) saveMessages() tea.Cmd {
 		}
 		return func() tea.Cmd {
 			if lines.Len() == 0 {
-				return p.ctx.Status.Info("nothing was written: the messages are gone")
+				return p.ctx.Status.Info("not saved: the messages are no longer in the queue")
 			}
 			return p.ctx.Save("messages-"+p.ctx.Live.At.Format("20060102-150405"), page.File{Ext: "json", Content: lines.Bytes()})
 		}
@@ -170,7 +170,7 @@ func formatCount(n int) string {
 func formatProgress(verb string, p adminapi.Progress) string {
 	text := fmt.Sprintf("%s %d of %d messages", verb, p.Done, p.Total)
 	if p.Kept > 0 {
-		text += fmt.Sprintf(", %d stay", p.Kept)
+		text += fmt.Sprintf(", %d kept", p.Kept)
 		if p.Why != "" {
 			text += ": " + p.Why
 		}

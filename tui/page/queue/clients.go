@@ -84,11 +84,11 @@ func (d *clientsDialog) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 func (d *clientsDialog) promptDisconnect(c adminapi.Connection) tea.Cmd {
 	p := d.owner
 	return p.ctx.OpenDialog(&dialog.Prompt{Title: "disconnect " + clientName(c), Input: dialog.NewInput("", 16),
-		Text: fmt.Sprintf("The %d messages that it has and did not acknowledge go to others. Most clients come back at once: for how long is it to be kept out, as in 30s or 5m? Nothing means not at all.", c.Unacked),
+		Text: fmt.Sprintf("The client's %d unacknowledged messages will be redelivered. Most clients reconnect immediately. Block reconnects for (such as 30s; leave empty to allow them):", c.Unacked),
 		OnSubmit: func(text string) tea.Cmd {
 			blockFor, err := time.ParseDuration(cmp.Or(text, "0"))
 			if err != nil || blockFor < 0 || blockFor > adminapi.MaxBlockDuration {
-				return p.ctx.Status.Error(fmt.Sprintf("not done: %q is no time from 0s to %s, as in 30s or 5m", text, adminapi.MaxBlockDuration))
+				return p.ctx.Status.Error(fmt.Sprintf("invalid duration %q: enter 0s to %s, such as 30s or 5m", text, adminapi.MaxBlockDuration))
 			}
 			cmd := p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
 				return "disconnected " + clientName(c), q.Disconnect(ctx, c.ID, blockFor)
@@ -109,7 +109,7 @@ func renderPlaceholder(a dialog.Area, box component.Box, w int, loading bool, er
 	lines := []string{"", t.Paint(style.Dim, "  "+empty), ""}
 	switch {
 	case loading:
-		lines[1] = "  asking the leader" + t.Glyphs.Ellipsis
+		lines[1] = "  loading" + t.Glyphs.Ellipsis
 	case err != nil:
 		lines = append(lines[:1], component.Wrap(t.Glyphs.Down+" "+component.Clean(err.Error()), w-4)...)
 	}
@@ -119,17 +119,17 @@ func renderPlaceholder(a dialog.Area, box component.Box, w int, loading bool, er
 // View implements [dialog.Dialog].
 func (d *clientsDialog) View(a dialog.Area) []string {
 	t, w := a.Theme, min(140, a.W)
-	box := component.Box{Title: t.Paint(style.Strong, "clients"), Focus: true, Footer: t.Paint(style.Dim, "d disconnect  r again  esc close")}
+	box := component.Box{Title: t.Paint(style.Strong, "clients"), Focus: true, Footer: t.Paint(style.Dim, "d disconnect  r refresh  esc close")}
 	if d.queue != "" {
 		box.Title += t.Paint(style.Dim, " of ") + component.Cut(d.queue, w/2, t.Glyphs.Ellipsis)
 	}
 	if d.err != nil || len(d.list) == 0 {
-		return renderPlaceholder(a, box, w, d.loading && d.err == nil, d.err, "nobody")
+		return renderPlaceholder(a, box, w, d.loading && d.err == nil, d.err, "no clients")
 	}
 	box.Right = component.Grouped(uint64(len(d.list)))
 	details := d.renderDetails(t, w-4)
-	tb := component.Table{Columns: []component.Column{{Title: "CLIENT"}, {Title: "HOLDS", Width: 7, Right: true}, {Title: "FOR", Width: 8, Right: true},
-		{Title: "GETS/s", Width: 7, Right: true}, {Title: "SENDS/s", Width: 7, Right: true}, {Title: "ADDRESS", Width: 21}, {Title: "CONSUMES", Width: max(12, w/4)}}, Cursor: d.cursor.At, Focus: true}
+	tb := component.Table{Columns: []component.Column{{Title: "CLIENT"}, {Title: "UNACKED", Width: 7, Right: true}, {Title: "OLDEST", Width: 8, Right: true},
+		{Title: "RECV/s", Width: 7, Right: true}, {Title: "SEND/s", Width: 7, Right: true}, {Title: "ADDRESS", Width: 21}, {Title: "SUBSCRIPTIONS", Width: max(12, w/4)}}, Cursor: d.cursor.At, Focus: true}
 	for _, c := range d.list {
 		held, consumes := "–", "–"
 		if c.Unacked > 0 {
@@ -155,15 +155,15 @@ const maxConsumerLines = 5
 // renderDetails describes the selected client and its consumers.
 func (d *clientsDialog) renderDetails(t style.Theme, w int) []string {
 	c := d.selectedClient()
-	facts := []string{"", fmt.Sprintf("  %s   connected at %s   sent %s   got %s", c.Protocol, c.Since.Format("15:04:05"), component.Grouped(c.Sent), component.Grouped(c.Delivered))}
+	facts := []string{"", fmt.Sprintf("  %s   connected at %s   sent %s   received %s", c.Protocol, c.Since.Format("15:04:05"), component.Grouped(c.Sent), component.Grouped(c.Delivered))}
 	if c.Unread > 0 {
-		facts[1] += t.Paint(style.Warn, "   has yet to read "+component.Bytes(float64(c.Unread)))
+		facts[1] += t.Paint(style.Warn, "   unread "+component.Bytes(float64(c.Unread)))
 	}
 	for i, x := range c.Consumers {
 		if i == maxConsumerLines {
 			return append(facts, t.Paint(style.Dim, fmt.Sprintf("  %s and %d more", t.Glyphs.Ellipsis, c.Subscriptions-i)))
 		}
-		text := fmt.Sprintf("  %s %s   holds %d of at most %d   acknowledges: %s", t.Glyphs.Dot, component.Clean(x.Destination), x.Unacked, x.Prefetch, x.Ack)
+		text := fmt.Sprintf("  %s %s   %d unacknowledged, prefetch %d, ack mode %s", t.Glyphs.Dot, component.Clean(x.Destination), x.Unacked, x.Prefetch, x.Ack)
 		if x.Selector != "" {
 			text += "   selector " + component.Clean(x.Selector)
 		}

@@ -24,13 +24,13 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: page.QueueScreen, Help: "all queues; the messages of one",
+var Screen = page.Screen{Name: page.QueueScreen, Help: "queue list and message browser",
 	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx, list: queuelist.New()} },
 }
 
 var explanation = dialog.Explanation{Title: "queue",
-	Text:  "The messages of one queue in the order in which they are delivered. Looking takes nothing, and a message stays until a consumer has acknowledged it.",
-	Terms: []string{"pending", "redelivered", "dead letter", "position"}}
+	Text:  "This screen lists the messages of one queue in delivery order. Browsing does not consume them. A message stays in the queue until a consumer acknowledges it.",
+	Terms: []string{"unacked", "redelivered", "dead letter", "position"}}
 
 const (
 	// requestTimeout limits one request to the leader.
@@ -121,19 +121,19 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 func (p *Page) KeyMap() keymap.Map {
 	noQueues := func(reason string) string { return keymap.Unless(p.ctx.Queues != nil, reason) }
 	keys := keymap.Map{
-		{Keys: []string{"C"}, Label: "clients", Help: "who is connected and holds messages; disconnect one", Scope: keymap.Global, Topic: "do",
-			Disabled: noQueues("the clients cannot be looked at from here"), Run: p.openClients},
-		{Keys: []string{"T"}, Label: "schedules", Help: "what is sent later, to the open queue or anywhere", Scope: keymap.Global, Topic: "do",
-			Disabled: noQueues("the schedule cannot be looked at from here"), Run: p.openSchedules},
+		{Keys: []string{"C"}, Label: "clients", Help: "list or disconnect clients", Scope: keymap.Global, Topic: "actions",
+			Disabled: noQueues("this console cannot list clients"), Run: p.openClients},
+		{Keys: []string{"T"}, Label: "schedules", Help: "list scheduled messages", Scope: keymap.Global, Topic: "actions",
+			Disabled: noQueues("this console cannot list scheduled messages"), Run: p.openSchedules},
 	}
 	if p.ctx.Queues == nil {
 		return keys
 	}
 	messageKeys := p.messageKeys()
-	keys = append(keys, keymap.Binding{Keys: keys[0].Keys, Label: "disconnect", Help: "choose among those who are connected", Detail: keys[0].Help, Scope: keymap.Menu, Run: p.openClients},
-		p.menuRow(messageKeys, "Z", "pause queue", "stop its deliveries, or let them go on"),
-		p.menuRow(messageKeys, "M", "move messages", "to another queue, or dead letters back"),
-		p.menuRow(messageKeys, "P", "purge queue", "remove every message that no consumer has"))
+	keys = append(keys, keymap.Binding{Keys: keys[0].Keys, Label: "disconnect", Help: "select a client to disconnect", Detail: keys[0].Help, Scope: keymap.Menu, Run: p.openClients},
+		p.menuRow(messageKeys, "Z", "pause queue", "pause or resume delivery"),
+		p.menuRow(messageKeys, "M", "move messages", "move to another queue, or retry dead letters"),
+		p.menuRow(messageKeys, "P", "purge queue", "delete all ready messages"))
 	if p.name != "" {
 		keys = append(keys, messageKeys...)
 	}
@@ -152,19 +152,19 @@ func (p *Page) State() page.State {
 // messageKeys returns the bindings that apply to an open queue.
 func (p *Page) messageKeys() keymap.Map {
 	return keymap.Map{
-		{Keys: []string{"r", "enter"}, Label: "again", Help: "ask the leader again", InFooter: true, Run: func() tea.Cmd { return p.loadMessages(true) }},
-		{Keys: []string{"n"}, Label: "next part", Help: "the next messages", InFooter: true, Run: p.nextPage},
-		{Keys: []string{"b"}, Label: "part back", Help: "the messages before", Run: p.previousPage},
-		{Keys: []string{"v"}, Label: "form", Help: "bodies as JSON or text, plain text, or hexadecimal", InFooter: true, Run: p.cycleFormat},
-		{Keys: []string{"/"}, Label: "search", Help: "only messages with a text, or that a selector fits", InFooter: true, Run: p.promptSearch},
-		{Keys: []string{" "}, Label: "mark", Help: "mark messages to move, delete or write them together", InFooter: true, Run: p.toggleMark},
-		{Keys: []string{"w"}, Label: "write", Help: "write the marked messages, or the one under the cursor, to a file", Run: p.saveMessages},
-		{Keys: []string{"D"}, Label: "delete", Help: "remove the marked messages, or the one under the cursor", Mutates: true, Run: p.confirmDelete},
-		{Keys: []string{"Z"}, Label: "pause", Help: "stop deliveries from the queue, or let them go on, whoever leads", Mutates: true, Run: p.togglePause},
-		{Keys: []string{"p"}, Label: "publish", Help: "put a text into the queue", InFooter: true, Mutates: true, Run: p.promptPublish},
-		{Keys: []string{"M"}, Label: "move", Help: "move the marked messages, the one under the cursor, or all; dead letters go back", Mutates: true, Run: p.promptMove},
-		{Keys: []string{"t"}, Label: "trace", Help: "send one message through a queue of its own and follow it: logs, commit, delivery, acknowledgement", InFooter: true, Mutates: true, Run: p.traceMessage},
-		{Keys: []string{"P"}, Label: "purge", Help: "remove every message that no consumer has", Mutates: true, Run: p.confirmPurge},
+		{Keys: []string{"r", "enter"}, Label: "refresh", Help: "reload the messages", InFooter: true, Run: func() tea.Cmd { return p.loadMessages(true) }},
+		{Keys: []string{"n"}, Label: "next page", Help: "show the next page", InFooter: true, Run: p.nextPage},
+		{Keys: []string{"b"}, Label: "previous page", Help: "show the previous page", Run: p.previousPage},
+		{Keys: []string{"v"}, Label: "format", Help: "switch the body format: auto, text or hex", InFooter: true, Run: p.cycleFormat},
+		{Keys: []string{"/"}, Label: "search", Help: "search messages by text or selector", InFooter: true, Run: p.promptSearch},
+		{Keys: []string{" "}, Label: "mark", Help: "mark a message to move, delete or save", InFooter: true, Run: p.toggleMark},
+		{Keys: []string{"w"}, Label: "save", Help: "save the marked or selected messages to a file", Run: p.saveMessages},
+		{Keys: []string{"D"}, Label: "delete", Help: "delete the marked or selected messages", Mutates: true, Run: p.confirmDelete},
+		{Keys: []string{"Z"}, Label: "pause", Help: "pause or resume delivery from the queue", Mutates: true, Run: p.togglePause},
+		{Keys: []string{"p"}, Label: "publish", Help: "send a text message to the queue", InFooter: true, Mutates: true, Run: p.promptPublish},
+		{Keys: []string{"M"}, Label: "move", Help: "move messages, or retry dead letters", Mutates: true, Run: p.promptMove},
+		{Keys: []string{"t"}, Label: "trace", Help: "trace a test message from send to acknowledgement", InFooter: true, Mutates: true, Run: p.traceMessage},
+		{Keys: []string{"P"}, Label: "purge", Help: "delete all ready messages", Mutates: true, Run: p.confirmPurge},
 	}
 }
 
@@ -177,7 +177,7 @@ func (p *Page) menuRow(keys keymap.Map, key, label, help string) keymap.Binding 
 		b.Run = func() tea.Cmd {
 			p.browser = browser{}
 			p.ctx.Show(page.QueueScreen)
-			return p.ctx.Status.Info(label + ": open one with enter, then press " + key)
+			return p.ctx.Status.Info(label + ": open a queue with enter, then press " + key)
 		}
 	}
 	return b
@@ -282,7 +282,7 @@ func (p *Page) turnToPage(starts []string) tea.Cmd {
 
 func (p *Page) cycleFormat() tea.Cmd {
 	p.format = (p.format + 1) % numFormats
-	return p.ctx.Status.Info("bodies as " + formatNames[p.format])
+	return p.ctx.Status.Info("body format: " + formatNames[p.format])
 }
 
 // toggleMark marks or unmarks the selected message, and moves the cursor down.
@@ -300,7 +300,7 @@ func (p *Page) toggleMark() tea.Cmd {
 		p.marked[m.Ref] = struct{}{}
 	}
 	p.cursor.At = min(p.cursor.At+1, len(p.result.Messages)-1)
-	return p.ctx.Status.Info(fmt.Sprintf("%d marked: M moves, D deletes, w writes them to a file", len(p.marked)))
+	return p.ctx.Status.Info(fmt.Sprintf("%d marked: M move, D delete, w save to a file", len(p.marked)))
 }
 
 func (p *Page) selectedMessage() (adminapi.Message, bool) {

@@ -57,11 +57,11 @@ func (d *schedulesDialog) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 		return ctx.Status.Error(ctx.ReadOnly)
 	case k == "d":
 		x := d.page.Schedules[d.cursor.At]
-		return d.confirmRemove(adminapi.ScheduleFilter{ID: x.ID}, "remove what is scheduled for "+x.Destination, "It is not sent any more: "+x.Recurrence()+".", x.ID)
+		return d.confirmRemove(adminapi.ScheduleFilter{ID: x.ID}, "delete the scheduled message for "+x.Destination, "This cancels all remaining deliveries ("+x.Recurrence()+").", x.ID)
 	case d.queue != "":
-		return d.confirmRemove(adminapi.ScheduleFilter{Queue: d.queue}, "remove everything that is scheduled for "+d.queue, "What goes to other places, too, stays.")
+		return d.confirmRemove(adminapi.ScheduleFilter{Queue: d.queue}, "delete all scheduled messages for "+d.queue, "Messages that also have other destinations are kept.")
 	default:
-		return d.confirmRemove(adminapi.ScheduleFilter{All: true}, "remove everything that is scheduled", "Nothing of it is sent any more, to any queue or topic.")
+		return d.confirmRemove(adminapi.ScheduleFilter{All: true}, "delete all scheduled messages", "This deletes the scheduled messages of every queue and topic.")
 	}
 	return nil
 }
@@ -70,7 +70,7 @@ func (d *schedulesDialog) confirmRemove(which adminapi.ScheduleFilter, title str
 	return d.owner.ctx.Confirm(title, text, "", func() tea.Cmd {
 		return d.owner.startChange(func(ctx context.Context, q page.Queues) (string, error) {
 			n, err := q.RemoveSchedules(ctx, which)
-			return fmt.Sprintf("%d removed from the schedule", n), err
+			return fmt.Sprintf("scheduled messages deleted: %d", n), err
 		})
 	})
 }
@@ -78,18 +78,18 @@ func (d *schedulesDialog) confirmRemove(which adminapi.ScheduleFilter, title str
 // View implements [dialog.Dialog].
 func (d *schedulesDialog) View(a dialog.Area) []string {
 	t, w, now := a.Theme, min(110, a.W), d.owner.ctx.Live.At
-	box := component.Box{Title: t.Paint(style.Strong, "schedules"), Focus: true, Footer: t.Paint(style.Dim, "d remove  D all of them  r again  esc close")}
+	box := component.Box{Title: t.Paint(style.Strong, "scheduled messages"), Focus: true, Footer: t.Paint(style.Dim, "d delete  D delete all  r refresh  esc close")}
 	if d.queue != "" {
-		box.Title += t.Paint(style.Dim, " to ") + component.Cut(d.queue, w/2, t.Glyphs.Ellipsis)
+		box.Title += t.Paint(style.Dim, " for ") + component.Cut(d.queue, w/2, t.Glyphs.Ellipsis)
 	}
 	if d.err != nil || len(d.page.Schedules) == 0 {
-		return renderPlaceholder(a, box, w, d.loading, d.err, "nothing is scheduled")
+		return renderPlaceholder(a, box, w, d.loading, d.err, "no scheduled messages")
 	}
 	box.Right = component.Grouped(uint64(len(d.page.Schedules)))
 	if d.page.Next != "" {
-		box.Right += " first"
+		box.Right = "first " + box.Right
 	}
-	tb := component.Table{Columns: []component.Column{{Title: "NEXT", Width: 12}, {Title: "THEN", Width: 22}, {Title: "TO", Width: 18}, {Title: "BODY"}}, Cursor: d.cursor.At, Focus: true}
+	tb := component.Table{Columns: []component.Column{{Title: "NEXT", Width: 12}, {Title: "REPEAT", Width: 22}, {Title: "DESTINATION", Width: 18}, {Title: "BODY"}}, Cursor: d.cursor.At, Focus: true}
 	for i := range d.page.Schedules {
 		x := &d.page.Schedules[i]
 		body := component.Clean(x.Text)

@@ -14,7 +14,7 @@ import (
 
 // traceMessage sends a probe message and then shows its path through the cluster.
 func (p *Page) traceMessage() tea.Cmd {
-	return tea.Batch(p.ctx.Status.Info("a message is on its way"+p.ctx.Theme.Glyphs.Ellipsis), p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
+	return tea.Batch(p.ctx.Status.Info("tracing a test message"+p.ctx.Theme.Glyphs.Ellipsis), p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
 		t, err := q.Trace(ctx)
 		return func() tea.Cmd {
 			if err != nil {
@@ -38,7 +38,7 @@ func (d *traceDialog) HandleKey(s *dialog.Stack, _ tea.KeyMsg) tea.Cmd {
 // View implements [dialog.Dialog].
 func (d *traceDialog) View(a dialog.Area) []string {
 	t, w := a.Theme, min(76, a.W)
-	lines := []string{" " + d.ID + t.Paint(style.Dim, "   position "+component.Grouped(d.Position)+" of the log"), ""}
+	lines := []string{" " + d.ID + t.Paint(style.Dim, "   log position "+component.Grouped(d.Position)), ""}
 	for _, s := range d.Steps {
 		at, role := s.When(), style.Accent
 		if s.At < 0 {
@@ -50,6 +50,6 @@ func (d *traceDialog) View(a dialog.Area) []string {
 		}
 		lines = append(lines, t.Paint(role, component.PadLeft(at, 12))+"  "+component.Pad(node, 5)+" "+s.What)
 	}
-	box := component.Box{Title: t.Paint(style.Strong, "one message's way"), Focus: true, Footer: t.Paint(style.Dim, "by the clocks of the nodes; any key closes")}
+	box := component.Box{Title: t.Paint(style.Strong, "message trace"), Focus: true, Footer: t.Paint(style.Dim, "times use each node's clock; press any key to close")}
 	return box.Render(t, lines, w, min(a.H, len(lines)+2))
 }

@@ -58,7 +58,7 @@ type view struct {
 func (v view) renderStats(w, h int) []string {
 	box := component.Box{Title: v.t.Paint(style.Strong, component.CutAround(v.name, max(8, w-8), "", v.t.Glyphs.Ellipsis)), Pad: true}
 	if v.s.QueuesStale {
-		box.Right = v.t.Paint(style.Warn, "old figures: no leader answers")
+		box.Right = v.t.Paint(style.Warn, "stale: no leader")
 	}
 	if q := v.s.QueueByName(v.name); q != nil {
 		oldest := "–"
@@ -68,11 +68,11 @@ func (v view) renderStats(w, h int) []string {
 		return box.Render(v.t, []string{
 			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), component.Depth(v.t, q.Trend, min(30, max(0, w-70))),
 				component.Short(q.InRate), component.Short(q.OutRate), oldest, component.Bytes(float64(q.Bytes))),
-			fmt.Sprintf("consumers %d   pending %d", q.Consumers, q.Pending) + v.pausedText(q) + v.scheduledText(),
-			fmt.Sprintf("ever in %s   ever acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked)),
+			fmt.Sprintf("consumers %d   unacknowledged %d", q.Consumers, q.Pending) + v.pausedText(q) + v.scheduledText(),
+			fmt.Sprintf("total enqueued %s   total acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked)),
 		}, w, h)
 	}
-	return box.Render(v.t, []string{v.t.Paint(style.Dim, "the leader tells of no queue of that name")}, w, h)
+	return box.Render(v.t, []string{v.t.Paint(style.Dim, "this queue does not exist")}, w, h)
 }
 
 // pausedText returns a notice if deliveries from the queue are paused.
@@ -80,7 +80,7 @@ func (v view) pausedText(q *data.QueueRow) string {
 	if !q.Paused {
 		return ""
 	}
-	return v.t.Paint(style.Warn, "   "+v.t.Glyphs.Paused+" paused") + v.t.Paint(style.Dim, "  Z lets deliveries go on")
+	return v.t.Paint(style.Warn, "   "+v.t.Glyphs.Paused+" paused") + v.t.Paint(style.Dim, "  Z resume")
 }
 
 // scheduledText returns the number of scheduled messages for the queue and the time of the next
@@ -95,7 +95,7 @@ func (v view) scheduledText() string {
 		count += " or more"
 	}
 	next := time.UnixMilli(v.schedules.Schedules[0].Next).In(v.s.At.Location())
-	return v.t.Paint(style.Accent, fmt.Sprintf("   scheduled %s, next %s", count, component.When(v.s.At, next))) + v.t.Paint(style.Dim, "  T shows them")
+	return v.t.Paint(style.Accent, fmt.Sprintf("   scheduled %s, next %s", count, component.When(v.s.At, next))) + v.t.Paint(style.Dim, "  T list")
 }
 
 func (v view) renderMessageList(w, h int) []string {
@@ -104,34 +104,34 @@ func (v view) renderMessageList(w, h int) []string {
 		title += v.t.Paint(style.Accent, "  search "+v.search)
 	}
 	if v.waiting {
-		title += v.t.Paint(style.Warn, "  asking the leader"+v.t.Glyphs.Ellipsis)
+		title += v.t.Paint(style.Warn, "  loading"+v.t.Glyphs.Ellipsis)
 	} else {
-		title += v.t.Paint(style.Dim, fmt.Sprintf("  part %d, as of %s; browsing consumes nothing", len(v.pageStarts), v.loadedAt.Format("15:04:05")))
+		title += v.t.Paint(style.Dim, fmt.Sprintf("  page %d at %s; browsing does not consume", len(v.pageStarts), v.loadedAt.Format("15:04:05")))
 	}
 	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "n next  b back  C clients  Z pause  M move  D delete  P purge")}
 	switch {
 	case v.err != "":
 		return box.Render(v.t, append([]string{""}, component.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)...), w, h)
 	case len(v.result.Messages) == 0 && v.result.Next != "" && !v.waiting:
-		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  nothing among the messages of this part: n looks further")}, w, h)
+		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  no matches on this page; press n to search the next page")}, w, h)
 	case len(v.result.Messages) == 0 && v.search != "" && !v.waiting:
-		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  no message has that")}, w, h)
+		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  no matching messages")}, w, h)
 	case len(v.result.Messages) == 0 && !v.waiting:
 		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  the queue is empty")}, w, h)
 	}
 	tb := component.Table{
 		Columns: []component.Column{{Title: "SEQUENCE", Width: 10, Right: true}, {Title: "SENT", Width: 12}, {Title: "BYTES", Width: 5, Right: true},
-			{Title: "STATE", Width: 8}, {Title: "BODY"}},
+			{Title: "STATE", Width: 13}, {Title: "BODY"}},
 		Cursor: v.cursor.At, Focus: true,
 	}
 	for i := range v.result.Messages {
 		m := &v.result.Messages[i]
-		state := "waits"
+		state := "ready"
 		switch {
 		case m.Pending:
-			state = "pending"
+			state = "unacked"
 		case m.Redeliveries > 0:
-			state = fmt.Sprint("tried ", m.Redeliveries)
+			state = fmt.Sprint("redelivered ", m.Redeliveries)
 		}
 		number := component.Grouped(m.Sequence)
 		if _, is := v.marked[m.Ref]; is {
@@ -153,7 +153,7 @@ func previewBody(m *adminapi.Message) string {
 }
 
 func (v view) renderMessage(w, h int) []string {
-	box := component.Box{Title: v.t.Paint(style.Strong, "message"), Footer: v.t.Paint(style.Dim, "v form  ←→ scroll")}
+	box := component.Box{Title: v.t.Paint(style.Strong, "message"), Footer: v.t.Paint(style.Dim, "v format  ←→ scroll")}
 	m, ok := v.selectedMessage()
 	if !ok || h < 3 {
 		return box.Render(v.t, nil, w, max(0, h))
@@ -162,13 +162,13 @@ func (v view) renderMessage(w, h int) []string {
 	lines := v.replicationLines(m)
 	facts := fmt.Sprintf("priority %d", m.Priority)
 	if !m.Persistent {
-		facts += "   not durable"
+		facts += "   non-persistent"
 	}
 	if m.Expires > 0 {
 		facts += "   expires " + time.UnixMilli(m.Expires).In(v.s.At.Location()).Format("15:04:05")
 	}
 	if m.Pending {
-		facts += "   a consumer has it"
+		facts += "   unacknowledged"
 	}
 	if m.Redeliveries > 0 {
 		facts += fmt.Sprintf("   redelivered %d", m.Redeliveries)
@@ -180,7 +180,7 @@ func (v view) renderMessage(w, h int) []string {
 	lines = append(lines, "")
 	lines = append(lines, v.bodyLines(m, w-2)...)
 	if m.Truncated {
-		lines = append(lines, v.t.Paint(style.Dim, fmt.Sprintf("%s it goes on: %d bytes in all", v.t.Glyphs.Ellipsis, m.BodySize)))
+		lines = append(lines, v.t.Paint(style.Dim, fmt.Sprintf("%s truncated; full size %d bytes", v.t.Glyphs.Ellipsis, m.BodySize)))
 	}
 	over := max(0, len(lines)-(h-2))
 	return box.Render(v.t, lines[min(v.scroll, over):], w, h)

@@ -18,8 +18,8 @@ import (
 
 // Explanation describes the queue table.
 var Explanation = dialog.Explanation{Title: "queues",
-	Text:  "All queues as the leader counts them. Click on a heading to order by it, and open a queue to see its messages without taking them.",
-	Terms: []string{"depth", "pending", "oldest", "consumers"}}
+	Text:  "This table lists all queues on the leader. Click a column heading to sort by it. Press enter to browse a queue without consuming its messages.",
+	Terms: []string{"depth", "unacked", "oldest", "consumers"}}
 
 // List holds the state of the table. Create it with [New].
 type List struct {
@@ -89,7 +89,7 @@ func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
 		l.filter, l.cursor, l.queue = string(msg), page.Cursor{}, ""
 	case page.FindMsg:
 		if l.refreshRows(ctx.Snap); len(l.rows.shown) == 0 {
-			return ctx.Status.Info("no queue matches")
+			return ctx.Status.Info("no matching queues")
 		}
 		l.selectRow(ctx.Snap, page.Cycle(l.cursorRow(ctx.Snap), int(msg), len(l.rows.shown)))
 	case page.SortMsg:
@@ -107,7 +107,7 @@ func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
 func (l *List) Link(ctx *page.Context) page.Link {
 	name := l.Selected(ctx.Snap)
 	return page.Link{Screen: page.QueueScreen, Item: name, Label: "messages",
-		Disabled: cmp.Or(keymap.Unless(ctx.Queues != nil, "messages cannot be looked at from here"), keymap.Unless(name != "", "choose a queue first"))}
+		Disabled: cmp.Or(keymap.Unless(ctx.Queues != nil, "this console cannot browse messages"), keymap.Unless(name != "", "select a queue first"))}
 }
 
 func (l *List) selectRow(s *data.Snapshot, at int) {

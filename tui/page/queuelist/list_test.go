@@ -58,7 +58,7 @@ func TestEveryColumnSortsBothWays(t *testing.T) {
 		require.NoError(t, err)
 		return n
 	}
-	seen := map[string]int{"depth, most first": first()}
+	seen := map[string]int{"depth, highest first": first()}
 	for range 8 {
 		l.Update(ctx, page.SortMsg{})
 		seen[l.Order()] = first()
@@ -66,8 +66,8 @@ func TestEveryColumnSortsBothWays(t *testing.T) {
 		l.Update(ctx, page.SortMsg{Reverse: true})
 		seen[l.Order()] = first()
 	}
-	for order, want := range map[string]int{"name, a first": 0, "name, z first": 4999, "depth, most first": 976, "oldest message, oldest first": 4999,
-		"oldest message, youngest first": 0, "pending, most first": 0, "pending, fewest first": 4999, "consumers, most first": 2} {
+	for order, want := range map[string]int{"name, a first": 0, "name, z first": 4999, "depth, highest first": 976, "oldest message, oldest first": 4999,
+		"oldest message, newest first": 0, "unacked, highest first": 0, "unacked, lowest first": 4999, "consumers, highest first": 2} {
 		require.Equal(t, want, seen[order], order)
 	}
 }

@@ -29,17 +29,17 @@ const (
 	byDepth
 )
 
-var mostAndFewest = [2]string{"most", "fewest"}
+var highestAndLowest = [2]string{"highest", "lowest"}
 
 var columns = []column{
 	byName:  {title: "QUEUE", word: "name", orderWords: [2]string{"a", "z"}},
-	byDepth: {title: "DEPTH", word: "depth", orderWords: mostAndFewest, width: 10, showStale: true, key: func(q *data.QueueRow) float64 { return float64(q.Depth) }, text: func(q *data.QueueRow) string { return formatDepth(q.Depth) }},
-	{title: "IN/s", word: "in", orderWords: mostAndFewest, width: 7, key: func(q *data.QueueRow) float64 { return q.InRate }, text: func(q *data.QueueRow) string { return component.Short(q.InRate) }},
-	{title: "OUT/s", word: "out", orderWords: mostAndFewest, width: 7, key: func(q *data.QueueRow) float64 { return q.OutRate }, text: func(q *data.QueueRow) string { return component.Short(q.OutRate) }},
-	{title: "CONS", word: "consumers", orderWords: mostAndFewest, width: 5, key: func(q *data.QueueRow) float64 { return float64(q.Consumers) }, text: func(q *data.QueueRow) string { return strconv.Itoa(q.Consumers) }},
-	{title: "PENDING", word: "pending", orderWords: mostAndFewest, width: 8, key: func(q *data.QueueRow) float64 { return float64(q.Pending) }, text: func(q *data.QueueRow) string { return strconv.Itoa(q.Pending) }},
-	{title: "OLDEST", word: "oldest message", orderWords: [2]string{"oldest", "youngest"}, width: 8, key: func(q *data.QueueRow) float64 { return float64(q.OldestMS) }, text: formatOldest},
-	{title: "BYTES", word: "bytes", orderWords: mostAndFewest, width: 8, showStale: true, key: func(q *data.QueueRow) float64 { return float64(q.Bytes) }, text: func(q *data.QueueRow) string { return component.Bytes(float64(q.Bytes)) }},
+	byDepth: {title: "DEPTH", word: "depth", orderWords: highestAndLowest, width: 10, showStale: true, key: func(q *data.QueueRow) float64 { return float64(q.Depth) }, text: func(q *data.QueueRow) string { return formatDepth(q.Depth) }},
+	{title: "IN/s", word: "in", orderWords: highestAndLowest, width: 7, key: func(q *data.QueueRow) float64 { return q.InRate }, text: func(q *data.QueueRow) string { return component.Short(q.InRate) }},
+	{title: "OUT/s", word: "out", orderWords: highestAndLowest, width: 7, key: func(q *data.QueueRow) float64 { return q.OutRate }, text: func(q *data.QueueRow) string { return component.Short(q.OutRate) }},
+	{title: "CONS", word: "consumers", orderWords: highestAndLowest, width: 5, key: func(q *data.QueueRow) float64 { return float64(q.Consumers) }, text: func(q *data.QueueRow) string { return strconv.Itoa(q.Consumers) }},
+	{title: "UNACKED", word: "unacked", orderWords: highestAndLowest, width: 8, key: func(q *data.QueueRow) float64 { return float64(q.Pending) }, text: func(q *data.QueueRow) string { return strconv.Itoa(q.Pending) }},
+	{title: "OLDEST", word: "oldest message", orderWords: [2]string{"oldest", "newest"}, width: 8, key: func(q *data.QueueRow) float64 { return float64(q.OldestMS) }, text: formatOldest},
+	{title: "BYTES", word: "bytes", orderWords: highestAndLowest, width: 8, showStale: true, key: func(q *data.QueueRow) float64 { return float64(q.Bytes) }, text: func(q *data.QueueRow) string { return component.Bytes(float64(q.Bytes)) }},
 }
 
 // columnPriority lists the columns in the order in which they get space.
@@ -167,7 +167,7 @@ func (l *List) titleText(f page.Frame, title string, shown int) string {
 	}
 	out += t.Paint(style.Dim, "  sort "+columns[l.order].word)
 	if s.QueuesStale && !s.QueuesAt.IsZero() {
-		out += t.Paint(style.Warn, "  stale "+component.Seconds(f.Now.Sub(s.QueuesAt).Seconds())+": no leader answers")
+		out += t.Paint(style.Warn, "  stale "+component.Seconds(f.Now.Sub(s.QueuesAt).Seconds())+": no leader")
 	}
 	return out
 }
@@ -192,11 +192,11 @@ func (l *List) footerText(f page.Frame, q *data.QueueRow, focus bool, w int) str
 func (l *List) emptyText(s *data.Snapshot) string {
 	switch {
 	case l.filter != "" && len(s.Queues) > 0:
-		return "no queue matches the filter; esc clears it"
+		return "no matching queues; press esc to clear the filter"
 	case s.QueuesAt.IsZero():
-		return "no leader has told its queues yet"
+		return "waiting for the queue list from a leader"
 	}
-	return "no queues; a producer makes one by sending to it"
+	return "no queues; the first send to a queue creates it"
 }
 
 // Click handles a click at (x, y) in a list drawn by [List.Render] with the same arguments. A click

@@ -11,12 +11,12 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: "replication", Help: "positions, lag, catch-up, equal logs",
+var Screen = page.Screen{Name: "replication", Help: "log positions, lag and catch-up",
 	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 }
 
 var explanation = dialog.Explanation{Title: "replication",
-	Text:  "How far each node has come with the one log that all of them keep. A receipt is sent when a quorum has the message on disk.",
+	Text:  "This screen shows each node's position in the replicated log. By default, the leader confirms a send when a quorum has written the message to disk.",
 	Terms: []string{"position", "flushed", "commit", "applied", "lag", "catching up"}}
 
 // Page is the model of the screen.
@@ -53,7 +53,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
-	return keymap.Map{{Keys: []string{"v"}, Label: "scale", Help: "one scale for the lag of all followers, or one for each", InFooter: true, Run: keymap.Toggle(&p.separateScales)}}
+	return keymap.Map{{Keys: []string{"v"}, Label: "scale", Help: "use a shared or separate scale for the lag charts", InFooter: true, Run: keymap.Toggle(&p.separateScales)}}
 }
 
 // State implements [page.Page].

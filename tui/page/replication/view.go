@@ -53,7 +53,7 @@ func (v view) renderPositions(w, h int) []string {
 		tb.Rows = append(tb.Rows, cells)
 	}
 	tb.Offset = component.Scroll(0, max(0, tb.Cursor), h-3, len(tb.Rows))
-	title := v.paintTitle("positions of the log") + v.t.Paint(style.Dim, "  bytes")
+	title := v.paintTitle("log positions") + v.t.Paint(style.Dim, "  bytes")
 	return component.Box{Title: title, Focus: true, Footer: v.consistencyText()}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
@@ -99,9 +99,9 @@ func (v view) consistencyText() string {
 	case c.Differ:
 		return v.t.Paint(style.Bad, "logs DIFFER at "+component.Grouped(c.Position))
 	case c.Replicas < 2:
-		return v.t.Paint(style.Dim, "no common position to compare now")
+		return v.t.Paint(style.Dim, "no common position to compare")
 	default:
-		return v.t.Paint(style.Good, fmt.Sprintf("%s %d replicas hold the same up to %s", v.t.Glyphs.OK, c.Replicas, component.Grouped(c.Position)))
+		return v.t.Paint(style.Good, fmt.Sprintf("%s %d replicas are identical up to %s", v.t.Glyphs.OK, c.Replicas, component.Grouped(c.Position)))
 	}
 }
 
@@ -117,13 +117,13 @@ func (v view) renderLagCharts(w, h int) []string {
 	for _, n := range followers {
 		shared = max(shared, component.Peak(n.Lag))
 	}
-	text := "  two minutes, one scale: " + component.Bytes(max(shared, page.LagFloor))
+	text := "  last 2 minutes, shared scale: " + component.Bytes(max(shared, page.LagFloor))
 	if v.separateScales {
-		text, shared = "  two minutes, each to its own scale", 0
+		text, shared = "  last 2 minutes, separate scales", 0
 	}
-	title := v.paintTitle("lag behind the leader") + v.t.Paint(style.Dim, text)
+	title := v.paintTitle("replication lag") + v.t.Paint(style.Dim, text)
 	if len(followers) == 0 || h < 4 {
-		return component.Box{Title: title}.Render(v.t, []string{v.t.Paint(style.Dim, "no follower")}, w, h)
+		return component.Box{Title: title}.Render(v.t, []string{v.t.Paint(style.Dim, "no followers")}, w, h)
 	}
 	foot := v.t.Paint(style.Dim, "v scale")
 	var lines []string
@@ -145,7 +145,7 @@ func (v view) renderLagChart(n *data.Node, w, h int, shared float64) []string {
 	if n.LagBytes > 0 && n.LagSeconds > 0 {
 		now += ", " + component.Seconds(n.LagSeconds)
 	}
-	top := "most " + component.Bytes(component.Peak(n.Lag))
+	top := "max " + component.Bytes(component.Peak(n.Lag))
 	lagRole := page.LagRole(n)
 	bar := max(1, w-8-22)
 	if h == 1 {
@@ -178,7 +178,7 @@ func (v view) catchUpLine(n *data.Node, w int) string {
 	if c.To > c.From {
 		share = float64(c.Done-min(c.Done, c.From)) / float64(c.To-c.From)
 	}
-	text := fmt.Sprintf(" %3.0f%%  %s of %s at %s/s, about %s to go", 100*share, component.Bytes(float64(c.Done-min(c.Done, c.From))),
+	text := fmt.Sprintf(" %3.0f%%  %s of %s at %s/s, about %s left", 100*share, component.Bytes(float64(c.Done-min(c.Done, c.From))),
 		component.Bytes(float64(c.To-min(c.To, c.From))), component.Bytes(c.Rate), component.Seconds(c.ETASecs))
 	bar := min(30, w-component.Width(text))
 	return component.Bar(v.t, style.Warn, share, max(0, bar)) + text
@@ -186,23 +186,23 @@ func (v view) catchUpLine(n *data.Node, w int) string {
 
 func (v view) linkText(n *data.Node) string {
 	if f := n.Follower; f != nil && f.Connected {
-		return fmt.Sprintf("in sync with %s, an append is flushed and acknowledged after %.1f ms", v.s.Leader, f.RTTMillis)
+		return fmt.Sprintf("in sync with %s; acknowledges a write in %.1f ms", v.s.Leader, f.RTTMillis)
 	}
 	if l := n.Status.Link; l != nil && l.Error != "" && n.Fresh == data.Fresh {
 		return "link to " + l.Leader + ": " + data.CauseFirst(l.Error)
 	}
 	switch n.State {
 	case data.StateDown, data.StatePaused:
-		return "not there: it will be caught up when it comes back"
+		return "unavailable; it will catch up when it returns"
 	}
-	return "no link to a leader"
+	return "not connected to a leader"
 }
 
 func (v view) renderQuorum(w, h int) []string {
 	q := v.s.Quorum
 	var lines []string
 	if l := v.s.LeaderNode(); l != nil {
-		lines = append(lines, fmt.Sprintf("%s: a receipt needs %d of %d", l.Status.Sync, q.Size, q.Replicas))
+		lines = append(lines, fmt.Sprintf("%s: %d of %d nodes required", l.Status.Sync, q.Size, q.Replicas))
 		c := l.Status.Counters
 		lines = append(lines, fmt.Sprintf("commit p50 %.1f ms  p99 %.1f ms", c.CommitP50, c.CommitP99))
 		if c.NoQuorumMS > 0 {
@@ -215,14 +215,14 @@ func (v view) renderQuorum(w, h int) []string {
 			case !f.Connected:
 				mark, role, note = v.t.Glyphs.Down, style.Bad, "not connected"
 			case !f.Voter:
-				mark, role, note = v.t.Glyphs.CatchUp, style.Warn, "counts when it has caught up"
+				mark, role, note = v.t.Glyphs.CatchUp, style.Warn, "catching up, no vote yet"
 			case f.Flushed < l.Status.Positions.Commit:
 				mark, role = v.t.Glyphs.CatchUp, style.Warn
 			}
 			lines = append(lines, v.t.Paint(role, mark+" "+component.Pad(f.Node, 4))+note)
 		}
 	} else {
-		lines = append(lines, v.t.Paint(style.Bad, "no leader: nothing is committed"))
+		lines = append(lines, v.t.Paint(style.Bad, "no leader, so no commits"))
 	}
 	if len(q.Missing) > 0 {
 		lines = append(lines, v.t.Paint(style.Warn, "missing: "+strings.Join(q.Missing, ", ")))
@@ -235,8 +235,8 @@ func (v view) renderThroughput(w, h int) []string {
 	if l := v.s.LeaderNode(); l != nil {
 		p := l.Status.Positions
 		lines = []string{
-			"log grows by  " + component.Bytes(l.ByteRate) + "/s",
-			fmt.Sprintf("log holds     %s (%s to %s)", component.Bytes(float64(p.Append-min(p.Append, p.Start))), component.Grouped(p.Start), component.Grouped(p.Append)),
+			"log growth    " + component.Bytes(l.ByteRate) + "/s",
+			fmt.Sprintf("log size      %s (%s to %s)", component.Bytes(float64(p.Append-min(p.Append, p.Start))), component.Grouped(p.Start), component.Grouped(p.Append)),
 			fmt.Sprintf("batches %s  flushes %s  commits %s", component.Short(float64(l.Status.Counters.Batches)), component.Short(float64(l.Status.Counters.Flushes)), component.Short(float64(l.Status.Counters.Commits))),
 			"messages in   " + component.Spark(v.t, v.s.InRate, max(0, w-28)) + " " + component.Short(l.InRate) + "/s",
 			"messages out  " + component.Spark(v.t, v.s.OutRate, max(0, w-28)) + " " + component.Short(l.OutRate) + "/s",
@@ -247,5 +247,5 @@ func (v view) renderThroughput(w, h int) []string {
 			lines = append(lines, v.t.Paint(style.Warn, v.t.Glyphs.Down+" link "+k.From+" "+v.t.Glyphs.Arrow+" "+k.To+": "+k.FaultText()))
 		}
 	}
-	return component.Box{Title: v.paintTitle("flow")}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.paintTitle("throughput")}.Render(v.t, lines, w, h)
 }
