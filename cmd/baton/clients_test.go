@@ -200,6 +200,30 @@ func (e example) start(t *testing.T, c *cluster.Cluster, cmd *exec.Cmd) (o *exam
 	return o, wait
 }
 
+// failOverInDoubt kills the leader after it has sent a message to the followers, but before it can
+// confirm the message. confirmed returns the producer's number of confirmations.
+func failOverInDoubt(t *testing.T, c *cluster.Cluster, confirmed func() int) {
+	require.NoError(t, c.WaitHealthy(within(t)))
+	leader := leaderOf(t, c)
+	eachFollower := func(action string) {
+		for _, node := range c.NodeNames() {
+			if node != leader {
+				require.NoError(t, c.Do(t.Context(), action, node))
+			}
+		}
+	}
+	eachFollower("pause")
+	last := -1
+	require.Eventually(t, func() bool {
+		previous := last
+		last = confirmed()
+		return last == previous
+	}, patience, 100*time.Millisecond, "the producer waits for a confirmation")
+	require.NoError(t, c.Do(t.Context(), "kill", leader))
+	eachFollower("resume")
+	require.NoError(t, c.Start(leader))
+}
+
 // produce kills the leader while the producer is sending. It checks that the producer confirms
 // every line and that the queue holds no duplicate. It returns the confirmed bodies.
 func (e example) produce(t *testing.T, c *cluster.Cluster) (bodies []string) {
@@ -229,7 +253,7 @@ func (e example) produce(t *testing.T, c *cluster.Cluster) (bodies []string) {
 		}
 	}()
 	await(t, "the producer sends", func() bool { return o.count() > ahead })
-	failOver(t, c)
+	failOverInDoubt(t, c, o.count)
 	before := o.count()
 	await(t, "the producer sends to the new leader", func() bool { return o.count() > before+ahead })
 	close(stop)
