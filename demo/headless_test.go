@@ -112,7 +112,7 @@ func TestHeadlessFailsWithoutLeader(t *testing.T) {
 	r := runOnCluster(t, cfg)
 	require.ErrorIs(t, r.Err(), demo.ErrFailed)
 	require.False(t, r.Healthy)
-	require.Contains(t, strings.Join(r.Problems, "\n"), "no node says that it leads")
+	require.Contains(t, strings.Join(r.Problems, "\n"), "no reachable node is the leader")
 }
 
 func TestHeadlessReportsAfterInterrupt(t *testing.T) {

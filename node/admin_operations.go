@@ -118,7 +118,7 @@ func (o operator) DeleteQueue(ctx context.Context, queue string) error {
 		return err
 	}
 	if q, ok := o.n.store.Index().Queue(queue); ok && q.Depth > 0 {
-		return toAPIError(fmt.Errorf("%w: a message came meanwhile", broker.ErrInUse))
+		return toAPIError(fmt.Errorf("%w: a message arrived during the deletion", broker.ErrInUse))
 	}
 	return nil
 }

@@ -173,16 +173,16 @@ func (c Config) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if !idPattern.MatchString(c.ID) {
-		bad("--id is %q: a node id has 1 to 63 letters, digits, dots, dashes or underscores and begins with a letter or digit", c.ID)
+		bad("invalid --id %q: use 1 to 63 letters, digits, dots, dashes or underscores, starting with a letter or digit", c.ID)
 	}
 	if _, err := schedule.LoadZone(c.CronTimeZone); err != nil {
 		bad("--cron-time-zone: %w", err)
 	}
 	if c.DataDir == "" {
-		bad("--data-dir is missing: say where this node keeps its data")
+		bad("--data-dir is required: set it to the directory for this node's data")
 	}
 	if len(c.ZK) == 0 {
-		bad("--zk is missing: give the ZooKeeper servers as host:port,host:port (start one for development with: baton dev zookeeper)")
+		bad("--zk is required: list the ZooKeeper servers as host:port,host:port (to start a development server, run: baton dev zookeeper)")
 	}
 	for _, a := range c.ZK {
 		if _, err := zkclient.FullAddress(a); err != nil {
@@ -190,10 +190,10 @@ func (c Config) Validate() error {
 		}
 	}
 	if !strings.HasPrefix(c.ZKPath, "/") || c.ZKPath == "/" || strings.HasSuffix(c.ZKPath, "/") || strings.Contains(c.ZKPath, "//") {
-		bad("--zk-path is %q: it begins with / and does not end with one, as in /baton", c.ZKPath)
+		bad("invalid --zk-path %q: the path must start with / and must not end with /, for example /baton", c.ZKPath)
 	}
 	if c.Replicas < 1 || c.Replicas > election.MaxReplicas {
-		bad("--replicas is %d: it is the configured size of the cluster, 1 to 99, usually 3", c.Replicas)
+		bad("invalid --replicas %d: the cluster size must be from 1 to 99 (usually 3)", c.Replicas)
 	}
 	if _, err := policy.Like(c.Like); err != nil {
 		bad("--like: %w", err)
@@ -203,11 +203,11 @@ func (c Config) Validate() error {
 		value int64
 	}{{"retain-bytes", c.RetainBytes}, {"scrub-rate", c.ScrubRate}, {"store-limit", c.StoreLimit}, {"compact-bytes", c.CompactBytes}} {
 		if x.value < 0 {
-			bad("--%s is %d: it cannot be negative", x.flag, x.value)
+			bad("invalid --%s %d: the value must not be negative", x.flag, x.value)
 		}
 	}
 	if c.DedupWindow < 0 || c.DedupCount < 0 || c.DedupBytes < 0 {
-		bad("--dedup-window is %s, --dedup-count %d, --dedup-bytes %d: none of them can be negative", c.DedupWindow, c.DedupCount, c.DedupBytes)
+		bad("--dedup-window (%s), --dedup-count (%d) and --dedup-bytes (%d) must not be negative", c.DedupWindow, c.DedupCount, c.DedupBytes)
 	}
 	errs = append(errs, c.Limits.validate()...)
 	if _, err := quorum.Parse(c.Sync); err != nil {
@@ -215,7 +215,7 @@ func (c Config) Validate() error {
 	}
 	for _, p := range c.Plain {
 		if !slices.Contains(Ports, p) {
-			bad("--plain: there is no port %q: name some of %s", p, strings.Join(Ports, ", "))
+			bad("--plain: unknown port %q (valid ports: %s)", p, strings.Join(Ports, ", "))
 		}
 	}
 	listen := map[string]string{"--listen-stomp": c.ListenStomp, "--listen-repl": c.ListenRepl, "--listen-admin": c.ListenAdmin}
@@ -248,7 +248,7 @@ func CheckConfig(cfg Config) error {
 }
 
 // ErrConfig means that an option is invalid. The error text names the option and the reason.
-var ErrConfig = errors.New("node: bad configuration")
+var ErrConfig = errors.New("invalid configuration")
 
 // configError matches [ErrConfig] without adding that error's text to the message.
 type configError struct{ error }
@@ -260,7 +260,7 @@ func (e configError) Unwrap() error      { return e.error }
 func (c Config) checkListen(name, addr string) error {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
-		return fmt.Errorf("%s is %q, which is not host:port", name, addr)
+		return fmt.Errorf("invalid %s %q: expected host:port", name, addr)
 	}
 	ip := net.ParseIP(host)
 	loopback := host == "localhost" || ip != nil && ip.IsLoopback()
@@ -269,16 +269,16 @@ func (c Config) checkListen(name, addr string) error {
 	case loopback, c.TLS != "" && !c.allowsPlaintext(port): // TLS clients need a certificate or a login
 		return nil
 	case !c.allowsPlaintext(port):
-		return fmt.Errorf("%s %s is reachable from outside, and what passes there could be read on its way: make certificates with baton cluster init and give their folder with --tls, "+
-			"or say --plain %s if something else encrypts it", name, addr, port)
+		return fmt.Errorf("%s %s is reachable from the network but is not encrypted; create certificates with baton cluster init and pass their directory with --tls, "+
+			"or pass --plain %s if another layer encrypts the traffic", name, addr, port)
 	case c.Users != "" && port != portRepl: // encrypted externally, and clients need a login
 		return nil
 	case port == portRepl && c.Token == "":
-		return fmt.Errorf("%s %s takes plain connections from outside: give the cluster a shared secret with --repl-token-file, or leave out --plain repl", name, addr)
+		return fmt.Errorf("%s %s accepts plaintext connections from the network without authentication; set a shared secret with --repl-token-file, or remove --plain repl", name, addr)
 	case port == portAdmin && c.AdminToken == "":
-		return fmt.Errorf("%s %s takes plain connections from outside: give it a token with --admin-token-file, or leave out --plain admin", name, addr)
+		return fmt.Errorf("%s %s accepts plaintext connections from the network without authentication; set a token with --admin-token-file, or remove --plain admin", name, addr)
 	case port == portStomp, port == portOpenwire:
-		return fmt.Errorf("%s %s takes plain connections from outside, and there are no logins, so anybody could read every queue: give it --users, or leave out --plain %s, and clients need a certificate", name, addr, port)
+		return fmt.Errorf("%s %s accepts plaintext connections from the network without authentication, so any client could read every queue; set --users, or remove --plain %s to require client certificates", name, addr, port)
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func (l *Limits) frameLimits() stomp.Limits {
 // validate returns one error for each invalid limit.
 func (l Limits) validate() (errs []error) {
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	const count, size, duration = "a number", "a size in bytes", "a time"
+	const count, size, duration = "a number", "a size in bytes", "a duration"
 	s, b := &l.Server, &l.Broker
 	for _, x := range []struct {
 		flag, unit string
@@ -91,20 +91,20 @@ func (l Limits) validate() (errs []error) {
 	} {
 		switch {
 		case x.value < 0:
-			bad("--%s is negative: it is %s, and 0 means the default", x.flag, x.unit)
+			bad("--%s must not be negative: specify %s, or 0 for the default", x.flag, x.unit)
 		case x.most > 0 && x.value > x.most:
-			bad("--%s is %d, at most %d: more does not fit into the log", x.flag, x.value, x.most)
+			bad("--%s is %d, but the log format allows at most %d", x.flag, x.value, x.most)
 		}
 	}
 	l = l.withDefaults()
 	if least := connector.BodyCopies * l.Body; s.BodyMemory < least {
-		bad("--body-memory is %d, which is less than %d: a body of --max-body is in memory twice while it is received", s.BodyMemory, least)
+		bad("--body-memory is %d, but must be at least %d: receiving a message needs twice --max-body", s.BodyMemory, least)
 	}
 	if least := connector.OutputBodies * l.Body; s.OutputMemory < least {
-		bad("--output-memory is %d, which is less than %d: it has to hold %d bodies of --max-body", s.OutputMemory, least, connector.OutputBodies)
+		bad("--output-memory is %d, but must be at least %d (%d times --max-body)", s.OutputMemory, least, connector.OutputBodies)
 	}
 	if b.TransactionMemory < b.TransactionBytes {
-		bad("--transaction-memory is %d, which is less than --max-transaction-size (%d): no transaction could be so large", b.TransactionMemory, b.TransactionBytes)
+		bad("--transaction-memory is %d, but must be at least --max-transaction-size (%d)", b.TransactionMemory, b.TransactionBytes)
 	}
 	return errs
 }

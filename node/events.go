@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"maps"
 	"sync"
 	"time"
@@ -43,37 +44,55 @@ func (n *Node) reportRefusedPeer(p repl.Refusal) {
 	if !n.repeats.allow(p.Node + " " + p.Text) {
 		return
 	}
-	peer := cmp.Or(p.Node, "a peer")
-	text := fmt.Sprintf("refused %s at %s: %s", peer, p.Remote, p.Text)
+	peer := cmp.Or(p.Node, "an unidentified peer")
+	text := fmt.Sprintf("rejected a replication connection from %s at %s: %s", peer, p.Remote, p.Text)
 	if p.ByPeer {
-		text = fmt.Sprintf("%s at %s refuses this node: %s", peer, p.Remote, p.Text)
+		text = fmt.Sprintf("%s at %s rejected this node: %s", peer, p.Remote, p.Text)
 	}
 	n.events.Add(adminapi.KindPeerRefused, uint64(n.sealedEpoch()), text, "peer", p.Node, "code", p.Code.String())
+	n.cfg.Logger.Warn("replication handshake failed", "peer", p.Node, "remote", p.Remote, "reason", p.Text)
 }
 
+// reportRecovery emits the events for the recovery of the store. The store has logged any problems.
 func (n *Node) reportRecovery() {
 	rec := n.store.Recovered()
 	p := n.store.Log().Positions()
 	text := fmt.Sprintf("recovered a log of %d bytes in %s", p.Append-p.Start, rec.Took.Round(time.Millisecond))
 	if rec.Log.TornBytes > 0 {
-		text += fmt.Sprintf(", cut a torn tail of %d bytes", rec.Log.TornBytes)
+		text += fmt.Sprintf("; truncated an incomplete write of %d bytes", rec.Log.TornBytes)
 	}
 	if rec.Log.TornCopy != "" {
 		text += " (saved in " + rec.Log.TornCopy + ")"
 	}
 	if rec.MetaLost != "" {
-		n.events.Add(adminapi.KindCorruption, 0, "META is unusable, joining as a new disk with the existing log: "+rec.MetaLost)
+		n.events.Add(adminapi.KindCorruption, 0, "the META file is unusable; the node keeps its log and rejoins as a learner: "+rec.MetaLost)
 	}
 	if rec.Quarantined != "" {
-		n.events.Add(adminapi.KindCorruption, 0, "corrupt log quarantined, waiting for a leader to repair it: "+rec.Quarantined)
+		n.events.Add(adminapi.KindCorruption, 0, "quarantined the corrupt log; waiting for a copy from the leader: "+rec.Quarantined)
 	}
 	if rec.LogLost {
-		text += "; its log was gone, so it begins as a new disk"
+		text += "; the log was missing, so the node rejoins as a learner"
 	}
 	if rec.IndexRebuilt != "" {
 		text += "; the index was rebuilt: " + rec.IndexRebuilt
 	}
-	n.events.Add(adminapi.KindRecovered, uint64(p.Epoch), text, "append", fmt.Sprint(p.Append))
+	n.events.Add(adminapi.KindRecovered, uint64(p.Epoch), text, "append", fmt.Sprint(p.Append)).
+		Info("store opened", "bytes", p.Append-p.Start, "duration", rec.Took.Round(time.Millisecond))
+}
+
+// logQuorumLost logs the loss of the quorum once per outage, whether this node notices it as the
+// leader or during an election.
+func (n *Node) logQuorumLost(log *slog.Logger) {
+	if !n.quorumLost.Swap(true) {
+		log.Error("quorum lost")
+	}
+}
+
+// logQuorumRestored logs the end of an outage that logQuorumLost has logged.
+func (n *Node) logQuorumRestored(epoch uint64) {
+	if n.quorumLost.Swap(false) {
+		n.cfg.Logger.Info("quorum restored", "epoch", epoch)
+	}
 }
 
 // reportIDClaim emits an event when the process at the admin address by tries to join with this
@@ -81,6 +100,7 @@ func (n *Node) reportRecovery() {
 func (n *Node) reportIDClaim(by string) {
 	if n.repeats.allow("claim " + by) {
 		n.events.Add(adminapi.KindPeerRefused, uint64(n.sealedEpoch()),
-			fmt.Sprintf("another process (admin %s) would join as %s and was refused: give it an --id and a --data-dir of its own", by, n.cfg.ID), "peer", n.cfg.ID)
+			fmt.Sprintf("rejected another process (admin address %s) that tried to join as %s; give it a unique --id and --data-dir", by, n.cfg.ID), "peer", n.cfg.ID).
+			Warn("another process tried to join with this node's ID; give it a unique --id and --data-dir", "remote", by)
 	}
 }

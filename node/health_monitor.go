@@ -79,7 +79,7 @@ func (m *healthMonitor) observeNode(l *leadership, call vfs.Call) health.Observa
 func (m *healthMonitor) describeVerdict(v health.Verdict, call vfs.Call) string {
 	switch {
 	case v.Stalled >= m.n.cfg.ElectionTimeout:
-		return fmt.Sprintf("the disk of %s stands still: a %s of %s does not end", m.n.cfg.ID, call.Kind, call.Name)
+		return fmt.Sprintf("the disk of %s is unresponsive: a %s call on %s has not returned", m.n.cfg.ID, call.Kind, call.Name)
 	case v.Full:
 		return fmt.Sprintf("the disk of %s is full", m.n.cfg.ID)
 	}
@@ -123,7 +123,7 @@ func (m *healthMonitor) enforceVerdict(ctx context.Context, l *leadership, v hea
 	}
 	switch {
 	case v.Suspend:
-		l.suspendServing(fmt.Sprintf("%s is cut off from the other members and from ZooKeeper: another one may serve", m.n.cfg.ID))
+		l.suspendServing(fmt.Sprintf("%s is isolated from the other members and from ZooKeeper; another node may be the leader", m.n.cfg.ID))
 	case !v.ProbeZooKeeper:
 		l.resumeServing()
 	}
@@ -135,7 +135,7 @@ func (m *healthMonitor) transferTo(ctx context.Context, to string) {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeouts*m.n.cfg.ElectionTimeout)
 	defer cancel()
 	if err := m.n.Transfer(ctx, to); err != nil {
-		m.n.cfg.Logger.Warn("the disk is full, and leadership could not be handed over", "to", to, "err", err)
+		m.n.cfg.Logger.Warn("leadership transfer failed", "to", to, "reason", "disk full", "error", err)
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 
 // errSteppedDown fails the proposals that are pending when a leadership ends. They may still be
 // committed under the next leader.
-var errSteppedDown = errors.New("node: not the leader any more")
+var errSteppedDown = errors.New("this node is no longer the leader")
 
 // leadership holds the state of one epoch that this node leads. Replication starts at once. The
 // broker and the client listeners start after the epoch's first record is committed.
@@ -78,7 +78,8 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 	n.state.setLeadership(l)
 	l.wg.Go(l.runProgress)
 	if r.Self.Donor {
-		n.events.Add(adminapi.KindCorruption, uint64(epoch), "leading without clients, so that an intact log can copy the end of this one")
+		n.events.Add(adminapi.KindCorruption, uint64(epoch), "leading temporarily without clients, so that a node with an intact log can copy the newest records").
+			Warn("leading without clients for log repair")
 		return nil
 	}
 	l.wg.Go(l.runServe)
@@ -101,7 +102,8 @@ func (r *role) StopLeading(why string) {
 	r.n.state.setLeadership(nil)
 	r.n.server.SetLeader(nil)
 	l.stop()
-	r.n.events.Add(adminapi.KindSteppedDown, uint64(l.epoch), fmt.Sprintf("no longer leads epoch %d: %s", l.epoch, why))
+	r.n.events.Add(adminapi.KindSteppedDown, uint64(l.epoch), fmt.Sprintf("stepped down as leader of epoch %d: %s", l.epoch, why)).
+		Info("leader stepped down", "reason", why)
 	r.electedEid = ""
 }
 
@@ -112,7 +114,7 @@ func (l *leadership) stop() {
 	l.wg.Wait()
 	b, s := l.currentService()
 	if s != nil {
-		s.Close("this node does not lead any more")
+		s.Close("this node is no longer the leader")
 	}
 	l.n.applier.SetSink(nil)
 	if b != nil {
@@ -154,7 +156,7 @@ func (l *leadership) runServe() {
 // counters.
 func (l *leadership) closeService() {
 	b, s := l.currentService()
-	s.Close("this node does not serve at the moment")
+	s.Close("this node has suspended client service")
 	l.n.applier.SetSink(nil)
 	b.Close()
 	figures, receipts, _ := l.readCounters()
@@ -207,7 +209,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 		Broker: b, Limits: n.cfg.Limits.Server, BodyMax: n.cfg.Limits.Body,
 		Users: n.users.auth, Admit: n.fdLimit.AdmitClient, Logger: n.cfg.Logger, ServerName: "baton-" + name,
 		OnFirstReceipt: func() {
-			n.events.Add(adminapi.KindFirstReceipt, epoch, "the first producer heard success", "leader", n.cfg.ID)
+			n.events.Add(adminapi.KindFirstReceipt, epoch, "first send confirmed", "leader", n.cfg.ID).Info("first send confirmed")
 		},
 	}
 	s, err := connector.New(sc, doors...)
@@ -222,10 +224,12 @@ func (l *leadership) openService() (*connector.Server, error) {
 	l.mu.opened++
 	l.mu.Unlock()
 	if l.ctx.Err() != nil { // a concurrent stop may have missed the new server
-		s.Abort("this node does not lead any more")
+		s.Abort("this node is no longer the leader")
 		return s, nil
 	}
-	n.events.Add(adminapi.KindServing, epoch, fmt.Sprintf("%s serves clients on %s in epoch %d", n.cfg.ID, n.cfg.ListenStomp, l.epoch), "leader", n.cfg.ID)
+	n.logQuorumRestored(epoch)
+	n.events.Add(adminapi.KindServing, epoch, fmt.Sprintf("%s is accepting connections on %s in epoch %d", n.cfg.ID, n.cfg.ListenStomp, l.epoch), "leader", n.cfg.ID).
+		Info("accepting client connections", "listen_stomp", n.cfg.ListenStomp)
 	l.postToLoop(func(r *role) {}) // wakes the role loop to update the status
 	return s, nil
 }
@@ -283,45 +287,61 @@ func (l *leadership) leaderListener() repl.LeaderListener {
 	return repl.LeaderListener{
 		Commit: n.applier.Commit,
 		FollowerAttached: func(f repl.FollowerAttached) {
-			n.events.Add(adminapi.KindAttached, epoch, f.Node+" attached", "follower", f.Node, "from", fmt.Sprint(f.From))
+			n.events.Add(adminapi.KindAttached, epoch, "follower "+f.Node+" connected", "follower", f.Node, "from", fmt.Sprint(f.From)).Info("follower connected")
 		},
-		FollowerLost: func(node string, err error) {
-			n.events.Add(adminapi.KindDetached, epoch, fmt.Sprintf("lost follower %s: %v", node, err), "follower", node)
-		},
+		FollowerLost: l.reportFollowerLost,
 		FollowerInSync: func(node string) {
-			n.events.Add(adminapi.KindInSync, epoch, node+" is in sync", "follower", node)
+			n.events.Add(adminapi.KindInSync, epoch, "follower "+node+" is in sync", "follower", node).Info("follower in sync")
 		},
 		CatchUp: func(node string, from, to record.Position) {
-			n.events.Add(adminapi.KindCatchUp, epoch, fmt.Sprintf("%s catches up: %d bytes to go", node, to-from), "follower", node,
-				"from", fmt.Sprint(from), "to", fmt.Sprint(to))
+			n.events.Add(adminapi.KindCatchUp, epoch, fmt.Sprintf("follower %s is catching up: %d bytes behind", node, to-from), "follower", node,
+				"from", fmt.Sprint(from), "to", fmt.Sprint(to)).Info("follower catching up")
 		},
 		LearnerCaughtUp: func(node, incarnation string) {
 			l.postToLoop(func(r *role) { r.PromoteLearner(node, incarnation) })
 		},
 		Fenced: func(higher record.Epoch) {
-			n.events.Add(adminapi.KindFenced, uint64(higher), fmt.Sprintf("epoch %d is fenced by epoch %d", l.epoch, higher))
+			n.events.Add(adminapi.KindFenced, uint64(higher), fmt.Sprintf("epoch %d was fenced by the newer epoch %d", l.epoch, higher)).
+				Warn("stale leader fenced", "leader", n.cfg.ID, "stale_epoch", l.epoch)
 			l.postToLoop(func(r *role) { r.StepDown(fmt.Sprintf("a follower sealed epoch %d", higher)) })
 		},
 		QuorumLost: func(missing []string) {
-			n.events.Add(adminapi.KindNoQuorum, epoch, fmt.Sprintf("no quorum: %v missing; producers wait", missing))
+			text := fmt.Sprintf("quorum lost: %s not in sync; sends are blocked", strings.Join(missing, ", "))
+			n.logQuorumLost(n.events.Add(adminapi.KindNoQuorum, epoch, text).With("missing", strings.Join(missing, ",")))
 		},
-		QuorumRestored: func() { n.events.Add(adminapi.KindQuorumBack, epoch, "the quorum is back") },
+		QuorumRestored: func() {
+			n.events.Add(adminapi.KindQuorumBack, epoch, "quorum restored")
+			n.logQuorumRestored(epoch)
+		},
 		SnapshotStarted: func(e repl.SnapshotEvent) {
-			n.events.Add(adminapi.KindSnapshotStarted, epoch, fmt.Sprintf("sends the %s to %s, at %d: %s", e, e.Node, e.Resumed, e.Reason),
-				"follower", e.Node, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End))
+			n.events.Add(adminapi.KindSnapshotStarted, epoch, fmt.Sprintf("sending a snapshot (%s) to %s, starting at position %d: %s", e, e.Node, e.Resumed, e.Reason),
+				"follower", e.Node, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End)).Info("sending snapshot", "reason", e.Reason)
 		},
 		SnapshotFinished: func(e repl.SnapshotEvent, err error) {
-			text := fmt.Sprintf("%s has the %s", e.Node, e)
+			fields := []string{"follower", e.Node, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End)}
 			if err != nil {
-				text = fmt.Sprintf("could not send the whole log to %s, which will ask again: %v", e.Node, err)
+				n.events.Add(adminapi.KindSnapshotFinished, epoch, fmt.Sprintf("snapshot transfer to %s failed and will be retried: %v", e.Node, err), fields...).
+					Warn("snapshot transfer failed", "error", err)
+				return
 			}
-			n.events.Add(adminapi.KindSnapshotFinished, epoch, text, "follower", e.Node, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End))
+			n.events.Add(adminapi.KindSnapshotFinished, epoch, fmt.Sprintf("sent a snapshot (%s) to %s", e, e.Node), fields...).Info("snapshot sent")
 		},
 		LogFailed: func(err error) {
 			n.handleLogError(err)
 			l.postToLoop(func(r *role) { r.LeaderFailed() })
 		},
 	}
+}
+
+// reportFollowerLost emits the event for a closed follower connection. It logs a warning, unless the
+// connection closed because the leadership is ending.
+func (l *leadership) reportFollowerLost(node string, err error) {
+	log := l.n.events.Add(adminapi.KindDetached, uint64(l.epoch), fmt.Sprintf("follower %s disconnected: %v", node, err), "follower", node)
+	st := l.leader.Status()
+	if st.Transferring || l.leader.Err() != nil {
+		return
+	}
+	log.Warn("follower disconnected", "in_sync", 1+len(l.followerSummary().InSync), "required", 1+l.n.policy.Followers(st.Quorum.Replicas), "error", err)
 }
 
 // SetMembership implements [election.Leader].

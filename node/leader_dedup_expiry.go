@@ -13,7 +13,7 @@ const dedupExpiryBatch = 4096
 // runDedupExpiry expires old deduplication IDs. The leader decides by its own clock and writes the
 // decision to the log, so that all nodes expire the same IDs.
 func (l *leadership) runDedupExpiry() {
-	l.runPeriodically("could not forget the ids of old messages; trying again", l.expireDedupIDs)
+	l.runPeriodically("deduplication ID expiry", l.expireDedupIDs)
 }
 
 // expireDedupIDs proposes expiry records until all remaining IDs are within the deduplication

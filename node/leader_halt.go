@@ -35,7 +35,7 @@ func (l *leadership) runHaltedTransfer() {
 		}
 		if to, ok := l.followerPastHalt(h); ok {
 			if err := l.n.Transfer(l.ctx, to); err != nil && l.ctx.Err() == nil {
-				l.n.cfg.Logger.Warn("could not hand over to a node that can serve; trying again", "to", to, "err", err)
+				l.n.cfg.Logger.Warn("leadership transfer failed", "to", to, "reason", "leader halted", "error", err)
 			}
 		}
 	}
@@ -53,7 +53,7 @@ func (l *leadership) followerPastHalt(h *adminapi.Halt) (string, bool) {
 }
 
 // errNotHalted means that a skip request names a batch at which the leader is not halted.
-var errNotHalted = errors.New("node: nothing is to be passed over")
+var errNotHalted = errors.New("no batch to skip")
 
 // Skip commits a record that tells all nodes to ignore the batch at which the leader is halted. It
 // returns when the leader has passed that batch.
@@ -67,13 +67,13 @@ func (o operator) Skip(ctx context.Context, s adminapi.Skip) error {
 	case l == nil:
 		return refuse("not_leader", o.n.notLeader(leader))
 	case h == nil:
-		return refuse("not_halted", fmt.Errorf("%w: %s can apply its whole log", errNotHalted, o.n.cfg.ID))
+		return refuse("not_halted", fmt.Errorf("%w: %s is not halted", errNotHalted, o.n.cfg.ID))
 	case h.Skip() != s:
-		return refuse("not_halted", fmt.Errorf("%w at position %d of epoch %d with checksum %08x: %s stands at position %d of epoch %d with checksum %08x",
+		return refuse("not_halted", fmt.Errorf("%w at position %d of epoch %d with checksum %08x: %s is halted at position %d of epoch %d with checksum %08x",
 			errNotHalted, s.Position, s.Epoch, s.Checksum, o.n.cfg.ID, h.Position, h.Epoch, h.Checksum))
 	}
 	if to, ok := l.followerPastHalt(h); ok {
-		return refuse("not_halted", fmt.Errorf("%w: %s could apply the batch, and takes over; upgrade the others to its version", errNotHalted, to))
+		return refuse("not_halted", fmt.Errorf("%w: %s has applied the batch and will become the leader; upgrade the other nodes to its version", errNotHalted, to))
 	}
 	batch := record.NewBatch(32)
 	batch.Add(record.TypeSkip, record.Skip{Position: record.Position(s.Position), Epoch: record.Epoch(s.Epoch), BodyCRC: s.Checksum}.AppendTo)

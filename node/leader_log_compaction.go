@@ -25,7 +25,7 @@ const (
 // runCompaction compacts the log while this node leads. It rewrites the live messages of the oldest
 // segment at the end of the log, as move records, so that every node can delete that segment.
 func (l *leadership) runCompaction() {
-	l.runPeriodically("could not empty the oldest segment; trying again", l.compactLog)
+	l.runPeriodically("log compaction", l.compactLog)
 }
 
 // compactLog compacts the oldest segment repeatedly, until compaction is no longer worthwhile.
@@ -46,7 +46,7 @@ func (l *leadership) compactLog() error {
 			return err
 		}
 		l.n.trimmer.trimSoon()
-		l.n.cfg.Logger.Debug("emptied the oldest segment", "position", seg.From, "bytes", moved)
+		l.n.cfg.Logger.Debug("oldest segment compacted", "position", seg.From, "bytes", moved)
 	}
 	return nil
 }

@@ -3,9 +3,9 @@ package node
 import "time"
 
 // runPeriodically calls round every Config.RetentionInterval, from the epoch's first commit until
-// the leadership ends. It logs errors with the message complaint, and suppresses repetitions of the
+// the leadership ends. It logs errors with the name of the task, and suppresses repetitions of the
 // same error.
-func (l *leadership) runPeriodically(complaint string, round func() error) {
+func (l *leadership) runPeriodically(task string, round func() error) {
 	select {
 	case <-l.leader.Ready():
 	case <-l.ctx.Done():
@@ -13,7 +13,7 @@ func (l *leadership) runPeriodically(complaint string, round func() error) {
 	}
 	tick := time.NewTicker(l.n.cfg.RetentionInterval)
 	defer tick.Stop()
-	said := ""
+	logged := ""
 	for {
 		select {
 		case <-tick.C:
@@ -22,10 +22,10 @@ func (l *leadership) runPeriodically(complaint string, round func() error) {
 		}
 		err := round()
 		if err == nil {
-			said = ""
-		} else if l.ctx.Err() == nil && err.Error() != said {
-			said = err.Error()
-			l.n.cfg.Logger.Warn(complaint, "err", err)
+			logged = ""
+		} else if l.ctx.Err() == nil && err.Error() != logged {
+			logged = err.Error()
+			l.n.cfg.Logger.Warn("background task failed; retrying", "task", task, "error", err)
 		}
 	}
 }

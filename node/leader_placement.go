@@ -64,12 +64,12 @@ func (l *leadership) followerOnOtherMachine(snap group.Snapshot) string {
 
 func (l *leadership) transferAway(node string) bool {
 	log := l.n.cfg.Logger.With("to", node)
-	log.Info("hands over, for ZooKeeper's leader runs on this machine: if it failed, both would be gone at once")
+	log.Info("moving leadership away from the host of the ZooKeeper leader")
 	ctx, cancel := context.WithTimeout(l.ctx, placementTimeout)
 	defer cancel()
 	err := l.n.Transfer(ctx, node)
 	if err != nil && l.ctx.Err() == nil {
-		log.Warn("could not hand over", "err", err)
+		log.Warn("leadership transfer failed", "reason", "leader placement", "error", err)
 	}
 	return err == nil
 }

@@ -22,7 +22,8 @@ func (l *leadership) handleReadError(err error) {
 		case len(l.followerSummary().InSync) > 0:
 			r.Resign(err.Error())
 		case r.n.repeats.allow(err.Error()):
-			r.n.events.Add(adminapi.KindCorruption, uint64(l.epoch), fmt.Sprintf("%s goes on without what it cannot read, for no other node could lead: %v", r.n.cfg.ID, err))
+			r.n.events.Add(adminapi.KindCorruption, uint64(l.epoch), fmt.Sprintf("%s cannot read some messages, but remains the leader because no follower is in sync: %v", r.n.cfg.ID, err)).
+				Error("cannot read messages, and no follower can take over", "error", err)
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // errOlderMember means that an operation requires an upgrade of a member.
-var errOlderMember = errors.New("an older version runs on a member")
+var errOlderMember = errors.New("a member runs an older version of Baton")
 
 // checkRecordFormat returns an error if a running member is too old to decode b.
 func (l *leadership) checkRecordFormat(b *record.Batch) error {
@@ -17,7 +17,7 @@ func (l *leadership) checkRecordFormat(b *record.Batch) error {
 		return nil
 	}
 	if m := memberTooOldFor(l.n.group.Snapshot(), b.RequiredType()); m != "" {
-		return fmt.Errorf("%w: %s could not read this: upgrade it first", errOlderMember, m)
+		return fmt.Errorf("%w: %s does not support this operation; upgrade it first", errOlderMember, m)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ func (l *leadership) abortLeadership(why string) {
 	l.cancel()
 	l.closeConnections()
 	l.leader.End(errSteppedDown)
-	l.n.events.Add(adminapi.KindResigned, uint64(l.epoch), why)
+	l.n.events.Add(adminapi.KindResigned, uint64(l.epoch), why).Warn("leader resigned", "reason", why)
 	l.postToLoop(func(r *role) {
 		r.SuspendCandidacy(why)
 		r.StepDown(why)
@@ -24,7 +24,7 @@ func (l *leadership) abortLeadership(why string) {
 // closeConnections closes the client ports and all client connections.
 func (l *leadership) closeConnections() {
 	if _, s := l.currentService(); s != nil {
-		s.Abort("this node does not serve any more")
+		s.Abort("this node has stopped serving clients")
 	}
 }
 
@@ -33,7 +33,7 @@ func (l *leadership) closeConnections() {
 // ZooKeeper.
 func (l *leadership) suspendServing(why string) {
 	if l.suspendReason.CompareAndSwap(nil, &why) {
-		l.n.events.Add(adminapi.KindNoQuorum, uint64(l.epoch), why)
+		l.n.events.Add(adminapi.KindNoQuorum, uint64(l.epoch), why).Warn("client service suspended", "reason", why)
 	}
 	l.closeConnections() // on every call, because the ports may have been about to open
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrNotLeader means that an operation that requires the leader was requested from another node.
-var ErrNotLeader = errors.New("node: this node does not lead")
+var ErrNotLeader = errors.New("this node is not the leader")
 
 // stopTransferTimeout bounds the leadership transfer during shutdown. After it, the leader stops
 // and the cluster fails over as usual.
@@ -28,16 +28,16 @@ func (n *Node) Transfer(ctx context.Context, to string) error {
 		return n.notLeader(leader)
 	}
 	if to == n.cfg.ID {
-		return fmt.Errorf("%s leads already", to)
+		return fmt.Errorf("cannot transfer leadership: %s is already the leader", to)
 	}
 	chosen, err := l.leader.Transfer(ctx, to)
 	if err != nil {
-		return fmt.Errorf("hand over: %w", err)
+		return fmt.Errorf("cannot transfer leadership: %w", err)
 	}
-	n.events.Add(adminapi.KindTransfer, uint64(l.epoch), fmt.Sprintf("hands over to %s", chosen), "to", chosen)
+	n.events.Add(adminapi.KindTransfer, uint64(l.epoch), "transferring leadership to "+chosen, "to", chosen).Info("transferring leadership")
 	if err := l.writeTransfer(ctx, chosen); err != nil {
 		l.leader.Resume()
-		return fmt.Errorf("hand over to %s: %w", chosen, err)
+		return fmt.Errorf("cannot transfer leadership to %s: %w", chosen, err)
 	}
 	return l.awaitSuccessor(ctx)
 }
@@ -50,7 +50,7 @@ func (l *leadership) writeTransfer(ctx context.Context, chosen string) error {
 	view := ViewOf(snap)
 	c := view.Cluster
 	if !view.Connected || c.Epoch != l.epoch || c.Phase != election.PhaseElected || c.Leader != n.cfg.ID {
-		return errors.New("ZooKeeper does not show this leadership at the moment")
+		return errors.New("ZooKeeper is unreachable or does not list this node as the leader")
 	}
 	return n.group.WriteClusterNow(ctx, ClusterData(election.NextElection(c, c.Epoch, chosen, rand.Text())), view.Version, view.Reads)
 }
@@ -68,12 +68,12 @@ func (l *leadership) awaitSuccessor(ctx context.Context) error {
 			}
 		}
 		if v.Connected && v.CountVoters("") < quorum.Size(n.clusterSize()) {
-			return errors.New("too few members are left to elect anybody")
+			return errors.New("too few members are running to elect a new leader")
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return fmt.Errorf("the next leader did not begin in time: %w", ctx.Err())
+			return fmt.Errorf("the new leader did not start in time: %w", ctx.Err())
 		}
 	}
 }
@@ -87,6 +87,6 @@ func (n *Node) transferBeforeStop() {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTransferTimeout)
 	defer cancel()
 	if err := n.Transfer(ctx, ""); err != nil {
-		n.cfg.Logger.Info("stopping without a hand-over", "err", err)
+		n.cfg.Logger.Info("stopping without a leadership transfer", "error", err)
 	}
 }

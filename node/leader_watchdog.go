@@ -40,7 +40,7 @@ func (l *leadership) runWatchdog() {
 			return
 		case err := <-ended:
 			if ended = nil; errors.Is(err, watchdog.ErrUnavailable) {
-				l.n.cfg.Logger.Warn("watchdog unavailable; enable client heartbeats, or grant ptrace rights on Linux", "err", err)
+				l.n.cfg.Logger.Warn("watchdog unavailable; enable client heartbeats, or grant ptrace rights on Linux", "error", err)
 				return
 			}
 			continue
@@ -64,7 +64,7 @@ func (l *leadership) startWatchdog(cfg watchdog.Config) (ended chan error, stop 
 		defer cancel()
 		err := watchdog.Run(ctx, cfg)
 		if ctx.Err() == nil && !errors.Is(err, watchdog.ErrUnavailable) && l.n.repeats.allow("watchdog") {
-			l.n.cfg.Logger.Warn("watchdog failed; restarting it", "err", err)
+			l.n.cfg.Logger.Warn("watchdog failed; restarting it", "error", err)
 		}
 		ended <- err
 	})

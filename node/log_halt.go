@@ -32,13 +32,15 @@ func (t *haltTracker) update(e *store.HaltError) {
 	defer t.mail.post(func(*role) {}) // wakes the role loop, which publishes the new state
 	if e == nil {
 		was := t.current.Swap(nil)
-		t.events.Add(adminapi.KindHaltCleared, was.Epoch, fmt.Sprintf("%s is past the batch at position %d", t.cfg.ID, was.Position), "position", fmt.Sprint(was.Position))
+		t.events.Add(adminapi.KindHaltCleared, was.Epoch, fmt.Sprintf("%s resumed applying the log after the batch at position %d", t.cfg.ID, was.Position),
+			"position", fmt.Sprint(was.Position)).Info("node resumed applying the log")
 		return
 	}
 	h := t.describeBatch(e)
 	t.current.Store(h)
 	why := t.cfg.ID + " " + h.String()
-	t.events.Add(adminapi.KindHalted, h.Epoch, why, "position", fmt.Sprint(h.Position))
+	t.events.Add(adminapi.KindHalted, h.Epoch, why, "position", fmt.Sprint(h.Position)).
+		Error("node halted: cannot apply a committed batch", "upgrade_required", h.Newer, "error", h.Error, "command", h.Command)
 	t.mail.post(func(r *role) {
 		if r.leadership != nil && r.leadership.isServing() {
 			r.Resign(why)

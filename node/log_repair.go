@@ -29,7 +29,7 @@ func (r *role) ClearLoss(then func(ok bool)) {
 		err = r.n.store.ClearLoss()
 	}
 	if err != nil && r.ctx.Err() == nil {
-		r.n.cfg.Logger.Warn("cannot record that the log is repaired", "err", err)
+		r.n.cfg.Logger.Warn("cannot record the completed log repair", "error", err)
 	}
 	then(err == nil)
 }
@@ -41,7 +41,8 @@ func (r *role) Quarantine(why string, newDisk bool) bool {
 		return err
 	})
 	if ok {
-		r.n.events.Add(adminapi.KindCorruption, uint64(r.n.sealedEpoch()), fmt.Sprintf("log quarantined in %s: %s", moved, why))
+		r.n.events.Add(adminapi.KindCorruption, uint64(r.n.sealedEpoch()), fmt.Sprintf("quarantined the log in %s: %s", moved, why)).
+			Warn("log quarantined", "dir", moved, "reason", why)
 	}
 	return ok
 }
@@ -50,7 +51,7 @@ func (r *role) Salvage() bool {
 	return r.replaceLog(func() error {
 		from, err := r.n.store.Salvage(r.ctx)
 		if from.Name != "" {
-			r.n.events.Add(adminapi.KindRecovered, uint64(r.n.sealedEpoch()), fmt.Sprintf("restored the intact part of %s, up to %v", from.Name, from.Usable))
+			r.n.events.Add(adminapi.KindRecovered, uint64(r.n.sealedEpoch()), fmt.Sprintf("salvaged the intact part of the quarantined log %s, up to %v", from.Name, from.Usable))
 		}
 		return err
 	})
@@ -102,7 +103,8 @@ func (r *role) handleCorruption(err error) {
 
 func (r *role) markDamaged(err error) {
 	if r.Self.Damaged == "" {
-		r.n.events.Add(adminapi.KindCorruption, uint64(r.Self.Sealed), fmt.Sprintf("log corruption detected, requesting a snapshot from the leader: %v", err))
+		r.n.events.Add(adminapi.KindCorruption, uint64(r.Self.Sealed), fmt.Sprintf("log corruption detected; requesting a snapshot from the leader: %v", err)).
+			Error("log corruption detected; requesting a snapshot", "error", err)
 		r.n.logs.setDamage(err.Error())
 	}
 	var after record.Position
@@ -138,11 +140,11 @@ func (n *Node) handleLogError(err error) {
 		return
 	}
 	if errors.Is(err, repl.ErrBelowCommit) {
-		n.fail(fmt.Errorf("the leader lacks messages that were confirmed and that this node holds: %w. "+
-			"Keep %s to recover them (README, \"Storage faults\"), and start the node with another, empty data directory", err, n.cfg.DataDir))
+		n.fail(fmt.Errorf("this node has confirmed messages that the leader does not have: %w. "+
+			"Keep %s to recover them (see baton help disaster-recovery), and restart the node with a new, empty data directory", err, n.cfg.DataDir))
 		return
 	}
-	n.fail(fmt.Errorf("write the log: %w", err))
+	n.fail(fmt.Errorf("cannot write the log: %w", err))
 }
 
 // handleScrubError starts the repair of a corrupt log. If the node has no peers, it only reports
@@ -158,6 +160,7 @@ func (n *Node) handleScrubError(log *wal.Log, err error) {
 	}
 	n.logs.setDamage(err.Error())
 	if n.repeats.allow(err.Error()) {
-		n.events.Add(adminapi.KindCorruption, uint64(n.sealedEpoch()), fmt.Sprintf("its log is damaged and no other node has a copy: %v", err))
+		n.events.Add(adminapi.KindCorruption, uint64(n.sealedEpoch()), fmt.Sprintf("the log is corrupt, and no other node has a copy: %v", err)).
+			Error("log corruption detected; no other node has a copy", "error", err)
 	}
 }

@@ -113,7 +113,7 @@ type trimReport struct {
 func (t *trimmer) reportTrim(did store.TrimResult, err error) {
 	r := &t.pending
 	if err != nil && err.Error() != r.err {
-		t.cfg.Logger.Warn("could not shorten the log; trying again", "err", err)
+		t.cfg.Logger.Warn("log retention failed; retrying", "error", err)
 	}
 	r.err = ""
 	if err != nil {
@@ -129,8 +129,8 @@ func (t *trimmer) reportTrim(did store.TrimResult, err error) {
 		return
 	}
 	t.events.Add(adminapi.KindTrimmed, 0,
-		fmt.Sprintf("freed %d segments, %d bytes: the log begins at %d", r.segments, r.to-r.from, r.to),
-		"from", fmt.Sprint(r.from), "to", fmt.Sprint(r.to))
+		fmt.Sprintf("deleted %d log segments (%d bytes); the log now starts at position %d", r.segments, r.to-r.from, r.to),
+		"from", fmt.Sprint(r.from), "to", fmt.Sprint(r.to)).Info("log segments deleted", "segments", r.segments, "bytes", r.to-r.from)
 	r.segments, r.at = 0, time.Now()
 }
 
@@ -142,8 +142,8 @@ func (t *trimmer) limitPins(free record.Position) {
 		return
 	}
 	if released := t.snapshots.UnpinAll(); released > 0 {
-		t.cfg.Logger.Warn(fmt.Sprintf("gave up %d snapshots that kept %d bytes of log which no queue needs: give --retain-bytes more, or the follower a faster link",
-			released, free-start))
+		t.cfg.Logger.Warn("slow snapshot transfers canceled to free disk space; increase --retain-bytes or the follower's bandwidth",
+			"snapshots", released, "bytes", free-start)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // CheckID returns an error if id is not a valid node ID.
 func CheckID(id string) error {
 	if !idPattern.MatchString(id) {
-		return fmt.Errorf("%q cannot be the --id of a node: use letters, digits, '.', '-' and '_', as in n4", id)
+		return fmt.Errorf("invalid node ID %q: use letters, digits, '.', '-' and '_', for example n4", id)
 	}
 	return nil
 }
@@ -39,7 +39,7 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 	v := n.group.Snapshot()
 	for _, m := range v.Members {
 		if _, is := ViewOf(v).Cluster.Members[m.Data.Node]; m.Data.Format == 0 && (is || slices.Contains(join, m.Data.Node)) {
-			return nil, fmt.Errorf("%w: %s could not follow a change of the members: upgrade it first", errOlderMember, m.Data.Node)
+			return nil, fmt.Errorf("%w: %s does not support membership changes; upgrade it first", errOlderMember, m.Data.Node)
 		}
 	}
 	var wanted []string

@@ -1,12 +1,14 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -71,6 +73,7 @@ type Node struct {
 
 	adminAddr, replAddr string       // local addresses of the listeners
 	size                atomic.Int32 // cluster size as last seen by the role loop
+	quorumLost          atomic.Bool  // a quorum loss was logged, but not its end
 
 	wg          sync.WaitGroup // background calls started by the role loop
 	failed      chan error     // capacity 1; holds the first fatal error
@@ -142,7 +145,10 @@ func (n *Node) openComponents() error {
 		return err
 	}
 	n.adminAddr = adminLn.Addr().String()
-	n.events.Add(adminapi.KindStarted, 0, "started", "version", cfg.Version)
+	openwire, _ := cfg.openwireAddress()
+	n.events.Add(adminapi.KindStarted, 0, "node started", "version", cfg.Version).Info("node started", "data_dir", cfg.DataDir,
+		"listen_stomp", cfg.ListenStomp, "listen_openwire", cmp.Or(openwire, NoOpenwire), "listen_admin", n.adminAddr, "listen_repl", n.replAddr,
+		"zk", strings.Join(cfg.ZK, ","), "zk_path", cfg.ZKPath)
 
 	if cfg.FS == nil {
 		cfg.FS = vfs.OS{}
@@ -220,10 +226,10 @@ func (n *Node) Run(ctx context.Context) error {
 	select {
 	case <-n.stop:
 	case err = <-n.failed:
-		n.events.Add(adminapi.KindFailed, 0, err.Error())
+		n.events.Add(adminapi.KindFailed, 0, err.Error()).Error("node failed", "error", err)
 	}
 	if err == nil {
-		n.events.Add(adminapi.KindStopping, 0, "stopping")
+		n.events.Add(adminapi.KindStopping, 0, "node stopping").Info("node stopping")
 		n.transferBeforeStop()
 	}
 	cancel()
@@ -291,7 +297,7 @@ func (l truncatingLog) TruncateTo(to record.Position) error {
 // notLeader returns [ErrNotLeader], with the leader's ID added if it is known.
 func (n *Node) notLeader(leader string) error {
 	if leader != "" && leader != n.cfg.ID {
-		return fmt.Errorf("%w: %s does; ask it", ErrNotLeader, leader)
+		return fmt.Errorf("%w; send the request to the leader, %s", ErrNotLeader, leader)
 	}
 	return ErrNotLeader
 }
@@ -299,7 +305,7 @@ func (n *Node) notLeader(leader string) error {
 func listenOn(flag, addr string) (net.Listener, error) {
 	ln, err := net.Listen("tcp", addr)
 	if err != nil {
-		return nil, fmt.Errorf("cannot listen on %s (%s): %w; choose another address or stop what uses it", addr, flag, err)
+		return nil, fmt.Errorf("cannot listen on %s (%s): %w; choose another address or stop the process that uses it", addr, flag, err)
 	}
 	return ln, nil
 }
@@ -324,7 +330,7 @@ func (n *Node) runApplier(ctx context.Context) {
 		}
 		abandoned := errors.Is(err, store.ErrAbandoned)
 		if !abandoned && !n.isRepairable(err) {
-			n.fail(fmt.Errorf("apply the log to the index: %w", err))
+			n.fail(fmt.Errorf("cannot apply the log to the index: %w", err))
 			return
 		}
 		if !abandoned {

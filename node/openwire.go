@@ -61,7 +61,7 @@ func (n *Node) openwireListener() (*connector.Listener, error) {
 	case err != nil && asked:
 		return nil, err
 	case err != nil:
-		n.cfg.Logger.Warn("serves no clients that speak OpenWire: say where with --listen-openwire", "error", err)
+		n.cfg.Logger.Warn("OpenWire disabled because its default port is unavailable; set --listen-openwire", "error", err)
 		return nil, nil
 	}
 	p := openwireserver.New(openwireserver.Config{BrokerID: n.brokerID(), Version: n.cfg.Version})

@@ -102,7 +102,7 @@ func (r *progressRecord) sync(ctx context.Context) (election.Progress, error) {
 			return nil, err
 		}
 		if err != nil && r.warnings.allow(err.Error()) {
-			r.cfg.Logger.Warn("cannot read the progress record: a rollback of the data directory may go undetected", "err", err)
+			r.cfg.Logger.Warn("cannot read the progress record: a rollback of the data directory may go undetected", "error", err)
 		}
 		id, snap := r.store.Meta().ClusterID, r.group.Snapshot()
 		if id == "" {

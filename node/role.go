@@ -53,7 +53,7 @@ func (n *Node) runRole(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
-			r.LeaveRoles("the node stops")
+			r.LeaveRoles("the node is stopping")
 			return
 		case snap := <-n.group.Updates():
 			r.observeZooKeeper(snap)
@@ -69,7 +69,7 @@ func (n *Node) runRole(ctx context.Context) {
 
 // observeZooKeeper processes a new snapshot of the ZooKeeper state.
 func (r *role) observeZooKeeper(s group.Snapshot) {
-	if s.Connected != r.snap.Connected {
+	if s.Connected != r.snap.Connected { // zkclient logs these changes
 		if s.Connected {
 			r.n.events.Add(adminapi.KindZKConnected, uint64(r.Self.Sealed), "connected to ZooKeeper", "path", r.n.cfg.ZKPath)
 		} else {
@@ -77,7 +77,7 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 		}
 	}
 	if s.Self != "" && s.Self != r.snap.Self {
-		r.n.events.Add(adminapi.KindJoined, uint64(r.Self.Sealed), "joined as "+s.Self, "eid", s.Self)
+		r.n.events.Add(adminapi.KindJoined, uint64(r.Self.Sealed), "joined the election group as znode "+s.Self, "eid", s.Self).Info("joined election group")
 	}
 	if s.Cluster != nil && s.Cluster.Prefer == r.n.cfg.ID {
 		r.transferEpoch = record.Epoch(s.Cluster.Epoch)
@@ -105,25 +105,38 @@ func (r *role) runTurn() time.Duration {
 	wake, idle := r.Advance()
 	r.n.size.Store(int32(r.Replicas()))
 	r.checkClusterSize()
+	r.checkElectionQuorum()
 	if !idle {
-		r.n.cfg.Logger.Error("the role loop does not come to rest, trying again", "step", r.last.Kind.String(), "reason", r.last.Reason)
+		r.n.cfg.Logger.Error("election loop exceeded its step limit; retrying", "step", r.last.Kind.String(), "reason", r.last.Reason)
 	}
 	r.n.state.setStatus(r.statusAfter(r.last))
 	return wake
 }
 
+// checkElectionQuorum logs the loss of the quorum if this node has lost its leader and too few members
+// remain to elect another. A node that is still starting expects members to be missing.
+func (r *role) checkElectionQuorum() {
+	if r.followGen == 0 || r.leadership != nil || r.Self.LinkUp || !r.snap.Connected {
+		return
+	}
+	if o := election.Diagnose(r.View); o.TooFewNodes {
+		r.n.logQuorumLost(r.n.cfg.Logger.With("epoch", r.View.Cluster.Epoch, "reason", o.Reason))
+	}
+}
+
 // reportDecision emits events for the differences between d and the previous decision.
 func (r *role) reportDecision(d election.Decision) {
 	if d.Kind == election.Refuse && r.n.store.Meta().Restored() && r.Self.ClusterID != r.View.Cluster.ID {
-		d.Reason = fmt.Sprintf("%s holds a restored backup, but another cluster uses %s; it joins if that cluster has stored nothing, has room for it and has the same --replicas; "+
-			"otherwise start it under another --zk-path and move its messages with baton queue migrate", r.Self.Node, r.n.cfg.ZKPath)
+		d.Reason = fmt.Sprintf("%s has a restored backup, but another cluster uses %s; the node can join only an empty cluster with a free member slot and the same --replicas; "+
+			"otherwise, start it with another --zk-path and move its messages with baton queue migrate", r.Self.Node, r.n.cfg.ZKPath)
 	}
 	if d.Suspect != 0 && d.Suspect != r.last.Suspect {
 		r.n.events.Add(adminapi.KindSuspected, uint64(d.Suspect),
-			fmt.Sprintf("%s suspects the leader of epoch %d: %s", r.Self.Node, d.Suspect, d.Reason))
+			fmt.Sprintf("%s suspects that the leader of epoch %d has failed: %s", r.Self.Node, d.Suspect, d.Reason)).
+			Warn("leader failure suspected", "leader", r.View.Cluster.Leader, "reason", d.Reason)
 	}
 	if d.Kind == election.Refuse && r.last.Kind != election.Refuse || d.NeedsOperator && d.Reason != r.last.Reason {
-		r.n.events.Add(adminapi.KindRefused, uint64(r.View.Cluster.Epoch), d.Reason)
+		r.n.events.Add(adminapi.KindRefused, uint64(r.View.Cluster.Epoch), d.Reason).Error("cannot join the cluster", "reason", d.Reason)
 	}
 	r.last = d
 }
@@ -132,13 +145,13 @@ func (r *role) reportDecision(d election.Decision) {
 func (r *role) Now() time.Time { return time.Now() }
 
 func (r *role) ReportResignation(why string) {
-	r.n.events.Add(adminapi.KindResigned, uint64(r.Self.Sealed), why)
+	r.n.events.Add(adminapi.KindResigned, uint64(r.Self.Sealed), why).Warn("leader resigned", "reason", why)
 }
 
 func (r *role) Seal(epoch record.Epoch, then func(ok bool)) {
 	err := r.n.store.Seal(epoch)
 	if err != nil && r.n.sealedEpoch() <= epoch {
-		r.n.fail(fmt.Errorf("seal epoch %d: %w", epoch, err))
+		r.n.fail(fmt.Errorf("cannot seal epoch %d: %w", epoch, err))
 	}
 	then(err == nil)
 }
@@ -151,10 +164,10 @@ func (r *role) Flush(end record.Position, then func(ok bool)) {
 	then(err == nil)
 	switch {
 	case err == nil:
-		r.n.events.Add(adminapi.KindSealed, epoch, fmt.Sprintf("sealed epoch %d, log ends at (%d, %d)", epoch, r.Self.LastEpoch, end),
-			"position", fmt.Sprint(end), "last_epoch", fmt.Sprint(r.Self.LastEpoch))
+		r.n.events.Add(adminapi.KindSealed, epoch, fmt.Sprintf("sealed epoch %d; the log ends at position %d of epoch %d", epoch, end, r.Self.LastEpoch),
+			"position", fmt.Sprint(end), "last_epoch", fmt.Sprint(r.Self.LastEpoch)).Info("epoch sealed")
 	case r.ctx.Err() == nil:
-		r.n.fail(fmt.Errorf("flush the log before sealing epoch %d: %w", epoch, err))
+		r.n.fail(fmt.Errorf("cannot flush the log before sealing epoch %d: %w", epoch, err))
 	}
 }
 

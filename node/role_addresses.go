@@ -27,12 +27,12 @@ func (r *role) findAddressProblem() (why string, own bool) {
 		}
 		for _, a := range []struct{ flag, address string }{{"admin", n.adminAddress()}, {"repl", n.replAddress()}} {
 			if host.IsLoopback(a.address) {
-				return fmt.Sprintf("%s runs on another machine and cannot reach %s at %s: give an address of this machine with --listen-%s, as in %s, or with --advertise-%s",
+				return fmt.Sprintf("%s runs on another host and cannot reach %s at %s; set --listen-%s to an address of this host, such as %s, or set --advertise-%s",
 					d.Node, n.cfg.ID, a.address, a.flag, net.JoinHostPort(n.host.IP, portOf(a.address)), a.flag), true
 			}
 		}
 		if host.IsLoopback(d.Admin) {
-			why = fmt.Sprintf("%s runs on another machine and publishes %s, which only that machine can reach: start %s with an address of its machine in --listen-admin and --listen-repl",
+			why = fmt.Sprintf("%s runs on another host and advertises the loopback address %s; restart %s with --listen-admin and --listen-repl set to a reachable address",
 				d.Node, d.Admin, d.Node)
 		}
 	}
@@ -50,7 +50,7 @@ func portOf(address string) string {
 func (r *role) checkAddresses() (why string, ok bool) {
 	why, own := r.findAddressProblem()
 	if why != "" && why != r.addressProblem.reported {
-		r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), why)
+		r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), why).Error("cannot join the cluster", "reason", why)
 	}
 	r.addressProblem.reported = why
 	if !own || r.leadership != nil {

@@ -41,7 +41,7 @@ func (r *role) mayJoin() (reason string, ok bool) {
 		return r.claim.reason, false
 	}
 	if !r.snap.Connected {
-		return "ZooKeeper does not answer", false
+		return "ZooKeeper is unreachable", false
 	}
 	if r.progress.reading {
 		return "checking the data directory against ZooKeeper", false
@@ -62,7 +62,7 @@ func (r *role) mayJoin() (reason string, ok bool) {
 		r.probeDuplicate(holder)
 	}
 	if c.reason == "" {
-		return "asking whether another process runs as " + r.n.cfg.ID, false
+		return "checking whether another process uses the node ID " + r.n.cfg.ID, false
 	}
 	return c.reason, false
 }
@@ -80,7 +80,7 @@ func (r *role) findDuplicate(from uint64) (found group.Member, ok bool) {
 
 // errNotProbeable means that a member on another machine published an admin address that does not
 // reach it from here.
-var errNotProbeable = errors.New("node: cannot be asked from this machine")
+var errNotProbeable = errors.New("the process is not reachable from this host")
 
 // probeDuplicate checks in the background whether the process that created m is alive. The process
 // is dead if it had this process's admin address on this machine. A response from this process
@@ -116,17 +116,17 @@ func (r *role) handleProbeResult(m group.Member, node string, err error) {
 		c.stale = true
 		return
 	case errors.Is(err, errNotProbeable):
-		c.reason = fmt.Sprintf("another process runs as %s on another machine (admin %s there), or did until a moment ago: stop that one, or give this one an --id and a --data-dir of its own; "+
-			"it joins when the member node %s is gone from ZooKeeper", id, m.Data.Admin, m.Eid)
+		c.reason = fmt.Sprintf("node ID %s is or was recently in use on another host (admin address %s); stop that process, or give this node a unique --id and --data-dir; "+
+			"this node joins when the znode %s expires in ZooKeeper", id, m.Data.Admin, m.Eid)
 	case err != nil:
-		c.reason = fmt.Sprintf("an earlier process of %s (admin %s) may still run: waits until its member node %s is gone from ZooKeeper", id, m.Data.Admin, m.Eid)
+		c.reason = fmt.Sprintf("a previous process of %s (admin address %s) may still be running; waiting for its znode %s to expire in ZooKeeper", id, m.Data.Admin, m.Eid)
 	default:
 		c.lost = true
-		c.reason = fmt.Sprintf("node id %s is in use by another process (admin %s), so this one will never join: start it anew with an empty --data-dir, "+
-			"and with an --id of its own unless that one is stopped", id, m.Data.Admin)
+		c.reason = fmt.Sprintf("node ID %s is in use by another process (admin address %s), so this process cannot join; restart it with an empty --data-dir, "+
+			"and either use a unique --id or stop the other process", id, m.Data.Admin)
 	}
 	if c.reason != was {
-		r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), c.reason)
+		r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), c.reason).Error("cannot join the cluster", "reason", c.reason)
 	}
 }
 
@@ -151,7 +151,7 @@ func (r *role) failIfSuperseded() {
 		return
 	}
 	if m, ok := r.findDuplicate(r.own.sequence + 1); ok {
-		r.n.fail(fmt.Errorf("another process (admin %s) has joined as %s after this one, which therefore ends: "+
-			"give each node an --id and a --data-dir of its own", m.Data.Admin, r.n.cfg.ID))
+		r.n.fail(fmt.Errorf("stopping because a newer process (admin address %s) has joined as %s; "+
+			"give each node a unique --id and --data-dir", m.Data.Admin, r.n.cfg.ID))
 	}
 }

@@ -18,7 +18,8 @@ func (r *role) Follow(s election.Step) bool {
 	if via := r.n.cfg.ReplVia[s.Leader]; via != "" {
 		address = via
 	}
-	r.n.events.Add(adminapi.KindFollowing, uint64(s.Epoch), fmt.Sprintf("follows %s in epoch %d", s.Leader, s.Epoch), "leader", s.Leader)
+	r.n.events.Add(adminapi.KindFollowing, uint64(s.Epoch), fmt.Sprintf("following %s in epoch %d", s.Leader, s.Epoch), "leader", s.Leader).
+		Info("following leader", "remote", address)
 	r.followGen++
 	f, err := repl.StartFollower(repl.FollowerConfig{
 		Identity: r.n.replIdentity(), Leader: s.Leader, Address: address, Epoch: s.Epoch,
@@ -32,7 +33,7 @@ func (r *role) Follow(s election.Step) bool {
 		Logger:   r.n.cfg.Logger,
 	})
 	if err != nil {
-		r.n.fail(fmt.Errorf("follow %s: %w", s.Leader, err))
+		r.n.fail(fmt.Errorf("cannot follow %s: %w", s.Leader, err))
 		return false
 	}
 	r.follower = f
@@ -76,11 +77,13 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 	epoch := uint64(s.Epoch)
 	return repl.FollowerListener{
 		LinkUp: func() {
-			n.events.Add(adminapi.KindLinkUp, epoch, "attached to "+s.Leader, "leader", s.Leader)
+			n.events.Add(adminapi.KindLinkUp, epoch, "connected to leader "+s.Leader, "leader", s.Leader).Info("connected to leader")
+			n.logQuorumRestored(epoch)
 			post(func(r *role) { r.LinkIsUp() })
 		},
 		LinkLost: func(err error) {
-			n.events.Add(adminapi.KindLinkLost, epoch, fmt.Sprintf("lost the link to %s: %v", s.Leader, err), "leader", s.Leader)
+			n.events.Add(adminapi.KindLinkLost, epoch, fmt.Sprintf("lost the connection to leader %s: %v", s.Leader, err), "leader", s.Leader).
+				Warn("disconnected from leader", "error", err)
 			post(func(r *role) { r.LinkIsLost() })
 		},
 		LeaderDead: func(reason string) {
@@ -90,28 +93,30 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 		Commit: n.applier.Commit,
 		Truncated: func(from, to record.Position, tail record.Epoch) {
 			n.events.Add(adminapi.KindTruncated, epoch,
-				fmt.Sprintf("moved a divergent tail of epoch %d aside: bytes %d to %d were never committed", tail, from, to),
-				"from", fmt.Sprint(from), "to", fmt.Sprint(to))
+				fmt.Sprintf("truncated uncommitted records of epoch %d from the log (positions %d to %d)", tail, from, to),
+				"from", fmt.Sprint(from), "to", fmt.Sprint(to)).Warn("uncommitted log tail truncated", "tail_epoch", tail)
 		},
 		InSync: func() {
-			n.events.Add(adminapi.KindInSync, epoch, "in sync with "+s.Leader, "leader", s.Leader)
+			n.events.Add(adminapi.KindInSync, epoch, "in sync with leader "+s.Leader, "leader", s.Leader).Info("in sync with leader")
 			post(func(r *role) { r.LinkIsInSync() })
 		},
 		SnapshotStarted: func(e repl.SnapshotEvent) {
-			n.events.Add(adminapi.KindSnapshotStarted, epoch, fmt.Sprintf("receives the %s of %s, at %d", e, s.Leader, e.Resumed),
-				"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End), "at", fmt.Sprint(e.Resumed))
+			n.events.Add(adminapi.KindSnapshotStarted, epoch, fmt.Sprintf("receiving a snapshot (%s) from %s, starting at position %d", e, s.Leader, e.Resumed),
+				"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End), "at", fmt.Sprint(e.Resumed)).Info("receiving snapshot")
 		},
 		SnapshotReceived:   func(e repl.SnapshotEvent) { post(func(r *role) { r.installSnapshot(s, e) }) },
 		NoSpaceForSnapshot: func(e repl.SnapshotEvent) { post(func(r *role) { r.clearLogForSnapshot(s, e) }) },
 		Fenced: func(higher record.Epoch) {
-			n.events.Add(adminapi.KindFenced, uint64(higher), fmt.Sprintf("%s of epoch %d is fenced by epoch %d", s.Leader, s.Epoch, higher))
+			n.events.Add(adminapi.KindFenced, uint64(higher), fmt.Sprintf("leader %s of epoch %d was fenced by the newer epoch %d", s.Leader, s.Epoch, higher)).
+				Info("stale leader fenced", "leader", s.Leader, "stale_epoch", s.Epoch)
 			post(func(r *role) { r.LinkIsDead() })
 		},
 		Refused: func(code wire.Code, text string) {
 			if code == wire.CodeNotLeader {
 				return // normal during a leader change; reported as a suspicion
 			}
-			n.events.Add(adminapi.KindRefused, epoch, fmt.Sprintf("%s refuses this node: %s", s.Leader, text), "code", fmt.Sprint(code))
+			n.events.Add(adminapi.KindRefused, epoch, fmt.Sprintf("leader %s rejected this node: %s", s.Leader, text), "code", fmt.Sprint(code))
+			n.cfg.Logger.Error("rejected by leader", "epoch", epoch, "leader", s.Leader, "reason", text)
 		},
 		LogFailed: n.handleLogError,
 	}

@@ -81,9 +81,9 @@ func TestAddressesOfMembersOnOtherMachines(t *testing.T) {
 		"a member that does not say":    {"127.0.0.1:1", on("", "127.0.0.1:2"), "", false},
 		"reachable on both":             {"10.0.0.1:1", on("there", "10.0.0.2:1"), "", false},
 		"a tunnel on both":              {"localhost:1", on("there", "localhost:2"), "", false},
-		"this one cannot be reached":    {"127.0.0.1:1", on("there", "10.0.0.2:1"), "--listen-admin, as in 10.0.0.1:1, or with --advertise-admin", true},
-		"the other one cannot":          {"10.0.0.1:1", on("there", "127.0.0.1:1"), "start n2 with an address of its machine in --listen-admin", false},
-		"neither, as with the defaults": {"[::1]:1", on("there", "127.0.0.1:1"), "n2 runs on another machine and cannot reach n1 at [::1]:1", true},
+		"this one cannot be reached":    {"127.0.0.1:1", on("there", "10.0.0.2:1"), "--listen-admin to an address of this host, such as 10.0.0.1:1, or set --advertise-admin", true},
+		"the other one cannot":          {"10.0.0.1:1", on("there", "127.0.0.1:1"), "restart n2 with --listen-admin", false},
+		"neither, as with the defaults": {"[::1]:1", on("there", "127.0.0.1:1"), "n2 runs on another host and cannot reach n1 at [::1]:1", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := &Node{cfg: Config{ID: "n1", SessionTimeout: time.Nanosecond}, host: host.Identity{Machine: "here", IP: "10.0.0.1"}, adminAddr: c.admin, replAddr: "10.0.0.1:9",

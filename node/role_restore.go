@@ -39,7 +39,7 @@ func (r *role) transferToRestored() {
 		if !ok {
 			continue
 		}
-		why := d.Node + " has a restored backup, and the cluster has stored nothing"
+		why := d.Node + " has a restored backup, and the cluster is empty"
 		// Check the log again, because it is final only after the step-down. The write fails if
 		// another node is elected first.
 		if r.StepDown(why); r.n.logIsUnused() {
@@ -56,11 +56,12 @@ func (r *role) adoptCluster() {
 		return
 	}
 	if err := r.n.store.AdoptCluster(c.ID); err != nil {
-		r.n.fail(fmt.Errorf("join cluster %s with the restored backup: %w", c.ID, err))
+		r.n.fail(fmt.Errorf("cannot join cluster %s with the restored backup: %w", c.ID, err))
 		return
 	}
 	r.Self.ClusterID = c.ID
-	r.n.events.Add(adminapi.KindRegistered, uint64(c.Epoch), "the empty cluster continues from this node's restored backup", "member", r.Self.Node)
+	r.n.events.Add(adminapi.KindRegistered, uint64(c.Epoch), "the empty cluster adopted the restored backup of this node", "member", r.Self.Node).
+		Info("cluster adopted the restored backup")
 }
 
 // logIsUnused reports whether the log has never held anything but epoch-start records.

@@ -17,17 +17,18 @@ func (r *role) installSnapshot(s election.Step, e repl.SnapshotEvent) {
 	if !r.InstallSnapshot(s.Epoch, func() bool {
 		began := time.Now()
 		if err := n.applier.ReplaceLog(e.End, n.store.Install); err != nil {
-			n.fail(fmt.Errorf("install the log of %s: %w", s.Leader, err))
+			n.fail(fmt.Errorf("cannot install the snapshot from %s: %w", s.Leader, err))
 			return false
 		}
 		sleep.Wake(n.replaced)
 		n.logs.setDamage("")
+		// The store logs the installation.
 		n.events.Add(adminapi.KindSnapshotFinished, uint64(s.Epoch),
-			fmt.Sprintf("installed the log of %s: %s, in %s", s.Leader, e, time.Since(began).Round(time.Millisecond)),
+			fmt.Sprintf("installed a snapshot from %s (%s) in %s", s.Leader, e, time.Since(began).Round(time.Millisecond)),
 			"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End))
 		return true
 	}) {
-		n.cfg.Logger.Info("not installing a snapshot: another epoch was sealed", "epoch", s.Epoch, "sealed", n.sealedEpoch())
+		n.cfg.Logger.Info("snapshot discarded because a newer epoch was sealed", "epoch", s.Epoch, "sealed", n.sealedEpoch())
 	}
 }
 
@@ -39,11 +40,12 @@ func (r *role) clearLogForSnapshot(s election.Step, e repl.SnapshotEvent) {
 		end := n.store.Log().Positions().Append
 		n.store.Abandon()
 		if err := n.applier.ReplaceLog(0, n.store.Clear); err != nil {
-			n.fail(fmt.Errorf("make room for the log of %s: %w", s.Leader, err))
+			n.fail(fmt.Errorf("cannot free disk space for the snapshot from %s: %w", s.Leader, err))
 			return false
 		}
 		sleep.Wake(n.replaced)
-		n.events.Add(adminapi.KindTruncated, uint64(s.Epoch), fmt.Sprintf("the disk is full: removed its own log, which ended at %d, for the %s of %s begins above it", end, e, s.Leader),
+		// The store logs the deletion.
+		n.events.Add(adminapi.KindTruncated, uint64(s.Epoch), fmt.Sprintf("disk full: deleted the obsolete local log (ending at position %d) to make space for a snapshot (%s) from %s", end, e, s.Leader),
 			"from", "0", "to", fmt.Sprint(end))
 		return true
 	})

@@ -4,6 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
 
 	"baton/node/admin/adminapi"
 	"baton/repl/election"
@@ -18,7 +22,8 @@ func (r *role) Write(s election.Step, then func(error)) {
 	case s.Kind == election.PromoteLearner:
 		ctx = r.leadership.ctx
 	case s.Kind == election.Elect && r.Self.Leading == 0:
-		n.events.Add(adminapi.KindQuorumSealed, uint64(s.Cluster.Epoch), fmt.Sprintf("a quorum has sealed epoch %d", s.Cluster.Epoch))
+		n.events.Add(adminapi.KindQuorumSealed, uint64(s.Cluster.Epoch), fmt.Sprintf("a quorum has sealed epoch %d", s.Cluster.Epoch)).
+			Info("epoch sealed by a quorum")
 	}
 	n.wg.Go(func() {
 		timed, cancel := context.WithTimeout(ctx, n.cfg.SessionTimeout)
@@ -37,7 +42,7 @@ func (r *role) Write(s election.Step, then func(error)) {
 			case errors.Is(err, zkclient.ErrVersion) || errors.Is(err, zkclient.ErrNodeExists):
 				err = election.ErrVersionConflict
 			case err != nil && ctx.Err() == nil:
-				n.cfg.Logger.Warn("write to ZooKeeper failed", "step", s.Kind.String(), "err", err)
+				n.cfg.Logger.Warn("ZooKeeper write failed", "step", s.Kind.String(), "error", err)
 			}
 			then(err)
 			if err == nil {
@@ -51,20 +56,35 @@ func (r *role) reportWrite(s election.Step) {
 	epoch, add := uint64(s.Cluster.Epoch), r.n.events.Add
 	switch s.Kind {
 	case election.CreateCluster:
-		add(adminapi.KindFormed, epoch, s.Reason, "cluster", s.Cluster.ID)
+		add(adminapi.KindFormed, epoch, s.Reason, "cluster", s.Cluster.ID).Info("cluster state created in ZooKeeper", "reason", s.Reason)
 	case election.Register:
-		add(adminapi.KindRegistered, epoch, s.Reason, "member", r.Self.Node, "incarnation", r.Self.Incarnation)
+		add(adminapi.KindRegistered, epoch, s.Reason, "member", r.Self.Node, "incarnation", r.Self.Incarnation).Info("member registered")
 	case election.PromoteLearner:
-		add(adminapi.KindRegistered, epoch, s.Reason, "member", s.Member, "incarnation", s.Cluster.Members[s.Member])
+		add(adminapi.KindRegistered, epoch, s.Reason, "member", s.Member, "incarnation", s.Cluster.Members[s.Member]).Info("learner promoted to voter")
 	case election.ChangeMembership:
-		add(adminapi.KindRegistered, epoch, s.Reason)
+		logMembership(add(adminapi.KindRegistered, epoch, s.Reason), s.Cluster)
 	case election.StartElection:
-		add(adminapi.KindSealing, epoch, fmt.Sprintf("began the election of epoch %d: %s", epoch, s.Reason))
+		add(adminapi.KindSealing, epoch, fmt.Sprintf("started the election for epoch %d: %s", epoch, s.Reason)).Info("election started", "reason", s.Reason)
 	case election.Elect:
 		if m, ok := r.eidOf(s.Cluster.Leader); ok {
 			r.electedEid = m
 		}
-		add(adminapi.KindElected, epoch, s.Reason, "leader", s.Cluster.Leader, "rule", s.Reason)
+		code, text := election.DescribeRule(s.Rule)
+		add(adminapi.KindElected, epoch, fmt.Sprintf("%s elected leader for epoch %d: %s", s.Cluster.Leader, epoch, text), "leader", s.Cluster.Leader, "rule", s.Reason)
+		r.n.cfg.Logger.Info("leader elected", "epoch", epoch, "leader", s.Cluster.Leader, "reason", code)
+	}
+}
+
+// logMembership logs the stage of a membership change that c has reached.
+func logMembership(log *slog.Logger, c election.Cluster) {
+	ids := func(members map[string]string) string { return strings.Join(slices.Sorted(maps.Keys(members)), ",") }
+	switch {
+	case len(c.Outgoing.Members) > 0:
+		log.Info("joint consensus started", "old", ids(c.Outgoing.Members), "new", ids(c.Members))
+	case len(c.Target) > 0:
+		log.Info("membership change started", "old", ids(c.Members), "new", strings.Join(c.Target, ","))
+	default:
+		log.Info("membership changed", "members", ids(c.Members))
 	}
 }
 

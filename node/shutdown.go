@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"time"
 )
 
@@ -28,7 +27,7 @@ func (n *Node) closeWithDiskTimeout(closeAll func()) error {
 		}
 		if call := n.disk.Oldest(); call.Number != 0 && call.Number == before.Number {
 			n.forceDisconnect()
-			return fmt.Errorf("%s ends without closing its store, which loses nothing: a %s of %s does not end, so look at that disk",
+			return fmt.Errorf("%s stopped without closing its store because a %s call on %s has not returned; no confirmed messages are lost; check the disk",
 				n.cfg.ID, call.Kind, call.Name)
 		}
 	}
@@ -76,7 +75,7 @@ func (n *Node) closeNetwork() {
 			n.logClosed("group", n.group.Close())
 		}
 		if n.zk != nil {
-			n.logClosed("zookeeper client", n.zk.Close())
+			n.logClosed("ZooKeeper client", n.zk.Close())
 		}
 		if n.admin != nil {
 			n.logClosed("admin listener", n.admin.Close())
@@ -89,7 +88,7 @@ func (n *Node) closeNetwork() {
 
 func (n *Node) logClosed(what string, err error) {
 	if err != nil {
-		n.cfg.Logger.Warn("close", "what", what, slog.Any("err", err))
+		n.cfg.Logger.Warn("cannot close component", "component", what, "error", err)
 	}
 }
 
@@ -105,7 +104,7 @@ func (n *Node) warnWhileDiskBlocks(opened <-chan struct{}) {
 		}
 		call := n.disk.Oldest()
 		if call.Number != 0 && call.Number == last.Number {
-			n.cfg.Logger.Warn("waiting for the disk", "call", call.Kind, "file", call.Name)
+			n.cfg.Logger.Warn("startup blocked by a slow disk operation", "call", call.Kind, "file", call.Name)
 		}
 		last = call
 	}

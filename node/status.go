@@ -44,7 +44,7 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 		}
 	}
 	if !r.View.Connected && !(r.snap.Connected && r.progress.reading) {
-		s.reason = "ZooKeeper does not answer: no failover is possible until it does"
+		s.reason = "ZooKeeper is unreachable; failover is not possible until it returns"
 	}
 	return s
 }
@@ -247,7 +247,7 @@ func (n *Node) queueAlarms() (list []string) {
 		}
 	}
 	if more > 0 {
-		list = append(list, fmt.Sprintf("and %d more queues: see baton queue list", more))
+		list = append(list, fmt.Sprintf("%d more queues have alarms; see baton queue list", more))
 	}
 	return list
 }

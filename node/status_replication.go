@@ -21,7 +21,7 @@ func (l *leadership) addLeaderStatus(s *adminapi.Status) {
 		s.Counters.NoQuorumMS = s.Now.Sub(st.Quorum.LostSince).Milliseconds()
 	}
 	if s.State == adminapi.StateServing && !st.Quorum.OK {
-		s.State, s.Reason = adminapi.StateNoQuorum, "too few followers: producers wait"
+		s.State, s.Reason = adminapi.StateNoQuorum, "too few followers are in sync; sends are blocked"
 	}
 	for _, f := range st.Followers {
 		s.Followers = append(s.Followers, followerStatus(f))

@@ -62,11 +62,13 @@ func (c *certificates) reload() {
 	}
 	changed, err := c.keys.Reload()
 	if c.reloadErr.set(err) {
-		c.events.Add(adminapi.KindCertificates, 0, "new certificates are not in use, the old ones are: "+err.Error())
+		c.events.Add(adminapi.KindCertificates, 0, "cannot reload the certificates; the previous certificates remain in use: "+err.Error()).
+			Error("certificate reload failed; keeping the previous certificates", "error", err)
 	}
 	if changed {
 		_, at := c.keys.Expiry()
-		c.events.Add(adminapi.KindCertificates, 0, fmt.Sprintf("new certificates are in use, until %s", at.Format(time.DateOnly)))
+		c.events.Add(adminapi.KindCertificates, 0, "reloaded the certificates; they expire on "+at.Format(time.DateOnly)).
+			Info("certificates reloaded", "expires", at)
 	}
 }
 
@@ -78,7 +80,8 @@ func (c *certificates) warnOfExpiry() {
 	file, at := c.keys.Expiry()
 	if about := file + at.String(); time.Until(at) < adminapi.ExpiryWarning && c.expiryWarned != about {
 		c.expiryWarned = about
-		c.events.Add(adminapi.KindCertificates, 0, fmt.Sprintf("%s ends on %s: make a new one with baton cert issue", file, at.UTC().Format(time.RFC1123)))
+		c.events.Add(adminapi.KindCertificates, 0, fmt.Sprintf("certificate %s expires on %s; renew it with baton cert issue", file, at.UTC().Format(time.RFC1123))).
+			Warn("certificate expires soon; renew it with baton cert issue", "file", file, "expires", at)
 	}
 }
 
@@ -106,17 +109,17 @@ func (c *certificates) portConfig(name string) *certs.Port {
 		if name == portOpenwire {
 			break
 		}
-		hint = []byte("ERROR\nmessage:this port speaks TLS: connect with stomp+ssl://\n\n\x00")
+		hint = []byte("ERROR\nmessage:this port requires TLS; connect with stomp+ssl://\n\n\x00")
 	case portRepl:
 		ask = certs.RequireNodeCert
 		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeNotMember,
-			Text: fmt.Sprintf("node %s speaks TLS for replication, and this node does not: start it with --tls", c.cfg.ID)})
+			Text: fmt.Sprintf("node %s requires TLS for replication; start this node with --tls", c.cfg.ID)})
 	case portAdmin:
 		hint = []byte("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" + adminapi.TLSRequiredMessage + "\n")
 	}
 	own, _ := c.keys.Name()
 	return &certs.Port{TLS: c.keys.ServerConfig(ask), Cluster: own.Cluster, Plain: c.cfg.allowsPlaintext(name), Hint: hint, Refused: func(remote net.Addr, why error) {
-		c.cfg.Logger.Info("connection refused", "port", name, "remote", remote, "err", why)
+		c.cfg.Logger.Info("TLS connection rejected", "port", name, "remote", remote, "error", why)
 	}}
 }
 
@@ -135,7 +138,7 @@ func (*certificates) verifyPeer(nc net.Conn, node string) error {
 		return nil // the port accepted a plaintext connection
 	}
 	if name, _ := conn.Peer(); name.ID != node {
-		return fmt.Errorf("node %s shows the certificate of node %s: give each node the files of its own", node, name.ID)
+		return fmt.Errorf("node %s presented the certificate of node %s; give each node its own certificate", node, name.ID)
 	}
 	return nil
 }
@@ -148,7 +151,7 @@ func (c *certificates) dialLeader(leader string, secure bool) func(context.Conte
 		return repl.DialTCP
 	case !secure:
 		return func(context.Context, string) (net.Conn, error) {
-			return nil, errors.New("it has no TLS, and this node replicates over nothing else: start it with --tls, or this one with --plain repl until all have certificates")
+			return nil, errors.New("the leader does not use TLS, but this node requires it; start the leader with --tls, or start this node with --plain repl until all nodes have certificates")
 		}
 	}
 	d := tls.Dialer{Config: c.keys.NodeClientConfig(leader)}
@@ -173,7 +176,7 @@ func (c *certificates) describe() adminapi.Security {
 	s.File, s.Expires = c.keys.Expiry()
 	s.TLS = true
 	if s.Problem == "" && time.Now().After(s.Expires) {
-		s.Problem = fmt.Sprintf("%s ended on %s: make a new one with baton cert issue", s.File, s.Expires.UTC().Format(time.DateOnly))
+		s.Problem = fmt.Sprintf("certificate %s expired on %s; renew it with baton cert issue", s.File, s.Expires.UTC().Format(time.DateOnly))
 	}
 	return s
 }

@@ -34,11 +34,13 @@ func (f *userFile) reload() bool {
 	}
 	changed, err := f.auth.Reload()
 	if f.reloadErr.set(err) {
-		f.events.Add(adminapi.KindUsers, 0, "the file of users is not in use, the one before is: "+err.Error())
+		f.events.Add(adminapi.KindUsers, 0, "cannot reload the users file; the previous users remain in effect: "+err.Error()).
+			Error("users file reload failed; keeping the previous users", "error", err)
 	}
 	if changed {
 		u := f.auth.Users()
-		f.events.Add(adminapi.KindUsers, 0, fmt.Sprintf("the file of users has changed: there are %d now", len(u.List)), "digest", u.Digest)
+		f.events.Add(adminapi.KindUsers, 0, fmt.Sprintf("reloaded the users file (users: %d)", len(u.List)), "digest", u.Digest).
+			Info("users file reloaded", "users", len(u.List))
 	}
 	return changed
 }

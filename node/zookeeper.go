@@ -21,7 +21,7 @@ func resolveZooKeeper(cfg Config) error {
 		return fmt.Errorf("--zk: %w", err)
 	}
 	if some != "" {
-		cfg.Logger.Warn("some ZooKeeper servers have no address", "err", some)
+		cfg.Logger.Warn("cannot resolve some ZooKeeper host names", "error", some)
 	}
 	return nil
 }

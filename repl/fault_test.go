@@ -275,10 +275,10 @@ func TestRefusals(t *testing.T) {
 		refused string
 	}{
 		"stranger":          {func(n *node) { n.id.Node = "n9" }, "refused stranger: node n9 is not a member"},
-		"other cluster":     {func(n *node) { n.id.ClusterID = "c2" }, "refused other cluster: node n2 belongs to cluster \"c2\", node n1 to \"c1\""},
+		"other cluster":     {func(n *node) { n.id.ClusterID = "c2" }, "refused other cluster: node n2 belongs to cluster \"c2\", but node n1 belongs to cluster \"c1\""},
 		"other token":       {func(n *node) { n.id.Token = []byte("other") }, "refused wrong token: nodes n2 and n1"},
 		"no token":          {func(n *node) { n.id.Token = nil }, "refused wrong token: nodes n2 and n1"},
-		"an impossible log": {func(n *node) { fill(t, n, 1, 3) }, "refused diverged: the follower holds epoch 1"},
+		"an impossible log": {func(n *node) { fill(t, n, 1, 3) }, "refused diverged: the follower has epoch 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t, "n2")
@@ -295,13 +295,13 @@ func TestRefusals(t *testing.T) {
 	t.Run("wrong node at the address", func(t *testing.T) {
 		n, other := newNode(t, "n2"), newNode(t, "n3")
 		n.follow(other, 1, func(c *repl.FollowerConfig) { c.Leader = "n1" })
-		n.journal.wait(t, "refused wrong node: node n2 looks for node n1 but this address is node n3's")
+		n.journal.wait(t, "refused wrong node: node n2 tried to connect to node n1 but reached node n3")
 	})
 	t.Run("not the leader, then it is", func(t *testing.T) {
 		n, other := newNode(t, "n2"), newNode(t, "n1")
 		require.NoError(t, other.Seal(1))
 		n.follow(other, 1)
-		n.journal.wait(t, "refused not leader: node n1 does not lead; it has sealed epoch 1")
+		n.journal.wait(t, "refused not leader: node n1 is not the leader; it has sealed epoch 1")
 		other.lead(1, []*node{n})
 		n.journal.wait(t, "in sync")
 	})
@@ -318,7 +318,7 @@ func TestRefusals(t *testing.T) {
 		other.propose("x")
 		other.log.Trim(other.log.Positions().Append)
 		n.follow(other, 1)
-		n.journal.wait(t, "refused snapshot needed: the follower needs the log from 0 but the leader retains it only from")
+		n.journal.wait(t, "refused snapshot needed: the follower needs log position 0, but the leader's log starts at")
 	})
 }
 
@@ -344,7 +344,7 @@ func TestFollowerRefusesToTruncateCommittedRecords(t *testing.T) {
 		b := scene(t, func(*repl.FollowerConfig) {})
 		end := b.log.Positions().Append
 		b.journal.wait(t, "log failed")
-		require.Contains(t, b.journal.all(), fmt.Sprintf("ends at %d, cut at 0, but it is committed up to %d", end, end))
+		require.Contains(t, b.journal.all(), fmt.Sprintf("from position %d to 0, but it is committed up to position %d", end, end))
 		<-b.follower.Done()
 		require.ErrorIs(t, b.follower.Status().Err, repl.ErrBelowCommit)
 		require.Equal(t, end, b.log.Positions().Append)
@@ -387,7 +387,7 @@ func TestFollowerLogFailure(t *testing.T) {
 		b.follow(a, 1, func(c *repl.FollowerConfig) {
 			c.Seal = func(record.Epoch) error { return errors.New("read-only file system") }
 		})
-		b.journal.wait(t, "log failed: seal epoch 1")
+		b.journal.wait(t, "log failed: cannot seal epoch 1")
 		require.Zero(t, b.log.Positions().Append, "nothing is accepted without the seal")
 	})
 }
@@ -400,7 +400,7 @@ func TestFollowerSuspectsDeadLeader(t *testing.T) {
 		a.kill()
 		b.journal.wait(t, "leader dead") // silence would take longer than this waits
 		c.journal.wait(t, "leader dead")
-		require.Contains(t, b.journal.all(), "cannot be opened again")
+		require.Contains(t, b.journal.all(), "reconnecting failed")
 		eventually(t, func() bool { return errors.Is(b.follower.Status().Err, errRefusedDial) }, "goes on trying")
 		require.Equal(t, 1, b.journal.count("leader dead"), "once per loss")
 		require.Equal(t, 1, b.journal.count("link lost"))
@@ -434,14 +434,14 @@ func TestFollowerSuspectsDeadLeader(t *testing.T) {
 		conn := fake.accept(wire.Position{})
 		defer conn.Close()
 		b.journal.wait(t, "link up")
-		b.journal.wait(t, "leader dead: nothing heard for "+shortSilence.String())
+		b.journal.wait(t, "leader dead: no heartbeat for "+shortSilence.String())
 		require.GreaterOrEqual(t, time.Since(began), shortSilence)
 	})
 	t.Run("one that never answers at all", func(t *testing.T) {
 		b := newNode(t, "n2")
 		fake := newFakeLeader(t, b, 1)
 		b.follow(&node{id: fake.id, server: fake.server}, 1, short, fake.at)
-		b.journal.wait(t, "leader dead: nothing heard for")
+		b.journal.wait(t, "leader dead: no heartbeat for")
 		require.Zero(t, b.journal.count("link"))
 	})
 	t.Run("again after it came back", func(t *testing.T) {
@@ -463,7 +463,7 @@ func TestFollowerSuspectsDeadLeader(t *testing.T) {
 		a, b, _ := startThreeNodes(t)
 		a.server.SetLeader(nil)
 		a.leader.Stop(nil)
-		b.journal.wait(t, "leader dead: node n1 does not lead")
+		b.journal.wait(t, "leader dead: node n1 is not the leader")
 	})
 }
 

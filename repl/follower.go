@@ -108,7 +108,7 @@ func (c FollowerConfig) Validate() error {
 	}
 	switch {
 	case c.Log == nil || c.Seal == nil || c.Sealed == nil:
-		return fmt.Errorf("%w: follower needs a log and seals", ErrConfig)
+		return fmt.Errorf("%w: a follower requires Log, Seal and Sealed", ErrConfig)
 	case c.Leader == "" || c.Leader == c.Identity.Node:
 		return fmt.Errorf("%w: node %q cannot follow %q", ErrConfig, c.Identity.Node, c.Leader)
 	case c.Epoch == 0:

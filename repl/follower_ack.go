@@ -41,7 +41,7 @@ func (l *link) sendAcks() error {
 		p := f.cfg.Log.Positions()
 		if check {
 			if err := f.cfg.Log.Err(); err != nil {
-				return logFailure("write or flush log", err)
+				return logFailure("cannot write or flush the log", err)
 			}
 		}
 		if due || p.Flush > sent.Flush || l.ackWrites && p.Written > sent.Written {

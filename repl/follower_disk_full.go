@@ -19,7 +19,7 @@ func (l *link) appendRaw(b []byte) (record.Position, error) {
 		end, err := f.cfg.Log.AppendRaw(b)
 		if err == nil {
 			if told {
-				f.cfg.Logger.Info("the disk has space again", keyPosition, end)
+				f.cfg.Logger.Info("disk space available; replication resumed", keyPosition, end)
 			}
 			return end, nil
 		}
@@ -27,10 +27,10 @@ func (l *link) appendRaw(b []byte) (record.Position, error) {
 			return 0, l.invalidBatch(l.end, err)
 		}
 		if !errors.Is(err, ErrFull) {
-			return 0, logFailure(fmt.Sprintf("append at %d", l.end), err)
+			return 0, logFailure(fmt.Sprintf("cannot append at position %d", l.end), err)
 		}
 		if !told {
-			f.cfg.Logger.Warn("disk full: this node falls behind until there is space", keyPosition, l.end, keyError, err)
+			f.cfg.Logger.Warn("disk full; replication paused", keyPosition, l.end, keyError, err)
 		}
 		select {
 		case <-time.After(diskFullRetry):

@@ -25,7 +25,6 @@ func (f *Follower) runLink() {
 		}
 		f.setLink(false, err)
 		if up > 0 {
-			f.cfg.Logger.Debug("link to the leader lost", keyError, err)
 			if cb := f.cfg.Listener.LinkLost; cb != nil {
 				cb(err)
 			}
@@ -69,7 +68,7 @@ func (f *Follower) reportFailure(s *failureDetector, err error, up time.Duration
 	var r *transport.RefusedError
 	if errors.As(err, &r) && (r.Code != s.refusal.Code || r.Text != s.refusal.Text) {
 		s.refusal = r.Refuse
-		f.cfg.Logger.Warn("cannot follow, trying again", keyError, err)
+		f.cfg.Logger.Debug("connection rejected; retrying", keyError, err)
 		if cb := f.cfg.Listener.Refused; cb != nil {
 			cb(r.Code, r.Text)
 		}
@@ -82,7 +81,7 @@ func (f *Follower) reportFailure(s *failureDetector, err error, up time.Duration
 		text = r.Text
 	}
 	if reason := s.Ended(classifyOutcome(err), text, up, heard, time.Now()); reason != "" {
-		f.cfg.Logger.Warn("leader suspected", "reason", reason)
+		f.cfg.Logger.Debug("failure detector fired", "reason", reason)
 		if cb := f.cfg.Listener.LeaderDead; cb != nil {
 			cb(reason)
 		}
@@ -93,27 +92,26 @@ func (f *Follower) reportFailure(s *failureDetector, err error, up time.Duration
 func (f *Follower) reportEnd(o *terminalError) {
 	f.markEnded(o.err)
 	if o.fenced != 0 {
-		f.cfg.Logger.Info("the followed epoch is over", "by", o.fenced)
 		if cb := f.cfg.Listener.Fenced; cb != nil {
 			cb(o.fenced)
 		}
 		return
 	}
 	if o.received != nil {
-		f.cfg.Logger.Info("received a snapshot", "start", o.received.Start, "end", o.received.End)
+		f.cfg.Logger.Debug("snapshot received", "start", o.received.Start, "end", o.received.End)
 		if cb := f.cfg.Listener.SnapshotReceived; cb != nil {
 			cb(*o.received)
 		}
 		return
 	}
 	if o.noSpace != nil {
-		f.cfg.Logger.Warn("no room for a snapshot beside a log of which nothing is needed", keyError, o.err)
+		f.cfg.Logger.Warn("not enough disk space for both the snapshot and the obsolete log", keyError, o.err)
 		if cb := f.cfg.Listener.NoSpaceForSnapshot; cb != nil {
 			cb(*o.noSpace)
 		}
 		return
 	}
-	f.cfg.Logger.Error("follower failed", keyError, o.err)
+	f.cfg.Logger.Error("replication stopped", keyError, o.err)
 	if cb := f.cfg.Listener.LogFailed; cb != nil {
 		cb(o.err)
 	}
@@ -134,7 +132,7 @@ func (f *Follower) followOnce(s *failureDetector) (up time.Duration, err error) 
 	nc, err := f.cfg.Dial(ctx, f.cfg.Address)
 	cancel()
 	if err != nil {
-		return 0, fmt.Errorf("dial leader %s at %s: %w", f.cfg.Leader, f.cfg.Address, err)
+		return 0, fmt.Errorf("cannot connect to leader %s at %s: %w", f.cfg.Leader, f.cfg.Address, err)
 	}
 	stopHandshake := context.AfterFunc(f.ctx, func() { nc.Close() })
 	conn, peer, err := transport.Connect(nc, transport.Options{Identity: f.cfg.Identity,

@@ -57,11 +57,11 @@ func (l *link) attach(peer transport.Peer) error {
 	case v == accept.Fenced && by == sealed:
 		// Notify the leader, in case the seal is newer than the Hello frame.
 		l.conn.Refuse(sealed, l.fencedRefusal(sealed))
-		return fencedBy(sealed, "this node has sealed epoch %d, above %d", sealed, e)
+		return fencedBy(sealed, "this node has sealed epoch %d, which is newer than epoch %d", sealed, e)
 	case v == accept.Fenced:
-		return fencedBy(by, "node %s is at epoch %d, above %d", peer.Node, by, e)
+		return fencedBy(by, "node %s is at epoch %d, which is newer than epoch %d", peer.Node, by, e)
 	case v == accept.StaleEpoch:
-		return newRefusal(wire.CodeNotLeader, peer.Epoch, "node %s is at epoch %d and does not lead epoch %d", peer.Node, peer.Epoch, e)
+		return newRefusal(wire.CodeNotLeader, peer.Epoch, "node %s is at epoch %d and is not the leader of epoch %d", peer.Node, peer.Epoch, e)
 	}
 	if sealed < e {
 		if err := f.cfg.Seal(e); err != nil {
@@ -69,9 +69,9 @@ func (l *link) attach(peer transport.Peer) error {
 			// failure.
 			if sealed = f.cfg.Sealed(); sealed > e {
 				l.conn.Refuse(sealed, l.fencedRefusal(sealed))
-				return fencedBy(sealed, "this node has sealed epoch %d, above %d", sealed, e)
+				return fencedBy(sealed, "this node has sealed epoch %d, which is newer than epoch %d", sealed, e)
 			}
-			return logFailure(fmt.Sprintf("seal epoch %d", e), err)
+			return logFailure(fmt.Sprintf("cannot seal epoch %d", e), err)
 		}
 	}
 	p := f.cfg.Log.Positions()
@@ -87,16 +87,16 @@ func (l *link) attach(peer transport.Peer) error {
 		return l.refusedBy(b, epoch)
 	case wire.Position:
 		if epoch != e {
-			return newRefusal(wire.CodeProtocol, epoch, "node %s answered in epoch %d, not %d", peer.Node, epoch, e)
+			return newRefusal(wire.CodeProtocol, epoch, "node %s responded in epoch %d, expected epoch %d", peer.Node, epoch, e)
 		}
 		return l.alignLog(b, p)
 	case wire.Snapshot:
 		if epoch != e {
-			return newRefusal(wire.CodeProtocol, epoch, "node %s answered in epoch %d, not %d", peer.Node, epoch, e)
+			return newRefusal(wire.CodeProtocol, epoch, "node %s responded in epoch %d, expected epoch %d", peer.Node, epoch, e)
 		}
 		return l.receiveSnapshot(b)
 	}
-	return newRefusal(wire.CodeProtocol, epoch, "a %s frame came where a position frame belongs", body.Type())
+	return newRefusal(wire.CodeProtocol, epoch, "received a %s frame, expected a position frame", body.Type())
 }
 
 // alignLog truncates the log to the leader's position if necessary, and marks the link as up.
@@ -107,21 +107,20 @@ func (l *link) alignLog(a wire.Position, p record.Positions) error {
 	case accept.ProtocolError:
 		return newRefusal(wire.CodeProtocol, f.cfg.Epoch, "%s", why)
 	case accept.BelowCommit:
-		return &terminalError{err: fmt.Errorf("%w: leader %s of epoch %d wants %s under %s",
+		return &terminalError{err: fmt.Errorf("%w: leader %s of epoch %d requested %s (sync mode %s)",
 			ErrBelowCommit, f.cfg.Leader, f.cfg.Epoch, why, f.cfg.Policy)}
 	}
 	if a.At < p.Append {
 		if sealed := f.cfg.Sealed(); sealed > f.cfg.Epoch {
 			l.conn.Refuse(sealed, l.fencedRefusal(sealed))
-			return fencedBy(sealed, "epoch %d was sealed before the log was cut", sealed)
+			return fencedBy(sealed, "epoch %d was sealed before the log was truncated", sealed)
 		}
-		f.cfg.Logger.Warn("cutting a divergent tail", "from", p.Append, "to", a.At, "tail_epoch", p.Epoch)
 		err := f.cfg.Log.TruncateTo(a.At)
 		if errors.Is(err, ErrFull) {
-			return fmt.Errorf("truncate log from %d to %d: %w", p.Append, a.At, err) // not terminal: space may be free at the next attempt
+			return fmt.Errorf("cannot truncate the log from position %d to %d: %w", p.Append, a.At, err) // not terminal: space may be free at the next attempt
 		}
 		if err != nil {
-			return logFailure(fmt.Sprintf("truncate log from %d to %d", p.Append, a.At), err)
+			return logFailure(fmt.Sprintf("cannot truncate the log from position %d to %d", p.Append, a.At), err)
 		}
 		if cb := f.cfg.Listener.Truncated; cb != nil {
 			cb(p.Append, a.At, p.Epoch)
@@ -193,9 +192,9 @@ func (l *link) checkFrame(epoch record.Epoch, body wire.Body) error {
 	case l.f.ctx.Err() != nil:
 		return ErrStopped
 	case v == accept.Fenced:
-		return fencedBy(epoch, "the leader's node is at epoch %d", epoch)
+		return fencedBy(epoch, "the leader has moved to epoch %d", epoch)
 	case v == accept.StaleEpoch:
-		return newRefusal(wire.CodeProtocol, epoch, "a %s frame of epoch %d came in epoch %d", body.Type(), epoch, e)
+		return newRefusal(wire.CodeProtocol, epoch, "received a %s frame of epoch %d during epoch %d", body.Type(), epoch, e)
 	}
 	if r, refused := body.(wire.Refuse); refused {
 		return l.refusedBy(r, epoch)
@@ -273,7 +272,7 @@ func (l *link) appendBatches(b []byte) error {
 }
 
 func (l *link) invalidBatch(at record.Position, err error) error {
-	return newRefusal(wire.CodeProtocol, l.f.cfg.Epoch, "the batch for position %d is not valid: %v", at, err)
+	return newRefusal(wire.CodeProtocol, l.f.cfg.Epoch, "invalid batch at position %d: %v", at, err)
 }
 
 func (l *link) checkSync() {
@@ -316,6 +315,6 @@ func (l *link) failure() error {
 }
 
 func (l *link) fencedRefusal(sealed record.Epoch) wire.Refuse {
-	return wire.Refuse{Code: wire.CodeFenced, Epoch: sealed, Text: fmt.Sprintf("node %s has sealed epoch %d: epoch %d is over",
+	return wire.Refuse{Code: wire.CodeFenced, Epoch: sealed, Text: fmt.Sprintf("node %s has sealed epoch %d, so epoch %d has ended",
 		l.f.cfg.Identity.Node, sealed, l.f.cfg.Epoch)}
 }

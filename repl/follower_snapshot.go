@@ -34,10 +34,10 @@ func (l *link) receiveSnapshot(b wire.Snapshot) error {
 	f := l.f
 	e := f.cfg.Epoch
 	if f.cfg.Snapshots == nil {
-		return newRefusal(wire.CodeSnapshot, e, "node %s needs the whole log of node %s and cannot take it in", f.cfg.Identity.Node, f.cfg.Leader)
+		return newRefusal(wire.CodeSnapshot, e, "node %s needs a snapshot from node %s but cannot receive snapshots", f.cfg.Identity.Node, f.cfg.Leader)
 	}
 	if v, why := accept.CheckSnapshot(b.End, accept.Log{Commit: f.localCommit(), Durable: f.cfg.Policy.Durable()}); v != accept.OK {
-		return &terminalError{err: fmt.Errorf("%w: leader %s of epoch %d wants %s under %s",
+		return &terminalError{err: fmt.Errorf("%w: leader %s of epoch %d requested %s (sync mode %s)",
 			ErrBelowCommit, f.cfg.Leader, f.cfg.Epoch, why, f.cfg.Policy)}
 	}
 	alive := l.keepAlive()
@@ -48,7 +48,7 @@ func (l *link) receiveSnapshot(b wire.Snapshot) error {
 		return &terminalError{err: err, noSpace: &event}
 	}
 	if err != nil {
-		r := newRefusal(wire.CodeReceive, e, "node %s cannot take in the snapshot: %v", f.cfg.Identity.Node, err)
+		r := newRefusal(wire.CodeReceive, e, "node %s cannot receive the snapshot: %v", f.cfg.Identity.Node, err)
 		l.conn.Refuse(e, r.Refuse)
 		return r
 	}
@@ -59,7 +59,6 @@ func (l *link) receiveSnapshot(b wire.Snapshot) error {
 	f.setSnapshot(&snapshotTransfer{event, event.Resumed})
 	defer f.setSnapshot(nil)
 	f.recordContact(b.LeaderEnd, 0)
-	f.cfg.Logger.Info("receiving a snapshot", "start", b.Start, "end", b.End, keyPosition, event.Resumed)
 	if cb := f.cfg.Listener.SnapshotStarted; cb != nil {
 		cb(event)
 	}
@@ -75,7 +74,7 @@ func (l *link) receiveSnapshot(b wire.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	return &terminalError{err: fmt.Errorf("%w: the snapshot of the %s is complete", ErrSnapshot, event), received: &event}
+	return &terminalError{err: fmt.Errorf("%w: %s", ErrSnapshot, event), received: &event}
 }
 
 // logBlocksSnapshot reports whether err means a full disk, and the snapshot beginning at start
@@ -127,7 +126,7 @@ func (t *snapshotReceiver) readChunks() error {
 		}
 	}
 	if err := t.snapshot.Finish(t.f.ctx); err != nil {
-		return t.refuseSnapshot(fmt.Sprintf("node %s cannot keep the snapshot", t.f.cfg.Identity.Node), err)
+		return t.refuseSnapshot(fmt.Sprintf("node %s cannot save the snapshot", t.f.cfg.Identity.Node), err)
 	}
 	if sealed := t.f.cfg.Sealed(); sealed > t.f.cfg.Epoch {
 		return fencedBy(sealed, "this node has sealed epoch %d", sealed)
@@ -148,7 +147,7 @@ func (t *snapshotReceiver) handleFrame(epoch record.Epoch, body wire.Body) error
 	switch b := body.(type) {
 	case wire.Chunk:
 		if err := t.snapshot.Write(b); err != nil {
-			return t.refuseSnapshot(fmt.Sprintf("node %s cannot take in the snapshot at %d", f.cfg.Identity.Node, b.At), err)
+			return t.refuseSnapshot(fmt.Sprintf("node %s cannot write the snapshot at position %d", f.cfg.Identity.Node, b.At), err)
 		}
 		want, at, _ := t.snapshot.Want()
 		t.mu.Lock()

@@ -109,7 +109,7 @@ func (c LeaderConfig) Validate() error {
 	_, self := c.Membership.AllNodes()[c.Identity.Node]
 	switch {
 	case c.Log == nil:
-		return fmt.Errorf("%w: leader needs a log", ErrConfig)
+		return fmt.Errorf("%w: a leader requires a log", ErrConfig)
 	case c.Epoch == 0:
 		return fmt.Errorf("%w: leader needs an epoch above 0", ErrConfig)
 	case c.Membership.Replicas < 1:
@@ -177,11 +177,11 @@ func StartLeader(cfg LeaderConfig) (*Leader, error) {
 	}
 	cfg = cfg.withDefaults()
 	if p := cfg.Log.Positions(); p.Epoch >= cfg.Epoch {
-		return nil, fmt.Errorf("%w: cannot lead epoch %d, the log is at epoch %d already", ErrConfig, cfg.Epoch, p.Epoch)
+		return nil, fmt.Errorf("%w: cannot lead epoch %d, the log is already at epoch %d", ErrConfig, cfg.Epoch, p.Epoch)
 	}
 	end, err := cfg.Log.Append(cfg.Epoch, cfg.Commit, cfg.membershipBatch(cfg.Membership))
 	if err != nil {
-		return nil, fmt.Errorf("append epoch-start record: %w: %w", ErrLog, err)
+		return nil, fmt.Errorf("cannot append the first record of the epoch: %w: %w", ErrLog, err)
 	}
 	l := &Leader{cfg: cfg, epochEnd: end, started: cfg.Now(),
 		kick: make(chan struct{}, 1), ready: make(chan struct{}), changed: make(chan struct{}, 1)}
@@ -243,7 +243,7 @@ func (l *Leader) endWith(err error) bool {
 	}
 	l.mu.Unlock()
 	if first {
-		l.cfg.Logger.Info("leadership ended", keyEpoch, l.cfg.Epoch, keyError, err)
+		l.cfg.Logger.Debug("replication leader stopped", keyEpoch, l.cfg.Epoch, keyError, err)
 		l.cancel()
 	}
 	return first
@@ -253,7 +253,7 @@ func (l *Leader) onFenced(by record.Epoch) {
 	l.mu.Lock()
 	l.mu.fencedBy = max(l.mu.fencedBy, by)
 	l.mu.Unlock()
-	if l.endWith(fmt.Errorf("%w: epoch %d met epoch %d", ErrFenced, l.cfg.Epoch, by)) && l.cfg.Listener.Fenced != nil {
+	if l.endWith(fmt.Errorf("%w: epoch %d was superseded by epoch %d", ErrFenced, l.cfg.Epoch, by)) && l.cfg.Listener.Fenced != nil {
 		l.cfg.Listener.Fenced(by)
 	}
 }
@@ -270,5 +270,5 @@ func (l *Leader) notLeaderRefusal() wire.Refuse {
 	defer l.mu.Unlock()
 	e := max(l.cfg.Epoch, l.mu.fencedBy)
 	return wire.Refuse{Code: wire.CodeNotLeader, Epoch: e,
-		Text: fmt.Sprintf("node %s no longer leads epoch %d", l.cfg.Identity.Node, l.cfg.Epoch)}
+		Text: fmt.Sprintf("node %s is no longer the leader of epoch %d", l.cfg.Identity.Node, l.cfg.Epoch)}
 }

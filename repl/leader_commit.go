@@ -60,7 +60,7 @@ func (l *Leader) completeProposals(ticked bool) {
 	// log failure.
 	p := l.cfg.Log.Positions()
 	if err := l.cfg.Log.Err(); err != nil {
-		l.logFailed(fmt.Errorf("write or flush log: %w: %w", ErrLog, err))
+		l.logFailed(fmt.Errorf("cannot write or flush the log: %w: %w", ErrLog, err))
 		return
 	}
 	was := l.Commit()
@@ -161,11 +161,11 @@ func (l *Leader) notifySessions() {
 // expireProposals moves the proposals that exceeded QuorumTimeout to fin. The caller must hold mu.
 func (l *Leader) expireProposals(now time.Time, fin []proposalResult) []proposalResult {
 	for w := l.mu.waiting.first(); w != nil && now.Sub(w.at) >= l.cfg.QuorumTimeout; w = l.mu.waiting.first() {
-		missing := "nobody is missing, the disks are too slow"
+		missing := "all replicas are in sync, but the disks are too slow"
 		if len(l.mu.quorum.missing) > 0 {
-			missing = "missing " + strings.Join(l.mu.quorum.missing, ", ")
+			missing = "not in sync: " + strings.Join(l.mu.quorum.missing, ", ")
 		}
-		fin = append(fin, proposalResult{l.mu.waiting.pop(), fmt.Errorf("%w: %w: not committed within %s under %s, %s",
+		fin = append(fin, proposalResult{l.mu.waiting.pop(), fmt.Errorf("%w: %w: not committed within %s (sync mode %s); %s",
 			ErrNoQuorum, ErrInDoubt, l.cfg.QuorumTimeout, l.cfg.Policy, missing)})
 	}
 	return fin
@@ -195,14 +195,13 @@ func (l *Leader) updateQuorum(end record.Position, now time.Time) (events []func
 	switch {
 	case ok:
 		if q.lost {
-			l.cfg.Logger.Info("quorum is back", keyEpoch, l.cfg.Epoch)
 			events = append(events, orNoop(l.cfg.Listener.QuorumRestored))
 		}
 		q.lost, q.everFull = false, true
+	case l.mu.transferring: // the followers leave to elect the next leader
 	case !q.lost && (q.everFull || now.Sub(l.started) >= quorumGrace):
 		q.lost = true
 		missing := slices.Clone(q.missing)
-		l.cfg.Logger.Warn("quorum lost", keyEpoch, l.cfg.Epoch, "missing", missing)
 		events = append(events, func() {
 			if l.cfg.Listener.QuorumLost != nil {
 				l.cfg.Listener.QuorumLost(missing)

@@ -46,7 +46,6 @@ func (l *Leader) updatePeer(node string, pe *peer, end record.Position, now time
 	if s := pe.prog.State(); s != pe.state {
 		pe.state = s
 		if s == progress.InSync {
-			l.cfg.Logger.Debug("follower in sync", keyPeer, node, keyEpoch, l.cfg.Epoch, keyPosition, pe.prog.Match())
 			if f := l.cfg.Listener.FollowerInSync; f != nil {
 				events = append(events, func() { f(node) })
 			}
@@ -56,7 +55,7 @@ func (l *Leader) updatePeer(node string, pe *peer, end record.Position, now time
 		return events
 	}
 	incarnation := pe.Incarnation
-	l.cfg.Logger.Info("learner caught up", keyPeer, node, "incarnation", incarnation, keyPosition, pe.prog.Flushed())
+	l.cfg.Logger.Debug("learner caught up", keyFollower, node, "incarnation", incarnation, keyPosition, pe.prog.Flushed())
 	if f := l.cfg.Listener.LearnerCaughtUp; f != nil {
 		events = append(events, func() { f(node, incarnation) })
 	}

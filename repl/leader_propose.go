@@ -93,10 +93,10 @@ func (l *Leader) appendBatch(b *record.Batch, w *pendingProposal) error {
 	}
 	end, err := l.cfg.Log.Append(l.cfg.Epoch, l.Commit(), b)
 	if errors.Is(err, ErrFull) || errors.Is(err, record.ErrRefused) {
-		return fmt.Errorf("append proposal: %w", err)
+		return fmt.Errorf("cannot append to the log: %w", err)
 	}
 	if err != nil {
-		return fmt.Errorf("append proposal: %w: %w", ErrLog, err)
+		return fmt.Errorf("cannot append to the log: %w: %w", ErrLog, err)
 	}
 	w.end = end
 	l.mu.Lock()
@@ -175,9 +175,9 @@ func (l *Leader) reserveBytes(size int) error {
 		case <-room:
 		case <-timeout:
 			if transferring {
-				return fmt.Errorf("%w: waited %s", ErrTransferring, l.cfg.QuorumTimeout)
+				return fmt.Errorf("%w: timed out after %s", ErrTransferring, l.cfg.QuorumTimeout)
 			}
-			return fmt.Errorf("%w: waited %s", ErrOverloaded, l.cfg.QuorumTimeout)
+			return fmt.Errorf("%w: timed out after %s", ErrOverloaded, l.cfg.QuorumTimeout)
 		}
 	}
 }

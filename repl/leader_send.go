@@ -89,7 +89,7 @@ func (s *session) checkStalled() error {
 	if s.stalledBeats++; s.stalledBeats < maxStalledHeartbeats {
 		return nil
 	}
-	return fmt.Errorf("it takes nothing, and the log from %d is no longer retained", match)
+	return fmt.Errorf("the follower is not accepting data, and log position %d is no longer retained", match)
 }
 
 // onHeartbeatTick runs once every HeartbeatInterval.
@@ -140,9 +140,9 @@ func (s *session) sendAppend() (more bool, err error) {
 	b, err := read(&s.buf, next, min(room, chunkSize))
 	if err != nil {
 		if next < l.cfg.Log.Positions().Start {
-			return false, fmt.Errorf("the log from %d is no longer retained: %w", next, err)
+			return false, fmt.Errorf("log position %d is no longer retained: %w", next, err)
 		}
-		return false, fmt.Errorf("read log at %d: %w: %w", next, ErrLog, err)
+		return false, fmt.Errorf("cannot read the log at position %d: %w: %w", next, ErrLog, err)
 	}
 	if len(b) == 0 {
 		return false, nil

@@ -36,7 +36,7 @@ const (
 )
 
 // errReplaced ends a session whose follower has opened a newer one.
-var errReplaced = errors.New("repl: a newer session of the same node took over")
+var errReplaced = errors.New("replaced by a newer connection from the same node")
 
 // session is the leader's side of one follower connection. The goroutine that called serveFollower
 // reads from it. Once runSend has started, only runSend writes to it.
@@ -76,12 +76,12 @@ func (l *Leader) serveFollower(conn *transport.Conn, p transport.Peer, a wire.At
 		stop: make(chan struct{}), done: make(chan struct{})}
 	defer close(s.done)
 	defer conn.Close()
-	log := l.cfg.Logger.With(keyPeer, p.Node, keyEpoch, l.cfg.Epoch, keyAddress, conn.Remote())
+	log := l.cfg.Logger.With(keyFollower, p.Node, keyEpoch, l.cfg.Epoch, keyRemote, conn.Remote())
 	l.checkPeerEpoch(p)
 	refusal, old := l.registerSession(s, p)
 	if refusal != nil {
 		err := conn.Refuse(l.cfg.Epoch, *refusal)
-		log.Warn("follower refused", keyError, err)
+		log.Debug("follower rejected", keyError, err)
 		return err
 	}
 	defer l.wg.Done()
@@ -98,16 +98,15 @@ func (l *Leader) serveFollower(conn *transport.Conn, p transport.Peer, a wire.At
 	}
 	if refusal != nil {
 		err := conn.Refuse(l.cfg.Epoch, *refusal)
-		log.Warn("follower refused", keyError, err)
+		log.Debug("follower rejected", keyError, err)
 		return err
 	}
 	if err := l.attach(s, p, answer); err != nil {
-		log.Info("follower not attached", keyError, err)
+		log.Info("follower connection failed", keyError, err)
 		return nil
 	}
-	log.Debug("follower attached", keyPosition, answer.At, "truncate", answer.Truncate, "incarnation", p.Incarnation)
+	log.Debug("replication session started", keyPosition, answer.At, "truncate", answer.Truncate, "incarnation", p.Incarnation)
 	err := s.run(answer)
-	log.Debug("follower lost", keyError, err)
 	l.detach(s)
 	if f := l.cfg.Listener.FollowerLost; f != nil {
 		f(p.Node, err)
@@ -140,7 +139,7 @@ func (l *Leader) registerSession(s *session, p transport.Peer) (refusal *wire.Re
 	l.mu.Unlock()
 	if !known {
 		return &wire.Refuse{Code: wire.CodeNotMember, Epoch: l.cfg.Epoch, Text: fmt.Sprintf(
-			"node %s is not a member of cluster %q: register it first, or check its node id and ZooKeeper path", p.Node, l.cfg.Identity.ClusterID)}, nil
+			"node %s is not a member of cluster %q; add it with baton member add, or check its --id and --zk-path", p.Node, l.cfg.Identity.ClusterID)}, nil
 	}
 	if ended {
 		r := l.notLeaderRefusal()
@@ -162,7 +161,9 @@ func (l *Leader) unregisterSession(s *session) {
 // serveSnapshot runs a session that sends a snapshot, and reports its end to the listener.
 func (l *Leader) serveSnapshot(s *session, p transport.Peer, why string, log *slog.Logger) {
 	err := s.serveSnapshot(p, why, log)
-	log.Info("snapshot session ended", keyError, err)
+	if s.outgoing == nil { // otherwise the listener reports the result
+		log.Warn("cannot start snapshot transfer", keyError, err)
+	}
 	l.detach(s)
 	if f := l.cfg.Listener.SnapshotFinished; f != nil && s.outgoing != nil {
 		l.mu.Lock()
@@ -177,7 +178,7 @@ func (l *Leader) serveSnapshot(s *session, p transport.Peer, why string, log *sl
 func (l *Leader) answerAttach(a wire.Attach) (answer wire.Position, snapshotReason string, refusal *wire.Refuse) {
 	p := l.cfg.Log.Positions()
 	if a.ForceSnapshot && l.cfg.Snapshots != nil {
-		return answer, "the follower's log is damaged", nil
+		return answer, "the follower's log is corrupt", nil
 	}
 	v := diverge.Decide(diverge.Log{Start: p.Start, End: p.Append, Boundaries: l.cfg.Log.EpochBoundaries()},
 		diverge.Log{Start: a.Start, End: a.End, Boundaries: a.Boundaries}, l.cfg.Epoch)

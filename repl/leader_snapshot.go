@@ -35,8 +35,8 @@ func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) 
 	defer cancel()
 	snapshot, err := l.cfg.Snapshots.Snapshot(ctx)
 	if err != nil {
-		s.conn.Refuse(l.cfg.Epoch, wire.Refuse{Code: wire.CodeSnapshot, Epoch: l.cfg.Epoch, Text: fmt.Sprintf("%s, and none can be made: %v", why, err)})
-		return fmt.Errorf("make snapshot: %w", err)
+		s.conn.Refuse(l.cfg.Epoch, wire.Refuse{Code: wire.CodeSnapshot, Epoch: l.cfg.Epoch, Text: fmt.Sprintf("%s, but the leader cannot create a snapshot: %v", why, err)})
+		return fmt.Errorf("cannot create a snapshot: %w", err)
 	}
 	defer snapshot.Release()
 	start, end, manifest := snapshot.Describe()
@@ -50,7 +50,7 @@ func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) 
 		Start: start, End: end, Manifest: manifest}); err != nil {
 		return fmt.Errorf("send snapshot: %w", err)
 	}
-	log.Info("sending a snapshot", "reason", why, "start", start, "end", end)
+	log.Debug("snapshot offered", "reason", why, "start", start, "end", end)
 	sent := make(chan error, 1)
 	go s.runSendSnapshot(sent)
 	err = s.readFrames()
@@ -112,7 +112,7 @@ func (s *session) handleWant(w wire.Want) error {
 	}
 	if wantLess(g.next, w) {
 		s.l.mu.Unlock()
-		return fmt.Errorf("the follower wants part %d from %d, sent is part %d up to %d", w.Part, w.At, g.next.Part, g.next.At)
+		return fmt.Errorf("the follower requested part %d at offset %d, but the leader has sent part %d up to offset %d", w.Part, w.At, g.next.Part, g.next.At)
 	}
 	g.flight.acknowledge(w)
 	if w.At > g.at && w.At <= g.End {

@@ -192,7 +192,7 @@ func TestNoQuorum(t *testing.T) {
 	err := result(t, a.propose("in doubt"))
 	require.ErrorIs(t, err, repl.ErrNoQuorum)
 	require.ErrorIs(t, err, repl.ErrInDoubt)
-	require.Contains(t, err.Error(), "missing n2, n3")
+	require.Contains(t, err.Error(), "not in sync: n2, n3")
 	s := a.leader.Status()
 	require.False(t, s.Quorum.OK)
 	require.Equal(t, 1, s.Quorum.Have)
@@ -437,7 +437,7 @@ func TestTransfer(t *testing.T) {
 		a.mustCommit("x")
 		_, err := a.leader.Transfer(context.Background(), "n2")
 		require.ErrorIs(t, err, repl.ErrNotCandidate)
-		require.ErrorContains(t, err, "not ready within 50ms, for which producers had to wait: the best candidate has flushed up to")
+		require.ErrorContains(t, err, "did not catch up within 50ms: the best candidate has flushed up to")
 		a.mustCommit("y")
 	})
 	t.Run("refuses who cannot take over", func(t *testing.T) {

@@ -3,6 +3,9 @@ package repl
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"baton/store/record"
@@ -32,7 +35,7 @@ func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
 			return "", err
 		}
 		if to != "" {
-			l.cfg.Logger.Info("ready to hand over", keyPeer, to, keyEpoch, l.cfg.Epoch, keyPosition, l.Commit())
+			l.cfg.Logger.Debug("transfer target caught up", keyFollower, to, keyEpoch, l.cfg.Epoch, keyPosition, l.Commit())
 			return to, nil
 		}
 		select {
@@ -43,10 +46,10 @@ func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
 			return "", l.Err()
 		case <-ctx.Done():
 			l.Resume()
-			return "", fmt.Errorf("transfer leadership: %w: %s", context.Cause(ctx), lack)
+			return "", fmt.Errorf("%w: %s", context.Cause(ctx), lack)
 		case <-deadline.C:
 			l.Resume()
-			return "", fmt.Errorf("%w: not ready within %s, for which producers had to wait: %s", ErrNotCandidate, l.cfg.TransferTimeout, lack)
+			return "", fmt.Errorf("%w: the follower did not catch up within %s: %s", ErrNotCandidate, l.cfg.TransferTimeout, lack)
 		}
 	}
 }
@@ -65,7 +68,7 @@ func (l *Leader) awaitInSync(ctx context.Context, look <-chan time.Time, node st
 		case <-l.ctx.Done():
 			return l.Err()
 		case <-ctx.Done():
-			return fmt.Errorf("transfer leadership: %w: %s", context.Cause(ctx), lack)
+			return fmt.Errorf("%w: %s", context.Cause(ctx), lack)
 		}
 	}
 }
@@ -117,13 +120,13 @@ func (l *Leader) checkTransferTarget(node string) error {
 	case l.mu.ended != nil:
 		return l.mu.ended
 	case l.mu.transferring:
-		return fmt.Errorf("%w already", ErrTransferring)
+		return ErrTransferring
 	case node != "" && pe == nil:
-		return fmt.Errorf("%w: %s is not another member of the cluster", ErrNotCandidate, node)
+		return fmt.Errorf("%w: unknown node %q (members: %s)", ErrNotCandidate, node, strings.Join(slices.Sorted(maps.Keys(l.mu.membership.Members)), ", "))
 	case node != "" && (pe.session == nil || !pe.IsVoter()):
-		return fmt.Errorf("%w: %s is not connected as a voter", ErrNotCandidate, node)
+		return fmt.Errorf("%w: %s is disconnected or is still a learner", ErrNotCandidate, node)
 	case node == "" && !l.hasVoter():
-		return fmt.Errorf("%w: no other member is connected as a voter", ErrNotCandidate)
+		return fmt.Errorf("%w: no voting follower is connected", ErrNotCandidate)
 	}
 	return nil
 }
@@ -148,11 +151,11 @@ func (l *Leader) findSuccessor(node string) (to, lack string, err error) {
 	case l.mu.ended != nil:
 		return "", "", l.mu.ended
 	case !l.mu.transferring:
-		return "", "", fmt.Errorf("transfer leadership: resumed meanwhile")
+		return "", "", fmt.Errorf("the transfer was canceled")
 	case l.mu.outstanding > 0:
 		return "", fmt.Sprintf("%d bytes are not committed", l.mu.outstanding), nil
 	case l.Commit() < end:
-		return "", fmt.Sprintf("committed up to %d of %d", l.Commit(), end), nil
+		return "", fmt.Sprintf("the log is committed up to position %d of %d", l.Commit(), end), nil
 	}
 	var best record.Position
 	for n, pe := range l.mu.peers {
@@ -164,5 +167,5 @@ func (l *Leader) findSuccessor(node string) (to, lack string, err error) {
 			to = n
 		}
 	}
-	return to, fmt.Sprintf("the best candidate has flushed up to %d of %d", best, end), nil
+	return to, fmt.Sprintf("the best candidate has flushed up to position %d of %d", best, end), nil
 }

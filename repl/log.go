@@ -48,40 +48,40 @@ type Identity = transport.Identity
 // Errors returned by this package. Test for them with errors.Is.
 var (
 	// ErrConfig means that a configuration is invalid.
-	ErrConfig = errors.New("repl: bad configuration")
+	ErrConfig = errors.New("invalid replication configuration")
 	// ErrNoQuorum means that too few replicas acknowledged in time.
-	ErrNoQuorum = errors.New("repl: no quorum")
+	ErrNoQuorum = errors.New("no quorum")
 	// ErrOverloaded means that too many bytes stayed uncommitted for too long. The proposal was not
 	// appended.
-	ErrOverloaded = errors.New("repl: too much is waiting to be committed")
+	ErrOverloaded = errors.New("too many writes are waiting to be committed")
 	// ErrTransferring means that leadership is being transferred. The proposal was not appended.
-	ErrTransferring = errors.New("repl: leadership is being transferred")
+	ErrTransferring = errors.New("a leadership transfer is in progress")
 	// ErrStopped means that the leader or follower was stopped.
-	ErrStopped = errors.New("repl: stopped")
+	ErrStopped = errors.New("replication stopped")
 	// ErrFenced means that a higher epoch exists.
-	ErrFenced = errors.New("repl: fenced by a higher epoch")
+	ErrFenced = errors.New("fenced by a newer epoch")
 	// ErrInDoubt accompanies another error if the proposal was appended. A later leader may either
 	// commit or truncate it.
-	ErrInDoubt = errors.New("repl: outcome in doubt")
+	ErrInDoubt = errors.New("outcome in doubt")
 	// ErrFull means that the disk is full: the proposal was not appended.
 	ErrFull = record.ErrFull
 	// ErrLog means that the node's own log failed.
-	ErrLog = errors.New("repl: log failed")
+	ErrLog = errors.New("write-ahead log failure")
 	// ErrNotCandidate means that a node cannot take over leadership.
-	ErrNotCandidate = errors.New("repl: node cannot take over")
+	ErrNotCandidate = errors.New("no eligible follower")
 	// ErrSnapshot means that a snapshot was received and must be installed.
-	ErrSnapshot = errors.New("repl: snapshot received")
+	ErrSnapshot = errors.New("snapshot received")
 	// ErrBelowCommit means that a leader asked the follower to truncate committed records.
-	ErrBelowCommit = errors.New("repl: truncation below the commit position")
+	ErrBelowCommit = errors.New("refusing to discard committed records")
 )
 
 // Attribute keys for structured logging.
 const (
 	keyEpoch    = "epoch"
-	keyPeer     = "peer"
+	keyFollower = "follower"
 	keyPosition = "position"
 	keyError    = "error"
-	keyAddress  = "address"
+	keyRemote   = "remote"
 )
 
 func loggerOrDiscard(l *slog.Logger) *slog.Logger {

@@ -29,13 +29,13 @@ func TestBadPeers(t *testing.T) {
 		body    wire.Body
 		refused string
 	}{
-		"a gap":                     {1, wire.Append{Batches: batch(1, 100)}, "refused protocol error: the batch for position 100 came, the log ends at 0"},
-		"a batch from the future":   {1, wire.Append{Batches: batch(2, 0)}, "refused protocol error: a batch of epoch 2"},
-		"a damaged batch":           {1, wire.Append{Batches: damaged}, "refused protocol error: the batch for position 0 is not valid"},
-		"half a batch":              {1, wire.Append{Batches: batch(1, 0)[:60]}, "refused protocol error: the batch for position 0 is not valid"},
-		"nothing":                   {1, wire.Append{}, "refused protocol error: the batch for position 0 is not valid"},
+		"a gap":                     {1, wire.Append{Batches: batch(1, 100)}, "refused protocol error: received a batch for position 100, but the log ends at position 0"},
+		"a batch from the future":   {1, wire.Append{Batches: batch(2, 0)}, "refused protocol error: received a batch of epoch 2"},
+		"a damaged batch":           {1, wire.Append{Batches: damaged}, "refused protocol error: invalid batch at position 0"},
+		"half a batch":              {1, wire.Append{Batches: batch(1, 0)[:60]}, "refused protocol error: invalid batch at position 0"},
+		"nothing":                   {1, wire.Append{}, "refused protocol error: invalid batch at position 0"},
 		"a frame of another role":   {1, wire.Ack{}, "refused protocol error: unexpected ack frame"},
-		"a frame of an older epoch": {0, wire.Heartbeat{}, "refused protocol error: a heartbeat frame of epoch 0"},
+		"a frame of an older epoch": {0, wire.Heartbeat{}, "refused protocol error: received a heartbeat frame of epoch 0"},
 		"a frame of a newer epoch":  {2, wire.Heartbeat{}, "fenced 2"},
 	} {
 		t.Run("leader sends "+name, func(t *testing.T) {
@@ -58,7 +58,7 @@ func TestBadPeers(t *testing.T) {
 			fake := newFakeLeader(t, b, 1)
 			b.follow(&node{id: fake.id, server: fake.server}, 1, fake.at)
 			defer fake.accept(answer).Close()
-			b.journal.wait(t, "refused protocol error: the leader answered")
+			b.journal.wait(t, "refused protocol error: the leader sent the invalid start position")
 		})
 	}
 	for name, c := range map[string]struct {
@@ -66,11 +66,11 @@ func TestBadPeers(t *testing.T) {
 		body  wire.Body
 		lost  string
 	}{
-		"an ack past what was sent":     {1, wire.Ack{Received: 1 << 40}, "impossible ack"},
-		"flushed past received":         {1, wire.Ack{Flushed: 1}, "impossible ack"},
+		"an ack past what was sent":     {1, wire.Ack{Received: 1 << 40}, "invalid acknowledgement"},
+		"flushed past received":         {1, wire.Ack{Flushed: 1}, "invalid acknowledgement"},
 		"an ack of another epoch":       {0, wire.Ack{}, "ack frame of epoch 0"},
 		"a frame of another role":       {1, wire.Heartbeat{}, "unexpected heartbeat"},
-		"nothing at all":                {0, nil, "nothing heard"},
+		"nothing at all":                {0, nil, "timed out waiting for data"},
 		"a refusal":                     {1, wire.Refuse{Code: wire.CodeProtocol, Text: "no thanks"}, "no thanks"},
 		"a claim that it sealed higher": {3, wire.Ack{}, "fenced"},
 	} {

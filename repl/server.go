@@ -135,7 +135,7 @@ func (s *Server) runAccept() {
 		}
 		// Back off after a temporary error, such as running out of file descriptors.
 		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
-		s.cfg.Logger.Warn("cannot accept a replication connection, trying again", keyError, err, "pause", pause)
+		s.cfg.Logger.Warn("cannot accept replication connection; retrying", keyError, err, "retry_in", pause)
 		select {
 		case <-time.After(pause):
 		case <-s.ctx.Done():
@@ -150,7 +150,7 @@ func (s *Server) startConn(nc net.Conn) {
 	select {
 	case s.slots <- struct{}{}:
 	default:
-		s.cfg.Logger.Warn("replication connection dropped: too many handshakes at once", keyAddress, nc.RemoteAddr())
+		s.cfg.Logger.Warn("replication connection dropped: too many concurrent handshakes", keyRemote, nc.RemoteAddr())
 		nc.Close()
 		return
 	}
@@ -176,7 +176,9 @@ func (s *Server) runConn(nc net.Conn) {
 	conn, peer, attach, err := s.handshake(nc)
 	<-s.slots
 	if err != nil {
-		s.cfg.Logger.Warn("replication connection not accepted", keyAddress, remote, keyPeer, peer.Node, keyError, err)
+		if _, refused := errors.AsType[*transport.RefusedError](err); !refused { // the Refused callback reports the others
+			s.cfg.Logger.Warn("replication handshake failed", "peer", peer.Node, keyRemote, remote, keyError, err)
+		}
 		s.reportRefusal(peer.Node, remote, err)
 		return
 	}
@@ -184,8 +186,8 @@ func (s *Server) runConn(nc net.Conn) {
 	if l == nil {
 		e := s.cfg.Sealed()
 		r := conn.Refuse(e, wire.Refuse{Code: wire.CodeNotLeader, Epoch: e,
-			Text: fmt.Sprintf("node %s does not lead; it has sealed epoch %d", s.cfg.Identity().Node, e)})
-		s.cfg.Logger.Info("follower refused", keyAddress, remote, keyPeer, peer.Node, keyError, r)
+			Text: fmt.Sprintf("node %s is not the leader; it has sealed epoch %d", s.cfg.Identity().Node, e)})
+		s.cfg.Logger.Debug("follower rejected", keyRemote, remote, keyFollower, peer.Node, keyError, r)
 		return
 	}
 	s.reportRefusal(peer.Node, remote, l.serveFollower(conn, peer, attach))
@@ -224,7 +226,7 @@ func (s *Server) handshake(nc net.Conn) (*transport.Conn, transport.Peer, wire.A
 		return nil, peer, wire.Attach{}, &transport.RefusedError{Refuse: b, ByPeer: true}
 	}
 	return nil, peer, wire.Attach{}, conn.Refuse(epoch, wire.Refuse{Code: wire.CodeProtocol,
-		Text: fmt.Sprintf("a %s frame came where an attach frame belongs", body.Type())})
+		Text: fmt.Sprintf("received a %s frame, expected an attach frame", body.Type())})
 }
 
 func (s *Server) currentLeader() *Leader {

@@ -59,7 +59,7 @@ type SnapshotEvent struct {
 }
 
 func (e SnapshotEvent) String() string {
-	return fmt.Sprintf("log from %d to %d", e.Start, e.End)
+	return fmt.Sprintf("log positions %d to %d", e.Start, e.End)
 }
 
 // snapshotTransfer tracks the progress of a snapshot.

@@ -171,7 +171,7 @@ func TestSnapshot(t *testing.T) {
 	tk := &sink{}
 	c.follow(a, 1, receives(tk, c.snapshotEvents))
 	c.journal.wait(t, "snapshot received")
-	a.journal.wait(t, "sending n3 from "+fmt.Sprint(a.log.Positions().Start)+": the follower needs the log from 0 but the leader retains it only from")
+	a.journal.wait(t, "sending n3 from "+fmt.Sprint(a.log.Positions().Start)+": the follower needs log position 0, but the leader's log starts at")
 	a.journal.wait(t, "gave n3: <nil>")
 	<-c.follower.Done()
 	st := c.follower.Status()
@@ -233,7 +233,7 @@ func TestSnapshotDiscardsEarlierAcks(t *testing.T) {
 	t.Cleanup(open)
 	tk := &sink{write: func(int) error { <-gate; return nil }}
 	c.follow(a, 2, receives(tk, whole, c.snapshotEvents))
-	a.journal.wait(t, "sending n3 from 0: the follower's log is damaged")
+	a.journal.wait(t, "sending n3 from 0: the follower's log is corrupt")
 	a.log.HoldFlush(false)
 	ticks := a.leader.Status()
 	requirePending(t, out, func() bool {
@@ -268,7 +268,7 @@ func TestSnapshotResumesAfterDisconnect(t *testing.T) {
 		return nil
 	}}
 	c.follow(a, 1, receives(tk, c.snapshotEvents))
-	c.journal.wait(t, "refused cannot take in the snapshot: node n3 cannot take in the snapshot at")
+	c.journal.wait(t, "refused cannot take in the snapshot: node n3 cannot write the snapshot at")
 	c.journal.wait(t, "snapshot received")
 	require.Equal(t, 2, tk.takes)
 	// The first one ends with whatever the leader meets first on the closed link.

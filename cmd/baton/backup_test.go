@@ -38,7 +38,7 @@ func TestBackupAndRestore(t *testing.T) {
 	require.NoError(t, c.Close())
 
 	dir := t.TempDir()
-	baton(t, "", "backup", "restore", file, "--id", "n 1", "--data-dir", dir).refused(t, exitUsage, "cannot be the --id")
+	baton(t, "", "backup", "restore", file, "--id", "n 1", "--data-dir", dir).refused(t, exitUsage, "invalid node ID")
 	whole, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(file+".cut", whole[:len(whole)-1], 0o600))
@@ -64,7 +64,7 @@ func TestBackupAndRestore(t *testing.T) {
 	await(t, "a node of the old cluster is refused", func() bool {
 		list, _ := c.Events(0)
 		return slices.ContainsFunc(list, func(e adminapi.Event) bool {
-			return strings.Contains(e.Text, "the data of n2 belongs to cluster "+old.ClusterID)
+			return strings.Contains(e.Text, "the data directory of n2 belongs to cluster "+old.ClusterID)
 		})
 	})
 }

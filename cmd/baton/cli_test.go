@@ -79,7 +79,7 @@ func TestWhatIsTypedWrong(t *testing.T) {
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --replicas many", `invalid argument "many" for "--replicas"`},
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --repl-token-file " + open, "can be read by others (mode 0644): run chmod 600"},
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --log-level loud", `--log-level is "loud": use debug, info, warn or error`},
-		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --listen-repl 0.0.0.0:1", "make certificates with baton cluster init"},
+		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --listen-repl 0.0.0.0:1", "create certificates with baton cluster init"},
 		{"dev zookeeper --ensemble 3", "--ensemble needs --data-dir"},
 		{"dev zookeeper --ensemble 2 --data-dir d", "2 servers requested; use 1, 3, 5 or 7"},
 		{"dev zookeeper --ensemble 3 --data-dir d --listen :2181", "write 127.0.0.1:port"},
@@ -346,7 +346,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		o := run(t, "", "schedule", "list")
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +0s +every 100ms +4 +"tick"$`, o.stdout)
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +(1h0m0s|59m\d+s) +- +5 +"later"$`, o.stdout)
-		require.Regexp(t, `(?m)^\S+ +/queue/ticks,/queue/tocks +\S+ +\S+ +at each "0 3 \* \* \*" UTC +7 +"nightly"$`, o.stdout)
+		require.Regexp(t, `(?m)^\S+ +/queue/ticks,/queue/tocks +\S+ +\S+ +cron "0 3 \* \* \*" UTC +7 +"nightly"$`, o.stdout)
 		require.Regexp(t, `(?m)^ticks .*3 scheduled for it, next in 0s: baton schedule list$`, run(t, "", "queue", "list").stdout)
 		require.Contains(t, run(t, "", "queue", "list", "--json").stdout, `"scheduled":3`)
 
@@ -414,7 +414,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.True(t, strings.HasPrefix(o.stdout, to+" leads epoch "), o.stdout)
 		require.Equal(t, to, leaderOf(t, c))
 		require.NoError(t, c.WaitHealthy(within(t)))
-		run(t, "", "cluster", "transfer-leader", "--to", to).refused(t, 1, to+" leads already")
+		run(t, "", "cluster", "transfer-leader", "--to", to).refused(t, 1, to+" is already the leader")
 		run(t, "", "cluster", "transfer-leader", "--to", "n9").refused(t, 1, "n9")
 	})
 	t.Run("a history that works is not discarded", func(t *testing.T) {
@@ -426,7 +426,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.NoError(t, err)
 		await(t, "its member node is gone", func() bool {
 			o := run(t, "", "status", "--json")
-			return o.code == 1 && strings.Contains(o.stdout, "the leader "+l+" has lost its session in ZooKeeper") && strings.Contains(o.stdout, `"eid": ""`)
+			return o.code == 1 && strings.Contains(o.stdout, "leader "+l+" has no ZooKeeper session") && strings.Contains(o.stdout, `"eid": ""`)
 		})
 		o := run(t, "", "send", "cut-off", "--body", "x")
 		require.Zero(t, o.code, o.stderr)
@@ -456,7 +456,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.NoError(t, c.Do(t.Context(), "kill", followers[1]))
 		await(t, "status knows no leader", func() bool {
 			o = run(t, "", "status", "--json")
-			return o.code == 2 && strings.Contains(o.stdout, "leads without a quorum (1 of 2): producers wait")
+			return o.code == 2 && strings.Contains(o.stdout, "has no quorum (1 of 3 replicas in sync, 2 required); sends are blocked")
 		})
 		require.Equal(t, "no leader", statusJSON(t, o, 2).Health)
 

@@ -191,7 +191,7 @@ func TestClientsLeaveOpenFilesForTheNode(t *testing.T) {
 	said, err := io.ReadAll(turned)
 	require.NoError(t, err)
 	require.Contains(t, string(said), "ERROR\nmessage:too many connections")
-	require.Contains(t, string(said), "a few more files")
+	require.Contains(t, string(said), "close to its open file limit")
 
 	large := strings.Repeat("x", 100<<10)
 	for i := range 100 { // ten segments of the log

@@ -58,8 +58,8 @@ func TestLife(t *testing.T) {
 	require.Empty(t, sum.Violations(true))
 	require.Zero(t, sum.Refused)
 	baton(t, "", "member", "replace", "--yes", "n9", "--with", "n10", "--zk", l.zk).refused(t, 1, `unknown node "n9"`)
-	baton(t, "", "member", "add", "n9,n10", "--zk", l.zk).refused(t, exitUsage, "cannot be the --id")
-	baton(t, "", "member", "remove", "--yes", "n9,n10", "--zk", l.zk).refused(t, exitUsage, "cannot be the --id")
+	baton(t, "", "member", "add", "n9,n10", "--zk", l.zk).refused(t, exitUsage, "invalid node ID")
+	baton(t, "", "member", "remove", "--yes", "n9,n10", "--zk", l.zk).refused(t, exitUsage, "invalid node ID")
 	baton(t, "", "member", "remove", "--yes", "--zk", l.zk).refused(t, exitUsage, "baton member remove n4 n5")
 }
 

@@ -63,7 +63,7 @@ func TestSecureCluster(t *testing.T) {
 			args []string
 			says string
 		}{
-			{[]string{"--uri", strings.ReplaceAll(all, "stomp+ssl", "stomp")}, "this port speaks TLS: connect with stomp+ssl://"},
+			{[]string{"--uri", strings.ReplaceAll(all, "stomp+ssl", "stomp")}, "this port requires TLS; connect with stomp+ssl://"},
 			{[]string{"--uri", all}, "signed by unknown authority"},
 			{[]string{"--uri", all, "--ca", ca}, "authentication failed (wrong user name or password)"},
 		} {
@@ -72,7 +72,7 @@ func TestSecureCluster(t *testing.T) {
 			require.Contains(t, o.stderr, c.says)
 		}
 		o := baton(t, "", "status", "--ca", "", "--cert", "")
-		require.Contains(t, o.stderr, "this port speaks TLS")
+		require.Contains(t, o.stderr, "this port requires TLS")
 		require.NotContains(t, o.stdout, "no leader", "who cannot ask does not know")
 	})
 	t.Run("a new certificate needs no restart", func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestSecureCluster(t *testing.T) {
 		require.Zero(t, renewed.code, renewed.stderr)
 		require.NoError(t, nodes["n1"].cmd.Process.Signal(syscall.SIGHUP))
 		require.Eventually(t, func() bool {
-			return strings.Contains(baton(t, "", "status").stdout, "n1's certificate ends in 2 days")
+			return strings.Contains(baton(t, "", "status").stdout, "the certificate of n1 expires in 2 days")
 		}, patience, 50*time.Millisecond)
 		require.NoError(t, nodes["n1"].cmd.Process.Signal(syscall.Signal(0)), "it is the same process")
 	})
@@ -113,8 +113,8 @@ func TestInitRefuses(t *testing.T) {
 		"n1=0.0.0.0":    "is not id=address",
 		"n1=a b":        "is not id=address",
 		"n1=10.0.0.256": "is not id=address",
-		"a b=db":        "cannot be the --id",
-		"../x=db":       "cannot be the --id",
+		"a b=db":        "invalid node ID",
+		"../x=db":       "invalid node ID",
 		"..=db":         "cannot",
 	} {
 		baton(t, "", "cluster", "init", "test", "--nodes", nodes, "--zk", "z1").refused(t, exitUsage, says)

@@ -65,7 +65,7 @@ func TestNobodyReadsTheLog(t *testing.T) {
 		text, err := io.ReadAll(answer.Body)
 		require.NoError(t, err)
 		require.NoError(t, answer.Body.Close())
-		require.Contains(t, string(text), "no other member is connected")
+		require.Contains(t, string(text), "no voting follower is connected")
 	}
 	require.Equal(t, "before\n", baton(t, "", "receive", "q", "--uri", stomp, "--count", "1").stdout)
 }

@@ -49,11 +49,12 @@ func TestThreeHosts(t *testing.T) {
 	h.answers(nodes[h.leader()], passcode)
 	c.end(t, 10_000)
 
-	other := h.leader()%3 + 1
+	leader := h.leader()
+	other := leader%3 + 1
 	require.NoError(t, nodes[other].cmd.Process.Signal(syscall.SIGTERM))
 	require.NoError(t, nodes[other].cmd.Wait())
 	h.node(other, "--like", "activemq")
-	h.says(fmt.Sprintf("degraded: n%d has other destinations and slow subscriber policies than n", other))
+	h.says(fmt.Sprintf("degraded: n%d and n%d have different destinations and slow subscriber policies", other, leader))
 }
 
 // apart waits until clients are served on another host than the one that leads ZooKeeper:
@@ -138,7 +139,7 @@ func (h *hosts) answers(leader *process, passcode string) {
 	}
 	says("CONNECTED", passcode, ca)
 	says("authentication failed (wrong user name or password)", passcode+"x", ca)
-	says("this port speaks TLS", passcode, "")
+	says("this port requires TLS", passcode, "")
 	h.typed("XDG_CONFIG_HOME=$PWD/other-config baton cluster init other --nodes n1=10.0.0.1 --zk 10.0.0.1")
 	says("certificate verify failed", passcode, filepath.Join(h.dir, "other", "ca.crt"))
 
@@ -170,7 +171,7 @@ func (h *hosts) strangers() {
 	out, err := h.in(0, "baton", "node", "run", "--id", "n4", "--data-dir", filepath.Join(h.dir, "n4"), "--zk", h.address(1),
 		"--zk-password-file", filepath.Join(h.dir, "prod", "n1", "zk.secret"), "--zk-session-timeout", "1s").CombinedOutput()
 	require.Error(h.t, err)
-	require.Contains(h.t, string(out), "cannot reach n4 at 127.0.0.1:61611: give an address of this machine with --listen-admin, as in "+h.address(0)+":61611")
+	require.Contains(h.t, string(out), "cannot reach n4 at 127.0.0.1:61611; set --listen-admin to an address of this host, such as "+h.address(0)+":61611")
 
 	h.run(exec.Command("cp", "-r", filepath.Join(h.machine(3), "etc"), filepath.Join(h.machine(3), "var"), h.machine(0)))
 	for _, address := range []string{h.address(0), "127.0.0.1"} {
@@ -179,7 +180,7 @@ func (h *hosts) strangers() {
 		require.NoError(h.t, err)
 		p := startCommand(h.t, copied)
 		lines := bufio.NewScanner(said)
-		for lines.Scan() && !strings.Contains(lines.Text(), "node id n3 is in use by another process (admin "+h.address(3)) {
+		for lines.Scan() && !strings.Contains(lines.Text(), "node ID n3 is in use by another process (admin address "+h.address(3)) {
 		}
 		require.NoError(h.t, lines.Err())
 		require.NotEmpty(h.t, lines.Text(), "it ended")

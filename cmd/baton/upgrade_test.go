@@ -57,7 +57,7 @@ func TestPlainClusterGetsTLS(t *testing.T) {
 		run(i)
 	}
 	healthy(withoutTLS...)
-	require.Contains(t, baton(t, "", "status").stdout, "it speaks no TLS")
+	require.Contains(t, baton(t, "", "status").stdout, "the node does not use TLS")
 
 	anybody, err := certs.Open(certs.Files{CA: filepath.Join(dir, "ca.crt")}, "", nil)
 	require.NoError(t, err)

@@ -52,7 +52,7 @@ func TestUserCommands(t *testing.T) {
 	as := func(name, passcode string) []string {
 		return append(at, "--login", name, "--passcode-file", secret(name, passcode))
 	}
-	baton(t, "", append([]string{"status"}, at...)...).refused(t, 1, "this needs a login")
+	baton(t, "", append([]string{"status"}, at...)...).refused(t, 1, "authentication required")
 	baton(t, "", append([]string{"status", "--login", "ann"}, at...)...).refused(t, exitUsage, "give --passcode-file")
 	baton(t, "", append([]string{"send", "orders", "--login", "ann"}, at...)...).refused(t, exitUsage, "give --passcode-file")
 	o = baton(t, "", append([]string{"send", "orders", "--body", "x"}, as("clerk", passcode)...)...)

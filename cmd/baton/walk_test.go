@@ -37,7 +37,7 @@ func TestTheWalkOfReadme(t *testing.T) {
 		"Sends are confirmed again", "replication lag", `won epoch 2 because`}
 	require.Len(t, keys, len(brings))
 	c := openConsole(t, "demo", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
-	c.until("the first producer heard success")
+	c.until("first send confirmed")
 	for i, key := range keys {
 		from := len(c.text())
 		c.typed(strings.ReplaceAll(key, "esc", "\x1b"))

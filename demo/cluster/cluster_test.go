@@ -362,18 +362,18 @@ func TestEvaluateHealth(t *testing.T) {
 		"crashed":            {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Code: 2} }, "n3 exited unexpectedly: exit 2", nil},
 		"silent":             {func(n []pair) { n[1].s.Err = os.ErrDeadlineExceeded }, "n2 is unreachable: i/o timeout", nil},
 		"answer of old life": {func(n []pair) { n[1].s.Status.PID = 6 }, "n2 has not responded since it started", nil},
-		"leader paused":      {func(n []pair) { n[0].p.State = "paused" }, "no node says that it leads", []string{"n1"}},
-		"promoting":          {func(n []pair) { n[0].s.Status.State = "promoting" }, "n1 was elected and waits for its quorum", nil},
+		"leader paused":      {func(n []pair) { n[0].p.State = "paused" }, "no reachable node is the leader", []string{"n1"}},
+		"promoting":          {func(n []pair) { n[0].s.Status.State = "promoting" }, "n1 was elected and is waiting for a quorum of followers", nil},
 		"no quorum": {func(n []pair) { n[0].s.Status.Quorum = adminapi.Quorum{Missing: []string{"n2"}} },
-			"n1 leads without a quorum (0 of 0): producers wait", nil},
+			"leader n1 has no quorum (0 of 0 replicas in sync, 0 required); sends are blocked", nil},
 		"catching up": {func(n []pair) { n[1].s.Status.State = "catching up" }, "n2 is catching up", nil},
 		"learner":     {func(n []pair) { n[1].s.Status.Role, n[1].s.Status.Reason = "learner", "new disk" }, "n2 is learner: new disk", nil},
 		"behind":      {func(n []pair) { n[1].s.Status.Epoch = 2 }, "n2 follows n1 in epoch 2, not n1 in epoch 3", nil},
 		"lags as its leader sees it": {func(n []pair) { n[0].s.Status.Followers = []adminapi.Follower{{Node: "n3", State: "lagging"}} },
-			"n3 is lagging as its leader n1 sees it", nil},
+			"n3 is lagging according to leader n1", nil},
 		"two leaders, the newer counts": {func(n []pair) {
 			n[1].s.Status.Role, n[1].s.Status.State, n[1].s.Status.Epoch = "leader", "serving", 4
-		}, "n1 leads the old epoch 3; n3 follows n1 in epoch 3, not n2 in epoch 4", nil},
+		}, "n1 is a stale leader of epoch 3; n3 follows n1 in epoch 3 instead of n2 in epoch 4", nil},
 		"without ZooKeeper": {func(n []pair) { n[0].s.Status.ZooKeeper.Connected = false }, "", nil},
 	} {
 		t.Run(name, func(t *testing.T) {

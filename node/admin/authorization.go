@@ -23,6 +23,8 @@ type caller struct {
 	user *auth.User // nil unless the caller is in the users file
 }
 
+func (c caller) isAnonymous() bool { return c.user == nil && c.name == adminapi.AnonymousUser }
+
 type callerKey struct{}
 
 // callerOf returns the caller that requireRole stored in the request's context.
@@ -32,7 +34,7 @@ func callerOf(r *http.Request) caller { return r.Context().Value(callerKey{}).(c
 // certificate. A request without valid credentials yields the anonymous caller. The error is from a
 // failed login.
 func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
-	anybody := caller{name: adminapi.AnonymousUser}
+	anonymous := caller{name: adminapi.AnonymousUser}
 	name, certified, tls := peerCertificate(r)
 	switch {
 	case s.hasToken(r):
@@ -40,25 +42,25 @@ func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
 	case certified && (s.cfg.Users == nil || name.Kind == certs.Node):
 		return caller{name: string(name.Kind) + " " + name.ID, role: auth.Admin}, nil
 	case s.cfg.Users == nil && tls:
-		return anybody, nil
+		return anonymous, nil
 	case s.cfg.Users == nil:
-		if anybody.role = auth.View; s.cfg.Token == "" {
-			anybody.role = auth.Admin
+		if anonymous.role = auth.View; s.cfg.Token == "" {
+			anonymous.role = auth.Admin
 		}
-		return anybody, nil
+		return anonymous, nil
 	}
 	who := auth.Credentials{}
 	who.Address, _, _ = net.SplitHostPort(r.RemoteAddr)
 	var ok bool
 	if who.Login, who.Passcode, ok = r.BasicAuth(); !ok {
 		if !certified {
-			return anybody, nil
+			return anonymous, nil
 		}
 		who.Certified = name.ID
 	}
 	u, err := s.cfg.Users.Login(r.Context(), who)
 	if err != nil {
-		return anybody, err
+		return anonymous, err
 	}
 	return caller{name: u.Name, role: u.Role, user: u}, nil
 }
@@ -79,22 +81,21 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 		out := &auditWriter{ResponseWriter: w}
 		who, err := s.authenticateRequest(r)
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
-		changes := !strings.HasPrefix(rt.pattern, "GET ") && rt.role > auth.View
 		switch {
-		case rt.role > auth.View && (r.Header.Get("Origin") != "" || who.name == adminapi.AnonymousUser && who.role == auth.Admin && !isLiteralHost(r.Host)):
-			writeError(out, http.StatusForbidden, "cross_origin", "control verbs are not for web pages: ask by address, or as localhost")
+		case rt.role > auth.View && (r.Header.Get("Origin") != "" || who.isAnonymous() && who.role == auth.Admin && !isLiteralHost(r.Host)):
+			writeError(out, http.StatusForbidden, "cross_origin", "cross-origin admin requests are not allowed; omit the Origin header, and connect by IP address or as localhost")
 		case err != nil:
 			s.writeUnauthorized(out, err.Error())
 		case !s.checkRole(out, r, rt.role):
 		default:
 			rt.handler(out, r)
-			if changes {
+			if rt.changesState() {
 				s.auditRequest(rt, r, out)
 			}
 			return
 		}
 		if rt.role == auth.View { // a console without credentials polls constantly
-			s.cfg.Logger.Debug("refused: "+rt.verb, "user", who.name, "remote", r.RemoteAddr, "outcome", out.failure)
+			s.cfg.Logger.Debug("admin request denied", "operation", rt.verb, "user", who.name, "remote", r.RemoteAddr, "reason", out.failure)
 		} else if more, ok := s.denialLimiter(who).Allow(time.Now()); ok {
 			s.auditRequest(rt, r, out, more...)
 		}
@@ -103,8 +104,8 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 
 // denialLimiter returns the rate limit for logging the denied requests of a caller.
 func (s *Server) denialLimiter(who caller) *auth.LogLimiter {
-	if who.user == nil && who.name == adminapi.AnonymousUser {
-		return &s.denials.strangers
+	if who.isAnonymous() {
+		return &s.denials.anonymous
 	}
 	return &s.denials.known
 }
@@ -126,13 +127,13 @@ func (s *Server) checkRole(w http.ResponseWriter, r *http.Request, need auth.Rol
 	case who.role >= need:
 		return true
 	case who.user != nil:
-		writeError(w, http.StatusForbidden, "role", fmt.Sprintf("%s has the role %s, and this needs %s", who.name, who.role, need))
+		writeError(w, http.StatusForbidden, "role", fmt.Sprintf("user %s has the role %s, but this operation requires the role %s", who.name, who.role, need))
 	case s.cfg.Users == nil && tls:
-		writeError(w, http.StatusUnauthorized, "no_certificate", "show a certificate of this cluster, or the token: --cert or --token-file")
+		writeError(w, http.StatusUnauthorized, "no_certificate", "authentication required; pass a client certificate with --cert, or the admin token with --token-file")
 	case s.cfg.Users == nil:
-		writeError(w, http.StatusUnauthorized, "wrong_token", "the token is missing or wrong: give it with --token-file")
+		writeError(w, http.StatusUnauthorized, "wrong_token", "the admin token is missing or wrong; pass it with --token-file")
 	default:
-		s.writeUnauthorized(w, "this needs a login: give it with --login and --passcode-file, or the token with --token-file")
+		s.writeUnauthorized(w, "authentication required; pass --login and --passcode-file, or the admin token with --token-file")
 	}
 	return false
 }

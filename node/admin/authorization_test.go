@@ -169,10 +169,10 @@ func TestAudit(t *testing.T) {
 		return func(r *http.Request) { r.SetBasicAuth(name, p.passcode) }
 	}
 	for _, c := range []struct{ ask, as, want string }{
-		{"POST /v1/queues/orders/purge", "operate", `msg="audit: purge" user=operate remote=127.0.0.1:\d+ what=orders messages=\d+ outcome=done`},
-		{"POST /v1/queues/orders/purge", "view", `msg="audit: purge" user=view .* outcome="view has the role view, and this needs operate"`},
-		{"POST /v1/transfer?to=n2", "operate", `msg="audit: transfer" user=operate .* what="to=n2" outcome=done`},
-		{"POST /v1/shutdown", "nobody", `msg="audit: shutdown" user=anybody .* outcome="authentication failed (wrong user name or password)"`},
+		{"POST /v1/queues/orders/purge", "operate", `msg=audit operation=purge user=operate remote=127.0.0.1:\d+ target=orders messages=\d+ outcome=done`},
+		{"POST /v1/queues/orders/purge", "view", `msg=audit operation=purge user=view .* outcome="user view has the role view, but this operation requires the role operate"`},
+		{"POST /v1/transfer?to=n2", "operate", `msg=audit operation=transfer user=operate .* target="to=n2" outcome=done`},
+		{"POST /v1/shutdown", "nobody", `msg=audit operation=shutdown user=anonymous .* outcome="authentication failed \(wrong user name or password\)"`},
 		{"GET /v1/status", "view", ""},
 	} {
 		before := len(p.log.lines())

@@ -92,7 +92,7 @@ func queryInt(r *http.Request, name string, def, most int) (int, error) {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 || n > most {
-		return 0, fmt.Errorf("%s is %q: it is a number from 0 to %d", name, text, most)
+		return 0, fmt.Errorf("invalid %s %q: expected a number from 0 to %d", name, text, most)
 	}
 	return n, nil
 }
@@ -100,7 +100,7 @@ func queryInt(r *http.Request, name string, def, most int) (int, error) {
 func (s *Server) handleBrowse(w http.ResponseWriter, r *http.Request) {
 	limit, err := queryInt(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
 	if err == nil && limit == 0 {
-		err = errors.New("limit is 0: ask for one message at least")
+		err = errors.New("limit must be at least 1")
 	}
 	body, berr := queryInt(r, "body", adminapi.BrowseBody, adminapi.BrowseBodyMax)
 	if err = errors.Join(err, berr); err != nil {
@@ -121,9 +121,9 @@ func decodeBody(w http.ResponseWriter, r *http.Request, most int64, into any) bo
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
-		writeError(w, http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("the request has more than %d bytes", most))
+		writeError(w, http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("the request body exceeds the limit of %d bytes", most))
 	case err != nil:
-		badRequest(w, "the request is not what is expected: %v", err)
+		badRequest(w, "invalid request body: %v", err)
 	}
 	return err == nil
 }
@@ -134,7 +134,7 @@ func (s *Server) handlePublish(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if m.Text != "" && len(m.Body) > 0 {
-		badRequest(w, "the message has both text and body: give one of them")
+		badRequest(w, "set either text or body, not both")
 		return
 	}
 	id, err := s.cfg.Operator.Publish(r.Context(), pathName(r, "queue"), m)
@@ -162,7 +162,7 @@ func (s *Server) handlePurge(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		if len(some.Refs) == 0 {
-			badRequest(w, "say which messages: refs is empty")
+			badRequest(w, "no messages selected: refs is empty")
 			return
 		}
 	}
@@ -177,10 +177,10 @@ func (s *Server) handleMove(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if m.All == (len(m.Refs) > 0) {
-		badRequest(w, "say which messages: either refs, or all")
+		badRequest(w, "select messages with either refs or all")
 		return
 	}
-	auditDetail(w, " to "+cmp.Or(m.To, "where they came from"))
+	auditDetail(w, " to "+cmp.Or(m.To, "their original queues"))
 	s.streamProgress(w, func(tell func(adminapi.Progress)) (adminapi.Progress, error) {
 		return s.cfg.Operator.Move(r.Context(), pathName(r, "queue"), m, tell)
 	})
@@ -268,7 +268,7 @@ func (s *Server) handleClients(w http.ResponseWriter, r *http.Request) {
 func (s *Server) handleDisconnect(w http.ResponseWriter, r *http.Request) {
 	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 	if err != nil {
-		badRequest(w, "%q is no id of a client: it is a number", r.PathValue("id"))
+		badRequest(w, "invalid connection ID %q: expected a number", r.PathValue("id"))
 		return
 	}
 	keepOut, err := queryInt(r, "keep-out-ms", 0, int(adminapi.MaxBlockDuration/time.Millisecond))

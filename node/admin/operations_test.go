@@ -143,10 +143,10 @@ func TestSchedules(t *testing.T) {
 	}
 	for _, p := range []adminapi.ScheduleFilter{{}, {All: true, ID: "x"}} {
 		_, err = c.RemoveSchedules(t.Context(), p)
-		require.ErrorContains(t, err, "say which schedules")
+		require.ErrorContains(t, err, "select scheduled messages")
 	}
 	_, err = c.RemoveSchedules(t.Context(), adminapi.ScheduleFilter{From: -1})
-	require.ErrorContains(t, err, "from is")
+	require.ErrorContains(t, err, "invalid from")
 }
 
 func TestClientsAndPauses(t *testing.T) {
@@ -163,7 +163,7 @@ func TestClientsAndPauses(t *testing.T) {
 	c.HTTP = newHTTPClient(t, adminapi.Credentials{Token: "secret"})
 	require.NoError(t, c.Disconnect(ctx, 1<<63, time.Minute))
 	require.Equal(t, []any{uint64(1 << 63), time.Minute}, []any{f.id, f.keepOut})
-	require.ErrorContains(t, c.Disconnect(ctx, 7, adminapi.MaxBlockDuration+time.Second), "it is a number from 0 to")
+	require.ErrorContains(t, c.Disconnect(ctx, 7, adminapi.MaxBlockDuration+time.Second), "expected a number from 0 to")
 	require.NoError(t, c.PauseQueue(ctx, "a/b", true))
 	require.Equal(t, []any{"a/b", true}, []any{f.queue, f.paused})
 	require.NoError(t, c.PauseQueue(ctx, "q", false))
@@ -194,7 +194,7 @@ func TestMessages(t *testing.T) {
 	require.Equal(t, []any{"4-7", 3, 0}, []any{f.after, f.limit, f.body})
 	for _, b := range []adminapi.Browse{{Limit: adminapi.BrowseLimitMax + 1}, {Limit: -1}, {Body: adminapi.BrowseBodyMax + 1}} {
 		_, err = c.Browse(ctx, "q", b)
-		require.ErrorContains(t, err, "it is a number from 0 to")
+		require.ErrorContains(t, err, "expected a number from 0 to")
 	}
 
 	seven := uint8(7)
@@ -206,11 +206,11 @@ func TestMessages(t *testing.T) {
 	_, err = c.Publish(ctx, "q", adminapi.Publish{Text: "a", Body: []byte("b")})
 	require.ErrorContains(t, err, "both")
 	_, err = c.Publish(ctx, "q", adminapi.Publish{Text: strings.Repeat("x", adminapi.PublishMax)})
-	require.ErrorContains(t, err, "more than")
+	require.ErrorContains(t, err, "exceeds the limit")
 
 	for _, m := range []adminapi.Move{{}, {All: true, Refs: []string{"4-1"}}} {
 		_, err = c.MoveMessages(ctx, "q", m, nil)
-		require.ErrorContains(t, err, "say which messages")
+		require.ErrorContains(t, err, "select messages")
 	}
 	_, err = c.MoveMessages(ctx, "q", adminapi.Move{To: "r", Refs: []string{"4-1"}}, nil)
 	require.NoError(t, err)
@@ -257,7 +257,7 @@ func TestProgress(t *testing.T) {
 	require.ErrorContains(t, err, "stopped after 3 messages: it broke")
 	f.progress, f.err = nil, &admin.StatusError{Status: http.StatusNotFound, Code: "no_queue", Err: f.err}
 	_, err = c.Purge(t.Context(), "q", nil)
-	require.ErrorContains(t, err, "it broke (404 Not Found)", "nothing was done: the status says so")
+	require.ErrorContains(t, err, "node at "+c.Address+": it broke", "an error before any progress is an ordinary error response")
 }
 
 // Reading messages requires the token too.

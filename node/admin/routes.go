@@ -3,6 +3,7 @@ package admin
 import (
 	"fmt"
 	"net/http"
+	"strings"
 
 	"baton/node/admin/activemq"
 	"baton/node/admin/adminapi"
@@ -17,6 +18,14 @@ type route struct {
 	role    auth.Role
 	handler http.HandlerFunc
 }
+
+// changesState reports whether requests to the route can change the node or the cluster.
+func (rt route) changesState() bool {
+	return rt.role > auth.View && !strings.HasPrefix(rt.pattern, "GET ")
+}
+
+// logRoute is the route of the node's log, which every console polls.
+const logRoute = "GET /v1/log"
 
 func (s *Server) routes() []route {
 	watch := activemq.Source{
@@ -49,7 +58,7 @@ func (s *Server) routes() []route {
 		{"jolokia", "POST /api/jolokia/{path...}", auth.View, watch.Jolokia},
 
 		{"audit", "GET /v1/audit", auth.Operate, s.handleAudit},
-		{"log", "GET /v1/log", auth.Operate, s.handleLog},
+		{"log", logRoute, auth.Operate, s.handleLog},
 		{"browse", "GET /v1/queues/{queue}/messages", auth.Operate, s.handleBrowse},
 		{"publish", "POST /v1/queues/{queue}/messages", auth.Operate, s.handlePublish},
 		{"purge", "POST /v1/queues/{queue}/purge", auth.Operate, s.handlePurge},

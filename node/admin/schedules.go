@@ -15,7 +15,7 @@ import (
 func (s *Server) handleSchedules(w http.ResponseWriter, r *http.Request) {
 	limit, err := queryInt(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
 	if err == nil && limit == 0 {
-		err = errors.New("limit is 0: ask for one schedule at least")
+		err = errors.New("limit must be at least 1")
 	}
 	body, berr := queryInt(r, "body", 0, adminapi.BrowseBodyMax)
 	if err = errors.Join(err, berr); err != nil {
@@ -43,7 +43,7 @@ func (s *Server) handleRemoveSchedules(w http.ResponseWriter, r *http.Request) {
 	}
 	p := adminapi.ScheduleFilter{ID: q.Get("id"), Queue: q.Get("queue"), From: from, Until: until, All: q.Get("all") == "true"}
 	if !p.Valid() {
-		badRequest(w, "say which schedules: either all=true, or id, queue, from, until")
+		badRequest(w, "select scheduled messages either with all=true or with the filters id, queue, from and until")
 		return
 	}
 	n, err := s.cfg.Operator.RemoveSchedules(r.Context(), p)
@@ -60,7 +60,7 @@ func queryMillis(r *http.Request, name string) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 {
-		return 0, errors.New(name + " is " + strconv.Quote(text) + ": it is a number of milliseconds since 1970, at most " + strconv.Itoa(math.MaxInt64))
+		return 0, errors.New("invalid " + name + " " + strconv.Quote(text) + ": expected Unix time in milliseconds, at most " + strconv.Itoa(math.MaxInt64))
 	}
 	return n, nil
 }

@@ -68,7 +68,7 @@ type Server struct {
 
 	// Denied requests are logged under two separate rate limits, so that anonymous requests cannot
 	// crowd out those of known users.
-	denials struct{ known, strangers auth.LogLimiter }
+	denials struct{ known, anonymous auth.LogLimiter }
 }
 
 // Start serves on cfg.Listener in the background until [Server.Close] is called.
@@ -112,7 +112,7 @@ func exitOnPanic(next http.Handler) http.Handler {
 
 func (s *Server) runServe() {
 	if err := s.http.Serve(s.cfg.Listener); !errors.Is(err, http.ErrServerClosed) {
-		s.cfg.Logger.Error("admin listener ended", "err", err)
+		s.cfg.Logger.Error("admin listener failed", "error", err)
 	}
 }
 
@@ -136,7 +136,7 @@ func (s *Server) handleStatus(w http.ResponseWriter, _ *http.Request) {
 func (s *Server) handleRecordTimes(w http.ResponseWriter, r *http.Request) {
 	p, err := strconv.ParseUint(r.URL.Query().Get("position"), 10, 64)
 	if err != nil {
-		writeError(w, http.StatusBadRequest, "bad_request", "position is not a number")
+		writeError(w, http.StatusBadRequest, "bad_request", "position must be a number")
 		return
 	}
 	writeJSON(w, s.cfg.Node.RecordTimes(p))
@@ -192,7 +192,7 @@ func writeHealth(w http.ResponseWriter, st adminapi.Status, ok bool) {
 func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseUint(r.URL.Query().Get("after"), 10, 64)
 	if err != nil && r.URL.Query().Has("after") {
-		writeError(w, http.StatusBadRequest, "bad_request", "after is not a number: use the seq of the last event seen")
+		writeError(w, http.StatusBadRequest, "bad_request", "after must be a number: the seq of the last event received")
 		return
 	}
 	rc := http.NewResponseController(w)
@@ -226,7 +226,7 @@ func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 func (s *Server) handleLog(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseUint(r.URL.Query().Get("after"), 10, 64)
 	if err != nil {
-		badRequest(w, "after is not a number: use the seq of the last line seen, or 0")
+		badRequest(w, "after must be a number: the seq of the last line received, or 0")
 		return
 	}
 	writeJSON(w, s.cfg.Log.After(after))

@@ -60,7 +60,7 @@ func TestAdminOperationsSurviveFailover(t *testing.T) {
 
 	follower := c.Followers(leader)[0]
 	_, err = adminOf(c, follower).Browse(ctx, "out", adminapi.Browse{})
-	require.ErrorContains(t, err, leader+" does; ask it")
+	require.ErrorContains(t, err, "send the request to the leader, "+leader)
 	require.NoError(t, cl.PauseQueue(ctx, "out", true))
 	c.Converged()
 	c.Stop(leader)

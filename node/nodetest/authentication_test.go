@@ -59,7 +59,7 @@ func TestPasswordAuthentication(t *testing.T) {
 	st, err := ask.Status(ctx)
 	require.NoError(t, err)
 	require.Equal(t, 3, st.Users.Count)
-	require.ErrorContains(t, ask.Transfer(ctx, ""), "ann has the role view, and this needs operate")
+	require.ErrorContains(t, ask.Transfer(ctx, ""), "ann has the role view, but this operation requires the role operate")
 
 	c.Stop(leader)
 	b, err := dial("b")
@@ -121,7 +121,7 @@ func TestCertificateAuthentication(t *testing.T) {
 	}
 	_, err = ask(ann).Queues(ctx)
 	require.NoError(t, err)
-	require.ErrorContains(t, ask(ann).Transfer(ctx, ""), "ann has the role view, and this needs operate")
+	require.ErrorContains(t, ask(ann).Transfer(ctx, ""), "ann has the role view, but this operation requires the role operate")
 	for _, as := range []*certs.Keys{ben, nobody} {
 		_, err = ask(as).Queues(ctx)
 		require.ErrorIs(t, err, adminapi.ErrDenied)

@@ -37,7 +37,7 @@ func TestSendFailsWithoutQuorum(t *testing.T) {
 		return ""
 	})
 	require.Equal(t, gone, s.Quorum.Missing)
-	require.Equal(t, "too few followers: producers wait", s.Reason)
+	require.Equal(t, "too few followers are in sync; sends are blocked", s.Reason)
 	c.AwaitEvent(leader, adminapi.KindNoQuorum, nil)
 
 	cl := c.Client(nil)
@@ -83,7 +83,7 @@ func TestZooKeeperOutage(t *testing.T) {
 			})
 			orders.AwaitReceipts(100)
 			c.Until("the leader says so", func() string {
-				if r := c.Status(leader).Reason; !contains(r, "no failover is possible") {
+				if r := c.Status(leader).Reason; !contains(r, "failover is not possible") {
 					return r
 				}
 				return ""

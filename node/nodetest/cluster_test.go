@@ -42,8 +42,8 @@ func TestClusterServes(t *testing.T) {
 	})
 	t.Run("leadership goes to the node that was named", func(t *testing.T) {
 		to := c.Followers(leader)[1]
-		require.ErrorContains(t, c.Transfer(to, leader), leader+" does; ask it")
-		require.ErrorContains(t, c.Transfer(leader, leader), "leads already")
+		require.ErrorContains(t, c.Transfer(to, leader), "send the request to the leader, "+leader)
+		require.ErrorContains(t, c.Transfer(leader, leader), "is already the leader")
 		require.ErrorContains(t, c.Transfer(leader, "n9"), "n9")
 		require.Equal(t, leader, c.Healthy(), "what cannot be done changes nothing")
 		stop := orders.Produce(2)

@@ -51,7 +51,7 @@ func TestCorruptLeaderIsRepaired(t *testing.T) {
 	c.AwaitEvent(leader, adminapi.KindCorruption, nil)
 	c.AwaitEvent(leader, adminapi.KindSnapshotStarted, nil)
 	e := c.AwaitEvent(leader, adminapi.KindSnapshotFinished, nil)
-	require.Contains(t, e.Text, "installed the log of")
+	require.Contains(t, e.Text, "installed a snapshot from")
 	require.NotEqual(t, leader, c.Healthy(), "the others served meanwhile")
 	c.Converged()
 	require.Equal(t, incarnation, c.Status(leader).Incarnation, "it is the same disk, and keeps its promises")
@@ -81,10 +81,10 @@ func TestScrubberDetectsCorruption(t *testing.T) {
 			corruptOldestSegment(t, c.NodeConfig(id).DataDir)
 			found := c.AwaitEvent(id, adminapi.KindCorruption, nil)
 			require.Contains(t, found.Text, "requesting a snapshot from the leader")
-			c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed the log of") })
+			c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed a snapshot from") })
 			c.Converged()
 			if id == leader {
-				c.AwaitEvent(id, adminapi.KindResigned, func(e nodetest.Event) bool { return contains(e.Text, "its log is damaged") })
+				c.AwaitEvent(id, adminapi.KindResigned, func(e nodetest.Event) bool { return contains(e.Text, "its log is corrupt") })
 			}
 			require.Equal(t, incarnation, c.Status(id).Incarnation)
 			orders.Send(20)
@@ -115,7 +115,7 @@ func TestConsumerReadDetectsCorruption(t *testing.T) {
 		require.Equal(t, id, c.Healthy())
 		corruptOldestSegment(t, c.NodeConfig(id).DataDir)
 		orders.ExactlyOnce()
-		c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed the log of") })
+		c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed a snapshot from") })
 	})
 	t.Run("no other node has it", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Nodes: 1, Edit: smallSegments})
@@ -130,7 +130,7 @@ func TestConsumerReadDetectsCorruption(t *testing.T) {
 		defer conn.Close()
 		require.NoError(t, conn.Request("SUBSCRIBE", "", "id:1", "destination:/queue/orders", "ack:client"))
 		found := c.AwaitEvent("n1", adminapi.KindCorruption, nil)
-		require.Contains(t, found.Text, "goes on without what it cannot read")
+		require.Contains(t, found.Text, "cannot read some messages, but remains the leader")
 		others := c.Traffic("others") // an error in one queue is that queue's
 		others.Send(20)
 		others.ExactlyOnce()

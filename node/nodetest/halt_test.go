@@ -85,7 +85,7 @@ func TestLeadershipMovesToNodeThatCanApply(t *testing.T) {
 	orders.Send(5)
 	_, at := restartWithBatch(t, c, futureBatch())
 	leader := awaitHalted(c, at)
-	require.Contains(t, leader.Reason, "has to be upgraded: it keeps the log and passes it on")
+	require.Contains(t, leader.Reason, "must be upgraded: a newer version wrote the batch")
 	able := c.Followers(leader.Node)[1]
 	c.Stop(able)
 	s, err := store.Open(store.Config{Dir: c.NodeConfig(able).DataDir})
@@ -122,19 +122,19 @@ func TestSkipUnappliableBatch(t *testing.T) {
 	require.Equal(t, 2, h.Records)
 	require.Equal(t, []string{"ack", "enqueue"}, []string{h.Contents[0].Type, h.Contents[1].Type})
 	require.Equal(t, []string{"late", "ID-never"}, []string{h.Contents[1].Queue, h.Contents[1].ID})
-	require.Contains(t, leader.Reason, "serves nobody until it is dropped")
+	require.Contains(t, leader.Reason, "cannot serve clients until the batch is skipped")
 	require.Contains(t, leader.Reason, "baton cluster skip-batch --zk "+c.NodeConfig(first).ZK[0]+" --position ")
 
 	other := c.Followers(leader.Node)[0]
-	require.ErrorContains(t, adminOf(c, other).Skip(ctx, h.Skip()), "does; ask it")
+	require.ErrorContains(t, adminOf(c, other).Skip(ctx, h.Skip()), "send the request to the leader")
 	wrong := h.Skip()
 	wrong.Checksum++
-	require.ErrorContains(t, adminOf(c, leader.Node).Skip(ctx, wrong), "nothing is to be passed over at position")
+	require.ErrorContains(t, adminOf(c, leader.Node).Skip(ctx, wrong), "no batch to skip at position")
 	require.NoError(t, adminOf(c, leader.Node).Skip(ctx, h.Skip()))
 
 	c.Healthy()
 	require.Eventually(t, func() bool { return c.Status(leader.Node).Halt == nil }, nodetest.WaitTimeout, time.Millisecond, "another may be past it first")
-	require.ErrorContains(t, adminOf(c, c.Leader()).Skip(ctx, h.Skip()), "can apply its whole log")
+	require.ErrorContains(t, adminOf(c, c.Leader()).Skip(ctx, h.Skip()), "is not halted")
 	orders.Send(10)
 	same := func() {
 		t.Helper()

@@ -126,7 +126,7 @@ func TestNonMembersAreRefused(t *testing.T) {
 	t.Run("a stranger", func(t *testing.T) {
 		id := c.Add()
 		c.StartNodes(id)
-		require.Equal(t, "n4 is a stranger: the cluster has its 3 members (n1, n2, n3); let it in with baton member add n4, or baton member replace MEMBER --with n4", refused(id).Reason)
+		require.Equal(t, "n4 is not a cluster member (the 3 members are n1, n2, n3); add it with baton member add n4, or baton member replace MEMBER --with n4", refused(id).Reason)
 		healthyWithout(id)
 	})
 	t.Run("a member with another number of replicas", func(t *testing.T) {
@@ -135,7 +135,7 @@ func TestNonMembersAreRefused(t *testing.T) {
 		cfg := c.NodeConfig(id)
 		cfg.Replicas = 1
 		c.StartAs(id, cfg)
-		require.Equal(t, id+" is configured for 1 replicas, the cluster for 3: start it with --replicas 3", refused(id).Reason)
+		require.Equal(t, id+" is configured for 1 replicas, but the cluster has 3; restart it with --replicas 3", refused(id).Reason)
 		healthyWithout(id)
 		c.StartNodes(id)
 		c.Converged()
@@ -150,7 +150,7 @@ func TestNonMembersAreRefused(t *testing.T) {
 		cfg := c.NodeConfig(id)
 		cfg.DataDir = other.NodeConfig("n1").DataDir
 		c.StartAs(id, cfg)
-		require.Contains(t, refused(id).Reason, "use another --zk-path or another --data-dir")
+		require.Contains(t, refused(id).Reason, "check --zk-path and --data-dir")
 		healthyWithout(id)
 		c.StartNodes(id)
 		c.Converged()
@@ -185,10 +185,10 @@ func TestCopiedDirectoryIsRefused(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		leader, id, twin := start(t, c)
 		refused := c.AwaitEvent(twin, adminapi.KindRefused, nil)
-		require.Contains(t, refused.Text, "node id "+id+" is in use by another process (admin 127.0.0.1:")
+		require.Contains(t, refused.Text, "node ID "+id+" is in use by another process (admin address 127.0.0.1:")
 		require.Equal(t, adminapi.RoleRefused, c.Status(twin).Role)
 		told := c.AwaitEvent(id, adminapi.KindPeerRefused, nil)
-		require.Contains(t, told.Text, "would join as "+id+" and was refused")
+		require.Contains(t, told.Text, "that tried to join as "+id)
 		c.Traffic("during").Send(20)
 		require.Empty(t, c.Events(id, adminapi.KindLinkLost), "the twin took its link")
 		c.Stop(id)
@@ -208,7 +208,7 @@ func TestCopiedDirectoryIsRefused(t *testing.T) {
 		}})
 		_, id, twin := start(t, c)
 		err := c.Ended(id)
-		require.ErrorContains(t, err, "has joined as "+id+" after this one, which therefore ends")
+		require.ErrorContains(t, err, "has joined as "+id+"; give each node a unique --id")
 		orders := c.Traffic("orders")
 		orders.Send(20)
 		orders.ExactlyOnce()
@@ -226,7 +226,7 @@ func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 			}
 		}})
 	}
-	const refusal = "do not have the same cluster token: give both the same token file"
+	const refusal = "have different replication tokens; give both the same --repl-token-file"
 	served := func(t *testing.T, c *nodetest.Cluster) {
 		leader := c.Leader()
 		require.NotEqual(t, "n3", leader)
@@ -262,7 +262,7 @@ func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 		require.Contains(t, heard.Text, refusal)
 		c.StartNodes("n2")
 		c.AwaitEvent("n3", adminapi.KindResigned, func(e nodetest.Event) bool {
-			return contains(e.Text, "the other members are there and do not attach to it")
+			return contains(e.Text, "the other members are running but do not connect to it")
 		})
 		served(t, c)
 	})

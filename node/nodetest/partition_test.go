@@ -90,7 +90,7 @@ func TestLeaderPartitionedFromFollowersAndZooKeeper(t *testing.T) {
 		})
 		s := c.Status(leader)
 		require.Equal(t, adminapi.StateNoQuorum, s.State)
-		require.Contains(t, s.Reason, "cut off from the other members and from ZooKeeper")
+		require.Contains(t, s.Reason, "isolated from the other members and from ZooKeeper")
 		c.HealLinks()
 		orders.AwaitReceipts(50)
 		require.Equal(t, epoch, c.Status(c.Leader()).Epoch, "the same leadership")

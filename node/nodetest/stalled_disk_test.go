@@ -98,7 +98,7 @@ func awaitClientPortClosed(c *nodetest.Cluster, id string) {
 			nc.Close()
 			return "it takes clients"
 		}
-		if s := c.Status(id); s.Role == adminapi.RoleLeader || !contains(s.Reason, "the disk of "+id+" stands still: a ") {
+		if s := c.Status(id); s.Role == adminapi.RoleLeader || !contains(s.Reason, "the disk of "+id+" is unresponsive: a ") {
 			return s.Role + ": " + s.Reason
 		}
 		return ""
@@ -123,7 +123,7 @@ func TestLeaderWithStalledDiskStaysWithoutSuccessor(t *testing.T) {
 			stop := orders.Produce(1)
 			since := time.Now()
 			c.Until("the disk has stood still for long", func() string {
-				if s := c.Status(leader); !contains(s.Reason, "stands still") && s.State == adminapi.StateServing {
+				if s := c.Status(leader); !contains(s.Reason, "is unresponsive") && s.State == adminapi.StateServing {
 					return s.State + ": " + s.Reason
 				}
 				c.Queue(leader, "orders")
@@ -156,7 +156,7 @@ func TestStopWithStalledDisk(t *testing.T) {
 	admin := c.Status(old).Addresses.Admin
 	awaitClientPortClosed(c, old)
 	c.Shutdown(old)
-	require.ErrorContains(t, c.Ended(old), old+" ends without closing its store")
+	require.ErrorContains(t, c.Ended(old), old+" stopped without closing its store")
 	_, err := net.Dial("tcp", admin)
 	require.ErrorIs(t, err, syscall.ECONNREFUSED)
 	orders.AwaitReceipts(20)
@@ -202,7 +202,7 @@ type diskWaitHandler struct {
 }
 
 func (w diskWaitHandler) Handle(ctx context.Context, r slog.Record) error {
-	if r.Message == "waiting for the disk" {
+	if r.Message == "startup blocked by a slow disk operation" {
 		w.said <- struct{}{}
 	}
 	return w.Handler.Handle(ctx, r)

@@ -28,7 +28,7 @@ func TestStartErrorMessages(t *testing.T) {
 			set(&cfg)
 			_, err := node.Start(cfg)
 			require.ErrorContains(t, err, "cannot listen on "+at+" ("+flag+")")
-			require.ErrorContains(t, err, "choose another address or stop what uses it")
+			require.ErrorContains(t, err, "choose another address or stop the process that uses it")
 		})
 	}
 	t.Run("the data directory is in use", func(t *testing.T) {

@@ -93,7 +93,7 @@ func TestIntactLogRepairsTwoCorruptLogs(t *testing.T) {
 	corruptOldestSegment(t, c.NodeConfig(leader).DataDir)
 	corruptOldestSegment(t, c.NodeConfig(second).DataDir)
 	for _, id := range []string{leader, second} {
-		c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed the log of "+intact) })
+		c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed a snapshot from "+intact) })
 	}
 	require.Equal(t, intact, c.Healthy())
 	orders.ExactlyOnce()
@@ -230,7 +230,7 @@ func TestRestoredNodeMayStartLast(t *testing.T) {
 		others := c.Traffic("others")
 		others.Send(1)
 		startRestored(t, c)
-		awaitReason(c, "n1", "holds a restored backup")
+		awaitReason(c, "n1", "has a restored backup")
 		others.Send(20)
 		others.ExactlyOnce()
 	})

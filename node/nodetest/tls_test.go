@@ -74,9 +74,9 @@ func TestClusterWithTLS(t *testing.T) {
 	t.Run("the admin port shows its health to anybody, and the rest to members", func(t *testing.T) {
 		at := c.Status(leader).Addresses.Admin
 		_, err := (&adminapi.Client{Address: at}).Status(ctx)
-		require.ErrorContains(t, err, "this port speaks TLS")
+		require.ErrorContains(t, err, "this port requires TLS")
 		_, err = (&adminapi.Client{Address: at, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: nobody.NodeClientConfig("")})}).Status(ctx)
-		require.ErrorContains(t, err, "show a certificate of this cluster")
+		require.ErrorContains(t, err, "pass a client certificate with --cert")
 		r, err := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: nobody.NodeClientConfig("")}).Get("http://" + at + "/readyz")
 		require.NoError(t, err)
 		defer r.Body.Close()
@@ -99,7 +99,7 @@ func TestClusterWithTLS(t *testing.T) {
 		cfg.TLS = ""
 		c.StartAs(follower, cfg)
 		told := c.AwaitEvent(follower, adminapi.KindRefused, func(e nodetest.Event) bool { return strings.Contains(e.Text, "TLS") })
-		require.Contains(t, told.Text, "speaks TLS for replication, and this node does not: start it with --tls")
+		require.Contains(t, told.Text, "requires TLS for replication; start this node with --tls")
 		c.Stop(follower)
 		c.StartNodes(follower)
 		c.Healthy()

@@ -93,7 +93,7 @@ func (e *Elector) nextStep(v View, s Self) Step {
 		if v.Exists && s.Leading == 0 && s.LinkDead == v.Cluster.Epoch {
 			e.suspect = s.LinkDead
 		}
-		return wait("ZooKeeper does not answer")
+		return wait("ZooKeeper is unreachable")
 	}
 	e.observeBallot(v)
 	e.sawMembershipChange = e.sawMembershipChange || v.Cluster.MembershipVersion > 0 || len(v.Cluster.Target) > 0
@@ -132,7 +132,7 @@ func (e *Elector) observeBallot(v View) {
 func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 	c := v.Cluster
 	if s.ClusterID != "" && s.ClusterID != c.ID {
-		return refuse("the data of %s belongs to cluster %s, but ZooKeeper shows cluster %s: use another --zk-path or another --data-dir",
+		return refuse("the data directory of %s belongs to cluster %s, but ZooKeeper has cluster %s; check --zk-path and --data-dir",
 			s.Node, s.ClusterID, c.ID), false
 	}
 	inc, known := c.Members[s.Node]
@@ -146,7 +146,7 @@ func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 		return Step{}, true
 	case c.MembershipVersion == 0 && s.Replicas < c.Replicas:
 		// If ZooKeeper were wiped, this node would form a smaller cluster of its own.
-		return refuse("%s is configured for %d replicas, the cluster for %d: start it with --replicas %d",
+		return refuse("%s is configured for %d replicas, but the cluster has %d; restart it with --replicas %d",
 			s.Node, s.Replicas, c.Replicas, c.Replicas), false
 	}
 	if known && (inc == s.Incarnation || c.Epoch != 0) {
@@ -155,11 +155,11 @@ func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 	if known { // before the first epoch, a new disk can safely replace the registered disk
 		for _, m := range v.Members {
 			if m.Node == s.Node && m.Incarnation == inc {
-				return refuse("node id %s is in use by another process: give each node its own --id", s.Node), false
+				return refuse("node ID %s is in use by another process; give each node a unique --id", s.Node), false
 			}
 		}
 	} else if len(c.Members) >= c.Replicas {
-		return refuse("%s is a stranger: the cluster has its %d members (%s); let it in with baton member add %[1]s, or baton member replace MEMBER --with %[1]s",
+		return refuse("%s is not a cluster member (the %d members are %s); add it with baton member add %[1]s, or baton member replace MEMBER --with %[1]s",
 			s.Node, c.Replicas, joinIDs(c.Members)), false
 	} else if s.Replicas > c.Replicas {
 		return refuse("%s was started with --replicas %d, but the cluster size is %d; restart it with --replicas %[3]d, "+
@@ -172,7 +172,7 @@ func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 		// the node as a learner, which the leader promotes after it catches up.
 		w.Members[s.Node] = ""
 	}
-	return Step{Kind: Register, Cluster: w, Reason: s.Node + " registers as a member"}, false
+	return Step{Kind: Register, Cluster: w, Reason: s.Node + " registered as a member"}, false
 }
 
 // stepLeader returns a leader's next step. Only a higher epoch makes the leader step down.
@@ -187,12 +187,12 @@ func (e *Elector) stepLeader(v View, s Self) Step {
 	case mine:
 		return wait("leading")
 	case c.Epoch > s.Leading:
-		return Step{Kind: StepDown, Reason: fmt.Sprintf("ZooKeeper shows epoch %d", c.Epoch)}
+		return Step{Kind: StepDown, Reason: fmt.Sprintf("ZooKeeper has the newer epoch %d", c.Epoch)}
 	}
 	w := c.WithMembership(s.leaderMembership())
 	w.Epoch, w.Phase, w.Leader, w.Prefer = s.Leading, PhaseElected, s.Node, ""
 	return Step{Kind: Elect, Cluster: w,
-		Reason: fmt.Sprintf("ZooKeeper went back to epoch %d, %s still leads epoch %d", c.Epoch, s.Node, s.Leading)}
+		Reason: fmt.Sprintf("ZooKeeper was rolled back to epoch %d, but %s is still the leader of epoch %d", c.Epoch, s.Node, s.Leading)}
 }
 
 // recreateAsLeader lets a leader recreate the cluster znode after ZooKeeper was wiped. It waits for
@@ -203,9 +203,9 @@ func recreateAsLeader(v View, s Self) Step {
 	}
 	c := Cluster{ID: s.ClusterID, Epoch: s.Leading, Phase: PhaseElected, Leader: s.Node, Restored: true}.WithMembership(s.leaderMembership())
 	if v.Cluster = c; !c.hasQuorum(v.voters()) {
-		return wait("to write the cluster node again: %d of %d voters needed are there", len(v.voters()), quorum.Size(max(c.Replicas, c.Outgoing.Replicas)))
+		return wait("waiting to restore the cluster state in ZooKeeper: %d voters running, %d required", len(v.voters()), quorum.Size(max(c.Replicas, c.Outgoing.Replicas)))
 	}
-	return Step{Kind: CreateCluster, Reason: "ZooKeeper was wiped, the leader writes the cluster node again", Cluster: c}
+	return Step{Kind: CreateCluster, Reason: "ZooKeeper lost its data; the leader restored the cluster state", Cluster: c}
 }
 
 // sizeComesFromLog reports whether the node ignores --replicas when it recreates the cluster znode.
@@ -222,7 +222,7 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 		return recreateAsLeader(v, s)
 	}
 	if s.LinkUp {
-		return wait("for the leader to write the cluster node again")
+		return wait("waiting for the leader to restore the cluster state in ZooKeeper")
 	}
 	nodes := v.nodes()
 	alike := slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.Replicas != 0 && m.Replicas != s.Replicas })
@@ -240,7 +240,7 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	}
 	for _, m := range nodes {
 		if m.Address != "" && !e.heldFor("leader elsewhere", m.Node, 2*e.cfg.ElectionTimeout) {
-			return wait("for %s, which leads, to write the cluster node again", m.Node)
+			return wait("waiting for leader %s to restore the cluster state in ZooKeeper", m.Node)
 		}
 	}
 	// Only a node with the newest log knows the current voters.
@@ -258,23 +258,23 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	switch {
 	case top == 0 && (len(v.Progress) > 0 || slices.ContainsFunc(nodes, func(m Member) bool { return m.Loss != record.Loss{} })):
 		// The cluster had data. Forming it again would serve empty queues.
-		return waitForOperator("the cluster had data, but no running node has an intact log; continue with: %s", forceCommand)
+		return waitForOperator("the cluster had data, but no running node has an intact log; to recover, run: %s", forceCommand)
 	case top > 0 && len(s.LoggedMembership.Members) == 0 && s.LastEpoch < top:
-		return wait("for a member that knows the voters of epoch %d", top)
+		return wait("waiting for a member that knows the voters of epoch %d", top)
 	case (top > 0 || e.sawMembershipChange) && len(s.LoggedMembership.Members) == 0:
-		return wait("no running node has the member list; start a node that has data, or continue without it with: %s", forceCommand)
+		return wait("no running node has the member list; start a node that has data, or recover without it by running: %s", forceCommand)
 	}
 	if !e.isMyTurn("form", fmt.Sprint(top), order, s) {
-		return wait("for %s to form the cluster", order[0].Node)
+		return wait("waiting for %s to bootstrap the cluster", order[0].Node)
 	}
 	c := Cluster{ID: s.ClusterID, Replicas: s.Replicas, Members: maps.Clone(s.LoggedMembership.Members), Epoch: sealed, Phase: PhaseElected,
 		Restored: sealed > 0 || top > 0}
 	oversized := 0 < s.LoggedMembership.Replicas && s.LoggedMembership.Replicas < s.Replicas
 	if id := legacyJoiner(order, s); oversized && !s.sizeComesFromLog() && id != "" {
-		return wait("for %s to form the cluster", id)
+		return wait("waiting for %s to bootstrap the cluster", id)
 	}
 	if s.sizeComesFromLog() || oversized {
-		return Step{Kind: CreateCluster, Cluster: c.WithMembership(s.LoggedMembership), Reason: s.Node + " forms the cluster"}
+		return Step{Kind: CreateCluster, Cluster: c.WithMembership(s.LoggedMembership), Reason: s.Node + " bootstrapped the cluster"}
 	}
 	if s.Replicas < s.LoggedMembership.Replicas {
 		c.Epoch += standaloneEpochGap
@@ -284,7 +284,7 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	if len(c.Members) == 0 || countDisks(c.Members) > c.Replicas || c.Replicas == 1 {
 		c.Members = map[string]string{s.Node: s.Incarnation}
 	}
-	return Step{Kind: CreateCluster, Cluster: c, Reason: s.Node + " forms the cluster"}
+	return Step{Kind: CreateCluster, Cluster: c, Reason: s.Node + " bootstrapped the cluster"}
 }
 
 // bootstrapGrace is how long a quorum of empty nodes waits for the other nodes,
@@ -295,12 +295,12 @@ const bootstrapGrace = 5 * time.Second
 // others are absent. They may not if they have sealed an epoch, because an absent
 // node may then hold the only copy of the history.
 func (e *Elector) awaitBootstrap(running, replicas int, sealed bool) (Step, bool) {
-	st := wait("%d of %d nodes are running and none has data: start the others", running, replicas)
+	st := wait("%d of %d nodes are running and none has data; start the other nodes", running, replicas)
 	switch {
 	case running < quorum.Size(replicas):
 		return st, false
 	case sealed:
-		return waitForOperator("%s, or continue without them with: %s", st.Reason, forceCommand), false
+		return waitForOperator("%s, or recover without them by running: %s", st.Reason, forceCommand), false
 	}
 	return st, e.heldFor("bootstrap", "", bootstrapGrace)
 }
@@ -314,16 +314,16 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 	c := v.Cluster
 	voters := v.voters()
 	if top := highestSealed(v, s); top > c.Epoch {
-		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was sealed already, ZooKeeper went back", top))
+		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d is already sealed", top))
 	}
 	if e.decided.epoch >= c.Epoch {
-		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was decided already (%s), ZooKeeper went back", e.decided.epoch, e.decided.leader))
+		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d already has the leader %s", e.decided.epoch, e.decided.leader))
 	}
 	if s.Sealed < c.Epoch {
 		return Step{Kind: Seal, Epoch: c.Epoch, Ballot: c.Ballot}
 	}
 	if s.SealedHere == c.Epoch && s.SealedFor != c.Ballot {
-		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was begun before, ZooKeeper went back", c.Epoch))
+		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d was started before", c.Epoch))
 	}
 	sealed := sealedFor(voters, c)
 	need := quorum.Size(c.Replicas)
@@ -333,29 +333,29 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 	}
 	if ok {
 		if awaitsTransferTarget(voters, sealed, c.Prefer) && !e.heldFor("prefer", timerKey(v), e.cfg.ElectionTimeout) {
-			return wait("for %s, to which leadership is handed over", c.Prefer)
+			return wait("waiting for %s, the target of the leadership transfer", c.Prefer)
 		}
 		if m, ok := findNewerLog(voters, sealed, c.Epoch); ok && !e.heldFor("newer", timerKey(v), e.cfg.ElectionTimeout) {
-			return wait("for %s, whose log is of epoch %d", m.Node, m.LastEpoch)
+			return wait("waiting for %s, whose log has records of epoch %d", m.Node, m.LastEpoch)
 		}
 		if e.observedBallot == "" || e.observedBallot != c.Ballot {
 			if !e.heldFor("unwatched", timerKey(v), e.cfg.ElectionTimeout) {
-				return wait("for a member that saw epoch %d begin to elect", c.Epoch)
+				return wait("waiting for a member that witnessed the start of epoch %d to elect the leader", c.Epoch)
 			}
-			return e.startElection(v, s, voters, fmt.Sprintf("epoch %d is left by those who saw it begin", c.Epoch))
+			return e.startElection(v, s, voters, fmt.Sprintf("no member that witnessed the start of epoch %d is available", c.Epoch))
 		}
 		if !e.isMyTurn("elect", timerKey(v), sealed, s) {
-			return wait("for %s to elect", sealed[0].Node)
+			return wait("waiting for %s to elect the leader", sealed[0].Node)
 		}
 		w := c.clone()
 		w.Phase, w.Leader, w.Prefer = PhaseElected, win.Node, ""
 		if c.isJoint() {
 			w.MembershipVersion = c.nextMembershipVersion() // supersedes any membership that an interim leader left in a log
 		}
-		return Step{Kind: Elect, Cluster: w, Reason: fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule)}
+		return Step{Kind: Elect, Cluster: w, Rule: rule, Reason: fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule)}
 	}
 	if quorumOf(c.configuration(), sealed) && !c.hasQuorum(sealed) && !e.heldFor("sealing", timerKey(v), 2*e.cfg.ElectionTimeout) {
-		return wait("for a quorum of the %d replicas that the data was written with (%s)", c.Outgoing.Replicas, joinIDs(c.Outgoing.Members))
+		return wait("waiting for a quorum of the %d previous members (%s)", c.Outgoing.Replicas, joinIDs(c.Outgoing.Members))
 	}
 	able := 0 // voters that have sealed or can still seal
 	for _, m := range voters {
@@ -367,12 +367,12 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 	// ineligible in an election that starts immediately.
 	stuck := able < need && e.heldFor("unable", timerKey(v), e.cfg.ElectionTimeout/4) || e.heldFor("sealing", timerKey(v), 2*e.cfg.ElectionTimeout)
 	if stuck && len(voters) >= need {
-		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d found no quorum of seals", c.Epoch))
+		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was not sealed by a quorum in time", c.Epoch))
 	}
 	if c.hasQuorum(sealed) {
-		return wait("for more seals in epoch %d: %s", c.Epoch, describeDataLoss(sealed))
+		return wait("waiting for more members to seal epoch %d: %s", c.Epoch, describeDataLoss(sealed))
 	}
-	return wait("epoch %d has %d of %d seals needed%s", c.Epoch, len(sealed), need, recoveryAdvice(v))
+	return wait("waiting for a quorum to seal epoch %d (%d sealed, %d required)%s", c.Epoch, len(sealed), need, recoveryAdvice(v))
 }
 
 // stepElected returns the next step when the epoch has a leader, or the cluster was just created.
@@ -384,7 +384,7 @@ func (e *Elector) stepElected(v View, s Self) Step {
 			// This learner cannot follow an epoch below its seal, so it starts an election itself.
 			voters = append(voters, Member{Node: s.Node, Incarnation: s.Incarnation})
 		}
-		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was sealed already, ZooKeeper went back", top))
+		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d is already sealed", top))
 	}
 	if s.Sealed < c.Epoch && !s.LinkUp {
 		// A node that missed the election still seals the epoch. If ZooKeeper is wiped later, only
@@ -396,10 +396,10 @@ func (e *Elector) stepElected(v View, s Self) Step {
 			st.Reason += recoveryAdvice(v)
 			return st
 		}
-		return e.startElection(v, s, voters, "a quorum of members is there")
+		return e.startElection(v, s, voters, "a quorum of members is running")
 	}
 	if e.contradictsDecision(c) {
-		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was decided for %s, ZooKeeper went back", e.decided.epoch, e.decided.leader))
+		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d already has the leader %s", e.decided.epoch, e.decided.leader))
 	}
 	if c.Leader == s.Node && s.SealedHere == c.Epoch && s.SealedFor == c.Ballot && s.ineligibleReason() == "" && s.isVoter(c) {
 		return Step{Kind: BecomeLeader, Epoch: c.Epoch, Reason: "elected"}
@@ -433,11 +433,11 @@ func (e *Elector) stepFollower(v View, s Self, why string) Step {
 	case s.Following != 0 && s.Following < c.Epoch:
 		return Step{Kind: Unfollow, Reason: fmt.Sprintf("epoch %d has ended", s.Following)}
 	case why != "":
-		return wait("cannot reach %s (%s), but no quorum of members says so%s", c.Leader, why, recoveryAdvice(v))
+		return wait("cannot reach leader %s (%s); an election starts when a quorum of members reports the failure%s", c.Leader, why, recoveryAdvice(v))
 	case s.Following == c.Epoch:
 		return wait("following %s", c.Leader)
 	}
-	return wait("for the address of %s", c.Leader)
+	return wait("waiting for leader %s to publish its address", c.Leader)
 }
 
 // suspicionReason returns why this node considers the leader failed, or "" if it does not.
@@ -447,7 +447,7 @@ func (e *Elector) suspicionReason(v View, s Self) string {
 		if why := s.ineligibleReason(); why != "" {
 			return why
 		}
-		return s.Node + " was restarted and never leads an epoch twice"
+		return s.Node + " was restarted and must be elected again"
 	}
 	if s.Following == c.Epoch && s.LinkUp {
 		return ""
@@ -455,13 +455,13 @@ func (e *Elector) suspicionReason(v View, s Self) string {
 	m, ok := v.findMember(c.Leader)
 	switch {
 	case s.LinkDead == c.Epoch:
-		return "the replication link is dead"
+		return "the replication connection failed"
 	case !ok:
-		return c.Leader + " is gone from ZooKeeper"
+		return c.Leader + " has no ZooKeeper session"
 	case m.Suspect == c.Epoch:
-		return c.Leader + " says that it cannot lead"
+		return c.Leader + " has resigned"
 	case m.Address == "" && e.heldFor("address", timerKey(v), e.cfg.ElectionTimeout):
-		return c.Leader + " did not begin in time"
+		return c.Leader + " did not start leading in time"
 	}
 	return ""
 }
@@ -470,7 +470,7 @@ func (e *Elector) suspicionReason(v View, s Self) string {
 func (e *Elector) startElection(v View, s Self, order []Member, why string) Step {
 	top := max(highestSealed(v, s), v.Cluster.Epoch, e.decided.epoch)
 	if !e.isMyTurn("start", timerKey(v), order, s) {
-		return wait("for %s to begin epoch %d: %s", firstNodeID(order), top+1, why)
+		return wait("waiting for %s to start the election for epoch %d: %s", firstNodeID(order), top+1, why)
 	}
 	return Step{Kind: StartElection, Cluster: NextElection(v.Cluster, top, "", e.cfg.NewID()), Reason: why}
 }

@@ -209,7 +209,7 @@ func TestDecide(t *testing.T) {
 					v.Members[i].Incarnation, v.Members[i].Address = "new", ""
 				}
 			}), self: self("n2", func(s *election.Self) { s.Incarnation, s.Following, s.LinkUp, s.LinkDead = "new", 0, false, 5 }), suspect: 5,
-			check: func(t *testing.T, d election.Decision) { require.Contains(t, d.Reason, "--discard-history") }},
+			check: func(t *testing.T, d election.Decision) { require.Contains(t, d.Reason, "baton cluster recover") }},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -327,7 +327,7 @@ func TestUnobservedElectionIsNotDecided(t *testing.T) {
 			d = e.Decide(t0.Add(at), open, other)
 		}
 		require.Equal(t, election.StartElection, d.Kind, d.Reason)
-		require.Contains(t, d.Reason, "was begun before")
+		require.Contains(t, d.Reason, "was started before")
 	})
 	t.Run("nor does it lead", func(t *testing.T) {
 		v := threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })

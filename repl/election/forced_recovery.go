@@ -30,6 +30,8 @@ type Outage struct {
 	// Forcible reports that the cause is lost data, and that enough nodes are
 	// running for Force.
 	Forcible bool
+	// TooFewNodes reports that fewer than a quorum of the members are running.
+	TooFewNodes bool
 }
 
 // Diagnose reports the outage of the cluster in v, if it has one. It ignores
@@ -43,7 +45,7 @@ func Diagnose(v View) Outage {
 	var cause string
 	switch sealed := sealedFor(voters, c); {
 	case !c.quorumOfIDs(v.nodes()):
-		return Outage{Reason: v.tooFewNodes()}
+		return Outage{Reason: v.tooFewNodes(), TooFewNodes: true}
 	case !c.hasQuorum(voters):
 		cause = v.describeNewDisks()
 	case c.Phase == PhaseSealing && len(sealed) == len(voters):
@@ -54,7 +56,7 @@ func Diagnose(v View) Outage {
 	if cause == "" {
 		return Outage{}
 	}
-	remedy := "continue from the newest remaining log with: " + forceCommand
+	remedy := "recover from the newest remaining log with: " + forceCommand
 	if len(absent) > 0 {
 		remedy = fmt.Sprintf("start %s, which may have the data, or %s", strings.Join(absent, " or "), remedy)
 	}
@@ -74,7 +76,7 @@ func diagnoseWiped(v View) Outage {
 		return Outage{}
 	}
 	return Outage{Forcible: true, Reason: fmt.Sprintf("ZooKeeper has lost the cluster's state, and too few nodes still have their data; "+
-		"continue from the log of %s with: %s", nodes[i].Node, forceCommand)}
+		"recover from the log of %s with: %s", nodes[i].Node, forceCommand)}
 }
 
 // recoveryAdvice returns the suffix that a waiting node adds to its reason when data was lost.
@@ -122,7 +124,7 @@ func (v View) describeNewDisks() string {
 		return ""
 	}
 	slices.Sort(ids)
-	return fmt.Sprintf("%s cannot vote after a disk replacement, a rollback or the loss of META", strings.Join(ids, " and "))
+	return fmt.Sprintf("%s cannot vote after a disk replacement, a rollback or the loss of the META file", strings.Join(ids, " and "))
 }
 
 // describeDataLoss explains why the sealed voters cannot elect a leader.
@@ -139,7 +141,7 @@ func describeDataLoss(sealed []Member) string {
 		case have.Before(m.Loss.Known):
 			lost = append(lost, fmt.Sprintf("the log of %s is corrupt and had reached %v", m.Node, m.Loss.Known))
 		case have.Before(m.Loss.Possible):
-			lost = append(lost, fmt.Sprintf("the log of %s is corrupt or torn at its end and may have reached %v", m.Node, m.Loss.Possible))
+			lost = append(lost, fmt.Sprintf("the log of %s is corrupt or incomplete at its end and may have reached %v", m.Node, m.Loss.Possible))
 		}
 	}
 	slices.Sort(lost)

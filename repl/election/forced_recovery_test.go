@@ -29,7 +29,7 @@ func TestDiagnose(t *testing.T) {
 		{"two new disks beside the leader", threeMemberView(newDisk(1), newDisk(2)), "n2 and n3 cannot vote", true},
 		{"two new disks and no cluster node", threeMemberView(newDisk(1), newDisk(2), func(v *election.View) {
 			v.Exists, v.Members[0].Replicas, v.Members[1].LastEpoch, v.Members[2].LastEpoch = false, 3, 0, 0
-		}), "continue from the log of n1", true},
+		}), "recover from the log of n1", true},
 		{"one node down and one new disk", threeMemberView(newDisk(2), withoutFirst), "start n1, which may have the data, or", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {

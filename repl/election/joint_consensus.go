@@ -12,7 +12,7 @@ import (
 const MaxReplicas = 99
 
 // ErrChangeUnavailable means that the membership cannot be changed right now. The caller may retry.
-var ErrChangeUnavailable = errors.New("election: the members cannot be changed at this moment: try again")
+var ErrChangeUnavailable = errors.New("the membership cannot be changed right now; try again")
 
 // ChangeMembership requests that the nodes in join be added and the members in leave be removed. It
 // replaces an earlier request that has not entered joint consensus yet, and it is idempotent. then
@@ -38,7 +38,7 @@ func (l *Loop) ChangeMembership(join, leave []string, then func(wanted []string,
 		then(wanted, nil)
 		return
 	}
-	l.host.Write(Step{Kind: ChangeMembership, Cluster: c, Reason: "the members are to be " + strings.Join(wanted, ", ")}, func(err error) {
+	l.host.Write(Step{Kind: ChangeMembership, Cluster: c, Reason: "membership change started; the new members will be " + strings.Join(wanted, ", ")}, func(err error) {
 		if err != nil {
 			err = fmt.Errorf("%w (%w)", ErrChangeUnavailable, err)
 		}
@@ -56,19 +56,19 @@ func (c Cluster) membersAfter(join, leave []string) ([]string, error) {
 		_, is := c.Members[id]
 		switch joins, leaves := slices.Contains(join, id), slices.Contains(leave, id); {
 		case joins && leaves:
-			return nil, fmt.Errorf("%s cannot take its own place: start it with an empty data directory, and it catches up by itself", id)
+			return nil, fmt.Errorf("%s cannot replace itself; to replace its disk, restart it with an empty data directory", id)
 		case done:
 		case joins && is:
-			return nil, fmt.Errorf("%s is a member already: name a node that is none of %s", id, joinIDs(c.Members))
+			return nil, fmt.Errorf("%s is already a member (members: %s)", id, joinIDs(c.Members))
 		case leaves && !is:
-			return nil, fmt.Errorf("%s is no member of the cluster: those are %s", id, joinIDs(c.Members))
+			return nil, fmt.Errorf("%s is not a cluster member (members: %s)", id, joinIDs(c.Members))
 		}
 	}
 	switch {
 	case len(all) == 0 || len(all) > MaxReplicas:
-		return nil, fmt.Errorf("that would leave %d members: a cluster has 1 to %d", len(all), MaxReplicas)
+		return nil, fmt.Errorf("the change would result in %d members, but a cluster must have 1 to %d", len(all), MaxReplicas)
 	case len(c.Members) < c.Replicas:
-		return nil, fmt.Errorf("the cluster has seen %d of its %d members (%s): start the rest first, which join by themselves", len(c.Members), c.Replicas, joinIDs(c.Members))
+		return nil, fmt.Errorf("only %d of %d members have joined (%s); start the remaining nodes first", len(c.Members), c.Replicas, joinIDs(c.Members))
 	}
 	return all, nil
 }
@@ -99,16 +99,16 @@ func enterJoint(c Cluster, s Self) Step {
 		disk, is := c.Members[node]
 		if !is {
 			if disk, is = s.Followers.Learners[node]; !is {
-				return wait("leading; %s is to be a member when it has caught up", node)
+				return wait("membership change: waiting for %s to catch up", node)
 			}
 			ready = append(ready, Member{Node: node, Incarnation: disk})
 		}
 		w.Members[node] = disk
 	}
 	if !w.hasQuorum(ready) {
-		return wait("leading; the members change when a quorum of %s and one of %s are in sync", joinIDs(c.Members), joinIDs(w.Members))
+		return wait("membership change: waiting for a quorum of both the old members (%s) and the new members (%s) to be in sync", joinIDs(c.Members), joinIDs(w.Members))
 	}
-	return Step{Kind: ChangeMembership, Cluster: w, Reason: fmt.Sprintf("the members change from %s to %s", joinIDs(c.Members), joinIDs(w.Members))}
+	return Step{Kind: ChangeMembership, Cluster: w, Reason: fmt.Sprintf("joint consensus started between the old members (%s) and the new members (%s)", joinIDs(c.Members), joinIDs(w.Members))}
 }
 
 // leaveJoint ends joint consensus once a quorum of both the old and the new members has flushed the
@@ -116,11 +116,11 @@ func enterJoint(c Cluster, s Self) Step {
 func (e *Elector) leaveJoint(c Cluster, s Self) Step {
 	if !s.Followers.MembershipCommitted {
 		e.wake = e.cfg.ElectionTimeout / 100
-		return wait("leading; for a quorum of %s and one of %s", joinIDs(c.Outgoing.Members), joinIDs(c.Members))
+		return wait("membership change: waiting for a quorum of both the old members (%s) and the new members (%s) to commit it", joinIDs(c.Outgoing.Members), joinIDs(c.Members))
 	}
 	w := c.clone()
 	w.Outgoing, w.Target, w.MembershipVersion = Configuration{}, nil, c.nextMembershipVersion()
-	why := "the members are " + joinIDs(w.Members)
+	why := "membership changed; the members are " + joinIDs(w.Members)
 	if !s.isVoter(w) {
 		return Step{Kind: StartElection, Cluster: NextElection(w, w.Epoch, "", e.cfg.NewID()), Reason: why}
 	}
@@ -131,9 +131,9 @@ func (e *Elector) leaveJoint(c Cluster, s Self) Step {
 // membership back and starts an election, so that the outdated members cannot elect a leader.
 func (e *Elector) restoreMembership(v View, s Self) Step {
 	if s.LinkUp {
-		return wait("for the leader to write the cluster node again")
+		return wait("waiting for the leader to restore the cluster state in ZooKeeper")
 	}
 	top := max(highestSealed(v, s), e.decided.epoch)
 	return Step{Kind: StartElection, Cluster: NextElection(v.Cluster.WithMembership(s.LoggedMembership), top, "", e.cfg.NewID()),
-		Reason: "ZooKeeper has forgotten that the members are " + joinIDs(s.LoggedMembership.Members)}
+		Reason: "ZooKeeper was rolled back; restored the members " + joinIDs(s.LoggedMembership.Members)}
 }

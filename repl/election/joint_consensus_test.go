@@ -47,10 +47,10 @@ func TestChangeMembershipValidatesRequests(t *testing.T) {
 		{name: "something else", join: "n5 n6 n5", written: "n1 n2 n3 n5 n6"},
 		{name: "the opposite", join: "n3", leave: "n4"},
 		{name: "what is so already", join: "n2", leave: "n9", written: "nothing"},
-		{name: "a stranger to go", join: "n5", leave: "n9", refused: "n9 is no member"},
-		{name: "a member to come", join: "n2", leave: "n3", refused: "n2 is a member already"},
-		{name: "one for itself", join: "n3", leave: "n3", refused: "its own place"},
-		{name: "all to go", leave: "n1 n2 n3", refused: "would leave 0 members"},
+		{name: "a stranger to go", join: "n5", leave: "n9", refused: "n9 is not a cluster member"},
+		{name: "a member to come", join: "n2", leave: "n3", refused: "n2 is already a member"},
+		{name: "one for itself", join: "n3", leave: "n3", refused: "cannot replace itself"},
+		{name: "all to go", leave: "n1 n2 n3", refused: "would result in 0 members"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p, written := servingLeader(withTarget), "nothing"

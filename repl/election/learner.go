@@ -18,7 +18,7 @@ func (l *Loop) PromoteLearner(node, incarnation string) {
 		return
 	}
 	c.Members[node] = incarnation
-	l.host.Write(Step{Kind: PromoteLearner, Member: node, Cluster: c, Reason: node + " is caught up and counts as a voter"}, func(err error) {
+	l.host.Write(Step{Kind: PromoteLearner, Member: node, Cluster: c, Reason: node + " has caught up and was promoted to voter"}, func(err error) {
 		if err == nil && l.Self.Leading == epoch && l.Self.MembershipVersion == c.MembershipVersion {
 			l.Self.Voters[node] = incarnation
 			l.applyMembership(map[string]string{node: incarnation})

@@ -101,6 +101,6 @@ func TestLegacyGrowthSurvivesZooKeeperLoss(t *testing.T) {
 		v.Exists, v.Cluster = false, election.Cluster{}
 		require.Equal(t, election.Wait, decideAfterGrace(v, restartedN1(onlyN1)).Kind)
 		v.Members = append(v.Members, election.Member{Node: "n2", Incarnation: "i2", Replicas: 3, Sequence: 1, LastEpoch: 5, Sealed: 5})
-		require.Equal(t, "for n2 to form the cluster", decideAfterGrace(v, restartedN1(onlyN1)).Reason)
+		require.Equal(t, "waiting for n2 to bootstrap the cluster", decideAfterGrace(v, restartedN1(onlyN1)).Reason)
 	})
 }

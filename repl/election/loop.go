@@ -84,7 +84,7 @@ type ZooKeeper interface {
 }
 
 // ErrVersionConflict means that another node changed the cluster znode first.
-var ErrVersionConflict = errors.New("election: the cluster node has changed")
+var ErrVersionConflict = errors.New("the cluster state in ZooKeeper was changed concurrently")
 
 const (
 	// maxSteps limits the steps in one call of Advance. Two or three are typical.
@@ -254,7 +254,7 @@ func (l *Loop) sealDisk(epoch record.Epoch, then func()) {
 // does not stand if it is ineligible and not a witness, or if its log has a newer membership than
 // c.
 func (l *Loop) standForElection(s Step, c Cluster) {
-	l.LeaveRoles(fmt.Sprintf("epoch %d is being prepared", s.Epoch))
+	l.LeaveRoles(fmt.Sprintf("the election for epoch %d has started", s.Epoch))
 	_, end := l.host.Log()
 	l.waitingForDisk = true
 	// The flush has no timeout. The other nodes can elect a leader without this node.
@@ -319,7 +319,7 @@ func (l *Loop) startLeading(epoch record.Epoch) {
 
 // startFollowing ends the current role and connects to the leader named in s.
 func (l *Loop) startFollowing(s Step) {
-	l.LeaveRoles("another node leads")
+	l.LeaveRoles("another node is the leader")
 	if l.ensureClusterID() {
 		l.clearCandidacy()
 		l.Self.Donor = false
@@ -351,7 +351,7 @@ func (l *Loop) StepDown(why string) {
 		return
 	}
 	if l.isIsolatedLeader() {
-		l.SuspendCandidacy(fmt.Sprintf("%s was elected for epoch %d and the others could not attach to it", l.Self.Node, l.Self.Leading))
+		l.SuspendCandidacy(fmt.Sprintf("%s was elected for epoch %d, but the other members could not connect to it", l.Self.Node, l.Self.Leading))
 	}
 	l.host.StopLeading(why)
 	l.Self.Leading, l.Self.Donor = 0, false
@@ -450,7 +450,7 @@ func (l *Loop) updateEligibility(now time.Time) {
 		l.isolatedUntil = now.Add(isolationTimeouts * l.timeout)
 	case now.After(l.isolatedUntil):
 		l.isolatedUntil = time.Time{}
-		l.Resign(fmt.Sprintf("%s cannot lead: the other members are there and do not attach to it", l.Self.Node))
+		l.Resign(fmt.Sprintf("%s cannot lead: the other members are running but do not connect to it", l.Self.Node))
 	}
 }
 

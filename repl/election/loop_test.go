@@ -176,7 +176,7 @@ func TestLeaderWithoutFollowersResigns(t *testing.T) {
 	p.now = t0.Add(3*time.Second + time.Millisecond)
 	p.loop.Advance()
 	require.Len(t, p.did, 2)
-	require.Contains(t, p.did[0], "do not attach")
+	require.Contains(t, p.did[0], "do not connect")
 	require.Equal(t, "stop leading", p.did[1])
 	require.NotEmpty(t, p.loop.Self.Ineligible)
 	p.now = p.now.Add(5 * time.Second)
@@ -245,7 +245,7 @@ func TestCandidacyEndsWithNextRole(t *testing.T) {
 // node is not a candidate either.
 func TestIneligibleNodeIsNotCandidate(t *testing.T) {
 	for name, why := range map[string]func(*election.Self){
-		"damaged":       func(s *election.Self) { s.Damaged = "its log is damaged" },
+		"damaged":       func(s *election.Self) { s.Damaged = "its log is corrupt" },
 		"standing back": func(s *election.Self) { s.Ineligible = "the port is taken" },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -74,10 +74,10 @@ func (e *Elector) isMyTurn(name, key string, order []Member, s Self) bool {
 func (e *Elector) awaitMembers(name string, members []Member, replicas int) (Step, bool) {
 	need := quorum.Size(replicas)
 	if len(members) < need {
-		return wait("%d of %d members are there, %d are needed: start the others", len(members), replicas, need), false
+		return wait("%d of %d members are running, %d required; start the other nodes", len(members), replicas, need), false
 	}
 	if len(members) < replicas && !e.heldFor("gather "+name, fmt.Sprint(len(members)), e.cfg.JoinGrace) {
-		return wait("%d of %d members are there, a moment for the others", len(members), replicas), false
+		return wait("%d of %d members are running; waiting briefly for the others", len(members), replicas), false
 	}
 	return Step{}, true
 }
@@ -187,8 +187,26 @@ func bestCandidate(sealed []Member, prefer string) (Member, string) {
 	return win, rule
 }
 
-// rules names the criteria for comparing candidates, in order of precedence.
+// rules names the criteria for comparing candidates, in order of precedence. Consoles and recordings
+// match on these names, so they must not change. [DescribeRule] gives the text for users.
 var rules = []string{"newest epoch", "highest position", "preferred", "highest weight", "arrived first"}
+
+// DescribeRule returns a code for logs and a phrase for users that explain the Rule of an Elect step.
+func DescribeRule(rule string) (code, text string) {
+	switch rule {
+	case rules[0]:
+		return "newest_epoch", "its log has the newest epoch"
+	case rules[1]:
+		return "longest_log", "it has the longest log"
+	case rules[2]:
+		return "transfer", "leadership was transferred to it"
+	case rules[3]:
+		return "weight", "it has the highest weight (tie-break)"
+	case rules[4]:
+		return "join_order", "it joined first (tie-break)"
+	}
+	return "only_candidate", "it was the only candidate"
+}
 
 // ruleRank returns a rule's precedence. A later tie-break has a lower rank.
 func ruleRank(rule string) int { return len(rules) - slices.Index(rules, rule) }

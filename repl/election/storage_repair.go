@@ -128,7 +128,7 @@ func (l *Loop) LeaderFailed() {
 	}
 }
 
-const damagedLog = "its log is damaged"
+const damagedLog = "its log is corrupt"
 
 func (l *Loop) resignDamaged() {
 	s := &l.Self

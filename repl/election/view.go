@@ -256,6 +256,7 @@ type Step struct {
 	Address       string       // set for Follow
 	Ballot        string       // set for Seal
 	Member        string       // set for PromoteLearner
+	Rule          string       // set for Elect: the criterion that decided the election
 	Cluster       Cluster      // new content of the cluster znode, for steps that write it
 	Reason        string       // one sentence for logs and events
 	NeedsOperator bool         // set for a Wait step that needs operator action

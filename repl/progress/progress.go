@@ -19,7 +19,7 @@ import (
 )
 
 // ErrAck means that an ack is inconsistent with the data sent or with an earlier ack.
-var ErrAck = errors.New("progress: impossible ack")
+var ErrAck = errors.New("invalid acknowledgement from the follower")
 
 // State is the replication state of a follower.
 type State uint8

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrPolicy means that a sync policy is empty or contains an unknown name.
-var ErrPolicy = errors.New("quorum: bad sync policy")
+var ErrPolicy = errors.New("invalid sync mode")
 
 // Policy is a set of requirements; all of them must hold before a record is
 // committed. The zero value requires nothing and is not valid.
@@ -42,7 +42,7 @@ func Parse(s string) (Policy, error) {
 	for word := range strings.SplitSeq(s, ",") {
 		q := byName(strings.TrimSpace(word))
 		if q == 0 {
-			return 0, fmt.Errorf("%w: %q in %q, use a comma list of %s", ErrPolicy, strings.TrimSpace(word), s, allNames())
+			return 0, fmt.Errorf("%w: %q in %q; use a comma-separated list of %s", ErrPolicy, strings.TrimSpace(word), s, allNames())
 		}
 		p |= q
 	}

@@ -76,11 +76,11 @@ func (s *Suspicion) Ended(o Outcome, text string, up time.Duration, heard, now t
 	}
 	switch {
 	case up > 0 && o == Silent:
-		reason = fmt.Sprintf("nothing heard for %s", min(now.Sub(s.heard).Round(time.Millisecond), s.deadAfter))
+		reason = fmt.Sprintf("no heartbeat for %s", min(now.Sub(s.heard).Round(time.Millisecond), s.deadAfter))
 	case s.failures >= 2:
-		reason = "the link is down and cannot be opened again: " + text
+		reason = "the connection was lost and reconnecting failed: " + text
 	case reason == "" && now.Sub(s.heard) >= s.deadAfter:
-		reason = fmt.Sprintf("nothing heard for %s: %s", now.Sub(s.heard).Round(time.Millisecond), text)
+		reason = fmt.Sprintf("no heartbeat for %s: %s", now.Sub(s.heard).Round(time.Millisecond), text)
 	}
 	if s.declared {
 		return ""

@@ -21,7 +21,7 @@ func TestSuspicion(t *testing.T) {
 		s.LinkUp(at(0))
 		require.Empty(t, s.Ended(suspicion.Closed, down, 5*time.Second, at(5000), at(5000)))
 		require.Zero(t, s.Wait(at(5000), max))
-		require.Contains(t, s.Ended(suspicion.Closed, down, 0, at(5000), at(5001)), "cannot be opened again")
+		require.Contains(t, s.Ended(suspicion.Closed, down, 0, at(5000), at(5001)), "reconnecting failed")
 		require.Equal(t, 50*time.Millisecond, s.Wait(at(5001), max))
 		require.Empty(t, s.Ended(suspicion.Closed, down, 0, at(5000), at(5050)), "told once")
 		s.LinkUp(at(6000))
@@ -31,7 +31,7 @@ func TestSuspicion(t *testing.T) {
 	t.Run("silence is enough", func(t *testing.T) {
 		s := fresh()
 		s.LinkUp(at(0))
-		require.Contains(t, s.Ended(suspicion.Silent, "silence", 5*time.Second, at(4000), at(5000)), "nothing heard")
+		require.Contains(t, s.Ended(suspicion.Silent, "silence", 5*time.Second, at(4000), at(5000)), "no heartbeat")
 	})
 	t.Run("a refusal is a sign of life", func(t *testing.T) {
 		s := fresh()
@@ -47,7 +47,7 @@ func TestSuspicion(t *testing.T) {
 			require.Empty(t, s.Ended(suspicion.NotLeader, "because", 0, t0, at(ms)))
 			require.LessOrEqual(t, s.Wait(at(ms), max), 100*time.Millisecond, "it may lead any moment")
 		}
-		require.Contains(t, s.Ended(suspicion.NotLeader, "because", 0, t0, at(1000)), "nothing heard for 1s")
+		require.Contains(t, s.Ended(suspicion.NotLeader, "because", 0, t0, at(1000)), "no heartbeat for 1s")
 	})
 	t.Run("a node that led and does not any more is dead as a leader", func(t *testing.T) {
 		s := fresh()

@@ -218,7 +218,7 @@ func (f Frame) Parse() (Body, error) {
 		return nil, fmt.Errorf("%w: unknown frame %s", ErrBody, f.Type)
 	}
 	if d.err == nil && len(d.b) != 0 {
-		d.err = fmt.Errorf("%w: %d bytes left over", ErrBody, len(d.b))
+		d.err = fmt.Errorf("%w: %d trailing bytes", ErrBody, len(d.b))
 	}
 	if d.err != nil {
 		return nil, fmt.Errorf("decode %s frame: %w", f.Type, d.err)
@@ -266,7 +266,7 @@ func (d *decoder) readBytes(n int) []byte {
 		return nil
 	}
 	if n > len(d.b) {
-		d.err = fmt.Errorf("%w: %d bytes where %d are needed", ErrBody, len(d.b), n)
+		d.err = fmt.Errorf("%w: got %d bytes, expected %d", ErrBody, len(d.b), n)
 		return nil
 	}
 	b := d.b[:n]

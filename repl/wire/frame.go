@@ -29,18 +29,18 @@ const allocStep = 1 << 20
 // Decoding errors. An unsupported version is reported as a *VersionError.
 var (
 	// ErrCorrupt means that a frame has an invalid header or checksum.
-	ErrCorrupt = errors.New("wire: corrupt frame")
+	ErrCorrupt = errors.New("corrupt replication frame")
 	// ErrTooLarge means that a length is above its limit.
-	ErrTooLarge = errors.New("wire: size exceeds the limit")
+	ErrTooLarge = errors.New("size exceeds the limit")
 	// ErrBody means that a body does not have the fields of its type.
-	ErrBody = errors.New("wire: malformed body")
+	ErrBody = errors.New("malformed frame body")
 )
 
 // VersionError reports a frame with an unsupported protocol version.
 type VersionError struct{ Theirs uint8 }
 
 func (e *VersionError) Error() string {
-	return fmt.Sprintf("wire: the peer speaks replication protocol %d, this node speaks %d: upgrade the older of the two", e.Theirs, Version)
+	return fmt.Sprintf("the peer uses replication protocol version %d, but this node uses version %d; upgrade the older node", e.Theirs, Version)
 }
 
 // Type is the type of a frame.

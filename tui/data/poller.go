@@ -97,7 +97,7 @@ func (s *Source) fetchStatus(ctx context.Context, c adminapi.Client) (adminapi.S
 func (p *poller) recordError(err error) {
 	p.source.mu.Lock()
 	defer p.source.mu.Unlock()
-	p.err = component.Clean(strings.TrimPrefix(err.Error(), "ask node at "+p.client.Address+": ")) // the node's card shows the address
+	p.err = component.Clean(strings.TrimPrefix(err.Error(), "cannot reach node at "+p.client.Address+": ")) // the node's card shows the address
 	p.refused = errors.Is(err, syscall.ECONNREFUSED)
 }
 

@@ -109,7 +109,7 @@ func TestWriteRequestsAreRejected(t *testing.T) {
 		sendRequest(t, source(), "POST", "", `{"type":"exec","mbean":"`+queue+`","operation":"purge"}`),
 	} {
 		require.Contains(t, got, `"status":403`)
-		require.Contains(t, got, "this only reads")
+		require.Contains(t, got, "is read-only")
 	}
 }
 
@@ -128,8 +128,8 @@ func TestRequestCostIsBounded(t *testing.T) {
 	}
 	s.Queues = func() []adminapi.Queue { return many }
 	one := `{"type":"read","mbean":"org.apache.activemq:destinationType=Queue,*","attribute":"QueueSize"}`
-	require.NotContains(t, sendRequest(t, s, "POST", "/", one), "too much")
-	require.Contains(t, sendRequest(t, s, "POST", "/", "["+strings.Repeat(one+",", 50)+one+"]"), "too much")
+	require.NotContains(t, sendRequest(t, s, "POST", "/", one), "the request is too large")
+	require.Contains(t, sendRequest(t, s, "POST", "/", "["+strings.Repeat(one+",", 50)+one+"]"), "the request is too large")
 	require.Contains(t, sendRequest(t, s, "POST", "/", strings.Repeat(" ", 2<<20)), `"status":400`)
 	for _, body := range []string{"", "{", "[{}]x", "null", `[null]`, `{"attribute":3}`, `{"type":"read","mbean":":"}`, `{"type":"read","mbean":"a:b"}`, `{"type":"read"}`, `{}{}`, `{},{}`} {
 		require.Contains(t, sendRequest(t, s, "POST", "/", body), `"status":400`, body)

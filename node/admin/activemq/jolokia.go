@@ -132,7 +132,7 @@ func parsePath(path string) (request, error) {
 		q.Path = strings.Join(parts, "/")
 	case "read", "search":
 		if len(parts) == 0 {
-			return q, jolokiaError(http.StatusBadRequest, illegalArgument, "Invalid arguments in pathinfo /%s: the name of an MBean is missing", q.Type)
+			return q, jolokiaError(http.StatusBadRequest, illegalArgument, "Invalid arguments in pathinfo /%s: the MBean name is missing", q.Type)
 		}
 		if q.MBean = parts[0]; len(parts) > 1 && q.Type == "read" {
 			if names := strings.Split(parts[1], ","); len(names) > 1 {
@@ -155,7 +155,7 @@ func (v *view) handlePost(r *http.Request) any {
 	}
 	b, err := io.ReadAll(io.LimitReader(r.Body, bodyMax+1))
 	if err == nil && len(b) > bodyMax {
-		err = fmt.Errorf("it has more than %d bytes", bodyMax)
+		err = fmt.Errorf("the body exceeds %d bytes", bodyMax)
 	}
 	var forms []form
 	list := bytes.HasPrefix(bytes.TrimSpace(b), []byte("["))
@@ -192,7 +192,7 @@ func attributeOf(b json.RawMessage) (any, error) {
 	}
 	var all []string
 	if err := json.Unmarshal(b, &all); err != nil {
-		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "attribute is no name and no list of names")
+		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "attribute must be a name or a list of names")
 	}
 	if len(all) == 0 {
 		return nil, nil

@@ -52,7 +52,7 @@ func (v *view) findMBeans(n objectName) ([]*mbean, error) {
 		}
 	}
 	if v.left -= resultCost * len(found); v.left < 0 {
-		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "this is too much for one call: ask for less")
+		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "the request is too large; request fewer MBeans or attributes")
 	}
 	return found, nil
 }
@@ -69,7 +69,7 @@ func (v *view) executeRequest(q *request) (any, error) {
 	case "":
 		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "No type given")
 	case "exec", "write", "notification":
-		return nil, jolokiaError(http.StatusForbidden, "java.lang.SecurityException", "%s is not allowed: this only reads", q.Type)
+		return nil, jolokiaError(http.StatusForbidden, "java.lang.SecurityException", "%s is not allowed: the Jolokia endpoint is read-only", q.Type)
 	default:
 		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "No type with name '%s' exists", q.Type)
 	}

@@ -11,7 +11,7 @@ import (
 type AuditEntry struct {
 	At       time.Time `json:"at"`
 	Node     string    `json:"node"`
-	User     string    `json:"user"`   // "anybody" for an anonymous caller
+	User     string    `json:"user"`   // "anonymous" for an anonymous caller
 	Remote   string    `json:"remote"` // caller's address as host:port
 	Verb     string    `json:"verb"`
 	What     string    `json:"what,omitempty"`     // target of the operation, usually a queue
@@ -23,7 +23,7 @@ type AuditEntry struct {
 const OutcomeDone = "done"
 
 // AnonymousUser is the user name of an anonymous caller.
-const AnonymousUser = "anybody"
+const AnonymousUser = "anonymous"
 
 // Audit returns the node's most recent audit log entries, oldest first.
 func (c *Client) Audit(ctx context.Context) ([]AuditEntry, error) {

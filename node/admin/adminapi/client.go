@@ -68,7 +68,7 @@ func (c *Client) Transfer(ctx context.Context, to string) error {
 const CodeRetryLater = "not_now"
 
 // ErrRetryLater is the error that a [Client] returns for [CodeRetryLater].
-var ErrRetryLater = errors.New("cannot do that now")
+var ErrRetryLater = errors.New("temporarily unavailable")
 
 // ChangeMembers asks the leader to add the nodes in join and remove those in leave. It returns the
 // target members. The change completes later, when the new nodes have caught up.
@@ -101,14 +101,14 @@ func (c *Client) Events(ctx context.Context, after uint64, fn func(Event)) error
 		}
 		var e Event
 		if err := json.Unmarshal([]byte(data), &e); err != nil {
-			return fmt.Errorf("decode event of %s: %w", c.Address, err)
+			return fmt.Errorf("invalid event from node at %s: %w", c.Address, err)
 		}
 		fn(e)
 	}
 	if err := sc.Err(); err != nil {
-		return fmt.Errorf("read events of %s: %w", c.Address, err)
+		return fmt.Errorf("cannot read events from node at %s: %w", c.Address, err)
 	}
-	return fmt.Errorf("read events of %s: %w", c.Address, io.ErrUnexpectedEOF)
+	return fmt.Errorf("cannot read events from node at %s: %w", c.Address, io.ErrUnexpectedEOF)
 }
 
 // statusTimeout bounds the status request that precedes each event stream.
@@ -174,13 +174,13 @@ func (c *Client) callJSON(ctx context.Context, method, path string, q url.Values
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize))
 	if err != nil {
-		return fmt.Errorf("read answer of %s: %w", c.Address, err)
+		return fmt.Errorf("cannot read the response from node at %s: %w", c.Address, err)
 	}
 	if out == nil {
 		return nil
 	}
 	if err := json.Unmarshal(b, out); err != nil {
-		return fmt.Errorf("decode answer of %s: %w", c.Address, err)
+		return fmt.Errorf("invalid response from node at %s: %w", c.Address, err)
 	}
 	return nil
 }
@@ -194,10 +194,10 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 	}
 	req, err := http.NewRequestWithContext(ctx, method, u, body)
 	if err != nil {
-		return nil, fmt.Errorf("ask node at %s: %w", c.Address, err)
+		return nil, fmt.Errorf("cannot reach node at %s: %w", c.Address, err)
 	}
 	if req.URL.Host != c.Address { // a discovered address must not change the path
-		return nil, fmt.Errorf("admin address %q is not host:port", c.Address)
+		return nil, fmt.Errorf("invalid admin address %q: expected host:port", c.Address)
 	}
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
@@ -210,10 +210,10 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 		return nil, err
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
-		err = errors.New("it speaks no TLS: ask with --zk in place of --cluster, and without --ca")
+		err = errors.New("the node does not use TLS; use --zk instead of --cluster, and omit --ca")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("ask node at %s: %w", c.Address, err)
+		return nil, fmt.Errorf("cannot reach node at %s: %w", c.Address, err)
 	}
 	if resp.StatusCode/100 == 2 {
 		return resp, nil
@@ -222,16 +222,18 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 	b, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	var e Error
 	if json.Unmarshal(b, &e) != nil || e.Message == "" {
-		e.Message = string(bytes.TrimSpace(b))
+		e.Message = cmp.Or(string(bytes.TrimSpace(b)), strings.ToLower(http.StatusText(resp.StatusCode)))
 		if resp.StatusCode == http.StatusNotFound {
-			e.Message = "it does not know this command: upgrade it, if it runs an older version"
+			e.Message = "this operation is not supported; upgrade the node if it runs an older version"
 		}
 	}
 	if e.Code == CodeRetryLater {
-		return nil, fmt.Errorf("node at %s %w: %s", c.Address, ErrRetryLater, e.Message)
+		return nil, fmt.Errorf("node at %s is %w: %s", c.Address, ErrRetryLater, e.Message)
 	}
-	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden || e.Message == TLSRequiredMessage {
-		return nil, fmt.Errorf("node at %s %w: %s (%s)", c.Address, ErrDenied, e.Message, resp.Status)
+	// The wording of TLSRequiredMessage differs between versions.
+	needsTLS := resp.StatusCode == http.StatusBadRequest && e.Code == "" && strings.Contains(e.Message, "TLS")
+	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden || needsTLS {
+		return nil, fmt.Errorf("%w by node at %s: %s", ErrDenied, c.Address, e.Message)
 	}
-	return nil, fmt.Errorf("node at %s refused: %s (%s)", c.Address, e.Message, resp.Status)
+	return nil, fmt.Errorf("node at %s: %s", c.Address, e.Message)
 }

@@ -14,5 +14,5 @@ func TestUnknownEndpointSuggestsUpgrade(t *testing.T) {
 	older := httptest.NewServer(http.NotFoundHandler())
 	defer older.Close()
 	_, err := (&adminapi.Client{Address: older.Listener.Addr().String()}).Backup(t.Context())
-	require.ErrorContains(t, err, "upgrade it")
+	require.ErrorContains(t, err, "upgrade the node")
 }

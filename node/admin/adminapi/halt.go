@@ -45,18 +45,18 @@ func (r HaltRecord) String() string {
 
 // String describes the halt for operators. The caller prefixes the node ID.
 func (h *Halt) String() string {
-	what := fmt.Sprintf("%d records", h.Records)
+	what := fmt.Sprintf("records: %d", h.Records)
 	for _, r := range h.Contents {
 		if r.Error != "" || h.Records == 1 {
-			what += ", one the " + r.String()
+			what += ", including the " + r.String()
 			break
 		}
 	}
 	if h.Newer {
-		return fmt.Sprintf("has to be upgraded: it keeps the log and passes it on, and serves nobody, for a newer version wrote the batch at position %d of epoch %d (%s); if there is none any more, see what the batch holds, and drop it, with: %s",
+		return fmt.Sprintf("must be upgraded: a newer version wrote the batch at position %d of epoch %d (%s); the node still replicates, but cannot serve clients; if you cannot upgrade, inspect and skip the batch with: %s",
 			h.Position, h.Epoch, what, h.Command)
 	}
-	return fmt.Sprintf("cannot apply the batch at position %d of epoch %d (%s), and serves nobody until it is dropped: %s; see what it holds, and drop it, with: %s",
+	return fmt.Sprintf("cannot apply the batch at position %d of epoch %d (%s): %s; the node cannot serve clients until the batch is skipped; inspect and skip it with: %s",
 		h.Position, h.Epoch, what, h.Error, h.Command)
 }
 

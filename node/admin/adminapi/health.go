@@ -57,11 +57,11 @@ func AssessHealth(members []string, nodes []NodeReport) Health {
 	case l == nil:
 		h.Reason = explainNoLeader(nodes)
 	case l.Halt != nil:
-		h.Reason = l.Node + " leads, " + l.Halt.String()
+		h.Reason = "leader " + l.Node + " " + l.Halt.String()
 	case l.State == StatePromoting:
-		h.Condition, h.Reason = Promoting, l.Node+" was elected and waits for its quorum"
+		h.Condition, h.Reason = Promoting, l.Node+" was elected and is waiting for a quorum of followers"
 	case !l.Quorum.OK:
-		h.Condition, h.Reason = NoQuorum, fmt.Sprintf("%s leads without a quorum (%d of %d): producers wait", l.Node, l.Quorum.Have, l.Quorum.Size)
+		h.Condition, h.Reason = NoQuorum, fmt.Sprintf("leader %s has no quorum (%d of %d replicas in sync, %d required); sends are blocked", l.Node, l.Quorum.Have, l.Quorum.Replicas, l.Quorum.Size)
 	default:
 		h.Condition = Healthy
 		replicas, sessions := replicaProblems(nodes, l), sessionProblems(nodes, l)
@@ -86,17 +86,17 @@ func (s *Status) takesPart() bool {
 
 // explainNoLeader explains why there is no leader, and lists the unreachable nodes.
 func explainNoLeader(nodes []NodeReport) string {
-	why, silent := "no node says that it leads", ""
+	why, unreachable := "no reachable node is the leader", ""
 	for _, n := range nodes {
 		switch {
 		case n.ExpectedDown:
 		case n.Status == nil:
-			silent += "; " + n.Node + " " + n.Unreachable
+			unreachable += "; " + n.Node + " " + n.Unreachable
 		case n.Status.Reason != "":
 			why = n.Status.Reason
 		}
 	}
-	return why + silent
+	return why + unreachable
 }
 
 // replicaProblems describes the replicas that are not in sync with leader l, or returns "".
@@ -128,17 +128,17 @@ func (n NodeReport) replicaProblem(l *Status) string {
 	case s.Node == l.Node:
 		return ""
 	case s.Role == RoleLeader:
-		return fmt.Sprintf("leads the old epoch %d", s.Epoch)
+		return fmt.Sprintf("is a stale leader of epoch %d", s.Epoch)
 	case s.Role != RoleFollower:
 		return fmt.Sprintf("is %s: %s", s.Role, cmp.Or(s.Reason, s.State))
 	case s.Leader != l.Node || s.Epoch != l.Epoch:
-		return fmt.Sprintf("follows %s in epoch %d, not %s in epoch %d", cmp.Or(s.Leader, "nobody"), s.Epoch, l.Node, l.Epoch)
+		return fmt.Sprintf("follows %s in epoch %d instead of %s in epoch %d", cmp.Or(s.Leader, "no leader"), s.Epoch, l.Node, l.Epoch)
 	case s.State != StateInSync:
 		return "is " + s.State
 	}
 	for _, f := range l.Followers {
 		if f.Node == n.Node && f.State != StateInSync {
-			return fmt.Sprintf("is %s as its leader %s sees it", f.State, l.Node)
+			return fmt.Sprintf("is %s according to leader %s", f.State, l.Node)
 		}
 	}
 	return ""
@@ -154,7 +154,7 @@ func ConfigProblems(nodes []NodeReport, l *Status) (list []string) {
 			continue
 		}
 		if other := DiffSettings(l.Settings, s.Settings); len(other) > 0 {
-			list = append(list, fmt.Sprintf("%s has other %s than %s", n.Node, strings.Join(other, " and "), l.Node))
+			list = append(list, fmt.Sprintf("%s and %s have different %s", n.Node, l.Node, strings.Join(other, " and ")))
 		}
 		if m := s.SizeMismatch; m != nil && m.Degraded {
 			list = append(list, m.Advice)
@@ -163,10 +163,10 @@ func ConfigProblems(nodes []NodeReport, l *Status) (list []string) {
 			list = append(list, n.Node+": "+why)
 		}
 		if st := s.Storage; st != nil && st.Corruption != "" && s.Role == RoleLeader {
-			list = append(list, n.Node+" leads with a corrupt log: "+st.Corruption)
+			list = append(list, n.Node+" is the leader and has a corrupt log: "+st.Corruption)
 		}
 		if u := s.Users; u != nil && u.Problem != "" {
-			list = append(list, n.Node+" goes on with the users that it had: "+u.Problem)
+			list = append(list, n.Node+" cannot reload the users file and keeps the previous users: "+u.Problem)
 		}
 	}
 	return list
@@ -189,11 +189,11 @@ func sessionProblems(nodes []NodeReport, l *Status) string {
 	case len(lost) == 0:
 		return ""
 	case !others:
-		return "no node reaches ZooKeeper: no failover is possible"
+		return "no node can reach ZooKeeper; failover is not possible"
 	case len(lost) == 1 && lost[0] == l.Node:
-		return "the leader " + l.Node + " has lost its session in ZooKeeper: it serves, and cannot hand over"
+		return "leader " + l.Node + " has no ZooKeeper session; it serves clients but cannot transfer leadership"
 	}
-	return strings.Join(lost, " and ") + " cannot vote: no session in ZooKeeper"
+	return strings.Join(lost, " and ") + " cannot vote: no ZooKeeper session"
 }
 
 // SecurityWarnings lists the node's security warnings: plaintext ports, and a certificate that expires
@@ -204,10 +204,10 @@ func (s *Status) SecurityWarnings(now time.Time) (list []string) {
 		list = append(list, m.Advice)
 	}
 	if len(sec.Plain) > 0 {
-		list = append(list, fmt.Sprintf("%s takes connections without TLS: --plain %s", s.Node, strings.Join(sec.Plain, ",")))
+		list = append(list, fmt.Sprintf("%s accepts connections without TLS (--plain %s)", s.Node, strings.Join(sec.Plain, ",")))
 	}
 	if left := sec.Expires.Sub(now); sec.TLS && left < ExpiryWarning {
-		list = append(list, fmt.Sprintf("%s's certificate ends in %d days: make a new one with baton cert issue", s.Node, int((left+12*time.Hour)/(24*time.Hour))))
+		list = append(list, fmt.Sprintf("the certificate of %s expires in %d days; renew it with baton cert issue", s.Node, int((left+12*time.Hour)/(24*time.Hour))))
 	}
 	return list
 }

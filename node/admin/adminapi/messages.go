@@ -221,7 +221,7 @@ func (c *Client) postWithProgress(ctx context.Context, path string, body any, fn
 	for sc.Scan() {
 		p = Progress{}
 		if err := json.Unmarshal(sc.Bytes(), &p); err != nil {
-			return p, fmt.Errorf("decode progress of %s: %w", c.Address, err)
+			return p, fmt.Errorf("invalid progress report from node at %s: %w", c.Address, err)
 		}
 		if p.Error != nil {
 			return p, fmt.Errorf("node at %s stopped after %d messages: %s", c.Address, p.Done, p.Error.Message)
@@ -236,7 +236,7 @@ func (c *Client) postWithProgress(ctx context.Context, path string, body any, fn
 	if err = sc.Err(); err == nil {
 		err = io.ErrUnexpectedEOF
 	}
-	return p, fmt.Errorf("node at %s did not finish, %d messages are done: %w", c.Address, p.Done, err)
+	return p, fmt.Errorf("node at %s did not finish the operation (%d messages processed): %w", c.Address, p.Done, err)
 }
 
 // sendJSON is like doRequest, but encodes body as JSON. The body may be nil.
@@ -246,7 +246,7 @@ func (c *Client) sendJSON(ctx context.Context, method, path string, q url.Values
 	}
 	b, err := json.Marshal(body)
 	if err != nil {
-		return nil, fmt.Errorf("encode request to %s: %w", c.Address, err)
+		return nil, fmt.Errorf("cannot encode the request to node at %s: %w", c.Address, err)
 	}
 	return c.doRequest(ctx, method, path, q, bytes.NewReader(b))
 }

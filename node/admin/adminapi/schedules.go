@@ -35,9 +35,9 @@ func (s Schedule) Recurrence() string {
 	cron := strings.TrimSpace(fmt.Sprintf("%q %s", s.Cron, s.Zone))
 	switch {
 	case s.Cron != "" && s.Repeat != 0:
-		return "a series at each " + cron
+		return "series on cron " + cron
 	case s.Cron != "":
-		return "at each " + cron
+		return "cron " + cron
 	case s.Repeat < 0:
 		return "every " + every
 	case s.Repeat > 0:

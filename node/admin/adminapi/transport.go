@@ -13,14 +13,14 @@ import (
 )
 
 // ErrDenied means that authentication failed, or that the caller lacks the required role.
-var ErrDenied = errors.New("refused")
+var ErrDenied = errors.New("access denied")
 
 // ErrCredentialsWithheld means that a request needed credentials, but the client did not send them
 // to the address. See [NewHTTPClient] for the rule. Such an error also matches [ErrDenied].
 var ErrCredentialsWithheld = errors.New("the connection is not encrypted and the address is not loopback")
 
 // TLSRequiredMessage is the response body with which a TLS port rejects a plaintext request.
-const TLSRequiredMessage = "this port speaks TLS: use https, or --ca with Baton's commands"
+const TLSRequiredMessage = "this port requires TLS; use https, or pass --ca to the baton command"
 
 // Credentials authenticate a client. The token takes precedence over the login. The zero value is
 // anonymous.
@@ -122,7 +122,7 @@ func (t *authTransport) roundTripAnonymously(r *http.Request) (*http.Response, e
 	} else if r.Body != nil {
 		r.Body.Close()
 	}
-	return nil, fmt.Errorf("%w to send credentials to %s: %w; use TLS (--ca), or pass --endpoints %[2]s if you trust that address",
+	return nil, fmt.Errorf("%w: credentials were not sent to %s because %w; use TLS (--ca), or pass --endpoints %[2]s if you trust that address",
 		ErrDenied, r.URL.Host, ErrCredentialsWithheld)
 }
 

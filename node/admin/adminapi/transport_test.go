@@ -113,8 +113,8 @@ func TestClientIgnoresRedirectsAndProxies(t *testing.T) {
 	_, port, _ := net.SplitHostPort(s.Listener.Addr().String())
 	address := "0.0.0.0:" + port // loopback addresses never use a proxy
 	cfg := adminapi.HTTPConfig{Credentials: adminapi.Credentials{Token: "s3cret"}, Endpoints: []string{address}}
-	require.ErrorContains(t, newClient(address, cfg).Shutdown(t.Context()), "307")
-	require.ErrorContains(t, (&adminapi.Client{Address: address}).Shutdown(t.Context()), "307")
+	require.ErrorContains(t, newClient(address, cfg).Shutdown(t.Context()), "temporary redirect")
+	require.ErrorContains(t, (&adminapi.Client{Address: address}).Shutdown(t.Context()), "temporary redirect")
 	require.Empty(t, other.takeHeaders())
 }
 
@@ -123,7 +123,7 @@ func TestClientRejectsAddressWithURLSyntax(t *testing.T) {
 	s := newRecordingServer(t, httptest.NewServer)
 	for _, address := range []string{s.loopback + "/v1/shutdown?", s.loopback + "/v1/shutdown#", "localhost:1@" + s.loopback} {
 		err := newClient(address, adminapi.HTTPConfig{Credentials: adminapi.Credentials{Token: "s3cret"}}).Transfer(t.Context(), "")
-		require.ErrorContains(t, err, "not host:port")
+		require.ErrorContains(t, err, "expected host:port")
 	}
 	require.Empty(t, s.takeHeaders())
 }

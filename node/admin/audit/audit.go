@@ -46,7 +46,7 @@ func Open(path, node string, log *slog.Logger) *Log {
 	for _, p := range []string{rotatedPath(path), path} {
 		text, err := os.ReadFile(p)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			l.log.Warn("earlier changes are not known", "err", err)
+			l.log.Warn("cannot read the audit log file", "error", err)
 		}
 		for line := range bytes.Lines(text) {
 			var c adminapi.AuditEntry
@@ -87,7 +87,7 @@ func (l *Log) Add(c adminapi.AuditEntry, more ...any) {
 	select {
 	case l.lines <- append(line, '\n'):
 	default:
-		l.log.Warn("a change is missing in the file of changes: its disk is too slow", "file", l.path)
+		l.log.Warn("audit entry not written to the file because the disk is too slow", "file", l.path)
 	}
 }
 
@@ -97,11 +97,11 @@ func (l *Log) LogOnly(c adminapi.AuditEntry, more ...any) {
 	if l == nil {
 		return
 	}
-	args := []any{"user", c.User, "remote", c.Remote, "what", c.What}
+	args := []any{"operation", c.Verb, "user", c.User, "remote", c.Remote, "target", c.What}
 	if c.Messages != nil {
 		args = append(args, "messages", *c.Messages)
 	}
-	l.log.Info("audit: "+c.Verb, append(append(args, "outcome", c.Outcome), more...)...)
+	l.log.Info("audit", append(append(args, "outcome", c.Outcome), more...)...)
 }
 
 // List returns the most recent entries, oldest first.
@@ -144,7 +144,7 @@ func (l *Log) runWrite() {
 		}
 		var err error
 		if f, err = l.appendLine(f, line); err != nil {
-			l.log.Warn("a change is missing in the file of changes", "err", err)
+			l.log.Warn("cannot write the audit log file", "error", err)
 		}
 	}
 }

@@ -21,9 +21,9 @@ func TestAuditLogSurvivesRestart(t *testing.T) {
 	require.Empty(t, l.List())
 	n := uint64(7)
 	l.Add(adminapi.AuditEntry{User: "ann", Remote: "10.0.0.9:5", Verb: "purge", What: "orders", Messages: &n, Outcome: adminapi.OutcomeDone}, "more", 1)
-	l.LogOnly(adminapi.AuditEntry{User: "anybody", Verb: "purge", Outcome: "no"})
-	require.Contains(t, log.String(), `msg="audit: purge" user=ann remote=10.0.0.9:5 what=orders messages=7 outcome=done more=1`)
-	require.Contains(t, log.String(), "user=anybody")
+	l.LogOnly(adminapi.AuditEntry{User: "anonymous", Verb: "purge", Outcome: "no"})
+	require.Contains(t, log.String(), `msg=audit operation=purge user=ann remote=10.0.0.9:5 target=orders messages=7 outcome=done more=1`)
+	require.Contains(t, log.String(), "user=anonymous")
 	l.Close()
 
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrMissed means that events were overwritten before the reader fetched them.
-var ErrMissed = errors.New("events: reader was too slow, older events are gone")
+var ErrMissed = errors.New("older events were dropped because the reader was too slow")
 
 // Ring is a bounded event log that is safe for concurrent use. Create it with [New].
 type Ring struct {
@@ -29,8 +29,8 @@ type Ring struct {
 	}
 }
 
-// New returns a ring that holds size events of the named node. It also writes each event to log,
-// which may be nil. Events that require an operator are logged as errors.
+// New returns a ring that holds size events of the named node. The loggers that [Ring.Add]
+// returns write to log, which may be nil.
 func New(node string, size int, log *slog.Logger) *Ring {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -42,10 +42,17 @@ func New(node string, size int, log *slog.Logger) *Ring {
 	return r
 }
 
-// Add records an event with the current time. The fields alternate between name and value.
-func (r *Ring) Add(kind string, epoch uint64, text string, fields ...string) {
+// Add records an event with the current time. The text is a sentence for the console. The fields
+// alternate between name and value.
+//
+// Add does not log the event. It returns a logger that carries the epoch and the fields, on which the
+// caller logs a constant message, unless another component has already logged the event.
+func (r *Ring) Add(kind string, epoch uint64, text string, fields ...string) *slog.Logger {
 	e := adminapi.Event{At: r.now(), Node: r.node, Kind: kind, Epoch: epoch, Text: text}
-	args := []any{"kind", kind, "epoch", epoch}
+	var args []any
+	if epoch != 0 {
+		args = append(args, "epoch", epoch)
+	}
 	for i := 0; i+1 < len(fields); i += 2 {
 		if e.Fields == nil {
 			e.Fields = map[string]string{}
@@ -60,11 +67,7 @@ func (r *Ring) Add(kind string, epoch uint64, text string, fields ...string) {
 	close(r.mu.moved)
 	r.mu.moved = make(chan struct{})
 	r.mu.Unlock()
-	level := slog.LevelInfo
-	if kind == adminapi.KindRefused || kind == adminapi.KindFailed {
-		level = slog.LevelError
-	}
-	r.log.Log(context.Background(), level, text, args...)
+	return r.log.With(args...)
 }
 
 // After returns the retained events with a sequence number greater than seq, oldest first. It waits

@@ -72,11 +72,11 @@ func TestStaleSequenceReturnsAllEvents(t *testing.T) {
 	require.Len(t, got, 1)
 }
 
-func TestRefusalIsLoggedAsAnError(t *testing.T) {
+func TestAddReturnsLoggerWithEventFields(t *testing.T) {
 	var log strings.Builder
 	r := events.New("n4", 10, slog.New(slog.NewTextHandler(&log, nil)))
-	r.Add(adminapi.KindSealed, 1, "sealed")
-	r.Add(adminapi.KindRefused, 1, "stranger")
-	require.Contains(t, log.String(), "level=INFO msg=sealed")
-	require.Contains(t, log.String(), "level=ERROR msg=stranger")
+	r.Add(adminapi.KindZKLost, 1, "lost the connection to ZooKeeper")
+	require.Empty(t, log.String())
+	r.Add(adminapi.KindDetached, 3, "follower n2 disconnected", "follower", "n2").Warn("follower disconnected", "in_sync", 2)
+	require.Contains(t, log.String(), `level=WARN msg="follower disconnected" epoch=3 follower=n2 in_sync=2`)
 }

@@ -29,10 +29,10 @@ func (l Limit) Check(maxConnections int, log *slog.Logger) error {
 		return nil
 	}
 	if l < minLimit {
-		return fmt.Errorf("this process may have %d files open at a time, and a node needs at least %d: raise the limit (ulimit -n)", l, minLimit)
+		return fmt.Errorf("the open file limit is %d, but a node needs at least %d; raise it with ulimit -n", l, minLimit)
 	}
 	if most := int(l) - clientReserve; most < maxConnections {
-		log.Warn("the limit of open files allows fewer clients than --max-connections: raise it (ulimit -n)", "clients", most, "files", int(l))
+		log.Warn("open file limit is too low for --max-connections; raise it with ulimit -n", "max_clients", most, "limit", int(l))
 	}
 	return nil
 }
@@ -42,7 +42,7 @@ func (l Limit) AdmitClient(nc net.Conn) error {
 	if l.leavesFree(nc, clientReserve) {
 		return nil
 	}
-	return errors.New("too many connections: the server can open only a few more files, which it needs itself; try again later")
+	return errors.New("too many connections: the server is close to its open file limit; try again later")
 }
 
 // leavesFree reports whether reserve descriptors remain after the new connection nc. The kernel

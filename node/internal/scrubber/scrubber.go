@@ -38,7 +38,7 @@ func (s Scrubber) Run(ctx context.Context) {
 		if errors.As(err, &damage) {
 			s.OnCorruption(log, err)
 		} else if err != nil && ctx.Err() == nil {
-			s.Logger.Warn("could not read the log to check it; trying again", "err", err)
+			s.Logger.Warn("background log verification failed; retrying", "error", err)
 		}
 		if !sleep.For(ctx, max(s.Interval/10, s.Interval-time.Since(began))) {
 			return

@@ -24,7 +24,7 @@ type Config struct {
 }
 
 // ErrUnavailable means that the operating system does not support or permit a watchdog.
-var ErrUnavailable = errors.New("no watchdog on this system")
+var ErrUnavailable = errors.New("the watchdog is not supported on this system")
 
 // ExitUnavailable is the watchdog's exit code for [ErrUnavailable] (EX_UNAVAILABLE in sysexits.h).
 // Any other failure is a crash, after which a restart may succeed.

@@ -48,9 +48,9 @@ type Log struct {
 func CheckPosition(at record.Position, truncate bool, l Log) (Verdict, string) {
 	switch {
 	case at > l.End || at < l.Start || !truncate && at != l.End:
-		return ProtocolError, fmt.Sprintf("the leader answered %d, truncate %v, for a log from %d to %d", at, truncate, l.Start, l.End)
+		return ProtocolError, fmt.Sprintf("the leader sent the invalid start position %d (truncate: %v) for a log from position %d to %d", at, truncate, l.Start, l.End)
 	case at < l.Commit && l.Durable:
-		return BelowCommit, fmt.Sprintf("this log, which ends at %d, cut at %d, but it is committed up to %d", l.End, at, l.Commit)
+		return BelowCommit, fmt.Sprintf("truncation of this log from position %d to %d, but it is committed up to position %d", l.End, at, l.Commit)
 	}
 	return OK, ""
 }
@@ -58,7 +58,7 @@ func CheckPosition(at record.Position, truncate bool, l Log) (Verdict, string) {
 // CheckSnapshot validates a snapshot that ends at end and is to replace the follower's log.
 func CheckSnapshot(end record.Position, l Log) (Verdict, string) {
 	if end < l.Commit && l.Durable {
-		return BelowCommit, fmt.Sprintf("this log replaced by one that ends at %d, but it is committed up to %d", end, l.Commit)
+		return BelowCommit, fmt.Sprintf("replacement of this log with a snapshot that ends at position %d, but it is committed up to position %d", end, l.Commit)
 	}
 	return OK, ""
 }
@@ -73,9 +73,9 @@ func Superseded(start record.Position, l Log) bool { return l.End > l.Start && l
 func CheckBatch(at record.Position, epoch record.Epoch, end record.Position, last, followed record.Epoch) (Verdict, string) {
 	switch {
 	case at != end:
-		return ProtocolError, fmt.Sprintf("the batch for position %d came, the log ends at %d: it has to continue the log", at, end)
+		return ProtocolError, fmt.Sprintf("received a batch for position %d, but the log ends at position %d", at, end)
 	case epoch < last || epoch > followed:
-		return ProtocolError, fmt.Sprintf("a batch of epoch %d came after one of epoch %d, in epoch %d", epoch, last, followed)
+		return ProtocolError, fmt.Sprintf("received a batch of epoch %d after a batch of epoch %d while following epoch %d", epoch, last, followed)
 	}
 	return OK, ""
 }

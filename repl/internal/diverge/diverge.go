@@ -52,16 +52,16 @@ func Decide(leader, follower Log, epoch record.Epoch) Verdict {
 	}
 	switch {
 	case last == 0 && follower.End > 0 && !(hasAllBoundaries(leader) && hasAllBoundaries(follower)):
-		return Verdict{Kind: Snapshot, Reason: "the logs have no epoch in common that both still know of: a snapshot is needed"}
+		return Verdict{Kind: Snapshot, Reason: "the retained logs have no epoch in common, so a snapshot is needed"}
 	case last == epoch && follower.End > at:
 		return Verdict{Kind: Refuse, Reason: fmt.Sprintf(
-			"the follower holds epoch %d up to %d but its leader wrote it only up to %d", epoch, follower.End, at)}
+			"the follower has epoch %d up to position %d, but the leader of that epoch wrote only up to position %d", epoch, follower.End, at)}
 	case at < leader.Start:
 		return Verdict{Kind: Snapshot, At: at, Reason: fmt.Sprintf(
-			"the follower needs the log from %d but the leader retains it only from %d: a snapshot is needed", at, leader.Start)}
+			"the follower needs log position %d, but the leader's log starts at %d, so a snapshot is needed", at, leader.Start)}
 	case at < follower.Start:
 		return Verdict{Kind: Snapshot, At: at, Reason: fmt.Sprintf(
-			"the logs part at %d, before what the follower retains (%d): a snapshot is needed", at, follower.Start)}
+			"the logs diverge at position %d, before the start of the follower's log (%d), so a snapshot is needed", at, follower.Start)}
 	case at == follower.End:
 		return Verdict{Kind: Continue, At: at}
 	}
@@ -83,7 +83,7 @@ func commonPrefix(leader, follower Log) (at record.Position, last record.Epoch, 
 			seen := max(leader.Start, follower.Start)
 			if l.Start != f.Start && (l.Start > seen || f.Start > seen) {
 				return 0, 0, fmt.Sprintf("epoch %d begins at %d in the leader's log and at %d in the follower's: "+
-					"these are different histories", l.Epoch, l.Start, f.Start)
+					"the logs have different histories", l.Epoch, l.Start, f.Start)
 			}
 			return min(epochEnd(leader, i), epochEnd(follower, j)), l.Epoch, ""
 		}
@@ -111,7 +111,7 @@ func validateFollower(f Log, epoch record.Epoch) string {
 		return fmt.Sprintf("the follower's log begins at %d, past its end at %d", f.Start, f.End)
 	}
 	if len(f.Boundaries) == 0 && f.End != f.Start {
-		return fmt.Sprintf("the follower's log ends at %d but no epoch begins in it", f.End)
+		return fmt.Sprintf("the follower's log ends at %d but contains no epoch", f.End)
 	}
 	var prev record.EpochBoundary
 	for i, b := range f.Boundaries {
@@ -121,7 +121,7 @@ func validateFollower(f Log, epoch record.Epoch) string {
 		prev = b
 	}
 	if prev.Epoch > epoch {
-		return fmt.Sprintf("the follower's log has epoch %d, above the leader's %d", prev.Epoch, epoch)
+		return fmt.Sprintf("the follower's log has epoch %d, which is newer than the leader's epoch %d", prev.Epoch, epoch)
 	}
 	return ""
 }

@@ -32,13 +32,13 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string {
 	if e.ByPeer {
-		return fmt.Sprintf("refused by the peer (%s): %s", e.Code, e.Text)
+		return fmt.Sprintf("rejected by the peer: %s", e.Text)
 	}
-	return fmt.Sprintf("refused the peer (%s): %s", e.Code, e.Text)
+	return fmt.Sprintf("rejected the peer: %s", e.Text)
 }
 
 // ErrSilent means that the peer sent nothing within the idle timeout.
-var ErrSilent = errors.New("transport: nothing heard from the peer")
+var ErrSilent = errors.New("timed out waiting for data from the peer")
 
 // Conn reads and writes frames. One goroutine may read while another writes.
 type Conn struct {

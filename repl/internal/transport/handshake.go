@@ -27,13 +27,13 @@ type Identity struct {
 const maxIDLength = 255
 
 // ErrIdentity means that an identity is incomplete or too long.
-var ErrIdentity = errors.New("transport: bad identity")
+var ErrIdentity = errors.New("invalid node identity")
 
 // Validate checks that the node ID is set and that no ID is too long. The cluster ID may be empty,
 // and then matches only another empty ID.
 func (id Identity) Validate() error {
 	if id.Node == "" || len(id.Node) > maxIDLength || len(id.ClusterID) > maxIDLength || len(id.Incarnation) > maxIDLength {
-		return fmt.Errorf("%w: node %q, cluster %q, incarnation %q: a node id is needed, none may exceed %d bytes",
+		return fmt.Errorf("%w: node %q, cluster %q, incarnation %q: the node ID is required, and each value is limited to %d bytes",
 			ErrIdentity, id.Node, id.ClusterID, id.Incarnation, maxIDLength)
 	}
 	return nil
@@ -81,15 +81,15 @@ func (c *Conn) acceptHandshake(o Options) (Peer, error) {
 	}
 	p := Peer{Node: hello.Node, Incarnation: hello.Incarnation, Epoch: helloEpoch}
 	if hello.ClusterID != o.Identity.ClusterID {
-		return p, newRefusal(wire.CodeCluster, "node %s belongs to cluster %q, node %s to %q: they cannot replicate",
+		return p, newRefusal(wire.CodeCluster, "node %s belongs to cluster %q, but node %s belongs to cluster %q; check --zk-path and --data-dir",
 			hello.Node, hello.ClusterID, o.Identity.Node, o.Identity.ClusterID)
 	}
 	if hello.Leader != o.Identity.Node {
-		return p, newRefusal(wire.CodeWrongNode, "node %s looks for node %s but this address is node %s's: check the published addresses",
+		return p, newRefusal(wire.CodeWrongNode, "node %s tried to connect to node %s but reached node %s; check the advertised addresses",
 			hello.Node, hello.Leader, o.Identity.Node)
 	}
 	if hello.Node == o.Identity.Node {
-		return p, newRefusal(wire.CodeNotMember, "node id %s is in use by both ends: give each node an id of its own", hello.Node)
+		return p, newRefusal(wire.CodeNotMember, "both nodes use the ID %s; give each node a unique --id", hello.Node)
 	}
 	if o.VerifyPeer != nil {
 		if err := o.VerifyPeer(c.nc, hello.Node); err != nil {
@@ -143,11 +143,11 @@ func (c *Conn) connectHandshake(o Options, leader string) (Peer, error) {
 	}
 	p := Peer{Node: ch.Node, Epoch: epoch}
 	if ch.ClusterID != id.ClusterID {
-		return p, newRefusal(wire.CodeCluster, "node %s belongs to cluster %q, node %s to %q: they cannot replicate",
+		return p, newRefusal(wire.CodeCluster, "node %s belongs to cluster %q, but node %s belongs to cluster %q; check --zk-path and --data-dir",
 			ch.Node, ch.ClusterID, id.Node, id.ClusterID)
 	}
 	if ch.Node != leader {
-		return p, newRefusal(wire.CodeWrongNode, "node %s looks for node %s but reached node %s: check the published addresses",
+		return p, newRefusal(wire.CodeWrongNode, "node %s tried to connect to node %s but reached node %s; check the advertised addresses",
 			id.Node, leader, ch.Node)
 	}
 	t := transcript{o.Epoch, hello[wire.HeaderSize:], epoch, chBody}
@@ -212,7 +212,7 @@ func expectFrame[T wire.Body](c *Conn) (record.Epoch, T, []byte, error) {
 	case wire.Refuse:
 		return 0, none, nil, &RefusedError{Refuse: b, ByPeer: true}
 	}
-	return 0, none, nil, newRefusal(wire.CodeProtocol, "a %s frame came where a %s frame belongs", f.Type, none.Type())
+	return 0, none, nil, newRefusal(wire.CodeProtocol, "received a %s frame, expected a %s frame", f.Type, none.Type())
 }
 
 func newRefusal(code wire.Code, format string, args ...any) *RefusedError {
@@ -220,7 +220,7 @@ func newRefusal(code wire.Code, format string, args ...any) *RefusedError {
 }
 
 func refuseToken(theirs, ours string) *RefusedError {
-	return newRefusal(wire.CodeToken, "nodes %s and %s do not have the same cluster token: give both the same token file", theirs, ours)
+	return newRefusal(wire.CodeToken, "nodes %s and %s have different replication tokens; give both the same --repl-token-file", theirs, ours)
 }
 
 // transcript holds the handshake data that both MACs cover.
