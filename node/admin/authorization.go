@@ -94,7 +94,9 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 			}
 			return
 		}
-		if rt.role == auth.View { // a console without credentials polls constantly
+		// A console polls these routes even if it lacks the role. A wrong token for the log is still
+		// recorded, because the response shows whether a guess was right.
+		if rt.role == auth.View || rt.pattern == logRoute && !strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ") {
 			s.cfg.Logger.Debug("admin request denied", "operation", rt.verb, "user", who.name, "remote", r.RemoteAddr, "reason", out.failure)
 		} else if more, ok := s.denialLimiter(who).Allow(time.Now()); ok {
 			s.auditRequest(rt, r, out, more...)

@@ -201,3 +201,15 @@ func TestDeniedRequestsDoNotFloodTheAuditLog(t *testing.T) {
 	require.Eventually(t, func() bool { return len(p.audit.List()) == 1 }, time.Minute, time.Millisecond, "strangers hide no user")
 	require.Regexp(t, `^orders x{121}\.\.\.$`, p.audit.List()[0].What)
 }
+
+// A console polls the node's log whether or not it may read it.
+func TestDeniedLogPollsAreNotAudited(t *testing.T) {
+	p := startWithUsers(t)
+	require.Equal(t, http.StatusUnauthorized, p.requestStatus(t, "GET /v1/log", func(*http.Request) {}))
+	require.Equal(t, http.StatusForbidden, p.requestStatus(t, "GET /v1/log", func(r *http.Request) { r.SetBasicAuth("view", p.passcode) }))
+	p.requestStatus(t, "GET /v1/log", func(r *http.Request) { r.Header.Set("Authorization", "Bearer wrong") })
+	audited := func() int { return strings.Count(strings.Join(p.log.lines(), ""), "operation=log") }
+	require.Eventually(t, func() bool { return audited() > 0 }, time.Minute, time.Millisecond)
+	require.Equal(t, 1, audited(), "only the wrong token is logged")
+	require.Empty(t, p.audit.List())
+}
