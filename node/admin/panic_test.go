@@ -2,12 +2,16 @@ package admin_test
 
 import (
 	"context"
+	"log/slog"
+	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/admin"
 	"baton/node/admin/adminapi"
 )
 
@@ -16,23 +20,33 @@ type panicking struct{ fakeNode }
 func (*panicking) Status() adminapi.Status                { panic("injected") }
 func (*panicking) Transfer(context.Context, string) error { panic("injected") }
 
-// TestPanicInHandlerEndsProcess runs each request in a child process.
-func TestPanicInHandlerEndsProcess(t *testing.T) {
-	if request := os.Getenv("BATON_TEST_PANIC"); request != "" {
+func TestPanicInReadOnlyRequestFailsOnlyThatRequest(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	log := &lockedLog{}
+	s := admin.Start(admin.Config{Listener: ln, Node: &panicking{}, Operator: &fakeOperator{}, Metrics: http.NotFoundHandler(),
+		Logger: slog.New(slog.NewTextHandler(log, nil))})
+	t.Cleanup(func() { require.NoError(t, s.Close()) })
+	c := &adminapi.Client{Address: ln.Addr().String(), HTTP: newHTTPClient(t, adminapi.Credentials{})}
+
+	_, err = c.Status(t.Context())
+	require.Error(t, err)
+	require.Regexp(t, `level=ERROR msg="admin request panicked" .*path=/v1/status panic=injected stack=`, log.lines()[0])
+	_, err = c.Queues(t.Context())
+	require.NoError(t, err)
+}
+
+// TestPanicInChangingRequestEndsProcess runs the request in a child process.
+func TestPanicInChangingRequestEndsProcess(t *testing.T) {
+	if os.Getenv("BATON_TEST_PANIC") != "" {
 		c, _ := startWith(t, &panicking{}, &fakeOperator{}, "")
-		if request == "GET /v1/status" {
-			_, _ = c.Status(t.Context())
-		} else {
-			_ = c.Transfer(t.Context(), "n2")
-		}
+		_ = c.Transfer(t.Context(), "n2")
 		return
 	}
-	for _, request := range []string{"GET /v1/status", "POST /v1/transfer"} {
-		cmd := exec.Command(os.Args[0], "-test.run=^TestPanicInHandlerEndsProcess$")
-		cmd.Env = append(os.Environ(), "BATON_TEST_PANIC="+request)
-		out, err := cmd.CombinedOutput()
-		require.Error(t, err, request)
-		require.Equal(t, 2, cmd.ProcessState.ExitCode(), "%s", out)
-		require.Contains(t, string(out), request+": injected: the process exits")
-	}
+	cmd := exec.Command(os.Args[0], "-test.run=^TestPanicInChangingRequestEndsProcess$")
+	cmd.Env = append(os.Environ(), "BATON_TEST_PANIC=1")
+	out, err := cmd.CombinedOutput()
+	require.Error(t, err)
+	require.Equal(t, 2, cmd.ProcessState.ExitCode(), "%s", out)
+	require.Contains(t, string(out), "POST /v1/transfer: injected: the process exits")
 }

@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime/debug"
 	"strconv"
 	"sync"
 	"time"
@@ -80,10 +81,10 @@ func Start(cfg Config) *Server {
 	s := &Server{cfg: cfg, cancel: cancel}
 	mux := http.NewServeMux()
 	for _, rt := range s.routes() {
-		mux.HandleFunc(rt.pattern, s.requireRole(rt))
+		mux.HandleFunc(rt.pattern, s.handlePanics(rt, s.requireRole(rt)))
 	}
 	s.http = &http.Server{
-		Handler:           exitOnPanic(mux),
+		Handler:           mux,
 		ConnContext:       withConn,
 		ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout:       2 * time.Minute,
@@ -95,19 +96,25 @@ func Start(cfg Config) *Server {
 	return s
 }
 
-// exitOnPanic ends the process if a handler panics, instead of letting net/http recover. A handler
-// may still abort its response with [http.ErrAbortHandler].
-func exitOnPanic(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+// handlePanics applies the node's panic policy to the handler of rt. A panic in a request that changes
+// state ends the process, because the change may be half done. A panic in a read-only request is
+// logged and aborts only that response, which may already be partly written.
+func (s *Server) handlePanics(rt route, next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
-			if p := recover(); p == http.ErrAbortHandler {
-				panic(p)
-			} else if p != nil {
+			switch p := recover(); {
+			case p == nil:
+				return
+			case p == http.ErrAbortHandler: // the handler aborted its response on purpose
+			case rt.changesState():
 				panics.Exit(r.Method+" "+r.URL.Path, p)
+			default:
+				s.cfg.Logger.Error("admin request panicked", "method", r.Method, "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
 			}
+			panic(http.ErrAbortHandler)
 		}()
-		next.ServeHTTP(w, r)
-	})
+		next(w, r)
+	}
 }
 
 func (s *Server) runServe() {

@@ -1,7 +1,8 @@
 // Package panics implements a node's policy for panics.
 //
 // A panic in a parser of client input ends only that connection or request; see [Parse] and
-// [Recover]. Otherwise one malformed frame could crash each new leader in turn.
+// [Recover]. Otherwise one malformed frame could crash each new leader in turn. The admin server
+// likewise recovers from a panic in a read-only request.
 //
 // Any other panic ends the process, and another node becomes the leader; see [Exit]. Such a panic
 // may leave shared state inconsistent or a lock held, so the node would look healthy but serve no
