@@ -113,10 +113,10 @@ func (r *role) runTurn() time.Duration {
 	return wake
 }
 
-// checkElectionQuorum logs the loss of the quorum if this node has lost its leader and too few members
-// remain to elect another. A node that is still starting expects members to be missing.
+// checkElectionQuorum logs the loss of the quorum if this node suspects the leader and too few members
+// are running to elect another. The count is incomplete until this node's own znode exists.
 func (r *role) checkElectionQuorum() {
-	if r.followGen == 0 || r.leadership != nil || r.Self.LinkUp || !r.snap.Connected {
+	if r.last.Suspect == 0 || r.snap.Self == "" || !r.snap.Connected {
 		return
 	}
 	if o := election.Diagnose(r.View); o.TooFewNodes {

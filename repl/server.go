@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"sync"
@@ -176,7 +177,8 @@ func (s *Server) runConn(nc net.Conn) {
 	conn, peer, attach, err := s.handshake(nc)
 	<-s.slots
 	if err != nil {
-		if _, refused := errors.AsType[*transport.RefusedError](err); !refused { // the Refused callback reports the others
+		// The Refused callback reports refusals. A peer that just disconnects has found another leader.
+		if _, refused := errors.AsType[*transport.RefusedError](err); !refused && !errors.Is(err, io.EOF) {
 			s.cfg.Logger.Warn("replication handshake failed", "peer", peer.Node, keyRemote, remote, keyError, err)
 		}
 		s.reportRefusal(peer.Node, remote, err)

@@ -433,7 +433,7 @@ func (e *Elector) stepFollower(v View, s Self, why string) Step {
 	case s.Following != 0 && s.Following < c.Epoch:
 		return Step{Kind: Unfollow, Reason: fmt.Sprintf("epoch %d has ended", s.Following)}
 	case why != "":
-		return wait("cannot reach leader %s (%s); an election starts when a quorum of members reports the failure%s", c.Leader, why, recoveryAdvice(v))
+		return wait("leader %s is unavailable (%s); waiting for a quorum of members to confirm the failure%s", c.Leader, why, recoveryAdvice(v))
 	case s.Following == c.Epoch:
 		return wait("following %s", c.Leader)
 	}
