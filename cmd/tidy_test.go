@@ -1,4 +1,4 @@
-// Package cmd holds the commands, and the repository's own rules as a test.
+// Package cmd contains only tests, which enforce the repository's rules.
 package cmd
 
 import (
@@ -22,7 +22,7 @@ const (
 	functionLinesMax = 70
 )
 
-// topLevel is all that may stand in the root, beside dot-files.
+// topLevel lists the entries allowed in the repository root, in addition to dot-files.
 var topLevel = []string{"README.md", "cmd", "demo", "go.mod", "go.sum", "node", "repl", "store", "tui", "zkclient"}
 
 // file is one parsed Go file; dir and name are slash-separated from the root.
@@ -67,7 +67,7 @@ func load(t *testing.T) (*token.FileSet, []file) {
 	return fset, files
 }
 
-func TestTopLevelHoldsOnlyWhatItShould(t *testing.T) {
+func TestRootDirectoryEntries(t *testing.T) {
 	entries, err := os.ReadDir("..")
 	if err != nil {
 		t.Fatal(err)
@@ -98,12 +98,12 @@ func TestEveryPackageHasOneComment(t *testing.T) {
 	}
 }
 
-// layer says which packages of ours the packages below a directory may import.
-// The first rule whose prefix fits counts.
+// layer lists the packages of this module that a directory tree may import. The first rule with a
+// matching prefix applies.
 type layer struct {
 	dir    string
-	may    []string // prefixes
-	maynot []string // prefixes that win over may
+	may    []string // allowed path prefixes
+	maynot []string // forbidden path prefixes; they override may
 }
 
 var layers = []layer{
@@ -183,8 +183,7 @@ func TestImportLayers(t *testing.T) {
 
 func below(dir, top string) bool { return dir == top || strings.HasPrefix(dir, top+"/") }
 
-// pure packages decide what may be lost: they have no clock, goroutines, files
-// or sockets.
+// pure lists the packages that hold safety rules. They use no clock, goroutine, file or socket.
 var pure = []string{"store/record", "repl/quorum", "repl/progress", "repl/election", "repl/election/forecast", "node/protocol/stomp", "node/protocol/openwire", "node/broker/destination", "node/broker/jms", "node/broker/jms/primitive", "node/protocol/openwireserver/convert", "node/broker/selector", "demo/history"}
 
 func TestPurePackagesStayPure(t *testing.T) {
@@ -225,12 +224,12 @@ func TestFilesAndFunctionsStaySmall(t *testing.T) {
 		if f.lines > fileLinesMax && !ast.IsGenerated(f.ast) {
 			t.Errorf("%s has %d lines, at most %d: one noun a file", f.name, f.lines, fileLinesMax)
 		}
-		if f.test || support(f.dir) {
+		if f.test || isTestSupport(f.dir) {
 			continue // tables of cases may be long
 		}
 		for _, d := range f.ast.Decls {
 			fn, ok := d.(*ast.FuncDecl)
-			if !ok || fn.Body == nil || flat(fn) {
+			if !ok || fn.Body == nil || isFlat(fn) {
 				continue
 			}
 			if n := fset.Position(fn.End()).Line - fset.Position(fn.Pos()).Line + 1; n > functionLinesMax {
@@ -240,9 +239,9 @@ func TestFilesAndFunctionsStaySmall(t *testing.T) {
 	}
 }
 
-// flat says that a function is little more than one switch or select, or one
-// literal such as a table of flags: long, but read from top to bottom.
-func flat(fn *ast.FuncDecl) bool {
+// isFlat reports whether a function consists mostly of one switch, select or returned literal. Such
+// a function may be long.
+func isFlat(fn *ast.FuncDecl) bool {
 	var biggest, total token.Pos
 	for _, s := range fn.Body.List {
 		size := s.End() - s.Pos()
@@ -255,22 +254,38 @@ func flat(fn *ast.FuncDecl) bool {
 	return biggest*10 >= total*8
 }
 
+// TestTestsDoNotSleep requires tests to wait on a condition, or to advance a fake clock with
+// clocktest.Advance. If elapsed time is itself the injected fault, a trailing "real time:" comment
+// must give the reason.
+func TestTestsDoNotSleep(t *testing.T) {
+	sleeps := regexp.MustCompile(`(^|[{;])\s*(time\.Sleep|<-time\.After|<-time\.NewTimer)\(`)
+	_, files := load(t)
+	for _, f := range files {
+		if !f.test {
+			continue
+		}
+		for i, line := range strings.Split(f.text, "\n") {
+			if sleeps.MatchString(line) && !strings.Contains(line, "// real time: ") {
+				t.Errorf("%s:%d sleeps: wait on a condition, or use clocktest.Advance", f.name, i+1)
+			}
+		}
+	}
+}
+
 func TestBannedCalls(t *testing.T) {
 	fset, files := load(t)
 	for _, f := range files {
-		library := !f.test && !below(f.dir, "cmd") && !support(f.dir)
+		library := !f.test && !below(f.dir, "cmd") && !isTestSupport(f.dir)
 		ast.Inspect(f.ast, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.CallExpr:
 				name := callee(n)
 				switch {
-				case f.test && name == "time.Sleep":
-					t.Errorf("%s sleeps: wait on a condition", fset.Position(n.Pos()))
 				case library && (strings.HasPrefix(name, "fmt.Print") || strings.HasPrefix(name, "log.") && name != "log."):
 					if !strings.HasPrefix(name, "log.") || importsStdLog(f.ast) {
 						t.Errorf("%s calls %s: return an error, or use the injected logger", fset.Position(n.Pos()), name)
 					}
-				case library && name == "os.Exit" && f.dir != "node/internal/panics": // after a panic there is nobody to return to
+				case library && name == "os.Exit" && f.dir != "node/internal/panics": // a fatal panic must end the process
 					t.Errorf("%s exits the process: return an error", fset.Position(n.Pos()))
 				}
 			case *ast.FuncDecl:
@@ -283,8 +298,9 @@ func TestBannedCalls(t *testing.T) {
 	}
 }
 
-// support says that a package serves tests: its fakes of processes print and exit.
-func support(dir string) bool {
+// isTestSupport reports whether dir holds test support code, whose fake processes may print and
+// exit.
+func isTestSupport(dir string) bool {
 	return slices.ContainsFunc(strings.Split(dir, "/"), func(e string) bool { return strings.HasSuffix(e, "test") })
 }
 
@@ -292,7 +308,7 @@ func importsStdLog(f *ast.File) bool {
 	return slices.ContainsFunc(f.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == `"log"` })
 }
 
-func TestNothingIsLeftUndone(t *testing.T) {
+func TestNoUnfinishedWorkMarkers(t *testing.T) {
 	marks := regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 	_, files := load(t)
 	for _, f := range files {

@@ -144,7 +144,7 @@ func (h *history) work() {
 			}
 		}
 		if h.r.IntN(3) == 0 {
-			<-time.After(time.Duration(h.r.IntN(2000)) * time.Microsecond)
+			time.Sleep(time.Duration(h.r.IntN(2000)) * time.Microsecond) // real time: varies the interleaving
 		}
 	}
 }

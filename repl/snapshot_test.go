@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/repl"
 	"baton/repl/repltest"
 	"baton/repl/wire"
@@ -200,7 +201,7 @@ func TestSnapshotSurvivesSlowResume(t *testing.T) {
 		a.mustCommit("retained")
 		a.leader.SetVoter("n3", "") // it is a member from now on
 
-		tk := &sink{begin: func() { <-time.After(10 * deadAfter) }}
+		tk := &sink{begin: func() { clocktest.Advance(10 * deadAfter) }}
 		c.follow(a, 1, receives(tk, c.snapshotEvents), func(cfg *repl.FollowerConfig) { cfg.Dial = network.dial })
 		c.journal.wait(t, "snapshot received")
 		require.Equal(t, 1, tk.takes, "the leader took it for dead")

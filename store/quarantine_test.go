@@ -36,7 +36,7 @@ func TestQuarantineWaitsForSpareCreation(t *testing.T) {
 	spare := make(chan struct{}, 100)
 	cfg.FS = vfs.NewHook(vfs.OS{}, func(op vfs.Op) error {
 		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, "spare") {
-			<-time.After(50 * time.Millisecond) // give Open time to move the directory too early
+			time.Sleep(50 * time.Millisecond) // real time: lets Open move the directory too early
 			spare <- struct{}{}
 		}
 		return nil

@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/auth"
 )
 
@@ -156,7 +157,7 @@ func TestFailedLoginsAreThrottled(t *testing.T) {
 		require.ErrorIs(t, err, auth.ErrBusy)
 		all.Wait()
 		require.Equal(t, 20*time.Second, time.Since(begin))
-		<-time.After(time.Minute)
+		clocktest.Advance(time.Minute)
 		begin = time.Now()
 		for range 50 {
 			try("10.0.0.1", "wrong")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -406,7 +407,7 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 			}
 			require.Equal(t, x.left, left, "%+v", x.pick)
 		}
-		<-time.After(400 * time.Second)
+		clocktest.Advance(400 * time.Second)
 		require.Zero(t, log.Depth("q")+log.Depth("r"))
 		b.Close()
 	})

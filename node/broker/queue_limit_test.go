@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -171,7 +172,7 @@ func TestQueueLimitCountsBrokerSends(t *testing.T) {
 			require.NoError(t, p.sess.Flush())
 		}
 		log.DelayApply(nil)
-		<-time.After(2 * time.Second)
+		clocktest.Advance(2 * time.Second)
 		synctest.Wait()
 		p.send(t, "q", "too many")
 		_, err := b.Admin().Publish(t.Context(), "q", record.Message{Priority: 4})

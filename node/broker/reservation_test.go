@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -119,7 +120,7 @@ func (r *reservationTest) requireBlockedWithoutRoom() {
 
 // requireRefused waits for all timeouts and requires that an operation failed with err.
 func (r *reservationTest) requireRefused(receipt string, err error) {
-	<-time.After(time.Hour)
+	clocktest.Advance(time.Hour)
 	require.ErrorIs(r, r.producer.outcomes()[receipt], err)
 }
 
@@ -180,9 +181,9 @@ func TestFailedSendReleasesReservations(t *testing.T) {
 			require.NoError(r, r.producer.sess.Schedule(destinations(r, "/topic/t,/queue/q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
 			require.NoError(r, r.producer.sess.Drain())
 			r.log.FailProposals(broker.ErrBusy)
-			<-time.After(10500 * time.Millisecond)
+			clocktest.Advance(10500 * time.Millisecond)
 			r.log.FailProposals(nil)
-			<-time.After(time.Minute)
+			clocktest.Advance(time.Minute)
 			require.Equal(r, 1, r.log.Depth("q"))
 		},
 	} {
@@ -195,7 +196,7 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 		"rollback":       func(r *reservationTest) { require.NoError(r, r.producer.sess.Rollback("tx", "")) },
 		"session closed": func(*reservationTest) {},
 		"timeout": func(r *reservationTest) {
-			<-time.After(time.Hour)
+			clocktest.Advance(time.Hour)
 			require.Zero(r, r.b.Stats().TransactionBytes)
 			require.ErrorIs(r, r.commit(), broker.ErrTransaction)
 		},

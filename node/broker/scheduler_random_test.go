@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -104,15 +105,15 @@ func (r *dueRun) run() {
 		case n < 14:
 			r.remove()
 		case n < 40:
-			<-time.After(time.Duration(r.rng.IntN([]int{400, 400, 400, 200_000}[r.rng.IntN(4)])) * time.Millisecond)
+			clocktest.Advance(time.Duration(r.rng.IntN([]int{400, 400, 400, 200_000}[r.rng.IntN(4)])) * time.Millisecond)
 		default:
 			r.job(client)
 		}
 	}
 	r.faulty.Store(false)
-	<-time.After(200 * time.Hour) // more than clocks were set back in all
+	clocktest.Advance(200 * time.Hour) // more than clocks were set back in all
 	before := r.log.Depth("ticks")
-	<-time.After(100 * duePeriod * time.Millisecond)
+	clocktest.Advance(100 * duePeriod * time.Millisecond)
 	require.InDelta(r.t, 100, r.log.Depth("ticks")-before, 1, "what goes on for ever goes on once")
 	r.check()
 }

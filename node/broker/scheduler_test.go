@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -45,10 +46,10 @@ func TestExpiry(t *testing.T) {
 		got := c.next(t, 3)
 		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: got[0].Tag}, "", ""))
 		held := append(got[1:], c.next(t, 1)...)
-		<-time.After(50*time.Second + time.Millisecond) // the later half, 50 among them
+		clocktest.Advance(50*time.Second + time.Millisecond) // the later half, 50 among them
 		require.Equal(t, 51, log.Depth("q"))
 		require.Equal(t, 49, log.Depth("DLQ"), "one was not persistent")
-		<-time.After(time.Minute)
+		clocktest.Advance(time.Minute)
 		require.Equal(t, 4, log.Depth("q"), "three are with the consumer")
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: held[0].Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
@@ -83,7 +84,7 @@ func TestAlreadyExpiredMessageIsNotDelivered(t *testing.T) {
 			p.publishFor(t, "q", fmt.Sprint("old ", i), time.Second, false)
 		}
 		first.Close()
-		<-time.After(time.Minute)
+		clocktest.Advance(time.Minute)
 		b := log.Broker(t)
 		c := attach(t, b)
 		c.publishFor(t, "q", "late", -time.Hour, false)
@@ -111,9 +112,9 @@ func TestExpiryPolicy(t *testing.T) {
 		for _, want := range []int{3, 2, 2, 1} {
 			synctest.Wait()
 			require.Equal(t, want, log.Depth("q"))
-			<-time.After(4 * time.Second)
+			clocktest.Advance(4 * time.Second)
 		}
-		<-time.After(45 * time.Second)
+		clocktest.Advance(45 * time.Second)
 		require.Zero(t, log.Depth("q"))
 		require.Zero(t, log.Depth("DLQ"))
 		b.Close()
@@ -184,12 +185,12 @@ func TestScheduleFiresOnceAfterOutage(t *testing.T) {
 		}
 		c.scheduleMessage(t, "r", "x", schedule.Plan{Period: 1000, Repeat: schedule.Forever})
 		b.Close()
-		<-time.After(time.Hour)
+		clocktest.Advance(time.Hour)
 		b = log.Broker(t)
 		synctest.Wait()
 		require.Equal(t, 600, log.Depth("q"))
 		require.Equal(t, 1, log.Depth("r"))
-		<-time.After(2*time.Second + time.Millisecond)
+		clocktest.Advance(2*time.Second + time.Millisecond)
 		require.Equal(t, 3, log.Depth("r"))
 		c = attach(t, b)
 		c.subscribe(t, "q", broker.Individual, 1000)
@@ -208,18 +209,18 @@ func TestScheduleFiresOnceInDoubt(t *testing.T) {
 		c := attach(t, b)
 		c.scheduleMessage(t, "q", "doubtful", schedule.Plan{Delay: 1000})
 		log.Hold()
-		<-time.After(2 * time.Second)
+		clocktest.Advance(2 * time.Second)
 		require.Equal(t, 1, log.Waiting())
 		log.CommitLate(broker.ErrNoQuorum)
 		log.Release()
 		c.scheduleMessage(t, "q", "refused", schedule.Plan{Delay: 1000})
 		log.FailProposals(broker.ErrDiskFull)
-		<-time.After(10 * time.Second)
+		clocktest.Advance(10 * time.Second)
 		require.Equal(t, 1, log.Depth("q"))
 		log.FailProposals(nil)
-		<-time.After(2 * time.Second)
+		clocktest.Advance(2 * time.Second)
 		require.Equal(t, 2, log.Depth("q"))
-		<-time.After(time.Hour)
+		clocktest.Advance(time.Hour)
 		require.Equal(t, 2, log.Depth("q"))
 		b.Close()
 	})
@@ -235,9 +236,9 @@ func TestScheduleWithExpiry(t *testing.T) {
 		m := record.Message{Priority: 9, Timestamp: now, Deadline: now + 5000, Body: []byte("x")}
 		require.NoError(t, c.sess.Schedule(queueNamed("q"), m, schedule.Plan{Delay: 60000}, "", ""))
 		require.NoError(t, c.sess.Flush())
-		<-time.After(64 * time.Second)
+		clocktest.Advance(64 * time.Second)
 		require.Equal(t, 1, log.Depth("\x019q"))
-		<-time.After(2 * time.Second)
+		clocktest.Advance(2 * time.Second)
 		require.Zero(t, log.Depth("\x019q"))
 		require.Equal(t, 1, log.Depth("\x019DLQ"))
 		b.Close()
@@ -254,7 +255,7 @@ func TestScheduleInATransaction(t *testing.T) {
 			require.NoError(t, c.sess.Schedule(queueNamed("q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "t", ""))
 			require.NoError(t, end("t", ""))
 			require.NoError(t, c.sess.Flush())
-			<-time.After(2 * time.Second)
+			clocktest.Advance(2 * time.Second)
 			require.Equal(t, 1, log.Depth("q"), i)
 		}
 		require.Zero(t, log.Depth("\x03schedule"))
@@ -278,7 +279,7 @@ func TestScheduleToTopicsAndComposites(t *testing.T) {
 		require.NoError(t, c.sess.Flush())
 		synctest.Wait()
 		require.Zero(t, c.count())
-		<-time.After(2*time.Second + time.Millisecond)
+		clocktest.Advance(2*time.Second + time.Millisecond)
 		for _, d := range c.next(t, 2) {
 			require.Equal(t, "x", string(d.Message.Body))
 		}
@@ -303,7 +304,7 @@ func TestScheduleFiresOnceWhileAnotherIsApplied(t *testing.T) {
 			c := attach(t, b)
 			c.scheduleMessage(t, "q", "often", schedule.Plan{Delay: 1000, Period: 1000, Repeat: 2})
 			log.DelayApply(told)
-			<-time.After(time.Second)
+			clocktest.Advance(time.Second)
 			synctest.Wait()
 			for i := range 3 { // each is due before the one that was sent
 				b.Enqueued(destination.Schedule, 99, 0, 0, &record.Enqueue{Message: record.Message{Deadline: time.Now().UnixMilli() - int64(i)}})
@@ -311,7 +312,7 @@ func TestScheduleFiresOnceWhileAnotherIsApplied(t *testing.T) {
 			}
 			log.CatchUp()
 			require.Equal(t, 1, log.Depth("q"))
-			<-time.After(time.Hour)
+			clocktest.Advance(time.Hour)
 			require.Equal(t, 3, log.Depth("q"))
 			b.Close()
 		}
@@ -328,13 +329,13 @@ func TestScheduleAfterClockIsSetBack(t *testing.T) {
 		})
 		c := attach(t, b)
 		c.scheduleMessage(t, "q", "before", schedule.Plan{Delay: 1000})
-		<-time.After(2 * time.Second)
+		clocktest.Advance(2 * time.Second)
 		back.Store(int64(time.Hour))
-		<-time.After(2 * time.Minute)
+		clocktest.Advance(2 * time.Minute)
 		c.scheduleMessage(t, "q", "after", schedule.Plan{Delay: 300_000})
-		<-time.After(299 * time.Second)
+		clocktest.Advance(299 * time.Second)
 		require.Equal(t, 1, log.Depth("q"))
-		<-time.After(2 * time.Second)
+		clocktest.Advance(2 * time.Second)
 		require.Equal(t, 2, log.Depth("q"))
 		b.Close()
 	})
@@ -371,7 +372,7 @@ func TestExpiryHappensOnceWithStaleIndex(t *testing.T) {
 		for range 5 {
 			c.publishFor(t, "q", "", time.Second, false)
 		}
-		<-time.After(time.Minute)
+		clocktest.Advance(time.Minute)
 		require.Positive(t, late.again.Load())
 		require.Equal(t, 5, log.Depth("DLQ"))
 	})

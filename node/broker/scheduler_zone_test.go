@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -36,7 +37,7 @@ func requireDaily(t *testing.T, log *brokertest.Log, zone, utc string, leaders .
 		next := time.UnixMilli(page.Schedules[0].Next)
 		require.Equal(t, zone, page.Schedules[0].Zone)
 		require.Equal(t, utc, next.UTC().Format("15:04"))
-		<-time.After(time.Until(next) + time.Second)
+		clocktest.Advance(time.Until(next) + time.Second)
 		require.Equal(t, i+1, log.Depth("q"))
 		b.Close()
 	}

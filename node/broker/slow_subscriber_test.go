@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -85,7 +86,7 @@ func TestBlockPolicyDeliversEveryMessage(t *testing.T) {
 					c.post(t, x.to, body, "")
 				}
 				c.post(t, "/queue/free", "unrelated", "")
-				<-time.After(time.Hour)
+				clocktest.Advance(time.Hour)
 				require.Len(t, c.outcomes(), 1+5+1, "prefetch, backlog and the unrelated send")
 				require.Equal(t, 1, b.Stats().BlockedBySubscribers)
 				require.LessOrEqual(t, log.Depth("copy"), 6, "a composite send is atomic")
@@ -120,7 +121,7 @@ func TestLikeActiveMQDropsNothing(t *testing.T) {
 				}
 			}
 		}()
-		<-time.After(time.Minute)
+		clocktest.Advance(time.Minute)
 		require.Greater(t, len(p.outcomes()), 11000)
 		require.Less(t, len(p.outcomes()), n)
 		require.LessOrEqual(t, b.Stats().MemoryBytes, int64(memory/4+1000), "a quarter, plus one message")
@@ -156,9 +157,9 @@ func TestBlockedSendTimesOut(t *testing.T) {
 			p.post(t, "/topic/t", body, "")
 		}
 		p.sendSized(t, "/topic/t", 1) // without a receipt
-		<-time.After(time.Minute - time.Millisecond)
+		clocktest.Advance(time.Minute - time.Millisecond)
 		require.Len(t, p.outcomes(), 2)
-		<-time.After(2 * time.Millisecond)
+		clocktest.Advance(2 * time.Millisecond)
 		require.ErrorIs(t, p.outcomes()["2"], broker.ErrFull)
 		require.EqualValues(t, 1, b.Stats().Dropped)
 		require.Equal(t, sequence(2), c.drain(t))
@@ -179,7 +180,7 @@ func TestQueueConsumerIsBlockedNotRefused(t *testing.T) {
 				p.post(t, "/topic/t", body, "")
 			}
 		}()
-		<-time.After(time.Minute)
+		clocktest.Advance(time.Minute)
 		require.Equal(t, sequence(20), c.drain(t))
 	})
 }
@@ -239,7 +240,7 @@ func TestScheduledMessagesWaitForSlowSubscriber(t *testing.T) {
 			require.NoError(t, p.sess.Schedule(destinations(t, "/topic/t"), m, schedule.Plan{Delay: int64(1000 + i/4)}, "", ""))
 		}
 		p.scheduleMessage(t, "q", "unrelated", schedule.Plan{Delay: 5000})
-		<-time.After(time.Minute)
+		clocktest.Advance(time.Minute)
 		require.Equal(t, 27, log.Depth(destination.Schedule))
 		require.Equal(t, 1, log.Depth("q"), "other scheduled messages are sent on time")
 		require.Equal(t, sequence(30), c.drain(t))

@@ -152,7 +152,7 @@ func TestStoppedServerDoesNotExpireItsClients(t *testing.T) {
 	c := connect(t, addr, timeout)
 	c.must(wire.OpCreate, create("/a", nil, wire.ModeEphemeral))
 	require.NoError(t, process.Signal(syscall.SIGSTOP))
-	<-time.After(timeout + timeout/4)
+	time.Sleep(timeout + timeout/4) // real time: the outage must exceed the session timeout
 	require.NoError(t, process.Signal(syscall.SIGCONT))
 	require.Equal(t, wire.OK, c.code(wire.OpExists, path("/a", false)))
 	observer := connect(t, addr, time.Minute)
@@ -221,7 +221,7 @@ func TestRestartGivesFullTimeouts(t *testing.T) {
 	c := connect(t, s.Addr(), timeout)
 	c.must(wire.OpCreate, create("/a", nil, wire.ModeEphemeral))
 	require.NoError(t, s.Close())
-	<-time.After(timeout + timeout/4)
+	time.Sleep(timeout + timeout/4) // real time: the outage must exceed the session timeout
 	begin := time.Now()
 	s = start(t, devserver.Config{DataDir: dir})
 	observer := connect(t, s.Addr(), time.Minute)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -136,7 +137,7 @@ func TestApplierAppliesAReplacedLog(t *testing.T) {
 			return nil
 		}))
 		a.Commit(100) // as the leader repeats it
-		<-time.After(time.Minute)
+		clocktest.Advance(time.Minute)
 		applied, _ := m.Applied()
 		require.EqualValues(t, 100, applied)
 		cancel()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/protocol/connector"
 )
 
@@ -49,7 +50,7 @@ func (c *client) drip(every time.Duration, bytes int) {
 		if _, err := c.Socket.Write(make([]byte, bytes)); err != nil {
 			return
 		}
-		<-time.After(every)
+		clocktest.Advance(every)
 	}
 }
 
@@ -70,7 +71,7 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 							io.WriteString(c.Socket, largeHead("r", sized))
 							for at := 0; at < len(body); at += 16 << 10 {
 								c.Socket.Write(body[at : at+16<<10])
-								<-time.After(time.Millisecond)
+								clocktest.Advance(time.Millisecond)
 							}
 							io.WriteString(c.Socket, "\x00")
 							c.Socket.SetReadDeadline(time.Now().Add(time.Minute))
@@ -119,7 +120,7 @@ func TestSlowLargeBodyIsEvictedForMemory(t *testing.T) {
 			go c.drip(500*time.Millisecond, 1)
 			slow = append(slow, c)
 		}
-		<-time.After(5 * time.Minute)
+		clocktest.Advance(5 * time.Minute)
 		require.EqualValues(t, 4*largeBody, s.Stats().BodyBytes)
 		c := l.dial(t)
 		c.connect("1.2")
@@ -150,7 +151,7 @@ func TestSlowLargeBodyIsEvictedForMemory(t *testing.T) {
 		for _, c := range slow {
 			c.Socket.Close()
 		}
-		<-time.After(time.Second)
+		clocktest.Advance(time.Second)
 		require.Zero(t, s.Stats().BodyBytes)
 	})
 }
@@ -188,7 +189,7 @@ func TestBodyMemoryWaitTimesOut(t *testing.T) {
 		require.Equal(t, 1, s.Stats().BodyWaiting)
 		s.Abort("end of test")
 		synctest.Wait()
-		<-time.After(time.Second) // let the slow senders notice the closed sockets
+		clocktest.Advance(time.Second) // let the slow senders notice the closed sockets
 		require.Equal(t, connector.Stats{}, connector.Stats{BodyBytes: s.Stats().BodyBytes, BodyWaiting: s.Stats().BodyWaiting})
 	})
 }

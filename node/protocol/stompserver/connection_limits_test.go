@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -92,7 +93,7 @@ func TestHeartBeats(t *testing.T) {
 			c := servePipes(t).dial(t)
 			require.Equal(t, "0,1000", c.connect("1.2", "heart-beat:1000,0").Get("heart-beat"))
 			for range 10 { // each heartbeat is late, but within the grace period
-				<-time.After(1900 * time.Millisecond)
+				clocktest.Advance(1900 * time.Millisecond)
 				c.raw("\n")
 			}
 			begin := time.Now()
@@ -104,7 +105,7 @@ func TestHeartBeats(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := servePipes(t).dial(t)
 			c.connect("1.2")
-			<-time.After(24 * time.Hour)
+			clocktest.Advance(24 * time.Hour)
 			c.publish("q", "1")
 		})
 	})
@@ -121,7 +122,7 @@ func TestConnectTimeout(t *testing.T) {
 				go func() {
 					defer close(dripped)
 					for _, b := range []byte(drip) {
-						<-time.After(time.Second)
+						clocktest.Advance(time.Second)
 						if _, err := c.Socket.Write([]byte{b}); err != nil {
 							return
 						}
@@ -152,7 +153,7 @@ func TestSlowReaderIsDisconnected(t *testing.T) {
 		p.publish("r", "2")
 		other.wantBodies("2")
 		require.Less(t, time.Since(begin), time.Second)
-		<-time.After(31 * time.Second)
+		clocktest.Advance(31 * time.Second)
 		slow.wantClosed()
 		other.subscribe("q", "client")
 		require.Equal(t, "true", other.wantBodies("1")[0].Get("redelivered"))

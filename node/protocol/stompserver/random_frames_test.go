@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -79,7 +80,7 @@ func FuzzFrames(f *testing.F) {
 			_, l, end := x.serve(t)
 			c := x.connect(t, l)
 			c.write(string(frames))
-			<-time.After(3 * time.Second) // let scheduled messages become due
+			clocktest.Advance(3 * time.Second) // let scheduled messages become due
 			c.nc.Close()
 			end()
 			x.end(t)
@@ -104,7 +105,7 @@ func (x *randomRun) run(t *testing.T) {
 		x.log = brokertest.NewLog()
 		for range 4 {
 			x.lead(t)
-			<-time.After(pickOne(x.rng, 0, time.Second, 24*time.Hour, 50*366*24*time.Hour)) // synctest's clock ends in the year 2262
+			clocktest.Advance(pickOne(x.rng, 0, time.Second, 24*time.Hour, 50*366*24*time.Hour)) // synctest's clock ends in the year 2262
 		}
 		x.end(t)
 	})
@@ -131,7 +132,7 @@ func (x *randomRun) lead(t *testing.T) {
 		case x.rng.IntN(60) == 0:
 			c.nc.Close()
 		case x.rng.IntN(20) == 0:
-			<-time.After(time.Duration(x.rng.IntN(3000)) * time.Millisecond)
+			clocktest.Advance(time.Duration(x.rng.IntN(3000)) * time.Millisecond)
 		case x.rng.IntN(10) == 0:
 			x.operate(b)
 		case !c.write(x.frame(c)):

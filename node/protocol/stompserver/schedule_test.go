@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/stomp"
 )
@@ -29,7 +30,7 @@ func TestExpiryHeader(t *testing.T) {
 		c.subscribe("q", "client-individual", "activemq.prefetchSize:1")
 		f := c.wantBodies("true")[0]
 		require.Equal(t, expires, f.Get("expires"))
-		<-time.After(time.Minute + time.Second)
+		clocktest.Advance(time.Minute + time.Second)
 		c.ack(f)
 		f = c.wantBodies("for ever")[0]
 		require.Equal(t, "0", f.Get("expires"))
@@ -128,7 +129,7 @@ func TestSchedulerManagement(t *testing.T) {
 			manage(x[0], x[2:]...)
 			c.wantError(x[1])
 		}
-		<-time.After(48 * time.Hour)
+		clocktest.Advance(48 * time.Hour)
 		require.Zero(t, log.Depth("q"))
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/store/record"
@@ -298,7 +299,7 @@ func TestTransactionTimeout(t *testing.T) {
 		c.frame("BEGIN", "transaction:t")
 		c.ack(f, "transaction:t", "receipt:a")
 		c.wantReceipt("a")
-		<-time.After(10*time.Minute + time.Second)
+		clocktest.Advance(10*time.Minute + time.Second)
 		c.wantBodies("1")
 		c.frame("COMMIT", "transaction:t")
 		c.wantError("timed out after 10m")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/repl/internal/transport"
 	"baton/repl/suspicion"
 	"baton/repl/wire"
@@ -364,7 +365,7 @@ func TestIdleTimeoutAfterHandshake(t *testing.T) {
 		frame := wire.AppendFrame(nil, 1, wire.Append{Batches: make([]byte, 20)})
 		go func() {
 			for _, c := range frame {
-				<-time.After(10 * time.Millisecond)
+				clocktest.Advance(10 * time.Millisecond)
 				client.Write([]byte{c})
 			}
 		}()
