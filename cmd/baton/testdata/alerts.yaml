@@ -1,4 +1,4 @@
-# What becomes of the metrics of three nodes, for promtool test rules.
+# Test cases for the alert rules, in the format of "promtool test rules".
 rule_files: [baton.alerts]
 evaluation_interval: 10s
 tests:
@@ -25,8 +25,9 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: prod, instance: n1, severity: warning}
             exp_annotations:
-              summary: Only 2 replicas of prod hold everything
-              description: The next failure may stop the cluster. baton status says which node is away or behind.
+              summary: Only 2 replicas of prod are in sync
+              description: Another failure may stop the cluster. Run baton status to find the unreachable or lagging node.
+              runbook: 'baton help troubleshooting (operations/troubleshooting.md#batonreplicamissing)'
   - name: two of three are gone, and there is one alert
     interval: 10s
     input_series:
@@ -38,7 +39,7 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples: [{labels: '{alertname="BatonNoQuorum"}', value: 1}]
-  - name: nobody leads
+  - name: the cluster has no leader
     interval: 10s
     input_series:
       - {series: 'baton_leader{cluster="prod",instance="n1"}', values: '0x60'}

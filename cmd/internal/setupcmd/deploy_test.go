@@ -1,9 +1,12 @@
 package setupcmd
 
 import (
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
 
 	"baton/zkclient/group"
 )
@@ -21,4 +24,36 @@ func TestDeployedNodes(t *testing.T) {
 	all, err := deployedNodes(snap)
 	require.NoError(t, err)
 	require.Equal(t, []deployedNode{{ID: "n1", Admin: "a:1"}, {ID: "n2", Admin: "b:1"}}, all)
+}
+
+// Each alert links to its own section of the troubleshooting page, and each such section has an alert.
+func TestAlertsLinkToTroubleshooting(t *testing.T) {
+	const page = "operations/troubleshooting.md"
+	text, err := new(deployment).file("alerts")
+	require.NoError(t, err)
+	var file struct {
+		Groups []struct {
+			Rules []struct {
+				Alert       string
+				Annotations map[string]string
+			}
+		}
+	}
+	require.NoError(t, yaml.Unmarshal(text, &file))
+	var alerts, sections []string
+	for _, g := range file.Groups {
+		for _, r := range g.Rules {
+			alerts = append(alerts, r.Alert)
+			require.Equal(t, "baton help troubleshooting ("+page+"#"+strings.ToLower(r.Alert)+")", r.Annotations["runbook"])
+		}
+	}
+	manual, err := os.ReadFile("../../baton/docs/" + page)
+	require.NoError(t, err)
+	for line := range strings.Lines(string(manual)) {
+		if name, ok := strings.CutPrefix(strings.TrimSpace(line), "### Baton"); ok {
+			sections = append(sections, "Baton"+name)
+		}
+	}
+	require.NotEmpty(t, alerts)
+	require.ElementsMatch(t, alerts, sections)
 }
