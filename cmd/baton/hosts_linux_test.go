@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -24,12 +26,13 @@ type hosts struct {
 	t    *testing.T
 	name string // of the namespaces, before their number
 	dir  string
-	ran  []string // commands of the README for a node, and for the status
+
+	nodeCommand, statusCommand []string // from the installation guide
 }
 
 const switchHost = "s"
 
-// address is the one that the README has for a node; that of host 0 is beside them.
+// address returns a host's address. Hosts 1 to 3 have those of the installation guide.
 func (h *hosts) address(i int) string { return fmt.Sprintf("10.0.0.%d", cmp.Or(i, 9)) }
 
 // machine is where a host's own files are.
@@ -96,20 +99,24 @@ func (h *hosts) cut(host int, from, to bool) {
 
 func (h *hosts) heal() { h.run(h.in(switchHost, "nft", "flush chain bridge f cut")) }
 
-// readme is the block of the README that begins with some words.
-func readme(t *testing.T, begins string) string {
+// installBlock returns the first code block of the installation guide that starts with prefix.
+func installBlock(t *testing.T, prefix string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../README.md")
+	text, err := os.ReadFile("docs/operations/install.md")
 	require.NoError(t, err)
-	_, after, ok := strings.Cut(string(text), "```\n"+begins)
-	require.True(t, ok, "README has no block that begins with %s", begins)
-	block, _, _ := strings.Cut(after, "```")
-	return begins + block
+	for i, part := range strings.Split(string(text), "```") {
+		_, block, _ := strings.Cut(part, "\n") // skip the language tag
+		if block = strings.TrimSpace(block); i%2 == 1 && strings.HasPrefix(block, prefix) {
+			return block
+		}
+	}
+	t.Fatalf("install.md has no code block that starts with %q", prefix)
+	return ""
 }
 
-// startZooKeepers starts a server on each host, paced as the README says.
+// startZooKeepers starts a server on each host, tuned as in the installation guide.
 func (h *hosts) startZooKeepers() {
-	cfg := readme(h.t, "tickTime=") + "clientPort=2181\nadmin.enableServer=false\n"
+	cfg := installBlock(h.t, "tickTime=") + "\nclientPort=2181\nadmin.enableServer=false\n"
 	for i := 1; i <= 3; i++ {
 		cfg += fmt.Sprintf("server.%d=%s:2888:3888\n", i, h.address(i))
 	}
@@ -161,23 +168,22 @@ func (h *hosts) startCommand(name string, cmd *exec.Cmd) *process {
 	return p
 }
 
-// setUp does what the README says: it types its commands. The nodes are for the caller
-// to start. It returns the passcode of the user "app".
+// setUp runs the installation guide's commands that create and distribute the configuration. The
+// caller starts the nodes. It returns the password of the user "app".
 func (h *hosts) setUp() (passcode string) {
 	h.t.Helper()
 	bin := filepath.Join(h.dir, "bin")
-	scp := fmt.Sprintf("#!/bin/sh\n# -r FROM HOST:TO\ncp -r \"$2\" \"%s/${3%%%%:*}${3#*:}\"\n", h.dir)
+	scp := fmt.Sprintf("#!/bin/sh\n# -r FROM USER@HOST:TO\nto=${3#*@}\ncp -r \"$2\" \"%s/${to%%%%:*}${to#*:}\"\n", h.dir)
 	require.NoError(h.t, errors.Join(os.Mkdir(bin, 0o700), os.Symlink(os.Getenv(builtAs), filepath.Join(bin, "baton")), os.WriteFile(filepath.Join(bin, "scp"), []byte(scp), 0o700)))
 	h.t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	h.t.Setenv("XDG_CONFIG_HOME", filepath.Join(h.dir, "config"))
-	lines := strings.Split(readme(h.t, "baton cluster init "), "\n")
-	_, after, ok := strings.Cut(h.typed(lines[0]), "which is shown only now:")
-	require.True(h.t, ok)
-	for i := 1; i <= 3; i++ {
-		h.typed(strings.NewReplacer("n1", fmt.Sprint("n", i), h.address(1), h.address(i)).Replace(lines[1]))
-	}
-	h.ran = lines[2:]
-	return strings.Fields(after)[0]
+	out := h.typed(installBlock(h.t, "baton cluster init "))
+	passcode = regexp.MustCompile(`\b[A-Z2-7]{26}\b`).FindString(out)
+	require.NotEmpty(h.t, passcode, "no password in: %s", out)
+	h.typed(installBlock(h.t, "scp -r "))
+	h.nodeCommand = strings.Fields(installBlock(h.t, "baton node run "))
+	h.statusCommand = strings.Fields(installBlock(h.t, "baton status"))
+	return passcode
 }
 
 // typed is what an operator types on host 0, and what comes of it.
@@ -188,12 +194,6 @@ func (h *hosts) typed(line string) string {
 	return h.run(cmd)
 }
 
-// words are those of a line of the README.
-func words(line string) []string {
-	command, _, _ := strings.Cut(line, "#")
-	return strings.Fields(command)
-}
-
 // baton is a command of an operator.
 func (h *hosts) baton(host int, args ...string) *exec.Cmd {
 	cmd := h.in(host, append([]string{"baton"}, args...)...)
@@ -202,7 +202,7 @@ func (h *hosts) baton(host int, args ...string) *exec.Cmd {
 }
 
 func (h *hosts) node(i int, more ...string) *process {
-	return h.startCommand(fmt.Sprint("n", i), h.on(i, append(words(h.ran[0]), more...)...))
+	return h.startCommand(fmt.Sprint("n", i), h.on(i, slices.Concat(h.nodeCommand, more)...))
 }
 
 // leader returns the host that leads when all three are in sync.
@@ -211,7 +211,7 @@ func (h *hosts) leader() (host int) {
 	var out []byte
 	require.Eventually(h.t, func() (healthy bool) {
 		var err error
-		out, err = h.baton(0, words(h.ran[1])[1:]...).CombinedOutput()
+		out, err = h.baton(0, h.statusCommand[1:]...).CombinedOutput()
 		for line := range strings.Lines(string(out)) {
 			if f := strings.Fields(line); len(f) > 1 && f[1] == "leader" {
 				host, healthy = int(f[0][1]-'0'), err == nil

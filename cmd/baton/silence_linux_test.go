@@ -19,7 +19,7 @@ import (
 	"baton/cmd/longtest"
 )
 
-// TestThreeHosts follows the README's section on three machines, with a ZooKeeper server
+// TestThreeHosts follows docs/operations/install.md, with a ZooKeeper server
 // beside each node, and a client of somebody else on a fourth. Whichever host falls
 // silent, in either direction, messages go on and each is there once.
 func TestThreeHosts(t *testing.T) {
@@ -175,7 +175,7 @@ func (h *hosts) strangers() {
 
 	h.run(exec.Command("cp", "-r", filepath.Join(h.machine(3), "etc"), filepath.Join(h.machine(3), "var"), h.machine(0)))
 	for _, address := range []string{h.address(0), "127.0.0.1"} {
-		copied := h.on(0, append(words(h.ran[0]), "--listen-stomp", address+":61613", "--listen-repl", address+":61619", "--listen-admin", address+":61611")...)
+		copied := h.on(0, append(slices.Clone(h.nodeCommand), "--listen-stomp", address+":61613", "--listen-repl", address+":61619", "--listen-admin", address+":61611")...)
 		said, err := copied.StderrPipe()
 		require.NoError(h.t, err)
 		p := startCommand(h.t, copied)

@@ -19,7 +19,7 @@ import (
 	"baton/node/client"
 )
 
-// TestPlainClusterGetsTLS: nodes are restarted one after the other, twice, as the README
+// TestPlainClusterGetsTLS: nodes are restarted one after the other, twice, as the manual
 // says, and programs send on: without TLS while some node lacks it, and with it before
 // all insist.
 func TestPlainClusterGetsTLS(t *testing.T) {
