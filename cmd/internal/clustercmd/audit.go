@@ -56,7 +56,8 @@ directory. Denied requests appear in the node's logs.`,
 	return c
 }
 
-// changes are those of all nodes, by time. A node that does not answer is named.
+// fetchAuditEntries returns the audit entries of all nodes, oldest first. It writes a warning for
+// each unreachable node, and fails only if no node responds.
 func changes(ctx context.Context, at cli.Target, warn io.Writer) ([]adminapi.AuditEntry, error) {
 	d, err := cli.Discover(ctx, at)
 	if err != nil {
@@ -94,7 +95,7 @@ func changes(ctx context.Context, at cli.Target, warn io.Writer) ([]adminapi.Aud
 	return list, nil
 }
 
-// printChanges quotes what clients have chosen.
+// printAuditEntries prints an audit table. It escapes client-supplied text.
 func printChanges(out io.Writer, list []adminapi.AuditEntry) error {
 	w := cli.NewTable(out)
 	fmt.Fprintln(w, "AT\tNODE\tUSER\tFROM\tVERB\tWHAT\tMESSAGES\tOUTCOME")

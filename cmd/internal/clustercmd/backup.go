@@ -19,7 +19,7 @@ import (
 	"baton/store/snapshot"
 )
 
-// BackupCommands returns the verbs of "backup".
+// BackupCommands returns the subcommands of "backup".
 func BackupCommands() []*cobra.Command {
 	return []*cobra.Command{backupCreateCommand(), backupVerifyCommand(), restoreCommand()}
 }
@@ -163,7 +163,7 @@ Nodes of the old cluster cannot join the new one.`,
 	c.Flags().StringVar(&dir, "data-dir", "", "data `directory` of the node; must be empty or not exist (required)")
 	c.Flags().StringVar(&id, "id", "n1", "`ID` of the node")
 	cli.AddConfirmFlags(c)
-	c.Flags().Lookup("yes").Hidden = true // it never asks
+	c.Flags().Lookup("yes").Hidden = true // this command never prompts for confirmation
 	return cli.AddOutputFlag(c)
 }
 

@@ -40,7 +40,7 @@ is elected.`,
 			}
 			after, err := cli.ReadTree(ctx, o.Target)
 			for err == nil && d.WithoutZooKeeper && after.Cluster == nil && sleep.For(ctx, pollInterval) {
-				after, err = cli.ReadTree(ctx, o.Target) // the named nodes have not found the new leader yet
+				after, err = cli.ReadTree(ctx, o.Target) // the --endpoints nodes do not know the new leader yet
 			}
 			if err != nil {
 				return err

@@ -32,7 +32,7 @@ change is complete. The cluster continues the change if the command is
 interrupted or the leader fails. While it waits for new nodes, the opposite
 command cancels it.`
 
-// MemberCommands returns the verbs of "member".
+// MemberCommands returns the subcommands of "member".
 func MemberCommands() []*cobra.Command {
 	var with string
 	replace := withChange(&cobra.Command{
@@ -48,7 +48,7 @@ func MemberCommands() []*cobra.Command {
 		Long:    "Add nodes to the cluster.\n\n" + joinHelp + "\n\n" + changeHelp,
 		Example: "  baton member add n4 n5",
 	}, func(args []string) (join, leave []string) { return args, nil })
-	add.Flags().Lookup("yes").Hidden = true // it never asks
+	add.Flags().Lookup("yes").Hidden = true // this command never prompts for confirmation
 	remove := withChange(&cobra.Command{
 		Use:     "remove NODE...",
 		Short:   "Remove members from the cluster",
@@ -185,7 +185,8 @@ func (ch *memberChange) request(ctx context.Context) ([]string, error) {
 	return target, err
 }
 
-// progressOf says what a change waits for, "" if the wanted are the members and one of them leads.
+// changeProgress returns the condition that a membership change is waiting for. It returns "" if
+// the membership equals wanted and a leader is active, and an error if the change was canceled.
 func progressOf(snap group.Snapshot, wanted []string) (waits string, err error) {
 	c, there := snap.Cluster, map[string]group.MemberData{}
 	for _, m := range snap.Members {

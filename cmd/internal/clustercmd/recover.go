@@ -51,10 +51,10 @@ the data, start that node instead. The command needs access to ZooKeeper.`,
 type recoveryReport struct {
 	Logs   []recoveryLog   `json:"logs"`
 	Source string          `json:"source"` // ID of the node whose log continues
-	End    adminapi.LogEnd `json:"end"`    // of that log
+	End    adminapi.LogEnd `json:"end"`    // end of the source node's log
 	Loss   string          `json:"loss"`
-	Leader string          `json:"leader,omitempty"` // after the recovery
-	Epoch  uint64          `json:"epoch,omitempty"`  // after the recovery
+	Leader string          `json:"leader,omitempty"` // leader after the recovery
+	Epoch  uint64          `json:"epoch,omitempty"`  // epoch after the recovery
 }
 
 // recoveryLog describes one log of a member. The fields are text for an operator.
@@ -89,7 +89,7 @@ func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
 	}); !ok {
 		return err
 	}
-	if prompted { // nodes may have started or stopped in the meantime
+	if prompted { // nodes may have started or stopped during the prompt
 		if r, err = planRecovery(cmd.Context(), o.Target); err != nil {
 			return err
 		}
@@ -108,10 +108,10 @@ func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
 // recovery is a planned forced recovery.
 type recovery struct {
 	view     election.View
-	running  map[string]adminapi.Status // by node id
+	running  map[string]adminapi.Status // status by node ID
 	progress election.Progress
-	next     election.Cluster // the cluster node to write
-	chosen   string           // node id
+	next     election.Cluster // cluster record to write to ZooKeeper
+	chosen   string           // ID of the node whose log continues
 	offers   map[string]election.Offer
 }
 
@@ -156,8 +156,8 @@ func planRecovery(ctx context.Context, at cli.Target) (*recovery, error) {
 // answer. The session of a dead node expires sooner.
 const settleTimeout = 45 * time.Second
 
-// discoverSettled repeats discover until every node in ZooKeeper answers and has
-// finished reading its quarantined logs.
+// discoverSettled repeats discovery until every node in ZooKeeper responds and has finished reading
+// its quarantined logs.
 func discoverSettled(ctx context.Context, at cli.Target) (cli.Cluster, error) {
 	for began := time.Now(); ; {
 		d, err := cli.Discover(ctx, at)
@@ -225,7 +225,7 @@ func logEnd(e adminapi.LogEnd) record.LogEnd {
 // report lists the logs of all members and states the loss.
 func (r *recovery) report() recoveryReport {
 	var logs []recoveryLog
-	var newest record.LogEnd // that any log is known to have reached
+	var newest record.LogEnd // highest known end of any log
 	var down []string
 	row := func(id, name, state, intact string, end record.LogEnd) {
 		logs = append(logs, recoveryLog{id, name, state, intact, describeEnd(end)})
@@ -271,8 +271,8 @@ func apiLogEnd(e record.LogEnd) adminapi.LogEnd {
 	return adminapi.LogEnd{Epoch: uint64(e.Epoch), Position: uint64(e.Position)}
 }
 
-// memberIDs lists the members. If ZooKeeper has lost the cluster node, the
-// progress record may name members that are down.
+// memberIDs returns the sorted member IDs. If ZooKeeper has lost the cluster record, it includes
+// the members named in the progress record.
 func (r *recovery) memberIDs() []string {
 	ids := slices.Collect(maps.Keys(r.next.Members))
 	if !r.view.Exists {
@@ -325,7 +325,8 @@ func describeRecorded(e record.LogEnd) string {
 	return "at least " + e.String()
 }
 
-// apply writes the cluster node and returns the status of the new leader when it serves.
+// apply writes the new cluster record to ZooKeeper, waits for a leader to serve, and returns the
+// leader's status.
 func (r *recovery) apply(ctx context.Context, at cli.Target) (adminapi.Status, error) {
 	err := withGroup(ctx, at, func(ctx context.Context, g *group.Group) error {
 		if !r.view.Exists {

@@ -62,7 +62,7 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 			if err := cli.Printf(cmd, result, "a quorum has decided: the batch at position %d does nothing\n", position); err != nil {
 				return err
 			}
-			if st, err = admin.Status(cmd.Context()); err == nil && st.Halt != nil { // at a later batch
+			if st, err = admin.Status(cmd.Context()); err == nil && st.Halt != nil { // the node halted again at a later batch
 				err = errors.New(st.Node + " " + st.Halt.String())
 			}
 			return err

@@ -20,7 +20,7 @@ import (
 	"baton/zkclient/group"
 )
 
-// clusterStatus is what baton status -o json prints.
+// clusterStatus is the JSON output of baton status.
 type clusterStatus struct {
 	Health  string             `json:"health"`          // healthy, degraded, no leader or unknown
 	Error   string             `json:"error,omitempty"` // why the health is unknown
@@ -29,7 +29,8 @@ type clusterStatus struct {
 	Epoch   uint64             `json:"epoch"`
 	Cluster *group.ClusterData `json:"cluster,omitempty"`
 	Nodes   []nodeStatus       `json:"nodes"`
-	// Advice is what would make the next failover slow, "" if nothing is known.
+	// Advice describes ZooKeeper timing settings that would slow the next failover. It is empty if
+	// none are known.
 	Advice string `json:"advice,omitempty"`
 }
 
@@ -80,15 +81,15 @@ the JSON output has the health "unknown" and an error.`,
 	return c
 }
 
-// judge derives the health. What the conditions are called here is a matter of what
-// to do: 0, 1 or 2 is the exit code.
+// assessCluster computes the health of a cluster. The values "healthy", "degraded" and "no leader"
+// correspond to the exit codes 0, 1 and 2.
 func judge(d cli.Cluster) clusterStatus {
 	s := clusterStatus{Health: "no leader", Cluster: d.Snapshot.Cluster, Nodes: []nodeStatus{}}
 	for i, n := range d.Nodes {
 		if m := n.Member.Data; slices.ContainsFunc(d.Nodes[i+1:], func(later cli.Node) bool {
 			return later.Member.Data.Node == m.Node && later.Member.Data.Admin == m.Admin
 		}) {
-			continue // a killed process leaves its member node behind for a while
+			continue // a killed process's znode remains until its session expires
 		}
 		ns := nodeStatus{Node: n.Member.Data.Node, Eid: n.Member.Eid}
 		if n.Err != nil {
@@ -132,8 +133,8 @@ func judge(d cli.Cluster) clusterStatus {
 	return s
 }
 
-// withOutage adds the diagnosis of an outage to the reason of a verdict. Without
-// a leader, the diagnosis replaces the reason that a waiting node gives.
+// withOutage adds an outage diagnosis to the reason in h. Without a leader, it returns the
+// unreachable nodes and the diagnosis instead.
 func withOutage(h adminapi.Health, answers []adminapi.NodeReport, outage string) string {
 	if h.Leader != nil {
 		return strings.TrimPrefix(h.Reason+"; "+outage, "; ")
@@ -147,8 +148,9 @@ func withOutage(h adminapi.Health, answers []adminapi.NodeReport, outage string)
 	return silent + outage
 }
 
-// troubleReports is what members say in ZooKeeper of why they had better not lead: one
-// whose disk stands still may not answer for itself.
+// troubleReports returns address mismatches, clock skew warnings, and the health problems that
+// members publish in ZooKeeper. A node with a stalled disk may be unable to report through the
+// admin API.
 func troubleReports(d cli.Cluster, leader string) (list []string) {
 	for _, n := range d.Nodes {
 		if errors.Is(n.Err, cli.ErrWrongNode) {
@@ -164,11 +166,12 @@ func troubleReports(d cli.Cluster, leader string) (list []string) {
 	return append(list, clockWarnings(d, leader)...)
 }
 
-// clockSlack is by how much clocks may differ. It is more than an answer takes.
+// maxClockSkew is the tolerated clock difference between nodes. It exceeds the latency of a status
+// request.
 const clockSlack = 2 * time.Second
 
-// clockWarnings says which nodes' clocks are not that of the leader, by which messages expire and
-// schedules go.
+// clockWarnings returns a warning for each node whose clock differs from the leader's by more than
+// maxClockSkew. Message expiry and schedules use the leader's clock.
 func clockWarnings(d cli.Cluster, leader string) (list []string) {
 	i := slices.IndexFunc(d.Nodes, func(n cli.Node) bool { return n.Err == nil && n.Status.Node == leader })
 	if i < 0 {
@@ -216,7 +219,7 @@ func (s clusterStatus) print(w io.Writer) error {
 	return err
 }
 
-// change says who the members are to be while that is not done; else "".
+// membershipNote describes a pending membership change. It returns "" if there is none.
 func (s clusterStatus) change() string {
 	c := s.Cluster
 	if c == nil || len(c.Target) == 0 {
@@ -231,7 +234,8 @@ func (s clusterStatus) change() string {
 	return text
 }
 
-// versions says who runs which one while they differ, as during an upgrade; else "".
+// versionNote lists the nodes by version, for example during a rolling upgrade. It returns "" if
+// all nodes run the same version.
 func (s clusterStatus) versions() string {
 	nodes := map[string][]string{}
 	for _, n := range s.Nodes {
@@ -249,7 +253,8 @@ func (s clusterStatus) versions() string {
 	return "not all run the same version: " + strings.Join(list, ", ")
 }
 
-// notes are what an operator should know of nodes, whatever the cluster's health.
+// nodeNotes returns security warnings, quarantined logs and the reasons why nodes were refused.
+// These notes are printed even if the cluster is healthy.
 func (s clusterStatus) notes(now time.Time) (notes []string) {
 	for _, n := range s.Nodes {
 		if n.Status == nil {

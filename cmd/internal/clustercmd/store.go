@@ -15,7 +15,7 @@ import (
 	"baton/store/record"
 )
 
-// StoreCommands returns the verbs of "store".
+// StoreCommands returns the subcommands of "store".
 func StoreCommands() []*cobra.Command {
 	return []*cobra.Command{storeVerifyCommand(), storeStatsCommand(), storeDumpCommand(), storeRepairCommand()}
 }
@@ -23,7 +23,7 @@ func StoreCommands() []*cobra.Command {
 const inspectHelp = `The command is read-only and takes no lock, so the node can be running. The exit
 code is 1 if the log is corrupt, and 64 if the directory cannot be read.`
 
-// findings prints what is wrong and remembers that something was.
+// findings prints and counts the problems found in a data directory.
 type findings struct {
 	out io.Writer
 	n   int
@@ -34,7 +34,8 @@ func (f *findings) add(x inspect.Finding) {
 	fmt.Fprintln(f.out, x)
 }
 
-// end turns the outcome into an exit code.
+// exitError returns the command's final error: a usage error for an unreadable path, err if it is
+// not nil, or a failure exit code if there were findings.
 func (f *findings) end(err error) error {
 	var perr *fs.PathError
 	switch {

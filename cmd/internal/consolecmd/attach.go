@@ -17,7 +17,7 @@ import (
 	"baton/tui/style"
 )
 
-// consoleFlags are the flags of everything with a console.
+// consoleFlags holds the display flags of the commands that open a console.
 type consoleFlags struct {
 	style   style.Options
 	noMouse bool
@@ -40,7 +40,7 @@ func (f *consoleFlags) theme() (style.Theme, error) {
 	return t, nil
 }
 
-// consoleError gives an error of the console its exit code.
+// consoleError attaches an exit code to a console error.
 func consoleError(err error) error {
 	if errors.Is(err, tui.ErrNoTerminal) {
 		return cli.Exit(cli.ExitUsage, err)
@@ -108,14 +108,14 @@ func (f *attachFlags) run(cmd *cobra.Command) error {
 	all, err := findClusters(cmd.Context(), f.Target)
 	if e, ok := errors.AsType[cli.ExitError](err); ok {
 		return e
-	} // any other error: ZooKeeper is away, and the console says so
+	} // on other errors the console opens and reports the ZooKeeper outage
 	if f.Path, err = choose(all, f.Path, os.Stdin, os.Stdout); err != nil {
 		return err
 	}
 	return f.show(cmd, token, theme)
 }
 
-// show opens the console on the cluster that was chosen.
+// openConsole runs the console on the selected cluster.
 func (f *attachFlags) show(cmd *cobra.Command, token string, theme style.Theme) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(cmd.Context()))
 	defer cancel()

@@ -73,14 +73,14 @@ the verbs and the current targets.
 	return cli.AddOutputFlag(c)
 }
 
-// demoAt is the base port of the one demo that runs here at a place, as far as that is
-// named. If none runs at all it is the usual one.
+// findDemoPort returns the base port of the local demo that matches the ZooKeeper flags. It returns
+// the default port if no demo is running, and a usage error unless exactly one matches.
 func demoAt(ctx context.Context, at cli.Target, byPath bool) (base int, err error) {
 	all, names := cli.RunningDemos(ctx)
 	if len(all) == 0 {
 		return cluster.DefaultBasePort, nil
 	}
-	// Commands that the demo on the usual ports prints do not name it.
+	// Prefer the demo on the default port, because the commands that it prints omit --base-port.
 	if len(at.Servers) == 0 && !byPath && slices.ContainsFunc(all, func(d cli.RunningDemo) bool { return d.BasePort == cluster.DefaultBasePort }) {
 		return cluster.DefaultBasePort, nil
 	}
@@ -156,7 +156,7 @@ func checkTarget(ctx context.Context, client control.Client, req control.Request
 	return cli.UnknownNode(req.Target, s.Targets)
 }
 
-// controlError gives what went wrong its exit code.
+// controlError attaches an exit code to an error from the demo's control socket.
 func controlError(err error) error {
 	switch {
 	case errors.Is(err, control.ErrInvalidRequest):
@@ -167,7 +167,7 @@ func controlError(err error) error {
 	return err
 }
 
-// controlPath is the socket of the demo with a base port.
+// controlPath returns the path of the control socket of the demo with the given base port.
 func controlPath(base int) (string, error) {
 	dir, err := cli.StateDir()
 	if err != nil {
@@ -176,7 +176,7 @@ func controlPath(base int) (string, error) {
 	return filepath.Join(dir, "run", "demo-"+strconv.Itoa(base)+".sock"), nil
 }
 
-// chaosFlags are the flags of baton chaos that find a demo.
+// chaosFlags returns the flags that baton chaos needs to find the demo with the given base port.
 func chaosFlags(base int) string {
 	if base == cluster.DefaultBasePort {
 		return ""
@@ -184,8 +184,8 @@ func chaosFlags(base int) string {
 	return "--base-port " + strconv.Itoa(base)
 }
 
-// serveControl lets other terminals act on a launched cluster, if there is a
-// place for a socket; without one the run goes on, and its log says why.
+// serveControl opens the control socket that baton chaos connects to. If that fails, it logs a
+// warning and the demo continues without the socket.
 func serveControl(c *cluster.Cluster, src local.Source, logger *slog.Logger) (stop func()) {
 	path, err := controlPath(c.BasePort())
 	var s *control.Server

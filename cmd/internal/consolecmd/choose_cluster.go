@@ -17,21 +17,21 @@ import (
 	"baton/zkclient/group"
 )
 
-// found is a cluster in ZooKeeper.
+// foundCluster describes a cluster discovered in ZooKeeper.
 type found struct {
 	path    string
 	members int
-	foreign bool // ActiveMQ's, not Baton's
+	foreign bool // true for an ActiveMQ store
 }
 
-// Bounds of looking for clusters.
+// These constants limit the search for clusters in ZooKeeper.
 const (
-	chooseDepth = 3   // levels below the path that was given
-	chooseNodes = 500 // nodes that are looked at
+	chooseDepth = 3   // maximum depth below the given path
+	chooseNodes = 500 // maximum number of znodes visited
 )
 
-// findClusters looks for clusters at a place and below. A node is a cluster if
-// it holds member nodes or Baton's node "cluster".
+// findClusters searches for clusters at and below p.Path. A znode is a cluster if it has member
+// znodes or a child named "cluster".
 func findClusters(ctx context.Context, p cli.Target) ([]found, error) {
 	ctx, cancel := context.WithTimeout(ctx, cli.DiscoverTimeout)
 	defer cancel()
@@ -89,8 +89,8 @@ func findClusters(ctx context.Context, p cli.Target) ([]found, error) {
 	return out, err
 }
 
-// choose lets somebody at a terminal say which cluster. One alone needs no
-// question; none leaves the path as it was given.
+// promptForCluster asks the user to select a cluster and returns its path. It does not prompt if
+// there is only one cluster, and returns given if there is none.
 func choose(all []found, given string, in io.Reader, out io.Writer) (string, error) {
 	switch len(all) {
 	case 0:

@@ -86,7 +86,7 @@ uses B+10(k-1), plus 0 for clients, 7 for peers and 8 for elections.`,
 	return c
 }
 
-// Defaults of a demo's cluster.
+// These constants are the defaults for a demo cluster.
 const (
 	defaultNodes = 3
 	defaultSync  = "quorum_disk"
@@ -131,7 +131,7 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 			return err
 		}
 	}
-	cli.IgnoreSIGPIPE() // the nodes end with this process
+	cli.IgnoreSIGPIPE() // the nodes would die with this process
 	if err := cli.CheckZooKeeper(cmd.Context(), f.cluster.ZooKeeper); err != nil {
 		return err
 	}
@@ -152,7 +152,8 @@ func noLessonName(_ *cobra.Command, args []string) error {
 	return cli.UsageError("baton demo takes flags only, not %q; see baton demo --help, and baton lesson list", args[0])
 }
 
-// check refuses flags that have no meaning together, and what no node would take.
+// validate rejects conflicting flags and an invalid sync policy. It also completes the cluster
+// configuration.
 func (f *demoFlags) check(fs *pflag.FlagSet) error {
 	others, why := []string{"for", "fault", "output"}, "--%s needs --headless: in the console you decide what happens"
 	if f.headless {
@@ -171,7 +172,7 @@ func (f *demoFlags) check(fs *pflag.FlagSet) error {
 	return nil
 }
 
-// tellPorts names the ports if they are not those that people know.
+// warnPortChange prints a notice if the demo had to use a different base port.
 func (f *demoFlags) tellPorts(w io.Writer, c *cluster.Cluster) {
 	if base := c.BasePort(); base != f.cluster.BasePort {
 		fmt.Fprintf(w, "port %d and those behind it are taken: this demo begins at %d, which is --base-port %d for baton chaos\n", f.cluster.BasePort, base, base)
@@ -233,13 +234,13 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 	return r.Err()
 }
 
-// cliOf is how another terminal acts on a launched cluster.
+// cliOf returns the settings for printing command lines that address a demo cluster.
 func cliOf(c *cluster.Cluster) data.CLI {
 	return data.CLI{Launched: true, Flags: chaosFlags(c.BasePort())}
 }
 
-// watchHeadless records a run that nobody looks at, and takes commands from
-// other terminals. to is nil if it is not to be recorded.
+// watchHeadless records a headless run and serves its control socket. A nil writer disables
+// recording. The returned function stops both.
 func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Lesson) (func(), error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	logger := slog.New(slog.DiscardHandler)
@@ -256,7 +257,7 @@ func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Less
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = src.Run(ctx, take) // ends with ctx
+		_ = src.Run(ctx, take) // returns when ctx is canceled
 	}()
 	stopControl := serveControl(c, src, logger)
 	return func() {
@@ -329,7 +330,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	return nil
 }
 
-// show opens the console on the launched cluster.
+// openConsole runs the console on the demo cluster.
 func (f *demoFlags) show(ctx context.Context, cmd *cobra.Command, c *cluster.Cluster, src tui.Source, queues page.Queues, course *runner.Course, theme style.Theme, logger *slog.Logger) error {
 	cfg := tui.Config{Cluster: "demo", Launched: true, CLI: cliOf(c), Theme: theme, NoMouse: f.console.noMouse, ExportDir: exportDir(), Queues: queues, Lesson: course, Logger: logger}
 	shown, stop, err := f.serve.start(src, course, cfg, cmd.ErrOrStderr(), logger)
@@ -341,10 +342,10 @@ func (f *demoFlags) show(ctx context.Context, cmd *cobra.Command, c *cluster.Clu
 	return tui.Run(ctx, cfg)
 }
 
-// drainTimeout bounds how long a quit waits for what is on its way.
+// drainTimeout limits the wait for in-flight messages when the demo exits.
 const drainTimeout = 2 * time.Second
 
-// farewell stops everything and says what became of it.
+// shutDown stops the workload and the cluster, and prints the message counts and the failovers.
 func (f *demoFlags) farewell(w io.Writer, c *cluster.Cluster) {
 	fmt.Fprintln(w, "stopping the load and the nodes")
 	if ld := c.Load(); ld != nil {
@@ -372,7 +373,8 @@ func (f *demoFlags) farewell(w io.Writer, c *cluster.Cluster) {
 	}
 }
 
-// consoleLog keeps the console's own log out of the screen.
+// consoleLog returns a logger that writes to console.log in dir, and a function that closes the
+// file. The logger discards its output if the file cannot be opened.
 func consoleLog(dir string) (*slog.Logger, func()) {
 	file, err := os.OpenFile(filepath.Join(dir, "console.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {

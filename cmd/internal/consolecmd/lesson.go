@@ -20,7 +20,7 @@ import (
 	"baton/tui/record"
 )
 
-// LessonCommands returns the verbs of "lesson".
+// LessonCommands returns the subcommands of "lesson".
 func LessonCommands() []*cobra.Command {
 	return []*cobra.Command{lessonListCommand(), lessonStartCommand()}
 }
@@ -73,7 +73,8 @@ if the cluster does not behave as the lesson describes.`,
 	return c
 }
 
-// runLesson takes a lesson without a terminal: a test of the broker.
+// runLesson runs a lesson without a terminal. It fails if the cluster does not behave as the lesson
+// describes.
 func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 	rec, err := f.record.open(record.Header{Cluster: "demo", Launched: true}, cmd.ErrOrStderr())
 	if err != nil {
@@ -103,18 +104,18 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 	return nil
 }
 
-// course is the lessons of the console's cluster. The one that was named begins
-// with the cluster.
+// newCourse returns the course for the demo cluster. It starts the lesson named on the command
+// line, if any.
 func (f *demoFlags) course(ctx context.Context, c *cluster.Cluster) *runner.Course {
 	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: f.cluster, Load: f.load, Passed: passedLessons(), OnPass: passLesson})
-	if l, err := lesson.Find(f.lesson); err == nil { // "" is none
+	if l, err := lesson.Find(f.lesson); err == nil { // Find fails if no lesson was named
 		course.Begin(l)
 	}
 	return course
 }
 
-// lessonsFile holds the names of the lessons that were passed here, "" if there is
-// no place.
+// lessonsFile returns the path of the file that lists the passed lessons, or "" if there is no
+// state directory.
 func lessonsFile() string {
 	dir, err := cli.StateDir()
 	if err != nil {
@@ -123,7 +124,7 @@ func lessonsFile() string {
 	return filepath.Join(dir, "lessons.json")
 }
 
-// passedLessons returns them; a file that cannot be read is as good as none.
+// passedLessons returns the names of the passed lessons, or nil if the file is unreadable.
 func passedLessons() []string {
 	b, err := os.ReadFile(lessonsFile())
 	var names []string
@@ -133,13 +134,13 @@ func passedLessons() []string {
 	return names
 }
 
-// passLesson remembers that a lesson was passed.
+// savePassedLesson adds a lesson to the file of passed lessons.
 func passLesson(name string) {
 	names, file := passedLessons(), lessonsFile()
 	if file == "" || slices.Contains(names, name) {
 		return
 	}
 	if b, err := json.Marshal(append(names, name)); err == nil {
-		_ = durable.WriteFile(file, b) // it is a convenience: the tick is missing then
+		_ = durable.WriteFile(file, b) // on failure the lesson is only shown as not passed
 	}
 }

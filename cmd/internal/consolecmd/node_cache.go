@@ -14,15 +14,15 @@ import (
 	"baton/tui/data"
 )
 
-// known is what an attached console remembers of a cluster, so that it finds
-// the nodes again while ZooKeeper is away.
+// nodeCache stores the admin addresses of a cluster, so that baton attach can find the nodes while
+// ZooKeeper is unavailable.
 type known struct {
 	ZooKeeper []string          `json:"zookeeper"`
 	Path      string            `json:"path"`
-	Admin     map[string]string `json:"admin"` // listener by node
+	Admin     map[string]string `json:"admin"` // admin address by node ID
 }
 
-// knownFile is where a cluster is remembered, "" if there is no place.
+// nodeCacheFile returns the path of a cluster's cache file, or "" if there is no state directory.
 func knownFile(at cli.Target) string {
 	dir, err := cli.StateDir()
 	if err != nil {
@@ -34,8 +34,7 @@ func knownFile(at cli.Target) string {
 	return filepath.Join(dir, "clusters", fmt.Sprintf("%016x.json", h.Sum64()))
 }
 
-// recall returns the nodes that were seen the last time. A file that cannot be
-// read is as good as none.
+// loadNodeCache returns the cached endpoints of a cluster, or nil if the cache is unreadable.
 func recall(at cli.Target) []data.Endpoint {
 	b, err := os.ReadFile(knownFile(at))
 	var k known
@@ -51,7 +50,7 @@ func recall(at cli.Target) []data.Endpoint {
 	return out
 }
 
-// keep remembers the nodes of a snapshot.
+// saveNodeCache writes the admin addresses in a snapshot to the cluster's cache file.
 func keep(at cli.Target, s *data.Snapshot) {
 	k := known{ZooKeeper: at.Servers, Path: at.Path, Admin: map[string]string{}}
 	for _, m := range s.Tree.Members {

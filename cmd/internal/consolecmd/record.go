@@ -15,22 +15,21 @@ import (
 	"baton/tui/record"
 )
 
-// recordFlags say where a run is recorded.
+// recordFlags holds the --record flag.
 type recordFlags struct{ path string }
 
 func (f *recordFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.path, "record", "", "record the session in this `file`, or \"off\" (default: a new file in $XDG_STATE_HOME/baton/runs)")
 }
 
-// runsKept is how many recordings that got their names by themselves are kept.
+// maxRecordings is the number of automatically named recordings to keep.
 const runsKept = 20
 
-// recordSuffix ends the name of every recording.
+// recordSuffix is the file extension of automatically named recordings.
 const recordSuffix = ".recording"
 
-// open begins a recording. It returns nil if none is wanted; a run whose
-// recording got no name of its own goes on without one when that cannot be
-// written, and says so.
+// openRecording creates the recording file. It returns a nil writer if recording is off. Failure to
+// create an automatically named file is only a warning, and also returns a nil writer.
 func (f *recordFlags) open(h record.Header, warn io.Writer) (*record.Writer, error) {
 	if f.path == "off" {
 		return nil, nil
@@ -56,8 +55,8 @@ func (f *recordFlags) open(h record.Header, warn io.Writer) (*record.Writer, err
 	return w, nil
 }
 
-// end ends a recording and says how to look at it. A run that never began leaves
-// none, and takes no other's place.
+// finishRecording closes a recording and prunes old ones. If the run never began, it deletes the
+// new file instead.
 func (f *recordFlags) end(w *record.Writer, began bool, to io.Writer) {
 	switch {
 	case w == nil:
@@ -72,18 +71,18 @@ func (f *recordFlags) end(w *record.Writer, began bool, to io.Writer) {
 	}
 }
 
-// pruneRuns removes the oldest recordings that got their names by themselves.
+// pruneRecordings deletes all but the newest maxRecordings automatically named recordings.
 func pruneRuns(dir string) {
 	files, _ := filepath.Glob(filepath.Join(dir, "2???????-??????.???.*")) // older versions used another suffix
 	files = slices.DeleteFunc(files, func(f string) bool { return filepath.Ext(f) != recordSuffix && filepath.Ext(f) != ".baton" })
 	slices.Sort(files)
 	for len(files) > runsKept {
-		_ = os.Remove(files[0]) // it may be somebody's; then it stays
+		_ = os.Remove(files[0]) // best effort; another user may own the file
 		files = files[1:]
 	}
 }
 
-// closeRecord ends a recording and says how to look at it.
+// closeRecording closes a recording and prints the commands that display it.
 func closeRecord(w *record.Writer, to io.Writer) {
 	if w == nil {
 		return
@@ -95,7 +94,7 @@ func closeRecord(w *record.Writer, to io.Writer) {
 	fmt.Fprintf(to, "recorded; look at it with: baton recording report %s, baton recording play %s\n", w.Path(), w.Path())
 }
 
-// tee lets a source be recorded, if it is.
+// withRecording returns a source that also writes to w, or src itself if w is nil.
 func tee(src record.Source, w *record.Writer) record.Source {
 	if w == nil {
 		return src
@@ -103,7 +102,8 @@ func tee(src record.Source, w *record.Writer) record.Source {
 	return record.Tee{Source: src, To: w}
 }
 
-// exportDir is where the console saves reports and pictures, "" if there is no place.
+// exportDir returns the directory for the console's exported reports and screenshots, or "" if
+// there is no state directory.
 func exportDir() string {
 	dir, err := cli.StateDir()
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"baton/tui/record"
 )
 
-// readRecording gives what is wrong with a file its exit code.
+// readRecording loads a recording. A missing or invalid file is a usage error.
 func readRecording(path string) (*record.Recording, error) {
 	r, err := record.Read(path)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, record.ErrFormat) || errors.Is(err, record.ErrVersion) || errors.Is(err, record.ErrEmpty) {

@@ -48,7 +48,7 @@ func ReportCommand() *cobra.Command {
 	return cli.AddOutputFlag(c)
 }
 
-// printUse says what the processes of a recorded run used, once a minute.
+// printResourceUsage prints the resource usage of the recorded processes at one-minute intervals.
 func printUse(cmd *cobra.Command, rec *record.Recording) error {
 	samples, err := rec.Usage(time.Minute)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"baton/tui/serve"
 )
 
-// serveFlags say whether others may look at the console.
+// serveFlags holds the flags for sharing the console over SSH.
 type serveFlags struct{ listen, keys string }
 
 func (f *serveFlags) add(c *cobra.Command) {
@@ -22,8 +22,8 @@ func (f *serveFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.keys, "serve-keys", "", "authorized_keys `file` of the viewers; required unless the address is loopback")
 }
 
-// start lets others look at a source. It returns what the console has to run
-// in its place, and what ends it all.
+// startServer starts the SSH server for viewers if --serve is set. It returns the source that the
+// local console must use instead of src, and a function that stops the server.
 func (f *serveFlags) start(src tui.Source, course *runner.Course, cfg tui.Config, to io.Writer, logger *slog.Logger) (tui.Source, func(), error) {
 	if f.listen == "" {
 		if f.keys != "" {

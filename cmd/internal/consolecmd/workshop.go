@@ -27,11 +27,12 @@ import (
 	"baton/zkclient/devserver"
 )
 
-// What a seat may cost: three nodes that do little, and their console.
+// These constants are the resource budget of a workshop seat: three lightly loaded nodes and a
+// console.
 const (
-	seatMemory    = 150 << 20 // bytes, of which the nodes' limits are the most
-	nodeMemory    = 32 << 20  // bytes of Go's own memory in a node, a soft limit
-	seatProcessor = 0.1       // of one processor, while nobody does anything
+	seatMemory    = 150 << 20 // bytes per seat, mostly for the nodes
+	nodeMemory    = 32 << 20  // GOMEMLIMIT of each node, in bytes
+	seatProcessor = 0.1       // CPU cores used by an idle seat
 	seatsMax      = 50
 )
 
@@ -79,7 +80,8 @@ machine has enough memory and CPUs before it starts.`,
 	return c
 }
 
-// budget compares what the seats need with what there is, and says both.
+// checkBudget returns a summary of the required and available memory and CPUs, or a usage error if
+// the seats do not fit.
 func (f *workshopFlags) budget(free int64, processors int) (string, error) {
 	if f.seats < 1 || f.seats > seatsMax {
 		return "", cli.UsageError("--seats is %d: 1 to %d", f.seats, seatsMax)
@@ -104,7 +106,7 @@ func (f *workshopFlags) budget(free int64, processors int) (string, error) {
 
 func mebibytes(n int64) string { return fmt.Sprintf("%d MiB", n>>20) }
 
-// freeMemory is what programs can still get, in bytes; 0 if the system does not say.
+// freeMemory returns MemAvailable from /proc/meminfo in bytes, or 0 if it is unknown.
 func freeMemory() int64 {
 	b, err := os.ReadFile("/proc/meminfo")
 	if err != nil {
@@ -132,7 +134,7 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	cli.IgnoreSIGPIPE() // the nodes end with this process
+	cli.IgnoreSIGPIPE() // the nodes would die with this process
 	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return cli.LaunchFailure(err)
@@ -169,8 +171,8 @@ func printSeatSummaries(w io.Writer, seats []workshop.Seat) {
 	}
 }
 
-// seatConfig is a cluster of small nodes that bear a machine which is busy with
-// others: a leader that is killed is noticed at once all the same.
+// seatConfig returns the cluster configuration of a seat. The nodes use little memory, and their
+// long timeouts tolerate a busy machine. A killed leader is still detected immediately.
 func (f *workshopFlags) seatConfig(number int, zk string) cluster.Config {
 	return cluster.Config{
 		ZooKeeper: []string{zk}, ZKPath: "/workshop/seat-" + strconv.Itoa(number), NextPorts: true,

@@ -16,12 +16,12 @@ import (
 	"baton/zkclient/group"
 )
 
-// treeWatch shows the console a cluster's ZooKeeper tree.
+// treeWatch watches a cluster's ZooKeeper tree for the console.
 type treeWatch struct {
 	at      cli.Target
 	zk      *zkclient.Client
 	group   *group.Observer
-	changed chan struct{} // capacity 1
+	changed chan struct{} // signals a tree change; capacity 1
 }
 
 func watchTree(at cli.Target, logger *slog.Logger) (*treeWatch, error) {
@@ -43,7 +43,7 @@ func (t *treeWatch) close() {
 	_ = t.zk.Close()
 }
 
-// runWatch passes every change on, without waiting for the console.
+// runWatch forwards tree updates to t.changed without blocking, until ctx is canceled.
 func (t *treeWatch) runWatch(ctx context.Context) {
 	for {
 		select {
@@ -58,7 +58,7 @@ func (t *treeWatch) runWatch(ctx context.Context) {
 	}
 }
 
-// read implements data.TreeReader from what is known, without asking anybody.
+// readTree implements data.TreeReader. It uses cached state and sends no request to ZooKeeper.
 func (t *treeWatch) read(context.Context) (data.Tree, error) {
 	s, st := t.group.Snapshot(), t.zk.State()
 	tree := data.Tree{View: node.ViewOf(s), At: time.Now(), Path: t.at.Path, Server: st.Server, SessionMS: int(st.SessionTimeout.Milliseconds())}
@@ -72,7 +72,7 @@ func (t *treeWatch) read(context.Context) (data.Tree, error) {
 	for _, m := range s.Members {
 		d := m.Data
 		tree.Foreign = tree.Foreign && d.Node == ""
-		if d.Node == "" { // a member of an ActiveMQ store has no name but its number
+		if d.Node == "" { // ActiveMQ members have only a sequence number
 			d.Node = cmp.Or(d.Container, "broker") + "-" + cmp.Or(strings.TrimLeft(m.Eid, "0"), "0")
 		}
 		tree.Members = append(tree.Members, data.Member{Eid: m.Eid, Node: d.Node, Session: fmt.Sprintf("%x", uint64(m.Session)),

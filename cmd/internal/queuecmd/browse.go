@@ -82,8 +82,7 @@ func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, b adminapi
 	return nil
 }
 
-// printMessage shows a message as it was written; what could play tricks with a
-// terminal is escaped.
+// printMessage prints a message with its headers and body. It escapes terminal control characters.
 func printMessage(out io.Writer, m adminapi.Message) error {
 	notes := []string{fmt.Sprintf("%d bytes", m.BodySize)}
 	if m.Pending {
@@ -118,7 +117,8 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 	return nil
 }
 
-// escaped writes what is not printable as Go does: \x1b, \u202e.
+// escapeUnprintable replaces unprintable characters with Go escape sequences such as \x1b and
+// \u202e.
 func escaped(s string) string {
 	if !strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) }) {
 		return s

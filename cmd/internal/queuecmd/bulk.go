@@ -60,7 +60,7 @@ func addMessageFlag(c *cobra.Command, refs *[]string) {
 	c.Flags().StringSliceVar(refs, "message", nil, "only the messages with these `references` from baton queue browse")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if cmd.Flags().Changed("message") && len(*refs) == 0 { // it would select all messages
+		if cmd.Flags().Changed("message") && len(*refs) == 0 { // an empty list would select all messages
 			return cli.UsageError("--message is empty")
 		}
 		return run(cmd, args)

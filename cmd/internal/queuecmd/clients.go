@@ -15,7 +15,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// ClientCommands returns the verbs of "client".
+// ClientCommands returns the subcommands of "client".
 func ClientCommands() []*cobra.Command {
 	return []*cobra.Command{clientListCommand(), disconnectCommand()}
 }
@@ -47,7 +47,7 @@ unacknowledged messages come first.`,
 	return c
 }
 
-// printClients quotes what came from clients, as printMessage does.
+// printClients prints a table of connections. It quotes client-supplied text.
 func printClients(out io.Writer, list []adminapi.Connection) error {
 	w := cli.NewTable(out)
 	fmt.Fprintln(w, "ID\tADDRESS\tCLIENT\tHOLDS\tFOR\tRECEIVES/S\tSENDS/S\tCONNECTED\tCONSUMES")

@@ -97,7 +97,8 @@ func migrateCommand() *cobra.Command {
 	return c
 }
 
-// migrateEnd is a broker.
+// migrateEndpoint holds the flags and the connection settings of a migration's source or target
+// broker.
 type migrateEnd struct {
 	uri, login, passcodeFile string
 	shovel.Endpoint

@@ -68,7 +68,7 @@ func withMove(m *adminapi.Move, c *cobra.Command) *cobra.Command {
 		if err := r.print(cmd, "moved"); err != nil || r.Kept == 0 {
 			return err
 		}
-		return cli.Exit(cli.ExitFailure, nil) // the output has the number and the reason
+		return cli.Exit(cli.ExitFailure, nil) // the output already explains the failure
 	})
 	addMessageFlag(c, &m.Refs)
 	cli.AddConfirmFlags(c)

@@ -11,7 +11,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// QueueCommands returns the verbs of "queue".
+// QueueCommands returns the subcommands of "queue".
 func QueueCommands() []*cobra.Command {
 	return []*cobra.Command{queueListCommand(), queueInfoCommand(), browseCommand(), pauseCommand(), resumeCommand(),
 		purgeCommand(), deleteCommand(), moveCommand(), retryCommand(), forwardCommand(), migrateCommand()}
@@ -33,5 +33,5 @@ func findQueue(ctx context.Context, admin *adminapi.Client, name string) (admina
 	return queues[i], nil
 }
 
-// queueName is the queue that an argument names: its name, or /queue/ and that.
+// queueName removes the optional /queue/ prefix from an argument.
 func queueName(arg string) string { return strings.TrimPrefix(arg, "/queue/") }

@@ -15,7 +15,8 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// queueOrders are the columns by which queues can be sorted, the highest first.
+// queueOrders maps each numeric --sort column to its sort key. Queues sort in descending order by
+// default.
 var queueOrders = map[string]func(q *scheduledQueue) float64{
 	"depth": func(q *scheduledQueue) float64 { return float64(q.Depth) }, "bytes": func(q *scheduledQueue) float64 { return float64(q.Bytes) },
 	"in": func(q *scheduledQueue) float64 { return q.InRate }, "out": func(q *scheduledQueue) float64 { return q.OutRate },
@@ -27,14 +28,14 @@ var queueOrders = map[string]func(q *scheduledQueue) float64{
 
 const queueOrderNames = "name, depth, bytes, in, out, consumers, pending, oldest, redelivered, expired, dead or duplicates"
 
-// queueList is what baton queue list shows.
+// queueList holds the flags and the state of baton queue list.
 type queueList struct {
 	cli.OperatorFlags
 	sort  string
 	match string
 	top   int
 
-	leads *adminapi.Client // who was asked last, nil if nobody
+	leads *adminapi.Client // cached client for the leader; nil if unknown
 }
 
 func queueListCommand() *cobra.Command {
@@ -66,7 +67,8 @@ columns that hold only zeros are omitted.`,
 	return c
 }
 
-// read asks the leader, and looks for it first if that is not known.
+// fetchQueues returns the selected queues, and the number of schedules for other destinations. It
+// discovers the leader if none is cached.
 func (l *queueList) read(ctx context.Context, warn io.Writer) (list []scheduledQueue, others int, err error) {
 	if l.leads == nil {
 		if l.leads, err = l.Leader(ctx); err != nil {
@@ -79,14 +81,14 @@ func (l *queueList) read(ctx context.Context, warn io.Writer) (list []scheduledQ
 		return nil, 0, err
 	}
 	scheduled, _, err := schedules(ctx, l.leads, adminapi.ListSchedules{}, scheduledMost)
-	if err != nil { // the queues are what was asked for
+	if err != nil { // the queue list is still useful without schedules
 		fmt.Fprintf(warn, "what is scheduled is not known: %v\n", err)
 	}
 	list, others = withSchedules(queues, scheduled)
 	return l.chosen(list), others, nil
 }
 
-// chosen are the queues that were asked for, in their order.
+// filterAndSort applies --match, --sort and --top to list.
 func (l *queueList) chosen(list []scheduledQueue) []scheduledQueue {
 	want := strings.ToLower(l.match)
 	list = slices.DeleteFunc(list, func(q scheduledQueue) bool { return !strings.Contains(strings.ToLower(q.Label()), want) })

@@ -16,8 +16,8 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// received is one line of baton receive -o json. Body holds text; a body that
-// is not UTF-8 stands in body_base64 instead.
+// receivedMessage is one line of baton receive -o json. A UTF-8 body is stored in Body, and any
+// other body in BodyBase64.
 type received struct {
 	ID          string            `json:"id"`
 	Destination string            `json:"destination"`
@@ -81,7 +81,7 @@ func formatJSON(m *client.Message) ([]byte, error) {
 			line.Headers[h.Name] = h.Value
 		}
 	}
-	for _, name := range []string{stomp.HeaderCopyID, stomp.HeaderInherited, stomp.HeaderOpaque} { // other consumers do not see these
+	for _, name := range []string{stomp.HeaderCopyID, stomp.HeaderInherited, stomp.HeaderOpaque} { // internal headers of the shovel extension
 		delete(line.Headers, name)
 	}
 	if utf8.Valid(m.Body) {

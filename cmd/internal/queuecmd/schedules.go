@@ -14,10 +14,10 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// scheduleBody is how much of each body is asked for, in bytes.
+// scheduleBody is the number of body bytes requested for each scheduled message.
 const scheduleBody = 60
 
-// ScheduleCommands returns the verbs of "schedule".
+// ScheduleCommands returns the subcommands of "schedule".
 func ScheduleCommands() []*cobra.Command {
 	return []*cobra.Command{scheduleListCommand(), scheduleDeleteCommand()}
 }
@@ -62,7 +62,8 @@ that a schedule has sent carries the schedule's ID in the header scheduledJobId.
 	return c
 }
 
-// schedules reads up to count schedules, 0 = all.
+// fetchSchedules returns up to count schedules, or all if count is 0, and reports whether more
+// exist.
 func schedules(ctx context.Context, admin *adminapi.Client, l adminapi.ListSchedules, count int) (list []adminapi.Schedule, more bool, err error) {
 	for {
 		if l.Limit = adminapi.BrowseLimitMax; count > 0 {
@@ -79,7 +80,7 @@ func schedules(ctx context.Context, admin *adminapi.Client, l adminapi.ListSched
 	}
 }
 
-// printSchedules quotes what came from clients, as printMessage does.
+// printSchedules prints a table of schedules. It quotes the message bodies.
 func printSchedules(out io.Writer, list []adminapi.Schedule) error {
 	w := cli.NewTable(out)
 	fmt.Fprintln(w, "ID\tDESTINATION\tNEXT\tIN\tTHEN\tBYTES\tBODY")
@@ -161,18 +162,18 @@ func countSchedules(ctx context.Context, admin *adminapi.Client, p adminapi.Sche
 	return n, err
 }
 
-// scheduledQueue is a queue and what will be sent to it.
+// scheduledQueue is a queue with a summary of its scheduled messages.
 type scheduledQueue struct {
 	adminapi.Queue
-	Scheduled     int   `json:"scheduled,omitempty"`      // messages in the schedule that go to it
-	ScheduledNext int64 `json:"scheduled_next,omitempty"` // when the first of them is sent, Unix milliseconds
+	Scheduled     int   `json:"scheduled,omitempty"`      // number of scheduled messages for the queue
+	ScheduledNext int64 `json:"scheduled_next,omitempty"` // next delivery time in Unix milliseconds
 }
 
-// scheduledMost bounds how many schedules are counted to annotate queues.
+// maxCountedSchedules limits the number of schedules that are fetched to annotate queues.
 const scheduledMost = 10_000
 
-// withSchedules adds to queues what will be sent to them. others counts what goes
-// elsewhere, to topics or to queues that are not there yet.
+// withSchedules annotates queues with their scheduled messages. others is the number of schedules
+// for topics or for queues that do not exist yet.
 func withSchedules(queues []adminapi.Queue, list []adminapi.Schedule) (out []scheduledQueue, others int) {
 	at := map[string]int{}
 	for i, q := range queues {

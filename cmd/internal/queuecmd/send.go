@@ -19,15 +19,14 @@ import (
 	"baton/zkclient/group"
 )
 
-// windowMax bounds the messages that await their receipts; the stream bounds
-// their bytes.
+// windowMax is the maximum value of --window. The stream separately limits the unconfirmed bytes.
 const windowMax = 10000
 
 // lineMax bounds one line of standard input, which becomes one message.
 const lineMax = 16 << 20
 
-// clientFlags say which broker to talk to: a cluster by its ZooKeeper, or any by
-// its address. resend is set by commands that send.
+// clientFlags holds the connection flags of the STOMP commands. They select a cluster through
+// discovery, or any broker by its URI. Commands that send messages set resend.
 type clientFlags struct {
 	cli.Target
 	cli.LoginFlags
@@ -35,7 +34,7 @@ type clientFlags struct {
 	timeout time.Duration
 	resend  bool
 	shovel  bool // request the shovel extension
-	found   bool // uri is that of a cluster's members in ZooKeeper
+	found   bool // true if uri came from cluster discovery
 }
 
 func (f *clientFlags) add(c *cobra.Command) {
@@ -46,8 +45,8 @@ func (f *clientFlags) add(c *cobra.Command) {
 	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for a broker that accepts connections")
 }
 
-// dial starts a client. It says so if nobody serves yet: the first message may
-// wait for as long as --timeout.
+// dial creates a client. It prints a notice if no broker accepts the connection within two seconds,
+// because the first message may wait until --timeout.
 func (f *clientFlags) dial(cmd *cobra.Command) (*client.Client, error) {
 	if err := f.find(cmd); err != nil {
 		return nil, err
@@ -64,7 +63,7 @@ func (f *clientFlags) dial(cmd *cobra.Command) (*client.Client, error) {
 	return c, nil
 }
 
-// find fills in the address of a cluster that is named by its ZooKeeper.
+// resolveURI sets f.uri to the cluster's client addresses, unless a broker URI was given.
 func (f *clientFlags) find(cmd *cobra.Command) error {
 	ctx, flags := cmd.Context(), cmd.Flags()
 	if f.timeout < 0 {
@@ -81,7 +80,7 @@ func (f *clientFlags) find(cmd *cobra.Command) error {
 		case cli.OnCommandLine(flags, "uri"):
 			return cli.UsageError("--uri and --%s name two places: leave one of them out", name)
 		default:
-			f.uri = "" // which is the environment's
+			f.uri = "" // explicit ZooKeeper flags override BATON_URI
 		}
 	}
 	if cli.OnCommandLine(flags, "endpoints") && !f.found {
@@ -101,14 +100,14 @@ func (f *clientFlags) find(cmd *cobra.Command) error {
 		}
 		f.Target = admin.Target
 	}
-	snap, err := cli.ReadTree(ctx, f.Target) // who may only send sees no status of nodes
+	snap, err := cli.ReadTree(ctx, f.Target) // a send-only user cannot read node status
 	if err != nil {
 		return err
 	}
 	f.found = true
 	all := cli.ClientAddresses(snap)
 	if c := snap.Cluster; c != nil && !slices.ContainsFunc(snap.Members, func(m group.Member) bool { return m.Data.Node == c.Leader }) {
-		if d, err := cli.QueryNodes(ctx, f.Target, snap); err == nil { // it may serve without ZooKeeper
+		if d, err := cli.QueryNodes(ctx, f.Target, snap); err == nil { // a leader may serve without a ZooKeeper session
 			if l, ok := d.Unlisted(); ok {
 				all = append(all, l.Member.Data.Clients)
 			}
@@ -123,13 +122,13 @@ func (f *clientFlags) find(cmd *cobra.Command) error {
 	return nil
 }
 
-// dialTo dials the address that a flag names.
+// dialTo creates a client for uri. flag is the flag name used in error messages.
 func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	cfg, err := client.ParseURI(uri)
 	if err != nil {
 		return nil, cli.UsageError("--%s: %w", flag, err)
 	}
-	if f.PasscodeFile != "" || f.found { // another broker may want none, or a URI have it
+	if f.PasscodeFile != "" || f.found { // other brokers may need no password, or take it from the URI
 		if cfg.Passcode, err = f.Passcode(); err != nil {
 			return nil, err
 		}
@@ -150,7 +149,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	}
 	if f.found {
 		cfg.Discover = func(ctx context.Context) []string {
-			snap, _ := cli.ReadTree(ctx, f.Target) // it is asked again
+			snap, _ := cli.ReadTree(ctx, f.Target) // the client retries discovery after an error
 			return slices.DeleteFunc(cli.ClientAddresses(snap), cfg.Exposes)
 		}
 	}
@@ -164,7 +163,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	return client.New(cfg)
 }
 
-// destination lets people write a queue's bare name.
+// parseDestination adds the /queue/ prefix to a bare queue name.
 func destination(s string) string {
 	if strings.HasPrefix(s, "/") {
 		return s
@@ -172,7 +171,7 @@ func destination(s string) string {
 	return "/queue/" + s
 }
 
-// outcome gives an error of the client its exit code.
+// clientError attaches an exit code to a STOMP client error.
 func outcome(err error) error {
 	if errors.Is(err, client.ErrNoServer) {
 		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("no node serves: %w (see baton status)", err))
@@ -269,7 +268,8 @@ func (s *sender) withinTimeout(ctx context.Context, f func(context.Context) erro
 	if s.timeout == 0 {
 		return f(ctx)
 	}
-	// The client's search for a broker has the same limit and a more specific error, so it goes first.
+	// Add a margin so that the client's connection timeout, which has a more specific error,
+	// expires first.
 	ctx, cancel := context.WithTimeout(ctx, s.timeout+250*time.Millisecond)
 	defer cancel()
 	err := f(ctx)

@@ -11,7 +11,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// SubscriptionCommands returns the verbs of "subscription".
+// SubscriptionCommands returns the subcommands of "subscription".
 func SubscriptionCommands() []*cobra.Command {
 	return []*cobra.Command{subscriptionListCommand(), subscriptionDeleteCommand()}
 }
@@ -35,7 +35,7 @@ func subscriptionListCommand() *cobra.Command {
 	return c
 }
 
-// printSubscriptions quotes what clients have chosen, as printMessage does.
+// printSubscriptions prints a table of subscriptions. It quotes client-supplied text.
 func printSubscriptions(out io.Writer, list []adminapi.Subscription) error {
 	w := cli.NewTable(out)
 	fmt.Fprintln(w, "CLIENT\tNAME\tTOPIC\tDEPTH\tCONSUMERS\tSELECTOR")

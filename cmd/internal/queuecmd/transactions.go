@@ -14,7 +14,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// TransactionCommands returns the verbs of "transaction".
+// TransactionCommands returns the subcommands of "transaction".
 func TransactionCommands() []*cobra.Command {
 	return []*cobra.Command{transactionListCommand(),
 		withDecision(true, &cobra.Command{
