@@ -18,8 +18,8 @@ import (
 	"baton/zkclient/devserver"
 )
 
-// TestAttach looks at a live cluster, first without and then with the right to act.
-func TestAttach(t *testing.T) {
+// TestAttachReadOnlyAndWithActions looks at a live cluster, first without and then with the right to act.
+func TestAttachReadOnlyAndWithActions(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("s3cret"), 0o600))
@@ -63,9 +63,9 @@ func up(c *cluster.Cluster) (out []string) {
 	return out
 }
 
-// TestAttachChoosesAndShowsActiveMQ: below one path there are two clusters, one
+// TestAttachSelectsClusterAndShowsActiveMQStore: below one path there are two clusters, one
 // of them an ActiveMQ store; somebody chooses, and sees what ZooKeeper holds.
-func TestAttachChoosesAndShowsActiveMQ(t *testing.T) {
+func TestAttachSelectsClusterAndShowsActiveMQStore(t *testing.T) {
 	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0"})
 	require.NoError(t, err)
 	defer zk.Close()

@@ -18,9 +18,9 @@ import (
 	"baton/tui/data"
 )
 
-// TestEveryVerbFromAnotherTerminal: what the menu can do to a demo, baton chaos
+// TestChaosRunsEveryVerb: what the menu can do to a demo, baton chaos
 // does, too; all of it is taken back, and nothing that was receipted is lost.
-func TestEveryVerbFromAnotherTerminal(t *testing.T) {
+func TestChaosRunsEveryVerb(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	base, dir := strconv.Itoa(clustertest.FreeBase(t)), t.TempDir()
 	file := filepath.Join(dir, "run.recording")
@@ -95,10 +95,10 @@ func TestChaosListsItsVerbs(t *testing.T) {
 	batonWith(t, []string{"XDG_STATE_HOME=" + t.TempDir()}, "", "chaos", "kill", "n1").refused(t, 3, "no demo is running")
 }
 
-// TestForecastsOfARunningCluster: what is said before the leader is killed comes true
+// TestChaosForecastsMatchOutcomes: what is said before the leader is killed comes true
 // where it is hardest to say: with two leaders, with a follower that is cut off, and with
 // one whose disk is new. The way out that is named leads to a leader.
-func TestForecastsOfARunningCluster(t *testing.T) {
+func TestChaosForecastsMatchOutcomes(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	base := strconv.Itoa(clustertest.FreeBase(t))
 	start(t, "demo", "--headless", "--for", "1h", "--base-port", base)

@@ -22,10 +22,10 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// TestHelpOnAMuteTerminal holds the import of tui/earlyterm in place: without it
+// TestHelpDoesNotWaitForUnresponsiveTerminal holds the import of tui/earlyterm in place: without it
 // the console's library asks the terminal a question while packages are being
 // initialised and waits for seconds.
-func TestHelpOnAMuteTerminal(t *testing.T) {
+func TestHelpDoesNotWaitForUnresponsiveTerminal(t *testing.T) {
 	for _, name := range []string{"", "demo", "attach", "node run", "queue list"} {
 		t.Run(strings.TrimSpace("baton "+name), func(t *testing.T) {
 			cmd := exec.Command(os.Getenv(builtAs), append(strings.Fields(name), "--help")...)
@@ -41,7 +41,7 @@ func TestHelpOnAMuteTerminal(t *testing.T) {
 	}
 }
 
-func TestWhatIsTypedWrong(t *testing.T) {
+func TestInvalidUsageIsRejected(t *testing.T) {
 	open := filepath.Join(t.TempDir(), "secret")
 	require.NoError(t, os.WriteFile(open, []byte("x"), 0o644))
 	for _, c := range []struct {
@@ -112,10 +112,10 @@ func TestWhatIsTypedWrong(t *testing.T) {
 	}
 }
 
-// TestADemoTakesPortsAndAPlaceOfItsOwn: two demos of which nobody said where run
+// TestConcurrentDemosUseSeparatePortsAndPaths: two demos of which nobody said where run
 // side by side, a command without a cluster finds the one that is alone, and a
 // start that fails leaves no recording.
-func TestADemoTakesPortsAndAPlaceOfItsOwn(t *testing.T) {
+func TestConcurrentDemosUseSeparatePortsAndPaths(t *testing.T) {
 	longtest.Skip(t, "launches two clusters")
 	state := t.TempDir()
 	t.Setenv("XDG_STATE_HOME", state)
@@ -199,7 +199,7 @@ func TestConfigFile(t *testing.T) {
 	})
 }
 
-func TestTakenPorts(t *testing.T) {
+func TestPortsInUseAreReported(t *testing.T) {
 	at := takenPort(t)
 	t.Run("of a node", func(t *testing.T) {
 		for _, flag := range []string{"--listen-stomp", "--listen-repl", "--listen-admin"} {
@@ -227,7 +227,7 @@ func TestTakenPorts(t *testing.T) {
 	})
 }
 
-func TestNobodyThere(t *testing.T) {
+func TestCommandsReportUnreachableCluster(t *testing.T) {
 	zk := zooKeeper(t)
 	for _, args := range []string{"status --zk 127.0.0.1:1", "cluster transfer-leader --zk 127.0.0.1:1", "node stop n1 --zk 127.0.0.1:1"} {
 		t.Run(args, func(t *testing.T) {

@@ -206,7 +206,7 @@ func quickly(cfg *cluster.Config) { cfg.ElectionTimeout = 2 * time.Second }
 
 // A leader that was frozen for longer than the others wait must not tell anyone
 // that something is stored after another began to serve.
-func TestFrozenLeaderAcknowledgesNothing(t *testing.T) {
+func TestPausedLeaderConfirmsNothingAfterFailover(t *testing.T) {
 	longtest.Skip(t, "freezes a leader for seconds")
 	c := launch(t, func(cfg *cluster.Config) {
 		quickly(cfg)
@@ -266,7 +266,7 @@ func TestFrozenLeaderAcknowledgesNothing(t *testing.T) {
 
 // A leader that is cut off from its followers writes what nobody will ever
 // have: when it comes back that tail is moved aside.
-func TestDivergentTailIsMovedAside(t *testing.T) {
+func TestDivergentLogTailIsSetAside(t *testing.T) {
 	longtest.Skip(t, "waits for elections")
 	c := launch(t, quickly)
 	old := leaderOf(t, c)

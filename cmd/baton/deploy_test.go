@@ -22,7 +22,7 @@ import (
 	"baton/node"
 )
 
-// requireDeploy, set to 1, makes TestDeploy fail where a program is missing that checks a file.
+// requireDeploy, set to 1, makes TestDeployGeneratesValidFiles fail where a program is missing that checks a file.
 const requireDeploy = "BATON_REQUIRE_DEPLOY"
 
 func requireProgram(t *testing.T, name string) {
@@ -43,7 +43,7 @@ func check(t *testing.T, program string, args ...string) {
 
 // The files of baton deploy are what the programs take that they are for, and have the
 // addresses of the cluster.
-func TestDeploy(t *testing.T) {
+func TestDeployGeneratesValidFiles(t *testing.T) {
 	source, err := os.Getwd()
 	require.NoError(t, err)
 	dir := filepath.Dir(initializedAt(t, "10.0.0.1,10.0.0.2,10.0.0.3", "10.0.0.1", "10.0.0.2", "10.0.0.3"))
@@ -151,7 +151,7 @@ func measured(t *testing.T, source, text string) {
 }
 
 // A service manager is told when a node runs.
-func TestNotify(t *testing.T) {
+func TestNodeNotifiesServiceManager(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notify")
 	c, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	require.NoError(t, err)
@@ -167,7 +167,7 @@ func TestNotify(t *testing.T) {
 }
 
 // A queue over a threshold of its policy is the same to all who look.
-func TestAlarm(t *testing.T) {
+func TestQueueAlarmIsReportedConsistently(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	c := launch(t, func(cfg *cluster.Config) {
 		cfg.Policies = "destinations:\n  - match: /queue/orders.>\n    alarm: {messages: 1, no-consumer: true}\n"

@@ -14,7 +14,7 @@ import (
 
 // What clients count on that were written for ActiveMQ, held against a cluster
 // of processes.
-func TestConversationsOfACluster(t *testing.T) {
+func TestSTOMPCompatibilityOnBaton(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	c := launch(t, nil)
 	address := stompOf(t, c, leaderOf(t, c))
@@ -24,7 +24,7 @@ func TestConversationsOfACluster(t *testing.T) {
 }
 
 // The same, held against the broker whose clients they are.
-func TestConversationsOfActiveMQ(t *testing.T) {
+func TestSTOMPCompatibilityOnActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
 	address, _ := activeMQ(t)
 	for _, file := range []string{stomptest.Plain, stomptest.Consumers, stomptest.Compatibility} {
@@ -34,7 +34,7 @@ func TestConversationsOfActiveMQ(t *testing.T) {
 
 // One line of the configuration file is for those who come from ActiveMQ; it
 // holds for the rules there, too, wherever it stands.
-func TestLikeActiveMQ(t *testing.T) {
+func TestActiveMQCompatibilitySetting(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("destinations:\n  - match: /queue/like.>\n    prefetch: 7\nlike: activemq\n"), 0o600))

@@ -67,7 +67,7 @@ func consume(t *testing.T, conn *stomptest.Conn, destination string, headers ...
 
 // What is published to a topic while a durable subscriber is away, and while
 // leaders are killed, comes to it once and in order.
-func TestDurableSubscriptionThroughKilledLeaders(t *testing.T) {
+func TestDurableSubscriptionSurvivesFailovers(t *testing.T) {
 	longtest.Skip(t, "kills leaders")
 	c := launch(t, nil)
 	const messages, kills = 600, 2
@@ -115,7 +115,7 @@ func TestDurableSubscriptionThroughKilledLeaders(t *testing.T) {
 
 // How often a message came back is known to the next leader, and the next: it
 // counts to the maximum, and the dead letter says where it comes from and why.
-func TestRedeliveryCountsThroughKilledLeaders(t *testing.T) {
+func TestRedeliveryCountSurvivesFailovers(t *testing.T) {
 	longtest.Skip(t, "kills leaders")
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("destinations:\n- match: /queue/work\n  redelivery: {max: 3, delay: 10ms}\n"), 0o600))
@@ -161,7 +161,7 @@ func TestRedeliveryCountsThroughKilledLeaders(t *testing.T) {
 	chainsEqual(t, c)
 }
 
-func TestWhatADeadLeaderDeliveredIsMarked(t *testing.T) {
+func TestRedeliveredFlagIsSetAfterFailover(t *testing.T) {
 	longtest.Skip(t, "kills a leader")
 	c := launch(t, nil)
 	sendAndSee := func(body string, want ...string) {
@@ -262,7 +262,7 @@ func soleConsumers(t *testing.T, all []groupDelivery, from map[string]int) map[s
 // Groups and exclusive consumers are an order among consumers, which the next
 // leader makes anew: each group goes on with one consumer where it was, and of
 // exclusive consumers one gets everything.
-func TestConsumersOfAQueueThroughAKilledLeader(t *testing.T) {
+func TestMessageGroupsAndExclusiveConsumersAfterFailover(t *testing.T) {
 	longtest.Skip(t, "kills leaders")
 	c := launch(t, nil)
 	p := connect(t, c)
@@ -322,7 +322,7 @@ func TestConsumersOfAQueueThroughAKilledLeader(t *testing.T) {
 
 // What a producer cannot know to be stored it sends again under the same name,
 // to the next leader: it is stored once. Without a name it is up to chance.
-func TestResentAfterAKilledLeaderIsStoredOnce(t *testing.T) {
+func TestResendAfterFailoverIsDeduplicated(t *testing.T) {
 	longtest.Skip(t, "kills leaders")
 	c := launch(t, nil)
 	const rounds, ahead = 3, 200
@@ -370,7 +370,7 @@ func TestResentAfterAKilledLeaderIsStoredOnce(t *testing.T) {
 // A temporary queue is gone with its connection, and so with the leader. A
 // question that was asked before is still there; its answer is refused with a
 // sentence, and whoever asked asks again.
-func TestReplyToOverAKilledLeader(t *testing.T) {
+func TestReplyToTemporaryQueueFailsAfterFailover(t *testing.T) {
 	longtest.Skip(t, "kills a leader")
 	c := launch(t, nil)
 	asks := connect(t, c)

@@ -85,7 +85,7 @@ func (o outageTest) requireMessages(n int) {
 	require.Len(o, drain(o.T, o.c, "orders"), n)
 }
 
-func TestFormKeepsTheLogOfALiveLeader(t *testing.T) {
+func TestRecoverKeepsLogOfLiveLeader(t *testing.T) {
 	o := newOutageTest(t, 3)
 	o.send(0, 20)
 	o.do("kill", o.a, o.b)
@@ -96,7 +96,7 @@ func TestFormKeepsTheLogOfALiveLeader(t *testing.T) {
 	o.requireMessages(20)
 }
 
-func TestFormWithOneNodeDownAndOneNewDisk(t *testing.T) {
+func TestRecoverWithOneNodeDownAndOneNewDisk(t *testing.T) {
 	o := newOutageTest(t, 3)
 	o.send(0, 20)
 	require.NoError(t, o.c.WaitLogsEqual(within(t)))
@@ -117,7 +117,7 @@ func TestFormWithOneNodeDownAndOneNewDisk(t *testing.T) {
 	require.Contains(t, string(kept), "message-029", "the abandoned log is quarantined")
 }
 
-func TestFormSalvagesTheLongestIntactPrefix(t *testing.T) {
+func TestRecoverSalvagesLongestIntactPrefix(t *testing.T) {
 	o := newOutageTest(t, 3)
 	o.send(0, 30)
 	require.NoError(t, o.c.WaitLogsEqual(within(t)))
@@ -133,7 +133,7 @@ func TestFormSalvagesTheLongestIntactPrefix(t *testing.T) {
 	o.requireMessages(25)
 }
 
-func TestFormAfterMetaIsCorruptEverywhere(t *testing.T) {
+func TestRecoverAfterMetadataCorruptionOnAllNodes(t *testing.T) {
 	o := newOutageTest(t, 3)
 	o.send(0, 20)
 	o.do("kill-all", "")

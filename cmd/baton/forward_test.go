@@ -110,7 +110,7 @@ func TestForward(t *testing.T) {
 
 // What baton send and baton queue forward have sent is there once, though a leader
 // dies under each.
-func TestSendAndForwardThroughALeaderKill(t *testing.T) {
+func TestSendAndForwardSurviveFailover(t *testing.T) {
 	longtest.Skip(t, "kills a leader")
 	const n = 600
 	c := launch(t, nil)

@@ -16,9 +16,9 @@ import (
 	"baton/demo/cluster/clustertest"
 )
 
-// TestAllDisksLost wipes every member: nobody may begin a new history but an
+// TestLossOfAllDisksRequiresForcedRecovery wipes every member: nobody may begin a new history but an
 // operator, who is told how.
-func TestAllDisksLost(t *testing.T) {
+func TestLossOfAllDisksRequiresForcedRecovery(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	c := launch(t, func(cfg *cluster.Config) { cfg.DataDir = t.TempDir() })
 	run := func(args ...string) outcome {

@@ -49,7 +49,7 @@ func pidOf(t *testing.T, c *cluster.Cluster, node string) int {
 
 // Clients that claim much, send slowly or never end what they began cost the
 // leader a bounded amount of memory, and nobody else notices them.
-func TestHostileClientsCostBoundedMemory(t *testing.T) {
+func TestMaliciousClientsUseBoundedMemory(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	const each = 300            // connections of a kind, all open at once
 	const growthMax = 128 << 10 // KiB; 3 * 300 connections claim 4.8 GB
@@ -107,7 +107,7 @@ func TestHostileClientsCostBoundedMemory(t *testing.T) {
 // Many bodies of the largest size that come at the same time cost the memory
 // that is set aside for them, and not what they add up to. Small messages pass
 // by.
-func TestLargeBodiesAtOnceCostBoundedMemory(t *testing.T) {
+func TestConcurrentLargeBodiesUseBoundedMemory(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	const senders, claimed, each = 1000, 100 << 20, 1 << 20
 	const growthMax = 256 << 10 // KiB; what is sent is 1 GB, what is claimed 100 GB
@@ -155,7 +155,7 @@ func TestLargeBodiesAtOnceCostBoundedMemory(t *testing.T) {
 // Clients that use up the open files of a process leave those that the node
 // needs itself: its log goes on, a follower comes back, a lost ZooKeeper is
 // found again, and administrators are heard.
-func TestClientsLeaveOpenFilesForTheNode(t *testing.T) {
+func TestClientsCannotExhaustFileDescriptors(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	const limit = 420
 	c := launch(t, func(cfg *cluster.Config) {

@@ -72,9 +72,9 @@ func javac(t *testing.T, dir, profile string) func(main string, args ...string) 
 	}
 }
 
-// TestProgramsOfActiveMQ shows what programs with JMS see from the broker that
+// TestJMSProgramsOnActiveMQ shows what programs with JMS see from the broker that
 // they are made for.
-func TestProgramsOfActiveMQ(t *testing.T) {
+func TestJMSProgramsOnActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
 	for _, client := range []string{"javax", "jakarta"} {
 		t.Run(client, func(t *testing.T) {
@@ -90,9 +90,9 @@ func openWire(c *cluster.Cluster) string {
 	return "failover:(tcp://" + strings.Join(c.OpenWireAddresses(), ",tcp://") + ")"
 }
 
-// TestProgramsWithJMS shows that they see the same from a cluster, whose leader
+// TestJMSProgramsSurviveFailover shows that they see the same from a cluster, whose leader
 // dies in the midst of each.
-func TestProgramsWithJMS(t *testing.T) {
+func TestJMSProgramsSurviveFailover(t *testing.T) {
 	longtest.Skip(t, "kills a leader per program")
 	for _, client := range []string{"javax", "jakarta"} {
 		t.Run(client, func(t *testing.T) {

@@ -125,9 +125,9 @@ func (c *console) leaves() int {
 	return c.cmd.ProcessState.ExitCode()
 }
 
-// TestLessonsByKeys takes lessons at the console as a learner does: guess, do,
+// TestLessonsInConsole takes lessons at the console as a learner does: guess, do,
 // go on, and nothing else. What the live cluster has to show takes the time it takes.
-func TestLessonsByKeys(t *testing.T) {
+func TestLessonsInConsole(t *testing.T) {
 	longtest.Skip(t, "launches a cluster per lesson")
 	for _, name := range lessons(t) {
 		t.Run(name, func(t *testing.T) {
@@ -166,9 +166,9 @@ func TestLessonsHeadless(t *testing.T) {
 	})
 }
 
-// TestDisksOfADemoCanBeFilledAndSlowed: producers wait for room, go on, and
+// TestDemoSurvivesFullAndSlowDisks: producers wait for room, go on, and
 // nothing is lost.
-func TestDisksOfADemoCanBeFilledAndSlowed(t *testing.T) {
+func TestDemoSurvivesFullAndSlowDisks(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	o := baton(t, "", "demo", "--headless", "--json", "--for", "6s", "--election-timeout", silence.String(), "--fault", "slow-disk:n2@500ms,heal:n2@1500ms,fill-disk:n1@2s,fill-disk:n2@2s,fill-disk:n3@2s,heal@4s",
 		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
@@ -182,9 +182,9 @@ func TestDisksOfADemoCanBeFilledAndSlowed(t *testing.T) {
 	require.Greater(t, got.LongestGap, 1000.0, "while all disks were full nobody heard success")
 }
 
-// TestPowerLoss: under quorum_disk what was receipted outlives the loss of power
+// TestConfirmedMessagesSurvivePowerLoss: under quorum_disk what was receipted outlives the loss of power
 // of one node, and of all at the same time, whatever was not synced.
-func TestPowerLoss(t *testing.T) {
+func TestConfirmedMessagesSurvivePowerLoss(t *testing.T) {
 	longtest.Skip(t, "launches two clusters")
 	for name, faults := range map[string]string{"of one": "power-loss:n2@1s,start:n2@4s", "of all": "blackout@1s,restart@4s"} {
 		t.Run(name, func(t *testing.T) {
@@ -203,8 +203,8 @@ func TestPowerLoss(t *testing.T) {
 	}
 }
 
-// TestARunIsRecordedReportedAndReplayed: what a headless run did is all in its file.
-func TestARunIsRecordedReportedAndReplayed(t *testing.T) {
+// TestDemoRecordingReportAndReplay: what a headless run did is all in its file.
+func TestDemoRecordingReportAndReplay(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	file := filepath.Join(t.TempDir(), "run.recording")
 	o := baton(t, "", "demo", "--headless", "--for", "4s", "--election-timeout", silence.String(), "--fault", "kill-leader@1s,restart@2s", "--record", file,

@@ -21,11 +21,11 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// TestLife does to one cluster what operators do over the years, under 2,000 messages a second
+// TestClusterLifecycleUnderLoad does to one cluster what operators do over the years, under 2,000 messages a second
 // of which each is accounted for, and tells the longest time without a receipt for each step.
 // BATON_EARLIER is the program to upgrade from, see .ci/earlier. On a machine that has
 // nothing else to do, BATON_PAUSE_MAX=100ms makes a longer pause a failure.
-func TestLife(t *testing.T) {
+func TestClusterLifecycleUnderLoad(t *testing.T) {
 	longtest.Skip(t, "restarts nodes a dozen times")
 	l, this, earlier := newLife(t), os.Getenv(builtAs), os.Getenv("BATON_EARLIER")
 	if earlier == "" {
@@ -64,7 +64,7 @@ func TestLife(t *testing.T) {
 }
 
 // A cluster that baton cluster init has made for one machine gets two more.
-func TestASecureClusterGrows(t *testing.T) {
+func TestSecureClusterAddsMembers(t *testing.T) {
 	longtest.Skip(t, "starts three nodes")
 	l := newLife(t)
 	dir := initializedAt(t, l.zk, l.net+"1")

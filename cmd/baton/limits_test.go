@@ -15,7 +15,7 @@ import (
 
 // Limits stand in the configuration file, on the command line and in the
 // environment, and hold on a running cluster.
-func TestLimitsAreSettings(t *testing.T) {
+func TestLimitsAreConfigurable(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("max-body: 1KiB\nmax-subscriptions: 2\nmax-transaction-size: 2KiB\n"), 0o600))

@@ -138,7 +138,7 @@ func TestMigrateActiveMQEdgeCases(t *testing.T) {
 	require.Equal(t, 1, here.log.Depth("Consumer.A.VirtualTopic.orders.new"))
 }
 
-func TestMigrateSaysWhatIsWrong(t *testing.T) {
+func TestMigrateReportsErrors(t *testing.T) {
 	t.Parallel()
 	_, here := openwireForTest(t)
 	for want, args := range map[string][]string{

@@ -12,9 +12,9 @@ import (
 	"baton/zkclient"
 )
 
-// TestPathBehindTheServers: a connection string with a path means for every
+// TestZooKeeperChrootAppliesToAllCommands: a connection string with a path means for every
 // command what it means for ZooKeeper's own clients, wherever it comes from.
-func TestPathBehindTheServers(t *testing.T) {
+func TestZooKeeperChrootAppliesToAllCommands(t *testing.T) {
 	zk := zooKeeper(t)
 	args, stomp, _ := single(t, zk+"/brokers/east")
 	start(t, append(args, "--zk-path", "/orders")...)
@@ -49,8 +49,8 @@ func TestPathBehindTheServers(t *testing.T) {
 	baton(t, "", "status", "--zk", zk+"/brokers").refused(t, 3, "there is no cluster at /brokers/baton on "+zk)
 }
 
-// TestPasswordOfZooKeeper: one file is for the nodes and for every command.
-func TestPasswordOfZooKeeper(t *testing.T) {
+// TestZooKeeperPasswordFileAppliesToAllCommands: one file is for the nodes and for every command.
+func TestZooKeeperPasswordFileAppliesToAllCommands(t *testing.T) {
 	zk, dir := zooKeeper(t), t.TempDir()
 	secret := func(name, text string, mode os.FileMode) string {
 		path := filepath.Join(dir, name)
@@ -80,9 +80,9 @@ func TestPasswordOfZooKeeper(t *testing.T) {
 	require.Equal(t, http.StatusOK, resp.StatusCode)
 }
 
-// TestNamesWithoutAnAddress: a name that nobody knows is said at once, and by the
+// TestUnresolvableZooKeeperHostFailsFast: a name that nobody knows is said at once, and by the
 // demo too, whose nodes reach ZooKeeper through a proxy.
-func TestNamesWithoutAnAddress(t *testing.T) {
+func TestUnresolvableZooKeeperHostFailsFast(t *testing.T) {
 	args, _, _ := single(t, "nowhere.invalid:2181")
 	baton(t, "", args...).refused(t, 1, "--zk: cannot resolve any ZooKeeper server (lookup nowhere.invalid", "check the host names")
 	baton(t, "", "status", "--zk", "nowhere.invalid").refused(t, 3, "lookup nowhere.invalid")

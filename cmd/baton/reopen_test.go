@@ -17,11 +17,11 @@ import (
 	"baton/demo/cluster/clustertest"
 )
 
-// TestDemoDirectoryIsOpenedAgain runs the demo three times on one directory. The
+// TestDemoReopensDataDirectory runs the demo three times on one directory. The
 // first life ends with SIGKILL of the program, which takes ZooKeeper and the
 // nodes with it, the second in order. Messages, the tree and its sessions are in
 // the directory alone: nothing may be lost, and the epochs go on.
-func TestDemoDirectoryIsOpenedAgain(t *testing.T) {
+func TestDemoReopensDataDirectory(t *testing.T) {
 	longtest.Skip(t, "launches clusters")
 	dir, base := t.TempDir(), clustertest.FreeBase(t)
 	zk := "127.0.0.1:" + strconv.Itoa(base)

@@ -15,7 +15,7 @@ import (
 // What is due while leaders are killed, one after the other, is done once: each
 // scheduled message is sent, and each expired one is in the dead-letter queue.
 // What was removed from the schedule before is sent by none of them.
-func TestDeadlinesThroughKilledLeaders(t *testing.T) {
+func TestSchedulesAndExpirySurviveFailovers(t *testing.T) {
 	longtest.Skip(t, "kills leaders")
 	c := launch(t, nil)
 	const messages, every = 300, 20 * time.Millisecond

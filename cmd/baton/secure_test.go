@@ -97,7 +97,7 @@ func TestSecureCluster(t *testing.T) {
 	})
 }
 
-func TestInitRefuses(t *testing.T) {
+func TestClusterInitRejectsInvalidInput(t *testing.T) {
 	dir := initializedAt(t, "z1,z2", "10.0.0.1", "db.example.org")
 	settings, err := os.ReadFile(filepath.Join(dir, "n2", "baton.yaml"))
 	require.NoError(t, err)
@@ -151,7 +151,7 @@ func TestInitRefuses(t *testing.T) {
 	require.Equal(t, "baton://prod/user/billing", name.String())
 }
 
-func TestWhatComesWithACertificate(t *testing.T) {
+func TestCertIssueWritesCompanionFiles(t *testing.T) {
 	dir := initializedAt(t, "z1", "10.0.0.1")
 	do := func(words string) outcome {
 		o := baton(t, "", strings.Fields(words)...)

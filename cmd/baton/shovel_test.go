@@ -113,7 +113,7 @@ func succeeds(t *testing.T, args ...string) outcome {
 }
 
 // All trips happen within the deduplication window of both brokers.
-func TestShovelKeepsTwinsOnRoundTrips(t *testing.T) {
+func TestShovelKeepsIdenticalMessagesOnRoundTrips(t *testing.T) {
 	for name, command := range shovelCommands {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

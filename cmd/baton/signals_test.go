@@ -27,9 +27,9 @@ func single(t *testing.T, zk string) (args []string, stomp, admin string) {
 		"--listen-stomp", at(3), "--listen-repl", at(9), "--listen-admin", at(1)}, at(3), at(1)
 }
 
-// TestHangupThatIsIgnored: nohup has the processes started with SIGHUP ignored,
+// TestIgnoredSIGHUPStaysIgnored: nohup has the processes started with SIGHUP ignored,
 // and they are still there when the terminal has gone.
-func TestHangupThatIsIgnored(t *testing.T) {
+func TestIgnoredSIGHUPStaysIgnored(t *testing.T) {
 	nohup := func(args ...string) *process {
 		return startCommand(t, exec.Command("/bin/sh", append([]string{"-c", `trap "" HUP; exec "$0" "$@"`, os.Getenv(builtAs)}, args...)...))
 	}
@@ -48,8 +48,8 @@ func TestHangupThatIsIgnored(t *testing.T) {
 	}
 }
 
-// TestNobodyReadsTheLog: what reads the log of a node ends, and the node does not.
-func TestNobodyReadsTheLog(t *testing.T) {
+// TestNodeSurvivesClosedLogPipe: what reads the log of a node ends, and the node does not.
+func TestNodeSurvivesClosedLogPipe(t *testing.T) {
 	args, stomp, admin := single(t, zooKeeper(t))
 	log, end, err := os.Pipe()
 	require.NoError(t, err)
@@ -70,9 +70,9 @@ func TestNobodyReadsTheLog(t *testing.T) {
 	require.Equal(t, "before\n", baton(t, "", "receive", "q", "--uri", stomp, "--count", "1").stdout)
 }
 
-// TestNobodyReadsTheOutput: a command that only writes ends with its reader, and
+// TestCommandExitsQuietlyOnClosedPipe: a command that only writes ends with its reader, and
 // says nothing about it.
-func TestNobodyReadsTheOutput(t *testing.T) {
+func TestCommandExitsQuietlyOnClosedPipe(t *testing.T) {
 	out, end, err := os.Pipe()
 	require.NoError(t, err)
 	out.Close()
@@ -85,9 +85,9 @@ func TestNobodyReadsTheOutput(t *testing.T) {
 	require.Empty(t, said.String())
 }
 
-// TestConsoleIsStoppedFromElsewhere: a shell runs the console, somebody stops it
+// TestConsoleResumesAfterStopSignal: a shell runs the console, somebody stops it
 // and the shell continues it, as often as they like.
-func TestConsoleIsStoppedFromElsewhere(t *testing.T) {
+func TestConsoleResumesAfterStopSignal(t *testing.T) {
 	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0"})
 	require.NoError(t, err)
 	defer zk.Close()

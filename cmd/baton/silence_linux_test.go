@@ -19,10 +19,10 @@ import (
 	"baton/cmd/longtest"
 )
 
-// TestThreeHosts follows docs/operations/install.md, with a ZooKeeper server
+// TestThreeHostsSurviveNetworkPartitions follows docs/operations/install.md, with a ZooKeeper server
 // beside each node, and a client of somebody else on a fourth. Whichever host falls
 // silent, in either direction, messages go on and each is there once.
-func TestThreeHosts(t *testing.T) {
+func TestThreeHostsSurviveNetworkPartitions(t *testing.T) {
 	longtest.Skip(t, "starts three ZooKeepers and three nodes on hosts of their own")
 	h := newHosts(t)
 	h.startZooKeepers()

@@ -24,9 +24,9 @@ var (
 // suitePatience is for one class: some of the tests wait for ever.
 const suitePatience = 3 * time.Minute
 
-// TestSuiteOfActiveMQ runs ActiveMQ's own tests, each class with a new broker. Those may fail
+// TestActiveMQSuite runs ActiveMQ's own tests, each class with a new broker. Those may fail
 // for which docs/reference/openwire.md has a reason; it also says how to run this.
-func TestSuiteOfActiveMQ(t *testing.T) {
+func TestActiveMQSuite(t *testing.T) {
 	if *suiteBroker == "" {
 		t.Skip("takes minutes: runs with -suite baton")
 	}

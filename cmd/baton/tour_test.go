@@ -114,10 +114,10 @@ func expected(nack string) []string {
 	return want
 }
 
-// TestTourOfACluster walks client libraries that know nothing of Baton through
+// TestClientLibraryFeaturesSurviveFailover walks client libraries that know nothing of Baton through
 // its features, each twice: the leader dies in between, and the client finds
 // the next one in the list that it was given at first.
-func TestTourOfACluster(t *testing.T) {
+func TestClientLibraryFeaturesSurviveFailover(t *testing.T) {
 	longtest.Skip(t, "kills a leader per client")
 	c := launch(t, nil)
 	for name, command := range tours {
@@ -142,9 +142,9 @@ func plain(r rune) rune {
 	return r
 }
 
-// TestTourOfActiveMQ shows that the same programs see the same from ActiveMQ,
+// TestClientLibraryFeaturesOnActiveMQ shows that the same programs see the same from ActiveMQ,
 // except for what is listed among the differences in node/protocol/stompserver.
-func TestTourOfActiveMQ(t *testing.T) {
+func TestClientLibraryFeaturesOnActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
 	address, _ := activeMQ(t)
 	for name, command := range tours {

@@ -67,7 +67,7 @@ func moveOne(conn *stomptest.Conn, to []string) error {
 // A transaction that takes from one queue and puts into two happens wholly or
 // not at all, while the leader is killed again and again: every message
 // is in both queues in the end, and in each of them once.
-func TestTransactionsThroughKilledLeaders(t *testing.T) {
+func TestTransactionsAreAtomicAcrossFailovers(t *testing.T) {
 	longtest.Skip(t, "kills leaders")
 	c := launch(t, nil)
 	const messages = 3000

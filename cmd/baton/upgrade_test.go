@@ -19,10 +19,10 @@ import (
 	"baton/node/client"
 )
 
-// TestPlainClusterGetsTLS: nodes are restarted one after the other, twice, as the manual
+// TestRollingRestartEnablesTLS: nodes are restarted one after the other, twice, as the manual
 // says, and programs send on: without TLS while some node lacks it, and with it before
 // all insist.
-func TestPlainClusterGetsTLS(t *testing.T) {
+func TestRollingRestartEnablesTLS(t *testing.T) {
 	longtest.Skip(t, "restarts three nodes twice")
 	net := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)) // with the usual ports, and nobody else
 	t.Log("addresses:", net)

@@ -15,10 +15,10 @@ import (
 	"baton/demo/cluster/clustertest"
 )
 
-// TestTheWalkOfReadme presses the keys that the README names, each once, at a cluster
+// TestReadmeConsoleWalkthrough presses the keys that the README names, each once, at a cluster
 // that has just begun: whoever does so knows who will lead next, sees it come true, and
 // knows why. The README says how many keys it takes.
-func TestTheWalkOfReadme(t *testing.T) {
+func TestReadmeConsoleWalkthrough(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	readme, err := os.ReadFile("../../README.md")
 	require.NoError(t, err)

@@ -44,7 +44,7 @@ func watchdogOf(t *testing.T, c *cluster.Cluster, leader string, not int) (dog p
 	return dog
 }
 
-func TestClientsOfAFrozenLeaderAreCutOff(t *testing.T) {
+func TestWatchdogDisconnectsClientsOfPausedLeader(t *testing.T) {
 	c, old, address, reader, dog := watched(t)
 	require.NoError(t, unix.Kill(dog.PID, unix.SIGQUIT)) // it ends as by a panic
 	dog = watchdogOf(t, c, old, dog.PID)
@@ -68,7 +68,7 @@ func TestClientsOfAFrozenLeaderAreCutOff(t *testing.T) {
 }
 
 // Another broker may listen where another node would: then the leader is still the leader.
-func TestLeaderServesAgainAfterItsWatchdogErred(t *testing.T) {
+func TestLeaderResumesAfterWatchdogFalsePositive(t *testing.T) {
 	c, leader, address, held, _ := watched(t)
 	others := slices.DeleteFunc(slices.Clone(c.NodeNames()), func(n string) bool { return n == leader })
 	require.NoError(t, c.Do(t.Context(), "kill", others[0]))

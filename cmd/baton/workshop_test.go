@@ -110,9 +110,9 @@ func proportional(t *testing.T, pid int) int64 {
 	return sum
 }
 
-// TestAWorkshopOfTenSeats: ten people log in, each gets a cluster and kills its
+// TestWorkshopRunsTenSeats: ten people log in, each gets a cluster and kills its
 // leader in a lesson. Nothing is lost, and all of it fits into 2 GiB.
-func TestAWorkshopOfTenSeats(t *testing.T) {
+func TestWorkshopRunsTenSeats(t *testing.T) {
 	longtest.Skip(t, "launches ten clusters")
 	const seats = 10
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
@@ -163,10 +163,10 @@ func TestAWorkshopOfTenSeats(t *testing.T) {
 	}
 }
 
-// TestAnAudienceVotesOverSSH: three people look on, each at a terminal of their own,
+// TestViewersVoteOverSSH: three people look on, each at a terminal of their own,
 // and say what they expect. The trainer sees how many said what, reveals it, and
 // what happens then is the score.
-func TestAnAudienceVotesOverSSH(t *testing.T) {
+func TestViewersVoteOverSSH(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	c := openConsole(t, "lesson", "start", "failover", "--serve", "127.0.0.1:0", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	c.until("ssh -p ")

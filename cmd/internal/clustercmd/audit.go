@@ -39,7 +39,7 @@ directory. Denied requests appear in the node's logs.`,
 			if err := o.Authenticate(); err != nil {
 				return err
 			}
-			list, err := changes(cmd.Context(), o.Target, cmd.ErrOrStderr())
+			list, err := fetchAuditEntries(cmd.Context(), o.Target, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
@@ -47,7 +47,7 @@ directory. Denied requests appear in the node's logs.`,
 				text := strings.Join([]string{c.Node, c.User, c.Remote, c.Verb, c.What, c.Outcome}, " ")
 				return since > 0 && time.Since(c.At) > since || !strings.Contains(strings.ToLower(text), strings.ToLower(match))
 			})
-			return cli.PrintList(cmd, list, printChanges)
+			return cli.PrintList(cmd, list, printAuditEntries)
 		},
 	}
 	o.AddFlags(c)
@@ -58,7 +58,7 @@ directory. Denied requests appear in the node's logs.`,
 
 // fetchAuditEntries returns the audit entries of all nodes, oldest first. It writes a warning for
 // each unreachable node, and fails only if no node responds.
-func changes(ctx context.Context, at cli.Target, warn io.Writer) ([]adminapi.AuditEntry, error) {
+func fetchAuditEntries(ctx context.Context, at cli.Target, warn io.Writer) ([]adminapi.AuditEntry, error) {
 	d, err := cli.Discover(ctx, at)
 	if err != nil {
 		return nil, err
@@ -96,7 +96,7 @@ func changes(ctx context.Context, at cli.Target, warn io.Writer) ([]adminapi.Aud
 }
 
 // printAuditEntries prints an audit table. It escapes client-supplied text.
-func printChanges(out io.Writer, list []adminapi.AuditEntry) error {
+func printAuditEntries(out io.Writer, list []adminapi.AuditEntry) error {
 	w := cli.NewTable(out)
 	fmt.Fprintln(w, "AT\tNODE\tUSER\tFROM\tVERB\tWHAT\tMESSAGES\tOUTCOME")
 	for _, c := range list {

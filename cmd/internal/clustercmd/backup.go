@@ -64,7 +64,7 @@ The backup is not encrypted. Store it where others cannot read it.`,
 func writeBackup(name string, from io.Reader) (m snapshot.Manifest, err error) {
 	err = durable.Write(name, func(f *os.File) (err error) {
 		w := bufio.NewWriterSize(f, 1<<20)
-		if m, err = verify(io.TeeReader(from, w)); err != nil {
+		if m, err = verifyBackup(io.TeeReader(from, w)); err != nil {
 			return err
 		}
 		return w.Flush()
@@ -87,15 +87,15 @@ func backupVerifyCommand() *cobra.Command {
 	})
 }
 
-func verify(from io.Reader) (m snapshot.Manifest, err error) {
+func verifyBackup(from io.Reader) (m snapshot.Manifest, err error) {
 	err = snapshot.ReadBackup(from, func(x snapshot.Manifest) (snapshot.ChunkWriter, error) {
 		m = x
 		return snapshot.NewVerifier(x), nil
 	})
-	return m, explainCut(err)
+	return m, explainTruncation(err)
 }
 
-func explainCut(err error) error {
+func explainTruncation(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("it ends before it is whole: the leader has stopped sending, or the file was cut")
 	}
@@ -108,7 +108,7 @@ func verifyFile(name string) (snapshot.Manifest, error) {
 		return snapshot.Manifest{}, err
 	}
 	defer f.Close()
-	m, err := verify(bufio.NewReaderSize(f, 1<<20))
+	m, err := verifyBackup(bufio.NewReaderSize(f, 1<<20))
 	if err != nil {
 		return m, fmt.Errorf("%s: %w", name, err)
 	}
@@ -155,7 +155,7 @@ Nodes of the old cluster cannot join the new one.`,
 			defer f.Close()
 			m, err := store.Restore(context.WithoutCancel(cmd.Context()), store.Config{Dir: dir}, id, bufio.NewReaderSize(f, 1<<20))
 			if err != nil {
-				return fmt.Errorf("restore %s: %w", args[0], explainCut(err))
+				return fmt.Errorf("restore %s: %w", args[0], explainTruncation(err))
 			}
 			return cli.Printf(cmd, map[string]any{"node": id, "data_dir": dir, "cluster_id": m.ClusterID}, "%s", restoreSteps(dir, id, m.ClusterID))
 		},

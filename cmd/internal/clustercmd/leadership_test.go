@@ -8,7 +8,7 @@ import (
 	"baton/zkclient/group"
 )
 
-func TestTransferThatAnotherNodeWins(t *testing.T) {
+func TestTransferFailsIfAnotherNodeIsElected(t *testing.T) {
 	c := &group.ClusterData{Leader: "n2", Epoch: 7}
 	require.NoError(t, checkSuccessor(c, ""))
 	require.NoError(t, checkSuccessor(c, "n2"))

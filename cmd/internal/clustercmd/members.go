@@ -159,7 +159,7 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 		}
 		return ch.withOutage(ctx, "for the members to become "+strings.Join(ch.target, ", ")), nil
 	}
-	if waiting, err = progressOf(snap, ch.target); waiting == waitingForQuorums {
+	if waiting, err = changeProgress(snap, ch.target); waiting == waitingForQuorums {
 		waiting = ch.withOutage(ctx, waiting)
 	}
 	return waiting, err
@@ -187,7 +187,7 @@ func (ch *memberChange) request(ctx context.Context) ([]string, error) {
 
 // changeProgress returns the condition that a membership change is waiting for. It returns "" if
 // the membership equals wanted and a leader is active, and an error if the change was canceled.
-func progressOf(snap group.Snapshot, wanted []string) (waits string, err error) {
+func changeProgress(snap group.Snapshot, wanted []string) (waits string, err error) {
 	c, there := snap.Cluster, map[string]group.MemberData{}
 	for _, m := range snap.Members {
 		there[m.Data.Node] = m.Data

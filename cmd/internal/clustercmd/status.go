@@ -59,7 +59,7 @@ the JSON output has the health "unknown" and an error.`,
 				unknown := clusterStatus{Health: "unknown", Reason: err.Error(), Error: err.Error(), Nodes: []nodeStatus{}}
 				return errors.Join(err, cli.Printf(cmd, unknown, ""))
 			}
-			s := judge(d)
+			s := assessCluster(d)
 			if pace, ok := fourletter.QueryTiming(cmd.Context(), o.PlaintextServers()); ok {
 				s.Advice = pace.Advice()
 			}
@@ -83,7 +83,7 @@ the JSON output has the health "unknown" and an error.`,
 
 // assessCluster computes the health of a cluster. The values "healthy", "degraded" and "no leader"
 // correspond to the exit codes 0, 1 and 2.
-func judge(d cli.Cluster) clusterStatus {
+func assessCluster(d cli.Cluster) clusterStatus {
 	s := clusterStatus{Health: "no leader", Cluster: d.Snapshot.Cluster, Nodes: []nodeStatus{}}
 	for i, n := range d.Nodes {
 		if m := n.Member.Data; slices.ContainsFunc(d.Nodes[i+1:], func(later cli.Node) bool {
@@ -168,7 +168,7 @@ func troubleReports(d cli.Cluster, leader string) (list []string) {
 
 // maxClockSkew is the tolerated clock difference between nodes. It exceeds the latency of a status
 // request.
-const clockSlack = 2 * time.Second
+const maxClockSkew = 2 * time.Second
 
 // clockWarnings returns a warning for each node whose clock differs from the leader's by more than
 // maxClockSkew. Message expiry and schedules use the leader's clock.
@@ -178,7 +178,7 @@ func clockWarnings(d cli.Cluster, leader string) (list []string) {
 		return nil
 	}
 	for _, n := range d.Nodes {
-		if off := n.ClockOffset - d.Nodes[i].ClockOffset; n.Err == nil && off.Abs() > clockSlack {
+		if off := n.ClockOffset - d.Nodes[i].ClockOffset; n.Err == nil && off.Abs() > maxClockSkew {
 			list = append(list, fmt.Sprintf("the clocks of %s and %s differ by %s", n.Status.Node, leader, off.Abs().Round(time.Second)))
 		}
 	}
@@ -211,7 +211,7 @@ func (s clusterStatus) print(w io.Writer) error {
 			st.Positions.Append, st.Positions.Commit, lag, st.Addresses.Stomp, st.Addresses.Admin)
 	}
 	err := t.Flush()
-	for _, note := range append(s.notes(time.Now()), s.change(), s.versions(), s.Advice) {
+	for _, note := range append(s.nodeNotes(time.Now()), s.membershipNote(), s.versionNote(), s.Advice) {
 		if note != "" && err == nil {
 			_, err = fmt.Fprintf(w, "\n%s\n", note)
 		}
@@ -220,7 +220,7 @@ func (s clusterStatus) print(w io.Writer) error {
 }
 
 // membershipNote describes a pending membership change. It returns "" if there is none.
-func (s clusterStatus) change() string {
+func (s clusterStatus) membershipNote() string {
 	c := s.Cluster
 	if c == nil || len(c.Target) == 0 {
 		return ""
@@ -236,7 +236,7 @@ func (s clusterStatus) change() string {
 
 // versionNote lists the nodes by version, for example during a rolling upgrade. It returns "" if
 // all nodes run the same version.
-func (s clusterStatus) versions() string {
+func (s clusterStatus) versionNote() string {
 	nodes := map[string][]string{}
 	for _, n := range s.Nodes {
 		if n.Status != nil {
@@ -255,7 +255,7 @@ func (s clusterStatus) versions() string {
 
 // nodeNotes returns security warnings, quarantined logs and the reasons why nodes were refused.
 // These notes are printed even if the cluster is healthy.
-func (s clusterStatus) notes(now time.Time) (notes []string) {
+func (s clusterStatus) nodeNotes(now time.Time) (notes []string) {
 	for _, n := range s.Nodes {
 		if n.Status == nil {
 			continue

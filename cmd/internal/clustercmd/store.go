@@ -36,7 +36,7 @@ func (f *findings) add(x inspect.Finding) {
 
 // exitError returns the command's final error: a usage error for an unreadable path, err if it is
 // not nil, or a failure exit code if there were findings.
-func (f *findings) end(err error) error {
+func (f *findings) exitError(err error) error {
 	var perr *fs.PathError
 	switch {
 	case errors.As(err, &perr):
@@ -63,7 +63,7 @@ func storeVerifyCommand() *cobra.Command {
 			}
 			w.Batch = w.CheckBodies
 			if err := w.Walk(); err != nil {
-				return f.end(err)
+				return f.exitError(err)
 			}
 			text, notes := "", verifyNotes(&w)
 			if f.n == 0 {
@@ -73,7 +73,7 @@ func storeVerifyCommand() *cobra.Command {
 				text += "note: " + note + "\n"
 			}
 			result := map[string]any{"ok": f.n == 0, "findings": list, "notes": notes, "segments": w.Segments, "start": w.Start, "end": w.End, "epochs": len(w.Boundaries)}
-			return f.end(cli.Printf(cmd, result, "%s", text))
+			return f.exitError(cli.Printf(cmd, result, "%s", text))
 		},
 	})
 }
@@ -107,9 +107,9 @@ func storeStatsCommand() *cobra.Command {
 			f := &findings{out: cmd.ErrOrStderr()}
 			s, err := inspect.Summarize(args[0], f.add)
 			if err != nil {
-				return f.end(err)
+				return f.exitError(err)
 			}
-			return f.end(cli.Print(cmd, s, func(w io.Writer) error {
+			return f.exitError(cli.Print(cmd, s, func(w io.Writer) error {
 				printStats(w, s)
 				return nil
 			}))
@@ -150,7 +150,7 @@ func storeDumpCommand() *cobra.Command {
 			f := &findings{out: cmd.ErrOrStderr()}
 			o.JSON = cli.BeginJSONStream(cmd)
 			o.Range = inspect.Range{From: record.Position(from), To: record.Position(to)}
-			return f.end(inspect.Dump(args[0], o, cmd.OutOrStdout(), f.add))
+			return f.exitError(inspect.Dump(args[0], o, cmd.OutOrStdout(), f.add))
 		},
 	}
 	cli.AddOutputFlag(c)

@@ -28,11 +28,11 @@ A member of a larger cluster does not need this command. Its leader repairs it.`
 			cfg := store.Config{Dir: args[0], DurableCommits: true}
 			f := &findings{out: io.Discard}
 			if err := (&inspect.Walker{Dir: cfg.Dir, Finding: f.add}).Walk(); err != nil {
-				return f.end(err)
+				return f.exitError(err)
 			}
 			c, err := store.SurveyLog(cmd.Context(), cfg, store.CurrentLog)
 			if err != nil {
-				return f.end(err)
+				return f.exitError(err)
 			}
 			if f.n == 0 {
 				return fmt.Errorf("the log in %s is not corrupt; nothing was changed", cfg.Dir)

@@ -23,7 +23,7 @@ type consoleFlags struct {
 	noMouse bool
 }
 
-func (f *consoleFlags) add(c *cobra.Command) {
+func (f *consoleFlags) addFlags(c *cobra.Command) {
 	cli.FlagSection(c, "Display flags", func() {
 		c.Flags().StringVar(&f.style.Theme, "theme", "auto", "color `theme`: auto, dark, light or mono")
 		c.Flags().StringVar(&f.style.Color, "color", "auto", "`when` to use color: auto, always or never; auto respects NO_COLOR")
@@ -80,9 +80,9 @@ console can also show the ZooKeeper tree of an ActiveMQ replicated store.`,
 	cli.AddTokenFlag(c, &f.tokenFile)
 	f.LoginFlags.AddFlags(c)
 	c.Flags().BoolVar(&f.actions, "allow-actions", false, "allow changes to the cluster; needs --token-file, --login or --cert")
-	f.console.add(c)
-	f.record.add(c)
-	f.serve.add(c)
+	f.console.addFlags(c)
+	f.record.addFlags(c)
+	f.serve.addFlags(c)
 	return c
 }
 
@@ -103,20 +103,20 @@ func (f *attachFlags) run(cmd *cobra.Command) error {
 	}
 	if len(f.Endpoints) > 0 {
 		f.Path = strings.Join(f.Endpoints, ",") // the console shows it as the cluster's name
-		return f.show(cmd, token, theme)
+		return f.openConsole(cmd, token, theme)
 	}
 	all, err := findClusters(cmd.Context(), f.Target)
 	if e, ok := errors.AsType[cli.ExitError](err); ok {
 		return e
 	} // on other errors the console opens and reports the ZooKeeper outage
-	if f.Path, err = choose(all, f.Path, os.Stdin, os.Stdout); err != nil {
+	if f.Path, err = promptForCluster(all, f.Path, os.Stdin, os.Stdout); err != nil {
 		return err
 	}
-	return f.show(cmd, token, theme)
+	return f.openConsole(cmd, token, theme)
 }
 
 // openConsole runs the console on the selected cluster.
-func (f *attachFlags) show(cmd *cobra.Command, token string, theme style.Theme) error {
+func (f *attachFlags) openConsole(cmd *cobra.Command, token string, theme style.Theme) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(cmd.Context()))
 	defer cancel()
 	logger := slog.New(slog.DiscardHandler)
@@ -150,26 +150,26 @@ func (f *attachFlags) show(cmd *cobra.Command, token string, theme style.Theme) 
 		}
 		defer tree.close()
 		go tree.runWatch(ctx)
-		source.Nodes, source.Tree, source.TreeChanged = recall(f.Target), tree.read, tree.changed
+		source.Nodes, source.Tree, source.TreeChanged = loadNodeCache(f.Target), tree.readTree, tree.changed
 	}
 	src, err := data.New(source)
 	if err != nil {
 		return err
 	}
-	rec, err := f.record.open(record.Header{Cluster: f.Path}, cmd.ErrOrStderr())
+	rec, err := f.record.openRecording(record.Header{Cluster: f.Path}, cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}
-	defer f.record.end(rec, true, cmd.ErrOrStderr())
+	defer f.record.finishRecording(rec, true, cmd.ErrOrStderr())
 	cfg := tui.Config{Cluster: f.Path, CLI: command, ReadOnly: !f.actions, Theme: theme, NoMouse: f.console.noMouse, ExportDir: exportDir(), Queues: src, Logger: logger}
-	shown, stop, err := f.serve.start(tee(src, rec), nil, cfg, cmd.ErrOrStderr(), logger)
+	shown, stop, err := f.serve.startServer(withRecording(src, rec), nil, cfg, cmd.ErrOrStderr(), logger)
 	if err != nil {
 		return err
 	}
 	defer stop()
 	cfg.Source = shown
 	err = tui.Run(ctx, cfg)
-	keep(f.Target, src.Snapshot())
+	saveNodeCache(f.Target, src.Snapshot())
 	if err != nil {
 		return consoleError(err)
 	}

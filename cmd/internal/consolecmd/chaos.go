@@ -39,7 +39,7 @@ the verbs and the current targets.
 			"  baton chaos power-loss n2 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if base == 0 {
-				if base, err = demoAt(cmd.Context(), at, cmd.Flags().Changed("zk-path")); err != nil {
+				if base, err = findDemoPort(cmd.Context(), at, cmd.Flags().Changed("zk-path")); err != nil {
 					return err
 				}
 			}
@@ -49,7 +49,7 @@ the verbs and the current targets.
 			}
 			client := control.Client{Path: path}
 			if len(args) == 0 {
-				return chaosState(cmd, client)
+				return printChaosState(cmd, client)
 			}
 			req := control.Request{Verb: args[0], DryRun: dry}
 			if len(args) > 1 {
@@ -62,7 +62,7 @@ the verbs and the current targets.
 			if cli.WantsJSON(cmd) {
 				return cli.PrintJSONLine(cmd, a)
 			}
-			printAnswer(cmd.OutOrStdout(), a, chaosFlags(base))
+			printChaosResponse(cmd.OutOrStdout(), a, chaosFlags(base))
 			return nil
 		},
 	}
@@ -75,7 +75,7 @@ the verbs and the current targets.
 
 // findDemoPort returns the base port of the local demo that matches the ZooKeeper flags. It returns
 // the default port if no demo is running, and a usage error unless exactly one matches.
-func demoAt(ctx context.Context, at cli.Target, byPath bool) (base int, err error) {
+func findDemoPort(ctx context.Context, at cli.Target, byPath bool) (base int, err error) {
 	all, names := cli.RunningDemos(ctx)
 	if len(all) == 0 {
 		return cluster.DefaultBasePort, nil
@@ -107,7 +107,7 @@ func verbTable() string {
 	return b.String()
 }
 
-func printAnswer(w io.Writer, a control.Response, flags string) {
+func printChaosResponse(w io.Writer, a control.Response, flags string) {
 	for _, line := range a.Forecast {
 		fmt.Fprintln(w, "  "+line)
 	}
@@ -129,7 +129,7 @@ func printAnswer(w io.Writer, a control.Response, flags string) {
 	fmt.Fprintln(w)
 }
 
-func chaosState(cmd *cobra.Command, client control.Client) error {
+func printChaosState(cmd *cobra.Command, client control.Client) error {
 	s, err := client.State(cmd.Context())
 	if cli.WantsJSON(cmd) && err == nil {
 		return cli.PrintJSONLine(cmd, s)

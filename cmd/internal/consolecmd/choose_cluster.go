@@ -18,7 +18,7 @@ import (
 )
 
 // foundCluster describes a cluster discovered in ZooKeeper.
-type found struct {
+type foundCluster struct {
 	path    string
 	members int
 	foreign bool // true for an ActiveMQ store
@@ -26,13 +26,13 @@ type found struct {
 
 // These constants limit the search for clusters in ZooKeeper.
 const (
-	chooseDepth = 3   // maximum depth below the given path
-	chooseNodes = 500 // maximum number of znodes visited
+	maxSearchDepth  = 3   // maximum depth below the given path
+	maxSearchZnodes = 500 // maximum number of znodes visited
 )
 
 // findClusters searches for clusters at and below p.Path. A znode is a cluster if it has member
 // znodes or a child named "cluster".
-func findClusters(ctx context.Context, p cli.Target) ([]found, error) {
+func findClusters(ctx context.Context, p cli.Target) ([]foundCluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, cli.DiscoverTimeout)
 	defer cancel()
 	cfg, err := p.ZKConfig()
@@ -48,8 +48,8 @@ func findClusters(ctx context.Context, p cli.Target) ([]found, error) {
 	if err != nil {
 		return nil, err
 	}
-	var out []found
-	budget := chooseNodes
+	var out []foundCluster
+	budget := maxSearchZnodes
 	var walk func(at string, depth int) error
 	walk = func(at string, depth int) error {
 		if budget--; budget < 0 {
@@ -65,7 +65,7 @@ func findClusters(ctx context.Context, p cli.Target) ([]found, error) {
 		if err != nil {
 			return fmt.Errorf("look below %s: %w", at, err)
 		}
-		c := found{path: at, foreign: !slices.Contains(children, "cluster")}
+		c := foundCluster{path: at, foreign: !slices.Contains(children, "cluster")}
 		for _, name := range children {
 			if _, _, ok := group.ParseName(name); ok {
 				c.members++
@@ -84,14 +84,14 @@ func findClusters(ctx context.Context, p cli.Target) ([]found, error) {
 		}
 		return nil
 	}
-	err = walk(cmp.Or(strings.TrimRight(p.Path, "/"), "/"), chooseDepth)
-	slices.SortFunc(out, func(a, b found) int { return strings.Compare(a.path, b.path) })
+	err = walk(cmp.Or(strings.TrimRight(p.Path, "/"), "/"), maxSearchDepth)
+	slices.SortFunc(out, func(a, b foundCluster) int { return strings.Compare(a.path, b.path) })
 	return out, err
 }
 
 // promptForCluster asks the user to select a cluster and returns its path. It does not prompt if
 // there is only one cluster, and returns given if there is none.
-func choose(all []found, given string, in io.Reader, out io.Writer) (string, error) {
+func promptForCluster(all []foundCluster, given string, in io.Reader, out io.Writer) (string, error) {
 	switch len(all) {
 	case 0:
 		return given, nil

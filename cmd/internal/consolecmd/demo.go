@@ -96,8 +96,8 @@ const (
 func (f *demoFlags) addFlags(c *cobra.Command) {
 	fl := c.Flags()
 	fl.BoolVar(&f.headless, "headless", false, "run without the console, and print a report")
-	f.record.add(c)
-	f.serve.add(c)
+	f.record.addFlags(c)
+	f.serve.addFlags(c)
 	cli.FlagSection(c, "Cluster flags", func() {
 		fl.StringVar(&f.cluster.DataDir, "data-dir", "", "keep the nodes' data in this `directory` (default: a temporary one)")
 		fl.IntVar(&f.cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
@@ -115,7 +115,7 @@ func (f *demoFlags) addFlags(c *cobra.Command) {
 		f.load.Queues = []string{"orders", "payments"}
 		fl.Var((*cli.CommaList)(&f.load.Queues), "queues", "`names` of the queues")
 	})
-	f.console.add(c)
+	f.console.addFlags(c)
 	cli.AddOutputFlag(c)
 }
 
@@ -123,7 +123,7 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	if f.cluster.Nodes < 1 || f.cluster.BasePort < 1 { // package cluster would replace 0 with its default
 		return cli.UsageError("--nodes is %d and --base-port %d: both are at least 1", f.cluster.Nodes, f.cluster.BasePort)
 	}
-	if err := f.check(cmd.Flags()); err != nil {
+	if err := f.validate(cmd.Flags()); err != nil {
 		return err
 	}
 	if f.lesson != "" {
@@ -154,7 +154,7 @@ func noLessonName(_ *cobra.Command, args []string) error {
 
 // validate rejects conflicting flags and an invalid sync policy. It also completes the cluster
 // configuration.
-func (f *demoFlags) check(fs *pflag.FlagSet) error {
+func (f *demoFlags) validate(fs *pflag.FlagSet) error {
 	others, why := []string{"for", "fault", "output"}, "--%s needs --headless: in the console you decide what happens"
 	if f.headless {
 		others, why = []string{"theme", "color", "ascii", "no-mouse", "serve", "serve-keys"}, "--%s is for the console: it does not go with --headless"
@@ -173,7 +173,7 @@ func (f *demoFlags) check(fs *pflag.FlagSet) error {
 }
 
 // warnPortChange prints a notice if the demo had to use a different base port.
-func (f *demoFlags) tellPorts(w io.Writer, c *cluster.Cluster) {
+func (f *demoFlags) warnPortChange(w io.Writer, c *cluster.Cluster) {
 	if base := c.BasePort(); base != f.cluster.BasePort {
 		fmt.Fprintf(w, "port %d and those behind it are taken: this demo begins at %d, which is --base-port %d for baton chaos\n", f.cluster.BasePort, base, base)
 	}
@@ -213,15 +213,15 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 	cfg.Progress = func(line string) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%6.1fs  %s\n", time.Since(began).Seconds(), line)
 	}
-	rec, err := f.record.open(record.Header{Cluster: "demo", Launched: true}, cmd.ErrOrStderr())
+	rec, err := f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}
 	launched := false
-	defer func() { f.record.end(rec, launched, cmd.ErrOrStderr()) }()
+	defer func() { f.record.finishRecording(rec, launched, cmd.ErrOrStderr()) }()
 	cfg.Watch = func(c *cluster.Cluster) (func(), error) {
 		launched = true
-		f.tellPorts(cmd.ErrOrStderr(), c)
+		f.warnPortChange(cmd.ErrOrStderr(), c)
 		return watchHeadless(c, rec, nil)
 	}
 	r, err := demo.Headless(cmd.Context(), cfg)
@@ -289,7 +289,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
-	f.tellPorts(cmd.ErrOrStderr(), c)
+	f.warnPortChange(cmd.ErrOrStderr(), c)
 	logger, closeLog := consoleLog(c.DataDir())
 	defer closeLog()
 	adapter := local.NewCluster(c, cliOf(c))
@@ -304,8 +304,8 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 			cancel()
 		}
 	}()
-	rec, err := f.record.open(record.Header{Cluster: "demo", Launched: true}, cmd.ErrOrStderr())
-	course := f.course(ctx, c)
+	rec, err := f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, cmd.ErrOrStderr())
+	course := f.newCourse(ctx, c)
 	var src *data.Source
 	stopTree := func() {}
 	if err == nil {
@@ -313,7 +313,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	}
 	if err == nil {
 		stopControl := serveControl(c, src, logger)
-		err = f.show(ctx, cmd, c, tee(src, rec), src, course, theme, logger)
+		err = f.openConsole(ctx, cmd, c, withRecording(src, rec), src, course, theme, logger)
 		stopControl()
 		stopTree()
 	}
@@ -322,8 +322,8 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	if e := <-launched; e != nil && !errors.Is(e, context.Canceled) {
 		err, code = e, cli.ExitUnreachable
 	}
-	f.farewell(cmd.ErrOrStderr(), c)
-	f.record.end(rec, code != cli.ExitUnreachable, cmd.ErrOrStderr())
+	f.shutDown(cmd.ErrOrStderr(), c)
+	f.record.finishRecording(rec, code != cli.ExitUnreachable, cmd.ErrOrStderr())
 	if err != nil {
 		return cli.Exit(code, err)
 	}
@@ -331,9 +331,9 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 }
 
 // openConsole runs the console on the demo cluster.
-func (f *demoFlags) show(ctx context.Context, cmd *cobra.Command, c *cluster.Cluster, src tui.Source, queues page.Queues, course *runner.Course, theme style.Theme, logger *slog.Logger) error {
+func (f *demoFlags) openConsole(ctx context.Context, cmd *cobra.Command, c *cluster.Cluster, src tui.Source, queues page.Queues, course *runner.Course, theme style.Theme, logger *slog.Logger) error {
 	cfg := tui.Config{Cluster: "demo", Launched: true, CLI: cliOf(c), Theme: theme, NoMouse: f.console.noMouse, ExportDir: exportDir(), Queues: queues, Lesson: course, Logger: logger}
-	shown, stop, err := f.serve.start(src, course, cfg, cmd.ErrOrStderr(), logger)
+	shown, stop, err := f.serve.startServer(src, course, cfg, cmd.ErrOrStderr(), logger)
 	if err != nil {
 		return err
 	}
@@ -346,7 +346,7 @@ func (f *demoFlags) show(ctx context.Context, cmd *cobra.Command, c *cluster.Clu
 const drainTimeout = 2 * time.Second
 
 // shutDown stops the workload and the cluster, and prints the message counts and the failovers.
-func (f *demoFlags) farewell(w io.Writer, c *cluster.Cluster) {
+func (f *demoFlags) shutDown(w io.Writer, c *cluster.Cluster) {
 	fmt.Fprintln(w, "stopping the load and the nodes")
 	if ld := c.Load(); ld != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
@@ -388,7 +388,7 @@ func localSource(ctx context.Context, c *cluster.Cluster, local data.Local, view
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg := data.Config{Cluster: "demo", Local: local, Tree: tree.read, TreeChanged: tree.changed, ZKServers: c.ZooKeeper(), Lesson: view, Logger: logger}
+	cfg := data.Config{Cluster: "demo", Local: local, Tree: tree.readTree, TreeChanged: tree.changed, ZKServers: c.ZooKeeper(), Lesson: view, Logger: logger}
 	for _, name := range c.NodeNames() {
 		cfg.Nodes = append(cfg.Nodes, data.Endpoint{ID: name, Admin: c.AdminAddresses()[name]})
 	}

@@ -76,19 +76,19 @@ if the cluster does not behave as the lesson describes.`,
 // runLesson runs a lesson without a terminal. It fails if the cluster does not behave as the lesson
 // describes.
 func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
-	rec, err := f.record.open(record.Header{Cluster: "demo", Launched: true}, cmd.ErrOrStderr())
+	rec, err := f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}
 	launched := false
-	defer func() { f.record.end(rec, launched, cmd.ErrOrStderr()) }()
+	defer func() { f.record.finishRecording(rec, launched, cmd.ErrOrStderr()) }()
 	began := time.Now()
 	cfg := runner.Config{Cluster: f.cluster, Load: f.load, Progress: func(line string) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%6.1fs  %s\n", time.Since(began).Seconds(), line)
 	}}
 	cfg.Watch = func(c *cluster.Cluster, s *lesson.Session) (func(), error) {
 		launched = true
-		f.tellPorts(cmd.ErrOrStderr(), c)
+		f.warnPortChange(cmd.ErrOrStderr(), c)
 		return watchHeadless(c, rec, s.View)
 	}
 	o, err := runner.Play(cmd.Context(), l, cfg)
@@ -106,8 +106,8 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 
 // newCourse returns the course for the demo cluster. It starts the lesson named on the command
 // line, if any.
-func (f *demoFlags) course(ctx context.Context, c *cluster.Cluster) *runner.Course {
-	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: f.cluster, Load: f.load, Passed: passedLessons(), OnPass: passLesson})
+func (f *demoFlags) newCourse(ctx context.Context, c *cluster.Cluster) *runner.Course {
+	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: f.cluster, Load: f.load, Passed: passedLessons(), OnPass: savePassedLesson})
 	if l, err := lesson.Find(f.lesson); err == nil { // Find fails if no lesson was named
 		course.Begin(l)
 	}
@@ -135,7 +135,7 @@ func passedLessons() []string {
 }
 
 // savePassedLesson adds a lesson to the file of passed lessons.
-func passLesson(name string) {
+func savePassedLesson(name string) {
 	names, file := passedLessons(), lessonsFile()
 	if file == "" || slices.Contains(names, name) {
 		return

@@ -16,14 +16,14 @@ import (
 
 // nodeCache stores the admin addresses of a cluster, so that baton attach can find the nodes while
 // ZooKeeper is unavailable.
-type known struct {
+type nodeCache struct {
 	ZooKeeper []string          `json:"zookeeper"`
 	Path      string            `json:"path"`
 	Admin     map[string]string `json:"admin"` // admin address by node ID
 }
 
 // nodeCacheFile returns the path of a cluster's cache file, or "" if there is no state directory.
-func knownFile(at cli.Target) string {
+func nodeCacheFile(at cli.Target) string {
 	dir, err := cli.StateDir()
 	if err != nil {
 		return ""
@@ -35,9 +35,9 @@ func knownFile(at cli.Target) string {
 }
 
 // loadNodeCache returns the cached endpoints of a cluster, or nil if the cache is unreadable.
-func recall(at cli.Target) []data.Endpoint {
-	b, err := os.ReadFile(knownFile(at))
-	var k known
+func loadNodeCache(at cli.Target) []data.Endpoint {
+	b, err := os.ReadFile(nodeCacheFile(at))
+	var k nodeCache
 	if err != nil || json.Unmarshal(b, &k) != nil || k.Path != at.Path {
 		return nil
 	}
@@ -51,14 +51,14 @@ func recall(at cli.Target) []data.Endpoint {
 }
 
 // saveNodeCache writes the admin addresses in a snapshot to the cluster's cache file.
-func keep(at cli.Target, s *data.Snapshot) {
-	k := known{ZooKeeper: at.Servers, Path: at.Path, Admin: map[string]string{}}
+func saveNodeCache(at cli.Target, s *data.Snapshot) {
+	k := nodeCache{ZooKeeper: at.Servers, Path: at.Path, Admin: map[string]string{}}
 	for _, m := range s.Tree.Members {
 		if m.Admin != "" {
 			k.Admin[m.Node] = m.Admin
 		}
 	}
-	file := knownFile(at)
+	file := nodeCacheFile(at)
 	if len(k.Admin) == 0 || file == "" {
 		return
 	}

@@ -18,19 +18,19 @@ import (
 // recordFlags holds the --record flag.
 type recordFlags struct{ path string }
 
-func (f *recordFlags) add(c *cobra.Command) {
+func (f *recordFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.path, "record", "", "record the session in this `file`, or \"off\" (default: a new file in $XDG_STATE_HOME/baton/runs)")
 }
 
 // maxRecordings is the number of automatically named recordings to keep.
-const runsKept = 20
+const maxRecordings = 20
 
 // recordSuffix is the file extension of automatically named recordings.
 const recordSuffix = ".recording"
 
 // openRecording creates the recording file. It returns a nil writer if recording is off. Failure to
 // create an automatically named file is only a warning, and also returns a nil writer.
-func (f *recordFlags) open(h record.Header, warn io.Writer) (*record.Writer, error) {
+func (f *recordFlags) openRecording(h record.Header, warn io.Writer) (*record.Writer, error) {
 	if f.path == "off" {
 		return nil, nil
 	}
@@ -57,13 +57,13 @@ func (f *recordFlags) open(h record.Header, warn io.Writer) (*record.Writer, err
 
 // finishRecording closes a recording and prunes old ones. If the run never began, it deletes the
 // new file instead.
-func (f *recordFlags) end(w *record.Writer, began bool, to io.Writer) {
+func (f *recordFlags) finishRecording(w *record.Writer, began bool, to io.Writer) {
 	switch {
 	case w == nil:
 	case began:
-		closeRecord(w, to)
+		closeRecording(w, to)
 		if f.path == "" {
-			pruneRuns(filepath.Dir(w.Path()))
+			pruneRecordings(filepath.Dir(w.Path()))
 		}
 	default:
 		_ = w.Close()
@@ -72,18 +72,18 @@ func (f *recordFlags) end(w *record.Writer, began bool, to io.Writer) {
 }
 
 // pruneRecordings deletes all but the newest maxRecordings automatically named recordings.
-func pruneRuns(dir string) {
+func pruneRecordings(dir string) {
 	files, _ := filepath.Glob(filepath.Join(dir, "2???????-??????.???.*")) // older versions used another suffix
 	files = slices.DeleteFunc(files, func(f string) bool { return filepath.Ext(f) != recordSuffix && filepath.Ext(f) != ".baton" })
 	slices.Sort(files)
-	for len(files) > runsKept {
+	for len(files) > maxRecordings {
 		_ = os.Remove(files[0]) // best effort; another user may own the file
 		files = files[1:]
 	}
 }
 
 // closeRecording closes a recording and prints the commands that display it.
-func closeRecord(w *record.Writer, to io.Writer) {
+func closeRecording(w *record.Writer, to io.Writer) {
 	if w == nil {
 		return
 	}
@@ -95,7 +95,7 @@ func closeRecord(w *record.Writer, to io.Writer) {
 }
 
 // withRecording returns a source that also writes to w, or src itself if w is nil.
-func tee(src record.Source, w *record.Writer) record.Source {
+func withRecording(src record.Source, w *record.Writer) record.Source {
 	if w == nil {
 		return src
 	}

@@ -58,7 +58,7 @@ and baton attach record every session and print the file name when they end.`,
 			})
 			cfg := tui.Config{Source: player, Cluster: r.Header.Cluster, ReadOnly: true, Theme: theme, NoMouse: f.noMouse, ExportDir: exportDir(),
 				ReadOnlyReason: "this is a recording: what happened is done"}
-			shown, stop, err := others.start(player, nil, cfg, cmd.ErrOrStderr(), slog.New(slog.DiscardHandler))
+			shown, stop, err := others.startServer(player, nil, cfg, cmd.ErrOrStderr(), slog.New(slog.DiscardHandler))
 			if err != nil {
 				return err
 			}
@@ -72,7 +72,7 @@ and baton attach record every session and print the file name when they end.`,
 	}
 	c.Flags().DurationVar(&at, "at", 0, "start at this offset from the beginning")
 	c.Flags().Float64Var(&speed, "speed", 1, "playback speed, from 0.001; the keys + and - change it")
-	f.add(c)
-	others.add(c)
+	f.addFlags(c)
+	others.addFlags(c)
 	return c
 }

@@ -27,7 +27,7 @@ func ReportCommand() *cobra.Command {
 				return err
 			}
 			if use {
-				return printUse(cmd, rec)
+				return printResourceUsage(cmd, rec)
 			}
 			last, err := rec.Last()
 			if err != nil {
@@ -49,7 +49,7 @@ func ReportCommand() *cobra.Command {
 }
 
 // printResourceUsage prints the resource usage of the recorded processes at one-minute intervals.
-func printUse(cmd *cobra.Command, rec *record.Recording) error {
+func printResourceUsage(cmd *cobra.Command, rec *record.Recording) error {
 	samples, err := rec.Usage(time.Minute)
 	if err != nil {
 		return err

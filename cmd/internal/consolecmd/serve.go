@@ -17,14 +17,14 @@ import (
 // serveFlags holds the flags for sharing the console over SSH.
 type serveFlags struct{ listen, keys string }
 
-func (f *serveFlags) add(c *cobra.Command) {
+func (f *serveFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.listen, "serve", "", "SSH `address` at which others can watch the console read-only, such as 127.0.0.1:2222")
 	c.Flags().StringVar(&f.keys, "serve-keys", "", "authorized_keys `file` of the viewers; required unless the address is loopback")
 }
 
 // startServer starts the SSH server for viewers if --serve is set. It returns the source that the
 // local console must use instead of src, and a function that stops the server.
-func (f *serveFlags) start(src tui.Source, course *runner.Course, cfg tui.Config, to io.Writer, logger *slog.Logger) (tui.Source, func(), error) {
+func (f *serveFlags) startServer(src tui.Source, course *runner.Course, cfg tui.Config, to io.Writer, logger *slog.Logger) (tui.Source, func(), error) {
 	if f.listen == "" {
 		if f.keys != "" {
 			return nil, nil, cli.UsageError("--serve-keys needs --serve")

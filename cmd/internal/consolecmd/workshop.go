@@ -76,13 +76,13 @@ machine has enough memory and CPUs before it starts.`,
 	fl.Float64Var(&f.rate, "rate", 10, "messages per second in each cluster")
 	fl.StringVar(&f.listen, "serve", "127.0.0.1:2222", "SSH `address`")
 	fl.StringVar(&f.keys, "serve-keys", "", "authorized_keys `file` of the participants; required unless the address is loopback")
-	f.console.add(c)
+	f.console.addFlags(c)
 	return c
 }
 
 // checkBudget returns a summary of the required and available memory and CPUs, or a usage error if
 // the seats do not fit.
-func (f *workshopFlags) budget(free int64, processors int) (string, error) {
+func (f *workshopFlags) checkBudget(free int64, processors int) (string, error) {
 	if f.seats < 1 || f.seats > seatsMax {
 		return "", cli.UsageError("--seats is %d: 1 to %d", f.seats, seatsMax)
 	}
@@ -122,7 +122,7 @@ func freeMemory() int64 {
 }
 
 func (f *workshopFlags) run(cmd *cobra.Command) error {
-	budget, err := f.budget(freeMemory(), runtime.GOMAXPROCS(0))
+	budget, err := f.checkBudget(freeMemory(), runtime.GOMAXPROCS(0))
 	if err != nil {
 		return err
 	}

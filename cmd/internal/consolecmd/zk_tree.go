@@ -59,7 +59,7 @@ func (t *treeWatch) runWatch(ctx context.Context) {
 }
 
 // readTree implements data.TreeReader. It uses cached state and sends no request to ZooKeeper.
-func (t *treeWatch) read(context.Context) (data.Tree, error) {
+func (t *treeWatch) readTree(context.Context) (data.Tree, error) {
 	s, st := t.group.Snapshot(), t.zk.State()
 	tree := data.Tree{View: node.ViewOf(s), At: time.Now(), Path: t.at.Path, Server: st.Server, SessionMS: int(st.SessionTimeout.Milliseconds())}
 	if c := s.Cluster; c != nil {

@@ -94,11 +94,11 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 	if m.Expires > 0 {
 		notes = append(notes, "expires "+time.UnixMilli(m.Expires).UTC().Format(time.RFC3339))
 	}
-	if _, err := fmt.Fprintf(out, "%s\t%s\t%s\t%s\n", m.Ref, time.UnixMilli(m.Timestamp).UTC().Format(time.RFC3339), escaped(m.ID), strings.Join(notes, ", ")); err != nil {
+	if _, err := fmt.Fprintf(out, "%s\t%s\t%s\t%s\n", m.Ref, time.UnixMilli(m.Timestamp).UTC().Format(time.RFC3339), escapeUnprintable(m.ID), strings.Join(notes, ", ")); err != nil {
 		return err
 	}
 	for _, h := range m.Headers {
-		if _, err := fmt.Fprintf(out, "\t%s: %s\n", escaped(h.Name), escaped(h.Value)); err != nil {
+		if _, err := fmt.Fprintf(out, "\t%s: %s\n", escapeUnprintable(h.Name), escapeUnprintable(h.Value)); err != nil {
 			return err
 		}
 	}
@@ -110,7 +110,7 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 		body += " ..."
 	}
 	for line := range strings.Lines(body) {
-		if _, err := fmt.Fprintf(out, "\t%s\n", escaped(strings.TrimSuffix(line, "\n"))); err != nil {
+		if _, err := fmt.Fprintf(out, "\t%s\n", escapeUnprintable(strings.TrimSuffix(line, "\n"))); err != nil {
 			return err
 		}
 	}
@@ -119,7 +119,7 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 
 // escapeUnprintable replaces unprintable characters with Go escape sequences such as \x1b and
 // \u202e.
-func escaped(s string) string {
+func escapeUnprintable(s string) string {
 	if !strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) }) {
 		return s
 	}

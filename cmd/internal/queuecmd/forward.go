@@ -45,8 +45,8 @@ func forwardCommand() *cobra.Command {
 			"  baton queue forward DLQ --to-queue orders --idle 1s --to 'failover:(stomp://a:61613,stomp://b:61613)'",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			cli.IgnoreSIGPIPE()
-			source := &shovel.STOMPSource{Destination: destination(args[0]), Relay: true, MaxPrefetch: opts.Count, Timeout: from.timeout, Warn: warnOn(cmd)}
-			target := &shovel.STOMPTarget{Destination: destination(cmp.Or(toQueue, args[0])), Warn: warnOn(cmd)}
+			source := &shovel.STOMPSource{Destination: parseDestination(args[0]), Relay: true, MaxPrefetch: opts.Count, Timeout: from.timeout, Warn: warnOn(cmd)}
+			target := &shovel.STOMPTarget{Destination: parseDestination(cmp.Or(toQueue, args[0])), Warn: warnOn(cmd)}
 			if err := checkLimits(opts); err != nil {
 				return err
 			}
@@ -74,7 +74,7 @@ func forwardCommand() *cobra.Command {
 			defer source.Client.Close()
 			defer source.Close()
 			if err := awaitTargets(cmd.Context(), source.Client, target.Clients, uris, overlap); err != nil && cmd.Context().Err() == nil {
-				return outcome(err)
+				return clientError(err)
 			}
 			result, err := runShovel(cmd, source, target, opts, "forwarded", nil)
 			summary := map[string]any{"forwarded": result.Stored, "source": source.Destination, "target": target.Destination, "left": leftBehind(result)}
@@ -82,7 +82,7 @@ func forwardCommand() *cobra.Command {
 				fmt.Sprintf("%d forwarded from %s to %s of %d brokers", result.Stored, source.Destination, target.Destination, len(uris)))
 		},
 	}
-	from.add(c)
+	from.addFlags(c)
 	c.Flags().StringArrayVar(&uris, "to", nil, "target broker `address`, in the forms of --uri; can be repeated (required)")
 	c.Flags().StringVar(&toQueue, "to-queue", "", "target `queue` (default: the name of the source)")
 	c.Flags().StringVar(&to.Login, "to-login", "", "`user` name at the target brokers")
@@ -106,7 +106,7 @@ func checkTargets(cmd *cobra.Command, from *clientFlags, uris []string, overlap 
 			return cli.UsageError("--to: %w", err)
 		}
 	}
-	if err := from.find(cmd); err != nil {
+	if err := from.resolveURI(cmd); err != nil {
 		return err
 	}
 	source, err := client.ParseURI(from.uri)

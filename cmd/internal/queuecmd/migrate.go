@@ -34,7 +34,7 @@ At the end, the command reports the messages that are left at the source and exi
 Examples are scheduled messages, messages in a paused queue, and messages that another consumer holds.`
 
 func migrateCommand() *cobra.Command {
-	var from, to migrateEnd
+	var from, to migrateEndpoint
 	var t cli.TLSFlags
 	var timeout time.Duration
 	opts := shovel.Options{CheckOnCancel: true}
@@ -86,8 +86,8 @@ func migrateCommand() *cobra.Command {
 			return printMigration(cmd, result, shovelOutcome(cmd, result.Backlog, err))
 		},
 	}
-	from.add(c, "from", "source")
-	to.add(c, "to", "target")
+	from.addFlags(c, "from", "source")
+	to.addFlags(c, "to", "target")
 	t.AddFlags(c)
 	cli.AddOutputFlag(c)
 	cli.Annotate(c, cli.Unattended)
@@ -99,19 +99,19 @@ func migrateCommand() *cobra.Command {
 
 // migrateEndpoint holds the flags and the connection settings of a migration's source or target
 // broker.
-type migrateEnd struct {
+type migrateEndpoint struct {
 	uri, login, passcodeFile string
 	shovel.Endpoint
 }
 
-func (e *migrateEnd) add(c *cobra.Command, name, what string) {
+func (e *migrateEndpoint) addFlags(c *cobra.Command, name, what string) {
 	c.Flags().StringVar(&e.uri, name, "", what+" broker `address`: tcp://host:port, ssl://host:port or failover:(tcp://host:port,...) (required)")
 	c.Flags().StringVar(&e.login, name+"-login", "", "`user` name at the "+what+" broker")
 	c.Flags().StringVar(&e.passcodeFile, name+"-passcode-file", "", "`file` containing the password of --"+name+"-login")
 }
 
 // parse fills in the addresses, the credentials and the TLS configuration from the flags.
-func (e *migrateEnd) parse(flag string, t cli.TLSFlags) error {
+func (e *migrateEndpoint) parse(flag string, t cli.TLSFlags) error {
 	if e.uri == "" {
 		return cli.UsageError("--%s is missing: name a broker, as in --%s tcp://host:61616", flag, flag)
 	}
@@ -187,7 +187,7 @@ func printMigration(cmd *cobra.Command, result shovel.Result, err error) error {
 func printMoved(out io.Writer, result shovel.Result) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	for _, name := range slices.Sorted(maps.Keys(result.ByQueue)) {
-		fmt.Fprintf(w, "%s\t%d\n", escaped(name), result.ByQueue[name])
+		fmt.Fprintf(w, "%s\t%d\n", escapeUnprintable(name), result.ByQueue[name])
 	}
 	fmt.Fprintf(w, "moved\t%d\n", result.Stored)
 	return w.Flush()

@@ -31,7 +31,7 @@ being delivered or producers are blocked, the output gives the reason.`,
 			if err != nil {
 				return err
 			}
-			scheduled, _, err := schedules(ctx, admin, adminapi.ListSchedules{Queue: q.Name}, scheduledMost)
+			scheduled, _, err := fetchSchedules(ctx, admin, adminapi.ListSchedules{Queue: q.Name}, maxCountedSchedules)
 			if err != nil {
 				return err
 			}

@@ -35,7 +35,7 @@ type queueList struct {
 	match string
 	top   int
 
-	leads *adminapi.Client // cached client for the leader; nil if unknown
+	leaderClient *adminapi.Client // cached client for the leader; nil if unknown
 }
 
 func queueListCommand() *cobra.Command {
@@ -69,27 +69,27 @@ columns that hold only zeros are omitted.`,
 
 // fetchQueues returns the selected queues, and the number of schedules for other destinations. It
 // discovers the leader if none is cached.
-func (l *queueList) read(ctx context.Context, warn io.Writer) (list []scheduledQueue, others int, err error) {
-	if l.leads == nil {
-		if l.leads, err = l.Leader(ctx); err != nil {
+func (l *queueList) fetchQueues(ctx context.Context, warn io.Writer) (list []scheduledQueue, others int, err error) {
+	if l.leaderClient == nil {
+		if l.leaderClient, err = l.Leader(ctx); err != nil {
 			return nil, 0, err
 		}
 	}
-	queues, err := l.leads.Queues(ctx)
+	queues, err := l.leaderClient.Queues(ctx)
 	if err != nil {
-		l.leads = nil
+		l.leaderClient = nil
 		return nil, 0, err
 	}
-	scheduled, _, err := schedules(ctx, l.leads, adminapi.ListSchedules{}, scheduledMost)
+	scheduled, _, err := fetchSchedules(ctx, l.leaderClient, adminapi.ListSchedules{}, maxCountedSchedules)
 	if err != nil { // the queue list is still useful without schedules
 		fmt.Fprintf(warn, "what is scheduled is not known: %v\n", err)
 	}
 	list, others = withSchedules(queues, scheduled)
-	return l.chosen(list), others, nil
+	return l.filterAndSort(list), others, nil
 }
 
 // filterAndSort applies --match, --sort and --top to list.
-func (l *queueList) chosen(list []scheduledQueue) []scheduledQueue {
+func (l *queueList) filterAndSort(list []scheduledQueue) []scheduledQueue {
 	want := strings.ToLower(l.match)
 	list = slices.DeleteFunc(list, func(q scheduledQueue) bool { return !strings.Contains(strings.ToLower(q.Label()), want) })
 	name, back := strings.CutPrefix(l.sort, "-")
@@ -113,7 +113,7 @@ func (l *queueList) chosen(list []scheduledQueue) []scheduledQueue {
 }
 
 func (l *queueList) print(cmd *cobra.Command) error {
-	list, others, err := l.read(cmd.Context(), cmd.ErrOrStderr())
+	list, others, err := l.fetchQueues(cmd.Context(), cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-func TestQueuesChosen(t *testing.T) {
+func TestQueueListFiltersAndSorts(t *testing.T) {
 	var all []scheduledQueue
 	for i, name := range []string{"Orders", "payments", "orders.eu", "audit"} {
 		all = append(all, scheduledQueue{Queue: adminapi.Queue{Name: name, Depth: uint64(10 * i), OldestMS: int64(100 - i)}})
@@ -27,14 +27,14 @@ func TestQueuesChosen(t *testing.T) {
 		{queueList{sort: "oldest", match: "nobody"}, ""},
 	} {
 		var got []string
-		for _, q := range c.list.chosen(append([]scheduledQueue(nil), all...)) {
+		for _, q := range c.list.filterAndSort(append([]scheduledQueue(nil), all...)) {
 			got = append(got, q.Name)
 		}
 		require.Equal(t, c.want, strings.Join(got, " "))
 	}
 }
 
-func TestBodiesAreShownAsTheyAre(t *testing.T) {
+func TestBrowsePrintsBodiesVerbatim(t *testing.T) {
 	var out bytes.Buffer
 	require.NoError(t, printMessage(&out, adminapi.Message{Ref: "4-1", ID: "n1-1", Timestamp: time.Unix(0, 0).UnixMilli(),
 		Text: "{\"order\": \"東京\"}\n\x1b[2J\u202e", Headers: []adminapi.Header{{Name: "type", Value: "a\tb"}}}))

@@ -18,7 +18,7 @@ import (
 
 // receivedMessage is one line of baton receive -o json. A UTF-8 body is stored in Body, and any
 // other body in BodyBase64.
-type received struct {
+type receivedMessage struct {
 	ID          string            `json:"id"`
 	Destination string            `json:"destination"`
 	Redelivered bool              `json:"redelivered"`
@@ -56,7 +56,7 @@ reports them and exits with 1.`,
 				return err
 			}
 			defer broker.Close()
-			source := &shovel.STOMPSource{Client: broker, Destination: destination(args[0]), MaxPrefetch: opts.Count, Timeout: f.timeout, Warn: warnOn(cmd)}
+			source := &shovel.STOMPSource{Client: broker, Destination: parseDestination(args[0]), MaxPrefetch: opts.Count, Timeout: f.timeout, Warn: warnOn(cmd)}
 			defer source.Close()
 			target := shovel.WriterTarget[*client.Message]{Out: cmd.OutOrStdout(), Format: formatBody}
 			if cli.BeginJSONStream(cmd) {
@@ -67,7 +67,7 @@ reports them and exits with 1.`,
 			return errors.Join(shovelOutcome(cmd, shovel.Backlog{Left: result.Backlog.Left}, err), source.Loss())
 		},
 	}
-	f.add(c)
+	f.addFlags(c)
 	addLimitFlags(c, &opts)
 	return c
 }
@@ -75,7 +75,7 @@ reports them and exits with 1.`,
 func formatBody(m *client.Message) ([]byte, error) { return append(slices.Clip(m.Body), '\n'), nil }
 
 func formatJSON(m *client.Message) ([]byte, error) {
-	line := received{ID: m.ID, Destination: m.Destination, Redelivered: m.Redelivered, Headers: map[string]string{}}
+	line := receivedMessage{ID: m.ID, Destination: m.Destination, Redelivered: m.Redelivered, Headers: map[string]string{}}
 	for _, h := range m.Headers {
 		if _, dup := line.Headers[h.Name]; !dup {
 			line.Headers[h.Name] = h.Value

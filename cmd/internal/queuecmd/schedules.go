@@ -42,7 +42,7 @@ that a schedule has sent carries the schedule's ID in the header scheduledJobId.
 			if err != nil {
 				return err
 			}
-			list, more, err := schedules(cmd.Context(), admin, l, count)
+			list, more, err := fetchSchedules(cmd.Context(), admin, l, count)
 			if err != nil {
 				return err
 			}
@@ -64,7 +64,7 @@ that a schedule has sent carries the schedule's ID in the header scheduledJobId.
 
 // fetchSchedules returns up to count schedules, or all if count is 0, and reports whether more
 // exist.
-func schedules(ctx context.Context, admin *adminapi.Client, l adminapi.ListSchedules, count int) (list []adminapi.Schedule, more bool, err error) {
+func fetchSchedules(ctx context.Context, admin *adminapi.Client, l adminapi.ListSchedules, count int) (list []adminapi.Schedule, more bool, err error) {
 	for {
 		if l.Limit = adminapi.BrowseLimitMax; count > 0 {
 			l.Limit = min(l.Limit, count-len(list))
@@ -153,7 +153,7 @@ schedules. After the command returns, no deleted schedule fires again.`,
 
 // countSchedules returns the number of schedules that deleting p would remove now.
 func countSchedules(ctx context.Context, admin *adminapi.Client, p adminapi.ScheduleFilter) (n uint64, err error) {
-	list, _, err := schedules(ctx, admin, adminapi.ListSchedules{Queue: p.Queue}, 0)
+	list, _, err := fetchSchedules(ctx, admin, adminapi.ListSchedules{Queue: p.Queue}, 0)
 	for _, s := range list {
 		if (p.ID == "" || s.ID == p.ID) && (p.Queue == "" || s.Destination == "/queue/"+p.Queue) {
 			n++
@@ -170,7 +170,7 @@ type scheduledQueue struct {
 }
 
 // maxCountedSchedules limits the number of schedules that are fetched to annotate queues.
-const scheduledMost = 10_000
+const maxCountedSchedules = 10_000
 
 // withSchedules annotates queues with their scheduled messages. others is the number of schedules
 // for topics or for queues that do not exist yet.

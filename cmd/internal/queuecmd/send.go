@@ -30,14 +30,14 @@ const lineMax = 16 << 20
 type clientFlags struct {
 	cli.Target
 	cli.LoginFlags
-	uri     string
-	timeout time.Duration
-	resend  bool
-	shovel  bool // request the shovel extension
-	found   bool // true if uri came from cluster discovery
+	uri        string
+	timeout    time.Duration
+	resend     bool
+	shovel     bool // request the shovel extension
+	discovered bool // true if uri came from cluster discovery
 }
 
-func (f *clientFlags) add(c *cobra.Command) {
+func (f *clientFlags) addFlags(c *cobra.Command) {
 	cli.AddClusterFlags(c, &f.Target)
 	c.Flags().StringVar(&f.uri, "uri", "", "broker `address` to use instead of --zk: stomp://host:port, stomp+ssl://host:port, host:port,... or failover:(stomp://host:port,...)")
 	f.LoginFlags.AddFlags(c)
@@ -48,7 +48,7 @@ func (f *clientFlags) add(c *cobra.Command) {
 // dial creates a client. It prints a notice if no broker accepts the connection within two seconds,
 // because the first message may wait until --timeout.
 func (f *clientFlags) dial(cmd *cobra.Command) (*client.Client, error) {
-	if err := f.find(cmd); err != nil {
+	if err := f.resolveURI(cmd); err != nil {
 		return nil, err
 	}
 	c, err := f.dialTo("uri", f.uri)
@@ -64,7 +64,7 @@ func (f *clientFlags) dial(cmd *cobra.Command) (*client.Client, error) {
 }
 
 // resolveURI sets f.uri to the cluster's client addresses, unless a broker URI was given.
-func (f *clientFlags) find(cmd *cobra.Command) error {
+func (f *clientFlags) resolveURI(cmd *cobra.Command) error {
 	ctx, flags := cmd.Context(), cmd.Flags()
 	if f.timeout < 0 {
 		return cli.UsageError("--timeout cannot be negative")
@@ -76,14 +76,14 @@ func (f *clientFlags) find(cmd *cobra.Command) error {
 	}
 	for _, name := range []string{"zk", "zk-path"} {
 		switch {
-		case !cli.OnCommandLine(flags, name) || f.found:
+		case !cli.OnCommandLine(flags, name) || f.discovered:
 		case cli.OnCommandLine(flags, "uri"):
 			return cli.UsageError("--uri and --%s name two places: leave one of them out", name)
 		default:
 			f.uri = "" // explicit ZooKeeper flags override BATON_URI
 		}
 	}
-	if cli.OnCommandLine(flags, "endpoints") && !f.found {
+	if cli.OnCommandLine(flags, "endpoints") && !f.discovered {
 		f.uri = "" // overrides BATON_URI
 	}
 	if f.uri != "" {
@@ -104,7 +104,7 @@ func (f *clientFlags) find(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	f.found = true
+	f.discovered = true
 	all := cli.ClientAddresses(snap)
 	if c := snap.Cluster; c != nil && !slices.ContainsFunc(snap.Members, func(m group.Member) bool { return m.Data.Node == c.Leader }) {
 		if d, err := cli.QueryNodes(ctx, f.Target, snap); err == nil { // a leader may serve without a ZooKeeper session
@@ -128,7 +128,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	if err != nil {
 		return nil, cli.UsageError("--%s: %w", flag, err)
 	}
-	if f.PasscodeFile != "" || f.found { // other brokers may need no password, or take it from the URI
+	if f.PasscodeFile != "" || f.discovered { // other brokers may need no password, or take it from the URI
 		if cfg.Passcode, err = f.Passcode(); err != nil {
 			return nil, err
 		}
@@ -138,16 +138,16 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case f.found:
+		case f.discovered:
 			cfg.TLS = k.NodeClientConfig("")
 		case k != nil:
 			cfg.TLS = k.ClientConfig()
 		}
 	}
-	if f.found && slices.ContainsFunc(cfg.Addresses, cfg.Exposes) {
+	if f.discovered && slices.ContainsFunc(cfg.Addresses, cfg.Exposes) {
 		return nil, cli.UsageError("the addresses are from ZooKeeper, where they could be anybody's, and the passcode is not sent there without TLS: give the cluster's --ca, or name the brokers with --uri")
 	}
-	if f.found {
+	if f.discovered {
 		cfg.Discover = func(ctx context.Context) []string {
 			snap, _ := cli.ReadTree(ctx, f.Target) // the client retries discovery after an error
 			return slices.DeleteFunc(cli.ClientAddresses(snap), cfg.Exposes)
@@ -164,7 +164,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 }
 
 // parseDestination adds the /queue/ prefix to a bare queue name.
-func destination(s string) string {
+func parseDestination(s string) string {
 	if strings.HasPrefix(s, "/") {
 		return s
 	}
@@ -172,7 +172,7 @@ func destination(s string) string {
 }
 
 // clientError attaches an exit code to a STOMP client error.
-func outcome(err error) error {
+func clientError(err error) error {
 	if errors.Is(err, client.ErrNoServer) {
 		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("no node serves: %w (see baton status)", err))
 	}
@@ -225,26 +225,26 @@ func SendCommand() *cobra.Command {
 				return err
 			}
 			defer c.Close()
-			s := sender{stream: c.NewStream(window), to: destination(args[0]), contentType: contentType, headers: headers}
+			s := sender{stream: c.NewStream(window), to: parseDestination(args[0]), contentType: contentType, headers: headers}
 			if cmd.Flags().Changed("timeout") {
 				s.timeout = f.timeout
 			}
 			if cmd.Flags().Changed("body") {
-				err = s.repeat(cmd.Context(), body, count)
+				err = s.sendCopies(cmd.Context(), body, count)
 			} else {
 				if cli.IsTerminal(cmd.InOrStdin()) {
 					fmt.Fprintln(cmd.ErrOrStderr(), "each line is a message, ctrl+d ends")
 				}
-				err = s.lines(cmd.Context(), cmd.InOrStdin())
+				err = s.sendLines(cmd.Context(), cmd.InOrStdin())
 			}
 			if errors.Is(err, errUnconfirmed) {
 				err = cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w; %s", err, f.explainStall(cmd.Context())))
 			}
 			result := map[string]any{"sent": s.stream.Sent(), "destination": s.to}
-			return printSummary(cmd, result, outcome(err), fmt.Sprintf("%d sent to %s", s.stream.Sent(), s.to))
+			return printSummary(cmd, result, clientError(err), fmt.Sprintf("%d sent to %s", s.stream.Sent(), s.to))
 		},
 	}
-	f.add(c)
+	f.addFlags(c)
 	c.Flags().StringVar(&body, "body", "", "message `text`; without it, each line of standard input is a message")
 	c.Flags().IntVar(&count, "count", 1, "number of copies of --body")
 	c.Flags().StringVar(&contentType, "content-type", "text/plain", "content `type` of the messages")
@@ -286,7 +286,7 @@ func (s *sender) send(ctx context.Context, body []byte) error {
 // explainStall returns the likely reason why a send was not confirmed.
 func (f *clientFlags) explainStall(ctx context.Context) string {
 	outage := ""
-	if f.found {
+	if f.discovered {
 		outage = (&cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}).DescribeOutage(ctx)
 	}
 	return cmp.Or(outage, "the broker may be unreachable or lack a quorum, or the queue may be full")
@@ -306,7 +306,7 @@ func printSummary(cmd *cobra.Command, result map[string]any, err error, line str
 	return errors.Join(err, cli.Print(cmd, result, nil))
 }
 
-func (s *sender) repeat(ctx context.Context, body string, count int) error {
+func (s *sender) sendCopies(ctx context.Context, body string, count int) error {
 	for range count {
 		if err := s.send(ctx, []byte(body)); err != nil {
 			return err
@@ -315,7 +315,7 @@ func (s *sender) repeat(ctx context.Context, body string, count int) error {
 	return s.withinTimeout(ctx, s.stream.Flush)
 }
 
-func (s *sender) lines(ctx context.Context, in io.Reader) error {
+func (s *sender) sendLines(ctx context.Context, in io.Reader) error {
 	sc := bufio.NewScanner(in)
 	sc.Buffer(make([]byte, 0, 64<<10), lineMax)
 	for sc.Scan() {

@@ -54,7 +54,7 @@ func runShovel[M any](cmd *cobra.Command, source shovel.Source[M], target shovel
 
 // warnOn returns a function that prints a warning on the command's standard error.
 func warnOn(cmd *cobra.Command) func(string) {
-	return func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", escaped(text)) }
+	return func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", escapeUnprintable(text)) }
 }
 
 // shovelOutcome returns the error with which a shovel command ends: err with its exit code, or
@@ -64,7 +64,7 @@ func shovelOutcome(cmd *cobra.Command, backlog shovel.Backlog, err error) error 
 		return cli.Exit(cli.ExitUnreachable, err)
 	}
 	if err != nil {
-		return outcome(err)
+		return clientError(err)
 	}
 	for _, text := range backlog.Unchecked {
 		warnOn(cmd)(text)
@@ -84,9 +84,9 @@ func shovelOutcome(cmd *cobra.Command, backlog shovel.Backlog, err error) error 
 		} else {
 			verb = "are"
 		}
-		fmt.Fprintf(&list, "\n  %s in %s", count, escaped(b.Place))
+		fmt.Fprintf(&list, "\n  %s in %s", count, escapeUnprintable(b.Place))
 		if b.Reason != "" {
-			fmt.Fprintf(&list, " (%s)", escaped(b.Reason))
+			fmt.Fprintf(&list, " (%s)", escapeUnprintable(b.Reason))
 		}
 	}
 	return fmt.Errorf("messages %s left at the source:%s", verb, list.String())
