@@ -1,5 +1,4 @@
-// Package longtest leaves tests out that take long, unless BATON_TESTS=all is
-// in the environment and -short is not among the flags.
+// Package longtest skips slow tests unless BATON_TESTS=all is set and -short is not.
 package longtest
 
 import (
@@ -7,10 +6,11 @@ import (
 	"testing"
 )
 
-// Wanted says whether they are to run.
+// Wanted reports whether slow tests are enabled.
 func Wanted() bool { return !testing.Short() && os.Getenv("BATON_TESTS") == "all" }
 
-// Stride is the step of a loop over all cases: 1, or n if a sample is enough.
+// Stride returns the step for a loop over test cases: 1 if slow tests are enabled, or n to run a
+// sample.
 func Stride(n int) int {
 	if Wanted() {
 		return 1
@@ -18,7 +18,7 @@ func Stride(n int) int {
 	return n
 }
 
-// Skip ends the test unless they are to run. why is what takes long.
+// Skip skips the test unless slow tests are enabled. why describes the slow part.
 func Skip(t testing.TB, why string) {
 	t.Helper()
 	if !Wanted() {

@@ -59,7 +59,7 @@ duration of each failover phase.`,
 	f.IntVar(&cfg.Load.Producers, "producers", 4, "number of producers; each waits for its confirmations")
 	f.IntVar(&cfg.Clients, "clients", 0, "number of extra clients that each send one message after the failure")
 	f.BoolVar(&tls, "tls", false, "use TLS and authentication")
-	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // in the environment it is a node's folder
+	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // BATON_TLS is a node's certificate directory, not a boolean
 	f.IntVar(&cfg.Cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
 	f.IntVar(&cfg.Cluster.Nodes, "nodes", 3, "number of nodes")
 	f.StringVar(&cfg.Cluster.Sync, "sync", "quorum_disk", "sync `policy` of the nodes")

@@ -19,7 +19,7 @@ import (
 	"baton/node/client"
 )
 
-// benchMessages are the flags of baton bench messages.
+// benchMessages holds the flags of baton bench messages.
 type benchMessages struct {
 	plan    throughput.Config
 	cluster cluster.Config
@@ -65,7 +65,7 @@ Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 	f.BoolVar(&b.openwire, "openwire", false, "use OpenWire instead of STOMP; addresses are tcp:// or ssl://")
 	f.BoolVar(&b.raw, "raw", false, "also measure the limit of the disk")
 	f.BoolVar(&b.tls, "tls", false, "also measure a second cluster that uses TLS")
-	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // in the environment it is a node's folder
+	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // BATON_TLS is a node's certificate directory, not a boolean
 	b.trust.AddFlags(c)
 	f.IntVar(&b.cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
 	f.IntVar(&b.cluster.Nodes, "nodes", 3, "number of nodes")
@@ -93,7 +93,7 @@ func rawProcessCommand() *cobra.Command {
 	}
 }
 
-// rawCommand starts one.
+// rawCommand returns the command line that starts a [RawProcess].
 func rawCommand() ([]string, error) {
 	exe, err := os.Executable()
 	if err != nil {
@@ -142,7 +142,7 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 	return cli.Printf(cmd, r, "%s", r.Text())
 }
 
-// launchSecure starts a second cluster, in which all speak TLS.
+// launchSecure starts a second cluster with TLS and authentication.
 func (b *benchMessages) launchSecure(ctx context.Context, dir string) (*cluster.Cluster, throughput.Target, error) {
 	var t throughput.Target
 	cfg := b.cluster
@@ -160,10 +160,10 @@ func (b *benchMessages) launchSecure(ctx context.Context, dir string) (*cluster.
 	return c, t, nil
 }
 
-// secureBench is how far the ports of the second cluster are from those of the first.
+// tlsPortOffset is added to the base port for the TLS cluster.
 const secureBench = 100
 
-// targets reads what is to be measured beside an own cluster.
+// parseTargets adds the brokers from --uri and --vs to the plan, and validates the configuration.
 func (b *benchMessages) targets() error {
 	if b.uri != "" {
 		b.plan.Targets = append(b.plan.Targets, throughput.Target{Name: "broker", URI: b.uri, PIDs: b.pids})
@@ -203,8 +203,8 @@ func (b *benchMessages) targets() error {
 	return nil
 }
 
-// ownTarget is a cluster of this process: all of its nodes are counted, not
-// its ZooKeeper, which messages do not touch.
+// localTarget returns the benchmark target for a local cluster. Its CPU time covers all nodes, but
+// not ZooKeeper, which handles no messages.
 func (b *benchMessages) ownTarget(c *cluster.Cluster) throughput.Target {
 	t := throughput.Target{Name: "baton", URI: strings.Join(c.StompAddresses(), ",")}
 	if b.openwire {

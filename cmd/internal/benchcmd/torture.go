@@ -123,7 +123,7 @@ func runTorture(cmd *cobra.Command, cfg torture.Config) error {
 	return r.Err()
 }
 
-// storiesMax bounds how many histories are printed.
+// maxViolations is the maximum number of violations in the text report.
 const storiesMax = 10
 
 func printTorture(w io.Writer, r torture.Report) {

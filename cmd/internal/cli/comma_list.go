@@ -4,7 +4,8 @@ import (
 	"strings"
 )
 
-// CommaList is a flag of values with commas; giving it again replaces them.
+// CommaList is a flag value that holds a comma-separated list. Repeating the flag replaces the
+// list.
 type CommaList []string
 
 func (l *CommaList) String() string { return strings.Join(*l, ",") }

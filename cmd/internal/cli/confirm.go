@@ -36,9 +36,9 @@ func DryRun(cmd *cobra.Command) bool {
 
 // Effect describes the change that a destructive command is about to make.
 type Effect struct {
-	Text     string  `json:"effect"`             // full sentences
+	Text     string  `json:"effect"`             // description of the change, in full sentences
 	Messages *uint64 `json:"messages,omitempty"` // number of affected messages, if it is known
-	Details  any     `json:"details,omitempty"`  // for JSON only
+	Details  any     `json:"details,omitempty"`  // extra data, printed only in JSON output
 }
 
 // Effectf returns an Effect with a formatted text.

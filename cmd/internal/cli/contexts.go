@@ -12,13 +12,13 @@ import (
 	"baton/store/durable"
 )
 
-// ClustersDir holds a folder for each cluster that the commands know by name.
+// ClustersDir returns the directory that holds one subdirectory per context.
 func ClustersDir() (string, error) {
 	dir, err := os.UserConfigDir()
 	return filepath.Join(dir, "baton"), err
 }
 
-// KnownClusters lists their names.
+// KnownClusters returns the names of all saved contexts.
 func KnownClusters() (names []string) {
 	dir, err := ClustersDir()
 	if err != nil {
@@ -60,14 +60,14 @@ func addClusterFlag(c *cobra.Command) {
 	c.Flags().String(ClusterFlag, "", "`context` created by baton cluster init (default: the current context, else the running demo or the only context)")
 }
 
-// applyCluster sets the flags that a known cluster has settings for, unless they stood on
-// the command line. What the environment says of another cluster does not count.
+// applyCluster sets flags from the selected context. The context overrides the environment, but not
+// the command line.
 func applyCluster(ctx context.Context, fs *pflag.FlagSet) error {
 	f := fs.Lookup(ClusterFlag)
 	if f == nil {
 		return nil
 	}
-	elsewhere := false // somebody has said which cluster it is
+	elsewhere := false // true if --zk, --uri or --endpoints selects the cluster
 	for _, name := range []string{"zk", "uri", "endpoints"} {
 		if x := fs.Lookup(name); x != nil {
 			elsewhere = elsewhere || OnCommandLine(fs, name) || x.Changed && !f.Changed

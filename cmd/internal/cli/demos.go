@@ -10,7 +10,8 @@ import (
 	"baton/demo/control"
 )
 
-// findDemo is where the one demo is that runs on this machine.
+// findDemo returns the ZooKeeper location of the local demo. It returns a usage error unless
+// exactly one demo is running.
 func findDemo(ctx context.Context) (control.ZKLocation, error) {
 	switch all, names := RunningDemos(ctx); len(all) {
 	case 0:
@@ -22,13 +23,13 @@ func findDemo(ctx context.Context) (control.ZKLocation, error) {
 	}
 }
 
-// RunningDemo is one that takes commands from other terminals.
+// RunningDemo describes a local demo that responds on its control socket.
 type RunningDemo struct {
 	control.ZKLocation
-	BasePort int // of its ports
+	BasePort int // first port of the demo's port range
 }
 
-// RunningDemos are those of this machine, and the flags that name each.
+// RunningDemos returns the demos on this machine and, for each, the flags that select it.
 func RunningDemos(ctx context.Context) (all []RunningDemo, names []string) {
 	dir, err := StateDir()
 	if err != nil {

@@ -18,22 +18,23 @@ import (
 	"baton/zkclient/group"
 )
 
-// Cluster is a cluster as ZooKeeper shows it, with what each node says.
+// Cluster combines a cluster's ZooKeeper state with the status of each node.
 type Cluster struct {
 	Snapshot group.Snapshot
-	Nodes    []Node // in the order of arrival
+	Nodes    []Node // in the order in which the nodes joined
 	// WithoutZooKeeper is set if the view comes from --endpoints. Nodes may then lack running members.
 	WithoutZooKeeper bool
 }
 
+// Node holds the ZooKeeper member record and the status of one node.
 type Node struct {
 	Member      group.Member
 	Status      adminapi.Status
-	Err         error         // the node did not answer
-	ClockOffset time.Duration // of this machine's clock is the node's
+	Err         error         // set if the status request failed
+	ClockOffset time.Duration // the node's clock minus the local clock
 }
 
-// DiscoverTimeout bounds finding a cluster and asking its nodes.
+// DiscoverTimeout is the time limit for reading a cluster's state from ZooKeeper.
 const DiscoverTimeout = 5 * time.Second
 
 // nodeTimeout bounds one status request.
@@ -74,9 +75,9 @@ func silentZooKeeper(tried string) error {
 	return Exit(ExitUnreachable, fmt.Errorf("ZooKeeper does not answer (%s): check --zk, or start one for development with: baton dev zookeeper", tried))
 }
 
-// refusals says what came of a connection to each server, and whether all of
-// them refused it, so that there is nobody to wait for. With one it returns as
-// soon as one of them takes it, and says nothing of the others.
+// probeServers dials each server. It returns a description of the results and reports whether all
+// servers refused the connection. If one is set, the first successful connection cancels the other
+// attempts, and the description is not reliable.
 func refusals(ctx context.Context, servers []string, one bool) (tried string, all bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -104,8 +105,8 @@ func refusals(ctx context.Context, servers []string, one bool) (tried string, al
 	return strings.Join(said, "; "), !slices.Contains(refused, false)
 }
 
-// CheckZooKeeper says whether the servers that a local cluster was told to use
-// answer; without any it starts its own.
+// CheckZooKeeper returns an error if it cannot open a session with the given servers. An empty list
+// is valid, because a local cluster then starts its own ZooKeeper.
 func CheckZooKeeper(ctx context.Context, servers []string) error {
 	if len(servers) == 0 {
 		return nil
@@ -165,7 +166,7 @@ func noCluster(at Target) error {
 	return Exit(ExitUnreachable, fmt.Errorf("there is no cluster at %s on %s: check --zk-path", at.Path, strings.Join(at.Servers, ",")))
 }
 
-// ZKAuthError says that ZooKeeper does not show the cluster to this user.
+// ZKAuthError returns the usage error for missing or wrong ZooKeeper credentials.
 func ZKAuthError(at Target) error {
 	if at.ZKPasswordFile == "" {
 		return UsageError("%s in ZooKeeper is protected by a password: give the file that the nodes have with --zk-password-file", at.Path)
@@ -173,7 +174,8 @@ func ZKAuthError(at Target) error {
 	return UsageError("%s in ZooKeeper is not for the user and password in --zk-password-file %s: give the file that the nodes have", at.Path, at.ZKPasswordFile)
 }
 
-// Discover reads the tree and asks every node.
+// Discover reads the cluster's state from ZooKeeper and requests the status of every node. With
+// --endpoints it does not use ZooKeeper.
 func Discover(ctx context.Context, at Target) (Cluster, error) {
 	if len(at.Endpoints) > 0 {
 		return queryEndpoints(ctx, at)
@@ -185,7 +187,8 @@ func Discover(ctx context.Context, at Target) (Cluster, error) {
 	return QueryNodes(ctx, at, snap)
 }
 
-// QueryNodes asks every node of a tree, and a leader that is missing there.
+// QueryNodes requests the status of every member in snap. It also queries a leader that has no
+// ZooKeeper session; see [Cluster.Unlisted].
 func QueryNodes(ctx context.Context, at Target, snap group.Snapshot) (Cluster, error) {
 	ctx, cancel := withNodeTimeout(ctx)
 	defer cancel()
@@ -203,7 +206,8 @@ func QueryNodes(ctx context.Context, at Target, snap group.Snapshot) (Cluster, e
 	return d, d.denied()
 }
 
-// ask asks a node at the address that it has published.
+// queryMember requests the status at the node's published admin address, and checks the node ID in
+// the response.
 func (n *Node) ask(ctx context.Context, at Target) {
 	m := n.Member.Data
 	if m.Admin == "" {
@@ -221,8 +225,8 @@ func (n *Node) requestStatus(ctx context.Context, at Target) {
 	n.ClockOffset = time.Until(n.Status.Now)
 }
 
-// Unlisted is a leader that has lost its session in ZooKeeper. It may well serve, and
-// those that follow it know where.
+// Unlisted returns a leader that has lost its ZooKeeper session but still has a connected follower.
+// The follower's status supplies the leader's addresses.
 func (d Cluster) Unlisted() (l Node, ok bool) {
 	for _, n := range d.Nodes {
 		at := n.Status.Link
@@ -235,7 +239,7 @@ func (d Cluster) Unlisted() (l Node, ok bool) {
 	return l, false
 }
 
-// denied is why no node tells anything to whoever asks, nil if one does.
+// accessError returns an error if no node responded and at least one denied access.
 func (d Cluster) denied() (why error) {
 	for _, n := range d.Nodes {
 		if n.Err == nil {
@@ -248,10 +252,11 @@ func (d Cluster) denied() (why error) {
 	return why
 }
 
-// errSomebodyElse: another node is at the address that a member publishes.
+// ErrWrongNode means that a different node responds at a member's published address.
 var ErrWrongNode = errors.New("wrong address")
 
-// withheld returns the errors of the nodes that required credentials but were not sent them.
+// withheldCredentialsError returns the errors of the nodes that required credentials but were not
+// sent them.
 func (d Cluster) withheld() error {
 	var errs []error
 	for _, n := range d.Nodes {
@@ -262,18 +267,18 @@ func (d Cluster) withheld() error {
 	return errors.Join(errs...)
 }
 
-// ClientAddresses are where the members of a cluster serve clients.
+// ClientAddresses returns the distinct STOMP addresses of the members.
 func ClientAddresses(snap group.Snapshot) (all []string) {
 	for _, m := range snap.Members {
-		if at := m.Data.Clients; at != "" && !slices.Contains(all, at) { // a killed process leaves its member node behind for a while
+		if at := m.Data.Clients; at != "" && !slices.Contains(all, at) { // a killed node stays listed until its session expires
 			all = append(all, at)
 		}
 	}
 	return all
 }
 
-// RunningView is the election's view without the member nodes of processes that
-// do not answer. A killed process leaves its member node behind for a while.
+// RunningView returns the election view without the members that do not respond. A killed node
+// stays registered until its ZooKeeper session expires.
 func (d Cluster) RunningView() election.View {
 	snap := d.Snapshot
 	snap.Members = nil
@@ -285,7 +290,7 @@ func (d Cluster) RunningView() election.View {
 	return node.ViewOf(snap)
 }
 
-// Leader is the node that says it leads the newest epoch.
+// Leader returns the node that reports itself as leader with the highest epoch.
 func (d Cluster) Leader() (Node, bool) {
 	var found Node
 	ok := false
@@ -297,5 +302,5 @@ func (d Cluster) Leader() (Node, bool) {
 	return found, ok
 }
 
-// MemberDown is said of a member of the cluster that has no session in ZooKeeper.
+// MemberDown is the text that describes a member without a ZooKeeper session.
 const MemberDown = "is down or cut off"

@@ -27,7 +27,7 @@ func (l *endpointList) Type() string   { return "host:port,..." }
 
 func (l *endpointList) Set(s string) error {
 	var addresses CommaList
-	_ = addresses.Set(s) // never fails
+	_ = addresses.Set(s) // CommaList.Set never fails
 	if len(addresses) == 0 {
 		return errors.New("the list is empty")
 	}

@@ -20,7 +20,8 @@ acknowledgement are called "unacknowledged". A command that fails without a
 result prints {"error": TEXT, "exit_code": N}. The older flag --json keeps its
 keys and times, and prints a list as one object per line.`
 
-// The admin API, ZooKeeper and the store cannot change their keys. These tables adapt them.
+// These tables map the fixed JSON keys of the admin API, ZooKeeper and the store to
+// [JSONConvention].
 var (
 	renamedKeys = map[string]string{"pending": "unacknowledged", "unsettled": "unacknowledged", "unsettled_ms": "unacknowledged_ms"}
 	// unixMilliKeys are the keys of int64 fields that hold Unix milliseconds.
@@ -70,7 +71,7 @@ func normalizeValue(raw json.RawMessage, t reflect.Type) (json.RawMessage, error
 			return nil, err
 		}
 		if key != nil {
-			quoted, _ := json.Marshal(key) // a string
+			quoted, _ := json.Marshal(key) // encoding a string cannot fail
 			value = slices.Concat(quoted, []byte{':'}, value)
 		}
 		members = append(members, value)

@@ -12,7 +12,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// OperatorFlags find a cluster and prove the right to change it.
+// OperatorFlags holds the discovery and authentication flags of commands that use the admin API.
 type OperatorFlags struct {
 	Target
 	tokenFile string
@@ -35,7 +35,7 @@ func (o *OperatorFlags) AddFlags(c *cobra.Command) {
 		return o.DescribeOutage(ctx)
 	})
 	AddOutputFlag(c)
-	if c.Flags().Lookup("yes") == nil { // scripts can pass it to commands that never ask
+	if c.Flags().Lookup("yes") == nil { // accept --yes even if the command never prompts
 		c.Flags().BoolP("yes", "y", false, "")
 		c.Flags().Lookup("yes").Hidden = true
 	}
@@ -63,7 +63,7 @@ func (o *OperatorFlags) Authenticate() (err error) {
 	return o.SetCredentials(c)
 }
 
-// LoginFlags is who somebody is to a cluster with users, or to any broker.
+// LoginFlags holds the user name and the password file for authentication.
 type LoginFlags struct{ Login, PasscodeFile string }
 
 func (i *LoginFlags) AddFlags(c *cobra.Command) {
@@ -71,7 +71,8 @@ func (i *LoginFlags) AddFlags(c *cobra.Command) {
 	c.Flags().StringVar(&i.PasscodeFile, "passcode-file", "", "`file` containing the password of --login")
 }
 
-// Passcode is that of the login. Nodes take no login without one, whatever certificate comes with it.
+// Passcode reads the password from --passcode-file. A login without a password file is a usage
+// error, because nodes reject it even with a client certificate.
 func (i *LoginFlags) Passcode() (string, error) {
 	if i.Login != "" && i.PasscodeFile == "" {
 		return "", UsageError("--login %s lacks its passcode: give --passcode-file, or leave --login out if a certificate says who you are", i.Login)
@@ -141,7 +142,7 @@ func (o *OperatorFlags) DescribeOutage(ctx context.Context) string {
 	return d.Outage()
 }
 
-// OnLeader is what a command does with the node that leads.
+// OnLeader returns a RunE function that finds the leader and calls do with an admin client for it.
 func (o *OperatorFlags) OnLeader(do func(cmd *cobra.Command, admin *adminapi.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		admin, err := o.Leader(cmd.Context())

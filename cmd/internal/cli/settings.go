@@ -13,10 +13,10 @@ import (
 	"baton/store/strictyaml"
 )
 
-// BindSettings makes every flag of a command an environment variable
-// (BATON_ZK_PATH for --zk-path) and, where the command has --config, a key of
-// a YAML file. The command line wins over the environment, and that over the
-// file. A key that is no flag is an error with its line.
+// BindSettings lets every flag of a command be set by an environment variable, such as
+// BATON_ZK_PATH for --zk-path. If the command has --config, every flag is also a key of that YAML
+// file. The order of precedence is command line, environment, file. An unknown key is an error that
+// includes the line number.
 func BindSettings(c *cobra.Command) {
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -34,15 +34,15 @@ func BindSettings(c *cobra.Command) {
 	}
 }
 
-// fromEnvironment marks a flag that the environment set.
+// fromEnvironment is the annotation of a flag that was set by an environment variable.
 const fromEnvironment = "baton-environment"
 
-// CommandLineOnly marks a flag that the environment must not set: BATON_ZK says
-// where a cluster is, and a demo is to begin elsewhere.
+// CommandLineOnly is the annotation of a flag that ignores its environment variable. For example, a
+// new demo must not join the existing cluster in BATON_ZK.
 const CommandLineOnly = "baton-command-line-only"
 
-// OnCommandLine says whether a flag stood on the command line. The environment is for
-// many commands: what one of them has no use for is no mistake.
+// OnCommandLine reports whether a flag was set explicitly and not by an environment variable. The
+// flag must exist. Conflict checks use it because many commands share one environment.
 func OnCommandLine(fs *pflag.FlagSet, name string) bool {
 	f := fs.Lookup(name)
 	_, inherited := f.Annotations[fromEnvironment]
@@ -85,8 +85,8 @@ func applySettings(fs *pflag.FlagSet) error {
 	return nil
 }
 
-// ConfigFile is the value of --config. sections are keys of the file that are
-// no flags: what is below them is more than a command line can say.
+// ConfigFile is the value of --config. Sections maps the nested YAML keys, which have no
+// corresponding flag, to their parsers.
 type ConfigFile struct {
 	path     string
 	Sections map[string]func(file []byte) error
@@ -96,8 +96,8 @@ func (c *ConfigFile) String() string     { return c.path }
 func (c *ConfigFile) Type() string       { return "file" }
 func (c *ConfigFile) Set(s string) error { c.path = s; return nil }
 
-// besideFile are the options that name files which are copied together with the file of
-// settings: without a folder they are beside it.
+// relativePathFlags lists the flags whose relative paths are resolved against the directory of the
+// configuration file.
 var besideFile = []string{"tls", "zk-tls", "ca", "cert", "users", "zk-password-file", "token-file", "repl-token-file", "admin-token-file", "passcode-file"}
 
 func applyFile(fs *pflag.FlagSet, file *ConfigFile, given map[string]bool) error {
@@ -158,9 +158,8 @@ func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, given map[string]bool
 	return nil
 }
 
-// ReadSecret reads a token file; "" gives "". A file that others can read is
-// refused, for it is no secret then; its group may, as that of a Kubernetes secret
-// must.
+// ReadSecret returns the trimmed content of a secret file, or "" if path is empty. It rejects empty
+// and world-readable files. Group access is allowed because Kubernetes secrets need it.
 func ReadSecret(flag, path string) (string, error) {
 	if path == "" {
 		return "", nil

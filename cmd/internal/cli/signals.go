@@ -17,8 +17,7 @@ func SignalContext(endOnHangup bool) (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(context.Background(), ending...)
 }
 
-// OnHangup calls f for each SIGHUP until ctx ends, as services do that read their
-// files again then.
+// OnHangup calls f for each SIGHUP until ctx ends.
 func OnHangup(ctx context.Context, f func()) {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
@@ -34,9 +33,8 @@ func OnHangup(ctx context.Context, f func()) {
 	}()
 }
 
-// IgnoreSIGPIPE lets the process go on when whatever reads its output has gone:
-// writing then fails, and nothing more. Commands that serve call it. All others
-// are ended by SIGPIPE, for they have nothing to do but to write.
+// IgnoreSIGPIPE makes writes to a closed output pipe fail instead of killing the process.
+// Long-running commands call it. Commands that only print keep the default behavior.
 func IgnoreSIGPIPE() {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // nobody listens: it is enough that it is caught
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // catching the signal is enough; the channel is never read
 }

@@ -6,7 +6,8 @@ import (
 	"path/filepath"
 )
 
-// StateDir is where the console keeps what outlives it: $XDG_STATE_HOME/baton.
+// StateDir returns the directory for recordings and demo control sockets. It is
+// $XDG_STATE_HOME/baton, or ~/.local/state/baton by default.
 func StateDir() (string, error) {
 	if d := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(d) {
 		return filepath.Join(d, "baton"), nil

@@ -8,24 +8,24 @@ import (
 	"baton/tui/component"
 )
 
-// Table writes lines of cells, which tabs separate, in columns as wide as their
-// widest cell on a terminal: a Chinese letter fills two.
+// Table aligns tab-separated lines in columns. It measures terminal cells, so wide characters count
+// as two.
 type Table struct {
 	bytes.Buffer
 	Out io.Writer
-	// width, if not 0, is how many cells there are. To fit them, columns of nothing
-	// but zeros are left out, and then the first column is cut in the middle.
+	// Width is the maximum line width in terminal cells; 0 means no limit. A wider table first
+	// drops all-zero columns, and then shortens the first column.
 	Width int
 }
 
 func NewTable(to io.Writer) *Table { return &Table{Out: to} }
 
 const (
-	tableGap  = 2  // cells between columns
-	nameLeast = 16 // cells that are left of the first column
+	tableGap  = 2  // spaces between columns
+	nameLeast = 16 // minimum width of a shortened first column
 )
 
-// Flush writes what was put in.
+// Flush writes the buffered rows to Out and empties the buffer.
 func (t *Table) Flush() error {
 	var rows [][]string
 	for l := range strings.Lines(t.String()) {
@@ -48,7 +48,8 @@ func (t *Table) Flush() error {
 	return err
 }
 
-// fitted are the rows with the columns that fit, and their widths.
+// fitColumns narrows the table as described at [Table.Width]. It returns the remaining cells and
+// the column widths.
 func fitted(rows [][]string, width int) ([][]string, []int) {
 	widths, all := measured(rows)
 	for i := len(widths) - 2; i > 0 && width > 0 && all-widths[0]+min(widths[0], width/2) > width; i-- {
@@ -83,7 +84,7 @@ func measured(rows [][]string) (widths []int, all int) {
 	return widths, all - tableGap
 }
 
-// zeros says that a column below its heading tells nothing.
+// isZeroColumn reports whether every cell below the heading of column i is "0".
 func zeros(rows [][]string, i int) bool {
 	for _, row := range rows[1:] {
 		if i < len(row) && row[i] != "0" {

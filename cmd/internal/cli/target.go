@@ -15,21 +15,20 @@ import (
 	"baton/zkclient"
 )
 
-// Target is where a cluster is found: --zk, which may end in a path as in any
-// connection string of ZooKeeper, and --zk-path, which is below that. servers and
-// path are kept up to date, whichever comes first.
+// Target holds the address of a cluster and the settings for connecting to it. Path is the chroot
+// suffix of --zk followed by --zk-path, regardless of the order of these flags.
 type Target struct {
 	Endpoints      []string // admin addresses from --endpoints, as host:port; if set, ZooKeeper is not used
 	Servers        []string
-	Path           string // of the cluster, in ZooKeeper
+	Path           string // ZooKeeper path of the cluster, including the chroot
 	ZKPasswordFile string
-	ZKTLSDir       string // of certificates for ZooKeeper, "" = no TLS
+	ZKTLSDir       string // certificate directory for ZooKeeper; "" disables TLS
 	root, below    string
 	Nodes          *http.Client // for the admin ports; set by SetCredentials
 	TLSFlags
 }
 
-// ZKConfig says how to speak to the servers.
+// ZKConfig returns the ZooKeeper client configuration, including the password and TLS.
 func (p *Target) ZKConfig() (zkclient.Config, error) {
 	password, err := ReadSecret("zk-password-file", p.ZKPasswordFile)
 	if err != nil {
@@ -42,7 +41,8 @@ func (p *Target) ZKConfig() (zkclient.Config, error) {
 	return zkclient.Config{Servers: p.Servers, Password: password, Dial: dial}, nil
 }
 
-// PlaintextServers are the servers that tell about themselves: the port for TLS does not.
+// PlaintextServers returns the ZooKeeper servers that accept four-letter commands. It returns nil
+// with TLS or --endpoints.
 func (p *Target) PlaintextServers() []string {
 	if p.ZKTLSDir != "" || len(p.Endpoints) > 0 {
 		return nil
@@ -50,7 +50,7 @@ func (p *Target) PlaintextServers() []string {
 	return p.Servers
 }
 
-// Args are those that lead another command to the same cluster.
+// Args returns the command-line flags that select the same cluster in another command.
 func (p *Target) Args() string {
 	if len(p.Endpoints) > 0 {
 		return "--endpoints " + strings.Join(p.Endpoints, ",") + p.TLSFlags.flags()
@@ -65,9 +65,8 @@ func (p *Target) Args() string {
 	return s + p.TLSFlags.flags()
 }
 
-// AddDiscoveryFlags adds the flags by which every command finds a cluster that runs. If
-// none of them is given it is the demo that runs on this machine. They stand
-// after RunE, which learns where the cluster is.
+// AddDiscoveryFlags adds the flags that select a running cluster. The default is the local demo. It
+// wraps c.RunE with [Target.Locate], so RunE must already be set.
 func AddDiscoveryFlags(c *cobra.Command, p *Target) {
 	AddClusterFlags(c, p)
 	run := c.RunE
@@ -82,7 +81,7 @@ func AddDiscoveryFlags(c *cobra.Command, p *Target) {
 	}
 }
 
-// AddClusterFlags adds the flags that name a cluster, and say who its nodes are.
+// AddClusterFlags adds the ZooKeeper and TLS flags, --cluster and --endpoints.
 func AddClusterFlags(c *cobra.Command, p *Target) {
 	AddZKFlags(c, p)
 	p.TLSFlags.AddFlags(c)
@@ -90,8 +89,8 @@ func AddClusterFlags(c *cobra.Command, p *Target) {
 	c.Flags().Var((*endpointList)(&p.Endpoints), "endpoints", "admin `addresses` of nodes as host:port,...; used instead of ZooKeeper")
 }
 
-// Locate fills in where the demo is, unless a cluster was named, and how its nodes are
-// spoken to.
+// Locate selects the local demo if no flag names a cluster. Otherwise it prepares the HTTP client
+// for the admin API.
 func (p *Target) Locate(cmd *cobra.Command) error {
 	if len(p.Servers) > 0 || len(p.Endpoints) > 0 {
 		return p.SetCredentials(adminapi.Credentials{})
@@ -124,7 +123,7 @@ func (p *Target) SetCredentials(c adminapi.Credentials) error {
 	return nil
 }
 
-// AddTargetFlags adds the flags by which a cluster is named.
+// AddTargetFlags adds --zk and --zk-path.
 func AddTargetFlags(c *cobra.Command, p *Target) {
 	p.below = node.DefaultZKPath
 	p.join()
@@ -132,7 +131,7 @@ func AddTargetFlags(c *cobra.Command, p *Target) {
 	c.Flags().Var(placePath{p}, "zk-path", "ZooKeeper `path` of the cluster")
 }
 
-// AddZKFlags adds those, and the flags that say how to speak to ZooKeeper.
+// AddZKFlags adds --zk, --zk-path, --zk-tls and --zk-password-file.
 func AddZKFlags(c *cobra.Command, p *Target) {
 	AddTargetFlags(c, p)
 	c.Flags().StringVar(&p.ZKTLSDir, "zk-tls", "", "`directory` with tls.crt, tls.key and ca.crt for TLS to ZooKeeper")
@@ -178,18 +177,17 @@ func (p placePath) Set(s string) error {
 	return nil
 }
 
-// ensembleWord is the value of --zk that starts real servers.
+// ensembleKeyword is the value of --zk that starts real ZooKeeper servers.
 const ensembleWord = "ensemble"
 
-// zkFlag is --zk of the commands that start a cluster: the connection string of
-// servers that run already, "ensemble" for three real ones of the demo's own, or
-// "ensemble:N" for another number of them.
+// zkFlag is the value of --zk for commands that launch a cluster. It accepts a connection string,
+// "ensemble" to start three real ZooKeeper servers, or "ensemble:N" to start N.
 type zkFlag struct{ cfg *cluster.Config }
 
 func AddLaunchZKFlag(fs *pflag.FlagSet, cfg *cluster.Config) {
 	fs.Var(zkFlag{cfg}, "zk", "ZooKeeper `servers` as host:port,..., or \"ensemble\" to start three from Debian's packages (\"ensemble:1\" starts one); "+
 		"the default is an embedded server, and BATON_ZK is not used")
-	_ = fs.SetAnnotation("zk", CommandLineOnly, nil) // it is there
+	_ = fs.SetAnnotation("zk", CommandLineOnly, nil) // the flag was just added
 }
 
 func (f zkFlag) String() string {

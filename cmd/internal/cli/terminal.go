@@ -7,13 +7,13 @@ import (
 	"github.com/charmbracelet/x/term"
 )
 
-// IsTerminal says whether a person is at a stream of the program.
+// IsTerminal reports whether stream is a file that is connected to a terminal.
 func IsTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(f.Fd())
 }
 
-// TerminalSize is 0, 0 if out is no terminal.
+// TerminalSize returns the columns and rows of out, or 0, 0 if out is not a terminal.
 func TerminalSize(out io.Writer) (w, h int) {
 	if f, ok := out.(*frame); ok {
 		out = f.screen

@@ -10,8 +10,7 @@ import (
 	"baton/node/auth/certs"
 )
 
-// TLSFlags is whom a command believes to be a node or a broker, and the certificate that it
-// shows itself.
+// TLSFlags holds the paths of the trusted CA certificate and of the client certificate.
 type TLSFlags struct{ CA, Cert string }
 
 func (t *TLSFlags) AddFlags(c *cobra.Command) {
@@ -19,7 +18,7 @@ func (t *TLSFlags) AddFlags(c *cobra.Command) {
 	c.Flags().StringVar(&t.Cert, "cert", "", "client certificate `file` for mutual TLS; the key has the same name with the extension .key")
 }
 
-// Keys are nil without TLS.
+// Keys loads the certificate files. It returns nil if neither --ca nor --cert is set.
 func (t *TLSFlags) Keys() (*certs.Keys, error) {
 	if t.CA == "" && t.Cert == "" {
 		return nil, nil
@@ -35,7 +34,7 @@ func (t *TLSFlags) Keys() (*certs.Keys, error) {
 	return k, nil
 }
 
-// NodeTLS is how clients speak to nodes; nil without TLS.
+// NodeTLS returns the TLS configuration for connections to nodes, or nil if TLS is off.
 func (t *TLSFlags) NodeTLS() (*tls.Config, error) {
 	k, err := t.Keys()
 	if k == nil || err != nil {
@@ -44,7 +43,7 @@ func (t *TLSFlags) NodeTLS() (*tls.Config, error) {
 	return k.NodeClientConfig(""), nil
 }
 
-// flags are those that another command needs for the same.
+// formatArgs returns --ca and --cert as command-line text, each with a leading space.
 func (t *TLSFlags) flags() (s string) {
 	if t.CA != "" {
 		s += " --ca " + t.CA

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// build is what the Go toolchain knows of the source it built.
+// buildInfo holds the version and the commit that the Go toolchain recorded in the binary.
 type build struct{ version, commit string }
 
 func thisBuild() (b build) {
@@ -36,7 +36,7 @@ func thisBuild() (b build) {
 
 func Version() string { return thisBuild().version }
 
-// ImageTag is the version as a container image can have it.
+// ImageTag returns the version in a form that is valid as a container image tag.
 func ImageTag() string { return strings.NewReplacer("+", "-", "(", "", ")", "").Replace(Version()) }
 
 // VersionCommand returns the command "version".

@@ -21,7 +21,7 @@ flags and environment. The check covers values, destination policies, secrets,
 certificates and the users file. It does not open ports, contact ZooKeeper or
 touch the data directory. The exit code is 64 if the configuration is invalid.`,
 		Example: "  baton config check /etc/baton/baton.yaml\n  baton config check --config baton.yaml --id n2",
-		PreRunE: func(cmd *cobra.Command, args []string) error { // before the settings are applied
+		PreRunE: func(cmd *cobra.Command, args []string) error { // runs before the configuration file is read
 			if len(args) == 0 {
 				return nil
 			}
@@ -47,6 +47,6 @@ touch the data directory. The exit code is 64 if the configuration is invalid.`,
 		},
 	}
 	s.addFlags(c)
-	c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = f.Name != "config" }) // baton node run describes them
+	c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = f.Name != "config" }) // the help of baton node run lists the hidden flags
 	return cli.AddOutputFlag(c)
 }

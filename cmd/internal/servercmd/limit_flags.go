@@ -7,7 +7,7 @@ import (
 	"baton/store/bytesize"
 )
 
-// limitFlags adds what clients may cost.
+// addLimitFlags adds the resource limit flags. Their defaults depend on the available memory.
 func limitFlags(c *cobra.Command, l *node.Limits) {
 	*l = node.DefaultLimits().Within(memoryLimit("/"))
 	f, s, b := c.Flags(), &l.Server, &l.Broker

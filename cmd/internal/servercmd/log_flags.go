@@ -10,7 +10,7 @@ import (
 	"baton/cmd/internal/cli"
 )
 
-// logFlags are the flags of commands that log.
+// logFlags holds --log-level and --log-format.
 type logFlags struct{ level, format string }
 
 func (l *logFlags) add(c *cobra.Command) {
@@ -18,15 +18,15 @@ func (l *logFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&l.format, "log-format", "text", "`format`: text or json")
 }
 
-// logger returns a log that never makes its callers wait for w, and what
-// writes it, for the caller to close. also gets the same, and must not wait either.
+// newLogger returns a logger that never blocks on w, and its writer, which the caller must close.
+// The writers in also receive every line synchronously and must not block.
 func (l *logFlags) logger(w io.Writer, also ...io.Writer) (*slog.Logger, *lines, error) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(l.level)); err != nil {
 		return nil, nil, cli.UsageError("--log-level is %q: use debug, info, warn or error", l.level)
 	}
 	options := &slog.HandlerOptions{Level: level, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-		if a.Value.Kind() == slog.KindDuration { // JSON would have nanoseconds without a unit
+		if a.Value.Kind() == slog.KindDuration { // JSON would print nanoseconds without a unit
 			a.Value = slog.StringValue(a.Value.Duration().String())
 		}
 		return a

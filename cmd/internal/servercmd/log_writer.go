@@ -10,39 +10,38 @@ import (
 )
 
 const (
-	// linesMax is how much of a log waits to be written, in bytes.
+	// maxLogBuffer is the maximum size of unwritten log output, in bytes.
 	linesMax = 1 << 20
 )
 
 var newline = []byte{'\n'}
 
-// lines writes a log and never makes the program wait: not for a terminal that
-// was stopped, a pipe that nobody reads, nor a disk that stands still. What finds no
-// room is dropped and counted, and the log says so when it can be written again.
+// logWriter writes log lines asynchronously, so that a stalled terminal, pipe or disk never blocks
+// the program. If its buffer is full, it drops lines and reports their number in a later line.
 type lines struct {
 	to   io.Writer
-	gap  func(dropped uint64) []byte // the line that stands for those that were dropped
-	wake chan struct{}               // capacity 1
-	done chan struct{}               // closed when runWrite has ended
+	gap  func(dropped uint64) []byte // formats the notice about dropped lines
+	wake chan struct{}               // signals writeLoop; capacity 1
+	done chan struct{}               // closed when writeLoop has returned
 
 	mu struct {
 		sync.Mutex
-		waiting []byte // whole lines
-		spare   []byte // memory for the next ones
-		untold  uint64 // lines dropped since the last gap
-		dropped uint64 // ever
+		waiting []byte // complete lines that are not yet written
+		spare   []byte // buffer that is reused for the next batch
+		untold  uint64 // lines dropped since the last notice
+		dropped uint64 // total number of dropped lines
 		closed  bool
 	}
 }
 
-// newLines begins to write to a stream. The caller closes it.
+// newLogWriter starts a goroutine that writes to the stream. The caller must close the result.
 func newLines(to io.Writer, gap func(dropped uint64) []byte) *lines {
 	l := &lines{to: to, gap: gap, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	go l.runWrite()
 	return l
 }
 
-// Write takes whole lines. It never fails.
+// Write buffers p, which must consist of complete lines. It never blocks or fails.
 func (l *lines) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	if l.mu.closed || len(l.mu.waiting)+len(p) > linesMax {
@@ -55,7 +54,7 @@ func (l *lines) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// drop counts lines that are not written. l.mu is held.
+// countDropped records n dropped lines. The caller must hold l.mu.
 func (l *lines) drop(n int) {
 	l.mu.untold += uint64(n)
 	l.mu.dropped += uint64(n)
@@ -68,19 +67,20 @@ func (l *lines) kick() {
 	}
 }
 
-// Dropped is how many lines were not written.
+// Dropped returns the total number of dropped lines.
 func (l *lines) Dropped() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.dropped
 }
 
-// runWrite is the only one that waits for the stream.
+// writeLoop writes buffered lines until the writer is closed. Only this goroutine blocks on the
+// stream.
 func (l *lines) runWrite() {
 	defer close(l.done)
 	for range l.wake {
 		for {
-			p, told, last := l.drain()
+			p, reported, last := l.drain()
 			if len(p) == 0 && last {
 				return
 			}
@@ -88,43 +88,42 @@ func (l *lines) runWrite() {
 				break
 			}
 			if n, err := l.to.Write(p); err != nil {
-				l.lost(p, n, told)
+				l.lost(p, n, reported)
 			}
 		}
 	}
 }
 
-// drain returns what is to be written now, with a line at its end that stands
-// for told others; last says that nothing comes after it.
-func (l *lines) drain() (p []byte, told uint64, last bool) {
+// takeBatch removes and returns the buffered lines. If reported is positive, the batch ends with a
+// notice about that many dropped lines. last is true after Close.
+func (l *lines) drain() (p []byte, reported uint64, last bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p = l.mu.waiting; len(p) == 0 {
 		return nil, 0, l.mu.closed
 	}
-	if told = l.mu.untold; told > 0 {
-		p = append(p, l.gap(told)...)
+	if reported = l.mu.untold; reported > 0 {
+		p = append(p, l.gap(reported)...)
 		l.mu.untold = 0
 	}
 	l.mu.waiting, l.mu.spare = l.mu.spare[:0], p
-	return p, told, l.mu.closed
+	return p, reported, l.mu.closed
 }
 
-// lost notes that only n bytes of what take returned could be written, as on a
-// full disk. They are not tried again. The next line that is written tells of
-// them; until one comes there is no reason to think that it would go better.
-func (l *lines) lost(p []byte, n int, told uint64) {
+// recordShortWrite counts the lines after the first n bytes of a batch as dropped, for example on a
+// full disk. They are not retried. The next batch reports them.
+func (l *lines) lost(p []byte, n int, reported uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	count := bytes.Count(p[n:], newline)
-	if told > 0 {
-		l.mu.untold += told
-		count-- // the line that told of them
+	if reported > 0 {
+		l.mu.untold += reported
+		count-- // the notice itself is not a dropped line
 	}
 	l.drop(count)
 }
 
-// Close writes what waits, for as long as lastWords lasts.
+// Close flushes the buffered lines. It waits at most [cli.FlushTimeout].
 func (l *lines) Close() {
 	l.mu.Lock()
 	l.mu.closed = true

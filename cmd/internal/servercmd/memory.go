@@ -13,9 +13,8 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// memoryLimit is how many bytes this process may use: what the machine has, or its
-// control groups allow if that is less. 0 means that it is not known. root is "/" but
-// for tests.
+// memoryLimit returns the smaller of the physical memory and the cgroup limit in bytes, or 0 if
+// both are unknown. root is "/" except in tests.
 func memoryLimit(root string) int64 {
 	fs, err := procfs.NewFS(filepath.Join(root, "proc"))
 	if err != nil {
@@ -39,12 +38,12 @@ func memoryLimit(root string) int64 {
 		return least
 	}
 	for _, g := range groups {
-		// A limit holds for all groups below it. In a container the path may be that on
-		// its host; then what the container sees at the top is its own group.
+		// A cgroup limit also applies to all descendants, so check every ancestor. In a container
+		// the path may be the host's, and the container's own cgroup is then at the root.
 		for at := path.Clean("/" + g.Path); ; at = path.Dir(at) {
-			for _, file := range []string{filepath.Join(at, "memory.max"), filepath.Join("memory", at, "memory.limit_in_bytes")} { // versions 2 and 1
+			for _, file := range []string{filepath.Join(at, "memory.max"), filepath.Join("memory", at, "memory.limit_in_bytes")} { // cgroup v2 and v1
 				b, err := os.ReadFile(filepath.Join(root, "sys/fs/cgroup", file))
-				if n, perr := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64); err == nil && perr == nil { // else "max"
+				if n, perr := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64); err == nil && perr == nil { // "max" means no limit
 					note(n)
 				}
 			}
@@ -56,24 +55,24 @@ func memoryLimit(root string) int64 {
 	return least
 }
 
-// limitHeap has the collector work harder before the process is killed for its
-// memory, unless GOMEMLIMIT says when. The rest is for what is not on the heap.
+// limitHeap sets the Go memory limit to 85% of memory, unless GOMEMLIMIT is set. The remainder is
+// reserved for memory outside the Go runtime.
 func limitHeap(memory int64) {
 	if _, given := os.LookupEnv("GOMEMLIMIT"); !given && memory > 0 {
 		debug.SetMemoryLimit(memory / 100 * 85)
 	}
 }
 
-// gcPercent is GOGC for a heap of which so many bytes are live. A small one may double
-// between two collections, as is Go's default. A large one is mostly queues and
-// connections, which stay, and grows by less.
+// gcPercent returns the GOGC value, from 40 to 100, for a live heap of the given size in bytes. A
+// small heap may double between collections. A large heap is mostly long-lived data and may grow by
+// less.
 func gcPercent(live uint64) int {
 	const garbage, least = 32 << 20, 40
 	return int(min(max(10*garbage/max(live, 1)*10, least), 100))
 }
 
-// tuneCollector sets gcPercent after each collection from now on, unless GOGC is given.
-// current is what is set.
+// tuneCollector applies gcPercent now and after every garbage collection, unless GOGC is set.
+// current is the percentage in effect.
 func tuneCollector(current int) {
 	if _, given := os.LookupEnv("GOGC"); given {
 		return

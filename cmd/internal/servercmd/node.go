@@ -125,7 +125,7 @@ func (s *nodeSettings) config() (cfg node.Config, err error) {
 func runNode(ctx context.Context, cfg node.Config) error {
 	var running atomic.Pointer[node.Node]
 	cli.OnHangup(ctx, func() {
-		if n := running.Load(); n != nil { // else it reads its files anyway
+		if n := running.Load(); n != nil { // a node that is still starting reads the files anyway
 			cfg.Logger.Info("SIGHUP: reads certificates and users again")
 			n.Reload()
 		}
@@ -141,6 +141,6 @@ func runNode(ctx context.Context, cfg node.Config) error {
 	if err := notify("READY=1"); err != nil {
 		cfg.Logger.Warn("the service manager cannot be told that the node runs", "err", err)
 	}
-	context.AfterFunc(ctx, func() { _ = notify("STOPPING=1") }) // for people: systemd has asked for it
+	context.AfterFunc(ctx, func() { _ = notify("STOPPING=1") }) // informational only, so errors are ignored
 	return n.Run(ctx)
 }

@@ -8,7 +8,8 @@ import (
 	"baton/demo/supervisor"
 )
 
-// addParentFlag adds the flag that a supervisor gives its children.
+// addParentFlag adds the hidden flag --parent-fd, which the demo supervisor passes to its child
+// processes.
 func addParentFlag(c *cobra.Command, fd *int) {
 	c.Flags().IntVar(fd, "parent-fd", 0, "stop when the pipe at this descriptor closes; given by baton demo to its nodes")
 	_ = c.Flags().MarkHidden("parent-fd")

@@ -5,14 +5,14 @@ import (
 	"os"
 )
 
-// notify tells the service manager that started this process how it is, as systemd's
-// Type=notify expects. Anywhere else it does nothing.
+// notifySystemd sends a state such as "READY=1" with the sd_notify protocol. It does nothing if
+// NOTIFY_SOCKET is not set.
 func notify(state string) error {
 	path := os.Getenv("NOTIFY_SOCKET")
 	if path == "" {
 		return nil
 	}
-	c, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"}) // @ begins an abstract one
+	c, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"}) // a leading @ selects an abstract socket
 	if err != nil {
 		return err
 	}

@@ -9,23 +9,21 @@ import (
 )
 
 const (
-	// timerSlack is how late the operating system may wake a thread of a node.
-	// The Go runtime's monitor is a thread that sleeps for 20 us at a time while
-	// there is anything to do, in each process. With the usual slack the monitors
-	// of three nodes take a quarter of a processor, and it is theirs just when a
-	// producer waits for its receipt. Nothing of a node is timed closer than
-	// some milliseconds.
+	// timerSlack is the time by which the kernel may delay a node's timers. The Go runtime's sysmon
+	// thread wakes every 20 microseconds while the process is busy. With the default slack, the
+	// sysmon threads of three nodes use a quarter of a CPU and delay receipts. A node needs no
+	// timer more precise than a few milliseconds.
 	timerSlack = time.Millisecond
-	// usualSlack is the kernel's. Another one is somebody's choice.
+	// defaultTimerSlack is the kernel's default. Any other value was set deliberately and is kept.
 	usualSlack = 50 * time.Microsecond
 )
 
-// RelaxTimers gives this process timerSlack, unless it was started with another
-// slack than the usual one. The monitor runs before main does and keeps what it
-// began with, so the program is executed once more, in the same process. It must
-// be called before anything is opened. If something fails the node is slower.
+// RelaxTimers raises the timer slack of the process to 1 ms if it has the kernel's default. It
+// re-executes the program, because the runtime's sysmon thread starts before main and keeps its
+// initial slack. Call it before opening any file. Failures are ignored, because they only affect
+// performance.
 func RelaxTimers() {
-	// The signal for the death of the parent is kept for the first thread alone.
+	// Only an exec from the main thread preserves the parent-death signal.
 	if unix.Gettid() != os.Getpid() || ownSlack() != usualSlack {
 		return
 	}
@@ -38,7 +36,7 @@ func RelaxTimers() {
 	}
 }
 
-// ownSlack is that of the calling thread, 0 if it is not known.
+// currentTimerSlack returns the timer slack of the calling thread, or 0 if it is unknown.
 func ownSlack() time.Duration {
 	ns, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 	if err != nil {

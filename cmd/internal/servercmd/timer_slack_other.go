@@ -2,5 +2,5 @@
 
 package servercmd
 
-// RelaxTimers has nothing to do where threads have no slack of their own.
+// RelaxTimers does nothing, because timer slack is specific to Linux.
 func RelaxTimers() {}

@@ -78,7 +78,7 @@ watches and quotas.`,
 	return c
 }
 
-// runEnsemble runs real servers until it is told to stop.
+// runEnsemble runs real ZooKeeper servers until the command is interrupted or its parent exits.
 func runEnsemble(cmd *cobra.Command, servers int, listen, dir string, parentFD int, logger *slog.Logger) error {
 	host, port, err := net.SplitHostPort(listen)
 	number, numberErr := strconv.Atoi(port)
@@ -110,7 +110,7 @@ func runEnsemble(cmd *cobra.Command, servers int, listen, dir string, parentFD i
 		fmt.Fprintln(cmd.OutOrStdout(), "listening on", strings.Join(e.Addresses(), ","))
 		<-ctx.Done()
 	} else if ctx != nil && ctx.Err() != nil {
-		err = nil // stopped while it started
+		err = nil // an interruption during startup is not an error
 	}
 	return errors.Join(err, e.Close())
 }

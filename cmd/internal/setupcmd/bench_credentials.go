@@ -13,8 +13,8 @@ import (
 	"baton/node/auth/certs"
 )
 
-// SecureBenchCluster gives a cluster that is to be measured what baton cluster init makes: certificates for
-// its nodes, and a user with a passcode. It returns how that one connects.
+// SecureBenchCluster enables TLS and authentication in cfg. It writes node certificates and a users
+// file to dir, and returns the client's login, password and TLS configuration.
 func SecureBenchCluster(dir string, cfg *cluster.Config) (who load.Config, err error) {
 	a, err := certs.NewAuthority("bench", time.Now())
 	if err != nil {
@@ -45,6 +45,6 @@ func SecureBenchCluster(dir string, cfg *cluster.Config) (who load.Config, err e
 	cfg.NodeArgs = append(cfg.NodeArgs, "--tls", folder("{node}"), "--users", folder(usersName))
 	cfg.Admin = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: operator.NodeClientConfig("")})
 	others := anybody.NodeClientConfig("")
-	others.CurvePreferences = []tls.CurveID{tls.X25519} // as programs in Java and with OpenSSL 3.0 have it
+	others.CurvePreferences = []tls.CurveID{tls.X25519} // match the key exchange of Java and OpenSSL 3.0 clients
 	return load.Config{Login: firstUser, Passcode: p.passcode, TLS: others}, nil
 }

@@ -112,8 +112,9 @@ func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) erro
 	return cli.Printf(cmd, result, "%s has a new certificate for %s %s, good until %s\n%s", own, kind, id, ends.Format(time.DateOnly), note)
 }
 
-// equipUser gives an operator what commands need to find the cluster, and a program nothing:
-// with ZooKeeper's password it could stop the cluster. It returns what is left to do.
+// writeUserSettings copies the cluster settings and the ZooKeeper password to the directory of a
+// user with an operator role. Other users get neither, because the password allows stopping the
+// cluster. The returned note describes the remaining manual steps.
 func equipUser(dir, name string) (note string, err error) {
 	file := filepath.Join(dir, usersName)
 	users, err := auth.Load(file)
@@ -131,7 +132,8 @@ func equipUser(dir, name string) (note string, err error) {
 		copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.SettingsName, zkSecretName)
 }
 
-// equipNode gives a new node the settings of another one, and the users.
+// writeNodeSettings gives a new node the users file, and the settings and ZooKeeper password of an
+// existing node.
 func equipNode(dir, id string) error {
 	folders, err := os.ReadDir(dir)
 	if err != nil {
@@ -161,7 +163,7 @@ func copyFiles(from, to string, names ...string) error {
 	return nil
 }
 
-// move writes another address into a node's settings.
+// setNodeAddress replaces the listen and advertise addresses in a node's configuration file.
 func move(dir, address string) error {
 	text, err := os.ReadFile(filepath.Join(dir, cli.SettingsName))
 	if err != nil {
@@ -176,8 +178,8 @@ func move(dir, address string) error {
 	return put(dir, cli.SettingsName, []byte(kept.String()+portSettings(address)))
 }
 
-// holder is whom the certificate in a folder is for, and its addresses; no kind if there
-// is none.
+// readCertificateIdentity returns the kind and the hosts of the certificate in dir. The kind is
+// empty if there is no certificate.
 func holder(dir string) (kind certs.Kind, hosts []string, err error) {
 	text, err := os.ReadFile(filepath.Join(dir, "tls.crt"))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -29,7 +29,7 @@ type contextInfo struct {
 	Current bool   `json:"current"`
 	ZK      string `json:"zk"`
 	ZKPath  string `json:"zk_path"`
-	Error   string `json:"error,omitempty"` // why its file cannot be read
+	Error   string `json:"error,omitempty"` // set if the context's file cannot be read
 }
 
 func contextListCommand() *cobra.Command {

@@ -27,14 +27,14 @@ import (
 //go:embed deploy/*.tmpl
 var deployFiles embed.FS
 
-// deployment is what the files of baton deploy are filled with.
+// deployment is the data for the templates of baton deploy.
 type deployment struct {
 	Version, Tag string
-	Name         string // of the cluster
-	Secure       bool   // its nodes speak TLS
+	Name         string // cluster name
+	Secure       bool   // true if the nodes use TLS
 	Nodes        []deployedNode
 	ZooKeeper    []deployedServer
-	Pace         []string // lines for zoo.cfg
+	Pace         []string // recommended settings for zoo.cfg
 }
 
 type deployedNode struct{ ID, Stomp, OpenWire, Admin string } // host:port; OpenWire may be ""
@@ -45,11 +45,11 @@ type deployedServer struct {
 	Host, Port string
 }
 
-// deployKinds are the files that there are. Those that are of no use without addresses
-// need a cluster.
+// deployKinds lists the files that baton deploy can print. needsCluster marks the files that
+// require the cluster's addresses.
 var deployKinds = []struct {
 	name, short, file string
-	needs             bool
+	needsCluster      bool
 }{
 	{"systemd", "Print a systemd unit for a node", "/etc/systemd/system/baton.service", false},
 	{"zookeeper", "Print zoo.cfg for the ZooKeeper servers", "zoo.cfg", true},
@@ -74,7 +74,7 @@ func DeployCommand() *cobra.Command {
 		var at cli.Target
 		sub := &cobra.Command{Use: k.name, Short: k.short, Example: "  baton deploy " + k.name + " >" + k.file, RunE: func(cmd *cobra.Command, _ []string) error {
 			d := deployment{Version: cli.Version(), Tag: cli.ImageTag(), Pace: fourletter.RecommendedConfig()}
-			if err := d.find(cmd, at); err != nil && k.needs {
+			if err := d.find(cmd, at); err != nil && k.needsCluster {
 				return err
 			} else if err != nil && k.name == "alerts" {
 				fmt.Fprintln(cmd.ErrOrStderr(), "baton: the nodes' addresses are left out:", err)
@@ -93,7 +93,7 @@ func DeployCommand() *cobra.Command {
 	return c
 }
 
-// file is the text of one kind.
+// renderFile returns the content of the deployment file of the given kind.
 func (d *deployment) file(kind string) ([]byte, error) {
 	if kind == "grafana" {
 		return json.MarshalIndent(dashboard(d.Version), "", "  ")
@@ -118,8 +118,8 @@ func portOf(address string) string {
 	return port
 }
 
-// find learns the addresses: from the folder that baton cluster init made, or from the cluster.
-// The error says what to do if there is neither.
+// loadAddresses reads the node and ZooKeeper addresses from the directory of baton cluster init, or
+// else from the running cluster. It returns a usage error if neither is available.
 func (d *deployment) find(cmd *cobra.Command, at cli.Target) error {
 	d.Name = cmd.Flag(cli.ClusterFlag).Value.String()
 	if known := cli.KnownClusters(); d.Name == "" && len(known) == 1 {
@@ -156,12 +156,13 @@ func (d *deployment) find(cmd *cobra.Command, at cli.Target) error {
 	return nil
 }
 
-// deployedNodes are all that run, once each and by their ids: a load balancer has to know a
-// newcomer before it is a member. A file without one of the members would fail when that leads.
+// deployedNodes returns all running nodes, sorted by ID. It includes non-members, because a load
+// balancer must know a node before it joins. It fails if a member is down, because clients could
+// not reach that member if it became the leader.
 func deployedNodes(snap group.Snapshot) (all []deployedNode, err error) {
 	there := map[string]group.MemberData{}
 	for _, m := range snap.Members {
-		there[m.Data.Node] = m.Data // a killed process leaves its member node behind for a while
+		there[m.Data.Node] = m.Data // a killed node stays listed until its session expires
 	}
 	if c := snap.Cluster; c != nil {
 		for _, id := range slices.Sorted(maps.Keys(c.Members)) {
@@ -196,8 +197,8 @@ func readSettings(path string) (map[string]string, error) {
 	return values, err
 }
 
-// readFolder reads the nodes' settings below a folder with the cluster's name, and returns
-// where ZooKeeper is; nil if there is no such folder.
+// readClusterDir loads the node settings from the directory that is named after the cluster. It
+// returns the ZooKeeper servers, or nil if the directory does not exist.
 func (d *deployment) readFolder() (servers []string, err error) {
 	files, _ := filepath.Glob(filepath.Join(d.Name, "*", cli.SettingsName))
 	for _, f := range files {
@@ -205,7 +206,7 @@ func (d *deployment) readFolder() (servers []string, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f, err)
 		}
-		if settings["id"] == "" { // the operator's
+		if settings["id"] == "" { // the operator's configuration has no node ID
 			continue
 		}
 		address := func(port string) string {
@@ -231,10 +232,10 @@ func (d *deployment) readFolder() (servers []string, err error) {
 	return servers, nil
 }
 
-// panel is one diagram of the dashboard.
+// panel is one chart of the Grafana dashboard.
 type panel struct {
 	title, unit string
-	queries     [][2]string // expression, legend
+	queries     [][2]string // pairs of PromQL expression and legend
 }
 
 const (
@@ -259,7 +260,7 @@ var panels = []panel{
 	{"Time until certificate expiry", "s", [][2]string{{"baton_certificate_expiry_seconds - time()", ofNode}}},
 }
 
-// dashboard is Grafana's model of the panels, two in a row.
+// grafanaDashboard returns the dashboard's JSON model, with two panels per row.
 func dashboard(version string) map[string]any {
 	source := map[string]string{"type": "prometheus", "uid": "${source}"}
 	var all []any

@@ -23,18 +23,18 @@ import (
 	"baton/zkclient"
 )
 
-// Files of a folder for a node or an operator, beside those of package certs.
+// Names of the files, directories and users that baton cluster init creates.
 const (
 	zkSecretName = "zk.secret"
 	usersName    = "users.yaml"
 	authorityKey = "ca.key"
-	operatorName = "operator" // who has certificate and role admin
+	operatorName = "operator" // user with a client certificate and the admin role
 	firstUser    = "app"
 
-	zooKeeperName = "zookeeper" // what its servers need for TLS, the same for all
+	zooKeeperName = "zookeeper" // directory of TLS files shared by all ZooKeeper servers
 )
 
-// zooKeeperSettings are lines for zoo.cfg.
+// zooKeeperSettings holds the zoo.cfg lines that enable TLS.
 const zooKeeperSettings = `secureClientPort=2281
 serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory
 ssl.keyStore.location=/etc/zookeeper/tls/server.pem
@@ -43,16 +43,16 @@ ssl.trustStore.location=/etc/zookeeper/tls/ca.crt
 ssl.trustStore.type=PEM
 `
 
-// plan is a cluster to be made.
+// clusterPlan describes the cluster that baton cluster init creates.
 type plan struct {
 	name    string
-	nodes   cli.CommaList // id=address
+	nodes   cli.CommaList // entries of the form id=address
 	zk      string
 	zkPath  string
 	dataDir string
 	zkTLS   bool
 
-	passcode string // of firstUser
+	passcode string // generated password of firstUser
 }
 
 // InitCommand returns the command "cluster init".
@@ -80,12 +80,12 @@ needs it, so keep it off the cluster's machines.`,
 	c.Flags().BoolVar(&p.zkTLS, "zk-tls", false, "use TLS to ZooKeeper at the secureClientPort in --zk, and create certificates for its servers")
 	c.Flags().StringVar(&p.dataDir, "data-dir", "/var/lib/baton", "data `directory` on each node")
 	for _, name := range []string{"nodes", "zk", "zk-path", "zk-tls", "data-dir"} {
-		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil) // the environment names a cluster that is there
+		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil) // environment variables describe an existing cluster
 	}
 	return cli.AddOutputFlag(c)
 }
 
-// member is one node of a plan.
+// member is one node of a clusterPlan.
 type member struct{ id, address string }
 
 func (p *plan) members() (list []member, err error) {
@@ -109,10 +109,11 @@ func (p *plan) members() (list []member, err error) {
 	return list, nil
 }
 
-// hostPattern is a machine's name. Its last part is no number, as that of a mistyped address is.
+// hostPattern matches a host name. The last label must contain a letter, so that a mistyped IP
+// address does not match.
 var hostPattern = regexp.MustCompile(`^(\w[\w-]*\.)*(\w[\w-]*)?[A-Za-z][\w-]*\.?$`)
 
-// isHost says that an address names a machine, and no port.
+// isHost reports whether address is a host name or a unicast IP address, without a port.
 func isHost(address string) bool {
 	if ip := net.ParseIP(address); ip != nil {
 		return !ip.IsUnspecified() && !ip.IsMulticast()
@@ -120,7 +121,7 @@ func isHost(address string) bool {
 	return hostPattern.MatchString(address)
 }
 
-// run makes the folder, whole or not at all.
+// run creates the cluster directory atomically, saves the context and prints the next steps.
 func (p *plan) run(cmd *cobra.Command) (err error) {
 	members, err := p.members()
 	if err != nil {
@@ -140,11 +141,11 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return cli.UsageError("%w", err)
 	}
-	made, err := os.MkdirTemp(".", "."+p.name+"-") // 0700
+	made, err := os.MkdirTemp(".", "."+p.name+"-") // created with mode 0700
 	if err != nil {
 		return fmt.Errorf("make the folder: %w", err)
 	}
-	defer os.RemoveAll(made) // gone already if all went well
+	defer os.RemoveAll(made) // does nothing after a successful rename
 	if err := p.fill(made, a, members); err != nil {
 		return err
 	}
@@ -163,7 +164,8 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 	return cli.Print(cmd, result, func(w io.Writer) error { return p.printSteps(w, members, contextDir, contextErr) })
 }
 
-// fill writes all files below a folder.
+// writeFiles writes the certificates, secrets and configuration of all nodes and the operator to
+// dir.
 func (p *plan) fill(dir string, a *certs.Authority, members []member) error {
 	cert, key, err := a.PEM()
 	if err != nil {
@@ -188,8 +190,8 @@ func (p *plan) fill(dir string, a *certs.Authority, members []member) error {
 		put(own, zkSecretName, secret), put(own, cli.SettingsName, []byte(p.operatorSettings())))
 }
 
-// users are the operator, known by a certificate, and somebody to begin with, known by a
-// passcode. Both may send and receive everything.
+// initialUsers returns a users file with the operator, who authenticates by certificate, and one
+// password user. Both may use all destinations. It stores the generated password in p.passcode.
 func (p *plan) users() (text []byte, err error) {
 	all := []string{"/queue/>", "/topic/>"}
 	text, err = auth.Add(nil, auth.Entry{Name: operatorName, Role: auth.Admin.String(), Send: all, Receive: all})
@@ -201,14 +203,16 @@ func (p *plan) users() (text []byte, err error) {
 	return text, err
 }
 
-// nodeSettings is a node's baton.yaml. Files without a folder are those beside it.
+// nodeSettings returns the content of a node's baton.yaml. Relative paths in it refer to the file's
+// directory.
 func (p *plan) nodeSettings(m member, replicas int) string {
 	return fmt.Sprintf("id: %s\nreplicas: %d\ndata-dir: %s\nzk: %s\nzk-path: %s\nzk-password-file: %s\ntls: .\nusers: %s\n%s",
 		m.id, replicas, p.dataDir, p.zk, p.zkPath, zkSecretName, usersName, p.zkSettings()) + portSettings(m.address)
 }
 
-// portSettings has a node listen where others reach it. A name may stand for a loopback
-// address on its own machine, so it is only published.
+// portSettings returns the listen and advertise settings for a node at address. A host name may
+// resolve to loopback on its own machine, so the node advertises the name and listens on all
+// interfaces.
 func portSettings(address string) (text string) {
 	listen := address
 	if net.ParseIP(address) == nil {
@@ -234,7 +238,7 @@ func (p *plan) zkSettings() string {
 	return ""
 }
 
-// zkHosts are the names and addresses of ZooKeeper's servers, which are valid.
+// zkHosts returns the hosts of the ZooKeeper servers. p.zk must already be validated.
 func (p *plan) zkHosts() (hosts []string) {
 	servers, _, _ := zkclient.ParseServers(p.zk)
 	for _, s := range servers {
@@ -275,8 +279,8 @@ func (p *plan) printSteps(out io.Writer, members []member, known string, err err
 	return err
 }
 
-// issue writes a new certificate and its key, and the authority's, into a folder that
-// it makes if need be.
+// issueCertificate writes a new certificate, its key and the CA certificate to dir. It creates dir
+// if necessary.
 func issue(dir string, a *certs.Authority, kind certs.Kind, id string, hosts []string, life time.Duration) error {
 	if kind == certs.Node {
 		for _, h := range []string{"localhost", "127.0.0.1", "::1"} {
@@ -290,14 +294,13 @@ func issue(dir string, a *certs.Authority, kind certs.Kind, id string, hosts []s
 		return cli.UsageError("%w", err)
 	}
 	ca, _, err := a.PEM()
-	if kind == certs.Server { // as Java reads it
+	if kind == certs.Server { // Java expects the key and the certificate in one file
 		err = errors.Join(err, put(dir, "server.pem", slices.Concat(key, cert)))
 	}
 	return errors.Join(err, put(dir, "ca.crt", ca), put(dir, "tls.key", key), put(dir, "tls.crt", cert))
 }
 
-// put writes a file that only its owner reads. Whoever reads it meanwhile sees the old
-// one or the new one.
+// writePrivateFile atomically writes a file that only its owner can read.
 func put(dir, name string, text []byte) error {
 	if err := durable.WriteFile(filepath.Join(dir, name), text); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
@@ -305,8 +308,8 @@ func put(dir, name string, text []byte) error {
 	return nil
 }
 
-// remember copies an operator's folder to where the commands look for clusters, and
-// returns that place. It does not replace one.
+// saveContext copies an operator's directory into [cli.ClustersDir] and returns the new path. It
+// does not overwrite an existing context.
 func remember(name, from string) (to string, err error) {
 	dir, err := cli.ClustersDir()
 	if err != nil {

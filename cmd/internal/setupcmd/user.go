@@ -66,7 +66,7 @@ func userAdd(file *string) *cobra.Command {
 					if err != nil {
 						return cli.UsageError("--%s %s: %w", flag, d, err)
 					}
-					list[i] = parsed[0].String() // a bare name is that of a queue
+					list[i] = parsed[0].String() // a name without a prefix is a queue
 				}
 			}
 			return changeUsers(cmd, *file, args[0], own, func(text []byte, kept string) ([]byte, error) {
@@ -82,8 +82,8 @@ func userAdd(file *string) *cobra.Command {
 	return c
 }
 
-// usersOfInit is the file of users that baton cluster init has made below this folder, "" if
-// there is none or file is there.
+// findClusterUsersFile returns the users file that baton cluster init created below the current
+// directory. It returns "" if there is none, or if file exists.
 func usersOfInit(file string) string {
 	made, _ := filepath.Glob(filepath.Join("*", operatorName, cli.SettingsName))
 	if _, err := os.Stat(file); err == nil || len(made) == 0 {
@@ -183,7 +183,8 @@ func destinationNames(list []places.Destination) []string {
 	return names
 }
 
-// changeUsers changes a file with a passcode that is made, and printed once, or read.
+// changeUsers applies change to the users file with the hash of a new password. If own is set, it
+// reads the password from the user. Otherwise it generates one and prints it once.
 func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(text []byte, kept string) ([]byte, error)) error {
 	passcode, kept := auth.NewPasscode()
 	if own {
@@ -205,7 +206,8 @@ func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(te
 	return cli.Printf(cmd, map[string]string{"user": name, "password": passcode}, "%s\n", passcode)
 }
 
-// askPasscode reads a passcode: twice from a person, whose typing is not shown, or one line.
+// askPasscode reads a password. On a terminal it prompts twice without echo. Otherwise it reads one
+// line.
 func askPasscode(cmd *cobra.Command) (string, error) {
 	if !cli.IsTerminal(cmd.InOrStdin()) {
 		line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')

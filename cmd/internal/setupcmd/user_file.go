@@ -12,7 +12,8 @@ import (
 	"baton/store/durable"
 )
 
-// rewrite changes a file of users, or makes it. Commands that run at once take turns.
+// updateUsersFile applies change to a users file and to the nodes' copies, creating the file if
+// necessary. A lock serializes concurrent commands.
 func rewrite(path string, change func([]byte) ([]byte, error)) error {
 	lock, err := lockUsers(path)
 	if err != nil {
@@ -37,14 +38,14 @@ func rewrite(path string, change func([]byte) ([]byte, error)) error {
 	return nil
 }
 
-// copiesOf lists the files of users in the nodes' folders, if path is the one that baton cluster init
-// has put above them. A folder with an old copy would bring removed users back.
+// nodeUsersFiles returns the nodes' copies of the users file, if path is in a directory from baton
+// cluster init. Deploying a stale copy would restore removed users.
 func copiesOf(path string) (copies []string) {
 	dir := filepath.Dir(path)
 	if _, err := os.Stat(certs.FilesIn(dir).CA); err != nil || filepath.Base(path) != usersName {
 		return nil
 	}
-	found, _ := fs.Glob(os.DirFS(dir), "*/"+usersName) // the pattern is good
+	found, _ := fs.Glob(os.DirFS(dir), "*/"+usersName) // the pattern is constant and valid
 	for _, name := range found {
 		to := filepath.Join(dir, name)
 		if kind, _, _ := holder(filepath.Dir(to)); kind == certs.Node {
@@ -54,8 +55,8 @@ func copiesOf(path string) (copies []string) {
 	return copies
 }
 
-// refreshUsers gives a node's folder the users of the cluster's, which may have been
-// changed by hand.
+// refreshUsers copies the cluster's users file, which may have been edited manually, to a node's
+// directory.
 func refreshUsers(dir, id string) error {
 	path := filepath.Join(dir, usersName)
 	lock, err := lockUsers(path)
@@ -64,7 +65,7 @@ func refreshUsers(dir, id string) error {
 	}
 	defer lock.Close()
 	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) { // they are kept elsewhere
+	if errors.Is(err, fs.ErrNotExist) { // the users file is managed elsewhere
 		return nil
 	}
 	if err != nil {
@@ -73,8 +74,8 @@ func refreshUsers(dir, id string) error {
 	return writeUsers(filepath.Join(dir, id, usersName), text)
 }
 
-// lockUsers waits until no other command changes a file; the caller closes the lock. That is
-// on the folder, for the file is replaced, or not there yet.
+// lockUsers takes an exclusive lock for a users file. The caller closes the result to release it.
+// The lock is on the directory, because the file may be replaced or may not exist yet.
 func lockUsers(path string) (*os.File, error) {
 	dir, err := os.Open(filepath.Dir(behindLinks(path)))
 	if err != nil {
@@ -94,8 +95,7 @@ func behindLinks(path string) string {
 	return path
 }
 
-// writeUsers puts a file in the place of another one: a node sees the old one or the new
-// one, and nothing between.
+// writeUsers replaces a users file atomically, so that a node never reads a partial file.
 func writeUsers(path string, text []byte) error {
 	path = behindLinks(path)
 	err := durable.Write(path, func(next *os.File) error {
@@ -108,8 +108,8 @@ func writeUsers(path string, text []byte) error {
 	return nil
 }
 
-// inherit gives a file the owner, group and mode of the one that it replaces, by which a
-// node may read it.
+// copyPermissions gives next the owner, group and mode of the file at path, so that the node can
+// still read the replacement.
 func inherit(next *os.File, path string) error {
 	st, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
