@@ -103,7 +103,7 @@ func rawCommand() ([]string, error) {
 }
 
 func (b *benchMessages) run(cmd *cobra.Command) error {
-	if err := b.targets(); err != nil {
+	if err := b.parseTargets(); err != nil {
 		return err
 	}
 	b.plan.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
@@ -125,7 +125,7 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 			return cli.LaunchFailure(err)
 		}
 		defer c.Close()
-		b.plan.Targets = append([]throughput.Target{b.ownTarget(c)}, b.plan.Targets...)
+		b.plan.Targets = append([]throughput.Target{b.localTarget(c)}, b.plan.Targets...)
 	}
 	if b.tls {
 		c, t, err := b.launchSecure(cmd.Context(), dir)
@@ -146,7 +146,7 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 func (b *benchMessages) launchSecure(ctx context.Context, dir string) (*cluster.Cluster, throughput.Target, error) {
 	var t throughput.Target
 	cfg := b.cluster
-	cfg.Direct, cfg.BasePort = true, cfg.BasePort+secureBench
+	cfg.Direct, cfg.BasePort = true, cfg.BasePort+tlsPortOffset
 	who, err := setupcmd.SecureBenchCluster(filepath.Join(dir, "tls"), &cfg)
 	if err != nil {
 		return nil, t, err
@@ -155,16 +155,16 @@ func (b *benchMessages) launchSecure(ctx context.Context, dir string) (*cluster.
 	if err != nil {
 		return nil, t, cli.LaunchFailure(err)
 	}
-	t = b.ownTarget(c)
+	t = b.localTarget(c)
 	t.Name, t.URI, t.TLS = "baton, TLS", fmt.Sprintf("ssl://%s:%s@%s", who.Login, who.Passcode, t.URI), who.TLS
 	return c, t, nil
 }
 
 // tlsPortOffset is added to the base port for the TLS cluster.
-const secureBench = 100
+const tlsPortOffset = 100
 
 // parseTargets adds the brokers from --uri and --vs to the plan, and validates the configuration.
-func (b *benchMessages) targets() error {
+func (b *benchMessages) parseTargets() error {
 	if b.uri != "" {
 		b.plan.Targets = append(b.plan.Targets, throughput.Target{Name: "broker", URI: b.uri, PIDs: b.pids})
 	}
@@ -205,7 +205,7 @@ func (b *benchMessages) targets() error {
 
 // localTarget returns the benchmark target for a local cluster. Its CPU time covers all nodes, but
 // not ZooKeeper, which handles no messages.
-func (b *benchMessages) ownTarget(c *cluster.Cluster) throughput.Target {
+func (b *benchMessages) localTarget(c *cluster.Cluster) throughput.Target {
 	t := throughput.Target{Name: "baton", URI: strings.Join(c.StompAddresses(), ",")}
 	if b.openwire {
 		t.OpenWire, t.URI = true, strings.Join(c.OpenWireAddresses(), ",")

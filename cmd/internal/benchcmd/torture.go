@@ -124,7 +124,7 @@ func runTorture(cmd *cobra.Command, cfg torture.Config) error {
 }
 
 // maxViolations is the maximum number of violations in the text report.
-const storiesMax = 10
+const maxViolations = 10
 
 func printTorture(w io.Writer, r torture.Report) {
 	c := r.Counts
@@ -141,7 +141,7 @@ func printTorture(w io.Writer, r torture.Report) {
 		fmt.Fprintln(w, "PROBLEM:", p)
 	}
 	for i, v := range r.Violations {
-		if i == storiesMax {
+		if i == maxViolations {
 			fmt.Fprintf(w, "and %d more (-o json has all)\n", len(r.Violations)-i)
 			break
 		}

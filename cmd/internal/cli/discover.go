@@ -56,8 +56,8 @@ func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Clien
 	if _, err := zkclient.Resolve(ctx, servers); err != nil {
 		return nil, Exit(ExitUnreachable, fmt.Errorf("--zk: %w", err))
 	}
-	if why, all := refusals(ctx, servers, true); all {
-		return nil, silentZooKeeper(why)
+	if why, all := probeServers(ctx, servers, true); all {
+		return nil, zkUnreachableError(why)
 	}
 	zk, err := zkclient.Connect(cfg)
 	if err != nil {
@@ -65,20 +65,20 @@ func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Clien
 	}
 	if _, err := zk.Session(ctx); err != nil {
 		zk.Close()
-		why, _ := refusals(context.WithoutCancel(ctx), servers, false)
-		return nil, silentZooKeeper(why)
+		why, _ := probeServers(context.WithoutCancel(ctx), servers, false)
+		return nil, zkUnreachableError(why)
 	}
 	return zk, nil
 }
 
-func silentZooKeeper(tried string) error {
+func zkUnreachableError(tried string) error {
 	return Exit(ExitUnreachable, fmt.Errorf("ZooKeeper does not answer (%s): check --zk, or start one for development with: baton dev zookeeper", tried))
 }
 
 // probeServers dials each server. It returns a description of the results and reports whether all
 // servers refused the connection. If one is set, the first successful connection cancels the other
 // attempts, and the description is not reliable.
-func refusals(ctx context.Context, servers []string, one bool) (tried string, all bool) {
+func probeServers(ctx context.Context, servers []string, one bool) (tried string, all bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	said, refused := make([]string, len(servers)), make([]bool, len(servers))
@@ -144,7 +144,7 @@ func ReadTree(ctx context.Context, at Target) (group.Snapshot, error) {
 		select {
 		case s := <-o.Updates():
 			if s.Connected && s.Cluster == nil && len(s.Members) == 0 && s.Err == nil {
-				return s, noCluster(at)
+				return s, noClusterError(at)
 			}
 			if errors.Is(s.Err, zkclient.ErrAuth) {
 				return s, ZKAuthError(at)
@@ -157,12 +157,12 @@ func ReadTree(ctx context.Context, at Target) (group.Snapshot, error) {
 			if s.Err != nil {
 				return s, s.Err
 			}
-			return s, noCluster(at)
+			return s, noClusterError(at)
 		}
 	}
 }
 
-func noCluster(at Target) error {
+func noClusterError(at Target) error {
 	return Exit(ExitUnreachable, fmt.Errorf("there is no cluster at %s on %s: check --zk-path", at.Path, strings.Join(at.Servers, ",")))
 }
 
@@ -196,19 +196,19 @@ func QueryNodes(ctx context.Context, at Target, snap group.Snapshot) (Cluster, e
 	var wg sync.WaitGroup
 	for i, m := range snap.Members {
 		d.Nodes[i].Member = m
-		wg.Go(func() { d.Nodes[i].ask(ctx, at) })
+		wg.Go(func() { d.Nodes[i].queryMember(ctx, at) })
 	}
 	wg.Wait()
 	if l, ok := d.Unlisted(); ok {
-		l.ask(ctx, at)
+		l.queryMember(ctx, at)
 		d.Nodes = append(d.Nodes, l)
 	}
-	return d, d.denied()
+	return d, d.accessError()
 }
 
 // queryMember requests the status at the node's published admin address, and checks the node ID in
 // the response.
-func (n *Node) ask(ctx context.Context, at Target) {
+func (n *Node) queryMember(ctx context.Context, at Target) {
 	m := n.Member.Data
 	if m.Admin == "" {
 		n.Err = errors.New("publishes no admin address")
@@ -240,7 +240,7 @@ func (d Cluster) Unlisted() (l Node, ok bool) {
 }
 
 // accessError returns an error if no node responded and at least one denied access.
-func (d Cluster) denied() (why error) {
+func (d Cluster) accessError() (why error) {
 	for _, n := range d.Nodes {
 		if n.Err == nil {
 			return nil
@@ -257,7 +257,7 @@ var ErrWrongNode = errors.New("wrong address")
 
 // withheldCredentialsError returns the errors of the nodes that required credentials but were not
 // sent them.
-func (d Cluster) withheld() error {
+func (d Cluster) withheldCredentialsError() error {
 	var errs []error
 	for _, n := range d.Nodes {
 		if errors.Is(n.Err, adminapi.ErrCredentialsWithheld) {

@@ -87,7 +87,7 @@ func queryEndpoints(ctx context.Context, at Target) (Cluster, error) {
 		}
 		d.addEndpoint(n)
 	}
-	if err := d.denied(); err != nil {
+	if err := d.accessError(); err != nil {
 		return d, err
 	}
 	if len(failures) == len(nodes) {

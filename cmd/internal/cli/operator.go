@@ -103,7 +103,7 @@ func (o *OperatorFlags) Leader(ctx context.Context) (*adminapi.Client, error) {
 // [ExitUnreachable].
 func (o *OperatorFlags) LeaderOf(d Cluster) (*adminapi.Client, error) {
 	l, ok := d.Leader()
-	withheld := d.withheld()
+	withheld := d.withheldCredentialsError()
 	if !ok {
 		return nil, Exit(ExitUnreachable, cmp.Or(withheld, fmt.Errorf("%s: see baton status", d.Outage())))
 	}

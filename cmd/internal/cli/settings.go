@@ -98,7 +98,7 @@ func (c *ConfigFile) Set(s string) error { c.path = s; return nil }
 
 // relativePathFlags lists the flags whose relative paths are resolved against the directory of the
 // configuration file.
-var besideFile = []string{"tls", "zk-tls", "ca", "cert", "users", "zk-password-file", "token-file", "repl-token-file", "admin-token-file", "passcode-file"}
+var relativePathFlags = []string{"tls", "zk-tls", "ca", "cert", "users", "zk-password-file", "token-file", "repl-token-file", "admin-token-file", "passcode-file"}
 
 func applyFile(fs *pflag.FlagSet, file *ConfigFile, given map[string]bool) error {
 	path := file.path
@@ -143,7 +143,7 @@ func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, given map[string]bool
 		if seen[name] = s.Key; given[name] {
 			continue
 		}
-		if slices.Contains(besideFile, s.Key) && value != "" && !filepath.IsAbs(value) {
+		if slices.Contains(relativePathFlags, s.Key) && value != "" && !filepath.IsAbs(value) {
 			value = filepath.Join(filepath.Dir(c.path), value)
 		}
 		if err := fs.Set(s.Key, value); err != nil {

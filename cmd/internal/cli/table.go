@@ -21,8 +21,8 @@ type Table struct {
 func NewTable(to io.Writer) *Table { return &Table{Out: to} }
 
 const (
-	tableGap  = 2  // spaces between columns
-	nameLeast = 16 // minimum width of a shortened first column
+	tableGap     = 2  // spaces between columns
+	minNameWidth = 16 // minimum width of a shortened first column
 )
 
 // Flush writes the buffered rows to Out and empties the buffer.
@@ -32,7 +32,7 @@ func (t *Table) Flush() error {
 		rows = append(rows, strings.Split(strings.TrimSuffix(l, "\n"), "\t"))
 	}
 	t.Reset()
-	rows, widths := fitted(rows, t.Width)
+	rows, widths := fitColumns(rows, t.Width)
 	var out bytes.Buffer
 	for _, row := range rows {
 		line := ""
@@ -50,10 +50,10 @@ func (t *Table) Flush() error {
 
 // fitColumns narrows the table as described at [Table.Width]. It returns the remaining cells and
 // the column widths.
-func fitted(rows [][]string, width int) ([][]string, []int) {
-	widths, all := measured(rows)
+func fitColumns(rows [][]string, width int) ([][]string, []int) {
+	widths, all := measureColumns(rows)
 	for i := len(widths) - 2; i > 0 && width > 0 && all-widths[0]+min(widths[0], width/2) > width; i-- {
-		if !zeros(rows, i) {
+		if !isZeroColumn(rows, i) {
 			continue
 		}
 		for n, row := range rows {
@@ -61,15 +61,15 @@ func fitted(rows [][]string, width int) ([][]string, []int) {
 				rows[n] = append(row[:i:i], row[i+1:]...)
 			}
 		}
-		widths, all = measured(rows)
+		widths, all = measureColumns(rows)
 	}
 	if over := all - width; width > 0 && over > 0 {
-		widths[0] = max(min(nameLeast, widths[0]), widths[0]-over)
+		widths[0] = max(min(minNameWidth, widths[0]), widths[0]-over)
 	}
 	return rows, widths
 }
 
-func measured(rows [][]string) (widths []int, all int) {
+func measureColumns(rows [][]string) (widths []int, all int) {
 	for _, row := range rows {
 		for i, cell := range row {
 			if i == len(widths) {
@@ -85,7 +85,7 @@ func measured(rows [][]string) (widths []int, all int) {
 }
 
 // isZeroColumn reports whether every cell below the heading of column i is "0".
-func zeros(rows [][]string, i int) bool {
+func isZeroColumn(rows [][]string, i int) bool {
 	for _, row := range rows[1:] {
 		if i < len(row) && row[i] != "0" {
 			return false

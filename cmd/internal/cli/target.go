@@ -18,13 +18,13 @@ import (
 // Target holds the address of a cluster and the settings for connecting to it. Path is the chroot
 // suffix of --zk followed by --zk-path, regardless of the order of these flags.
 type Target struct {
-	Endpoints      []string // admin addresses from --endpoints, as host:port; if set, ZooKeeper is not used
-	Servers        []string
-	Path           string // ZooKeeper path of the cluster, including the chroot
-	ZKPasswordFile string
-	ZKTLSDir       string // certificate directory for ZooKeeper; "" disables TLS
-	root, below    string
-	Nodes          *http.Client // for the admin ports; set by SetCredentials
+	Endpoints            []string // admin addresses from --endpoints, as host:port; if set, ZooKeeper is not used
+	Servers              []string
+	Path                 string // ZooKeeper path of the cluster, including the chroot
+	ZKPasswordFile       string
+	ZKTLSDir             string // certificate directory for ZooKeeper; "" disables TLS
+	chroot, relativePath string
+	Nodes                *http.Client // for the admin ports; set by SetCredentials
 	TLSFlags
 }
 
@@ -53,7 +53,7 @@ func (p *Target) PlaintextServers() []string {
 // Args returns the command-line flags that select the same cluster in another command.
 func (p *Target) Args() string {
 	if len(p.Endpoints) > 0 {
-		return "--endpoints " + strings.Join(p.Endpoints, ",") + p.TLSFlags.flags()
+		return "--endpoints " + strings.Join(p.Endpoints, ",") + p.TLSFlags.formatArgs()
 	}
 	s := "--zk " + strings.Join(p.Servers, ",") + " --zk-path " + p.Path
 	if p.ZKPasswordFile != "" {
@@ -62,7 +62,7 @@ func (p *Target) Args() string {
 	if p.ZKTLSDir != "" {
 		s += " --zk-tls " + p.ZKTLSDir
 	}
-	return s + p.TLSFlags.flags()
+	return s + p.TLSFlags.formatArgs()
 }
 
 // AddDiscoveryFlags adds the flags that select a running cluster. The default is the local demo. It
@@ -125,10 +125,10 @@ func (p *Target) SetCredentials(c adminapi.Credentials) error {
 
 // AddTargetFlags adds --zk and --zk-path.
 func AddTargetFlags(c *cobra.Command, p *Target) {
-	p.below = node.DefaultZKPath
-	p.join()
-	c.Flags().Var(placeServers{p}, "zk", "ZooKeeper `servers` as host:port,..., with an optional chroot path")
-	c.Flags().Var(placePath{p}, "zk-path", "ZooKeeper `path` of the cluster")
+	p.relativePath = node.DefaultZKPath
+	p.updatePath()
+	c.Flags().Var(zkServersFlag{p}, "zk", "ZooKeeper `servers` as host:port,..., with an optional chroot path")
+	c.Flags().Var(zkPathFlag{p}, "zk-path", "ZooKeeper `path` of the cluster")
 }
 
 // AddZKFlags adds --zk, --zk-path, --zk-tls and --zk-password-file.
@@ -138,47 +138,47 @@ func AddZKFlags(c *cobra.Command, p *Target) {
 	c.Flags().StringVar(&p.ZKPasswordFile, "zk-password-file", "", "`file` containing user:password for ZooKeeper")
 }
 
-func (p *Target) join() {
-	p.Path = p.below
-	if p.root != "" && strings.HasPrefix(p.below, "/") {
-		p.Path = p.root + strings.TrimSuffix(p.below, "/")
+func (p *Target) updatePath() {
+	p.Path = p.relativePath
+	if p.chroot != "" && strings.HasPrefix(p.relativePath, "/") {
+		p.Path = p.chroot + strings.TrimSuffix(p.relativePath, "/")
 	}
 }
 
-type placeServers struct{ *Target }
+type zkServersFlag struct{ *Target }
 
-func (p placeServers) Type() string { return "host:port,..." }
-func (p placeServers) String() string {
+func (p zkServersFlag) Type() string { return "host:port,..." }
+func (p zkServersFlag) String() string {
 	if p.Target == nil {
 		return ""
 	}
-	return strings.Join(p.Servers, ",") + p.root
+	return strings.Join(p.Servers, ",") + p.chroot
 }
 
-func (p placeServers) Set(s string) (err error) {
-	p.Servers, p.root, err = zkclient.ParseServers(s)
-	p.join()
+func (p zkServersFlag) Set(s string) (err error) {
+	p.Servers, p.chroot, err = zkclient.ParseServers(s)
+	p.updatePath()
 	return err
 }
 
-type placePath struct{ *Target }
+type zkPathFlag struct{ *Target }
 
-func (p placePath) Type() string { return "string" }
-func (p placePath) String() string {
+func (p zkPathFlag) Type() string { return "string" }
+func (p zkPathFlag) String() string {
 	if p.Target == nil {
 		return ""
 	}
-	return p.below
+	return p.relativePath
 }
 
-func (p placePath) Set(s string) error {
-	p.below = s
-	p.join()
+func (p zkPathFlag) Set(s string) error {
+	p.relativePath = s
+	p.updatePath()
 	return nil
 }
 
 // ensembleKeyword is the value of --zk that starts real ZooKeeper servers.
-const ensembleWord = "ensemble"
+const ensembleKeyword = "ensemble"
 
 // zkFlag is the value of --zk for commands that launch a cluster. It accepts a connection string,
 // "ensemble" to start three real ZooKeeper servers, or "ensemble:N" to start N.
@@ -195,7 +195,7 @@ func (f zkFlag) String() string {
 	case f.cfg == nil:
 		return ""
 	case f.cfg.Ensemble > 0:
-		return ensembleWord + ":" + strconv.Itoa(f.cfg.Ensemble)
+		return ensembleKeyword + ":" + strconv.Itoa(f.cfg.Ensemble)
 	}
 	return strings.Join(f.cfg.ZooKeeper, ",") + f.cfg.ZKRoot
 }
@@ -205,10 +205,10 @@ func (f zkFlag) Type() string { return "ensemble|host:port,..." }
 func (f zkFlag) Set(s string) (err error) {
 	f.cfg.Ensemble = 0
 	word, number, counted := strings.Cut(s, ":")
-	if strings.Contains(s, ensembleWord+",") {
-		return UsageError("%q starts servers: it stands alone", ensembleWord)
+	if strings.Contains(s, ensembleKeyword+",") {
+		return UsageError("%q starts servers: it stands alone", ensembleKeyword)
 	}
-	if word != ensembleWord {
+	if word != ensembleKeyword {
 		f.cfg.ZooKeeper, f.cfg.ZKRoot, err = zkclient.ParseServers(s)
 		return err
 	}

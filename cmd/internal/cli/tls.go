@@ -44,7 +44,7 @@ func (t *TLSFlags) NodeTLS() (*tls.Config, error) {
 }
 
 // formatArgs returns --ca and --cert as command-line text, each with a leading space.
-func (t *TLSFlags) flags() (s string) {
+func (t *TLSFlags) formatArgs() (s string) {
 	if t.CA != "" {
 		s += " --ca " + t.CA
 	}

@@ -10,12 +10,12 @@ import (
 )
 
 // buildInfo holds the version and the commit that the Go toolchain recorded in the binary.
-type build struct{ version, commit string }
+type buildInfo struct{ version, commit string }
 
-func thisBuild() (b build) {
+func readBuildInfo() (b buildInfo) {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
-		return build{"unknown", "unknown"}
+		return buildInfo{"unknown", "unknown"}
 	}
 	b.version = info.Main.Version
 	changed := ""
@@ -34,7 +34,7 @@ func thisBuild() (b build) {
 	return b
 }
 
-func Version() string { return thisBuild().version }
+func Version() string { return readBuildInfo().version }
 
 // ImageTag returns the version in a form that is valid as a container image tag.
 func ImageTag() string { return strings.NewReplacer("+", "-", "(", "", ")", "").Replace(Version()) }
@@ -46,7 +46,7 @@ func VersionCommand() *cobra.Command {
 		Short:   "Print the version, the commit and the Go release",
 		Example: "  baton version",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			b := thisBuild()
+			b := readBuildInfo()
 			result := map[string]string{"version": b.version, "commit": b.commit, "go_version": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH}
 			return Printf(cmd, result, "baton %s\ncommit %s\n%s %s/%s\n", b.version, b.commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 		},

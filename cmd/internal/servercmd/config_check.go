@@ -31,7 +31,7 @@ touch the data directory. The exit code is 64 if the configuration is invalid.`,
 			return cmd.Flags().Set("config", args[0])
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, lines, err := s.log.logger(io.Discard)
+			_, lines, err := s.log.newLogger(io.Discard)
 			if err != nil {
 				return err
 			}

@@ -8,7 +8,7 @@ import (
 )
 
 // addLimitFlags adds the resource limit flags. Their defaults depend on the available memory.
-func limitFlags(c *cobra.Command, l *node.Limits) {
+func addLimitFlags(c *cobra.Command, l *node.Limits) {
 	*l = node.DefaultLimits().Within(memoryLimit("/"))
 	f, s, b := c.Flags(), &l.Server, &l.Broker
 	size := func(p *int64, name, usage string) { f.Var(bytesize.Flag(p, *p), name, usage) }

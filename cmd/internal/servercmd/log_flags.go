@@ -13,14 +13,14 @@ import (
 // logFlags holds --log-level and --log-format.
 type logFlags struct{ level, format string }
 
-func (l *logFlags) add(c *cobra.Command) {
+func (l *logFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&l.level, "log-level", "info", "`level`: debug, info, warn or error")
 	c.Flags().StringVar(&l.format, "log-format", "text", "`format`: text or json")
 }
 
 // newLogger returns a logger that never blocks on w, and its writer, which the caller must close.
 // The writers in also receive every line synchronously and must not block.
-func (l *logFlags) logger(w io.Writer, also ...io.Writer) (*slog.Logger, *lines, error) {
+func (l *logFlags) newLogger(w io.Writer, also ...io.Writer) (*slog.Logger, *logWriter, error) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(l.level)); err != nil {
 		return nil, nil, cli.UsageError("--log-level is %q: use debug, info, warn or error", l.level)
@@ -39,7 +39,7 @@ func (l *logFlags) logger(w io.Writer, also ...io.Writer) (*slog.Logger, *lines,
 	default:
 		return nil, nil, cli.UsageError("--log-format is %q: use text or json", l.format)
 	}
-	out := newLines(w, func(dropped uint64) []byte {
+	out := newLogWriter(w, func(dropped uint64) []byte {
 		var b bytes.Buffer
 		slog.New(handler(&b)).Error("lines of this log are missing: it could not be written as fast as they came", "lines", dropped)
 		return b.Bytes()

@@ -11,56 +11,56 @@ import (
 
 const (
 	// maxLogBuffer is the maximum size of unwritten log output, in bytes.
-	linesMax = 1 << 20
+	maxLogBuffer = 1 << 20
 )
 
 var newline = []byte{'\n'}
 
 // logWriter writes log lines asynchronously, so that a stalled terminal, pipe or disk never blocks
 // the program. If its buffer is full, it drops lines and reports their number in a later line.
-type lines struct {
-	to   io.Writer
-	gap  func(dropped uint64) []byte // formats the notice about dropped lines
-	wake chan struct{}               // signals writeLoop; capacity 1
-	done chan struct{}               // closed when writeLoop has returned
+type logWriter struct {
+	to         io.Writer
+	dropNotice func(dropped uint64) []byte // formats the notice about dropped lines
+	wake       chan struct{}               // signals writeLoop; capacity 1
+	done       chan struct{}               // closed when writeLoop has returned
 
 	mu struct {
 		sync.Mutex
-		waiting []byte // complete lines that are not yet written
-		spare   []byte // buffer that is reused for the next batch
-		untold  uint64 // lines dropped since the last notice
-		dropped uint64 // total number of dropped lines
-		closed  bool
+		waiting    []byte // complete lines that are not yet written
+		spare      []byte // buffer that is reused for the next batch
+		unreported uint64 // lines dropped since the last notice
+		dropped    uint64 // total number of dropped lines
+		closed     bool
 	}
 }
 
 // newLogWriter starts a goroutine that writes to the stream. The caller must close the result.
-func newLines(to io.Writer, gap func(dropped uint64) []byte) *lines {
-	l := &lines{to: to, gap: gap, wake: make(chan struct{}, 1), done: make(chan struct{})}
-	go l.runWrite()
+func newLogWriter(to io.Writer, gap func(dropped uint64) []byte) *logWriter {
+	l := &logWriter{to: to, dropNotice: gap, wake: make(chan struct{}, 1), done: make(chan struct{})}
+	go l.writeLoop()
 	return l
 }
 
 // Write buffers p, which must consist of complete lines. It never blocks or fails.
-func (l *lines) Write(p []byte) (int, error) {
+func (l *logWriter) Write(p []byte) (int, error) {
 	l.mu.Lock()
-	if l.mu.closed || len(l.mu.waiting)+len(p) > linesMax {
-		l.drop(bytes.Count(p, newline))
+	if l.mu.closed || len(l.mu.waiting)+len(p) > maxLogBuffer {
+		l.countDropped(bytes.Count(p, newline))
 	} else {
 		l.mu.waiting = append(l.mu.waiting, p...)
 	}
 	l.mu.Unlock()
-	l.kick()
+	l.wakeWriter()
 	return len(p), nil
 }
 
 // countDropped records n dropped lines. The caller must hold l.mu.
-func (l *lines) drop(n int) {
-	l.mu.untold += uint64(n)
+func (l *logWriter) countDropped(n int) {
+	l.mu.unreported += uint64(n)
 	l.mu.dropped += uint64(n)
 }
 
-func (l *lines) kick() {
+func (l *logWriter) wakeWriter() {
 	select {
 	case l.wake <- struct{}{}:
 	default:
@@ -68,7 +68,7 @@ func (l *lines) kick() {
 }
 
 // Dropped returns the total number of dropped lines.
-func (l *lines) Dropped() uint64 {
+func (l *logWriter) Dropped() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.dropped
@@ -76,11 +76,11 @@ func (l *lines) Dropped() uint64 {
 
 // writeLoop writes buffered lines until the writer is closed. Only this goroutine blocks on the
 // stream.
-func (l *lines) runWrite() {
+func (l *logWriter) writeLoop() {
 	defer close(l.done)
 	for range l.wake {
 		for {
-			p, reported, last := l.drain()
+			p, reported, last := l.takeBatch()
 			if len(p) == 0 && last {
 				return
 			}
@@ -88,7 +88,7 @@ func (l *lines) runWrite() {
 				break
 			}
 			if n, err := l.to.Write(p); err != nil {
-				l.lost(p, n, reported)
+				l.recordShortWrite(p, n, reported)
 			}
 		}
 	}
@@ -96,15 +96,15 @@ func (l *lines) runWrite() {
 
 // takeBatch removes and returns the buffered lines. If reported is positive, the batch ends with a
 // notice about that many dropped lines. last is true after Close.
-func (l *lines) drain() (p []byte, reported uint64, last bool) {
+func (l *logWriter) takeBatch() (p []byte, reported uint64, last bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p = l.mu.waiting; len(p) == 0 {
 		return nil, 0, l.mu.closed
 	}
-	if reported = l.mu.untold; reported > 0 {
-		p = append(p, l.gap(reported)...)
-		l.mu.untold = 0
+	if reported = l.mu.unreported; reported > 0 {
+		p = append(p, l.dropNotice(reported)...)
+		l.mu.unreported = 0
 	}
 	l.mu.waiting, l.mu.spare = l.mu.spare[:0], p
 	return p, reported, l.mu.closed
@@ -112,23 +112,23 @@ func (l *lines) drain() (p []byte, reported uint64, last bool) {
 
 // recordShortWrite counts the lines after the first n bytes of a batch as dropped, for example on a
 // full disk. They are not retried. The next batch reports them.
-func (l *lines) lost(p []byte, n int, reported uint64) {
+func (l *logWriter) recordShortWrite(p []byte, n int, reported uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	count := bytes.Count(p[n:], newline)
 	if reported > 0 {
-		l.mu.untold += reported
+		l.mu.unreported += reported
 		count-- // the notice itself is not a dropped line
 	}
-	l.drop(count)
+	l.countDropped(count)
 }
 
 // Close flushes the buffered lines. It waits at most [cli.FlushTimeout].
-func (l *lines) Close() {
+func (l *logWriter) Close() {
 	l.mu.Lock()
 	l.mu.closed = true
 	l.mu.Unlock()
-	l.kick()
+	l.wakeWriter()
 	select {
 	case <-l.done:
 	case <-time.After(cli.FlushTimeout):

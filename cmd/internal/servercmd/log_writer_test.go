@@ -18,11 +18,11 @@ import (
 // A log into a pipe that nobody reads: no caller waits, what has no room is
 // dropped and counted, and the log tells how many there were when somebody reads
 // it again.
-func TestLogThatNobodyReads(t *testing.T) {
+func TestLogWriterBlockedOutput(t *testing.T) {
 	r, w, err := os.Pipe()
 	require.NoError(t, err)
 	defer r.Close()
-	log, out, err := (&logFlags{level: "info", format: "json"}).logger(w)
+	log, out, err := (&logFlags{level: "info", format: "json"}).newLogger(w)
 	require.NoError(t, err)
 	sent := 0
 	for text := strings.Repeat("x", 1000); out.Dropped() < 10; sent++ {
@@ -44,14 +44,14 @@ func TestLogThatNobodyReads(t *testing.T) {
 	require.Equal(t, sent, strings.Count(text, `"msg":"line"`)+int(out.Dropped()))
 }
 
-// full is a file on a disk that is full until room is set.
-type full struct {
+// fullDisk is a file on a disk that is full until room is set.
+type fullDisk struct {
 	room bool
 	text strings.Builder
 	next chan struct{} // gets a value after each write
 }
 
-func (f *full) Write(p []byte) (int, error) {
+func (f *fullDisk) Write(p []byte) (int, error) {
 	defer func() { f.next <- struct{}{} }()
 	if !f.room {
 		return 0, errors.New("no space left on device")
@@ -59,9 +59,9 @@ func (f *full) Write(p []byte) (int, error) {
 	return f.text.Write(p)
 }
 
-func TestLogOnAFullDisk(t *testing.T) {
-	f := &full{next: make(chan struct{})}
-	log, out, err := (&logFlags{level: "info", format: "text"}).logger(f)
+func TestLogWriterFullDisk(t *testing.T) {
+	f := &fullDisk{next: make(chan struct{})}
+	log, out, err := (&logFlags{level: "info", format: "text"}).newLogger(f)
 	require.NoError(t, err)
 	for range 3 {
 		log.Info("lost")
@@ -78,9 +78,9 @@ func TestLogOnAFullDisk(t *testing.T) {
 }
 
 // A process whose log is not read can end all the same.
-func TestClosingALogThatNobodyReads(t *testing.T) {
+func TestLogWriterCloseWithBlockedOutput(t *testing.T) {
 	_, w := io.Pipe()
-	log, out, err := (&logFlags{level: "info", format: "text"}).logger(w)
+	log, out, err := (&logFlags{level: "info", format: "text"}).newLogger(w)
 	require.NoError(t, err)
 	log.Log(t.Context(), slog.LevelError, "nobody reads this")
 	out.Close()

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestMemoryThatAProcessMayUse(t *testing.T) {
+func TestMemoryLimit(t *testing.T) {
 	const mib = 1 << 20
 	for name, c := range map[string]struct {
 		groups string // of /proc/self/cgroup
@@ -43,7 +43,7 @@ func TestMemoryThatAProcessMayUse(t *testing.T) {
 	require.Zero(t, memoryLimit(t.TempDir()))
 }
 
-func TestALargeHeapGrowsByLess(t *testing.T) {
+func TestGCPercentFallsWithHeapSize(t *testing.T) {
 	for live, percent := range map[uint64]int{0: 100, 32 << 20: 100, 64 << 20: 50, 1 << 40: 40} {
 		require.Equal(t, percent, gcPercent(live), "with %d bytes", live)
 	}

@@ -78,7 +78,7 @@ func RunCommand() *cobra.Command {
 		Example: "  baton node run --config /etc/baton/baton.yaml\n  baton node run --id n1 --data-dir data/n1 --zk 127.0.0.1:2181 --replicas 1",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cli.IgnoreSIGPIPE()
-			logger, lines, err := s.log.logger(cmd.ErrOrStderr(), s.cfg.Log)
+			logger, lines, err := s.log.newLogger(cmd.ErrOrStderr(), s.cfg.Log)
 			if err != nil {
 				return err
 			}
@@ -138,9 +138,9 @@ func runNode(ctx context.Context, cfg node.Config) error {
 		return err
 	}
 	running.Store(n)
-	if err := notify("READY=1"); err != nil {
+	if err := notifySystemd("READY=1"); err != nil {
 		cfg.Logger.Warn("the service manager cannot be told that the node runs", "err", err)
 	}
-	context.AfterFunc(ctx, func() { _ = notify("STOPPING=1") }) // informational only, so errors are ignored
+	context.AfterFunc(ctx, func() { _ = notifySystemd("STOPPING=1") }) // informational only, so errors are ignored
 	return n.Run(ctx)
 }

@@ -74,9 +74,9 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 		f.Var(bytesize.Flag(&cfg.ScrubRate, node.DefaultScrubRate), "scrub-rate", "bytes per second at which the log is scanned for corruption")
 		f.DurationVar(&cfg.ScrubInterval, "scrub-pause", time.Minute, "minimum time between the starts of two scans for corruption")
 	})
-	cli.FlagSection(c, "Resource limit flags", func() { limitFlags(c, &cfg.Limits) })
+	cli.FlagSection(c, "Resource limit flags", func() { addLimitFlags(c, &cfg.Limits) })
 	cli.FlagSection(c, "Logging and testing flags", func() {
-		s.log.add(c)
+		s.log.addFlags(c)
 		f.StringVar(&s.drillFile, "disk-drill", "", "`file` that injects disk faults while it contains "+
 			`{"full":true}, {"hangs":true} or {"sync_delay_ms":200}; a new value of {"power_loss":"TEXT"} kills the node and discards unsynced writes`)
 	})

@@ -7,7 +7,7 @@ import (
 
 // notifySystemd sends a state such as "READY=1" with the sd_notify protocol. It does nothing if
 // NOTIFY_SOCKET is not set.
-func notify(state string) error {
+func notifySystemd(state string) error {
 	path := os.Getenv("NOTIFY_SOCKET")
 	if path == "" {
 		return nil

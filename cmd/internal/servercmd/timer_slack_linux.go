@@ -15,7 +15,7 @@ const (
 	// timer more precise than a few milliseconds.
 	timerSlack = time.Millisecond
 	// defaultTimerSlack is the kernel's default. Any other value was set deliberately and is kept.
-	usualSlack = 50 * time.Microsecond
+	defaultTimerSlack = 50 * time.Microsecond
 )
 
 // RelaxTimers raises the timer slack of the process to 1 ms if it has the kernel's default. It
@@ -24,20 +24,20 @@ const (
 // performance.
 func RelaxTimers() {
 	// Only an exec from the main thread preserves the parent-death signal.
-	if unix.Gettid() != os.Getpid() || ownSlack() != usualSlack {
+	if unix.Gettid() != os.Getpid() || currentTimerSlack() != defaultTimerSlack {
 		return
 	}
 	path, err := os.Executable()
 	if err != nil {
 		return
 	}
-	if unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0) == nil && ownSlack() == timerSlack {
+	if unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0) == nil && currentTimerSlack() == timerSlack {
 		_ = syscall.Exec(path, os.Args, os.Environ())
 	}
 }
 
 // currentTimerSlack returns the timer slack of the calling thread, or 0 if it is unknown.
-func ownSlack() time.Duration {
+func currentTimerSlack() time.Duration {
 	ns, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 	if err != nil {
 		return 0

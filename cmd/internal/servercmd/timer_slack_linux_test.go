@@ -19,21 +19,21 @@ const relaxing = "BATON_TEST_RELAXING"
 func init() {
 	if os.Getenv(relaxing) != "" {
 		RelaxTimers()
-		fmt.Printf("%d %v", os.Getpid(), ownSlack())
+		fmt.Printf("%d %v", os.Getpid(), currentTimerSlack())
 		os.Exit(0)
 	}
 }
 
-func TestANodeRelaxesItsTimersOnce(t *testing.T) {
+func TestRelaxTimersReexecutesOnce(t *testing.T) {
 	for name, c := range map[string]struct{ given, want time.Duration }{
-		"as usual":                {usualSlack, timerSlack},
+		"as usual":                {defaultTimerSlack, timerSlack},
 		"somebody's choice":       {70 * time.Microsecond, 70 * time.Microsecond},
 		"relaxed before it began": {timerSlack, timerSlack},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runtime.LockOSThread() // a child gets the slack of the thread that starts it
 			defer runtime.UnlockOSThread()
-			was := ownSlack()
+			was := currentTimerSlack()
 			require.NoError(t, unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(c.given), 0, 0, 0))
 			cmd := exec.Command(os.Args[0])
 			cmd.Env = append(os.Environ(), relaxing+"=1")

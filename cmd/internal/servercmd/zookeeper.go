@@ -38,7 +38,7 @@ watches and quotas.`,
 			"  baton dev zookeeper --ensemble 3 --data-dir zk-data",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cli.IgnoreSIGPIPE()
-			logger, lines, err := log.logger(cmd.ErrOrStderr())
+			logger, lines, err := log.newLogger(cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
@@ -74,7 +74,7 @@ watches and quotas.`,
 	c.Flags().DurationVar(&tick, "tick-time", 2*time.Second, "ZooKeeper's tickTime; session timeouts are limited to 2 to 20 ticks")
 	c.Flags().IntVar(&servers, "ensemble", 0, "number of real ZooKeeper servers to run instead: 1, 3, 5 or 7")
 	addParentFlag(c, &parentFD)
-	log.add(c)
+	log.addFlags(c)
 	return c
 }
 

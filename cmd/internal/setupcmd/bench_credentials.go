@@ -20,16 +20,16 @@ func SecureBenchCluster(dir string, cfg *cluster.Config) (who load.Config, err e
 	if err != nil {
 		return who, err
 	}
-	p := &plan{}
-	users, err := p.users()
+	p := &clusterPlan{}
+	users, err := p.initialUsers()
 	if err != nil {
 		return who, err
 	}
 	folder := func(name string) string { return filepath.Join(dir, name) }
-	err = errors.Join(put(dir, usersName, users), issue(folder(operatorName), a, certs.User, operatorName, nil, certs.Lifetime))
+	err = errors.Join(writePrivateFile(dir, usersName, users), issueCertificate(folder(operatorName), a, certs.User, operatorName, nil, certs.Lifetime))
 	for i := range cfg.Nodes {
 		id := fmt.Sprintf("n%d", i+1)
-		err = errors.Join(err, issue(folder(id), a, certs.Node, id, nil, certs.Lifetime))
+		err = errors.Join(err, issueCertificate(folder(id), a, certs.Node, id, nil, certs.Lifetime))
 	}
 	if err != nil {
 		return who, err

@@ -47,7 +47,7 @@ name.`,
 			if life <= 0 {
 				return cli.UsageError("--valid-for is %s: a certificate is good for some time", life)
 			}
-			return renew(cmd, args[0], args[1], address, life)
+			return runCertIssue(cmd, args[0], args[1], address, life)
 		},
 	}
 	c.Flags().StringVar(&address, "address", "", "new `host` name or IP address of the node")
@@ -55,7 +55,7 @@ name.`,
 	return cli.AddOutputFlag(c)
 }
 
-func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) error {
+func runCertIssue(cmd *cobra.Command, dir, id, address string, life time.Duration) error {
 	cert, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
 	key, err2 := os.ReadFile(filepath.Join(dir, authorityKey))
 	if err := cmp.Or(err, err2); err != nil {
@@ -66,7 +66,7 @@ func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) erro
 		return fmt.Errorf("%s: %w", dir, err)
 	}
 	own := filepath.Join(dir, id)
-	kind, hosts, err := holder(own)
+	kind, hosts, err := readCertificateIdentity(own)
 	if err != nil {
 		return err
 	}
@@ -86,20 +86,20 @@ func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) erro
 	case kind != certs.Node:
 		return cli.UsageError("--address is for nodes, and %s is a %s", id, kind)
 	}
-	if err := issue(own, a, kind, id, hosts, life); err != nil {
+	if err := issueCertificate(own, a, kind, id, hosts, life); err != nil {
 		return err
 	}
 	note := ""
 	switch {
 	case kind == certs.User:
-		note, err = equipUser(dir, id)
+		note, err = writeUserSettings(dir, id)
 	case fresh:
-		err = equipNode(dir, id)
+		err = writeNodeSettings(dir, id)
 	case kind == certs.Node:
 		err = refreshUsers(dir, id)
 	}
 	if err == nil && address != "" {
-		err = move(own, hosts[0])
+		err = setNodeAddress(own, hosts[0])
 	}
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) erro
 // writeUserSettings copies the cluster settings and the ZooKeeper password to the directory of a
 // user with an operator role. Other users get neither, because the password allows stopping the
 // cluster. The returned note describes the remaining manual steps.
-func equipUser(dir, name string) (note string, err error) {
+func writeUserSettings(dir, name string) (note string, err error) {
 	file := filepath.Join(dir, usersName)
 	users, err := auth.Load(file)
 	if err != nil {
@@ -134,7 +134,7 @@ func equipUser(dir, name string) (note string, err error) {
 
 // writeNodeSettings gives a new node the users file, and the settings and ZooKeeper password of an
 // existing node.
-func equipNode(dir, id string) error {
+func writeNodeSettings(dir, id string) error {
 	folders, err := os.ReadDir(dir)
 	if err != nil {
 		return fmt.Errorf("look for another node: %w", err)
@@ -143,7 +143,7 @@ func equipNode(dir, id string) error {
 	for _, f := range folders {
 		other := filepath.Join(dir, f.Name())
 		if text, err := os.ReadFile(filepath.Join(other, cli.SettingsName)); err == nil && idLine.Match(text) {
-			return errors.Join(put(own, cli.SettingsName, idLine.ReplaceAllLiteral(text, []byte("id: "+id))),
+			return errors.Join(writePrivateFile(own, cli.SettingsName, idLine.ReplaceAllLiteral(text, []byte("id: "+id))),
 				copyFiles(other, own, zkSecretName), copyFiles(dir, own, usersName))
 		}
 	}
@@ -156,7 +156,7 @@ func copyFiles(from, to string, names ...string) error {
 		if err != nil {
 			return fmt.Errorf("copy to %s: %w", to, err)
 		}
-		if err := put(to, name, text); err != nil {
+		if err := writePrivateFile(to, name, text); err != nil {
 			return err
 		}
 	}
@@ -164,7 +164,7 @@ func copyFiles(from, to string, names ...string) error {
 }
 
 // setNodeAddress replaces the listen and advertise addresses in a node's configuration file.
-func move(dir, address string) error {
+func setNodeAddress(dir, address string) error {
 	text, err := os.ReadFile(filepath.Join(dir, cli.SettingsName))
 	if err != nil {
 		return fmt.Errorf("read the node's settings: %w", err)
@@ -175,12 +175,12 @@ func move(dir, address string) error {
 			kept.WriteString(line)
 		}
 	}
-	return put(dir, cli.SettingsName, []byte(kept.String()+portSettings(address)))
+	return writePrivateFile(dir, cli.SettingsName, []byte(kept.String()+portSettings(address)))
 }
 
 // readCertificateIdentity returns the kind and the hosts of the certificate in dir. The kind is
 // empty if there is no certificate.
-func holder(dir string) (kind certs.Kind, hosts []string, err error) {
+func readCertificateIdentity(dir string) (kind certs.Kind, hosts []string, err error) {
 	text, err := os.ReadFile(filepath.Join(dir, "tls.crt"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil, nil

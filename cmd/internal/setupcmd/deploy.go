@@ -74,12 +74,12 @@ func DeployCommand() *cobra.Command {
 		var at cli.Target
 		sub := &cobra.Command{Use: k.name, Short: k.short, Example: "  baton deploy " + k.name + " >" + k.file, RunE: func(cmd *cobra.Command, _ []string) error {
 			d := deployment{Version: cli.Version(), Tag: cli.ImageTag(), Pace: fourletter.RecommendedConfig()}
-			if err := d.find(cmd, at); err != nil && k.needsCluster {
+			if err := d.loadAddresses(cmd, at); err != nil && k.needsCluster {
 				return err
 			} else if err != nil && k.name == "alerts" {
 				fmt.Fprintln(cmd.ErrOrStderr(), "baton: the nodes' addresses are left out:", err)
 			}
-			text, err := d.file(k.name)
+			text, err := d.renderFile(k.name)
 			if err != nil {
 				return err
 			}
@@ -94,9 +94,9 @@ func DeployCommand() *cobra.Command {
 }
 
 // renderFile returns the content of the deployment file of the given kind.
-func (d *deployment) file(kind string) ([]byte, error) {
+func (d *deployment) renderFile(kind string) ([]byte, error) {
 	if kind == "grafana" {
-		return json.MarshalIndent(dashboard(d.Version), "", "  ")
+		return json.MarshalIndent(grafanaDashboard(d.Version), "", "  ")
 	}
 	name := kind + ".tmpl"
 	t, err := template.New(name).Delims("<%", "%>").Funcs(template.FuncMap{"host": hostOf, "port": portOf}).ParseFS(deployFiles, "deploy/"+name)
@@ -120,7 +120,7 @@ func portOf(address string) string {
 
 // loadAddresses reads the node and ZooKeeper addresses from the directory of baton cluster init, or
 // else from the running cluster. It returns a usage error if neither is available.
-func (d *deployment) find(cmd *cobra.Command, at cli.Target) error {
+func (d *deployment) loadAddresses(cmd *cobra.Command, at cli.Target) error {
 	d.Name = cmd.Flag(cli.ClusterFlag).Value.String()
 	if known := cli.KnownClusters(); d.Name == "" && len(known) == 1 {
 		d.Name = known[0]
@@ -129,7 +129,7 @@ func (d *deployment) find(cmd *cobra.Command, at cli.Target) error {
 	if !named {
 		d.Name = "baton"
 	}
-	folder, err := d.readFolder()
+	folder, err := d.readClusterDir()
 	switch {
 	case err != nil:
 		return err
@@ -199,7 +199,7 @@ func readSettings(path string) (map[string]string, error) {
 
 // readClusterDir loads the node settings from the directory that is named after the cluster. It
 // returns the ZooKeeper servers, or nil if the directory does not exist.
-func (d *deployment) readFolder() (servers []string, err error) {
+func (d *deployment) readClusterDir() (servers []string, err error) {
 	files, _ := filepath.Glob(filepath.Join(d.Name, "*", cli.SettingsName))
 	for _, f := range files {
 		settings, err := readSettings(f)
@@ -239,29 +239,29 @@ type panel struct {
 }
 
 const (
-	ofNode  = "{{instance}}"
-	ofQueue = "{{queue}}"
+	nodeLegend  = "{{instance}}"
+	queueLegend = "{{queue}}"
 )
 
 var panels = []panel{
-	{"Leader", "short", [][2]string{{"baton_leader", ofNode}}},
+	{"Leader", "short", [][2]string{{"baton_leader", nodeLegend}}},
 	{"Replicas in sync", "short", [][2]string{{"max(baton_replicas_in_sync and baton_leader == 1)", "in sync"}, {"max(baton_replicas)", "configured"}}},
 	{"Message rate", "ops", [][2]string{{"sum(rate(baton_messages_total{event=\"enqueued\"}[1m]))", "sent"}, {"sum(rate(baton_messages_total{event=\"acked\"}[1m]))", "acknowledged"}}},
 	{"Commit latency", "s", [][2]string{{"max by (quantile) (baton_commit_seconds)", "{{quantile}}"}}},
-	{"Deepest queues", "short", [][2]string{{"topk(10, max by (queue) (baton_queue_depth))", ofQueue}}},
-	{"Age of the oldest message", "s", [][2]string{{"topk(10, max by (queue) (baton_queue_oldest_seconds))", ofQueue}}},
+	{"Deepest queues", "short", [][2]string{{"topk(10, max by (queue) (baton_queue_depth))", queueLegend}}},
+	{"Age of the oldest message", "s", [][2]string{{"topk(10, max by (queue) (baton_queue_oldest_seconds))", queueLegend}}},
 	{"Queue alarms", "short", [][2]string{{"max by (queue, alarm) (baton_queue_alarm)", "{{queue}}: {{alarm}}"}}},
-	{"Dead-letter rate", "ops", [][2]string{{"sum by (queue) (rate(baton_queue_dead_lettered_total[5m])) > 0", ofQueue}}},
+	{"Dead-letter rate", "ops", [][2]string{{"sum by (queue) (rate(baton_queue_dead_lettered_total[5m])) > 0", queueLegend}}},
 	{"Follower lag", "bytes", [][2]string{{"baton_follower_lag_bytes", "{{follower}}"}}},
 	{"Clients", "short", [][2]string{{"sum(baton_stomp_connections)", "connections"}, {"sum(baton_stomp_subscriptions)", "subscriptions"}}},
-	{"Store size", "bytes", [][2]string{{"baton_store_bytes", ofNode}}},
-	{"Free disk space", "bytes", [][2]string{{"baton_disk_free_bytes", ofNode}}},
-	{"Resident memory", "bytes", [][2]string{{"process_resident_memory_bytes and on (instance) baton_build_info", ofNode}}},
-	{"Time until certificate expiry", "s", [][2]string{{"baton_certificate_expiry_seconds - time()", ofNode}}},
+	{"Store size", "bytes", [][2]string{{"baton_store_bytes", nodeLegend}}},
+	{"Free disk space", "bytes", [][2]string{{"baton_disk_free_bytes", nodeLegend}}},
+	{"Resident memory", "bytes", [][2]string{{"process_resident_memory_bytes and on (instance) baton_build_info", nodeLegend}}},
+	{"Time until certificate expiry", "s", [][2]string{{"baton_certificate_expiry_seconds - time()", nodeLegend}}},
 }
 
 // grafanaDashboard returns the dashboard's JSON model, with two panels per row.
-func dashboard(version string) map[string]any {
+func grafanaDashboard(version string) map[string]any {
 	source := map[string]string{"type": "prometheus", "uid": "${source}"}
 	var all []any
 	for i, p := range panels {

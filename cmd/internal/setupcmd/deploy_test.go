@@ -29,7 +29,7 @@ func TestDeployedNodes(t *testing.T) {
 // Each alert links to its own section of the troubleshooting page, and each such section has an alert.
 func TestAlertsLinkToTroubleshooting(t *testing.T) {
 	const page = "operations/troubleshooting.md"
-	text, err := new(deployment).file("alerts")
+	text, err := new(deployment).renderFile("alerts")
 	require.NoError(t, err)
 	var file struct {
 		Groups []struct {

@@ -44,7 +44,7 @@ ssl.trustStore.type=PEM
 `
 
 // clusterPlan describes the cluster that baton cluster init creates.
-type plan struct {
+type clusterPlan struct {
 	name    string
 	nodes   cli.CommaList // entries of the form id=address
 	zk      string
@@ -57,7 +57,7 @@ type plan struct {
 
 // InitCommand returns the command "cluster init".
 func InitCommand() *cobra.Command {
-	var p plan
+	var p clusterPlan
 	c := &cobra.Command{
 		Use:   "init NAME",
 		Short: "Create the certificates and configuration of a new cluster",
@@ -88,7 +88,7 @@ needs it, so keep it off the cluster's machines.`,
 // member is one node of a clusterPlan.
 type member struct{ id, address string }
 
-func (p *plan) members() (list []member, err error) {
+func (p *clusterPlan) parseMembers() (list []member, err error) {
 	for _, x := range p.nodes {
 		id, address, ok := strings.Cut(x, "=")
 		bare := strings.Trim(address, "[]")
@@ -122,8 +122,8 @@ func isHost(address string) bool {
 }
 
 // run creates the cluster directory atomically, saves the context and prints the next steps.
-func (p *plan) run(cmd *cobra.Command) (err error) {
-	members, err := p.members()
+func (p *clusterPlan) run(cmd *cobra.Command) (err error) {
+	members, err := p.parseMembers()
 	if err != nil {
 		return err
 	}
@@ -146,13 +146,13 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 		return fmt.Errorf("make the folder: %w", err)
 	}
 	defer os.RemoveAll(made) // does nothing after a successful rename
-	if err := p.fill(made, a, members); err != nil {
+	if err := p.writeFiles(made, a, members); err != nil {
 		return err
 	}
 	if err := durable.Rename(made, p.name); err != nil {
 		return fmt.Errorf("make the folder: %w", err)
 	}
-	contextDir, contextErr := remember(p.name, filepath.Join(p.name, operatorName))
+	contextDir, contextErr := saveContext(p.name, filepath.Join(p.name, operatorName))
 	dirs := map[string]string{}
 	for _, m := range members {
 		dirs[m.id] = filepath.Join(p.name, m.id)
@@ -166,33 +166,33 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 
 // writeFiles writes the certificates, secrets and configuration of all nodes and the operator to
 // dir.
-func (p *plan) fill(dir string, a *certs.Authority, members []member) error {
+func (p *clusterPlan) writeFiles(dir string, a *certs.Authority, members []member) error {
 	cert, key, err := a.PEM()
 	if err != nil {
 		return err
 	}
 	secret := []byte("baton:" + rand.Text() + "\n")
-	users, err := p.users()
-	err = errors.Join(err, put(dir, "ca.crt", cert), put(dir, authorityKey, key), put(dir, usersName, users))
+	users, err := p.initialUsers()
+	err = errors.Join(err, writePrivateFile(dir, "ca.crt", cert), writePrivateFile(dir, authorityKey, key), writePrivateFile(dir, usersName, users))
 	for _, m := range members {
 		own := filepath.Join(dir, m.id)
-		if err = errors.Join(err, issue(own, a, certs.Node, m.id, []string{m.address}, certs.Lifetime),
-			put(own, zkSecretName, secret), put(own, usersName, users), put(own, cli.SettingsName, []byte(p.nodeSettings(m, len(members))))); err != nil {
+		if err = errors.Join(err, issueCertificate(own, a, certs.Node, m.id, []string{m.address}, certs.Lifetime),
+			writePrivateFile(own, zkSecretName, secret), writePrivateFile(own, usersName, users), writePrivateFile(own, cli.SettingsName, []byte(p.nodeSettings(m, len(members))))); err != nil {
 			return err
 		}
 	}
 	if p.zkTLS {
 		own := filepath.Join(dir, zooKeeperName)
-		err = errors.Join(err, issue(own, a, certs.Server, zooKeeperName, p.zkHosts(), certs.Lifetime), put(own, "tls.cfg", []byte(zooKeeperSettings)))
+		err = errors.Join(err, issueCertificate(own, a, certs.Server, zooKeeperName, p.zkHosts(), certs.Lifetime), writePrivateFile(own, "tls.cfg", []byte(zooKeeperSettings)))
 	}
 	own := filepath.Join(dir, operatorName)
-	return errors.Join(err, issue(own, a, certs.User, operatorName, nil, certs.Lifetime),
-		put(own, zkSecretName, secret), put(own, cli.SettingsName, []byte(p.operatorSettings())))
+	return errors.Join(err, issueCertificate(own, a, certs.User, operatorName, nil, certs.Lifetime),
+		writePrivateFile(own, zkSecretName, secret), writePrivateFile(own, cli.SettingsName, []byte(p.operatorSettings())))
 }
 
 // initialUsers returns a users file with the operator, who authenticates by certificate, and one
 // password user. Both may use all destinations. It stores the generated password in p.passcode.
-func (p *plan) users() (text []byte, err error) {
+func (p *clusterPlan) initialUsers() (text []byte, err error) {
 	all := []string{"/queue/>", "/topic/>"}
 	text, err = auth.Add(nil, auth.Entry{Name: operatorName, Role: auth.Admin.String(), Send: all, Receive: all})
 	if err == nil {
@@ -205,7 +205,7 @@ func (p *plan) users() (text []byte, err error) {
 
 // nodeSettings returns the content of a node's baton.yaml. Relative paths in it refer to the file's
 // directory.
-func (p *plan) nodeSettings(m member, replicas int) string {
+func (p *clusterPlan) nodeSettings(m member, replicas int) string {
 	return fmt.Sprintf("id: %s\nreplicas: %d\ndata-dir: %s\nzk: %s\nzk-path: %s\nzk-password-file: %s\ntls: .\nusers: %s\n%s",
 		m.id, replicas, p.dataDir, p.zk, p.zkPath, zkSecretName, usersName, p.zkSettings()) + portSettings(m.address)
 }
@@ -227,11 +227,11 @@ func portSettings(address string) (text string) {
 	return text
 }
 
-func (p *plan) operatorSettings() string {
+func (p *clusterPlan) operatorSettings() string {
 	return fmt.Sprintf("zk: %s\nzk-path: %s\nzk-password-file: %s\nca: ca.crt\ncert: tls.crt\n%s", p.zk, p.zkPath, zkSecretName, p.zkSettings())
 }
 
-func (p *plan) zkSettings() string {
+func (p *clusterPlan) zkSettings() string {
 	if p.zkTLS {
 		return "zk-tls: .\n"
 	}
@@ -239,7 +239,7 @@ func (p *plan) zkSettings() string {
 }
 
 // zkHosts returns the hosts of the ZooKeeper servers. p.zk must already be validated.
-func (p *plan) zkHosts() (hosts []string) {
+func (p *clusterPlan) zkHosts() (hosts []string) {
 	servers, _, _ := zkclient.ParseServers(p.zk)
 	for _, s := range servers {
 		host, _, _ := net.SplitHostPort(s)
@@ -249,7 +249,7 @@ func (p *plan) zkHosts() (hosts []string) {
 }
 
 // printSteps prints how to start the cluster. known and err are the results of saving its context.
-func (p *plan) printSteps(out io.Writer, members []member, known string, err error) error {
+func (p *clusterPlan) printSteps(out io.Writer, members []member, known string, err error) error {
 	fmt.Fprintf(out, "%s holds the certificates. Keep %s to yourself: it can make nodes.\n\nCopy each node's folder to its machine, and start it there:\n\n",
 		p.name, filepath.Join(p.name, authorityKey))
 	for _, m := range members {
@@ -281,7 +281,7 @@ func (p *plan) printSteps(out io.Writer, members []member, known string, err err
 
 // issueCertificate writes a new certificate, its key and the CA certificate to dir. It creates dir
 // if necessary.
-func issue(dir string, a *certs.Authority, kind certs.Kind, id string, hosts []string, life time.Duration) error {
+func issueCertificate(dir string, a *certs.Authority, kind certs.Kind, id string, hosts []string, life time.Duration) error {
 	if kind == certs.Node {
 		for _, h := range []string{"localhost", "127.0.0.1", "::1"} {
 			if !slices.Contains(hosts, h) {
@@ -295,13 +295,13 @@ func issue(dir string, a *certs.Authority, kind certs.Kind, id string, hosts []s
 	}
 	ca, _, err := a.PEM()
 	if kind == certs.Server { // Java expects the key and the certificate in one file
-		err = errors.Join(err, put(dir, "server.pem", slices.Concat(key, cert)))
+		err = errors.Join(err, writePrivateFile(dir, "server.pem", slices.Concat(key, cert)))
 	}
-	return errors.Join(err, put(dir, "ca.crt", ca), put(dir, "tls.key", key), put(dir, "tls.crt", cert))
+	return errors.Join(err, writePrivateFile(dir, "ca.crt", ca), writePrivateFile(dir, "tls.key", key), writePrivateFile(dir, "tls.crt", cert))
 }
 
 // writePrivateFile atomically writes a file that only its owner can read.
-func put(dir, name string, text []byte) error {
+func writePrivateFile(dir, name string, text []byte) error {
 	if err := durable.WriteFile(filepath.Join(dir, name), text); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
@@ -310,7 +310,7 @@ func put(dir, name string, text []byte) error {
 
 // saveContext copies an operator's directory into [cli.ClustersDir] and returns the new path. It
 // does not overwrite an existing context.
-func remember(name, from string) (to string, err error) {
+func saveContext(name, from string) (to string, err error) {
 	dir, err := cli.ClustersDir()
 	if err != nil {
 		return "~/.config/baton/" + name, err

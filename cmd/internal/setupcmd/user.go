@@ -52,7 +52,7 @@ func userAdd(file *string) *cobra.Command {
 			if e.Name = args[0]; auth.CheckName(e.Name) != nil {
 				return cli.UsageError("%w", auth.CheckName(e.Name))
 			}
-			if other := usersOfInit(*file); other != "" && !cmd.Flags().Changed("users") {
+			if other := findClusterUsersFile(*file); other != "" && !cmd.Flags().Changed("users") {
 				return cli.UsageError("there is no %s here, and a new one would lack the cluster's users: say --users %s, or --users %[1]s to begin another", *file, other)
 			}
 			if e.Role != "" {
@@ -78,13 +78,13 @@ func userAdd(file *string) *cobra.Command {
 	c.Flags().StringSliceVar(&e.Send, "send", nil, "`destinations` that the user may send to")
 	c.Flags().StringSliceVar(&e.Receive, "receive", nil, "`destinations` that the user may receive from")
 	c.Flags().StringVar(&e.Role, "role", "", "operator `role`: view (cannot read messages), operate or admin")
-	ownFlag(c, &own)
+	addOwnPasscodeFlag(c, &own)
 	return c
 }
 
 // findClusterUsersFile returns the users file that baton cluster init created below the current
 // directory. It returns "" if there is none, or if file exists.
-func usersOfInit(file string) string {
+func findClusterUsersFile(file string) string {
 	made, _ := filepath.Glob(filepath.Join("*", operatorName, cli.SettingsName))
 	if _, err := os.Stat(file); err == nil || len(made) == 0 {
 		return ""
@@ -92,7 +92,7 @@ func usersOfInit(file string) string {
 	return filepath.Join(made[0], "..", "..", usersName)
 }
 
-func ownFlag(c *cobra.Command, own *bool) {
+func addOwnPasscodeFlag(c *cobra.Command, own *bool) {
 	c.Flags().BoolVar(own, "own-passcode", false, fmt.Sprintf("prompt for a password of at least %d characters, or read it from standard input", auth.MinPasswordLength))
 }
 
@@ -113,7 +113,7 @@ func userRemove(file *string) *cobra.Command {
 			}); !ok {
 				return err
 			}
-			if err := rewrite(*file, remove); err != nil {
+			if err := updateUsersFile(*file, remove); err != nil {
 				return err
 			}
 			return cli.Printf(cmd, map[string]any{"user": args[0], "removed": true}, "user %q removed\n", args[0])
@@ -135,7 +135,7 @@ func userPasscode(file *string) *cobra.Command {
 			return changeUsers(cmd, *file, args[0], own, func(text []byte, kept string) ([]byte, error) { return auth.SetPasscode(text, args[0], kept) })
 		},
 	}
-	ownFlag(c, &own)
+	addOwnPasscodeFlag(c, &own)
 	return c
 }
 
@@ -196,7 +196,7 @@ func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(te
 			return cli.UsageError("%w", err)
 		}
 	}
-	if err := rewrite(file, func(text []byte) ([]byte, error) { return change(text, kept) }); err != nil {
+	if err := updateUsersFile(file, func(text []byte) ([]byte, error) { return change(text, kept) }); err != nil {
 		return err
 	}
 	if own {

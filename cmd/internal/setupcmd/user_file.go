@@ -14,7 +14,7 @@ import (
 
 // updateUsersFile applies change to a users file and to the nodes' copies, creating the file if
 // necessary. A lock serializes concurrent commands.
-func rewrite(path string, change func([]byte) ([]byte, error)) error {
+func updateUsersFile(path string, change func([]byte) ([]byte, error)) error {
 	lock, err := lockUsers(path)
 	if err != nil {
 		return err
@@ -30,7 +30,7 @@ func rewrite(path string, change func([]byte) ([]byte, error)) error {
 	if err := writeUsers(path, text); err != nil {
 		return err
 	}
-	for _, to := range copiesOf(path) {
+	for _, to := range nodeUsersFiles(path) {
 		if err := writeUsers(to, text); err != nil {
 			return fmt.Errorf("%s was changed, but not %s, so copy it there: %w", path, to, err)
 		}
@@ -40,7 +40,7 @@ func rewrite(path string, change func([]byte) ([]byte, error)) error {
 
 // nodeUsersFiles returns the nodes' copies of the users file, if path is in a directory from baton
 // cluster init. Deploying a stale copy would restore removed users.
-func copiesOf(path string) (copies []string) {
+func nodeUsersFiles(path string) (copies []string) {
 	dir := filepath.Dir(path)
 	if _, err := os.Stat(certs.FilesIn(dir).CA); err != nil || filepath.Base(path) != usersName {
 		return nil
@@ -48,7 +48,7 @@ func copiesOf(path string) (copies []string) {
 	found, _ := fs.Glob(os.DirFS(dir), "*/"+usersName) // the pattern is constant and valid
 	for _, name := range found {
 		to := filepath.Join(dir, name)
-		if kind, _, _ := holder(filepath.Dir(to)); kind == certs.Node {
+		if kind, _, _ := readCertificateIdentity(filepath.Dir(to)); kind == certs.Node {
 			copies = append(copies, to)
 		}
 	}
@@ -77,7 +77,7 @@ func refreshUsers(dir, id string) error {
 // lockUsers takes an exclusive lock for a users file. The caller closes the result to release it.
 // The lock is on the directory, because the file may be replaced or may not exist yet.
 func lockUsers(path string) (*os.File, error) {
-	dir, err := os.Open(filepath.Dir(behindLinks(path)))
+	dir, err := os.Open(filepath.Dir(resolveSymlinks(path)))
 	if err != nil {
 		return nil, fmt.Errorf("lock users: %w", err)
 	}
@@ -88,7 +88,7 @@ func lockUsers(path string) (*os.File, error) {
 	return dir, nil
 }
 
-func behindLinks(path string) string {
+func resolveSymlinks(path string) string {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		return real
 	}
@@ -97,10 +97,10 @@ func behindLinks(path string) string {
 
 // writeUsers replaces a users file atomically, so that a node never reads a partial file.
 func writeUsers(path string, text []byte) error {
-	path = behindLinks(path)
+	path = resolveSymlinks(path)
 	err := durable.Write(path, func(next *os.File) error {
 		_, err := next.Write(text)
-		return errors.Join(err, inherit(next, path))
+		return errors.Join(err, copyPermissions(next, path))
 	})
 	if err != nil {
 		return fmt.Errorf("write users: %w", err)
@@ -110,7 +110,7 @@ func writeUsers(path string, text []byte) error {
 
 // copyPermissions gives next the owner, group and mode of the file at path, so that the node can
 // still read the replacement.
-func inherit(next *os.File, path string) error {
+func copyPermissions(next *os.File, path string) error {
 	st, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

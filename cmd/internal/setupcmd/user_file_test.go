@@ -9,17 +9,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestChangesOfUsersTakeTurns(t *testing.T) {
+func TestUsersFileUpdatesAreSerialized(t *testing.T) {
 	dir, err := os.Open(t.TempDir())
 	require.NoError(t, err)
 	defer dir.Close()
-	require.NoError(t, rewrite(filepath.Join(dir.Name(), usersName), func(text []byte) ([]byte, error) {
+	require.NoError(t, updateUsersFile(filepath.Join(dir.Name(), usersName), func(text []byte) ([]byte, error) {
 		require.ErrorIs(t, syscall.Flock(int(dir.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 		return text, nil
 	}))
 }
 
-func TestUsersKeepTheirOwner(t *testing.T) {
+func TestUsersFileKeepsOwner(t *testing.T) {
 	path := filepath.Join(t.TempDir(), usersName)
 	require.NoError(t, os.WriteFile(path, nil, 0o600))
 	require.NoError(t, os.Chmod(path, 0o640))
