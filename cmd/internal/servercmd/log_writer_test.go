@@ -15,9 +15,8 @@ import (
 	"baton/cmd/internal/cli"
 )
 
-// A log into a pipe that nobody reads: no caller waits, what has no room is
-// dropped and counted, and the log tells how many there were when somebody reads
-// it again.
+// With a blocked output, writes do not block. Excess lines are dropped and counted, and the log
+// reports their number when the output resumes.
 func TestLogWriterBlockedOutput(t *testing.T) {
 	r, w, err := os.Pipe()
 	require.NoError(t, err)
@@ -44,11 +43,11 @@ func TestLogWriterBlockedOutput(t *testing.T) {
 	require.Equal(t, sent, strings.Count(text, `"msg":"line"`)+int(out.Dropped()))
 }
 
-// fullDisk is a file on a disk that is full until room is set.
+// fullDisk is a writer that fails like a full disk until room is set.
 type fullDisk struct {
 	room bool
 	text strings.Builder
-	next chan struct{} // gets a value after each write
+	next chan struct{} // receives a value after each write
 }
 
 func (f *fullDisk) Write(p []byte) (int, error) {
@@ -77,7 +76,7 @@ func TestLogWriterFullDisk(t *testing.T) {
 	require.Contains(t, f.text.String(), "lines=3\n")
 }
 
-// A process whose log is not read can end all the same.
+// Close returns even if the output is blocked.
 func TestLogWriterCloseWithBlockedOutput(t *testing.T) {
 	_, w := io.Pipe()
 	log, out, err := (&logFlags{level: "info", format: "text"}).newLogger(w)

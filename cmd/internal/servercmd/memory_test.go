@@ -11,7 +11,7 @@ import (
 func TestMemoryLimit(t *testing.T) {
 	const mib = 1 << 20
 	for name, c := range map[string]struct {
-		groups string // of /proc/self/cgroup
+		groups string // content of /proc/self/cgroup
 		files  map[string]string
 		want   int64
 	}{

@@ -13,7 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// relaxing makes the test's program one that relaxes its timers and says so.
+// relaxing is the environment variable that makes the test binary call RelaxTimers and print the
+// result.
 const relaxing = "BATON_TEST_RELAXING"
 
 func init() {

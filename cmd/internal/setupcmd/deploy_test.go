@@ -11,7 +11,7 @@ import (
 	"baton/zkclient/group"
 )
 
-// Files have every member, once, at its newest address.
+// Each member is listed once, with its newest address.
 func TestDeployedNodes(t *testing.T) {
 	at := func(id, admin string) group.Member {
 		return group.Member{Data: group.MemberData{Node: id, Admin: admin}}

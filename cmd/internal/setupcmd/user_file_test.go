@@ -23,7 +23,7 @@ func TestUsersFileKeepsOwner(t *testing.T) {
 	path := filepath.Join(t.TempDir(), usersName)
 	require.NoError(t, os.WriteFile(path, nil, 0o600))
 	require.NoError(t, os.Chmod(path, 0o640))
-	_ = os.Chown(path, 12, 34) // only root may
+	_ = os.Chown(path, 12, 34) // succeeds only as root
 	owner := func() []any {
 		var st syscall.Stat_t
 		require.NoError(t, syscall.Stat(path, &st))
