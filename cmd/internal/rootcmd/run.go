@@ -16,7 +16,7 @@ import (
 // be the main goroutine, because a node may replace the process; see [servercmd.RelaxTimers].
 func Run(args []string) int {
 	runtime.LockOSThread() // RelaxTimers needs the main thread
-	root := newTree()
+	root := NewTree()
 	target, args := resolve(root, args)
 	isNode := target.CommandPath() == "baton node run"
 	if isNode || target.Name() == benchcmd.RawProcess { // the benchmark compares itself with nodes

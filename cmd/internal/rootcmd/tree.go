@@ -14,8 +14,8 @@ import (
 	"baton/cmd/internal/setupcmd"
 )
 
-// newTree returns the root command with all subcommands.
-func newTree() *cobra.Command {
+// NewTree returns the root command with all subcommands.
+func NewTree() *cobra.Command {
 	cobra.EnableCommandSorting = false
 	demo := consolecmd.DemoCommand()
 	root := &cobra.Command{

@@ -38,7 +38,7 @@ func helpOf(t *testing.T, c *cobra.Command) string {
 func parse(t *testing.T, args ...string) *cobra.Command {
 	t.Helper()
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	root := newTree()
+	root := NewTree()
 	cmd, resolved := resolve(root, args)
 	cmd.RunE = func(*cobra.Command, []string) error { return nil }
 	cli.BindSettings(cmd)
@@ -50,7 +50,7 @@ func parse(t *testing.T, args ...string) *cobra.Command {
 }
 
 func TestHelpLayout(t *testing.T) {
-	for _, c := range visibleCommands(newTree()) {
+	for _, c := range visibleCommands(NewTree()) {
 		help := helpOf(t, c)
 		for line := range strings.SplitSeq(help, "\n") {
 			assert.LessOrEqual(t, len(line), helpWidth, "%s: %s", c.CommandPath(), line)
@@ -66,7 +66,7 @@ func TestHelpLayout(t *testing.T) {
 }
 
 func TestNodeFlagsAreGrouped(t *testing.T) {
-	findCommand(newTree(), "node run").Flags().VisitAll(func(f *pflag.Flag) {
+	findCommand(NewTree(), "node run").Flags().VisitAll(func(f *pflag.Flag) {
 		assert.True(t, f.Hidden || f.Name == "help" || cli.SectionOf(f) != "", "--%s has no section", f.Name)
 	})
 }
@@ -74,7 +74,7 @@ func TestNodeFlagsAreGrouped(t *testing.T) {
 // TestExamplesParse reads the examples from the help, so it also covers their wrapping.
 func TestExamplesParse(t *testing.T) {
 	word := regexp.MustCompile(`"[^"]*"|'[^']*'|\S+`)
-	for _, c := range visibleCommands(newTree()) {
+	for _, c := range visibleCommands(NewTree()) {
 		_, examples, _ := strings.Cut(helpOf(t, c), "Examples:\n")
 		examples, _, _ = strings.Cut(examples, "\n\n")
 		for line := range strings.SplitSeq(strings.ReplaceAll(examples, "\\\n", ""), "\n") {
@@ -83,7 +83,7 @@ func TestExamplesParse(t *testing.T) {
 			if i := slices.IndexFunc(args, func(s string) bool { return strings.ContainsAny(s[:1], "|>#") }); i >= 0 {
 				args = args[:i]
 			}
-			cmd, resolved := resolve(newTree(), args)
+			cmd, resolved := resolve(NewTree(), args)
 			require.Equal(t, args, resolved, "%s uses an older spelling", line)
 			assert.True(t, strings.HasPrefix(cmd.CommandPath(), c.CommandPath()), line)
 			require.NoError(t, cmd.ParseFlags(args[len(strings.Fields(pathOf(cmd))):]), line)
@@ -97,7 +97,7 @@ func TestExamplesParse(t *testing.T) {
 
 func TestCommandsThatReportAResultHaveJSON(t *testing.T) {
 	withoutResult := regexp.MustCompile(`^(attach|workshop|help|node run|dev zookeeper|recording play|(deploy|completion) .*)$`)
-	for _, c := range visibleCommands(newTree()) {
+	for _, c := range visibleCommands(NewTree()) {
 		if !c.HasSubCommands() {
 			assert.Equal(t, withoutResult.MatchString(pathOf(c)), c.Flags().ShorthandLookup("o") == nil, c.CommandPath())
 		}
@@ -195,14 +195,14 @@ func TestOlderEnvironmentVariablesResolve(t *testing.T) {
 
 func TestUsageErrorsHaveOneExitCode(t *testing.T) {
 	lines := []string{"nonsense", "help nonsense", "node", "node nonsense", "queues nonsense", "version --zk a:1", "purge q --delete --message 4-1"}
-	for _, c := range visibleCommands(newTree())[1:] {
+	for _, c := range visibleCommands(NewTree())[1:] {
 		lines = append(lines, pathOf(c)+" --nonsense")
 		if !strings.Contains(c.Use, "...") {
 			lines = append(lines, pathOf(c)+" one two three")
 		}
 	}
 	for _, line := range lines {
-		root := newTree()
+		root := NewTree()
 		root.SetOut(io.Discard)
 		root.SetErr(io.Discard)
 		_, args := resolve(root, strings.Fields(line))
