@@ -30,21 +30,6 @@ one rejects it. Most flags can also be set in the environment, such as
 BATON_ZK_PATH for --zk-path. Destructive commands ask for confirmation on a
 terminal, and accept --yes and --dry-run.`
 
-func helpCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:     "help [COMMAND...]",
-		Short:   "Show the help of a command",
-		Example: "  baton help queue purge",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			target, resolved := resolve(cmd.Root(), append(args, "--help"))
-			if rest := resolved[len(strings.Fields(pathOf(target))):]; len(rest) > 1 {
-				return unknownCommand(target, rest[0])
-			}
-			return target.Help()
-		},
-	}
-}
-
 // printHelp writes the help of a command to its standard output, wrapped to helpWidth.
 func printHelp(c *cobra.Command, _ []string) {
 	w := &strings.Builder{}
@@ -83,6 +68,7 @@ func writeConventions(w io.Writer) {
 	fmt.Fprint(w, "\nJSON output:\n")
 	writeRow(w, "", 2, cli.JSONConvention)
 	fmt.Fprint(w, "\nRun \"baton COMMAND --help\" for the details of a command.\n")
+	fmt.Fprint(w, "Run \"baton help topics\" to list the pages of the manual.\n")
 }
 
 // writeCommands lists the visible subcommands of c that belong to a group.

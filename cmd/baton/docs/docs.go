@@ -1,0 +1,37 @@
+// Package docs embeds the pages of the manual, so that "baton help" can print them offline.
+package docs
+
+import (
+	"embed"
+	"io/fs"
+	"path"
+	"strings"
+)
+
+//go:embed *.md */*.md
+var files embed.FS
+
+// Page is one page of the manual.
+type Page struct {
+	Topic string // file name without ".md"; for a README, its directory, or "manual" for the index
+	Path  string // slash-separated and relative to the manual's directory
+	Title string // first heading
+	Text  string // Markdown source
+}
+
+// Pages returns all pages, sorted by path within each directory level.
+func Pages() []Page {
+	top, _ := fs.Glob(files, "*.md") // the patterns are valid
+	nested, _ := fs.Glob(files, "*/*.md")
+	var pages []Page
+	for _, name := range append(top, nested...) {
+		text, _ := files.ReadFile(name) // the file is embedded
+		topic := path.Base(strings.TrimSuffix(strings.TrimSuffix(name, ".md"), "/README"))
+		if topic == "README" {
+			topic = "manual"
+		}
+		heading, _, _ := strings.Cut(string(text), "\n")
+		pages = append(pages, Page{topic, name, strings.TrimPrefix(heading, "# "), string(text)})
+	}
+	return pages
+}
