@@ -1,0 +1,269 @@
+package docs_test
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"text/template"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/internal/cli"
+	"baton/cmd/internal/rootcmd"
+	"baton/node"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/metrics"
+	"baton/node/broker"
+	"baton/node/broker/destination"
+	"baton/node/broker/policy"
+	"baton/node/broker/selector"
+	"baton/repl/election"
+	"baton/store/bytesize"
+)
+
+var update = flag.Bool("update", false, "rewrite the generated reference pages")
+
+const generatedNotice = "\n<!-- Generated from the code and testdata/reference.tmpl. Do not edit.\n" +
+	"     To update: go test ./cmd/baton/docs -update -->\n"
+
+// TestReferenceIsCurrent renders each page of testdata/reference.tmpl and compares it with the
+// committed file.
+func TestReferenceIsCurrent(t *testing.T) {
+	root := rootcmd.NewTree()
+	commands := describeCommands(t, root)
+	run, _, err := root.Find([]string{"node", "run"})
+	require.NoError(t, err)
+	data := map[string]any{
+		"Commands": commands, "ExitCodes": cli.ExitCodes, "JSON": cli.JSONConvention,
+		"Sections": settingSections(run), "PolicyHelp": policyHelp(t, run), "Policy": policy.Default(),
+		"Metrics": describeMetrics(t), "Routes": describeRoutes(t),
+		"Max": map[string]int64{
+			"Body": broker.BodyMax, "Headers": broker.HeadersMax, "Transaction": broker.TransactionMax,
+			"Name": destination.NameMax, "Parts": destination.PartsMax, "Identity": destination.IdentityMax,
+			"Selector": selector.TextMax, "SelectorDepth": selector.DepthMax, "Members": election.MaxReplicas,
+			"Series": metrics.QueuesMax, "Publish": adminapi.PublishMax, "Move": adminapi.MoveMax,
+			"Page": adminapi.BrowseLimitMax, "PageBody": adminapi.BrowseBodyMax,
+		},
+	}
+	pages, err := template.New("").Option("missingkey=error").Funcs(template.FuncMap{
+		"size": bytesize.Format, "wrap": wrap,
+		"anchor":  strings.NewReplacer(" ", "-").Replace,
+		"setting": func(name string) setting { return describeSetting(run.Flags().Lookup(name)) },
+		"listeners": func() (list []setting) {
+			run.Flags().VisitAll(func(f *pflag.Flag) {
+				if !f.Hidden && (strings.HasPrefix(f.Name, "listen-") || strings.HasPrefix(f.Name, "advertise-")) {
+					list = append(list, describeSetting(f))
+				}
+			})
+			return list
+		},
+		"port": func(name string) string {
+			_, port, _ := strings.Cut(run.Flags().Lookup(name).DefValue, ":")
+			return port
+		},
+	}).ParseFiles("testdata/reference.tmpl")
+	require.NoError(t, err)
+	for _, name := range []string{"cli", "configuration", "ports", "limits", "metrics", "http-api"} {
+		t.Run(name, func(t *testing.T) {
+			var page strings.Builder
+			require.NoError(t, pages.ExecuteTemplate(&page, name, data))
+			path, want := "reference/"+name+".md", page.String()+generatedNotice
+			if *update {
+				require.NoError(t, os.WriteFile(path, []byte(want), 0o644))
+			}
+			got, err := os.ReadFile(path)
+			require.NoError(t, err)
+			require.Equal(t, want, string(got), "%s is stale; run: go test ./cmd/baton/docs -update", path)
+		})
+	}
+}
+
+type command struct {
+	Path, Short, Help string
+	Depth             int
+	Global            []string // names of the global flags that the command accepts
+}
+
+// describeCommands returns the help of c and of its visible subcommands. Only the root command
+// keeps the descriptions of the global flags.
+func describeCommands(t *testing.T, c *cobra.Command) []command {
+	resetMemoryDefaults(c.Flags())
+	var out strings.Builder
+	c.SetOut(&out)
+	require.NoError(t, c.Help())
+	d := command{Path: c.CommandPath(), Short: c.Short, Depth: strings.Count(c.CommandPath(), " ")}
+	end := "\nGlobal flags:\n"
+	if !c.HasParent() {
+		end = "\nExit codes:\n"
+	}
+	help, rest, found := strings.Cut(out.String(), end)
+	require.True(t, found, "the help of %s has no section %q", d.Path, end)
+	d.Help = help
+	for _, m := range regexp.MustCompile(`(?m)^  (?:-\w,|   ) (--[\w-]+)`).FindAllStringSubmatch(rest, -1) {
+		if m[1] != "--help" {
+			d.Global = append(d.Global, m[1])
+		}
+	}
+	list := []command{d}
+	for _, sub := range c.Commands() {
+		if !sub.Hidden {
+			list = append(list, describeCommands(t, sub)...)
+		}
+	}
+	return list
+}
+
+// resetMemoryDefaults restores the defaults that a node lowers on a machine with little memory.
+func resetMemoryDefaults(flags *pflag.FlagSet) {
+	l := node.DefaultLimits()
+	for name, size := range map[string]int64{
+		"body-memory": l.Server.BodyMemory, "output-memory": l.Server.OutputMemory,
+		"transaction-memory": l.Broker.TransactionMemory, "topic-memory": l.Broker.MemoryBytes,
+		"proposal-memory": l.Broker.ProposalBytes, "waiting-memory": l.Broker.WaitingBytes,
+		"max-transaction-size": l.Broker.TransactionBytes,
+	} {
+		if f := flags.Lookup(name); f != nil {
+			f.DefValue = bytesize.Format(size)
+		}
+	}
+}
+
+type setting struct{ Key, Env, Default, Description string }
+
+func describeSetting(f *pflag.Flag) setting {
+	_, usage := pflag.UnquoteUsage(f)
+	s := setting{Key: f.Name, Env: cli.EnvName(f.Name), Description: strings.ReplaceAll(usage, "|", `\|`)}
+	if value := strings.Trim(f.DefValue, "[]"); value != "" {
+		s.Default = "`" + value + "`"
+	}
+	return s
+}
+
+type section struct {
+	Title    string
+	Settings []setting
+}
+
+// settingSections groups the configuration keys as the help of "node run" groups its flags.
+func settingSections(run *cobra.Command) (list []section) {
+	run.Flags().SortFlags = false
+	run.Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Hidden || f.Name == "help" || f.Name == "config" {
+			return
+		}
+		title := strings.TrimSuffix(cli.SectionOf(f), " flags") + " settings"
+		i := slices.IndexFunc(list, func(s section) bool { return s.Title == title })
+		if i < 0 {
+			i, list = len(list), append(list, section{Title: title})
+		}
+		list[i].Settings = append(list[i].Settings, describeSetting(f))
+	})
+	return list
+}
+
+// policyHelp converts the part of the help that describes destination policies to Markdown.
+func policyHelp(t *testing.T, run *cobra.Command) string {
+	start := strings.Index(run.Long, "  destinations:")
+	require.Positive(t, start, "the help has no example of a destination policy")
+	var blocks []string
+	for text := range strings.SplitSeq(run.Long[start:], "\n\n") {
+		switch {
+		case strings.HasPrefix(text, "  "):
+			blocks = append(blocks, "```yaml\n"+strings.ReplaceAll(text[2:], "\n  ", "\n")+"\n```")
+		case !strings.Contains(text, "resource limits"): // limits.md covers these
+			blocks = append(blocks, wrap(text))
+		}
+	}
+	return strings.Join(blocks, "\n\n")
+}
+
+// wrap refills a paragraph to 100 columns.
+func wrap(text string) string {
+	line := regexp.MustCompile(`(.{1,100}) `)
+	return strings.TrimSpace(line.ReplaceAllString(strings.Join(strings.Fields(text), " ")+" ", "$1\n"))
+}
+
+// sampleNode has every feature that adds a metric.
+type sampleNode struct{ status adminapi.Status }
+
+func (n sampleNode) Status() adminapi.Status { return n.status }
+func (sampleNode) Queues() []adminapi.Queue {
+	return []adminapi.Queue{{Name: "orders", Alarms: []adminapi.Alarm{{Kind: "messages"}}}}
+}
+
+type metric struct {
+	Name, Help, Type string
+	Labels           []string
+}
+
+// describeMetrics scrapes a sample node. It fails if the scrape lacks a declared metric.
+func describeMetrics(t *testing.T) (list []metric) {
+	var n sampleNode
+	require.NoError(t, json.Unmarshal([]byte(`{"users":{},"followers":[{"node":"n2"}],"security":{"tls":true,"file":"tls.crt"}}`), &n.status))
+	scrape := httptest.NewRecorder()
+	metrics.Handler(n).ServeHTTP(scrape, httptest.NewRequest("GET", "/metrics", nil))
+	family := regexp.MustCompile(`# HELP (baton_\w+) (.*)\n# TYPE \w+ (\w+)\n(.*)`)
+	var names, declared []string
+	for _, m := range family.FindAllStringSubmatch(scrape.Body.String(), -1) {
+		d := metric{Name: m[1], Help: m[2], Type: m[3]}
+		for _, label := range regexp.MustCompile(`(\w+)="`).FindAllStringSubmatch(m[4], -1) {
+			d.Labels = append(d.Labels, label[1])
+		}
+		list, names = append(list, d), append(names, d.Name)
+	}
+	for _, m := range regexp.MustCompile(`newDesc\("(\w+)"`).FindAllStringSubmatch(readSource(t, "node/admin/metrics"), -1) {
+		declared = append(declared, "baton_"+m[1])
+	}
+	require.ElementsMatch(t, declared, names, "sampleNode must export every metric")
+	return list
+}
+
+type route struct{ Pattern, Role, Description string }
+
+// describeRoutes joins the route table of package admin with the descriptions in
+// testdata/routes.txt. It fails unless both have the same routes.
+func describeRoutes(t *testing.T) (list []route) {
+	source := readSource(t, "node/admin")
+	for _, m := range regexp.MustCompile(`const (\w+Route) = (".*")`).FindAllStringSubmatch(source, -1) {
+		source = strings.ReplaceAll(source, ", "+m[1]+",", ", "+m[2]+",")
+	}
+	text, err := os.ReadFile("testdata/routes.txt")
+	require.NoError(t, err)
+	descriptions := map[string]string{}
+	for line := range strings.Lines(string(text)) {
+		pattern, description, _ := strings.Cut(strings.TrimSpace(line), ": ")
+		descriptions[pattern] = description
+	}
+	for _, m := range regexp.MustCompile(`\{"[^"]+", (.+?), auth\.(\w+), `).FindAllStringSubmatch(source, -1) {
+		pattern := strings.Trim(m[1], `"`)
+		require.NotEmpty(t, descriptions[pattern], "describe %s in testdata/routes.txt", pattern)
+		list = append(list, route{pattern, strings.Replace(strings.ToLower(m[2]), "norole", "none", 1), descriptions[pattern]})
+		delete(descriptions, pattern)
+	}
+	require.Empty(t, descriptions, "testdata/routes.txt describes routes that do not exist")
+	return list
+}
+
+// readSource returns the non-test Go source of a directory below the module root.
+func readSource(t *testing.T, dir string) string {
+	names, err := filepath.Glob(filepath.Join("../../..", dir, "*.go"))
+	require.NoError(t, err)
+	var source strings.Builder
+	for _, name := range names {
+		if !strings.HasSuffix(name, "_test.go") {
+			text, err := os.ReadFile(name)
+			require.NoError(t, err)
+			fmt.Fprintf(&source, "%s\n", text)
+		}
+	}
+	return source.String()
+}
