@@ -224,6 +224,7 @@ func (l *Leader) Stop(err error) {
 	}
 	l.endWith(err)
 	l.appendMu.Lock() // wait for a Propose that is inside Log.Append
+	//lint:ignore SA2001 The lock is only a barrier.
 	l.appendMu.Unlock()
 	l.wg.Wait()
 }

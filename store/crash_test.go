@@ -41,7 +41,6 @@ type model struct {
 
 	next    int                        // next message ID
 	depth   map[string]record.Sequence // total messages enqueued, by queue
-	history []string
 }
 
 func (m *model) end() record.Position {

@@ -70,7 +70,7 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 		{"demo --headless --zk 127.0.0.1:99999", `invalid argument "127.0.0.1:99999" for "--zk" flag`},
 		{"demo --headless --fault kill-zookeeper:2@1s", "the embedded ZooKeeper has only one server; use --zk ensemble"},
 		{"demo --headless --zk ensemble --fault kill-zookeeper:4@1s", "the servers are 1, 2, 3"},
-		{"attach --zk 127.0.0.1:1", "no terminal"},
+		{"attach --zk 127.0.0.1:1", "requires a terminal"},
 		{"attach", "--zk is missing, and no demo runs here"},
 		{"node run --id n1 --data-dir d --zk :2181", `":2181" must have the form host:port`},
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:99999", `for "--zk" flag: "127.0.0.1:99999" must have a port between 1 and 65535`},
@@ -166,7 +166,7 @@ func TestConfigFile(t *testing.T) {
 		"a second document":                {"id: n1\n---\nreplicas: 5\n", "line 2: the file must contain only one YAML document"},
 		"a size with a comma":              {"store-limit: 1,5GB\n", "commas are not allowed"},
 		"destinations twice":               {"destinations: []\ndestinations: []\n", `line 2: duplicate key "destinations"`},
-		"a mistake deep in a policy":       {"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: soon\n", `line 4: "soon" is not a time`},
+		"a mistake deep in a policy":       {"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: soon\n", `line 4: invalid duration "soon"`},
 		"an option of the command, nested": {"id: {a: {b: c}}\n", "line 1: expected a single value"},
 	} {
 		t.Run(name, func(t *testing.T) { run(t, c.text, nil).refused(t, exitUsage, c.says) })

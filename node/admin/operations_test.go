@@ -52,9 +52,9 @@ func (f *fakeOperator) Purge(_ context.Context, queue string, refs []string, tel
 	return p, f.err
 }
 
-func (f *fakeOperator) Move(_ context.Context, queue string, m adminapi.Move, tell func(adminapi.Progress)) (adminapi.Progress, error) {
+func (f *fakeOperator) Move(ctx context.Context, queue string, m adminapi.Move, tell func(adminapi.Progress)) (adminapi.Progress, error) {
 	f.move = m
-	return f.Purge(nil, queue, nil, tell)
+	return f.Purge(ctx, queue, nil, tell)
 }
 
 func (f *fakeOperator) DeleteQueue(_ context.Context, queue string) error {

@@ -294,14 +294,14 @@ func TestTreeDiscoversNodesAndFailsIndependently(t *testing.T) {
 		defer mu.Unlock()
 		return data.Tree{Path: "/b", Epoch: 7, Replicas: 3, Registered: []string{"n1", "n9"}, Members: []data.Member{{Node: "n1", Eid: "0000000001", Admin: n.address()}}}, broken
 	}})
-	s := wait("n1 found in the tree; n9 is registered, but not there", func(s *data.Snapshot) bool {
+	wait("n1 found in the tree; n9 is registered, but not there", func(s *data.Snapshot) bool {
 		n9 := s.NodeByID("n9")
 		return s.Leader == "n1" && n9 != nil && n9.State == data.StateDown
 	})
 	mu.Lock()
 	broken = errors.New("no server \x1b[31m")
 	mu.Unlock()
-	s = wait("tree marked", func(s *data.Snapshot) bool { return s.Tree.Error != "" })
+	s := wait("tree marked", func(s *data.Snapshot) bool { return s.Tree.Error != "" })
 	require.Equal(t, "no server ", s.Tree.Error)
 	require.Len(t, s.Tree.Members, 1, "what was read last stays")
 	require.Equal(t, data.HealthZKDown, s.Health)

@@ -140,7 +140,7 @@ func printQueues(t *cli.Table, list []scheduledQueue) error {
 			if note != "" {
 				note += "; "
 			}
-			note += fmt.Sprintf("%d scheduled for it, next in %s: baton schedule list", q.Scheduled, max(time.UnixMilli(q.ScheduledNext).Sub(time.Now()), 0).Round(time.Second))
+			note += fmt.Sprintf("%d scheduled for it, next in %s: baton schedule list", q.Scheduled, max(time.Until(time.UnixMilli(q.ScheduledNext)), 0).Round(time.Second))
 		}
 		fmt.Fprintf(t, "%s\t%d\t%d\t%.0f\t%.0f\t%d\t%d\t%s\t%d\t%d\t%d\t%d\t%s\n", q.Label(), q.Depth, q.Bytes, q.InRate, q.OutRate, q.Consumers, q.Pending,
 			(time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second), q.Redelivered, q.Expired, q.DeadLettered, q.Duplicates, note)

@@ -18,7 +18,8 @@ func parseName(text string) (objectName, error) {
 	domain, list, ok := strings.Cut(text, ":")
 	n := objectName{domain: domain, keys: map[string]string{}}
 	if !ok || list == "" {
-		return n, fmt.Errorf("Invalid object name. Key properties cannot be empty") //nolint:staticcheck // Jolokia's words
+		//lint:ignore ST1005 The text matches Jolokia.
+		return n, fmt.Errorf("Invalid object name. Key properties cannot be empty")
 	}
 	for part := range strings.SplitSeq(list, ",") {
 		if part == "*" {
@@ -27,6 +28,7 @@ func parseName(text string) (objectName, error) {
 		}
 		key, value, ok := strings.Cut(part, "=")
 		if !ok || key == "" || value == "" {
+			//lint:ignore ST1005 The text matches Jolokia.
 			return n, fmt.Errorf("Invalid object name. Invalid key property %q", part)
 		}
 		n.keys[key] = value

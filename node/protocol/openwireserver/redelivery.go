@@ -30,8 +30,8 @@ import (
 type deliveryMode uint8
 
 const (
-	// direct uses original IDs and the full prefetch.
-	direct deliveryMode = iota
+	// The zero value uses original IDs and the full prefetch.
+	_ deliveryMode = iota
 	// probing uses original IDs and a prefetch of one. Each message is acknowledged or suppressed
 	// before the next one is sent.
 	probing
