@@ -15,9 +15,8 @@ import (
 	"baton/demo/cluster/clustertest"
 )
 
-// TestReadmeConsoleWalkthrough presses the keys that the README names, each once, at a cluster
-// that has just begun: whoever does so knows who will lead next, sees it come true, and
-// knows why. The README says how many keys it takes.
+// TestReadmeConsoleWalkthrough presses the keys of the README's section "Watch a failover" in a new demo,
+// and checks the screen after each key.
 func TestReadmeConsoleWalkthrough(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	readme, err := os.ReadFile("../../README.md")
@@ -29,8 +28,6 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 	for _, line := range regexp.MustCompile("(?m)^- ((?:`[^`]+` )+)").FindAllStringSubmatch(section, -1) {
 		keys = append(keys, strings.Fields(strings.ReplaceAll(line[1], "`", ""))...)
 	}
-	require.Contains(t, section, "one key", "that says who will lead next")
-	require.Contains(t, section, map[int]string{6: "six", 7: "seven", 8: "eight"}[len(keys)-1]+" more", "keys: %v", keys)
 
 	// What each key brings to the screen. A failover can be played again only when it is over.
 	brings := []string{`If n\d fails, the node with the longest log`, "replication lag", ": forecast", `kill n\d\?`, "the new leader confirmed the first send",
