@@ -177,7 +177,7 @@ func TestConfigFile(t *testing.T) {
 
 	// Which value was taken shows in what is wrong with it.
 	const rest = "data-dir: d\nzk: [127.0.0.1:1, 127.0.0.1:2]\n"
-	taken := func(id string) string { return fmt.Sprintf("--id is %q", id) }
+	taken := func(id string) string { return fmt.Sprintf("invalid --id %q", id) }
 	t.Run("the file counts", func(t *testing.T) {
 		run(t, rest+"id: file/\n", nil).refused(t, exitUsage, taken("file/"))
 	})
@@ -367,7 +367,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 	})
 	t.Run("transactions", func(t *testing.T) {
 		require.Regexp(t, `^ID +PREPARED +AGO +SENDS +ACKS +LOGIN\n$`, run(t, "", "transaction", "list").stdout)
-		run(t, "", "transaction", "commit", "1:2:3", "--yes").refused(t, 1, `no transaction "1:2:3" is prepared`)
+		run(t, "", "transaction", "commit", "1:2:3", "--yes").refused(t, 1, `no prepared transaction has the ID "1:2:3"`)
 		run(t, "", "transaction", "rollback", "1:2:3").refused(t, 1, `transaction "1:2:3" is not prepared`)
 	})
 	t.Run("durable subscriptions", func(t *testing.T) {

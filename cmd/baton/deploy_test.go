@@ -185,7 +185,7 @@ func TestQueueAlarmIsReportedConsistently(t *testing.T) {
 		o := ask("status")
 		return o.code == 1 && strings.Contains(o.stdout, "degraded: queue orders.eu "+says+"\n")
 	})
-	require.Regexp(t, `orders\.eu .* alarm: `+says, ask("queue list").stdout)
+	require.Regexp(t, `orders\.eu .* alarm: `+regexp.QuoteMeta(says), ask("queue list").stdout)
 	resp, err := http.Get("http://" + c.AdminAddresses()[leaderOf(t, c)] + "/metrics")
 	require.NoError(t, err)
 	defer resp.Body.Close()
