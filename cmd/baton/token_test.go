@@ -85,11 +85,11 @@ func TestEveryCommandWithAToken(t *testing.T) {
 		{"backup create", filepath.Join(dir, "backup"), 0, "backup"},
 		{"cluster skip-batch", "", 0, ""},
 		{"cluster recover", "--dry-run", 1, "no data is lost"},
-		{"cluster transfer-leader", "--to n1", 1, "leads already"},
+		{"cluster transfer-leader", "--to n1", 1, "is already the leader"},
 		{"member list", "", 0, "n1"},
 		{"member add", "n1", 0, "n1"},
 		{"member remove", "n1 --yes", 1, "member"},
-		{"member replace", "n1 --with n1 --yes", 1, "its own place"},
+		{"member replace", "n1 --with n1 --yes", 1, "cannot replace itself"},
 		{"node logs", "n1", 0, "started"},
 		{"node stop", "n1 --yes", 0, "stopping"},
 	} {
