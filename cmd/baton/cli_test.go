@@ -64,7 +64,7 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 		{"demo --headless --rate -1", "rate -1"},
 		{"demo --headless --nodes 0 --base-port 12990 --for 1ms", "--nodes is 0"},
 		{"demo --headless --nodes 10", "invalid number of nodes 10: must be between 1 and 9"},
-		{"demo --headless --zk ensemble:two", `"two" is no number of servers; write for example ensemble:1`},
+		{"demo --headless --zk ensemble:two", `"two" is not a number of servers; use for example ensemble:1`},
 		{"demo --headless --zk ensemble:2", "2 servers requested; use 1, 3, 5 or 7"},
 		{"demo --headless --zk ensemble,h:1", `"ensemble" starts servers`},
 		{"demo --headless --zk 127.0.0.1:99999", `invalid argument "127.0.0.1:99999" for "--zk" flag`},
@@ -240,7 +240,7 @@ func TestCommandsReportUnreachableCluster(t *testing.T) {
 			baton(t, "", append(strings.Fields(args), "--zk", zk, "--zk-path", "/nothing")...).refused(t, 3, "there is no cluster at /nothing on "+zk)
 		})
 	}
-	baton(t, "", "send", "orders", "--body", "x", "--zk", zk, "--uri", "127.0.0.1:1").refused(t, exitUsage, "--uri and --zk name two places: leave one of them out")
+	baton(t, "", "send", "orders", "--body", "x", "--zk", zk, "--uri", "127.0.0.1:1").refused(t, exitUsage, "--uri and --zk cannot be used together")
 	for _, args := range []string{"send orders --body x", "receive orders"} {
 		t.Run(args, func(t *testing.T) {
 			t.Parallel()
@@ -350,8 +350,8 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.Regexp(t, `(?m)^ticks .*3 scheduled for it, next in 0s: baton schedule list$`, run(t, "", "queue", "list").stdout)
 		require.Contains(t, run(t, "", "queue", "list", "--json").stdout, `"scheduled":3`)
 
-		run(t, "", "schedule", "delete", "--yes").refused(t, exitUsage, "say what to remove")
-		run(t, "", "schedule", "delete", "x", "--all", "--yes").refused(t, exitUsage, "say what to remove")
+		run(t, "", "schedule", "delete", "--yes").refused(t, exitUsage, "select the messages to delete")
+		run(t, "", "schedule", "delete", "x", "--all", "--yes").refused(t, exitUsage, "select the messages to delete")
 		run(t, "", "schedule", "delete", "--all").refused(t, exitUsage, "--yes")
 		run(t, "", "schedule", "delete", "x", "--yes").refused(t, 1, "nothing is scheduled by x")
 		o = run(t, "", "queue", "delete", "ticks", "--yes")

@@ -122,7 +122,7 @@ func TestClusterInitRejectsInvalidInput(t *testing.T) {
 	require.NoDirExists(t, "x")
 	baton(t, "", "cluster", "init", "a.b", "--nodes", "n1=10.0.0.1", "--zk", "z1").refused(t, exitUsage, "invalid cluster name")
 	baton(t, "", "status", "--cluster", "nope").refused(t, exitUsage, `context "nope" does not exist`)
-	baton(t, "", "cert", "issue", "nope", "n1").refused(t, exitUsage, "nope is no folder that baton cluster init has made")
+	baton(t, "", "cert", "issue", "nope", "n1").refused(t, exitUsage, "nope was not created by baton cluster init")
 	baton(t, "", "cert", "issue", dir, "operator", "--address", "1.2.3.4").refused(t, exitUsage, "--address is for nodes")
 	left, err := filepath.Glob(filepath.Join(filepath.Dir(dir), ".*"))
 	require.NoError(t, err)
@@ -172,7 +172,7 @@ func TestCertIssueWritesCompanionFiles(t *testing.T) {
 	do("cert issue prod ann")
 	require.Equal(t, read("n1/zk.secret"), read("ann/zk.secret"))
 
-	baton(t, "", "cert", "issue", "prod", "n4", "--address", "10.0.0.4:1").refused(t, exitUsage, "name the machine alone")
+	baton(t, "", "cert", "issue", "prod", "n4", "--address", "10.0.0.4:1").refused(t, exitUsage, "give a host without a port")
 	require.Contains(t, do("cert issue prod n4").stdout, "if a node was meant")
 	baton(t, "", "cert", "issue", "prod", "n4", "--address", "10.0.0.4").refused(t, exitUsage, "remove the folder prod/n4")
 	require.NoError(t, os.RemoveAll("prod/n4"))
@@ -183,7 +183,7 @@ func TestCertIssueWritesCompanionFiles(t *testing.T) {
 	k, err := certs.Open(certs.FilesIn(filepath.Join(dir, "n4")), "n4", nil)
 	require.NoError(t, err)
 	_, ends := k.Expiry()
-	require.Contains(t, made.stdout, ends.Format(time.DateOnly)+"\nthat is less than --valid-for")
+	require.Contains(t, made.stdout, ends.Format(time.DateOnly)+"\nthis is earlier than --valid-for")
 
 	do("user remove app --users prod/users.yaml")
 	do("user add stranger --users prod/others.yaml")

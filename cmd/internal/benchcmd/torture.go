@@ -132,7 +132,7 @@ func printTorture(w io.Writer, r torture.Report) {
 	fmt.Fprintf(w, "messages: %d, of them %d confirmed, %d in doubt, %d refused or aborted; %d scheduled; %d transactions\n",
 		c.Messages, c.Confirmed, c.InDoubt, c.Refused, c.Scheduled, c.Transactions)
 	fmt.Fprintf(w, "deliveries: %d, of them %d redelivered, %d dead letters, %d expired\n", c.Deliveries, c.Redelivered, c.DeadLetters, c.Expired)
-	fmt.Fprintf(w, "the longest time without a receipt: %d ms\n", r.OutageMS)
+	fmt.Fprintf(w, "longest time without a confirmed send: %d ms\n", r.OutageMS)
 	printCounts(w, "faults", r.Faults)
 	printCounts(w, "faults skipped to stay within the fault model", r.Skipped)
 	fmt.Fprintf(w, "repairs after storage faults and wipes: %d\n", r.Repairs)

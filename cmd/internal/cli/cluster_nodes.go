@@ -71,5 +71,5 @@ func (d Cluster) Outage() string {
 	if len(unreachable) == 0 {
 		return "no node leads"
 	}
-	return "no node leads (unreachable: " + strings.Join(unreachable, ", ") + ")"
+	return "no leader (unreachable: " + strings.Join(unreachable, ", ") + ")"
 }

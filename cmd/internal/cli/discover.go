@@ -93,7 +93,7 @@ func probeServers(ctx context.Context, servers []string, one bool) (tried string
 				if one {
 					cancel()
 				}
-				said[i] = s + ": connected, but it does not speak as ZooKeeper does, or serves nobody"
+				said[i] = s + ": connected, but it is not a ZooKeeper server or has no quorum"
 			case refused[i]:
 				said[i] = s + ": nothing listens there"
 			default:
@@ -216,7 +216,7 @@ func (n *Node) queryMember(ctx context.Context, at Target) {
 	}
 	n.requestStatus(ctx, at)
 	if n.Err == nil && n.Status.Node != m.Node {
-		n.Err = fmt.Errorf("%w: %s publishes %s, and there is %s: start %s with an address in --listen-admin that other machines can reach", ErrWrongNode, m.Node, m.Admin, n.Status.Node, m.Node)
+		n.Err = fmt.Errorf("%w: %s advertises %s, but %s answers there: start %s with an address in --listen-admin that other machines can reach", ErrWrongNode, m.Node, m.Admin, n.Status.Node, m.Node)
 	}
 }
 

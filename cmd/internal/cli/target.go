@@ -71,7 +71,7 @@ func AddDiscoveryFlags(c *cobra.Command, p *Target) {
 	AddClusterFlags(c, p)
 	run := c.RunE
 	if run == nil {
-		panic("findFlags: " + c.Name() + " has no RunE yet")
+		panic("AddDiscoveryFlags: " + c.Name() + " has no RunE yet")
 	}
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := p.Locate(cmd); err != nil {
@@ -117,7 +117,7 @@ func (p *Target) SetCredentials(c adminapi.Credentials) error {
 		return err
 	}
 	if tls != nil && p.CA == "" {
-		return UsageError("--ca is missing: with --cert alone nobody could be told from a node")
+		return UsageError("--ca is missing: --cert needs it to verify the nodes' certificates")
 	}
 	p.Nodes = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: tls, Credentials: c, Endpoints: p.Endpoints})
 	return nil
@@ -218,7 +218,7 @@ func (f zkFlag) Set(s string) (err error) {
 	}
 	n, err := strconv.Atoi(number)
 	if err != nil || n < 1 {
-		return UsageError("%q is no number of servers; write for example ensemble:1", number)
+		return UsageError("%q is not a number of servers; use for example ensemble:1", number)
 	}
 	f.cfg.Ensemble = n
 	return nil

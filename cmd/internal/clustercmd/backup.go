@@ -136,7 +136,7 @@ Nodes of the old cluster cannot join the new one.`,
 		Example: "  baton backup restore monday.backup --id n1 --data-dir /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if dir == "" {
-				return cli.UsageError("say where the node is to keep its data: --data-dir")
+				return cli.UsageError("--data-dir is missing: name the directory for the restored node")
 			}
 			if err := node.CheckID(id); err != nil {
 				return cli.UsageError("%w", err)

@@ -199,7 +199,7 @@ func changeProgress(snap group.Snapshot, wanted []string) (waits string, err err
 	case done && c.Outgoing == nil:
 		return "", nil
 	case !done && !slices.Equal(c.Target, wanted):
-		return "", fmt.Errorf("the change was called off, or ZooKeeper has lost it: the members are %s; repeat the command if it is still wanted", strings.Join(members, ", "))
+		return "", fmt.Errorf("the change was canceled, or ZooKeeper lost it: the members are %s; repeat the command if it is still wanted", strings.Join(members, ", "))
 	}
 	var all []string
 	for _, id := range wanted {

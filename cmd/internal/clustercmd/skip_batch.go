@@ -35,9 +35,9 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 			chosen := cmd.Flags().Changed("position")
 			switch {
 			case st.Halt == nil && chosen:
-				return fmt.Errorf("%s, which leads, can apply its whole log: nothing was dropped", st.Node)
+				return fmt.Errorf("the leader %s can apply its whole log: nothing was dropped", st.Node)
 			case st.Halt == nil:
-				return cli.Printf(cmd, result, "%s, which leads, can apply its whole log: there is nothing to drop\n", st.Node)
+				return cli.Printf(cmd, result, "the leader %s can apply its whole log: there is nothing to drop\n", st.Node)
 			}
 			if !cli.WantsJSON(cmd) {
 				if err := printHalt(cmd.OutOrStdout(), st); err != nil {
@@ -45,7 +45,7 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 				}
 			}
 			if chosen && position != st.Halt.Position {
-				return fmt.Errorf("--position is %d, and %s stands in front of position %d: nothing was dropped", position, st.Node, st.Halt.Position)
+				return fmt.Errorf("--position is %d, but %s is halted at position %d: nothing was dropped", position, st.Node, st.Halt.Position)
 			}
 			if !chosen || cli.DryRun(cmd) {
 				return cli.Printf(cmd, result, "\nnothing was dropped; to drop all of it: %s\n", st.Halt.Command)
@@ -59,7 +59,7 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 				return err
 			}
 			result["skipped"] = true
-			if err := cli.Printf(cmd, result, "a quorum has decided: the batch at position %d does nothing\n", position); err != nil {
+			if err := cli.Printf(cmd, result, "the batch at position %d is dropped; a quorum has stored this decision\n", position); err != nil {
 				return err
 			}
 			if st, err = admin.Status(cmd.Context()); err == nil && st.Halt != nil { // the node halted again at a later batch

@@ -250,7 +250,7 @@ func (s clusterStatus) versionNote() string {
 	for _, v := range slices.Sorted(maps.Keys(nodes)) {
 		list = append(list, v+" on "+strings.Join(nodes[v], " and "))
 	}
-	return "not all run the same version: " + strings.Join(list, ", ")
+	return "the nodes run different versions: " + strings.Join(list, ", ")
 }
 
 // nodeNotes returns security warnings, quarantined logs and the reasons why nodes were refused.

@@ -18,7 +18,7 @@ func TestStatusShowsMixedVersions(t *testing.T) {
 	s := clusterStatus{Nodes: []nodeStatus{is("n1", "v2"), is("n2", "v2"), {Node: "n3"}}}
 	require.Empty(t, s.versionNote())
 	s.Nodes[2] = is("n3", "v1")
-	require.Equal(t, "not all run the same version: v1 on n3, v2 on n1 and n2", s.versionNote())
+	require.Equal(t, "the nodes run different versions: v1 on n3, v2 on n1 and n2", s.versionNote())
 }
 
 // A node that came back with a new disk is there once, and a change that waits is told.

@@ -82,7 +82,7 @@ func storeVerifyCommand() *cobra.Command {
 func verifyNotes(w *inspect.Walker) []string {
 	notes := []string{}
 	for _, h := range w.SkippedBatches {
-		notes = append(notes, fmt.Sprintf("the batch of %d records at position %d of epoch %d cannot be applied, and is passed over, as the log says further on", h.Count, h.Position, h.Epoch))
+		notes = append(notes, fmt.Sprintf("the batch of %d records at position %d of epoch %d cannot be applied; a later record marks it as skipped", h.Count, h.Position, h.Epoch))
 	}
 	for _, path := range w.Ignored {
 		notes = append(notes, path+" is not part of the log and is ignored")
@@ -92,7 +92,7 @@ func verifyNotes(w *inspect.Walker) []string {
 		notes = append(notes, filepath.Join(w.Dir, name)+" is a quarantined log")
 	}
 	if w.TornBytes > 0 {
-		notes = append(notes, fmt.Sprintf("%d bytes of a write that is under way or was cut short follow position %d; the node removes them when it starts", w.TornBytes, w.End))
+		notes = append(notes, fmt.Sprintf("%d bytes of an incomplete write follow position %d; the node removes them when it starts", w.TornBytes, w.End))
 	}
 	return notes
 }

@@ -88,7 +88,7 @@ console can also show the ZooKeeper tree of an ActiveMQ replicated store.`,
 
 func (f *attachFlags) run(cmd *cobra.Command) error {
 	if f.actions && f.tokenFile == "" && f.Login == "" && f.Cert == "" {
-		return cli.UsageError("--allow-actions needs --token-file, --login or --cert: a cluster of somebody else is changed only by who has the right to")
+		return cli.UsageError("--allow-actions needs --token-file, --login or --cert, because actions require authentication")
 	}
 	token, err := cli.ReadSecret("token-file", f.tokenFile)
 	if err != nil {

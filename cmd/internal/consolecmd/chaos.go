@@ -88,7 +88,7 @@ func findDemoPort(ctx context.Context, at cli.Target, byPath bool) (base int, er
 		return len(at.Servers) > 0 && !slices.Contains(d.ZooKeeper, at.Servers[0]) || byPath && d.Path != at.Path
 	})
 	if len(all) != 1 {
-		return 0, cli.UsageError("say which demo of this machine is meant: %s", strings.Join(names, ", or "))
+		return 0, cli.UsageError("several demos are running; specify which demo with %s", strings.Join(names, ", or "))
 	}
 	return all[0].BasePort, nil
 }
@@ -119,12 +119,12 @@ func printChaosResponse(w io.Writer, a control.Response, flags string) {
 		what = a.Verb
 	}
 	if !a.Done {
-		fmt.Fprintf(w, "%s: not done, this was the forecast\n", what)
+		fmt.Fprintf(w, "%s: not done (dry run)\n", what)
 		return
 	}
 	fmt.Fprintf(w, "%s: done in %d ms", what, a.TookMS)
 	if v, ok := data.VerbByName(a.Undo); ok {
-		fmt.Fprintf(w, "; %s takes it back", v.Command(data.CLI{Launched: true, Flags: flags}, a.Target, ""))
+		fmt.Fprintf(w, "; undo it with %s", v.Command(data.CLI{Launched: true, Flags: flags}, a.Target, ""))
 	}
 	fmt.Fprintln(w)
 }

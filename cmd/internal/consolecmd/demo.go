@@ -121,7 +121,7 @@ func (f *demoFlags) addFlags(c *cobra.Command) {
 
 func (f *demoFlags) run(cmd *cobra.Command) error {
 	if f.cluster.Nodes < 1 || f.cluster.BasePort < 1 { // package cluster would replace 0 with its default
-		return cli.UsageError("--nodes is %d and --base-port %d: both are at least 1", f.cluster.Nodes, f.cluster.BasePort)
+		return cli.UsageError("--nodes is %d and --base-port %d: both must be at least 1", f.cluster.Nodes, f.cluster.BasePort)
 	}
 	if err := f.validate(cmd.Flags()); err != nil {
 		return err
@@ -155,7 +155,7 @@ func noLessonName(_ *cobra.Command, args []string) error {
 // validate rejects conflicting flags and an invalid sync policy. It also completes the cluster
 // configuration.
 func (f *demoFlags) validate(fs *pflag.FlagSet) error {
-	others, why := []string{"for", "fault", "output"}, "--%s needs --headless: in the console you decide what happens"
+	others, why := []string{"for", "fault", "output"}, "--%s needs --headless, because the console is interactive"
 	if f.headless {
 		others, why = []string{"theme", "color", "ascii", "no-mouse", "serve", "serve-keys"}, "--%s is for the console: it does not go with --headless"
 	}
@@ -175,7 +175,7 @@ func (f *demoFlags) validate(fs *pflag.FlagSet) error {
 // warnPortChange prints a notice if the demo had to use a different base port.
 func (f *demoFlags) warnPortChange(w io.Writer, c *cluster.Cluster) {
 	if base := c.BasePort(); base != f.cluster.BasePort {
-		fmt.Fprintf(w, "port %d and those behind it are taken: this demo begins at %d, which is --base-port %d for baton chaos\n", f.cluster.BasePort, base, base)
+		fmt.Fprintf(w, "the ports from %d are in use; this demo starts at port %d (use --base-port %d with baton chaos)\n", f.cluster.BasePort, base, base)
 	}
 }
 
@@ -186,7 +186,7 @@ func (f *demoFlags) prepareLesson() error {
 		return cli.UsageError("%w", err)
 	}
 	if l.Name == "zookeeper" && len(f.cluster.ZooKeeper) > 0 {
-		return cli.UsageError("the lesson zookeeper stops ZooKeeper: it needs one of its own, without --zk")
+		return cli.UsageError("the lesson zookeeper stops ZooKeeper: omit --zk, so that the demo starts its own server")
 	}
 	runner.Prepare(l, &f.cluster, &f.load)
 	return nil

@@ -91,7 +91,7 @@ func closeRecording(w *record.Writer, to io.Writer) {
 		fmt.Fprintln(to, "baton:", err)
 		return
 	}
-	fmt.Fprintf(to, "recorded; look at it with: baton recording report %s, baton recording play %s\n", w.Path(), w.Path())
+	fmt.Fprintf(to, "recording saved; view it with: baton recording report %s, baton recording play %s\n", w.Path(), w.Path())
 }
 
 // withRecording returns a source that also writes to w, or src itself if w is nil.

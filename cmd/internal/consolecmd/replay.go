@@ -38,7 +38,7 @@ and baton attach record every session and print the file name when they end.`,
 			"  baton recording play run.recording --at 30s --speed 0.1",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if speed < record.MinSpeed || speed > record.MaxSpeed {
-				return cli.UsageError("--speed is %g: use %g to %g, 1 is as fast as it was", speed, record.MinSpeed, float64(record.MaxSpeed))
+				return cli.UsageError("--speed is %g: use %g to %g (1 is real time)", speed, record.MinSpeed, float64(record.MaxSpeed))
 			}
 			theme, err := f.theme()
 			if err != nil {
@@ -57,7 +57,7 @@ and baton attach record every session and print the file name when they end.`,
 				f.SetSpeed(speed)
 			})
 			cfg := tui.Config{Source: player, Cluster: r.Header.Cluster, ReadOnly: true, Theme: theme, NoMouse: f.noMouse, ExportDir: exportDir(),
-				ReadOnlyReason: "this is a recording: what happened is done"}
+				ReadOnlyReason: "this is a recording, so actions are not available"}
 			shown, stop, err := others.startServer(player, nil, cfg, cmd.ErrOrStderr(), slog.New(slog.DiscardHandler))
 			if err != nil {
 				return err

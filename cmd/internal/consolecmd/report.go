@@ -35,7 +35,7 @@ func ReportCommand() *cobra.Command {
 			}
 			r := report.New(last, rec.Events(), rec.Header.At)
 			if rec.Truncated {
-				r.Problems = append(r.Problems, "the recording ends in the middle: what came after is not in it")
+				r.Problems = append(r.Problems, "the recording is truncated, so later events are missing")
 			}
 			if markdown {
 				return cli.Printf(cmd, r, "%s", r.Markdown())

@@ -94,12 +94,12 @@ func (f *workshopFlags) checkBudget(free int64, processors int) (string, error) 
 		return "", cli.UsageError("%d seats need %s, and %s is %s: there is room for --seats %d", f.seats, mebibytes(need), of, mebibytes(limit), limit/seatMemory)
 	}
 	if busy := float64(f.seats) * seatProcessor; busy > float64(processors) {
-		return "", cli.UsageError("%d seats keep %.1f processors busy while nobody does anything, and there are %d: there is room for --seats %d",
+		return "", cli.UsageError("%d seats use %.1f CPUs when idle, and this machine has %d: there is room for --seats %d",
 			f.seats, busy, processors, int(float64(processors)/seatProcessor))
 	}
 	have := "of " + mebibytes(limit)
 	if limit == 0 {
-		have = "(what is free is not known here)"
+		have = "(free memory unknown)"
 	}
 	return fmt.Sprintf("%d seats: up to %s %s, %.1f of %d processors", f.seats, mebibytes(need), have, float64(f.seats)*seatProcessor, processors), nil
 }

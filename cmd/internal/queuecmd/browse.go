@@ -89,7 +89,7 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 		notes = append(notes, "a consumer has it")
 	}
 	if m.Redeliveries > 0 {
-		notes = append(notes, fmt.Sprintf("came back %d times", m.Redeliveries))
+		notes = append(notes, fmt.Sprintf("redelivered %d times", m.Redeliveries))
 	}
 	if m.Expires > 0 {
 		notes = append(notes, "expires "+time.UnixMilli(m.Expires).UTC().Format(time.RFC3339))

@@ -51,7 +51,7 @@ columns that hold only zeros are omitted.`,
 			"  baton queue list --match billing --watch",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if _, ok := queueOrders[strings.TrimPrefix(l.sort, "-")]; !ok && strings.TrimPrefix(l.sort, "-") != "name" {
-				return cli.UsageError("--sort is %q: use %s, with - before it for the other direction", l.sort, queueOrderNames)
+				return cli.UsageError("--sort is %q: use %s, with a leading - to reverse the order", l.sort, queueOrderNames)
 			}
 			if l.top < 0 {
 				return cli.UsageError("--top cannot be negative")
@@ -82,7 +82,7 @@ func (l *queueList) fetchQueues(ctx context.Context, warn io.Writer) (list []sch
 	}
 	scheduled, _, err := fetchSchedules(ctx, l.leaderClient, adminapi.ListSchedules{}, maxCountedSchedules)
 	if err != nil { // the queue list is still useful without schedules
-		fmt.Fprintf(warn, "what is scheduled is not known: %v\n", err)
+		fmt.Fprintf(warn, "cannot list scheduled messages: %v\n", err)
 	}
 	list, others = withSchedules(queues, scheduled)
 	return l.filterAndSort(list), others, nil
@@ -118,7 +118,7 @@ func (l *queueList) print(cmd *cobra.Command) error {
 		return err
 	}
 	if others > 0 && l.match == "" && !cli.WantsJSON(cmd) {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%d messages are scheduled for topics, or for queues that are not there yet: baton schedule list\n", others)
+		fmt.Fprintf(cmd.ErrOrStderr(), "%d messages are scheduled for topics, or for queues that do not exist yet: baton schedule list\n", others)
 	}
 	return cli.PrintList(cmd, list, func(out io.Writer, list []scheduledQueue) error {
 		width, _ := cli.TerminalSize(out)

@@ -115,7 +115,7 @@ schedules. After the command returns, no deleted schedule fires again.`,
 				p.ID = args[0]
 			}
 			if len(args) > 1 || !p.Valid() {
-				return cli.UsageError("say what to remove: one id, as baton schedule list lists it, or --queue, or --all")
+				return cli.UsageError("select the messages to delete: give an ID from baton schedule list, --queue or --all")
 			}
 			return nil
 		},

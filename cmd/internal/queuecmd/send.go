@@ -57,7 +57,7 @@ func (f *clientFlags) dial(cmd *cobra.Command) (*client.Client, error) {
 	}
 	time.AfterFunc(2*time.Second, func() {
 		if c.Connections() == 0 && cmd.Context().Err() == nil {
-			fmt.Fprintf(cmd.ErrOrStderr(), "nobody serves at %s yet; waiting for up to %v\n", f.uri, f.timeout)
+			fmt.Fprintf(cmd.ErrOrStderr(), "no broker is available at %s yet; waiting for up to %v\n", f.uri, f.timeout)
 		}
 	})
 	return c, nil
@@ -78,7 +78,7 @@ func (f *clientFlags) resolveURI(cmd *cobra.Command) error {
 		switch {
 		case !cli.OnCommandLine(flags, name) || f.discovered:
 		case cli.OnCommandLine(flags, "uri"):
-			return cli.UsageError("--uri and --%s name two places: leave one of them out", name)
+			return cli.UsageError("--uri and --%s cannot be used together", name)
 		default:
 			f.uri = "" // explicit ZooKeeper flags override BATON_URI
 		}
@@ -145,7 +145,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 		}
 	}
 	if f.discovered && slices.ContainsFunc(cfg.Addresses, cfg.Exposes) {
-		return nil, cli.UsageError("the addresses are from ZooKeeper, where they could be anybody's, and the passcode is not sent there without TLS: give the cluster's --ca, or name the brokers with --uri")
+		return nil, cli.UsageError("the passcode is not sent without TLS to addresses that come from ZooKeeper: give the cluster's --ca, or name the brokers with --uri")
 	}
 	if f.discovered {
 		cfg.Discover = func(ctx context.Context) []string {

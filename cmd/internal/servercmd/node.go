@@ -126,7 +126,7 @@ func runNode(ctx context.Context, cfg node.Config) error {
 	var running atomic.Pointer[node.Node]
 	cli.OnHangup(ctx, func() {
 		if n := running.Load(); n != nil { // a node that is still starting reads the files anyway
-			cfg.Logger.Info("SIGHUP: reads certificates and users again")
+			cfg.Logger.Info("SIGHUP received, reloading certificates and users")
 			n.Reload()
 		}
 	})
@@ -139,7 +139,7 @@ func runNode(ctx context.Context, cfg node.Config) error {
 	}
 	running.Store(n)
 	if err := notifySystemd("READY=1"); err != nil {
-		cfg.Logger.Warn("the service manager cannot be told that the node runs", "err", err)
+		cfg.Logger.Warn("cannot notify the service manager", "error", err)
 	}
 	context.AfterFunc(ctx, func() { _ = notifySystemd("STOPPING=1") }) // informational only, so errors are ignored
 	return n.Run(ctx)

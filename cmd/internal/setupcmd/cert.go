@@ -45,7 +45,7 @@ name.`,
 			"  baton cert issue prod billing                # a user",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if life <= 0 {
-				return cli.UsageError("--valid-for is %s: a certificate is good for some time", life)
+				return cli.UsageError("--valid-for is %s: it must be positive", life)
 			}
 			return runCertIssue(cmd, args[0], args[1], address, life)
 		},
@@ -59,7 +59,7 @@ func runCertIssue(cmd *cobra.Command, dir, id, address string, life time.Duratio
 	cert, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
 	key, err2 := os.ReadFile(filepath.Join(dir, authorityKey))
 	if err := cmp.Or(err, err2); err != nil {
-		return cli.UsageError("%s is no folder that baton cluster init has made, or has lost its %s: %w", dir, authorityKey, err)
+		return cli.UsageError("%s was not created by baton cluster init, or lacks its %s: %w", dir, authorityKey, err)
 	}
 	a, err := certs.ParseAuthority(cert, key)
 	if err != nil {
@@ -78,7 +78,7 @@ func runCertIssue(cmd *cobra.Command, dir, id, address string, life time.Duratio
 	case address == "":
 		kind = cmp.Or(kind, certs.User)
 	case !isHost(hosts[0]):
-		return cli.UsageError("--address %s: name the machine alone, as in 10.0.0.4; the ports are in its %s", address, cli.SettingsName)
+		return cli.UsageError("--address %s: give a host without a port, such as 10.0.0.4; the ports are in its %s", address, cli.SettingsName)
 	case fresh:
 		kind = certs.Node
 	case kind == certs.User && id != operatorName:
@@ -106,10 +106,10 @@ func runCertIssue(cmd *cobra.Command, dir, id, address string, life time.Duratio
 	}
 	ends := time.Now().Add(life)
 	if ends.After(a.Expiry()) {
-		ends, note = a.Expiry(), "that is less than --valid-for: the CA ends then, and with it all that it signed\n"+note
+		ends, note = a.Expiry(), "this is earlier than --valid-for, because the CA expires then\n"+note
 	}
 	result := map[string]any{"directory": own, "kind": kind, "name": id, "expires": ends.UTC().Truncate(time.Second), "note": strings.TrimSpace(note)}
-	return cli.Printf(cmd, result, "%s has a new certificate for %s %s, good until %s\n%s", own, kind, id, ends.Format(time.DateOnly), note)
+	return cli.Printf(cmd, result, "%s has a new certificate for %s %s, valid until %s\n%s", own, kind, id, ends.Format(time.DateOnly), note)
 }
 
 // writeUserSettings copies the cluster settings and the ZooKeeper password to the directory of a
@@ -119,7 +119,7 @@ func writeUserSettings(dir, name string) (note string, err error) {
 	file := filepath.Join(dir, usersName)
 	users, err := auth.Load(file)
 	if err != nil {
-		return fmt.Sprintf("what %s may do is not known here: %v\n", name, err), nil
+		return fmt.Sprintf("cannot read the permissions of %s: %v\n", name, err), nil
 	}
 	switch u := users.Find(name); {
 	case u == nil:
@@ -128,7 +128,7 @@ func writeUserSettings(dir, name string) (note string, err error) {
 	case u.Role == auth.NoRole:
 		return "", nil
 	}
-	return "commands use it once the folder is copied to where baton cluster init put that of the operator\n",
+	return "to use it with commands, copy the directory over the operator's context that baton cluster init created\n",
 		copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.SettingsName, zkSecretName)
 }
 
@@ -198,7 +198,7 @@ func readCertificateIdentity(dir string) (kind certs.Kind, hosts []string, err e
 	}
 	name, ok := certs.NameOf(c)
 	if !ok {
-		return "", nil, fmt.Errorf("%s is for nobody of a cluster: remove it first", filepath.Join(dir, "tls.crt"))
+		return "", nil, fmt.Errorf("%s names no node or user of a cluster: remove it first", filepath.Join(dir, "tls.crt"))
 	}
 	hosts = c.DNSNames
 	for _, ip := range c.IPAddresses {

@@ -93,7 +93,7 @@ func (p *clusterPlan) parseMembers() (list []member, err error) {
 		id, address, ok := strings.Cut(x, "=")
 		bare := strings.Trim(address, "[]")
 		if !ok || id == "" || !isHost(bare) {
-			return nil, cli.UsageError("--nodes: %q is not id=address: say where others reach the machine, as in n1=10.0.0.1; the ports are in its baton.yaml", x)
+			return nil, cli.UsageError("--nodes: %q is not id=address: give the host's network address, as in n1=10.0.0.1; the ports are in its baton.yaml", x)
 		}
 		if err := node.CheckID(id); err != nil {
 			return nil, cli.UsageError("--nodes: %w", err)
@@ -132,7 +132,7 @@ func (p *clusterPlan) run(cmd *cobra.Command) (err error) {
 		return cli.UsageError("--zk: %w", err)
 	}
 	if len(servers) == 0 {
-		return cli.UsageError("--zk is missing: say where ZooKeeper is, as in --zk 10.0.0.1,10.0.0.2,10.0.0.3")
+		return cli.UsageError("--zk is missing: list the ZooKeeper servers, as in --zk 10.0.0.1,10.0.0.2,10.0.0.3")
 	}
 	if _, err := os.Lstat(p.name); err == nil {
 		return cli.UsageError("%s is there already, and nothing was changed: choose another name, or renew certificates with baton cert issue", p.name)
@@ -317,7 +317,7 @@ func saveContext(name, from string) (to string, err error) {
 	}
 	to = filepath.Join(dir, name)
 	if _, err := os.Lstat(to); err == nil {
-		return to, fmt.Errorf("%s is there, of another cluster: remove it first", to)
+		return to, fmt.Errorf("%s already exists and belongs to another cluster: remove it first", to)
 	}
 	files, err := os.ReadDir(from)
 	if err != nil {

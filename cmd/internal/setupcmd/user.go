@@ -202,7 +202,7 @@ func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(te
 	if own {
 		return cli.Printf(cmd, map[string]string{"user": name}, "user %q saved\n", name)
 	}
-	defer fmt.Fprintln(cmd.ErrOrStderr(), "this is the passcode: it is kept nowhere, and shown only now")
+	defer fmt.Fprintln(cmd.ErrOrStderr(), "save this passcode: it is shown only once")
 	return cli.Printf(cmd, map[string]string{"user": name, "password": passcode}, "%s\n", passcode)
 }
 
