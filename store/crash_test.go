@@ -39,8 +39,8 @@ type model struct {
 	truncating bool
 	truncateTo record.Position
 
-	next    int                        // next message ID
-	depth   map[string]record.Sequence // total messages enqueued, by queue
+	next  int                        // next message ID
+	depth map[string]record.Sequence // total messages enqueued, by queue
 }
 
 func (m *model) end() record.Position {
