@@ -45,7 +45,7 @@ func TestQueueScreen(t *testing.T) {
 			}
 		}
 		require.Equal(t, []string{"publish orders hi", `move orders [4-1047006] all=false to=""`, `move orders [] all=true to="x"`, "purge orders"}, changes)
-		require.Contains(t, m.View(), "purged 1203 of 1204 messages, 1 kept: a consumer has it")
+		require.Contains(t, m.View(), "purged 1203 of 1204 messages, 1 kept: some messages are delivered")
 	})
 	t.Run("read-only looks and changes nothing", func(t *testing.T) {
 		queues := &pagetest.Queues{}

@@ -23,10 +23,10 @@ func TestLessonHandout(t *testing.T) {
 	require.Equal(t, "A planned transfer", r.Lessons[0].Title)
 	require.Len(t, r.Lessons[1].Steps, 2, "the third was not reached")
 	for _, text := range []string{r.Text(), r.Markdown()} {
-		for _, want := range []string{"How long will producers wait?", "about a tenth of a second (audience: 11)", "Predicted: not at all. Result: about a tenth of a second.",
+		for _, want := range []string{"How long will producers wait?", "at most a few tenths of a second (audience: 11)", "Predicted: not at all. Result: at most a few tenths of a second.",
 			"kill n1", "the cluster is healthy", "Nobody waits for the session."} {
 			require.Contains(t, text, want)
 		}
-		require.NotContains(t, text, "producers hear success again", "the cluster has not shown that")
+		require.NotContains(t, text, "the new leader has confirmed a send", "that check has not passed")
 	}
 }

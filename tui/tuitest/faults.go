@@ -39,9 +39,9 @@ func CatchingUp() *data.Snapshot {
 	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms)}
 	addEvents(s,
 		"-9s n3 console.action you: start n3",
-		"-8.4s n3 zk.joined n3 joined as 0000000024",
-		"-8.1s n1 repl.follower_attached n3 attached from 127.0.0.1:40022",
-		"-8.0s n3 repl.catch_up n3 continues from 0, 1 048 210 bytes to go")
+		"-8.4s n3 zk.joined joined the election group as znode 0000000024",
+		"-8.1s n1 repl.follower_attached follower n3 connected",
+		"-8.0s n1 repl.catch_up follower n3 is catching up: 1048210 bytes behind")
 	return s
 }
 
@@ -72,9 +72,9 @@ func Failover() *data.Snapshot {
 	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), newFailover(2, 71*ms, "kill n1", 12*ms, 24*ms, 33*ms)}
 	addEvents(s,
 		"-71ms n1 console.action you: kill n1",
-		"-59ms n2 election.suspected n2 suspects the leader of epoch 7",
-		"-47ms n3 election.quorum_sealed 2 of 3 members sealed epoch 8",
-		"-38ms n2 election.elected n2 leads epoch 8: highest position, lowest number")
+		"-59ms n2 election.suspected n2 suspects that the leader of epoch 7 has failed",
+		"-47ms n3 election.quorum_sealed a quorum has sealed epoch 8",
+		"-38ms n2 election.elected n2 elected leader for epoch 8: it has the longest log")
 	return s
 }
 
@@ -94,11 +94,11 @@ func FailedOver() *data.Snapshot {
 	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), newFailover(2, 2*time.Second, "kill n1", 12*ms, 24*ms, 33*ms, 66*ms, 93*ms)}
 	addEvents(s,
 		"-2s n1 console.action you: kill n1",
-		"-1.988s n2 election.suspected n2 suspects the leader of epoch 7",
-		"-1.976s n3 election.quorum_sealed 2 of 3 members sealed epoch 8",
-		"-1.967s n2 election.elected n2 leads epoch 8: highest position, lowest number",
-		"-1.934s n2 election.serving n2 serves clients in epoch 8",
-		"-1.907s n2 election.first_receipt first receipt of epoch 8")
+		"-1.988s n2 election.suspected n2 suspects that the leader of epoch 7 has failed",
+		"-1.976s n3 election.quorum_sealed a quorum has sealed epoch 8",
+		"-1.967s n2 election.elected n2 elected leader for epoch 8: it has the longest log",
+		"-1.934s n2 election.serving n2 is accepting connections on 127.0.0.1:61623 in epoch 8",
+		"-1.907s n2 election.first_receipt first send confirmed")
 	return s
 }
 
@@ -119,7 +119,7 @@ func NoQuorum() *data.Snapshot {
 	s.InRate = append(waveSeries(220, 1250, 90), constantSeries(17, 0)...)
 	s.Ledger.InDoubt, s.Ledger.Rate = 12, 0
 	addEvents(s, "-4.2s n2 console.action you: kill n2", "-4.1s n3 console.action you: kill n3",
-		"-4.0s n1 quorum.lost no quorum: n2 and n3 are missing; producers wait")
+		"-4.0s n1 quorum.lost quorum lost: n2, n3 not in sync; sends are blocked")
 	return s
 }
 
@@ -131,7 +131,7 @@ func ZooKeeperDown() *data.Snapshot {
 		s.Nodes[i].Status.ZooKeeper.Connected = false
 	}
 	s.Processes[3].State, s.Processes[3].Exit, s.Processes[3].Since = data.ProcessExited, "killed (SIGKILL)", at.Add(-6500*ms)
-	addEvents(s, "-6.5s zookeeper console.action you: kill zookeeper", "-6.4s n1 zk.disconnected ZooKeeper is away: n1 keeps serving", "-6.4s n2 zk.disconnected ZooKeeper is away")
+	addEvents(s, "-6.5s zookeeper console.action you: kill zookeeper", "-6.4s n1 zk.disconnected lost the connection to ZooKeeper", "-6.4s n2 zk.disconnected lost the connection to ZooKeeper")
 	return s
 }
 
@@ -145,7 +145,7 @@ func Paused() *data.Snapshot {
 	f.State, f.LagBytes, f.LagSeconds = adminapi.StateLagging, 1_120_000, 3.6
 	n.Lag = append(constantSeries(226, 0), 50e3, 130e3, 210e3, 290e3, 370e3, 450e3, 530e3, 610e3, 690e3, 770e3, 850e3, 930e3, 1010e3, 1120e3)
 	s.Nodes[0].Status.Quorum.Have, s.Nodes[0].Status.Quorum.Missing = 2, []string{"n3"}
-	addEvents(s, "-3.6s n3 console.action you: pause n3", "-2.6s n1 repl.follower_lost n3 was not heard for 1 s")
+	addEvents(s, "-3.6s n3 console.action you: pause n3", "-2.6s n1 repl.follower_lost follower n3 disconnected")
 	return s
 }
 

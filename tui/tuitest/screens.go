@@ -37,12 +37,12 @@ func addElection(s *data.Snapshot, ago time.Duration, epoch uint64, leader, rule
 	for i, n := range nodes {
 		s.EventsTotal++
 		s.Events = append(s.Events, adminapi.Event{Seq: s.EventsTotal, At: s.At.Add(-ago), Node: n, Kind: adminapi.KindSealed, Epoch: epoch,
-			Text:   fmt.Sprintf("sealed epoch %d, log ends at (%d, %d)", epoch, epoch-1, position-2*i),
+			Text:   fmt.Sprintf("sealed epoch %d; the log ends at position %d of epoch %d", epoch, position-2*i, epoch-1),
 			Fields: map[string]string{"position": fmt.Sprint(position - 2*i), "last_epoch": fmt.Sprint(epoch - 1)}})
 	}
 	s.EventsTotal++
 	s.Events = append(s.Events, adminapi.Event{Seq: s.EventsTotal, At: s.At.Add(-ago + 9*ms), Node: nodes[0], Kind: adminapi.KindElected, Epoch: epoch,
-		Text: fmt.Sprintf("%s leads epoch %d: %s", leader, epoch, rule), Fields: map[string]string{"leader": leader, "rule": fmt.Sprintf("%s leads epoch %d: %s", leader, epoch, rule)}})
+		Text: fmt.Sprintf("%s elected leader for epoch %d: %s", leader, epoch, data.ExplainRule(rule)), Fields: map[string]string{"leader": leader, "rule": fmt.Sprintf("%s leads epoch %d: %s", leader, epoch, rule)}})
 }
 
 // addLogs appends the log lines and assigns their sequence numbers.
@@ -64,44 +64,44 @@ func Story() *data.Snapshot {
 	s.Events, s.EventsTotal = nil, 0
 	at0 := 2 * time.Second
 	s.Events = append(s.Events,
-		adminapi.Event{Seq: 1, At: at.Add(-14 * time.Minute), Node: "n1", Kind: adminapi.KindServing, Epoch: 7, Text: "n1 serves clients in epoch 7"},
+		adminapi.Event{Seq: 1, At: at.Add(-14 * time.Minute), Node: "n1", Kind: adminapi.KindServing, Epoch: 7, Text: "n1 is accepting connections on 127.0.0.1:61613 in epoch 7"},
 		adminapi.Event{Seq: 2, At: at.Add(-at0), Node: "n1", Kind: data.KindConsole, Text: "you: kill n1", Fields: map[string]string{data.FieldCommand: "baton chaos kill n1", data.FieldPlan: "--fault kill:n1@14m0s"}},
-		adminapi.Event{Seq: 3, At: at.Add(-at0 + 12*ms), Node: "n2", Kind: adminapi.KindSuspected, Epoch: 7, Text: "n2 suspects the leader of epoch 7"})
+		adminapi.Event{Seq: 3, At: at.Add(-at0 + 12*ms), Node: "n2", Kind: adminapi.KindSuspected, Epoch: 7, Text: "n2 suspects that the leader of epoch 7 has failed"})
 	s.EventsTotal = 3
 	addElection(s, at0-24*ms, 8, "n2", "highest position", "n2", "n3")
 	s.Events = append(s.Events,
-		adminapi.Event{Seq: 7, At: at.Add(-at0 + 66*ms), Node: "n2", Kind: adminapi.KindServing, Epoch: 8, Text: "n2 serves clients in epoch 8"},
-		adminapi.Event{Seq: 8, At: at.Add(-at0 + 71*ms), Node: "n3", Kind: adminapi.KindInSync, Epoch: 8, Text: "n3 is in sync with n2"},
-		adminapi.Event{Seq: 9, At: at.Add(-at0 + 93*ms), Node: "n2", Kind: adminapi.KindFirstReceipt, Epoch: 8, Text: "first receipt of epoch 8"})
+		adminapi.Event{Seq: 7, At: at.Add(-at0 + 66*ms), Node: "n2", Kind: adminapi.KindServing, Epoch: 8, Text: "n2 is accepting connections on 127.0.0.1:61623 in epoch 8"},
+		adminapi.Event{Seq: 8, At: at.Add(-at0 + 71*ms), Node: "n3", Kind: adminapi.KindInSync, Epoch: 8, Text: "in sync with leader n2"},
+		adminapi.Event{Seq: 9, At: at.Add(-at0 + 93*ms), Node: "n2", Kind: adminapi.KindFirstReceipt, Epoch: 8, Text: "first send confirmed"})
 	s.EventsTotal = 9
 	addLogs(s,
-		logLine(20*time.Second, "zookeeper", data.LevelInfo, "session 1b established  timeout=4s"),
-		logLine(19*time.Second, "n1", data.LevelInfo, "serving  epoch=7 stomp=127.0.0.1:61613"),
+		logLine(20*time.Second, "n1", data.LevelInfo, "joined election group  eid=0000000020"),
+		logLine(19*time.Second, "n1", data.LevelInfo, "accepting client connections  epoch=7 listen_stomp=127.0.0.1:61613"),
 		logLine(18*time.Second, "n2", data.LevelDebug, "append acknowledged  position=1040210"),
-		logLine(at0-12*ms, "n2", data.LevelWarn, `leader is suspected  epoch=7 error="read tcp 127.0.0.1:40022->127.0.0.1:61619: connection reset by peer"`),
-		logLine(at0-20*ms, "n3", data.LevelWarn, "leader is suspected  epoch=7"),
-		logLine(at0-33*ms, "n2", data.LevelInfo, "elected  epoch=8 rule=\"highest position\""),
-		logLine(at0-66*ms, "n2", data.LevelInfo, "serving  epoch=8 stomp=127.0.0.1:61623"),
-		logLine(at0-80*ms, "n3", data.LevelError, "link to the old leader failed for good  peer=n1"),
-		logLine(time.Second, "zookeeper", data.LevelInfo, "session 1b expired"))
+		logLine(at0-12*ms, "n2", data.LevelWarn, `leader suspected  epoch=7 error="read tcp 127.0.0.1:40022->127.0.0.1:61619: connection reset by peer"`),
+		logLine(at0-20*ms, "n3", data.LevelWarn, "leader suspected  epoch=7"),
+		logLine(at0-33*ms, "n2", data.LevelInfo, "leader elected  epoch=8 leader=n2 reason=longest_log"),
+		logLine(at0-66*ms, "n2", data.LevelInfo, "accepting client connections  epoch=8 listen_stomp=127.0.0.1:61623"),
+		logLine(at0-80*ms, "n3", data.LevelInfo, "in sync with leader  epoch=8 leader=n2"),
+		logLine(time.Second, "zookeeper", data.LevelInfo, "session expired  session=0x1b timeout=4s"))
 	return s
 }
 
 // Lesson returns a healthy cluster with a lesson that is waiting for the user's prediction.
 func Lesson() *data.Snapshot {
 	s := Healthy()
-	s.Lesson = &data.Lesson{Name: "failover", Title: "A leader is killed", Step: 1, Steps: []data.LessonStep{
-		{Title: "The cluster and its quorum", Explain: "Three replicas, a quorum is two.", Guess: -1},
-		{Title: "Guess, then kill the leader", Story: "Producers send, and each message is receipted only when the leader and one follower have it on disk. The leader will be killed: SIGKILL, no goodbye.",
-			Ask: "How long will producers wait?", Choices: []string{"not at all", "about a tenth of a second", "until ZooKeeper's session has expired"}, Right: -1, Guess: -1,
-			Do: "kill n1", Hint: "A killed process loses its sockets at once.",
-			Checks: []data.LessonCheck{{Text: "the cluster is healthy", OK: true}, {Text: "another node leads"}, {Text: "producers hear success again"}}},
-		{Title: "Was anything lost?", Guess: -1},
+	s.Lesson = &data.Lesson{Name: "failover", Title: "Leader failure", Step: 1, Steps: []data.LessonStep{
+		{Title: "The cluster and its quorum", Explain: "n1 is the leader in epoch 7. The quorum is 2 of 3 nodes.", Guess: -1},
+		{Title: "Kill the leader", Story: "The leader is killed with SIGKILL, so it cannot shut down cleanly. Its ZooKeeper session stays open until it expires several seconds later.",
+			Ask: "How long will producers wait?", Choices: []string{"not at all", "at most a few tenths of a second", "until the ZooKeeper session expires (4 s)"}, Right: -1, Guess: -1,
+			Do: "kill n1", Hint: "Each follower has a TCP connection to the leader. What happens to the connections of a killed process?",
+			Checks: []data.LessonCheck{{Text: "the cluster is healthy", OK: true}, {Text: "another node is the leader, in a newer epoch"}, {Text: "the new leader has confirmed a send"}}},
+		{Title: "Check for lost messages", Guess: -1},
 	}}
 	for i, l := range lesson.Catalog() {
 		e := lesson.CatalogEntry{Name: l.Name, Title: l.Title, About: l.About, Passed: i < 3}
 		if l.Sync != "" {
-			e.Why = "it needs nodes with sync " + l.Sync + ": baton lesson start " + l.Name
+			e.Why = "this lesson requires the sync policy " + l.Sync + "; run: baton lesson start " + l.Name
 		}
 		s.Lesson.Book = append(s.Lesson.Book, e)
 	}
@@ -116,7 +116,7 @@ func Taught() *data.Snapshot {
 	s.Lesson, s.SSH = asked.Lesson, asked.SSH
 	step := &s.Lesson.Steps[1]
 	step.Do, step.Ready, step.Guess, step.Right, step.Tally = "", true, 1, 1, []int{3, 11, 6}
-	step.Explain = "n2 took over after 93 ms. A killed process loses its sockets at once, and a link that cannot be opened again is reason enough to suspect: nobody waits for the session."
+	step.Explain = "n2 became the leader, and producers waited 93 ms. The operating system closed the old leader's connections immediately. The followers could not reconnect, so they started an election without waiting for the ZooKeeper session to expire."
 	for i := range step.Checks {
 		step.Checks[i].OK = true
 	}

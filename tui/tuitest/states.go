@@ -62,12 +62,12 @@ func Healthy() *data.Snapshot {
 	s.Processes = append(s.Processes, data.Process{Name: "zookeeper", Kind: data.KindZooKeeper, State: data.ProcessRunning, PID: 4700, Since: at.Add(-843 * time.Second)})
 	makeLeader(s, 0, 7)
 	addEvents(s,
-		"-19s n1 zk.connected session 0x1b established with 127.0.0.1:61610",
-		"-18s n1 election.elected n1 leads epoch 7: highest position of 3",
-		"-17.9s n1 election.serving n1 serves clients in epoch 7",
-		"-17.7s n1 election.first_receipt first receipt of epoch 7",
-		"-17.2s n2 repl.in_sync n2 is in sync with n1",
-		"-17.1s n3 repl.in_sync n3 is in sync with n1")
+		"-19s n1 zk.connected connected to ZooKeeper",
+		"-18s n1 election.elected n1 elected leader for epoch 7: it has the longest log",
+		"-17.9s n1 election.serving n1 is accepting connections on 127.0.0.1:61613 in epoch 7",
+		"-17.7s n1 election.first_receipt first send confirmed",
+		"-17.2s n2 repl.in_sync in sync with leader n1",
+		"-17.1s n3 repl.in_sync in sync with leader n1")
 	return s
 }
 

@@ -49,7 +49,7 @@ func (s *Queues) Purge(_ context.Context, queue string, refs []string) (adminapi
 		return adminapi.Progress{Done: uint64(len(refs)), Total: uint64(len(refs)), Finished: true}, s.Err
 	}
 	s.Calls = append(s.Calls, "purge "+queue)
-	return adminapi.Progress{Done: 1203, Kept: 1, Total: 1204, Why: "a consumer has it", Finished: true}, s.Err
+	return adminapi.Progress{Done: 1203, Kept: 1, Total: 1204, Why: "some messages are delivered but unacknowledged", Finished: true}, s.Err
 }
 
 // Pause implements [page.Queues].
