@@ -26,7 +26,7 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 	return slices.Concat(
 		keymap.Map{
 			{Keys: []string{"?"}, Label: "help", Help: "show or hide this help", InFooter: true, Run: m.openHelp},
-			{Keys: []string{"q"}, Label: "quit", Help: "quit; asks first if this stops the demo cluster", InFooter: true, Run: m.requestQuit},
+			{Keys: []string{"q"}, Label: "quit", Help: "quit; asks before stopping a demo cluster", InFooter: true, Run: m.requestQuit},
 		}.WithTopic("general"),
 		m.navigationKeys(state).WithTopic("navigation"),
 		m.searchKeys(state).WithTopic("search"),
@@ -38,7 +38,7 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 		m.movementKeys().WithTopic("cursor"),
 		keymap.Map{
 			{Keys: []string{"ctrl+l"}, Label: "redraw", Help: "redraw the screen", Run: func() tea.Cmd { return tea.ClearScreen }},
-			{Keys: []string{"ctrl+z"}, Label: "suspend", Help: "suspend the console; the nodes keep running", Run: m.suspendToShell},
+			{Keys: []string{"ctrl+z"}, Label: "suspend", Help: "suspend the console; nodes keep running", Run: m.suspendToShell},
 		}.WithTopic("general"),
 	)
 }
@@ -87,7 +87,7 @@ func (m *Model) exportKeys(state page.State) keymap.Map {
 	return keymap.Map{
 		m.menu.UndoBinding(),
 		{Keys: []string{"E"}, Label: "export", Help: "save a report of this session", InFooter: true, Disabled: noExport, Run: m.saveReport},
-		{Keys: []string{"y"}, Label: "copy", Help: "copy the selected message, log line or report", Disabled: m.ctx.NoSnapshot(),
+		{Keys: []string{"y"}, Label: "copy", Help: "copy a message, log line or report", Disabled: m.ctx.NoSnapshot(),
 			Run: func() tea.Cmd { return copySelection(m.ctx, state) }},
 		{Keys: []string{"ctrl+s"}, Label: "screenshot", Help: "save this screen as SVG and text", Disabled: noExport, Run: m.saveScreenshot},
 	}
@@ -108,7 +108,7 @@ func (m *Model) movementKeys() keymap.Map {
 		move(page.PageDown, "page down", "one page down", "pgdown", "ctrl+d"),
 		move(page.Top, "top", "first row or oldest event", "home", "g"),
 		move(page.Bottom, "bottom", "last row or newest event", "end", "G"),
-		{Keys: []string{"m"}, Label: "mouse", Help: "toggle the mouse; turn it off to select text", Run: m.toggleMouse},
+		{Keys: []string{"m"}, Label: "mouse", Help: "toggle the mouse; off allows text selection", Run: m.toggleMouse},
 	}
 }
 

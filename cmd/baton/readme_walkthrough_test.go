@@ -30,7 +30,7 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 	}
 
 	// What each key brings to the screen. A failover can be played again only when it is over.
-	brings := []string{`If n\d fails, the node with the longest log`, "replication lag", ": forecast", `kill n\d\?`, "the new leader confirmed the first send",
+	brings := []string{`If n\d fails, the node with the longest log`, "replication lag", "expected result", `kill n\d\?`, "the new leader confirmed the first send",
 		"Sends are confirmed again", "replication lag", `won epoch 2 because`}
 	require.Len(t, keys, len(brings))
 	c := openConsole(t, "demo", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))

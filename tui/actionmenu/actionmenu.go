@@ -75,7 +75,7 @@ func New(ctx *page.Context, cluster Cluster, cli data.CLI, screenRows func() key
 // OpenBinding returns the binding that opens the menu. A non-empty node becomes the target.
 func (m *Menu) OpenBinding(node string) keymap.Binding {
 	live := m.ctx.Live
-	return keymap.Binding{Keys: []string{OpenKey}, Label: "actions", Help: "open the menu of node, network, disk and load actions", InFooter: true,
+	return keymap.Binding{Keys: []string{OpenKey}, Label: "actions", Help: "open the menu of faults and other actions", InFooter: true,
 		Disabled: cmp.Or(m.ctx.ReadOnly, keymap.Unless(live != nil && len(live.Targets()) > 0, "no nodes discovered yet")),
 		Run: func() tea.Cmd {
 			m.target, m.cursor = cmp.Or(node, m.target), 0

@@ -36,7 +36,7 @@ func (m *Menu) View(a dialog.Area) []string {
 	}
 	lines = append(lines, extra...)
 	box := component.Box{Title: t.Paint(style.Strong, "actions") + t.Paint(style.Dim, "  press a key to run an action"),
-		Footer: t.Paint(style.Dim, "↑↓ forecast  ←→ target  esc close"), Focus: true}
+		Footer: t.Paint(style.Dim, "↑↓ select  ←→ target  esc close"), Focus: true}
 	if visible < len(rows) {
 		box.Right = t.Paint(style.Dim, fmt.Sprintf("%d of %d", cursor+1, len(rows)))
 	}
@@ -45,7 +45,7 @@ func (m *Menu) View(a dialog.Area) []string {
 
 // forecastLines draws the expected effect of an action, followed by the equivalent shell command.
 func forecastLines(t style.Theme, title string, forecast []string, command string, w int) []string {
-	out := []string{t.Paint(style.Dim, " "+strings.Repeat(t.Glyphs.Border.H, 2)) + " " + t.Paint(style.Strong, title) + t.Paint(style.Dim, ": forecast")}
+	out := []string{t.Paint(style.Dim, " "+strings.Repeat(t.Glyphs.Border.H, 2)) + " " + t.Paint(style.Strong, title) + t.Paint(style.Dim, ": expected result")}
 	if len(forecast) == 0 {
 		out = append(out, "   "+t.Paint(style.Dim, "This action is safe and runs without confirmation."))
 	}

@@ -32,3 +32,18 @@ func CheckLines(t style.Theme, checks []data.Check, w int) []string {
 	}
 	return out
 }
+
+// RuleLabel returns a short label for the rule that decided an election. The argument is the rule
+// field of an "election.elected" event.
+func RuleLabel(reason string) string {
+	rule := data.ElectionRule(reason)
+	switch rule {
+	case "highest position":
+		rule = "longest log"
+	case "preferred":
+		rule = "leadership transfer"
+	case "arrived first":
+		rule = "joined first (tie-break)"
+	}
+	return "rule: " + rule
+}

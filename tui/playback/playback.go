@@ -130,7 +130,7 @@ func (c *Controller) KeyMap() keymap.Map {
 	return keymap.Map{
 		{Keys: []string{replayKey}, Label: "replay", Help: "replay the last failover in slow motion",
 			Disabled: noData, Run: c.replayLastFailover},
-		{Keys: []string{" "}, Label: "freeze", Help: "freeze the screen, or pause and resume playback", InFooter: true, Disabled: noData, Run: c.toggleFreeze},
+		{Keys: []string{" "}, Label: "freeze", Help: "freeze the screen or pause playback", InFooter: true, Disabled: noData, Run: c.toggleFreeze},
 		{Keys: []string{"["}, Label: "step back", Help: "show the previous snapshot", Disabled: noData, Run: func() tea.Cmd { return c.stepSnapshot(-1) }},
 		{Keys: []string{"]"}, Label: "step forward", Help: "show the next snapshot", Disabled: noData, Run: func() tea.Cmd { return c.stepSnapshot(1) }},
 		{Keys: []string{"{"}, Label: "previous event", Help: "jump to the previous event", Disabled: noData, Run: func() tea.Cmd { return c.stepEvent(-1) }},

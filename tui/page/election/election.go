@@ -58,7 +58,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
-	return keymap.Map{{Keys: []string{"v"}, Label: "raw", Help: "show the member's znode or the election result", InFooter: true, Run: keymap.Toggle(&p.showZnode)}}
+	return keymap.Map{{Keys: []string{"v"}, Label: "raw", Help: "show the znode or the election result", InFooter: true, Run: keymap.Toggle(&p.showZnode)}}
 }
 
 // State implements [page.Page].

@@ -267,9 +267,9 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	}
 	lines := tb.Render(v.t, w-2, len(ballots)+1)
 	if rule != "" {
-		lines = append(lines, "", " rule: "+v.t.Paint(style.Accent, data.ElectionRule(rule)))
+		lines = append(lines, "", " "+v.t.Paint(style.Accent, page.RuleLabel(rule)))
 	}
-	why := "The longest log in a quorum has every committed record."
+	why := "The newest log in a quorum has every committed record."
 	if slices.ContainsFunc(v.s.Tree.View.Members, func(m rules.Member) bool { return m.Loss.Possible.Epoch > 0 }) {
 		why = "A node lost data. It can vote only for a log as long as the one it had."
 	} else if data.ElectionRule(rule) == "arrived first" {
@@ -347,6 +347,9 @@ func (v view) renderServers(w, h int) []string {
 	host, title := "", v.paintTitle("zookeeper servers")
 	if w < 60 { // omit the shared host, so that the ports stay visible
 		host = sharedHost(v.s.Servers)
+	}
+	if w < 44 && host == "" { // keep room for the whole address
+		tb.Columns = tb.Columns[:3]
 	}
 	if host != "" {
 		title += v.t.Paint(style.Dim, "  at "+host)

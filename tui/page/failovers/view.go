@@ -196,7 +196,7 @@ func (v view) renderCandidates(w, h int) []string {
 		lines = []string{v.t.Paint(style.Dim, "no candidates recorded")}
 	}
 	if v.rep.Rule != "" {
-		lines = append(lines, "", v.t.Paint(style.Accent, data.ElectionRule(v.rep.Rule)))
+		lines = append(lines, "", v.t.Paint(style.Accent, page.RuleLabel(v.rep.Rule)))
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "candidates and log positions"), Pad: true}.Render(v.t, lines, w, h)
 }

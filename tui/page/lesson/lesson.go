@@ -89,7 +89,7 @@ func (p *Page) KeyMap() keymap.Map {
 	noTeacher := keymap.Unless(live.Lesson != nil && teacher != nil, "this console cannot control lessons")
 	noLesson := keymap.Unless(inProgress(live), "no lesson is in progress")
 	keys := keymap.Map{
-		{Keys: []string{"enter"}, Label: "continue", Help: "start the lesson, run its action or continue", InFooter: true, Mutates: true, Disabled: noTeacher, Run: p.advanceLesson},
+		{Keys: []string{"enter"}, Label: "continue", Help: "start or continue the lesson", InFooter: true, Mutates: true, Disabled: noTeacher, Run: p.advanceLesson},
 		{Keys: []string{"t"}, Label: "all lessons", Help: "show the lesson list or the current lesson", InFooter: true, Disabled: noLesson, Run: p.toggleContents},
 		{Keys: []string{"r"}, Label: "reveal", Help: "reveal the votes to the audience", Disabled: noTeacher, Run: func() tea.Cmd {
 			teacher.Reveal()

@@ -72,7 +72,7 @@ func (p *Page) KeyMap() keymap.Map {
 		{Keys: []string{"f"}, Label: "follow", Help: "pause or follow the log", InFooter: true, Run: p.toggleFollow},
 		{Keys: []string{"v"}, Label: "level", Help: "change the minimum log level", InFooter: true, Run: p.cycleLevel},
 		{Keys: []string{"w"}, Label: "wrap", Help: "wrap or truncate long lines", InFooter: true, Run: keymap.Toggle(&p.wrap)},
-		{Keys: []string{"d"}, Label: "details", Help: "show or hide the details of the selected node", InFooter: true, Run: p.toggleDetails},
+		{Keys: []string{"d"}, Label: "details", Help: "show or hide the selected node's details", InFooter: true, Run: p.toggleDetails},
 	}
 }
 

@@ -153,17 +153,17 @@ func (p *Page) State() page.State {
 func (p *Page) messageKeys() keymap.Map {
 	return keymap.Map{
 		{Keys: []string{"r", "enter"}, Label: "refresh", Help: "reload the messages", InFooter: true, Run: func() tea.Cmd { return p.loadMessages(true) }},
-		{Keys: []string{"n"}, Label: "next page", Help: "show the next page", InFooter: true, Run: p.nextPage},
+		{Keys: []string{"n"}, Label: "next page", FooterLabel: "next", Help: "show the next page", InFooter: true, Run: p.nextPage},
 		{Keys: []string{"b"}, Label: "previous page", Help: "show the previous page", Run: p.previousPage},
 		{Keys: []string{"v"}, Label: "format", Help: "switch the body format: auto, text or hex", InFooter: true, Run: p.cycleFormat},
 		{Keys: []string{"/"}, Label: "search", Help: "search messages by text or selector", InFooter: true, Run: p.promptSearch},
 		{Keys: []string{" "}, Label: "mark", Help: "mark a message to move, delete or save", InFooter: true, Run: p.toggleMark},
-		{Keys: []string{"w"}, Label: "save", Help: "save the marked or selected messages to a file", Run: p.saveMessages},
+		{Keys: []string{"w"}, Label: "save", Help: "save marked or selected messages to a file", Run: p.saveMessages},
 		{Keys: []string{"D"}, Label: "delete", Help: "delete the marked or selected messages", Mutates: true, Run: p.confirmDelete},
 		{Keys: []string{"Z"}, Label: "pause", Help: "pause or resume delivery from the queue", Mutates: true, Run: p.togglePause},
 		{Keys: []string{"p"}, Label: "publish", Help: "send a text message to the queue", InFooter: true, Mutates: true, Run: p.promptPublish},
 		{Keys: []string{"M"}, Label: "move", Help: "move messages, or retry dead letters", Mutates: true, Run: p.promptMove},
-		{Keys: []string{"t"}, Label: "trace", Help: "trace a test message from send to acknowledgement", InFooter: true, Mutates: true, Run: p.traceMessage},
+		{Keys: []string{"t"}, Label: "trace", Help: "send a test message and trace each step", InFooter: true, Mutates: true, Run: p.traceMessage},
 		{Keys: []string{"P"}, Label: "purge", Help: "delete all ready messages", Mutates: true, Run: p.confirmPurge},
 	}
 }

@@ -53,7 +53,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
-	return keymap.Map{{Keys: []string{"v"}, Label: "scale", Help: "use a shared or separate scale for the lag charts", InFooter: true, Run: keymap.Toggle(&p.separateScales)}}
+	return keymap.Map{{Keys: []string{"v"}, Label: "scale", Help: "use shared or separate chart scales", InFooter: true, Run: keymap.Toggle(&p.separateScales)}}
 }
 
 // State implements [page.Page].
