@@ -68,7 +68,7 @@ func Listen(path string, h Handler, at ZKLocation, logger *slog.Logger) (*Server
 
 func (s *Server) runServe(ln net.Listener, logger *slog.Logger) {
 	if err := s.http.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
-		logger.Warn("control socket failed; baton chaos is unavailable", "err", err)
+		logger.Warn("control socket failed; baton chaos is unavailable", "error", err)
 	}
 }
 

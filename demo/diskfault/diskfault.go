@@ -64,7 +64,7 @@ func (d *FS) losePower(logger *slog.Logger) {
 	logger.Warn("simulating a power loss; discarding unsynced writes")
 	d.hangs.Store(false)
 	if err := d.PowerOff(); err != nil {
-		logger.Error("cannot discard all unsynced writes", "err", err)
+		logger.Error("cannot discard all unsynced writes", "error", err)
 	}
 	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL) // a process may always signal itself
 }

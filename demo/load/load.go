@@ -128,7 +128,7 @@ func (l *Load) runSubscribe(c *client.Client, number int, dest string) {
 		if err == nil || l.ctx.Err() != nil {
 			return
 		}
-		l.cfg.Logger.Warn("subscribe", "queue", dest, "err", err)
+		l.cfg.Logger.Warn("subscription failed", "queue", dest, "error", err)
 		sleep.For(l.ctx, 100*time.Millisecond)
 	}
 }

@@ -196,7 +196,7 @@ func (p *Proxy) runAccept() {
 			return
 		}
 		if err != nil { // probably out of file descriptors; retry
-			p.cfg.Logger.Warn("proxy cannot accept a connection", "proxy", p.cfg.Name, "err", err)
+			p.cfg.Logger.Warn("proxy cannot accept a connection", "proxy", p.cfg.Name, "error", err)
 			sleep.For(p.ctx, 50*time.Millisecond)
 			continue
 		}

@@ -64,8 +64,8 @@ func New(cfg Config) (*Broker, error) {
 	b := &Broker{cfg: cfg.WithDefaults(), defaultPolicy: policy.Default(), dispatched: make(chan struct{}, 1)}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.began = b.cfg.Now()
-	b.dropLog = logSummary{logger: b.cfg.Logger, message: "messages dropped"}
-	b.deadLetterLog = logSummary{logger: b.cfg.Logger, message: "messages dead-lettered"}
+	b.dropLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Warn("messages dropped", fields...) }}
+	b.deadLetterLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Warn("messages dead-lettered", fields...) }}
 	b.store = &storeReader{index: cfg.Index, messages: cfg.Messages}
 	b.queues = &queueTable{b: b, byName: map[string]*dispatcher{}}
 	b.topics.init()

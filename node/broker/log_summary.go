@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -20,8 +19,7 @@ const (
 // immediately. It then logs one line per destination and interval, with the number of events and
 // the most recent reason.
 type logSummary struct {
-	logger  *slog.Logger
-	message string
+	log func(fields ...any) // writes one warning with a constant message
 
 	mu      sync.Mutex
 	pending []eventCount // events since the last lines, at most summaryLinesMax+1 entries
@@ -69,7 +67,7 @@ func (l *logSummary) onTimer() {
 // logPending logs the events since the last lines. The caller holds l.mu.
 func (l *logSummary) logPending() {
 	for _, e := range l.pending {
-		l.logger.Warn(l.message, "destination", e.destination, "count", e.count, "reason", e.reason[:min(len(e.reason), loggedReasonMax)])
+		l.log("destination", e.destination, "count", e.count, "reason", e.reason[:min(len(e.reason), loggedReasonMax)])
 	}
 	l.pending = l.pending[:0]
 }

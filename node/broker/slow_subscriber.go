@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -48,13 +49,14 @@ func (t *topicSubscriber) addToBacklog(p *publication) {
 		return
 	}
 	t.session.b.slow.evicted.Add(1)
-	t.logWarning("slow subscriber disconnected")
+	t.logger().Warn("slow subscriber disconnected")
 	t.session.client.Evict(fmt.Sprintf("slow subscriber: the backlog for %s is full and was dropped; consume faster, or use a durable subscription", p.to))
 }
 
-func (t *topicSubscriber) logWarning(message string) {
+// logger returns a logger whose fields identify the subscriber.
+func (t *topicSubscriber) logger() *slog.Logger {
 	s := t.session
-	s.b.cfg.Logger.Warn(message, "subscription", t.d.name, "client", s.clientID, "remote", s.address)
+	return s.b.cfg.Logger.With("subscription", t.d.name, "client", s.clientID, "remote", s.address)
 }
 
 // mayBlock reports whether a slow subscriber can block one of the publications.
@@ -157,7 +159,7 @@ func (c *backlogClaim) tryReserve(w *waiter) bool {
 	d.waiters[i].demand = c.Demand
 	if now := d.b.cfg.Now(); now.Sub(d.warned) >= backlogWarnInterval {
 		d.warned = now
-		c.sub.logWarning("slow subscriber blocks producers")
+		c.sub.logger().Warn("slow subscriber blocks producers")
 	}
 	return false
 }

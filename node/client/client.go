@@ -151,7 +151,7 @@ func (c *Client) runSessions() {
 		if c.cfg.OnDisconnect != nil {
 			c.cfg.OnDisconnect(s.address, err)
 		}
-		c.cfg.Logger.Info("disconnected", "server", s.address, "err", err)
+		c.cfg.Logger.Info("disconnected", "server", s.address, "error", err)
 		if c.ctx.Err() != nil {
 			if next != nil {
 				next.discardUnstarted()

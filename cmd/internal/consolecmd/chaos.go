@@ -193,12 +193,12 @@ func serveControl(c *cluster.Cluster, src local.Source, logger *slog.Logger) (st
 		s, err = control.Listen(path, local.Controller{Source: src}, control.ZKLocation{ZooKeeper: c.ZooKeeper(), Path: c.ZKPath()}, logger)
 	}
 	if err != nil {
-		logger.Warn("no commands from other terminals", "err", err)
+		logger.Warn("cannot open the control socket; baton chaos is unavailable", "error", err)
 		return func() {}
 	}
 	return func() {
 		if err := s.Close(); err != nil {
-			logger.Warn("no commands from other terminals", "err", err)
+			logger.Warn("cannot close the control socket", "error", err)
 		}
 	}
 }

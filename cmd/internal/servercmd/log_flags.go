@@ -41,7 +41,7 @@ func (l *logFlags) newLogger(w io.Writer, also ...io.Writer) (*slog.Logger, *log
 	}
 	out := newLogWriter(w, func(dropped uint64) []byte {
 		var b bytes.Buffer
-		slog.New(handler(&b)).Error("lines of this log are missing: it could not be written as fast as they came", "lines", dropped)
+		slog.New(handler(&b)).Error("log lines dropped because the output was too slow", "lines", dropped)
 		return b.Bytes()
 	})
 	return slog.New(handler(io.MultiWriter(append(also, out)...))), out, nil
