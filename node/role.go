@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -114,9 +115,10 @@ func (r *role) runTurn() time.Duration {
 }
 
 // checkElectionQuorum logs the loss of the quorum if this node suspects the leader and too few members
-// are running to elect another. The count is incomplete until this node's own znode exists.
+// are running to elect another. The count is incomplete until the view includes this node.
 func (r *role) checkElectionQuorum() {
-	if r.last.Suspect == 0 || r.snap.Self == "" || !r.snap.Connected {
+	listed := slices.ContainsFunc(r.View.Members, func(m election.Member) bool { return m.Node == r.Self.Node })
+	if r.last.Suspect == 0 || !listed || !r.View.Connected {
 		return
 	}
 	if o := election.Diagnose(r.View); o.TooFewNodes {
