@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
 	"baton/node/auth/certs"
 	"baton/node/broker/policy"
@@ -128,6 +129,8 @@ type Config struct {
 	LogDropped func() uint64
 	// Log, if not nil, holds the most recent log lines for GET /v1/log.
 	Log *events.Lines
+	// OnEvent, if not nil, receives every event of the node. It must not block.
+	OnEvent func(adminapi.Event)
 }
 
 // idPattern restricts node IDs to characters that are safe in znodes, file names, flags and

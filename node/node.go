@@ -102,6 +102,7 @@ func Start(cfg Config) (*Node, error) {
 	n := &Node{cfg: cfg, policy: policy, process: rand.Text(), started: time.Now(), mail: newMailbox(), settings: cfg.settingsDigest(), fdLimit: fdlimit.Current(),
 		events: events.New(cfg.ID, maxEvents, cfg.Logger), failed: make(chan error, 1), stop: make(chan struct{}),
 		replaced: make(chan struct{}, 1), reload: make(chan struct{}, 1)}
+	n.events.Observer = cfg.OnEvent
 	n.certs = certificates{cfg: &n.cfg, events: n.events}
 	n.users = userFile{cfg: &n.cfg, events: n.events}
 	n.health.n = n

@@ -38,9 +38,9 @@ func TestClusterLifecycleUnderLoad(t *testing.T) {
 		l.step("upgrade again", func() { l.roll(this) })
 	}
 	l.step("nothing", func() {})
-	before := l.logged("kind=" + adminapi.KindTransfer)
+	before := l.logged(`msg="transferring leadership"`)
 	l.step("rolling restart", func() { l.roll(this) })
-	require.Greater(t, l.logged("kind="+adminapi.KindTransfer), before, "at SIGTERM a leader hands over")
+	require.Greater(t, l.logged(`msg="transferring leadership"`), before, "at SIGTERM a leader hands over")
 	l.step("replace a follower", func() {
 		old := l.leaderLast()[0]
 		l.change([]string{"n4"}, []string{old}, "member", "replace", "--yes", old, "--with", "n4")

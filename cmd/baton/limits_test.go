@@ -46,7 +46,7 @@ func TestLimitsAreConfigurable(t *testing.T) {
 		"max-body: 1GiB\nbody-memory: 2GiB\noutput-memory: 2GiB": "--max-body is 1073741824, but the log format allows at most 104857600",
 		"\n\nmax-body: plenty":      "line 3",
 		"\nbody-memory: 1MiB":       "--body-memory is 1048576, but must be at least 33554432",
-		"max-transactions: -1":      "--max-transactions is negative",
+		"max-transactions: -1":      "--max-transactions must not be negative",
 		"max-bodies: 1KiB":          `unknown key "max-bodies"`,
 		"connect-timeout: 1 minute": "line 1",
 	} {

@@ -278,7 +278,7 @@ func TestSTOMPCommandsLeaveObjectMessages(t *testing.T) {
 	for _, args := range [][]string{shovelCommands["forward"]("q", from, to), {"receive", "q", "--uri", from.stomp, "--idle", "300ms"}} {
 		o := baton(t, "", args...)
 		require.Equal(t, 1, o.code)
-		require.Contains(t, o.stderr, "use baton queue migrate")
+		require.Contains(t, o.stderr, `use "baton queue migrate"`)
 		require.Equal(t, 1, from.log.Depth("q"))
 	}
 	require.NotContains(t, succeeds(t, "receive", "q", "--uri", to.stomp, "--count", "1", "--json").stdout, "content-length", "text stays text")

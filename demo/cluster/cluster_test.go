@@ -368,7 +368,7 @@ func TestEvaluateHealth(t *testing.T) {
 			"leader n1 has no quorum (0 of 0 replicas in sync, 0 required); sends are blocked", nil},
 		"catching up": {func(n []pair) { n[1].s.Status.State = "catching up" }, "n2 is catching up", nil},
 		"learner":     {func(n []pair) { n[1].s.Status.Role, n[1].s.Status.Reason = "learner", "new disk" }, "n2 is learner: new disk", nil},
-		"behind":      {func(n []pair) { n[1].s.Status.Epoch = 2 }, "n2 follows n1 in epoch 2, not n1 in epoch 3", nil},
+		"behind":      {func(n []pair) { n[1].s.Status.Epoch = 2 }, "n2 follows n1 in epoch 2 instead of n1 in epoch 3", nil},
 		"lags as its leader sees it": {func(n []pair) { n[0].s.Status.Followers = []adminapi.Follower{{Node: "n3", State: "lagging"}} },
 			"n3 is lagging according to leader n1", nil},
 		"two leaders, the newer counts": {func(n []pair) {

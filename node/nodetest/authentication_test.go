@@ -81,7 +81,7 @@ func TestPasswordAuthentication(t *testing.T) {
 	write(auth.Entry{Name: "a", Send: orders})
 	c.Reload(leader)
 	_, err = b.Await("RECEIPT")
-	require.ErrorContains(t, err, "connect again")
+	require.ErrorContains(t, err, "reconnect to continue")
 	require.Eventually(t, func() bool { return c.Status(leader).Users.Problem == "" }, nodetest.WaitTimeout, time.Millisecond)
 }
 

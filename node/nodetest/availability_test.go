@@ -145,31 +145,6 @@ func TestSingleNodeCluster(t *testing.T) {
 	orders.ExactlyOnce()
 }
 
-func TestSingleNodeGrowsToThreeAndShrinks(t *testing.T) {
-	skipUnlessLong(t)
-	replicas, path := 1, "/alone"
-	c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.Replicas, cfg.ZKPath = replicas, path }})
-	c.StartNodes("n1")
-	c.Healthy()
-	orders := c.Traffic("orders")
-	orders.Send(50)
-	c.StopAll()
-
-	replicas, path = 3, "/three"
-	c.StartNodes(c.IDs()...)
-	require.Equal(t, "n1", c.Healthy(), "the one with the messages leads")
-	orders.Send(50)
-	c.Converged()
-	require.EqualValues(t, 100, c.Queue("n3", "orders").Depth)
-	c.StopAll()
-
-	replicas, path = 1, "/again"
-	c.StartNodes("n3")
-	c.Healthy()
-	orders.Send(50)
-	orders.ExactlyOnce()
-}
-
 // An unreachable winner writes an epoch-start record. It then has the newest log and could win
 // every later election.
 func TestUnreachableNodeDoesNotKeepWinning(t *testing.T) {

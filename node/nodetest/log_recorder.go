@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"baton/node/admin/adminapi"
 	"context"
 	"fmt"
 	"log/slog"
@@ -10,8 +11,8 @@ import (
 	"time"
 )
 
-// Event is a node event, parsed from the node's log. Unlike the node's event ring, the recorded log
-// survives restarts.
+// Event is a node event or a log line. Unlike the node's event ring, the recorded events survive
+// restarts.
 type Event struct {
 	At     time.Time
 	Node   string
@@ -25,6 +26,12 @@ type Event struct {
 type recorder struct {
 	mu    sync.Mutex
 	lines []Event // ordinary log lines have an empty Kind
+}
+
+func (r *recorder) recordEvent(e adminapi.Event) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lines = append(r.lines, Event{At: e.At, Node: e.Node, Kind: e.Kind, Epoch: e.Epoch, Text: e.Text, Fields: e.Fields})
 }
 
 func (r *recorder) listEvents() []Event {
@@ -64,8 +71,6 @@ func (h nodeHandler) Handle(_ context.Context, r slog.Record) error {
 	e := Event{At: r.Time, Node: h.node, Text: r.Message, Fields: map[string]string{}}
 	take := func(a slog.Attr) bool {
 		switch {
-		case a.Key == "kind":
-			e.Kind = a.Value.String()
 		case a.Key == "epoch" && a.Value.Kind() == slog.KindUint64:
 			e.Epoch = a.Value.Uint64()
 		default:

@@ -17,6 +17,9 @@ var ErrMissed = errors.New("older events were dropped because the reader was too
 
 // Ring is a bounded event log that is safe for concurrent use. Create it with [New].
 type Ring struct {
+	// Observer, if not nil, is called with every event. Set it before the first call of Add.
+	Observer func(adminapi.Event)
+
 	node string
 	log  *slog.Logger
 	now  func() time.Time
@@ -67,6 +70,9 @@ func (r *Ring) Add(kind string, epoch uint64, text string, fields ...string) *sl
 	close(r.mu.moved)
 	r.mu.moved = make(chan struct{})
 	r.mu.Unlock()
+	if r.Observer != nil {
+		r.Observer(e)
+	}
 	return r.log.With(args...)
 }
 
