@@ -115,7 +115,7 @@ func TestClusterInitRejectsInvalidInput(t *testing.T) {
 		"n1=10.0.0.256": "is not id=address",
 		"a b=db":        "invalid node ID",
 		"../x=db":       "invalid node ID",
-		"..=db":         "cannot",
+		"..=db":         "invalid node ID",
 	} {
 		baton(t, "", "cluster", "init", "test", "--nodes", nodes, "--zk", "z1").refused(t, exitUsage, says)
 	}
