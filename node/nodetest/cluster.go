@@ -11,6 +11,7 @@ import (
 
 	"baton/demo/supervisor"
 	"baton/node"
+	"baton/node/admin/adminapi"
 	"baton/zkclient/devserver"
 	"baton/zkclient/porttest"
 	"baton/zkclient/zktest"
@@ -158,7 +159,8 @@ func (c *Cluster) NodeConfig(id string) node.Config {
 	cfg := node.Config{
 		ID: id, DataDir: m.dir, Replicas: c.cfg.Nodes, ZK: c.cfg.ZooKeeper,
 		ListenStomp: m.stomp, ListenOpenwire: node.NoOpenwire, ListenRepl: "127.0.0.1:0", ListenAdmin: "127.0.0.1:0",
-		ElectionTimeout: ElectionTimeout, Logger: slog.New(nodeHandler{rec: c.log, node: id}), OnEvent: c.log.recordEvent,
+		ElectionTimeout: ElectionTimeout, Logger: slog.New(nodeHandler{rec: c.log, node: id}),
+		OnEvent: func(e adminapi.Event) { c.log.recordEvent(id, e) },
 	}
 	if m.repl != "" {
 		cfg.ListenRepl, cfg.ReplVia = m.repl, map[string]string{}

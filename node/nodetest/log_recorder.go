@@ -28,10 +28,11 @@ type recorder struct {
 	lines []Event // ordinary log lines have an empty Kind
 }
 
-func (r *recorder) recordEvent(e adminapi.Event) {
+// recordEvent stores an event under the test's name for the node, which can differ from its ID.
+func (r *recorder) recordEvent(node string, e adminapi.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.lines = append(r.lines, Event{At: e.At, Node: e.Node, Kind: e.Kind, Epoch: e.Epoch, Text: e.Text, Fields: e.Fields})
+	r.lines = append(r.lines, Event{At: e.At, Node: node, Kind: e.Kind, Epoch: e.Epoch, Text: e.Text, Fields: e.Fields})
 }
 
 func (r *recorder) listEvents() []Event {
