@@ -27,8 +27,8 @@ func (w *bulkOperation) levelName(priority uint8) string { return destination.Le
 // removal describes a message that leaves its queue. The flags are those of [Delivery].
 type removal struct{ redelivered, inherited bool }
 
-// removeMessage withholds a message and adds its removal to the batch. ok is false if the message
-// is gone or a consumer has it.
+// removeMessage stops the delivery of a message and adds its removal to the batch. ok is false if
+// the message no longer exists or is already delivered to a consumer.
 func (w *bulkOperation) removeMessage(r messageRef, e Entry) (removed removal, ok bool) {
 	removed.redelivered = e.Redeliveries > 0
 	if d := w.b.queues.find(w.name); d != nil {

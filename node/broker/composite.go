@@ -234,8 +234,8 @@ func (n *composite) wakeParts() {
 // prefetch, so waking many would waste reads.
 const wakeMax = 2
 
-// runWake unblocks up to wakeMax parts that have messages. Each part's queue calls wakeParts again
-// when it becomes idle.
+// runWake resumes delivery from up to wakeMax of the composite subscription's non-empty queues.
+// Each of these queues calls wakeParts again when it becomes idle.
 func (n *composite) runWake() {
 	for room := min(n.freePrefetch(), wakeMax); ; {
 		n.mu.Lock()

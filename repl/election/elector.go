@@ -49,7 +49,7 @@ type Elector struct {
 	sawMembershipChange bool // a completed or pending membership change was observed
 
 	hasView        bool   // at least one view was observed
-	reads          uint64 // View.Reads of the current ZooKeeper connection
+	reads          uint64 // identifies the current ZooKeeper connection
 	initialBallot  string // ballot in the first view on the current connection
 	observedBallot string // ballot whose start was observed on the current connection, or ""
 }

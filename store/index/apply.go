@@ -86,8 +86,8 @@ func (ix *Index) applyBefore(err error, raw []byte, sink Sink) error {
 	return err
 }
 
-// applyChangeSet atomically applies leading batches of raw until maxEdited blocks are edited, and
-// returns the remaining batches.
+// applyChangeSet applies batches from the start of raw as one atomic change. It stops after it has
+// changed maxEdited index blocks, and returns the remaining batches.
 func (ix *Index) applyChangeSet(raw []byte, sink Sink) (rest []byte, err error) {
 	c := &changeSet{ix: ix, scratchLists: ix.lists, created: map[string]*queue{}, idPositions: map[string]record.Position{},
 		spans: map[int]*span{}, sink: sink}

@@ -120,7 +120,8 @@ func (m *Menu) PaletteEntries() []dialog.Entry {
 	return out
 }
 
-// faultBinding returns the binding that applies v to target, after confirmation if v has a warning.
+// faultBinding returns the key binding that injects the fault v into target. The binding asks for
+// confirmation if the fault has a warning.
 func (m *Menu) faultBinding(v data.Verb, target string) keymap.Binding {
 	r := request{v.Name, v.EffectiveTarget(target)}
 	return keymap.Binding{Keys: []string{v.Key}, Label: v.Label, Help: v.Help, Mutates: true, Disabled: m.disabledReason(v, target),

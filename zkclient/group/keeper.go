@@ -37,7 +37,7 @@ func (g *Group) runKeeper() {
 	}
 }
 
-// history holds the keeper state that outlives a session.
+// history holds the facts about the member znode that are kept across ZooKeeper sessions.
 type history struct {
 	past    map[int64]bool // IDs of this process's ended sessions
 	created bool           // this process has created a member znode before

@@ -40,7 +40,7 @@ func AddFlagAlias(fs *pflag.FlagSet, name, target, fixed string) {
 	}
 }
 
-// currentName returns the name of the flag that f sets.
+// currentName returns the name of f or, if f is an alias, the name of the aliased flag.
 func currentName(f *pflag.Flag) string {
 	if a, ok := f.Value.(flagAlias); ok {
 		return a.target.Name

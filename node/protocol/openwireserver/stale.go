@@ -20,7 +20,7 @@ import (
 const refusalsMax = 4096
 
 // isStale reports whether an ID belongs to a delivery of an earlier socket. Its broker sequence
-// can be too high as well as too low, because the clocks of leaders differ.
+// can be higher or lower than the current range, because the clocks of leaders differ.
 func (co *consumer) isStale(id openwire.MessageID) bool {
 	tag := co.conn.deliveryTag(id.BrokerSequenceID)
 	return tag == 0 || tag > co.lastTag.Load()
