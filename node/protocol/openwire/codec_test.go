@@ -83,7 +83,7 @@ func TestMessageFields(t *testing.T) {
 		properties, err := primitive.ParseMap(m.Properties)
 		require.NoError(t, err)
 		require.Equal(t, primitive.Map{
-			{"b", true}, {"s", "ä€😀"}, {"d", 1.5}, {"nul", nil}, {"sh", int16(4)}, {"f", float32(2.5)}, {"by", int8(3)}, {"i", int32(7)}, {"l", int64(8)},
+			{Name: "b", Value: true}, {Name: "s", Value: "ä€😀"}, {Name: "d", Value: 1.5}, {Name: "nul", Value: nil}, {Name: "sh", Value: int16(4)}, {Name: "f", Value: float32(2.5)}, {Name: "by", Value: int8(3)}, {Name: "i", Value: int32(7)}, {Name: "l", Value: int64(8)},
 		}, properties)
 		require.Equal(t, m.Properties, primitive.AppendMap(nil, properties, true))
 		return

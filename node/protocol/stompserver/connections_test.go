@@ -22,8 +22,13 @@ func TestConnectionsReportUnacknowledgedMessages(t *testing.T) {
 	other.publish("q", numbers(1, 5)...)
 	got := holder.wantBodies("1", "2", "3")
 	holder.ack(got[0], "receipt:a")
-	holder.wantReceipt("a")
-	holder.wantBodies("4")
+	var frames []string // the next message can overtake the receipt
+	for range 2 {
+		f, err := holder.Next()
+		require.NoError(t, err)
+		frames = append(frames, f.Command+" "+f.Get("receipt-id")+string(f.Body))
+	}
+	require.ElementsMatch(t, []string{"RECEIPT a", "MESSAGE 4"}, frames)
 	other.publish("r", "x")
 	other.wantBodies("x")
 
