@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
@@ -436,7 +437,6 @@ func testClose(t *testing.T, addr string) {
 		_, err := c.Session(e.within())
 		require.NoError(t, err)
 	}
-	before := runtime.NumGoroutine()
 	var groups []*group.Group
 	for i, c := range clients[:2] {
 		g := group.New(group.Config{Client: c, Path: e.path, GroupID: "c"})
@@ -455,16 +455,8 @@ func testClose(t *testing.T, addr string) {
 		require.Less(t, time.Since(start), sessionT*2/3, "Close waits for no session to expire")
 	}
 	require.NoError(t, p.Heal())
-	deadline := time.NewTimer(waitMax)
-	defer deadline.Stop()
-	tick := time.NewTicker(poll)
-	defer tick.Stop()
-	for runtime.NumGoroutine() > before {
-		select {
-		case <-tick.C:
-		case <-deadline.C:
-			buf := make([]byte, 1<<20)
-			t.Fatalf("%d goroutines, %d before:\n%s", runtime.NumGoroutine(), before, buf[:runtime.Stack(buf, true)])
-		}
-	}
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		stacks := make([]byte, 1<<20)
+		assert.NotContains(c, string(stacks[:runtime.Stack(stacks, true)]), "/zkclient/group.")
+	}, waitMax, poll)
 }

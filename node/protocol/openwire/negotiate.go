@@ -28,18 +28,18 @@ const (
 // version identify the server software. The entries of extra are added to the properties.
 func ServerWireFormat(name, version string, extra ...primitive.Entry) *WireFormatInfo {
 	return &WireFormatInfo{Version: VersionMax, Properties: primitive.AppendMap(nil, append(primitive.Map{
-		{"TightEncodingEnabled", false},
-		{"CacheEnabled", false},
-		{"SizePrefixDisabled", false},
-		{"StackTraceEnabled", false},
-		{"TcpNoDelayEnabled", true}, // otherwise clients enable Nagle's algorithm
-		{"CacheSize", int32(0)},
-		{"MaxInactivityDuration", inactivity.Milliseconds()},
+		{Name: "TightEncodingEnabled", Value: false},
+		{Name: "CacheEnabled", Value: false},
+		{Name: "SizePrefixDisabled", Value: false},
+		{Name: "StackTraceEnabled", Value: false},
+		{Name: "TcpNoDelayEnabled", Value: true}, // otherwise clients enable Nagle's algorithm
+		{Name: "CacheSize", Value: int32(0)},
+		{Name: "MaxInactivityDuration", Value: inactivity.Milliseconds()},
 		// The Java client uses this misspelled name.
-		{"MaxInactivityDurationInitalDelay", inactivityDelay.Milliseconds()},
-		{"MaxInactivityDurationInitialDelay", inactivityDelay.Milliseconds()},
-		{"ProviderName", name},
-		{"ProviderVersion", version},
+		{Name: "MaxInactivityDurationInitalDelay", Value: inactivityDelay.Milliseconds()},
+		{Name: "MaxInactivityDurationInitialDelay", Value: inactivityDelay.Milliseconds()},
+		{Name: "ProviderName", Value: name},
+		{Name: "ProviderVersion", Value: version},
 	}, extra...), true)}
 }
 
