@@ -1,14 +1,14 @@
 package broker
 
 import (
+	"baton/node/broker/destination"
+	"baton/node/sleep"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"baton/node/broker/destination"
 )
 
 // blockedSends buffers the sends of a session that wait for room in a queue or a subscriber's
@@ -96,7 +96,7 @@ func (p *blockedSends) addSend(x *blockedSend) error {
 	p.items = append(p.items, x)
 	p.bytes += x.bytesHeld
 	p.count.Add(1)
-	trySignal(p.wake) // runRetries must register the new send with its queues
+	sleep.Wake(p.wake) // runRetries must register the new send with its queues
 	if !p.running {
 		p.running = p.s.b.startGoroutine(p.runRetries)
 	}

@@ -1,15 +1,15 @@
 package broker
 
 import (
+	"baton/node/broker/destination"
+	"baton/node/broker/jms"
+	"baton/node/broker/queue"
+	"baton/node/sleep"
+	"baton/store/record"
 	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
-
-	"baton/node/broker/destination"
-	"baton/node/broker/jms"
-	"baton/node/broker/queue"
-	"baton/store/record"
 )
 
 // A browser delivers the messages that were in a queue when it started, without consuming them. It
@@ -73,14 +73,14 @@ func (w *browser) resumeDelivery() {
 		w.mu.running = w.sub.b.startGoroutine(w.runBrowse)
 		return
 	}
-	trySignal(w.room)
+	sleep.Wake(w.room)
 }
 
 // settleMessages records the acknowledged tag for flow control. It removes no messages.
 func (w *browser) settleMessages(sets []*ackSet, ref Ref, _ queue.Settlement) ([]*ackSet, error) {
 	if ref.Tag > w.seen.Load() {
 		w.seen.Store(ref.Tag)
-		trySignal(w.room)
+		sleep.Wake(w.room)
 	}
 	return sets, nil
 }

@@ -1,15 +1,15 @@
 package broker
 
 import (
-	"fmt"
-	"sync"
-	"time"
-
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
+	"baton/node/sleep"
 	"baton/store/record"
+	"fmt"
+	"sync"
+	"time"
 )
 
 // A dispatcher drives one queue.Queue. It provides the lock and the timer, reads the index and the
@@ -145,7 +145,7 @@ func (d *dispatcher) runDispatch() {
 		if d.b.isClosed() {
 			return
 		}
-		trySignal(d.b.dispatched) // lock-free while stall checks run, because the channel stays full
+		sleep.Wake(d.b.dispatched) // lock-free while stall checks run, because the channel stays full
 		var err error
 		switch {
 		case len(w.Deliveries) > 0:
@@ -280,7 +280,7 @@ func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
 	for i := range w.Deliveries {
 		k.Consumer.Data.(*queueConsumer).deliverMessage(&w.Deliveries[i])
 	}
-	trySignal(d.b.dispatched)
+	sleep.Wake(d.b.dispatched)
 	return nil
 }
 
@@ -398,6 +398,6 @@ func (d *dispatcher) discardQueue() {
 		d.timer.Stop()
 	}
 	for _, w := range d.waiters {
-		trySignal(w.wake)
+		sleep.Wake(w.wake)
 	}
 }

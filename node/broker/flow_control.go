@@ -1,13 +1,13 @@
 package broker
 
 import (
+	"baton/node/broker/destination"
+	"baton/node/sleep"
+	"baton/store/record"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"baton/node/broker/destination"
-	"baton/store/record"
 )
 
 // flowControl enforces the limits of a bounded queue. Usage is the index's total plus the reserved
@@ -204,7 +204,7 @@ func reservationFor(d *dispatcher, m *record.Message) reservation {
 // wakeProducers wakes the sessions that wait for room. The caller holds d.flow.
 func (d *dispatcher) wakeProducers() {
 	for s := range d.flow.waiting {
-		trySignal(s.blocked.wake)
+		sleep.Wake(s.blocked.wake)
 	}
 }
 

@@ -1,16 +1,16 @@
 package broker
 
 import (
+	"baton/node/broker/destination"
+	"baton/node/broker/queue"
+	"baton/node/broker/schedule"
+	"baton/node/sleep"
+	"baton/store/record"
 	"fmt"
 	"math"
 	"slices"
 	"sync"
 	"time"
-
-	"baton/node/broker/destination"
-	"baton/node/broker/queue"
-	"baton/node/broker/schedule"
-	"baton/store/record"
 )
 
 const (
@@ -56,7 +56,7 @@ func (sc *scheduler) noteDeadline(deadline int64) {
 		return
 	}
 	d.earliest = deadline
-	trySignal(d.wake)
+	sleep.Wake(d.wake)
 }
 
 // takeEarliest returns and clears the earliest new deadline. All deadlines are then tracked until

@@ -1,15 +1,15 @@
 package broker
 
 import (
+	"baton/node/broker/policy"
+	"baton/node/broker/queue"
+	"baton/node/sleep"
 	"cmp"
 	"fmt"
 	"log/slog"
 	"slices"
 	"sync/atomic"
 	"time"
-
-	"baton/node/broker/policy"
-	"baton/node/broker/queue"
 )
 
 const (
@@ -226,6 +226,6 @@ func (d *dispatcher) isNext(w *waiter) bool {
 // wakeWaiter wakes the first waiter if its demand fits. The caller holds d.mu.
 func (d *dispatcher) wakeWaiter() {
 	if len(d.waiters) > 0 && d.queue.Fits(d.waiters[0].demand) {
-		trySignal(d.waiters[0].wake)
+		sleep.Wake(d.waiters[0].wake)
 	}
 }

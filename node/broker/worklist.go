@@ -1,6 +1,9 @@
 package broker
 
-import "sync"
+import (
+	"baton/node/sleep"
+	"sync"
+)
 
 // A worklist is a FIFO queue of tasks for one worker goroutine.
 type worklist[T any] struct {
@@ -18,7 +21,7 @@ func (w *worklist[T]) add(more ...T) {
 	w.mu.Lock()
 	w.list = append(w.list, more...)
 	w.mu.Unlock()
-	trySignal(w.wake)
+	sleep.Wake(w.wake)
 }
 
 // popOldest removes and returns up to n tasks.
@@ -44,13 +47,5 @@ func (w *worklist[T]) runWorker(b *Broker, n int, do func([]T) bool) {
 				return
 			}
 		}
-	}
-}
-
-// trySignal sends on c without blocking.
-func trySignal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
