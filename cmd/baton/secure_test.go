@@ -104,7 +104,7 @@ func TestClusterInitRejectsInvalidInput(t *testing.T) {
 	require.Contains(t, string(settings), `listen-admin: "0.0.0.0:61611"`)
 	require.Contains(t, string(settings), `advertise-admin: "db.example.org:61611"`)
 
-	baton(t, "", "cluster", "init", "prod", "--nodes", "n1=10.0.0.1", "--zk", "z1").refused(t, exitUsage, "prod is there already, and nothing was changed")
+	baton(t, "", "cluster", "init", "prod", "--nodes", "n1=10.0.0.1", "--zk", "z1").refused(t, exitUsage, "prod already exists, and nothing was changed")
 	baton(t, "", "cluster", "init", "test", "--zk", "z1").refused(t, exitUsage, "--nodes is missing")
 	baton(t, "", "cluster", "init", "test", "--nodes", "n1=10.0.0.1").refused(t, exitUsage, "--zk is missing")
 	baton(t, "", "cluster", "init", "test", "--nodes", "n1=10.0.0.1:80", "--zk", "z1").refused(t, exitUsage, "is not id=address")

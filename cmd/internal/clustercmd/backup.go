@@ -38,7 +38,7 @@ The backup is not encrypted. Store it where others cannot read it.`,
 		Example: "  baton backup create monday.backup",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := os.Lstat(args[0]); !errors.Is(err, fs.ErrNotExist) {
-				return cli.UsageError("%s is there already: name a new file", args[0])
+				return cli.UsageError("%s already exists: choose another file name", args[0])
 			}
 			admin, err := o.Leader(cmd.Context())
 			if err != nil {
@@ -97,7 +97,7 @@ func verifyBackup(from io.Reader) (m snapshot.Manifest, err error) {
 
 func explainTruncation(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return errors.New("it ends before it is whole: the leader has stopped sending, or the file was cut")
+		return errors.New("the backup is incomplete: the leader stopped sending, or the file is truncated")
 	}
 	return err
 }
@@ -117,7 +117,7 @@ func verifyFile(name string) (snapshot.Manifest, error) {
 
 func printBackup(cmd *cobra.Command, name string, m snapshot.Manifest) error {
 	result := map[string]any{"file": name, "verified": true, "cluster_id": m.ClusterID, "position": m.End, "epoch": m.Epoch, "log_bytes": m.End - m.Start}
-	return cli.Printf(cmd, result, "%s is whole: cluster %s up to position %d of epoch %d, %d bytes of log\n", name, m.ClusterID, m.End, m.Epoch, m.End-m.Start)
+	return cli.Printf(cmd, result, "%s is verified: cluster %s up to position %d of epoch %d, %d bytes of log\n", name, m.ClusterID, m.End, m.Epoch, m.End-m.Start)
 }
 
 func restoreCommand() *cobra.Command {

@@ -62,7 +62,7 @@ is elected.`,
 func checkSuccessor(c *group.ClusterData, to string) error {
 	switch {
 	case c == nil || c.Leader == "":
-		return errors.New("leadership was handed over, but no node leads now: see baton status")
+		return errors.New("the leader stepped down, and no node leads now: see baton status")
 	case to != "" && c.Leader != to:
 		return fmt.Errorf("%s was not elected, %s leads epoch %d: see baton status and the log of %[1]s", to, c.Leader, c.Epoch)
 	}

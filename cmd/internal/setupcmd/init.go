@@ -135,7 +135,7 @@ func (p *clusterPlan) run(cmd *cobra.Command) (err error) {
 		return cli.UsageError("--zk is missing: list the ZooKeeper servers, as in --zk 10.0.0.1,10.0.0.2,10.0.0.3")
 	}
 	if _, err := os.Lstat(p.name); err == nil {
-		return cli.UsageError("%s is there already, and nothing was changed: choose another name, or renew certificates with baton cert issue", p.name)
+		return cli.UsageError("%s already exists, and nothing was changed: choose another name, or renew certificates with baton cert issue", p.name)
 	}
 	a, err := certs.NewAuthority(p.name, time.Now())
 	if err != nil {
@@ -250,7 +250,7 @@ func (p *clusterPlan) zkHosts() (hosts []string) {
 
 // printSteps prints how to start the cluster. known and err are the results of saving its context.
 func (p *clusterPlan) printSteps(out io.Writer, members []member, known string, err error) error {
-	fmt.Fprintf(out, "%s holds the certificates. Keep %s to yourself: it can make nodes.\n\nCopy each node's folder to its machine, and start it there:\n\n",
+	fmt.Fprintf(out, "%s holds the certificates. Keep %s secret: it signs the certificates of nodes and users.\n\nCopy each node's folder to its machine, and start it there:\n\n",
 		p.name, filepath.Join(p.name, authorityKey))
 	for _, m := range members {
 		host := m.address
