@@ -342,6 +342,7 @@ func TestSpringBoot(t *testing.T) {
 	t.Run("auto", func(t *testing.T) {
 		e.env = mode("false")
 		require.Zero(t, e.consume(t, c, nil, 1).unflagged, "duplicates without JMSRedelivered")
+		e.consume(t, c, nil, kills) // no confirmed message is lost in repeated failovers
 	})
 	// Each message has its own transaction, so a kill interrupts at most one commit.
 	t.Run("transacted", func(t *testing.T) {
