@@ -1,14 +1,15 @@
 package broker
 
 import (
-	"baton/node/broker/destination"
-	"baton/node/sleep"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"baton/node/broker/destination"
+	"baton/node/sleep"
 )
 
 // blockedSends buffers the sends of a session that wait for room in a queue or a subscriber's

@@ -1,15 +1,16 @@
 package broker
 
 import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/broker/queue"
 	"baton/node/sleep"
 	"baton/store/record"
-	"errors"
-	"fmt"
-	"sync"
-	"sync/atomic"
 )
 
 // A browser delivers the messages that were in a queue when it started, without consuming them. It

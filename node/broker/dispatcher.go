@@ -1,15 +1,16 @@
 package broker
 
 import (
+	"fmt"
+	"sync"
+	"time"
+
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/node/sleep"
 	"baton/store/record"
-	"fmt"
-	"sync"
-	"time"
 )
 
 // A dispatcher drives one queue.Queue. It provides the lock and the timer, reads the index and the

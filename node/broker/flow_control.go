@@ -1,13 +1,14 @@
 package broker
 
 import (
-	"baton/node/broker/destination"
-	"baton/node/sleep"
-	"baton/store/record"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"baton/node/broker/destination"
+	"baton/node/sleep"
+	"baton/store/record"
 )
 
 // flowControl enforces the limits of a bounded queue. Usage is the index's total plus the reserved

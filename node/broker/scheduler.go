@@ -1,16 +1,17 @@
 package broker
 
 import (
-	"baton/node/broker/destination"
-	"baton/node/broker/queue"
-	"baton/node/broker/schedule"
-	"baton/node/sleep"
-	"baton/store/record"
 	"fmt"
 	"math"
 	"slices"
 	"sync"
 	"time"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/queue"
+	"baton/node/broker/schedule"
+	"baton/node/sleep"
+	"baton/store/record"
 )
 
 const (

@@ -1,15 +1,16 @@
 package broker
 
 import (
-	"baton/node/broker/policy"
-	"baton/node/broker/queue"
-	"baton/node/sleep"
 	"cmp"
 	"fmt"
 	"log/slog"
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"baton/node/broker/policy"
+	"baton/node/broker/queue"
+	"baton/node/sleep"
 )
 
 const (

@@ -1,8 +1,9 @@
 package broker
 
 import (
-	"baton/node/sleep"
 	"sync"
+
+	"baton/node/sleep"
 )
 
 // A worklist is a FIFO queue of tasks for one worker goroutine.
