@@ -46,7 +46,8 @@ type Elector struct {
 	wake                time.Duration
 	suspect             record.Epoch
 	decided             decision
-	sawMembershipChange bool // a completed or pending membership change was observed
+	sawMembershipChange bool         // a completed or pending membership change was observed
+	legacyGrowthEpoch   record.Epoch // newest epoch in which an earlier version may have grown the cluster
 
 	hasView        bool   // at least one view was observed
 	reads          uint64 // identifies the current ZooKeeper connection
@@ -95,6 +96,7 @@ func (e *Elector) nextStep(v View, s Self) Step {
 		}
 		return wait("ZooKeeper is unreachable")
 	}
+	e.observeLegacyGrowth(v, s)
 	e.observeBallot(v)
 	e.sawMembershipChange = e.sawMembershipChange || v.Cluster.MembershipVersion > 0 || len(v.Cluster.Target) > 0
 	if !v.Exists {
@@ -142,6 +144,10 @@ func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 		return Step{}, true
 	case s.HasNewerMembership(c):
 		return e.restoreMembership(v, s), false
+	case e.mayHaveMissedLegacyGrowth(v, s):
+		return waitForOperator("%s was started with --replicas %d, but the cluster size is %d; start all members, or, "+
+			"if the cluster never had %[2]d members, restart %[1]s with --replicas %[3]d and add nodes with: baton member add NODE",
+			s.Node, s.Replicas, c.Replicas), false
 	case !known && (c.isTarget(s.Node) || leaves):
 		return Step{}, true
 	case c.MembershipVersion == 0 && s.Replicas < c.Replicas:

@@ -1,5 +1,7 @@
 package election
 
+import "slices"
+
 // Earlier versions grew a cluster when its nodes were restarted with a higher --replicas.
 // They left the membership version at 0, so the version does not order the memberships
 // of such a cluster. An unfinished growth is a joint membership in ZooKeeper, which the
@@ -11,6 +13,37 @@ package election
 func (s Self) knowsLegacyGrowth(c Cluster) bool {
 	_, isMember := c.Members[s.Node]
 	return isMember && c.MembershipVersion == 0 && min(s.LoggedMembership.Replicas, s.Replicas) > c.Replicas
+}
+
+// observeLegacyGrowth updates legacyGrowthEpoch. The disk does not record why an epoch was sealed,
+// so any epoch that was sealed before this process started may have grown the cluster.
+func (e *Elector) observeLegacyGrowth(v View, s Self) {
+	if !e.hasView {
+		e.legacyGrowthEpoch = s.Sealed
+	}
+	if c := v.Cluster; c.MembershipVersion == 0 && c.isJoint() {
+		e.legacyGrowthEpoch = max(e.legacyGrowthEpoch, c.Epoch)
+	}
+}
+
+// mayHaveMissedLegacyGrowth reports whether this member must stay out of elections, because it may
+// have voted for a growth that neither its log nor ZooKeeper records. A quorum of the original
+// members voted for each growth, so the others cannot elect a second leader without such a member.
+// The member may still follow a leader. It may also vote when all members are running and none has
+// a newer epoch in its log, because an original member led the first epoch of each growth.
+func (e *Elector) mayHaveMissedLegacyGrowth(v View, s Self) bool {
+	c := v.Cluster
+	if c.MembershipVersion > 0 || s.Replicas <= c.Replicas || !s.isVoter(c) {
+		return false
+	}
+	if max(s.LastEpoch, c.Forced.Epoch) >= e.legacyGrowthEpoch {
+		return false
+	}
+	if leader, _ := v.findMember(c.Leader); leader.Address != "" && c.Leader != s.Node {
+		return false
+	}
+	voters := v.voters()
+	return len(voters) < c.Replicas || slices.ContainsFunc(voters, func(m Member) bool { return m.LastEpoch > s.LastEpoch })
 }
 
 // legacyJoiner returns the ID of a node in newest that may have joined during a growth that this

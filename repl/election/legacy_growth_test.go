@@ -104,3 +104,68 @@ func TestLegacyGrowthSurvivesZooKeeperLoss(t *testing.T) {
 		require.Equal(t, "waiting for n2 to bootstrap the cluster", decideAfterGrace(v, restartedN1(onlyN1)).Reason)
 	})
 }
+
+// missedGrowthView is a ZooKeeper copy from before n1, n2 and n3 grew to five members in epoch 6.
+// The running members have sealed epoch 6, but their logs end in epoch 5.
+func missedGrowthView(running ...string) election.View {
+	v := singleMemberView(running...)
+	v.Cluster.Replicas, v.Cluster.Members, v.Cluster.Leader = 3, allThree, "n3"
+	for i := range v.Members {
+		m := &v.Members[i]
+		m.Replicas, m.LastEpoch, m.Sealed = 5, 5, 6
+	}
+	return v
+}
+
+func TestMemberThatMayHaveMissedLegacyGrowthDoesNotVote(t *testing.T) {
+	n1 := restartedN1(allThree)
+	n1.Replicas, n1.Sealed = 5, 6
+	sealing := func(v election.View) election.View {
+		v.Cluster = election.NextElection(v.Cluster, 6, "", "b")
+		return v
+	}
+
+	t.Run("it does not start an election", func(t *testing.T) {
+		d := decideAfterGrace(missedGrowthView("n1", "n2"), n1)
+		require.Equal(t, election.Wait, d.Kind)
+		require.True(t, d.NeedsOperator)
+		require.Contains(t, d.Reason, "--replicas 3")
+		require.Contains(t, d.Reason, "baton member add")
+	})
+	t.Run("it does not seal an election that another member started", func(t *testing.T) {
+		require.Equal(t, election.Wait, decideAfterGrace(sealing(missedGrowthView("n1", "n2")), n1).Kind)
+	})
+	t.Run("it waits for a running member that has the growth in its log", func(t *testing.T) {
+		v := missedGrowthView("n1", "n2", "n3")
+		v.Members[2].LastEpoch = 6
+		require.Equal(t, election.Wait, decideAfterGrace(sealing(v), n1).Kind)
+	})
+	t.Run("it remembers a growth that it observed", func(t *testing.T) {
+		e, s := election.New(election.Config{}), n1
+		s.Sealed = 5
+		v := missedGrowthView("n1", "n2")
+		v.Cluster.Outgoing = election.Configuration{Replicas: 3, Members: allThree}
+		v.Cluster.Replicas, v.Cluster.Epoch, v.Cluster.Phase = 5, 6, election.PhaseSealing
+		require.Equal(t, election.Seal, e.Decide(t0, v, s).Kind)
+		require.Equal(t, election.Wait, e.Decide(t0, sealing(missedGrowthView("n1", "n2")), n1).Kind)
+	})
+	t.Run("it votes when all members show that there was no growth", func(t *testing.T) {
+		require.Equal(t, election.Seal, decideAfterGrace(sealing(missedGrowthView("n1", "n2", "n3")), n1).Kind)
+	})
+	t.Run("it votes after a forced recovery", func(t *testing.T) {
+		v := sealing(missedGrowthView("n1", "n2"))
+		v.Cluster.Forced.Epoch = v.Cluster.Epoch
+		require.Equal(t, election.Seal, decideAfterGrace(v, n1).Kind)
+	})
+	t.Run("it follows a leader", func(t *testing.T) {
+		v := missedGrowthView("n1", "n3")
+		v.Cluster.Epoch, v.Members[1].Address = 6, "n3:1"
+		require.Equal(t, election.Follow, decideAfterGrace(v, n1).Kind)
+	})
+	t.Run("its own seals do not stop a running member", func(t *testing.T) {
+		e, s := election.New(election.Config{}), n1
+		s.Sealed = 5
+		e.Decide(t0, missedGrowthView("n1", "n2"), s)
+		require.Equal(t, election.Seal, e.Decide(t0, sealing(missedGrowthView("n1", "n2")), n1).Kind)
+	})
+}
