@@ -32,18 +32,11 @@ type healthMonitor struct {
 // held during I/O, or for the role loop. Any of these may be blocked by the fault that it has to
 // detect.
 func (m *healthMonitor) run(ctx context.Context) {
-	j := health.New(health.Config{ElectionTimeout: m.n.cfg.ElectionTimeout})
-	tick := time.NewTicker(j.Interval())
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	rules := health.New(m.n.cfg.ElectionTimeout)
+	for sleep.For(ctx, rules.Interval()) {
 		l, _ := m.n.state.currentLeadership()
 		call := m.n.disk.Oldest()
-		v := j.Evaluate(time.Now(), m.observeNode(l, call))
+		v := rules.Evaluate(time.Now(), m.observeNode(l, call))
 		m.setUnhealthyReason(m.describeVerdict(v, call))
 		if l != nil && l.abortReason.Load() == nil {
 			m.enforceVerdict(ctx, l, v)

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"time"
 
 	"baton/node/admin"
 	"baton/node/admin/adminapi"
+	"baton/node/sleep"
 	"baton/repl"
 	"baton/repl/progress"
 	"baton/store/record"
@@ -18,17 +18,7 @@ import (
 // it transfers leadership to a follower that has applied the batch, such as one with a newer
 // version.
 func (l *leadership) runHaltedTransfer() {
-	tick := time.NewTicker(l.n.cfg.ElectionTimeout)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-l.ctx.Done():
-			return
-		}
-		if l.isServing() {
-			return
-		}
+	for sleep.For(l.ctx, l.n.cfg.ElectionTimeout) && !l.isServing() {
 		h := l.n.halt.current.Load()
 		if h == nil {
 			continue

@@ -1,6 +1,6 @@
 package node
 
-import "time"
+import "baton/node/sleep"
 
 // runPeriodically calls round every Config.RetentionInterval, from the epoch's first commit until
 // the leadership ends. It logs errors with the name of the task, and suppresses repetitions of the
@@ -11,15 +11,8 @@ func (l *leadership) runPeriodically(task string, round func() error) {
 	case <-l.ctx.Done():
 		return
 	}
-	tick := time.NewTicker(l.n.cfg.RetentionInterval)
-	defer tick.Stop()
 	logged := ""
-	for {
-		select {
-		case <-tick.C:
-		case <-l.ctx.Done():
-			return
-		}
+	for sleep.For(l.ctx, l.n.cfg.RetentionInterval) {
 		err := round()
 		if err == nil {
 			logged = ""

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"baton/node/internal/host"
+	"baton/node/sleep"
 	"baton/zkclient/fourletter"
 	"baton/zkclient/group"
 )
@@ -24,15 +25,8 @@ func (l *leadership) runLeaderPlacement() {
 	if own == "" || n.cfg.ZKTLS != "" { // ZooKeeper's TLS port does not answer four-letter commands
 		return
 	}
-	tick := time.NewTicker(placementInterval)
-	defer tick.Stop()
 	wanted := l.viaTransfer
-	for asked := uint64(0); ; {
-		select {
-		case <-l.ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for asked := uint64(0); sleep.For(l.ctx, placementInterval); {
 		snap := n.group.Snapshot()
 		if !l.isServing() || !snap.Connected || snap.Reads == asked {
 			continue // a new ZooKeeper leader disconnects all clients, which changes Reads

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/sleep"
 	"baton/repl/election"
 	"baton/repl/quorum"
 )
@@ -58,8 +59,6 @@ func (l *leadership) writeTransfer(ctx context.Context, chosen string) error {
 // awaitSuccessor waits until the leader of a later epoch has published its address.
 func (l *leadership) awaitSuccessor(ctx context.Context) error {
 	n := l.n
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
 	for {
 		v := ViewOf(n.group.Snapshot())
 		for _, m := range v.Members {
@@ -70,9 +69,7 @@ func (l *leadership) awaitSuccessor(ctx context.Context) error {
 		if v.Connected && v.CountVoters("") < quorum.Size(n.clusterSize()) {
 			return errors.New("too few members are running to elect a new leader")
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !sleep.For(ctx, 5*time.Millisecond) {
 			return fmt.Errorf("the new leader did not start in time: %w", ctx.Err())
 		}
 	}

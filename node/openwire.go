@@ -23,10 +23,9 @@ func (c Config) openwireAddress() (address string, asked bool) {
 	case NoOpenwire:
 		return "", false
 	case "":
-	default:
-		return c.ListenOpenwire, true
+		return DefaultOpenwireAddress(c.ListenStomp), false
 	}
-	return DefaultOpenwireAddress(c.ListenStomp), false
+	return c.ListenOpenwire, true
 }
 
 // DefaultOpenwireAddress returns the default OpenWire address for a STOMP address. It returns "" if the

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"baton/node/admin/adminapi"
@@ -10,6 +11,7 @@ import (
 	"baton/repl/election"
 	"baton/repl/wire"
 	"baton/store/record"
+	"baton/zkclient/group"
 )
 
 // Follow implements [election.Link].
@@ -37,7 +39,8 @@ func (r *role) Follow(s election.Step) bool {
 		return false
 	}
 	r.follower = f
-	r.n.state.setFollower(f, r.addressesOf(s.Leader))
+	leader := r.newestZnodeOf(s.Leader).Data
+	r.n.state.setFollower(f, adminapi.Addresses{Stomp: leader.Clients, Admin: leader.Admin})
 	return true
 }
 
@@ -53,14 +56,14 @@ func (r *role) StopFollowing() {
 	r.n.state.setFollower(nil, adminapi.Addresses{})
 }
 
-// addressesOf returns the STOMP and admin addresses that a node has published.
-func (r *role) addressesOf(node string) (a adminapi.Addresses) {
-	for _, m := range r.snap.Members { // the newest znode of the node wins
+// newestZnodeOf returns the newest member znode of a node, or the zero value if the node has none.
+func (r *role) newestZnodeOf(node string) group.Member {
+	for _, m := range slices.Backward(r.snap.Members) {
 		if m.Data.Node == node {
-			a.Stomp, a.Admin = m.Data.Clients, m.Data.Admin
+			return m
 		}
 	}
-	return a
+	return group.Member{}
 }
 
 // followerListener returns the callbacks for a new replication link. They emit events and notify

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,9 +67,7 @@ func (r *role) reportWrite(s election.Step) {
 	case election.StartElection:
 		add(adminapi.KindSealing, epoch, fmt.Sprintf("started the election for epoch %d: %s", epoch, s.Reason)).Info("election started", "reason", s.Reason)
 	case election.Elect:
-		if m, ok := r.eidOf(s.Cluster.Leader); ok {
-			r.electedEid = m
-		}
+		r.electedEid = cmp.Or(r.newestZnodeOf(s.Cluster.Leader).Eid, r.electedEid)
 		code, text := election.DescribeRule(s.Rule)
 		add(adminapi.KindElected, epoch, fmt.Sprintf("%s elected leader for epoch %d: %s", s.Cluster.Leader, epoch, text), "leader", s.Cluster.Leader, "rule", s.Reason)
 		r.n.cfg.Logger.Info("leader elected", "epoch", epoch, "leader", s.Cluster.Leader, "reason", code)
@@ -86,14 +85,4 @@ func logMembership(log *slog.Logger, c election.Cluster) {
 	default:
 		log.Info("membership changed", "members", ids(c.Members))
 	}
-}
-
-func (r *role) eidOf(node string) (string, bool) {
-	eid := ""
-	for _, m := range r.snap.Members {
-		if m.Data.Node == node {
-			eid = m.Eid // the newest znode is last
-		}
-	}
-	return eid, eid != ""
 }

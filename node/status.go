@@ -184,18 +184,15 @@ func (l *leadership) readCounters() (b broker.Stats, receipts, commits uint64) {
 }
 
 func (n *Node) addCounters(s *adminapi.Status, t totals, l *leadership) {
+	if l != nil {
+		t.add(l)
+	}
 	w := n.store.Log().Metrics()
 	s.Counters = adminapi.Counters{Batches: w.Batches, Flushes: w.Flushes,
 		Delivered: t.delivered, Receipts: t.receipts, Commits: t.commits}
 	for _, q := range n.store.Index().Queues() {
 		s.Counters.Enqueued += q.Enqueued
 		s.Counters.Acked += q.Acked
-	}
-	if l != nil {
-		b, receipts, commits := l.readCounters()
-		s.Counters.Delivered += b.Delivered
-		s.Counters.Receipts += receipts
-		s.Counters.Commits += commits
 	}
 }
 

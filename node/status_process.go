@@ -66,7 +66,7 @@ func readProcessStats(dir string) adminapi.Process {
 	}
 	var ru unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_SELF, &ru) == nil {
-		p.CPUSeconds = toSeconds(ru.Utime) + toSeconds(ru.Stime)
+		p.CPUSeconds = time.Duration(ru.Utime.Nano() + ru.Stime.Nano()).Seconds()
 	}
 	var fs unix.Statfs_t
 	if unix.Statfs(dir, &fs) == nil {
@@ -75,5 +75,3 @@ func readProcessStats(dir string) adminapi.Process {
 	}
 	return p
 }
-
-func toSeconds(t unix.Timeval) float64 { return float64(t.Sec) + float64(t.Usec)/1e6 }

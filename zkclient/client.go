@@ -23,7 +23,6 @@ type Client struct {
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	once   sync.Once
 
 	// mu also guards the state of the current Session. The callbacks of go-zookeeper take it, so
 	// the holder must not block or take another lock.
@@ -60,7 +59,7 @@ func Connect(cfg Config) (*Client, error) {
 // ZooKeeper is reachable, it removes the session's ephemeral znodes immediately. Pending calls
 // return [ErrClosed].
 func (c *Client) Close() error {
-	c.once.Do(c.cancel)
+	c.cancel()
 	c.wg.Wait()
 	return nil
 }

@@ -62,8 +62,7 @@ func (r *StatusError) Unwrap() error { return r.Err }
 
 // toStatusError returns the [StatusError] in err's chain, or wraps err as an internal server error.
 func toStatusError(err error) *StatusError {
-	var r *StatusError
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[*StatusError](err); ok {
 		return r
 	}
 	return &StatusError{http.StatusInternalServerError, "failed", err}
@@ -97,13 +96,19 @@ func queryInt(r *http.Request, name string, def, most int) (int, error) {
 	return n, nil
 }
 
-func (s *Server) handleBrowse(w http.ResponseWriter, r *http.Request) {
-	limit, err := queryInt(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
+// queryPage parses the page size and the number of bytes to return of each message body.
+func queryPage(r *http.Request, defaultBody int) (limit, body int, err error) {
+	limit, err = queryInt(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
 	if err == nil && limit == 0 {
 		err = errors.New("limit must be at least 1")
 	}
-	body, berr := queryInt(r, "body", adminapi.BrowseBody, adminapi.BrowseBodyMax)
-	if err = errors.Join(err, berr); err != nil {
+	body, bodyErr := queryInt(r, "body", defaultBody, adminapi.BrowseBodyMax)
+	return limit, body, errors.Join(err, bodyErr)
+}
+
+func (s *Server) handleBrowse(w http.ResponseWriter, r *http.Request) {
+	limit, body, err := queryPage(r, adminapi.BrowseBody)
+	if err != nil {
 		badRequest(w, "%v", err)
 		return
 	}
@@ -251,7 +256,7 @@ func (s *Server) handleBackup(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) handleTransactions(w http.ResponseWriter, _ *http.Request) {
 	list, err := s.cfg.Operator.Transactions()
-	writeResult(w, append([]adminapi.Transaction{}, list...), err)
+	writeResult(w, nonNil(list), err)
 }
 
 func (s *Server) resolveHandler(commit bool) http.HandlerFunc {
@@ -262,7 +267,7 @@ func (s *Server) resolveHandler(commit bool) http.HandlerFunc {
 
 func (s *Server) handleClients(w http.ResponseWriter, r *http.Request) {
 	list, err := s.cfg.Operator.Connections(r.URL.Query().Get("queue"))
-	writeResult(w, append([]adminapi.Connection{}, list...), err)
+	writeResult(w, nonNil(list), err)
 }
 
 func (s *Server) handleDisconnect(w http.ResponseWriter, r *http.Request) {
@@ -290,6 +295,9 @@ func (s *Server) handleSkip(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// nonNil returns a copy of list that encodes as [] instead of null if it is empty.
+func nonNil[T any](list []T) []T { return append([]T{}, list...) }
+
 // writeResult writes err if it is not nil, and otherwise out as JSON.
 func writeResult(w http.ResponseWriter, out any, err error) {
 	if err != nil {
@@ -301,8 +309,5 @@ func writeResult(w http.ResponseWriter, out any, err error) {
 
 func (s *Server) handleSubscriptions(w http.ResponseWriter, _ *http.Request) {
 	list, err := s.cfg.Operator.Subscriptions()
-	if list == nil {
-		list = []adminapi.Subscription{}
-	}
-	writeResult(w, list, err)
+	writeResult(w, nonNil(list), err)
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"net/http"
 	"strconv"
@@ -13,12 +14,8 @@ import (
 // handleSchedules lists scheduled messages. Reading their bodies requires the same role as browsing
 // a queue.
 func (s *Server) handleSchedules(w http.ResponseWriter, r *http.Request) {
-	limit, err := queryInt(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
-	if err == nil && limit == 0 {
-		err = errors.New("limit must be at least 1")
-	}
-	body, berr := queryInt(r, "body", 0, adminapi.BrowseBodyMax)
-	if err = errors.Join(err, berr); err != nil {
+	limit, body, err := queryPage(r, 0)
+	if err != nil {
 		badRequest(w, "%v", err)
 		return
 	}
@@ -27,9 +24,7 @@ func (s *Server) handleSchedules(w http.ResponseWriter, r *http.Request) {
 	}
 	q := r.URL.Query()
 	page, err := s.cfg.Operator.Schedules(adminapi.ListSchedules{Queue: q.Get("queue"), After: q.Get("after"), Limit: limit, Body: body})
-	if page.Schedules == nil {
-		page.Schedules = []adminapi.Schedule{}
-	}
+	page.Schedules = nonNil(page.Schedules)
 	writeResult(w, page, err)
 }
 
@@ -60,7 +55,7 @@ func queryMillis(r *http.Request, name string) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 {
-		return 0, errors.New("invalid " + name + " " + strconv.Quote(text) + ": expected Unix time in milliseconds, at most " + strconv.Itoa(math.MaxInt64))
+		return 0, fmt.Errorf("invalid %s %q: expected Unix time in milliseconds, at most %d", name, text, int64(math.MaxInt64))
 	}
 	return n, nil
 }

@@ -7,6 +7,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -74,9 +75,7 @@ type Server struct {
 
 // Start serves on cfg.Listener in the background until [Server.Close] is called.
 func Start(cfg Config) *Server {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Server{cfg: cfg, cancel: cancel}
 	mux := http.NewServeMux()
@@ -143,7 +142,7 @@ func (s *Server) handleStatus(w http.ResponseWriter, _ *http.Request) {
 func (s *Server) handleRecordTimes(w http.ResponseWriter, r *http.Request) {
 	p, err := strconv.ParseUint(r.URL.Query().Get("position"), 10, 64)
 	if err != nil {
-		writeError(w, http.StatusBadRequest, "bad_request", "position must be a number")
+		badRequest(w, "position must be a number")
 		return
 	}
 	writeJSON(w, s.cfg.Node.RecordTimes(p))
@@ -163,11 +162,7 @@ func (s *Server) handleIdentity(w http.ResponseWriter, r *http.Request) {
 const maxAddressLen = 300
 
 func (s *Server) handleQueues(w http.ResponseWriter, _ *http.Request) {
-	q := s.cfg.Node.Queues()
-	if q == nil {
-		q = []adminapi.Queue{}
-	}
-	writeJSON(w, q)
+	writeJSON(w, nonNil(s.cfg.Node.Queues()))
 }
 
 // isServing reports whether the node is a leader that accepts clients.
@@ -199,7 +194,7 @@ func writeHealth(w http.ResponseWriter, st adminapi.Status, ok bool) {
 func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseUint(r.URL.Query().Get("after"), 10, 64)
 	if err != nil && r.URL.Query().Has("after") {
-		writeError(w, http.StatusBadRequest, "bad_request", "after must be a number: the seq of the last event received")
+		badRequest(w, "after must be a number: the seq of the last event received")
 		return
 	}
 	rc := http.NewResponseController(w)

@@ -2,9 +2,12 @@ package auth
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"sync"
 	"time"
+
+	"baton/node/sleep"
 )
 
 const (
@@ -64,14 +67,8 @@ func (b *loginThrottle) acquire(ctx context.Context, address string) (leave func
 
 // recordFailure counts a failed login, and sleeps if the address has exceeded its limit.
 func (b *loginThrottle) recordFailure(ctx context.Context, address string) {
-	if !b.countFailure(throttleKey(address), time.Now()) {
-		return
-	}
-	pause := time.NewTimer(failureDelay)
-	defer pause.Stop()
-	select {
-	case <-pause.C:
-	case <-ctx.Done():
+	if b.countFailure(throttleKey(address), time.Now()) {
+		sleep.For(ctx, failureDelay)
 	}
 }
 
@@ -82,11 +79,7 @@ func (b *loginThrottle) countFailure(address string, now time.Time) (slow bool) 
 		b.byAddress = map[string]*failureCounter{}
 	}
 	if b.byAddress[address] == nil && len(b.byAddress) >= maxTrackedAddresses {
-		for a, f := range b.byAddress {
-			if f.isExpired(now) {
-				delete(b.byAddress, a)
-			}
-		}
+		maps.DeleteFunc(b.byAddress, func(_ string, f *failureCounter) bool { return f.isExpired(now) })
 		if len(b.byAddress) >= maxTrackedAddresses {
 			address = sharedAddress
 		}

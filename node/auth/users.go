@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
@@ -30,10 +31,8 @@ func (r Role) String() string { return roles[r] }
 
 // ParseRole returns the role named "none", "view", "operate" or "admin".
 func ParseRole(text string) (Role, error) {
-	for r, name := range roles {
-		if name == text {
-			return Role(r), nil
-		}
+	if r := slices.Index(roles[:], text); r >= 0 {
+		return Role(r), nil
 	}
 	return NoRole, fmt.Errorf("unknown role %q: use view, operate or admin", text)
 }

@@ -41,23 +41,16 @@ type Config struct {
 var ErrConfig = errors.New("invalid ZooKeeper server configuration")
 
 func (c Config) withDefaults() Config {
-	setDefault(&c.Listen, "127.0.0.1:2181")
-	setDefault(&c.TickTime, 2*time.Second)
-	setDefault(&c.MinSessionTimeout, 2*c.TickTime)
-	setDefault(&c.MaxSessionTimeout, 20*c.TickTime)
-	setDefault(&c.MaxConnections, 1000)
-	setDefault(&c.MaxQueuedBytes, 16<<20)
-	setDefault(&c.HandshakeTimeout, 10*time.Second)
-	setDefault(&c.WriteTimeout, 10*time.Second)
+	c.Listen = cmp.Or(c.Listen, "127.0.0.1:2181")
+	c.TickTime = cmp.Or(c.TickTime, 2*time.Second)
+	c.MinSessionTimeout = cmp.Or(c.MinSessionTimeout, 2*c.TickTime)
+	c.MaxSessionTimeout = cmp.Or(c.MaxSessionTimeout, 20*c.TickTime)
+	c.MaxConnections = cmp.Or(c.MaxConnections, 1000)
+	c.MaxQueuedBytes = cmp.Or(c.MaxQueuedBytes, 16<<20)
+	c.HandshakeTimeout = cmp.Or(c.HandshakeTimeout, 10*time.Second)
+	c.WriteTimeout = cmp.Or(c.WriteTimeout, 10*time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 // Validate applies the defaults and returns an error for the first invalid field.

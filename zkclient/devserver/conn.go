@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,10 +39,7 @@ type conn struct {
 	}
 	wake chan struct{} // wakes the writer when the outgoing queue changes
 
-	owned struct { // accessed only by the processor goroutine
-		known bool // the connection has sent at least one packet
-		ids   []acl.ID
-	}
+	ids []acl.ID // authenticated identities; only the processor goroutine accesses them
 }
 
 // outFrame is a packet queued for a client.
@@ -59,7 +57,7 @@ func newConn(cfg Config, nc net.Conn) *conn {
 	if err != nil {
 		host = c.remote
 	}
-	c.owned.ids = []acl.ID{{Scheme: "ip", Name: host}}
+	c.ids = []acl.ID{{Scheme: "ip", Name: host}}
 	return c
 }
 
@@ -195,15 +193,13 @@ func (c *conn) runWriter() {
 const writeChunk = 64 << 10
 
 func (c *conn) writeFrame(b []byte) error {
-	for len(b) > 0 {
+	for chunk := range slices.Chunk(b, writeChunk) {
 		if err := c.net.SetWriteDeadline(time.Now().Add(c.cfg.WriteTimeout)); err != nil {
 			return err
 		}
-		n, err := c.net.Write(b[:min(len(b), writeChunk)])
-		if err != nil {
+		if _, err := c.net.Write(chunk); err != nil {
 			return err
 		}
-		b = b[n:]
 	}
 	return nil
 }

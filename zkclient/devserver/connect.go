@@ -2,10 +2,12 @@ package devserver
 
 import (
 	"crypto/rand"
+	"slices"
 	"time"
 
 	"baton/zkclient/devserver/acl"
 	"baton/zkclient/devserver/session"
+	"baton/zkclient/devserver/watch"
 	"baton/zkclient/devserver/wire"
 )
 
@@ -79,7 +81,7 @@ func (p *processor) attachSession(c *conn, t task, r wire.ConnectRequest, s *ses
 // connection.
 func (p *processor) endSession(s *session.Session) {
 	for _, path := range p.db.closeSession(s) {
-		p.fireWatches(event{wire.EventNodeDeleted, path})
+		p.fireWatches(watch.Event{Type: wire.EventNodeDeleted, Path: path})
 	}
 	if c := p.attached[s.ID]; c != nil {
 		p.watches.DropWatcher(c)
@@ -100,13 +102,11 @@ func (p *processor) handleAuth(c *conn, d *wire.Decoder) wire.Code {
 		return wire.OK
 	case "digest":
 		id := acl.Digest(string(credentials))
-		for _, known := range c.owned.ids {
-			if known == id {
-				return wire.OK
-			}
+		if slices.Contains(c.ids, id) {
+			return wire.OK
 		}
-		if len(c.owned.ids) < idsMax {
-			c.owned.ids = append(c.owned.ids, id)
+		if len(c.ids) < idsMax {
+			c.ids = append(c.ids, id)
 			return wire.OK
 		}
 	}

@@ -138,10 +138,7 @@ func (p *processor) handleTask(t task) {
 		p.queueClose(c)
 		return
 	}
-	if !c.owned.known {
-		c.owned.known = true
-		p.conns[c] = struct{}{}
-	}
+	p.conns[c] = struct{}{}
 	p.counts.received++
 	switch t.kind {
 	case taskConnect:

@@ -81,7 +81,7 @@ func (p *processor) lookupAuthorized(c *conn, path string, perm int32) (*tree.No
 	if n == nil {
 		return nil, wire.NoNode
 	}
-	if !acl.Allowed(n.ACL, c.owned.ids, perm) {
+	if !acl.Allowed(n.ACL, c.ids, perm) {
 		return nil, wire.NoAuth
 	}
 	return n, wire.OK
@@ -142,7 +142,7 @@ func (p *processor) getACL(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Co
 		return code
 	}
 	rules := n.ACL
-	if !acl.Allowed(rules, c.owned.ids, wire.PermAdmin) {
+	if !acl.Allowed(rules, c.ids, wire.PermAdmin) {
 		rules = acl.Masked(rules)
 	}
 	body.ACLs(rules)

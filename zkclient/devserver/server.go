@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -91,10 +93,7 @@ func (s *Server) Close() error {
 func (s *Server) closeSockets() {
 	s.listener.Close()
 	s.mu.Lock()
-	conns := make([]*conn, 0, len(s.mu.conns))
-	for c := range s.mu.conns {
-		conns = append(conns, c)
-	}
+	conns := slices.Collect(maps.Keys(s.mu.conns))
 	s.mu.Unlock()
 	for _, c := range conns {
 		c.closeNow()
@@ -142,7 +141,6 @@ func (s *Server) admitConn(nc net.Conn) {
 	stopped := s.ctx.Err() != nil // if false, closeSockets has not started and will see c
 	if !full && !stopped {
 		s.mu.conns[c] = struct{}{}
-		s.wg.Add(1)
 	}
 	s.mu.Unlock()
 	if logFull {
@@ -152,11 +150,10 @@ func (s *Server) admitConn(nc net.Conn) {
 		nc.Close()
 		return
 	}
-	go s.runConn(c)
+	s.wg.Go(func() { s.runConn(c) })
 }
 
 func (s *Server) runConn(c *conn) {
-	defer s.wg.Done()
 	c.serve(s.ctx, s.processor.tasks)
 	s.mu.Lock()
 	delete(s.mu.conns, c)

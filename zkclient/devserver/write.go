@@ -10,24 +10,16 @@ import (
 	"baton/zkclient/devserver/wire"
 )
 
-// event describes a change to a znode.
-type event struct {
-	kind wire.EventType
-	path string
-}
-
 // fireWatches notifies the watchers of an event.
-func (p *processor) fireWatches(e event) {
-	tell := func(c *conn, e watch.Event) { p.queueEvent(c, e) }
-	if e.kind == wire.EventNodeDataChanged {
-		p.watches.Changed(e.path, tell)
-		return
-	}
-	parent, _ := tree.Split(e.path)
-	if e.kind == wire.EventNodeCreated {
-		p.watches.Created(e.path, parent, tell)
-	} else {
-		p.watches.Deleted(e.path, parent, tell)
+func (p *processor) fireWatches(e watch.Event) {
+	parent, _ := tree.Split(e.Path)
+	switch e.Type {
+	case wire.EventNodeDataChanged:
+		p.watches.Changed(e.Path, p.queueEvent)
+	case wire.EventNodeCreated:
+		p.watches.Created(e.Path, parent, p.queueEvent)
+	case wire.EventNodeDeleted:
+		p.watches.Deleted(e.Path, parent, p.queueEvent)
 	}
 }
 
@@ -36,7 +28,7 @@ type transaction struct {
 	zxid   int64
 	millis int64
 	undo   []func()
-	events []event
+	events []watch.Event
 	sync   bool // the transaction must be synced to disk
 }
 
@@ -74,7 +66,7 @@ func (p *processor) applyChange(c *conn, tx *transaction, r wire.Change) (result
 	}
 	tx.undo = append(tx.undo, undo)
 	if kind != 0 {
-		tx.events = append(tx.events, event{kind, change.Path})
+		tx.events = append(tx.events, watch.Event{Type: kind, Path: change.Path})
 	}
 	var e wire.Encoder
 	switch r.Op {
@@ -100,58 +92,51 @@ func (p *processor) prepareChange(c *conn, r wire.Change) (change tree.Change, k
 	case wire.OpDelete:
 		return tree.Change{Kind: tree.Delete, Path: r.Path}, wire.EventNodeDeleted, p.checkDelete(c, r)
 	case wire.OpSetData:
-		_, code = p.checkUpdate(c, r, wire.PermWrite)
-		return tree.Change{Kind: tree.SetData, Path: r.Path, Data: r.Data}, wire.EventNodeDataChanged, code
+		return tree.Change{Kind: tree.SetData, Path: r.Path, Data: r.Data}, wire.EventNodeDataChanged, p.checkUpdate(c, r, wire.PermWrite)
 	case wire.OpCheck:
-		_, code = p.checkUpdate(c, r, wire.PermRead)
-		return tree.Change{}, 0, code
+		return tree.Change{}, 0, p.checkUpdate(c, r, wire.PermRead)
 	}
 	if !tree.ValidPath(r.Path) {
 		return change, 0, wire.BadArguments
 	}
-	rules, ok := acl.Resolve(r.ACL, c.owned.ids)
+	rules, ok := acl.Resolve(r.ACL, c.ids)
 	if !ok {
 		return change, 0, wire.InvalidACL
 	}
-	_, code = p.checkUpdate(c, r, wire.PermAdmin)
-	return tree.Change{Kind: tree.SetACL, Path: r.Path, ACL: rules}, 0, code
+	return tree.Change{Kind: tree.SetACL, Path: r.Path, ACL: rules}, 0, p.checkUpdate(c, r, wire.PermAdmin)
 }
 
 // checkUpdate validates the path, permission and version for a change to an existing znode.
-func (p *processor) checkUpdate(c *conn, r wire.Change, perm int32) (*tree.Node, wire.Code) {
+func (p *processor) checkUpdate(c *conn, r wire.Change, perm int32) wire.Code {
 	if !tree.ValidPath(r.Path) {
-		return nil, wire.BadArguments
+		return wire.BadArguments
 	}
 	n, code := p.lookupAuthorized(c, r.Path, perm)
 	if code != wire.OK {
-		return nil, code
+		return code
 	}
 	version := n.Version
 	if r.Op == wire.OpSetACL {
 		version = n.Aversion
 	}
 	if r.Version != -1 && r.Version != version {
-		return nil, wire.BadVersion
+		return wire.BadVersion
 	}
-	return n, wire.OK
+	return wire.OK
 }
 
 func (p *processor) prepareCreate(c *conn, r wire.Change) (change tree.Change, code wire.Code) {
 	if r.Mode < wire.ModePersistent || r.Mode > wire.ModeEphemeralSequential {
 		return change, wire.BadArguments
 	}
-	slash := strings.LastIndexByte(r.Path, '/')
-	if slash < 0 || strings.IndexByte(r.Path, 0) >= 0 {
+	if !strings.Contains(r.Path, "/") || strings.ContainsRune(r.Path, 0) {
 		return change, wire.BadArguments
 	}
-	rules, ok := acl.Resolve(r.ACL, c.owned.ids)
+	rules, ok := acl.Resolve(r.ACL, c.ids)
 	if !ok {
 		return change, wire.InvalidACL
 	}
-	parentPath := tree.Root
-	if slash > 0 {
-		parentPath = r.Path[:slash]
-	}
+	parentPath, _ := tree.Split(r.Path)
 	parent, code := p.lookupAuthorized(c, parentPath, wire.PermCreate)
 	if code != wire.OK {
 		return change, code
@@ -176,7 +161,7 @@ func (p *processor) prepareCreate(c *conn, r wire.Change) (change tree.Change, c
 }
 
 func (p *processor) checkDelete(c *conn, r wire.Change) wire.Code {
-	if strings.LastIndexByte(r.Path, '/') < 0 || strings.IndexByte(r.Path, 0) >= 0 || tree.Reserved(r.Path) {
+	if !strings.Contains(r.Path, "/") || strings.ContainsRune(r.Path, 0) || tree.Reserved(r.Path) {
 		return wire.BadArguments
 	}
 	parentPath, _ := tree.Split(r.Path)
@@ -184,7 +169,7 @@ func (p *processor) checkDelete(c *conn, r wire.Change) wire.Code {
 	switch {
 	case parent == nil:
 		return wire.NoNode
-	case !acl.Allowed(parent.ACL, c.owned.ids, wire.PermDelete):
+	case !acl.Allowed(parent.ACL, c.ids, wire.PermDelete):
 		return wire.NoAuth
 	case n == nil:
 		return wire.NoNode

@@ -22,29 +22,29 @@ const (
 // MemberData is the state that a member publishes in its znode. The first six fields have the same
 // order and meaning as in ActiveMQ. The other fields are specific to Baton.
 type MemberData struct {
-	ID        string // cluster name, the same on all members
-	Container string // ActiveMQ container name; encoded as null if empty
-	Address   string // replication URL of an active leader; encoded as null if empty
-	Position  int64  // end of the durable log in bytes; ActiveMQ uses -1 for unknown
-	Weight    int    // tie-breaker in elections
-	Elected   string // election ID of the member that this member elected; encoded as null if empty
+	ID        string `json:"id"`        // cluster name, the same on all members
+	Container string `json:"container"` // ActiveMQ container name; encoded as null if empty
+	Address   string `json:"address"`   // replication URL of an active leader; encoded as null if empty
+	Position  int64  `json:"position"`  // end of the durable log in bytes; ActiveMQ uses -1 for unknown
+	Weight    int    `json:"weight"`    // tie-breaker in elections
+	Elected   string `json:"elected"`   // election ID of the member that this member elected; encoded as null if empty
 
-	Node        string // node ID, such as "n1"; empty for ActiveMQ members
-	Incarnation string // random ID of the data directory
-	Epoch       uint64 // epoch of the last durable record
-	Sealed      uint64 // sealed epoch; the member rejects frames from earlier epochs
-	Ballot      string // election that Position was published for; empty if none
-	Suspect     uint64 // epoch whose leader is suspected to have failed; 0 if none
-	State       string // human-readable state of the node
-	Clients     string // client address as host:port
-	Admin       string // admin API address as host:port
-	Process     string // random ID of the process that owns this znode
-	Trouble     string // human-readable reason why the node should not lead; empty if healthy
-	Replicas    int    // configured number of replicas; 0 if unknown
-	Machine     string // ID of the host on which the member's loopback addresses are valid; empty if unknown
-	Format      int    // newest record format that the node can read; 0 if unknown
-	Loss        Loss   // set while the node's log may lack data that the node acknowledged
-	Restored    LogEnd // end of the node's log, while the node waits to join with a restored backup
+	Node        string `json:"node"`               // node ID, such as "n1"; empty for ActiveMQ members
+	Incarnation string `json:"incarnation"`        // random ID of the data directory
+	Epoch       uint64 `json:"epoch"`              // epoch of the last durable record
+	Sealed      uint64 `json:"sealed"`             // sealed epoch; the member rejects frames from earlier epochs
+	Ballot      string `json:"ballot,omitempty"`   // ID of the election that Position was published for; empty if none
+	Suspect     uint64 `json:"suspect"`            // epoch whose leader is suspected to have failed; 0 if none
+	State       string `json:"state"`              // human-readable state of the node
+	Clients     string `json:"clients"`            // client address as host:port
+	Admin       string `json:"admin"`              // admin API address as host:port
+	Process     string `json:"process,omitempty"`  // random ID of the process that owns this znode
+	Trouble     string `json:"trouble,omitempty"`  // reason why the node should not lead; empty if healthy
+	Replicas    int    `json:"replicas,omitempty"` // configured number of replicas; 0 if unknown
+	Machine     string `json:"machine,omitempty"`  // ID of the host that runs the member; empty if unknown
+	Format      int    `json:"format,omitempty"`   // newest record format that the node can read; 0 if unknown
+	Loss        Loss   `json:"loss,omitzero"`      // set while the node's log may lack data that the node acknowledged
+	Restored    LogEnd `json:"restored,omitzero"`  // end of the node's log, while the node waits to join with a restored backup
 }
 
 // Loss holds bounds for where a member's log ended before a storage fault.
@@ -53,56 +53,20 @@ type Loss struct {
 	Possible LogEnd `json:"possible"` // upper bound of the previous log end
 }
 
-// memberJSON is the JSON form of MemberData. Unset ActiveMQ strings are null, as ActiveMQ writes
-// them.
-type memberJSON struct {
-	ID          string  `json:"id"`
-	Container   *string `json:"container"`
-	Address     *string `json:"address"`
-	Position    int64   `json:"position"`
-	Weight      int     `json:"weight"`
-	Elected     *string `json:"elected"`
-	Node        string  `json:"node"`
-	Incarnation string  `json:"incarnation"`
-	Epoch       uint64  `json:"epoch"`
-	Sealed      uint64  `json:"sealed"`
-	Ballot      string  `json:"ballot,omitempty"`
-	Suspect     uint64  `json:"suspect"`
-	State       string  `json:"state"`
-	Clients     string  `json:"clients"`
-	Admin       string  `json:"admin"`
-	Process     string  `json:"process,omitempty"`
-	Trouble     string  `json:"trouble,omitempty"`
-	Replicas    int     `json:"replicas,omitempty"`
-	Machine     string  `json:"machine,omitempty"`
-	Format      int     `json:"format,omitempty"`
-	Loss        Loss    `json:"loss,omitzero"`
-	Restored    LogEnd  `json:"restored,omitzero"`
-}
-
-// MarshalJSON encodes ActiveMQ's fields in ActiveMQ's order, followed by Baton's fields.
+// MarshalJSON encodes ActiveMQ's fields in ActiveMQ's order, followed by Baton's fields. It writes
+// null for an empty Container, Address or Elected, as ActiveMQ does.
 func (d MemberData) MarshalJSON() ([]byte, error) {
-	return json.Marshal(memberJSON{
-		ID: d.ID, Container: orNull(d.Container), Address: orNull(d.Address), Position: d.Position,
-		Weight: d.Weight, Elected: orNull(d.Elected), Node: d.Node, Incarnation: d.Incarnation,
-		Epoch: d.Epoch, Sealed: d.Sealed, Ballot: d.Ballot, Suspect: d.Suspect, State: d.State, Clients: d.Clients, Admin: d.Admin,
-		Process: d.Process, Trouble: d.Trouble, Replicas: d.Replicas, Machine: d.Machine, Format: d.Format, Loss: d.Loss, Restored: d.Restored,
-	})
-}
-
-// UnmarshalJSON decodes the data of a Baton or ActiveMQ member. It ignores unknown fields.
-func (d *MemberData) UnmarshalJSON(b []byte) error {
-	var j memberJSON
-	if err := json.Unmarshal(b, &j); err != nil {
-		return err
-	}
-	*d = MemberData{
-		ID: j.ID, Container: orEmpty(j.Container), Address: orEmpty(j.Address), Position: j.Position,
-		Weight: j.Weight, Elected: orEmpty(j.Elected), Node: j.Node, Incarnation: j.Incarnation,
-		Epoch: j.Epoch, Sealed: j.Sealed, Ballot: j.Ballot, Suspect: j.Suspect, State: j.State, Clients: j.Clients, Admin: j.Admin,
-		Process: j.Process, Trouble: j.Trouble, Replicas: j.Replicas, Machine: j.Machine, Format: j.Format, Loss: j.Loss, Restored: j.Restored,
-	}
-	return nil
+	type fields MemberData // has no MarshalJSON method
+	// The outer fields take precedence over the embedded fields with the same JSON key.
+	return json.Marshal(struct {
+		ID        string  `json:"id"`
+		Container *string `json:"container"`
+		Address   *string `json:"address"`
+		Position  int64   `json:"position"`
+		Weight    int     `json:"weight"`
+		Elected   *string `json:"elected"`
+		fields
+	}{d.ID, orNull(d.Container), orNull(d.Address), d.Position, d.Weight, orNull(d.Elected), fields(d)})
 }
 
 func orNull(s string) *string {
@@ -110,13 +74,6 @@ func orNull(s string) *string {
 		return nil
 	}
 	return &s
-}
-
-func orEmpty(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }
 
 // Election phases, stored in [ClusterData].Phase.
@@ -222,11 +179,6 @@ func ParseName(name string) (eid string, sequence uint64, ok bool) {
 	eid, ok = strings.CutPrefix(name, memberPrefix)
 	if !ok || len(eid) < eidDigits || len(eid) > eidDigitsMax {
 		return "", 0, false
-	}
-	for _, r := range eid {
-		if r < '0' || r > '9' {
-			return "", 0, false
-		}
 	}
 	sequence, err := strconv.ParseUint(eid, 10, 64)
 	return eid, sequence, err == nil

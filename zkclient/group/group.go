@@ -31,7 +31,7 @@ func New(cfg Config) *Group {
 	g := &Group{wake: make(chan struct{}, 1)}
 	g.want.changed = make(chan struct{})
 	g.Observer = newObserver(cfg, g.wakeKeeper)
-	g.start()
+	g.wg.Go(g.runObserve)
 	g.wg.Go(g.runKeeper)
 	return g
 }
@@ -81,12 +81,7 @@ func (g *Group) Leave(ctx context.Context) error {
 	}
 }
 
-func (g *Group) wakeKeeper() {
-	select {
-	case g.wake <- struct{}{}:
-	default:
-	}
-}
+func (g *Group) wakeKeeper() { wake(g.wake) }
 
 // setPresent records whether the member znode may exist, and wakes Leave.
 func (g *Group) setPresent(present bool) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"baton/zkclient"
@@ -242,17 +243,14 @@ func (k *keeper) readAll(names []string) ([]nodeRead, error) {
 	names = slices.DeleteFunc(names, func(n string) bool { _, _, ok := ParseName(n); return !ok })
 	names = names[:min(len(names), membersMax)]
 	nodes := make([]nodeRead, len(names))
-	ready := make(chan struct{})
+	var wg sync.WaitGroup
 	for i, n := range names {
-		go func() {
+		wg.Go(func() {
 			data, stat, err := k.s.Get(k.g.ctx, k.g.cfg.childPath(n))
 			nodes[i] = nodeRead{n, data, stat, err}
-			ready <- struct{}{}
-		}()
+		})
 	}
-	for range names {
-		<-ready
-	}
+	wg.Wait()
 	kept := nodes[:0]
 	for _, n := range nodes {
 		switch {
@@ -304,10 +302,8 @@ func (k *keeper) writeZnode(data []byte) error {
 	switch {
 	case errors.Is(err, zkclient.ErrNoNode) || errors.Is(err, zkclient.ErrVersion):
 		return k.reloadZnode()
-	case errors.Is(err, zkclient.ErrDisconnected):
-		// The retry uses the same version, so a conflict shows that this write succeeded.
-		return err
 	case err != nil:
+		// A retry after a disconnect uses the same version, so a conflict shows that this write succeeded.
 		return err
 	}
 	k.data, k.version = data, stat.Version

@@ -69,7 +69,7 @@ type Observer struct {
 // before it closes the client.
 func Observe(cfg Config) *Observer {
 	o := newObserver(cfg, func() {})
-	o.start()
+	o.wg.Go(o.runObserve)
 	return o
 }
 
@@ -86,10 +86,6 @@ func newObserver(cfg Config, changed func()) *Observer {
 	o.ctx, o.cancel = context.WithCancel(context.Background())
 	o.mu.snap = Snapshot{ClusterVersion: -1}
 	return o
-}
-
-func (o *Observer) start() {
-	o.wg.Go(o.runObserve)
 }
 
 // Close stops the observer and waits for its goroutines. It does not close the Updates channel.
@@ -171,11 +167,15 @@ func (o *Observer) setSelf(eid string, err error) {
 	same := o.mu.self == eid && o.mu.keepErr == err
 	o.mu.self, o.mu.keepErr = eid, err
 	o.mu.Unlock()
-	if same {
-		return
+	if !same {
+		wake(o.selfChanged)
 	}
+}
+
+// wake signals the goroutine that waits on c, and never blocks. The channel must have capacity 1.
+func wake(c chan<- struct{}) {
 	select {
-	case o.selfChanged <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

@@ -3,6 +3,7 @@
 package zktest
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
@@ -26,15 +27,9 @@ func Dev(t testing.TB) string {
 // [Dev] uses. The server stops when the test ends, unless the test closes it earlier.
 func StartDev(t testing.TB, cfg devserver.Config) *devserver.Server {
 	t.Helper()
-	if cfg.Listen == "" {
-		cfg.Listen = "127.0.0.1:0"
-	}
-	if cfg.MinSessionTimeout == 0 {
-		cfg.MinSessionTimeout = MinSessionTimeout
-	}
-	if cfg.MaxSessionTimeout == 0 {
-		cfg.MaxSessionTimeout = MaxSessionTimeout
-	}
+	cfg.Listen = cmp.Or(cfg.Listen, "127.0.0.1:0")
+	cfg.MinSessionTimeout = cmp.Or(cfg.MinSessionTimeout, MinSessionTimeout)
+	cfg.MaxSessionTimeout = cmp.Or(cfg.MaxSessionTimeout, MaxSessionTimeout)
 	server, err := devserver.Start(cfg)
 	if err != nil {
 		t.Fatalf("start embedded server: %v", err)

@@ -2,6 +2,7 @@ package activemq
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -83,11 +84,7 @@ func (s Source) Jolokia(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPost {
 		out = v.handlePost(r)
 	} else {
-		path := r.PathValue("path")
-		if path == "" {
-			path = r.URL.Query().Get("p")
-		}
-		q, err := panics.Parse(parsePath, path)
+		q, err := panics.Parse(parsePath, cmp.Or(r.PathValue("path"), r.URL.Query().Get("p")))
 		out = v.respondTo(q, err, r)
 	}
 	var b bytes.Buffer

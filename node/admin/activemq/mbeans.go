@@ -1,7 +1,9 @@
 package activemq
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -35,7 +37,7 @@ func (s Source) buildMBeans(broker string) []*mbean {
 		return n
 	}
 	all := []*mbean{
-		{name("service", "Health"), domain + ".broker.jmx.HealthView", func() map[string]any { return map[string]any{"CurrentStatus": healthStatus(st)} }},
+		{name("service", "Health"), domain + ".broker.jmx.HealthView", func() map[string]any { return map[string]any{"CurrentStatus": cmp.Or(st.Reason, "Good")} }},
 		{objectName{domain: "java.lang", keys: map[string]string{"type": "Memory"}}, "sun.management.MemoryImpl", func() map[string]any {
 			used := st.Process.RSSBytes // reported as the heap, with no maximum
 			return map[string]any{"HeapMemoryUsage": map[string]any{"init": 0, "used": used, "committed": used, "max": -1}}
@@ -81,20 +83,8 @@ func (s Source) buildMBeans(broker string) []*mbean {
 }
 
 // realQueues returns the queues that do not belong to a durable subscription.
-func realQueues(all []adminapi.Queue) (out []adminapi.Queue) {
-	for _, q := range all {
-		if q.Subscription == "" {
-			out = append(out, q)
-		}
-	}
-	return out
-}
-
-func healthStatus(st adminapi.Status) string {
-	if st.Reason != "" {
-		return st.Reason
-	}
-	return "Good"
+func realQueues(all []adminapi.Queue) []adminapi.Queue {
+	return slices.DeleteFunc(slices.Clone(all), func(q adminapi.Queue) bool { return q.Subscription != "" })
 }
 
 func uptime(st adminapi.Status) time.Duration { return max(st.Now.Sub(st.StartedAt), 0) }

@@ -11,27 +11,22 @@ import (
 var pages = template.Must(template.New("queues").Funcs(template.FuncMap{"xml": escapeXML, "dispatched": dispatchCount}).Parse(`<queues>
 {{range .}}
 <queue name="{{xml .Name}}">
-
-  <stats size="{{.Depth}}"
-         consumerCount="{{.Consumers}}"
-         enqueueCount="{{.Enqueued}}"
-         dequeueCount="{{.Acked}}"/>
-
+{{template "stats" .}}
 </queue>
 {{end}}
 </queues>
 {{define "topics"}}<topics>
 {{range .}}
 <topic name="{{xml .Name}}">
-
+{{template "stats" .}}
+</topic>
+{{end}}
+</topics>
+{{end}}{{define "stats"}}
   <stats size="{{.Depth}}"
          consumerCount="{{.Consumers}}"
          enqueueCount="{{.Enqueued}}"
          dequeueCount="{{.Acked}}"/>
-
-</topic>
-{{end}}
-</topics>
 {{end}}{{define "subscribers"}}<subscribers>
 {{range .}}
 <subscriber clientId="{{xml .ClientID}}"

@@ -105,10 +105,7 @@ func (c *Client) Events(ctx context.Context, after uint64, fn func(Event)) error
 		}
 		fn(e)
 	}
-	if err := sc.Err(); err != nil {
-		return fmt.Errorf("cannot read events from node at %s: %w", c.Address, err)
-	}
-	return fmt.Errorf("cannot read events from node at %s: %w", c.Address, io.ErrUnexpectedEOF)
+	return fmt.Errorf("cannot read events from node at %s: %w", c.Address, cmp.Or(sc.Err(), io.ErrUnexpectedEOF))
 }
 
 // statusTimeout bounds the status request that precedes each event stream.

@@ -3,6 +3,7 @@ package adminapi
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -233,9 +234,7 @@ func (c *Client) postWithProgress(ctx context.Context, path string, body any, fn
 			return p, nil
 		}
 	}
-	if err = sc.Err(); err == nil {
-		err = io.ErrUnexpectedEOF
-	}
+	err = cmp.Or(sc.Err(), io.ErrUnexpectedEOF)
 	return p, fmt.Errorf("node at %s did not finish the operation (%d messages processed): %w", c.Address, p.Done, err)
 }
 

@@ -3,6 +3,7 @@
 package events
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -22,7 +23,6 @@ type Ring struct {
 
 	node string
 	log  *slog.Logger
-	now  func() time.Time
 
 	mu struct {
 		sync.Mutex
@@ -35,10 +35,7 @@ type Ring struct {
 // New returns a ring that holds size events of the named node. The loggers that [Ring.Add]
 // returns write to log, which may be nil.
 func New(node string, size int, log *slog.Logger) *Ring {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
-	r := &Ring{node: node, log: log, now: time.Now}
+	r := &Ring{node: node, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
 	r.mu.buf = make([]adminapi.Event, max(size, 1))
 	r.mu.next = 1
 	r.mu.moved = make(chan struct{})
@@ -51,7 +48,7 @@ func New(node string, size int, log *slog.Logger) *Ring {
 // Add does not log the event. It returns a logger that carries the epoch and the fields, on which the
 // caller logs a constant message, unless another component has already logged the event.
 func (r *Ring) Add(kind string, epoch uint64, text string, fields ...string) *slog.Logger {
-	e := adminapi.Event{At: r.now(), Node: r.node, Kind: kind, Epoch: epoch, Text: text}
+	e := adminapi.Event{At: time.Now(), Node: r.node, Kind: kind, Epoch: epoch, Text: text}
 	var args []any
 	if epoch != 0 {
 		args = append(args, "epoch", epoch)
@@ -87,11 +84,7 @@ func (r *Ring) After(ctx context.Context, seq uint64) ([]adminapi.Event, error) 
 		if seq >= next { // seq is from an earlier process
 			seq = 0
 		}
-		oldest := uint64(1)
-		if next > size {
-			oldest = next - size
-		}
-		from := max(seq+1, oldest)
+		from := max(seq+1, next-min(next, size))
 		var out []adminapi.Event
 		for s := from; s < next; s++ {
 			out = append(out, r.mu.buf[(s-1)%size])

@@ -1,8 +1,8 @@
 package metrics
 
 import (
+	"cmp"
 	"slices"
-	"strings"
 	"sync"
 
 	"baton/node/admin/adminapi"
@@ -60,13 +60,7 @@ func (l *seriesSet) splitQueues(all []adminapi.Queue) (own, others []adminapi.Qu
 		}
 	}
 	slices.SortStableFunc(others, func(a, b adminapi.Queue) int {
-		switch {
-		case a.Depth != b.Depth && a.Depth > b.Depth:
-			return -1
-		case a.Depth != b.Depth:
-			return 1
-		}
-		return strings.Compare(a.Name, b.Name)
+		return cmp.Or(cmp.Compare(b.Depth, a.Depth), cmp.Compare(a.Name, b.Name))
 	})
 	n := min(QueuesMax-len(own), len(others))
 	for _, q := range others[:n] {

@@ -10,7 +10,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"net"
 	"net/url"
 	"time"
@@ -44,7 +43,7 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 		return nil, fmt.Errorf("cannot generate a private key: %w", err)
 	}
 	t := &x509.Certificate{
-		SerialNumber: newSerialNumber(), Subject: pkix.Name{CommonName: "baton " + cluster}, URIs: []*url.URL{{Scheme: scheme, Host: cluster}},
+		Subject: pkix.Name{CommonName: "baton " + cluster}, URIs: []*url.URL{{Scheme: scheme, Host: cluster}},
 		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(AuthorityLifetime),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
@@ -104,7 +103,7 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 		return nil, nil, fmt.Errorf("cannot generate a private key: %w", err)
 	}
 	t := &x509.Certificate{
-		SerialNumber: newSerialNumber(), Subject: pkix.Name{CommonName: id}, URIs: []*url.URL{name.uri()},
+		Subject: pkix.Name{CommonName: id}, URIs: []*url.URL{name.uri()},
 		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(life),
 		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
@@ -129,19 +128,13 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 	return encodeCertificate(c), key, err
 }
 
+// signCertificate creates a certificate from the template t, with a random serial number.
 func signCertificate(t, parent *x509.Certificate, public crypto.PublicKey, key crypto.Signer) (*x509.Certificate, error) {
 	der, err := x509.CreateCertificate(rand.Reader, t, parent, public, key)
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a certificate: %w", err)
 	}
 	return x509.ParseCertificate(der)
-}
-
-func newSerialNumber() *big.Int {
-	b := make([]byte, 16)
-	rand.Read(b) // crypto/rand.Read never returns an error
-	b[0] = b[0]&0x7f | 0x40
-	return new(big.Int).SetBytes(b)
 }
 
 const pemCertificate = "CERTIFICATE"

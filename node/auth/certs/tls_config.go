@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -199,10 +200,7 @@ func (k *Keys) newClientConfig(check func(*bundle, tls.ConnectionState) error) *
 		return check(h, s)
 	}
 	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		if own := k.current.Load().certificate; own != nil {
-			return own, nil
-		}
-		return new(tls.Certificate), nil
+		return cmp.Or(k.current.Load().certificate, new(tls.Certificate)), nil
 	}
 	return c
 }

@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -113,11 +114,8 @@ func (h *bundle) verifyChain(chain []*x509.Certificate, now time.Time, usage x50
 		between.AddCert(c)
 	}
 	_, err := chain[0].Verify(x509.VerifyOptions{Roots: h.roots, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}})
-	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
-		from := h.ca
-		if from == "" {
-			from = "the system trust store"
-		}
+	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
+		from := cmp.Or(h.ca, "the system trust store")
 		return fmt.Errorf("was not signed by the CA in %s, but by %q", from, chain[0].Issuer.CommonName)
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -99,8 +100,7 @@ func New(cfg Config, journal io.Reader) (*Server, error) {
 			s.applyEntry(&e)
 		}
 	}
-	s.wg.Add(1)
-	go s.runAccept()
+	s.wg.Go(s.runAccept)
 	return s, nil
 }
 
@@ -172,7 +172,6 @@ func (s *Server) Close() {
 }
 
 func (s *Server) runAccept() {
-	defer s.wg.Done()
 	for {
 		nc, err := s.cfg.Listener.Accept()
 		if err != nil {
@@ -186,10 +185,9 @@ func (s *Server) runAccept() {
 			continue
 		}
 		s.conns[c] = true
-		s.wg.Add(2)
 		s.mu.Unlock()
-		go c.runRead()
-		go c.runWrite()
+		s.wg.Go(c.runRead)
+		s.wg.Go(c.runWrite)
 	}
 }
 
@@ -216,7 +214,6 @@ func (c *conn) sendFrame(f *stomp.Frame) {
 }
 
 func (c *conn) runWrite() {
-	defer c.s.wg.Done()
 	var buf []byte
 	beat := time.NewTicker(50 * time.Millisecond)
 	defer beat.Stop()
@@ -248,7 +245,6 @@ func (c *conn) runWrite() {
 }
 
 func (c *conn) runRead() {
-	defer c.s.wg.Done()
 	defer c.s.removeConn(c)
 	limits := stomp.Limits{Body: 1 << 30}
 	frames := stomp.NewDecoder(c.net, limits)
@@ -404,19 +400,13 @@ func (s *Server) applyEntry(e *entry) {
 		return
 	}
 	delete(s.bySeq, e.Seq)
-	q := s.queues[old.Queue]
-	for i := range q {
-		if q[i] == old {
-			s.queues[old.Queue] = append(q[:i:i], q[i+1:]...)
-			break
-		}
-	}
+	s.queues[old.Queue] = slices.DeleteFunc(s.queues[old.Queue], func(x *entry) bool { return x == old })
 }
 
 // dispatchQueue delivers ready messages in order to subscriptions that are below their prefetch
 // limit.
 func (s *Server) dispatchQueue(queue string) {
-	for _, e := range append([]*entry(nil), s.queues[queue]...) {
+	for _, e := range slices.Clone(s.queues[queue]) {
 		if e.holder != nil {
 			continue
 		}

@@ -13,13 +13,6 @@ import (
 	"baton/store/record"
 )
 
-// Config configures an [Evaluator].
-type Config struct {
-	// ElectionTimeout is the unit of all time limits. A problem must last about this long to cause
-	// an action.
-	ElectionTimeout time.Duration
-}
-
 // Observation is the state of a node at one moment. A follower sets only Call and Full.
 type Observation struct {
 	Call uint64 // ID of the oldest pending disk operation; 0 if there is none
@@ -59,8 +52,8 @@ type Verdict struct {
 // Evaluator applies the health rules to a series of observations. It is not safe for concurrent
 // use.
 type Evaluator struct {
-	cfg Config
-	at  time.Time // time of the last observation
+	timeout time.Duration // election timeout
+	at      time.Time     // time of the last observation
 
 	call     uint64
 	stalled  streak // how long the operation in call has been pending
@@ -95,11 +88,14 @@ func (p *progress) update(at record.Position, d time.Duration) {
 	p.at = at
 }
 
-// New returns an evaluator without observations.
-func New(cfg Config) *Evaluator { return &Evaluator{cfg: cfg, flushed: map[string]progress{}} }
+// New returns an evaluator without observations. All time limits are multiples of electionTimeout.
+// A problem must last about that long to cause an action.
+func New(electionTimeout time.Duration) *Evaluator {
+	return &Evaluator{timeout: electionTimeout, flushed: map[string]progress{}}
+}
 
 // Interval returns the period at which the node should call Evaluate.
-func (j *Evaluator) Interval() time.Duration { return j.cfg.ElectionTimeout / 8 }
+func (j *Evaluator) Interval() time.Duration { return j.timeout / 8 }
 
 const (
 	slowDiskTimeouts = 3  // stall limit in election timeouts, while commits still advance
@@ -114,9 +110,9 @@ func (j *Evaluator) Evaluate(now time.Time, s Observation) Verdict {
 	j.stalled.add(same, passed)
 	j.full.add(s.Full, passed)
 	j.hasSpace.add(!s.Full, passed)
-	if j.full.duration >= j.cfg.ElectionTimeout/2 {
+	if j.full.duration >= j.timeout/2 {
 		j.isFull = true
-	} else if j.hasSpace.duration >= recoveryTimeouts*j.cfg.ElectionTimeout {
+	} else if j.hasSpace.duration >= recoveryTimeouts*j.timeout {
 		j.isFull = false
 	}
 	v := Verdict{Stalled: j.stalled.duration, Full: j.isFull}
@@ -156,15 +152,15 @@ func (j *Evaluator) trackPositions(s Observation, passed time.Duration) {
 }
 
 // isStuck reports whether a position has not advanced for an election timeout.
-func (j *Evaluator) isStuck(p progress) bool { return p.unchanged.duration >= j.cfg.ElectionTimeout }
+func (j *Evaluator) isStuck(p progress) bool { return p.unchanged.duration >= j.timeout }
 
 // checkDisk sets the actions in v that a stalled or full disk requires.
 func (j *Evaluator) checkDisk(s Observation, v *Verdict) {
-	if s.Superseded && j.stalled.duration >= j.cfg.ElectionTimeout {
+	if s.Superseded && j.stalled.duration >= j.timeout {
 		v.Resign = true // the role loop would step down, but it is blocked on the disk
 		return
 	}
-	limit := j.cfg.ElectionTimeout
+	limit := j.timeout
 	stuck := j.isStuck(j.commit)
 	well, successor := j.countHealthyPeers(s, stuck)
 	if well < s.Quorum {
@@ -176,9 +172,9 @@ func (j *Evaluator) checkDisk(s Observation, v *Verdict) {
 	switch {
 	case j.stalled.duration >= limit:
 		v.Resign = true
-	case j.full.duration >= j.cfg.ElectionTimeout && stuck && s.Append > s.Commit:
+	case j.full.duration >= j.timeout && stuck && s.Append > s.Commit:
 		v.Resign = true // the leader cannot even write the records that it has accepted
-	case j.full.duration >= j.cfg.ElectionTimeout:
+	case j.full.duration >= j.timeout:
 		v.TransferTo = successor
 	}
 }
@@ -218,11 +214,11 @@ func (j *Evaluator) checkPartition(now time.Time, s Observation, v *Verdict) {
 		j.quorumLostAt = now
 	}
 	v.ProbeZooKeeper = true
-	patience := j.cfg.ElectionTimeout / 2
+	patience := j.timeout / 2
 	since := j.quorumLostAt
 	if s.Confirmed.After(since) {
 		since = s.Confirmed
-		patience += j.cfg.ElectionTimeout // allow for the time between two probes
+		patience += j.timeout // allow for the time between two probes
 	}
 	v.Suspend = now.Sub(since) >= patience
 }

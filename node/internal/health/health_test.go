@@ -19,7 +19,7 @@ type watcher struct {
 }
 
 func watch() *watcher {
-	return &watcher{health.New(health.Config{ElectionTimeout: timeout}), time.Unix(1, 0)}
+	return &watcher{health.New(timeout), time.Unix(1, 0)}
 }
 
 // until returns the time after which want accepts the verdict, and that verdict. The time is 0 if

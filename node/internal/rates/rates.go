@@ -2,6 +2,7 @@
 package rates
 
 import (
+	"cmp"
 	"strconv"
 	"sync"
 	"time"
@@ -25,13 +26,13 @@ type sample struct {
 	in, out           float64
 }
 
-// withRates returns r with rates computed from the previous sample was. It returns was unchanged if
-// that is less than minInterval old.
-func (r sample) withRates(was sample, known bool) sample {
+// withRates returns r with rates computed from the previous sample, which may be zero. It returns
+// the previous sample instead if that sample is less than minInterval old.
+func (r sample) withRates(was sample) sample {
 	passed := r.at.Sub(was.at)
 	switch {
 	// The counters decrease when a queue is deleted and recreated.
-	case !known || r.inTotal < was.inTotal || r.outTotal < was.outTotal:
+	case was.at.IsZero() || r.inTotal < was.inTotal || r.outTotal < was.outTotal:
 		return r
 	case passed < minInterval:
 		return was
@@ -43,42 +44,30 @@ func (r sample) withRates(was sample, known bool) sample {
 // FillQueues sets InRate and OutRate of each queue. The list must be complete, because the tracker
 // forgets all other queues.
 func (r *Tracker) FillQueues(queues []adminapi.Queue, now time.Time) {
-	r.updateSamples(len(queues), true, func(i int, next func(string, sample, sample) sample) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	previous := r.samples
+	r.samples = make(map[string]sample, len(queues))
+	for i := range queues {
 		q := &queues[i]
-		x := next(q.Name, sample{}, sample{at: now, inTotal: q.Enqueued, outTotal: q.Acked})
-		q.InRate, q.OutRate = x.in, x.out
-	})
+		x := sample{at: now, inTotal: q.Enqueued, outTotal: q.Acked}.withRates(previous[q.Name])
+		r.samples[q.Name], q.InRate, q.OutRate = x, x.in, x.out
+	}
 }
 
 // FillConnections sets InRate and OutRate of each connection. If all is true, the list is complete
 // and the tracker forgets all other connections.
 func (r *Tracker) FillConnections(list []adminapi.Connection, all bool, now time.Time) {
-	r.updateSamples(len(list), all, func(i int, next func(string, sample, sample) sample) {
-		c := &list[i]
-		x := next(strconv.FormatUint(c.ID, 10), sample{at: c.Since}, sample{at: now, inTotal: c.Sent, outTotal: c.Delivered})
-		c.InRate, c.OutRate = x.in, x.out
-	})
-}
-
-// updateSamples calls each for the indexes below n, with the lock held. The function next stores
-// the sample now under name and returns it with rates. For an unknown name, next uses first as the
-// previous sample if that has a time. If all is true, names that were not updated are removed.
-func (r *Tracker) updateSamples(n int, all bool, each func(i int, next func(name string, first, now sample) sample)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	of := r.samples
-	if all || of == nil {
-		of = make(map[string]sample, n)
+	previous := r.samples
+	if all || previous == nil {
+		r.samples = make(map[string]sample, len(list))
 	}
-	for i := range n {
-		each(i, func(name string, first, now sample) sample {
-			was, known := r.samples[name]
-			if !known {
-				was, known = first, !first.at.IsZero()
-			}
-			of[name] = now.withRates(was, known)
-			return of[name]
-		})
+	for i := range list {
+		c, id := &list[i], strconv.FormatUint(list[i].ID, 10)
+		was := cmp.Or(previous[id], sample{at: c.Since}) // a new connection starts with zero counters
+		x := sample{at: now, inTotal: c.Sent, outTotal: c.Delivered}.withRates(was)
+		r.samples[id], c.InRate, c.OutRate = x, x.in, x.out
 	}
-	r.samples = of
 }

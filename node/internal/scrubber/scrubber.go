@@ -34,8 +34,7 @@ func (s Scrubber) Run(ctx context.Context) {
 		began := time.Now()
 		log := s.Store.Log()
 		err := s.verifyLog(ctx, log)
-		var damage *wal.CorruptionError
-		if errors.As(err, &damage) {
+		if _, corrupt := errors.AsType[*wal.CorruptionError](err); corrupt {
 			s.OnCorruption(log, err)
 		} else if err != nil && ctx.Err() == nil {
 			s.Logger.Warn("background log verification failed; retrying", "error", err)

@@ -15,8 +15,8 @@ func Reserved(path string) bool {
 	return path == Root || path == System || path == SystemCfg || path == Quota
 }
 
-// Split returns the parent path and the last element of path. path must contain a slash and must
-// not be the root.
+// Split returns the parent path and the last element of path, which must contain a slash. For the
+// root, it returns the root and an empty name.
 func Split(path string) (parent, name string) {
 	i := strings.LastIndexByte(path, '/')
 	if i == 0 {

@@ -11,10 +11,6 @@ import (
 // jute.maxbuffer.
 const MaxFrame = 0xfffff
 
-// frameChunk limits the memory allocated on the basis of a length prefix alone. The buffer of a
-// longer frame grows as the data arrives.
-const frameChunk = 32 << 10
-
 // FrameLengthError reports an invalid length prefix. The four bytes may be a four-letter command.
 type FrameLengthError struct {
 	Prefix [4]byte
@@ -35,25 +31,13 @@ func ReadFrame(r io.Reader) ([]byte, error) {
 	if n < 0 || n > MaxFrame {
 		return nil, &FrameLengthError{Prefix: prefix}
 	}
-	if n <= frameChunk {
-		packet := make([]byte, n)
-		if _, err := io.ReadFull(r, packet); err != nil {
-			return nil, toUnexpectedEOF(err)
-		}
-		return packet, nil
-	}
-	var buf bytes.Buffer
-	if _, err := io.CopyN(&buf, r, int64(n)); err != nil {
-		return nil, toUnexpectedEOF(err)
+	var buf bytes.Buffer // grows as data arrives, so that a length prefix alone allocates little memory
+	if _, err := io.CopyN(&buf, r, int64(n)); err == io.EOF {
+		return nil, io.ErrUnexpectedEOF
+	} else if err != nil {
+		return nil, err
 	}
 	return buf.Bytes(), nil
-}
-
-func toUnexpectedEOF(err error) error {
-	if err == io.EOF {
-		return io.ErrUnexpectedEOF
-	}
-	return err
 }
 
 // Frame returns packet with its length prefix.

@@ -41,7 +41,6 @@ const (
 	NoChildrenForEphemerals Code = -108
 	NodeExists              Code = -110
 	NotEmpty                Code = -111
-	SessionExpired          Code = -112
 	InvalidACL              Code = -114
 	AuthFailed              Code = -115
 )

@@ -11,9 +11,7 @@ import (
 	"time"
 )
 
-const (
-	frameMax = 16 << 20
-)
+const frameMax = 16 << 20
 
 // Opcodes that [Proxy.LoseReply] accepts.
 const (
@@ -134,7 +132,7 @@ func (p *Proxy) Close() {
 	p.closed = true
 	p.mu.Unlock()
 	p.Refuse()
-	p.Heal() //nolint:errcheck // closed: nothing is listened on again
+	_ = p.Heal() // cannot fail, because a closed proxy does not listen again
 	p.wg.Wait()
 }
 
