@@ -1,6 +1,8 @@
 package zkclient
 
 import (
+	"context"
+	"fmt"
 	"log/slog"
 	"time"
 )
@@ -77,4 +79,13 @@ func (l *stateLogger) logChange(s State) {
 		l.log.Debug("connected to ZooKeeper", "server", s.Server, "session", formatSessionID(s.SessionID), "session_timeout", s.SessionTimeout)
 	}
 	l.last = s
+}
+
+// libraryLog routes the library's log lines to slog at debug level.
+type libraryLog struct{ *slog.Logger }
+
+func (l libraryLog) Printf(format string, args ...any) {
+	if l.Enabled(context.Background(), slog.LevelDebug) {
+		l.Debug("ZooKeeper library message", "text", fmt.Sprintf(format, args...))
+	}
 }

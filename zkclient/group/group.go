@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"sync"
 )
@@ -110,3 +111,14 @@ func (g *Group) desiredState() (data []byte, who MemberData, joined bool) {
 	defer g.want.Unlock()
 	return g.want.data, g.want.who, g.want.joined
 }
+
+// Errors returned by this package. Errors from zkclient are passed through unchanged.
+var (
+	// ErrMalformed means that a znode holds invalid data.
+	ErrMalformed = errors.New("malformed znode data")
+	// ErrClosed means that the group was closed.
+	ErrClosed = errors.New("the ZooKeeper group is closed")
+
+	// errGone stops the watch loop of a deleted znode.
+	errGone = errors.New("the znode was deleted")
+)
