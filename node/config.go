@@ -27,7 +27,7 @@ import (
 const (
 	DefaultSessionTimeout     = 4 * time.Second
 	DefaultElectionTimeout    = time.Second
-	defaultMinElectionTimeout = 400 * time.Millisecond // covers a heartbeat and one TCP retransmission
+	defaultMinElectionTimeout = 400 * time.Millisecond // long enough for one heartbeat and one TCP retransmission
 	DefaultQuorumTimeout      = 10 * time.Second
 	DefaultZKPath             = "/baton"
 	DefaultSegmentSize        = wal.DefaultSegmentSize
@@ -40,7 +40,7 @@ const (
 
 // Config configures a [Node]. A zero field selects the default. ID, DataDir and ZK are required.
 type Config struct {
-	ID       string // unique in the cluster and stable across restarts
+	ID       string // node ID; unique in the cluster and stable across restarts
 	Group    string // cluster name in the member znodes; default "baton"
 	DataDir  string
 	FS       vfs.FS // file system of DataDir; nil means the operating system's
@@ -77,7 +77,7 @@ type Config struct {
 	Token              string        // shared secret of the replication handshake; never transmitted
 	AdminToken         string        // bearer token of the admin API
 	Users              string        // path of the users file; empty disables authentication
-	ElectionTimeout    time.Duration // default 1 s; if unset, the timeout adapts down to 400 ms
+	ElectionTimeout    time.Duration // if unset, the election timeout adapts between 400 ms and 1 s
 	minElectionTimeout time.Duration
 	QuorumTimeout      time.Duration // how long a send waits for a quorum; default 10 s
 	SegmentSize        int64         // size of a log segment in bytes; default 64 MiB
@@ -166,7 +166,7 @@ func (c Config) withDefaults() Config {
 func (c Config) destinationPolicies() policy.Table {
 	otherwise, err := policy.Like(c.Like)
 	if err != nil {
-		panic(err) // Validate rejects an unknown value
+		panic(err) // unreachable: Validate rejects an unknown Config.Like
 	}
 	return c.Policies.WithFallback(otherwise)
 }
@@ -274,7 +274,7 @@ func (c Config) checkListen(name, addr string) error {
 	case !c.allowsPlaintext(port):
 		return fmt.Errorf("%s %s is reachable from the network but is not encrypted; create certificates with baton cluster init and pass their directory with --tls, "+
 			"or pass --plain %s if another layer encrypts the traffic", name, addr, port)
-	case c.Users != "" && port != portRepl: // encrypted externally, and clients need a login
+	case c.Users != "" && port != portRepl: // another layer encrypts the traffic, and clients must log in
 		return nil
 	case port == portRepl && c.Token == "":
 		return fmt.Errorf("%s %s accepts plaintext connections from the network without authentication; set a shared secret with --repl-token-file, or remove --plain repl", name, addr)

@@ -110,7 +110,7 @@ func (r *role) StopLeading(why string) {
 
 func (l *leadership) stop() {
 	l.cancel()
-	l.closeConnections()          // first, so that clients see a closed socket instead of an ERROR
+	l.closeConnections()          // must come first, so that clients see a closed socket instead of an ERROR frame
 	l.leader.Stop(errSteppedDown) // fails pending proposals
 	l.wg.Wait()
 	b, s := l.currentService()
@@ -136,7 +136,7 @@ func (l *leadership) runServe() {
 		// Proposals from before a suspension may still commit. Wait until they are applied, so that
 		// the new broker does not redeliver acknowledged messages.
 		if l.waitUntilResumed() != nil || l.n.applier.Wait(l.ctx, upTo) != nil {
-			return // stepping down, or the node is failing and reports the error elsewhere
+			return // the leader is stepping down, or runApplier reports the error
 		}
 		s, err := l.openService()
 		if err == nil {
@@ -175,7 +175,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 		IDPrefix: "ID-" + name + "-", Policies: n.cfg.destinationPolicies(), StoreBytes: n.cfg.StoreLimit, Limits: n.cfg.Limits.Broker, Logger: n.cfg.Logger,
 		CronZone:  n.cfg.CronTimeZone,
 		ClusterID: n.store.Meta().ClusterID,
-		CatchUp:   func() { _ = l.awaitApplied() }, // an error ends the leadership and is reported there
+		CatchUp:   func() { _ = l.awaitApplied() }, // awaitApplied fails only if the leadership is ending
 		OnFailure: l.handleReadError,
 		OnChange:  func(c adminapi.AuditEntry) { n.audit.Add(c) },
 	}

@@ -29,7 +29,7 @@ func (l *leadership) runLeaderPlacement() {
 	for asked := uint64(0); sleep.For(l.ctx, placementInterval); {
 		snap := n.group.Snapshot()
 		if !l.isServing() || !snap.Connected || snap.Reads == asked {
-			continue // a new ZooKeeper leader disconnects all clients, which changes Reads
+			continue // ZooKeeper's leader cannot change without a reconnect, which increments snap.Reads
 		}
 		switch fourletter.QueryMode(l.ctx, own) {
 		case fourletter.ModeLeader:

@@ -38,8 +38,8 @@ type trimmer struct {
 	// false if this node is not the leader.
 	followerNeed func() (need record.Position, leading bool)
 
-	wake    chan struct{} // capacity 1; starts a round early
-	pending trimReport    // owned by run
+	wake    chan struct{} // capacity 1; starts the next round of retention early
+	pending trimReport    // only the run goroutine accesses this field
 }
 
 // run trims the log every Config.RetentionInterval until ctx ends.

@@ -103,7 +103,7 @@ func (r *role) checkClusterSize() {
 func (r *role) LoggedMembership() (election.Membership, bool) {
 	for {
 		applied, _ := r.n.store.Applied()
-		newest, _, _ := r.n.store.LastEpochStart() // reflects at least the position read above
+		newest, _, _ := r.n.store.LastEpochStart() // the result covers the log at least up to applied
 		if !r.tail.scanToEnd(r.n.store.Log(), applied) {
 			continue
 		}

@@ -41,7 +41,7 @@ type Node struct {
 	policy   quorum.Policy
 	process  string // random ID of this process, published in its member znode
 	host     host.Identity
-	settings string // cached result of Config.settingsDigestDigest
+	settings string // cached result of Config.settingsDigest
 	started  time.Time
 	fdLimit  fdlimit.Limit
 	events   *events.Ring
@@ -198,7 +198,7 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 	n.reportRecovery()
 	n.halt = &haltTracker{cfg: cfg, store: n.store, events: n.events, mail: n.mail}
 	n.applier = applier.New(n.store, n.halt.update)
-	n.applier.Commit(n.store.Recovered().Log.Commit) // exceeds the applied position if recovery halted
+	n.applier.Commit(n.store.Recovered().Log.Commit) // the recovered commit position exceeds the applied position if recovery halted
 	n.trimmer = &trimmer{cfg: cfg, store: n.store, snapshots: n.snapshots, events: n.events, followerNeed: n.followerNeed, wake: make(chan struct{}, 1)}
 	n.logs = &logSurvey{store: n.store, dir: store.Config{Dir: cfg.DataDir, FS: cfg.FS}, wake: make(chan struct{}, 1)}
 	n.sampler = &sampler{cfg: cfg, store: n.store, alarms: n.queueAlarms}

@@ -60,10 +60,10 @@ type progressRecord struct {
 	group *group.Group
 
 	warnings repeatFilter
-	saved    election.Progress // content of the file; owned by the caller of save
+	saved    election.Progress // content of the local file; only load and save access it
 
 	mu    sync.Mutex
-	known election.Progress // immutable; merge replaces the map
+	known election.Progress // never modified in place, because merge replaces the whole map
 }
 
 // load merges the local file into the record, unless the file belongs to another cluster.

@@ -27,7 +27,7 @@ type role struct {
 	snap          group.Snapshot // latest ZooKeeper state
 	leadership    *leadership
 	follower      *repl.Follower
-	leaderTimeout suspicion.AdaptiveTimeout // adaptive timeout; kept across leader changes
+	leaderTimeout suspicion.AdaptiveTimeout // timeout for suspecting the leader; kept across leader changes
 	followGen     uint64                    // incremented for each link, to detect stale callbacks
 
 	transferEpoch  record.Epoch // newest epoch whose election prefers this node
@@ -72,7 +72,7 @@ func (n *Node) runRole(ctx context.Context) {
 
 // observeZooKeeper processes a new snapshot of the ZooKeeper state.
 func (r *role) observeZooKeeper(s group.Snapshot) {
-	if s.Connected != r.snap.Connected { // zkclient logs these changes
+	if s.Connected != r.snap.Connected { // package zkclient logs connection changes
 		if s.Connected {
 			r.n.events.Add(adminapi.KindZKConnected, uint64(r.Self.Sealed), "connected to ZooKeeper", "path", r.n.cfg.ZKPath)
 		} else {

@@ -70,7 +70,7 @@ func (r *role) mayJoin() (reason string, ok bool) {
 // findDuplicate returns the newest member znode that another process created with this node's ID.
 // It considers only sequence numbers of at least from. Sequence numbers start at 0.
 func (r *role) findDuplicate(from uint64) (found group.Member, ok bool) {
-	for _, m := range r.snap.Members { // sorted by sequence number
+	for _, m := range r.snap.Members { // members are sorted by sequence number, so the last match is the newest
 		if m.Data.Node == r.n.cfg.ID && m.Data.State != adminapi.RoleRefused && m.Data.Process != r.n.process && m.Sequence >= from {
 			found, ok = m, true
 		}
@@ -110,7 +110,7 @@ func (r *role) handleProbeResult(m group.Member, node string, err error) {
 	c.probing = false
 	id, was := r.n.cfg.ID, c.reason
 	switch {
-	case c.probed != m.Data.Process: // the result is about an earlier process
+	case c.probed != m.Data.Process: // the probe result is about an earlier process
 		return
 	case errors.Is(err, syscall.ECONNREFUSED) || err == nil && node != id:
 		c.stale = true

@@ -116,7 +116,7 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 		},
 		Refused: func(code wire.Code, text string) {
 			if code == wire.CodeNotLeader {
-				return // normal during a leader change; reported as a suspicion
+				return // this refusal is normal during a leader change
 			}
 			n.events.Add(adminapi.KindRefused, epoch, fmt.Sprintf("leader %s rejected this node: %s", s.Leader, text), "code", fmt.Sprint(code))
 			n.cfg.Logger.Error("rejected by leader", "epoch", epoch, "leader", s.Leader, "reason", text)
@@ -128,7 +128,7 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 // verifyZooKeeper checks the ZooKeeper connection after the leader has failed. The connected server
 // may have failed with the leader's host, and an election needs a working connection.
 func (n *Node) verifyZooKeeper() {
-	ctx, cancel := context.WithTimeout(context.Background(), n.cfg.ElectionTimeout/4) // a read involves only one server
+	ctx, cancel := context.WithTimeout(context.Background(), n.cfg.ElectionTimeout/4) // a short timeout is enough, because a read needs no quorum
 	defer cancel()
 	n.zk.Verify(ctx)
 }

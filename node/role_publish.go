@@ -48,7 +48,7 @@ func ViewOf(s group.Snapshot) election.View {
 			LastEpoch: record.Epoch(d.Epoch), Position: d.Position, Sealed: record.Epoch(d.Sealed), Ballot: d.Ballot,
 			Suspect: record.Epoch(d.Suspect), Weight: d.Weight, Replicas: d.Replicas,
 			Loss: record.Loss{Known: logEndOf(d.Loss.Known), Possible: logEndOf(d.Loss.Possible)}}
-		e.Address = strings.TrimPrefix(d.Address, addressScheme) // Follow needs secureScheme, so that prefix stays
+		e.Address = strings.TrimPrefix(d.Address, addressScheme) // a tls:// prefix is kept, because Follow needs it
 		v.Members = append(v.Members, e)
 	}
 	return v

@@ -59,7 +59,7 @@ func (s *sampler) latestSample() (p adminapi.Process, alarms []string) {
 // dir. Unavailable values are zero.
 func readProcessStats(dir string) adminapi.Process {
 	p := adminapi.Process{Goroutines: runtime.NumGoroutine()}
-	if self, err := procfs.Self(); err == nil { // succeeds only on Linux
+	if self, err := procfs.Self(); err == nil { // procfs is available only on Linux
 		if stat, err := self.Stat(); err == nil {
 			p.RSSBytes = uint64(stat.ResidentMemory())
 		}

@@ -94,13 +94,14 @@ type link struct {
 	address string
 	watches watches
 
-	// The library's connect goroutine uses these fields first, and its reader afterwards.
+	// These fields need no lock. The connect goroutine of go-zookeeper uses them first, and its
+	// reader goroutine afterwards.
 	handshakeDone bool
 	frame         []byte // buffer that holds the latest frame
-	rest          []byte // bytes that the library has not read yet
+	rest          []byte // bytes that go-zookeeper has not read yet
 	ended         error  // error that ended the stream of frames
 
-	authSent bool // used only by the library's writer goroutine
+	authSent bool // the credentials were sent; only go-zookeeper's writer goroutine uses this field
 }
 
 // SetReadDeadline does nothing during the handshake. At that point go-zookeeper would set a

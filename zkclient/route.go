@@ -113,7 +113,7 @@ type hostProvider struct {
 	s *Session
 }
 
-func (h hostProvider) Init([]string) error { return nil } // the route already has the server list
+func (h hostProvider) Init([]string) error { return nil } // the server list is already in the route
 func (h hostProvider) Len() int            { return len(h.servers) }
 func (h hostProvider) Connected()          {}
 

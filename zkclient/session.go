@@ -54,7 +54,7 @@ type Session struct {
 		refusedAt time.Time     // time of the latest refusal since the last disconnect
 		broken    error         // error that broke the latest connection
 		cause     error         // reason that the session ended; nil while it lives
-		link      net.Conn      // latest connection, or nil
+		link      net.Conn      // latest connection; nil before the first one
 	}
 }
 

@@ -81,7 +81,7 @@ func (l *stateLogger) logChange(s State) {
 	l.last = s
 }
 
-// libraryLog routes the library's log lines to slog at debug level.
+// libraryLog passes the log lines of go-zookeeper to slog at debug level.
 type libraryLog struct{ *slog.Logger }
 
 func (l libraryLog) Printf(format string, args ...any) {

@@ -11,7 +11,7 @@ import (
 // Without this, the library would restore the watches on the next connection. That code has a data
 // race that can lose a change, and it leaks one channel per repeated read.
 type watches struct {
-	mu        sync.Mutex      // shared by the library's reader and writer goroutines
+	mu        sync.Mutex      // guards the maps against go-zookeeper's reader and writer goroutines
 	requested map[int32]watch // unanswered watch requests, by xid
 	granted   map[watch]struct{}
 }

@@ -165,8 +165,8 @@ func (s *Server) auditRequest(rt route, r *http.Request, o *auditWriter, more ..
 // These limits, in bytes, apply to caller-supplied text in the audit log. Without them, a few long
 // requests could displace all other entries.
 const (
-	textMax        = 4096 // enough for a selector
-	refusedTextMax = 128  // for callers that lack the required role
+	textMax        = 4096 // limit for authorized callers; long enough for a selector
+	refusedTextMax = 128  // limit for callers that lack the required role
 )
 
 func truncateText(text string, limit int) string {
@@ -195,7 +195,7 @@ type auditWriter struct {
 	http.ResponseWriter
 	failure  string  // error message; empty on success
 	messages *uint64 // number of affected messages; nil if not applicable
-	detail   string  // appended to the subject
+	detail   string  // text that is appended to the target in the audit entry
 }
 
 // Unwrap supports [http.ResponseController].

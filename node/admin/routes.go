@@ -37,7 +37,7 @@ func (s *Server) routes() []route {
 		{"health", "GET /healthz", auth.NoRole, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") }},
 		{"ready", "GET /readyz", auth.NoRole, s.handleReadyCheck},
 		{"leader", "GET /leaderz", auth.NoRole, s.handleLeaderCheck},
-		{"identity", "GET /v1/identity", auth.NoRole, s.handleIdentity}, // nodes use it to detect duplicate IDs
+		{"identity", "GET /v1/identity", auth.NoRole, s.handleIdentity}, // nodes use this route to detect duplicate IDs
 
 		{"status", "GET /v1/status", auth.View, s.handleStatus},
 		{"queues", "GET /v1/queues", auth.View, s.handleQueues},
@@ -71,7 +71,7 @@ func (s *Server) routes() []route {
 		{"rollback", "POST /v1/transactions/{id}/rollback", auth.Operate, s.resolveHandler(false)},
 		{"transfer", "POST /v1/transfer", auth.Operate, s.handleTransfer},
 
-		{"backup", "GET /v1/backup", auth.Admin, s.handleBackup}, // contains all messages
+		{"backup", "GET /v1/backup", auth.Admin, s.handleBackup}, // a backup contains all messages
 		{"delete queue", "DELETE /v1/queues/{queue}", auth.Admin, s.handleDeleteQueue},
 		{"unsubscribe", "DELETE /v1/subscriptions/{client}/{name}", auth.Admin, s.handleUnsubscribe},
 		{"skip", "POST /v1/skip", auth.Admin, s.handleSkip},

@@ -45,12 +45,12 @@ type Node interface {
 
 // Config configures a [Server].
 type Config struct {
-	Listener net.Listener // closed by Server.Close
+	Listener net.Listener // Server.Close closes the listener
 	Node     Node
 	Operator Operator
 	Events   *events.Ring
 	Log      *events.Lines       // source of GET /v1/log
-	Audit    *audit.Log          // may be nil
+	Audit    *audit.Log          // nil disables the audit log
 	Metrics  http.Handler        // serves GET /metrics
 	Token    string              // bearer token that grants the admin role; empty disables it
 	Users    *auth.Authenticator // nil if there is no users file

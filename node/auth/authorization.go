@@ -12,7 +12,7 @@ import (
 // to the client.
 type Denial struct {
 	User        string
-	Verb        string // "send to" or "receive from"
+	Verb        string // denied operation: "send to" or "receive from"
 	Destination destination.Destination
 	// Closest describes the user's most similar rule, to help operators find mistakes. It is "" if
 	// no rule is similar.

@@ -172,7 +172,7 @@ func (c *conn) runWriter() {
 		c.out.Unlock()
 		for _, frame := range frames {
 			if c.writeFrame(frame.bytes) != nil {
-				c.closeAfterFlush() // stop accepting frames
+				c.closeAfterFlush() // later frames are discarded
 				return
 			}
 			if frame.answer {

@@ -24,16 +24,16 @@ type database struct {
 	zxid        int64 // zxid of the last change
 	nextSession int64
 
-	disk  *leveldb.DB   // nil for an in-memory server
+	disk  *leveldb.DB   // database on disk; nil for an in-memory server
 	batch leveldb.Batch // session changes since the last write
 	syncs latency       // durations of synced writes
 }
 
 // Key prefixes in the database.
 const (
-	keyCounts  = 'c' // complete key; the value holds zxid and nextSession
-	keyNode    = 'n' // followed by the znode path
-	keySession = 's' // followed by the session ID in hexadecimal
+	keyCounts  = 'c' // key of the entry that holds zxid and nextSession
+	keyNode    = 'n' // prefix of a znode's key, followed by its path
+	keySession = 's' // prefix of a session's key, followed by its ID in hexadecimal
 )
 
 // writeBuffer is the size of goleveldb's memtable, in bytes. The data directory needs a few times

@@ -26,7 +26,7 @@ type taskKind int
 
 const (
 	taskConnect    taskKind = iota // first packet of a connection
-	taskPacket                     // any later packet
+	taskPacket                     // any packet after the first
 	taskFourLetter                 // four-letter command
 	taskGone                       // the connection has ended
 )
@@ -42,7 +42,7 @@ type task struct {
 // outgoing is a reply or watch event that is held until its batch is written.
 type outgoing struct {
 	conn   *conn
-	frame  []byte    // nil if there is nothing to send
+	frame  []byte    // packet to send; nil if the entry only closes the connection
 	at     time.Time // time at which the request was received; zero for a watch event
 	finish bool      // close the connection after this entry
 }
@@ -161,7 +161,6 @@ func (p *processor) detachConn(c *conn) {
 	c.session.Store(nil)
 }
 
-// queueReply queues the reply to a task.
 func (p *processor) queueReply(c *conn, t task, packet []byte) {
 	p.outbox = append(p.outbox, outgoing{conn: c, frame: wire.Frame(packet), at: t.at})
 }
@@ -171,7 +170,6 @@ func (p *processor) queueClose(c *conn) {
 	p.outbox = append(p.outbox, outgoing{conn: c, finish: true})
 }
 
-// queueEvent queues a watch event.
 func (p *processor) queueEvent(c *conn, e watch.Event) {
 	p.outbox = append(p.outbox, outgoing{conn: c, frame: wire.Frame(wire.Notification(e.Type, e.Path))})
 }

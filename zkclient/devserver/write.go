@@ -10,7 +10,7 @@ import (
 	"baton/zkclient/devserver/wire"
 )
 
-// fireWatches notifies the watchers of an event.
+// fireWatches sends e to the connections that watch the znode or its parent.
 func (p *processor) fireWatches(e watch.Event) {
 	parent, _ := tree.Split(e.Path)
 	switch e.Type {

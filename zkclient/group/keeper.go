@@ -78,7 +78,7 @@ func (k *keeper) run() {
 			return
 		case errors.Is(err, zkclient.ErrDisconnected):
 			wait = retryDelayMin
-			continue // reconcile first waits for the connection
+			continue // no delay is needed, because reconcile waits for the connection
 		case err != nil:
 			k.g.setSelf(k.eid(), err)
 			k.g.log.Warn("cannot update the member znode; retrying", "error", err)
@@ -200,7 +200,7 @@ func (k *keeper) findZnodes(who MemberData) error {
 	if err != nil {
 		return err
 	}
-	slices.Sort(names) // oldest first
+	slices.Sort(names) // sorting by name puts the oldest znode first
 	nodes, err := k.readAll(names)
 	if err != nil {
 		return err

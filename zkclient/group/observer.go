@@ -154,10 +154,10 @@ func (o *Observer) publishSnapshot(s Snapshot) {
 		case <-o.updates:
 		default:
 		}
-		o.updates <- s.clone() // cannot block: the channel was drained, and o.mu excludes other senders
+		o.updates <- s.clone() // the send cannot block, because the channel was drained and o.mu excludes other senders
 	}
 	o.mu.Unlock()
-	o.changed() // even without a change, because a znode may have been created and deleted again
+	o.changed() // runs even for an unchanged snapshot, because a znode may have been created and deleted again
 }
 
 // setSelf records the election ID of this process's member znode, or the error that prevents its

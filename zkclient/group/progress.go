@@ -29,7 +29,7 @@ type Flushed struct {
 type ProgressData struct {
 	ClusterID string             `json:"clusterId"`
 	Members   map[string]Flushed `json:"members"` // keyed by node ID
-	Checksum  uint32             `json:"crc32"`   // result of ProgressData.Sum
+	Checksum  uint32             `json:"crc32"`   // checksum computed by ProgressData.Sum
 }
 
 // Sum returns the checksum of the other fields. A corrupt position in the record

@@ -17,7 +17,7 @@ import (
 const (
 	membersMax  = 256 // maximum number of tracked member znodes; the oldest are kept
 	retryPause  = 200 * time.Millisecond
-	resyncEvery = 20 * time.Second // plus up to 50% jitter
+	resyncEvery = 20 * time.Second // period at which each znode is read again, plus up to 50% jitter
 )
 
 // tracker follows the tree during one connection. Each znode has a goroutine that reads it and
@@ -63,7 +63,7 @@ func newTracker(o *Observer, s *zkclient.Session, reads uint64) *tracker {
 func (t *tracker) run() {
 	defer t.wg.Wait()
 	defer t.cancel()
-	detached := t.s.Detached() // must precede the first read, so that no disconnect is missed
+	detached := t.s.Detached() // this call must precede the first read, so that no disconnect is missed
 	t.o.mu.Lock()
 	t.o.mu.link = link{t.reads, t.s, detached}
 	t.o.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 	"testing"
 )
 
-// The blocks are below the kernel's ephemeral port range.
+// The reserved ports are below the kernel's ephemeral port range.
 const (
 	first  = 12000
 	size   = 10 // ports per block

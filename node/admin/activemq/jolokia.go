@@ -207,7 +207,7 @@ func (v *view) respondTo(q request, err error, r *http.Request) any {
 	var value any
 	known := err == nil
 	if known {
-		value, err = panics.Parse(v.executeRequest, &q) // interprets names and paths of the client, and only reads
+		value, err = panics.Parse(v.executeRequest, &q) // recovery from a panic is safe, because the request changes no shared state
 	}
 	if err == nil {
 		return response{Request: &q, Value: value, Timestamp: time.Now().Unix(), Status: http.StatusOK}

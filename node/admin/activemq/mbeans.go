@@ -39,7 +39,7 @@ func (s Source) buildMBeans(broker string) []*mbean {
 	all := []*mbean{
 		{name("service", "Health"), domain + ".broker.jmx.HealthView", func() map[string]any { return map[string]any{"CurrentStatus": cmp.Or(st.Reason, "Good")} }},
 		{objectName{domain: "java.lang", keys: map[string]string{"type": "Memory"}}, "sun.management.MemoryImpl", func() map[string]any {
-			used := st.Process.RSSBytes // reported as the heap, with no maximum
+			used := st.Process.RSSBytes // the resident set size is reported as the Java heap
 			return map[string]any{"HeapMemoryUsage": map[string]any{"init": 0, "used": used, "committed": used, "max": -1}}
 		}},
 		{objectName{domain: "java.lang", keys: map[string]string{"type": "Runtime"}}, "sun.management.RuntimeImpl", func() map[string]any {
@@ -54,7 +54,7 @@ func (s Source) buildMBeans(broker string) []*mbean {
 		add("Queues", &mbean{name("destinationType", "Queue", "destinationName", encodeNamePart(queues[i].Name)), domain + ".broker.jmx.QueueView",
 			func() map[string]any { return queueAttributes(&queues[i]) }})
 	}
-	subscriptions := map[string][]any{} // keyed by topic
+	subscriptions := map[string][]any{} // subscription references, keyed by topic
 	for i := range durables {
 		d, list := &durables[i], "DurableTopicSubscribers"
 		if d.Consumers == 0 {
@@ -103,7 +103,7 @@ func queueAttributes(q *adminapi.Queue) map[string]any {
 	return map[string]any{
 		"Name": q.Name, "QueueSize": q.Depth, "ConsumerCount": q.Consumers, "EnqueueCount": q.Enqueued, "DequeueCount": q.Acked,
 		"DispatchCount": dispatchCount(*q), "InFlightCount": q.Pending, "ExpiredCount": q.Expired, "Paused": q.Paused,
-		"MemoryPercentUsage": 0, // messages are on disk
+		"MemoryPercentUsage": 0, // Baton keeps queued messages on disk
 		"ProducerCount":      0, // ActiveMQ also reports 0 for STOMP producers
 		"BlockedSends":       q.BlockedProducers, "StoreMessageSize": q.Bytes, "AverageMessageSize": averageSize(q.Bytes, q.Depth), "DuplicateFromStoreCount": q.Duplicates,
 	}

@@ -21,7 +21,7 @@ func (s Source) listSubscribers(queues []adminapi.Queue) []subscriber {
 			figures[[2]string{q.ClientID, q.Subscription}] = q
 		}
 	}
-	list, _ := s.Subscriptions() // fails only if this node is not the leader
+	list, _ := s.Subscriptions() // Subscriptions fails only if this node is not the leader
 	all := make([]subscriber, len(list))
 	for i, d := range list {
 		d.Destination = strings.TrimPrefix(d.Destination, "/topic/")

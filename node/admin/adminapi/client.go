@@ -146,7 +146,7 @@ func (c *Client) WatchEvents(ctx context.Context, retry time.Duration, again <-c
 func (c *Client) readEventStream(ctx context.Context, after uint64, again <-chan struct{}, fn func(Event)) uint64 {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
-	go func() { // exits before this function returns
+	go func() {
 		defer close(ended)
 		select {
 		case <-again:
@@ -201,7 +201,7 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 	}
 	resp, err := cmp.Or(c.HTTP, anonymousClient).Do(req)
 	if u, ok := errors.AsType[*url.Error](err); ok {
-		err = u.Err // the wrapper would repeat the address
+		err = u.Err // the text of url.Error would repeat the address
 	}
 	if errors.Is(err, ErrCredentialsWithheld) {
 		return nil, err

@@ -11,10 +11,10 @@ import (
 
 // Connection describes a client connection to the leader.
 type Connection struct {
-	ID       uint64    `json:"id"` // unique since the node started serving
+	ID       uint64    `json:"id"` // connection ID; unique since the node started serving
 	Address  string    `json:"address"`
-	ClientID string    `json:"client_id,omitempty"` // set by the client
-	Login    string    `json:"login,omitempty"`     // set by the client
+	ClientID string    `json:"client_id,omitempty"` // value that the client has chosen
+	Login    string    `json:"login,omitempty"`     // value that the client has chosen
 	Name     string    `json:"name,omitempty"`      // value of the client-name header
 	Protocol string    `json:"protocol"`
 	Since    time.Time `json:"since"`
@@ -42,7 +42,7 @@ func (c Connection) DisplayName() string { return cmp.Or(c.ClientID, c.Name, c.L
 
 // Consumer is a subscription that receives messages.
 type Consumer struct {
-	ID          string `json:"id,omitempty"` // set by the client
+	ID          string `json:"id,omitempty"` // value that the client has chosen
 	Destination string `json:"destination"`
 	Selector    string `json:"selector,omitempty"`
 	Ack         string `json:"ack"` // acknowledgement mode: auto, cumulative or individual

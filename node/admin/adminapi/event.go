@@ -4,7 +4,7 @@ import "time"
 
 // Event is a notable occurrence on a node.
 type Event struct {
-	Seq    uint64            `json:"seq"` // starts at 1 in each process; has no gaps
+	Seq    uint64            `json:"seq"` // sequence number; starts at 1 in each process and has no gaps
 	At     time.Time         `json:"at"`
 	Node   string            `json:"node"`
 	Kind   string            `json:"kind"`
@@ -48,7 +48,7 @@ const (
 	KindSuspected    = "election.suspected"
 	KindSealing      = "election.sealing"       // a new epoch was written to ZooKeeper
 	KindSealed       = "election.sealed"        // this node sealed the epoch; fields: position, last_epoch
-	KindQuorumSealed = "election.quorum_sealed" // emitted by the node that writes the winner
+	KindQuorumSealed = "election.quorum_sealed" // a quorum has sealed the epoch
 	KindElected      = "election.elected"       // a leader was elected; fields: leader, rule
 	KindServing      = "election.serving"       // the leader accepts clients; field: leader
 	KindFirstReceipt = "election.first_receipt"

@@ -175,10 +175,10 @@ func ConfigProblems(nodes []NodeReport, l *Status) (list []string) {
 // sessionProblems describes the nodes that have lost their ZooKeeper session, or returns "".
 func sessionProblems(nodes []NodeReport, l *Status) string {
 	var lost []string
-	others := false // at least one node has a session
+	others := false // true if any node has a ZooKeeper session
 	for _, n := range nodes {
 		switch {
-		case n.ExpectedDown, n.Status == nil, n.replicaProblem(l) != "": // already reported as a replica problem
+		case n.ExpectedDown, n.Status == nil, n.replicaProblem(l) != "": // replicaProblems reports these nodes
 		case n.Status.ZooKeeper.Connected:
 			others = true
 		default:

@@ -42,15 +42,15 @@ type Message struct {
 	Position     uint64   `json:"position"`          // log position of the record
 	Size         int      `json:"size"`              // record size in bytes
 	Timestamp    int64    `json:"timestamp"`         // Unix milliseconds
-	Expires      int64    `json:"expires,omitempty"` // Unix milliseconds; 0 means never
+	Expires      int64    `json:"expires,omitempty"` // expiry time in Unix milliseconds; 0 means never
 	Redeliveries uint32   `json:"redeliveries"`
 	Persistent   bool     `json:"persistent"`
-	Pending      bool     `json:"pending"` // delivered but unacknowledged
+	Pending      bool     `json:"pending"` // the message is delivered but unacknowledged
 	Headers      []Header `json:"headers,omitempty"`
 	BodySize     int      `json:"body_size"` // size of the whole body in bytes
 	// Text holds the start of the body if that is valid UTF-8. Otherwise Body holds it.
 	Text string `json:"text,omitempty"`
-	Body []byte `json:"body,omitempty"` // base64 in JSON
+	Body []byte `json:"body,omitempty"` // binary body; base64 in JSON
 	// Truncated is set if Text or Body holds only part of the body.
 	Truncated bool `json:"cut,omitempty"`
 }

@@ -8,13 +8,13 @@ import (
 
 // Values of Status.Role.
 const (
-	RoleStarting = "starting" // recovering its store; not yet in ZooKeeper
-	RoleElecting = "electing" // has no leader to follow
+	RoleStarting = "starting" // the node is recovering its store and has not joined ZooKeeper
+	RoleElecting = "electing" // the node has no leader to follow
 	RoleFollower = "follower"
-	RoleLearner  = "learner" // replicates, but does not count toward a quorum
+	RoleLearner  = "learner" // the node replicates, but does not count toward a quorum
 	RoleLeader   = "leader"
-	RoleRefused  = "refused" // may not join the cluster; see Status.Reason
-	RoleFailed   = "failed"  // its store has failed; see Status.Reason
+	RoleRefused  = "refused" // the node may not join the cluster; see Status.Reason
+	RoleFailed   = "failed"  // the node's store has failed; see Status.Reason
 	RoleStopping = "stopping"
 )
 
@@ -44,7 +44,7 @@ type Status struct {
 
 	Role   string `json:"role"`
 	State  string `json:"state"`
-	Reason string `json:"reason,omitempty"` // explains a problem; empty if healthy
+	Reason string `json:"reason,omitempty"` // description of the node's problem; empty if the node is healthy
 	Leader string `json:"leader,omitempty"` // leader's node ID; empty if unknown
 	Epoch  uint64 `json:"epoch"`            // epoch that the node leads or follows
 	Sealed uint64 `json:"sealed"`           // highest epoch sealed on disk
@@ -55,8 +55,8 @@ type Status struct {
 	Sync      string     `json:"sync"`
 	Settings  string     `json:"settings"` // digests of settings that should match on all nodes
 	Quorum    Quorum     `json:"quorum"`
-	Followers []Follower `json:"followers,omitempty"` // set only on the leader
-	Link      *Link      `json:"link,omitempty"`      // set only on a follower
+	Followers []Follower `json:"followers,omitempty"` // only the leader reports followers
+	Link      *Link      `json:"link,omitempty"`      // replication link; nil unless the node is a follower
 	Halt      *Halt      `json:"halt,omitempty"`      // nil unless the node cannot apply its log
 	Storage   *Storage   `json:"storage,omitempty"`   // nil if the node's version does not report it
 	Users     *Users     `json:"users,omitempty"`     // nil if authentication is disabled
@@ -128,7 +128,7 @@ type Positions struct {
 	Commit       uint64 `json:"commit"`
 	Flush        uint64 `json:"flush"`
 	Append       uint64 `json:"append"`
-	LeaderCommit uint64 `json:"leader_commit"` // may exceed Append on a follower
+	LeaderCommit uint64 `json:"leader_commit"` // the leader's commit position; may exceed Append on a follower
 }
 
 // RecordTimes holds the times at which a node processed a record, by that node's clock. A time is zero
@@ -147,7 +147,7 @@ type RecordTimes struct {
 // position. Recent holds earlier values, oldest first.
 type Chain struct {
 	Position uint64       `json:"position"`
-	Hash     string       `json:"hash"` // 16 hexadecimal digits
+	Hash     string       `json:"hash"` // hash as 16 hexadecimal digits
 	Recent   []ChainPoint `json:"recent,omitempty"`
 }
 
@@ -187,7 +187,7 @@ type CatchUp struct {
 	From    uint64  `json:"from"`
 	To      uint64  `json:"to"`
 	Done    uint64  `json:"done"`
-	Rate    float64 `json:"rate"` // bytes per second
+	Rate    float64 `json:"rate"` // catch-up rate in bytes per second
 	ETASecs float64 `json:"eta_seconds"`
 }
 
@@ -211,9 +211,9 @@ type ZooKeeper struct {
 	Path      string   `json:"path"`
 	Connected bool     `json:"connected"`
 	Server    string   `json:"server,omitempty"`
-	SessionID string   `json:"session_id,omitempty"` // in hexadecimal
+	SessionID string   `json:"session_id,omitempty"` // session ID in hexadecimal
 	TimeoutMS int      `json:"timeout_ms"`           // negotiated session timeout
-	Eid       string   `json:"eid,omitempty"`        // ten digits; the member znode is Path + "/0" + Eid
+	Eid       string   `json:"eid,omitempty"`        // ten-digit election ID; the member znode is Path + "/0" + Eid
 	Expiries  int      `json:"expiries"`
 }
 
@@ -262,13 +262,13 @@ type Counters struct {
 // Usage shows how close a node is to its limits. Producers are blocked when a limit is reached.
 type Usage struct {
 	Memory Utilization `json:"memory"` // the ClientMemory budget with the highest utilization
-	Store  Utilization `json:"store"`  // relative to --store-limit, or to the disk if that is not set
+	Store  Utilization `json:"store"`  // store usage relative to --store-limit, or to the disk size without that flag
 }
 
 // Utilization is a number of used bytes and their limit.
 type Utilization struct {
 	Used  int64 `json:"used"`
-	Limit int64 `json:"limit"` // 0 if unknown
+	Limit int64 `json:"limit"` // limit in bytes; 0 if unknown
 }
 
 // Percent returns Used as a percentage of Limit, or 0 if the limit is unknown.
@@ -298,8 +298,8 @@ type Queue struct {
 	Bytes     uint64 `json:"bytes"`
 	Pending   int    `json:"pending"` // delivered but unacknowledged messages
 	Consumers int    `json:"consumers"`
-	Enqueued  uint64 `json:"enqueued"`  // total since the queue was created
-	Acked     uint64 `json:"acked"`     // total since the queue was created
+	Enqueued  uint64 `json:"enqueued"`  // number of messages since the queue was created
+	Acked     uint64 `json:"acked"`     // number of messages since the queue was created
 	OldestMS  int64  `json:"oldest_ms"` // age of the first message; 0 if the queue is empty
 
 	// ClientID and Subscription are set only for the queue of a durable subscription.
@@ -329,7 +329,7 @@ type Queue struct {
 
 // Alarm is an exceeded threshold of a queue's policy.
 type Alarm struct {
-	Kind string `json:"kind"` // "messages", "oldest" or "no-consumer"
+	Kind string `json:"kind"` // type of threshold: "messages", "oldest" or "no-consumer"
 	Text string `json:"text"` // description, to be printed after the queue name
 }
 

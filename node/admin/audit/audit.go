@@ -31,7 +31,7 @@ const (
 type Log struct {
 	node, path string
 	log        *slog.Logger
-	lines      chan []byte // input of runWrite
+	lines      chan []byte // encoded entries that runWrite has not written yet
 	end, done  chan struct{}
 
 	mu   sync.Mutex
@@ -130,7 +130,7 @@ func (l *Log) Close() {
 func (l *Log) runWrite() {
 	defer close(l.done)
 	var f *os.File
-	defer func() { f.Close() }() // Close is safe on a nil file
+	defer func() { f.Close() }() // os.File.Close accepts a nil file
 	for {
 		var line []byte
 		select {

@@ -17,7 +17,7 @@ const (
 // use. It is safe for concurrent use.
 type Lines struct {
 	mu   sync.Mutex
-	kept [linesMax]string // line seq is at index (seq-1) % linesMax
+	kept [linesMax]string // ring buffer; the line with number seq is at index (seq-1) % linesMax
 	last uint64
 }
 

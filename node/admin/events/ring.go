@@ -26,7 +26,7 @@ type Ring struct {
 
 	mu struct {
 		sync.Mutex
-		buf   []adminapi.Event // event seq is at index (seq-1) % len(buf)
+		buf   []adminapi.Event // ring buffer; the event with number seq is at index (seq-1) % len(buf)
 		next  uint64           // sequence number of the next event
 		moved chan struct{}    // closed and replaced whenever an event is added
 	}
@@ -81,7 +81,7 @@ func (r *Ring) After(ctx context.Context, seq uint64) ([]adminapi.Event, error) 
 		r.mu.Lock()
 		size := uint64(len(r.mu.buf))
 		moved, next := r.mu.moved, r.mu.next
-		if seq >= next { // seq is from an earlier process
+		if seq >= next { // the reader's sequence number is from before a restart
 			seq = 0
 		}
 		from := max(seq+1, next-min(next, size))

@@ -13,10 +13,10 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Run is one failover. A zero time means that the phase has not been reached.
+// Run describes one failover. A zero time means that the failover has not reached that phase.
 type Run struct {
-	ID           int       // starts at 1, in the order of the faults
-	Cause        string    // such as "kill n1" or "transfer to n2"; "suspected" if unknown
+	ID           int       // number of the failover, starting at 1
+	Cause        string    // cause of the failover, such as "kill n1"; "suspected" if unknown
 	Fault        time.Time // when the fault was injected or first noticed
 	LeaderBefore string
 	LeaderAfter  string
@@ -29,7 +29,7 @@ type Run struct {
 	Promoted     time.Time // the new leader opened its client ports
 	FirstReceipt time.Time // the new leader confirmed the first send
 
-	Alarm   bool // started by a suspicion or an announced stop or transfer, not by a known fault
+	Alarm   bool // a suspicion or an announced stop or transfer started the failover, not a known fault
 	Planned bool // leadership was transferred, so there is no suspicion phase
 	// Heard is set if a monitored producer received a receipt from the new leader. Otherwise
 	// FirstReceipt comes from the leader's event, and that producer may have connected long after
@@ -53,8 +53,8 @@ type Phase struct {
 // Done reports whether the new leader has confirmed a send.
 func (r Run) Done() bool { return !r.FirstReceipt.IsZero() }
 
-// Served reports whether the new leader accepts clients. Later faults start a new run, even if no
-// send has been confirmed.
+// Served reports whether the new leader accepts clients. From then on, a fault starts a new Run,
+// even if no send has been confirmed.
 func (r Run) Served() bool { return r.Done() || !r.Promoted.IsZero() }
 
 // Outage returns the time from the fault to the first receipt of a monitored producer. Without such
@@ -70,7 +70,7 @@ func (r Run) Outage() time.Duration {
 	return -1
 }
 
-// Causes of runs for which no fault was reported.
+// Values of Run.Cause for a failover without a reported fault.
 const (
 	suspected = "suspected"
 	election  = "election"
@@ -107,18 +107,18 @@ func (r Run) Running() (phase int) {
 	return phase
 }
 
-// runsMax is the number of most recent runs that a Tracker keeps.
+// runsMax is the number of most recent failovers that a Tracker keeps.
 const runsMax = 500
 
-// Tracker builds runs from faults, node events and receipts. It is safe for concurrent use, and the
-// zero value is ready to use. The events of one node must arrive in order. Events of different
-// nodes may be interleaved in any way.
+// Tracker reconstructs failovers from faults, node events and receipts. It is safe for concurrent
+// use, and the zero value is ready to use. The events of one node must arrive in order. Events of
+// different nodes may be interleaved in any way.
 type Tracker struct {
 	mu         sync.Mutex
 	leader     string
 	epoch      uint64 // epoch of the last serving leader; 0 before the first
-	runs       []Run  // only the last run can be in progress
-	begun      int    // total number of runs started
+	runs       []Run  // failovers, oldest first; only the last one can be in progress
+	begun      int    // total number of failovers seen
 	cachedRuns []Run  // cached result of Runs; nil after a change
 }
 
@@ -129,19 +129,20 @@ func (t *Tracker) Leader() (node string, epoch uint64) {
 	return t.leader, t.epoch
 }
 
-// causeMax is the length at which a run's cause stops growing with further faults.
+// causeMax is the length in bytes after which no further fault is appended to Run.Cause.
 const causeMax = 200
 
-// earlyMax is the number of receipts that a run buffers until the promotion event arrives.
+// earlyMax is the number of receipts that are buffered until the new leader's promotion event
+// arrives.
 const earlyMax = 4096
 
 // alarmMax is the longest time by which a suspicion can precede an election and still count as its
 // start.
 const alarmMax = 10 * time.Second
 
-// Fault records a fault that is injected into node at the time at. It starts a run if that node is
-// the leader. If a run is already in progress, it appends cause to that run instead. Call it before
-// injecting the fault.
+// Fault records a fault that is injected into a node. If that node is the leader, a new [Run]
+// starts. If a failover is already in progress, the cause is appended to its Run instead. Call
+// Fault before injecting the fault.
 func (t *Tracker) Fault(at time.Time, cause, node string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -161,7 +162,7 @@ func (t *Tracker) Fault(at time.Time, cause, node string) {
 	}
 }
 
-// Observe processes one event of a node.
+// Observe updates the failovers with one event of a node.
 func (t *Tracker) Observe(e adminapi.Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -211,8 +212,8 @@ func (t *Tracker) Receipt(connected, at time.Time) {
 	}
 }
 
-// Runs returns up to 500 of the most recent runs, oldest first. Callers share the slice and must
-// not modify it.
+// Runs returns up to 500 of the most recent failovers, oldest first. Callers share the slice and
+// must not modify it.
 func (t *Tracker) Runs() []Run {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -301,7 +302,7 @@ func (t *Tracker) observePhase(e adminapi.Event) {
 	}
 }
 
-// addReceipt records a monitored producer's receipt, and reports whether that changed the run.
+// addReceipt records a monitored producer's receipt, and reports whether r has changed.
 func (r *Run) addReceipt(at time.Time) bool {
 	first := !at.Before(r.Promoted) && (r.FirstReceipt.IsZero() || at.Before(r.FirstReceipt))
 	if first {

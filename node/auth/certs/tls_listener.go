@@ -22,7 +22,7 @@ const hintTimeout = time.Second
 // Port is the TLS configuration of a listening port. It detects from the first byte whether a
 // client uses TLS.
 type Port struct {
-	TLS *tls.Config // result of Keys.ServerConfig
+	TLS *tls.Config // server configuration from Keys.ServerConfig
 	// Cluster is the cluster name that a client certificate must contain to identify a user or
 	// node. Other valid certificates are treated as anonymous.
 	Cluster string
@@ -198,7 +198,7 @@ func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 type peekedConn struct {
 	net.Conn
 	first *bytes.Reader
-	slot  *handshakeSlot // nil after the handshake
+	slot  *handshakeSlot // handshake slot to release on the first write; nil after the handshake
 }
 
 func (b *peekedConn) Write(p []byte) (int, error) {

@@ -21,7 +21,7 @@ import (
 
 // Config configures a [Server].
 type Config struct {
-	Listener net.Listener // required; closed by Server.Close
+	Listener net.Listener // required; Server.Close closes the listener
 	Passcode string       // required password; "" accepts any
 	Journal  io.Writer    // receives one JSON line per change, before the receipt; may be nil
 	Plain    bool         // behave like a broker without the shovel extension

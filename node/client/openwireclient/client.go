@@ -49,7 +49,7 @@ type Client struct {
 	done chan struct{}       // closed when the connection has ended
 	peer openwire.WireFormat // result of the wire format negotiation; constant after Dial
 
-	brokerID  string        // from the first BrokerInfo
+	brokerID  string        // broker ID from the first BrokerInfo command
 	announced chan struct{} // closed when brokerID is set
 
 	mu      sync.Mutex // guards the fields below and serializes writes

@@ -43,7 +43,7 @@ func noQueueListError(baton bool) error {
 	return fmt.Errorf("%w; enable ActiveMQ's advisories or its statisticsBrokerPlugin, or name each queue", errNoQueueList)
 }
 
-// catalog lists the destinations of a broker.
+// catalog holds the names of a broker's queues and topics.
 type catalog struct {
 	queues []string // queues that match OpenWireSource.Queues
 	topics []string // excludes system topics and topics known to have no subscriber
@@ -104,9 +104,10 @@ func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error
 	return c, nil
 }
 
-// listByAdvisories relies on the advisories for existing objects that a new consumer receives.
+// listByAdvisories lists destinations by subscribing to ActiveMQ's advisory topics. A new
+// subscriber receives one advisory for each existing destination.
 func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error) {
-	enabled := false // if advisories are enabled, one arrives for this connection
+	enabled := false // an advisory for this connection shows that advisories are enabled
 	for topic, names := range map[string]*[]string{connectionAdvisories: nil, queueAdvisories: &c.queues, topicAdvisories: &c.topics} {
 		err := in.runQuery(ctx, query{from: topicNamed(topic), synchronous: true, visit: func(d *openwire.MessageDispatch) bool {
 			const added = 0

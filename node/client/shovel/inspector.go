@@ -18,7 +18,7 @@ type inspector struct {
 
 	mu     sync.Mutex // guards the fields below, and is held during handle
 	active openwire.ConsumerID
-	handle func(*openwire.MessageDispatch) // nil: deliveries are discarded
+	handle func(*openwire.MessageDispatch) // if handle is nil, deliveries are discarded
 }
 
 // newInspector connects to the source. The caller closes the inspector's client.
@@ -47,7 +47,7 @@ func (in *inspector) setHandler(id openwire.ConsumerID, handle func(*openwire.Me
 	in.active, in.handle = id, handle
 }
 
-// query describes a temporary consumer.
+// query describes a temporary consumer with which the inspector reads from a broker.
 type query struct {
 	from   openwire.Destination
 	browse bool
@@ -59,7 +59,8 @@ type query struct {
 	synchronous bool
 }
 
-// runQuery performs a query. It does not call q.visit after it has returned.
+// runQuery creates the temporary consumer q, passes its deliveries to q.visit, and removes the
+// consumer. It does not call q.visit after it has returned.
 func (in *inspector) runQuery(ctx context.Context, q query) error {
 	id, done, finished := in.client.ConsumerID(in.nextID()), make(chan struct{}), false
 	in.setHandler(id, func(d *openwire.MessageDispatch) {
@@ -101,7 +102,7 @@ func (in *inspector) queryManagement(ctx context.Context, topic string, properti
 	c, producer := in.client, in.client.ProducerID(in.nextID())
 	// Replies are never acknowledged, so each request needs a new queue.
 	replyTo := openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: producer.String()}
-	// A refusal also fails the query below.
+	// The response is ignored, because the query fails if the broker refuses the reply queue.
 	if err := c.SendAsync(&openwire.DestinationInfo{ConnectionID: c.ID(), Destination: replyTo}, func(error) {}); err != nil {
 		return err
 	}

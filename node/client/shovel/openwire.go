@@ -28,7 +28,7 @@ type OpenWireCopy = Copy[*openwire.MessageDispatch]
 
 // Endpoint describes an OpenWire broker, or the nodes of a cluster.
 type Endpoint struct {
-	Addresses []string              // host:port
+	Addresses []string              // broker addresses as host:port
 	Config    openwireclient.Config // only TLS, Login and Passcode are used
 	Timeout   time.Duration         // bounds a connection attempt and the wait for an answer; must be positive
 	Warn      func(text string)     // receives warnings for the user; may be nil
@@ -42,7 +42,7 @@ func (e *Endpoint) warnf(format string, args ...any) {
 	}
 }
 
-// dial connects with the shovel extension if the broker has it. Error: ErrUnreachable.
+// dial connects to a broker and requests the shovel extension. The error wraps [ErrUnreachable].
 func (e *Endpoint) dial(ctx context.Context, deliver func(*openwire.MessageDispatch)) (*openwireclient.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()

@@ -35,8 +35,8 @@ func (s *OpenWireSource) inspectBacklog(ctx context.Context) (Backlog, error) {
 	return in.activeMQBacklog(ctx)
 }
 
-// batonBacklog uses the shovel extension. It asks for each name separately, because the length
-// of a composite destination is limited.
+// batonBacklog counts the remaining messages with the shovel extension. It sends one query per
+// queue name, because the length of a composite destination is limited.
 func (in *inspector) batonBacklog(ctx context.Context) (backlog Backlog, err error) {
 	for _, queue := range in.source.Queues {
 		var body []byte
@@ -54,7 +54,7 @@ func (in *inspector) batonBacklog(ctx context.Context) (backlog Backlog, err err
 			return backlog, err
 		}
 		for _, b := range left {
-			// Patterns may overlap.
+			// Overlapping patterns report the same queue more than once.
 			if !slices.ContainsFunc(backlog.Left, func(known adminapi.Backlog) bool { return known.Place == b.Place }) {
 				backlog.Left = append(backlog.Left, b)
 			}

@@ -24,9 +24,9 @@ const (
 // the first call. It is not safe for concurrent use.
 type OpenWireSource struct {
 	Endpoint
-	Queues []string // names or patterns
+	Queues []string // queue names or wildcard patterns
 
-	conn     *sourceConn // nil while disconnected
+	conn     *sourceConn // current connection; nil while disconnected
 	failures int         // consecutive connections that have failed early
 }
 
@@ -34,8 +34,8 @@ type OpenWireSource struct {
 type sourceConn struct {
 	*openwireclient.Client
 	since      time.Time
-	deliveries chan *openwire.MessageDispatch // unbuffered, so TCP flow control bounds memory
-	closing    chan struct{}                  // once closed, deliveries are discarded
+	deliveries chan *openwire.MessageDispatch // the channel is unbuffered, so TCP flow control bounds memory
+	closing    chan struct{}                  // deliveries are discarded after this channel is closed
 	refused    refusals
 }
 

@@ -8,7 +8,7 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// Operations of a TransactionInfo.
+// Values of openwire.TransactionInfo.Operation.
 const (
 	txBegin  = 0
 	txCommit = 2 // one-phase commit
@@ -20,7 +20,7 @@ const (
 type OpenWireTarget struct {
 	Endpoint
 
-	client          *openwireclient.Client // nil while disconnected
+	client          *openwireclient.Client // current connection; nil while disconnected
 	lastTransaction int64
 }
 

@@ -24,7 +24,7 @@ var ErrAckInDoubt = errors.New("acknowledgement in doubt")
 
 // Copy is one delivery of one stored copy of a message. M is the protocol's message type.
 type Copy[M any] struct {
-	Key     string // never equal for different copies; see the package comment
+	Key     string // deduplication key; never equal for different copies of a message
 	Queue   string // queue name, used for Result.ByQueue
 	Message M
 	// Err is set if the delivery does not contain the whole message. Run stops at such a copy
@@ -98,7 +98,7 @@ func Run[M any](ctx context.Context, source Source[M], target Target[M], opts Op
 	return s.result, err
 }
 
-// shovel is the state of one call of Run.
+// shovel holds the state of one call of [Run].
 type shovel[M any] struct {
 	source Source[M]
 	target Target[M]
@@ -130,7 +130,8 @@ func (s *shovel[M]) run(ctx context.Context) error {
 	return nil
 }
 
-// nextBatch returns an empty batch when the work is complete.
+// nextBatch receives the next batch from the source. It returns an empty batch when the transfer is
+// complete.
 func (s *shovel[M]) nextBatch(ctx context.Context) ([]Copy[M], error) {
 	if s.countReached() {
 		if !s.ackInDoubt {

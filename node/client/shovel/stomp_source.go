@@ -41,7 +41,7 @@ type STOMPSource struct {
 	Timeout     time.Duration     // timeout of a backlog check; 0 means no limit
 	Warn        func(text string) // receives warnings for the user; may be nil
 
-	sub *subscription // nil before Receive and after Backlog
+	sub *subscription // current subscription; nil before Receive and after Backlog
 
 	topicConnection int   // the connection that has the topic subscription; 0 if there is none
 	loss            error // error returned by Loss
@@ -217,7 +217,8 @@ func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 	return s.countAckFailure(copies[len(copies)-1].Message.Connection)
 }
 
-// countAckFailure counts each connection once. It returns ErrAckInDoubt below ackFailureLimit.
+// countAckFailure records that a connection lost an acknowledgement. It returns ErrAckInDoubt until
+// ackFailureLimit consecutive connections have done so.
 func (s *STOMPSource) countAckFailure(connection int) error {
 	if connection != s.failedConnection {
 		s.failedConnection = connection

@@ -27,7 +27,7 @@ type Store interface {
 // Applier applies the committed records of one store. It is safe for concurrent use.
 type Applier struct {
 	store  Store
-	wake   chan struct{} // capacity 1; signals new work
+	wake   chan struct{} // capacity 1; signals that the commit position has advanced
 	hurry  chan struct{} // capacity 1; ends the batching delay
 	onHalt func(*store.HaltError)
 
@@ -41,7 +41,7 @@ type Applier struct {
 		sync.Mutex
 		target  record.Position // commit position
 		sink    index.Sink
-		moved   chan struct{} // closed after the next round; nil without waiters
+		moved   chan struct{} // closed after the applier's next pass; nil if no call is waiting
 		waiting int           // number of running Wait calls
 		halt    *store.HaltError
 		err     error
@@ -77,7 +77,7 @@ func (a *Applier) Committed() record.Position {
 	return a.mu.target
 }
 
-// Wake schedules another round of applying.
+// Wake makes the applier check for committed records. It does not block.
 func (a *Applier) Wake() { sleep.Wake(a.wake) }
 
 // SetSink passes all records applied from now on to s, which may be nil. When it returns, no call
@@ -219,7 +219,8 @@ func (a *Applier) batchDelay() time.Duration {
 	return 0
 }
 
-// applyCommitted runs one round. The result behind is true if committed records remain unapplied.
+// applyCommitted applies the committed records once. The result behind is true if some of them
+// remain unapplied.
 func (a *Applier) applyCommitted() (behind bool, err error) {
 	a.applying.Lock()
 	a.mu.Lock()

@@ -29,9 +29,9 @@ type Observation struct {
 // Peer is the leader's view of a follower.
 type Peer struct {
 	Node          string
-	Healthy       bool            // registered in ZooKeeper, and reports no problem
-	Attached      bool            // a voter that is connected to this leader
-	Sent, Flushed record.Position // valid while attached; Flushed is 0 before the first acknowledgement
+	Healthy       bool            // the follower is registered in ZooKeeper and reports no problem
+	Attached      bool            // the follower is a voter and is connected to this leader
+	Sent, Flushed record.Position // log positions of an attached follower; Flushed is 0 before its first acknowledgement
 }
 
 // Verdict holds the disk's condition and the actions that the node must take.

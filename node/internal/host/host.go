@@ -16,7 +16,7 @@ import (
 
 // Identity describes the local machine or container.
 type Identity struct {
-	Machine string // equal for processes that share a loopback interface
+	Machine string // machine ID; equal for processes that share a loopback interface
 	IP      string // address at which other machines can probably reach this one
 }
 
@@ -37,7 +37,7 @@ func machineID() string {
 }
 
 // routeTo returns the local IP address that is used to reach the address to, or nil if there is no
-// routeTo. The result here reports whether the destination is this machine.
+// route. The boolean result reports whether the destination is this machine.
 func routeTo(to string) (own net.IP, here bool) {
 	c, err := net.DialTimeout("udp", to, time.Second) // dialing UDP sends no packet
 	if err != nil {

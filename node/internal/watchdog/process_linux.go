@@ -47,7 +47,7 @@ func Run(ctx context.Context, cfg Config) error {
 // until standard input is closed. After an error, the caller must print it to standard error and
 // exit with [ExitUnavailable].
 func Main() error {
-	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // top would otherwise show "exe"
+	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // without a name, top would show the process as "exe"
 	var cfg Config
 	if err := json.NewDecoder(os.Stdin).Decode(&cfg); err != nil {
 		return err

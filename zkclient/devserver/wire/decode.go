@@ -24,7 +24,8 @@ type Decoder struct {
 // NewDecoder returns a decoder of packet, which it never modifies.
 func NewDecoder(packet []byte) *Decoder { return &Decoder{rest: packet} }
 
-// Err returns the first failure, ErrShort or ErrLength.
+// Err returns the first decoding error, which is [ErrShort] or [ErrLength]. It returns nil if all
+// reads succeeded.
 func (d *Decoder) Err() error { return d.err }
 
 // Len returns the number of bytes not read yet.

@@ -16,7 +16,7 @@ func (e *Encoder) Int32(v int32) { e.buf = binary.BigEndian.AppendUint32(e.buf, 
 // Int64 appends an 8-byte integer.
 func (e *Encoder) Int64(v int64) { e.buf = binary.BigEndian.AppendUint64(e.buf, uint64(v)) }
 
-// Bool appends one byte.
+// Bool appends a boolean as one byte.
 func (e *Encoder) Bool(v bool) {
 	var b byte
 	if v {

@@ -1,6 +1,6 @@
 package wire
 
-// Op is an operation number.
+// Op is the number of an operation in the ZooKeeper protocol.
 type Op int32
 
 // Supported operations.

@@ -105,19 +105,19 @@ type MultiHeader struct {
 	Err  Code
 }
 
-// MultiHeader reads one header.
+// MultiHeader reads the header of one operation in a multi request.
 func (d *Decoder) MultiHeader() MultiHeader {
 	return MultiHeader{Op: Op(d.Int32()), Done: d.Bool(), Err: Code(d.Int32())}
 }
 
-// MultiHeader appends one header.
+// MultiHeader appends the header of one result in a multi reply.
 func (e *Encoder) MultiHeader(h MultiHeader) {
 	e.Int32(int32(h.Op))
 	e.Bool(h.Done)
 	e.Int32(int32(h.Err))
 }
 
-// EndMulti is the last header of a multi.
+// EndMulti is the header that ends a multi request or reply.
 var EndMulti = MultiHeader{Op: OpError, Done: true, Err: -1}
 
 // Notification encodes a watch event packet.
