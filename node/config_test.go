@@ -16,7 +16,7 @@ func TestConfigValidation(t *testing.T) {
 	require.NoError(t, good().Validate())
 	for name, c := range map[string]struct {
 		set  func(*node.Config)
-		says string // "" = it is fine
+		says string // expected error; "" means valid
 	}{
 		"no id":                           {func(c *node.Config) { c.ID = "" }, `invalid --id ""`},
 		"an id with a slash":              {func(c *node.Config) { c.ID = "a/b" }, `invalid --id "a/b": use 1 to 63 letters`},

@@ -92,7 +92,7 @@ func TestAddressesOfMembersOnOtherMachines(t *testing.T) {
 			why, ok := r.checkAddresses()
 			require.Contains(t, why, c.says)
 			require.Equal(t, c.says == "", ok)
-			r.checkAddresses() // by then members that are dead have gone
+			r.checkAddresses() // the znodes of dead members have expired by then
 			require.Len(t, n.failed, map[bool]int{true: 1}[c.own])
 		})
 	}
@@ -121,7 +121,7 @@ func TestProcessStopsWhenDuplicateJoins(t *testing.T) {
 	r.failIfSuperseded()
 	require.Empty(t, r.n.failed, "whether it may join is asked")
 
-	r = begin() // it was not removed by a twin
+	r = begin() // no duplicate process deleted the znode
 	r.snap = group.Snapshot{Connected: true, Reads: 1}
 	r.failIfSuperseded()
 	require.Empty(t, r.n.failed)

@@ -23,11 +23,11 @@ import (
 )
 
 const (
-	waitMax = time.Minute // bounds every wait: the machine may be busy
+	waitMax = time.Minute // timeout of every wait; long because the machine may be busy
 	poll    = 5 * time.Millisecond
 
-	// sessionTimeout is longer than a busy machine stalls: sessions expire where
-	// a test is about that, with a timeout of its own.
+	// sessionTimeout exceeds the stalls of a busy machine. Tests of session expiry use a shorter
+	// timeout.
 	sessionTimeout = 10 * time.Second
 )
 
@@ -39,7 +39,7 @@ func real(t testing.TB) string {
 	return ensembletest.Standalone(t)
 }
 
-// follower is one server of a real ensemble, and not the one that leads.
+// follower is a server of a real ensemble that is not its leader.
 func follower(t testing.TB) string {
 	longtest.Skip(t, "starts three Java processes")
 	for _, s := range ensembletest.Start(t, 3).Servers() {
@@ -67,7 +67,7 @@ func TestClient(t *testing.T) {
 			t.Run("listener and subscription see the newest state", func(t *testing.T) { testStates(t, addr) })
 			t.Run("a listener that blocks and watches that nobody reads hold up nothing", func(t *testing.T) { testBlocked(t, addr) })
 			t.Run("an empty server is recovered from", func(t *testing.T) {
-				if kind == "ensemble" { // whose wiped twin would be three more processes
+				if kind == "ensemble" { // an empty copy of the ensemble would need three more processes
 					start = ensembletest.Standalone
 				}
 				testWiped(t, addr, start(t), kind)
@@ -102,7 +102,7 @@ func within(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// root makes a path of the test's own.
+// root creates a znode for the exclusive use of the test.
 func root(t *testing.T, c *zkclient.Client) string {
 	t.Helper()
 	path := "/" + strings.NewReplacer("/", "_", " ", "_").Replace(t.Name()) + fmt.Sprint(time.Now().UnixNano())
@@ -214,7 +214,7 @@ func testWatch(t *testing.T, addr string) {
 	session := connected(t, c).SessionID
 	for range 3 {
 		watches := arm()
-		again := arm() // two who watch the same
+		again := arm() // two watches on the same znode
 		_, err := other.Create(ctx, r+"/x", nil, zkclient.Persistent)
 		require.NoError(t, err)
 		_, err = other.Set(ctx, r, []byte("new"), zkclient.AnyVersion)
@@ -265,8 +265,8 @@ func testCut(t *testing.T, addr string) {
 	require.Zero(t, after.Expiries)
 }
 
-// testExpiry has a write in the library's queue when the session dies: the
-// library as it comes sends it in the next session.
+// testExpiry expires the session while a write is in go-zookeeper's queue. The unwrapped library
+// would send that write in the next session.
 func testExpiry(t *testing.T, addr string) {
 	t.Parallel()
 	p := proxy(t, addr)
@@ -279,7 +279,7 @@ func testExpiry(t *testing.T, addr string) {
 	first, err := c.Session(ctx)
 	require.NoError(t, err)
 	p.BlackHole()
-	const writes = 40 // more than the library's queue takes
+	const writes = 40 // more than go-zookeeper's queue holds
 	errs := make(chan error, writes)
 	for range writes {
 		go func() { _, err := first.Set(ctx, r, []byte("old leader"), zkclient.AnyVersion); errs <- err }()
@@ -291,8 +291,8 @@ func testExpiry(t *testing.T, addr string) {
 		exists, _, err := other.Exists(ctx, node)
 		return err == nil && !exists
 	}, waitMax, poll, "ephemeral node outlives the session")
-	// What the black hole swallowed must not come out of it: those bytes belong
-	// to a connection that is gone.
+	// The proxy must not forward the bytes that it held, because they belong to a closed
+	// connection.
 	p.Cut()
 	require.NoError(t, p.Heal())
 	for range writes {
@@ -304,7 +304,7 @@ func testExpiry(t *testing.T, addr string) {
 	require.EqualValues(t, 1, st.Expiries)
 	require.EqualValues(t, 2, st.Sessions)
 	require.NotEqual(t, first.ID(), st.SessionID)
-	_, err = c.Create(ctx, r+"/barrier", nil, zkclient.Persistent) // in order behind whatever is queued
+	_, err = c.Create(ctx, r+"/barrier", nil, zkclient.Persistent) // this request runs after all queued requests
 	require.NoError(t, err)
 	data, stat, err := c.Get(ctx, r)
 	require.NoError(t, err)
@@ -335,7 +335,7 @@ func testVerify(t *testing.T, addr string) {
 func testHungServer(t *testing.T, addr string) {
 	t.Parallel()
 	a, b := proxy(t, addr), proxy(t, addr)
-	const timeout = 6 * time.Second // a share of it is given to a server that does not answer
+	const timeout = 6 * time.Second // an unresponsive server uses up part of this timeout
 	c := connect(t, zkclient.Config{Servers: []string{a.Addr(), b.Addr()}, SessionTimeout: timeout})
 	st := connected(t, c)
 	current, hung := a, b
@@ -365,7 +365,7 @@ func testWiped(t *testing.T, addr, wiped, kind string) {
 	<-s.Done()
 	_, _, err = s.Get(within(t, waitMax), "/")
 	require.ErrorIs(t, err, zkclient.ErrSessionExpired)
-	if kind != "devserver" { // the real one closes the connection for ever and never says expired
+	if kind != "devserver" { // a real server closes every connection without reporting an expiry
 		require.ErrorIs(t, err, zkclient.ErrRefused)
 	}
 	after := connected(t, c)
@@ -469,8 +469,7 @@ func testStates(t *testing.T, addr string) {
 	require.Eventually(t, func() bool { return c.State().Connected }, waitMax, poll)
 }
 
-// testBlocked has a caller that reads no watch: the library's own goroutines must
-// never wait for it.
+// testBlocked checks that unread watch channels never block go-zookeeper's goroutines.
 func testBlocked(t *testing.T, addr string) {
 	p := proxy(t, addr)
 	c := connect(t, zkclient.Config{Servers: []string{p.Addr()}})
@@ -498,10 +497,9 @@ func testBlocked(t *testing.T, addr string) {
 	require.Zero(t, after.Expiries)
 }
 
-// TestRolledBackServer puts a real server back to an older copy of its data
-// while a client is attached, as a restored backup does. The server then refuses
-// the client, which has seen later changes, for ever and without saying that its
-// session is over.
+// TestRolledBackServer restores a real server from an older copy of its data while a client is
+// connected. The client has seen a later zxid, so the server refuses it forever without reporting a
+// session expiry.
 func TestRolledBackServer(t *testing.T) {
 	longtest.Skip(t, "starts a Java process twice")
 	e := ensembletest.Start(t, 1)
@@ -571,8 +569,8 @@ func TestConfig(t *testing.T) {
 	require.NoError(t, zkclient.Config{Servers: []string{"a", "b:1", "[::1]:2181"}}.Validate())
 }
 
-// requireGoroutines waits until no more goroutines run than before, and shows
-// them if they stay.
+// requireGoroutines waits until the number of goroutines is back to its earlier value. It prints
+// their stacks on a timeout.
 func requireGoroutines(t *testing.T, before int) {
 	t.Helper()
 	deadline := time.NewTimer(waitMax)

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// answerOf is a server's answer to the handshake, with its length.
+// answerOf returns a handshake reply with its length prefix.
 func answerOf(timeout int32, id int64) []byte {
 	b := binary.BigEndian.AppendUint32(nil, 36)
 	b = binary.BigEndian.AppendUint32(b, 0)
@@ -38,7 +38,7 @@ func getW(xid int32, op uint32, path string) []byte {
 	return append(append(b, path...), 1)
 }
 
-// pipe is a link whose server end the test plays.
+// pipe returns a link whose server side the test controls.
 func pipe(t *testing.T) (*link, net.Conn) {
 	t.Helper()
 	cfg := Config{Servers: []string{"s:1"}}.withDefaults()
@@ -51,7 +51,7 @@ func pipe(t *testing.T) (*link, net.Conn) {
 	return &link{Conn: socketLike{near}, s: s, address: "s:1"}, far
 }
 
-// socketLike takes deadlines after the other end has closed, as a socket does.
+// socketLike accepts deadlines after the peer has closed, as a socket does.
 type socketLike struct{ net.Conn }
 
 func (c socketLike) SetReadDeadline(t time.Time) error {
@@ -155,8 +155,8 @@ func TestLinkHandshakeIsBounded(t *testing.T) {
 			l.s.client.cfg.SessionTimeout = 3 * handshakeFloor
 			go far.Write(sent) //nolint:errcheck // the pipe is closed by then
 			start := time.Now()
-			l.SetReadDeadline(start.Add(time.Hour)) //nolint:errcheck // what the library does
-			l.SetReadDeadline(time.Time{})          //nolint:errcheck // what the library does
+			l.SetReadDeadline(start.Add(time.Hour)) //nolint:errcheck // go-zookeeper makes the same call
+			l.SetReadDeadline(time.Time{})          //nolint:errcheck // go-zookeeper makes the same call
 			_, err := io.ReadAll(l)
 			require.Error(t, err)
 			require.False(t, errors.Is(err, ErrRefused), "a hung server refuses nothing")
@@ -164,8 +164,8 @@ func TestLinkHandshakeIsBounded(t *testing.T) {
 	}
 }
 
-// TestLinkFiresWatches follows the library's table: set by replies, cleared by
-// events, what is left fired at the end.
+// TestLinkFiresWatches checks that replies add watches and events remove them. The remaining
+// watches fire when the connection breaks.
 func TestLinkFiresWatches(t *testing.T) {
 	l, far := pipe(t)
 	stream := answerOf(4000, 0x77)

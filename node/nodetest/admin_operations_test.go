@@ -96,7 +96,7 @@ func TestDeduplicationIDsExpire(t *testing.T) {
 	}
 	_, err := cl.Purge(ctx, "q", nil)
 	require.NoError(t, err)
-	awaitLogBelow(c, 6*segment) // 1 of ids, 2 of followers, 2 in part, and what is put meanwhile
+	awaitLogBelow(c, 6*segment) // segments: 1 for IDs, 2 for followers, 2 partial, and concurrent sends
 	require.EqualValues(t, 1, put("first"), "it is forgotten")
 	c.Converged()
 }

@@ -124,7 +124,7 @@ func TestEverySyncPolicyServes(t *testing.T) {
 			orders := c.Traffic("orders")
 			orders.Send(50)
 			c.Converged()
-			c.Stop(leader) // hands over: no policy loses a message by that
+			c.Stop(leader) // a leadership transfer loses no message under any sync policy
 			orders.Send(50)
 			orders.ExactlyOnce()
 		})
@@ -174,7 +174,7 @@ func TestClientPortInUse(t *testing.T) {
 				cfg.Weight = 9
 			}
 		}})
-		c.StopZooKeeper() // nobody leads until the port is taken
+		c.StopZooKeeper() // no leader is elected before the port is occupied
 		c.StartNodes(c.IDs()...)
 		taken, err := net.Listen("tcp", c.Stomp("n3"))
 		require.NoError(t, err)

@@ -52,7 +52,7 @@ func TestBrokerStateSurvivesFailover(t *testing.T) {
 		require.NoError(t, conn.Request("SEND", id, "destination:/queue/ids", "baton-dedup-id:"+id))
 	}
 	const scheduled = 40
-	for i := range scheduled { // some before the change of leader, some while nobody leads, some after
+	for i := range scheduled { // due before, during and after the failover
 		require.NoError(t, conn.Request("SEND", fmt.Sprint(i), "destination:/queue/later", fmt.Sprintf("AMQ_SCHEDULED_DELAY:%d", 100+i*50)))
 	}
 	require.NoError(t, conn.Request("SEND", "x", "destination:/queue/returned", "priority:7"))
@@ -63,7 +63,7 @@ func TestBrokerStateSurvivesFailover(t *testing.T) {
 	require.Equal(t, "2", again.Get("JMSXDeliveryCount"))
 	require.NoError(t, conn.Request("NACK", "", "id:"+again.Get("ack")))
 	conn.Close()
-	// A count is written soon, and not waited for: after this receipt it is.
+	// Redelivery counts are written asynchronously. This receipt shows that the count is committed.
 	conn = dialLeader(t, c)
 	subscribe(t, conn, "returned")
 	require.Equal(t, "3", message(t, conn).Get("JMSXDeliveryCount"))

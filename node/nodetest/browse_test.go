@@ -17,7 +17,7 @@ func TestBrowserSeesConfirmedMessages(t *testing.T) {
 	for i := range 100 {
 		queue := fmt.Sprintf("seen.%d", i)
 		require.NoError(t, conn.Request("SEND", "a", "destination:/queue/"+queue))
-		require.NoError(t, conn.Write("SEND", "b", "destination:/queue/"+queue)) // nobody has asked for its receipt
+		require.NoError(t, conn.Write("SEND", "b", "destination:/queue/"+queue)) // this send requests no receipt
 		require.NoError(t, conn.Write("SUBSCRIBE", "", "id:"+queue, "destination:/queue/"+queue, "browser:true"))
 		for _, want := range []string{"a", "b"} {
 			require.Equal(t, want, string(message(t, conn).Body), queue)

@@ -46,7 +46,7 @@ func TestCorruptLeaderIsRepaired(t *testing.T) {
 	c.Stop(fresh)
 	c.Wipe(fresh)
 	corruptOldestSegment(t, c.NodeConfig(leader).DataDir)
-	c.StartNodes(fresh) // makes the leader read what is damaged
+	c.StartNodes(fresh) // makes the leader read the corrupt record
 
 	c.AwaitEvent(leader, adminapi.KindCorruption, nil)
 	c.AwaitEvent(leader, adminapi.KindSnapshotStarted, nil)
@@ -98,7 +98,7 @@ func TestScrubberDetectsCorruption(t *testing.T) {
 		corruptOldestSegment(t, c.NodeConfig("n1").DataDir)
 		found := c.AwaitEvent("n1", adminapi.KindCorruption, nil)
 		require.Contains(t, found.Text, "no other node has a copy")
-		orders.Send(20) // what is sound is still served
+		orders.Send(20) // intact messages are still delivered
 	})
 }
 
@@ -107,7 +107,7 @@ func TestConsumerReadDetectsCorruption(t *testing.T) {
 	t.Run("another node has it", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Edit: smallSegments})
 		old := c.Healthy()
-		orders := c.Traffic("orders").Padded(1000) // what is damaged is a body
+		orders := c.Traffic("orders").Padded(1000) // the corruption is in a message body
 		orders.Send(100)
 		c.Converged()
 		id := c.Followers(old)[0]
@@ -119,7 +119,7 @@ func TestConsumerReadDetectsCorruption(t *testing.T) {
 	})
 	t.Run("no other node has it", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Nodes: 1, Edit: smallSegments})
-		orders := c.Traffic("orders").Padded(1000) // what is damaged is a body
+		orders := c.Traffic("orders").Padded(1000) // the corruption is in a message body
 		orders.Send(100)
 		c.Stop("n1")
 		c.StartNodes("n1")
@@ -131,7 +131,7 @@ func TestConsumerReadDetectsCorruption(t *testing.T) {
 		require.NoError(t, conn.Request("SUBSCRIBE", "", "id:1", "destination:/queue/orders", "ack:client"))
 		found := c.AwaitEvent("n1", adminapi.KindCorruption, nil)
 		require.Contains(t, found.Text, "cannot read some messages, but remains the leader")
-		others := c.Traffic("others") // an error in one queue is that queue's
+		others := c.Traffic("others") // a read error affects only its own queue
 		others.Send(20)
 		others.ExactlyOnce()
 		require.Empty(t, c.Events("n1", adminapi.KindResigned))

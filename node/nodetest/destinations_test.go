@@ -47,7 +47,7 @@ func TestDestinationsSurviveFailover(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	durable := []string{"id:d", "destination:/topic/a.>", "selector:n > 0", "activemq.subscriptionName:s", "ack:client-individual"}
 	me := dialAs(t, c, "me")
-	require.NoError(t, me.Request("SUBSCRIBE", "", durable...)) // it is there when the leader goes
+	require.NoError(t, me.Request("SUBSCRIBE", "", durable...)) // it exists when the leader stops
 	orders := []string{"id:v", "destination:/queue/Consumer.X.VirtualTopic.Orders", "ack:client-individual"}
 	x := dialLeader(t, c)
 	require.NoError(t, x.Request("SUBSCRIBE", "", orders...))

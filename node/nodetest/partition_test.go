@@ -38,7 +38,7 @@ func TestLeaderPartitionedFromFollowers(t *testing.T) {
 		"connections are reset": supervisor.CutReset,
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // all wait for a timeout
+			t.Parallel() // every step waits for a timeout
 			c := startPartitionable(t)
 			old := c.Healthy()
 			epoch := c.Status(old).Epoch
@@ -54,7 +54,7 @@ func TestLeaderPartitionedFromFollowers(t *testing.T) {
 			orders.AwaitReceipts(50)
 			require.LessOrEqual(t, c.Status(leader).Epoch, epoch+2, "no flapping")
 			settled := c.Status(leader).Epoch
-			orders.AwaitReceipts(200) // it suspects, as nobody else does
+			orders.AwaitReceipts(200) // only this follower suspects the leader
 			require.Equal(t, settled, c.Status(c.Leader()).Epoch, "no flapping while it is cut off")
 			c.HealLinks()
 			require.Equal(t, leader, c.Healthy(), "who comes back moves nothing")
@@ -111,7 +111,7 @@ func TestFollowerPartitionedFromLeader(t *testing.T) {
 		"it hears nothing": supervisor.CutToDialler,
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // all wait for a timeout
+			t.Parallel() // every step waits for a timeout
 			c := startPartitionable(t)
 			leader := c.Healthy()
 			epoch := c.Status(leader).Epoch

@@ -126,7 +126,7 @@ func TestDeepStuckQueueDoesNotPinTheLog(t *testing.T) {
 		require.Equal(t, n, c.Queue(id, "stuck").Depth, id)
 	}
 	fillAndConsume(t, c, "stuck", segment)
-	awaitLogBelow(c, 8*segment) // 4 that are never emptied, 2 of followers, 2 in part
+	awaitLogBelow(c, 8*segment) // segments: 4 below the compaction threshold, 2 for followers, 2 partial
 }
 
 // One unread message does not prevent retention. It survives failovers and index rebuilds.
@@ -139,7 +139,7 @@ func TestStuckMessageDoesNotPinTheLog(t *testing.T) {
 	for range 4 {
 		fillAndConsume(t, c, "busy", 12*segment)
 		passed += 12 * segment
-		awaitLogBelow(c, 8*segment) // 4 until it is moved, 2 of followers, 2 in part
+		awaitLogBelow(c, 8*segment) // segments: 4 before compaction, 2 for followers, 2 partial
 	}
 	require.EqualValues(t, 1, c.Queue(c.Leader(), "stuck").Depth)
 	t.Logf("%d bytes passed", passed)

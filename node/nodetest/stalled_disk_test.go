@@ -62,7 +62,7 @@ func (d *stallableDisks) stall(id string, keeps func(vfs.Op) bool) (release func
 
 func syncs(op vfs.Op) bool   { return op.Kind == vfs.OpSync }
 func changes(op vfs.Op) bool { return op.Mutates() } // as under fsfreeze
-func anything(vfs.Op) bool   { return true }         // as a file server that is gone
+func anything(vfs.Op) bool   { return true }         // like an unreachable file server
 
 // A leader with a stalled disk disconnects its clients, whichever goroutines are blocked, and
 // another node serves. Its status reports the stall. It rejoins when the disk recovers.
@@ -70,7 +70,7 @@ func TestLeaderWithStalledDiskResigns(t *testing.T) {
 	skipUnlessLong(t)
 	for name, keeps := range map[string]func(vfs.Op) bool{"syncs": syncs, "changes": changes, "anything": anything} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // all wait for a timeout
+			t.Parallel() // every step waits for a timeout
 			var d stallableDisks
 			c := nodetest.Start(t, nodetest.Config{Edit: d.edit})
 			old := c.Healthy()
@@ -111,7 +111,7 @@ func TestLeaderWithStalledDiskStaysWithoutSuccessor(t *testing.T) {
 	skipUnlessLong(t)
 	for name, keeps := range map[string]func(vfs.Op) bool{"syncs": syncs, "changes": changes, "anything": anything} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // all wait for a timeout
+			t.Parallel() // every step waits for a timeout
 			var d stallableDisks
 			c := nodetest.Start(t, nodetest.Config{Edit: d.edit})
 			leader := c.Healthy()

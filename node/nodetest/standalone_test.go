@@ -44,7 +44,7 @@ func TestMemberRunsStandaloneAndRejoins(t *testing.T) {
 	})
 	c.Stop(id)
 
-	c.StartNodes(id) // first: two others could elect without it, and cut what it took alone
+	c.StartNodes(id) // this node starts first, or the other two could elect a leader and truncate its new messages
 	c.Until("it has joined", func() string {
 		if c.Status(id).ZooKeeper.Eid == "" {
 			return "not in ZooKeeper"

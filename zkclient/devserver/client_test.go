@@ -23,7 +23,7 @@ func start(t testing.TB, cfg devserver.Config) *devserver.Server {
 	if cfg.Listen == "" {
 		cfg.Listen = "127.0.0.1:0"
 	}
-	if cfg.TickTime == 0 && cfg.MinSessionTimeout == 0 && cfg.MaxSessionTimeout == 0 { // what is asked for
+	if cfg.TickTime == 0 && cfg.MinSessionTimeout == 0 && cfg.MaxSessionTimeout == 0 { // requested session timeout
 		cfg.MinSessionTimeout, cfg.MaxSessionTimeout = 100*time.Millisecond, time.Minute
 	}
 	s, err := devserver.Start(cfg)
@@ -42,7 +42,7 @@ type client struct {
 	timeout  int32
 }
 
-// figures are what the server says of itself: mntr's numbers, without zk_.
+// figures returns the numbers from the mntr command, without the prefix zk_.
 func figures(t testing.TB, s *devserver.Server) map[string]int64 {
 	t.Helper()
 	c := dial(t, s.Addr())
@@ -78,7 +78,7 @@ func connect(t testing.TB, addr string, timeout time.Duration) *client {
 	return c
 }
 
-// reattach goes on with the session of another client over a new connection.
+// reattach resumes the session of another client on a new connection.
 func reattach(t testing.TB, addr string, old *client) *client {
 	t.Helper()
 	c := dial(t, addr)
@@ -131,7 +131,7 @@ func (c *client) call(op wire.Op, fill func(*wire.Encoder)) (zxid int64, code wi
 	}
 }
 
-// must is a call that succeeds.
+// must sends a request and requires success.
 func (c *client) must(op wire.Op, fill func(*wire.Encoder)) (zxid int64, body *wire.Decoder) {
 	c.t.Helper()
 	zxid, code, body, err := c.call(op, fill)
@@ -140,7 +140,7 @@ func (c *client) must(op wire.Op, fill func(*wire.Encoder)) (zxid int64, body *w
 	return zxid, body
 }
 
-// code is a call whose code matters.
+// code sends a request and returns its error code.
 func (c *client) code(op wire.Op, fill func(*wire.Encoder)) wire.Code {
 	c.t.Helper()
 	_, code, _, err := c.call(op, fill)

@@ -15,9 +15,8 @@ import (
 	"baton/zkclient/zktest"
 )
 
-// TestSyncPolicy counts the syncs of the data directory: everything that a session
-// or another client counts on after a power loss waits for the disk, and what
-// an election publishes in ephemeral nodes does not.
+// TestSyncPolicy counts the syncs of the data directory. Changes that must survive a power loss are
+// synced. The data of ephemeral znodes is not.
 func TestSyncPolicy(t *testing.T) {
 	s := start(t, devserver.Config{DataDir: t.TempDir()})
 	c := connect(t, s.Addr(), time.Minute)
@@ -35,8 +34,8 @@ func TestSyncPolicy(t *testing.T) {
 	require.EqualValues(t, 0, syncs(wire.OpExists, path("/kept", false)))
 }
 
-// TestPowerLoss starts a server from what was on the disk at the last sync: all
-// that came later is gone, as after a power loss at the worst moment.
+// TestPowerLoss starts a server from a copy of the data directory at its last sync, which simulates
+// the worst power loss.
 func TestPowerLoss(t *testing.T) {
 	dir, disk := t.TempDir(), t.TempDir()
 	s := start(t, devserver.Config{DataDir: dir})

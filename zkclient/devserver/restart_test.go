@@ -56,9 +56,8 @@ func startChild(t *testing.T, dir string) (addr string, process *os.Process, kil
 	return addr, cmd.Process, kill
 }
 
-// TestStateSurvivesKill kills the server with SIGKILL while clients
-// write, several times. After each restart everything that was answered must be
-// there, nothing twice, and the sessions must go on.
+// TestStateSurvivesKill repeatedly sends SIGKILL to the server while clients write. After each
+// restart, every confirmed change must exist exactly once, and the sessions must survive.
 func TestStateSurvivesKill(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -100,13 +99,13 @@ func TestStateSurvivesKill(t *testing.T) {
 	t.Logf("%d answered changes in 4 lives", len(answered))
 }
 
-// change is one that was answered.
+// change is a write that the server has confirmed.
 type change struct {
 	name string
 	zxid int64
 }
 
-// write creates nodes until the server is gone and reports those answered.
+// write creates znodes until the server is killed, and reports the confirmed ones.
 func write(c *client, round int, results chan<- change) {
 	defer close(results)
 	for i := 0; ; i++ {
@@ -143,12 +142,12 @@ func verify(t *testing.T, c *client, answered map[string]string) {
 	require.Equal(t, len(children)-2, int(stat.Cversion), "each was created once; /zookeeper is a child that was not")
 }
 
-// TestStoppedServerDoesNotExpireItsClients freezes the server for longer than a
-// session's timeout. Its client has done nothing wrong.
+// TestStoppedServerDoesNotExpireItsClients freezes the server for longer than the session timeout.
+// The session must survive.
 func TestStoppedServerDoesNotExpireItsClients(t *testing.T) {
 	t.Parallel()
 	addr, process, _ := startChild(t, t.TempDir())
-	const timeout = 2 * time.Second // more than a busy machine stalls
+	const timeout = 2 * time.Second // longer than the stalls of a busy machine
 	c := connect(t, addr, timeout)
 	c.must(wire.OpCreate, create("/a", nil, wire.ModeEphemeral))
 	require.NoError(t, process.Signal(syscall.SIGSTOP))
@@ -157,7 +156,7 @@ func TestStoppedServerDoesNotExpireItsClients(t *testing.T) {
 	require.Equal(t, wire.OK, c.code(wire.OpExists, path("/a", false)))
 	observer := connect(t, addr, time.Minute)
 	observer.must(wire.OpExists, path("/a", true))
-	_, err := wire.ReadFrame(observer.net) // from now on its silence counts
+	_, err := wire.ReadFrame(observer.net) // the session timeout starts now
 	require.NoError(t, err)
 }
 
@@ -211,13 +210,13 @@ func TestStateSurvivesCleanRestart(t *testing.T) {
 	require.Greater(t, fresh.session, c.session)
 }
 
-// TestRestartGivesFullTimeouts keeps the server down for longer than a
-// session's timeout; the session lives, for its timeout from the restart on.
+// TestRestartGivesFullTimeouts stops the server for longer than the session timeout. The session
+// then gets its full timeout from the restart.
 func TestRestartGivesFullTimeouts(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := start(t, devserver.Config{DataDir: dir})
-	const timeout = 1500 * time.Millisecond // more than a busy machine stalls
+	const timeout = 1500 * time.Millisecond // longer than the stalls of a busy machine
 	c := connect(t, s.Addr(), timeout)
 	c.must(wire.OpCreate, create("/a", nil, wire.ModeEphemeral))
 	require.NoError(t, s.Close())
@@ -235,9 +234,8 @@ func TestRestartGivesFullTimeouts(t *testing.T) {
 	require.Zero(t, stranger.session)
 }
 
-// TestInMemoryRestartExpiresSessions restarts without a data directory, at once
-// and several times: an old client is told that its session has expired, and is
-// not refused for having seen later changes.
+// TestInMemoryRestartExpiresSessions restarts a server without a data directory several times. An
+// old client must get a session expiry, not a refusal because of its newer zxid.
 func TestInMemoryRestartExpiresSessions(t *testing.T) {
 	s := start(t, devserver.Config{})
 	c := connect(t, s.Addr(), time.Minute)

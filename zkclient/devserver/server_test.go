@@ -54,7 +54,7 @@ func TestCloseStopsAllGoroutines(t *testing.T) {
 	for range 20 {
 		clients = append(clients, connect(t, s.Addr(), time.Second))
 	}
-	dial(t, s.Addr()) // says nothing
+	dial(t, s.Addr()) // this client sends nothing
 	require.NoError(t, s.Close())
 	require.NoError(t, s.Close(), "twice")
 	for _, c := range clients {
@@ -128,13 +128,13 @@ func TestSlowEventReaderIsDisconnected(t *testing.T) {
 			break
 		}
 	}
-	require.Eventually(t, func() bool { return figures(t, s)["num_alive_connections"] == 2 }, // with who asks
+	require.Eventually(t, func() bool { return figures(t, s)["num_alive_connections"] == 2 }, // includes the connection that sent the command
 		patience, time.Millisecond, "the reader is cut")
 	other.must(wire.OpExists, path("/", false))
 }
 
-// TestLargeReplies: a list of children may be longer than any request, and than what
-// may wait of events; the client that asked reads it and its session goes on.
+// TestLargeReplies checks that a list of children may exceed the limits for requests and for queued
+// events, and that the session survives.
 func TestLargeReplies(t *testing.T) {
 	s := start(t, devserver.Config{MaxQueuedBytes: 2 << 20})
 	c := connect(t, s.Addr(), time.Minute)
@@ -155,7 +155,7 @@ func TestLargeReplies(t *testing.T) {
 	c.must(wire.OpExists, path("/", false))
 }
 
-// TestSessionTimeouts: 2 to 20 ticks are granted, whatever is asked for.
+// TestSessionTimeouts checks that the granted timeout is always between 2 and 20 ticks.
 func TestSessionTimeouts(t *testing.T) {
 	for tick, granted := range map[time.Duration][3]int32{2 * time.Second: {4000, 10_000, 40_000}, 100 * time.Millisecond: {200, 2000, 2000}} {
 		s := start(t, devserver.Config{TickTime: tick})
@@ -211,8 +211,8 @@ func TestPipelining(t *testing.T) {
 	require.NoError(t, <-sent)
 }
 
-// TestExpiryIsExact measures when a silent session ends, also while others
-// keep the server busy.
+// TestExpiryIsExact measures when an idle session expires, also while other clients keep the server
+// busy.
 func TestExpiryIsExact(t *testing.T) {
 	t.Parallel()
 	s := start(t, devserver.Config{})
@@ -233,8 +233,8 @@ func TestExpiryIsExact(t *testing.T) {
 	})
 }
 
-// testExpiry lets sessions expire, never too early, until one does in time: a
-// busy machine may be late now and then, a server that is late always is.
+// testExpiry repeats until a session expires on time, because a busy machine can delay single
+// attempts. No session may expire early.
 func testExpiry(t *testing.T, s *devserver.Server) {
 	watcher := connect(t, s.Addr(), time.Minute)
 	const timeout = time.Second
@@ -280,8 +280,8 @@ func TestDataDirInUseIsNamed(t *testing.T) {
 	require.ErrorContains(t, err, dir)
 }
 
-// FuzzConnection sends arbitrary bytes, raw and as packets of a session; the
-// server must live on and serve another client.
+// FuzzConnection sends arbitrary bytes, both raw and as packets of a session. The server must still
+// serve another client.
 func FuzzConnection(f *testing.F) {
 	var e wire.Encoder
 	e.Int32(1)

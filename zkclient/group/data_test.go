@@ -60,7 +60,7 @@ func TestParseName(t *testing.T) {
 		{"cluster", "", 0, false},
 		{"0", "", 0, false},
 		{"000000000", "", 0, false},
-		{"0-2147483648", "", 0, false}, // ZooKeeper's counter has run over
+		{"0-2147483648", "", 0, false}, // ZooKeeper's counter has overflowed
 		{"10000000000", "", 0, false},
 		{"0+000000001", "", 0, false},
 		{"0" + strings.Repeat("9", 30), "", 0, false},

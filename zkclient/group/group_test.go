@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	waitMax = time.Minute // bounds every wait: the machine may be busy
+	waitMax = time.Minute // timeout of every wait; long because the machine may be busy
 	poll    = 2 * time.Millisecond
 
-	// Sessions expire where a test is about that, and then soon.
+	// Only the tests of session expiry use a short session timeout.
 	sessionT = 30 * time.Second
 	brief    = 1500 * time.Millisecond
 )
@@ -39,7 +39,7 @@ func TestGroup(t *testing.T) {
 			for _, c := range behaviours {
 				t.Run(c.name, func(t *testing.T) { c.run(t, addr) })
 			}
-			if kind == "ensemble" { // whose wiped twin would be three more processes
+			if kind == "ensemble" { // an empty copy of the ensemble would need three more processes
 				return
 			}
 			t.Run("server with an empty tree is joined again", func(t *testing.T) { testWiped(t, addr, start(t)) })
@@ -126,7 +126,7 @@ func (e *env) within() context.Context {
 	return ctx
 }
 
-// until waits for a snapshot of which ok is true.
+// until waits for a snapshot that satisfies ok.
 func (e *env) until(o interface {
 	Updates() <-chan group.Snapshot
 	Snapshot() group.Snapshot
@@ -153,7 +153,7 @@ func data(node string, position int64) group.MemberData {
 	return group.MemberData{Node: node, Incarnation: "i-" + node, Position: position}
 }
 
-// holds tells whether exactly these nodes are members, at these positions.
+// holds reports whether exactly these nodes are members, with these positions.
 func holds(want ...group.MemberData) func(group.Snapshot) bool {
 	return func(s group.Snapshot) bool {
 		if !s.Connected || len(s.Members) != len(want) {
@@ -169,7 +169,7 @@ func holds(want ...group.MemberData) func(group.Snapshot) bool {
 	}
 }
 
-// nodes lists the member nodes that the server has.
+// nodes lists the member znodes on the server.
 func (e *env) nodes() []string {
 	names, _, err := e.admin.Children(e.within(), e.path)
 	require.NoError(e, err)
@@ -186,7 +186,7 @@ func testMembers(t *testing.T, addr string) {
 	require.Nil(t, s.Cluster)
 	require.EqualValues(t, -1, s.ClusterVersion)
 
-	a.Publish(data("a", 0)) // not joined yet: only remembered
+	a.Publish(data("a", 0)) // before Join, the data is only stored
 	b.Join(data("b", 1))
 	e.until(watcher, "b", holds(data("b", 1)))
 	a.Join(data("a", 2))
@@ -211,8 +211,8 @@ func testMembers(t *testing.T, addr string) {
 	require.NoError(t, watcher.Snapshot().Err)
 }
 
-// testLatency compares a publication, until the other has it, with what a plain
-// read by the same connection costs: nobody waits for the next look.
+// testLatency checks that published data reaches another member about as fast as a plain read, so
+// no polling is involved.
 func testLatency(t *testing.T, addr string) {
 	e := newEnv(t, addr)
 	a, b := e.group(addr), e.group(addr)
@@ -361,7 +361,7 @@ func testPublishOffline(t *testing.T, addr string) {
 	}
 	e.until(a, "both", holds(data("a", 1), data("b", 1)))
 	p.BlackHole()
-	a.Publish(data("a", 2)) // goes into the black hole
+	a.Publish(data("a", 2)) // the proxy holds this write
 	e.until(a, "disconnect", func(s group.Snapshot) bool { return !s.Connected })
 	a.Publish(data("a", 3))
 	e.until(b, "a expired", holds(data("b", 1)))
@@ -378,8 +378,7 @@ func testPublishOffline(t *testing.T, addr string) {
 	require.Len(t, e.nodes(), 2)
 }
 
-// testLeftover starts a second process on the data of one that was killed: its
-// node is there until its session expires.
+// testLeftover restarts a killed process. The old member znode exists until its session expires.
 func testLeftover(t *testing.T, addr string) {
 	e := newEnv(t, addr)
 	p := e.proxy()
@@ -397,7 +396,8 @@ func testLeftover(t *testing.T, addr string) {
 	require.Less(t, time.Since(begun), sessionT*2/3, "waited for the expiry")
 }
 
-// testDuplicateIdentity has two processes that both take themselves for the same member.
+// testDuplicateIdentity runs two processes with the same identity. The newer process deletes the
+// other's znode once, because it looks stale.
 func testDuplicateIdentity(t *testing.T, addr string) {
 	e := newEnv(t, addr)
 	a, twin, b := e.group(addr), e.group(addr), e.group(addr)
@@ -409,7 +409,7 @@ func testDuplicateIdentity(t *testing.T, addr string) {
 		return holds(data("a", 1), data("a", 2))(s) && s.Members[0].Data.Position == 2
 	})
 	first := []string{s.Members[0].Eid, s.Members[1].Eid}
-	for i := range int64(10) { // they go on without touching each other
+	for i := range int64(10) { // neither process changes the other's znode afterwards
 		a.Publish(data("a", 10+i))
 		twin.Publish(data("a", 20+i))
 		s = e.until(b, "both", holds(data("a", 10+i), data("a", 20+i)))

@@ -41,8 +41,7 @@ func testConfirm(t *testing.T, addr string) {
 	require.Zero(t, s.ClusterVersion)
 }
 
-// A server that leads the others and does not hear them any more answers who
-// reads for a while, but confirms nothing.
+// A partitioned ZooKeeper leader still answers reads for a while, but confirms no write.
 func TestConfirmFailsOnServerWithoutQuorum(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
 	ensemble := ensembletest.Start(t, 3)
@@ -83,7 +82,7 @@ func testCluster(t *testing.T, addr string) {
 	s = e.until(a, "elected", hasCluster(clusterOf(1, "n1")))
 	require.EqualValues(t, 1, s.ClusterVersion)
 
-	// Of many who write for the same version exactly one succeeds.
+	// Exactly one of several concurrent writes with the same version succeeds.
 	groups := []*group.Group{a, b, e.group(addr), e.group(addr)}
 	for version := int32(1); version < 10; version++ {
 		var won atomic.Int32
@@ -102,7 +101,7 @@ func testCluster(t *testing.T, addr string) {
 		require.EqualValues(t, 1, won.Load())
 	}
 
-	// A snapshot is the reader's own.
+	// A snapshot shares no memory with the observer.
 	s = e.until(a, "last version", func(s group.Snapshot) bool { return s.ClusterVersion == 10 })
 	s.Cluster.Members["n9"] = group.Registration{}
 	require.NotContains(t, a.Snapshot().Cluster.Members, "n9")
@@ -128,12 +127,12 @@ func testLostCluster(t *testing.T, addr string) {
 		s := e.until(b, "written once", hasCluster(clusterOf(uint64(version)+2, "")))
 		require.Equal(t, version+1, s.ClusterVersion)
 	}
-	// Lost, and somebody else's: a conflict all the same.
+	// If the reply is lost and another client wrote first, the result is still a conflict.
 	lost = p.LoseReply(faultproxy.OpSet)
 	require.ErrorIs(t, a.WriteCluster(ctx, clusterOf(50, ""), 3), zkclient.ErrVersion)
 	<-lost
 
-	// What is written once is not written again, nor on another connection.
+	// WriteClusterNow neither retries nor writes on another connection.
 	s := e.until(a, "all of it, on the connection of now", hasCluster(clusterOf(6, "")))
 	require.ErrorIs(t, a.WriteClusterNow(ctx, clusterOf(60, ""), 5, s.Reads+1), zkclient.ErrDisconnected)
 	lost = p.LoseReply(faultproxy.OpSet)

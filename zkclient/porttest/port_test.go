@@ -43,7 +43,7 @@ func TestReservationsHoldAcrossProcesses(t *testing.T) {
 			all = append(all, porttest.Address(t))
 		}
 		os.Stdout.WriteString("has " + strings.Join(all, " ") + "\n")
-		_, _ = os.Stdin.Read(make([]byte, 1)) // until the parent has looked
+		_, _ = os.Stdin.Read(make([]byte, 1)) // waits until the parent process has checked the ports
 		return
 	}
 	cmd := exec.Command(os.Args[0], "-test.run=^TestReservationsHoldAcrossProcesses$")

@@ -19,8 +19,8 @@ import (
 
 var update = flag.Bool("update", false, "record the transcripts in testdata from the real ZooKeeper")
 
-// scripts are run against both servers, each in a session and under a node of
-// its own. testdata has what the real server shows for them.
+// scripts run against both servers, each with its own session and znode. The directory testdata
+// holds the real server's transcripts.
 var scripts = []struct {
 	name string
 	run  func(x *transcript)
@@ -57,14 +57,14 @@ func TestEmbeddedServerMatchesRecording(t *testing.T) {
 	compare(t, server.Addr())
 }
 
-// TestEmbeddedServerWithDataDirMatchesRecording is the same with a disk.
+// TestEmbeddedServerWithDataDirMatchesRecording repeats the comparison with a data directory.
 func TestEmbeddedServerWithDataDirMatchesRecording(t *testing.T) {
 	t.Parallel()
 	server := zktest.StartDev(t, devserver.Config{DataDir: t.TempDir()})
 	compare(t, server.Addr())
 }
 
-// TestZooKeeperMatchesRecording keeps the transcripts honest.
+// TestZooKeeperMatchesRecording checks that a real server still produces the recorded transcripts.
 func TestZooKeeperMatchesRecording(t *testing.T) {
 	longtest.Skip(t, "starts a Java process")
 	compare(t, ensembletest.Standalone(t))

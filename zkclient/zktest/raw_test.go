@@ -15,8 +15,8 @@ import (
 	"baton/zkclient/zktest"
 )
 
-// raw is a client that says exactly what a script wants, right or wrong, and
-// writes every packet it gets into the transcript.
+// raw is a client that sends arbitrary packets, including invalid ones. It records every received
+// packet in the transcript.
 type raw struct {
 	x        *transcript
 	name     string
@@ -26,7 +26,7 @@ type raw struct {
 	password []byte
 }
 
-// dial opens a connection without a word on it.
+// dial opens a connection and sends nothing.
 func (x *transcript) dial(name string) *raw {
 	x.t.Helper()
 	nc, err := net.DialTimeout("tcp", x.addr, patience)
@@ -63,9 +63,8 @@ func (r *raw) connect(request wire.ConnectRequest) {
 		r.name, response.TimeoutMillis, r.x.session(response.SessionID), len(response.Password), zeros, response.HasReadOnly)
 }
 
-// end closes the session, over a new connection since the old one may be of no
-// use: a session left behind would expire in the middle of another script and
-// move its zxids.
+// end closes the session over a new connection, because the old one may be broken. A leftover
+// session would expire during another script and shift its zxids.
 func (r *raw) end() {
 	r.net.Close()
 	nc, err := net.DialTimeout("tcp", r.x.addr, patience)
@@ -105,7 +104,7 @@ func (r *raw) sendAs(xid int32, op wire.Op, fill func(e *wire.Encoder)) {
 	r.sendRaw(wire.Frame(e.Bytes()))
 }
 
-// do sends a request and reads up to its answer, whose record show writes.
+// do sends a request and reads until its reply, which show records.
 func (r *raw) do(what string, op wire.Op, fill func(*wire.Encoder), show func(*wire.Decoder) string) {
 	r.x.t.Helper()
 	xid := r.send(op, fill)

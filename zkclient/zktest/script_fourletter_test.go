@@ -16,7 +16,7 @@ var (
 	version   = regexp.MustCompile(`3\.8\.0-\S+, built on \d{4}-\d\d-\d\d \d\d:\d\d UTC`)
 )
 
-// shape is a text with its changing parts replaced.
+// shape replaces the parts of a text that differ between runs.
 func shape(text string) string {
 	text = version.ReplaceAllString(text, "VERSION")
 	text = date.ReplaceAllString(text, "DATE")
@@ -24,8 +24,8 @@ func shape(text string) string {
 	return number.ReplaceAllString(text, "N")
 }
 
-// scriptWords compares the form of what the four-letter words answer, and of
-// those with many keys the ones that the embedded server has.
+// scriptWords compares the format of the replies to four-letter commands. It compares only the keys
+// that the embedded server reports.
 func scriptWords(x *transcript) {
 	ask := func(word string) string {
 		answer, err := fourletter.Send(x.t.Context(), x.addr, word, patience)

@@ -30,7 +30,7 @@ func scriptEphemeralClose(x *transcript) {
 	back.connect(wire.ConnectRequest{TimeoutMillis: 30000, SessionID: holder.session, Password: holder.password, HasReadOnly: true})
 	back.ended()
 
-	// A connection that just ends does not end its session.
+	// Closing a connection does not end its session.
 	holder = x.open("cut")
 	holder.do("create", wire.OpCreate, create("/ephemeral_close/b", "", 1), x.showPath)
 	watcher.do("watch", wire.OpExists, pathWatch("/ephemeral_close/b", true), x.showStat)
@@ -46,7 +46,7 @@ func scriptEphemeralExpiry(x *transcript) {
 	watcher := x.open("watcher")
 	watcher.do("create", wire.OpCreate, create("/ephemeral_expiry", "", 0), x.showPath)
 	holder := x.dial("holder")
-	holder.connect(wire.ConnectRequest{TimeoutMillis: 2000, Password: make([]byte, 16)}) // more than a busy machine stalls
+	holder.connect(wire.ConnectRequest{TimeoutMillis: 2000, Password: make([]byte, 16)}) // longer than the stalls of a busy machine
 	holder.do("create", wire.OpCreate, create("/ephemeral_expiry/a", "", 1), x.showPath)
 	watcher.do("watch", wire.OpGetChildren, pathWatch("/ephemeral_expiry", true), showSorted)
 	start := time.Now()

@@ -53,7 +53,7 @@ func scriptWatchOnce(x *transcript) {
 	x.quiet("a data watch of children and ACL", data)
 }
 
-// scriptWatchOrder looks at the order of events and answers on one connection.
+// scriptWatchOrder checks the order of events and replies on one connection.
 func scriptWatchOrder(x *transcript) {
 	r := x.open("r")
 	r.do("create", wire.OpCreate, create("/watch_order", "", 0), x.showPath)
@@ -79,8 +79,7 @@ func scriptWatchOrder(x *transcript) {
 		multiOp{wire.OpCreate, create("/watch_order/c", "x", 0)}), x.showMulti)
 	r.do("ping after all", wire.OpExists, pathWatch("/watch_order", false), x.showStat)
 
-	// A client that does not wait sees its answers in the order of its requests,
-	// each event before the answer that follows it.
+	// A pipelining client receives replies in request order, and each event before the next reply.
 	r.do("children", wire.OpGetChildren, pathWatch("/watch_order", true), showSorted)
 	first := r.send(wire.OpExists, pathWatch("/watch_order/p", true))
 	r.send(wire.OpCreate, create("/watch_order/p", "", 0))
@@ -101,7 +100,7 @@ func setWatches(seen int64, lists ...[]string) func(*wire.Encoder) {
 	}
 }
 
-// scriptWatchRestore is what a client says after it has reconnected.
+// scriptWatchRestore sends the setWatches request of a client that has reconnected.
 func scriptWatchRestore(x *transcript) {
 	r := x.open("r")
 	var seen int64
@@ -134,8 +133,8 @@ func scriptWatchRestore(x *transcript) {
 	r.do("below quiet", wire.OpCreate, create("/watch_restore/quiet/x", "2", 0), nil)
 }
 
-// scriptWatchReconnect cuts the connection of a go-zookeeper client below its
-// watches; the client sets them again.
+// scriptWatchReconnect breaks the connection of a go-zookeeper client, which then restores its
+// watches.
 func scriptWatchReconnect(x *transcript) {
 	proxy := newProxy(x.t, x.addr)
 	c, states := x.connectTo(proxy.addr(), 30*time.Second)

@@ -18,8 +18,8 @@ import (
 	"baton/zkclient/zktest"
 )
 
-// foreign is a client that others wrote, driven by a script in testdata. What
-// it prints must be the same whichever server it talks to.
+// foreign is a third-party client, driven by a script in testdata. Its output must be the same for
+// both servers.
 type foreign struct {
 	name    string
 	install string // the Debian package
@@ -82,7 +82,7 @@ func zkCli(t *testing.T, addr string) *exec.Cmd {
 
 // kazoo is the Python client.
 func kazoo(_ *testing.T, addr string) *exec.Cmd {
-	const python = "/usr/bin/python3" // Debian's, which has Debian's packages
+	const python = "/usr/bin/python3" // the system Python, which finds Debian's packages
 	if exec.Command(python, "-c", "import kazoo").Run() != nil {
 		return nil
 	}
@@ -98,22 +98,22 @@ var (
 	startNote = regexp.MustCompile(`^(SLF4J|ZooKeeper CLI version|JLine|Connecting|Welcome)`)
 )
 
-// shapeForeign replaces what differs between any two runs.
+// shapeForeign normalizes the output that differs between runs.
 func shapeForeign(text string) string {
 	text = address.ReplaceAllString(text, "ADDRESS")
 	text = hexID.ReplaceAllString(text, "HEX")
 	return dateTime.ReplaceAllString(text, "DATE")
 }
 
-// tidyCli takes apart what several threads of the shell print: answers, which
-// come in order, and watch events and errors, of which only the set is sure.
+// tidyCli separates the output of the shell's threads. Replies are ordered, but watch events and
+// errors are not.
 func tidyCli(output string) []string {
 	var answers, rest []string
 	output = shapeForeign(output)
 	for _, event := range watcher.FindAllString(output, -1) {
 		rest = append(rest, "aside: "+strings.TrimSpace(event))
 	}
-	output = watcher.ReplaceAllString(output, "") // one may stand in the middle of an answer's line
+	output = watcher.ReplaceAllString(output, "") // an event may be printed in the middle of a reply line
 	for line := range strings.Lines(output) {
 		line = strings.TrimSpace(line)
 		if m := listed.FindStringSubmatch(line); m != nil { // a set, in the order of a hash table

@@ -17,10 +17,9 @@ import (
 // patience bounds every wait; it is far above what a loaded machine needs.
 const patience = time.Minute
 
-// transcript is what a script saw of a server, with all that differs between
-// two runs of the same server replaced: zxids by their distance from the first
-// one seen, session ids by their order of appearance, times by whether they
-// make sense.
+// transcript records a server's responses to a script. Values that differ between runs are
+// normalized: zxids become offsets from the first zxid, session IDs become ordinals, and times
+// become a plausibility flag.
 type transcript struct {
 	t        *testing.T
 	addr     string
@@ -100,8 +99,8 @@ func (x *transcript) event(name string, events <-chan zk.Event) {
 	}
 }
 
-// quiet asserts that no event has come. It must follow an exchange on the same
-// connection: events come before later answers.
+// quiet asserts that no event has arrived. Call it after a request on the same connection, because
+// events precede later replies.
 func (x *transcript) quiet(name string, events <-chan zk.Event) {
 	select {
 	case e := <-events:
@@ -155,7 +154,7 @@ type quietLogger struct{}
 
 func (quietLogger) Printf(string, ...any) {}
 
-// result writes an error the way both servers should cause it.
+// result formats an error in a form that is the same for both servers.
 func result(err error) string {
 	switch {
 	case err == nil:

@@ -71,7 +71,7 @@ func TestFailoverAfterKill(t *testing.T) {
 	for _, e := range failoverEvents(0) {
 		tr.Observe(e)
 	}
-	tr.Receipt(at(-500), at(45)) // over the old connection: cannot be the new leader
+	tr.Receipt(at(-500), at(45)) // a receipt on the old connection is not from the new leader
 	require.False(t, tr.Runs()[0].Done())
 	tr.Observe(ev(49, "n2", adminapi.KindFirstReceipt, 2))
 	tr.Receipt(at(46), at(51))
@@ -250,10 +250,10 @@ func TestTransferKnownOnlyFromEvents(t *testing.T) {
 		require.Equal(t, "transfer to n2", r.Cause, i)
 		require.Equal(t, []int{-1, 10, 12, 15, -1}, millis(r), i)
 		require.Equal(t, []any{true, false, 15 * time.Millisecond}, []any{r.Served(), r.Done(), r.Outage()}, i)
-		tr.Observe(ev(322_000, "n2", adminapi.KindFirstReceipt, 2)) // nobody was sending
+		tr.Observe(ev(322_000, "n2", adminapi.KindFirstReceipt, 2)) // no producer was sending
 		require.Equal(t, 15*time.Millisecond, tr.Runs()[0].Outage())
 	}
-	tr := serving() // and one that came to nothing
+	tr := serving() // a transfer that led to no election
 	tr.Observe(hands)
 	require.True(t, tr.Runs()[0].FalseAlarm())
 	tr.Fault(at(60_000), "kill n1", "n1")
@@ -285,7 +285,7 @@ func TestRunsAreBounded(t *testing.T) {
 		at = at.Add(time.Minute)
 		tr.Fault(at, "kill n1", "n1")
 		for range 500 {
-			tr.Fault(at, "again", "n2") // while nobody serves
+			tr.Fault(at, "again", "n2") // during the outage
 		}
 		lead(uint64(i) + 2)
 	}

@@ -61,12 +61,12 @@ func TestApplier(t *testing.T) {
 	a.Commit(30)
 	require.EqualValues(t, 40, a.Committed(), "what is committed stays so")
 
-	a.Commit(150) // known before the records are there
+	a.Commit(150) // the commit position arrives before the records
 	require.NoError(t, a.Wait(ctx, 100))
 	short, stop := context.WithCancel(ctx)
 	stop()
 	require.ErrorIs(t, a.Wait(short, 150), context.Canceled)
-	m.grow(200) // and it finds them by itself
+	m.grow(200) // the applier polls for the records
 	require.NoError(t, a.Wait(ctx, 150))
 
 	require.NoError(t, a.Truncate(120))
@@ -136,7 +136,7 @@ func TestApplierAppliesAReplacedLog(t *testing.T) {
 			m.applied = 0
 			return nil
 		}))
-		a.Commit(100) // as the leader repeats it
+		a.Commit(100) // the leader repeats the commit position
 		clocktest.Advance(time.Minute)
 		applied, _ := m.Applied()
 		require.EqualValues(t, 100, applied)

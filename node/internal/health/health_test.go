@@ -58,7 +58,7 @@ func TestStalledDisk(t *testing.T) {
 	for _, row := range []struct {
 		name   string
 		see    func(passed time.Duration) health.Observation
-		within time.Duration // 0: never
+		within time.Duration // 0 means never
 	}{
 		{"nothing is under way", always(leading()), 0},
 		{"a call does not end", always(call), timeout + timeout/8},
@@ -115,7 +115,7 @@ func TestStalledDisk(t *testing.T) {
 		{"followers come back again and again, with disks as still", func(passed time.Duration) health.Observation {
 			s, flushed := call, record.Position(50)
 			if passed/(timeout/2)%2 == 1 {
-				flushed = 0 // it has not told yet
+				flushed = 0 // the follower has not acknowledged yet
 			}
 			s.Peers = []health.Peer{s.Peers[0], attached("n3", 100, flushed)}
 			return s
@@ -203,7 +203,7 @@ func TestPartitionedLeaderSuspends(t *testing.T) {
 	require.Equal(t, timeout/2, took)
 	require.True(t, v.ProbeZooKeeper)
 
-	// ZooKeeper takes writes: nobody leads whom this node would not hear of.
+	// ZooKeeper accepts writes, so this node would learn of a new leader.
 	w := watch()
 	took, _ = w.until(suspends, func(passed time.Duration) health.Observation {
 		s := alone
@@ -212,7 +212,7 @@ func TestPartitionedLeaderSuspends(t *testing.T) {
 	})
 	require.Zero(t, took)
 
-	// Then it is cut off from that as well.
+	// Then the leader also loses ZooKeeper.
 	last := w.now
 	took, _ = w.until(suspends, func(time.Duration) health.Observation {
 		s := alone

@@ -15,7 +15,7 @@ import (
 	"baton/zkclient/devserver/wire"
 )
 
-// picture is everything observable of a tree.
+// picture returns the observable state of a tree.
 func picture(t *tree.Tree) map[string]string {
 	all := map[string]string{"": fmt.Sprint(t.Len(), t.DataBytes(), t.NumEphemerals(), t.Ephemerals(7), t.Ephemerals(8))}
 	walk(t, tree.Root, func(path string, n *tree.Node) {
@@ -24,7 +24,7 @@ func picture(t *tree.Tree) map[string]string {
 	return all
 }
 
-// walk sees a node and all below it, parents first.
+// walk visits a znode and its descendants, parents first.
 func walk(t *tree.Tree, path string, see func(string, *tree.Node)) {
 	n := t.Get(path)
 	see(path, n)

@@ -10,8 +10,8 @@ import (
 	"baton/zkclient/devserver/watch"
 )
 
-// The wire tests of zktest compare events with the real ZooKeeper's; here is
-// what they cannot see: several watchers, and what is left behind.
+// Package zktest compares watch events with those of a real ZooKeeper. These tests cover multiple
+// watchers and cleanup.
 
 type told []string
 

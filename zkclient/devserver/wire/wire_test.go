@@ -54,8 +54,8 @@ func TestReadFrame(t *testing.T) {
 	}
 }
 
-// TestClaimedLengthIsNotAllocated reads frames that claim a megabyte and bring
-// nothing.
+// TestClaimedLengthIsNotAllocated reads frames that have a length prefix of one megabyte but no
+// data.
 func TestClaimedLengthIsNotAllocated(t *testing.T) {
 	claim := binary.BigEndian.AppendUint32(nil, wire.MaxFrame)
 	result := testing.Benchmark(func(b *testing.B) {
