@@ -55,7 +55,7 @@ func TestConfigValidation(t *testing.T) {
 			require.ErrorContains(t, err, c.says)
 		})
 	}
-	t.Run("all mistakes are told at once", func(t *testing.T) {
+	t.Run("reports all errors at once", func(t *testing.T) {
 		cfg := good()
 		cfg.ID, cfg.DataDir, cfg.Sync = "", "", "tape"
 		_, err := node.Start(cfg)

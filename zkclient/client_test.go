@@ -60,13 +60,13 @@ func TestClient(t *testing.T) {
 			t.Run("watches fire on a change and on a cut", func(t *testing.T) { testWatch(t, addr) })
 			t.Run("cut keeps the session", func(t *testing.T) { testCut(t, addr) })
 			t.Run("black hole expires the session and a queued write is never sent", func(t *testing.T) { testExpiry(t, addr) })
-			t.Run("a server in doubt is left at once", func(t *testing.T) { testVerify(t, addr) })
+			t.Run("Verify leaves an unresponsive server", func(t *testing.T) { testVerify(t, addr) })
 			t.Run("hung server does not cost the session", func(t *testing.T) { testHungServer(t, addr) })
 			t.Run("password", func(t *testing.T) { testPassword(t, addr) })
 			t.Run("close ends the session and leaves no goroutine", func(t *testing.T) { testClose(t, addr) })
 			t.Run("listener and subscription see the newest state", func(t *testing.T) { testStates(t, addr) })
-			t.Run("a listener that blocks and watches that nobody reads hold up nothing", func(t *testing.T) { testBlocked(t, addr) })
-			t.Run("an empty server is recovered from", func(t *testing.T) {
+			t.Run("unread watches block nothing", func(t *testing.T) { testBlocked(t, addr) })
+			t.Run("recovers after the server loses its data", func(t *testing.T) {
 				if kind == "ensemble" { // an empty copy of the ensemble would need three more processes
 					start = ensembletest.Standalone
 				}

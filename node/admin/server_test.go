@@ -102,7 +102,7 @@ func TestTransferAndShutdownRequireTheToken(t *testing.T) {
 		require.Equal(t, http.StatusOK, resp.StatusCode)
 		require.Equal(t, "n5", f.to)
 	})
-	t.Run("failure keeps its sentence", func(t *testing.T) {
+	t.Run("failure keeps its error message", func(t *testing.T) {
 		f.err = errors.New("n3 is not in sync")
 		require.ErrorContains(t, c.Transfer(t.Context(), "n3"), "n3 is not in sync")
 	})
@@ -115,7 +115,7 @@ func TestTransferAndShutdownRequireTheToken(t *testing.T) {
 		resp.Body.Close()
 		require.Equal(t, http.StatusForbidden, resp.StatusCode)
 	})
-	t.Run("from a web page whose name means this machine", func(t *testing.T) {
+	t.Run("DNS rebinding", func(t *testing.T) {
 		open, _ := start(t, &fakeNode{}, "")
 		for host, want := range map[string]int{"evil.example:61611": http.StatusForbidden, "localhost:61611": http.StatusOK, "[::1]:61611": http.StatusOK, "127.0.0.1": http.StatusOK} {
 			req, _ := http.NewRequest(http.MethodGet, "http://"+open.Address+"/v1/queues/q/messages", nil)

@@ -24,7 +24,7 @@ func TestClusterServes(t *testing.T) {
 	leader := c.Healthy()
 	orders := c.Traffic("orders")
 
-	t.Run("a message that was receipted is on every node", func(t *testing.T) {
+	t.Run("a confirmed message is on every node", func(t *testing.T) {
 		orders.Send(20)
 		c.Converged()
 		for _, id := range c.IDs() {
@@ -55,7 +55,7 @@ func TestClusterServes(t *testing.T) {
 		require.Equal(t, adminapi.RoleFollower, c.Status(leader).Role)
 		leader = to
 	})
-	t.Run("a leader that is stopped hands over", func(t *testing.T) {
+	t.Run("a stopping leader transfers leadership", func(t *testing.T) {
 		stop := orders.Produce(2)
 		orders.AwaitReceipts(20)
 		c.Stop(leader)
@@ -66,7 +66,7 @@ func TestClusterServes(t *testing.T) {
 		c.StartNodes(leader)
 		c.Converged()
 	})
-	t.Run("nothing is lost and nothing comes twice", func(t *testing.T) {
+	t.Run("no loss and no duplicates", func(t *testing.T) {
 		orders.ExactlyOnce()
 		c.Converged()
 		t.Logf("longest time between two receipts: %v", orders.Gap())

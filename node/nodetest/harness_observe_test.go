@@ -33,7 +33,7 @@ func (c *Cluster) Status(id string) adminapi.Status {
 	c.t.Helper()
 	m := c.lookupMember(id)
 	if m.node == nil {
-		c.t.Fatalf("%s does not run", id)
+		c.t.Fatalf("%s is not running", id)
 	}
 	return m.node.Status()
 }
@@ -61,7 +61,7 @@ func (c *Cluster) ChangeMembers(join, leave []string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), WaitTimeout)
 	defer cancel()
-	c.Until("the change is written down", func() string {
+	c.Until("the leader accepts the membership change", func() string {
 		if _, err := c.lookupMember(c.Leader()).node.ChangeMembers(ctx, join, leave); err != nil {
 			return err.Error()
 		}
@@ -99,7 +99,7 @@ func (c *Cluster) Leader() string {
 		leader = s.Node
 		switch {
 		case !ok:
-			return "nobody serves: " + c.describeNodes()
+			return "no leader: " + c.describeNodes()
 		case !s.Quorum.OK:
 			return s.Node + " has no quorum"
 		}
@@ -126,7 +126,7 @@ func (c *Cluster) Healthy() string {
 	c.Until("the cluster is healthy", func() string {
 		l, ok := c.servingLeader()
 		if !ok {
-			return "nobody serves: " + c.describeNodes()
+			return "no leader: " + c.describeNodes()
 		}
 		leader = l.Node
 		if want := len(c.Running()); l.Quorum.Have != want {
@@ -203,7 +203,7 @@ func (c *Cluster) AwaitEvent(id, kind string, fits func(Event) bool) Event {
 				return ""
 			}
 		}
-		return "it did not"
+		return "no such event"
 	})
 	return found
 }

@@ -109,7 +109,7 @@ func (c *Cluster) Link(from, to string) *supervisor.Proxy {
 	c.t.Helper()
 	p := c.links[[2]string{from, to}]
 	if p == nil {
-		c.t.Fatalf("there is no link from %s to %s", from, to)
+		c.t.Fatalf("no link from %s to %s", from, to)
 	}
 	return p
 }
@@ -192,7 +192,7 @@ func (c *Cluster) StartAs(id string, cfg node.Config) {
 	c.t.Helper()
 	m := c.lookupMember(id)
 	if m.node != nil {
-		c.t.Fatalf("%s runs already", id)
+		c.t.Fatalf("%s is already running", id)
 	}
 	n, err := node.Start(cfg)
 	if err != nil {
@@ -266,7 +266,7 @@ func (c *Cluster) CopyData(from, to string) {
 	c.t.Helper()
 	m := c.lookupMember(to)
 	if m.node != nil {
-		c.t.Fatalf("%s runs", to)
+		c.t.Fatalf("%s is still running", to)
 	}
 	if err := os.CopyFS(m.dir, os.DirFS(c.lookupMember(from).dir)); err != nil {
 		c.t.Fatal(err)
@@ -284,7 +284,7 @@ func (c *Cluster) Remove(id, path string) {
 	c.t.Helper()
 	m := c.lookupMember(id)
 	if m.node != nil {
-		c.t.Fatalf("%s runs", id)
+		c.t.Fatalf("%s is still running", id)
 	}
 	if err := os.RemoveAll(filepath.Join(m.dir, path)); err != nil {
 		c.t.Fatal(err)
@@ -302,7 +302,7 @@ func (c *Cluster) close() {
 		c.StopZooKeeper()
 	}
 	if c.t.Failed() {
-		c.t.Logf("what the nodes logged:\n%s", c.log)
+		c.t.Logf("node logs:\n%s", c.log)
 	}
 }
 
@@ -310,7 +310,7 @@ func (c *Cluster) lookupMember(id string) *member {
 	c.t.Helper()
 	m := c.nodes[id]
 	if m == nil {
-		c.t.Fatalf("there is no node %s", id)
+		c.t.Fatalf("unknown node %s", id)
 	}
 	return m
 }

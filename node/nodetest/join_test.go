@@ -123,7 +123,7 @@ func TestNonMembersAreRefused(t *testing.T) {
 		c.Traffic("after-" + id).Send(1)
 	}
 
-	t.Run("a stranger", func(t *testing.T) {
+	t.Run("a non-member", func(t *testing.T) {
 		id := c.Add()
 		c.StartNodes(id)
 		require.Equal(t, "n4 is not a cluster member (the 3 members are n1, n2, n3); add it with baton member add n4, or baton member replace MEMBER --with n4", refused(id).Reason)
@@ -255,7 +255,7 @@ func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 		require.Equal(t, "n3", told.Fields["peer"])
 		served(t, c)
 	})
-	t.Run("as the one that is elected", func(t *testing.T) {
+	t.Run("as the elected leader", func(t *testing.T) {
 		c := setup(t, 9)
 		c.StartNodes("n3", "n1")
 		heard := c.AwaitEvent("n1", adminapi.KindRefused, nil)

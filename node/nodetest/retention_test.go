@@ -152,7 +152,7 @@ func TestStuckMessageDoesNotPinTheLog(t *testing.T) {
 		c.StartNodes(leader)
 		c.Converged()
 	})
-	t.Run("an index is made from what is left", func(t *testing.T) {
+	t.Run("the index is rebuilt from the remaining log", func(t *testing.T) {
 		follower := c.Followers(c.Healthy())[0]
 		c.Stop(follower)
 		c.Remove(follower, "index")

@@ -41,7 +41,7 @@ func TestStartErrorMessages(t *testing.T) {
 		require.ErrorContains(t, err, cfg.DataDir)
 		require.ErrorContains(t, err, "stop the other process or choose another directory")
 	})
-	t.Run("what failed has let go of everything", func(t *testing.T) {
+	t.Run("a failed start releases its resources", func(t *testing.T) {
 		c.StartNodes("n1")
 		c.Healthy()
 		c.Traffic("orders").Send(1)

@@ -71,7 +71,7 @@ func TestClusterWithTLS(t *testing.T) {
 		require.NoError(t, with(ann))
 		require.ErrorContains(t, with(nobody), "certificate")
 	})
-	t.Run("the admin port shows its health to anybody, and the rest to members", func(t *testing.T) {
+	t.Run("only health checks are anonymous", func(t *testing.T) {
 		at := c.Status(leader).Addresses.Admin
 		_, err := (&adminapi.Client{Address: at}).Status(ctx)
 		require.ErrorContains(t, err, "this port requires TLS")

@@ -191,7 +191,7 @@ func TestFalseAlarm(t *testing.T) {
 		require.True(t, tr.Runs()[0].FalseAlarm())
 		require.False(t, tr.Runs()[0].Done())
 	})
-	t.Run("does not spoil the times of a later kill", func(t *testing.T) {
+	t.Run("does not affect the timing of a later kill", func(t *testing.T) {
 		tr := serving()
 		tr.Observe(ev(-300, "n3", adminapi.KindSuspected, 1))
 		tr.Fault(at(0), "kill n1", "n1")
@@ -204,7 +204,7 @@ func TestFalseAlarm(t *testing.T) {
 		require.False(t, runs[0].FalseAlarm())
 		require.Equal(t, []int{3, 20, 25, 40, -1}, millis(runs[0]))
 	})
-	t.Run("does not spoil the times of a later election", func(t *testing.T) {
+	t.Run("does not affect the timing of a later election", func(t *testing.T) {
 		tr := serving()
 		tr.Observe(ev(-60_000, "n3", adminapi.KindSuspected, 1))
 		for _, e := range failoverEvents(0) {

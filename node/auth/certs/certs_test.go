@@ -247,7 +247,7 @@ func TestPortAcceptsTLSAndPlaintext(t *testing.T) {
 	require.True(t, known)
 	require.Equal(t, "n2", name.ID)
 
-	t.Run("who speaks no TLS is told", func(t *testing.T) {
+	t.Run("plaintext client gets a hint", func(t *testing.T) {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
 		secure := (&certs.Port{TLS: n1.ServerConfig(certs.RequireNodeCert), Hint: []byte("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nTLS")}).Listen(ln)
