@@ -105,12 +105,12 @@ func (o operator) Publish(ctx context.Context, queue string, p adminapi.Publish)
 	return callBroker(o, true, func(a *broker.Admin) (string, error) { return a.Publish(ctx, queue, m) })
 }
 
-func (o operator) Purge(ctx context.Context, queue string, refs []string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
-	return callBroker(o, true, func(a *broker.Admin) (adminapi.Progress, error) { return a.Remove(ctx, queue, refs, tell) })
+func (o operator) Purge(ctx context.Context, queue string, refs []string, report func(adminapi.Progress)) (adminapi.Progress, error) {
+	return callBroker(o, true, func(a *broker.Admin) (adminapi.Progress, error) { return a.Remove(ctx, queue, refs, report) })
 }
 
-func (o operator) Move(ctx context.Context, queue string, m adminapi.Move, tell func(adminapi.Progress)) (adminapi.Progress, error) {
-	return callBroker(o, true, func(a *broker.Admin) (adminapi.Progress, error) { return a.Move(ctx, queue, m.To, m.Refs, tell) })
+func (o operator) Move(ctx context.Context, queue string, m adminapi.Move, report func(adminapi.Progress)) (adminapi.Progress, error) {
+	return callBroker(o, true, func(a *broker.Admin) (adminapi.Progress, error) { return a.Move(ctx, queue, m.To, m.Refs, report) })
 }
 
 func (o operator) DeleteQueue(ctx context.Context, queue string) error {

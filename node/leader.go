@@ -183,16 +183,16 @@ func (l *leadership) openService() (*connector.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	doors := []*connector.Listener{{Listener: ln, Protocol: stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frameLimits(), BrokerID: n.brokerID()}), Port: n.certs.portConfig(portStomp)}}
-	switch door, err := n.openwireListener(); {
+	listeners := []*connector.Listener{{Listener: ln, Protocol: stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frameLimits(), BrokerID: n.brokerID()}), Port: n.certs.portConfig(portStomp)}}
+	switch openwire, err := n.openwireListener(); {
 	case err != nil:
 		ln.Close()
 		return nil, err
-	case door != nil:
-		doors = append(doors, door)
+	case openwire != nil:
+		listeners = append(listeners, openwire)
 	}
-	closeDoors := func() {
-		for _, d := range doors {
+	closeListeners := func() {
+		for _, d := range listeners {
 			d.Close()
 		}
 	}
@@ -202,7 +202,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 		b, err = broker.New(bc)
 		return b, err
 	}); err != nil {
-		closeDoors()
+		closeListeners()
 		return nil, err
 	}
 	epoch := uint64(l.epoch)
@@ -213,11 +213,11 @@ func (l *leadership) openService() (*connector.Server, error) {
 			n.events.Add(adminapi.KindFirstReceipt, epoch, "first send confirmed", "leader", n.cfg.ID).Info("first send confirmed")
 		},
 	}
-	s, err := connector.New(sc, doors...)
+	s, err := connector.New(sc, listeners...)
 	if err != nil {
 		n.applier.SetSink(nil)
 		b.Close()
-		closeDoors()
+		closeListeners()
 		return nil, err
 	}
 	l.mu.Lock()

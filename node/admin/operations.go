@@ -22,10 +22,10 @@ type Operator interface {
 	Browse(ctx context.Context, queue string, o adminapi.Browse) (adminapi.Page, error)
 	// Publish stores a message and returns its ID after the commit.
 	Publish(ctx context.Context, queue string, m adminapi.Publish) (id string, err error)
-	// Purge and Move report their progress by calling tell on the caller's goroutine. They return
+	// Purge and Move report their progress by calling report on the caller's goroutine. They return
 	// the final progress, also after an error. Purge removes all messages if refs is empty.
-	Purge(ctx context.Context, queue string, refs []string, tell func(adminapi.Progress)) (adminapi.Progress, error)
-	Move(ctx context.Context, queue string, m adminapi.Move, tell func(adminapi.Progress)) (adminapi.Progress, error)
+	Purge(ctx context.Context, queue string, refs []string, report func(adminapi.Progress)) (adminapi.Progress, error)
+	Move(ctx context.Context, queue string, m adminapi.Move, report func(adminapi.Progress)) (adminapi.Progress, error)
 	// DeleteQueue returns after the deletion is committed.
 	DeleteQueue(ctx context.Context, queue string) error
 	PauseQueue(ctx context.Context, queue string, paused bool) error
@@ -171,8 +171,8 @@ func (s *Server) handlePurge(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	s.streamProgress(w, func(tell func(adminapi.Progress)) (adminapi.Progress, error) {
-		return s.cfg.Operator.Purge(r.Context(), pathName(r, "queue"), some.Refs, tell)
+	s.streamProgress(w, func(report func(adminapi.Progress)) (adminapi.Progress, error) {
+		return s.cfg.Operator.Purge(r.Context(), pathName(r, "queue"), some.Refs, report)
 	})
 }
 
@@ -186,14 +186,14 @@ func (s *Server) handleMove(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	auditDetail(w, " to "+cmp.Or(m.To, "their original queues"))
-	s.streamProgress(w, func(tell func(adminapi.Progress)) (adminapi.Progress, error) {
-		return s.cfg.Operator.Move(r.Context(), pathName(r, "queue"), m, tell)
+	s.streamProgress(w, func(report func(adminapi.Progress)) (adminapi.Progress, error) {
+		return s.cfg.Operator.Move(r.Context(), pathName(r, "queue"), m, report)
 	})
 }
 
 // streamProgress runs do and streams its progress as JSON lines, ending with the final result. An
 // error after the first line is reported in the last line, because the HTTP status is already sent.
-func (s *Server) streamProgress(w http.ResponseWriter, do func(tell func(adminapi.Progress)) (adminapi.Progress, error)) {
+func (s *Server) streamProgress(w http.ResponseWriter, do func(report func(adminapi.Progress)) (adminapi.Progress, error)) {
 	const interval = 200 * time.Millisecond
 	rc := http.NewResponseController(w)
 	begun, last := false, time.Now()

@@ -20,7 +20,7 @@ type Group struct {
 		sync.Mutex
 		joined  bool
 		data    []byte // latest published data, encoded
-		who     MemberData
+		member  MemberData
 		present bool          // the member znode exists or may exist
 		changed chan struct{} // closed and replaced when present changes
 	}
@@ -52,7 +52,7 @@ func (g *Group) setDesired(data MemberData, join bool) {
 		panic(fmt.Sprintf("group: encode member %+v: %v", data, err))
 	}
 	g.want.Lock()
-	g.want.data, g.want.who = b, data
+	g.want.data, g.want.member = b, data
 	g.want.joined = g.want.joined || join
 	g.want.Unlock()
 	g.wakeKeeper()
@@ -106,10 +106,10 @@ func (g *Group) beginCreate() bool {
 	return g.want.joined
 }
 
-func (g *Group) desiredState() (data []byte, who MemberData, joined bool) {
+func (g *Group) desiredState() (data []byte, member MemberData, joined bool) {
 	g.want.Lock()
 	defer g.want.Unlock()
-	return g.want.data, g.want.who, g.want.joined
+	return g.want.data, g.want.member, g.want.joined
 }
 
 // Errors returned by this package. Errors from zkclient are passed through unchanged.

@@ -114,11 +114,11 @@ func (k *keeper) reconcile() error {
 			return zkclient.ErrSessionExpired
 		}
 		// Read the requested state after the wait, because it may have changed meanwhile.
-		data, who, joined := k.g.desiredState()
+		data, member, joined := k.g.desiredState()
 		if !joined && k.name == "" && !(k.unsure && k.g.mayBePresent()) {
 			return nil
 		}
-		if err := k.verifyZnode(who); err != nil {
+		if err := k.verifyZnode(member); err != nil {
 			return err
 		}
 		switch {
@@ -147,9 +147,9 @@ func (g *Group) mayBePresent() bool {
 
 // verifyZnode refreshes the keeper's record of its znode after an unknown outcome, or when the view
 // disagrees with that record.
-func (k *keeper) verifyZnode(who MemberData) error {
+func (k *keeper) verifyZnode(member MemberData) error {
 	if k.unsure {
-		return k.findZnodes(who)
+		return k.findZnodes(member)
 	}
 	if k.name == "" {
 		return nil
@@ -159,9 +159,9 @@ func (k *keeper) verifyZnode(who MemberData) error {
 		return nil // the keeper runs again when the view is complete
 	}
 	for _, m := range slices.Concat(view.Members, view.OtherMembers) {
-		if m.Session == k.s.ID() && m.Eid != k.eid() && m.Data.Node == who.Node && m.Data.Incarnation == who.Incarnation {
+		if m.Session == k.s.ID() && m.Eid != k.eid() && m.Data.Node == member.Node && m.Data.Incarnation == member.Incarnation {
 			k.unsure = true // a create that seemed lost was executed late
-			return k.findZnodes(who)
+			return k.findZnodes(member)
 		}
 		if m.Eid == k.eid() && m.Session == k.s.ID() && m.Version <= k.version {
 			return nil
@@ -191,7 +191,7 @@ func (k *keeper) reloadZnode() error {
 }
 
 // findZnodes searches the tree for this session's member znode and for znodes of earlier sessions.
-func (k *keeper) findZnodes(who MemberData) error {
+func (k *keeper) findZnodes(member MemberData) error {
 	names, _, err := k.s.Children(k.g.ctx, k.g.cfg.Path)
 	if errors.Is(err, zkclient.ErrNoNode) {
 		k.name, k.unsure = "", false
@@ -209,7 +209,7 @@ func (k *keeper) findZnodes(who MemberData) error {
 	k.leftovers = nil
 	for _, n := range nodes {
 		d, err := DecodeMember(n.data)
-		same := err == nil && d.Node == who.Node && d.Incarnation == who.Incarnation
+		same := err == nil && d.Node == member.Node && d.Incarnation == member.Incarnation
 		switch {
 		case n.stat.EphemeralOwner == k.s.ID() && (same || n.name == k.name):
 			if own != "" {
@@ -217,7 +217,7 @@ func (k *keeper) findZnodes(who MemberData) error {
 				continue
 			}
 			own, k.data, k.version = n.name, n.data, n.stat.Version
-		case same && n.stat.EphemeralOwner != 0 && who.Node != "" && (k.past[n.stat.EphemeralOwner] || !k.created):
+		case same && n.stat.EphemeralOwner != 0 && member.Node != "" && (k.past[n.stat.EphemeralOwner] || !k.created):
 			k.leftovers = append(k.leftovers, leftover{n.name, n.stat.Version})
 		}
 	}

@@ -23,16 +23,16 @@ func FromEvents(events []adminapi.Event) []Run {
 		node  string
 		epoch uint64
 	}
-	told := map[leadership]bool{}
+	observed := map[leadership]bool{}
 	for _, e := range events {
 		if e.Kind == adminapi.KindSealed || e.Kind == adminapi.KindServing {
-			told[leadership{e.Node, e.Epoch}] = true
+			observed[leadership{e.Node, e.Epoch}] = true
 		}
 	}
 	var t Tracker
 	for _, e := range events {
-		if l := (leadership{e.Fields["leader"], e.Epoch}); e.Kind == adminapi.KindInSync && l.node != "" && !told[l] {
-			told[l] = true
+		if l := (leadership{e.Fields["leader"], e.Epoch}); e.Kind == adminapi.KindInSync && l.node != "" && !observed[l] {
+			observed[l] = true
 			e.Kind, e.Node = adminapi.KindServing, l.node
 		}
 		t.Observe(e)

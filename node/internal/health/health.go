@@ -162,8 +162,8 @@ func (j *Evaluator) checkDisk(s Observation, v *Verdict) {
 	}
 	limit := j.timeout
 	stuck := j.isStuck(j.commit)
-	well, successor := j.countHealthyPeers(s, stuck)
-	if well < s.Quorum {
+	healthy, successor := j.countHealthyPeers(s, stuck)
+	if healthy < s.Quorum {
 		return
 	}
 	if !stuck {
@@ -200,13 +200,13 @@ func (j *Evaluator) countHealthyPeers(s Observation, stuck bool) (count int, suc
 // checkPartition sets the actions in v for a leader without a quorum. Clients may stay as long as
 // ZooKeeper accepts this node's writes, because the node would then learn of a new leader.
 func (j *Evaluator) checkPartition(now time.Time, s Observation, v *Verdict) {
-	heard := 1
+	connected := 1
 	for _, o := range s.Peers {
 		if o.Attached {
-			heard++
+			connected++
 		}
 	}
-	if heard >= s.Quorum {
+	if connected >= s.Quorum {
 		j.quorumLostAt = time.Time{}
 		return
 	}
@@ -214,11 +214,11 @@ func (j *Evaluator) checkPartition(now time.Time, s Observation, v *Verdict) {
 		j.quorumLostAt = now
 	}
 	v.ProbeZooKeeper = true
-	patience := j.timeout / 2
+	limit := j.timeout / 2
 	since := j.quorumLostAt
 	if s.Confirmed.After(since) {
 		since = s.Confirmed
-		patience += j.timeout // allow for the time between two probes
+		limit += j.timeout // allow for the time between two probes
 	}
-	v.Suspend = now.Sub(since) >= patience
+	v.Suspend = now.Sub(since) >= limit
 }

@@ -22,9 +22,9 @@ import (
 // [ErrUnavailable] if the system does not permit a watchdog. The program must call [Main] when
 // [Called] is true. Only one watchdog may run at a time.
 func Run(ctx context.Context, cfg Config) error {
-	var said strings.Builder
+	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, "/proc/self/exe") // the running binary, even if an upgrade replaced the file
-	cmd.Args, cmd.Stderr = []string{processName}, &said
+	cmd.Args, cmd.Stderr = []string{processName}, &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // own process group, because Ctrl+Z stops a whole group
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
@@ -38,7 +38,7 @@ func Run(ctx context.Context, cfg Config) error {
 	_ = unix.Prctl(unix.PR_SET_PTRACER, uintptr(cmd.Process.Pid), 0, 0, 0)
 	_ = json.NewEncoder(stdin).Encode(cfg)
 	if err = cmd.Wait(); cmd.ProcessState.ExitCode() == ExitUnavailable {
-		return fmt.Errorf("%w: %s", ErrUnavailable, said.String())
+		return fmt.Errorf("%w: %s", ErrUnavailable, stderr.String())
 	}
 	return err
 }
@@ -106,8 +106,8 @@ func (p process) isStopped() bool {
 func (p process) closeClientSockets(cfg Config) error {
 	all, err := p.FileDescriptors()
 	for _, listens := range []int{1, 0} {
-		for _, theirs := range all {
-			fd, err := unix.PidfdGetfd(p.pidfd, int(theirs), 0)
+		for _, parentFD := range all {
+			fd, err := unix.PidfdGetfd(p.pidfd, int(parentFD), 0)
 			if err != nil {
 				continue // the process has resumed and closed the descriptor
 			}
@@ -137,8 +137,8 @@ func localAddress(fd int) netip.AddrPort {
 // data, which also wakes a client that is blocked in a write. Otherwise it shuts down normally.
 func hangUp(fd int) {
 	if unread, _ := unix.IoctlGetInt(fd, unix.SIOCINQ); unread > 0 {
-		nobody := unix.RawSockaddr{Family: unix.AF_UNSPEC} // connect(2) with AF_UNSPEC resets the connection
-		_, _, _ = unix.Syscall(unix.SYS_CONNECT, uintptr(fd), uintptr(unsafe.Pointer(&nobody)), unsafe.Sizeof(nobody))
+		unspecified := unix.RawSockaddr{Family: unix.AF_UNSPEC} // connect(2) with AF_UNSPEC resets the connection
+		_, _, _ = unix.Syscall(unix.SYS_CONNECT, uintptr(fd), uintptr(unsafe.Pointer(&unspecified)), unsafe.Sizeof(unspecified))
 	}
 	_ = unix.Shutdown(fd, unix.SHUT_RDWR) // fails if the client has already disconnected
 }

@@ -32,29 +32,29 @@ func (t *Table[W]) AddData(path string, w W) { t.data.add(path, w) }
 func (t *Table[W]) AddChild(path string, w W) { t.child.add(path, w) }
 
 // Created fires the watches for a new znode and for its parent.
-func (t *Table[W]) Created(path, parent string, tell func(W, Event)) {
-	t.data.fireEvent(Event{wire.EventNodeCreated, path}, tell)
-	t.child.fireEvent(Event{wire.EventNodeChildrenChanged, parent}, tell)
+func (t *Table[W]) Created(path, parent string, notify func(W, Event)) {
+	t.data.fireEvent(Event{wire.EventNodeCreated, path}, notify)
+	t.child.fireEvent(Event{wire.EventNodeChildrenChanged, parent}, notify)
 }
 
 // Changed fires the data watches for a znode whose data changed.
-func (t *Table[W]) Changed(path string, tell func(W, Event)) {
-	t.data.fireEvent(Event{wire.EventNodeDataChanged, path}, tell)
+func (t *Table[W]) Changed(path string, notify func(W, Event)) {
+	t.data.fireEvent(Event{wire.EventNodeDataChanged, path}, notify)
 }
 
 // Deleted fires the watches for a deleted znode and for its parent. Each watcher of the deleted
 // znode is notified once.
-func (t *Table[W]) Deleted(path, parent string, tell func(W, Event)) {
-	told := map[W]bool{}
+func (t *Table[W]) Deleted(path, parent string, notify func(W, Event)) {
+	notified := map[W]bool{}
 	once := func(w W, e Event) {
-		if !told[w] {
-			told[w] = true
-			tell(w, e)
+		if !notified[w] {
+			notified[w] = true
+			notify(w, e)
 		}
 	}
 	t.data.fireEvent(Event{wire.EventNodeDeleted, path}, once)
 	t.child.fireEvent(Event{wire.EventNodeDeleted, path}, once)
-	t.child.fireEvent(Event{wire.EventNodeChildrenChanged, parent}, tell)
+	t.child.fireEvent(Event{wire.EventNodeChildrenChanged, parent}, notify)
 }
 
 // DropWatcher removes all watches of a watcher.
@@ -86,9 +86,9 @@ func (x index[W]) add(path string, w W) {
 }
 
 // fireEvent notifies all watchers of the event's path and removes their watches.
-func (x index[W]) fireEvent(e Event, tell func(W, Event)) {
+func (x index[W]) fireEvent(e Event, notify func(W, Event)) {
 	for w := range x.byPath[e.Path] {
-		tell(w, e)
+		notify(w, e)
 		removeFromSet(x.byWatcher, w, e.Path)
 	}
 	delete(x.byPath, e.Path)
