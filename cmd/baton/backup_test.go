@@ -29,7 +29,7 @@ func TestBackupAndRestore(t *testing.T) {
 	where := []string{"--zk", c.ZooKeeper()[0], "--zk-path", c.ZKPath()}
 	o := baton(t, "", append([]string{"backup", "create", file}, where...)...)
 	require.Zero(t, o.code, o.stderr)
-	require.Contains(t, o.stdout, file+" is verified")
+	require.Contains(t, o.stdout, "Backup verified: "+file)
 	stop()
 	baton(t, "", append([]string{"backup", "create", file}, where...)...).refused(t, exitUsage, "already exists")
 	require.Equal(t, o, baton(t, "", "backup", "verify", file))

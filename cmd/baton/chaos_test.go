@@ -58,7 +58,7 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 		}
 		healthy()
 		command := strings.TrimPrefix(v.Command(data.CLI{Launched: true}, "n2", ""), "baton chaos ")
-		do("--dry-run "+command, "not done")
+		do("--dry-run "+command, "not executed")
 		do(command, "done in")
 		if undo, ok := data.VerbByName(v.Undo); ok {
 			do(strings.TrimPrefix(undo.Command(data.CLI{Launched: true}, "n2", ""), "baton chaos "), "done in")
@@ -133,7 +133,7 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 				}
 			}
 			o := until(t, "forecast", "--dry-run kill leader", func(o outcome) bool { return o.code == 0 && regexp.MustCompile(c.says).MatchString(o.stdout) })
-			leader := regexp.MustCompile(`kill (n\d): not done`).FindStringSubmatch(o.stdout)[1]
+			leader := regexp.MustCompile(`kill (n\d): not executed`).FindStringSubmatch(o.stdout)[1]
 			require.Zero(t, chaos("kill "+leader).code)
 			if !strings.Contains(o.stdout, "no leader can be elected") {
 				s := state(until(t, "another leads", "--json", func(o outcome) bool { s := state(o); return s.Leader != "" && s.Leader != leader }))

@@ -50,10 +50,10 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 	}{
 		{"nonsense", `unknown command "nonsense" (see: baton --help)`},
 		{"dmeo", "did you mean baton demo"},
-		{"demo failover", "take it with: baton lesson start failover"},
+		{"demo failover", "start it with: baton lesson start failover"},
 		{"demo nonsense", "baton lesson list"},
-		{"demo --headless --theme dark", "--theme is for the console"},
-		{"demo --headless --serve 127.0.0.1:0", "--serve is for the console"},
+		{"demo --headless --theme dark", "--theme is a console flag"},
+		{"demo --headless --serve 127.0.0.1:0", "--serve is a console flag"},
 		{"demo --sync tape", "--sync: "},
 		{"--nonsense", "unknown flag: --nonsense"},
 		{"demo", "requires a terminal; use `baton status` or `baton demo --headless`"},
@@ -100,8 +100,8 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 		{"status --zk 127.0.0.1:1 -o xml", "use text or json"},
 		{"queue move orders --zk 127.0.0.1:1", "--to is missing"},
 		{"move orders --back --to x --zk 127.0.0.1:1", "unknown flag: --to"},
-		{"workshop --seats 0", "--seats is 0: 1 to 50"},
-		{"workshop --seats 8 --memory 1GiB", "8 seats need 1200 MiB, and --memory is 1024 MiB: there is room for --seats 6"},
+		{"workshop --seats 0", "--seats is 0: it must be between 1 and 50"},
+		{"workshop --seats 8 --memory 1GiB", "8 seats need 1200 MiB of memory, but --memory is 1024 MiB: use at most --seats 6"},
 		{"workshop --seats 1 --serve 0.0.0.0:0", "authorized keys file"},
 		{"node stop", "NODE is missing, as in: baton node stop n2"},
 	} {
@@ -140,7 +140,7 @@ func TestConcurrentDemosUseSeparatePortsAndPaths(t *testing.T) {
 	o = batonWith(t, []string{"BATON_RECORD="}, "", "demo", "--headless", "--base-port", port)
 	require.Equal(t, 3, o.code)
 	require.Contains(t, o.stderr, "port is in use: "+port)
-	require.NotContains(t, o.stderr, "recorded")
+	require.NotContains(t, o.stderr, "record")
 	runs, err := filepath.Glob(filepath.Join(state, "baton", "runs", "*"))
 	require.NoError(t, err)
 	require.Empty(t, runs)
@@ -246,7 +246,7 @@ func TestCommandsReportUnreachableCluster(t *testing.T) {
 			t.Parallel()
 			o := baton(t, "", append(strings.Fields(args), "--uri", "127.0.0.1:1", "--timeout", "2s")...)
 			require.Equal(t, 3, o.code)
-			require.Contains(t, o.stderr, "no node serves")
+			require.Contains(t, o.stderr, "no broker is available: ")
 			require.Contains(t, o.stderr, "connection refused")
 		})
 	}
@@ -308,7 +308,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.Zero(t, o.code, o.stderr)
 		require.Contains(t, o.stdout, "\tone\n")
 		require.Contains(t, o.stdout, `two \x1b[2J`, "a terminal is not at the mercy of a message")
-		require.Equal(t, "there are more: --after 4-2\n", o.stderr)
+		require.Equal(t, "to see more messages, continue with --after 4-2\n", o.stderr)
 		o = run(t, "", "queue", "browse", "a/b", "--count", "0", "--json", "--after", "4-2")
 		require.Equal(t, 701, strings.Count(o.stdout, "\n"), "page after page")
 		var m struct{ Ref, Text string }
@@ -316,7 +316,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(line), &m))
 		require.Equal(t, []string{"4-3", "three"}, []string{m.Ref, m.Text})
 
-		require.Equal(t, outcome{code: 1, stdout: "2 moved, 1 left: some messages are no longer in the queue\n"},
+		require.Equal(t, outcome{code: 1, stdout: "2 moved, 1 remaining: some messages are no longer in the queue\n"},
 			run(t, "", "queue", "move", "--yes", "a/b", "--to", "/queue/c", "--message", "4-1,4-3", "--message", "4-9999"))
 		o = run(t, "", "queue", "list")
 		require.Regexp(t, `(?m)^c +2 .*no consumer$`, o.stdout)
@@ -327,7 +327,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		o = run(t, "", "queue", "list", "--json")
 		require.NotContains(t, o.stdout, `"a/b"`)
 		require.Contains(t, o.stdout, `"name":"c","depth":2`)
-		require.Equal(t, outcome{code: 1, stdout: "0 moved, 2 left: some messages have no original queue; specify a target queue\n"},
+		require.Equal(t, outcome{code: 1, stdout: "0 moved, 2 remaining: some messages have no original queue; specify a target queue\n"},
 			run(t, "", "queue", "retry", "c", "--yes"))
 		require.Equal(t, outcome{stdout: "2 purged\n"}, run(t, "", "queue", "purge", "c", "--yes"))
 	})
@@ -347,26 +347,26 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +0s +every 100ms +4 +"tick"$`, o.stdout)
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +(1h0m0s|59m\d+s) +- +5 +"later"$`, o.stdout)
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks,/queue/tocks +\S+ +\S+ +cron "0 3 \* \* \*" UTC +7 +"nightly"$`, o.stdout)
-		require.Regexp(t, `(?m)^ticks .*3 scheduled for it, next in 0s: baton schedule list$`, run(t, "", "queue", "list").stdout)
+		require.Regexp(t, `(?m)^ticks .*3 scheduled, next in 0s \(see: baton schedule list\)$`, run(t, "", "queue", "list").stdout)
 		require.Contains(t, run(t, "", "queue", "list", "--json").stdout, `"scheduled":3`)
 
-		run(t, "", "schedule", "delete", "--yes").refused(t, exitUsage, "select the messages to delete")
-		run(t, "", "schedule", "delete", "x", "--all", "--yes").refused(t, exitUsage, "select the messages to delete")
+		run(t, "", "schedule", "delete", "--yes").refused(t, exitUsage, "select the schedules to delete")
+		run(t, "", "schedule", "delete", "x", "--all", "--yes").refused(t, exitUsage, "select the schedules to delete")
 		run(t, "", "schedule", "delete", "--all").refused(t, exitUsage, "--yes")
-		run(t, "", "schedule", "delete", "x", "--yes").refused(t, 1, "nothing is scheduled by x")
+		run(t, "", "schedule", "delete", "x", "--yes").refused(t, 1, `schedule "x" does not exist`)
 		o = run(t, "", "queue", "delete", "ticks", "--yes")
 		require.Equal(t, 1, o.code, "the nightly one would make the queue anew")
 		require.Contains(t, o.stderr, "2 scheduled messages deleted")
 		var s adminapi.Schedule
 		require.NoError(t, json.Unmarshal([]byte(run(t, "", "schedule", "list", "--json", "--queue", "tocks").stdout), &s), "the only one that is left")
 		require.Contains(t, o.stderr, "the queue has a scheduled message; remove it first with: baton schedule delete "+s.ID)
-		require.Equal(t, outcome{stdout: "1 removed\n"}, run(t, "", "schedule", "delete", s.ID, "--yes"))
+		require.Equal(t, outcome{stdout: "1 scheduled message deleted\n"}, run(t, "", "schedule", "delete", s.ID, "--yes"))
 		require.Zero(t, run(t, "", "queue", "delete", "ticks", "--yes").code)
 		require.NotContains(t, run(t, "", "queue", "list").stdout, "ticks")
-		require.Equal(t, outcome{stdout: "0 removed\n"}, run(t, "", "schedule", "delete", "--all", "--yes"))
+		require.Equal(t, outcome{stdout: "0 scheduled messages deleted\n"}, run(t, "", "schedule", "delete", "--all", "--yes"))
 	})
 	t.Run("transactions", func(t *testing.T) {
-		require.Regexp(t, `^ID +PREPARED +AGO +SENDS +ACKS +LOGIN\n$`, run(t, "", "transaction", "list").stdout)
+		require.Regexp(t, `^ID +PREPARED +AGE +SENDS +ACKS +LOGIN\n$`, run(t, "", "transaction", "list").stdout)
 		run(t, "", "transaction", "commit", "1:2:3", "--yes").refused(t, 1, `no prepared transaction has the ID "1:2:3"`)
 		run(t, "", "transaction", "rollback", "1:2:3").refused(t, 1, `transaction "1:2:3" is not prepared`)
 	})
@@ -411,7 +411,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		}
 		o := run(t, "", "cluster", "transfer-leader", "--to", to)
 		require.Zero(t, o.code, o.stderr)
-		require.True(t, strings.HasPrefix(o.stdout, to+" leads epoch "), o.stdout)
+		require.True(t, strings.HasPrefix(o.stdout, to+" is the leader in epoch "), o.stdout)
 		require.Equal(t, to, leaderOf(t, c))
 		require.NoError(t, c.WaitHealthy(within(t)))
 		run(t, "", "cluster", "transfer-leader", "--to", to).refused(t, 1, to+" is already the leader")
@@ -451,7 +451,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		})
 		require.Equal(t, "degraded", statusJSON(t, o, 1).Health)
 		require.Regexp(t, followers[0]+` +\? +down`, run(t, "", "status").stdout, "who is missing has a name")
-		require.Contains(t, run(t, "", "audit", "list").stderr, "the changes of "+followers[0]+" are missing")
+		require.Contains(t, run(t, "", "audit", "list").stderr, "cannot read the audit log of "+followers[0])
 
 		require.NoError(t, c.Do(t.Context(), "kill", followers[1]))
 		await(t, "status knows no leader", func() bool {

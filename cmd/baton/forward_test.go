@@ -91,7 +91,7 @@ func TestForward(t *testing.T) {
 		from, to := brokerForTest(t), brokerForTest(t)
 		fill(t, from, "/queue/q", 10)
 		o := baton(t, "", "queue", "forward", "q", "--uri", from.Addr(), "--to", to.Addr(), "--idle", "2s")
-		require.Equal(t, outcome{stderr: "10 forwarded from /queue/q to /queue/q of 1 brokers\n"}, o)
+		require.Equal(t, outcome{stderr: "10 forwarded from /queue/q to /queue/q on 1 broker\n"}, o)
 		p := start(t, "queue", "forward", "q", "--uri", from.Addr(), "--to", to.Addr())
 		fill(t, from, "/queue/q", 1)
 		await(t, "forwarded", func() bool { return from.Depth("/queue/q") == 0 })
@@ -102,7 +102,7 @@ func TestForward(t *testing.T) {
 		"queue forward":          "QUEUE is missing",
 		"queue forward q":        "--to is missing",
 		"queue forward q --to x": "--to",
-		"queue forward q --uri a:1,b:1 --to stomp://b:1": "is where the messages come from",
+		"queue forward q --uri a:1,b:1 --to stomp://b:1": "is the source broker",
 	} {
 		t.Run(args, func(t *testing.T) { baton(t, "", strings.Fields(args)...).refused(t, exitUsage, want) })
 	}

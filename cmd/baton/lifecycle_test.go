@@ -87,7 +87,7 @@ func TestSecureClusterAddsMembers(t *testing.T) {
 		works("cert", "issue", dir, id, "--address", l.net+id[1:])
 		run(id)
 	}
-	require.Equal(t, "the members are n1, n2, n3; a quorum is 2 of 3\n", works("member", "add", "n2", "n3"))
+	require.Equal(t, "membership changed: the members are n1, n2, n3; a quorum is 2 of 3\n", works("member", "add", "n2", "n3"))
 	l.stop("n1")
 	works("send", "news", "--body", "after")
 	require.Equal(t, "after", early.line(t))

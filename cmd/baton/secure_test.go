@@ -108,7 +108,7 @@ func TestClusterInitRejectsInvalidInput(t *testing.T) {
 	baton(t, "", "cluster", "init", "test", "--zk", "z1").refused(t, exitUsage, "--nodes is missing")
 	baton(t, "", "cluster", "init", "test", "--nodes", "n1=10.0.0.1").refused(t, exitUsage, "--zk is missing")
 	baton(t, "", "cluster", "init", "test", "--nodes", "n1=10.0.0.1:80", "--zk", "z1").refused(t, exitUsage, "is not id=address")
-	baton(t, "", "cluster", "init", "test", "--nodes", "n1=10.0.0.1,n1=10.0.0.2", "--zk", "z1").refused(t, exitUsage, "n1 cannot name a node")
+	baton(t, "", "cluster", "init", "test", "--nodes", "n1=10.0.0.1,n1=10.0.0.2", "--zk", "z1").refused(t, exitUsage, "the node ID n1 is repeated")
 	for nodes, says := range map[string]string{
 		"n1=0.0.0.0":    "is not id=address",
 		"n1=a b":        "is not id=address",
@@ -123,7 +123,7 @@ func TestClusterInitRejectsInvalidInput(t *testing.T) {
 	baton(t, "", "cluster", "init", "a.b", "--nodes", "n1=10.0.0.1", "--zk", "z1").refused(t, exitUsage, "invalid cluster name")
 	baton(t, "", "status", "--cluster", "nope").refused(t, exitUsage, `context "nope" does not exist`)
 	baton(t, "", "cert", "issue", "nope", "n1").refused(t, exitUsage, "nope was not created by baton cluster init")
-	baton(t, "", "cert", "issue", dir, "operator", "--address", "1.2.3.4").refused(t, exitUsage, "--address is for nodes")
+	baton(t, "", "cert", "issue", dir, "operator", "--address", "1.2.3.4").refused(t, exitUsage, "--address applies only to nodes")
 	left, err := filepath.Glob(filepath.Join(filepath.Dir(dir), ".*"))
 	require.NoError(t, err)
 	require.Empty(t, left, "what was refused leaves nothing")
@@ -172,9 +172,9 @@ func TestCertIssueWritesCompanionFiles(t *testing.T) {
 	do("cert issue prod ann")
 	require.Equal(t, read("n1/zk.secret"), read("ann/zk.secret"))
 
-	baton(t, "", "cert", "issue", "prod", "n4", "--address", "10.0.0.4:1").refused(t, exitUsage, "give a host without a port")
-	require.Contains(t, do("cert issue prod n4").stdout, "if a node was meant")
-	baton(t, "", "cert", "issue", "prod", "n4", "--address", "10.0.0.4").refused(t, exitUsage, "remove the folder prod/n4")
+	baton(t, "", "cert", "issue", "prod", "n4", "--address", "10.0.0.4:1").refused(t, exitUsage, "specify a host without a port")
+	require.Contains(t, do("cert issue prod n4").stdout, "To create a node instead")
+	baton(t, "", "cert", "issue", "prod", "n4", "--address", "10.0.0.4").refused(t, exitUsage, "remove the directory prod/n4")
 	require.NoError(t, os.RemoveAll("prod/n4"))
 	made := do("cert issue prod n4 --address 10.0.0.4 --valid-for 200000h")
 	require.Equal(t, strings.NewReplacer("id: n1", "id: n4", "10.0.0.1", "10.0.0.4").Replace(read("n1/baton.yaml")), read("n4/baton.yaml"))
@@ -183,7 +183,7 @@ func TestCertIssueWritesCompanionFiles(t *testing.T) {
 	k, err := certs.Open(certs.FilesIn(filepath.Join(dir, "n4")), "n4", nil)
 	require.NoError(t, err)
 	_, ends := k.Expiry()
-	require.Contains(t, made.stdout, ends.Format(time.DateOnly)+"\nthis is earlier than --valid-for")
+	require.Contains(t, made.stdout, ends.Format(time.DateOnly)+".\nThe validity is shorter than --valid-for")
 
 	do("user remove app --users prod/users.yaml")
 	do("user add stranger --users prod/others.yaml")

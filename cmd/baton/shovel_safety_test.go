@@ -193,7 +193,7 @@ func TestShovelRefusesLoops(t *testing.T) {
 	}
 	for from, to := range map[string]string{"o.a": "/queue/o.a", "o.>": "o.all", "x,o.*": "y,o.b", "/topic/t.>": "/topic/t.x",
 		"Consumer.A.VirtualTopic.t": "/topic/VirtualTopic.t", "Consumer.>": "/topic/VirtualTopic.t"} {
-		baton(t, "", forward(from, to)...).refused(t, exitUsage, "is where the messages come from")
+		baton(t, "", forward(from, to)...).refused(t, exitUsage, "is the source broker")
 	}
 	baton(t, "", shovelCommands["migrate"]("empty", b, alias)...).refused(t, exitUsage, "the same broker")
 	succeeds(t, forward("/topic/o.>", "o.all")...)
@@ -213,7 +213,7 @@ func TestMigrateExplainsWhyNothingMoved(t *testing.T) {
 	t.Parallel()
 	from, to := startBroker(t), startBroker(t)
 	for _, name := range []string{"/topic/t", "q,/topic/t", "topic://t", "/temp-queue/x", "q,"} {
-		baton(t, "", shovelCommands["migrate"](name, from, to)...).refused(t, exitUsage, "is not a queue")
+		baton(t, "", shovelCommands["migrate"](name, from, to)...).refused(t, exitUsage, "specify a queue or a queue pattern")
 	}
 	from.send(t, "/queue/q", 1)
 	o := succeeds(t, shovelCommands["migrate"]("q,nosuch,no.>", from, to)...)

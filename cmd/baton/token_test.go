@@ -74,7 +74,7 @@ func TestEveryCommandWithAToken(t *testing.T) {
 		{"client list", "", 0, ""},
 		{"client disconnect", "999", 1, "is not connected"},
 		{"schedule list", "", 0, ""},
-		{"schedule delete", "--all --yes", 0, "0 removed"},
+		{"schedule delete", "--all --yes", 0, "0 scheduled messages deleted"},
 		{"subscription list", "", 0, ""},
 		{"subscription delete", "me name --yes", 1, "no such durable subscription"},
 		{"transaction list", "", 0, ""},

@@ -72,7 +72,7 @@ func TestZooKeeperPasswordFileAppliesToAllCommands(t *testing.T) {
 		require.NotContains(t, o.stderr, "ZooKeeper", command)
 		require.NotEqual(t, exitUsage, o.code, "%s: %s", command, o.stderr)
 	}
-	baton(t, "", append([]string{"cluster", "recover", "--yes"}, at...)...).refused(t, 1, "n1 leads epoch")
+	baton(t, "", append([]string{"cluster", "recover", "--yes"}, at...)...).refused(t, 1, "n1 is the leader in epoch")
 
 	resp, err := http.Get("http://" + admin + "/leaderz")
 	require.NoError(t, err)

@@ -35,7 +35,7 @@ duration of each failover phase.`,
 			if tls {
 				dir, err := os.MkdirTemp("", "baton-bench-")
 				if err != nil {
-					return fmt.Errorf("make a directory for certificates: %w", err)
+					return fmt.Errorf("cannot create a directory for certificates: %w", err)
 				}
 				defer os.RemoveAll(dir)
 				who, err := setupcmd.SecureBenchCluster(dir, &cfg.Cluster)

@@ -41,7 +41,7 @@ func benchMessagesCommand() *cobra.Command {
 		Short: "Measure message throughput and latency",
 		Long: `Run workloads against a new local cluster, or against the broker at --uri. With
 --vs, other brokers take turns in the same run, so the ratios stay meaningful on
-a busy machine. --raw also measures the limit of this machine: minimal processes
+a busy machine. --raw also measures the disk limit, with minimal processes that
 sync one batch at a time to two of three files.
 
 Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
@@ -80,7 +80,7 @@ const RawProcess = "raw-process"
 func rawProcessCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    RawProcess + " DIR ADDRESS FOLLOWERS",
-		Short:  "One process of the raw limit that bench messages --raw measures",
+		Short:  "Run one helper process for bench messages --raw",
 		Hidden: true,
 		Args:   cobra.ExactArgs(3),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -97,7 +97,7 @@ func rawProcessCommand() *cobra.Command {
 func rawCommand() ([]string, error) {
 	exe, err := os.Executable()
 	if err != nil {
-		return nil, fmt.Errorf("find this program: %w", err)
+		return nil, fmt.Errorf("cannot locate the baton executable: %w", err)
 	}
 	return []string{exe, "bench", RawProcess}, nil
 }
@@ -109,7 +109,7 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 	b.plan.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
 	dir, err := os.MkdirTemp(b.cluster.DataDir, "baton-bench-")
 	if err != nil {
-		return fmt.Errorf("make a directory for the measurement: %w", err)
+		return fmt.Errorf("cannot create a directory for the measurement: %w", err)
 	}
 	defer os.RemoveAll(dir)
 	if b.raw {

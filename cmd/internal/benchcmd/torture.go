@@ -100,7 +100,7 @@ func runTorture(cmd *cobra.Command, cfg torture.Config) error {
 	if temporary {
 		dir, err := os.MkdirTemp("", "baton-torture-")
 		if err != nil {
-			return fmt.Errorf("create data directory: %w", err)
+			return fmt.Errorf("cannot create the data directory: %w", err)
 		}
 		cfg.Cluster.DataDir = dir
 	}
@@ -129,29 +129,29 @@ const maxViolations = 10
 func printTorture(w io.Writer, r torture.Report) {
 	c := r.Counts
 	fmt.Fprintf(w, "seed %d, %d rounds in %v\n", r.Seed, r.Rounds, (time.Duration(r.ElapsedMS) * time.Millisecond).Round(time.Second))
-	fmt.Fprintf(w, "messages: %d, of them %d confirmed, %d in doubt, %d refused or aborted; %d scheduled; %d transactions\n",
+	fmt.Fprintf(w, "messages: %d (%d confirmed, %d in doubt, %d rejected or aborted); %d scheduled; %d transactions\n",
 		c.Messages, c.Confirmed, c.InDoubt, c.Refused, c.Scheduled, c.Transactions)
-	fmt.Fprintf(w, "deliveries: %d, of them %d redelivered, %d dead letters, %d expired\n", c.Deliveries, c.Redelivered, c.DeadLetters, c.Expired)
+	fmt.Fprintf(w, "deliveries: %d (%d redelivered, %d dead-lettered, %d expired)\n", c.Deliveries, c.Redelivered, c.DeadLetters, c.Expired)
 	fmt.Fprintf(w, "longest time without a confirmed send: %d ms\n", r.OutageMS)
 	printCounts(w, "faults", r.Faults)
 	printCounts(w, "faults skipped to stay within the fault model", r.Skipped)
 	fmt.Fprintf(w, "repairs after storage faults and wipes: %d\n", r.Repairs)
-	printCounts(w, "refusals", r.Refusals)
+	printCounts(w, "rejections", r.Refusals)
 	for _, p := range r.Problems {
 		fmt.Fprintln(w, "PROBLEM:", p)
 	}
 	for i, v := range r.Violations {
 		if i == maxViolations {
-			fmt.Fprintf(w, "and %d more (-o json has all)\n", len(r.Violations)-i)
+			fmt.Fprintf(w, "and %d more (use -o json to see all)\n", len(r.Violations)-i)
 			break
 		}
 		fmt.Fprintf(w, "VIOLATION %s", v)
 	}
 	if r.Again != "" {
-		fmt.Fprintf(w, "again: baton dev torture --for 1s %s\n", r.Again)
+		fmt.Fprintf(w, "to reproduce: baton dev torture --for 1s %s\n", r.Again)
 		return
 	}
-	fmt.Fprintln(w, "every promise was kept")
+	fmt.Fprintln(w, "passed: no guarantee was violated")
 }
 
 func printCounts(w io.Writer, what string, counts map[string]int) {

@@ -34,7 +34,7 @@ directory. Denied requests appear in the node's logs.`,
 			"  baton audit list --match purge -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if since < 0 {
-				return cli.UsageError("--since is %s: it cannot be negative", since)
+				return cli.UsageError("--since cannot be negative")
 			}
 			if err := o.Authenticate(); err != nil {
 				return err
@@ -80,13 +80,13 @@ func fetchAuditEntries(ctx context.Context, at cli.Target, warn io.Writer) ([]ad
 	}
 	for i, err := range failed {
 		if err != nil {
-			fmt.Fprintf(warn, "the changes of %s are missing: %v\n", d.Nodes[i].Member.Data.Node, err)
+			fmt.Fprintf(warn, "warning: cannot read the audit log of %s: %v\n", d.Nodes[i].Member.Data.Node, err)
 		}
 	}
 	if c := d.Snapshot.Cluster; c != nil {
 		for _, id := range slices.Sorted(maps.Keys(c.Members)) {
 			if !slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Member.Data.Node == id }) {
-				fmt.Fprintf(warn, "the changes of %s are missing: it is not in ZooKeeper, so start it, or read audit.jsonl in its data directory\n", id)
+				fmt.Fprintf(warn, "warning: cannot read the audit log of %s: the node is not registered in ZooKeeper; start it, or read audit.jsonl in its data directory\n", id)
 			}
 		}
 	}
@@ -98,7 +98,7 @@ func fetchAuditEntries(ctx context.Context, at cli.Target, warn io.Writer) ([]ad
 // printAuditEntries prints an audit table. It escapes client-supplied text.
 func printAuditEntries(out io.Writer, list []adminapi.AuditEntry) error {
 	w := cli.NewTable(out)
-	fmt.Fprintln(w, "AT\tNODE\tUSER\tFROM\tVERB\tWHAT\tMESSAGES\tOUTCOME")
+	fmt.Fprintln(w, "TIME\tNODE\tUSER\tADDRESS\tACTION\tDETAILS\tMESSAGES\tOUTCOME")
 	for _, c := range list {
 		messages := "-"
 		if c.Messages != nil {

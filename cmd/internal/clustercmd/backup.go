@@ -51,7 +51,7 @@ The backup is not encrypted. Store it where others cannot read it.`,
 			defer from.Close()
 			m, err := writeBackup(args[0], from)
 			if err != nil {
-				return fmt.Errorf("back up to %s: %w", args[0], err)
+				return fmt.Errorf("cannot write the backup %s: %w", args[0], err)
 			}
 			return printBackup(cmd, args[0], m)
 		},
@@ -117,7 +117,7 @@ func verifyFile(name string) (snapshot.Manifest, error) {
 
 func printBackup(cmd *cobra.Command, name string, m snapshot.Manifest) error {
 	result := map[string]any{"file": name, "verified": true, "cluster_id": m.ClusterID, "position": m.End, "epoch": m.Epoch, "log_bytes": m.End - m.Start}
-	return cli.Printf(cmd, result, "%s is verified: cluster %s up to position %d of epoch %d, %d bytes of log\n", name, m.ClusterID, m.End, m.Epoch, m.End-m.Start)
+	return cli.Printf(cmd, result, "Backup verified: %s (cluster %s, up to position %d of epoch %d, %d bytes of log)\n", name, m.ClusterID, m.End, m.Epoch, m.End-m.Start)
 }
 
 func restoreCommand() *cobra.Command {
@@ -131,12 +131,12 @@ under an unused --zk-path, start the other nodes with empty data directories, an
 add them with baton member add.
 
 The nodes may start in any order. If the empty nodes form a cluster first, that
-cluster adopts the backup, unless clients have already stored something in it.
+cluster adopts the backup, unless clients have already stored data in it.
 Nodes of the old cluster cannot join the new one.`,
 		Example: "  baton backup restore monday.backup --id n1 --data-dir /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if dir == "" {
-				return cli.UsageError("--data-dir is missing: name the directory for the restored node")
+				return cli.UsageError("--data-dir is missing: specify the data directory of the restored node")
 			}
 			if err := node.CheckID(id); err != nil {
 				return cli.UsageError("%w", err)
@@ -155,7 +155,7 @@ Nodes of the old cluster cannot join the new one.`,
 			defer f.Close()
 			m, err := store.Restore(context.WithoutCancel(cmd.Context()), store.Config{Dir: dir}, id, bufio.NewReaderSize(f, 1<<20))
 			if err != nil {
-				return fmt.Errorf("restore %s: %w", args[0], explainTruncation(err))
+				return fmt.Errorf("cannot restore %s: %w", args[0], explainTruncation(err))
 			}
 			return cli.Printf(cmd, map[string]any{"node": id, "data_dir": dir, "cluster_id": m.ClusterID}, "%s", restoreSteps(dir, id, m.ClusterID))
 		},

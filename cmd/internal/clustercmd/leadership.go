@@ -49,7 +49,7 @@ is elected.`,
 				return err
 			}
 			c := after.Cluster
-			return cli.Printf(cmd, map[string]any{"leader": c.Leader, "epoch": c.Epoch}, "%s leads epoch %d\n", c.Leader, c.Epoch)
+			return cli.Printf(cmd, map[string]any{"leader": c.Leader, "epoch": c.Epoch}, "%s is the leader in epoch %d\n", c.Leader, c.Epoch)
 		},
 	}
 	c.Flags().StringVar(&to, "to", "", "`ID` of the new leader (default: the most up-to-date follower)")
@@ -62,9 +62,9 @@ is elected.`,
 func checkSuccessor(c *group.ClusterData, to string) error {
 	switch {
 	case c == nil || c.Leader == "":
-		return errors.New("the leader stepped down, and no node leads now: see baton status")
+		return errors.New("the leader stepped down, but no new leader has been elected: see baton status")
 	case to != "" && c.Leader != to:
-		return fmt.Errorf("%s was not elected, %s leads epoch %d: see baton status and the log of %[1]s", to, c.Leader, c.Epoch)
+		return fmt.Errorf("%s was not elected; %s is the leader in epoch %d: see baton status and the logs of %[1]s", to, c.Leader, c.Epoch)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 // member is one row of baton member list.
 type member struct {
 	Node         string `json:"node"`
-	Membership   string `json:"membership"` // voter, joining or leaving
+	Membership   string `json:"membership"` // "voter", "joining" or "leaving"
 	Reachable    bool   `json:"reachable"`
 	Role         string `json:"role,omitempty"`
 	State        string `json:"state,omitempty"`
@@ -40,7 +40,7 @@ membership change, a node is shown as joining or leaving.`,
 				return err
 			}
 			if d.Snapshot.Cluster == nil {
-				return cli.Exit(cli.ExitUnreachable, fmt.Errorf("the membership is not known: %s", cmp.Or(d.Outage(), "the cluster has no record in ZooKeeper")))
+				return cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot read the membership: %s", cmp.Or(d.Outage(), "the cluster has no record in ZooKeeper")))
 			}
 			return cli.PrintList(cmd, listMembers(d), printMembers)
 		},

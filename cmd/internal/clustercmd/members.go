@@ -29,8 +29,8 @@ It becomes a member after it has copied the log.`
 const changeHelp = `The change uses joint consensus: it needs a quorum of the old members and a
 quorum of the new members. Clients stay connected. The command returns when the
 change is complete. The cluster continues the change if the command is
-interrupted or the leader fails. While it waits for new nodes, the opposite
-command cancels it.`
+interrupted or the leader fails. To cancel a change that is waiting for new nodes,
+run the opposite command.`
 
 // MemberCommands returns the subcommands of "member".
 func MemberCommands() []*cobra.Command {
@@ -65,7 +65,7 @@ func withChange(c *cobra.Command, parse func(args []string) (join, leave []strin
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ch.join, ch.leave = parse(args)
 		if slices.Contains(ch.join, "") {
-			return cli.UsageError("--with is missing, as in: %s", strings.TrimSpace(c.Example))
+			return cli.UsageError("--with is missing: specify the new node, as in: %s", strings.TrimSpace(c.Example))
 		}
 		for _, id := range slices.Concat(ch.join, ch.leave) {
 			if err := node.CheckID(id); err != nil {
@@ -98,7 +98,7 @@ type memberChange struct {
 // describe states the membership that results from the change.
 func (ch *memberChange) describe(d cli.Cluster) (cli.Effect, error) {
 	if d.Snapshot.Cluster == nil {
-		return cli.Effect{}, cli.Exit(cli.ExitUnreachable, fmt.Errorf("the membership is not known: %s", cmp.Or(d.Outage(), "see baton status")))
+		return cli.Effect{}, cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot read the membership: %s", cmp.Or(d.Outage(), "see baton status")))
 	}
 	before := slices.Sorted(maps.Keys(d.Snapshot.Cluster.Members))
 	after := slices.Compact(slices.Sorted(slices.Values(slices.Concat(before, ch.join))))
@@ -119,7 +119,7 @@ func (ch *memberChange) run(cmd *cobra.Command) error {
 		switch n := len(ch.target); {
 		case err == nil && waiting == "":
 			return cli.Printf(cmd, map[string]any{"members": ch.target, "quorum": n/2 + 1},
-				"the members are %s; a quorum is %d of %d\n", strings.Join(ch.target, ", "), n/2+1, n)
+				"membership changed: the members are %s; a quorum is %d of %d\n", strings.Join(ch.target, ", "), n/2+1, n)
 		case ctx.Err() != nil:
 		case err != nil:
 			return err
@@ -128,7 +128,7 @@ func (ch *memberChange) run(cmd *cobra.Command) error {
 			fmt.Fprintln(cmd.ErrOrStderr(), "waiting", waiting)
 		}
 		if !sleep.For(ctx, pollInterval) {
-			return cli.Exit(cli.ExitInterrupted, fmt.Errorf("stopped waiting %s; the cluster continues a change that it has accepted", reported))
+			return cli.Exit(cli.ExitInterrupted, fmt.Errorf("interrupted while waiting %s; if the cluster has accepted the change, it will still complete it", reported))
 		}
 	}
 }
@@ -138,7 +138,7 @@ func (ch *memberChange) run(cmd *cobra.Command) error {
 func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 	if ch.target == nil {
 		if ch.target, err = ch.request(ctx); errors.Is(err, adminapi.ErrRetryLater) {
-			return ch.withOutage(ctx, "for a leader that has its quorum and no other change under way"), nil
+			return ch.withOutage(ctx, "for a leader that has a quorum and no other membership change in progress"), nil
 		} else if err != nil {
 			return "", err
 		}
@@ -165,7 +165,7 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 	return waiting, err
 }
 
-const waitingForQuorums = "for a quorum of the old members and one of the new"
+const waitingForQuorums = "for quorums of both the old and the new members"
 
 // withOutage appends the names of the missing members to a reason to wait.
 func (ch *memberChange) withOutage(ctx context.Context, waiting string) string {
@@ -180,7 +180,7 @@ func (ch *memberChange) request(ctx context.Context) ([]string, error) {
 	}
 	target, err := admin.ChangeMembers(ctx, ch.join, ch.leave)
 	if _, broke := errors.AsType[*url.Error](err); broke {
-		err = fmt.Errorf("%w: the leader may have begun the change; see baton member list", err)
+		err = fmt.Errorf("%w: the leader may have started the change; see baton member list", err)
 	}
 	return target, err
 }
@@ -199,16 +199,16 @@ func changeProgress(snap group.Snapshot, wanted []string) (waits string, err err
 	case done && c.Outgoing == nil:
 		return "", nil
 	case !done && !slices.Equal(c.Target, wanted):
-		return "", fmt.Errorf("the change was canceled, or ZooKeeper lost it: the members are %s; repeat the command if it is still wanted", strings.Join(members, ", "))
+		return "", fmt.Errorf("the change was canceled, or ZooKeeper lost it: the members are %s; run the command again to retry", strings.Join(members, ", "))
 	}
 	var all []string
 	for _, id := range wanted {
 		switch m, runs := there[id]; {
 		case slices.Contains(members, id):
 		case !runs:
-			all = append(all, "for "+id+" to be started")
+			all = append(all, "for "+id+" to start")
 		case m.State == adminapi.RoleRefused:
-			all = append(all, "for "+id+" to join (if it does not, baton status says why)")
+			all = append(all, "for "+id+" to join (see baton status if it does not join)")
 		default:
 			all = append(all, "for "+id+" to catch up")
 		}

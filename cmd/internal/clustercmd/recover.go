@@ -28,11 +28,11 @@ func RecoverCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "recover",
 		Short: "Recover from permanent quorum loss (may lose messages)",
-		Long: `Make a cluster serve again when no election is safe, because disks were
+		Long: `Restore service when the cluster cannot elect a leader safely because disks were
 replaced, rolled back or corrupted.
 
 The command lists the log of every node, including quarantined logs, and states
-what would be lost. After you confirm, the cluster continues from the newest
+the possible data loss. After you confirm, the cluster continues from the newest
 intact log. A single flipped bit in a batch is corrected. Logs that do not match
 the new history are quarantined, not deleted.
 
@@ -94,7 +94,7 @@ func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
 			return err
 		}
 		if !slices.Equal(r.report().Logs, report.Logs) {
-			return errors.New("the logs have changed since they were listed; nothing was changed, so run the command again")
+			return errors.New("recovery canceled because the logs changed after they were listed: run the command again")
 		}
 	}
 	leader, err := r.apply(cmd.Context(), o.Target)
@@ -102,7 +102,7 @@ func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
 		return err
 	}
 	report.Leader, report.Epoch = leader.Node, leader.Epoch
-	return cli.Printf(cmd, report, "\nRecovered: %s leads epoch %d.\n", leader.Node, leader.Epoch)
+	return cli.Printf(cmd, report, "\nRecovered: %s is the leader in epoch %d.\n", leader.Node, leader.Epoch)
 }
 
 // recovery is a planned forced recovery.
@@ -135,7 +135,7 @@ func planRecovery(ctx context.Context, at cli.Target) (*recovery, error) {
 			return nil, fmt.Errorf("%s runs version %s, which cannot describe its logs: upgrade it first", n.Status.Node, n.Status.Version)
 		}
 		if id := n.Status.ClusterID; id != "" && clusterID != "" && id != clusterID {
-			return nil, fmt.Errorf("the running nodes belong to different clusters (%s, %s): stop those of the wrong cluster", clusterID, id)
+			return nil, fmt.Errorf("the running nodes belong to different clusters (%s, %s): stop the nodes of the wrong cluster", clusterID, id)
 		}
 		r.running[n.Status.Node], r.offers[n.Status.Node] = n.Status, offerOf(n.Status.Storage)
 		clusterID = cmp.Or(clusterID, n.Status.ClusterID)
@@ -153,7 +153,7 @@ func planRecovery(ctx context.Context, at cli.Target) (*recovery, error) {
 }
 
 // settleTimeout bounds the wait for a node that is in ZooKeeper and does not
-// answer. The session of a dead node expires sooner.
+// respond. The session of a dead node expires sooner.
 const settleTimeout = 45 * time.Second
 
 // discoverSettled repeats discovery until every node in ZooKeeper responds and has finished reading
@@ -172,7 +172,7 @@ func discoverSettled(ctx context.Context, at cli.Target) (cli.Cluster, error) {
 			case errors.Is(n.Err, adminapi.ErrCredentialsWithheld):
 				return d, n.Err
 			case !answers && id != "":
-				if pending = fmt.Errorf("%s is running but does not answer, so its log is unknown: %w", id, n.Err); time.Since(began) > settleTimeout {
+				if pending = fmt.Errorf("%s is running but unreachable, so its log cannot be checked: %w", id, n.Err); time.Since(began) > settleTimeout {
 					return d, pending
 				}
 			case n.Err == nil && n.Status.Storage != nil && !n.Status.Storage.Surveyed:
@@ -196,13 +196,13 @@ func checkForcible(d cli.Cluster, v election.View) error {
 	l, leads := d.Leader()
 	switch {
 	case leads && (!outage.Forcible || l.Member.Eid == ""):
-		return fmt.Errorf("%s leads epoch %d and no data is lost: see baton status", l.Status.Node, l.Status.Epoch)
+		return fmt.Errorf("recovery is not needed: %s is the leader in epoch %d and no data is lost", l.Status.Node, l.Status.Epoch)
 	case outage.Forcible || !v.Exists:
 		return nil
 	case outage.Reason != "":
 		return errors.New(outage.Reason)
 	}
-	return errors.New("the running nodes can elect a leader without losing data: see baton status")
+	return errors.New("recovery is not needed: the running nodes can elect a leader without losing data")
 }
 
 // offerOf returns the newest log that a node can continue from.
@@ -256,7 +256,7 @@ func (r *recovery) report() recoveryReport {
 
 func (r recoveryReport) print(w io.Writer) error {
 	t := cli.NewTable(w)
-	fmt.Fprintln(t, "NODE\tLOG\tSTATE\tINTACT UP TO\tHAD REACHED")
+	fmt.Fprintln(t, "NODE\tLOG\tSTATE\tINTACT UP TO\tLAST KNOWN END")
 	for _, l := range r.Logs {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", l.Node, l.Log, l.State, l.IntactUpTo, l.HadReached)
 	}
@@ -304,11 +304,11 @@ func (r *recovery) describeLoss(end, newest record.LogEnd, down []string) string
 		if newest.Position > end.Position && newest.Position != record.UnknownPosition {
 			size = fmt.Sprintf(" (%d bytes of log)", newest.Position-end.Position)
 		}
-		return fmt.Sprintf("Messages stored after that are LOST, up to at least %v%s.\nMessages acknowledged by consumers in that range are delivered again.", newest, size)
+		return fmt.Sprintf("Messages stored after this position are LOST, up to at least %v%s.\nMessages acknowledged by consumers in that range are delivered again.", newest, size)
 	case len(down) > 0:
 		return "No loss is known. A node that is down may hold later messages, and those would be LOST."
 	}
-	return "No loss is known. Messages that only a replaced disk held would be LOST."
+	return "No loss is known. Messages that were stored only on a replaced disk would be LOST."
 }
 
 func describeEnd(e record.LogEnd) string {
@@ -335,7 +335,7 @@ func (r *recovery) apply(ctx context.Context, at cli.Target) (adminapi.Status, e
 		return g.WriteCluster(ctx, node.ClusterData(r.next), r.view.Version)
 	})
 	if err != nil {
-		return adminapi.Status{}, fmt.Errorf("start the forced recovery: %w; see baton status before you repeat the command", err)
+		return adminapi.Status{}, fmt.Errorf("cannot start the forced recovery: %w; see baton status before you repeat the command", err)
 	}
 	for {
 		if d, err := cli.Discover(ctx, at); err == nil {
@@ -345,7 +345,7 @@ func (r *recovery) apply(ctx context.Context, at cli.Target) (adminapi.Status, e
 		}
 		select {
 		case <-ctx.Done():
-			return adminapi.Status{}, errors.New("the forced recovery has started, but no leader serves yet: see baton status")
+			return adminapi.Status{}, errors.New("the forced recovery has started, but no leader is ready yet: see baton status")
 		case <-time.After(100 * time.Millisecond):
 		}
 	}

@@ -35,9 +35,9 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 			chosen := cmd.Flags().Changed("position")
 			switch {
 			case st.Halt == nil && chosen:
-				return fmt.Errorf("the leader %s can apply its whole log: nothing was dropped", st.Node)
+				return fmt.Errorf("no batch was skipped: the leader %s is not halted", st.Node)
 			case st.Halt == nil:
-				return cli.Printf(cmd, result, "the leader %s can apply its whole log: there is nothing to drop\n", st.Node)
+				return cli.Printf(cmd, result, "no batch to skip: the leader %s is not halted\n", st.Node)
 			}
 			if !cli.WantsJSON(cmd) {
 				if err := printHalt(cmd.OutOrStdout(), st); err != nil {
@@ -45,13 +45,13 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 				}
 			}
 			if chosen && position != st.Halt.Position {
-				return fmt.Errorf("--position is %d, but %s is halted at position %d: nothing was dropped", position, st.Node, st.Halt.Position)
+				return fmt.Errorf("no batch was skipped: --position is %d, but %s is halted at position %d", position, st.Node, st.Halt.Position)
 			}
 			if !chosen || cli.DryRun(cmd) {
-				return cli.Printf(cmd, result, "\nnothing was dropped; to drop all of it: %s\n", st.Halt.Command)
+				return cli.Printf(cmd, result, "\nNothing was changed. To skip this batch and lose its records, run: %s\n", st.Halt.Command)
 			}
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-				return cli.Effectf("This permanently drops %s at position %d on all nodes.", cli.Plural(st.Halt.Records, "record"), position), nil
+				return cli.Effectf("This permanently discards %s at position %d on all nodes.", cli.Plural(st.Halt.Records, "record"), position), nil
 			}); !ok {
 				return err
 			}
@@ -59,7 +59,7 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 				return err
 			}
 			result["skipped"] = true
-			if err := cli.Printf(cmd, result, "the batch at position %d is dropped; a quorum has stored this decision\n", position); err != nil {
+			if err := cli.Printf(cmd, result, "skipped the batch at position %d; a quorum has stored this decision\n", position); err != nil {
 				return err
 			}
 			if st, err = admin.Status(cmd.Context()); err == nil && st.Halt != nil { // the node halted again at a later batch
@@ -79,7 +79,7 @@ func printHalt(w io.Writer, st adminapi.Status) error {
 	fmt.Fprintf(w, "%s cannot apply the batch at position %d of epoch %d, written at %s: %d records, %d bytes\n\n",
 		st.Node, h.Position, h.Epoch, h.At.UTC().Format(time.RFC3339), h.Records, h.Bytes)
 	t := cli.NewTable(w)
-	fmt.Fprintln(t, "RECORD\tQUEUE\tMESSAGE\tBYTES\tWHAT ELSE")
+	fmt.Fprintln(t, "RECORD\tQUEUE\tMESSAGE\tBYTES\tDETAILS")
 	for _, r := range h.Contents {
 		note := r.Detail
 		if r.Error != "" {
@@ -93,6 +93,6 @@ func printHalt(w io.Writer, st adminapi.Status) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "\nwhy: %s\n", h.Error)
+	fmt.Fprintf(w, "\nCause: %s\n", h.Error)
 	return nil
 }

@@ -22,8 +22,8 @@ import (
 
 // clusterStatus is the JSON output of baton status.
 type clusterStatus struct {
-	Health  string             `json:"health"`          // healthy, degraded, no leader or unknown
-	Error   string             `json:"error,omitempty"` // why the health is unknown
+	Health  string             `json:"health"`          // "healthy", "degraded", "no leader" or "unknown"
+	Error   string             `json:"error,omitempty"` // set if the status could not be read
 	Reason  string             `json:"reason,omitempty"`
 	Leader  string             `json:"leader,omitempty"`
 	Epoch   uint64             `json:"epoch"`
@@ -93,7 +93,7 @@ func assessCluster(d cli.Cluster) clusterStatus {
 		}
 		ns := nodeStatus{Node: n.Member.Data.Node, Eid: n.Member.Eid}
 		if n.Err != nil {
-			ns.Error = "does not answer: " + data.CauseFirst(n.Err.Error())
+			ns.Error = "is unreachable: " + data.CauseFirst(n.Err.Error())
 		} else {
 			ns.Status = &n.Status
 		}
@@ -139,13 +139,13 @@ func withOutage(h adminapi.Health, answers []adminapi.NodeReport, outage string)
 	if h.Leader != nil {
 		return strings.TrimPrefix(h.Reason+"; "+outage, "; ")
 	}
-	silent := ""
+	unreachable := ""
 	for _, a := range answers {
 		if a.Status == nil {
-			silent += a.Node + " " + a.Unreachable + "; "
+			unreachable += a.Node + " " + a.Unreachable + "; "
 		}
 	}
-	return silent + outage
+	return unreachable + outage
 }
 
 // troubleReports returns address mismatches, clock skew warnings, and the health problems that
@@ -186,16 +186,19 @@ func clockWarnings(d cli.Cluster, leader string) (list []string) {
 }
 
 func (s clusterStatus) print(w io.Writer) error {
-	fmt.Fprintf(w, "%s", s.Health)
-	if s.Reason != "" {
-		fmt.Fprintf(w, ": %s", s.Reason)
+	headline := s.Health
+	if headline == "no leader" && s.Leader != "" { // the leader exists, but cannot serve clients
+		headline = "unavailable"
 	}
-	fmt.Fprintf(w, "\n\n")
+	if s.Reason != "" {
+		headline += ": " + s.Reason
+	}
+	fmt.Fprintf(w, "%s\n\n", headline)
 	t := cli.NewTable(w)
 	fmt.Fprintln(t, "NODE\tROLE\tSTATE\tEPOCH\tAPPEND\tCOMMIT\tLAG\tCLIENTS\tADMIN")
 	for _, n := range s.Nodes {
 		if n.Status == nil {
-			state := "does not answer"
+			state := "unreachable"
 			if n.Error == cli.MemberDown {
 				state = "down"
 			}
@@ -225,10 +228,10 @@ func (s clusterStatus) membershipNote() string {
 	if c == nil || len(c.Target) == 0 {
 		return ""
 	}
-	text := "the members are to be " + strings.Join(c.Target, ", ")
+	text := "membership change in progress: the new members are " + strings.Join(c.Target, ", ")
 	for _, id := range c.Target {
 		if !slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.Node == id }) {
-			text += "; " + id + " has to be started"
+			text += "; waiting for " + id + " to start"
 		}
 	}
 	return text

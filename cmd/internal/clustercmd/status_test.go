@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,7 +11,7 @@ import (
 	"baton/zkclient/group"
 )
 
-// The status says who still has to be upgraded.
+// The status lists the nodes by version during a rolling upgrade.
 func TestStatusShowsMixedVersions(t *testing.T) {
 	is := func(node, version string) nodeStatus {
 		return nodeStatus{Node: node, Status: &adminapi.Status{Version: version}}
@@ -21,7 +22,7 @@ func TestStatusShowsMixedVersions(t *testing.T) {
 	require.Equal(t, "the nodes run different versions: v1 on n3, v2 on n1 and n2", s.versionNote())
 }
 
-// A node that came back with a new disk is there once, and a change that waits is told.
+// The status lists a restarted node once, and reports a pending membership change.
 func TestStatusShowsMembershipChange(t *testing.T) {
 	n1 := cli.Node{Member: group.Member{Data: group.MemberData{Node: "n1", Admin: "a:1"}}}
 	c := &group.ClusterData{Members: map[string]group.Registration{"n1": {}}}
@@ -29,5 +30,15 @@ func TestStatusShowsMembershipChange(t *testing.T) {
 	require.Len(t, s.Nodes, 1)
 	require.Empty(t, s.membershipNote())
 	c.Target = []string{"n1", "n2"}
-	require.Equal(t, "the members are to be n1, n2; n2 has to be started", s.membershipNote())
+	require.Equal(t, "membership change in progress: the new members are n1, n2; waiting for n2 to start", s.membershipNote())
+}
+
+// The JSON value "no leader" also covers a leader without a quorum. The text must not contradict
+// itself in that case.
+func TestStatusHeadlineOfLeaderWithoutQuorum(t *testing.T) {
+	for leader, want := range map[string]string{"n1": "unavailable: reason\n", "": "no leader: reason\n"} {
+		var out strings.Builder
+		require.NoError(t, clusterStatus{Health: "no leader", Leader: leader, Reason: "reason"}.print(&out))
+		require.True(t, strings.HasPrefix(out.String(), want), out.String())
+	}
 }

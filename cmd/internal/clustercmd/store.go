@@ -67,7 +67,7 @@ func storeVerifyCommand() *cobra.Command {
 			}
 			text, notes := "", verifyNotes(&w)
 			if f.n == 0 {
-				text = fmt.Sprintf("fine: %d segments, positions %d to %d, %d epochs\n", w.Segments, w.Start, w.End, len(w.Boundaries))
+				text = fmt.Sprintf("no corruption found: %d segments, positions %d to %d, %d epochs\n", w.Segments, w.Start, w.End, len(w.Boundaries))
 			}
 			for _, note := range notes {
 				text += "note: " + note + "\n"
@@ -122,20 +122,20 @@ func printStats(w io.Writer, s inspect.Stats) {
 	fmt.Fprintf(w, "node %s of cluster %s, incarnation %s, sealed epoch %d\n", s.Meta.Node, s.Meta.ClusterID, s.Meta.Incarnation, s.Meta.Sealed)
 	fmt.Fprintf(w, "%d bytes on disk, %d segments, positions %d to %d, index present: %v\n", s.DiskBytes, s.Segments, s.Start, s.End, s.HasIndex)
 	for _, e := range s.Epochs {
-		fmt.Fprintf(w, "epoch %d began at %d\n", e.Epoch, e.Start)
+		fmt.Fprintf(w, "epoch %d starts at position %d\n", e.Epoch, e.Start)
 	}
 	fmt.Fprintf(w, "%d batches, records by type: %v\n", s.Batches, s.Records)
 	for _, q := range s.Queues {
-		fmt.Fprintf(w, "queue %q: %d enqueued, %d acknowledged, %d left, %d duplicates refused\n", q.Name, q.Enqueued, q.Acked, q.Depth, q.Duplicates)
+		fmt.Fprintf(w, "queue %q: %d enqueued, %d acknowledged, %d remaining, %d duplicates rejected\n", q.Name, q.Enqueued, q.Acked, q.Depth, q.Duplicates)
 	}
 	for _, s := range s.Subscriptions {
 		fmt.Fprintf(w, "durable subscription %q of client %q to %q\n", s.Name, s.ClientID, s.Destination)
 	}
 	if s.Uncounted != "" {
-		fmt.Fprintf(w, "queues could not be counted: %s\n", s.Uncounted)
+		fmt.Fprintf(w, "cannot count the messages in the queues: %s\n", s.Uncounted)
 		return
 	}
-	fmt.Fprintf(w, "%d ids suppress duplicates\n", s.IDs)
+	fmt.Fprintf(w, "%d message IDs kept for deduplication\n", s.IDs)
 }
 
 func storeDumpCommand() *cobra.Command {

@@ -20,9 +20,9 @@ func storeRepairCommand() *cobra.Command {
 single flipped bit in a batch is corrected. Nothing is deleted.
 
 Stop the node first. If messages are missing afterwards, the node starts but
-does not serve until you accept the loss with baton cluster recover.
+rejects clients until you accept the loss with baton cluster recover.
 
-A member of a larger cluster does not need this command. Its leader repairs it.`,
+In a cluster of several nodes, the leader repairs a corrupt follower automatically.`,
 		Example: "  baton store repair /var/lib/baton --dry-run\n  baton store repair /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cfg := store.Config{Dir: args[0], DurableCommits: true}
@@ -39,7 +39,7 @@ A member of a larger cluster does not need this command. Its leader repairs it.`
 			}
 			result := map[string]any{"intact_up_to": apiLogEnd(c.Usable), "had_reached": apiLogEnd(c.End)}
 			if !cli.WantsJSON(cmd) {
-				fmt.Fprintf(cmd.OutOrStdout(), "Intact up to: %s.\nHad reached:  %s.\n", describeEnd(c.Usable), describeEnd(c.End))
+				fmt.Fprintf(cmd.OutOrStdout(), "Intact up to:   %s.\nLast known end: %s.\n", describeEnd(c.Usable), describeEnd(c.End))
 			}
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 				return cli.Effect{Text: "This quarantines the log in " + cfg.Dir + " and replaces it with its intact part.", Details: result}, nil
@@ -66,7 +66,7 @@ func printRepair(cmd *cobra.Command, cfg store.Config, result map[string]any, in
 	}
 	text := "No loss is known. Start the node, and check it with baton status."
 	if result["incomplete"] = incomplete; incomplete {
-		text = "Later messages are missing. Start the node. It serves after you accept the loss with: baton cluster recover"
+		text = "Later messages are missing. Start the node, and then accept the loss with: baton cluster recover"
 	}
 	if len(names) > 0 {
 		result["quarantined"] = filepath.Join(cfg.Dir, names[len(names)-1])

@@ -112,14 +112,14 @@ func printChaosResponse(w io.Writer, a control.Response, flags string) {
 		fmt.Fprintln(w, "  "+line)
 	}
 	if len(a.Forecast) == 0 {
-		fmt.Fprintln(w, "  nothing is put at risk")
+		fmt.Fprintln(w, "  no expected effect on the cluster")
 	}
 	what := strings.TrimSpace(a.Verb + " " + a.Target)
 	if a.Target == data.TargetAll {
 		what = a.Verb
 	}
 	if !a.Done {
-		fmt.Fprintf(w, "%s: not done (dry run)\n", what)
+		fmt.Fprintf(w, "%s: not executed (dry run)\n", what)
 		return
 	}
 	fmt.Fprintf(w, "%s: done in %d ms", what, a.TookMS)

@@ -63,7 +63,7 @@ func findClusters(ctx context.Context, p cli.Target) ([]foundCluster, error) {
 			return cli.ZKAuthError(p)
 		}
 		if err != nil {
-			return fmt.Errorf("look below %s: %w", at, err)
+			return fmt.Errorf("cannot list the znodes below %s: %w", at, err)
 		}
 		c := foundCluster{path: at, foreign: !slices.Contains(children, "cluster")}
 		for _, name := range children {
@@ -108,7 +108,7 @@ func promptForCluster(all []foundCluster, given string, in io.Reader, out io.Wri
 	}
 	lines := bufio.NewScanner(in)
 	for {
-		fmt.Fprintf(out, "Which one? 1 to %d: ", len(all))
+		fmt.Fprintf(out, "Select a cluster (1 to %d): ", len(all))
 		if !lines.Scan() {
 			return "", cli.UsageError("several clusters are below %s: choose one with --zk-path", given)
 		}

@@ -121,7 +121,7 @@ func (f *demoFlags) addFlags(c *cobra.Command) {
 
 func (f *demoFlags) run(cmd *cobra.Command) error {
 	if f.cluster.Nodes < 1 || f.cluster.BasePort < 1 { // package cluster would replace 0 with its default
-		return cli.UsageError("--nodes is %d and --base-port %d: both must be at least 1", f.cluster.Nodes, f.cluster.BasePort)
+		return cli.UsageError("--nodes is %d and --base-port is %d: both must be at least 1", f.cluster.Nodes, f.cluster.BasePort)
 	}
 	if err := f.validate(cmd.Flags()); err != nil {
 		return err
@@ -147,9 +147,9 @@ func noLessonName(_ *cobra.Command, args []string) error {
 		return nil
 	}
 	if _, err := lesson.Find(args[0]); err == nil {
-		return cli.UsageError("%q is a lesson; take it with: baton lesson start %s", args[0], args[0])
+		return cli.UsageError("%q is a lesson; start it with: baton lesson start %s", args[0], args[0])
 	}
-	return cli.UsageError("baton demo takes flags only, not %q; see baton demo --help, and baton lesson list", args[0])
+	return cli.UsageError("unexpected argument %q: baton demo accepts only flags (see: baton demo --help, baton lesson list)", args[0])
 }
 
 // validate rejects conflicting flags and an invalid sync policy. It also completes the cluster
@@ -157,7 +157,7 @@ func noLessonName(_ *cobra.Command, args []string) error {
 func (f *demoFlags) validate(fs *pflag.FlagSet) error {
 	others, why := []string{"for", "fault", "output"}, "--%s needs --headless, because the console is interactive"
 	if f.headless {
-		others, why = []string{"theme", "color", "ascii", "no-mouse", "serve", "serve-keys"}, "--%s is for the console: it does not go with --headless"
+		others, why = []string{"theme", "color", "ascii", "no-mouse", "serve", "serve-keys"}, "--%s is a console flag and cannot be combined with --headless"
 	}
 	for _, name := range others {
 		if fs.Lookup(name) != nil && cli.OnCommandLine(fs, name) {
@@ -347,13 +347,13 @@ const drainTimeout = 2 * time.Second
 
 // shutDown stops the workload and the cluster, and prints the message counts and the failovers.
 func (f *demoFlags) shutDown(w io.Writer, c *cluster.Cluster) {
-	fmt.Fprintln(w, "stopping the load and the nodes")
+	fmt.Fprintln(w, "stopping the workload and the nodes")
 	if ld := c.Load(); ld != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 		defer cancel()
 		err := ld.Drain(ctx)
 		s := ld.Summary()
-		fmt.Fprintf(w, "sent %d, receipted %d, received %d", s.Sent, s.Receipted, s.Received)
+		fmt.Fprintf(w, "sent %d, confirmed %d, received %d", s.Sent, s.Receipted, s.Received)
 		if err == nil {
 			fmt.Fprintf(w, ", lost %d\n", s.Outstanding)
 		} else {

@@ -39,14 +39,14 @@ func (f *recordFlags) openRecording(h record.Header, warn io.Writer) (*record.Wr
 	if path == "" {
 		dir, err := cli.StateDir()
 		if err != nil {
-			fmt.Fprintln(warn, "baton: not recorded:", err)
+			fmt.Fprintln(warn, "warning: cannot record this session:", err)
 			return nil, nil
 		}
 		path = filepath.Join(dir, "runs", h.At.Format("20060102-150405.000")+recordSuffix)
 	}
 	w, err := record.Create(record.Config{Path: path, Header: h})
 	if err != nil && f.path == "" {
-		fmt.Fprintln(warn, "baton: not recorded:", err)
+		fmt.Fprintln(warn, "warning: cannot record this session:", err)
 		return nil, nil
 	}
 	if err != nil {

@@ -38,7 +38,7 @@ and baton attach record every session and print the file name when they end.`,
 			"  baton recording play run.recording --at 30s --speed 0.1",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if speed < record.MinSpeed || speed > record.MaxSpeed {
-				return cli.UsageError("--speed is %g: use %g to %g (1 is real time)", speed, record.MinSpeed, float64(record.MaxSpeed))
+				return cli.UsageError("--speed is %g: it must be between %g and %g (1 is real time)", speed, record.MinSpeed, float64(record.MaxSpeed))
 			}
 			theme, err := f.theme()
 			if err != nil {

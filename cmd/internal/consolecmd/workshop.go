@@ -30,10 +30,10 @@ import (
 // These constants are the resource budget of a workshop seat: three lightly loaded nodes and a
 // console.
 const (
-	seatMemory    = 150 << 20 // bytes per seat, mostly for the nodes
-	nodeMemory    = 32 << 20  // GOMEMLIMIT of each node, in bytes
-	seatProcessor = 0.1       // CPU cores used by an idle seat
-	seatsMax      = 50
+	seatMemory = 150 << 20 // bytes per seat, mostly for the nodes
+	nodeMemory = 32 << 20  // GOMEMLIMIT of each node, in bytes
+	seatCPU    = 0.1       // CPU cores used by an idle seat
+	seatsMax   = 50
 )
 
 const (
@@ -82,26 +82,26 @@ machine has enough memory and CPUs before it starts.`,
 
 // checkBudget returns a summary of the required and available memory and CPUs, or a usage error if
 // the seats do not fit.
-func (f *workshopFlags) checkBudget(free int64, processors int) (string, error) {
+func (f *workshopFlags) checkBudget(free int64, cpus int) (string, error) {
 	if f.seats < 1 || f.seats > seatsMax {
-		return "", cli.UsageError("--seats is %d: 1 to %d", f.seats, seatsMax)
+		return "", cli.UsageError("--seats is %d: it must be between 1 and %d", f.seats, seatsMax)
 	}
 	need, limit, of := int64(f.seats)*seatMemory, f.memory, "--memory"
 	if limit == 0 {
 		limit, of = free/4*3, "three quarters of the free memory"
 	}
 	if limit > 0 && need > limit {
-		return "", cli.UsageError("%d seats need %s, and %s is %s: there is room for --seats %d", f.seats, mebibytes(need), of, mebibytes(limit), limit/seatMemory)
+		return "", cli.UsageError("%d seats need %s of memory, but %s is %s: use at most --seats %d", f.seats, mebibytes(need), of, mebibytes(limit), limit/seatMemory)
 	}
-	if busy := float64(f.seats) * seatProcessor; busy > float64(processors) {
-		return "", cli.UsageError("%d seats use %.1f CPUs when idle, and this machine has %d: there is room for --seats %d",
-			f.seats, busy, processors, int(float64(processors)/seatProcessor))
+	if busy := float64(f.seats) * seatCPU; busy > float64(cpus) {
+		return "", cli.UsageError("%d seats use %.1f CPUs when idle, but this machine has %d: use at most --seats %d",
+			f.seats, busy, cpus, int(float64(cpus)/seatCPU))
 	}
 	have := "of " + mebibytes(limit)
 	if limit == 0 {
 		have = "(free memory unknown)"
 	}
-	return fmt.Sprintf("%d seats: up to %s %s, %.1f of %d processors", f.seats, mebibytes(need), have, float64(f.seats)*seatProcessor, processors), nil
+	return fmt.Sprintf("%d seats: up to %s %s, %.1f of %d CPUs", f.seats, mebibytes(need), have, float64(f.seats)*seatCPU, cpus), nil
 }
 
 func mebibytes(n int64) string { return fmt.Sprintf("%d MiB", n>>20) }

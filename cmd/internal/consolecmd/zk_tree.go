@@ -81,11 +81,11 @@ func (t *treeWatch) readTree(context.Context) (data.Tree, error) {
 	}
 	switch {
 	case !st.Connected:
-		return tree, fmt.Errorf("ZooKeeper at %s does not answer", strings.Join(t.at.Servers, ","))
+		return tree, fmt.Errorf("ZooKeeper at %s is unreachable", strings.Join(t.at.Servers, ","))
 	case !s.Connected && s.Err != nil:
 		return tree, s.Err
 	case !s.Connected:
-		return tree, errors.New("nothing at " + t.at.Path + " yet")
+		return tree, errors.New("no cluster exists at " + t.at.Path + " yet")
 	}
 	return tree, nil
 }

@@ -76,7 +76,7 @@ func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, b adminapi
 			return nil
 		}
 		if count > 0 && shown >= count {
-			fmt.Fprintf(cmd.ErrOrStderr(), "there are more: --after %s\n", b.After)
+			fmt.Fprintf(cmd.ErrOrStderr(), "to see more messages, continue with --after %s\n", b.After)
 		}
 	}
 	return nil
@@ -86,10 +86,10 @@ func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, b adminapi
 func printMessage(out io.Writer, m adminapi.Message) error {
 	notes := []string{fmt.Sprintf("%d bytes", m.BodySize)}
 	if m.Pending {
-		notes = append(notes, "a consumer has it")
+		notes = append(notes, "unacknowledged")
 	}
 	if m.Redeliveries > 0 {
-		notes = append(notes, fmt.Sprintf("redelivered %d times", m.Redeliveries))
+		notes = append(notes, "redelivered "+cli.Plural(int(m.Redeliveries), "time"))
 	}
 	if m.Expires > 0 {
 		notes = append(notes, "expires "+time.UnixMilli(m.Expires).UTC().Format(time.RFC3339))

@@ -37,7 +37,7 @@ func (r bulkResult) print(cmd *cobra.Command, verb string) error {
 	}
 	text := fmt.Sprintf("%d %s", r.Done, verb)
 	if r.Kept > 0 {
-		text += fmt.Sprintf(", %d left: %s", r.Kept, r.Why)
+		text += fmt.Sprintf(", %d remaining: %s", r.Kept, r.Why)
 	}
 	if r.Deleted {
 		text += fmt.Sprintf(", queue %q deleted", r.Queue)
@@ -61,7 +61,7 @@ func addMessageFlag(c *cobra.Command, refs *[]string) {
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("message") && len(*refs) == 0 { // an empty list would select all messages
-			return cli.UsageError("--message is empty")
+			return cli.UsageError("--message is empty: specify references from baton queue browse")
 		}
 		return run(cmd, args)
 	}

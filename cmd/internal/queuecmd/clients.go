@@ -50,7 +50,7 @@ unacknowledged messages come first.`,
 // printClients prints a table of connections. It quotes client-supplied text.
 func printClients(out io.Writer, list []adminapi.Connection) error {
 	w := cli.NewTable(out)
-	fmt.Fprintln(w, "ID\tADDRESS\tCLIENT\tHOLDS\tFOR\tRECEIVES/S\tSENDS/S\tCONNECTED\tCONSUMES")
+	fmt.Fprintln(w, "ID\tADDRESS\tCLIENT\tUNACKED\tOLDEST\tRECEIVES/S\tSENDS/S\tCONNECTED\tCONSUMES")
 	quoted := func(s string) string {
 		if s == "" {
 			return "-"
@@ -88,7 +88,7 @@ ID, or else by its login, name and host. A failover ends the block.`,
 		Example: "  baton client disconnect billing-7\n  baton client disconnect 17 --keep-out 1m",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if keepOut < 0 || keepOut > adminapi.MaxBlockDuration {
-				return cli.UsageError("--keep-out is %s: use 0s to %s", keepOut, adminapi.MaxBlockDuration)
+				return cli.UsageError("--keep-out is %s: it must be between 0s and %s", keepOut, adminapi.MaxBlockDuration)
 			}
 			admin, err := o.Leader(cmd.Context())
 			if err != nil {
@@ -138,7 +138,7 @@ func findConnection(list []adminapi.Connection, name string) (adminapi.Connectio
 			}
 		}
 		if len(numbers) > 1 {
-			return found, fmt.Errorf("%q matches the connections %s: name one by its number", name, strings.Join(numbers, ", "))
+			return found, fmt.Errorf("%q matches the connections %s: specify one connection number", name, strings.Join(numbers, ", "))
 		}
 		if len(numbers) == 1 {
 			return found, nil

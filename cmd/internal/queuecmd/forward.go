@@ -14,9 +14,9 @@ import (
 	"baton/node/client/shovel"
 )
 
-const forwardHelp = `Send the messages of a queue to every --to over STOMP. A message is acknowledged at the source after all
+const forwardHelp = `Send the messages of a queue to every --to broker over STOMP. A message is acknowledged at the source after all
 targets have confirmed it, so a failure cannot lose a persistent message between two queues. A Baton target
-stores each message once, also through its own failover. If the source is Baton too, the target also recognizes
+stores each message once, even if it fails over. If the source is Baton too, the target also recognizes
 messages that are sent again within its --dedup-window after a source failover or a restart of the command.
 Other failures can produce duplicates.
 
@@ -30,7 +30,7 @@ would receive, so the message stays at the source and the command fails. Another
 confirms and discards such a message. No broker stores messages for a non-durable subscriber.
 
 The command ends after --count messages, when no message arrives for --idle, or with ctrl+c. Unless it has
-reached --count, it then reports the messages that are left for the queue and exits with 1 if there are any.`
+reached --count, it then reports the messages that remain in the queue and exits with 1 if there are any.`
 
 func forwardCommand() *cobra.Command {
 	from, to := clientFlags{shovel: true}, clientFlags{shovel: true}
@@ -79,7 +79,7 @@ func forwardCommand() *cobra.Command {
 			result, err := runShovel(cmd, source, target, opts, "forwarded", nil)
 			summary := map[string]any{"forwarded": result.Stored, "source": source.Destination, "target": target.Destination, "left": leftBehind(result)}
 			return printSummary(cmd, summary, errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss()),
-				fmt.Sprintf("%d forwarded from %s to %s of %d brokers", result.Stored, source.Destination, target.Destination, len(uris)))
+				fmt.Sprintf("%d forwarded from %s to %s on %s", result.Stored, source.Destination, target.Destination, cli.Plural(len(uris), "broker")))
 		},
 	}
 	from.addFlags(c)
@@ -97,7 +97,7 @@ func forwardCommand() *cobra.Command {
 // means that the source destination includes the target destination.
 func checkTargets(cmd *cobra.Command, from *clientFlags, uris []string, overlap bool) error {
 	if len(uris) == 0 {
-		return cli.UsageError("--to is missing: name at least one broker to send to, as in --to stomp://backup:61613")
+		return cli.UsageError("--to is missing: specify at least one target broker, as in --to stomp://backup:61613")
 	}
 	targets := make([]client.Config, len(uris))
 	for i, uri := range uris {
@@ -127,7 +127,7 @@ func awaitTargets(ctx context.Context, source *client.Client, targets []*client.
 	for i, target := range targets {
 		to, err := target.Peer(ctx)
 		if err != nil {
-			return fmt.Errorf("connect to --to %s over STOMP: %w", uris[i], err)
+			return fmt.Errorf("cannot connect to --to %s over STOMP: %w", uris[i], err)
 		}
 		if !overlap {
 			continue
@@ -144,7 +144,7 @@ func awaitTargets(ctx context.Context, source *client.Client, targets []*client.
 }
 
 func loopError(uri string) error {
-	return cli.UsageError("--to %s is where the messages come from, so they would be forwarded in a loop: name another broker, or a --to-queue that QUEUE does not match", uri)
+	return cli.UsageError("--to %s is the source broker, so messages would be forwarded in a loop: specify another broker, or a --to-queue that does not match QUEUE", uri)
 }
 
 func shareAddress(a, b []string) bool {

@@ -28,7 +28,7 @@ and redelivered flag.
 
 A message is acknowledged at the source after the target has stored it. The command reconnects after a
 failure, and you can run it again after it was stopped or killed. Baton stores a repeated message once within
-its --dedup-window. ActiveMQ does so while it still holds the first.
+its --dedup-window. ActiveMQ detects a duplicate only while the first copy is still in the queue.
 
 At the end, the command reports the messages that are left at the source and exits with 1 if there are any.
 Examples are scheduled messages, messages in a paused queue, and messages that another consumer holds.`
@@ -113,7 +113,7 @@ func (e *migrateEndpoint) addFlags(c *cobra.Command, name, what string) {
 // parse fills in the addresses, the credentials and the TLS configuration from the flags.
 func (e *migrateEndpoint) parse(flag string, t cli.TLSFlags) error {
 	if e.uri == "" {
-		return cli.UsageError("--%s is missing: name a broker, as in --%s tcp://host:61616", flag, flag)
+		return cli.UsageError("--%s is missing: specify a broker, as in --%s tcp://host:61616", flag, flag)
 	}
 	uri, err := client.ParseURI(e.uri)
 	if err != nil {
@@ -147,7 +147,7 @@ func migrateQueues(args []string) (queues []string, err error) {
 			name = strings.TrimSpace(name)
 			parsed, _ := places.Append(nil, name) // ActiveMQ accepts more names than Baton
 			if queueName(name) == "" || strings.HasPrefix(name, "topic://") || len(parsed) == 1 && parsed[0].Kind != places.Queue {
-				return nil, cli.UsageError("%q is not a queue that can be migrated: name a queue or a pattern; baton queue forward can subscribe to a topic", name)
+				return nil, cli.UsageError("cannot migrate %q: specify a queue or a queue pattern, or use baton queue forward for a topic", name)
 			}
 			queues = append(queues, queueName(name))
 		}

@@ -25,7 +25,7 @@ func moveCommand() *cobra.Command {
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if m.To = queueName(m.To); m.To == "" {
-			return cli.UsageError("--to is missing: name the target queue, or use baton queue retry for dead letters")
+			return cli.UsageError("--to is missing: specify the target queue, or use baton queue retry for dead letters")
 		}
 		return run(cmd, args)
 	}

@@ -12,7 +12,7 @@ func pauseCommand() *cobra.Command {
 		Use:   "pause QUEUE",
 		Short: "Stop deliveries from a queue",
 		Long: `Stop deliveries from a queue until baton queue resume. Producers can still send,
-and consumers can acknowledge the messages that they have. The pause is
+and consumers can acknowledge messages that were already delivered. The pause is
 replicated, so it survives a failover.`,
 		Example: "  baton queue pause orders",
 	})

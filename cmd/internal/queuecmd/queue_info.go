@@ -68,7 +68,7 @@ func (q queueInfo) print(w io.Writer) error {
 		{"Total enqueued", q.Enqueued},
 		{"Total acknowledged", q.Acked},
 		{"Duplicates rejected", q.Duplicates},
-		{"Under this leader", fmt.Sprintf("%d redelivered, %d expired, %d dead-lettered", q.Redelivered, q.Expired, q.DeadLettered)},
+		{"Since last election", fmt.Sprintf("%d redelivered, %d expired, %d dead-lettered", q.Redelivered, q.Expired, q.DeadLettered)},
 		{"Consumers", q.Consumers},
 		{"Not delivering", q.Waiting},
 		{"Producers blocked", q.Blocked},

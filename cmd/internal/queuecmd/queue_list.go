@@ -118,7 +118,7 @@ func (l *queueList) print(cmd *cobra.Command) error {
 		return err
 	}
 	if others > 0 && l.match == "" && !cli.WantsJSON(cmd) {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%d messages are scheduled for topics, or for queues that do not exist yet: baton schedule list\n", others)
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s for topics or for queues that do not exist yet (see: baton schedule list)\n", cli.Plural(others, "scheduled message"))
 	}
 	return cli.PrintList(cmd, list, func(out io.Writer, list []scheduledQueue) error {
 		width, _ := cli.TerminalSize(out)
@@ -127,7 +127,7 @@ func (l *queueList) print(cmd *cobra.Command) error {
 }
 
 func printQueues(t *cli.Table, list []scheduledQueue) error {
-	fmt.Fprintln(t, "QUEUE\tDEPTH\tBYTES\tIN/S\tOUT/S\tCONSUMERS\tPENDING\tOLDEST\tREDELIVERED\tEXPIRED\tDEAD\tDUPLICATES\tNOTE")
+	fmt.Fprintln(t, "QUEUE\tDEPTH\tBYTES\tIN/S\tOUT/S\tCONSUMERS\tUNACKED\tOLDEST\tREDELIVERED\tEXPIRED\tDEAD\tDUPLICATES\tNOTE")
 	for _, q := range list {
 		note := q.Blocked
 		if note == "" {
@@ -140,7 +140,7 @@ func printQueues(t *cli.Table, list []scheduledQueue) error {
 			if note != "" {
 				note += "; "
 			}
-			note += fmt.Sprintf("%d scheduled for it, next in %s: baton schedule list", q.Scheduled, max(time.Until(time.UnixMilli(q.ScheduledNext)), 0).Round(time.Second))
+			note += fmt.Sprintf("%d scheduled, next in %s (see: baton schedule list)", q.Scheduled, max(time.Until(time.UnixMilli(q.ScheduledNext)), 0).Round(time.Second))
 		}
 		fmt.Fprintf(t, "%s\t%d\t%d\t%.0f\t%.0f\t%d\t%d\t%s\t%d\t%d\t%d\t%d\t%s\n", q.Label(), q.Depth, q.Bytes, q.InRate, q.OutRate, q.Consumers, q.Pending,
 			(time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second), q.Redelivered, q.Expired, q.DeadLettered, q.Duplicates, note)

@@ -50,7 +50,7 @@ that a schedule has sent carries the schedule's ID in the header scheduledJobId.
 				return err
 			}
 			if more {
-				fmt.Fprintf(cmd.ErrOrStderr(), "there are more: --count 0 shows all\n")
+				fmt.Fprintln(cmd.ErrOrStderr(), "more schedules exist; use --count 0 to list all")
 			}
 			return nil
 		},
@@ -83,7 +83,7 @@ func fetchSchedules(ctx context.Context, admin *adminapi.Client, l adminapi.List
 // printSchedules prints a table of schedules. It quotes the message bodies.
 func printSchedules(out io.Writer, list []adminapi.Schedule) error {
 	w := cli.NewTable(out)
-	fmt.Fprintln(w, "ID\tDESTINATION\tNEXT\tIN\tTHEN\tBYTES\tBODY")
+	fmt.Fprintln(w, "ID\tDESTINATION\tNEXT\tDUE IN\tREPEAT\tBYTES\tBODY")
 	for _, s := range list {
 		body := fmt.Sprintf("%q", s.Text)
 		if s.Body != nil {
@@ -115,7 +115,7 @@ schedules. After the command returns, no deleted schedule fires again.`,
 				p.ID = args[0]
 			}
 			if len(args) > 1 || !p.Valid() {
-				return cli.UsageError("select the messages to delete: give an ID from baton schedule list, --queue or --all")
+				return cli.UsageError("select the schedules to delete: specify an ID from baton schedule list, --queue or --all")
 			}
 			return nil
 		},
@@ -124,7 +124,7 @@ schedules. After the command returns, no deleted schedule fires again.`,
 			if err != nil {
 				return err
 			}
-			notFound := fmt.Errorf("nothing is scheduled by %s: it was sent or deleted, or never existed", p.ID)
+			notFound := fmt.Errorf("schedule %q does not exist; it may have been delivered or deleted (see: baton schedule list)", p.ID)
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 				n, err := countSchedules(cmd.Context(), admin, p)
 				if err == nil && n == 0 && p.ID != "" {
@@ -141,7 +141,7 @@ schedules. After the command returns, no deleted schedule fires again.`,
 			if n == 0 && p.ID != "" {
 				return notFound
 			}
-			return cli.Printf(cmd, adminapi.Removed{Removed: n}, "%d removed\n", n)
+			return cli.Printf(cmd, adminapi.Removed{Removed: n}, "%s deleted\n", cli.Plural(n, "scheduled message"))
 		},
 	}
 	c.Flags().StringVar(&p.Queue, "queue", "", "delete the schedules whose only destination is this `queue`")

@@ -114,7 +114,7 @@ func (f *clientFlags) resolveURI(cmd *cobra.Command) error {
 		}
 	}
 	if f.uri = strings.Join(all, ","); f.uri == "" {
-		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("no node of the cluster at %s answers: see baton status", f.Path))
+		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("no node of the cluster at %s is reachable: see baton status", f.Path))
 	}
 	if secure {
 		f.uri = "stomp+ssl://" + f.uri
@@ -145,7 +145,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 		}
 	}
 	if f.discovered && slices.ContainsFunc(cfg.Addresses, cfg.Exposes) {
-		return nil, cli.UsageError("the passcode is not sent without TLS to addresses that come from ZooKeeper: give the cluster's --ca, or name the brokers with --uri")
+		return nil, cli.UsageError("cannot send the password without TLS to addresses discovered in ZooKeeper: specify the cluster's --ca, or list the brokers with --uri")
 	}
 	if f.discovered {
 		cfg.Discover = func(ctx context.Context) []string {
@@ -174,7 +174,7 @@ func parseDestination(s string) string {
 // clientError attaches an exit code to a STOMP client error.
 func clientError(err error) error {
 	if errors.Is(err, client.ErrNoServer) {
-		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("no node serves: %w (see baton status)", err))
+		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("no broker is available: %w (see baton status)", err))
 	}
 	return err
 }
@@ -186,7 +186,7 @@ deduplication ID, so the queue stores it once.
 
 --window sends several messages before it waits, which is much faster and keeps
 their order. If the broker rejects a message, later ones may have been stored.
-The error gives their number.
+The error reports how many.
 
 If you set --timeout, it also limits the wait for each confirmation. Otherwise
 the command waits as long as the leader lacks a quorum or the queue is full.`
@@ -206,7 +206,7 @@ func SendCommand() *cobra.Command {
 			"  seq 1 1000 | baton send orders --window 100",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if window < 1 || window > windowMax {
-				return cli.UsageError("--window %d: want 1 to %d", window, windowMax)
+				return cli.UsageError("--window is %d: it must be between 1 and %d", window, windowMax)
 			}
 			if count < 0 {
 				return cli.UsageError("--count cannot be negative")
@@ -233,7 +233,7 @@ func SendCommand() *cobra.Command {
 				err = s.sendCopies(cmd.Context(), body, count)
 			} else {
 				if cli.IsTerminal(cmd.InOrStdin()) {
-					fmt.Fprintln(cmd.ErrOrStderr(), "each line is a message, ctrl+d ends")
+					fmt.Fprintln(cmd.ErrOrStderr(), "Type one message per line. Press ctrl+d to finish.")
 				}
 				err = s.sendLines(cmd.Context(), cmd.InOrStdin())
 			}
@@ -327,7 +327,7 @@ func (s *sender) sendLines(ctx context.Context, in io.Reader) error {
 		return err
 	}
 	if err := sc.Err(); err != nil {
-		return fmt.Errorf("read standard input after %d messages: %w", s.stream.Sent(), err)
+		return fmt.Errorf("cannot read standard input after %d messages: %w", s.stream.Sent(), err)
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ outcome in the other resources, and resolve it the same way here.`,
 
 func printTransactions(out io.Writer, list []adminapi.Transaction) error {
 	w := cli.NewTable(out)
-	fmt.Fprintln(w, "ID\tPREPARED\tAGO\tSENDS\tACKS\tLOGIN")
+	fmt.Fprintln(w, "ID\tPREPARED\tAGE\tSENDS\tACKS\tLOGIN")
 	for _, t := range list {
 		at := time.UnixMilli(t.Prepared)
 		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\n", t.ID, at.UTC().Format(time.RFC3339), max(time.Since(at), 0).Round(time.Second), t.Sends, t.Acks, cmp.Or(t.Login, "-"))
@@ -89,7 +89,7 @@ func withDecision(commit bool, c *cobra.Command) *cobra.Command {
 		if err := admin.ResolveTransaction(cmd.Context(), id, commit); err != nil {
 			return err
 		}
-		return cli.Printf(cmd, map[string]any{"id": id, "committed": commit}, "%s is %s\n", id, done)
+		return cli.Printf(cmd, map[string]any{"id": id, "committed": commit}, "transaction %s %s\n", id, done)
 	})
 	cli.AddConfirmFlags(c)
 	o.AddFlags(c)

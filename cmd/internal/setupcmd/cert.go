@@ -51,7 +51,7 @@ name.`,
 		},
 	}
 	c.Flags().StringVar(&address, "address", "", "new `host` name or IP address of the node")
-	c.Flags().DurationVar(&life, "valid-for", certs.Lifetime, "validity period; it ends when the CA expires at the latest")
+	c.Flags().DurationVar(&life, "valid-for", certs.Lifetime, "validity period, limited by the expiry of the CA")
 	return cli.AddOutputFlag(c)
 }
 
@@ -78,13 +78,13 @@ func runCertIssue(cmd *cobra.Command, dir, id, address string, life time.Duratio
 	case address == "":
 		kind = cmp.Or(kind, certs.User)
 	case !isHost(hosts[0]):
-		return cli.UsageError("--address %s: give a host without a port, such as 10.0.0.4; the ports are in its %s", address, cli.SettingsName)
+		return cli.UsageError("invalid --address %s: specify a host without a port, such as 10.0.0.4; ports are set in the node's %s", address, cli.SettingsName)
 	case fresh:
 		kind = certs.Node
 	case kind == certs.User && id != operatorName:
-		return cli.UsageError("--address is for nodes, and %s is a user: if it was meant to be a node, remove the folder %s and run this again", id, own)
+		return cli.UsageError("--address applies only to nodes, but %s is a user: to make it a node, remove the directory %s and run the command again", id, own)
 	case kind != certs.Node:
-		return cli.UsageError("--address is for nodes, and %s is a %s", id, kind)
+		return cli.UsageError("--address applies only to nodes, but %s is a %s", id, kind)
 	}
 	if err := issueCertificate(own, a, kind, id, hosts, life); err != nil {
 		return err
@@ -106,10 +106,10 @@ func runCertIssue(cmd *cobra.Command, dir, id, address string, life time.Duratio
 	}
 	ends := time.Now().Add(life)
 	if ends.After(a.Expiry()) {
-		ends, note = a.Expiry(), "this is earlier than --valid-for, because the CA expires then\n"+note
+		ends, note = a.Expiry(), "The validity is shorter than --valid-for, because the CA expires on that date.\n"+note
 	}
 	result := map[string]any{"directory": own, "kind": kind, "name": id, "expires": ends.UTC().Truncate(time.Second), "note": strings.TrimSpace(note)}
-	return cli.Printf(cmd, result, "%s has a new certificate for %s %s, valid until %s\n%s", own, kind, id, ends.Format(time.DateOnly), note)
+	return cli.Printf(cmd, result, "Issued a certificate for %s %s in %s, valid until %s.\n%s", kind, id, own, ends.Format(time.DateOnly), note)
 }
 
 // writeUserSettings copies the cluster settings and the ZooKeeper password to the directory of a
@@ -119,42 +119,42 @@ func writeUserSettings(dir, name string) (note string, err error) {
 	file := filepath.Join(dir, usersName)
 	users, err := auth.Load(file)
 	if err != nil {
-		return fmt.Sprintf("cannot read the permissions of %s: %v\n", name, err), nil
+		return fmt.Sprintf("Cannot read the permissions of %s: %v\n", name, err), nil
 	}
 	switch u := users.Find(name); {
 	case u == nil:
-		return fmt.Sprintf("nodes refuse it until they know the user: baton user add %s --users %s\n"+
-			"if a node was meant, remove %s and run this again with --address\n", name, file, filepath.Join(dir, name)), nil
+		return fmt.Sprintf("Nodes reject this certificate until you add the user: baton user add %s --users %s\n"+
+			"To create a node instead, remove %s and run the command again with --address.\n", name, file, filepath.Join(dir, name)), nil
 	case u.Role == auth.NoRole:
 		return "", nil
 	}
-	return "to use it with commands, copy the directory over the operator's context that baton cluster init created\n",
+	return "To run commands as this user, copy the directory to ~/.config/baton/NAME. It becomes the context NAME.\n",
 		copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.SettingsName, zkSecretName)
 }
 
 // writeNodeSettings gives a new node the users file, and the settings and ZooKeeper password of an
 // existing node.
 func writeNodeSettings(dir, id string) error {
-	folders, err := os.ReadDir(dir)
+	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return fmt.Errorf("look for another node: %w", err)
+		return fmt.Errorf("cannot search for the configuration of another node: %w", err)
 	}
 	own, idLine := filepath.Join(dir, id), regexp.MustCompile(`(?m)^id:.*$`)
-	for _, f := range folders {
+	for _, f := range entries {
 		other := filepath.Join(dir, f.Name())
 		if text, err := os.ReadFile(filepath.Join(other, cli.SettingsName)); err == nil && idLine.Match(text) {
 			return errors.Join(writePrivateFile(own, cli.SettingsName, idLine.ReplaceAllLiteral(text, []byte("id: "+id))),
 				copyFiles(other, own, zkSecretName), copyFiles(dir, own, usersName))
 		}
 	}
-	return fmt.Errorf("%s has its certificate, but %s has no other node to take settings from: copy %s, %s and %s from one that runs", own, dir, cli.SettingsName, zkSecretName, usersName)
+	return fmt.Errorf("the certificate is in %s, but %s contains no other node configuration: copy %s, %s and %s from a running node", own, dir, cli.SettingsName, zkSecretName, usersName)
 }
 
 func copyFiles(from, to string, names ...string) error {
 	for _, name := range names {
 		text, err := os.ReadFile(filepath.Join(from, name))
 		if err != nil {
-			return fmt.Errorf("copy to %s: %w", to, err)
+			return fmt.Errorf("cannot copy a file to %s: %w", to, err)
 		}
 		if err := writePrivateFile(to, name, text); err != nil {
 			return err
@@ -167,7 +167,7 @@ func copyFiles(from, to string, names ...string) error {
 func setNodeAddress(dir, address string) error {
 	text, err := os.ReadFile(filepath.Join(dir, cli.SettingsName))
 	if err != nil {
-		return fmt.Errorf("read the node's settings: %w", err)
+		return fmt.Errorf("cannot read the node's configuration: %w", err)
 	}
 	var kept strings.Builder
 	for line := range strings.Lines(string(text)) {
@@ -186,19 +186,19 @@ func readCertificateIdentity(dir string) (kind certs.Kind, hosts []string, err e
 		return "", nil, nil
 	}
 	if err != nil {
-		return "", nil, fmt.Errorf("read the old certificate: %w", err)
+		return "", nil, fmt.Errorf("cannot read the old certificate: %w", err)
 	}
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return "", nil, fmt.Errorf("%s holds no certificate: remove it first", filepath.Join(dir, "tls.crt"))
+		return "", nil, fmt.Errorf("%s is not a PEM certificate: remove the file and run the command again", filepath.Join(dir, "tls.crt"))
 	}
 	c, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
-		return "", nil, fmt.Errorf("read the old certificate: %w", err)
+		return "", nil, fmt.Errorf("cannot read the old certificate: %w", err)
 	}
 	name, ok := certs.NameOf(c)
 	if !ok {
-		return "", nil, fmt.Errorf("%s names no node or user of a cluster: remove it first", filepath.Join(dir, "tls.crt"))
+		return "", nil, fmt.Errorf("%s is not the certificate of a Baton node or user: remove the file and run the command again", filepath.Join(dir, "tls.crt"))
 	}
 	hosts = c.DNSNames
 	for _, ip := range c.IPAddresses {

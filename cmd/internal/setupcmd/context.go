@@ -97,7 +97,7 @@ func contextUseCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name, text, known := "", "the current context is cleared", cli.KnownClusters()
 			if none == (len(args) == 1) {
-				return cli.UsageError("give a NAME from baton context list, or --none")
+				return cli.UsageError("specify either a NAME from baton context list, or --none")
 			}
 			if !none {
 				name, text = args[0], fmt.Sprintf("the current context is %q", args[0])

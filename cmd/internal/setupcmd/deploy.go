@@ -37,7 +37,7 @@ type deployment struct {
 	Pace         []string // recommended settings for zoo.cfg
 }
 
-type deployedNode struct{ ID, Stomp, OpenWire, Admin string } // host:port; OpenWire may be ""
+type deployedNode struct{ ID, Stomp, OpenWire, Admin string } // addresses are host:port; OpenWire is "" if disabled
 
 type deployedServer struct {
 	ID         string // zk1, zk2, ...
@@ -65,7 +65,7 @@ begins with instructions.
 
 The addresses come from the directory of baton cluster init if it is in the
 current directory, or else from the running cluster. After you remove or replace
-a member, stop that node and delete its directory. Until then it is listed.`
+a member, stop that node and delete its directory, or it stays in the output.`
 
 // DeployCommand returns the command "deploy" with a subcommand for each kind of file.
 func DeployCommand() *cobra.Command {
@@ -77,7 +77,7 @@ func DeployCommand() *cobra.Command {
 			if err := d.loadAddresses(cmd, at); err != nil && k.needsCluster {
 				return err
 			} else if err != nil && k.name == "alerts" {
-				fmt.Fprintln(cmd.ErrOrStderr(), "baton: the nodes' addresses are left out:", err)
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: the scrape configuration is omitted because the node addresses are unknown:", err)
 			}
 			text, err := d.renderFile(k.name)
 			if err != nil {
@@ -129,14 +129,14 @@ func (d *deployment) loadAddresses(cmd *cobra.Command, at cli.Target) error {
 	if !named {
 		d.Name = "baton"
 	}
-	folder, err := d.readClusterDir()
+	servers, err := d.readClusterDir()
 	switch {
 	case err != nil:
 		return err
-	case len(folder) > 0:
-		at.Servers = folder
+	case len(servers) > 0:
+		at.Servers = servers
 	case len(at.Servers) == 0 && len(at.Endpoints) == 0:
-		return cli.UsageError("say which cluster, with --cluster or --zk, or make one first: baton cluster init %s", d.Name)
+		return cli.UsageError("no cluster is selected: use --cluster or --zk, or create one with: baton cluster init %s", d.Name)
 	default:
 		if err = at.SetCredentials(adminapi.Credentials{}); err != nil {
 			return err
@@ -167,12 +167,12 @@ func deployedNodes(snap group.Snapshot) (all []deployedNode, err error) {
 	if c := snap.Cluster; c != nil {
 		for _, id := range slices.Sorted(maps.Keys(c.Members)) {
 			if _, runs := there[id]; !runs {
-				return nil, fmt.Errorf("%s %s, so its addresses are not known: start or replace it first", id, cli.MemberDown)
+				return nil, fmt.Errorf("%s %s, so its addresses are unknown: start or replace it first", id, cli.MemberDown)
 			}
 		}
 	}
 	if len(there) == 0 {
-		return nil, errors.New("no node runs, so no addresses are known: start them first")
+		return nil, errors.New("cannot determine the node addresses because no node is running: start the nodes first")
 	}
 	for _, id := range slices.Sorted(maps.Keys(there)) {
 		m := there[id]

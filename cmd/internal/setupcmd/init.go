@@ -93,18 +93,18 @@ func (p *clusterPlan) parseMembers() (list []member, err error) {
 		id, address, ok := strings.Cut(x, "=")
 		bare := strings.Trim(address, "[]")
 		if !ok || id == "" || !isHost(bare) {
-			return nil, cli.UsageError("--nodes: %q is not id=address: give the host's network address, as in n1=10.0.0.1; the ports are in its baton.yaml", x)
+			return nil, cli.UsageError("--nodes: %q is not id=address: specify a host without a port, as in n1=10.0.0.1; ports are set in the node's baton.yaml", x)
 		}
 		if err := node.CheckID(id); err != nil {
 			return nil, cli.UsageError("--nodes: %w", err)
 		}
 		if slices.ContainsFunc(list, func(m member) bool { return m.id == id }) || id == operatorName || id == zooKeeperName {
-			return nil, cli.UsageError("--nodes: %s cannot name a node: it is the name of another folder", id)
+			return nil, cli.UsageError("--nodes: the node ID %s is repeated or reserved: choose another ID", id)
 		}
 		list = append(list, member{id, bare})
 	}
 	if len(list) == 0 {
-		return nil, cli.UsageError("--nodes is missing: name them and their addresses, as in --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3")
+		return nil, cli.UsageError("--nodes is missing: list the node IDs and addresses, as in --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3")
 	}
 	return list, nil
 }
@@ -143,14 +143,14 @@ func (p *clusterPlan) run(cmd *cobra.Command) (err error) {
 	}
 	made, err := os.MkdirTemp(".", "."+p.name+"-") // created with mode 0700
 	if err != nil {
-		return fmt.Errorf("make the folder: %w", err)
+		return fmt.Errorf("cannot create the cluster directory: %w", err)
 	}
 	defer os.RemoveAll(made) // does nothing after a successful rename
 	if err := p.writeFiles(made, a, members); err != nil {
 		return err
 	}
 	if err := durable.Rename(made, p.name); err != nil {
-		return fmt.Errorf("make the folder: %w", err)
+		return fmt.Errorf("cannot create the cluster directory: %w", err)
 	}
 	contextDir, contextErr := saveContext(p.name, filepath.Join(p.name, operatorName))
 	dirs := map[string]string{}
@@ -248,34 +248,37 @@ func (p *clusterPlan) zkHosts() (hosts []string) {
 	return hosts
 }
 
-// printSteps prints how to start the cluster. known and err are the results of saving its context.
-func (p *clusterPlan) printSteps(out io.Writer, members []member, known string, err error) error {
-	fmt.Fprintf(out, "%s holds the certificates. Keep %s secret: it signs the certificates of nodes and users.\n\nCopy each node's folder to its machine, and start it there:\n\n",
+// printSteps prints how to start the cluster. contextDir and err are the results of saving its context.
+func (p *clusterPlan) printSteps(out io.Writer, members []member, contextDir string, err error) error {
+	fmt.Fprintf(out, "Created the cluster directory %s. Keep %s secret: it signs the certificates of nodes and users.\n\nCopy each node's directory to its host, and start the node:\n\n",
 		p.name, filepath.Join(p.name, authorityKey))
 	for _, m := range members {
 		host := m.address
 		if strings.Contains(host, ":") {
 			host = "[" + host + "]"
 		}
-		fmt.Fprintf(out, "  scp -r %s %s:/etc/baton        # there: baton node run --config /etc/baton/%s\n", filepath.Join(p.name, m.id), host, cli.SettingsName)
+		fmt.Fprintf(out, "  scp -r %s %s:/etc/baton        # on that host: baton node run --config /etc/baton/%s\n", filepath.Join(p.name, m.id), host, cli.SettingsName)
 	}
-	fmt.Fprintf(out, "\nClients connect to stomp+ssl://%s and the others, with %s, as the user %s with this passcode, which is shown only now:\n\n  %s\n\nbaton user --users %s makes others; copy the file to all nodes.\n",
+	fmt.Fprintf(out, "\nSTOMP clients connect to stomp+ssl://%s and the other nodes, and must trust %s.\n"+
+		"They log in as the user %s with this password, which is shown only once:\n\n  %s\n\n"+
+		"To add a user, run baton user add NAME --users %s, and copy that file to all nodes.\n",
 		net.JoinHostPort(members[0].address, "61613"), filepath.Join(p.name, "ca.crt"), firstUser, p.passcode, filepath.Join(p.name, usersName))
 	var uris []string
 	for _, m := range members {
 		uris = append(uris, "ssl://"+net.JoinHostPort(m.address, "61616"))
 	}
-	fmt.Fprintf(out, "\nPrograms with JMS connect to failover:(%s). Java trusts the nodes after\n\n"+
+	fmt.Fprintf(out, "\nJMS clients connect to failover:(%s).\nCreate a Java trust store:\n\n"+
 		"  keytool -importcert -noprompt -file %s -keystore trust.p12 -storepass changeit\n\n"+
-		"with -Djavax.net.ssl.trustStore=trust.p12 -Djavax.net.ssl.trustStorePassword=changeit.\n", strings.Join(uris, ","), filepath.Join(p.name, "ca.crt"))
+		"Then start Java with -Djavax.net.ssl.trustStore=trust.p12 -Djavax.net.ssl.trustStorePassword=changeit.\n", strings.Join(uris, ","), filepath.Join(p.name, "ca.crt"))
 	if p.zkTLS {
-		fmt.Fprintf(out, "\nCopy %s to /etc/zookeeper/tls on ZooKeeper's servers, and add its tls.cfg to their zoo.cfg.\n", filepath.Join(p.name, zooKeeperName))
+		fmt.Fprintf(out, "\nCopy %s to /etc/zookeeper/tls on each ZooKeeper server, and append its tls.cfg to zoo.cfg.\n", filepath.Join(p.name, zooKeeperName))
 	}
 	if err != nil {
-		fmt.Fprintf(out, "\nThe commands do not know the cluster yet (%v).\nCopy %s to %s\n", err, filepath.Join(p.name, operatorName), known)
+		fmt.Fprintf(out, "\nThe context could not be saved: %v\nTo create it manually, copy %s to %s\n", err, filepath.Join(p.name, operatorName), contextDir)
 		return nil
 	}
-	_, err = fmt.Fprintf(out, "\nHere, and wherever %s is copied to %s:\n\n  baton status --cluster %s\n", filepath.Join(p.name, operatorName), known, p.name)
+	_, err = fmt.Fprintf(out, "\nThe context is saved in %s. To use it on another machine, copy %s to the same place there.\n"+
+		"Check the cluster:\n\n  baton status --cluster %s\n", contextDir, filepath.Join(p.name, operatorName), p.name)
 	return err
 }
 
@@ -303,7 +306,7 @@ func issueCertificate(dir string, a *certs.Authority, kind certs.Kind, id string
 // writePrivateFile atomically writes a file that only its owner can read.
 func writePrivateFile(dir, name string, text []byte) error {
 	if err := durable.WriteFile(filepath.Join(dir, name), text); err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
+		return fmt.Errorf("cannot write %s: %w", name, err)
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func userAdd(file *string) *cobra.Command {
 				return cli.UsageError("%w", auth.CheckName(e.Name))
 			}
 			if other := findClusterUsersFile(*file); other != "" && !cmd.Flags().Changed("users") {
-				return cli.UsageError("there is no %s here, and a new one would lack the cluster's users: say --users %s, or --users %[1]s to begin another", *file, other)
+				return cli.UsageError("%s does not exist in this directory: use --users %s for the cluster's users file, or --users %[1]s to create a new file", *file, other)
 			}
 			if e.Role != "" {
 				if _, err := auth.ParseRole(e.Role); err != nil {
@@ -202,7 +202,7 @@ func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(te
 	if own {
 		return cli.Printf(cmd, map[string]string{"user": name}, "user %q saved\n", name)
 	}
-	defer fmt.Fprintln(cmd.ErrOrStderr(), "save this passcode: it is shown only once")
+	defer fmt.Fprintln(cmd.ErrOrStderr(), "Save this password. It is shown only once.")
 	return cli.Printf(cmd, map[string]string{"user": name, "password": passcode}, "%s\n", passcode)
 }
 
@@ -212,22 +212,22 @@ func askPasscode(cmd *cobra.Command) (string, error) {
 	if !cli.IsTerminal(cmd.InOrStdin()) {
 		line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
 		if err != nil && !errors.Is(err, io.EOF) {
-			return "", fmt.Errorf("read the passcode: %w", err)
+			return "", fmt.Errorf("cannot read the password: %w", err)
 		}
 		return strings.TrimRight(line, "\r\n"), nil
 	}
 	var typed [2]string
-	for i, prompt := range []string{"passcode: ", "again: "} {
+	for i, prompt := range []string{"Password: ", "Repeat the password: "} {
 		fmt.Fprint(cmd.ErrOrStderr(), prompt)
 		b, err := term.ReadPassword(os.Stdin.Fd())
 		fmt.Fprintln(cmd.ErrOrStderr())
 		if err != nil {
-			return "", fmt.Errorf("read the passcode: %w", err)
+			return "", fmt.Errorf("cannot read the password: %w", err)
 		}
 		typed[i] = string(b)
 	}
 	if typed[0] != typed[1] {
-		return "", cli.UsageError("the two passcodes differ: nothing was changed")
+		return "", cli.UsageError("the passwords do not match; nothing was changed")
 	}
 	return typed[0], nil
 }

@@ -22,7 +22,7 @@ func updateUsersFile(path string, change func([]byte) ([]byte, error)) error {
 	defer lock.Close()
 	text, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read users: %w", err)
+		return fmt.Errorf("cannot read the users file: %w", err)
 	}
 	if text, err = change(text); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
@@ -32,7 +32,7 @@ func updateUsersFile(path string, change func([]byte) ([]byte, error)) error {
 	}
 	for _, to := range nodeUsersFiles(path) {
 		if err := writeUsers(to, text); err != nil {
-			return fmt.Errorf("%s was changed, but not %s, so copy it there: %w", path, to, err)
+			return fmt.Errorf("updated %s, but not its copy %s: %w; copy the file manually", path, to, err)
 		}
 	}
 	return nil
@@ -69,7 +69,7 @@ func refreshUsers(dir, id string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("read users: %w", err)
+		return fmt.Errorf("cannot read the users file: %w", err)
 	}
 	return writeUsers(filepath.Join(dir, id, usersName), text)
 }
@@ -79,11 +79,11 @@ func refreshUsers(dir, id string) error {
 func lockUsers(path string) (*os.File, error) {
 	dir, err := os.Open(filepath.Dir(resolveSymlinks(path)))
 	if err != nil {
-		return nil, fmt.Errorf("lock users: %w", err)
+		return nil, fmt.Errorf("cannot lock the users file: %w", err)
 	}
 	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX); err != nil {
 		dir.Close()
-		return nil, fmt.Errorf("lock users in %s: %w", dir.Name(), err)
+		return nil, fmt.Errorf("cannot lock the users file in %s: %w", dir.Name(), err)
 	}
 	return dir, nil
 }
@@ -103,7 +103,7 @@ func writeUsers(path string, text []byte) error {
 		return errors.Join(err, copyPermissions(next, path))
 	})
 	if err != nil {
-		return fmt.Errorf("write users: %w", err)
+		return fmt.Errorf("cannot write the users file: %w", err)
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func copyPermissions(next *os.File, path string) error {
 	}
 	owner := st.Sys().(*syscall.Stat_t)
 	if err := next.Chown(int(owner.Uid), int(owner.Gid)); err != nil {
-		return fmt.Errorf("%s would lose its owner or group (%w): run this as root", path, errors.Unwrap(err))
+		return fmt.Errorf("%s would lose its owner or group (%w): run the command as root", path, errors.Unwrap(err))
 	}
 	return next.Chmod(st.Mode().Perm())
 }
