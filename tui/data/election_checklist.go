@@ -102,7 +102,7 @@ func (s *Snapshot) checklistServing(l *Node) []Check {
 		s.checkZooKeeper(),
 		{"members", CheckDone, fmt.Sprintf("%d replicas, quorum size %d", q.Replicas, q.Size)},
 		{"elected", CheckDone, fmt.Sprintf("%s won epoch %d because %s", l.ID, l.Status.Epoch, rule)},
-		{"promoted", CheckDone, l.ID + " committed the first record of its epoch"},
+		{"promoted", CheckDone, l.ID + " committed its first record"},
 		{"quorum", CheckDone, fmt.Sprintf("%d of %d nodes in sync; %s", q.Have, q.Replicas, describeTolerance(q.Have-q.Size))},
 	}
 	if s.Health == HealthDegraded && s.DegradedReason != "" {

@@ -38,31 +38,38 @@ func memberRows(s *data.Snapshot) []row {
 func (p *Page) render(f page.Frame) []string {
 	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
 	all := memberRows(f.Snap)
-	members := min(len(all)+4, max(5, f.H/3))
+	members := min(max(len(all), 2)+3, f.H)
 	if f.Small() {
-		members = min(len(all)+4, f.H)
-		return append(v.renderMembers(all, f.W, members), v.renderChecklist(f.W, max(0, f.H-members))...)
+		return append(v.renderMembers(all, f.W, members), v.renderChecklist(v.checklistLines(f.W), f.W, f.H-members)...)
 	}
-	rest := f.H - members
-	middle := min(9, rest)
-	if f.H >= 30 {
-		middle = 12
+	members = min(members, f.H/3)
+	rest, decision, events := f.H-members, 9, 0
+	if f.H >= 30 || f.Snap.Tree.Foreign {
+		decision = 13
 	}
-	left := f.W * 55 / 100
-	out := v.renderMembers(all, f.W, members)
-	out = append(out, component.Beside([]int{left, f.W - left}, v.renderChecklist(left, middle), v.renderDecision(all, f.W-left, middle))...)
-	bottom := rest - middle
-	servers := min(f.W/2, 68)
-	if bottom < 3 {
-		return out
+	if rest-decision >= 15 {
+		events = (rest - decision) / 2
 	}
-	events := 0
-	if bottom >= 15 {
-		events = bottom / 2
-		bottom -= events
+	rest -= events
+
+	// The checklist grows to fit its text, and the epochs get the remaining rows.
+	left, right := f.W*55/100, f.W-f.W*55/100
+	lines := v.checklistLines(left)
+	checklist := fitAbove(max(decision, len(lines)+2), rest)
+	decision = fitAbove(decision, rest)
+	columns := component.Beside([]int{left, right},
+		append(v.renderChecklist(lines, left, checklist), v.renderEpochs(left, rest-checklist)...),
+		append(v.renderDecision(all, right, decision), v.renderServers(right, rest-decision)...))
+	return slices.Concat(v.renderMembers(all, f.W, members), columns, v.renderEvents(f.W, events))
+}
+
+// fitAbove returns the height of the upper pane in a column of total rows. The pane fills the column
+// if a table below it would have no room for a row.
+func fitAbove(want, total int) int {
+	if total-want < 4 {
+		return total
 	}
-	out = append(out, component.Beside([]int{f.W - servers, servers}, v.renderEpochs(f.W-servers, bottom), v.renderServers(servers, bottom))...)
-	return append(out, v.renderEvents(f.W, events)...)
+	return want
 }
 
 type view struct {
@@ -194,7 +201,7 @@ func formatEpoch(n uint64) string {
 
 // renderChecklist draws the pane that explains why the leader was elected, or why there is no
 // leader.
-func (v view) renderChecklist(w, h int) []string {
+func (v view) renderChecklist(lines []string, w, h int) []string {
 	title, role := "why is there no leader?", style.Bad
 	if v.s.Tree.Foreign {
 		title, role = "is there a master?", style.Text
@@ -203,25 +210,24 @@ func (v view) renderChecklist(w, h int) []string {
 	} else if l != nil && (l.State == data.StateNoQuorum || l.State == data.StateHalted) {
 		title = "why is " + l.ID + " not serving?"
 	}
-	lines := v.forecastLines(w - 3) // the prediction of the next leader comes first
-	if len(lines) > 0 && h > 10 {
-		lines = append(lines, "")
-	}
-	lines = append(lines, page.CheckLines(v.t, v.s.Checklist(), w-2)...)
 	return component.Box{Title: v.paintTitle(title), Alarm: role}.Render(v.t, lines, w, h)
 }
 
-// forecastLines returns the prediction of the next leader, wrapped to w cells.
-func (v view) forecastLines(w int) (out []string) {
+// checklistLines returns the predicted next leader and the election checklist, for a pane that is w
+// cells wide.
+func (v view) checklistLines(w int) (out []string) {
 	text, bad := v.s.NextLeader()
 	role := style.Accent
 	if bad {
 		role = style.Warn
 	}
-	for _, l := range component.Wrap(text, w) {
+	for _, l := range component.Wrap(text, w-2) {
 		out = append(out, v.t.Paint(style.Strong, v.t.Paint(role, l)))
 	}
-	return out
+	if len(out) > 0 && v.H >= 30 {
+		out = append(out, "")
+	}
+	return append(out, page.CheckLines(v.t, v.s.Checklist(), w-2)...)
 }
 
 // renderDecision draws the result of the last election, or the selected member's znode in raw mode.
@@ -348,9 +354,6 @@ func (v view) renderServers(w, h int) []string {
 	if w < 60 { // omit the shared host, so that the ports stay visible
 		host = sharedHost(v.s.Servers)
 	}
-	if w < 44 && host == "" { // keep room for the whole address
-		tb.Columns = tb.Columns[:3]
-	}
 	if host != "" {
 		title += v.t.Paint(style.Dim, "  at "+host)
 	}
@@ -367,6 +370,9 @@ func (v view) renderServers(w, h int) []string {
 		cells := []string{strings.TrimPrefix(z.Address, host), v.t.Paint(role, mode), "", "", ""}
 		if z.Error == "" && !z.At.IsZero() {
 			cells[2], cells[3], cells[4] = strconv.Itoa(z.Connections), strconv.Itoa(z.NodeCount), component.Span(z.Took)
+		}
+		for len(tb.Columns) > 2 && tb.Widths(w - 2)[0] < component.Width(cells[0]) { // drop columns until the address fits
+			tb.Columns = tb.Columns[:len(tb.Columns)-1]
 		}
 		tb.Rows = append(tb.Rows, cells)
 	}
