@@ -46,7 +46,7 @@ func TestKeyBindings(t *testing.T) {
 		{name: "a running node cannot be started", state: "healthy", keys: []string{"x", "s"}, see: "start: n1 is running"},
 		{name: "a dead one can", state: "failed-over", keys: []string{"left", "x", "s"}, did: []string{"start n1"}},
 		{name: "a paused one continues", state: "paused", keys: []string{"right", "right", "x", "c"}, did: []string{"resume n3"}},
-		{name: "what the cluster cannot do says why", state: "healthy", no: "cut", keys: []string{"x", "n"}, see: "cut network: not supported here"},
+		{name: "what the cluster cannot do says why", state: "healthy", no: "cut", keys: []string{"x", "n"}, see: "cut: not supported here"},
 		{name: "a blackout is of all, whatever the target", state: "healthy", keys: []string{"x", "right", "B"}, see: "blackout all?", not: "n2 is"},
 		{name: "and is taken back", state: "healthy", keys: []string{"x", "right", "B", "y", "U"}, did: []string{"blackout all", "start-all all"}, see: "start-all: done"},
 		{name: "the palette knows it without a target", state: "healthy", keys: []string{":", "b", "l", "a", "c", "k", "enter", "y"}, did: []string{"blackout all"}},

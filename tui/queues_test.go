@@ -132,7 +132,7 @@ func TestDisconnectClient(t *testing.T) {
 func TestAttachedMenuOmitsUnsupportedActions(t *testing.T) {
 	m := startModel(Config{Theme: plain(), Source: attachedSource}, tuitest.MustState("healthy"), 140, 40)
 	settle(t, m, "x")
-	for text, is := range map[string]bool{"transfer": true, "terminate": true, "wipe disk": false, "blackout": false} {
+	for text, is := range map[string]bool{"transfer": true, "t  stop": true, "wipe": false, "blackout": false} {
 		require.Equal(t, is, strings.Contains(m.View(), text), text)
 	}
 	settle(t, m, "down", "down", "down") // the cursor must not move past the last row

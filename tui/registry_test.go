@@ -95,7 +95,7 @@ func TestRegisteredBindingsAreCompleteAndUnique(t *testing.T) {
 	forEachView(t, Config{Launched: true}, tuitest.MustState("lesson"), func(name string, m *Model) {
 		faults, attached, global := keymap.Map{}, m.router.collectKeys(keymap.Menu), m.activeKeys(nil)
 		for _, v := range data.Verbs() {
-			faults = append(faults, keymap.Binding{Keys: []string{v.Key}, Label: v.Label, Help: v.Help, Run: m.Init})
+			faults = append(faults, keymap.Binding{Keys: []string{v.Key}, Label: v.Name, Help: v.Help, Run: m.Init})
 			if v.Remote.Do != nil {
 				attached = append(attached, faults[len(faults)-1])
 			}

@@ -106,11 +106,11 @@ func (m *Menu) PaletteEntries() []dialog.Entry {
 	var out []dialog.Entry
 	for _, v := range data.Verbs() {
 		if v.Scope == data.ScopeCluster {
-			out = append(out, dialog.Entry{Binding: m.faultBinding(v, m.target), Name: v.Label})
+			out = append(out, dialog.Entry{Binding: m.faultBinding(v, m.target), Name: v.Name})
 			continue
 		}
 		for _, target := range live.Targets() {
-			e := dialog.Entry{Binding: m.faultBinding(v, target), Name: v.Label + " " + target}
+			e := dialog.Entry{Binding: m.faultBinding(v, target), Name: v.Name + " " + target}
 			if target == live.Leader {
 				e.Keywords = "leader"
 			}
@@ -124,14 +124,14 @@ func (m *Menu) PaletteEntries() []dialog.Entry {
 // confirmation if the fault has a warning.
 func (m *Menu) faultBinding(v data.Verb, target string) keymap.Binding {
 	r := request{v.Name, v.EffectiveTarget(target)}
-	return keymap.Binding{Keys: []string{v.Key}, Label: v.Label, Help: v.Help, Mutates: true, Disabled: m.disabledReason(v, target),
+	return keymap.Binding{Keys: []string{v.Key}, Label: v.Name, Help: v.Help, Mutates: true, Disabled: m.disabledReason(v, target),
 		Run: func() tea.Cmd {
 			m.target = target
 			warning := v.Warning(m.ctx.Live, target)
 			if len(warning) == 0 {
 				return m.startAction(r)
 			}
-			return m.ctx.Confirm(v.Label+" "+r.target, warning, r.target, func() tea.Cmd {
+			return m.ctx.Confirm(v.Name+" "+r.target, warning, r.target, func() tea.Cmd {
 				// The cluster may have changed while the dialog was open.
 				if reason := m.disabledReason(v, target); reason != "" {
 					return m.ctx.Status.Error("action unavailable: " + reason)

@@ -99,7 +99,7 @@ func joinTargets(t style.Theme, s *data.Snapshot, target, gap string) string {
 }
 
 func rowLine(t style.Theme, r keymap.Binding, confirms, cursor bool, w int) string {
-	label := component.Pad(r.Label, 15)
+	label := component.Pad(r.Label, 17)
 	lead := "  "
 	if cursor {
 		lead = t.Paint(style.Focus, t.Glyphs.Cursor) + " "

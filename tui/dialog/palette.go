@@ -84,7 +84,7 @@ func (p *Palette) View(a Area) []string {
 	from := component.Scroll(0, p.cursor, rows, len(all))
 	for i := from; i < len(all) && i < from+rows; i++ {
 		e := all[i]
-		mark, text := "  ", component.Pad(component.Pad(e.Name, 18)+" "+component.PadLeft(e.Key(), 6)+"  "+e.Help, w-5)
+		mark, text := "  ", component.Pad(component.Pad(e.Name, 19)+" "+component.PadLeft(e.Key(), 6)+"  "+e.Help, w-5)
 		switch {
 		case i == p.cursor:
 			mark, text = t.Paint(style.Focus, t.Glyphs.Cursor+" "), t.Paint(style.Strong, text)

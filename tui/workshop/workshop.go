@@ -287,7 +287,7 @@ func (m *Model) faultMenu() []string {
 		if i == m.verb.At {
 			lead = t.Paint(style.Focus, t.Glyphs.Cursor) + " "
 		}
-		lines = append(lines, lead+t.Paint(style.Strong, component.Pad(verbs[i].Label, 17))+verbs[i].Help)
+		lines = append(lines, lead+t.Paint(style.Strong, component.Pad(verbs[i].Name, 17))+verbs[i].Help)
 	}
 	box := component.Box{Title: t.Paint(style.Strong, "inject a fault into all clusters"), Footer: t.Paint(style.Dim, "enter apply  ←→ target  esc close"), Focus: true}
 	return box.Render(t, lines, min(76, m.w), len(lines)+2)
