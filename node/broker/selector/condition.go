@@ -1,48 +1,35 @@
 package selector
 
 // parsePredicate parses a comparison, an IS, BETWEEN, IN or LIKE test, or a bare operand.
-func (p *parser) parsePredicate() (typedExpr, error) {
-	left, err := p.parseSum()
-	if err != nil {
-		return typedExpr{}, err
-	}
+func (p *parser) parsePredicate() typedExpr {
+	left := p.parseSum()
 	if p.next.class == classOperator {
 		return p.parseComparison(left)
 	}
-	is, err := p.acceptKeyword("IS")
-	if err != nil {
-		return typedExpr{}, err
-	}
-	if is {
+	if p.acceptKeyword("IS") {
 		return p.parseIsNull(left)
 	}
-	not, err := p.acceptKeyword("NOT")
-	if err != nil {
-		return typedExpr{}, err
-	}
-	at := p.next.at
+	not := p.acceptKeyword("NOT")
 	var e expression
 	switch {
 	case p.next.class != classKeyword:
 	case p.next.word == "BETWEEN":
-		e, err = p.parseBetween(left)
+		e = p.parseBetween(left)
 	case p.next.word == "IN":
-		e, err = p.parseIn(left)
+		e = p.parseIn(left)
 	case p.next.word == "LIKE":
-		e, err = p.parseLikeTest(left)
+		e = p.parseLikeTest(left)
 	}
 	switch {
-	case err != nil:
-		return typedExpr{}, err
 	case e == nil && not:
-		return typedExpr{}, p.errorAt(at, "expected BETWEEN, IN or LIKE")
+		p.failAt(p.next.at, "expected BETWEEN, IN or LIKE")
 	case e == nil:
-		return left, nil
+		return left
 	case not:
 		f := e
 		e = func(m Properties) Value { return f(m).logicalNot() }
 	}
-	return typedExpr{expression: e, kind: boolean, at: left.at}, nil
+	return typedExpr{expression: e, kind: boolean, at: left.at}
 }
 
 // comparators maps each comparison operator to its test on the result of compareValues.
@@ -55,31 +42,22 @@ var comparators = map[string]func(order int) bool{
 	">=": func(o int) bool { return o >= 0 },
 }
 
-func (p *parser) parseComparison(left typedExpr) (typedExpr, error) {
+func (p *parser) parseComparison(left typedExpr) typedExpr {
 	op := p.next.word
 	accepts := comparators[op]
 	if accepts == nil {
-		return left, nil
+		return left
 	}
-	if err := p.nextToken(); err != nil {
-		return typedExpr{}, err
-	}
-	right, err := p.parseSum()
-	if err != nil {
-		return typedExpr{}, err
-	}
+	p.nextToken()
+	right := p.parseSum()
 	if op != "=" && op != "<>" {
-		for _, e := range []typedExpr{left, right} {
-			if err := p.requireNumeric(e); err != nil {
-				return typedExpr{}, err
-			}
-		}
+		p.requireNumeric(left, right)
 	}
 	unequal := op == "<>"
 	a, b := left.expression, right.expression
 	return typedExpr{kind: boolean, at: left.at, expression: func(m Properties) Value {
 		return evalComparison(a(m), b(m), accepts, unequal)
-	}}, nil
+	}}
 }
 
 // evalComparison returns Null if either value is null. Values of incompatible types are unequal and
@@ -95,133 +73,85 @@ func evalComparison(x, y Value, accepts func(int) bool, unequal bool) Value {
 	return Bool(accepts(order))
 }
 
-func (p *parser) parseIsNull(left typedExpr) (typedExpr, error) {
-	not, err := p.acceptKeyword("NOT")
-	if err != nil {
-		return typedExpr{}, err
+func (p *parser) requireIdentifier(e typedExpr, keyword string) {
+	if e.name == "" {
+		p.failAt(e.at, "expected an identifier before %s", keyword)
 	}
-	if err := p.expectToken(classKeyword, "NULL"); err != nil {
-		return typedExpr{}, err
-	}
-	if left.name == "" {
-		return typedExpr{}, p.errorAt(left.at, "expected an identifier before IS")
-	}
+}
+
+func (p *parser) parseIsNull(left typedExpr) typedExpr {
+	not := p.acceptKeyword("NOT")
+	p.expectToken(classKeyword, "NULL")
+	p.requireIdentifier(left, "IS")
 	f := left.expression
 	return typedExpr{kind: boolean, at: left.at, expression: func(m Properties) Value {
 		return Bool((f(m).kind == null) != not)
-	}}, nil
+	}}
 }
 
-func (p *parser) parseBetween(left typedExpr) (expression, error) {
-	if err := p.nextToken(); err != nil {
-		return nil, err
-	}
-	low, err := p.parseSum()
-	if err != nil {
-		return nil, err
-	}
-	if err := p.expectToken(classKeyword, "AND"); err != nil {
-		return nil, err
-	}
-	high, err := p.parseSum()
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range []typedExpr{left, low, high} {
-		if err := p.requireNumeric(e); err != nil {
-			return nil, err
-		}
-	}
+func (p *parser) parseBetween(left typedExpr) expression {
+	p.nextToken()
+	low := p.parseSum()
+	p.expectToken(classKeyword, "AND")
+	high := p.parseSum()
+	p.requireNumeric(left, low, high)
 	x, a, b := left.expression, low.expression, high.expression
-	return allOf([]expression{
+	return joinConditions(false,
 		func(m Properties) Value { return evalComparison(x(m), a(m), comparators[">="], false) },
 		func(m Properties) Value { return evalComparison(x(m), b(m), comparators["<="], false) },
-	}), nil
+	)
 }
 
-func (p *parser) parseIn(left typedExpr) (expression, error) {
-	if left.name == "" {
-		return nil, p.errorAt(left.at, "expected an identifier before IN")
+func (p *parser) parseIn(left typedExpr) expression {
+	p.requireIdentifier(left, "IN")
+	p.nextToken()
+	p.expectToken(classOperator, "(")
+	set := map[string]bool{p.parseString(): true}
+	for p.acceptToken(classOperator, ",") {
+		set[p.parseString()] = true
 	}
-	if err := p.nextToken(); err != nil {
-		return nil, err
-	}
-	if err := p.expectToken(classOperator, "("); err != nil {
-		return nil, err
-	}
-	set := map[string]bool{}
-	for more := true; more; {
-		s, err := p.parseString()
-		if err != nil {
-			return nil, err
-		}
-		set[s] = true
-		if more, err = p.acceptToken(classOperator, ","); err != nil {
-			return nil, err
-		}
-	}
-	f := left.expression
+	p.expectToken(classOperator, ")")
+	return stringCondition(left.expression, func(s string) bool { return set[s] })
+}
+
+// stringCondition applies test to a string operand. The result is Null for a null operand, and
+// false for an operand of any other type.
+func stringCondition(operand expression, test func(string) bool) expression {
 	return func(m Properties) Value {
-		switch v := f(m); v.kind {
-		case null:
+		v := operand(m)
+		if v.kind == null {
 			return Null
-		case text:
-			return Bool(set[v.s])
 		}
-		return Bool(false)
-	}, p.expectToken(classOperator, ")")
+		return Bool(v.kind == text && test(v.s))
+	}
 }
 
-// parseString parses a string literal.
-func (p *parser) parseString() (string, error) {
+func (p *parser) parseString() string {
 	if p.next.class != classString {
-		return "", p.errorAt(p.next.at, "expected a string in single quotes")
+		p.failAt(p.next.at, "expected a string in single quotes")
 	}
 	s := p.next.word
-	return s, p.nextToken()
+	p.nextToken()
+	return s
 }
 
-func (p *parser) parseLikeTest(left typedExpr) (expression, error) {
-	if left.name == "" {
-		return nil, p.errorAt(left.at, "expected an identifier before LIKE")
-	}
-	if err := p.nextToken(); err != nil {
-		return nil, err
-	}
+func (p *parser) parseLikeTest(left typedExpr) expression {
+	p.requireIdentifier(left, "LIKE")
+	p.nextToken()
 	at := p.next.at
-	s, err := p.parseString()
-	if err != nil {
-		return nil, err
-	}
+	s := p.parseString()
 	escape := rune(-1)
-	escaped, err := p.acceptKeyword("ESCAPE")
-	if err != nil {
-		return nil, err
-	}
-	if escaped {
+	if p.acceptKeyword("ESCAPE") {
 		at := p.next.at
-		e, err := p.parseString()
-		if err != nil {
-			return nil, err
+		if r := []rune(p.parseString()); len(r) == 1 {
+			escape = r[0]
+		} else {
+			p.failAt(at, "expected one character after ESCAPE")
 		}
-		r := []rune(e)
-		if len(r) != 1 {
-			return nil, p.errorAt(at, "expected one character after ESCAPE")
-		}
-		escape = r[0]
 	}
 	pattern, ok := parseLike(s, escape)
 	if !ok {
-		return nil, p.errorAt(at, "the pattern ends with an incomplete escape sequence")
+		p.failAt(at, "the pattern ends with an incomplete escape sequence")
 	}
-	f := left.expression
-	return func(m Properties) Value {
-		switch v := f(m); v.kind {
-		case null:
-			return Null
-		case text:
-			return Bool(pattern.matchString(v.s))
-		}
-		return Bool(false)
-	}, nil
+	return stringCondition(left.expression, pattern.matchString)
 }

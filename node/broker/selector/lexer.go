@@ -37,33 +37,38 @@ var keywords = map[string]bool{
 	"IS": true, "NULL": true, "TRUE": true, "FALSE": true,
 }
 
-// errorAt returns ErrInvalid for a byte offset. The text gives the position in characters, starting
-// at 1.
-func (p *parser) errorAt(at int, format string, args ...any) error {
-	return fmt.Errorf("%w (at character %d: %s)", ErrInvalid, utf8.RuneCountInString(p.text[:at])+1, fmt.Sprintf(format, args...))
+// failAt records ErrInvalid for a byte offset, unless an error is already recorded. It discards the
+// remaining input, so that parsing ends. The text gives the position in characters, starting at 1.
+func (p *parser) failAt(at int, format string, args ...any) {
+	if p.err == nil {
+		p.err = fmt.Errorf("%w (at character %d: %s)", ErrInvalid, utf8.RuneCountInString(p.text[:at])+1, fmt.Sprintf(format, args...))
+	}
+	p.at, p.next = len(p.text), token{at: len(p.text)}
 }
 
 // nextToken reads the next token into p.next.
-func (p *parser) nextToken() error {
+func (p *parser) nextToken() {
 	for p.at < len(p.text) && strings.IndexByte(" \t\r\n\f", p.text[p.at]) >= 0 {
 		p.at++
 	}
 	p.next = token{at: p.at}
 	if p.at == len(p.text) {
-		return nil
+		return
 	}
 	rest := p.text[p.at:]
 	switch c := rest[0]; {
 	case c == '\'' || c == '"':
-		return p.scanQuoted(c)
+		p.scanQuoted(c)
+		return
 	case c >= '0' && c <= '9' || c == '.' && len(rest) > 1 && rest[1] >= '0' && rest[1] <= '9':
-		return p.scanNumber()
+		p.scanNumber()
+		return
 	}
 	for _, op := range [...]string{"<>", "<=", ">=", "=", "<", ">", "+", "-", "*", "/", "%", "(", ")", ","} {
 		if strings.HasPrefix(rest, op) {
 			p.next.class, p.next.word = classOperator, op
 			p.at += len(op)
-			return nil
+			return
 		}
 	}
 	n := 0
@@ -74,18 +79,18 @@ func (p *parser) nextToken() error {
 		n = i + utf8.RuneLen(r)
 	}
 	if n == 0 {
-		return p.errorAt(p.at, "unexpected character; put identifiers with special characters in double quotes")
+		p.failAt(p.at, "unexpected character; put identifiers with special characters in double quotes")
+		return
 	}
 	p.next.class, p.next.word = classIdentifier, rest[:n]
 	if up := strings.ToUpper(rest[:n]); keywords[up] {
 		p.next.class, p.next.word = classKeyword, up
 	}
 	p.at += n
-	return nil
 }
 
 // scanQuoted reads a string or a quoted identifier. A doubled quote stands for one quote.
-func (p *parser) scanQuoted(quote byte) error {
+func (p *parser) scanQuoted(quote byte) {
 	start := p.at
 	var b strings.Builder
 	for i := p.at + 1; i < len(p.text); i++ {
@@ -103,13 +108,13 @@ func (p *parser) scanQuoted(quote byte) error {
 			p.next.class = classIdentifier
 		}
 		p.at = i + 1
-		return nil
+		return
 	}
-	return p.errorAt(start, "the closing quote is missing")
+	p.failAt(start, "the closing quote is missing")
 }
 
 // scanNumber reads a decimal, hexadecimal, octal or floating-point literal.
-func (p *parser) scanNumber() error {
+func (p *parser) scanNumber() {
 	end := p.at
 	for end < len(p.text) {
 		c := p.text[end]
@@ -122,11 +127,11 @@ func (p *parser) scanNumber() error {
 	literal := p.text[p.at:end]
 	v, ok := parseNumber(literal)
 	if !ok {
-		return p.errorAt(p.at, "the number is invalid or too large")
+		p.failAt(p.at, "the number is invalid or too large")
+		return
 	}
 	p.next.class, p.next.value = classNumber, v
 	p.at = end
-	return nil
 }
 
 func isHex(s string) bool { return len(s) > 1 && s[0] == '0' && s[1]|0x20 == 'x' }

@@ -54,8 +54,8 @@ func Typed(v Value) Value {
 	return v
 }
 
-// Number parses a decimal string as a number. It returns Null if that fails.
-func Number(s string) Value {
+// parseDecimal parses a decimal string as a number. It returns Null if that fails.
+func parseDecimal(s string) Value {
 	s = strings.TrimSpace(s)
 	if s == "" || strings.Trim(s, "0123456789+-.eE") != "" {
 		return Null // ParseFloat would also accept Inf and hexadecimal
@@ -76,7 +76,7 @@ func (v Value) toNumber() Value {
 		return v
 	case text:
 		if !v.typed {
-			return Number(v.s)
+			return parseDecimal(v.s)
 		}
 	}
 	return Null
@@ -104,8 +104,7 @@ func (v Value) toBool() Value {
 	return Null
 }
 
-func (v Value) isTrue() bool  { return v.kind == boolean && v.n == 1 }
-func (v Value) isFalse() bool { return v.kind == boolean && v.n == 0 }
+func (v Value) isTrue() bool { return v.kind == boolean && v.n == 1 }
 
 // logicalNot negates a boolean. It returns Null for any other value.
 func (v Value) logicalNot() Value {
@@ -175,11 +174,6 @@ func evalInteger(op byte, x, y int64) Value {
 	switch {
 	case y == 0:
 		return Null
-	case y == -1: // math.MinInt64 / -1 overflows
-		if op == '/' {
-			return Int(-x)
-		}
-		return Int(0)
 	case op == '/':
 		return Int(x / y)
 	}
