@@ -187,18 +187,26 @@ func (c *codec) visitThrowable(v *Throwable) {
 	}
 }
 
-// objectHeader reads or writes the presence flag and type number of a structure of type t. It
-// reports whether the structure's fields follow.
-func (c *codec) objectHeader(is bool, t Type) bool {
-	if is {
-		return c.variantHeader(&t, t, t)
-	}
+// visitObject reads or writes a field that holds a structure of one fixed type. When writing,
+// present is false for null.
+func (c *codec) visitObject(v Structure, present bool) {
 	kind := Type(0)
-	return c.variantHeader(&kind, t, t)
+	if present {
+		kind = v.Type()
+	}
+	c.visitVariant(v, &kind, v.Type(), v.Type())
 }
 
-// variantHeader is like objectHeader for a structure whose type is in the range [first, last]. Type
-// 0 means null.
+// visitVariant reads or writes a field that holds a structure whose type is in the range
+// [first, last].
+func (c *codec) visitVariant(v Structure, kind *Type, first, last Type) {
+	if c.variantHeader(kind, first, last) {
+		v.visitFields(c)
+	}
+}
+
+// variantHeader reads or writes the presence flag and type number of a structure. Type 0 means
+// null. It reports whether the structure's fields follow.
 func (c *codec) variantHeader(t *Type, first, last Type) bool {
 	if !c.presenceFlag(*t != 0) {
 		return false

@@ -140,9 +140,7 @@ func (*BrokerInfo) Type() Type { return 2 }
 
 func (s *BrokerInfo) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
-	if c.objectHeader(s.BrokerID != (BrokerID{}), 124) {
-		s.BrokerID.visitFields(c)
-	}
+	c.visitObject(&s.BrokerID, s.BrokerID != BrokerID{})
 	c.visitString(&s.BrokerURL)
 	c.visitArray(&s.PeerBrokerInfos)
 	c.visitString(&s.BrokerName)
@@ -176,9 +174,7 @@ func (*ConnectionInfo) Type() Type { return 3 }
 
 func (s *ConnectionInfo) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
-	if c.objectHeader(s.ConnectionID != (ConnectionID{}), 120) {
-		s.ConnectionID.visitFields(c)
-	}
+	c.visitObject(&s.ConnectionID, s.ConnectionID != ConnectionID{})
 	c.visitString(&s.ClientID)
 	c.visitString(&s.Password)
 	c.visitString(&s.UserName)
@@ -201,9 +197,7 @@ func (*SessionInfo) Type() Type { return 4 }
 
 func (s *SessionInfo) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
-	if c.objectHeader(s.SessionID != (SessionID{}), 121) {
-		s.SessionID.visitFields(c)
-	}
+	c.visitObject(&s.SessionID, s.SessionID != SessionID{})
 }
 
 // RemoveInfo is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -279,9 +273,7 @@ func (*ConnectionError) Type() Type { return 16 }
 func (s *ConnectionError) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
 	c.visitThrowable(&s.Exception)
-	if c.objectHeader(s.ConnectionID != (ConnectionID{}), 120) {
-		s.ConnectionID.visitFields(c)
-	}
+	c.visitObject(&s.ConnectionID, s.ConnectionID != ConnectionID{})
 }
 
 // ConnectionControl is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -327,12 +319,8 @@ func (*DestinationInfo) Type() Type { return 8 }
 
 func (s *DestinationInfo) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
-	if c.objectHeader(s.ConnectionID != (ConnectionID{}), 120) {
-		s.ConnectionID.visitFields(c)
-	}
-	if c.variantHeader(&s.Destination.Kind, 100, 103) {
-		s.Destination.visitFields(c)
-	}
+	c.visitObject(&s.ConnectionID, s.ConnectionID != ConnectionID{})
+	c.visitVariant(&s.Destination, &s.Destination.Kind, 100, 103)
 	c.visitInt8(&s.OperationType)
 	c.visitInt64(&s.Timeout)
 	c.visitArray(&s.BrokerPath)
@@ -352,12 +340,8 @@ func (*ProducerInfo) Type() Type { return 6 }
 
 func (s *ProducerInfo) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
-	if c.objectHeader(s.ProducerID != (ProducerID{}), 123) {
-		s.ProducerID.visitFields(c)
-	}
-	if c.variantHeader(&s.Destination.Kind, 100, 103) {
-		s.Destination.visitFields(c)
-	}
+	c.visitObject(&s.ProducerID, s.ProducerID != ProducerID{})
+	c.visitVariant(&s.Destination, &s.Destination.Kind, 100, 103)
 	c.visitArray(&s.BrokerPath)
 	c.visitBool(&s.DispatchAsync)
 	c.visitInt32(&s.WindowSize)
@@ -374,9 +358,7 @@ func (*ProducerAck) Type() Type { return 19 }
 
 func (s *ProducerAck) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
-	if c.objectHeader(s.ProducerID != (ProducerID{}), 123) {
-		s.ProducerID.visitFields(c)
-	}
+	c.visitObject(&s.ProducerID, s.ProducerID != ProducerID{})
 	c.visitInt32(&s.Size)
 }
 
@@ -408,13 +390,9 @@ func (*ConsumerInfo) Type() Type { return 5 }
 
 func (s *ConsumerInfo) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
-	if c.objectHeader(s.ConsumerID != (ConsumerID{}), 122) {
-		s.ConsumerID.visitFields(c)
-	}
+	c.visitObject(&s.ConsumerID, s.ConsumerID != ConsumerID{})
 	c.visitBool(&s.Browser)
-	if c.variantHeader(&s.Destination.Kind, 100, 103) {
-		s.Destination.visitFields(c)
-	}
+	c.visitVariant(&s.Destination, &s.Destination.Kind, 100, 103)
 	c.visitInt32(&s.PrefetchSize)
 	c.visitInt32(&s.MaximumPendingMessageLimit)
 	c.visitBool(&s.DispatchAsync)
@@ -449,13 +427,9 @@ func (*ConsumerControl) Type() Type { return 17 }
 
 func (s *ConsumerControl) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
-	if c.variantHeader(&s.Destination.Kind, 100, 103) {
-		s.Destination.visitFields(c)
-	}
+	c.visitVariant(&s.Destination, &s.Destination.Kind, 100, 103)
 	c.visitBool(&s.Close)
-	if c.objectHeader(s.ConsumerID != (ConsumerID{}), 122) {
-		s.ConsumerID.visitFields(c)
-	}
+	c.visitObject(&s.ConsumerID, s.ConsumerID != ConsumerID{})
 	c.visitInt32(&s.Prefetch)
 	c.visitBool(&s.Flush)
 	c.visitBool(&s.Start)
@@ -476,17 +450,11 @@ func (*MessagePull) Type() Type { return 20 }
 
 func (s *MessagePull) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
-	if c.objectHeader(s.ConsumerID != (ConsumerID{}), 122) {
-		s.ConsumerID.visitFields(c)
-	}
-	if c.variantHeader(&s.Destination.Kind, 100, 103) {
-		s.Destination.visitFields(c)
-	}
+	c.visitObject(&s.ConsumerID, s.ConsumerID != ConsumerID{})
+	c.visitVariant(&s.Destination, &s.Destination.Kind, 100, 103)
 	c.visitInt64(&s.Timeout)
 	c.visitString(&s.CorrelationID)
-	if c.objectHeader(s.MessageID != (MessageID{}), 110) {
-		s.MessageID.visitFields(c)
-	}
+	c.visitObject(&s.MessageID, s.MessageID != MessageID{})
 }
 
 // RemoveSubscriptionInfo is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -501,9 +469,7 @@ func (*RemoveSubscriptionInfo) Type() Type { return 9 }
 
 func (s *RemoveSubscriptionInfo) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
-	if c.objectHeader(s.ConnectionID != (ConnectionID{}), 120) {
-		s.ConnectionID.visitFields(c)
-	}
+	c.visitObject(&s.ConnectionID, s.ConnectionID != ConnectionID{})
 	c.visitString(&s.SubscriptionName)
 	c.visitString(&s.ClientID)
 }
@@ -551,41 +517,25 @@ func (s *Message) Type() Type { return s.Kind }
 
 func (s *Message) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
-	if c.objectHeader(s.ProducerID != (ProducerID{}), 123) {
-		s.ProducerID.visitFields(c)
-	}
-	if c.variantHeader(&s.Destination.Kind, 100, 103) {
-		s.Destination.visitFields(c)
-	}
-	if c.variantHeader(&s.TransactionID.Kind, 111, 112) {
-		s.TransactionID.visitFields(c)
-	}
-	if c.variantHeader(&s.OriginalDestination.Kind, 100, 103) {
-		s.OriginalDestination.visitFields(c)
-	}
-	if c.objectHeader(s.MessageID != (MessageID{}), 110) {
-		s.MessageID.visitFields(c)
-	}
-	if c.variantHeader(&s.OriginalTransactionID.Kind, 111, 112) {
-		s.OriginalTransactionID.visitFields(c)
-	}
+	c.visitObject(&s.ProducerID, s.ProducerID != ProducerID{})
+	c.visitVariant(&s.Destination, &s.Destination.Kind, 100, 103)
+	c.visitVariant(&s.TransactionID, &s.TransactionID.Kind, 111, 112)
+	c.visitVariant(&s.OriginalDestination, &s.OriginalDestination.Kind, 100, 103)
+	c.visitObject(&s.MessageID, s.MessageID != MessageID{})
+	c.visitVariant(&s.OriginalTransactionID, &s.OriginalTransactionID.Kind, 111, 112)
 	c.visitText(&s.GroupID)
 	c.visitInt32(&s.GroupSequence)
 	c.visitText(&s.CorrelationID)
 	c.visitBool(&s.Persistent)
 	c.visitInt64(&s.Expiration)
 	c.visitInt8(&s.Priority)
-	if c.variantHeader(&s.ReplyTo.Kind, 100, 103) {
-		s.ReplyTo.visitFields(c)
-	}
+	c.visitVariant(&s.ReplyTo, &s.ReplyTo.Kind, 100, 103)
 	c.visitInt64(&s.Timestamp)
 	c.visitText(&s.JmsType)
 	c.visitBytes(&s.Content)
 	c.visitBytes(&s.Properties)
 	c.visitAny(&s.DataStructure)
-	if c.objectHeader(s.TargetConsumerID != (ConsumerID{}), 122) {
-		s.TargetConsumerID.visitFields(c)
-	}
+	c.visitObject(&s.TargetConsumerID, s.TargetConsumerID != ConsumerID{})
 	c.visitBool(&s.Compressed)
 	c.visitInt32(&s.RedeliveryCounter)
 	c.visitArray(&s.BrokerPath)
@@ -621,12 +571,8 @@ func (*MessageDispatch) Type() Type { return 21 }
 
 func (s *MessageDispatch) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
-	if c.objectHeader(s.ConsumerID != (ConsumerID{}), 122) {
-		s.ConsumerID.visitFields(c)
-	}
-	if c.variantHeader(&s.Destination.Kind, 100, 103) {
-		s.Destination.visitFields(c)
-	}
+	c.visitObject(&s.ConsumerID, s.ConsumerID != ConsumerID{})
+	c.visitVariant(&s.Destination, &s.Destination.Kind, 100, 103)
 	c.visitMessage(&s.Message)
 	c.visitInt32(&s.RedeliveryCounter)
 }
@@ -648,22 +594,12 @@ func (*MessageAck) Type() Type { return 22 }
 
 func (s *MessageAck) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
-	if c.variantHeader(&s.Destination.Kind, 100, 103) {
-		s.Destination.visitFields(c)
-	}
-	if c.variantHeader(&s.TransactionID.Kind, 111, 112) {
-		s.TransactionID.visitFields(c)
-	}
-	if c.objectHeader(s.ConsumerID != (ConsumerID{}), 122) {
-		s.ConsumerID.visitFields(c)
-	}
+	c.visitVariant(&s.Destination, &s.Destination.Kind, 100, 103)
+	c.visitVariant(&s.TransactionID, &s.TransactionID.Kind, 111, 112)
+	c.visitObject(&s.ConsumerID, s.ConsumerID != ConsumerID{})
 	c.visitInt8(&s.AckType)
-	if c.objectHeader(s.FirstMessageID != (MessageID{}), 110) {
-		s.FirstMessageID.visitFields(c)
-	}
-	if c.objectHeader(s.LastMessageID != (MessageID{}), 110) {
-		s.LastMessageID.visitFields(c)
-	}
+	c.visitObject(&s.FirstMessageID, s.FirstMessageID != MessageID{})
+	c.visitObject(&s.LastMessageID, s.LastMessageID != MessageID{})
 	c.visitInt32(&s.MessageCount)
 	c.visitThrowable(&s.PoisonCause)
 }
@@ -680,12 +616,8 @@ func (*TransactionInfo) Type() Type { return 7 }
 
 func (s *TransactionInfo) visitFields(c *codec) {
 	s.BaseCommand.visitFields(c)
-	if c.objectHeader(s.ConnectionID != (ConnectionID{}), 120) {
-		s.ConnectionID.visitFields(c)
-	}
-	if c.variantHeader(&s.TransactionID.Kind, 111, 112) {
-		s.TransactionID.visitFields(c)
-	}
+	c.visitObject(&s.ConnectionID, s.ConnectionID != ConnectionID{})
+	c.visitVariant(&s.TransactionID, &s.TransactionID.Kind, 111, 112)
 	c.visitInt8(&s.Operation)
 }
 
@@ -771,9 +703,7 @@ func (*MessageID) Type() Type { return 110 }
 
 func (s *MessageID) visitFields(c *codec) {
 	c.visitString(&s.TextView)
-	if c.objectHeader(s.ProducerID != (ProducerID{}), 123) {
-		s.ProducerID.visitFields(c)
-	}
+	c.visitObject(&s.ProducerID, s.ProducerID != ProducerID{})
 	c.visitInt64(&s.ProducerSequenceID)
 	c.visitInt64(&s.BrokerSequenceID)
 }
@@ -795,9 +725,7 @@ func (s *TransactionID) visitFields(c *codec) {
 		c.visitInt64(&s.Value)
 	}
 	if s.Kind == 111 {
-		if c.objectHeader(s.ConnectionID != (ConnectionID{}), 120) {
-			s.ConnectionID.visitFields(c)
-		}
+		c.visitObject(&s.ConnectionID, s.ConnectionID != ConnectionID{})
 	}
 	if s.Kind == 112 {
 		c.visitInt32(&s.FormatID)

@@ -151,9 +151,9 @@ func writeField(out *bytes.Buffer, f field, all []structure) {
 		}
 		if len(of.kinds) > 1 {
 			first, last := of.kinds[0].number, of.kinds[len(of.kinds)-1].number
-			fmt.Fprintf(out, "if c.variantHeader(&s.%s.Kind, %s, %s) {\ns.%s.visitFields(c)\n}\n", name, first, last, name)
+			fmt.Fprintf(out, "c.visitVariant(&s.%s, &s.%s.Kind, %s, %s)\n", name, name, first, last)
 		} else {
-			fmt.Fprintf(out, "if c.objectHeader(s.%s != (%s{}), %s) {\ns.%s.visitFields(c)\n}\n", name, of.name, of.kinds[0].number, name)
+			fmt.Fprintf(out, "c.visitObject(&s.%s, s.%s != %s{})\n", name, name, of.name)
 		}
 		return
 	}
