@@ -120,6 +120,7 @@ var layers = []layer{
 	{dir: "demo/supervisor", may: []string{"node/admin/adminapi", "node/sleep", "demo/supervisor"}},
 	{dir: "node/broker/jms/primitive", may: []string{}},
 	{dir: "node/broker/brokertest", may: []string{"node/broker", "store"}},
+	{dir: "node/broker/storeindex", may: []string{"node/broker", "store/index", "store/record"}},
 	{dir: "node/broker/policy", may: []string{"node/broker/destination", "node/admin/adminapi", "store/bytesize", "store/strictyaml"}},
 	{dir: "node/broker", may: []string{"node/broker", "node/internal/panics", "node/admin/adminapi", "node/sleep", "store/record"}}, // no wire protocol
 	{dir: "node/nodetest", may: []string{"node", "store", "repl", "zkclient", "demo"}},

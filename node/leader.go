@@ -11,6 +11,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
+	"baton/node/broker/storeindex"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/stompserver"
 	"baton/node/sleep"
@@ -171,7 +172,7 @@ func (l *leadership) closeService() {
 func (l *leadership) openService() (*connector.Server, error) {
 	n, name := l.n, l.brokerName()
 	bc := broker.Config{
-		Proposer: l, Index: brokerIndex{n.store}, Messages: n.store,
+		Proposer: l, Index: storeindex.Adapter(n.store.Index), Messages: n.store,
 		IDPrefix: "ID-" + name + "-", Policies: n.cfg.destinationPolicies(), StoreBytes: n.cfg.StoreLimit, Limits: n.cfg.Limits.Broker, Logger: n.cfg.Logger,
 		CronZone:  n.cfg.CronTimeZone,
 		ClusterID: n.store.Meta().ClusterID,

@@ -5,8 +5,6 @@ import (
 
 	"baton/node/broker"
 	"baton/repl"
-	"baton/store"
-	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -58,57 +56,4 @@ func (l *leadership) proposeAndWait(b *record.Batch) error {
 	case <-l.ctx.Done():
 		return l.ctx.Err()
 	}
-}
-
-// brokerIndex adapts the store's index for the broker. It looks up the index on every call, because
-// the store replaces a corrupt index.
-type brokerIndex struct{ store *store.Store }
-
-func (b brokerIndex) Queues() []broker.QueueInfo {
-	return mapSlice(b.store.Index().Queues(), queueInfo)
-}
-
-func mapSlice[A, B any](list []A, to func(A) B) []B {
-	out := make([]B, len(list))
-	for i, x := range list {
-		out[i] = to(x)
-	}
-	return out
-}
-
-func (b brokerIndex) Queue(name string) (broker.QueueInfo, bool) {
-	q, ok := b.store.Index().Queue(name)
-	return queueInfo(q), ok
-}
-
-func queueInfo(q index.QueueInfo) broker.QueueInfo {
-	return broker.QueueInfo{Name: q.Name, Depth: q.Depth, Bytes: q.Bytes, Enqueued: q.Enqueued, Acked: q.Acked,
-		Duplicates: q.Duplicates, NextSequence: q.Next, FirstSequence: q.Head}
-}
-
-func (b brokerIndex) Scan(queue string, from record.Sequence, limit int) ([]broker.Entry, error) {
-	list, err := b.store.Index().Scan(queue, from, limit)
-	if errors.Is(err, index.ErrNoQueue) {
-		return nil, nil // a missing queue has no messages
-	}
-	return mapSlice(list, brokerEntry), err
-}
-
-func brokerEntry(e index.Entry) broker.Entry {
-	return broker.Entry{Sequence: e.Seq, Position: e.Position, Size: e.Size, Timestamp: e.Timestamp,
-		Deadline: e.Deadline, Redeliveries: e.Redeliveries}
-}
-
-func (b brokerIndex) DueBefore(t int64, after broker.Due, limit int) ([]broker.Due, error) {
-	from := index.Due{QueueID: after.QueueID, Entry: index.Entry{Seq: after.Sequence, Deadline: after.Deadline}}
-	list, err := b.store.Index().DueBefore(t, from, limit)
-	return mapSlice(list, func(d index.Due) broker.Due {
-		return broker.Due{Queue: d.Queue, QueueID: d.QueueID, Entry: brokerEntry(d.Entry)}
-	}), err
-}
-
-func (b brokerIndex) Paused() []string { return b.store.Index().Paused() }
-
-func (b brokerIndex) Subscriptions() []broker.Durable {
-	return mapSlice(b.store.Index().Subscriptions(), func(s index.Subscription) broker.Durable { return broker.Durable(s) })
 }

@@ -10,6 +10,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/policy"
+	"baton/node/broker/storeindex"
 	"baton/repl/election"
 	"baton/repl/quorum"
 	"baton/store/record"
@@ -202,7 +203,7 @@ func (n *Node) Queues() []adminapi.Queue {
 	if _, b, _, err := (operator{n}).requireLeader(); err == nil {
 		list = b.Admin().Snapshot()
 	} else {
-		list = broker.SortQueues(broker.QueueRows(brokerIndex{n.store}))
+		list = broker.SortQueues(broker.QueueRows(storeindex.Adapter(n.store.Index)))
 	}
 	n.queueRates.FillQueues(list, time.Now())
 	return list

@@ -24,19 +24,19 @@ func (b *Broker) Duplicate(name string, e *record.Enqueue) {
 // reads them from the index.
 func (b *Broker) Redelivered(name string, messages []record.Redelivered) {}
 
-// Enqueued reports that a message is committed and indexed. The applier calls it in log order. e
-// may be nil. The broker does not retain e's body.
+// Enqueued reports that a message is committed and indexed. The applier calls it in log order. The
+// broker does not retain e's body.
 func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, size int, e *record.Enqueue) {
 	switch name {
 	case destination.Schedule:
 	case destination.Prepared:
-		b.xa.markIndexed(Entry{Sequence: seq, Position: at, Size: size}, e)
+		b.xa.markIndexed(Entry{Sequence: seq, Position: at, Size: size}, e.Message.ID)
 	default:
 		name, priority := destination.SplitLevel(name)
 		for !b.queues.findOrAdd(name).onEnqueued(priority, seq, at, size, e) {
 		}
 	}
-	if e != nil && e.Message.Deadline != 0 { // last, because the scheduler looks up the queue
+	if e.Message.Deadline != 0 { // the queue must know the message before the scheduler wakes
 		b.scheduler.noteDeadline(e.Message.Deadline)
 	}
 }

@@ -300,21 +300,16 @@ func (d *dispatcher) readMessage(r *queue.Read) (e record.Enqueue, gone bool, er
 // onEnqueued adds an indexed message to the queue. It returns false if the queue was dropped.
 func (d *dispatcher) onEnqueued(priority uint8, seq record.Sequence, at record.Position, size int, e *record.Enqueue) bool {
 	if d.policy.Limits.Bounded() {
-		defer d.beginArrival(at, e)()
+		defer d.beginArrival(e.Message.ID)()
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.dropped {
 		return false
 	}
-	entry := queue.Entry{Sequence: seq, Position: at, Size: size}
-	if e == nil {
-		d.queue.Enqueued(priority, entry, nil)
-	} else {
-		m := &e.Message
-		entry.Timestamp, entry.Deadline, entry.Redeliveries = m.Timestamp, m.Deadline, m.Redeliveries
-		d.queue.Enqueued(priority, entry, m)
-	}
+	m := &e.Message
+	entry := queue.Entry{Sequence: seq, Position: at, Size: size, Timestamp: m.Timestamp, Deadline: m.Deadline, Redeliveries: m.Redeliveries}
+	d.queue.Enqueued(priority, entry, m)
 	if d.abandoned {
 		d.b.durables.schedulePurge(d.name)
 	}
@@ -324,22 +319,14 @@ func (d *dispatcher) onEnqueued(priority uint8, seq record.Sequence, at record.P
 
 // beginArrival locks d.flow while a message is added to the queue. The returned function releases
 // the message's reservation and unlocks, so the message is never counted twice.
-func (d *dispatcher) beginArrival(at record.Position, e *record.Enqueue) func() {
+func (d *dispatcher) beginArrival(id string) func() {
 	d.flow.Lock()
 	return func() {
 		defer d.flow.Unlock()
 		if d.flow.pending.Load() == 0 {
 			return
 		}
-		if e == nil {
-			found, err := d.b.cfg.Messages.Enqueued(at)
-			if err != nil {
-				d.stopWithError(err)
-				return
-			}
-			e = &found
-		}
-		d.releaseMessage(e.Message.ID)
+		d.releaseMessage(id)
 		if d.policy.Limits.Bytes > 0 {
 			d.wakeProducers()
 		}

@@ -238,20 +238,11 @@ func (xa *xaTable) addPrepared(x *preparedTx) error {
 	return nil
 }
 
-// markIndexed records the index entry of a prepared transaction. If e is nil, it reads the record
-// from the log.
-func (xa *xaTable) markIndexed(entry Entry, e *record.Enqueue) {
-	if e == nil {
-		found, _, err := xa.b.store.readMessage(destination.Prepared, entry.Sequence, entry.Position)
-		if err != nil {
-			xa.b.reportFailure(fmt.Errorf("cannot read a prepared transaction: %w", err))
-			return
-		}
-		e = &found
-	}
+// markIndexed records the index entry of a prepared transaction.
+func (xa *xaTable) markIndexed(entry Entry, id string) {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()
-	if x := xa.byID[e.Message.ID]; x != nil && x.entry.Sequence == 0 {
+	if x := xa.byID[id]; x != nil && x.entry.Sequence == 0 {
 		x.entry = entry
 		close(x.indexed)
 	}

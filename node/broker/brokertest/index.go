@@ -1,7 +1,6 @@
 package brokertest
 
 import (
-	"errors"
 	"fmt"
 
 	"baton/node/broker"
@@ -26,28 +25,6 @@ var opened = func() <-chan *index.Index {
 	return c
 }()
 
-func openIndex() *index.Index { return <-opened }
-
-// Queues implements broker.Index.
-func (l *Log) Queues() []broker.QueueInfo {
-	var all []broker.QueueInfo
-	for _, q := range l.index.Queues() {
-		all = append(all, queueInfo(q))
-	}
-	return all
-}
-
-// Queue implements broker.Index.
-func (l *Log) Queue(name string) (broker.QueueInfo, bool) {
-	q, ok := l.index.Queue(name)
-	return queueInfo(q), ok
-}
-
-func queueInfo(q index.QueueInfo) broker.QueueInfo {
-	return broker.QueueInfo{Name: q.Name, Depth: q.Depth, Bytes: q.Bytes, Enqueued: q.Enqueued, Acked: q.Acked,
-		Duplicates: q.Duplicates, NextSequence: q.Next, FirstSequence: q.Head}
-}
-
 // Depth returns the number of live messages in a queue.
 func (l *Log) Depth(name string) int {
 	q, _ := l.Queue(name)
@@ -56,55 +33,24 @@ func (l *Log) Depth(name string) int {
 
 // Scan implements broker.Index.
 func (l *Log) Scan(name string, from record.Sequence, limit int) ([]broker.Entry, error) {
-	l.mu.Lock()
-	err := l.scanErr
-	l.mu.Unlock()
-	if err != nil {
+	if err := l.scanFault(); err != nil {
 		return nil, err
 	}
-	list, err := l.index.Scan(name, from, limit)
-	if errors.Is(err, index.ErrNoQueue) {
-		return nil, nil
-	}
-	var found []broker.Entry
-	for _, e := range list {
-		found = append(found, brokerEntry(e))
-	}
-	return found, err
-}
-
-func brokerEntry(e index.Entry) broker.Entry {
-	return broker.Entry{Sequence: e.Seq, Position: e.Position, Size: e.Size, Timestamp: e.Timestamp,
-		Deadline: e.Deadline, Redeliveries: e.Redeliveries}
+	return l.Adapter.Scan(name, from, limit)
 }
 
 // DueBefore implements broker.Index.
 func (l *Log) DueBefore(t int64, after broker.Due, limit int) ([]broker.Due, error) {
-	l.mu.Lock()
-	err := l.scanErr
-	l.mu.Unlock()
-	if err != nil {
+	if err := l.scanFault(); err != nil {
 		return nil, err
 	}
-	list, err := l.index.DueBefore(t, index.Due{QueueID: after.QueueID,
-		Entry: index.Entry{Seq: after.Sequence, Deadline: after.Deadline}}, limit)
-	var due []broker.Due
-	for _, d := range list {
-		due = append(due, broker.Due{Queue: d.Queue, QueueID: d.QueueID, Entry: brokerEntry(d.Entry)})
-	}
-	return due, err
+	return l.Adapter.DueBefore(t, after, limit)
 }
 
-// Paused implements broker.Index.
-func (l *Log) Paused() []string { return l.index.Paused() }
-
-// Subscriptions implements broker.Index.
-func (l *Log) Subscriptions() []broker.Durable {
-	var all []broker.Durable
-	for _, s := range l.index.Subscriptions() {
-		all = append(all, broker.Durable{Subscribe: s.Subscribe, Position: s.Position})
-	}
-	return all
+func (l *Log) scanFault() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.scanErr
 }
 
 // Enqueued implements broker.Messages.

@@ -15,6 +15,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
+	"baton/node/broker/storeindex"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -23,29 +24,29 @@ import (
 // broker.Index and broker.Messages. By default a proposal commits immediately, on the caller's
 // goroutine.
 type Log struct {
+	storeindex.Adapter
 	clusterID string
 
 	index *index.Index
 
-	mu           sync.Mutex
-	apply        sync.Mutex // serializes the application of batches
-	broker       *broker.Broker
-	brokers      int // number of brokers whose tests are still running
-	held         bool
-	fault        error // if set, every proposal fails with this error
-	waiting      []proposal
-	proposed     int
-	end          record.Position
-	records      map[record.Position]record.Record // enqueue and move records by position
-	reads        int
-	readErr      error
-	scanErr      error
-	omitMessages bool // set by OmitMessages
-	delayApply   bool // set by DelayApply
-	delayedErr   error
-	unapplied    [][]byte // stored but unapplied batches; guarded by apply
-	refused      []error  // errors of permanently refused proposals
-	raw          [][]byte // all sealed batches, in log order
+	mu         sync.Mutex
+	apply      sync.Mutex // serializes the application of batches
+	broker     *broker.Broker
+	brokers    int // number of brokers whose tests are still running
+	held       bool
+	fault      error // if set, every proposal fails with this error
+	waiting    []proposal
+	proposed   int
+	end        record.Position
+	records    map[record.Position]record.Record // enqueue and move records by position
+	reads      int
+	readErr    error
+	scanErr    error
+	delayApply bool // set by DelayApply
+	delayedErr error
+	unapplied  [][]byte // stored but unapplied batches; guarded by apply
+	refused    []error  // errors of permanently refused proposals
+	raw        [][]byte // all sealed batches, in log order
 }
 
 // epochs counts the brokers created, so that each has a unique message ID prefix.
@@ -58,7 +59,8 @@ type proposal struct {
 
 // NewLog returns an empty log. It is closed when the tests of all its brokers have ended.
 func NewLog() *Log {
-	return &Log{clusterID: rand.Text(), index: openIndex(), records: map[record.Position]record.Record{}}
+	ix := <-opened
+	return &Log{Adapter: func() *index.Index { return ix }, clusterID: rand.Text(), index: ix, records: map[record.Position]record.Record{}}
 }
 
 // Policies returns a table that applies one policy to all queues and topics. That policy is the
@@ -111,13 +113,6 @@ func (l *Log) Hold() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.held = true
-}
-
-// OmitMessages makes the applier pass a nil record to Broker.Enqueued.
-func (l *Log) OmitMessages() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.omitMessages = true
 }
 
 // Release ends Hold and commits the waiting proposals in order.
@@ -259,7 +254,7 @@ func (l *Log) CatchUp() {
 	l.delayApply = false
 	l.mu.Unlock()
 	for _, b := range l.unapplied {
-		l.applyBatch(b, sink{l, true})
+		l.applyBatch(b, l.currentSink())
 	}
 	l.unapplied = nil
 }
@@ -312,10 +307,8 @@ func (l *Log) Fail(n int, err error) bool {
 func (l *Log) commitBatch(batch *record.Batch) {
 	l.apply.Lock()
 	defer l.apply.Unlock()
-	l.appendBatch(batch, sink{l, true})
+	l.applyBatch(l.writeBatch(batch), l.currentSink())
 }
-
-func (l *Log) appendBatch(batch *record.Batch, to index.Sink) { l.applyBatch(l.writeBatch(batch), to) }
 
 func (l *Log) writeBatch(batch *record.Batch) []byte {
 	l.mu.Lock()
@@ -344,7 +337,7 @@ func (l *Log) Move(name string, seq record.Sequence, notify bool) {
 	defer l.apply.Unlock()
 	found, err := l.index.Scan(name, seq, 1)
 	if err != nil || len(found) == 0 || found[0].Seq != seq {
-		panic(fmt.Sprintf("brokertest: move of message %d of %q, which is not there: %v", seq, name, err))
+		panic(fmt.Sprintf("brokertest: move of message %d of %q, which is not in the index: %v", seq, name, err))
 	}
 	from := found[0].Position
 	e, err := l.readRecord(from)
@@ -354,67 +347,22 @@ func (l *Log) Move(name string, seq record.Sequence, notify bool) {
 	e.Message.Redeliveries = found[0].Redeliveries
 	b := record.NewBatch(found[0].Size)
 	b.Add(record.TypeMove, record.Move{Sequence: seq, From: from, Enqueue: e}.AppendTo)
-	l.appendBatch(b, sink{l, notify})
+	var sink index.Sink
+	if notify {
+		sink = l.currentSink()
+	}
+	l.applyBatch(l.writeBatch(b), sink)
 	l.mu.Lock()
 	delete(l.records, from)
 	l.mu.Unlock()
 }
 
-// sink forwards applied records to the current broker.
-type sink struct {
-	l     *Log
-	moves bool // also forward move records
-}
-
-// withBroker calls f with the current broker, if there is one.
-func (s sink) withBroker(f func(b *broker.Broker)) {
-	s.l.mu.Lock()
-	b := s.l.broker
-	s.l.mu.Unlock()
-	if b != nil {
-		f(b)
+// currentSink returns the current broker, or nil if there is none.
+func (l *Log) currentSink() index.Sink {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.broker == nil {
+		return nil
 	}
-}
-
-func (s sink) Enqueued(queue string, seq record.Sequence, at record.Position, size int, e *record.Enqueue) {
-	s.l.mu.Lock()
-	if s.l.omitMessages {
-		e = nil
-	}
-	s.l.mu.Unlock()
-	s.withBroker(func(b *broker.Broker) { b.Enqueued(queue, seq, at, size, e) })
-}
-
-func (s sink) Acked(queue string, seqs []record.Sequence) {
-	s.withBroker(func(b *broker.Broker) { b.Acked(queue, seqs) })
-}
-
-func (s sink) Duplicate(queue string, e *record.Enqueue) {
-	s.withBroker(func(b *broker.Broker) { b.Duplicate(queue, e) })
-}
-
-func (s sink) Moved(queue string, seq record.Sequence, at record.Position, size int) {
-	if s.moves {
-		s.withBroker(func(b *broker.Broker) { b.Moved(queue, seq, at, size) })
-	}
-}
-
-func (s sink) Redelivered(queue string, messages []record.Redelivered) {
-	s.withBroker(func(b *broker.Broker) { b.Redelivered(queue, messages) })
-}
-
-func (s sink) QueueDeleted(queue string) {
-	s.withBroker(func(b *broker.Broker) { b.QueueDeleted(queue) })
-}
-
-func (s sink) Paused(queue string, paused bool) {
-	s.withBroker(func(b *broker.Broker) { b.Paused(queue, paused) })
-}
-
-func (s sink) Subscribed(at record.Position, sub *record.Subscribe) {
-	s.withBroker(func(b *broker.Broker) { b.Subscribed(at, sub) })
-}
-
-func (s sink) Unsubscribed(clientID, name string) {
-	s.withBroker(func(b *broker.Broker) { b.Unsubscribed(clientID, name) })
+	return l.broker
 }

@@ -85,8 +85,7 @@ func (q *Queue) findLevel(priority uint8) *level {
 	return nil
 }
 
-// Enqueued reports that a message is in the index. The queue may cache a copy of content. If
-// content is nil, the message is read later.
+// Enqueued reports that a message is in the index. The queue may cache a copy of content.
 func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	l := q.ensureLevel(priority, e.Sequence)
 	if e.Sequence <= l.last {
@@ -99,7 +98,7 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 		}
 		return
 	}
-	if content == nil || e.Sequence != l.next || l.removed != nil || len(l.waiting) >= q.cfg.Window && l.inOrder() >= q.cfg.Window {
+	if e.Sequence != l.next || l.removed != nil || len(l.waiting) >= q.cfg.Window && l.inOrder() >= q.cfg.Window {
 		return // a later scan reads the message from the index
 	}
 	// Idle queues may use only a quarter of the cache.

@@ -341,29 +341,24 @@ func TestLeadershipEnds(t *testing.T) {
 
 // A new leader delivers the messages that the previous one committed.
 func TestNewLeaderDeliversCommittedMessages(t *testing.T) {
-	for _, bare := range []bool{false, true} {
-		log := brokertest.NewLog()
-		if bare {
-			log.OmitMessages()
-		}
-		s, address := startServer(t, log)
-		c := dial(t, address, "1.2")
-		c.publish("q", numbers(1, 8)...)
-		c.subscribe("q", "client-individual", "activemq.prefetchSize:4")
-		got := c.wantBodies("1", "2", "3", "4")
-		c.ack(got[1], "receipt:a")
-		for f := got[0]; f.Command != "RECEIPT"; { // 5 may come first
-			var err error
-			f, err = c.Next()
-			require.NoError(t, err)
-		}
-		s.Close("demoted")
-		_, address = startServer(t, log)
-		d := dial(t, address, "1.2")
-		d.publish("q", "9")
-		d.subscribe("q", "auto")
-		d.wantBodies("1", "3", "4", "5", "6", "7", "8", "9")
+	log := brokertest.NewLog()
+	s, address := startServer(t, log)
+	c := dial(t, address, "1.2")
+	c.publish("q", numbers(1, 8)...)
+	c.subscribe("q", "client-individual", "activemq.prefetchSize:4")
+	got := c.wantBodies("1", "2", "3", "4")
+	c.ack(got[1], "receipt:a")
+	for f := got[0]; f.Command != "RECEIPT"; { // 5 may come first
+		var err error
+		f, err = c.Next()
+		require.NoError(t, err)
 	}
+	s.Close("demoted")
+	_, address = startServer(t, log)
+	d := dial(t, address, "1.2")
+	d.publish("q", "9")
+	d.subscribe("q", "auto")
+	d.wantBodies("1", "3", "4", "5", "6", "7", "8", "9")
 }
 
 // While the disk is full, producers get an error and stay connected. They can send again
