@@ -157,11 +157,7 @@ func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (st
 // after each full batch. An error does not undo earlier batches. Errors: ErrNoQueue, ErrRef,
 // ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) Remove(ctx context.Context, name string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
-	picked, err := parseRefs(refs)
-	if err != nil {
-		return adminapi.Progress{}, err
-	}
-	return a.runBulk(ctx, name, picked, progress, func(w *bulkOperation, r messageRef, e Entry) error {
+	return a.runBulk(ctx, name, refs, progress, func(w *bulkOperation, r messageRef, e Entry) error {
 		w.removeMessage(r, e)
 		return nil
 	})
@@ -182,11 +178,7 @@ func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progre
 			return adminapi.Progress{}, fmt.Errorf("%w: the source and the target are the same queue", ErrDestination)
 		}
 	}
-	picked, err := parseRefs(refs)
-	if err != nil {
-		return adminapi.Progress{}, err
-	}
-	return a.runBulk(ctx, name, picked, progress, func(w *bulkOperation, r messageRef, e Entry) error { return a.moveOne(w, to, r, e) })
+	return a.runBulk(ctx, name, refs, progress, func(w *bulkOperation, r messageRef, e Entry) error { return a.moveOne(w, to, r, e) })
 }
 
 // moveOne adds the move of one message to the current batch.
@@ -197,8 +189,7 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) erro
 	}
 	m := old.Message
 	if to == "" {
-		var why string
-		if to, why = originalQueue(&m); why != "" || to == w.name {
+		if to = originalQueue(&m); to == "" || to == w.name {
 			w.skipMessage("some messages have no original queue; specify a target queue")
 			return nil
 		}
@@ -220,15 +211,14 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) erro
 	return nil
 }
 
-// originalQueue returns the queue that a dead letter came from. If that is unknown, why holds the
-// reason.
-func originalQueue(m *record.Message) (queue, why string) {
+// originalQueue returns the queue that a dead letter came from, or "" if it is unknown.
+func originalQueue(m *record.Message) string {
 	for _, h := range m.Headers {
 		if name, ok := strings.CutPrefix(h.Value, "/queue/"); ok && h.Name == HeaderOriginalDestination && checkQueue(name) == nil {
-			return name, ""
+			return name
 		}
 	}
-	return "", "the message has no header " + HeaderOriginalDestination
+	return ""
 }
 
 // DurableSubscriptions returns the durable subscriptions, sorted by client ID and name. An entry

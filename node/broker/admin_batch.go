@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -85,10 +86,14 @@ func (w *bulkOperation) commitBatch(ctx context.Context) error {
 	return o.Err()
 }
 
-// runBulk calls add for each message in refs, or for all current messages if refs is nil. It
-// commits the resulting batches one at a time.
-func (a *Admin) runBulk(ctx context.Context, name string, refs []messageRef, progress func(adminapi.Progress),
+// runBulk calls add for each referenced message, or for all current messages if refTexts is empty.
+// It commits the resulting batches one at a time.
+func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, progress func(adminapi.Progress),
 	add func(*bulkOperation, messageRef, Entry) error) (adminapi.Progress, error) {
+	refs, err := parseRefs(refTexts)
+	if err != nil {
+		return adminapi.Progress{}, err
+	}
 	a.b.cfg.CatchUp()
 	levels, err := a.store.indexLevels(name)
 	if err != nil {
@@ -124,21 +129,15 @@ func (a *Admin) runBulk(ctx context.Context, name string, refs []messageRef, pro
 // visitAll calls visit for each message that was in the levels when they were read.
 func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(messageRef, Entry) error) error {
 	for _, l := range levels {
-		for from := l.FirstSequence; from < l.NextSequence && ctx.Err() == nil; {
-			list, err := a.store.index.Scan(l.Name, from, bulkRecords)
+		for e, err := range a.store.scanRange(l.Name, l.FirstSequence, l.NextSequence, bulkRecords) {
 			if err != nil {
 				return fmt.Errorf("cannot read queue %q: %w", l.Name, err)
 			}
-			if len(list) == 0 {
-				break
+			if ctx.Err() != nil {
+				return ctx.Err()
 			}
-			for _, e := range list {
-				if from = e.Sequence + 1; e.Sequence >= l.NextSequence {
-					break
-				}
-				if err := visit(messageRef{l.priority, e.Sequence}, e); err != nil {
-					return err
-				}
+			if err := visit(messageRef{l.priority, e.Sequence}, e); err != nil {
+				return err
 			}
 		}
 	}
@@ -148,16 +147,9 @@ func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(me
 // visitRefs calls visit for each referenced message. Missing messages are counted as skipped.
 func (a *Admin) visitRefs(w *bulkOperation, refs []messageRef, visit func(messageRef, Entry) error) error {
 	slices.SortFunc(refs, func(x, y messageRef) int {
-		if x.priority != y.priority {
-			return int(y.priority) - int(x.priority)
-		}
-		return int(min(max(int64(x.seq)-int64(y.seq), -1), 1))
+		return cmp.Or(cmp.Compare(y.priority, x.priority), cmp.Compare(x.seq, y.seq))
 	})
 	for _, r := range slices.Compact(refs) {
-		if _, ok := a.store.index.Queue(w.levelName(r.priority)); !ok {
-			w.skipMessage("some messages are no longer in the queue")
-			continue
-		}
 		found, err := a.store.index.Scan(w.levelName(r.priority), r.seq, 1)
 		if err != nil {
 			return fmt.Errorf("cannot read queue %q: %w", w.name, err)

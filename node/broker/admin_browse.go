@@ -78,10 +78,6 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	return page, nil
 }
 
-// headerContentLength is stored without a value. It marks a message whose producer sent a content
-// length, so that consumers get one too.
-const headerContentLength = "content-length"
-
 // A browseFilter selects messages by selector and by text.
 type browseFilter struct {
 	selector *selector.Selector // nil matches all messages
@@ -140,7 +136,7 @@ func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want bro
 		Pending: a.isPending(name, l.priority, e.Sequence),
 	}
 	for _, h := range m.Headers {
-		if h.Name == headerContentLength {
+		if h.Name == jms.HeaderLength {
 			h.Value = strconv.Itoa(len(m.Body))
 		}
 		out.Headers = append(out.Headers, adminapi.Header{Name: h.Name, Value: h.Value})
@@ -174,15 +170,4 @@ func (a *Admin) isPending(name string, priority uint8, seq record.Sequence) bool
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.queue.InUse(priority, seq)
-}
-
-// withoutDeadLetter returns headers without the dead-letter headers, the topic header and the
-// redelivered flag.
-func withoutDeadLetter(headers []record.HeaderField) (out []record.HeaderField) {
-	for _, h := range headers {
-		if h.Name != headerDestination && h.Name != jms.HeaderRedelivered && !slices.Contains(deadLetterHeaders, h.Name) {
-			out = append(out, h)
-		}
-	}
-	return out
 }

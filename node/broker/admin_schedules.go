@@ -49,10 +49,10 @@ func parsePageToken(text string) (d Due, err error) {
 	}
 	var n [3]uint64
 	parts := strings.Split(text, "-")
+	if len(parts) != len(n) {
+		return d, fmt.Errorf("%q is %w", text, ErrPage)
+	}
 	for i := range n {
-		if len(parts) != len(n) {
-			return d, fmt.Errorf("%q is %w", text, ErrPage)
-		}
 		if n[i], err = strconv.ParseUint(parts[i], 10, 63); err != nil {
 			return d, fmt.Errorf("%q is %w", text, ErrPage)
 		}

@@ -161,8 +161,6 @@ func (p *blockedSends) removeSend(x *blockedSend) {
 
 // runRetries retries blocked sends until none is left, preserving their order per destination.
 func (p *blockedSends) runRetries() {
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
 	for {
 		p.mu.Lock()
 		items := p.items
@@ -173,7 +171,7 @@ func (p *blockedSends) runRetries() {
 		}
 		p.mu.Unlock()
 		if next := p.retryAll(items); !next.IsZero() {
-			p.waitForRoom(timer, next.Sub(p.s.b.cfg.Now()))
+			p.waitForRoom(next.Sub(p.s.b.cfg.Now()))
 		}
 	}
 }
@@ -248,14 +246,13 @@ func (p *blockedSends) finishSend(x *blockedSend, err error) {
 }
 
 // waitForRoom blocks until room may be available, the time has elapsed, or the session is aborted.
-func (p *blockedSends) waitForRoom(timer *time.Timer, left time.Duration) {
+func (p *blockedSends) waitForRoom(left time.Duration) {
 	if p.s.b.cfg.StoreBytes > 0 {
 		left = min(left, storageInterval) // poll: the store does not signal when space is freed
 	}
-	timer.Reset(left)
 	select {
 	case <-p.wake:
-	case <-timer.C:
+	case <-time.After(left):
 	case <-p.s.ctx.Done():
 	}
 }

@@ -37,13 +37,14 @@ const browsePage = 100
 
 // newBrowser returns a browser for the single queue in o.From. Error: ErrDestination.
 func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, error) {
+	w := &browser{sub: sub, room: make(chan struct{}, 1), end: make(chan struct{})}
 	if o.Backlog {
-		return &browser{sub: sub, room: make(chan struct{}, 1), end: make(chan struct{})}, nil
+		return w, nil
 	}
 	if len(o.From) != 1 || o.From[0].IsTopic() || o.From[0].Pattern || o.Durable != "" {
 		return nil, fmt.Errorf("%w: a browser requires a single queue name without wildcards", ErrDestination)
 	}
-	w := &browser{sub: sub, queue: o.From[0].Name, room: make(chan struct{}, 1), end: make(chan struct{})}
+	w.queue = o.From[0].Name
 	if o.From[0].Kind != destination.Queue {
 		p, err := s.subscribeTemporary(o.From[0], o)
 		if err != nil {
@@ -132,29 +133,18 @@ func (w *browser) showLog() bool {
 		return false
 	}
 	for _, l := range levels {
-		last := l.NextSequence
-		for from := l.FirstSequence; from < last; {
-			list, err := b.cfg.Index.Scan(l.Name, from, browsePage)
+		for e, err := range b.store.scanRange(l.Name, l.FirstSequence, l.NextSequence, browsePage) {
 			if err != nil {
 				b.browseFailed(w.queue, err)
 				return false
 			}
-			if len(list) == 0 {
-				break
+			got, gone, err := b.store.readMessage(l.Name, e.Sequence, e.Position)
+			if err != nil {
+				b.browseFailed(w.queue, err)
+				return false
 			}
-			for _, e := range list {
-				from = e.Sequence + 1
-				if from > last {
-					break
-				}
-				got, gone, err := b.store.readMessage(l.Name, e.Sequence, e.Position)
-				if err != nil {
-					b.browseFailed(w.queue, err)
-					return false
-				}
-				if !gone && !w.showMessage(&got.Message, e) {
-					return false
-				}
+			if !gone && !w.showMessage(&got.Message, e) {
+				return false
 			}
 		}
 	}

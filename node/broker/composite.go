@@ -2,7 +2,6 @@ package broker
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -370,7 +369,7 @@ func (n *composite) findDelivery(ref Ref) (compositeDelivery, error) {
 		if i, found := n.searchTag(ref.Tag); found && (ref.ID == "" || n.order[i].id == ref.ID) {
 			return n.order[i], nil
 		}
-		return compositeDelivery{}, fmt.Errorf("%w", ErrUnknownMessage)
+		return compositeDelivery{}, ErrUnknownMessage
 	}
 	n.mu.Lock()
 	near := n.near
@@ -390,7 +389,7 @@ func (n *composite) findDelivery(ref Ref) (compositeDelivery, error) {
 	if held.part != nil && !ref.New {
 		return held, nil
 	}
-	return compositeDelivery{}, fmt.Errorf("%w", ErrUnknownMessage)
+	return compositeDelivery{}, ErrUnknownMessage
 }
 
 // findByID returns the first delivery of a message with a tag in [from, to).

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"slices"
-	"strings"
 
 	"baton/node/admin/adminapi"
 )
@@ -27,11 +26,7 @@ func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any
 		if sub.options.Selector != nil {
 			v.Selector = sub.options.Selector.String()
 		}
-		var from []string
-		for _, d := range sub.options.From {
-			from = append(from, d.String())
-		}
-		v.Destination = strings.Join(from, ",")
+		v.Destination = compositeText(sub.options.From)
 		views, data = append(views, v), append(data, sub.Data)
 	}
 	return views, data
@@ -64,13 +59,7 @@ func (p *queueConsumer) deliveryStats(queue string) (h consumerStats, is bool) {
 }
 
 func (n *composite) deliveryStats(queue string) (all consumerStats, is bool) {
-	n.mu.Lock()
-	parts := make([]*queueConsumer, 0, len(n.parts))
-	for _, p := range n.parts {
-		parts = append(parts, p)
-	}
-	n.mu.Unlock() // dispatcher.mu must be locked before composite.mu
-	for _, p := range parts {
+	for _, p := range n.allParts() {
 		if h, of := p.deliveryStats(queue); of {
 			all.add(h)
 			is = true

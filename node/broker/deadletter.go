@@ -1,9 +1,11 @@
 package broker
 
 import (
+	"slices"
 	"strconv"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/jms"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/store/record"
@@ -128,7 +130,9 @@ func (mt *maintenance) addDead(p *proposal, x *deadMessage) {
 func (b *Broker) deadLetter(p *policy.DeadLetter, from string, m *record.Message, count uint32, cause string) record.Enqueue {
 	dead := *m
 	dead.Deadline, dead.Redeliveries, dead.DedupID = 0, 0, ""
-	dead.Headers = withoutDeadLetter(m.Headers)
+	dead.Headers = slices.DeleteFunc(slices.Clone(m.Headers), func(h record.HeaderField) bool {
+		return h.Name == headerDestination || h.Name == jms.HeaderRedelivered || slices.Contains(deadLetterHeaders, h.Name)
+	})
 	add := func(name, value string) {
 		dead.Headers = append(dead.Headers, record.HeaderField{Name: name, Value: value})
 	}

@@ -47,14 +47,13 @@ func (c *Subscription) CancelPullIfEmpty(number uint64) {
 
 // awaitIdle blocks until each queue of the subscription has been idle, for at most idleWaitMax.
 func (c *Subscription) awaitIdle() {
-	patience := time.NewTimer(idleWaitMax)
-	defer patience.Stop()
+	timeout := time.After(idleWaitMax)
 	for _, d := range c.from.currentQueues() {
 		idle := make(chan struct{})
 		d.whenIdle(func() { close(idle) })
 		select {
 		case <-idle:
-		case <-patience.C:
+		case <-timeout:
 			return
 		case <-c.b.ctx.Done():
 			return

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -100,12 +101,7 @@ func (t *queueTable) dropQueue(d *dispatcher) {
 func (t *queueTable) sortedQueues() []*dispatcher {
 	t.RLock()
 	defer t.RUnlock()
-	all := make([]*dispatcher, 0, len(t.byName))
-	for _, d := range t.byName {
-		all = append(all, d)
-	}
-	slices.SortFunc(all, func(x, y *dispatcher) int { return strings.Compare(x.name, y.name) })
-	return all
+	return slices.SortedFunc(maps.Values(t.byName), func(x, y *dispatcher) int { return strings.Compare(x.name, y.name) })
 }
 
 // checkConsumerLimit returns ErrDestination if subscribing to from would exceed Config.Consumers.

@@ -219,7 +219,8 @@ func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 		t := &r.targets[i]
 		m.Headers, m.Deadline = headers, t.deadline
 		if t.topic != "" || t.original != "" {
-			m.Headers = r.withOrigin(t, headers)
+			r.fields = appendWithOrigin(r.fields[:0], t.topic, t.original, headers)
+			m.Headers = r.fields
 		}
 		r.message = record.Enqueue{Queue: t.queue, Message: m}
 		if t.queue != destination.Schedule {
@@ -239,17 +240,16 @@ func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 // producers cannot set it.
 const headerDestination = "destination"
 
-func (r *router) withOrigin(t *target, headers []record.HeaderField) []record.HeaderField {
-	r.fields = r.fields[:0]
-	if t.topic != "" {
-		r.fields = append(r.fields, record.HeaderField{Name: headerDestination, Value: t.topic})
+// appendWithOrigin appends the topic header and the original destination header to dst, followed by
+// headers. It omits an empty topic or original. A shoveled message keeps its own original destination.
+func appendWithOrigin(dst []record.HeaderField, topic, original string, headers []record.HeaderField) []record.HeaderField {
+	if topic != "" {
+		dst = append(dst, record.HeaderField{Name: headerDestination, Value: topic})
 	}
-	// A shoveled message keeps its own header.
-	if t.original != "" && headerIndex(headers, HeaderOriginalDestination) < 0 {
-		r.fields = append(r.fields, record.HeaderField{Name: HeaderOriginalDestination, Value: t.original})
+	if original != "" && headerIndex(headers, HeaderOriginalDestination) < 0 {
+		dst = append(dst, record.HeaderField{Name: HeaderOriginalDestination, Value: original})
 	}
-	r.fields = append(r.fields, headers...)
-	return r.fields
+	return append(dst, headers...)
 }
 
 // addPublication stages a copy of m for in-memory queues. All publications of one message share the
@@ -271,14 +271,11 @@ func (r *router) addPublication(p publication, m *record.Message, original strin
 func (b *Broker) copyMessage(m *record.Message, to destination.Destination, original string) *record.Message {
 	c := *m
 	c.Deadline = b.expiryFor(b.policyFor(to), m)
-	c.Headers = make([]record.HeaderField, 0, len(m.Headers)+2)
+	topic := ""
 	if to.Kind == destination.Topic {
-		c.Headers = append(c.Headers, record.HeaderField{Name: headerDestination, Value: to.String()})
+		topic = to.String()
 	}
-	if original != "" && headerIndex(m.Headers, HeaderOriginalDestination) < 0 {
-		c.Headers = append(c.Headers, record.HeaderField{Name: HeaderOriginalDestination, Value: original})
-	}
-	c.Headers = append(c.Headers, m.Headers...)
+	c.Headers = appendWithOrigin(make([]record.HeaderField, 0, len(m.Headers)+2), topic, original, m.Headers)
 	return &c
 }
 

@@ -72,25 +72,17 @@ func (sc *scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (
 // sequence at which a later search should continue.
 func (sc *scheduler) findScheduled(pick scheduleFilter, from record.Sequence) (found []record.Sequence, next record.Sequence, err error) {
 	info, _ := sc.b.cfg.Index.Queue(destination.Schedule)
-	for next = info.NextSequence; from < next; {
-		list, err := sc.b.cfg.Index.Scan(destination.Schedule, from, bulkRecords)
+	next = info.NextSequence
+	for e, err := range sc.b.store.scanRange(destination.Schedule, from, next, bulkRecords) {
 		if err != nil {
 			return nil, next, fmt.Errorf("cannot read the scheduled messages: %w", err)
 		}
-		if len(list) == 0 {
-			break
+		is, err := sc.matchesFilter(pick, e)
+		if err != nil {
+			return nil, next, err
 		}
-		for _, e := range list {
-			if from = e.Sequence + 1; from > next {
-				break
-			}
-			is, err := sc.matchesFilter(pick, e)
-			if err != nil {
-				return nil, next, err
-			}
-			if is {
-				found = append(found, e.Sequence)
-			}
+		if is {
+			found = append(found, e.Sequence)
 		}
 	}
 	return found, next, nil

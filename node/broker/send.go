@@ -44,11 +44,8 @@ func (s *Session) validateAndAssignID(m *record.Message) error {
 	if err := checkSize(m); err != nil {
 		return err
 	}
-	if len(s.scratch) == 0 {
-		s.scratch = make([]byte, 64)
-	}
 	if m.ID == "" {
-		m.ID = s.b.nextID(s.scratch)
+		m.ID = s.b.nextID(s.scratch[:])
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ type Session struct {
 	ops     []Op
 	router  *router
 	message record.Message // the message that Send is processing
-	scratch []byte
+	scratch [64]byte       // buffer for formatting message IDs
 	// orderKeys is a reusable buffer for the destinations of the current message.
 	orderKeys []string
 	aliases   map[destination.Destination]*temporary // temporary destinations that this session owns

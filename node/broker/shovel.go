@@ -8,6 +8,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
+	"baton/node/broker/jms"
 	"baton/store/record"
 )
 
@@ -56,7 +57,7 @@ func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message
 	if h.OriginalDestination != "" {
 		m.Headers = append(m.Headers, record.HeaderField{Name: HeaderOriginalDestination, Value: h.OriginalDestination})
 	}
-	if queue, why := originalQueue(m); why == "" {
+	if queue := originalQueue(m); queue != "" {
 		if err := s.MaySend([]destination.Destination{queueOf(queue)}); err != nil {
 			return fmt.Errorf("%w: cannot keep the original destination of the message: %w", ErrDestination, err)
 		}
@@ -84,7 +85,7 @@ func (w *browser) showBacklog() bool {
 		return false
 	}
 	body, _ := json.Marshal(backlog) // strings and numbers always marshal
-	m := &record.Message{ID: w.sub.b.nextID(nil), Body: body, Headers: []record.HeaderField{{Name: headerContentLength}}}
+	m := &record.Message{ID: w.sub.b.nextID(nil), Body: body, Headers: []record.HeaderField{{Name: jms.HeaderLength}}}
 	return w.showMessage(m, Entry{Size: messageSize(m)})
 }
 

@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"baton/node/broker/destination"
@@ -65,6 +66,27 @@ func (st *storeReader) indexLevels(name string) (levels []indexLevel, err error)
 		return nil, fmt.Errorf("%w: %q", ErrNoQueue, name)
 	}
 	return levels, nil
+}
+
+// scanRange iterates over the live index entries of a log queue with sequences in [from, to). It
+// reads page entries at a time, and stops after it has yielded an error.
+func (st *storeReader) scanRange(name string, from, to record.Sequence, page int) iter.Seq2[Entry, error] {
+	return func(yield func(Entry, error) bool) {
+		for from < to {
+			list, err := st.index.Scan(name, from, page)
+			if err != nil {
+				yield(Entry{}, err)
+			}
+			if err != nil || len(list) == 0 {
+				return
+			}
+			for _, e := range list {
+				if from = e.Sequence + 1; from > to || !yield(e, nil) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // lookupEntries returns the index entries of those sequences that are still live. seqs must be

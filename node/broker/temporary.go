@@ -28,24 +28,17 @@ type temporary struct {
 // Temporary resolves a session's alias to a broker-wide temporary destination, creating it on first
 // use. The name is random, so other clients can learn it only from a reply-to header. Error:
 // ErrDestination.
-func (s *Session) Temporary(d destination.Destination) (destination.Destination, error) {
-	remote := destination.Destination{Kind: destination.RemoteTempQueue, Name: d.Name}
-	switch d.Kind {
-	case destination.RemoteTempQueue, destination.RemoteTempTopic:
+func (s *Session) Temporary(d destination.Destination) (_ destination.Destination, err error) {
+	if d.Kind == destination.RemoteTempQueue || d.Kind == destination.RemoteTempTopic {
 		return d, nil
-	case destination.TempTopic:
-		remote.Kind = destination.RemoteTempTopic
 	}
-	if t := s.aliases[d]; t != nil {
-		remote.Name = t.name
-		return remote, nil
+	t := s.aliases[d]
+	if t == nil {
+		if t, err = s.addTemporary(d, s.b.cfg.IDPrefix+rand.Text(), d.Kind == destination.TempTopic); err != nil {
+			return d, err
+		}
 	}
-	t, err := s.addTemporary(d, s.b.cfg.IDPrefix+rand.Text(), remote.Kind == destination.RemoteTempTopic)
-	if err != nil {
-		return d, err
-	}
-	remote.Name = t.name
-	return remote, nil
+	return t.destination(), nil
 }
 
 // findTemporary returns the temporary destination d, resolving aliases through the session from.

@@ -125,15 +125,12 @@ func (s *Session) AwaitTemporaries(to []destination.Destination) {
 			if there || left <= 0 {
 				break
 			}
-			timer := time.NewTimer(left)
 			select {
 			case <-changed:
-			case <-timer.C:
+			case <-time.After(left):
 			case <-s.ctx.Done():
-				timer.Stop()
 				return
 			}
-			timer.Stop()
 		}
 	}
 }

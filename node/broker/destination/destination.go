@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -147,9 +148,9 @@ func CheckName(name string) (pattern bool, err error) {
 	return pattern, nil
 }
 
-// isPrintable reports whether name is valid UTF-8 without the control characters U+0080 to U+009F.
+// isPrintable reports whether name is valid UTF-8 without control characters.
 func isPrintable(name string) bool {
-	return utf8.ValidString(name) && strings.IndexFunc(name, func(r rune) bool { return r >= 0x80 && r < 0xA0 }) < 0
+	return utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
 }
 
 // Matches reports whether pattern matches name. If name is a pattern too, every name that it

@@ -75,7 +75,7 @@ func CheckIdentity(what, value string) error {
 		return invalidf("the %s is empty", what)
 	case len(value) > IdentityMax:
 		return invalidf("the %s has %d bytes, limit %d", what, len(value), IdentityMax)
-	case strings.IndexFunc(value, func(r rune) bool { return r < ' ' || r >= 0x7F && r < 0xA0 }) >= 0 || !isPrintable(value):
+	case !isPrintable(value):
 		return invalidf("the %s is not valid UTF-8 or contains a control character", what)
 	}
 	return nil

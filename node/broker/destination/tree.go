@@ -2,6 +2,7 @@ package destination
 
 import (
 	"iter"
+	"slices"
 	"strings"
 )
 
@@ -50,16 +51,11 @@ func (t *Tree[V]) Remove(name string, v V) bool {
 // removeValue removes v and prunes the nodes that become empty.
 func (n *node[V]) removeValue(name string, more bool, v V) bool {
 	if !more {
-		for i := range n.values {
-			if n.values[i] == v {
-				n.values = append(n.values[:i], n.values[i+1:]...)
-				if len(n.values) == 0 {
-					n.values = nil
-				}
-				return true
-			}
+		i := slices.Index(n.values, v)
+		if i >= 0 {
+			n.values = slices.Delete(n.values, i, i+1)
 		}
-		return false
+		return i >= 0
 	}
 	level, rest, more := strings.Cut(name, ".")
 	next := n.children[level]

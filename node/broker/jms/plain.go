@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/zlib"
 	"encoding/json"
+	"fmt"
 	"io"
 	"math"
 	"slices"
@@ -129,18 +130,10 @@ func FormatValue(v any) string {
 		return "null"
 	case string:
 		return v
-	case bool:
-		return strconv.FormatBool(v)
 	case primitive.Char:
 		return string(rune(v))
-	case int8:
-		return strconv.Itoa(int(v))
-	case int16:
-		return strconv.Itoa(int(v))
-	case int32:
-		return strconv.Itoa(int(v))
-	case int64:
-		return strconv.FormatInt(v, 10)
+	case bool, int8, int16, int32, int64:
+		return fmt.Sprint(v)
 	case float32:
 		return formatFloat(float64(v), 32)
 	case float64:

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 )
 
@@ -108,11 +109,7 @@ func (q *Queue) detachConsumer(c *Consumer) {
 	is := func(x *Consumer) bool { return x == c }
 	q.consumers = slices.DeleteFunc(q.consumers, is)
 	q.selective = slices.DeleteFunc(q.selective, is)
-	for g, owner := range q.groups {
-		if owner == c {
-			delete(q.groups, g)
-		}
-	}
+	maps.DeleteFunc(q.groups, func(_ int32, owner *Consumer) bool { return owner == c })
 	c.attached = false
 	q.chooseExclusive()
 	q.rescanGroups()

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"slices"
 	"time"
 
 	"baton/store/record"
@@ -52,14 +53,7 @@ func (q *Queue) Ready() bool {
 }
 
 // hasWork reports whether any level has an undelivered message.
-func (q *Queue) hasWork() bool {
-	for _, l := range q.levels {
-		if l.hasWork() {
-			return true
-		}
-	}
-	return false
-}
+func (q *Queue) hasWork() bool { return slices.ContainsFunc(q.levels, (*level).hasWork) }
 
 // Next overwrites w with the next task, reusing its memory. now is in Unix milliseconds. The caller
 // performs the task and calls Next again until w is idle.

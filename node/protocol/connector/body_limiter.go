@@ -55,12 +55,10 @@ func (r *bodyLimiter) acquire(n int64, timeout time.Duration, end <-chan struct{
 	x := &bodyWaiter{n: n, granted: make(chan struct{})}
 	r.waiting = append(r.waiting, x)
 	r.mu.Unlock()
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
 	select {
 	case <-x.granted:
 		return true
-	case <-timer.C:
+	case <-time.After(timeout):
 	case <-end:
 	}
 	r.mu.Lock()

@@ -49,7 +49,6 @@ type Config struct {
 	Limits
 	BodyMax int64 // maximum body size in bytes; default 16 MiB
 
-	LingerTimeout time.Duration // time for a client to read the last frame; default 1 s
 	HolderTimeout time.Duration // time for the holder of a contested client ID to prove it is alive; default 2 s
 	MaxOutput     int           // buffered bytes per connection at which deliveries pause; default 1 MiB
 	ServerName    string        // reported to clients and used in session IDs, so it should be unique; default "baton"
@@ -69,7 +68,7 @@ type Config struct {
 // WithDefaults returns a copy of c in which unset fields have their defaults.
 func (c Config) WithDefaults() Config {
 	c.ConnectTimeout, c.WriteTimeout = cmp.Or(c.ConnectTimeout, 30*time.Second), cmp.Or(c.WriteTimeout, 30*time.Second)
-	c.LingerTimeout, c.HolderTimeout = cmp.Or(c.LingerTimeout, time.Second), cmp.Or(c.HolderTimeout, 2*time.Second)
+	c.HolderTimeout = cmp.Or(c.HolderTimeout, 2*time.Second)
 	c.MaxConnections, c.MaxSubscriptions = cmp.Or(c.MaxConnections, 10000), cmp.Or(c.MaxSubscriptions, 1000)
 	c.MaxOutput, c.BodyMax = cmp.Or(c.MaxOutput, 1<<20), cmp.Or(c.BodyMax, 16<<20)
 	c.BodyMemory, c.OutputMemory = cmp.Or(c.BodyMemory, 256<<20), cmp.Or(c.OutputMemory, 256<<20)

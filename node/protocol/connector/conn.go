@@ -176,13 +176,13 @@ func (c *Conn) RecordReceipts(n int, stored bool) {
 	}
 }
 
-// lingerClose waits up to LingerTimeout for the client to close its side. Closing a socket with
+// lingerClose waits up to one second for the client to close its side. Closing a socket with
 // unread input resets the connection, and the client could miss the last frame.
 func (c *Conn) lingerClose() {
 	if closeWrite(c.nc) != nil {
 		return
 	}
-	c.nc.SetReadDeadline(time.Now().Add(c.s.cfg.LingerTimeout))
+	c.nc.SetReadDeadline(time.Now().Add(time.Second))
 	io.CopyN(io.Discard, c.nc, 4<<20)
 }
 

@@ -3,6 +3,7 @@ package connector
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -20,10 +21,7 @@ type clientInfo struct{ clientID, login, name, host string }
 // includes only the consumers of that queue.
 func (s *Server) Connections(queue string) []adminapi.Connection {
 	s.mu.Lock()
-	conns := make([]*Conn, 0, len(s.mu.conns))
-	for c := range s.mu.conns {
-		conns = append(conns, c)
-	}
+	conns := slices.Collect(maps.Keys(s.mu.conns))
 	s.mu.Unlock()
 	slices.SortFunc(conns, func(x, y *Conn) int { return cmp.Compare(x.number, y.number) })
 	var list []adminapi.Connection
@@ -106,11 +104,7 @@ func (e *banList) add(info *clientInfo, until time.Time) {
 	if e.until == nil {
 		e.until = map[clientInfo]time.Time{}
 	}
-	for other, t := range e.until {
-		if time.Now().After(t) {
-			delete(e.until, other)
-		}
-	}
+	maps.DeleteFunc(e.until, func(_ clientInfo, t time.Time) bool { return time.Now().After(t) })
 	e.until[info.banKey()] = until
 }
 
@@ -119,9 +113,5 @@ func (e *banList) add(info *clientInfo, until time.Time) {
 func (e *banList) remainingTime(info *clientInfo, now time.Time) time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	until, is := e.until[info.banKey()]
-	if !is {
-		return 0
-	}
-	return until.Sub(now)
+	return e.until[info.banKey()].Sub(now)
 }

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"baton/node/broker"
+	"baton/node/sleep"
 	"baton/store/record/reuse"
 )
 
@@ -76,12 +77,7 @@ func (o *outbox) updateBudget() {
 	o.charged = now
 }
 
-func (o *outbox) wakeWriter() {
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
-}
+func (o *outbox) wakeWriter() { sleep.Wake(o.wake) }
 
 // Write calls encode to append output for the client. encode must not block. Write is safe for
 // concurrent use.

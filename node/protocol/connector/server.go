@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -115,10 +117,8 @@ func (s *Server) runAccept(l *Listener) error {
 			s.admitConn(l, nc)
 			continue
 		}
-		select {
-		case <-s.ctx.Done():
+		if s.ctx.Err() != nil {
 			return ErrClosed
-		default:
 		}
 		if errors.Is(err, net.ErrClosed) {
 			return fmt.Errorf("cannot accept client connections: %w", err)
@@ -253,10 +253,7 @@ func (s *Server) Abort(reason string) {
 	s.mu.Lock()
 	first := !s.mu.closed
 	s.mu.closed = true
-	conns := make([]*Conn, 0, len(s.mu.conns))
-	for c := range s.mu.conns {
-		conns = append(conns, c)
-	}
+	conns := slices.Collect(maps.Keys(s.mu.conns))
 	s.mu.Unlock()
 	if first {
 		s.cancel()
@@ -272,9 +269,6 @@ func (s *Server) Abort(reason string) {
 
 // NextSessionID returns a new session ID for a client that has no client ID. Like ActiveMQ's
 // session IDs, it starts with "ID:".
-func (s *Server) NextSessionID() string {
-	return "ID:" + s.cfg.ServerName + "-" + strconv.FormatUint(s.lastSession.Add(1), 10)
+func (c *Conn) NextSessionID() string {
+	return "ID:" + c.s.cfg.ServerName + "-" + strconv.FormatUint(c.s.lastSession.Add(1), 10)
 }
-
-// NextSessionID calls [Server.NextSessionID].
-func (c *Conn) NextSessionID() string { return c.s.NextSessionID() }

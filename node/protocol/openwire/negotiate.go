@@ -69,7 +69,7 @@ func Negotiate(client *WireFormatInfo) (WireFormat, error) {
 		return a, err
 	}
 	if ms, _ := m.Get("MaxInactivityDuration").(int64); ms > 0 {
-		a.Inactivity = min(time.Duration(min(ms, inactivity.Milliseconds()))*time.Millisecond, inactivity)
+		a.Inactivity = time.Duration(min(ms, inactivity.Milliseconds())) * time.Millisecond
 	}
 	major, _, _ := strings.Cut(fmt.Sprint(m.Get("ProviderVersion")), ".")
 	name, _ := m.Get("ProviderName").(string)

@@ -189,10 +189,9 @@ func (c *conn) handlePull(x *openwire.MessagePull) error {
 	}
 	co.lastPull = &openwire.MessagePull{ConsumerID: co.id, Timeout: x.Timeout}
 	number := co.sub.Pull()
-	switch {
-	case x.Timeout < 0:
+	if x.Timeout < 0 {
 		co.sub.CancelPullIfEmpty(number)
-	default:
+	} else {
 		co.setPullTimeout(x.Timeout, number)
 	}
 	return c.sendResponse(&x.BaseCommand)

@@ -240,9 +240,8 @@ func (d *Decoder) readLine(what string, limit int) ([]byte, error) {
 	}
 }
 
-func (d *Decoder) readBody() error {
+func (d *Decoder) readBody() (err error) {
 	d.body = d.body[:0]
-	err := error(nil)
 	if length, ok := d.frame.Lookup("content-length"); ok && hasBody(d.frame.Command) {
 		err = d.readSizedBody(length)
 	} else {

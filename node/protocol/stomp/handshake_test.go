@@ -29,21 +29,21 @@ func TestHeartBeat(t *testing.T) {
 	for _, c := range []struct {
 		in     string
 		answer string
-		pace   stomp.Intervals
+		pace   stomp.HeartBeat
 	}{
-		{"", "0,0", stomp.Intervals{}},
-		{"0,0", "0,0", stomp.Intervals{}},
-		{"1000,0", "0,1000", stomp.Intervals{Receive: 1000 * ms}},
-		{"0,2000", "2000,0", stomp.Intervals{Send: 2000 * ms}},
-		{"1000,2000", "2000,1000", stomp.Intervals{Send: 2000 * ms, Receive: 1000 * ms}},
-		{"1,1", "100,100", stomp.Intervals{Send: 100 * ms, Receive: 100 * ms}},
-		{" 500 , 500 ", "500,500", stomp.Intervals{Send: 500 * ms, Receive: 500 * ms}},
+		{"", "0,0", stomp.HeartBeat{}},
+		{"0,0", "0,0", stomp.HeartBeat{}},
+		{"1000,0", "0,1000", stomp.HeartBeat{Want: 1000 * ms}},
+		{"0,2000", "2000,0", stomp.HeartBeat{Offer: 2000 * ms}},
+		{"1000,2000", "2000,1000", stomp.HeartBeat{Offer: 2000 * ms, Want: 1000 * ms}},
+		{"1,1", "100,100", stomp.HeartBeat{Offer: 100 * ms, Want: 100 * ms}},
+		{" 500 , 500 ", "500,500", stomp.HeartBeat{Offer: 500 * ms, Want: 500 * ms}},
 	} {
 		h, err := stomp.ParseHeartBeat(c.in)
 		require.NoError(t, err, c.in)
-		answer, pace := stomp.NegotiateHeartBeat(h, 100*ms)
+		answer := stomp.NegotiateHeartBeat(h, 100*ms)
 		require.Equal(t, c.answer, answer.String(), c.in)
-		require.Equal(t, c.pace, pace, c.in)
+		require.Equal(t, c.pace, answer, c.in)
 	}
 	for _, in := range []string{"1", "a,b", "-1,0", "0,-1", "1,2,3", "99999999999,0", ","} {
 		_, err := stomp.ParseHeartBeat(in)

@@ -33,22 +33,14 @@ func (h HeartBeat) String() string {
 	return fmt.Sprintf("%d,%d", h.Offer.Milliseconds(), h.Want.Milliseconds())
 }
 
-// Intervals are the negotiated heartbeat intervals. Zero disables heartbeats in that direction.
-type Intervals struct {
-	Send    time.Duration // maximum time between two writes of the server
-	Receive time.Duration // maximum time between two writes of the client
-}
-
-// NegotiateHeartBeat returns the server's heart-beat header and the resulting intervals. It accepts
-// the client's intervals, but raises them to at least floor.
-func NegotiateHeartBeat(client HeartBeat, floor time.Duration) (answer HeartBeat, p Intervals) {
+// NegotiateHeartBeat returns the server's heart-beat header, which holds the negotiated intervals.
+// It accepts the client's intervals, but raises them to at least floor.
+func NegotiateHeartBeat(client HeartBeat, floor time.Duration) (answer HeartBeat) {
 	if client.Want > 0 {
 		answer.Offer = max(client.Want, floor)
-		p.Send = answer.Offer
 	}
 	if client.Offer > 0 {
 		answer.Want = max(client.Offer, floor)
-		p.Receive = answer.Want
 	}
-	return answer, p
+	return answer
 }

@@ -91,6 +91,9 @@ func (c *conn) handleTransaction(f *stomp.Frame) error {
 	return do(name, f.Get("receipt"))
 }
 
+// heartbeatFloor is the shortest heartbeat interval that the server agrees to.
+const heartbeatFloor = 100 * time.Millisecond
+
 // handleConnect negotiates the version and heartbeats, and authenticates the client.
 func (c *conn) handleConnect(f *stomp.Frame) error {
 	version, err := panics.Parse(stomp.Negotiate, f.Get("accept-version"))
@@ -108,9 +111,9 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 	if err != nil {
 		return newFatalRefusal("%s", err)
 	}
-	answer, intervals := stomp.NegotiateHeartBeat(requested, c.cfg.HeartBeatFloor)
-	c.HeartbeatInterval.Store(int64(intervals.Send))
-	c.ReadTimeout = time.Duration(float64(intervals.Receive) * c.cfg.HeartBeatGrace)
+	answer := stomp.NegotiateHeartBeat(requested, heartbeatFloor)
+	c.HeartbeatInterval.Store(int64(answer.Offer))
+	c.ReadTimeout = time.Duration(float64(answer.Want) * c.cfg.HeartBeatGrace)
 	client := f.Get("client-id")
 	switch err := c.Login(connector.LoginRequest{ID: client, Name: f.Get("client-name"), Login: f.Get("login"), Passcode: f.Get("passcode")}); {
 	case errors.Is(err, connector.ErrDisconnected):

@@ -2,6 +2,7 @@ package stompserver
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -163,15 +164,14 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 			}
 			c.headers = append(c.headers, headerField{Name: h.Name, Value: to})
 		default:
-			if err := refuseSendHeader(h.Name, h.Value); err != nil {
-				return m, err
+			if strings.HasPrefix(h.Name, "AMQ_SCHEDULE") { // ignoring the header would deliver the message early
+				return m, newRefusal("the %s header is not supported", h.Name)
 			}
 			c.headers = append(c.headers, headerField{Name: h.Name, Value: h.Value})
 		}
 	}
 	if kind, ok := f.Lookup("amq-msg-type"); ok {
-		switch sized = strings.EqualFold(kind, "bytes"); {
-		case !sized && !strings.EqualFold(kind, "text"):
+		if sized = strings.EqualFold(kind, "bytes"); !sized && !strings.EqualFold(kind, "text") {
 			return m, newRefusal("amq-msg-type must be text or bytes")
 		}
 	}
@@ -229,25 +229,12 @@ func parseBounded(h *stomp.Header, to *int64, low, high int64) error {
 	return nil
 }
 
-// refuseSendHeader rejects unsupported scheduling headers instead of ignoring them.
-func refuseSendHeader(name, value string) error {
-	if strings.HasPrefix(name, "AMQ_SCHEDULE") {
-		return newRefusal("the %s header is not supported", name)
-	}
-	return nil
-}
-
 // firstOccurrences returns a function that reports whether the header at an index is the first with
 // its name. STOMP ignores later occurrences.
 func firstOccurrences(headers []stomp.Header) func(int) bool {
 	if len(headers) <= 16 {
 		return func(i int) bool {
-			for j := range i {
-				if headers[j].Name == headers[i].Name {
-					return false
-				}
-			}
-			return true
+			return !slices.ContainsFunc(headers[:i], func(h stomp.Header) bool { return h.Name == headers[i].Name })
 		}
 	}
 	at := make(map[string]int, len(headers))

@@ -43,9 +43,7 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 		if err := c.Session.Drain(); err != nil {
 			return err
 		}
-		if receipt != "" {
-			c.sendReceipt(receipt)
-		}
+		c.sendReceipt(receipt)
 	}
 	co.sub.Resume()
 	return nil

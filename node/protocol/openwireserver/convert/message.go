@@ -2,6 +2,7 @@ package convert
 
 import (
 	"encoding/binary"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -82,12 +83,7 @@ func mergeProperties(properties []byte, more primitive.Map, modified bool) []byt
 	if err != nil {
 		return properties
 	}
-	kept := make(primitive.Map, 0, len(all)+len(more))
-	for _, e := range all {
-		if more.Get(e.Name) == nil {
-			kept = append(kept, e)
-		}
-	}
+	kept := slices.DeleteFunc(all, func(e primitive.Entry) bool { return more.Get(e.Name) != nil })
 	return primitive.AppendMap(nil, append(kept, more...), modified)
 }
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -151,7 +152,7 @@ func (s *script) matchUnordered(until string) {
 			for i, want := range c.expected {
 				err := s.matchFrame(f, want)
 				if err == nil {
-					c.expected = append(c.expected[:i], c.expected[i+1:]...)
+					c.expected = slices.Delete(c.expected, i, i+1)
 					why = nil
 					break
 				}
