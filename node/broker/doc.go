@@ -13,7 +13,7 @@
 //	Session      one client connection (session.go, send.go, transaction.go)
 //	Admin        operator requests (admin*.go)
 //	queueTable   the dispatchers of all persistent queues (queue_table.go)
-//	durables     durable subscriptions and virtual topics (durable*.go)
+//	durables     durable subscriptions and virtual topics (durable.go, virtual_topic.go)
 //	scheduler    scheduled delivery and expiry (scheduler*.go)
 //	xaTable      XA transactions and their recovery (xa*.go)
 //	maintenance  automatic acks, redelivery counts and dead letters (maintenance.go)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
@@ -112,4 +113,130 @@ func (s *Session) CloseTemporaries() {
 		s.b.topics.removeTemporary(t)
 	}
 	s.aliases = nil
+}
+
+// announceGrace is how long a new leader waits for clients to recreate their temporary
+// destinations.
+const announceGrace = 10 * time.Second
+
+// CreateTemporary creates a temporary destination with a client-chosen name. d must be of a remote
+// kind. Repeating the call in the same session has no effect. Error: ErrDestination.
+func (s *Session) CreateTemporary(d destination.Destination) error {
+	if s.aliases[d] != nil {
+		return nil
+	}
+	_, err := s.addTemporary(d, d.Name, d.Kind == destination.RemoteTempTopic)
+	return err
+}
+
+// DeleteTemporary deletes a temporary destination of the session and stops delivery to its
+// consumers. It returns false if the session has no such destination.
+func (s *Session) DeleteTemporary(d destination.Destination) bool {
+	t := s.aliases[d]
+	if t == nil {
+		return false
+	}
+	delete(s.aliases, d)
+	s.b.topics.Lock()
+	defer s.b.topics.Unlock()
+	s.b.topics.removeTemporary(t)
+	return true
+}
+
+// addTemporary creates a temporary destination that the session refers to as d.
+func (s *Session) addTemporary(d destination.Destination, name string, topic bool) (*temporary, error) {
+	if len(s.aliases) >= s.b.cfg.Temporaries {
+		return nil, fmt.Errorf("%w: this connection already has the maximum of %d temporary destinations", ErrDestination, len(s.aliases))
+	}
+	t := &temporary{name: name, topic: topic, owner: s}
+	if topic {
+		t.slow = s.b.cfg.Policies.Lookup(destination.Topic, name).SlowSubscriber
+	} else {
+		t.d = s.b.newMemoryQueue(t.name, s.b.cfg.Policies.Lookup(destination.Queue, t.name), &queue.Memory{})
+	}
+	all := &s.b.topics
+	all.Lock()
+	defer all.Unlock()
+	if all.temporary[name] != nil {
+		return nil, fmt.Errorf("%w: another connection owns the temporary destination %s", ErrDestination, d)
+	}
+	all.temporary[name] = t
+	close(all.announced)
+	all.announced = make(chan struct{})
+	if s.aliases == nil {
+		s.aliases = map[destination.Destination]*temporary{}
+	}
+	s.aliases[d] = t
+	all.notifyWatchers(t, false)
+	return t, nil
+}
+
+// removeTemporary deletes a temporary destination and its messages. The caller holds t's lock.
+func (t *topics) removeTemporary(x *temporary) {
+	delete(t.temporary, x.name)
+	if x.d != nil {
+		x.d.discardQueue()
+	}
+	t.notifyWatchers(x, true)
+}
+
+// notifyWatchers reports the creation or deletion of x to all watchers. The caller holds t's lock.
+func (t *topics) notifyWatchers(x *temporary, gone bool) {
+	for _, list := range t.watchers {
+		for _, w := range list {
+			w.notify(x.destination(), gone)
+		}
+	}
+}
+
+func (t *temporary) destination() destination.Destination {
+	if t.topic {
+		return destination.Destination{Kind: destination.RemoteTempTopic, Name: t.name}
+	}
+	return destination.Destination{Kind: destination.RemoteTempQueue, Name: t.name}
+}
+
+// A watcher is a callback registered with WatchTemporaries.
+type watcher struct {
+	notify func(d destination.Destination, gone bool)
+}
+
+// WatchTemporaries calls f for every existing temporary destination of any session. It then calls f
+// for each creation and deletion, until stop is called or the session ends. A creation is reported
+// before any message can refer to it. f must not block.
+func (s *Session) WatchTemporaries(f func(d destination.Destination, gone bool)) (stop func()) {
+	all, w := &s.b.topics, &watcher{f}
+	all.Lock()
+	defer all.Unlock()
+	all.watchers[s] = append(all.watchers[s], w)
+	for _, t := range all.temporary {
+		f(t.destination(), false)
+	}
+	return func() {
+		all.Lock()
+		defer all.Unlock()
+		all.watchers[s] = slices.DeleteFunc(all.watchers[s], func(x *watcher) bool { return x == w })
+	}
+}
+
+// AwaitTemporaries waits until the temporary destinations in to exist. It waits only during the
+// first 10 seconds of a leadership, while their owners are reconnecting.
+func (s *Session) AwaitTemporaries(to []destination.Destination) {
+	for _, d := range to {
+		for d.Kind == destination.RemoteTempQueue || d.Kind == destination.RemoteTempTopic {
+			s.b.topics.RLock()
+			there, changed := s.b.topics.temporary[d.Name] != nil, s.b.topics.announced
+			s.b.topics.RUnlock()
+			left := announceGrace - s.b.cfg.Now().Sub(s.b.began)
+			if there || left <= 0 {
+				break
+			}
+			select {
+			case <-changed:
+			case <-time.After(left):
+			case <-s.ctx.Done():
+				return
+			}
+		}
+	}
 }

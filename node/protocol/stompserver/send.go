@@ -1,6 +1,7 @@
 package stompserver
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"strconv"
@@ -244,4 +245,16 @@ func firstOccurrences(headers []stomp.Header) func(int) bool {
 		}
 	}
 	return func(i int) bool { return at[headers[i].Name] == i }
+}
+
+// manageSchedule handles a SEND to the scheduler's management topic.
+func (c *conn) manageSchedule(f *stomp.Frame, topic []destination.Destination) error {
+	err := c.Session.ManageSchedule(topic, f.Lookup, f.Get("transaction"))
+	if errors.Is(err, broker.ErrNoQuorum) {
+		return &refusal{text: err.Error(), inDoubt: true}
+	}
+	if err == nil {
+		c.sendReceipt(f.Get("receipt"))
+	}
+	return err
 }
