@@ -14,9 +14,9 @@ import (
 
 // Errors returned by [Admin].
 var (
-	// ErrNoQueue means that there is no such queue.
+	// ErrNoQueue means that the named queue does not exist.
 	ErrNoQueue = errors.New("no such queue")
-	// ErrNoSubscription means that there is no such durable subscription.
+	// ErrNoSubscription means that the named durable subscription does not exist.
 	ErrNoSubscription = errors.New("no such durable subscription")
 	// ErrInUse means that a queue or subscription cannot be deleted because it is in use.
 	ErrInUse = errors.New("still in use")
@@ -181,7 +181,6 @@ func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progre
 	return a.runBulk(ctx, name, refs, progress, func(w *bulkOperation, r messageRef, e Entry) error { return a.moveOne(w, to, r, e) })
 }
 
-// moveOne adds the move of one message to the current batch.
 func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) error {
 	old, gone, err := a.store.readMessage(w.levelName(r.priority), e.Sequence, e.Position)
 	if err != nil || gone {
@@ -198,7 +197,7 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) erro
 	if !ok {
 		return nil
 	}
-	if i := headerIndex(m.Headers, headerDestination); i >= 0 { // a topic's copy becomes a queue message
+	if i := headerIndex(m.Headers, headerDestination); i >= 0 { // a message from a durable subscription becomes a queue message
 		topic := m.Headers[i].Value
 		if m.Headers = withoutHeader(m.Headers, headerDestination); headerIndex(m.Headers, HeaderOriginalDestination) < 0 {
 			m.Headers = append(m.Headers, record.HeaderField{Name: HeaderOriginalDestination, Value: topic})

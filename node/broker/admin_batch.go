@@ -25,7 +25,7 @@ type bulkOperation struct {
 
 func (w *bulkOperation) levelName(priority uint8) string { return destination.Level(w.name, priority) }
 
-// removal describes a message that leaves its queue. The flags are those of [Delivery].
+// A removal holds the Redelivered and Inherited flags of a removed message; see [Delivery].
 type removal struct{ redelivered, inherited bool }
 
 // removeMessage stops the delivery of a message and adds its removal to the batch. ok is false if
@@ -126,7 +126,7 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 	return w.Progress, err
 }
 
-// visitAll calls visit for each message that was in the levels when they were read.
+// visitAll calls visit for each message of a queue, except those enqueued after levels was read.
 func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(messageRef, Entry) error) error {
 	for _, l := range levels {
 		for e, err := range a.store.scanRange(l.Name, l.FirstSequence, l.NextSequence, bulkRecords) {

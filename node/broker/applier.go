@@ -86,7 +86,7 @@ func (b *Broker) QueueDeleted(name string) {
 		return
 	}
 	b.queues.dropQueue(d)
-	if b.durables.findByID(durableID{name: name}) != nil { // the queue consumed a virtual topic
+	if b.durables.findByID(durableID{name: name}) != nil { // the deleted queue was subscribed to a virtual topic
 		b.durables.schedulePurge(name)
 	}
 }

@@ -27,7 +27,6 @@ func (s *Session) Authorize(login, address string, r Permissions) {
 	s.login, s.address, s.permissions = login, address, r
 }
 
-// auditChange reports a change made by the client to Config.OnChange.
 func (s *Session) auditChange(verb, what string, messages *uint64) {
 	s.b.cfg.OnChange(adminapi.AuditEntry{User: cmp.Or(s.login, adminapi.AnonymousUser), Remote: s.address, Verb: verb, What: what, Messages: messages, Outcome: adminapi.OutcomeDone})
 }
@@ -45,7 +44,6 @@ func (s *Session) MaySend(to []destination.Destination) error {
 	return nil
 }
 
-// mayReceive returns an error unless the client may receive from all of the destinations.
 func (s *Session) mayReceive(from []destination.Destination) error {
 	if s.permissions == nil {
 		return nil

@@ -25,7 +25,7 @@ type blockedSends struct {
 	fullSince time.Time // when the buffer became full; zero if it is not full
 	running   bool
 	count     atomic.Int32  // len(items), readable without mu
-	changed   *sync.Cond    // signaled on removal, timeout and abort
+	changed   *sync.Cond    // signaled when a send is removed, a wait times out or the session aborts
 	wake      chan struct{} // wakes runRetries; capacity 1
 }
 
@@ -33,12 +33,12 @@ type blockedSends struct {
 type blockedSend struct {
 	*transaction
 	op        Op
-	orderKeys []string  // target queues, topics and temporary destinations
+	orderKeys []string  // destinations within which the order of sends is preserved
 	until     time.Time // deadline for waiting on a full queue or store
 	since     time.Time // time at which the send was blocked
-	waiter    *waiter   // position in line at a subscriber's backlog
+	waiter    *waiter   // the send's place among the senders that wait for a slow subscriber
 	bytesHeld int       // buffered size in bytes
-	// needsStore is true if a full queue or a full store can block it.
+	// needsStore is true if a full queue or a full store can block the send.
 	needsStore bool
 }
 
@@ -52,7 +52,6 @@ func (p *blockedSends) init(s *Session) {
 
 func (p *blockedSends) hasItems() bool { return p.count.Load() > 0 }
 
-// blocksAny reports whether a blocked send goes to one of the destinations.
 func (p *blockedSends) blocksAny(places []string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,7 +60,6 @@ func (p *blockedSends) blocksAny(places []string) bool {
 	})
 }
 
-// isFull reports whether adding x would exceed the session's limits.
 func (p *blockedSends) isFull(cfg *Config, x *blockedSend) bool {
 	return len(p.items) > 0 && (len(p.items) >= cfg.InFlight || p.bytes+x.bytesHeld > cfg.InFlightBytes)
 }
@@ -248,7 +246,7 @@ func (p *blockedSends) finishSend(x *blockedSend, err error) {
 // waitForRoom blocks until room may be available, the time has elapsed, or the session is aborted.
 func (p *blockedSends) waitForRoom(left time.Duration) {
 	if p.s.b.cfg.StoreBytes > 0 {
-		left = min(left, storageInterval) // poll: the store does not signal when space is freed
+		left = min(left, storageInterval) // the store does not signal when space is freed, so the sender polls
 	}
 	select {
 	case <-p.wake:
@@ -283,7 +281,7 @@ func (p *blockedSends) refuseSend(x *blockedSend, why error) {
 }
 
 func (p *blockedSends) reportRefusal(op Op, why error) {
-	op.Local = false // a local operation would be reported as successful
+	op.Local = false // Client.Answer would report a local operation as successful
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
 	if p.s.ctx.Err() == nil {
@@ -291,7 +289,6 @@ func (p *blockedSends) reportRefusal(op Op, why error) {
 	}
 }
 
-// waitUntilEmpty blocks until no send is blocked or the session is aborted.
 func (p *blockedSends) waitUntilEmpty() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

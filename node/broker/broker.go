@@ -42,7 +42,7 @@ type Broker struct {
 	lastID          atomic.Uint64
 	lastTransaction atomic.Uint64
 	cached          queue.Budget // cached bodies of undelivered messages
-	inMemory        queue.Budget // messages in in-memory queues
+	inMemory        queue.Budget // bytes held by in-memory queues
 
 	inTransaction atomic.Int64  // bytes held by open transactions
 	waiting       atomic.Int64  // bytes held by blocked sends
@@ -131,7 +131,7 @@ type Stats struct {
 	Delivered     uint64
 	Subscriptions int
 	CachedBytes   int64  // cached bodies of undelivered messages
-	MemoryBytes   int64  // messages of non-durable subscribers and temporary queues
+	MemoryBytes   int64  // bytes held for non-durable subscribers and temporary queues
 	Dropped       uint64 // non-persistent messages that were dropped undelivered
 
 	BlockedBySubscribers int    // senders that wait for a slow topic subscriber

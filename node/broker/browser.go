@@ -18,9 +18,9 @@ import (
 // messages that are consumed meanwhile.
 type browser struct {
 	sub    *Subscription
-	queue  string        // "" for an in-memory queue
-	memory *dispatcher   // the in-memory queue, or nil
-	room   chan struct{} // signals that the client can take more; capacity 1
+	queue  string        // name of the persistent queue; empty for an in-memory queue
+	memory *dispatcher   // the in-memory queue being browsed; nil for a persistent queue
+	room   chan struct{} // signals that the client can receive more messages; capacity 1
 	shown  uint64        // tag of the last delivery; used only by runBrowse
 	seen   atomic.Uint64 // highest acknowledged tag
 

@@ -26,11 +26,11 @@ type composite struct {
 	pulling  atomic.Bool  // a pull request allows one message beyond the prefetch
 
 	mu      sync.Mutex
-	started bool // new parts may deliver immediately
+	started bool // delivery has begun, so a queue that is added later delivers immediately
 	closed  bool
 	parts   map[*dispatcher]*queueConsumer
-	waiting []*queueConsumer    // parts blocked by the prefetch limit
-	stalled []*queueConsumer    // parts blocked by the client's output buffer
+	waiting []*queueConsumer    // per-queue consumers that the prefetch limit blocks
+	stalled []*queueConsumer    // per-queue consumers that the client's full output buffer blocks
 	waking  bool                // runWake is running
 	again   bool                // runWake must recompute the free prefetch
 	last    uint64              // most recently assigned delivery tag
@@ -41,7 +41,6 @@ type composite struct {
 	near uint64
 }
 
-// compositeSource is one destination of a composite subscription.
 type compositeSource struct {
 	destination.Destination
 	queueBinding
@@ -51,7 +50,7 @@ type compositeSource struct {
 type compositeDelivery struct {
 	number uint64
 	part   *queueConsumer
-	tag    uint64 // the part's own delivery tag
+	tag    uint64 // delivery tag that the per-queue consumer assigned
 	id     string // message ID
 }
 
@@ -100,9 +99,8 @@ func (n *composite) addPart(d *dispatcher, x compositeSource) {
 	}
 }
 
-// removePart removes the part for a dropped queue.
 func (n *composite) removePart(d *dispatcher) {
-	defer n.wakeParts() // the removed part may have consumed a wakeup
+	defer n.wakeParts() // a wakeup sent to the removed consumer would otherwise be lost
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.parts, d)
@@ -154,7 +152,7 @@ func (n *composite) resumeDelivery() {
 	if !n.started {
 		n.started, list = true, slices.Collect(maps.Values(n.parts))
 	}
-	if n.stalled = nil; n.sub.prefetch.Load() > 0 { // a pull consumer resumes all queues at once instead
+	if n.stalled = nil; n.sub.prefetch.Load() > 0 { // with a prefetch of 0, all queues resume at once
 		list, n.waiting = nil, append(n.waiting, list...)
 	}
 	n.mu.Unlock()
@@ -176,7 +174,6 @@ func (n *composite) reduceInFlight(less int) {
 	n.near = 0
 }
 
-// freePrefetch returns the number of further messages that may be delivered.
 func (n *composite) freePrefetch() int {
 	room := max(int(n.sub.prefetch.Load()-n.inFlight.Load()), 0)
 	if room == 0 && n.pulling.Load() {
@@ -262,7 +259,7 @@ func (n *composite) reserveCredit(p *queueConsumer, size int) bool {
 		n.mu.Lock()
 		n.waiting = append(n.waiting, p)
 		n.mu.Unlock()
-		n.reduceInFlight(1) // after the part is queued, or its wakeup could be lost
+		n.reduceInFlight(1) // must follow the append to n.waiting, or a wakeup could be lost
 		return false
 	}
 	n.mu.Lock()
@@ -356,12 +353,10 @@ func (n *composite) settleRange(sets []*ackSet, ref Ref, how queue.Settlement) [
 	return sets
 }
 
-// searchTag returns the position of a tag in n.order, and whether it is present.
 func (n *composite) searchTag(number uint64) (int, bool) {
 	return slices.BinarySearchFunc(n.order, number, func(s compositeDelivery, x uint64) int { return cmp.Compare(s.number, x) })
 }
 
-// findDelivery returns the delivery that ref names, or ErrUnknownMessage.
 func (n *composite) findDelivery(ref Ref) (compositeDelivery, error) {
 	if ref.Tag != 0 {
 		n.mu.Lock()
@@ -374,7 +369,7 @@ func (n *composite) findDelivery(ref Ref) (compositeDelivery, error) {
 	n.mu.Lock()
 	near := n.near
 	n.mu.Unlock()
-	var held compositeDelivery // fallback: a match that an open transaction holds
+	var held compositeDelivery // a match that an open transaction holds, used if no other delivery matches
 	for _, span := range [][2]uint64{{near, math.MaxUint64}, {0, near}} {
 		s, found := n.findByID(ref.ID, span[0], span[1])
 		for ; found; s, found = n.findByID(ref.ID, s.number+1, span[1]) {

@@ -27,7 +27,7 @@ type QueueInfo struct {
 	Name          string
 	Depth         uint64 // number of stored, unacknowledged messages
 	Bytes         uint64
-	Enqueued      uint64 // total since creation
+	Enqueued      uint64 // total number of messages enqueued since the queue was created
 	Acked         uint64 // total number of acknowledged messages
 	Duplicates    uint64 // total number of messages dropped by deduplication
 	NextSequence  record.Sequence
@@ -59,7 +59,7 @@ type Index interface {
 	// Queue returns the named queue, or false if the index does not have it.
 	Queue(name string) (QueueInfo, bool)
 	// Scan returns up to limit live messages with a sequence of at least from, in ascending order.
-	// It returns fewer only at the end of the queue.
+	// It returns fewer only at the end of the queue. A queue that does not exist has no messages.
 	Scan(queue string, from record.Sequence, limit int) ([]Entry, error)
 	// DueBefore returns up to limit messages from all queues whose deadline is at or before t, in
 	// Unix milliseconds. They are ordered by Deadline, QueueID and Sequence. To continue a scan,

@@ -32,11 +32,10 @@ func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any
 	return views, data
 }
 
-// consumerStats holds the delivery statistics of a consumer.
 type consumerStats struct {
 	count     int    // number of unacknowledged messages
 	since     int64  // delivery time of the oldest unacknowledged message, in Unix ms
-	delivered uint64 // total since creation
+	delivered uint64 // number of deliveries since the consumer was created
 }
 
 func (h *consumerStats) add(x consumerStats) {

@@ -15,7 +15,7 @@ import (
 const (
 	HeaderOriginalDestination = "original-destination"
 	HeaderDeadLetterCause     = "dlqDeliveryFailureCause" // header name used by ActiveMQ
-	HeaderDeadLetterTime      = "dead-letter-time"        // time in Unix milliseconds
+	HeaderDeadLetterTime      = "dead-letter-time"        // time of dead-lettering in Unix milliseconds
 	HeaderDeadLetterCount     = "dead-letter-redeliveries"
 	HeaderOriginalExpiration  = "originalExpiration" // header name used by ActiveMQ
 )
@@ -54,7 +54,7 @@ func (x *deadMessage) end(o Outcome) {
 // deadCounters counts a queue's expired and dead-lettered messages in this leadership term.
 type deadCounters struct {
 	expired      uint64
-	deadLettered uint64 // rejected, or over the redelivery limit
+	deadLettered uint64 // messages that were rejected or exceeded the redelivery limit
 	discarded    uint64 // expired or rejected messages that were dropped
 }
 

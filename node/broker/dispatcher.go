@@ -24,7 +24,7 @@ type dispatcher struct {
 
 	mu        sync.Mutex // guards the fields below
 	queue     *queue.Queue
-	dropped   bool // removed from the queue table, or discarded
+	dropped   bool // the queue was removed from the queue table or discarded
 	broken    bool // delivery stopped after a read error or a discard
 	abandoned bool // the queue's durable subscription was removed
 	running   bool // runDispatch is running
@@ -33,7 +33,7 @@ type dispatcher struct {
 	due       time.Time // time at which the timer fires
 	idle      []func()  // callbacks to run under mu when the queue becomes idle
 	counters  deadCounters
-	waiters   []queuedWaiter // senders that this topic subscriber blocks, by ticket
+	waiters   []queuedWaiter // senders that this topic subscriber blocks, oldest first
 	warned    time.Time      // when blocked senders were last logged
 }
 
@@ -116,7 +116,6 @@ func (d *dispatcher) onTimer() {
 	})
 }
 
-// stopTimer stops the redelivery timer when the broker closes.
 func (d *dispatcher) stopTimer() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -133,7 +132,7 @@ func (d *dispatcher) runDispatch() {
 		d.mu.Lock()
 		if d.queue.Next(d.b.cfg.Now().UnixMilli(), &w); w.Idle() || d.broken {
 			d.running = false
-			d.forwardEvents() // not afterChange: a queue blocked by a message group is Ready but idle
+			d.forwardEvents() // afterChange would restart this loop while a message group blocks the queue
 			d.wakeComposites()
 			for _, f := range d.idle {
 				f()
@@ -146,7 +145,7 @@ func (d *dispatcher) runDispatch() {
 		if d.b.isClosed() {
 			return
 		}
-		sleep.Wake(d.b.dispatched) // lock-free while stall checks run, because the channel stays full
+		sleep.Wake(d.b.dispatched) // takes no lock while stall checks run, because the channel stays full
 		var err error
 		switch {
 		case len(w.Deliveries) > 0:
@@ -363,7 +362,6 @@ func (b *Broker) newMemoryQueue(name string, p policy.Policy, m *queue.Memory) *
 	return newDispatcher(b, name, p, m)
 }
 
-// putMessage adds a message to an in-memory queue. See queue.Queue.Put.
 func (d *dispatcher) putMessage(p *queue.Payload, limit queue.Limit) (disconnect bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -374,7 +372,6 @@ func (d *dispatcher) putMessage(p *queue.Payload, limit queue.Limit) (disconnect
 	return disconnect
 }
 
-// discardQueue drops an in-memory queue and its messages.
 func (d *dispatcher) discardQueue() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

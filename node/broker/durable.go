@@ -12,7 +12,6 @@ import (
 	"baton/store/record"
 )
 
-// durableID identifies a durable subscription.
 type durableID struct{ client, name string }
 
 // A durable is a committed durable subscription. Its queue collects the topic's messages even while
@@ -33,7 +32,7 @@ func (ds *durables) newDurable(d Durable) *durable {
 	}
 	if d.Selector != "" {
 		var err error
-		// Unexpected, because it was validated before it was stored.
+		// A parse error is unexpected, because the selector was validated before it was stored.
 		if x.selector, err = selector.Parse(d.Selector); err != nil {
 			ds.b.cfg.Logger.Error("invalid selector ignored; the durable subscription receives all messages",
 				"client", d.ClientID, "subscription", d.Name, "error", err)
@@ -74,7 +73,6 @@ func loadDurables(b *Broker) *durables {
 	return ds
 }
 
-// putSubscription adds or replaces a committed subscription.
 func (ds *durables) putSubscription(stored Durable) {
 	d := ds.newDurable(stored)
 	if old := ds.swapSubscription(durableID{d.ClientID, d.Name}, d); old != nil && old.queue != d.queue {
@@ -110,7 +108,6 @@ func (ds *durables) swapSubscription(id durableID, d *durable) (old *durable) {
 	return old
 }
 
-// findByID returns the subscription with the ID, or nil.
 func (ds *durables) findByID(id durableID) *durable {
 	ds.mu.RLock()
 	defer ds.mu.RUnlock()

@@ -20,8 +20,8 @@ import (
 // full queue, and then count toward its usage.
 type flowControl struct {
 	sync.Mutex
-	messages, bytes int64                     // reserved, but not yet in the index
-	reserved        map[string]reservedCopies // keyed by message ID
+	messages, bytes int64                     // totals of the reserved messages that are not yet indexed
+	reserved        map[string]reservedCopies // reservations by message ID
 	pending         atomic.Int64              // reserved messages, including reservations in progress
 	waiting         map[*Session]struct{}
 	why             string // the limit that blocked the most recent producer
@@ -37,7 +37,6 @@ type reservation struct {
 	each            []reservedMessage
 }
 
-// reservedMessage is one message of a reservation.
 type reservedMessage struct {
 	id    string
 	bytes int64
@@ -197,7 +196,6 @@ func (b *Broker) forceReserve(p *proposal, name string, m *record.Message) {
 	}
 }
 
-// reservationFor returns the room that m needs in a queue.
 func reservationFor(d *dispatcher, m *record.Message) reservation {
 	n := int64(recordSize(m))
 	return reservation{d: d, messages: 1, bytes: n, each: []reservedMessage{{m.ID, n}}}
@@ -210,7 +208,6 @@ func (d *dispatcher) wakeProducers() {
 	}
 }
 
-// stopWaiting removes s from the sessions that wait for room.
 func (d *dispatcher) stopWaiting(s *Session) {
 	d.flow.Lock()
 	defer d.flow.Unlock()

@@ -22,7 +22,7 @@ type logSummary struct {
 	log func(fields ...any) // writes one warning with a constant message
 
 	mu      sync.Mutex
-	pending []eventCount // events since the last lines, at most summaryLinesMax+1 entries
+	pending []eventCount // events that are not logged yet; at most summaryLinesMax+1 entries
 	timer   *time.Timer  // non-nil while logging is rate-limited
 }
 
@@ -64,7 +64,7 @@ func (l *logSummary) onTimer() {
 	l.timer.Reset(summaryInterval)
 }
 
-// logPending logs the events since the last lines. The caller holds l.mu.
+// logPending logs and clears the pending events. The caller holds l.mu.
 func (l *logSummary) logPending() {
 	for _, e := range l.pending {
 		l.log("destination", e.destination, "count", e.count, "reason", e.reason[:min(len(e.reason), loggedReasonMax)])

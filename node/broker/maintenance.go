@@ -107,7 +107,7 @@ func (mt *maintenance) proposeAcks(list []*ackSet) bool {
 		}
 	}
 	p := &proposal{}
-	p.addAckRecords(sets) // not in p.acks: a refusal must not requeue the messages
+	p.addAckRecords(sets) // the acks bypass p.acks, because a refusal must not requeue the messages
 	o := mt.b.proposeAndWait(context.Background(), p)
 	switch {
 	case o.End == Committed || o.Permanent:
@@ -143,7 +143,6 @@ func (w *worklist[T]) add(more ...T) {
 	sleep.Wake(w.wake)
 }
 
-// popOldest removes and returns up to n tasks.
 func (w *worklist[T]) popOldest(n int) []T {
 	w.mu.Lock()
 	defer w.mu.Unlock()

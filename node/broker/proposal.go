@@ -22,9 +22,9 @@ type End uint8
 
 // Final states of a proposal.
 const (
-	Committed End = iota // stored on a quorum; the batch is or will be applied
+	Committed End = iota // the batch is stored on a quorum and will be applied
 	Refused              // no part of the batch is in the log
-	InDoubt              // in the log but timed out; commits if this leader stays
+	InDoubt              // the wait for a quorum timed out; the batch commits if the leader does not change
 	Deposed              // leadership was lost; the next leader decides the result
 )
 
@@ -64,7 +64,7 @@ type proposal struct {
 	// published holds the messages for in-memory queues, and their reservations. After end it holds
 	// only the messages that the owner must pass to Broker.publishInMemory.
 	published      []publication
-	bytes          int  // total size of published
+	bytes          int  // total size of the messages in published, in bytes
 	publishInDoubt bool // keep published after InDoubt, because the owner waits for the commit
 	acksAppended   bool
 	ended          bool
@@ -76,7 +76,6 @@ type resource interface {
 	end(Outcome)
 }
 
-// resourceFunc adapts a function to the resource interface.
 type resourceFunc func(Outcome)
 
 func (f resourceFunc) end(o Outcome) { f(o) }
@@ -264,7 +263,7 @@ func (b *Broker) proposeMaintenance(p *proposal) Outcome {
 	o := b.proposeAndWait(context.Background(), p)
 	switch {
 	case o.End != Refused:
-	case o.Permanent: // unexpected, because each message was validated
+	case o.Permanent: // a permanent refusal is unexpected, because each message was validated
 		b.cfg.Logger.Error("the write-ahead log rejected an internal update; the next leader will retry it", "error", o.Why)
 	case !sleep.For(b.ctx, retryInterval):
 		return Outcome{End: Deposed, Why: ErrClosed}

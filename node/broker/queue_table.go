@@ -17,8 +17,8 @@ type queueTable struct {
 
 	sync.RWMutex
 	byName   map[string]*dispatcher
-	names    destination.Tree[*dispatcher] // excludes internal queues
-	patterns destination.Tree[*composite]  // wildcard subscriptions, which also get new queues
+	names    destination.Tree[*dispatcher] // queues by name for wildcard matching, without internal queues
+	patterns destination.Tree[*composite]  // wildcard subscriptions, which are attached to matching new queues
 }
 
 func (t *queueTable) find(name string) *dispatcher {

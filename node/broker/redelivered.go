@@ -14,7 +14,6 @@ const (
 	redeliveredPossibly = "possibly" // corresponds to [Delivery.Inherited]
 )
 
-// redeliveryFlags returns the flags that are stored with m.
 func redeliveryFlags(m *record.Message) (redelivered, inherited bool) {
 	i := headerIndex(m.Headers, jms.HeaderRedelivered)
 	if i < 0 {
@@ -34,12 +33,10 @@ func addRedeliveryFlags(m *record.Message, redelivered, inherited bool) {
 	m.Headers = append(withoutHeader(m.Headers, jms.HeaderRedelivered), record.HeaderField{Name: jms.HeaderRedelivered, Value: value})
 }
 
-// headerIndex returns the index of the first header with the name, or -1.
 func headerIndex(headers []record.HeaderField, name string) int {
 	return slices.IndexFunc(headers, func(h record.HeaderField) bool { return h.Name == name })
 }
 
-// withoutHeader returns a copy of headers that omits those with the name.
 func withoutHeader(headers []record.HeaderField, name string) []record.HeaderField {
 	return slices.DeleteFunc(slices.Clone(headers), func(h record.HeaderField) bool { return h.Name == name })
 }

@@ -27,7 +27,7 @@ type target struct {
 // session order.
 type publication struct {
 	from *Session
-	temp *temporary // nil for a regular topic
+	temp *temporary // the temporary destination; nil for a regular topic
 	to   destination.Destination
 	slow policy.SlowSubscriber // the topic's slow-subscriber policy
 	// reserved lists the in-memory queues in which the message has reserved room. The room is
@@ -43,9 +43,9 @@ type publication struct {
 // is not safe for concurrent use.
 type router struct {
 	b    *Broker
-	from *Session // nil if the broker itself sends
+	from *Session // the sending session; nil if the broker itself sends
 
-	// State of the current message.
+	// The following fields describe the message that is being routed.
 	targets []target
 	staged  proposal      // owns the publications and reservations until addTo or reset
 	rooms   []reservation // room needed in bounded queues
@@ -130,7 +130,6 @@ func (r *router) applyQueuePolicies(m *record.Message) {
 	}
 }
 
-// checkBodyLimit returns ErrMessageSize if the body exceeds the destination's limit.
 func checkBodyLimit(d destination.Destination, p *policy.Policy, m *record.Message) error {
 	if most := p.Limits.MessageSize; most > 0 && int64(len(m.Body)) > most {
 		return fmt.Errorf("%w (the body has %d bytes; the limit for %s is %d)", ErrMessageSize, len(m.Body), d, most)
@@ -241,7 +240,7 @@ func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 const headerDestination = "destination"
 
 // appendWithOrigin appends the topic header and the original destination header to dst, followed by
-// headers. It omits an empty topic or original. A shoveled message keeps its own original destination.
+// headers. It omits an empty topic or original. An existing original destination header is kept.
 func appendWithOrigin(dst []record.HeaderField, topic, original string, headers []record.HeaderField) []record.HeaderField {
 	if topic != "" {
 		dst = append(dst, record.HeaderField{Name: headerDestination, Value: topic})

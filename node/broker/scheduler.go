@@ -25,7 +25,7 @@ const (
 type scheduler struct {
 	b         *Broker
 	deadlines deadlines
-	postponed postponements // used only by the run goroutine
+	postponed postponements // messages that wait for a slow subscriber; used only by scheduler.run
 	// token serializes delivery and removal of scheduled messages. Its holder keeps it until
 	// the index reflects the change, so that no message is sent twice or after its removal.
 	token chan struct{}
@@ -189,7 +189,7 @@ func (sc *scheduler) expireOrDeliver(list []Due, now time.Time) (stored, leading
 
 // Scheduled describes a scheduled message.
 type Scheduled struct {
-	Message *record.Message // the ID and times may change at delivery
+	Message *record.Message // the stored message; its ID and timestamps may change at delivery
 	Next    int64           // next delivery time in Unix milliseconds
 	Plan    schedule.Plan
 }

@@ -91,7 +91,6 @@ func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Me
 	return nil
 }
 
-// withPlan returns headers with the encoded plan prepended.
 func withPlan(p schedule.Plan, headers []record.HeaderField) []record.HeaderField {
 	all := []record.HeaderField{{Name: headerPlan, Value: p.Encode()}}
 	if p.Cron != "" {
@@ -188,7 +187,6 @@ func (sc *scheduler) awaitRemoval(seq record.Sequence) bool {
 	}
 }
 
-// A dueMessage is a scheduled message whose delivery time has come.
 type dueMessage struct {
 	Due
 	now     time.Time
@@ -196,7 +194,7 @@ type dueMessage struct {
 	headers []record.HeaderField // the producer's headers, without the plan
 	plan    schedule.Plan
 	next    schedule.Next
-	err     error // set if the plan cannot be decoded
+	err     error // error from decoding the plan
 }
 
 func (sc *scheduler) newDueMessage(d Due, job *record.Message, now time.Time) *dueMessage {
@@ -361,7 +359,6 @@ func (all postponements) resumeReady() (earliest int64) {
 	return earliest
 }
 
-// pruneEmpty removes the destinations that have no postponed messages.
 func (all postponements) pruneEmpty() {
 	for to, x := range all {
 		if x.since == 0 {

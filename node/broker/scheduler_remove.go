@@ -27,7 +27,6 @@ func (s *Session) RemoveSchedules(ctx context.Context, pick adminapi.ScheduleFil
 	return removed, err
 }
 
-// A scheduleFilter selects the scheduled messages to remove.
 type scheduleFilter struct {
 	adminapi.ScheduleFilter
 	by *Session // session whose permissions apply; nil allows all

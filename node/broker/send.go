@@ -39,7 +39,6 @@ func (s *Session) Send(to []destination.Destination, m record.Message, tx, recei
 	return s.addRouted(s.message, tx, receipt)
 }
 
-// validateAndAssignID checks the size limits of m and generates an ID if it has none.
 func (s *Session) validateAndAssignID(m *record.Message) error {
 	if err := checkSize(m); err != nil {
 		return err

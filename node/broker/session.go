@@ -28,7 +28,7 @@ const (
 // An Op is a client operation whose outcome is reported through [Client.Answer].
 type Op struct {
 	Kind    Kind
-	Receipt string // "" if the client requested no receipt
+	Receipt string // receipt ID; empty if the client requested no receipt
 	// Local is true if the operation writes nothing to the log. It succeeds regardless of the
 	// outcome of its batch.
 	Local bool
@@ -53,11 +53,11 @@ type Session struct {
 	// clientID is empty if the client did not set one.
 	clientID    string
 	clientName  string      // optional label that the client chose
-	login       string      // "" if authentication is disabled
+	login       string      // user name; empty if authentication is disabled
 	address     string      // client address for the audit log
-	permissions Permissions // nil allows every operation
+	permissions Permissions // the client's permissions; nil allows every operation
 
-	mandatory bool // see RequireReceiver
+	mandatory bool // a send fails if the message has no receiver; see RequireReceiver
 
 	open     openTransactions
 	onExpiry func() // transaction timeout callback; may be nil

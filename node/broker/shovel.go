@@ -43,8 +43,8 @@ func (r *router) hasReceiver() bool {
 
 // History is the state that a message had at the broker from which a shovel took it.
 type History struct {
-	OriginalDestination    string // in STOMP notation; "" if there is none
-	Redelivered, Inherited bool   // same meaning as in [Delivery]
+	OriginalDestination    string // destination in STOMP notation, or "" if the message has none
+	Redelivered, Inherited bool   // redelivery flags, as defined by [Delivery]
 	Redeliveries           uint32
 }
 

@@ -21,7 +21,6 @@ const (
 	backlogWarnInterval = time.Minute
 )
 
-// slowSubscribers holds the broker's counters for the slow-subscriber policy.
 type slowSubscribers struct {
 	tickets atomic.Uint64 // most recently issued waiter.ticket
 	blocked atomic.Int64  // senders that wait at a subscriber's backlog
@@ -44,7 +43,6 @@ func (t *topicSubscriber) backlogLimit(p *publication) queue.Limit {
 	return l
 }
 
-// addToBacklog adds a publication to the subscriber's backlog and enforces the policy.
 func (t *topicSubscriber) addToBacklog(p *publication) {
 	if !t.d.putMessage(p.Payload, t.backlogLimit(p)) {
 		return
@@ -54,7 +52,6 @@ func (t *topicSubscriber) addToBacklog(p *publication) {
 	t.session.client.Evict(fmt.Sprintf("slow subscriber: the backlog for %s is full and was dropped; consume faster, or use a durable subscription", p.to))
 }
 
-// logger returns a logger whose fields identify the subscriber.
 func (t *topicSubscriber) logger() *slog.Logger {
 	s := t.session
 	return s.b.cfg.Logger.With("subscription", t.d.name, "client", s.clientID, "remote", s.address)
@@ -172,7 +169,7 @@ func (c *backlogClaim) tryReserve(w *waiter) bool {
 // One goroutine owns a waiter. A nil waiter is a sender that does not wait.
 type waiter struct {
 	ticket uint64
-	wake   chan struct{} // receives a token when there may be room
+	wake   chan struct{} // signaled when the backlog may have room
 	at     *dispatcher   // the backlog at which the waiter is queued, or nil
 }
 
@@ -186,7 +183,6 @@ func (b *Broker) newWaiter(wake chan struct{}) *waiter {
 	return &waiter{ticket: b.slow.tickets.Add(1), wake: wake}
 }
 
-// stopWaiting removes the waiter from the backlog at which it is queued.
 func (w *waiter) stopWaiting() { w.moveTo(nil) }
 
 // moveTo records that the waiter is queued at next, and removes it from its previous backlog.

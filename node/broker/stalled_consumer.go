@@ -22,7 +22,7 @@ const (
 // the queue keeps anyway, so deliveries and acknowledgements do no extra work.
 type stallDetector struct {
 	settled  uint64    // number of settled deliveries at the last check
-	progress time.Time // last check that found a higher number
+	progress time.Time // time of the last check that found newly settled deliveries
 	warned   time.Time
 }
 

@@ -10,14 +10,14 @@ import (
 
 // SubscribeOptions configures a subscription.
 type SubscribeOptions struct {
-	From     []destination.Destination // at least one destination
+	From     []destination.Destination // destinations to consume from; must not be empty
 	Mode     Mode
 	Prefetch int // limit on unacknowledged messages; 0 means pull only
 	Data     any // caller's value, copied to Subscription.Data
 
 	// Durable is the name of a durable subscription of the session's client ID, or empty.
 	Durable  string
-	Selector *selector.Selector // nil selects all messages
+	Selector *selector.Selector // message filter; nil selects all messages
 	// Browse delivers the messages of a single queue without consuming them. The last delivery has
 	// End set.
 	Browse bool

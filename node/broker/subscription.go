@@ -44,7 +44,7 @@ type Delivery struct {
 	Position     record.Position // log position; 0 for in-memory messages and browsers
 	Destination  string          // source destination; "" if it equals the subscribed destination
 	Tag          uint64          // delivery number within the subscription, starting at 1
-	End          bool            // no message: marks the end of a browse or an empty pull
+	End          bool            // the delivery has no message and ends a browse or an empty pull
 	First        bool            // first message of its group for this consumer
 	Redelivered  bool            // the message was delivered before
 	Inherited    bool            // an earlier leader may have delivered the message
@@ -126,7 +126,7 @@ type queueBinding struct {
 // A queueConsumer consumes from one queue on behalf of a subscription.
 type queueConsumer struct {
 	sub      *Subscription
-	of       *composite // nil if the subscription has a single queue
+	of       *composite // the enclosing composite; nil if the subscription has a single queue
 	binding  queueBinding
 	wildcard bool   // the consumer belongs to a wildcard subscription
 	origin   string // value for Delivery.Destination

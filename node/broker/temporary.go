@@ -19,8 +19,8 @@ type temporary struct {
 	name  string
 	topic bool
 	owner *Session
-	d     *dispatcher           // set for a temporary queue
-	slow  policy.SlowSubscriber // set for a temporary topic
+	d     *dispatcher           // holds the messages of a temporary queue; nil for a topic
+	slow  policy.SlowSubscriber // slow-subscriber policy of a temporary topic
 
 	mu          sync.Mutex
 	subscribers []*topicSubscriber // subscribers of a temporary topic; guarded by mu
@@ -196,7 +196,6 @@ func (t *temporary) destination() destination.Destination {
 	return destination.Destination{Kind: destination.RemoteTempQueue, Name: t.name}
 }
 
-// A watcher is a callback registered with WatchTemporaries.
 type watcher struct {
 	notify func(d destination.Destination, gone bool)
 }

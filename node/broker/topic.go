@@ -13,7 +13,7 @@ import (
 type topics struct {
 	sync.RWMutex
 	subscribers destination.Tree[*topicSubscriber]
-	temporary   map[string]*temporary // keyed by the broker-wide name
+	temporary   map[string]*temporary // temporary destinations by broker-wide name
 	announced   chan struct{}         // closed and replaced when a temporary destination is created
 	watchers    map[*Session][]*watcher
 }

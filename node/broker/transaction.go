@@ -28,7 +28,7 @@ type openTransactions struct {
 type transaction struct {
 	*proposal
 	b         *Broker
-	number    uint64    // unique within the broker, starting at 1
+	number    uint64    // transaction number, unique within the broker and starting at 1
 	branch    branch    // the owner's login and the transaction's name
 	heldAcks  []*ackSet // acknowledged messages; a commit moves them to proposal.acks
 	nacks     []*ackSet
@@ -283,7 +283,7 @@ func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, n
 		}
 		before := countOf(*sets)
 		all, err := sub.from.settleMessages(*sets, ref, queue.Settlement{Requeue: nack, Tx: t.number})
-		*sets = all // before the error check, so that a rollback restores the messages
+		*sets = all // stored even after an error, so that a rollback restores the messages
 		if err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ type xaTable struct {
 	branches sync.Map // maps each open branch to the *openTransactions that holds it
 
 	mu   sync.Mutex
-	byID map[string]*preparedTx // prepared and undecided; guarded by mu
+	byID map[string]*preparedTx // prepared transactions that await a decision; guarded by mu
 }
 
 func newXATable(b *Broker) *xaTable { return &xaTable{b: b, byID: map[string]*preparedTx{}} }
@@ -38,15 +38,15 @@ func newXATable(b *Broker) *xaTable { return &xaTable{b: b, byID: map[string]*pr
 // A preparedTx is a prepared XA transaction. The messages that it acknowledges stay in their queues
 // and are not delivered until it is committed or rolled back.
 type preparedTx struct {
-	*transaction        // in-memory resources; the batch is only in the log
+	*transaction        // holds the in-memory resources; the records are only in the log
 	id           string // transaction ID assigned by the coordinator
-	login        string // owner; "" if authentication is disabled
+	login        string // user that prepared the transaction; empty if authentication is disabled
 	since        int64  // time of the prepare in Unix milliseconds
-	sends, acks  int    // number of messages
-	recovered    bool   // prepared under an earlier leader
+	sends, acks  int    // numbers of messages that the transaction sends and acknowledges
+	recovered    bool   // the transaction was prepared under an earlier leader
 
 	token    chan struct{} // token held while a prepare or decision is in progress
-	finished bool          // decided, or the prepare was refused; guarded by the token
+	finished bool          // the transaction was decided or its prepare was refused; guarded by token
 	indexed  chan struct{} // closed when the applier has set entry
 	entry    Entry
 }
@@ -78,7 +78,6 @@ func (xa *xaTable) removePrepared(x *preparedTx) {
 	delete(xa.byID, x.id)
 }
 
-// findPrepared returns the prepared transaction with the ID, or nil.
 func (xa *xaTable) findPrepared(id string) *preparedTx {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()

@@ -57,7 +57,7 @@ func (xa *xaTable) recoverPrepared(entry Entry, m *record.Message) error {
 		if !is {
 			continue
 		}
-		slices.Sort(ack.Sequences) // they were stored in acknowledgement order
+		slices.Sort(ack.Sequences) // the sequences were stored in acknowledgement order
 		found, err := xa.b.store.lookupEntries(ack.Queue, ack.Sequences)
 		if err != nil {
 			return err

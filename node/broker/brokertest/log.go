@@ -304,7 +304,6 @@ func (l *Log) Fail(n int, err error) bool {
 	return true
 }
 
-// commitBatch stores a batch, applies it to the index, and notifies the broker.
 func (l *Log) commitBatch(batch *record.Batch) {
 	l.apply.Lock()
 	defer l.apply.Unlock()

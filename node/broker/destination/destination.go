@@ -16,9 +16,9 @@ type Kind uint8
 const (
 	Queue Kind = iota
 	Topic
-	TempQueue // named by an alias that is local to the connection
+	TempQueue // a temporary queue, named by an alias that is local to the connection
 	TempTopic
-	RemoteTempQueue // named by its broker-wide name
+	RemoteTempQueue // a temporary queue, named by its broker-wide name
 	RemoteTempTopic
 )
 
@@ -81,7 +81,6 @@ func Append(dst []Destination, text string) ([]Destination, error) {
 	return dst, nil
 }
 
-// parseOne parses one part of a destination header.
 func parseOne(text string) (Destination, error) {
 	for strings.HasSuffix(text, ".>.>") { // a repeated ">" is redundant
 		text = strings.TrimSuffix(text, ".>")
@@ -157,7 +156,7 @@ func isPrintable(name string) bool {
 // matches must also match pattern.
 func Matches(pattern, name string) bool {
 	if name == ">" {
-		name = "*.>" // equivalent, because every name has at least one segment
+		name = "*.>" // ">" equals "*.>", because every name has at least one segment
 	}
 	for {
 		level, rest, more := strings.Cut(pattern, ".")

@@ -46,7 +46,7 @@ func Plain(m *record.Message) *record.Message {
 	}
 	fields := len(out.Headers)
 	if !m.Transient {
-		add(HeaderPersistent, "true") // ActiveMQ adds this header too
+		add(HeaderPersistent, "true") // ActiveMQ also adds the persistent header
 	}
 	properties, _ := primitive.ParseMap(b.Properties)
 	for _, e := range properties {

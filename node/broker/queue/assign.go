@@ -6,7 +6,6 @@ import (
 	"slices"
 )
 
-// assignResult is the result of choosing a consumer for a message.
 type assignResult uint8
 
 const (
@@ -68,7 +67,7 @@ func (q *Queue) nextConsumer(size int) *Consumer {
 			to++
 		}
 		equals := q.consumers[from:to]
-		turn := &equals[0].turn // one position per priority keeps the rotation fair
+		turn := &equals[0].turn // each consumer priority has its own round-robin position
 		for range equals {
 			c := equals[*turn%len(equals)]
 			*turn++
@@ -104,7 +103,6 @@ func (q *Queue) Pause(paused bool) {
 	}
 }
 
-// detachConsumer removes a consumer and releases its message groups.
 func (q *Queue) detachConsumer(c *Consumer) {
 	is := func(x *Consumer) bool { return x == c }
 	q.consumers = slices.DeleteFunc(q.consumers, is)

@@ -52,7 +52,7 @@ type Consumer struct {
 	acking    int    // number of messages whose ack is uncommitted
 	lastTag   uint64 // tag of the latest delivery; tags are consecutive
 	pulling   bool   // a pull request allows one message beyond Prefetch
-	ready     bool   // started, and not blocked by Credit
+	ready     bool   // the consumer has started, and Credit has not blocked it
 	hasCredit bool   // the consumer can take a message now
 	turn      int    // round-robin position, kept in the first consumer of a priority
 
@@ -78,7 +78,7 @@ type Ref struct {
 
 // A Settlement describes an ack or nack. The zero value is an ack outside a transaction.
 type Settlement struct {
-	Requeue bool // nack instead of ack
+	Requeue bool // the settlement is a nack, not an ack
 	// Reject, with Requeue, is the reason for dead-lettering the messages. If it is empty, the
 	// redelivery policy applies.
 	Reject string
@@ -226,7 +226,6 @@ func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 	return list
 }
 
-// reduceInFlight subtracts n from the in-flight count and compacts the delivery list.
 func (c *Consumer) reduceInFlight(n int) {
 	if c.inFlight -= n; n != 0 {
 		c.Credit.Settled(c, n)
@@ -285,7 +284,6 @@ func (c *Consumer) updateCredit() {
 	}
 }
 
-// freePrefetch returns the number of further messages that the consumer may receive.
 func (c *Consumer) freePrefetch() int {
 	n := max(c.Prefetch-c.inFlight, 0)
 	if c.pulling {

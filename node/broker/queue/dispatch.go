@@ -27,7 +27,7 @@ func (w *Work) Idle() bool {
 type Delivery struct {
 	Consumer     *Consumer
 	Tag          uint64
-	Content      *record.Message // must not be modified
+	Content      *record.Message // the message; callers must not modify it
 	Position     record.Position // log position; 0 in an in-memory queue
 	Size         int             // bytes reserved from the consumer's Credit
 	Redeliveries uint32          // number of failed deliveries
@@ -52,7 +52,6 @@ func (q *Queue) Ready() bool {
 	return q.withCredit > 0 && q.hasWork() || len(q.selective) > 0 && q.nextSelective() != nil
 }
 
-// hasWork reports whether any level has an undelivered message.
 func (q *Queue) hasWork() bool { return slices.ContainsFunc(q.levels, (*level).hasWork) }
 
 // Next overwrites w with the next task, reusing its memory. now is in Unix milliseconds. The caller
@@ -60,7 +59,7 @@ func (q *Queue) hasWork() bool { return slices.ContainsFunc(q.levels, (*level).h
 func (q *Queue) Next(now int64, w *Work) {
 	clear(w.Deliveries)
 	*w = Work{Deliveries: w.Deliveries[:0]}
-	if q.selectorFirst = !q.selectorFirst; q.selectorFirst { // alternate, so that neither kind of consumer starves
+	if q.selectorFirst = !q.selectorFirst; q.selectorFirst { // consumers with and without selectors take turns
 		if c := q.nextSelective(); c != nil {
 			w.SelectorScan = q.beginSelectorScan(c)
 			return
@@ -194,7 +193,7 @@ func (q *Queue) Loaded(r Read, content *record.Message) bool {
 		return true // the message was taken or loaded during the read
 	}
 	m.readHeaders(content)
-	q.cacheContent(m, content) // cache it even if the cache is full, or it could never be delivered
+	q.cacheContent(m, content) // the cache limit is ignored, because delivery needs the content
 	return q.hasRoom(m.Size)
 }
 

@@ -47,7 +47,6 @@ func (l *level) inOrder() int {
 	return i
 }
 
-// hasWork reports whether the level has an undelivered message.
 func (l *level) hasWork() bool { return len(l.waiting) > 0 || l.next <= l.last }
 
 // hasSince reports whether there may be an undelivered message at or after sequence s.
@@ -82,7 +81,6 @@ func (l *level) resolveCandidate(m *Message) *Message {
 	return m
 }
 
-// findMessage returns the message with sequence s, or nil if it is not in memory.
 func (l *level) findMessage(s record.Sequence) *Message {
 	if m := l.notWaiting[s]; m != nil {
 		return m
@@ -93,7 +91,6 @@ func (l *level) findMessage(s record.Sequence) *Message {
 	return nil
 }
 
-// insertWaiting inserts messages into l.waiting in sequence order.
 func (l *level) insertWaiting(list []*Message) {
 	if len(list) == 1 {
 		i, _ := l.searchWaiting(list[0].Sequence)
@@ -118,7 +115,6 @@ type Scan struct {
 	last  record.Sequence // highest sequence known when the scan started
 }
 
-// beginScan starts an index scan at the sequence from.
 func (l *level) beginScan(from record.Sequence, limit int) Scan {
 	l.removed = map[record.Sequence]struct{}{}
 	return Scan{Priority: l.priority, From: from, Limit: limit, level: l, last: l.last}
@@ -147,7 +143,6 @@ func (q *Queue) Scanned(s Scan, found []Entry) {
 	}
 }
 
-// addTracked adds m to l.notWaiting.
 func (l *level) addTracked(m *Message) {
 	if l.notWaiting == nil {
 		l.notWaiting = map[record.Sequence]*Message{}

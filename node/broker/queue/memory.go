@@ -29,7 +29,7 @@ func (b *Budget) exceedsShare(bytes int) bool { return int64(bytes) > b.Max/2-b.
 // Memory configures an in-memory queue, whose messages are not in the log. Temporary queues and
 // non-durable topic subscribers use such queues.
 type Memory struct {
-	Budget *Budget // shared by all in-memory queues
+	Budget *Budget // memory limit that all in-memory queues share
 	// ReleaseDelivered frees a message at delivery instead of at its
 	// acknowledgement. The queue cannot redeliver such a message.
 	ReleaseDelivered bool
@@ -53,7 +53,7 @@ type Demand struct {
 
 // A Payload is a message that several in-memory queues share. It is charged to the Budget once.
 type Payload struct {
-	Content *record.Message // must not be modified
+	Content *record.Message // the message; callers must not modify it
 	Size    int             // bytes charged to the Budget
 	users   atomic.Int32
 }
@@ -88,7 +88,6 @@ func (q *Queue) Unreserve(messages, bytes int) {
 	q.reserved.bytes -= bytes
 }
 
-// countUndelivered returns the number of messages that wait for delivery.
 func (q *Queue) countUndelivered() (n int) {
 	for _, l := range q.levels {
 		n += len(l.waiting)
@@ -96,7 +95,6 @@ func (q *Queue) countUndelivered() (n int) {
 	return n
 }
 
-// freePrefetch returns the number of further messages that the consumers can accept.
 func (q *Queue) freePrefetch() (n int) {
 	for _, c := range q.consumers {
 		n += c.freePrefetch()

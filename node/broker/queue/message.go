@@ -39,22 +39,22 @@ type Entry struct {
 type Message struct {
 	Entry
 	Priority uint8
-	ID       string // set once the content has been read
+	ID       string // message ID; empty until the content has been read
 
 	level      *level
 	state      state
 	delivered  bool            // the message was delivered at least once
 	countDirty bool            // Redeliveries must be stored in the log
 	until      time.Time       // redelivery time of a deferred message
-	content    *record.Message // nil until read from the log
-	consumer   *Consumer       // set while in flight, held or acking
+	content    *record.Message // cached message; nil until it is read from the log
+	consumer   *Consumer       // the consumer that received the message; nil once it is requeued
 	tag        uint64          // tag of the current delivery
 	since      int64           // time of the current delivery in Unix milliseconds
 	tx         uint64          // number of the transaction that holds the message
-	payload    *Payload        // set in an in-memory queue until the message is freed
+	payload    *Payload        // shared content of a message in an in-memory queue; nil once it is freed
 	droppable  bool            // the topic's policy is policy.DropOldest
 
-	// Message group data, valid once known is true.
+	// The message group fields are valid only if known is true.
 	known bool
 	group int32 // group bucket, starting at 1; 0 means no group
 	last  bool  // the message closes its group

@@ -17,7 +17,7 @@ type Config struct {
 	Window      int     // maximum index entries read ahead per priority level
 	Cache       *Budget // budget for cached contents, shared by all queues
 	CacheMax    int64   // maximum bytes of cached contents in this queue
-	Memory      *Memory // nil for a persistent queue
+	Memory      *Memory // settings of an in-memory queue; nil for a persistent queue
 }
 
 // A Queue holds the in-memory state of one queue. Create it with [New].
@@ -32,10 +32,10 @@ type Queue struct {
 	selectorTurn  int
 	selectorFirst bool // alternates selector scans with ordinary assignment
 	withCredit    int  // number of consumers without selectors that can take a message
-	paused        bool // delivery is paused
+	paused        bool
 
 	deferred  []*Message // delayed redeliveries, sorted by Message.until
-	deadline  int64      // value for the next TakeDeadline
+	deadline  int64      // earliest expiry among recently requeued messages; see TakeDeadline
 	deadCount int        // number of dead messages that are not yet removed
 	dead      []Dead     // dead messages that TakeDead has not returned
 	counts    []*Message // messages that TakeCounts has not returned
@@ -183,7 +183,6 @@ func (q *Queue) Empty() bool {
 	return !slices.ContainsFunc(q.levels, func(l *level) bool { return l.last > 0 })
 }
 
-// hasRoom reports whether the cache can hold size more bytes.
 func (q *Queue) hasRoom(size int) bool {
 	return q.cached+int64(size) <= q.cfg.CacheMax && q.cfg.Cache.used.Load()+int64(size) <= q.cfg.Cache.Max
 }

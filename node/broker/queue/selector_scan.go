@@ -73,7 +73,7 @@ type SelectorScan struct {
 	Scan     Scan // Limit is 0 if no index scan is needed
 	List     []Candidate
 
-	level  *level // nil if List holds requeued messages
+	level  *level // priority level being scanned; nil if List holds requeued messages
 	next   record.Sequence
 	resets int // the cursor's reset count when the scan began
 }
@@ -81,14 +81,13 @@ type SelectorScan struct {
 // A Candidate is a message on which the caller evaluates a selector.
 type Candidate struct {
 	Read
-	Content *record.Message // nil if the caller must read it from the log
+	Content *record.Message // the message, or nil if the caller must read it from the log
 	Seen    bool            // the message was examined or no longer exists
 	Wanted  bool
 }
 
 func newCandidate(m *Message) Candidate { return Candidate{Read: readOf(m), Content: m.content} }
 
-// beginSelectorScan returns the next candidates for c.
 func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
 	k := &SelectorScan{Consumer: c, resets: c.cursor.resets}
 	if n := min(len(c.cursor.requeued), selectorScanMax); n > 0 {
@@ -189,7 +188,6 @@ func (q *Queue) Claim(k *SelectorScan, now int64, w *Work) {
 	}
 }
 
-// revisitMessage makes the consumer's cursor examine m again.
 func (c *Consumer) revisitMessage(m *Message) {
 	l := m.level
 	if i, found := l.searchWaiting(m.Sequence); found {
@@ -199,7 +197,6 @@ func (c *Consumer) revisitMessage(m *Message) {
 	}
 }
 
-// removeIfWaiting removes m from the waiting list if it is there.
 func (q *Queue) removeIfWaiting(m *Message) {
 	if i, found := m.level.searchWaiting(m.Sequence); found {
 		m.level.removeWaiting(i)

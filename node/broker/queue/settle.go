@@ -19,8 +19,8 @@ type Reason uint8
 
 const (
 	Undelivered Reason = iota // the client never received the message
-	Left                      // unsubscribed, released, or the ack was refused
-	Seen                      // unsubscribed after the application saw the message
+	Left                      // the consumer unsubscribed or released the message, or its ack was refused
+	Seen                      // the consumer unsubscribed after the application received the message
 	Lost                      // the consumer's connection failed
 	Refused                   // the consumer nacked the message
 )
@@ -33,7 +33,7 @@ const rejected = "rejected by the consumer"
 
 // Cause is the reason for dead-lettering a message.
 type Cause struct {
-	Text    string // human-readable sentence
+	Text    string // explanation for operators
 	Expired bool
 }
 
@@ -71,7 +71,6 @@ func (q *Queue) Settle(c *Consumer, ref Ref, how Settlement, now time.Time) ([]*
 	return list, nil
 }
 
-// markAcking marks messages whose ack is about to be proposed.
 func (c *Consumer) markAcking(list []*Message) {
 	for _, m := range list {
 		m.state = acking
@@ -139,7 +138,7 @@ func (q *Queue) Prepare(tx uint64, list []*Message) (kept []*Message, lost int) 
 // Load and before adding consumers.
 func (q *Queue) LoadPrepared(tx uint64, priority uint8, e Entry) *Message {
 	m := newMessage(q.ensureLevel(priority, e.Sequence+1), e)
-	// Placeholder for the original consumer.
+	// The original consumer is gone, so the message gets a placeholder.
 	m.state, m.tx, m.delivered, m.consumer = prepared, tx, true, &Consumer{q: q}
 	m.level.addTracked(m)
 	return m
@@ -228,7 +227,7 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, reject string, now 
 			q.deadLetter(m, cause)
 			continue
 		}
-		if q.cfg.Memory != nil && m.payload == nil { // it was freed at delivery, or by Discard
+		if q.cfg.Memory != nil && m.payload == nil { // the message was freed at delivery or by Discard
 			if m.state = gone; why == Refused {
 				q.dropMessage(m, rejected)
 			}
@@ -262,7 +261,6 @@ func describeFailure(why Reason, c *Consumer) string {
 	return name + " unsubscribed without acknowledging"
 }
 
-// makeWaiting makes messages ready for delivery again.
 func (q *Queue) makeWaiting(list []*Message) {
 	for len(list) > 0 {
 		l := list[0].level
@@ -368,7 +366,6 @@ func (q *Queue) ReturnCounts(list []*Message) {
 // NeedsMaintenance reports whether there are entries for TakeDead or TakeCounts.
 func (q *Queue) NeedsMaintenance() bool { return len(q.dead) > 0 || len(q.counts) > 0 }
 
-// deferUntil delays the redelivery of m until the given time.
 func (q *Queue) deferUntil(m *Message, until time.Time) {
 	m.state, m.until = deferred, until
 	m.level.addTracked(m)

@@ -147,7 +147,7 @@ func (p *Plan) nextCron(after time.Time) (time.Time, error) {
 func (p *Plan) Encode() string {
 	b, err := json.Marshal(p)
 	if err != nil {
-		panic(fmt.Sprintf("schedule: encode %+v: %v", p, err)) // unreachable: a Plan has only basic types
+		panic(fmt.Sprintf("schedule: encode %+v: %v", p, err)) // encoding cannot fail, because a Plan has only basic types
 	}
 	return string(b)
 }

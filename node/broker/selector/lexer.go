@@ -13,12 +13,11 @@ import (
 // client.
 var ErrInvalid = errors.New("invalid selector")
 
-// A token is a lexical element of a selector.
 type token struct {
 	at    int // byte offset in the selector
 	class class
 	word  string // uppercase keyword, operator, identifier or string
-	value Value  // set for a numeric literal
+	value Value  // value of a numeric literal
 }
 
 type class uint8

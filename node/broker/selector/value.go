@@ -7,7 +7,6 @@ import (
 	"strings"
 )
 
-// kind is the type of a Value.
 type kind uint8
 
 const (
@@ -69,7 +68,6 @@ func parseDecimal(s string) Value {
 	return Null
 }
 
-// toNumber converts v to a number, or returns Null.
 func (v Value) toNumber() Value {
 	switch v.kind {
 	case whole, floating:
@@ -89,7 +87,6 @@ func (v Value) toFloat() float64 {
 	return v.f
 }
 
-// toBool converts v to a boolean, or returns Null.
 func (v Value) toBool() Value {
 	switch {
 	case v.kind == boolean:

@@ -32,7 +32,6 @@ type bodyLimiter struct {
 	waiting []*bodyWaiter
 }
 
-// bodyWaiter is a pending request for n bytes.
 type bodyWaiter struct {
 	n       int64
 	granted chan struct{} // closed when the memory is reserved

@@ -16,12 +16,12 @@ import (
 
 // Limits are the resource limits for clients that an operator can configure. Sizes are in bytes.
 type Limits struct {
-	MaxConnections           int           // default 10000
-	MaxConnectionsPerAddress int           // 0 means no limit per IP address
-	MaxSubscriptions         int           // per connection; default 1000
+	MaxConnections           int           // open connections per node; default 10000
+	MaxConnectionsPerAddress int           // open connections per IP address; 0 means no limit
+	MaxSubscriptions         int           // subscriptions per connection; default 1000
 	ConnectTimeout           time.Duration // time allowed from accept to login; default 30 s
-	WriteTimeout             time.Duration // disconnects a client that does not read; default 30 s
-	BodyMemory               int64         // for receiving bodies above 64 KiB, each charged twice; default 256 MiB
+	WriteTimeout             time.Duration // time after which a client that does not read is disconnected; default 30 s
+	BodyMemory               int64         // memory for receiving bodies above 64 KiB, each charged twice; default 256 MiB
 	OutputMemory             int64         // buffered output beyond 16 KiB per connection; default 256 MiB
 }
 
@@ -51,7 +51,7 @@ type Config struct {
 
 	HolderTimeout time.Duration // time for the holder of a contested client ID to prove it is alive; default 2 s
 	MaxOutput     int           // buffered bytes per connection at which deliveries pause; default 1 MiB
-	ServerName    string        // reported to clients and used in session IDs, so it should be unique; default "baton"
+	ServerName    string        // unique name that is reported to clients and used in session IDs; default "baton"
 
 	// Admit, if not nil, is called on the accepting goroutine for each new connection. An error
 	// rejects the connection, and its text is sent to the client.

@@ -38,7 +38,7 @@ type Handler interface {
 // the reader may call methods that are not documented as safe for concurrent use.
 type Conn struct {
 	*outbox
-	Session *broker.Session // used only by the reader, except for Session.Abort
+	Session *broker.Session // the broker session; only Session.Abort is safe outside the reader goroutine
 	// ReadTimeout is how long the client may send nothing. Zero means no limit.
 	ReadTimeout time.Duration
 	// HeartbeatInterval is the maximum time between two writes to the client, in nanoseconds. Zero
@@ -53,10 +53,10 @@ type Conn struct {
 	number   uint64 // connection ID, unique within the server
 	since    time.Time
 	socket   net.Conn
-	nc       net.Conn // socket, wrapped in TLS if the listener has it
+	nc       net.Conn // the socket, wrapped in TLS if the listener uses TLS
 
-	info         atomic.Pointer[clientInfo] // set by Login; nil before the first login
-	user         atomic.Pointer[auth.User]  // nil without authentication; replaced by Server.RefreshUsers
+	info         atomic.Pointer[clientInfo] // identity of the client; nil before the first login
+	user         atomic.Pointer[auth.User]  // authenticated user, or nil; Server.RefreshUsers replaces it
 	evicted      atomic.Bool                // the server is disconnecting the client
 	receivedData bool                       // at least one byte has been read
 	deadline     time.Time                  // deadline for the login
@@ -64,10 +64,10 @@ type Conn struct {
 	body bodyReader // reads large bodies within the memory limit
 
 	clientIDKey string         // key in clientIDTable; "" if the connection holds no client ID
-	lease       *clientIDLease // lease on clientIDKey
+	lease       *clientIDLease // the connection's entry in clientIDTable
 	leaving     atomic.Bool    // the client has disconnected, but its sends may still be in progress
 
-	progress writeProgress // owned by the goroutine that writes to the socket
+	progress writeProgress // state of the write timeout; used only by the writer goroutine
 	caughtUp atomic.Bool   // all output was written, so the write timeout restarts
 
 	socketClosed chan struct{} // closed when the socket is closed

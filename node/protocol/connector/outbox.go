@@ -12,7 +12,7 @@ import (
 // writer removes data.
 type outbox struct {
 	highWater int           // buffered bytes at which deliveries pause
-	budget    *outputBudget // shared by all connections
+	budget    *outputBudget // output memory limit that all connections share
 	needed    int64         // bytes requested while waiting for the budget, otherwise 0; guarded by budget.mu
 	wake      chan struct{} // wakes the writer; capacity 1
 
@@ -37,7 +37,7 @@ type Consumer struct {
 	ID string // subscription ID for display; may be empty
 	// Append appends the frame for a delivery. It is called in delivery order and must not block.
 	Append func([]byte, *broker.Delivery) []byte
-	ended  bool // guarded by outbox.mu
+	ended  bool // the subscription has ended; guarded by outbox.mu
 }
 
 // frameBuffer holds encoded frames and the positions of the messages among them.
@@ -159,7 +159,7 @@ func (o *outbox) StopDelivery(c *Consumer) {
 
 // removeMessages removes the consumer's messages that start at or after offset.
 func (s *frameBuffer) removeMessages(c *Consumer, offset int) {
-	kept, to, removed := s.messages[:0], 0, 0 // bytes before the offset to are already compacted
+	kept, to, removed := s.messages[:0], 0, 0 // the variable to is the end of the compacted bytes
 	for _, x := range s.messages {
 		if x.from >= offset && x.sub.Data == c {
 			if removed == 0 {

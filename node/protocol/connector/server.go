@@ -37,7 +37,7 @@ type Server struct {
 	wg          sync.WaitGroup  // counts the connections' reader goroutines
 	ctx         context.Context // cancelled by Abort
 	cancel      context.CancelFunc
-	lastSession atomic.Uint64 // number in the latest session ID
+	lastSession atomic.Uint64 // counter for generating session IDs
 	lastConn    atomic.Uint64 // ID of the latest connection
 
 	receipts     atomic.Uint64

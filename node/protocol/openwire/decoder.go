@@ -38,7 +38,7 @@ type TooLargeError struct {
 	Type             Type
 	CommandID        int32
 	ResponseRequired bool
-	Size, Limit      int // in bytes
+	Size, Limit      int // frame size and its limit, in bytes
 	// Producer and Transaction are set only if the frame is a message and the limit exceeds
 	// LoginMax.
 	Producer    ProducerID
@@ -54,7 +54,7 @@ func (e *TooLargeError) Error() string {
 type Decoder struct {
 	r       io.Reader
 	limit   int
-	limiter MemoryLimiter // nil means no memory limit
+	limiter MemoryLimiter // limits the memory for large frames; nil means no limit
 
 	buf        []byte // unread bytes are buf[begin:end]
 	begin, end int

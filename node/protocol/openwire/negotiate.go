@@ -32,7 +32,7 @@ func ServerWireFormat(name, version string, extra ...primitive.Entry) *WireForma
 		{Name: "CacheEnabled", Value: false},
 		{Name: "SizePrefixDisabled", Value: false},
 		{Name: "StackTraceEnabled", Value: false},
-		{Name: "TcpNoDelayEnabled", Value: true}, // otherwise clients enable Nagle's algorithm
+		{Name: "TcpNoDelayEnabled", Value: true}, // without this option, clients enable Nagle's algorithm
 		{Name: "CacheSize", Value: int32(0)},
 		{Name: "MaxInactivityDuration", Value: inactivity.Milliseconds()},
 		// The Java client uses this misspelled name.

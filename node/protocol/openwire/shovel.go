@@ -19,7 +19,7 @@ func ShovelMessageID(key, originalID string) MessageID {
 type ShovelInfo struct {
 	CopyID    string // identifies the stored copy; "" if the message is not stored
 	Inherited bool   // an earlier leader may have delivered the message
-	Padded    bool   // the redelivery counter of 1 only stands for the redelivered flag
+	Padded    bool   // the redelivery counter was raised from 0 to 1 to express the redelivered flag
 }
 
 // SetShovelInfo adds info to m. The zero value removes it.

@@ -67,7 +67,7 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 	case ackRedelivered:
 		err = c.sendResponse(&x.BaseCommand)
 	case ackStandard, ackIndividual, ackPoison, ackExpired:
-		co.extendPrefetch(-int(max(x.MessageCount, 1))) // before settling, or the prefetch window would grow twice
+		co.extendPrefetch(-int(max(x.MessageCount, 1))) // must precede the settlement, or the prefetch window would grow twice
 		if err = c.settleCovered(co, x); errors.Is(err, broker.ErrUnknownMessage) {
 			err = c.settleUnmatched(co, x)
 		}
@@ -77,7 +77,7 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 	if broker.AlreadyReported(err) && !x.ResponseRequired {
 		return nil
 	}
-	// The application still waits for a message.
+	// After a suppressed duplicate, a pulling application still waits for a message.
 	if err == nil && isSuppressed(x) && co.prefetch == 0 && co.lastPull != nil {
 		return c.handlePull(co.lastPull)
 	}

@@ -20,8 +20,8 @@ type conn struct {
 	*connector.Conn
 	p         *Protocol
 	dec       *openwire.Decoder
-	format    openwire.WireFormat      // constant after the WireFormatInfo exchange
-	client    *openwire.ConnectionInfo // nil while logged out; constant while logged in
+	format    openwire.WireFormat      // negotiated wire format; constant after the WireFormatInfo exchange
+	client    *openwire.ConnectionInfo // the client's login command; nil while it is logged out
 	loggedOut bool                     // the client has logged out at least once on this socket
 	tagOffset int64                    // constant added to delivery tags, to keep them unique across sockets
 

@@ -13,7 +13,6 @@ import (
 // errUnexpected ends a connection after a protocol violation.
 var errUnexpected = errors.New("unexpected command")
 
-// handleBeforeLogin handles the commands that arrive while the client is not logged in.
 func (c *conn) handleBeforeLogin(cmd openwire.Command) error {
 	if c.format.Version == 0 {
 		if x, ok := cmd.(*openwire.WireFormatInfo); ok {
@@ -64,7 +63,6 @@ func (c *conn) handleWireFormat(x *openwire.WireFormatInfo) error {
 	return nil
 }
 
-// handleConnectionInfo logs a client in.
 func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 	err := c.Login(connector.LoginRequest{ID: x.ClientID, Login: x.UserName, Passcode: x.Password, ConnectionID: x.ConnectionID.Value})
 	if err != nil {
@@ -78,7 +76,7 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 	if x.FailoverReconnect {
 		c.replay = replayTracker{remaining: replayMax, open: map[openwire.TransactionID]*replayedTx{}, numbers: map[int32]bool{}}
 	}
-	c.Session.OnExpiry(c.CloseSocket) // otherwise the client would keep requeued messages and suppress their redelivery
+	c.Session.OnExpiry(c.CloseSocket) // a client that stayed connected would suppress the redelivery of requeued messages
 	c.ReadTimeout = 2 * c.format.Inactivity
 	c.dec.Limit(int(c.Config().BodyMax) + frameOverhead)
 	return c.sendResponse(&x.BaseCommand)

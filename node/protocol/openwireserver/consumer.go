@@ -23,11 +23,11 @@ type consumer struct {
 	connector.Consumer
 	conn    *conn
 	id      openwire.ConsumerID
-	from    openwire.Destination // reported for deliveries that specify no destination
+	from    openwire.Destination // subscribed destination; the default for deliveries that specify none
 	browser bool
 	sub     *broker.Subscription
 
-	credit   sync.Mutex // held by the reader to write the next three fields, and by expireProbe to read them
+	credit   sync.Mutex // guards prefetch, extended and dropped, which expireProbe reads on a timer
 	prefetch int        // prefetch requested by the client
 	extended int        // messages that the client reported as delivered but has not acknowledged
 	dropped  bool
@@ -143,7 +143,6 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) []byte {
 	return openwire.Append(b, &out)
 }
 
-// handleConsumerControl changes the prefetch of a consumer.
 func (c *conn) handleConsumerControl(x *openwire.ConsumerControl) error {
 	if co := c.consumers[x.ConsumerID]; co != nil {
 		co.setPrefetch(max(int(x.Prefetch), 0))
@@ -209,7 +208,6 @@ func (co *consumer) setPullTimeout(ms int64, number uint64) {
 	}
 }
 
-// handleRemoveSubscription deletes a durable subscription.
 func (c *conn) handleRemoveSubscription(x *openwire.RemoveSubscriptionInfo) error {
 	if err := c.Session.DeleteDurable(x.SubscriptionName); err != nil {
 		return err

@@ -59,13 +59,13 @@ type redelivery struct {
 	suppressed  bool        // the client has suppressed a delivery
 	transacted  bool        // the consumer works in transactions
 	noRetries   bool        // the client rejects every message that has JMSRedelivered set
-	padded      tagSet      // deliveries whose counter of 1 only stands for JMSRedelivered
+	padded      tagSet      // deliveries whose counter was raised from 0 to 1 to set JMSRedelivered
 	nonce       uint32      // distinguishes aliases from earlier ones for the same message
 	probe       uint64      // tag of the latest probe: an inherited message sent with its original ID
 	groupStart  string      // ID of the latest probe that started a message group
 	periodEnd   time.Time   // end of probePeriod
 	timeoutAt   time.Time   // when the timer expires
-	timer       *time.Timer // nil if the consumer never probed
+	timer       *time.Timer // ends probing; nil if the consumer never probed
 }
 
 // tagSet holds delivery tags as ranges. It drops the oldest range when it is full.
@@ -92,7 +92,7 @@ func (s tagSet) contains(tag uint64) bool {
 	return slices.ContainsFunc(s, func(r tagRange) bool { return r.first <= tag && tag <= r.last })
 }
 
-// connectionSet holds hashes of connection IDs. It starts again when it is full.
+// connectionSet holds hashes of connection IDs. It is cleared when it is full.
 type connectionSet struct {
 	mu     sync.Mutex
 	hashes map[uint64]bool

@@ -118,7 +118,7 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 	if broker.ManagesSchedule(to) {
 		return c.manageSchedule(x, to, m.Headers)
 	}
-	// A failover client may resend this message.
+	// A failover client may resend the message, so it gets a deduplication ID.
 	if c.client.FaultTolerant && (x.Persistent || x.ResponseRequired || x.TransactionID.Kind == openwire.XATransactionID) {
 		name := x.MessageID
 		name.TextView = "" // TextView is not unique, so it is excluded from the deduplication ID
@@ -146,7 +146,6 @@ func (c *conn) parseMessage(x *openwire.Message) (m record.Message, plan schedul
 	return m, plan, err
 }
 
-// manageSchedule handles a message sent to the scheduler's management topic.
 func (c *conn) manageSchedule(x *openwire.Message, topic []destination.Destination, stored []record.HeaderField) error {
 	headers := jms.Plain(&record.Message{Headers: stored}).Headers
 	err := c.Session.ManageSchedule(topic, func(name string) (string, bool) {

@@ -30,7 +30,6 @@ func transactionName(id openwire.TransactionID) string {
 	return fmt.Sprintf("%d:%x:%x", id.FormatID, id.GlobalTransactionID, id.BranchQualifier)
 }
 
-// handleTransaction handles TransactionInfo.
 func (c *conn) handleTransaction(x *openwire.TransactionInfo) error {
 	id, name := x.TransactionID, transactionName(x.TransactionID)
 	if err := checkID("transaction", name); err != nil {

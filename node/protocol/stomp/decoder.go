@@ -42,7 +42,7 @@ type Decoder struct {
 	begin, end int
 	full       bool // the last read filled the buffer
 
-	limiter MemoryLimiter // nil means no memory limit
+	limiter MemoryLimiter // limits the memory for large bodies; nil means no limit
 
 	frame    Frame
 	used     int // bytes read of the current frame

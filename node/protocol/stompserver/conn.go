@@ -23,10 +23,10 @@ type conn struct {
 	connected bool
 	shovel    bool // the client uses the shovel extension
 
-	consumers []*consumer          // sorted by consumer.number
+	consumers []*consumer          // open consumers, sorted by consumer.number
 	byID      map[string]*consumer // consumers that have a subscription ID
 	lastSub   uint64
-	aliases   tempAliases               // safe for concurrent use
+	aliases   tempAliases               // the client's names for its temporary destinations
 	headers   []headerField             // buffer reused for each SEND
 	to        []destination.Destination // buffer reused for each SEND and SUBSCRIBE
 	plan      schedule.Plan             // schedule of the latest SEND
@@ -110,7 +110,7 @@ func (c *conn) sendReceipt(id string) {
 type Config struct {
 	Limits         stomp.Limits // limits for frames after CONNECT
 	HeartBeatGrace float64      // read timeout as a multiple of the heartbeat interval; at least 1, default 2
-	Prefetch       int          // used if SUBSCRIBE specifies no prefetch; default 1000
+	Prefetch       int          // prefetch of a SUBSCRIBE that specifies none; default 1000
 	BrokerID       string       // the value of [stomp.HeaderBrokerID]; "" means unknown
 }
 

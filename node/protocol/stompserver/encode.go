@@ -18,7 +18,7 @@ const deliveryCount = "JMSXDeliveryCount"
 // consumer is the connection's state for one subscription.
 type consumer struct {
 	connector.Consumer        // the ID may be empty in STOMP 1.0
-	number             uint64 // unique within the connection; the first part of each ack ID
+	number             uint64 // consumer number within the connection; it starts each ack ID
 	destinations       []destination.Destination
 	version            stomp.Version
 	prefix             []byte // encoded command and subscription header of MESSAGE frames
@@ -99,7 +99,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) []byte {
 		switch h.Name {
 		case contentLength:
 			sized = true
-		case jms.HeaderRedelivered: // already reflected in d.Redelivered and d.Inherited
+		case jms.HeaderRedelivered: // d.Redelivered and d.Inherited already reflect this header
 		case replyTo:
 			b = stomp.AppendHeader(b, v, h.Name, c.aliases.aliasFor(h.Value))
 		default:

@@ -75,7 +75,6 @@ func clientError(err error) error {
 	return err
 }
 
-// handleTransaction handles BEGIN, COMMIT and ABORT.
 func (c *conn) handleTransaction(f *stomp.Frame) error {
 	name := f.Get("transaction")
 	if name == "" {

@@ -247,7 +247,6 @@ func firstOccurrences(headers []stomp.Header) func(int) bool {
 	return func(i int) bool { return at[headers[i].Name] == i }
 }
 
-// manageSchedule handles a SEND to the scheduler's management topic.
 func (c *conn) manageSchedule(f *stomp.Frame, topic []destination.Destination) error {
 	err := c.Session.ManageSchedule(topic, f.Lookup, f.Get("transaction"))
 	if errors.Is(err, broker.ErrNoQuorum) {

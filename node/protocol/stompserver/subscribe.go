@@ -132,7 +132,6 @@ func (c *conn) CloseConsumers() {
 	}
 }
 
-// handleAck handles ACK and NACK.
 func (c *conn) handleAck(f *stomp.Frame) error {
 	tx, err := transactionOf(f)
 	if err != nil {
@@ -195,7 +194,6 @@ func (c *conn) parseAckID(f *stomp.Frame) (*consumer, uint64, error) {
 // messages beyond the prefetch are eventually dropped.
 const topicPrefetch = 32766
 
-// parseSubscribeOptions parses the headers of a SUBSCRIBE frame.
 func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions, err error) {
 	from, err := c.parseDestinations(f)
 	if err != nil {

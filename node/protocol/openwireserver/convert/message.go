@@ -31,7 +31,7 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 	if len(b.Properties) == 0 {
 		out.Properties = nil
 	}
-	// Another stored message may have the same ID.
+	// A shoveled STOMP message gets a unique producer ID, because its message ID may not be unique.
 	if b.Kind == 0 && strings.HasPrefix(m.DedupID, openwire.ShovelKeyPrefix) {
 		out.MessageID = openwire.ShovelMessageID(m.DedupID, m.ID)
 	}
