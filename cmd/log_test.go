@@ -4,8 +4,12 @@ import (
 	"go/ast"
 	"go/token"
 	"go/types"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // logMessageIndex gives the position of the message among the arguments of each slog method.
@@ -52,6 +56,32 @@ func TestLogMessagesAreConstant(t *testing.T) {
 	}
 	if checked == 0 {
 		t.Error("found no log call, so the rule was not checked")
+	}
+}
+
+func TestDocumentedLogMessagesExist(t *testing.T) {
+	_, files := load(t)
+	logged := map[string]bool{} // keys such as: WARN "consumer stalled"
+	for _, f := range files {
+		if f.test || isTestSupport(f.dir) {
+			continue
+		}
+		ast.Inspect(f.ast, func(n ast.Node) bool {
+			if args := logArguments(f.dir, n); len(args) > 0 {
+				method := n.(*ast.CallExpr).Fun.(*ast.SelectorExpr).Sel.Name
+				logged[strings.ToUpper(strings.TrimSuffix(method, "Context"))+" "+stringLiteral(args[0])] = true
+			}
+			return true
+		})
+	}
+	const page = "baton/docs/operations/troubleshooting.md"
+	_, table, _ := strings.Cut(readProse(t, page), "\n## Log messages\n")
+	rows := regexp.MustCompile("(?m)^\\| `(.+?)` \\| (\\w+) \\|").FindAllStringSubmatch(table, -1)
+	require.NotEmpty(t, rows, "%s has no table of log messages", page)
+	for _, row := range rows {
+		if message, level := row[1], row[2]; !logged[level+" "+strconv.Quote(message)] {
+			t.Errorf("%s lists %q at level %s, but no log call has that message and level", page, message, level)
+		}
 	}
 }
 
