@@ -15,7 +15,6 @@ import (
 
 	"baton/repl"
 	"baton/repl/quorum"
-	"baton/repl/repltest"
 	"baton/repl/wire"
 	"baton/store/record"
 )
@@ -78,7 +77,7 @@ func eventually(t testing.TB, ok func() bool, format string, args ...any) {
 type node struct {
 	t        testing.TB
 	id       repl.Identity
-	log      *repltest.Log
+	log      *memLog
 	server   *repl.Server
 	leader   *repl.Leader
 	follower *repl.Follower
@@ -105,7 +104,7 @@ func newNodeWithTimeout(t testing.TB, name string, deadAfter time.Duration) *nod
 
 func newNodeAt(t testing.TB, name string, ln net.Listener, deadAfter time.Duration) *node {
 	t.Helper()
-	n := &node{t: t, log: repltest.NewLog(), journal: &journal{}, deadAfter: deadAfter,
+	n := &node{t: t, log: newMemLog(), journal: &journal{}, deadAfter: deadAfter,
 		id: repl.Identity{ClusterID: "c1", Node: name, Incarnation: name + "-a", Token: []byte("secret")}}
 	n.serve(ln)
 	t.Cleanup(n.shutdown)

@@ -8,14 +8,13 @@ import (
 
 	"baton/repl"
 	"baton/repl/quorum"
-	"baton/repl/repltest"
 	"baton/store/record"
 )
 
 // exhaustedLog refuses every batch while full is set, as if the disk reserve were
 // used up as well.
 type exhaustedLog struct {
-	*repltest.Log
+	*memLog
 	full atomic.Bool
 }
 
@@ -23,12 +22,12 @@ func (l *exhaustedLog) Append(e record.Epoch, commit record.Position, b *record.
 	if l.full.Load() {
 		return 0, repl.ErrFull
 	}
-	return l.Log.Append(e, commit, b)
+	return l.memLog.Append(e, commit, b)
 }
 
 func TestSetMembershipIsNotCommittedUntilItsRecordIsAppended(t *testing.T) {
 	log := &exhaustedLog{}
-	a, b, c := startThreeNodes(t, func(c *repl.LeaderConfig) { log.Log, c.Log = c.Log.(*repltest.Log), log })
+	a, b, c := startThreeNodes(t, func(c *repl.LeaderConfig) { log.memLog, c.Log = c.Log.(*memLog), log })
 	agreed := func() bool { return a.leader.Status().MembershipCommitted }
 	eventually(t, agreed, "the initial membership is agreed")
 	old := map[string]string{"n1": a.id.Incarnation, "n2": b.id.Incarnation, "n3": c.id.Incarnation}

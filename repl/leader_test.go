@@ -15,7 +15,6 @@ import (
 	"baton/repl"
 	"baton/repl/progress"
 	"baton/repl/quorum"
-	"baton/repl/repltest"
 	"baton/store/record"
 )
 
@@ -288,7 +287,7 @@ func TestStopCompletesEachProposalOnce(t *testing.T) {
 
 // gatedLog lets a test stand inside Append.
 type gatedLog struct {
-	*repltest.Log
+	*memLog
 	gate chan chan struct{}
 }
 
@@ -299,12 +298,12 @@ func (g *gatedLog) Append(e record.Epoch, c record.Position, b *record.Batch) (r
 		<-in             // and says when it may go on
 	default:
 	}
-	return g.Log.Append(e, c, b)
+	return g.memLog.Append(e, c, b)
 }
 
 func TestStopWaitsForPendingAppend(t *testing.T) {
 	a := newNode(t, "n1")
-	g := &gatedLog{Log: a.log, gate: make(chan chan struct{}, 1)}
+	g := &gatedLog{memLog: a.log, gate: make(chan chan struct{}, 1)}
 	a.lead(1, nil, func(c *repl.LeaderConfig) { c.Log = g })
 	in := make(chan struct{})
 	g.gate <- in
@@ -505,18 +504,18 @@ func TestLeaderConfig(t *testing.T) {
 }
 
 type countingLog struct {
-	*repltest.Log
+	*memLog
 	appends atomic.Int64
 }
 
 func (c *countingLog) AppendRaw(b []byte) (record.Position, error) {
 	c.appends.Add(1)
-	return c.Log.AppendRaw(b)
+	return c.memLog.AppendRaw(b)
 }
 
 func TestSlowFollowerReceivesLargerBatches(t *testing.T) {
 	a, b, c := startThreeNodes(t)
-	late := &countingLog{Log: c.log}
+	late := &countingLog{memLog: c.log}
 	c.follow(a, 1, func(cfg *repl.FollowerConfig) { cfg.Log = late })
 	a.mustCommit("attached")
 	sameLogs(t, a, b, c)

@@ -15,13 +15,12 @@ import (
 
 	"baton/cmd/clocktest"
 	"baton/repl"
-	"baton/repl/repltest"
 	"baton/repl/wire"
 	"baton/store/record"
 )
 
 // source sends a log from where it was trimmed; part 1 is what lies below.
-type source struct{ log *repltest.Log }
+type source struct{ log *memLog }
 
 type snapshotSender struct {
 	start record.Position
@@ -143,7 +142,7 @@ func (n *node) install(tk *sink) {
 	n.t.Helper()
 	n.follower.Stop()
 	require.True(n.t, tk.finished)
-	n.log = repltest.NewLog()
+	n.log = newMemLog()
 	_, err := n.log.AppendRaw(tk.data)
 	require.NoError(n.t, err)
 	n.log.Trim(record.Position(tk.start))

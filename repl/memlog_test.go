@@ -1,29 +1,30 @@
-// Package repltest supports replication tests. It provides a contract test for repl.Log, and an
-// in-memory log whose writes and flushes a test can delay, fail or lose.
-package repltest
+package repl_test
 
 import (
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"baton/repl"
 	"baton/store/record"
 	"baton/store/record/reuse"
 )
 
-// Errors returned by [Log].
+// Errors returned by memLog.
 var (
-	ErrGap     = errors.New("repltest: batch does not continue the log")
-	ErrTrimmed = errors.New("repltest: position is no longer retained")
-	ErrClosed  = errors.New("repltest: log failed")
+	errGap       = errors.New("batch does not continue the log")
+	errTrimmed   = errors.New("position is no longer retained")
+	errLogFailed = errors.New("log failed")
 )
 
-// Log is an in-memory repl.Log. It writes and flushes immediately unless HoldWrites or HoldFlush is
+// memLog is an in-memory repl.Log. It writes and flushes immediately unless HoldWrites or HoldFlush is
 // on. It is safe for concurrent use.
-type Log struct {
+type memLog struct {
 	mu struct {
 		sync.Mutex
 		buf        []byte
@@ -40,22 +41,21 @@ type Log struct {
 		failed     error
 		subs       map[chan struct{}]record.PositionMask
 		told       record.Positions // positions at the last notification
-		cuts       []Truncation
+		cuts       []truncation
 	}
 }
 
-// Truncation records one call of TruncateTo.
-type Truncation struct{ From, To record.Position }
+// truncation records one call of TruncateTo.
+type truncation struct{ From, To record.Position }
 
-// NewLog returns an empty log.
-func NewLog() *Log {
-	l := &Log{}
+// newMemLog returns an empty log.
+func newMemLog() *memLog {
+	l := &memLog{}
 	l.mu.subs = map[chan struct{}]record.PositionMask{}
 	return l
 }
 
-// Append implements repl.Log.
-func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch) (record.Position, error) {
+func (l *memLog) Append(epoch record.Epoch, commit record.Position, b *record.Batch) (record.Position, error) {
 	if err := b.Err(); err != nil {
 		return 0, err
 	}
@@ -69,7 +69,7 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 		return 0, repl.ErrFull
 	}
 	if epoch < l.mu.epoch {
-		return 0, fmt.Errorf("%w: epoch %d after %d", ErrGap, epoch, l.mu.epoch)
+		return 0, fmt.Errorf("%w: epoch %d after %d", errGap, epoch, l.mu.epoch)
 	}
 	raw := b.Seal(epoch, l.end(), commit, time.Unix(1700000000, 0), crc)
 	l.appendBatch(epoch, raw)
@@ -77,8 +77,7 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 	return l.end(), nil
 }
 
-// AppendRaw implements repl.Log.
-func (l *Log) AppendRaw(b []byte) (record.Position, error) {
+func (l *memLog) AppendRaw(b []byte) (record.Position, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.full {
@@ -97,7 +96,7 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 			return 0, err
 		}
 		if h.Position != l.end() || h.Epoch < l.mu.epoch {
-			return 0, fmt.Errorf("%w: batch of epoch %d at %d, log ends at %d in epoch %d", ErrGap, h.Epoch, h.Position, l.end(), l.mu.epoch)
+			return 0, fmt.Errorf("%w: batch of epoch %d at %d, log ends at %d in epoch %d", errGap, h.Epoch, h.Position, l.end(), l.mu.epoch)
 		}
 		l.appendBatch(h.Epoch, append([]byte(nil), b[:h.Length]...))
 		b = b[h.Length:]
@@ -109,20 +108,18 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 	return l.end(), nil
 }
 
-// Cork implements repl.Log.
-func (l *Log) Cork(on bool) {
+func (l *memLog) Cork(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.corked = on
 	l.writeAndFlush()
 }
 
-// ReadInto implements repl.Log.
-func (l *Log) ReadInto(buf *reuse.Buffer, from record.Position, max int) ([]byte, error) {
+func (l *memLog) ReadInto(buf *reuse.Buffer, from record.Position, max int) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if from < l.mu.start {
-		return nil, fmt.Errorf("%w: %d, retained from %d", ErrTrimmed, from, l.mu.start)
+		return nil, fmt.Errorf("%w: %d, retained from %d", errTrimmed, from, l.mu.start)
 	}
 	to := from
 	next, _ := slices.BinarySearch(l.mu.ends, from+1)
@@ -138,37 +135,34 @@ func (l *Log) ReadInto(buf *reuse.Buffer, from record.Position, max int) ([]byte
 	return append(buf.Sized(int(to - from))[:0], l.mu.buf[from:to]...), nil
 }
 
-// Positions implements repl.Log.
-func (l *Log) Positions() record.Positions {
+func (l *memLog) Positions() record.Positions {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.positionsLocked()
 }
 
-func (l *Log) positionsLocked() record.Positions {
+func (l *memLog) positionsLocked() record.Positions {
 	return record.Positions{Start: l.mu.start, Append: l.end(), Written: l.mu.written, Flush: l.mu.flush, Epoch: l.mu.epoch}
 }
 
-// EpochBoundaries implements repl.Log.
-func (l *Log) EpochBoundaries() []record.EpochBoundary {
+func (l *memLog) EpochBoundaries() []record.EpochBoundary {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return append([]record.EpochBoundary(nil), l.mu.boundaries...)
 }
 
-// TruncateTo implements repl.Log.
-func (l *Log) TruncateTo(to record.Position) error {
+func (l *memLog) TruncateTo(to record.Position) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.failed != nil {
 		return l.mu.failed
 	}
-	l.mu.cuts = append(l.mu.cuts, Truncation{l.end(), to})
+	l.mu.cuts = append(l.mu.cuts, truncation{l.end(), to})
 	for n := len(l.mu.ends); n > 0 && l.mu.ends[n-1] > to; n-- {
 		l.mu.ends = l.mu.ends[:n-1]
 	}
 	if l.end() < to || len(l.mu.ends) > 0 && l.mu.ends[len(l.mu.ends)-1] != to || len(l.mu.ends) == 0 && to != 0 {
-		return fmt.Errorf("%w: truncate to %d", ErrGap, to)
+		return fmt.Errorf("%w: truncate to %d", errGap, to)
 	}
 	l.mu.buf = l.mu.buf[:to:to]
 	l.mu.written, l.mu.flush = min(l.mu.written, to), min(l.mu.flush, to)
@@ -183,8 +177,7 @@ func (l *Log) TruncateTo(to record.Position) error {
 	return nil
 }
 
-// Subscribe implements repl.Log.
-func (l *Log) Subscribe(of record.PositionMask) (<-chan struct{}, func()) {
+func (l *memLog) Subscribe(of record.PositionMask) (<-chan struct{}, func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := make(chan struct{}, 1)
@@ -196,15 +189,14 @@ func (l *Log) Subscribe(of record.PositionMask) (<-chan struct{}, func()) {
 	}
 }
 
-// Err implements repl.Log.
-func (l *Log) Err() error {
+func (l *memLog) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.failed
 }
 
 // HoldWrites suspends writes while on is true. Appended batches stay buffered.
-func (l *Log) HoldWrites(on bool) {
+func (l *memLog) HoldWrites(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.holdWrite = on
@@ -212,7 +204,7 @@ func (l *Log) HoldWrites(on bool) {
 }
 
 // HoldFlush suspends flushes while on is true, like a hung disk.
-func (l *Log) HoldFlush(on bool) {
+func (l *memLog) HoldFlush(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.holdFlush = on
@@ -220,7 +212,7 @@ func (l *Log) HoldFlush(on bool) {
 }
 
 // SetFull simulates a full disk while on is true.
-func (l *Log) SetFull(on bool) {
+func (l *memLog) SetFull(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.full = on
@@ -228,21 +220,21 @@ func (l *Log) SetFull(on bool) {
 }
 
 // Fail makes the log fail permanently. It accepts and flushes no further data.
-func (l *Log) Fail(err error) {
+func (l *memLog) Fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.failed = fmt.Errorf("%w: %w", ErrClosed, err)
+	l.mu.failed = fmt.Errorf("%w: %w", errLogFailed, err)
 	l.notify(everything)
 }
 
 // Crash discards unflushed data, like a power failure. No leader or follower may be using the log.
-func (l *Log) Crash() {
+func (l *memLog) Crash() {
 	l.mu.Lock()
 	to := l.mu.flush
 	l.mu.holdFlush, l.mu.holdWrite = false, false
 	l.mu.Unlock()
 	if err := l.TruncateTo(to); err != nil {
-		panic(fmt.Sprintf("repltest: crash at %d: %v", to, err))
+		panic(fmt.Sprintf("crash at %d: %v", to, err))
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -250,36 +242,29 @@ func (l *Log) Crash() {
 }
 
 // Trim discards the log before a batch boundary, like retention.
-func (l *Log) Trim(to record.Position) {
+func (l *memLog) Trim(to record.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.start = to
 }
 
 // Bytes returns a copy of the whole log.
-func (l *Log) Bytes() []byte {
+func (l *memLog) Bytes() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return append([]byte(nil), l.mu.buf...)
 }
 
 // Truncations returns the truncations since the last Crash.
-func (l *Log) Truncations() []Truncation {
+func (l *memLog) Truncations() []truncation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return append([]Truncation(nil), l.mu.cuts...)
+	return append([]truncation(nil), l.mu.cuts...)
 }
 
-// Subscribers returns the number of active subscriptions.
-func (l *Log) Subscribers() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.mu.subs)
-}
+func (l *memLog) end() record.Position { return record.Position(len(l.mu.buf)) }
 
-func (l *Log) end() record.Position { return record.Position(len(l.mu.buf)) }
-
-func (l *Log) appendBatch(epoch record.Epoch, raw []byte) {
+func (l *memLog) appendBatch(epoch record.Epoch, raw []byte) {
 	if epoch > l.mu.epoch {
 		l.mu.epoch = epoch
 		l.mu.boundaries = append(l.mu.boundaries, record.EpochBoundary{Epoch: epoch, Start: l.end()})
@@ -288,7 +273,7 @@ func (l *Log) appendBatch(epoch record.Epoch, raw []byte) {
 	l.mu.ends = append(l.mu.ends, l.end())
 }
 
-func (l *Log) writeAndFlush() {
+func (l *memLog) writeAndFlush() {
 	if l.mu.failed != nil {
 		return
 	}
@@ -305,7 +290,7 @@ const everything = ^record.PositionMask(0)
 
 // notify signals only the subscribers of the positions that moved, so that tests detect a missing
 // subscription.
-func (l *Log) notify(moved record.PositionMask) {
+func (l *memLog) notify(moved record.PositionMask) {
 	l.mu.told = l.positionsLocked()
 	for c, of := range l.mu.subs {
 		if moved != everything && moved&of == 0 {
@@ -316,4 +301,30 @@ func (l *Log) notify(moved record.PositionMask) {
 		default:
 		}
 	}
+}
+
+func TestMemLogHoldsWritesAndFlushes(t *testing.T) {
+	l := newMemLog()
+	_, err := l.Append(1, 0, message("m"))
+	require.NoError(t, err)
+	one := l.Positions().Append
+	l.HoldFlush(true)
+	_, err = l.Append(1, 0, message("m"))
+	require.NoError(t, err)
+	two := l.Positions().Append
+	l.HoldWrites(true)
+	three, err := l.Append(1, 0, message("m"))
+	require.NoError(t, err)
+	require.Equal(t, record.Positions{Append: three, Written: two, Flush: one, Epoch: 1}, l.Positions())
+	b, err := l.ReadInto(new(reuse.Buffer), two, 1<<20)
+	require.NoError(t, err)
+	require.Empty(t, b, "unwritten batches cannot be read")
+	l.Crash()
+	require.Equal(t, record.Positions{Append: one, Written: one, Flush: one, Epoch: 1}, l.Positions())
+
+	require.NoError(t, l.Err())
+	l.Fail(errors.New("gone"))
+	_, err = l.Append(1, 0, message("m"))
+	require.ErrorIs(t, err, errLogFailed)
+	require.ErrorIs(t, l.Err(), errLogFailed)
 }

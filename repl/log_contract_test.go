@@ -1,4 +1,4 @@
-package repltest
+package repl_test
 
 import (
 	"bytes"
@@ -13,9 +13,13 @@ import (
 	"baton/store/record/reuse"
 )
 
-// CheckLog tests that an implementation meets the contract of repl.Log. open must return an empty
+func TestMemLogMeetsContract(t *testing.T) {
+	checkLogContract(t, func(*testing.T) repl.Log { return newMemLog() })
+}
+
+// checkLogContract tests that an implementation meets the contract of repl.Log. open must return an empty
 // log. It is called by each subtest and may register cleanups.
-func CheckLog(t *testing.T, open func(t *testing.T) repl.Log) {
+func checkLogContract(t *testing.T, open func(t *testing.T) repl.Log) {
 	t.Run("append, then read whole batches", func(t *testing.T) {
 		l := open(t)
 		end := appendBatches(t, l, 1, 10, 100)
@@ -29,7 +33,7 @@ func CheckLog(t *testing.T, open func(t *testing.T) repl.Log) {
 		require.Len(t, mustRead(t, l, 0, int(first.Length)*2+1), int(first.Length)*2, "never part of a batch")
 		require.Empty(t, mustRead(t, l, end, 1<<20), "nothing at the end")
 	})
-	t.Run("a copy takes the same bytes", func(t *testing.T) {
+	t.Run("a replica stores the same bytes", func(t *testing.T) {
 		a, b := open(t), open(t)
 		appendBatches(t, a, 1, 3, 50)
 		end := appendBatches(t, a, 4, 3, 50)
@@ -42,7 +46,7 @@ func CheckLog(t *testing.T, open func(t *testing.T) repl.Log) {
 		require.Equal(t, a.EpochBoundaries(), b.EpochBoundaries())
 		require.EqualValues(t, 4, b.Positions().Epoch)
 	})
-	t.Run("what does not continue the log is refused", func(t *testing.T) {
+	t.Run("a non-contiguous batch is refused", func(t *testing.T) {
 		a, b := open(t), open(t)
 		end := appendBatches(t, a, 1, 2, 50)
 		awaitFlushed(t, a, end)
@@ -53,7 +57,7 @@ func CheckLog(t *testing.T, open func(t *testing.T) repl.Log) {
 		require.Error(t, err)
 		require.Zero(t, b.Positions().Append)
 	})
-	t.Run("of batches with one that is not valid nothing is appended", func(t *testing.T) {
+	t.Run("one invalid batch rejects the whole append", func(t *testing.T) {
 		a, b := open(t), open(t)
 		awaitFlushed(t, a, appendBatches(t, a, 1, 2, 50))
 		all := bytes.Clone(mustRead(t, a, 0, 1<<20))
@@ -81,7 +85,7 @@ func CheckLog(t *testing.T, open func(t *testing.T) repl.Log) {
 		require.Equal(t, record.Positions{}, l.Positions())
 		require.Empty(t, l.EpochBoundaries())
 	})
-	t.Run("what could not be applied is refused", func(t *testing.T) {
+	t.Run("an invalid batch is refused", func(t *testing.T) {
 		l := open(t)
 		for _, b := range []*record.Batch{{}, invalidBatch(record.TypeAck), invalidBatch(99)} {
 			_, err := l.Append(1, 0, b)
@@ -90,7 +94,7 @@ func CheckLog(t *testing.T, open func(t *testing.T) repl.Log) {
 		require.Zero(t, l.Positions())
 		awaitFlushed(t, l, appendBatches(t, l, 1, 1, 50)) // the log is still usable
 	})
-	t.Run("the signal comes for writes and flushes", func(t *testing.T) {
+	t.Run("subscribers are notified of writes and flushes", func(t *testing.T) {
 		l := open(t)
 		wrote, cancelWrote := l.Subscribe(record.WrittenChanged)
 		defer cancelWrote()
