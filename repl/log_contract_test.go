@@ -11,10 +11,21 @@ import (
 	"baton/repl"
 	"baton/store/record"
 	"baton/store/record/reuse"
+	"baton/store/vfs/vfstest"
+	"baton/store/wal"
 )
 
 func TestMemLogMeetsContract(t *testing.T) {
 	checkLogContract(t, func(*testing.T) repl.Log { return newMemLog() })
+}
+
+func TestWALMeetsContract(t *testing.T) {
+	checkLogContract(t, func(t *testing.T) repl.Log {
+		l, _, err := wal.Open(wal.Config{Dir: "/data", FS: vfstest.NewMem(), SegmentSize: 64 << 10})
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, l.Close()) })
+		return l
+	})
 }
 
 // checkLogContract tests that an implementation meets the contract of repl.Log. open must return an empty
