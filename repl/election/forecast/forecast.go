@@ -7,6 +7,7 @@
 package forecast
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -135,12 +136,11 @@ func RecoveryPlans(s Situation) (ways [][]Remedy) {
 	}
 	all := possibleRemedies(s)
 	for size := 1; size <= min(maxRemedies, len(all)) && len(ways) == 0; size++ {
-		forEachSubset(all, size, func(set []Remedy) bool {
-			if Simulate(s.withRemedies(set)).Leader != "" {
-				ways = append(ways, slices.Clone(set))
+		for _, set := range subsets(all, size) {
+			if len(ways) < maxPlans && Simulate(s.withRemedies(set)).Leader != "" {
+				ways = append(ways, set)
 			}
-			return len(ways) < maxPlans
-		})
+		}
 	}
 	return ways
 }
@@ -182,34 +182,23 @@ func (s Situation) withRemedies(done []Remedy) Situation {
 		if !r.Heal {
 			continue
 		}
-		left := map[Route]bool{}
-		for w, is := range s.Cut {
-			left[w] = is && w.From != r.Node && w.To != r.Node
-		}
-		s.Cut = left
+		s.Cut = maps.Clone(s.Cut)
+		maps.DeleteFunc(s.Cut, func(w Route, _ bool) bool { return w.From == r.Node || w.To == r.Node })
 	}
 	return s
 }
 
-// forEachSubset calls f for each subset of all with the given size, until f returns false.
-func forEachSubset(all []Remedy, size int, f func([]Remedy) bool) {
-	var set []Remedy
-	var from func(i int) bool
-	from = func(i int) bool {
-		if len(set) == size {
-			return f(set)
-		}
-		for ; i < len(all); i++ {
-			set = append(set, all[i])
-			more := from(i + 1)
-			set = set[:len(set)-1]
-			if !more {
-				return false
-			}
-		}
-		return true
+// subsets returns the subsets of all that have the given size, in lexicographic order.
+func subsets(all []Remedy, size int) (sets [][]Remedy) {
+	if size == 0 {
+		return [][]Remedy{nil}
 	}
-	from(0)
+	for i, first := range all {
+		for _, rest := range subsets(all[i+1:], size-1) {
+			sets = append(sets, append([]Remedy{first}, rest...))
+		}
+	}
+	return sets
 }
 
 // Durations in the simulation. The timeouts match a node's defaults and do not affect the winner.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -96,12 +97,8 @@ func newWorld(s Situation) *world {
 		w.nodes = append(w.nodes, &node{Node: n, w: w})
 		w.next = max(w.next, n.Sequence+1)
 	}
-	slices.SortStableFunc(w.nodes, func(a, b *node) int {
-		if none := a.Sequence == 0; none != (b.Sequence == 0) {
-			return map[bool]int{true: 1, false: -1}[none]
-		}
-		return cmp.Compare(a.Sequence, b.Sequence)
-	})
+	joinOrder := func(n *node) uint64 { return cmp.Or(n.Sequence, math.MaxUint64) } // nodes without a znode join last
+	slices.SortStableFunc(w.nodes, func(a, b *node) int { return cmp.Compare(joinOrder(a), joinOrder(b)) })
 	for _, n := range w.nodes {
 		n.startLoop()
 	}
@@ -121,7 +118,7 @@ func (n *node) startLoop() {
 		n.leads = &leadership{epoch: n.Leading, start: n.End, voters: maps.Clone(voters), commit: n.End}
 	}
 	n.loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, NewID: n.w.newBallot}, n, self)
-	if l := n.w.leaderOf(n.Following); l != nil && n.Following != 0 {
+	if l := n.w.findNode(func(m *node) bool { return m.Leading == n.Following }); l != nil && n.Following != 0 {
 		n.link = &link{to: l.ID, epoch: n.Following, up: true}
 		n.loop.Self.Following, n.loop.Self.FollowingAt, n.loop.Self.LinkUp = n.Following, l.ID, true
 	}
@@ -139,21 +136,15 @@ func (n *node) startLoop() {
 	}
 }
 
-func (w *world) leaderOf(epoch record.Epoch) *node {
-	i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.Leading == epoch })
-	if i < 0 {
-		return nil
+// findNode returns the first matching node, or nil.
+func (w *world) findNode(match func(*node) bool) *node {
+	if i := slices.IndexFunc(w.nodes, match); i >= 0 {
+		return w.nodes[i]
 	}
-	return w.nodes[i]
+	return nil
 }
 
-func (w *world) byID(id string) *node {
-	i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.ID == id })
-	if i < 0 {
-		return nil
-	}
-	return w.nodes[i]
-}
+func (w *world) byID(id string) *node { return w.findNode(func(n *node) bool { return n.ID == id }) }
 
 func (w *world) newBallot() string {
 	w.ballots++
@@ -179,14 +170,10 @@ func (w *world) expireSessions() {
 }
 
 func (w *world) viewFor(n *node) election.View {
-	if !n.reachesZooKeeper() {
-		if n.view.Reads == 0 { // the node keeps the view from before it was disconnected
-			n.view = w.view()
-		}
-		n.view.Connected = false
-		return n.view
+	if n.reachesZooKeeper() || n.view.Reads == 0 { // a disconnected node keeps its last view
+		n.view = w.view()
 	}
-	n.view = w.view()
+	n.view.Connected = n.reachesZooKeeper()
 	return n.view
 }
 
@@ -273,12 +260,14 @@ func (n *node) followers() (out []*node) {
 	return out
 }
 
+func (n *node) votingFollowers() []*node {
+	return slices.DeleteFunc(n.followers(), func(f *node) bool { return n.leads.voters[f.ID] != f.Incarnation })
+}
+
 func (n *node) advanceCommit() {
 	var acks []quorum.Ack
-	for _, f := range n.followers() {
-		if n.leads.voters[f.ID] == f.Incarnation {
-			acks = append(acks, quorum.Ack{Received: f.End, Flushed: f.End})
-		}
+	for _, f := range n.votingFollowers() {
+		acks = append(acks, quorum.Ack{Received: f.End, Flushed: f.End})
 	}
 	rule := tally.Rule{Policy: n.w.Policy, Membership: quorum.Membership{Replicas: n.Replicas}, EpochEnd: n.leads.start}
 	was := n.leads.commit
@@ -293,15 +282,9 @@ func (n *node) canCommit() bool {
 	if n.Down || n.Halted || n.leads == nil || n.leads.commit < n.leads.start {
 		return false
 	}
-	n.End++
-	defer func() { n.End-- }()
-	var acks []quorum.Ack
-	for _, f := range n.followers() {
-		if n.leads.voters[f.ID] == f.Incarnation {
-			acks = append(acks, quorum.Ack{Received: n.End, Flushed: n.End})
-		}
-	}
-	return quorum.Commit(n.w.Policy, n.Replicas, quorum.Self{Written: n.End, Flush: n.End}, acks, n.leads.start, 0) == n.End
+	end := n.End + 1
+	acks := slices.Repeat([]quorum.Ack{{Received: end, Flushed: end}}, len(n.votingFollowers()))
+	return quorum.Commit(n.w.Policy, n.Replicas, quorum.Self{Written: end, Flush: end}, acks, n.leads.start, 0) == end
 }
 
 // isDecided reports whether an election was held and its winner can commit.
@@ -416,11 +399,9 @@ func (n *node) StopLeading(string) {
 func (n *node) Followers() election.Followers {
 	n.advanceCommit()
 	f := election.Followers{Ready: n.leads.commit >= n.leads.start}
-	for _, m := range n.followers() {
-		if n.leads.voters[m.ID] == m.Incarnation {
-			f.Attached++
-			f.InSync = append(f.InSync, m.ID)
-		}
+	for _, m := range n.votingFollowers() {
+		f.Attached++
+		f.InSync = append(f.InSync, m.ID)
 	}
 	return f
 }

@@ -71,10 +71,7 @@ func (r *rules) electLeader(b ballot) outcome {
 	}
 	first, low := -1, uint64(1<<63)
 	for i, m := range b.member {
-		if b.seen>>i&1 == 0 {
-			continue
-		}
-		if m.sealed == 0 {
+		if b.seen>>i&1 == 0 || m.sealed == 0 {
 			continue
 		}
 		seq := uint64(i+nodes-int(b.first)) % nodes

@@ -2,6 +2,7 @@ package explore
 
 import (
 	"encoding/binary"
+	"slices"
 	"unsafe"
 )
 
@@ -98,15 +99,7 @@ func (n *node) clearLeaderState() {
 // hasCommitted reports whether node n's log contains all committed entries.
 func (s *state) hasCommitted(n int8) bool {
 	nd := &s.node[n]
-	if nd.n < s.length {
-		return false
-	}
-	for i := range s.length {
-		if nd.log[i] != s.committed[i] {
-			return false
-		}
-	}
-	return true
+	return nd.n >= s.length && slices.Equal(nd.log[:s.length], s.committed[:s.length])
 }
 
 // normalizeState clears the fields that cannot affect later steps, so that equivalent states become

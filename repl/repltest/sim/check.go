@@ -68,9 +68,6 @@ func (c *checker) onAppend(n *node, e entry) {
 	c.content[at] = e.chain
 }
 
-// isStrict reports whether the sync policy guarantees that no committed entry is lost.
-func (c *checker) isStrict() bool { return c.s.strict }
-
 // onAccept checks that a follower accepts no frame from an epoch below its seal.
 func (c *checker) onAccept(n *node, epoch record.Epoch) {
 	if epoch < n.disk.sealed {
@@ -130,7 +127,7 @@ func (c *checker) onLead(p *process, e record.Epoch) {
 			c.s.failf("the leader of epoch %d, %s, lacks position %d of the log that the operator chose", e, p.n.id, f.log[last].end)
 		}
 	}
-	if c.isStrict() {
+	if c.s.strict {
 		c.checkLeaderCompleteness(p, "the leader of epoch %d, %s, lacks committed position %d", e)
 	}
 }
@@ -217,7 +214,7 @@ func (c *checker) onCommit(l *leadership, to record.Position) {
 	for i := p.n.disk.entriesUpTo(to) - 1; i >= 0 && c.copies[log[i].chain] == 0; i-- {
 		c.copies[log[i].chain] = smallestQuorum(l.membership, l.membership.Replicas)
 	}
-	if !c.isStrict() || e < c.history {
+	if !c.s.strict || e < c.history {
 		return
 	}
 	for i, entry := range log {
@@ -282,7 +279,7 @@ func (c *checker) checkReplication(p *process, e record.Epoch, replicas int, to 
 
 // onApply checks that only committed entries are applied.
 func (c *checker) onApply(n *node, e entry) {
-	if c.isStrict() && c.copies[e.chain] == 0 {
+	if c.s.strict && c.copies[e.chain] == 0 {
 		c.s.failf("%s applies (%d, %d), which is not committed", n.id, e.epoch, e.end)
 	}
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"sort"
 	"time"
 
 	"baton/repl/election"
@@ -64,36 +65,15 @@ func (d *disk) endOf(n int) record.LogEnd {
 	return record.LogEnd{Epoch: d.log[n-1].epoch, Position: d.log[n-1].end}
 }
 
-func (d *disk) end() record.Position {
-	if len(d.log) == 0 {
-		return 0
-	}
-	return d.log[len(d.log)-1].end
-}
+func (d *disk) end() record.Position { return d.endOf(len(d.log)).Position }
 
-func (d *disk) flushEnd() record.Position {
-	if d.flushed == 0 {
-		return 0
-	}
-	return d.log[d.flushed-1].end
-}
+func (d *disk) flushEnd() record.Position { return d.endOf(d.flushed).Position }
 
-func (d *disk) lastEpoch() record.Epoch {
-	if len(d.log) == 0 {
-		return 0
-	}
-	return d.log[len(d.log)-1].epoch
-}
+func (d *disk) lastEpoch() record.Epoch { return d.endOf(len(d.log)).Epoch }
 
 // entriesUpTo returns the number of entries that end at or before p.
 func (d *disk) entriesUpTo(p record.Position) int {
-	n, _ := slices.BinarySearchFunc(d.log, p, func(e entry, p record.Position) int {
-		if e.end <= p {
-			return -1
-		}
-		return 1
-	})
-	return n
+	return sort.Search(len(d.log), func(i int) bool { return d.log[i].end > p })
 }
 
 // divergeLog describes the log for diverge.Decide.

@@ -14,10 +14,11 @@ func (s *Sim) injectFault() {
 		return
 	}
 	w := s.swarm
-	all := []struct {
+	type fault struct {
 		on bool
 		do func(*node)
-	}{
+	}
+	all := []fault{
 		{w.kill, func(n *node) { s.crashNode(n, false) }}, {w.power, func(n *node) { s.crashNode(n, true) }},
 		{w.pause, s.pauseProcess}, {w.wipe, s.wipeDisk}, {w.cut, s.partitionNetwork}, {w.oneway, s.partitionOneWay}, {w.breakLinks, s.breakLinks},
 		{w.zkCut, s.zkCut}, {w.zkDown, s.zkDown}, {w.zkWipe, s.zkWipe}, {w.zkRollback, s.zkRollback}, {w.expire, s.expireSession},
@@ -26,12 +27,7 @@ func (s *Sim) injectFault() {
 		{w.loseSegment, s.loseSegment}, {w.loseMeta, s.loseMeta}, {w.rollBack, s.rollBack}, {w.rollBack, s.rollBack},
 		{w.blackout, s.powerOffAll}, {w.longOutage, s.longOutage},
 	}
-	all = slices.DeleteFunc(all, func(f struct {
-		on bool
-		do func(*node)
-	}) bool {
-		return !f.on
-	})
+	all = slices.DeleteFunc(all, func(f fault) bool { return !f.on })
 	if len(all) > 0 {
 		n := s.nodes[s.randomNodeIndex()]
 		if l := s.newestLeader(); l != nil && s.chance(1, 3) {
@@ -62,7 +58,7 @@ func (s *Sim) crashNode(n *node, power bool) {
 	}
 	s.tracef("FAULT %s is killed, power lost: %v", n.id, power)
 	n.stop(power)
-	s.after(s.faultDuration(), func() { n.start() })
+	s.after(s.faultDuration(), n.start)
 	if power && s.chance(1, 8) {
 		s.powerOffAll(n)
 	}
@@ -78,7 +74,7 @@ func (s *Sim) pauseProcess(n *node) {
 		d += sessionTimeout
 	}
 	s.tracef("FAULT %s is paused for %s", n.id, d)
-	p.pause()
+	p.paused = true
 	if p.zk.session != nil {
 		s.zk.startSessionTimeout(p.zk.session)
 	}
@@ -113,7 +109,7 @@ func (s *Sim) wipeDisk(n *node) {
 	s.recordStorageFault(n, "the disk is replaced")
 	n.stop(true)
 	n.newDisk()
-	s.after(s.faultDuration(), func() { n.start() })
+	s.after(s.faultDuration(), n.start)
 }
 
 // trimLog discards a random prefix of the node's applied and flushed log.
@@ -181,12 +177,7 @@ func (s *Sim) zkCut(n *node) {
 func (s *Sim) zkDown(*node) {
 	d := s.faultDuration()
 	s.tracef("FAULT ZooKeeper is down for %s", d)
-	s.zk.downUntil = max(s.zk.downUntil, s.now+d)
-	for _, n := range s.nodes {
-		if n.proc != nil {
-			n.proc.zk.cutOff()
-		}
-	}
+	s.zk.stopUntil(s.now + d)
 }
 
 func (s *Sim) zkWipe(*node) {
@@ -300,9 +291,7 @@ func (n *node) isNonMember() bool {
 func (s *Sim) clearFaults() {
 	s.zk.downUntil = 0
 	for i, n := range s.nodes {
-		for j := range s.nodes {
-			s.cuts[i][j] = 0
-		}
+		clear(s.cuts[i])
 		n.slowUntil, n.portInUseUntil, n.zkCut = 0, 0, 0
 		if n.proc != nil {
 			s.resumeProcess(n.proc)

@@ -320,10 +320,7 @@ func (p *process) appendEntry(e entry) {
 func (d *disk) readEntries(from record.Position, room, most int) (list []entry, to record.Position) {
 	to = from
 	for _, e := range d.log[d.entriesUpTo(from):] {
-		if len(list) == most || len(list) > 0 && int(e.end-from) > room {
-			break
-		}
-		if e.damaged {
+		if len(list) == most || len(list) > 0 && int(e.end-from) > room || e.damaged {
 			break
 		}
 		list = append(list, e)

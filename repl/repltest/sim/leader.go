@@ -107,9 +107,7 @@ func (l *leadership) appendEntry(start election.Membership) record.Position {
 // propose appends and replicates an entry. done receives true if it is committed in time.
 func (l *leadership) propose(done func(bool)) {
 	if l.ended || l.draining || l.transferTo != "" {
-		if done != nil {
-			done(false)
-		}
+		done(false)
 		return
 	}
 	l.waiting = append(l.waiting, proposal{l.appendEntry(election.Membership{}), l.p.n.s.now, done})
@@ -122,9 +120,7 @@ func (l *leadership) propose(done func(bool)) {
 func (l *leadership) stop() {
 	l.closeSessions()
 	for _, w := range l.waiting {
-		if w.done != nil {
-			w.done(false)
-		}
+		w.done(false)
 	}
 	l.waiting = nil
 }
@@ -246,9 +242,7 @@ func (l *leadership) advanceCommit() {
 	s.check.onCommit(l, to)
 	l.p.applyUpTo(to)
 	for len(l.waiting) > 0 && l.waiting[0].end <= to {
-		if f := l.waiting[0].done; f != nil {
-			f(true)
-		}
+		l.waiting[0].done(true)
 		l.waiting = l.waiting[1:]
 	}
 	if first {
@@ -294,9 +288,7 @@ func (l *leadership) onTick() {
 		l.updatePeer(id, pe)
 	}
 	for len(l.waiting) > 0 && s.now-l.waiting[0].at > proposalTimeout {
-		if f := l.waiting[0].done; f != nil {
-			f(false)
-		}
+		l.waiting[0].done(false)
 		l.waiting = l.waiting[1:]
 	}
 	l.sendEntries()

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"baton/repl/internal/diverge"
@@ -48,7 +49,6 @@ const (
 	refusedFenced
 	refusedNotMember
 	refusedDiverged
-	refusedProtocol
 )
 
 // conn is one end of a connection. Messages arrive in order after a network delay, and are held
@@ -178,7 +178,6 @@ func (s *Sim) breakConns(i int) {
 // hangUpAll closes the connections of a dead process. If silent is true, as after a power loss, the
 // peers are not notified.
 func (p *process) hangUpAll(silent bool) {
-	kept := p.n.s.conns[:0]
 	for _, c := range p.n.s.conns {
 		if c.owner == p && !c.closed {
 			c.closed = true
@@ -186,9 +185,6 @@ func (p *process) hangUpAll(silent bool) {
 				c.hangUp()
 			}
 		}
-		if !c.closed {
-			kept = append(kept, c)
-		}
 	}
-	p.n.s.conns = kept
+	p.n.s.conns = slices.DeleteFunc(p.n.s.conns, func(c *conn) bool { return c.closed })
 }

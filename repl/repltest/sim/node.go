@@ -151,10 +151,6 @@ func (n *node) notifyProcess(f func(*process)) {
 	}
 }
 
-func (p *process) pause() {
-	p.paused = true
-}
-
 func (p *process) unpause() {
 	p.paused = false
 	for len(p.held) > 0 && !p.paused && !p.dead {

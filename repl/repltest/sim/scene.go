@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"fmt"
-	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -30,20 +28,13 @@ type Actor struct {
 // exists but is not started.
 func NewScene(cfg Config) *Scene {
 	ms := time.Millisecond
-	s := &Sim{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 1)), byID: map[string]*node{}, counted: map[string]string{},
-		swarm: swarm{window: 2000, delay: ms / 10, zkDelay: ms / 2, flush: ms, produce: 20 * ms}, strict: cfg.Policy.RequiresQuorum()}
+	s := newSim(cfg, 1)
+	s.swarm = swarm{window: 2000, delay: ms / 10, zkDelay: ms / 2, flush: ms, produce: 20 * ms}
+	s.strict = cfg.Policy.RequiresQuorum()
 	s.tracef("a scene of %d replicas, %s", cfg.Replicas, cfg.Policy)
-	s.zk, s.check = newZooKeeper(s), newChecker(s)
-	count := cfg.Replicas + 1
-	s.cuts = make([][]time.Duration, count)
-	for i := range count {
-		s.cuts[i] = make([]time.Duration, count)
-		n := &node{s: s, i: i, id: fmt.Sprintf("n%d", i+1), replicas: cfg.Replicas, speed: 1}
-		s.nodes, s.byID[n.id] = append(s.nodes, n), n
-		n.newDisk()
-		if i < n.replicas {
-			s.after(time.Duration(i)*10*ms, n.start)
-		}
+	s.addNodes(cfg.Replicas + 1)
+	for i, n := range s.nodes[:cfg.Replicas] {
+		s.after(time.Duration(i)*10*ms, n.start)
 	}
 	c := &Scene{s}
 	c.Run(5 * time.Second)
@@ -76,7 +67,7 @@ func (c *Scene) Do(what string) {
 	case "start":
 		n.start()
 	case "pause":
-		n.proc.pause()
+		n.proc.paused = true
 		s.zk.startSessionTimeout(n.proc.zk.session)
 	case "continue":
 		s.resumeProcess(n.proc)
@@ -101,12 +92,7 @@ func (c *Scene) Do(what string) {
 		c.partitionUntil(n, nil, 0)
 		n.zkCut = 0
 	case "zookeeper-down":
-		s.zk.downUntil = forever
-		for _, n := range s.nodes {
-			if n.proc != nil {
-				n.proc.zk.cutOff()
-			}
-		}
+		s.zk.stopUntil(forever)
 	case "zookeeper-up":
 		s.zk.downUntil = s.now
 	case "busy":

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -24,7 +25,7 @@ type Sim struct {
 	cuts   [][]time.Duration // time at which the partition ends, by source and destination index
 	zk     *zookeeper
 	check  *checker
-	strict bool
+	strict bool // the sync policy guarantees that no committed entry is lost
 	ids    uint64
 	faults int
 
@@ -38,12 +39,17 @@ type Sim struct {
 	violation   string
 }
 
+func newSim(cfg Config, randomStream uint64) *Sim {
+	s := &Sim{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, randomStream)), byID: map[string]*node{}, counted: map[string]string{}}
+	s.zk, s.check = newZooKeeper(s), newChecker(s)
+	return s
+}
+
 // Run simulates a cluster until an invariant is violated, or until the cluster has recovered after
 // the fault injection phase.
 func Run(cfg Config) Result {
-	s := &Sim{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x9e3779b97f4a7c15)), byID: map[string]*node{}, counted: map[string]string{}}
+	s := newSim(cfg, 0x9e3779b97f4a7c15)
 	s.randomizeConfig()
-	s.zk, s.check = newZooKeeper(s), newChecker(s)
 	s.createNodes()
 	s.after(s.swarm.produce, s.produceLoad)
 	s.after(s.randomDelay(s.swarm.every), s.injectFault)
@@ -66,15 +72,9 @@ func (s *Sim) randomizeConfig() {
 		policy = []quorum.Policy{quorum.QuorumMem, quorum.LocalDisk, quorum.RemoteMem, quorum.RemoteDisk,
 			quorum.LocalDisk | quorum.RemoteMem, quorum.QuorumMem | quorum.LocalDisk, quorum.LocalMem}[s.rng.IntN(7)]
 	}
-	if s.cfg.Replicas == 0 {
-		s.cfg.Replicas = replicas
-	}
-	if s.cfg.Faulty == 0 {
-		s.cfg.Faulty = faulty
-	}
-	if s.cfg.Policy == 0 {
-		s.cfg.Policy = policy
-	}
+	s.cfg.Replicas = cmp.Or(s.cfg.Replicas, replicas)
+	s.cfg.Faulty = cmp.Or(s.cfg.Faulty, faulty)
+	s.cfg.Policy = cmp.Or(s.cfg.Policy, policy)
 	ms := time.Millisecond
 	w := swarm{window: pick(400, 400, 2000),
 		every: time.Duration(pick(200, 500, 1000, 2000)) * ms, delay: time.Duration(pick(1, 1, 5, 50)) * ms,
@@ -154,21 +154,27 @@ func (s *Sim) createNodes() {
 		count = max(count, machines)
 		s.after(time.Second, s.changeMembership)
 	}
-	s.cuts = make([][]time.Duration, count)
-	for i := range s.cuts {
-		s.cuts[i] = make([]time.Duration, count)
-		n := &node{s: s, i: i, id: fmt.Sprintf("n%d", i+1), replicas: s.cfg.Replicas, speed: 1}
+	s.addNodes(count)
+	for i, n := range s.nodes {
 		if s.swarm.clocks {
 			n.offset, n.speed = s.upTo(1000*time.Hour), 0.85+0.3*s.rng.Float64()
 		}
 		if s.swarm.weights {
 			n.weight = s.rng.IntN(3)
 		}
-		s.nodes, s.byID[n.id] = append(s.nodes, n), n
-		n.newDisk()
 		if i < s.cfg.Replicas {
 			s.after(s.randomDelay(100*time.Millisecond), n.start)
 		}
+	}
+}
+
+// addNodes creates count stopped machines with empty disks.
+func (s *Sim) addNodes(count int) {
+	for i := range count {
+		n := &node{s: s, i: i, id: fmt.Sprintf("n%d", i+1), replicas: s.cfg.Replicas, speed: 1}
+		n.newDisk()
+		s.nodes, s.byID[n.id] = append(s.nodes, n), n
+		s.cuts = append(s.cuts, make([]time.Duration, count))
 	}
 }
 
@@ -225,9 +231,7 @@ func (s *Sim) awaitRecovery() string {
 			if why := s.foreignDisk(); why != "" {
 				return why
 			}
-			if missing == "" {
-				missing = "producers hear nothing"
-			}
+			missing = cmp.Or(missing, "no proposal is confirmed")
 			s.failf("not whole %s after the last fault, and no forced recovery is offered: %s", livenessTimeout, missing)
 		}
 	}

@@ -214,3 +214,13 @@ func (z *zookeeper) dropAll() {
 		}
 	}
 }
+
+// stopUntil makes ZooKeeper unavailable until at least the given virtual time.
+func (z *zookeeper) stopUntil(until time.Duration) {
+	z.downUntil = max(z.downUntil, until)
+	for _, n := range z.s.nodes {
+		if n.proc != nil {
+			n.proc.zk.cutOff()
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -219,12 +220,7 @@ func (c *client) postView() {
 	for _, m := range c.members {
 		v.Members = append(v.Members, m.data)
 	}
-	slices.SortFunc(v.Members, func(a, b election.Member) int {
-		if a.Sequence < b.Sequence {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(v.Members, func(a, b election.Member) int { return cmp.Compare(a.Sequence, b.Sequence) })
 	c.p.role.post(func(r *role) { r.onView(v) })
 	c.syncMember() // the client's own znode may have been removed
 }

@@ -103,12 +103,14 @@ func (d *Disk) resizeFile(e *diskEntry, size int64) {
 	e.size = size
 }
 
-// untrackFile removes and returns the size record of a file. The caller holds d.mu.
-func (d *Disk) untrackFile(name string) *diskEntry {
+// freeFile releases the space of a removed file. The caller holds d.mu.
+func (d *Disk) freeFile(name string) {
 	name = filepath.Clean(name)
-	e := d.mu.files[name]
-	delete(d.mu.files, name)
-	return e
+	if e := d.mu.files[name]; e != nil {
+		d.resizeFile(e, 0)
+		e.removed = true
+		delete(d.mu.files, name)
+	}
 }
 
 func (d *Disk) Rename(from, to string) error {
@@ -117,15 +119,9 @@ func (d *Disk) Rename(from, to string) error {
 	if err := d.FS.Rename(from, to); err != nil {
 		return err
 	}
-	if e := d.untrackFile(to); e != nil {
-		d.resizeFile(e, 0)
-		e.removed = true
-	}
-	if e := d.untrackFile(from); e != nil {
-		d.mu.files[filepath.Clean(to)] = e
-	}
-	for name, e := range d.mu.files { // if a directory was renamed, update the files below it
-		if below, ok := strings.CutPrefix(name, filepath.Clean(from)+"/"); ok {
+	d.freeFile(to)
+	for name, e := range d.mu.files { // from is a file, or a directory with files below it
+		if below, ok := strings.CutPrefix(name+"/", filepath.Clean(from)+"/"); ok {
 			delete(d.mu.files, name)
 			d.mu.files[filepath.Join(to, below)] = e
 		}
@@ -139,10 +135,7 @@ func (d *Disk) Remove(name string) error {
 	if err := d.FS.Remove(name); err != nil {
 		return err
 	}
-	if e := d.untrackFile(name); e != nil {
-		d.resizeFile(e, 0)
-		e.removed = true
-	}
+	d.freeFile(name)
 	return nil
 }
 
@@ -155,22 +148,17 @@ type diskFile struct {
 func (f *diskFile) WriteAt(p []byte, off int64) (int, error) {
 	f.d.mu.Lock()
 	defer f.d.mu.Unlock()
-	end, free := off+int64(len(p)), f.d.mu.capacity-f.d.mu.used
-	if end <= f.e.size || end-f.e.size <= free {
-		n, err := f.File.WriteAt(p, off)
-		f.d.resizeFile(f.e, max(f.e.size, off+int64(n)))
-		return n, err
+	limit := f.e.size + max(0, f.d.mu.capacity-f.d.mu.used) // largest possible file size
+	fits := min(int64(len(p)), limit-off)
+	if fits <= 0 && off+int64(len(p)) > limit {
+		return 0, vfs.ErrFull
 	}
-	fits := max(0, f.e.size+max(0, free)-off)
-	n := 0
-	if fits > 0 {
-		var err error
-		if n, err = f.File.WriteAt(p[:fits], off); err != nil {
-			return n, err
-		}
-		f.d.resizeFile(f.e, max(f.e.size, off+int64(n)))
+	n, err := f.File.WriteAt(p[:fits], off)
+	f.d.resizeFile(f.e, max(f.e.size, off+int64(n)))
+	if err == nil && n < len(p) {
+		err = vfs.ErrFull
 	}
-	return n, vfs.ErrFull
+	return n, err
 }
 
 func (f *diskFile) Truncate(size int64) error {

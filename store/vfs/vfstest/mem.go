@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"baton/store/vfs"
@@ -111,10 +112,9 @@ func (n *node) afterCrash(f crashModel, seen map[*node]*node) *node {
 	}
 	names := maps.Clone(n.syncedNames)
 	for _, change := range n.changes {
-		if f.losesChange() {
-			continue
+		if !f.losesChange() {
+			applyNames(names, change)
 		}
-		applyNames(names, change)
 	}
 	c := newDir()
 	seen[n] = c
@@ -126,14 +126,11 @@ func (n *node) afterCrash(f crashModel, seen map[*node]*node) *node {
 }
 
 func (n *node) crashedData(f crashModel) []byte {
-	lo, hi := len(n.synced), len(n.data)
-	if lo > hi {
-		lo, hi = hi, lo
-	}
-	size := lo
 	if f.rng == nil {
 		return slices.Clone(n.synced)
 	}
+	lo, hi := min(len(n.synced), len(n.data)), max(len(n.synced), len(n.data))
+	size := lo
 	switch f.rng.IntN(3) {
 	case 0:
 		size = hi
@@ -236,7 +233,7 @@ func (m *Mem) lookupPath(op, name string) (dir, n *node, base string, err error)
 	}
 	dir = m.root
 	parent, base := path.Split(name)
-	for _, part := range splitPath(parent) {
+	for part := range strings.FieldsFuncSeq(parent, func(r rune) bool { return r == '/' }) {
 		next := dir.names[part]
 		if next == nil || !next.dir {
 			return nil, nil, "", &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist}
@@ -244,20 +241,6 @@ func (m *Mem) lookupPath(op, name string) (dir, n *node, base string, err error)
 		dir = next
 	}
 	return dir, dir.names[base], base, nil
-}
-
-func splitPath(p string) []string {
-	return slices.DeleteFunc(slices.Collect(func(yield func(string) bool) {
-		start := 0
-		for i := 0; i <= len(p); i++ {
-			if i == len(p) || p[i] == '/' {
-				if !yield(p[start:i]) {
-					return
-				}
-				start = i + 1
-			}
-		}
-	}), func(s string) bool { return s == "" })
 }
 
 func (m *Mem) findExisting(op, name string) (dir, n *node, base string, err error) {

@@ -74,12 +74,8 @@ func (f *memFile) Sync() error {
 	}
 	defer f.m.mu.Unlock()
 	n := f.n
-	if len(n.synced) > len(n.data) {
-		n.synced = n.synced[:len(n.data)]
-	}
-	if grow := len(n.data) - len(n.synced); grow > 0 {
-		n.synced = append(n.synced, make([]byte, grow)...)
-	}
+	kept := min(len(n.synced), len(n.data))
+	n.synced = append(n.synced[:kept], make([]byte, len(n.data)-kept)...)
 	for s := range n.dirty {
 		from := s * SectorSize
 		if from < int64(len(n.data)) {
