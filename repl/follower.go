@@ -97,7 +97,7 @@ func (c FollowerConfig) withDefaults() FollowerConfig {
 	if c.Applied == nil {
 		c.Applied = func() record.Position { return 0 }
 	}
-	c.Logger = loggerOrDiscard(c.Logger).With("leader", c.Leader, keyEpoch, c.Epoch)
+	c.Logger = cmp.Or(c.Logger, discardLogger).With("leader", c.Leader, keyEpoch, c.Epoch)
 	return c
 }
 
@@ -185,9 +185,6 @@ func (f *Follower) Stop() {
 	f.cancel()
 	<-f.done
 }
-
-// Done returns a channel that is closed when the follower has ended or was stopped.
-func (f *Follower) Done() <-chan struct{} { return f.done }
 
 // Status returns the state of the link.
 func (f *Follower) Status() FollowerLink {

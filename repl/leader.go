@@ -97,7 +97,7 @@ func (c LeaderConfig) withDefaults() LeaderConfig {
 	}
 	c.Progress = c.Progress.WithDefaults()
 	c.Progress.Disk = c.Policy.Disk()
-	c.Logger = loggerOrDiscard(c.Logger)
+	c.Logger = cmp.Or(c.Logger, discardLogger)
 	return c
 }
 
@@ -202,9 +202,6 @@ func StartLeader(cfg LeaderConfig) (*Leader, error) {
 // the commit position covers all commits of earlier leaders.
 func (l *Leader) Ready() <-chan struct{} { return l.ready }
 
-// Done returns a channel that is closed when leadership ends. Err returns the cause.
-func (l *Leader) Done() <-chan struct{} { return l.ctx.Done() }
-
 // Err returns why leadership ended, or nil if it has not.
 func (l *Leader) Err() error {
 	l.mu.Lock()
@@ -219,10 +216,7 @@ func (l *Leader) Commit() record.Position { return record.Position(l.commit.Load
 // and waits for the leader's goroutines. No append happens after it returns. Stop is idempotent and
 // must not be called from a callback.
 func (l *Leader) Stop(err error) {
-	if err == nil {
-		err = ErrStopped
-	}
-	l.endWith(err)
+	l.endWith(cmp.Or(err, ErrStopped))
 	l.appendMu.Lock() // wait for a Propose that is inside Log.Append
 	//lint:ignore SA2001 The lock is only a barrier.
 	l.appendMu.Unlock()

@@ -8,15 +8,6 @@ import (
 	"baton/store/record"
 )
 
-// SetVoter sets the voting incarnation of a node after its registration. An unknown node is added.
-// An empty incarnation makes the node a learner.
-func (l *Leader) SetVoter(node, incarnation string) {
-	l.mu.Lock()
-	l.addPeer(node).SetVoter(incarnation)
-	l.mu.Unlock()
-	trySignal(l.kick)
-}
-
 // SetMembership switches the commit rule to a new membership and disconnects the nodes outside it.
 // changed holds the nodes whose voting incarnation has changed. It then appends the membership to
 // the log, bypassing the OutstandingBytes limit. After an error the caller must retry. Calls must

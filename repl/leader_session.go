@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -199,11 +200,8 @@ func (l *Leader) answerAttach(a wire.Attach) (answer wire.Position, snapshotReas
 func (l *Leader) attach(s *session, p transport.Peer, answer wire.Position) error {
 	l.mu.Lock()
 	if l.mu.ended != nil || s.pe.session != s {
-		err := l.mu.ended
+		err := cmp.Or(l.mu.ended, errReplaced)
 		l.mu.Unlock()
-		if err == nil {
-			err = errReplaced
-		}
 		return err
 	}
 	pe := s.pe

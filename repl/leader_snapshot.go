@@ -189,15 +189,3 @@ func (s *session) sendChunk() (more bool, err error) {
 	}
 	return true, nil
 }
-
-// catchUp returns the snapshot's progress as a progress.CatchUp.
-func (g *snapshotSender) catchUp(now time.Time) *progress.CatchUp {
-	c := &progress.CatchUp{From: g.from, To: g.End, Done: max(g.at, g.from)}
-	if took := now.Sub(g.began).Seconds(); took > 0 {
-		c.Rate = float64(c.Done-c.From) / took
-	}
-	if c.Rate > 0 && c.To > c.Done {
-		c.ETA = time.Duration(float64(c.To-c.Done) / c.Rate * float64(time.Second))
-	}
-	return c
-}

@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -75,16 +76,12 @@ func (l *Leader) Status() LeaderStatus {
 		}
 		if g := pe.outgoing; g != nil {
 			f.State, f.Connected, f.Remote = progress.CatchingUp, true, pe.remote
-			f.Received, f.CatchUp, f.Snapshot = g.at, g.catchUp(now), true
+			c := progress.NewCatchUp(g.from, g.End, g.at, now.Sub(g.began))
+			f.Received, f.CatchUp, f.Snapshot = g.at, &c, true
 		}
 		s.Followers = append(s.Followers, f)
 	}
-	slices.SortFunc(s.Followers, func(a, b FollowerStatus) int {
-		if a.Node < b.Node {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(s.Followers, func(a, b FollowerStatus) int { return cmp.Compare(a.Node, b.Node) })
 	return s
 }
 

@@ -84,12 +84,7 @@ const (
 	keyRemote   = "remote"
 )
 
-func loggerOrDiscard(l *slog.Logger) *slog.Logger {
-	if l == nil {
-		return slog.New(slog.DiscardHandler)
-	}
-	return l
-}
+var discardLogger = slog.New(slog.DiscardHandler)
 
 // trySignal sends on c without blocking. Pending signals are coalesced.
 func trySignal(c chan struct{}) {

@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,7 +45,7 @@ func (c ServerConfig) withDefaults() ServerConfig {
 	if c.Sealed == nil {
 		c.Sealed = func() record.Epoch { return 0 }
 	}
-	c.Logger = loggerOrDiscard(c.Logger)
+	c.Logger = cmp.Or(c.Logger, discardLogger)
 	return c
 }
 
@@ -100,9 +101,6 @@ func (s *Server) SetLeader(l *Leader) {
 	defer s.mu.Unlock()
 	s.mu.leader = l
 }
-
-// Addr returns the address on which the server listens.
-func (s *Server) Addr() net.Addr { return s.cfg.Listener.Addr() }
 
 // Close stops accepting, closes every connection and waits for their
 // goroutines. It does not stop the leader.

@@ -67,12 +67,7 @@ func (s *Store) indexMismatch(ix *index.Index) string {
 	if applied == 0 {
 		return ""
 	}
-	var epoch record.Epoch
-	for _, b := range s.log.EpochBoundaries() {
-		if b.Start < applied {
-			epoch = b.Epoch
-		}
-	}
+	epoch := record.FlushedEnd(applied, s.log.EpochBoundaries()).Epoch
 	if has := ix.AppliedEpoch(); has != epoch {
 		return fmt.Sprintf("at position %d, the index has epoch %d but the log has epoch %d", applied, has, epoch)
 	}
@@ -179,7 +174,7 @@ func (s *Store) applyToIndex(ix *index.Index, to record.Position, sink index.Sin
 		if err != nil {
 			return fmt.Errorf("apply log from position %d: %w", at, err)
 		}
-		if raw = batchesUpTo(raw, to); len(raw) == 0 {
+		if raw = record.BatchesUpTo(raw, to); len(raw) == 0 {
 			return nil
 		}
 		if err := ix.Apply(raw, sink); err != nil {
@@ -188,18 +183,6 @@ func (s *Store) applyToIndex(ix *index.Index, to record.Position, sink index.Sin
 			}
 		}
 	}
-}
-
-// batchesUpTo returns the leading batches of raw that end at or below to.
-func batchesUpTo(raw []byte, to record.Position) []byte {
-	n := 0
-	for h := range record.Batches(raw) {
-		if h.End() > to {
-			break
-		}
-		n += int(h.Length)
-	}
-	return raw[:n]
 }
 
 // Applied returns the applied position and the running hash of the log (record.Chain) at that

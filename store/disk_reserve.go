@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -55,9 +56,7 @@ func (r *reserve) fill() error {
 	if err != nil && r.size > 0 {
 		err = errors.Join(err, f.Truncate(r.size))
 	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, f.Close())
 	if err == nil {
 		r.size = r.target
 		return nil
@@ -101,12 +100,7 @@ func (s *Store) initReserves() {
 	s.reserves.index, s.reserves.meta = of(indexReserveFile, indexReserveInitial), of(metaReserveFile, metaReserveBytes)
 }
 
-func (s *Store) segmentSize() int64 {
-	if s.cfg.SegmentSize == 0 {
-		return wal.DefaultSegmentSize
-	}
-	return s.cfg.SegmentSize
-}
+func (s *Store) segmentSize() int64 { return cmp.Or(s.cfg.SegmentSize, wal.DefaultSegmentSize) }
 
 // growReserve grows the index reserve to its full size in the background. It is called once a
 // segment is full, so that an unused store stays small and opens quickly.

@@ -64,7 +64,12 @@ func encodeMeta(m Meta) ([]byte, error) {
 	return append(b, '\n'), err
 }
 
-func decodeMeta(b []byte) (Meta, error) {
+// ParseMeta decodes a META file. It returns [ErrMeta] if the file is corrupt, and [ErrVersion] if
+// a newer version wrote it.
+func ParseMeta(b []byte) (Meta, error) {
+	if len(b) > metaLimit {
+		return Meta{}, fmt.Errorf("%w: size of %d bytes exceeds the limit of %d", ErrMeta, len(b), metaLimit)
+	}
 	var m Meta
 	var e metaEnvelope
 	if err := json.Unmarshal(b, &e); err != nil {
@@ -99,7 +104,7 @@ func loadMeta(fsys vfs.FS, dir string) (Meta, bool, error) {
 	if err != nil {
 		return Meta{}, false, fmt.Errorf("read %s: %w", path, err)
 	}
-	m, err := decodeMeta(b)
+	m, err := ParseMeta(b)
 	if err != nil {
 		return Meta{}, false, fmt.Errorf("read %s: %w", path, err)
 	}
@@ -121,12 +126,4 @@ func newIncarnation() string {
 	var b [16]byte
 	rand.Read(b[:]) // crypto/rand.Read never returns an error
 	return hex.EncodeToString(b[:])
-}
-
-// ParseMeta decodes a META file. Errors: ErrMeta, ErrVersion.
-func ParseMeta(b []byte) (Meta, error) {
-	if len(b) > metaLimit {
-		return Meta{}, fmt.Errorf("%w: size of %d bytes exceeds the limit of %d", ErrMeta, len(b), metaLimit)
-	}
-	return decodeMeta(b)
 }

@@ -11,11 +11,11 @@ func TestDecodeMeta(t *testing.T) {
 	m := Meta{ClusterID: "c", Node: "n1", Incarnation: "abc", Sealed: 7, HasLog: true}
 	b, err := encodeMeta(m)
 	require.NoError(t, err)
-	got, err := decodeMeta(b)
+	got, err := ParseMeta(b)
 	require.NoError(t, err)
 	require.Equal(t, m, got)
 	for n := range len(b) - 1 {
-		_, err := decodeMeta(b[:n])
+		_, err := ParseMeta(b[:n])
 		require.ErrorIs(t, err, ErrMeta, "cut at %d", n)
 	}
 	text := string(b)
@@ -28,7 +28,7 @@ func TestDecodeMeta(t *testing.T) {
 		{"no version", `"version":1`, `"version":0`, ErrMeta},
 		{"no meta", `"meta"`, `"mta"`, ErrMeta},
 	} {
-		_, err := decodeMeta([]byte(strings.Replace(text, c.from, c.to, 1)))
+		_, err := ParseMeta([]byte(strings.Replace(text, c.from, c.to, 1)))
 		require.ErrorIs(t, err, c.want, c.name)
 	}
 }
@@ -39,13 +39,13 @@ func FuzzDecodeMeta(f *testing.F) {
 	f.Add(b)
 	f.Add([]byte(`{"version":1,"crc32c":0,"meta":null}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m, err := decodeMeta(b)
+		m, err := ParseMeta(b)
 		if err != nil {
 			return
 		}
 		b, err = encodeMeta(m)
 		require.NoError(t, err)
-		again, err := decodeMeta(b)
+		again, err := ParseMeta(b)
 		require.NoError(t, err)
 		require.Equal(t, m, again)
 	})

@@ -115,7 +115,7 @@ func (s *Store) advanceStart(ctx context.Context, limit record.Position) (TrimRe
 	if ix == nil || s.isClosed() {
 		return TrimResult{}, ErrClosed
 	}
-	limit = s.Pinned(limit)
+	limit = s.lowestPinned(limit)
 	bases := s.log.Bases()
 	t := TrimResult{From: bases[0], To: bases[0]}
 	free, err := trimLimit(ix)

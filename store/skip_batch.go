@@ -63,7 +63,7 @@ func (s *Store) findSkipDecision(ix *index.Index, bad *HaltError, to record.Posi
 		if err != nil {
 			return fmt.Errorf("scan for a skip record from position %d: %w", s.halt.searched, err)
 		}
-		if raw = batchesUpTo(raw, to); len(raw) == 0 {
+		if raw = record.BatchesUpTo(raw, to); len(raw) == 0 {
 			break
 		}
 		for h, b := range record.Batches(raw) {

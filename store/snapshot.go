@@ -162,9 +162,9 @@ func (s *Store) pinLog(from record.Position) (release func()) {
 	}
 }
 
-// Pinned returns the lowest position that a snapshot has pinned, or limit if that is lower. The log
+// lowestPinned returns the lowest position that a snapshot has pinned, or limit if that is lower. The log
 // must not be trimmed beyond the result.
-func (s *Store) Pinned(limit record.Position) record.Position {
+func (s *Store) lowestPinned(limit record.Position) record.Position {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.mu.pins {

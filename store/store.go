@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -283,12 +284,7 @@ func (s *Store) hasSegments() (bool, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}
-	for _, info := range infos {
-		if wal.IsSegmentName(info.Name) && !info.Dir {
-			return true, nil
-		}
-	}
-	return false, nil
+	return slices.ContainsFunc(infos, func(f vfs.Info) bool { return wal.IsSegmentName(f.Name) && !f.Dir }), nil
 }
 
 // Meta returns the last durable content of META. It does not wait for a save in progress.
@@ -344,12 +340,8 @@ func (s *Store) SetIdentity(clusterID, node string) error {
 			ErrForeign, s.cfg.Dir, has, node)
 	}
 	return s.saveMeta(func(m *Meta) {
-		if clusterID != "" {
-			m.ClusterID = clusterID
-		}
-		if node != "" {
-			m.Node = node
-		}
+		m.ClusterID = cmp.Or(clusterID, m.ClusterID)
+		m.Node = cmp.Or(node, m.Node)
 	})
 }
 

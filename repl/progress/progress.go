@@ -33,15 +33,8 @@ const (
 )
 
 func (s State) String() string {
-	switch s {
-	case Probing:
-		return "probing"
-	case CatchingUp:
-		return "catching up"
-	case InSync:
-		return "in sync"
-	case Lagging:
-		return "lagging"
+	if s <= Lagging {
+		return [...]string{"probing", "catching up", "in sync", "lagging"}[s]
 	}
 	return fmt.Sprintf("state-%d", uint8(s))
 }
@@ -222,12 +215,18 @@ func (f *Follower) CatchUp(leaderEnd record.Position, now time.Time) (CatchUp, b
 	if f.state != CatchingUp {
 		return CatchUp{}, false
 	}
-	c := CatchUp{From: f.from, To: max(f.to, leaderEnd), Done: max(f.received, f.from)}
-	if took := now.Sub(f.began).Seconds(); took > 0 {
-		c.Rate = float64(c.Done-c.From) / took
+	return NewCatchUp(f.from, max(f.to, leaderEnd), f.received, now.Sub(f.began)), true
+}
+
+// NewCatchUp returns the progress of a transfer of the range from..to that has reached done in the
+// elapsed time.
+func NewCatchUp(from, to, done record.Position, elapsed time.Duration) CatchUp {
+	c := CatchUp{From: from, To: to, Done: max(done, from)}
+	if elapsed > 0 {
+		c.Rate = float64(c.Done-c.From) / elapsed.Seconds()
 	}
 	if c.Rate > 0 && c.To > c.Done {
 		c.ETA = time.Duration(float64(c.To-c.Done) / c.Rate * float64(time.Second))
 	}
-	return c, true
+	return c
 }

@@ -147,7 +147,10 @@ func (a Attach) appendTo(b []byte) []byte {
 	return append(b, 0)
 }
 
-const flagAckWrites = 1
+const (
+	flagForceSnapshot = 1 // bit in the flags of an Attach
+	flagAckWrites     = 1 // bit in the flags of a Position
+)
 
 func (p Position) appendTo(b []byte) []byte {
 	verdict, flags := byte(1), byte(0)

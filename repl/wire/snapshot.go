@@ -91,5 +91,3 @@ func (d *decoder) readChunk() Chunk {
 	c.Data, d.b = d.b, nil
 	return c
 }
-
-const flagForceSnapshot = 1 // bit in the flags of an Attach

@@ -118,21 +118,15 @@ func (b Base) Encode() []byte {
 		}
 	}
 	out = binary.LittleEndian.AppendUint32(append(out, baseMagic...), version)
-	for _, v := range []uint64{uint64(b.Position), uint64(b.Epoch), b.Chain, uint64(b.StartEpoch)} {
-		out = binary.AppendUvarint(out, v)
-	}
+	out = appendUvarints(out, uint64(b.Position), uint64(b.Epoch), b.Chain, uint64(b.StartEpoch))
 	var start []byte
 	if b.StartEpoch != 0 {
 		start = b.Start.AppendTo(nil)
 	}
 	out = append(binary.AppendUvarint(out, uint64(len(start))), start...)
-	for _, v := range []uint64{b.IDs, uint64(b.Floor), uint64(len(b.Queues))} {
-		out = binary.AppendUvarint(out, v)
-	}
+	out = appendUvarints(out, b.IDs, uint64(b.Floor), uint64(len(b.Queues)))
 	for _, q := range b.Queues {
-		for _, v := range []uint64{q.ID, uint64(q.Next), q.Enqueued, q.Duplicates, uint64(len(q.Name))} {
-			out = binary.AppendUvarint(out, v)
-		}
+		out = appendUvarints(out, q.ID, uint64(q.Next), q.Enqueued, q.Duplicates, uint64(len(q.Name)))
 		out = append(out, q.Name...)
 	}
 	out = binary.AppendUvarint(out, uint64(len(b.Subscriptions)))
@@ -145,9 +139,7 @@ func (b Base) Encode() []byte {
 		out = binary.AppendUvarint(out, uint64(len(b.Skips)))
 	}
 	for _, s := range b.Skips {
-		for _, v := range []uint64{uint64(s.Position), uint64(s.Epoch), uint64(s.BodyCRC), uint64(s.Decided)} {
-			out = binary.AppendUvarint(out, v)
-		}
+		out = appendUvarints(out, uint64(s.Position), uint64(s.Epoch), uint64(s.BodyCRC), uint64(s.Decided))
 	}
 	if version > 3 {
 		out = binary.AppendUvarint(out, uint64(len(b.Paused)))
@@ -294,17 +286,6 @@ func parseFrame(data []byte, magic string, newest uint32) (body []byte, version 
 		return nil, 0, fmt.Errorf("%w: unsupported version %d (supported: up to %d)", ErrBase, version, newest)
 	}
 	return body[12:], version, nil
-}
-
-// nextBytes returns the next n bytes without copying them.
-func (d *fieldReader) nextBytes(n uint64) []byte {
-	if d.err != nil || n > uint64(len(d.b)) {
-		d.b, d.err = nil, errField
-		return nil
-	}
-	out := d.b[:n]
-	d.b = d.b[n:]
-	return out
 }
 
 // InitFromBase initializes an empty index with the state b of a log that was trimmed to t.Base. The

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -164,14 +165,7 @@ func (ix *Index) findUnwritten(id blockID) (i int, found bool) {
 	if n := len(list); n == 0 || list[n-1].number < id.number {
 		return n, false
 	}
-	return slices.BinarySearchFunc(list, id.number, func(b *block, number uint64) int {
-		if b.number < number {
-			return -1
-		} else if b.number > number {
-			return 1
-		}
-		return 0
-	})
+	return slices.BinarySearchFunc(list, id.number, func(b *block, n uint64) int { return cmp.Compare(b.number, n) })
 }
 
 func (ix *Index) addUnwritten(b *block) {

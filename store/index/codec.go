@@ -19,12 +19,16 @@ var (
 
 func queueKey(name string) []byte { return append([]byte{'q'}, name...) }
 
-func (q *QueueInfo) encode() []byte {
-	b := make([]byte, 0, 32)
-	for _, v := range []uint64{q.ID, uint64(q.Next), uint64(q.Head), q.Depth, q.Bytes, q.Enqueued, q.Acked, q.Duplicates} {
+func appendUvarints(b []byte, values ...uint64) []byte {
+	for _, v := range values {
 		b = binary.AppendUvarint(b, v)
 	}
 	return b
+}
+
+func (q *QueueInfo) encode() []byte {
+	b := make([]byte, 0, 32)
+	return appendUvarints(b, q.ID, uint64(q.Next), uint64(q.Head), q.Depth, q.Bytes, q.Enqueued, q.Acked, q.Duplicates)
 }
 
 func decodeQueue(name string, value []byte) (*QueueInfo, error) {
@@ -38,10 +42,7 @@ func decodeQueue(name string, value []byte) (*QueueInfo, error) {
 
 func (s state) encode() []byte {
 	b := make([]byte, 0, 48)
-	for _, v := range []uint64{stateFormat, uint64(s.applied), uint64(s.epoch), s.chain, s.queues, s.deleted, uint64(s.floor), s.ids, s.ignored} {
-		b = binary.AppendUvarint(b, v)
-	}
-	return b
+	return appendUvarints(b, stateFormat, uint64(s.applied), uint64(s.epoch), s.chain, s.queues, s.deleted, uint64(s.floor), s.ids, s.ignored)
 }
 
 // decodeState decodes the index state. It reports an unknown format as ErrCorrupt, so that the
@@ -82,6 +83,17 @@ func (d *fieldReader) nextSigned() int64 {
 	}
 	d.b = d.b[n:]
 	return v
+}
+
+// nextBytes returns the next n bytes without copying them.
+func (d *fieldReader) nextBytes(n uint64) []byte {
+	if d.err != nil || n > uint64(len(d.b)) {
+		d.b, d.err = nil, errField
+		return nil
+	}
+	out := d.b[:n]
+	d.b = d.b[n:]
+	return out
 }
 
 // nextWord reads a little-endian uint64.

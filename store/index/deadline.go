@@ -30,10 +30,9 @@ func decodeDeadlineKey(key []byte) (deadline int64, m messageID, err error) {
 }
 
 func (c *changeSet) putDeadline(queue uint64, e Entry) {
-	if e.Deadline == 0 {
-		return
+	if e.Deadline != 0 {
+		c.kv.Put(appendDeadlineKey(c.key[:0], e.Deadline, messageID{queue, e.Seq}), nil)
 	}
-	c.kv.Put(appendDeadlineKey(c.key[:0], e.Deadline, messageID{queue, e.Seq}), nil)
 }
 
 func (c *changeSet) dropDeadline(queue uint64, seq record.Sequence, deadline int64) {
@@ -42,14 +41,12 @@ func (c *changeSet) dropDeadline(queue uint64, seq record.Sequence, deadline int
 	}
 }
 
-func (ix *Index) deadlineCursor(from []byte) *cursor { return ix.newCursor(from, prefixEnd('x')) }
-
 // DueBefore returns up to limit messages whose deadline is at or before t, in Unix milliseconds.
 // They are ordered by deadline, queue ID and sequence. To page, pass the last result of the
 // previous call as after; the zero Due starts at the beginning. The first message of a new queue
 // may be omitted until the Sink has been notified of it.
 func (ix *Index) DueBefore(t int64, after Due, limit int) ([]Due, error) {
-	it := ix.deadlineCursor(appendDeadlineKey(nil, after.Deadline, messageID{after.QueueID, after.Seq + 1}))
+	it := ix.newCursor(appendDeadlineKey(nil, after.Deadline, messageID{after.QueueID, after.Seq + 1}), prefixEnd('x'))
 	defer it.Release()
 	var out []Due
 	for len(out) < limit && it.Next() {
@@ -83,7 +80,7 @@ func (ix *Index) DueBefore(t int64, after Due, limit int) ([]Due, error) {
 
 // countDeadlines returns the number of keys in the deadline table.
 func (ix *Index) countDeadlines() (n uint64, err error) {
-	it := ix.deadlineCursor([]byte{'x'})
+	it := ix.newCursor([]byte{'x'}, prefixEnd('x'))
 	defer it.Release()
 	for it.Next() {
 		n++

@@ -130,7 +130,7 @@ func Open(fsys vfs.FS, dir string) (*Index, error) {
 	if err := vfs.MkdirAll(fsys, dir); err != nil {
 		return nil, fmt.Errorf("create index directory: %w", err)
 	}
-	storage := newFileStorage(fsys, dir)
+	storage := &fileStorage{fs: fsys, dir: dir}
 	db, err := openDB(storage)
 	if err != nil {
 		return nil, fmt.Errorf("open index: %w", err)
@@ -350,13 +350,6 @@ func (ix *Index) LastEpochStart() (record.EpochStart, record.Epoch, bool) {
 	e := s.EpochStart
 	e.Members = maps.Clone(e.Members)
 	return e, s.epoch, true
-}
-
-// IgnoredAcks returns the number of acknowledgements for messages that were not in their queue.
-func (ix *Index) IgnoredAcks() uint64 {
-	ix.mu.RLock()
-	defer ix.mu.RUnlock()
-	return ix.mu.ignored
 }
 
 // Queues returns all queues, sorted by name.

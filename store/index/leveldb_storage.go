@@ -31,8 +31,6 @@ type fileStorage struct {
 	journal *fileWriter // current journal; synced when the next one is created
 }
 
-func newFileStorage(fsys vfs.FS, dir string) *fileStorage { return &fileStorage{fs: fsys, dir: dir} }
-
 type noLock struct{}
 
 func (noLock) Unlock() {}

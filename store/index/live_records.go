@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/syndtr/goleveldb/leveldb"
 
@@ -28,18 +29,7 @@ func spanOf(spans []span, at record.Position) int {
 	if last := len(spans) - 1; last >= 0 && at >= spans[last].start {
 		return last
 	}
-	i, found := slices.BinarySearchFunc(spans, at, func(s span, p record.Position) int {
-		if s.start < p {
-			return -1
-		} else if s.start > p {
-			return 1
-		}
-		return 0
-	})
-	if !found {
-		i--
-	}
-	return i
+	return sort.Search(len(spans), func(i int) bool { return spans[i].start > at }) - 1
 }
 
 // StartSegment records that a segment starts at the applied position, so that its live records are

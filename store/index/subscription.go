@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"slices"
 
 	"baton/store/record"
@@ -103,10 +104,7 @@ func (c *changeSet) publishSubscriptions() {
 // Subscriptions returns the durable subscriptions, sorted by client ID and name.
 func (ix *Index) Subscriptions() []Subscription {
 	ix.mu.RLock()
-	out := make([]Subscription, 0, len(ix.mu.subs))
-	for _, s := range ix.mu.subs {
-		out = append(out, s)
-	}
+	out := slices.AppendSeq(make([]Subscription, 0, len(ix.mu.subs)), maps.Values(ix.mu.subs))
 	ix.mu.RUnlock()
 	slices.SortFunc(out, func(a, b Subscription) int {
 		return cmp.Or(cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Name, b.Name))

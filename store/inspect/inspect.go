@@ -4,7 +4,6 @@
 package inspect
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -34,9 +33,16 @@ func (f Finding) String() string {
 
 const (
 	hintRepair  = wal.HintRepair
-	hintUpgrade = "use the Baton version that wrote this file, or a newer version"
+	hintUpgrade = wal.HintUpgrade
 	readSize    = 1 << 20
 )
+
+func hintFor(err error) string {
+	if errors.Is(err, wal.ErrVersion) || errors.Is(err, record.ErrVersion) {
+		return hintUpgrade
+	}
+	return hintRepair
+}
 
 // Range selects the log positions in [From, To). A To of 0 means the end of the log.
 type Range struct{ From, To record.Position }
@@ -62,7 +68,7 @@ type Walker struct {
 	// ignore. CheckBodies sets it.
 	SkippedBatches []record.Header
 
-	loss   record.Loss                     // data loss recorded in META
+	meta   store.Meta                      // content of the META file
 	marked record.LogEnd                   // content of the mark file, read before the segments
 	skips  map[record.Skip]record.Position // Skip records of the log; loaded lazily by isSkipped
 }
@@ -114,8 +120,8 @@ func (w *Walker) Walk() error {
 	}
 	w.checkStart()
 	w.checkMark()
-	if record.FlushedEnd(w.End, w.Boundaries).Before(w.loss.Known) {
-		w.reportFinding(Finding{filepath.Join(w.Dir, "META"), w.End, "a log that reaches " + w.loss.Known.String(), "a log that was shortened by a storage fault", hintRepair})
+	if record.FlushedEnd(w.End, w.Boundaries).Before(w.meta.Loss.Known) {
+		w.reportFinding(Finding{filepath.Join(w.Dir, "META"), w.End, "a log that reaches " + w.meta.Loss.Known.String(), "a log that was shortened by a storage fault", hintRepair})
 	}
 	return nil
 }
@@ -133,11 +139,9 @@ func (w *Walker) checkMark() {
 func (w *Walker) checkMeta() {
 	path := filepath.Join(w.Dir, "META")
 	b, err := os.ReadFile(path)
-	var m store.Meta
 	if err == nil {
-		m, err = store.ParseMeta(b)
+		w.meta, err = store.ParseMeta(b)
 	}
-	w.loss = m.Loss
 	if err != nil {
 		hint := "start the node, which keeps its log and rejoins as a new disk"
 		if errors.Is(err, store.ErrVersion) {
@@ -194,11 +198,7 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 		err = fmt.Errorf("base position %d", head.Base)
 	}
 	if err != nil {
-		hint := hintRepair
-		if errors.Is(err, wal.ErrVersion) {
-			hint = hintUpgrade
-		}
-		s.addFinding(Finding{path, base, fmt.Sprintf("a segment header with base position %d", base), err.Error(), hint})
+		s.addFinding(Finding{path, base, fmt.Sprintf("a segment header with base position %d", base), err.Error(), hintFor(err)})
 	}
 	if i == 0 {
 		w.Start, w.End, w.Boundaries = base, base, head.Boundaries
@@ -316,15 +316,11 @@ func (s *segmentScan) scanBatches() error {
 		if err != nil {
 			return err
 		}
-		hint := hintRepair
-		if errors.Is(bad, record.ErrVersion) {
-			hint = hintUpgrade
-		}
 		found := fmt.Sprintf("%v (the next valid batch is at position %d)", bad, next)
 		if s.last && s.offset(next) >= s.size {
 			found = fmt.Sprintf("%v (no valid batch follows)", bad)
 		}
-		s.addFinding(Finding{s.path, s.at, "a valid batch", found, hint})
+		s.addFinding(Finding{s.path, s.at, "a valid batch", found, hintFor(bad)})
 		s.at = next
 	}
 	if !s.last && s.at != s.flushed {
@@ -370,15 +366,14 @@ func (s *segmentScan) examineTail() (corrupt bool, err error) {
 // findNextBatch returns the position of the next valid batch after corrupt data, or the expected
 // end of the segment if there is none.
 func (s *segmentScan) findNextBatch() (record.Position, error) {
-	magic := []byte("BTN1")
 	for off := s.offset(s.at) + 1; off < s.size; {
 		b, err := s.readBytes(off, readSize)
 		if err != nil {
 			return 0, err
 		}
-		i := bytes.Index(b, magic)
+		i := record.FindHeader(b)
 		if i < 0 {
-			off += max(1, int64(len(b))-int64(len(magic))+1)
+			off += max(1, int64(len(b))-record.HeaderSize)
 			continue
 		}
 		p := s.base + record.Position(off+int64(i)-wal.SegmentHeaderSize)

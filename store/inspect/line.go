@@ -44,7 +44,8 @@ func (w *Walker) CheckBodies(h record.Header, batch []byte) error {
 			w.SkippedBatches = append(w.SkippedBatches, h)
 			return nil
 		}
-		w.reportFinding(undecodableRecord(w.Dir, r, err))
+		found := fmt.Sprintf("%s: %v", r.Type, err)
+		w.reportFinding(Finding{filepath.Join(w.Dir, "log"), r.Position, "a valid record", found, hintUpgrade})
 	}
 	return nil
 }
@@ -82,17 +83,13 @@ func findSkips(dir string) (map[record.Skip]record.Position, error) {
 	return skips, w.Walk()
 }
 
-func undecodableRecord(dir string, r record.Record, err error) Finding {
-	return Finding{filepath.Join(dir, "log"), r.Position, "a valid record", fmt.Sprintf("%s: %v", r.Type, err), hintUpgrade}
-}
-
 // describeBody fills in the fields of l that come from the record body.
 func (l *Line) describeBody(r record.Record) (err error) {
 	switch r.Type {
 	case record.TypeEnqueue:
 		var e record.Enqueue
 		e, err = record.ParseEnqueue(r.Body)
-		l.describeEnqueue(e, "")
+		l.describeEnqueue(e)
 	case record.TypeMove:
 		var m record.Move
 		m, err = record.ParseMove(r.Body)
@@ -146,12 +143,8 @@ func (l *Line) describeBody(r record.Record) (err error) {
 	return err
 }
 
-func (l *Line) describeEnqueue(e record.Enqueue, detail string) {
+func (l *Line) describeEnqueue(e record.Enqueue, parts ...string) {
 	l.Queue, l.ID = e.Queue, e.Message.ID
-	parts := []string{}
-	if detail != "" {
-		parts = append(parts, detail)
-	}
 	if d := e.Message.Deadline; d != 0 {
 		parts = append(parts, fmt.Sprintf("deadline=%d", d))
 	}

@@ -92,9 +92,7 @@ func summarizeWithSkips(dir string, finding func(Finding), skips map[record.Skip
 	if count.fillStats(&s); count.err != nil {
 		s.Uncounted = count.err.Error()
 	}
-	if b, err := os.ReadFile(filepath.Join(dir, "META")); err == nil {
-		s.Meta, _ = store.ParseMeta(b) // Walk has already reported a corrupt META
-	}
+	s.Meta = w.meta
 	_, err = os.Stat(filepath.Join(dir, "index", "CURRENT"))
 	s.HasIndex = err == nil
 	s.DiskBytes, err = vfs.DiskBytes(vfs.OS{}, dir)

@@ -287,6 +287,19 @@ func Batches(b []byte) iter.Seq2[Header, []byte] {
 	}
 }
 
+// BatchesUpTo returns the leading batches of raw that end at or below to. raw must consist of
+// whole, verified batches.
+func BatchesUpTo(raw []byte, to Position) []byte {
+	n := 0
+	for h := range Batches(raw) {
+		if h.End() > to {
+			break
+		}
+		n += int(h.Length)
+	}
+	return raw[:n]
+}
+
 // RecordLength returns the size of a record in bytes. b must contain at least the record's first
 // RecordHeaderSize bytes.
 func RecordLength(b []byte) (int, error) {

@@ -49,30 +49,15 @@ func (t Type) Urgent() bool {
 	return t == TypeAck || t == TypeForget || t == TypeEpochStart || t == TypeSkip || t == TypePause
 }
 
+var typeNames = map[Type]string{
+	TypeEpochStart: "epoch-start", TypeEnqueue: "enqueue", TypeAck: "ack", TypeMove: "move",
+	TypeRedeliver: "redeliver", TypeDeleteQueue: "delete-queue", TypeSubscribe: "subscribe",
+	TypeUnsubscribe: "unsubscribe", TypeForget: "forget", TypeSkip: "skip", TypePause: "pause",
+}
+
 func (t Type) String() string {
-	switch t {
-	case TypeEpochStart:
-		return "epoch-start"
-	case TypeEnqueue:
-		return "enqueue"
-	case TypeAck:
-		return "ack"
-	case TypeMove:
-		return "move"
-	case TypeRedeliver:
-		return "redeliver"
-	case TypeDeleteQueue:
-		return "delete-queue"
-	case TypeSubscribe:
-		return "subscribe"
-	case TypeUnsubscribe:
-		return "unsubscribe"
-	case TypeForget:
-		return "forget"
-	case TypeSkip:
-		return "skip"
-	case TypePause:
-		return "pause"
+	if name, ok := typeNames[t]; ok {
+		return name
 	}
 	return fmt.Sprintf("type-%d", uint8(t))
 }

@@ -149,16 +149,6 @@ func (m Manifest) findInconsistency() string {
 	return ""
 }
 
-// epochAt returns the epoch of the batch that ends at p, or 0 if it is unknown.
-func (m Manifest) epochAt(p record.Position) (e record.Epoch) {
-	for _, b := range m.Boundaries {
-		if b.Start < p {
-			e = b.Epoch
-		}
-	}
-	return e
-}
-
 // boundariesBefore returns the epoch boundaries below a position.
 func (m Manifest) boundariesBefore(p record.Position) []record.EpochBoundary {
 	for i, b := range m.Boundaries {

@@ -87,7 +87,7 @@ func (r *Receiver) isPrefix() bool {
 	if p.Start != r.m.Start || p.Append > r.m.End {
 		return false
 	}
-	return p.Append == p.Start || p.Epoch == r.m.epochAt(p.Append) && p.Epoch != 0
+	return p.Append == p.Start || p.Epoch == record.FlushedEnd(p.Append, r.m.Boundaries).Epoch && p.Epoch != 0
 }
 
 // openSide reuses the side files of an earlier attempt if they match the manifest.

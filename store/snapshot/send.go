@@ -84,17 +84,10 @@ func (s *Snapshot) readPart(part Part, at record.Position, max int) ([]byte, err
 		if err != nil {
 			return nil, err
 		}
-		n := 0
-		for h := range record.Batches(b) {
-			if h.End() > s.manifest.End {
-				break
-			}
-			n += int(h.Length)
-		}
-		if n == 0 {
+		if b = record.BatchesUpTo(b, s.manifest.End); len(b) == 0 {
 			return nil, fmt.Errorf("%w: no batch starts at position %d", ErrChunk, at)
 		}
-		return b[:n], nil
+		return b, nil
 	}
 	return nil, fmt.Errorf("%w: part %d has no position %d", ErrChunk, part, at)
 }

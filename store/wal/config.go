@@ -82,7 +82,8 @@ func (e *CorruptionError) Unwrap() error { return e.Err }
 const HintRepair = "a running cluster member repairs its log from the leader automatically; " +
 	"for a single node, restore a backup into a new directory (baton backup restore) or keep the intact part (baton store repair DIR)"
 
-const hintUpgrade = "use the Baton version that wrote this file, or a newer version"
+// HintUpgrade is the recovery advice for a file with an unsupported format version.
+const HintUpgrade = "use the Baton version that wrote this file, or a newer version"
 
 // Config configures a Log. Dir is required.
 type Config struct {

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/bits"
@@ -235,14 +236,9 @@ func (l *Log) Close() error {
 		err = errors.Join(active.writeMark(flushMark{Position: flushed}), active.file.Sync())
 	}
 	for _, s := range l.mu.space.spares { // no lock is needed, because the goroutines have exited
-		if derr := l.discardSpare(s); err == nil {
-			err = derr
-		}
+		err = cmp.Or(err, l.discardSpare(s))
 	}
-	if cerr := errors.Join(l.mark.close(), l.files.close()); err == nil {
-		err = cerr
-	}
-	return err
+	return cmp.Or(err, errors.Join(l.mark.close(), l.files.close()))
 }
 
 // Metrics holds the log's counters since Open.

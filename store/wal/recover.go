@@ -188,7 +188,7 @@ func readHeader(cfg Config, s *segment) (flushMark, error) {
 		err = fmt.Errorf("base position %d", h.Base)
 	}
 	if errors.Is(err, ErrVersion) {
-		return flushMark{}, fmt.Errorf("open segment %s: %w; %s", s.path, err, hintUpgrade)
+		return flushMark{}, fmt.Errorf("open segment %s: %w; %s", s.path, err, HintUpgrade)
 	}
 	if err != nil {
 		return flushMark{}, &CorruptionError{

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"strconv"
@@ -70,8 +71,10 @@ func IsSideFile(name string) bool {
 
 // ParseSegmentName returns the base position in a segment's file name. The second result is false
 // if name is not a segment name.
-func ParseSegmentName(name string) (record.Position, bool) {
-	digits, ok := strings.CutSuffix(name, segmentExt)
+func ParseSegmentName(name string) (record.Position, bool) { return parseName(name, segmentExt) }
+
+func parseName(name, ext string) (record.Position, bool) {
+	digits, ok := strings.CutSuffix(name, ext)
 	if !ok || len(digits) != 16 {
 		return 0, false
 	}
@@ -206,9 +209,7 @@ func (c *fileCache) close() error {
 	c.mu.Unlock()
 	var first error
 	for _, h := range files {
-		if err := h.Close(); err != nil && first == nil {
-			first = err
-		}
+		first = cmp.Or(first, h.Close())
 	}
 	return first
 }

@@ -6,8 +6,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"baton/store/record"
@@ -25,14 +23,7 @@ func BasePath(dir string, base record.Position) string {
 
 // ParseBaseName returns the position in a base file's name. The second result is false if name is
 // not a base file name.
-func ParseBaseName(name string) (record.Position, bool) {
-	digits, ok := strings.CutSuffix(name, baseExt)
-	if !ok || len(digits) != 16 {
-		return 0, false
-	}
-	base, err := strconv.ParseUint(digits, 16, 64)
-	return record.Position(base), err == nil && fmt.Sprintf("%016x", base) == digits
-}
+func ParseBaseName(name string) (record.Position, bool) { return parseName(name, baseExt) }
 
 // IsSegmentName reports whether name is the file name of a segment.
 func IsSegmentName(name string) bool {

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 
@@ -241,9 +242,5 @@ func (l *Log) unsealSegment(s *segment) error {
 	if err != nil {
 		return err
 	}
-	err = resetMarks(f, flushMark{Position: s.base})
-	if rerr := l.files.release(f); err == nil {
-		err = rerr
-	}
-	return err
+	return cmp.Or(resetMarks(f, flushMark{Position: s.base}), l.files.release(f))
 }
