@@ -60,7 +60,7 @@ type FollowerConfig struct {
 	Address  string // replication address of the leader
 	Epoch    record.Epoch
 	Log      Log
-	Policy   quorum.Policy   // default quorum_disk
+	Policy   quorum.Policy   // sync policy; the default is quorum_disk
 	Commit   record.Position // known commit position of the local log
 	// Snapshots stores snapshots from the leader. If it is nil, snapshots are refused.
 	// ForceSnapshot requests a snapshot because Log is corrupt.
@@ -73,8 +73,8 @@ type FollowerConfig struct {
 	// sealed epoch without waiting for I/O.
 	Seal              func(record.Epoch) error
 	Sealed            func() record.Epoch
-	DeadAfter         time.Duration // default 1 s
-	HeartbeatInterval time.Duration // default 100 ms
+	DeadAfter         time.Duration // silence after which the leader is suspected; default 1 s
+	HeartbeatInterval time.Duration // maximum time between two acks; default 100 ms
 	// AdaptiveTimeout, if not nil, replaces DeadAfter while the link is up. The follower owns it
 	// until Stop returns.
 	AdaptiveTimeout *suspicion.AdaptiveTimeout

@@ -13,7 +13,7 @@ func (l *link) runAck(done chan<- struct{}) {
 	defer close(done)
 	if err := l.sendAcks(); err != nil {
 		l.fail(err)
-		l.conn.Close() // unblock the reader
+		l.conn.Close() // closing the connection unblocks the reading goroutine
 		return
 	}
 	l.closeWithRefusal()

@@ -49,7 +49,6 @@ type failureDetector struct {
 	refusal wire.Refuse
 }
 
-// classifyOutcome maps a connection error to an outcome for the failure detector.
 func classifyOutcome(err error) suspicion.Outcome {
 	var r *transport.RefusedError
 	switch {

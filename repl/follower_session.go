@@ -202,7 +202,6 @@ func (l *link) checkFrame(epoch record.Epoch, body wire.Body) error {
 	return nil
 }
 
-// refusedBy converts a refusal from the leader to an error.
 func (l *link) refusedBy(r wire.Refuse, epoch record.Epoch) error {
 	if by := max(r.Epoch, epoch); by > l.f.cfg.Epoch {
 		return fencedBy(by, "%s", r.Text)

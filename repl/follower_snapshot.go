@@ -134,7 +134,6 @@ func (t *snapshotReceiver) readChunks() error {
 	return nil
 }
 
-// refuseSnapshot wraps an error from the snapshot sink in a refusal.
 func (t *snapshotReceiver) refuseSnapshot(what string, err error) error {
 	return fmt.Errorf("%w (%w)", newRefusal(wire.CodeReceive, t.f.cfg.Epoch, "%s: %v", what, err), err)
 }
@@ -178,7 +177,7 @@ func (t *snapshotReceiver) runWant(done chan<- struct{}) {
 	defer beat.Stop()
 	for {
 		if err := t.sendWant(); err != nil {
-			t.l.conn.Close() // unblock the reader
+			t.l.conn.Close() // closing the connection unblocks the reading goroutine
 			return
 		}
 		select {

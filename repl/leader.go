@@ -63,19 +63,19 @@ type LeaderConfig struct {
 	// Membership holds the members, including this node, with their voting incarnations. A member
 	// with an empty incarnation is a learner.
 	Membership quorum.Membership
-	Policy     quorum.Policy // default quorum_disk
+	Policy     quorum.Policy // sync policy; the default is quorum_disk
 	// Snapshots creates snapshots for followers that need records which are no longer retained. If
 	// it is nil, such followers are refused.
 	Snapshots         SnapshotSource
-	Progress          progress.Config // its Disk field is derived from Policy
-	HeartbeatInterval time.Duration   // default 100 ms
+	Progress          progress.Config // flow control limits; Progress.Disk is derived from Policy
+	HeartbeatInterval time.Duration   // time between heartbeats; default 100 ms
 	QuorumTimeout     time.Duration   // time limit for committing a proposal; default 10 s
 	// TransferTimeout limits how long Transfer blocks proposals. The default is 1 s.
 	TransferTimeout  time.Duration
 	OutstandingBytes int // limit for uncommitted proposals; default 64 MiB
 	Listener         LeaderListener
 	Logger           *slog.Logger
-	Now              func() time.Time // default time.Now
+	Now              func() time.Time // clock for timeouts and latencies; default time.Now
 }
 
 func (c LeaderConfig) withDefaults() LeaderConfig {
@@ -133,7 +133,7 @@ type Leader struct {
 	ctx      context.Context // cancelled when leadership ends
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup // tracks runCommit and the sessions
-	kick     chan struct{}  // wakes runCommit
+	kick     chan struct{}  // a send wakes the runCommit goroutine
 	ready    chan struct{}
 	commit   atomic.Uint64
 	changed  chan struct{} // signals replication progress to a pending leadership transfer
@@ -142,7 +142,7 @@ type Leader struct {
 	// completion, appendMu, mu.
 	completion struct {
 		sync.Mutex
-		fin []proposalResult // buffer reused between calls
+		fin []proposalResult // buffer that completeProposals reuses
 	}
 
 	// appendMu is held across Log.Append and the push onto the queue, so that the queue is in log

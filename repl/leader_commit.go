@@ -10,7 +10,6 @@ import (
 	"baton/store/record"
 )
 
-// quorumState tracks whether enough voters are in sync.
 type quorumState struct {
 	ok       bool
 	lost     bool // the loss of the quorum was reported
@@ -23,7 +22,6 @@ type quorumState struct {
 // quorumGrace is how long a new leader waits for its followers before it reports a missing quorum.
 const quorumGrace = time.Second
 
-// proposalResult is a proposal together with its outcome.
 type proposalResult struct {
 	pendingProposal
 	err error

@@ -46,7 +46,6 @@ func (l *Leader) SetMembership(changed map[string]string, r quorum.Membership) e
 	return nil
 }
 
-// membershipBatch returns a batch with the epoch-start record for a membership.
 func (c LeaderConfig) membershipBatch(r quorum.Membership) *record.Batch {
 	b := record.NewBatch(256)
 	b.Add(record.TypeEpochStart, r.Record(c.Identity.ClusterID, c.Identity.Node).AppendTo)

@@ -11,7 +11,7 @@ import (
 // peer is the leader's state for one follower, across all its sessions. It is guarded by Leader.mu.
 type peer struct {
 	tally.Peer
-	prog     *progress.Follower // points to Peer.Prog
+	prog     *progress.Follower // shorthand for &Peer.Prog
 	outgoing *snapshotSender    // snapshot being sent, or nil
 	session  *session           // newest session; nil while disconnected
 	remote   string

@@ -14,7 +14,7 @@ import (
 // runSend streams the written log to the follower. It reads the log only when it can send, so a
 // slow follower neither uses memory nor blocks the leader.
 func (s *session) runSend() error {
-	defer s.conn.Close() // unblock the reader
+	defer s.conn.Close() // closing the connection unblocks the reading goroutine
 	logC, cancel := s.l.cfg.Log.Subscribe(record.WrittenChanged)
 	defer cancel()
 	beat := time.NewTicker(s.l.cfg.HeartbeatInterval)
@@ -92,7 +92,6 @@ func (s *session) checkStalled() error {
 	return fmt.Errorf("the follower is not accepting data, and log position %d is no longer retained", match)
 }
 
-// onHeartbeatTick runs once every HeartbeatInterval.
 func (s *session) onHeartbeatTick() error {
 	if err := s.checkStalled(); err != nil {
 		return err
@@ -100,7 +99,6 @@ func (s *session) onHeartbeatTick() error {
 	return s.sendHeartbeat()
 }
 
-// sendHeartbeat sends the commit position and the end of the log.
 func (s *session) sendHeartbeat() error {
 	l := s.l
 	commit := l.Commit()

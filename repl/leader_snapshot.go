@@ -130,7 +130,7 @@ func (s *session) handleWant(w wire.Want) error {
 func (s *session) runSendSnapshot(result chan<- error) {
 	err := s.sendSnapshot()
 	if err != nil {
-		s.conn.Close() // unblock the reader
+		s.conn.Close() // closing the connection unblocks the reading goroutine
 	}
 	result <- err
 }

@@ -17,7 +17,7 @@ type LeaderStatus struct {
 	MembershipCommitted bool // a quorum has flushed the newest membership record
 	Commit              record.Position
 	Quorum              QuorumStatus
-	Followers           []FollowerStatus // sorted by node ID
+	Followers           []FollowerStatus // followers sorted by node ID
 	Outstanding         int              // bytes proposed and not yet committed
 	CommitP50           time.Duration    // median of the recent commit latencies
 	CommitP99           time.Duration
@@ -85,7 +85,6 @@ func (l *Leader) Status() LeaderStatus {
 	return s
 }
 
-// latencies keeps the most recent commit latencies.
 type latencies struct {
 	ring [1024]time.Duration
 	n    int // total number of samples added

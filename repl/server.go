@@ -23,8 +23,8 @@ const maxHandshakes = 64
 type ServerConfig struct {
 	Identity         func() Identity     // returns the node's identity; called for each connection
 	Sealed           func() record.Epoch // returns the highest sealed epoch; nil means 0
-	Listener         net.Listener        // closed by Server.Close
-	HandshakeTimeout time.Duration       // default 2 s
+	Listener         net.Listener        // Server.Close closes the listener
+	HandshakeTimeout time.Duration       // time limit for authenticating a peer; default 2 s
 	DeadAfter        time.Duration       // read timeout for follower connections; default 1 s
 	// Refused, if not nil, is called for each connection that either side refused, unless the only
 	// reason is that this node is not the leader. It must not block.
@@ -193,7 +193,6 @@ func (s *Server) runConn(nc net.Conn) {
 	s.reportRefusal(peer.Node, remote, l.serveFollower(conn, peer, attach))
 }
 
-// reportRefusal calls the Refused callback if err is a refusal.
 func (s *Server) reportRefusal(node string, remote net.Addr, err error) {
 	var r *transport.RefusedError
 	if s.cfg.Refused == nil || !errors.As(err, &r) || r.Code == wire.CodeNotLeader {

@@ -62,19 +62,16 @@ func (e SnapshotEvent) String() string {
 	return fmt.Sprintf("log positions %d to %d", e.Start, e.End)
 }
 
-// snapshotTransfer tracks the progress of a snapshot.
 type snapshotTransfer struct {
 	SnapshotEvent
 	at record.Position
 }
 
-// sentChunk is a chunk that is not acknowledged yet.
 type sentChunk struct {
 	end  wire.Want // start of the following chunk
 	size int
 }
 
-// inFlightChunks tracks the unacknowledged chunks of a snapshot.
 type inFlightChunks struct {
 	chunks []sentChunk
 	bytes  int

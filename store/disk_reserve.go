@@ -68,7 +68,6 @@ func (r *reserve) fill() error {
 	return err
 }
 
-// shrinkTo truncates the file to keep bytes, or removes it if keep is 0.
 func (r *reserve) shrinkTo(keep int64) error {
 	if keep == 0 {
 		return r.removeFile()
@@ -83,7 +82,6 @@ func (r *reserve) shrinkTo(keep int64) error {
 	return errors.Join(err, f.Close())
 }
 
-// removeFile deletes the reserve file to free its space.
 func (r *reserve) removeFile() error {
 	r.size = 0
 	err := r.fs.Remove(r.path)

@@ -62,8 +62,8 @@ const restoredPrefix = "restored-"
 // Restored reports whether the directory's cluster was created from a backup.
 func (m Meta) Restored() bool { return strings.HasPrefix(m.ClusterID, restoredPrefix) }
 
-// AdoptCluster durably replaces the cluster id of a restored directory. It is for
-// a cluster that has decided to continue from this directory's log.
+// AdoptCluster durably replaces the cluster ID of a restored directory. Call it when
+// an existing cluster has decided to continue from this directory's log.
 func (s *Store) AdoptCluster(id string) error {
 	return s.updateMeta(func(m *Meta) { m.ClusterID = id })
 }

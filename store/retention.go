@@ -39,7 +39,6 @@ func (s *Store) openLog() (rec wal.Recovery, err error) {
 	return rec, s.dropBases(func(base record.Position) bool { return base < s.start.Base })
 }
 
-// mainLogConfig returns the configuration of the current log.
 func (s *Store) mainLogConfig() wal.Config {
 	cfg := s.cfg.walConfig()
 	cfg.Start, cfg.Flushed = s.start.Base, s.start.Applied

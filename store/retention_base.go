@@ -37,7 +37,6 @@ func (s *Store) writeBase(ix *index.Index, at record.Position) {
 	s.checkpoint.Store(max(s.checkpoint.Load(), uint64(at)))
 }
 
-// readBase reads the base file of the segment that starts at a position.
 func (s *Store) readBase(at record.Position) (index.Base, error) {
 	path := wal.BasePath(s.cfg.Dir, at)
 	data, err := vfs.ReadFile(s.cfg.FS, path, baseLimit)

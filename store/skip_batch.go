@@ -79,7 +79,6 @@ func (s *Store) findSkipDecision(ix *index.Index, bad *HaltError, to record.Posi
 	return s.halt.err
 }
 
-// containsSkip reports whether a batch contains the given Skip record.
 func containsSkip(batch []byte, skip record.Skip) bool {
 	for r := range record.Records(batch) {
 		if r.Type != record.TypeSkip {

@@ -91,7 +91,6 @@ func (s *Store) Install() error {
 	return nil
 }
 
-// installIncoming replaces the closed log with the incoming log.
 func (s *Store) installIncoming() error {
 	if err := s.removeMarkFile(); err != nil {
 		return err
@@ -103,7 +102,6 @@ func (s *Store) installIncoming() error {
 	return err
 }
 
-// takeReceiver returns and clears the most recent Receiver. It returns nil if there is none.
 func (s *Store) takeReceiver() *snapshot.Receiver {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -139,7 +137,6 @@ func (s *Store) replaceLog(ix *index.Index, replace func() error) error {
 	return nil
 }
 
-// baseChain returns the running hash of the log that an encoded base file records.
 func baseChain(base []byte) (uint64, error) {
 	b, err := index.DecodeBase(base)
 	return b.Chain, err

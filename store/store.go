@@ -67,7 +67,7 @@ type Config struct {
 	// DurableCommits states that a committed batch is on stable storage, on this
 	// node or a quorum. An invalid batch below a commit position is then a known loss.
 	DurableCommits bool
-	Logger         *slog.Logger // nil disables logging
+	Logger         *slog.Logger // a nil Logger disables logging
 	Now            func() time.Time
 
 	repairing bool // Open quarantines a log instead of cutting a suspect tail
@@ -304,7 +304,7 @@ func (s *Store) updateMeta(change func(*Meta)) error {
 
 // saveMeta implements updateMeta. The caller holds s.meta.saving.
 func (s *Store) saveMeta(change func(*Meta)) error {
-	if s.meta.err != nil { // s.meta.err is guarded by s.meta.saving
+	if s.meta.err != nil {
 		return s.meta.err
 	}
 	was := s.Meta()
@@ -383,7 +383,6 @@ func (s *Store) Close() error {
 	return s.closeAndUnlock()
 }
 
-// closeAndUnlock closes all files and then releases the directory lock.
 func (s *Store) closeAndUnlock() error {
 	err := s.closeFiles()
 	if s.lock != nil {

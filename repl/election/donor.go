@@ -16,7 +16,7 @@ import (
 // election timeouts.
 const donorTimeouts = 5
 
-// donation is the state of a node's attempts to be a donor.
+// donation tracks the attempts of a node with a corrupt log to pass its tail to other nodes.
 type donation struct {
 	tried    record.LogEnd   // the newest intact log at the last attempt
 	flushed  record.Position // last value of Followers.Flushed, to detect progress

@@ -87,7 +87,8 @@ func recoveryAdvice(v View) string {
 	return ""
 }
 
-// quorumOfIDs reports whether the nodes would be a quorum if their disks counted.
+// quorumOfIDs reports whether the nodes include a quorum of the member IDs, regardless of
+// whether their disks are registered.
 func (c Cluster) quorumOfIDs(nodes []Member) bool {
 	for _, conf := range []Configuration{c.configuration(), c.Outgoing} {
 		if conf.Replicas > 0 && len(filterMembers(conf, nodes)) < quorum.Size(conf.Replicas) {

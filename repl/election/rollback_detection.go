@@ -13,8 +13,8 @@ type Flushed struct {
 	End         record.LogEnd
 }
 
-// Progress holds the newest known Flushed of each node id. It is kept outside
-// the disks that it describes, as evidence against a rollback.
+// Progress holds the newest known flushed position of each node, by node ID. It is stored
+// outside the disks that it describes, so that it can reveal a disk rollback.
 type Progress map[string]Flushed
 
 // Merge returns the newer entry of p and o for each node. It changes neither.
@@ -29,8 +29,8 @@ func (p Progress) Merge(o Progress) Progress {
 	return merged
 }
 
-// baseline is the node's seal at the time when its log last changed. Later seals
-// cannot explain a missing tail, so evidence that arrives after them still counts.
+// baseline is the node's sealed epoch at the time when its log last changed. Rollback detection
+// uses it instead of the current seal, because a later seal cannot have shortened the log.
 type baseline struct {
 	set    bool
 	end    record.LogEnd
@@ -43,13 +43,13 @@ func (b *baseline) update(s Self, sealed record.Epoch) {
 	}
 }
 
-// rollbackEvidence returns why the node's data directory must be an older copy
-// of itself, or "" if the view has no such evidence. sealed is its durable seal,
-// and base the seal of its baseline.
+// rollbackEvidence returns why the node's data directory must be an older copy,
+// or "" if the view has no such evidence. sealed is the node's highest sealed epoch.
+// base is the epoch that was sealed when the log last changed.
 //
-// A seal never decreases. A log becomes shorter only after its node has sealed a
-// later epoch, by a storage fault, which Self.Loss accounts for, or by a forced
-// recovery, which invalidates the evidence of earlier epochs.
+// A seal never decreases. A log can become shorter for only three valid reasons: the node has
+// sealed a later epoch, a storage fault is recorded in Self.Loss, or a recovery was forced.
+// A forced recovery invalidates the evidence of earlier epochs.
 func rollbackEvidence(v View, s Self, sealed, base record.Epoch) string {
 	if f := v.Progress[s.Node]; f.Incarnation == s.Incarnation && f.End.Epoch >= v.Cluster.Forced.Epoch {
 		if base <= f.End.Epoch && s.logEnd().Max(s.Loss.Possible).Before(f.End) {

@@ -6,7 +6,6 @@ import (
 	"baton/store/record"
 )
 
-// logEnd returns the end of the node's log.
 func (s Self) logEnd() record.LogEnd { return record.LogEnd{Epoch: s.LastEpoch, Position: s.End} }
 
 // isWitness reports whether the log is known to lack data. A witness votes with the former end of
@@ -25,7 +24,6 @@ func (s Self) PublishedLoss() record.Loss {
 	return s.Loss.Merge(record.Loss{Known: end, Possible: end})
 }
 
-// logEnd returns the end of a candidate's log.
 func (m Member) logEnd() record.LogEnd {
 	return record.LogEnd{Epoch: m.LastEpoch, Position: record.Position(m.Position)}
 }

@@ -61,7 +61,7 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Follower is the progress of one follower. Not safe for concurrent use.
+// Follower is the progress of one follower. It is not safe for concurrent use.
 type Follower struct {
 	cfg      Config
 	state    State

@@ -15,12 +15,12 @@ type Policy uint8
 
 // The sync policies, named as in ActiveMQ.
 const (
-	LocalMem   Policy = 1 << iota // written by the leader
-	LocalDisk                     // flushed by the leader
-	RemoteMem                     // written by replicas/2 followers
-	RemoteDisk                    // flushed by replicas/2 followers
-	QuorumMem                     // written by any replicas/2+1 replicas
-	QuorumDisk                    // flushed by any replicas/2+1 replicas
+	LocalMem   Policy = 1 << iota // the leader has written the record
+	LocalDisk                     // the leader has flushed the record
+	RemoteMem                     // replicas/2 followers have written the record
+	RemoteDisk                    // replicas/2 followers have flushed the record
+	QuorumMem                     // a majority of replicas has written the record
+	QuorumDisk                    // a majority of replicas has flushed the record
 )
 
 // Default is the sync policy used when none is configured.

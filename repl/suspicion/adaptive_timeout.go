@@ -14,7 +14,7 @@ const (
 // (Hayashibara et al., 2004) that uses the worst recent delay instead of a distribution, because
 // stalls are rare and come in bursts. It is not safe for concurrent use.
 type AdaptiveTimeout struct {
-	Min, Max  time.Duration // 0 < Min <= Max
+	Min, Max  time.Duration // bounds of the timeout; 0 < Min <= Max
 	Heartbeat time.Duration // expected interval between frames
 
 	extra time.Duration // extension of Min at the time of the last late frame; at most Max-Min

@@ -9,7 +9,7 @@ import (
 	"baton/store/record"
 )
 
-// NonceSize and MACSize are in bytes.
+// Sizes of a handshake nonce and a handshake MAC, in bytes.
 const (
 	NonceSize = 32
 	MACSize   = 32
@@ -258,7 +258,7 @@ func replaceUnprintable(s string) string {
 	}, s)
 }
 
-// decoder reads fields; after the first error it returns zero values.
+// decoder reads the fields of a frame body. After the first error it returns zero values.
 type decoder struct {
 	b   []byte
 	err error

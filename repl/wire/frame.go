@@ -127,7 +127,7 @@ func checksum(f, tail []byte) uint32 {
 	return crc32.Update(c, castagnoli, tail)
 }
 
-// Reader reads frames. Not safe for concurrent use.
+// Reader reads frames. It is not safe for concurrent use.
 type Reader struct {
 	r     io.Reader
 	limit int
@@ -135,7 +135,8 @@ type Reader struct {
 	buf   []byte
 }
 
-// NewReader reads from r, which should be buffered. The limit is MaxHandshake.
+// NewReader returns a Reader for r, which should be buffered. The frame size limit is
+// initially MaxHandshake.
 func NewReader(r io.Reader) *Reader { return &Reader{r: r, limit: MaxHandshake} }
 
 // SetAuthenticated raises the frame size limit to MaxFrame.

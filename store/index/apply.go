@@ -133,7 +133,7 @@ type changeSet struct {
 	subs    map[subscriptionID]*Subscription // changed subscriptions; nil marks a deletion
 	time    int64                            // time of the current batch in Unix milliseconds
 	kv      leveldb.Batch                    // writes that are added to Index.mu.pending on publish
-	key     [25]byte                         // scratch buffer
+	key     [25]byte                         // reusable buffer for database keys
 	spans   map[int]*span                    // drafts of the changed spans, by index in Index.mu.spans
 	sink    Sink
 
@@ -157,7 +157,6 @@ type enqueued struct {
 	record.Enqueue
 }
 
-// notifySink reports the effects of the change set to the sink.
 func (c *changeSet) notifySink() {
 	next := c.enqueued
 	for _, event := range c.events {
@@ -308,7 +307,6 @@ func (c *changeSet) applyAck(r record.Record) error {
 	return nil
 }
 
-// entryOf returns the index entry for message m in record r.
 func entryOf(seq record.Sequence, r record.Record, m *record.Message) Entry {
 	return Entry{Seq: seq, Position: r.Position, Size: record.RecordHeaderSize + len(r.Body),
 		Timestamp: m.Timestamp, Deadline: m.Deadline, Redeliveries: m.Redeliveries}

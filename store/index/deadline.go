@@ -78,7 +78,6 @@ func (ix *Index) DueBefore(t int64, after Due, limit int) ([]Due, error) {
 	return out, nil
 }
 
-// countDeadlines returns the number of keys in the deadline table.
 func (ix *Index) countDeadlines() (n uint64, err error) {
 	it := ix.newCursor([]byte{'x'}, prefixEnd('x'))
 	defer it.Release()

@@ -152,7 +152,6 @@ func (c *changeSet) applyForget(r record.Record) error {
 	return err
 }
 
-// loadFilter adds all retained deduplication IDs to the Bloom filter.
 func (ix *Index) loadFilter() error {
 	ix.filter.seed = maphash.MakeSeed()
 	return ix.idsFrom(0, func(r dedupEntry) bool {

@@ -47,9 +47,9 @@
 // The index can still be rebuilt from the remaining log and a [Base], which holds the queues and
 // durable subscriptions at the new start.
 //
-// Three kinds of record may be void, meaning that they had no effect, because of trimmed data:
-// moves, enqueues with a deduplication ID, and queue deletions. The index records void records
-// under 'v'. A [Trim] lists those that a replay could not detect.
+// A void record is a record that had no effect. Moves, enqueues with a deduplication ID, and queue
+// deletions can be void because of data that is later trimmed. The index lists void records under
+// the key prefix 'v'. A [Trim] lists those that a replay could not detect.
 //
 // A move record repeats the message's deadline and redelivery count, so these survive the trimming
 // of the original record.

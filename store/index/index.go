@@ -86,8 +86,8 @@ type epochStart struct {
 // serialized. All other methods are safe for concurrent use.
 type Index struct {
 	storage  *fileStorage
-	blocks   *blockCache   // block cache; owned by Apply
-	lists    scratchLists  // reusable slices; owned by Apply
+	blocks   *blockCache   // only Apply uses the block cache
+	lists    scratchLists  // slices that Apply reuses between change sets
 	filter   idFilter      // Bloom filter of deduplication IDs; owned by Apply
 	trim     *Trim         // set by InitFromBase; nil if the index was built from position 0
 	oldestID atomic.Uint64 // lower bound for the position of the oldest deduplication ID
@@ -106,7 +106,7 @@ type Index struct {
 
 	mu struct {
 		sync.RWMutex
-		db *leveldb.DB // replaced by Reopen
+		db *leveldb.DB // Reopen replaces the database handle
 		state
 		queues map[string]*queue
 		names  map[uint64]string // queue names by ID

@@ -133,7 +133,6 @@ func (s *fileStorage) Create(fd storage.FileDesc) (storage.Writer, error) {
 	return w, nil
 }
 
-// flushJournal writes the buffered journal data to its file.
 func (s *fileStorage) flushJournal() error {
 	s.mu.Lock()
 	journal := s.journal

@@ -224,7 +224,6 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 	return l, e, true, nil
 }
 
-// trackDeletion updates the sequence counters for a DeleteQueue record.
 func (f *LiveFinder) trackDeletion(at record.Position, queue string) error {
 	void, err := f.ix.isVoid(at)
 	if next, ok := f.next[queue]; err == nil && !void && ok {

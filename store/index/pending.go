@@ -16,7 +16,7 @@ import (
 // byte of each value is keyPut or keyDeleted.
 type pendingWrites struct {
 	*memdb.DB
-	value []byte // scratch buffer
+	value []byte // reusable buffer for encoding a value
 }
 
 const (
@@ -45,7 +45,6 @@ func (p *pendingWrites) set(key []byte) {
 	}
 }
 
-// addTo adds all buffered writes to a database batch.
 func (p *pendingWrites) addTo(kv *leveldb.Batch) {
 	it := p.NewIterator(nil)
 	defer it.Release()

@@ -13,9 +13,8 @@ import (
 	"baton/store/record"
 )
 
-// blockEntries holds the entries that a scan copied from one unwritten block.
 type blockEntries struct {
-	number  uint64 // block number
+	number  uint64
 	entries []Entry
 }
 

@@ -15,11 +15,11 @@ import (
 // for short-lived messages, but lengthen the replay after a crash.
 const (
 	writeLogBytes record.Position = 8 << 20  // bytes of log applied since the last write
-	writeBlocks                   = 1024     // unwritten blocks, not counting one per queue
-	writeQueues                   = 1 << 14  // changed queues
+	writeBlocks                   = 1024     // number of unwritten blocks, not counting one per queue
+	writeQueues                   = 1 << 14  // number of changed queues
 	queueLogBytes                 = 8 << 10  // bytes of log per changed queue; raises writeLogBytes for many queues
 	writePending                  = 1 << 20  // bytes of pending keys and values
-	writeIDs                      = 1 << 14  // new deduplication IDs
+	writeIDs                      = 1 << 14  // number of new deduplication IDs
 	syncLogBytes  record.Position = 64 << 20 // bytes of log between database syncs
 )
 
@@ -73,7 +73,6 @@ func (ix *Index) writeChanges() error {
 	return nil
 }
 
-// putBlocks adds the unwritten blocks to a database batch.
 func (ix *Index) putBlocks(kv *leveldb.Batch) {
 	var key, value []byte
 	for _, queue := range slices.Sorted(maps.Keys(ix.mu.unwritten)) {
@@ -89,7 +88,6 @@ func (ix *Index) putBlocks(kv *leveldb.Batch) {
 	}
 }
 
-// markWritten resets the tracking of unwritten changes.
 func (ix *Index) markWritten() {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()

@@ -228,7 +228,6 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 	return head.Sealed && last && head.Flushed == s.at, nil
 }
 
-// segmentScan is the state of the scan of one segment.
 type segmentScan struct {
 	w       *Walker
 	f       *os.File
@@ -347,7 +346,6 @@ func (s *segmentScan) visitBatch(h record.Header, b []byte) error {
 	return s.w.Batch(h, b)
 }
 
-// logEnd returns the end of the batches that were read so far.
 func (s *segmentScan) logEnd() record.LogEnd { return record.FlushedEnd(s.at, s.w.Boundaries) }
 
 // examineTail reports whether the invalid bytes above the segment's flush mark are corruption.

@@ -83,7 +83,6 @@ func findSkips(dir string) (map[record.Skip]record.Position, error) {
 	return skips, w.Walk()
 }
 
-// describeBody fills in the fields of l that come from the record body.
 func (l *Line) describeBody(r record.Record) (err error) {
 	switch r.Type {
 	case record.TypeEnqueue:

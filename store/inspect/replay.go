@@ -94,7 +94,6 @@ func (r *replay) needsSkips() bool {
 	return errors.As(r.err, &bad) || errors.As(r.err, &late)
 }
 
-// addBatch buffers the next batch of the log for applying.
 func (r *replay) addBatch(h record.Header, batch []byte) {
 	if at, _ := r.ix.Applied(); h.End() <= at {
 		return // the batch is below START, in a segment that is not yet removed

@@ -21,19 +21,19 @@ type Type uint8
 
 // Record types. A number is never reused.
 const (
-	TypeEpochStart Type = 1 // starts a leader's epoch or changes the membership
-	TypeEnqueue    Type = 2 // adds a message to a queue
-	TypeAck        Type = 3 // removes acknowledged messages from a queue
-	TypeMove       Type = 4 // rewrites a message during log compaction
+	TypeEpochStart Type = 1 // the record starts a leader's epoch or changes the membership
+	TypeEnqueue    Type = 2 // the record adds a message to a queue
+	TypeAck        Type = 3 // the record removes acknowledged messages from a queue
+	TypeMove       Type = 4 // the record rewrites a message during log compaction
 
-	TypeRedeliver   Type = 5 // updates redelivery counts
-	TypeDeleteQueue Type = 6 // deletes an empty queue
-	TypeSubscribe   Type = 7 // creates or replaces a durable subscription
-	TypeUnsubscribe Type = 8 // deletes a durable subscription
-	TypeForget      Type = 9 // expires old deduplication IDs
+	TypeRedeliver   Type = 5 // the record updates redelivery counts
+	TypeDeleteQueue Type = 6 // the record deletes an empty queue
+	TypeSubscribe   Type = 7 // the record creates or replaces a durable subscription
+	TypeUnsubscribe Type = 8 // the record deletes a durable subscription
+	TypeForget      Type = 9 // the record expires old deduplication IDs
 
-	TypeSkip  Type = 10 // makes all nodes ignore an earlier batch
-	TypePause Type = 11 // pauses or resumes delivery from a queue
+	TypeSkip  Type = 10 // the record makes all nodes ignore an earlier batch
+	TypePause Type = 11 // the record pauses or resumes delivery from a queue
 )
 
 // Each member advertises the newest record type that it supports, and the leader writes only types

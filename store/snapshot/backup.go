@@ -129,7 +129,6 @@ func readManifest(r io.Reader) (Manifest, error) {
 	return Decode(b)
 }
 
-// readBatch reads the next batch from r and appends it to b.
 func readBatch(r io.Reader, b []byte) ([]byte, error) {
 	at := len(b)
 	b = append(b, make([]byte, record.HeaderSize)...)
@@ -145,7 +144,6 @@ func readBatch(r io.Reader, b []byte) ([]byte, error) {
 	return b, unexpectedEOF(err)
 }
 
-// unexpectedEOF converts io.EOF to io.ErrUnexpectedEOF.
 func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF

@@ -149,7 +149,6 @@ func (m Manifest) findInconsistency() string {
 	return ""
 }
 
-// boundariesBefore returns the epoch boundaries below a position.
 func (m Manifest) boundariesBefore(p record.Position) []record.EpochBoundary {
 	for i, b := range m.Boundaries {
 		if b.Start >= p {

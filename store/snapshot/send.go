@@ -32,7 +32,7 @@ type Snapshot struct {
 	side     []byte
 	mu       struct {
 		sync.Mutex
-		release func() // nil after Release
+		release func() // unpins the log segments; Release sets it to nil
 	}
 }
 

@@ -29,7 +29,7 @@ const (
 	maxOpenFiles   = 64                   // maximum sealed segments kept open for readers
 	shrinkStep     = 2 << 20              // bytes of a trimmed segment that are freed at a time
 	shrinkPauseMax = 4 * time.Millisecond // maximum pause after each shrink step
-	// Bounds of the exponential backoff while the disk is full.
+	// fullPauseMin and fullPauseMax bound the exponential backoff while the disk is full.
 	fullPauseMin = 50 * time.Millisecond
 	fullPauseMax = time.Second
 )
@@ -121,7 +121,7 @@ type Config struct {
 	// and leaves the segment unchanged. It may be nil.
 	BeforeSuspectCut func(segment string, t Tail) error
 
-	Logger *slog.Logger     // nil disables logging
+	Logger *slog.Logger     // a nil Logger disables logging
 	Now    func() time.Time // clock for batch timestamps; nil means time.Now
 }
 

@@ -34,7 +34,6 @@ func (d *Damaged) loadHeader(i int) (m flushMark, ok bool, err error) {
 	return m, err == nil, err
 }
 
-// scanSegment opens segment i and calls f with a scanner for it.
 func (d *Damaged) scanSegment(i int, f func(*scanner) error) error {
 	s := d.segments[i]
 	file, err := d.cfg.FS.Open(s.path)

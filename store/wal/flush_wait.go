@@ -8,7 +8,6 @@ import (
 	"baton/store/record"
 )
 
-// flushWaiter is a blocked call of WaitFlushed.
 type flushWaiter struct {
 	pos  record.Position
 	done chan error // buffered, so that sending the result never blocks

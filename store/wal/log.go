@@ -19,11 +19,11 @@ type Log struct {
 	cfg     Config
 	files   *fileCache
 	mark    *markFile
-	reserve int64 // effective Config.ReserveBytes
+	reserve int64 // Config.ReserveBytes, capped at a quarter of a segment
 
 	writes, flushes timeline.Timeline
 
-	closing chan struct{} // closed by Close
+	closing chan struct{} // Close closes this channel to stop the goroutines
 	wg      sync.WaitGroup
 
 	trim struct { // held by TrimTo during its I/O; acquire before mu
@@ -243,10 +243,10 @@ func (l *Log) Close() error {
 
 // Metrics holds the log's counters since Open.
 type Metrics struct {
-	Batches uint64 // batches appended
+	Batches uint64 // number of appended batches
 	Bytes   uint64 // bytes written to segments
-	Groups  uint64 // write calls, each for a group of batches
-	Flushes uint64 // syncs of log data
+	Groups  uint64 // number of write calls, each for a group of batches
+	Flushes uint64 // number of syncs of log data
 
 	FlushTotal time.Duration
 	FlushMax   time.Duration

@@ -23,7 +23,7 @@ const (
 // markFile is the open Config.MarkFile. A nil *markFile records nothing.
 type markFile struct {
 	file  vfs.File
-	dirty atomic.Bool // written since the last sync
+	dirty atomic.Bool // the file was written since its last sync
 }
 
 // ParseMarkFile decodes a mark file. It returns the zero LogEnd if the content

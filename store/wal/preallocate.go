@@ -154,7 +154,6 @@ func (l *Log) backOffAllocation(pause time.Duration) {
 	time.AfterFunc(pause, l.retryAllocation)
 }
 
-// retryAllocation ends the preallocator's backoff.
 func (l *Log) retryAllocation() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -162,7 +161,6 @@ func (l *Log) retryAllocation() {
 	l.fill.Signal()
 }
 
-// discardSpare closes and removes a spare segment file.
 func (l *Log) discardSpare(s *segment) error {
 	err := l.cfg.FS.Remove(s.path)
 	if errors.Is(err, fs.ErrNotExist) {

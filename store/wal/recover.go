@@ -29,7 +29,6 @@ type Recovery struct {
 	Commit record.Position
 }
 
-// recoveredLog is the state that recovery reads from the segment files.
 type recoveredLog struct {
 	segments   []*segment
 	boundaries []record.EpochBoundary

@@ -84,9 +84,9 @@ func (l *Log) allocatedAfter(at fileOffset) (int64, bool) {
 type urgency int64
 
 const (
-	ordinary   urgency = 2 // may not use the reserve
-	replicated urgency = 1 // may use half of the reserve, so followers can keep up with the leader
-	urgent     urgency = 0 // may use the whole reserve
+	ordinary   urgency = 2 // the append may not use the disk reserve
+	replicated urgency = 1 // the append may use half of the disk reserve, so that followers keep up
+	urgent     urgency = 0 // the append may use the whole disk reserve
 )
 
 func (l *Log) reservedFrom(u urgency) int64 { return l.reserve * int64(u) / 2 }
@@ -207,7 +207,6 @@ func (l *Log) retryWhileFull(write func() error) error {
 	}
 }
 
-// onlyUrgent reports whether all records in the batches are urgent.
 func onlyUrgent(b []byte) bool {
 	for _, batch := range record.Batches(b) {
 		for r := range record.Records(batch) {
@@ -219,7 +218,6 @@ func onlyUrgent(b []byte) bool {
 	return true
 }
 
-// sizesOf returns the length of each batch in bytes.
 func sizesOf(headers []record.Header) []int64 {
 	sizes := slices.Grow([]int64(nil), len(headers))
 	for _, h := range headers {

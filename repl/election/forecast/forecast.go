@@ -19,7 +19,7 @@ import (
 // Node is the current state of one node.
 type Node struct {
 	ID          string
-	Incarnation string // identifies the node's disk
+	Incarnation string // unique ID of the node's disk
 	Replicas    int    // cluster size known to the node
 	Weight      int
 	Sequence    uint64 // sequence number of the member znode; 0 if there is none
@@ -32,8 +32,8 @@ type Node struct {
 	Leading   record.Epoch // epoch that the node leads, or 0
 	Following record.Epoch // epoch of the leader to which the node is connected, or 0
 
-	Down                 bool   // the process is stopped or paused
-	ZooKeeperUnreachable bool   // the node cannot reach ZooKeeper
+	Down                 bool // the process is stopped or paused
+	ZooKeeperUnreachable bool
 	Halted               bool   // the node cannot apply its log, so it cannot serve clients
 	UnhealthyReason      string // why the node should not lead; "" if it is healthy
 
@@ -62,7 +62,7 @@ func (s Situation) Partitioned(a, b string) bool { return s.Cut[Route{a, b}] || 
 // Outcome is the result of a simulation.
 type Outcome struct {
 	Leader         string       // node that serves clients at the end, or ""
-	Epoch          record.Epoch // epoch of Leader
+	Epoch          record.Epoch // epoch in which Leader serves
 	Rule           string       // rule that decided the last election; "" if there was no election
 	OperatorAction string       // a node's request for operator action, or ""
 }
@@ -164,7 +164,6 @@ func possibleRemedies(s Situation) (out []Remedy) {
 	return out
 }
 
-// withRemedies returns the situation after the remedies are applied.
 func (s Situation) withRemedies(done []Remedy) Situation {
 	for _, r := range done {
 		if r.Node == "" {

@@ -27,7 +27,7 @@ type world struct {
 	next    uint64                     // next znode sequence number
 	ballots int
 	rule    string
-	nodes   []*node // in join order
+	nodes   []*node // nodes in the order in which they joined
 }
 
 // node is a simulated node. It implements election.Host.
@@ -105,7 +105,6 @@ func newWorld(s Situation) *world {
 	return w
 }
 
-// startLoop creates the node's election loop from its current state.
 func (n *node) startLoop() {
 	c := n.w.Cluster
 	self := election.Self{Node: n.ID, Incarnation: n.Incarnation, Replicas: n.Replicas, LastEpoch: n.LastEpoch, Sealed: n.Sealed}
@@ -192,7 +191,6 @@ func (w *world) canReach(from, to *node) bool {
 	return to != nil && !from.Down && !to.Down && !w.Partitioned(from.ID, to.ID)
 }
 
-// advanceRoles advances the node's replication link and its leader role.
 func (n *node) advanceRoles() {
 	if l := n.link; l != nil && !n.Down && n.sealed == nil {
 		leader := n.w.byID(l.to)
@@ -250,7 +248,6 @@ func (n *node) advanceLeader() {
 	}
 }
 
-// followers returns the nodes that are connected to this leader.
 func (n *node) followers() (out []*node) {
 	for _, f := range n.w.nodes {
 		if l := f.link; l != nil && l.up && l.bad.IsZero() && l.to == n.ID && n.leads != nil && l.epoch == n.leads.epoch && n.w.canReach(f, n) {

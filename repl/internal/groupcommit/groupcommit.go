@@ -15,7 +15,7 @@ import "time"
 const MaxDelay = 1500 * time.Microsecond
 
 const (
-	minSiblings = 8        // with fewer outstanding proposals, none is delayed
+	minSiblings = 8        // minimum number of outstanding proposals for any delay
 	maxBytes    = 32 << 10 // a group of this many bytes is written immediately
 	period      = 8        // number of groups in one measurement period
 	maxBackoff  = 1024

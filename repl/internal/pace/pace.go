@@ -19,9 +19,9 @@ const (
 	targetShare = 0.85
 
 	sendFor   = 50 * time.Millisecond
-	restMin   = 15 * time.Millisecond  // long enough to measure a rate
-	restMax   = 500 * time.Millisecond // guarantees that the catch-up makes progress
-	drainMax  = 250 * time.Millisecond // keeps a hung follower from blocking the measurement
+	restMin   = 15 * time.Millisecond  // shortest rest that allows measuring a commit rate
+	restMax   = 500 * time.Millisecond // longest rest, so that the catch-up makes progress
+	drainMax  = 250 * time.Millisecond // longest wait for acks, in case the follower hangs
 	drainPoll = 2 * time.Millisecond   // polling interval while data is in flight
 	weight    = 0.3                    // weight of a new sample in the moving average
 )

@@ -17,7 +17,7 @@ import (
 
 // Timeouts and buffer sizes of a connection.
 const (
-	WriteTimeout = 10 * time.Second // limit for writing writeStep bytes
+	WriteTimeout = 10 * time.Second // time limit for writing one MiB
 	writeStep    = 1 << 20
 	drainTimeout = 250 * time.Millisecond // time for a refused peer to read the refusal
 	readBuffer   = 64 << 10
@@ -53,7 +53,7 @@ type Conn struct {
 // frame over a slow link is not mistaken for silence.
 type idleReader struct {
 	nc      net.Conn
-	timeout *suspicion.AdaptiveTimeout // nil keeps the handshake deadline
+	timeout *suspicion.AdaptiveTimeout // read timeout; nil until the handshake has finished
 }
 
 // Read waits for the last quarter of the timeout separately. If this process or its machine was

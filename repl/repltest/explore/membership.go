@@ -81,7 +81,6 @@ type membershipInput struct {
 	wanted           nodeSet
 }
 
-// membershipOutput is the step that a membership decision returns.
 type membershipOutput struct {
 	kind       election.Kind
 	epoch      int8

@@ -17,7 +17,7 @@ const (
 type node struct {
 	log         [logMax]int8
 	memberships [logMax]membership // membership stored in each entry; zero for data entries
-	n           int8               // number of entries
+	n           int8               // number of log entries
 	flushed     int8               // number of flushed entries
 	sealed      int8
 	disk        int8 // incarnation of the disk
@@ -27,7 +27,7 @@ type node struct {
 	ballot     int8 // ballot of the candidacy
 	lead       int8 // epoch that the node leads, or 0
 	commit     int8
-	membership membership  // leader's membership
+	membership membership  // membership that the node uses as the leader
 	voters     [nodes]int8 // leader's voting incarnation for each node
 	acked      [nodes]int8 // position that each node has acknowledged to this leader
 	ackedBy    [nodes]int8 // incarnation that sent each ack
@@ -77,7 +77,6 @@ func (n *node) lastEpoch() int8 {
 	return n.log[n.n-1]
 }
 
-// truncateTo truncates the log to p entries.
 func (n *node) truncateTo(p int8) {
 	for i := p; i < n.n; i++ {
 		n.log[i], n.memberships[i] = 0, membership{}
@@ -96,7 +95,6 @@ func (n *node) clearLeaderState() {
 	n.voters, n.acked, n.ackedBy = [nodes]int8{}, [nodes]int8{}, [nodes]int8{}
 }
 
-// hasCommitted reports whether node n's log contains all committed entries.
 func (s *state) hasCommitted(n int8) bool {
 	nd := &s.node[n]
 	return nd.n >= s.length && slices.Equal(nd.log[:s.length], s.committed[:s.length])
@@ -150,7 +148,6 @@ func (x *explorer) renumberBallots(s *state) {
 	}
 }
 
-// isElectionOpen reports whether an election for this epoch and ballot is in progress.
 func (t *tree) isElectionOpen(epoch, ballot int8) bool {
 	return t.sealing && t.epoch == epoch && t.ballot == ballot
 }
@@ -186,7 +183,6 @@ func (x *explorer) mayReceiveAck(s *state, n int8) bool {
 	return false
 }
 
-// permutations lists all orders of three nodes.
 var permutations = [...][nodes]int8{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}}
 
 // permuteNodes returns a copy of the state in which node i has index order[i].
@@ -223,7 +219,6 @@ func (s *state) canonicalHash() uint64 {
 	return max(low, 1)
 }
 
-// rawHash hashes the bytes of the state, eight at a time.
 func (s *state) rawHash() uint64 {
 	const size = unsafe.Sizeof(*s)
 	b := unsafe.Slice((*byte)(unsafe.Pointer(s)), size)

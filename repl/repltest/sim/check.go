@@ -142,7 +142,6 @@ func (c *checker) historyOf(e record.Epoch) (h record.Epoch) {
 	return h
 }
 
-// forgetFrom drops the committed entries from index i on.
 func (c *checker) forgetFrom(i int) { c.log, c.ends, c.in = c.log[:i], c.ends[:i], c.in[:i] }
 
 // onCorruption records the entries that a disk has lost above known, the bound that the node can
@@ -338,8 +337,8 @@ func (s *Sim) unhealthyReason() string {
 	return ""
 }
 
-// foreignDisk returns why no leader is required, or "". The only accepted reason
-// is a disk of another cluster.
+// foreignDisk describes a disk that belongs to another cluster, or returns "". Such a disk
+// waives the liveness check.
 func (s *Sim) foreignDisk() string {
 	for _, n := range s.nodes {
 		if t := s.zk.tree; t.exists && n.disk.cluster != "" && n.disk.cluster != t.cluster.ID {

@@ -99,7 +99,6 @@ func (d *disk) appendEntry(e entry) entry {
 	return e
 }
 
-// truncateTo durably truncates the log at p.
 func (d *disk) truncateTo(p record.Position) {
 	n := d.entriesUpTo(p)
 	d.log = slices.Clip(d.log[:n])
@@ -107,12 +106,10 @@ func (d *disk) truncateTo(p record.Position) {
 	d.mark.reset(d.flushed)
 }
 
-// isIntact reports whether no retained entry is corrupt.
 func (d *disk) isIntact() bool {
 	return !slices.ContainsFunc(d.log[d.entriesUpTo(d.start):], func(e entry) bool { return e.damaged })
 }
 
-// replaceLog durably replaces the whole log.
 func (d *disk) replaceLog(log []entry, start record.Position) {
 	d.log, d.flushed, d.start = slices.Clone(log), len(log), start
 	d.mark.reset(len(log))
@@ -142,7 +139,6 @@ func (n *node) startFlush() {
 	})
 }
 
-// flushTime returns a random flush duration, which is longer while the disk is slow.
 func (n *node) flushTime() time.Duration {
 	if n.s.now < n.slowUntil {
 		return n.s.randomDelay(300 * time.Millisecond)

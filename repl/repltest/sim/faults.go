@@ -8,7 +8,6 @@ import (
 	"baton/repl/quorum"
 )
 
-// injectFault injects one random fault and schedules the next.
 func (s *Sim) injectFault() {
 	if s.faultsEnded {
 		return
@@ -101,7 +100,6 @@ func (s *Sim) resumeProcess(p *process) {
 	}
 }
 
-// wipeDisk replaces the node's disk with an empty one.
 func (s *Sim) wipeDisk(n *node) {
 	if !s.mayReplaceDisk(n) {
 		return
@@ -257,7 +255,6 @@ func (s *Sim) transferLeadership(n *node) {
 	}
 }
 
-// startNonMember starts an extra node that is not a member.
 func (s *Sim) startNonMember(*node) {
 	n := s.nodes[len(s.nodes)-1]
 	if n.proc == nil && s.zk.tree.exists && len(s.zk.tree.cluster.Members) == s.cfg.Replicas {
@@ -278,7 +275,6 @@ func (s *Sim) memberNodes() []*node {
 	return slices.DeleteFunc(slices.Clone(s.nodes), (*node).isNonMember)
 }
 
-// isNonMember reports whether the node is neither a member nor joining.
 func (n *node) isNonMember() bool {
 	if !n.s.cfg.Changes || !n.s.changing {
 		return n.i >= n.s.cfg.Replicas
@@ -287,7 +283,6 @@ func (n *node) isNonMember() bool {
 	return !is
 }
 
-// clearFaults ends all faults and restarts the stopped members.
 func (s *Sim) clearFaults() {
 	s.zk.downUntil = 0
 	for i, n := range s.nodes {

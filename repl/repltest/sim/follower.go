@@ -289,7 +289,6 @@ func (f *link) checkSync() {
 	}
 }
 
-// sendAck sends the written and flushed positions to the leader.
 func (f *link) sendAck() {
 	if !f.up || f.ended {
 		return
@@ -308,7 +307,6 @@ func (f *link) onFlush() {
 	}
 }
 
-// appendEntry appends an entry to the node's log and reports it to the checker.
 func (p *process) appendEntry(e entry) {
 	e = p.n.disk.appendEntry(e)
 	p.highest = max(p.highest, e.end)

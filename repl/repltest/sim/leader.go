@@ -116,7 +116,6 @@ func (l *leadership) propose(done func(bool)) {
 	l.advanceCommit()
 }
 
-// stop ends leadership and fails the pending proposals.
 func (l *leadership) stop() {
 	l.closeSessions()
 	for _, w := range l.waiting {
@@ -481,7 +480,6 @@ func (l *leadership) onUnreadableEntry(pe *peer) {
 	c.close()
 }
 
-// startTransfer starts a leadership transfer to a voter.
 func (l *leadership) startTransfer(to string) {
 	pe := l.peers[to]
 	if l.ended || !l.serving || l.transferTo != "" || pe == nil || pe.session == nil || !l.isVoter(to, pe) {

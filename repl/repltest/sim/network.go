@@ -8,7 +8,6 @@ import (
 	"baton/store/record"
 )
 
-// kind is the type of a replication message.
 type kind int
 
 const (
@@ -25,7 +24,7 @@ const (
 
 type message struct {
 	kind          kind
-	epoch         record.Epoch // sender's epoch
+	epoch         record.Epoch // epoch of the sending node
 	node          string
 	incarnation   string
 	cluster       string
@@ -91,7 +90,6 @@ func (c *conn) close() {
 	c.hangUp()
 }
 
-// hangUp notifies the peer that the connection is closed.
 func (c *conn) hangUp() {
 	peer := c.peer
 	c.enqueueDelivery(func() {

@@ -31,7 +31,6 @@ type node struct {
 	speed          float64       // speed of the node's clock relative to virtual time
 }
 
-// newDisk gives the node an empty disk with a new incarnation.
 func (n *node) newDisk() {
 	n.disk = &disk{incarnation: n.nextIncarnation()}
 	if n.s.cfg.Plant == PlantWipedVotes {
@@ -144,7 +143,6 @@ func (p *process) after(d time.Duration, f func()) {
 	p.n.s.after(time.Duration(float64(d)/p.n.speed), func() { p.dispatch(f) })
 }
 
-// notifyProcess runs f in the node's current process, if there is one.
 func (n *node) notifyProcess(f func(*process)) {
 	if p := n.proc; p != nil {
 		p.dispatch(func() { f(p) })
@@ -222,7 +220,6 @@ func (p *process) loggedMembership() election.Membership {
 	return election.Membership{}
 }
 
-// onFlush notifies the process's roles of a completed flush.
 func (p *process) onFlush() {
 	r := p.role
 	if r.lead != nil {

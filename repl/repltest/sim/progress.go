@@ -83,8 +83,8 @@ type progressCheck struct {
 	evidence election.Progress
 }
 
-// checkedView returns the newest view. It counts as disconnected until the record
-// has been read for it.
+// checkedView returns the newest view of ZooKeeper. The view is marked as disconnected until
+// the progress record has been read on its connection.
 func (r *role) checkedView() election.View {
 	v, c := r.snapshot, &r.progress
 	if v.Progress = c.evidence; !r.p.n.s.swarm.progress || !v.Connected || c.done && c.reads == v.Reads && c.exists == v.Exists {

@@ -17,7 +17,6 @@ type flushMark struct {
 	syncAt  time.Duration
 }
 
-// syncIfDue makes the mark durable if the periodic sync is due.
 func (m *flushMark) syncIfDue(now time.Duration) {
 	if now >= m.syncAt {
 		m.synced, m.syncAt = m.written, now+markSyncInterval
@@ -29,7 +28,6 @@ func (m *flushMark) advance(entries int, now time.Duration) {
 	m.written = entries
 }
 
-// reset durably sets the mark.
 func (m *flushMark) reset(entries int) { m.written, m.synced = entries, entries }
 
 // losePower drops or tears unflushed entries, and makes the flush mark stale.

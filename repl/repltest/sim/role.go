@@ -25,7 +25,7 @@ type role struct {
 	gen  int // link generation, used to ignore events from replaced links
 
 	mail    []func(*role) // events queued while the loop is running or waiting for the disk
-	flush   func()        // called after the next flush
+	flush   func()        // callback to run after the next flush, or nil
 	timer   int
 	turning bool
 }
@@ -41,7 +41,6 @@ func newRole(p *process) *role {
 	return r
 }
 
-// post runs f in the role loop.
 func (r *role) post(f func(*role)) {
 	r.mail = append(r.mail, f)
 	r.runLoop()
@@ -250,7 +249,6 @@ func (r *role) Write(st election.Step, then func(error)) {
 	})
 }
 
-// installSnapshot replaces the log with the snapshot in m.
 func (r *role) installSnapshot(epoch record.Epoch, m message) {
 	p, d := r.p, r.p.n.disk
 	r.InstallSnapshot(epoch, func() bool {

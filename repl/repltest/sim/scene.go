@@ -18,8 +18,8 @@ type Actor struct {
 	Up        bool // a process exists, although it may be paused
 	Paused    bool
 	Self      election.Self
-	Decision  election.Decision // most recent decision
-	Connected bool              // connected to ZooKeeper
+	Decision  election.Decision // most recent decision of the election loop
+	Connected bool              // the node is connected to ZooKeeper
 	End       record.Position   // end position of the log
 	InSync    []string          // followers that are in sync, if the node leads
 }

@@ -5,13 +5,12 @@ import (
 	"time"
 )
 
-// gap is a lost segment. It makes the next start fail.
+// gap describes a lost log segment. The node quarantines its log at the next start.
 type gap struct {
 	from int  // index of the first missing entry
 	last bool // no later segment exists
 }
 
-// recordStorageFault traces and counts a storage fault on the node's disk.
 func (s *Sim) recordStorageFault(n *node, format string, args ...any) {
 	s.tracef("FAULT "+n.id+": "+format, args...)
 	s.storageFaults++
@@ -176,7 +175,6 @@ func (s *Sim) zkMayForget() bool {
 	})
 }
 
-// newIncarnation gives the disk a new incarnation and clears its recorded loss.
 func (n *node) newIncarnation() {
 	d := n.disk
 	d.incarnation, d.rolledBack = n.nextIncarnation(), 0

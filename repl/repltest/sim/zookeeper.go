@@ -17,7 +17,7 @@ type tree struct {
 	cluster election.Cluster
 	members map[uint64]znode // member znodes by sequence number
 	order   []uint64         // sorted sequence numbers of the member znodes
-	next    uint64           // next sequence number
+	next    uint64           // sequence number of the next member znode
 	at      time.Duration
 
 	progress progressRecord
@@ -34,7 +34,7 @@ type znode struct {
 type zookeeper struct {
 	s         *Sim
 	tree      tree
-	past      []tree // earlier versions, newest last
+	past      []tree // earlier versions of the tree, newest last
 	downUntil time.Duration
 	sessions  map[int64]*session
 	lastID    int64
@@ -172,7 +172,6 @@ func (z *zookeeper) removeOrphans() {
 	}
 }
 
-// wipeData deletes all znodes and sessions.
 func (z *zookeeper) wipeData() {
 	z.past = nil
 	z.life++
@@ -206,7 +205,6 @@ func (z *zookeeper) rollBackTo(to tree) {
 	z.dropAll()
 }
 
-// dropAll notifies every client that its session is lost.
 func (z *zookeeper) dropAll() {
 	for _, n := range z.s.nodes {
 		if n.proc != nil {

@@ -38,7 +38,6 @@ func newClient(p *process) *client {
 	return c
 }
 
-// isReachable reports whether the client can currently reach ZooKeeper.
 func (c *client) isReachable() bool {
 	s := c.p.n.s
 	return s.now >= c.z.downUntil && s.now >= c.p.n.zkCut
@@ -90,7 +89,6 @@ func (c *client) connect() {
 	})
 }
 
-// onDisconnect reports a lost connection and starts to reconnect.
 func (c *client) onDisconnect() {
 	c.up, c.busy = false, false
 	c.view.Connected = false
@@ -98,7 +96,6 @@ func (c *client) onDisconnect() {
 	c.postView()
 }
 
-// cutOff is called when ZooKeeper goes down or becomes unreachable.
 func (c *client) cutOff() {
 	if c.session != nil {
 		c.z.startSessionTimeout(c.session)
@@ -115,7 +112,6 @@ func (c *client) cutOff() {
 	})
 }
 
-// onSessionLost is called when ZooKeeper no longer knows the client's session.
 func (c *client) onSessionLost() {
 	try := c.tries
 	c.p.after(c.p.n.s.randomDelay(50*time.Millisecond), func() {
@@ -213,7 +209,6 @@ func (c *client) readGone(q uint64, zxid int64) bool {
 	return true
 }
 
-// postView passes the current view to the role loop.
 func (c *client) postView() {
 	v := c.view
 	v.Members = make([]election.Member, 0, len(c.members))

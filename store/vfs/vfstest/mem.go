@@ -72,7 +72,7 @@ func newCrashRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0x
 
 // crashModel decides which unsynced changes survive a crash.
 type crashModel struct {
-	rng    *rand.Rand // nil loses all unsynced changes
+	rng    *rand.Rand // if rng is nil, all unsynced changes are lost
 	garble bool
 }
 

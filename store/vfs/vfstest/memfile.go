@@ -6,7 +6,6 @@ import (
 	"slices"
 )
 
-// memFile is an open file of a Mem.
 type memFile struct {
 	m      *Mem
 	n      *node
