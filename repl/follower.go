@@ -112,7 +112,7 @@ func (c FollowerConfig) Validate() error {
 	case c.Leader == "" || c.Leader == c.Identity.Node:
 		return fmt.Errorf("%w: node %q cannot follow %q", ErrConfig, c.Identity.Node, c.Leader)
 	case c.Epoch == 0:
-		return fmt.Errorf("%w: follower needs an epoch above 0", ErrConfig)
+		return fmt.Errorf("%w: a follower requires an epoch above 0", ErrConfig)
 	case c.Policy != 0 && !c.Policy.Valid():
 		return fmt.Errorf("%w: sync policy %#x", ErrConfig, uint8(c.Policy))
 	}

@@ -111,7 +111,7 @@ func (c LeaderConfig) Validate() error {
 	case c.Log == nil:
 		return fmt.Errorf("%w: a leader requires a log", ErrConfig)
 	case c.Epoch == 0:
-		return fmt.Errorf("%w: leader needs an epoch above 0", ErrConfig)
+		return fmt.Errorf("%w: a leader requires an epoch above 0", ErrConfig)
 	case c.Membership.Replicas < 1:
 		return fmt.Errorf("%w: %d replicas", ErrConfig, c.Membership.Replicas)
 	case !self:

@@ -258,7 +258,7 @@ func (s *session) readFrames() error {
 			return &transport.RefusedError{Refuse: r, ByPeer: true}
 		}
 		if epoch != s.l.cfg.Epoch {
-			return fmt.Errorf("%s frame of epoch %d in a session of epoch %d", body.Type(), epoch, s.l.cfg.Epoch)
+			return fmt.Errorf("received a %s frame of epoch %d in a session of epoch %d", body.Type(), epoch, s.l.cfg.Epoch)
 		}
 		switch b := body.(type) {
 		case wire.Ack:

@@ -52,7 +52,7 @@ func (c ServerConfig) withDefaults() ServerConfig {
 // Validate checks the required fields. Errors wrap [ErrConfig].
 func (c ServerConfig) Validate() error {
 	if c.Listener == nil || c.Identity == nil {
-		return fmt.Errorf("%w: server needs a listener and an identity", ErrConfig)
+		return fmt.Errorf("%w: a server requires a listener and an identity", ErrConfig)
 	}
 	return nil
 }

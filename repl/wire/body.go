@@ -298,7 +298,7 @@ func (d *decoder) readPosition() record.Position {
 func (d *decoder) readString() string {
 	n := int(d.readUint(2))
 	if n > MaxString && d.err == nil {
-		d.err = fmt.Errorf("%w: string of %d bytes, at most %d", ErrTooLarge, n, MaxString)
+		d.err = fmt.Errorf("%w: string of %d bytes (limit: %d)", ErrTooLarge, n, MaxString)
 	}
 	return string(d.readBytes(n))
 }
@@ -312,7 +312,7 @@ func (d *decoder) readAttach() Attach {
 	a := Attach{Start: d.readPosition(), End: d.readPosition()}
 	n := int(d.readUint(4))
 	if n > MaxEpochs && d.err == nil {
-		d.err = fmt.Errorf("%w: %d epochs, at most %d", ErrTooLarge, n, MaxEpochs)
+		d.err = fmt.Errorf("%w: %d epochs (limit: %d)", ErrTooLarge, n, MaxEpochs)
 	}
 	if n*16+1 != len(d.b) && d.err == nil {
 		d.err = fmt.Errorf("%w: %d epochs in %d bytes", ErrBody, n, len(d.b))

@@ -156,7 +156,7 @@ func (r *Reader) Next() (Frame, error) {
 	case h[5] != Version:
 		return Frame{}, &VersionError{Theirs: h[5]}
 	case size > int64(r.limit):
-		return Frame{}, fmt.Errorf("%w: frame of %d bytes, at most %d", ErrTooLarge, size, r.limit)
+		return Frame{}, fmt.Errorf("%w: frame of %d bytes (limit: %d)", ErrTooLarge, size, r.limit)
 	case h[6] != 0 || h[7] != 0:
 		return Frame{}, fmt.Errorf("%w: reserved bytes %#x", ErrCorrupt, h[6:8])
 	}

@@ -75,10 +75,10 @@ func AppendChunkHead(dst []byte, epoch record.Epoch, c Chunk) []byte {
 func (d *decoder) readSnapshot() Snapshot {
 	s := Snapshot{LeaderEnd: d.readPosition(), Commit: d.readPosition(), Start: d.readPosition(), End: d.readPosition()}
 	if len(d.b) > MaxManifest && d.err == nil {
-		d.err = fmt.Errorf("%w: manifest of %d bytes, at most %d", ErrTooLarge, len(d.b), MaxManifest)
+		d.err = fmt.Errorf("%w: manifest of %d bytes (limit: %d)", ErrTooLarge, len(d.b), MaxManifest)
 	}
 	if d.err == nil && s.End < s.Start {
-		d.err = fmt.Errorf("%w: a snapshot from %d to %d", ErrBody, s.Start, s.End)
+		d.err = fmt.Errorf("%w: invalid snapshot range %d to %d", ErrBody, s.Start, s.End)
 	}
 	s.Manifest = append([]byte(nil), d.b...) // copy, because the frame buffer is reused
 	d.b = nil

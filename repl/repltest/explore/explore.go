@@ -60,7 +60,7 @@ type explorer struct {
 // and 300 bytes for each state in the frontier.
 func Run(cfg Config) (Result, error) {
 	if cfg.Epochs > epochs || int(cfg.Epochs+cfg.Records+2*cfg.Changes) > logMax {
-		return Result{}, fmt.Errorf("explore: %d epochs and %d records, at most %d and %d in all, of which a change takes two", cfg.Epochs, cfg.Records, epochs, logMax)
+		return Result{}, fmt.Errorf("explore: %d epochs and %d records exceed the limits (%d epochs, %d log entries); a membership change takes two entries", cfg.Epochs, cfg.Records, epochs, logMax)
 	}
 	x := &explorer{cfg: cfg, rules: newRules(cfg.Plant)}
 	level, numbers := []state{{}}, []uint32{0}

@@ -29,11 +29,11 @@ const (
 
 func (a step) String() string {
 	f := [...]string{"%[1]d begins the next epoch and seals it at %[3]d", "%[1]d seals at %[3]d", "%[1]d crashes and restarts at %[3]d",
-		"%[1]d comes back with another disk", "%[2]d is elected and leads epoch %[3]d", "%[1]d flushes up to %[3]d",
+		"%[1]d restarts with a new disk", "%[2]d is elected and leads epoch %[3]d", "%[1]d flushes up to %[3]d",
 		"replicate from %[1]d to %[2]d up to %[3]d", "%[1]d registers the disk of %[2]d",
-		"a copy of ZooKeeper is made", "ZooKeeper goes back to the copy",
-		"%[1]d writes that the members change from %03[3]b to %03[2]b", "%[1]d counts by what it wrote", "%[1]d writes that the members are %03[2]b",
-		"%[1]d reminds ZooKeeper of the members %03[2]b and %03[3]b"}[a.kind]
+		"ZooKeeper is backed up", "ZooKeeper is rolled back to the backup",
+		"%[1]d enters joint consensus from %03[3]b to %03[2]b", "%[1]d applies the new membership", "%[1]d leaves joint consensus with the members %03[2]b",
+		"%[1]d restores the members %03[2]b and %03[3]b"}[a.kind]
 	return fmt.Sprintf(f+"%.0[4]d", a.n, a.f, a.k, 0)
 }
 
@@ -245,7 +245,7 @@ func (x *explorer) replicationSteps(s *state, n, f int8, out func(step, *state, 
 	bad := ""
 	for i := range at {
 		if s.node[n].log[i] != fd.log[i] {
-			bad = fmt.Sprintf("the logs of %d and %d count as equal up to %d and differ at %d", n, f, at, i)
+			bad = fmt.Sprintf("the logs of %d and %d are considered equal up to %d but differ at %d", n, f, at, i)
 		}
 	}
 	x.forEachLogEnd(s, n, func(full *state, end int8) {
@@ -299,7 +299,7 @@ func (x *explorer) advanceCommits(s *state) (bad string) {
 		for i := range to {
 			switch {
 			case i < s.length && s.committed[i] != nd.log[i]:
-				bad = fmt.Sprintf("node %d commits in epoch %d another record %d than was committed", n, nd.lead, i)
+				bad = fmt.Sprintf("node %d commits in epoch %d a record %d that differs from the committed record", n, nd.lead, i)
 			case i >= s.length:
 				s.committed[i], s.length = nd.log[i], i+1
 			}

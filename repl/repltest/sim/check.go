@@ -63,7 +63,7 @@ func (s *Sim) failf(format string, args ...any) {
 func (c *checker) onAppend(n *node, e entry) {
 	at := entryKey{e.epoch, e.end}
 	if old, ok := c.content[at]; ok && old != e.chain {
-		c.s.failf("%s: (%d, %d) has another content than elsewhere", n.id, e.epoch, e.end)
+		c.s.failf("%s: (%d, %d) differs from the same entry on another node", n.id, e.epoch, e.end)
 	}
 	c.content[at] = e.chain
 }
@@ -71,7 +71,7 @@ func (c *checker) onAppend(n *node, e entry) {
 // onAccept checks that a follower accepts no frame from an epoch below its seal.
 func (c *checker) onAccept(n *node, epoch record.Epoch) {
 	if epoch < n.disk.sealed {
-		c.s.failf("%s takes a frame of epoch %d after it sealed %d", n.id, epoch, n.disk.sealed)
+		c.s.failf("%s accepts a frame of epoch %d after it sealed %d", n.id, epoch, n.disk.sealed)
 	}
 }
 
@@ -86,7 +86,7 @@ func (c *checker) onSeal(n *node, e record.Epoch) {
 // onStart checks that a disk's seal has survived the restart.
 func (c *checker) onStart(n *node) {
 	if old := c.seals[n.disk.incarnation]; n.disk.sealed < old && c.s.cfg.Plant != PlantWipedVotes {
-		c.s.failf("%s comes back with %d sealed, it had sealed %d", n.id, n.disk.sealed, old)
+		c.s.failf("%s restarts with epoch %d sealed, but it had sealed epoch %d", n.id, n.disk.sealed, old)
 	}
 }
 
@@ -222,7 +222,7 @@ func (c *checker) onCommit(l *leadership, to record.Position) {
 		}
 		switch {
 		case i < len(c.log) && c.log[i] != entry.chain:
-			c.s.failf("%s commits (%d, %d), but something else was committed there", p.n.id, entry.epoch, entry.end)
+			c.s.failf("%s commits (%d, %d), but a different entry was committed there", p.n.id, entry.epoch, entry.end)
 			return
 		case i >= len(c.log):
 			c.log, c.ends, c.in = append(c.log, entry.chain), append(c.ends, entry.end), append(c.in, e)
@@ -231,7 +231,7 @@ func (c *checker) onCommit(l *leadership, to record.Position) {
 	// A leader of a later epoch may already exist. It must have these entries too.
 	for _, n := range c.s.nodes {
 		if q := n.proc; q != nil && q.role.lead != nil && !q.role.lead.ended && q.role.lead.epoch > e {
-			c.checkLeaderCompleteness(q, "an old leader committed what the leader of epoch %d, %s, lacks: position %d", q.role.lead.epoch)
+			c.checkLeaderCompleteness(q, "the leader of epoch %d, %s, lacks position %d, which a stale leader committed", q.role.lead.epoch)
 		}
 	}
 }
@@ -271,7 +271,7 @@ func (c *checker) checkReplication(p *process, e record.Epoch, replicas int, to 
 		{quorum.QuorumMem, 1 + written, quorum.Size(replicas)}, {quorum.QuorumDisk, own + flushed, quorum.Size(replicas)},
 	} {
 		if policy&rule.bit != 0 && rule.have < rule.need {
-			c.s.failf("%s commits %d under %s: %d replicas have it as %s wants, %d are needed", p.n.id, to, policy, rule.have, rule.bit, rule.need)
+			c.s.failf("%s commits %d under %s: %d replicas satisfy %s, %d required", p.n.id, to, policy, rule.have, rule.bit, rule.need)
 		}
 	}
 }
@@ -297,7 +297,7 @@ func (c *checker) onZooKeeperChange(t tree) {
 		}
 	}
 	if t.exists && disks > t.cluster.Replicas {
-		c.s.failf("%d disks of %d are registered", disks, t.cluster.Replicas)
+		c.s.failf("%d disks are registered for %d replicas", disks, t.cluster.Replicas)
 	}
 }
 
@@ -317,7 +317,7 @@ func (s *Sim) unhealthyReason() string {
 		return "ZooKeeper does not show the leader"
 	}
 	if c := s.zk.tree.cluster; len(c.Target) > 0 || c.Outgoing.Replicas > 0 {
-		return "the members have not changed"
+		return "the membership change is incomplete"
 	}
 	for _, n := range s.memberNodes() {
 		if !n.disk.isIntact() || n.disk.loss != (record.Loss{}) || n.proc != nil && n.proc.role.Self.Damaged != "" {
@@ -342,7 +342,7 @@ func (s *Sim) unhealthyReason() string {
 func (s *Sim) foreignDisk() string {
 	for _, n := range s.nodes {
 		if t := s.zk.tree; t.exists && n.disk.cluster != "" && n.disk.cluster != t.cluster.ID {
-			return n.id + " belongs to a cluster that had committed nothing when ZooKeeper forgot it"
+			return n.id + " belongs to a cluster that had committed nothing when ZooKeeper lost its data"
 		}
 	}
 	return ""

@@ -45,9 +45,9 @@ const (
 )
 
 func (p Plant) String() string {
-	return [...]string{"none", "no-epoch", "ack-before-flush", "position-from-memory", "wiped-disk-votes", "registry-of-the-moment",
-		"leader-resumes", "no-refusal-after-seal", "commit-by-counting", "decided-twice", "ack-counted-twice",
-		"one-quorum-for-both", "change-ends-early", "forgotten-change", "shortened-log-votes", "rollback-ignored"}[p]
+	return [...]string{"none", "no-epoch", "ack-before-flush", "position-from-memory", "wiped-disk-votes", "current-voters",
+		"leader-resumes", "no-refusal-after-seal", "commit-old-epoch", "decided-twice", "ack-counted-twice",
+		"single-quorum", "early-leave-joint", "logged-membership-ignored", "shortened-log-votes", "rollback-ignored"}[p]
 }
 
 // Plants returns all planted bugs.

@@ -84,7 +84,7 @@ func (s *Sim) resumeProcess(p *process) {
 	if !p.paused || p.dead {
 		return
 	}
-	s.tracef("%s goes on", p.n.id)
+	s.tracef("%s resumes", p.n.id)
 	x := p.zk.session
 	if x != nil && s.zk.sessions[x.id] == x {
 		x.cut = false
@@ -131,7 +131,7 @@ func (s *Sim) partitionNetwork(n *node) {
 			side[i] = true
 		}
 	}
-	s.tracef("FAULT %v are cut off from the others for %s", side, until-s.now)
+	s.tracef("FAULT %v are partitioned from the other nodes for %s", side, until-s.now)
 	for i := range s.nodes {
 		for j := range s.nodes {
 			if side[i] != side[j] {
@@ -151,7 +151,7 @@ func (s *Sim) partitionOneWay(n *node) {
 	if s.chance(1, 2) {
 		from, to = to, from
 	}
-	s.tracef("FAULT nothing passes from %s to %s for %s", s.nodes[from].id, s.nodes[to].id, d)
+	s.tracef("FAULT traffic from %s to %s is blocked for %s", s.nodes[from].id, s.nodes[to].id, d)
 	s.cuts[from][to] = max(s.cuts[from][to], s.now+d)
 }
 
@@ -165,7 +165,7 @@ func (s *Sim) zkCut(n *node) {
 	if s.chance(1, 3) {
 		d += sessionTimeout
 	}
-	s.tracef("FAULT %s is cut off from ZooKeeper for %s", n.id, d)
+	s.tracef("FAULT %s is partitioned from ZooKeeper for %s", n.id, d)
 	n.zkCut = max(n.zkCut, s.now+d)
 	if n.proc != nil {
 		n.proc.zk.cutOff()
@@ -218,7 +218,7 @@ func (s *Sim) zkRollback(*node) {
 	if !s.isSafeRollback(s.zk.past[i]) || !s.zkMayForget() || s.zk.past[i].cluster.Epoch < s.check.forced.epoch {
 		return
 	}
-	s.tracef("FAULT ZooKeeper goes back")
+	s.tracef("FAULT ZooKeeper is rolled back")
 	s.zkDataLostAt = s.now
 	s.zk.rollBackTo(s.zk.past[i])
 }
@@ -246,7 +246,7 @@ func (s *Sim) slowDisk(n *node) {
 
 func (s *Sim) occupyClientPort(n *node) {
 	n.portInUseUntil = s.now + s.faultDuration()
-	s.tracef("FAULT the port of %s is taken for %s", n.id, n.portInUseUntil-s.now)
+	s.tracef("FAULT the client port of %s is in use for %s", n.id, n.portInUseUntil-s.now)
 }
 
 func (s *Sim) transferLeadership(n *node) {

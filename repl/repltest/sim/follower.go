@@ -139,7 +139,7 @@ func (f *link) checkEpoch(said record.Epoch, older suspicion.Outcome) bool {
 	case accept.Fenced:
 		f.onFenced(by)
 	case accept.StaleEpoch:
-		f.onConnectionLost(f.try, older, "of an earlier epoch")
+		f.onConnectionLost(f.try, older, "stale epoch")
 	default:
 		return true
 	}
@@ -221,7 +221,7 @@ func (f *link) handlePosition(m message) {
 		return
 	}
 	if m.at < d.end() {
-		f.p.n.s.tracef("%s: cuts its log from %d to %d for %s of epoch %d", f.p.n.id, d.end(), m.at, f.leader, f.epoch)
+		f.p.n.s.tracef("%s: truncates its log from %d to %d for %s of epoch %d", f.p.n.id, d.end(), m.at, f.leader, f.epoch)
 		f.p.truncateTo(m.at)
 	}
 	f.up, f.began, f.heard = true, f.p.n.s.now, f.p.n.s.now

@@ -256,7 +256,7 @@ func (l *leadership) startServing() {
 	switch {
 	case l.ended, l.donor:
 	case s.now < l.p.n.portInUseUntil:
-		l.post(func(r *role) { r.Resign("cannot serve clients: the port is taken") })
+		l.post(func(r *role) { r.Resign("cannot serve clients: the port is in use") })
 	default:
 		l.serving = true
 		s.tracef("%s: serves in epoch %d", l.p.n.id, l.epoch)
@@ -485,7 +485,7 @@ func (l *leadership) startTransfer(to string) {
 	if l.ended || !l.serving || l.transferTo != "" || pe == nil || pe.session == nil || !l.isVoter(to, pe) {
 		return
 	}
-	l.p.n.s.tracef("%s: hands over to %s", l.p.n.id, to)
+	l.p.n.s.tracef("%s: transfers leadership to %s", l.p.n.id, to)
 	l.transferTo = to
 	l.p.after(5*time.Second, func() {
 		if !l.writing {

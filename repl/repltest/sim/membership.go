@@ -36,7 +36,7 @@ func (s *Sim) changeMembership() {
 		}
 	}
 	l.proc.role.post(func(r *role) {
-		r.ChangeMembership(join, leave, func(_ []string, err error) { s.tracef("%v are to join, %v to leave: %v", join, leave, err) })
+		r.ChangeMembership(join, leave, func(_ []string, err error) { s.tracef("membership change: add %v, remove %v: %v", join, leave, err) })
 	})
 }
 

@@ -109,10 +109,10 @@ func (n *node) stop(power bool) {
 // exitWithError simulates a fatal error of the process. That is a violation unless the run has had
 // an undetectable loss.
 func (p *process) exitWithError(why string) {
-	p.n.s.tracef("%s ends itself: %s", p.n.id, why)
+	p.n.s.tracef("%s exits with a fatal error: %s", p.n.id, why)
 	n, s := p.n, p.n.s
 	if s.check.undetectable == 0 {
-		s.failf("%s ended itself: %s", n.id, why)
+		s.failf("%s exited with a fatal error: %s", n.id, why)
 		return
 	}
 	// The node has an entry that the voters have lost. Like an operator who follows the error

@@ -24,7 +24,7 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 		t.Run(p.String(), func(t *testing.T) {
 			for n := found[p]; n < found[p]+seedsPlanted; n++ {
 				r := sim.Run(sim.Config{Seed: n, Plant: p})
-				if r.Violation != "" && !strings.HasPrefix(r.Violation, "not whole") {
+				if r.Violation != "" && !strings.HasPrefix(r.Violation, "not recovered") {
 					t.Logf("seed %d: %s\n  %s", n, r.Violation, reproduceCommand(r))
 					return
 				}

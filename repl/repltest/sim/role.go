@@ -70,7 +70,7 @@ func (r *role) runLoop() {
 		}
 		wake, idle := r.Advance()
 		if !idle {
-			s.failf("%s: the role loop does not come to rest: %s, %s", r.p.n.id, r.last.Kind, r.last.Reason)
+			s.failf("%s: the role loop exceeds its step limit: %s, %s", r.p.n.id, r.last.Kind, r.last.Reason)
 			return
 		}
 		if len(r.mail) == 0 {
@@ -176,7 +176,7 @@ func (r *role) Followers() election.Followers { return r.lead.followers() }
 
 func (r *role) SetMembership(changed map[string]string, membership election.Membership) bool {
 	for _, id := range slices.Sorted(maps.Keys(changed)) {
-		r.p.n.s.tracef("%s: counts %s %s", r.p.n.id, id, changed[id])
+		r.p.n.s.tracef("%s: sets the voting incarnation of %s to %q", r.p.n.id, id, changed[id])
 		r.lead.addPeer(id).SetVoter(changed[id])
 	}
 	r.lead.setMembership(membership)
@@ -252,7 +252,7 @@ func (r *role) Write(st election.Step, then func(error)) {
 func (r *role) installSnapshot(epoch record.Epoch, m message) {
 	p, d := r.p, r.p.n.disk
 	r.InstallSnapshot(epoch, func() bool {
-		p.n.s.tracef("%s: installs the log of its leader, (%d to %d)", p.n.id, m.start, m.at)
+		p.n.s.tracef("%s: installs a snapshot (%d to %d)", p.n.id, m.start, m.at)
 		d.replaceLog(m.entries, m.start)
 		for _, e := range d.log {
 			p.n.s.check.onAppend(p.n, e)

@@ -98,7 +98,7 @@ func (c *Scene) Do(what string) {
 	case "busy":
 		s.after(0, s.produceLoad)
 	default:
-		panic("sim: a scene knows no " + what)
+		panic("sim: unknown scene command: " + what)
 	}
 }
 

@@ -232,7 +232,7 @@ func (s *Sim) awaitRecovery() string {
 				return why
 			}
 			missing = cmp.Or(missing, "no proposal is confirmed")
-			s.failf("not whole %s after the last fault, and no forced recovery is offered: %s", livenessTimeout, missing)
+			s.failf("not recovered %s after the last fault, and no forced recovery is offered: %s", livenessTimeout, missing)
 		}
 	}
 	return ""

@@ -183,7 +183,7 @@ func (z *zookeeper) wipeData() {
 // rollBackTo restores an older version of the tree. The sessions of that version stay alive until
 // they time out.
 func (z *zookeeper) rollBackTo(to tree) {
-	z.s.tracef("ZooKeeper: back to epoch %d (%s, leader %q), version %d, %d members, of %s", to.cluster.Epoch, to.cluster.Phase,
+	z.s.tracef("ZooKeeper: rolled back to epoch %d (%s, leader %q), version %d, %d members, of %s", to.cluster.Epoch, to.cluster.Phase,
 		to.cluster.Leader, to.version, len(to.members), to.at)
 	old := z.tree
 	z.past = nil

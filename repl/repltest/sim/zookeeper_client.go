@@ -64,7 +64,7 @@ func (c *client) connect() {
 		}
 		if c.session == nil || c.z.sessions[c.session.id] != c.session {
 			if c.session != nil {
-				s.tracef("%s: session %d is over", c.p.n.id, c.session.id)
+				s.tracef("%s: session %d has expired", c.p.n.id, c.session.id)
 			}
 			c.session = c.z.openSession(c)
 			c.joined, c.written = false, election.Member{}
@@ -296,7 +296,7 @@ func (c *client) duplicateMember(id int64, m election.Member) {
 			return
 		}
 		q := c.z.createMember(id, m)
-		s.tracef("%s: a second node, %d", c.p.n.id, q)
+		s.tracef("%s: duplicate member znode %d", c.p.n.id, q)
 		var remove func()
 		remove = func() {
 			switch {
