@@ -104,11 +104,12 @@ type layer struct {
 	dir    string
 	may    []string // allowed path prefixes
 	maynot []string // forbidden path prefixes; they override may
+	tests  []string // packages that only test files may import
 }
 
 var layers = []layer{
 	{dir: "store", may: []string{"store"}},
-	{dir: "repl", may: []string{"repl", "store/record"}},
+	{dir: "repl", may: []string{"repl", "store/record"}, tests: []string{"store/wal"}},
 	{dir: "zkclient", may: []string{"zkclient"}},
 	{dir: "node/admin/adminapi", may: []string{}},
 	{dir: "node/protocol/stomp", may: []string{"node/protocol/stomp", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/protocol/stompserver"}},
@@ -172,6 +173,9 @@ func TestImportLayers(t *testing.T) {
 			own, ok := strings.CutPrefix(p, prefix)
 			if !ok || own == f.dir || f.test && strings.Contains(own+"/", "test/") {
 				continue // test support packages may be used by tests everywhere
+			}
+			if f.test && slices.Contains(layers[i].tests, own) {
+				continue
 			}
 			checked++
 			fits := func(d string) bool { return d == "" || below(own, d) }
