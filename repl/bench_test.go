@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// BenchmarkPropose is a leader with two followers over loopback, in-memory
-// logs: what replication itself costs for each committed 1 KiB message.
+// BenchmarkPropose measures the replication cost of one committed 1 KiB message. It uses
+// a leader and two followers with in-memory logs, connected over loopback.
 func BenchmarkPropose(b *testing.B) {
 	for _, window := range []int{1, 64, 1024} {
 		b.Run("outstanding="+strconv.Itoa(window), func(b *testing.B) {

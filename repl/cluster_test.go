@@ -19,7 +19,7 @@ import (
 	"baton/store/record"
 )
 
-// deadline bounds every wait: the machine may be busy.
+// deadline bounds every wait. It is long because the machine may be busy.
 const deadline = time.Minute
 
 // silence is the failure detection timeout in tests that do not test failure detection. It exceeds
@@ -83,7 +83,7 @@ type node struct {
 	follower *repl.Follower
 	journal  *journal
 
-	deadAfter time.Duration // of the server, 0 = silence
+	deadAfter time.Duration // read timeout of the server; 0 selects the constant silence
 
 	mu     sync.Mutex
 	sealed record.Epoch
@@ -187,7 +187,7 @@ func (n *node) follow(l *node, epoch record.Epoch, change ...func(*repl.Follower
 	j := n.journal
 	cfg := repl.FollowerConfig{Identity: n.id, Leader: l.id.Node, Address: l.server.Addr().String(), Epoch: epoch,
 		Log: n.log, Seal: n.Seal, Sealed: n.Sealed, HeartbeatInterval: 20 * time.Millisecond, DeadAfter: silence,
-		// Tells the leader what has arrived, whatever is acknowledged about it.
+		// Tell the leader which data has arrived, even if the follower has not acknowledged it.
 		Applied: func() record.Position { return n.log.Positions().Append },
 		Listener: repl.FollowerListener{
 			LinkUp:     func() { j.add("link up") },

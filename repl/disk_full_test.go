@@ -48,7 +48,7 @@ func TestFollowerCatchesUpAfterFullDisk(t *testing.T) {
 	require.Zero(t, b.journal.count("log failed"))
 	require.Zero(t, b.journal.count("link lost"))
 
-	t.Run("stop while it waits", func(t *testing.T) {
+	t.Run("Stop ends the wait for disk space", func(t *testing.T) {
 		b.log.SetFull(true)
 		a.mustCommit("z")
 		b.follower.Stop()

@@ -45,7 +45,7 @@ func TestFollowerCatchesUpAfterReconnect(t *testing.T) {
 	before := a.journal.count("catch up n3")
 	c.follow(a, 1)
 	for range 20 {
-		a.mustCommit(body) // producers go on meanwhile
+		a.mustCommit(body) // producers continue meanwhile
 	}
 	sameLogs(t, a, b, c)
 	require.Equal(t, before+1, a.journal.count("catch up n3"))
@@ -97,7 +97,7 @@ func TestStaleLeaderCommitsNothing(t *testing.T) {
 		require.ErrorIs(t, result(t, a.propose("y")), repl.ErrFenced)
 		require.Equal(t, 1, a.journal.count("fenced"))
 		require.Equal(t, 1, b.journal.count("fenced"))
-		c.journal.wait(t, "fenced 2") // the old leader tells it why it no longer leads
+		c.journal.wait(t, "fenced 2") // the old leader reports why it no longer leads
 	})
 	t.Run("both followers sealed and left; the leader wakes up", func(t *testing.T) {
 		a, b, c := startThreeNodes(t)
@@ -117,7 +117,7 @@ func TestStaleLeaderCommitsNothing(t *testing.T) {
 		b.follower.Stop()
 		c.follower.Stop()
 		a.journal.wait(t, "lost n3")
-		// c was told of epoch 2 but has the old leader's address.
+		// Node c follows epoch 2 but has the old leader's address.
 		c.follow(a, 2)
 		a.journal.wait(t, "fenced 2")
 		require.ErrorIs(t, a.leader.Err(), repl.ErrFenced)
@@ -134,7 +134,7 @@ func TestStaleLeaderCommitsNothing(t *testing.T) {
 		require.Zero(t, b.log.Positions().Append)
 		require.EqualValues(t, 5, b.Sealed())
 	})
-	t.Run("an unauthenticated hello fences nobody", func(t *testing.T) {
+	t.Run("an unauthenticated hello does not fence the leader", func(t *testing.T) {
 		a, _, _ := startThreeNodes(t)
 		evil := newNode(t, "n2")
 		evil.id.Token = []byte("guess")
@@ -159,9 +159,8 @@ func TestFollowerOfOlderEpochIsFenced(t *testing.T) {
 
 // TestSecondSessionCountsOnce has five replicas, so that a node counted twice
 // would make a quorum of three out of two nodes.
-// The role loop may seal a higher epoch between the moment at which a link
-// looks and the one at which it seals its own: the epoch is over then, and
-// the node has nothing to fail for.
+// The role loop may seal a higher epoch after a link has read the seal and before the link
+// seals its own epoch. That fences the link and is not a log failure.
 func TestConcurrentHigherSealFencesFollower(t *testing.T) {
 	checkGoroutines(t)
 	a, b := newNode(t, "n1"), newNode(t, "n2")
@@ -224,7 +223,7 @@ func TestLearner(t *testing.T) {
 	require.NoError(t, result(t, out))
 	require.True(t, a.leader.Status().Followers[0].Voter)
 
-	t.Run("the incarnation that it replaced no longer counts", func(t *testing.T) {
+	t.Run("the replaced incarnation no longer votes", func(t *testing.T) {
 		old := newNode(t, "n2")
 		b.follower.Stop()
 		old.follow(a, 1)
@@ -236,7 +235,7 @@ func TestLearner(t *testing.T) {
 		c.follow(a, 1)
 		require.NoError(t, result(t, out))
 	})
-	t.Run("nor while the registration is under way", func(t *testing.T) {
+	t.Run("the replaced incarnation does not vote during the promotion", func(t *testing.T) {
 		x, y, old, wiped := newNode(t, "n1"), newNode(t, "n3"), newNode(t, "n2"), newNode(t, "n2")
 		wiped.id.Incarnation = "n2-b"
 		x.lead(1, []*node{old, y})
@@ -253,7 +252,7 @@ func TestLearner(t *testing.T) {
 			f := x.leader.Status().Followers[0]
 			return f.Incarnation == "n2-a" && f.Flushed == end && f.Applied == end
 		})
-		x.journal.wait(t, "learner n2 n2-a") // offered again, as any learner
+		x.journal.wait(t, "learner n2 n2-a") // the learner is reported for promotion again
 		x.leader.SetVoter("n2", "n2-a")
 		require.NoError(t, result(t, out))
 	})
@@ -285,11 +284,11 @@ func TestRefusals(t *testing.T) {
 			c.change(n)
 			n.follow(a, 1)
 			n.journal.wait(t, c.refused)
-			a.journal.wait(t, "peer "+n.id.Node+" "+c.refused) // both sides know
+			a.journal.wait(t, "peer "+n.id.Node+" "+c.refused) // both sides report the refusal
 			eventually(t, func() bool { return n.follower.Status().Err != nil }, "status says why")
 			require.Equal(t, 1, n.journal.count("refused"), "told once")
 			require.Zero(t, n.journal.count("leader dead"), "a leader that answers is not dead")
-			// It goes on trying: once the cause is gone, it follows.
+			// The follower keeps reconnecting, and follows once the cause is removed.
 		})
 	}
 	t.Run("wrong node at the address", func(t *testing.T) {
@@ -297,7 +296,7 @@ func TestRefusals(t *testing.T) {
 		n.follow(other, 1, func(c *repl.FollowerConfig) { c.Leader = "n1" })
 		n.journal.wait(t, "refused wrong node: node n2 tried to connect to node n1 but reached node n3")
 	})
-	t.Run("not the leader, then it is", func(t *testing.T) {
+	t.Run("a node that becomes the leader later", func(t *testing.T) {
 		n, other := newNode(t, "n2"), newNode(t, "n1")
 		require.NoError(t, other.Seal(1))
 		n.follow(other, 1)
@@ -312,7 +311,7 @@ func TestRefusals(t *testing.T) {
 		n.follow(other, 1)
 		n.journal.wait(t, "in sync")
 	})
-	t.Run("what the leader no longer retains", func(t *testing.T) {
+	t.Run("a position that the leader no longer retains", func(t *testing.T) {
 		n, other := newNode(t, "n2"), newNode(t, "n1")
 		other.lead(1, []*node{n})
 		other.propose("x")
@@ -350,12 +349,12 @@ func TestFollowerRefusesToTruncateCommittedRecords(t *testing.T) {
 		require.Equal(t, end, b.log.Positions().Append)
 		require.Empty(t, b.log.Truncations())
 	})
-	t.Run("under quorum_mem a power loss may have taken them", func(t *testing.T) {
+	t.Run("under quorum_mem the follower truncates", func(t *testing.T) {
 		b := scene(t, func(c *repl.FollowerConfig) { c.Policy = quorum.QuorumMem })
 		b.journal.wait(t, "truncated")
 		b.journal.wait(t, "in sync")
 	})
-	t.Run("under a local policy that is the price", func(t *testing.T) {
+	t.Run("under a local policy the follower truncates", func(t *testing.T) {
 		b := scene(t, func(c *repl.FollowerConfig) { c.Policy = quorum.LocalDisk })
 		b.journal.wait(t, "truncated")
 		b.journal.wait(t, "in sync")
@@ -394,11 +393,11 @@ func TestFollowerLogFailure(t *testing.T) {
 
 func TestFollowerSuspectsDeadLeader(t *testing.T) {
 	checkGoroutines(t)
-	t.Run("without any silence, if its process is killed", func(t *testing.T) {
+	t.Run("immediately if its process is killed", func(t *testing.T) {
 		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		a.kill()
-		b.journal.wait(t, "leader dead") // silence would take longer than this waits
+		b.journal.wait(t, "leader dead") // the read timeout is longer than this wait
 		c.journal.wait(t, "leader dead")
 		require.Contains(t, b.journal.all(), "reconnecting failed")
 		eventually(t, func() bool { return errors.Is(b.follower.Status().Err, errRefusedDial) }, "goes on trying")
@@ -437,14 +436,14 @@ func TestFollowerSuspectsDeadLeader(t *testing.T) {
 		b.journal.wait(t, "leader dead: no heartbeat for "+shortSilence.String())
 		require.GreaterOrEqual(t, time.Since(began), shortSilence)
 	})
-	t.Run("one that never answers at all", func(t *testing.T) {
+	t.Run("a leader that never answers", func(t *testing.T) {
 		b := newNode(t, "n2")
 		fake := newFakeLeader(t, b, 1)
 		b.follow(&node{id: fake.id, server: fake.server}, 1, short, fake.at)
 		b.journal.wait(t, "leader dead: no heartbeat for")
 		require.Zero(t, b.journal.count("link"))
 	})
-	t.Run("again after it came back", func(t *testing.T) {
+	t.Run("again after a reconnect", func(t *testing.T) {
 		a, b, _ := startThreeNodes(t)
 		addr := a.server.Addr().String()
 		require.NoError(t, a.server.Close())
@@ -459,7 +458,7 @@ func TestFollowerSuspectsDeadLeader(t *testing.T) {
 		require.NoError(t, a.server.Close())
 		eventually(t, func() bool { return b.journal.count("leader dead") == 2 }, "suspected again")
 	})
-	t.Run("one that stepped down says so", func(t *testing.T) {
+	t.Run("a leader that stepped down reports it", func(t *testing.T) {
 		a, b, _ := startThreeNodes(t)
 		a.server.SetLeader(nil)
 		a.leader.Stop(nil)
@@ -516,7 +515,7 @@ func TestWriteAcksOpenWindowWhileFlushHangs(t *testing.T) {
 func TestServerClosesDuringHandshakes(t *testing.T) {
 	checkGoroutines(t)
 	a := newNode(t, "n1")
-	for range 100 { // more than may be in their handshake at once
+	for range 100 { // more connections than the limit of concurrent handshakes
 		nc, err := net.Dial("tcp", a.server.Addr().String())
 		require.NoError(t, err)
 		defer nc.Close()

@@ -12,7 +12,7 @@ func TestGroupCommitAlwaysWritesDelayedProposals(t *testing.T) {
 	for n := 8; n <= 12; n++ {
 		for _, stops := range []bool{false, true} {
 			a := newNode(t, "a")
-			a.lead(1, []*node{a, newNode(t, "b")}) // which never comes: all stay outstanding
+			a.lead(1, []*node{a, newNode(t, "b")}) // the follower never connects, so all proposals stay outstanding
 			for range n {
 				a.propose("m")
 			}

@@ -116,7 +116,7 @@ func (h *history) demote(n *node) {
 	}
 }
 
-// work proposes to every leader there is while disks hang and links break.
+// work proposes to every leader while disks hang and links break.
 func (h *history) work() {
 	for range 5 + h.r.IntN(20) {
 		n := h.nodes[h.r.IntN(3)]

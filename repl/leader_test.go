@@ -82,8 +82,8 @@ func TestCommitUnderEveryPolicy(t *testing.T) {
 	type hold struct{ flush, write bool }
 	for _, c := range []struct {
 		policy    string
-		b, c      hold // what the followers hold back
-		leader    bool // the leader holds back flushes
+		b, c      hold // operations that the followers suspend
+		leader    bool // the leader suspends flushes
 		committed bool
 	}{
 		{"local_mem", hold{write: true}, hold{write: true}, true, true},
@@ -118,8 +118,8 @@ func TestCommitUnderEveryPolicy(t *testing.T) {
 				require.NoError(t, result(t, out))
 				return
 			}
-			// Everything that can arrive has arrived, and what is held back
-			// is what is missing: releasing it commits.
+			// All possible acks have arrived. Only the suspended operations
+			// block the commit, so resuming them must commit.
 			end := a.log.Positions().Append
 			requirePending(t, out, func() bool { return allAcked(a, end, b, d) })
 			require.Less(t, a.leader.Commit(), end)
@@ -134,7 +134,7 @@ func TestCommitUnderEveryPolicy(t *testing.T) {
 }
 
 // allAcked reports whether every follower has acknowledged after it got the
-// log up to end, and the leader knows exactly what each of them holds.
+// log up to end, and the leader has the exact positions of each follower.
 func allAcked(a *node, end record.Position, followers ...*node) bool {
 	for i, f := range a.leader.Status().Followers {
 		p := followers[i].log.Positions()
@@ -222,14 +222,14 @@ func TestAdmissionIsBounded(t *testing.T) {
 	})
 	small, large := a.propose(string(make([]byte, 1000))), a.propose(string(make([]byte, 1500)))
 	require.ErrorIs(t, result(t, small), repl.ErrNoQuorum)
-	// The second waited for room; by then either there was none in time, or it
-	// was appended and found no quorum.
+	// The second proposal waited for admission. It either timed out there, or
+	// was appended and timed out without a quorum.
 	err := result(t, large)
 	require.True(t, errors.Is(err, repl.ErrOverloaded) || errors.Is(err, repl.ErrNoQuorum), err)
 	require.ErrorIs(t, result(t, a.propose(string(make([]byte, 5000)))), repl.ErrNoQuorum, "one alone may be larger than the bound")
 }
 
-// TestStopCompletesEachProposalOnce lets proposals race with the end.
+// TestStopCompletesEachProposalOnce lets proposals race with Stop.
 func TestStopCompletesEachProposalOnce(t *testing.T) {
 	checkGoroutines(t)
 	a, b, _ := startThreeNodes(t)
@@ -244,7 +244,7 @@ func TestStopCompletesEachProposalOnce(t *testing.T) {
 			defer wg.Done()
 			for more := 2000; more > 0; more-- {
 				if stopped.Load() == 0 {
-					more = max(more, 500) // go on until the end, however late it comes, and a little beyond
+					more = max(more, 500) // keep proposing until shortly after leadership has ended
 				}
 				proposed.Add(1)
 				answers.Add(1)
@@ -285,7 +285,7 @@ func TestStopCompletesEachProposalOnce(t *testing.T) {
 	a.leader.Stop(nil)
 }
 
-// gatedLog lets a test stand inside Append.
+// gatedLog lets a test block a call of Append.
 type gatedLog struct {
 	*memLog
 	gate chan chan struct{}
@@ -294,8 +294,8 @@ type gatedLog struct {
 func (g *gatedLog) Append(e record.Epoch, c record.Position, b *record.Batch) (record.Position, error) {
 	select {
 	case in := <-g.gate:
-		in <- struct{}{} // the test knows that Append is under way
-		<-in             // and says when it may go on
+		in <- struct{}{} // notify the test that Append has started
+		<-in             // wait until the test releases the call
 	default:
 	}
 	return g.memLog.Append(e, c, b)
@@ -332,7 +332,7 @@ func TestStopWaitsForPendingAppend(t *testing.T) {
 
 func TestLogFailureEndsLeadership(t *testing.T) {
 	checkGoroutines(t)
-	t.Run("seen by a proposal", func(t *testing.T) {
+	t.Run("detected by a proposal", func(t *testing.T) {
 		a, _, _ := startThreeNodes(t)
 		a.log.HoldFlush(true)
 		a.log.Fail(errors.New("no space left on device"))
@@ -342,7 +342,7 @@ func TestLogFailureEndsLeadership(t *testing.T) {
 		require.Contains(t, a.journal.all(), "no space left")
 		<-a.leader.Done()
 	})
-	t.Run("seen without one", func(t *testing.T) {
+	t.Run("detected without a proposal", func(t *testing.T) {
 		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		b.log.HoldFlush(true)
@@ -359,7 +359,7 @@ func TestLogFailureEndsLeadership(t *testing.T) {
 
 func TestTransfer(t *testing.T) {
 	checkGoroutines(t)
-	t.Run("waits for the log to arrive", func(t *testing.T) {
+	t.Run("waits for the target to catch up", func(t *testing.T) {
 		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		b.log.HoldFlush(true)
@@ -392,7 +392,7 @@ func TestTransfer(t *testing.T) {
 		require.NoError(t, result(t, late))
 		sameLogs(t, a, b, c)
 	})
-	t.Run("chooses one that has everything", func(t *testing.T) {
+	t.Run("chooses a follower with the whole log", func(t *testing.T) {
 		a, b, _ := startThreeNodes(t)
 		b.log.HoldFlush(true)
 		a.mustCommit("x")
@@ -400,7 +400,7 @@ func TestTransfer(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "n3", to)
 	})
-	t.Run("gives up with its context and serves on", func(t *testing.T) {
+	t.Run("resumes proposals when the context ends", func(t *testing.T) {
 		a, b, _ := startThreeNodes(t)
 		b.log.HoldFlush(true)
 		a.mustCommit("x")
@@ -411,7 +411,7 @@ func TestTransfer(t *testing.T) {
 		require.Contains(t, err.Error(), "flushed up to")
 		a.mustCommit("y")
 	})
-	t.Run("a node that is behind does not hold up producers", func(t *testing.T) {
+	t.Run("a lagging target does not block producers", func(t *testing.T) {
 		a, b, _ := startThreeNodes(t, func(c *repl.LeaderConfig) {
 			c.Progress = progress.Config{InSyncBytes: 1, LagBytes: 1, LagTime: 50 * time.Millisecond}
 		})
@@ -430,7 +430,7 @@ func TestTransfer(t *testing.T) {
 		b.log.HoldFlush(false)
 		require.NoError(t, result(t, got))
 	})
-	t.Run("a node that stops to answer holds them up for a bounded time", func(t *testing.T) {
+	t.Run("an unresponsive target blocks producers for a bounded time", func(t *testing.T) {
 		a, b, _ := startThreeNodes(t, func(c *repl.LeaderConfig) { c.TransferTimeout = 50 * time.Millisecond })
 		b.log.HoldFlush(true)
 		a.mustCommit("x")
@@ -439,7 +439,7 @@ func TestTransfer(t *testing.T) {
 		require.ErrorContains(t, err, "did not catch up within 50ms: the best candidate has flushed up to")
 		a.mustCommit("y")
 	})
-	t.Run("refuses who cannot take over", func(t *testing.T) {
+	t.Run("rejects an ineligible target", func(t *testing.T) {
 		a, b, _ := startThreeNodes(t)
 		for _, who := range []string{"n9", "n1"} {
 			_, err := a.leader.Transfer(context.Background(), who)
@@ -451,7 +451,7 @@ func TestTransfer(t *testing.T) {
 		require.ErrorIs(t, err, repl.ErrNotCandidate)
 		a.mustCommit("still serving")
 	})
-	t.Run("refuses at once when there is nobody", func(t *testing.T) {
+	t.Run("fails immediately without followers", func(t *testing.T) {
 		a, b, c := startThreeNodes(t)
 		b.follower.Stop()
 		c.follower.Stop()

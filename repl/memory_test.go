@@ -33,7 +33,7 @@ func (m *memoryNetwork) Accept() (net.Conn, error) {
 func (m *memoryNetwork) Close() error   { m.close(); return nil }
 func (m *memoryNetwork) Addr() net.Addr { return &net.TCPAddr{} }
 
-// dial is for FollowerConfig.Dial.
+// dial implements FollowerConfig.Dial.
 func (m *memoryNetwork) dial(context.Context, string) (net.Conn, error) {
 	near, far := net.Pipe()
 	select {
@@ -55,11 +55,11 @@ type buffered struct {
 func newBuffered(c net.Conn) *buffered {
 	b := &buffered{Conn: c, written: make(chan []byte, 1000), closed: make(chan struct{})}
 	b.close = sync.OnceFunc(func() { close(b.closed) })
-	go func() { // ends with Close
+	go func() { // Close stops this goroutine
 		for {
 			select {
 			case p := <-b.written:
-				c.Write(p) // the reader went away: nothing to tell it
+				c.Write(p) // an error only means that the reader has closed its end
 			case <-b.closed:
 				return
 			}

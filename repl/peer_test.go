@@ -66,7 +66,7 @@ func TestBadPeers(t *testing.T) {
 		body  wire.Body
 		lost  string
 	}{
-		"an ack past what was sent":     {1, wire.Ack{Received: 1 << 40}, "invalid acknowledgement"},
+		"an ack beyond the sent data":   {1, wire.Ack{Received: 1 << 40}, "invalid acknowledgement"},
 		"flushed past received":         {1, wire.Ack{Flushed: 1}, "invalid acknowledgement"},
 		"an ack of another epoch":       {0, wire.Ack{}, "ack frame of epoch 0"},
 		"a frame of another role":       {1, wire.Heartbeat{}, "unexpected heartbeat"},
@@ -132,12 +132,12 @@ func TestLeaderSendsHeartbeatsDuringSlowRead(t *testing.T) {
 		require.NoError(t, err, "after %d heartbeats", beats)
 		switch b := body.(type) {
 		case wire.Heartbeat:
-			if beats++; beats == 5 { // the first is before it reads
+			if beats++; beats == 5 { // the leader sends the first heartbeat before the read
 				close(slow.read)
 			}
 		case wire.Append:
 			require.GreaterOrEqual(t, beats, 5)
-			if len(b.Batches) > 1<<20 { // the start of the epoch came before
+			if len(b.Batches) > 1<<20 { // the epoch-start record was sent earlier
 				return
 			}
 		}

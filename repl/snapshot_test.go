@@ -19,7 +19,7 @@ import (
 	"baton/store/record"
 )
 
-// source sends a log from where it was trimmed; part 1 is what lies below.
+// source creates snapshots of a trimmed log. Part 1 holds the trimmed prefix.
 type source struct{ log *memLog }
 
 type snapshotSender struct {
@@ -62,7 +62,7 @@ type sink struct {
 	data       []byte
 	finished   bool
 	takes      int
-	begin      func()            // called by Take; may be nil
+	begin      func()            // hook that Receive calls; may be nil
 	write      func(n int) error // called before the n-th byte is kept; may be nil
 }
 
@@ -198,7 +198,7 @@ func TestSnapshotSurvivesSlowResume(t *testing.T) {
 		a.mustCommit("trimmed")
 		a.log.Trim(a.log.Positions().Append)
 		a.mustCommit("retained")
-		a.leader.SetVoter("n3", "") // it is a member from now on
+		a.leader.SetVoter("n3", "") // add n3 as a learner
 
 		tk := &sink{begin: func() { clocktest.Advance(10 * deadAfter) }}
 		c.follow(a, 1, receives(tk, c.snapshotEvents), func(cfg *repl.FollowerConfig) { cfg.Dial = network.dial })
@@ -271,7 +271,7 @@ func TestSnapshotResumesAfterDisconnect(t *testing.T) {
 	c.journal.wait(t, "refused cannot take in the snapshot: node n3 cannot write the snapshot at")
 	c.journal.wait(t, "snapshot received")
 	require.Equal(t, 2, tk.takes)
-	// The first one ends with whatever the leader meets first on the closed link.
+	// The first transfer ends with whichever error the closed link causes first.
 	a.journal.wait(t, "gave n3: <nil>")
 	eventually(t, func() bool { return a.journal.count("gave n3: ") == 2 }, "the end of both is told")
 	require.Equal(t, a.log.Bytes(), tk.data)
@@ -328,7 +328,7 @@ func TestSnapshotEnds(t *testing.T) {
 			close(gate)
 			if strings.HasPrefix(name, "a higher") {
 				tk.mu.Lock()
-				tk.end = 1 << 40 // never complete
+				tk.end = 1 << 40 // the snapshot never completes
 				tk.mu.Unlock()
 			}
 			end(a, c)

@@ -15,9 +15,9 @@ func TestCommitRequirementsOfEachPolicy(t *testing.T) {
 	checkGoroutines(t)
 	type held int
 	const (
-		free  held = iota // nothing is held
+		free  held = iota // writes and flushes proceed
 		flush             // written, but no flush returns
-		write             // not even handed to the operating system
+		write             // no write reaches the operating system
 	)
 	type replicas struct{ leader, b, c held }
 	for policy, c := range map[string]struct{ enough, lacking []replicas }{
@@ -27,23 +27,23 @@ func TestCommitRequirementsOfEachPolicy(t *testing.T) {
 		"local_disk": {
 			enough:  []replicas{{free, write, write}},
 			lacking: []replicas{{flush, free, free}}},
-		"remote_mem": { // one follower of two, whatever the leader's disk does
+		"remote_mem": { // one of two followers suffices, regardless of the leader's disk
 			enough:  []replicas{{flush, flush, write}, {flush, write, flush}},
 			lacking: []replicas{{free, write, write}}},
 		"remote_disk": {
 			enough:  []replicas{{flush, free, write}, {flush, write, free}},
 			lacking: []replicas{{free, flush, flush}}},
-		"quorum_mem": { // any two of three, the leader counts like another
+		"quorum_mem": { // any two of three replicas suffice, including the leader
 			enough:  []replicas{{flush, flush, write}, {flush, write, flush}},
 			lacking: []replicas{{flush, write, write}}},
 		"quorum_disk": {
 			enough:  []replicas{{free, free, write}, {free, write, free}, {flush, free, free}},
 			lacking: []replicas{{free, flush, flush}, {flush, free, flush}, {flush, flush, flush}}},
-		// A list asks for the union of what its members ask for, as in ActiveMQ.
+		// A list of policies requires all of them, as in ActiveMQ.
 		"local_disk,remote_mem": {
 			enough:  []replicas{{free, flush, write}, {free, write, flush}},
 			lacking: []replicas{{free, write, write}, {flush, free, free}}},
-		"local_mem,local_disk": { // the stronger of the two
+		"local_mem,local_disk": { // the stronger policy applies
 			enough:  []replicas{{free, write, write}},
 			lacking: []replicas{{flush, free, free}}},
 		"quorum_disk,local_disk": {
@@ -80,7 +80,7 @@ func TestCommitRequirementsOfEachPolicy(t *testing.T) {
 				hold(r)
 				out := a.propose("y")
 				end := a.log.Positions().Append
-				// It has arrived wherever it can and the leader knows.
+				// The batch has reached every replica that can take it, and the leader has the acks.
 				at := func(h held, n *node, received, flushed bool) bool {
 					p := n.log.Positions()
 					return (h == write || p.Written == end && received) && (h != free || p.Flush == end && flushed)
@@ -90,7 +90,7 @@ func TestCommitRequirementsOfEachPolicy(t *testing.T) {
 					return at(r.leader, a, true, true) &&
 						at(r.b, b, r.leader == write || s[0].Received == end, r.leader == write || s[0].Flushed == end) &&
 						at(r.c, f, r.leader == write || s[1].Received == end, r.leader == write || s[1].Flushed == end) ||
-						r.leader == write // what the leader has not written is not sent
+						r.leader == write // the leader sends only written batches
 				})
 				hold(replicas{})
 				require.NoError(t, result(t, out), "once nothing is held, after %+v", r)

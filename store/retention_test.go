@@ -263,7 +263,7 @@ func TestTrimRetainsNeededSegments(t *testing.T) {
 	k.where = "after trims"
 	k.compare(s)
 
-	t.Run("what the start stands on is not cut", func(t *testing.T) {
+	t.Run("records that a trim relied on cannot be truncated", func(t *testing.T) {
 		require.ErrorIs(t, s.Truncate(did.To), store.ErrTrimmed)
 		k.compare(s)
 	})

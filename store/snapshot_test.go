@@ -141,7 +141,7 @@ func TestReceiveResumesInterruptedTransfer(t *testing.T) {
 		require.NoError(t, r.Write(part, at, b, sum))
 		half += len(b)
 	}
-	t.Run("after a cut, from another giver that is further", func(t *testing.T) {
+	t.Run("after an interruption, from a sender with a longer log", func(t *testing.T) {
 		require.NoError(t, r.Close())
 		fill(t, from, 3, 5)
 		r, err = s.Receive(makeSnapshot(t, from).Manifest())
@@ -160,7 +160,7 @@ func TestReceiveResumesInterruptedTransfer(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, int(snap.Manifest().End)-half, shipped)
 	})
-	t.Run("of another history it begins anew", func(t *testing.T) {
+	t.Run("restarts for a snapshot of another history", func(t *testing.T) {
 		other := openStore(t, store.Config{Dir: "/other", FS: vfstest.NewMem(), SegmentSize: segmentSize})
 		require.NoError(t, other.SetIdentity("c1", "n3"))
 		fill(t, other, 4, 40)
@@ -212,7 +212,7 @@ func TestReceiveRejectsInvalidSnapshots(t *testing.T) {
 	require.ErrorIs(t, s.Install(), snapshot.ErrIncomplete)
 	require.Equal(t, uint64(2), uint64(s.Log().Positions().Epoch), "and is as it was")
 
-	t.Run("a log that is not the giver's", func(t *testing.T) {
+	t.Run("a log that differs from the sender's", func(t *testing.T) {
 		_, cfg := receiverDisk(t)
 		s := openStore(t, cfg)
 		m := snap.Manifest()

@@ -145,7 +145,7 @@ func TestDecide(t *testing.T) {
 				v.Cluster.Phase, v.Cluster.Leader, v.Members[1].Address = election.PhaseElected, "n2", "n2:1"
 			}),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, "n2:1", d.Address) }},
-		{name: "a stranger is refused", view: threeMemberView(), self: self("n4"), kind: election.Refuse},
+		{name: "a non-member is refused", view: threeMemberView(), self: self("n4"), kind: election.Refuse},
 		{name: "another cluster's data is refused", view: threeMemberView(), self: self("n2", func(s *election.Self) { s.ClusterID = "x" }), kind: election.Refuse},
 		{name: "fewer replicas than the cluster has are refused", view: threeMemberView(), self: self("n2", func(s *election.Self) { s.Replicas = 1 }), kind: election.Refuse},
 		{name: "a wiped ZooKeeper: the leader forms the cluster again in its own epoch",
@@ -274,7 +274,7 @@ func TestEpochIsNotDecidedTwiceAfterRollback(t *testing.T) {
 		require.Equal(t, election.StartElection, d.Kind, d.Reason)
 		require.Equal(t, record.Epoch(7), d.Cluster.Epoch)
 	})
-	t.Run("another one was elected for the same epoch", func(t *testing.T) {
+	t.Run("another leader was elected for the same epoch", func(t *testing.T) {
 		e, s := seen("n1")
 		d := e.Decide(t0, threeMemberView(sealing("n2", "n3"), func(v *election.View) {
 			v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2"
@@ -294,7 +294,7 @@ func TestEpochIsNotDecidedTwiceAfterRollback(t *testing.T) {
 func TestUnobservedElectionIsNotDecided(t *testing.T) {
 	open := threeMemberView(sealing("n2", "n3"))
 	s := self("n2", withoutLeader, func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })
-	t.Run("is not decided, but followed by another", func(t *testing.T) {
+	t.Run("a new election replaces it", func(t *testing.T) {
 		e := election.New(election.Config{})
 		d := e.Decide(t0, open, s)
 		require.Equal(t, election.Wait, d.Kind)
@@ -307,18 +307,18 @@ func TestUnobservedElectionIsNotDecided(t *testing.T) {
 		require.Equal(t, record.Epoch(7), d.Cluster.Epoch)
 		require.NotEqual(t, "b6", d.Cluster.Ballot)
 	})
-	t.Run("is not decided after another connection", func(t *testing.T) {
+	t.Run("it is not decided after a reconnect", func(t *testing.T) {
 		e := connectedElector()
 		again := open
 		again.Reads++
 		require.Equal(t, election.Wait, e.Decide(t0, again, s).Kind)
 		require.Equal(t, election.Elect, connectedElector().Decide(t0, open, s).Kind)
 	})
-	t.Run("a seal for another beginning of the same epoch does not count", func(t *testing.T) {
+	t.Run("a seal for another ballot of the same epoch does not count", func(t *testing.T) {
 		v := threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[2].Ballot = "older" })
 		require.Equal(t, election.Wait, connectedElector().Decide(t0, v, s).Kind)
 	})
-	t.Run("who sealed the epoch for another beginning asks for the next", func(t *testing.T) {
+	t.Run("a node that sealed another ballot starts the next epoch", func(t *testing.T) {
 		other := s
 		other.SealedFor = "older"
 		e := connectedElector()
@@ -329,7 +329,7 @@ func TestUnobservedElectionIsNotDecided(t *testing.T) {
 		require.Equal(t, election.StartElection, d.Kind, d.Reason)
 		require.Contains(t, d.Reason, "was started before")
 	})
-	t.Run("nor does it lead", func(t *testing.T) {
+	t.Run("a node that sealed another ballot does not lead", func(t *testing.T) {
 		v := threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })
 		require.Equal(t, election.BecomeLeader, connectedElector().Decide(t0, v, s).Kind)
 		other := s

@@ -19,13 +19,13 @@ type fakeHost struct {
 	did         []string
 	later       func(ok bool)
 	wrote       func(error)
-	step        election.Step // that was written
+	step        election.Step // last step passed to Write
 	sealed      record.Epoch
 	end, commit record.Position
 	disk        string
 	loss        record.Loss
 	followers   election.Followers
-	noPort      error // why it cannot lead
+	noPort      error // error that Lead returns
 	loop        *election.Loop
 }
 
@@ -145,10 +145,10 @@ func TestPromoteLearner(t *testing.T) {
 		err    error
 		want   []string
 	}{
-		"written":                {want: []string{"write enlist", "count map[n3:new] of map[n1:i1 n2:i2 n3:new]"}},
-		"somebody was faster":    {err: election.ErrVersionConflict, want: []string{"write enlist"}},
-		"it leads no more":       {before: func(p *fakeHost) { p.loop.StepDown("") }, want: []string{"write enlist", "stop leading"}},
-		"no quorum would remain": {before: func(p *fakeHost) { p.followers.InSync = []string{"n3"} }, want: nil},
+		"written":                  {want: []string{"write enlist", "count map[n3:new] of map[n1:i1 n2:i2 n3:new]"}},
+		"another node wrote first": {err: election.ErrVersionConflict, want: []string{"write enlist"}},
+		"the node no longer leads": {before: func(p *fakeHost) { p.loop.StepDown("") }, want: []string{"write enlist", "stop leading"}},
+		"no quorum would remain":   {before: func(p *fakeHost) { p.followers.InSync = []string{"n3"} }, want: nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := startLoop(threeMemberView(), self("n1", voters))
@@ -245,8 +245,8 @@ func TestCandidacyEndsWithNextRole(t *testing.T) {
 // node is not a candidate either.
 func TestIneligibleNodeIsNotCandidate(t *testing.T) {
 	for name, why := range map[string]func(*election.Self){
-		"damaged":       func(s *election.Self) { s.Damaged = "its log is corrupt" },
-		"standing back": func(s *election.Self) { s.Ineligible = "the port is taken" },
+		"damaged":    func(s *election.Self) { s.Damaged = "its log is corrupt" },
+		"ineligible": func(s *election.Self) { s.Ineligible = "the port is taken" },
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := startLoop(threeMemberView(sealing()), self("n2"))
@@ -290,10 +290,10 @@ func TestFirstRegistrationVotesImmediately(t *testing.T) {
 		known map[string]string
 		want  []string
 	}{
-		"new":                             {view: threeMemberView(), known: map[string]string{"n1": "i1", "n3": "i3"}, want: []string{"count map[n2:i2] of map[n1:i1 n2:i2 n3:i3]"}},
-		"known, and brought up first":     {view: threeMemberView(), known: map[string]string{"n1": "i1", "n2": "", "n3": "i3"}},
-		"registered in another epoch":     {view: threeMemberView(func(v *election.View) { v.Cluster.Epoch = 6 }), known: map[string]string{"n1": "i1"}},
-		"another leads what this one led": {view: threeMemberView(func(v *election.View) { v.Cluster.Leader = "n2" }), known: map[string]string{"n1": "i1"}},
+		"new":                               {view: threeMemberView(), known: map[string]string{"n1": "i1", "n3": "i3"}, want: []string{"count map[n2:i2] of map[n1:i1 n2:i2 n3:i3]"}},
+		"a known node must catch up first":  {view: threeMemberView(), known: map[string]string{"n1": "i1", "n2": "", "n3": "i3"}},
+		"registered in another epoch":       {view: threeMemberView(func(v *election.View) { v.Cluster.Epoch = 6 }), known: map[string]string{"n1": "i1"}},
+		"another node leads the same epoch": {view: threeMemberView(func(v *election.View) { v.Cluster.Leader = "n2" }), known: map[string]string{"n1": "i1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Equal(t, c.want, startLoop(c.view, self("n1", func(s *election.Self) { s.Voters = c.known })).drain())

@@ -14,7 +14,7 @@ func end5(p record.Position) record.LogEnd { return record.LogEnd{Epoch: 5, Posi
 
 // voter is the state in which a member seals an election. The zero value is down.
 type voter struct {
-	position        int64 // of its intact log; -1 for a witness
+	position        int64 // end of the voter's intact log; -1 for a witness
 	known, possible record.Position
 }
 
@@ -40,7 +40,7 @@ func TestElectionWithLostData(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		voters [3]voter
-		leader string // "" if the cluster must wait
+		leader string // expected winner; "" if the cluster must wait
 	}{
 		{"the intact log reaches both witnesses", [3]voter{{-1, 100, 100}, {-1, 100, 100}, {position: 100}}, "n3"},
 		{"the intact log reaches one witness", [3]voter{{-1, 200, 200}, {-1, 100, 100}, {position: 100}}, "n3"},

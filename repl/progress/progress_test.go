@@ -64,7 +64,7 @@ func TestStates(t *testing.T) {
 		ack(t, &f, 1000, 0, 1000, 1)
 		require.Equal(t, progress.InSync, f.State())
 	})
-	t.Run("comes in sync behind a leader that goes on writing", func(t *testing.T) {
+	t.Run("becomes in sync while the leader keeps writing", func(t *testing.T) {
 		f := follower(0, 1000)
 		end := record.Position(1000)
 		f.Sent(end)
@@ -105,7 +105,7 @@ func TestStates(t *testing.T) {
 		f.Tick(7, at(1_000_000))
 		require.Equal(t, progress.InSync, f.State())
 	})
-	t.Run("one that was away for long is not in sync at once", func(t *testing.T) {
+	t.Run("is not in sync immediately after a long outage", func(t *testing.T) {
 		f := progress.New(small, t0)
 		f.Attached(100, 105, at(5000))
 		ack(t, &f, 100, 100, 105, 5001)
@@ -117,7 +117,7 @@ func TestStates(t *testing.T) {
 }
 
 func TestSessions(t *testing.T) {
-	t.Run("what was acknowledged outlives the session, not the next attach", func(t *testing.T) {
+	t.Run("acks survive a lost session but not the next attach", func(t *testing.T) {
 		f := follower(0, 50)
 		f.Sent(50)
 		ack(t, &f, 50, 40, 50, 1)
@@ -131,8 +131,8 @@ func TestSessions(t *testing.T) {
 	})
 	t.Run("impossible acks", func(t *testing.T) {
 		for name, bad := range map[string][2]record.Position{
-			"past what was sent": {51, 40}, "flushed past received": {40, 41},
-			"received goes back": {39, 20}, "flushed goes back": {45, 19},
+			"beyond the sent data": {51, 40}, "flushed past received": {40, 41},
+			"received decreases": {39, 20}, "flushed goes back": {45, 19},
 		} {
 			f := follower(0, 50)
 			f.Sent(50)
@@ -153,7 +153,7 @@ func TestSessions(t *testing.T) {
 		require.False(t, ack(t, &f, 40, 20, 50, 2))
 		require.True(t, ack(t, &f, 40, 21, 50, 3))
 	})
-	t.Run("sending backwards or to nobody is a broken invariant", func(t *testing.T) {
+	t.Run("sending backwards or without a session panics", func(t *testing.T) {
 		f := follower(10, 50)
 		require.Panics(t, func() { f.Sent(9) })
 		f.Lost()

@@ -18,11 +18,11 @@ func TestAdaptiveTimeout(t *testing.T) {
 		after, silence, want time.Duration
 	}{
 		{"frames on time", 0, 100 * ms, 400 * ms},
-		{"one that is late", 0, 150 * ms, 600 * ms},
-		{"one that is less late takes nothing back", 0, 110 * ms, 600 * ms},
-		{"never more than the most", 0, time.Hour, 1000 * ms},
+		{"a late frame", 0, 150 * ms, 600 * ms},
+		{"a less late frame does not lower the timeout", 0, 110 * ms, 600 * ms},
+		{"never above Max", 0, time.Hour, 1000 * ms},
 		{"half forgotten", 30 * time.Second, ms, 700 * ms},
-		{"never less than the least", time.Hour, ms, 400 * ms},
+		{"never below Min", time.Hour, ms, 400 * ms},
 	} {
 		now = now.Add(step.after)
 		p.Observe(step.silence, now)

@@ -33,7 +33,7 @@ func TestSuspicion(t *testing.T) {
 		s.LinkUp(at(0))
 		require.Contains(t, s.Ended(suspicion.Silent, "silence", 5*time.Second, at(4000), at(5000)), "no heartbeat")
 	})
-	t.Run("a refusal is a sign of life", func(t *testing.T) {
+	t.Run("a refusal shows that the leader is alive", func(t *testing.T) {
 		s := fresh()
 		for ms := range 100 {
 			require.Empty(t, s.Ended(suspicion.Refused, "because", 0, t0, at(ms*100)))
@@ -49,7 +49,7 @@ func TestSuspicion(t *testing.T) {
 		}
 		require.Contains(t, s.Ended(suspicion.NotLeader, "because", 0, t0, at(1000)), "no heartbeat for 1s")
 	})
-	t.Run("a node that led and does not any more is dead as a leader", func(t *testing.T) {
+	t.Run("a former leader is suspected immediately", func(t *testing.T) {
 		s := fresh()
 		s.LinkUp(at(0))
 		require.Empty(t, s.Ended(suspicion.Closed, down, 10, at(10), at(10)))

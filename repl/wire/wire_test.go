@@ -114,7 +114,7 @@ func TestHeaderChecks(t *testing.T) {
 		_, err := wire.NewReader(bytes.NewReader(b)).Next()
 		return err
 	}
-	t.Run("another version is named, whatever else changed", func(t *testing.T) {
+	t.Run("a version error takes precedence", func(t *testing.T) {
 		err := frame(func(b []byte) { b[5] = 9; b[6] = 1; b[17] ^= 1; binary.LittleEndian.PutUint32(b, 1<<31) })
 		var v *wire.VersionError
 		require.ErrorAs(t, err, &v)
@@ -130,7 +130,7 @@ func TestHeaderChecks(t *testing.T) {
 	})
 }
 
-// endless yields a header and fails when the body is asked for.
+// endless yields a header and fails when the body is read.
 type endless struct{ head []byte }
 
 func (e *endless) Read(b []byte) (int, error) {

@@ -141,7 +141,7 @@ func TestApply(t *testing.T) {
 	require.Equal(t, map[string]string{"n1": "i1"}, start.Members)
 	require.Equal(t, record.Epoch(2), ix.AppliedEpoch())
 
-	t.Run("again does nothing", func(t *testing.T) {
+	t.Run("reapplying has no effect", func(t *testing.T) {
 		before := dump(t, ix)
 		told = recordingSink{}
 		require.NoError(t, ix.Apply(l.raw, &told))

@@ -299,7 +299,7 @@ func TestRecoveryReports(t *testing.T) {
 		require.Equal(t, want[398].Start, r.Commit, "fill tells the append position of before as commit")
 		require.Equal(t, end, r.Append)
 	})
-	t.Run("what a killed process wrote is synced before it is called flushed", func(t *testing.T) {
+	t.Run("writes of a killed process are synced before they count as flushed", func(t *testing.T) {
 		mem := vfstest.NewMem()
 		l, _ := open(t, mem)
 		at := fill(t, l, 1, 2, 60)

@@ -65,7 +65,7 @@ func TestTruncateTo(t *testing.T) {
 		require.Equal(t, at[3], l.Positions().Append)
 		fill(t, l, 1, 1, 100) // the log still accepts appends
 	})
-	t.Run("frees those who wait for what is cut", func(t *testing.T) {
+	t.Run("fails waiters for truncated positions", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l, _, err := wal.Open(wal.Config{Dir: "/data", FS: vfstest.NewMem(), FlushInterval: time.Hour})
 			require.NoError(t, err)

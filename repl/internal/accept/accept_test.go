@@ -16,13 +16,13 @@ func TestCheckEpoch(t *testing.T) {
 		verdict                accept.Verdict
 		by                     record.Epoch
 	}{
-		{"of the followed epoch", 5, 5, 5, accept.OK, 0},
-		{"before the seal to the leader is made", 5, 5, 4, accept.OK, 0},
-		{"this node sealed more", 5, 5, 6, accept.Fenced, 6},
-		{"the other node is further", 7, 5, 5, accept.Fenced, 7},
-		{"what was sealed here counts first", 9, 5, 6, accept.Fenced, 6},
-		{"the other node is behind", 4, 5, 5, accept.StaleEpoch, 0},
-		{"behind, but this node sealed more", 4, 5, 6, accept.Fenced, 6},
+		{"frame of the followed epoch", 5, 5, 5, accept.OK, 0},
+		{"the leader's epoch is not sealed yet", 5, 5, 4, accept.OK, 0},
+		{"this node sealed a higher epoch", 5, 5, 6, accept.Fenced, 6},
+		{"the peer has a higher epoch", 7, 5, 5, accept.Fenced, 7},
+		{"the local seal takes precedence", 9, 5, 6, accept.Fenced, 6},
+		{"the peer has a lower epoch", 4, 5, 5, accept.StaleEpoch, 0},
+		{"a stale peer and a higher local seal", 4, 5, 6, accept.Fenced, 6},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v, by := accept.CheckEpoch(c.said, c.followed, c.sealed)
@@ -40,12 +40,12 @@ func TestCheckPosition(t *testing.T) {
 		truncate bool
 		verdict  accept.Verdict
 	}{
-		{"goes on at the end", 100, false, accept.OK},
-		{"cut above what is committed", 60, true, accept.OK},
-		{"cut below it", 59, true, accept.BelowCommit},
-		{"cut below the start", 9, true, accept.ProtocolError},
+		{"continues at the end", 100, false, accept.OK},
+		{"truncation at the commit position", 60, true, accept.OK},
+		{"truncation below the commit position", 59, true, accept.BelowCommit},
+		{"truncation below the log start", 9, true, accept.ProtocolError},
 		{"past the end", 101, true, accept.ProtocolError},
-		{"shorter without a cut", 60, false, accept.ProtocolError},
+		{"earlier position without truncation", 60, false, accept.ProtocolError},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v, why := accept.CheckPosition(c.at, c.truncate, l)
@@ -69,8 +69,8 @@ func TestCheckBatch(t *testing.T) {
 		{"begins a later epoch", 100, 6, accept.OK},
 		{"leaves a gap", 101, 4, accept.ProtocolError},
 		{"comes twice", 99, 4, accept.ProtocolError},
-		{"of an earlier epoch than the last", 100, 3, accept.ProtocolError},
-		{"of a later epoch than the leader's", 100, 7, accept.ProtocolError},
+		{"epoch below that of the last batch", 100, 3, accept.ProtocolError},
+		{"epoch above that of the leader", 100, 7, accept.ProtocolError},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v, why := accept.CheckBatch(c.at, c.epoch, 100, 4, 6)
@@ -86,9 +86,9 @@ func TestSuperseded(t *testing.T) {
 		log        accept.Log
 		superseded bool
 	}{
-		{"the leader begins above it", 200, accept.Log{Start: 10, End: 100}, true},
-		{"the leader begins where it ends", 100, accept.Log{Start: 10, End: 100}, false},
-		{"the leader has some of it", 50, accept.Log{Start: 10, End: 100}, false},
+		{"the leader's log starts after the end", 200, accept.Log{Start: 10, End: 100}, true},
+		{"the leader's log starts at the end", 100, accept.Log{Start: 10, End: 100}, false},
+		{"the logs overlap", 50, accept.Log{Start: 10, End: 100}, false},
 		{"there is nothing to remove", 200, accept.Log{Start: 100, End: 100}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.superseded, accept.Superseded(c.start, c.log)) })

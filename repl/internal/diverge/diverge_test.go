@@ -41,12 +41,12 @@ func TestDecide(t *testing.T) {
 		"epoch the leader lacks":             {leader, diverge.Log{End: 300, Boundaries: epochStarts(1, 0, 2, 150)}, diverge.Truncate, 150, ""},
 		"epoch the leader lacks, past it":    {leader, diverge.Log{End: 900, Boundaries: epochStarts(1, 0, 3, 200, 4, 350)}, diverge.Truncate, 350, ""},
 		"no epoch in common":                 {leader, diverge.Log{End: 300, Boundaries: epochStarts(2, 0)}, diverge.Truncate, 0, ""},
-		"epochs of the leader forgotten":     {diverge.Log{End: 500, Boundaries: epochStarts(3, 200, 5, 400)}, diverge.Log{End: 100, Boundaries: epochStarts(1, 0)}, diverge.Snapshot, 0, "no epoch in common"},
-		"epochs of the follower forgotten":   {diverge.Log{End: 500, Boundaries: epochStarts(1, 0, 5, 400)}, diverge.Log{End: 300, Boundaries: epochStarts(2, 250)}, diverge.Snapshot, 0, "no epoch in common"},
-		"empty, epochs forgotten":            {diverge.Log{End: 500, Boundaries: epochStarts(3, 200, 5, 400)}, diverge.Log{}, diverge.Continue, 0, ""},
+		"leader lacks old boundaries":        {diverge.Log{End: 500, Boundaries: epochStarts(3, 200, 5, 400)}, diverge.Log{End: 100, Boundaries: epochStarts(1, 0)}, diverge.Snapshot, 0, "no epoch in common"},
+		"follower lacks old boundaries":      {diverge.Log{End: 500, Boundaries: epochStarts(1, 0, 5, 400)}, diverge.Log{End: 300, Boundaries: epochStarts(2, 250)}, diverge.Snapshot, 0, "no epoch in common"},
+		"empty, old boundaries missing":      {diverge.Log{End: 500, Boundaries: epochStarts(3, 200, 5, 400)}, diverge.Log{}, diverge.Continue, 0, ""},
 		"empty, but the leader trimmed":      {trimmed, diverge.Log{}, diverge.Snapshot, 0, "snapshot"},
-		"behind what the leader retains":     {trimmed, diverge.Log{End: 220, Boundaries: epochStarts(1, 0, 3, 200)}, diverge.Snapshot, 220, "snapshot"},
-		"parted before what it retains":      {leader, diverge.Log{Start: 300, End: 500, Boundaries: epochStarts(2, 300)}, diverge.Snapshot, 0, "snapshot"},
+		"behind the leader's log start":      {trimmed, diverge.Log{End: 220, Boundaries: epochStarts(1, 0, 3, 200)}, diverge.Snapshot, 220, "snapshot"},
+		"diverged before its log start":      {leader, diverge.Log{Start: 300, End: 500, Boundaries: epochStarts(2, 300)}, diverge.Snapshot, 0, "snapshot"},
 		"leader trimmed, follower fits":      {trimmed, diverge.Log{End: 300, Boundaries: epochStarts(1, 0, 3, 200)}, diverge.Continue, 300, ""},
 		"follower trimmed, fits":             {leader, diverge.Log{Start: 260, End: 300, Boundaries: epochStarts(3, 260)}, diverge.Continue, 300, ""},
 		"more of the epoch than its leader":  {leader, diverge.Log{End: 510, Boundaries: epochStarts(1, 0, 3, 200, 5, 400)}, diverge.Refuse, 0, "only up to position 500"},
@@ -54,7 +54,7 @@ func TestDecide(t *testing.T) {
 		"an epoch that began elsewhere":      {leader, diverge.Log{End: 300, Boundaries: epochStarts(1, 0, 3, 210)}, diverge.Refuse, 0, "different histories"},
 		"bytes without an epoch":             {leader, diverge.Log{End: 300}, diverge.Refuse, 0, "no epoch"},
 		"epochs out of order":                {leader, diverge.Log{End: 300, Boundaries: epochStarts(3, 0, 1, 200)}, diverge.Refuse, 0, "out of order"},
-		"two epochs at one place":            {leader, diverge.Log{End: 300, Boundaries: epochStarts(1, 0, 3, 0)}, diverge.Refuse, 0, "out of order"},
+		"two epochs at one position":         {leader, diverge.Log{End: 300, Boundaries: epochStarts(1, 0, 3, 0)}, diverge.Refuse, 0, "out of order"},
 		"an epoch past the end":              {leader, diverge.Log{End: 100, Boundaries: epochStarts(1, 0, 3, 200)}, diverge.Refuse, 0, "out of order"},
 		"starts past the end":                {leader, diverge.Log{Start: 200, End: 100}, diverge.Refuse, 0, "past its end"},
 		"epoch 0":                            {leader, diverge.Log{End: 100, Boundaries: epochStarts(0, 0)}, diverge.Refuse, 0, "out of order"},
@@ -115,7 +115,7 @@ func TestDecideOnRandomHistories(t *testing.T) {
 				if v.Kind != want || int(v.At) != common {
 					t.Fatalf("leader %v\nfollower %v\ngot %+v, common prefix %d", logs[lead], logs[f], v, common)
 				}
-				// The follower takes the prefix and some of the rest.
+				// The follower copies the prefix and part of the remaining log.
 				to := common + r.IntN(len(logs[lead])-common+1)
 				logs[f] = append([]entry(nil), logs[lead][:to]...)
 			}

@@ -37,11 +37,11 @@ func TestAddDelaysUntilGroupIsFull(t *testing.T) {
 		size int
 		want string
 	}{
-		"one producer never":            {100, "|"},
-		"nor do seven":                  {100, "|||||||"},
-		"sixteen make one group":        {100, "...............|"},
-		"bytes fill a group too":        {10 << 10, "...|...|...|...|"},
-		"large proposals go on at once": {64 << 10, "||||||||||"},
+		"one producer is not delayed":     {100, "|"},
+		"seven producers are not delayed": {100, "|||||||"},
+		"sixteen producers form a group":  {100, "...............|"},
+		"bytes fill a group too":          {10 << 10, "...|...|...|...|"},
+		"large proposals are not delayed": {64 << 10, "||||||||||"},
 	} {
 		g := warmedUp(len(c.want))
 		for range 20 {

@@ -11,8 +11,7 @@ import (
 	"baton/store/record"
 )
 
-// world is a leader whose producers commit at one rate while a catch-up is
-// under way and at another while it is not.
+// world simulates a leader. Its commit rate depends on whether a catch-up is sending.
 type world struct {
 	alone, beside float64 // bytes committed per second
 	drain         time.Duration
@@ -25,7 +24,7 @@ type world struct {
 	rng       *rand.Rand
 }
 
-// run paces a catch-up for a while, in steps as a sender takes them.
+// run paces a catch-up for the given time, in the same steps as a sender.
 func (w *world) run(p *pace.Pacer, d time.Duration) (rate, share float64) {
 	began, before := w.now, w.committed
 	w.sent = 0
@@ -64,21 +63,21 @@ func TestProducersKeepMostOfTheirRate(t *testing.T) {
 		alone, beside  float64
 		drain          time.Duration
 		shareAtLeast   float64
-		producersBelow float64 // of their rate alone: the catch-up uses what it may
+		producersBelow float64 // upper bound, as a fraction of the undisturbed commit rate
 	}{
 		"a catch-up that costs nothing":   {5e6, 5e6, 10 * time.Millisecond, 0.60, 1.01},
-		"one that costs a little":         {5e6, 4.5e6, 10 * time.Millisecond, 0.60, 0.97},
-		"one that costs three quarters":   {5e6, 1.25e6, 10 * time.Millisecond, 0.10, 0.92},
-		"one that leaves nothing":         {5e6, 0, 10 * time.Millisecond, 0.08, 0.92},
-		"one that takes long to arrive":   {5e6, 1e6, 100 * time.Millisecond, 0.04, 0.95},
-		"producers that are hardly there": {100, 50, 10 * time.Millisecond, 0.08, 0.98},
+		"a cheap catch-up":                {5e6, 4.5e6, 10 * time.Millisecond, 0.60, 0.97},
+		"a catch-up that costs 75%":       {5e6, 1.25e6, 10 * time.Millisecond, 0.10, 0.92},
+		"a catch-up that stops producers": {5e6, 0, 10 * time.Millisecond, 0.08, 0.92},
+		"a catch-up with slow acks":       {5e6, 1e6, 100 * time.Millisecond, 0.04, 0.95},
+		"almost idle producers":           {100, 50, 10 * time.Millisecond, 0.08, 0.98},
 	} {
 		t.Run(name, func(t *testing.T) {
 			seed := rand.Uint64()
 			t.Logf("seed %d", seed)
 			w := &world{alone: c.alone, beside: c.beside, drain: c.drain, noise: 0.5, now: time.Unix(0, 0), rng: rand.New(rand.NewPCG(seed, 1))}
 			var p pace.Pacer
-			w.run(&p, 2*time.Second) // it has to find out first
+			w.run(&p, 2*time.Second) // the pacer must measure the rates first
 			rate, share := w.run(&p, 20*time.Second)
 			require.Greater(t, rate, 0.8*c.alone, "producers have %.0f %% of their rate", 100*rate/c.alone)
 			require.Less(t, rate, c.producersBelow*c.alone)
@@ -95,7 +94,7 @@ func TestPacerAdaptsToProducerLoad(t *testing.T) {
 	w.run(&p, 2*time.Second)
 	rate, _ := w.run(&p, 10*time.Second)
 	require.Greater(t, rate, 0.8*5e6)
-	w.alone, w.beside = 0, 0 // producers have gone
+	w.alone, w.beside = 0, 0 // the producers have stopped
 	w.run(&p, 5*time.Second)
 	_, share := w.run(&p, 5*time.Second)
 	require.Greater(t, share, 0.6)

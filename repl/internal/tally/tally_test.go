@@ -13,7 +13,7 @@ import (
 
 var t0 = time.Unix(1000, 0)
 
-// attached is a member whose disk d holds everything up to 100.
+// attached makes the peer acknowledge the log up to position 100.
 func attached(t *testing.T, p *tally.Peer) {
 	t.Helper()
 	p.Prog.Sent(100)

@@ -88,12 +88,12 @@ func TestMismatchIsReportedToBothSides(t *testing.T) {
 		f, l transport.Identity
 		code wire.Code
 	}{
-		"token":              {identity("n2", "a"), identity("n1", "b"), wire.CodeToken},
-		"follower has none":  {identity("n2", ""), identity("n1", "b"), wire.CodeToken},
-		"leader has none":    {identity("n2", "a"), identity("n1", ""), wire.CodeToken},
-		"wrong node":         {identity("n2", "a"), identity("n3", "a"), wire.CodeWrongNode},
-		"talking to itself":  {identity("n1", "a"), identity("n1", "a"), wire.CodeNotMember},
-		"cluster, and token": {transport.Identity{ClusterID: "c2", Node: "n2"}, identity("n1", "b"), wire.CodeCluster},
+		"token":                 {identity("n2", "a"), identity("n1", "b"), wire.CodeToken},
+		"follower has no token": {identity("n2", ""), identity("n1", "b"), wire.CodeToken},
+		"leader has no token":   {identity("n2", "a"), identity("n1", ""), wire.CodeToken},
+		"wrong node":            {identity("n2", "a"), identity("n3", "a"), wire.CodeWrongNode},
+		"same node ID":          {identity("n1", "a"), identity("n1", "a"), wire.CodeNotMember},
+		"cluster, and token":    {transport.Identity{ClusterID: "c2", Node: "n2"}, identity("n1", "b"), wire.CodeCluster},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client, server := tcp(t)
@@ -178,7 +178,7 @@ func TestReplayedHandshakeIsRefused(t *testing.T) {
 }
 
 // TestHandshakeDetectsTampering rewrites each frame with a valid
-// checksum; what the proofs cover must be noticed.
+// checksum. The handshake must detect each change to data that the MACs cover.
 func TestHandshakeDetectsTampering(t *testing.T) {
 	rewrite := func(frame []byte, epoch record.Epoch, change func(wire.Body) wire.Body) []byte {
 		f, err := wire.NewReader(bytes.NewReader(frame)).Next()
@@ -291,12 +291,12 @@ func TestOtherProtocolVersion(t *testing.T) {
 func TestHandshakeIsBounded(t *testing.T) {
 	quick := options(identity("n1", ""), 1)
 	quick.Handshake = 50 * time.Millisecond
-	t.Run("a peer that says nothing", func(t *testing.T) {
+	t.Run("a silent peer", func(t *testing.T) {
 		_, server := tcp(t)
 		_, _, err := transport.Accept(server, quick)
 		require.ErrorIs(t, err, transport.ErrSilent)
 	})
-	t.Run("a peer that says it slowly", func(t *testing.T) {
+	t.Run("a slow peer", func(t *testing.T) {
 		client, server := tcp(t)
 		hello := wire.AppendFrame(nil, 1, wire.Hello{})
 		stop, stopped := make(chan struct{}), make(chan struct{})
@@ -324,13 +324,13 @@ func TestHandshakeIsBounded(t *testing.T) {
 		_, _, err := transport.Accept(server, options(identity("n1", ""), 1))
 		require.ErrorIs(t, err, wire.ErrTooLarge)
 	})
-	t.Run("a peer that sends something else", func(t *testing.T) {
+	t.Run("a peer that uses another protocol", func(t *testing.T) {
 		client, server := tcp(t)
 		go client.Write([]byte("GET / HTTP/1.1\r\nHost: broker\r\n\r\n"))
 		_, _, err := transport.Accept(server, options(identity("n1", ""), 1))
 		require.Error(t, err)
 	})
-	t.Run("a frame out of turn", func(t *testing.T) {
+	t.Run("a frame out of order", func(t *testing.T) {
 		client, server := tcp(t)
 		go client.Write(wire.AppendFrame(nil, 1, wire.Proof{}))
 		_, _, err := transport.Accept(server, options(identity("n1", ""), 1))
@@ -361,7 +361,7 @@ func TestIdleTimeoutAfterHandshake(t *testing.T) {
 		f, l := runHandshake(client, server, options(identity("n2", ""), 1), o)
 		require.NoError(t, f.err)
 		require.NoError(t, l.err)
-		// A frame that takes longer than Idle but keeps coming is not silence.
+		// A frame may take longer than Idle, as long as its bytes keep arriving.
 		frame := wire.AppendFrame(nil, 1, wire.Append{Batches: make([]byte, 20)})
 		go func() {
 			for _, c := range frame {

@@ -54,14 +54,14 @@ func TestSafetyHoldsWithoutSealOnAttach(t *testing.T) {
 func TestPlantedFaultsAreFound(t *testing.T) {
 	longtest.Skip(t, "takes long under the race detector, and has one thread")
 	for name, c := range map[string]explore.Config{
-		"no epoch in the election":       {Epochs: 3, Records: 1, Crashes: 1, Plant: explore.PlantNoEpoch},
-		"a wiped disk votes":             {Epochs: 3, Records: 1, Crashes: 2, Wipes: 1, Plant: explore.PlantWipedVotes},
-		"counted by the registry of now": {Epochs: 3, Records: 1, Crashes: 1, Wipes: 1, Plant: explore.PlantCurrentVoters},
-		"committed by counting":          {Epochs: 4, Plant: explore.PlantCommitOld},
-		"lower epochs are not refused":   {Epochs: 2, Records: 1, Plant: explore.PlantNoRefusal},
-		"acknowledged before the flush":  {Epochs: 3, Records: 1, Crashes: 1, Plant: explore.PlantAckEarly},
-		"decided twice":                  {Epochs: 2, Records: 1, Crashes: 1, Rollbacks: 1, Plant: explore.PlantStaleSeals},
-		"a position from memory":         {Epochs: 4, Records: 2, Plant: explore.PlantMemoryPosition},
+		"no epoch in the election":        {Epochs: 3, Records: 1, Crashes: 1, Plant: explore.PlantNoEpoch},
+		"a wiped disk votes":              {Epochs: 3, Records: 1, Crashes: 2, Wipes: 1, Plant: explore.PlantWipedVotes},
+		"the current voters are counted":  {Epochs: 3, Records: 1, Crashes: 1, Wipes: 1, Plant: explore.PlantCurrentVoters},
+		"an old epoch is committed alone": {Epochs: 4, Plant: explore.PlantCommitOld},
+		"lower epochs are not refused":    {Epochs: 2, Records: 1, Plant: explore.PlantNoRefusal},
+		"acknowledged before the flush":   {Epochs: 3, Records: 1, Crashes: 1, Plant: explore.PlantAckEarly},
+		"decided twice":                   {Epochs: 2, Records: 1, Crashes: 1, Rollbacks: 1, Plant: explore.PlantStaleSeals},
+		"a position from memory":          {Epochs: 4, Records: 2, Plant: explore.PlantMemoryPosition},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.States = 8_000_000

@@ -36,11 +36,11 @@ func TestMembershipChanges(t *testing.T) {
 
 func TestPlantedMembershipFaultsAreFound(t *testing.T) {
 	for name, c := range map[string]explore.Config{
-		"the old members have no say in elections": {Plant: explore.PlantIgnoreOutgoing},
-		"the new members have no say in commits":   {Plant: explore.PlantOldCommits},
-		"the old members have no say in commits":   {Plant: explore.PlantNewCommits, Rollbacks: 1},
-		"a change ends before it is agreed":        {Plant: explore.PlantEarlyLeaveJoint},
-		"ZooKeeper is believed against the log":    {Plant: explore.PlantIgnoreLoggedMembership, Rollbacks: 1},
+		"elections ignore the old members": {Plant: explore.PlantIgnoreOutgoing},
+		"commits ignore the new members":   {Plant: explore.PlantOldCommits},
+		"commits ignore the old members":   {Plant: explore.PlantNewCommits, Rollbacks: 1},
+		"joint consensus ends too early":   {Plant: explore.PlantEarlyLeaveJoint},
+		"the logged membership is ignored": {Plant: explore.PlantIgnoreLoggedMembership, Rollbacks: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.Changes, c.Epochs = 1, 2

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// seed is the one to reproduce, 0 if none was asked for.
+// seed returns the seed to reproduce, or 0 if none was requested.
 func seed(t *testing.T) uint64 {
 	if v := os.Getenv("BATON_SEED"); v != "" {
 		n, err := strconv.ParseUint(v, 10, 64)
