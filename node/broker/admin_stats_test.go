@@ -34,7 +34,7 @@ func TestSnapshotReportsCounters(t *testing.T) {
 	q = row(b, "q")
 	require.Equal(t, []int{1, 1}, []int{q.Consumers, q.Pending})
 	require.Contains(t, q.Waiting, "prefetch limit reached")
-	for n := 1; ; n++ { // each message comes twice
+	for n := 1; ; n++ { // each message is delivered twice
 		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
 		if n == 10 {

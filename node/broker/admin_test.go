@@ -88,7 +88,7 @@ func TestBrowseTruncatesBodies(t *testing.T) {
 	put(t, b, "q", 4, "abc", "aä€", "\xff\xfe\xfd\xfc", "")
 	for _, c := range []struct {
 		most int
-		want []string // text, or = and hexadecimal digits
+		want []string // the body as text, or "=" followed by hexadecimal digits
 	}{
 		{2, []string{"ab", "a", "=fffe", ""}}, {3, []string{"abc", "aä", "=fffefd", ""}}, {4, []string{"abc", "aä", "=fffefdfc", ""}},
 		{6, []string{"abc", "aä€", "=fffefdfc", ""}}, {0, []string{"", "", "", ""}},
@@ -210,7 +210,7 @@ func TestMove(t *testing.T) {
 	require.Equal(t, uint64(3), p.Done)
 	require.Equal(t, []string{"1", "3", "4", "5", "6"}, texts(browse(t, b, "a", 10)))
 
-	// A message is never suppressed by one of its own id in the other queue.
+	// Deduplication does not drop a moved message whose ID already exists in the target queue.
 	_, err = b.Admin().Publish(context.Background(), "b", dead("", "1"))
 	require.NoError(t, err)
 	p, err = b.Admin().Move(context.Background(), "a", "b", []string{"4-1"}, nil)
@@ -353,7 +353,7 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 		b := log.Broker(t)
 		c := attach(t, b)
 		now := time.Now().UnixMilli()
-		c.publishFor(t, "q", "expires", time.Minute, false) // has a deadline, and is not scheduled
+		c.publishFor(t, "q", "expires", time.Minute, false) // this message has an expiry but is not scheduled
 		c.scheduleMessage(t, "r", "3", schedule.Plan{Delay: 300_000})
 		c.scheduleMessage(t, "q", "1", schedule.Plan{Delay: 100_000, Period: 1000, Repeat: 2})
 		c.scheduleMessage(t, "q", "2", schedule.Plan{Delay: 200_000})

@@ -22,7 +22,7 @@ import (
 // waitTimeout bounds every wait. It is long because the machine may be busy.
 const waitTimeout = time.Minute
 
-// consumer is a broker.Client that keeps what it is given.
+// consumer is a broker.Client that records its deliveries.
 type consumer struct {
 	mu       sync.Mutex
 	sess     *broker.Session
@@ -33,7 +33,7 @@ type consumer struct {
 	room     int      // bytes that Reserve still grants; -1: no limit
 	stalled  []*broker.Subscription
 	reserved int
-	more     chan struct{} // one token: there was a delivery
+	more     chan struct{} // signals a delivery; capacity 1
 }
 
 func attach(t testing.TB, b *broker.Broker) *consumer {
@@ -272,14 +272,14 @@ func TestReadErrorStopsDelivery(t *testing.T) {
 			c := attach(t, b)
 			c.subscribe(t, "q", broker.Individual, 10)
 			err := <-failed
-			for ; !strings.Contains(err.Error(), `queue "q"`); err = <-failed { // what looks for deadlines reads the index, too
+			for ; !strings.Contains(err.Error(), `queue "q"`); err = <-failed { // the scheduler also reads the index
 			}
 			require.ErrorIs(t, err, broken)
 			log.FailReads(nil, nil)
-			attach(t, b).publish(t, "q", 6, 6) // never skips what it could not read
+			attach(t, b).publish(t, "q", 6, 6) // the queue never skips an unreadable message
 			require.Zero(t, c.count())
 			require.Equal(t, 6, log.Depth("q"))
-			d := attach(t, b) // an error in one queue is that queue's
+			d := attach(t, b) // a read error affects only its own queue
 			d.subscribe(t, "other", broker.Individual, 10)
 			d.publish(t, "other", 1, 1)
 			d.next(t, 1)
@@ -348,8 +348,7 @@ func TestAutoAcks(t *testing.T) {
 	require.Zero(t, c.count(), "nothing was delivered twice")
 }
 
-// Without a quorum deliveries pause: the acks of what was delivered cannot be
-// stored.
+// Without a quorum, delivery pauses because acknowledgements cannot be stored.
 func TestAckWindow(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t, func(c *broker.Config) { c.AckWindow = 10 })

@@ -17,7 +17,7 @@ func TestCompactedMessagesAreDelivered(t *testing.T) {
 	for _, tell := range []bool{true, false} {
 		t.Run(fmt.Sprintf("told=%v", tell), func(t *testing.T) {
 			log := brokertest.NewLog()
-			none := func(c *broker.Config) { c.CacheQueue, c.Window = 1, 20 } // all is read from the log
+			none := func(c *broker.Config) { c.CacheQueue, c.Window = 1, 20 } // every message is read from the log
 			b := log.Broker(t, none)
 			p, c := attach(t, b), attach(t, b)
 			p.publish(t, "q", 1, 60) // 20 are in memory, the others in the index
@@ -30,7 +30,7 @@ func TestCompactedMessagesAreDelivered(t *testing.T) {
 			c.subscribe(t, "q", broker.Individual, 5)
 			first := c.next(t, 5)
 			require.Equal(t, "1", string(first[0].Message.Body))
-			moveAll(1) // five are with the consumer
+			moveAll(1) // five messages are unacknowledged
 			c.sess.Close(false)
 			moveAll(1) // and back
 			again := attach(t, b)

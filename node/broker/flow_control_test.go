@@ -102,7 +102,7 @@ func TestAcksOvertakeBlockedSend(t *testing.T) {
 		for i := range 3 {
 			c.send(t, "q", fmt.Sprint(i))
 		}
-		for i := range 200 { // each message is sent on while the queue is full
+		for i := range 200 { // each message is forwarded while the queue is full
 			c.send(t, "q", fmt.Sprint(3+i))
 			d := c.next(t, 1)[0]
 			require.Equal(t, fmt.Sprint(i), string(d.Message.Body))
@@ -182,7 +182,7 @@ func TestTransactionWaitsForRoom(t *testing.T) {
 				require.NoError(t, c.sess.Finish())
 				require.ErrorIs(t, c.outcomes()["commit"], broker.ErrFull)
 				require.Equal(t, []int{1, 1}, []int{log.Depth("out"), log.Depth("in")})
-				require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", "")) // pending again
+				require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", "")) // the message is unacknowledged again
 			}
 			require.Zero(t, b.Stats().TransactionBytes)
 			b.Close()
@@ -218,7 +218,7 @@ func TestFullQueueDoesNotBlockOtherQueues(t *testing.T) {
 		send("/queue/q", "q2")
 		send("/queue/q,/queue/r", "both") // waits for q
 		send("/queue/s", "s1")
-		send("/queue/r", "r1") // behind the one that goes to both
+		send("/queue/r", "r1") // blocked behind the send to both destinations
 		send("/topic/t", "t1")
 		require.Equal(t, []string{"q1", "q2", "s1", "t1"}, confirmed())
 		require.NoError(t, p.sess.Begin("x", ""))
@@ -229,7 +229,7 @@ func TestFullQueueDoesNotBlockOtherQueues(t *testing.T) {
 			require.NoError(t, p.sess.Send(queueNamed(queue), record.Message{Priority: 4, Body: []byte("y")}, "y", ""))
 		}
 		require.NoError(t, p.sess.Commit("y", "commit y"))
-		send("/queue/u", "u1") // behind the transaction
+		send("/queue/u", "u1") // blocked behind the transaction
 		require.Equal(t, []string{"commit s"}, confirmed()[4:])
 		require.Equal(t, []int{2, 0, 2, 0}, []int{log.Depth("q"), log.Depth("r"), log.Depth("s"), log.Depth("u")})
 
@@ -328,7 +328,7 @@ func TestBlockedSendsSurviveDisconnect(t *testing.T) {
 	}
 }
 
-// Many clients that send to a full queue cost bounded memory, too.
+// Memory is also bounded when many clients send to a full queue.
 func TestBlockedSendsAreBoundedPerBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
@@ -356,7 +356,7 @@ func TestBlockedSendsAreBoundedPerBroker(t *testing.T) {
 	})
 }
 
-// A client that sends ahead into a full queue costs bounded memory.
+// Memory is bounded when a client pipelines sends to a full queue.
 func TestBlockedSendsAreBoundedPerSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()

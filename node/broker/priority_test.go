@@ -29,7 +29,7 @@ func TestPriorities(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var want [10][]string
 	for i := range 600 {
-		if i == 300 { // the next leadership finds them in the index
+		if i == 300 { // the next leader reads the messages from the index
 			b = log.Broker(t, small)
 			p = attach(t, b)
 		}
@@ -44,7 +44,7 @@ func TestPriorities(t *testing.T) {
 
 	c := attach(t, b)
 	sub := c.subscribe(t, "q", broker.Individual, 5)
-	// What is given back comes again before what is behind it.
+	// A requeued message is redelivered before later messages.
 	first := c.next(t, 5)
 	require.Equal(t, want[9][0], string(first[0].Message.Body))
 	c.sess.Unsubscribe(sub)
@@ -61,7 +61,7 @@ func TestPriorities(t *testing.T) {
 	require.Zero(t, b.Admin().Snapshot()[0].Depth)
 }
 
-// A message of a higher priority overtakes what is not delivered yet.
+// A message with a higher priority overtakes undelivered messages.
 func TestPriorityOvertakes(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
@@ -86,7 +86,7 @@ func TestPriorityOvertakes(t *testing.T) {
 	require.Equal(t, []string{"high", "2", "3", "4", "5", "6", "7", "8", "9", "low"}, bodies)
 }
 
-// Acks of one session and of one transaction may be of several levels.
+// The acks of one session or transaction may span several priorities.
 func TestAcksSpanPriorityLevels(t *testing.T) {
 	for _, tx := range []string{"", "t"} {
 		for _, mode := range []broker.Mode{broker.Cumulative, broker.Individual, broker.Auto} {
@@ -124,7 +124,7 @@ func TestAcksSpanPriorityLevels(t *testing.T) {
 	}
 }
 
-// A queue that is deleted is gone, and one that is made again works.
+// A deleted queue can be created and used again.
 func TestDeletedQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
@@ -140,7 +140,7 @@ func TestDeletedQueue(t *testing.T) {
 		sub := c.subscribe(t, "q", broker.Individual, 10)
 		c.publishAs(t, "q", 4, "normal")
 		c.publishAs(t, "q", 9, "high")
-		remove("q", "\x019q") // does nothing: they are not empty
+		remove("q", "\x019q") // has no effect, because the levels are not empty
 		for range 2 {
 			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "", ""))
 		}

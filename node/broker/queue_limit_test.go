@@ -145,7 +145,7 @@ func TestQueueLimitReleasesUnstoredMessages(t *testing.T) {
 		require.Equal(t, 3, log.Depth("q"))
 		b.Close()
 
-		next := log.Broker(t, full) // leads now
+		next := log.Broker(t, full) // the new leader
 		p, c := attach(t, next), attach(t, next)
 		sub := c.subscribe(t, "q", broker.Individual, 1)
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "", ""))

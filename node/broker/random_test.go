@@ -41,7 +41,7 @@ type randomRun struct {
 	faulty bool
 
 	mu    sync.Mutex
-	acked map[string]bool // whose ack committed
+	acked map[string]bool // messages whose ack has committed
 }
 
 const randomMessages = 3000
@@ -87,7 +87,7 @@ func (r *randomRun) done() bool {
 	return ok && q.Enqueued == randomMessages && q.Depth == 0
 }
 
-// runConsumer is one consumer after another until the queue is used up.
+// runConsumer runs consumers in sequence until the queue is empty.
 func (r *randomRun) runConsumer(rng *rand.Rand) {
 	deadline := time.Now().Add(waitTimeout * 3)
 	for !r.done() {
@@ -111,7 +111,7 @@ func (r *randomRun) runConsumer(rng *rand.Rand) {
 	}
 }
 
-// step handles what a consumer was given.
+// step handles a consumer's deliveries.
 func (r *randomRun) step(rng *rand.Rand, c *consumer, sub *broker.Subscription, last uint64) uint64 {
 	c.mu.Lock()
 	got := c.got

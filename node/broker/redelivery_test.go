@@ -98,7 +98,7 @@ func TestRedeliveryCountsSurviveFailover(t *testing.T) {
 			found, err := log.Scan("\x017q", 1, 1)
 			return err == nil && int(found[0].Redeliveries) == count+1
 		})
-		b.Close() // the consumer is cut off, which is not its fault
+		b.Close() // the connection ends without a failed delivery
 	}
 }
 
@@ -121,7 +121,7 @@ func TestPoisonMessageIsDeadLettered(t *testing.T) {
 		c.sess.Close(true)
 	}
 	eventually(t, "it is dead", func() bool { return log.Depth("DLQ") == 1 })
-	for range 10 { // who leaves politely, or is cut off, does not count
+	for range 10 { // a graceful disconnect or a server shutdown is not a failed delivery
 		c := attach(t, b)
 		c.subscribe(t, "q", broker.Individual, 20)
 		got := c.next(t, 20)
@@ -154,7 +154,7 @@ func TestNackAsActiveMQ(t *testing.T) {
 	require.Equal(t, "kept", string(dead.Message.Body))
 	require.Equal(t, "rejected by the consumer", header(dead.Message, "dlqDeliveryFailureCause"))
 
-	// There is nowhere to go from the dead-letter queue: nothing is lost there.
+	// A message in the dead-letter queue is never dead-lettered again or dropped.
 	require.NoError(t, d.sess.Nack(sub, broker.Ref{Tag: dead.Tag}, "", ""))
 	again := d.next(t, 1)[0]
 	require.Equal(t, dead.Message.ID, again.Message.ID)
@@ -237,7 +237,7 @@ func TestRemovalOfDelayedMessage(t *testing.T) {
 		c.publish(t, "q", 1, 1)
 		d := c.next(t, 1)[0]
 		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", ""))
-		b.Acked("q", []record.Sequence{1}) // as the applier would say
+		b.Acked("q", []record.Sequence{1}) // simulates the applier
 		clocktest.Advance(time.Minute)
 		require.Zero(t, c.count())
 		b.Close()

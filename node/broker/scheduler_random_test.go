@@ -45,28 +45,28 @@ func TestRandomDeadlines(t *testing.T) {
 	}
 }
 
-// dueRun is one run on one log, with one leader after the other.
+// dueRun is one test run with a single log and successive leaders.
 type dueRun struct {
 	t   *testing.T
 	rng *rand.Rand
 	log *brokertest.Log
 	b   *broker.Broker
 
-	ahead  atomic.Int64 // of the leader's clock before the true one, nanoseconds
+	ahead  atomic.Int64 // offset of the leader's clock from the true time, in nanoseconds
 	faulty atomic.Bool
 	slow   slowLog
 
 	jobs []dueJob
 }
 
-// dueJob is something with a deadline that was sent.
+// dueJob is a scheduled or expiring message that the test sent.
 type dueJob struct {
 	expires bool
-	times   int // it is sent, or expires, so often
+	times   int // expected number of deliveries or expiries
 	err     error
-	due     int64 // not before, by the leader's clock
-	// removed says that it was taken out of the schedule, after it was sent times
-	// times.
+	due     int64 // earliest allowed time by the leader's clock
+	// removed is true if the job was removed from the schedule. The field times then counts its
+	// earlier deliveries.
 	removed bool
 }
 
@@ -85,7 +85,7 @@ func (r *dueRun) lead() {
 
 const (
 	dueJobs   = 150
-	duePeriod = 600_000 // milliseconds, of one that goes on for ever
+	duePeriod = 600_000 // period of an endlessly recurring job, in milliseconds
 )
 
 func (r *dueRun) run() {
@@ -111,14 +111,14 @@ func (r *dueRun) run() {
 		}
 	}
 	r.faulty.Store(false)
-	clocktest.Advance(200 * time.Hour) // more than clocks were set back in all
+	clocktest.Advance(200 * time.Hour) // exceeds the total by which clocks were set back
 	before := r.log.Depth("ticks")
 	clocktest.Advance(100 * duePeriod * time.Millisecond)
 	require.InDelta(r.t, 100, r.log.Depth("ticks")-before, 1, "what goes on for ever goes on once")
 	r.check()
 }
 
-// send returns what became of it.
+// send returns the outcome of the send.
 func (r *dueRun) send(c *consumer, body string, p schedule.Plan, queue string) error {
 	require.NoError(r.t, c.sess.Schedule(queueNamed(queue), record.Message{Priority: 4, Timestamp: r.now().UnixMilli(), Body: []byte(body)}, p, "", "r"))
 	return r.outcome(c)
@@ -153,7 +153,7 @@ func (r *dueRun) job(c *consumer) {
 	r.jobs = append(r.jobs, j)
 }
 
-// remove takes a job out of the schedule, which may be about to be sent.
+// remove deletes a job from the schedule. The job may be about to become due.
 func (r *dueRun) remove() {
 	page, err := r.b.Admin().Schedules(adminapi.ListSchedules{Limit: 1000, Body: 100})
 	require.NoError(r.t, err)
@@ -163,7 +163,7 @@ func (r *dueRun) remove() {
 	x := page.Schedules[r.rng.IntN(min(3, len(page.Schedules)))]
 	i, err := strconv.Atoi(x.Text)
 	if err != nil {
-		return // it goes on for ever
+		return // the job recurs endlessly
 	}
 	j := &r.jobs[i]
 	if _, j.err = r.b.Admin().RemoveSchedules(r.t.Context(), adminapi.ScheduleFilter{ID: x.ID}); j.err != nil {
@@ -176,7 +176,7 @@ func (r *dueRun) remove() {
 // errDoubt marks a job whose removal is in doubt.
 var errDoubt = errors.New("removed, or not")
 
-// sent is how often a job was sent up to now.
+// sent returns the number of deliveries of a job so far.
 func (r *dueRun) sent(body string) (n int) {
 	info, _ := r.log.Queue("later")
 	list, err := r.log.Scan("later", 0, int(info.Depth))
@@ -191,7 +191,7 @@ func (r *dueRun) sent(body string) (n int) {
 	return n
 }
 
-// check counts what came out.
+// check verifies the number of deliveries and expiries.
 func (r *dueRun) check() {
 	require.Zero(r.t, r.log.Depth("short"))
 	require.Equal(r.t, 1, r.log.Depth("\x03schedule"))
@@ -230,22 +230,22 @@ func (r *dueRun) check() {
 // slowLog is a leader's log that appends, times out, commits and applies batches in separate steps.
 type slowLog struct {
 	run  *dueRun
-	more chan struct{} // one token: there is something to do
+	more chan struct{} // signals pending work; capacity 1
 	stop chan struct{}
 	done sync.WaitGroup
 
-	applying sync.Mutex // held while batches go from ready to the index
+	applying sync.Mutex // held while committed batches are applied to the index
 	mu       sync.Mutex
 	rng      *rand.Rand
 	over     bool
-	open     []slowBatch     // in the log
-	ready    []*record.Batch // committed, and not applied
+	open     []slowBatch     // batches that are appended but not committed
+	ready    []*record.Batch // batches that are committed but not applied
 }
 
 type slowBatch struct {
 	batch *record.Batch
 	at    time.Time
-	tell  func(error) // nil if it was told
+	tell  func(error) // nil once the outcome has been reported
 }
 
 var errOver = errors.New("this leadership is over")
@@ -286,7 +286,7 @@ func (l *slowLog) runCommit() {
 		l.mu.Lock()
 		idle, pause := len(l.open)+len(l.ready) == 0, time.Duration(l.rng.IntN(8))*time.Millisecond
 		if l.run.faulty.Load() && l.rng.IntN(60) == 0 {
-			pause = 12 * time.Second // followers stand still
+			pause = 12 * time.Second // simulates stalled followers
 		}
 		l.mu.Unlock()
 		if idle {
@@ -305,7 +305,7 @@ func (l *slowLog) runCommit() {
 	}
 }
 
-// step commits some of what is in the log, and applies some of what is committed.
+// step commits some appended batches and applies some committed ones.
 func (l *slowLog) step() {
 	l.mu.Lock()
 	var doubtful, committed []func(error)
@@ -338,7 +338,7 @@ func (l *slowLog) step() {
 	l.apply(apply)
 }
 
-// apply applies up to so many batches that are committed.
+// apply applies a limited number of committed batches.
 func (l *slowLog) apply(most int) {
 	l.applying.Lock()
 	defer l.applying.Unlock()
@@ -366,7 +366,7 @@ func (l *slowLog) end() {
 	l.open = nil
 	for i, x := range open {
 		if i > 0 && l.rng.IntN(3) == 0 {
-			break // lost, and so is all behind it
+			break // this batch and all later ones are lost
 		}
 		l.ready = append(l.ready, x.batch)
 	}

@@ -143,7 +143,7 @@ func TestSchedule(t *testing.T) {
 			at   time.Duration
 		}
 		var got []sent
-		for i := range 10 { // a leadership of 14 s each
+		for i := range 10 { // each leadership term lasts 14 s
 			if i > 0 {
 				b = log.Broker(t)
 			}
@@ -306,7 +306,7 @@ func TestScheduleFiresOnceWhileAnotherIsApplied(t *testing.T) {
 			log.DelayApply(told)
 			clocktest.Advance(time.Second)
 			synctest.Wait()
-			for i := range 3 { // each is due before the one that was sent
+			for i := range 3 { // each message is due earlier than the previous one
 				b.Enqueued(destination.Schedule, 99, 0, 0, &record.Enqueue{Message: record.Message{Deadline: time.Now().UnixMilli() - int64(i)}})
 				synctest.Wait()
 			}

@@ -176,7 +176,7 @@ func TestTransactionOfSmallMessagesIsBounded(t *testing.T) {
 			require.True(t, broker.AlreadyReported(c.sess.Send(to, m, "t", "")))
 			require.Error(t, c.sess.Commit("t", ""))
 			require.NoError(t, c.sess.Begin("t", ""))
-			for range n - 4 { // ids become longer
+			for range n - 4 { // generated message IDs become longer
 				require.NoError(t, c.sess.Send(to, m, "t", ""))
 			}
 			require.NoError(t, c.sess.Commit("t", ""))

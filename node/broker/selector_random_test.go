@@ -47,8 +47,8 @@ type consumerRun struct {
 	b   *broker.Broker
 
 	mu     sync.Mutex
-	holder map[string]*consumer // of a group's unsettled messages
-	held   map[string]int       // how many of them
+	holder map[string]*consumer // consumer that holds each group's unacknowledged messages
+	held   map[string]int       // number of unacknowledged messages per group
 }
 
 const kindsMessages = 1500
@@ -124,7 +124,7 @@ func (r *consumerRun) produce(rng *rand.Rand) {
 		}
 		group := record.HeaderField{Name: "JMSXGroupID", Value: fmt.Sprint(q, " ", rng.IntN(5))}
 		switch rng.IntN(20) {
-		case 0: // after its end the next ones of a group may be elsewhere
+		case 0: // after a group ends, its next messages may go to another consumer
 			group.Value = endingGroup
 			m.Headers = append(m.Headers, group, record.HeaderField{Name: "JMSXGroupSeq", Value: "-1"})
 		case 1, 2, 3, 4, 5, 6, 7, 8, 9:
@@ -135,7 +135,7 @@ func (r *consumerRun) produce(rng *rand.Rand) {
 	}
 }
 
-// consume is one consumer after another until the queues are used up.
+// consume runs consumers in sequence until the queues are empty.
 func (r *consumerRun) consume(rng *rand.Rand, faulty bool) {
 	deadline := time.Now().Add(waitTimeout * 3)
 	for r.sent() < kindsMessages || r.depth() > 0 {
@@ -146,7 +146,7 @@ func (r *consumerRun) consume(rng *rand.Rand, faulty bool) {
 		c := attach(r.t, r.b)
 		o := broker.SubscribeOptions{
 			Mode: []broker.Mode{broker.Individual, broker.Cumulative}[rng.IntN(2)], Prefetch: 1 + rng.IntN(20),
-			Priority: rng.IntN(3), Exclusive: faulty && rng.IntN(8) == 0, // it takes groups from others
+			Priority: rng.IntN(3), Exclusive: faulty && rng.IntN(8) == 0, // an exclusive consumer takes over all groups
 			From: [][]destination.Destination{
 				queueNamed("b"), queueNamed("a.1"),
 				{{Kind: destination.Queue, Pattern: true, Name: "a.*"}},
@@ -179,7 +179,7 @@ func (r *consumerRun) consume(rng *rand.Rand, faulty bool) {
 	}
 }
 
-// received takes what a consumer was given since.
+// received takes a consumer's new deliveries.
 func (r *consumerRun) received(c *consumer, modulus int, mine []broker.Delivery, faulty bool) []broker.Delivery {
 	c.mu.Lock()
 	got := c.got
@@ -204,7 +204,7 @@ func (r *consumerRun) received(c *consumer, modulus int, mine []broker.Delivery,
 	return mine
 }
 
-// groupOf is the group of a delivery, "" for those that end.
+// groupOf returns the group of a delivery, or "" for a group that ends.
 func groupOf(d broker.Delivery) string {
 	for _, h := range d.Message.Headers {
 		if h.Name == "JMSXGroupID" && h.Value != endingGroup {

@@ -63,9 +63,9 @@ type settler struct {
 	mode broker.Mode
 
 	sent int
-	seen []seen // in the order of the connection
+	seen []seen // deliveries in connection order
 	open [4]bool
-	past []string // what was done, for people
+	past []string // history of operations, for failure messages
 }
 
 // seen is a delivery. tx is the transaction that has settled it, if any.
@@ -105,7 +105,7 @@ func (s *settler) step() {
 	s.look()
 }
 
-// look notes what was delivered.
+// look records the new deliveries.
 func (s *settler) look() {
 	synctest.Wait()
 	for _, d := range s.c.next(s.t, s.c.count()) {
@@ -159,11 +159,11 @@ func (s *settler) end(tx int, commit bool) {
 	}
 }
 
-// leave ends the consumer, and looks at what the next ones get.
+// leave ends the consumer and checks the deliveries to later consumers.
 func (s *settler) leave(b *broker.Broker) {
 	require.NoError(s.t, s.c.sess.Close(false))
 	s.look()
-	left := map[string]map[int]bool{} // by the queue's name, as deliveries say it
+	left := map[string]map[int]bool{} // keyed by the destination that deliveries report
 	for _, x := range s.seen {
 		n, err := strconv.Atoi(x.body)
 		require.NoError(s.t, err)
@@ -188,7 +188,7 @@ func (s *settler) leave(b *broker.Broker) {
 		}
 		want := left["/queue/"+name]
 		if name == "x.a" && want == nil {
-			want = left[""] // who consumes one queue is not told which
+			want = left[""] // deliveries from a single queue have no destination
 		}
 		require.Equal(s.t, slices.Sorted(maps.Keys(want)), got, "%s: %q", name, s.past)
 	}

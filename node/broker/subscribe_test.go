@@ -147,7 +147,7 @@ func TestSelectorMatchesLargeMessages(t *testing.T) {
 		require.NoError(t, p.sess.Send(queueNamed("q"), m, "", ""))
 	}
 	require.NoError(t, p.sess.Flush())
-	// The second finds what the first gave back, and what that passed over.
+	// The second consumer receives the messages that the first one requeued or skipped.
 	for _, first := range []int{20, 0} {
 		want, err := selector.Parse(fmt.Sprint("n >= ", first))
 		require.NoError(t, err)

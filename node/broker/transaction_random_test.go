@@ -71,7 +71,7 @@ type transfers struct {
 	transactions atomic.Uint64
 }
 
-// depth is that of a queue in all its levels.
+// depth returns the depth of a queue across all priorities.
 func (r *transfers) depth(name string) (n int) {
 	for _, info := range r.log.Queues() {
 		if info.Name == name || len(info.Name) > 2 && info.Name[2:] == name {
@@ -128,7 +128,7 @@ func (r *transfers) lead(seed, epoch uint64) {
 		b.Close()
 		close(ended)
 	}()
-	for over := false; !over; { // what was not committed is lost
+	for over := false; !over; { // uncommitted proposals are lost
 		r.log.Fail(r.log.Waiting(), deposed)
 		select {
 		case <-ended:
@@ -171,7 +171,7 @@ func (r *transfers) runProducer(rng *rand.Rand, b *broker.Broker, stop chan stru
 		i := r.sent
 		if i == transferMessages {
 			r.mu.Unlock()
-			break // and hear what became of the last ones
+			break // then wait for the outcome of the last sends
 		}
 		r.sent++
 		r.mu.Unlock()
@@ -200,7 +200,7 @@ func (r *transfers) runProducer(rng *rand.Rand, b *broker.Broker, stop chan stru
 	}
 }
 
-// runCoordinator decides what was prepared, by this leader's clients or earlier.
+// runCoordinator decides prepared transactions, including those of earlier leaders.
 func (r *transfers) runCoordinator(rng *rand.Rand, b *broker.Broker, stop chan struct{}) {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	defer cancel()
@@ -210,7 +210,7 @@ func (r *transfers) runCoordinator(rng *rand.Rand, b *broker.Broker, stop chan s
 	}()
 	for ctx.Err() == nil {
 		if list := b.Admin().Prepared(); len(list) > 0 {
-			b.Admin().DecidePrepared(ctx, list[rng.IntN(len(list))].ID, rng.IntN(3) > 0) // it may fail, and is asked again
+			b.Admin().DecidePrepared(ctx, list[rng.IntN(len(list))].ID, rng.IntN(3) > 0) // a failed decision is retried
 		}
 		select {
 		case <-stop:
@@ -219,7 +219,7 @@ func (r *transfers) runCoordinator(rng *rand.Rand, b *broker.Broker, stop chan s
 	}
 }
 
-// runMover is one connection after the other.
+// runMover moves messages over successive connections.
 func (r *transfers) runMover(rng *rand.Rand, b *broker.Broker, stop chan struct{}) {
 	for {
 		c := attach(r.t, b)
@@ -245,8 +245,7 @@ func (r *transfers) runMover(rng *rand.Rand, b *broker.Broker, stop chan struct{
 	}
 }
 
-// move handles what came in one transaction. It is false when the connection is
-// to end.
+// move processes deliveries in one transaction. It returns false if the connection must end.
 func (r *transfers) move(rng *rand.Rand, c *consumer, sub *broker.Subscription) bool {
 	c.mu.Lock()
 	got := c.got
@@ -258,7 +257,7 @@ func (r *transfers) move(rng *rand.Rand, c *consumer, sub *broker.Subscription) 
 	}
 	for _, d := range got {
 		i, _ := strconv.Atoi(string(d.Message.Body))
-		if rng.IntN(15) == 0 || i%40 == 0 { // some are refused whenever they come
+		if rng.IntN(15) == 0 || i%40 == 0 { // some messages are nacked at every delivery
 			if c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, tx, "") != nil {
 				return false
 			}
@@ -275,7 +274,7 @@ func (r *transfers) move(rng *rand.Rand, c *consumer, sub *broker.Subscription) 
 		return false
 	case 1: // forgotten
 		return false
-	case 2, 3: // and decided by whoever comes
+	case 2, 3: // runCoordinator decides the transaction later
 		work, err := c.sess.Prepare(tx, "")
 		return err == nil && work == (len(got) > 0) && c.sess.Flush() == nil
 	}

@@ -28,7 +28,7 @@ func (c *consumer) prepare(t *testing.T, id, queue string) {
 	sub.Resume()
 }
 
-// contents returns the bodies of all messages that a consumer is given of a queue.
+// contents returns the bodies of all messages that a new consumer receives from a queue.
 func contents(t *testing.T, b *broker.Broker, log *brokertest.Log, queue string, less int) (list []string) {
 	c := attach(t, b)
 	defer c.sess.Close(false)

@@ -114,7 +114,7 @@ func FuzzAppend(f *testing.F) {
 		}
 		require.LessOrEqual(t, len(all), destination.PartsMax)
 		for _, d := range all {
-			// What was accepted is accepted again, and means the same.
+			// A valid destination round-trips through its string form.
 			again, err := destination.Append(nil, d.String())
 			require.NoError(t, err)
 			require.Equal(t, []destination.Destination{d}, again)
@@ -127,8 +127,7 @@ func FuzzAppend(f *testing.F) {
 	})
 }
 
-// BenchmarkTree compares a search for one of n names with n: the ratio of time
-// to names falls.
+// BenchmarkTree measures a search among n names. The time must grow more slowly than n.
 func BenchmarkTree(b *testing.B) {
 	for _, n := range []int{100, 100_000} {
 		var names destination.Tree[int]

@@ -20,13 +20,13 @@ type harness struct {
 	q    *queue.Queue
 	now  time.Time
 	next [10]record.Sequence
-	live map[key]*record.Message // what the index has
-	last key                     // the newest
+	live map[key]*record.Message // contents of the simulated index
+	last key                     // highest sequence assigned so far
 
 	policy policy.Policy
-	asked  int   // Works that were done
+	asked  int   // number of Work values performed
 	scans  []int // the limit of each
-	// delivered is called for each delivery at once; may be nil.
+	// delivered, if not nil, is called for each delivery.
 	delivered func(queue.Delivery)
 }
 
@@ -76,7 +76,7 @@ func (w *harness) scan(s queue.Scan) []queue.Entry {
 	return found[:min(len(found), s.Limit)]
 }
 
-// commit makes acked messages leave the index.
+// commit removes acknowledged messages from the index.
 func (w *harness) commit(list []*queue.Message) {
 	for _, m := range list {
 		delete(w.live, key{m.Priority, m.Sequence})
@@ -152,10 +152,10 @@ func (w *harness) look(k *queue.SelectorScan, between func()) {
 	}
 }
 
-// client is a consumer with room for some bytes.
+// client is a consumer with a limited output buffer.
 type client struct {
 	*queue.Consumer
-	room  int // messages that its connection takes, beside its prefetch
+	room  int // number of messages that fit into the output buffer
 	wants func(*record.Message) bool
 	got   []queue.Delivery
 }

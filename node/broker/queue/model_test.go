@@ -21,20 +21,20 @@ import (
 type model struct {
 	w       *harness
 	rng     *rand.Rand
-	with    map[string]*client // who has a message
+	with    map[string]*client // consumer of each delivered message
 	acked   map[string]bool
 	clients []*client
-	acking  [][]*queue.Message // on their way to the log
-	holds   []hold             // of open transactions
-	later   map[string]bool    // was given back, and may be deferred
+	acking  [][]*queue.Message // acks that are proposed but not committed
+	holds   []hold             // messages held by open transactions
+	later   map[string]bool    // requeued messages, which may be deferred
 	tx      uint64
-	strict  bool // nobody selects, and there are no groups: the order can be told
+	strict  bool // without selectors and groups, the delivery order is predictable
 }
 
 type hold struct {
 	how  queue.Settlement
 	list []*queue.Message
-	ids  map[string]bool // of those that it still has: an ack outside of it covers them, too
+	ids  map[string]bool // an ack outside the transaction also covers the messages that it holds
 }
 
 // delivered checks a delivery against the model.
@@ -51,7 +51,7 @@ func (m *model) delivered(d queue.Delivery) {
 		return
 	}
 	seq := m.seqOf(d)
-	for k, x := range m.w.live { // nothing that waits should have been first
+	for k, x := range m.w.live { // no ready message may precede the delivered one
 		before := k.priority > d.Content.Priority || k.priority == d.Content.Priority && k.seq < seq
 		if before && m.with[x.ID] == nil && !m.later[x.ID] {
 			require.Failf(m.w.t, "wrong order", "%s went before %s", id, x.ID)
@@ -69,7 +69,7 @@ func (m *model) seqOf(d queue.Delivery) record.Sequence {
 	return 0
 }
 
-// step does something at random that may happen at any moment.
+// step performs a random event that is valid in any state.
 func (m *model) step() {
 	w, rng := m.w, m.rng
 	switch n := rng.IntN(100); {
@@ -259,7 +259,7 @@ func TestQueueMatchesModel(t *testing.T) {
 func (m *model) history() {
 	between := m.step
 	if m.strict {
-		between = func() { // what comes between changes what should be first
+		between = func() { // interleaved events make the order unpredictable
 			if m.rng.IntN(2) == 0 && len(m.acking) > 0 {
 				m.outcome()
 			}

@@ -170,7 +170,7 @@ func TestDeadLetterCauses(t *testing.T) {
 			expired(w)
 			x, is := w.q.Expire(4, w.entry(w.last), w.now.UnixMilli())
 			require.True(w.t, is)
-			w.q.ReturnDead([]queue.Dead{x}) // its removal was refused for now
+			w.q.ReturnDead([]queue.Dead{x}) // the log refused the removal temporarily
 		}, "the message expired"},
 		{"came back too often", func(w *harness, c *client) {
 			for n := range uint64(7) {
@@ -199,7 +199,7 @@ func TestDeadLetterCauses(t *testing.T) {
 			dead := w.q.TakeDead(10)
 			require.Len(t, dead, 1)
 			require.Equal(t, x.cause, dead[0].Text)
-			w.q.ReturnDead(dead) // its removal was refused for now
+			w.q.ReturnDead(dead) // the log refused the removal temporarily
 			dead = w.q.TakeDead(10)
 			require.Len(t, dead, 1)
 			w.commit([]*queue.Message{dead[0].Message})

@@ -19,7 +19,7 @@ func TestCronAcrossOffsetChanges(t *testing.T) {
 	const layout = "2006-01-02 15:04 -0700"
 	for _, x := range []struct {
 		zone, cron string
-		times      []string // the first is the start
+		times      []string // the first time is the start of the search
 	}{
 		{"America/New_York", "* * * * *", []string{"2026-11-01 01:58 -0400", "2026-11-01 01:59 -0400", "2026-11-01 01:00 -0500", "2026-11-01 01:01 -0500"}},
 		{"America/New_York", "30 1 * * *", []string{"2026-11-01 00:00 -0400", "2026-11-01 01:30 -0400", "2026-11-02 01:30 -0500"}},

@@ -30,7 +30,7 @@ func TestCron(t *testing.T) {
 		{"0 0 * JAN-mar mon", "2026-03-31 00:00:00", "2027-01-04 00:00:00"},
 		{"0 0 * * 7", "2026-11-26 00:00:00", "2026-11-29 00:00:00"},
 		{"0 0 * * 0", "2026-11-26 00:00:00", "2026-11-29 00:00:00"},
-		{"0 0 13 * 5", "2026-11-26 00:00:00", "2026-11-27 00:00:00"}, // either day
+		{"0 0 13 * 5", "2026-11-26 00:00:00", "2026-11-27 00:00:00"}, // either day field may match
 		{"0 0 13 * *", "2026-11-26 00:00:00", "2026-12-13 00:00:00"},
 	} {
 		c, err := schedule.ParseCron(x.cron)
@@ -109,7 +109,7 @@ func FuzzCron(f *testing.F) {
 	})
 }
 
-// run returns when a plan sends within a time, in milliseconds.
+// run returns the times at which a plan sends within a period, in milliseconds.
 func run(t *testing.T, p schedule.Plan, now time.Time, until time.Duration) (sent []int64) {
 	t.Helper()
 	require.NoError(t, p.Check())

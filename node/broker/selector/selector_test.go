@@ -9,7 +9,7 @@ import (
 	"baton/node/broker/selector"
 )
 
-// message is a set of headers; names that begin with JMS are typed.
+// message is a set of headers. Names that begin with JMS are typed properties.
 type message map[string]selector.Value
 
 func (m message) Property(name string) selector.Value { return m[name] }
@@ -25,18 +25,18 @@ var sample = message{
 
 func TestMatches(t *testing.T) {
 	for _, c := range []struct {
-		yes, no string // selectors with | between them
+		yes, no string // selectors separated by |
 	}{
 		{"color = 'red'|color <> 'blue'|'red' = color", "color = 'RED'|color <> 'red'|Color = 'red'"},
-		// Strings read as what they are compared with.
+		// A string is converted to the type of the other operand.
 		{"weight = 2500|weight > 2499|weight >= 2500|weight < 2500.5|weight = 2.5e3|weight <> 7", "weight = 2499|weight > 2500|weight = 2500.5"},
 		{"price > 9|price = 9.5|price BETWEEN 9 AND 10", "price > 10|price BETWEEN 10 AND 9"},
 		{"big = TRUE|small = false|big|NOT small|big AND NOT small", "small|big = FALSE|color|NOT color|color = TRUE"},
 		{"minus < 0|minus = -3|minus = - 3|-minus = 3|+minus = -3", "minus > 0"},
 		{"weight = '2500'|price <> '9.50'", "weight = '2500.0'"},
-		// What does not read as a number is unlike every number.
+		// A non-numeric string is unequal to every number.
 		{"word <> 12|blank <> 0|inf <> 1", "word = 12|word < 13|word > 0|blank = 0|NOT (word <> 12)|inf > 1"},
-		// Unknown stays unknown.
+		// An unknown value propagates.
 		{"nothing IS NULL|color IS NOT NULL|nothing IS NULL AND color = 'red'", "color IS NULL|nothing IS NOT NULL"},
 		{"big OR nothing = 1|nothing = 1 OR big|NOT (small AND nothing = 1)",
 			"nothing = 1|nothing <> 1|NOT (nothing = 1)|nothing|NOT nothing|big AND nothing = 1|small OR nothing = 1|nothing > 1"},
@@ -159,7 +159,7 @@ func FuzzParse(f *testing.F) {
 		all := uniformMessage(value)
 		got := sel.Matches(all)
 		require.Equal(t, got, sel.Matches(all))
-		// At most one of a condition and its opposite is true.
+		// A condition and its negation are never both true.
 		if opposite, err := selector.Parse("NOT (" + s + ")"); err == nil && got {
 			require.False(t, opposite.Matches(all), s)
 		}

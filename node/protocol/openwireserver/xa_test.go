@@ -78,7 +78,7 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 			require.Zero(t, log.Depth("in"))
 		})
 	}
-	t.Run("not without a part that was refused", func(t *testing.T) {
+	t.Run("a refused branch prevents the commit", func(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
 		a, b := dial(t, address, nil), dial(t, address, nil)
 		for n := range int64(1000) {
@@ -90,7 +90,7 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 		b.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: end})
 		a.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: prepare})
 	})
-	t.Run("old ones that are played back make room", func(t *testing.T) {
+	t.Run("replayed branches are rolled back at the limit", func(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
 		c, old := dial(t, address, asReconnect(dial(t, address, nil))), branch
 		for old.FormatID = 1; old.FormatID < 1500; old.FormatID++ {
@@ -102,7 +102,7 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 		old.FormatID = 1
 		c.wantException("XAException", &openwire.TransactionInfo{TransactionID: old, Operation: prepare})
 	})
-	t.Run("it ends with who has begun it", func(t *testing.T) {
+	t.Run("the transaction ends with the connection that began it", func(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
 		a, b := dial(t, address, nil), dial(t, address, nil)
 		a.sendInXA(queue("out"), "of a")

@@ -326,7 +326,7 @@ func TestDurableSubscriptionBelongsToUser(t *testing.T) {
 	a.frame("DISCONNECT", "receipt:d")
 	a.wantReceipt("d")
 
-	t.Run("from before there were logins", func(t *testing.T) {
+	t.Run("subscription created without authentication", func(t *testing.T) {
 		old := brokertest.NewLog()
 		_, address := startServer(t, old)
 		ask(dial(t, address, "1.2", "client-id:c"), "SUBSCRIBE", "")

@@ -70,7 +70,7 @@ func serveOnPipes(t *testing.T, change ...func(*config)) (*connector.Server, *pi
 }
 
 func TestHeartBeats(t *testing.T) {
-	t.Run("the server's come in time", func(t *testing.T) {
+	t.Run("server heartbeats arrive in time", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := servePipes(t).dial(t)
 			f := c.connect("1.2", "heart-beat:0,1000")
@@ -88,7 +88,7 @@ func TestHeartBeats(t *testing.T) {
 			}
 		})
 	})
-	t.Run("a silent client is cut after the grace", func(t *testing.T) {
+	t.Run("a silent client is disconnected after the grace period", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := servePipes(t).dial(t)
 			require.Equal(t, "0,1000", c.connect("1.2", "heart-beat:1000,0").Get("heart-beat"))
@@ -101,7 +101,7 @@ func TestHeartBeats(t *testing.T) {
 			require.Equal(t, 2*time.Second, time.Since(begin))
 		})
 	})
-	t.Run("none were agreed", func(t *testing.T) {
+	t.Run("no heartbeats were negotiated", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := servePipes(t).dial(t)
 			c.connect("1.2")

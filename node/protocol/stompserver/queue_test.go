@@ -190,7 +190,7 @@ func TestAckModes(t *testing.T) {
 		c.frame("ACK")
 		c.wantError("requires an id")
 	})
-	t.Run("nack puts it back", func(t *testing.T) {
+	t.Run("nack requeues the message", func(t *testing.T) {
 		log, c, _ := start(t, "client-individual", "activemq.prefetchSize:2")
 		got := c.wantBodies("1", "2")
 		c.frame("NACK", "id:"+got[0].Get("ack"), "receipt:n")

@@ -58,14 +58,14 @@ func TestTLS(t *testing.T) {
 		_, err := c.Next()
 		require.Equal(t, io.EOF, err, "the end is no cut")
 	})
-	t.Run("a refusal arrives before the end", func(t *testing.T) {
+	t.Run("an ERROR arrives before the connection closes", func(t *testing.T) {
 		c := dialTLS(t, address, dialer)
 		c.frame("SEND", "destination:/queue/q")
 		require.Contains(t, c.want("ERROR").Get("message"), "first frame must be CONNECT")
 		_, err := c.Next()
 		require.Equal(t, io.EOF, err)
 	})
-	t.Run("who speaks none is told", func(t *testing.T) {
+	t.Run("a client without TLS gets an error", func(t *testing.T) {
 		c := dialRaw(t, address)
 		c.frame("CONNECT", "accept-version:1.2", "host:x")
 		require.Equal(t, "this port speaks TLS", c.want("ERROR").Get("message"))
@@ -129,7 +129,7 @@ func TestFullServerWithTLS(t *testing.T) {
 	require.Contains(t, turned.want("ERROR").Get("message"), "too many connections")
 }
 
-// countedConn counts what is written to it.
+// countedConn counts writes.
 type countedConn struct {
 	net.Conn
 	writes *atomic.Int64
