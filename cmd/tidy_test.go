@@ -133,7 +133,7 @@ var layers = []layer{
 	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/sleep"}}, // no process launcher
 	{dir: "demo", may: []string{"demo", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/durable", "store/vfs", "demo/ensemble"}},
 	{dir: "tui/local", may: []string{"tui", "demo", "node/admin/adminapi", "node/admin/failover"}},
-	{dir: "tui", may: []string{"tui", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/failover", "node/client"}, maynot: []string{"demo/cluster", "demo/ensemble", "demo/supervisor"}},
+	{dir: "tui", may: []string{"tui", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/failover", "node/client", "node/sleep"}, maynot: []string{"demo/cluster", "demo/ensemble", "demo/supervisor"}},
 	{dir: "cmd", may: []string{""}},
 }
 

@@ -41,7 +41,7 @@ func (m *Model) renderSVG() []byte {
 	m.ctx.Dialogs.Clear()
 	m.ctx.Status.Clear()
 	m.ctx.Theme = style.New(style.Colour, saved.Theme.Light, saved.Theme.ASCII)
-	title := m.cfg.Product + ": " + m.ctx.Screen + " of " + component.Clean(m.ctx.Snap.Cluster)
+	title := "baton: " + m.ctx.Screen + " of " + component.Clean(m.ctx.Snap.Cluster)
 	return shot.SVG(m.View(), shot.Options{Title: title, Cols: m.w, Rows: m.h, Light: saved.Theme.Light})
 }
 

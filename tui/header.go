@@ -14,7 +14,7 @@ import (
 // less important parts on narrow terminals.
 func (m *Model) renderHeader() string {
 	s, t := m.ctx.Snap, m.ctx.Theme
-	left := " " + t.Paint(style.Strong, m.cfg.Product) + "  " + component.Cut(s.Cluster, 20, t.Glyphs.Ellipsis) + "  " + m.modeBadge()
+	left := " " + t.Paint(style.Strong, "baton") + "  " + component.Cut(s.Cluster, 20, t.Glyphs.Ellipsis) + "  " + m.modeBadge()
 	g, role := page.HealthStyle(t, s.Health)
 	health := t.Paint(role, g) + " " + t.Paint(style.Strong, t.Paint(role, s.Health.Label()))
 	quorum := fmt.Sprintf("quorum %d/%d", s.Quorum.Have, s.Quorum.Replicas)

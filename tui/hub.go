@@ -111,7 +111,7 @@ func (v *Viewer) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 var ErrViewer = errors.New("this console is read-only")
 
 // Can implements [Source]. It always reports false.
-func (v *Viewer) Can(string) (bool, string) { return false, "this console is read-only" }
+func (v *Viewer) Can(string) (bool, string) { return false, ErrViewer.Error() }
 
 // Do implements [Source]. It always returns [ErrViewer].
 func (v *Viewer) Do(context.Context, string, string) error { return ErrViewer }

@@ -8,8 +8,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"baton/tui/component"
+	"baton/tui/style"
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/tui/actionmenu"
@@ -58,7 +61,7 @@ const defaultReadOnlyReason = "this console is read-only; restart it with --allo
 func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
 	cfg = cfg.withDefaults()
 	ctx := &page.Context{
-		Frame: page.Frame{Theme: cfg.Theme, ShowResult: cfg.ShowResult, Hints: page.Hints{Filter: filterKey, Sort: sortKey}},
+		Frame: page.Frame{Theme: cfg.Theme, Hints: page.Hints{Filter: filterKey, Sort: sortKey}},
 		Base:  base, Queues: cfg.Queues, Teacher: cfg.Lesson, Launched: cfg.Launched, ExportDir: cfg.ExportDir, Clipboard: cfg.Clipboard,
 	}
 	if cfg.ReadOnly {
@@ -215,4 +218,34 @@ func (m *Model) requestQuit() tea.Cmd {
 	}
 	m.quitDialog = &dialog.Confirm{Title: "stop the cluster and quit", Text: []string{text}, OnAccept: func() tea.Cmd { return tea.Quit }}
 	return m.ctx.OpenDialog(m.quitDialog)
+}
+
+// In a terminal narrower than minWidth or lower than minHeight, the console shows one summary line.
+const (
+	minWidth  = 30
+	minHeight = 6
+)
+
+// View implements [tea.Model]. The result always fits the terminal.
+func (m *Model) View() string {
+	if m.w == 0 {
+		return "starting" + m.ctx.Theme.Glyphs.Ellipsis
+	}
+	return component.Finish(m.ctx.Theme, m.renderLines(), m.w, m.h)
+}
+
+// renderLines draws the header, the current screen, the footer and the dialogs.
+func (m *Model) renderLines() []string {
+	t := m.ctx.Theme
+	if m.ctx.Snap == nil {
+		return []string{" " + t.Paint(style.Strong, "baton") + "  " + m.cfg.Cluster, "",
+			"  " + t.Paint(style.Warn, t.Glyphs.Starting) + " connecting to the cluster" + t.Glyphs.Ellipsis + "  (press q to quit)"}
+	}
+	if m.w < minWidth || m.h < minHeight {
+		return m.ctx.Dialogs.Overlay([]string{summaryLine(m.ctx.Frame)}, m.w, m.h)
+	}
+	lines := make([]string, m.h)
+	lines[0], lines[m.h-1] = m.renderHeader(), m.renderFooter()
+	copy(lines[1:m.h-1], strings.Split(m.router.currentPage().View(), "\n"))
+	return m.ctx.Dialogs.Overlay(lines, m.w, m.h)
 }

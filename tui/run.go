@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
 	"os"
 	"os/signal"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -64,7 +66,6 @@ func CheckTerminal(in, out *os.File) error {
 // Config configures the console. Only Source is required.
 type Config struct {
 	Source      Source
-	Product     string // name in the header; defaults to "baton"
 	Cluster     string
 	Launched    bool     // the console started the nodes, so quitting asks for confirmation
 	KeepRunning bool     // launched nodes outlive the console, so quitting needs no confirmation
@@ -82,7 +83,6 @@ type Config struct {
 	In, Out        *os.File  // two distinct terminal files; default to stdin and stdout
 	Clipboard      io.Writer // receives OSC 52 clipboard sequences; defaults to Out
 
-	ShowResult time.Duration // how long the overview shows a finished failover; defaults to 8s
 	// Grace limits how long Run waits for the terminal and for the source during shutdown. It
 	// defaults to 2s.
 	Grace  time.Duration
@@ -90,17 +90,11 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	c.Product = cmp.Or(c.Product, "baton")
-	if c.In == nil {
-		c.In = os.Stdin
-	}
-	if c.Out == nil {
-		c.Out = os.Stdout
-	}
+	c.In = cmp.Or(c.In, os.Stdin)
+	c.Out = cmp.Or(c.Out, os.Stdout)
 	if c.Clipboard == nil {
 		c.Clipboard = c.Out
 	}
-	c.ShowResult = cmp.Or(c.ShowResult, 8*time.Second)
 	c.Grace = cmp.Or(c.Grace, 2*time.Second)
 	if c.Theme.Glyphs.Leader == "" {
 		c.Theme = style.New(c.Theme.Level, c.Theme.Light, c.Theme.ASCII)
@@ -124,11 +118,8 @@ type console struct {
 	program *tea.Program
 	wg      sync.WaitGroup
 
-	mu struct {
-		sync.Mutex
-		err error // first error of a background goroutine
-	}
-	failed chan struct{} // receives one value when err is set
+	err    atomic.Pointer[error] // first error of a background goroutine
+	failed chan struct{}         // receives one value when err is set
 }
 
 // Run shows the console until the user quits, ctx is done, or the process receives SIGINT, SIGTERM
@@ -221,22 +212,16 @@ func (c *console) waitForExit(ctx context.Context, signals <-chan os.Signal, end
 	case <-ended:
 		return cause
 	case <-time.After(c.cfg.Grace):
-		if cause == nil {
-			cause = ctx.Err()
-		}
-		return errors.Join(cause, ErrStalled)
+		return errors.Join(cmp.Or(cause, ctx.Err()), ErrStalled)
 	}
 }
 
 // exitError converts the program's result into the error for Run. A background error takes
 // precedence.
 func (c *console) exitError(err error) error {
-	c.mu.Lock()
-	own := c.mu.err
-	c.mu.Unlock()
-	switch {
-	case own != nil:
-		return own
+	switch background := c.err.Load(); {
+	case background != nil:
+		return *background
 	case errors.Is(err, tea.ErrProgramPanic):
 		return fmt.Errorf("%w: %w", ErrCrashed, err)
 	case err != nil:
@@ -260,13 +245,7 @@ func (c *console) startGoroutine(f func()) {
 }
 
 func (c *console) reportError(err error) {
-	c.mu.Lock()
-	first := c.mu.err == nil
-	if first {
-		c.mu.err = err
-	}
-	c.mu.Unlock()
-	if first { // waitForExit quits the program; killing it would race with its input reader
+	if c.err.CompareAndSwap(nil, &err) { // waitForExit quits the program; killing it would race with its input reader
 		c.failed <- struct{}{}
 	}
 }
@@ -280,4 +259,33 @@ func (c *console) waitForGoroutines() {
 	case <-time.After(c.cfg.Grace):
 		c.cfg.Logger.Warn("console exited before its data source stopped")
 	}
+}
+
+// RunRemote shows the console on a remote terminal until the user quits, ctx is done or the
+// connection closes. The sizes sequence yields the terminal's width and height, and must end when
+// ctx is done. The fields cfg.In and cfg.Out are ignored.
+func RunRemote(ctx context.Context, cfg Config, in io.Reader, out io.Writer, sizes iter.Seq2[int, int]) error {
+	if err := cfg.Validate(); err != nil {
+		return err
+	}
+	cfg.Clipboard = out
+	cfg = cfg.withDefaults()
+	cfg.Remote, cfg.NoMouse = true, true
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	c := &console{cfg: cfg, failed: make(chan struct{}, 1)}
+	c.program = tea.NewProgram(newModel(ctx, cfg, screens), tea.WithAltScreen(), tea.WithFPS(10), tea.WithoutSignalHandler(),
+		tea.WithInput(in), tea.WithOutput(out), tea.WithContext(ctx))
+	c.startGoroutine(func() {
+		for w, h := range sizes {
+			c.program.Send(tea.WindowSizeMsg{Width: w, Height: h})
+		}
+	})
+	err := c.waitForExit(ctx, nil, c.startProgram(ctx))
+	cancel()
+	c.waitForGoroutines()
+	if errors.Is(err, tea.ErrProgramKilled) || errors.Is(err, context.Canceled) {
+		return nil
+	}
+	return err
 }

@@ -1,6 +1,9 @@
 package tui
 
-import "os"
+import (
+	"os"
+	"slices"
+)
 
 // syncWriter wraps each frame in synchronized output sequences (DEC mode 2026), so that supporting
 // terminals never show a partial frame. It caches the file descriptor, because a Bubble Tea
@@ -21,10 +24,7 @@ func (o syncWriter) Write(b []byte) (int, error) {
 	if len(b) < minFrameBytes {
 		return o.File.Write(b)
 	}
-	framed := make([]byte, 0, len(b)+16)
-	framed = append(framed, "\x1b[?2026h"...)
-	framed = append(framed, b...)
-	framed = append(framed, "\x1b[?2026l"...)
+	framed := slices.Concat([]byte("\x1b[?2026h"), b, []byte("\x1b[?2026l"))
 	if _, err := o.File.Write(framed); err != nil {
 		return 0, err
 	}

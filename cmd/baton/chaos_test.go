@@ -53,7 +53,7 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 		require.Contains(t, o.stdout, says)
 	}
 	for _, v := range data.Verbs() {
-		if v.Name == data.ActionStart || v.Name == data.ActionStartAll || v.Name == data.ActionResume || v.Name == data.ActionHeal {
+		if v.Name == "start" || v.Name == "start-all" || v.Name == "resume" || v.Name == data.ActionHeal {
 			continue // they take others back
 		}
 		healthy()

@@ -30,7 +30,7 @@ func (m *Menu) View(a dialog.Area) []string {
 		extra = extra[:max(0, min(len(extra), height-7))]
 	}
 	visible := max(1, min(len(rows), height-len(extra)))
-	from := component.Scroll(0, cursor, visible, len(rows))
+	from := component.Scroll(cursor, visible, len(rows))
 	for i := from; i < min(len(rows), from+visible); i++ {
 		lines = append(lines, rowLine(t, rows[i], i < len(verbs) && verbs[i].Confirm, i == cursor, inner))
 	}
@@ -50,9 +50,7 @@ func forecastLines(t style.Theme, title string, forecast []string, command strin
 		out = append(out, "   "+t.Paint(style.Dim, "This action is safe and runs without confirmation."))
 	}
 	for _, s := range forecast {
-		for _, l := range component.Wrap(s, w-5) {
-			out = append(out, "   "+l)
-		}
+		out = append(out, component.Paragraph(t, style.Text, "   ", s, w-5)...)
 	}
 	if command != "" {
 		line := "command line: " + command
@@ -100,10 +98,7 @@ func joinTargets(t style.Theme, s *data.Snapshot, target, gap string) string {
 
 func rowLine(t style.Theme, r keymap.Binding, confirms, cursor bool, w int) string {
 	label := component.Pad(r.Label, 17)
-	lead := "  "
-	if cursor {
-		lead = t.Paint(style.Focus, t.Glyphs.Cursor) + " "
-	}
+	lead := component.CursorMark(t, cursor)
 	if r.Disabled != "" {
 		return lead + t.Paint(style.Dim, component.Pad(r.Key()+"  "+label+"("+r.Disabled+")", w-2))
 	}

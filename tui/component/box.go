@@ -55,28 +55,21 @@ func (b Box) Render(t style.Theme, lines []string, w, h int) []string {
 }
 
 func (b Box) renderTop(t style.Theme, e style.Border, role style.Role, inner int) string {
-	if b.Title == "" && b.Right == "" {
-		return t.Paint(role, e.TL+repeat(e.H, inner)+e.TR)
-	}
 	title := b.Title
-	if b.Focus {
+	if b.Focus && (b.Title != "" || b.Right != "") {
 		title += " " + t.Paint(style.Focus, t.Glyphs.Cursor)
 	}
 	title = Cut(title, inner-4, t.Glyphs.Ellipsis)
-	right := b.Right
-	if right != "" && Width(title)+Width(right)+7 > inner {
-		right = ""
-	}
 	if Width(title) == 0 {
 		return t.Paint(role, e.TL+repeat(e.H, inner)+e.TR)
 	}
 	rest := inner - 3 - Width(title)
-	if right == "" {
+	if b.Right == "" || Width(title)+Width(b.Right)+7 > inner {
 		return t.Paint(role, e.TL+e.H) + " " + title + " " + t.Paint(role, repeat(e.H, rest)+e.TR)
 	}
-	rest -= Width(right) + 3
+	rest -= Width(b.Right) + 3
 	return t.Paint(role, e.TL+e.H) + " " + title + " " + t.Paint(role, repeat(e.H, rest)) +
-		" " + right + " " + t.Paint(role, e.H+e.TR)
+		" " + b.Right + " " + t.Paint(role, e.H+e.TR)
 }
 
 func (b Box) renderBottom(t style.Theme, e style.Border, role style.Role, inner int) string {

@@ -2,6 +2,7 @@ package component
 
 import (
 	"math"
+	"slices"
 	"strings"
 
 	"baton/tui/style"
@@ -95,14 +96,10 @@ func chartCell(steps []string, v, top float64, floor, h int) string {
 // Resample returns exactly w values, with the newest on the right. It pads short input with NaN on
 // the left, and merges long input by taking maximums.
 func Resample(values []float64, w int) []float64 {
-	out := make([]float64, w)
 	if len(values) <= w {
-		for i := range out {
-			out[i] = math.NaN()
-		}
-		copy(out[w-len(values):], values)
-		return out
+		return append(slices.Repeat([]float64{math.NaN()}, w-len(values)), values...)
 	}
+	out := make([]float64, w)
 	for i := range out {
 		a, b := i*len(values)/w, (i+1)*len(values)/w
 		out[i] = maxKnown(values[a:b])
@@ -138,7 +135,7 @@ func Bar(t style.Theme, role style.Role, share float64, w int) string {
 	if math.IsNaN(share) {
 		share = 0
 	}
-	share = math.Min(1, math.Max(0, share))
+	share = min(1, max(0, share))
 	fill := t.Glyphs.Fill
 	units := int(math.Round(share * float64(inner*(len(fill)-1))))
 	full, part := units/(len(fill)-1), units%(len(fill)-1)

@@ -1,6 +1,7 @@
 package component
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -16,9 +17,7 @@ func Clip(lines []string, w, h int) []string {
 	if w <= 0 || h <= 0 {
 		return nil
 	}
-	if len(lines) > h {
-		lines = lines[:h]
-	}
+	lines = lines[:min(len(lines), h)]
 	out := make([]string, len(lines))
 	for i, l := range lines {
 		l = keepTextAndColors(l)
@@ -40,17 +39,17 @@ func keepTextAndColors(s string) string {
 	}
 	var b strings.Builder
 	b.Grow(len(s))
-	look, begun := "", 0 // the last style, and the number of styles since the last reset
+	lastStyle, styles := "", 0 // the last style, and the number of styles since the last reset
 	for i := 0; i < len(s); {
 		if n := sgrLength(s[i:]); n > 0 {
 			switch ends := s[i:i+n] == reset; {
 			case !ends:
-				look, begun = s[i:i+n], begun+1
-				b.WriteString(look)
-			case begun == 1 && strings.HasPrefix(s[i+n:], look):
-				n += len(look)
+				lastStyle, styles = s[i:i+n], styles+1
+				b.WriteString(lastStyle)
+			case styles == 1 && strings.HasPrefix(s[i+n:], lastStyle):
+				n += len(lastStyle)
 			default:
-				begun = 0
+				styles = 0
 				b.WriteString("\x1b[m") // one byte shorter than ESC[0m
 			}
 			i += n
@@ -88,7 +87,7 @@ func sgrLength(s string) int {
 // Overlay draws box over base with its top left corner at (x, y). Rows outside base are dropped.
 // The text beside the box keeps its colors. A wide character that is half covered becomes a space.
 func Overlay(base, box []string, x, y, w int) []string {
-	out := append([]string(nil), base...)
+	out := slices.Clone(base)
 	for i, line := range box {
 		row := y + i
 		if row < 0 || row >= len(out) {

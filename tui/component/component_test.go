@@ -167,8 +167,10 @@ func TestTableKeepsTheNameColumn(t *testing.T) {
 }
 
 func TestScroll(t *testing.T) {
-	for _, c := range [][5]int{{0, 0, 3, 10, 0}, {0, 5, 3, 10, 3}, {9, 9, 3, 10, 7}, {5, 2, 3, 10, 2}, {4, 0, 3, 0, 0}, {0, 3, 0, 10, 0}} {
-		require.Equal(t, c[4], component.Scroll(c[0], c[1], c[2], c[3]), c)
+	for _, c := range []struct{ cursor, rows, total, want int }{
+		{0, 5, 20, 0}, {4, 5, 20, 0}, {5, 5, 20, 1}, {19, 5, 20, 15}, {30, 5, 20, 15}, {2, 5, 3, 0}, {-1, 5, 20, 0}, {3, 0, 20, 0},
+	} {
+		require.Equal(t, c.want, component.Scroll(c.cursor, c.rows, c.total), c)
 	}
 }
 

@@ -122,3 +122,11 @@ func Seconds(s float64) string {
 	}
 	return Span(time.Duration(s * float64(time.Second)))
 }
+
+// Count formats n with a noun that has a regular plural, such as "1 run" or "3 runs".
+func Count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return strconv.Itoa(n) + " " + noun
+}

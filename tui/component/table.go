@@ -10,13 +10,11 @@ type Column struct {
 	Right bool // align the cells to the right
 }
 
-// Table draws rows below a header. It is stateless, so the caller supplies the cursor and the
-// scroll offset.
+// Table draws rows below a header. It scrolls so that the selected row is visible.
 type Table struct {
 	Columns []Column
 	Rows    [][]string // cells may contain color sequences
 	Cursor  int        // index of the selected row, or -1
-	Offset  int        // index of the first visible row
 	Focus   bool
 	Dim     bool // dim the rows because the data is stale
 }
@@ -32,7 +30,7 @@ func (t Table) Render(th style.Theme, w, h int) []string {
 		head[i] = c.Title
 	}
 	out := []string{th.Paint(style.Dim, "  "+t.joinCells(head, widths))}
-	for i := t.Offset; i < len(t.Rows) && len(out) < h; i++ {
+	for i := Scroll(t.Cursor, h-1, len(t.Rows)); i < len(t.Rows) && len(out) < h; i++ {
 		out = append(out, t.renderRow(th, i, widths))
 	}
 	return out
@@ -117,17 +115,11 @@ func (t Table) Widths(w int) []int {
 	}
 }
 
-// Scroll returns the scroll offset closest to offset that keeps the cursor visible, in a list of
-// total lines of which rows are visible.
-func Scroll(offset, cursor, rows, total int) int {
+// Scroll returns the smallest scroll offset that keeps the cursor visible, in a list of total lines
+// of which rows are visible.
+func Scroll(cursor, rows, total int) int {
 	if rows <= 0 {
 		return 0
 	}
-	if cursor < offset {
-		offset = cursor
-	}
-	if cursor >= offset+rows {
-		offset = cursor - rows + 1
-	}
-	return max(0, min(offset, total-rows))
+	return max(0, min(cursor+1, total)-rows)
 }

@@ -30,17 +30,16 @@ const narrowSymbols = "–…·●○◐◆✗✓‖◌▸→←↗↘↑↓▼�
 func simpleWidth(s string) (n int, ok bool) {
 	for i := 0; i < len(s); {
 		if c := s[i]; c < utf8.RuneSelf {
-			switch {
-			case c >= 0x20 && c < 0x7f:
+			if c >= 0x20 && c < 0x7f {
 				n++
 				i++
-			default:
-				skip := sgrLength(s[i:])
-				if skip == 0 {
-					return 0, false
-				}
-				i += skip
+				continue
 			}
+			skip := sgrLength(s[i:])
+			if skip == 0 {
+				return 0, false
+			}
+			i += skip
 			continue
 		}
 		r, size := utf8.DecodeRuneInString(s[i:])
@@ -191,11 +190,7 @@ func spaces(n int) string { return repeat(" ", n) }
 // Clean makes untrusted text safe to display. It removes escape sequences, control characters and
 // invisible formatting characters, and replaces tabs and line breaks with spaces.
 func Clean(s string) string {
-	plain := true
-	for i := 0; i < len(s) && plain; i++ {
-		plain = s[i] >= 0x20 && s[i] < 0x7f
-	}
-	if plain {
+	if !strings.ContainsFunc(s, func(r rune) bool { return r < 0x20 || r >= 0x7f }) {
 		return s
 	}
 	s = ansi.Strip(strings.ToValidUTF8(s, "?"))
@@ -244,16 +239,35 @@ func Wrap(text string, w int) []string {
 }
 
 // Hang wraps text to w cells with a hanging indent. The first line starts with head.
-func Hang(head, text string, w int) (out []string) {
-	left := Width(head)
-	for i, l := range Wrap(text, max(8, w-left)) {
-		if i > 0 {
-			head = Fill("", left)
-		}
-		out = append(out, head+l)
+func Hang(head, text string, w int) []string {
+	return PaintedHang(style.Theme{}, style.Text, head, text, w)
+}
+
+// PaintedHang is like [Hang], but paints the text with a role.
+func PaintedHang(t style.Theme, role style.Role, head, text string, w int) []string {
+	indent := spaces(Width(head))
+	lines := Paragraph(t, role, indent, text, max(8, w-len(indent)))
+	if len(lines) == 0 {
+		return []string{head}
 	}
-	if len(out) == 0 {
-		out = []string{head}
+	lines[0] = head + lines[0][len(indent):]
+	return lines
+}
+
+// Paragraph wraps text to w cells, and paints and indents each line. The indent does not count
+// toward w.
+func Paragraph(t style.Theme, role style.Role, indent, text string, w int) []string {
+	lines := Wrap(text, w)
+	for i, l := range lines {
+		lines[i] = indent + t.Paint(role, l)
 	}
-	return out
+	return lines
+}
+
+// CursorMark returns the two cells in front of a list row. They show the cursor if the row is selected.
+func CursorMark(t style.Theme, selected bool) string {
+	if selected {
+		return t.Paint(style.Focus, t.Glyphs.Cursor) + " "
+	}
+	return "  "
 }

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"baton/node/sleep"
 	"context"
 	"fmt"
 
@@ -43,8 +44,8 @@ func (s *Source) logAction(action, node string) {
 	leader := s.Snapshot().Leader
 	e := adminapi.Event{At: s.cfg.Now(), Node: component.Clean(node), Kind: KindConsole, Text: component.Clean("you: " + action + " " + node)}
 	if v, ok := VerbByName(action); ok {
-		if twin := v.Command(s.cfg.CLI, node, leader); twin != "" {
-			e.Fields = map[string]string{FieldCommand: twin}
+		if command := v.Command(s.cfg.CLI, node, leader); command != "" {
+			e.Fields = map[string]string{FieldCommand: command}
 		}
 	}
 	s.appendEvent(e)
@@ -54,7 +55,7 @@ func (s *Source) appendEvent(e adminapi.Event) {
 	s.mu.Lock()
 	s.mu.events.add(e)
 	s.mu.Unlock()
-	s.requestPublish()
+	sleep.Wake(s.wake)
 }
 
 // KindConsole is the kind of the events that record user actions.

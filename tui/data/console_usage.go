@@ -21,10 +21,10 @@ const usageInterval = 5 * time.Second
 func (s *Source) consoleUsage(now time.Time) ConsoleUsage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.looked.IsZero() || now.Sub(s.mu.looked) >= usageInterval {
-		s.mu.self, s.mu.looked = readUsage(), now
+	if s.mu.usageAt.IsZero() || now.Sub(s.mu.usageAt) >= usageInterval {
+		s.mu.usage, s.mu.usageAt = readUsage(), now
 	}
-	return s.mu.self
+	return s.mu.usage
 }
 
 // readUsage reads the Go runtime metrics. It does not stop the world.

@@ -137,7 +137,7 @@ func roleState(n *Node) State {
 		if n.Follower != nil && n.Follower.State != "" {
 			state = n.Follower.State // the leader's view of a follower takes precedence
 		}
-		return followerState(state)
+		return cmp.Or(followerStates[state], StateProbing)
 	case adminapi.RoleLearner:
 		return StateLearner
 	case adminapi.RoleElecting:
@@ -157,20 +157,13 @@ func roleState(n *Node) State {
 	return StateUnknown
 }
 
-func followerState(state string) State {
-	switch state {
-	case adminapi.StateInSync:
-		return StateInSync
-	case adminapi.StateCatchingUp:
-		return StateCatchingUp
-	case adminapi.StateLagging:
-		return StateLagging
-	case adminapi.StateSealed:
-		return StateSealed
-	case adminapi.StateWaiting:
-		return StateWaiting
-	}
-	return StateProbing
+// followerStates maps the state that a follower reports to a State. Any other state means StateProbing.
+var followerStates = map[string]State{
+	adminapi.StateInSync:     StateInSync,
+	adminapi.StateCatchingUp: StateCatchingUp,
+	adminapi.StateLagging:    StateLagging,
+	adminapi.StateSealed:     StateSealed,
+	adminapi.StateWaiting:    StateWaiting,
 }
 
 func (s *Snapshot) deriveQuorum() {

@@ -31,8 +31,8 @@ func TestRisk(t *testing.T) {
 	}{
 		{"healthy", data.ActionKill, "n1", 2},
 		{"healthy", data.ActionKill, "n2", 0},
-		{"healthy", data.ActionTransfer, "n1", 0},
-		{"healthy", data.ActionStart, "n1", 0},
+		{"healthy", "transfer", "n1", 0},
+		{"healthy", "start", "n1", 0},
 		{"healthy", data.ActionKill, "zookeeper", 1},
 		{"failed-over", data.ActionPause, "n3", 1},
 		{"failed-over", data.ActionKill, "n1", 0},

@@ -1,8 +1,10 @@
 package data
 
 import (
+	"baton/tui/component"
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -94,10 +96,7 @@ func (s *Snapshot) BlockingCondition() string {
 
 func (s *Snapshot) checklistServing(l *Node) []Check {
 	q := s.Quorum
-	rule := s.electionRule(l.Status.Epoch)
-	if rule == "" {
-		rule = "it had the longest log in the quorum"
-	}
+	rule := cmp.Or(s.electionRule(l.Status.Epoch), "it had the longest log in the quorum")
 	checks := []Check{
 		s.checkZooKeeper(),
 		{"members", CheckDone, fmt.Sprintf("%d replicas, quorum size %d", q.Replicas, q.Size)},
@@ -127,13 +126,10 @@ func (s *Snapshot) checklistNoQuorum(l *Node) []Check {
 }
 
 func describeTolerance(n int) string {
-	switch {
-	case n <= 0:
+	if n <= 0 {
 		return "no failure can be tolerated"
-	case n == 1:
-		return "tolerates 1 failure"
 	}
-	return fmt.Sprintf("tolerates %d failures", n)
+	return "tolerates " + component.Count(n, "failure")
 }
 
 // electionRule explains the rule that decided the election of an epoch, or "" if that event was not
@@ -159,11 +155,7 @@ func (s *Snapshot) checkZooKeeper() Check {
 	if s.ZooKeeperUp() {
 		return Check{"zookeeper", CheckDone, "connected to " + cmp.Or(s.Tree.Server, "ZooKeeper")}
 	}
-	c := Check{"zookeeper", CheckWaiting, "ZooKeeper is unreachable, so no leader can be elected"}
-	if s.Tree.Error != "" {
-		c.Text = s.Tree.Error
-	}
-	return c
+	return Check{"zookeeper", CheckWaiting, cmp.Or(s.Tree.Error, "ZooKeeper is unreachable, so no leader can be elected")}
 }
 
 // voters returns the newest member znode of each registered node, by node ID.
@@ -180,14 +172,9 @@ func (s *Snapshot) voters() map[string]Member {
 // countVoters returns the number of voters that satisfy pass, and the IDs of all other members.
 func (s *Snapshot) countVoters(pass func(Member) bool) (n int, missing []string) {
 	voters := s.voters()
-	ids := slices.Clone(s.Tree.Registered)
-	for id := range voters {
-		if !slices.Contains(ids, id) {
-			ids = append(ids, id)
-		}
-	}
+	ids := slices.AppendSeq(slices.Clone(s.Tree.Registered), maps.Keys(voters))
 	slices.Sort(ids)
-	for _, id := range ids {
+	for _, id := range slices.Compact(ids) {
 		if m, ok := voters[id]; ok && pass(m) {
 			n++
 		} else {
@@ -197,31 +184,29 @@ func (s *Snapshot) countVoters(pass func(Member) bool) (n int, missing []string)
 	return n, missing
 }
 
+// quorumCheck returns a check that needs a quorum. Until the quorum is reached, its text also lists
+// the missing nodes.
+func quorumCheck(name, text string, reached bool, missing []string) Check {
+	if reached {
+		return Check{name, CheckDone, text}
+	}
+	return Check{name, CheckWaiting, text + "; waiting for " + joinNames(missing)}
+}
+
 func (s *Snapshot) checkMembers(size int) Check {
 	n, missing := s.countVoters(func(Member) bool { return true })
-	c := Check{"members", CheckDone, fmt.Sprintf("%d of %d present, %d required", n, max(s.Quorum.Replicas, n), size)}
-	if n < size {
-		c.State, c.Text = CheckWaiting, c.Text+"; waiting for "+joinNames(missing)
-	}
-	return c
+	return quorumCheck("members", fmt.Sprintf("%d of %d present, %d required", n, max(s.Quorum.Replicas, n), size), n >= size, missing)
 }
 
 func (s *Snapshot) checkSuspicion(size int) Check {
 	if s.Tree.Epoch == 0 {
 		return Check{"suspicion", CheckDone, "not required for the first election"}
 	}
-	if s.Tree.Phase == "sealing" {
+	if s.Tree.Phase == "sealing" || s.hasNewLeader() {
 		return Check{"suspicion", CheckDone, "the old leader is suspected"}
 	}
 	n, missing := s.countVoters(func(m Member) bool { return m.Suspect >= s.Tree.Epoch })
-	if s.hasNewLeader() {
-		return Check{"suspicion", CheckDone, "the old leader is suspected"}
-	}
-	c := Check{"suspicion", CheckDone, fmt.Sprintf("%d of %d required nodes suspect the leader of epoch %d", n, size, s.Tree.Epoch)}
-	if n < size {
-		c.State, c.Text = CheckWaiting, c.Text+"; waiting for "+joinNames(missing)
-	}
-	return c
+	return quorumCheck("suspicion", fmt.Sprintf("%d of %d required nodes suspect the leader of epoch %d", n, size, s.Tree.Epoch), n >= size, missing)
 }
 
 // hasNewLeader reports whether ZooKeeper names a newly elected leader that no node follows yet.
@@ -243,11 +228,7 @@ func (s *Snapshot) checkSealed(size int) Check {
 		return Check{"sealed", CheckWaiting, fmt.Sprintf("the election for epoch %d has not started", epoch+1)}
 	}
 	n, missing := s.countVoters(func(m Member) bool { return m.Sealed >= epoch })
-	c := Check{"sealed", CheckDone, fmt.Sprintf("%d sealed epoch %d, %d required", n, epoch, size)}
-	if n < size {
-		c.State, c.Text = CheckWaiting, c.Text+"; waiting for "+joinNames(missing)
-	}
-	return c
+	return quorumCheck("sealed", fmt.Sprintf("%d sealed epoch %d, %d required", n, epoch, size), n >= size, missing)
 }
 
 func (s *Snapshot) checkElected() Check {
@@ -276,9 +257,4 @@ func (s *Snapshot) checkPromoted() Check {
 	return c
 }
 
-func joinNames(names []string) string {
-	if len(names) == 0 {
-		return "more nodes"
-	}
-	return strings.Join(names, ", ")
-}
+func joinNames(names []string) string { return cmp.Or(strings.Join(names, ", "), "more nodes") }

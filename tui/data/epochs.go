@@ -1,6 +1,8 @@
 package data
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -33,7 +35,7 @@ func (s *Snapshot) Epochs() []Epoch {
 			out = append(out, Epoch{Number: r.Epoch, Leader: r.LeaderAfter, From: r.Promoted, Gap: -1})
 		}
 	}
-	slices.SortFunc(out, func(a, b Epoch) int { return int(int64(a.Number) - int64(b.Number)) })
+	slices.SortFunc(out, func(a, b Epoch) int { return cmp.Compare(a.Number, b.Number) })
 	for i := range out {
 		for _, r := range s.Failovers {
 			if r.EpochBefore == out[i].Number && !r.FalseAlarm() {
@@ -87,11 +89,11 @@ func Ballots(events []adminapi.Event, epoch uint64) (out []Ballot, rule string) 
 // MessagesBehind converts a lag in bytes to an estimated number of messages, using the leader's
 // current average message size. It returns -1 if the estimate is unknown, and never NaN.
 func (s *Snapshot) MessagesBehind(bytes float64) float64 {
+	if bytes == 0 {
+		return 0
+	}
 	l := s.LeaderNode()
-	if l == nil || l.InRate <= 0 || l.ByteRate <= 0 || bytes != bytes {
-		if bytes == 0 {
-			return 0
-		}
+	if l == nil || l.InRate <= 0 || l.ByteRate <= 0 || math.IsNaN(bytes) {
 		return -1
 	}
 	return bytes / (l.ByteRate / l.InRate)

@@ -102,13 +102,13 @@ func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, targe
 
 // describeVoterCount returns the number of running voters and the quorum size as text.
 func describeVoterCount(sit forecast.Situation) string {
-	there := 0
+	running := 0
 	for _, n := range sit.Nodes {
 		if inc, voter := sit.Cluster.Members[n.ID]; voter && inc == n.Incarnation && !n.Down {
-			there++
+			running++
 		}
 	}
-	return fmt.Sprintf("too few eligible nodes (%d of %d running, %d required)", there, sit.Cluster.Replicas, quorum.Size(sit.Cluster.Replicas))
+	return fmt.Sprintf("too few eligible nodes (%d of %d running, %d required)", running, sit.Cluster.Replicas, quorum.Size(sit.Cluster.Replicas))
 }
 
 // ExplainRule converts a deciding rule of package election to a clause that can follow "because".

@@ -30,10 +30,7 @@ func (s *Snapshot) measuredStalls(action string) []time.Duration {
 func (s *Snapshot) forecastStall(f *Forecast, action string) {
 	if stalls := s.measuredStalls(action); len(stalls) > 0 {
 		f.Stall, f.Runs = stalls[len(stalls)/2], len(stalls)
-		runs := fmt.Sprintf("%d runs", f.Runs)
-		if f.Runs == 1 {
-			runs = "1 run"
-		}
+		runs := component.Count(f.Runs, "run")
 		f.StallText = fmt.Sprintf("producers typically wait %s (%s, range %s to %s)", component.Span(f.Stall), runs, component.Span(stalls[0]), component.Span(stalls[len(stalls)-1]))
 		return
 	}

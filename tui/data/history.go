@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 	"time"
@@ -27,12 +28,7 @@ func (s *series) push(v float64) {
 	s.values = append(s.values, v)
 }
 
-func (s *series) maxLen() int {
-	if s.limit == 0 {
-		return seriesMax
-	}
-	return s.limit
-}
+func (s *series) maxLen() int { return cmp.Or(s.limit, seriesMax) }
 
 func (s *series) list() []float64 {
 	return s.values[max(0, len(s.values)-s.maxLen()):len(s.values):len(s.values)]
@@ -50,7 +46,7 @@ type eventLog struct {
 // snapshots share.
 func (l *eventLog) add(e adminapi.Event) {
 	l.total++
-	if len(l.events) >= 2*l.limit { // trim seldom: every trim is a copy
+	if len(l.events) >= 2*l.limit { // trim rarely, because trimming copies the slice
 		l.events, l.shared = slices.Clone(l.list()), 0
 	}
 	at := sort.Search(len(l.events), func(i int) bool { return l.events[i].At.After(e.At) })
@@ -131,12 +127,17 @@ func (s *Source) recordQueues(st adminapi.Status, queues []adminapi.Queue) {
 	s.mu.queues.observe(st.Node, st.Now, now, queues)
 }
 
-func (l *queueLog) observe(of string, nodeNow, now time.Time, queues []adminapi.Queue) {
-	if l.history == nil || l.source != of { // counters of different nodes are not comparable
-		l.dropSamples()
+func (l *queueLog) observe(node string, nodeNow, now time.Time, queues []adminapi.Queue) {
+	if l.history == nil {
+		l.history = map[string]*queueHistory{}
 	}
-	beat := now.Sub(l.trendAt) >= time.Second
-	if beat {
+	if l.source != node { // counters of different nodes are not comparable
+		for _, past := range l.history {
+			past.samples = nil
+		}
+	}
+	trendDue := now.Sub(l.trendAt) >= time.Second
+	if trendDue {
 		l.trendAt = now
 	}
 	rows := make([]QueueRow, len(queues))
@@ -146,7 +147,7 @@ func (l *queueLog) observe(of string, nodeNow, now time.Time, queues []adminapi.
 			past = &queueHistory{trend: series{limit: trendMax}}
 			l.history[q.Name] = past
 		}
-		rows[i] = past.addSample(q, nodeNow, beat)
+		rows[i] = past.addSample(q, nodeNow, trendDue)
 		past.seen = now
 	}
 	for name, past := range l.history {
@@ -154,24 +155,15 @@ func (l *queueLog) observe(of string, nodeNow, now time.Time, queues []adminapi.
 			delete(l.history, name)
 		}
 	}
-	l.rows, l.source, l.at = rows, of, now
+	l.rows, l.source, l.at = rows, node, now
 }
 
-func (l *queueLog) dropSamples() {
-	if l.history == nil {
-		l.history = map[string]*queueHistory{}
-	}
-	for _, p := range l.history {
-		p.samples = nil
-	}
-}
-
-func (p *queueHistory) addSample(q adminapi.Queue, at time.Time, beat bool) QueueRow {
+func (p *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) QueueRow {
 	p.samples = append(p.samples, queueSample{at, q.Enqueued, q.Acked})
-	for len(p.samples) > 2 && at.Sub(p.samples[1].at) >= rateWindow || len(p.samples) > 64 {
+	for len(p.samples) > 2 && at.Sub(p.samples[1].at) >= rateWindow || len(p.samples) > samplesMax {
 		p.samples = p.samples[1:]
 	}
-	if beat {
+	if trendDue {
 		p.trend.push(float64(q.Depth))
 	}
 	row := QueueRow{Queue: q, InRate: -1, OutRate: -1, Trend: p.trend.list()}

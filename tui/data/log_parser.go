@@ -2,7 +2,6 @@ package data
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"regexp"
 	"slices"
@@ -17,10 +16,7 @@ import (
 // in Apache ZooKeeper's format. The resulting Text is the message, two spaces, and the attributes.
 // Lines in other formats are only sanitized and truncated.
 func parseLog(l *LogLine) {
-	text := l.Text
-	if len(text) > logLineMax {
-		text = text[:logLineMax]
-	}
+	text := l.Text[:min(len(l.Text), logLineMax)]
 	l.Text = component.Clean(text)
 	var fields map[string]any
 	switch {
@@ -48,7 +44,7 @@ func parseLog(l *LogLine) {
 	}
 	l.Level = field("level")
 	msg := field("msg")
-	if _, told := fields["kind"]; told {
+	if _, isEvent := fields["kind"]; isEvent {
 		fields = nil // an event's message already contains its attributes
 	}
 	if node, ok := fields["node"].(string); ok && node == l.Source {
@@ -58,7 +54,7 @@ func parseLog(l *LogLine) {
 	for k, v := range fields {
 		attrs = append(attrs, k+"="+formatValue(v))
 	}
-	slices.SortFunc(attrs, cmp.Compare)
+	slices.Sort(attrs)
 	l.Text = strings.TrimSpace(msg + "  " + strings.Join(attrs, " "))
 }
 

@@ -23,11 +23,6 @@ type logBuffer struct {
 	dropped map[string]uint64
 }
 
-// runLocalLogs collects the output of the launched processes until ctx is done.
-func (s *Source) runLocalLogs(ctx context.Context) {
-	runEvery(ctx, logsInterval, s.collectLogs)
-}
-
 // runLocalEvents collects the node events and fault events of a launched cluster until ctx is done.
 func (s *Source) runLocalEvents(ctx context.Context) {
 	after := uint64(0)
@@ -74,6 +69,7 @@ func (s *Source) runRemoteLogs(ctx context.Context) {
 	})
 }
 
+// collectLogs adds the new output of the launched processes to the log buffer.
 func (s *Source) collectLogs() {
 	var fresh []LogLine
 	var dropped uint64

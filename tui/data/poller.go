@@ -1,6 +1,7 @@
 package data
 
 import (
+	"baton/node/sleep"
 	"cmp"
 	"context"
 	"errors"
@@ -32,7 +33,6 @@ type poller struct {
 // sample holds the counters of one status response.
 type sample struct {
 	at       time.Time // time on the node's clock
-	pid      int
 	cpu      float64
 	enqueued uint64
 	acked    uint64
@@ -104,24 +104,24 @@ func (p *poller) recordError(err error) {
 // rateWindow is the period over which rates are averaged.
 const rateWindow = 1500 * time.Millisecond
 
+// samplesMax limits the samples in a rate window, in case the clock of a node stops.
+const samplesMax = 64
+
 func (p *poller) recordStatus(st adminapi.Status) {
 	s := p.source
 	now := s.cfg.Now()
 	s.mu.Lock()
 	restarted := !p.seenAt.IsZero() && (p.status.PID != st.PID || !p.status.StartedAt.Equal(st.StartedAt))
 	returned := !p.seenAt.IsZero() && now.Sub(p.seenAt) > s.cfg.UnknownAfter
-	moved := p.status.Role != st.Role || p.status.State != st.State
+	stateChanged := p.status.Role != st.Role || p.status.State != st.State
 	if restarted {
 		p.samples = nil
 	}
 	p.samples = append(p.samples, sample{
-		at: st.Now, pid: st.PID, cpu: st.Process.CPUSeconds, enqueued: st.Counters.Enqueued,
+		at: st.Now, cpu: st.Process.CPUSeconds, enqueued: st.Counters.Enqueued,
 		acked: st.Counters.Acked, appended: st.Positions.Append,
 	})
-	for len(p.samples) > 2 && st.Now.Sub(p.samples[1].at) >= rateWindow {
-		p.samples = p.samples[1:]
-	}
-	if len(p.samples) > 64 { // bound memory even if the node's clock stops
+	for len(p.samples) > 2 && st.Now.Sub(p.samples[1].at) >= rateWindow || len(p.samples) > samplesMax {
 		p.samples = p.samples[1:]
 	}
 	p.status, p.seenAt, p.err, p.refused = st, now, "", false
@@ -130,13 +130,10 @@ func (p *poller) recordStatus(st adminapi.Status) {
 	}
 	s.mu.Unlock()
 	if restarted || returned {
-		select {
-		case p.reconnect <- struct{}{}:
-		default:
-		}
+		sleep.Wake(p.reconnect)
 	}
-	if moved {
-		s.requestPublish()
+	if stateChanged {
+		sleep.Wake(s.wake)
 	}
 }
 
@@ -161,5 +158,5 @@ func (s *Source) recordEvent(e adminapi.Event) {
 	s.mu.runs.add(e)
 	s.mu.events.add(e)
 	s.mu.Unlock()
-	s.requestPublish()
+	sleep.Wake(s.wake)
 }

@@ -153,7 +153,7 @@ func TestVerbsHaveCommandsAndFaultPlans(t *testing.T) {
 			require.NotEmpty(t, v.Warning(derived(tuitest.Healthy()), v.EffectiveTarget("n1")), "%s says nothing before it asks", v.Name)
 		}
 	}
-	v, _ := data.VerbByName(data.ActionTransfer)
+	v, _ := data.VerbByName("transfer")
 	require.Equal(t, "baton cluster transfer-leader --to n2 --zk h:1", v.Command(attached, "n2", "n1"))
 	require.Equal(t, "baton cluster transfer-leader --zk h:1", v.Command(attached, "n1", "n1"), "away from the leader")
 }
@@ -177,18 +177,18 @@ func TestPowerLossWarningDependsOnSyncPolicy(t *testing.T) {
 		require.True(t, ok)
 		return strings.Join(v.Warning(s, v.EffectiveTarget("n1")), " ")
 	}
-	require.Contains(t, say(data.ActionBlackout, "quorum_disk"), "no confirmed message is lost")
-	require.Contains(t, say(data.ActionBlackout, "quorum_mem"), "confirmed messages that are not yet on disk are lost")
-	require.Contains(t, say(data.ActionBlackout, "local_disk"), "lost if the next leader does not have it")
-	require.Contains(t, say(data.ActionPowerLoss, "quorum_mem"), "another node has a copy")
-	require.Contains(t, say(data.ActionPowerLoss, "local_mem"), "confirmed messages that are not yet on disk are lost")
+	require.Contains(t, say("blackout", "quorum_disk"), "no confirmed message is lost")
+	require.Contains(t, say("blackout", "quorum_mem"), "confirmed messages that are not yet on disk are lost")
+	require.Contains(t, say("blackout", "local_disk"), "lost if the next leader does not have it")
+	require.Contains(t, say("power-loss", "quorum_mem"), "another node has a copy")
+	require.Contains(t, say("power-loss", "local_mem"), "confirmed messages that are not yet on disk are lost")
 
 	s := derived(tuitest.Healthy())
-	all, _ := data.VerbByName(data.ActionStartAll)
+	all, _ := data.VerbByName("start-all")
 	ok, why := all.Applicable(s, data.TargetAll)
 	require.False(t, ok)
 	require.Equal(t, "no node is down", why)
-	blackout, _ := data.VerbByName(data.ActionBlackout)
+	blackout, _ := data.VerbByName("blackout")
 	ok, _ = blackout.Applicable(s, data.TargetAll)
 	require.True(t, ok)
 	s.Nodes[1].State = data.StatePaused

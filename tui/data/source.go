@@ -1,12 +1,12 @@
 package data
 
 import (
+	"baton/node/sleep"
 	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"sync"
 	"time"
@@ -25,19 +25,10 @@ var (
 // Names of the actions that code refers to directly. Package fault defines the full list.
 const (
 	ActionKill         = "kill"
-	ActionStop         = "stop"
-	ActionStart        = "start"
-	ActionRestart      = "restart"
 	ActionPause        = "pause"
-	ActionResume       = "resume"
 	ActionCut          = "cut"
 	ActionCutZooKeeper = "cut-zookeeper"
 	ActionHeal         = "heal"
-	ActionTransfer     = "transfer"
-	ActionWipe         = "wipe"
-	ActionPowerLoss    = "power-loss"
-	ActionBlackout     = "blackout"
-	ActionStartAll     = "start-all"
 )
 
 // TreeReader reads the cluster's ZooKeeper tree. It must return when ctx is done.
@@ -94,24 +85,17 @@ type Config struct {
 	Now          func() time.Time
 	HTTP         *http.Client // client for the admin API; nil sends no credentials
 	TLS          *tls.Config  // TLS settings for STOMP connections; nil disables TLS
-	Logger       *slog.Logger
 }
 
 func (c Config) withDefaults() Config {
-	def := func(d *time.Duration, v time.Duration) {
-		if *d == 0 {
-			*d = v
-		}
-	}
-	def(&c.Refresh, 250*time.Millisecond)
-	def(&c.Timeout, time.Second)
-	def(&c.StaleAfter, max(time.Second, 2*c.Refresh))
-	def(&c.UnknownAfter, max(3*time.Second, 3*c.StaleAfter))
+	c.Refresh = cmp.Or(c.Refresh, 250*time.Millisecond)
+	c.Timeout = cmp.Or(c.Timeout, time.Second)
+	c.StaleAfter = cmp.Or(c.StaleAfter, max(time.Second, 2*c.Refresh))
+	c.UnknownAfter = cmp.Or(c.UnknownAfter, max(3*time.Second, 3*c.StaleAfter))
 	c.EventsMax = cmp.Or(c.EventsMax, 2000)
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }
 
@@ -152,8 +136,8 @@ type Source struct {
 		seq     uint64
 		rates   struct{ in, out series }
 		sampled time.Time
-		self    ConsoleUsage
-		looked  time.Time // time of the last usage sample
+		usage   ConsoleUsage
+		usageAt time.Time // time at which usage was sampled
 	}
 	running sync.WaitGroup
 }
@@ -192,7 +176,7 @@ func (s *Source) Run(ctx context.Context, publish func(*Snapshot)) error {
 		s.running.Go(func() { s.runZKServer(ctx, a) })
 	}
 	if s.cfg.Local != nil {
-		s.running.Go(func() { s.runLocalLogs(ctx) })
+		s.running.Go(func() { runEvery(ctx, logsInterval, s.collectLogs) })
 		s.running.Go(func() { s.runLocalEvents(ctx) })
 	} else {
 		s.running.Go(func() { s.runRemoteLogs(ctx) })
@@ -207,15 +191,10 @@ const publishGap = 40 * time.Millisecond
 func (s *Source) runPublish(ctx context.Context, publish func(*Snapshot)) {
 	tick := time.NewTicker(s.cfg.Refresh)
 	defer tick.Stop()
-	gap := time.NewTimer(0)
-	defer gap.Stop()
 	for {
 		publish(s.Snapshot())
-		gap.Reset(min(publishGap, s.cfg.Refresh))
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, min(publishGap, s.cfg.Refresh)) {
 			return
-		case <-gap.C:
 		}
 		select {
 		case <-ctx.Done():
@@ -223,13 +202,6 @@ func (s *Source) runPublish(ctx context.Context, publish func(*Snapshot)) {
 		case <-tick.C:
 		case <-s.wake:
 		}
-	}
-}
-
-func (s *Source) requestPublish() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
 	}
 }
 

@@ -14,25 +14,16 @@ import (
 // Snapshot assembles the current state of the cluster. Run calls it for every publication. It is
 // safe to call at any time, even without Run.
 func (s *Source) Snapshot() *Snapshot {
-	var processes []Process
-	var ledger Ledger
-	var links []Link
-	var runs []failover.Run
-	local := s.cfg.Local
-	if local != nil { // call Local without holding s.mu
-		processes, ledger, runs, links = Sanitized(local.Processes()), local.Ledger(), local.Failovers(), local.Links()
-	} else {
-		s.mu.Lock()
-		runs = s.mu.runs.list()
-		s.mu.Unlock()
+	snap := &Snapshot{Cluster: component.Clean(s.cfg.Cluster), Launched: s.cfg.Local != nil}
+	if local := s.cfg.Local; local != nil { // call Local without holding s.mu
+		snap.Processes, snap.Ledger = Sanitized(local.Processes()), local.Ledger()
+		snap.Failovers, snap.Links = local.Failovers(), local.Links()
 	}
-	snap := s.collectState()
-	snap.Links = links
+	s.collectState(snap)
 	if s.cfg.Lesson != nil {
 		snap.Lesson = s.cfg.Lesson()
 	}
-	snap.Processes, snap.Ledger, snap.Launched = processes, ledger, local != nil
-	snap.Failovers = sanitizeRuns(runs)
+	snap.Failovers = sanitizeRuns(snap.Failovers)
 	snap.CompareChains()
 	snap.Usage = s.consoleUsage(snap.At)
 	snap.addUnseenNodes()
@@ -43,16 +34,18 @@ func (s *Source) Snapshot() *Snapshot {
 	return snap
 }
 
-func (s *Source) collectState() *Snapshot {
+// collectState copies the polled state into snap.
+func (s *Source) collectState(snap *Snapshot) {
 	now := s.cfg.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.seq++
-	snap := &Snapshot{
-		At: now, Seq: s.mu.seq, Cluster: component.Clean(s.cfg.Cluster),
-		Queues: s.mu.queues.rows, QueuesFrom: s.mu.queues.source, QueuesAt: s.mu.queues.at,
-		Events: s.mu.events.list(), EventsTotal: s.mu.events.total,
-		Logs: s.mu.logs.list(), LogsTotal: s.mu.logs.total, Servers: s.mu.servers,
+	snap.At, snap.Seq, snap.Servers = now, s.mu.seq, s.mu.servers
+	snap.Queues, snap.QueuesFrom, snap.QueuesAt = s.mu.queues.rows, s.mu.queues.source, s.mu.queues.at
+	snap.Events, snap.EventsTotal = s.mu.events.list(), s.mu.events.total
+	snap.Logs, snap.LogsTotal = s.mu.logs.list(), s.mu.logs.total
+	if !snap.Launched {
+		snap.Failovers = s.mu.runs.list()
 	}
 	newest := map[string]*poller{}
 	for _, p := range s.mu.pollers {
@@ -68,7 +61,6 @@ func (s *Source) collectState() *Snapshot {
 	if s.cfg.Tree == nil {
 		snap.Tree = treeFromStatuses(snap.Nodes, now)
 	}
-	return snap
 }
 
 // nodeState returns the state of the polled node at the given time. The caller must hold Source.mu.
@@ -188,4 +180,20 @@ func sanitizeRuns(runs []failover.Run) []failover.Run {
 		}
 	}
 	return runs
+}
+
+// Chains is the result of comparing the running log hashes of the replicas.
+type Chains = adminapi.Chains
+
+// CompareChains compares the running log hashes of the replicas and sets s.Chains. It then discards
+// each node's recent hashes to save memory, because the console keeps hundreds of snapshots.
+func (s *Snapshot) CompareChains() {
+	var chains []adminapi.Chain
+	for i := range s.Nodes {
+		if n := &s.Nodes[i]; n.Fresh == Fresh && n.Status.Chain.Hash != "" {
+			chains = append(chains, n.Status.Chain)
+		}
+		s.Nodes[i].Status.Chain.Recent = nil
+	}
+	s.Chains = adminapi.CompareChains(chains)
 }

@@ -1,6 +1,9 @@
 package data
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // State is the state of a node, derived from its status, its process and ZooKeeper.
 type State uint8
@@ -59,6 +62,9 @@ func (n *Node) Detail() string {
 	}
 	return n.State.Detail()
 }
+
+// StateText returns the node's state label followed by its detail, such as "FOLLOWER in sync".
+func (n *Node) StateText() string { return strings.TrimSpace(n.State.Label() + " " + n.Detail()) }
 
 // isRunning reports whether the node's process is active, with or without a vote.
 func (s State) isRunning() bool { return s.Alive() || s == StateLearner || s == StateRefused }

@@ -54,13 +54,11 @@ func (c *Confirm) View(a Area) []string {
 	t, w := a.Theme, min(70, a.W)
 	lines := []string{""}
 	for _, s := range c.Text {
-		for i, l := range component.Wrap(s, w-8) {
-			lead := "  " + t.Glyphs.Dot + " "
-			if i > 0 || len(c.Text) == 1 {
-				lead = "    "
-			}
-			lines = append(lines, lead+l)
+		bullet := "  " + t.Glyphs.Dot + " "
+		if len(c.Text) == 1 {
+			bullet = "    "
 		}
+		lines = append(lines, component.Hang(bullet, s, w-4)...)
 	}
 	lines = append(lines, "")
 	if c.Word == "" {

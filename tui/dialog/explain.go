@@ -62,19 +62,9 @@ func (e *Explain) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 // View implements [Dialog].
 func (e *Explain) View(a Area) []string {
 	t, w := a.Theme, min(76, a.W)
-	lines := []string{""}
-	for _, l := range component.Wrap(e.Text, w-6) {
-		lines = append(lines, "  "+l)
-	}
-	lines = append(lines, "")
+	lines := slices.Concat([]string{""}, component.Paragraph(t, style.Text, "  ", e.Text, w-6), []string{""})
 	for _, term := range e.Terms {
-		for i, l := range component.Wrap(glossary[term], w-19) {
-			head := ""
-			if i == 0 {
-				head = term
-			}
-			lines = append(lines, "  "+t.Paint(style.Focus, component.Pad(head, 13))+l)
-		}
+		lines = append(lines, component.Hang("  "+t.Paint(style.Focus, component.Pad(term, 13)), glossary[term], w-4)...)
 	}
 	box := component.Box{Title: t.Paint(style.Strong, e.Title), Focus: true, Footer: t.Paint(style.Dim, "tab next pane  esc close")}
 	return box.Render(t, lines, w, min(len(lines)+2, a.H))

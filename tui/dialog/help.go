@@ -59,19 +59,15 @@ func (h *Help) renderColumns(a Area) []string {
 
 // packColumns stacks the blocks into n columns of the given height. It returns nil if they do not fit.
 func packColumns(blocks [][]string, height, n int) [][]string {
-	out := make([][]string, 1, n)
+	out, column := make([][]string, n), 0
 	for _, b := range blocks {
-		last := len(out) - 1
-		if len(out[last])+len(b) > height {
-			if len(b) > height || len(out) == n {
-				return nil
-			}
-			out, last = append(out, nil), last+1
+		if len(out[column])+len(b) > height {
+			column++
 		}
-		out[last] = append(out[last], b...)
-	}
-	for len(out) < n {
-		out = append(out, nil)
+		if len(b) > height || column == n {
+			return nil
+		}
+		out[column] = append(out[column], b...)
 	}
 	return out
 }
@@ -83,13 +79,7 @@ func topicLines(t style.Theme, topic keymap.Topic, w int) []string {
 		wide = max(wide, component.Width(l.Keys)+2)
 	}
 	for _, l := range topic.Lines {
-		for i, text := range component.Wrap(l.Help, w-wide-2) {
-			keys := ""
-			if i == 0 {
-				keys = l.Keys
-			}
-			out = append(out, "  "+t.Paint(style.Focus, component.Pad(keys, wide))+text)
-		}
+		out = append(out, component.Hang("  "+t.Paint(style.Focus, component.Pad(l.Keys, wide)), l.Help, w)...)
 	}
 	return out
 }

@@ -81,7 +81,7 @@ func (p *Palette) View(a Area) []string {
 	all := p.matchingEntries()
 	lines := []string{" " + t.Paint(style.Focus, ":") + p.input.View(t), ""}
 	rows := h - 4
-	from := component.Scroll(0, p.cursor, rows, len(all))
+	from := component.Scroll(p.cursor, rows, len(all))
 	for i := from; i < len(all) && i < from+rows; i++ {
 		e := all[i]
 		mark, text := "  ", component.Pad(component.Pad(e.Name, 19)+" "+component.PadLeft(e.Key(), 6)+"  "+e.Help, w-5)

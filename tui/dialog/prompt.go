@@ -31,10 +31,7 @@ func (p *Prompt) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 // View implements [Dialog].
 func (p *Prompt) View(a Area) []string {
 	t, w := a.Theme, min(70, a.W)
-	lines := []string{""}
-	for _, l := range component.Wrap(p.Text, w-6) {
-		lines = append(lines, "  "+l)
-	}
+	lines := append([]string{""}, component.Paragraph(t, style.Text, "  ", p.Text, w-6)...)
 	lines = append(lines, "", "  > "+p.Input.View(t), "", "  "+t.Paint(style.Strong, "enter")+" confirm    "+t.Paint(style.Strong, "esc")+" cancel")
 	return component.Box{Title: t.Paint(style.Strong, p.Title), Focus: true}.Render(t, lines, w, min(a.H, len(lines)+2))
 }

@@ -3,6 +3,7 @@
 package keymap
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -62,12 +63,7 @@ func (b Binding) Key() string {
 var keyNames = map[string]string{" ": "space", "up": "↑", "down": "↓", "left": "←", "right": "→", "shift+tab": "S-tab", "pgdown": "pgdn"}
 
 // KeyName returns the display name of a key, such as "↑" for "up".
-func KeyName(key string) string {
-	if name, ok := keyNames[key]; ok {
-		return name
-	}
-	return key
-}
+func KeyName(key string) string { return cmp.Or(keyNames[key], key) }
 
 // Map is a list of bindings in display order.
 type Map []Binding
@@ -84,21 +80,13 @@ func (m Map) Find(key string) (Binding, bool) {
 
 // InScope returns a copy of the bindings that have the scope.
 func (m Map) InScope(s Scope) Map {
-	var out Map
-	for _, b := range m {
-		if b.Scope == s {
-			out = append(out, b)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(m), func(b Binding) bool { return b.Scope != s })
 }
 
 // WithTopic sets the help topic of every binding that has none, and returns m.
 func (m Map) WithTopic(topic string) Map {
 	for i := range m {
-		if m[i].Topic == "" {
-			m[i].Topic = topic
-		}
+		m[i].Topic = cmp.Or(m[i].Topic, topic)
 	}
 	return m
 }

@@ -39,7 +39,7 @@ func (f *fakeSource) Do(_ context.Context, action, target string) error {
 	return err
 }
 
-func (f *fakeSource) Can(action string) (bool, string) { return action != data.ActionWipe, "not here" }
+func (f *fakeSource) Can(action string) (bool, string) { return action != "wipe", "not here" }
 
 func listen(t *testing.T, f *fakeSource) control.Client {
 	t.Helper()

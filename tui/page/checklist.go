@@ -19,16 +19,11 @@ func CheckLines(t style.Theme, checks []data.Check, w int) []string {
 		case data.CheckUnknown:
 			mark, role = t.Glyphs.Unknown, style.Warn
 		}
-		for i, text := range component.Wrap(c.Text, max(8, w-13)) {
-			head := t.Paint(role, mark+" "+component.Pad(c.Name, 10)) + " "
-			if i > 0 {
-				head = component.Fill("", 13)
-			}
-			if c.State == data.CheckLater {
-				text = t.Paint(style.Dim, text)
-			}
-			out = append(out, head+text)
+		textRole := style.Text
+		if c.State == data.CheckLater {
+			textRole = style.Dim
 		}
+		out = append(out, component.PaintedHang(t, textRole, t.Paint(role, mark+" "+component.Pad(c.Name, 10))+" ", c.Text, w)...)
 	}
 	return out
 }

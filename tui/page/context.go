@@ -17,12 +17,11 @@ import (
 
 // Frame is the input for drawing a screen.
 type Frame struct {
-	Snap       *data.Snapshot // displayed snapshot, which is older than the live one during playback
-	Theme      style.Theme
-	W, H       int           // size of the screen's body in cells
-	Now        time.Time     // time for the failover stopwatch, never before Snap.At
-	ShowResult time.Duration // how long the overview shows a completed failover
-	Hints      Hints
+	Snap  *data.Snapshot // displayed snapshot, which is older than the live one during playback
+	Theme style.Theme
+	W, H  int       // size of the screen's body in cells
+	Now   time.Time // time for the failover stopwatch, never before Snap.At
+	Hints Hints
 }
 
 // Small reports whether the frame is too small for panes side by side.

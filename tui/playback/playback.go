@@ -120,12 +120,12 @@ func (c *Controller) GoLive() tea.Cmd {
 // KeyMap returns the playback key bindings.
 func (c *Controller) KeyMap() keymap.Map {
 	noData := c.ctx.NoSnapshot()
-	noFilm := keymap.Unless(c.hasFilm(), "available only in a recording or a failover replay (A)")
+	noPlayback := keymap.Unless(c.hasPlayback(), "available only in a recording or a failover replay (A)")
 	skip := func(d time.Duration) func() tea.Cmd {
-		return func() tea.Cmd { return c.adjustFilm(func(f *record.Playback) { f.Skip(d) }) }
+		return func() tea.Cmd { return c.adjustPlayback(func(f *record.Playback) { f.Skip(d) }) }
 	}
 	speedUp := func(steps int) func() tea.Cmd {
-		return func() tea.Cmd { return c.adjustFilm(func(f *record.Playback) { f.StepSpeed(steps) }) }
+		return func() tea.Cmd { return c.adjustPlayback(func(f *record.Playback) { f.StepSpeed(steps) }) }
 	}
 	return keymap.Map{
 		{Keys: []string{replayKey}, Label: "replay", Help: "replay the last failover in slow motion",
@@ -136,18 +136,18 @@ func (c *Controller) KeyMap() keymap.Map {
 		{Keys: []string{"{"}, Label: "previous event", Help: "jump to the previous event", Disabled: noData, Run: func() tea.Cmd { return c.stepEvent(-1) }},
 		{Keys: []string{"}"}, Label: "next event", Help: "jump to the next event", Disabled: noData, Run: func() tea.Cmd { return c.stepEvent(1) }},
 		{Keys: []string{"L"}, Label: "live", Help: "return to the live view", Disabled: noData, Run: c.GoLive},
-		{Keys: []string{"("}, Label: "10 s back", Help: "skip back 10 seconds", Disabled: noFilm, Run: skip(-10 * time.Second)},
-		{Keys: []string{")"}, Label: "10 s forward", Help: "skip forward 10 seconds", Disabled: noFilm, Run: skip(10 * time.Second)},
-		{Keys: []string{"-"}, Label: "slower", Help: "play slower, down to 1/1000 speed", Disabled: noFilm, Run: speedUp(-1)},
-		{Keys: []string{"+"}, Label: "faster", Help: "play faster", Disabled: noFilm, Run: speedUp(1)},
+		{Keys: []string{"("}, Label: "10 s back", Help: "skip back 10 seconds", Disabled: noPlayback, Run: skip(-10 * time.Second)},
+		{Keys: []string{")"}, Label: "10 s forward", Help: "skip forward 10 seconds", Disabled: noPlayback, Run: skip(10 * time.Second)},
+		{Keys: []string{"-"}, Label: "slower", Help: "play slower, down to 1/1000 speed", Disabled: noPlayback, Run: speedUp(-1)},
+		{Keys: []string{"+"}, Label: "faster", Help: "play faster", Disabled: noPlayback, Run: speedUp(1)},
 	}
 }
 
-// hasFilm reports whether this console controls a replay or a recording.
-func (c *Controller) hasFilm() bool { return c.replay != nil || c.player != nil }
+// hasPlayback reports whether this console controls a replay or a recording.
+func (c *Controller) hasPlayback() bool { return c.replay != nil || c.player != nil }
 
-// adjustFilm applies change to the current replay or recording. One of them must exist.
-func (c *Controller) adjustFilm(change func(*record.Playback)) tea.Cmd {
+// adjustPlayback applies change to the current replay or recording. One of them must exist.
+func (c *Controller) adjustPlayback(change func(*record.Playback)) tea.Cmd {
 	if c.replay == nil {
 		c.player.Control(change)
 		return nil
@@ -161,8 +161,8 @@ func (c *Controller) adjustFilm(change func(*record.Playback)) tea.Cmd {
 func (c *Controller) stepSnapshot(step int) tea.Cmd {
 	all := c.history.recent
 	switch {
-	case c.hasFilm():
-		return c.adjustFilm(func(f *record.Playback) { f.Step(step) })
+	case c.hasPlayback():
+		return c.adjustPlayback(func(f *record.Playback) { f.Step(step) })
 	case len(all) == 0:
 		return nil
 	}
@@ -170,8 +170,8 @@ func (c *Controller) stepSnapshot(step int) tea.Cmd {
 }
 
 func (c *Controller) stepEvent(step int) tea.Cmd {
-	if c.hasFilm() {
-		return c.adjustFilm(func(f *record.Playback) { f.StepEvent(step) })
+	if c.hasPlayback() {
+		return c.adjustPlayback(func(f *record.Playback) { f.StepEvent(step) })
 	}
 	all := c.history.recent
 	for i := c.history.indexOf(c.frozen) + step; i > 0 && i < len(all); i += step {
@@ -184,8 +184,8 @@ func (c *Controller) stepEvent(step int) tea.Cmd {
 
 func (c *Controller) toggleFreeze() tea.Cmd {
 	switch {
-	case c.hasFilm():
-		return c.adjustFilm((*record.Playback).Toggle)
+	case c.hasPlayback():
+		return c.adjustPlayback((*record.Playback).Toggle)
 	case c.frozen != nil:
 		return c.GoLive()
 	}

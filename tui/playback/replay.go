@@ -70,7 +70,7 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 		c.nav.BeginReplay(c.replay == nil)
 		c.replay = record.NewPlayback(frames(seen))
 	}
-	return c.adjustFilm(func(f *record.Playback) { f.ReplayFailover(*r) })
+	return c.adjustPlayback(func(f *record.Playback) { f.ReplayFailover(*r) })
 }
 
 // showReplayFrame displays the replay's current frame, and schedules the next one unless it is paused.

@@ -26,10 +26,11 @@ func (c *Controller) Badge() string {
 	if c.frozen == nil {
 		return " "
 	}
-	text := fmt.Sprintf(" FROZEN +%d ", c.ctx.Live.EventsTotal-min(c.ctx.Live.EventsTotal, c.frozen.EventsTotal))
+	label := "FROZEN"
 	if ago := c.ctx.Live.At.Sub(c.frozen.At); ago > time.Second {
-		text = fmt.Sprintf(" %s ago +%d ", component.Span(ago), c.ctx.Live.EventsTotal-min(c.ctx.Live.EventsTotal, c.frozen.EventsTotal))
+		label = component.Span(ago) + " ago"
 	}
+	text := fmt.Sprintf(" %s +%d ", label, c.ctx.Live.EventsTotal-min(c.ctx.Live.EventsTotal, c.frozen.EventsTotal))
 	return "  " + t.Paint(style.WarnBadge, text) + " "
 }
 

@@ -97,7 +97,7 @@ func (f *Playback) Advance(by time.Duration) {
 	if f.frame < f.lastFrame() && f.offset <= maxGap && to-f.frames.Time(f.frame) > maxGap {
 		to = max(to, f.frames.Time(f.frame+1))
 	}
-	f.goTo(min(to, until))
+	f.Seek(min(to, until))
 	if f.frame == f.lastFrame() || f.segments != nil && f.now() >= f.segments[len(f.segments)-1].end {
 		f.playing = false
 	}
@@ -116,8 +116,8 @@ func (f *Playback) NextUpdate() time.Duration {
 	}
 }
 
-// goTo moves to an offset from the first frame, clamped to the recording.
-func (f *Playback) goTo(t time.Duration) {
+// Seek moves to an offset from the first frame, clamped to the recording.
+func (f *Playback) Seek(t time.Duration) {
 	t = max(0, min(t, f.frames.Time(f.lastFrame())))
 	f.frame = max(0, sort.Search(f.frames.Len(), func(i int) bool { return f.frames.Time(i) > t })-1)
 	f.offset = t - f.frames.Time(f.frame)
@@ -155,10 +155,7 @@ func (f *Playback) StepEvent(step int) {
 }
 
 // Skip moves the position by d, which may be negative.
-func (f *Playback) Skip(d time.Duration) { f.goTo(f.now() + d) }
-
-// Seek moves to an offset from the first frame.
-func (f *Playback) Seek(t time.Duration) { f.goTo(t) }
+func (f *Playback) Skip(d time.Duration) { f.Seek(f.now() + d) }
 
 // SetSpeed sets the speed, clamped to the range from [MinSpeed] to [MaxSpeed]. It ends a failover
 // replay.
@@ -169,20 +166,14 @@ func (f *Playback) SetSpeed(speed float64) {
 // StepSpeed selects the next faster preset speed, or the next slower preset if step is negative.
 func (f *Playback) StepSpeed(step int) {
 	speed, _ := f.currentSpeed()
+	at, isPreset := slices.BinarySearch(speeds, speed)
 	if step < 0 {
-		for i := len(speeds) - 1; i >= 0; i-- {
-			if speeds[i] < speed {
-				f.SetSpeed(speeds[i])
-				return
-			}
-		}
-		return
+		at--
+	} else if isPreset {
+		at++
 	}
-	for _, s := range speeds {
-		if s > speed {
-			f.SetSpeed(s)
-			return
-		}
+	if at >= 0 && at < len(speeds) {
+		f.SetSpeed(speeds[at])
 	}
 }
 
@@ -192,7 +183,7 @@ func (f *Playback) ReplayFailover(r failover.Run) {
 	fault := r.Fault.Sub(f.frames.Start())
 	begin, all := replaySegments(r, fault)
 	f.segments, f.playing = all, true
-	f.goTo(begin)
+	f.Seek(begin)
 }
 
 // segment is a time range of a failover replay that has its own speed.

@@ -1,6 +1,7 @@
 package record
 
 import (
+	"baton/node/sleep"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -18,27 +19,27 @@ type Player struct {
 
 	mu struct {
 		sync.Mutex
-		film  *Playback
-		since time.Time // wall-clock time of the last advance
+		playback *Playback
+		since    time.Time // wall-clock time of the last advance
 	}
 }
 
 // NewPlayer returns a Player that starts at the first frame of r.
 func NewPlayer(r *Recording) *Player {
 	p := &Player{rec: r, wake: make(chan struct{}, 1)}
-	p.mu.film, p.mu.since = NewPlayback(r), time.Now()
-	p.mu.film.file, p.mu.film.truncated = component.Clean(filepath.Base(r.Path)), r.Truncated
+	p.mu.playback, p.mu.since = NewPlayback(r), time.Now()
+	p.mu.playback.file, p.mu.playback.truncated = component.Clean(filepath.Base(r.Path)), r.Truncated
 	return p
 }
 
 // Run publishes the frames at playback speed until ctx is done or a frame cannot be decoded.
 func (p *Player) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	var shown position
-	var through frameCache
+	var cache frameCache
 	for {
 		at, wait := p.advance()
 		if at != shown {
-			s, err := through.snapshotAt(p.rec, at)
+			s, err := cache.snapshotAt(p.rec, at)
 			if err != nil {
 				return err
 			}
@@ -60,9 +61,9 @@ func (p *Player) advance() (position, time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	p.mu.film.Advance(now.Sub(p.mu.since))
+	p.mu.playback.Advance(now.Sub(p.mu.since))
 	p.mu.since = now
-	return p.mu.film.currentPosition(), p.mu.film.NextUpdate()
+	return p.mu.playback.currentPosition(), p.mu.playback.NextUpdate()
 }
 
 // Control calls f with exclusive access to the playback, for example to pause or seek. The display
@@ -70,12 +71,9 @@ func (p *Player) advance() (position, time.Duration) {
 func (p *Player) Control(f func(*Playback)) {
 	p.advance()
 	p.mu.Lock()
-	f(p.mu.film)
+	f(p.mu.playback)
 	p.mu.Unlock()
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
+	sleep.Wake(p.wake)
 }
 
 // Can always reports false, because a recording accepts no actions.

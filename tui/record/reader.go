@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
 	"slices"
@@ -28,10 +29,10 @@ type Recording struct {
 	events []adminapi.Event // in order of arrival
 	logs   []data.LogLine
 
-	at     int // index of the frame that parts and series reflect; -1 if none
-	parts  map[string]json.RawMessage
-	series map[string][]float64
-	stamps []time.Time
+	at        int // index of the frame that parts and series reflect; -1 if none
+	parts     map[string]json.RawMessage
+	series    map[string][]float64
+	sampledAt time.Time // time of the newest value in series
 }
 
 type frame struct {
@@ -148,9 +149,6 @@ func (r *Recording) Events() []adminapi.Event {
 	return out
 }
 
-// Logs returns all log lines of the recording. The caller must not modify the slice.
-func (r *Recording) Logs() []data.LogLine { return r.logs }
-
 // seriesMax is the length of a time series: two minutes at four values per second.
 const seriesMax = 480
 
@@ -162,13 +160,13 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 		for !r.frames[from].key {
 			from--
 		}
-		r.at, r.parts, r.series, r.stamps = from-1, map[string]json.RawMessage{}, map[string][]float64{}, nil
+		r.at, r.parts, r.series, r.sampledAt = from-1, map[string]json.RawMessage{}, map[string][]float64{}, time.Time{}
 	}
 	var s *data.Snapshot
 	for s == nil || r.at < i {
 		if r.at < i {
 			r.at++
-			r.applyFrame(r.frames[r.at])
+			r.frames[r.at].applyTo(r.parts)
 		}
 		var err error
 		if s, err = r.buildSnapshot(); err != nil {
@@ -178,17 +176,13 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 	return s, nil
 }
 
-func (r *Recording) applyFrame(f frame) {
+// applyTo updates parts, which must reflect the previous frame unless f is a key frame.
+func (f frame) applyTo(parts map[string]json.RawMessage) {
 	if f.key {
-		r.parts = map[string]json.RawMessage{}
+		clear(parts)
 	}
-	for name, raw := range f.parts {
-		if string(raw) == "null" {
-			delete(r.parts, name)
-		} else {
-			r.parts[name] = raw
-		}
-	}
+	maps.Copy(parts, f.parts)
+	maps.DeleteFunc(parts, func(_ string, raw json.RawMessage) bool { return string(raw) == "null" })
 }
 
 // eventsMax is the maximum number of events in a snapshot.
@@ -229,10 +223,9 @@ func (r *Recording) buildSnapshot() (*data.Snapshot, error) {
 
 // updateTrends rebuilds the time series for sparklines, which recordings do not store.
 func (r *Recording) updateTrends(s *data.Snapshot) {
-	again := len(r.stamps) > 0 && s.At.Equal(r.stamps[len(r.stamps)-1])
-	sample := !again && (len(r.stamps) == 0 || s.At.Sub(r.stamps[len(r.stamps)-1]) >= 200*time.Millisecond)
+	sample := r.sampledAt.IsZero() || s.At.Sub(r.sampledAt) >= 200*time.Millisecond
 	if sample {
-		r.stamps = append(r.stamps, s.At)[max(0, len(r.stamps)+1-seriesMax):]
+		r.sampledAt = s.At
 	}
 	row := func(name string, v float64, most int) []float64 {
 		if sample {

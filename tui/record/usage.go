@@ -3,7 +3,6 @@ package record
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"strings"
 	"time"
 
@@ -25,10 +24,7 @@ func (r *Recording) Usage(every time.Duration) ([]Usage, error) {
 	parts := map[string]json.RawMessage{}
 	next := time.Duration(0)
 	for i, f := range r.frames {
-		if f.key {
-			clear(parts)
-		}
-		maps.Copy(parts, f.parts)
+		f.applyTo(parts)
 		if r.Time(i) < next {
 			continue
 		}
@@ -48,7 +44,6 @@ func decodeUsage(parts map[string]json.RawMessage) (Usage, error) {
 	for name, raw := range parts {
 		id, isNode := strings.CutPrefix(name, "node/")
 		switch {
-		case string(raw) == "null":
 		case name == "self":
 			if err := json.Unmarshal(raw, &u.Console); err != nil {
 				return u, err

@@ -2,6 +2,7 @@ package record
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/json"
@@ -39,13 +40,13 @@ type Writer struct {
 	done  chan struct{}
 
 	// Only runWrite accesses the following fields.
-	last   map[string][]byte
-	frames int
-	events map[eventKey]struct{}
-	counts data.Snapshot // holds the event total of the last frame
-	logs   uint64
-	queues time.Time
-	rows   []data.QueueRow // queue rows that were last written
+	last        map[string][]byte
+	frames      int
+	events      map[eventKey]struct{}
+	eventsTotal uint64          // Snapshot.EventsTotal of the last frame
+	logs        uint64          // sequence number of the last written log line
+	queues      time.Time       // time at which the queues were last written
+	rows        []data.QueueRow // queue rows that were last written
 
 	mu struct {
 		sync.Mutex
@@ -63,12 +64,8 @@ type eventKey struct {
 // Create starts a recording in a new file, and creates its directory if needed. It fails if the
 // file exists.
 func Create(cfg Config) (*Writer, error) {
-	if cfg.BytesMax <= 0 {
-		cfg.BytesMax = 256 << 20
-	}
-	if cfg.Backlog <= 0 {
-		cfg.Backlog = 16
-	}
+	cfg.BytesMax = cmp.Or(cfg.BytesMax, 256<<20)
+	cfg.Backlog = cmp.Or(cfg.Backlog, 16)
 	if cfg.OnEnd == nil {
 		cfg.OnEnd = func(error) {}
 	}
@@ -210,15 +207,13 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 		"counts": counts{s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched},
 	}
 	for i := range s.Nodes {
-		n := nodePart{Node: s.Nodes[i]}
-		now["node/"+n.ID] = n
+		now["node/"+s.Nodes[i].ID] = nodePart{Node: s.Nodes[i]}
 	}
 	if f.Key || s.At.Sub(w.queues) >= time.Second && !sameRows(s.Queues, w.rows) {
 		w.queues, w.rows = s.At, s.Queues
-		rows := make([]data.QueueRow, len(s.Queues))
-		for i, q := range s.Queues {
-			q.Trend = nil
-			rows[i] = q
+		rows := append([]data.QueueRow{}, s.Queues...)
+		for i := range rows {
+			rows[i].Trend = nil
 		}
 		now["queues"] = rows
 	}
@@ -244,10 +239,10 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 // newEvents returns the events of s that are not yet recorded. Events are sorted by time, so new
 // events can appear anywhere in the list.
 func (w *Writer) newEvents(s *data.Snapshot) []adminapi.Event {
-	if s.EventsTotal == w.counts.EventsTotal {
+	if s.EventsTotal == w.eventsTotal {
 		return nil
 	}
-	w.counts.EventsTotal = s.EventsTotal
+	w.eventsTotal = s.EventsTotal
 	var fresh []adminapi.Event
 	seen := make(map[eventKey]struct{}, len(s.Events))
 	for _, e := range s.Events {
@@ -261,18 +256,14 @@ func (w *Writer) newEvents(s *data.Snapshot) []adminapi.Event {
 	return fresh
 }
 
+// newLogs returns the log lines of s that are not yet recorded.
 func (w *Writer) newLogs(s *data.Snapshot) []data.LogLine {
-	for i := len(s.Logs); i > 0; i-- {
-		if s.Logs[i-1].Seq <= w.logs {
-			return w.markLogsWritten(s, s.Logs[i:])
-		}
+	from := len(s.Logs)
+	for from > 0 && s.Logs[from-1].Seq > w.logs {
+		from--
 	}
-	return w.markLogsWritten(s, s.Logs)
-}
-
-func (w *Writer) markLogsWritten(s *data.Snapshot, fresh []data.LogLine) []data.LogLine {
 	w.logs = max(w.logs, s.LogsTotal)
-	return fresh
+	return s.Logs[from:]
 }
 
 func (w *Writer) writeLine(v any) error {

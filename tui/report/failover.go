@@ -97,11 +97,11 @@ func explainPhase(run failover.Run, phase int, events []adminapi.Event, f Failov
 		if len(f.Candidates) == 0 {
 			return fmt.Sprintf("A quorum must seal epoch %d on disk before a leader can be elected.", max(run.Epoch, run.EpochBefore+1))
 		}
-		var who []string
+		var positions []string
 		for _, b := range f.Candidates {
-			who = append(who, b.Node+" at "+component.GroupedText(b.Position))
+			positions = append(positions, b.Node+" at "+component.GroupedText(b.Position))
 		}
-		return fmt.Sprintf("A quorum sealed epoch %d on disk and published its log positions: %s.", run.Epoch, strings.Join(who, ", "))
+		return fmt.Sprintf("A quorum sealed epoch %d on disk and published its log positions: %s.", run.Epoch, strings.Join(positions, ", "))
 	case 2:
 		if f.Rule == "" {
 			return electionRuleText
@@ -136,10 +136,10 @@ func explainMissingPhase(run failover.Run, phase int) string {
 }
 
 func explainDetection(run failover.Run, events []adminapi.Event) string {
-	who := ""
+	detector := ""
 	for _, e := range events {
 		if e.Kind == adminapi.KindSuspected && e.Epoch == run.EpochBefore && !e.At.Before(run.Fault) {
-			who = " " + e.Node + " detected the failure first."
+			detector = " " + e.Node + " detected the failure first."
 			break
 		}
 	}
@@ -149,17 +149,17 @@ func explainDetection(run failover.Run, events []adminapi.Event) string {
 	}
 	switch verb {
 	case "kill":
-		return "The killed leader's connections closed immediately, so the followers did not wait for its ZooKeeper session to expire." + who
+		return "The killed leader's connections closed immediately, so the followers did not wait for its ZooKeeper session to expire." + detector
 	case "pause", "cut":
-		return "The leader stopped responding. Followers suspect a leader after one election timeout without a heartbeat." + who
+		return "The leader stopped responding. Followers suspect a leader after one election timeout without a heartbeat." + detector
 	case "stop", "restart":
-		return "On a clean shutdown, the leader transfers leadership before it closes its connections." + who
+		return "On a clean shutdown, the leader transfers leadership before it closes its connections." + detector
 	case "transfer":
 		return "This was a planned transfer. The leader started the election after its successor had caught up."
 	case "wipe":
-		return "The leader was killed and its disk was erased. Its connections closed immediately." + who
+		return "The leader was killed and its disk was erased. Its connections closed immediately." + detector
 	}
-	return "A follower lost its connection to the leader and could not reconnect." + who
+	return "A follower lost its connection to the leader and could not reconnect." + detector
 }
 
 func millisPtr(d time.Duration) *float64 { v := millis(d); return &v }

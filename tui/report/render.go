@@ -40,8 +40,8 @@ func (r Report) Text() string {
 		b.WriteString("\nActions\n")
 		for _, a := range r.Actions {
 			line := fmt.Sprintf("  %s  %s", a.At.Format("15:04:05.000"), a.Text)
-			if twin := strings.Join(a.repeatCommands(), "; "); twin != "" {
-				line += "   (" + twin + ")"
+			if commands := strings.Join(a.repeatCommands(), "; "); commands != "" {
+				line += "   (" + commands + ")"
 			}
 			fmt.Fprintln(&b, line)
 		}
@@ -109,11 +109,11 @@ func (r Report) Markdown() string {
 	if len(r.Actions) > 0 {
 		b.WriteString("\n## Actions\n\n| time | action | command |\n|---|---|---|\n")
 		for _, a := range r.Actions {
-			twin := ""
+			commands := ""
 			if t := a.repeatCommands(); len(t) > 0 {
-				twin = "`" + strings.Join(t, "`, `") + "`"
+				commands = "`" + strings.Join(t, "`, `") + "`"
 			}
-			fmt.Fprintf(&b, "| %s | %s | %s |\n", a.At.Format("15:04:05.000"), escapeMarkdown(a.Text), twin)
+			fmt.Fprintf(&b, "| %s | %s | %s |\n", a.At.Format("15:04:05.000"), escapeMarkdown(a.Text), commands)
 		}
 	}
 	b.WriteString("\n## Final node states\n\n| node | state | epoch | log position | commit |\n|---|---|--:|--:|--:|\n")

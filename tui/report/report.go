@@ -6,6 +6,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -155,10 +156,7 @@ func Compare(runs []failover.Run) []ActionStats {
 		out = append(out, ActionStats{verb, len(d), millis(d[0]), millis(d[len(d)/2]), millis(d[len(d)-1])})
 	}
 	slices.SortFunc(out, func(a, b ActionStats) int {
-		if a.Runs != b.Runs {
-			return b.Runs - a.Runs
-		}
-		return strings.Compare(a.Action, b.Action)
+		return cmp.Or(cmp.Compare(b.Runs, a.Runs), cmp.Compare(a.Action, b.Action))
 	})
 	return out
 }

@@ -3,6 +3,7 @@ package report
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -39,11 +40,7 @@ func NewUsage(samples []record.Usage) Usage {
 	var ids []string
 	for _, s := range samples {
 		u.At = append(u.At, s.At)
-		for id := range s.Nodes {
-			if !slices.Contains(ids, id) {
-				ids = append(ids, id)
-			}
-		}
+		ids = slices.AppendSeq(ids, maps.Keys(s.Nodes))
 	}
 	slices.Sort(ids)
 	add := func(name string, of func(record.Usage) (v float64, known bool)) {
@@ -58,11 +55,11 @@ func NewUsage(samples []record.Usage) Usage {
 		c.Growth = growthPerHour(u.At, c.Values)
 		u.Columns = append(u.Columns, c)
 	}
-	looked := func(s record.Usage) bool { return s.Console.Goroutines > 0 }
-	add("console goroutines", func(s record.Usage) (float64, bool) { return float64(s.Console.Goroutines), looked(s) })
-	add("console MiB", func(s record.Usage) (float64, bool) { return float64(s.Console.TotalBytes) / mib, looked(s) })
-	add(heapColumn, func(s record.Usage) (float64, bool) { return float64(s.Console.HeapBytes) / mib, looked(s) })
-	for _, id := range ids {
+	sampled := func(s record.Usage) bool { return s.Console.Goroutines > 0 }
+	add("console goroutines", func(s record.Usage) (float64, bool) { return float64(s.Console.Goroutines), sampled(s) })
+	add("console MiB", func(s record.Usage) (float64, bool) { return float64(s.Console.TotalBytes) / mib, sampled(s) })
+	add(heapColumn, func(s record.Usage) (float64, bool) { return float64(s.Console.HeapBytes) / mib, sampled(s) })
+	for _, id := range slices.Compact(ids) {
 		add(id+" goroutines", func(s record.Usage) (float64, bool) { p, ok := s.Nodes[id]; return float64(p.Goroutines), ok })
 		add(id+" MiB", func(s record.Usage) (float64, bool) { p, ok := s.Nodes[id]; return float64(p.RSSBytes) / mib, ok })
 	}

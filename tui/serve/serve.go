@@ -34,10 +34,8 @@ import (
 	"baton/tui/style"
 )
 
-// Errors returned by a Server.
-var (
-	ErrConfig = errors.New("invalid SSH server configuration")
-)
+// ErrConfig is wrapped by errors about an invalid [Config].
+var ErrConfig = errors.New("invalid SSH server configuration")
 
 // Config configures a [Server].
 type Config struct {
@@ -96,12 +94,8 @@ func Start(cfg Config) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	if cfg.ViewersMax <= 0 {
-		cfg.ViewersMax = 100
-	}
-	if cfg.IdleTimeout <= 0 {
-		cfg.IdleTimeout = 2 * time.Hour
-	}
+	cfg.ViewersMax = cmp.Or(cfg.ViewersMax, 100)
+	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, 2*time.Hour)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if err := durable.MkdirAll(filepath.Dir(cfg.KeyFile)); err != nil {
 		return nil, fmt.Errorf("create the host key directory: %w", err)

@@ -90,7 +90,7 @@ func (d *drawing) drawRow(y int, r []cell) {
 }
 
 // continuesRun reports whether the character next can extend a run that starts with first. Text
-// continuesRun other text, but a block or line character joins only copies of itself.
+// can follow any other text. A block or line character can follow only a copy of itself.
 func continuesRun(first, next string) bool {
 	return first == next || !isGraphic(first) && !isGraphic(next)
 }
@@ -102,11 +102,9 @@ func isGraphic(s string) bool {
 
 func (d *drawing) drawRun(x, y, w int, cells []cell) {
 	s := cells[0].style
-	fore, back := s.fore, s.back
-	fore = cmp.Or(fore, d.pal.fore)
+	fore, back := cmp.Or(s.fore, d.pal.fore), s.back
 	if s.reverse {
-		back = cmp.Or(back, d.pal.back)
-		fore, back = back, fore
+		fore, back = cmp.Or(back, d.pal.back), fore
 	}
 	px, py, pw := margin+float64(x)*d.cw, d.top+float64(y)*d.ch, float64(w)*d.cw
 	if back != "" {

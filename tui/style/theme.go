@@ -59,11 +59,8 @@ func New(level Level, light, ascii bool) Theme {
 // Paint wraps s in the escape sequences for a role. The string must not contain painted text,
 // because an inner reset would end the outer style; use [Theme.PaintAll] for that.
 func (t Theme) Paint(r Role, s string) string {
-	if s == "" || t.Level == Plain {
-		return s
-	}
 	code := t.sgrCode(r)
-	if code == "" {
+	if s == "" || code == "" {
 		return s
 	}
 	return "\x1b[" + code + "m" + s + "\x1b[0m"
@@ -72,10 +69,7 @@ func (t Theme) Paint(r Role, s string) string {
 // PaintAll is like Paint, but s may contain painted text, which keeps its own style.
 func (t Theme) PaintAll(r Role, s string) string {
 	const reset = "\x1b[0m"
-	code := ""
-	if t.Level != Plain {
-		code = t.sgrCode(r)
-	}
+	code := t.sgrCode(r)
 	if code == "" || !strings.Contains(s, reset) {
 		return t.Paint(r, s)
 	}
@@ -83,7 +77,10 @@ func (t Theme) PaintAll(r Role, s string) string {
 }
 
 func (t Theme) sgrCode(r Role) string {
-	if t.Level == Mono {
+	switch t.Level {
+	case Plain:
+		return ""
+	case Mono:
 		return monoCodes[r%numRoles]
 	}
 	c := colourCodes[r%numRoles]

@@ -21,14 +21,9 @@ func CatchingUp() *data.Snapshot {
 	n.CPU, n.Status.StartedAt, n.Status.PID = 9, at.Add(-9*time.Second), 4790
 	n.Status.State, n.Status.Positions.Append = adminapi.StateCatchingUp, position-146_233
 	s.Processes[2].PID = 4790
-	n.Lag = constantSeries(240, 0)
-	for i := range n.Lag {
-		switch {
-		case i < 150:
-			n.Lag[i] = math.NaN()
-		default:
-			n.Lag[i] = 1_048_210 * math.Exp(-float64(i-150)/45)
-		}
+	n.Lag = constantSeries(150, math.NaN())
+	for i := range 90 {
+		n.Lag = append(n.Lag, 1_048_210*math.Exp(-float64(i)/45))
 	}
 	f := followerStatus(s, 0, "n3")
 	f.State, f.LagBytes, f.LagSeconds = adminapi.StateCatchingUp, 146_233, 6.2

@@ -5,6 +5,8 @@ package tuitest
 import (
 	"fmt"
 	"math"
+	"slices"
+	"strings"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -155,26 +157,18 @@ func sampleQueues() []data.QueueRow {
 // addEvents appends events given in the form "-19s node kind text".
 func addEvents(s *data.Snapshot, lines ...string) {
 	for _, l := range lines {
-		var ago, node, kind string
-		var n int
-		fmt.Sscanf(l, "%s %s %s%n", &ago, &node, &kind, &n)
+		words := strings.SplitN(l, " ", 4)
+		ago, node, kind, text := words[0], words[1], words[2], words[3]
 		d, err := time.ParseDuration(ago)
 		if err != nil {
 			panic(err)
 		}
 		s.EventsTotal++
-		text := l[len(ago)+len(node)+len(kind)+3:]
 		s.Events = append(s.Events, adminapi.Event{Seq: s.EventsTotal, At: s.At.Add(d), Node: node, Kind: kind, Text: text})
 	}
 }
 
-func constantSeries(n int, v float64) []float64 {
-	out := make([]float64, n)
-	for i := range out {
-		out[i] = v
-	}
-	return out
-}
+func constantSeries(n int, v float64) []float64 { return slices.Repeat([]float64{v}, n) }
 
 func waveSeries(n int, mean, swing float64) []float64 {
 	out := make([]float64, n)

@@ -153,8 +153,8 @@ func (m *Model) View() string {
 			taken++
 		}
 	}
-	lines := []string{component.FitSpread(m.w, [2]string{" " + t.Paint(style.Strong, "baton workshop") + fmt.Sprintf("  %d of %d seats taken", taken, len(seats)), m.cfg.Budget + " "},
-		[2]string{" " + t.Paint(style.Strong, "baton workshop") + fmt.Sprintf("  %d of %d seats taken", taken, len(seats)), ""})}
+	title := " " + t.Paint(style.Strong, "baton workshop") + fmt.Sprintf("  %d of %d seats taken", taken, len(seats))
+	lines := []string{component.FitSpread(m.w, [2]string{title, m.cfg.Budget + " "}, [2]string{title, ""})}
 	if a := m.cfg.SSHInfo(); a != nil {
 		join, key := " "+t.Paint(style.Accent, a.Command), t.Paint(style.Dim, " host key "+a.Fingerprint)
 		if component.Width(join)+component.Width(key) < m.w { // otherwise the fingerprint gets its own line
@@ -168,7 +168,7 @@ func (m *Model) View() string {
 	height := m.h - len(lines) - 1
 	rows := m.seatRows(seats)
 	show := max(1, height-3)
-	from := component.Scroll(0, m.cursor.At, show, len(rows)-1)
+	from := component.Scroll(m.cursor.At, show, len(rows)-1)
 	shown := append([]string{rows[0]}, rows[1+from:min(len(rows), 1+from+show)]...)
 	lines = append(lines, table.Render(t, shown, m.w, height)...)
 	lines = append(lines, m.footerLine())
@@ -176,11 +176,7 @@ func (m *Model) View() string {
 		box := m.faultMenu()
 		lines = component.Overlay(lines, box, max(0, (m.w-component.Width(box[0]))/2), max(0, (m.h-len(box))/2), m.w)
 	}
-	out := strings.Join(component.Clip(lines, m.w, m.h), "\n")
-	if t.ASCII {
-		out = component.ToASCII(out)
-	}
-	return out
+	return component.Finish(t, lines, m.w, m.h)
 }
 
 func (m *Model) footerLine() string {
@@ -216,26 +212,23 @@ func (m *Model) seatRows(seats []Seat) []string {
 	}
 	out := []string{t.Paint(style.Dim, cells("  ", "#", "LOGIN", "HEALTH", "LEADER", "EPOCH", "FAILOVERS", "LAST", "LOST", "LESSON", "PORTS"))}
 	for i, s := range seats {
-		lead := "  "
-		if i == m.cursor.At {
-			lead = t.Paint(style.Focus, t.Glyphs.Cursor) + " "
-		}
-		who := s.Login
+		lead := component.CursorMark(t, i == m.cursor.At)
+		login := s.Login
 		switch {
-		case who == "":
+		case login == "":
 			out = append(out, cells(lead, fmt.Sprint(s.Number), t.Paint(style.Dim, "free")))
 			continue
 		case s.StartError != "":
-			out = append(out, lead+fmt.Sprintf("%-3d%s ", s.Number, component.Pad(who, 12))+t.Paint(style.Bad, s.StartError))
+			out = append(out, lead+fmt.Sprintf("%-3d%s ", s.Number, component.Pad(login, 12))+t.Paint(style.Bad, s.StartError))
 			continue
 		case s.Consoles == 0:
-			who += " (left)"
+			login += " (left)"
 		}
 		if s.Snapshot == nil {
-			out = append(out, cells(lead, fmt.Sprint(s.Number), who, t.Paint(style.Warn, "starting")))
+			out = append(out, cells(lead, fmt.Sprint(s.Number), login, t.Paint(style.Warn, "starting")))
 			continue
 		}
-		out = append(out, cells(lead, append([]string{fmt.Sprint(s.Number), who}, m.clusterCells(s)...)...))
+		out = append(out, cells(lead, append([]string{fmt.Sprint(s.Number), login}, m.clusterCells(s)...)...))
 	}
 	return out
 }
@@ -273,7 +266,7 @@ func (m *Model) clusterCells(s Seat) []string {
 func (m *Model) faultMenu() []string {
 	t, verbs := m.cfg.Theme, data.Verbs()
 	show := max(1, min(len(verbs), m.h-8))
-	from := component.Scroll(0, m.verb.At, show, len(verbs))
+	from := component.Scroll(m.verb.At, show, len(verbs))
 	line := "  target: "
 	for i, name := range targets {
 		if i == m.target {
@@ -283,10 +276,7 @@ func (m *Model) faultMenu() []string {
 	}
 	lines := []string{line, ""}
 	for i := from; i < min(len(verbs), from+show); i++ {
-		lead := "  "
-		if i == m.verb.At {
-			lead = t.Paint(style.Focus, t.Glyphs.Cursor) + " "
-		}
+		lead := component.CursorMark(t, i == m.verb.At)
 		lines = append(lines, lead+t.Paint(style.Strong, component.Pad(verbs[i].Name, 17))+verbs[i].Help)
 	}
 	box := component.Box{Title: t.Paint(style.Strong, "inject a fault into all clusters"), Footer: t.Paint(style.Dim, "enter apply  ←→ target  esc close"), Focus: true}

@@ -139,7 +139,7 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, token string, theme style.
 		return err
 	}
 	source := data.Config{HTTP: f.Nodes, TLS: clients, Login: f.Login, Passcode: passcode, Cluster: f.Path, CLI: command,
-		ZKServers: f.PlaintextServers(), Logger: logger}
+		ZKServers: f.PlaintextServers()}
 	for _, address := range f.Endpoints {
 		source.Nodes = append(source.Nodes, data.Endpoint{Admin: address})
 	}

@@ -388,7 +388,7 @@ func localSource(ctx context.Context, c *cluster.Cluster, local data.Local, view
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg := data.Config{Cluster: "demo", Local: local, Tree: tree.readTree, TreeChanged: tree.changed, ZKServers: c.ZooKeeper(), Lesson: view, Logger: logger}
+	cfg := data.Config{Cluster: "demo", Local: local, Tree: tree.readTree, TreeChanged: tree.changed, ZKServers: c.ZooKeeper(), Lesson: view}
 	for _, name := range c.NodeNames() {
 		cfg.Nodes = append(cfg.Nodes, data.Endpoint{ID: name, Admin: c.AdminAddresses()[name]})
 	}

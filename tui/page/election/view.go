@@ -116,15 +116,14 @@ func (v view) renderMembers(all []row, w, h int) []string {
 		tb.Columns[1].Width = 32
 		tb.Columns = append(tb.Columns, component.Column{})
 	}
-	tb.Offset = component.Scroll(0, max(0, tb.Cursor), h-3, len(tb.Rows))
+	box := component.Box{Title: title, Right: right, Focus: true}
 	if len(all) == 0 {
-		return component.Box{Title: title, Right: right, Focus: true}.Render(v.t, []string{"", component.Center(v.t.Paint(style.Dim, "no members are registered"), w-2)}, w, h)
+		return box.Render(v.t, []string{"", component.Center(v.t.Paint(style.Dim, "no members are registered"), w-2)}, w, h)
 	}
-	if tr.Foreign {
-		return component.Box{Title: title, Right: right, Focus: true}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+	if !tr.Foreign {
+		box.Footer = v.t.Paint(style.Dim, fmt.Sprintf("%d of %d nodes required   session timeout %.1f s", v.s.Quorum.Size, v.s.Quorum.Replicas, float64(tr.SessionMS)/1000))
 	}
-	foot := v.t.Paint(style.Dim, fmt.Sprintf("%d of %d nodes required   session timeout %.1f s", v.s.Quorum.Size, v.s.Quorum.Replicas, float64(tr.SessionMS)/1000))
-	return component.Box{Title: title, Right: right, Footer: foot, Focus: true}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
 func (v view) memberRow(r row) []string {
@@ -132,10 +131,7 @@ func (v view) memberRow(r row) []string {
 	switch n := v.s.NodeByID(r.node); {
 	case n != nil && (r.member != nil || n.State.Leads() || n.State.Follows()):
 		g, role := page.StateStyle(v.t, n.State)
-		text := n.State.Label()
-		if d := n.Detail(); d != "" {
-			text += " " + d
-		}
+		text := n.StateText()
 		switch {
 		case r.member == nil && n.State != data.StateStaleLeader: // the node is running without a ZooKeeper session
 			text, role = n.State.Label()+" no session", style.Warn
@@ -250,10 +246,7 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	title := v.paintTitle(fmt.Sprintf("election for epoch %d", epoch))
 	box := component.Box{Title: title, Footer: v.t.Paint(style.Dim, "v raw znode")}
 	if len(ballots) == 0 {
-		var lines []string
-		for _, l := range component.Wrap("No details were recorded.", w-3) {
-			lines = append(lines, v.t.Paint(style.Dim, l))
-		}
+		lines := component.Paragraph(v.t, style.Dim, "", "No details were recorded.", w-3)
 		lines = append(lines, component.Wrap("A quorum seals the epoch. The highest (epoch, position) among those nodes wins. Tie-breaks: weight, then join order.", w-3)...)
 		return box.Render(v.t, lines, w, h)
 	}
@@ -281,9 +274,7 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	} else if data.ElectionRule(rule) == "arrived first" {
 		why = "The logs were equal, so the node that joined first won."
 	}
-	for _, l := range component.Wrap(why, w-4) {
-		lines = append(lines, v.t.Paint(style.Dim, " "+l))
-	}
+	lines = append(lines, component.Paragraph(v.t, style.Dim, " ", why, w-4)...)
 	return box.Render(v.t, lines, w, h)
 }
 

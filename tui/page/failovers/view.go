@@ -72,7 +72,8 @@ type view struct {
 	scroll int
 }
 
-var phaseRoles = []style.Role{style.Bad, style.Warn, style.Accent, style.Follow, style.Good}
+// PhaseRoles are the colors of the failover phases, in order.
+var PhaseRoles = []style.Role{style.Bad, style.Warn, style.Accent, style.Follow, style.Good}
 
 // renderPhases draws the pane with the waterfall chart and the outcome of the failover.
 func (v view) renderPhases(w, h int) []string {
@@ -83,9 +84,9 @@ func (v view) renderPhases(w, h int) []string {
 	}
 	lines := v.waterfallRows(w - 2)
 	to := cmp.Or(v.r.LeaderAfter, v.t.Glyphs.Ellipsis)
-	who := " " + cmp.Or(v.r.LeaderBefore, "–") + " " + v.t.Glyphs.Arrow + " " + v.t.Paint(style.Good, to) + fmt.Sprintf("   epoch %d", v.r.EpochBefore)
+	leaders := " " + cmp.Or(v.r.LeaderBefore, "–") + " " + v.t.Glyphs.Arrow + " " + v.t.Paint(style.Good, to) + fmt.Sprintf("   epoch %d", v.r.EpochBefore)
 	if v.r.Epoch != 0 {
-		who += fmt.Sprintf(" %s %d", v.t.Glyphs.Arrow, v.r.Epoch)
+		leaders += fmt.Sprintf(" %s %d", v.t.Glyphs.Arrow, v.r.Epoch)
 	}
 	redundant := ""
 	if v.rep.RedundantMS != nil {
@@ -95,7 +96,7 @@ func (v view) renderPhases(w, h int) []string {
 	if component.Width(title)+component.Width(right)+11 > w { // the outcome does not fit into the top border
 		below, right = " "+right, ""
 	}
-	lines = append(lines, below, component.FitSpread(w-2, [2]string{who, v.t.Paint(style.Dim, redundant)}, [2]string{who, ""}))
+	lines = append(lines, below, component.FitSpread(w-2, [2]string{leaders, v.t.Paint(style.Dim, redundant)}, [2]string{leaders, ""}))
 	return component.Box{Title: title, Right: right, Focus: !v.embedded}.Render(v.t, lines, w, h)
 }
 
@@ -121,10 +122,10 @@ func (v view) waterfallRows(w int) []string {
 			lines = append(lines, v.t.Paint(style.Dim, " "+v.t.Glyphs.Pending+" "+component.Pad(p.Name, name-3)+component.PadLeft(v.missingPhaseText(i), took)))
 			continue
 		}
-		line := " " + v.t.Paint(phaseRoles[i%5], mark+" "+component.Pad(p.Name, name-3)) + component.PadLeft(length, took) + v.t.Paint(style.Dim, component.PadLeft(stamp, since)) + "  "
+		line := " " + v.t.Paint(PhaseRoles[i], mark+" "+component.Pad(p.Name, name-3)) + component.PadLeft(length, took) + v.t.Paint(style.Dim, component.PadLeft(stamp, since)) + "  "
 		if from, to := int(before/total*float64(bar)), int(at/total*float64(bar)); at <= total {
 			from = min(from, bar-1)
-			line += component.Fill("", from) + v.t.Paint(phaseRoles[i%5], strings.Repeat(fill, min(max(to-from, 1), bar-from)))
+			line += component.Fill("", from) + v.t.Paint(PhaseRoles[i], strings.Repeat(fill, min(max(to-from, 1), bar-from)))
 		}
 		before = max(before, at)
 		lines = append(lines, line)
@@ -220,7 +221,7 @@ func (v view) renderComparison(w, h int) []string {
 func (v view) reasonLines(w int) []string {
 	var lines []string
 	explain := func(i int, text string) {
-		lines = append(lines, component.Hang(v.t.Paint(phaseRoles[i%5], component.Pad(v.rep.Phases[i].Name, 14))+" ", text, w-3)...)
+		lines = append(lines, component.Hang(v.t.Paint(PhaseRoles[i], component.Pad(v.rep.Phases[i].Name, 14))+" ", text, w-3)...)
 	}
 	running, waits := -1, ""
 	if v.isNewest() && v.r.Running() >= 0 { // list the phase in progress first

@@ -3,6 +3,7 @@ package lesson
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"baton/demo/lesson"
 	"baton/tui/component"
@@ -26,12 +27,7 @@ func catalogOf(l *data.Lesson) []lesson.CatalogEntry {
 
 // nextLesson returns the first available lesson after the current one that has not been passed.
 func nextLesson(l *data.Lesson) (lesson.CatalogEntry, bool) {
-	from := 0
-	for i, e := range l.Book {
-		if e.Name == l.Name {
-			from = i + 1
-		}
-	}
+	from := 1 + slices.IndexFunc(l.Book, func(e lesson.CatalogEntry) bool { return e.Name == l.Name })
 	for i := range l.Book {
 		if e := l.Book[(from+i)%len(l.Book)]; !e.Passed && e.Why == "" && e.Name != l.Name {
 			return e, true
@@ -69,7 +65,7 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 		}
 	}
 	show := p.visibleRows(f, len(all))
-	from := component.Scroll(0, at, show, len(all))
+	from := component.Scroll(at, show, len(all))
 	var lines []string
 	whole := f.W >= title+60 // true if the selected row shows its whole description
 	for i := from; i < min(len(all), from+show); i++ {
@@ -78,14 +74,13 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 		if e.Passed {
 			mark = t.Paint(style.Good, t.Glyphs.OK)
 		}
-		lead := "  "
 		switch {
 		case i == at:
-			lead, role = t.Paint(style.Focus, t.Glyphs.Cursor)+" ", style.Focus
+			role = style.Focus
 		case e.Why != "":
 			role = style.Dim
 		}
-		line := lead + mark + " " + t.Paint(style.Dim, component.PadLeft(fmt.Sprint(i+1), 2)) + "  " + t.Paint(role, component.Pad(e.Title, title))
+		line := component.CursorMark(t, i == at) + mark + " " + t.Paint(style.Dim, component.PadLeft(fmt.Sprint(i+1), 2)) + "  " + t.Paint(role, component.Pad(e.Title, title))
 		if f.W >= title+60 {
 			line += "  " + t.Paint(style.Dim, e.About)
 		}
@@ -96,20 +91,16 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 	lines = append(lines, "")
 	inner := f.W - 4
 	if !whole || e.Why != "" {
-		for _, w := range component.Wrap(e.About+".", inner) {
-			lines = append(lines, t.Paint(style.Text, w))
-		}
+		lines = append(lines, component.Wrap(e.About+".", inner)...)
 	}
 	if e.Why != "" {
-		for _, w := range component.Wrap("Unavailable: "+e.Why, inner) {
-			lines = append(lines, t.Paint(style.Warn, w))
-		}
+		lines = append(lines, component.Paragraph(t, style.Warn, "", "Unavailable: "+e.Why, inner)...)
 	} else if l != nil && !l.Watched {
 		lines = append(lines, t.Paint(style.Focus, t.Glyphs.Cursor)+" "+t.Paint(style.Strong, "enter")+" repair all faults in this cluster and start the lesson")
 	}
 	v := view{Page: p, Frame: f, t: t, s: f.Snap, l: l}
-	if who := v.audienceLines(inner); len(who) > 0 {
-		lines = append(append(lines, ""), who...)
+	if audience := v.audienceLines(inner); len(audience) > 0 {
+		lines = append(append(lines, ""), audience...)
 	}
 	box := component.Box{Title: t.Paint(style.Strong, "lessons"), Right: t.Paint(style.Dim, fmt.Sprintf("%d of %d passed", passed, len(all))), Focus: true, Pad: true}
 	return box.Render(t, lines, f.W, min(f.H, len(lines)+2))
@@ -127,23 +118,17 @@ const maxScores = 5
 func (v view) audienceLines(w int) []string {
 	var out []string
 	if a := v.s.SSH; a != nil {
-		viewers := fmt.Sprintf("%d viewers", a.Viewers)
-		if a.Viewers == 1 {
-			viewers = "1 viewer"
-		}
+		viewers := component.Count(a.Viewers, "viewer")
 		out = append(out, component.Spread(v.t.Paint(style.Strong, a.Command), viewers, w), v.t.Paint(style.Dim, component.Cut("host key "+a.Fingerprint, w, v.t.Glyphs.Ellipsis)))
 	}
 	if v.l == nil {
 		return out
 	}
-	line := ""
-	for i, s := range v.l.Scores[:min(len(v.l.Scores), maxScores)] {
-		if i > 0 {
-			line += "   "
-		}
-		line += fmt.Sprintf("%s %d/%d", s.Name, s.Right, s.Asked)
+	var scores []string
+	for _, s := range v.l.Scores[:min(len(v.l.Scores), maxScores)] {
+		scores = append(scores, fmt.Sprintf("%s %d/%d", s.Name, s.Right, s.Asked))
 	}
-	if line != "" {
+	if line := strings.Join(scores, "   "); line != "" {
 		out = append(out, component.Cut(v.t.Paint(style.Accent, "score")+"  "+line, w, v.t.Glyphs.Ellipsis))
 	}
 	return out

@@ -67,7 +67,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case page.ClickMsg:
 		if l := p.ctx.Snap.Lesson; p.showsContents(l) && msg.Y > 0 {
 			n := len(catalogOf(l))
-			if i := component.Scroll(0, p.selectedRow(catalogOf(l)), p.visibleRows(p.ctx.Frame, n), n) + msg.Y - 1; i < n {
+			if i := component.Scroll(p.selectedRow(catalogOf(l)), p.visibleRows(p.ctx.Frame, n), n) + msg.Y - 1; i < n {
 				p.cursor.At, p.cursorMoved = i, true
 			}
 		}

@@ -25,20 +25,12 @@ type textBuilder struct {
 
 // addParagraph appends wrapped text.
 func (p *textBuilder) addParagraph(role style.Role, text string) {
-	for _, l := range component.Wrap(text, p.w) {
-		p.lines = append(p.lines, p.t.Paint(role, l))
-	}
+	p.lines = append(p.lines, component.Paragraph(p.t, role, "", text, p.w)...)
 }
 
 // addItem appends wrapped text with a leading mark and a hanging indent.
 func (p *textBuilder) addItem(mark string, role style.Role, text string) {
-	in := component.Width(mark) + 1
-	for i, l := range component.Wrap(text, p.w-in) {
-		if i > 0 {
-			mark = component.Fill("", in-1)
-		}
-		p.lines = append(p.lines, mark+" "+p.t.Paint(role, l))
-	}
+	p.lines = append(p.lines, component.PaintedHang(p.t, role, mark+" ", text, p.w)...)
 }
 
 func (p *textBuilder) addBlankLine() { p.lines = append(p.lines, "") }

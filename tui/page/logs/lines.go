@@ -59,8 +59,8 @@ func mergeLines(s *data.Snapshot) []line {
 			continue // the nodes' logs already contain their events
 		}
 		text := e.Text
-		if twin := e.Fields[data.FieldCommand]; twin != "" {
-			text += "   (" + twin + ")"
+		if command := e.Fields[data.FieldCommand]; command != "" {
+			text += "   (" + command + ")"
 		}
 		out = append(out, line{at: e.At, seq: uint64(i), source: cmp.Or(e.Node, "console"), level: levelOf(e.Kind), text: text})
 	}
@@ -119,11 +119,5 @@ func (p *Page) visibleLines(s *data.Snapshot) (lines []line, hidden int) {
 
 // filteredLines returns all lines that pass the filters, including those after the paused position.
 func (p *Page) filteredLines(s *data.Snapshot) []line {
-	var out []line
-	for _, l := range p.allLines(s) {
-		if p.passesFilters(l) {
-			out = append(out, l)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(p.allLines(s)), func(l line) bool { return !p.passesFilters(l) })
 }

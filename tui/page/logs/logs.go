@@ -136,56 +136,51 @@ func (p *Page) findMatch(step int, f page.Frame) bool {
 // moveCursor scrolls the log or selects a source. Scrolling up pauses the view, and scrolling to
 // the end follows new lines again.
 func (p *Page) moveCursor(move page.MoveMsg, f page.Frame) {
-	step := 0
 	switch move {
 	case page.Up:
-		step = -1
+		p.scrollBy(-1, f)
 	case page.Down:
-		step = 1
+		p.scrollBy(1, f)
 	case page.PageUp:
-		step = -max(1, f.H-3)
+		p.scrollBy(-max(1, f.H-3), f)
 	case page.PageDown:
-		step = max(1, f.H-3)
+		p.scrollBy(max(1, f.H-3), f)
 	case page.Top:
-		step = -1 << 30
+		p.scrollBy(-1<<30, f)
 	case page.Bottom:
 		p.paused = false
-		return
 	case page.NextPane, page.Right:
 		p.cycleSource(f.Snap, 1)
-		return
 	case page.PrevPane, page.Left:
 		p.cycleSource(f.Snap, -1)
-		return
 	}
-	p.scrollBy(step, f)
 }
 
 func (p *Page) scrollBy(step int, f page.Frame) {
-	was := p.paused
+	wasPaused := p.paused
 	before, _ := p.visibleLines(f.Snap)
 	p.paused = false
 	passing := p.filteredLines(f.Snap)
 	at := len(passing) - 1
-	if was {
+	if wasPaused {
 		at = len(before) - 1
 	}
 	at = max(min(at+step, len(passing)-1), min(len(passing)-1, f.H-3))
 	if len(passing) == 0 || at >= len(passing)-1 && step > 0 {
 		return // reaching the end resumes following
 	}
-	p.pauseAt(passing[max(0, at)], f.Snap, was)
+	p.pauseAt(passing[max(0, at)], f.Snap, wasPaused)
 }
 
-func (p *Page) pauseAt(l line, s *data.Snapshot, was bool) {
+func (p *Page) pauseAt(l line, s *data.Snapshot, wasPaused bool) {
 	p.paused, p.pausedAt, p.pausedSeq = true, l.at, l.seq
-	if !was {
+	if !wasPaused {
 		p.totalAtPause = s.LogsTotal + s.EventsTotal
 	}
 }
 
 // listSources returns the sorted names of all log sources. The first is "", which selects all
-// listSources.
+// sources.
 func (p *Page) listSources(s *data.Snapshot) []string {
 	out := []string{""}
 	for _, l := range p.allLines(s) {

@@ -20,19 +20,10 @@ func renderNodeDetails(f page.Frame, n *data.Node) []string {
 	w := f.W - 4
 	var lines []string
 	for _, why := range []string{st.Reason, n.Error} {
-		for _, l := range component.Wrap(why, w) {
-			lines = append(lines, " "+t.Paint(style.Warn, l))
-		}
+		lines = append(lines, component.Paragraph(t, style.Warn, " ", why, w)...)
 	}
 	for _, fact := range nodeFields(f, n) {
-		parts := component.Wrap(fact[1], w-12)
-		for i, l := range parts {
-			name := ""
-			if i == 0 {
-				name = fact[0]
-			}
-			lines = append(lines, " "+t.Paint(style.Dim, component.Pad(name, 11))+" "+l)
-		}
+		lines = append(lines, component.Hang(" "+t.Paint(style.Dim, component.Pad(fact[0], 11))+" ", fact[1], w+1)...)
 	}
 	return box.Render(t, lines, f.W, min(len(lines)+2, f.H/2))
 }

@@ -167,8 +167,7 @@ func (v view) positionLine(n *data.Node, w int) string {
 			right = "+" + component.Bytes(n.ByteRate) + "/s   " + right
 		}
 	case n.State.Follows():
-		right = "lag " + lagText(n)
-		right = v.t.Paint(page.LagRole(n), right)
+		right = v.t.Paint(page.LagRole(n), "lag "+lagText(n))
 	case n.State == data.StateElected:
 		right = v.t.Paint(style.Accent, "newest")
 	}
@@ -193,8 +192,7 @@ func (v view) formatPosition(n *data.Node) string {
 func (v view) syncBar(n *data.Node, w int) string {
 	if f := n.Follower; f != nil && f.CatchUp != nil && f.CatchUp.To > f.CatchUp.From {
 		c := f.CatchUp
-		share := float64(c.Done-min(c.Done, c.From)) / float64(c.To-c.From)
-		share = math.Min(1, share)
+		share := min(1, float64(c.Done-min(c.Done, c.From))/float64(c.To-c.From))
 		text := fmt.Sprintf(" %2.0f%% ~%s", math.Floor(share*100), component.Seconds(c.ETASecs))
 		if w > 40 && c.Rate > 0 {
 			text += "  " + component.Bytes(c.Rate) + "/s"
@@ -295,12 +293,7 @@ func (v view) paintSpark(values []float64, w int, role style.Role) string {
 // sparkSpan is the number of samples in a sparkline: one minute at 4 Hz.
 const sparkSpan = 240
 
-func lastOf(values []float64, n int) []float64 {
-	if len(values) > n {
-		return values[len(values)-n:]
-	}
-	return values
-}
+func lastOf(values []float64, n int) []float64 { return values[max(0, len(values)-n):] }
 
 func formatUptime(n *data.Node, now time.Time) string {
 	if n.Status.StartedAt.IsZero() {

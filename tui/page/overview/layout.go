@@ -43,13 +43,9 @@ func layoutOf(f page.Frame) layout {
 		return l
 	}
 	l.computeHeights(f.Snap, nodes)
-	l.treeWidth = max(38, f.W*46/100)
+	l.treeWidth, l.queueWidth = max(38, f.W*46/100), f.W
 	if l.wide {
-		l.treeWidth = f.W / 3
-	}
-	l.queueWidth = f.W
-	if l.wide {
-		l.queueWidth = f.W - 46
+		l.treeWidth, l.queueWidth = f.W/3, f.W-46
 	}
 	l.queueRows, l.eventRows = max(0, l.queues-3), max(0, l.events-2)
 	return l

@@ -131,8 +131,10 @@ func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
 		p.nextPane(f, 1)
 	case page.PrevPane:
 		p.nextPane(f, -1)
-	case page.Left, page.Right:
-		p.cycleNode(move, f.Snap)
+	case page.Left:
+		p.cycleNode(f.Snap, -1)
+	case page.Right:
+		p.cycleNode(f.Snap, 1)
 	default:
 		if p.focusedPane == paneEvents {
 			p.moveEvents(move, f)
@@ -153,11 +155,7 @@ func (p *Page) nextPane(f page.Frame, step int) {
 	}
 }
 
-func (p *Page) cycleNode(move page.MoveMsg, s *data.Snapshot) {
-	step := 1
-	if move == page.Left {
-		step = -1
-	}
+func (p *Page) cycleNode(s *data.Snapshot, step int) {
 	if n := len(s.Nodes); n > 0 {
 		if p.focusedPane == paneNode {
 			p.node = page.Cycle(p.node, step, n)
@@ -167,22 +165,10 @@ func (p *Page) cycleNode(move page.MoveMsg, s *data.Snapshot) {
 }
 
 func (p *Page) moveEvents(move page.MoveMsg, f page.Frame) {
-	step := max(1, layoutOf(f).eventRows-1)
-	switch move {
-	case page.Up:
-		p.eventScroll++
-	case page.Down:
-		p.eventScroll--
-	case page.PageUp:
-		p.eventScroll += step
-	case page.PageDown:
-		p.eventScroll -= step
-	case page.Top:
-		p.eventScroll = len(f.Snap.Events)
-	case page.Bottom:
-		p.eventScroll = 0
-	}
-	p.eventScroll = max(0, min(p.eventScroll, len(f.Snap.Events)-1))
+	newest := max(0, len(f.Snap.Events)-1)
+	cursor := page.Cursor{At: newest - p.eventScroll}
+	cursor.Move(move, len(f.Snap.Events), layoutOf(f).eventRows)
+	p.eventScroll = newest - cursor.At
 }
 
 // focusAt focuses the pane at (x, y). It reports whether the click hit an item that can be opened.

@@ -57,14 +57,9 @@ func (v view) nodesLine(w int) string {
 	for i := range v.s.Nodes {
 		n := &v.s.Nodes[i]
 		g, role := page.StateStyle(v.t, n.State)
-		word := ""
-		switch {
-		case n.State.Leads():
-			word = " " + n.State.Label()
-		case n.State.Follows():
+		word := " " + n.State.Label()
+		if n.State.Follows() {
 			word = " " + component.Bytes(n.LagBytes)
-		default:
-			word = " " + n.State.Label()
 		}
 		long += v.t.Paint(role, g) + " " + n.ID + word + "  "
 		short += v.t.Paint(role, g) + n.ID + " "

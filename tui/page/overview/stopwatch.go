@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"baton/tui/page/failovers"
 	"cmp"
 	"fmt"
 	"slices"
@@ -13,13 +14,16 @@ import (
 	"baton/tui/style"
 )
 
-// displayedFailover returns the failover in progress, or one that ended within f.ShowResult. It
+// resultDuration is how long the overview shows a completed failover.
+const resultDuration = 8 * time.Second
+
+// displayedFailover returns the failover in progress, or one that ended within resultDuration. It
 // returns nil if there is neither.
 func displayedFailover(f page.Frame) *failover.Run {
 	if r := f.Snap.ActiveFailover(); r != nil {
 		return r
 	}
-	if r := f.Snap.LastFailover(); r != nil && r.Served() && f.Snap.At.Sub(r.Fault.Add(r.Outage())) < f.ShowResult {
+	if r := f.Snap.LastFailover(); r != nil && r.Served() && f.Snap.At.Sub(r.Fault.Add(r.Outage())) < resultDuration {
 		return r
 	}
 	return nil
@@ -53,9 +57,6 @@ func phasesOf(r *failover.Run, now time.Time) []phase {
 	}
 	return out
 }
-
-// phaseRoles are the colors of the failover phases, in order.
-var phaseRoles = []style.Role{style.Bad, style.Warn, style.Accent, style.Follow, style.Good}
 
 func (v view) phaseFill(i int) string {
 	if v.t.ASCII {
@@ -130,20 +131,26 @@ func (v view) renderStopwatch(r *failover.Run, w, h int) []string {
 	return box.Render(v.t, append(lines, v.outcomeLine(r, inner)), w, h)
 }
 
+// phaseStatus returns the symbol, color and duration text of phase i.
+func (v view) phaseStatus(s phase, i int) (mark string, role style.Role, text string) {
+	switch {
+	case s.at >= 0:
+		return v.t.Glyphs.OK, failovers.PhaseRoles[i], "+" + component.Span(s.took)
+	case s.running:
+		return v.t.Glyphs.Timer, failovers.PhaseRoles[i], component.Span(s.took) + v.t.Glyphs.Ellipsis
+	}
+	return v.t.Glyphs.Pending, style.Dim, v.t.Glyphs.Missing
+}
+
 // phaseRows draws the compact stopwatch, with phase names, one bar and durations.
 func (v view) phaseRows(st []phase, w int) []string {
 	heads, times := "", ""
 	for i, col := range component.Split(w, len(st)) {
-		s := st[i]
-		mark, role := v.t.Glyphs.Pending, style.Dim
-		text := v.t.Glyphs.Missing
-		switch {
-		case s.at >= 0:
-			mark, role, text = v.t.Glyphs.OK, phaseRoles[i], "+"+component.Span(s.took)
-		case s.running:
-			mark, role, text = v.t.Glyphs.Timer, style.Warn, component.Span(s.took)+v.t.Glyphs.Ellipsis
+		mark, role, text := v.phaseStatus(st[i], i)
+		if st[i].running {
+			role = style.Warn
 		}
-		heads += v.t.Paint(role, component.Pad(mark+" "+s.name, col))
+		heads += v.t.Paint(role, component.Pad(mark+" "+st[i].name, col))
 		times += component.Pad("  "+text, col)
 	}
 	return []string{heads, v.phaseBar(st, w), times}
@@ -158,7 +165,7 @@ func (v view) phaseBar(st []phase, w int) string {
 	var b strings.Builder
 	cells := distributeCells(st, inner)
 	for i, n := range cells {
-		b.WriteString(v.t.Paint(phaseRoles[i], strings.Repeat(v.fillOf(st[i], i), n)))
+		b.WriteString(v.t.Paint(failovers.PhaseRoles[i], strings.Repeat(v.fillOf(st[i], i), n)))
 	}
 	return v.t.Paint(style.Dim, v.t.Glyphs.BarLeft) + component.Fill(b.String(), inner) + v.t.Paint(style.Dim, v.t.Glyphs.BarRight)
 }
@@ -187,23 +194,17 @@ func distributeCells(st []phase, cells int) []int {
 
 // waterfallRows draws the tall stopwatch, with one bar and one description per phase.
 func (v view) waterfallRows(r *failover.Run, st []phase, w int) []string {
-	const name, took, said = 17, 11, 44
-	bar := w - name - took - said
+	const name, took, description = 17, 11, 44
+	bar := w - name - took - description
 	cells := distributeCells(st, max(0, bar-2))
 	lines := []string{v.timeAxis(st, name+took, max(0, bar-2))}
 	at := 0
 	for i, s := range st {
-		mark, role, text := v.t.Glyphs.Pending, style.Dim, v.t.Glyphs.Missing
-		switch {
-		case s.at >= 0:
-			mark, role, text = v.t.Glyphs.OK, phaseRoles[i], "+"+component.Span(s.took)
-		case s.running:
-			mark, role, text = v.t.Glyphs.Timer, phaseRoles[i], component.Span(s.took)+v.t.Glyphs.Ellipsis
-		}
+		mark, role, text := v.phaseStatus(s, i)
 		line := " " + v.t.Paint(role, component.Pad(mark+" "+s.name, name-1)) + component.PadLeft(text, took-2) + "  "
 		line += component.Fill("", at) + v.t.Paint(role, strings.Repeat(v.fillOf(s, i), cells[i]))
 		at += cells[i]
-		lines = append(lines, component.Fill(line, name+took+bar)+v.t.Paint(style.Dim, component.Cut(v.describePhase(r, s, i), said, v.t.Glyphs.Ellipsis)))
+		lines = append(lines, component.Fill(line, name+took+bar)+v.t.Paint(style.Dim, component.Cut(v.describePhase(r, s, i), description, v.t.Glyphs.Ellipsis)))
 	}
 	return lines
 }
@@ -239,15 +240,12 @@ func (v view) describeCompletedPhase(r *failover.Run, i int) string {
 
 // outcomeLine returns the old and new leader, the epochs and the number of lost messages.
 func (v view) outcomeLine(r *failover.Run, w int) string {
-	from, to := r.LeaderBefore, r.LeaderAfter
-	from = cmp.Or(from, "?")
-	to = cmp.Or(to, v.t.Glyphs.Ellipsis)
-	who := from + " " + v.t.Glyphs.Arrow + " " + v.t.Paint(style.Good, to)
+	leaders := cmp.Or(r.LeaderBefore, "?") + " " + v.t.Glyphs.Arrow + " " + v.t.Paint(style.Good, cmp.Or(r.LeaderAfter, v.t.Glyphs.Ellipsis))
 	epoch := fmt.Sprintf("epoch %d", r.EpochBefore)
 	if r.Epoch > 0 {
 		epoch += fmt.Sprintf(" %s %d", v.t.Glyphs.Arrow, r.Epoch)
 	}
-	left := who + "   " + epoch
+	left := leaders + "   " + epoch
 	l := v.s.Ledger
 	if !l.OK {
 		return component.Spread(left, v.medianText(), w)
@@ -260,7 +258,7 @@ func (v view) outcomeLine(r *failover.Run, w int) string {
 		lost += " so far"
 	}
 	doubt := "in doubt " + component.Grouped(l.InDoubt)
-	return component.FitSpread(w, [2]string{left + "   " + doubt, lost}, [2]string{left, lost}, [2]string{who, lost})
+	return component.FitSpread(w, [2]string{left + "   " + doubt, lost}, [2]string{left, lost}, [2]string{leaders, lost})
 }
 
 // medianText returns the median duration of all finished failovers, or "" if there are fewer than
@@ -313,7 +311,7 @@ func (v view) failoverPane(w, h int) []string {
 			text = component.Span(s.took)
 		}
 		n := int(int64(s.took) * int64(max(0, inner-25)) / int64(longest))
-		lines = append(lines, component.Pad(s.name, 14)+component.PadLeft(text, 9)+"  "+v.t.Paint(phaseRoles[i], strings.Repeat(v.phaseFill(i), n)))
+		lines = append(lines, component.Pad(s.name, 14)+component.PadLeft(text, 9)+"  "+v.t.Paint(failovers.PhaseRoles[i], strings.Repeat(v.phaseFill(i), n)))
 	}
 	if all := v.sortedOutages(); len(all) > 1 && h-2 > len(lines) {
 		lines = append(lines, v.t.Paint(style.Dim, component.Cut(fmt.Sprintf("best %s  median %s  count %d",

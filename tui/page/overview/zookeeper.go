@@ -106,9 +106,9 @@ func (v view) clusterLine(w int) string {
 		phase = "no election yet"
 	}
 	epoch := "epoch " + strconv.FormatUint(t.Epoch, 10)
-	who := ""
+	leader := ""
 	if t.Leader != "" && phase != "sealing" {
-		who = v.t.Paint(style.Good, t.Leader)
+		leader = v.t.Paint(style.Good, t.Leader)
 	}
 	if phase == "sealing" {
 		phase = v.t.Paint(style.Accent, phase)
@@ -117,7 +117,7 @@ func (v view) clusterLine(w int) string {
 	if age := v.s.At.Sub(t.At); age > 2*time.Second || !v.s.ZooKeeperUp() {
 		old = v.t.Paint(style.Warn, "read "+component.Seconds(math.Max(0, age.Seconds()))+" ago")
 	}
-	return component.FitSpread(w, [2]string{"cluster  " + epoch + " " + phase + " " + who, old}, [2]string{epoch + " " + phase + " " + who, old}, [2]string{epoch + " " + phase, old})
+	return component.FitSpread(w, [2]string{"cluster  " + epoch + " " + phase + " " + leader, old}, [2]string{epoch + " " + phase + " " + leader, old}, [2]string{epoch + " " + phase, old})
 }
 
 // memberLine returns the data that a member has published in its ephemeral znode.

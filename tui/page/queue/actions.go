@@ -76,7 +76,7 @@ func (p *Page) promptMove() tea.Cmd {
 	if len(refs) == 0 {
 		return p.ctx.Status.Info("no message is selected to move")
 	}
-	return p.ctx.OpenDialog(&dialog.Prompt{Title: "move " + formatCount(len(refs)) + " from " + name, Input: dialog.NewInput("", maxInputLength),
+	return p.ctx.OpenDialog(&dialog.Prompt{Title: "move " + component.Count(len(refs), "message") + " from " + name, Input: dialog.NewInput("", maxInputLength),
 		Text: "Enter the target queue, such as /queue/orders. Leave empty to return dead letters to their original queues. Start with * to move all messages.",
 		OnSubmit: func(text string) tea.Cmd {
 			move := adminapi.Move{Refs: refs}
@@ -96,7 +96,7 @@ func (p *Page) confirmDelete() tea.Cmd {
 	if len(refs) == 0 {
 		return p.ctx.Status.Info("no message is selected to delete")
 	}
-	return p.ctx.Confirm("delete "+formatCount(len(refs))+" from "+p.name, []string{"Deletion is permanent. Unacknowledged messages are kept."}, p.name, p.purgeAction("deleted", refs))
+	return p.ctx.Confirm("delete "+component.Count(len(refs), "message")+" from "+p.name, []string{"Deletion is permanent. Unacknowledged messages are kept."}, p.name, p.purgeAction("deleted", refs))
 }
 
 func (p *Page) confirmPurge() tea.Cmd {
@@ -158,13 +158,6 @@ func (p *Page) saveMessages() tea.Cmd {
 			return p.ctx.Save("messages-"+p.ctx.Live.At.Format("20060102-150405"), page.File{Ext: "json", Content: lines.Bytes()})
 		}
 	})
-}
-
-func formatCount(n int) string {
-	if n == 1 {
-		return "1 message"
-	}
-	return fmt.Sprintf("%d messages", n)
 }
 
 func formatProgress(verb string, p adminapi.Progress) string {

@@ -144,7 +144,6 @@ func (d *clientsDialog) View(a dialog.Area) []string {
 		tb.Rows = append(tb.Rows, []string{clientName(c), component.Grouped(uint64(c.Unacked)), held, component.Short(c.OutRate), component.Short(c.InRate), c.Address, consumes})
 	}
 	rows := min(len(tb.Rows)+1, max(2, a.H-2-len(details)))
-	tb.Offset = component.Scroll(0, tb.Cursor, rows-1, len(tb.Rows))
 	lines := append(tb.Render(t, w-2, rows), details...)
 	return box.Render(t, lines, w, min(a.H, len(lines)+2))
 }

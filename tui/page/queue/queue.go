@@ -63,8 +63,8 @@ type browser struct {
 	loadedAt  time.Time // snapshot time at which the last result arrived
 
 	cursor page.Cursor
-	marked map[string]struct{} // refs of the marked messages
-	scroll int                 // first visible line of the selected message
+	marked map[string]bool // refs of the marked messages
+	scroll int             // first visible line of the selected message
 }
 
 // counters are the queue statistics that change whenever its messages do.
@@ -292,12 +292,12 @@ func (p *Page) toggleMark() tea.Cmd {
 		return nil
 	}
 	if p.marked == nil {
-		p.marked = map[string]struct{}{}
+		p.marked = map[string]bool{}
 	}
-	if _, marked := p.marked[m.Ref]; marked {
+	if p.marked[m.Ref] {
 		delete(p.marked, m.Ref)
 	} else {
-		p.marked[m.Ref] = struct{}{}
+		p.marked[m.Ref] = true
 	}
 	p.cursor.At = min(p.cursor.At+1, len(p.result.Messages)-1)
 	return p.ctx.Status.Info(fmt.Sprintf("%d marked: M move, D delete, w save to a file", len(p.marked)))

@@ -99,6 +99,5 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 		tb.Rows = append(tb.Rows, []string{component.When(now, time.UnixMilli(x.Next).In(now.Location())), x.Recurrence(), x.Destination, body})
 	}
 	h := min(a.H, len(tb.Rows)+3)
-	tb.Offset = component.Scroll(0, tb.Cursor, h-3, len(tb.Rows))
 	return box.Render(t, tb.Render(t, w-2, h-2), w, h)
 }

@@ -44,10 +44,7 @@ func (d *traceDialog) View(a dialog.Area) []string {
 		if s.At < 0 {
 			role = style.Warn
 		}
-		node := ""
-		if s.Node != "" {
-			node = t.Paint(style.Strong, component.Pad(s.Node, 5))
-		}
+		node := t.Paint(style.Strong, s.Node)
 		lines = append(lines, t.Paint(role, component.PadLeft(at, 12))+"  "+component.Pad(node, 5)+" "+s.What)
 	}
 	box := component.Box{Title: t.Paint(style.Strong, "message trace"), Focus: true, Footer: t.Paint(style.Dim, "times use each node's clock; press any key to close")}

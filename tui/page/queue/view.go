@@ -134,13 +134,12 @@ func (v view) renderMessageList(w, h int) []string {
 			state = fmt.Sprint("redelivered ", m.Redeliveries)
 		}
 		number := component.Grouped(m.Sequence)
-		if _, is := v.marked[m.Ref]; is {
+		if v.marked[m.Ref] {
 			number = v.t.Paint(style.Accent, v.t.Glyphs.OK+number)
 		}
 		tb.Rows = append(tb.Rows, []string{number, time.UnixMilli(m.Timestamp).In(v.s.At.Location()).Format("15:04:05.000"), component.Short(float64(m.BodySize)),
 			state, previewBody(m)})
 	}
-	tb.Offset = component.Scroll(0, max(0, tb.Cursor), h-3, len(tb.Rows))
 	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
@@ -189,12 +188,11 @@ func (v view) renderMessage(w, h int) []string {
 // replicationLines shows the message's log position, whether it is committed, and which nodes have
 // it on disk.
 func (v view) replicationLines(m adminapi.Message) []string {
-	out := v.t.Paint(style.Dim, "log position ") + component.Grouped(m.Position)
+	position := v.t.Paint(style.Dim, "log position ") + component.Grouped(m.Position)
 	if l := v.s.LeaderNode(); l != nil && l.Status.Positions.Commit > m.Position {
-		out += v.t.Paint(style.Good, " committed")
+		position += v.t.Paint(style.Good, " committed")
 	}
-	at := out
-	out = v.t.Paint(style.Dim, "on disk of  ")
+	out := v.t.Paint(style.Dim, "on disk of  ")
 	for i := range v.s.Nodes {
 		n := &v.s.Nodes[i]
 		flushed := n.Status.Positions.Flush
@@ -210,7 +208,7 @@ func (v view) replicationLines(m adminapi.Message) []string {
 			out += " " + v.t.Paint(style.Bad, v.t.Glyphs.Down+n.ID)
 		}
 	}
-	return []string{at, out}
+	return []string{position, out}
 }
 
 // formatBody returns the body to display and its format. It resolves formatAuto to text or

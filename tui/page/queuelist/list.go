@@ -52,17 +52,13 @@ func New() List { return List{order: byDepth} }
 // Filter returns the text that queue names must contain, ignoring case.
 func (l *List) Filter() string { return l.filter }
 
-// Order describes the sort order, such as "depth, most first".
+// Order describes the sort order, such as "depth, highest first".
 func (l *List) Order() string {
 	c := columns[l.order]
-	return c.word + ", " + c.orderWords[boolInt(l.reversed)] + " first"
-}
-
-func boolInt(b bool) int {
-	if b {
-		return 1
+	if l.reversed {
+		return c.word + ", " + c.orderWords[1] + " first"
 	}
-	return 0
+	return c.word + ", " + c.orderWords[0] + " first"
 }
 
 // Selected returns the name of the queue under the cursor, or "" if the list is empty.

@@ -127,7 +127,7 @@ func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 	box := component.Box{Title: l.titleText(f, opts.Title, n), Focus: opts.Focus, Pad: opts.Pad}
 	tb, shown := l.newTable(t, box.Inner(w))
 	seen := max(0, h-3)
-	from := component.Scroll(0, at, seen, n)
+	from := component.Scroll(at, seen, n)
 	tb.Cursor, tb.Focus, tb.Dim = at-from, opts.Focus, s.QueuesStale
 	name := tb.Widths(box.Inner(w))[0]
 	for _, r := range l.rows.shown[from:min(n, from+seen)] {
@@ -224,7 +224,7 @@ func (l *List) Click(x, y int, f page.Frame, w, h int, opts Options) bool {
 	if y < 2 || y >= h-1 {
 		return false
 	}
-	at := component.Scroll(0, l.cursorRow(f.Snap), h-3, len(l.rows.shown)) + y - 2
+	at := component.Scroll(l.cursorRow(f.Snap), h-3, len(l.rows.shown)) + y - 2
 	l.selectRow(f.Snap, at)
 	return at < len(l.rows.shown)
 }

@@ -3,6 +3,7 @@ package replication
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"baton/tui/component"
@@ -41,20 +42,21 @@ func (v view) renderPositions(w, h int) []string {
 			{Title: "MSGS", Width: 6, Right: true}, {Title: "TIME", Width: 6, Right: true}, {Title: "", Width: 1}},
 		Cursor: min(v.cursor.At, len(v.s.Nodes)-1), Focus: true,
 	}
-	narrow := func(cells []string) []string { return append(append(cells[:4:4], cells[6]), cells[8:]...) }
-	if w < 100 { // drop the commit, applied and message columns to keep the lag visible
-		tb.Columns = append(append(tb.Columns[:4:4], tb.Columns[6]), tb.Columns[8:]...)
-	}
 	for i := range v.s.Nodes {
-		cells := v.nodeRow(&v.s.Nodes[i])
-		if w < 100 {
-			cells = narrow(cells)
-		}
-		tb.Rows = append(tb.Rows, cells)
+		tb.Rows = append(tb.Rows, narrowRow(v.nodeRow(&v.s.Nodes[i]), w))
 	}
-	tb.Offset = component.Scroll(0, max(0, tb.Cursor), h-3, len(tb.Rows))
+	tb.Columns = narrowRow(tb.Columns, w)
 	title := v.paintTitle("log positions") + v.t.Paint(style.Dim, "  bytes")
 	return component.Box{Title: title, Focus: true, Footer: v.consistencyText()}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+}
+
+// narrowRow drops the commit, applied and message columns if w is below 100 cells, so that the lag
+// stays visible.
+func narrowRow[T any](cells []T, w int) []T {
+	if w >= 100 {
+		return cells
+	}
+	return slices.Concat(cells[:4], cells[6:7], cells[8:])
 }
 
 func (v view) nodeRow(n *data.Node) []string {
