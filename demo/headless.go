@@ -36,22 +36,14 @@ func (c Config) withDefaults() Config {
 	if c.For <= 0 {
 		c.For = 20 * time.Second
 	}
-	if c.DrainTimeout <= 0 {
-		c.DrainTimeout = 30 * time.Second
-	}
-	if c.HealthTimeout <= 0 {
-		c.HealthTimeout = 30 * time.Second
-	}
+	c.DrainTimeout = cmp.Or(c.DrainTimeout, 30*time.Second)
+	c.HealthTimeout = cmp.Or(c.HealthTimeout, 30*time.Second)
 	if c.Progress == nil {
 		c.Progress = func(string) {}
 	}
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	if c.Cluster.Logger == nil {
-		c.Cluster.Logger = c.Logger
-	}
-	if c.Load.Logger == nil {
-		c.Load.Logger = c.Logger
-	}
+	c.Cluster.Logger = cmp.Or(c.Cluster.Logger, c.Logger)
+	c.Load.Logger = cmp.Or(c.Load.Logger, c.Logger)
 	return c
 }
 
@@ -165,9 +157,7 @@ func injectFault(ctx context.Context, cfg Config, c *cluster.Cluster, f fault.Fa
 	at := time.Since(began)
 	res := FaultResult{Name: f.Name, Node: f.Node, PlannedMS: f.At.Milliseconds(), AtMS: at.Milliseconds()}
 	node, err := c.Inject(ctx, f)
-	if node != "" {
-		res.Node = node
-	}
+	res.Node = cmp.Or(node, res.Node)
 	text := strings.TrimSpace(fmt.Sprintf("%v: %s %s", at.Round(time.Millisecond), f.Name, res.Node))
 	if err != nil {
 		res.Error = err.Error()

@@ -98,10 +98,9 @@ func (r *Report) addMessageCounts(l *load.Load) {
 func (r *Report) addFailovers(runs []failover.Run) {
 	r.Failovers = []Failover{}
 	for _, run := range runs {
-		if run.FalseAlarm() {
-			continue
+		if !run.FalseAlarm() {
+			r.Failovers = append(r.Failovers, FailoverOf(run))
 		}
-		r.Failovers = append(r.Failovers, FailoverOf(run))
 	}
 }
 
@@ -119,9 +118,6 @@ func FailoverOf(run failover.Run) Failover {
 
 func (r *Report) addNodes(c *cluster.Cluster) {
 	r.Nodes, r.ExpectedDown = []NodeResult{}, []string{}
-	if r.Faults == nil {
-		r.Faults = []FaultResult{}
-	}
 	for _, f := range r.Faults {
 		if f.Error != "" {
 			r.Problems = append(r.Problems, fmt.Sprintf("fault %s at %d ms could not be injected: %s", f.Name, f.PlannedMS, f.Error))

@@ -44,7 +44,7 @@ func actions() map[string]action {
 		"blackout":         powerLoss,
 		"start-all":        startAll,
 		"heal":             healNode,
-		"wipe":             wipeDisk,
+		"wipe":             onMember(wipeDisk),
 		"stop-producers": onLoad(func(_ context.Context, l *load.Load) error {
 			l.SetRate(0)
 			l.SetConsumerDelay(0)
@@ -98,6 +98,17 @@ func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 		c.tracker.Fault(now, text, node)
 	}
 	c.log.add(adminapi.Event{At: now, Node: target, Kind: KindFault, Text: text, Fields: map[string]string{FieldVerb: v.Name}})
+}
+
+// onMember returns an action that calls do with the target node.
+func onMember(do func(context.Context, *Cluster, fault.Verb, *member) error) action {
+	return func(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
+		m, err := c.findMember(name)
+		if err != nil {
+			return err
+		}
+		return do(ctx, c, v, m)
+	}
 }
 
 // onLoad returns an action that calls do on the running load.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"baton/node/sleep"
 	"context"
 	"errors"
 	"fmt"
@@ -265,12 +266,8 @@ func (c *Cluster) handleProcessEvent(m *member, e supervisor.Event) {
 		}
 	}
 	c.log.add(adminapi.Event{At: e.At, Node: e.Name, Kind: KindProcess, Text: text})
-	if m == nil {
-		return
-	}
-	select {
-	case m.changed <- struct{}{}:
-	default:
+	if m != nil {
+		sleep.Wake(m.changed)
 	}
 }
 
@@ -344,28 +341,16 @@ func (c *Cluster) Close() error {
 	if l := c.Load(); l != nil {
 		errs = append(errs, l.Close())
 	}
-	var mu sync.Mutex
-	var stopping sync.WaitGroup
-	for _, m := range c.members {
-		if m.proc == nil {
-			continue
+	errs = append(errs, c.forEachMember(func(m *member) error {
+		if m.proc == nil { // Open failed before it created the process
+			return nil
 		}
-		stopping.Go(func() {
-			if err := m.proc.Close(); err != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				errs = append(errs, err)
-			}
-		})
-	}
-	stopping.Wait()
+		return m.proc.Close()
+	}))
 	errs = append(errs, c.zk.close())
 	for _, m := range c.members {
-		for _, p := range m.zk {
+		for _, p := range m.proxies() {
 			p.Close()
-		}
-		if m.clients != nil {
-			m.clients.Close()
 		}
 		if m.api != nil {
 			m.api.HTTP.CloseIdleConnections()

@@ -79,12 +79,8 @@ func (c Config) withDefaults() (Config, error) {
 	c.Nodes = cmp.Or(c.Nodes, 3)
 	c.Sync = cmp.Or(c.Sync, "quorum_disk")
 	c.BasePort = cmp.Or(c.BasePort, DefaultBasePort)
-	if c.StartTimeout <= 0 {
-		c.StartTimeout = 30 * time.Second
-	}
-	if c.StopTimeout <= 0 {
-		c.StopTimeout = 3 * time.Second
-	}
+	c.StartTimeout = cmp.Or(c.StartTimeout, 30*time.Second)
+	c.StopTimeout = cmp.Or(c.StopTimeout, 3*time.Second)
 	if c.Admin == nil {
 		c.Admin = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 2}}
 	}

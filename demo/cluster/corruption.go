@@ -65,20 +65,16 @@ func (c *Cluster) injectStorageFault(m *member, v fault.Verb, inject corruption.
 
 // whilePaused returns an action that freezes a running node with SIGSTOP for the duration of do.
 func whilePaused(do action) action {
-	return func(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
-		m, err := c.findMember(name)
-		if err != nil {
-			return err
-		}
+	return onMember(func(ctx context.Context, c *Cluster, v fault.Verb, m *member) error {
 		if err := m.waitStarted(ctx); err != nil {
 			return err
 		}
 		if m.proc.Status().State != supervisor.StateRunning {
-			return do(ctx, c, v, name)
+			return do(ctx, c, v, m.name)
 		}
 		if err := m.proc.Pause(); err != nil {
 			return err
 		}
-		return errors.Join(do(ctx, c, v, name), m.proc.Resume())
-	}
+		return errors.Join(do(ctx, c, v, m.name), m.proc.Resume())
+	})
 }

@@ -72,11 +72,11 @@ const powerLossTimeout = 10 * time.Second
 // powerLoss simulates a power loss on the named node, or on all running nodes at once if name is
 // empty. The nodes discard their unsynced writes and exit.
 func powerLoss(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
-	hit, err := c.powerLossTargets(name)
+	targets, err := c.powerLossTargets(name)
 	if err != nil {
 		return err
 	}
-	for _, m := range hit { // a starting node would take the new value for the initial one
+	for _, m := range targets { // a node that is still starting would miss the change of its fault file
 		if err := m.waitStarted(ctx); err != nil {
 			return err
 		}
@@ -88,7 +88,7 @@ func powerLoss(ctx context.Context, c *Cluster, v fault.Verb, name string) error
 	}
 	c.recordFault(v, name, text, node)
 	now := time.Now().Format(time.RFC3339Nano)
-	return forEachParallel(hit, func(m *member) error {
+	return forEachParallel(targets, func(m *member) error {
 		return m.proc.ExpectExit(powerLossTimeout, func() error { return c.setDiskFaults(m, func(d *diskfault.Faults) { d.PowerLoss = now }) })
 	})
 }
@@ -106,22 +106,22 @@ func (m *member) waitStarted(ctx context.Context) error {
 // powerLossTargets returns the live members among the targets. It fails if one is paused, because a
 // node must run to discard its unsynced writes.
 func (c *Cluster) powerLossTargets(name string) ([]*member, error) {
-	of := c.members
+	candidates := c.members
 	if name != "" {
 		m, err := c.findMember(name)
 		if err != nil {
 			return nil, err
 		}
-		of = []*member{m}
+		candidates = []*member{m}
 	}
-	var hit []*member
+	var targets []*member
 	var paused []string
-	for _, m := range of {
+	for _, m := range candidates {
 		switch s := m.proc.Status().State; {
 		case s == supervisor.StatePaused:
 			paused = append(paused, m.name)
 		case s.Alive():
-			hit = append(hit, m)
+			targets = append(targets, m)
 		}
 	}
 	switch {
@@ -129,30 +129,26 @@ func (c *Cluster) powerLossTargets(name string) ([]*member, error) {
 		return nil, ErrNoDiskFaults
 	case len(paused) > 0:
 		return nil, fmt.Errorf("cannot simulate a power loss on a paused node; resume %s first", strings.Join(paused, ", "))
-	case len(hit) == 0:
+	case len(targets) == 0:
 		return nil, fmt.Errorf("%s: %w", cmp.Or(name, "all nodes"), supervisor.ErrNotRunning)
 	}
-	return hit, nil
+	return targets, nil
 }
 
 // wipeDisk simulates a disk replacement. It kills the node, deletes its data directory and restarts
 // it.
-func wipeDisk(_ context.Context, c *Cluster, v fault.Verb, name string) error {
-	m, err := c.findMember(name)
-	if err != nil {
-		return err
-	}
-	c.recordFault(v, name, "", name)
+func wipeDisk(_ context.Context, c *Cluster, v fault.Verb, m *member) error {
+	c.recordFault(v, m.name, "", m.name)
 	if err := m.proc.Kill(); err != nil && !errors.Is(err, supervisor.ErrNotRunning) {
 		return err
 	}
 	deadline := time.Now().Add(c.cfg.StopTimeout)
 	for m.proc.Status().State.Alive() { // wait until the kernel has closed the node's files
 		if time.Now().After(deadline) || !sleep.For(c.ctx, time.Millisecond) {
-			return fmt.Errorf("%s did not exit after it was killed", name)
+			return fmt.Errorf("%s did not exit after it was killed", m.name)
 		}
 	}
-	if err := os.RemoveAll(c.NodeDir(name)); err != nil {
+	if err := os.RemoveAll(c.NodeDir(m.name)); err != nil {
 		return err
 	}
 	return m.proc.Start()

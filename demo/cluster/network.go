@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"baton/demo/fault"
@@ -16,24 +17,20 @@ var ErrNoClientProxy = errors.New("client network faults are unavailable because
 // faults require.
 func (c *Cluster) ProxiesClients() bool { return c.cfg.ClientProxies && !c.cfg.Direct }
 
-// onLinks returns an action that calls do on each proxy of the target node that the function of
-// selects.
-func onLinks(of func(*Cluster, *member) ([]*supervisor.Proxy, error), do func(*supervisor.Proxy)) action {
-	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
-		m, err := c.findMember(name)
+// onLinks returns an action that calls do on each proxy that selectProxies returns for
+// the target node.
+func onLinks(selectProxies func(*Cluster, *member) ([]*supervisor.Proxy, error), do func(*supervisor.Proxy)) action {
+	return onMember(func(_ context.Context, c *Cluster, v fault.Verb, m *member) error {
+		links, err := selectProxies(c, m)
 		if err != nil {
 			return err
 		}
-		links, err := of(c, m)
-		if err != nil {
-			return err
-		}
-		c.recordFault(v, name, "", name)
+		c.recordFault(v, m.name, "", m.name)
 		for _, p := range links {
 			do(p)
 		}
 		return nil
-	}
+	})
 }
 
 // peerProxies returns the proxies for the incoming and outgoing replication connections of a node.
@@ -66,37 +63,30 @@ func clientProxies(_ *Cluster, m *member) ([]*supervisor.Proxy, error) {
 // ClientAddresses returns the STOMP addresses for the load. They belong to the client proxies if
 // those are enabled.
 func (c *Cluster) ClientAddresses() []string {
-	var out []string
-	for _, m := range c.members {
+	return c.mapMembers(func(m *member) string {
 		if m.clients != nil {
-			out = append(out, m.clients.Addr())
-		} else {
-			out = append(out, m.stomp)
+			return m.clients.Addr()
 		}
-	}
-	return out
+		return m.stomp
+	})
 }
 
 // isolate returns an action that partitions a node from its peers and from ZooKeeper. The first
 // mode applies to outgoing connections and the second to incoming ones.
 func isolate(dials, dialled supervisor.CutMode) action {
-	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
-		m, err := c.findMember(name)
-		if err != nil {
-			return err
-		}
+	return onMember(func(_ context.Context, c *Cluster, v fault.Verb, m *member) error {
 		if c.cfg.Direct {
 			return ErrDirect
 		}
-		c.recordFault(v, name, "", name)
+		c.recordFault(v, m.name, "", m.name)
 		c.mu.Lock()
-		c.cut[name] = true
+		c.cut[m.name] = true
 		c.mu.Unlock()
 		for _, p := range m.zk {
 			p.Cut(dials)
 		}
 		for l, p := range c.links {
-			switch name {
+			switch m.name {
 			case l.from:
 				p.Cut(dials)
 			case l.to:
@@ -104,7 +94,7 @@ func isolate(dials, dialled supervisor.CutMode) action {
 			}
 		}
 		return nil
-	}
+	})
 }
 
 func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
@@ -116,15 +106,8 @@ func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	}
 	c.recordFault(v, name, text, "")
 	c.mu.Lock()
-	for n := range c.cut {
-		if name == "" || n == name {
-			delete(c.cut, n)
-		}
-	}
-	still := map[string]bool{}
-	for n := range c.cut {
-		still[n] = true
-	}
+	maps.DeleteFunc(c.cut, func(n string, _ bool) bool { return name == "" || n == name })
+	stillCut := maps.Clone(c.cut)
 	c.mu.Unlock()
 	for _, m := range c.members {
 		if name == "" || m.name == name {
@@ -133,7 +116,7 @@ func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		}
 	}
 	for l, p := range c.links {
-		if !still[l.from] && !still[l.to] {
+		if !stillCut[l.from] && !stillCut[l.to] {
 			p.Heal()
 		}
 		if name == "" || l.from == name || l.to == name {
@@ -150,13 +133,17 @@ func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	return errors.Join(errs...)
 }
 
+// proxies returns the ZooKeeper proxies of the node, followed by its client proxy if it has one.
+func (m *member) proxies() []*supervisor.Proxy {
+	if m.clients == nil {
+		return m.zk
+	}
+	return append(slices.Clip(m.zk), m.clients)
+}
+
 // healLinks undoes the faults on the ZooKeeper and client links of the node.
 func (m *member) healLinks() {
-	own := m.zk
-	if m.clients != nil {
-		own = append(slices.Clone(own), m.clients)
-	}
-	for _, p := range own {
+	for _, p := range m.proxies() {
 		p.Heal()
 		p.Delay(0)
 		p.Throttle(0)
@@ -174,11 +161,8 @@ func (c *Cluster) Links() []supervisor.ProxyState {
 		}
 	}
 	for _, m := range c.members {
-		for _, p := range m.zk {
+		for _, p := range m.proxies() {
 			out = append(out, p.State())
-		}
-		if m.clients != nil {
-			out = append(out, m.clients.State())
 		}
 	}
 	return out

@@ -154,31 +154,28 @@ func (c *Cluster) BasePort() int { return c.cfg.BasePort }
 func (c *Cluster) ZKPath() string { return c.cfg.ZKPath }
 
 // ZooKeeper returns the addresses of the ZooKeeper servers, bypassing the proxies.
-func (c *Cluster) ZooKeeper() []string { return append([]string(nil), c.zk.addresses...) }
+func (c *Cluster) ZooKeeper() []string { return slices.Clone(c.zk.addresses) }
 
 // StompAddresses returns the STOMP address of each node. Only the leader accepts clients.
 func (c *Cluster) StompAddresses() []string {
-	var out []string
-	for _, m := range c.members {
-		out = append(out, m.stomp)
-	}
-	return out
+	return c.mapMembers(func(m *member) string { return m.stomp })
 }
 
 // OpenWireAddresses returns the OpenWire address of each node.
 func (c *Cluster) OpenWireAddresses() []string {
-	var out []string
-	for _, m := range c.members {
-		out = append(out, m.openwire)
-	}
-	return out
+	return c.mapMembers(func(m *member) string { return m.openwire })
 }
 
 // NodeNames returns the node IDs in order.
 func (c *Cluster) NodeNames() []string {
-	var out []string
-	for _, m := range c.members {
-		out = append(out, m.name)
+	return c.mapMembers(func(m *member) string { return m.name })
+}
+
+// mapMembers returns the result of f for each node, in node order.
+func (c *Cluster) mapMembers(f func(*member) string) []string {
+	out := make([]string, len(c.members))
+	for i, m := range c.members {
+		out[i] = f(m)
 	}
 	return out
 }

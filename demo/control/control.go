@@ -26,10 +26,10 @@ var (
 
 // Handler executes the requests of a [Server].
 type Handler interface {
-	// Do executes a request. It returns [ErrInvalidRequest] if the request is invalid, and [ErrNotApplicable] if the
-	// state of the cluster does not allow it.
+	// Do executes a request. It returns [ErrInvalidRequest] if the request is invalid, and
+	// [ErrNotApplicable] if the state of the cluster does not allow the verb.
 	Do(ctx context.Context, r Request) (Response, error)
-	// State returns the state of the cluster. The server fills in Place.
+	// State returns the state of the cluster. The server fills in ZKLocation.
 	State() State
 }
 

@@ -73,10 +73,8 @@ func (d *FS) losePower(logger *slog.Logger) {
 // no faults.
 func (d *FS) reloadFaults(file string, logger *slog.Logger) Faults {
 	var f Faults
-	if b, err := os.ReadFile(file); err == nil {
-		if err := json.Unmarshal(b, &f); err != nil {
-			f = Faults{}
-		}
+	if b, err := os.ReadFile(file); err != nil || json.Unmarshal(b, &f) != nil {
+		f = Faults{}
 	}
 	f.SyncDelayMS = max(0, min(f.SyncDelayMS, time.Minute.Milliseconds()))
 	full, hangs, delay := d.full.Swap(f.Full), d.hangs.Swap(f.Hangs), d.delay.Swap(f.SyncDelayMS)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"sync"
 
@@ -72,9 +73,7 @@ func (l *PowerLossFS) PowerOff() error {
 }
 
 func (l *PowerLossFS) revertFile(name string, v *fileState) error {
-	for page, b := range v.syncingPages { // the copy from before the pending Sync is the durable one
-		v.savedPages[page] = b
-	}
+	maps.Copy(v.savedPages, v.syncingPages) // the contents from before the pending Sync are the durable ones
 	if len(v.savedPages) == 0 && v.size == v.synced {
 		return nil
 	}
@@ -95,7 +94,7 @@ func (l *PowerLossFS) revertFile(name string, v *fileState) error {
 	return f.Truncate(v.synced)
 }
 
-// Create implements FS.
+// Create implements [vfs.FS].
 func (l *PowerLossFS) Create(name string) (vfs.File, error) {
 	l.gate.RLock()
 	defer l.gate.RUnlock()
@@ -116,7 +115,7 @@ func (l *PowerLossFS) Create(name string) (vfs.File, error) {
 	return &powerLossFile{l: l, f: f, v: v}, nil
 }
 
-// Open implements FS.
+// Open implements [vfs.FS].
 func (l *PowerLossFS) Open(name string) (vfs.File, error) {
 	l.gate.RLock()
 	defer l.gate.RUnlock()
@@ -138,7 +137,7 @@ func (l *PowerLossFS) Open(name string) (vfs.File, error) {
 	return &powerLossFile{l: l, f: f, v: v}, nil
 }
 
-// Rename implements FS.
+// Rename implements [vfs.FS].
 func (l *PowerLossFS) Rename(from, to string) error {
 	l.gate.RLock()
 	defer l.gate.RUnlock()
@@ -156,7 +155,7 @@ func (l *PowerLossFS) Rename(from, to string) error {
 	return nil
 }
 
-// Remove implements FS.
+// Remove implements [vfs.FS].
 func (l *PowerLossFS) Remove(name string) error {
 	l.gate.RLock()
 	defer l.gate.RUnlock()
@@ -169,7 +168,7 @@ func (l *PowerLossFS) Remove(name string) error {
 	return nil
 }
 
-// SyncDir implements FS.
+// SyncDir implements [vfs.FS].
 func (l *PowerLossFS) SyncDir(dir string) error {
 	err := l.Unwrap().SyncDir(dir)
 	l.gate.RLock() // do not report success after a power loss
@@ -251,11 +250,7 @@ func (f *powerLossFile) Truncate(size int64) error {
 func (v *fileState) truncateSynced(size int64) {
 	v.size, v.synced, v.syncingSize = size, min(v.synced, size), min(v.syncingSize, size)
 	for _, pages := range []map[int64][]byte{v.savedPages, v.syncingPages} {
-		for page := range pages {
-			if page*pageSize >= size {
-				delete(pages, page)
-			}
-		}
+		maps.DeleteFunc(pages, func(page int64, _ []byte) bool { return page*pageSize >= size })
 	}
 }
 
@@ -280,9 +275,7 @@ func (f *powerLossFile) Sync() error {
 	if err == nil {
 		v.synced = v.syncingSize
 	} else {
-		for page, b := range v.syncingPages {
-			v.savedPages[page] = b
-		}
+		maps.Copy(v.savedPages, v.syncingPages)
 	}
 	v.syncingPages, v.inSync = nil, false
 	return err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -104,10 +105,7 @@ func (e *Ensemble) openServer(number int) (*Server, error) {
 		Name: s.Name, Path: e.cfg.Installation.Java, Args: e.cfg.javaArgs(number), LogDir: e.cfg.Dir,
 		StopTimeout: e.cfg.StopTimeout, Logger: e.cfg.Logger,
 		OnEvent: func(ev supervisor.Event) {
-			select {
-			case s.wake <- struct{}{}:
-			default:
-			}
+			sleep.Wake(s.wake)
 			if e.cfg.OnEvent != nil {
 				e.cfg.OnEvent(ev)
 			}
@@ -121,7 +119,7 @@ func (e *Ensemble) openServer(number int) (*Server, error) {
 }
 
 // Servers returns the servers, ordered by number.
-func (e *Ensemble) Servers() []*Server { return append([]*Server(nil), e.servers...) }
+func (e *Ensemble) Servers() []*Server { return slices.Clone(e.servers) }
 
 // Dir returns the directory that holds the data and logs of all servers.
 func (e *Ensemble) Dir() string { return e.cfg.Dir }
@@ -251,9 +249,7 @@ func (e *Ensemble) runProbe(s *Server) {
 func (e *Ensemble) waitForNextProbe(s *Server, every time.Duration) {
 	var due <-chan time.Time
 	if every > 0 {
-		t := time.NewTimer(every)
-		defer t.Stop()
-		due = t.C
+		due = time.After(every)
 	}
 	select {
 	case <-due:

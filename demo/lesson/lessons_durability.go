@@ -3,7 +3,6 @@ package lesson
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -147,13 +146,8 @@ func syncLesson(name, policy, title, about string, loses bool) Lesson {
 				Title:    "Isolate the leader",
 				Story:    "A network partition separates the leader from the followers and from ZooKeeper. Its clients stay connected for a while. The followers elect a new leader, which lacks the old leader's latest messages.",
 				Question: "Will confirmed messages be lost?", Choices: []string{"no", "yes, the messages that only the isolated leader has"},
-				CorrectChoice: func(*Observation) int {
-					if loses {
-						return 1
-					}
-					return 0
-				},
-				Verb: "cut", Target: rememberLeader,
+				CorrectChoice: func(*Observation) int { return choiceIndex(loses) },
+				Verb:          "cut", Target: rememberLeader,
 				Checks: []Check{leaderChanged(), {"the old leader kept appending to its log", func(s *Observation) bool {
 					n := s.Now.Node(s.Notes["leader"])
 					return s.Acted && n.Status.Positions.Append > s.AtAction.Node(n.ID).Status.Positions.Append
@@ -185,13 +179,7 @@ func countLossStep(loses bool) Step {
 		Verb: stopProducers,
 		Checks: []Check{{text, func(s *Observation) bool {
 			m := s.Now.Messages
-			key := strconv.FormatUint(m.Received, 10) + "/" + strconv.FormatUint(m.Outstanding, 10)
-			if s.Notes["moves"] != key || !s.Acted {
-				s.Notes["moves"], s.Notes["still"] = key, s.Now.At.Format(time.RFC3339Nano)
-				return false
-			}
-			since, err := time.Parse(time.RFC3339Nano, s.Notes["still"])
-			return err == nil && s.Now.At.Sub(since) > 3*time.Second && (m.Outstanding > 0) == loses
+			return unchangedFor(s, "counts", fmt.Sprint(m.Received, m.Outstanding), 3*time.Second, !s.Acted) && (m.Outstanding > 0) == loses
 		}}},
 		Explain: func(s *Observation) string {
 			m := s.Now.Messages

@@ -3,8 +3,6 @@ package lesson
 import (
 	"fmt"
 	"time"
-
-	"baton/node/admin/adminapi"
 )
 
 func failoverLesson() Lesson {
@@ -39,9 +37,7 @@ func failoverLesson() Lesson {
 					Title: "Restart the old leader",
 					Story: "The old leader restarts with its existing log. The cluster is now in a newer epoch, so the node rejoins as a follower.",
 					Verb:  "start", Target: rememberedLeader,
-					Checks: []Check{allInSync(), {"the old leader is a follower", func(s *Observation) bool {
-						return s.Acted && s.Now.Node(s.Notes["leader"]).Status.Role == adminapi.RoleFollower
-					}}},
+					Checks:    []Check{allInSync(), isFollower("the old leader is a follower", "leader")},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
 						return s.Notes["leader"] + " compared its log with the leader's log and copied the missing records. It counts toward the quorum again."
@@ -66,9 +62,7 @@ func transferLesson() Lesson {
 					Checks: []Check{
 						{"the chosen follower is the leader", func(s *Observation) bool { return s.Acted && s.Now.Leader == s.Notes["follower"] }},
 						failoverComplete(),
-						{"the old leader became a follower without restarting", func(s *Observation) bool {
-							return s.Acted && s.Now.Node(s.Notes["leader"]).Status.Role == adminapi.RoleFollower
-						}},
+						isFollower("the old leader became a follower without restarting", "leader"),
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
@@ -114,9 +108,7 @@ func catchUpLesson() Lesson {
 					Story: "The follower restarts and reports where its log ends. The leader sends it the missing records while producers keep sending.",
 					Verb:  "start", Target: chosenFollower,
 					Checks: []Check{
-						{"the node is a follower again", func(s *Observation) bool {
-							return s.Acted && s.Now.Node(s.Notes["follower"]).Status.Role == adminapi.RoleFollower
-						}},
+						isFollower("the node is a follower again", "follower"),
 						allInSync(),
 						{"the follower has every record that it missed", func(s *Observation) bool {
 							return s.Acted && s.Now.Node(s.Notes["follower"]).Status.Positions.Append >= s.AtAction.Node(s.AtAction.Leader).Status.Positions.Commit

@@ -51,9 +51,7 @@ func slowDisksStep(loses bool) Step {
 		Question: "Will producers notice?", Choices: []string{"no, confirmations do not wait for the disks", "yes, every confirmation waits for the disks"},
 		CorrectChoice: func(*Observation) int { return choiceIndex(!loses) },
 		Verb:          slowAll,
-		Checks: []Check{{"sends are confirmed while every disk is slow", func(s *Observation) bool {
-			return s.Acted && s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+20
-		}}},
+		Checks:        []Check{sendsConfirmed("sends are confirmed while every disk is slow")},
 		Explain: func(s *Observation) string {
 			rate := float64(s.Now.Messages.Receipted-s.AtAction.Messages.Receipted) / max(0.1, s.Elapsed().Seconds())
 			if loses {
@@ -109,12 +107,4 @@ func countPowerLossStep(loses bool) Step {
 		return fmt.Sprintf("%d messages were confirmed and none was lost. The power loss affected only unconfirmed sends. Producers knew that %d sends were in doubt and could send them again.", m.Receipted, m.Resent+m.InDoubt)
 	}
 	return st
-}
-
-// choiceIndex returns 1 if second is true, and 0 otherwise.
-func choiceIndex(second bool) int {
-	if second {
-		return 1
-	}
-	return 0
 }

@@ -17,13 +17,8 @@ func fencingLesson() Lesson {
 					Title:    "Pause the leader",
 					Story:    "SIGSTOP freezes the leader. Its connections stay open, but it stops sending heartbeats.",
 					Question: "When will the followers start an election?", Choices: []string{"immediately, as they do after a crash", "after the election timeout (0.4 to 1 s)", "never, because the connections are still open"},
-					CorrectChoice: func(s *Observation) int {
-						if d := outageDuration(s); d >= 250*time.Millisecond {
-							return 1
-						}
-						return 0
-					},
-					Verb: "pause", Target: rememberLeader,
+					CorrectChoice: func(s *Observation) int { return choiceIndex(outageDuration(s) >= 250*time.Millisecond) },
+					Verb:          "pause", Target: rememberLeader,
 					Checks:    []Check{leaderChanged(), failoverComplete()},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
@@ -87,14 +82,7 @@ func noQuorumLesson() Lesson {
 							})
 						}},
 						{"no send has been confirmed for two seconds", func(s *Observation) bool {
-							at := s.Notes["silent"]
-							now := fmt.Sprint(s.Now.Messages.Receipted)
-							if at != now {
-								s.Notes["silent"], s.Notes["since"] = now, s.Now.At.Format(time.RFC3339Nano)
-								return false
-							}
-							since, err := time.Parse(time.RFC3339Nano, s.Notes["since"])
-							return err == nil && s.Acted && s.Now.At.Sub(since) > 2*time.Second
+							return unchangedFor(s, "confirmed", fmt.Sprint(s.Now.Messages.Receipted), 2*time.Second, false) && s.Acted
 						}},
 					},
 					Explain: func(*Observation) string {
@@ -125,10 +113,8 @@ func zooKeeperOutageLesson() Lesson {
 					Story:    "ZooKeeper is stopped, and every node loses its connection to it.",
 					Question: "What will producers notice?", Choices: []string{"nothing", "a failover", "they wait until ZooKeeper restarts"},
 					CorrectChoice: func(s *Observation) int {
-						if _, failed := s.LastFailover(); failed {
-							return 1
-						}
-						return 0
+						_, failed := s.LastFailover()
+						return choiceIndex(failed)
 					},
 					Verb: "stop-zookeeper",
 					Checks: []Check{
@@ -148,13 +134,8 @@ func zooKeeperOutageLesson() Lesson {
 				{
 					Title: "Restart ZooKeeper", Story: "ZooKeeper restarts, and the nodes reconnect to it.",
 					Question: "Which node will be the leader?", Choices: []string{"the first node to reconnect", "the same node, in the same epoch", "the node with the longest log"},
-					CorrectChoice: func(s *Observation) int {
-						if s.Now.Epoch == s.AtStart.Epoch {
-							return 1
-						}
-						return 0
-					},
-					Verb: "start-zookeeper",
+					CorrectChoice: func(s *Observation) int { return choiceIndex(s.Now.Epoch == s.AtStart.Epoch) },
+					Verb:          "start-zookeeper",
 					Checks: []Check{
 						{"every node is connected to ZooKeeper again", func(s *Observation) bool {
 							return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return !n.Responding || !n.Status.ZooKeeper.Connected })

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -155,17 +156,11 @@ func (s *Session) advanceStep() {
 	m := &s.mu
 	m.view.Step++
 	m.opened = false
-	if m.view.Step == len(m.steps) {
-		s.finishLesson()
-	}
+	m.over = m.view.Step == len(m.steps)
 }
 
 func (s *Session) failLesson(why string) {
 	s.mu.view.Failed = why
-	s.finishLesson()
-}
-
-func (s *Session) finishLesson() {
 	s.mu.over = true
 }
 
@@ -191,9 +186,9 @@ func (s *Session) View() *View {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := s.mu.view
-	v.Steps = append([]StepView(nil), v.Steps...)
+	v.Steps = slices.Clone(v.Steps)
 	for i := range v.Steps {
-		v.Steps[i].Checks = append([]CheckView(nil), v.Steps[i].Checks...)
+		v.Steps[i].Checks = slices.Clone(v.Steps[i].Checks)
 	}
 	return &v
 }

@@ -1,6 +1,8 @@
 package lesson
 
 import (
+	"baton/node/admin/adminapi"
+	"cmp"
 	"fmt"
 	"time"
 
@@ -53,17 +55,14 @@ const (
 
 // describeVerb returns the text that the lesson screen shows for a verb.
 func describeVerb(verb string) string {
-	text, ok := map[string]string{
+	text := map[string]string{
 		stopProducers: "stop the producers", holdConsumers: "pause the consumers", slowConsumers: "slow down the consumers", normalLoad: "restore the normal consumer speed",
 		"cut": "isolate", VerbCutAndSend: "isolate", "heal": "reconnect", "transfer": "transfer leadership to", poison: "send a poison message", VerbPoisonAndKill: "send a poison message, then kill",
 		fillQueue: "send to the queue " + fault.SmallQueue, drainQueue: "consume from the queue " + fault.SmallQueue,
 		slowAll: "slow down every disk", blackout: "power off all nodes", VerbPowerOn: "restore the disks and start all nodes",
 		"start-all": "start all stopped nodes", "stop-zookeeper": "stop ZooKeeper", "start-zookeeper": "start ZooKeeper",
 	}[verb]
-	if !ok {
-		return verb
-	}
-	return text
+	return cmp.Or(text, verb)
 }
 
 // introStep returns the first step of a lesson, which waits for a healthy cluster under load.
@@ -139,3 +138,29 @@ func failoverComplete() Check {
 
 // rememberedLeader returns the node that rememberLeader stored in an earlier step.
 func rememberedLeader(s *Observation) string { return s.Notes["leader"] }
+
+// choiceIndex returns 1 if second is true, and 0 otherwise.
+func choiceIndex(second bool) int {
+	if second {
+		return 1
+	}
+	return 0
+}
+
+// unchangedFor reports whether value has stayed the same for longer than d. It keeps its state in
+// the notes, under key. The period restarts whenever reset is true.
+func unchangedFor(s *Observation, key, value string, d time.Duration, reset bool) bool {
+	if s.Notes[key] != value || reset {
+		s.Notes[key], s.Notes[key+" since"] = value, s.Now.At.Format(time.RFC3339Nano)
+		return false
+	}
+	since, err := time.Parse(time.RFC3339Nano, s.Notes[key+" since"])
+	return err == nil && s.Now.At.Sub(since) > d
+}
+
+// isFollower checks that the node stored in the notes under key is a follower after the action.
+func isFollower(text, key string) Check {
+	return Check{text, func(s *Observation) bool {
+		return s.Acted && s.Now.Node(s.Notes[key]).Status.Role == adminapi.RoleFollower
+	}}
+}

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -13,6 +14,8 @@ import (
 	"baton/demo/ledger"
 	"baton/node/client"
 	"baton/node/sleep"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
 // KeyHeader is the message header that carries the [ledger.Key].
@@ -43,11 +46,11 @@ type Load struct {
 
 	producers []*client.Client
 	consumers []*client.Client
-	latency   histogram
 
 	mu      sync.Mutex // guards the fields below
 	stats   receiptStats
-	resumed chan struct{} // non-nil while consumers are paused; closed to resume them
+	latency *hdrhistogram.Histogram // send latencies in microseconds
+	resumed chan struct{}           // non-nil while consumers are paused; closed to resume them
 }
 
 // Start starts the producers and consumers. They connect in the background, so the cluster does not
@@ -57,9 +60,10 @@ func Start(cfg Config) (*Load, error) {
 		return nil, err
 	}
 	l := &Load{cfg: cfg.withDefaults(), ledger: &ledger.Ledger{}, wake: make(chan struct{}, 1), name: rand.Text()}
+	l.latency = hdrhistogram.New(1, latencyMax.Microseconds(), 2)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.sendCtx, l.stopSending = context.WithCancel(l.ctx)
-	l.setRate(cfg.Rate)
+	l.rate.Store(math.Float64bits(cfg.Rate))
 	perQueue := make([]int, len(l.cfg.Queues))
 	for i := range l.cfg.Consumers {
 		q := i % len(l.cfg.Queues)
@@ -202,8 +206,7 @@ func (l *Load) sendMessage(ctx context.Context, c *client.Client, account int, d
 	switch {
 	case err == nil:
 		l.ledger.Receipted(k)
-		l.latency.add(r.At.Sub(began))
-		l.recordReceipt(r.At)
+		l.recordReceipt(began, r.At)
 		l.cfg.OnReceipt(r.ConnectedAt, r.At)
 	case errors.Is(err, client.ErrRefused):
 		l.ledger.Refused(k)
@@ -212,15 +215,10 @@ func (l *Load) sendMessage(ctx context.Context, c *client.Client, account int, d
 	}
 }
 
-func (l *Load) setRate(r float64) { l.rate.Store(math.Float64bits(r)) }
-
 // SetRate sets the total number of messages per second. A rate of 0 or less pauses the producers.
 func (l *Load) SetRate(r float64) {
-	l.setRate(max(0, r))
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	l.rate.Store(math.Float64bits(max(0, r)))
+	sleep.Wake(l.wake)
 }
 
 // Rate returns the target rate in messages per second.
@@ -245,3 +243,21 @@ func (l *Load) waitForRate(ctx context.Context) bool {
 	}
 	return true
 }
+
+// makeBody returns a message body made of the key and a pseudo-random pattern derived from it.
+// Consumers use it to detect swapped or corrupt bodies.
+func makeBody(k ledger.Key, size int) []byte {
+	b := make([]byte, 0, max(size, 32))
+	b = append(b, k.String()...)
+	b = append(b, ' ')
+	x := k.Seq*0x9e3779b97f4a7c15 + uint64(k.Producer)
+	for len(b) < size {
+		x ^= x << 13
+		x ^= x >> 7
+		x ^= x << 17
+		b = append(b, byte(x))
+	}
+	return b
+}
+
+func bodyMatches(b []byte, k ledger.Key, size int) bool { return bytes.Equal(b, makeBody(k, size)) }

@@ -1,10 +1,7 @@
 package load
 
 import (
-	"sync"
 	"time"
-
-	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"baton/demo/ledger"
 	"baton/node/sleep"
@@ -33,34 +30,14 @@ type receiptStats struct {
 	gapMax   time.Duration
 }
 
-// histogram records send latencies in microseconds, capped at two minutes.
-type histogram struct {
-	mu sync.Mutex
-	h  *hdrhistogram.Histogram
-}
+// latencyMax is the highest send latency that is recorded. Longer sends count as this long.
+const latencyMax = 2 * time.Minute
 
-func (h *histogram) add(d time.Duration) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.h == nil {
-		h.h = hdrhistogram.New(1, int64(2*time.Minute/time.Microsecond), 2)
-	}
-	_ = h.h.RecordValue(min(d.Microseconds(), int64(2*time.Minute/time.Microsecond)))
-}
-
-func (h *histogram) percentile(q float64) time.Duration {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.h == nil {
-		return 0
-	}
-	return time.Duration(h.h.ValueAtQuantile(q)) * time.Microsecond
-}
-
-func (l *Load) recordReceipt(at time.Time) {
+func (l *Load) recordReceipt(began, at time.Time) {
 	l.recordGap(at)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	_ = l.latency.RecordValue(min(at.Sub(began), latencyMax).Microseconds())
 	if at.After(l.stats.last) {
 		l.stats.last = at
 	}
@@ -91,9 +68,10 @@ func (l *Load) Rates() Rates {
 	s := l.ledger.Summary()
 	now := time.Now()
 	l.mu.Lock()
-	g := l.stats
-	l.mu.Unlock()
-	r := Rates{SendP50: l.latency.percentile(50), SendP99: l.latency.percentile(99), GapMax: g.gapMax}
+	defer l.mu.Unlock()
+	percentile := func(q float64) time.Duration { return time.Duration(l.latency.ValueAtQuantile(q)) * time.Microsecond }
+	g := &l.stats
+	r := Rates{SendP50: percentile(50), SendP99: percentile(99), GapMax: g.gapMax}
 	if g.n > 0 {
 		oldest := 0
 		if g.n >= samples {

@@ -116,10 +116,10 @@ func (r *logRing) setBlocked(on bool) {
 
 func (r *logRing) waitUnblocked() {
 	r.mu.Lock()
-	held := r.blocked
+	blocked := r.blocked
 	r.mu.Unlock()
-	if held != nil {
-		<-held
+	if blocked != nil {
+		<-blocked
 	}
 }
 
@@ -150,20 +150,15 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 	defer w.mu.Unlock()
 	n := len(p)
 	for len(p) > 0 {
-		i := bytes.IndexByte(p, '\n')
-		part := p
-		if i >= 0 {
-			part = p[:i]
-		}
+		part, rest, complete := bytes.Cut(p, []byte{'\n'})
 		if room := w.ring.lineMax - len(w.buf); len(part) > room {
 			part, w.truncated = part[:room], true
 		}
 		w.buf = append(w.buf, part...)
-		if i < 0 {
-			break
+		if complete {
+			w.flushLocked()
 		}
-		w.flushLocked()
-		p = p[i+1:]
+		p = rest
 	}
 	return n, nil
 }

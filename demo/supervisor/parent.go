@@ -1,7 +1,9 @@
 package supervisor
 
 import (
+	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"syscall"
 )
@@ -13,9 +15,7 @@ const ParentFD = 3
 // child should then shut down. fd is the inherited pipe; 0 means [ParentFD]. The watch cannot be
 // cancelled.
 func WatchParent(fd int) (<-chan struct{}, error) {
-	if fd == 0 {
-		fd = ParentFD
-	}
+	fd = cmp.Or(fd, ParentFD)
 	var st syscall.Stat_t
 	if err := syscall.Fstat(fd, &st); err != nil {
 		return nil, fmt.Errorf("monitor the parent process on descriptor %d: %w", fd, err)
@@ -23,17 +23,10 @@ func WatchParent(fd int) (<-chan struct{}, error) {
 	syscall.CloseOnExec(fd)
 	f := os.NewFile(uintptr(fd), "parent")
 	gone := make(chan struct{})
-	go runWatch(f, gone)
+	go func() {
+		defer close(gone)
+		defer f.Close()
+		_, _ = io.Copy(io.Discard, f) // returns when the parent's end of the pipe closes
+	}()
 	return gone, nil
-}
-
-func runWatch(f *os.File, gone chan<- struct{}) {
-	defer close(gone)
-	defer f.Close()
-	b := make([]byte, 64)
-	for {
-		if _, err := f.Read(b); err != nil {
-			return
-		}
-	}
 }

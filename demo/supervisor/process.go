@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -34,23 +35,12 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	def := func(v *int, d int) {
-		if *v <= 0 {
-			*v = d
-		}
-	}
-	def(&c.LogLines, 2000)
-	def(&c.LogLineMax, 4096)
-	def(&c.LogRate, 1<<20)
-	if c.StopTimeout <= 0 {
-		c.StopTimeout = 5 * time.Second
-	}
-	if c.LogFileMax <= 0 {
-		c.LogFileMax = 64 << 20
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.LogLines = cmp.Or(c.LogLines, 2000)
+	c.LogLineMax = cmp.Or(c.LogLineMax, 4096)
+	c.LogRate = cmp.Or(c.LogRate, 1<<20)
+	c.StopTimeout = cmp.Or(c.StopTimeout, 5*time.Second)
+	c.LogFileMax = cmp.Or(c.LogFileMax, 64<<20)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }
 

@@ -1,10 +1,13 @@
 package supervisor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,8 +50,7 @@ type ProxyConfig struct {
 	Target string // address to which connections are forwarded; required
 	Logger *slog.Logger
 
-	DialTimeout    time.Duration // timeout for connecting to Target; default 2 s
-	ConnectionsMax int           // connections above this limit are reset; default 256
+	ConnectionsMax int // connections above this limit are reset; default 256
 }
 
 // Proxy is a TCP proxy that can inject network faults. It connects to the target once for each
@@ -86,26 +88,16 @@ func NewProxy(cfg ProxyConfig) (*Proxy, error) {
 	if cfg.Target == "" {
 		return nil, fmt.Errorf("proxy %s has no target", cfg.Name)
 	}
-	if cfg.Listen == "" {
-		cfg.Listen = "127.0.0.1:0"
-	}
-	if cfg.DialTimeout <= 0 {
-		cfg.DialTimeout = 2 * time.Second
-	}
-	if cfg.ConnectionsMax <= 0 {
-		cfg.ConnectionsMax = 256
-	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Listen = cmp.Or(cfg.Listen, "127.0.0.1:0")
+	cfg.ConnectionsMax = cmp.Or(cfg.ConnectionsMax, 256)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	ln, err := net.Listen("tcp", cfg.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("open proxy %s: %w", cfg.Name, err)
 	}
 	p := &Proxy{cfg: cfg, ln: ln, conns: map[*proxyConn]struct{}{}, cutChanged: make(chan struct{})}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.wg.Add(1)
-	go p.runAccept()
+	p.wg.Go(p.runAccept)
 	return p, nil
 }
 
@@ -129,9 +121,7 @@ func (p *Proxy) Cut(mode CutMode) {
 	p.notifyCutChanged()
 	var reset []*proxyConn
 	if mode == CutReset {
-		for l := range p.conns {
-			reset = append(reset, l)
-		}
+		reset = slices.Collect(maps.Keys(p.conns))
 	}
 	p.mu.Unlock()
 	for _, l := range reset {
@@ -173,10 +163,7 @@ func (p *Proxy) Close() error {
 	p.cancel()
 	err := p.ln.Close()
 	p.mu.Lock()
-	var all []*proxyConn
-	for l := range p.conns {
-		all = append(all, l)
-	}
+	all := slices.Collect(maps.Keys(p.conns))
 	p.mu.Unlock()
 	for _, l := range all {
 		l.reset()
@@ -186,7 +173,6 @@ func (p *Proxy) Close() error {
 }
 
 func (p *Proxy) runAccept() {
-	defer p.wg.Done()
 	for {
 		c, err := p.ln.Accept()
 		if p.ctx.Err() != nil {
@@ -228,16 +214,13 @@ func (p *Proxy) startConn(c net.Conn) {
 func (p *Proxy) waitUnblocked(ctx context.Context, ways ...direction) bool {
 	for {
 		p.mu.Lock()
-		held, turn := false, p.cutChanged
-		for _, d := range ways {
-			held = held || p.cut && p.mode.blocks(d)
-		}
+		blocked, changed := p.cut && slices.ContainsFunc(ways, p.mode.blocks), p.cutChanged
 		p.mu.Unlock()
-		if !held {
+		if !blocked {
 			return ctx.Err() == nil
 		}
 		select {
-		case <-turn:
+		case <-changed:
 		case <-ctx.Done():
 			return false
 		}

@@ -18,6 +18,9 @@ const (
 	chunksMax = 32
 )
 
+// dialTimeout limits the time to connect to the target.
+const dialTimeout = 2 * time.Second
+
 // chunk is the result of one read. A chunk without data marks the end of the stream. The end is
 // queued like data, so delays and partitions apply to it too.
 type chunk struct {
@@ -49,7 +52,7 @@ func (pc *proxyConn) run() {
 	if !pc.p.waitUnblocked(pc.ctx, toTarget, toDialler) {
 		return
 	}
-	d := net.Dialer{Timeout: pc.p.cfg.DialTimeout}
+	d := net.Dialer{Timeout: dialTimeout}
 	server, err := d.DialContext(pc.ctx, "tcp", pc.p.cfg.Target)
 	if err != nil {
 		return // the deferred reset notifies the client
@@ -146,10 +149,7 @@ func (pc *proxyConn) runWrite(to net.Conn, ch <-chan chunk, way direction) error
 			return context.Canceled
 		}
 		if c.data == nil {
-			if !errors.Is(c.err, io.EOF) {
-				return c.err
-			}
-			if t, ok := to.(*net.TCPConn); ok {
+			if t, ok := to.(*net.TCPConn); ok && errors.Is(c.err, io.EOF) {
 				return t.CloseWrite()
 			}
 			return c.err
@@ -164,12 +164,11 @@ func (pc *proxyConn) runWrite(to net.Conn, ch <-chan chunk, way direction) error
 func (pc *proxyConn) writeChunk(to net.Conn, data []byte) error {
 	for len(data) > 0 {
 		n := len(data)
-		_, rate := pc.p.delayAndRate()
-		if rate > 0 {
+		if _, rate := pc.p.delayAndRate(); rate > 0 {
 			n = min(n, max(1, int(rate/20)))
-		}
-		if rate > 0 && !sleep.For(pc.ctx, time.Duration(float64(n)/rate*float64(time.Second))) {
-			return pc.ctx.Err()
+			if !sleep.For(pc.ctx, time.Duration(float64(n)/rate*float64(time.Second))) {
+				return pc.ctx.Err()
+			}
 		}
 		if _, err := to.Write(data[:n]); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"syscall"
@@ -154,10 +155,7 @@ func (p *Process) Close() error {
 			waitFor(exited, killWait)
 		}
 	}
-	if cerr := p.log.close(); err == nil {
-		err = cerr
-	}
-	return err
+	return cmp.Or(err, p.log.close())
 }
 
 // sendSignal sends sig to the process group of the child. The returned channel is closed when the
@@ -176,7 +174,7 @@ func (p *Process) sendSignal(verb string, sig syscall.Signal, ends bool) (exited
 	}
 	if err := syscall.Kill(-pid, sig); err != nil {
 		if err == syscall.ESRCH {
-			return nil, fmt.Errorf("%s %s: %w", verb, p.cfg.Name, ErrNotRunning)
+			err = ErrNotRunning
 		}
 		return nil, fmt.Errorf("%s %s: %w", verb, p.cfg.Name, err)
 	}
@@ -184,12 +182,10 @@ func (p *Process) sendSignal(verb string, sig syscall.Signal, ends bool) (exited
 }
 
 func waitFor(ch <-chan struct{}, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
 	case <-ch:
 		return true
-	case <-t.C:
+	case <-time.After(d):
 		return false
 	}
 }

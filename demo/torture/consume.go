@@ -125,10 +125,7 @@ func (c *consumer) subscribe(cn *conn, mode string, draining bool) bool {
 	}
 	made := c.w.rec.beginOperation(cn)
 	outcome, err := cn.request(stomp.CmdSubscribe, nil, headers...)
-	c.w.rec.endOperation(&made, outcome)
-	if outcome == history.Refused {
-		c.w.countRefusal(err)
-	}
+	c.w.endRequest(&made, outcome, err)
 	if c.sub != nil {
 		c.w.rec.addSubscribeAttempt(c.sub, made)
 	}
@@ -172,10 +169,7 @@ func (c *consumer) sendSettlement(cn *conn, command string, ack header, all ...*
 		d.Settled = append(d.Settled, s)
 	}
 	outcome, err := cn.request(command, nil, ack)
-	c.w.rec.endOperation(&s.Operation, outcome)
-	if outcome == history.Refused {
-		c.w.countRefusal(err)
-	}
+	c.w.endRequest(&s.Operation, outcome, err)
 	return outcome == history.Done
 }
 

@@ -172,11 +172,8 @@ func (p *producer) send(hard context.Context, d draft) {
 	for {
 		op := p.w.rec.beginOperation(p.conn)
 		outcome, err := p.conn.request(stomp.CmdSend, d.body, headers...)
-		p.w.rec.endOperation(&op, outcome)
+		p.w.endRequest(&op, outcome, err)
 		d.m.Sends = append(d.m.Sends, op)
-		if outcome == history.Refused {
-			p.w.countRefusal(err)
-		}
 		if outcome != history.InDoubt || !d.dedup || !p.ensureConnected(hard) {
 			return
 		}
@@ -241,10 +238,7 @@ func (t *transaction) finish(commit bool) history.Outcome {
 	}
 	t.t.Began, t.t.Outcome = t.w.rec.now(), history.InDoubt
 	outcome, err := t.c.request(stomp.CmdCommit, nil, t.id)
-	t.w.rec.endOperation(&t.t.Operation, outcome)
-	if outcome == history.Refused {
-		t.w.countRefusal(err)
-	}
+	t.w.endRequest(&t.t.Operation, outcome, err)
 	for _, m := range t.messages {
 		m.Sends[0].Ended, m.Sends[0].Outcome = t.t.Ended, outcome
 	}

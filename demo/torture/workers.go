@@ -57,11 +57,13 @@ type workers struct {
 	consumers   []*consumer
 }
 
-// countRefusal counts an ERROR frame by its text. It stops counting after 100 distinct texts.
-func (w *workers) countRefusal(err error) {
+// endRequest records the response to a request in op. It counts each ERROR frame by its text, until
+// there are 100 distinct texts.
+func (w *workers) endRequest(op *history.Operation, outcome history.Outcome, err error) {
+	w.rec.endOperation(op, outcome)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err != nil && len(w.refusals) < 100 {
+	if outcome == history.Refused && len(w.refusals) < 100 {
 		w.refusals[err.Error()]++
 	}
 }

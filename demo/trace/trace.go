@@ -180,9 +180,7 @@ func (t *Trace) findMessage(ctx context.Context, cfg Config) error {
 				t.ID, t.Position = p.Messages[0].ID, p.Messages[0].Position
 				return nil
 			}
-			if err != nil {
-				last = err
-			}
+			last = cmp.Or(err, last)
 		}
 		if !sleep.For(ctx, pollInterval) {
 			return fmt.Errorf("%w waiting for the message to appear in its queue: %w", ErrNotSeen, errors.Join(last, ctx.Err()))

@@ -70,10 +70,7 @@ func measureConsume(ctx context.Context, cfg Config, t Target, w Workload, queue
 			}
 		}, func(err error) {
 			result.recordError(err)
-			select {
-			case failed <- struct{}{}:
-			default:
-			}
+			sleep.Wake(failed)
 		})
 		if err != nil {
 			return Sample{}, err

@@ -1,6 +1,7 @@
 package throughput
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -36,12 +37,13 @@ func (s Series) Rate() (low, median, high float64) {
 	if len(s.Samples) == 0 {
 		return 0, 0, 0
 	}
-	rates := make([]float64, len(s.Samples))
-	for i, x := range s.Samples {
-		rates[i] = x.Rate
-	}
-	slices.Sort(rates)
-	return rates[0], rates[len(rates)/2], rates[len(rates)-1]
+	sorted := s.sortedSamples()
+	return sorted[0].Rate, sorted[len(sorted)/2].Rate, sorted[len(sorted)-1].Rate
+}
+
+// sortedSamples returns the samples in order of increasing rate.
+func (s Series) sortedSamples() []Sample {
+	return slices.SortedFunc(slices.Values(s.Samples), func(a, b Sample) int { return cmp.Compare(a.Rate, b.Rate) })
 }
 
 // medianSample returns the sample with the median rate.
@@ -49,8 +51,7 @@ func (s Series) medianSample() Sample {
 	if len(s.Samples) == 0 {
 		return Sample{}
 	}
-	sorted := slices.SortedFunc(slices.Values(s.Samples), func(a, b Sample) int { return int(a.Rate - b.Rate) })
-	return sorted[len(sorted)/2]
+	return s.sortedSamples()[len(s.Samples)/2]
 }
 
 // maxLatency returns the highest latency of all rounds.

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"baton/node/sleep"
+
+	"github.com/prometheus/procfs"
 )
 
 // Sample is the result of measuring one target once.
@@ -98,24 +100,18 @@ func measureTarget(ctx context.Context, cfg Config, t Target, w Workload, size i
 			result.recordLatency(took)
 		}
 	}
-	consumers := make([]brokerConn, 0, w.Consumers)
-	defer func() {
-		for _, c := range consumers {
-			c.Close()
-		}
-	}()
 	for range w.Consumers {
 		c, err := startConsumer(ctx, t, queue, cfg.Prefetch, acked, result.recordError)
 		if err != nil {
 			return Sample{}, err
 		}
-		consumers = append(consumers, c)
+		defer c.Close()
 	}
 	s, err := measurePublish(ctx, cfg, t, w, queues, body, result, sent)
 	if err != nil {
 		return s, err
 	}
-	return s, drainQueue(ctx, t, queue, &left, len(consumers) > 0)
+	return s, drainQueue(ctx, t, queue, &left, w.Consumers > 0)
 }
 
 // measurePublish starts the producers and measures after the warm-up.
@@ -174,4 +170,21 @@ func (t *recorder) toSample(took, cpu time.Duration) Sample {
 		s.PerMsg = cpu / time.Duration(n)
 	}
 	return s
+}
+
+// cpuTime returns the total user and system CPU time of the processes.
+func cpuTime(pids []int) (time.Duration, error) {
+	var sum time.Duration
+	for _, pid := range pids {
+		p, err := procfs.NewProc(pid)
+		if err != nil {
+			return 0, fmt.Errorf("read CPU time of process %d: %w", pid, err)
+		}
+		stat, err := p.Stat()
+		if err != nil {
+			return 0, fmt.Errorf("read CPU time of process %d: %w", pid, err)
+		}
+		sum += time.Duration(stat.CPUTime() * float64(time.Second))
+	}
+	return sum, nil
 }

@@ -7,6 +7,8 @@
 package clustertest
 
 import (
+	"baton/node/sleep"
+	"baton/zkclient/porttest"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -19,11 +21,13 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"testing"
 	"time"
 
 	"baton/demo/supervisor"
@@ -59,14 +63,7 @@ func Main(args []string) int {
 	return 0
 }
 
-func hasDefect(name string) bool {
-	for q := range strings.SplitSeq(os.Getenv(Env), ",") {
-		if q == name {
-			return true
-		}
-	}
-	return false
-}
+func hasDefect(name string) bool { return slices.Contains(strings.Split(os.Getenv(Env), ","), name) }
 
 func notifySIGTERM() <-chan os.Signal {
 	ch := make(chan os.Signal, 1)
@@ -361,10 +358,7 @@ func (n *node) adminHandler() http.Handler {
 			json.NewEncoder(w).Encode(adminapi.Error{Code: "not_leader", Message: n.id + " does not lead"})
 			return
 		}
-		select {
-		case n.release <- struct{}{}:
-		default:
-		}
+		sleep.Wake(n.release)
 	})
 	mux.HandleFunc("GET /v1/events", func(w http.ResponseWriter, r *http.Request) {
 		after, _ := strconv.ParseUint(r.URL.Query().Get("after"), 10, 64)
@@ -378,7 +372,7 @@ func (n *node) streamEvents(ctx context.Context, w http.ResponseWriter, after ui
 	flush()
 	for ctx.Err() == nil {
 		n.mu.Lock()
-		news := append([]adminapi.Event(nil), n.events[min(int(after), len(n.events)):]...)
+		news := slices.Clone(n.events[min(int(after), len(n.events)):])
 		n.mu.Unlock()
 		for _, e := range news {
 			b, _ := json.Marshal(e)
@@ -390,4 +384,11 @@ func (n *node) streamEvents(ctx context.Context, w http.ResponseWriter, after ui
 		}
 		time.Sleep(2 * time.Millisecond)
 	}
+}
+
+// FreeBase reserves 60 consecutive ports for the test and returns the first. They suffice for six
+// nodes and six ZooKeeper servers.
+func FreeBase(t *testing.T) int {
+	t.Helper()
+	return porttest.Base(t, 60)
 }

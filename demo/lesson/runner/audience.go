@@ -62,16 +62,16 @@ func (c *Course) scoresLocked() []lesson.Score {
 		}
 		steps := n.Session.View().Steps
 		for i, p := range n.polls {
-			for who, choice := range p.votes {
+			for voter, choice := range p.votes {
 				if steps[i].Right < 0 {
 					continue
 				}
-				if by[who] == nil {
-					by[who] = &lesson.Score{Name: c.mu.names[who]}
+				if by[voter] == nil {
+					by[voter] = &lesson.Score{Name: c.mu.names[voter]}
 				}
-				by[who].Asked++
+				by[voter].Asked++
 				if choice == steps[i].Right {
-					by[who].Right++
+					by[voter].Right++
 				}
 			}
 		}

@@ -85,7 +85,7 @@ func unsupportedReason(l lesson.Lesson, c cluster.Config) string {
 // cluster.
 func (c *Course) Begin(l lesson.Lesson) {
 	ctx, cancel := context.WithCancel(c.ctx)
-	n := &lessonRun{Session: lesson.NewSession(l, newLiveCluster(c.cfg.Running), false), stop: cancel}
+	n := &lessonRun{Session: lesson.NewSession(l, &liveCluster{cluster: c.cfg.Running}, false), stop: cancel}
 	n.polls = make([]poll, len(n.View().Steps))
 	c.mu.Lock()
 	if c.mu.now != nil {
@@ -144,7 +144,7 @@ func (c *Course) Start(ctx context.Context, name string) error {
 	}()
 	of, ld := c.cfg.Cluster, c.cfg.Load
 	Prepare(l, &of, &ld)
-	if err := newLiveCluster(c.cfg.Running).resetCluster(ctx, ld); err != nil {
+	if err := (&liveCluster{cluster: c.cfg.Running}).resetCluster(ctx, ld); err != nil {
 		return fmt.Errorf("reset the cluster for the lesson: %w", err)
 	}
 	c.Begin(l)

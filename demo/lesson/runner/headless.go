@@ -128,7 +128,7 @@ func playOnCluster(ctx context.Context, l lesson.Lesson, cfg Config, c *cluster.
 	if _, err := c.StartLoad(cfg.Load); err != nil {
 		return Outcome{}, err
 	}
-	s := lesson.NewSession(l, newLiveCluster(c), true)
+	s := lesson.NewSession(l, &liveCluster{cluster: c}, true)
 	if cfg.Watch != nil {
 		stop, err := cfg.Watch(c, s)
 		if err != nil {

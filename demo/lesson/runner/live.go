@@ -28,8 +28,6 @@ type liveCluster struct {
 	queuesAt time.Time // time of the latest request for queue statistics
 }
 
-func newLiveCluster(c *cluster.Cluster) *liveCluster { return &liveCluster{cluster: c} }
-
 // eventsMax is the number of events that are kept when the list is trimmed. Only a session that
 // stays open for days reaches it.
 const eventsMax = 20_000
