@@ -25,7 +25,7 @@ type Config struct {
 
 	DrainTimeout  time.Duration // limit for draining the queues; default 30 s
 	HealthTimeout time.Duration // limit for becoming healthy after the drain; default 30 s
-	Progress      func(string)  // called concurrently with each progress line; may be nil
+	Progress      func(string)  // receives each progress line, possibly concurrently; may be nil
 	// Watch, if not nil, is called after the cluster and the load have started. The returned
 	// function is called before they stop.
 	Watch  func(*cluster.Cluster) (stop func(), err error)

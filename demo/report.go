@@ -15,7 +15,7 @@ import (
 // Report holds the results of a headless run. Its JSON form is the output of baton demo -o json.
 type Report struct {
 	ledger.Summary
-	Lost      uint64 `json:"lost"`       // confirmed but not received; reliable only if Drained is true
+	Lost      uint64 `json:"lost"`       // confirmed messages that were not received; reliable only if Drained is true
 	ElapsedMS int64  `json:"elapsed_ms"` // duration of the load, including the drain
 
 	Failovers []Failover    `json:"failovers"`

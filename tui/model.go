@@ -39,10 +39,10 @@ type Model struct {
 	router     *router
 	playback   *playback.Controller
 	menu       *actionmenu.Menu
-	suspension *suspension // shared with the goroutine that handles signals
+	suspension *suspension // job control state, shared with the goroutine that handles signals
 
 	w, h       int             // terminal size in cells; 0 until the first WindowSizeMsg
-	filter     *filterBar      // nil unless the user is typing a filter
+	filter     *filterBar      // filter input; nil unless the user is typing a filter
 	quitDialog *dialog.Confirm // most recent confirmation dialog for quitting
 	mouse      bool            // mouse reporting is enabled
 	clicked    bool            // the last input was a click on the current screen

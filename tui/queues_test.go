@@ -29,7 +29,7 @@ func TestQueueScreen(t *testing.T) {
 		settle(t, m, "n", "b")
 		require.Equal(t, []string{"browse orders after ", "browse orders after 4-1047009", "browse orders after "}, queues.Calls)
 	})
-	t.Run("what changes asks first", func(t *testing.T) {
+	t.Run("changes need confirmation", func(t *testing.T) {
 		queues := &pagetest.Queues{}
 		m := open(queues, Config{})
 		settle(t, m, "P")
@@ -55,7 +55,7 @@ func TestQueueScreen(t *testing.T) {
 			require.Contains(t, d, "browse orders")
 		}
 	})
-	t.Run("what is scheduled for a queue", func(t *testing.T) {
+	t.Run("scheduled messages of a queue", func(t *testing.T) {
 		queues := &pagetest.Queues{}
 		m := open(queues, Config{})
 		require.Contains(t, m.View(), "scheduled 2, next 12:50:00  T list")

@@ -15,7 +15,7 @@ import (
 type router struct {
 	ctx     *page.Context
 	screens []page.Screen
-	pages   []page.Page // parallel to screens
+	pages   []page.Page // model of each screen, in the same order as screens
 
 	current      int
 	selected     bool  // a screen has been selected, so Screen.ShowFirst no longer applies

@@ -69,13 +69,13 @@ type Config struct {
 	Cluster     string
 	Launched    bool     // the console started the nodes, so quitting asks for confirmation
 	KeepRunning bool     // launched nodes outlive the console, so quitting needs no confirmation
-	CLI         data.CLI // used to display the shell command equivalent to an action
+	CLI         data.CLI // settings for displaying the command line of an action
 	ReadOnly    bool     // refuse every action that changes the cluster
 	// ReadOnlyReason replaces the default message for refused actions.
 	ReadOnlyReason string
 	Player         *record.Player // controls the recording that Source plays; nil for a live cluster
-	Queues         page.Queues    // nil disables the queue, client and schedule actions
-	Lesson         page.Teacher   // nil if this console cannot run lessons
+	Queues         page.Queues    // queue, client and schedule operations; nil disables them
+	Lesson         page.Teacher   // lesson control; nil if this console cannot run lessons
 	ExportDir      string         // directory for reports and screenshots; empty disables saving
 	Remote         bool           // the terminal is remote, so the console cannot be suspended
 	Theme          style.Theme

@@ -30,10 +30,10 @@ type member struct {
 	proc                         *supervisor.Process
 	api                          *adminapi.Client
 	zk                           []*supervisor.Proxy // one proxy per ZooKeeper server
-	clients                      *supervisor.Proxy   // nil unless Config.ClientProxies is set
+	clients                      *supervisor.Proxy   // proxy for STOMP clients; nil unless Config.ClientProxies is set
 	changed                      chan struct{}       // signals a restart or state change of the process
 
-	mu         sync.Mutex // guards the fields below
+	mu         sync.Mutex // mu guards the fields below
 	last       NodeStatus
 	diskFaults diskfault.Faults // current contents of the disk fault file
 }
@@ -54,17 +54,17 @@ type Cluster struct {
 	tracker     failover.Tracker
 	load        atomic.Pointer[load.Load]
 
-	ctx    context.Context // cancelled by Close
+	ctx    context.Context // Close cancels this context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
 	storage struct {
-		sync.Mutex // held while a storage fault is injected
+		sync.Mutex // the lock is held while a storage fault is injected
 		rng        *rand.Rand
 		damage     []corruption.Damage // faults not yet returned by TakeDamage
 	}
 
-	mu    sync.Mutex // guards the fields below
+	mu    sync.Mutex // mu guards the fields below
 	cut   map[string]bool
 	exits []string // exits not yet returned by TakeUnexpectedExits
 }

@@ -42,21 +42,21 @@ const nodesMax = 9
 // BasePort+10(i-1) plus 1 for the admin API, 3 for STOMP, 6 for OpenWire and 9 for replication.
 type Config struct {
 	Binary string   // executable with the node and zk subcommands; default this program
-	Env    []string // added to the environment of the child processes
+	Env    []string // additional environment variables for the child processes
 
 	Nodes     int    // number of nodes; default 3
 	Sync      string // sync policy; default quorum_disk
 	BasePort  int    // first port of the cluster
 	NextPorts bool   // use the next free port range if BasePort's is taken
-	DataDir   string // kept after Close; if empty, a temporary directory is used
+	DataDir   string // data directory that Close keeps; if empty, a temporary directory is used
 
 	ZooKeeper []string // addresses of an external ensemble, as host:port
 	ZKRoot    string   // chroot path that is prepended to ZKPath; may be empty
 	Ensemble  int      // number of real ZooKeeper servers to start; 0 uses the embedded server
-	ZKPath    string   // default /baton/demo, with a unique suffix on an external ensemble
+	ZKPath    string   // cluster path in ZooKeeper; default /baton/demo, with a unique suffix on an external ensemble
 
-	ElectionTimeout  time.Duration // 0 uses the node's default
-	ZKSessionTimeout time.Duration // 0 uses the node's default
+	ElectionTimeout  time.Duration // election timeout of the nodes; 0 uses their default
+	ZKSessionTimeout time.Duration // ZooKeeper session timeout of the nodes; 0 uses their default
 	ClientProxies    bool          // proxy each STOMP listener, to allow client network faults
 	NodeArgs         []string      // extra node arguments; {node} expands to the node name
 	Admin            *http.Client  // HTTP client for the admin API, if that requires authentication

@@ -23,7 +23,7 @@ const (
 // NodeStatus holds the latest status of a node and the result of the latest poll.
 type NodeStatus struct {
 	Node   string
-	Status adminapi.Status // zero until the first successful poll
+	Status adminapi.Status // latest status; zero until the first successful poll
 	At     time.Time       // time of the latest successful poll
 	Err    error           // error of the latest poll; nil after a success
 }

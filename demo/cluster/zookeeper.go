@@ -26,8 +26,8 @@ const ZooKeeperName = "zookeeper"
 // external servers.
 type zooKeeper struct {
 	addresses []string
-	embedded  *supervisor.Process // nil unless the embedded server is used
-	ensemble  *ensemble.Ensemble  // nil unless a local ensemble is used
+	embedded  *supervisor.Process // process of the embedded server; nil if it is not used
+	ensemble  *ensemble.Ensemble  // local Apache ZooKeeper servers; nil if they are not used
 }
 
 func (c *Cluster) openZooKeeper() (zooKeeper, error) {

@@ -45,7 +45,7 @@ type Response struct {
 	Verb     string   `json:"verb"`
 	Target   string   `json:"target"`
 	Forecast []string `json:"forecast"` // expected effects; empty if the verb carries no risk
-	Done     bool     `json:"done"`     // false after a dry run
+	Done     bool     `json:"done"`     // the verb was applied; false after a dry run
 	TookMS   int64    `json:"took_ms"`
 	Undo     string   `json:"undo,omitempty"` // name of the verb that undoes this one
 }

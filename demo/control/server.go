@@ -27,7 +27,7 @@ type Server struct {
 	location ZKLocation
 	path     string
 	http     http.Server
-	ctx      context.Context // cancelled by Close
+	ctx      context.Context // Close cancels this context
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 }
@@ -77,7 +77,7 @@ func (s *Server) Close() error {
 	s.cancel()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	err := s.http.Shutdown(ctx) // also removes the socket file
+	err := s.http.Shutdown(ctx) // Shutdown also removes the socket file
 	if err != nil {
 		err = errors.Join(fmt.Errorf("close %s: %w", s.path, err), s.http.Close())
 	}

@@ -35,7 +35,7 @@ func listSegments(dir string, atLeast int) ([]segment, error) {
 		return nil, err
 	}
 	var segments []segment
-	for _, e := range entries { // sorted by name, and therefore by base position
+	for _, e := range entries { // ReadDir sorts by name, and therefore by base position
 		if base, ok := wal.ParseSegmentName(e.Name()); ok && !e.IsDir() {
 			segments = append(segments, segment{filepath.Join(dir, logDir, e.Name()), base})
 		}

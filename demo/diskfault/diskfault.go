@@ -21,7 +21,7 @@ import (
 type Faults struct {
 	Full        bool   `json:"full,omitempty"`          // writes fail with vfs.ErrFull
 	Hangs       bool   `json:"hangs,omitempty"`         // writes and syncs block
-	SyncDelayMS int64  `json:"sync_delay_ms,omitempty"` // added to the duration of every sync
+	SyncDelayMS int64  `json:"sync_delay_ms,omitempty"` // additional duration of every sync, in milliseconds
 	PowerLoss   string `json:"power_loss,omitempty"`    // a new non-empty value triggers a power loss
 }
 

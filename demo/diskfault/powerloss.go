@@ -28,15 +28,15 @@ type PowerLossFS struct {
 	gate sync.RWMutex
 	mu   struct {
 		sync.Mutex
-		files map[string]*fileState // keyed by cleaned path
+		files map[string]*fileState // state of each tracked file, by cleaned path
 	}
 }
 
 // fileState tracks the unsynced changes of a file. All handles of the file share it.
 type fileState struct {
-	syncing sync.Mutex // serializes Sync calls
+	syncing sync.Mutex // syncing serializes Sync calls
 
-	mu         sync.Mutex // guards the fields below
+	mu         sync.Mutex // mu guards the fields below
 	size       int64
 	synced     int64            // file size as of the last completed Sync
 	savedPages map[int64][]byte // previous contents of the pages written since the last Sync began
@@ -62,7 +62,7 @@ func NewPowerLossFS(fsys vfs.FS) *PowerLossFS {
 // PowerOff reverts all unsynced writes, including those of a Sync that has not returned. All
 // pending and later operations block forever, so the caller must exit the process.
 func (l *PowerLossFS) PowerOff() error {
-	l.gate.Lock() // never unlocked
+	l.gate.Lock() // the gate stays locked, so all later operations block
 	var errs []error
 	for name, v := range l.mu.files { // the gate excludes all other access
 		if err := l.revertFile(name, v); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -266,7 +266,7 @@ func (f *powerLossFile) Sync() error {
 	v.mu.Unlock()
 	f.l.gate.RUnlock()
 
-	err := f.f.Sync() // without the gate, so that a slow sync cannot delay PowerOff
+	err := f.f.Sync() // sync without holding the gate, so that a slow sync cannot delay PowerOff
 
 	f.l.gate.RLock()
 	defer f.l.gate.RUnlock()

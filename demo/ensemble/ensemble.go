@@ -57,7 +57,7 @@ func (s *Server) Mode() fourletter.Mode {
 type Ensemble struct {
 	cfg     Config
 	servers []*Server
-	ctx     context.Context // cancelled by Close
+	ctx     context.Context // Close cancels this context
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 }

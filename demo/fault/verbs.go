@@ -39,7 +39,7 @@ type Scope uint8
 // Scopes of a verb.
 const (
 	ScopeProcess Scope = iota // one node or one ZooKeeper server
-	ScopeNode                 // one node
+	ScopeNode                 // the target is one node
 	ScopeCluster              // the whole cluster, without a target
 )
 

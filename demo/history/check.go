@@ -50,7 +50,7 @@ type Counts struct {
 	Messages     int `json:"messages"`
 	Confirmed    int `json:"confirmed"`
 	InDoubt      int `json:"in_doubt"`
-	Refused      int `json:"refused"` // includes messages of aborted transactions
+	Refused      int `json:"refused"` // rejected messages, including those of aborted transactions
 	Scheduled    int `json:"scheduled"`
 	Transactions int `json:"transactions"`
 	Deliveries   int `json:"deliveries"`
@@ -84,7 +84,7 @@ type checker struct {
 	counts       Counts
 	violations   []Violation
 	doubts       map[*Message]*evidence     // in-doubt sends outside of transactions
-	commits      map[*Transaction]*evidence // in-doubt commits
+	commits      map[*Transaction]*evidence // observed effects of each in-doubt commit
 	firstMessage map[*Transaction]*Message  // message whose timeline is reported for the transaction
 	transactions map[*Transaction]bool
 }
@@ -154,7 +154,7 @@ func (ch *checker) checkMessage(m *Message) {
 			ch.addViolation(Corrupted, m, "delivered from %s with a modified body", d.Place)
 		}
 	}
-	firsts := map[string][]time.Duration{} // per place, the time of the first delivery of each copy
+	firsts := map[string][]time.Duration{} // time of the first delivery of each copy, by place
 	for k, chain := range copies {
 		slices.SortFunc(chain, func(a, b *Delivery) int { return cmp.Compare(a.At, b.At) })
 		firsts[k.place] = append(firsts[k.place], chain[0].At)

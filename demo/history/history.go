@@ -36,8 +36,8 @@ type Outcome uint8
 // Outcomes of an operation.
 const (
 	InDoubt Outcome = iota
-	Done            // confirmed by a receipt
-	Refused         // definitely rejected with an ERROR frame
+	Done            // the broker confirmed the operation with a receipt
+	Refused         // the broker rejected the operation with an ERROR frame
 )
 
 // String returns "in doubt", "confirmed" or "refused".
@@ -73,12 +73,12 @@ type Message struct {
 	Delay  time.Duration `json:"delay,omitempty"`
 	Period time.Duration `json:"period,omitempty"`
 
-	Expires time.Duration `json:"expires,omitempty"` // relative to the start of the history; 0 means never
+	Expires time.Duration `json:"expires,omitempty"` // expiry time relative to the start of the history; 0 means never
 	About   string        `json:"about,omitempty"`   // note for reports, such as "extreme numbers"
 
 	// Sends lists the send attempts. Retries use the same deduplication ID.
 	Sends       []Operation  `json:"sends"`
-	Transaction *Transaction `json:"transaction,omitempty"` // nil for a non-transactional send
+	Transaction *Transaction `json:"transaction,omitempty"` // enclosing transaction; nil for a non-transactional send
 	Deliveries  []*Delivery  `json:"deliveries"`
 }
 
@@ -107,7 +107,7 @@ type Settlement struct {
 	Operation
 	Nack        bool         `json:"nack,omitempty"`
 	Auto        bool         `json:"auto,omitempty"`        // implicit ACK in auto mode; a failover may undo it
-	Transaction *Transaction `json:"transaction,omitempty"` // nil for a non-transactional ACK
+	Transaction *Transaction `json:"transaction,omitempty"` // enclosing transaction; nil for a non-transactional ACK
 }
 
 // Subscription is a topic subscription. Its deliveries use Name as their place. Removed is zero

@@ -65,14 +65,14 @@ type Summary struct {
 	InDoubt     uint64 `json:"in_doubt"`
 	Resent      uint64 `json:"resent"`      // in-doubt messages that were sent again
 	Received    uint64 `json:"received"`    // distinct messages received
-	Outstanding uint64 `json:"outstanding"` // confirmed but not received; lost if the queue is drained
+	Outstanding uint64 `json:"outstanding"` // confirmed messages not yet received; they are lost if the queue is drained
 	Acked       uint64 `json:"acked"`       // ACKs that the broker confirmed
 	Recovered   uint64 `json:"recovered"`
-	Redelivered uint64 `json:"redelivered"` // counts deliveries, not messages
-	Duplicates  uint64 `json:"duplicates"`  // counts deliveries, not messages
+	Redelivered uint64 `json:"redelivered"` // number of allowed repeated deliveries
+	Duplicates  uint64 `json:"duplicates"`  // number of forbidden repeated deliveries
 	OutOfOrder  uint64 `json:"out_of_order"`
-	Phantom     uint64 `json:"phantom"` // counts deliveries, not messages
-	Corrupt     uint64 `json:"corrupt"` // counts deliveries, not messages
+	Phantom     uint64 `json:"phantom"` // number of deliveries of messages that were never sent
+	Corrupt     uint64 `json:"corrupt"` // number of deliveries with a modified body
 }
 
 // Violations describes each violated guarantee, and returns nil if there is none. Outstanding

@@ -125,8 +125,6 @@ func policyLesson(name, policy, title, about, promise string, steps func() []Ste
 		}}
 }
 
-// The two sync policy lessons inject the same faults and differ only in the policy.
-
 func syncLocalLesson() Lesson {
 	return syncLesson("sync-local", "local_disk", "Partition with local_disk", "Isolate the leader under local_disk and count the lost messages", true)
 }
@@ -135,6 +133,7 @@ func syncQuorumLesson() Lesson {
 	return syncLesson("sync-quorum", "quorum_disk", "Partition with quorum_disk", "Isolate the leader under quorum_disk and verify that no message is lost", false)
 }
 
+// syncLesson returns a lesson that partitions the leader under the given sync policy.
 func syncLesson(name, policy, title, about string, loses bool) Lesson {
 	promise := "A send is confirmed after a quorum (2 of 3 nodes) has the message on disk."
 	if loses {

@@ -5,8 +5,6 @@ import (
 	"slices"
 )
 
-// The two power-loss lessons inject the same faults and differ only in the sync policy.
-
 func powerMemLesson() Lesson {
 	return powerLesson("power-mem", "quorum_mem", "Power loss with quorum_mem", "Power off all nodes under quorum_mem and count the lost messages", true)
 }
@@ -15,6 +13,7 @@ func powerDiskLesson() Lesson {
 	return powerLesson("power-disk", "quorum_disk", "Power loss with quorum_disk", "Power off all nodes under quorum_disk and verify that no message is lost", false)
 }
 
+// powerLesson returns a lesson that powers off all nodes under the given sync policy.
 func powerLesson(name, policy, title, about string, loses bool) Lesson {
 	promise := "A send is confirmed after a quorum (2 of 3 nodes) has synced the message to disk with fsync."
 	if loses {

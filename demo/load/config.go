@@ -25,11 +25,11 @@ type Config struct {
 	Addresses []string // STOMP addresses of the nodes
 	Login     string
 	Passcode  string
-	TLS       *tls.Config // nil disables TLS
+	TLS       *tls.Config // TLS settings of the clients; nil disables TLS
 
 	Rate      float64  // total messages per second; 0 pauses the producers
 	Producers int      // number of producers; default 4
-	Consumers int      // assigned to the queues round-robin; default 1 per queue
+	Consumers int      // number of consumers, assigned to the queues round-robin; default 1 per queue
 	Queues    []string // producers are assigned to them round-robin; default demo.orders
 	BodySize  int      // body size in bytes; default 256
 	Prefetch  int      // prefetch limit of each consumer; default 100

@@ -31,15 +31,15 @@ type Load struct {
 	ledger    *ledger.Ledger
 	rate      atomic.Uint64 // messages per second, as math.Float64bits
 	wake      chan struct{} // wakes a paused producer after SetRate
-	clientsMu sync.Mutex    // serializes Drain and the addition of clients
+	clientsMu sync.Mutex    // clientsMu serializes Drain and the addition of clients
 	name      string        // random ID of this load, sent in runHeader
 
 	consumerDelay atomic.Int64  // processing time per message in nanoseconds
 	nacks         atomic.Uint64 // number of NACKs sent for poison messages
 
-	ctx         context.Context // cancelled by Close
+	ctx         context.Context // Close cancels this context
 	cancel      context.CancelFunc
-	sendCtx     context.Context // cancelled to stop the producers
+	sendCtx     context.Context // the producers stop when sendCtx is cancelled
 	stopSending context.CancelFunc
 	prodWG      sync.WaitGroup
 	wg          sync.WaitGroup
@@ -47,7 +47,7 @@ type Load struct {
 	producers []*client.Client
 	consumers []*client.Client
 
-	mu      sync.Mutex // guards the fields below
+	mu      sync.Mutex // mu guards the fields below
 	stats   receiptStats
 	latency *hdrhistogram.Histogram // send latencies in microseconds
 	resumed chan struct{}           // non-nil while consumers are paused; closed to resume them
@@ -192,7 +192,7 @@ func (l *Load) runProducer(ctx context.Context, c *client.Client, account int, d
 }
 
 func (l *Load) sendMessage(ctx context.Context, c *client.Client, account int, dest string) {
-	if c.Wait(ctx) != nil { // not connected, so there is no send to record
+	if c.Wait(ctx) != nil { // the client is not connected, so there is no send to record
 		return
 	}
 	k := l.ledger.Sent(account)
@@ -210,7 +210,7 @@ func (l *Load) sendMessage(ctx context.Context, c *client.Client, account int, d
 		l.cfg.OnReceipt(r.ConnectedAt, r.At)
 	case errors.Is(err, client.ErrRefused):
 		l.ledger.Refused(k)
-	default: // includes messages that were never written
+	default: // a message that was never written also counts as in doubt
 		l.ledger.InDoubt(k)
 	}
 }

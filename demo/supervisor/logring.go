@@ -139,7 +139,7 @@ func (r *logRing) linesAfter(after uint64) (lines []adminapi.LogLine, dropped ui
 type lineWriter struct {
 	ring *logRing
 
-	mu        sync.Mutex // guards the fields below; a blocked Write can outlive the process
+	mu        sync.Mutex // mu guards the fields below; a blocked Write can outlive the process
 	buf       []byte
 	truncated bool // the current line exceeded lineMax
 }

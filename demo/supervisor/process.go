@@ -19,10 +19,10 @@ import (
 
 // Config configures a [Process].
 type Config struct {
-	Name    string   // used in messages and as the log file name; required
+	Name    string   // process name for messages and the log file; required
 	Path    string   // path of the executable; required
 	Args    []string // command-line arguments, without the program name
-	Env     []string // added to the environment of the parent
+	Env     []string // environment variables in addition to those of the parent
 	LogDir  string   // directory for NAME.log; if empty, output stays in memory only
 	OnEvent func(Event)
 	Logger  *slog.Logger
@@ -66,12 +66,12 @@ type Process struct {
 	log *logRing
 	op  chan struct{} // semaphore that serializes starting and signalling
 
-	eventMu sync.Mutex // held while OnEvent runs, to keep events in order
+	eventMu sync.Mutex // eventMu is held while OnEvent runs, to keep events in order
 
-	mu            sync.Mutex // guards the fields below
+	mu            sync.Mutex // mu guards the fields below
 	status        Status
 	exitRequested bool          // the next exit was requested by a caller
-	exited        chan struct{} // closed when the current child has been reaped
+	exited        chan struct{} // exited is closed when the current child has been reaped
 	closed        bool
 }
 

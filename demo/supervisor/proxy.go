@@ -63,11 +63,11 @@ type Proxy struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu         sync.Mutex // guards the fields below
+	mu         sync.Mutex // mu guards the fields below
 	conns      map[*proxyConn]struct{}
 	cut        bool
 	mode       CutMode
-	cutChanged chan struct{} // closed and replaced when cut or mode changes
+	cutChanged chan struct{} // the channel is closed and replaced when cut or mode changes
 	delay      time.Duration
 	rate       float64 // bytes per second per connection and direction; 0 is unlimited
 	forwarded  uint64

@@ -32,12 +32,12 @@ type chunk struct {
 // proxyConn is one proxied connection.
 type proxyConn struct {
 	p      *Proxy
-	ctx    context.Context // cancelled on reset or after both directions end
+	ctx    context.Context // ctx is cancelled on reset or after both directions end
 	cancel context.CancelFunc
 
 	mu     sync.Mutex
 	client net.Conn
-	server net.Conn // nil until the target is connected
+	server net.Conn // connection to the target; nil until it is established
 	dead   bool
 }
 
@@ -102,7 +102,7 @@ func (pc *proxyConn) forward(from, to net.Conn, way direction) {
 	var reader sync.WaitGroup
 	reader.Go(func() { pc.runRead(from, ch) })
 	if err := pc.runWrite(to, ch, way); err != nil {
-		pc.reset() // also unblocks the reader
+		pc.reset() // the reset also unblocks the reader
 	}
 	reader.Wait()
 }

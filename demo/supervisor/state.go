@@ -24,9 +24,9 @@ type State string
 // Process states.
 const (
 	StateIdle     State = "idle"     // the process has never been started
-	StateStarting State = "starting" // started, but Ready has not been called
+	StateStarting State = "starting" // the process has started, but Ready has not been called
 	StateRunning  State = "running"
-	StatePaused   State = "paused" // frozen by SIGSTOP
+	StatePaused   State = "paused" // the process is frozen by SIGSTOP
 	StateExited   State = "exited"
 )
 
@@ -40,7 +40,7 @@ type Exit struct {
 	Code      int            // exit code; -1 if killed by a signal or never started
 	Signal    syscall.Signal // terminating signal; 0 after a normal exit
 	At        time.Time
-	Requested bool   // caused by Kill, Stop, Close or ExpectExit
+	Requested bool   // Kill, Stop, Close or ExpectExit caused the exit
 	Err       string // error from starting or waiting for the process, if any
 }
 
@@ -60,7 +60,7 @@ func (e Exit) String() string {
 type Status struct {
 	Name       string
 	State      State
-	PID        int       // 0 if the process is not alive
+	PID        int       // process ID; 0 if the process is not alive
 	Since      time.Time // time of the last state change
 	Generation int       // number of starts so far
 	Exit       *Exit     // most recent exit; nil before the first one

@@ -24,7 +24,7 @@ type recorder struct {
 	round int
 	began time.Time
 
-	mu   sync.Mutex // guards the fields below
+	mu   sync.Mutex // mu guards the fields below
 	h    history.History
 	last time.Time // time of the latest delivery
 }

@@ -29,7 +29,7 @@ type Config struct {
 
 	NoStorageFaults bool // omit storage faults from random plans
 
-	Progress func(string) // called with each progress line; may be nil
+	Progress func(string) // receives each progress line; may be nil
 	Logger   *slog.Logger
 }
 

@@ -18,7 +18,7 @@ const (
 	topic        = "/topic/torture"
 	orderedQueue = "/queue/torture.ordered"
 	autoQueue    = "/queue/torture.auto"
-	backlogQueue = "/queue/torture.attic" // not consumed until the final drain
+	backlogQueue = "/queue/torture.attic" // this queue has no consumer until the final drain
 	deadLetters  = "/queue/torture.dead"
 
 	redeliveriesMax = 3
@@ -50,7 +50,7 @@ type workers struct {
 	addresses []string
 	rng       *rand.Rand // seeds the generators of the individual workers
 
-	mu       sync.Mutex // guards the fields below
+	mu       sync.Mutex // mu guards the fields below
 	refusals map[string]int
 
 	load, drain sync.WaitGroup

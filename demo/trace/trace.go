@@ -49,7 +49,7 @@ type Trace struct {
 	ID       string
 	Position uint64 // log position of the message
 	Begun    time.Time
-	Steps    []Step // ordered by time
+	Steps    []Step // steps in time order
 }
 
 // Text formats the trace as a table.

@@ -45,7 +45,7 @@ type Menu struct {
 
 	target   string // selected node or process
 	cursor   int
-	undo     request   // reverses the last action; zero if that is impossible
+	undo     request   // request that reverses the last action; zero if there is none
 	lastSeen time.Time // time of the newest action event in a snapshot
 }
 

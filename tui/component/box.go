@@ -8,7 +8,7 @@ import (
 
 // Box is a border with a title in its top edge and a footer in its bottom edge.
 type Box struct {
-	Title  string // may contain color sequences
+	Title  string // text in the top edge; may contain color sequences
 	Right  string // text at the right end of the top edge
 	Footer string // text at the right end of the bottom edge
 	Focus  bool   // draw a double border and a focus marker

@@ -21,39 +21,39 @@ type Snapshot struct {
 	Seq     uint64    // increases by one with each snapshot
 	Cluster string
 
-	Nodes       []Node // sorted by ID
+	Nodes       []Node // all known nodes, sorted by ID
 	Tree        Tree
-	Queues      []QueueRow // sorted by name, as last reported by a leader
+	Queues      []QueueRow // queues as last reported by a leader, sorted by name
 	QueuesFrom  string     // ID of the node that reported Queues
 	QueuesAt    time.Time  // time at which Queues was reported; zero if never
 	Events      []adminapi.Event
 	EventsTotal uint64 // number of events received; Events holds only the newest
 	Failovers   []failover.Run
 	Ledger      Ledger
-	Processes   []Process // empty for an attached cluster
+	Processes   []Process // child processes of a demo; empty for an attached cluster
 	Launched    bool
 
 	Servers   []ZKServer // ZooKeeper servers; empty if they are not polled
 	Links     []Link     // proxied links; empty for an attached cluster
 	Logs      []LogLine
 	LogsTotal uint64          // number of log lines seen; Logs holds only the newest
-	Playback  *PlaybackStatus // nil unless a recording is being played
-	Lesson    *Lesson         // nil unless a lesson is running
-	SSH       *SSHInfo        // nil unless the console is shared over SSH
+	Playback  *PlaybackStatus // playback position; nil unless a recording is being played
+	Lesson    *Lesson         // lesson state; nil unless a lesson is running
+	SSH       *SSHInfo        // connection details; nil unless the console is shared over SSH
 	Chains    Chains
 	Usage     ConsoleUsage // resource usage of the console process
 
 	InRate  []float64 // enqueued messages per second, newest last; NaN if unknown
 	OutRate []float64
 
-	forecasts *forecastCache // may be nil
+	forecasts *forecastCache // cached election simulations; may be nil
 
 	// Derive sets the following fields.
 	Leader         string // ID of the leader of the newest epoch; "" if none
 	Epoch          uint64
 	Health         Health
 	DegradedReason string          // problems of a cluster that has a leader; "" if none
-	Quorum         adminapi.Quorum // reported by the leader, or else counted by the console
+	Quorum         adminapi.Quorum // quorum state as the leader reports it, or else as the console counts it
 	QuorumKnown    bool            // Quorum was reported by the leader
 	QueuesStale    bool            // Queues does not come from a responsive current leader
 }
@@ -87,7 +87,7 @@ type Node struct {
 	Error    string    // error of the last request; "" on success
 	Refused  bool      // the last request failed with "connection refused"
 	Status   adminapi.Status
-	CPU      float64 // percent of one core; -1 if unknown
+	CPU      float64 // CPU usage in percent of one core; -1 if unknown
 	InRate   float64 // enqueued messages per second; -1 if unknown
 	OutRate  float64
 	ByteRate float64   // log growth in bytes per second; -1 if unknown
@@ -115,11 +115,11 @@ type QueueRow struct {
 
 // Ledger counts the messages of the load generator by outcome.
 type Ledger struct {
-	OK         bool // false if no load generator runs; the counters are then invalid
+	OK         bool // a load generator is running, so the counters are valid
 	Sent       uint64
 	Receipted  uint64
 	Received   uint64
-	Lost       uint64 // confirmed but never delivered
+	Lost       uint64 // messages that were confirmed but never delivered
 	Duplicates uint64
 	OutOfOrder uint64
 	InDoubt    uint64 // outcome unknown: the connection failed before the receipt
@@ -138,7 +138,7 @@ const (
 // Process is a child process of a launched cluster.
 type Process struct {
 	Name  string // node ID or ZooKeeper server name
-	Kind  string // "node" or "zookeeper"
+	Kind  string // process type: "node" or "zookeeper"
 	State string
 	PID   int
 	Since time.Time // time of the last state change
@@ -151,16 +151,16 @@ type Tree struct {
 	At         time.Time // time of the last successful read; zero if none
 	Error      string    // error of the last read; "" on success
 	Foreign    bool      // the members are ActiveMQ brokers, not Baton nodes
-	Derived    bool      // built from node statuses instead of read from ZooKeeper
+	Derived    bool      // the tree was built from node statuses instead of read from ZooKeeper
 	Path       string
 	Server     string
 	SessionMS  int // negotiated session timeout in milliseconds
 	Replicas   int
 	Epoch      uint64
-	Phase      string // "sealing" or "elected"; "" before the first election
+	Phase      string // election phase: "sealing", "elected", or "" before the first election
 	Leader     string
 	Registered []string // IDs of the voting members
-	Members    []Member // sorted by znode sequence number
+	Members    []Member // member znodes, sorted by sequence number
 	// View is the same state in the form that the election rules use. It is zero if Derived is set.
 	View election.View
 }

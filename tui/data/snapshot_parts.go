@@ -47,7 +47,7 @@ type ZKServer struct {
 	Address     string
 	At          time.Time // time of the last response; zero if none
 	Error       string    // error of the last request; "" on success
-	Mode        string    // "leader", "follower", "standalone" or "observer"
+	Mode        string    // server role: "leader", "follower", "standalone" or "observer"
 	Version     string
 	Connections int
 	NodeCount   int

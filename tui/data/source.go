@@ -67,13 +67,13 @@ type Config struct {
 	Nodes   []Endpoint
 	// Login and Passcode authenticate the STOMP connection of Trace.
 	Login, Passcode string
-	CLI             CLI // used to display equivalent commands
+	CLI             CLI // settings for displaying the command line of an action
 	// Tree reads the cluster state from ZooKeeper. The Source also polls every node that it finds
 	// there. If Tree is nil, the state is derived from the node statuses.
 	Tree        TreeReader
-	TreeChanged <-chan struct{} // optional; a value triggers an immediate tree read
+	TreeChanged <-chan struct{} // optional channel; each value triggers an immediate tree read
 	ZKServers   []string        // host:port of the ZooKeeper servers to poll
-	Local       Local           // nil for an attached cluster
+	Local       Local           // cluster that this program launched; nil for an attached cluster
 	// Lesson, if not nil, returns the running lesson. It must not block.
 	Lesson func() *Lesson
 
@@ -126,10 +126,10 @@ type Source struct {
 
 	mu struct {
 		sync.Mutex
-		pollers map[string]*poller // keyed by admin address
+		pollers map[string]*poller // node pollers by admin address
 		tree    Tree
 		events  eventLog
-		runs    failoverLog // used only for attached clusters
+		runs    failoverLog // failovers of an attached cluster; a launched cluster tracks its own
 		logs    logBuffer
 		servers []ZKServer
 		queues  queueLog

@@ -10,7 +10,7 @@ type State uint8
 
 // Node states.
 const (
-	StateUnknown     State = iota // unreachable for an unknown reason
+	StateUnknown     State = iota // the node is unreachable for an unknown reason
 	StateDown                     // the process has exited
 	StatePaused                   // the process is stopped by SIGSTOP
 	StateStarting                 // the process runs but has not joined the cluster
@@ -24,10 +24,10 @@ const (
 	StateProbing                  // follower that is comparing its log with the leader's
 	StateLagging                  // follower that has fallen behind
 	StateLearner                  // follower without a vote
-	StateSealed                   // has sealed an epoch and waits for its leader
-	StateElecting                 // has no leader to follow
-	StateWaiting                  // waits for ZooKeeper, other members or the leader's address
-	StateElected                  // has won the election but is not leading yet
+	StateSealed                   // the node has sealed an epoch and waits for its leader
+	StateElecting                 // the node has no leader to follow
+	StateWaiting                  // the node waits for ZooKeeper, other members or the leader's address
+	StateElected                  // the node has won the election but is not leading yet
 	StateRefused
 	StateFailed
 	StateStopping

@@ -15,7 +15,7 @@ type Confirm struct {
 	// other key cancels.
 	Word       string
 	OnAccept   func() tea.Cmd
-	OnMismatch func() tea.Cmd // called if the user enters other text than Word; required if Word is set
+	OnMismatch func() tea.Cmd // handles input that differs from Word; required if Word is set
 
 	input *Input
 }

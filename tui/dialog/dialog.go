@@ -25,7 +25,7 @@ type Dialog interface {
 
 // Stack holds the open dialogs. The zero value is an empty stack.
 type Stack struct {
-	Area    // set by the root model whenever the terminal size changes
+	Area    // the root model updates Area whenever the terminal size changes
 	dialogs []Dialog
 }
 

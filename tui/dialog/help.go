@@ -37,7 +37,7 @@ func (h *Help) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 }
 
 const (
-	minColumnWidth = 38 // in cells
+	minColumnWidth = 38 // minimum width of a help column, in cells
 	maxColumns     = 3
 )
 

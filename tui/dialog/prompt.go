@@ -11,7 +11,7 @@ import (
 type Prompt struct {
 	Title, Text string
 	Input       *Input
-	OnSubmit    func(text string) tea.Cmd // called after the prompt has closed
+	OnSubmit    func(text string) tea.Cmd // receives the entered text after the prompt has closed
 }
 
 // HandleKey implements [Dialog].

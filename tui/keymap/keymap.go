@@ -30,7 +30,7 @@ type Binding struct {
 	Topic       string   // heading in the help; defaults to the name of the screen
 	Scope       Scope
 	InFooter    bool   // list the binding in the footer
-	FooterLabel string // replaces Label in the footer if not empty
+	FooterLabel string // label in the footer; defaults to Label
 	Mutates     bool   // the action changes the cluster, so a read-only console refuses it
 	Disabled    string // reason why the action is unavailable; empty if it is available
 	Run         func() tea.Cmd

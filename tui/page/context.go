@@ -45,8 +45,8 @@ type Context struct {
 	Dialogs dialog.Stack
 
 	Base      context.Context // parent context of all commands
-	Queues    Queues          // nil if queues cannot be accessed
-	Teacher   Teacher         // nil if this console cannot run lessons
+	Queues    Queues          // queue operations; nil if queues cannot be accessed
+	Teacher   Teacher         // lesson control; nil if this console cannot run lessons
 	Launched  bool            // the console started the cluster
 	ReadOnly  string          // reason why changes to the cluster are refused; empty if they are allowed
 	ExportDir string          // directory for saved files; empty disables saving

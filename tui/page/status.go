@@ -10,7 +10,7 @@ import (
 
 // Status is the message that temporarily replaces the key hints in the footer.
 type Status struct {
-	Text       string // empty if there is no message
+	Text       string // message text; empty if there is no message
 	IsError    bool
 	generation int // prevents the timer of an older message from clearing a newer one
 }

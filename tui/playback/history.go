@@ -12,7 +12,7 @@ import (
 // if the snapshots hold many queues or do not share their event arrays.
 const (
 	maxSnapshots = 480
-	minSnapshots = 20                     // kept even if they exceed maxRows
+	minSnapshots = 20                     // this many snapshots are kept even if they exceed maxRows
 	maxRows      = 100_000                // queue and event rows in all snapshots together
 	minInterval  = 100 * time.Millisecond // closer snapshots are merged unless they add events
 	maxPinned    = 200                    // snapshots kept for replaying the last failover
@@ -26,7 +26,7 @@ type entry struct {
 
 // history holds the recent snapshots of a live cluster.
 type history struct {
-	recent []entry // oldest first
+	recent []entry // recent snapshots, oldest first
 	rows   int     // sum of the rows of recent
 	pinned []entry // snapshots of the last failover that were evicted from recent
 }

@@ -40,15 +40,15 @@ type Navigator interface {
 type Controller struct {
 	ctx    *page.Context
 	nav    Navigator
-	player *record.Player // nil unless this console plays a recording
+	player *record.Player // player of the recording; nil for a live cluster
 
 	history    history
-	frozen     *data.Snapshot // displayed instead of the live snapshot if not nil
+	frozen     *data.Snapshot // snapshot that replaces the live one on screen; nil if the display is live
 	receivedAt time.Time      // local time at which the live snapshot arrived
 	now        time.Time      // stopwatch time on the clock of the live snapshot
 	ticking    bool           // a TickMsg is pending
 
-	replay     *record.Playback // nil unless a failover of the live cluster is being replayed
+	replay     *record.Playback // replay of a failover of the live cluster; nil if none is active
 	advancedAt time.Time        // time of the last FrameMsg
 	generation int              // generation of the pending FrameMsg
 }

@@ -118,7 +118,7 @@ func applyEvent(s, after *data.Snapshot, e adminapi.Event) {
 	case adminapi.KindServing:
 		st.Role, st.State, st.Epoch, st.Leader = adminapi.RoleLeader, adminapi.StateServing, e.Epoch, e.Node
 		if a := after.NodeByID(e.Node); a != nil && a.Status.Role == adminapi.RoleLeader && a.Status.Epoch == e.Epoch {
-			n.Status = a.Status // includes the followers
+			n.Status = a.Status // the later status also lists the followers
 		}
 	case adminapi.KindFollowing:
 		st.Role, st.State, st.Epoch, st.Leader = adminapi.RoleFollower, adminapi.StateProbing, e.Epoch, e.Fields["leader"]

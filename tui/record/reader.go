@@ -26,7 +26,7 @@ type Recording struct {
 	Truncated bool // the file ends in the middle of a frame
 
 	frames []frame
-	events []adminapi.Event // in order of arrival
+	events []adminapi.Event // all events in order of arrival
 	logs   []data.LogLine
 
 	at        int // index of the frame that parts and series reflect; -1 if none

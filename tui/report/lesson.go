@@ -14,7 +14,7 @@ type Lesson struct {
 	Name   string       `json:"lesson"`
 	Title  string       `json:"title"`
 	Failed string       `json:"failed,omitempty"` // expected result that was not observed
-	Steps  []LessonStep `json:"steps"`            // only the steps that were reached
+	Steps  []LessonStep `json:"steps"`            // steps that the lesson reached
 	Scores []Score      `json:"scores,omitempty"` // audience scores, cumulative over all lessons
 }
 
@@ -25,7 +25,7 @@ type LessonStep struct {
 	Question    string   `json:"question,omitempty"`
 	Choices     []string `json:"choices,omitempty"`
 	Guess       string   `json:"guess,omitempty"`    // choice that the learner or trainer predicted
-	Answer      string   `json:"answer,omitempty"`   // correct choice
+	Answer      string   `json:"answer,omitempty"`   // text of the correct choice
 	Audience    []int    `json:"audience,omitempty"` // number of audience votes for each choice
 	Did         string   `json:"did,omitempty"`
 	Showed      []string `json:"showed"`

@@ -41,7 +41,7 @@ type Messages struct {
 	Lost       uint64 `json:"lost"`
 	Duplicates uint64 `json:"duplicates"`
 	OutOfOrder uint64 `json:"out_of_order"`
-	InDoubt    uint64 `json:"in_doubt"` // outcome unknown
+	InDoubt    uint64 `json:"in_doubt"` // sends with an unknown outcome
 	Resent     uint64 `json:"resent"`   // in-doubt messages resolved by resending
 }
 

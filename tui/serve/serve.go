@@ -76,7 +76,7 @@ type Server struct {
 	cfg      Config
 	ssh      *ssh.Server
 	ln       net.Listener
-	ctx      context.Context // canceled by Close
+	ctx      context.Context // Close cancels this context
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup // tracks runServe
 	sessions sync.WaitGroup // tracks the active sessions
@@ -84,7 +84,7 @@ type Server struct {
 
 	fingerprint string // SHA-256 fingerprint of the host key
 
-	mu     sync.Mutex // guards closed and joined
+	mu     sync.Mutex // mu guards closed and joined
 	closed bool
 	joined int // total number of voters so far
 }

@@ -12,8 +12,8 @@ var ErrBadOption = errors.New("invalid display option")
 
 // Options holds the user's display options. An empty string means "auto".
 type Options struct {
-	Theme string // auto, dark, light or mono
-	Color string // auto, always or never; overrides NO_COLOR
+	Theme string // theme name: auto, dark, light or mono
+	Color string // color mode: auto, always or never; it overrides NO_COLOR
 	ASCII bool
 }
 

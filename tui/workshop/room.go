@@ -30,11 +30,11 @@ type Cluster struct {
 // Room assigns seats to SSH logins and owns their clusters. It is safe for concurrent use.
 type Room struct {
 	open   func(ctx context.Context, seat int) (*Cluster, error)
-	ctx    context.Context // canceled by Close
+	ctx    context.Context // Close cancels this context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu    sync.Mutex // guards the fields of all seats
+	mu    sync.Mutex // mu guards the fields of all seats
 	seats []*seat
 }
 

@@ -157,7 +157,7 @@ func (m *Model) View() string {
 	lines := []string{component.FitSpread(m.w, [2]string{title, m.cfg.Budget + " "}, [2]string{title, ""})}
 	if a := m.cfg.SSHInfo(); a != nil {
 		join, key := " "+t.Paint(style.Accent, a.Command), t.Paint(style.Dim, " host key "+a.Fingerprint)
-		if component.Width(join)+component.Width(key) < m.w { // otherwise the fingerprint gets its own line
+		if component.Width(join)+component.Width(key) < m.w { // the host key fingerprint fits on the same line
 			join, key = join+" "+key, ""
 		}
 		if lines = append(lines, join); key != "" {

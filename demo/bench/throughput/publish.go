@@ -17,7 +17,7 @@ type recorder struct {
 	running atomic.Bool
 	n       atomic.Int64
 
-	mu      sync.Mutex // guards the fields below
+	mu      sync.Mutex // mu guards the fields below
 	latency *hdrhistogram.Histogram
 	err     error
 }
@@ -63,7 +63,7 @@ type producer struct {
 	queues    []string
 	body      []byte
 	window    chan struct{}
-	onReceipt func(time.Duration) // called with the latency of each receipt
+	onReceipt func(time.Duration) // onReceipt is called with the latency of each receipt
 	onError   func(error)
 }
 

@@ -60,7 +60,7 @@ const rawStartTimeout = 30 * time.Second
 // rawProcess is a helper process that appends the batches it receives, one at a time. A request is
 // a 4-byte little-endian length followed by the batch. The response is one byte.
 type rawProcess struct {
-	mu     sync.Mutex // serializes appends
+	mu     sync.Mutex // mu serializes appends
 	conn   net.Conn
 	cmd    *exec.Cmd
 	stderr *bytes.Buffer // read only after the process has exited

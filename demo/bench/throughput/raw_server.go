@@ -62,7 +62,7 @@ type rawNode struct {
 
 func (n *rawNode) serve(conn net.Conn) error {
 	var length [4]byte
-	var bufs [2][]byte // alternated, because the slowest replica may still read the previous batch
+	var bufs [2][]byte // two buffers alternate, because the slowest replica may still read the previous batch
 	for turn := 0; ; turn++ {
 		if _, err := io.ReadFull(conn, length[:]); err != nil {
 			return nil // the parent has ended the measurement
@@ -109,7 +109,7 @@ func (n *rawNode) append(b []byte) error {
 
 // rawLog is an unlinked, zero-filled file that is synced in the same way as the write-ahead log.
 type rawLog struct {
-	mu sync.Mutex // serializes appends
+	mu sync.Mutex // mu serializes appends
 	f  vfs.File
 	at int64
 }

@@ -69,7 +69,7 @@ func findWorkload(name string) (Workload, error) {
 type Target struct {
 	Name string
 	URI  string      // broker URI in the format of client.ParseURI
-	TLS  *tls.Config // used for stomp+ssl://; nil uses the system CA pool
+	TLS  *tls.Config // TLS settings for stomp+ssl:// URIs; nil uses the system CA pool
 	PIDs []int       // local broker processes; if empty, CPU time is not measured
 
 	OpenWire bool // use OpenWire instead of STOMP

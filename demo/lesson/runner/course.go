@@ -20,7 +20,7 @@ type CourseConfig struct {
 	Cluster cluster.Config
 	Load    load.Config
 	Passed  []string          // names of the lessons passed in earlier runs
-	OnPass  func(name string) // called for each passed lesson; may be nil
+	OnPass  func(name string) // receives the name of each passed lesson; may be nil
 }
 
 // Course runs lessons on one cluster, one at a time and in any order. It is safe for concurrent
@@ -28,11 +28,11 @@ type CourseConfig struct {
 // cancelled.
 type Course struct {
 	cfg CourseConfig
-	ctx context.Context // cancelled to stop the course
+	ctx context.Context // the course stops when ctx is cancelled
 
 	mu struct {
 		sync.Mutex
-		now      *lessonRun // nil until the first lesson starts
+		now      *lessonRun // current lesson; nil until the first lesson starts
 		earlier  []*lessonRun
 		passed   []string
 		starting bool
@@ -44,7 +44,7 @@ type Course struct {
 type lessonRun struct {
 	*lesson.Session
 	stop  context.CancelFunc
-	polls []poll // indexed by step
+	polls []poll // audience poll of each step
 }
 
 // NewCourse returns a course with no lesson running.

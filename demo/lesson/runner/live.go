@@ -21,7 +21,7 @@ import (
 type liveCluster struct {
 	cluster *cluster.Cluster
 
-	mu       sync.Mutex // guards the fields below
+	mu       sync.Mutex // mu guards the fields below
 	events   []adminapi.Event
 	last     uint64
 	queues   []adminapi.Queue

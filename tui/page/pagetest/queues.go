@@ -12,7 +12,7 @@ import (
 // Queues is a fake [page.Queues] that returns fixed data, including text with escape sequences.
 type Queues struct {
 	Calls []string // one line per call, with its arguments
-	Err   error    // returned by every method
+	Err   error    // error that every method returns
 }
 
 // Browse implements [page.Queues].

@@ -19,7 +19,7 @@ import (
 // clientsDialog lists client connections, sorted by their number of unacknowledged messages.
 type clientsDialog struct {
 	owner       *Page
-	queue       string // lists only the consumers of this queue if not empty
+	queue       string // queue whose consumers are listed; empty lists all clients
 	list        []adminapi.Connection
 	err         error
 	loading     bool
