@@ -15,12 +15,15 @@ import (
 
 func helpCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "help [COMMAND...|TOPIC]",
+		Use:   "help [COMMAND...|TOPIC|TERM]",
 		Short: "Show the help of a command or a page of the manual",
 		Long: `Show the help of a command, or print a page of the manual as Markdown. The manual
 is part of the program and needs no network. "baton help topics" lists its pages.
-If a command and a topic have the same name, add .md to select the topic.`,
-		Example: "  baton help queue purge\n  baton help topics\n  baton help concepts | less",
+If a command and a topic have the same name, add .md to select the topic.
+
+Any other argument is a search term. The command prints each section of the
+manual whose heading contains the term.`,
+		Example: "  baton help queue purge\n  baton help topics\n  baton help concepts | less\n  baton help split brain",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			target, unknown := findHelpTarget(cmd.Root(), args)
 			switch {
@@ -28,11 +31,13 @@ If a command and a topic have the same name, add .md to select the topic.`,
 				return target.Help()
 			case target.HasParent():
 				return unknownCommand(target, unknown[0])
-			case len(args) > 1:
-				return cli.UsageError("unknown command or topic %q (see: baton help topics)", strings.Join(args, " "))
 			}
-			text, ok := topicText(cmd.Root(), args[0])
-			if !ok {
+			name := strings.Join(args, " ")
+			text := manualText(cmd.Root(), name)
+			switch {
+			case text == "" && len(args) > 1:
+				return cli.UsageError("unknown command or topic %q (see: baton help topics)", name)
+			case text == "":
 				return cli.UsageError("%w\nRun \"baton help topics\" to list the pages of the manual.", unknownCommand(target, args[0]))
 			}
 			_, err := io.WriteString(cmd.OutOrStdout(), text)
@@ -47,19 +52,27 @@ func findHelpTarget(root *cobra.Command, args []string) (target *cobra.Command, 
 	return target, resolved[len(strings.Fields(pathOf(target))) : len(resolved)-1]
 }
 
-// topicText returns the page of the manual with a given topic, file name or path. For the name
-// "topics", it returns the list of pages.
-func topicText(root *cobra.Command, name string) (text string, ok bool) {
+// manualText returns the page of the manual with a given topic, file name or path. For the name
+// "topics", it returns the list of pages. For any other name, it returns the matching sections,
+// or "" if there are none.
+func manualText(root *cobra.Command, name string) string {
 	if name == "topics" {
-		return listTopics(root), true
+		return listTopics(root)
 	}
 	name = strings.TrimSuffix(strings.TrimLeft(path.Clean(name), "./"), ".md") // as written in a link
 	for _, p := range docs.Pages() {
 		if strings.EqualFold(name, p.Topic) || strings.EqualFold(name+".md", p.Path) {
-			return p.Text, true
+			return p.Text
 		}
 	}
-	return "", false
+	if name == "" {
+		return ""
+	}
+	var sections []string
+	for _, s := range docs.Search(name) {
+		sections = append(sections, fmt.Sprintf("From \"baton help %s.md\":\n\n%s\n", s.Topic, strings.TrimSpace(s.Text)))
+	}
+	return strings.Join(sections, "\n")
 }
 
 // listTopics lists each page under a name that does not select a command.
@@ -72,6 +85,6 @@ func listTopics(root *cobra.Command) string {
 		}
 		writeRow(w, "  "+p.Topic, flagColumn, p.Title)
 	}
-	fmt.Fprint(w, "\nRun \"baton help TOPIC\" to print a page.\n")
+	fmt.Fprint(w, "\nRun \"baton help TOPIC\" to print a page.\nRun \"baton help TERM\" to print the sections about a term, such as fencing.\n")
 	return w.String()
 }

@@ -41,8 +41,22 @@ func TestHelpPrefersCommandsToTopics(t *testing.T) {
 	assert.Contains(t, runHelp(t, cli.ExitOK), "baton help topics")
 }
 
+func TestHelpPrintsTheSectionsAboutATerm(t *testing.T) {
+	for _, term := range []string{
+		"high availability", "split brain", "partition", "fencing", "write-ahead", "fsync", "retention",
+		"compaction", "backpressure", "deduplication", "unacknowledged", "authentication", "authorization",
+		"permission", "mutual TLS", "rotation", "rolling", "recover", "troubleshoot", "health check",
+	} {
+		assert.Regexp(t, `(?im)^#+ .*`+term, runHelp(t, cli.ExitOK, strings.Fields(term)...))
+	}
+	out := runHelp(t, cli.ExitOK, "rolling upgrade")
+	assert.Regexp(t, `^From "baton help maintenance.md":\n\n## Rolling upgrade\n\nNodes`, out)
+	assert.NotContains(t, out, "## Membership changes")
+	assert.Contains(t, runHelp(t, cli.ExitOK, "ZooKeeper loss"), "### ZooKeeper data is lost")
+}
+
 func TestUnknownTopicIsUsageError(t *testing.T) {
-	for _, line := range []string{"nonsense", "concepts extra", "reference", "../docs.go"} {
+	for _, line := range []string{"nonsense", "concepts extra", "../docs.go"} {
 		assert.Contains(t, runHelp(t, cli.ExitUsage, strings.Fields(line)...), "baton help topics")
 	}
 }
