@@ -237,7 +237,7 @@ func TestCommandsReportUnreachableCluster(t *testing.T) {
 	}
 	for _, args := range []string{"status", "cluster transfer-leader", "node stop n1"} {
 		t.Run(args+" without a cluster", func(t *testing.T) {
-			baton(t, "", append(strings.Fields(args), "--zk", zk, "--zk-path", "/nothing")...).refused(t, 3, "there is no cluster at /nothing on "+zk)
+			baton(t, "", append(strings.Fields(args), "--zk", zk, "--zk-path", "/nothing")...).refused(t, 3, "there is no cluster at /nothing on "+zk+": start the nodes")
 		})
 	}
 	baton(t, "", "send", "orders", "--body", "x", "--zk", zk, "--uri", "127.0.0.1:1").refused(t, exitUsage, "--uri and --zk cannot be used together")

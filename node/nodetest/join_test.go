@@ -126,7 +126,7 @@ func TestNonMembersAreRefused(t *testing.T) {
 	t.Run("a non-member", func(t *testing.T) {
 		id := c.Add()
 		c.StartNodes(id)
-		require.Equal(t, "n4 is not a cluster member (the 3 members are n1, n2, n3); add it with baton member add n4, or baton member replace MEMBER --with n4", refused(id).Reason)
+		require.Equal(t, "n4 is not a cluster member (members: n1, n2, n3); add it with baton member add n4, or baton member replace MEMBER --with n4", refused(id).Reason)
 		healthyWithout(id)
 	})
 	t.Run("a member with another number of replicas", func(t *testing.T) {

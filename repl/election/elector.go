@@ -165,8 +165,8 @@ func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 			}
 		}
 	} else if len(c.Members) >= c.Replicas {
-		return refuse("%s is not a cluster member (the %d members are %s); add it with baton member add %[1]s, or baton member replace MEMBER --with %[1]s",
-			s.Node, c.Replicas, joinIDs(c.Members)), false
+		return refuse("%s is not a cluster member (members: %s); add it with baton member add %[1]s, or baton member replace MEMBER --with %[1]s",
+			s.Node, joinIDs(c.Members)), false
 	} else if s.Replicas > c.Replicas {
 		return refuse("%s was started with --replicas %d, but the cluster size is %d; restart it with --replicas %[3]d, "+
 			"or start the missing members and run: baton member add %[1]s", s.Node, s.Replicas, c.Replicas), false
@@ -453,7 +453,7 @@ func (e *Elector) suspicionReason(v View, s Self) string {
 		if why := s.ineligibleReason(); why != "" {
 			return why
 		}
-		return s.Node + " was restarted and must be elected again"
+		return s.Node + " stepped down or was restarted, and must be elected again"
 	}
 	if s.Following == c.Epoch && s.LinkUp {
 		return ""

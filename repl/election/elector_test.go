@@ -137,7 +137,10 @@ func TestDecide(t *testing.T) {
 		{name: "the elected promotes", kind: election.BecomeLeader, self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
 		{name: "the elected that was restarted does not", kind: election.Wait, suspect: 6, self: self("n2", func(s *election.Self) { s.Sealed, s.Following = 6, 0; s.LinkUp = false }),
-			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
+			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" }),
+			check: func(t *testing.T, d election.Decision) {
+				require.Contains(t, d.Reason, "n2 stepped down or was restarted")
+			}},
 		{name: "the loser waits for the address", kind: election.Wait, self: self("n3", func(s *election.Self) { s.Sealed, s.SealedHere, s.LinkUp, s.Following = 6, 6, false, 0 }),
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
 		{name: "and follows it", kind: election.Follow, self: self("n3", func(s *election.Self) { s.Sealed, s.SealedHere, s.LinkUp, s.Following = 6, 6, false, 0 }),

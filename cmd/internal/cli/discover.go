@@ -163,7 +163,7 @@ func ReadTree(ctx context.Context, at Target) (group.Snapshot, error) {
 }
 
 func noClusterError(at Target) error {
-	return Exit(ExitUnreachable, fmt.Errorf("there is no cluster at %s on %s: check --zk-path", at.Path, strings.Join(at.Servers, ",")))
+	return Exit(ExitUnreachable, fmt.Errorf("there is no cluster at %s on %s: start the nodes, or check --zk-path", at.Path, strings.Join(at.Servers, ",")))
 }
 
 // ZKAuthError returns the usage error for missing or wrong ZooKeeper credentials.
