@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"baton/cmd/internal/cli"
 	"baton/cmd/internal/setupcmd"
@@ -16,6 +17,13 @@ import (
 // BenchCommands returns the verbs of "bench".
 func BenchCommands() []*cobra.Command {
 	return []*cobra.Command{benchMessagesCommand(), benchFailoverCommand(), benchCatchUpCommand(), rawProcessCommand()}
+}
+
+// addClusterFlags adds the flags that configure the local cluster of a benchmark.
+func addClusterFlags(f *pflag.FlagSet, cfg *cluster.Config) {
+	f.IntVar(&cfg.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
+	f.IntVar(&cfg.Nodes, "nodes", 3, "number of nodes")
+	f.StringVar(&cfg.Sync, "sync", "quorum_disk", "sync `policy` of the nodes")
 }
 
 func benchFailoverCommand() *cobra.Command {
@@ -38,11 +46,11 @@ duration of each failover phase.`,
 					return fmt.Errorf("cannot create a directory for certificates: %w", err)
 				}
 				defer os.RemoveAll(dir)
-				who, err := setupcmd.SecureBenchCluster(dir, &cfg.Cluster)
+				login, err := setupcmd.SecureBenchCluster(dir, &cfg.Cluster)
 				if err != nil {
 					return err
 				}
-				cfg.Load.Login, cfg.Load.Passcode, cfg.Load.TLS = who.Login, who.Passcode, who.TLS
+				cfg.Load.Login, cfg.Load.Passcode, cfg.Load.TLS = login.Login, login.Passcode, login.TLS
 			}
 			cfg.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
 			r, err := bench.Failover(cmd.Context(), cfg)
@@ -60,9 +68,7 @@ duration of each failover phase.`,
 	f.IntVar(&cfg.Clients, "clients", 0, "number of extra clients that each send one message after the failure")
 	f.BoolVar(&tls, "tls", false, "use TLS and authentication")
 	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // BATON_TLS is a node's certificate directory, not a boolean
-	f.IntVar(&cfg.Cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
-	f.IntVar(&cfg.Cluster.Nodes, "nodes", 3, "number of nodes")
-	f.StringVar(&cfg.Cluster.Sync, "sync", "quorum_disk", "sync `policy` of the nodes")
+	addClusterFlags(f, &cfg.Cluster)
 	cli.AddLaunchZKFlag(f, &cfg.Cluster)
 	f.DurationVar(&cfg.Cluster.ZKSessionTimeout, "zk-session-timeout", 0, "ZooKeeper session timeout of the nodes (default 4s)")
 	f.DurationVar(&cfg.Cluster.ElectionTimeout, "election-timeout", 0, "election timeout of the nodes (default: 400ms to 1s)")

@@ -8,7 +8,6 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/demo/bench"
-	"baton/demo/cluster"
 	"baton/store/bytesize"
 )
 
@@ -42,9 +41,7 @@ before, during and after the outage.`,
 	f.DurationVar(&cfg.Settle, "timeout", 0, "time limit for growing the log, and for catching up (default 2m)")
 	f.IntVar(&cfg.Load.Producers, "producers", 16, "number of producers; each waits for its confirmations")
 	f.Var(bytesize.Flag(&cfg.Load.BodySize, 1024), "size", "size of a message body")
-	f.IntVar(&cfg.Cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
-	f.IntVar(&cfg.Cluster.Nodes, "nodes", 3, "number of nodes")
-	f.StringVar(&cfg.Cluster.Sync, "sync", "quorum_disk", "sync `policy` of the nodes")
+	addClusterFlags(f, &cfg.Cluster)
 	f.StringVar(&cfg.Cluster.DataDir, "data-dir", "", "keep the nodes' data in this `directory` (default: a temporary one)")
 	cli.AddLaunchZKFlag(f, &cfg.Cluster)
 	return cli.AddOutputFlag(c)

@@ -67,9 +67,7 @@ Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 	f.BoolVar(&b.tls, "tls", false, "also measure a second cluster that uses TLS")
 	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // BATON_TLS is a node's certificate directory, not a boolean
 	b.trust.AddFlags(c)
-	f.IntVar(&b.cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
-	f.IntVar(&b.cluster.Nodes, "nodes", 3, "number of nodes")
-	f.StringVar(&b.cluster.Sync, "sync", "quorum_disk", "sync `policy` of the nodes")
+	addClusterFlags(f, &b.cluster)
 	f.StringVar(&b.cluster.DataDir, "data-dir", "", "`directory` for the nodes' data and for --raw")
 	return cli.AddOutputFlag(c)
 }
@@ -147,7 +145,7 @@ func (b *benchMessages) launchSecure(ctx context.Context, dir string) (*cluster.
 	var t throughput.Target
 	cfg := b.cluster
 	cfg.Direct, cfg.BasePort = true, cfg.BasePort+tlsPortOffset
-	who, err := setupcmd.SecureBenchCluster(filepath.Join(dir, "tls"), &cfg)
+	login, err := setupcmd.SecureBenchCluster(filepath.Join(dir, "tls"), &cfg)
 	if err != nil {
 		return nil, t, err
 	}
@@ -156,7 +154,7 @@ func (b *benchMessages) launchSecure(ctx context.Context, dir string) (*cluster.
 		return nil, t, cli.LaunchFailure(err)
 	}
 	t = b.localTarget(c)
-	t.Name, t.URI, t.TLS = "baton, TLS", fmt.Sprintf("ssl://%s:%s@%s", who.Login, who.Passcode, t.URI), who.TLS
+	t.Name, t.URI, t.TLS = "baton, TLS", fmt.Sprintf("ssl://%s:%s@%s", login.Login, login.Passcode, t.URI), login.TLS
 	return c, t, nil
 }
 

@@ -84,6 +84,19 @@ func PrintList[T any](cmd *cobra.Command, list []T, table func(io.Writer, []T) e
 	return nil
 }
 
+// PrintTable is like [PrintList] for a table. The heading and the result of row contain
+// tab-separated cells.
+func PrintTable[T any](cmd *cobra.Command, list []T, heading string, row func(T) string) error {
+	return PrintList(cmd, list, func(w io.Writer, list []T) error {
+		t := NewTable(w)
+		fmt.Fprintln(t, heading)
+		for _, v := range list {
+			fmt.Fprintln(t, row(v))
+		}
+		return t.Flush()
+	})
+}
+
 // PrintJSONLine writes v as JSON on one line, for results that arrive as a stream.
 func PrintJSONLine(cmd *cobra.Command, v any) error { return writeJSON(cmd, v, false) }
 

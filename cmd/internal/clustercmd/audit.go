@@ -47,7 +47,7 @@ directory. Denied requests appear in the node's logs.`,
 				text := strings.Join([]string{c.Node, c.User, c.Remote, c.Verb, c.What, c.Outcome}, " ")
 				return since > 0 && time.Since(c.At) > since || !strings.Contains(strings.ToLower(text), strings.ToLower(match))
 			})
-			return cli.PrintList(cmd, list, printAuditEntries)
+			return cli.PrintTable(cmd, list, "TIME\tNODE\tUSER\tADDRESS\tACTION\tDETAILS\tMESSAGES\tOUTCOME", auditRow)
 		},
 	}
 	o.AddFlags(c)
@@ -95,17 +95,12 @@ func fetchAuditEntries(ctx context.Context, at cli.Target, warn io.Writer) ([]ad
 	return list, nil
 }
 
-// printAuditEntries prints an audit table. It escapes client-supplied text.
-func printAuditEntries(out io.Writer, list []adminapi.AuditEntry) error {
-	w := cli.NewTable(out)
-	fmt.Fprintln(w, "TIME\tNODE\tUSER\tADDRESS\tACTION\tDETAILS\tMESSAGES\tOUTCOME")
-	for _, c := range list {
-		messages := "-"
-		if c.Messages != nil {
-			messages = strconv.FormatUint(*c.Messages, 10)
-		}
-		what := strings.Trim(strconv.Quote(c.What), `"`)
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", c.At.Local().Format(time.DateTime), c.Node, c.User, c.Remote, c.Verb, what, messages, c.Outcome)
+// auditRow formats one audit entry as a table row. It escapes client-supplied text.
+func auditRow(c adminapi.AuditEntry) string {
+	messages := "-"
+	if c.Messages != nil {
+		messages = strconv.FormatUint(*c.Messages, 10)
 	}
-	return w.Flush()
+	what := strings.Trim(strconv.Quote(c.What), `"`)
+	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s", c.At.Local().Format(time.DateTime), c.Node, c.User, c.Remote, c.Verb, what, messages, c.Outcome)
 }

@@ -3,7 +3,6 @@ package clustercmd
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -42,7 +41,7 @@ membership change, a node is shown as joining or leaving.`,
 			if d.Snapshot.Cluster == nil {
 				return cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot read the membership: %s", cmp.Or(d.Outage(), "the cluster has no record in ZooKeeper")))
 			}
-			return cli.PrintList(cmd, listMembers(d), printMembers)
+			return cli.PrintTable(cmd, listMembers(d), "NODE\tMEMBERSHIP\tROLE\tSTATE\tSTOMP\tADMIN\tVERSION", memberRow)
 		},
 	}
 	cli.AddWatchFlag(c)
@@ -88,18 +87,13 @@ func listMembers(d cli.Cluster) (list []member) {
 	return list
 }
 
-func printMembers(w io.Writer, list []member) error {
-	t := cli.NewTable(w)
-	fmt.Fprintln(t, "NODE\tMEMBERSHIP\tROLE\tSTATE\tSTOMP\tADMIN\tVERSION")
-	for _, m := range list {
-		if !m.Reachable {
-			m.State = "unreachable"
-		}
-		cells := []string{m.Node, m.Membership, m.Role, m.State, m.StompAddress, m.AdminAddress, m.Version}
-		for i := range cells {
-			cells[i] = cmp.Or(cells[i], "-")
-		}
-		fmt.Fprintln(t, strings.Join(cells, "\t"))
+func memberRow(m member) string {
+	if !m.Reachable {
+		m.State = "unreachable"
 	}
-	return t.Flush()
+	cells := []string{m.Node, m.Membership, m.Role, m.State, m.StompAddress, m.AdminAddress, m.Version}
+	for i := range cells {
+		cells[i] = cmp.Or(cells[i], "-")
+	}
+	return strings.Join(cells, "\t")
 }

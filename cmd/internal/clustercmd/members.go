@@ -179,7 +179,7 @@ func (ch *memberChange) request(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	target, err := admin.ChangeMembers(ctx, ch.join, ch.leave)
-	if _, broke := errors.AsType[*url.Error](err); broke {
+	if _, disconnected := errors.AsType[*url.Error](err); disconnected {
 		err = fmt.Errorf("%w: the leader may have started the change; see baton member list", err)
 	}
 	return target, err
@@ -187,14 +187,14 @@ func (ch *memberChange) request(ctx context.Context) ([]string, error) {
 
 // changeProgress returns the condition that a membership change is waiting for. It returns "" if
 // the membership equals wanted and a leader is active, and an error if the change was canceled.
-func changeProgress(snap group.Snapshot, wanted []string) (waits string, err error) {
-	c, there := snap.Cluster, map[string]group.MemberData{}
+func changeProgress(snap group.Snapshot, wanted []string) (waiting string, err error) {
+	c, running := snap.Cluster, map[string]group.MemberData{}
 	for _, m := range snap.Members {
-		there[m.Data.Node] = m.Data
+		running[m.Data.Node] = m.Data
 	}
 	members := slices.Sorted(maps.Keys(c.Members))
 	switch done := slices.Equal(members, wanted); {
-	case done && c.Outgoing == nil && there[c.Leader].Address == "":
+	case done && c.Outgoing == nil && running[c.Leader].Address == "":
 		return "for a leader", nil
 	case done && c.Outgoing == nil:
 		return "", nil
@@ -203,7 +203,7 @@ func changeProgress(snap group.Snapshot, wanted []string) (waits string, err err
 	}
 	var all []string
 	for _, id := range wanted {
-		switch m, runs := there[id]; {
+		switch m, runs := running[id]; {
 		case slices.Contains(members, id):
 		case !runs:
 			all = append(all, "for "+id+" to start")

@@ -16,6 +16,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node"
 	"baton/node/admin/adminapi"
+	"baton/node/sleep"
 	"baton/repl/election"
 	"baton/store"
 	"baton/store/record"
@@ -152,6 +153,8 @@ func planRecovery(ctx context.Context, at cli.Target) (*recovery, error) {
 	})
 }
 
+const recoveryPollInterval = 100 * time.Millisecond
+
 // settleTimeout bounds the wait for a node that is in ZooKeeper and does not
 // respond. The session of a dead node expires sooner.
 const settleTimeout = 45 * time.Second
@@ -179,13 +182,8 @@ func discoverSettled(ctx context.Context, at cli.Target) (cli.Cluster, error) {
 				pending = fmt.Errorf("%s is still reading its logs: use a longer --timeout", id)
 			}
 		}
-		if pending == nil {
-			return d, nil
-		}
-		select {
-		case <-ctx.Done():
+		if pending == nil || !sleep.For(ctx, recoveryPollInterval) {
 			return d, pending
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }
@@ -343,10 +341,8 @@ func (r *recovery) apply(ctx context.Context, at cli.Target) (adminapi.Status, e
 				return l.Status, nil
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, recoveryPollInterval) {
 			return adminapi.Status{}, errors.New("the forced recovery has started, but no leader is ready yet: see baton status")
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }

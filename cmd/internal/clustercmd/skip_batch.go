@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -81,11 +82,7 @@ func printHalt(w io.Writer, st adminapi.Status) error {
 	t := cli.NewTable(w)
 	fmt.Fprintln(t, "RECORD\tQUEUE\tMESSAGE\tBYTES\tDETAILS")
 	for _, r := range h.Contents {
-		note := r.Detail
-		if r.Error != "" {
-			note = r.Error
-		}
-		fmt.Fprintf(t, "%s\t%q\t%s\t%d\t%s\n", r.Type, r.Queue, r.ID, r.Bytes, note)
+		fmt.Fprintf(t, "%s\t%q\t%s\t%d\t%s\n", r.Type, r.Queue, r.ID, r.Bytes, cmp.Or(r.Error, r.Detail))
 	}
 	if more := h.Records - len(h.Contents); more > 0 {
 		fmt.Fprintf(t, "and %d more\n", more)

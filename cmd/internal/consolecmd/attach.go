@@ -1,6 +1,7 @@
 package consolecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -40,8 +41,17 @@ func (f *consoleFlags) theme() (style.Theme, error) {
 	return t, nil
 }
 
-// consoleError attaches an exit code to a console error.
+// checkTerminal returns the theme, or a usage error if the console cannot open on this terminal.
+func (f *consoleFlags) checkTerminal() (style.Theme, error) {
+	t, err := f.theme()
+	return t, cmp.Or(err, consoleError(tui.CheckTerminal(os.Stdin, os.Stdout)))
+}
+
+// consoleError attaches an exit code to a console error. It returns nil if err is nil.
 func consoleError(err error) error {
+	if err == nil {
+		return nil
+	}
 	if errors.Is(err, tui.ErrNoTerminal) {
 		return cli.Exit(cli.ExitUsage, err)
 	}
@@ -94,21 +104,18 @@ func (f *attachFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	theme, err := f.console.theme()
+	theme, err := f.console.checkTerminal()
 	if err != nil {
 		return err
-	}
-	if err := tui.CheckTerminal(os.Stdin, os.Stdout); err != nil {
-		return consoleError(err)
 	}
 	if len(f.Endpoints) > 0 {
 		f.Path = strings.Join(f.Endpoints, ",") // the console shows it as the cluster's name
 		return f.openConsole(cmd, token, theme)
 	}
 	all, err := findClusters(cmd.Context(), f.Target)
-	if e, ok := errors.AsType[cli.ExitError](err); ok {
+	if e, ok := errors.AsType[cli.ExitError](err); ok { // after other errors, the console reports the outage
 		return e
-	} // on other errors the console opens and reports the ZooKeeper outage
+	}
 	if f.Path, err = promptForCluster(all, f.Path, os.Stdin, os.Stdout); err != nil {
 		return err
 	}
@@ -161,17 +168,7 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, token string, theme style.
 		return err
 	}
 	defer f.record.finishRecording(rec, true, cmd.ErrOrStderr())
-	cfg := tui.Config{Cluster: f.Path, CLI: command, ReadOnly: !f.actions, Theme: theme, NoMouse: f.console.noMouse, ExportDir: exportDir(), Queues: src, Logger: logger}
-	shown, stop, err := f.serve.startServer(withRecording(src, rec), nil, cfg, cmd.ErrOrStderr(), logger)
-	if err != nil {
-		return err
-	}
-	defer stop()
-	cfg.Source = shown
-	err = tui.Run(ctx, cfg)
-	saveNodeCache(f.Target, src.Snapshot())
-	if err != nil {
-		return consoleError(err)
-	}
-	return nil
+	defer func() { saveNodeCache(f.Target, src.Snapshot()) }()
+	cfg := tui.Config{Source: withRecording(src, rec), Cluster: f.Path, CLI: command, ReadOnly: !f.actions, Theme: theme, NoMouse: f.console.noMouse, Queues: src, Logger: logger}
+	return f.serve.runConsole(ctx, cmd, cfg, nil)
 }

@@ -28,10 +28,8 @@ import (
 	"baton/tui"
 	"baton/tui/data"
 	"baton/tui/local"
-	"baton/tui/page"
 	"baton/tui/record"
 	"baton/tui/report"
-	"baton/tui/style"
 )
 
 // demoFlags are the flags of baton demo.
@@ -126,16 +124,18 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	if err := f.validate(cmd.Flags()); err != nil {
 		return err
 	}
-	if f.lesson != "" {
-		if err := f.prepareLesson(); err != nil {
-			return err
-		}
+	l, err := f.prepareLesson()
+	if err != nil {
+		return err
 	}
 	cli.IgnoreSIGPIPE() // the nodes would die with this process
 	if err := cli.CheckZooKeeper(cmd.Context(), f.cluster.ZooKeeper); err != nil {
 		return err
 	}
-	if f.headless {
+	switch {
+	case f.headless && f.lesson != "":
+		return f.runLesson(cmd, l)
+	case f.headless:
 		return f.runHeadless(cmd)
 	}
 	return f.runConsole(cmd)
@@ -179,27 +179,22 @@ func (f *demoFlags) warnPortChange(w io.Writer, c *cluster.Cluster) {
 	}
 }
 
-// prepareLesson configures the cluster and the workload for the lesson.
-func (f *demoFlags) prepareLesson() error {
-	l, err := lesson.Find(f.lesson)
-	if err != nil {
-		return cli.UsageError("%w", err)
+// prepareLesson finds the lesson, if one was named, and configures the cluster and the workload for it.
+func (f *demoFlags) prepareLesson() (l lesson.Lesson, err error) {
+	if f.lesson == "" {
+		return l, nil
+	}
+	if l, err = lesson.Find(f.lesson); err != nil {
+		return l, cli.UsageError("%w", err)
 	}
 	if l.Name == "zookeeper" && len(f.cluster.ZooKeeper) > 0 {
-		return cli.UsageError("the lesson zookeeper stops ZooKeeper: omit --zk, so that the demo starts its own server")
+		return l, cli.UsageError("the lesson zookeeper stops ZooKeeper: omit --zk, so that the demo starts its own server")
 	}
 	runner.Prepare(l, &f.cluster, &f.load)
-	return nil
+	return l, nil
 }
 
 func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
-	if f.lesson != "" {
-		l, err := lesson.Find(f.lesson)
-		if err != nil {
-			return cli.UsageError("%w", err)
-		}
-		return f.runLesson(cmd, l)
-	}
 	faults, err := fault.ParsePlan(f.faults)
 	if err != nil {
 		return cli.UsageError("--fault: %w", err)
@@ -209,10 +204,7 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 	if err := cfg.Validate(); err != nil {
 		return cli.Exit(cli.ExitUsage, err)
 	}
-	began := time.Now()
-	cfg.Progress = func(line string) {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%6.1fs  %s\n", time.Since(began).Seconds(), line)
-	}
+	cfg.Progress = timedProgress(cmd)
 	rec, err := f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, cmd.ErrOrStderr())
 	if err != nil {
 		return err
@@ -234,6 +226,12 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 	return r.Err()
 }
 
+// timedProgress returns a function that prints a line with the elapsed time on standard error.
+func timedProgress(cmd *cobra.Command) func(string) {
+	began := time.Now()
+	return func(line string) { fmt.Fprintf(cmd.ErrOrStderr(), "%6.1fs  %s\n", time.Since(began).Seconds(), line) }
+}
+
 // cliOf returns the settings for printing command lines that address a demo cluster.
 func cliOf(c *cluster.Cluster) data.CLI {
 	return data.CLI{Launched: true, Flags: chaosFlags(c.BasePort())}
@@ -244,7 +242,7 @@ func cliOf(c *cluster.Cluster) data.CLI {
 func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Lesson) (func(), error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	logger := slog.New(slog.DiscardHandler)
-	src, stopTree, err := localSource(ctx, c, local.NewCluster(c, cliOf(c)), view, logger)
+	src, closeTree, err := localSource(ctx, c, local.NewCluster(c, cliOf(c)), view, logger)
 	if err != nil {
 		cancel()
 		return nil, err
@@ -265,24 +263,21 @@ func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Less
 		take(src.Snapshot())
 		cancel()
 		<-done
-		stopTree()
+		closeTree()
 	}, nil
 }
 
-// runConsole shows the cluster from the moment its processes start. The
-// console handles signals itself, so that it leaves a clean terminal.
+// runConsole opens the console while the cluster starts. The console handles signals itself, so
+// that it can restore the terminal.
 func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(cmd.Context()))
 	defer cancel()
 	if err := f.load.Validate(); err != nil {
 		return cli.Exit(cli.ExitUsage, err)
 	}
-	theme, err := f.console.theme()
+	theme, err := f.console.checkTerminal()
 	if err != nil {
 		return err
-	}
-	if err := tui.CheckTerminal(os.Stdin, os.Stdout); err != nil {
-		return consoleError(err)
 	}
 	f.cluster.ClientProxies = true
 	c, err := cluster.Open(f.cluster)
@@ -307,15 +302,16 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	rec, err := f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, cmd.ErrOrStderr())
 	course := f.newCourse(ctx, c)
 	var src *data.Source
-	stopTree := func() {}
+	closeTree := func() {}
 	if err == nil {
-		src, stopTree, err = localSource(ctx, c, adapter, course.View, logger)
+		src, closeTree, err = localSource(ctx, c, adapter, course.View, logger)
 	}
 	if err == nil {
 		stopControl := serveControl(c, src, logger)
-		err = f.openConsole(ctx, cmd, c, withRecording(src, rec), src, course, theme, logger)
+		cfg := tui.Config{Source: withRecording(src, rec), Cluster: "demo", Launched: true, CLI: cliOf(c), Theme: theme, NoMouse: f.console.noMouse, Queues: src, Lesson: course, Logger: logger}
+		err = f.serve.runConsole(ctx, cmd, cfg, course)
 		stopControl()
-		stopTree()
+		closeTree()
 	}
 	cancel()
 	code := tui.ExitCode(err)
@@ -328,18 +324,6 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 		return cli.Exit(code, err)
 	}
 	return nil
-}
-
-// openConsole runs the console on the demo cluster.
-func (f *demoFlags) openConsole(ctx context.Context, cmd *cobra.Command, c *cluster.Cluster, src tui.Source, queues page.Queues, course *runner.Course, theme style.Theme, logger *slog.Logger) error {
-	cfg := tui.Config{Cluster: "demo", Launched: true, CLI: cliOf(c), Theme: theme, NoMouse: f.console.noMouse, ExportDir: exportDir(), Queues: queues, Lesson: course, Logger: logger}
-	shown, stop, err := f.serve.startServer(src, course, cfg, cmd.ErrOrStderr(), logger)
-	if err != nil {
-		return err
-	}
-	defer stop()
-	cfg.Source = shown
-	return tui.Run(ctx, cfg)
 }
 
 // drainTimeout limits the wait for in-flight messages when the demo exits.
@@ -383,6 +367,8 @@ func consoleLog(dir string) (*slog.Logger, func()) {
 	return slog.New(slog.NewTextHandler(file, nil)), func() { file.Close() }
 }
 
+// localSource returns the console's data source for a local cluster, and a function that closes its
+// ZooKeeper connection.
 func localSource(ctx context.Context, c *cluster.Cluster, local data.Local, view func() *data.Lesson, logger *slog.Logger) (*data.Source, func(), error) {
 	tree, err := watchTree(cli.Target{Servers: c.ZooKeeper(), Path: c.ZKPath()}, logger)
 	if err != nil {

@@ -2,13 +2,9 @@ package consolecmd
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +12,6 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/lesson"
 	"baton/demo/lesson/runner"
-	"baton/store/durable"
 	"baton/tui/record"
 )
 
@@ -82,10 +77,7 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 	}
 	launched := false
 	defer func() { f.record.finishRecording(rec, launched, cmd.ErrOrStderr()) }()
-	began := time.Now()
-	cfg := runner.Config{Cluster: f.cluster, Load: f.load, Progress: func(line string) {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%6.1fs  %s\n", time.Since(began).Seconds(), line)
-	}}
+	cfg := runner.Config{Cluster: f.cluster, Load: f.load, Progress: timedProgress(cmd)}
 	cfg.Watch = func(c *cluster.Cluster, s *lesson.Session) (func(), error) {
 		launched = true
 		f.warnPortChange(cmd.ErrOrStderr(), c)
@@ -114,33 +106,13 @@ func (f *demoFlags) newCourse(ctx context.Context, c *cluster.Cluster) *runner.C
 	return course
 }
 
-// lessonsFile returns the path of the file that lists the passed lessons, or "" if there is no
-// state directory.
-func lessonsFile() string {
-	dir, err := cli.StateDir()
-	if err != nil {
-		return ""
-	}
-	return filepath.Join(dir, "lessons.json")
-}
+// lessonsFile is the file in the state directory that lists the names of the passed lessons.
+const lessonsFile = "lessons.json"
 
-// passedLessons returns the names of the passed lessons, or nil if the file is unreadable.
-func passedLessons() []string {
-	b, err := os.ReadFile(lessonsFile())
-	var names []string
-	if err != nil || json.Unmarshal(b, &names) != nil {
-		return nil
-	}
-	return names
-}
+func passedLessons() []string { return loadState[[]string](lessonsFile) }
 
-// savePassedLesson adds a lesson to the file of passed lessons.
 func savePassedLesson(name string) {
-	names, file := passedLessons(), lessonsFile()
-	if file == "" || slices.Contains(names, name) {
-		return
-	}
-	if b, err := json.Marshal(append(names, name)); err == nil {
-		_ = durable.WriteFile(file, b) // on failure the lesson is only shown as not passed
+	if names := passedLessons(); !slices.Contains(names, name) {
+		saveState(lessonsFile, append(names, name))
 	}
 }

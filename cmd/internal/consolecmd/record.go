@@ -35,39 +35,42 @@ func (f *recordFlags) openRecording(h record.Header, warn io.Writer) (*record.Wr
 		return nil, nil
 	}
 	h.Product, h.Command, h.At = cli.Version(), strings.Join(os.Args, " "), time.Now()
-	path := f.path
-	if path == "" {
-		dir, err := cli.StateDir()
+	if f.path != "" {
+		w, err := record.Create(record.Config{Path: f.path, Header: h})
 		if err != nil {
-			fmt.Fprintln(warn, "warning: cannot record this session:", err)
-			return nil, nil
+			return nil, cli.Exit(cli.ExitUsage, err)
 		}
-		path = filepath.Join(dir, "runs", h.At.Format("20060102-150405.000")+recordSuffix)
+		return w, nil
 	}
-	w, err := record.Create(record.Config{Path: path, Header: h})
-	if err != nil && f.path == "" {
-		fmt.Fprintln(warn, "warning: cannot record this session:", err)
-		return nil, nil
+	var w *record.Writer
+	dir, err := cli.StateDir()
+	if err == nil {
+		w, err = record.Create(record.Config{Path: filepath.Join(dir, "runs", h.At.Format("20060102-150405.000")+recordSuffix), Header: h})
 	}
 	if err != nil {
-		return nil, cli.Exit(cli.ExitUsage, err)
+		fmt.Fprintln(warn, "warning: cannot record this session:", err)
+		return nil, nil
 	}
 	return w, nil
 }
 
-// finishRecording closes a recording and prunes old ones. If the run never began, it deletes the
-// new file instead.
+// finishRecording closes a recording, prints the commands that display it, and prunes old
+// recordings. If the run never began, it deletes the new file instead.
 func (f *recordFlags) finishRecording(w *record.Writer, began bool, to io.Writer) {
-	switch {
-	case w == nil:
-	case began:
-		closeRecording(w, to)
-		if f.path == "" {
-			pruneRecordings(filepath.Dir(w.Path()))
-		}
-	default:
-		_ = w.Close()
+	if w == nil {
+		return
+	}
+	switch err := w.Close(); {
+	case !began:
 		_ = os.Remove(w.Path())
+		return
+	case err != nil:
+		fmt.Fprintln(to, "baton:", err)
+	default:
+		fmt.Fprintf(to, "recording saved; view it with: baton recording report %s, baton recording play %[1]s\n", w.Path())
+	}
+	if f.path == "" {
+		pruneRecordings(filepath.Dir(w.Path()))
 	}
 }
 
@@ -82,32 +85,10 @@ func pruneRecordings(dir string) {
 	}
 }
 
-// closeRecording closes a recording and prints the commands that display it.
-func closeRecording(w *record.Writer, to io.Writer) {
-	if w == nil {
-		return
-	}
-	if err := w.Close(); err != nil {
-		fmt.Fprintln(to, "baton:", err)
-		return
-	}
-	fmt.Fprintf(to, "recording saved; view it with: baton recording report %s, baton recording play %s\n", w.Path(), w.Path())
-}
-
 // withRecording returns a source that also writes to w, or src itself if w is nil.
 func withRecording(src record.Source, w *record.Writer) record.Source {
 	if w == nil {
 		return src
 	}
 	return record.Tee{Source: src, To: w}
-}
-
-// exportDir returns the directory for the console's exported reports and screenshots, or "" if
-// there is no state directory.
-func exportDir() string {
-	dir, err := cli.StateDir()
-	if err != nil {
-		return ""
-	}
-	return filepath.Join(dir, "reports")
 }

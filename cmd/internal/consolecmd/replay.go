@@ -26,7 +26,7 @@ func readRecording(path string) (*record.Recording, error) {
 // PlayCommand returns the command "recording play".
 func PlayCommand() *cobra.Command {
 	var f consoleFlags
-	var others serveFlags
+	var viewers serveFlags
 	var at time.Duration
 	var speed float64
 	c := &cobra.Command{
@@ -40,39 +40,27 @@ and baton attach record every session and print the file name when they end.`,
 			if speed < record.MinSpeed || speed > record.MaxSpeed {
 				return cli.UsageError("--speed is %g: it must be between %g and %g (1 is real time)", speed, record.MinSpeed, float64(record.MaxSpeed))
 			}
-			theme, err := f.theme()
-			if err != nil {
-				return err
-			}
 			r, err := readRecording(args[0])
 			if err != nil {
 				return err
 			}
-			if err := tui.CheckTerminal(os.Stdin, os.Stdout); err != nil {
-				return consoleError(err)
+			theme, err := f.checkTerminal()
+			if err != nil {
+				return err
 			}
 			player := record.NewPlayer(r)
 			player.Control(func(f *record.Playback) {
 				f.Seek(at)
 				f.SetSpeed(speed)
 			})
-			cfg := tui.Config{Source: player, Cluster: r.Header.Cluster, ReadOnly: true, Theme: theme, NoMouse: f.noMouse, ExportDir: exportDir(),
-				ReadOnlyReason: "this is a recording, so actions are not available"}
-			shown, stop, err := others.startServer(player, nil, cfg, cmd.ErrOrStderr(), slog.New(slog.DiscardHandler))
-			if err != nil {
-				return err
-			}
-			defer stop()
-			cfg.Source, cfg.Player = shown, player
-			if err := tui.Run(context.WithoutCancel(cmd.Context()), cfg); err != nil {
-				return consoleError(err)
-			}
-			return nil
+			cfg := tui.Config{Source: player, Player: player, Cluster: r.Header.Cluster, Theme: theme, NoMouse: f.noMouse, Logger: slog.New(slog.DiscardHandler),
+				ReadOnly: true, ReadOnlyReason: "this is a recording, so actions are not available"}
+			return viewers.runConsole(context.WithoutCancel(cmd.Context()), cmd, cfg, nil)
 		},
 	}
 	c.Flags().DurationVar(&at, "at", 0, "start at this offset from the beginning")
 	c.Flags().Float64Var(&speed, "speed", 1, "playback speed, from 0.001; the keys + and - change it")
 	f.addFlags(c)
-	others.addFlags(c)
+	viewers.addFlags(c)
 	return c
 }

@@ -1,9 +1,8 @@
 package consolecmd
 
 import (
+	"context"
 	"fmt"
-	"io"
-	"log/slog"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -22,28 +21,39 @@ func (f *serveFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.keys, "serve-keys", "", "authorized_keys `file` of the viewers; required unless the address is loopback")
 }
 
-// startServer starts the SSH server for viewers if --serve is set. It returns the source that the
-// local console must use instead of src, and a function that stops the server.
-func (f *serveFlags) startServer(src tui.Source, course *runner.Course, cfg tui.Config, to io.Writer, logger *slog.Logger) (tui.Source, func(), error) {
+// runConsole runs the console until it ends. With --serve, it also shares the console with SSH
+// viewers. course may be nil.
+func (f *serveFlags) runConsole(ctx context.Context, cmd *cobra.Command, cfg tui.Config, course *runner.Course) error {
+	cfg.ExportDir = statePath("reports")
 	if f.listen == "" {
 		if f.keys != "" {
-			return nil, nil, cli.UsageError("--serve-keys needs --serve")
+			return cli.UsageError("--serve-keys needs --serve")
 		}
-		return src, func() {}, nil
+		return consoleError(tui.Run(ctx, cfg))
 	}
+	hub := tui.NewHub(cfg.Source)
+	s, err := f.startServer(serve.Config{Hub: hub, Course: course, Console: cfg, Logger: cfg.Logger})
+	if err != nil {
+		return err
+	}
+	hub.Served, cfg.Source = s.SSHInfo, hub
+	err = tui.Run(ctx, cfg)
+	if err := s.Close(); err != nil {
+		fmt.Fprintln(cmd.ErrOrStderr(), "baton:", err)
+	}
+	return consoleError(err)
+}
+
+// startServer completes cfg with the address and the keys, and starts the SSH server.
+func (f *serveFlags) startServer(cfg serve.Config) (*serve.Server, error) {
 	dir, err := cli.StateDir()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	hub := tui.NewHub(src)
-	s, err := serve.Start(serve.Config{Listen: f.listen, AuthorizedKeys: f.keys, KeyFile: filepath.Join(dir, "ssh_host_ed25519"), Hub: hub, Course: course, Console: cfg, Logger: logger})
+	cfg.Listen, cfg.AuthorizedKeys, cfg.KeyFile = f.listen, f.keys, filepath.Join(dir, "ssh_host_ed25519")
+	s, err := serve.Start(cfg)
 	if err != nil {
-		return nil, nil, cli.Exit(cli.ExitUsage, fmt.Errorf("--serve: %w", err))
+		return nil, cli.UsageError("--serve: %w", err)
 	}
-	hub.Served = s.SSHInfo
-	return hub, func() {
-		if err := s.Close(); err != nil {
-			fmt.Fprintln(to, "baton:", err)
-		}
-	}, nil
+	return s, nil
 }

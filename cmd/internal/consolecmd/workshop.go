@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
@@ -33,7 +32,7 @@ const (
 	seatMemory = 150 << 20 // bytes per seat, mostly for the nodes
 	nodeMemory = 32 << 20  // GOMEMLIMIT of each node, in bytes
 	seatCPU    = 0.1       // CPU cores used by an idle seat
-	seatsMax   = 50
+	maxSeats   = 50
 )
 
 const (
@@ -45,11 +44,11 @@ const (
 
 // workshopFlags are the flags of baton workshop.
 type workshopFlags struct {
-	seats        int
-	rate         float64
-	memory       int64
-	listen, keys string
-	console      consoleFlags
+	seats   int
+	rate    float64
+	memory  int64
+	serve   serveFlags
+	console consoleFlags
 }
 
 // WorkshopCommand returns the command "workshop".
@@ -74,8 +73,8 @@ machine has enough memory and CPUs before it starts.`,
 	fl.IntVar(&f.seats, "seats", 10, "maximum number of participants")
 	fl.Var(bytesize.Flag(&f.memory, 0), "memory", "memory for all seats; 0 means three quarters of the free memory")
 	fl.Float64Var(&f.rate, "rate", 10, "messages per second in each cluster")
-	fl.StringVar(&f.listen, "serve", "127.0.0.1:2222", "SSH `address`")
-	fl.StringVar(&f.keys, "serve-keys", "", "authorized_keys `file` of the participants; required unless the address is loopback")
+	fl.StringVar(&f.serve.listen, "serve", "127.0.0.1:2222", "SSH `address`")
+	fl.StringVar(&f.serve.keys, "serve-keys", "", "authorized_keys `file` of the participants; required unless the address is loopback")
 	f.console.addFlags(c)
 	return c
 }
@@ -83,8 +82,8 @@ machine has enough memory and CPUs before it starts.`,
 // checkBudget returns a summary of the required and available memory and CPUs, or a usage error if
 // the seats do not fit.
 func (f *workshopFlags) checkBudget(free int64, cpus int) (string, error) {
-	if f.seats < 1 || f.seats > seatsMax {
-		return "", cli.UsageError("--seats is %d: it must be between 1 and %d", f.seats, seatsMax)
+	if f.seats < 1 || f.seats > maxSeats {
+		return "", cli.UsageError("--seats is %d: it must be between 1 and %d", f.seats, maxSeats)
 	}
 	need, limit, of := int64(f.seats)*seatMemory, f.memory, "--memory"
 	if limit == 0 {
@@ -130,10 +129,6 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	state, err := cli.StateDir()
-	if err != nil {
-		return err
-	}
 	cli.IgnoreSIGPIPE() // the nodes would die with this process
 	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -143,9 +138,9 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	room := workshop.NewRoom(f.seats, func(ctx context.Context, seat int) (*workshop.Cluster, error) {
 		return f.openCluster(ctx, f.seatConfig(seat, zk.Addr()))
 	})
-	s, err := serve.Start(serve.Config{Listen: f.listen, AuthorizedKeys: f.keys, KeyFile: filepath.Join(state, "ssh_host_ed25519"), OpenConsole: room.Join, ViewersMax: 3 * f.seats})
+	s, err := f.serve.startServer(serve.Config{OpenConsole: room.Join, ViewersMax: 3 * f.seats})
 	if err != nil {
-		return cli.Exit(cli.ExitUsage, fmt.Errorf("--serve: %w", err))
+		return err
 	}
 	out, at := cmd.OutOrStdout(), s.SSHInfo()
 	fmt.Fprintf(out, "%s\n%s\nhost key %s\n", budget, at.Command, at.Fingerprint)
@@ -157,10 +152,7 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	fmt.Fprintln(cmd.ErrOrStderr(), "stopping all clusters")
 	err = errors.Join(err, s.Close(), room.Close())
 	printSeatSummaries(out, room.Seats())
-	if err != nil {
-		return consoleError(err)
-	}
-	return nil
+	return consoleError(err)
 }
 
 func printSeatSummaries(w io.Writer, seats []workshop.Seat) {
@@ -193,7 +185,7 @@ func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config) (*w
 	logger := slog.New(slog.DiscardHandler)
 	traffic := load.Config{Rate: f.rate, Producers: 2, Consumers: 2, Queues: []string{"orders", "payments"}}
 	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: cfg, Load: traffic})
-	src, stopTree, err := localSource(ctx, c, local.NewCluster(c, cliOf(c)), course.View, logger)
+	src, closeTree, err := localSource(ctx, c, local.NewCluster(c, cliOf(c)), course.View, logger)
 	if err != nil {
 		cancel()
 		return nil, errors.Join(err, c.Close())
@@ -211,7 +203,7 @@ func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config) (*w
 		Close: func() error {
 			stopControl()
 			cancel()
-			stopTree()
+			closeTree()
 			return c.Close()
 		},
 	}, nil

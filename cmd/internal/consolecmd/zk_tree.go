@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"baton/cmd/internal/cli"
 	"baton/node"
+	"baton/node/sleep"
 	"baton/tui/data"
 	"baton/zkclient"
 	"baton/zkclient/group"
@@ -48,10 +51,7 @@ func (t *treeWatch) runWatch(ctx context.Context) {
 	for {
 		select {
 		case <-t.group.Updates():
-			select {
-			case t.changed <- struct{}{}:
-			default:
-			}
+			sleep.Wake(t.changed)
 		case <-ctx.Done():
 			return
 		}
@@ -64,9 +64,7 @@ func (t *treeWatch) readTree(context.Context) (data.Tree, error) {
 	tree := data.Tree{View: node.ViewOf(s), At: time.Now(), Path: t.at.Path, Server: st.Server, SessionMS: int(st.SessionTimeout.Milliseconds())}
 	if c := s.Cluster; c != nil {
 		tree.Replicas, tree.Epoch, tree.Phase, tree.Leader = c.Replicas, c.Epoch, c.Phase, c.Leader
-		for node := range c.Members {
-			tree.Registered = append(tree.Registered, node)
-		}
+		tree.Registered = slices.Collect(maps.Keys(c.Members))
 	}
 	tree.Foreign = s.Cluster == nil && len(s.Members) > 0
 	for _, m := range s.Members {

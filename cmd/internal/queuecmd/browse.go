@@ -1,6 +1,7 @@
 package queuecmd
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"strconv"
@@ -92,15 +93,12 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 		notes = append(notes, "redelivered "+cli.Plural(int(m.Redeliveries), "time"))
 	}
 	if m.Expires > 0 {
-		notes = append(notes, "expires "+time.UnixMilli(m.Expires).UTC().Format(time.RFC3339))
+		notes = append(notes, "expires "+formatMillis(m.Expires))
 	}
-	if _, err := fmt.Fprintf(out, "%s\t%s\t%s\t%s\n", m.Ref, time.UnixMilli(m.Timestamp).UTC().Format(time.RFC3339), escapeUnprintable(m.ID), strings.Join(notes, ", ")); err != nil {
-		return err
-	}
+	w := bufio.NewWriter(out)
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", m.Ref, formatMillis(m.Timestamp), escapeUnprintable(m.ID), strings.Join(notes, ", "))
 	for _, h := range m.Headers {
-		if _, err := fmt.Fprintf(out, "\t%s: %s\n", escapeUnprintable(h.Name), escapeUnprintable(h.Value)); err != nil {
-			return err
-		}
+		fmt.Fprintf(w, "\t%s: %s\n", escapeUnprintable(h.Name), escapeUnprintable(h.Value))
 	}
 	body := m.Text
 	if m.Body != nil {
@@ -110,19 +108,17 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 		body += " ..."
 	}
 	for line := range strings.Lines(body) {
-		if _, err := fmt.Fprintf(out, "\t%s\n", escapeUnprintable(strings.TrimSuffix(line, "\n"))); err != nil {
-			return err
-		}
+		fmt.Fprintf(w, "\t%s\n", escapeUnprintable(strings.TrimSuffix(line, "\n")))
 	}
-	return nil
+	return w.Flush()
 }
+
+// formatMillis formats a time in Unix milliseconds as RFC 3339 in UTC.
+func formatMillis(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
 // escapeUnprintable replaces unprintable characters with Go escape sequences such as \x1b and
 // \u202e.
 func escapeUnprintable(s string) string {
-	if !strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) }) {
-		return s
-	}
 	var b strings.Builder
 	for _, r := range s {
 		if strconv.IsPrint(r) {

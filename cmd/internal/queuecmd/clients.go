@@ -58,7 +58,7 @@ func printClients(out io.Writer, list []adminapi.Connection) error {
 		return fmt.Sprintf("%q", s)
 	}
 	for _, c := range list {
-		consumes, held := "-", "-"
+		consumes, oldest := "-", "-"
 		if len(c.Consumers) > 0 {
 			consumes = quoted(c.Consumers[0].Destination)
 		}
@@ -66,9 +66,9 @@ func printClients(out io.Writer, list []adminapi.Connection) error {
 			consumes += fmt.Sprintf(" and %d more", c.Subscriptions-1)
 		}
 		if c.Unacked > 0 {
-			held = (time.Duration(c.UnackedMS) * time.Millisecond).Round(time.Second).String()
+			oldest = (time.Duration(c.UnackedMS) * time.Millisecond).Round(time.Second).String()
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%s\t%.0f\t%.0f\t%s\t%s\n", c.ID, c.Address, quoted(c.DisplayName()), c.Unacked, held,
+		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%s\t%.0f\t%.0f\t%s\t%s\n", c.ID, c.Address, quoted(c.DisplayName()), c.Unacked, oldest,
 			c.OutRate, c.InRate, time.Since(c.Since).Round(time.Second), consumes)
 	}
 	return w.Flush()
@@ -76,7 +76,7 @@ func printClients(out io.Writer, list []adminapi.Connection) error {
 
 func disconnectCommand() *cobra.Command {
 	var o cli.OperatorFlags
-	var keepOut time.Duration
+	var block time.Duration
 	c := &cobra.Command{
 		Use:   "disconnect CLIENT",
 		Short: "Close a client's connection",
@@ -87,8 +87,8 @@ Most clients reconnect automatically. --keep-out blocks the client by its client
 ID, or else by its login, name and host. A failover ends the block.`,
 		Example: "  baton client disconnect billing-7\n  baton client disconnect 17 --keep-out 1m",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if keepOut < 0 || keepOut > adminapi.MaxBlockDuration {
-				return cli.UsageError("--keep-out is %s: it must be between 0s and %s", keepOut, adminapi.MaxBlockDuration)
+			if block < 0 || block > adminapi.MaxBlockDuration {
+				return cli.UsageError("--keep-out is %s: it must be between 0s and %s", block, adminapi.MaxBlockDuration)
 			}
 			admin, err := o.Leader(cmd.Context())
 			if err != nil {
@@ -111,14 +111,14 @@ ID, or else by its login, name and host. A failover ends the block.`,
 			}); !ok {
 				return err
 			}
-			if err := admin.Disconnect(cmd.Context(), conn.ID, keepOut); err != nil {
+			if err := admin.Disconnect(cmd.Context(), conn.ID, block); err != nil {
 				return err
 			}
 			result := map[string]any{"id": conn.ID, "client_id": conn.ClientID, "address": conn.Address, "disconnected": true}
 			return cli.Printf(cmd, result, "%s disconnected\n", name)
 		},
 	}
-	c.Flags().DurationVar(&keepOut, "keep-out", 0, "block reconnects for this long")
+	c.Flags().DurationVar(&block, "keep-out", 0, "block reconnects for this long")
 	cli.Annotate(c, cli.Unattended)
 	cli.AddConfirmFlags(c)
 	o.AddFlags(c)

@@ -1,6 +1,7 @@
 package queuecmd
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -14,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	places "baton/node/broker/destination"
+	"baton/node/broker/destination"
 	"baton/node/client"
 	"baton/node/client/shovel"
 )
@@ -119,10 +120,7 @@ func (e *migrateEndpoint) parse(flag string, t cli.TLSFlags) error {
 	if err != nil {
 		return cli.UsageError("--%s: %w", flag, err)
 	}
-	e.Addresses, e.Config.Login, e.Config.Passcode = uri.Addresses, uri.Login, uri.Passcode
-	if e.login != "" {
-		e.Config.Login = e.login
-	}
+	e.Addresses, e.Config.Login, e.Config.Passcode = uri.Addresses, cmp.Or(e.login, uri.Login), uri.Passcode
 	if e.passcodeFile != "" {
 		if e.Config.Passcode, err = cli.ReadSecret(flag+"-passcode-file", e.passcodeFile); err != nil {
 			return err
@@ -145,8 +143,8 @@ func migrateQueues(args []string) (queues []string, err error) {
 	for _, arg := range args {
 		for name := range strings.SplitSeq(arg, ",") {
 			name = strings.TrimSpace(name)
-			parsed, _ := places.Append(nil, name) // ActiveMQ accepts more names than Baton
-			if queueName(name) == "" || strings.HasPrefix(name, "topic://") || len(parsed) == 1 && parsed[0].Kind != places.Queue {
+			parsed, _ := destination.Append(nil, name) // ActiveMQ accepts more names than Baton
+			if queueName(name) == "" || strings.HasPrefix(name, "topic://") || len(parsed) == 1 && parsed[0].Kind != destination.Queue {
 				return nil, cli.UsageError("cannot migrate %q: specify a queue or a queue pattern, or use baton queue forward for a topic", name)
 			}
 			queues = append(queues, queueName(name))
@@ -158,13 +156,13 @@ func migrateQueues(args []string) (queues []string, err error) {
 	return queues, nil
 }
 
-// warnOfEmptyQueues warns of each name or pattern for which no message was moved. This is not an
+// warnOfEmptyQueues prints a warning for each name or pattern for which no message was moved. This is not an
 // error, because a repeated migration finds empty queues.
 func warnOfEmptyQueues(warn func(string), queues []string, result shovel.Result) {
 	moved := slices.Collect(maps.Keys(result.ByQueue))
 	for _, queue := range queues {
-		switch pattern, _ := places.CheckName(queue); {
-		case slices.ContainsFunc(moved, func(name string) bool { return places.Matches(queue, name) }):
+		switch pattern, _ := destination.CheckName(queue); {
+		case slices.ContainsFunc(moved, func(name string) bool { return destination.Matches(queue, name) }):
 		case pattern:
 			warn(fmt.Sprintf("no queue that matches %s has messages at the source", queue))
 		default:

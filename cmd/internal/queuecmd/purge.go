@@ -61,10 +61,10 @@ purged but not deleted, and the command fails.`,
 		Example: "  baton queue delete orders.old\n  baton queue delete orders.old --dry-run",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 			r := bulkResult{Queue: queueName(args[0])}
-			pick := adminapi.ScheduleFilter{Queue: r.Queue}
+			filter := adminapi.ScheduleFilter{Queue: r.Queue}
 			ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 				n, err := countSelected(cmd.Context(), admin, r.Queue, nil)
-				scheduled, scheduleErr := countSchedules(cmd.Context(), admin, pick)
+				scheduled, scheduleErr := countSchedules(cmd.Context(), admin, filter)
 				return cli.Effectf("This permanently deletes the queue %q with %s and %s.", r.Queue,
 					cli.Plural(n, "message"), cli.Plural(scheduled, "scheduled message")).Counting(n), cmp.Or(err, scheduleErr)
 			})
@@ -72,7 +72,7 @@ purged but not deleted, and the command fails.`,
 				return err
 			}
 			// Delete the schedules first, so that they cannot refill the queue.
-			if r.SchedulesDeleted, err = admin.RemoveSchedules(cmd.Context(), pick); err != nil {
+			if r.SchedulesDeleted, err = admin.RemoveSchedules(cmd.Context(), filter); err != nil {
 				return err
 			}
 			if r.SchedulesDeleted > 0 {

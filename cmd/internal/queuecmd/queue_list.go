@@ -18,12 +18,17 @@ import (
 // queueOrders maps each numeric --sort column to its sort key. Queues sort in descending order by
 // default.
 var queueOrders = map[string]func(q *scheduledQueue) float64{
-	"depth": func(q *scheduledQueue) float64 { return float64(q.Depth) }, "bytes": func(q *scheduledQueue) float64 { return float64(q.Bytes) },
-	"in": func(q *scheduledQueue) float64 { return q.InRate }, "out": func(q *scheduledQueue) float64 { return q.OutRate },
-	"consumers": func(q *scheduledQueue) float64 { return float64(q.Consumers) }, "pending": func(q *scheduledQueue) float64 { return float64(q.Pending) },
-	"oldest": func(q *scheduledQueue) float64 { return float64(q.OldestMS) }, "redelivered": func(q *scheduledQueue) float64 { return float64(q.Redelivered) },
-	"expired": func(q *scheduledQueue) float64 { return float64(q.Expired) }, "dead": func(q *scheduledQueue) float64 { return float64(q.DeadLettered) },
-	"duplicates": func(q *scheduledQueue) float64 { return float64(q.Duplicates) },
+	"depth":       func(q *scheduledQueue) float64 { return float64(q.Depth) },
+	"bytes":       func(q *scheduledQueue) float64 { return float64(q.Bytes) },
+	"in":          func(q *scheduledQueue) float64 { return q.InRate },
+	"out":         func(q *scheduledQueue) float64 { return q.OutRate },
+	"consumers":   func(q *scheduledQueue) float64 { return float64(q.Consumers) },
+	"pending":     func(q *scheduledQueue) float64 { return float64(q.Pending) },
+	"oldest":      func(q *scheduledQueue) float64 { return float64(q.OldestMS) },
+	"redelivered": func(q *scheduledQueue) float64 { return float64(q.Redelivered) },
+	"expired":     func(q *scheduledQueue) float64 { return float64(q.Expired) },
+	"dead":        func(q *scheduledQueue) float64 { return float64(q.DeadLettered) },
+	"duplicates":  func(q *scheduledQueue) float64 { return float64(q.Duplicates) },
 }
 
 const queueOrderNames = "name, depth, bytes, in, out, consumers, pending, oldest, redelivered, expired, dead or duplicates"
@@ -92,19 +97,16 @@ func (l *queueList) fetchQueues(ctx context.Context, warn io.Writer) (list []sch
 func (l *queueList) filterAndSort(list []scheduledQueue) []scheduledQueue {
 	want := strings.ToLower(l.match)
 	list = slices.DeleteFunc(list, func(q scheduledQueue) bool { return !strings.Contains(strings.ToLower(q.Label()), want) })
-	name, back := strings.CutPrefix(l.sort, "-")
+	name, reverse := strings.CutPrefix(l.sort, "-")
 	key := queueOrders[name]
 	slices.SortStableFunc(list, func(a, b scheduledQueue) int {
-		d := 0
-		if key != nil {
-			d = cmp.Compare(key(&b), key(&a))
-		} else {
-			d = cmp.Compare(a.Label(), b.Label())
+		if reverse {
+			a, b = b, a
 		}
-		if back {
-			return -d
+		if key == nil {
+			return cmp.Compare(a.Label(), b.Label())
 		}
-		return d
+		return cmp.Compare(key(&b), key(&a))
 	})
 	if l.top > 0 {
 		list = list[:min(l.top, len(list))]
@@ -129,21 +131,19 @@ func (l *queueList) print(cmd *cobra.Command) error {
 func printQueues(t *cli.Table, list []scheduledQueue) error {
 	fmt.Fprintln(t, "QUEUE\tDEPTH\tBYTES\tIN/S\tOUT/S\tCONSUMERS\tUNACKED\tOLDEST\tREDELIVERED\tEXPIRED\tDEAD\tDUPLICATES\tNOTE")
 	for _, q := range list {
-		note := q.Blocked
-		if note == "" {
-			note = q.Waiting
-		}
+		var notes []string
 		if a := q.AlarmText(); a != "" {
-			note = strings.TrimSuffix("alarm: "+a+"; "+note, "; ")
+			notes = append(notes, "alarm: "+a)
+		}
+		if reason := cmp.Or(q.Blocked, q.Waiting); reason != "" {
+			notes = append(notes, reason)
 		}
 		if q.Scheduled > 0 {
-			if note != "" {
-				note += "; "
-			}
-			note += fmt.Sprintf("%d scheduled, next in %s (see: baton schedule list)", q.Scheduled, max(time.Until(time.UnixMilli(q.ScheduledNext)), 0).Round(time.Second))
+			next := max(time.Until(time.UnixMilli(q.ScheduledNext)), 0).Round(time.Second)
+			notes = append(notes, fmt.Sprintf("%d scheduled, next in %s (see: baton schedule list)", q.Scheduled, next))
 		}
 		fmt.Fprintf(t, "%s\t%d\t%d\t%.0f\t%.0f\t%d\t%d\t%s\t%d\t%d\t%d\t%d\t%s\n", q.Label(), q.Depth, q.Bytes, q.InRate, q.OutRate, q.Consumers, q.Pending,
-			(time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second), q.Redelivered, q.Expired, q.DeadLettered, q.Duplicates, note)
+			(time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second), q.Redelivered, q.Expired, q.DeadLettered, q.Duplicates, strings.Join(notes, "; "))
 	}
 	return t.Flush()
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -46,7 +45,7 @@ that a schedule has sent carries the schedule's ID in the header scheduledJobId.
 			if err != nil {
 				return err
 			}
-			if err := cli.PrintList(cmd, list, printSchedules); err != nil {
+			if err := cli.PrintTable(cmd, list, "ID\tDESTINATION\tNEXT\tDUE IN\tREPEAT\tBYTES\tBODY", scheduleRow); err != nil {
 				return err
 			}
 			if more {
@@ -80,23 +79,18 @@ func fetchSchedules(ctx context.Context, admin *adminapi.Client, l adminapi.List
 	}
 }
 
-// printSchedules prints a table of schedules. It quotes the message bodies.
-func printSchedules(out io.Writer, list []adminapi.Schedule) error {
-	w := cli.NewTable(out)
-	fmt.Fprintln(w, "ID\tDESTINATION\tNEXT\tDUE IN\tREPEAT\tBYTES\tBODY")
-	for _, s := range list {
-		body := fmt.Sprintf("%q", s.Text)
-		if s.Body != nil {
-			body = fmt.Sprintf("% x", s.Body)
-		}
-		if s.Truncated {
-			body += " ..."
-		}
-		next := time.UnixMilli(s.Next)
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d\t%s\n", s.ID, cmp.Or(s.Destination, "?"), next.UTC().Format(time.RFC3339),
-			max(time.Until(next), 0).Round(time.Second), s.Recurrence(), s.BodySize, body)
+// scheduleRow formats one schedule as a table row. It quotes the message bodies.
+func scheduleRow(s adminapi.Schedule) string {
+	body := fmt.Sprintf("%q", s.Text)
+	if s.Body != nil {
+		body = fmt.Sprintf("% x", s.Body)
 	}
-	return w.Flush()
+	if s.Truncated {
+		body += " ..."
+	}
+	next := time.UnixMilli(s.Next)
+	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%d\t%s", s.ID, cmp.Or(s.Destination, "?"), formatMillis(s.Next),
+		max(time.Until(next), 0).Round(time.Second), s.Recurrence(), s.BodySize, body)
 }
 
 func scheduleDeleteCommand() *cobra.Command {
@@ -119,11 +113,7 @@ schedules. After the command returns, no deleted schedule fires again.`,
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			admin, err := o.Leader(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
 			notFound := fmt.Errorf("schedule %q does not exist; it may have been delivered or deleted (see: baton schedule list)", p.ID)
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 				n, err := countSchedules(cmd.Context(), admin, p)
@@ -142,7 +132,7 @@ schedules. After the command returns, no deleted schedule fires again.`,
 				return notFound
 			}
 			return cli.Printf(cmd, adminapi.Removed{Removed: n}, "%s deleted\n", cli.Plural(n, "scheduled message"))
-		},
+		}),
 	}
 	c.Flags().StringVar(&p.Queue, "queue", "", "delete the schedules whose only destination is this `queue`")
 	c.Flags().BoolVar(&p.All, "all", false, "delete all schedules")

@@ -154,12 +154,8 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 		}
 	}
 	cfg.Resend, cfg.Shovel = f.resend, f.shovel
-	if f.Login != "" {
-		cfg.Login = f.Login
-	}
-	if cfg.Timeout == 0 {
-		cfg.Timeout = f.timeout
-	}
+	cfg.Login = cmp.Or(f.Login, cfg.Login)
+	cfg.Timeout = cmp.Or(cfg.Timeout, f.timeout)
 	return client.New(cfg)
 }
 

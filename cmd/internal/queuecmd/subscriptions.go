@@ -3,7 +3,6 @@ package queuecmd
 import (
 	"context"
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -27,7 +26,7 @@ func subscriptionListCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.PrintList(cmd, list, printSubscriptions)
+			return cli.PrintTable(cmd, list, "CLIENT\tNAME\tTOPIC\tDEPTH\tCONSUMERS\tSELECTOR", subscriptionRow)
 		}),
 	}
 	cli.AddWatchFlag(c)
@@ -35,22 +34,17 @@ func subscriptionListCommand() *cobra.Command {
 	return c
 }
 
-// printSubscriptions prints a table of subscriptions. It quotes client-supplied text.
-func printSubscriptions(out io.Writer, list []adminapi.Subscription) error {
-	w := cli.NewTable(out)
-	fmt.Fprintln(w, "CLIENT\tNAME\tTOPIC\tDEPTH\tCONSUMERS\tSELECTOR")
-	for _, s := range list {
-		client := fmt.Sprintf("%q", s.ClientID)
-		if s.ClientID == "" {
-			client = "-" // a queue that consumes a virtual topic
-		}
-		selector := ""
-		if s.Selector != "" {
-			selector = fmt.Sprintf("%q", s.Selector)
-		}
-		fmt.Fprintf(w, "%s\t%q\t%s\t%d\t%d\t%s\n", client, s.Name, s.Destination, s.Depth, s.Consumers, selector)
+// subscriptionRow formats one subscription as a table row. It quotes client-supplied text.
+func subscriptionRow(s adminapi.Subscription) string {
+	client := fmt.Sprintf("%q", s.ClientID)
+	if s.ClientID == "" {
+		client = "-" // a queue that consumes a virtual topic
 	}
-	return w.Flush()
+	selector := ""
+	if s.Selector != "" {
+		selector = fmt.Sprintf("%q", s.Selector)
+	}
+	return fmt.Sprintf("%s\t%q\t%s\t%d\t%d\t%s", client, s.Name, s.Destination, s.Depth, s.Consumers, selector)
 }
 
 func subscriptionDeleteCommand() *cobra.Command {

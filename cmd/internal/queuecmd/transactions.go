@@ -3,7 +3,6 @@ package queuecmd
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -48,7 +47,7 @@ outcome in the other resources, and resolve it the same way here.`,
 			if err != nil {
 				return err
 			}
-			return cli.PrintList(cmd, list, printTransactions)
+			return cli.PrintTable(cmd, list, "ID\tPREPARED\tAGE\tSENDS\tACKS\tLOGIN", transactionRow)
 		}),
 	}
 	cli.AddWatchFlag(c)
@@ -56,14 +55,9 @@ outcome in the other resources, and resolve it the same way here.`,
 	return c
 }
 
-func printTransactions(out io.Writer, list []adminapi.Transaction) error {
-	w := cli.NewTable(out)
-	fmt.Fprintln(w, "ID\tPREPARED\tAGE\tSENDS\tACKS\tLOGIN")
-	for _, t := range list {
-		at := time.UnixMilli(t.Prepared)
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\n", t.ID, at.UTC().Format(time.RFC3339), max(time.Since(at), 0).Round(time.Second), t.Sends, t.Acks, cmp.Or(t.Login, "-"))
-	}
-	return w.Flush()
+func transactionRow(t adminapi.Transaction) string {
+	at := time.UnixMilli(t.Prepared)
+	return fmt.Sprintf("%s\t%s\t%s\t%d\t%d\t%s", t.ID, formatMillis(t.Prepared), max(time.Since(at), 0).Round(time.Second), t.Sends, t.Acks, cmp.Or(t.Login, "-"))
 }
 
 // withDecision completes a command that commits or rolls back a prepared transaction.

@@ -15,36 +15,36 @@ import (
 
 // SecureBenchCluster enables TLS and authentication in cfg. It writes node certificates and a users
 // file to dir, and returns the client's login, password and TLS configuration.
-func SecureBenchCluster(dir string, cfg *cluster.Config) (who load.Config, err error) {
+func SecureBenchCluster(dir string, cfg *cluster.Config) (client load.Config, err error) {
 	a, err := certs.NewAuthority("bench", time.Now())
 	if err != nil {
-		return who, err
+		return client, err
 	}
 	p := &clusterPlan{}
 	users, err := p.initialUsers()
 	if err != nil {
-		return who, err
+		return client, err
 	}
-	folder := func(name string) string { return filepath.Join(dir, name) }
-	err = errors.Join(writePrivateFile(dir, usersName, users), issueCertificate(folder(operatorName), a, certs.User, operatorName, nil, certs.Lifetime))
+	path := func(name string) string { return filepath.Join(dir, name) }
+	err = errors.Join(writePrivateFile(dir, usersName, users), issueCertificate(path(operatorName), a, certs.User, operatorName, nil, certs.Lifetime))
 	for i := range cfg.Nodes {
 		id := fmt.Sprintf("n%d", i+1)
-		err = errors.Join(err, issueCertificate(folder(id), a, certs.Node, id, nil, certs.Lifetime))
+		err = errors.Join(err, issueCertificate(path(id), a, certs.Node, id, nil, certs.Lifetime))
 	}
 	if err != nil {
-		return who, err
+		return client, err
 	}
-	operator, err := certs.Open(certs.FilesIn(folder(operatorName)), "", nil)
+	operator, err := certs.Open(certs.FilesIn(path(operatorName)), "", nil)
 	if err != nil {
-		return who, err
+		return client, err
 	}
-	anybody, err := certs.Open(certs.Files{CA: certs.FilesIn(folder(operatorName)).CA}, "", nil)
+	anonymous, err := certs.Open(certs.Files{CA: certs.FilesIn(path(operatorName)).CA}, "", nil)
 	if err != nil {
-		return who, err
+		return client, err
 	}
-	cfg.NodeArgs = append(cfg.NodeArgs, "--tls", folder("{node}"), "--users", folder(usersName))
+	cfg.NodeArgs = append(cfg.NodeArgs, "--tls", path("{node}"), "--users", path(usersName))
 	cfg.Admin = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: operator.NodeClientConfig("")})
-	others := anybody.NodeClientConfig("")
-	others.CurvePreferences = []tls.CurveID{tls.X25519} // match the key exchange of Java and OpenSSL 3.0 clients
-	return load.Config{Login: firstUser, Passcode: p.passcode, TLS: others}, nil
+	clientTLS := anonymous.NodeClientConfig("")
+	clientTLS.CurvePreferences = []tls.CurveID{tls.X25519} // match the key exchange of Java and OpenSSL 3.0 clients
+	return load.Config{Login: firstUser, Passcode: p.passcode, TLS: clientTLS}, nil
 }

@@ -3,7 +3,6 @@ package setupcmd
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -47,7 +46,7 @@ func contextListCommand() *cobra.Command {
 				}
 				list = append(list, info)
 			}
-			return cli.PrintList(cmd, list, printContexts)
+			return cli.PrintTable(cmd, list, "CURRENT\tNAME\tZOOKEEPER\tPATH", contextRow)
 		},
 	})
 }
@@ -71,17 +70,12 @@ func (c *contextInfo) load() error {
 	return err
 }
 
-func printContexts(w io.Writer, list []contextInfo) error {
-	t := cli.NewTable(w)
-	fmt.Fprintln(t, "CURRENT\tNAME\tZOOKEEPER\tPATH")
-	for _, c := range list {
-		mark := ""
-		if c.Current {
-			mark = "*"
-		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", mark, c.Name, cmp.Or(c.Error, c.ZK), c.ZKPath)
+func contextRow(c contextInfo) string {
+	mark := ""
+	if c.Current {
+		mark = "*"
 	}
-	return t.Flush()
+	return fmt.Sprintf("%s\t%s\t%s\t%s", mark, c.Name, cmp.Or(c.Error, c.ZK), c.ZKPath)
 }
 
 func contextUseCommand() *cobra.Command {

@@ -2,6 +2,7 @@ package setupcmd
 
 import (
 	"bytes"
+	"cmp"
 	"embed"
 	"encoding/json"
 	"errors"
@@ -125,10 +126,7 @@ func (d *deployment) loadAddresses(cmd *cobra.Command, at cli.Target) error {
 	if known := cli.KnownClusters(); d.Name == "" && len(known) == 1 {
 		d.Name = known[0]
 	}
-	named := d.Name != ""
-	if !named {
-		d.Name = "baton"
-	}
+	d.Name = cmp.Or(d.Name, "baton")
 	servers, err := d.readClusterDir()
 	switch {
 	case err != nil:
@@ -160,22 +158,22 @@ func (d *deployment) loadAddresses(cmd *cobra.Command, at cli.Target) error {
 // balancer must know a node before it joins. It fails if a member is down, because clients could
 // not reach that member if it became the leader.
 func deployedNodes(snap group.Snapshot) (all []deployedNode, err error) {
-	there := map[string]group.MemberData{}
+	running := map[string]group.MemberData{}
 	for _, m := range snap.Members {
-		there[m.Data.Node] = m.Data // a killed node stays listed until its session expires
+		running[m.Data.Node] = m.Data // a killed node stays listed until its session expires
 	}
 	if c := snap.Cluster; c != nil {
 		for _, id := range slices.Sorted(maps.Keys(c.Members)) {
-			if _, runs := there[id]; !runs {
+			if _, ok := running[id]; !ok {
 				return nil, fmt.Errorf("%s %s, so its addresses are unknown: start or replace it first", id, cli.MemberDown)
 			}
 		}
 	}
-	if len(there) == 0 {
+	if len(running) == 0 {
 		return nil, errors.New("cannot determine the node addresses because no node is running: start the nodes first")
 	}
-	for _, id := range slices.Sorted(maps.Keys(there)) {
-		m := there[id]
+	for _, id := range slices.Sorted(maps.Keys(running)) {
+		m := running[id]
 		all = append(all, deployedNode{id, m.Clients, node.DefaultOpenwireAddress(m.Clients), m.Admin})
 	}
 	return all, nil
@@ -210,10 +208,7 @@ func (d *deployment) readClusterDir() (servers []string, err error) {
 			continue
 		}
 		address := func(port string) string {
-			if a := settings["advertise-"+port]; a != "" {
-				return a
-			}
-			return settings["listen-"+port]
+			return cmp.Or(settings["advertise-"+port], settings["listen-"+port])
 		}
 		openwire := node.DefaultOpenwireAddress(address("stomp"))
 		switch own := settings["listen-openwire"]; own {

@@ -141,15 +141,15 @@ func (p *clusterPlan) run(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return cli.UsageError("%w", err)
 	}
-	made, err := os.MkdirTemp(".", "."+p.name+"-") // created with mode 0700
+	staging, err := os.MkdirTemp(".", "."+p.name+"-") // created with mode 0700
 	if err != nil {
 		return fmt.Errorf("cannot create the cluster directory: %w", err)
 	}
-	defer os.RemoveAll(made) // does nothing after a successful rename
-	if err := p.writeFiles(made, a, members); err != nil {
+	defer os.RemoveAll(staging) // does nothing after a successful rename
+	if err := p.writeFiles(staging, a, members); err != nil {
 		return err
 	}
-	if err := durable.Rename(made, p.name); err != nil {
+	if err := durable.Rename(staging, p.name); err != nil {
 		return fmt.Errorf("cannot create the cluster directory: %w", err)
 	}
 	contextDir, contextErr := saveContext(p.name, filepath.Join(p.name, operatorName))
@@ -196,9 +196,9 @@ func (p *clusterPlan) initialUsers() (text []byte, err error) {
 	all := []string{"/queue/>", "/topic/>"}
 	text, err = auth.Add(nil, auth.Entry{Name: operatorName, Role: auth.Admin.String(), Send: all, Receive: all})
 	if err == nil {
-		var kept string
-		p.passcode, kept = auth.NewPasscode()
-		text, err = auth.Add(text, auth.Entry{Name: firstUser, Passcode: kept, Send: all, Receive: all})
+		var hash string
+		p.passcode, hash = auth.NewPasscode()
+		text, err = auth.Add(text, auth.Entry{Name: firstUser, Passcode: hash, Send: all, Receive: all})
 	}
 	return text, err
 }
@@ -242,8 +242,7 @@ func (p *clusterPlan) zkSettings() string {
 func (p *clusterPlan) zkHosts() (hosts []string) {
 	servers, _, _ := zkclient.ParseServers(p.zk)
 	for _, s := range servers {
-		host, _, _ := net.SplitHostPort(s)
-		hosts = append(hosts, host)
+		hosts = append(hosts, hostOf(s))
 	}
 	return hosts
 }

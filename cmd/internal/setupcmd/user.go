@@ -15,7 +15,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/auth"
-	places "baton/node/broker/destination"
+	"baton/node/broker/destination"
 )
 
 const userLong = `Manage the users file that baton node run --users reads. It holds each user's
@@ -62,15 +62,15 @@ func userAdd(file *string) *cobra.Command {
 			}
 			for flag, list := range map[string][]string{"send": e.Send, "receive": e.Receive} {
 				for i, d := range list {
-					parsed, err := places.Append(nil, d)
+					parsed, err := destination.Append(nil, d)
 					if err != nil {
 						return cli.UsageError("--%s %s: %w", flag, d, err)
 					}
 					list[i] = parsed[0].String() // a name without a prefix is a queue
 				}
 			}
-			return changeUsers(cmd, *file, args[0], own, func(text []byte, kept string) ([]byte, error) {
-				e.Passcode = kept
+			return changeUsers(cmd, *file, args[0], own, func(text []byte, hash string) ([]byte, error) {
+				e.Passcode = hash
 				return auth.Add(text, e)
 			})
 		},
@@ -85,11 +85,11 @@ func userAdd(file *string) *cobra.Command {
 // findClusterUsersFile returns the users file that baton cluster init created below the current
 // directory. It returns "" if there is none, or if file exists.
 func findClusterUsersFile(file string) string {
-	made, _ := filepath.Glob(filepath.Join("*", operatorName, cli.SettingsName))
-	if _, err := os.Stat(file); err == nil || len(made) == 0 {
+	configs, _ := filepath.Glob(filepath.Join("*", operatorName, cli.SettingsName))
+	if _, err := os.Stat(file); err == nil || len(configs) == 0 {
 		return ""
 	}
-	return filepath.Join(made[0], "..", "..", usersName)
+	return filepath.Join(configs[0], "..", "..", usersName)
 }
 
 func addOwnPasscodeFlag(c *cobra.Command, own *bool) {
@@ -132,7 +132,7 @@ func userPasscode(file *string) *cobra.Command {
 		Example: "  baton user passwd billing\n" +
 			"  baton user passwd ann --own-passcode",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return changeUsers(cmd, *file, args[0], own, func(text []byte, kept string) ([]byte, error) { return auth.SetPasscode(text, args[0], kept) })
+			return changeUsers(cmd, *file, args[0], own, func(text []byte, hash string) ([]byte, error) { return auth.SetPasscode(text, args[0], hash) })
 		},
 	}
 	addOwnPasscodeFlag(c, &own)
@@ -153,7 +153,7 @@ func userList(file *string) *cobra.Command {
 			for _, u := range users.List {
 				list = append(list, userInfo{u.Name, u.Role.String(), destinationNames(u.Send), destinationNames(u.Receive)})
 			}
-			return cli.PrintList(cmd, list, printUsers)
+			return cli.PrintTable(cmd, list, "USER\tROLE\tMAY SEND TO\tMAY RECEIVE FROM", userRow)
 		},
 	}
 }
@@ -166,16 +166,11 @@ type userInfo struct {
 	Receive []string `json:"receive"`
 }
 
-func printUsers(w io.Writer, list []userInfo) error {
-	t := cli.NewTable(w)
-	fmt.Fprintln(t, "USER\tROLE\tMAY SEND TO\tMAY RECEIVE FROM")
-	for _, u := range list {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", u.Name, u.Role, cmp.Or(strings.Join(u.Send, " "), "-"), cmp.Or(strings.Join(u.Receive, " "), "-"))
-	}
-	return t.Flush()
+func userRow(u userInfo) string {
+	return fmt.Sprintf("%s\t%s\t%s\t%s", u.Name, u.Role, cmp.Or(strings.Join(u.Send, " "), "-"), cmp.Or(strings.Join(u.Receive, " "), "-"))
 }
 
-func destinationNames(list []places.Destination) []string {
+func destinationNames(list []destination.Destination) []string {
 	names := make([]string, len(list))
 	for i, d := range list {
 		names[i] = d.String()
@@ -185,18 +180,18 @@ func destinationNames(list []places.Destination) []string {
 
 // changeUsers applies change to the users file with the hash of a new password. If own is set, it
 // reads the password from the user. Otherwise it generates one and prints it once.
-func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(text []byte, kept string) ([]byte, error)) error {
-	passcode, kept := auth.NewPasscode()
+func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(text []byte, hash string) ([]byte, error)) error {
+	passcode, hash := auth.NewPasscode()
 	if own {
 		chosen, err := askPasscode(cmd)
 		if err != nil {
 			return err
 		}
-		if kept, err = auth.HashPassword(chosen); err != nil {
+		if hash, err = auth.HashPassword(chosen); err != nil {
 			return cli.UsageError("%w", err)
 		}
 	}
-	if err := updateUsersFile(file, func(text []byte) ([]byte, error) { return change(text, kept) }); err != nil {
+	if err := updateUsersFile(file, func(text []byte) ([]byte, error) { return change(text, hash) }); err != nil {
 		return err
 	}
 	if own {

@@ -22,23 +22,18 @@ type nodeCache struct {
 	Admin     map[string]string `json:"admin"` // admin address by node ID
 }
 
-// nodeCacheFile returns the path of a cluster's cache file, or "" if there is no state directory.
+// nodeCacheFile returns the name of a cluster's cache file in the state directory.
 func nodeCacheFile(at cli.Target) string {
-	dir, err := cli.StateDir()
-	if err != nil {
-		return ""
-	}
 	sorted := slices.Sorted(slices.Values(at.Servers))
 	h := fnv.New64a()
 	fmt.Fprint(h, strings.Join(sorted, ","), at.Path)
-	return filepath.Join(dir, "clusters", fmt.Sprintf("%016x.json", h.Sum64()))
+	return fmt.Sprintf("clusters/%016x.json", h.Sum64())
 }
 
 // loadNodeCache returns the cached endpoints of a cluster, or nil if the cache is unreadable.
 func loadNodeCache(at cli.Target) []data.Endpoint {
-	b, err := os.ReadFile(nodeCacheFile(at))
-	var k nodeCache
-	if err != nil || json.Unmarshal(b, &k) != nil || k.Path != at.Path {
+	k := loadState[nodeCache](nodeCacheFile(at))
+	if k.Path != at.Path {
 		return nil
 	}
 	var out []data.Endpoint
@@ -58,11 +53,35 @@ func saveNodeCache(at cli.Target, s *data.Snapshot) {
 			k.Admin[m.Node] = m.Admin
 		}
 	}
-	file := nodeCacheFile(at)
-	if len(k.Admin) == 0 || file == "" {
-		return
+	if len(k.Admin) > 0 {
+		saveState(nodeCacheFile(at), k)
 	}
-	if b, err := json.Marshal(k); err == nil {
-		_ = durable.WriteFile(file, b) // the console works without this cache
+}
+
+// statePath returns the path of a file in [cli.StateDir], or "" if there is no state directory.
+func statePath(name string) string {
+	dir, err := cli.StateDir()
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(dir, name)
+}
+
+// loadState decodes a JSON file in the state directory. It returns the zero value if the file is
+// missing or invalid.
+func loadState[T any](name string) T {
+	var v, zero T
+	if b, err := os.ReadFile(statePath(name)); err != nil || json.Unmarshal(b, &v) != nil {
+		return zero
+	}
+	return v
+}
+
+// saveState writes v to a JSON file in the state directory. It ignores errors, because the commands
+// work without these files.
+func saveState(name string, v any) {
+	b, err := json.Marshal(v)
+	if path := statePath(name); err == nil && path != "" {
+		_ = durable.WriteFile(path, b)
 	}
 }
