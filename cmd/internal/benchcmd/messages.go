@@ -17,6 +17,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/supervisor"
 	"baton/node/client"
+	"baton/store/bytesize"
 )
 
 // benchMessages holds the flags of baton bench messages.
@@ -214,4 +215,35 @@ func (b *benchMessages) localTarget(c *cluster.Cluster) throughput.Target {
 		}
 	}
 	return t
+}
+
+// sizeList is a flag of comma-separated sizes. Its first use replaces the default, and later uses
+// append.
+type sizeList struct {
+	sizes   *[]int
+	changed bool
+}
+
+func (*sizeList) Type() string { return "bytes,..." }
+
+func (l *sizeList) String() string {
+	var items []string
+	for _, size := range *l.sizes {
+		items = append(items, bytesize.Format(int64(size)))
+	}
+	return strings.Join(items, ",")
+}
+
+func (l *sizeList) Set(text string) error {
+	if !l.changed {
+		*l.sizes, l.changed = nil, true
+	}
+	for item := range strings.SplitSeq(text, ",") {
+		var size int
+		if err := bytesize.Flag(&size, 0).Set(item); err != nil {
+			return err
+		}
+		*l.sizes = append(*l.sizes, size)
+	}
+	return nil
 }

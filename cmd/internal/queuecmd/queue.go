@@ -3,11 +3,14 @@ package queuecmd
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
 )
 
@@ -35,3 +38,110 @@ func findQueue(ctx context.Context, admin *adminapi.Client, name string) (admina
 
 // queueName removes the optional /queue/ prefix from an argument.
 func queueName(arg string) string { return strings.TrimPrefix(arg, "/queue/") }
+
+// queueInfo is the result of baton queue info.
+type queueInfo struct {
+	scheduledQueue
+	Clients []adminapi.Connection `json:"clients"` // the connections that consume from the queue
+}
+
+func queueInfoCommand() *cobra.Command {
+	var o cli.OperatorFlags
+	c := &cobra.Command{
+		Use:   "info QUEUE",
+		Short: "Show the statistics and consumers of a queue",
+		Long: `Show the depth, rates, counters and consumers of one queue. If messages are not
+being delivered or producers are blocked, the output gives the reason.`,
+		Example: "  baton queue info orders\n  baton queue info orders --watch",
+		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+			ctx := cmd.Context()
+			q, err := findQueue(ctx, admin, queueName(args[0]))
+			if err != nil {
+				return err
+			}
+			scheduled, _, err := fetchSchedules(ctx, admin, adminapi.ListSchedules{Queue: q.Name}, maxCountedSchedules)
+			if err != nil {
+				return err
+			}
+			clients, err := admin.Connections(ctx, q.Name)
+			if err != nil {
+				return err
+			}
+			annotated, _ := withSchedules([]adminapi.Queue{q}, scheduled)
+			info := queueInfo{annotated[0], append([]adminapi.Connection{}, clients...)}
+			return cli.Print(cmd, info, info.print)
+		}),
+	}
+	cli.AddWatchFlag(c)
+	o.AddFlags(c)
+	return c
+}
+
+func (q queueInfo) print(w io.Writer) error {
+	state := "active"
+	if q.Paused {
+		state = "paused"
+	}
+	t := cli.NewTable(w)
+	for _, row := range [][2]any{
+		{"Queue", q.Label()},
+		{"State", state},
+		{"Depth", q.Depth},
+		{"Unacknowledged", q.Pending},
+		{"Awaiting redelivery", q.Delayed},
+		{"Scheduled", q.Scheduled},
+		{"Bytes", q.Bytes},
+		{"Oldest message", (time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second)},
+		{"Messages per second", fmt.Sprintf("%.0f in, %.0f out", q.InRate, q.OutRate)},
+		{"Total enqueued", q.Enqueued},
+		{"Total acknowledged", q.Acked},
+		{"Duplicates rejected", q.Duplicates},
+		{"Since last election", fmt.Sprintf("%d redelivered, %d expired, %d dead-lettered", q.Redelivered, q.Expired, q.DeadLettered)},
+		{"Consumers", q.Consumers},
+		{"Not delivering", q.Waiting},
+		{"Producers blocked", q.Blocked},
+		{"Alarms", q.AlarmText()},
+	} {
+		if row[1] != "" {
+			fmt.Fprintf(t, "%s:\t%v\n", row[0], row[1])
+		}
+	}
+	if err := t.Flush(); err != nil || len(q.Clients) == 0 {
+		return err
+	}
+	fmt.Fprintln(w)
+	return printClients(w, q.Clients)
+}
+
+func pauseCommand() *cobra.Command {
+	return withPauseState(true, &cobra.Command{
+		Use:   "pause QUEUE",
+		Short: "Stop deliveries from a queue",
+		Long: `Stop deliveries from a queue until baton queue resume. Producers can still send,
+and consumers can acknowledge messages that were already delivered. The pause is
+replicated, so it survives a failover.`,
+		Example: "  baton queue pause orders",
+	})
+}
+
+func resumeCommand() *cobra.Command {
+	return withPauseState(false, &cobra.Command{
+		Use:     "resume QUEUE",
+		Short:   "Resume deliveries from a paused queue",
+		Example: "  baton queue resume orders",
+	})
+}
+
+// withPauseState completes a command that pauses or resumes a queue.
+func withPauseState(paused bool, c *cobra.Command) *cobra.Command {
+	var o cli.OperatorFlags
+	c.RunE = o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+		queue := queueName(args[0])
+		if err := admin.PauseQueue(cmd.Context(), queue, paused); err != nil {
+			return err
+		}
+		return cli.Printf(cmd, map[string]any{"queue": queue, "paused": paused}, "queue %q %sd\n", queue, cmd.Name())
+	})
+	o.AddFlags(c)
+	return c
+}

@@ -1,0 +1,198 @@
+package consolecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/tui"
+	"baton/tui/record"
+	"baton/tui/report"
+)
+
+// recordFlags holds the --record flag.
+type recordFlags struct{ path string }
+
+func (f *recordFlags) addFlags(c *cobra.Command) {
+	c.Flags().StringVar(&f.path, "record", "", "record the session in this `file`, or \"off\" (default: a new file in $XDG_STATE_HOME/baton/runs)")
+}
+
+// maxRecordings is the number of automatically named recordings to keep.
+const maxRecordings = 20
+
+// recordSuffix is the file extension of automatically named recordings.
+const recordSuffix = ".recording"
+
+// openRecording creates the recording file. It returns a nil writer if recording is off. Failure to
+// create an automatically named file is only a warning, and also returns a nil writer.
+func (f *recordFlags) openRecording(h record.Header, warn io.Writer) (*record.Writer, error) {
+	if f.path == "off" {
+		return nil, nil
+	}
+	h.Product, h.Command, h.At = cli.Version(), strings.Join(os.Args, " "), time.Now()
+	if f.path != "" {
+		w, err := record.Create(record.Config{Path: f.path, Header: h})
+		if err != nil {
+			return nil, cli.Exit(cli.ExitUsage, err)
+		}
+		return w, nil
+	}
+	var w *record.Writer
+	dir, err := cli.StateDir()
+	if err == nil {
+		w, err = record.Create(record.Config{Path: filepath.Join(dir, "runs", h.At.Format("20060102-150405.000")+recordSuffix), Header: h})
+	}
+	if err != nil {
+		fmt.Fprintln(warn, "warning: cannot record this session:", err)
+		return nil, nil
+	}
+	return w, nil
+}
+
+// finishRecording closes a recording, prints the commands that display it, and prunes old
+// recordings. If the run never began, it deletes the new file instead.
+func (f *recordFlags) finishRecording(w *record.Writer, began bool, to io.Writer) {
+	if w == nil {
+		return
+	}
+	switch err := w.Close(); {
+	case !began:
+		_ = os.Remove(w.Path())
+		return
+	case err != nil:
+		fmt.Fprintln(to, "baton:", err)
+	default:
+		fmt.Fprintf(to, "recording saved; view it with: baton recording report %s, baton recording play %[1]s\n", w.Path())
+	}
+	if f.path == "" {
+		pruneRecordings(filepath.Dir(w.Path()))
+	}
+}
+
+// pruneRecordings deletes all but the newest maxRecordings automatically named recordings.
+func pruneRecordings(dir string) {
+	files, _ := filepath.Glob(filepath.Join(dir, "2???????-??????.???.*")) // older versions used another suffix
+	files = slices.DeleteFunc(files, func(f string) bool { return filepath.Ext(f) != recordSuffix && filepath.Ext(f) != ".baton" })
+	slices.Sort(files)
+	for len(files) > maxRecordings {
+		_ = os.Remove(files[0]) // best effort; another user may own the file
+		files = files[1:]
+	}
+}
+
+// withRecording returns a source that also writes to w, or src itself if w is nil.
+func withRecording(src record.Source, w *record.Writer) record.Source {
+	if w == nil {
+		return src
+	}
+	return record.Tee{Source: src, To: w}
+}
+
+// readRecording loads a recording. A missing or invalid file is a usage error.
+func readRecording(path string) (*record.Recording, error) {
+	r, err := record.Read(path)
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, record.ErrFormat) || errors.Is(err, record.ErrVersion) || errors.Is(err, record.ErrEmpty) {
+		return nil, cli.Exit(cli.ExitUsage, err)
+	}
+	return r, err
+}
+
+// PlayCommand returns the command "recording play".
+func PlayCommand() *cobra.Command {
+	var f consoleFlags
+	var viewers serveFlags
+	var at time.Duration
+	var speed float64
+	c := &cobra.Command{
+		Use:   "play FILE",
+		Short: "Play a recording in the console",
+		Long: `Play a recorded session in the console. You can pause, step and rewind. baton demo
+and baton attach record every session and print the file name when they end.`,
+		Example: "  baton recording play run.recording\n" +
+			"  baton recording play run.recording --at 30s --speed 0.1",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if speed < record.MinSpeed || speed > record.MaxSpeed {
+				return cli.UsageError("--speed is %g: it must be between %g and %g (1 is real time)", speed, record.MinSpeed, float64(record.MaxSpeed))
+			}
+			r, err := readRecording(args[0])
+			if err != nil {
+				return err
+			}
+			theme, err := f.checkTerminal()
+			if err != nil {
+				return err
+			}
+			player := record.NewPlayer(r)
+			player.Control(func(f *record.Playback) {
+				f.Seek(at)
+				f.SetSpeed(speed)
+			})
+			cfg := tui.Config{Source: player, Player: player, Cluster: r.Header.Cluster, Theme: theme, NoMouse: f.noMouse, Logger: slog.New(slog.DiscardHandler),
+				ReadOnly: true, ReadOnlyReason: "this is a recording, so actions are not available"}
+			return viewers.runConsole(context.WithoutCancel(cmd.Context()), cmd, cfg, nil)
+		},
+	}
+	c.Flags().DurationVar(&at, "at", 0, "start at this offset from the beginning")
+	c.Flags().Float64Var(&speed, "speed", 1, "playback speed, from 0.001; the keys + and - change it")
+	f.addFlags(c)
+	viewers.addFlags(c)
+	return c
+}
+
+// ReportCommand returns the command "recording report".
+func ReportCommand() *cobra.Command {
+	var markdown, use bool
+	c := &cobra.Command{
+		Use:   "report FILE",
+		Short: "Summarize the failovers and actions in a recording",
+		Example: "  baton recording report run.recording\n" +
+			"  baton recording report run.recording --markdown",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if markdown && (cli.WantsJSON(cmd) || use) {
+				return cli.UsageError("--markdown cannot be combined with JSON output or --use")
+			}
+			rec, err := readRecording(args[0])
+			if err != nil {
+				return err
+			}
+			if use {
+				return printResourceUsage(cmd, rec)
+			}
+			last, err := rec.Last()
+			if err != nil {
+				return err
+			}
+			r := report.New(last, rec.Events(), rec.Header.At)
+			if rec.Truncated {
+				r.Problems = append(r.Problems, "the recording is truncated, so later events are missing")
+			}
+			if markdown {
+				return cli.Printf(cmd, r, "%s", r.Markdown())
+			}
+			return cli.Printf(cmd, r, "%s", r.Text())
+		},
+	}
+	c.Flags().BoolVar(&markdown, "markdown", false, "print Markdown")
+	c.Flags().BoolVar(&use, "use", false, "show the memory and goroutine usage of the console and the nodes instead, once per minute")
+	return cli.AddOutputFlag(c)
+}
+
+// printResourceUsage prints the resource usage of the recorded processes at one-minute intervals.
+func printResourceUsage(cmd *cobra.Command, rec *record.Recording) error {
+	samples, err := rec.Usage(time.Minute)
+	if err != nil {
+		return err
+	}
+	u := report.NewUsage(samples)
+	return cli.Printf(cmd, u, "%s", u.Text())
+}
