@@ -21,11 +21,11 @@ var (
 	suiteClasses = flag.String("suite-classes", filepath.Join("testdata", "jms", "suite", "classes.txt"), "file that names them, below org.apache.activemq")
 )
 
-// suitePatience is for one class: some of the tests wait for ever.
+// suitePatience limits the run time of one test class, because some tests never end.
 const suitePatience = 3 * time.Minute
 
-// TestActiveMQSuite runs ActiveMQ's own tests, each class with a new broker. Those may fail
-// for which docs/reference/openwire.md has a reason; it also says how to run this.
+// TestActiveMQSuite runs ActiveMQ's own tests, with a new broker for each class. Only the tests
+// listed in docs/reference/openwire.md may fail. That page also explains how to run the suite.
 func TestActiveMQSuite(t *testing.T) {
 	if *suiteBroker == "" {
 		t.Skip("takes minutes: runs with -suite baton")
@@ -59,7 +59,8 @@ func TestActiveMQSuite(t *testing.T) {
 	}
 }
 
-// suiteURI starts a broker. ActiveMQ is spoken to in the encoding that Baton has.
+// suiteURI starts a broker and returns its URI. The URI of ActiveMQ selects the OpenWire encoding
+// that Baton supports.
 func suiteURI(t *testing.T) string {
 	if *suiteBroker == "activemq" {
 		_, openwire := activeMQ(t)
@@ -69,11 +70,11 @@ func suiteURI(t *testing.T) string {
 	return "tcp://" + c.OpenWireAddresses()[0]
 }
 
-// runClass returns what a class has said of its tests.
+// runClass runs a test class and returns its reported results.
 func runClass(t *testing.T, cmd *exec.Cmd) string {
 	var out, said strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &said
-	cmd.Dir = t.TempDir() // brokers that tests start for themselves write where they are
+	cmd.Dir = t.TempDir() // embedded brokers write to the working directory
 	require.NoError(t, cmd.Start())
 	defer time.AfterFunc(suitePatience, func() { _ = cmd.Process.Kill() }).Stop()
 	if err := cmd.Wait(); err != nil {

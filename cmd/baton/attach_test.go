@@ -18,7 +18,7 @@ import (
 	"baton/zkclient/devserver"
 )
 
-// TestAttachReadOnlyAndWithActions looks at a live cluster, first without and then with the right to act.
+// TestAttachReadOnlyAndWithActions attaches to a running cluster without and with --allow-actions.
 func TestAttachReadOnlyAndWithActions(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	token := filepath.Join(t.TempDir(), "token")
@@ -40,9 +40,9 @@ func TestAttachReadOnlyAndWithActions(t *testing.T) {
 	acting.typed("x")
 	acting.until("transfer leadership without")
 	acting.typed("t")
-	leader := leaderOf(t, cl) // the cursor is on its card
+	leader := leaderOf(t, cl) // the cursor starts on the leader's card
 	acting.until("attached cluster: type " + leader + " to confirm")
-	acting.typed("n9\r") // another name is no
+	acting.typed("n9\r") // a wrong name cancels the action
 	acting.until("the name did not match")
 	require.Equal(t, 3, len(up(cl)), "nothing was stopped")
 	acting.typed("t") // the menu is still open
@@ -53,7 +53,7 @@ func TestAttachReadOnlyAndWithActions(t *testing.T) {
 	require.Zero(t, acting.leaves())
 }
 
-// up are the nodes whose processes run.
+// up returns the nodes whose processes are running.
 func up(c *cluster.Cluster) (out []string) {
 	for _, p := range c.Processes() {
 		if p.Kind == cluster.KindOfNode && p.State == supervisor.StateRunning {
@@ -63,8 +63,8 @@ func up(c *cluster.Cluster) (out []string) {
 	return out
 }
 
-// TestAttachSelectsClusterAndShowsActiveMQStore: below one path there are two clusters, one
-// of them an ActiveMQ store; somebody chooses, and sees what ZooKeeper holds.
+// The ZooKeeper path contains two clusters. The user selects the ActiveMQ store, and the console
+// shows its znodes.
 func TestAttachSelectsClusterAndShowsActiveMQStore(t *testing.T) {
 	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0"})
 	require.NoError(t, err)
@@ -98,7 +98,7 @@ func TestAttachSelectsClusterAndShowsActiveMQStore(t *testing.T) {
 	require.Zero(t, c.leaves())
 }
 
-// TestAttachWithoutZooKeeper: what was seen once is found again.
+// The console finds the nodes through the addresses that an earlier session cached.
 func TestAttachWithoutZooKeeper(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	cl := launch(t, nil)

@@ -15,8 +15,8 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// A backup that is made under load has everything that was receipted before. Restored, it is a
-// new cluster, which a node of the old one cannot join.
+// A backup under load contains every message that was confirmed before it started. The restored
+// cluster rejects nodes of the old cluster.
 func TestBackupAndRestore(t *testing.T) {
 	longtest.Skip(t, "launches two clusters")
 	c := launch(t, nil)

@@ -10,12 +10,12 @@ import (
 	"baton/zkclient/porttest"
 )
 
-// TestBenchWithTLS measures little. What it shows is that clients with logins are served
-// over TLS when many come back at once, and beside those without.
+// TestBenchWithTLS checks that the benchmarks work with TLS and authentication, including mass
+// reconnection. It does not check performance.
 func TestBenchWithTLS(t *testing.T) {
 	longtest.Skip(t, "launches clusters")
 	t.Parallel()
-	base := strconv.Itoa(porttest.Base(t, 160)) // for two clusters
+	base := strconv.Itoa(porttest.Base(t, 160)) // reserves ports for two clusters
 	o := batonWithin(t, 3*patience, nil, "", "bench", "failover", "--clients", "500", "--tls", "--runs", "1", "--base-port", base)
 	require.Zero(t, o.code, o.stderr)
 	require.Regexp(t, `all clients +\d`, o.stdout)

@@ -18,20 +18,20 @@ import (
 	"baton/tui/data"
 )
 
-// TestChaosRunsEveryVerb: what the menu can do to a demo, baton chaos
-// does, too; all of it is taken back, and nothing that was receipted is lost.
+// TestChaosRunsEveryVerb injects and undoes each fault of the action menu with baton chaos. No
+// confirmed message may be lost.
 func TestChaosRunsEveryVerb(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	base, dir := strconv.Itoa(clustertest.FreeBase(t)), t.TempDir()
 	file := filepath.Join(dir, "run.recording")
 	demo := exec.Command(os.Getenv(builtAs), "demo", "--headless", "--json", "--for", "10m", "--base-port", base, "--record", file,
-		"--fault", "cut-clients:n1@9m") // only then it has proxies in front of the clients
+		"--fault", "cut-clients:n1@9m") // this fault makes the demo start the client proxies
 	demo.Env = append(cleanEnv(), "XDG_STATE_HOME="+dir)
 	var out strings.Builder
 	demo.Stdout = &out
 	require.NoError(t, demo.Start())
 	t.Cleanup(func() {
-		_ = demo.Process.Kill() // nothing to do if it ended as it should
+		_ = demo.Process.Kill() // has no effect after a normal exit
 		_ = demo.Wait()
 	})
 	env := []string{"XDG_STATE_HOME=" + dir}
@@ -46,7 +46,7 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 			return o.code == 0 && json.Unmarshal([]byte(o.stdout), &s) == nil && s.Health == "HEALTHY"
 		}, 2*patience, 50*time.Millisecond)
 	}
-	do := func(command, says string) { // the nodes may need a moment for what was done before
+	do := func(command, says string) { // retries, because the previous fault may still be in progress
 		t.Helper()
 		var o outcome
 		require.Eventually(t, func() bool { o = chaos(command); return o.code == 0 }, 2*patience, 50*time.Millisecond, command)
@@ -54,7 +54,7 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 	}
 	for _, v := range data.Verbs() {
 		if v.Name == "start" || v.Name == "start-all" || v.Name == "resume" || v.Name == data.ActionHeal {
-			continue // they take others back
+			continue // these verbs undo other faults
 		}
 		healthy()
 		command := strings.TrimPrefix(v.Command(data.CLI{Launched: true}, "n2", ""), "baton chaos ")
@@ -71,7 +71,7 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 	chaos("explode n2").refused(t, exitUsage, "unknown fault", "kill, stop")
 	chaos("start n2").refused(t, 1, "n2 is running")
 	require.NoError(t, demo.Process.Signal(os.Interrupt))
-	_ = demo.Wait() // interrupted is no success
+	_ = demo.Wait() // an interrupted demo has a nonzero exit code
 	chaos("kill n2").refused(t, 3, "no demo is running", "baton demo")
 
 	o := baton(t, "", "recording", "report", file, "--json")
@@ -95,9 +95,9 @@ func TestChaosListsItsVerbs(t *testing.T) {
 	batonWith(t, []string{"XDG_STATE_HOME=" + t.TempDir()}, "", "chaos", "kill", "n1").refused(t, 3, "no demo is running")
 }
 
-// TestChaosForecastsMatchOutcomes: what is said before the leader is killed comes true
-// where it is hardest to say: with two leaders, with a follower that is cut off, and with
-// one whose disk is new. The way out that is named leads to a leader.
+// TestChaosForecastsMatchOutcomes checks the forecast for killing the leader in three difficult
+// states: a stale leader, an isolated follower, and a follower with a new disk. The suggested
+// recovery step must produce a leader.
 func TestChaosForecastsMatchOutcomes(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	base := strconv.Itoa(clustertest.FreeBase(t))
@@ -111,7 +111,7 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 		return o
 	}
 	state := func(o outcome) (s struct{ Health, Leader string }) {
-		_ = json.Unmarshal([]byte(o.stdout), &s) // none while it does not answer
+		_ = json.Unmarshal([]byte(o.stdout), &s) // the output is empty while the demo is unreachable
 		return s
 	}
 	for name, c := range map[string]struct{ before, says string }{
@@ -136,17 +136,17 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 			leader := regexp.MustCompile(`kill (n\d): not executed`).FindStringSubmatch(o.stdout)[1]
 			require.Zero(t, chaos("kill "+leader).code)
 			if !strings.Contains(o.stdout, "no leader can be elected") {
-				s := state(until(t, "another leads", "--json", func(o outcome) bool { s := state(o); return s.Leader != "" && s.Leader != leader }))
+				s := state(until(t, "a new leader is elected", "--json", func(o outcome) bool { s := state(o); return s.Leader != "" && s.Leader != leader }))
 				require.Contains(t, o.stdout, s.Leader)
 				require.Zero(t, chaos("start "+leader).code)
 				return
 			}
-			until(t, "nobody leads", "--json", func(o outcome) bool { s := state(o); return s.Health == "NO QUORUM" || s.Health == "NO LEADER" })
+			until(t, "the cluster has no leader", "--json", func(o outcome) bool { s := state(o); return s.Health == "NO QUORUM" || s.Health == "NO LEADER" })
 			way := regexp.MustCompile(`To recover, (\w+ n\d)`).FindStringSubmatch(o.stdout)[1]
 			require.Zero(t, chaos(way).code, way)
-			until(t, "somebody leads after "+way, "--json", func(o outcome) bool { s := state(o); return s.Health == "DEGRADED" || s.Health == "HEALTHY" })
+			until(t, "a leader is elected after "+way, "--json", func(o outcome) bool { s := state(o); return s.Health == "DEGRADED" || s.Health == "HEALTHY" })
 			require.Zero(t, chaos("heal").code)
-			chaos("start-all") // the way out may have started the only one
+			chaos("start-all") // the recovery step may already have started the only stopped node
 		})
 	}
 }

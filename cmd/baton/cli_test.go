@@ -22,9 +22,8 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// TestHelpDoesNotWaitForUnresponsiveTerminal holds the import of tui/earlyterm in place: without it
-// the console's library asks the terminal a question while packages are being
-// initialised and waits for seconds.
+// TestHelpDoesNotWaitForUnresponsiveTerminal guards the import of tui/earlyterm. Without it, the
+// console library queries the terminal during package initialization and waits for seconds.
 func TestHelpDoesNotWaitForUnresponsiveTerminal(t *testing.T) {
 	for _, name := range []string{"", "demo", "attach", "node run", "queue list"} {
 		t.Run(strings.TrimSpace("baton "+name), func(t *testing.T) {
@@ -33,10 +32,10 @@ func TestHelpDoesNotWaitForUnresponsiveTerminal(t *testing.T) {
 			tty, err := pty.Start(cmd)
 			require.NoError(t, err)
 			defer tty.Close()
-			out, _ := io.ReadAll(tty) // ends with EIO when the program is gone
+			out, _ := io.ReadAll(tty) // the read ends with EIO when the program exits
 			require.NoError(t, cmd.Wait())
 			require.Contains(t, string(out), "Usage:")
-			require.NotContains(t, string(out), "\x1b", "it asks the terminal something, and waits for the answer")
+			require.NotContains(t, string(out), "\x1b", "help must not query the terminal")
 		})
 	}
 }
@@ -112,9 +111,8 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 	}
 }
 
-// TestConcurrentDemosUseSeparatePortsAndPaths: two demos of which nobody said where run
-// side by side, a command without a cluster finds the one that is alone, and a
-// start that fails leaves no recording.
+// Two demos without --base-port run at the same time. A command without cluster flags finds a demo
+// only if it is the only one. A failed start leaves no recording.
 func TestConcurrentDemosUseSeparatePortsAndPaths(t *testing.T) {
 	longtest.Skip(t, "launches two clusters")
 	state := t.TempDir()
@@ -153,47 +151,47 @@ func TestConfigFile(t *testing.T) {
 		return batonWith(t, env, "", append([]string{"node", "run", "--config", file}, args...)...)
 	}
 	for name, c := range map[string]struct{ text, says string }{
-		"a key that is no option":          {"id: n1\nidd: n2\n", `line 2: unknown key "idd"`},
-		"the file within the file":         {"config: x\n", `line 1: unknown key "config"`},
-		"a key that stands there twice":    {"id: n1\n\nid: n2\n", `line 3: duplicate key "id"`},
-		"a value of the wrong type":        {"id: n1\nreplicas: many\n", "line 2: "},
-		"a duration without a unit":        {"quorum-timeout: 5\n", "line 1: "},
-		"a list in a list":                 {"zk:\n  - [a]\n", "line 2: expected a single value"},
-		"something that is no key: value":  {"- id\n", "line 1: expected a mapping (key: value)"},
-		"something that is not even YAML":  {"id: [\n", "--config " + file + ", line 1"},
-		"destinations that are no list":    {"id: n1\ndestinations: 5\n", "--config " + file + ", line 2: expected a list"},
-		"empty destinations":               {"id: n1\ndestinations:\n", `line 2: "destinations" has no value`},
-		"a second document":                {"id: n1\n---\nreplicas: 5\n", "line 2: the file must contain only one YAML document"},
-		"a size with a comma":              {"store-limit: 1,5GB\n", "commas are not allowed"},
-		"destinations twice":               {"destinations: []\ndestinations: []\n", `line 2: duplicate key "destinations"`},
-		"a mistake deep in a policy":       {"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: soon\n", `line 4: invalid duration "soon"`},
-		"an option of the command, nested": {"id: {a: {b: c}}\n", "line 1: expected a single value"},
+		"unknown key":                {"id: n1\nidd: n2\n", `line 2: unknown key "idd"`},
+		"nested config key":          {"config: x\n", `line 1: unknown key "config"`},
+		"duplicate key":              {"id: n1\n\nid: n2\n", `line 3: duplicate key "id"`},
+		"a value of the wrong type":  {"id: n1\nreplicas: many\n", "line 2: "},
+		"a duration without a unit":  {"quorum-timeout: 5\n", "line 1: "},
+		"a list in a list":           {"zk:\n  - [a]\n", "line 2: expected a single value"},
+		"not a mapping":              {"- id\n", "line 1: expected a mapping (key: value)"},
+		"invalid YAML":               {"id: [\n", "--config " + file + ", line 1"},
+		"destinations is not a list": {"id: n1\ndestinations: 5\n", "--config " + file + ", line 2: expected a list"},
+		"empty destinations":         {"id: n1\ndestinations:\n", `line 2: "destinations" has no value`},
+		"a second document":          {"id: n1\n---\nreplicas: 5\n", "line 2: the file must contain only one YAML document"},
+		"a size with a comma":        {"store-limit: 1,5GB\n", "commas are not allowed"},
+		"destinations twice":         {"destinations: []\ndestinations: []\n", `line 2: duplicate key "destinations"`},
+		"invalid value in a policy":  {"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: soon\n", `line 4: invalid duration "soon"`},
+		"nested value for a flag":    {"id: {a: {b: c}}\n", "line 1: expected a single value"},
 	} {
 		t.Run(name, func(t *testing.T) { run(t, c.text, nil).refused(t, exitUsage, c.says) })
 	}
-	t.Run("a file that is not there", func(t *testing.T) {
+	t.Run("missing file", func(t *testing.T) {
 		baton(t, "", "node", "run", "--config", file+".no").refused(t, exitUsage, "read --config", file+".no")
 	})
 
-	// Which value was taken shows in what is wrong with it.
+	// Each source sets a different invalid ID, so the error shows which source took precedence.
 	const rest = "data-dir: d\nzk: [127.0.0.1:1, 127.0.0.1:2]\n"
 	taken := func(id string) string { return fmt.Sprintf("invalid --id %q", id) }
-	t.Run("the file counts", func(t *testing.T) {
+	t.Run("the file is used", func(t *testing.T) {
 		run(t, rest+"id: file/\n", nil).refused(t, exitUsage, taken("file/"))
 	})
 	t.Run("aliases and merge keys are resolved", func(t *testing.T) {
 		run(t, rest+"group: &name alias/\nsegment-size: 64MiB\n<<: {id: *name}\n", nil).refused(t, exitUsage, taken("alias/"))
 	})
-	t.Run("the environment wins over the file", func(t *testing.T) {
+	t.Run("the environment overrides the file", func(t *testing.T) {
 		run(t, rest+"id: file/\n", []string{"BATON_ID=env/"}).refused(t, exitUsage, taken("env/"))
 	})
-	t.Run("the command line wins over both", func(t *testing.T) {
+	t.Run("the command line overrides both", func(t *testing.T) {
 		run(t, rest+"id: file/\n", []string{"BATON_ID=env/"}, "--id", "line/").refused(t, exitUsage, taken("line/"))
 	})
-	t.Run("a bad value in the environment is named", func(t *testing.T) {
+	t.Run("the error names an invalid environment variable", func(t *testing.T) {
 		run(t, rest, []string{"BATON_REPLICAS=many"}).refused(t, exitUsage, `environment variable BATON_REPLICAS is "many"`)
 	})
-	t.Run("the file may stand in the environment", func(t *testing.T) {
+	t.Run("BATON_CONFIG selects the file", func(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, []byte(rest+"id: file/\n"), 0o600))
 		batonWith(t, []string{"BATON_CONFIG=" + file}, "", "node", "run").refused(t, exitUsage, taken("file/"))
 	})
@@ -201,7 +199,7 @@ func TestConfigFile(t *testing.T) {
 
 func TestPortsInUseAreReported(t *testing.T) {
 	at := takenPort(t)
-	t.Run("of a node", func(t *testing.T) {
+	t.Run("node", func(t *testing.T) {
 		for _, flag := range []string{"--listen-stomp", "--listen-repl", "--listen-admin"} {
 			args := []string{"node", "run", "--id", "n1", "--data-dir", t.TempDir(), "--zk", "127.0.0.1:1"}
 			for _, f := range []string{"--listen-stomp", "--listen-repl", "--listen-admin"} {
@@ -212,10 +210,10 @@ func TestPortsInUseAreReported(t *testing.T) {
 			baton(t, "", append(args, flag, at)...).refused(t, 1, "cannot listen on "+at+" ("+flag+")")
 		}
 	})
-	t.Run("of the development ZooKeeper", func(t *testing.T) {
+	t.Run("development ZooKeeper", func(t *testing.T) {
 		baton(t, "", "dev", "zookeeper", "--listen", at).refused(t, 1, at, "stop the process that listens on it or choose another address")
 	})
-	t.Run("of the demo", func(t *testing.T) {
+	t.Run("demo", func(t *testing.T) {
 		base := clustertest.FreeBase(t)
 		ln, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(base+13)))
 		require.NoError(t, err)
@@ -231,7 +229,7 @@ func TestCommandsReportUnreachableCluster(t *testing.T) {
 	zk := zooKeeper(t)
 	for _, args := range []string{"status --zk 127.0.0.1:1", "cluster transfer-leader --zk 127.0.0.1:1", "node stop n1 --zk 127.0.0.1:1"} {
 		t.Run(args, func(t *testing.T) {
-			t.Parallel() // each looks for seconds
+			t.Parallel() // each command retries for seconds
 			baton(t, "", strings.Fields(args)...).refused(t, 3, "ZooKeeper does not answer (127.0.0.1:1: ", "baton dev zookeeper")
 		})
 	}
@@ -261,7 +259,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 	}
 	broker := []string{"--uri", uri(c)}
 
-	t.Run("a pipe into a queue and out of it", func(t *testing.T) {
+	t.Run("send and receive through pipes", func(t *testing.T) {
 		var in strings.Builder
 		for i := range 500 {
 			fmt.Fprintf(&in, "line %d: \"ü\" \\ \t\n", i+1)
@@ -285,7 +283,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 			require.Equal(t, m.ID, m.Headers["message-id"])
 		}
 		require.Equal(t, 200, n)
-		await(t, "what was not asked for stays", func() bool { return depthNow(c, "piped") == 300 })
+		await(t, "messages beyond --count stay in the queue", func() bool { return depthNow(c, "piped") == 300 })
 
 		o = baton(t, "", append([]string{"receive", "/queue/piped", "--count", "300"}, broker...)...)
 		require.Zero(t, o.code, o.stderr)
@@ -294,23 +292,23 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.Equal(t, outcome{stderr: "0 received from /queue/piped\n"},
 			baton(t, "", append([]string{"receive", "/queue/piped", "--idle", "500ms"}, broker...)...))
 	})
-	t.Run("a body many times", func(t *testing.T) {
+	t.Run("send copies of one body", func(t *testing.T) {
 		o := baton(t, "ignored\n", append([]string{"send", "bodies", "--body", "x", "--count", "7", "--header", "color=red"}, broker...)...)
 		require.Equal(t, outcome{stderr: "7 sent to /queue/bodies\n"}, o)
 		o = baton(t, "", append([]string{"receive", "bodies", "--count", "7", "--json"}, broker...)...)
 		require.Equal(t, 7, strings.Count(o.stdout, `"color":"red"`), o.stdout)
 	})
-	t.Run("look at messages, move and remove them", func(t *testing.T) {
+	t.Run("browse, move and purge", func(t *testing.T) {
 		lines := "one\ntwo \x1b[2J\nthree\n" + strings.Repeat("more\n", 700)
 		require.Zero(t, baton(t, lines, append([]string{"send", "a/b"}, broker...)...).code)
-		await(t, "all are there", func() bool { return depthNow(c, "a/b") == 703 })
+		await(t, "all messages are stored", func() bool { return depthNow(c, "a/b") == 703 })
 		o := run(t, "", "queue", "browse", "/queue/a/b", "--count", "2")
 		require.Zero(t, o.code, o.stderr)
 		require.Contains(t, o.stdout, "\tone\n")
-		require.Contains(t, o.stdout, `two \x1b[2J`, "a terminal is not at the mercy of a message")
+		require.Contains(t, o.stdout, `two \x1b[2J`, "control characters are escaped")
 		require.Equal(t, "to see more messages, continue with --after 4-2\n", o.stderr)
 		o = run(t, "", "queue", "browse", "a/b", "--count", "0", "--json", "--after", "4-2")
-		require.Equal(t, 701, strings.Count(o.stdout, "\n"), "page after page")
+		require.Equal(t, 701, strings.Count(o.stdout, "\n"), "all pages are printed")
 		var m struct{ Ref, Text string }
 		line, _, _ := strings.Cut(o.stdout, "\n")
 		require.NoError(t, json.Unmarshal([]byte(line), &m))
@@ -342,7 +340,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		plan("ticks", "tick", "AMQ_SCHEDULED_PERIOD=100", "AMQ_SCHEDULED_REPEAT=-1")
 		plan("ticks", "later", "AMQ_SCHEDULED_DELAY=3600000")
 		plan("/queue/ticks,/queue/tocks", "nightly", "AMQ_SCHEDULED_CRON=0 3 * * *")
-		await(t, "some came", func() bool { return depthNow(c, "ticks") > 1 })
+		await(t, "the schedule has fired", func() bool { return depthNow(c, "ticks") > 1 })
 		o := run(t, "", "schedule", "list")
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +0s +every 100ms +4 +"tick"$`, o.stdout)
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +(1h0m0s|59m\d+s) +- +5 +"later"$`, o.stdout)
@@ -355,10 +353,10 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		run(t, "", "schedule", "delete", "--all").refused(t, exitUsage, "--yes")
 		run(t, "", "schedule", "delete", "x", "--yes").refused(t, 1, `schedule "x" does not exist`)
 		o = run(t, "", "queue", "delete", "ticks", "--yes")
-		require.Equal(t, 1, o.code, "the nightly one would make the queue anew")
+		require.Equal(t, 1, o.code, "the nightly schedule would recreate the queue")
 		require.Contains(t, o.stderr, "2 scheduled messages deleted")
 		var s adminapi.Schedule
-		require.NoError(t, json.Unmarshal([]byte(run(t, "", "schedule", "list", "--json", "--queue", "tocks").stdout), &s), "the only one that is left")
+		require.NoError(t, json.Unmarshal([]byte(run(t, "", "schedule", "list", "--json", "--queue", "tocks").stdout), &s), "only the nightly schedule remains")
 		require.Contains(t, o.stderr, "the queue has a scheduled message; remove it first with: baton schedule delete "+s.ID)
 		require.Equal(t, outcome{stdout: "1 scheduled message deleted\n"}, run(t, "", "schedule", "delete", s.ID, "--yes"))
 		require.Zero(t, run(t, "", "queue", "delete", "ticks", "--yes").code)
@@ -378,7 +376,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.NoError(t, me.Request("UNSUBSCRIBE", "", "id:/topic/news.>"))
 		require.Zero(t, baton(t, "x\ny\n", append([]string{"send", "/topic/news.today", "--header", "n=1"}, broker...)...).code)
 		var s adminapi.Subscription
-		await(t, "both wait for it", func() bool {
+		await(t, "the subscription holds both messages", func() bool {
 			require.NoError(t, json.Unmarshal([]byte(run(t, "", "subscription", "list", "--json").stdout), &s))
 			return s.Depth == 2
 		})
@@ -388,7 +386,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		run(t, "", "subscription", "delete", "me").refused(t, exitUsage, "NAME is missing")
 		require.Equal(t, outcome{stdout: `subscription "all the news" of client "me" deleted` + "\n"}, run(t, "", "subscription", "delete", "me", "all the news", "--yes"))
 		require.Empty(t, run(t, "", "subscription", "list", "--json").stdout)
-		await(t, "its messages go", func() bool { return depthNow(c, s.Queue) == 0 })
+		await(t, "the subscription's messages are deleted", func() bool { return depthNow(c, s.Queue) == 0 })
 	})
 	t.Run("status of a healthy cluster", func(t *testing.T) {
 		require.NoError(t, c.WaitHealthy(within(t)))
@@ -417,23 +415,23 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		run(t, "", "cluster", "transfer-leader", "--to", to).refused(t, 1, to+" is already the leader")
 		run(t, "", "cluster", "transfer-leader", "--to", "n9").refused(t, 1, "n9")
 	})
-	t.Run("a history that works is not discarded", func(t *testing.T) {
+	t.Run("a healthy cluster refuses forced recovery", func(t *testing.T) {
 		run(t, "", "cluster", "recover", "--yes").refused(t, 1, "no data is lost", "nothing was changed")
 	})
-	t.Run("a leader without ZooKeeper is named, and found", func(t *testing.T) {
+	t.Run("a leader without a ZooKeeper session is reported and used", func(t *testing.T) {
 		l := leaderOf(t, c)
 		_, err := c.Inject(within(t), fault.Fault{Name: "cut-zookeeper", Node: l})
 		require.NoError(t, err)
-		await(t, "its member node is gone", func() bool {
+		await(t, "the leader's znode is deleted", func() bool {
 			o := run(t, "", "status", "--json")
 			return o.code == 1 && strings.Contains(o.stdout, "leader "+l+" has no ZooKeeper session") && strings.Contains(o.stdout, `"eid": ""`)
 		})
 		o := run(t, "", "send", "cut-off", "--body", "x")
 		require.Zero(t, o.code, o.stderr)
 		require.NoError(t, c.Heal(l))
-		await(t, "it is back", func() bool { return run(t, "", "status").code == 0 })
+		await(t, "the leader reconnects to ZooKeeper", func() bool { return run(t, "", "status").code == 0 })
 	})
-	t.Run("without redundancy, then without a leader", func(t *testing.T) {
+	t.Run("degraded, then without a quorum", func(t *testing.T) {
 		var followers []string
 		for _, n := range c.NodeNames() {
 			if n != leaderOf(t, c) {
@@ -450,11 +448,11 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 			return o.code == 1 && strings.Contains(o.stdout, "2 of 3 replicas are in sync")
 		})
 		require.Equal(t, "degraded", statusJSON(t, o, 1).Health)
-		require.Regexp(t, followers[0]+` +\? +down`, run(t, "", "status").stdout, "who is missing has a name")
+		require.Regexp(t, followers[0]+` +\? +down`, run(t, "", "status").stdout, "the status names the stopped node")
 		require.Contains(t, run(t, "", "audit", "list").stderr, "cannot read the audit log of "+followers[0])
 
 		require.NoError(t, c.Do(t.Context(), "kill", followers[1]))
-		await(t, "status knows no leader", func() bool {
+		await(t, "status reports the lost quorum", func() bool {
 			o = run(t, "", "status", "--json")
 			return o.code == 2 && strings.Contains(o.stdout, "has no quorum (1 of 3 replicas in sync, 2 required); sends are blocked")
 		})
@@ -466,7 +464,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 	})
 }
 
-// status is what scripts read from status --json.
+// status holds the fields of status --json that the tests check.
 type status struct {
 	Health, Reason, Leader string
 	Epoch                  uint64

@@ -18,13 +18,11 @@ import (
 	"baton/demo/cluster/clustertest"
 )
 
-// features are what every client library is walked through, in this order, as
-// the programs in testdata named tour do.
+// features lists the features that each program testdata/tour.* exercises, in order.
 var features = []string{"receipts", "ack_client", "ack_individual", "nack", "transactions", "selector", "durable", "reply"}
 
-// tours are the client libraries of others: each walks through the features,
-// loses its broker if there is something to read on its standard input, and
-// walks again.
+// tours holds a program for each third-party client library. A program exercises all features. If
+// it then receives input, it reconnects after a failover and exercises them again.
 var tours = map[string]func(t *testing.T) func(addresses, prefix string) *exec.Cmd{
 	"stomp.py": func(t *testing.T) func(string, string) *exec.Cmd {
 		requireStompPy(t)
@@ -43,7 +41,7 @@ var tours = map[string]func(t *testing.T) func(addresses, prefix string) *exec.C
 	"stompjs": func(t *testing.T) func(string, string) *exec.Cmd {
 		requireStompit(t)
 		if _, err := os.Stat(filepath.Join(os.Getenv(stompitAt), "@stomp", "stompjs", "package.json")); err != nil {
-			missing(t, "%s names no directory with @stomp/stompjs: %v", stompitAt, err)
+			missing(t, "%s does not contain @stomp/stompjs: %v", stompitAt, err)
 		}
 		return tour("node", "tour.js", "stompjs")
 	},
@@ -67,8 +65,8 @@ func tour(program, script string, args ...string) func(addresses, prefix string)
 	}
 }
 
-// walk runs a tour and returns what it says of each feature. kill is called when
-// it has walked once; without one it ends there.
+// walk runs a tour and returns its result for each feature. It calls kill after the first pass. If
+// kill is nil, the tour ends after that pass.
 func walk(t *testing.T, cmd *exec.Cmd, kill func()) []string {
 	t.Helper()
 	var stderr bytes.Buffer
@@ -101,7 +99,7 @@ func walk(t *testing.T, cmd *exec.Cmd, kill func()) []string {
 	return said
 }
 
-// expected is what a tour says of a broker that does the nack as given.
+// expected returns the expected output of a tour. nack is the expected result of the NACK feature.
 func expected(nack string) []string {
 	var want []string
 	for _, f := range features {
@@ -114,9 +112,8 @@ func expected(nack string) []string {
 	return want
 }
 
-// TestClientLibraryFeaturesSurviveFailover walks client libraries that know nothing of Baton through
-// its features, each twice: the leader dies in between, and the client finds
-// the next one in the list that it was given at first.
+// TestClientLibraryFeaturesSurviveFailover runs each tour before and after a leader kill. The
+// client must find the new leader in its initial address list.
 func TestClientLibraryFeaturesSurviveFailover(t *testing.T) {
 	longtest.Skip(t, "kills a leader per client")
 	c := launch(t, nil)
@@ -142,8 +139,8 @@ func plain(r rune) rune {
 	return r
 }
 
-// TestClientLibraryFeaturesOnActiveMQ shows that the same programs see the same from ActiveMQ,
-// except for what is listed among the differences in node/protocol/stompserver.
+// TestClientLibraryFeaturesOnActiveMQ checks that the tours get the same results from ActiveMQ,
+// except for the documented differences.
 func TestClientLibraryFeaturesOnActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
 	address, _ := activeMQ(t)
@@ -155,8 +152,7 @@ func TestClientLibraryFeaturesOnActiveMQ(t *testing.T) {
 	}
 }
 
-// activeMQ runs Debian's ActiveMQ until the test ends and returns where it serves
-// each protocol.
+// activeMQ runs Debian's ActiveMQ until the test ends, and returns its address for each protocol.
 func activeMQ(t *testing.T) (stomp, openwire string) {
 	t.Helper()
 	const home = "/usr/share/activemq"
@@ -196,7 +192,7 @@ func activeMQ(t *testing.T) (stomp, openwire string) {
 		<-ended
 	})
 	require.Eventually(t, func() bool {
-		nc, err := net.Dial("tcp", stomp) // the last one that it opens
+		nc, err := net.Dial("tcp", stomp) // ActiveMQ opens the STOMP port last
 		if err == nil {
 			nc.Close()
 		}

@@ -20,7 +20,7 @@ import (
 	"baton/node/protocol/stompserver/stomptest"
 )
 
-// tally is what producers know of what they sent.
+// tally records the outcome of each send.
 type tally struct {
 	mu        sync.Mutex
 	receipted map[string]bool
@@ -33,8 +33,7 @@ func (a *tally) receipts() int {
 	return len(a.receipted)
 }
 
-// produce sends from n producers until stop is called; a message without a
-// receipt is not sent again.
+// produce sends from n producers until stop is called. Unconfirmed messages are not resent.
 func produce(t *testing.T, c *cluster.Cluster, queue string, n int) (a *tally, stop func()) {
 	t.Helper()
 	a = &tally{receipted: map[string]bool{}, doubtful: map[string]bool{}}
@@ -66,9 +65,8 @@ func produce(t *testing.T, c *cluster.Cluster, queue string, n int) (a *tally, s
 	return a, stop
 }
 
-// drain takes everything out of a queue and returns how often each body came.
-// A message of its own, which comes last, shows that all others were there: a
-// queue may look empty a moment after the receipt of what is sent to it.
+// drain consumes a whole queue and returns the number of deliveries of each body. It detects the
+// end with a marker message, because the reported depth can lag behind confirmed sends.
 func drain(t *testing.T, c *cluster.Cluster, queue string) map[string]int {
 	t.Helper()
 	const last = "the last one"
@@ -83,7 +81,7 @@ func drain(t *testing.T, c *cluster.Cluster, queue string) map[string]int {
 		mu.Lock()
 		received[string(m.Body)]++
 		mu.Unlock()
-		_ = m.AckAsync(func(error) {}) // the depth tells what became of it
+		_ = m.AckAsync(func(error) {}) // the queue depth verifies the acknowledgement
 	})
 	require.NoError(t, err)
 	await(t, "it is drained", func() bool {
@@ -98,8 +96,8 @@ func drain(t *testing.T, c *cluster.Cluster, queue string) map[string]int {
 	return received
 }
 
-// depthNow is how many messages the leader's index has in a queue, -1 if nobody
-// can say now. It is a moment behind the receipts of sends and acks.
+// depthNow returns the depth of a queue in the leader's index, or -1 if no leader responds. The
+// depth lags slightly behind confirmed sends and acknowledgements.
 func depthNow(c *cluster.Cluster, queue string) int {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -119,7 +117,7 @@ func depthNow(c *cluster.Cluster, queue string) int {
 	return 0
 }
 
-// exactlyOnce compares what came with what producers know.
+// exactlyOnce compares the received messages with the recorded sends.
 func (a *tally) exactlyOnce(t *testing.T, received map[string]int) {
 	t.Helper()
 	a.mu.Lock()
@@ -201,16 +199,16 @@ func (r *raw) rest(t *testing.T) string {
 	}
 }
 
-// quickly is for tests in which somebody has to notice a silence.
+// quickly shortens the election timeout for tests that detect an unresponsive node.
 func quickly(cfg *cluster.Config) { cfg.ElectionTimeout = 2 * time.Second }
 
-// A leader that was frozen for longer than the others wait must not tell anyone
-// that something is stored after another began to serve.
+// A leader that was paused for longer than the election timeout must not confirm a send after the
+// failover.
 func TestPausedLeaderConfirmsNothingAfterFailover(t *testing.T) {
 	longtest.Skip(t, "freezes a leader for seconds")
 	c := launch(t, func(cfg *cluster.Config) {
 		quickly(cfg)
-		cfg.NodeArgs = []string{"--watchdog=false"} // as when its whole machine is frozen: clients stay
+		cfg.NodeArgs = []string{"--watchdog=false"} // clients stay connected, as when the whole machine freezes
 	})
 	old := leaderOf(t, c)
 	stomp := map[string]string{}
@@ -225,12 +223,12 @@ func TestPausedLeaderConfirmsNothingAfterFailover(t *testing.T) {
 	await(t, "receipts", func() bool { return a.receipts() > 100 })
 	require.NoError(t, c.Do(t.Context(), "pause", old))
 	var next string
-	await(t, "another node serves", func() bool {
+	await(t, "a new leader is ready", func() bool {
 		l, err := c.Leader(context.Background())
 		next = l
 		return err == nil && l != old
 	})
-	held.write(t, held.send("held", "after")) // read by the old leader when it wakes
+	held.write(t, held.send("held", "after")) // the old leader reads this frame when it resumes
 	before := a.receipts()
 	await(t, "receipts from the next leader", func() bool { return a.receipts() > before+100 })
 	frozen := processOf(c, old)
@@ -239,7 +237,7 @@ func TestPausedLeaderConfirmsNothingAfterFailover(t *testing.T) {
 
 	said := held.rest(t)
 	require.NotContains(t, said, "RECEIPT", "the old leader acknowledges what it cannot have stored")
-	require.NotContains(t, said, "ERROR", "a client that is to fail over sees a closed connection")
+	require.NotContains(t, said, "ERROR", "the connection must close so that the client fails over")
 	require.NoError(t, c.WaitHealthy(within(t)))
 	stop()
 
@@ -264,8 +262,8 @@ func TestPausedLeaderConfirmsNothingAfterFailover(t *testing.T) {
 	chainsEqual(t, c)
 }
 
-// A leader that is cut off from its followers writes what nobody will ever
-// have: when it comes back that tail is moved aside.
+// An isolated leader appends records that are never replicated. When it rejoins, that log tail is
+// quarantined.
 func TestDivergentLogTailIsSetAside(t *testing.T) {
 	longtest.Skip(t, "waits for elections")
 	c := launch(t, quickly)
@@ -281,8 +279,8 @@ func TestDivergentLogTailIsSetAside(t *testing.T) {
 	require.Contains(t, held.frame(t), "receipt-id:shared")
 
 	require.NoError(t, c.Do(t.Context(), "cut", old))
-	held.write(t, held.send("orders", "lonely")) // written by the old leader, held by nobody else
-	await(t, "another node serves", func() bool {
+	held.write(t, held.send("orders", "lonely")) // only the old leader stores this message
+	await(t, "a new leader is ready", func() bool {
 		l, err := c.Leader(context.Background())
 		return err == nil && l != old
 	})
@@ -292,7 +290,7 @@ func TestDivergentLogTailIsSetAside(t *testing.T) {
 	require.NoError(t, c.Heal(old))
 	require.NotContains(t, held.rest(t), "RECEIPT")
 	require.NoError(t, c.WaitHealthy(within(t)))
-	await(t, "the divergent tail was moved aside", func() bool {
+	await(t, "the divergent tail was quarantined", func() bool {
 		entries, _ := c.Events(0)
 		for _, e := range entries {
 			if e.Node == old && e.Kind == adminapi.KindTruncated {

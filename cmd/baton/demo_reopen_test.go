@@ -17,10 +17,9 @@ import (
 	"baton/demo/cluster/clustertest"
 )
 
-// TestDemoReopensDataDirectory runs the demo three times on one directory. The
-// first life ends with SIGKILL of the program, which takes ZooKeeper and the
-// nodes with it, the second in order. Messages, the tree and its sessions are in
-// the directory alone: nothing may be lost, and the epochs go on.
+// TestDemoReopensDataDirectory runs the demo three times on one directory. SIGKILL ends the first
+// run with its ZooKeeper and nodes. The second run ends gracefully. No message may be lost, and the
+// epochs must keep increasing.
 func TestDemoReopensDataDirectory(t *testing.T) {
 	longtest.Skip(t, "launches clusters")
 	dir, base := t.TempDir(), clustertest.FreeBase(t)
@@ -37,7 +36,7 @@ func TestDemoReopensDataDirectory(t *testing.T) {
 	}
 	open := func() *exec.Cmd {
 		t.Helper()
-		await(t, "the processes of the last life are gone", func() bool {
+		await(t, "the processes of the previous run have exited", func() bool {
 			for _, p := range []int{0, 1, 3, 9, 11, 13, 19, 21, 23, 29} {
 				ln, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(base+p))
 				if err != nil {
@@ -51,7 +50,7 @@ func TestDemoReopensDataDirectory(t *testing.T) {
 		cmd.Env = cleanEnv()
 		require.NoError(t, cmd.Start())
 		t.Cleanup(func() {
-			_ = cmd.Process.Kill() // nothing to do if it ended as it should
+			_ = cmd.Process.Kill() // has no effect after a normal exit
 			_ = cmd.Wait()
 		})
 		return cmd
@@ -70,7 +69,7 @@ func TestDemoReopensDataDirectory(t *testing.T) {
 	before := healthy()
 	send("first")
 	require.NoError(t, first.Process.Kill())
-	_ = first.Wait() // says only that it was killed
+	_ = first.Wait() // the error only reports the kill
 
 	second := open()
 	after := healthy()
@@ -78,7 +77,7 @@ func TestDemoReopensDataDirectory(t *testing.T) {
 	require.Len(t, after.Nodes, 3)
 	send("second")
 	require.NoError(t, second.Process.Signal(os.Interrupt))
-	_ = second.Wait() // interrupted is no success, and is not asked here
+	_ = second.Wait() // an interrupted demo has a nonzero exit code
 
 	open()
 	require.Greater(t, healthy().Epoch, after.Epoch)

@@ -22,7 +22,8 @@ import (
 	"baton/node"
 )
 
-// requireDeploy, set to 1, makes TestDeployGeneratesValidFiles fail where a program is missing that checks a file.
+// requireDeploy names an environment variable. If it is 1, a missing validation tool fails the test
+// instead of skipping it.
 const requireDeploy = "BATON_REQUIRE_DEPLOY"
 
 func requireProgram(t *testing.T, name string) {
@@ -33,7 +34,7 @@ func requireProgram(t *testing.T, name string) {
 	}
 }
 
-// check has a program look at a file, which it has to like.
+// check runs a validation tool, which must succeed.
 func check(t *testing.T, program string, args ...string) {
 	t.Helper()
 	requireProgram(t, program)
@@ -41,8 +42,8 @@ func check(t *testing.T, program string, args ...string) {
 	require.NoError(t, err, "%s", out)
 }
 
-// The files of baton deploy are what the programs take that they are for, and have the
-// addresses of the cluster.
+// Each file from baton deploy passes the validation of its tool and contains the cluster's
+// addresses.
 func TestDeployGeneratesValidFiles(t *testing.T) {
 	source, err := os.Getwd()
 	require.NoError(t, err)
@@ -61,7 +62,7 @@ func TestDeployGeneratesValidFiles(t *testing.T) {
 	t.Run("systemd", func(t *testing.T) {
 		text, _ := print(t, "systemd")
 		unit := filepath.Join(dir, "baton.service")
-		text = strings.ReplaceAll(text, "ExecStart=/usr/local/bin/baton", "ExecStart="+os.Getenv(builtAs)) // it is not installed here
+		text = strings.ReplaceAll(text, "ExecStart=/usr/local/bin/baton", "ExecStart="+os.Getenv(builtAs)) // the binary is not installed in /usr/local/bin
 		require.NoError(t, os.WriteFile(unit, []byte(text), 0o600))
 		check(t, "systemd-analyze", "verify", unit)
 	})
@@ -108,8 +109,8 @@ func TestDeployGeneratesValidFiles(t *testing.T) {
 	require.Zero(t, baton(t, "", "deploy", "systemd").code, "needs no cluster")
 }
 
-// balanced runs HAProxy as baton deploy says, with another address for clients, and requires
-// that it leads them to the node that serves, also when that is another one.
+// balanced runs HAProxy at address with the configuration from baton deploy. It checks that clients
+// reach the leader before and after a leadership transfer.
 func balanced(t *testing.T, dir, address string) {
 	requireProgram(t, "haproxy")
 	o := baton(t, "", "deploy", "haproxy")
@@ -120,7 +121,7 @@ func balanced(t *testing.T, dir, address string) {
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	startCommand(t, exec.Command("haproxy", "-db", "-f", path))
 	for _, to := range []string{"n2", "n3"} {
-		require.Contains(t, []int{0, 1}, baton(t, "", "cluster", "transfer-leader", "--to", to).code, "it may lead already")
+		require.Contains(t, []int{0, 1}, baton(t, "", "cluster", "transfer-leader", "--to", to).code, "the target may already be the leader")
 		for _, address := range []string{address, openwire} {
 			await(t, "clients of "+address+" reach "+to, func() bool {
 				c, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true})
@@ -134,7 +135,7 @@ func balanced(t *testing.T, dir, address string) {
 	}
 }
 
-// measured requires that nodes have all metrics that a text names.
+// measured checks that the nodes export every metric that text mentions.
 func measured(t *testing.T, source, text string) {
 	t.Helper()
 	var names strings.Builder
@@ -150,7 +151,7 @@ func measured(t *testing.T, source, text string) {
 	}
 }
 
-// A service manager is told when a node runs.
+// A node reports its readiness on NOTIFY_SOCKET.
 func TestNodeNotifiesServiceManager(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notify")
 	c, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
@@ -166,7 +167,7 @@ func TestNodeNotifiesServiceManager(t *testing.T) {
 	require.Equal(t, "READY=1", string(b[:n]))
 }
 
-// A queue over a threshold of its policy is the same to all who look.
+// A queue alarm appears in the status, the queue list and the metrics.
 func TestQueueAlarmIsReportedConsistently(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	c := launch(t, func(cfg *cluster.Config) {
@@ -196,5 +197,5 @@ func TestQueueAlarmIsReportedConsistently(t *testing.T) {
 	for range 2 {
 		ackOf(t, conn, nextMessage(t, conn))
 	}
-	await(t, "all is well again", func() bool { return ask("status").code == 0 })
+	await(t, "the alarm clears", func() bool { return ask("status").code == 0 })
 }

@@ -16,8 +16,8 @@ import (
 	"baton/demo/cluster/clustertest"
 )
 
-// TestLossOfAllDisksRequiresForcedRecovery wipes every member: nobody may begin a new history but an
-// operator, who is told how.
+// TestLossOfAllDisksRequiresForcedRecovery wipes every member. The cluster must wait for a forced
+// recovery, and the status must name the command.
 func TestLossOfAllDisksRequiresForcedRecovery(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	c := launch(t, func(cfg *cluster.Config) { cfg.DataDir = t.TempDir() })
@@ -37,7 +37,7 @@ func TestLossOfAllDisksRequiresForcedRecovery(t *testing.T) {
 		require.NoError(t, os.RemoveAll(filepath.Join(c.DataDir(), n)))
 	}
 	require.NoError(t, c.StartAll())
-	await(t, "status names the way out", func() bool {
+	await(t, "status names the recovery command", func() bool {
 		o := run("status")
 		return o.code == 2 && strings.Contains(o.stdout, "baton cluster recover --yes")
 	})

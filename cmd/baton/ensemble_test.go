@@ -14,9 +14,9 @@ import (
 	"baton/demo/ensemble/ensembletest"
 )
 
-// TestDemoOnARealEnsemble runs the program against three real ZooKeeper
-// servers: one is killed, then the one that leads them together with the leader
-// of Baton, and after that all of them are away for a while.
+// TestDemoOnARealEnsemble runs the demo with three real ZooKeeper servers. It kills one server,
+// then both the ZooKeeper leader and the Baton leader. Finally, all servers are unavailable for a
+// while.
 func TestDemoOnARealEnsemble(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
 	ensembletest.RequireInstalled(t)
@@ -33,7 +33,7 @@ func TestDemoOnARealEnsemble(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &r), o.stdout)
 	require.NotZero(t, r.Receipted)
 	require.Zero(t, r.Lost)
-	require.Zero(t, r.Refused, "no producer hears an error")
+	require.Zero(t, r.Refused, "no producer receives an error")
 	require.Len(t, r.Failovers, 1, "only Baton's own leader was lost: %s", o.stdout)
 	require.Contains(t, r.Failovers[0].Cause, "kill n")
 	require.Len(t, r.Faults, 8)
@@ -44,7 +44,6 @@ func TestDemoOnARealEnsemble(t *testing.T) {
 	require.True(t, strings.HasPrefix(r.Faults[1+i].Node, "zookeeper"), "the leader is named: %v", r.Faults)
 }
 
-// TestZooKeeperCommandRunsRealServers serves an ensemble to others.
 func TestZooKeeperCommandRunsRealServers(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
 	ensembletest.RequireInstalled(t)

@@ -19,25 +19,24 @@ import (
 	"baton/node/protocol/stompserver/stomptest"
 )
 
-// failOver kills the process of the leader, waits until another serves and
-// starts the killed one again.
+// failOver kills the leader, waits for a new leader, and restarts the killed node.
 func failOver(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	require.NoError(t, c.WaitHealthy(within(t))) // so that the two others are a quorum
+	require.NoError(t, c.WaitHealthy(within(t))) // both followers are needed for the next quorum
 	old := leaderOf(t, c)
 	require.NoError(t, c.Do(t.Context(), "kill", old))
-	await(t, "another node serves", func() bool {
+	await(t, "a new leader is ready", func() bool {
 		next, err := c.Leader(context.Background())
 		return err == nil && next != old
 	})
 	require.NoError(t, c.Start(old))
 }
 
-// connect dials whoever serves. headers are added to CONNECT.
+// connect connects to the leader. headers are added to the CONNECT frame.
 func connect(t *testing.T, c *cluster.Cluster, headers ...string) *stomptest.Conn {
 	t.Helper()
 	var conn *stomptest.Conn
-	await(t, "a node serves", func() (ok bool) {
+	await(t, "a leader is ready", func() (ok bool) {
 		var err error
 		conn, err = stomptest.Dial(c.StompAddresses(), headers...)
 		return err == nil
@@ -59,14 +58,14 @@ func ackOf(t *testing.T, conn *stomptest.Conn, f *stomp.Frame) {
 	require.NoError(t, conn.Request("ACK", "", "id:"+f.Get("ack")))
 }
 
-// consume subscribes with acknowledgement of each message.
+// consume subscribes with individual acknowledgement.
 func consume(t *testing.T, conn *stomptest.Conn, destination string, headers ...string) {
 	t.Helper()
 	require.NoError(t, conn.Request("SUBSCRIBE", "", append([]string{"id:" + destination, "destination:" + destination, "ack:client-individual"}, headers...)...))
 }
 
-// What is published to a topic while a durable subscriber is away, and while
-// leaders are killed, comes to it once and in order.
+// An offline durable subscriber receives each published message once and in order, despite leader
+// kills.
 func TestDurableSubscriptionSurvivesFailovers(t *testing.T) {
 	longtest.Skip(t, "kills leaders")
 	c := launch(t, nil)
@@ -99,7 +98,7 @@ func TestDurableSubscriptionSurvivesFailovers(t *testing.T) {
 		}
 	}
 	require.Empty(t, failed)
-	failOver(t, c) // it is away, all is published
+	failOver(t, c) // all messages are published, and the subscriber is offline
 
 	me = connect(t, c, "client-id:me")
 	consume(t, me, "/topic/news.>", durable...)
@@ -109,12 +108,12 @@ func TestDurableSubscriptionSurvivesFailovers(t *testing.T) {
 		ackOf(t, me, f)
 	}
 	require.NoError(t, me.Request("SEND", "last", "destination:/topic/news.today", "n:0"))
-	require.Equal(t, "last", string(nextMessage(t, me).Body), "each came once")
+	require.Equal(t, "last", string(nextMessage(t, me).Body), "each message was delivered once")
 	chainsEqual(t, c)
 }
 
-// How often a message came back is known to the next leader, and the next: it
-// counts to the maximum, and the dead letter says where it comes from and why.
+// The redelivery count survives repeated failovers and reaches its limit. The dead letter records
+// the original queue and the cause.
 func TestRedeliveryCountSurvivesFailovers(t *testing.T) {
 	longtest.Skip(t, "kills leaders")
 	file := filepath.Join(t.TempDir(), "node.yaml")
@@ -130,7 +129,7 @@ func TestRedeliveryCountSurvivesFailovers(t *testing.T) {
 		}
 		return n
 	}
-	for came := uint32(1); came <= 4; came++ { // at first, and three times again
+	for came := uint32(1); came <= 4; came++ { // the first delivery and three redeliveries
 		consume(t, conn, "/queue/work")
 		f := nextMessage(t, conn)
 		want := []string{"poison", "", ""}
@@ -178,17 +177,16 @@ func TestRedeliveredFlagIsSetAfterFailover(t *testing.T) {
 	sendAndSee("new", "old redelivered:true", "new redelivered:")
 }
 
-// groupDelivery is a message that came to a consumer, and whether its
-// acknowledgement was confirmed.
+// groupDelivery records a delivery to a consumer, and whether its acknowledgement was confirmed.
 type groupDelivery struct {
 	consumer    int
 	group, body string
 	confirmed   bool
 }
 
-// consumeGroups has consumers take and acknowledge messages one by one, most of
-// them, until enough is true and none is between a message and its record. What
-// enough is told is how many acknowledgements were confirmed.
+// consumeGroups receives and acknowledges up to most messages, one at a time on each connection. It
+// returns when enough reports true and every delivery is recorded. enough receives the number of
+// confirmed acknowledgements.
 func consumeGroups(t *testing.T, conns []*stomptest.Conn, most int, enough func(confirmed int) bool) []groupDelivery {
 	t.Helper()
 	var mu sync.Mutex
@@ -210,7 +208,7 @@ func consumeGroups(t *testing.T, conns []*stomptest.Conn, most int, enough func(
 	}
 	for i, conn := range conns {
 		consume(t, conn, "/queue/groups", "activemq.prefetchSize:1")
-		go func() { // ends with the connection
+		go func() { // exits when the connection closes
 			for {
 				f, err := conn.Next()
 				if err != nil || f.Command != "MESSAGE" || !begin() {
@@ -240,8 +238,8 @@ func consumeGroups(t *testing.T, conns []*stomptest.Conn, most int, enough func(
 	return append([]groupDelivery(nil), all...)
 }
 
-// soleConsumers checks that each group came to one consumer, from the message
-// first on and in order, and returns how far it came for certain.
+// soleConsumers checks that one consumer received each group in order, starting at from. It returns
+// the confirmed progress of each group.
 func soleConsumers(t *testing.T, all []groupDelivery, from map[string]int) map[string]int {
 	t.Helper()
 	owner, next, sure := map[string]int{}, map[string]int{}, map[string]int{}
@@ -259,9 +257,8 @@ func soleConsumers(t *testing.T, all []groupDelivery, from map[string]int) map[s
 	return sure
 }
 
-// Groups and exclusive consumers are an order among consumers, which the next
-// leader makes anew: each group goes on with one consumer where it was, and of
-// exclusive consumers one gets everything.
+// A new leader reassigns message groups and exclusive consumers. Each group continues in order on
+// one consumer, and one exclusive consumer receives all messages.
 func TestMessageGroupsAndExclusiveConsumersAfterFailover(t *testing.T) {
 	longtest.Skip(t, "kills leaders")
 	c := launch(t, nil)
@@ -280,10 +277,10 @@ func TestMessageGroupsAndExclusiveConsumersAfterFailover(t *testing.T) {
 	first, second := connect(t, c), connect(t, c)
 	consume(t, first, "/queue/alone", "activemq.exclusive:true")
 	consume(t, second, "/queue/alone", "activemq.exclusive:true")
-	ackOf(t, first, nextMessage(t, first)) // 1 and 2 are pending when the leader dies
+	ackOf(t, first, nextMessage(t, first)) // messages 1 and 2 are unacknowledged when the leader dies
 
 	conns := []*stomptest.Conn{connect(t, c), connect(t, c)}
-	const half = groups * messages / 2 // what comes after is pending when the leader dies
+	const half = groups * messages / 2 // later messages are unacknowledged when the leader dies
 	before := consumeGroups(t, conns, half, func(n int) bool { return n >= half })
 	failOver(t, c)
 	reached := soleConsumers(t, before, map[string]int{})
@@ -320,8 +317,8 @@ func TestMessageGroupsAndExclusiveConsumersAfterFailover(t *testing.T) {
 	chainsEqual(t, c)
 }
 
-// What a producer cannot know to be stored it sends again under the same name,
-// to the next leader: it is stored once. Without a name it is up to chance.
+// A producer resends unconfirmed messages to the new leader with the same deduplication ID. Each
+// message is stored once.
 func TestResendAfterFailoverIsDeduplicated(t *testing.T) {
 	longtest.Skip(t, "kills leaders")
 	c := launch(t, nil)
@@ -331,7 +328,7 @@ func TestResendAfterFailoverIsDeduplicated(t *testing.T) {
 		require.NoError(t, c.WaitHealthy(within(t)))
 		leader := leaderOf(t, c)
 		name := func(i int) string { return fmt.Sprintf("%d-%d", round, i) }
-		for i := range ahead { // nobody waits for receipts: some of it is stored when the leader dies
+		for i := range ahead { // these sends are unconfirmed, so only some are stored when the leader dies
 			if i == ahead/2 {
 				_, err := conn.Await("RECEIPT")
 				require.NoError(t, err)
@@ -351,7 +348,7 @@ func TestResendAfterFailoverIsDeduplicated(t *testing.T) {
 		}
 		conn = connect(t, c)
 		for i := range ahead {
-			if i%2 == 0 || !confirmed[name(i)] { // the others are confirmed, and must be there
+			if i%2 == 0 || !confirmed[name(i)] { // the other messages were confirmed and must already be stored
 				require.NoError(t, conn.Request("SEND", name(i), "destination:/queue/once", "baton-dedup-id:"+name(i)))
 			}
 		}
@@ -367,9 +364,8 @@ func TestResendAfterFailoverIsDeduplicated(t *testing.T) {
 	chainsEqual(t, c)
 }
 
-// A temporary queue is gone with its connection, and so with the leader. A
-// question that was asked before is still there; its answer is refused with a
-// sentence, and whoever asked asks again.
+// A failover deletes a temporary queue with its connection. The request survives, the reply is
+// rejected with an explanation, and the requester repeats the request.
 func TestReplyToTemporaryQueueFailsAfterFailover(t *testing.T) {
 	longtest.Skip(t, "kills a leader")
 	c := launch(t, nil)

@@ -18,7 +18,7 @@ import (
 	"baton/node/client/clienttest"
 )
 
-// brokerForTest is a broker in this process that can be told to misbehave.
+// brokerForTest starts an in-process broker that can inject faults.
 func brokerForTest(t *testing.T) *clienttest.Server {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -44,15 +44,15 @@ func TestForward(t *testing.T) {
 	t.Run("acknowledged after every target's receipt, stored once", func(t *testing.T) {
 		from, a, b := brokerForTest(t), brokerForTest(t), brokerForTest(t)
 		fill(t, from, "/queue/q", 200)
-		b.Mute(true) // it stores, and tells nobody; it does not answer CONNECT either
+		b.Mute(true) // the broker stores messages, but responds to no frame, including CONNECT
 		p := start(t, "queue", "forward", "q", "--uri", from.Addr(), "--to", a.Addr(), "--to", "stomp://"+b.Addr(), "--to-queue", "r", "--count", "200")
 		b.Mute(false)
 		await(t, "the first is stored", func() bool { return b.Stats().Enqueued > 0 })
 		b.Mute(true)
-		await(t, "the window is full or all is there", func() bool { return a.Stats().Enqueued > b.Stats().Enqueued/2 })
-		await(t, "all are there or acknowledged", func() bool { return from.Stats().Acked+from.Depth("/queue/q") == 200 })
+		await(t, "the window is full or all messages have arrived", func() bool { return a.Stats().Enqueued > b.Stats().Enqueued/2 })
+		await(t, "all messages are stored or acknowledged", func() bool { return from.Stats().Acked+from.Depth("/queue/q") == 200 })
 		require.LessOrEqual(t, from.Stats().Acked, b.Stats().Enqueued)
-		b.Mute(false) // first: a CONNECT that nobody answers would be waited for
+		b.Mute(false) // unmute first, or the client would wait for the response to CONNECT
 		b.Drop()
 		require.NoError(t, p.cmd.Wait())
 		for _, s := range []*clienttest.Server{a, b} {
@@ -66,18 +66,18 @@ func TestForward(t *testing.T) {
 		require.Contains(t, o.stdout, `"baton-dedup-id":"forward-`)
 		require.NotContains(t, o.stdout, "expires")
 	})
-	t.Run("a message that comes again is stored once", func(t *testing.T) {
+	t.Run("a redelivered message is stored once", func(t *testing.T) {
 		from, to := brokerForTest(t), brokerForTest(t)
 		fill(t, from, "/queue/q", 50)
 		once := []string{"queue", "forward", "q", "--uri", from.Addr(), "--to", to.Addr(), "--count", "50"}
 		p := start(t, once...)
-		await(t, "under way", func() bool { return to.Stats().Enqueued > 0 })
-		from.Drop() // acks are lost, messages come again
+		await(t, "forwarding has started", func() bool { return to.Stats().Enqueued > 0 })
+		from.Drop() // the lost acknowledgements cause redeliveries
 		require.NoError(t, p.cmd.Wait())
 		require.Zero(t, from.Depth("/queue/q"))
 		require.Equal(t, 50, to.Depth("/queue/q"))
 	})
-	t.Run("what a target refuses stays", func(t *testing.T) {
+	t.Run("a rejected message stays at the source", func(t *testing.T) {
 		from, to := brokerForTest(t), brokerForTest(t)
 		fill(t, from, "/queue/q", 3)
 		to.Refuse("no room for you")
@@ -87,7 +87,7 @@ func TestForward(t *testing.T) {
 		require.Contains(t, o.stderr, "no room for you")
 		require.Equal(t, 3, from.Depth("/queue/q"))
 	})
-	t.Run("ends when nothing comes, and with ctrl+c", func(t *testing.T) {
+	t.Run("ends after --idle or ctrl+c", func(t *testing.T) {
 		from, to := brokerForTest(t), brokerForTest(t)
 		fill(t, from, "/queue/q", 10)
 		o := baton(t, "", "queue", "forward", "q", "--uri", from.Addr(), "--to", to.Addr(), "--idle", "2s")
@@ -108,8 +108,8 @@ func TestForward(t *testing.T) {
 	}
 }
 
-// What baton send and baton queue forward have sent is there once, though a leader
-// dies under each.
+// baton send and baton queue forward store each message once, although the leader is killed during
+// each command.
 func TestSendAndForwardSurviveFailover(t *testing.T) {
 	longtest.Skip(t, "kills a leader")
 	const n = 600
@@ -131,7 +131,7 @@ func TestSendAndForwardSurviveFailover(t *testing.T) {
 		var said bytes.Buffer
 		cmd.Stderr = &said
 		require.NoError(t, cmd.Start())
-		stuck := time.AfterFunc(4*patience, func() { _ = cmd.Process.Signal(syscall.SIGQUIT) }) // it says where it hangs
+		stuck := time.AfterFunc(4*patience, func() { _ = cmd.Process.Signal(syscall.SIGQUIT) }) // SIGQUIT prints the stack traces
 		return func() {
 			err := cmd.Wait()
 			stuck.Stop()
@@ -142,7 +142,7 @@ func TestSendAndForwardSurviveFailover(t *testing.T) {
 	sent := run(lines.String(), "send", "a", "--uri", uri(c))
 	kill(func() bool { return depthNow(c, "a") > n/10 })
 	sent()
-	await(t, "all are there", func() bool { return depthNow(c, "a") == n })
+	await(t, "all messages are stored", func() bool { return depthNow(c, "a") == n })
 	require.NoError(t, c.WaitHealthy(within(t)))
 
 	forwarded := run("", "queue", "forward", "a", "--uri", uri(c), "--to", uri(c), "--to-queue", "b", "--count", fmt.Sprint(n))
@@ -156,7 +156,7 @@ func TestSendAndForwardSurviveFailover(t *testing.T) {
 	}
 }
 
-// A message whose ack is in doubt comes again, and is printed once.
+// A message that is redelivered after a lost acknowledgement is printed once.
 func TestReceivePrintsEachMessageOnce(t *testing.T) {
 	from := brokerForTest(t)
 	fill(t, from, "/queue/q", 300)

@@ -19,12 +19,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// hosts are machines as far as network, settings and data are concerned: namespaces on
-// a switch that can drop what goes from or to any of them, each with an /etc and a
-// /var/lib of its own. Host 0 is for clients.
+// hosts simulates machines with network namespaces. A switch connects them and can drop the traffic
+// of any host. Each host has its own /etc and /var/lib. Host 0 runs the clients.
 type hosts struct {
 	t    *testing.T
-	name string // of the namespaces, before their number
+	name string // prefix of the namespace names
 	dir  string
 
 	nodeCommand, statusCommand []string // from the installation guide
@@ -35,16 +34,16 @@ const switchHost = "s"
 // address returns a host's address. Hosts 1 to 3 have those of the installation guide.
 func (h *hosts) address(i int) string { return fmt.Sprintf("10.0.0.%d", cmp.Or(i, 9)) }
 
-// machine is where a host's own files are.
+// machine returns the directory that holds a host's private files.
 func (h *hosts) machine(i int) string { return filepath.Join(h.dir, h.address(i)) }
 
-// on is a command on a host with its own files.
+// on returns a command that runs with a host's network and private files.
 func (h *hosts) on(i int, args ...string) *exec.Cmd {
 	const script = `mount --bind "$0/etc" /etc; mount --bind "$0/var/lib" /var/lib; exec "$@"`
 	return h.in(i, append([]string{"sh", "-ec", script, h.machine(i)}, args...)...)
 }
 
-// in is a command on a host.
+// in returns a command that runs in a host's network namespace.
 func (h *hosts) in(host any, args ...string) *exec.Cmd {
 	return exec.Command("ip", append([]string{"netns", "exec", h.name + fmt.Sprint(host)}, args...)...)
 }
@@ -56,7 +55,7 @@ func (h *hosts) run(cmd *exec.Cmd) string {
 	return string(out)
 }
 
-// newHosts makes a switch, a host for clients and three for servers.
+// newHosts creates a switch, one client host and three server hosts.
 func newHosts(t *testing.T) *hosts {
 	h := &hosts{t: t, name: fmt.Sprintf("baton-%d-", os.Getpid()), dir: t.TempDir()}
 	for _, program := range []string{"ip", "nft", "java"} {
@@ -69,7 +68,7 @@ func newHosts(t *testing.T) *hosts {
 	}
 	t.Cleanup(func() {
 		for _, host := range []string{switchHost, "0", "1", "2", "3"} {
-			_ = exec.Command("ip", "netns", "del", h.name+host).Run() // those that were made
+			_ = exec.Command("ip", "netns", "del", h.name+host).Run() // fails if the namespace was never created
 		}
 	})
 	h.run(h.in(switchHost, "sh", "-ec", "ip link add br0 type bridge; ip link set br0 up; nft add table bridge f; nft 'add chain bridge f cut { type filter hook forward priority 0; }'"))
@@ -82,7 +81,7 @@ func newHosts(t *testing.T) *hosts {
 	return h
 }
 
-// cut drops what comes from a host, what goes to it, or both, without a word.
+// cut silently drops the packets from a host, to it, or both.
 func (h *hosts) cut(host int, from, to bool) {
 	h.t.Helper()
 	var rules string
@@ -131,7 +130,7 @@ func (h *hosts) startZooKeepers() {
 	}
 }
 
-// zooKeeperLeader is the host with the leader of the ensemble, when all belong to it.
+// zooKeeperLeader waits until all servers have joined the ensemble, and returns the leader's host.
 func (h *hosts) zooKeeperLeader() (leader int) {
 	h.t.Helper()
 	require.Eventually(h.t, func() bool {
@@ -147,7 +146,7 @@ func (h *hosts) zooKeeperLeader() (leader int) {
 	return leader
 }
 
-// start starts a program on a host. What it says is shown if the test fails.
+// start starts a program on a host. Its output is logged if the test fails.
 func (h *hosts) start(host int, name string, args ...string) *process {
 	h.t.Helper()
 	return h.startCommand(name, h.in(host, args...))
@@ -186,7 +185,7 @@ func (h *hosts) setUp() (passcode string) {
 	return passcode
 }
 
-// typed is what an operator types on host 0, and what comes of it.
+// typed runs a shell command on host 0 and returns its output.
 func (h *hosts) typed(line string) string {
 	h.t.Helper()
 	cmd := h.in(0, "sh", "-ec", line)
@@ -194,7 +193,7 @@ func (h *hosts) typed(line string) string {
 	return h.run(cmd)
 }
 
-// baton is a command of an operator.
+// baton returns an operator command that runs on a host.
 func (h *hosts) baton(host int, args ...string) *exec.Cmd {
 	cmd := h.in(host, append([]string{"baton"}, args...)...)
 	cmd.Env = cleanEnv()
@@ -205,7 +204,7 @@ func (h *hosts) node(i int, more ...string) *process {
 	return h.startCommand(fmt.Sprint("n", i), h.on(i, slices.Concat(h.nodeCommand, more)...))
 }
 
-// leader returns the host that leads when all three are in sync.
+// leader waits until all three nodes are in sync, and returns the leader's host.
 func (h *hosts) leader() (host int) {
 	h.t.Helper()
 	var out []byte
@@ -222,9 +221,9 @@ func (h *hosts) leader() (host int) {
 	return host
 }
 
-const python = "/usr/bin/python3" // which has the system's modules
+const python = "/usr/bin/python3" // the system interpreter has Debian's modules
 
-// producer is testdata/hosts.py on host 0.
+// producer runs testdata/hosts.py on host 0.
 type producer struct {
 	*process
 	in io.Closer
@@ -232,7 +231,7 @@ type producer struct {
 		sync.Mutex
 		sent int
 		last time.Time
-		gap  time.Duration // the longest between two receipts
+		gap  time.Duration // longest time between two confirmations
 		got  map[string]int
 	}
 	ended chan struct{}
@@ -271,9 +270,9 @@ func (h *hosts) produce(login, passcode string) *producer {
 	return c
 }
 
-// outage is the longest time without a receipt from f on, for so long at least, and
-// until there were fifty more. It returns what this machine lacked meanwhile: time in
-// which it ran something else when it should have run the test.
+// outage calls f and measures the longest gap between confirmations. It measures for at least the
+// given duration, and until 50 more sends are confirmed. It returns the time during which the test
+// was starved of CPU.
 func (c *producer) outage(t *testing.T, least time.Duration, f func()) (lacked time.Duration) {
 	t.Helper()
 	c.mu.Lock()
@@ -294,7 +293,7 @@ func (c *producer) outage(t *testing.T, least time.Duration, f func()) (lacked t
 		sent, gap := c.mu.sent, c.mu.gap
 		c.mu.Unlock()
 		if sent >= begun+50 && time.Since(start) > least {
-			t.Logf("%v without a receipt, this machine lacked %v", gap, lacked)
+			t.Logf("longest gap between confirmations %v, CPU starvation %v", gap, lacked)
 			return lacked
 		}
 	}
@@ -302,8 +301,8 @@ func (c *producer) outage(t *testing.T, least time.Duration, f func()) (lacked t
 	return 0
 }
 
-// end waits until there are so many receipts, and then for the client to have received
-// each message once.
+// end waits for the given number of confirmations, and then until the client has received each
+// message once.
 func (c *producer) end(t *testing.T, least int) {
 	t.Helper()
 	require.Eventually(t, func() bool {

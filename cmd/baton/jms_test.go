@@ -16,19 +16,19 @@ import (
 	"baton/demo/cluster"
 )
 
-// jmsAt names the directory that holds the jars of testdata/jms/pom.xml, those
-// of each profile in a directory of that name.
+// jmsAt names the environment variable for the jars of testdata/jms/pom.xml. The directory has a
+// subdirectory for each Maven profile.
 const jmsAt = "BATON_JMS"
 
-// briefJVM saves half of the processor time of a program that runs for seconds.
+// briefJVM halves the CPU time of a short-lived Java program.
 const briefJVM = "-XX:TieredStopAtLevel=1"
 
-// jmsPrograms are what testdata/jms can do. The last is more than ActiveMQ can:
-// it spoils characters of four bytes on their way from STOMP.
+// jmsPrograms lists the programs in testdata/jms. ActiveMQ fails the last one, because it corrupts
+// four-byte characters in STOMP messages.
 var jmsPrograms = []string{"text", "kinds", "compressed", "acknowledge", "redelivery", "browse", "poll", "xa",
 	"durable", "reply", "refusals", "composite", "produce", "consume", "backlog", "stomp", "emoji"}
 
-// runJMS lets programs do their work, and loses their broker in the midst of each.
+// runJMS runs JMS programs, and calls lose in the middle of each to interrupt its broker.
 func runJMS(t *testing.T, client, uri, stomp string, lose func(), programs ...string) {
 	t.Helper()
 	var want []string
@@ -45,7 +45,7 @@ func javac(t *testing.T, dir, profile string) func(main string, args ...string) 
 	t.Helper()
 	jars := filepath.Join(os.Getenv(jmsAt), profile)
 	if _, err := os.Stat(jars); os.Getenv(jmsAt) == "" || err != nil {
-		missing(t, "%s=%q is no directory with jars for %s (see .ci/setup)", jmsAt, os.Getenv(jmsAt), profile)
+		missing(t, "%s=%q does not contain the jars for %s (see .ci/setup)", jmsAt, os.Getenv(jmsAt), profile)
 	}
 	if _, err := exec.LookPath("javac"); err != nil {
 		missing(t, "javac is not installed: %v", err)
@@ -58,7 +58,7 @@ func javac(t *testing.T, dir, profile string) func(main string, args ...string) 
 	for _, source := range sources {
 		text, err := os.ReadFile(source)
 		require.NoError(t, err)
-		if profile == "jakarta" { // the same interfaces have this name since ActiveMQ 6
+		if profile == "jakarta" { // ActiveMQ 6 uses the jakarta names for the same interfaces
 			text = []byte(strings.ReplaceAll(string(text), "javax.jms", "jakarta.jms"))
 		}
 		source = filepath.Join(made, filepath.Base(source))
@@ -72,8 +72,7 @@ func javac(t *testing.T, dir, profile string) func(main string, args ...string) 
 	}
 }
 
-// TestJMSProgramsOnActiveMQ shows what programs with JMS see from the broker that
-// they are made for.
+// TestJMSProgramsOnActiveMQ runs the JMS programs against ActiveMQ as the reference.
 func TestJMSProgramsOnActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
 	for _, client := range []string{"javax", "jakarta"} {
@@ -85,13 +84,13 @@ func TestJMSProgramsOnActiveMQ(t *testing.T) {
 	}
 }
 
-// openWire is what a connection factory of ActiveMQ takes to find whoever leads.
+// openWire returns the failover URI of a cluster for ActiveMQ's connection factory.
 func openWire(c *cluster.Cluster) string {
 	return "failover:(tcp://" + strings.Join(c.OpenWireAddresses(), ",tcp://") + ")"
 }
 
-// TestJMSProgramsSurviveFailover shows that they see the same from a cluster, whose leader
-// dies in the midst of each.
+// TestJMSProgramsSurviveFailover checks that the JMS programs get the same results from Baton when
+// the leader is killed during each program.
 func TestJMSProgramsSurviveFailover(t *testing.T) {
 	longtest.Skip(t, "kills a leader per program")
 	for _, client := range []string{"javax", "jakarta"} {

@@ -33,7 +33,7 @@ func lessons(t *testing.T) []string {
 	return out
 }
 
-// console is the command on a terminal that somebody types at and reads.
+// console is a baton process on a pseudo-terminal.
 type console struct {
 	t    *testing.T
 	cmd  *exec.Cmd
@@ -49,13 +49,13 @@ func openConsole(t *testing.T, args ...string) *console {
 	return openConsoleIn(t, t.TempDir(), args...)
 }
 
-// openConsoleIn has a directory for what outlives the console.
+// openConsoleIn opens a console with the given state directory.
 func openConsoleIn(t *testing.T, state string, args ...string) *console {
 	t.Helper()
 	return onTerminal(t, state, command(args...))
 }
 
-// onTerminal gives a program a terminal of its own.
+// onTerminal starts a program on a new pseudo-terminal.
 func onTerminal(t *testing.T, state string, cmd *exec.Cmd) *console {
 	t.Helper()
 	c := &console{t: t, cmd: cmd, done: make(chan struct{})}
@@ -63,7 +63,7 @@ func onTerminal(t *testing.T, state string, cmd *exec.Cmd) *console {
 	tty, err := pty.StartWithSize(c.cmd, &pty.Winsize{Rows: 40, Cols: 140})
 	require.NoError(t, err)
 	c.tty = tty
-	go func() { // ends when the program is gone
+	go func() { // exits when the program exits
 		defer close(c.done)
 		buf := make([]byte, 32<<10)
 		for {
@@ -84,7 +84,7 @@ func onTerminal(t *testing.T, state string, cmd *exec.Cmd) *console {
 	return c
 }
 
-// text is all that was ever drawn, without escapes.
+// text returns all output so far, without escape sequences.
 func (c *console) text() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -96,7 +96,7 @@ func (c *console) typed(keys string) {
 	require.NoError(c.t, err)
 }
 
-// until types keys again and again until a text was drawn.
+// until repeats the keys until text appears.
 func (c *console) until(text string, keys ...string) {
 	c.t.Helper()
 	tick := time.NewTicker(150 * time.Millisecond)
@@ -118,15 +118,14 @@ func (c *console) until(text string, keys ...string) {
 
 func tail(s string) string { return s[max(0, len(s)-6000):] }
 
-// leaves waits for the end of the program.
+// leaves waits for the program to exit and returns its exit code.
 func (c *console) leaves() int {
 	<-c.done
-	_ = c.cmd.Wait() // the code says it
+	_ = c.cmd.Wait() // the exit code reports any failure
 	return c.cmd.ProcessState.ExitCode()
 }
 
-// TestLessonsInConsole takes lessons at the console as a learner does: guess, do,
-// go on, and nothing else. What the live cluster has to show takes the time it takes.
+// TestLessonsInConsole completes lessons in the console with only the keys that a learner uses.
 func TestLessonsInConsole(t *testing.T) {
 	longtest.Skip(t, "launches a cluster per lesson")
 	for _, name := range lessons(t) {
@@ -140,7 +139,7 @@ func TestLessonsInConsole(t *testing.T) {
 	}
 }
 
-// TestLessonsHeadless takes them without a terminal; the outcome is for scripts.
+// TestLessonsHeadless runs the lessons without a terminal and checks their JSON results.
 func TestLessonsHeadless(t *testing.T) {
 	longtest.Skip(t, "launches a cluster per lesson")
 	for _, name := range lessons(t) {
@@ -160,14 +159,13 @@ func TestLessonsHeadless(t *testing.T) {
 			}
 		})
 	}
-	t.Run("what does not go together", func(t *testing.T) {
+	t.Run("invalid usage", func(t *testing.T) {
 		baton(t, "", "lesson", "start", "nonsense", "--headless").refused(t, exitUsage, "nonsense", "failover")
 		baton(t, "", "lesson", "start", "failover", "--headless", "--fault", "kill-leader@1s").refused(t, exitUsage, "unknown flag: --fault")
 	})
 }
 
-// TestDemoSurvivesFullAndSlowDisks: producers wait for room, go on, and
-// nothing is lost.
+// Producers block on a full disk and continue afterwards. No message is lost.
 func TestDemoSurvivesFullAndSlowDisks(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	o := baton(t, "", "demo", "--headless", "--json", "--for", "6s", "--election-timeout", silence.String(), "--fault", "slow-disk:n2@500ms,heal:n2@1500ms,fill-disk:n1@2s,fill-disk:n2@2s,fill-disk:n3@2s,heal@4s",
@@ -179,11 +177,10 @@ func TestDemoSurvivesFullAndSlowDisks(t *testing.T) {
 	}
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
 	require.Zero(t, got.Lost)
-	require.Greater(t, got.LongestGap, 1000.0, "while all disks were full nobody heard success")
+	require.Greater(t, got.LongestGap, 1000.0, "no send was confirmed while all disks were full")
 }
 
-// TestConfirmedMessagesSurvivePowerLoss: under quorum_disk what was receipted outlives the loss of power
-// of one node, and of all at the same time, whatever was not synced.
+// With quorum_disk, confirmed messages survive a power loss of one node or of all nodes.
 func TestConfirmedMessagesSurvivePowerLoss(t *testing.T) {
 	longtest.Skip(t, "launches two clusters")
 	for name, faults := range map[string]string{"of one": "power-loss:n2@1s,start:n2@4s", "of all": "blackout@1s,restart@4s"} {
@@ -203,7 +200,7 @@ func TestConfirmedMessagesSurvivePowerLoss(t *testing.T) {
 	}
 }
 
-// TestDemoRecordingReportAndReplay: what a headless run did is all in its file.
+// The recording of a headless run can be reported and replayed.
 func TestDemoRecordingReportAndReplay(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	file := filepath.Join(t.TempDir(), "run.recording")
@@ -248,7 +245,7 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 	c := openConsole(t, "recording", "play", file)
 	c.until("[recording]")
 	c.until("why is n", "2") // the election screen
-	c.until("1 of 1", "5")   // the failovers
+	c.until("1 of 1", "5")   // the failover screen
 	c.typed("x")
 	c.until("this is a recording")
 	c.typed("q")

@@ -21,26 +21,26 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// TestClusterLifecycleUnderLoad does to one cluster what operators do over the years, under 2,000 messages a second
-// of which each is accounted for, and tells the longest time without a receipt for each step.
-// BATON_EARLIER is the program to upgrade from, see .ci/earlier. On a machine that has
-// nothing else to do, BATON_PAUSE_MAX=100ms makes a longer pause a failure.
+// TestClusterLifecycleUnderLoad upgrades, restarts and resizes a cluster at 2,000 messages per
+// second. It checks every message, and logs the longest gap between confirmations for each step.
+// BATON_EARLIER names the binary to upgrade from; see .ci/earlier. On an idle machine,
+// BATON_PAUSE_MAX=100ms fails the test for a longer gap.
 func TestClusterLifecycleUnderLoad(t *testing.T) {
 	longtest.Skip(t, "restarts nodes a dozen times")
 	l, this, earlier := newLife(t), os.Getenv(builtAs), os.Getenv("BATON_EARLIER")
 	if earlier == "" {
-		t.Log("no upgrade is tried: BATON_EARLIER names no program")
+		t.Log("skipping the upgrade steps: BATON_EARLIER is not set")
 		l.begin(this)
 	} else {
 		l.begin(earlier)
 		l.step("upgrade", func() { l.roll(this) })
-		l.step("and back", func() { l.roll(earlier) })
+		l.step("downgrade", func() { l.roll(earlier) })
 		l.step("upgrade again", func() { l.roll(this) })
 	}
 	l.step("nothing", func() {})
 	before := l.logged(`msg="transferring leadership"`)
 	l.step("rolling restart", func() { l.roll(this) })
-	require.Greater(t, l.logged(`msg="transferring leadership"`), before, "at SIGTERM a leader hands over")
+	require.Greater(t, l.logged(`msg="transferring leadership"`), before, "a leader transfers leadership on SIGTERM")
 	l.step("replace a follower", func() {
 		old := l.leaderLast()[0]
 		l.change([]string{"n4"}, []string{old}, "member", "replace", "--yes", old, "--with", "n4")
@@ -48,7 +48,7 @@ func TestClusterLifecycleUnderLoad(t *testing.T) {
 	grow := func(a, b string) { l.change([]string{a, b}, nil, "member", "add", a, b) }
 	shrink := func(ids []string) { l.change(nil, ids, "member", "remove", "--yes", ids[0], ids[1]) }
 	l.step("grow to five", func() { grow("n5", "n6") })
-	l.step("shrink to three, the leader goes", func() { shrink(l.leaderLast()[3:]) })
+	l.step("shrink to three without the leader", func() { shrink(l.leaderLast()[3:]) })
 	l.step("shrink to one", func() { shrink(l.leaderLast()[:2]) })
 	l.step("grow to three", func() { grow("n7", "n8") })
 
@@ -63,7 +63,7 @@ func TestClusterLifecycleUnderLoad(t *testing.T) {
 	baton(t, "", "member", "remove", "--yes", "--zk", l.zk).refused(t, exitUsage, "baton member remove n4 n5")
 }
 
-// A cluster that baton cluster init has made for one machine gets two more.
+// A single-node cluster from baton cluster init grows to three nodes.
 func TestSecureClusterAddsMembers(t *testing.T) {
 	longtest.Skip(t, "starts three nodes")
 	l := newLife(t)
@@ -76,11 +76,11 @@ func TestSecureClusterAddsMembers(t *testing.T) {
 		require.Zero(t, o.code, o.stderr)
 		return o.stdout
 	}
-	healthy := func() { await(t, "it is healthy", func() bool { return baton(t, "", "status").code == 0 }) }
+	healthy := func() { await(t, "the cluster is healthy", func() bool { return baton(t, "", "status").code == 0 }) }
 	run("n1")
 	healthy()
 	works("send", "orders", "--body", "kept")
-	early := start(t, "receive", "news") // which knows n1 alone
+	early := start(t, "receive", "news") // this client initially knows only n1
 	works("send", "news", "--body", "before")
 	require.Equal(t, "before", early.line(t))
 	for _, id := range []string{"n2", "n3"} {
@@ -91,12 +91,12 @@ func TestSecureClusterAddsMembers(t *testing.T) {
 	l.stop("n1")
 	works("send", "news", "--body", "after")
 	require.Equal(t, "after", early.line(t))
-	run("n1") // for one replica, as its settings say still
+	run("n1") // its configuration still says replicas: 1
 	healthy()
 	require.Equal(t, "kept\n", works("receive", "orders", "--count", "1"))
 }
 
-// life is a cluster of processes, each at an address of its own, and its load.
+// life is a cluster of processes with a workload. Each node has its own IP address.
 type life struct {
 	t            *testing.T
 	net, zk, dir string
@@ -153,7 +153,7 @@ func (l *life) start(id, program string) {
 	l.nodes[id] = startCommand(l.t, cmd)
 }
 
-// logged is how often the nodes have said something.
+// logged counts the occurrences of a text in the nodes' logs.
 func (l *life) logged(what string) int {
 	log, err := os.ReadFile(filepath.Join(l.dir, "log"))
 	require.NoError(l.t, err)
@@ -166,7 +166,7 @@ func (l *life) stop(id string) {
 	delete(l.nodes, id)
 }
 
-// leaderLast waits until the nodes that run are a healthy cluster, and returns them.
+// leaderLast waits until the running nodes are healthy, and returns their IDs with the leader last.
 func (l *life) leaderLast() (ids []string) {
 	var h adminapi.Health
 	require.Eventually(l.t, func() bool {
@@ -190,10 +190,10 @@ func (l *life) leaderLast() (ids []string) {
 	return append(ids, h.Leader.Node)
 }
 
-// works waits for some more receipts.
+// works waits for 500 more confirmations.
 func (l *life) works() {
 	from := l.load.Summary().Receipted
-	await(l.t, "producers go on", func() bool { return l.load.Summary().Receipted >= from+500 })
+	await(l.t, "producers continue", func() bool { return l.load.Summary().Receipted >= from+500 })
 }
 
 func (l *life) roll(program string) {

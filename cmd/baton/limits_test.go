@@ -13,8 +13,8 @@ import (
 	"baton/node/protocol/stompserver/stomptest"
 )
 
-// Limits stand in the configuration file, on the command line and in the
-// environment, and hold on a running cluster.
+// Limits from the configuration file, the command line and the environment apply to a running
+// cluster.
 func TestLimitsAreConfigurable(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	file := filepath.Join(t.TempDir(), "node.yaml")
@@ -34,7 +34,7 @@ func TestLimitsAreConfigurable(t *testing.T) {
 	require.ErrorContains(t, a.Request("SEND", kib, "destination:/queue/1", "transaction:t"), "bytes, limit 2048)")
 	require.NoError(t, b.Request("SEND", kib, "destination:/queue/3"))
 	require.ErrorContains(t, b.Request("SEND", kib+"x", "destination:/queue/3"), "frame exceeds a limit")
-	await(t, "no more than three are served", func() bool { // the one whose frame was too large may still be leaving
+	await(t, "no more than three are served", func() bool { // the connection with the oversized frame may still be closing
 		conn, err := stomptest.Dial([]string{stompOf(t, c, leaderOf(t, c))})
 		if err == nil {
 			t.Cleanup(conn.Close)

@@ -21,17 +21,16 @@ import (
 	"baton/zkclient/zktest"
 )
 
-// patience bounds every wait: the machine may be busy.
+// patience limits every wait. It is long because the machine may be busy.
 const patience = 90 * time.Second
 
 // exitUsage is the documented exit code of a usage error.
 const exitUsage = 64
 
-// builtAs is the environment variable by which TestMain tells the tests of this
-// process where the binary is.
+// builtAs names the environment variable in which TestMain stores the path of the binary.
 const builtAs = "BATON_BINARY_UNDER_TEST"
 
-// TestMain builds the command once, as users would.
+// TestMain builds the binary once for all tests.
 func TestMain(m *testing.M) {
 	if os.Getenv(builtAs) != "" {
 		fmt.Fprintln(os.Stderr, "the tests were started in place of the command")
@@ -59,13 +58,13 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// outcome is what a command did.
+// outcome holds the exit code and the output of a command.
 type outcome struct {
 	code           int
 	stdout, stderr string
 }
 
-// baton runs the command to its end.
+// baton runs the binary and waits for it to exit.
 func baton(t *testing.T, in string, args ...string) outcome {
 	t.Helper()
 	return batonWith(t, nil, in, args...)
@@ -76,7 +75,7 @@ func batonWith(t *testing.T, env []string, in string, args ...string) outcome {
 	return batonWithin(t, patience, env, in, args...)
 }
 
-// batonWithin is for commands that take long by themselves.
+// batonWithin is like baton with a custom time limit and environment.
 func batonWithin(t *testing.T, limit time.Duration, env []string, in string, args ...string) outcome {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
@@ -91,12 +90,11 @@ func batonWithin(t *testing.T, limit time.Duration, env []string, in string, arg
 	if err != nil && !errors.As(err, &exit) {
 		t.Fatalf("run baton %v: %v", args, err)
 	}
-	require.NoError(t, ctx.Err(), "baton %v does not end; it said:\n%s", args, &stderr)
+	require.NoError(t, ctx.Err(), "baton %v timed out; stderr:\n%s", args, &stderr)
 	return outcome{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String()}
 }
 
-// cleanEnv is the environment without settings of the command, but for one: the
-// tests leave no recordings behind.
+// cleanEnv returns the environment without BATON_ settings, and disables recordings.
 func cleanEnv() []string {
 	out := []string{"BATON_RECORD=off"}
 	for _, e := range os.Environ() {
@@ -107,10 +105,10 @@ func cleanEnv() []string {
 	return out
 }
 
-// refused checks that a command failed with one sentence.
+// refused checks that a command failed with the given exit code and a one-line error.
 func (o outcome) refused(t *testing.T, code int, says ...string) {
 	t.Helper()
-	require.Equal(t, code, o.code, "exit code; it said: %s", o.stderr)
+	require.Equal(t, code, o.code, "exit code; stderr: %s", o.stderr)
 	require.Equal(t, 1, strings.Count(o.stderr, "\n"), "one sentence: %s", o.stderr)
 	require.True(t, strings.HasPrefix(o.stderr, "baton: "), o.stderr)
 	require.Empty(t, o.stdout)
@@ -119,11 +117,11 @@ func (o outcome) refused(t *testing.T, code int, says ...string) {
 	}
 }
 
-// silence is after how long a leader that is not heard is deposed, where a test
-// is not about that: longer than a busy machine stalls.
+// silence is the election timeout for tests that do not test failure detection. It exceeds the
+// stalls of a busy machine.
 const silence = 5 * time.Second
 
-// launch starts a cluster of processes on ports of its own.
+// launch starts a cluster of processes on unused ports.
 func launch(t *testing.T, edit func(*cluster.Config)) *cluster.Cluster {
 	t.Helper()
 	cfg := cluster.Config{Binary: os.Getenv(builtAs), BasePort: clustertest.FreeBase(t), DataDir: t.TempDir(),
@@ -166,7 +164,7 @@ func leaderOf(t *testing.T, c *cluster.Cluster) string {
 
 func uri(c *cluster.Cluster) string { return strings.Join(c.StompAddresses(), ",") }
 
-// stompOf is where a node serves clients.
+// stompOf returns the STOMP address of a node.
 func stompOf(t *testing.T, c *cluster.Cluster, node string) string {
 	t.Helper()
 	for i, name := range c.NodeNames() {
@@ -181,7 +179,7 @@ func stompOf(t *testing.T, c *cluster.Cluster, node string) string {
 // process is a command that runs until the test ends.
 type process struct {
 	cmd   *exec.Cmd
-	lines chan string // of standard output
+	lines chan string // lines of standard output
 }
 
 func start(t *testing.T, args ...string) *process {
@@ -189,10 +187,10 @@ func start(t *testing.T, args ...string) *process {
 	return startCommand(t, command(args...))
 }
 
-// command is the program with arguments, not started.
+// command returns an unstarted command that runs the binary.
 func command(args ...string) *exec.Cmd { return exec.Command(os.Getenv(builtAs), args...) }
 
-// startCommand is start for a command that somebody has prepared.
+// startCommand is like start for a prepared command.
 func startCommand(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
 	p := &process{cmd: cmd, lines: make(chan string, 1000)}
@@ -227,7 +225,7 @@ func (p *process) line(t *testing.T) string {
 	}
 }
 
-// takenPort is an address at which somebody listens.
+// takenPort returns an address that is already in use.
 func takenPort(t *testing.T) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

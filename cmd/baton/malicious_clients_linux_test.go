@@ -20,7 +20,7 @@ import (
 	"baton/demo/cluster"
 )
 
-// residentKiB is how much memory a process holds.
+// residentKiB returns the resident memory of a process.
 func residentKiB(t *testing.T, pid int) int {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
@@ -47,12 +47,12 @@ func pidOf(t *testing.T, c *cluster.Cluster, node string) int {
 	return 0
 }
 
-// Clients that claim much, send slowly or never end what they began cost the
-// leader a bounded amount of memory, and nobody else notices them.
+// Clients that announce large frames, send slowly or never finish a frame use a bounded amount of
+// the leader's memory. Other clients are not affected.
 func TestMaliciousClientsUseBoundedMemory(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
-	const each = 300            // connections of a kind, all open at once
-	const growthMax = 128 << 10 // KiB; 3 * 300 connections claim 4.8 GB
+	const each = 300            // concurrent connections of each kind
+	const growthMax = 128 << 10 // in KiB; the 900 connections announce 4.8 GB
 	const hello = "CONNECT\naccept-version:1.2\nhost:x\n\n\x00"
 	c := launch(t, nil)
 	leader := leaderOf(t, c)
@@ -77,7 +77,7 @@ func TestMaliciousClientsUseBoundedMemory(t *testing.T) {
 			require.NoError(t, nc.SetDeadline(time.Now().Add(4*patience)))
 			_, err = io.WriteString(nc, in)
 			require.NoError(t, err, name)
-			if strings.HasPrefix(in, hello) { // it was heard up to here
+			if strings.HasPrefix(in, hello) { // wait until the broker has processed CONNECT
 				b := make([]byte, 9)
 				_, err = io.ReadFull(nc, b)
 				require.NoError(t, err, name)
@@ -85,7 +85,7 @@ func TestMaliciousClientsUseBoundedMemory(t *testing.T) {
 			}
 		}
 	}
-	for range each { // what is claimed beyond the limit is refused before a byte of it
+	for range each { // an oversized content-length is rejected before the body is read
 		nc, err := net.Dial("tcp", address)
 		require.NoError(t, err)
 		require.NoError(t, nc.SetDeadline(time.Now().Add(4*patience)))
@@ -101,16 +101,15 @@ func TestMaliciousClientsUseBoundedMemory(t *testing.T) {
 	t.Logf("%d KiB more than %d KiB, with %d connections", growth, before, 3*each)
 	require.Less(t, growth, growthMax)
 	require.Equal(t, leader, leaderOf(t, c), "it kept its place")
-	await(t, "both are there", func() bool { return depthNow(c, "hostile") == 2 })
+	await(t, "both messages are stored", func() bool { return depthNow(c, "hostile") == 2 })
 }
 
-// Many bodies of the largest size that come at the same time cost the memory
-// that is set aside for them, and not what they add up to. Small messages pass
-// by.
+// Concurrent bodies of the maximum size stay within their memory budget. Small messages are not
+// blocked.
 func TestConcurrentLargeBodiesUseBoundedMemory(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	const senders, claimed, each = 1000, 100 << 20, 1 << 20
-	const growthMax = 256 << 10 // KiB; what is sent is 1 GB, what is claimed 100 GB
+	const growthMax = 256 << 10 // in KiB; the clients send 1 GB and announce 100 GB
 	c := launch(t, func(cfg *cluster.Config) {
 		cfg.NodeArgs = []string{"--max-body", "100MiB", "--body-memory", "256MiB"}
 	})
@@ -119,7 +118,7 @@ func TestConcurrentLargeBodiesUseBoundedMemory(t *testing.T) {
 	require.Zero(t, baton(t, "", "send", "large", "--uri", uri(c), "--body", "before").code)
 	before := residentKiB(t, pid)
 
-	var stuck, through atomic.Int64 // senders
+	var stuck, through atomic.Int64 // numbers of senders
 	part := bytes.Repeat([]byte("x"), 64<<10)
 	for range senders {
 		nc, err := net.Dial("tcp", address)
@@ -152,9 +151,8 @@ func TestConcurrentLargeBodiesUseBoundedMemory(t *testing.T) {
 	await(t, "all that was received is stored", func() bool { return depthNow(c, "large") == 2 })
 }
 
-// Clients that use up the open files of a process leave those that the node
-// needs itself: its log goes on, a follower comes back, a lost ZooKeeper is
-// found again, and administrators are heard.
+// Clients cannot use the file descriptors that the node reserves. The node can still create
+// segments, accept a follower, reconnect to ZooKeeper and serve the admin API.
 func TestClientsCannotExhaustFileDescriptors(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	const limit = 420
@@ -173,7 +171,7 @@ func TestClientsCannotExhaustFileDescriptors(t *testing.T) {
 		require.NoError(t, err)
 		t.Cleanup(func() { nc.Close() })
 		require.NoError(t, nc.SetDeadline(time.Now().Add(patience)))
-		_, _ = io.WriteString(nc, "CONNECT\naccept-version:1.2\nhost:x\n\n\x00") // it may be closed already
+		_, _ = io.WriteString(nc, "CONNECT\naccept-version:1.2\nhost:x\n\n\x00") // the node may already have closed the connection
 		said, _ := bufio.NewReader(nc).ReadString('\n')
 		switch said {
 		case "CONNECTED\n":
@@ -194,7 +192,7 @@ func TestClientsCannotExhaustFileDescriptors(t *testing.T) {
 	require.Contains(t, string(said), "close to its open file limit")
 
 	large := strings.Repeat("x", 100<<10)
-	for i := range 100 { // ten segments of the log
+	for i := range 100 { // fills ten log segments
 		require.NoError(t, conn.Request("SEND", large, "destination:/queue/files"), "message %d", i)
 	}
 	var follower string

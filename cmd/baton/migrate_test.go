@@ -17,14 +17,15 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// openwireForTest is a broker in this process that speaks OpenWire.
+// openwireForTest starts an in-process OpenWire broker.
 func openwireForTest(t *testing.T) (*brokertest.Log, string) {
 	t.Helper()
 	b := startBroker(t)
 	return b.log, b.openwire
 }
 
-// migrated is a message of each kind, with what a migration must not lose.
+// migrated returns the i-th test message. The messages cover each type and each field that a
+// migration must preserve.
 func migrated(i int, id openwire.MessageID) *openwire.Message {
 	properties := primitive.Map{{Name: "int", Value: int32(i)}, {Name: "double", Value: 1.5}, {Name: "text", Value: "ä 😀"}, {Name: "yes", Value: true}}
 	text := fmt.Sprint(i)
@@ -33,14 +34,14 @@ func migrated(i int, id openwire.MessageID) *openwire.Message {
 		ReplyTo: openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "answers"}, Content: []byte{0, 0, 0, 1, byte(i)}}
 }
 
-// seen is what applications see of a message. It omits the redelivered flag, which ActiveMQ
-// sets on the messages that a killed migration had received.
+// seen formats the application-visible fields of a message. It omits the redelivered flag, which
+// ActiveMQ sets on the messages that a killed migration had received.
 func seen(m *openwire.Message) string {
 	return fmt.Sprint(m.MessageID, m.Kind, m.Destination, m.Persistent, m.Priority, m.Timestamp, *m.CorrelationID, *m.JmsType, m.ReplyTo, m.Properties, m.Content)
 }
 
-// moveThereAndBack fills a broker with messages, moves them to one of ours and back, and
-// looks at what has become of them. The first migration is killed in the midst.
+// moveThereAndBack fills a broker, migrates the messages to Baton and back, and compares them with
+// the originals. It kills the first migration halfway.
 func moveThereAndBack(t *testing.T, there string) {
 	const messages = 4000
 	log, here := openwireForTest(t)
@@ -83,7 +84,7 @@ func moveThereAndBack(t *testing.T, there string) {
 		select {
 		case m := <-dispatched:
 			got[m.seen]++
-			require.NoError(t, c.SendAsync(m.ack, nil)) // else ActiveMQ reads on only twice a minute
+			require.NoError(t, c.SendAsync(m.ack, nil)) // without acknowledgements, ActiveMQ reads more messages only twice a minute
 		case <-within(t).Done():
 			require.Fail(t, "messages are missing", "%d of %d came", len(got), messages)
 		}

@@ -19,9 +19,9 @@ import (
 	"baton/cmd/longtest"
 )
 
-// TestThreeHostsSurviveNetworkPartitions follows docs/operations/install.md, with a ZooKeeper server
-// beside each node, and a client of somebody else on a fourth. Whichever host falls
-// silent, in either direction, messages go on and each is there once.
+// TestThreeHostsSurviveNetworkPartitions follows docs/operations/install.md. Each of three hosts
+// runs a node and a ZooKeeper server, and a fourth runs a third-party client. Service must continue
+// without loss or duplicates when any host is partitioned in either direction.
 func TestThreeHostsSurviveNetworkPartitions(t *testing.T) {
 	longtest.Skip(t, "starts three ZooKeepers and three nodes on hosts of their own")
 	h := newHosts(t)
@@ -57,8 +57,8 @@ func TestThreeHostsSurviveNetworkPartitions(t *testing.T) {
 	h.says(fmt.Sprintf("degraded: n%d and n%d have different destinations and slow subscriber policies", other, leader))
 }
 
-// apart waits until clients are served on another host than the one that leads ZooKeeper:
-// a leader moves by itself. It returns who serves.
+// apart waits until the Baton leader has moved off the host of the ZooKeeper leader, and returns
+// the Baton leader's host.
 func (h *hosts) apart() (leader int) {
 	h.t.Helper()
 	require.Eventually(h.t, func() bool {
@@ -68,15 +68,16 @@ func (h *hosts) apart() (leader int) {
 	return leader
 }
 
-// backWithin is the longest that clients may be without a server.
+// backWithin is the maximum accepted failover time.
 const backWithin = 1500 * time.Millisecond
 
-// silence cuts off a host for a while. If that was the leader, another one serves soon.
+// silence partitions a host temporarily. If it was the leader, a new leader must be ready within
+// backWithin.
 func (h *hosts) silence(c *producer, host int, what string, from, to bool) {
 	h.t.Helper()
-	for try := 1; ; try++ { // once in three has to do: a machine that has other work is late in more ways than are counted
+	for try := 1; ; try++ { // one of three attempts must pass, because a busy machine adds unmeasured delays
 		leader := h.apart()
-		if try > 1 { // it leads no more
+		if try > 1 { // the previous attempt moved the leadership
 			host = leader
 		}
 		var since time.Time
@@ -87,7 +88,7 @@ func (h *hosts) silence(c *producer, host int, what string, from, to bool) {
 			return
 		}
 		gap := h.served(since) - lacked
-		h.t.Logf("host %d, which led, was %s: another one serves after %v", host, what, gap)
+		h.t.Logf("leader host %d was %s: a new leader was ready after %v", host, what, gap)
 		if gap <= backWithin {
 			return
 		}
@@ -95,11 +96,11 @@ func (h *hosts) silence(c *producer, host int, what string, from, to bool) {
 	}
 }
 
-// served is after how long another node opened its port, by the nodes' logs. What the
-// client lacks receipts for is longer: it looks for that node on one host after the other.
+// served returns the time until another node accepted connections, according to the nodes' logs.
+// The client's outage is longer, because it tries the hosts in turn.
 func (h *hosts) served(since time.Time) time.Duration {
 	h.t.Helper()
-	var all []time.Duration // who takes over may hand over again
+	var all []time.Duration // the new leader may transfer leadership again
 	for i := 1; i <= 3; i++ {
 		b, err := os.ReadFile(filepath.Join(h.dir, fmt.Sprint("n", i, ".log")))
 		require.NoError(h.t, err)
@@ -110,11 +111,11 @@ func (h *hosts) served(since time.Time) time.Duration {
 			}
 		}
 	}
-	require.NotEmpty(h.t, all, "nobody has taken over")
+	require.NotEmpty(h.t, all, "no new leader was elected")
 	return slices.Min(all)
 }
 
-// says waits until baton status says something.
+// says waits until the output of baton status contains a text.
 func (h *hosts) says(what string) {
 	h.t.Helper()
 	var out []byte
@@ -124,7 +125,7 @@ func (h *hosts) says(what string) {
 	}, patience, 50*time.Millisecond, "%s, but:\n%s", what, &out)
 }
 
-// answers tries what is refused, and reads why.
+// answers checks the error messages of invalid requests.
 func (h *hosts) answers(leader *process, passcode string) {
 	h.t.Helper()
 	l := h.leader()
@@ -159,8 +160,7 @@ func (h *hosts) answers(leader *process, passcode string) {
 	require.Contains(h.t, string(out), fmt.Sprintf("is for node n%d, but this is node %s", l%3+1, id))
 }
 
-// strangers tries what should not join: a node that others cannot reach, and a copy
-// of a data directory.
+// strangers checks that the cluster rejects an unreachable node and a copied data directory.
 func (h *hosts) strangers() {
 	for i := 1; i <= 3; i++ {
 		out := h.run(h.baton(i, "status"))

@@ -29,7 +29,7 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 		keys = append(keys, strings.Fields(strings.ReplaceAll(line[1], "`", ""))...)
 	}
 
-	// What each key brings to the screen. A failover can be played again only when it is over.
+	// The expected screen text after each key. A failover can be replayed only after it has finished.
 	brings := []string{`If n\d fails, the node with the longest log`, "replication lag", "expected result", `kill n\d\?`, "the new leader confirmed the first send",
 		"Sends are confirmed again", "replication lag", `won epoch 2 because`}
 	require.Len(t, keys, len(brings))

@@ -19,7 +19,7 @@ import (
 type outageTest struct {
 	*testing.T
 	c            *cluster.Cluster
-	leader, a, b string // a and b follow
+	leader, a, b string // a and b are the followers
 }
 
 func newOutageTest(t *testing.T, nodes int) outageTest {

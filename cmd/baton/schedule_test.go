@@ -12,9 +12,8 @@ import (
 	"baton/node/protocol/stompserver/stomptest"
 )
 
-// What is due while leaders are killed, one after the other, is done once: each
-// scheduled message is sent, and each expired one is in the dead-letter queue.
-// What was removed from the schedule before is sent by none of them.
+// During repeated leader kills, each scheduled message is delivered once and each expired message
+// is dead-lettered once. A deleted schedule never fires.
 func TestSchedulesAndExpirySurviveFailovers(t *testing.T) {
 	longtest.Skip(t, "kills leaders")
 	c := launch(t, nil)
@@ -33,7 +32,7 @@ func TestSchedulesAndExpirySurviveFailovers(t *testing.T) {
 	}
 	require.NoError(t, conn.Request("COMMIT", "", "transaction:t"))
 	require.NoError(t, conn.Request("SEND", "tick", "destination:/queue/stopped", "AMQ_SCHEDULED_PERIOD:20", "AMQ_SCHEDULED_REPEAT:-1"))
-	await(t, "it was sent some times", func() bool { return depthNow(c, "stopped") > 2 })
+	await(t, "the schedule has fired several times", func() bool { return depthNow(c, "stopped") > 2 })
 	_, err = (&adminapi.Client{Address: c.AdminAddresses()[leaderOf(t, c)]}).RemoveSchedules(t.Context(), adminapi.ScheduleFilter{Queue: "stopped"})
 	require.NoError(t, err)
 	stopped := depthNow(c, "stopped")
@@ -41,7 +40,7 @@ func TestSchedulesAndExpirySurviveFailovers(t *testing.T) {
 		await(t, "some are due", func() bool { return depthNow(c, "later") > (round+1)*messages/5 })
 		leader := leaderOf(t, c)
 		require.NoError(t, c.Do(t.Context(), "kill", leader))
-		await(t, "another node serves", func() bool {
+		await(t, "a new leader is ready", func() bool {
 			conn, err := stomptest.Dial(c.StompAddresses())
 			if err == nil {
 				conn.Close()
@@ -59,6 +58,6 @@ func TestSchedulesAndExpirySurviveFailovers(t *testing.T) {
 			require.Equal(t, 1, n, "%s in %s", body, queue)
 		}
 	}
-	require.Equal(t, stopped, depthNow(c, "stopped"), "what was removed is sent by no leader")
+	require.Equal(t, stopped, depthNow(c, "stopped"), "a deleted schedule must not fire")
 	chainsEqual(t, c)
 }

@@ -17,8 +17,8 @@ import (
 	"baton/node/auth/certs"
 )
 
-// initialized is the folder of a cluster "prod" that baton cluster init has made, with a node for
-// each address. The commands of this test know it.
+// initialized runs baton cluster init for a cluster "prod" with a node at each address, and returns
+// its directory. Later commands in the test use its context.
 func initialized(t *testing.T, addresses ...string) string {
 	t.Helper()
 	return initializedAt(t, zooKeeper(t), addresses...)
@@ -38,17 +38,17 @@ func initializedAt(t *testing.T, zk string, addresses ...string) string {
 	return filepath.Join(dir, "prod")
 }
 
-// TestSecureCluster follows what baton cluster init prints, with addresses of this machine for
-// three others.
+// TestSecureCluster follows the steps that baton cluster init prints, with three loopback addresses
+// as hosts.
 func TestSecureCluster(t *testing.T) {
-	net := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)) // with the usual ports, and nobody else
+	net := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)) // a random loopback network, so that the default ports are free
 	t.Log("addresses:", net)
 	dir := initialized(t, net+"1", net+"2", net+"3")
 	nodes := map[string]*process{}
 	for _, id := range []string{"n1", "n2", "n3"} {
 		nodes[id] = start(t, "node", "run", "--config", filepath.Join(dir, id, "baton.yaml"), "--data-dir", filepath.Join(t.TempDir(), id))
 	}
-	require.Eventually(t, func() bool { return baton(t, "", "status").code == 0 }, patience, 100*time.Millisecond, "one known cluster is found without a word")
+	require.Eventually(t, func() bool { return baton(t, "", "status").code == 0 }, patience, 100*time.Millisecond, "the only context is selected by default")
 	require.Zero(t, baton(t, "", "send", "orders", "--cluster", "prod", "--body", "hello", "--count", "3").code)
 	require.Equal(t, "hello\nhello\nhello\n", baton(t, "", "receive", "orders", "--count", "3").stdout)
 	trace := baton(t, "", "trace")
@@ -56,7 +56,7 @@ func TestSecureCluster(t *testing.T) {
 	status := baton(t, "", "status").stdout
 	require.Contains(t, status, net+"3:61613")
 
-	t.Run("who lacks something is told what it is", func(t *testing.T) {
+	t.Run("errors name the missing TLS setting or credential", func(t *testing.T) {
 		all := "stomp+ssl://" + net + "1:61613,stomp+ssl://" + net + "2:61613,stomp+ssl://" + net + "3:61613"
 		ca := filepath.Join(dir, "ca.crt")
 		for _, c := range []struct {
@@ -73,7 +73,7 @@ func TestSecureCluster(t *testing.T) {
 		}
 		o := baton(t, "", "status", "--ca", "", "--cert", "")
 		require.Contains(t, o.stderr, "this port requires TLS")
-		require.NotContains(t, o.stdout, "no leader", "who cannot ask does not know")
+		require.NotContains(t, o.stdout, "no leader", "an unreadable status must not be reported as a missing leader")
 	})
 	t.Run("a new certificate needs no restart", func(t *testing.T) {
 		renewed := baton(t, "", "cert", "issue", dir, "n1", "--valid-for", "48h")
@@ -82,10 +82,10 @@ func TestSecureCluster(t *testing.T) {
 		require.Eventually(t, func() bool {
 			return strings.Contains(baton(t, "", "status").stdout, "the certificate of n1 expires in 2 days")
 		}, patience, 50*time.Millisecond)
-		require.NoError(t, nodes["n1"].cmd.Process.Signal(syscall.Signal(0)), "it is the same process")
+		require.NoError(t, nodes["n1"].cmd.Process.Signal(syscall.Signal(0)), "the node was not restarted")
 	})
-	t.Run("HAProxy leads to the node that serves", func(t *testing.T) { balanced(t, dir, net+"9:61613") })
-	t.Run("a leader that ends is followed by another", func(t *testing.T) {
+	t.Run("HAProxy routes to the leader", func(t *testing.T) { balanced(t, dir, net+"9:61613") })
+	t.Run("failover after a leader kill", func(t *testing.T) {
 		status := baton(t, "", "status").stdout
 		for id, p := range nodes {
 			if strings.Contains(status, id+"    leader") {
@@ -126,7 +126,7 @@ func TestClusterInitRejectsInvalidInput(t *testing.T) {
 	baton(t, "", "cert", "issue", dir, "operator", "--address", "1.2.3.4").refused(t, exitUsage, "--address applies only to nodes")
 	left, err := filepath.Glob(filepath.Join(filepath.Dir(dir), ".*"))
 	require.NoError(t, err)
-	require.Empty(t, left, "what was refused leaves nothing")
+	require.Empty(t, left, "a rejected command leaves no files")
 
 	secure := baton(t, "", "cluster", "init", "zk", "--nodes", "n1=10.0.0.1", "--zk", "z1:2281,10.0.0.7:2281", "--zk-tls")
 	require.Zero(t, secure.code, secure.stderr)
@@ -167,7 +167,7 @@ func TestCertIssueWritesCompanionFiles(t *testing.T) {
 	require.Contains(t, do("cert issue prod billing").stdout, "baton user add billing --users prod/users.yaml")
 	do("user add billing --send orders --users prod/users.yaml")
 	do("cert issue prod billing")
-	require.NoFileExists(t, filepath.Join(dir, "billing", "zk.secret"), "a program could stop the cluster with it")
+	require.NoFileExists(t, filepath.Join(dir, "billing", "zk.secret"), "an application must not get the ZooKeeper password")
 	do("user add ann --role operate --users prod/users.yaml")
 	do("cert issue prod ann")
 	require.Equal(t, read("n1/zk.secret"), read("ann/zk.secret"))
@@ -187,7 +187,7 @@ func TestCertIssueWritesCompanionFiles(t *testing.T) {
 
 	do("user remove app --users prod/users.yaml")
 	do("user add stranger --users prod/others.yaml")
-	require.Equal(t, read("users.yaml"), read("n1/users.yaml"), "a folder that is copied brings nobody back")
+	require.Equal(t, read("users.yaml"), read("n1/users.yaml"), "a node's copy must not restore a removed user")
 	require.Equal(t, read("users.yaml"), read("n4/users.yaml"))
 	require.NoFileExists(t, "prod/ann/users.yaml")
 	require.NoError(t, os.WriteFile("prod/users.yaml", []byte(read("users.yaml")+"# by hand\n"), 0o600))

@@ -32,7 +32,7 @@ func (b *testBroker) send(t *testing.T, to string, n int) {
 
 func TestForwardToTopicNeedsASubscriber(t *testing.T) {
 	for name, c := range map[string]struct {
-		subscription []client.Option // nil: there is no subscriber
+		subscription []client.Option // nil means no subscriber
 		toQueue      string
 		left         int
 	}{

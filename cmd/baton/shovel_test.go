@@ -324,7 +324,7 @@ func TestReceiveIntoAClosedPipe(t *testing.T) {
 
 // faultProxy relays TCP connections in small chunks. It drops one chunk and cuts its connection.
 type faultProxy struct {
-	crash bool // then it also drops all other traffic, as if the client had been killed
+	crash bool // after the fault, drop all traffic as if the client had been killed
 
 	mu        sync.Mutex
 	remaining int // chunks before the fault

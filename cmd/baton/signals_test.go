@@ -19,7 +19,7 @@ import (
 	"baton/zkclient/devserver"
 )
 
-// single are the arguments of a node that serves alone.
+// single returns the arguments and the addresses of a single-node cluster.
 func single(t *testing.T, zk string) (args []string, stomp, admin string) {
 	base := clustertest.FreeBase(t)
 	at := func(port int) string { return fmt.Sprintf("127.0.0.1:%d", base+port) }
@@ -27,8 +27,7 @@ func single(t *testing.T, zk string) (args []string, stomp, admin string) {
 		"--listen-stomp", at(3), "--listen-repl", at(9), "--listen-admin", at(1)}, at(3), at(1)
 }
 
-// TestIgnoredSIGHUPStaysIgnored: nohup has the processes started with SIGHUP ignored,
-// and they are still there when the terminal has gone.
+// A process that nohup starts with SIGHUP ignored survives the loss of its terminal.
 func TestIgnoredSIGHUPStaysIgnored(t *testing.T) {
 	nohup := func(args ...string) *process {
 		return startCommand(t, exec.Command("/bin/sh", append([]string{"-c", `trap "" HUP; exec "$0" "$@"`, os.Getenv(builtAs)}, args...)...))
@@ -44,11 +43,11 @@ func TestIgnoredSIGHUPStaysIgnored(t *testing.T) {
 	require.Zero(t, baton(t, "", "send", "q", "--uri", stomp, "--body", "after").code)
 	require.Equal(t, "before\nafter\n", baton(t, "", "receive", "q", "--uri", stomp, "--count", "2").stdout)
 	for _, p := range []*process{zk, node} {
-		require.NoError(t, p.cmd.Process.Signal(syscall.Signal(0)), "it is still there")
+		require.NoError(t, p.cmd.Process.Signal(syscall.Signal(0)), "the process is still running")
 	}
 }
 
-// TestNodeSurvivesClosedLogPipe: what reads the log of a node ends, and the node does not.
+// A node keeps running after the reader of its log exits.
 func TestNodeSurvivesClosedLogPipe(t *testing.T) {
 	args, stomp, admin := single(t, zooKeeper(t))
 	log, end, err := os.Pipe()
@@ -59,7 +58,7 @@ func TestNodeSurvivesClosedLogPipe(t *testing.T) {
 	end.Close()
 	require.Zero(t, baton(t, "", "send", "q", "--uri", stomp, "--body", "before").code)
 	log.Close()
-	for range 3 { // each is a line of the log; nobody could take over
+	for range 3 { // each request writes a log line
 		answer, err := http.Post("http://"+admin+"/v1/transfer", "", nil)
 		require.NoError(t, err)
 		text, err := io.ReadAll(answer.Body)
@@ -70,8 +69,7 @@ func TestNodeSurvivesClosedLogPipe(t *testing.T) {
 	require.Equal(t, "before\n", baton(t, "", "receive", "q", "--uri", stomp, "--count", "1").stdout)
 }
 
-// TestCommandExitsQuietlyOnClosedPipe: a command that only writes ends with its reader, and
-// says nothing about it.
+// A command exits without an error message when the reader of its output exits.
 func TestCommandExitsQuietlyOnClosedPipe(t *testing.T) {
 	out, end, err := os.Pipe()
 	require.NoError(t, err)
@@ -85,8 +83,7 @@ func TestCommandExitsQuietlyOnClosedPipe(t *testing.T) {
 	require.Empty(t, said.String())
 }
 
-// TestConsoleResumesAfterStopSignal: a shell runs the console, somebody stops it
-// and the shell continues it, as often as they like.
+// The console can be suspended and resumed repeatedly under a shell.
 func TestConsoleResumesAfterStopSignal(t *testing.T) {
 	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0"})
 	require.NoError(t, err)
@@ -133,7 +130,7 @@ echo "left with $?"`
 		c.typed("\n")
 	}
 	c.awaitModes(true)
-	stop(unix.SIGSTOP) // which nobody can prepare for
+	stop(unix.SIGSTOP) // SIGSTOP cannot be caught
 	c.until("the shell again")
 	c.typed("\n")
 	c.typed("q") // a single key is enough
@@ -141,7 +138,7 @@ echo "left with $?"`
 	require.Contains(t, c.text(), "left with 0")
 }
 
-// awaitModes waits until the other screen and mouse reports are on, or off.
+// awaitModes waits until the alternate screen and mouse reporting are both on or both off.
 func (c *console) awaitModes(on bool) {
 	c.t.Helper()
 	await(c.t, fmt.Sprintf("the console has the terminal: %v", on), func() bool {

@@ -12,8 +12,7 @@ import (
 	"baton/node/protocol/stompserver/stomptest"
 )
 
-// What clients count on that were written for ActiveMQ, held against a cluster
-// of processes.
+// TestSTOMPCompatibilityOnBaton checks the STOMP behavior that ActiveMQ clients rely on.
 func TestSTOMPCompatibilityOnBaton(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	c := launch(t, nil)
@@ -23,7 +22,7 @@ func TestSTOMPCompatibilityOnBaton(t *testing.T) {
 	}
 }
 
-// The same, held against the broker whose clients they are.
+// TestSTOMPCompatibilityOnActiveMQ runs the compatibility cases against ActiveMQ as the reference.
 func TestSTOMPCompatibilityOnActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
 	address, _ := activeMQ(t)
@@ -32,8 +31,8 @@ func TestSTOMPCompatibilityOnActiveMQ(t *testing.T) {
 	}
 }
 
-// One line of the configuration file is for those who come from ActiveMQ; it
-// holds for the rules there, too, wherever it stands.
+// The setting "like: activemq" also applies to the destination rules, regardless of its position in
+// the configuration file.
 func TestActiveMQCompatibilitySetting(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	file := filepath.Join(t.TempDir(), "node.yaml")

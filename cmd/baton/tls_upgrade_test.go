@@ -19,12 +19,12 @@ import (
 	"baton/node/client"
 )
 
-// TestRollingRestartEnablesTLS: nodes are restarted one after the other, twice, as the manual
-// says, and programs send on: without TLS while some node lacks it, and with it before
-// all insist.
+// TestRollingRestartEnablesTLS performs the two rolling restarts from the manual while clients
+// send. The clients use plaintext until all nodes support TLS, and switch before the nodes require
+// it.
 func TestRollingRestartEnablesTLS(t *testing.T) {
 	longtest.Skip(t, "restarts three nodes twice")
-	net := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)) // with the usual ports, and nobody else
+	net := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)) // a random loopback network, so that the default ports are free
 	t.Log("addresses:", net)
 	zk := zooKeeper(t)
 	dir := initializedAt(t, zk, net+"1", net+"2", net+"3")

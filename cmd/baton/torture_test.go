@@ -12,7 +12,7 @@ import (
 	"baton/demo/cluster/clustertest"
 )
 
-// A short torture with a plan of its own; random ones are for minutes and hours.
+// TestTorture runs one short round with a fixed fault plan. Random plans take minutes or hours.
 func TestTorture(t *testing.T) {
 	baton(t, "", "dev", "torture", "--fault", "frighten@1s").refused(t, exitUsage, "frighten", "kill-leader")
 	baton(t, "", "dev", "torture", "--fault", "kill:n7@1s").refused(t, exitUsage, "n7", "n1 to n3")
@@ -35,7 +35,7 @@ func TestTorture(t *testing.T) {
 	require.NotZero(t, got.Counts.Transactions)
 	kept, err := os.ReadDir(dir)
 	require.NoError(t, err)
-	require.NotEmpty(t, kept, "a directory that was asked for is kept")
+	require.NotEmpty(t, kept, "an explicit --data-dir is kept")
 }
 
 // A damaged node and a stale node return before the only intact node. They must

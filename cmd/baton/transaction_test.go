@@ -13,8 +13,8 @@ import (
 	"baton/node/protocol/stompserver/stomptest"
 )
 
-// move takes messages out of a queue and puts a copy into each of two others,
-// all in one transaction, through whatever happens, until all are moved.
+// move consumes each message of a queue and sends a copy to each queue in to, in one transaction.
+// It retries after failures.
 func move(c *cluster.Cluster, from string, to []string, stop chan struct{}, commits *atomic.Int64) {
 	for {
 		select {
@@ -64,9 +64,8 @@ func moveOne(conn *stomptest.Conn, to []string) error {
 	return conn.Request("COMMIT", "", "transaction:t")
 }
 
-// A transaction that takes from one queue and puts into two happens wholly or
-// not at all, while the leader is killed again and again: every message
-// is in both queues in the end, and in each of them once.
+// A transaction that consumes from one queue and sends to two is atomic during repeated leader
+// kills. Each target queue must contain every message once.
 func TestTransactionsAreAtomicAcrossFailovers(t *testing.T) {
 	longtest.Skip(t, "kills leaders")
 	c := launch(t, nil)
@@ -101,7 +100,7 @@ func TestTransactionsAreAtomicAcrossFailovers(t *testing.T) {
 	}
 	await(t, "all are moved", func() bool { return depthNow(c, "from") == 0 })
 	halt()
-	require.NoError(t, c.Do(t.Context(), "kill", leaderOf(t, c))) // a mover waits for a message that will not come
+	require.NoError(t, c.Do(t.Context(), "kill", leaderOf(t, c))) // unblocks a mover that waits on an empty queue
 	movers.Wait()
 	require.NoError(t, c.StartAll())
 	require.NoError(t, c.WaitHealthy(within(t)))

@@ -71,7 +71,7 @@ func TestUserCommands(t *testing.T) {
 		return strings.Contains(baton(t, "", append([]string{"queue", "list"}, as("ann", "a passcode of my own")...)...).stderr, "authentication failed (wrong user name or password)")
 	}, patience, 10*time.Millisecond)
 	resp, err := http.Get("http://" + admin + "/leaderz")
-	require.NoError(t, err, "the same process goes on")
+	require.NoError(t, err, "the node keeps running")
 	resp.Body.Close()
 	require.Equal(t, http.StatusOK, resp.StatusCode)
 }

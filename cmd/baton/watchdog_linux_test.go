@@ -15,7 +15,7 @@ import (
 	"baton/demo/cluster"
 )
 
-// watched launches a cluster, and connects to its leader without heart-beats.
+// watched launches a cluster and connects to its leader without heartbeats.
 func watched(t *testing.T) (c *cluster.Cluster, leader, address string, held *raw, dog procfs.Proc) {
 	longtest.Skip(t, "freezes a leader")
 	if _, err := unix.PidfdGetfd(-1, 0, 0); err != unix.EBADF {
@@ -24,13 +24,13 @@ func watched(t *testing.T) (c *cluster.Cluster, leader, address string, held *ra
 	c = launch(t, quickly)
 	leader = leaderOf(t, c)
 	address = c.StompAddresses()[slices.Index(c.NodeNames(), leader)]
-	dog = watchdogOf(t, c, leader, 0) // before any client
+	dog = watchdogOf(t, c, leader, 0) // the watchdog starts before any client connects
 	return c, leader, address, dialRaw(t, address), dog
 }
 
-// watchdogOf waits for one with another process id than that.
+// watchdogOf waits for the leader's watchdog process. It ignores the process with the ID not.
 func watchdogOf(t *testing.T, c *cluster.Cluster, leader string, not int) (dog procfs.Proc) {
-	await(t, "a watchdog at work", func() bool {
+	await(t, "the watchdog is running", func() bool {
 		all, _ := procfs.AllProcs()
 		return slices.ContainsFunc(all, func(p procfs.Proc) bool {
 			dog = p
@@ -46,13 +46,13 @@ func watchdogOf(t *testing.T, c *cluster.Cluster, leader string, not int) (dog p
 
 func TestWatchdogDisconnectsClientsOfPausedLeader(t *testing.T) {
 	c, old, address, reader, dog := watched(t)
-	require.NoError(t, unix.Kill(dog.PID, unix.SIGQUIT)) // it ends as by a panic
+	require.NoError(t, unix.Kill(dog.PID, unix.SIGQUIT)) // simulates a panic
 	dog = watchdogOf(t, c, old, dog.PID)
 	writer := dialRaw(t, address)
 	require.NoError(t, c.Do(t.Context(), "pause", old))
 
 	err := writer.Socket.SetWriteDeadline(time.Now().Add(time.Minute))
-	for err == nil { // until it waits for room
+	for err == nil { // send until backpressure blocks the connection
 		_, err = writer.Socket.Write([]byte(writer.send("orders", "lost")))
 	}
 	require.ErrorIs(t, err, syscall.ECONNRESET)
@@ -67,12 +67,13 @@ func TestWatchdogDisconnectsClientsOfPausedLeader(t *testing.T) {
 	})
 }
 
-// Another broker may listen where another node would: then the leader is still the leader.
+// The leader must resume if the watchdog mistakes an unrelated broker on a member's port for a new
+// leader.
 func TestLeaderResumesAfterWatchdogFalsePositive(t *testing.T) {
 	c, leader, address, held, _ := watched(t)
 	others := slices.DeleteFunc(slices.Clone(c.NodeNames()), func(n string) bool { return n == leader })
 	require.NoError(t, c.Do(t.Context(), "kill", others[0]))
-	require.NoError(t, c.Do(t.Context(), "kill", others[1])) // so that nobody is elected
+	require.NoError(t, c.Do(t.Context(), "kill", others[1])) // prevents an election
 	stranger, err := net.Listen("tcp", c.StompAddresses()[slices.Index(c.NodeNames(), others[0])])
 	require.NoError(t, err)
 	defer stranger.Close()

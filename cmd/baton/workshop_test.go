@@ -21,7 +21,7 @@ import (
 	"baton/demo/cluster/clustertest"
 )
 
-// participant is somebody who sits at a terminal elsewhere.
+// participant is a console session over SSH.
 type participant struct {
 	in io.Writer
 
@@ -62,8 +62,7 @@ func logIn(address, user string) (*participant, *gossh.Client, error) {
 	return p, c, err
 }
 
-// until types keys, one after the other and again, until a text was drawn. The
-// wait is for the cluster, however busy the machine is.
+// until repeats the keys in turn until text appears. It tolerates a busy machine.
 func (p *participant) until(text string, keys ...string) error {
 	tick := time.NewTicker(300 * time.Millisecond)
 	defer tick.Stop()
@@ -81,8 +80,7 @@ func (p *participant) until(text string, keys ...string) error {
 	return nil
 }
 
-// proportional is the memory of a process and all below it, in bytes: what is
-// shared counts once.
+// proportional returns the proportional set size of a process and its descendants, in bytes.
 func proportional(t *testing.T, pid int) int64 {
 	t.Helper()
 	var sum int64
@@ -110,8 +108,8 @@ func proportional(t *testing.T, pid int) int64 {
 	return sum
 }
 
-// TestWorkshopRunsTenSeats: ten people log in, each gets a cluster and kills its
-// leader in a lesson. Nothing is lost, and all of it fits into 2 GiB.
+// Ten participants each get a cluster and kill its leader in a lesson. No message is lost, and the
+// total memory stays below 2 GiB.
 func TestWorkshopRunsTenSeats(t *testing.T) {
 	longtest.Skip(t, "launches ten clusters")
 	const seats = 10
@@ -163,14 +161,13 @@ func TestWorkshopRunsTenSeats(t *testing.T) {
 	}
 }
 
-// TestViewersVoteOverSSH: three people look on, each at a terminal of their own,
-// and say what they expect. The trainer sees how many said what, reveals it, and
-// what happens then is the score.
+// Three viewers vote on a lesson question over SSH. The trainer sees the vote counts and reveals
+// the answer, which determines the score.
 func TestViewersVoteOverSSH(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	c := openConsole(t, "lesson", "start", "failover", "--serve", "127.0.0.1:0", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	c.until("ssh -p ")
-	c.until("step 2 of 4", "\r", "", "") // which asks
+	c.until("step 2 of 4", "\r", "", "") // this step asks a question
 	var port string
 	_, after, _ := strings.Cut(c.text(), "ssh -p ")
 	_, err := fmt.Sscanf(after, "%s 127.0.0.1", &port)

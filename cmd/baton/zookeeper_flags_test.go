@@ -12,8 +12,8 @@ import (
 	"baton/zkclient"
 )
 
-// TestZooKeeperChrootAppliesToAllCommands: a connection string with a path means for every
-// command what it means for ZooKeeper's own clients, wherever it comes from.
+// Every command interprets the chroot path of a connection string as ZooKeeper's own clients do,
+// regardless of the source of the setting.
 func TestZooKeeperChrootAppliesToAllCommands(t *testing.T) {
 	zk := zooKeeper(t)
 	args, stomp, _ := single(t, zk+"/brokers/east")
@@ -49,7 +49,7 @@ func TestZooKeeperChrootAppliesToAllCommands(t *testing.T) {
 	baton(t, "", "status", "--zk", zk+"/brokers").refused(t, 3, "there is no cluster at /brokers/baton on "+zk)
 }
 
-// TestZooKeeperPasswordFileAppliesToAllCommands: one file is for the nodes and for every command.
+// The nodes and all commands accept the same password file.
 func TestZooKeeperPasswordFileAppliesToAllCommands(t *testing.T) {
 	zk, dir := zooKeeper(t), t.TempDir()
 	secret := func(name, text string, mode os.FileMode) string {
@@ -80,8 +80,8 @@ func TestZooKeeperPasswordFileAppliesToAllCommands(t *testing.T) {
 	require.Equal(t, http.StatusOK, resp.StatusCode)
 }
 
-// TestUnresolvableZooKeeperHostFailsFast: a name that nobody knows is said at once, and by the
-// demo too, whose nodes reach ZooKeeper through a proxy.
+// An unresolvable host name is reported immediately. This includes the demo, whose nodes reach
+// ZooKeeper through a proxy.
 func TestUnresolvableZooKeeperHostFailsFast(t *testing.T) {
 	args, _, _ := single(t, "nowhere.invalid:2181")
 	baton(t, "", args...).refused(t, 1, "--zk: cannot resolve any ZooKeeper server (lookup nowhere.invalid", "check the host names")
