@@ -33,7 +33,7 @@ func TestAttachReadOnlyAndWithActions(t *testing.T) {
 	looking.typed("x")
 	looking.until("read-only; restart it with --allow-actions")
 	looking.typed("q")
-	require.Zero(t, looking.leaves())
+	require.Zero(t, looking.waitExit())
 
 	acting := openConsole(t, append(args, "--allow-actions", "--token-file", token)...)
 	acting.until("HEALTHY")
@@ -50,7 +50,7 @@ func TestAttachReadOnlyAndWithActions(t *testing.T) {
 	await(t, "it is stopped", func() bool { return len(up(cl)) == 2 })
 	acting.until("stop " + leader + ": done")
 	acting.typed("q")
-	require.Zero(t, acting.leaves())
+	require.Zero(t, acting.waitExit())
 }
 
 // up returns the nodes whose processes are running.
@@ -95,7 +95,7 @@ func TestAttachSelectsClusterAndShowsActiveMQStore(t *testing.T) {
 	c.until("master tcp://10.0.0.2:61619")
 	c.until(") chose broker-1")
 	c.typed("q")
-	require.Zero(t, c.leaves())
+	require.Zero(t, c.waitExit())
 }
 
 // The console finds the nodes through the addresses that an earlier session cached.
@@ -107,7 +107,7 @@ func TestAttachWithoutZooKeeper(t *testing.T) {
 	first := openConsoleIn(t, state, args...)
 	first.until("HEALTHY")
 	first.typed("q")
-	require.Zero(t, first.leaves())
+	require.Zero(t, first.waitExit())
 
 	_, err := cl.Inject(within(t), fault.Fault{Name: "stop-zookeeper"})
 	require.NoError(t, err)
@@ -115,7 +115,7 @@ func TestAttachWithoutZooKeeper(t *testing.T) {
 	second.until("ZK DOWN")
 	second.until(fmt.Sprintf("%s is unreachable", strings.Join(cl.ZooKeeper(), ",")), "2")
 	second.typed("q")
-	require.Zero(t, second.leaves())
+	require.Zero(t, second.waitExit())
 	_, err = cl.Inject(within(t), fault.Fault{Name: "start-zookeeper"})
 	require.NoError(t, err)
 	require.NoError(t, cl.WaitHealthy(within(t)))

@@ -319,7 +319,7 @@ func TestClientExamples(t *testing.T) {
 	}
 	t.Run("Python with mutual TLS", func(t *testing.T) {
 		e := pythonExample(t)
-		dir := initialized(t, "127.0.0.1", "127.0.0.2", "127.0.0.3")
+		dir := initCluster(t, "127.0.0.1", "127.0.0.2", "127.0.0.3")
 		e.tlsDir = filepath.Join(dir, "operator")
 		c := launch(t, func(cfg *cluster.Config) {
 			cfg.NodeArgs = []string{"--tls", filepath.Join(dir, "{node}"), "--plain", "admin"}

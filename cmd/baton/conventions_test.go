@@ -73,7 +73,7 @@ func TestCommandConventions(t *testing.T) {
 			prompt.until("Continue?")
 			require.Contains(t, prompt.text(), `deletes 3 messages from "r"`)
 			prompt.typed(x.answer)
-			require.Equal(t, x.code, prompt.leaves())
+			require.Equal(t, x.code, prompt.waitExit())
 			require.Equal(t, x.depth, depth("r"))
 		}
 	})

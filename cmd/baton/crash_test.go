@@ -199,15 +199,15 @@ func (r *raw) rest(t *testing.T) string {
 	}
 }
 
-// quickly shortens the election timeout for tests that detect an unresponsive node.
-func quickly(cfg *cluster.Config) { cfg.ElectionTimeout = 2 * time.Second }
+// shortElectionTimeout shortens the election timeout for tests that detect an unresponsive node.
+func shortElectionTimeout(cfg *cluster.Config) { cfg.ElectionTimeout = 2 * time.Second }
 
 // A leader that was paused for longer than the election timeout must not confirm a send after the
 // failover.
 func TestPausedLeaderConfirmsNothingAfterFailover(t *testing.T) {
 	longtest.Skip(t, "freezes a leader for seconds")
 	c := launch(t, func(cfg *cluster.Config) {
-		quickly(cfg)
+		shortElectionTimeout(cfg)
 		cfg.NodeArgs = []string{"--watchdog=false"} // clients stay connected, as when the whole machine freezes
 	})
 	old := leaderOf(t, c)
@@ -266,7 +266,7 @@ func TestPausedLeaderConfirmsNothingAfterFailover(t *testing.T) {
 // quarantined.
 func TestDivergentLogTailIsSetAside(t *testing.T) {
 	longtest.Skip(t, "waits for elections")
-	c := launch(t, quickly)
+	c := launch(t, shortElectionTimeout)
 	old := leaderOf(t, c)
 	var address string
 	for i, name := range c.NodeNames() {

@@ -47,7 +47,7 @@ func check(t *testing.T, program string, args ...string) {
 func TestDeployGeneratesValidFiles(t *testing.T) {
 	source, err := os.Getwd()
 	require.NoError(t, err)
-	dir := filepath.Dir(initializedAt(t, "10.0.0.1,10.0.0.2,10.0.0.3", "10.0.0.1", "10.0.0.2", "10.0.0.3"))
+	dir := filepath.Dir(initClusterAt(t, "10.0.0.1,10.0.0.2,10.0.0.3", "10.0.0.1", "10.0.0.2", "10.0.0.3"))
 	settings := filepath.Join(dir, "prod", "n1", "baton.yaml")
 	made, err := os.ReadFile(settings)
 	require.NoError(t, err)
@@ -75,7 +75,7 @@ func TestDeployGeneratesValidFiles(t *testing.T) {
 	t.Run("alerts", func(t *testing.T) {
 		text, path := print(t, "alerts")
 		require.Contains(t, text, `["10.0.0.1:61611", "10.0.0.2:61611", "10.0.0.3:61611"]`)
-		measured(t, source, text)
+		requireMetricsExist(t, source, text)
 		check(t, "promtool", "check", "rules", path)
 		cases, err := os.ReadFile(filepath.Join(source, "testdata", "alerts.yaml"))
 		require.NoError(t, err)
@@ -85,7 +85,7 @@ func TestDeployGeneratesValidFiles(t *testing.T) {
 	t.Run("grafana", func(t *testing.T) {
 		text, _ := print(t, "grafana")
 		require.True(t, json.Valid([]byte(text)))
-		measured(t, source, text)
+		requireMetricsExist(t, source, text)
 	})
 	t.Run("containers", func(t *testing.T) {
 		for kind, want := range map[string]string{"compose": "server.3=10.0.0.3:2888:3888;10.0.0.3:2181", "k8s": "StatefulSet"} {
@@ -109,9 +109,9 @@ func TestDeployGeneratesValidFiles(t *testing.T) {
 	require.Zero(t, baton(t, "", "deploy", "systemd").code, "needs no cluster")
 }
 
-// balanced runs HAProxy at address with the configuration from baton deploy. It checks that clients
+// checkHAProxy runs HAProxy at address with the configuration from baton deploy. It checks that clients
 // reach the leader before and after a leadership transfer.
-func balanced(t *testing.T, dir, address string) {
+func checkHAProxy(t *testing.T, dir, address string) {
 	requireProgram(t, "haproxy")
 	o := baton(t, "", "deploy", "haproxy")
 	require.Zero(t, o.code, o.stderr)
@@ -135,8 +135,8 @@ func balanced(t *testing.T, dir, address string) {
 	}
 }
 
-// measured checks that the nodes export every metric that text mentions.
-func measured(t *testing.T, source, text string) {
+// requireMetricsExist checks that the nodes export every metric that text mentions.
+func requireMetricsExist(t *testing.T, source, text string) {
 	t.Helper()
 	var names strings.Builder
 	files, err := filepath.Glob(filepath.Join(source, "..", "..", "node", "admin", "metrics", "*.go"))

@@ -238,9 +238,9 @@ func consumeGroups(t *testing.T, conns []*stomptest.Conn, most int, enough func(
 	return append([]groupDelivery(nil), all...)
 }
 
-// soleConsumers checks that one consumer received each group in order, starting at from. It returns
+// checkGroupOwners checks that one consumer received each group in order, starting at from. It returns
 // the confirmed progress of each group.
-func soleConsumers(t *testing.T, all []groupDelivery, from map[string]int) map[string]int {
+func checkGroupOwners(t *testing.T, all []groupDelivery, from map[string]int) map[string]int {
 	t.Helper()
 	owner, next, sure := map[string]int{}, map[string]int{}, map[string]int{}
 	for _, d := range all {
@@ -283,7 +283,7 @@ func TestMessageGroupsAndExclusiveConsumersAfterFailover(t *testing.T) {
 	const half = groups * messages / 2 // later messages are unacknowledged when the leader dies
 	before := consumeGroups(t, conns, half, func(n int) bool { return n >= half })
 	failOver(t, c)
-	reached := soleConsumers(t, before, map[string]int{})
+	reached := checkGroupOwners(t, before, map[string]int{})
 
 	after := []*stomptest.Conn{connect(t, c), connect(t, c), connect(t, c)}
 	t.Run("groups", func(t *testing.T) {
@@ -297,7 +297,7 @@ func TestMessageGroupsAndExclusiveConsumersAfterFailover(t *testing.T) {
 				require.Equal(t, reached[d.group], n, "what was acknowledged is gone, and no more, of group %s", d.group)
 			}
 		}
-		for g, n := range soleConsumers(t, all, from) {
+		for g, n := range checkGroupOwners(t, all, from) {
 			require.Equal(t, messages, n, "group %s", g)
 		}
 	})

@@ -118,8 +118,8 @@ func (c *console) until(text string, keys ...string) {
 
 func tail(s string) string { return s[max(0, len(s)-6000):] }
 
-// leaves waits for the program to exit and returns its exit code.
-func (c *console) leaves() int {
+// waitExit waits for the program to exit and returns its exit code.
+func (c *console) waitExit() int {
 	<-c.done
 	_ = c.cmd.Wait() // the exit code reports any failure
 	return c.cmd.ProcessState.ExitCode()
@@ -134,7 +134,7 @@ func TestLessonsInConsole(t *testing.T) {
 			c.until("Lesson complete", "b", "\r", "")
 			require.NotContains(t, c.text(), "The lesson failed")
 			c.typed("qy")
-			require.Zero(t, c.leaves(), tail(c.text()))
+			require.Zero(t, c.waitExit(), tail(c.text()))
 		})
 	}
 }
@@ -249,7 +249,7 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 	c.typed("x")
 	c.until("this is a recording")
 	c.typed("q")
-	require.Zero(t, c.leaves())
+	require.Zero(t, c.waitExit())
 
 	baton(t, "", "recording", "play", filepath.Join(t.TempDir(), "none")).refused(t, exitUsage, "no such file")
 	baton(t, "", "recording", "report", os.Getenv(builtAs)).refused(t, exitUsage, "not a valid Baton recording")

@@ -27,7 +27,7 @@ import (
 // BATON_PAUSE_MAX=100ms fails the test for a longer gap.
 func TestClusterLifecycleUnderLoad(t *testing.T) {
 	longtest.Skip(t, "restarts nodes a dozen times")
-	l, this, earlier := newLife(t), os.Getenv(builtAs), os.Getenv("BATON_EARLIER")
+	l, this, earlier := newLifecycle(t), os.Getenv(builtAs), os.Getenv("BATON_EARLIER")
 	if earlier == "" {
 		t.Log("skipping the upgrade steps: BATON_EARLIER is not set")
 		l.begin(this)
@@ -66,8 +66,8 @@ func TestClusterLifecycleUnderLoad(t *testing.T) {
 // A single-node cluster from baton cluster init grows to three nodes.
 func TestSecureClusterAddsMembers(t *testing.T) {
 	longtest.Skip(t, "starts three nodes")
-	l := newLife(t)
-	dir := initializedAt(t, l.zk, l.net+"1")
+	l := newLifecycle(t)
+	dir := initClusterAt(t, l.zk, l.net+"1")
 	run := func(id string) {
 		l.nodes[id] = start(t, "node", "run", "--config", filepath.Join(dir, id, "baton.yaml"), "--data-dir", filepath.Join(l.dir, id), "--election-timeout", silence.String())
 	}
@@ -96,8 +96,8 @@ func TestSecureClusterAddsMembers(t *testing.T) {
 	require.Equal(t, "kept\n", works("receive", "orders", "--count", "1"))
 }
 
-// life is a cluster of processes with a workload. Each node has its own IP address.
-type life struct {
+// lifecycle is a cluster of processes with a workload. Each node has its own IP address.
+type lifecycle struct {
 	t            *testing.T
 	net, zk, dir string
 	nodes        map[string]*process
@@ -109,8 +109,8 @@ type life struct {
 	}
 }
 
-func newLife(t *testing.T) *life {
-	l := &life{t: t, net: fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)), zk: zooKeeper(t), dir: t.TempDir(), nodes: map[string]*process{}}
+func newLifecycle(t *testing.T) *lifecycle {
+	l := &lifecycle{t: t, net: fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)), zk: zooKeeper(t), dir: t.TempDir(), nodes: map[string]*process{}}
 	t.Log("addresses:", l.net)
 	t.Cleanup(func() {
 		if log, _ := os.ReadFile(filepath.Join(l.dir, "log")); t.Failed() {
@@ -120,9 +120,9 @@ func newLife(t *testing.T) *life {
 	return l
 }
 
-func (l *life) address(id, port string) string { return l.net + id[1:] + ":" + port }
+func (l *lifecycle) address(id, port string) string { return l.net + id[1:] + ":" + port }
 
-func (l *life) begin(program string) {
+func (l *lifecycle) begin(program string) {
 	for _, id := range []string{"n1", "n2", "n3"} {
 		l.start(id, program)
 	}
@@ -139,10 +139,10 @@ func (l *life) begin(program string) {
 	l.load, err = load.Start(cfg)
 	require.NoError(l.t, err)
 	l.t.Cleanup(func() { _ = l.load.Close() })
-	l.works()
+	l.awaitConfirmations()
 }
 
-func (l *life) start(id, program string) {
+func (l *lifecycle) start(id, program string) {
 	log, err := os.OpenFile(filepath.Join(l.dir, "log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	require.NoError(l.t, err)
 	defer log.Close()
@@ -154,20 +154,20 @@ func (l *life) start(id, program string) {
 }
 
 // logged counts the occurrences of a text in the nodes' logs.
-func (l *life) logged(what string) int {
+func (l *lifecycle) logged(what string) int {
 	log, err := os.ReadFile(filepath.Join(l.dir, "log"))
 	require.NoError(l.t, err)
 	return strings.Count(string(log), what)
 }
 
-func (l *life) stop(id string) {
+func (l *lifecycle) stop(id string) {
 	require.NoError(l.t, l.nodes[id].cmd.Process.Signal(syscall.SIGTERM))
 	require.NoError(l.t, l.nodes[id].cmd.Wait())
 	delete(l.nodes, id)
 }
 
 // leaderLast waits until the running nodes are healthy, and returns their IDs with the leader last.
-func (l *life) leaderLast() (ids []string) {
+func (l *lifecycle) leaderLast() (ids []string) {
 	var h adminapi.Health
 	require.Eventually(l.t, func() bool {
 		var all []adminapi.NodeReport
@@ -190,22 +190,22 @@ func (l *life) leaderLast() (ids []string) {
 	return append(ids, h.Leader.Node)
 }
 
-// works waits for 500 more confirmations.
-func (l *life) works() {
+// awaitConfirmations waits for 500 more confirmations.
+func (l *lifecycle) awaitConfirmations() {
 	from := l.load.Summary().Receipted
 	await(l.t, "producers continue", func() bool { return l.load.Summary().Receipted >= from+500 })
 }
 
-func (l *life) roll(program string) {
+func (l *lifecycle) roll(program string) {
 	for _, id := range l.leaderLast() {
 		l.stop(id)
 		l.start(id, program)
 		l.leaderLast()
-		l.works()
+		l.awaitConfirmations()
 	}
 }
 
-func (l *life) change(join, leave []string, command ...string) {
+func (l *lifecycle) change(join, leave []string, command ...string) {
 	for _, id := range join {
 		l.start(id, os.Getenv(builtAs))
 	}
@@ -218,7 +218,7 @@ func (l *life) change(join, leave []string, command ...string) {
 	l.leaderLast()
 }
 
-func (l *life) step(name string, do func()) {
+func (l *lifecycle) step(name string, do func()) {
 	longest := func() (pause time.Duration) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -228,7 +228,7 @@ func (l *life) step(name string, do func()) {
 	longest()
 	began, from := time.Now(), l.load.Summary().Receipted
 	do()
-	l.works()
+	l.awaitConfirmations()
 	took, pause := time.Since(began).Seconds(), longest()
 	l.t.Logf("%-33s %4.1f s, %4.0f messages a second, longest pause %3d ms", name, took, float64(l.load.Summary().Receipted-from)/took, pause.Milliseconds())
 	if v := os.Getenv("BATON_PAUSE_MAX"); v != "" {

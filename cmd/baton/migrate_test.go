@@ -24,9 +24,9 @@ func openwireForTest(t *testing.T) (*brokertest.Log, string) {
 	return b.log, b.openwire
 }
 
-// migrated returns the i-th test message. The messages cover each type and each field that a
+// testMessage returns the i-th test message. The messages cover each type and each field that a
 // migration must preserve.
-func migrated(i int, id openwire.MessageID) *openwire.Message {
+func testMessage(i int, id openwire.MessageID) *openwire.Message {
 	properties := primitive.Map{{Name: "int", Value: int32(i)}, {Name: "double", Value: 1.5}, {Name: "text", Value: "ä 😀"}, {Name: "yes", Value: true}}
 	text := fmt.Sprint(i)
 	return &openwire.Message{Kind: openwire.ActiveMQMessage + openwire.Type(i%6), Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: fmt.Sprintf("q.%d", i%2)},
@@ -58,7 +58,7 @@ func moveThereAndBack(t *testing.T, there string) {
 	require.NoError(t, c.Request(within(t), &openwire.ProducerInfo{ProducerID: c.ProducerID(1)}))
 	want := map[string]int{}
 	for i := range messages {
-		m := migrated(i, openwire.MessageID{ProducerID: c.ProducerID(1), ProducerSequenceID: int64(i + 1)})
+		m := testMessage(i, openwire.MessageID{ProducerID: c.ProducerID(1), ProducerSequenceID: int64(i + 1)})
 		want[seen(m)]++
 		require.NoError(t, c.SendAsync(m, nil))
 	}

@@ -32,21 +32,21 @@ func TestThreeHostsSurviveNetworkPartitions(t *testing.T) {
 		nodes[i] = h.node(i)
 	}
 	h.leader()
-	h.strangers()
+	h.checkRejectedNodes()
 	c := h.produce("app", passcode)
-	l := h.apart()
+	l := h.awaitSeparateLeaders()
 	c.outage(t, 0, func() { require.NoError(t, nodes[l].cmd.Process.Kill()) })
 	nodes[l] = h.node(l)
 	for _, way := range []struct {
 		what     string
 		from, to bool
 	}{{"silent and deaf", true, true}, {"silent", true, false}, {"deaf", false, true}} {
-		first := h.apart()
+		first := h.awaitSeparateLeaders()
 		for i := range 3 {
 			h.silence(c, 1+(first-1+i)%3, way.what, way.from, way.to)
 		}
 	}
-	h.answers(nodes[h.leader()], passcode)
+	h.checkErrorMessages(nodes[h.leader()], passcode)
 	c.end(t, 10_000)
 
 	leader := h.leader()
@@ -54,12 +54,12 @@ func TestThreeHostsSurviveNetworkPartitions(t *testing.T) {
 	require.NoError(t, nodes[other].cmd.Process.Signal(syscall.SIGTERM))
 	require.NoError(t, nodes[other].cmd.Wait())
 	h.node(other, "--like", "activemq")
-	h.says(fmt.Sprintf("degraded: n%d and n%d have different destinations and slow subscriber policies", other, leader))
+	h.awaitStatus(fmt.Sprintf("degraded: n%d and n%d have different destinations and slow subscriber policies", other, leader))
 }
 
-// apart waits until the Baton leader has moved off the host of the ZooKeeper leader, and returns
+// awaitSeparateLeaders waits until the Baton leader has moved off the host of the ZooKeeper leader, and returns
 // the Baton leader's host.
-func (h *hosts) apart() (leader int) {
+func (h *hosts) awaitSeparateLeaders() (leader int) {
 	h.t.Helper()
 	require.Eventually(h.t, func() bool {
 		leader = h.leader()
@@ -76,7 +76,7 @@ const backWithin = 1500 * time.Millisecond
 func (h *hosts) silence(c *producer, host int, what string, from, to bool) {
 	h.t.Helper()
 	for try := 1; ; try++ { // one of three attempts must pass, because a busy machine adds unmeasured delays
-		leader := h.apart()
+		leader := h.awaitSeparateLeaders()
 		if try > 1 { // the previous attempt moved the leadership
 			host = leader
 		}
@@ -87,7 +87,7 @@ func (h *hosts) silence(c *producer, host int, what string, from, to bool) {
 			h.t.Logf("host %d was %s, host %d leads", host, what, leader)
 			return
 		}
-		gap := h.served(since) - lacked
+		gap := h.failoverTime(since) - lacked
 		h.t.Logf("leader host %d was %s: a new leader was ready after %v", host, what, gap)
 		if gap <= backWithin {
 			return
@@ -96,9 +96,9 @@ func (h *hosts) silence(c *producer, host int, what string, from, to bool) {
 	}
 }
 
-// served returns the time until another node accepted connections, according to the nodes' logs.
+// failoverTime returns the time until another node accepted connections, according to the nodes' logs.
 // The client's outage is longer, because it tries the hosts in turn.
-func (h *hosts) served(since time.Time) time.Duration {
+func (h *hosts) failoverTime(since time.Time) time.Duration {
 	h.t.Helper()
 	var all []time.Duration // the new leader may transfer leadership again
 	for i := 1; i <= 3; i++ {
@@ -115,8 +115,8 @@ func (h *hosts) served(since time.Time) time.Duration {
 	return slices.Min(all)
 }
 
-// says waits until the output of baton status contains a text.
-func (h *hosts) says(what string) {
+// awaitStatus waits until the output of baton status contains a text.
+func (h *hosts) awaitStatus(what string) {
 	h.t.Helper()
 	var out []byte
 	require.Eventually(h.t, func() bool {
@@ -125,8 +125,8 @@ func (h *hosts) says(what string) {
 	}, patience, 50*time.Millisecond, "%s, but:\n%s", what, &out)
 }
 
-// answers checks the error messages of invalid requests.
-func (h *hosts) answers(leader *process, passcode string) {
+// checkErrorMessages checks the error messages of invalid requests.
+func (h *hosts) checkErrorMessages(leader *process, passcode string) {
 	h.t.Helper()
 	l := h.leader()
 	id, ca := fmt.Sprint("n", l), filepath.Join(h.dir, "prod", "ca.crt")
@@ -151,7 +151,7 @@ func (h *hosts) answers(leader *process, passcode string) {
 	renew("8s")
 	says("CONNECTED", passcode, ca)
 	says("expired", passcode, ca)
-	h.says("certificate expired on")
+	h.awaitStatus("certificate expired on")
 	renew("720h")
 	says("CONNECTED", passcode, ca)
 
@@ -160,8 +160,8 @@ func (h *hosts) answers(leader *process, passcode string) {
 	require.Contains(h.t, string(out), fmt.Sprintf("is for node n%d, but this is node %s", l%3+1, id))
 }
 
-// strangers checks that the cluster rejects an unreachable node and a copied data directory.
-func (h *hosts) strangers() {
+// checkRejectedNodes checks that the cluster rejects an unreachable node and a copied data directory.
+func (h *hosts) checkRejectedNodes() {
 	for i := 1; i <= 3; i++ {
 		out := h.run(h.baton(i, "status"))
 		for _, node := range []string{"\nn1 ", "\nn2 ", "\nn3 "} {

@@ -17,14 +17,14 @@ import (
 	"baton/node/auth/certs"
 )
 
-// initialized runs baton cluster init for a cluster "prod" with a node at each address, and returns
+// initCluster runs baton cluster init for a cluster "prod" with a node at each address, and returns
 // its directory. Later commands in the test use its context.
-func initialized(t *testing.T, addresses ...string) string {
+func initCluster(t *testing.T, addresses ...string) string {
 	t.Helper()
-	return initializedAt(t, zooKeeper(t), addresses...)
+	return initClusterAt(t, zooKeeper(t), addresses...)
 }
 
-func initializedAt(t *testing.T, zk string, addresses ...string) string {
+func initClusterAt(t *testing.T, zk string, addresses ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	t.Setenv("XDG_CONFIG_HOME", filepath.Join(dir, "config"))
@@ -43,7 +43,7 @@ func initializedAt(t *testing.T, zk string, addresses ...string) string {
 func TestSecureCluster(t *testing.T) {
 	net := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)) // a random loopback network, so that the default ports are free
 	t.Log("addresses:", net)
-	dir := initialized(t, net+"1", net+"2", net+"3")
+	dir := initCluster(t, net+"1", net+"2", net+"3")
 	nodes := map[string]*process{}
 	for _, id := range []string{"n1", "n2", "n3"} {
 		nodes[id] = start(t, "node", "run", "--config", filepath.Join(dir, id, "baton.yaml"), "--data-dir", filepath.Join(t.TempDir(), id))
@@ -84,7 +84,7 @@ func TestSecureCluster(t *testing.T) {
 		}, patience, 50*time.Millisecond)
 		require.NoError(t, nodes["n1"].cmd.Process.Signal(syscall.Signal(0)), "the node was not restarted")
 	})
-	t.Run("HAProxy routes to the leader", func(t *testing.T) { balanced(t, dir, net+"9:61613") })
+	t.Run("HAProxy routes to the leader", func(t *testing.T) { checkHAProxy(t, dir, net+"9:61613") })
 	t.Run("failover after a leader kill", func(t *testing.T) {
 		status := baton(t, "", "status").stdout
 		for id, p := range nodes {
@@ -98,7 +98,7 @@ func TestSecureCluster(t *testing.T) {
 }
 
 func TestClusterInitRejectsInvalidInput(t *testing.T) {
-	dir := initializedAt(t, "z1,z2", "10.0.0.1", "db.example.org")
+	dir := initClusterAt(t, "z1,z2", "10.0.0.1", "db.example.org")
 	settings, err := os.ReadFile(filepath.Join(dir, "n2", "baton.yaml"))
 	require.NoError(t, err)
 	require.Contains(t, string(settings), `listen-admin: "0.0.0.0:61611"`)
@@ -152,7 +152,7 @@ func TestClusterInitRejectsInvalidInput(t *testing.T) {
 }
 
 func TestCertIssueWritesCompanionFiles(t *testing.T) {
-	dir := initializedAt(t, "z1", "10.0.0.1")
+	dir := initClusterAt(t, "z1", "10.0.0.1")
 	do := func(words string) outcome {
 		o := baton(t, "", strings.Fields(words)...)
 		require.Zero(t, o.code, o.stderr)

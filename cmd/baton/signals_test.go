@@ -19,8 +19,8 @@ import (
 	"baton/zkclient/devserver"
 )
 
-// single returns the arguments and the addresses of a single-node cluster.
-func single(t *testing.T, zk string) (args []string, stomp, admin string) {
+// singleNodeArgs returns the arguments and the addresses of a single-node cluster.
+func singleNodeArgs(t *testing.T, zk string) (args []string, stomp, admin string) {
 	base := clustertest.FreeBase(t)
 	at := func(port int) string { return fmt.Sprintf("127.0.0.1:%d", base+port) }
 	return []string{"node", "run", "--id", "n1", "--replicas", "1", "--data-dir", t.TempDir(), "--zk", zk,
@@ -33,7 +33,7 @@ func TestIgnoredSIGHUPStaysIgnored(t *testing.T) {
 		return startCommand(t, exec.Command("/bin/sh", append([]string{"-c", `trap "" HUP; exec "$0" "$@"`, os.Getenv(builtAs)}, args...)...))
 	}
 	zk := nohup("dev", "zookeeper", "--listen", "127.0.0.1:0")
-	args, stomp, _ := single(t, strings.TrimPrefix(zk.line(t), "listening on "))
+	args, stomp, _ := singleNodeArgs(t, strings.TrimPrefix(zk.line(t), "listening on "))
 	node := nohup(args...)
 	require.Zero(t, baton(t, "", "send", "q", "--uri", stomp, "--body", "before").code)
 
@@ -49,7 +49,7 @@ func TestIgnoredSIGHUPStaysIgnored(t *testing.T) {
 
 // A node keeps running after the reader of its log exits.
 func TestNodeSurvivesClosedLogPipe(t *testing.T) {
-	args, stomp, admin := single(t, zooKeeper(t))
+	args, stomp, admin := singleNodeArgs(t, zooKeeper(t))
 	log, end, err := os.Pipe()
 	require.NoError(t, err)
 	cmd := command(args...)
@@ -134,7 +134,7 @@ echo "left with $?"`
 	c.until("the shell again")
 	c.typed("\n")
 	c.typed("q") // a single key is enough
-	require.Zero(t, c.leaves())
+	require.Zero(t, c.waitExit())
 	require.Contains(t, c.text(), "left with 0")
 }
 

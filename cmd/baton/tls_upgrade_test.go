@@ -27,7 +27,7 @@ func TestRollingRestartEnablesTLS(t *testing.T) {
 	net := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)) // a random loopback network, so that the default ports are free
 	t.Log("addresses:", net)
 	zk := zooKeeper(t)
-	dir := initializedAt(t, zk, net+"1", net+"2", net+"3")
+	dir := initClusterAt(t, zk, net+"1", net+"2", net+"3")
 	user := func(name string, rights ...string) (passcode string) {
 		o := baton(t, "", append([]string{"user", "add", name, "--users", filepath.Join(dir, "users.yaml")}, rights...)...)
 		require.Zero(t, o.code, o.stderr)

@@ -40,7 +40,7 @@ func TestUserCommands(t *testing.T) {
 	require.NotContains(t, string(text), passcode)
 
 	at := []string{"--zk", zooKeeper(t)}
-	args, _, admin := single(t, at[1])
+	args, _, admin := singleNodeArgs(t, at[1])
 	node := start(t, append(args, "--users", file)...)
 	require.Eventually(t, func() bool {
 		resp, err := http.Get("http://" + admin + "/leaderz")

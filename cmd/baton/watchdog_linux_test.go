@@ -15,13 +15,13 @@ import (
 	"baton/demo/cluster"
 )
 
-// watched launches a cluster and connects to its leader without heartbeats.
-func watched(t *testing.T) (c *cluster.Cluster, leader, address string, held *raw, dog procfs.Proc) {
+// launchWithWatchdog launches a cluster and connects to its leader without heartbeats.
+func launchWithWatchdog(t *testing.T) (c *cluster.Cluster, leader, address string, held *raw, dog procfs.Proc) {
 	longtest.Skip(t, "freezes a leader")
 	if _, err := unix.PidfdGetfd(-1, 0, 0); err != unix.EBADF {
 		t.Skipf("pidfd_getfd: %v", err)
 	}
-	c = launch(t, quickly)
+	c = launch(t, shortElectionTimeout)
 	leader = leaderOf(t, c)
 	address = c.StompAddresses()[slices.Index(c.NodeNames(), leader)]
 	dog = watchdogOf(t, c, leader, 0) // the watchdog starts before any client connects
@@ -45,7 +45,7 @@ func watchdogOf(t *testing.T, c *cluster.Cluster, leader string, not int) (dog p
 }
 
 func TestWatchdogDisconnectsClientsOfPausedLeader(t *testing.T) {
-	c, old, address, reader, dog := watched(t)
+	c, old, address, reader, dog := launchWithWatchdog(t)
 	require.NoError(t, unix.Kill(dog.PID, unix.SIGQUIT)) // simulates a panic
 	dog = watchdogOf(t, c, old, dog.PID)
 	writer := dialRaw(t, address)
@@ -70,7 +70,7 @@ func TestWatchdogDisconnectsClientsOfPausedLeader(t *testing.T) {
 // The leader must resume if the watchdog mistakes an unrelated broker on a member's port for a new
 // leader.
 func TestLeaderResumesAfterWatchdogFalsePositive(t *testing.T) {
-	c, leader, address, held, _ := watched(t)
+	c, leader, address, held, _ := launchWithWatchdog(t)
 	others := slices.DeleteFunc(slices.Clone(c.NodeNames()), func(n string) bool { return n == leader })
 	require.NoError(t, c.Do(t.Context(), "kill", others[0]))
 	require.NoError(t, c.Do(t.Context(), "kill", others[1])) // prevents an election

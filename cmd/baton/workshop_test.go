@@ -80,8 +80,8 @@ func (p *participant) until(text string, keys ...string) error {
 	return nil
 }
 
-// proportional returns the proportional set size of a process and its descendants, in bytes.
-func proportional(t *testing.T, pid int) int64 {
+// proportionalSetSize returns the proportional set size of a process and its descendants, in bytes.
+func proportionalSetSize(t *testing.T, pid int) int64 {
 	t.Helper()
 	var sum int64
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
@@ -102,7 +102,7 @@ func proportional(t *testing.T, pid int) int64 {
 		for _, c := range strings.Fields(string(children)) {
 			child, err := strconv.Atoi(c)
 			require.NoError(t, err)
-			sum += proportional(t, child)
+			sum += proportionalSetSize(t, child)
 		}
 	}
 	return sum
@@ -145,7 +145,7 @@ func TestWorkshopRunsTenSeats(t *testing.T) {
 	for i, err := range errs {
 		require.NoError(t, err, "seat %d", i+1)
 	}
-	used := proportional(t, w.cmd.Process.Pid)
+	used := proportionalSetSize(t, w.cmd.Process.Pid)
 	t.Logf("%d seats use %d MiB", seats, used>>20)
 	require.Less(t, used, int64(2<<30))
 

@@ -16,7 +16,7 @@ import (
 // regardless of the source of the setting.
 func TestZooKeeperChrootAppliesToAllCommands(t *testing.T) {
 	zk := zooKeeper(t)
-	args, stomp, _ := single(t, zk+"/brokers/east")
+	args, stomp, _ := singleNodeArgs(t, zk+"/brokers/east")
 	start(t, append(args, "--zk-path", "/orders")...)
 	require.Zero(t, baton(t, "", "send", "q", "--uri", stomp, "--body", "x").code)
 
@@ -58,7 +58,7 @@ func TestZooKeeperPasswordFileAppliesToAllCommands(t *testing.T) {
 		return path
 	}
 	file, other := secret("zk.secret", "ann:sesame\n", 0o440), secret("other", "ann:guess", 0o600)
-	args, stomp, admin := single(t, zk)
+	args, stomp, admin := singleNodeArgs(t, zk)
 	start(t, append(args, "--zk-password-file", file)...)
 	require.Zero(t, baton(t, "", "send", "q", "--uri", stomp, "--body", "waits for the node").code)
 	at := []string{"--zk", zk, "--zk-password-file", file}
@@ -83,7 +83,7 @@ func TestZooKeeperPasswordFileAppliesToAllCommands(t *testing.T) {
 // An unresolvable host name is reported immediately. This includes the demo, whose nodes reach
 // ZooKeeper through a proxy.
 func TestUnresolvableZooKeeperHostFailsFast(t *testing.T) {
-	args, _, _ := single(t, "nowhere.invalid:2181")
+	args, _, _ := singleNodeArgs(t, "nowhere.invalid:2181")
 	baton(t, "", args...).refused(t, 1, "--zk: cannot resolve any ZooKeeper server (lookup nowhere.invalid", "check the host names")
 	baton(t, "", "status", "--zk", "nowhere.invalid").refused(t, 3, "lookup nowhere.invalid")
 	baton(t, "", "demo", "--headless", "--zk", "nowhere.invalid").refused(t, 3, "lookup nowhere.invalid")
