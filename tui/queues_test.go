@@ -47,7 +47,7 @@ func TestQueueScreen(t *testing.T) {
 		require.Equal(t, []string{"publish orders hi", `move orders [4-1047006] all=false to=""`, `move orders [] all=true to="x"`, "purge orders"}, changes)
 		require.Contains(t, m.View(), "purged 1203 of 1204 messages, 1 kept: some messages are delivered")
 	})
-	t.Run("read-only looks and changes nothing", func(t *testing.T) {
+	t.Run("a read-only console only browses", func(t *testing.T) {
 		queues := &pagetest.Queues{}
 		m := open(queues, Config{ReadOnly: true})
 		settle(t, m, "p", "x", "enter", "P", "y", "M", "enter", "t", "T", "d", "y", "T", "D", "y")
@@ -66,7 +66,7 @@ func TestQueueScreen(t *testing.T) {
 		require.Contains(t, m.View(), "scheduled messages deleted: 2")
 		require.Subset(t, queues.Calls, []string{`unschedule id="n1-1-4" queue="" all=false`, `unschedule id="" queue="orders" all=false`})
 	})
-	t.Run("all that is scheduled", func(t *testing.T) {
+	t.Run("all scheduled messages", func(t *testing.T) {
 		queues := &pagetest.Queues{}
 		m := startModel(Config{Queues: queues, Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 80, 24)
 		settle(t, m, "T")
@@ -84,7 +84,7 @@ func TestQueueScreen(t *testing.T) {
 		m := open(&pagetest.Queues{Err: errors.New("node at 127.0.0.1:1 refused: needs a token")}, Config{})
 		require.Contains(t, m.View(), "needs a token")
 	})
-	t.Run("nothing is asked without a way to ask", func(t *testing.T) {
+	t.Run("queue keys are disabled without queue access", func(t *testing.T) {
 		m := startModel(Config{Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 80, 24, "down", "enter")
 		require.Contains(t, m.View(), "this console cannot browse messages")
 	})

@@ -117,7 +117,7 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 	require.Len(t, c.Links(), 6+3)
 	require.Eventually(t, func() bool { l, _ := c.Tracker().Leader(); return l == first }, waitTimeout, time.Millisecond)
 
-	t.Run("the leader is killed and comes back", func(t *testing.T) {
+	t.Run("the leader is killed and restarted", func(t *testing.T) {
 		require.Equal(t, first, inject(t, c, "kill-leader"))
 		require.NoError(t, c.WaitHealthy(testContext(t)), "the killed node is not held against it")
 		second := leader(t, c)
@@ -149,7 +149,7 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 		require.NoError(t, c.WaitHealthy(testContext(t)))
 		require.ErrorIs(t, c.Resume(follower), supervisor.ErrNotPaused)
 	})
-	t.Run("the leader is cut off and healed", func(t *testing.T) {
+	t.Run("the leader is partitioned and healed", func(t *testing.T) {
 		l := inject(t, c, "cut-leader")
 		require.True(t, process(c, l).Cut)
 		require.Eventually(t, func() bool {
@@ -168,7 +168,7 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 			require.False(t, p.Cut)
 		}
 	})
-	t.Run("a follower is restarted, by the name that baton chaos takes", func(t *testing.T) {
+	t.Run("a follower is restarted with the restart verb", func(t *testing.T) {
 		follower := inject(t, c, "restart:follower")
 		require.NotEqual(t, leader(t, c), follower)
 		require.NoError(t, c.WaitHealthy(testContext(t)))
@@ -189,7 +189,7 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 		inject(t, c, "start-zookeeper")
 		require.Equal(t, supervisor.StateRunning, process(c, cluster.ZooKeeperName).State)
 	})
-	t.Run("a node loses its power, then all do", func(t *testing.T) {
+	t.Run("power loss on one node, then on all nodes", func(t *testing.T) {
 		require.Equal(t, "n2", inject(t, c, "power-loss:n2"))
 		p := process(c, "n2")
 		require.Equal(t, []any{supervisor.StateExited, syscall.SIGKILL, true}, []any{p.State, p.Exit.Signal, p.Exit.Requested})
@@ -218,7 +218,7 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 		inject(t, c, "restart")
 		require.NoError(t, c.WaitHealthy(testContext(t)))
 	})
-	t.Run("everything is in the log", func(t *testing.T) {
+	t.Run("the event log lists every fault", func(t *testing.T) {
 		all, last := c.Events(0)
 		require.Len(t, all, int(last))
 		kills := 0
@@ -294,7 +294,7 @@ func TestLaunchFails(t *testing.T) {
 		require.ErrorContains(t, err, fmt.Sprintf("%d (STOMP port of n2)", cfg.BasePort+13))
 		require.ErrorContains(t, err, "--base-port ")
 	})
-	t.Run("a node ends at once", func(t *testing.T) {
+	t.Run("a node exits during startup", func(t *testing.T) {
 		_, err := cluster.Launch(testContext(t), config(t, "die"))
 		require.ErrorIs(t, err, cluster.ErrNotReady)
 		require.ErrorContains(t, err, "n2 exited unexpectedly: exit 1")

@@ -177,7 +177,7 @@ func TestOpenRejectsInvalidSetup(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { require.ErrorIs(t, open(t, cfg), ensemble.ErrConfig) })
 	}
-	t.Run("taken port is named", func(t *testing.T) {
+	t.Run("the error names the port in use", func(t *testing.T) {
 		election := ensemble.PortsAt(base, 2).Election
 		ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", election))
 		require.NoError(t, err)
@@ -187,7 +187,7 @@ func TestOpenRejectsInvalidSetup(t *testing.T) {
 		require.ErrorContains(t, err, fmt.Sprintf("%d (election port of ZooKeeper server 2)", election))
 		require.NoError(t, open(t, ensemble.Config{Servers: 1, Dir: t.TempDir(), BasePort: base}), "one server has no such port")
 	})
-	t.Run("directory of another number of servers", func(t *testing.T) {
+	t.Run("directory of a different ensemble size", func(t *testing.T) {
 		dir := t.TempDir()
 		require.NoError(t, open(t, ensemble.Config{Servers: 1, Dir: dir, BasePort: base}))
 		require.NoError(t, open(t, ensemble.Config{Servers: 1, Dir: dir, BasePort: base}))
@@ -195,7 +195,7 @@ func TestOpenRejectsInvalidSetup(t *testing.T) {
 		require.ErrorIs(t, err, ensemble.ErrConfig)
 		require.ErrorContains(t, err, dir+" was created for 1 ZooKeeper servers, not 3")
 	})
-	t.Run("server that ends at once is quoted", func(t *testing.T) {
+	t.Run("the error quotes the log of a crashed server", func(t *testing.T) {
 		e, err := ensemble.Open(ensemble.Config{Servers: 1, Dir: t.TempDir(), BasePort: base,
 			Installation: ensemble.Installation{Java: script(t, "echo no memory; exit 3")}})
 		require.NoError(t, err)

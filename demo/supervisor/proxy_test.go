@@ -71,7 +71,7 @@ func requireRefused(t *testing.T, addr string) {
 
 func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 	const long, short = waitTimeout, 30 * time.Millisecond
-	t.Run("passes bytes and the end of the stream", func(t *testing.T) {
+	t.Run("forwards data and EOF", func(t *testing.T) {
 		p := proxy(t, startEchoServer(t).Addr().String())
 		c := dial(t, p.Addr())
 		writeString(t, c, "hello")
@@ -81,7 +81,7 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		require.Eventually(t, func() bool { return p.State().Connections == 0 }, long, time.Millisecond)
 		require.Equal(t, uint64(10), p.State().Bytes)
 	})
-	t.Run("silent cut holds everything until healed", func(t *testing.T) {
+	t.Run("silent cut blocks all data until healed", func(t *testing.T) {
 		p := proxy(t, startEchoServer(t).Addr().String())
 		c := dial(t, p.Addr())
 		writeString(t, c, "a")
@@ -111,7 +111,7 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		p.Heal()
 		require.ErrorIs(t, expectString(t, c, "x", long), io.EOF)
 	})
-	t.Run("reset cut ends connections and refuses new ones", func(t *testing.T) {
+	t.Run("reset cut closes connections and refuses new ones", func(t *testing.T) {
 		p := proxy(t, startEchoServer(t).Addr().String())
 		c := dial(t, p.Addr())
 		writeString(t, c, "a")
@@ -124,7 +124,7 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		writeString(t, c, "d")
 		require.NoError(t, expectString(t, c, "d", long))
 	})
-	t.Run("target down ends the connection at once", func(t *testing.T) {
+	t.Run("unreachable target closes the connection", func(t *testing.T) {
 		ln := startEchoServer(t)
 		require.NoError(t, ln.Close())
 		requireRefused(t, proxy(t, ln.Addr().String()).Addr())
@@ -145,7 +145,7 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		require.NoError(t, expectString(t, c, msg, long))
 		require.GreaterOrEqual(t, time.Since(began), 90*time.Millisecond)
 	})
-	t.Run("refuses beyond its bound", func(t *testing.T) {
+	t.Run("refuses connections above the limit", func(t *testing.T) {
 		p, err := supervisor.NewProxy(supervisor.ProxyConfig{Target: startEchoServer(t).Addr().String(), ConnectionsMax: 1})
 		require.NoError(t, err)
 		defer p.Close()

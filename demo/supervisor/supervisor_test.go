@@ -131,7 +131,7 @@ func procState(t *testing.T, pid int) string {
 }
 
 func TestProcessLifecycle(t *testing.T) {
-	t.Run("lives, stops when asked, starts again", func(t *testing.T) {
+	t.Run("starts, stops and restarts", func(t *testing.T) {
 		p, r := start(t, "polite", nil)
 		waitForOutput(t, p, "up")
 		p.Ready()
