@@ -77,7 +77,7 @@ func (p *Palette) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 
 // View implements [Dialog].
 func (p *Palette) View(a Area) []string {
-	t, w, h := a.Theme, min(76, a.W), min(18, a.H)
+	t, w, h := a.Theme, min(78, a.W), min(18, a.H)
 	all := p.matchingEntries()
 	lines := []string{" " + t.Paint(style.Focus, ":") + p.input.View(t), ""}
 	rows := h - 4

@@ -112,7 +112,7 @@ func (v view) renderMembers(all []row, w, h int) []string {
 		for i, r := range tb.Rows {
 			tb.Rows[i] = append(append([]string{}, r[:3]...), r[6:]...)
 		}
-	} else if w >= 120 { // put the spare width into an empty last column
+	} else if w >= 125 { // put the spare width into an empty last column
 		tb.Columns[1].Width = 32
 		tb.Columns = append(tb.Columns, component.Column{})
 	}
