@@ -48,9 +48,11 @@ func (v view) eventLines(w, h, back int) []string {
 		names = min(10, max(names, component.Width(e.Node)))
 	}
 	for _, e := range slices.Backward(v.s.Events[begin:max(begin, end)]) {
-		if room := h - len(lines); room > 0 {
-			lines = append(v.renderEvent(e, names, w, room), lines...)
+		event := v.renderEvent(e, names, w, h)
+		if len(lines)+len(event) > h { // omit older events that do not fit completely
+			break
 		}
+		lines = append(event, lines...)
 	}
 	if len(lines) == 0 {
 		lines = append(lines, v.t.Paint(style.Dim, "no events yet"))

@@ -1,11 +1,14 @@
 package overview
 
 import (
+	"strings"
 	"testing"
 
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 	"baton/tui/style"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestGolden(t *testing.T) {
@@ -36,4 +39,15 @@ func TestGoldenThemes(t *testing.T) {
 	check("mono", "failed-over", 80, 24, style.Mono, false)
 	check("colour", "failover", 80, 24, style.Colour, false)
 	check("colour", "catching-up", 140, 40, style.Colour, false)
+}
+
+func TestOlderEventIsShownWholeOrNotAtAll(t *testing.T) {
+	d := pagetest.New(t, Screen, "healthy", 100, 30)
+	events := d.Context.Snap.Events
+	events[len(events)-2].Text = strings.Repeat("long ", 200)
+	require.NotContains(t, d.View(), "long long")
+	require.Contains(t, d.View(), events[len(events)-1].Text)
+
+	events[len(events)-1].Text = strings.Repeat("newest ", 200)
+	require.Contains(t, d.View(), "newest newest", "the newest event is truncated instead")
 }
