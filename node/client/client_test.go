@@ -492,3 +492,19 @@ func FuzzParseURI(f *testing.F) {
 		require.Equal(t, c.Addresses, again.Addresses)
 	})
 }
+
+func TestPasswordForLocalhostStaysOnThisMachine(t *testing.T) {
+	local, remote := serve(t, "127.0.0.1:0", nil), serve(t, "127.0.0.1:0", nil)
+	_, port, _ := net.SplitHostPort(local.Addr())
+	// This dialer acts like a resolver that maps localhost to another machine.
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		if strings.HasPrefix(address, "localhost:") {
+			address = remote.Addr()
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	c := connect(t, client.Config{Addresses: []string{"localhost:" + port}, Login: "ann", Passcode: "secret", Dial: dial})
+	peer, err := c.Peer(within(t))
+	require.NoError(t, err)
+	require.Equal(t, local.Addr(), peer.Remote)
+}

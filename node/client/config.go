@@ -9,6 +9,8 @@ import (
 	"net"
 	"strings"
 	"time"
+
+	"baton/node/internal/host"
 )
 
 var (
@@ -84,6 +86,9 @@ func (c Config) withDefaults() Config {
 	if c.Dial == nil {
 		c.Dial = (&net.Dialer{}).DialContext
 	}
+	if !c.Secure && c.Passcode != "" {
+		c.Dial = host.PinLocalhost(c.Dial)
+	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -93,8 +98,7 @@ func (c Config) withDefaults() Config {
 // Exposes reports whether connecting to address would send the password in plaintext to another
 // host. Check it before using an address from an untrusted source, such as ZooKeeper or a node.
 func (c Config) Exposes(address string) bool {
-	host, _, _ := net.SplitHostPort(address)
-	return !c.Secure && c.Passcode != "" && host != "localhost" && !net.ParseIP(host).IsLoopback()
+	return !c.Secure && c.Passcode != "" && !host.IsLocal(address)
 }
 
 // Validate returns an error if the configuration is invalid.

@@ -1,7 +1,6 @@
 package adminapi
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -10,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"baton/node/internal/host"
 )
 
 // ErrDenied means that authentication failed, or that the caller lacks the required role.
@@ -46,7 +47,7 @@ type HTTPConfig struct {
 // that. If the node does not, or if the request has another method, the request fails with
 // [ErrCredentialsWithheld]. The client ignores proxy settings and does not follow redirects.
 func NewHTTPClient(cfg HTTPConfig) *http.Client {
-	dial := dialPlaintext
+	dial := host.PinLocalhost(dialer.DialContext)
 	if cfg.TLS != nil {
 		dial = (&tls.Dialer{NetDialer: dialer, Config: cfg.TLS}).DialContext
 	}
@@ -61,31 +62,13 @@ var (
 	anonymousClient = NewHTTPClient(HTTPConfig{})
 )
 
-// dialPlaintext connects to address. It does not pass "localhost" to the resolver, which could
-// return the address of another machine.
-func dialPlaintext(ctx context.Context, network, address string) (net.Conn, error) {
-	host, port, _ := net.SplitHostPort(address)
-	if host != "localhost" {
-		return dialer.DialContext(ctx, network, address)
-	}
-	conn, err := dialer.DialContext(ctx, network, net.JoinHostPort("127.0.0.1", port))
-	if err != nil {
-		if conn, err := dialer.DialContext(ctx, network, net.JoinHostPort("::1", port)); err == nil {
-			return conn, nil
-		}
-	}
-	return conn, err
-}
-
 // MaySendCredentials reports whether credentials may be sent to address, which is host:port. This
 // is true over verified TLS, for "localhost" and loopback IP addresses, and for c.Endpoints.
 func (c HTTPConfig) MaySendCredentials(address string) bool {
 	if c.TLS != nil && (!c.TLS.InsecureSkipVerify || c.TLS.VerifyConnection != nil) {
 		return true
 	}
-	host, _, _ := net.SplitHostPort(address)
-	return host == "localhost" || net.ParseIP(host).IsLoopback() ||
-		slices.ContainsFunc(c.Endpoints, func(e string) bool { return strings.EqualFold(e, address) })
+	return host.IsLocal(address) || slices.ContainsFunc(c.Endpoints, func(e string) bool { return strings.EqualFold(e, address) })
 }
 
 // authTransport adds credentials to the requests that may carry them.

@@ -6,6 +6,7 @@
 package host
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"net"
@@ -99,4 +100,32 @@ func IsLoopback(address string) bool {
 	host, _, _ := net.SplitHostPort(address)
 	ip := net.ParseIP(host)
 	return ip != nil && ip.IsLoopback()
+}
+
+// IsLocal reports whether address, a host:port pair, has a loopback IP address or the name
+// "localhost". A connection to it stays on this machine if the dialer uses [PinLocalhost].
+func IsLocal(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	return host == "localhost" || IsLoopback(address)
+}
+
+// DialFunc has the signature of [net.Dialer.DialContext].
+type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// PinLocalhost returns a dialer that connects to "localhost" at 127.0.0.1 or ::1. It bypasses the
+// resolver for that name, because the resolver could return the address of another machine.
+func PinLocalhost(dial DialFunc) DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		host, port, _ := net.SplitHostPort(address)
+		if host != "localhost" {
+			return dial(ctx, network, address)
+		}
+		conn, err := dial(ctx, network, net.JoinHostPort("127.0.0.1", port))
+		if err != nil {
+			if conn, err := dial(ctx, network, net.JoinHostPort("::1", port)); err == nil {
+				return conn, nil
+			}
+		}
+		return conn, err
+	}
 }
