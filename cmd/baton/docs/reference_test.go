@@ -91,6 +91,7 @@ type command struct {
 	Path, Short, Help string
 	Depth             int
 	Global            []string // names of the global flags that the command accepts
+	Timeout           string   // default of --timeout; "" if the command lacks the flag
 }
 
 // describeCommands returns the help of c and of its visible subcommands. Only the root command
@@ -112,6 +113,9 @@ func describeCommands(t *testing.T, c *cobra.Command) []command {
 		if m[1] != "--help" {
 			d.Global = append(d.Global, m[1])
 		}
+	}
+	if m := regexp.MustCompile(`(?s)--timeout .*?\(default\s+(\w+)\)`).FindStringSubmatch(rest); m != nil {
+		d.Timeout = m[1]
 	}
 	list := []command{d}
 	for _, sub := range c.Commands() {

@@ -35,17 +35,10 @@ func firstExample(cmd *cobra.Command) string {
 
 // unknownCommand returns a usage error that suggests commands with a similar name.
 func unknownCommand(parent *cobra.Command, name string) error {
-	var similar []string
-
-	collect := func(c *cobra.Command) {
-		c.SuggestionsMinimumDistance = 2
-		for _, s := range c.SuggestionsFor(name) {
-			similar = append(similar, c.CommandPath()+" "+s)
-		}
-	}
-	if collect(parent); len(similar) == 0 {
+	similar := suggestCommands(parent, name)
+	if len(similar) == 0 {
 		for _, sub := range parent.Commands() {
-			collect(sub)
+			similar = append(similar, suggestCommands(sub, name)...)
 		}
 	}
 	if len(similar) == 0 || len(similar) > 3 {
@@ -54,8 +47,19 @@ func unknownCommand(parent *cobra.Command, name string) error {
 	return cli.UsageError("unknown command %q: did you mean %s?", name, strings.Join(similar, ", or "))
 }
 
+// suggestCommands returns the full names of the subcommands of parent that resemble name.
+func suggestCommands(parent *cobra.Command, name string) (similar []string) {
+	parent.SuggestionsMinimumDistance = 2
+	for _, s := range parent.SuggestionsFor(name) {
+		similar = append(similar, parent.CommandPath()+" "+s)
+	}
+	return similar
+}
+
 // requireSubcommand runs in place of a command that only holds verbs.
 func requireSubcommand(cmd *cobra.Command, _ []string) error {
-	printHelp(cmd, nil)
+	if !cli.WantsJSON(cmd) {
+		printHelp(cmd, nil)
+	}
 	return cli.UsageError("%s needs a command", cmd.CommandPath())
 }

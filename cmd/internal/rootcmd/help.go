@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -89,6 +90,8 @@ func writeFlags(w io.Writer, c *cobra.Command) {
 		cli.AddConfirmFlags(all)
 		new(cli.OperatorFlags).AddFlags(all)
 		all.Flags().Lookup("dry-run").Hidden = true
+		all.Flag("timeout").DefValue = ""
+		all.Flag("timeout").Usage += " (the default depends on the command)"
 		all.Flags().AddFlagSet(c.Flags())
 		c = all
 	}
@@ -131,11 +134,17 @@ func describeFlag(f *pflag.Flag) (name, usage string) {
 	if f.NoOptDefVal == "" {
 		name += " " + value
 	}
-	if !slices.Contains([]string{"", "0", "0s", "0B", "false", "[]"}, f.DefValue) {
-		usage += " (default " + strings.Trim(f.DefValue, "[]") + ")"
+	switch {
+	case f.Name == "timeout" && f.DefValue == "0s" && !strings.Contains(usage, "(default"):
+		usage += " (default 0)"
+	case !slices.Contains([]string{"", "0", "0s", "0B", "false", "[]"}, f.DefValue):
+		usage += " (default " + trailingZeroUnits.ReplaceAllString(strings.Trim(f.DefValue, "[]"), "$1") + ")"
 	}
 	return name, usage
 }
+
+// trailingZeroUnits matches the end of durations such as 10m0s and 1h0m0s.
+var trailingZeroUnits = regexp.MustCompile(`(\d[hm])(0m)?0s$`)
 
 // writeText refills the paragraphs of text. An indented line keeps its layout. If it is too long,
 // its last column is wrapped.

@@ -48,8 +48,8 @@ manual whose heading contains the term.`,
 
 // findHelpTarget returns the command that args name, and the remaining arguments.
 func findHelpTarget(root *cobra.Command, args []string) (target *cobra.Command, unknown []string) {
-	target, resolved := resolve(root, append(slices.Clone(args), "--help"))
-	return target, resolved[len(strings.Fields(pathOf(target))) : len(resolved)-1]
+	target, rest := findTarget(root, append(slices.Clone(args), "--help"))
+	return target, rest[:len(rest)-1]
 }
 
 // manualText returns the page of the manual with a given topic, file name or path. For the name

@@ -45,6 +45,20 @@ func addLegacyFlags(c *cobra.Command) {
 // resolve finds the command that args name. It returns args with the current name of that command
 // at the front. Errors are left for cobra to report.
 func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
+	cmd, args := findTarget(root, args)
+	words := wordsOf(cmd, args)
+	switch {
+	case cmd.HasSubCommands() && len(words) > 0: // report the unknown command, not the flags of the intended one
+		args = append(words[:1], filterFlags(cmd, args, func(f *pflag.Flag) bool { return f != nil && f.Name == "output" })...)
+	case cmd.HasSubCommands() && cmd.HasParent(), cmd.Name() == "help", wantsHelp(cmd, args):
+		args = append(filterFlags(cmd, args, func(f *pflag.Flag) bool { return f == nil || cmd.Flags().Lookup(f.Name) != nil }), words...)
+	}
+	return cmd, append(strings.Fields(pathOf(cmd)), args...)
+}
+
+// findTarget returns the command that args name in a current or an older spelling, and the
+// remaining arguments.
+func findTarget(root *cobra.Command, args []string) (*cobra.Command, []string) {
 	cmd, typed, unattended := root, "", false
 	for cmd.HasSubCommands() {
 		i := indexOfWord(cmd, args)
@@ -73,7 +87,7 @@ func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
 	if unattended {
 		cli.Annotate(cmd, cli.Unattended)
 	}
-	return cmd, append(strings.Fields(pathOf(cmd)), args...)
+	return cmd, args
 }
 
 func findAlias(old string) (alias, bool) {
@@ -87,10 +101,10 @@ func findAlias(old string) (alias, bool) {
 // impliesVerb reports whether a noun that was typed without a verb is the old spelling of verb. It
 // is not if args hold a mistyped verb or ask for the noun's help.
 func impliesVerb(verb *cobra.Command, typed string, args []string) bool {
-	switch {
-	case indexOfWord(verb, args) >= 0:
-		return takesArgs(verb)
-	case slices.Contains(args, "--help") || slices.Contains(args, "-h"):
+	switch words := wordsOf(verb, args); {
+	case len(words) > 0:
+		return takesArgs(verb) && (verb.ValidateArgs(words) == nil || len(suggestCommands(verb.Parent(), words[0])) == 0)
+	case wantsHelp(verb, args):
 		return typed != verb.Parent().Name()
 	case len(args) > 0 || verb.Name() == "list":
 		return true
@@ -146,19 +160,54 @@ func indexOfWord(scope *cobra.Command, args []string) int {
 	return -1
 }
 
+// wordsOf returns the arguments that are neither flags nor their values, up to "--" or the first
+// unknown flag.
+func wordsOf(scope *cobra.Command, args []string) []string {
+	i := indexOfWord(scope, args)
+	if i < 0 {
+		return nil
+	}
+	return append([]string{args[i]}, wordsOf(scope, args[i+1:])...)
+}
+
+// filterFlags returns the flags in args for which keep is true, with their values. keep receives
+// nil for an unknown flag.
+func filterFlags(scope *cobra.Command, args []string, keep func(*pflag.Flag) bool) (kept []string) {
+	for len(args) > 0 {
+		f, n := parseFlag(scope, args)
+		if strings.HasPrefix(args[0], "-") && keep(f) {
+			kept = append(kept, args[:n]...)
+		}
+		args = args[n:]
+	}
+	return kept
+}
+
+func wantsHelp(scope *cobra.Command, args []string) bool {
+	help := filterFlags(scope, args, func(f *pflag.Flag) bool { return f != nil && f.Name == "help" })
+	return slices.Contains(help, "--help") || slices.Contains(help, "-h")
+}
+
 // parseFlag returns the flag at the start of args, and the number of arguments that it occupies.
-// The flag is nil if scope and its subcommands do not define it. "--" occupies all arguments.
+// The flag is nil if no command defines it. A definition in scope or its subcommands takes
+// precedence. "--" occupies all arguments.
 func parseFlag(scope *cobra.Command, args []string) (f *pflag.Flag, n int) {
 	arg, inline := args[0], false
+	find := func(lookup func(*pflag.FlagSet, string) *pflag.Flag, name string) *pflag.Flag {
+		if f := findFlag(scope, lookup, name); f != nil {
+			return f
+		}
+		return findFlag(scope.Root(), lookup, name)
+	}
 	switch {
 	case arg == "--":
 		return nil, len(args)
 	case strings.HasPrefix(arg, "--"):
 		arg, _, inline = strings.Cut(arg[2:], "=")
-		f = findFlag(scope, func(fs *pflag.FlagSet) *pflag.Flag { return fs.Lookup(arg) })
+		f = find((*pflag.FlagSet).Lookup, arg)
 	case strings.HasPrefix(arg, "-"): // short flags can be combined, as in -wo json
 		for i := 1; i < len(arg) && arg[i] != '=' && (i == 1 || f != nil && f.NoOptDefVal != ""); i++ {
-			f, inline = findFlag(scope, func(fs *pflag.FlagSet) *pflag.Flag { return fs.ShorthandLookup(arg[i : i+1]) }), i+1 < len(arg)
+			f, inline = find((*pflag.FlagSet).ShorthandLookup, arg[i:i+1]), i+1 < len(arg)
 		}
 	}
 	if f != nil && f.NoOptDefVal == "" && !inline && len(args) > 1 {
@@ -168,11 +217,11 @@ func parseFlag(scope *cobra.Command, args []string) (f *pflag.Flag, n int) {
 }
 
 // findFlag returns the first flag that lookup finds in c or its subcommands.
-func findFlag(c *cobra.Command, lookup func(*pflag.FlagSet) *pflag.Flag) *pflag.Flag {
-	f := lookup(c.LocalFlags())
+func findFlag(c *cobra.Command, lookup func(*pflag.FlagSet, string) *pflag.Flag, name string) *pflag.Flag {
+	f := lookup(c.LocalFlags(), name)
 	for _, sub := range c.Commands() {
 		if f == nil {
-			f = findFlag(sub, lookup)
+			f = findFlag(sub, lookup, name)
 		}
 	}
 	return f

@@ -31,6 +31,9 @@ On a terminal, baton without a command runs the demo.`,
 		SilenceUsage:  true,
 		Version:       cli.Version(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cli.WantsJSON(cmd) {
+				return requireSubcommand(cmd, nil)
+			}
 			if !cli.IsTerminal(os.Stdout) || !cli.IsTerminal(os.Stdin) {
 				return cmd.Help()
 			}
@@ -106,10 +109,12 @@ func applyConventions(c *cobra.Command) {
 	if c.Name() == "list" {
 		c.Aliases = append(c.Aliases, "ls")
 	}
-	switch {
-	case !c.HasSubCommands():
+	if !c.HasSubCommands() {
 		cli.BindSettings(c)
-	case c.HasParent():
+		return
+	}
+	cli.AddOutputFlag(c).Flag("output").Hidden = true // selects the format of a usage error
+	if c.HasParent() {
 		c.RunE = requireSubcommand
 		for _, sub := range c.Commands() {
 			if !sub.Hidden {
