@@ -70,7 +70,7 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 		{"demo --headless --fault kill-zookeeper:2@1s", "the embedded ZooKeeper has only one server; use --zk ensemble"},
 		{"demo --headless --zk ensemble --fault kill-zookeeper:4@1s", "the servers are 1, 2, 3"},
 		{"attach --zk 127.0.0.1:1", "requires a terminal"},
-		{"attach", "--zk is missing, and no demo runs here"},
+		{"attach", "no cluster is selected, and no demo is running"},
 		{"node run --id n1 --data-dir d --zk :2181", `":2181" must have the form host:port`},
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:99999", `for "--zk" flag: "127.0.0.1:99999" must have a port between 1 and 65535`},
 		{"status --zk 127.0.0.1:1/a,127.0.0.1:2/a", `for "--zk" flag: path "/a,127.0.0.1:2/a" contains a comma`},
@@ -83,13 +83,13 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 		{"dev zookeeper --ensemble 2 --data-dir d", "2 servers requested; use 1, 3, 5 or 7"},
 		{"dev zookeeper --ensemble 3 --data-dir d --listen :2181", "write 127.0.0.1:port"},
 		{"dev zookeeper extra", `unexpected argument "extra"`},
-		{"status", "--zk is missing"},
+		{"status", "no cluster is selected"},
 		{"status --zk 127.0.0.1:1 --json=perhaps", "perhaps"},
 		{"send", "QUEUE is missing, as in: baton send orders"},
-		{"send orders --body x", "--zk is missing, and no demo runs here: name the cluster with --zk host:port,... (or BATON_ZK)"},
-		{"receive orders", "--zk is missing"},
-		{"queue forward orders --to stomp://127.0.0.1:1", "--zk is missing"},
-		{"queue list", "--zk is missing"},
+		{"send orders --body x", "no cluster is selected, and no demo is running: use --zk host:port,... (or BATON_ZK)"},
+		{"receive orders", "no cluster is selected"},
+		{"queue forward orders --to stomp://127.0.0.1:1", "no cluster is selected"},
+		{"queue list", "no cluster is selected"},
 		{"send a b", `unexpected argument "b"`},
 		{"send orders --uri ftp://x:1", "--uri"},
 		{"receive", "QUEUE is missing"},
@@ -129,7 +129,7 @@ func TestConcurrentDemosUseSeparatePortsAndPaths(t *testing.T) {
 	o := baton(t, "", "send", "orders", "--body", "x")
 	require.Zero(t, o.code, o.stderr)
 	start(t, "demo", "--headless", "--for", "10m", "--rate", "20")
-	status("2 demos run here: choose with --zk 127.0.0.1:").refused(t, exitUsage, "--zk-path /baton/demo")
+	status("2 demos are running: select one with --zk 127.0.0.1:").refused(t, exitUsage, "--zk-path /baton/demo")
 
 	ln, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(clustertest.FreeBase(t)))
 	require.NoError(t, err)

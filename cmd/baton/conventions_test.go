@@ -115,14 +115,14 @@ func TestContextsAndConfigCheck(t *testing.T) {
 	require.Zero(t, run("cluster init a --nodes n1=127.0.0.1 --zk 127.0.0.1:1").code)
 	require.Zero(t, run("cluster init b --nodes n1=127.0.0.1 --zk 127.0.0.1:2").code)
 
-	run("status").refused(t, exitUsage, "say which cluster")
+	run("status").refused(t, exitUsage, "use --cluster a, or --cluster b")
 	run("context use c").refused(t, exitUsage, `context "c" does not exist`)
 	require.Zero(t, run("context use b").code)
 	require.Regexp(t, `\n +a +127.0.0.1:1 .*\n\* +b +127.0.0.1:2 `, run("context list").stdout)
 	run("status").refused(t, 3, "127.0.0.1:2")
 	run("status --cluster a").refused(t, 3, "127.0.0.1:1")
 	require.Zero(t, run("context use --none").code)
-	run("status").refused(t, exitUsage, "say which cluster")
+	run("status").refused(t, exitUsage, "use --cluster a, or --cluster b")
 
 	config := filepath.Join("a", "n1", "baton.yaml")
 	require.Equal(t, outcome{stdout: "the configuration of node \"n1\" is valid\n"}, run("config check "+config))

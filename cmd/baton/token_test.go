@@ -124,4 +124,8 @@ func TestTokenGoesToARemoteAddressOnlyWithEndpoints(t *testing.T) {
 	require.Contains(t, o.stderr, "--endpoints "+remote)
 	o = run([]string{"--endpoints", remote}, "queue", "pause", "orders")
 	require.Zero(t, o.code, o.stderr)
+
+	run(viaZooKeeper, "cluster", "recover", "--endpoints", remote).refused(t, 1, "leads epoch")
+	run(viaZooKeeper, "cluster", "recover", "--endpoints", "127.0.0.1:1").refused(t, exitUsage, "publishes an address in --endpoints")
+	run(nil, "cluster", "recover", "--endpoints", remote).refused(t, exitUsage, "add --zk or --cluster")
 }

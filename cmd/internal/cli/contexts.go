@@ -1,9 +1,10 @@
 package cli
 
 import (
-	"context"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -57,39 +58,56 @@ func SetCurrentContext(name string) error {
 const ClusterFlag = "cluster"
 
 func addClusterFlag(c *cobra.Command) {
-	c.Flags().String(ClusterFlag, "", "`context` created by baton cluster init (default: the current context, else the running demo or the only context)")
+	c.Flags().String(ClusterFlag, "", "`context` created by baton cluster init (default: the current context, else the running demo or the only context); --cluster= selects none")
 }
 
-// applyCluster sets flags from the selected context. The context overrides the environment, but not
-// the command line.
-func applyCluster(ctx context.Context, fs *pflag.FlagSet) error {
+// selectContext returns the name of the context that a command uses, or "" if it uses none.
+func selectContext(cmd *cobra.Command) (string, error) {
+	fs := cmd.Flags()
 	f := fs.Lookup(ClusterFlag)
-	if f == nil {
-		return nil
-	}
-	elsewhere := false // true if --zk, --uri or --endpoints selects the cluster
-	for _, name := range []string{"zk", "uri", "endpoints"} {
-		if x := fs.Lookup(name); x != nil {
-			elsewhere = elsewhere || OnCommandLine(fs, name) || x.Changed && !f.Changed
-		}
-	}
-	name := f.Value.String()
 	switch {
+	case f == nil:
+		return "", nil
 	case OnCommandLine(fs, ClusterFlag):
-	case elsewhere:
-		return nil
-	case name == "" && CurrentContext() != "":
-		name = CurrentContext()
-	case name == "":
-		all := KnownClusters()
-		if len(all) == 0 {
-			return nil
-		}
-		if demos, _ := RunningDemos(ctx); len(demos) > 0 || len(all) > 1 {
-			return UsageError("say which cluster: --cluster %s, or --zk for a demo; baton context use sets a default", strings.Join(all, ", --cluster "))
-		}
-		name = all[0]
+		return f.Value.String(), nil
+	case OnCommandLine(fs, "zk"), OnCommandLine(fs, "uri"):
+		return "", nil
+	case usesEndpoints(fs) && slices.ContainsFunc(credentialFlags, fs.Changed):
+		return "", nil
+	case f.Value.String() != "": // set by BATON_CLUSTER
+		return f.Value.String(), nil
+	case !usesEndpoints(fs) && (fs.Changed("zk") || fs.Changed("uri")): // set in the environment
+		return "", nil
 	}
+	return defaultContext(cmd)
+}
+
+// credentialFlags replace the credentials that the default context supplies to --endpoints.
+var credentialFlags = []string{"ca", "cert", "token-file", "login", "passcode-file"}
+
+// defaultContext returns the current context, or else the only context. A running demo never
+// replaces the only context silently, because a script may rely on that context.
+func defaultContext(cmd *cobra.Command) (string, error) {
+	current, all := CurrentContext(), KnownClusters()
+	if current == "" && len(all) != 1 {
+		return "", nil
+	}
+	_, demos := RunningDemos(cmd.Context())
+	switch {
+	case len(demos) == 0 && current == "":
+		return all[0], nil
+	case len(demos) == 0, usesEndpoints(cmd.Flags()):
+		return current, nil
+	case current == "":
+		return "", UsageError("a demo is running and a context exists: select one with --cluster %s, or %s", all[0], strings.Join(demos, ", or "))
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the current context %q; select the running demo with %s\n", current, strings.Join(demos, ", or "))
+	return current, nil
+}
+
+// applyContext sets flags from a context. The context overrides the environment, but not the
+// command line.
+func applyContext(fs *pflag.FlagSet, name string) error {
 	dir, err := ClustersDir()
 	if err != nil {
 		return err
@@ -98,11 +116,16 @@ func applyCluster(ctx context.Context, fs *pflag.FlagSet) error {
 	if _, err := os.Stat(path); err != nil || name != filepath.Base(name) {
 		return UsageError("context %q does not exist: there is no %s (see: baton context list)", name, path)
 	}
-	if err := f.Value.Set(name); err != nil {
-		return err
+	_ = fs.Lookup(ClusterFlag).Value.Set(name) // a string flag accepts any value
+	if fs.Changed("uri") && !OnCommandLine(fs, "uri") {
+		_ = fs.Set("uri", "")
 	}
 	given := map[string]bool{}
-	fs.Visit(func(f *pflag.Flag) { given[f.Name] = OnCommandLine(fs, f.Name) })
+	fs.VisitAll(func(f *pflag.Flag) {
+		if given[f.Name] = OnCommandLine(fs, f.Name); !given[f.Name] {
+			_ = fs.SetAnnotation(f.Name, inherited, nil) // the flag exists
+		}
+	})
 	return applyFile(fs, &ConfigFile{path: path}, given)
 }
 

@@ -2,25 +2,33 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"baton/demo/control"
 )
 
 // findDemo returns the ZooKeeper location of the local demo. It returns a usage error unless
 // exactly one demo is running.
-func findDemo(ctx context.Context) (control.ZKLocation, error) {
-	switch all, names := RunningDemos(ctx); len(all) {
-	case 0:
-		return control.ZKLocation{}, UsageError("--zk is missing, and no demo runs here: name the cluster with --zk host:port,... (or BATON_ZK), --endpoints or --cluster")
-	case 1:
-		return all[0].ZKLocation, nil
-	default:
-		return control.ZKLocation{}, UsageError("--zk is missing, and %d demos run here: choose with %s", len(all), strings.Join(names, ", or "))
+func findDemo(cmd *cobra.Command) (at control.ZKLocation, err error) {
+	demos, flags := RunningDemos(cmd.Context())
+	contexts := "--cluster " + strings.Join(KnownClusters(), ", or --cluster ")
+	switch hasContexts := len(KnownClusters()) > 0; {
+	case len(demos) > 1:
+		return at, UsageError("no cluster is selected, and %d demos are running: select one with %s", len(demos), strings.Join(flags, ", or "))
+	case len(demos) == 0 && hasContexts:
+		return at, UsageError("no cluster is selected: use %s, or set a default with baton context use", contexts)
+	case len(demos) == 0:
+		return at, UsageError("no cluster is selected, and no demo is running: use --zk host:port,... (or BATON_ZK), --endpoints or --cluster")
+	case hasContexts:
+		fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the running demo; select another cluster with %s\n", contexts)
 	}
+	return demos[0].ZKLocation, nil
 }
 
 // RunningDemo describes a local demo that responds on its control socket.

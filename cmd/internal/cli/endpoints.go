@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"baton/node/admin/adminapi"
@@ -49,20 +50,26 @@ func (l *endpointList) Set(s string) error {
 	return nil
 }
 
+// usesEndpoints reports whether the command has a value for --endpoints.
+func usesEndpoints(fs *pflag.FlagSet) bool {
+	return fs.Changed("endpoints") && fs.Lookup("endpoints").Value.String() != ""
+}
+
+// NeedsZooKeeper is the annotation of a command that uses ZooKeeper even with --endpoints. That
+// flag then only names the addresses that may receive credentials.
+const NeedsZooKeeper = "baton-needs-zookeeper"
+
 // checkEndpoints refuses --endpoints together with another address on the command line. An
 // address on the command line overrides BATON_ENDPOINTS.
-func checkEndpoints(fs *pflag.FlagSet) error {
-	endpoints := fs.Lookup("endpoints")
-	if endpoints == nil || !endpoints.Changed {
-		return nil
-	}
-	explicit := OnCommandLine(fs, "endpoints")
+func checkEndpoints(cmd *cobra.Command) error {
+	fs := cmd.Flags()
+	_, combines := cmd.Annotations[NeedsZooKeeper]
 	for _, name := range []string{"zk", "zk-path", "zk-tls", "zk-password-file", "uri", ClusterFlag} {
 		switch {
-		case fs.Lookup(name) == nil || !OnCommandLine(fs, name):
-		case !explicit:
-			*endpoints.Value.(*endpointList) = nil
-		case name != ClusterFlag: // a context also supplies certificates
+		case !usesEndpoints(fs) || !OnCommandLine(fs, name) || name == ClusterFlag && cmd.Flag(name).Value.String() == "":
+		case !OnCommandLine(fs, "endpoints"):
+			*cmd.Flag("endpoints").Value.(*endpointList) = nil
+		case name != ClusterFlag && !combines: // a context also supplies credentials
 			return fmt.Errorf("--endpoints and --%s cannot be used together", name)
 		}
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"baton/node/admin/adminapi"
 	"baton/store/strictyaml"
 )
 
@@ -20,33 +22,50 @@ import (
 func BindSettings(c *cobra.Command) {
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		err := applySettings(cmd.Flags())
-		if err == nil {
-			err = checkEndpoints(cmd.Flags())
-		}
-		if err == nil {
-			err = applyCluster(cmd.Context(), cmd.Flags())
-		}
+		context, err := configure(cmd)
 		if err != nil {
 			return Exit(ExitUsage, err)
 		}
-		return run(cmd, args)
+		err = run(cmd, args)
+		if err != nil && context != "" && usesEndpoints(cmd.Flags()) && !OnCommandLine(cmd.Flags(), ClusterFlag) {
+			if e, ok := errors.AsType[ExitError](err); ok && e.Code == ExitUnreachable || errors.Is(err, adminapi.ErrDenied) {
+				return fmt.Errorf("%w (the credentials came from the context %q; --cluster= omits them)", err, context)
+			}
+		}
+		return err
 	}
 }
 
-// fromEnvironment is the annotation of a flag that was set by an environment variable.
-const fromEnvironment = "baton-environment"
+// configure applies the environment, --config and the selected context to the flags of cmd. It
+// returns the name of the context, or "".
+func configure(cmd *cobra.Command) (context string, err error) {
+	if err := applySettings(cmd.Flags()); err != nil {
+		return "", err
+	}
+	if err := checkEndpoints(cmd); err != nil {
+		return "", err
+	}
+	if context, err = selectContext(cmd); context == "" {
+		return "", err
+	}
+	return context, applyContext(cmd.Flags(), context)
+}
+
+// inherited is the annotation of a flag that takes its value from the environment or a context.
+const inherited = "baton-inherited"
 
 // CommandLineOnly is the annotation of a flag that ignores its environment variable. For example, a
 // new demo must not join the existing cluster in BATON_ZK.
 const CommandLineOnly = "baton-command-line-only"
 
-// OnCommandLine reports whether a flag was set explicitly and not by an environment variable. The
-// flag must exist. Conflict checks use it because many commands share one environment.
+// OnCommandLine reports whether a flag exists and was set on the command line. Conflict checks use
+// it because many commands share one environment and one context.
 func OnCommandLine(fs *pflag.FlagSet, name string) bool {
-	f := fs.Lookup(name)
-	_, inherited := f.Annotations[fromEnvironment]
-	return f.Changed && !inherited
+	if !fs.Changed(name) {
+		return false
+	}
+	_, indirect := fs.Lookup(name).Annotations[inherited]
+	return !indirect
 }
 
 // EnvName returns the environment variable of a flag, such as BATON_ZK_PATH for zk-path.
@@ -74,7 +93,7 @@ func applySettings(fs *pflag.FlagSet) error {
 			continue
 		}
 		given[name] = true
-		_ = fs.SetAnnotation(name, fromEnvironment, nil) // the flag exists
+		_ = fs.SetAnnotation(name, inherited, nil) // the flag exists
 		if err := fs.Set(f.Name, value); err != nil {
 			return fmt.Errorf("environment variable %s is %q: %w", EnvName(f.Name), value, err)
 		}

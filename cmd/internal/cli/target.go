@@ -95,7 +95,7 @@ func (p *Target) Locate(cmd *cobra.Command) error {
 	if len(p.Servers) > 0 || len(p.Endpoints) > 0 {
 		return p.SetCredentials(adminapi.Credentials{})
 	}
-	at, err := findDemo(cmd.Context())
+	at, err := findDemo(cmd)
 	if err != nil {
 		return err
 	}

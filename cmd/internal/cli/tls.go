@@ -43,6 +43,21 @@ func (t *TLSFlags) NodeTLS() (*tls.Config, error) {
 	return k.NodeClientConfig(""), nil
 }
 
+// OmitUnacceptedCert makes c send its client certificate only to a server that accepts the
+// certificate's issuer. A server with another CA would abort the handshake instead of checking the
+// password.
+func OmitUnacceptedCert(c *tls.Config) *tls.Config {
+	load := c.GetClientCertificate
+	c.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		cert, err := load(request)
+		if err == nil && len(cert.Certificate) > 0 && request.SupportsCertificate(cert) != nil {
+			return new(tls.Certificate), nil
+		}
+		return cert, err
+	}
+	return c
+}
+
 // formatArgs returns --ca and --cert as command-line text, each with a leading space.
 func (t *TLSFlags) formatArgs() (s string) {
 	if t.CA != "" {

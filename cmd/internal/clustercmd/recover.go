@@ -38,10 +38,14 @@ intact log. A single flipped bit in a batch is corrected. Logs that do not match
 the new history are quarantined, not deleted.
 
 A quorum of the members must be running. If a node that is down may still have
-the data, start that node instead. The command needs access to ZooKeeper.`,
+the data, start that node instead.
+
+The command needs --zk or a context, because it writes to ZooKeeper. Add
+--endpoints to send credentials to remote nodes without TLS.`,
 		Example: "  baton cluster recover --dry-run\n  baton cluster recover",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return runRecovery(cmd, &o) },
 	}
+	cli.Annotate(c, cli.NeedsZooKeeper)
 	cli.AddConfirmFlags(c)
 	_ = c.Flags().SetAnnotation("yes", cli.CommandLineOnly, nil) // BATON_YES must not accept a loss of data
 	o.AddFlags(c)
@@ -68,10 +72,10 @@ type recoveryLog struct {
 }
 
 func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
-	if len(o.Endpoints) > 0 {
-		return cli.UsageError("forced recovery writes to ZooKeeper: use --zk instead of --endpoints")
-	}
 	if err := o.Authenticate(); err != nil {
+		return err
+	}
+	if err := switchToZooKeeper(cmd.Context(), &o.Target); err != nil {
 		return err
 	}
 	r, err := planRecovery(cmd.Context(), o.Target)
@@ -104,6 +108,23 @@ func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
 	}
 	report.Leader, report.Epoch = leader.Node, leader.Epoch
 	return cli.Printf(cmd, report, "\nRecovered: %s is the leader in epoch %d.\n", leader.Node, leader.Epoch)
+}
+
+// switchToZooKeeper makes at find the nodes in ZooKeeper instead of at --endpoints. The HTTP client
+// of at still sends credentials to those endpoints.
+func switchToZooKeeper(ctx context.Context, at *cli.Target) error {
+	endpoints := at.Endpoints
+	if at.Endpoints = nil; len(endpoints) == 0 {
+		return nil
+	}
+	if len(at.Servers) == 0 {
+		return cli.UsageError("forced recovery writes to ZooKeeper: add --zk or --cluster to --endpoints")
+	}
+	snap, err := cli.ReadTree(ctx, *at)
+	if err == nil && !slices.ContainsFunc(snap.Members, func(m group.Member) bool { return slices.Contains(endpoints, m.Data.Admin) }) {
+		return cli.UsageError("no node of the cluster at %s in ZooKeeper publishes an address in --endpoints: check --zk, --zk-path and --cluster", at.Path)
+	}
+	return err
 }
 
 // recovery is a planned forced recovery.

@@ -59,7 +59,9 @@ func forwardCommand() *cobra.Command {
 			}); !ok {
 				return err
 			}
-			to.timeout, to.TLSFlags = from.timeout, from.TLSFlags
+			if to.timeout = from.timeout; to.CA == "" {
+				to.CA, to.Cert = from.CA, cmp.Or(to.Cert, from.Cert)
+			}
 			for _, uri := range uris {
 				broker, err := to.dialTo("to", uri)
 				if err != nil {
@@ -87,6 +89,8 @@ func forwardCommand() *cobra.Command {
 	c.Flags().StringVar(&toQueue, "to-queue", "", "target `queue` (default: the name of the source)")
 	c.Flags().StringVar(&to.Login, "to-login", "", "`user` name at the target brokers")
 	c.Flags().StringVar(&to.PasscodeFile, "to-passcode-file", "", "`file` containing the password of --to-login")
+	c.Flags().StringVar(&to.CA, "to-ca", "", "CA certificate `file` that verifies the target brokers (default: --ca)")
+	c.Flags().StringVar(&to.Cert, "to-cert", "", "client certificate `file` for the target brokers (default: --cert, unless --to-ca is set)")
 	addLimitFlags(c, &opts)
 	cli.Annotate(c, cli.Unattended)
 	cli.AddConfirmFlags(c)

@@ -132,7 +132,7 @@ func (e *migrateEndpoint) parse(flag string, t cli.TLSFlags) error {
 			return err
 		}
 		if e.Config.TLS = (&tls.Config{}); k != nil {
-			e.Config.TLS = k.ClientConfig()
+			e.Config.TLS = cli.OmitUnacceptedCert(k.ClientConfig())
 		}
 	}
 	return nil

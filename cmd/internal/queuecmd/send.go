@@ -128,10 +128,14 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	if err != nil {
 		return nil, cli.UsageError("--%s: %w", flag, err)
 	}
-	if f.PasscodeFile != "" || f.discovered { // other brokers may need no password, or take it from the URI
-		if cfg.Passcode, err = f.Passcode(); err != nil {
-			return nil, err
-		}
+	switch {
+	case flag == "to" && f.PasscodeFile != "":
+		cfg.Passcode, err = cli.ReadSecret("to-passcode-file", f.PasscodeFile)
+	case f.PasscodeFile != "" || f.discovered: // other brokers may need no password, or take it from the URI
+		cfg.Passcode, err = f.Passcode()
+	}
+	if err != nil {
+		return nil, err
 	}
 	if cfg.Secure {
 		k, err := f.Keys()
@@ -140,6 +144,8 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 			return nil, err
 		case f.discovered:
 			cfg.TLS = k.NodeClientConfig("")
+		case k != nil && flag == "to":
+			cfg.TLS = cli.OmitUnacceptedCert(k.ClientConfig())
 		case k != nil:
 			cfg.TLS = k.ClientConfig()
 		}
