@@ -22,8 +22,7 @@ type OperatorFlags struct {
 	discovered    bool // Discover has succeeded at least once
 }
 
-// AddFlags adds the global flags of a command that uses the admin API. Call it after c.RunE is set
-// and after [AddConfirmFlags].
+// AddFlags adds the global flags of a command that uses the admin API. Call it after c.RunE is set.
 func (o *OperatorFlags) AddFlags(c *cobra.Command) {
 	AddDiscoveryFlags(c, &o.Target)
 	AddTokenFlag(c, &o.tokenFile)
@@ -35,10 +34,6 @@ func (o *OperatorFlags) AddFlags(c *cobra.Command) {
 		return o.DescribeOutage(ctx)
 	})
 	AddOutputFlag(c)
-	if c.Flags().Lookup("yes") == nil { // accept --yes even if the command never prompts
-		c.Flags().BoolP("yes", "y", false, "")
-		c.Flags().Lookup("yes").Hidden = true
-	}
 }
 
 // AddTokenFlag adds --token-file for the admin API.

@@ -48,8 +48,9 @@ func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
 	cmd, args := findTarget(root, args)
 	words := wordsOf(cmd, args)
 	switch {
+	case len(words) > 0 && strings.HasPrefix(words[0], cobra.ShellCompRequestCmd): // cobra adds this command later
 	case cmd.HasSubCommands() && len(words) > 0: // report the unknown command, not the flags of the intended one
-		args = append(words[:1], filterFlags(cmd, args, func(f *pflag.Flag) bool { return f != nil && f.Name == "output" })...)
+		args = append(words[:1], filterFlags(cmd, args, isOutputFlag)...)
 	case cmd.HasSubCommands() && cmd.HasParent(), cmd.Name() == "help", wantsHelp(cmd, args):
 		args = append(filterFlags(cmd, args, func(f *pflag.Flag) bool { return f == nil || cmd.Flags().Lookup(f.Name) != nil }), words...)
 	}
@@ -182,6 +183,8 @@ func filterFlags(scope *cobra.Command, args []string, keep func(*pflag.Flag) boo
 	}
 	return kept
 }
+
+func isOutputFlag(f *pflag.Flag) bool { return f != nil && f.Name == "output" }
 
 func wantsHelp(scope *cobra.Command, args []string) bool {
 	help := filterFlags(scope, args, func(f *pflag.Flag) bool { return f != nil && f.Name == "help" })

@@ -43,6 +43,9 @@ func execute(ctx context.Context, root *cobra.Command, args []string) int {
 	if ctx.Err() != nil && (errors.Is(err, context.Canceled) || errors.Is(err, context.Cause(ctx))) {
 		code = cli.ExitInterrupted
 	}
+	if code == cli.ExitUsage && !cli.WantsJSON(cmd) { // an invalid flag may have preceded --output
+		_ = cmd.Flags().Parse(filterFlags(cmd, args, isOutputFlag))
+	}
 	if text := err.Error(); text != "" {
 		cli.PrintFailure(cmd, err, code)
 		cli.PrintFinal(root.ErrOrStderr(), "baton: "+text)

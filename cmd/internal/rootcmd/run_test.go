@@ -97,6 +97,15 @@ func TestGlobalFlagsBeforeAnIncompleteCommand(t *testing.T) {
 	}
 }
 
+func TestShellCompletion(t *testing.T) {
+	expect(t, "__complete queue pu", cli.ExitOK, "purge")
+}
+
+func TestScriptFlagsApplyToAllResults(t *testing.T) {
+	expect(t, "-y version", cli.ExitOK)
+	expect(t, "status --bogus -o json", cli.ExitUsage, `"exit_code": 64`)
+}
+
 func TestHelpStatesTheDefaultTimeout(t *testing.T) {
 	for command, want := range map[string]string{
 		"":                "(the default depends on the command)",

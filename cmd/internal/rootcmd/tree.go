@@ -110,6 +110,10 @@ func applyConventions(c *cobra.Command) {
 		c.Aliases = append(c.Aliases, "ls")
 	}
 	if !c.HasSubCommands() {
+		if c.Flag("yes") == nil && c.Flag("config") == nil { // scripts can pass --yes even if the command never prompts
+			c.Flags().BoolP("yes", "y", false, "")
+			c.Flag("yes").Hidden = true
+		}
 		cli.BindSettings(c)
 		return
 	}
