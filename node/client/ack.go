@@ -17,26 +17,23 @@ func (m *Message) Ack(ctx context.Context) error { return m.ackAndWait(ctx, stom
 func (m *Message) Nack(ctx context.Context) error { return m.ackAndWait(ctx, stomp.CmdNack) }
 
 func (m *Message) ackAndWait(ctx context.Context, command string) error {
-	if _, err := m.s.roundTrip(ctx, m.ackFrame(command)); err != nil {
-		return fmt.Errorf("cannot %s message %s: %w", command, m.ID, err)
-	}
-	return nil
+	_, err := m.s.roundTrip(ctx, m.ackFrame(command))
+	return m.ackError(command, err)
 }
 
 // AckAsync acknowledges the message without waiting for the receipt. done receives nil,
 // [ErrRefused] or [ErrInDoubt]. It runs on a goroutine of the connection and must not block. If
 // AckAsync returns an error, done is not called.
 func (m *Message) AckAsync(done func(error)) error {
-	_, err := m.s.sendWithReceipt(m.sub.ctx, m.ackFrame(stomp.CmdAck), func(err error) {
-		if err != nil {
-			err = fmt.Errorf("cannot ACK message %s: %w", m.ID, err)
-		}
-		done(err)
-	})
-	if err != nil {
-		return fmt.Errorf("cannot ACK message %s: %w", m.ID, err)
+	_, err := m.s.sendWithReceipt(m.sub.ctx, m.ackFrame(stomp.CmdAck), func(err error) { done(m.ackError(stomp.CmdAck, err)) })
+	return m.ackError(stomp.CmdAck, err)
+}
+
+func (m *Message) ackError(command string, err error) error {
+	if err == nil {
+		return nil
 	}
-	return nil
+	return fmt.Errorf("cannot %s message %s: %w", command, m.ID, err)
 }
 
 func (m *Message) ackFrame(command string) *stomp.Frame {

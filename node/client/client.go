@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -30,11 +32,10 @@ type Client struct {
 	current     *session   // nil while disconnected
 	changed     chan struct{}
 	subs        map[string]*Subscription
-	stopErr     error // why runSessions exited; nil while it runs
-	lastDialErr error // error of the latest failed connection attempt
-	connections int   // number of connections established so far
-
-	discovered []string // addresses returned by Config.Discover; guarded by mu
+	stopErr     error    // why runSessions exited; nil while it runs
+	lastDialErr error    // error of the latest failed connection attempt
+	connections int      // number of connections established so far
+	discovered  []string // addresses returned by Config.Discover
 }
 
 // New returns a client that connects in the background. The caller must close it.
@@ -44,8 +45,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	c := &Client{cfg: cfg.withDefaults(), name: rand.Text(), changed: make(chan struct{}), subs: map[string]*Subscription{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.wg.Add(1)
-	go c.runSessions()
+	c.wg.Go(c.runSessions)
 	return c, nil
 }
 
@@ -101,17 +101,6 @@ func (c *Client) Server() string {
 	return c.current.address
 }
 
-// ConnectedAt returns when the current connection was established, or the zero time while the
-// client is disconnected.
-func (c *Client) ConnectedAt() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.current == nil {
-		return time.Time{}
-	}
-	return c.current.at
-}
-
 // Connections returns the number of connections established so far.
 func (c *Client) Connections() int {
 	c.mu.Lock()
@@ -122,7 +111,6 @@ func (c *Client) Connections() int {
 // runSessions connects, and reconnects after each failure, until the client is closed or runs out
 // of attempts.
 func (c *Client) runSessions() {
-	defer c.wg.Done()
 	var next *session
 	for {
 		if next == nil {
@@ -148,9 +136,6 @@ func (c *Client) runSessions() {
 		err := s.err
 		next = s.successor
 		s.mu.Unlock()
-		if c.cfg.OnDisconnect != nil {
-			c.cfg.OnDisconnect(s.address, err)
-		}
 		c.cfg.Logger.Info("disconnected", "server", s.address, "error", err)
 		if c.ctx.Err() != nil {
 			if next != nil {
@@ -172,16 +157,10 @@ func (c *Client) activateSession(s *session) {
 	s.wg.Go(s.runMonitor)
 	c.mu.Lock()
 	c.current = s
-	subs := make([]*Subscription, 0, len(c.subs))
-	for _, sub := range c.subs {
-		subs = append(subs, sub)
-	}
+	subs := slices.Collect(maps.Values(c.subs))
 	close(c.changed)
 	c.changed = make(chan struct{})
 	c.mu.Unlock()
-	if c.cfg.OnConnect != nil {
-		c.cfg.OnConnect(s.address, s.at)
-	}
 	c.cfg.Logger.Info("connected", "server", s.address)
 	for _, sub := range subs {
 		sub.subscribeOn(s)
@@ -262,10 +241,7 @@ func (c *Client) disconnectGracefully(s *session) {
 func (c *Client) Close() error {
 	c.cancel()
 	c.mu.Lock()
-	subs := make([]*Subscription, 0, len(c.subs))
-	for _, sub := range c.subs {
-		subs = append(subs, sub)
-	}
+	subs := slices.Collect(maps.Values(c.subs))
 	c.mu.Unlock()
 	for _, sub := range subs {
 		sub.closeLocally(ErrClosed)

@@ -65,7 +65,6 @@ func TestFindsTheLeader(t *testing.T) {
 	r, err := c.Send(within(t), "/queue/a", "text/plain", []byte("hi"), map[string]string{"k": "v:1"})
 	require.NoError(t, err)
 	require.Equal(t, s.Addr(), r.Server)
-	require.Equal(t, c.ConnectedAt(), r.ConnectedAt)
 	require.True(t, r.At.After(r.ConnectedAt) && r.ConnectedAt.After(began))
 	require.Equal(t, s.Addr(), c.Server())
 }
@@ -74,16 +73,15 @@ func TestSendFailsOver(t *testing.T) {
 	a := serve(t, "127.0.0.1:0", nil)
 	second := freeAddr(t)
 	c := connect(t, client.Config{Addresses: []string{a.Addr(), second}})
-	_, err := c.Send(within(t), "/queue/a", "", []byte("1"), nil)
+	first, err := c.Send(within(t), "/queue/a", "", []byte("1"), nil)
 	require.NoError(t, err)
-	gone := c.ConnectedAt()
 	a.Close()
 	require.Eventually(t, func() bool { return c.Server() == "" }, patience, time.Millisecond)
 	b := serve(t, second, nil)
 	r, err := c.Send(within(t), "/queue/a", "", []byte("2"), nil)
 	require.NoError(t, err)
 	require.Equal(t, b.Addr(), r.Server)
-	require.True(t, r.ConnectedAt.After(gone))
+	require.True(t, r.ConnectedAt.After(first.At))
 	require.Equal(t, 2, c.Connections())
 }
 
@@ -211,24 +209,11 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 	})
 	t.Run("when heart-beats stop", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)
-		lost := make(chan error, 1)
-		c := connect(t, client.Config{
-			Addresses: []string{a.Addr()}, HeartBeat: 60 * time.Millisecond,
-			OnDisconnect: func(_ string, err error) {
-				select {
-				case lost <- err:
-				default:
-				}
-			},
-		})
+		c := connect(t, client.Config{Addresses: []string{a.Addr()}, HeartBeat: 200 * time.Millisecond})
 		require.NoError(t, c.Wait(within(t)))
 		a.Mute(true)
-		select {
-		case err := <-lost:
-			require.ErrorContains(t, err, "no data or heartbeat")
-		case <-time.After(patience):
-			t.Fatal("still connected")
-		}
+		_, err := c.Send(within(t), "/queue/a", "", nil, nil)
+		require.ErrorContains(t, err, "no data or heartbeat")
 	})
 	t.Run("but not for nobody", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)

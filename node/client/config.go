@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -42,7 +43,6 @@ type Config struct {
 
 	Login    string
 	Passcode string
-	VHost    string // host header of CONNECT; by default the host of the address
 	ClientID string // required only for durable subscriptions
 	Name     string // display name in the list of clients; need not be unique
 
@@ -64,25 +64,17 @@ type Config struct {
 	HeartBeat      time.Duration // requested interval in both directions; default 1 s, negative disables heartbeats
 	Resend         bool          // Send retries an in-doubt message with deduplication until its context ends
 
-	OnConnect    func(server string, at time.Time) // the callbacks are called in order and must not block
-	OnDisconnect func(server string, err error)
-	Dial         func(ctx context.Context, network, address string) (net.Conn, error)
-	Logger       *slog.Logger
+	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
+	Logger *slog.Logger
 }
 
 func (c Config) withDefaults() Config {
-	def := func(v *time.Duration, d time.Duration) {
-		if *v == 0 {
-			*v = d
-		}
-	}
-	def(&c.InitialReconnectDelay, 10*time.Millisecond)
-	def(&c.MaxReconnectDelay, time.Second)
-	def(&c.ConnectTimeout, time.Second)
-	def(&c.ReceiptTimeout, 30*time.Second)
-	def(&c.ProbeAfter, 300*time.Millisecond)
-	def(&c.HeartBeat, time.Second)
-	c.MaxReconnectDelay = max(c.MaxReconnectDelay, c.InitialReconnectDelay)
+	c.InitialReconnectDelay = cmp.Or(c.InitialReconnectDelay, 10*time.Millisecond)
+	c.MaxReconnectDelay = max(cmp.Or(c.MaxReconnectDelay, time.Second), c.InitialReconnectDelay)
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, time.Second)
+	c.ReceiptTimeout = cmp.Or(c.ReceiptTimeout, 30*time.Second)
+	c.ProbeAfter = cmp.Or(c.ProbeAfter, 300*time.Millisecond)
+	c.HeartBeat = cmp.Or(c.HeartBeat, time.Second)
 	if c.Dial == nil {
 		c.Dial = (&net.Dialer{}).DialContext
 	}
@@ -111,13 +103,13 @@ func (c Config) Validate() error {
 			return err
 		}
 	}
-	for _, s := range []string{c.Login, c.Passcode, c.VHost, c.ClientID} {
+	for _, s := range []string{c.Login, c.Passcode, c.ClientID} {
 		if strings.ContainsAny(s, "\r\n\x00") {
-			return fmt.Errorf("the user name, password, host and client ID must not contain a line break or a NUL byte")
+			return errors.New("the user name, password and client ID must not contain a line break or a NUL byte")
 		}
 	}
 	if c.InitialReconnectDelay < 0 || c.MaxReconnectDelay < 0 || c.MaxReconnectAttempts < 0 || c.ProbeAfter < 0 {
-		return fmt.Errorf("reconnect delays and attempts must not be negative")
+		return errors.New("reconnect delays and attempts must not be negative")
 	}
 	return nil
 }

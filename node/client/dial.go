@@ -94,16 +94,16 @@ func (c *Client) dialWithRetry(ctx context.Context, address string, tries int, f
 			release()
 			return s, nil
 		}
+		err = fmt.Errorf("cannot connect to %s: %w", address, err)
 		if errors.Is(err, errHandshakeTimeout) {
 			timeout = min(2*timeout, handshakeTimeoutMax)
 		}
 		c.recordDialError(err)
-		last := tries > 0 && n >= tries || fatal && isPermanent(err) || ctx.Err() != nil
-		next := min(max(time.Since(began)/8, c.cfg.InitialReconnectDelay), c.cfg.MaxReconnectDelay)
-		if last {
+		if tries > 0 && n >= tries || fatal && isPermanent(err) || ctx.Err() != nil {
 			release()
 			return nil, err
 		}
+		next := min(max(time.Since(began)/8, c.cfg.InitialReconnectDelay), c.cfg.MaxReconnectDelay)
 		again := time.Now().Add(time.Duration(float64(next) * (0.75 + rand.Float64()/2)))
 		if !sleep.For(ctx, time.Until(again)) {
 			// The dial was cancelled, usually because another address succeeded. Hold the slot a
@@ -133,50 +133,42 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 	raw, err := c.cfg.Dial(dialing, "tcp", address)
 	cancel()
 	if err != nil {
-		return nil, fmt.Errorf("cannot connect to %s: %w", address, err)
+		return nil, err
 	}
 	ctx, cancel = context.WithDeadline(ctx, began.Add(timeout))
 	defer cancel()
 	defer func() {
 		if err != nil {
 			raw.Close()
+			if ctx.Err() == context.DeadlineExceeded && !errors.Is(err, ErrRefused) {
+				err = fmt.Errorf("%w within %v", errHandshakeTimeout, timeout)
+			}
 		}
 	}()
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
-	wire := raw
+	conn := &activityConn{Conn: raw}
 	if c.cfg.Secure {
-		if wire, err = c.handshakeTLS(ctx, raw, address); err != nil {
-			if ctx.Err() == context.DeadlineExceeded {
-				err = fmt.Errorf("%w within %v", errHandshakeTimeout, timeout)
-			}
-			return nil, fmt.Errorf("cannot connect to %s: %w", address, err)
+		if conn.Conn, err = c.handshakeTLS(ctx, raw, address); err != nil {
+			return nil, err
 		}
 	}
-	conn := &activityConn{Conn: wire}
 	if _, err := conn.Write(c.connectFrame(address)); err != nil {
-		return nil, fmt.Errorf("cannot connect to %s: %w", address, err)
+		return nil, err
 	}
 	frames := stomp.NewDecoder(conn, frameLimits)
 	f, err := frames.Next()
 	if err == nil && !stop() {
 		err = context.Cause(ctx)
 	}
-	if err != nil {
-		if no, ok := errors.AsType[*net.OpError](err); ok && no.Op == remoteError {
-			// TLS 1.3 reports this only after the handshake.
-			err = fmt.Errorf("%w: the client certificate is missing, or the broker rejected it (%w)", ErrUntrusted, err)
-		}
-		if ctx.Err() == context.DeadlineExceeded {
-			err = fmt.Errorf("%w within %v", errHandshakeTimeout, timeout)
-		}
-		return nil, fmt.Errorf("cannot connect to %s: %w", address, err)
-	}
-	switch f.Command {
-	case stomp.CmdConnected:
-	case stomp.CmdError:
-		return nil, fmt.Errorf("cannot connect to %s: %w: %s", address, ErrRefused, errorText(f))
-	default:
-		return nil, fmt.Errorf("cannot connect to %s: received a %s frame instead of CONNECTED", address, f.Command)
+	switch alert, ok := errors.AsType[*net.OpError](err); {
+	case ok && alert.Op == remoteError: // TLS 1.3 reports a rejected certificate only after the handshake
+		return nil, fmt.Errorf("%w: the client certificate is missing, or the broker rejected it (%w)", ErrUntrusted, err)
+	case err != nil:
+		return nil, err
+	case f.Command == stomp.CmdError:
+		return nil, fmt.Errorf("%w: %s", ErrRefused, errorText(f))
+	case f.Command != stomp.CmdConnected:
+		return nil, fmt.Errorf("received a %s frame instead of CONNECTED", f.Command)
 	}
 	return newSession(c, conn, frames, address, f), nil
 }
@@ -212,10 +204,7 @@ const remoteError = "remote error"
 // connectFrame returns the encoded CONNECT frame. Its headers are not escaped, so Config.Validate
 // rejects line breaks in them.
 func (c *Client) connectFrame(address string) []byte {
-	host := c.cfg.VHost
-	if host == "" {
-		host, _, _ = net.SplitHostPort(address)
-	}
+	host, _, _ := net.SplitHostPort(address)
 	beat := max(0, c.cfg.HeartBeat)
 	f := &stomp.Frame{Command: stomp.CmdConnect, Headers: []stomp.Header{
 		{Name: "accept-version", Value: "1.1,1.2"}, {Name: "host", Value: host},

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -54,12 +55,7 @@ func (s *session) isOverdue(now time.Time) bool {
 // probeOtherNodes dials all other addresses for up to ProbeAfter. If one accepts, that node is the
 // newer leader, so the session ends and passes the new connection on as its successor.
 func (s *session) probeOtherNodes() {
-	var others []string
-	for _, a := range s.c.knownAddresses() {
-		if a != s.address {
-			others = append(others, a)
-		}
-	}
+	others := slices.DeleteFunc(s.c.knownAddresses(), func(a string) bool { return a == s.address })
 	if len(others) == 0 {
 		return
 	}

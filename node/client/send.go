@@ -89,22 +89,37 @@ func sendFrame(destination, contentType string, body []byte, headers map[string]
 	return f
 }
 
-func (c *Client) sendOnce(ctx context.Context, destination, contentType string, body []byte, headers map[string]string) (Receipt, error) {
+func (c *Client) sendOnce(ctx context.Context, destination, contentType string, body []byte, headers map[string]string) (r Receipt, err error) {
 	f := sendFrame(destination, contentType, body, headers)
+	err = c.withSession(ctx, func(s *session) error {
+		at, err := s.roundTrip(ctx, f)
+		if err == nil {
+			r = Receipt{Server: s.address, ConnectedAt: s.at, At: at}
+		}
+		return err
+	})
+	return r, sendError(destination, err)
+}
+
+// withSession calls send with the current connection. If that connection ends before the frame is
+// queued, it calls send again with the next one.
+func (c *Client) withSession(ctx context.Context, send func(*session) error) error {
 	for {
 		s, err := c.awaitSession(ctx)
 		if err != nil {
-			return Receipt{}, fmt.Errorf("send to %s failed: %w", destination, err)
+			return err
 		}
-		at, err := s.roundTrip(ctx, f)
-		if errors.Is(err, ErrStale) {
-			continue // the connection ended before the frame was queued
+		if err := send(s); !errors.Is(err, ErrStale) {
+			return err
 		}
-		if err != nil {
-			return Receipt{}, fmt.Errorf("send to %s failed: %w", destination, err)
-		}
-		return Receipt{Server: s.address, ConnectedAt: s.at, At: at}, nil
 	}
+}
+
+func sendError(destination string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("send to %s failed: %w", destination, err)
 }
 
 // SendAsync sends a message without waiting for its receipt. done receives nil, [ErrRefused] or
@@ -114,25 +129,10 @@ func (c *Client) sendOnce(ctx context.Context, destination, contentType string, 
 // SendAsync ignores [Config.Resend]. The caller must limit the number of unconfirmed messages.
 func (c *Client) SendAsync(ctx context.Context, destination, contentType string, body []byte, headers map[string]string, done func(error)) error {
 	f := sendFrame(destination, contentType, body, headers)
-	for {
-		s, err := c.awaitSession(ctx)
-		if err != nil {
-			return fmt.Errorf("send to %s failed: %w", destination, err)
-		}
-		_, err = s.sendWithReceipt(ctx, f, func(err error) {
-			if err != nil {
-				err = fmt.Errorf("send to %s failed: %w", destination, err)
-			}
-			done(err)
-		})
-		if errors.Is(err, ErrStale) {
-			continue // the connection ended before the frame was queued
-		}
-		if err != nil {
-			return fmt.Errorf("send to %s failed: %w", destination, err)
-		}
-		return nil
-	}
+	return sendError(destination, c.withSession(ctx, func(s *session) error {
+		_, err := s.sendWithReceipt(ctx, f, func(err error) { done(sendError(destination, err)) })
+		return err
+	}))
 }
 
 // frameError converts an ERROR frame to an error.
@@ -165,6 +165,6 @@ func (s *session) roundTrip(ctx context.Context, f *stomp.Frame) (at time.Time, 
 	case <-ctx.Done():
 		err = fmt.Errorf("%w: %w", ErrInDoubt, ctx.Err())
 	}
-	s.cancelReceipt(id)
+	s.takePending(id)
 	return at, err
 }

@@ -130,10 +130,8 @@ func (s *session) closeWithError(err error) {
 
 // enqueueFrame passes a frame to the writer. If it returns an error, the frame is never sent.
 func (s *session) enqueueFrame(ctx context.Context, f *stomp.Frame) error {
-	select {
-	case <-s.done:
+	if !s.isAlive() {
 		return ErrStale
-	default:
 	}
 	select {
 	case s.out <- f:
@@ -158,7 +156,7 @@ func (s *session) sendWithReceipt(ctx context.Context, f *stomp.Frame, done func
 	s.pending[id] = pendingReceipt{at: time.Now(), done: done}
 	s.mu.Unlock()
 	if err := s.enqueueFrame(ctx, f); err != nil {
-		if s.cancelReceipt(id) {
+		if _, ok := s.takePending(id); ok {
 			return id, err
 		}
 		// The session has ended concurrently, and closeWithError calls done.
@@ -166,16 +164,8 @@ func (s *session) sendWithReceipt(ctx context.Context, f *stomp.Frame, done func
 	return id, nil
 }
 
-// cancelReceipt stops waiting for a receipt. It returns false if the callback has been called or is
+// takePending removes a pending receipt. It returns false if the callback has been called or is
 // about to be called.
-func (s *session) cancelReceipt(id string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	_, ok := s.pending[id]
-	delete(s.pending, id)
-	return ok
-}
-
 func (s *session) takePending(id string) (pendingReceipt, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

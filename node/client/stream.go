@@ -51,7 +51,7 @@ func (t *Stream) Send(ctx context.Context, destination, contentType string, body
 			return t.awaitReceipts(ctx, t.window-1)
 		}
 		if !errors.Is(err, ErrStale) {
-			return errors.Join(t.awaitReceipts(ctx, 0), fmt.Errorf("send to %s failed: %w", destination, err))
+			return errors.Join(t.awaitReceipts(ctx, 0), sendError(destination, err))
 		}
 		// Resolve the in-doubt messages before using a new connection, to preserve the order.
 		if err := t.awaitReceipts(ctx, 0); err != nil {

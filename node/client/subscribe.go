@@ -13,11 +13,9 @@ import (
 // AckMode is the acknowledgement mode of a subscription.
 type AckMode string
 
-// AckAuto acknowledges on delivery. With AckClient an ACK is cumulative, and with AckIndividual it
-// covers one message.
+// AckAuto acknowledges on delivery. With AckIndividual, each message needs its own ACK.
 const (
 	AckAuto       AckMode = "auto"
-	AckClient     AckMode = "client"
 	AckIndividual AckMode = "client-individual"
 )
 
@@ -77,7 +75,7 @@ func WithHeader(name, value string) Option {
 // [AckAuto] mode they are still passed to the handler. A handler in that mode must not send through
 // this client, because a full buffer would block the receipt.
 func (c *Client) Subscribe(ctx context.Context, destination string, mode AckMode, prefetch int, handler func(*Message), opts ...Option) (*Subscription, error) {
-	if mode != AckAuto && mode != AckClient && mode != AckIndividual {
+	if mode != AckAuto && mode != AckIndividual {
 		return nil, fmt.Errorf("unknown ack mode %q", mode)
 	}
 	if prefetch <= 0 {
@@ -102,9 +100,8 @@ func (c *Client) Subscribe(ctx context.Context, destination string, mode AckMode
 	}
 	c.subs[sub.id] = sub
 	s := c.current
-	c.wg.Add(1)
+	c.wg.Go(sub.runHandler)
 	c.mu.Unlock()
-	go sub.runHandler()
 	if s != nil {
 		sub.subscribeOn(s)
 	}
@@ -201,7 +198,6 @@ func (c *Client) deliverMessage(s *session, f *stomp.Frame) {
 }
 
 func (sub *Subscription) runHandler() {
-	defer sub.c.wg.Done()
 	defer close(sub.done)
 	for {
 		select {

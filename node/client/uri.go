@@ -46,24 +46,15 @@ func ParseURI(s string) (Config, error) {
 	if err := c.parseOptions(options); err != nil {
 		return Config{}, err
 	}
-	if err := c.parseAddressList(list); err != nil {
-		return Config{}, err
+	if strings.Count(list, ",") >= addressesMax {
+		return Config{}, fmt.Errorf("%w: more than %d addresses", ErrURI, addressesMax)
 	}
-	return c, nil
-}
-
-// parseAddressList adds the addresses of a comma-separated list of stomp://host:port or host:port.
-func (c *Config) parseAddressList(s string) error {
-	parts := strings.Split(s, ",")
-	if len(parts) > addressesMax {
-		return fmt.Errorf("%w: more than %d addresses", ErrURI, addressesMax)
-	}
-	for _, p := range parts {
-		if err := c.addAddress(strings.TrimSpace(p)); err != nil {
-			return err
+	for address := range strings.SplitSeq(list, ",") {
+		if err := c.addAddress(strings.TrimSpace(address)); err != nil {
+			return Config{}, err
 		}
 	}
-	return nil
+	return c, nil
 }
 
 func (c *Config) addAddress(s string) error {
@@ -108,11 +99,8 @@ func (c *Config) addAddress(s string) error {
 
 func checkAddress(a string) error {
 	host, port, err := net.SplitHostPort(a)
-	if err != nil {
-		return fmt.Errorf("%w: %q is not in the form host:port", ErrURI, a)
-	}
-	n, err := strconv.ParseUint(port, 10, 16)
-	if err != nil || n == 0 || host == "" || strings.ContainsAny(host, " \t\r\n\x00/?#@") {
+	n, portErr := strconv.ParseUint(port, 10, 16)
+	if err != nil || portErr != nil || n == 0 || host == "" || strings.ContainsAny(host, " \t\r\n\x00/?#@") {
 		return fmt.Errorf("%w: %q is not in the form host:port", ErrURI, a)
 	}
 	return nil

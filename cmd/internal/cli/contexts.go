@@ -126,7 +126,7 @@ func applyContext(fs *pflag.FlagSet, name string) error {
 			_ = fs.SetAnnotation(f.Name, inherited, nil) // the flag exists
 		}
 	})
-	return applyFile(fs, &ConfigFile{path: path}, given)
+	return (&ConfigFile{path: path}).load(fs, given)
 }
 
 // SettingsName is the name of the configuration file in the directory of a node or an operator.

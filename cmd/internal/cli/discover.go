@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -143,21 +144,17 @@ func ReadTree(ctx context.Context, at Target) (group.Snapshot, error) {
 	for {
 		select {
 		case s := <-o.Updates():
-			if s.Connected && s.Cluster == nil && len(s.Members) == 0 && s.Err == nil {
+			switch {
+			case s.Connected && s.Cluster == nil && len(s.Members) == 0 && s.Err == nil:
 				return s, noClusterError(at)
-			}
-			if errors.Is(s.Err, zkclient.ErrAuth) {
+			case errors.Is(s.Err, zkclient.ErrAuth):
 				return s, ZKAuthError(at)
-			}
-			if s.Connected {
+			case s.Connected:
 				return s, s.Err
 			}
 		case <-ctx.Done():
 			s := o.Snapshot()
-			if s.Err != nil {
-				return s, s.Err
-			}
-			return s, noClusterError(at)
+			return s, cmp.Or(s.Err, noClusterError(at))
 		}
 	}
 }
@@ -291,9 +288,7 @@ func (d Cluster) RunningView() election.View {
 }
 
 // Leader returns the node that reports itself as leader with the highest epoch.
-func (d Cluster) Leader() (Node, bool) {
-	var found Node
-	ok := false
+func (d Cluster) Leader() (found Node, ok bool) {
 	for _, n := range d.Nodes {
 		if n.Err == nil && n.Status.Role == adminapi.RoleLeader && (!ok || n.Status.Epoch > found.Status.Epoch) {
 			found, ok = n, true

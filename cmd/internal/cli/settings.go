@@ -99,7 +99,7 @@ func applySettings(fs *pflag.FlagSet) error {
 		}
 	}
 	if f := fs.Lookup("config"); f != nil && f.Value.String() != "" {
-		return applyFile(fs, f.Value.(*ConfigFile), given)
+		return f.Value.(*ConfigFile).load(fs, given)
 	}
 	return nil
 }
@@ -119,14 +119,14 @@ func (c *ConfigFile) Set(s string) error { c.path = s; return nil }
 // configuration file.
 var relativePathFlags = []string{"tls", "zk-tls", "ca", "cert", "users", "zk-password-file", "token-file", "repl-token-file", "admin-token-file", "passcode-file"}
 
-func applyFile(fs *pflag.FlagSet, file *ConfigFile, given map[string]bool) error {
-	path := file.path
-	b, err := os.ReadFile(path)
+// load reads the file and applies its settings to the flags that are not in given.
+func (c *ConfigFile) load(fs *pflag.FlagSet, given map[string]bool) error {
+	text, err := os.ReadFile(c.path)
 	if err != nil {
 		return fmt.Errorf("read --config: %w", err)
 	}
-	if err := file.apply(fs, b, given); err != nil {
-		return fmt.Errorf("--config %s, %w", path, err)
+	if err := c.apply(fs, text, given); err != nil {
+		return fmt.Errorf("--config %s, %w", c.path, err)
 	}
 	return nil
 }

@@ -70,9 +70,6 @@ func (p *Target) Args() string {
 func AddDiscoveryFlags(c *cobra.Command, p *Target) {
 	AddClusterFlags(c, p)
 	run := c.RunE
-	if run == nil {
-		panic("AddDiscoveryFlags: " + c.Name() + " has no RunE yet")
-	}
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := p.Locate(cmd); err != nil {
 			return err
@@ -147,13 +144,8 @@ func (p *Target) updatePath() {
 
 type zkServersFlag struct{ *Target }
 
-func (p zkServersFlag) Type() string { return "host:port,..." }
-func (p zkServersFlag) String() string {
-	if p.Target == nil {
-		return ""
-	}
-	return strings.Join(p.Servers, ",") + p.chroot
-}
+func (p zkServersFlag) Type() string   { return "host:port,..." }
+func (p zkServersFlag) String() string { return strings.Join(p.Servers, ",") + p.chroot }
 
 func (p zkServersFlag) Set(s string) (err error) {
 	p.Servers, p.chroot, err = zkclient.ParseServers(s)
@@ -163,13 +155,8 @@ func (p zkServersFlag) Set(s string) (err error) {
 
 type zkPathFlag struct{ *Target }
 
-func (p zkPathFlag) Type() string { return "string" }
-func (p zkPathFlag) String() string {
-	if p.Target == nil {
-		return ""
-	}
-	return p.relativePath
-}
+func (p zkPathFlag) Type() string   { return "string" }
+func (p zkPathFlag) String() string { return p.relativePath }
 
 func (p zkPathFlag) Set(s string) error {
 	p.relativePath = s
@@ -191,10 +178,7 @@ func AddLaunchZKFlag(fs *pflag.FlagSet, cfg *cluster.Config) {
 }
 
 func (f zkFlag) String() string {
-	switch {
-	case f.cfg == nil:
-		return ""
-	case f.cfg.Ensemble > 0:
+	if f.cfg.Ensemble > 0 {
 		return ensembleKeyword + ":" + strconv.Itoa(f.cfg.Ensemble)
 	}
 	return strings.Join(f.cfg.ZooKeeper, ",") + f.cfg.ZKRoot

@@ -9,10 +9,8 @@ import (
 	"baton/cmd/internal/cli"
 )
 
-const (
-	// maxLogBuffer is the maximum size of unwritten log output, in bytes.
-	maxLogBuffer = 1 << 20
-)
+// maxLogBuffer is the maximum size of unwritten log output, in bytes.
+const maxLogBuffer = 1 << 20
 
 var newline = []byte{'\n'}
 
@@ -35,8 +33,8 @@ type logWriter struct {
 }
 
 // newLogWriter starts a goroutine that writes to the stream. The caller must close the result.
-func newLogWriter(to io.Writer, gap func(dropped uint64) []byte) *logWriter {
-	l := &logWriter{to: to, dropNotice: gap, wake: make(chan struct{}, 1), done: make(chan struct{})}
+func newLogWriter(to io.Writer, dropNotice func(dropped uint64) []byte) *logWriter {
+	l := &logWriter{to: to, dropNotice: dropNotice, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	go l.writeLoop()
 	return l
 }

@@ -1,8 +1,10 @@
 package servercmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"path/filepath"
@@ -46,18 +48,18 @@ watches and quotas.`,
 			if tick < 5*time.Millisecond || servers > 0 && cmd.Flags().Changed("tick-time") {
 				return cli.UsageError("--tick-time is %v: use at least 5ms, and not with --ensemble", tick)
 			}
+			ctx, err := withParent(cmd.Context(), parentFD)
+			if err != nil {
+				return err
+			}
 			if servers > 0 {
-				return runEnsemble(cmd, servers, listen, dir, parentFD, logger)
+				return runEnsemble(ctx, cmd.OutOrStdout(), servers, listen, dir, logger)
 			}
 			s, err := devserver.Start(devserver.Config{Listen: listen, DataDir: dir, TickTime: tick, Logger: logger})
 			if err != nil {
 				return err
 			}
 			defer s.Close()
-			ctx, err := withParent(cmd.Context(), parentFD)
-			if err != nil {
-				return err
-			}
 			fmt.Fprintln(cmd.OutOrStdout(), "listening on", s.Addr())
 			select {
 			case <-ctx.Done():
@@ -78,8 +80,8 @@ watches and quotas.`,
 	return c
 }
 
-// runEnsemble runs real ZooKeeper servers until the command is interrupted or its parent exits.
-func runEnsemble(cmd *cobra.Command, servers int, listen, dir string, parentFD int, logger *slog.Logger) error {
+// runEnsemble runs real ZooKeeper servers until ctx ends.
+func runEnsemble(ctx context.Context, out io.Writer, servers int, listen, dir string, logger *slog.Logger) error {
 	host, port, err := net.SplitHostPort(listen)
 	number, numberErr := strconv.Atoi(port)
 	if err != nil || numberErr != nil || host != "127.0.0.1" {
@@ -93,23 +95,19 @@ func runEnsemble(cmd *cobra.Command, servers int, listen, dir string, parentFD i
 		return cli.UsageError("--data-dir: %w", err)
 	}
 	e, err := ensemble.Open(ensemble.Config{Servers: servers, Dir: abs, BasePort: number, Logger: logger})
+	if errors.Is(err, ensemble.ErrConfig) {
+		return cli.Exit(cli.ExitUsage, err)
+	}
 	if err != nil {
-		if errors.Is(err, ensemble.ErrConfig) {
-			err = cli.Exit(cli.ExitUsage, err)
-		}
 		return err
 	}
-	ctx, err := withParent(cmd.Context(), parentFD)
-	if err == nil {
-		err = e.Start()
-	}
-	if err == nil {
+	if err = e.Start(); err == nil {
 		err = e.Await(ctx)
 	}
 	if err == nil {
-		fmt.Fprintln(cmd.OutOrStdout(), "listening on", strings.Join(e.Addresses(), ","))
+		fmt.Fprintln(out, "listening on", strings.Join(e.Addresses(), ","))
 		<-ctx.Done()
-	} else if ctx != nil && ctx.Err() != nil {
+	} else if ctx.Err() != nil {
 		err = nil // an interruption during startup is not an error
 	}
 	return errors.Join(err, e.Close())

@@ -3,7 +3,9 @@ package cli
 import (
 	"cmp"
 	"strconv"
+	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
@@ -46,4 +48,44 @@ func currentName(f *pflag.Flag) string {
 		return a.target.Name
 	}
 	return f.Name
+}
+
+const sectionAnnotation = "baton-section"
+
+// FlagSection calls add, and lists the flags that it adds to c under title in the help.
+func FlagSection(c *cobra.Command, title string, add func()) {
+	fs, before := c.Flags(), map[string]bool{}
+	fs.VisitAll(func(f *pflag.Flag) { before[f.Name] = true })
+	add()
+	fs.VisitAll(func(f *pflag.Flag) {
+		if !before[f.Name] {
+			_ = fs.SetAnnotation(f.Name, sectionAnnotation, []string{title}) // the flag exists
+		}
+	})
+}
+
+// SectionOf returns the title that [FlagSection] gave to a flag, or "".
+func SectionOf(f *pflag.Flag) string {
+	if title := f.Annotations[sectionAnnotation]; len(title) > 0 {
+		return title[0]
+	}
+	return ""
+}
+
+// CommaList is a flag value that holds a comma-separated list. Repeating the flag replaces the
+// list.
+type CommaList []string
+
+func (l *CommaList) String() string { return strings.Join(*l, ",") }
+
+func (l *CommaList) Type() string { return "list" }
+
+func (l *CommaList) Set(s string) error {
+	*l = nil
+	for p := range strings.SplitSeq(s, ",") {
+		if p = strings.TrimSpace(p); p != "" {
+			*l = append(*l, p)
+		}
+	}
+	return nil
 }
