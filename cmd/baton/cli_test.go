@@ -76,7 +76,7 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 		{"status --zk 127.0.0.1:1/a,127.0.0.1:2/a", `for "--zk" flag: path "/a,127.0.0.1:2/a" contains a comma`},
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --sync tape", "tape"},
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --replicas many", `invalid argument "many" for "--replicas"`},
-		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --repl-token-file " + open, "can be read by others (mode 0644): run chmod 600"},
+		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --repl-token-file " + open, "is accessible to other users (mode 0644): run chmod 600"},
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --log-level loud", `--log-level is "loud": use debug, info, warn or error`},
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --listen-repl 0.0.0.0:1", "create certificates with baton cluster init"},
 		{"dev zookeeper --ensemble 3", "--ensemble needs --data-dir"},
@@ -230,7 +230,7 @@ func TestCommandsReportUnreachableCluster(t *testing.T) {
 	for _, args := range []string{"status --zk 127.0.0.1:1", "cluster transfer-leader --zk 127.0.0.1:1", "node stop n1 --zk 127.0.0.1:1"} {
 		t.Run(args, func(t *testing.T) {
 			t.Parallel() // each command retries for seconds
-			baton(t, "", strings.Fields(args)...).refused(t, 3, "ZooKeeper does not answer (127.0.0.1:1: ", "baton dev zookeeper")
+			baton(t, "", strings.Fields(args)...).refused(t, 3, "ZooKeeper is unreachable (127.0.0.1:1: ", "baton dev zookeeper")
 		})
 	}
 	for _, args := range []string{"status", "cluster transfer-leader", "node stop n1"} {

@@ -69,7 +69,7 @@ func (d Cluster) Outage() string {
 		return ok && n.Err == nil
 	})
 	if len(unreachable) == 0 {
-		return "no node leads"
+		return "the cluster has no leader"
 	}
 	return "no leader (unreachable: " + strings.Join(unreachable, ", ") + ")"
 }

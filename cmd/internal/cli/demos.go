@@ -65,7 +65,7 @@ func StateDir() (string, error) {
 	}
 	home, err := os.UserHomeDir()
 	if err != nil {
-		return "", fmt.Errorf("find a place for recordings: %w; name a file with --record", err)
+		return "", fmt.Errorf("cannot locate the state directory: %w; set XDG_STATE_HOME", err)
 	}
 	return filepath.Join(home, ".local", "state", "baton"), nil
 }

@@ -73,7 +73,7 @@ func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Clien
 }
 
 func zkUnreachableError(tried string) error {
-	return Exit(ExitUnreachable, fmt.Errorf("ZooKeeper does not answer (%s): check --zk, or start one for development with: baton dev zookeeper", tried))
+	return Exit(ExitUnreachable, fmt.Errorf("ZooKeeper is unreachable (%s): check --zk, or start one for development with: baton dev zookeeper", tried))
 }
 
 // probeServers dials each server. It returns a description of the results and reports whether all
@@ -96,9 +96,9 @@ func probeServers(ctx context.Context, servers []string, one bool) (tried string
 				}
 				said[i] = s + ": connected, but it is not a ZooKeeper server or has no quorum"
 			case refused[i]:
-				said[i] = s + ": nothing listens there"
+				said[i] = s + ": connection refused"
 			default:
-				said[i] = s + ": no connection within a second"
+				said[i] = s + ": connection timed out"
 			}
 		})
 	}
@@ -166,9 +166,9 @@ func noClusterError(at Target) error {
 // ZKAuthError returns the usage error for missing or wrong ZooKeeper credentials.
 func ZKAuthError(at Target) error {
 	if at.ZKPasswordFile == "" {
-		return UsageError("%s in ZooKeeper is protected by a password: give the file that the nodes have with --zk-password-file", at.Path)
+		return UsageError("%s in ZooKeeper requires authentication: pass the nodes' password file with --zk-password-file", at.Path)
 	}
-	return UsageError("%s in ZooKeeper is not for the user and password in --zk-password-file %s: give the file that the nodes have", at.Path, at.ZKPasswordFile)
+	return UsageError("%s in ZooKeeper denies access to the credentials in --zk-password-file %s: use the same file as the nodes", at.Path, at.ZKPasswordFile)
 }
 
 // Discover reads the cluster's state from ZooKeeper and requests the status of every node. With
@@ -208,12 +208,12 @@ func QueryNodes(ctx context.Context, at Target, snap group.Snapshot) (Cluster, e
 func (n *Node) queryMember(ctx context.Context, at Target) {
 	m := n.Member.Data
 	if m.Admin == "" {
-		n.Err = errors.New("publishes no admin address")
+		n.Err = errors.New("the node does not publish an admin address")
 		return
 	}
 	n.requestStatus(ctx, at)
 	if n.Err == nil && n.Status.Node != m.Node {
-		n.Err = fmt.Errorf("%w: %s advertises %s, but %s answers there: start %s with an address in --listen-admin that other machines can reach", ErrWrongNode, m.Node, m.Admin, n.Status.Node, m.Node)
+		n.Err = fmt.Errorf("%w: %s advertises %s, but that address belongs to %s: restart %s with a --listen-admin address that other machines can reach", ErrWrongNode, m.Node, m.Admin, n.Status.Node, m.Node)
 	}
 }
 
@@ -298,4 +298,4 @@ func (d Cluster) Leader() (found Node, ok bool) {
 }
 
 // MemberDown is the text that describes a member without a ZooKeeper session.
-const MemberDown = "is down or cut off"
+const MemberDown = "is down or partitioned"

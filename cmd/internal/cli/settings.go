@@ -123,7 +123,7 @@ var relativePathFlags = []string{"tls", "zk-tls", "ca", "cert", "users", "zk-pas
 func (c *ConfigFile) load(fs *pflag.FlagSet, given map[string]bool) error {
 	text, err := os.ReadFile(c.path)
 	if err != nil {
-		return fmt.Errorf("read --config: %w", err)
+		return fmt.Errorf("cannot read --config: %w", err)
 	}
 	if err := c.apply(fs, text, given); err != nil {
 		return fmt.Errorf("--config %s, %w", c.path, err)
@@ -188,7 +188,7 @@ func ReadSecret(flag, path string) (string, error) {
 		return "", UsageError("--%s: %w", flag, err)
 	}
 	if st.Mode().Perm()&0o007 != 0 {
-		return "", UsageError("--%s %s can be read by others (mode %#o): run chmod 600 %s", flag, path, st.Mode().Perm(), path)
+		return "", UsageError("--%s %s is accessible to other users (mode %#o): run chmod 600 %s", flag, path, st.Mode().Perm(), path)
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {

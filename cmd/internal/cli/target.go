@@ -190,7 +190,7 @@ func (f zkFlag) Set(s string) (err error) {
 	f.cfg.Ensemble = 0
 	word, number, counted := strings.Cut(s, ":")
 	if strings.Contains(s, ensembleKeyword+",") {
-		return UsageError("%q starts servers: it stands alone", ensembleKeyword)
+		return UsageError("%q cannot be combined with server addresses", ensembleKeyword)
 	}
 	if word != ensembleKeyword {
 		f.cfg.ZooKeeper, f.cfg.ZKRoot, err = zkclient.ParseServers(s)

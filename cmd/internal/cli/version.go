@@ -24,7 +24,7 @@ func readBuildInfo() (b buildInfo) {
 		case s.Key == "vcs.revision":
 			b.commit = s.Value
 		case s.Key == "vcs.modified" && s.Value == "true":
-			changed = ", changed since"
+			changed = " (modified)"
 		}
 	}
 	if b.version == "(devel)" && len(b.commit) >= 12 {

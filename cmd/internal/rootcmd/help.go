@@ -26,8 +26,8 @@ const (
 var globalFlags = []string{"output", "yes", "timeout", "cluster", "endpoints", "zk", "zk-path", "zk-tls", "zk-password-file",
 	"ca", "cert", "token-file", "login", "passcode-file", "help", "version"}
 
-const globalFlagsHelp = `Global flags can come before or after the command. A command that has no use for
-one rejects it. Most flags can also be set in the environment, such as
+const globalFlagsHelp = `Global flags can come before or after the command. Each command's help lists the
+ones that it accepts. Most flags can also be set in the environment, such as
 BATON_ZK_PATH for --zk-path. Destructive commands ask for confirmation on a
 terminal, and accept --yes and --dry-run.`
 

@@ -26,7 +26,7 @@ touch the data directory. The exit code is 64 if the configuration is invalid.`,
 				return nil
 			}
 			if cmd.Flags().Changed("config") {
-				return cli.UsageError("give FILE or --config, not both")
+				return cli.UsageError("FILE and --config cannot be used together")
 			}
 			return cmd.Flags().Set("config", args[0])
 		},

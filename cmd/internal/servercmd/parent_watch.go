@@ -11,7 +11,7 @@ import (
 // addParentFlag adds the hidden flag --parent-fd, which the demo supervisor passes to its child
 // processes.
 func addParentFlag(c *cobra.Command, fd *int) {
-	c.Flags().IntVar(fd, "parent-fd", 0, "stop when the pipe at this descriptor closes; given by baton demo to its nodes")
+	c.Flags().IntVar(fd, "parent-fd", 0, "stop when the pipe at this descriptor closes; baton demo sets it for its nodes")
 	_ = c.Flags().MarkHidden("parent-fd")
 }
 

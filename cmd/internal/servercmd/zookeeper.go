@@ -46,7 +46,7 @@ watches and quotas.`,
 			}
 			defer lines.Close()
 			if tick < 5*time.Millisecond || servers > 0 && cmd.Flags().Changed("tick-time") {
-				return cli.UsageError("--tick-time is %v: use at least 5ms, and not with --ensemble", tick)
+				return cli.UsageError("--tick-time is %v: it must be at least 5ms, and cannot be used with --ensemble", tick)
 			}
 			ctx, err := withParent(cmd.Context(), parentFD)
 			if err != nil {
@@ -85,7 +85,7 @@ func runEnsemble(ctx context.Context, out io.Writer, servers int, listen, dir st
 	host, port, err := net.SplitHostPort(listen)
 	number, numberErr := strconv.Atoi(port)
 	if err != nil || numberErr != nil || host != "127.0.0.1" {
-		return cli.UsageError("--listen is %q: with --ensemble write 127.0.0.1:port", listen)
+		return cli.UsageError("--listen is %q: --ensemble requires the form 127.0.0.1:port", listen)
 	}
 	if dir == "" {
 		return cli.UsageError("--ensemble needs --data-dir")
