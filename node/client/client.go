@@ -23,16 +23,16 @@ const closeWait = 500 * time.Millisecond
 type Client struct {
 	cfg    Config
 	name   string          // random prefix for deduplication IDs
-	ctx    context.Context // cancelled by Close
+	ctx    context.Context // Close cancels this context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	ids    atomic.Uint64
 
 	mu          sync.Mutex // guards the fields below
-	current     *session   // nil while disconnected
+	current     *session   // current connection; nil while the client is disconnected
 	changed     chan struct{}
 	subs        map[string]*Subscription
-	stopErr     error    // why runSessions exited; nil while it runs
+	stopErr     error    // error that ended runSessions; nil while it runs
 	lastDialErr error    // error of the latest failed connection attempt
 	connections int      // number of connections established so far
 	discovered  []string // addresses returned by Config.Discover

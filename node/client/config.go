@@ -43,25 +43,25 @@ type Config struct {
 
 	Login    string
 	Passcode string
-	ClientID string // required only for durable subscriptions
+	ClientID string // client ID, which only durable subscriptions require
 	Name     string // display name in the list of clients; need not be unique
 
 	// Shovel requests Baton's shovel extension. See package shovel.
 	Shovel bool
 
-	Secure bool        // use TLS; set by the scheme stomp+ssl://
-	TLS    *tls.Config // used if Secure is true; nil trusts the system's root CAs
+	Secure bool        // enables TLS; the scheme stomp+ssl:// sets it
+	TLS    *tls.Config // TLS settings if Secure is true; nil trusts the system's root CAs
 
-	InitialReconnectDelay time.Duration // default 10 ms
-	MaxReconnectDelay     time.Duration // default 1 s
-	MaxReconnectAttempts  int           // per address and outage; 0 means no limit
+	InitialReconnectDelay time.Duration // minimum delay between connection attempts; default 10 ms
+	MaxReconnectDelay     time.Duration // maximum delay between connection attempts; default 1 s
+	MaxReconnectAttempts  int           // connection attempts per address and outage; 0 means no limit
 	Timeout               time.Duration // maximum wait for a connection in Send and Subscribe; 0 means no limit
 
 	ConnectTimeout time.Duration // limit for TCP connect and, without TLS, the STOMP handshake; default 1 s
 	ReceiptTimeout time.Duration // wait for a receipt, after which the send is in doubt; default 30 s
 	ProbeAfter     time.Duration // wait for a receipt before probing the other addresses; default 300 ms
 	IdleProbe      time.Duration // idle time before probing the other addresses; 0 disables it
-	HeartBeat      time.Duration // requested interval in both directions; default 1 s, negative disables heartbeats
+	HeartBeat      time.Duration // requested heartbeat interval in both directions; default 1 s, negative disables heartbeats
 	Resend         bool          // Send retries an in-doubt message with deduplication until its context ends
 
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error)

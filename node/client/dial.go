@@ -57,7 +57,7 @@ func (c *Client) dialAny(ctx context.Context, addresses []string, tries int, fat
 			}
 		})
 	}
-	wg.Wait() // returns quickly, because cancel aborts dials and handshakes
+	wg.Wait() // the wait is short, because cancel aborts dials and handshakes
 	close(won)
 	first := <-won
 	for s := range won {

@@ -18,7 +18,7 @@ const DedupHeader = "baton-dedup-id"
 // Receipt describes the confirmation of a send.
 type Receipt struct {
 	Server      string
-	ConnectedAt time.Time // when the confirming connection was established
+	ConnectedAt time.Time // time at which the confirming connection was established
 	At          time.Time
 	Attempts    int // number of times the message was sent; above 1 only after an in-doubt attempt
 }

@@ -24,24 +24,24 @@ var errMoved = errors.New("another node became the leader")
 // pendingReceipt is a frame that waits for its RECEIPT or ERROR.
 type pendingReceipt struct {
 	at   time.Time
-	done func(error) // called once with nil, ErrRefused or ErrInDoubt
+	done func(error) // callback that receives nil, ErrRefused or ErrInDoubt
 }
 
 // session is an established STOMP connection.
 type session struct {
 	c       *Client
-	ctx     context.Context // cancelled when the session ends
+	ctx     context.Context // context that ends with the session
 	cancel  context.CancelFunc
 	num     int // sequence number among the client's connections, starting at 1
 	conn    *activityConn
 	frames  *stomp.Decoder
 	address string
-	at      time.Time // when CONNECTED arrived
+	at      time.Time // arrival time of the CONNECTED frame
 	// software is the server header of CONNECTED.
 	software string
 	shovel   bool   // the server has confirmed the shovel extension
-	brokerID string // see Peer.BrokerID
-	remote   string // see Peer.Remote
+	brokerID string // ID of the server's cluster; see Peer.BrokerID
+	remote   string // resolved server address; see Peer.Remote
 	version  stomp.Version
 	beatOut  time.Duration // interval of the client's heartbeats; 0 disables them
 	beatIn   time.Duration // interval of the server's heartbeats; 0 disables them

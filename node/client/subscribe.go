@@ -49,7 +49,7 @@ type Subscription struct {
 	headers map[string]string
 	handler func(*Message)
 	queue   chan *Message
-	ctx     context.Context // cancelled by Close
+	ctx     context.Context // context that ends with the subscription
 	cancel  context.CancelFunc
 	done    chan struct{}
 	first   chan error // receives the response to the first SUBSCRIBE
@@ -121,7 +121,7 @@ func (sub *Subscription) awaitConfirmation(ctx context.Context) error {
 		defer cancel()
 	}
 	ended := make(chan error, 1)
-	go func() { // detects a closed client; exits when this call returns
+	go func() { // this goroutine detects a closed client, and exits when awaitConfirmation returns
 		for wait.Err() == nil {
 			s, err := sub.c.awaitSession(wait)
 			if err != nil {

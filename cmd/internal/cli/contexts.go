@@ -41,7 +41,7 @@ func CurrentContext() string {
 	if err != nil {
 		return ""
 	}
-	name, _ := os.ReadFile(filepath.Join(dir, currentContextFile)) // empty if there is no file
+	name, _ := os.ReadFile(filepath.Join(dir, currentContextFile)) // a missing file means that no context is current
 	return strings.TrimSpace(string(name))
 }
 
@@ -74,9 +74,9 @@ func selectContext(cmd *cobra.Command) (string, error) {
 		return "", nil
 	case usesEndpoints(fs) && slices.ContainsFunc(credentialFlags, fs.Changed):
 		return "", nil
-	case f.Value.String() != "": // set by BATON_CLUSTER
+	case f.Value.String() != "": // BATON_CLUSTER names a context
 		return f.Value.String(), nil
-	case !usesEndpoints(fs) && (fs.Changed("zk") || fs.Changed("uri")): // set in the environment
+	case !usesEndpoints(fs) && (fs.Changed("zk") || fs.Changed("uri")): // BATON_ZK or BATON_URI selects the cluster
 		return "", nil
 	}
 	return defaultContext(cmd)
@@ -123,7 +123,7 @@ func applyContext(fs *pflag.FlagSet, name string) error {
 	given := map[string]bool{}
 	fs.VisitAll(func(f *pflag.Flag) {
 		if given[f.Name] = OnCommandLine(fs, f.Name); !given[f.Name] {
-			_ = fs.SetAnnotation(f.Name, inherited, nil) // the flag exists
+			_ = fs.SetAnnotation(f.Name, inherited, nil) // fails only for an unknown flag
 		}
 	})
 	return (&ConfigFile{path: path}).load(fs, given)

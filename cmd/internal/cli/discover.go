@@ -22,7 +22,7 @@ import (
 // Cluster combines a cluster's ZooKeeper state with the status of each node.
 type Cluster struct {
 	Snapshot group.Snapshot
-	Nodes    []Node // in the order in which the nodes joined
+	Nodes    []Node // nodes in join order
 	// WithoutZooKeeper is set if the view comes from --endpoints. Nodes may then lack running members.
 	WithoutZooKeeper bool
 }
@@ -31,14 +31,13 @@ type Cluster struct {
 type Node struct {
 	Member      group.Member
 	Status      adminapi.Status
-	Err         error         // set if the status request failed
+	Err         error         // error of the status request, or nil
 	ClockOffset time.Duration // the node's clock minus the local clock
 }
 
 // DiscoverTimeout is the time limit for reading a cluster's state from ZooKeeper.
 const DiscoverTimeout = 5 * time.Second
 
-// nodeTimeout bounds one status request.
 const nodeTimeout = 2 * time.Second
 
 // withNodeTimeout limits a status request to nodeTimeout, and to half of the time that ctx has
@@ -77,12 +76,12 @@ func zkUnreachableError(tried string) error {
 }
 
 // probeServers dials each server. It returns a description of the results and reports whether all
-// servers refused the connection. If one is set, the first successful connection cancels the other
-// attempts, and the description is not reliable.
-func probeServers(ctx context.Context, servers []string, one bool) (tried string, all bool) {
+// servers refused the connection. With stopAtFirst, the first successful connection cancels the
+// other attempts, and the description is not reliable.
+func probeServers(ctx context.Context, servers []string, stopAtFirst bool) (description string, allRefused bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	said, refused := make([]string, len(servers)), make([]bool, len(servers))
+	results, refused := make([]string, len(servers)), make([]bool, len(servers))
 	var wg sync.WaitGroup
 	for i, s := range servers {
 		wg.Go(func() {
@@ -91,19 +90,19 @@ func probeServers(ctx context.Context, servers []string, one bool) (tried string
 			switch {
 			case err == nil:
 				c.Close()
-				if one {
+				if stopAtFirst {
 					cancel()
 				}
-				said[i] = s + ": connected, but it is not a ZooKeeper server or has no quorum"
+				results[i] = s + ": connected, but it is not a ZooKeeper server or has no quorum"
 			case refused[i]:
-				said[i] = s + ": connection refused"
+				results[i] = s + ": connection refused"
 			default:
-				said[i] = s + ": connection timed out"
+				results[i] = s + ": connection timed out"
 			}
 		})
 	}
 	wg.Wait()
-	return strings.Join(said, "; "), !slices.Contains(refused, false)
+	return strings.Join(results, "; "), !slices.Contains(refused, false)
 }
 
 // CheckZooKeeper returns an error if it cannot open a session with the given servers. An empty list

@@ -17,7 +17,7 @@ import (
 	"baton/zkclient/group"
 )
 
-// defaultAdminPort completes an endpoint that has no port.
+// defaultAdminPort is added to an endpoint that has no port.
 const defaultAdminPort = "61611"
 
 // endpointList is the value of --endpoints: admin addresses as host:port.
@@ -122,7 +122,7 @@ func queryEndpoints(ctx context.Context, at Target) (Cluster, error) {
 	return d, nil
 }
 
-// addEndpoint adds a node, unless another endpoint has led to the same node.
+// addEndpoint adds a node, unless the same node was already reached through another endpoint.
 func (d *Cluster) addEndpoint(n Node) {
 	if !slices.ContainsFunc(d.Nodes, func(o Node) bool {
 		return o.Member.Data.Node == n.Member.Data.Node && o.Status.Incarnation == n.Status.Incarnation

@@ -13,7 +13,7 @@ import (
 type flagAlias struct {
 	flags  *pflag.FlagSet
 	target *pflag.Flag
-	fixed  string // if not empty, the alias is a boolean that selects this value
+	fixed  string // value that a boolean alias assigns to target; "" passes the alias's own value
 }
 
 func (a flagAlias) String() string { return "" }
@@ -59,7 +59,7 @@ func FlagSection(c *cobra.Command, title string, add func()) {
 	add()
 	fs.VisitAll(func(f *pflag.Flag) {
 		if !before[f.Name] {
-			_ = fs.SetAnnotation(f.Name, sectionAnnotation, []string{title}) // the flag exists
+			_ = fs.SetAnnotation(f.Name, sectionAnnotation, []string{title}) // fails only for an unknown flag
 		}
 	})
 }

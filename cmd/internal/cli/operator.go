@@ -28,7 +28,7 @@ func (o *OperatorFlags) AddFlags(c *cobra.Command) {
 	AddTokenFlag(c, &o.tokenFile)
 	o.LoginFlags.AddFlags(c)
 	AddTimeoutFlag(c, cmp.Or(o.Timeout, DefaultTimeout), func(ctx context.Context) string {
-		if !o.discovered { // another attempt would only delay the error
+		if !o.discovered { // repeating a failed discovery would only delay the error
 			return ""
 		}
 		return o.DescribeOutage(ctx)
@@ -61,6 +61,7 @@ func (o *OperatorFlags) Authenticate() (err error) {
 // LoginFlags holds the user name and the password file for authentication.
 type LoginFlags struct{ Login, PasscodeFile string }
 
+// AddFlags adds --login and --passcode-file.
 func (i *LoginFlags) AddFlags(c *cobra.Command) {
 	c.Flags().StringVar(&i.Login, "login", "", "`user` name, if the cluster requires authentication")
 	c.Flags().StringVar(&i.PasscodeFile, "passcode-file", "", "`file` containing the password of --login")
@@ -126,7 +127,7 @@ func (o *OperatorFlags) NodeOf(d Cluster, id string) (*adminapi.Client, error) {
 	return &adminapi.Client{Address: n.Member.Data.Admin, HTTP: o.Nodes}, nil
 }
 
-// DescribeOutage returns the current [Cluster.Outage], or "" if that is unknown after a second.
+// DescribeOutage returns the current [Cluster.Outage], or "" if discovery fails or takes over a second.
 func (o *OperatorFlags) DescribeOutage(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

@@ -24,7 +24,7 @@ const (
 // output is the value of --output.
 type output struct {
 	format  string
-	printed bool // a JSON result was written
+	printed bool // true after a JSON result has been written
 }
 
 func (o *output) String() string { return o.format }

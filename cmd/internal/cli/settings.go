@@ -93,7 +93,7 @@ func applySettings(fs *pflag.FlagSet) error {
 			continue
 		}
 		given[name] = true
-		_ = fs.SetAnnotation(name, inherited, nil) // the flag exists
+		_ = fs.SetAnnotation(name, inherited, nil) // fails only for an unknown flag
 		if err := fs.Set(f.Name, value); err != nil {
 			return fmt.Errorf("environment variable %s is %q: %w", EnvName(f.Name), value, err)
 		}
@@ -139,7 +139,7 @@ func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, given map[string]bool
 		return err
 	}
 	var sections []func([]byte) error
-	seen := map[string]string{} // key in the file, by current flag name
+	seen := map[string]string{} // maps a flag's current name to its key in the file
 	for _, s := range settings {
 		if section := c.Sections[s.Key]; section != nil {
 			if s.Empty() {

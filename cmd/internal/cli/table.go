@@ -18,6 +18,7 @@ type Table struct {
 	Width int
 }
 
+// NewTable returns a table without a width limit. The caller must call [Table.Flush].
 func NewTable(to io.Writer) *Table { return &Table{Out: to} }
 
 const (

@@ -24,7 +24,7 @@ type Target struct {
 	ZKPasswordFile       string
 	ZKTLSDir             string // certificate directory for ZooKeeper; "" disables TLS
 	chroot, relativePath string
-	Nodes                *http.Client // for the admin ports; set by SetCredentials
+	Nodes                *http.Client // HTTP client for the admin API; SetCredentials creates it
 	TLSFlags
 }
 
@@ -102,7 +102,7 @@ func (p *Target) Locate(cmd *cobra.Command) error {
 		}
 	}
 	p.Servers, p.Path = at.ZooKeeper, at.Path
-	p.TLSFlags = TLSFlags{} // a demo has no TLS
+	p.TLSFlags = TLSFlags{} // ignore TLS settings from the environment, because a demo does not use TLS
 	return nil
 }
 
@@ -171,10 +171,11 @@ const ensembleKeyword = "ensemble"
 // "ensemble" to start three real ZooKeeper servers, or "ensemble:N" to start N.
 type zkFlag struct{ cfg *cluster.Config }
 
+// AddLaunchZKFlag adds --zk to a command that launches a local cluster.
 func AddLaunchZKFlag(fs *pflag.FlagSet, cfg *cluster.Config) {
 	fs.Var(zkFlag{cfg}, "zk", "ZooKeeper `servers` as host:port,..., or \"ensemble\" to start three from Debian's packages (\"ensemble:1\" starts one); "+
 		"the default is an embedded server, and BATON_ZK is not used")
-	_ = fs.SetAnnotation("zk", CommandLineOnly, nil) // the flag was just added
+	_ = fs.SetAnnotation("zk", CommandLineOnly, nil) // fails only for an unknown flag
 }
 
 func (f zkFlag) String() string {

@@ -19,8 +19,8 @@ const (
 
 // timeLimit is the state of --timeout. The command's context holds it under timeLimitKey.
 type timeLimit struct {
-	duration time.Duration   // 0 means no limit
-	parent   context.Context // ends only on a signal
+	duration time.Duration   // value of --timeout; 0 means no limit
+	parent   context.Context // context without the time limit, which ends only on a signal
 	cancel   context.CancelFunc
 }
 

@@ -13,6 +13,7 @@ import (
 // TLSFlags holds the paths of the trusted CA certificate and of the client certificate.
 type TLSFlags struct{ CA, Cert string }
 
+// AddFlags adds --ca and --cert.
 func (t *TLSFlags) AddFlags(c *cobra.Command) {
 	c.Flags().StringVar(&t.CA, "ca", "", "CA certificate `file`; enables TLS and verifies the nodes")
 	c.Flags().StringVar(&t.Cert, "cert", "", "client certificate `file` for mutual TLS; the key has the same name with the extension .key")

@@ -34,6 +34,7 @@ func readBuildInfo() (b buildInfo) {
 	return b
 }
 
+// Version returns the module version of the binary, or devel-COMMIT for a development build.
 func Version() string { return readBuildInfo().version }
 
 // ImageTag returns the version in a form that is valid as a container image tag.

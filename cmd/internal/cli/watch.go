@@ -30,7 +30,7 @@ func AddWatchFlag(c *cobra.Command) {
 }
 
 func watchInterval(cmd *cobra.Command) time.Duration {
-	interval, _ := cmd.Flags().GetDuration("watch") // 0 without the flag
+	interval, _ := cmd.Flags().GetDuration("watch") // the interval is 0 if the command lacks --watch
 	return interval
 }
 
@@ -59,8 +59,8 @@ type frame struct {
 }
 
 // drawFrame calls run and writes its output at once. On a terminal, text replaces the previous
-// frame and is cut to the height of the screen. Of the errors of run, it returns only usage errors
-// and shows the others, so that a watch continues through a failover.
+// frame and is cut to the height of the screen. It returns only usage errors from run. It
+// shows other errors, so that a watch continues through a failover.
 func drawFrame(cmd *cobra.Command, run func() error) error {
 	out, errOut := cmd.OutOrStdout(), cmd.ErrOrStderr()
 	f := &frame{screen: out}

@@ -5,7 +5,7 @@ import "baton/cmd/internal/cli"
 // alias maps an older spelling of a command or a flag to the current one. Aliases are hidden from
 // the help.
 type alias struct {
-	// old is a command, a flag, or a command and a flag. With both, the command has its current name.
+	// old is a command, a flag, or a command and a flag. A command before a flag has its current name.
 	old string
 	// new is the current command, or the current flag. A flag can have a fixed value after "=".
 	new string
@@ -16,7 +16,7 @@ type alias struct {
 }
 
 // aliases holds every older spelling. Environment variables and configuration keys follow the
-// flags. An old command that is now a noun, such as "node", applies unless a verb follows it.
+// flags. An alias that is now a noun, such as "node", applies only if no verb follows it.
 var aliases = []alias{
 	{old: "queues", new: "queue list"},
 	{old: "browse", new: "queue browse"},

@@ -17,7 +17,7 @@ import (
 
 const (
 	helpWidth   = 80
-	flagColumn  = 30 // where the descriptions of flags begin
+	flagColumn  = 30 // column at which flag descriptions begin
 	globalTitle = "Global flags"
 )
 

@@ -48,7 +48,7 @@ func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
 	cmd, args := findTarget(root, args)
 	words := wordsOf(cmd, args)
 	switch {
-	case len(words) > 0 && strings.HasPrefix(words[0], cobra.ShellCompRequestCmd): // cobra adds this command later
+	case len(words) > 0 && strings.HasPrefix(words[0], cobra.ShellCompRequestCmd): // pass shell completion requests to cobra unchanged
 	case cmd.HasSubCommands() && len(words) > 0: // report the unknown command, not the flags of the intended one
 		args = append(words[:1], filterFlags(cmd, args, isOutputFlag)...)
 	case cmd.HasSubCommands() && cmd.HasParent(), cmd.Name() == "help", wantsHelp(cmd, args):
@@ -100,7 +100,7 @@ func findAlias(old string) (alias, bool) {
 }
 
 // impliesVerb reports whether a noun that was typed without a verb is the old spelling of verb. It
-// is not if args hold a mistyped verb or ask for the noun's help.
+// returns false if args contain a mistyped verb or request the noun's help.
 func impliesVerb(verb *cobra.Command, typed string, args []string) bool {
 	switch words := wordsOf(verb, args); {
 	case len(words) > 0:

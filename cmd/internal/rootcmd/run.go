@@ -19,7 +19,7 @@ func Run(args []string) int {
 	root := NewTree()
 	target, args := resolve(root, args)
 	isNode := target.CommandPath() == "baton node run"
-	if isNode || target.Name() == benchcmd.RawProcess { // the benchmark compares itself with nodes
+	if isNode || target.Name() == benchcmd.RawProcess { // the baseline benchmark needs the same timer slack as a node
 		servercmd.RelaxTimers()
 	}
 	runtime.UnlockOSThread()
@@ -31,7 +31,7 @@ func Run(args []string) int {
 // execute runs resolved arguments, prints an error, and returns the exit code.
 func execute(ctx context.Context, root *cobra.Command, args []string) int {
 	root.SetArgs(args)
-	code := cli.ExitUsage // until the flags and arguments are valid
+	code := cli.ExitUsage // any error before PersistentPreRun is a usage error
 	root.PersistentPreRun = func(*cobra.Command, []string) { code = cli.ExitFailure }
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {

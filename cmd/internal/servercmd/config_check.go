@@ -21,7 +21,7 @@ flags and environment. The check covers values, destination policies, secrets,
 certificates and the users file. It does not open ports, contact ZooKeeper or
 touch the data directory. The exit code is 64 if the configuration is invalid.`,
 		Example: "  baton config check /etc/baton/baton.yaml\n  baton config check --config baton.yaml --id n2",
-		PreRunE: func(cmd *cobra.Command, args []string) error { // runs before the configuration file is read
+		PreRunE: func(cmd *cobra.Command, args []string) error { // FILE must set --config before the settings are applied
 			if len(args) == 0 {
 				return nil
 			}

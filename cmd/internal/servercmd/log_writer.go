@@ -19,7 +19,7 @@ var newline = []byte{'\n'}
 type logWriter struct {
 	to         io.Writer
 	dropNotice func(dropped uint64) []byte // formats the notice about dropped lines
-	wake       chan struct{}               // signals writeLoop; capacity 1
+	wake       chan struct{}               // wakes writeLoop; the capacity is 1
 	done       chan struct{}               // closed when writeLoop has returned
 
 	mu struct {

@@ -41,9 +41,9 @@ func memoryLimit(root string) int64 {
 		// A cgroup limit also applies to all descendants, so check every ancestor. In a container
 		// the path may be the host's, and the container's own cgroup is then at the root.
 		for at := path.Clean("/" + g.Path); ; at = path.Dir(at) {
-			for _, file := range []string{filepath.Join(at, "memory.max"), filepath.Join("memory", at, "memory.limit_in_bytes")} { // cgroup v2 and v1
+			for _, file := range []string{filepath.Join(at, "memory.max"), filepath.Join("memory", at, "memory.limit_in_bytes")} { // the limit files of cgroup v2 and v1
 				b, err := os.ReadFile(filepath.Join(root, "sys/fs/cgroup", file))
-				if n, perr := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64); err == nil && perr == nil { // "max" means no limit
+				if n, perr := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64); err == nil && perr == nil { // a cgroup without a limit has the value "max"
 					note(n)
 				}
 			}

@@ -141,6 +141,6 @@ func runNode(ctx context.Context, cfg node.Config) error {
 	if err := notifySystemd("READY=1"); err != nil {
 		cfg.Logger.Warn("cannot notify the service manager", "error", err)
 	}
-	context.AfterFunc(ctx, func() { _ = notifySystemd("STOPPING=1") }) // informational only, so errors are ignored
+	context.AfterFunc(ctx, func() { _ = notifySystemd("STOPPING=1") }) // systemd does not depend on this notice, so errors are ignored
 	return n.Run(ctx)
 }
