@@ -53,8 +53,8 @@ func TestUserCommands(t *testing.T) {
 		return append(at, "--login", name, "--passcode-file", secret(name, passcode))
 	}
 	baton(t, "", append([]string{"status"}, at...)...).refused(t, 1, "authentication required")
-	baton(t, "", append([]string{"status", "--login", "ann"}, at...)...).refused(t, exitUsage, "give --passcode-file")
-	baton(t, "", append([]string{"send", "orders", "--login", "ann"}, at...)...).refused(t, exitUsage, "give --passcode-file")
+	baton(t, "", append([]string{"status", "--login", "ann"}, at...)...).refused(t, exitUsage, "add --passcode-file")
+	baton(t, "", append([]string{"send", "orders", "--login", "ann"}, at...)...).refused(t, exitUsage, "add --passcode-file")
 	o = baton(t, "", append([]string{"send", "orders", "--body", "x"}, as("clerk", passcode)...)...)
 	require.Zero(t, o.code, o.stderr)
 	o = baton(t, "", append([]string{"send", "other", "--body", "x"}, as("clerk", passcode)...)...)
