@@ -107,7 +107,7 @@ func TestInDoubt(t *testing.T) {
 			require.NotErrorIs(t, err, context.DeadlineExceeded, "nobody's patience had to end")
 		}
 	})
-	t.Run("patience ended", func(t *testing.T) {
+	t.Run("timeout", func(t *testing.T) {
 		s := serve(t, "127.0.0.1:0", nil)
 		c := connect(t, client.Config{Addresses: []string{s.Addr()}, ReceiptTimeout: 20 * time.Millisecond})
 		patient := connect(t, client.Config{Addresses: []string{s.Addr()}})
@@ -129,7 +129,7 @@ func TestInDoubt(t *testing.T) {
 		require.ErrorIs(t, err, client.ErrInDoubt)
 		require.ErrorIs(t, err, context.Canceled)
 	})
-	t.Run("sent again if so configured, under the same name", func(t *testing.T) {
+	t.Run("resend with the same deduplication ID", func(t *testing.T) {
 		s := serve(t, "127.0.0.1:0", nil)
 		c := connect(t, client.Config{Addresses: []string{s.Addr()}, Resend: true})
 		require.NoError(t, c.Wait(within(t)))
@@ -155,7 +155,7 @@ func TestInDoubt(t *testing.T) {
 		require.Equal(t, 1, r.Attempts)
 		require.Equal(t, 3, s.Depth("/queue/a"), "the caller's name is the one that counts")
 	})
-	t.Run("what the server refuses and may still store", func(t *testing.T) {
+	t.Run("in-doubt ERROR frame", func(t *testing.T) {
 		s := serve(t, "127.0.0.1:0", nil)
 		s.Doubt("no quorum")
 		c := connect(t, client.Config{Addresses: []string{s.Addr()}})
@@ -174,7 +174,7 @@ func TestInDoubt(t *testing.T) {
 		require.NoError(t, <-done)
 		require.Equal(t, 2, s.Depth("/queue/a"))
 	})
-	t.Run("in doubt remains in doubt when nobody serves any more", func(t *testing.T) {
+	t.Run("failed resend stays in doubt", func(t *testing.T) {
 		s := serve(t, "127.0.0.1:0", nil)
 		c := connect(t, client.Config{Addresses: []string{s.Addr()}, Resend: true, Timeout: time.Second})
 		require.NoError(t, c.Wait(within(t)))
@@ -194,7 +194,7 @@ func TestInDoubt(t *testing.T) {
 
 func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 	t.Parallel()
-	t.Run("for one that serves", func(t *testing.T) {
+	t.Run("another node accepts connections", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)
 		second := freeAddr(t)
 		c := connect(t, client.Config{Addresses: []string{a.Addr(), second}, ProbeAfter: 30 * time.Millisecond, HeartBeat: -1})
@@ -207,7 +207,7 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, b.Addr(), r.Server)
 	})
-	t.Run("when heart-beats stop", func(t *testing.T) {
+	t.Run("heartbeat timeout", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)
 		c := connect(t, client.Config{Addresses: []string{a.Addr()}, HeartBeat: 200 * time.Millisecond})
 		require.NoError(t, c.Wait(within(t)))
@@ -215,7 +215,7 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 		_, err := c.Send(within(t), "/queue/a", "", nil, nil)
 		require.ErrorContains(t, err, "no data or heartbeat")
 	})
-	t.Run("but not for nobody", func(t *testing.T) {
+	t.Run("connection is kept without another leader", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)
 		c := connect(t, client.Config{Addresses: []string{a.Addr(), freeAddr(t)}, ProbeAfter: 10 * time.Millisecond})
 		require.NoError(t, c.Wait(within(t)))
@@ -227,7 +227,7 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.Equal(t, 1, c.Connections())
 	})
-	t.Run("by an idle consumer that is told to look around", func(t *testing.T) {
+	t.Run("idle probe", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)
 		second := freeAddr(t)
 		c := connect(t, client.Config{Addresses: []string{a.Addr(), second}, IdleProbe: 50 * time.Millisecond, ProbeAfter: 20 * time.Millisecond})
@@ -267,7 +267,7 @@ func TestRefused(t *testing.T) {
 		_, err = c.Subscribe(within(t), "/queue/a", "sometimes", 1, nil)
 		require.Error(t, err)
 	})
-	t.Run("nobody there", func(t *testing.T) {
+	t.Run("no reachable broker", func(t *testing.T) {
 		c := connect(t, client.Config{Addresses: []string{freeAddr(t)}, Timeout: 500 * time.Millisecond})
 		_, err := c.Send(within(t), "/queue/a", "", nil, nil)
 		require.ErrorIs(t, err, client.ErrNoServer)

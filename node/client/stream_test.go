@@ -26,7 +26,7 @@ func TestStream(t *testing.T) {
 		}
 		return got
 	}
-	t.Run("each once and in order, whatever connections do", func(t *testing.T) {
+	t.Run("exactly once and in order across reconnects", func(t *testing.T) {
 		s := serve(t, "127.0.0.1:0", nil)
 		c := connect(t, client.Config{Addresses: []string{s.Addr()}})
 		stream := c.NewStream(16)
@@ -50,7 +50,7 @@ func TestStream(t *testing.T) {
 		require.Positive(t, s.Stats().Duplicates, "nothing was in doubt")
 		require.Equal(t, want, bodies(s.Addr(), 200))
 	})
-	t.Run("the window bounds what is outstanding", func(t *testing.T) {
+	t.Run("window limits unconfirmed messages", func(t *testing.T) {
 		s := serve(t, "127.0.0.1:0", nil)
 		c := connect(t, client.Config{Addresses: []string{s.Addr()}})
 		stream := c.NewStream(4)
@@ -74,7 +74,7 @@ func TestStream(t *testing.T) {
 		require.NoError(t, stream.Flush(within(t)))
 		require.Equal(t, 5, s.Depth("/queue/q"))
 	})
-	t.Run("so do their bytes", func(t *testing.T) {
+	t.Run("byte limit for unconfirmed messages", func(t *testing.T) {
 		s := serve(t, "127.0.0.1:0", nil)
 		c := connect(t, client.Config{Addresses: []string{s.Addr()}, HeartBeat: -1})
 		stream := c.NewStream(100)
@@ -93,7 +93,7 @@ func TestStream(t *testing.T) {
 		cancel() // has no effect on a call that has returned
 		require.ErrorIs(t, <-sends, context.Canceled, "two bodies of 40 MiB are outstanding")
 	})
-	t.Run("a refusal says which message", func(t *testing.T) {
+	t.Run("error identifies the rejected message", func(t *testing.T) {
 		s := serve(t, "127.0.0.1:0", nil)
 		c := connect(t, client.Config{Addresses: []string{s.Addr()}})
 		stream := c.NewStream(10)
@@ -114,7 +114,7 @@ func TestStream(t *testing.T) {
 		require.NoError(t, stream.Flush(within(t)))
 		require.Equal(t, 6, s.Depth("/queue/q"))
 	})
-	t.Run("what is refused the second time is in doubt", func(t *testing.T) {
+	t.Run("rejected resend stays in doubt", func(t *testing.T) {
 		s := serve(t, "127.0.0.1:0", nil)
 		c := connect(t, client.Config{Addresses: []string{s.Addr()}})
 		stream := c.NewStream(10)
