@@ -125,7 +125,7 @@ func TestTokenGoesToARemoteAddressOnlyWithEndpoints(t *testing.T) {
 	o = run([]string{"--endpoints", remote}, "queue", "pause", "orders")
 	require.Zero(t, o.code, o.stderr)
 
-	run(viaZooKeeper, "cluster", "recover", "--endpoints", remote).refused(t, 1, "leads epoch")
+	run(viaZooKeeper, "cluster", "recover", "--endpoints", remote).refused(t, 1, "recovery is not needed")
 	run(viaZooKeeper, "cluster", "recover", "--endpoints", "127.0.0.1:1").refused(t, exitUsage, "publishes an address in --endpoints")
 	run(nil, "cluster", "recover", "--endpoints", remote).refused(t, exitUsage, "add --zk or --cluster")
 }
