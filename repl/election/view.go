@@ -251,15 +251,15 @@ func (s Self) isLeaderOf(c Cluster) bool {
 // Step is the next action of a node. The zero Step means waiting.
 type Step struct {
 	Kind          Kind
-	Epoch         record.Epoch // set for Seal, SealLate, BecomeLeader and Follow
-	Leader        string       // set for Follow
-	Address       string       // set for Follow
-	Ballot        string       // set for Seal
-	Member        string       // set for PromoteLearner
-	Rule          string       // set for Elect: the criterion that decided the election
+	Epoch         record.Epoch // epoch of a Seal, SealLate, BecomeLeader or Follow step
+	Leader        string       // node ID of the leader, for a Follow step
+	Address       string       // replication address of the leader, for a Follow step
+	Ballot        string       // ballot of the election, for a Seal step
+	Member        string       // node ID of the learner, for a PromoteLearner step
+	Rule          string       // criterion that decided the election, for an Elect step
 	Cluster       Cluster      // new content of the cluster znode, for steps that write it
 	Reason        string       // one sentence for logs and events
-	NeedsOperator bool         // set for a Wait step that needs operator action
+	NeedsOperator bool         // the Wait step needs operator action
 }
 
 // Kind is the type of a [Step].
@@ -278,7 +278,7 @@ const (
 	BecomeLeader                 // start leading Epoch
 	Follow                       // follow Leader at Address in Epoch
 	Unfollow                     // disconnect from a former leader
-	StepDown                     // stop leading
+	StepDown                     // stop leading the current epoch
 	PromoteLearner               // register a caught-up disk; issued by the Loop, never by the Elector
 	ChangeMembership             // write the next membership or the target members
 )
