@@ -215,6 +215,13 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 		_, err := c.Send(within(t), "/queue/a", "", nil, nil)
 		require.ErrorContains(t, err, "no data or heartbeat")
 	})
+	t.Run("heartbeat timeout of an idle client", func(t *testing.T) {
+		a := serve(t, "127.0.0.1:0", nil)
+		c := connect(t, client.Config{Addresses: []string{a.Addr()}, HeartBeat: 60 * time.Millisecond})
+		require.NoError(t, c.Wait(within(t)))
+		a.Mute(true)
+		require.Eventually(t, func() bool { return c.Server() == "" || c.Connections() > 1 }, patience, time.Millisecond)
+	})
 	t.Run("connection is kept without another leader", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)
 		c := connect(t, client.Config{Addresses: []string{a.Addr(), freeAddr(t)}, ProbeAfter: 10 * time.Millisecond})
