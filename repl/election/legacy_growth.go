@@ -1,6 +1,10 @@
 package election
 
-import "slices"
+import (
+	"slices"
+
+	"baton/store/record"
+)
 
 // Earlier versions grew a cluster when its nodes were restarted with a higher --replicas.
 // They left the membership version at 0, so the version does not order the memberships
@@ -29,8 +33,7 @@ func (e *Elector) observeLegacyGrowth(v View, s Self) {
 // mayHaveMissedLegacyGrowth reports whether this member must stay out of elections, because it may
 // have voted for a growth that neither its log nor ZooKeeper records. A quorum of the original
 // members voted for each growth, so the others cannot elect a second leader without such a member.
-// The member may still follow a leader. It may also vote when all members are running and none has
-// a newer epoch in its log, because an original member led the first epoch of each growth.
+// The member may still follow a leader.
 func (e *Elector) mayHaveMissedLegacyGrowth(v View, s Self) bool {
 	c := v.Cluster
 	if c.MembershipVersion > 0 || s.Replicas <= c.Replicas || !s.isVoter(c) {
@@ -42,8 +45,13 @@ func (e *Elector) mayHaveMissedLegacyGrowth(v View, s Self) bool {
 	if leader, _ := v.findMember(c.Leader); leader.Address != "" && c.Leader != s.Node {
 		return false
 	}
+	// An original member led the first epoch of each growth, and its log records the growth. That
+	// member never becomes a candidate under the old membership. There was no growth if all members
+	// are running with intact logs, and each one with a newer epoch is a candidate.
 	voters := v.voters()
-	return len(voters) < c.Replicas || slices.ContainsFunc(voters, func(m Member) bool { return m.LastEpoch > s.LastEpoch })
+	return len(voters) < c.Replicas || slices.ContainsFunc(voters, func(m Member) bool {
+		return m.Loss != record.Loss{} || c.Phase == PhaseSealing && m.LastEpoch > s.LastEpoch && m.Ballot != c.Ballot
+	})
 }
 
 // legacyJoiner returns the ID of a node in newest that may have joined during a growth that this

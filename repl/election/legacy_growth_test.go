@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/repl/election"
+	"baton/store/record"
 )
 
 var (
@@ -151,6 +152,19 @@ func TestMemberThatMayHaveMissedLegacyGrowthDoesNotVote(t *testing.T) {
 	})
 	t.Run("it votes when all members show that there was no growth", func(t *testing.T) {
 		require.Equal(t, election.Seal, decideAfterGrace(sealing(missedGrowthView("n1", "n2", "n3")), n1).Kind)
+	})
+	t.Run("it votes when the member with the newer epoch is a candidate", func(t *testing.T) {
+		v := missedGrowthView("n1", "n2", "n3")
+		v.Members[2].LastEpoch = 6
+		require.Equal(t, election.StartElection, decideAfterGrace(v, n1).Kind)
+		v = sealing(v)
+		v.Members[2].Sealed, v.Members[2].Ballot, v.Members[2].Position = 7, "b", 100
+		require.Equal(t, election.Seal, decideAfterGrace(v, n1).Kind)
+	})
+	t.Run("it does not trust a log that has lost data", func(t *testing.T) {
+		v := missedGrowthView("n1", "n2", "n3")
+		v.Members[2].Loss = record.Loss{Possible: record.LogEnd{Epoch: 6}}
+		require.Equal(t, election.Wait, decideAfterGrace(sealing(v), n1).Kind)
 	})
 	t.Run("it votes after a forced recovery", func(t *testing.T) {
 		v := sealing(missedGrowthView("n1", "n2"))
