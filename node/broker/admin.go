@@ -30,8 +30,8 @@ const (
 )
 
 // Admin carries out operator requests on a broker: listing, browsing, purging, moving, pausing and
-// deleting. It does no authorization. It is safe for concurrent use. The progress of a bulk
-// request is kept in its own batch, so requests do not wait for each other.
+// deleting. It does no authorization. It is safe for concurrent use, and bulk requests do not block
+// each other.
 type Admin struct {
 	b      *Broker
 	store  *storeReader
@@ -73,7 +73,6 @@ func queueOf(name string) destination.Destination {
 	return destination.Destination{Kind: destination.Queue, Name: name}
 }
 
-// checkQueue returns ErrDestination unless name is a valid queue name without wildcards.
 func checkQueue(name string) error {
 	pattern, err := destination.CheckName(name)
 	if err != nil {
@@ -125,8 +124,8 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 }
 
 // Publish sends a message to a queue and returns its ID after the commit. Unlike [Session.Send], it
-// does not wait for room. Errors: ErrDestination, ErrMessageSize, ErrFull, ErrClosed, and errors
-// from the Proposer and ctx.
+// fails immediately if the queue is full. Errors: ErrDestination, ErrMessageSize, ErrFull,
+// ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (string, error) {
 	if err := checkQueue(queue); err != nil {
 		return "", err
@@ -152,9 +151,9 @@ func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (st
 	return m.ID, a.b.proposeAndWait(ctx, p).Err()
 }
 
-// Remove removes the messages in refs from a queue, except those delivered to consumers. A nil refs
-// purges all messages that are in the queue when Remove starts. progress, if not nil, is called
-// after each full batch. An error does not undo earlier batches. Errors: ErrNoQueue, ErrRef,
+// Remove removes the referenced messages from a queue, except those delivered to consumers. If refs
+// is nil, it purges all messages present at the start of the call. The optional progress callback
+// runs after each full batch. An error does not undo earlier batches. Errors: ErrNoQueue, ErrRef,
 // ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) Remove(ctx context.Context, name string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
 	return a.runBulk(ctx, name, refs, progress, func(w *bulkOperation, r messageRef, e Entry) error {
@@ -163,12 +162,10 @@ func (a *Admin) Remove(ctx context.Context, name string, refs []string, progress
 	})
 }
 
-// Move moves messages to the queue to. If to is empty, each dead letter returns to its original
-// queue. A nil refs selects all messages that are in the queue when Move starts.
-//
-// Each message moves atomically and ignores the target's limits. It keeps its ID, original
-// destination, failure cause and redelivered flag. Move returns the errors of Remove or
-// ErrDestination.
+// Move moves messages to a target queue. If the target is "", each dead letter returns to its
+// original queue. If refs is nil, it moves all messages present at the start of the call. Each
+// message moves atomically and ignores the target's limits. It keeps its ID, original destination,
+// failure cause and redelivered flag. Move returns the errors of Remove or ErrDestination.
 func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
 	if to != "" {
 		if err := checkQueue(to); err != nil {
@@ -204,7 +201,8 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) erro
 		}
 	}
 	addRedeliveryFlags(&m, removed.redelivered, removed.inherited)
-	// The redelivery count starts again, so the other queue grants its full number of attempts.
+	// Reset the redelivery count, so that the message gets all delivery attempts of the target
+	// queue.
 	m.Deadline, m.Redeliveries, m.DedupID = a.b.expiryFor(a.b.policyFor(queueOf(to)), &m), 0, ""
 	w.addEnqueue(to, m)
 	return nil

@@ -69,7 +69,6 @@ func (w *bulkOperation) addEnqueue(to string, m record.Message) {
 
 func (w *bulkOperation) isFull() bool { return w.count >= bulkRecords || w.p.size() >= bulkBytes }
 
-// commitBatch proposes the current batch, waits for the outcome, and starts a new batch.
 func (w *bulkOperation) commitBatch(ctx context.Context) error {
 	if w.count == 0 {
 		return nil
@@ -86,8 +85,8 @@ func (w *bulkOperation) commitBatch(ctx context.Context) error {
 	return o.Err()
 }
 
-// runBulk calls add for each referenced message, or for all current messages if refTexts is empty.
-// It commits the resulting batches one at a time.
+// runBulk calls the callback for each referenced message, or for all current messages if there are
+// no references. It commits the resulting batches one at a time.
 func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, progress func(adminapi.Progress),
 	add func(*bulkOperation, messageRef, Entry) error) (adminapi.Progress, error) {
 	refs, err := parseRefs(refTexts)
@@ -126,7 +125,8 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 	return w.Progress, err
 }
 
-// visitAll calls visit for each message of a queue, except those enqueued after levels was read.
+// visitAll calls the callback for each message of a queue, except those enqueued after the
+// operation started.
 func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(messageRef, Entry) error) error {
 	for _, l := range levels {
 		for e, err := range a.store.scanRange(l.Name, l.FirstSequence, l.NextSequence, bulkRecords) {

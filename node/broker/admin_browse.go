@@ -78,7 +78,6 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	return page, nil
 }
 
-// A browseFilter selects messages by selector and by text.
 type browseFilter struct {
 	selector *selector.Selector // nil matches all messages
 	text     []byte             // lowercase search text; empty matches all messages
@@ -100,7 +99,8 @@ func (s browseFilter) scanSize(n int) int {
 	return min(n, 100)
 }
 
-// matchesMessage reports whether a message passes the filter. m is the result of jms.Plain.
+// matchesMessage reports whether a message passes the filter. The message must have been converted
+// with jms.Plain.
 func (s browseFilter) matchesMessage(p *jms.Properties, m *record.Message) bool {
 	if s.selector != nil && !s.selector.Matches(p) {
 		return false
@@ -110,7 +110,8 @@ func (s browseFilter) matchesMessage(p *jms.Properties, m *record.Message) bool 
 		slices.ContainsFunc(m.Headers, func(h record.HeaderField) bool { return has([]byte(h.Value)) })
 }
 
-// decodeForBrowse is [jms.Plain] with recovery, because it parses a body that a client supplied.
+// decodeForBrowse calls [jms.Plain] and recovers from panics, because the message body is untrusted
+// input.
 func decodeForBrowse(stored *record.Message) (_ *record.Message, err error) {
 	defer panics.Recover(&err)
 	return jms.Plain(stored), nil
@@ -145,7 +146,8 @@ func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want bro
 	return out, true, nil
 }
 
-// setBodyPreview stores the first most bytes of body in out, as text if they are valid UTF-8.
+// setBodyPreview stores the body in the result, truncated to the given number of bytes. Valid UTF-8
+// is stored as text.
 func setBodyPreview(out *adminapi.Message, body []byte, most int) {
 	out.Truncated = len(body) > most
 	part := body[:min(len(body), most)]

@@ -42,7 +42,6 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 	return page, err
 }
 
-// parsePageToken parses the Next field of a page of scheduled messages.
 func parsePageToken(text string) (d Due, err error) {
 	if text == "" {
 		return d, nil
@@ -60,13 +59,13 @@ func parsePageToken(text string) (d Due, err error) {
 	return Due{QueueID: n[1], Entry: Entry{Deadline: int64(n[0]), Sequence: record.Sequence(n[2])}}, nil
 }
 
-// RemoveSchedules removes the selected scheduled messages and returns their number after the
-// removal is applied. No leader sends them afterwards. After an error, some of them may have been
-// removed. Errors: ErrClosed, and errors from the Proposer, ctx, the index and the log.
+// RemoveSchedules removes the selected scheduled messages, waits until the removal is applied, and
+// returns their count. The removed messages are never sent, even after a failover. An error may
+// leave the removal partly done. Errors: ErrClosed, and errors from the Proposer, ctx, the index
+// and the log.
 //
-// A recurring message is stored anew after each delivery, so the search has two passes. The first
-// runs while deliveries continue. The second pauses deliveries and checks only the entries added
-// since.
+// A recurring message is stored again after each delivery, so the search has two passes. The first
+// runs while deliveries continue. The second pauses deliveries and checks only the new entries.
 func (a *Admin) RemoveSchedules(ctx context.Context, pick adminapi.ScheduleFilter) (removed int, err error) {
 	return a.b.scheduler.removeScheduled(ctx, scheduleFilter{ScheduleFilter: pick})
 }

@@ -36,7 +36,7 @@ func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, 
 		for !b.queues.findOrAdd(name).onEnqueued(priority, seq, at, size, e) {
 		}
 	}
-	if e.Message.Deadline != 0 { // the queue must know the message before the scheduler wakes
+	if e.Message.Deadline != 0 { // add the message to the queue before waking the scheduler
 		b.scheduler.noteDeadline(e.Message.Deadline)
 	}
 }
@@ -91,8 +91,8 @@ func (b *Broker) QueueDeleted(name string) {
 	}
 }
 
-// Subscribed reports a committed durable subscription whose record is at position at. It replaces
-// any subscription with the same client ID and name.
+// Subscribed reports a committed durable subscription and the log position of its record. It
+// replaces any subscription with the same client ID and name.
 func (b *Broker) Subscribed(at record.Position, s *record.Subscribe) {
 	b.durables.putSubscription(Durable{Subscribe: *s, Position: at})
 }

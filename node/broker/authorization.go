@@ -22,7 +22,7 @@ type Permissions interface {
 }
 
 // Authorize sets the client's login, address and permissions. Call it before any other method. If
-// authentication is disabled, login is empty and r is nil, which allows everything.
+// authentication is disabled, pass an empty login and nil permissions, which allow every operation.
 func (s *Session) Authorize(login, address string, r Permissions) {
 	s.login, s.address, s.permissions = login, address, r
 }
@@ -56,8 +56,8 @@ func (s *Session) mayReceive(from []destination.Destination) error {
 	return nil
 }
 
-// MayReplyTo returns an error unless the client may send to or receive from each reply destination.
-// Otherwise a client could misuse the permissions of the responder.
+// MayReplyTo returns an error unless the client has send or receive permission for each reply
+// destination. Without this check, a client could make a responder send to a forbidden destination.
 func (s *Session) MayReplyTo(to []destination.Destination) error {
 	if s.permissions == nil {
 		return nil
@@ -93,9 +93,9 @@ func (s *Session) mayUnschedule(x *Scheduled) bool {
 	return s.MaySend(slices.DeleteFunc(to, func(d destination.Destination) bool { return !d.IsTopic() })) == nil
 }
 
-// ownerOf returns the login that owns the durable subscription d, or the session's login if d is
-// nil. A subscription without an owner is open to all logins. It returns ErrDestination if another
-// login owns d.
+// ownerOf returns the user that owns a durable subscription, or the session's user if the
+// subscription is nil. Any user may use a subscription that has no owner. It returns ErrDestination
+// if the owner is another user.
 func (s *Session) ownerOf(id durableID, d *durable) (owner string, err error) {
 	if d == nil {
 		return s.login, nil

@@ -12,10 +12,9 @@ import (
 	"baton/node/sleep"
 )
 
-// blockedSends buffers the sends of a session that wait for room in a queue or a subscriber's
-// backlog. The connection keeps reading meanwhile, because it may carry the acks that free room.
-// Later sends to the same destination are also blocked, to preserve order. Sends to other
-// destinations proceed.
+// blockedSends buffers a session's sends while their queue or subscriber backlog is full. The
+// connection keeps reading meanwhile, because it may receive the acks that free space. Later sends
+// to the same destination are also blocked, to preserve order. Sends to other destinations proceed.
 type blockedSends struct {
 	s *Session
 
@@ -29,21 +28,23 @@ type blockedSends struct {
 	wake      chan struct{} // wakes runRetries; capacity 1
 }
 
-// A blockedSend is a transaction that waits for room. A single message is wrapped in a transaction.
+// A blockedSend is a transaction that flow control has blocked. A single message is wrapped in a
+// transaction.
 type blockedSend struct {
 	*transaction
 	op        Op
-	orderKeys []string  // destinations within which the order of sends is preserved
+	orderKeys []string  // destination names; sends to the same destination stay in order
 	until     time.Time // deadline for waiting on a full queue or store
 	since     time.Time // time at which the send was blocked
-	waiter    *waiter   // the send's place among the senders that wait for a slow subscriber
+	waiter    *waiter   // the send's entry in a slow subscriber's wait list
 	bytesHeld int       // buffered size in bytes
 	// needsStore is true if a full queue or a full store can block the send.
 	needsStore bool
 }
 
-// blockGrace is how long a consuming connection stops reading while its buffer of blocked sends is
-// full. After that, further sends are rejected so that its acks can be read.
+// blockGrace limits how long a connection with consumers stops reading when its buffer of blocked
+// sends is full. After that time, the broker rejects further sends so that it can read the
+// connection's acks.
 const blockGrace = time.Second
 
 func (p *blockedSends) init(s *Session) {
@@ -64,9 +65,9 @@ func (p *blockedSends) isFull(cfg *Config, x *blockedSend) bool {
 	return len(p.items) > 0 && (len(p.items) >= cfg.InFlight || p.bytes+x.bytesHeld > cfg.InFlightBytes)
 }
 
-// addSend takes ownership of x and buffers it. If the buffer is full, it waits, but only for
-// blockGrace if the connection may carry acks that free room. It rejects x after that time, or if
-// Config.WaitingBytes is exceeded. Error: ErrClosed.
+// addSend takes ownership of a blocked send and buffers it. If the buffer is full, addSend waits.
+// If the connection's own acks could unblock the send, the wait is limited to blockGrace. The send
+// is rejected if that wait times out or Config.WaitingBytes is exceeded. Error: ErrClosed.
 func (p *blockedSends) addSend(x *blockedSend) error {
 	x.bytesHeld, x.since, x.waiter = x.size(), p.s.b.cfg.Now(), p.s.b.newWaiter(p.wake)
 	acks, acksTopic := p.s.hasAckingConsumers()
@@ -75,7 +76,7 @@ func (p *blockedSends) addSend(x *blockedSend) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.s.ctx.Err() == nil && p.isFull(&p.s.b.cfg, x) {
-		// Only the acks of a topic subscriber make room in a subscriber's backlog.
+		// Only a topic subscriber's acks can free space in a subscriber backlog.
 		if !acksTopic && !(acks && (x.needsStore || slices.ContainsFunc(p.items, needsStore))) {
 			p.changed.Wait()
 		} else if !p.waitWithinGrace() {
@@ -102,8 +103,8 @@ func (p *blockedSends) addSend(x *blockedSend) error {
 	return nil
 }
 
-// hasAckingConsumers reports whether the session has a consumer that sends acks, and whether such a
-// consumer is a non-durable topic subscriber.
+// hasAckingConsumers reports whether the session has any consumer that sends acks. The second
+// result counts only non-durable topic subscribers.
 func (s *Session) hasAckingConsumers() (some, topic bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -144,7 +145,8 @@ func (p *blockedSends) waitWithinGrace() bool {
 	return true
 }
 
-// removeSend removes a finished send. Later sends to its destinations cannot proceed before this.
+// removeSend removes a finished send from the buffer, which unblocks later sends to the same
+// destinations.
 func (p *blockedSends) removeSend(x *blockedSend) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -174,7 +176,7 @@ func (p *blockedSends) runRetries() {
 	}
 }
 
-// retryAll proposes the sends that now have room and rejects those that timed out. It returns the
+// retryAll proposes the blocked sends that now fit and rejects those that timed out. It returns the
 // time of the next retry, or zero if no send is waiting.
 func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 	waiting := map[string]struct{}{} // destinations of sends that remain blocked
@@ -209,8 +211,8 @@ func addKeys(places map[string]struct{}, more []string) {
 	}
 }
 
-// retryAt returns the latest time at which to retry a send that failed to reserve
-// room with err. A time that is not after now means that the send has timed out.
+// retryAt returns the latest time for the next attempt of a blocked send, given the error of the
+// last attempt. If that time is not in the future, the send has timed out.
 func (x *blockedSend) retryAt(err error, now time.Time) time.Time {
 	full, ok := errors.AsType[*backlogFullError](err)
 	if !ok {
@@ -243,7 +245,7 @@ func (p *blockedSends) finishSend(x *blockedSend, err error) {
 	}
 }
 
-// waitForRoom blocks until room may be available, the time has elapsed, or the session is aborted.
+// waitForRoom blocks until space may be available, the timeout expires, or the session is aborted.
 func (p *blockedSends) waitForRoom(left time.Duration) {
 	if p.s.b.cfg.StoreBytes > 0 {
 		left = min(left, storageInterval) // the store does not signal when space is freed, so the sender polls
@@ -267,13 +269,11 @@ func (p *blockedSends) countDropped(x *blockedSend, why string) {
 	}
 }
 
-// abandonSend rolls back a blocked send of an aborted session.
 func (p *blockedSends) abandonSend(x *blockedSend) {
 	p.countDropped(x, "the producer's connection broke while the send was blocked")
 	x.end(abandoned)
 }
 
-// refuseSend rolls back a blocked send and reports the error to the client.
 func (p *blockedSends) refuseSend(x *blockedSend, why error) {
 	p.countDropped(x, why.Error())
 	x.end(canceled)

@@ -55,8 +55,8 @@ type Broker struct {
 	dispatched             chan struct{} // wakes runStallChecks
 }
 
-// New returns a broker for the queues in the index. The applier must call Enqueued, Acked and Moved
-// for every record that it applies after New has started.
+// New returns a broker for the queues in the index. From the start of this call, the applier must
+// report every applied record through Enqueued, Acked or Moved.
 func New(cfg Config) (*Broker, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -141,7 +141,7 @@ type Stats struct {
 	BlockedProposals int    // sessions that wait for proposal memory
 	TransactionBytes int64  // memory held by open transactions
 	WaitingBytes     int64  // memory held by blocked sends
-	StoreFull        string // why the store limit blocks producers; "" if it does not
+	StoreFull        string // explanation if the store limit blocks producers; otherwise ""
 }
 
 // Stats returns the current counters and gauges.

@@ -67,7 +67,7 @@ func (w *browser) detachQueues(queue.Reason, uint64) {
 	}
 }
 
-// resumeDelivery starts the browser, or wakes it when the client can take more.
+// resumeDelivery starts the browser, or wakes it when the client can receive more messages.
 func (w *browser) resumeDelivery() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -174,8 +174,9 @@ func (w *browser) showMessage(m *record.Message, e Entry) bool {
 	return true
 }
 
-// waitForClient waits until the client has buffer space and fewer than ahead unacknowledged
-// messages. An ahead of 0 means no limit. It returns false if the browser has stopped.
+// waitForClient waits until the client has buffer space and is below the given limit of
+// unacknowledged messages. A limit of 0 means unlimited. It returns false if the browser has
+// stopped.
 func (w *browser) waitForClient(size int, ahead uint64) bool {
 	for {
 		select {

@@ -12,12 +12,10 @@ import (
 	"baton/node/broker/queue"
 )
 
-// A composite consumes from several queues, named by a composite destination or a wildcard. A
-// wildcard also matches queues that are created later. The composite has one queueConsumer, or
-// part, per queue. The parts share one prefetch limit.
-//
-// The composite assigns its own delivery tags in connection order. Cumulative acks follow that
-// order.
+// A composite is a subscription to several queues, given as a list or a wildcard. A wildcard also
+// matches queues that are created later. The composite has one queueConsumer per queue, called a
+// part. The parts share one prefetch limit. The composite assigns its own delivery tags in the
+// order in which messages are sent to the client. Cumulative acks follow that order.
 type composite struct {
 	sub  *Subscription
 	from []compositeSource
@@ -29,15 +27,15 @@ type composite struct {
 	started bool // delivery has begun, so a queue that is added later delivers immediately
 	closed  bool
 	parts   map[*dispatcher]*queueConsumer
-	waiting []*queueConsumer    // per-queue consumers that the prefetch limit blocks
-	stalled []*queueConsumer    // per-queue consumers that the client's full output buffer blocks
+	waiting []*queueConsumer    // per-queue consumers blocked by the prefetch limit
+	stalled []*queueConsumer    // per-queue consumers blocked by the client's full output buffer
 	waking  bool                // runWake is running
 	again   bool                // runWake must recompute the free prefetch
 	last    uint64              // most recently assigned delivery tag
 	order   []compositeDelivery // possibly unacknowledged deliveries, sorted by tag
-	tidyAt  int                 // length of order that triggers pruning
-	// near is the tag at which a search by message ID starts. In mode Cumulative, no lower tag is
-	// unacknowledged.
+	tidyAt  int                 // list length at which settled deliveries are pruned
+	// near is the delivery tag at which a search by message ID starts. In Cumulative mode, all
+	// lower tags are already acknowledged.
 	near uint64
 }
 
@@ -46,7 +44,8 @@ type compositeSource struct {
 	queueBinding
 }
 
-// A compositeDelivery maps a composite's delivery tag to the part that made the delivery.
+// A compositeDelivery maps a composite subscription's delivery tag to the per-queue consumer that
+// made the delivery.
 type compositeDelivery struct {
 	number uint64
 	part   *queueConsumer
@@ -58,7 +57,7 @@ func newComposite(sub *Subscription, from []compositeSource) *composite {
 	return &composite{sub: sub, from: from, parts: map[*dispatcher]*queueConsumer{}}
 }
 
-// attachQueues adds a part to each queue. The parts deliver nothing until resumeDelivery.
+// attachQueues adds a consumer to each queue. Delivery starts when resumeDelivery is called.
 func (n *composite) attachQueues() {
 	b := n.sub.b
 	b.queues.Lock()
@@ -78,8 +77,8 @@ func (n *composite) attachQueues() {
 	}
 }
 
-// addPart adds a part for a queue unless one exists. The caller holds the queueTable lock, so the
-// queue cannot be dropped.
+// addPart adds a consumer for a queue unless one exists. The caller holds the queueTable lock, so
+// the queue cannot be dropped.
 func (n *composite) addPart(d *dispatcher, x compositeSource) {
 	n.mu.Lock()
 	if n.parts[d] != nil || n.closed {
@@ -116,7 +115,7 @@ func (n *composite) detachQueues(why queue.Reason, upTo uint64) {
 		return
 	}
 	n.closed = true
-	n.inFlight.Add(math.MaxInt32) // stop further deliveries by the remaining parts
+	n.inFlight.Add(math.MaxInt32) // stop deliveries from the remaining queues
 	parts := n.parts
 	seen, _ := n.searchTag(min(upTo, math.MaxUint64-1) + 1)
 	last := lastTags(n.order[:seen])
@@ -136,7 +135,7 @@ func (n *composite) detachQueues(why queue.Reason, upTo uint64) {
 	}
 }
 
-// lastTags returns the tag of each part's latest delivery in order.
+// lastTags returns the latest delivery tag of each per-queue consumer in the list.
 func lastTags(order []compositeDelivery) map[*queueConsumer]uint64 {
 	last := map[*queueConsumer]uint64{}
 	for _, s := range order {
@@ -145,7 +144,8 @@ func lastTags(order []compositeDelivery) map[*queueConsumer]uint64 {
 	return last
 }
 
-// resumeDelivery starts delivery, or resumes the parts that the client's output buffer blocked.
+// resumeDelivery starts delivery, or resumes the per-queue consumers that were blocked by a full
+// output buffer.
 func (n *composite) resumeDelivery() {
 	n.mu.Lock()
 	list := n.stalled
@@ -162,8 +162,9 @@ func (n *composite) resumeDelivery() {
 	n.wakeParts()
 }
 
-// reduceInFlight subtracts less from the in-flight count. less is negative after a rollback. The
-// caller holds a queue's lock, so other parts are woken asynchronously.
+// reduceInFlight lowers the in-flight count by the given amount, which is negative after a
+// rollback. The caller holds a queue's lock, so the consumers of other queues are woken
+// asynchronously.
 func (n *composite) reduceInFlight(less int) {
 	if n.inFlight.Add(int64(-less)); less > 0 {
 		n.wakeParts()
@@ -211,7 +212,7 @@ func (n *composite) currentQueues() []*dispatcher {
 	return slices.Collect(maps.Keys(n.parts))
 }
 
-// wakeParts resumes blocked parts if the prefetch limit allows more messages.
+// wakeParts resumes the blocked per-queue consumers if the prefetch limit allows more messages.
 func (n *composite) wakeParts() {
 	if n.freePrefetch() == 0 {
 		return
@@ -226,8 +227,8 @@ func (n *composite) wakeParts() {
 	}
 }
 
-// wakeMax is the number of parts that are woken at once. Each part reads ahead for the whole free
-// prefetch, so waking many would waste reads.
+// wakeMax is the maximum number of per-queue consumers to wake at once. Each one reads enough
+// messages to fill the free prefetch, so waking many would waste reads.
 const wakeMax = 2
 
 // runWake resumes delivery from up to wakeMax of the composite subscription's non-empty queues.
@@ -238,7 +239,7 @@ func (n *composite) runWake() {
 		if n.again {
 			n.again, room = false, min(n.freePrefetch(), wakeMax)
 		}
-		if room <= 0 || len(n.waiting) == 0 || len(n.stalled) > 0 { // stalled parts are woken by resumeDelivery
+		if room <= 0 || len(n.waiting) == 0 || len(n.stalled) > 0 { // resumeDelivery wakes consumers that are blocked by the output buffer
 			n.waking = false
 			n.mu.Unlock()
 			return
@@ -252,7 +253,7 @@ func (n *composite) runWake() {
 	}
 }
 
-// reserveCredit implements queue.Credit.Reserve for a part.
+// reserveCredit implements queue.Credit.Reserve for one queue of the subscription.
 func (n *composite) reserveCredit(p *queueConsumer, size int) bool {
 	beyond := n.inFlight.Add(1) > n.sub.prefetch.Load()
 	if beyond && !n.pulling.Swap(false) {
@@ -298,8 +299,8 @@ func (n *composite) ackWritten(tag uint64) {
 	}
 }
 
-// settleMessages acks or nacks the referenced messages in each part. Only the message that ref
-// names must still be unacknowledged.
+// settleMessages acks or nacks the referenced messages across the subscription's queues. In a
+// cumulative ack, only the last message must still be unacknowledged.
 func (n *composite) settleMessages(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error) {
 	if ref.UpTo {
 		if ref.ID != "" {
@@ -327,7 +328,6 @@ func (n *composite) settleMessages(sets []*ackSet, ref Ref, how queue.Settlement
 	return sets, nil
 }
 
-// settleRange acks or nacks the in-flight messages in a range of tags.
 func (n *composite) settleRange(sets []*ackSet, ref Ref, how queue.Settlement) []*ackSet {
 	n.mu.Lock()
 	to, _ := n.searchTag(ref.Tag + 1)
@@ -399,7 +399,7 @@ func (n *composite) findByID(id string, from, to uint64) (compositeDelivery, boo
 	return compositeDelivery{}, false
 }
 
-// tagsBefore returns, for each other part, the tag of its last delivery before named.
+// tagsBefore returns the last tag that each other queue delivered before the given delivery.
 func (n *composite) tagsBefore(named compositeDelivery, how queue.Settlement) map[*queueConsumer]uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()

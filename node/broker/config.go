@@ -31,7 +31,7 @@ type QueueInfo struct {
 	Acked         uint64 // total number of acknowledged messages
 	Duplicates    uint64 // total number of messages dropped by deduplication
 	NextSequence  record.Sequence
-	FirstSequence record.Sequence // lower bound for live sequences; 0 if unknown
+	FirstSequence record.Sequence // lower bound for the sequence numbers of live messages; 0 if unknown
 }
 
 // Entry is the index entry of a message.
@@ -58,12 +58,13 @@ type Index interface {
 	Queues() []QueueInfo
 	// Queue returns the named queue, or false if the index does not have it.
 	Queue(name string) (QueueInfo, bool)
-	// Scan returns up to limit live messages with a sequence of at least from, in ascending order.
-	// It returns fewer only at the end of the queue. A queue that does not exist has no messages.
+	// Scan returns up to limit live messages in ascending order, starting at the given sequence
+	// number. It returns fewer only at the end of the queue. A queue that does not exist has no
+	// messages.
 	Scan(queue string, from record.Sequence, limit int) ([]Entry, error)
 	// DueBefore returns up to limit messages from all queues whose deadline is at or before t, in
 	// Unix milliseconds. They are ordered by Deadline, QueueID and Sequence. To continue a scan,
-	// pass the last result as after. The zero Due starts at the beginning.
+	// pass its last result. To start from the beginning, pass the zero Due.
 	DueBefore(t int64, after Due, limit int) ([]Due, error)
 	// Subscriptions returns the durable subscriptions, sorted by client ID and name.
 	Subscriptions() []Durable
@@ -76,13 +77,14 @@ type Messages interface {
 	// Enqueued reads the enqueue record at a log position. The result must not alias memory that is
 	// modified later.
 	Enqueued(at record.Position) (record.Enqueue, error)
-	// ReadAhead reads the records at a prefix of the positions, as many as cost little more than
-	// one read. It stops before the first unreadable record.
+	// ReadAhead reads the records at the given positions, in order. It may return fewer records
+	// than requested, because it stops when more would need significant extra I/O. It also stops at
+	// the first unreadable record.
 	ReadAhead(at []record.Position) []record.Enqueue
 }
 
-// Errors returned by this package. Test for them with errors.Is. The text of an error that a client
-// caused is suitable for that client.
+// Errors returned by this package. Test for them with errors.Is. If a client caused the error, its
+// text can be sent to that client.
 var (
 	// ErrNoQuorum is reported by a Proposer when too few replicas confirmed in time. The batch may
 	// still commit.
@@ -110,8 +112,8 @@ var (
 	ErrUnknownMessage = queue.ErrUnknown
 )
 
-// BodyMax is the maximum size of a message body in bytes. The log's largest batch has room for such
-// a body, its headers and the preceding frames.
+// BodyMax is the maximum size of a message body in bytes. One log batch can hold a body of this
+// size, its headers, and the frames batched before it.
 const BodyMax = 100 << 20
 
 // HeadersMax is the maximum number of headers in a message. It leaves room for the headers that the
@@ -173,9 +175,9 @@ type Config struct {
 	Durables  int // durable subscriptions and virtual topic groups; default 10000
 	Consumers int // total consumers, counted once per queue; default 1000000
 
-	// CatchUp blocks until the index reflects all earlier commits, or the leadership ends. Receipts
-	// are sent at commit time, so a client may look for its message before it is indexed. CatchUp
-	// may be nil.
+	// CatchUp blocks until the index reflects all earlier commits, or the leadership ends. It is
+	// needed because a client receives its receipt before the message is indexed. CatchUp may be
+	// nil.
 	CatchUp func()
 	// OnFailure is called when this node cannot read its index or log. Delivery from the affected
 	// queue stops, because messages are never skipped. Other queues continue. OnFailure may be nil

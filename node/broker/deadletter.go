@@ -85,8 +85,9 @@ func (mt *maintenance) removeDead(dead []deadMessage) bool {
 	return true
 }
 
-// addDead adds the removal and dead-lettering of x to p. It adds nothing if a delayed ack has
-// removed the message. It reports an unreadable message through Config.OnFailure.
+// addDead adds the records that remove and dead-letter a message to the proposal. It adds nothing
+// if a late ack has already removed the message. It reports an unreadable message through
+// Config.OnFailure.
 func (mt *maintenance) addDead(p *proposal, x *deadMessage) {
 	d := x.d
 	d.mu.Lock()
@@ -107,7 +108,7 @@ func (mt *maintenance) addDead(p *proposal, x *deadMessage) {
 	if !x.discarded {
 		from := destination.Destination{Kind: destination.Queue, Name: d.name}.String()
 		if h := e.Message.Headers; len(h) > 0 && h[0].Name == headerDestination {
-			from = h[0].Value // the topic of a durable subscription
+			from = h[0].Value // for a durable subscription, the original destination is the topic
 		}
 		letter := mt.b.deadLetter(policy, from, &e.Message, r.Redeliveries, x.Text)
 		before := p.savepoint()
@@ -125,8 +126,8 @@ func (mt *maintenance) addDead(p *proposal, x *deadMessage) {
 	p.attachResource(x)
 }
 
-// deadLetter returns the record that stores m in the dead-letter queue, with the same ID. from is
-// its original destination and count is its redelivery count.
+// deadLetter returns the record that stores a message in the dead-letter queue. The record keeps
+// the message ID, and notes the original destination, redelivery count and cause.
 func (b *Broker) deadLetter(p *policy.DeadLetter, from string, m *record.Message, count uint32, cause string) record.Enqueue {
 	dead := *m
 	dead.Deadline, dead.Redeliveries, dead.DedupID = 0, 0, ""

@@ -33,8 +33,8 @@ type dispatcher struct {
 	due       time.Time // time at which the timer fires
 	idle      []func()  // callbacks to run under mu when the queue becomes idle
 	counters  deadCounters
-	waiters   []queuedWaiter // senders that this topic subscriber blocks, oldest first
-	warned    time.Time      // when blocked senders were last logged
+	waiters   []queuedWaiter // senders blocked by this subscriber's full backlog, oldest first
+	warned    time.Time      // time of the last warning about blocked senders
 }
 
 // newDispatcher returns a dispatcher without adding it to the queue table. memory is nil for a
@@ -47,7 +47,6 @@ func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory
 	return d
 }
 
-// logName returns the name of a stored queue as it appears in log messages.
 func (d *dispatcher) logName() string {
 	if client, name, _, ok := destination.SplitDurable(d.name); ok {
 		return "durable:" + client + ":" + name
@@ -71,8 +70,8 @@ func (d *dispatcher) afterChange() {
 	}
 }
 
-// forwardEvents passes the queue's dropped messages, maintenance needs and deadlines to the broker.
-// The caller holds d.mu.
+// forwardEvents notifies the broker of the queue's dropped messages, pending maintenance and new
+// deadlines. The caller holds d.mu.
 func (d *dispatcher) forwardEvents() {
 	if d.inMemory {
 		for _, why := range d.queue.TakeLost() {
@@ -132,7 +131,7 @@ func (d *dispatcher) runDispatch() {
 		d.mu.Lock()
 		if d.queue.Next(d.b.cfg.Now().UnixMilli(), &w); w.Idle() || d.broken {
 			d.running = false
-			d.forwardEvents() // afterChange would restart this loop while a message group blocks the queue
+			d.forwardEvents() // calling afterChange here would spin while a message group blocks the queue
 			d.wakeComposites()
 			for _, f := range d.idle {
 				f()
@@ -145,7 +144,7 @@ func (d *dispatcher) runDispatch() {
 		if d.b.isClosed() {
 			return
 		}
-		sleep.Wake(d.b.dispatched) // takes no lock while stall checks run, because the channel stays full
+		sleep.Wake(d.b.dispatched) // lock-free in the common case, because the channel is already full
 		var err error
 		switch {
 		case len(w.Deliveries) > 0:
@@ -168,8 +167,8 @@ func (d *dispatcher) runDispatch() {
 	}
 }
 
-// wakeComposites offers the prefetch that this queue did not use to the other queues of its
-// composite subscriptions.
+// wakeComposites wakes the composite subscriptions that consume from this queue, so that their
+// other queues can use the remaining prefetch.
 func (d *dispatcher) wakeComposites() {
 	for _, c := range d.queue.Consumers() {
 		if n := c.Data.(*queueConsumer).of; n != nil {
@@ -186,8 +185,8 @@ func (d *dispatcher) stopWithError(err error) {
 	d.b.reportFailure(fmt.Errorf("cannot deliver from queue %q: %w", d.name, err))
 }
 
-// withdrawMessage calls take to withhold a message whose index entry was read earlier. It returns
-// the message, or nil if the message is unavailable or has been removed since.
+// withdrawMessage excludes a message from delivery by calling the callback under the queue's lock.
+// It returns the message, or nil if the message is in use or no longer exists.
 func (d *dispatcher) withdrawMessage(take func(q *queue.Queue) *queue.Message) *queue.Message {
 	var m *queue.Message
 	unsure := false
@@ -317,7 +316,8 @@ func (d *dispatcher) onEnqueued(priority uint8, seq record.Sequence, at record.P
 }
 
 // beginArrival locks d.flow while a message is added to the queue. The returned function releases
-// the message's reservation and unlocks, so the message is never counted twice.
+// the message's reservation and then the lock. The lock prevents the message from counting twice
+// toward the queue's limit.
 func (d *dispatcher) beginArrival(id string) func() {
 	d.flow.Lock()
 	return func() {
@@ -342,8 +342,8 @@ func (d *dispatcher) onAcked(priority uint8, seqs []record.Sequence) {
 	}
 }
 
-// isUnused reports whether the queue never had a message, has no reservations, and has only
-// wildcard consumers. The caller holds d.mu.
+// isUnused reports whether the queue has no past or present messages, no reservations, and no
+// consumers other than wildcard consumers. The caller holds d.mu.
 func (d *dispatcher) isUnused() bool {
 	if d.flow.pending.Load() != 0 || d.running || !d.queue.Empty() {
 		return false

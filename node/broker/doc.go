@@ -21,7 +21,7 @@
 // # Proposals
 //
 // Every change to the log is a proposal: a batch of records and the resources acquired for it.
-// Resources include room in queues, memory, and messages withheld from delivery. Each resource is
+// Resources include queue capacity, memory, and messages withheld from delivery. Each resource is
 // attached to the proposal when it is acquired. A proposal ends exactly once, with an [Outcome],
 // and then releases or consumes all of its resources. Error paths end the proposal instead of
 // releasing single resources.
@@ -78,7 +78,7 @@
 // are exact. A message counts from its reservation until the index includes it or its proposal
 // fails.
 //
-// The acknowledgements that would free room may follow a blocked send on the same connection. The
+// The acknowledgements that would free space may follow a blocked send on the same connection. The
 // session therefore buffers blocked sends and the connection keeps reading. A blocked send fails
 // after a timeout. Sends to other destinations overtake it, so a receipt does not confirm earlier
 // frames. When the buffer is full, a connection with consumers gets errors for further sends, and
@@ -93,9 +93,9 @@
 // The backlog of a non-durable topic subscriber is its in-memory queue. The policy of the topic
 // that a message was sent to decides what happens when the backlog is full, also for a wildcard
 // subscriber. The actions drop-oldest and disconnect apply when the message is added. With block, a
-// send or a commit first reserves room in the backlog of every matching subscriber, or in none.
-// Without room it is blocked like a send to a full queue. Blocked senders get room in arrival
-// order. A scheduled message stays in the schedule until there is room.
+// send or a commit first reserves space in the backlog of every matching subscriber, or in none.
+// Without space it is blocked like a send to a full queue. Blocked senders proceed in arrival
+// order. A scheduled message stays in the schedule until there is space.
 //
 // # Transactions
 //
@@ -110,7 +110,7 @@
 //
 // # Goroutines
 //
-//	maintenance.runAutoAcks      proposes acks in mode Auto, one batch at a time
+//	maintenance.runAutoAcks      proposes acks in Auto mode, one batch at a time
 //	maintenance.runQueueUpkeep   proposes redelivery counts and dead letters
 //	scheduler.run                expires messages and sends scheduled messages
 //	durables.runPurges           deletes the queues of removed subscriptions

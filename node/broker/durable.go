@@ -15,10 +15,8 @@ import (
 type durableID struct{ client, name string }
 
 // A durable is a committed durable subscription. Its queue collects the topic's messages even while
-// the client is disconnected.
-//
-// A subscription without a client ID belongs to a consumer group of a virtual topic. Its name is
-// that of the ordinary queue that it fills.
+// the client is disconnected. A subscription without a client ID represents a consumer group of a
+// virtual topic. It is named after the group's queue.
 type durable struct {
 	record.Subscribe
 	queue    string
@@ -41,7 +39,6 @@ func (ds *durables) newDurable(d Durable) *durable {
 	return x
 }
 
-// acceptsMessage reports whether m passes the subscription's no-local option and selector.
 func (d *durable) acceptsMessage(from *Session, m *record.Message) bool {
 	if d.NoLocal && from != nil && from.clientID == d.ClientID {
 		return false
@@ -88,8 +85,8 @@ func (ds *durables) removeSubscription(id durableID) {
 	}
 }
 
-// swapSubscription replaces a subscription with d, wakes the sessions that wait in proposeRecord,
-// and returns the previous subscription. Either subscription may be nil.
+// swapSubscription replaces a subscription and returns the previous one. Either may be nil. It
+// wakes the sessions that wait in proposeRecord.
 func (ds *durables) swapSubscription(id durableID, d *durable) (old *durable) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
@@ -114,7 +111,7 @@ func (ds *durables) findByID(id durableID) *durable {
 	return ds.byID[id]
 }
 
-// findByQueue returns the subscription that owns a queue, or nil. abandoned is true if the queue
+// findByQueue returns the subscription that owns a queue, or nil. It also reports whether the queue
 // belonged to a subscription that was deleted or replaced.
 func (ds *durables) findByQueue(queue string) (d *durable, abandoned bool) {
 	client, name, _, ok := destination.SplitDurable(queue)
@@ -146,8 +143,8 @@ func (ds *durables) appendTargets(targets []target, from *Session, topic destina
 	return targets, nil
 }
 
-// tryAcquire takes exclusive use of a subscription until release. It returns false if the
-// subscription is already in use.
+// tryAcquire locks a subscription for exclusive use. It returns false if the subscription is
+// already in use.
 func (ds *durables) tryAcquire(id durableID) bool {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()

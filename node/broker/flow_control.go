@@ -30,7 +30,7 @@ type flowControl struct {
 // reservedCopies counts the reserved messages that share one ID. Clients may reuse IDs.
 type reservedCopies struct{ copies, bytes int64 }
 
-// A reservation is the room that a message or transaction needs in one bounded queue.
+// A reservation is the capacity that a message or transaction needs in one bounded queue.
 type reservation struct {
 	d               *dispatcher
 	messages, bytes int64
@@ -42,7 +42,7 @@ type reservedMessage struct {
 	bytes int64
 }
 
-// mergeReservations adds more to all, keeping one entry per queue.
+// mergeReservations merges the second list into the first, keeping one entry per queue.
 func mergeReservations(all, more []reservation) []reservation {
 	for _, d := range more {
 		i := slices.IndexFunc(all, func(x reservation) bool { return x.d.name == d.d.name })
@@ -57,8 +57,8 @@ func mergeReservations(all, more []reservation) []reservation {
 	return all
 }
 
-// tryReserve reserves the room and attaches it to p. If the queue is full, it returns ErrFull and
-// registers s, unless it is nil, to be woken when room may be available. The registration lasts
+// tryReserve reserves queue capacity and attaches the reservation to the proposal. It returns
+// ErrFull if the queue is full. A non-nil session is then notified whenever space may be available,
 // until a reservation succeeds or stopWaiting is called.
 func (x *reservation) tryReserve(p *proposal, s *Session) error {
 	d := x.lockFlow()
@@ -89,15 +89,15 @@ func (x *reservation) tryReserve(p *proposal, s *Session) error {
 	return nil
 }
 
-// reserveUnchecked reserves the room and attaches it to p, even if the queue is full.
+// reserveUnchecked is like tryReserve, but succeeds even if the queue is full.
 func (x *reservation) reserveUnchecked(p *proposal) {
 	d := x.lockFlow()
 	defer d.flow.Unlock()
 	d.addReservation(p, x)
 }
 
-// lockFlow locks the queue's flow control and returns its dispatcher. It creates the queue if
-// necessary, and prevents it from being dropped.
+// lockFlow locks the queue's flow control state and returns the queue's dispatcher. It creates the
+// queue if necessary, and prevents the queue from being dropped.
 func (x *reservation) lockFlow() *dispatcher {
 	for {
 		d := x.d
@@ -115,7 +115,7 @@ func (x *reservation) lockFlow() *dispatcher {
 	}
 }
 
-// addReservation records x and attaches it to p. The caller holds d.flow.
+// addReservation records the reservation and attaches it to the proposal. The caller holds d.flow.
 func (d *dispatcher) addReservation(p *proposal, x *reservation) {
 	p.attachResource(*x)
 	if d.flow.reserved == nil {
@@ -183,8 +183,8 @@ func (x reservation) end(o Outcome) {
 	d.b.queues.dropIfUnused(d)
 }
 
-// forceReserve reserves room for a message that the broker itself enqueues, ignoring the queue's
-// limits.
+// forceReserve reserves queue capacity for a message that the broker itself enqueues, ignoring the
+// queue's limits.
 func (b *Broker) forceReserve(p *proposal, name string, m *record.Message) {
 	if b.cfg.Policies == nil {
 		return
@@ -201,7 +201,7 @@ func reservationFor(d *dispatcher, m *record.Message) reservation {
 	return reservation{d: d, messages: 1, bytes: n, each: []reservedMessage{{m.ID, n}}}
 }
 
-// wakeProducers wakes the sessions that wait for room. The caller holds d.flow.
+// wakeProducers wakes the sessions that wait for space in the queue. The caller holds d.flow.
 func (d *dispatcher) wakeProducers() {
 	for s := range d.flow.waiting {
 		sleep.Wake(s.blocked.wake)
@@ -214,7 +214,7 @@ func (d *dispatcher) stopWaiting(s *Session) {
 	delete(d.flow.waiting, s)
 }
 
-// blockedProducers returns the number of sessions that wait for room, and the reason.
+// blockedProducers returns the number of sessions that the queue's limits block, and the reason.
 func (d *dispatcher) blockedProducers() (producers int, why string) {
 	d.flow.Lock()
 	defer d.flow.Unlock()
@@ -224,9 +224,10 @@ func (d *dispatcher) blockedProducers() (producers int, why string) {
 	return len(d.flow.waiting), d.flow.why
 }
 
-// reserveRoom reserves room in queues and subscriber backlogs and attaches it to p. On failure it
-// reserves nothing. stored is true if the send writes to the log. If w is not nil, a failure
-// registers the session s to be woken when room may be available. Error: ErrFull.
+// reserveRoom reserves capacity in queues and subscriber backlogs and attaches the reservations to
+// the proposal. It also checks the store limit if the send writes to the log. On failure it
+// reserves nothing and returns ErrFull. If a waiter is given, the session is then notified when
+// space may be available.
 func (b *Broker) reserveRoom(p *proposal, rooms []reservation, stored bool, s *Session, w *waiter) (err error) {
 	before := len(p.resources)
 	if stored {
@@ -238,7 +239,7 @@ func (b *Broker) reserveRoom(p *proposal, rooms []reservation, stored bool, s *S
 	if err == nil {
 		err = b.reserveBacklogs(p.published, w)
 	} else {
-		w.stopWaiting() // a sender that waits for a queue must not delay others at a backlog
+		w.stopWaiting() // a sender blocked by a full queue must not delay other topic senders
 	}
 	if err != nil {
 		p.releaseSince(before)
@@ -251,7 +252,7 @@ type storeUsage struct {
 	sync.Mutex
 	at    time.Time
 	bytes int64
-	why   string // why the store is full; "" if it is not
+	why   string // explanation if the store is full; otherwise ""
 }
 
 // storageInterval is the maximum age of the cached store size.

@@ -8,10 +8,10 @@ import (
 // before a failover are near the head of their queue.
 const lateMax = 2048
 
-// AckLate acknowledges a message that a consumer received on an earlier connection. match
-// identifies the message among the first messages of the subscription's queues. AckLate does
-// nothing if several messages match, or if a consumer holds the message. It waits for the commit.
-// It returns errors from the index, the log and the proposer.
+// AckLate acknowledges a message that a consumer received on an earlier connection, and waits for
+// the commit. It searches the head of each subscribed queue with the match function. It does
+// nothing if several messages match, or if a consumer holds the message. It returns errors from the
+// index, the log and the proposer.
 func (s *Session) AckLate(sub *Subscription, match func(queue string, m *record.Message) bool) error {
 	s.b.cfg.CatchUp()
 	var found []storedMessage
@@ -38,7 +38,6 @@ func (s *Session) AckLate(sub *Subscription, match func(queue string, m *record.
 	return w.commitBatch(s.b.ctx)
 }
 
-// storedMessage locates a message in the index.
 type storedMessage struct {
 	Entry
 	queue    string

@@ -9,7 +9,8 @@ import (
 const (
 	// summaryInterval is the minimum time between two log lines about one destination.
 	summaryInterval = 10 * time.Second
-	// summaryLinesMax is the number of destinations that get their own line in one interval.
+	// summaryLinesMax is the maximum number of destinations that are logged individually per
+	// interval.
 	summaryLinesMax = 10
 	// loggedReasonMax limits the bytes of a logged reason, which a client may have supplied.
 	loggedReasonMax = 200
@@ -72,7 +73,6 @@ func (l *logSummary) logPending() {
 	l.pending = l.pending[:0]
 }
 
-// flush stops the timer and logs any remaining events.
 func (l *logSummary) flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -15,8 +15,8 @@ const (
 	maintenanceBatchBytes   = 1 << 20
 )
 
-// maintenance proposes the records that no client waits for: automatic acknowledgements,
-// redelivery counts and dead letters.
+// maintenance writes background records to the log: automatic acknowledgements, redelivery counts
+// and dead letters.
 type maintenance struct {
 	b        *Broker
 	autoAcks worklist[*ackSet]     // automatic acknowledgements, bounded by Config.AckWindow per consumer
@@ -87,12 +87,12 @@ func (mt *maintenance) proposeCounts(counts []redeliveryCounts) bool {
 	return o.End != Deposed
 }
 
-// autoBatchMax is the maximum number of ack sets in one proposal. Each set covers one write to a
-// client.
+// autoBatchMax is the maximum number of ack sets in one proposal. A set holds the messages of one
+// socket write.
 const autoBatchMax = 1 << 10
 
-// runAutoAcks proposes the acks of mode Auto, one batch at a time. Acks that arrive meanwhile form
-// the next batch.
+// runAutoAcks proposes automatic acknowledgements, one batch at a time. Acks that arrive meanwhile
+// form the next batch.
 func (mt *maintenance) runAutoAcks() { mt.autoAcks.runWorker(mt.b, autoBatchMax, mt.proposeAcks) }
 
 // proposeAcks proposes automatic acks, and returns false if the leadership has ended. The clients
@@ -152,7 +152,8 @@ func (w *worklist[T]) popOldest(n int) []T {
 	return oldest
 }
 
-// runWorker passes tasks to do, up to n at a time, until do returns false or the broker closes.
+// runWorker passes batches of up to n tasks to the callback, until it returns false or the broker
+// closes.
 func (w *worklist[T]) runWorker(b *Broker, n int, do func([]T) bool) {
 	for {
 		select {

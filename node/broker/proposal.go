@@ -24,7 +24,7 @@ type End uint8
 const (
 	Committed End = iota // the batch is stored on a quorum and will be applied
 	Refused              // no part of the batch is in the log
-	InDoubt              // the wait for a quorum timed out; the batch commits if the leader does not change
+	InDoubt              // the quorum wait timed out; the batch still commits unless the leader changes
 	Deposed              // leadership was lost; the next leader decides the result
 )
 
@@ -41,9 +41,11 @@ type Outcome struct {
 
 // Outcomes of proposals that the broker ends itself.
 var (
-	// canceled returns the messages of a transaction to their consumers as unacknowledged.
+	// canceled is the outcome of a rollback. The transaction's messages return to their consumers
+	// as unacknowledged.
 	canceled = Outcome{End: Refused, Why: context.Canceled, unproposed: true}
-	// abandoned requeues the messages of a transaction whose client is gone or has timed out.
+	// abandoned is the outcome of a transaction that timed out or lost its client. Its messages are
+	// requeued.
 	abandoned = Outcome{End: Refused, Why: ErrClosed, unproposed: true, requeue: true}
 )
 
@@ -53,24 +55,24 @@ func (o Outcome) Err() error { return o.Why }
 // Stored reports whether the batch is in the current leader's log.
 func (o Outcome) Stored() bool { return o.End == Committed || o.End == InDoubt }
 
-// A proposal is a batch for the log, together with the resources that were acquired for it.
-//
-// Attach each resource when it is acquired. The owner of a proposal must propose it, pass it to
-// another owner, or call end. end runs exactly once and releases all resources.
+// A proposal is a batch of log records together with the resources acquired for it. Attach each
+// resource as soon as it is acquired. The owner of a proposal must propose it, transfer ownership,
+// or call its end method. That method runs exactly once and releases all resources.
 type proposal struct {
 	batch     *record.Batch // nil if there are no records
 	acks      []*ackSet     // acknowledgements that appendAcks adds to the batch
 	resources []resource
-	// published holds the messages for in-memory queues, and their reservations. After end it holds
-	// only the messages that the owner must pass to Broker.publishInMemory.
+	// published holds the messages for in-memory queues and their reservations. After the proposal
+	// completes, the owner must pass the remaining messages to Broker.publishInMemory.
 	published      []publication
-	bytes          int  // total size of the messages in published, in bytes
-	publishInDoubt bool // keep published after InDoubt, because the owner waits for the commit
+	bytes          int  // total size of the messages for in-memory queues
+	publishInDoubt bool // keep those messages after an InDoubt outcome; the owner awaits the commit
 	acksAppended   bool
 	ended          bool
 }
 
-// A resource is something that a proposal holds, such as room in a queue or withheld messages.
+// A resource is held by a proposal until it completes. Examples are reserved queue capacity and
+// messages that are excluded from delivery.
 type resource interface {
 	// end releases or consumes the resource, depending on the outcome. It must not block.
 	end(Outcome)
@@ -90,7 +92,7 @@ func (p *proposal) releaseSince(n int) {
 	p.resources = slices.Delete(p.resources, n, len(p.resources))
 }
 
-// takeResources moves the resources and publications of from to p.
+// takeResources transfers the resources and in-memory messages of another proposal to p.
 func (p *proposal) takeResources(from *proposal) {
 	for i := range from.published {
 		p.bytes += from.published[i].Size
@@ -101,7 +103,7 @@ func (p *proposal) takeResources(from *proposal) {
 	from.resources, from.published = from.resources[:0], from.published[:0]
 }
 
-// addRecord appends a record. If there is no batch yet, it allocates one for size bytes.
+// addRecord appends a record. The first call allocates the batch with the given capacity in bytes.
 func (p *proposal) addRecord(t record.Type, encode func([]byte) []byte, size int) {
 	p.ensureBatch(size).Add(t, encode)
 }
@@ -113,7 +115,7 @@ func (p *proposal) ensureBatch(size int) *record.Batch {
 	return p.batch
 }
 
-// size returns the memory used by the batch and the publications, in bytes.
+// size returns the total size in bytes of the batch and the messages for in-memory queues.
 func (p *proposal) size() int {
 	if p.batch == nil {
 		return p.bytes
@@ -129,8 +131,8 @@ func (p *proposal) savepoint() record.Savepoint {
 	return p.batch.Savepoint()
 }
 
-// checkBatch rolls the batch back to a savepoint if it contains an invalid record, and then returns
-// ErrMessageSize.
+// checkBatch returns ErrMessageSize if the batch contains an invalid record. In that case it also
+// rolls the batch back to the savepoint.
 func (p *proposal) checkBatch(since record.Savepoint) error {
 	if p.batch == nil {
 		return nil
@@ -159,8 +161,8 @@ type ackSet struct {
 	list     []*queue.Message
 }
 
-// end handles the cases that the applier does not report. It removes messages from in-memory
-// queues, and requeues messages whose acknowledgement was refused.
+// end removes acknowledged messages from an in-memory queue, or requeues the messages if the ack
+// was refused. The applier handles stored acks for persistent queues.
 func (a *ackSet) end(o Outcome) {
 	switch {
 	case a.d.inMemory && o.Stored():
@@ -195,7 +197,6 @@ func (p *proposal) appendAcks() {
 	}
 }
 
-// addAckRecords adds an ack record for each set that belongs to a persistent queue.
 func (p *proposal) addAckRecords(sets []*ackSet) {
 	for _, a := range sets {
 		if len(a.list) == 0 || a.d.inMemory {
@@ -285,8 +286,8 @@ type proposalMemory struct {
 	waiting   atomic.Int32
 }
 
-// proposalFree is the size in bytes up to which a proposal never waits for memory, so that acks
-// always proceed.
+// proposalFree is the size limit in bytes for proposals that are exempt from the memory limit. The
+// exemption ensures that acks never block.
 const proposalFree = 16 << 10
 
 func (m *proposalMemory) init(most int64) { m.limit, m.semaphore = most, semaphore.NewWeighted(most) }

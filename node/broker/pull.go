@@ -35,8 +35,8 @@ func (c *Subscription) CancelPull(number uint64) {
 // busy indefinitely.
 const idleWaitMax = time.Second
 
-// CancelPullIfEmpty calls CancelPull once the subscription's queues have nothing to deliver, taking
-// all earlier commits into account. It does not block.
+// CancelPullIfEmpty calls CancelPull as soon as all earlier commits are applied and the
+// subscription's queues have nothing to deliver. It does not block.
 func (c *Subscription) CancelPullIfEmpty(number uint64) {
 	c.b.startGoroutine(func() {
 		c.b.cfg.CatchUp()

@@ -36,8 +36,8 @@ func (t *queueTable) findOrAdd(name string) *dispatcher {
 	return t.addLocked(name)
 }
 
-// findOrPlaceholder returns the named queue. If there is none, it returns a dispatcher that is
-// marked as dropped and is not in the table, so that a rejected send creates no queue.
+// findOrPlaceholder returns the named queue, or a placeholder if it does not exist. The placeholder
+// is marked as dropped and is not added to the table, so a rejected send creates no queue.
 func (t *queueTable) findOrPlaceholder(name string) *dispatcher {
 	d := t.find(name)
 	if d == nil {
@@ -47,7 +47,6 @@ func (t *queueTable) findOrPlaceholder(name string) *dispatcher {
 	return d
 }
 
-// addLocked is findOrAdd for a caller that holds the table's write lock.
 func (t *queueTable) addLocked(name string) *dispatcher {
 	d := t.byName[name]
 	if d != nil {
@@ -67,8 +66,8 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 	return d
 }
 
-// dropIfUnused removes a persistent queue from the table if it is unused. It takes the table's lock
-// only in that case.
+// dropIfUnused removes a persistent queue from the table if it is unused. It locks the table only
+// if the queue is unused.
 func (t *queueTable) dropIfUnused(d *dispatcher) {
 	d.mu.Lock()
 	unused := !d.inMemory && d.isUnused()
@@ -104,8 +103,8 @@ func (t *queueTable) sortedQueues() []*dispatcher {
 	return slices.SortedFunc(maps.Values(t.byName), func(x, y *dispatcher) int { return strings.Compare(x.name, y.name) })
 }
 
-// checkConsumerLimit returns ErrDestination if subscribing to from would exceed Config.Consumers.
-// It does not count queues that a wildcard matches later.
+// checkConsumerLimit returns ErrDestination if a new subscription would exceed Config.Consumers. It
+// does not count queues that a wildcard matches later.
 func (t *queueTable) checkConsumerLimit(from []destination.Destination) error {
 	n, most := int(t.b.subscriptions.Load()), t.b.cfg.Consumers
 	t.RLock()

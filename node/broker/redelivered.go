@@ -7,8 +7,8 @@ import (
 	"baton/store/record"
 )
 
-// Values of [jms.HeaderRedelivered]. The header keeps the redelivered flag of a message that
-// came from another queue. Unlike the redelivery count, it does not lead to dead-lettering.
+// Values of [jms.HeaderRedelivered]. The header preserves the redelivered flag when a message moves
+// to another queue. It does not count toward the redelivery limit.
 const (
 	redeliveredYes      = "true"     // corresponds to [Delivery.Redelivered]
 	redeliveredPossibly = "possibly" // corresponds to [Delivery.Inherited]
@@ -22,7 +22,8 @@ func redeliveryFlags(m *record.Message) (redelivered, inherited bool) {
 	return m.Headers[i].Value == redeliveredYes, m.Headers[i].Value == redeliveredPossibly
 }
 
-// addRedeliveryFlags stores the flags with m. It never clears a flag that m already has.
+// addRedeliveryFlags stores the redelivery flags in the message's headers. It never clears an
+// existing flag.
 func addRedeliveryFlags(m *record.Message, redelivered, inherited bool) {
 	value := redeliveredPossibly
 	if stored, _ := redeliveryFlags(m); stored || redelivered {

@@ -16,22 +16,22 @@ import (
 // A target is a persistent queue that receives a copy of a message.
 type target struct {
 	queue string
-	// topic and original become headers of the copy. topic is the source of a durable
-	// subscription's message. original is the composite destination or virtual topic that the
-	// producer named.
+	// These fields become headers of the copy. For a durable subscription, topic is the source
+	// topic. If the producer sent to a composite destination or a virtual topic, original is that
+	// destination.
 	topic, original string
 	deadline        int64 // expiry of the copy in Unix milliseconds
 }
 
-// A publication is a message for in-memory queues. It is delivered when its proposal commits, in
-// session order.
+// A publication is a message for in-memory queues. It is delivered when its proposal commits. A
+// session's publications are delivered in send order.
 type publication struct {
 	from *Session
 	temp *temporary // the temporary destination; nil for a regular topic
 	to   destination.Destination
 	slow policy.SlowSubscriber // the topic's slow-subscriber policy
-	// reserved lists the in-memory queues in which the message has reserved room. The room is
-	// released when the message is published or its proposal fails.
+	// reserved lists the in-memory queues that have reserved capacity for the message. The
+	// reservations are released when the message is published or its proposal fails.
 	reserved []*dispatcher
 	// local is true if the send stores nothing in the log. It succeeds even if the
 	// other operations of its batch fail; see Op.Local.
@@ -48,8 +48,8 @@ type router struct {
 	// The following fields describe the message that is being routed.
 	targets []target
 	staged  proposal      // owns the publications and reservations until addTo or reset
-	rooms   []reservation // room needed in bounded queues
-	wait    time.Duration // how long the send may wait for room
+	rooms   []reservation // capacity needed in bounded queues
+	wait    time.Duration // how long flow control may block the send
 	fields  []record.HeaderField
 	message record.Enqueue
 	encode  func([]byte) []byte // encodes r.message; allocated once per router
@@ -104,8 +104,8 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 // looked up while durables.mu is held.
 const unknownDeadline = -1
 
-// applyQueuePolicies sets the remaining deadlines, computes the room needed in bounded queues, and
-// determines how long the send may wait.
+// applyQueuePolicies computes each copy's expiry, the capacity needed in bounded queues, and the
+// flow control timeout.
 func (r *router) applyQueuePolicies(m *record.Message) {
 	wait := time.Duration(-1)
 	for i := range r.targets {
@@ -137,7 +137,6 @@ func checkBodyLimit(d destination.Destination, p *policy.Policy, m *record.Messa
 	return nil
 }
 
-// expiryFor returns the deadline of m under the policy p, in Unix milliseconds.
 func (b *Broker) expiryFor(p *policy.Policy, m *record.Message) int64 {
 	if p.Expiry == (policy.Expiry{}) {
 		return m.Deadline
@@ -197,8 +196,8 @@ func recordSize(m *record.Message) int {
 	return size
 }
 
-// levelFor returns the name of the log queue that stores messages of a priority. It returns name
-// itself if the queue's policy ignores priorities.
+// levelFor returns the name under which the log stores a queue's messages of one priority. It
+// returns the plain queue name if the queue's policy ignores priorities.
 func (b *Broker) levelFor(name string, priority uint8) string {
 	if b.cfg.Policies != nil && priority != destination.PriorityNormal {
 		d := b.queues.find(name)
@@ -209,8 +208,9 @@ func (b *Broker) levelFor(name string, priority uint8) string {
 	return destination.Level(name, priority)
 }
 
-// addTo adds the routed message to p and moves its reservations there. hint is the expected batch
-// size. If the log would reject the message, addTo leaves p unchanged and returns ErrMessageSize.
+// addTo adds the routed message and its reservations to the proposal. The hint is the expected
+// batch size in bytes. If the log would reject the message, addTo leaves the proposal unchanged and
+// returns ErrMessageSize.
 func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 	before := p.savepoint()
 	headers := m.Headers
@@ -239,8 +239,9 @@ func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 // producers cannot set it.
 const headerDestination = "destination"
 
-// appendWithOrigin appends the topic header and the original destination header to dst, followed by
-// headers. It omits an empty topic or original. An existing original destination header is kept.
+// appendWithOrigin appends the topic header, the original destination header and the message's own
+// headers to dst. It omits the first two if their values are empty. It does not replace an existing
+// original destination header.
 func appendWithOrigin(dst []record.HeaderField, topic, original string, headers []record.HeaderField) []record.HeaderField {
 	if topic != "" {
 		dst = append(dst, record.HeaderField{Name: headerDestination, Value: topic})
@@ -251,8 +252,7 @@ func appendWithOrigin(dst []record.HeaderField, topic, original string, headers 
 	return append(dst, headers...)
 }
 
-// addPublication stages a copy of m for in-memory queues. All publications of one message share the
-// body.
+// addPublication stages a copy of the message for in-memory queues. All copies share the body.
 func (r *router) addPublication(p publication, m *record.Message, original string) {
 	p.from = r.from
 	c := r.b.copyMessage(m, p.to, original)
@@ -299,7 +299,6 @@ func (p *publication) releaseRoom() {
 	p.reserved = nil
 }
 
-// checkSize returns ErrMessageSize if m exceeds the limits of the log format.
 func checkSize(m *record.Message) error {
 	if len(m.Headers) > HeadersMax {
 		return fmt.Errorf("%w (%d headers, limit %d)", ErrMessageSize, len(m.Headers), HeadersMax)

@@ -26,8 +26,9 @@ type scheduler struct {
 	b         *Broker
 	deadlines deadlines
 	postponed postponements // messages that wait for a slow subscriber; used only by scheduler.run
-	// token serializes delivery and removal of scheduled messages. Its holder keeps it until
-	// the index reflects the change, so that no message is sent twice or after its removal.
+	// token is a semaphore that serializes the delivery and removal of scheduled messages. It is
+	// held until the index reflects the change, so that no message is sent twice or after its
+	// removal.
 	token chan struct{}
 }
 
@@ -60,8 +61,8 @@ func (sc *scheduler) noteDeadline(deadline int64) {
 	sleep.Wake(d.wake)
 }
 
-// takeEarliest returns and clears the earliest new deadline. All deadlines are then tracked until
-// setSleep is called.
+// takeEarliest returns and clears the earliest new deadline. Until the next call to setSleep, every
+// added deadline is recorded.
 func (d *deadlines) takeEarliest() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -70,8 +71,8 @@ func (d *deadlines) takeEarliest() int64 {
 	return t
 }
 
-// setSleep records when the scheduler will wake and the last deadline that it processed. Deadlines
-// noted since takeEarliest have already signaled wake.
+// setSleep records the scheduler's next wakeup time and the last deadline that it processed. No
+// wakeup is lost, because any deadline added since takeEarliest has already signaled the scheduler.
 func (d *deadlines) setSleep(until, done int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -80,7 +81,7 @@ func (d *deadlines) setSleep(until, done int64) {
 
 // run expires messages and sends scheduled messages at their deadlines, until the leadership ends.
 func (sc *scheduler) run() {
-	var after Due // scan position; skipped messages are noted again when requeued
+	var after Due // scan position; a skipped message triggers a new scan when it is requeued
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -108,8 +109,8 @@ func (sc *scheduler) run() {
 	}
 }
 
-// processAllDue processes all due messages that follow after, and advances after. It returns the
-// time until the next deadline, and false if the leadership has ended.
+// processAllDue processes all due messages beyond the given scan position, and advances that
+// position. It returns the time until the next deadline, and whether this node is still the leader.
 func (sc *scheduler) processAllDue(after *Due) (next time.Duration, leading bool) {
 	var err error
 	for more := true; more; {
@@ -131,8 +132,9 @@ func (sc *scheduler) processAllDue(after *Due) (next time.Duration, leading bool
 	return min(max(time.UnixMilli(list[0].Deadline).Sub(sc.b.cfg.Now()), time.Millisecond), dueWaitMax), true
 }
 
-// processNextDue processes up to dueBatch due messages and advances after. more is true if further
-// messages may be due. err comes from the index.
+// processNextDue processes up to dueBatch due messages and advances the scan position. It reports
+// whether more messages may be due and whether this node is still the leader. Errors come from the
+// index.
 func (sc *scheduler) processNextDue(after *Due) (more, leading bool, err error) {
 	select {
 	case <-sc.token:
@@ -152,7 +154,8 @@ func (sc *scheduler) processNextDue(after *Due) (more, leading bool, err error) 
 	return true, leading, nil
 }
 
-// expireOrDeliver expires or sends the due messages. stored is false if they must be retried.
+// expireOrDeliver expires or sends the due messages. If the changes were not stored, the caller
+// must retry.
 func (sc *scheduler) expireOrDeliver(list []Due, now time.Time) (stored, leading bool) {
 	var dead []deadMessage
 	var scheduled []Due
@@ -208,8 +211,8 @@ func (s *Scheduled) sendsTo(queue string) (is, alone bool) {
 	return err == nil && slices.Contains(to, queueOf(queue)), len(to) == 1
 }
 
-// forEach calls f for each scheduled message that follows after, in due order, until f returns
-// false. It returns errors from the index and the log.
+// forEach calls f for each scheduled message beyond the given scan position, in due order, until f
+// returns false. It returns errors from the index and the log.
 func (sc *scheduler) forEach(after Due, f func(Due, Scheduled) bool) error {
 	sc.b.cfg.CatchUp()
 	for {

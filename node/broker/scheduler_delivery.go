@@ -20,8 +20,8 @@ const (
 	// headerPlan is the first header of a scheduled message and holds its encoded plan. Clients
 	// cannot send this header.
 	headerPlan = "\x03plan"
-	// headerZone follows headerPlan in a cron message and holds Plan.Zone. It is a
-	// separate header because leaders of earlier versions preserve unknown headers.
+	// headerZone follows headerPlan in a cron message and holds Plan.Zone. It is a separate header
+	// because earlier Baton versions preserve unknown headers but drop unknown plan fields.
 	headerZone = "baton-time-zone"
 	// HeaderJob holds the ID of the scheduled message that produced a delivery. The name is
 	// ActiveMQ's.
@@ -48,8 +48,8 @@ func (s *Session) Schedule(to []destination.Destination, m record.Message, p sch
 	return s.addRouted(m, tx, receipt)
 }
 
-// prepareScheduled adds the plan and the first due time to m. It rejects a message that could not
-// be sent if it were due now. Errors: schedule.ErrPlan, ErrDestination, ErrMessageSize.
+// prepareScheduled adds the plan and the first due time to the message. It rejects a message that
+// is already known to be undeliverable. Errors: schedule.ErrPlan, ErrDestination, ErrMessageSize.
 func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Message, p schedule.Plan) error {
 	copies := 0
 	for _, d := range to {
@@ -127,10 +127,10 @@ func dedupScope(to string) string {
 }
 
 // deliverDue proposes one batch that sends due messages, removes them from the schedule, and stores
-// their next occurrences. It returns the number of entries processed. stored is false if they must
-// be retried, and leading is false if the leadership has ended.
+// their next occurrences. It returns the number of entries processed, whether the batch was stored,
+// and whether this node is still the leader. The caller must retry a batch that was not stored.
 func (sc *scheduler) deliverDue(list []Due, now time.Time) (n int, stored, leading bool) {
-	p, last := &proposal{publishInDoubt: true}, record.Sequence(0) // last sequence that the batch removes
+	p, last := &proposal{publishInDoubt: true}, record.Sequence(0) // sequence number of the last message that the batch removes
 	for ; n < len(list) && (p.batch == nil || p.batch.Len() < maintenanceBatchBytes); n++ {
 		e, gone, err := sc.b.store.readMessage(destination.Schedule, list[n].Sequence, list[n].Position)
 		if err != nil {
@@ -320,14 +320,14 @@ type postponements map[string]*postponement
 
 type postponement struct {
 	*waiter
-	// since is the earliest deadline of the postponed messages in Unix milliseconds.
-	// It is 0 while they are retried.
+	// since is the earliest due time of the postponed messages in Unix milliseconds. It is 0 during
+	// a retry.
 	since int64
 }
 
-// reserveOrPostpone reserves backlog room for a scheduled message. Without room, or
-// behind a postponed message to the same destination, it postpones the message.
-// Error: ErrFull.
+// reserveOrPostpone reserves subscriber backlog capacity for a scheduled message. It postpones the
+// message and returns ErrFull if a backlog is full or an earlier message to the same destination is
+// postponed.
 func (sc *scheduler) reserveOrPostpone(f *dueMessage, published []publication) error {
 	x := sc.postponed[f.plan.To]
 	if x != nil && x.since != 0 {
@@ -348,8 +348,8 @@ func (sc *scheduler) reserveOrPostpone(f *dueMessage, published []publication) e
 	return err
 }
 
-// resumeReady starts a retry for each destination that has room again. It returns the earliest
-// deadline to revisit, or 0.
+// resumeReady starts a retry for each destination that has backlog space again. It returns the
+// earliest due time of the messages to retry, or 0.
 func (all postponements) resumeReady() (earliest int64) {
 	for _, x := range all {
 		if x.since != 0 && x.shouldRetry() {

@@ -26,17 +26,15 @@ const (
 // manageTimeout is the time limit for one scheduler management request.
 const manageTimeout = 30 * time.Second
 
-// ManagesSchedule reports whether to is the scheduler management topic.
+// ManagesSchedule reports whether the destination is the scheduler management topic.
 func ManagesSchedule(to []destination.Destination) bool {
 	return len(to) == 1 && to[0].Kind == destination.Topic && to[0].Name == schedulerTopic
 }
 
-// ManageSchedule executes a request sent to the scheduler management topic. It lists scheduled
-// messages to the reply-to destination or removes them, within the client's permissions. The
-// session's earlier sends are included. header looks up the request's headers.
-//
-// It returns schedule.ErrPlan or an error of Send. After ErrNoQuorum the removal may still take
-// effect.
+// ManageSchedule executes a request sent to the scheduler management topic. The request lists or
+// removes scheduled messages, subject to the client's permissions. A listing is sent to the
+// reply-to destination. Messages that the session scheduled earlier are included. It returns
+// schedule.ErrPlan or an error of Send. After ErrNoQuorum the removal may still take effect.
 func (s *Session) ManageSchedule(topic []destination.Destination, header func(string) (string, bool), transaction string) error {
 	if err := s.MaySend(topic); err != nil {
 		return err
@@ -72,8 +70,8 @@ func (s *Session) ManageSchedule(topic []destination.Destination, header func(st
 	return err
 }
 
-// parseTimeRange parses the time range of a management request. It rejects a single bound, which
-// ActiveMQ would ignore and then remove all messages.
+// parseTimeRange parses the time range of a management request. Both bounds are required if either
+// is set. ActiveMQ instead ignores a single bound and removes all messages.
 func parseTimeRange(header func(string) (string, bool)) (p adminapi.ScheduleFilter, err error) {
 	for _, x := range []struct {
 		name string

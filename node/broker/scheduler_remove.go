@@ -67,8 +67,8 @@ func (sc *scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (
 	}
 }
 
-// findScheduled returns the matching scheduled messages, starting at the sequence from. next is the
-// sequence at which a later search should continue.
+// findScheduled returns the scheduled messages that match the filter, starting at the given
+// sequence number. It also returns the number at which a later search should continue.
 func (sc *scheduler) findScheduled(pick scheduleFilter, from record.Sequence) (found []record.Sequence, next record.Sequence, err error) {
 	info, _ := sc.b.cfg.Index.Queue(destination.Schedule)
 	next = info.NextSequence
@@ -108,8 +108,9 @@ func (sc *scheduler) matchesFilter(pick scheduleFilter, e Entry) (bool, error) {
 	return pick.Queue == "" || is && alone, nil
 }
 
-// removeMatches removes the messages in found, and any matching messages from the sequence next on.
-// The caller holds the scheduler's token. doubtful is a sequence whose removal is in doubt, or 0.
+// removeMatches removes the scheduled messages that findScheduled returned, and any matches added
+// since that search. It returns their count and the sequence number of a message whose removal is
+// in doubt, or 0. The caller holds the scheduler's token.
 func (sc *scheduler) removeMatches(pick scheduleFilter, found []record.Sequence, next record.Sequence) (removed int, doubtful record.Sequence, err error) {
 	still, err := sc.b.store.lookupEntries(destination.Schedule, found)
 	if err != nil {

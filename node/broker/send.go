@@ -49,8 +49,8 @@ func (s *Session) validateAndAssignID(m *record.Message) error {
 	return nil
 }
 
-// addRouted adds the routed message to the current batch or to a transaction. If there is no room,
-// it blocks the send.
+// addRouted adds the routed message to the current batch or to a transaction. If a destination is
+// full, flow control blocks the send.
 func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 	r := s.router
 	if tx != "" {
@@ -74,13 +74,13 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 	return s.addOp(op)
 }
 
-// mustWait tries to reserve room for a send and attach it to p. It returns true, with nothing
-// reserved, if there is no room or an earlier send to one of the destinations is blocked.
+// mustWait reports whether a send must block, because a destination is full or has an earlier
+// blocked send. Otherwise it reserves capacity for the send and attaches the reservation to the
+// proposal.
 func (s *Session) mustWait(p *proposal, places []string, rooms []reservation, stored bool) bool {
 	return s.blocked.hasItems() && s.blocked.blocksAny(places) || s.b.reserveRoom(p, rooms, stored, nil, nil) != nil
 }
 
-// blockRouted moves the routed message to the session's blocked sends.
 func (s *Session) blockRouted(m record.Message, op Op) error {
 	r := s.router
 	if err := s.Flush(); err != nil { // earlier operations must be proposed first

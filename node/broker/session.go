@@ -29,8 +29,8 @@ const (
 type Op struct {
 	Kind    Kind
 	Receipt string // receipt ID; empty if the client requested no receipt
-	// Local is true if the operation writes nothing to the log. It succeeds regardless of the
-	// outcome of its batch.
+	// Local is true if the operation writes nothing to the log. Such an operation succeeds even if
+	// its batch fails.
 	Local bool
 }
 
@@ -47,7 +47,7 @@ type Session struct {
 	router  *router
 	message record.Message // the message that Send is processing
 	scratch [64]byte       // buffer for formatting message IDs
-	// orderKeys is a reusable buffer for the destinations of the current message.
+	// orderKeys is a reusable buffer for the current message's destination names.
 	orderKeys []string
 	aliases   map[destination.Destination]*temporary // temporary destinations that this session owns
 	// clientID is empty if the client did not set one.
@@ -68,15 +68,15 @@ type Session struct {
 	mu struct {
 		sync.Mutex
 		changed *sync.Cond
-		reports []*pendingAnswer // unanswered proposals, oldest first
+		reports []*pendingAnswer // proposals whose outcome is not yet reported to the client, oldest first
 		bytes   int
 		count   int
 		subs    []*Subscription // started subscriptions
 	}
 }
 
-// A pendingAnswer reports the outcome of one proposal to the client, in session order. It is the
-// last resource attached to the proposal.
+// A pendingAnswer reports the outcome of one proposal to the client. A session reports outcomes in
+// the order of its proposals. The pendingAnswer is the last resource attached to the proposal.
 type pendingAnswer struct {
 	s        *Session
 	ops      []Op
@@ -102,8 +102,8 @@ func (b *Broker) NewSession(c Client) *Session {
 // causes. It applies to later subscriptions.
 func (s *Session) SetClientName(name string) { s.clientName = name }
 
-// Ack acknowledges a message, and all earlier ones in mode Cumulative. In a transaction it takes
-// effect at the commit. Errors: ErrUnknownMessage, ErrTransaction, ErrClosed.
+// Ack acknowledges a message. In Cumulative mode it also acknowledges all earlier deliveries. In a
+// transaction it takes effect at the commit. Errors: ErrUnknownMessage, ErrTransaction, ErrClosed.
 func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error) {
 	if tx != "" {
 		if _, err = s.settleInTransaction(tx, sub, ref, false); err != nil {
@@ -117,14 +117,15 @@ func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error
 	return s.addOp(Op{OpAck, receipt, false})
 }
 
-// AckCounted is Ack in a transaction, without a receipt. It returns the number of messages
-// that it added to the transaction, so that the caller can compare it with the client's count.
+// AckCounted is like a transactional Ack without a receipt. It returns the number of messages added
+// to the transaction, which the caller can compare with the client's count.
 func (s *Session) AckCounted(sub *Subscription, ref Ref, tx string) (int, error) {
 	return s.settleInTransaction(tx, sub, ref, false)
 }
 
-// Nack returns a message to its queue, and all earlier ones in mode Cumulative. In a transaction it
-// takes effect at the commit. Errors: ErrUnknownMessage, ErrTransaction, ErrClosed.
+// Nack returns a message to its queue. In Cumulative mode it also returns all earlier deliveries.
+// In a transaction it takes effect at the commit. Errors: ErrUnknownMessage, ErrTransaction,
+// ErrClosed.
 func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 	if tx != "" {
 		if _, err := s.settleInTransaction(tx, sub, ref, true); err != nil {
@@ -136,10 +137,9 @@ func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 	return s.addOp(Op{OpNack, receipt, true})
 }
 
-// Release requeues messages at their original positions and marks them as redelivered. Unlike
-// Nack, it does not count a failed delivery and applies no delay. failures is the number of
-// failed deliveries that the client has counted; lower redelivery counts are raised to it.
-// Errors: ErrUnknownMessage, ErrClosed.
+// Release requeues messages at their original positions and marks them as redelivered. Unlike Nack,
+// it does not count a failed delivery and applies no delay. Each redelivery count is raised to at
+// least the number of failures that the client reports. Errors: ErrUnknownMessage, ErrClosed.
 func (s *Session) Release(sub *Subscription, ref Ref, failures uint32, receipt string) error {
 	if _, err := sub.from.settleMessages(nil, ref, queue.Settlement{Requeue: true, Release: true, Failures: failures}); err != nil {
 		return err
@@ -200,8 +200,8 @@ func (s *Session) submitProposal(p *proposal, ops []Op) error {
 	return nil
 }
 
-// acquireWindow waits until r fits the in-flight limits of the session and the broker, and then
-// queues it. It returns false if the session is aborted.
+// acquireWindow waits until the session and the broker can accept another uncommitted proposal, and
+// then registers the pending answer. It returns false if the session is aborted.
 func (s *Session) acquireWindow(r *pendingAnswer) bool {
 	s.mu.Lock()
 	for s.ctx.Err() == nil && len(s.mu.reports) > 0 &&
@@ -225,8 +225,8 @@ func (s *Session) acquireWindow(r *pendingAnswer) bool {
 	return true
 }
 
-// end records the outcome and answers all finished proposals in the order of submission. It runs on
-// the proposer's goroutine.
+// end records the outcome and reports all completed proposals to the client in submission order. It
+// runs on the proposer's goroutine.
 func (r *pendingAnswer) end(o Outcome) {
 	s := r.s
 	s.b.proposals.releaseBytes(r.held)
@@ -276,8 +276,8 @@ func (s *Session) Start(sub *Subscription) {
 	s.mu.subs = append(s.mu.subs, sub)
 }
 
-// Unsubscribe ends a subscription and requeues its unacknowledged messages. The client must already
-// be dropping deliveries for it.
+// Unsubscribe ends a subscription and requeues its unacknowledged messages. Before the call,
+// Client.Deliver must already discard the subscription's deliveries.
 func (s *Session) Unsubscribe(sub *Subscription) { s.unsubscribe(sub, queue.Left, queue.All) }
 
 // UnsubscribeAt is like Unsubscribe, but takes the tag of the last delivery that the application
@@ -302,10 +302,10 @@ func (s *Session) Abort() {
 	s.blocked.changed.Broadcast()
 }
 
-// Leave flushes the session, ends its subscriptions and rolls back its open transactions. Acks that
-// await their commit are not affected. Set broken if the connection failed. The oldest
-// unacknowledged message of each consumer then counts as a failed delivery, because it may have
-// caused the failure.
+// Leave flushes the session, ends its subscriptions and rolls back its open transactions.
+// Uncommitted acks are not affected. Pass true if the connection failed. The oldest unacknowledged
+// message of each consumer then counts as a failed delivery, because it may have crashed the
+// consumer.
 func (s *Session) Leave(broken bool) error {
 	err := s.Flush()
 	why := queue.Left
@@ -319,12 +319,13 @@ func (s *Session) Leave(broken bool) error {
 	for _, sub := range subs {
 		sub.from.detachQueues(why, queue.All)
 	}
-	s.open.abandonAll() // after the consumers have stopped, so that the messages are requeued
+	s.open.abandonAll() // must follow the removal of the consumers, so that the messages are requeued
 	return err
 }
 
-// Close calls Leave, waits for blocked sends, and ends the session. It waits because a disconnected
-// client may rely on those sends. Abort ends the wait.
+// Close calls Leave, waits for the sends that flow control has blocked, and ends the session. It
+// waits because a client may disconnect and still expect those messages to be stored. Abort
+// interrupts the wait.
 func (s *Session) Close(broken bool) error {
 	err := s.Leave(broken)
 	s.blocked.waitUntilEmpty()

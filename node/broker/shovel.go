@@ -14,9 +14,9 @@ import (
 
 // This file implements the broker's part of the shovel extension. See package shovel.
 
-// CopyID identifies the stored copy that d delivers. Two copies never share it, even with equal
-// message IDs or in different clusters. It survives a failover, but changes when compaction
-// rewrites the record. It is "" for a message that is not in the log.
+// CopyID returns an ID for the stored copy of the delivered message. The ID is unique, even across
+// clusters and among copies with the same message ID. It survives a failover, but changes when
+// compaction rewrites the record. It is "" for a message that is not in the log.
 func (d *Delivery) CopyID() string {
 	if d.Position == 0 {
 		return ""
@@ -24,11 +24,10 @@ func (d *Delivery) CopyID() string {
 	return fmt.Sprintf("%s-%d", d.Subscription.b.cfg.ClusterID, d.Position)
 }
 
-// RequireReceiver makes [Session.Send] refuse, with ErrDestination, a message that no queue,
-// durable subscription or connected subscriber would receive.
+// RequireReceiver makes [Session.Send] return ErrDestination if no queue, durable subscription or
+// connected subscriber would receive the message.
 func (s *Session) RequireReceiver() { s.mandatory = true }
 
-// hasReceiver reports whether the routed message goes to at least one queue or subscriber.
 func (r *router) hasReceiver() bool {
 	found := len(r.targets) > 0
 	for i := 0; i < len(r.staged.published) && !found; i++ {
@@ -41,18 +40,18 @@ func (r *router) hasReceiver() bool {
 	return found
 }
 
-// History is the state that a message had at the broker from which a shovel took it.
+// History is the delivery history of a message that a shovel copied from another broker.
 type History struct {
 	OriginalDestination    string // destination in STOMP notation, or "" if the message has none
 	Redelivered, Inherited bool   // redelivery flags, as defined by [Delivery]
 	Redeliveries           uint32
 }
 
-// RestoreHistory adds h to m, which the caller then sends to the destinations in to.
-//
-// The redelivery count is reduced to the limit of the destination's policy, so the message is
-// delivered at least once. An original destination that [Admin.Move] would use requires send
-// permission. Error: ErrDestination, which wraps the error from [Permissions].
+// RestoreHistory applies a delivery history to a message that the caller is about to send. The
+// redelivery count is capped at the destination's redelivery limit, so the message is delivered at
+// least once. If [Admin.Move] could return the message to its original destination, the client
+// needs send permission for that destination. Error: ErrDestination, which wraps the error from
+// [Permissions].
 func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message, h History) error {
 	if h.OriginalDestination != "" {
 		m.Headers = append(m.Headers, record.HeaderField{Name: HeaderOriginalDestination, Value: h.OriginalDestination})
@@ -64,7 +63,7 @@ func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message
 	}
 	m.Redeliveries = h.Redeliveries
 	for _, d := range to {
-		if d.Kind != destination.Queue { // the queues of a topic have policies of their own
+		if d.Kind != destination.Queue { // a topic's subscriptions may have different redelivery limits
 			m.Redeliveries = 0
 		} else if limit := s.b.policyFor(d).Redelivery; limit.Exhausted(m.Redeliveries) {
 			m.Redeliveries = uint32(limit.Max)
@@ -76,8 +75,8 @@ func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message
 	return nil
 }
 
-// showBacklog delivers the backlog as one message with a JSON body. It reports whether the
-// browser is still open.
+// showBacklog delivers the backlog counts as one JSON message. It reports whether the browser is
+// still open.
 func (w *browser) showBacklog() bool {
 	backlog, err := w.sub.b.admin.countBacklog(w.sub.session, w.sub.options)
 	if err != nil {
@@ -126,7 +125,6 @@ func (a *Admin) countBacklog(s *Session, o *SubscribeOptions) ([]adminapi.Backlo
 	return backlog, err
 }
 
-// backlogReason explains why the messages of q are not delivered, or returns "".
 func (a *Admin) backlogReason(q adminapi.Queue) string {
 	if d := a.queues.find(q.Name); d != nil {
 		d.fillSummary(&q)
@@ -142,7 +140,6 @@ func (a *Admin) backlogReason(q adminapi.Queue) string {
 	return ""
 }
 
-// backlogOutsideQueues counts the messages of durable subscriptions and prepared transactions.
 func (a *Admin) backlogOutsideQueues(s *Session) (backlog []adminapi.Backlog) {
 	for _, d := range a.DurableSubscriptions() {
 		topic, _ := destination.Append(nil, d.Destination)

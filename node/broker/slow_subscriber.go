@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// backlogPollInterval is how often a blocked sender retries without being woken.
-	// A subscriber wakes its senders, but not when another queue frees shared memory.
+	// backlogPollInterval is how often a blocked sender polls for backlog space. Polling is needed
+	// because senders are not woken when another queue frees shared memory.
 	backlogPollInterval = 250 * time.Millisecond
 	// backlogWarnInterval is the minimum time between warnings about one subscriber.
 	backlogWarnInterval = time.Minute
@@ -23,12 +23,12 @@ const (
 
 type slowSubscribers struct {
 	tickets atomic.Uint64 // most recently issued waiter.ticket
-	blocked atomic.Int64  // senders that wait at a subscriber's backlog
+	blocked atomic.Int64  // number of senders blocked by a full subscriber backlog
 	evicted atomic.Uint64 // subscribers that were disconnected
 }
 
-// backlogLimit returns the backlog limit of the subscriber for one publication. A subscriber that
-// sets its own limit has asked for old messages to be dropped.
+// backlogLimit returns the subscriber's backlog limit for one topic message. If the subscriber set
+// its own limit, the action is always to drop the oldest messages.
 func (t *topicSubscriber) backlogLimit(p *publication) queue.Limit {
 	l := queue.Limit{Action: p.slow.Action, Messages: queue.Unlimited}
 	if n := p.slow.Messages; n > 0 {
@@ -57,7 +57,7 @@ func (t *topicSubscriber) logger() *slog.Logger {
 	return s.b.cfg.Logger.With("subscription", t.d.name, "client", s.clientID, "remote", s.address)
 }
 
-// mayBlock reports whether a slow subscriber can block one of the publications.
+// mayBlock reports whether a slow subscriber could block any of the topic messages.
 func mayBlock(published []publication) bool {
 	for i := range published {
 		if published[i].slow.Action == policy.Block {
@@ -67,7 +67,7 @@ func mayBlock(published []publication) bool {
 	return false
 }
 
-// backlogFullError is the ErrFull of a subscriber's backlog.
+// backlogFullError is an ErrFull caused by a full subscriber backlog.
 type backlogFullError struct {
 	subscription string
 	timeout      time.Duration // wait limit from policy.SlowSubscriber
@@ -79,7 +79,7 @@ func (e *backlogFullError) Error() string {
 
 func (e *backlogFullError) Unwrap() error { return ErrFull }
 
-// A backlogClaim is the room that one send or transaction needs in one subscriber's backlog.
+// A backlogClaim is the capacity that one send or transaction needs in one subscriber's backlog.
 type backlogClaim struct {
 	queue.Demand
 	sub          *topicSubscriber
@@ -87,7 +87,7 @@ type backlogClaim struct {
 	publications []*publication
 }
 
-// backlogClaims returns one claim for each subscriber that can block the publications.
+// backlogClaims returns one claim for each subscriber that could block the topic messages.
 func (b *Broker) backlogClaims(published []publication) (list []backlogClaim) {
 	index := map[*topicSubscriber]int{}
 	for i := range published {
@@ -113,9 +113,9 @@ func (b *Broker) backlogClaims(published []publication) (list []backlogClaim) {
 	return list
 }
 
-// reserveBacklogs reserves room for the publications in every backlog that can block them, or in
-// none. On failure it queues w, unless it is nil, at the full backlog. On success w is not queued
-// anywhere. Error: *backlogFullError.
+// reserveBacklogs reserves capacity for topic messages in all subscriber backlogs that could block
+// them. If a backlog is full, it reserves nothing and adds the optional waiter to that backlog's
+// wait list. On success the waiter is in no wait list. Error: *backlogFullError.
 func (b *Broker) reserveBacklogs(published []publication, w *waiter) error {
 	list := b.backlogClaims(published)
 	for i := range list {
@@ -138,7 +138,7 @@ func (b *Broker) reserveBacklogs(published []publication, w *waiter) error {
 	return nil
 }
 
-// tryReserve reserves the claimed room, or adds w to the backlog's waiters.
+// tryReserve reserves the claimed capacity, or adds the waiter to the backlog's wait list.
 func (c *backlogClaim) tryReserve(w *waiter) bool {
 	d := c.sub.d
 	d.mu.Lock()
@@ -162,18 +162,17 @@ func (c *backlogClaim) tryReserve(w *waiter) bool {
 	return false
 }
 
-// A waiter is a sender that waits for room in subscriber backlogs. It is queued at one backlog at
-// most. The lowest ticket is served first at every backlog, so small sends cannot starve a large
-// transaction, and waiters cannot deadlock.
-//
-// One goroutine owns a waiter. A nil waiter is a sender that does not wait.
+// A waiter is a sender that waits for space in subscriber backlogs. It is in at most one wait list
+// at a time. Every backlog serves the lowest ticket number first, so small sends cannot starve a
+// large transaction and waiters cannot deadlock. A waiter belongs to one goroutine. Senders that do
+// not wait use nil.
 type waiter struct {
 	ticket uint64
-	wake   chan struct{} // signaled when the backlog may have room
-	at     *dispatcher   // the backlog at which the waiter is queued, or nil
+	wake   chan struct{} // signaled when the backlog may have space
+	at     *dispatcher   // the backlog that blocks the sender, or nil
 }
 
-// A queuedWaiter is a waiter and the room that it needs in one backlog.
+// A queuedWaiter is a blocked sender and the capacity that it needs in one backlog.
 type queuedWaiter struct {
 	*waiter
 	demand queue.Demand
@@ -185,7 +184,8 @@ func (b *Broker) newWaiter(wake chan struct{}) *waiter {
 
 func (w *waiter) stopWaiting() { w.moveTo(nil) }
 
-// moveTo records that the waiter is queued at next, and removes it from its previous backlog.
+// moveTo records which backlog now blocks the waiter, and removes the waiter from its previous wait
+// list.
 func (w *waiter) moveTo(next *dispatcher) {
 	if w == nil || w.at == next {
 		return
@@ -202,7 +202,8 @@ func (w *waiter) moveTo(next *dispatcher) {
 	d.wakeWaiter()
 }
 
-// shouldRetry reports whether a queued waiter is first and its demand fits, or its backlog is gone.
+// shouldRetry reports whether a blocked sender can proceed. It can if the backlog was deleted, or
+// if the sender is first in the wait list and there is enough space.
 func (w *waiter) shouldRetry() bool {
 	d := w.at
 	d.mu.Lock()
@@ -220,7 +221,8 @@ func (d *dispatcher) isNext(w *waiter) bool {
 	return len(d.waiters) == 0 || w != nil && w.ticket <= d.waiters[0].ticket
 }
 
-// wakeWaiter wakes the first waiter if its demand fits. The caller holds d.mu.
+// wakeWaiter wakes the first blocked sender if the backlog has enough space for it. The caller
+// holds d.mu.
 func (d *dispatcher) wakeWaiter() {
 	if len(d.waiters) > 0 && d.queue.Fits(d.waiters[0].demand) {
 		sleep.Wake(d.waiters[0].wake)

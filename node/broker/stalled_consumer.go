@@ -7,14 +7,15 @@ import (
 )
 
 const (
-	// stallTimeout is how long a consumer may hold messages without settling any. It equals the
-	// default of ActiveMQ's abortSlowAckConsumerStrategy.
+	// stallTimeout is how long a consumer may hold messages without an ack or nack before it counts
+	// as stalled. It equals the default of ActiveMQ's abortSlowAckConsumerStrategy.
 	stallTimeout = 30 * time.Second
 	// stallCheckInterval is the time between checks for stalled consumers.
 	stallCheckInterval = 5 * time.Second
 	// stallLogInterval is the minimum time between two warnings about one consumer.
 	stallLogInterval = 5 * time.Minute
-	// stallLinesMax limits the warnings of one check. Later checks report the other consumers.
+	// stallLinesMax is the maximum number of warnings per check. Later checks report the remaining
+	// stalled consumers.
 	stallLinesMax = 5
 )
 
@@ -26,7 +27,7 @@ type stallDetector struct {
 	warned   time.Time
 }
 
-// A stalledConsumer is a consumer that is due for a warning.
+// A stalledConsumer holds the details for a "consumer stalled" warning.
 type stalledConsumer struct {
 	sub     *Subscription
 	unacked int

@@ -16,14 +16,13 @@ type storeReader struct {
 	messages Messages
 }
 
-// indexLevel holds the index's counters for one priority level of a queue.
 type indexLevel struct {
 	QueueInfo
 	priority uint8
 }
 
-// readMessage reads a message of a persistent queue, following the index if compaction has moved
-// it. gone is true if the message is unreadable because it has been removed.
+// readMessage reads a message of a persistent queue. If compaction has moved the message, it looks
+// up the new position in the index. The result gone is true if the message has been removed.
 func (st *storeReader) readMessage(name string, seq record.Sequence, at record.Position) (e record.Enqueue, gone bool, err error) {
 	for {
 		e, err = st.messages.Enqueued(at)
@@ -68,8 +67,8 @@ func (st *storeReader) indexLevels(name string) (levels []indexLevel, err error)
 	return levels, nil
 }
 
-// scanRange iterates over the live index entries of a log queue with sequences in [from, to). It
-// reads page entries at a time, and stops after it has yielded an error.
+// scanRange iterates over the live index entries of a stored queue with sequence numbers in [from,
+// to). It reads the index in pages of the given size, and stops after the first error.
 func (st *storeReader) scanRange(name string, from, to record.Sequence, page int) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		for from < to {
@@ -89,8 +88,8 @@ func (st *storeReader) scanRange(name string, from, to record.Sequence, page int
 	}
 }
 
-// lookupEntries returns the index entries of those sequences that are still live. seqs must be
-// sorted in ascending order.
+// lookupEntries returns the index entries for the given sequence numbers, skipping removed
+// messages. The numbers must be in ascending order.
 func (st *storeReader) lookupEntries(name string, seqs []record.Sequence) (found []Entry, err error) {
 	for len(seqs) > 0 {
 		list, err := st.index.Scan(name, seqs[0], min(len(seqs), bulkRecords))
@@ -117,7 +116,8 @@ func (st *storeReader) isPaused(name string) bool {
 	return is
 }
 
-// appendMatches appends the matches among the first lateMax messages of a priority level.
+// appendMatches searches the first lateMax messages of a priority level and appends those that
+// match.
 func (st *storeReader) appendMatches(found []storedMessage, queue string, l indexLevel, match func(string, *record.Message) bool) ([]storedMessage, error) {
 	list, err := st.index.Scan(destination.Level(queue, l.priority), l.FirstSequence, lateMax)
 	if err != nil {

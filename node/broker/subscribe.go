@@ -23,8 +23,9 @@ type SubscribeOptions struct {
 	Browse bool
 	// BrowseAhead limits the number of unacknowledged deliveries to a browser. 0 means no limit.
 	BrowseAhead int
-	// Backlog modifies Browse to deliver a single message, a JSON array of adminapi.Backlog for the
-	// queues in From. From may then hold several queues or patterns.
+	// Backlog, together with Browse, requests message counts instead of messages. The subscription
+	// delivers one message, a JSON array of adminapi.Backlog. From may then list several queues or
+	// patterns.
 	Backlog bool
 	// Relay declares that the consumer passes messages to another broker. Messages that it
 	// leaves unacknowledged are not marked as redelivered.
@@ -35,15 +36,15 @@ type SubscribeOptions struct {
 	Exclusive bool
 	// Priority orders the consumers of a queue. Higher values are served first.
 	Priority int
-	// Pending is the backlog size of a topic subscriber above which the oldest messages are
-	// dropped. A negative value uses the topic's policy.
+	// Pending limits the backlog of a topic subscriber. Above the limit, the oldest messages are
+	// dropped. A negative value selects the topic's policy.
 	Pending int
-	// NoSilentDrops is for topics and replaces the action drop-oldest. The backlog may grow
-	// to its share of the topic memory, and then the consumer is disconnected.
+	// NoSilentDrops disables the drop-oldest action for a topic subscriber. Instead, the subscriber
+	// is disconnected when its backlog exceeds its share of the topic memory.
 	NoSilentDrops bool
-	// ClientRedelivers is for topics: the client keeps unacknowledged messages and
-	// redelivers them itself. The broker frees each message at delivery, so that a
-	// consumer that acknowledges in large batches cannot fill its own backlog.
+	// ClientRedelivers declares that a topic subscriber redelivers unacknowledged messages locally.
+	// The broker then frees each message at delivery, so delayed batch acks cannot fill the
+	// subscriber's backlog.
 	ClientRedelivers bool
 }
 
@@ -98,7 +99,6 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	return sub, nil
 }
 
-// bindingFor returns the binding between a consumer and the queue for destination d.
 func (s *Session) bindingFor(d destination.Destination, o *SubscribeOptions) (queueBinding, error) {
 	switch d.Kind {
 	case destination.Queue:

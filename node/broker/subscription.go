@@ -27,8 +27,8 @@ type Client interface {
 	// until sub.Resume is called.
 	Reserve(sub *Subscription, size int) bool
 	// Deliver sends a message using its reserved buffer space. It must not modify the message, and
-	// must drop it if the subscription is closed. In mode Auto, the client must call
-	// Subscription.Written after writing it.
+	// must drop it if the subscription is closed. In Auto mode, the client must call
+	// Subscription.Written after writing the message.
 	Deliver(d Delivery)
 	// Answer reports the outcome of operations in the order of their proposals. It must not retain
 	// ops.
@@ -44,7 +44,7 @@ type Delivery struct {
 	Position     record.Position // log position; 0 for in-memory messages and browsers
 	Destination  string          // source destination; "" if it equals the subscribed destination
 	Tag          uint64          // delivery number within the subscription, starting at 1
-	End          bool            // the delivery has no message and ends a browse or an empty pull
+	End          bool            // marks the end of a browse or an empty pull; there is no message
 	First        bool            // first message of its group for this consumer
 	Redelivered  bool            // the message was delivered before
 	Inherited    bool            // an earlier leader may have delivered the message
@@ -81,18 +81,17 @@ type Subscription struct {
 // browser.
 type source interface {
 	attachQueues()
-	// detachQueues requeues the unacknowledged messages. why applies to deliveries up to the tag
-	// upTo. Later ones are treated as never delivered.
+	// detachQueues requeues the unacknowledged messages. The given reason applies to deliveries
+	// with tags up to upTo. Later deliveries are treated as never delivered.
 	detachQueues(why queue.Reason, upTo uint64)
 	resumeDelivery()
 	setPrefetch(n int)
 	requestPull()
 	cancelPull() (asked bool)
-	// currentQueues returns the queues that the source consumes from.
 	currentQueues() []*dispatcher
 	ackWritten(tag uint64)
-	// settleMessages acks or nacks the referenced messages and adds them to sets. Error:
-	// ErrUnknownMessage.
+	// settleMessages acks or nacks the referenced messages and adds them to the given ack sets.
+	// Error: ErrUnknownMessage.
 	settleMessages(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error)
 	// deliveryStats returns the statistics for one queue, or for all queues if the name is empty.
 	// It returns false if the source does not consume from that queue.
@@ -106,8 +105,8 @@ func (c *Subscription) Mode() Mode { return c.mode }
 // failed Client.Reserve.
 func (c *Subscription) Resume() { c.from.resumeDelivery() }
 
-// Written reports that all deliveries up to tag were written to the client. In mode Auto this
-// acknowledges them.
+// Written reports that all deliveries up to the given tag were written to the client. In Auto mode
+// this acknowledges them.
 func (c *Subscription) Written(tag uint64) {
 	if c.mode == Auto {
 		c.from.ackWritten(tag)
@@ -118,8 +117,8 @@ func (c *Subscription) Written(tag uint64) {
 type queueBinding struct {
 	open  func() *dispatcher
 	close func() // called after the consumer is removed; may be nil
-	// filters is true if selectors must be evaluated at delivery. It is false for a subscriber's
-	// own queue, which is filtered on entry.
+	// filters is true if selectors must be evaluated at delivery. It is false for a topic
+	// subscriber's queue, because its messages are filtered before they are enqueued.
 	filters bool
 }
 
@@ -166,8 +165,9 @@ func (p *queueConsumer) tryAttach() bool {
 	return true
 }
 
-// detachQueues removes the consumer and requeues its unacknowledged messages. In mode Auto and for
-// relays, no application has seen them, so they count as never delivered.
+// detachQueues removes the consumer and requeues its unacknowledged messages. With Auto mode or
+// SubscribeOptions.Relay, the messages count as never delivered, because no application has
+// received them.
 func (p *queueConsumer) detachQueues(why queue.Reason, upTo uint64) {
 	if p.d == nil {
 		return
@@ -230,8 +230,8 @@ func (p *queueConsumer) settleMessages(sets []*ackSet, ref Ref, how queue.Settle
 	return groupByLevel(sets, p.d, list), err
 }
 
-// deliveryState reports whether a delivery is unacknowledged or held by an open transaction. isNew
-// is true only in the first case.
+// deliveryState reports whether a delivery is still outstanding. The second result is false if an
+// open transaction has already acked or nacked it.
 func (p *queueConsumer) deliveryState(tag uint64) (is, isNew bool) {
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()

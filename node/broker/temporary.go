@@ -42,8 +42,8 @@ func (s *Session) Temporary(d destination.Destination) (_ destination.Destinatio
 	return t.destination(), nil
 }
 
-// findTemporary returns the temporary destination d, resolving aliases through the session from.
-// from is nil if the broker itself sends.
+// findTemporary returns a temporary destination, resolving aliases through the sending session. The
+// session is nil if the sender is the broker.
 func (b *Broker) findTemporary(from *Session, d destination.Destination) (*temporary, error) {
 	if from != nil {
 		var err error
@@ -61,7 +61,7 @@ func (b *Broker) findTemporary(from *Session, d destination.Destination) (*tempo
 }
 
 // toTemporary routes a message to a temporary destination. A full temporary queue rejects the
-// message, because only its owner can free room and messages must not be dropped.
+// message, because only its owner can free space and messages must not be dropped.
 func (r *router) toTemporary(d destination.Destination, m *record.Message) error {
 	t, err := r.b.findTemporary(r.from, d)
 	if err != nil {
@@ -119,8 +119,9 @@ func (s *Session) CloseTemporaries() {
 // destinations.
 const announceGrace = 10 * time.Second
 
-// CreateTemporary creates a temporary destination with a client-chosen name. d must be of a remote
-// kind. Repeating the call in the same session has no effect. Error: ErrDestination.
+// CreateTemporary creates a temporary destination with a client-chosen name. Its kind must be
+// RemoteTempQueue or RemoteTempTopic. Repeating the call in the same session has no effect. Error:
+// ErrDestination.
 func (s *Session) CreateTemporary(d destination.Destination) error {
 	if s.aliases[d] != nil {
 		return nil
@@ -143,7 +144,6 @@ func (s *Session) DeleteTemporary(d destination.Destination) bool {
 	return true
 }
 
-// addTemporary creates a temporary destination that the session refers to as d.
 func (s *Session) addTemporary(d destination.Destination, name string, topic bool) (*temporary, error) {
 	if len(s.aliases) >= s.b.cfg.Temporaries {
 		return nil, fmt.Errorf("%w: this connection already has the maximum of %d temporary destinations", ErrDestination, len(s.aliases))
@@ -218,8 +218,8 @@ func (s *Session) WatchTemporaries(f func(d destination.Destination, gone bool))
 	}
 }
 
-// AwaitTemporaries waits until the temporary destinations in to exist. It waits only during the
-// first 10 seconds of a leadership, while their owners are reconnecting.
+// AwaitTemporaries waits until the given temporary destinations exist. It waits only during the
+// first 10 seconds after a failover, while their owners are reconnecting.
 func (s *Session) AwaitTemporaries(to []destination.Destination) {
 	for _, d := range to {
 		for d.Kind == destination.RemoteTempQueue || d.Kind == destination.RemoteTempTopic {

@@ -31,7 +31,6 @@ type topicSubscriber struct {
 	options *SubscribeOptions
 }
 
-// acceptsMessage reports whether p passes the subscriber's no-local option and selector.
 func (t *topicSubscriber) acceptsMessage(p *publication) bool {
 	if t.options.NoLocal && t.session == p.from {
 		return false
@@ -40,7 +39,6 @@ func (t *topicSubscriber) acceptsMessage(p *publication) bool {
 	return s == nil || s.Matches(&jms.Properties{Message: p.Content})
 }
 
-// toTopic routes a message to the durable subscriptions and the connected subscribers of a topic.
 func (r *router) toTopic(d destination.Destination, m *record.Message, original string) (err error) {
 	if r.targets, err = r.b.durables.appendTargets(r.targets, r.from, d, m, original); err != nil {
 		return err
@@ -77,15 +75,14 @@ func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
 	}
 }
 
-// subscribeTopic creates the in-memory queue for a subscriber of a topic or topic pattern.
 func (s *Session) subscribeTopic(d destination.Destination, o *SubscribeOptions) queueBinding {
 	t := &s.b.topics
 	return s.newTopicBinding(d.String(), d.Name, o, t, func(x *topicSubscriber) { t.subscribers.Add(d.Name, x) },
 		func(x *topicSubscriber) { t.subscribers.Remove(d.Name, x) })
 }
 
-// newTopicBinding creates a subscriber's in-memory queue. Opening the binding calls join and
-// closing it calls leave, both under lock.
+// newTopicBinding creates a subscriber's in-memory queue. The join and leave callbacks run when the
+// binding is opened and closed, with the given lock held.
 func (s *Session) newTopicBinding(queueName, topic string, o *SubscribeOptions, lock sync.Locker, join, leave func(*topicSubscriber)) queueBinding {
 	q := s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Lookup(destination.Topic, topic), &queue.Memory{ReleaseDelivered: o.ClientRedelivers})
 	x := &topicSubscriber{d: q, session: s, options: o}

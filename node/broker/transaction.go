@@ -32,8 +32,8 @@ type transaction struct {
 	branch    branch    // the owner's login and the transaction's name
 	heldAcks  []*ackSet // acknowledged messages; a commit moves them to proposal.acks
 	nacks     []*ackSet
-	rooms     []reservation // room that the commit must reserve in bounded queues
-	orderKeys []string      // target destinations; may contain duplicates
+	rooms     []reservation // capacity that the commit must reserve in bounded queues
+	orderKeys []string      // destinations of the sends, used to keep blocked sends in order
 	wait      time.Duration
 	memory    int // bytes charged to Broker.inTransaction
 	// refused is the error that rolled the transaction back. The empty transaction stays in its
@@ -43,17 +43,17 @@ type transaction struct {
 	timer    *time.Timer
 }
 
-// newTransaction returns an empty transaction. The end of its proposal releases everything that
-// the transaction acquires.
+// newTransaction returns an empty transaction. Its resources are released when its proposal
+// completes.
 func newTransaction(b *Broker) *transaction {
 	t := &transaction{proposal: &proposal{}, b: b, number: b.lastTransaction.Add(1)}
 	t.attachResource(resourceFunc(t.releaseHeld))
 	return t
 }
 
-// releaseHeld frees the transaction's memory and the messages that it still holds. After a commit
-// has been stored, only a prepared transaction still holds messages. The applier removes those that
-// it acknowledged in persistent queues.
+// releaseHeld frees the transaction's memory and releases the messages that it acknowledged. After
+// a stored commit, only a prepared XA transaction has such messages left. The applier removes the
+// ones in persistent queues.
 func (t *transaction) releaseHeld(o Outcome) {
 	defer t.b.inTransaction.Add(int64(-t.memory))
 	if !o.Stored() {
@@ -80,8 +80,8 @@ func (t *transaction) requeueNacks() {
 	t.nacks = nil
 }
 
-// confirmAcks applies Queue.AckHeld or Queue.Prepare to the acknowledged messages. It fails if
-// the transaction no longer holds one of them.
+// confirmAcks passes the transaction's acknowledged messages to Queue.AckHeld or Queue.Prepare. It
+// fails if a message was requeued or removed in the meantime.
 func (t *transaction) confirmAcks(confirm func(*queue.Queue, uint64, []*queue.Message) ([]*queue.Message, int)) error {
 	lost := 0
 	for _, a := range t.heldAcks {
@@ -140,7 +140,7 @@ func (s *Session) Commit(name, receipt string) error {
 		return err
 	}
 	op := Op{OpCommit, receipt, false}
-	if t.batch != nil || len(t.published) > 0 { // a transaction with only acks needs no room
+	if t.batch != nil || len(t.published) > 0 { // a transaction that only acknowledges is exempt from flow control
 		slices.Sort(t.orderKeys)
 		if t.orderKeys = slices.Compact(t.orderKeys); s.mustWait(t.proposal, t.orderKeys, t.rooms, t.batch != nil) {
 			return s.blocked.addSend(&blockedSend{transaction: t, op: op, orderKeys: t.orderKeys, until: s.b.cfg.Now().Add(t.wait)})
@@ -149,9 +149,9 @@ func (s *Session) Commit(name, receipt string) error {
 	return s.proposeTransaction(t, op)
 }
 
-// proposeTransaction proposes a transaction whose room is reserved. It rolls the transaction back
-// and returns ErrTransaction if the transaction no longer holds a message that it acknowledged. It
-// may also return ErrClosed.
+// proposeTransaction proposes a transaction that has passed flow control. If an acknowledged
+// message was requeued or removed in the meantime, it rolls the transaction back and returns
+// ErrTransaction. It may also return ErrClosed.
 func (s *Session) proposeTransaction(t *transaction, op Op) error {
 	err := t.confirmAcks((*queue.Queue).AckHeld)
 	t.acks, t.heldAcks = t.heldAcks, nil
@@ -174,9 +174,9 @@ func (s *Session) Rollback(name, receipt string) error {
 	return s.addOp(Op{OpRollback, receipt, true})
 }
 
-// FailTransaction rolls back the transaction tx because one of its frames was rejected, and returns
-// why. A later commit fails, because the transaction would be incomplete. tx may be empty or
-// unknown.
+// FailTransaction rolls back a transaction because one of its frames was rejected, and returns the
+// error for the client. A later commit fails, because the transaction would be incomplete. An empty
+// or unknown transaction name is allowed.
 func (s *Session) FailTransaction(tx string, why error) error {
 	if tx == "" {
 		return why
@@ -219,7 +219,7 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 }
 
 // withTransaction calls f for an open transaction, and rolls the transaction back if f fails.
-// ErrUnknownMessage is exempt, because the message may belong to another subscription.
+// ErrUnknownMessage causes no rollback, because the message may belong to another subscription.
 func (o *openTransactions) withTransaction(name string, f func(t *transaction) error) error {
 	table, t := o.lockOwner(name)
 	defer table.Unlock()
@@ -248,9 +248,9 @@ type rolledBackError struct {
 
 func (r *rolledBackError) Unwrap() error { return r.error }
 
-// AlreadyReported reports whether an error from Send, Ack or Nack repeats the error of an earlier
-// frame in the same transaction. Servers suppress such errors, because a pipelining client would
-// get one per frame and may not be reading.
+// AlreadyReported reports whether an error from Send, Ack or Nack repeats an earlier error of the
+// same transaction. Servers should suppress repeated errors. A pipelining client would otherwise
+// receive one per frame, and might not be reading its socket.
 func AlreadyReported(err error) bool {
 	var r *rolledBackError
 	return errors.As(err, &r) && r.reported
@@ -273,8 +273,8 @@ func (s *Session) sendInTransaction(name string, m record.Message) error {
 	})
 }
 
-// settleInTransaction adds an ack or nack to a transaction and returns the number of newly covered
-// messages. Repeating an ack or nack adds nothing.
+// settleInTransaction adds an ack or nack to a transaction and returns the number of messages
+// added. A repeated ack or nack adds no messages.
 func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, nack bool) (added int, err error) {
 	err = s.open.withTransaction(name, func(t *transaction) error {
 		sets := &t.heldAcks
@@ -307,7 +307,8 @@ func (t *transaction) reserveMemory(n int) error {
 	return nil
 }
 
-// markFailed rolls back a transaction that stays in its table, and records the reason.
+// markFailed rolls back a transaction and records the reason. The transaction stays registered
+// until the client commits or aborts it.
 func (t *transaction) markFailed(why error, o Outcome) {
 	if t.refused == nil {
 		t.end(o)

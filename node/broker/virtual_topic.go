@@ -22,8 +22,8 @@ func (ds *durables) joinVirtual(s *Session, d destination.Destination) error {
 	return err
 }
 
-// appendGroupTarget appends the queue of the consumer group x for a virtual topic. It appends the
-// queue once, even if several patterns of the group match. The caller holds ds.mu.
+// appendGroupTarget appends the queue of a virtual topic's consumer group to the targets. It
+// appends the queue once, even if several patterns of the group match. The caller holds ds.mu.
 // Error: ErrDestination.
 func (ds *durables) appendGroupTarget(targets []target, x *durable, topic destination.Destination) ([]target, error) {
 	t := target{queue: x.queue, original: topic.String(), deadline: unknownDeadline}

@@ -17,7 +17,7 @@ import (
 // preparedMax is the maximum number of prepared, undecided transactions.
 const preparedMax = 1000
 
-// headerLogin stores the login that prepared a transaction.
+// headerLogin is the header that stores which user prepared a transaction.
 const headerLogin = "login"
 
 // An xaTable tracks the distributed transactions of a two-phase commit.
@@ -45,19 +45,19 @@ type preparedTx struct {
 	sends, acks  int    // numbers of messages that the transaction sends and acknowledges
 	recovered    bool   // the transaction was prepared under an earlier leader
 
-	token    chan struct{} // token held while a prepare or decision is in progress
+	token    chan struct{} // semaphore held while a prepare, commit or rollback is in progress
 	finished bool          // the transaction was decided or its prepare was refused; guarded by token
 	indexed  chan struct{} // closed when the applier has set entry
 	entry    Entry
 }
 
-// newPreparedTx returns a prepared transaction whose token the caller holds.
+// newPreparedTx returns a prepared transaction with its token (a semaphore) already acquired.
 func newPreparedTx(id, login string, since int64, t *transaction) *preparedTx {
 	return &preparedTx{transaction: t, id: id, login: login, since: since, token: make(chan struct{}, 1), indexed: make(chan struct{})}
 }
 
-// acquireToken waits for the transaction's token. It returns false, without the token, if the
-// transaction has finished or ctx ends.
+// acquireToken acquires exclusive access to the transaction. It returns false if the transaction
+// has finished or ctx is canceled.
 func (x *preparedTx) acquireToken(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():
@@ -84,7 +84,7 @@ func (xa *xaTable) findPrepared(id string) *preparedTx {
 	return xa.byID[id]
 }
 
-// findOwned is like findPrepared, but ignores transactions that another login prepared.
+// findOwned is like findPrepared, but ignores transactions that another user prepared.
 func (xa *xaTable) findOwned(login, id string) *preparedTx {
 	if x := xa.findPrepared(id); x != nil && x.login == login {
 		return x
@@ -92,11 +92,12 @@ func (xa *xaTable) findOwned(login, id string) *preparedTx {
 	return nil
 }
 
-// IsPrepared reports whether the session's login has a prepared, undecided transaction with the ID.
-// Servers should ignore further work for such a transaction, because the client is replaying it.
+// IsPrepared reports whether the session's user has a prepared transaction with this ID. Servers
+// should ignore further operations in such a transaction, because the client is replaying them.
 func (s *Session) IsPrepared(id string) bool { return s.b.xa.findOwned(s.login, id) != nil }
 
-// Prepared returns the IDs of the undecided transactions that the session's login has prepared.
+// Prepared returns the IDs of the session user's prepared transactions that await a commit or
+// rollback.
 func (s *Session) Prepared() (ids []string) {
 	for _, t := range s.b.xa.listPrepared() {
 		if t.Login == s.login {
@@ -107,12 +108,10 @@ func (s *Session) Prepared() (ids []string) {
 }
 
 // Prepare stores an open transaction durably, so that another session can commit it, even after a
-// failover. id is the transaction's name and must be unique in the broker. Repeating Prepare has no
-// effect.
-//
-// work is false if the transaction was empty. It has then ended, and no receipt is sent. Unlike
-// Commit, Prepare does not wait for room. It returns ErrTransaction after rolling the transaction
-// back, or ErrClosed.
+// failover. The transaction ID must be unique in the broker. Repeating Prepare has no effect. If
+// the transaction is empty, Prepare closes it, sends no receipt and returns false. Unlike Commit,
+// Prepare does not wait for space in a full queue. It returns ErrTransaction after rolling the
+// transaction back, or ErrClosed.
 func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 	if x := s.b.xa.findOwned(s.login, id); x != nil {
 		if !x.acquireToken(s.ctx) { // waits for the outcome of the earlier prepare
@@ -237,7 +236,6 @@ func (xa *xaTable) addPrepared(x *preparedTx) error {
 	return nil
 }
 
-// markIndexed records the index entry of a prepared transaction.
 func (xa *xaTable) markIndexed(entry Entry, id string) {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()
@@ -247,7 +245,7 @@ func (xa *xaTable) markIndexed(entry Entry, id string) {
 	}
 }
 
-// Decide commits or rolls back a transaction that the session's login has prepared. It returns
+// Decide commits or rolls back a transaction that the session's user has prepared. It returns
 // ErrTransaction if the ID is unknown or already decided. It may also return ErrClosed.
 func (s *Session) Decide(id string, commit bool, receipt string) error {
 	if err := s.Flush(); err != nil {
@@ -311,7 +309,7 @@ func (xa *xaTable) addDecision(ctx context.Context, p *proposal, x *preparedTx, 
 		}
 		switch r := r.(type) {
 		case record.Enqueue:
-			// Only a recovered transaction lacks a reservation.
+			// A transaction recovered after a failover has not reserved queue capacity yet.
 			if name, _ := destination.SplitLevel(r.Queue); x.recovered && destination.Consumable(name) {
 				xa.b.forceReserve(p, name, &r.Message)
 			}
@@ -323,7 +321,6 @@ func (xa *xaTable) addDecision(ctx context.Context, p *proposal, x *preparedTx, 
 	return p.checkBatch(record.Savepoint{})
 }
 
-// listPrepared returns the prepared, undecided transactions, oldest first.
 func (xa *xaTable) listPrepared() []adminapi.Transaction {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()

@@ -64,8 +64,8 @@ func NewLog() *Log {
 	return &Log{Adapter: func() *index.Index { return ix }, clusterID: rand.Text(), index: ix, records: map[record.Position]record.Record{}}
 }
 
-// Policies returns a table that applies one policy to all queues and topics. That policy is the
-// default, modified by change.
+// Policies returns a table that applies one policy to all queues and topics. The callback receives
+// the default policy and may modify it.
 func Policies(change func(*policy.Policy)) policy.Table {
 	p := policy.Default()
 	change(&p)
@@ -75,9 +75,9 @@ func Policies(change func(*policy.Policy)) policy.Table {
 	}
 }
 
-// Broker returns a broker on the log and closes it when the test ends. The redelivery delay is zero
-// unless change sets one. A second call simulates a failover: the new broker starts from the
-// applied state.
+// Broker returns a broker that uses this log and is closed when the test ends. The optional
+// callbacks modify its configuration. By default it redelivers without delay. A second call
+// simulates a failover: the new broker starts from the applied state.
 func (l *Log) Broker(t testing.TB, change ...func(*broker.Config)) *broker.Broker {
 	l.apply.Lock()
 	defer l.apply.Unlock()
@@ -223,7 +223,7 @@ func (l *Log) Propose(b *record.Batch, done func(broker.Outcome)) {
 	}
 }
 
-// OutcomeOf returns the outcome that a proposer reports for err.
+// OutcomeOf converts an error to the outcome that a Proposer would report.
 func OutcomeOf(err error) broker.Outcome {
 	o := broker.Outcome{End: broker.Deposed, Why: err}
 	switch {
@@ -239,8 +239,8 @@ func OutcomeOf(err error) broker.Outcome {
 	return o
 }
 
-// DelayApply makes later proposals be stored but not applied until CatchUp. They end with err,
-// which must be nil or broker.ErrNoQuorum.
+// DelayApply causes the log to store later proposals without applying them until CatchUp is called.
+// Each proposal completes with err, which must be nil or broker.ErrNoQuorum.
 func (l *Log) DelayApply(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -271,7 +271,7 @@ func (l *Log) popHeld() (proposal, bool) {
 	return p, true
 }
 
-// Commit commits the n oldest held proposals. It returns false if there were fewer.
+// Commit commits the n oldest held proposals. It returns false if fewer than n were held.
 func (l *Log) Commit(n int) bool {
 	for range n {
 		p, ok := l.popHeld()
@@ -292,7 +292,8 @@ func (l *Log) CommitLate(err error) {
 	}
 }
 
-// Fail ends the n oldest held proposals with err. It returns false if there were fewer.
+// Fail completes the n oldest held proposals with the error err. It returns false if fewer than n
+// were held.
 func (l *Log) Fail(n int, err error) bool {
 	for range n {
 		p, ok := l.popHeld()
@@ -357,7 +358,6 @@ func (l *Log) Move(name string, seq record.Sequence, notify bool) {
 	l.mu.Unlock()
 }
 
-// currentSink returns the current broker, or nil if there is none.
 func (l *Log) currentSink() index.Sink {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -367,8 +367,8 @@ func (l *Log) currentSink() index.Sink {
 	return l.broker
 }
 
-// opened supplies indexes that were opened outside any synctest bubble. Some goroutines of an index
-// outlive Close by a second, which a bubble does not allow.
+// opened supplies indexes that were opened outside any synctest bubble. An index cannot be opened
+// inside a bubble, because some of its goroutines run for a second after Close.
 var opened = func() <-chan *index.Index {
 	c := make(chan *index.Index)
 	go func() {

@@ -147,13 +147,12 @@ func CheckName(name string) (pattern bool, err error) {
 	return pattern, nil
 }
 
-// isPrintable reports whether name is valid UTF-8 without control characters.
 func isPrintable(name string) bool {
 	return utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
 }
 
-// Matches reports whether pattern matches name. If name is a pattern too, every name that it
-// matches must also match pattern.
+// Matches reports whether a pattern matches a name. If the name contains wildcards, the pattern
+// must match all of its possible expansions.
 func Matches(pattern, name string) bool {
 	if name == ">" {
 		name = "*.>" // ">" equals "*.>", because every name has at least one segment

@@ -23,10 +23,10 @@ const Schedule = markSystem + "schedule"
 // Prepared is the internal queue that stores prepared XA transactions.
 const Prepared = markSystem + "prepared"
 
-// Consumable reports whether the named log queue delivers to consumers.
+// Consumable reports whether clients can consume from the named stored queue.
 func Consumable(name string) bool { return name != Schedule && name != Prepared }
 
-// Level returns the name of the log queue that stores one priority, from 0 to 9, of a queue.
+// Level returns the name under which the log stores a queue's messages of one priority (0 to 9).
 func Level(queue string, priority uint8) string {
 	if priority == PriorityNormal {
 		return queue
@@ -42,8 +42,8 @@ func SplitLevel(name string) (queue string, priority uint8) {
 	return name, PriorityNormal
 }
 
-// Durable returns the name of the log queue for a durable subscription. A recreated subscription
-// has a new number and therefore a new queue.
+// Durable returns the internal queue name of a durable subscription. A recreated subscription has a
+// new generation number and therefore a new queue.
 func Durable(client, name string, number uint64) string {
 	return markDurable + client + separator + name + separator + strconv.FormatUint(number, 10)
 }

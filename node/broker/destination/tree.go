@@ -48,7 +48,6 @@ func (t *Tree[V]) Remove(name string, v V) bool {
 	return true
 }
 
-// removeValue removes v and prunes the nodes that become empty.
 func (n *node[V]) removeValue(name string, more bool, v V) bool {
 	if !more {
 		i := slices.Index(n.values, v)

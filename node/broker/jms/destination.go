@@ -13,9 +13,9 @@ const (
 	TempTopic
 )
 
-// A Destination is a queue or topic as JMS applications see it. The Name of a composite
-// destination is a comma-separated list. Parts of another kind carry their scheme, as in
-// "a,topic://b".
+// A Destination is a queue or topic as JMS applications see it. The Name of a composite destination
+// is a comma-separated list. An element whose kind differs from the Kind field has a scheme prefix,
+// as in "a,topic://b".
 type Destination struct {
 	Kind DestinationKind
 	Name string

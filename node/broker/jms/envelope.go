@@ -8,7 +8,7 @@ import (
 	"baton/store/record"
 )
 
-// Header is the name of the header that stores the [Envelope].
+// Header is the name of the message header that stores the [Envelope].
 const Header = "baton-openwire"
 
 // HeaderRedelivered stores the redelivered flag of a message that came from another queue. Only
@@ -34,7 +34,7 @@ const (
 	flagExtra      = 2
 )
 
-// headerText concatenates the values of all headers named Header.
+// headerText concatenates the values of all envelope headers; see [Header].
 func headerText(headers []record.HeaderField) string {
 	first := slices.IndexFunc(headers, func(h record.HeaderField) bool { return h.Name == Header })
 	if first < 0 {

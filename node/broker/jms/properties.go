@@ -66,7 +66,6 @@ func (p *Properties) Property(name string) selector.Value {
 	return selectorValue(p.typedProperties().Get(name))
 }
 
-// headerValue converts the text of a stored header to the value of the named property.
 func (p *Properties) headerValue(name, text string) selector.Value {
 	p.typedProperties()
 	switch name {

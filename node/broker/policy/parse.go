@@ -41,8 +41,8 @@ type ruleYAML struct {
 }
 
 // Parse returns the rules under the "destinations" key of a node configuration file. The caller
-// checks the other top-level keys. Settings that a rule omits are taken from base. Errors start
-// with the line number.
+// checks the other top-level keys. The base policy supplies the settings that a rule omits. Errors
+// start with the line number.
 func Parse(text []byte, base Policy) (Table, error) {
 	var file struct {
 		Destinations []strictyaml.Mapping[ruleYAML]
@@ -72,7 +72,8 @@ func Parse(text []byte, base Policy) (Table, error) {
 	return t, nil
 }
 
-// applyTo overwrites the settings of r that y contains. It returns the first error.
+// applyTo copies the settings that are present in the YAML item to the rule. It returns the first
+// error.
 func (y *ruleYAML) applyTo(r *Rule) error {
 	p, slow := &r.Policy, &y.SlowSubscriber.Fields
 	return cmp.Or(

@@ -38,16 +38,15 @@ type Action string
 // Values of SlowSubscriber.Action.
 const (
 	DropOldest Action = "drop-oldest" // drop the subscriber's oldest undelivered messages
-	Block      Action = "block"       // make producers wait until the subscriber has room
+	Block      Action = "block"       // block producers until the backlog has space
 	Disconnect Action = "disconnect"  // close the subscriber's connection
 )
 
-// SlowSubscriber limits the backlog of each non-durable subscriber of a topic.
-// The backlog is full at Messages, or when it uses its share of the broker's
-// topic memory.
+// SlowSubscriber limits the backlog of each non-durable subscriber of a topic. The backlog is full
+// when it reaches the message limit or its share of the broker's topic memory.
 type SlowSubscriber struct {
 	Action   Action
-	Messages int64         // undelivered messages beyond the prefetch; 0 is no limit
+	Messages int64         // maximum undelivered messages, excluding the prefetch; 0 is no limit
 	Timeout  time.Duration // how long Block delays a send before refusing it; 0 is no limit
 }
 
@@ -89,7 +88,8 @@ type Alarm struct {
 	NoConsumer bool          // alarm if the queue has messages but no consumer
 }
 
-// Evaluate returns the active alarms of a queue, or nil. oldest is the age of its oldest message.
+// Evaluate returns the active alarms of a queue, given its depth, the age of its oldest message and
+// its number of consumers.
 func (a Alarm) Evaluate(messages uint64, oldest time.Duration, consumers int) (list []adminapi.Alarm) {
 	if a.Messages > 0 && messages > uint64(a.Messages) {
 		list = append(list, adminapi.Alarm{Kind: "messages", Text: fmt.Sprintf("has %d messages (alarm threshold %d)", messages, a.Messages)})
@@ -103,8 +103,8 @@ func (a Alarm) Evaluate(messages uint64, oldest time.Duration, consumers int) (l
 	return list
 }
 
-// Default returns the policy of destinations that match no rule. It uses ActiveMQ's numbers, but
-// redelivers a message after a NACK where ActiveMQ would dead-letter it.
+// Default returns the policy of destinations that match no rule. The values are ActiveMQ's
+// defaults, except that a NACK redelivers the message instead of dead-lettering it.
 func Default() Policy {
 	return Policy{
 		Redelivery: Redelivery{Max: 6, Delay: time.Second, Multiplier: 1, MaxDelay: time.Minute, Nack: NackRedeliver},
@@ -158,8 +158,8 @@ func (d DeadLetter) Accepts(expired, persistent bool) bool {
 	return !d.Discard && (d.Expired || !expired) && (d.NonPersistent || persistent)
 }
 
-// Deadline returns the expiry time of a message that is sent at now with the given requested
-// expiry. All values are Unix milliseconds, and 0 means no expiry.
+// Deadline returns a message's expiry time, given its send time and the expiry that the producer
+// requested. All values are Unix milliseconds, and 0 means no expiry.
 func (e Expiry) Deadline(now, requested int64) int64 {
 	if requested == 0 && e.Default > 0 {
 		requested = now + e.Default.Milliseconds()

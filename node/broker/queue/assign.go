@@ -14,8 +14,9 @@ const (
 	noConsumer              // no consumer can take any message
 )
 
-// consumerFor chooses a consumer for m and reserves its credit. first is true if m's group was just
-// assigned to that consumer. Consumers with selectors are not considered; see SelectorScan.
+// consumerFor chooses a consumer for m and reserves its credit. It also reports whether the
+// message's group was newly assigned to that consumer. Consumers with selectors are not considered;
+// see SelectorScan.
 func (q *Queue) consumerFor(m *Message) (c *Consumer, first bool, how assignResult) {
 	if m.group == 0 {
 		if c = q.nextConsumer(m.Size); c == nil {

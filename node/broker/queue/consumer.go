@@ -42,9 +42,9 @@ type Consumer struct {
 	q        *Queue
 	attached bool // the consumer is attached to the queue
 
-	// unsettled lists deliveries in tag order. A slot without a message is already settled. The
-	// list is compacted when it exceeds twice the live slots plus 64, so that one old message
-	// cannot keep it long.
+	// unsettled lists deliveries in tag order. A slot without a message was already acked or
+	// nacked. The list is compacted when its length exceeds twice the number of live slots plus 64.
+	// One old unacknowledged message therefore cannot make it grow without bound.
 	unsettled []slot
 	inFlight  int    // unacknowledged messages; exceeds Prefetch after a rollback
 	held      int    // number of messages held by open transactions
@@ -54,7 +54,7 @@ type Consumer struct {
 	pulling   bool   // a pull request allows one message beyond Prefetch
 	ready     bool   // the consumer has started, and Credit has not blocked it
 	hasCredit bool   // the consumer can take a message now
-	turn      int    // round-robin position, kept in the first consumer of a priority
+	turn      int    // round-robin position; stored in the first consumer of each priority
 
 	cursor selectorCursor
 }
@@ -70,8 +70,8 @@ type Ref struct {
 	Tag uint64
 	ID  string
 	New bool // when matching by ID, skip messages that a transaction holds
-	// UpTo selects all in-flight messages from the tag From through Tag or ID. Tag itself does not
-	// have to be in flight.
+	// UpTo selects a range of in-flight messages. The range starts at delivery tag From and ends at
+	// the message that Tag or ID identifies. The message at Tag does not have to be in flight.
 	UpTo bool
 	From uint64
 }
@@ -79,15 +79,15 @@ type Ref struct {
 // A Settlement describes an ack or nack. The zero value is an ack outside a transaction.
 type Settlement struct {
 	Requeue bool // the settlement is a nack, not an ack
-	// Reject, with Requeue, is the reason for dead-lettering the messages. If it is empty, the
-	// redelivery policy applies.
+	// Reject is the reason for dead-lettering nacked messages. If it is empty, the redelivery
+	// policy applies.
 	Reject string
-	// Release, with Requeue and outside a transaction, means that this delivery does not count
-	// as failed. Redelivery counts below Failures are raised to it.
+	// Release marks a non-transactional nack that does not count as a failed delivery. Failures is
+	// then the minimum redelivery count of the requeued messages.
 	Release  bool
 	Failures uint32
-	// Tx is the broker-wide number of the transaction that the settlement belongs to. 0 means that
-	// it takes effect immediately.
+	// Tx is the broker-wide number of the enclosing transaction. If it is 0, the ack or nack takes
+	// effect immediately.
 	Tx uint64
 }
 
@@ -147,7 +147,6 @@ func (c *Consumer) firstInFlight() int {
 	return i
 }
 
-// findSlot returns the index of the slot that ref identifies, or -1.
 func (c *Consumer) findSlot(ref Ref) int {
 	if ref.Tag != 0 {
 		if i, found := c.searchTag(ref.Tag); found && c.unsettled[i].m != nil && (ref.ID == "" || c.unsettled[i].m.ID == ref.ID) {
@@ -195,9 +194,9 @@ func (c *Consumer) slotRange(ref Ref, how Settlement) (from, to int, err error) 
 	return 0, i + 1, nil
 }
 
-// settleSlots applies a settlement to the eligible messages in [from, to) and returns them.
-// Messages settled in a transaction no longer count toward the prefetch, so a transaction can
-// exceed it.
+// settleSlots applies an ack or nack to the eligible messages in [from, to) and returns them.
+// Messages acknowledged in a transaction no longer count toward the prefetch limit, so a
+// transaction can be larger than that limit.
 func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 	list := make([]*Message, 0, min(to-from, c.inFlight+c.held))
 	flew := 0
@@ -242,7 +241,6 @@ func (c *Consumer) reduceInFlight(n int) {
 	}
 }
 
-// removeDelivery removes an in-flight or held message from the consumer's delivery list.
 func (c *Consumer) removeDelivery(m *Message) {
 	i, found := c.searchTag(m.tag)
 	if !found || c.unsettled[i].m != m {

@@ -7,15 +7,15 @@ import (
 	"baton/store/record"
 )
 
-// stepMax is the maximum number of deliveries or reads in one Work.
+// stepMax is the maximum number of deliveries or reads that one call to Next returns.
 const stepMax = 64
 
 // Work is the next task for the caller of [Queue.Next]. At most one field is set.
 type Work struct {
 	Deliveries   []Delivery    // messages to pass to consumers
-	Reads        []Read        // messages to read; answer with Loaded or Gone
-	Scan         Scan          // index range to read if Limit > 0; answer with Scanned
-	SelectorScan *SelectorScan // selector to evaluate; answer with Claim
+	Reads        []Read        // messages to read; report each result with Loaded or Gone
+	Scan         Scan          // index range to read if Limit > 0; pass the result to Scanned
+	SelectorScan *SelectorScan // selector to evaluate; pass the result to Claim
 }
 
 // Idle reports whether there is nothing to do.
@@ -46,8 +46,8 @@ type Read struct {
 
 func readOf(m *Message) Read { return Read{m, m.Priority, m.Entry} }
 
-// Ready reports whether Next may have work. After Next returns idle, only a change to the queue can
-// create more work.
+// Ready reports whether Next may return work. Once the queue is idle, only a change to the queue
+// can create more work.
 func (q *Queue) Ready() bool {
 	return q.withCredit > 0 && q.hasWork() || len(q.selective) > 0 && q.nextSelective() != nil
 }
@@ -73,9 +73,9 @@ func (q *Queue) Next(now int64, w *Work) {
 	}
 }
 
-// assignMessages assigns messages from the head of the queue to consumers. It skips messages whose
-// group's consumer is busy. It stops at a level that needs an index scan, so that lower priorities
-// cannot overtake.
+// assignMessages assigns messages from the head of the queue to consumers. It skips a message if
+// the consumer that owns its group is busy. It stops at a priority level that needs an index scan,
+// so that lower priorities are not delivered first.
 func (q *Queue) assignMessages(now int64, w *Work) {
 	for _, l := range q.levels {
 		for passed := 0; l.hasWork(); {
@@ -84,7 +84,7 @@ func (q *Queue) assignMessages(now int64, w *Work) {
 			}
 			if passed == l.inOrder() {
 				if l.next > l.last || passed >= q.cfg.Window {
-					break // every message in the window waits for its group's consumer
+					break // every cached message belongs to a group whose consumer is busy
 				}
 				if len(w.Deliveries) == 0 {
 					w.Scan = l.beginScan(l.next, min(max(q.recent.count(now), passed, scanMin), q.cfg.Window-passed))
@@ -121,8 +121,8 @@ func (q *Queue) assignMessages(now int64, w *Work) {
 	}
 }
 
-// recordDelivery marks m as delivered to c. m must not be in the waiting list. content is used if
-// the queue has not cached it.
+// recordDelivery marks a message as delivered to a consumer. The message must not be in the waiting
+// list. The content argument is used only if the queue has no cached copy.
 func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message, first bool, now int64) Delivery {
 	if kept := q.takeContent(m); kept != nil {
 		content = kept
@@ -137,8 +137,8 @@ func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message,
 		Redelivered: again, Inherited: inherited, First: first}
 }
 
-// A queue reads ahead by as many entries as it has recently delivered, up to its window. This keeps
-// the memory of many slow queues small.
+// A queue reads ahead as many index entries as it has recently delivered, up to Config.Window. Slow
+// queues therefore use little memory.
 const (
 	scanMin    = 4   // minimum number of entries per index scan
 	ratePeriod = 128 // length of a rate period in milliseconds
@@ -197,8 +197,8 @@ func (q *Queue) Loaded(r Read, content *record.Message) bool {
 	return q.hasRoom(m.Size)
 }
 
-// Gone completes a Read for a message that is no longer in the index, because an in-doubt ack has
-// committed.
+// Gone completes a Read for a message that is no longer in the index. This happens when an ack
+// commits after its proposal timed out.
 func (q *Queue) Gone(r Read) { q.Acked(r.Priority, []record.Sequence{r.Sequence}) }
 
 // Due returns the time at which to call Tick, or the zero time if no redelivery is delayed.

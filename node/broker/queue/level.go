@@ -8,32 +8,32 @@ import (
 	"baton/store/record"
 )
 
-// A level holds the messages of one priority. It keeps in memory the next messages to deliver, and
-// all live messages that are not waiting.
-//
-// Each live message before next is in exactly one of waiting and notWaiting. A message in neither
-// would not be delivered by this leader. A message in both would be delivered twice.
+// A level holds the messages of one priority. It keeps in memory the next messages to deliver and
+// all messages that are not ready for delivery. Each live message already read from the index is in
+// exactly one of l.waiting and l.notWaiting. A message in neither would never be delivered by this
+// leader. A message in both would be delivered twice.
 type level struct {
 	priority uint8
 
-	// waiting is sorted by sequence. It may contain requeued messages at or after next. They are
-	// delivered only after the earlier messages have been read from the index.
+	// waiting lists the ready messages by sequence number. It may contain requeued messages at or
+	// after l.next. Those are delivered only after all earlier messages have been read from the
+	// index.
 	waiting    []*Message
 	notWaiting map[record.Sequence]*Message
-	next       record.Sequence // first sequence not yet read from the index
-	last       record.Sequence // highest sequence in the index; 0 if there never was one
-	// inherited is the highest sequence that existed when the queue was loaded. If it were too low,
-	// a consumer could receive a duplicate without the redelivered flag.
+	next       record.Sequence // first sequence number not yet read from the index
+	last       record.Sequence // highest sequence number in the index; 0 if the level never had a message
+	// inherited is the highest sequence number that existed when the queue was loaded. An earlier
+	// leader may have delivered the messages up to this number, so they get the redelivered flag.
 	inherited record.Sequence
 
-	// removed collects the sequences at or after next that are acked during an index scan, because
-	// the scan may still return them. It is nil if no scan is running.
+	// removed collects the messages at or after l.next that are acknowledged during an index scan,
+	// because the scan may still return them. It is nil if no scan is running.
 	removed map[record.Sequence]struct{}
 }
 
 func bySequence(m *Message, s record.Sequence) int { return cmp.Compare(m.Sequence, s) }
 
-// searchWaiting returns the position of a sequence in l.waiting, and whether it is present.
+// searchWaiting returns the position of a sequence number in l.waiting, and whether it is present.
 func (l *level) searchWaiting(s record.Sequence) (int, bool) {
 	if n := len(l.waiting); n == 0 || l.waiting[n-1].Sequence < s {
 		return n, false
@@ -49,7 +49,8 @@ func (l *level) inOrder() int {
 
 func (l *level) hasWork() bool { return len(l.waiting) > 0 || l.next <= l.last }
 
-// hasSince reports whether there may be an undelivered message at or after sequence s.
+// hasSince reports whether there may be an undelivered message with a sequence number of at least
+// s.
 func (l *level) hasSince(s record.Sequence) bool {
 	n := len(l.waiting)
 	return l.next <= l.last || n > 0 && l.waiting[n-1].Sequence >= s
@@ -66,8 +67,9 @@ func (l *level) removeWaiting(i int) {
 	}
 }
 
-// resolveCandidate returns the level's own Message for m, which may have been loaded since m was
-// scanned. It returns nil if the message is no longer waiting.
+// resolveCandidate returns the tracked Message for a selector candidate. The level may have loaded
+// its own instance since the selector scan. It returns nil if the message is no longer ready for
+// delivery.
 func (l *level) resolveCandidate(m *Message) *Message {
 	if l.notWaiting[m.Sequence] != nil {
 		return nil
@@ -104,8 +106,8 @@ func (l *level) insertWaiting(list []*Message) {
 	}
 }
 
-// A Scan requests up to Limit live index entries of one level, in ascending order from the sequence
-// From. A shorter result means that there are no more.
+// A Scan requests up to Limit live index entries of one priority level, in ascending order starting
+// at sequence number From. Fewer results mean that the scan reached the end of the level.
 type Scan struct {
 	Priority uint8
 	From     record.Sequence
@@ -120,7 +122,7 @@ func (l *level) beginScan(from record.Sequence, limit int) Scan {
 	return Scan{Priority: l.priority, From: from, Limit: limit, level: l, last: l.last}
 }
 
-// Scanned completes the Scan of a Work with the entries found.
+// Scanned passes the results of an index scan that Next requested to the queue.
 func (q *Queue) Scanned(s Scan, found []Entry) {
 	l := s.level
 	removed := l.removed

@@ -21,9 +21,9 @@ type Budget struct {
 // Used returns the number of bytes in use.
 func (b *Budget) Used() int64 { return b.used.Load() }
 
-// exceedsShare reports whether an in-memory queue of this size exceeds its share. The share is the
-// unused part of the first half of the budget, so it shrinks as total usage grows. The second half
-// is kept for the newest message of each queue.
+// exceedsShare reports whether an in-memory queue of this size uses too much of the budget. A queue
+// may be as large as half the budget minus the total usage of all queues. The other half is
+// reserved so that each queue can keep its newest message.
 func (b *Budget) exceedsShare(bytes int) bool { return int64(bytes) > b.Max/2-b.Used() }
 
 // Memory configures an in-memory queue, whose messages are not in the log. Temporary queues and
@@ -35,17 +35,17 @@ type Memory struct {
 	ReleaseDelivered bool
 }
 
-// Limit bounds the backlog of an in-memory queue. The queue's share of the Budget bounds it as
-// well.
+// Limit bounds the backlog of an in-memory queue. The shared Budget applies in addition.
 type Limit struct {
 	Action   policy.Action // behaviour of Put when the backlog is full
-	Messages int           // undelivered messages beyond the consumers' free prefetch
+	Messages int           // maximum undelivered messages, excluding the consumers' free prefetch
 }
 
-// Unlimited is the Limit.Messages of a backlog that only the Budget bounds.
+// Unlimited is the value of Limit.Messages that disables the message limit. The Budget still
+// applies.
 const Unlimited = math.MaxInt
 
-// Demand is the room that a sender requests in an in-memory queue.
+// Demand is the capacity that a sender requests in an in-memory queue.
 type Demand struct {
 	Messages, Bytes int
 	Limit           int // backlog limit, as in Limit.Messages
@@ -58,8 +58,8 @@ type Payload struct {
 	users   atomic.Int32
 }
 
-// Fits reports whether an in-memory queue has room for d. A demand that exceeds a limit by itself
-// fits into an empty queue, because waiting would not help.
+// Fits reports whether an in-memory queue has the requested capacity. An empty queue accepts even a
+// request that exceeds its limits, because waiting would not help.
 func (q *Queue) Fits(d Demand) bool {
 	if n := q.countUndelivered() + q.reserved.messages; n > 0 && n+d.Messages-q.freePrefetch() > d.Limit {
 		return false
@@ -71,8 +71,8 @@ func (q *Queue) Fits(d Demand) bool {
 	return !b.exceedsShare(has + d.Bytes)
 }
 
-// Reserve reserves room for d if it fits. Unreserve must follow, whether or not
-// the messages are Put.
+// Reserve reserves the requested capacity if it is available. The caller must later call Unreserve,
+// even if it adds the messages with Put.
 func (q *Queue) Reserve(d Demand) bool {
 	if !q.Fits(d) {
 		return false
@@ -108,12 +108,10 @@ const (
 	disconnected = "the subscriber was disconnected because its backlog was full"
 )
 
-// Put adds a message to a queue in memory and enforces limit.
-//
-// With policy.Block it drops nothing, because the sender has reserved room.
-// With policy.Disconnect a full backlog is dropped, and so is every later
-// message, so that the consumer sees no gap. Put then returns true, once, and
-// the caller must disconnect the consumer.
+// Put adds a message to an in-memory queue and enforces the limit. With policy.Block it drops
+// nothing, because the sender has reserved capacity. With policy.Disconnect it drops a full backlog
+// and all later messages, so that the consumer sees no gap. Put returns true when that overflow
+// first occurs, and the caller must then disconnect the consumer.
 func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	if q.overflowed {
 		q.lost = append(q.lost, disconnected)
@@ -149,22 +147,22 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	return q.overflowed
 }
 
-// overLimit reports whether the backlog is too large and holds more than the
-// newest message.
+// overLimit reports whether the backlog exceeds its limits and contains more than one message.
 func (q *Queue) overLimit(limit int) bool {
 	n := q.countUndelivered()
 	return n > 1 && (n-q.freePrefetch() > limit || q.cfg.Memory.Budget.exceedsShare(q.used))
 }
 
-// exceedsAlone reports whether the newest message would not fit even by itself.
+// exceedsAlone reports whether the newest message would exceed a limit even in an empty queue.
 func (q *Queue) exceedsAlone(newest *Message, limit int) bool {
 	b := q.cfg.Memory.Budget
 	return 1-q.freePrefetch() > limit || b.Used()-int64(newest.Size) >= b.Max
 }
 
-// trimBacklog drops the oldest messages of the lowest priority until the backlog is within its
-// limits. It drops the newest message last. A wildcard subscriber can hold messages of topics whose
-// policy forbids dropping. If only those are at the head, it drops the newest message instead.
+// trimBacklog drops messages until the backlog is within its limits, starting with the oldest
+// message of the lowest priority. A wildcard subscriber can hold messages from topics whose policy
+// forbids dropping. If every priority level starts with such a message, the newest message is
+// dropped instead.
 func (q *Queue) trimBacklog(newest *Message, limit int) {
 	for q.overLimit(limit) {
 		if !q.dropOldest(newest) {
@@ -177,8 +175,8 @@ func (q *Queue) trimBacklog(newest *Message, limit int) {
 	}
 }
 
-// dropOldest drops the first message of the lowest level that starts with a
-// droppable message other than keep. It reports whether it found one.
+// dropOldest drops the oldest message of the lowest priority, and reports whether it dropped one.
+// It skips a priority level whose oldest message is not droppable or is the message to keep.
 func (q *Queue) dropOldest(keep *Message) bool {
 	for _, l := range slices.Backward(q.levels) {
 		if len(l.waiting) > 0 && l.waiting[0] != keep && l.waiting[0].droppable {

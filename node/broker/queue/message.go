@@ -8,7 +8,6 @@ import (
 	"baton/store/record"
 )
 
-// state is the delivery state of a message.
 type state uint8
 
 const (
@@ -54,7 +53,7 @@ type Message struct {
 	payload    *Payload        // shared content of a message in an in-memory queue; nil once it is freed
 	droppable  bool            // the topic's policy is policy.DropOldest
 
-	// The message group fields are valid only if known is true.
+	// The message group fields are valid only after the headers have been read.
 	known bool
 	group int32 // group bucket, starting at 1; 0 means no group
 	last  bool  // the message closes its group
@@ -64,8 +63,8 @@ func newMessage(l *level, e Entry) *Message {
 	return &Message{Entry: e, Priority: l.priority, level: l, delivered: e.Redeliveries > 0}
 }
 
-// Delivered reports whether a consumer has had the message, and whether an earlier leader may
-// have delivered it. The caller holds the lock of the queue.
+// Delivered reports whether the message was delivered before, and whether an earlier leader may
+// have delivered it. The caller holds the queue's lock.
 func (m *Message) Delivered() (again, inherited bool) {
 	return m.delivered, m.Sequence <= m.level.inherited
 }
@@ -99,7 +98,6 @@ func Group(m *record.Message) (bucket int32, last bool) {
 	return bucket, last
 }
 
-// readHeaders records the ID and the message group from a message's content.
 func (m *Message) readHeaders(content *record.Message) {
 	if !m.known {
 		m.known, m.ID = true, content.ID

@@ -11,8 +11,8 @@ import (
 // Config configures a Queue.
 type Config struct {
 	Policy *policy.Policy
-	// DeadLetters is true if the queue is its own dead-letter queue. Messages then leave it only by
-	// acknowledgement or expiry.
+	// DeadLetters is true if the queue is its own dead-letter queue. Its messages are then removed
+	// only by acknowledgement or expiry.
 	DeadLetters bool
 	Window      int     // maximum index entries read ahead per priority level
 	Cache       *Budget // budget for cached contents, shared by all queues
@@ -36,13 +36,13 @@ type Queue struct {
 
 	deferred  []*Message // delayed redeliveries, sorted by Message.until
 	deadline  int64      // earliest expiry among recently requeued messages; see TakeDeadline
-	deadCount int        // number of dead messages that are not yet removed
-	dead      []Dead     // dead messages that TakeDead has not returned
-	counts    []*Message // messages that TakeCounts has not returned
+	deadCount int        // number of expired or rejected messages that await removal
+	dead      []Dead     // expired or rejected messages that TakeDead has not returned yet
+	counts    []*Message // messages whose redelivery count must be stored; see TakeCounts
 
-	lost       []string                      // drop reasons that TakeLost has not returned
+	lost       []string                      // one reason per dropped message; see TakeLost
 	used       int                           // bytes held by an in-memory queue
-	reserved   struct{ messages, bytes int } // room that senders reserved in an in-memory queue
+	reserved   struct{ messages, bytes int } // capacity that senders reserved in an in-memory queue
 	overflowed bool                          // the backlog was full under policy.Disconnect; see Put
 
 	cached int64       // bytes of cached contents
@@ -54,8 +54,8 @@ type Queue struct {
 // New returns an empty queue. Use [Queue.Load] to add existing messages.
 func New(cfg Config) *Queue { return &Queue{cfg: cfg} }
 
-// Load initializes a priority level from the index. first is the first live sequence and is ignored
-// if the level is empty. next is the next sequence to be assigned.
+// Load initializes a priority level from the index, given its first live sequence number and the
+// next number to be assigned. The first number is ignored if the level is empty.
 func (q *Queue) Load(priority uint8, first, next record.Sequence, empty bool) {
 	l := q.ensureLevel(priority, max(next, 1))
 	if !empty {
@@ -63,7 +63,8 @@ func (q *Queue) Load(priority uint8, first, next record.Sequence, empty bool) {
 	}
 }
 
-// ensureLevel returns the level for a priority. A new level starts at the sequence next.
+// ensureLevel returns the level for a priority, creating it with the given initial sequence number
+// if necessary.
 func (q *Queue) ensureLevel(priority uint8, next record.Sequence) *level {
 	i := 0
 	for ; i < len(q.levels) && q.levels[i].priority >= priority; i++ {
@@ -89,7 +90,7 @@ func (q *Queue) findLevel(priority uint8) *level {
 func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	l := q.ensureLevel(priority, e.Sequence)
 	if e.Sequence <= l.last {
-		return // Load has already covered this message
+		return // the message was already in the index when Load ran
 	}
 	l.last = e.Sequence
 	if l.findMessage(e.Sequence) != nil { // a scan found the message before the applier reported it
@@ -101,7 +102,7 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	if e.Sequence != l.next || l.removed != nil || len(l.waiting) >= q.cfg.Window && l.inOrder() >= q.cfg.Window {
 		return // a later scan reads the message from the index
 	}
-	// Idle queues may use only a quarter of the cache.
+	// Queues without consumers may use only a quarter of the cache.
 	soon := q.hasRoom(e.Size) && (len(q.consumers) > 0 || q.cfg.Cache.used.Load() < q.cfg.Cache.Max/4)
 	if !soon && len(l.waiting) > 0 {
 		return // an idle queue keeps only its oldest entry, for Summary
@@ -137,8 +138,8 @@ func (q *Queue) Acked(priority uint8, seqs []record.Sequence) {
 	}
 }
 
-// removeTracked removes a message that is not waiting. It is usually acking or dead. Any other
-// state means that an in-doubt ack has committed.
+// removeTracked removes a message that is not ready for delivery. Its state is usually acking or
+// dead. Any other state means that an ack committed after its proposal timed out.
 func (q *Queue) removeTracked(m *Message) {
 	c := m.consumer
 	switch m.state {
@@ -178,7 +179,7 @@ func (q *Queue) DropLevel(priority uint8) {
 	}
 }
 
-// Empty reports whether none of the queue's levels has ever had a message.
+// Empty reports whether the queue has never had a message.
 func (q *Queue) Empty() bool {
 	return !slices.ContainsFunc(q.levels, func(l *level) bool { return l.last > 0 })
 }

@@ -12,10 +12,10 @@ const (
 )
 
 // A selectorCursor records how far a consumer with a selector has scanned the queue. The consumer
-// examines each message once, in queue order and beyond the window. Skipped messages do not affect
-// other consumers.
+// examines each message once, in queue order, and is not limited by Config.Window. Skipped messages
+// do not affect other consumers.
 type selectorCursor struct {
-	next     map[*level]record.Sequence // first unexamined sequence of each level
+	next     map[*level]record.Sequence // first unexamined sequence number of each priority level
 	requeued []*Message                 // requeued messages that the cursor has already passed
 	passed   bool                       // a match was skipped because another consumer owns its group
 	resets   int                        // number of resets, to detect stale scans
@@ -65,9 +65,11 @@ func (c *Consumer) hasUnseen() bool {
 	})
 }
 
-// A SelectorScan lists candidate messages for a consumer with a selector. If Scan is set, the
-// caller reads the index and calls Found. It then sets Seen and Wanted in List and calls
-// [Queue.Claim]. It may stop early, and should do so when Enough returns true.
+// A SelectorScan lists candidate messages for a consumer with a selector. The caller processes it
+// in three steps:
+//   - If the Scan field is set, read the index and pass the result to Found.
+//   - Set Seen and Wanted for the candidates in List. Stop early if Enough returns true.
+//   - Call [Queue.Claim].
 type SelectorScan struct {
 	Consumer *Consumer
 	Scan     Scan // Limit is 0 if no index scan is needed
@@ -136,7 +138,7 @@ func (k *SelectorScan) Found(found []Entry) {
 	}
 }
 
-// Enough reports whether the scan should stop after matching this many bytes.
+// Enough reports whether the scan should stop, given the total size in bytes of the matches so far.
 func (k *SelectorScan) Enough(bytes int) bool { return bytes >= selectorScanBytesMax }
 
 // Claim delivers the matching candidates that are still waiting. Candidates that the consumer

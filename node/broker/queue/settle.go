@@ -10,8 +10,8 @@ import (
 	"baton/node/broker/policy"
 )
 
-// deadMax limits the dead messages that await removal. At the limit, delivery stops at the next
-// dead message until some are removed.
+// deadMax limits the number of expired or rejected messages that await removal. At the limit,
+// delivery pauses when it reaches another such message.
 const deadMax = 1024
 
 // Reason is the reason for requeuing a message.
@@ -25,7 +25,8 @@ const (
 	Refused                   // the consumer nacked the message
 )
 
-// Expired is the cause for a message that expired according to the broker or its consumer.
+// Expired is the dead-letter cause for a message that the broker or its consumer found to be
+// expired.
 const Expired = "the message expired"
 
 // rejected is the cause for a message that is dead-lettered or dropped at its first nack.
@@ -37,15 +38,16 @@ type Cause struct {
 	Expired bool
 }
 
-// Dead is a message that must be removed from the queue. It is no longer delivered.
+// Dead is an expired or rejected message that must be removed from the queue. It is no longer
+// delivered.
 type Dead struct {
 	*Message
 	Cause
 }
 
-// Settle acks or nacks the messages that ref covers and returns them. After an ack, the caller must
-// propose it and then call Acked or AckRefused. In a transaction, it must later call AckHeld,
-// RequeueHeld or Restore. Error: ErrUnknown.
+// Settle acks or nacks the referenced messages and returns them. After an ack, the caller must
+// propose the ack to the log and then call Acked or AckRefused. In a transaction, the caller must
+// later call AckHeld, RequeueHeld or Restore. Error: ErrUnknown.
 func (q *Queue) Settle(c *Consumer, ref Ref, how Settlement, now time.Time) ([]*Message, error) {
 	from, to, err := c.slotRange(ref, how)
 	if err != nil {
@@ -88,20 +90,20 @@ func (q *Queue) AckRefused(list []*Message, now time.Time) {
 	q.requeueMessages(list, Left, "", now)
 }
 
-// Acking filters list in place to the messages whose ack is still uncommitted.
+// Acking returns the given messages whose ack is still uncommitted. It reuses the slice.
 func (q *Queue) Acking(list []*Message) []*Message {
 	return slices.DeleteFunc(list, func(m *Message) bool { return m.state != acking })
 }
 
-// heldBy reports whether the transaction tx still holds m. A refused ack outside the transaction
-// may have requeued it.
+// heldBy reports whether the transaction still holds the message. The message may have been
+// requeued because a separate, non-transactional ack was refused.
 func (m *Message) heldBy(tx uint64) bool {
 	return (m.state == held || m.state == heldNack || m.state == prepared) && m.tx == tx
 }
 
-// AckHeld moves the messages that a transaction holds to the acking state and returns them. lost
-// counts the messages that were requeued or removed by others meanwhile. Messages that the same
-// consumer has acknowledged again are not counted as lost.
+// AckHeld starts to commit a transaction's acks, and returns the messages whose ack must be
+// proposed. It also returns the number of messages that were requeued or removed in the meantime.
+// That number excludes messages that the same consumer has acknowledged again.
 func (q *Queue) AckHeld(tx uint64, list []*Message) (acked []*Message, lost int) {
 	acked = list[:0]
 	for _, m := range list {
@@ -138,7 +140,7 @@ func (q *Queue) Prepare(tx uint64, list []*Message) (kept []*Message, lost int) 
 // Load and before adding consumers.
 func (q *Queue) LoadPrepared(tx uint64, priority uint8, e Entry) *Message {
 	m := newMessage(q.ensureLevel(priority, e.Sequence+1), e)
-	// The original consumer is gone, so the message gets a placeholder.
+	// The original consumer no longer exists, so use a placeholder consumer.
 	m.state, m.tx, m.delivered, m.consumer = prepared, tx, true, &Consumer{q: q}
 	m.level.addTracked(m)
 	return m
@@ -153,8 +155,8 @@ func (q *Queue) RequeueHeld(tx uint64, list []*Message, now time.Time) {
 	q.requeueMessages(list, Refused, "", now)
 }
 
-// Restore rolls back a transaction's messages to the in-flight state. It requeues them instead if
-// their consumer has left or toConsumers is false.
+// Restore returns the messages of a rolled-back transaction to their consumers as unacknowledged.
+// It requeues them instead if their consumer is detached or toConsumers is false.
 func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.Time) {
 	var back []*Message
 	for _, m := range list {
@@ -176,12 +178,12 @@ func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.T
 	q.requeueMessages(back, Left, "", now)
 }
 
-// All is a tag that covers every delivery.
+// All is a delivery tag that is greater than every real tag.
 const All = math.MaxUint64
 
-// Remove detaches a consumer and requeues its in-flight messages. why applies to deliveries up to
-// the tag upTo. Later ones are treated as never delivered. Transactions keep the messages that they
-// hold. Remove returns false if the consumer was already detached.
+// Remove detaches a consumer and requeues its in-flight messages. The given reason applies to
+// deliveries with tags up to upTo. Later deliveries are treated as never delivered. Messages held
+// by a transaction are not requeued. Remove returns false if the consumer was already detached.
 func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool {
 	if !c.attached {
 		return false
@@ -200,11 +202,10 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 	return true
 }
 
-// requeueMessages returns messages, given in delivery order, to their original positions.
-//
-// A message that was nacked or seen counts as a failed delivery. After a lost connection only the
-// first message counts, because it may have caused the failure. Counting the rest would dead-letter
-// a whole prefetch after a few reconnects.
+// requeueMessages returns messages to their original queue positions. They must be in delivery
+// order. A message that was nacked or reached the application counts as a failed delivery. After a
+// lost connection only the first message counts, because it may have crashed the consumer. Counting
+// all of them would dead-letter every prefetched message after a few reconnects.
 func (q *Queue) requeueMessages(list []*Message, why Reason, reject string, now time.Time) {
 	var back []*Message
 	for i, m := range list {
@@ -246,7 +247,6 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, reject string, now 
 	q.makeWaiting(back)
 }
 
-// describeFailure describes a failed delivery to c, which may be nil.
 func describeFailure(why Reason, c *Consumer) string {
 	name := "the consumer"
 	if c != nil && c.Name != "" {
@@ -276,8 +276,8 @@ func (q *Queue) makeWaiting(list []*Message) {
 	}
 }
 
-// deadLetterCause reports whether m must be dead-lettered, and why. reject is the consumer's
-// reason, if any.
+// deadLetterCause reports whether m must be dead-lettered, and why. The reject argument is the
+// consumer's reason for rejecting the message, or "".
 func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bool) {
 	if m.Deadline != 0 && (now >= m.Deadline || reject == Expired) {
 		return Cause{Expired, true}, true
@@ -307,7 +307,7 @@ func (q *Queue) deadLetter(m *Message, cause Cause) {
 	q.dead = append(q.dead, Dead{m, cause})
 }
 
-// markDead withholds a message from delivery until it is removed.
+// markDead excludes an expired or rejected message from delivery until it is removed.
 func (q *Queue) markDead(m *Message) {
 	q.takeContent(m)
 	m.state = dead
@@ -315,7 +315,8 @@ func (q *Queue) markDead(m *Message) {
 	q.deadCount++
 }
 
-// markCountDirty schedules m's redelivery count to be stored. Several changes result in one write.
+// markCountDirty marks the message's redelivery count for writing to the log. Several changes
+// result in one write.
 func (q *Queue) markCountDirty(m *Message) {
 	if q.cfg.Memory == nil && !m.countDirty {
 		m.countDirty = true
@@ -323,7 +324,8 @@ func (q *Queue) markCountDirty(m *Message) {
 	}
 }
 
-// TakeDead returns up to n dead messages for removal. Use ReturnDead if the removal fails.
+// TakeDead returns up to n expired or rejected messages for removal. Call ReturnDead if the removal
+// fails.
 func (q *Queue) TakeDead(n int) []Dead {
 	n = min(n, len(q.dead))
 	list := slices.Clone(q.dead[:n])
@@ -333,7 +335,8 @@ func (q *Queue) TakeDead(n int) []Dead {
 	return list
 }
 
-// ReadDead returns the location of a dead message, or false if it was already removed.
+// ReadDead returns the log location of an expired or rejected message, or false if it was already
+// removed.
 func (q *Queue) ReadDead(x Dead) (Read, bool) { return readOf(x.Message), x.state == dead }
 
 // ReturnDead undoes TakeDead.
@@ -363,7 +366,7 @@ func (q *Queue) ReturnCounts(list []*Message) {
 	}
 }
 
-// NeedsMaintenance reports whether there are entries for TakeDead or TakeCounts.
+// NeedsMaintenance reports whether TakeDead or TakeCounts would return any messages.
 func (q *Queue) NeedsMaintenance() bool { return len(q.dead) > 0 || len(q.counts) > 0 }
 
 func (q *Queue) deferUntil(m *Message, until time.Time) {
@@ -395,9 +398,9 @@ func (q *Queue) Tick(now time.Time) {
 	q.deferred = slices.Delete(q.deferred, 0, n)
 }
 
-// Withdraw withholds a message that an operator or an expiry is about to remove. It returns nil if
-// the message is unavailable. inUse is then true if a consumer or a transaction has it. See
-// NeedsIndexCheck.
+// Withdraw excludes a message from delivery because it is about to be purged, moved or expired. It
+// returns nil if the message is unavailable, and reports whether a consumer or a transaction holds
+// it. See NeedsIndexCheck.
 func (q *Queue) Withdraw(priority uint8, e Entry) (m *Message, inUse bool) {
 	l := q.findLevel(priority)
 	if l == nil {
@@ -421,8 +424,8 @@ func (q *Queue) Withdraw(priority uint8, e Entry) (m *Message, inUse bool) {
 	return m, false
 }
 
-// NeedsIndexCheck reports whether a just-withdrawn message is known only from the caller's entry,
-// which may be stale. If so, the caller must check the index and call Acked if the message is gone.
+// NeedsIndexCheck reports whether Withdraw relied on the caller's index entry, which may be stale.
+// If so, the caller must look the message up again, and call Acked if it no longer exists.
 func (q *Queue) NeedsIndexCheck(m *Message) bool { return m.Sequence >= m.level.next }
 
 // Return undoes Withdraw, unless the message has been removed.
@@ -437,7 +440,7 @@ func (q *Queue) Return(m *Message) {
 		q.makeWaiting([]*Message{m})
 		return
 	}
-	for _, c := range q.selective { // rewind the selector cursors that have passed the message
+	for _, c := range q.selective { // rewind the selector cursors that are already past this message
 		if m.Sequence < c.cursor.next[m.level] {
 			c.cursor.reset()
 		}
@@ -459,8 +462,8 @@ func (q *Queue) Expire(priority uint8, e Entry, now int64) (Dead, bool) {
 	return Dead{m, cause}, is
 }
 
-// noteDeadline records the deadline of a requeued message, because the expiry scan may already have
-// passed it.
+// noteDeadline records the expiry time of a requeued message, because the expiry scan may have
+// skipped the message while it was in flight.
 func (q *Queue) noteDeadline(m *Message) {
 	if m.Deadline != 0 && (q.deadline == 0 || m.Deadline < q.deadline) {
 		q.deadline = m.Deadline

@@ -43,7 +43,6 @@ func (q *Queue) Summary() Summary {
 	return s
 }
 
-// whyWaiting explains why the ready messages are not being delivered, or returns "".
 func (q *Queue) whyWaiting() string {
 	can := func(c *Consumer) bool { return c.hasCredit }
 	looks := func(c *Consumer) bool { return c.hasCredit && c.hasUnseen() }
@@ -89,8 +88,9 @@ func (c *Consumer) whyNoCredit() string {
 	return "acknowledgements are waiting to be committed"
 }
 
-// Peek returns a Scan for the first entry of a level that has nothing in memory, so that Summary
-// can report the oldest message. It returns false if there is no such level.
+// Peek returns an index scan that lets Summary find the oldest message. The scan reads the first
+// entry of a priority level that has no messages in memory. Peek returns false if no scan is
+// needed.
 func (q *Queue) Peek() (Scan, bool) {
 	for _, l := range q.levels {
 		if len(l.waiting) == 0 && len(l.notWaiting) == 0 && l.next <= l.last && l.removed == nil {
@@ -112,7 +112,7 @@ func (q *Queue) InUse(priority uint8, s record.Sequence) bool {
 // Level describes one priority level of a queue.
 type Level struct {
 	Priority uint8
-	Last     record.Sequence // highest sequence reported through Load or Enqueued
+	Last     record.Sequence // highest sequence number reported through Load or Enqueued
 }
 
 // Levels returns the queue's priority levels, highest first.

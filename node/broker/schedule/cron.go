@@ -119,8 +119,8 @@ func (c Cron) Next(after time.Time) (time.Time, error) {
 		}
 		earliest := wallClock(from)
 		if c.fixedTime && !start.IsZero() {
-			// resumed is the wall-clock time just before the offset changed. Earlier times have
-			// already run.
+			// resumed is the wall-clock time just before the UTC offset changed. Occurrences before
+			// it have already fired.
 			resumed := start.UTC().Add(utcOffset(start.Add(-time.Second)))
 			if from.Equal(start) || resumed.After(earliest) {
 				earliest = resumed

@@ -31,8 +31,8 @@ type Plan struct {
 	Period int64  `json:"period,omitempty"`
 	Repeat int64  `json:"repeat,omitempty"` // remaining repetitions, or Forever
 	Cron   string `json:"cron,omitempty"`
-	// Zone is the time zone of Cron; see LoadZone. Encode omits it, because an
-	// earlier version would drop the field when it stores the plan again.
+	// Zone is the time zone of the cron expression; see LoadZone. Encode omits it, because an
+	// earlier Baton version would drop the field when rewriting the plan.
 	Zone string `json:"-"`
 	// TTL is the time to live of each delivered message. 0 means that it never expires.
 	TTL int64 `json:"life,omitempty"`
@@ -72,8 +72,8 @@ func (p *Plan) initialDelay() int64 {
 	return p.Period
 }
 
-// First returns the first due time of a plan created at now. It returns ErrPlan if the plan is
-// never due.
+// First returns the first due time of a plan, given its creation time. It returns ErrPlan if the
+// plan is never due.
 func (p *Plan) First(now time.Time) (time.Time, error) {
 	if p.Cron == "" {
 		return now.Add(ms(p.initialDelay())), nil
@@ -85,7 +85,7 @@ func (p *Plan) First(now time.Time) (time.Time, error) {
 	return at.Add(ms(p.initialDelay())), nil
 }
 
-// Next is the result of firing a plan.
+// Next is the result of [Plan.Fire].
 type Next struct {
 	Send  bool         // send the message now
 	Plans []Occurrence // plans that replace the fired plan; may be empty
@@ -97,8 +97,8 @@ type Occurrence struct {
 	Due  time.Time
 }
 
-// Fire advances a plan that became due at the time due. Missed occurrences are skipped. Every
-// returned time is after both due and now, so a plan cannot fire in a loop.
+// Fire advances a plan past its current due time. Missed occurrences are skipped. Every returned
+// time is later than both the due time and the current time, so a plan cannot fire in a loop.
 func (p *Plan) Fire(due, now time.Time) Next {
 	if now.Before(due) {
 		now = due

@@ -8,7 +8,6 @@ import (
 	_ "time/tzdata" // so that every node knows every zone, also in an empty container
 )
 
-// fixedZoneLayout is the format of the name of a zone with a fixed offset.
 const fixedZoneLayout = "UTC-07:00"
 
 // zones caches the results of LoadZone by name.
@@ -40,12 +39,11 @@ func (p *Plan) timeZone() *time.Location {
 	return time.UTC
 }
 
-// InferZone returns a zone for a cron plan that an earlier version stored without one. That version
-// computed the due time in the local zone of its leader.
-//
-// It returns preferred if the due time matches the expression in that zone. Otherwise it returns
-// the smallest fixed offset at which the due time matches, so that a daily message keeps its time
-// of day. If no offset matches, it returns preferred.
+// InferZone guesses the time zone of a cron plan that an earlier Baton version stored without one.
+// That version computed due times in the leader's local zone. InferZone returns the preferred zone
+// if the due time matches the expression in that zone. Otherwise it returns the smallest fixed
+// offset that matches, so that a daily message keeps its time of day. If no offset matches, it
+// returns the preferred zone.
 func (p *Plan) InferZone(due time.Time, preferred string) string {
 	c, err := ParseCron(p.Cron)
 	if err != nil {

@@ -45,7 +45,6 @@ func (p *parser) failAt(at int, format string, args ...any) {
 	p.at, p.next = len(p.text), token{at: len(p.text)}
 }
 
-// nextToken reads the next token into p.next.
 func (p *parser) nextToken() {
 	for p.at < len(p.text) && strings.IndexByte(" \t\r\n\f", p.text[p.at]) >= 0 {
 		p.at++

@@ -72,7 +72,6 @@ type parser struct {
 	err   error // first syntax error
 }
 
-// acceptToken consumes the next token if it matches, and reports whether it did.
 func (p *parser) acceptToken(c class, word string) bool {
 	if p.next.class != c || p.next.word != word {
 		return false
@@ -83,7 +82,6 @@ func (p *parser) acceptToken(c class, word string) bool {
 
 func (p *parser) acceptKeyword(word string) bool { return p.acceptToken(classKeyword, word) }
 
-// expectToken consumes the next token, and fails if it does not match.
 func (p *parser) expectToken(c class, word string) {
 	if !p.acceptToken(c, word) {
 		p.failAt(p.next.at, "expected %s", word)
@@ -116,7 +114,7 @@ func (p *parser) parseOr() typedExpr { return p.parseLogical("OR", p.parseAnd, t
 
 func (p *parser) parseAnd() typedExpr { return p.parseLogical("AND", p.parseNot, false) }
 
-// parseLogical parses operands separated by the keyword word, and combines them with joinConditions.
+// parseLogical parses operands separated by AND or OR, and combines them with joinConditions.
 func (p *parser) parseLogical(word string, operand func() typedExpr, decisive bool) typedExpr {
 	first := operand()
 	if p.next.class != classKeyword || p.next.word != word {
@@ -129,8 +127,8 @@ func (p *parser) parseLogical(word string, operand func() typedExpr, decisive bo
 	return typedExpr{expression: joinConditions(decisive, all...), kind: boolean, at: first.at}
 }
 
-// joinConditions returns the three-valued OR of the conditions if decisive is true, and their AND
-// otherwise. Evaluation stops at the first condition whose value is decisive.
+// joinConditions combines conditions with three-valued logic. The first argument is the value that
+// short-circuits evaluation: true for OR, false for AND.
 func joinConditions(decisive bool, all ...expression) expression {
 	return func(m Properties) Value {
 		result := Bool(!decisive)

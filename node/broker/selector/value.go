@@ -103,7 +103,6 @@ func (v Value) toBool() Value {
 
 func (v Value) isTrue() bool { return v.kind == boolean && v.n == 1 }
 
-// logicalNot negates a boolean. It returns Null for any other value.
 func (v Value) logicalNot() Value {
 	if v.kind == boolean {
 		return Bool(v.n == 0)
@@ -111,8 +110,8 @@ func (v Value) logicalNot() Value {
 	return Null
 }
 
-// compareValues orders two non-null values. alike is false if their types differ even after string
-// conversion.
+// compareValues orders two non-null values. The boolean result is false if their types differ even
+// after string conversion.
 func compareValues(a, b Value) (order int, alike bool) {
 	if a.kind == text && b.kind == text {
 		return strings.Compare(a.s, b.s), true
@@ -135,7 +134,8 @@ func compareValues(a, b Value) (order int, alike bool) {
 	return cmp.Compare(x, y), !math.IsNaN(x) && !math.IsNaN(y)
 }
 
-// evalArithmetic computes a op b. It returns Null if either operand is not a number.
+// evalArithmetic applies an arithmetic operator to two values. It returns Null if either operand is
+// not a number.
 func evalArithmetic(op byte, a, b Value) Value {
 	a, b = a.toNumber(), b.toNumber()
 	switch {
@@ -158,7 +158,8 @@ func evalArithmetic(op byte, a, b Value) Value {
 	return Float(math.Mod(x, y))
 }
 
-// evalInteger computes x op y. Overflow wraps as in Java, and division by zero yields Null.
+// evalInteger applies an arithmetic operator to two integers. Overflow wraps as in Java, and
+// division by zero yields Null.
 func evalInteger(op byte, x, y int64) Value {
 	switch op {
 	case '+':

@@ -95,7 +95,6 @@ func ParseStream(b []byte) ([]any, error) {
 	return all, c.Err
 }
 
-// A decoder reads maps, lists and their values.
 type decoder struct {
 	Cursor
 	checking bool // validate the input without building values
@@ -159,7 +158,6 @@ func (c *decoder) readBlock() []byte {
 	return c.Next(int(n))
 }
 
-// readUint reads an n-byte big-endian integer.
 func (c *decoder) readUint(n int) (x uint64) {
 	for _, b := range c.Next(n) {
 		x = x<<8 | uint64(b)
