@@ -13,7 +13,7 @@ import (
 	"baton/tui/style"
 )
 
-// tabNamesWidth is the terminal width from which the tab bar shows screen names as well as keys.
+// tabNamesWidth is the minimum terminal width for showing screen names in the tab bar.
 const tabNamesWidth = 120
 
 // maxFilterLength limits the filter text, in characters.

@@ -12,8 +12,8 @@ import (
 // viewers receive snapshots only while its Run method runs.
 type Hub struct {
 	Source
-	// Served, if not nil, returns the SSH server details that are added to the snapshots for the
-	// hub's own console. It must be set before Run.
+	// Served, if not nil, returns the SSH connection details to show on the presenter's console. It
+	// must be set before Run.
 	Served func() *data.SSHInfo
 	mu     struct {
 		sync.Mutex
@@ -22,7 +22,7 @@ type Hub struct {
 	}
 }
 
-// NewHub returns a hub for src. The caller must run the hub instead of src.
+// NewHub returns a hub that wraps a source. Call Run on the hub, not on the source.
 func NewHub(src Source) *Hub {
 	h := &Hub{Source: src}
 	h.mu.viewers = map[*Viewer]struct{}{}

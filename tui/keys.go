@@ -13,14 +13,14 @@ import (
 	"baton/tui/page"
 )
 
-// The keys that screens mention in their borders.
+// Keys that screens show as hints in their borders.
 const (
 	filterKey = "/"
 	sortKey   = "s"
 )
 
-// activeKeys returns the global bindings in display order, with the given local bindings inserted
-// after the search keys. The help and quit bindings are always the first two.
+// activeKeys returns all active bindings in display order. The help and quit bindings come first,
+// and the current screen's bindings follow the search keys.
 func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 	state := m.router.currentState()
 	return slices.Concat(
@@ -142,7 +142,8 @@ func (m *Model) paletteEntries() []dialog.Entry {
 	return append(entries, m.menu.PaletteEntries()...)
 }
 
-// goBack handles the esc key. It ends a replay, or undoes a navigation step, or ends a freeze.
+// goBack handles the esc key. In order of priority, it ends a replay, navigates back, or unfreezes
+// the display.
 func (m *Model) goBack() tea.Cmd {
 	if !m.playback.Replaying() {
 		if cmd, ok := m.router.goBack(); ok || !m.playback.Frozen() {

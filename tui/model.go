@@ -57,7 +57,7 @@ type snapshotMsg struct {
 // defaultReadOnlyReason is shown when a read-only console refuses an action.
 const defaultReadOnlyReason = "this console is read-only; restart it with --allow-actions"
 
-// newModel returns a root model with the given screens. Its commands run under base.
+// newModel returns a root model with the given screens and parent context.
 func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
 	cfg = cfg.withDefaults()
 	ctx := &page.Context{
@@ -199,7 +199,7 @@ func (m *Model) handleMouse(msg tea.MouseMsg) tea.Cmd {
 	return nil
 }
 
-// requestQuit quits, after confirmation if launched processes would stop with the console.
+// requestQuit quits the console. It asks for confirmation if quitting would stop a demo cluster.
 func (m *Model) requestQuit() tea.Cmd {
 	running := 0
 	if live := m.ctx.Live; live != nil {
@@ -220,7 +220,7 @@ func (m *Model) requestQuit() tea.Cmd {
 	return m.ctx.OpenDialog(m.quitDialog)
 }
 
-// In a terminal narrower than minWidth or lower than minHeight, the console shows one summary line.
+// Minimum terminal size in cells. A smaller terminal shows only a summary line.
 const (
 	minWidth  = 30
 	minHeight = 6

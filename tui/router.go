@@ -19,7 +19,7 @@ type router struct {
 
 	current      int
 	selected     bool  // a screen has been selected, so Screen.ShowFirst no longer applies
-	trail        []int // screens from which links were followed; esc returns to the last
+	trail        []int // navigation history; esc returns to the last entry
 	beforeReplay int   // screen to show again when the replay of a failover ends
 }
 
@@ -63,7 +63,7 @@ func (r *router) broadcast(msg tea.Msg) tea.Cmd {
 	return tea.Batch(cmds...)
 }
 
-// showScreen switches to the named screen and clears the trail. It ignores unknown names.
+// showScreen switches to the named screen and clears the history. It ignores unknown names.
 func (r *router) showScreen(name string) {
 	if i := slices.IndexFunc(r.screens, func(s page.Screen) bool { return s.Name == name }); i >= 0 {
 		r.setCurrent(i)
@@ -71,7 +71,7 @@ func (r *router) showScreen(name string) {
 	}
 }
 
-// showFirstScreen applies Screen.ShowFirst to s, unless a screen has been selected.
+// showFirstScreen chooses the initial screen for a snapshot, unless a screen is already selected.
 func (r *router) showFirstScreen(s *data.Snapshot) {
 	for _, screen := range r.screens {
 		if !r.selected && screen.ShowFirst != nil && screen.ShowFirst(s) {
@@ -80,7 +80,7 @@ func (r *router) showFirstScreen(s *data.Snapshot) {
 	}
 }
 
-// openLink follows a link and adds the current screen to the trail.
+// openLink follows a link and adds the current screen to the navigation history.
 func (r *router) openLink(l page.Link) tea.Cmd {
 	if l.Disabled != "" {
 		return r.ctx.Status.Info(l.Disabled)
@@ -149,8 +149,8 @@ func (r *router) collectKeys(scope keymap.Scope) (keys keymap.Map) {
 	return keys
 }
 
-// screenKeys returns one binding per screen that switches to it. The first nine screens have number
-// keys. The key of the current screen closes its detail view.
+// screenKeys returns the bindings that switch screens. The first nine screens have number keys.
+// Pressing the key of the current screen closes its detail view.
 func (r *router) screenKeys() keymap.Map {
 	keys := make(keymap.Map, len(r.screens))
 	for i, s := range r.screens {

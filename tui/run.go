@@ -80,7 +80,7 @@ type Config struct {
 	Remote         bool           // the terminal is remote, so the console cannot be suspended
 	Theme          style.Theme
 	NoMouse        bool
-	In, Out        *os.File  // two distinct terminal files; default to stdin and stdout
+	In, Out        *os.File  // terminal input and output; must be distinct files; default to stdin and stdout
 	Clipboard      io.Writer // receives OSC 52 clipboard sequences; defaults to Out
 
 	// Grace limits how long Run waits for the terminal and for the source during shutdown. It
@@ -216,8 +216,7 @@ func (c *console) waitForExit(ctx context.Context, signals <-chan os.Signal, end
 	}
 }
 
-// exitError converts the program's result into the error for Run. A background error takes
-// precedence.
+// exitError returns the error for Run. An error from a background goroutine takes precedence.
 func (c *console) exitError(err error) error {
 	switch background := c.err.Load(); {
 	case background != nil:
@@ -245,7 +244,7 @@ func (c *console) startGoroutine(f func()) {
 }
 
 func (c *console) reportError(err error) {
-	if c.err.CompareAndSwap(nil, &err) { // waitForExit quits the program; killing it would race with its input reader
+	if c.err.CompareAndSwap(nil, &err) { // let waitForExit stop the program, because Kill races with Bubble Tea's input reader
 		c.failed <- struct{}{}
 	}
 }
@@ -262,8 +261,8 @@ func (c *console) waitForGoroutines() {
 }
 
 // RunRemote shows the console on a remote terminal until the user quits, ctx is done or the
-// connection closes. The sizes sequence yields the terminal's width and height, and must end when
-// ctx is done. The fields cfg.In and cfg.Out are ignored.
+// connection closes. The iterator named sizes yields the terminal's width and height, and must stop
+// when ctx is done. RunRemote ignores cfg.In and cfg.Out.
 func RunRemote(ctx context.Context, cfg Config, in io.Reader, out io.Writer, sizes iter.Seq2[int, int]) error {
 	if err := cfg.Validate(); err != nil {
 		return err

@@ -21,8 +21,9 @@ type suspension struct {
 // suspendMsg asks the model to run the suspension.
 type suspendMsg struct{}
 
-// requestStop records that the process should stop. It reports false if a stop is already pending,
-// or if the process group leads its session and therefore has no shell that could resume it.
+// requestStop marks the process for suspension. It returns false if a suspension is already
+// pending. It also returns false if the process group is the session leader, because no shell could
+// resume it.
 func (s *suspension) requestStop() bool {
 	session, err := unix.Getsid(0)
 	return err == nil && session != unix.Getpgrp() && s.stopPending.CompareAndSwap(false, true)
@@ -55,9 +56,8 @@ func (*suspension) SetStdout(io.Writer) {}
 // SetStderr implements [tea.ExecCommand] and does nothing.
 func (*suspension) SetStderr(io.Writer) {}
 
-// runSignals converts SIGTSTP and SIGCONT into messages until ctx is done. A SIGCONT after an
-// external SIGSTOP also sends a message, because the shell has reset the terminal modes and the
-// console must restore them.
+// runSignals converts SIGTSTP and SIGCONT into messages until ctx is done. SIGCONT sends a message
+// even after an external SIGSTOP, because the console must restore its terminal modes.
 func (s *suspension) runSignals(ctx context.Context, signals <-chan os.Signal, send func(tea.Msg)) {
 	for {
 		select {
@@ -71,7 +71,7 @@ func (s *suspension) runSignals(ctx context.Context, signals <-chan os.Signal, s
 	}
 }
 
-// execCommand returns the command that releases the terminal, runs s and restores the terminal.
+// execCommand returns a command that releases the terminal, suspends the process and then resumes.
 func (s *suspension) execCommand() tea.Cmd {
 	return tea.Exec(s, func(err error) tea.Msg {
 		if err != nil { // the terminal was not released, so the process was not stopped

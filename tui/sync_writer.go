@@ -16,7 +16,7 @@ type syncWriter struct {
 // Fd returns the file descriptor, which Bubble Tea uses to detect a terminal.
 func (o syncWriter) Fd() uintptr { return o.fd }
 
-// minFrameBytes is the size below which a write is treated as a control sequence, not as a frame.
+// minFrameBytes is the minimum size of a frame. Shorter writes are treated as control sequences.
 const minFrameBytes = 64
 
 // Write implements [io.Writer].

@@ -32,11 +32,11 @@ const (
 	undoKey = "U"
 )
 
-// actionTimeout limits one action, because a failing node may never respond.
+// actionTimeout is the timeout for one action. A failing node may never respond.
 const actionTimeout = 20 * time.Second
 
-// Menu is the action menu. It implements [dialog.Dialog] and keeps its target while it is closed.
-// It always uses the live snapshot, even during playback.
+// Menu is the action menu, a [dialog.Dialog]. It remembers the selected target between uses. It
+// always uses the live snapshot, even during playback.
 type Menu struct {
 	ctx        *page.Context
 	cluster    Cluster
@@ -66,13 +66,13 @@ type doneMsg struct {
 	err  error
 }
 
-// New returns a closed menu. On an attached cluster, the menu lists the result of screenRows after
-// the faults.
+// New returns a closed menu. On an attached cluster, screenRows supplies additional menu rows.
 func New(ctx *page.Context, cluster Cluster, cli data.CLI, screenRows func() keymap.Map) *Menu {
 	return &Menu{ctx: ctx, cluster: cluster, cli: cli, screenRows: screenRows}
 }
 
-// OpenBinding returns the binding that opens the menu. A non-empty node becomes the target.
+// OpenBinding returns the binding that opens the menu. If a node ID is given, it becomes the
+// target.
 func (m *Menu) OpenBinding(node string) keymap.Binding {
 	live := m.ctx.Live
 	return keymap.Binding{Keys: []string{OpenKey}, Label: "actions", Help: "open the menu of faults and other actions", InFooter: true,
@@ -120,7 +120,7 @@ func (m *Menu) PaletteEntries() []dialog.Entry {
 	return out
 }
 
-// faultBinding returns the key binding that injects the fault v into target. The binding asks for
+// faultBinding returns the key binding that injects a fault into the target. The binding asks for
 // confirmation if the fault has a warning.
 func (m *Menu) faultBinding(v data.Verb, target string) keymap.Binding {
 	r := request{v.Name, v.EffectiveTarget(target)}
@@ -141,7 +141,7 @@ func (m *Menu) faultBinding(v data.Verb, target string) keymap.Binding {
 		}}
 }
 
-// disabledReason returns the reason why v cannot be applied to target now, or "" if it can.
+// disabledReason returns the reason why an action cannot run on the target now, or "" if it can.
 func (m *Menu) disabledReason(v data.Verb, target string) string {
 	if target == "" && v.Scope != data.ScopeCluster {
 		return "no target"
@@ -179,7 +179,7 @@ func (m *Menu) Update(msg tea.Msg) tea.Cmd {
 	return nil
 }
 
-// trackLastAction derives the undo request from the newest action event, so that undo also covers
+// trackLastAction updates the undo request from the newest action event. Undo therefore also covers
 // actions from other terminals.
 func (m *Menu) trackLastAction(events []adminapi.Event) {
 	for _, e := range slices.Backward(events) {
@@ -193,8 +193,8 @@ func (m *Menu) trackLastAction(events []adminapi.Event) {
 	}
 }
 
-// listRows returns the rows of the menu. The first len(verbs) rows are faults. On an attached cluster
-// it omits unsupported faults and appends the rows of the screens.
+// listRows returns the menu rows, starting with one row per returned fault. On an attached cluster,
+// it omits unsupported faults and appends the actions that the screens provide.
 func (m *Menu) listRows() (rows keymap.Map, verbs []data.Verb) {
 	for _, v := range data.Verbs() {
 		if ok, _ := m.cluster.Can(v.Name); ok || m.ctx.Launched {
@@ -238,7 +238,7 @@ func (m *Menu) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 			return m.ctx.Copy("the command", command)
 		}
 	default:
-		for _, v := range data.Verbs() { // the key of an omitted fault shows why it is unsupported
+		for _, v := range data.Verbs() { // include hidden faults, so that their keys show why they are unsupported
 			rows = append(rows, m.faultBinding(v, m.target))
 		}
 		if b, ok := rows.Find(k); ok {

@@ -24,8 +24,8 @@ func (b Box) Inner(w int) int {
 	return w - 2
 }
 
-// Render draws the box around lines, in exactly h rows of w cells. It drops surplus lines and pads
-// missing ones. It returns nil if the size is below 4x2.
+// Render draws the box and its content in exactly h rows of w cells. It truncates or pads the
+// content to fit. It returns nil if the size is below 4x2.
 func (b Box) Render(t style.Theme, lines []string, w, h int) []string {
 	if w < 4 || h < 2 {
 		return nil

@@ -20,7 +20,7 @@ func SparkLow(t style.Theme, values []float64, w int) string {
 	return renderSpark(t, values, w, 1.5, 0)
 }
 
-// Depth is like [SparkLow] for queue depths. The scale reaches at least 20, so that a single
+// Depth is like [SparkLow] for queue depths. The y-axis extends to at least 20, so that a single
 // message does not look like a spike.
 func Depth(t style.Theme, values []float64, w int) string {
 	return renderSpark(t, values, w, 1.5, 20)
@@ -51,8 +51,8 @@ func sparkCell(t style.Theme, v, top float64) string {
 	return steps[min(max(i, 0), len(steps)-1)]
 }
 
-// Chart draws values as a bar chart of h rows and w cells, top row first. The scale reaches the
-// highest value or floor, whichever is greater.
+// Chart draws values as a bar chart of h rows and w cells, top row first. The floor argument is the
+// minimum range of the y-axis.
 func Chart(t style.Theme, values []float64, w, h int, floor float64) []string {
 	if w <= 0 || h <= 0 {
 		return nil
@@ -117,7 +117,7 @@ func maxKnown(values []float64) float64 {
 	return m
 }
 
-// Peak returns the highest value that is not NaN. It returns 0 if there is none or it is infinite.
+// Peak returns the maximum value, ignoring NaN. It returns 0 if there is no finite maximum.
 func Peak(values []float64) float64 {
 	m := maxKnown(values)
 	if math.IsNaN(m) || math.IsInf(m, 0) {
@@ -126,7 +126,7 @@ func Peak(values []float64) float64 {
 	return m
 }
 
-// Bar draws a progress bar of w cells, including its end marks. The share is clamped to [0, 1].
+// Bar draws a progress bar that is w cells wide in total. The progress is clamped to [0, 1].
 func Bar(t style.Theme, role style.Role, share float64, w int) string {
 	inner := w - 2
 	if inner <= 0 {
@@ -147,8 +147,8 @@ func Bar(t style.Theme, role style.Role, share float64, w int) string {
 		spaces(inner-Width(body)) + t.Paint(style.Dim, t.Glyphs.BarRight)
 }
 
-// Trend compares the two halves of the last 24 values. It returns 1 if their mean rises, -1 if it
-// falls, and 0 if it changes by at most 10% or there are fewer than 8 values.
+// Trend reports whether the last 24 values are rising (1) or falling (-1), by comparing the means
+// of their two halves. It returns 0 for a change of at most 10%, or for fewer than 8 values.
 func Trend(values []float64) int {
 	n := min(len(values), 24)
 	recent := values[len(values)-n:]

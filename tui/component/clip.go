@@ -32,14 +32,14 @@ func Clip(lines []string, w, h int) []string {
 const reset = "\x1b[0m"
 
 // keepTextAndColors removes everything from s except printable text and SGR (color) sequences. It
-// also drops a reset that is followed by the same style again.
+// also merges adjacent text that has the same style.
 func keepTextAndColors(s string) string {
 	if !strings.ContainsFunc(s, isUnprintable) {
 		return s
 	}
 	var b strings.Builder
 	b.Grow(len(s))
-	lastStyle, styles := "", 0 // the last style, and the number of styles since the last reset
+	lastStyle, styles := "", 0 // styles counts the SGR sequences since the last reset
 	for i := 0; i < len(s); {
 		if n := sgrLength(s[i:]); n > 0 {
 			switch ends := s[i:i+n] == reset; {
@@ -84,8 +84,9 @@ func sgrLength(s string) int {
 	return 0
 }
 
-// Overlay draws box over base with its top left corner at (x, y). Rows outside base are dropped.
-// The text beside the box keeps its colors. A wide character that is half covered becomes a space.
+// Overlay draws a box on top of the base lines, with its top left corner at (x, y). Rows that do
+// not fit are dropped. The surrounding text keeps its colors. A half-covered wide character becomes
+// a space.
 func Overlay(base, box []string, x, y, w int) []string {
 	out := slices.Clone(base)
 	for i, line := range box {
@@ -122,8 +123,8 @@ var ambiguous = strings.NewReplacer("–", "-", "…", "~", "·", ".", "→", ">
 // characters, such as letters in queue names.
 func ToASCII(s string) string { return ambiguous.Replace(s) }
 
-// Finish turns lines into terminal output for the theme. It clips them to w by h cells, removes all
-// styling for a plain theme, and replaces symbols for an ASCII theme.
+// Finish converts lines to terminal output of at most w by h cells. It removes all styling for a
+// plain theme, and replaces symbols for an ASCII theme.
 func Finish(t style.Theme, lines []string, w, h int) string {
 	out := strings.Join(Clip(lines, w, h), "\n")
 	if t.Level == style.Plain {

@@ -75,8 +75,8 @@ func bytesIn(v float64, gap, suffix string) string {
 	return "huge"
 }
 
-// When formats t in at most twelve cells, omitting the parts that it shares with now. The result
-// looks like "15:04:05", "Jan 02 15:04" or "2027-01-02".
+// When formats a time in at most twelve cells. The result is "15:04:05" for today, "Jan 02 15:04"
+// for this year, and "2027-01-02" otherwise.
 func When(now, t time.Time) string {
 	switch {
 	case t.Year() != now.Year():

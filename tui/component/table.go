@@ -2,8 +2,8 @@ package component
 
 import "baton/tui/style"
 
-// Column describes a table column. At most one column may have Width 0, which makes it take the
-// remaining width.
+// Column describes a table column. At most one column may have Width 0. That flexible column takes
+// the remaining width.
 type Column struct {
 	Title string
 	Width int
@@ -84,8 +84,8 @@ func (t Table) ColumnAt(w, x int) int {
 	return -1
 }
 
-// Widths returns the column widths for a table that is w cells wide. While the flexible column
-// would get fewer than eight cells, it hides columns from the right by giving them width 0.
+// Widths returns the column widths for a table that is w cells wide. Hidden columns have width 0.
+// Columns are hidden from right to left until the flexible column has at least eight cells.
 func (t Table) Widths(w int) []int {
 	out := make([]int, len(t.Columns))
 	elastic := -1
@@ -115,8 +115,7 @@ func (t Table) Widths(w int) []int {
 	}
 }
 
-// Scroll returns the smallest scroll offset that keeps the cursor visible, in a list of total lines
-// of which rows are visible.
+// Scroll returns the smallest scroll offset that keeps the cursor visible.
 func Scroll(cursor, rows, total int) int {
 	if rows <= 0 {
 		return 0

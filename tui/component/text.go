@@ -52,7 +52,7 @@ func simpleWidth(s string) (n int, ok bool) {
 	return n, true
 }
 
-// Cut truncates s to at most w cells and marks the truncation with tail.
+// Cut truncates s to at most w cells. The tail argument, such as "…", marks the truncation.
 func Cut(s string, w int, tail string) string {
 	switch {
 	case w <= 0:
@@ -65,8 +65,8 @@ func Cut(s string, w int, tail string) string {
 	return ansi.Truncate(s, w, tail)
 }
 
-// CutMiddle shortens plain text to at most w cells by replacing its middle with tail. It keeps more
-// of the end, because long names often share a prefix.
+// CutMiddle shortens plain text to at most w cells by replacing its middle with a marker. It keeps
+// more of the end than of the start, because long names often share a prefix.
 func CutMiddle(s string, w int, tail string) string {
 	width := Width(s)
 	room := w - Width(tail)
@@ -80,7 +80,7 @@ func CutMiddle(s string, w int, tail string) string {
 	return head + tail + ansi.TruncateLeft(s, width-(room-Width(head)), "")
 }
 
-// CutAround is like [CutMiddle], but keeps the first case-insensitive occurrence of part visible.
+// CutAround is like [CutMiddle], but keeps the first case-insensitive match of a substring visible.
 func CutAround(s string, w int, part, tail string) string {
 	short := CutMiddle(s, w, tail)
 	from, _ := indexFold(short, part)
@@ -93,7 +93,7 @@ func CutAround(s string, w int, part, tail string) string {
 	return Cut(tail+rest, w, tail)
 }
 
-// Mark highlights every case-insensitive occurrence of part in the plain text s.
+// Mark highlights every case-insensitive match of a substring in plain text.
 func Mark(t style.Theme, s, part string) string {
 	out := ""
 	for part != "" {
@@ -107,8 +107,7 @@ func Mark(t style.Theme, s, part string) string {
 	return out + s
 }
 
-// indexFold returns the byte range of the first case-insensitive occurrence of part in s, or -1, -1
-// if there is none.
+// indexFold returns the byte range of the first case-insensitive match of a substring, or -1, -1.
 func indexFold(s, part string) (from, to int) {
 	for from = range s {
 		to = from
@@ -145,8 +144,8 @@ func Center(s string, w int) string {
 	return Pad(spaces((w-Width(s))/2)+s, w)
 }
 
-// Spread aligns left and right with the two ends of a line of w cells. If both do not fit, it
-// truncates left first.
+// Spread returns a line of w cells with one left-aligned and one right-aligned string. If they do
+// not both fit, it truncates the left string first.
 func Spread(left, right string, w int) string {
 	right = Cut(right, w, "…")
 	room := w - Width(right)
@@ -238,12 +237,12 @@ func Wrap(text string, w int) []string {
 	return out
 }
 
-// Hang wraps text to w cells with a hanging indent. The first line starts with head.
+// Hang wraps text to w cells with a hanging indent. The head argument prefixes the first line.
 func Hang(head, text string, w int) []string {
 	return PaintedHang(style.Theme{}, style.Text, head, text, w)
 }
 
-// PaintedHang is like [Hang], but paints the text with a role.
+// PaintedHang is like [Hang], but also styles the text.
 func PaintedHang(t style.Theme, role style.Role, head, text string, w int) []string {
 	indent := spaces(Width(head))
 	lines := Paragraph(t, role, indent, text, max(8, w-len(indent)))
@@ -254,8 +253,8 @@ func PaintedHang(t style.Theme, role style.Role, head, text string, w int) []str
 	return lines
 }
 
-// Paragraph wraps text to w cells, and paints and indents each line. The indent does not count
-// toward w.
+// Paragraph wraps text to w cells, then styles and indents each line. The width excludes the
+// indent.
 func Paragraph(t style.Theme, role style.Role, indent, text string, w int) []string {
 	lines := Wrap(text, w)
 	for i, l := range lines {
@@ -264,7 +263,7 @@ func Paragraph(t style.Theme, role style.Role, indent, text string, w int) []str
 	return lines
 }
 
-// CursorMark returns the two cells in front of a list row. They show the cursor if the row is selected.
+// CursorMark returns the two-cell prefix of a list row, with a cursor if the row is selected.
 func CursorMark(t style.Theme, selected bool) string {
 	if selected {
 		return t.Paint(style.Focus, t.Glyphs.Cursor) + " "

@@ -9,7 +9,7 @@ import (
 	"baton/tui/component"
 )
 
-// Can reports whether the cluster supports an action. If it does not, why holds the reason.
+// Can reports whether the cluster supports an action. If not, it also returns the reason.
 func (s *Source) Can(action string) (ok bool, why string) {
 	if s.cfg.Local == nil {
 		if v, known := VerbByName(action); known && v.Remote.Do != nil {

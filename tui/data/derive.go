@@ -11,8 +11,8 @@ import (
 	"baton/node/admin/failover"
 )
 
-// firstReceiptTimeout is how long a failover stays active after promotion without a first receipt.
-// The limit is needed because no receipt arrives if there are no producers.
+// firstReceiptTimeout is how long a failover waits for the first confirmed send after the new
+// leader is promoted. Without this timeout, a failover on an idle cluster would never end.
 const firstReceiptTimeout = 5 * time.Second
 
 // Derive computes the leader, the node states and the cluster health from the collected data. Call
@@ -48,8 +48,8 @@ func (s *Snapshot) linkNodeData() {
 	}
 }
 
-// findLeader sets s.Epoch to the newest known epoch and s.Leader to the node that claims to lead
-// it. It ignores nodes whose status has expired or whose process has exited or is paused.
+// findLeader sets s.Epoch to the newest known epoch and s.Leader to that epoch's leader. It ignores
+// nodes that are down, paused or have an expired status.
 func (s *Snapshot) findLeader() {
 	s.Leader, s.Epoch = "", s.Tree.Epoch
 	for i := range s.Nodes {
@@ -135,7 +135,7 @@ func roleState(n *Node) State {
 		return StateLeader
 	case adminapi.RoleFollower:
 		if n.Follower != nil && n.Follower.State != "" {
-			state = n.Follower.State // the leader's view of a follower takes precedence
+			state = n.Follower.State // prefer the state that the leader reports for this follower
 		}
 		return cmp.Or(followerStates[state], StateProbing)
 	case adminapi.RoleLearner:
@@ -274,7 +274,7 @@ func (s *Snapshot) LastFailover() *failover.Run {
 
 // ActiveFailover returns the failover in progress, or nil. A failover ends when the new leader
 // serves clients. If the demo's load generator is running, it ends with the first confirmed send
-// instead. A false suspicion of a serving leader does not count.
+// instead. A false alarm about a healthy leader is not a failover.
 func (s *Snapshot) ActiveFailover() *failover.Run {
 	r := s.LastFailover()
 	if r == nil || r.Done() {

@@ -57,8 +57,8 @@ func (s *Snapshot) Checklist() []Check {
 }
 
 // NextLeader describes which node will lead if the current leader fails. If no leader is serving,
-// it describes the result of the pending election. If no node can lead, bad is true and text
-// includes the recovery steps.
+// it describes the result of the pending election. If no leader can be elected, the text includes
+// the recovery steps and the boolean result is true.
 func (s *Snapshot) NextLeader() (text string, bad bool) {
 	var f Forecast
 	if s.Tree.Foreign || s.Health == HealthUnknown || s.Health == HealthStarting || s.Tree.Epoch == 0 {
@@ -115,7 +115,7 @@ func (s *Snapshot) checklistServing(l *Node) []Check {
 	return checks
 }
 
-// checklistNoQuorum returns the checklist for a leader that has too few followers to commit.
+// checklistNoQuorum returns the checklist for a leader that has lost its quorum.
 func (s *Snapshot) checklistNoQuorum(l *Node) []Check {
 	return []Check{
 		s.checkZooKeeper(),
@@ -132,8 +132,7 @@ func describeTolerance(n int) string {
 	return "tolerates " + component.Count(n, "failure")
 }
 
-// electionRule explains the rule that decided the election of an epoch, or "" if that event was not
-// observed.
+// electionRule explains why an epoch's leader won. It returns "" if the election was not observed.
 func (s *Snapshot) electionRule(epoch uint64) string {
 	for i := len(s.Events) - 1; i >= 0; i-- {
 		if e := &s.Events[i]; e.Kind == adminapi.KindElected && e.Epoch == epoch && e.Fields["rule"] != "" {
@@ -143,7 +142,8 @@ func (s *Snapshot) electionRule(epoch uint64) string {
 	return ""
 }
 
-// ElectionRule returns the reason of an election without its prefix, which ends at the first colon.
+// ElectionRule extracts the rule from an election reason such as "n1 leads epoch 3: highest
+// weight".
 func ElectionRule(reason string) string {
 	if _, after, ok := strings.Cut(reason, ": "); ok {
 		return after
@@ -169,7 +169,7 @@ func (s *Snapshot) voters() map[string]Member {
 	return out
 }
 
-// countVoters returns the number of voters that satisfy pass, and the IDs of all other members.
+// countVoters counts the voters that satisfy a predicate, and returns the IDs of the other members.
 func (s *Snapshot) countVoters(pass func(Member) bool) (n int, missing []string) {
 	voters := s.voters()
 	ids := slices.AppendSeq(slices.Clone(s.Tree.Registered), maps.Keys(voters))
@@ -184,8 +184,8 @@ func (s *Snapshot) countVoters(pass func(Member) bool) (n int, missing []string)
 	return n, missing
 }
 
-// quorumCheck returns a check that needs a quorum. Until the quorum is reached, its text also lists
-// the missing nodes.
+// quorumCheck returns a checklist item that requires a quorum. Until the quorum is reached, the
+// item also lists the missing nodes.
 func quorumCheck(name, text string, reached bool, missing []string) Check {
 	if reached {
 		return Check{name, CheckDone, text}

@@ -10,14 +10,14 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Epoch is the observed term of one leader.
+// Epoch describes one leader's term.
 type Epoch struct {
 	Number  uint64
 	Leader  string
 	From    time.Time // time at which the leader started serving
 	To      time.Time // end time; zero for the current epoch
 	EndedBy string
-	Gap     time.Duration // leaderless time before this epoch; -1 if unknown
+	Gap     time.Duration // time without a leader before this epoch; -1 if unknown
 }
 
 // Epochs returns the observed epochs, newest first.
@@ -30,7 +30,7 @@ func (s *Snapshot) Epochs() []Epoch {
 		}
 		out = append(out, Epoch{Number: e.Epoch, Leader: e.Node, From: e.At, Gap: -1})
 	}
-	for _, r := range s.Failovers { // a restarted leader no longer reports its old events
+	for _, r := range s.Failovers { // add the epochs whose events were lost when their leader restarted
 		if r.Epoch > 0 && r.Epoch < s.Epoch && !r.Promoted.IsZero() && !slices.ContainsFunc(out, func(o Epoch) bool { return o.Number == r.Epoch }) {
 			out = append(out, Epoch{Number: r.Epoch, Leader: r.LeaderAfter, From: r.Promoted, Gap: -1})
 		}

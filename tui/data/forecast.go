@@ -16,14 +16,14 @@ import (
 // measured failovers.
 type Forecast struct {
 	Remaining, QuorumSize, Replicas int
-	Outcome                         string        // description of the next leader and the deciding rule
+	Outcome                         string        // text that names the next leader and the reason why it wins
 	Candidates                      []string      // possible winners, most likely first; empty if no node can lead
 	Recovery                        string        // steps that restore a leader, such as "heal n1 or start n3"
-	Stall                           time.Duration // expected producer stall; -1 if none or unknown
+	Stall                           time.Duration // expected wait for producers; -1 if none or unknown
 	StallText                       string
 	Runs                            int // number of measured failovers; Stall is their median
 	QuorumText                      string
-	Unavailable                     bool // no leader will serve until an operator intervenes
+	Unavailable                     bool // the cluster stays unavailable until an operator intervenes
 }
 
 // Forecast predicts the result of applying an action to a target.
@@ -71,7 +71,7 @@ func (s *Snapshot) CurrentForecast() (f Forecast) {
 	return f
 }
 
-// setOutcome simulates the election for sit and sets the Outcome, Candidates and Recovery fields.
+// setOutcome simulates an election and sets the Outcome, Candidates and Recovery fields.
 func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, target string) {
 	r := s.forecasts.simulate(sit)
 	out := r.outcomes
@@ -111,7 +111,7 @@ func describeVoterCount(sit forecast.Situation) string {
 	return fmt.Sprintf("too few eligible nodes (%d of %d running, %d required)", running, sit.Cluster.Replicas, quorum.Size(sit.Cluster.Replicas))
 }
 
-// ExplainRule converts a deciding rule of package election to a clause that can follow "because".
+// ExplainRule converts the name of an election rule to a phrase such as "it has the longest log".
 func ExplainRule(rule string) string {
 	switch rule {
 	case "the only candidate":
@@ -162,7 +162,7 @@ func (s *Snapshot) describeUnavailable(sit forecast.Situation, target string) st
 			out = append(out, n.ID+" has a new disk and cannot vote yet")
 		case n.Halted:
 			out = append(out, n.ID+" cannot apply its log")
-		case n.UnhealthyReason != "" && !n.Damaged: // for a corrupt log, Outcome.OperatorAction is more useful
+		case n.UnhealthyReason != "" && !n.Damaged: // a corrupt log is reported through Outcome.OperatorAction instead
 			out = append(out, n.ID+" is temporarily ineligible ("+n.UnhealthyReason+")")
 		default:
 			for _, m := range sit.Nodes[i+1:] {

@@ -19,12 +19,11 @@ type simulation struct {
 	recoveries [][]forecast.Remedy
 }
 
-// forecastCacheSize is the maximum number of cached simulations. The action menu needs one per
-// verb.
+// forecastCacheSize limits the number of cached simulations. The menu needs one per action.
 const forecastCacheSize = 200
 
-// simulate returns the possible outcomes of sit. If no node can lead, the result includes the
-// recovery options.
+// simulate returns the possible election outcomes. If no leader can be elected, the result includes
+// the recovery options.
 func (p *forecastCache) simulate(sit forecast.Situation) simulation {
 	key := ""
 	if p != nil {

@@ -35,7 +35,7 @@ func (s *Snapshot) situation() forecast.Situation {
 			sit.Cut[forecast.Route{From: l.From, To: l.To}] = true
 		}
 	}
-	for _, m := range v.Members { // a member that suspects a serving leader cannot reach it
+	for _, m := range v.Members { // assume a partition if a member suspects a healthy leader
 		if leader != nil && m.Suspect == v.Cluster.Epoch && m.Suspect != 0 && leader.State == StateLeader && m.Node != leader.ID {
 			sit.Cut[forecast.Route{From: m.Node, To: leader.ID}] = true
 		}
@@ -74,7 +74,7 @@ func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast
 	f := forecast.Node{ID: n.ID, Incarnation: st.Incarnation, Replicas: cmp.Or(st.Quorum.Replicas, v.Cluster.Replicas), LastEpoch: record.Epoch(st.Epoch),
 		End: record.Position(min(st.Positions.Flush, st.Positions.Append)), Sealed: record.Epoch(st.Sealed), Down: !n.State.isRunning(), ZooKeeperUnreachable: s.lostZooKeeper(n), Halted: st.Halt != nil}
 	for _, m := range v.Members {
-		if m.Node == n.ID && m.Sequence+1 >= f.Sequence { // ZooKeeper counts from 0; the simulator uses 0 for none
+		if m.Node == n.ID && m.Sequence+1 >= f.Sequence { // ZooKeeper sequence numbers start at 0, the simulator's at 1
 			f.Sequence, f.Weight, f.LastEpoch, f.Loss = m.Sequence+1, m.Weight, max(m.LastEpoch, 0), m.Loss
 		}
 	}
@@ -96,7 +96,7 @@ func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast
 	case n.State.Follows() && st.Link != nil && st.Link.Connected:
 		f.Following = record.Epoch(st.Epoch)
 	}
-	if leader != nil && (n.State == StateInSync || n.SeenAt.IsZero()) { // hide differences in polling time
+	if leader != nil && (n.State == StateInSync || n.SeenAt.IsZero()) { // ignore position differences caused by polling at different times
 		f.End, f.LastEpoch = record.Position(leader.Status.Positions.Append), record.Epoch(leader.Status.Epoch)
 	}
 	return f
@@ -127,7 +127,6 @@ func (s *Snapshot) electionView() election.View {
 	return v
 }
 
-// lostZooKeeper reports whether a node is disconnected from ZooKeeper.
 func (s *Snapshot) lostZooKeeper(n *Node) bool {
 	cut, links := 0, 0
 	for _, l := range s.Links {
@@ -141,7 +140,7 @@ func (s *Snapshot) lostZooKeeper(n *Node) bool {
 	return links > 0 && cut == links || n.Fresh == Fresh && n.Status.ZooKeeper.Path != "" && !n.Status.ZooKeeper.Connected
 }
 
-// situationAfter returns the simulator input with an action applied to target.
+// situationAfter returns the simulator input for the state after an action on the given target.
 func (s *Snapshot) situationAfter(action, target string) forecast.Situation {
 	sit, effect := s.situation(), effectOf(action)
 	switch {

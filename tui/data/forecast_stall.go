@@ -10,8 +10,8 @@ import (
 	"baton/tui/component"
 )
 
-// measuredStalls returns the producer stalls, sorted, of the completed failovers that were caused
-// by this action alone.
+// measuredStalls returns how long producers waited in each failover caused by only this action. The
+// result is sorted.
 func (s *Snapshot) measuredStalls(action string) []time.Duration {
 	var stalls []time.Duration
 	for i := range s.Failovers {
@@ -25,8 +25,8 @@ func (s *Snapshot) measuredStalls(action string) []time.Duration {
 	return stalls
 }
 
-// forecastStall sets the expected producer stall in f. It uses the median of the measured stalls,
-// or an estimate for the action's effect if there are none.
+// forecastStall predicts how long producers will wait after an action. It uses the median of the
+// measured failovers, or a fixed estimate if there are none.
 func (s *Snapshot) forecastStall(f *Forecast, action string) {
 	if stalls := s.measuredStalls(action); len(stalls) > 0 {
 		f.Stall, f.Runs = stalls[len(stalls)/2], len(stalls)

@@ -14,8 +14,7 @@ import (
 // seriesMax is the default length of a series: two minutes at four values per second.
 const seriesMax = 480
 
-// series is a bounded time series. Snapshots share its backing array to avoid copies, so push only
-// appends and never changes a value that list has returned.
+// series is a bounded time series. It is append-only, because snapshots share its backing array.
 type series struct {
 	values []float64
 	limit  int // maximum length; 0 means seriesMax
@@ -39,11 +38,11 @@ type eventLog struct {
 	limit  int
 	total  uint64
 	events []adminapi.Event // snapshots share the backing array
-	shared int              // length of the immutable prefix that snapshots share
+	shared int              // number of leading events that snapshots share and that must not change
 }
 
-// add inserts an event in time order. It copies the slice if the event belongs in the prefix that
-// snapshots share.
+// add inserts an event in time order. It copies the slice first if the insertion would change
+// events that a snapshot still uses.
 func (l *eventLog) add(e adminapi.Event) {
 	l.total++
 	if len(l.events) >= 2*l.limit { // trim rarely, because trimming copies the slice
@@ -61,16 +60,15 @@ func (l *eventLog) list() []adminapi.Event {
 	return l.events[max(0, len(l.events)-l.limit):len(l.events):len(l.events)]
 }
 
-// failoverLog reconstructs failovers from node events. It recomputes the list after every new
-// event, because a newly contacted node delivers its whole history out of order with the other
-// nodes.
+// failoverLog reconstructs failovers from node events. It recomputes the whole list after every
+// event, because a newly discovered node can deliver old events at any time.
 type failoverLog struct {
 	events     eventLog
 	runs       []failover.Run
-	computedAt uint64 // value of events.total when runs was computed
+	computedAt uint64 // total event count when the failovers were last computed
 }
 
-// failoverEventsMax is enough events for several hundred failovers.
+// failoverEventsMax limits the stored events. It is enough for several hundred failovers.
 const failoverEventsMax = 5000
 
 func (l *failoverLog) add(e adminapi.Event) {
@@ -110,8 +108,8 @@ type queueSample struct {
 // trendMax is the length of a queue's depth trend, in seconds.
 const trendMax = 60
 
-// recordQueues stores the queue list of a leader. It ignores the list if any node has recently
-// reported a newer epoch.
+// recordQueues stores the queue list reported by a leader. It ignores the list if any node has
+// recently reported a newer epoch.
 func (s *Source) recordQueues(st adminapi.Status, queues []adminapi.Queue) {
 	for i := range queues {
 		queues[i].Name = component.Clean(queues[i].Name)

@@ -45,7 +45,7 @@ func parseLog(l *LogLine) {
 	l.Level = field("level")
 	msg := field("msg")
 	if _, isEvent := fields["kind"]; isEvent {
-		fields = nil // an event's message already contains its attributes
+		fields = nil // omit the attributes, because the event message already contains them
 	}
 	if node, ok := fields["node"].(string); ok && node == l.Source {
 		delete(fields, "node")

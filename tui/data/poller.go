@@ -13,7 +13,7 @@ import (
 	"baton/tui/component"
 )
 
-// poller polls the admin API of one node. The fields from id onward are guarded by Source.mu.
+// poller polls the admin API of one node. Source.mu guards the id field and all fields below it.
 type poller struct {
 	source    *Source
 	client    adminapi.Client
@@ -81,8 +81,8 @@ func (p *poller) pollOnce(ctx context.Context) {
 	}
 }
 
-// queuesPerSecond limits the load that a console puts on the leader. A longer queue list is polled
-// less often.
+// queuesPerSecond is the maximum number of queue rows that a console fetches from the leader per
+// second. A longer queue list is polled less often.
 const queuesPerSecond = 2000
 
 // fetchStatus returns the status of a node. For a launched cluster it reuses the status that the
@@ -104,7 +104,7 @@ func (p *poller) recordError(err error) {
 // rateWindow is the period over which rates are averaged.
 const rateWindow = 1500 * time.Millisecond
 
-// samplesMax limits the samples in a rate window, in case the clock of a node stops.
+// samplesMax limits the number of stored samples, in case a node's clock stops.
 const samplesMax = 64
 
 func (p *poller) recordStatus(st adminapi.Status) {

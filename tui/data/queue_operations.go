@@ -14,10 +14,8 @@ import (
 	"baton/tui/component"
 )
 
-// errNoLeader is returned by queue operations while the cluster has no leader.
 var errNoLeader = errors.New("the cluster has no leader; try again after the election")
 
-// leaderClient returns an admin client for the leader, or errNoLeader.
 func (s *Source) leaderClient() (*adminapi.Client, error) {
 	leader := s.Snapshot().Leader
 	if leader == "" {

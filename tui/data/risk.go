@@ -25,7 +25,7 @@ func (s *Snapshot) Targets() []string {
 	return out
 }
 
-// effectOf returns the effect of an action as other nodes observe it.
+// effectOf returns how an action on one node appears to the other nodes.
 func effectOf(action string) fault.Effect {
 	v, _ := fault.FindVerb(action)
 	return v.Effect
@@ -52,8 +52,8 @@ func (s *Snapshot) VotersAfter(action, target string) int {
 	return have
 }
 
-// Risk returns sentences that describe how an action endangers the leader, the quorum or the
-// ability to fail over. An empty result means that clients are not affected.
+// Risk returns warnings about an action's effect on the leader, the quorum and failover. An empty
+// result means that clients are not affected.
 func (s *Snapshot) Risk(action, target string) []string {
 	if !effectOf(action).TakesDown() {
 		return nil
@@ -119,8 +119,8 @@ func (s *Snapshot) blackoutRisk() []string {
 	}
 }
 
-// powerLossRisk describes whether the sync policy preserves confirmed messages if the given number
-// of nodes lose power at once.
+// powerLossRisk describes whether confirmed messages survive a simultaneous power loss on the given
+// number of nodes.
 func (s *Snapshot) powerLossRisk(nodes int) string {
 	policy := s.syncPolicy()
 	quorum := s.Quorum.Size

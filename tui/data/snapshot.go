@@ -1,9 +1,11 @@
 // Package data collects the cluster state that the console displays.
 //
-// A [Source] polls the admin API of each node and reads the cluster's ZooKeeper tree. For a cluster
-// that this program launched, it also reads the process states and the load generator's counters.
-// It publishes the result as immutable [Snapshot] values. The package does not depend on the
-// screens, so snapshots can also be printed, recorded and checked.
+// A [Source] polls the admin API of each node and reads the cluster's ZooKeeper tree. It publishes
+// the result as immutable [Snapshot] values. The package does not depend on the screens, so
+// snapshots can also be printed, recorded and checked.
+//
+// A cluster is "launched" if this program started it as a demo, and "attached" otherwise. Snapshots
+// of a launched cluster include the process states and the load generator's counters.
 package data
 
 import (
@@ -48,14 +50,14 @@ type Snapshot struct {
 
 	forecasts *forecastCache // cached election simulations; may be nil
 
-	// Derive sets the following fields.
+	// The following fields are computed by [Snapshot.Derive].
 	Leader         string // ID of the leader of the newest epoch; "" if none
 	Epoch          uint64
 	Health         Health
 	DegradedReason string          // problems of a cluster that has a leader; "" if none
-	Quorum         adminapi.Quorum // quorum state as the leader reports it, or else as the console counts it
+	Quorum         adminapi.Quorum // quorum state from the leader, or estimated by the console
 	QuorumKnown    bool            // Quorum was reported by the leader
-	QueuesStale    bool            // Queues does not come from a responsive current leader
+	QueuesStale    bool            // Queues may be outdated, because no current leader has responded
 }
 
 // SSHInfo describes how viewers connect to a console that is shared over SSH.
@@ -93,15 +95,15 @@ type Node struct {
 	ByteRate float64   // log growth in bytes per second; -1 if unknown
 	Lag      []float64 // replication lag in bytes, newest last; NaN if unknown
 
-	// Derive sets the following fields.
+	// The following fields are computed by [Snapshot.Derive].
 	State       State
-	Follower    *adminapi.Follower // the leader's view of this node; nil if unavailable
+	Follower    *adminapi.Follower // this node's replication status as reported by the leader; nil if unavailable
 	Process     *Process
 	Member      *Member
 	StaleLeader bool // the node claims to lead an outdated epoch
 	NoSession   bool // ZooKeeper is up, but this node is disconnected from it
 	LagBytes    float64
-	LagSeconds  float64 // LagSeconds and LagBytes are NaN if unknown
+	LagSeconds  float64 // replication lag; this field and LagBytes are NaN if unknown
 }
 
 // QueueRow is a queue with its message rates and depth trend. Rates are in messages per second, or
@@ -123,7 +125,7 @@ type Ledger struct {
 	Duplicates uint64
 	OutOfOrder uint64
 	InDoubt    uint64 // outcome unknown: the connection failed before the receipt
-	Resent     uint64 // in-doubt messages that were resolved by resending
+	Resent     uint64 // in-doubt messages that the producer sent again
 	Rate       float64
 }
 
@@ -161,7 +163,7 @@ type Tree struct {
 	Leader     string
 	Registered []string // IDs of the voting members
 	Members    []Member // member znodes, sorted by sequence number
-	// View is the same state in the form that the election rules use. It is zero if Derived is set.
+	// View is the election state as input for package election. It is zero if Derived is true.
 	View election.View
 }
 
@@ -170,13 +172,13 @@ type Member struct {
 	Eid      string // ten-digit sequence number from the znode name
 	Node     string
 	Session  string // ID of the owning ZooKeeper session, in hexadecimal
-	Position int64  // published end of the log; -1 if none
+	Position int64  // log position published for the election; -1 if none
 	Epoch    uint64 // epoch of the last log record
 	Weight   int
 	Sealed   uint64 // highest sealed epoch; 0 if none
-	Suspect  uint64 // epoch whose leader this member suspects; 0 if none
+	Suspect  uint64 // epoch of the leader that this member considers failed; 0 if none
 	Trouble  string // reason why the node should not lead; "" if it is healthy
-	Elected  string // Eid of the member that this member published as elected
+	Elected  string // Eid of the election winner, according to this member
 	State    string
 	Address  string // replication address; only the leader publishes it
 	Clients  string

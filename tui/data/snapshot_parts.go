@@ -27,8 +27,8 @@ const (
 	LinkClient      = "client"
 )
 
-// Link is a proxied network path from a dialer to a listener in a launched cluster. Faults can cut,
-// delay or throttle it.
+// Link is a proxied network path between two processes of a demo cluster. Injected faults can
+// block, delay or throttle it.
 type Link struct {
 	Kind        string
 	From, To    string // process names; "clients" is the load generator
@@ -39,7 +39,7 @@ type Link struct {
 	Bytes       uint64 // total bytes forwarded in both directions
 }
 
-// Faulty reports whether the link is cut, delayed or throttled.
+// Faulty reports whether the link is blocked, delayed or throttled.
 func (l Link) Faulty() bool { return l.Cut || l.Delay > 0 || l.Rate > 0 }
 
 // ZKServer is the status that a ZooKeeper server reports for the srvr command.

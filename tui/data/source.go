@@ -22,7 +22,7 @@ var (
 	ErrUnsupported = errors.New("unsupported action")
 )
 
-// Names of the actions that code refers to directly. Package fault defines the full list.
+// Action names that the console handles specially. Package fault defines the full list.
 const (
 	ActionKill         = "kill"
 	ActionPause        = "pause"
@@ -42,11 +42,11 @@ type Local interface {
 	Supports(action string) (ok bool, why string)
 	Ledger() Ledger
 	Failovers() []failover.Run
-	Links() []Link // links that accept network faults
+	Links() []Link // network links into which faults can be injected
 	Watcher
 }
 
-// Watcher provides the node statuses, events and logs that a launched cluster collects itself.
+// Watcher provides the node statuses, events and logs of a demo cluster.
 type Watcher interface {
 	// Status returns the current or very recent status of the node at an admin address.
 	Status(ctx context.Context, admin string) (adminapi.Status, error)
@@ -121,7 +121,7 @@ const pollersMax = 64
 // Source polls a cluster and publishes snapshots. It is safe for concurrent use.
 type Source struct {
 	cfg       Config
-	wake      chan struct{} // requests an early publication
+	wake      chan struct{} // triggers the next snapshot immediately
 	forecasts forecastCache
 
 	mu struct {
@@ -129,7 +129,7 @@ type Source struct {
 		pollers map[string]*poller // node pollers by admin address
 		tree    Tree
 		events  eventLog
-		runs    failoverLog // failovers of an attached cluster; a launched cluster tracks its own
+		runs    failoverLog // failover history; used only for an attached cluster
 		logs    logBuffer
 		servers []ZKServer
 		queues  queueLog
@@ -205,7 +205,7 @@ func (s *Source) runPublish(ctx context.Context, publish func(*Snapshot)) {
 	}
 }
 
-// runEvery calls do immediately and then at interval d until ctx is done.
+// runEvery calls a function immediately and then periodically until ctx is done.
 func runEvery(ctx context.Context, d time.Duration, do func()) {
 	tick := time.NewTicker(d)
 	defer tick.Stop()

@@ -11,8 +11,7 @@ import (
 	"baton/tui/component"
 )
 
-// Snapshot assembles the current state of the cluster. Run calls it for every publication. It is
-// safe to call at any time, even without Run.
+// Snapshot returns the current state of the cluster. It is safe to call at any time.
 func (s *Source) Snapshot() *Snapshot {
 	snap := &Snapshot{Cluster: component.Clean(s.cfg.Cluster), Launched: s.cfg.Local != nil}
 	if local := s.cfg.Local; local != nil { // call Local without holding s.mu
@@ -121,8 +120,8 @@ func (s *Snapshot) addUnseenNodes() {
 	slices.SortFunc(s.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// sampleSeries appends one value per refresh interval to the rate and lag series, and sets the rate
-// series of snap.
+// sampleSeries appends one sample per refresh interval to the rate and lag series. It then stores
+// the rate series in the snapshot.
 func (s *Source) sampleSeries(snap *Snapshot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,7 +161,7 @@ func treeFromStatuses(nodes []Node, now time.Time) Tree {
 		if z.Connected {
 			t.Server = z.Server
 			t.Members = append(t.Members, Member{
-				Eid: z.Eid, Node: n.ID, Session: z.SessionID, Position: int64(n.Status.Positions.Flush), // log positions stay below 2^63
+				Eid: z.Eid, Node: n.ID, Session: z.SessionID, Position: int64(n.Status.Positions.Flush), // cannot overflow, because log positions stay below 2^63
 				Sealed: n.Status.Sealed, State: n.Status.State, Admin: n.Admin,
 			})
 		}
@@ -171,8 +170,8 @@ func treeFromStatuses(nodes []Node, now time.Time) Tree {
 	return t
 }
 
-// sanitizeRuns returns runs with sanitized strings. It copies the slice only if a string changes,
-// so that snapshots normally share it.
+// sanitizeRuns removes control characters from the failovers' strings. It copies the slice only if
+// a string changes.
 func sanitizeRuns(runs []failover.Run) []failover.Run {
 	for i := range runs {
 		if r := &runs[i]; component.Clean(r.Cause) != r.Cause || component.Clean(r.LeaderBefore) != r.LeaderBefore || component.Clean(r.LeaderAfter) != r.LeaderAfter {

@@ -24,7 +24,7 @@ const (
 	StateProbing                  // follower that is comparing its log with the leader's
 	StateLagging                  // follower that has fallen behind
 	StateLearner                  // follower without a vote
-	StateSealed                   // the node has sealed an epoch and waits for its leader
+	StateSealed                   // the node has sealed a new epoch and waits for the election result
 	StateElecting                 // the node has no leader to follow
 	StateWaiting                  // the node waits for ZooKeeper, other members or the leader's address
 	StateElected                  // the node has won the election but is not leading yet

@@ -10,13 +10,13 @@ import (
 // TargetAll is the target of actions that apply to the whole cluster.
 const TargetAll = "all"
 
-// ScopeCluster is the scope of verbs that apply to all nodes at once.
+// ScopeCluster is the scope of actions that apply to all nodes at once.
 const ScopeCluster = fault.ScopeCluster
 
-// Verb extends [fault.Verb] with checks and warnings that depend on a Snapshot.
+// Verb is an action, such as kill or pause. It adds preconditions and warnings to [fault.Verb].
 type Verb struct{ fault.Verb }
 
-// Verbs returns the verbs of the action menu, in menu order.
+// Verbs returns the actions of the action menu, in menu order.
 func Verbs() []Verb {
 	var out []Verb
 	for _, v := range fault.Verbs() {
@@ -27,13 +27,13 @@ func Verbs() []Verb {
 	return out
 }
 
-// VerbByName returns the menu verb with the given name, and reports whether it exists.
+// VerbByName returns the action with the given name, and reports whether it exists.
 func VerbByName(name string) (Verb, bool) {
 	v, ok := fault.FindVerb(name)
 	return Verb{v}, ok && v.Key != ""
 }
 
-// EffectiveTarget returns [TargetAll] for a cluster-wide verb, and target otherwise.
+// EffectiveTarget returns [TargetAll] for a cluster-wide action, and the given target otherwise.
 func (v Verb) EffectiveTarget(target string) string {
 	if v.Scope == ScopeCluster {
 		return TargetAll
@@ -41,13 +41,13 @@ func (v Verb) EffectiveTarget(target string) string {
 	return target
 }
 
-// CLI describes how the baton command reaches a cluster.
+// CLI holds the settings for building baton command lines that address this cluster.
 type CLI struct {
 	Launched bool   // the cluster is a demo and accepts baton chaos
 	Flags    string // flags that locate the cluster; "" if the defaults suffice
 }
 
-// Command returns the command line that applies the verb to target, or "" if there is none. The
+// Command returns the command line that runs the action on a target, or "" if there is none. The
 // leader argument is the ID of the current leader, or "".
 func (v Verb) Command(c CLI, target, leader string) string {
 	words := v.Remote.Command
@@ -65,8 +65,7 @@ func (v Verb) Command(c CLI, target, leader string) string {
 	return strings.TrimSpace(command + " " + c.Flags)
 }
 
-// ParseActionEvent returns the verb and the target of a fault event. For any other event, ok is
-// false.
+// ParseActionEvent returns the action and the target of a fault event, or false for other events.
 func ParseActionEvent(e adminapi.Event) (v Verb, target string, ok bool) {
 	words := strings.Fields(e.Fields[FieldCommand])
 	if e.Kind != KindConsole || len(words) < 3 || words[1] != "chaos" {
@@ -81,8 +80,7 @@ func ParseActionEvent(e adminapi.Event) (v Verb, target string, ok bool) {
 	return v, e.Node, e.Node != ""
 }
 
-// Applicable reports whether the current state of target allows the verb. If it does not, the
-// string holds the reason.
+// Applicable reports whether the action can run on the target now. If not, it returns the reason.
 func (v Verb) Applicable(s *Snapshot, target string) (bool, string) {
 	if v.Scope == ScopeCluster {
 		return v.applicableToCluster(s)
@@ -115,7 +113,6 @@ func (v Verb) Applicable(s *Snapshot, target string) (bool, string) {
 	return state != ProcessExited, target + " is down"
 }
 
-// applicableToCluster implements Applicable for cluster-wide verbs.
 func (v Verb) applicableToCluster(s *Snapshot) (bool, string) {
 	down, paused := 0, ""
 	for i := range s.Nodes {
@@ -149,8 +146,8 @@ func canTransfer(s *Snapshot, n *Node, target string) (bool, string) {
 	return false, target + " is not in sync"
 }
 
-// Warning returns the sentences to show before the user confirms the verb: the risks, the expected
-// leader and the expected stall. It returns nil if the verb needs no confirmation.
+// Warning returns the sentences to show before the user confirms the action: the risks, the
+// expected leader and the expected wait for producers. It returns nil if no confirmation is needed.
 func (v Verb) Warning(s *Snapshot, target string) []string {
 	if !v.Confirm {
 		return nil

@@ -10,12 +10,12 @@ import (
 // Confirm asks for confirmation before a destructive action.
 type Confirm struct {
 	Title string
-	Text  []string // the consequences, one sentence per element
+	Text  []string // consequences of the action, one sentence per element
 	// Word is the text that the user must type to confirm. If it is empty, the y key confirms and any
 	// other key cancels.
 	Word       string
 	OnAccept   func() tea.Cmd
-	OnMismatch func() tea.Cmd // handles input that differs from Word; required if Word is set
+	OnMismatch func() tea.Cmd // called if the input differs from Word; required if Word is set
 
 	input *Input
 }

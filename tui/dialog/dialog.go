@@ -19,7 +19,7 @@ type Area struct {
 type Dialog interface {
 	// HandleKey processes a key press. A dialog closes itself by calling s.Pop.
 	HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd
-	// View returns at most a.H lines of equal width, at most a.W cells.
+	// View returns lines of equal width that fit into the given area.
 	View(a Area) []string
 }
 
@@ -46,7 +46,7 @@ func (s *Stack) Top() Dialog {
 	return s.dialogs[len(s.dialogs)-1]
 }
 
-// Overlay draws the two topmost dialogs centered over lines, a screen of w by h cells.
+// Overlay draws the two topmost dialogs in the center of a screen of w by h cells.
 func (s *Stack) Overlay(lines []string, w, h int) []string {
 	for _, d := range s.dialogs[max(0, len(s.dialogs)-2):] {
 		for len(lines) < h {

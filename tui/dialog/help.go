@@ -11,7 +11,7 @@ import (
 // Help lists the key bindings by topic.
 type Help struct {
 	Topics  []keymap.Topic
-	Forward func(tea.KeyMsg) tea.Cmd // receives any key that Help does not use, after Help has closed
+	Forward func(tea.KeyMsg) tea.Cmd // receives unhandled keys after the dialog has closed
 	offset  int
 }
 
@@ -41,7 +41,7 @@ const (
 	maxColumns     = 3
 )
 
-// renderColumns lays out the whole help in as many columns of similar height as fit.
+// renderColumns arranges the help in as many columns as fit, and balances their heights.
 func (h *Help) renderColumns(a Area) []string {
 	n := max(1, min(maxColumns, (a.W-2)/minColumnWidth))
 	widths := component.Split(a.W-2, n)
@@ -57,7 +57,7 @@ func (h *Help) renderColumns(a Area) []string {
 	}
 }
 
-// packColumns stacks the blocks into n columns of the given height. It returns nil if they do not fit.
+// packColumns distributes the help sections over n columns. It returns nil if they do not fit.
 func packColumns(blocks [][]string, height, n int) [][]string {
 	out, column := make([][]string, n), 0
 	for _, b := range blocks {

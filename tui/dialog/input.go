@@ -12,7 +12,7 @@ import (
 // so that the cursor is visible without color.
 type Input struct{ model textinput.Model }
 
-// NewInput returns a field that contains text and accepts up to limit characters.
+// NewInput returns a text field with the given initial text and maximum length in characters.
 func NewInput(text string, limit int) *Input {
 	m := textinput.New()
 	m.CharLimit = limit
@@ -31,7 +31,7 @@ func (i *Input) HandleKey(key tea.KeyMsg) {
 			return
 		}
 	}
-	i.model, _ = i.model.Update(key) // the returned command only blinks textinput's own cursor
+	i.model, _ = i.model.Update(key) // ignore the returned command, which only blinks the cursor
 }
 
 // Text returns the content of the field.

@@ -29,8 +29,8 @@ type Palette struct {
 // maxQueryLength limits the palette's search text, in characters.
 const maxQueryLength = 64
 
-// NewPalette returns a palette that lists the current result of entries. It passes the selected
-// binding to run, even if the binding is disabled.
+// NewPalette returns a command palette. The palette calls entries to list the actions, and calls
+// run with the selected binding, even if that binding is disabled.
 func NewPalette(entries func() []Entry, run func(keymap.Binding) tea.Cmd) *Palette {
 	return &Palette{entries: entries, run: run, input: NewInput("", maxQueryLength)}
 }

@@ -9,5 +9,4 @@ package earlyterm
 
 import "github.com/charmbracelet/lipgloss"
 
-// This init function must run before Bubble Tea's init function.
 func init() { lipgloss.SetHasDarkBackground(true) }

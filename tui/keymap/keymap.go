@@ -17,7 +17,7 @@ type Scope uint8
 const (
 	Local  Scope = iota // active while its screen is shown; overrides a global binding of the same key
 	Global              // active on every screen
-	Menu                // a row in the action menu of an attached cluster
+	Menu                // listed in the action menu of an attached cluster
 )
 
 // Binding maps keys to an action. Bindings are rebuilt from the current state on every use, so they
@@ -36,7 +36,7 @@ type Binding struct {
 	Run         func() tea.Cmd
 }
 
-// Unless returns reason if ok is false, and "" otherwise. It builds values for [Binding.Disabled].
+// Unless returns "" if ok is true, and the reason otherwise. Use it to set [Binding.Disabled].
 func Unless(ok bool, reason string) string {
 	if ok {
 		return ""
@@ -78,7 +78,7 @@ func (m Map) Find(key string) (Binding, bool) {
 	return Binding{}, false
 }
 
-// InScope returns a copy of the bindings that have the scope.
+// InScope returns a copy of the bindings in the given scope.
 func (m Map) InScope(s Scope) Map {
 	return slices.DeleteFunc(slices.Clone(m), func(b Binding) bool { return b.Scope != s })
 }

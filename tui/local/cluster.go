@@ -19,12 +19,12 @@ import (
 // Cluster adapts a [cluster.Cluster] to the [data.Local] interface of the console.
 type Cluster struct {
 	c         *cluster.Cluster
-	startedAt time.Time // time origin for recorded fault plans
+	startedAt time.Time // start time to which the times of recorded faults are relative
 	cli       data.CLI
 }
 
-// NewCluster returns the adapter for c. The times of recorded faults are relative to this call.
-// cli describes the command line with which another terminal reaches the cluster.
+// NewCluster returns an adapter for a demo cluster. Fault times are recorded relative to this call.
+// The cli argument is used to display the equivalent command line of each fault.
 func NewCluster(c *cluster.Cluster, cli data.CLI) *Cluster {
 	return &Cluster{c: c, startedAt: time.Now(), cli: cli}
 }

@@ -11,15 +11,15 @@ import (
 	"baton/tui/data"
 )
 
-// doTimeout limits the execution of one verb.
+// doTimeout is the timeout for one action.
 const doTimeout = 20 * time.Second
 
 // Source is the subset of [data.Source] that a [Controller] uses.
 type Source interface {
 	Snapshot() *data.Snapshot
-	// Do applies a verb to a target.
+	// Do runs an action on a target.
 	Do(ctx context.Context, action, target string) error
-	// Can reports whether the cluster supports a verb. If it does not, why holds the reason.
+	// Can reports whether the cluster supports an action. If not, it also returns the reason.
 	Can(action string) (ok bool, why string)
 }
 
@@ -32,8 +32,7 @@ func (c Controller) State() control.State {
 	return control.State{Cluster: s.Cluster, Health: s.Health.Label(), Leader: s.Leader, Targets: s.Targets()}
 }
 
-// Do validates the request and computes its forecast. It then applies the verb, unless the request
-// is a dry run.
+// Do validates the request and computes its forecast. It then runs the action, except in a dry run.
 func (c Controller) Do(ctx context.Context, req control.Request) (control.Response, error) {
 	v, target, snap, err := resolveRequest(c.Source, req)
 	if err != nil {
@@ -53,8 +52,7 @@ func (c Controller) Do(ctx context.Context, req control.Request) (control.Respon
 	return a, nil
 }
 
-// resolveRequest looks up the verb and the target of a request, and checks that the current cluster
-// state allows the verb.
+// resolveRequest looks up the action and the target of a request, and checks the preconditions.
 func resolveRequest(src Source, r control.Request) (data.Verb, string, *data.Snapshot, error) {
 	v, ok := data.VerbByName(r.Verb)
 	if !ok {

@@ -20,23 +20,22 @@ type Frame struct {
 	Snap  *data.Snapshot // displayed snapshot, which is older than the live one during playback
 	Theme style.Theme
 	W, H  int       // size of the screen's body in cells
-	Now   time.Time // time for the failover stopwatch, never before Snap.At
+	Now   time.Time // current time for the failover stopwatch; never earlier than Snap.At
 	Hints Hints
 }
 
 // Small reports whether the frame is too small for panes side by side.
 func (f Frame) Small() bool { return f.W < 70 || f.H < 16 }
 
-// Hints holds the keys of global actions that screens mention. A key is empty if its action is
-// unavailable.
+// Hints holds the key names that screens show for global actions. "" means an unavailable action.
 type Hints struct{ Filter, Sort, ActionMenu, Replay string }
 
-// Context is the state and the services that the root model shares with all screens. The root keeps
-// the fields current. Only the Bubble Tea goroutine may use a Context, so a command must copy the
-// values that it needs.
+// Context holds the state and services that the root model shares with all screens. The root model
+// updates the fields. A Context may be used only on the Bubble Tea goroutine, so a tea.Cmd must
+// copy the values that it needs.
 //
-// The methods change the status line and the dialogs synchronously. A dialog opened through a command
-// would miss keys that are typed ahead, and those keys would run other actions.
+// The methods update the status line and the dialogs synchronously. If a dialog opened
+// asynchronously, keys typed in the meantime would trigger other actions.
 type Context struct {
 	Frame
 	Live    *data.Snapshot // newest snapshot; actions must use it instead of Snap
@@ -58,7 +57,7 @@ type Context struct {
 	Show func(screen string)
 }
 
-// Refusal returns the reason why b cannot run now, or "" if it can.
+// Refusal returns the reason why the binding cannot run now, or "" if it can run.
 func (c *Context) Refusal(b keymap.Binding) string {
 	if b.Mutates && c.ReadOnly != "" {
 		return c.ReadOnly
@@ -66,10 +65,11 @@ func (c *Context) Refusal(b keymap.Binding) string {
 	return b.Disabled
 }
 
-// NoSnapshot returns a value for [keymap.Binding.Disabled] that is empty once a snapshot has arrived.
+// NoSnapshot returns a reason for disabling a binding until the first snapshot arrives, and then
+// "".
 func (c *Context) NoSnapshot() string { return keymap.Unless(c.Snap != nil, "no cluster data yet") }
 
-// Run runs the action of b, or shows the reason why it is refused.
+// Run runs the binding's action. If the action is unavailable, Run shows the reason instead.
 func (c *Context) Run(b keymap.Binding) tea.Cmd {
 	if reason := c.Refusal(b); reason != "" {
 		return c.Status.Info(b.Label + ": " + reason)
@@ -87,9 +87,9 @@ func (c *Context) Async(timeout time.Duration, f func(context.Context) tea.Msg) 
 	}
 }
 
-// Confirm opens a confirmation dialog that calls accept if the user agrees. On an attached cluster the
-// user must type the last 16 characters of subject. On a launched cluster, or if subject is empty,
-// the y key is enough.
+// Confirm opens a confirmation dialog and calls accept if the user agrees. On an attached cluster,
+// the user must type the name given in subject (at most its last 16 characters). On a demo cluster,
+// or if subject is empty, the user presses y.
 func (c *Context) Confirm(title string, text []string, subject string, accept func() tea.Cmd) tea.Cmd {
 	d := &dialog.Confirm{Title: title, Text: text, OnAccept: accept}
 	if name := []rune(subject); !c.Launched {
@@ -99,7 +99,7 @@ func (c *Context) Confirm(title string, text []string, subject string, accept fu
 	return c.OpenDialog(d)
 }
 
-// OpenDialog opens d above the other dialogs. The result is always nil, so that a binding can return it.
+// OpenDialog opens a dialog on top of the others. It always returns a nil command.
 func (c *Context) OpenDialog(d dialog.Dialog) tea.Cmd {
 	c.Dialogs.Push(d)
 	return nil
@@ -124,8 +124,7 @@ type Queues interface {
 	Trace(ctx context.Context) (trace.Trace, error)
 }
 
-// Teacher runs lessons. Act and Start may block until their context is done. The other methods return
-// immediately.
+// Teacher runs lessons. Only Act and Start may block, until their context is done.
 type Teacher interface {
 	// Guess records the user's answer to the current question. Choices are numbered from 0.
 	Guess(choice int)
@@ -135,6 +134,6 @@ type Teacher interface {
 	Next()
 	// Start restores the cluster to a healthy state and starts the named lesson.
 	Start(ctx context.Context, name string) error
-	// Reveal shows the audience's answers to the audience.
+	// Reveal shows the vote counts to the audience.
 	Reveal()
 }

@@ -3,7 +3,7 @@ package page
 // Cursor is the index of the selected row in a list. The zero value selects the first row.
 type Cursor struct{ At int }
 
-// Move moves the cursor in a list of n rows, of which visible rows fit on the screen.
+// Move moves the cursor in a list of n rows. The visible argument is the number of rows per page.
 func (c *Cursor) Move(move MoveMsg, n, visible int) {
 	switch move {
 	case Up:
@@ -22,8 +22,9 @@ func (c *Cursor) Move(move MoveMsg, n, visible int) {
 	c.At = max(0, min(c.At, n-1))
 }
 
-// ListKeys maps key names to movements, for lists that handle their own keys, such as in dialogs.
+// ListKeys maps key names to cursor movements. Dialogs use it to navigate their lists.
 var ListKeys = map[string]MoveMsg{"up": Up, "k": Up, "down": Down, "j": Down, "pgup": PageUp, "pgdown": PageDown, "home": Top, "end": Bottom}
 
-// Cycle returns the index step positions after i in a circular list of n > 0 elements.
+// Cycle returns (i + step) modulo n, for moving through a circular list. The length n must be
+// positive.
 func Cycle(i, step, n int) int { return ((i+step)%n + n) % n }

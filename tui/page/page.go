@@ -18,8 +18,8 @@ type Screen struct {
 	Name string // unique name, used in the tab bar, the command palette and links
 	Help string // one-line description
 	New  func(*Context) Page
-	// ShowFirst reports whether the console should open with this screen for the given cluster. It is
-	// ignored once a screen has been selected. It may be nil.
+	// ShowFirst, if not nil, reports whether the console should start on this screen. It is ignored
+	// once a screen has been selected.
 	ShowFirst func(*data.Snapshot) bool
 }
 
@@ -30,7 +30,7 @@ type Page interface {
 	tea.Model
 	// KeyMap returns the screen's key bindings for its current state.
 	KeyMap() keymap.Map
-	// State describes the screen to the header and the global key bindings.
+	// State returns the screen's title, selection and capabilities.
 	State() State
 }
 
@@ -38,18 +38,19 @@ type Page interface {
 type State struct {
 	Title       string             // text for the header
 	Node        string             // ID of the node under the cursor, if any
-	Link        Link               // destination of the enter key
+	Link        Link               // link that the enter key follows
 	Explanation dialog.Explanation // description of the focused pane
-	InDetail    bool               // a detail view is open, which CloseMsg closes
+	InDetail    bool               // a detail view is open; CloseMsg closes it
 	Sortable    bool               // the screen handles SortMsg
 	Filterable  bool               // the screen handles FilterMsg and FindMsg
 	Filter      string             // current filter text
-	// Selection returns a description of the selected item and its plain text for the clipboard. The
-	// text is empty if nothing is selected. Selection is nil if the screen has no selectable items.
+	// Selection returns a description of the selected item and the text to copy to the clipboard.
+	// The text is empty if nothing is selected. The field is nil if the screen has no selectable
+	// items.
 	Selection func() (description, text string)
 }
 
-// Link points to a screen, and optionally to an item on it. The zero value points nowhere.
+// Link points to a screen, and optionally to an item on it. The zero value means no link.
 type Link struct {
 	Screen   string // name of the destination screen
 	Item     string // node ID or queue name
@@ -72,7 +73,7 @@ func NodeLink(id string) Link {
 	return Link{Screen: LogsScreen, Item: id, Details: true, Label: id + ": details"}
 }
 
-// SnapshotMsg notifies every screen, shown or not, that Context.Live has changed.
+// SnapshotMsg notifies all screens, including hidden ones, that Context.Live has changed.
 type SnapshotMsg struct{}
 
 // OpenMsg notifies a screen that the user followed a link to it.
@@ -83,7 +84,7 @@ type CloseMsg struct{}
 
 // ClickMsg reports a left click on the current screen.
 type ClickMsg struct {
-	X, Y   int  // cell relative to the top left corner of the screen's body
+	X, Y   int  // position in cells from the top left corner of the screen's body
 	Repeat bool // the previous input was also a click on the screen
 }
 
@@ -99,7 +100,7 @@ type SortMsg struct{ Reverse bool }
 // MoveMsg is a cursor or focus movement. Each screen decides what it means.
 type MoveMsg uint8
 
-// The movements.
+// Movement directions.
 const (
 	Up MoveMsg = iota
 	Down
@@ -113,8 +114,8 @@ const (
 	PrevPane
 )
 
-// JoinLines joins the lines of a screen into the result of View. It removes line breaks within a line,
-// so that untrusted text cannot add rows.
+// JoinLines joins the lines of a screen with newlines. It removes embedded line breaks, so that
+// untrusted text cannot add rows.
 func JoinLines(lines []string) string {
 	for i, l := range lines {
 		lines[i] = strings.ReplaceAll(l, "\n", "")

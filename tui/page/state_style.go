@@ -51,7 +51,8 @@ func HealthStyle(t style.Theme, h data.Health) (glyph string, role style.Role) {
 	return g.Unknown, style.Warn
 }
 
-// LagFloor is the minimum scale of a lag chart, in bytes. Smaller lags are normal under load.
+// LagFloor is the smallest y-axis range of a lag chart, in bytes. Smaller lags are normal under
+// load.
 const LagFloor = 64 << 10
 
 // Thresholds at which a lag is shown as a warning or as an error.

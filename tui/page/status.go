@@ -20,26 +20,26 @@ const statusDuration = 6 * time.Second
 
 type statusExpiredMsg struct{ generation int }
 
-// resultMsg is the outcome of a command that only needs to be shown as the status.
+// resultMsg carries the result of a command for display in the footer.
 type resultMsg struct {
 	text string
 	err  error
 }
 
-// Info shows text for a few seconds. The caller must return the command, which clears the text.
+// Info shows a message for a few seconds. The returned command clears the message and must be run.
 func (s *Status) Info(text string) tea.Cmd {
 	*s = Status{Text: component.Clean(text), generation: s.generation + 1}
 	expired := statusExpiredMsg{s.generation}
 	return tea.Tick(statusDuration, func(time.Time) tea.Msg { return expired })
 }
 
-// Error shows text as an error until the next key press. The result is always nil.
+// Error shows an error message until the next key press. It always returns a nil command.
 func (s *Status) Error(text string) tea.Cmd {
 	*s = Status{Text: component.Clean(text), IsError: true, generation: s.generation + 1}
 	return nil
 }
 
-// Report shows err if it is not nil, and text otherwise.
+// Report shows the error, or the given success message if the error is nil.
 func (s *Status) Report(text string, err error) tea.Cmd {
 	if err != nil {
 		return s.Error(err.Error())

@@ -8,31 +8,30 @@ import (
 	"baton/tui/data"
 )
 
-// Limits of the snapshot history. At four snapshots per second, it covers two minutes. It covers less
-// if the snapshots hold many queues or do not share their event arrays.
+// Limits of the snapshot history. The history normally covers two minutes. It is shorter if the
+// snapshots contain many queues or events.
 const (
 	maxSnapshots = 480
-	minSnapshots = 20                     // this many snapshots are kept even if they exceed maxRows
-	maxRows      = 100_000                // queue and event rows in all snapshots together
-	minInterval  = 100 * time.Millisecond // closer snapshots are merged unless they add events
+	minSnapshots = 20                     // minimum number of snapshots to keep, regardless of maxRows
+	maxRows      = 100_000                // maximum total number of queue and event rows
+	minInterval  = 100 * time.Millisecond // minimum time between snapshots that have no new events
 	maxPinned    = 200                    // snapshots kept for replaying the last failover
 )
 
 // entry is a snapshot in the history.
 type entry struct {
 	*data.Snapshot
-	rows int // queue and event rows that are not shared with the previous entry
+	rows int // number of queue and event rows not shared with the previous entry
 }
 
 // history holds the recent snapshots of a live cluster.
 type history struct {
 	recent []entry // recent snapshots, oldest first
-	rows   int     // sum of the rows of recent
-	pinned []entry // snapshots of the last failover that were evicted from recent
+	rows   int     // total row count of the recent entries
+	pinned []entry // evicted snapshots that are kept for replaying the last failover
 }
 
-// addSnapshot appends s and evicts the oldest entries beyond the limits. It ignores snapshots from a
-// recording.
+// addSnapshot appends a live snapshot and evicts the oldest entries if a limit is exceeded.
 func (h *history) addSnapshot(s *data.Snapshot) {
 	if s.Playback != nil {
 		return
@@ -62,7 +61,7 @@ func (h *history) addSnapshot(s *data.Snapshot) {
 	h.recent = h.recent[evicted:]
 }
 
-// pinFailover keeps the evicted entries that a replay of r needs, and drops those of older failovers.
+// pinFailover retains the evicted snapshots of the given failover and drops those of older ones.
 func (h *history) pinFailover(r *failover.Run, evicted []entry) {
 	if len(h.pinned) > 0 && !inReplayWindow(r, h.pinned[0].At) {
 		h.pinned = nil
@@ -74,8 +73,8 @@ func (h *history) pinFailover(r *failover.Run, evicted []entry) {
 	}
 }
 
-// indexOf returns the position of s in recent. It returns the newest position if s is nil, and the
-// oldest if s was evicted.
+// indexOf returns the index of a snapshot in the history. It returns the newest index for nil, and
+// the oldest index for an evicted snapshot.
 func (h *history) indexOf(s *data.Snapshot) int {
 	if s == nil {
 		return len(h.recent) - 1
@@ -83,7 +82,7 @@ func (h *history) indexOf(s *data.Snapshot) int {
 	return max(0, slices.IndexFunc(h.recent, func(e entry) bool { return e.Snapshot == s }))
 }
 
-// sharesEvents reports whether snapshot a and the newer snapshot b store their events in one array.
+// sharesEvents reports whether the events of two consecutive snapshots share a backing array.
 func sharesEvents(a, b *data.Snapshot) bool {
 	last := len(a.Events) - 1
 	same := len(b.Events) - 1 - int(b.EventsTotal-a.EventsTotal)

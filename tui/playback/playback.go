@@ -25,18 +25,18 @@ type TickMsg struct{ At time.Time }
 // FrameMsg advances the replay of a failover.
 type FrameMsg struct {
 	At         time.Time
-	Generation int // counts the starts and adjustments of replays from 1; outdated messages are ignored
+	Generation int // identifies the replay timer, starting at 1; messages from older timers are ignored
 }
 
 // Navigator switches screens at the start and end of a replay.
 type Navigator interface {
-	// BeginReplay shows the overview. If remember is true, it records the current screen.
+	// BeginReplay shows the overview. If remember is true, it saves the current screen.
 	BeginReplay(remember bool)
-	// EndReplay returns to the recorded screen, unless the user has left the overview.
+	// EndReplay returns to the saved screen, unless the user has left the overview.
 	EndReplay()
 }
 
-// Controller holds the playback state. It maintains Snap, Live, Now and Hints.Replay in the context.
+// Controller holds the playback state and updates the displayed snapshot in the [page.Context].
 type Controller struct {
 	ctx    *page.Context
 	nav    Navigator
@@ -45,7 +45,7 @@ type Controller struct {
 	history    history
 	frozen     *data.Snapshot // snapshot that replaces the live one on screen; nil if the display is live
 	receivedAt time.Time      // local time at which the live snapshot arrived
-	now        time.Time      // stopwatch time on the clock of the live snapshot
+	now        time.Time      // current stopwatch time, derived from the live snapshot's timestamp
 	ticking    bool           // a TickMsg is pending
 
 	replay     *record.Playback // replay of a failover of the live cluster; nil if none is active
@@ -58,7 +58,7 @@ func New(ctx *page.Context, nav Navigator, player *record.Player) *Controller {
 	return &Controller{ctx: ctx, nav: nav, player: player}
 }
 
-// Receive makes s the live snapshot. The time at is the local time of its arrival.
+// Receive stores a new live snapshot and the local time of its arrival.
 func (c *Controller) Receive(s *data.Snapshot, at time.Time) tea.Cmd {
 	c.ctx.Live, c.receivedAt, c.now = s, at, s.At
 	c.history.addSnapshot(s)
@@ -84,8 +84,8 @@ func (c *Controller) Update(msg tea.Msg) tea.Cmd {
 	return nil
 }
 
-// showSnapshot freezes the screen at the given snapshot, or shows the live snapshot if frozen is nil. It
-// starts the stopwatch timer while a live failover is in progress.
+// showSnapshot freezes the screen at the given snapshot. If the snapshot is nil, it shows live data
+// and runs the stopwatch during a failover.
 func (c *Controller) showSnapshot(frozen *data.Snapshot) tea.Cmd {
 	live := c.ctx.Live
 	c.frozen, c.ctx.Snap, c.ctx.Now, c.ctx.Hints.Replay = frozen, live, c.now, ""
@@ -102,7 +102,7 @@ func (c *Controller) showSnapshot(frozen *data.Snapshot) tea.Cmd {
 	return tea.Tick(tickInterval, func(at time.Time) tea.Msg { return TickMsg{at} })
 }
 
-// Frozen reports whether the displayed snapshot does not follow the live cluster.
+// Frozen reports whether the screen shows an earlier snapshot instead of live data.
 func (c *Controller) Frozen() bool { return c.frozen != nil }
 
 // Replaying reports whether a failover of the live cluster is being replayed.
@@ -146,7 +146,7 @@ func (c *Controller) KeyMap() keymap.Map {
 // hasPlayback reports whether this console controls a replay or a recording.
 func (c *Controller) hasPlayback() bool { return c.replay != nil || c.player != nil }
 
-// adjustPlayback applies change to the current replay or recording. One of them must exist.
+// adjustPlayback calls a function on the active replay or recording. hasPlayback must be true.
 func (c *Controller) adjustPlayback(change func(*record.Playback)) tea.Cmd {
 	if c.replay == nil {
 		c.player.Control(change)

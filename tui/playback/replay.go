@@ -23,8 +23,8 @@ func (f frames) Time(i int) time.Duration               { return f[i].At.Sub(f[0
 func (f frames) EventCount(i int) uint64                { return f[i].EventsTotal }
 func (f frames) Snapshot(i int) (*data.Snapshot, error) { return f[i].Snapshot, nil }
 
-// lastFinishedFailover returns the newest finished failover, or nil if there is none. Without
-// producers, a failover counts as finished replayMargin after the new leader's promotion.
+// lastFinishedFailover returns the newest finished failover, or nil. If there are no producers, a
+// failover ends a short time (replayMargin) after the new leader is promoted.
 func lastFinishedFailover(s *data.Snapshot) *failover.Run {
 	for i := len(s.Failovers) - 1; i >= 0; i-- {
 		if r := &s.Failovers[i]; r.Done() || !r.Promoted.IsZero() && s.At.Sub(r.Promoted) > replayMargin {
@@ -34,7 +34,7 @@ func lastFinishedFailover(s *data.Snapshot) *failover.Run {
 	return nil
 }
 
-// inReplayWindow reports whether a snapshot taken at the given time belongs to the replay of r.
+// inReplayWindow reports whether the given time falls within the replay of a failover.
 func inReplayWindow(r *failover.Run, at time.Time) bool {
 	end := r.Promoted
 	if r.Done() {

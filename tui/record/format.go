@@ -38,8 +38,8 @@ type Header struct {
 	Command  string    `json:"command,omitempty"` // command line that started the run
 }
 
-// nodePart is the stored form of a node. Its fields shadow the derived fields of data.Node to omit
-// them, because some hold NaN, which JSON cannot encode.
+// nodePart is the stored form of a node. It omits the derived fields of data.Node by shadowing
+// them, because JSON cannot encode their NaN values.
 type nodePart struct {
 	data.Node
 	Lag         *omitted `json:",omitempty"`

@@ -39,7 +39,7 @@ func Interpolate(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 }
 
 // maxStatusAge is the maximum age of a node status in a snapshot. Interpolate also applies the
-// events from this period, because the status may not reflect them.
+// events from this long before the snapshot, because they may be newer than the status.
 const maxStatusAge = 2 * time.Second
 
 func processesAt(before, after *data.Snapshot, at time.Time) []data.Process {
@@ -52,11 +52,10 @@ func processesAt(before, after *data.Snapshot, at time.Time) []data.Process {
 	return out
 }
 
-// clockSlack is the tolerance for comparing timestamps. Some are parsed from text and others come
-// from the local clock.
+// clockSlack is the tolerance for comparing parsed timestamps with local clock readings.
 const clockSlack = 100 * time.Microsecond
 
-// runsAt returns the failovers with only the phases that were complete at the given time.
+// runsAt returns the failovers as they were at the given time, without later phases.
 func runsAt(runs []failover.Run, at time.Time) []failover.Run {
 	n := len(runs)
 	for n > 0 && runs[n-1].Fault.After(at) {
@@ -83,7 +82,7 @@ func runsAt(runs []failover.Run, at time.Time) []failover.Run {
 func applyEvent(s, after *data.Snapshot, e adminapi.Event) {
 	if e.Kind == adminapi.KindSuspected {
 		if l := s.NodeByID(leaderOf(s, e.Epoch)); l != nil && l.Process == nil && l.SeenAt.Before(e.At) {
-			l.Fresh = data.Unknown // in an attached cluster, the suspicion is the only sign of failure
+			l.Fresh = data.Unknown // on an attached cluster, only this event shows that the leader failed
 		}
 	}
 	n := s.NodeByID(e.Node)
@@ -118,7 +117,7 @@ func applyEvent(s, after *data.Snapshot, e adminapi.Event) {
 	case adminapi.KindServing:
 		st.Role, st.State, st.Epoch, st.Leader = adminapi.RoleLeader, adminapi.StateServing, e.Epoch, e.Node
 		if a := after.NodeByID(e.Node); a != nil && a.Status.Role == adminapi.RoleLeader && a.Status.Epoch == e.Epoch {
-			n.Status = a.Status // the later status also lists the followers
+			n.Status = a.Status // use the later snapshot's status, which includes the followers
 		}
 	case adminapi.KindFollowing:
 		st.Role, st.State, st.Epoch, st.Leader = adminapi.RoleFollower, adminapi.StateProbing, e.Epoch, e.Fields["leader"]
@@ -141,9 +140,9 @@ func leaderOf(s *data.Snapshot, epoch uint64) string {
 	return ""
 }
 
-// ReconstructBefore returns the presumed state just before a failover that the console did not
-// observe: the old leader with all other nodes in sync. Counters keep their current values. It
-// returns nil if the events of the failover are no longer available.
+// ReconstructBefore estimates the cluster state just before a failover that the console did not
+// observe. It assumes that all followers were in sync with the old leader, and keeps the current
+// counters. It returns nil if the events of the failover are no longer available.
 func ReconstructBefore(now *data.Snapshot, r failover.Run) *data.Snapshot {
 	if !slices.ContainsFunc(now.Events, func(e adminapi.Event) bool { return e.Kind == adminapi.KindServing && e.Epoch == r.Epoch }) {
 		return nil

@@ -29,7 +29,7 @@ type Playback struct {
 	offset   time.Duration // offset from the current frame
 	playing  bool
 	speed    float64
-	segments []segment // segments of the failover replay; nil if none is active
+	segments []segment // time ranges of the failover replay, each with its own speed; nil outside a replay
 	cache    frameCache
 }
 
@@ -64,8 +64,8 @@ func (f *Playback) shouldInterpolate() bool {
 // maxEventDelay is the longest expected time for an event to reach the console.
 const maxEventDelay = 250 * time.Millisecond
 
-// lookaheadFrame returns the first later frame that contains all events up to the playback
-// position.
+// lookaheadFrame returns the first frame that is late enough to contain all events up to the
+// playback position.
 func (f *Playback) lookaheadFrame() int {
 	by := f.now() + maxEventDelay
 	n := min(f.frame+1, f.lastFrame())
@@ -75,8 +75,7 @@ func (f *Playback) lookaheadFrame() int {
 	return n
 }
 
-// currentSpeed returns the current speed and the offset from the first frame at which that speed
-// ends.
+// currentSpeed returns the current speed and the playback position at which the speed changes.
 func (f *Playback) currentSpeed() (speed float64, until time.Duration) {
 	for i, s := range f.segments {
 		if f.now() < s.end || i == len(f.segments)-1 {
@@ -192,7 +191,7 @@ type segment struct {
 	speed float64
 }
 
-// Screen time of a whole failover replay, and minimum screen time of each phase.
+// Duration of a whole failover replay, and minimum duration of each phase in it.
 const (
 	replayDuration   = 10 * time.Second
 	minPhaseDuration = 1300 * time.Millisecond
@@ -244,7 +243,7 @@ func (f *Playback) Current() (*data.Snapshot, error) {
 // in a recording is expensive.
 type frameCache struct {
 	from      int
-	snapshots []*data.Snapshot // consecutive frames, starting at index from
+	snapshots []*data.Snapshot // consecutive frames; the from field is the index of the first
 }
 
 func (l *frameCache) loadFrame(frames Frames, i int) (*data.Snapshot, error) {

@@ -20,7 +20,7 @@ type Player struct {
 	mu struct {
 		sync.Mutex
 		playback *Playback
-		since    time.Time // wall-clock time of the last advance
+		since    time.Time // wall-clock time of the last position update
 	}
 }
 

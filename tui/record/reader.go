@@ -29,17 +29,17 @@ type Recording struct {
 	events []adminapi.Event // all events in order of arrival
 	logs   []data.LogLine
 
-	at        int // index of the frame that parts and series reflect; -1 if none
+	at        int // index of the most recently decoded frame; -1 if none
 	parts     map[string]json.RawMessage
 	series    map[string][]float64
-	sampledAt time.Time // time of the newest value in series
+	sampledAt time.Time // time of the newest sample in the time series
 }
 
 type frame struct {
 	t            time.Duration
 	key          bool
 	parts        map[string]json.RawMessage
-	events, logs int // cumulative counts up to this frame
+	events, logs int // total numbers of events and log lines up to this frame
 }
 
 // Read loads a recording into memory. If the file is truncated, Read returns the complete frames
@@ -176,7 +176,7 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 	return s, nil
 }
 
-// applyTo updates parts, which must reflect the previous frame unless f is a key frame.
+// applyTo merges the frame's changes into the state of the previous frame. A key frame replaces it.
 func (f frame) applyTo(parts map[string]json.RawMessage) {
 	if f.key {
 		clear(parts)

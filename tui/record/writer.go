@@ -169,8 +169,8 @@ type frameLine struct {
 	Logs   logLines                   `json:"logs,omitempty"`
 }
 
-// logLines encodes log lines with the keys of the recording format, which are the field names.
-// Decoding needs no conversion, because it ignores the case of keys.
+// logLines encodes log lines with capitalized JSON keys, as the recording format requires. Decoding
+// needs no special handling, because encoding/json matches keys case-insensitively.
 type logLines []data.LogLine
 
 func (lines logLines) MarshalJSON() ([]byte, error) {
@@ -186,7 +186,7 @@ func (lines logLines) MarshalJSON() ([]byte, error) {
 	return json.Marshal(out)
 }
 
-// counts is the frame part that holds the scalar fields of a snapshot.
+// counts is the stored form of a snapshot's scalar fields.
 type counts struct {
 	Seq, EventsAll, LogsAll uint64
 	QueuesOf                string
@@ -194,8 +194,7 @@ type counts struct {
 	Launched                bool
 }
 
-// sameRows reports whether a and b are the same non-empty slice, which means that the queues were
-// not polled again.
+// sameRows reports whether two non-empty slices share a backing array and have the same length.
 func sameRows(a, b []data.QueueRow) bool { return len(a) > 0 && len(a) == len(b) && &a[0] == &b[0] }
 
 func (w *Writer) writeFrame(s *data.Snapshot) error {
@@ -236,8 +235,8 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 	return w.writeLine(f)
 }
 
-// newEvents returns the events of s that are not yet recorded. Events are sorted by time, so new
-// events can appear anywhere in the list.
+// newEvents returns the events that have not been recorded yet. It checks the whole list, because a
+// late event can be sorted before recorded ones.
 func (w *Writer) newEvents(s *data.Snapshot) []adminapi.Event {
 	if s.EventsTotal == w.eventsTotal {
 		return nil

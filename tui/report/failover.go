@@ -39,8 +39,7 @@ func NewFailover(run failover.Run, events []adminapi.Event) Failover {
 	return f
 }
 
-// Outcome describes the duration of the outage, and whether it was measured to the first confirmed
-// send.
+// Outcome describes how long the outage lasted and how it ended.
 func Outcome(run failover.Run) string {
 	span := component.Span(run.Outage())
 	switch {
@@ -54,8 +53,7 @@ func Outcome(run failover.Run) string {
 	return "service restored after " + span
 }
 
-// eventsOfRun returns the events from one second before the fault until at least 30 seconds after
-// the failover.
+// eventsOfRun returns the events around a failover, from 1 s before it to at least 30 s after it.
 func eventsOfRun(run failover.Run, events []adminapi.Event) []adminapi.Event {
 	end := run.FirstReceipt
 	if end.IsZero() || !run.Heard {
@@ -71,8 +69,7 @@ func eventsOfRun(run failover.Run, events []adminapi.Event) []adminapi.Event {
 	return out
 }
 
-// firstInSyncTime returns the time at which the first follower was in sync with the new leader, or
-// the zero time.
+// firstInSyncTime returns when the first follower caught up with the new leader, or the zero time.
 func firstInSyncTime(run failover.Run, events []adminapi.Event) time.Time {
 	for _, e := range events {
 		if e.Kind == adminapi.KindInSync && e.Epoch == run.Epoch && !e.At.Before(run.Fault) {

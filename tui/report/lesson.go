@@ -24,7 +24,7 @@ type LessonStep struct {
 	Story       string   `json:"story"`
 	Question    string   `json:"question,omitempty"`
 	Choices     []string `json:"choices,omitempty"`
-	Guess       string   `json:"guess,omitempty"`    // choice that the learner or trainer predicted
+	Guess       string   `json:"guess,omitempty"`    // answer that the learner or trainer predicted
 	Answer      string   `json:"answer,omitempty"`   // text of the correct choice
 	Audience    []int    `json:"audience,omitempty"` // number of audience votes for each choice
 	Did         string   `json:"did,omitempty"`

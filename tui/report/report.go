@@ -42,7 +42,7 @@ type Messages struct {
 	Duplicates uint64 `json:"duplicates"`
 	OutOfOrder uint64 `json:"out_of_order"`
 	InDoubt    uint64 `json:"in_doubt"` // sends with an unknown outcome
-	Resent     uint64 `json:"resent"`   // in-doubt messages resolved by resending
+	Resent     uint64 `json:"resent"`   // in-doubt messages that the producer sent again
 }
 
 // Failover describes one change of leader.
@@ -84,7 +84,7 @@ type Action struct {
 	At      time.Time `json:"at"`
 	Text    string    `json:"text"`
 	Command string    `json:"cli,omitempty"`   // equivalent command line
-	Plan    string    `json:"fault,omitempty"` // --fault flag that repeats it in a headless demo
+	Plan    string    `json:"fault,omitempty"` // --fault flag that repeats the action in a headless demo
 }
 
 // Node is the state of a node at the end of a run.
@@ -96,7 +96,7 @@ type Node struct {
 	Commit uint64 `json:"commit"`
 }
 
-// New builds a report from the last snapshot and the events of a run that started at from.
+// New builds a report from the start time, the events and the last snapshot of a run.
 func New(s *data.Snapshot, events []adminapi.Event, from time.Time) Report {
 	r := Report{Cluster: s.Cluster, From: from, To: s.At, Health: strings.ToLower(s.Health.Label()), Lessons: lessonsOf(s.Lesson),
 		Failovers: []Failover{}, Compared: []ActionStats{}, Actions: []Action{}, Nodes: []Node{}}
@@ -142,7 +142,8 @@ func CauseVerb(cause string) string {
 	return strings.TrimSuffix(verb, ",")
 }
 
-// Compare returns statistics of the completed failovers by action, most frequent action first.
+// Compare groups the completed failovers by the action that caused them, and returns statistics for
+// each group. The largest group comes first.
 func Compare(runs []failover.Run) []ActionStats {
 	byVerb := map[string][]time.Duration{}
 	for _, r := range runs {

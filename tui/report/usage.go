@@ -13,10 +13,10 @@ import (
 	"baton/tui/record"
 )
 
-// WarmUp is the time that caches and histories need to fill. Growth rates exclude this period.
+// WarmUp is the initial period in which caches fill. Growth rates exclude this period.
 const WarmUp = 10 * time.Minute
 
-// Usage is a table of resource usage, with one row per sample time and one column per metric.
+// Usage is a table of resource usage, with one row per sample and one column per metric.
 type Usage struct {
 	At      []time.Duration // offsets from the first frame of the recording
 	Columns []Column
@@ -25,13 +25,13 @@ type Usage struct {
 // Column holds one metric of one process.
 type Column struct {
 	Name   string
-	Values []float64 // NaN where the process did not respond
+	Values []float64 // one value per sample; NaN if the process did not respond
 	Growth float64   // least-squares slope per hour after WarmUp; NaN for a short run
 }
 
 const mib = 1 << 20
 
-// heapColumn is the JSON key of the console's heap size in MiB. The text table uses another title.
+// heapColumn is the JSON key for the console's heap size in MiB.
 const heapColumn = "of it heap"
 
 // NewUsage builds the usage table from the samples of a recording.

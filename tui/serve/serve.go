@@ -46,8 +46,9 @@ type Config struct {
 	AuthorizedKeys string
 	Hub            *tui.Hub
 	Course         *runner.Course // lessons in which viewers can vote; may be nil
-	// OpenConsole, if not nil, returns a separate, writable console for each login, and Hub is not
-	// used. It may block until ctx is done. The server calls leave when the session ends.
+	// OpenConsole, if not nil, returns a separate, writable console for each login. Hub is then
+	// unused. The function may block until ctx is done. The server calls leave when the session
+	// ends.
 	OpenConsole func(ctx context.Context, login string) (c tui.Config, leave func(), err error)
 	Console     tui.Config    // template for the viewers' consoles
 	ViewersMax  int           // maximum number of sessions; default 100
@@ -76,7 +77,7 @@ type Server struct {
 	cfg      Config
 	ssh      *ssh.Server
 	ln       net.Listener
-	ctx      context.Context // Close cancels this context
+	ctx      context.Context // canceled by Close
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup // tracks runServe
 	sessions sync.WaitGroup // tracks the active sessions
@@ -86,7 +87,7 @@ type Server struct {
 
 	mu     sync.Mutex // mu guards closed and joined
 	closed bool
-	joined int // total number of voters so far
+	joined int // number of voters that have joined since the server started
 }
 
 // Start starts an SSH server. The caller must call Close.
@@ -132,7 +133,7 @@ func Start(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// checkKeyMode returns an error if the group or other users can access the host key file.
+// checkKeyMode returns an error if anyone but the owner can access the host key file.
 func checkKeyMode(path string) error {
 	st, err := os.Stat(path)
 	if err != nil {
@@ -160,7 +161,7 @@ func (s *Server) Close() error {
 	s.closed = true
 	s.mu.Unlock()
 	s.cancel()
-	err := s.ln.Close() // the SSH server may not have registered the listener yet
+	err := s.ln.Close() // close the listener directly, in case Serve has not started yet
 	left := make(chan struct{})
 	go func() { s.sessions.Wait(); close(left) }()
 	select {
@@ -229,8 +230,8 @@ func (s *Server) handleSession(sess ssh.Session) {
 	}
 }
 
-// consoleConfig returns the console for a session: a read-only view of the hub, or the result of
-// Config.OpenConsole.
+// consoleConfig returns the console configuration for a session. The console is read-only unless
+// Config.OpenConsole is set.
 func (s *Server) consoleConfig(ctx context.Context, sess ssh.Session) (tui.Config, func(), error) {
 	if s.cfg.OpenConsole != nil {
 		return s.cfg.OpenConsole(ctx, LoginName(sess.User()))
@@ -315,7 +316,7 @@ func (r cancelingReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// windowSizes yields the initial terminal size and every later size until ctx is done.
+// windowSizes yields the initial terminal size and each size change until ctx is done.
 func windowSizes(ctx context.Context, size ssh.Window, more <-chan ssh.Window) iter.Seq2[int, int] {
 	return func(yield func(w, h int) bool) {
 		for ok := true; ok && yield(size.Width, size.Height); {

@@ -89,8 +89,8 @@ func (d *drawing) drawRow(y int, r []cell) {
 	}
 }
 
-// continuesRun reports whether the character next can extend a run that starts with first. Text
-// can follow any other text. A block or line character can follow only a copy of itself.
+// continuesRun reports whether two characters can be drawn in the same SVG element. Text can be
+// combined with any text. Block and line characters are combined only if they are identical.
 func continuesRun(first, next string) bool {
 	return first == next || !isGraphic(first) && !isGraphic(next)
 }

@@ -47,7 +47,7 @@ type Theme struct {
 	Glyphs Glyphs
 }
 
-// New returns a theme with Unicode glyphs, or with ASCII glyphs if ascii is set.
+// New returns a theme. It uses Unicode glyphs unless the ascii argument is true.
 func New(level Level, light, ascii bool) Theme {
 	t := Theme{Level: level, Light: light, ASCII: ascii, Glyphs: unicodeGlyphs()}
 	if ascii {
@@ -56,8 +56,8 @@ func New(level Level, light, ascii bool) Theme {
 	return t
 }
 
-// Paint wraps s in the escape sequences for a role. The string must not contain painted text,
-// because an inner reset would end the outer style; use [Theme.PaintAll] for that.
+// Paint wraps s in the escape sequences for a role. The string must not already be styled, because
+// an inner reset would end the outer style. Use [Theme.PaintAll] for such strings.
 func (t Theme) Paint(r Role, s string) string {
 	code := t.sgrCode(r)
 	if s == "" || code == "" {
@@ -66,7 +66,7 @@ func (t Theme) Paint(r Role, s string) string {
 	return "\x1b[" + code + "m" + s + "\x1b[0m"
 }
 
-// PaintAll is like Paint, but s may contain painted text, which keeps its own style.
+// PaintAll is like Paint, but s may contain styled text, which keeps its own style.
 func (t Theme) PaintAll(r Role, s string) string {
 	const reset = "\x1b[0m"
 	code := t.sgrCode(r)

@@ -40,7 +40,7 @@ func CatchingUp() *data.Snapshot {
 	return s
 }
 
-// killLeader marks n1 as killed, ago before the snapshot.
+// killLeader marks n1 as killed. The ago argument is the time since the kill.
 func killLeader(s *data.Snapshot, ago time.Duration) {
 	n := &s.Nodes[0]
 	n.Fresh, n.SeenAt, n.Error, n.Refused = data.Stale, at.Add(-ago), "connection refused", true
@@ -191,8 +191,7 @@ func Five() *data.Snapshot {
 	return s
 }
 
-// Hostile returns a snapshot whose strings contain escape sequences and control characters, as if
-// they had not been sanitized.
+// Hostile returns a snapshot with unsanitized escape sequences and control characters.
 func Hostile() *data.Snapshot {
 	s := Healthy()
 	evil := "\x1b[2J\x1b[31mA\x1b]0;owned\x07\u202eB\r\n\x00\u200fC\u009b31m日本" + strings.Repeat("長", 200)

@@ -31,8 +31,7 @@ func healthyLinks(n int) []data.Link {
 	return out
 }
 
-// addElection adds a seal event for each of the nodes, and the event that elects the leader by the
-// given rule.
+// addElection adds the events of an election: one seal event per node, and the result.
 func addElection(s *data.Snapshot, ago time.Duration, epoch uint64, leader, rule string, nodes ...string) {
 	for i, n := range nodes {
 		s.EventsTotal++
@@ -58,7 +57,7 @@ func logLine(ago time.Duration, source, level, text string) data.LogLine {
 	return data.LogLine{At: at.Add(-ago), Source: source, Level: level, Text: text}
 }
 
-// Story returns a cluster after two failovers, with the election events and logs of the second.
+// Story returns a cluster after two failovers, with the events and logs of the second failover.
 func Story() *data.Snapshot {
 	s := FailedOver()
 	s.Events, s.EventsTotal = nil, 0
@@ -109,7 +108,7 @@ func Lesson() *data.Snapshot {
 	return s
 }
 
-// Taught returns the lesson of [Lesson] after the checks of its current step have passed.
+// Taught is like [Lesson], but the checks of the current step have passed.
 func Taught() *data.Snapshot {
 	s := Story()
 	asked := Lesson()
@@ -123,7 +122,7 @@ func Taught() *data.Snapshot {
 	return s
 }
 
-// Disturbed returns a cluster with a delayed, a cut and a throttled link.
+// Disturbed returns a cluster with one delayed, one partitioned and one throttled link.
 func Disturbed() *data.Snapshot {
 	s := CatchingUp()
 	s.Links = healthyLinks(3)

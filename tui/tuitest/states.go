@@ -1,5 +1,4 @@
-// Package tuitest provides scripted cluster snapshots for tests of the console. All values are made
-// up.
+// Package tuitest provides fixed cluster snapshots as test data for the console.
 package tuitest
 
 import (
@@ -14,19 +13,19 @@ import (
 	"baton/tui/data"
 )
 
-// at is the time of all scripted snapshots.
+// at is the timestamp of all test snapshots.
 var at = time.Date(2026, 5, 14, 12, 41, 7, 0, time.UTC)
 
-// At returns the time of the scripted snapshots.
+// At returns the timestamp of the test snapshots.
 func At() time.Time { return at }
 
-// State is a named scripted snapshot.
+// State is a named test snapshot.
 type State struct {
 	Name string
 	Snap *data.Snapshot
 }
 
-// States returns a new copy of every scripted snapshot, with derived fields filled in.
+// States returns a new copy of every test snapshot, with derived fields filled in.
 func States() []State {
 	var out []State
 	for _, s := range []struct {
@@ -94,7 +93,7 @@ func newFollower(i, replicas int) data.Node {
 	}
 }
 
-// makeLeader makes the node with the given index the leader of the epoch, and lists its followers.
+// makeLeader makes a node the leader of an epoch and fills in its list of followers.
 func makeLeader(s *data.Snapshot, which int, epoch uint64) {
 	l := &s.Nodes[which]
 	l.Status.Role, l.Status.State, l.Status.Leader, l.Status.Epoch, l.Status.Link = adminapi.RoleLeader, adminapi.StateServing, l.ID, epoch, nil
@@ -178,8 +177,8 @@ func waveSeries(n int, mean, swing float64) []float64 {
 	return out
 }
 
-// newFailover returns a failover from n1 to n2 that began ago before the snapshot. The phases are
-// offsets from the fault.
+// newFailover returns a failover from n1 to n2. The ago argument is the age of the fault, and each
+// phase is an offset from the fault.
 func newFailover(id int, ago time.Duration, cause string, phases ...time.Duration) failover.Run {
 	r := failover.Run{ID: id, Cause: cause, Fault: at.Add(-ago), LeaderBefore: "n1", EpochBefore: 7}
 	for i, to := range []*time.Time{&r.Detected, &r.Sealed, &r.Elected, &r.Promoted, &r.FirstReceipt} {

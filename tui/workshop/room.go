@@ -21,7 +21,7 @@ type Cluster struct {
 	Course   *runner.Course
 	CLI      data.CLI
 	BasePort int
-	// Start starts the nodes and the load. The trainer's table shows its error.
+	// Start starts the nodes and the load generator. An error appears on the trainer's screen.
 	Start func() error
 	// Close stops the cluster and releases its resources.
 	Close func() error
@@ -30,7 +30,7 @@ type Cluster struct {
 // Room assigns seats to SSH logins and owns their clusters. It is safe for concurrent use.
 type Room struct {
 	open   func(ctx context.Context, seat int) (*Cluster, error)
-	ctx    context.Context // Close cancels this context
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
@@ -45,8 +45,9 @@ type seat struct {
 	hub     *tui.Hub
 }
 
-// NewRoom returns a room with n free seats, numbered from 1. The room calls open on the first login
-// to a seat. The calls are serialized, so open may search for free ports. Close cancels its context.
+// NewRoom returns a room with n free seats, numbered from 1. The open function creates a seat's
+// cluster at the first login. It is never called concurrently, and [Room.Close] cancels its
+// context.
 func NewRoom(n int, open func(ctx context.Context, seat int) (*Cluster, error)) *Room {
 	r := &Room{open: open}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
@@ -56,9 +57,9 @@ func NewRoom(n int, open func(ctx context.Context, seat int) (*Cluster, error)) 
 	return r
 }
 
-// Join assigns a seat to the login and returns the configuration of its console. A returning login
-// gets its previous seat, unless a console is still open there. The caller must call leave when the
-// console closes.
+// Join assigns a seat to an SSH user and returns the console configuration. A returning user gets
+// the same seat again, unless that seat still has an open console. The caller must call the
+// returned function when the console closes.
 func (r *Room) Join(_ context.Context, login string) (cfg tui.Config, leave func(), err error) {
 	login = cmp.Or(login, "guest")
 	r.mu.Lock()

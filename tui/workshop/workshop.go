@@ -32,10 +32,10 @@ type Seat struct {
 // Config configures the trainer's screen. All function fields are required.
 type Config struct {
 	Seats func() []Seat // returns the seats in order; must not block
-	// InjectFault applies a verb to a target in every cluster and returns a one-line summary.
+	// InjectFault injects a fault into every cluster and returns a one-line summary.
 	InjectFault func(ctx context.Context, verb, target string) string
 	SSHInfo     func() *data.SSHInfo // returns the connection details; may return nil
-	Budget      string               // one-line summary of the reserved resources
+	Budget      string               // one-line summary of the host resources that the workshop needs
 	Theme       style.Theme
 }
 
@@ -58,7 +58,7 @@ type Model struct {
 	cursor      page.Cursor
 	menu        bool
 	verb        page.Cursor
-	target      int // index into targets
+	target      int // selected fault target, as an index into targets
 	confirmQuit bool
 	status      string
 }

@@ -52,7 +52,7 @@ func (p *Page) render(f page.Frame) []string {
 	}
 	rest -= events
 
-	// The checklist grows to fit its text, and the epochs get the remaining rows.
+	// The checklist pane grows to fit its text. The epoch table gets the remaining rows.
 	left, right := f.W*55/100, f.W-f.W*55/100
 	lines := v.checklistLines(left)
 	checklist := fitAbove(max(decision, len(lines)+2), rest)
@@ -63,8 +63,8 @@ func (p *Page) render(f page.Frame) []string {
 	return slices.Concat(v.renderMembers(all, f.W, members), columns, v.renderEvents(f.W, events))
 }
 
-// fitAbove returns the height of the upper pane in a column of total rows. The pane fills the column
-// if a table below it would have no room for a row.
+// fitAbove returns the height of the upper of two stacked panes. The upper pane gets the total
+// height if the lower pane would have fewer than four rows.
 func fitAbove(want, total int) int {
 	if total-want < 4 {
 		return total
@@ -159,8 +159,7 @@ func (v view) memberRow(r row) []string {
 	return []string{m.Node, word, position, formatEpoch(m.Epoch), formatEpoch(m.Sealed), suspect, m.Eid, m.Session, strconv.Itoa(m.Weight)}
 }
 
-// formatLogEnd returns the last reported end of the node's log. A trailing question mark means that
-// it is stale.
+// formatLogEnd formats the node's last log position. It appends "?" if the value is stale.
 func (v view) formatLogEnd(id string) string {
 	n := v.s.NodeByID(id)
 	switch {
@@ -169,7 +168,7 @@ func (v view) formatLogEnd(id string) string {
 	case n.Fresh != data.Fresh:
 		return component.Grouped(n.Status.Positions.Flush) + "?"
 	}
-	return component.Grouped(n.Status.Positions.Append) // a node flushes up to this position before it seals
+	return component.Grouped(n.Status.Positions.Append) // a node flushes its whole log before it seals an epoch
 }
 
 // activeMQRole returns the role of a member of an ActiveMQ store. The master publishes an address,
@@ -195,8 +194,7 @@ func formatEpoch(n uint64) string {
 	return strconv.FormatUint(n, 10)
 }
 
-// renderChecklist draws the pane that explains why the leader was elected, or why there is no
-// leader.
+// renderChecklist draws the pane that explains why the leader was elected or why none exists.
 func (v view) renderChecklist(lines []string, w, h int) []string {
 	title, role := "why is there no leader?", style.Bad
 	if v.s.Tree.Foreign {
@@ -209,8 +207,7 @@ func (v view) renderChecklist(lines []string, w, h int) []string {
 	return component.Box{Title: v.paintTitle(title), Alarm: role}.Render(v.t, lines, w, h)
 }
 
-// checklistLines returns the predicted next leader and the election checklist, for a pane that is w
-// cells wide.
+// checklistLines returns the predicted next leader and the election checklist, wrapped to w cells.
 func (v view) checklistLines(w int) (out []string) {
 	text, bad := v.s.NextLeader()
 	role := style.Accent
@@ -342,7 +339,7 @@ func (v view) renderServers(w, h int) []string {
 	tb := component.Table{Columns: []component.Column{{Title: "SERVER"}, {Title: "MODE", Width: 12}, {Title: "CONN", Width: 4, Right: true}, {Title: "ZNODES", Width: 6, Right: true},
 		{Title: "LATENCY", Width: 7, Right: true}}, Cursor: -1}
 	host, title := "", v.paintTitle("zookeeper servers")
-	if w < 60 { // omit the shared host, so that the ports stay visible
+	if w < 60 { // omit the common host name, so that the ports stay visible
 		host = sharedHost(v.s.Servers)
 	}
 	if host != "" {
@@ -374,8 +371,8 @@ func (v view) renderServers(w, h int) []string {
 	return component.Box{Title: title}.Render(v.t, lines, w, h)
 }
 
-// sharedHost returns the host that all servers share. It returns "" for different hosts, an IPv6
-// address or fewer than two servers.
+// sharedHost returns the host name that all servers have in common. It returns "" if the hosts
+// differ, if the host is an IPv6 address, or if there are fewer than two servers.
 func sharedHost(servers []data.ZKServer) string {
 	shared := ""
 	for i, z := range servers {

@@ -62,7 +62,7 @@ func Chart(f page.Frame, r failover.Run, w, h int) []string {
 
 type view struct {
 	page.Frame
-	embedded bool // the chart is drawn on another screen, so it does not have the focus
+	embedded bool // the chart is embedded in another screen and is never focused
 	t        style.Theme
 	s        *data.Snapshot
 	r        failover.Run

@@ -12,8 +12,7 @@ import (
 	"baton/tui/style"
 )
 
-// catalogOf returns the table of contents. Without a course, it lists the built-in lessons as
-// unavailable.
+// catalogOf returns the list of lessons. If the console cannot run lessons, all are unavailable.
 func catalogOf(l *data.Lesson) []lesson.CatalogEntry {
 	if l != nil && len(l.Book) > 0 {
 		return l.Book
@@ -25,7 +24,7 @@ func catalogOf(l *data.Lesson) []lesson.CatalogEntry {
 	return out
 }
 
-// nextLesson returns the first available lesson after the current one that has not been passed.
+// nextLesson returns the next available lesson that the user has not passed yet.
 func nextLesson(l *data.Lesson) (lesson.CatalogEntry, bool) {
 	from := 1 + slices.IndexFunc(l.Book, func(e lesson.CatalogEntry) bool { return e.Name == l.Name })
 	for i := range l.Book {
@@ -36,8 +35,8 @@ func nextLesson(l *data.Lesson) (lesson.CatalogEntry, bool) {
 	return lesson.CatalogEntry{}, false
 }
 
-// selectedRow returns the index of the selected lesson. It defaults to the first available lesson
-// that has not been passed.
+// selectedRow returns the index of the selected lesson. The default is the first available lesson
+// that the user has not passed yet.
 func (p *Page) selectedRow(all []lesson.CatalogEntry) int {
 	if p.cursorMoved {
 		return min(p.cursor.At, len(all)-1)
@@ -45,7 +44,7 @@ func (p *Page) selectedRow(all []lesson.CatalogEntry) int {
 	return max(0, slices.IndexFunc(all, func(e lesson.CatalogEntry) bool { return !e.Passed && e.Why == "" }))
 }
 
-// visibleRows returns how many of n lessons fit above the description of the selected lesson.
+// visibleRows returns the number of lessons that fit above the description text.
 func (p *Page) visibleRows(f page.Frame, n int) int {
 	about := 4
 	if f.Snap.SSH != nil {
@@ -67,7 +66,7 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 	show := p.visibleRows(f, len(all))
 	from := component.Scroll(at, show, len(all))
 	var lines []string
-	whole := f.W >= title+60 // true if the selected row shows its whole description
+	whole := f.W >= title+60 // the row is wide enough for the whole description
 	for i := from; i < min(len(all), from+show); i++ {
 		e := all[i]
 		mark, role := t.Paint(style.Dim, t.Glyphs.Pending), style.Text

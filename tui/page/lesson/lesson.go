@@ -27,7 +27,7 @@ var explanation = dialog.Explanation{Title: "lesson",
 	Text:  "Each step describes a situation and asks you to predict the result. The step then runs an action on the live cluster and checks the outcome.",
 	Terms: []string{"quorum", "confirmed", "in doubt"}}
 
-// Time limits for the action of a step, and for preparing the cluster for a lesson.
+// Timeouts for a step's action and for preparing the cluster for a lesson.
 const (
 	actionTimeout = 20 * time.Second
 	startTimeout  = time.Minute
@@ -142,9 +142,9 @@ func (p *Page) advanceLesson() tea.Cmd {
 	return p.ctx.Async(actionTimeout, func(ctx context.Context) tea.Msg { return doneMsg{err: teacher.Act(ctx)} })
 }
 
-// lessonToStart returns the name of the lesson that the enter key starts. It is the selected lesson
-// in the table of contents, a failed lesson, or the successor of a finished one. It returns ""
-// during a lesson.
+// lessonToStart returns the lesson that the enter key starts, or "" during a lesson. In the table
+// of contents, enter starts the selected lesson. It also restarts a failed lesson, and starts the
+// next lesson after a finished one.
 func (p *Page) lessonToStart(s *data.Snapshot) string {
 	l := s.Lesson
 	switch {

@@ -28,15 +28,15 @@ func (p *textBuilder) addParagraph(role style.Role, text string) {
 	p.lines = append(p.lines, component.Paragraph(p.t, role, "", text, p.w)...)
 }
 
-// addItem appends wrapped text with a leading mark and a hanging indent.
+// addItem appends a list item with a bullet symbol and a hanging indent.
 func (p *textBuilder) addItem(mark string, role style.Role, text string) {
 	p.lines = append(p.lines, component.PaintedHang(p.t, role, mark+" ", text, p.w)...)
 }
 
 func (p *textBuilder) addBlankLine() { p.lines = append(p.lines, "") }
 
-// stepLines returns the text of the current step or of the end of the lesson. It omits optional
-// parts that do not fit into h rows.
+// stepLines returns the text of the current step, or the summary of a finished lesson. It omits
+// optional parts that do not fit into h rows.
 func (v view) stepLines(w, h int) []string {
 	p := &textBuilder{view: v, w: w}
 	if v.l.Failed != "" {
@@ -92,7 +92,7 @@ func (p *textBuilder) addEnterHint(what string) {
 	p.addItem(p.t.Paint(style.Focus, p.t.Glyphs.Cursor)+" "+p.t.Paint(style.Strong, "enter"), style.Text, what)
 }
 
-// addSummary appends the end of a lesson, with the next lesson and the explanations of all steps.
+// addSummary appends the lesson summary: the next lesson and the explanation of each step.
 func (p *textBuilder) addSummary(h int) {
 	p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Lesson complete. All checks passed.")
 	p.addBlankLine()

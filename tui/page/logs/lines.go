@@ -22,7 +22,7 @@ type line struct {
 	separator bool
 }
 
-// lineCache holds the merged lines, and identifies the snapshot that they were built from.
+// lineCache caches the merged log lines of one snapshot.
 type lineCache struct {
 	first        *data.LogLine
 	logs, events uint64
@@ -30,8 +30,7 @@ type lineCache struct {
 	lines        []line
 }
 
-// allLines returns the log lines, events and separators sorted by time. It reuses the result until
-// one of them changes.
+// allLines returns the log lines, events and separators, sorted by time. The result is cached.
 func (p *Page) allLines(s *data.Snapshot) []line {
 	now := lineCache{logs: s.LogsTotal, events: s.EventsTotal}
 	if len(s.Logs) > 0 {
@@ -101,8 +100,8 @@ func (p *Page) matchesText(l line) bool {
 	return p.filter != "" && !l.separator && strings.Contains(strings.ToLower(l.source+" "+l.text), strings.ToLower(p.filter))
 }
 
-// visibleLines returns the lines that pass the filters, up to the paused position, and the number
-// of lines filtered out.
+// visibleLines returns the lines that pass the filters and the number of hidden lines. While the
+// view is paused, it omits newer lines.
 func (p *Page) visibleLines(s *data.Snapshot) (lines []line, hidden int) {
 	for _, l := range p.allLines(s) {
 		if p.paused && (l.at.After(p.pausedAt) || l.at.Equal(p.pausedAt) && l.seq > p.pausedSeq) {
@@ -117,7 +116,7 @@ func (p *Page) visibleLines(s *data.Snapshot) (lines []line, hidden int) {
 	return lines, hidden
 }
 
-// filteredLines returns all lines that pass the filters, including those after the paused position.
+// filteredLines is like visibleLines, but includes lines that arrived during a pause.
 func (p *Page) filteredLines(s *data.Snapshot) []line {
 	return slices.DeleteFunc(slices.Clone(p.allLines(s)), func(l line) bool { return !p.passesFilters(l) })
 }

@@ -29,15 +29,15 @@ var explanation = dialog.Explanation{Title: "logs",
 // Page is the model of the log screen.
 type Page struct {
 	ctx         *page.Context
-	minLevel    int    // index into levels of the lowest level shown
+	minLevel    int    // lowest log level shown, as an index into levels
 	logSource   string // selected log source; empty shows all
 	filter      string
 	wrap        bool
 	showDetails bool // show the details of the selected node
-	showContext bool // show matches among the other lines instead of filtering
+	showContext bool // highlight matches instead of hiding the other lines
 	cache       lineCache
 
-	paused       bool      // the view does not follow new lines
+	paused       bool      // automatic scrolling to new lines is off
 	pausedAt     time.Time // time of the last visible line while paused
 	pausedSeq    uint64    // sequence number of the last visible line while paused
 	totalAtPause uint64    // total number of lines at the start of the pause
@@ -120,7 +120,7 @@ func (p *Page) findMatch(step int, f page.Frame) bool {
 	lines, _ := p.visibleLines(f.Snap)
 	all := p.filteredLines(f.Snap)
 	at, n := len(lines)-1, len(all)
-	if !p.paused { // while following, start at the newest line
+	if !p.paused { // start the search at the newest line
 		at, step = n, -1
 	}
 	for range n {
@@ -133,8 +133,8 @@ func (p *Page) findMatch(step int, f page.Frame) bool {
 	return false
 }
 
-// moveCursor scrolls the log or selects a source. Scrolling up pauses the view, and scrolling to
-// the end follows new lines again.
+// moveCursor scrolls the log or selects a source. Scrolling up pauses automatic scrolling, and
+// reaching the end resumes it.
 func (p *Page) moveCursor(move page.MoveMsg, f page.Frame) {
 	switch move {
 	case page.Up:
@@ -167,7 +167,7 @@ func (p *Page) scrollBy(step int, f page.Frame) {
 	}
 	at = max(min(at+step, len(passing)-1), min(len(passing)-1, f.H-3))
 	if len(passing) == 0 || at >= len(passing)-1 && step > 0 {
-		return // reaching the end resumes following
+		return // resume automatic scrolling at the end of the log
 	}
 	p.pauseAt(passing[max(0, at)], f.Snap, wasPaused)
 }
@@ -179,8 +179,7 @@ func (p *Page) pauseAt(l line, s *data.Snapshot, wasPaused bool) {
 	}
 }
 
-// listSources returns the sorted names of all log sources. The first is "", which selects all
-// sources.
+// listSources returns the sorted names of the log sources, preceded by "" for all sources.
 func (p *Page) listSources(s *data.Snapshot) []string {
 	out := []string{""}
 	for _, l := range p.allLines(s) {

@@ -20,7 +20,7 @@ func (p *Page) render(f page.Frame) []string {
 		f.H -= len(head)
 	}
 	lines, hidden := p.visibleLines(f.Snap)
-	if p.showContext && p.paused { // center the match vertically
+	if p.showContext && p.paused { // center the matching line vertically
 		rest := p.filteredLines(f.Snap)[len(lines):]
 		lines = slices.Concat(lines, rest[:min(len(rest), f.H/2)])
 	}

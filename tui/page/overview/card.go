@@ -38,7 +38,6 @@ func (v view) renderCard(i, w, h int) []string {
 	return box.Render(v.t, lines, w, h)
 }
 
-// stateLine returns the first line of a card, with the node's state on the left.
 func (v view) stateLine(n *data.Node, right string, w int) string {
 	g, role := page.StateStyle(v.t, n.State)
 	left := v.t.Paint(role, g) + " " + v.t.Paint(style.Strong, v.t.Paint(role, n.State.Label()))
@@ -62,7 +61,7 @@ func (v view) stateLine(n *data.Node, right string, w int) string {
 	return component.FitSpread(w, [2]string{left, v.t.Paint(style.Dim, right)}, [2]string{left, ""})
 }
 
-// staleMark returns the age of the node's status if it is stale, and "" otherwise.
+// staleMark returns a warning with the age of the node's status, or "" if the status is current.
 func (v view) staleMark(n *data.Node) string {
 	if n.Fresh != data.Stale || n.State == data.StateDown || n.State == data.StatePaused {
 		return ""
@@ -175,8 +174,7 @@ func (v view) positionLine(n *data.Node, w int) string {
 	return component.FitSpread(w, [2]string{"position " + pos, right}, [2]string{"pos " + pos, right}, [2]string{pos, right})
 }
 
-// formatPosition returns the end of the node's log. A trailing question mark means that it is
-// stale.
+// formatPosition formats the node's last log position. It appends "?" if the value is stale.
 func (v view) formatPosition(n *data.Node) string {
 	if n.SeenAt.IsZero() {
 		return "–"
@@ -188,7 +186,8 @@ func (v view) formatPosition(n *data.Node) string {
 	return pos
 }
 
-// syncBar draws a follower's catch-up progress, or else the share of the leader's log that it has.
+// syncBar draws a progress bar for a follower. The bar shows the catch-up progress, or otherwise
+// the follower's log position relative to the leader's.
 func (v view) syncBar(n *data.Node, w int) string {
 	if f := n.Follower; f != nil && f.CatchUp != nil && f.CatchUp.To > f.CatchUp.From {
 		c := f.CatchUp
@@ -227,7 +226,7 @@ func (v view) linkLine(n *data.Node, w int) string {
 	return component.Spread("link "+v.t.Glyphs.Left+" "+l.Leader+" "+v.t.Paint(style.Good, "ok"), rtt, w)
 }
 
-// reasonLines is like reasonLine, but wraps the node's status reason to at most room lines.
+// reasonLines is like reasonLine, but wraps the text to a limited number of lines.
 func (v view) reasonLines(n *data.Node, w, room int) (out []string) {
 	if n.Status.Reason == "" {
 		return []string{v.reasonLine(n, w)}
@@ -238,7 +237,7 @@ func (v view) reasonLines(n *data.Node, w, room int) (out []string) {
 	return out
 }
 
-// wrapLimited wraps text to at most room lines and truncates the last one.
+// wrapLimited wraps text to a limited number of lines and truncates the last line.
 func (v view) wrapLimited(text string, w, room int) []string {
 	lines := component.Wrap(text, w)
 	if len(lines) > room {
@@ -247,7 +246,7 @@ func (v view) wrapLimited(text string, w, room int) []string {
 	return lines
 }
 
-// reasonLine returns the node's status reason, or a description derived from its state.
+// reasonLine returns the explanation that the node reports for its state, or a default text.
 func (v view) reasonLine(n *data.Node, w int) string {
 	st := n.Status
 	switch {

@@ -28,7 +28,7 @@ func (v view) eventsPane(w, h int) []string {
 // activeWarnings returns the warnings that currently apply to the cluster, or "" if there are none.
 func (v view) activeWarnings() string {
 	var list []string
-	if v.s.Health == data.HealthDegraded && !v.tall { // the tall layout shows this in the ZooKeeper pane
+	if v.s.Health == data.HealthDegraded && !v.tall { // the tall layout shows this warning in the ZooKeeper pane
 		list = append(list, v.s.DegradedReason)
 	}
 	for i := range v.s.Nodes {

@@ -43,7 +43,7 @@ func (v view) lagPane(w, h int) []string {
 	return box.Render(v.t, append(lines, tail...), w, h)
 }
 
-// lagRows draws the lag of one follower as a chart, in bytes, in seconds and as a trend.
+// lagRows draws a chart of one follower's lag, with the current value and the trend.
 func (v view) lagRows(n *data.Node, w, rows int) []string {
 	name := component.Pad(n.ID, max(2, min(10, v.longestNode())))
 	recent := lastOf(n.Lag, sparkSpan)

@@ -6,13 +6,13 @@ import (
 	"baton/tui/page"
 )
 
-// Layout breakpoints, in cells of the screen's body.
+// Widths at which the layout changes, in terminal cells.
 const (
-	fullWidth  = 132 // minimum width for the failover pane beside the queues
+	fullWidth  = 132 // minimum width for showing the failover and queue panes side by side
 	fullHeight = 34
 	minWidth   = 80
 	minHeight  = 22
-	cardWidth  = 24 // minimum width of a node card; narrower nodes become a table
+	cardWidth  = 24 // minimum width of a node card; a table is used if the cards do not fit
 )
 
 // layout holds the sizes of the panes, in cells.
@@ -25,7 +25,7 @@ type layout struct {
 	cards, middle, ledger, queues, events int // pane heights, including borders
 	cardCols                              []int
 	treeWidth, queueWidth                 int
-	queueRows, eventRows                  int // visible rows inside these panes
+	queueRows, eventRows                  int // visible rows in the queue and event panes
 }
 
 func layoutOf(f page.Frame) layout {

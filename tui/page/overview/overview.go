@@ -15,7 +15,7 @@ import (
 	"baton/tui/page/queuelist"
 )
 
-// The panes that can have the focus.
+// Kinds of focusable panes.
 const (
 	paneNode = iota
 	paneTree
@@ -54,7 +54,7 @@ type Page struct {
 	focusedPane int // kind of the focused pane
 	node        int // index of the focused node card
 	eventScroll int // number of events scrolled back from the newest
-	// focusSet is true once the user or the first leader has determined the focused card.
+	// focusSet is true after the user has selected a card or the first leader has been focused.
 	focusSet bool
 	forecastCache
 }
@@ -140,7 +140,7 @@ func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
 			p.moveEvents(move, f)
 			return
 		}
-		p.focusedPane = paneQueues // panes without rows pass vertical movement to the queue list
+		p.focusedPane = paneQueues // up and down scroll the queue list if the focused pane has no rows
 		p.queues.Move(move, f.Snap, max(1, layoutOf(f).queueRows))
 	}
 }

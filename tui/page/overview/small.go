@@ -7,8 +7,7 @@ import (
 	"baton/tui/style"
 )
 
-// renderSmall draws the layout for small terminals, with all nodes on one line and the focused pane
-// below.
+// renderSmall draws the layout for small terminals: one line of nodes and the focused pane.
 func (p *Page) renderSmall(f page.Frame, l layout) []string {
 	v := view{Page: p, Frame: f, layout: l, t: f.Theme, s: f.Snap}
 	out := []string{v.nodesLine(f.W)}

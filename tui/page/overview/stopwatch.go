@@ -17,8 +17,7 @@ import (
 // resultDuration is how long the overview shows a completed failover.
 const resultDuration = 8 * time.Second
 
-// displayedFailover returns the failover in progress, or one that ended within resultDuration. It
-// returns nil if there is neither.
+// displayedFailover returns the failover that is in progress or has just ended, or nil.
 func displayedFailover(f page.Frame) *failover.Run {
 	if r := f.Snap.ActiveFailover(); r != nil {
 		return r
@@ -32,12 +31,12 @@ func displayedFailover(f page.Frame) *failover.Run {
 // phase is one phase of a failover.
 type phase struct {
 	name    string
-	at      time.Duration // end of the phase relative to the fault, or -1 if not reached
+	at      time.Duration // time from the fault to the end of the phase; -1 until the phase ends
 	took    time.Duration
 	running bool
 }
 
-// phasesOf returns the phases of a failover with their durations at time now.
+// phasesOf returns the phases of a failover with their current durations.
 func phasesOf(r *failover.Run, now time.Time) []phase {
 	var out []phase
 	before := time.Duration(0)
@@ -209,8 +208,7 @@ func (v view) waterfallRows(r *failover.Run, st []phase, w int) []string {
 	return lines
 }
 
-// describePhase returns the outcome of a completed phase, or the condition that ends the phase in
-// progress.
+// describePhase returns the result of a completed phase, or what a running phase is waiting for.
 func (v view) describePhase(r *failover.Run, s phase, i int) string {
 	switch {
 	case s.at >= 0:
@@ -261,8 +259,7 @@ func (v view) outcomeLine(r *failover.Run, w int) string {
 	return component.FitSpread(w, [2]string{left + "   " + doubt, lost}, [2]string{left, lost}, [2]string{leaders, lost})
 }
 
-// medianText returns the median duration of all finished failovers, or "" if there are fewer than
-// two.
+// medianText formats the median failover duration. It returns "" until two failovers have finished.
 func (v view) medianText() string {
 	all := v.sortedOutages()
 	if len(all) < 2 {

@@ -39,7 +39,7 @@ func Golden(t *testing.T, path, got string) {
 	require.Equal(t, string(want), got, "%s differs; review the change, then run with -update", path)
 }
 
-// Key returns the message for a key name as returned by tea.KeyMsg.String. Other text becomes runes.
+// Key converts a key name, such as "enter", to a key message. Other strings become typed text.
 func Key(name string) tea.KeyMsg {
 	if name == " " {
 		return tea.KeyMsg{Type: tea.KeySpace, Runes: []rune(name)}
@@ -52,8 +52,8 @@ func Key(name string) tea.KeyMsg {
 	return tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune(name)}
 }
 
-// Settle passes msg to update and runs the resulting commands, and their successors, until only timers
-// remain. It discards the timers. It reports whether a command asked the program to quit.
+// Settle calls the update function with msg and runs all resulting commands recursively, except
+// timers. It reports whether a command asked the program to quit.
 func Settle(t *testing.T, update func(tea.Msg) tea.Cmd, msg tea.Msg) (quit bool) {
 	t.Helper()
 	synctest.Test(t, func(*testing.T) {
@@ -74,7 +74,7 @@ func Settle(t *testing.T, update func(tea.Msg) tea.Cmd, msg tea.Msg) (quit bool)
 				}
 			}
 		}
-		time.Sleep(time.Hour) // fake time; lets the timer goroutines exit
+		time.Sleep(time.Hour) // advance the fake clock so that the timer goroutines exit
 	})
 	return quit
 }
@@ -87,8 +87,8 @@ type Driver struct {
 	Context *page.Context
 }
 
-// New starts the screen with a plain theme and the named state of [tuitest.States]. The terminal has
-// w by h cells, of which the body gets all but two rows. A state that is not launched is read-only.
+// New starts a screen in a terminal of w by h cells, with the named snapshot from [tuitest.States].
+// Two rows are reserved for the header and footer. The screen is read-only for an attached cluster.
 func New(t *testing.T, screen page.Screen, state string, w, h int) *Driver {
 	t.Helper()
 	snap := tuitest.MustState(state)
@@ -104,8 +104,8 @@ func New(t *testing.T, screen page.Screen, state string, w, h int) *Driver {
 	return d.Send(tea.BatchMsg{d.page.Init()}, page.SnapshotMsg{})
 }
 
-// Send delivers each message and settles its commands. A string is a key name, which must belong to
-// an open dialog or to the screen's key map.
+// Send delivers each message and runs the resulting commands. A string is sent as a key press, and
+// must be handled by an open dialog or by the screen's key map.
 func (d *Driver) Send(msgs ...tea.Msg) *Driver {
 	d.t.Helper()
 	for _, msg := range msgs {

@@ -16,13 +16,13 @@ import (
 	"baton/tui/page"
 )
 
-// Limits of the prompts, in characters.
+// Maximum input lengths of the prompts, in characters.
 const (
 	maxInputLength   = 1000
 	maxPublishLength = 4096
 )
 
-// resultMsg applies the result of a request. Page.Update calls it on the Bubble Tea goroutine.
+// resultMsg is a callback that applies a request's result. It runs on the Bubble Tea goroutine.
 type resultMsg func() tea.Cmd
 
 // startRequest returns a command that calls f with the request timeout.
@@ -31,8 +31,8 @@ func (p *Page) startRequest(f func(context.Context, page.Queues) resultMsg) tea.
 	return p.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg { return f(ctx, queues) })
 }
 
-// startChange closes all dialogs and runs change in a command. It then shows the returned text or
-// error, and reloads the open queue.
+// startChange closes all dialogs and runs a queue operation in the background. It then shows the
+// result and reloads the open queue.
 func (p *Page) startChange(change func(context.Context, page.Queues) (string, error)) tea.Cmd {
 	p.ctx.Dialogs.Clear()
 	return tea.Batch(p.ctx.Status.Info("waiting for the leader"+p.ctx.Theme.Glyphs.Ellipsis), p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {

@@ -19,7 +19,7 @@ import (
 // clientsDialog lists client connections, sorted by their number of unacknowledged messages.
 type clientsDialog struct {
 	owner       *Page
-	queue       string // queue whose consumers are listed; empty lists all clients
+	queue       string // lists only the consumers of this queue; empty means all clients
 	list        []adminapi.Connection
 	err         error
 	loading     bool
@@ -93,7 +93,7 @@ func (d *clientsDialog) promptDisconnect(c adminapi.Connection) tea.Cmd {
 			cmd := p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
 				return "disconnected " + clientName(c), q.Disconnect(ctx, c.ID, blockFor)
 			})
-			p.ctx.Dialogs.Push(d) // startChange closed the list
+			p.ctx.Dialogs.Push(d) // reopen the client list, which startChange closed
 			return cmd
 		}})
 }
@@ -102,8 +102,7 @@ func clientName(c adminapi.Connection) string {
 	return component.Clean(cmp.Or(c.DisplayName(), c.Address))
 }
 
-// renderPlaceholder draws a list dialog that has no rows. It shows a pending request, an error or the
-// text empty.
+// renderPlaceholder draws a list dialog without rows: a loading notice, an error or a default text.
 func renderPlaceholder(a dialog.Area, box component.Box, w int, loading bool, err error, empty string) []string {
 	t := a.Theme
 	lines := []string{"", t.Paint(style.Dim, "  "+empty), ""}

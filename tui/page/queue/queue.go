@@ -33,7 +33,7 @@ var explanation = dialog.Explanation{Title: "queue",
 	Terms: []string{"unacked", "redelivered", "dead letter", "position"}}
 
 const (
-	// requestTimeout limits one request to the leader.
+	// requestTimeout is the timeout for each request to the leader.
 	requestTimeout = 30 * time.Second
 	// refreshInterval is the minimum time between automatic reloads of messages or clients.
 	refreshInterval = 2 * time.Second
@@ -51,11 +51,11 @@ type Page struct {
 type browser struct {
 	name       string
 	search     string   // text to search for, or "=" followed by a selector
-	pageStarts []string // browse cursor of each page up to the current one
+	pageStarts []string // pagination cursors of the previous pages and the current page
 
 	loading  bool     // a browse request is pending
-	waiting  bool     // the user triggered the pending request, so the title shows it
-	counters counters // counters of the queue at the time of the last request
+	waiting  bool     // the title shows "loading" because the user started the request
+	counters counters // queue statistics at the time of the last request
 
 	result    adminapi.Page
 	schedules adminapi.SchedulePage // scheduled messages for this queue
@@ -63,11 +63,11 @@ type browser struct {
 	loadedAt  time.Time // snapshot time at which the last result arrived
 
 	cursor page.Cursor
-	marked map[string]bool // refs of the marked messages
+	marked map[string]bool // set of marked messages, keyed by message reference
 	scroll int             // first visible line of the selected message
 }
 
-// counters are the queue statistics that change whenever its messages do.
+// counters holds the queue statistics that reveal whether the queue's contents have changed.
 type counters struct {
 	enqueued, acked, depth uint64
 	pending                int
@@ -168,8 +168,8 @@ func (p *Page) messageKeys() keymap.Map {
 	}
 }
 
-// menuRow returns an action menu row for the binding of key. The row acts only on a queue that the
-// user can see. If no queue is visible, it shows the list of queues instead.
+// menuRow converts the binding for a key to an action menu row. If no queue is open on screen, the
+// row shows the queue list instead of running the action.
 func (p *Page) menuRow(keys keymap.Map, key, label, help string) keymap.Binding {
 	b, _ := keys.Find(key)
 	b.Scope, b.Label, b.Help, b.Detail = keymap.Menu, label, help, b.Help
@@ -227,7 +227,8 @@ func (p *Page) loadMessages(byUser bool) tea.Cmd {
 	})
 }
 
-// reloadIfStale reloads the open client list periodically, and the visible queue if its counters changed.
+// reloadIfStale periodically reloads the client list. It also reloads the open queue after a
+// change.
 func (p *Page) reloadIfStale() tea.Cmd {
 	live := p.ctx.Live
 	var cmds []tea.Cmd
@@ -274,7 +275,7 @@ func (p *Page) previousPage() tea.Cmd {
 	return p.turnToPage(p.pageStarts[:len(p.pageStarts)-1])
 }
 
-// turnToPage loads the page that begins at the last of starts.
+// turnToPage replaces the stack of pagination cursors and loads the page for the last cursor.
 func (p *Page) turnToPage(starts []string) tea.Cmd {
 	p.pageStarts, p.cursor = starts, page.Cursor{}
 	return p.loadMessages(true)
@@ -310,7 +311,7 @@ func (p *Page) selectedMessage() (adminapi.Message, bool) {
 	return p.result.Messages[max(0, min(p.cursor.At, len(p.result.Messages)-1))], true
 }
 
-// selectedRefs returns the refs of the marked messages, or of the selected message if none is marked.
+// selectedRefs returns the references of the marked messages. It defaults to the selected message.
 func (p *Page) selectedRefs() []string {
 	if len(p.marked) > 0 {
 		return slices.Sorted(maps.Keys(p.marked))
@@ -321,7 +322,7 @@ func (p *Page) selectedRefs() []string {
 	return nil
 }
 
-// selectedBody returns the loaded part of the selected message's body in the displayed format.
+// selectedBody returns the selected message's body as displayed. The body may be truncated.
 func (p *Page) selectedBody() (description, text string) {
 	m, ok := p.selectedMessage()
 	if !ok {

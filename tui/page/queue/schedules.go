@@ -17,7 +17,7 @@ import (
 // schedulesDialog lists scheduled messages in order of their next delivery.
 type schedulesDialog struct {
 	owner   *Page
-	queue   string // queue whose scheduled messages are listed; empty lists all of them
+	queue   string // lists only the messages scheduled for this queue; empty means all destinations
 	page    adminapi.SchedulePage
 	err     error
 	loading bool

@@ -83,8 +83,7 @@ func (v view) pausedText(q *data.QueueRow) string {
 	return v.t.Paint(style.Warn, "   "+v.t.Glyphs.Paused+" paused") + v.t.Paint(style.Dim, "  Z resume")
 }
 
-// scheduledText returns the number of scheduled messages for the queue and the time of the next
-// one.
+// scheduledText returns the queue's number of scheduled messages and the next delivery time.
 func (v view) scheduledText() string {
 	n := len(v.schedules.Schedules)
 	if n == 0 {
@@ -185,8 +184,7 @@ func (v view) renderMessage(w, h int) []string {
 	return box.Render(v.t, lines[min(v.scroll, over):], w, h)
 }
 
-// replicationLines shows the message's log position, whether it is committed, and which nodes have
-// it on disk.
+// replicationLines shows a message's log position, its commit state and the nodes that store it.
 func (v view) replicationLines(m adminapi.Message) []string {
 	position := v.t.Paint(style.Dim, "log position ") + component.Grouped(m.Position)
 	if l := v.s.LeaderNode(); l != nil && l.Status.Positions.Commit > m.Position {

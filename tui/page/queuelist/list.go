@@ -70,7 +70,7 @@ func (l *List) Selected(s *data.Snapshot) string {
 	return l.queueAt(s, l.cursorRow(s))
 }
 
-// Move moves the cursor. The list shows visible rows at a time.
+// Move moves the cursor. The visible argument is the number of rows per page.
 func (l *List) Move(move page.MoveMsg, s *data.Snapshot, visible int) {
 	l.refreshRows(s)
 	l.cursor.At = l.cursorRow(s)
@@ -139,7 +139,7 @@ func (l *List) refreshRows(s *data.Snapshot) {
 	if r.of == of && r.all == len(s.Queues) && r.order == l.order && r.reversed == l.reversed && r.filter == l.filter {
 		return
 	}
-	var before []row // starting from the previous order makes sorting faster
+	var before []row // reuse the previous order, because nearly sorted input sorts faster
 	if r.all == len(s.Queues) && r.order == l.order && r.reversed == l.reversed && r.filter == "" && l.filter == "" {
 		before = r.shown
 	}
@@ -155,7 +155,7 @@ func (l *List) refreshRows(s *data.Snapshot) {
 			continue
 		}
 		r.longest = max(r.longest, len(q.Name))
-		x := row{key: float64(i), at: int32(i)} // Snapshot.Queues is sorted by name, so the index is the name's key
+		x := row{key: float64(i), at: int32(i)} // Snapshot.Queues is sorted by name, so sorting by index sorts by name
 		if key != nil {
 			x.key = -key(q)
 		}

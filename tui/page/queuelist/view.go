@@ -17,7 +17,7 @@ import (
 type column struct {
 	title      string
 	word       string
-	orderWords [2]string // words for the default and the reversed order
+	orderWords [2]string // labels for the default and the reversed order, such as "oldest" and "newest"
 	width      int
 	key        func(*data.QueueRow) float64 // sort key, highest first; nil sorts by name
 	text       func(*data.QueueRow) string
@@ -42,7 +42,7 @@ var columns = []column{
 	{title: "BYTES", word: "bytes", orderWords: highestAndLowest, width: 8, showStale: true, key: func(q *data.QueueRow) float64 { return float64(q.Bytes) }, text: func(q *data.QueueRow) string { return component.Bytes(float64(q.Bytes)) }},
 }
 
-// columnPriority lists the columns in the order in which they get space.
+// columnPriority lists the columns by importance. Narrow terminals omit the last ones.
 var columnPriority = []int{byDepth, 2, 3, 4, trend, 6, 5, 7}
 
 const (
@@ -88,7 +88,7 @@ func (l *List) visibleColumns(w int) []int {
 	return out
 }
 
-// newTable returns a table without rows for w cells, and the indexes of its columns after the name.
+// newTable returns an empty table that is w cells wide, and the indexes of its data columns.
 func (l *List) newTable(t style.Theme, w int) (component.Table, []int) {
 	shown := l.visibleColumns(w)
 	head := func(c int) string {
@@ -172,8 +172,7 @@ func (l *List) titleText(f page.Frame, title string, shown int) string {
 	return out
 }
 
-// footerText returns the key hints, preceded by the reason why the selected queue is blocked or not
-// draining.
+// footerText returns the key hints. If the selected queue is not draining, the reason comes first.
 func (l *List) footerText(f page.Frame, q *data.QueueRow, focus bool, w int) string {
 	t, keys := f.Theme, ""
 	if f.Hints.Filter != "" {
@@ -199,9 +198,9 @@ func (l *List) emptyText(s *data.Snapshot) string {
 	return "no queues; the first send to a queue creates it"
 }
 
-// Click handles a click at (x, y) in a list drawn by [List.Render] with the same arguments. A click
-// on a row selects its queue, and a click on a header sorts by that column. Click reports whether a
-// row was hit.
+// Click handles a mouse click at (x, y) and reports whether it hit a row. Clicking a row selects
+// the queue, and clicking a header sorts by that column. The layout arguments must match those
+// passed to [List.Render].
 func (l *List) Click(x, y int, f page.Frame, w, h int, opts Options) bool {
 	l.refreshRows(f.Snap)
 	box := component.Box{Pad: opts.Pad}

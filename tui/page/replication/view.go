@@ -50,8 +50,7 @@ func (v view) renderPositions(w, h int) []string {
 	return component.Box{Title: title, Focus: true, Footer: v.consistencyText()}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
-// narrowRow drops the commit, applied and message columns if w is below 100 cells, so that the lag
-// stays visible.
+// narrowRow drops the less important columns on terminals narrower than 100 cells.
 func narrowRow[T any](cells []T, w int) []T {
 	if w >= 100 {
 		return cells
@@ -73,7 +72,7 @@ func (v view) nodeRow(n *data.Node) []string {
 	}
 	pos := n.Status.Positions
 	received, flushed := pos.Append, pos.Flush
-	if n.Follower != nil && n.Follower.Connected { // prefer the leader's view, which determines commits
+	if n.Follower != nil && n.Follower.Connected { // prefer the position that the leader reports, because commits depend on it
 		received, flushed = n.Follower.Received, n.Follower.Flushed
 	}
 	mark := ""
@@ -135,7 +134,8 @@ func (v view) renderLagCharts(w, h int) []string {
 	return component.Box{Title: title, Footer: foot}.Render(v.t, lines, w, h)
 }
 
-// renderLagChart draws one follower's lag. The scale reaches at least shared bytes.
+// renderLagChart draws one follower's lag. The shared argument is the minimum y-axis range in
+// bytes.
 func (v view) renderLagChart(n *data.Node, w, h int, shared float64) []string {
 	if h <= 0 {
 		return nil
