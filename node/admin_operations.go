@@ -18,11 +18,11 @@ import (
 	"baton/store/record"
 )
 
-// operator implements [admin.Operator]. Its methods fail unless this node leads.
+// operator implements [admin.Operator]. Its methods fail unless this node is the leader.
 type operator struct{ n *Node }
 
-// requireLeader returns the leadership with its broker and client server. It returns [ErrNotLeader]
-// if this node has no open broker.
+// requireLeader returns the leader's state, broker and client server. It returns [ErrNotLeader] if
+// this node has no open broker.
 func (o operator) requireLeader() (*leadership, *broker.Broker, *connector.Server, error) {
 	l, leader := o.n.state.currentLeadership()
 	if l != nil {
@@ -33,8 +33,8 @@ func (o operator) requireLeader() (*leadership, *broker.Broker, *connector.Serve
 	return nil, nil, nil, o.n.notLeader(leader)
 }
 
-// callBroker calls do with the leader's broker. If changes is true, it also waits until the index
-// reflects the change, so that later reads see it.
+// callBroker passes the leader's broker to the callback. If `changes` is true, it then waits until
+// the index is up to date, so that later reads see the change.
 func callBroker[T any](o operator, changes bool, do func(*broker.Admin) (T, error)) (answer T, err error) {
 	l, b, _, err := o.requireLeader()
 	if err == nil {

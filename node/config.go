@@ -46,7 +46,7 @@ type Config struct {
 	FS       vfs.FS // file system of DataDir; nil means the operating system's
 	Replicas int    // initial cluster size; default 3
 	Sync     string // sync policy; default "quorum_disk"
-	Weight   int    // the higher weight wins a tied election; default 1
+	Weight   int    // election priority; the higher weight wins a tie; default 1
 
 	ZK             []string      // ZooKeeper servers as host:port
 	ZKPath         string        // root znode of the cluster; default DefaultZKPath
@@ -65,8 +65,8 @@ type Config struct {
 	AdvertiseStomp string
 	AdvertiseRepl  string
 	AdvertiseAdmin string
-	// ReplVia maps a node ID to the address to dial instead of that node's published replication
-	// address. It supports address translation and tests.
+	// ReplVia overrides the published replication addresses of other nodes, by node ID. It is used
+	// for address translation and in tests.
 	ReplVia map[string]string
 
 	// TLS is the directory with the node's certificates; empty disables TLS. Plain lists the
@@ -81,8 +81,8 @@ type Config struct {
 	minElectionTimeout time.Duration
 	QuorumTimeout      time.Duration // how long a send waits for a quorum; default 10 s
 	SegmentSize        int64         // size of a log segment in bytes; default 64 MiB
-	// RetainBytes limits the log that a leader retains only for lagging members. The default is 1
-	// GiB.
+	// RetainBytes is the maximum size of old log that a leader keeps for lagging members. The
+	// default is 1 GiB.
 	RetainBytes int64
 	// CompactBytes is the log size above which the leader considers compaction. The default is 8
 	// segments.
@@ -91,13 +91,12 @@ type Config struct {
 	// expires when it reaches any of these limits:
 	//   - its age exceeds DedupWindow (default 10 minutes)
 	//   - there are DedupCount newer IDs (default 1,000,000)
-	//   - DedupBytes of log follow it (default CompactBytes)
-	//
+	//   - the log has grown by DedupBytes since the ID was stored (default CompactBytes)
 	// The log is retained from the oldest unexpired ID onward.
 	DedupWindow time.Duration
 	DedupCount  int64
 	DedupBytes  int64
-	// RetentionInterval is the period of retention, compaction and deduplication expiry. The
+	// RetentionInterval is how often retention, compaction and deduplication expiry run. The
 	// default is 1 s.
 	RetentionInterval time.Duration
 	// ScrubRate is the rate at which the scrubber reads the log, in bytes per second. The default
@@ -110,21 +109,21 @@ type Config struct {
 	// StoreLimit is the total size of all queues, in bytes, at which producers are blocked. Zero
 	// means unlimited.
 	StoreLimit int64
-	// Policies configures queues and topics while this node leads. Like names the broker whose
-	// defaults apply to unset policy fields; see [policy.Like]. Both should be equal on all nodes.
+	// Policies configures queues and topics. Like selects the defaults of another broker, such as
+	// ActiveMQ; see [policy.Like]. Both should be equal on all nodes.
 	Policies policy.Table
 	Like     string
 	// CronTimeZone is the time zone of cron schedules that are created while this node leads. The
 	// default is UTC. It should be equal on all nodes.
 	CronTimeZone string
 
-	// Watchdog makes a leader run this program again as a watchdog child process. The program's
-	// main function must call [RunWatchdogProcess].
+	// Watchdog makes a leader start a copy of this program as a watchdog child process. The
+	// program's main function must call [RunWatchdogProcess].
 	Watchdog bool
 
 	Version string // program version, reported in the status
-	// Logger must not block when its output is slow. LogDropped, if not nil, returns the number of
-	// lines that the logger has dropped for that reason.
+	// Logger must drop lines instead of blocking when its output is slow. LogDropped, if not nil,
+	// returns the number of dropped lines.
 	Logger     *slog.Logger
 	LogDropped func() uint64
 	// Log, if not nil, holds the most recent log lines for GET /v1/log.
@@ -161,8 +160,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// destinationPolicies returns the policies with the defaults of c.Like filled in. It panics if c is
-// invalid.
+// destinationPolicies returns the policies, with unset fields taken from the defaults that
+// Config.Like selects. It panics if the configuration is invalid.
 func (c Config) destinationPolicies() policy.Table {
 	otherwise, err := policy.Like(c.Like)
 	if err != nil {
@@ -236,8 +235,8 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// CheckConfig returns the [ErrConfig] that [Start] would return for the options and files of cfg.
-// It does not use the network or the data directory.
+// CheckConfig validates the options and the files that they name, as [Start] does. Errors match
+// [ErrConfig]. It does not use the network or the data directory.
 func CheckConfig(cfg Config) error {
 	cfg = cfg.withDefaults()
 	if err := cfg.Validate(); err != nil {

@@ -24,9 +24,9 @@ func (c Config) settingsDigest() string {
 			l.Server.MaxSubscriptions, c.StoreLimit, c.DedupWindow, c.DedupCount), digest(slow), cmp.Or(c.CronTimeZone, "UTC"))
 }
 
-// splitRules formats the rules without their slow-subscriber sections, and returns those sections
-// separately. Earlier versions lack them. The digest of the rules must not change, or a rolling
-// upgrade would report different settings.
+// splitRules formats the destination rules and their slow-subscriber policies separately. Earlier
+// versions have no slow-subscriber policies. Including these in the digest of the rules would cause
+// a false settings mismatch during a rolling upgrade.
 func splitRules(t policy.Table) (rules string, slow []policy.SlowSubscriber) {
 	rules = fmt.Sprintf("%+v", t)
 	for _, r := range t {

@@ -29,9 +29,8 @@ const (
 	budgetMin       = 32 << 20
 )
 
-// Within scales the memory budgets down for a node that has the given memory in bytes. Zero means
-// unknown and changes nothing. No budget falls below 32 MiB, which holds two bodies of the default
-// maximum size.
+// Within scales the memory limits down to fit a node's memory size, given in bytes. A size of zero
+// changes nothing. No limit falls below 32 MiB, which is twice the default maximum body size.
 func (l Limits) Within(memory int64) Limits {
 	if memory <= 0 || memory >= referenceMemory {
 		return l

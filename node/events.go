@@ -38,8 +38,8 @@ func (f *repeatFilter) allow(key string) bool {
 	return true
 }
 
-// reportRefusedPeer emits an event for a failed replication handshake, so that the reason is visible
-// on both nodes. It runs on a goroutine of the replication server.
+// reportRefusedPeer emits an event for a failed replication handshake, so that both nodes show the
+// reason. The replication server calls it.
 func (n *Node) reportRefusedPeer(p repl.Refusal) {
 	if !n.repeats.allow(p.Node + " " + p.Text) {
 		return
@@ -53,7 +53,8 @@ func (n *Node) reportRefusedPeer(p repl.Refusal) {
 	n.cfg.Logger.Warn("replication handshake failed", "peer", p.Node, "remote", p.Remote, "reason", p.Text)
 }
 
-// reportRecovery emits the events for the recovery of the store. The store has logged any problems.
+// reportRecovery emits the events for the recovery of the store. It does not log problems, because
+// the store logs them.
 func (n *Node) reportRecovery() {
 	rec := n.store.Recovered()
 	p := n.store.Log().Positions()
@@ -80,23 +81,22 @@ func (n *Node) reportRecovery() {
 		Info("store opened", "bytes", p.Append-p.Start, "duration", rec.Took.Round(time.Millisecond))
 }
 
-// logQuorumLost logs the loss of the quorum once per outage, whether this node notices it as the
-// leader or during an election.
+// logQuorumLost logs "quorum lost" once per outage. Both the leader and the election loop call it.
 func (n *Node) logQuorumLost(log *slog.Logger) {
 	if !n.quorumLost.Swap(true) {
 		log.Error("quorum lost")
 	}
 }
 
-// logQuorumRestored logs the end of an outage that logQuorumLost has logged.
+// logQuorumRestored logs "quorum restored" if a quorum loss was logged before.
 func (n *Node) logQuorumRestored(epoch uint64) {
 	if n.quorumLost.Swap(false) {
 		n.cfg.Logger.Info("quorum restored", "epoch", epoch)
 	}
 }
 
-// reportIDClaim emits an event when the process at the admin address by tries to join with this
-// node's ID.
+// reportIDClaim emits an event when another process tries to join with this node's ID. The argument
+// is the admin address of that process.
 func (n *Node) reportIDClaim(by string) {
 	if n.repeats.allow("claim " + by) {
 		n.events.Add(adminapi.KindPeerRefused, uint64(n.sealedEpoch()),

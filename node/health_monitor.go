@@ -12,11 +12,11 @@ import (
 	"baton/store/vfs"
 )
 
-// transferTimeouts bounds a leadership transfer that a full disk causes, in election timeouts. It
-// is also the minimum time between two attempts.
+// transferTimeouts is the time limit, in election timeouts, for transferring leadership away from a
+// full disk. It is also the minimum time between two attempts.
 const transferTimeouts = 5
 
-// healthMonitor detects that this node cannot serve, and makes a leader give way to healthy nodes.
+// healthMonitor detects disk faults and network isolation, and makes an unhealthy leader step down.
 // Package health holds the rules.
 type healthMonitor struct {
 	n *Node
@@ -44,8 +44,7 @@ func (m *healthMonitor) run(ctx context.Context) {
 	}
 }
 
-// observeNode collects the input for the health rules. The argument call is the oldest pending disk
-// operation.
+// observeNode collects the input for the health rules, including the oldest pending disk operation.
 func (m *healthMonitor) observeNode(l *leadership, call vfs.Call) health.Observation {
 	log := m.n.store.Log()
 	s := health.Observation{Call: call.Number, Full: log.Full()}
@@ -68,7 +67,7 @@ func (m *healthMonitor) observeNode(l *leadership, call vfs.Call) health.Observa
 	return s
 }
 
-// describeVerdict describes the disk problem in v, or returns "" if there is none.
+// describeVerdict describes the disk problem in a verdict, or returns "" if there is none.
 func (m *healthMonitor) describeVerdict(v health.Verdict, call vfs.Call) string {
 	switch {
 	case v.Stalled >= m.n.cfg.ElectionTimeout:
@@ -79,8 +78,8 @@ func (m *healthMonitor) describeVerdict(v health.Verdict, call vfs.Call) string 
 	return ""
 }
 
-// setUnhealthyReason stores the reason. When the node becomes healthy or unhealthy, it wakes the
-// role loop to publish that.
+// setUnhealthyReason records why this node should not lead. When the node's health changes, it
+// wakes the role loop to publish the change in ZooKeeper.
 func (m *healthMonitor) setUnhealthyReason(why string) {
 	was := m.unhealthyReason()
 	if why == "" {
@@ -101,7 +100,8 @@ func (m *healthMonitor) unhealthyReason() string {
 	return ""
 }
 
-// enforceVerdict carries out the actions that v requires of the leader.
+// enforceVerdict makes the leader resign, transfer leadership or suspend service, as the verdict
+// requires.
 func (m *healthMonitor) enforceVerdict(ctx context.Context, l *leadership, v health.Verdict) {
 	if v.Resign {
 		l.abortLeadership(fmt.Sprintf("%s (%s)", m.unhealthyReason(), max(v.Stalled, m.n.cfg.ElectionTimeout).Round(time.Millisecond)))
@@ -132,8 +132,8 @@ func (m *healthMonitor) transferTo(ctx context.Context, to string) {
 	}
 }
 
-// probeZooKeeper checks that ZooKeeper accepts a write, which shows that this node would learn of a
-// new leader. It runs at most twice per election timeout.
+// probeZooKeeper checks that ZooKeeper accepts a write. If it does, this node would be notified of
+// a new leader. The probe runs at most twice per election timeout.
 func (m *healthMonitor) probeZooKeeper(ctx context.Context) {
 	defer m.probing.Store(false)
 	began := time.Now()

@@ -22,8 +22,8 @@ import (
 	"baton/store/record"
 )
 
-// errSteppedDown fails the proposals that are pending when a leadership ends. They may still be
-// committed under the next leader.
+// errSteppedDown is returned for proposals that are pending when the leader steps down. The next
+// leader may still commit them.
 var errSteppedDown = errors.New("this node is no longer the leader")
 
 // leadership holds the state of one epoch that this node leads. Replication starts at once. The
@@ -46,7 +46,7 @@ type leadership struct {
 		broker  *broker.Broker
 		server  *connector.Server
 		opened  int    // number of brokers opened in this epoch
-		earlier totals // counters of this epoch's closed brokers
+		earlier totals // summed counters of the brokers that were closed in this epoch
 	}
 }
 
@@ -58,7 +58,7 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 	l := &leadership{n: n, epoch: epoch, ctx: ctx, cancel: cancel, resumed: make(chan struct{}, 1), viaTransfer: r.transferEpoch == epoch}
 	var source repl.SnapshotSource = n.snapshots
 	if r.Self.Donor {
-		source = nil // a snapshot would read the corrupt part of the log
+		source = nil // offer no snapshots, because they would include the corrupt part of the log
 	}
 	leader, err := repl.StartLeader(repl.LeaderConfig{
 		Identity: n.replIdentity(), Epoch: epoch, Log: n.replLog(), Membership: membership, Policy: n.policy,
@@ -111,7 +111,7 @@ func (r *role) StopLeading(why string) {
 
 func (l *leadership) stop() {
 	l.cancel()
-	l.closeConnections()          // must come first, so that clients see a closed socket instead of an ERROR frame
+	l.closeConnections()          // close the sockets first, so that clients do not receive an ERROR frame
 	l.leader.Stop(errSteppedDown) // fails pending proposals
 	l.wg.Wait()
 	b, s := l.currentService()
@@ -154,8 +154,8 @@ func (l *leadership) runServe() {
 	}
 }
 
-// closeService closes the broker and the client server after a suspension, and keeps their
-// counters.
+// closeService closes the broker and the client server after a suspension. It saves their counters
+// for the status.
 func (l *leadership) closeService() {
 	b, s := l.currentService()
 	s.Close("this node has suspended client service")
@@ -168,7 +168,7 @@ func (l *leadership) closeService() {
 	l.mu.broker, l.mu.server = nil, nil
 }
 
-// openService creates a broker, opens the client ports and returns the server for them.
+// openService creates a broker, opens the client ports and returns the client server.
 func (l *leadership) openService() (*connector.Server, error) {
 	n, name := l.n, l.brokerName()
 	bc := broker.Config{
@@ -225,7 +225,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 	l.mu.broker, l.mu.server = b, s
 	l.mu.opened++
 	l.mu.Unlock()
-	if l.ctx.Err() != nil { // a concurrent stop may have missed the new server
+	if l.ctx.Err() != nil { // the leader may have been stopped while the server was being created
 		s.Abort("this node is no longer the leader")
 		return s, nil
 	}
@@ -236,9 +236,9 @@ func (l *leadership) openService() (*connector.Server, error) {
 	return s, nil
 }
 
-// brokerName returns the name of the next broker, which prefixes session and message IDs. Later
-// brokers of the same epoch get the suffix "r" and a number. The letter prevents collisions with
-// node IDs that end in a number.
+// brokerName returns the prefix for the session and message IDs of a new broker. A broker that is
+// reopened in the same epoch gets a suffix such as "r1". The letter prevents collisions with node
+// IDs that end in a number.
 func (l *leadership) brokerName() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -249,8 +249,8 @@ func (l *leadership) brokerName() string {
 	return name
 }
 
-// leadershipName returns a name that is unique in the cluster, because each epoch has one leader.
-// The node ID is included for readability.
+// leadershipName returns a name made of the node ID and the epoch. The name is unique in the
+// cluster, because each epoch has one leader.
 func leadershipName(node string, epoch record.Epoch) string {
 	plain := strings.Map(func(c rune) rune {
 		if c == '.' || c == '_' {
@@ -275,7 +275,7 @@ func (l *leadership) isServing() bool {
 	return l.mu.server != nil && l.suspendReason.Load() == nil && l.abortReason.Load() == nil
 }
 
-// postToLoop runs f in the role loop, unless this leadership has ended by then.
+// postToLoop runs a function in the role loop, unless the leader has stepped down by then.
 func (l *leadership) postToLoop(f func(*role)) {
 	l.n.mail.post(func(r *role) {
 		if r.leadership == l {
@@ -375,9 +375,8 @@ func (l *leadership) followerSummary() election.Followers {
 	return f
 }
 
-// runPeriodically calls round every Config.RetentionInterval, from the epoch's first commit until
-// the leadership ends. It logs errors with the name of the task, and suppresses repetitions of the
-// same error.
+// runPeriodically runs a background task every Config.RetentionInterval, from the epoch's first
+// commit until the leader steps down. It logs a repeated error only once.
 func (l *leadership) runPeriodically(task string, round func() error) {
 	select {
 	case <-l.leader.Ready():

@@ -22,7 +22,7 @@ func (l *leadership) Propose(b *record.Batch, done func(broker.Outcome)) {
 	})
 }
 
-// outcomeOf maps an error from [repl.Leader.Propose] to the broker's outcome.
+// outcomeOf converts an error from [repl.Leader.Propose] to the outcome that the broker expects.
 func outcomeOf(err error) broker.Outcome {
 	switch {
 	case err == nil:

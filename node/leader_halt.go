@@ -14,9 +14,9 @@ import (
 	"baton/store/record"
 )
 
-// runHaltedTransfer runs until this leader serves clients. While the leader is halted at a batch,
-// it transfers leadership to a follower that has applied the batch, such as one with a newer
-// version.
+// runHaltedTransfer handles a new leader that cannot apply a committed batch. It transfers
+// leadership to a follower that has applied the batch, such as one with a newer version. It returns
+// once this leader serves clients.
 func (l *leadership) runHaltedTransfer() {
 	for sleep.For(l.ctx, l.n.cfg.ElectionTimeout) && !l.isServing() {
 		h := l.n.halt.current.Load()
@@ -31,8 +31,8 @@ func (l *leadership) runHaltedTransfer() {
 	}
 }
 
-// followerPastHalt returns an in-sync voter that has applied the batch at which this leader is
-// halted.
+// followerPastHalt returns an in-sync voter that has applied the batch that this leader cannot
+// apply.
 func (l *leadership) followerPastHalt(h *adminapi.Halt) (string, bool) {
 	for _, f := range l.leader.Status().Followers {
 		if f.Voter && f.Connected && f.State == progress.InSync && uint64(f.Applied) > h.Position {
@@ -42,11 +42,11 @@ func (l *leadership) followerPastHalt(h *adminapi.Halt) (string, bool) {
 	return "", false
 }
 
-// errNotHalted means that a skip request names a batch at which the leader is not halted.
+// errNotHalted means that the batch in a skip request is not blocking the leader.
 var errNotHalted = errors.New("no batch to skip")
 
-// Skip commits a record that tells all nodes to ignore the batch at which the leader is halted. It
-// returns when the leader has passed that batch.
+// Skip commits a record that tells all nodes to ignore the batch that the leader cannot apply. It
+// returns after the leader has skipped the batch.
 func (o operator) Skip(ctx context.Context, s adminapi.Skip) error {
 	l, leader := o.n.state.currentLeadership()
 	h := o.n.halt.current.Load()

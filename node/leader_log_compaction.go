@@ -12,18 +12,18 @@ import (
 )
 
 const (
-	// A batch of move records ends when it reaches either limit.
+	// Compaction copies messages in batches. These constants limit the size of a batch.
 	moveBatchBytes   = 256 << 10
 	moveBatchRecords = 512
-	// moveRate limits compaction, in bytes per second. Only one batch is in flight, so that
-	// producers keep priority.
+	// moveRate is the maximum compaction rate, in bytes per second. Only one batch is in flight, so
+	// that producers keep priority.
 	moveRate = 16 << 20
 	// A segment or a log is sparse if less than 1/sparseRatio of its bytes belong to live messages.
 	sparseRatio = 4
 )
 
-// runCompaction compacts the log while this node leads. It rewrites the live messages of the oldest
-// segment at the end of the log, as move records, so that every node can delete that segment.
+// runCompaction compacts the log while this node leads. It copies the live messages of the oldest
+// segment to the end of the log, so that every node can delete that segment.
 func (l *leadership) runCompaction() {
 	l.runPeriodically("log compaction", l.compactLog)
 }
@@ -60,9 +60,9 @@ func (l *leadership) awaitApplied() error {
 }
 
 // segmentToCompact returns the oldest segment and reports whether to compact it. The log must be
-// longer than Config.CompactBytes, and either the segment or the whole log must be sparse. The
-// second case keeps the dense segment of an idle queue from retaining all later segments. In both
-// cases, compaction rewrites at most a third of the bytes that it frees.
+// longer than Config.CompactBytes, and either the segment or the whole log must be sparse. Checking
+// the whole log prevents one full segment of an idle queue from retaining all later segments.
+// Compaction therefore rewrites at most a third of the bytes that it frees.
 func (l *leadership) segmentToCompact() (store.Segment, bool, error) {
 	n := l.n
 	seg, ok, err := n.store.OldestLiveSegment()
@@ -80,8 +80,8 @@ func (l *leadership) segmentToCompact() (store.Segment, bool, error) {
 	return seg, ix.LiveBytes(seg.From, seg.To) < uint64(seg.To-seg.From)/sparseRatio, nil
 }
 
-// compactSegment moves the live messages of seg to the end of the log. It returns the number of
-// bytes proposed.
+// compactSegment copies the live messages of a segment to the end of the log. It returns the number
+// of bytes proposed.
 func (l *leadership) compactSegment(seg store.Segment) (moved int, err error) {
 	b := record.NewBatch(moveBatchBytes)
 	send := func() error {
@@ -108,8 +108,8 @@ func (l *leadership) compactSegment(seg store.Segment) (moved int, err error) {
 	return moved, err
 }
 
-// proposeMoves commits b and then sleeps to keep to moveRate. A move with an unknown outcome is
-// safe to repeat, because the second move finds no message at the old position.
+// proposeMoves commits a batch of move records, and then sleeps to enforce moveRate. Repeating a
+// move is safe, because the second move finds no message at the old position.
 func (l *leadership) proposeMoves(b *record.Batch) error {
 	size := b.Len()
 	if err := l.proposeAndWait(b); err != nil {

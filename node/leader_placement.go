@@ -18,7 +18,7 @@ const (
 
 // runLeaderPlacement transfers leadership away from the machine that runs ZooKeeper's leader. If
 // that machine failed, failover would have to wait for ZooKeeper's own election, which takes 2 to
-// 10 s. Leadership stays if it was explicitly transferred to this node.
+// 10 s. A node that became leader through a transfer keeps its leadership.
 func (l *leadership) runLeaderPlacement() {
 	n := l.n
 	own := host.LocalServer(n.cfg.ZK)
@@ -29,7 +29,7 @@ func (l *leadership) runLeaderPlacement() {
 	for asked := uint64(0); sleep.For(l.ctx, placementInterval); {
 		snap := n.group.Snapshot()
 		if !l.isServing() || !snap.Connected || snap.Reads == asked {
-			continue // ZooKeeper's leader cannot change without a reconnect, which increments snap.Reads
+			continue // already checked; a ZooKeeper election would have incremented snap.Reads
 		}
 		switch fourletter.QueryMode(l.ctx, own) {
 		case fourletter.ModeLeader:

@@ -14,7 +14,7 @@ func (l *leadership) runProgress() {
 	defer func() { n.progress.merge(l.flushedEnds()) }()
 	flushed, cancel := n.store.Log().Subscribe(record.FlushChanged)
 	defer cancel()
-	tick := time.NewTicker(5 * progressInterval) // a follower may catch up while the log is idle
+	tick := time.NewTicker(5 * progressInterval) // also save periodically, because a follower may catch up while the log is idle
 	defer tick.Stop()
 	for {
 		select {

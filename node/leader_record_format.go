@@ -8,10 +8,10 @@ import (
 	"baton/zkclient/group"
 )
 
-// errOlderMember means that an operation requires an upgrade of a member.
+// errOlderMember means that a member must be upgraded before the operation can run.
 var errOlderMember = errors.New("a member runs an older version of Baton")
 
-// checkRecordFormat returns an error if a running member is too old to decode b.
+// checkRecordFormat returns an error if the version of a running member cannot decode the batch.
 func (l *leadership) checkRecordFormat(b *record.Batch) error {
 	if b.RequiredType() == 0 {
 		return nil
@@ -22,9 +22,9 @@ func (l *leadership) checkRecordFormat(b *record.Batch) error {
 	return nil
 }
 
-// memberTooOldFor returns the ID of a running member that cannot decode records of type t, or "".
-// Absent members are ignored, so that a dead node cannot block new features. An old node that
-// returns later stores such records, but halts before it applies them.
+// memberTooOldFor returns the ID of a running member that cannot decode the record type, or "". It
+// ignores members that are down, so that they cannot block new features. If such a member restarts
+// with its old version, it stores the new records but cannot apply them.
 func memberTooOldFor(s group.Snapshot, t record.Type) string {
 	if s.Cluster == nil {
 		return ""

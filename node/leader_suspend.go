@@ -35,7 +35,7 @@ func (l *leadership) suspendServing(why string) {
 	if l.suspendReason.CompareAndSwap(nil, &why) {
 		l.n.events.Add(adminapi.KindNoQuorum, uint64(l.epoch), why).Warn("client service suspended", "reason", why)
 	}
-	l.closeConnections() // runs on every call, because the client ports may have opened since the last call
+	l.closeConnections() // always close, because the client ports may have opened since the last call
 }
 
 func (l *leadership) resumeServing() {

@@ -13,16 +13,16 @@ import (
 	"baton/repl/quorum"
 )
 
-// ErrNotLeader means that an operation that requires the leader was requested from another node.
+// ErrNotLeader means that a leader-only operation was sent to another node.
 var ErrNotLeader = errors.New("this node is not the leader")
 
-// stopTransferTimeout bounds the leadership transfer during shutdown. After it, the leader stops
-// and the cluster fails over as usual.
+// stopTransferTimeout limits the leadership transfer during shutdown. When it expires, the leader
+// stops and the cluster fails over as usual.
 const stopTransferTimeout = 2 * time.Second
 
-// Transfer transfers leadership to the follower to, or to the best follower if to is empty. It
-// waits for the follower to catch up, and returns when the new leader has published its address. If
-// the follower does not catch up before ctx ends, this node remains the leader.
+// Transfer transfers leadership to the named follower, or to the best follower if the name is
+// empty. It waits for the follower to catch up, and returns when the new leader has published its
+// address. If the follower does not catch up before ctx ends, this node remains the leader.
 func (n *Node) Transfer(ctx context.Context, to string) error {
 	l, leader := n.state.currentLeadership()
 	if l == nil || !l.isServing() && n.halt.current.Load() == nil {
@@ -43,8 +43,8 @@ func (n *Node) Transfer(ctx context.Context, to string) error {
 	return l.awaitSuccessor(ctx)
 }
 
-// writeTransfer starts the next epoch in ZooKeeper, with chosen as the winner of a tie. It runs
-// outside the role loop, which must stay free to observe the write.
+// writeTransfer starts a new election in ZooKeeper, in which the chosen follower wins a tie. It
+// must not run in the role loop, because that loop has to process the resulting change.
 func (l *leadership) writeTransfer(ctx context.Context, chosen string) error {
 	n := l.n
 	snap := n.group.Snapshot()

@@ -11,12 +11,12 @@ import (
 	"baton/node/internal/watchdog"
 )
 
-// watchdogInterval is the period at which a leader checks whether to start or restart its watchdog.
-// It also delays the first start, because creating a process would slow down the failover.
+// watchdogInterval is how often a leader checks whether to start or restart its watchdog. The first
+// start waits for one interval, because creating a process would slow down the failover.
 const watchdogInterval = 200 * time.Millisecond
 
-// RunWatchdogProcess runs the watchdog if args show that a leader started this process as its
-// watchdog. It then returns the exit code and true. Otherwise it returns false at once.
+// RunWatchdogProcess checks whether this process was started as a watchdog. If so, it runs the
+// watchdog and returns the exit code and true. Otherwise it returns false at once.
 func RunWatchdogProcess(args []string, stderr io.Writer) (exitCode int, ran bool) {
 	if !watchdog.Called(args) {
 		return 0, false
@@ -71,9 +71,9 @@ func (l *leadership) startWatchdog(cfg watchdog.Config) (ended chan error, stop 
 	return ended, cancel
 }
 
-// withClientAddresses appends the STOMP addresses of the other members to list, without duplicates.
-// It skips this node's advertised address, because a shared load balancer does not show which node
-// serves.
+// withClientAddresses appends the STOMP addresses of the other members to the list, without
+// duplicates. It omits an address that this node also advertises, such as that of a shared load
+// balancer.
 func (l *leadership) withClientAddresses(list []string) []string {
 	n := l.n
 	for _, m := range n.group.Snapshot().Members {

@@ -14,11 +14,11 @@ import (
 	"baton/store/record"
 )
 
-// maxHaltRecords is the maximum number of records that a halt report lists.
+// maxHaltRecords is the maximum number of records listed in an [adminapi.Halt].
 const maxHaltRecords = 100
 
-// haltTracker describes the committed batch that the applier cannot apply, if there is one. A halted
-// node still replicates and votes, but it serves no clients.
+// haltTracker records whether the node is halted, which means that it cannot apply a committed
+// batch. A halted node still replicates and votes, but it serves no clients.
 type haltTracker struct {
 	cfg     *Config
 	store   *store.Store
@@ -27,7 +27,7 @@ type haltTracker struct {
 	current atomic.Pointer[adminapi.Halt] // nil unless the applier is halted
 }
 
-// update is the applier's halt callback. The argument is nil when the applier has passed the batch.
+// update records that the applier has halted or, if the argument is nil, that it has resumed.
 func (t *haltTracker) update(e *store.HaltError) {
 	defer t.mail.post(func(*role) {}) // wakes the role loop, which publishes the new state
 	if e == nil {
@@ -48,13 +48,13 @@ func (t *haltTracker) update(e *store.HaltError) {
 	})
 }
 
-// describeBatch builds the operator's report on the batch that cannot be applied.
+// describeBatch describes a batch that cannot be applied, for display to an operator.
 func (t *haltTracker) describeBatch(e *store.HaltError) *adminapi.Halt {
 	h := &adminapi.Halt{Position: uint64(e.Header.Position), Epoch: uint64(e.Header.Epoch), Checksum: e.Header.BodyCRC,
 		Bytes: int(e.Header.Length), Records: int(e.Header.Count), At: e.Header.Time, Newer: errors.Is(e.Err, record.ErrVersion), Error: strings.TrimPrefix(e.Err.Error(), index.ErrRecord.Error()+": "), Command: t.skipCommand(e.Header.Position)}
 	raw, err := t.store.Log().Read(e.Header.Position, 1)
 	if err != nil || len(raw) == 0 {
-		return h // the log was truncated or replaced; the next round reports again
+		return h // the log was truncated or replaced; the applier reports the batch again if it remains
 	}
 	for _, l := range inspect.Lines(e.Header, raw, maxHaltRecords) {
 		h.Contents = append(h.Contents, adminapi.HaltRecord{Type: l.Type, Queue: l.Queue, ID: l.ID, Bytes: l.Size, Detail: l.Detail, Error: l.Error})

@@ -14,7 +14,7 @@ import (
 	"baton/store/wal"
 )
 
-// Identity implements [election.Repairer], as do Commit, ClearLoss, Quarantine and Salvage.
+// The exported methods in this file implement [election.Repairer].
 func (r *role) Identity() (string, record.Loss) {
 	m := r.n.store.Meta()
 	return m.Incarnation, m.Loss
@@ -57,8 +57,8 @@ func (r *role) Salvage() bool {
 	})
 }
 
-// replaceLog runs replace while the applier is paused, and reports whether it succeeded. An error
-// stops the node.
+// replaceLog pauses the applier, calls the function that replaces the log, and reports whether it
+// succeeded. An error stops the node.
 func (r *role) replaceLog(replace func() error) bool {
 	n := r.n
 	if err := n.applier.ReplaceLog(0, replace); err != nil {
@@ -114,8 +114,8 @@ func (r *role) markDamaged(err error) {
 	r.MarkCorrupt(err.Error(), after)
 }
 
-// drainToFollowers stops proposals and waits until every in-sync follower has flushed the whole
-// log. It waits at most one election timeout.
+// drainToFollowers rejects new proposals and waits until every in-sync follower has flushed the
+// whole log. It waits at most one election timeout.
 func (l *leadership) drainToFollowers() {
 	ctx, cancel := context.WithTimeout(l.ctx, l.n.cfg.ElectionTimeout)
 	defer cancel()
@@ -132,8 +132,8 @@ func (l *leadership) drainToFollowers() {
 	}
 }
 
-// handleLogError handles a log failure in replication. It starts a repair if a peer can help, and
-// stops the node otherwise.
+// handleLogError handles a log error reported by replication. It starts a repair if a peer's log
+// can replace the local one, and stops the node otherwise.
 func (n *Node) handleLogError(err error) {
 	if n.isRepairable(err) {
 		n.mail.post(func(r *role) { r.handleCorruption(err) })

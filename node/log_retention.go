@@ -18,24 +18,24 @@ const (
 	// followerSpareSegments is the number of obsolete segments that a follower retains. If it
 	// becomes leader, slightly lagging members can then catch up without a snapshot.
 	followerSpareSegments = 2
-	// trimStep is the approximate number of bytes that one trim deletes. It is bounded because
-	// deletion is slow, and snapshots and shutdown wait for a running trim.
+	// trimStep is the approximate maximum number of bytes deleted at a time. Deletion is slow, and
+	// it blocks snapshots and shutdown.
 	trimStep = 256 << 20
-	// trimEventInterval is the minimum time between two trim events.
+	// trimEventInterval is the minimum time between two events about deleted segments.
 	trimEventInterval = 5 * time.Second
-	// trimTimeout bounds one trim. The next round retries.
+	// trimTimeout is the time limit for one deletion of segments.
 	trimTimeout = 10 * time.Second
 )
 
-// trimmer enforces retention: it deletes the log segments that no queue and no follower needs. Each
-// node decides by its own index.
+// trimmer enforces retention: it deletes the log segments that no queue and no follower needs. It
+// runs independently on each node.
 type trimmer struct {
 	cfg       *Config
 	store     *store.Store
 	snapshots *snapshots.Service
 	events    *events.Ring
-	// followerNeed returns the lowest position that a follower still needs. The result leading is
-	// false if this node is not the leader.
+	// followerNeed returns the lowest position that a follower still needs, and reports whether
+	// this node is the leader.
 	followerNeed func() (need record.Position, leading bool)
 
 	wake    chan struct{} // capacity 1; starts the next round of retention early
@@ -83,9 +83,9 @@ func (t *trimmer) trim(ctx context.Context) (store.TrimResult, error) {
 	return t.store.Trim(ctx, to)
 }
 
-// retainFrom returns the lowest position to retain, given that no queue needs the log below free. A
-// leader also retains up to Config.RetainBytes for lagging members. A member that lags further
-// needs a snapshot.
+// retainFrom returns the lowest log position to retain. The argument is the lowest position that a
+// queue needs. A leader retains up to Config.RetainBytes more for lagging members. A member that
+// lags further needs a snapshot.
 func (t *trimmer) retainFrom(free record.Position) record.Position {
 	need, leading := t.followerNeed()
 	if !leading {
@@ -101,8 +101,8 @@ func subtractClamped(p record.Position, bytes int64) record.Position {
 // trimSoon starts the next round of retention early.
 func (t *trimmer) trimSoon() { sleep.Wake(t.wake) }
 
-// trimReport accumulates trims for the next event, and remembers the last error so that it is
-// logged once.
+// trimReport sums the deleted segments for the next event. It also holds the last error, to avoid
+// logging it twice.
 type trimReport struct {
 	from, to record.Position
 	segments int
@@ -134,8 +134,8 @@ func (t *trimmer) reportTrim(did store.TrimResult, err error) {
 	r.segments, r.at = 0, time.Now()
 }
 
-// limitPins releases all snapshot pins if they retain too much log below free. Otherwise a follower
-// that reads its snapshot more slowly than the log grows would fill the leader's disk.
+// limitPins cancels all snapshot transfers if they keep too much obsolete log on disk. Otherwise a
+// slow transfer could fill the leader's disk.
 func (t *trimmer) limitPins(free record.Position) {
 	start := t.store.Log().Positions().Start
 	if free < start || int64(free-start) <= 2*(t.cfg.RetainBytes+t.cfg.SegmentSize) {
@@ -147,8 +147,8 @@ func (t *trimmer) limitPins(free record.Position) {
 	}
 }
 
-// followerNeed returns the lowest log position that a follower has not flushed. The result leading
-// is false if this node is not the leader.
+// followerNeed returns the lowest flushed position of all followers, and reports whether this node
+// is the leader.
 func (n *Node) followerNeed() (need record.Position, leading bool) {
 	l, _ := n.state.currentLeadership()
 	if l == nil {

@@ -12,22 +12,22 @@ import (
 	"baton/store/record"
 )
 
-// logSurvey describes the corrupt and quarantined logs for the status. It reads them in the
-// background, because that is slow.
+// logSurvey inspects corrupt and quarantined logs for the node status. The inspection is slow, so
+// it runs in the background.
 type logSurvey struct {
 	store *store.Store
-	dir   store.Config  // locates the data directory
-	wake  chan struct{} // capacity 1; requests a new survey
+	dir   store.Config  // store configuration with the path of the data directory
+	wake  chan struct{} // capacity 1; requests a new inspection
 
 	mu      sync.Mutex
 	damage  string // corruption in the current log; empty if none is known
-	changes int    // incremented each time a survey is requested
-	current bool   // logs is up to date with the last change
+	changes int    // number of inspections requested so far
+	current bool   // true if the latest requested inspection has finished
 	logs    []adminapi.LogCopy
 }
 
-// setDamage records the corruption in the current log and requests a new survey. An empty string
-// clears it. If corruption is already recorded, the first description stays.
+// setDamage records corruption in the current log and requests a new inspection. An empty string
+// clears the record. An earlier description is not overwritten.
 func (s *logSurvey) setDamage(why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -39,7 +39,7 @@ func (s *logSurvey) setDamage(why string) {
 	sleep.Wake(s.wake)
 }
 
-// surveyInterval is the period at which the survey looks for deleted quarantined logs.
+// surveyInterval is how often the node checks whether quarantined logs were deleted.
 const surveyInterval = 5 * time.Second
 
 func (s *logSurvey) run(ctx context.Context) {
@@ -69,7 +69,7 @@ func (s *logSurvey) run(ctx context.Context) {
 	}
 }
 
-// surveyLogs describes the named logs. It reuses the error-free descriptions in known.
+// surveyLogs inspects the named logs. It reuses earlier results that have no error.
 func surveyLogs(ctx context.Context, cfg store.Config, names []string, known []adminapi.LogCopy) (logs []adminapi.LogCopy) {
 	for _, name := range names {
 		if i := slices.IndexFunc(known, func(c adminapi.LogCopy) bool { return c.Name == name && c.Error == "" }); i >= 0 {
@@ -86,7 +86,7 @@ func surveyLogs(ctx context.Context, cfg store.Config, names []string, known []a
 	return logs
 }
 
-// describe returns the value of Status.Storage.
+// describe summarizes the current and quarantined logs for Status.Storage.
 func (s *logSurvey) describe() *adminapi.Storage {
 	p, loss := s.store.Log().Positions(), s.store.Meta().Loss
 	s.mu.Lock()

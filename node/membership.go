@@ -23,9 +23,8 @@ func CheckID(id string) error {
 	return nil
 }
 
-// ChangeMembers starts a membership change that adds the nodes in join and removes those in leave.
-// It returns the target members once the request is stored in ZooKeeper. The change completes
-// later.
+// ChangeMembers starts a membership change that adds and removes the given nodes. It returns the
+// new membership once the request is stored in ZooKeeper. The change completes later.
 func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]string, error) {
 	for _, id := range slices.Concat(join, leave) {
 		if err := CheckID(id); err != nil {
@@ -57,8 +56,8 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 	}
 }
 
-// clusterSize returns the number of members as last seen by the role loop, or Config.Replicas
-// before that.
+// clusterSize returns the number of members. It returns Config.Replicas until the role loop has
+// read the membership.
 func (n *Node) clusterSize() int {
 	if size := n.size.Load(); size > 0 {
 		return int(size)
@@ -66,8 +65,8 @@ func (n *Node) clusterSize() int {
 	return n.cfg.Replicas
 }
 
-// checkClusterSize reports a member whose --replicas exceeds the cluster size, in the log and in
-// the status. Non-members are refused by the election rules, which name the same command.
+// checkClusterSize warns in the log and in the status if this member's --replicas exceeds the
+// cluster size. The warning names the command that adds members.
 func (r *role) checkClusterSize() {
 	if !r.View.Connected {
 		return
@@ -97,13 +96,13 @@ func (r *role) checkClusterSize() {
 	r.sizeMismatch = &adminapi.SizeMismatch{Advice: advice, Degraded: current.Version == 0}
 }
 
-// LoggedMembership implements [election.Disk]. It returns the membership in the log's newest epoch-start
-// record, even if that record is not known to be committed. Otherwise the node could forget a
-// change that it has acknowledged, if ZooKeeper loses its data.
+// LoggedMembership implements [election.Disk]. It returns the membership in the log's newest
+// epoch-start record, committed or not. This preserves an acknowledged membership change even if
+// ZooKeeper loses its data.
 func (r *role) LoggedMembership() (election.Membership, bool) {
 	for {
 		applied, _ := r.n.store.Applied()
-		newest, _, _ := r.n.store.LastEpochStart() // the result covers the log at least up to applied
+		newest, _, _ := r.n.store.LastEpochStart() // the newest epoch-start record in the applied part of the log
 		if !r.tail.scanToEnd(r.n.store.Log(), applied) {
 			continue
 		}

@@ -73,7 +73,7 @@ type Node struct {
 
 	adminAddr, replAddr string       // local addresses of the listeners
 	size                atomic.Int32 // cluster size as last seen by the role loop
-	quorumLost          atomic.Bool  // a quorum loss was logged, but not its end
+	quorumLost          atomic.Bool  // true from a logged quorum loss until the quorum is restored
 
 	wg          sync.WaitGroup // background calls started by the role loop
 	failed      chan error     // capacity 1; holds the first fatal error
@@ -198,7 +198,7 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 	n.reportRecovery()
 	n.halt = &haltTracker{cfg: cfg, store: n.store, events: n.events, mail: n.mail}
 	n.applier = applier.New(n.store, n.halt.update)
-	n.applier.Commit(n.store.Recovered().Log.Commit) // the recovered commit position exceeds the applied position if recovery halted
+	n.applier.Commit(n.store.Recovered().Log.Commit) // the log may hold committed batches that recovery could not apply
 	n.trimmer = &trimmer{cfg: cfg, store: n.store, snapshots: n.snapshots, events: n.events, followerNeed: n.followerNeed, wake: make(chan struct{}, 1)}
 	n.logs = &logSurvey{store: n.store, dir: store.Config{Dir: cfg.DataDir, FS: cfg.FS}, wake: make(chan struct{}, 1)}
 	n.sampler = &sampler{cfg: cfg, store: n.store, alarms: n.queueAlarms}
@@ -209,7 +209,8 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 // It then stops all components. It returns nil after a requested, clean stop.
 func (n *Node) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, n.Shutdown)()
-	// The loops outlive the caller's context, because the leadership transfer at shutdown needs them.
+	// The background loops must outlive the caller's context, because they carry out the leadership
+	// transfer at shutdown.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	scrub := scrubber.Scrubber{Store: n.store, Rate: n.cfg.ScrubRate, Interval: n.cfg.ScrubInterval, Logger: n.cfg.Logger, OnCorruption: n.handleScrubError}
@@ -247,7 +248,7 @@ func (n *Node) Run(ctx context.Context) error {
 // Shutdown asks the node to stop. It does not wait.
 func (n *Node) Shutdown() { n.stopOnce.Do(func() { close(n.stop) }) }
 
-// fail stops the node. [Node.Run] returns the first error passed to fail.
+// fail stops the node with an error. [Node.Run] returns the first such error.
 func (n *Node) fail(err error) {
 	select {
 	case n.failed <- err:
@@ -255,13 +256,14 @@ func (n *Node) fail(err error) {
 	}
 }
 
-// durableCommits reports whether the sync policy puts every committed batch on stable storage that
-// the next election takes into account.
+// durableCommits reports whether the sync policy guarantees that a committed batch survives a power
+// failure and the election that follows.
 func (n *Node) durableCommits(hasPeers bool) bool {
 	return n.policy&quorum.QuorumDisk != 0 || n.policy&quorum.LocalDisk != 0 && !hasPeers
 }
 
-// flushInterval returns the delay of log flushes. It is zero if the sync policy waits for a disk.
+// flushInterval returns how long a log flush may be delayed. It is zero if the sync policy requires
+// a flush before each commit.
 func (n *Node) flushInterval() time.Duration {
 	if n.policy&(quorum.LocalDisk|quorum.RemoteDisk|quorum.QuorumDisk) != 0 {
 		return 0
@@ -282,7 +284,7 @@ func (n *Node) knownCommit() record.Position {
 	return min(n.applier.Committed(), n.store.Log().Positions().Append)
 }
 
-// replLog returns the log for use by replication. Its truncations go through the applier, so that
+// replLog wraps the log for replication. The wrapper truncates the log through the applier, so that
 // the index never refers to truncated records.
 func (n *Node) replLog() repl.Log { return truncatingLog{n.store.Log(), n.applier} }
 
@@ -311,8 +313,8 @@ func listenOn(flag, addr string) (net.Listener, error) {
 	return ln, nil
 }
 
-// checkPortFree returns an error if addr is in use. Client ports open only on promotion, so without
-// this check a conflict would show only at the first failover.
+// checkPortFree returns an error if the address is in use. Only a leader opens its client ports, so
+// a port conflict would otherwise stay hidden until a failover.
 func checkPortFree(flag, addr string) error {
 	ln, err := listenOn(flag, addr)
 	if err != nil {
@@ -349,8 +351,8 @@ func (n *Node) runApplier(ctx context.Context) {
 // resolveTimeout bounds the DNS lookup of the ZooKeeper servers at startup.
 const resolveTimeout = 5 * time.Second
 
-// resolveZooKeeper returns an error if no ZooKeeper host name resolves. That is more likely a
-// typing error than an outage, so the node does not retry.
+// resolveZooKeeper returns an error if no ZooKeeper host name resolves. The node does not retry,
+// because a typing error is more likely than an outage.
 func resolveZooKeeper(cfg Config) error {
 	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
 	defer cancel()

@@ -16,8 +16,8 @@ const NoOpenwire = "none"
 // 61613.
 const openwirePortOffset = 3
 
-// openwireAddress returns the OpenWire listen address, or "" if OpenWire is disabled. The result
-// asked is true if the address was configured explicitly.
+// openwireAddress returns the OpenWire listen address, or "" if OpenWire is disabled. It also
+// reports whether the address was configured explicitly.
 func (c Config) openwireAddress() (address string, asked bool) {
 	switch c.ListenOpenwire {
 	case NoOpenwire:
@@ -67,5 +67,6 @@ func (n *Node) openwireListener() (*connector.Listener, error) {
 	return &connector.Listener{Listener: ln, Protocol: p, Port: n.certs.portConfig(portOpenwire)}, nil
 }
 
-// brokerID returns the ID that clients see. It identifies the cluster and survives failover.
+// brokerID returns the broker ID that is sent to clients. It identifies the cluster and does not
+// change on failover.
 func (n *Node) brokerID() string { return fmt.Sprintf("%s-%s", n.cfg.Group, n.store.Meta().ClusterID) }

@@ -21,13 +21,13 @@ import (
 // copy of this progress record, in case ZooKeeper loses its data.
 const (
 	progressFileName = "PROGRESS"
-	// progressInterval is the minimum time between the leader's writes of the progress record. If
-	// the leader fails, about this much progress is unrecorded.
+	// progressInterval is the minimum time between two writes of the progress record by the leader.
+	// The record can therefore lag behind the log by about this long.
 	progressInterval = 100 * time.Millisecond
-	// progressAckDelay is the wait between a flush and the write of the progress record. It lets
-	// followers acknowledge the first batch after an idle period.
+	// progressAckDelay is how long the leader waits after a flush before it writes the progress
+	// record. The delay gives followers time to acknowledge the batch.
 	progressAckDelay = 10 * time.Millisecond
-	// progressCopyInterval is the period at which a node saves its copy of the progress record.
+	// progressCopyInterval is how often a node saves its copy of the progress record.
 	progressCopyInterval = 2 * time.Second
 )
 
@@ -81,7 +81,7 @@ func (r *progressRecord) run(ctx context.Context, afterSave func()) {
 	}
 }
 
-// merge adds the positions in p to the record. It returns the result and whether the record
+// merge adds the given positions to the record. It returns the merged record and reports whether it
 // changed.
 func (r *progressRecord) merge(p election.Progress) (merged election.Progress, changed bool) {
 	r.mu.Lock()
@@ -91,8 +91,8 @@ func (r *progressRecord) merge(p election.Progress) (merged election.Progress, c
 	return merged, changed
 }
 
-// sync merges the record in ZooKeeper and the record in memory in both directions, and returns the
-// result. It fails only if ZooKeeper cannot be read.
+// sync merges the records in ZooKeeper and in memory, updates both, and returns the result. It
+// fails only if ZooKeeper cannot be read.
 func (r *progressRecord) sync(ctx context.Context) (election.Progress, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.SessionTimeout)
 	defer cancel()
@@ -106,7 +106,7 @@ func (r *progressRecord) sync(ctx context.Context) (election.Progress, error) {
 		}
 		id, snap := r.store.Meta().ClusterID, r.group.Snapshot()
 		if id == "" {
-			return ProgressOf(stored), nil // the directory may be a copy from before the node first joined
+			return ProgressOf(stored), nil // the data directory may have been rolled back to before the node first joined
 		}
 		if stored.ClusterID != id {
 			stored.Members = nil
@@ -124,7 +124,7 @@ func (r *progressRecord) sync(ctx context.Context) (election.Progress, error) {
 }
 
 // save synchronizes the record with ZooKeeper and writes the local file. It ignores errors, because
-// they only leave an older record in place and the next call retries.
+// the next call retries.
 func (r *progressRecord) save(ctx context.Context) {
 	if r.group.Snapshot().Connected {
 		_, _ = r.sync(ctx)
@@ -134,7 +134,7 @@ func (r *progressRecord) save(ctx context.Context) {
 	}
 }
 
-// ProgressOf converts the progress record from its stored form to the type of package election.
+// ProgressOf converts a stored progress record to an [election.Progress].
 func ProgressOf(d group.ProgressData) election.Progress {
 	p := election.Progress{}
 	for node, f := range d.Members {

@@ -27,11 +27,11 @@ type role struct {
 	snap          group.Snapshot // latest ZooKeeper state
 	leadership    *leadership
 	follower      *repl.Follower
-	leaderTimeout suspicion.AdaptiveTimeout // timeout for suspecting the leader; kept across leader changes
-	followGen     uint64                    // incremented for each link, to detect stale callbacks
+	leaderTimeout suspicion.AdaptiveTimeout // time without contact after which the leader is suspected; kept across leader changes
+	followGen     uint64                    // number of the current replication link; used to detect stale callbacks
 
-	transferEpoch  record.Epoch // newest epoch whose election prefers this node
-	electedEid     string       // znode ID of the winner that this node wrote, for ActiveMQ's tools
+	transferEpoch  record.Epoch // newest epoch in which leadership was being transferred to this node
+	electedEid     string       // election ID of the last winner that this node announced; published for ActiveMQ's tools
 	last           election.Decision
 	published      group.MemberData
 	claim          idClaim
@@ -116,8 +116,9 @@ func (r *role) runTurn() time.Duration {
 	return wake
 }
 
-// checkElectionQuorum logs the loss of the quorum if this node suspects the leader and too few members
-// are running to elect another. The count is incomplete until the view includes this node.
+// checkElectionQuorum logs a quorum loss if the leader is suspected and too few members are running
+// to elect another. It waits until ZooKeeper lists this node, because the member list may be
+// incomplete before then.
 func (r *role) checkElectionQuorum() {
 	listed := slices.ContainsFunc(r.View.Members, func(m election.Member) bool { return m.Node == r.Self.Node })
 	if r.last.Suspect == 0 || !listed || !r.View.Connected {
@@ -128,7 +129,7 @@ func (r *role) checkElectionQuorum() {
 	}
 }
 
-// reportDecision emits events for the differences between d and the previous decision.
+// reportDecision emits an event when the election loop's decision has changed.
 func (r *role) reportDecision(d election.Decision) {
 	if d.Kind == election.Refuse && r.n.store.Meta().Restored() && r.Self.ClusterID != r.View.Cluster.ID {
 		d.Reason = fmt.Sprintf("%s has a restored backup, but another cluster uses %s; the node can join only an empty cluster with a free member slot and the same --replicas; "+
@@ -145,7 +146,7 @@ func (r *role) reportDecision(d election.Decision) {
 	r.last = d
 }
 
-// Now implements [election.Host]. So do the other exported methods of role.
+// Now implements [election.Host], as do the other exported methods of this type.
 func (r *role) Now() time.Time { return time.Now() }
 
 func (r *role) ReportResignation(why string) {

@@ -16,8 +16,8 @@ type addressProblem struct {
 	reported string
 }
 
-// findAddressProblem explains why this node and a member on another machine cannot reach each
-// other, or returns "". The result own is true if this node's addresses are at fault.
+// findAddressProblem looks for a published address that cannot be reached from another machine. It
+// returns an explanation, or "", and reports whether the address is this node's own.
 func (r *role) findAddressProblem() (why string, own bool) {
 	n := r.n
 	for _, m := range r.snap.Members {
@@ -44,9 +44,9 @@ func portOf(address string) string {
 	return p
 }
 
-// checkAddresses reports whether this node and the other members can reach each other. If this
-// node's addresses are at fault and it does not lead, the node fails. It first waits two session
-// timeouts, so that the znodes of dead members can expire.
+// checkAddresses reports whether the published addresses let this node and the other members reach
+// each other. A non-leader whose own address is unusable stops with an error. It first waits two
+// session timeouts, so that the znodes of dead members can expire.
 func (r *role) checkAddresses() (why string, ok bool) {
 	why, own := r.findAddressProblem()
 	if why != "" && why != r.addressProblem.reported {

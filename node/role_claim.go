@@ -12,13 +12,13 @@ import (
 	"baton/zkclient/group"
 )
 
-// Starting a copy of a data directory creates two processes with the same node ID. They would
-// displace each other's replication links, and a seal made by one would not bind the other. A
-// process therefore joins only if no other process has its ID. If a second process joins anyway,
-// because it could not reach the first, the older process stops.
+// Starting a node on a copy of a data directory creates two processes with the same node ID. They
+// would displace each other's replication links, and one could ignore an epoch that the other has
+// sealed. A process therefore joins only if no other process has its ID. If a second process cannot
+// reach the first and joins anyway, the first process stops.
 
 const (
-	claimTimeout  = time.Second // timeout of a probe of the process that holds the ID
+	claimTimeout  = time.Second // time limit for probing another process with the same node ID
 	claimInterval = time.Second // minimum time between two probes
 )
 
@@ -27,9 +27,9 @@ type idClaim struct {
 	probing bool
 	probed  string // process ID in the member znode being probed
 	stale   bool   // the probed process is dead, and its znode is stale
-	// lost is set when a live process has answered with this node's ID. This is permanent. That
-	// process confirms records that this data directory lacks, so this process must never vote in
-	// its place.
+	// lost is set once another live process has answered with this node's ID, and is never cleared.
+	// This process must then never vote, because its log lacks the records that the other process
+	// acknowledges.
 	lost   bool
 	reason string
 	at     time.Time
@@ -68,7 +68,7 @@ func (r *role) mayJoin() (reason string, ok bool) {
 }
 
 // findDuplicate returns the newest member znode that another process created with this node's ID.
-// It considers only sequence numbers of at least from. Sequence numbers start at 0.
+// It ignores znodes below the given sequence number.
 func (r *role) findDuplicate(from uint64) (found group.Member, ok bool) {
 	for _, m := range r.snap.Members { // members are sorted by sequence number, so the last match is the newest
 		if m.Data.Node == r.n.cfg.ID && m.Data.State != adminapi.RoleRefused && m.Data.Process != r.n.process && m.Sequence >= from {
@@ -78,13 +78,11 @@ func (r *role) findDuplicate(from uint64) (found group.Member, ok bool) {
 	return found, ok
 }
 
-// errNotProbeable means that a member on another machine published an admin address that does not
-// reach it from here.
+// errNotProbeable means that a member on another machine published a loopback admin address.
 var errNotProbeable = errors.New("the process is not reachable from this host")
 
-// probeDuplicate checks in the background whether the process that created m is alive. The process
-// is dead if it had this process's admin address on this machine. A response from this process
-// itself is inconclusive.
+// probeDuplicate checks in the background whether the process that created a member znode is alive.
+// That process is dead if this process now holds its admin port on the same machine.
 func (r *role) probeDuplicate(m group.Member) {
 	n, ctx := r.n, r.ctx
 	n.wg.Go(func() {
@@ -136,10 +134,10 @@ type ownZnode struct {
 	seen            bool
 }
 
-// failIfSuperseded stops this process if a newer process has joined with the same ID. The newer
-// process may have deleted this process's znode as stale. The check therefore uses the last seen
-// sequence number, as long as the ZooKeeper connection is the same. Otherwise this process would
-// rejoin and appear to be the newer one.
+// failIfSuperseded stops this process if a newer process has joined with the same node ID. The
+// newer process may have deleted this process's znode. The check therefore remembers the znode's
+// sequence number until the ZooKeeper connection changes. Otherwise this process would rejoin and
+// appear to be the newer one.
 func (r *role) failIfSuperseded() {
 	if !r.snap.Connected {
 		return

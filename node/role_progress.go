@@ -5,10 +5,10 @@ import (
 	"baton/repl/election"
 )
 
-// progressCheck makes the role loop read the progress record before it acts on a ZooKeeper view
-// that may bring evidence of a rollback. That is the case after a new connection, which follows
-// every restart or VM restore. It is also the case after a peer joins, because the peer first
-// merges its copy.
+// progressCheck makes the role loop reread the progress record, to detect a rolled-back data
+// directory. The record is reread after each new ZooKeeper connection, because a restart or a VM
+// restore causes one. It is also reread after a peer joins, because the peer may have added its own
+// copy.
 type progressCheck struct {
 	reading  bool
 	done     bool
@@ -22,9 +22,9 @@ type progressKey struct {
 	newest uint64 // highest member znode sequence seen on this connection
 }
 
-// passViewToLoop passes the newest ZooKeeper view to the election loop, once the progress record
-// has been read for it. Until then the loop keeps its previous view. If that view is from an
-// earlier connection, the loop sees ZooKeeper as disconnected.
+// passViewToLoop passes the newest ZooKeeper view to the election loop, after the progress record
+// has been read. Until then, the loop keeps its previous view. A view from an earlier connection is
+// marked as disconnected.
 func (r *role) passViewToLoop() {
 	v, c := ViewOf(r.snap), &r.progress
 	key := progressKey{reads: v.Reads, exists: v.Exists}
@@ -59,8 +59,8 @@ func (r *role) passViewToLoop() {
 	})
 }
 
-// noteOwnProgress adds a follower's own position to the progress record, because leaders of earlier
-// versions do not record it.
+// noteOwnProgress adds this follower's flushed position to the progress record, because a leader
+// with an older version does not do so.
 func (r *role) noteOwnProgress() {
 	if r.Self.LinkUp {
 		r.n.progress.merge(election.Progress{r.Self.Node: {Incarnation: r.Self.Incarnation, End: r.n.store.Log().FlushedEnd()}})

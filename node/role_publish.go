@@ -93,7 +93,7 @@ func (r *role) Publish(decision election.Decision) {
 		Process: r.n.process, Machine: r.n.host.Machine, Trouble: r.n.health.unhealthyReason(), Replicas: cfg.Replicas,
 		Format: int(record.NewestType), Restored: r.restoredEnd(),
 	}
-	if r.n.halt.current.Load() != nil { // a halted node cannot serve, so it must lose every tie
+	if r.n.halt.current.Load() != nil { // a node that cannot apply its log must lose every tied election
 		d.Weight = math.MinInt32
 	}
 	if d.Trouble == "" {

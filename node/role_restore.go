@@ -10,12 +10,12 @@ import (
 	"baton/zkclient/group"
 )
 
-// Empty nodes may bootstrap a cluster before a node with a restored backup starts. As long as that
-// cluster has stored nothing, its leader transfers it to the restored node by a forced recovery.
-// The restored node then adopts the cluster's ID.
+// Empty nodes may bootstrap a cluster before a node with a restored backup starts. If the cluster
+// is still empty, its leader starts a forced recovery from the restored node's log. The restored
+// node then adopts the cluster's ID.
 
-// restoredEnd returns the value of MemberData.Restored. That is the end of this node's log if the
-// log is a restored backup that no other node has joined, and zero otherwise.
+// restoredEnd returns the end of this node's log if the log is a restored backup and no other node
+// has joined yet. Otherwise it returns zero.
 func (r *role) restoredEnd() group.LogEnd {
 	if r.last.Kind != election.Refuse || !r.n.store.Meta().Restored() || r.Self.LoggedMembership.Replicas != 1 {
 		return group.LogEnd{}
@@ -23,8 +23,8 @@ func (r *role) restoredEnd() group.LogEnd {
 	return logEndData(record.LogEnd{Epoch: r.Self.LastEpoch, Position: r.Self.End})
 }
 
-// transferToRestored starts the forced recovery if this node leads an unused cluster and a node
-// with a restored backup is waiting.
+// transferToRestored starts a forced recovery from a waiting node's restored backup, if this node
+// leads an empty cluster.
 func (r *role) transferToRestored() {
 	if r.leadership == nil || !r.View.Connected || r.View.Cluster.Epoch != r.Self.Leading {
 		return
@@ -40,8 +40,8 @@ func (r *role) transferToRestored() {
 			continue
 		}
 		why := d.Node + " has a restored backup, and the cluster is empty"
-		// Check the log again, because it is final only after the step-down. The write fails if
-		// another node is elected first.
+		// Check again that the log is empty, because clients could write until the step-down. The
+		// ZooKeeper write fails if another node is elected first.
 		if r.StepDown(why); r.n.logIsUnused() {
 			r.Write(election.Step{Kind: election.StartElection, Cluster: next, Reason: why}, func(error) {})
 		}
@@ -49,7 +49,7 @@ func (r *role) transferToRestored() {
 	}
 }
 
-// adoptCluster makes a restored node a member of the cluster that has chosen its log.
+// adoptCluster makes a restored node a member of the empty cluster that will use its log.
 func (r *role) adoptCluster() {
 	c := r.View.Cluster
 	if !r.View.Connected || c.Forced.Incarnation != r.Self.Incarnation || c.ID == r.Self.ClusterID || !r.n.store.Meta().Restored() {
@@ -64,7 +64,7 @@ func (r *role) adoptCluster() {
 		Info("cluster adopted the restored backup")
 }
 
-// logIsUnused reports whether the log has never held anything but epoch-start records.
+// logIsUnused reports whether only epoch-start records were ever written to the log.
 func (n *Node) logIsUnused() bool {
 	log := n.store.Log()
 	p := log.Positions()

@@ -22,7 +22,6 @@ func (r *role) installSnapshot(s election.Step, e repl.SnapshotEvent) {
 		}
 		sleep.Wake(n.replaced)
 		n.logs.setDamage("")
-		// The store logs the installation.
 		n.events.Add(adminapi.KindSnapshotFinished, uint64(s.Epoch),
 			fmt.Sprintf("installed a snapshot from %s (%s) in %s", s.Leader, e, time.Since(began).Round(time.Millisecond)),
 			"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End))
@@ -44,7 +43,6 @@ func (r *role) clearLogForSnapshot(s election.Step, e repl.SnapshotEvent) {
 			return false
 		}
 		sleep.Wake(n.replaced)
-		// The store logs the deletion.
 		n.events.Add(adminapi.KindTruncated, uint64(s.Epoch), fmt.Sprintf("disk full: deleted the obsolete local log (ending at position %d) to make space for a snapshot (%s) from %s", end, e, s.Leader),
 			"from", "0", "to", fmt.Sprint(end))
 		return true

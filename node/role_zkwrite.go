@@ -15,8 +15,8 @@ import (
 	"baton/zkclient"
 )
 
-// Write implements [election.ZooKeeper]. It writes in the background and calls then from the role
-// loop.
+// Write implements [election.ZooKeeper]. The write runs in the background, and the callback runs in
+// the role loop.
 func (r *role) Write(s election.Step, then func(error)) {
 	n, ctx, version, reads := r.n, r.ctx, r.View.Version, r.View.Reads
 	switch {
@@ -74,7 +74,7 @@ func (r *role) reportWrite(s election.Step) {
 	}
 }
 
-// logMembership logs the stage of a membership change that c has reached.
+// logMembership logs the current stage of a membership change.
 func logMembership(log *slog.Logger, c election.Cluster) {
 	ids := func(members map[string]string) string { return strings.Join(slices.Sorted(maps.Keys(members)), ",") }
 	switch {

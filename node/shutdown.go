@@ -92,7 +92,8 @@ func (n *Node) logClosed(what string, err error) {
 	}
 }
 
-// warnWhileDiskBlocks logs disk operations that hang during startup, until opened is closed.
+// warnWhileDiskBlocks logs disk operations that hang during startup. It returns when the channel is
+// closed.
 func (n *Node) warnWhileDiskBlocks(opened <-chan struct{}) {
 	tick := time.NewTicker(n.cfg.ElectionTimeout)
 	defer tick.Stop()

@@ -26,7 +26,7 @@ type roleStatus struct {
 	sizeMismatch        *adminapi.SizeMismatch
 }
 
-// statusAfter returns the role status after decision d.
+// statusAfter returns the role status that results from an election decision.
 func (r *role) statusAfter(d election.Decision) roleStatus {
 	s := roleStatus{role: r.roleName(), sealed: uint64(r.Self.Sealed), eid: r.snap.Self, sizeMismatch: r.sizeMismatch,
 		registered: slices.Sorted(maps.Keys(r.View.Cluster.Members)), epoch: uint64(r.View.Cluster.Epoch)}
@@ -50,7 +50,7 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 	return s
 }
 
-// waitingStatus returns the status of a node that has no role, with the reason why.
+// waitingStatus returns the status of a node that is neither leader nor follower.
 func (r *role) waitingStatus(why string) roleStatus {
 	s := roleStatus{role: adminapi.RoleElecting, state: adminapi.StateWaiting, reason: why, sealed: uint64(r.Self.Sealed),
 		registered: slices.Sorted(maps.Keys(r.View.Cluster.Members)), epoch: uint64(r.View.Cluster.Epoch)}
@@ -108,7 +108,7 @@ func (n *Node) Status() adminapi.Status {
 	return s
 }
 
-// computeUsage derives the usage of the memory and store limits from the other fields of s.
+// computeUsage fills in Status.Usage from the other fields of the status.
 func (n *Node) computeUsage(s *adminapi.Status) (u adminapi.Usage) {
 	l, m := n.cfg.Limits.withDefaults(), s.Clients.Memory
 	for _, x := range []adminapi.Utilization{
@@ -129,8 +129,8 @@ func (n *Node) computeUsage(s *adminapi.Status) (u adminapi.Usage) {
 	return u
 }
 
-// RecordTimes returns when the record at position was written, flushed, committed and applied on this
-// node.
+// RecordTimes returns when this node wrote, flushed, committed and applied the record at a log
+// position.
 func (n *Node) RecordTimes(position uint64) adminapi.RecordTimes {
 	p := record.Position(position)
 	l, _ := n.state.currentLeadership()
@@ -158,7 +158,7 @@ func (n *Node) zooKeeperStatus(rs roleStatus) adminapi.ZooKeeper {
 		SessionID: fmt.Sprintf("%x", uint64(st.SessionID)), TimeoutMS: int(st.SessionTimeout.Milliseconds()), Eid: rs.eid, Expiries: int(st.Expiries)}
 }
 
-// totals accumulates the counters of finished brokers or leaderships.
+// totals accumulates the counters of closed brokers or past epochs.
 type totals struct{ delivered, receipts, commits uint64 }
 
 func (t *totals) add(l *leadership) {
@@ -197,7 +197,8 @@ func (n *Node) addCounters(s *adminapi.Status, t totals, l *leadership) {
 	}
 }
 
-// Queues returns all queues for GET /v1/queues. A follower reports only the figures in its index.
+// Queues returns all queues for GET /v1/queues. A follower reports only stored statistics, such as
+// the depth.
 func (n *Node) Queues() []adminapi.Queue {
 	var list []adminapi.Queue
 	if _, b, _, err := (operator{n}).requireLeader(); err == nil {
@@ -212,7 +213,7 @@ func (n *Node) Queues() []adminapi.Queue {
 func (n *Node) replAddress() string  { return n.host.Advertise(n.cfg.AdvertiseRepl, n.replAddr) }
 func (n *Node) adminAddress() string { return n.host.Advertise(n.cfg.AdvertiseAdmin, n.adminAddr) }
 
-// addHalt adds the halt report to s if the applier is halted.
+// addHalt sets Status.Halt if the node cannot apply a committed batch.
 func (n *Node) addHalt(s *adminapi.Status) {
 	h := n.halt.current.Load()
 	if h == nil {

@@ -14,8 +14,8 @@ import (
 	"baton/store"
 )
 
-// sampler collects in the background the parts of the status that are slow to compute. A status
-// request therefore never waits for a stalled disk.
+// sampler computes the slow parts of the status in the background. A status request therefore never
+// waits for a stalled disk.
 type sampler struct {
 	cfg    *Config
 	store  *store.Store

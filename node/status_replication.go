@@ -9,7 +9,7 @@ import (
 	"baton/repl"
 )
 
-// addLeaderStatus adds the leader's quorum, followers and clients to s.
+// addLeaderStatus adds the leader's quorum, followers and clients to the status.
 func (l *leadership) addLeaderStatus(s *adminapi.Status) {
 	st := l.leader.Status()
 	s.Positions.Commit = uint64(st.Commit)
@@ -47,7 +47,7 @@ func followerStatus(f repl.FollowerStatus) adminapi.Follower {
 	return out
 }
 
-// describeLink adds the state of a follower's replication link to s.
+// describeLink adds the state of a follower's replication link to the status.
 func describeLink(s *adminapi.Status, f *repl.Follower) {
 	st := f.Status()
 	s.Link = &adminapi.Link{Leader: st.Leader, Address: st.Address, Connected: st.Connected, Since: st.Since,

@@ -28,9 +28,8 @@ const (
 // Ports lists the valid entries of Config.Plain.
 var Ports = []string{portStomp, portOpenwire, portRepl, portAdmin}
 
-// secureScheme prefixes the replication address of a leader that has TLS. The leader publishes it
-// even if it also accepts plaintext. A follower without certificates ignores it and dials
-// plaintext.
+// secureScheme prefixes the published replication address of a leader that accepts TLS, even if it
+// also accepts plaintext. A follower without certificates ignores the prefix and dials plaintext.
 const secureScheme = "tls://"
 
 // certificates holds the node's TLS keys, and applies them to listeners and outgoing connections.
@@ -54,8 +53,8 @@ func (c *certificates) load() (err error) {
 	return nil
 }
 
-// reload switches to the certificate files if they have changed and are valid. Existing connections
-// are not affected.
+// reload reads the certificate files again, and uses them if they have changed and are valid.
+// Existing connections are not affected.
 func (c *certificates) reload() {
 	if c.keys == nil {
 		return
@@ -143,8 +142,8 @@ func (*certificates) verifyPeer(nc net.Conn, node string) error {
 	return nil
 }
 
-// dialLeader returns the dial function for a leader. The argument secure is true if the leader's
-// published address starts with secureScheme.
+// dialLeader returns the function that connects to a leader. `secure` means that the leader accepts
+// TLS.
 func (c *certificates) dialLeader(leader string, secure bool) func(context.Context, string) (net.Conn, error) {
 	switch {
 	case c.keys == nil || !secure && c.cfg.allowsPlaintext(portRepl):
@@ -158,7 +157,8 @@ func (c *certificates) dialLeader(leader string, secure bool) func(context.Conte
 	return func(ctx context.Context, address string) (net.Conn, error) { return d.DialContext(ctx, "tcp", address) }
 }
 
-// peerHTTP returns the client for the admin ports of other nodes. A nil result selects plaintext.
+// peerHTTP returns the HTTP client for the admin ports of other nodes, or nil if they are reached
+// without TLS.
 func (c *certificates) peerHTTP() *http.Client {
 	if c.keys == nil || c.cfg.allowsPlaintext(portAdmin) {
 		return nil
@@ -166,7 +166,7 @@ func (c *certificates) peerHTTP() *http.Client {
 	return adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.NodeClientConfig("")})
 }
 
-// describe returns the value of Status.Security.
+// describe summarizes the TLS configuration for Status.Security.
 func (c *certificates) describe() adminapi.Security {
 	s := adminapi.Security{Plain: c.cfg.Plain}
 	if c.keys == nil {

@@ -1,4 +1,4 @@
-// Package longtest skips slow tests unless BATON_TESTS=all is set and -short is not.
+// Package longtest skips slow tests. They run only with BATON_TESTS=all and without -short.
 package longtest
 
 import (
@@ -18,7 +18,7 @@ func Stride(n int) int {
 	return n
 }
 
-// Skip skips the test unless slow tests are enabled. why describes the slow part.
+// Skip skips the test unless slow tests are enabled. The argument explains why the test is slow.
 func Skip(t testing.TB, why string) {
 	t.Helper()
 	if !Wanted() {

@@ -30,9 +30,8 @@ type callerKey struct{}
 // callerOf returns the caller that requireRole stored in the request's context.
 func callerOf(r *http.Request) caller { return r.Context().Value(callerKey{}).(caller) }
 
-// authenticateRequest identifies the caller by the bearer token, a password, or a node or user
-// certificate. A request without valid credentials yields the anonymous caller. The error is from a
-// failed login.
+// authenticateRequest identifies the caller by a bearer token, a password or a certificate. A
+// request without valid credentials is anonymous. A failed login also returns an error.
 func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
 	anonymous := caller{name: adminapi.AnonymousUser}
 	name, certified, tls := peerCertificate(r)
@@ -70,7 +69,7 @@ func (s *Server) hasToken(r *http.Request) bool {
 	return ok && s.cfg.Token != "" && subtle.ConstantTimeCompare([]byte(got), []byte(s.cfg.Token)) == 1
 }
 
-// requireRole wraps the handler of rt. It authenticates the caller, checks the role, and records
+// requireRole wraps a route's handler. It authenticates the caller, checks the role, and records
 // changes and denials in the audit log.
 func (s *Server) requireRole(rt route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -94,8 +93,8 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 			}
 			return
 		}
-		// A console polls these routes even if it lacks the role. A wrong token for the log is still
-		// recorded, because the response shows whether a guess was right.
+		// Do not audit denials on routes that a console polls. A wrong token on the log route is
+		// audited, because that route could be used to guess the token.
 		if rt.role == auth.View || rt.pattern == logRoute && !strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ") {
 			s.cfg.Logger.Debug("admin request denied", "operation", rt.verb, "user", who.name, "remote", r.RemoteAddr, "reason", out.failure)
 		} else if more, ok := s.denialLimiter(who).Allow(time.Now()); ok {
@@ -112,8 +111,8 @@ func (s *Server) denialLimiter(who caller) *auth.LogLimiter {
 	return &s.denials.known
 }
 
-// isLiteralHost reports whether a Host header is an IP address or "localhost". Other names allow
-// DNS rebinding, with which a web page reaches this port without a cross-origin request.
+// isLiteralHost reports whether a Host header is an IP address or "localhost". With any other name,
+// a web page could use DNS rebinding to bypass the cross-origin check.
 func isLiteralHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
@@ -121,7 +120,7 @@ func isLiteralHost(host string) bool {
 	return host == "localhost" || net.ParseIP(strings.Trim(host, "[]")) != nil
 }
 
-// checkRole reports whether the caller has the role need. If not, it writes the error response.
+// checkRole reports whether the caller has the required role. If not, it writes the error response.
 func (s *Server) checkRole(w http.ResponseWriter, r *http.Request, need auth.Role) bool {
 	who := callerOf(r)
 	_, _, tls := peerCertificate(r)

@@ -18,12 +18,13 @@ import (
 // Operator performs the operations on queues, messages and clients. Package adminapi defines the
 // formats of queue names and message references.
 type Operator interface {
-	// Browse returns one page of a queue. The server has validated o and applied its defaults.
+	// Browse returns one page of a queue. The options are already validated and have their defaults
+	// applied.
 	Browse(ctx context.Context, queue string, o adminapi.Browse) (adminapi.Page, error)
 	// Publish stores a message and returns its ID after the commit.
 	Publish(ctx context.Context, queue string, m adminapi.Publish) (id string, err error)
-	// Purge and Move report their progress by calling report on the caller's goroutine. They return
-	// the final progress, also after an error. Purge removes all messages if refs is empty.
+	// Purge and Move call the progress callback on the caller's goroutine. They return the final
+	// progress even after an error. Purge removes all messages if `refs` is empty.
 	Purge(ctx context.Context, queue string, refs []string, report func(adminapi.Progress)) (adminapi.Progress, error)
 	Move(ctx context.Context, queue string, m adminapi.Move, report func(adminapi.Progress)) (adminapi.Progress, error)
 	// DeleteQueue returns after the deletion is committed.
@@ -34,10 +35,10 @@ type Operator interface {
 	Disconnect(id uint64, keepOut time.Duration) error
 	Subscriptions() ([]adminapi.Subscription, error)
 	Unsubscribe(ctx context.Context, clientID, name string) error
-	// Skip returns after the leader has passed the skipped batch.
+	// Skip makes all nodes ignore a batch. It returns after the leader has skipped the batch.
 	Skip(ctx context.Context, s adminapi.Skip) error
-	// Schedules returns one page of scheduled messages. The server has validated l and applied its
-	// defaults.
+	// Schedules returns one page of scheduled messages. The options are already validated and have
+	// their defaults applied.
 	Schedules(l adminapi.ListSchedules) (adminapi.SchedulePage, error)
 	// Backup returns a snapshot of the whole store. The caller must call release.
 	Backup(ctx context.Context) (backup io.WriterTo, release func(), err error)
@@ -45,8 +46,8 @@ type Operator interface {
 	Transactions() ([]adminapi.Transaction, error)
 	// ResolveTransaction commits or rolls back a prepared transaction, and waits for the result.
 	ResolveTransaction(ctx context.Context, id string, commit bool) error
-	// RemoveSchedules deletes scheduled messages and returns their number. The server has validated
-	// p.
+	// RemoveSchedules deletes scheduled messages and returns their number. The filter is already
+	// validated.
 	RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter) (removed int, err error)
 }
 
@@ -82,8 +83,8 @@ func pathName(r *http.Request, segment string) string {
 	return adminapi.ParseName(r.PathValue(segment))
 }
 
-// queryInt parses a query parameter in the range 0 to most. It returns def if the parameter is
-// absent.
+// queryInt parses an integer query parameter from 0 to the given maximum. It returns the default if
+// the parameter is absent.
 func queryInt(r *http.Request, name string, def, most int) (int, error) {
 	text := r.URL.Query().Get(name)
 	if text == "" {
@@ -96,7 +97,7 @@ func queryInt(r *http.Request, name string, def, most int) (int, error) {
 	return n, nil
 }
 
-// queryPage parses the page size and the number of bytes to return of each message body.
+// queryPage parses the query parameters for the page size and the body size limit.
 func queryPage(r *http.Request, defaultBody int) (limit, body int, err error) {
 	limit, err = queryInt(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
 	if err == nil && limit == 0 {
@@ -117,8 +118,8 @@ func (s *Server) handleBrowse(w http.ResponseWriter, r *http.Request) {
 	writeResult(w, page, err)
 }
 
-// decodeBody parses a JSON request body of at most most bytes. On failure, it writes the error
-// response and returns false.
+// decodeBody parses a JSON request body up to the given size in bytes. On failure, it writes the
+// error response and returns false.
 func decodeBody(w http.ResponseWriter, r *http.Request, most int64, into any) bool {
 	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, most))
 	d.DisallowUnknownFields()
@@ -191,8 +192,9 @@ func (s *Server) handleMove(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// streamProgress runs do and streams its progress as JSON lines, ending with the final result. An
-// error after the first line is reported in the last line, because the HTTP status is already sent.
+// streamProgress runs an operation and streams its progress as JSON lines, ending with the final
+// result. An error after the first line is reported in the last line, because the HTTP status is
+// already sent.
 func (s *Server) streamProgress(w http.ResponseWriter, do func(report func(adminapi.Progress)) (adminapi.Progress, error)) {
 	const interval = 200 * time.Millisecond
 	rc := http.NewResponseController(w)
@@ -202,7 +204,7 @@ func (s *Server) streamProgress(w http.ResponseWriter, do func(report func(admin
 			w.Header().Set("Content-Type", "application/x-ndjson")
 			begun = true
 		}
-		_ = rc.SetWriteDeadline(time.Now().Add(10 * time.Second)) // disconnects a client that stops reading
+		_ = rc.SetWriteDeadline(time.Now().Add(10 * time.Second)) // the deadline disconnects a client that stops reading
 		_ = json.NewEncoder(w).Encode(p)                          // a disconnected client cancels the request's context
 		_ = rc.Flush()
 	}
@@ -298,7 +300,7 @@ func (s *Server) handleSkip(w http.ResponseWriter, r *http.Request) {
 // nonNil returns a copy of list that encodes as [] instead of null if it is empty.
 func nonNil[T any](list []T) []T { return append([]T{}, list...) }
 
-// writeResult writes err if it is not nil, and otherwise out as JSON.
+// writeResult writes the error if there is one, and otherwise the result as JSON.
 func writeResult(w http.ResponseWriter, out any, err error) {
 	if err != nil {
 		writeStatusError(w, err)

@@ -10,8 +10,8 @@ import (
 	"baton/node/auth"
 )
 
-// route is an endpoint and the role that it requires. Routes that require at most auth.View neither
-// reveal message content nor change anything.
+// route is an endpoint and the role that it requires. Routes that are open to auth.View are
+// read-only and do not reveal message content.
 type route struct {
 	verb    string // operation name in the audit log
 	pattern string // http.ServeMux pattern

@@ -2,8 +2,8 @@
 // checks and operator actions. Package adminapi documents the paths and types.
 //
 // Each route requires a role; see routes.go. On a plaintext port without a users file, anonymous
-// clients may use the routes that require the view role. The other routes then require the bearer
-// token, if the node has one. Those routes always reject cross-origin requests from browsers.
+// clients have the view role. Routes that need a higher role then require the bearer token, if the
+// node has one. Routes above the view role always reject cross-origin requests from browsers.
 package admin
 
 import (
@@ -34,8 +34,8 @@ type Node interface {
 	Status() adminapi.Status
 	Queues() []adminapi.Queue
 	RecordTimes(position uint64) adminapi.RecordTimes
-	// Transfer transfers leadership to the follower to, or to any follower if to is empty. It
-	// blocks until the transfer ends.
+	// Transfer transfers leadership to the named follower, or to any follower if the name is empty.
+	// It blocks until the transfer ends.
 	Transfer(ctx context.Context, to string) error
 	// ChangeMembers starts a membership change and returns the target members.
 	ChangeMembers(ctx context.Context, join, leave []string) ([]string, error)
@@ -55,7 +55,7 @@ type Config struct {
 	Token    string              // bearer token that grants the admin role; empty disables it
 	Users    *auth.Authenticator // nil if there is no users file
 	Process  string              // random ID of this process
-	// Claimed, if not nil, is called when the process at the admin address by tries to join with
+	// Claimed, if not nil, is called with the admin address of a process that tries to join with
 	// this node's ID. It must not block.
 	Claimed func(by string)
 	Logger  *slog.Logger
@@ -95,9 +95,9 @@ func Start(cfg Config) *Server {
 	return s
 }
 
-// handlePanics applies the node's panic policy to the handler of rt. A panic in a request that changes
-// state ends the process, because the change may be half done. A panic in a read-only request is
-// logged and aborts only that response, which may already be partly written.
+// handlePanics wraps a route's handler to handle panics. A panic in a request that changes state
+// ends the process, because the change may be half done. A panic in a read-only request is logged
+// and aborts only that response.
 func (s *Server) handlePanics(rt route, next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
@@ -148,7 +148,8 @@ func (s *Server) handleRecordTimes(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, s.cfg.Node.RecordTimes(p))
 }
 
-// handleIdentity answers the probe of a process that has the same node ID.
+// handleIdentity returns the IDs of this node and process. Other processes use it to detect a
+// duplicate node ID.
 func (s *Server) handleIdentity(w http.ResponseWriter, r *http.Request) {
 	by := r.URL.Query().Get("claimed-by")
 	if _, _, err := net.SplitHostPort(by); err == nil && len(by) <= maxAddressLen && s.cfg.Claimed != nil {
@@ -207,7 +208,7 @@ func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 		if u := callerOf(r).user; r.Context().Err() != nil || u != nil && s.cfg.Users.Revalidate(u) == nil {
 			return
 		}
-		_ = rc.SetWriteDeadline(time.Now().Add(10 * time.Second)) // disconnects a client that stops reading
+		_ = rc.SetWriteDeadline(time.Now().Add(10 * time.Second)) // the deadline disconnects a client that stops reading
 		if err != nil {
 			fmt.Fprintf(w, ": %v\n\n", err)
 		}

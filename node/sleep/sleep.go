@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// For sleeps for the duration d and returns true. It returns false as soon as ctx ends.
+// For sleeps for the given duration and returns true. It returns false as soon as ctx ends.
 func For(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil

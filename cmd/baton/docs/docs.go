@@ -14,7 +14,7 @@ var files embed.FS
 
 // Page is one page of the manual.
 type Page struct {
-	Topic string // file name without ".md"; for a README, its directory, or "manual" for the index
+	Topic string // file name without ".md"; a README uses its directory name, and the top one is "manual"
 	Path  string // slash-separated and relative to the manual's directory
 	Title string // first heading
 	Text  string // Markdown source
@@ -52,7 +52,7 @@ func Search(term string) []Section {
 		if p.Topic == "cli" {
 			continue
 		}
-		open, inCode := 0, false // open is the heading level of the section being copied, or 0
+		open, inCode := 0, false // heading level of the matching section; 0 outside a match
 		for line := range strings.Lines(p.Text) {
 			inCode = inCode != strings.HasPrefix(line, "```")
 			level := len(line) - len(strings.TrimLeft(line, "#"))

@@ -15,7 +15,7 @@ import (
 	"baton/store/bytesize"
 )
 
-// BenchCommands returns the verbs of "bench".
+// BenchCommands returns the subcommands of "bench".
 func BenchCommands() []*cobra.Command {
 	return []*cobra.Command{benchMessagesCommand(), benchFailoverCommand(), benchCatchUpCommand(), rawProcessCommand()}
 }
@@ -68,7 +68,7 @@ duration of each failover phase.`,
 	f.IntVar(&cfg.Load.Producers, "producers", 4, "number of producers; each waits for its confirmations")
 	f.IntVar(&cfg.Clients, "clients", 0, "number of extra clients that each send one message after the failure")
 	f.BoolVar(&tls, "tls", false, "use TLS and authentication")
-	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // BATON_TLS is a node's certificate directory, not a boolean
+	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // ignore BATON_TLS, which holds a node's certificate directory
 	addClusterFlags(f, &cfg.Cluster)
 	cli.AddLaunchZKFlag(f, &cfg.Cluster)
 	f.DurationVar(&cfg.Cluster.ZKSessionTimeout, "zk-session-timeout", 0, "ZooKeeper session timeout of the nodes (default 4s)")

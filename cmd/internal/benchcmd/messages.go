@@ -66,7 +66,7 @@ Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 	f.BoolVar(&b.openwire, "openwire", false, "use OpenWire instead of STOMP; addresses are tcp:// or ssl://")
 	f.BoolVar(&b.raw, "raw", false, "also measure the limit of the disk")
 	f.BoolVar(&b.tls, "tls", false, "also measure a second cluster that uses TLS")
-	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // BATON_TLS is a node's certificate directory, not a boolean
+	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // ignore BATON_TLS, which holds a node's certificate directory
 	b.trust.AddFlags(c)
 	addClusterFlags(f, &b.cluster)
 	f.StringVar(&b.cluster.DataDir, "data-dir", "", "`directory` for the nodes' data and for --raw")

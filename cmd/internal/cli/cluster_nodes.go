@@ -40,8 +40,8 @@ func (d Cluster) CheckNodes(ids ...string) error {
 	return nil
 }
 
-// Node returns the entry of a node. A killed process keeps its entry until its ZooKeeper session
-// expires, so an entry that responds is preferred.
+// Node returns the node with the given ID. After a restart, the killed process may still be listed,
+// so an entry that responds is preferred.
 func (d Cluster) Node(id string) (found Node, ok bool) {
 	for _, n := range d.Nodes {
 		if n.Member.Data.Node == id && (!ok || found.Err != nil) {

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Unattended is the annotation of a destructive command that runs without --yes when standard
-// input is not a terminal. It still asks on a terminal.
+// Unattended marks a destructive command that needs no --yes when standard input is not a terminal.
+// The command still prompts on a terminal.
 const Unattended = "baton-unattended"
 
 // AddConfirmFlags adds --yes and --dry-run to a command that calls [Confirm].
@@ -44,18 +44,18 @@ type Effect struct {
 // Effectf returns an Effect with a formatted text.
 func Effectf(format string, args ...any) Effect { return Effect{Text: fmt.Sprintf(format, args...)} }
 
-// Counting returns e with the number of affected messages.
+// Counting returns a copy of the effect with the number of affected messages set.
 func (e Effect) Counting(messages uint64) Effect {
 	e.Messages = &messages
 	return e
 }
 
 // Confirm reports whether a destructive command may proceed. With --dry-run it prints the effect
-// and returns false and no error. On a terminal it shows the effect and asks. Otherwise it
-// requires --yes, unless the command is [Unattended]. It calls describe only if it needs the effect.
+// and returns false and no error. On a terminal it shows the effect and prompts. Otherwise it
+// requires --yes, unless the command is [Unattended].
 //
-// The time at the prompt does not count against --timeout, so callers must call cmd.Context again
-// afterwards.
+// The callback that describes the effect runs only if the effect is shown. A prompt restarts
+// --timeout, so callers must call cmd.Context again afterwards.
 func Confirm(cmd *cobra.Command, describe func() (Effect, error)) (bool, error) {
 	yes, _ := cmd.Flags().GetBool("yes")
 	_, unattended := cmd.Annotations[Unattended]

@@ -82,11 +82,12 @@ func selectContext(cmd *cobra.Command) (string, error) {
 	return defaultContext(cmd)
 }
 
-// credentialFlags replace the credentials that the default context supplies to --endpoints.
+// credentialFlags lists the flags that override the default context's credentials when --endpoints
+// is used.
 var credentialFlags = []string{"ca", "cert", "token-file", "login", "passcode-file"}
 
-// defaultContext returns the current context, or else the only context. A running demo never
-// replaces the only context silently, because a script may rely on that context.
+// defaultContext returns the current context, or else the only saved context. If none is current
+// and a demo is running too, it returns an error instead of guessing.
 func defaultContext(cmd *cobra.Command) (string, error) {
 	current, all := CurrentContext(), KnownClusters()
 	if current == "" && len(all) != 1 {

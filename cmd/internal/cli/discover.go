@@ -23,7 +23,8 @@ import (
 type Cluster struct {
 	Snapshot group.Snapshot
 	Nodes    []Node // nodes in join order
-	// WithoutZooKeeper is set if the view comes from --endpoints. Nodes may then lack running members.
+	// WithoutZooKeeper is true if the nodes were found through --endpoints. Some running members
+	// may then be missing.
 	WithoutZooKeeper bool
 }
 
@@ -40,8 +41,8 @@ const DiscoverTimeout = 5 * time.Second
 
 const nodeTimeout = 2 * time.Second
 
-// withNodeTimeout limits a status request to nodeTimeout, and to half of the time that ctx has
-// left. A frozen follower then cannot use up a short --timeout.
+// withNodeTimeout limits a status request to nodeTimeout or half of the remaining time, whichever
+// is shorter. A frozen follower then cannot use up a short --timeout.
 func withNodeTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	limit := nodeTimeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -75,9 +76,9 @@ func zkUnreachableError(tried string) error {
 	return Exit(ExitUnreachable, fmt.Errorf("ZooKeeper is unreachable (%s): check --zk, or start one for development with: baton dev zookeeper", tried))
 }
 
-// probeServers dials each server. It returns a description of the results and reports whether all
-// servers refused the connection. With stopAtFirst, the first successful connection cancels the
-// other attempts, and the description is not reliable.
+// probeServers dials each server. It describes the results, and reports whether all servers refused
+// the connection. With `stopAtFirst`, it returns after the first success, and the description is
+// incomplete.
 func probeServers(ctx context.Context, servers []string, stopAtFirst bool) (description string, allRefused bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -251,8 +252,8 @@ func (d Cluster) accessError() (why error) {
 // ErrWrongNode means that a different node responds at a member's published address.
 var ErrWrongNode = errors.New("wrong address")
 
-// withheldCredentialsError returns the errors of the nodes that required credentials but were not
-// sent them.
+// withheldCredentialsError returns the errors of the nodes that failed with
+// [adminapi.ErrCredentialsWithheld].
 func (d Cluster) withheldCredentialsError() error {
 	var errs []error
 	for _, n := range d.Nodes {

@@ -55,12 +55,12 @@ func usesEndpoints(fs *pflag.FlagSet) bool {
 	return fs.Changed("endpoints") && fs.Lookup("endpoints").Value.String() != ""
 }
 
-// NeedsZooKeeper is the annotation of a command that uses ZooKeeper even with --endpoints. That
-// flag then only names the addresses that may receive credentials.
+// NeedsZooKeeper marks a command that uses ZooKeeper even with --endpoints. For such a command,
+// --endpoints only lists the addresses that may receive credentials.
 const NeedsZooKeeper = "baton-needs-zookeeper"
 
-// checkEndpoints refuses --endpoints together with another address on the command line. An
-// address on the command line overrides BATON_ENDPOINTS.
+// checkEndpoints rejects --endpoints if another flag on the command line also selects a cluster.
+// Such a flag overrides BATON_ENDPOINTS.
 func checkEndpoints(cmd *cobra.Command) error {
 	fs := cmd.Flags()
 	_, combines := cmd.Annotations[NeedsZooKeeper]
@@ -69,16 +69,16 @@ func checkEndpoints(cmd *cobra.Command) error {
 		case !usesEndpoints(fs) || !OnCommandLine(fs, name) || name == ClusterFlag && cmd.Flag(name).Value.String() == "":
 		case !OnCommandLine(fs, "endpoints"):
 			*cmd.Flag("endpoints").Value.(*endpointList) = nil
-		case name != ClusterFlag && !combines: // a context also supplies credentials
+		case name != ClusterFlag && !combines: // --cluster is allowed, because a context also supplies credentials
 			return fmt.Errorf("--endpoints and --%s cannot be used together", name)
 		}
 	}
 	return nil
 }
 
-// queryEndpoints builds the view of a cluster from the nodes at --endpoints, without ZooKeeper.
-// It also queries the leader of a named follower. A node that does not respond is listed under
-// its address. The result has a cluster record only if the leader responds.
+// queryEndpoints builds the view of a cluster from the nodes in --endpoints, without ZooKeeper. If
+// an endpoint is a follower, its leader is queried too. An unresponsive node is identified by its
+// address. The result has a cluster record only if the leader responds.
 func queryEndpoints(ctx context.Context, at Target) (Cluster, error) {
 	nodes := make([]Node, len(at.Endpoints))
 	var wg sync.WaitGroup

@@ -53,7 +53,7 @@ func UsageError(format string, args ...any) error {
 	return Exit(ExitUsage, fmt.Errorf(format, args...))
 }
 
-// LaunchFailure gives an error from starting a local cluster the code [ExitUnreachable]. It returns
+// LaunchFailure attaches [ExitUnreachable] to an error from starting a local cluster. It returns
 // nil if err is nil.
 func LaunchFailure(err error) error {
 	if err == nil {
@@ -62,7 +62,7 @@ func LaunchFailure(err error) error {
 	return Exit(ExitUnreachable, err)
 }
 
-// UnknownNode returns the error of all commands for a node ID that is not among known.
+// UnknownNode returns the error for an unknown node ID. The error lists the known IDs.
 func UnknownNode(id string, known []string) error {
 	return Exit(ExitFailure, fmt.Errorf("unknown node %q (known nodes: %s)", id, strings.Join(known, ", ")))
 }

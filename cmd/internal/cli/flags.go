@@ -13,7 +13,7 @@ import (
 type flagAlias struct {
 	flags  *pflag.FlagSet
 	target *pflag.Flag
-	fixed  string // value that a boolean alias assigns to target; "" passes the alias's own value
+	fixed  string // value that a boolean alias assigns to the target flag; "" copies the alias's value
 }
 
 func (a flagAlias) String() string { return "" }
@@ -28,8 +28,8 @@ func (a flagAlias) Set(s string) error {
 	return a.flags.Set(a.target.Name, cmp.Or(a.fixed, s))
 }
 
-// AddFlagAlias adds the hidden flag name, which sets the flag target. If fixed is not empty, the
-// alias is a boolean that sets target to that value. It does nothing if fs has no flag target.
+// AddFlagAlias adds a hidden alias for the target flag, if that flag exists. If `fixed` is not
+// empty, the alias is a boolean flag that sets the target to this value.
 func AddFlagAlias(fs *pflag.FlagSet, name, target, fixed string) {
 	t := fs.Lookup(target)
 	if t == nil {
@@ -42,7 +42,7 @@ func AddFlagAlias(fs *pflag.FlagSet, name, target, fixed string) {
 	}
 }
 
-// currentName returns the name of f or, if f is an alias, the name of the aliased flag.
+// currentName returns the name of a flag, with aliases resolved.
 func currentName(f *pflag.Flag) string {
 	if a, ok := f.Value.(flagAlias); ok {
 		return a.target.Name
@@ -52,7 +52,7 @@ func currentName(f *pflag.Flag) string {
 
 const sectionAnnotation = "baton-section"
 
-// FlagSection calls add, and lists the flags that it adds to c under title in the help.
+// FlagSection groups the flags that the callback adds under a heading in the help.
 func FlagSection(c *cobra.Command, title string, add func()) {
 	fs, before := c.Flags(), map[string]bool{}
 	fs.VisitAll(func(f *pflag.Flag) { before[f.Name] = true })

@@ -20,8 +20,7 @@ acknowledgement are called "unacknowledged". A command that fails without a
 result prints {"error": TEXT, "exit_code": N}. The older flag --json keeps its
 keys and times, and prints a list as one object per line.`
 
-// These tables map the fixed JSON keys of the admin API, ZooKeeper and the store to
-// [JSONConvention].
+// These tables convert the JSON keys of the admin API, ZooKeeper and the store to [JSONConvention].
 var (
 	renamedKeys = map[string]string{"pending": "unacknowledged", "unsettled": "unacknowledged", "unsettled_ms": "unacknowledged_ms"}
 	// unixMilliKeys are the keys of int64 fields that hold Unix milliseconds.
@@ -39,7 +38,8 @@ func normalizeJSON(v any) (json.RawMessage, error) {
 	return normalizeValue(raw, reflect.TypeOf(v))
 }
 
-// normalizeValue rewrites raw, the compact encoding of a value of type t.
+// normalizeValue applies [JSONConvention] to the compact JSON encoding of a value of the given
+// type.
 func normalizeValue(raw json.RawMessage, t reflect.Type) (json.RawMessage, error) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()

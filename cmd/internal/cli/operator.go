@@ -28,7 +28,7 @@ func (o *OperatorFlags) AddFlags(c *cobra.Command) {
 	AddTokenFlag(c, &o.tokenFile)
 	o.LoginFlags.AddFlags(c)
 	AddTimeoutFlag(c, cmp.Or(o.Timeout, DefaultTimeout), func(ctx context.Context) string {
-		if !o.discovered { // repeating a failed discovery would only delay the error
+		if !o.discovered { // skip the diagnosis if discovery itself has failed
 			return ""
 		}
 		return o.DescribeOutage(ctx)
@@ -95,7 +95,7 @@ func (o *OperatorFlags) Leader(ctx context.Context) (*adminapi.Client, error) {
 	return o.LeaderOf(d)
 }
 
-// LeaderOf returns a client for the leader of d. Without a leader, the error has the code
+// LeaderOf returns a client for the cluster's leader. Without a leader, the error has the code
 // [ExitUnreachable].
 func (o *OperatorFlags) LeaderOf(d Cluster) (*adminapi.Client, error) {
 	l, ok := d.Leader()
@@ -109,8 +109,8 @@ func (o *OperatorFlags) LeaderOf(d Cluster) (*adminapi.Client, error) {
 	return &adminapi.Client{Address: l.Member.Data.Admin, HTTP: o.Nodes}, nil
 }
 
-// NodeOf returns a client for one node of d. The error is from [UnknownNode], or it has the code
-// [ExitUnreachable].
+// NodeOf returns a client for one node. It fails with [UnknownNode], or with the code
+// [ExitUnreachable] if the node does not respond.
 func (o *OperatorFlags) NodeOf(d Cluster, id string) (*adminapi.Client, error) {
 	if err := d.CheckNodes(id); err != nil {
 		return nil, err
@@ -138,7 +138,8 @@ func (o *OperatorFlags) DescribeOutage(ctx context.Context) string {
 	return d.Outage()
 }
 
-// OnLeader returns a RunE function that finds the leader and calls do with an admin client for it.
+// OnLeader returns a RunE function that finds the leader and passes its admin client to the
+// callback.
 func (o *OperatorFlags) OnLeader(do func(cmd *cobra.Command, admin *adminapi.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		admin, err := o.Leader(cmd.Context())

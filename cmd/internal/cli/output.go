@@ -57,7 +57,8 @@ func WantsJSON(cmd *cobra.Command) bool { return outputOf(cmd).format != formatT
 // WantsLegacyJSON reports whether the user has selected [FormatLegacyJSON].
 func WantsLegacyJSON(cmd *cobra.Command) bool { return outputOf(cmd).format == FormatLegacyJSON }
 
-// Print writes the result of a command to its standard output: v as JSON, or the output of text.
+// Print writes a command's result to standard output. It encodes the value if JSON is selected, and
+// calls the text function otherwise.
 func Print(cmd *cobra.Command, v any, text func(io.Writer) error) error {
 	if !WantsJSON(cmd) {
 		return text(cmd.OutOrStdout())
@@ -86,8 +87,8 @@ func PrintList[T any](cmd *cobra.Command, list []T, table func(io.Writer, []T) e
 	return nil
 }
 
-// PrintTable is like [PrintList] for a table. The heading and the result of row contain
-// tab-separated cells.
+// PrintTable is like [PrintList] for a table. Cells in the heading and in each row are separated by
+// tabs.
 func PrintTable[T any](cmd *cobra.Command, list []T, heading string, row func(T) string) error {
 	return PrintList(cmd, list, func(w io.Writer, list []T) error {
 		t := NewTable(w)
@@ -102,8 +103,8 @@ func PrintTable[T any](cmd *cobra.Command, list []T, heading string, row func(T)
 // PrintJSONLine writes v as JSON on one line, for results that arrive as a stream.
 func PrintJSONLine(cmd *cobra.Command, v any) error { return writeJSON(cmd, v, false) }
 
-// BeginJSONStream reports whether JSON is selected, for a command that writes the stream itself.
-// It prevents [PrintFailure] from adding an object of another shape to that stream.
+// BeginJSONStream reports whether JSON is selected. Commands that stream their own JSON call it, so
+// that [PrintFailure] does not append an error object.
 func BeginJSONStream(cmd *cobra.Command) bool {
 	outputOf(cmd).printed = true
 	return WantsJSON(cmd)
@@ -124,8 +125,7 @@ func writeJSON(cmd *cobra.Command, v any, indent bool) (err error) {
 	return enc.Encode(v)
 }
 
-// AlwaysJSON is the annotation of a command that reports a failure as JSON in the legacy format
-// too.
+// AlwaysJSON marks a command that prints errors as JSON even with the older flag --json.
 const AlwaysJSON = "baton-always-json"
 
 // PrintFailure writes an error as a JSON object if JSON is selected and the command has not

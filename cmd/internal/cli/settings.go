@@ -51,15 +51,15 @@ func configure(cmd *cobra.Command) (context string, err error) {
 	return context, applyContext(cmd.Flags(), context)
 }
 
-// inherited is the annotation of a flag that takes its value from the environment or a context.
+// inherited is the annotation for a flag whose value came from the environment or a context.
 const inherited = "baton-inherited"
 
-// CommandLineOnly is the annotation of a flag that ignores its environment variable. For example, a
-// new demo must not join the existing cluster in BATON_ZK.
+// CommandLineOnly marks a flag that ignores its environment variable. For example, a new demo must
+// not join the existing cluster in BATON_ZK.
 const CommandLineOnly = "baton-command-line-only"
 
 // OnCommandLine reports whether a flag exists and was set on the command line. Conflict checks use
-// it because many commands share one environment and one context.
+// it to ignore values from the environment or a context.
 func OnCommandLine(fs *pflag.FlagSet, name string) bool {
 	if !fs.Changed(name) {
 		return false
@@ -104,8 +104,8 @@ func applySettings(fs *pflag.FlagSet) error {
 	return nil
 }
 
-// ConfigFile is the value of --config. Sections maps the nested YAML keys, which have no
-// corresponding flag, to their parsers.
+// ConfigFile is the value of --config. Sections holds a parser for each nested YAML section,
+// because such sections have no flag.
 type ConfigFile struct {
 	path     string
 	Sections map[string]func(file []byte) error
@@ -119,7 +119,7 @@ func (c *ConfigFile) Set(s string) error { c.path = s; return nil }
 // configuration file.
 var relativePathFlags = []string{"tls", "zk-tls", "ca", "cert", "users", "zk-password-file", "token-file", "repl-token-file", "admin-token-file", "passcode-file"}
 
-// load reads the file and applies its settings to the flags that are not in given.
+// load reads the file and applies its settings to the flags that are not already set.
 func (c *ConfigFile) load(fs *pflag.FlagSet, given map[string]bool) error {
 	text, err := os.ReadFile(c.path)
 	if err != nil {
@@ -131,8 +131,8 @@ func (c *ConfigFile) load(fs *pflag.FlagSet, given map[string]bool) error {
 	return nil
 }
 
-// apply sets the flags that are not in given from the content of the file, and then parses its
-// sections, which may depend on those flags.
+// apply sets the remaining flags from the file's content. It then parses the nested sections, which
+// may depend on those flags.
 func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, given map[string]bool) error {
 	settings, err := strictyaml.Settings(text)
 	if err != nil {

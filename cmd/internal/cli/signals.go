@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// SignalContext returns a context that ends on SIGINT or SIGTERM. With endOnHangup it also ends on
-// SIGHUP, unless the process started with that signal ignored, as under nohup.
+// SignalContext returns a context that ends on SIGINT or SIGTERM. If `endOnHangup` is true, it also
+// ends on SIGHUP, except under nohup.
 func SignalContext(endOnHangup bool) (context.Context, context.CancelFunc) {
 	ending := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if endOnHangup && !signal.Ignored(syscall.SIGHUP) {

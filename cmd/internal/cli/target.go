@@ -15,8 +15,8 @@ import (
 	"baton/zkclient"
 )
 
-// Target holds the address of a cluster and the settings for connecting to it. Path is the chroot
-// suffix of --zk followed by --zk-path, regardless of the order of these flags.
+// Target holds the address of a cluster and the settings for connecting to it. Path joins the
+// chroot in --zk with --zk-path, in whichever order the flags are given.
 type Target struct {
 	Endpoints            []string // admin addresses from --endpoints, as host:port; if set, ZooKeeper is not used
 	Servers              []string
@@ -106,8 +106,8 @@ func (p *Target) Locate(cmd *cobra.Command) error {
 	return nil
 }
 
-// SetCredentials sets p.Nodes to an HTTP client that authenticates with c where that is safe. See
-// [adminapi.NewHTTPClient] for the rule.
+// SetCredentials creates the HTTP client for the admin API. The client sends the credentials only
+// to trusted addresses; see [adminapi.NewHTTPClient].
 func (p *Target) SetCredentials(c adminapi.Credentials) error {
 	tls, err := p.NodeTLS()
 	if err != nil {
@@ -168,7 +168,7 @@ func (p zkPathFlag) Set(s string) error {
 const ensembleKeyword = "ensemble"
 
 // zkFlag is the value of --zk for commands that launch a cluster. It accepts a connection string,
-// "ensemble" to start three real ZooKeeper servers, or "ensemble:N" to start N.
+// "ensemble" to start three real ZooKeeper servers, or "ensemble:N" to start N servers.
 type zkFlag struct{ cfg *cluster.Config }
 
 // AddLaunchZKFlag adds --zk to a command that launches a local cluster.

@@ -26,9 +26,9 @@ type timeLimit struct {
 
 type timeLimitKey struct{}
 
-// AddTimeoutFlag adds --timeout, which limits the context of c.RunE. Call it after RunE is set.
-// A failure after the limit gets the code [ExitUnreachable]. If diagnose is not nil, its result is
-// appended to that error.
+// AddTimeoutFlag adds --timeout, which limits the context of c.RunE. Call it after RunE is set. A
+// timeout error gets the code [ExitUnreachable]. The optional `diagnose` callback adds a likely
+// cause to that error.
 func AddTimeoutFlag(c *cobra.Command, byDefault time.Duration, diagnose func(context.Context) string) {
 	limit, run := &timeLimit{cancel: func() {}}, c.RunE
 	c.Flags().DurationVar(&limit.duration, "timeout", max(byDefault, 0), "time limit for the command; 0 means no limit")

@@ -44,8 +44,8 @@ func (t *TLSFlags) NodeTLS() (*tls.Config, error) {
 	return k.NodeClientConfig(""), nil
 }
 
-// OmitUnacceptedCert makes c send its client certificate only to a server that accepts the
-// certificate's issuer. A server with another CA would abort the handshake instead of checking the
+// OmitUnacceptedCert configures TLS to send the client certificate only if the server trusts its
+// issuer. A server with another CA would otherwise abort the handshake instead of checking the
 // password.
 func OmitUnacceptedCert(c *tls.Config) *tls.Config {
 	load := c.GetClientCertificate

@@ -52,15 +52,16 @@ func Repeat(cmd *cobra.Command, interval time.Duration, step func() error) error
 	}
 }
 
-// frame collects the output of one repetition. [TerminalSize] reports the size of its screen.
+// frame buffers the output of one --watch refresh. [TerminalSize] returns the size of the
+// underlying terminal for it.
 type frame struct {
 	bytes.Buffer
 	screen io.Writer
 }
 
-// drawFrame calls run and writes its output at once. On a terminal, text replaces the previous
-// frame and is cut to the height of the screen. It returns only usage errors from run. It
-// shows other errors, so that a watch continues through a failover.
+// drawFrame runs one --watch refresh and writes its output in a single write. On a terminal, the
+// output replaces the previous screen and is cut to the screen height. Only usage errors are
+// returned. Other errors are displayed, so that a watch continues through a failover.
 func drawFrame(cmd *cobra.Command, run func() error) error {
 	out, errOut := cmd.OutOrStdout(), cmd.ErrOrStderr()
 	f := &frame{screen: out}

@@ -40,7 +40,7 @@ is elected.`,
 			}
 			after, err := cli.ReadTree(ctx, o.Target)
 			for err == nil && d.WithoutZooKeeper && after.Cluster == nil && sleep.For(ctx, pollInterval) {
-				after, err = cli.ReadTree(ctx, o.Target) // the --endpoints nodes do not know the new leader yet
+				after, err = cli.ReadTree(ctx, o.Target) // ask ZooKeeper, because the nodes in --endpoints do not know the new leader yet
 			}
 			if err != nil {
 				return err
@@ -57,8 +57,8 @@ is elected.`,
 	return c
 }
 
-// checkSuccessor verifies the result of a transfer. A transfer is an election, which another node
-// can win. An empty to accepts any leader.
+// checkSuccessor checks that the requested node became the leader, because another node can win the
+// election. If no node was requested, any leader is accepted.
 func checkSuccessor(c *group.ClusterData, to string) error {
 	switch {
 	case c == nil || c.Leader == "":

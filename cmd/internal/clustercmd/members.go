@@ -58,8 +58,8 @@ func MemberCommands() []*cobra.Command {
 	return []*cobra.Command{memberListCommand(), add, remove, replace}
 }
 
-// withChange completes a command that changes the membership. parse returns the nodes that join
-// and the nodes that leave.
+// withChange adds the implementation and flags to a command that changes the membership. The
+// callback derives the joining and leaving nodes from the arguments.
 func withChange(c *cobra.Command, parse func(args []string) (join, leave []string)) *cobra.Command {
 	ch := memberChange{OperatorFlags: cli.OperatorFlags{Timeout: cli.NoTimeout}}
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -133,8 +133,8 @@ func (ch *memberChange) run(cmd *cobra.Command) error {
 	}
 }
 
-// step requests the change, or checks its progress. It returns the current reason to wait, or ""
-// if the change is complete.
+// step requests the change, or checks its progress. It returns what the change is waiting for, or
+// "" if it is complete.
 func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 	if ch.target == nil {
 		if ch.target, err = ch.request(ctx); errors.Is(err, adminapi.ErrRetryLater) {
@@ -151,7 +151,8 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 	case err != nil || snap.Cluster == nil:
 		return "for ZooKeeper", nil
 	case direct:
-		// The leader's status does not show joint consensus, but the leader refuses requests during it.
+		// The status does not show whether joint consensus has ended. Repeat the request, which the
+		// leader refuses until then.
 		if slices.Equal(slices.Sorted(maps.Keys(snap.Cluster.Members)), ch.target) {
 			if _, err := ch.request(ctx); err == nil {
 				return "", nil
@@ -167,7 +168,7 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 
 const waitingForQuorums = "for quorums of both the old and the new members"
 
-// withOutage appends the names of the missing members to a reason to wait.
+// withOutage appends the names of the missing members to a progress message.
 func (ch *memberChange) withOutage(ctx context.Context, waiting string) string {
 	return strings.TrimSuffix(waiting+"; "+ch.DescribeOutage(ctx), "; ")
 }
@@ -185,8 +186,8 @@ func (ch *memberChange) request(ctx context.Context) ([]string, error) {
 	return target, err
 }
 
-// changeProgress returns the condition that a membership change is waiting for. It returns "" if
-// the membership equals wanted and a leader is active, and an error if the change was canceled.
+// changeProgress returns what a membership change is waiting for. It returns "" if the change is
+// complete and a leader is active, and an error if the change was canceled.
 func changeProgress(snap group.Snapshot, wanted []string) (waiting string, err error) {
 	c, running := snap.Cluster, map[string]group.MemberData{}
 	for _, m := range snap.Members {
@@ -252,8 +253,8 @@ membership change, a node is shown as joining or leaving.`,
 	return c
 }
 
-// listMembers returns the members before and after a pending change, sorted by ID. d must have a
-// cluster record.
+// listMembers returns the current, joining and leaving members, sorted by ID. The cluster record
+// must not be nil.
 func listMembers(d cli.Cluster) (list []member) {
 	c := d.Snapshot.Cluster
 	before := slices.Collect(maps.Keys(c.Members))
@@ -281,7 +282,7 @@ func listMembers(d cli.Cluster) (list []member) {
 			m.Reachable, m.Role, m.State, m.Version = true, n.Status.Role, n.Status.State, n.Status.Version
 		}
 		for _, f := range leader.Status.Followers {
-			if !listed && f.Node == id && f.Connected { // only the leader knows a node outside --endpoints
+			if !listed && f.Node == id && f.Connected { // use the leader's view of a node that is not in --endpoints
 				m.Reachable, m.Role, m.State = true, adminapi.RoleFollower, f.State
 			}
 		}

@@ -107,7 +107,7 @@ available only where the node's standard error is collected.`,
 	return c
 }
 
-// followLog prints lines, and then polls the node for newer ones.
+// followLog prints the given lines, and then polls the node for newer ones.
 func followLog(cmd *cobra.Command, admin *adminapi.Client, lines []adminapi.LogLine) error {
 	var last uint64
 	asJSON := cli.BeginJSONStream(cmd)

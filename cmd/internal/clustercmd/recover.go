@@ -47,7 +47,7 @@ The command needs --zk or a context, because it writes to ZooKeeper. Add
 	}
 	cli.Annotate(c, cli.NeedsZooKeeper)
 	cli.AddConfirmFlags(c)
-	_ = c.Flags().SetAnnotation("yes", cli.CommandLineOnly, nil) // BATON_YES must not accept a loss of data
+	_ = c.Flags().SetAnnotation("yes", cli.CommandLineOnly, nil) // ignore BATON_YES, because a data loss needs explicit confirmation
 	o.AddFlags(c)
 	return c
 }
@@ -55,7 +55,7 @@ The command needs --zk or a context, because it writes to ZooKeeper. Add
 // recoveryReport describes a forced recovery.
 type recoveryReport struct {
 	Logs   []recoveryLog   `json:"logs"`
-	Source string          `json:"source"` // ID of the node whose log continues
+	Source string          `json:"source"` // ID of the node whose log the cluster recovers from
 	End    adminapi.LogEnd `json:"end"`    // end of the source node's log
 	Loss   string          `json:"loss"`
 	Leader string          `json:"leader,omitempty"` // leader after the recovery
@@ -110,8 +110,8 @@ func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
 	return cli.Printf(cmd, report, "\nRecovered: %s is the leader in epoch %d.\n", leader.Node, leader.Epoch)
 }
 
-// switchToZooKeeper makes at find the nodes in ZooKeeper instead of at --endpoints. The HTTP client
-// of at still sends credentials to those endpoints.
+// switchToZooKeeper makes the target discover nodes through ZooKeeper instead of --endpoints. The
+// addresses in --endpoints remain trusted with credentials.
 func switchToZooKeeper(ctx context.Context, at *cli.Target) error {
 	endpoints := at.Endpoints
 	if at.Endpoints = nil; len(endpoints) == 0 {
@@ -133,12 +133,12 @@ type recovery struct {
 	running  map[string]adminapi.Status // status by node ID
 	progress election.Progress
 	next     election.Cluster // cluster record to write to ZooKeeper
-	chosen   string           // ID of the node whose log continues
+	chosen   string           // ID of the node whose log the cluster recovers from
 	offers   map[string]election.Offer
 }
 
-// planRecovery waits until every running node has described its logs, and then
-// chooses the log to continue from.
+// planRecovery waits until every running node has described its logs, and then chooses the log to
+// recover from.
 func planRecovery(ctx context.Context, at cli.Target) (*recovery, error) {
 	d, err := discoverSettled(ctx, at)
 	if err != nil {
@@ -176,8 +176,8 @@ func planRecovery(ctx context.Context, at cli.Target) (*recovery, error) {
 
 const recoveryPollInterval = 100 * time.Millisecond
 
-// settleTimeout bounds the wait for a node that is in ZooKeeper and does not
-// respond. The session of a dead node expires sooner.
+// settleTimeout is how long to wait for an unresponsive node that is still registered in ZooKeeper.
+// It is longer than the session timeout of a dead node.
 const settleTimeout = 45 * time.Second
 
 // discoverSettled repeats discovery until every node in ZooKeeper responds and has finished reading
@@ -224,7 +224,7 @@ func checkForcible(d cli.Cluster, v election.View) error {
 	return errors.New("recovery is not needed: the running nodes can elect a leader without losing data")
 }
 
-// offerOf returns the newest log that a node can continue from.
+// offerOf returns the most recent usable log of a node.
 func offerOf(s *adminapi.Storage) (o election.Offer) {
 	if s.Corruption == "" {
 		o.End = logEnd(s.End)
@@ -241,7 +241,7 @@ func logEnd(e adminapi.LogEnd) record.LogEnd {
 	return record.LogEnd{Epoch: record.Epoch(e.Epoch), Position: record.Position(e.Position)}
 }
 
-// report lists the logs of all members and states the loss.
+// report lists the logs of all members and describes the data loss.
 func (r *recovery) report() recoveryReport {
 	var logs []recoveryLog
 	var newest record.LogEnd // highest known end of any log
@@ -312,7 +312,8 @@ func (r *recovery) diskState(s adminapi.Status) string {
 	return "intact"
 }
 
-// describeLoss describes the data loss of a forced recovery from end.
+// describeLoss describes the data that is lost if the cluster recovers from a log with the given
+// end.
 func (r *recovery) describeLoss(end, newest record.LogEnd, down []string) string {
 	s := r.running[r.chosen]
 	switch {
@@ -368,7 +369,7 @@ func (r *recovery) apply(ctx context.Context, at cli.Target) (adminapi.Status, e
 	}
 }
 
-// withGroup calls f with a connection to the cluster's tree in ZooKeeper.
+// withGroup calls f with a ZooKeeper connection for the cluster's path.
 func withGroup(ctx context.Context, at cli.Target, f func(context.Context, *group.Group) error) error {
 	ctx, cancel := context.WithTimeout(ctx, cli.DiscoverTimeout)
 	defer cancel()

@@ -133,8 +133,8 @@ func assessCluster(d cli.Cluster) clusterStatus {
 	return s
 }
 
-// withOutage adds an outage diagnosis to the reason in h. Without a leader, it returns the
-// unreachable nodes and the diagnosis instead.
+// withOutage returns the reason for an unhealthy cluster, with an outage diagnosis appended. If
+// there is no leader, the list of unreachable nodes replaces the reason.
 func withOutage(h adminapi.Health, answers []adminapi.NodeReport, outage string) string {
 	if h.Leader != nil {
 		return strings.TrimPrefix(h.Reason+"; "+outage, "; ")

@@ -34,8 +34,8 @@ func (f *findings) add(x inspect.Finding) {
 	fmt.Fprintln(f.out, x)
 }
 
-// exitError returns the command's final error: a usage error for an unreadable path, err if it is
-// not nil, or a failure exit code if there were findings.
+// exitError returns the command's final error. An unreadable path is a usage error, and other
+// errors are returned unchanged. Without an error, any finding causes a failure exit code.
 func (f *findings) exitError(err error) error {
 	var perr *fs.PathError
 	switch {
@@ -78,7 +78,7 @@ func storeVerifyCommand() *cobra.Command {
 	})
 }
 
-// verifyNotes returns the observations of a completed walk that are not corruption.
+// verifyNotes returns informational notes about a verified data directory, such as ignored files.
 func verifyNotes(w *inspect.Walker) []string {
 	notes := []string{}
 	for _, h := range w.SkippedBatches {
@@ -206,7 +206,7 @@ In a cluster of several nodes, the leader repairs a corrupt follower automatical
 	return cli.AddOutputFlag(c)
 }
 
-// printRepair completes the result of a repair and prints it.
+// printRepair prints the result of a repair and the next steps.
 func printRepair(cmd *cobra.Command, cfg store.Config, result map[string]any, incomplete bool) error {
 	names, err := store.QuarantinedLogs(cfg)
 	if err != nil {

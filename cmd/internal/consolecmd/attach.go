@@ -109,11 +109,11 @@ func (f *attachFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	if len(f.Endpoints) > 0 {
-		f.Path = strings.Join(f.Endpoints, ",") // the console shows it as the cluster's name
+		f.Path = strings.Join(f.Endpoints, ",") // the console shows the path as the cluster's name
 		return f.openConsole(cmd, token, theme)
 	}
 	all, err := findClusters(cmd.Context(), f.Target)
-	if e, ok := errors.AsType[cli.ExitError](err); ok { // after other errors, the console reports the outage
+	if e, ok := errors.AsType[cli.ExitError](err); ok { // the console itself reports any other error
 		return e
 	}
 	if f.Path, err = promptForCluster(all, f.Path, os.Stdin, os.Stdout); err != nil {

@@ -80,7 +80,7 @@ func findDemoPort(ctx context.Context, at cli.Target, byPath bool) (base int, er
 	if len(all) == 0 {
 		return cluster.DefaultBasePort, nil
 	}
-	// Prefer the demo on the default port, because the commands that it prints omit --base-port.
+	// Prefer the demo on the default port, because its suggested commands omit --base-port.
 	if len(at.Servers) == 0 && !byPath && slices.ContainsFunc(all, func(d cli.RunningDemo) bool { return d.BasePort == cluster.DefaultBasePort }) {
 		return cluster.DefaultBasePort, nil
 	}
@@ -144,7 +144,7 @@ func printChaosState(cmd *cobra.Command, client control.Client) error {
 	return controlError(err)
 }
 
-// checkTarget returns [cli.UnknownNode] if the verb of req needs a target that the demo lacks.
+// checkTarget returns [cli.UnknownNode] if the request targets a node that the demo does not have.
 func checkTarget(ctx context.Context, client control.Client, req control.Request) error {
 	if v, ok := data.VerbByName(req.Verb); !ok || v.Scope == data.ScopeCluster {
 		return nil

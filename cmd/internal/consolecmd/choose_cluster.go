@@ -24,7 +24,6 @@ type foundCluster struct {
 	foreign bool // true for an ActiveMQ store
 }
 
-// These constants limit the search for clusters in ZooKeeper.
 const (
 	maxSearchDepth  = 3   // maximum depth below the given path
 	maxSearchZnodes = 500 // maximum number of znodes visited
@@ -90,7 +89,7 @@ func findClusters(ctx context.Context, p cli.Target) ([]foundCluster, error) {
 }
 
 // promptForCluster asks the user to select a cluster and returns its path. It does not prompt if
-// there is only one cluster, and returns given if there is none.
+// there is only one cluster. If there is none, it returns the given path.
 func promptForCluster(all []foundCluster, given string, in io.Reader, out io.Writer) (string, error) {
 	switch len(all) {
 	case 0:

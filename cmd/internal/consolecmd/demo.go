@@ -84,7 +84,6 @@ uses B+10(k-1), plus 0 for clients, 7 for peers and 8 for elections.`,
 	return c
 }
 
-// These constants are the defaults for a demo cluster.
 const (
 	defaultNodes = 3
 	defaultSync  = "quorum_disk"
@@ -128,7 +127,7 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	cli.IgnoreSIGPIPE() // the nodes would die with this process
+	cli.IgnoreSIGPIPE() // SIGPIPE would kill this process and therefore its nodes
 	if err := cli.CheckZooKeeper(cmd.Context(), f.cluster.ZooKeeper); err != nil {
 		return err
 	}
@@ -232,7 +231,7 @@ func timedProgress(cmd *cobra.Command) func(string) {
 	return func(line string) { fmt.Fprintf(cmd.ErrOrStderr(), "%6.1fs  %s\n", time.Since(began).Seconds(), line) }
 }
 
-// cliOf returns the settings for printing command lines that address a demo cluster.
+// cliOf returns the flags that suggested commands need to reach a demo cluster.
 func cliOf(c *cluster.Cluster) data.CLI {
 	return data.CLI{Launched: true, Flags: chaosFlags(c.BasePort())}
 }

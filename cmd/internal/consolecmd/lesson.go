@@ -96,8 +96,8 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 	return nil
 }
 
-// newCourse returns the course for the demo cluster. It starts the lesson named on the command
-// line, if any.
+// newCourse returns the set of lessons for the demo cluster. It starts the lesson named on the
+// command line, if any.
 func (f *demoFlags) newCourse(ctx context.Context, c *cluster.Cluster) *runner.Course {
 	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: f.cluster, Load: f.load, Passed: passedLessons(), OnPass: savePassedLesson})
 	if l, err := lesson.Find(f.lesson); err == nil { // Find fails if no lesson was named

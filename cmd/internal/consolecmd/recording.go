@@ -90,7 +90,8 @@ func pruneRecordings(dir string) {
 	}
 }
 
-// withRecording returns a source that also writes to w, or src itself if w is nil.
+// withRecording wraps a data source so that it is recorded. A nil writer returns the source
+// unchanged.
 func withRecording(src record.Source, w *record.Writer) record.Source {
 	if w == nil {
 		return src

@@ -22,7 +22,7 @@ func (f *serveFlags) addFlags(c *cobra.Command) {
 }
 
 // runConsole runs the console until it ends. With --serve, it also shares the console with SSH
-// viewers. course may be nil.
+// viewers. The course may be nil.
 func (f *serveFlags) runConsole(ctx context.Context, cmd *cobra.Command, cfg tui.Config, course *runner.Course) error {
 	cfg.ExportDir = statePath("reports")
 	if f.listen == "" {

@@ -26,8 +26,7 @@ import (
 	"baton/zkclient/devserver"
 )
 
-// These constants are the resource budget of a workshop seat: three lightly loaded nodes and a
-// console.
+// Resource budget of a workshop seat, which is one participant's cluster and console.
 const (
 	seatMemory = 150 << 20 // bytes per seat, mostly for the nodes
 	nodeMemory = 32 << 20  // GOMEMLIMIT of each node, in bytes
@@ -36,7 +35,7 @@ const (
 )
 
 const (
-	// seatElectionTimeout is long because participants may load the machine with compilers.
+	// seatElectionTimeout is long, so that a busy machine does not cause failovers.
 	seatElectionTimeout = 3 * time.Second
 	// seatStartTimeout limits the time for starting the nodes of a seat.
 	seatStartTimeout = 2 * time.Minute
@@ -129,7 +128,7 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	cli.IgnoreSIGPIPE() // the nodes would die with this process
+	cli.IgnoreSIGPIPE() // SIGPIPE would kill this process and therefore its nodes
 	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return cli.LaunchFailure(err)

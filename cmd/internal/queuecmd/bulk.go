@@ -18,8 +18,9 @@ type bulkResult struct {
 	SchedulesDeleted int  `json:"schedules_deleted,omitempty"` // number of scheduled messages
 }
 
-// runBulk runs a purge or a move and shows its progress: as JSON lines in the legacy format, or on
-// standard error if that is a terminal. verb describes a finished message, as in "purged".
+// runBulk runs a purge or a move and shows its progress. With --json the progress is JSON lines.
+// Otherwise it goes to standard error, if that is a terminal. `verb` labels the count, as in
+// "purged".
 func runBulk(cmd *cobra.Command, verb string, run func(report func(adminapi.Progress)) (adminapi.Progress, error)) (adminapi.Progress, error) {
 	switch w := cmd.ErrOrStderr(); {
 	case cli.WantsLegacyJSON(cmd):
@@ -45,8 +46,8 @@ func (r bulkResult) print(cmd *cobra.Command, verb string) error {
 	return cli.Printf(cmd, r, "%s\n", text)
 }
 
-// countSelected returns the number of messages that a purge or a move would take now: the messages
-// in refs, or else all that no consumer holds.
+// countSelected returns the number of messages that a purge or a move would affect. Without a
+// message list, it counts all messages except unacknowledged deliveries.
 func countSelected(ctx context.Context, admin *adminapi.Client, queue string, refs []string) (uint64, error) {
 	q, err := findQueue(ctx, admin, queue)
 	if len(refs) > 0 {

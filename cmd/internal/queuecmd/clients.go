@@ -125,8 +125,8 @@ ID, or else by its login, name and host. A failover ends the block.`,
 	return c
 }
 
-// findConnection returns the one connection that name identifies. It tries the connection number,
-// the client ID and the CLIENT column of the list, in this order.
+// findConnection looks up a connection by number, then by client ID, and then by display name. The
+// match must be unique.
 func findConnection(list []adminapi.Connection, name string) (adminapi.Connection, error) {
 	number := func(c adminapi.Connection) string { return strconv.FormatUint(c.ID, 10) }
 	for _, key := range []func(adminapi.Connection) string{number, func(c adminapi.Connection) string { return c.ClientID }, adminapi.Connection.DisplayName} {

@@ -97,8 +97,8 @@ func forwardCommand() *cobra.Command {
 	return c
 }
 
-// checkTargets validates the values of --to and resolves the address of the source. overlap
-// means that the source destination includes the target destination.
+// checkTargets validates the values of --to and resolves the source address. `overlap` means that
+// the source queue name or pattern matches the target queue.
 func checkTargets(cmd *cobra.Command, from *clientFlags, uris []string, overlap bool) error {
 	if len(uris) == 0 {
 		return cli.UsageError("--to is missing: specify at least one target broker, as in --to stomp://backup:61613")
@@ -125,8 +125,8 @@ func checkTargets(cmd *cobra.Command, from *clientFlags, uris []string, overlap 
 	return nil
 }
 
-// awaitTargets waits until each target is connected. With overlap it refuses a target that is the
-// source under another address. uris has the address of each target.
+// awaitTargets waits until every target broker is connected. If the source and target queues
+// overlap, it rejects a target that is the source broker under another address.
 func awaitTargets(ctx context.Context, source *client.Client, targets []*client.Client, uris []string, overlap bool) error {
 	for i, target := range targets {
 		to, err := target.Peer(ctx)

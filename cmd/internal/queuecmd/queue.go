@@ -132,7 +132,7 @@ func resumeCommand() *cobra.Command {
 	})
 }
 
-// withPauseState completes a command that pauses or resumes a queue.
+// withPauseState adds the implementation and flags to a command that pauses or resumes a queue.
 func withPauseState(paused bool, c *cobra.Command) *cobra.Command {
 	var o cli.OperatorFlags
 	c.RunE = o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {

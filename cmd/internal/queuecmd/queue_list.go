@@ -72,8 +72,8 @@ columns that hold only zeros are omitted.`,
 	return c
 }
 
-// fetchQueues returns the selected queues, and the number of schedules for other destinations. It
-// discovers the leader if none is cached.
+// fetchQueues returns the selected queues, and the number of scheduled messages for topics and
+// nonexistent queues. It discovers the leader if none is cached.
 func (l *queueList) fetchQueues(ctx context.Context, warn io.Writer) (list []scheduledQueue, others int, err error) {
 	if l.leaderClient == nil {
 		if l.leaderClient, err = l.Leader(ctx); err != nil {

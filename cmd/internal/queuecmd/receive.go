@@ -47,7 +47,7 @@ reports them and exits with 1.`,
 		Example: "  baton receive orders --count 10\n" +
 			"  baton receive orders --idle 1s -o json | jq .body",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			cli.IgnoreSIGPIPE() // so that printed messages are acknowledged when the pipe closes
+			cli.IgnoreSIGPIPE() // keep running when the pipe closes, to acknowledge the messages already printed
 			if err := checkLimits(opts); err != nil {
 				return err
 			}
@@ -81,7 +81,7 @@ func formatJSON(m *client.Message) ([]byte, error) {
 			line.Headers[h.Name] = h.Value
 		}
 	}
-	for _, name := range []string{stomp.HeaderCopyID, stomp.HeaderInherited, stomp.HeaderOpaque} { // internal headers of the shovel extension
+	for _, name := range []string{stomp.HeaderCopyID, stomp.HeaderInherited, stomp.HeaderOpaque} { // hide the internal headers of the shovel extension
 		delete(line.Headers, name)
 	}
 	if utf8.Valid(m.Body) {

@@ -61,8 +61,8 @@ that a schedule has sent carries the schedule's ID in the header scheduledJobId.
 	return c
 }
 
-// fetchSchedules returns up to count schedules, or all if count is 0, and reports whether more
-// exist.
+// fetchSchedules returns at most the given number of schedules, and reports whether more exist.
+// Zero means no limit.
 func fetchSchedules(ctx context.Context, admin *adminapi.Client, l adminapi.ListSchedules, count int) (list []adminapi.Schedule, more bool, err error) {
 	for {
 		if l.Limit = adminapi.BrowseLimitMax; count > 0 {
@@ -141,7 +141,7 @@ schedules. After the command returns, no deleted schedule fires again.`,
 	return c
 }
 
-// countSchedules returns the number of schedules that deleting p would remove now.
+// countSchedules returns the number of schedules that match a deletion filter.
 func countSchedules(ctx context.Context, admin *adminapi.Client, p adminapi.ScheduleFilter) (n uint64, err error) {
 	list, _, err := fetchSchedules(ctx, admin, adminapi.ListSchedules{Queue: p.Queue}, 0)
 	for _, s := range list {
@@ -162,8 +162,8 @@ type scheduledQueue struct {
 // maxCountedSchedules limits the number of schedules that are fetched to annotate queues.
 const maxCountedSchedules = 10_000
 
-// withSchedules annotates queues with their scheduled messages. others is the number of schedules
-// for topics or for queues that do not exist yet.
+// withSchedules annotates queues with their scheduled messages. It also counts the schedules for
+// topics and for queues that do not exist yet.
 func withSchedules(queues []adminapi.Queue, list []adminapi.Schedule) (out []scheduledQueue, others int) {
 	at := map[string]int{}
 	for i, q := range queues {

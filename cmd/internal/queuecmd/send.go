@@ -26,7 +26,7 @@ const windowMax = 10000
 const lineMax = 16 << 20
 
 // clientFlags holds the connection flags of the STOMP commands. They select a cluster through
-// discovery, or any broker by its URI. Commands that send messages set resend.
+// discovery, or any broker by its URI.
 type clientFlags struct {
 	cli.Target
 	cli.LoginFlags
@@ -122,7 +122,7 @@ func (f *clientFlags) resolveURI(cmd *cobra.Command) error {
 	return nil
 }
 
-// dialTo creates a client for uri. flag is the flag name used in error messages.
+// dialTo creates a client for a broker URI. Error messages name the given flag.
 func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	cfg, err := client.ParseURI(uri)
 	if err != nil {
@@ -265,13 +265,13 @@ type sender struct {
 
 var errUnconfirmed = errors.New("no confirmation within --timeout")
 
-// withinTimeout calls f with a context that s.timeout limits.
+// withinTimeout calls f with a context that expires after --timeout.
 func (s *sender) withinTimeout(ctx context.Context, f func(context.Context) error) error {
 	if s.timeout == 0 {
 		return f(ctx)
 	}
-	// Add a margin so that the client's connection timeout, which has a more specific error,
-	// expires first.
+	// Add a margin, so that the client's connection timeout expires first. Its error is more
+	// specific.
 	ctx, cancel := context.WithTimeout(ctx, s.timeout+250*time.Millisecond)
 	defer cancel()
 	err := f(ctx)
@@ -294,9 +294,9 @@ func (f *clientFlags) explainStall(ctx context.Context) string {
 	return cmp.Or(outage, "the broker may be unreachable or lack a quorum, or the queue may be full")
 }
 
-// printSummary ends a transfer of messages, and returns err. It writes line to standard error, or
-// result as JSON to standard output. The JSON includes err, because some messages may have been
-// transferred.
+// printSummary prints the summary of a message transfer and returns err. Text goes to standard
+// error, and JSON to standard output. The JSON has both the count and the error, because a transfer
+// can partly succeed.
 func printSummary(cmd *cobra.Command, result map[string]any, err error, line string) error {
 	if !cli.WantsJSON(cmd) {
 		fmt.Fprintln(cmd.ErrOrStderr(), line)

@@ -15,19 +15,19 @@ import (
 	"baton/node/client/shovel"
 )
 
-// topicSourceHelp is the paragraph about topics in the help of receive and forward.
+// topicSourceHelp is the paragraph about topics in the help of "receive" and "queue forward".
 const topicSourceHelp = `QUEUE can be a topic, such as /topic/news. A topic keeps messages only in memory and only while the command
 is connected, so a failure can lose them. Baton disconnects the command if its backlog exhausts the topic
 memory. After any disconnection the command warns, continues, and exits with 1 at the end. Another broker or
 an older Baton can drop messages without notice.`
 
-// addLimitFlags adds the flags that end receive and forward.
+// addLimitFlags adds --count and --idle, which stop the commands "receive" and "queue forward".
 func addLimitFlags(c *cobra.Command, opts *shovel.Options) {
 	c.Flags().IntVar(&opts.Count, "count", 0, "stop after this many messages; 0 means no limit")
 	c.Flags().DurationVar(&opts.Idle, "idle", 0, "stop when no message arrives for this long; 0 means never")
 }
 
-// checkLimits validates the flags that end a shovel.
+// checkLimits validates --count and --idle.
 func checkLimits(opts shovel.Options) error {
 	if opts.Count < 0 || opts.Idle < 0 {
 		return cli.UsageError("--count and --idle cannot be negative; 0 means no limit")
@@ -35,8 +35,8 @@ func checkLimits(opts shovel.Options) error {
 	return nil
 }
 
-// runShovel runs a shovel and shows its progress if standard error is a terminal and messages is
-// not. verb describes a transferred message, as in "forwarded".
+// runShovel transfers messages from a source to a target. It shows progress if standard error is a
+// terminal and the messages are written elsewhere. `verb` labels the count, as in "forwarded".
 func runShovel[M any](cmd *cobra.Command, source shovel.Source[M], target shovel.Target[M], opts shovel.Options, verb string, messages io.Writer) (shovel.Result, error) {
 	if w := cmd.ErrOrStderr(); cli.IsTerminal(w) && !cli.IsTerminal(messages) {
 		const clearLine = "\r\x1b[K"
@@ -57,8 +57,8 @@ func warnOn(cmd *cobra.Command) func(string) {
 	return func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", escapeUnprintable(text)) }
 }
 
-// shovelOutcome returns the error with which a shovel command ends: err with its exit code, or
-// an error that lists the messages that were left behind.
+// shovelOutcome returns the final error of a message transfer, with its exit code. If the transfer
+// succeeded but messages remain at the source, the error lists them.
 func shovelOutcome(cmd *cobra.Command, backlog shovel.Backlog, err error) error {
 	if errors.Is(err, shovel.ErrUnreachable) {
 		return cli.Exit(cli.ExitUnreachable, err)

@@ -38,7 +38,7 @@ func subscriptionListCommand() *cobra.Command {
 func subscriptionRow(s adminapi.Subscription) string {
 	client := fmt.Sprintf("%q", s.ClientID)
 	if s.ClientID == "" {
-		client = "-" // a queue that consumes a virtual topic
+		client = "-" // a virtual topic's consumer queue has no client ID
 	}
 	selector := ""
 	if s.Selector != "" {

@@ -60,7 +60,8 @@ func transactionRow(t adminapi.Transaction) string {
 	return fmt.Sprintf("%s\t%s\t%s\t%d\t%d\t%s", t.ID, formatMillis(t.Prepared), max(time.Since(at), 0).Round(time.Second), t.Sends, t.Acks, cmp.Or(t.Login, "-"))
 }
 
-// withDecision completes a command that commits or rolls back a prepared transaction.
+// withDecision adds the implementation and flags to a command that commits or rolls back a prepared
+// transaction.
 func withDecision(commit bool, c *cobra.Command) *cobra.Command {
 	var o cli.OperatorFlags
 	verb, done := "commits", "committed"

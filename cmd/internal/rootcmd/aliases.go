@@ -5,18 +5,20 @@ import "baton/cmd/internal/cli"
 // alias maps an older spelling of a command or a flag to the current one. Aliases are hidden from
 // the help.
 type alias struct {
-	// old is a command, a flag, or a command and a flag. A command before a flag has its current name.
+	// The old spelling is a command, a flag, or a command and a flag. In the last case, the command
+	// has its current name.
 	old string
-	// new is the current command, or the current flag. A flag can have a fixed value after "=".
+	// The new spelling is a command or a flag. A flag can have a fixed value after "=".
 	new string
-	// unattended exempts the old spelling from --yes when there is no terminal.
+	// If unattended is true, the old spelling does not need --yes without a terminal.
 	unattended bool
-	// lenient drops the flags that the new command lacks, because the old spelling ignored them.
+	// If lenient is true, flags that the new command lacks are ignored, as the old spelling did.
 	lenient bool
 }
 
-// aliases holds every older spelling. Environment variables and configuration keys follow the
-// flags. An alias that is now a noun, such as "node", applies only if no verb follows it.
+// aliases holds every older spelling. A flag alias also covers its environment variable and
+// configuration key. An old command that is now a command group, such as "node", is an alias only
+// if no subcommand follows.
 var aliases = []alias{
 	{old: "queues", new: "queue list"},
 	{old: "browse", new: "queue browse"},

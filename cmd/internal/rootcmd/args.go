@@ -47,7 +47,7 @@ func unknownCommand(parent *cobra.Command, name string) error {
 	return cli.UsageError("unknown command %q: did you mean %s?", name, strings.Join(similar, ", or "))
 }
 
-// suggestCommands returns the full names of the subcommands of parent that resemble name.
+// suggestCommands returns the full names of the subcommands that resemble a mistyped name.
 func suggestCommands(parent *cobra.Command, name string) (similar []string) {
 	parent.SuggestionsMinimumDistance = 2
 	for _, s := range parent.SuggestionsFor(name) {
@@ -56,7 +56,7 @@ func suggestCommands(parent *cobra.Command, name string) (similar []string) {
 	return similar
 }
 
-// requireSubcommand runs in place of a command that only holds verbs.
+// requireSubcommand handles a command group that is run without a valid subcommand.
 func requireSubcommand(cmd *cobra.Command, _ []string) error {
 	if !cli.WantsJSON(cmd) {
 		printHelp(cmd, nil)

@@ -72,7 +72,7 @@ func writeConventions(w io.Writer) {
 	fmt.Fprint(w, "Run \"baton help topics\" to list the pages of the manual.\n")
 }
 
-// writeCommands lists the visible subcommands of c that belong to a group.
+// writeCommands lists the visible subcommands in one section of the help.
 func writeCommands(w io.Writer, c *cobra.Command, title, groupID string) {
 	fmt.Fprintf(w, "\n%s:\n", title)
 	for _, sub := range c.Commands() {
@@ -82,8 +82,8 @@ func writeCommands(w io.Writer, c *cobra.Command, title, groupID string) {
 	}
 }
 
-// writeFlags lists the flags of c by section, with the global flags last. For the root command it
-// lists all global flags.
+// writeFlags lists a command's flags by section, with the global flags last. For the root command
+// it lists all global flags.
 func writeFlags(w io.Writer, c *cobra.Command) {
 	if !c.HasParent() {
 		all := &cobra.Command{RunE: c.RunE}
@@ -123,8 +123,8 @@ func writeFlags(w io.Writer, c *cobra.Command) {
 	}
 }
 
-// describeFlag returns the two columns of a flag's help. A word in back quotes in the flag's usage
-// names its value.
+// describeFlag returns a flag's syntax and description for the help. A back-quoted word in the
+// description is the name of the flag's value.
 func describeFlag(f *pflag.Flag) (name, usage string) {
 	name = "      --" + f.Name
 	if f.Shorthand != "" {
@@ -146,8 +146,8 @@ func describeFlag(f *pflag.Flag) (name, usage string) {
 // trailingZeroUnits matches the end of durations such as 10m0s and 1h0m0s.
 var trailingZeroUnits = regexp.MustCompile(`(\d[hm])(0m)?0s$`)
 
-// writeText refills the paragraphs of text. An indented line keeps its layout. If it is too long,
-// its last column is wrapped.
+// writeText wraps paragraphs to the help width. An indented line keeps its layout, and only its
+// last column is wrapped.
 func writeText(w io.Writer, text string) {
 	for i, paragraph := range strings.Split(strings.TrimRight(text, "\n"), "\n\n") {
 		if i > 0 {
@@ -164,8 +164,7 @@ func writeText(w io.Writer, text string) {
 	}
 }
 
-// writeExample writes a command line. A long one is continued on further lines, split before a
-// flag.
+// writeExample writes an example command line. It wraps a long line before a flag.
 func writeExample(w io.Writer, line string) {
 	for len(line) > helpWidth {
 		i := strings.LastIndex(line[:helpWidth], " --")
@@ -178,8 +177,8 @@ func writeExample(w io.Writer, line string) {
 	fmt.Fprintln(w, line)
 }
 
-// writeRow writes label, and text wrapped between column and helpWidth. If the label is too long,
-// the text begins on the next line.
+// writeRow writes a label, followed by wrapped text that starts at the given column. If the label
+// is too long, the text begins on the next line.
 func writeRow(w io.Writer, label string, column int, text string) {
 	if label != "" && len(label)+2 > column {
 		fmt.Fprintln(w, label)

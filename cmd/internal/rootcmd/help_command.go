@@ -46,7 +46,7 @@ manual whose heading contains the term.`,
 	}
 }
 
-// findHelpTarget returns the command that args name, and the remaining arguments.
+// findHelpTarget returns the command named in the arguments, and the remaining arguments.
 func findHelpTarget(root *cobra.Command, args []string) (target *cobra.Command, unknown []string) {
 	target, rest := findTarget(root, append(slices.Clone(args), "--help"))
 	return target, rest[:len(rest)-1]
@@ -59,7 +59,7 @@ func manualText(root *cobra.Command, name string) string {
 	if name == "topics" {
 		return listTopics(root)
 	}
-	name = strings.TrimSuffix(strings.TrimLeft(path.Clean(name), "./"), ".md") // as written in a link
+	name = strings.TrimSuffix(strings.TrimLeft(path.Clean(name), "./"), ".md") // also accept a relative Markdown link
 	for _, p := range docs.Pages() {
 		if strings.EqualFold(name, p.Topic) || strings.EqualFold(name+".md", p.Path) {
 			return p.Text
@@ -75,7 +75,8 @@ func manualText(root *cobra.Command, name string) string {
 	return strings.Join(sections, "\n")
 }
 
-// listTopics lists each page under a name that does not select a command.
+// listTopics lists the pages of the manual. A page with the same name as a command gets the suffix
+// ".md".
 func listTopics(root *cobra.Command) string {
 	w := &strings.Builder{}
 	fmt.Fprint(w, "Topics:\n")

@@ -42,14 +42,14 @@ func addLegacyFlags(c *cobra.Command) {
 	}
 }
 
-// resolve finds the command that args name. It returns args with the current name of that command
-// at the front. Errors are left for cobra to report.
+// resolve finds the command named in the arguments. It also returns the arguments, rewritten to
+// start with the command's current name. Cobra reports any errors later.
 func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
 	cmd, args := findTarget(root, args)
 	words := wordsOf(cmd, args)
 	switch {
 	case len(words) > 0 && strings.HasPrefix(words[0], cobra.ShellCompRequestCmd): // pass shell completion requests to cobra unchanged
-	case cmd.HasSubCommands() && len(words) > 0: // report the unknown command, not the flags of the intended one
+	case cmd.HasSubCommands() && len(words) > 0: // drop the flags, so that the error is about the unknown command
 		args = append(words[:1], filterFlags(cmd, args, isOutputFlag)...)
 	case cmd.HasSubCommands() && cmd.HasParent(), cmd.Name() == "help", wantsHelp(cmd, args):
 		args = append(filterFlags(cmd, args, func(f *pflag.Flag) bool { return f == nil || cmd.Flags().Lookup(f.Name) != nil }), words...)
@@ -57,8 +57,8 @@ func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
 	return cmd, append(strings.Fields(pathOf(cmd)), args...)
 }
 
-// findTarget returns the command that args name in a current or an older spelling, and the
-// remaining arguments.
+// findTarget looks up a command by its current or older spelling. It also returns the remaining
+// arguments.
 func findTarget(root *cobra.Command, args []string) (*cobra.Command, []string) {
 	cmd, typed, unattended := root, "", false
 	for cmd.HasSubCommands() {
@@ -99,8 +99,8 @@ func findAlias(old string) (alias, bool) {
 	return aliases[i], true
 }
 
-// impliesVerb reports whether a noun that was typed without a verb is the old spelling of verb. It
-// returns false if args contain a mistyped verb or request the noun's help.
+// impliesVerb reports whether a group name without a subcommand is an old command, as "node" is for
+// "node run". It returns false for a mistyped subcommand or a request for the group's help.
 func impliesVerb(verb *cobra.Command, typed string, args []string) bool {
 	switch words := wordsOf(verb, args); {
 	case len(words) > 0:
@@ -110,14 +110,15 @@ func impliesVerb(verb *cobra.Command, typed string, args []string) bool {
 	case len(args) > 0 || verb.Name() == "list":
 		return true
 	}
-	// The environment can hold the whole configuration of a node.
+	// "baton node" without arguments starts a node if BATON_ID or BATON_CONFIG is set.
 	return slices.ContainsFunc([]string{"id", "config"}, func(name string) bool {
 		return verb.Flags().Lookup(name) != nil && os.Getenv(cli.EnvName(name)) != ""
 	})
 }
 
-// applyFlag returns the command a.new and its arguments if flag is set in args or in the
-// environment. Otherwise it returns cmd and args.
+// applyFlag handles an old flag that has become a command. If the flag is set in the arguments or
+// the environment, it returns the new command and its arguments. Otherwise it returns its inputs
+// unchanged.
 func (a alias) applyFlag(cmd *cobra.Command, flag *pflag.Flag, args []string) (*cobra.Command, []string) {
 	target, value := findCommand(cmd.Root(), a.new), os.Getenv(cli.EnvName(flag.Name))
 	var kept []string
@@ -145,8 +146,8 @@ func (a alias) applyFlag(cmd *cobra.Command, flag *pflag.Flag, args []string) (*
 	return cmd, args
 }
 
-// indexOfWord returns the index of the first argument that is neither a flag nor a flag's value.
-// It returns -1 if there is none, or if "--" or an unknown flag comes first.
+// indexOfWord returns the index of the first positional argument. It returns -1 if there is none,
+// or if "--" or an unknown flag comes first.
 func indexOfWord(scope *cobra.Command, args []string) int {
 	for i := 0; i < len(args); {
 		if !strings.HasPrefix(args[i], "-") || args[i] == "-" {
@@ -161,8 +162,7 @@ func indexOfWord(scope *cobra.Command, args []string) int {
 	return -1
 }
 
-// wordsOf returns the arguments that are neither flags nor their values, up to "--" or the first
-// unknown flag.
+// wordsOf returns the positional arguments, up to "--" or the first unknown flag.
 func wordsOf(scope *cobra.Command, args []string) []string {
 	i := indexOfWord(scope, args)
 	if i < 0 {
@@ -171,8 +171,8 @@ func wordsOf(scope *cobra.Command, args []string) []string {
 	return append([]string{args[i]}, wordsOf(scope, args[i+1:])...)
 }
 
-// filterFlags returns the flags in args for which keep is true, with their values. keep receives
-// nil for an unknown flag.
+// filterFlags returns the flags that the predicate accepts, with their values. The predicate
+// receives nil for an unknown flag.
 func filterFlags(scope *cobra.Command, args []string, keep func(*pflag.Flag) bool) (kept []string) {
 	for len(args) > 0 {
 		f, n := parseFlag(scope, args)
@@ -191,9 +191,9 @@ func wantsHelp(scope *cobra.Command, args []string) bool {
 	return slices.Contains(help, "--help") || slices.Contains(help, "-h")
 }
 
-// parseFlag returns the flag at the start of args, and the number of arguments that it occupies.
-// The flag is nil if no command defines it. A definition in scope or its subcommands takes
-// precedence. "--" occupies all arguments.
+// parseFlag returns the flag in the first argument, and the number of arguments that it consumes.
+// It searches the given command and its subcommands first, and returns nil if no command defines
+// the flag. "--" consumes all arguments.
 func parseFlag(scope *cobra.Command, args []string) (f *pflag.Flag, n int) {
 	arg, inline := args[0], false
 	find := func(lookup func(*pflag.FlagSet, string) *pflag.Flag, name string) *pflag.Flag {
@@ -219,7 +219,8 @@ func parseFlag(scope *cobra.Command, args []string) (f *pflag.Flag, n int) {
 	return f, 1
 }
 
-// findFlag returns the first flag that lookup finds in c or its subcommands.
+// findFlag searches a command and its subcommands with the lookup function, and returns the first
+// match.
 func findFlag(c *cobra.Command, lookup func(*pflag.FlagSet, string) *pflag.Flag, name string) *pflag.Flag {
 	f := lookup(c.LocalFlags(), name)
 	for _, sub := range c.Commands() {
@@ -230,7 +231,7 @@ func findFlag(c *cobra.Command, lookup func(*pflag.FlagSet, string) *pflag.Flag,
 	return f
 }
 
-// findCommand returns the command at a path below c, such as "queue list". The path must exist.
+// findCommand returns the subcommand at a path such as "queue list". The path must exist.
 func findCommand(c *cobra.Command, path string) *cobra.Command {
 	for name := range strings.FieldsSeq(path) {
 		c = findChild(c, name)

@@ -12,8 +12,8 @@ import (
 	"baton/cmd/internal/servercmd"
 )
 
-// Run executes a command line without the program name, and returns the exit code. The caller must
-// be the main goroutine, because a node may replace the process; see [servercmd.RelaxTimers].
+// Run executes the command-line arguments, excluding the program name, and returns the exit code.
+// It must be called on the main goroutine; see [servercmd.RelaxTimers].
 func Run(args []string) int {
 	runtime.LockOSThread() // RelaxTimers needs the main thread
 	root := NewTree()
@@ -28,7 +28,7 @@ func Run(args []string) int {
 	return execute(ctx, root, args)
 }
 
-// execute runs resolved arguments, prints an error, and returns the exit code.
+// execute runs a command whose aliases are resolved. It prints any error and returns the exit code.
 func execute(ctx context.Context, root *cobra.Command, args []string) int {
 	root.SetArgs(args)
 	code := cli.ExitUsage // any error before PersistentPreRun is a usage error
@@ -43,7 +43,7 @@ func execute(ctx context.Context, root *cobra.Command, args []string) int {
 	if ctx.Err() != nil && (errors.Is(err, context.Canceled) || errors.Is(err, context.Cause(ctx))) {
 		code = cli.ExitInterrupted
 	}
-	if code == cli.ExitUsage && !cli.WantsJSON(cmd) { // an invalid flag may have preceded --output
+	if code == cli.ExitUsage && !cli.WantsJSON(cmd) { // parse --output again, because parsing may have stopped at an invalid flag
 		_ = cmd.Flags().Parse(filterFlags(cmd, args, isOutputFlag))
 	}
 	if text := err.Error(); text != "" {

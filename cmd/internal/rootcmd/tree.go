@@ -81,7 +81,7 @@ On a terminal, baton without a command runs the demo.`,
 	return root
 }
 
-// addGroup adds commands that the help lists under title.
+// addGroup adds commands to the root, in a help section with the given title.
 func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 	root.AddGroup(&cobra.Group{ID: title, Title: title})
 	for _, c := range commands {
@@ -90,7 +90,7 @@ func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 	}
 }
 
-// noun returns a command that only holds verbs. It also accepts the plural of its name.
+// noun returns a command group, such as "queue". The plural of its name is an alias.
 func noun(name, short string, verbs ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{Use: name, Short: short, Aliases: []string{name + "s"}}
 	c.AddCommand(verbs...)
@@ -117,7 +117,7 @@ func applyConventions(c *cobra.Command) {
 		cli.BindSettings(c)
 		return
 	}
-	cli.AddOutputFlag(c).Flag("output").Hidden = true // selects the format of a usage error
+	cli.AddOutputFlag(c).Flag("output").Hidden = true // accept --output, which selects the format of usage errors
 	if c.HasParent() {
 		c.RunE = requireSubcommand
 		for _, sub := range c.Commands() {

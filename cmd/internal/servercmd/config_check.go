@@ -47,6 +47,6 @@ touch the data directory. The exit code is 64 if the configuration is invalid.`,
 		},
 	}
 	s.addFlags(c)
-	c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = f.Name != "config" }) // the help of baton node run lists the hidden flags
+	c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = f.Name != "config" }) // "baton node run --help" already lists these flags
 	return cli.AddOutputFlag(c)
 }

@@ -18,8 +18,8 @@ func (l *logFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&l.format, "log-format", "text", "`format`: text or json")
 }
 
-// newLogger returns a logger that never blocks on w, and its writer, which the caller must close.
-// The writers in also receive every line synchronously and must not block.
+// newLogger returns a logger that writes to w without blocking, and its writer, which the caller
+// must close. Any additional writers receive each line synchronously and must not block.
 func (l *logFlags) newLogger(w io.Writer, also ...io.Writer) (*slog.Logger, *logWriter, error) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(l.level)); err != nil {

@@ -92,8 +92,8 @@ func (l *logWriter) writeLoop() {
 	}
 }
 
-// takeBatch removes and returns the buffered lines. If reported is positive, the batch ends with a
-// notice about that many dropped lines. last is true after Close.
+// takeBatch removes and returns the buffered lines, followed by a notice if lines were dropped. It
+// also returns the number of dropped lines, and reports whether the writer is closed.
 func (l *logWriter) takeBatch() (p []byte, reported uint64, last bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,8 +108,8 @@ func (l *logWriter) takeBatch() (p []byte, reported uint64, last bool) {
 	return p, reported, l.mu.closed
 }
 
-// recordShortWrite counts the lines after the first n bytes of a batch as dropped, for example on a
-// full disk. They are not retried. The next batch reports them.
+// recordShortWrite counts the unwritten lines of a batch as dropped, for example on a full disk.
+// The next batch reports their number.
 func (l *logWriter) recordShortWrite(p []byte, n int, reported uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 )
 
 // memoryLimit returns the smaller of the physical memory and the cgroup limit in bytes, or 0 if
-// both are unknown. root is "/" except in tests.
+// both are unknown. The root directory is "/" except in tests.
 func memoryLimit(root string) int64 {
 	fs, err := procfs.NewFS(filepath.Join(root, "proc"))
 	if err != nil {
@@ -38,8 +38,8 @@ func memoryLimit(root string) int64 {
 		return least
 	}
 	for _, g := range groups {
-		// A cgroup limit also applies to all descendants, so check every ancestor. In a container
-		// the path may be the host's, and the container's own cgroup is then at the root.
+		// A cgroup limit also applies to all descendants, so check every ancestor. This also finds
+		// a container's limit, which is at the root even if the path refers to the host.
 		for at := path.Clean("/" + g.Path); ; at = path.Dir(at) {
 			for _, file := range []string{filepath.Join(at, "memory.max"), filepath.Join("memory", at, "memory.limit_in_bytes")} { // the limit files of cgroup v2 and v1
 				b, err := os.ReadFile(filepath.Join(root, "sys/fs/cgroup", file))
@@ -71,8 +71,8 @@ func gcPercent(live uint64) int {
 	return int(min(max(10*garbage/max(live, 1)*10, least), 100))
 }
 
-// tuneCollector applies gcPercent now and after every garbage collection, unless GOGC is set.
-// current is the percentage in effect.
+// tuneCollector updates the GC percentage now and after every garbage collection, unless GOGC is
+// set. The argument is the current percentage.
 func tuneCollector(current int) {
 	if _, given := os.LookupEnv("GOGC"); given {
 		return

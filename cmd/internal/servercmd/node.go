@@ -125,7 +125,7 @@ func (s *nodeSettings) config() (cfg node.Config, err error) {
 func runNode(ctx context.Context, cfg node.Config) error {
 	var running atomic.Pointer[node.Node]
 	cli.OnHangup(ctx, func() {
-		if n := running.Load(); n != nil { // a node that is still starting reads the files anyway
+		if n := running.Load(); n != nil { // a node that is still starting needs no reload
 			cfg.Logger.Info("SIGHUP received, reloading certificates and users")
 			n.Reload()
 		}

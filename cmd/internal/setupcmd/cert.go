@@ -112,8 +112,8 @@ func runCertIssue(cmd *cobra.Command, dir, id, address string, life time.Duratio
 	return cli.Printf(cmd, result, "Issued a certificate for %s %s in %s, valid until %s.\n%s", kind, id, own, ends.Format(time.DateOnly), note)
 }
 
-// writeUserSettings copies the cluster settings and the ZooKeeper password to the directory of a
-// user with an operator role. Other users get neither, because the password allows stopping the
+// writeUserSettings copies the cluster settings and the ZooKeeper password to an operator's
+// directory. Users without a role get neither, because the password can be used to stop the
 // cluster. The returned note describes the remaining manual steps.
 func writeUserSettings(dir, name string) (note string, err error) {
 	file := filepath.Join(dir, usersName)
@@ -132,8 +132,8 @@ func writeUserSettings(dir, name string) (note string, err error) {
 		copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.SettingsName, zkSecretName)
 }
 
-// writeNodeSettings gives a new node the users file, and the settings and ZooKeeper password of an
-// existing node.
+// writeNodeSettings copies the users file to a new node's directory, along with an existing node's
+// settings and ZooKeeper password.
 func writeNodeSettings(dir, id string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -17,7 +17,7 @@ const contextHelp = `A context holds the addresses and credentials of one cluste
 creates one. To use it on another machine, copy the operator directory to
 ~/.config/baton/NAME.`
 
-// ContextCommands returns the verbs of "context".
+// ContextCommands returns the subcommands of "context".
 func ContextCommands() []*cobra.Command {
 	return []*cobra.Command{contextListCommand(), contextUseCommand()}
 }

@@ -119,8 +119,8 @@ func portOf(address string) string {
 	return port
 }
 
-// loadAddresses reads the node and ZooKeeper addresses from the directory of baton cluster init, or
-// else from the running cluster. It returns a usage error if neither is available.
+// loadAddresses reads the node and ZooKeeper addresses from the directory that "baton cluster init"
+// created, or else from the running cluster. It returns a usage error if neither is available.
 func (d *deployment) loadAddresses(cmd *cobra.Command, at cli.Target) error {
 	d.Name = cmd.Flag(cli.ClusterFlag).Value.String()
 	if known := cli.KnownClusters(); d.Name == "" && len(known) == 1 {

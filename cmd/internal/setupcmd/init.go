@@ -80,7 +80,7 @@ needs it, so keep it off the cluster's machines.`,
 	c.Flags().BoolVar(&p.zkTLS, "zk-tls", false, "use TLS to ZooKeeper at the secureClientPort in --zk, and create certificates for its servers")
 	c.Flags().StringVar(&p.dataDir, "data-dir", "/var/lib/baton", "data `directory` on each node")
 	for _, name := range []string{"nodes", "zk", "zk-path", "zk-tls", "data-dir"} {
-		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil) // environment variables describe an existing cluster
+		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil) // ignore the environment, which describes an existing cluster
 	}
 	return cli.AddOutputFlag(c)
 }
@@ -190,8 +190,8 @@ func (p *clusterPlan) writeFiles(dir string, a *certs.Authority, members []membe
 		writePrivateFile(own, zkSecretName, secret), writePrivateFile(own, cli.SettingsName, []byte(p.operatorSettings())))
 }
 
-// initialUsers returns a users file with the operator, who authenticates by certificate, and one
-// password user. Both may use all destinations. It stores the generated password in p.passcode.
+// initialUsers returns a users file with two users who may use all destinations. The operator
+// authenticates by certificate. The other user's generated password is stored in p.passcode.
 func (p *clusterPlan) initialUsers() (text []byte, err error) {
 	all := []string{"/queue/>", "/topic/>"}
 	text, err = auth.Add(nil, auth.Entry{Name: operatorName, Role: auth.Admin.String(), Send: all, Receive: all})
@@ -247,7 +247,7 @@ func (p *clusterPlan) zkHosts() (hosts []string) {
 	return hosts
 }
 
-// printSteps prints how to start the cluster. contextDir and err are the results of saving its context.
+// printSteps prints how to start the cluster, and whether its context was saved.
 func (p *clusterPlan) printSteps(out io.Writer, members []member, contextDir string, err error) error {
 	fmt.Fprintf(out, "Created the cluster directory %s. Keep %s secret: it signs the certificates of nodes and users.\n\nCopy each node's directory to its host, and start the node:\n\n",
 		p.name, filepath.Join(p.name, authorityKey))

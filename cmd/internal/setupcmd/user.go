@@ -28,7 +28,7 @@ Give all nodes the same file. They reload it within 10 seconds, or on SIGHUP, an
 disconnect users that were removed or lost a permission. In a directory from
 baton cluster init, the nodes' copies are updated too.`
 
-// UserCommand returns the command "user" with its verbs.
+// UserCommand returns the command "user" with its subcommands.
 func UserCommand() *cobra.Command {
 	file := ""
 	c := &cobra.Command{Use: "user", Aliases: []string{"users"}, Short: "Manage users and permissions", Long: userLong}
@@ -82,8 +82,8 @@ func userAdd(file *string) *cobra.Command {
 	return c
 }
 
-// findClusterUsersFile returns the users file that baton cluster init created below the current
-// directory. It returns "" if there is none, or if file exists.
+// findClusterUsersFile looks below the current directory for a users file from "baton cluster
+// init". It returns "" if there is none, or if the given file exists.
 func findClusterUsersFile(file string) string {
 	configs, _ := filepath.Glob(filepath.Join("*", operatorName, cli.SettingsName))
 	if _, err := os.Stat(file); err == nil || len(configs) == 0 {
@@ -178,8 +178,8 @@ func destinationNames(list []destination.Destination) []string {
 	return names
 }
 
-// changeUsers applies change to the users file with the hash of a new password. If own is set, it
-// reads the password from the user. Otherwise it generates one and prints it once.
+// changeUsers hashes a new password and passes the hash to the callback that edits the users file.
+// If `own` is true, the user enters the password. Otherwise it is generated and printed once.
 func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(text []byte, hash string) ([]byte, error)) error {
 	passcode, hash := auth.NewPasscode()
 	if own {

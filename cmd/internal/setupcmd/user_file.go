@@ -12,7 +12,7 @@ import (
 	"baton/store/durable"
 )
 
-// updateUsersFile applies change to a users file and to the nodes' copies, creating the file if
+// updateUsersFile applies a change to a users file and to the nodes' copies, creating the file if
 // necessary. A lock serializes concurrent commands.
 func updateUsersFile(path string, change func([]byte) ([]byte, error)) error {
 	lock, err := lockUsers(path)
@@ -38,8 +38,8 @@ func updateUsersFile(path string, change func([]byte) ([]byte, error)) error {
 	return nil
 }
 
-// nodeUsersFiles returns the nodes' copies of the users file, if path is in a directory from baton
-// cluster init. Deploying a stale copy would restore removed users.
+// nodeUsersFiles returns the nodes' copies of a users file in a directory from "baton cluster
+// init". They must be kept current, because deploying a stale copy would restore removed users.
 func nodeUsersFiles(path string) (copies []string) {
 	dir := filepath.Dir(path)
 	if _, err := os.Stat(certs.FilesIn(dir).CA); err != nil || filepath.Base(path) != usersName {
@@ -108,8 +108,8 @@ func writeUsers(path string, text []byte) error {
 	return nil
 }
 
-// copyPermissions gives next the owner, group and mode of the file at path, so that the node can
-// still read the replacement.
+// copyPermissions copies the owner, group and mode of a file to its replacement, so that the node
+// can still read it.
 func copyPermissions(next *os.File, path string) error {
 	st, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {

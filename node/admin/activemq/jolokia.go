@@ -25,7 +25,7 @@ const (
 	resultCost = 50
 )
 
-// Source supplies the node's figures. All fields are required.
+// Source supplies the node's statistics. All fields are required.
 type Source struct {
 	Status        func() adminapi.Status
 	Queues        func() []adminapi.Queue
@@ -76,8 +76,8 @@ const (
 	noAttribute     = "javax.management.AttributeNotFoundException"
 )
 
-// Jolokia serves the Jolokia protocol. The route must put the part of the URL after the agent's
-// path into the path value "path".
+// Jolokia serves the Jolokia protocol. The route pattern must end in the wildcard {path...}, unless
+// it has no subpath.
 func (s Source) Jolokia(w http.ResponseWriter, r *http.Request) {
 	v := view{source: s, left: workBudget}
 	var out any
@@ -197,8 +197,8 @@ func attributeOf(b json.RawMessage) (any, error) {
 	return all, nil
 }
 
-// respondTo executes q and returns its response. If err, a parse error, is not nil, it returns an
-// error response instead.
+// respondTo executes a request and returns its response. If parsing the request failed, it returns
+// that error as the response.
 func (v *view) respondTo(q request, err error, r *http.Request) any {
 	if depth, e := strconv.Atoi(r.URL.Query().Get("maxDepth")); e == nil {
 		q.Config.MaxDepth = depth

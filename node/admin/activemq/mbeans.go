@@ -22,10 +22,10 @@ type mbean struct {
 	attributes func() map[string]any
 }
 
-// asReference returns the MBean's name in the form in which other MBeans refer to it.
+// asReference returns the MBean's name in the format of an attribute that refers to an MBean.
 func (o *mbean) asReference() any { return map[string]any{"objectName": o.name.String()} }
 
-// buildMBeans returns all MBeans of the node, with broker as their brokerName.
+// buildMBeans returns all MBeans of the node, using the given broker name.
 func (s Source) buildMBeans(broker string) []*mbean {
 	st, every := s.Status(), s.Queues()
 	queues, durables := realQueues(every), s.listSubscribers(every)
@@ -96,7 +96,7 @@ func averageSize(bytes, n uint64) uint64 {
 	return bytes / n
 }
 
-// dispatchCount returns the number of deliveries from q, including redeliveries.
+// dispatchCount returns the number of deliveries from a queue, including redeliveries.
 func dispatchCount(q adminapi.Queue) uint64 { return q.Acked + uint64(q.Pending) + q.Redelivered }
 
 func queueAttributes(q *adminapi.Queue) map[string]any {

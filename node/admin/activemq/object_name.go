@@ -52,7 +52,7 @@ func (n objectName) String() string { return n.domain + ":" + n.keyProperties() 
 
 func (n objectName) isPattern() bool { return n.more || strings.ContainsAny(n.String(), "*?") }
 
-// matchesName reports whether the pattern n matches name.
+// matchesName reports whether an object name matches this pattern.
 func (n objectName) matchesName(name objectName) bool {
 	if !matchGlob(n.domain, name.domain) || len(n.keys) > len(name.keys) || len(n.keys) < len(name.keys) && !n.more {
 		return false
@@ -68,7 +68,7 @@ func (n objectName) matchesName(name objectName) bool {
 // matchGlob reports whether text matches pattern, in which * matches any text and ? matches any
 // byte.
 func matchGlob(pattern, text string) bool {
-	star, from := -1, 0 // index of the last * in pattern, and the end of its match in text
+	star, from := -1, 0 // indexes for backtracking to the last *
 	p := 0
 	for t := 0; t < len(text); {
 		switch {

@@ -7,7 +7,8 @@ import (
 	"text/template"
 )
 
-// pages copies the line layout of ActiveMQ's pages, because some scripts parse them line by line.
+// pages holds the XML templates. They keep ActiveMQ's line breaks, because some scripts parse the
+// pages line by line.
 var pages = template.Must(template.New("queues").Funcs(template.FuncMap{"xml": escapeXML, "dispatched": dispatchCount}).Parse(`<queues>
 {{range .}}
 <queue name="{{xml .Name}}">
@@ -58,7 +59,7 @@ func (s Source) QueuePage(w http.ResponseWriter, _ *http.Request) {
 }
 
 // TopicPage serves /admin/xml/topics.jsp. It lists only topics with durable subscriptions, because
-// other topics have no stored figures.
+// other topics have no stored statistics.
 func (s Source) TopicPage(w http.ResponseWriter, _ *http.Request) {
 	writePage(w, "topics", aggregateTopics(s.listSubscribers(s.Queues())))
 }

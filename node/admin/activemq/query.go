@@ -16,7 +16,7 @@ type view struct {
 	left   int // remaining part of workBudget
 }
 
-// loadMBeans builds the MBeans for the brokerName in asked, unless they are already loaded.
+// loadMBeans builds the MBeans for the requested broker name, unless they are already loaded.
 func (v *view) loadMBeans(asked objectName) {
 	broker := asked.keys[brokerKey]
 	if broker == "" || strings.ContainsAny(broker, "*?") {
@@ -57,7 +57,8 @@ func (v *view) findMBeans(n objectName) ([]*mbean, error) {
 	return found, nil
 }
 
-// executeRequest returns the value that q asks for. It also normalizes q.MBean to sorted key order.
+// executeRequest returns the result of a Jolokia request. It also sorts the keys of the request's
+// MBean name.
 func (v *view) executeRequest(q *request) (any, error) {
 	switch q.Type {
 	case "version":
@@ -99,7 +100,7 @@ func (v *view) executeRequest(q *request) (any, error) {
 	return readAll(found, asked, q)
 }
 
-// readAttributes returns the requested attribute of o, or a map if q requests several.
+// readAttributes returns one attribute of an MBean, or a map if several are requested.
 func readAttributes(o *mbean, q *request) (any, error) {
 	all := o.attributes()
 	switch want := q.Attribute.(type) {

@@ -7,7 +7,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// subscriber is a durable subscription with the figures of its queue.
+// subscriber is a durable subscription with the statistics of its queue.
 type subscriber struct {
 	adminapi.Subscription // Destination has no "/topic/" prefix
 	Figures               adminapi.Queue
@@ -31,8 +31,9 @@ func (s Source) listSubscribers(queues []adminapi.Queue) []subscriber {
 	return all
 }
 
-// aggregateTopics derives topic figures from durable subscriptions, which must be sorted by topic.
-// The enqueue count is the maximum over the subscriptions, which is exact if one has no selector.
+// aggregateTopics computes topic statistics from durable subscriptions, which must be sorted by
+// topic. A topic's enqueue count is the highest count of its subscriptions. It is exact if at least
+// one subscription has no selector.
 func aggregateTopics(all []subscriber) (out []adminapi.Queue) {
 	for _, d := range all {
 		if len(out) == 0 || out[len(out)-1].Name != d.Destination {

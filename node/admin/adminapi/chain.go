@@ -3,7 +3,7 @@ package adminapi
 // Chains is the result of comparing the running log hashes of several replicas.
 type Chains struct {
 	Replicas int    // replicas with a hash at Position; fewer than 2 means no comparison
-	Position uint64 // log position of the latest mismatch, or else the latest position that the most replicas share
+	Position uint64 // log position at which the hashes were compared; the latest mismatch, if any
 	Differ   bool   // two replicas have different hashes at Position
 }
 

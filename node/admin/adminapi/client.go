@@ -38,8 +38,8 @@ func (c *Client) RecordTimes(ctx context.Context, position uint64) (RecordTimes,
 	return p, c.callJSON(ctx, http.MethodGet, "/v1/passage", url.Values{"position": {strconv.FormatUint(position, 10)}}, &p)
 }
 
-// Claim announces that the process at the admin address by wants to join with the node's ID. It
-// returns the identity of the responding process. The ID is in use if that process has it.
+// Claim tells the node that another process wants to join with its ID, and passes the admin address
+// of that process. It returns the node's identity, from which the caller can detect a duplicate ID.
 func (c *Client) Claim(ctx context.Context, by string) (id Identity, err error) {
 	return id, c.callJSON(ctx, http.MethodGet, "/v1/identity", url.Values{"claimed-by": {by}}, &id)
 }
@@ -50,15 +50,15 @@ func (c *Client) Queues(ctx context.Context) ([]Queue, error) {
 	return q, c.callJSON(ctx, http.MethodGet, "/v1/queues", nil, &q)
 }
 
-// Log returns the retained log lines with a sequence number greater than after. If after is beyond
-// the last line, as it can be after a restart, Log returns all lines.
+// Log returns the retained log lines that follow the given sequence number. If that number is
+// beyond the last line, as it can be after a restart, Log returns all lines.
 func (c *Client) Log(ctx context.Context, after uint64) ([]LogLine, error) {
 	var l []LogLine
 	return l, c.callJSON(ctx, http.MethodGet, "/v1/log", url.Values{"after": {strconv.FormatUint(after, 10)}}, &l)
 }
 
-// Transfer asks the leader to transfer leadership to the node to. If to is empty, the leader
-// chooses a follower.
+// Transfer asks the leader to transfer leadership to the named node. If the name is empty, the
+// leader chooses a follower.
 func (c *Client) Transfer(ctx context.Context, to string) error {
 	return c.callJSON(ctx, http.MethodPost, "/v1/transfer", url.Values{"to": {to}}, nil)
 }
@@ -70,8 +70,8 @@ const CodeRetryLater = "not_now"
 // ErrRetryLater is the error that a [Client] returns for [CodeRetryLater].
 var ErrRetryLater = errors.New("temporarily unavailable")
 
-// ChangeMembers asks the leader to add the nodes in join and remove those in leave. It returns the
-// target members. The change completes later, when the new nodes have caught up.
+// ChangeMembers asks the leader to add and remove members. It returns the new membership. The
+// change completes later, when the new nodes have caught up.
 func (c *Client) ChangeMembers(ctx context.Context, join, leave []string) (wanted []string, err error) {
 	err = c.callJSON(ctx, http.MethodPost, "/v1/members", url.Values{"join": join, "leave": leave}, &wanted)
 	return wanted, err
@@ -82,7 +82,7 @@ func (c *Client) Shutdown(ctx context.Context) error {
 	return c.callJSON(ctx, http.MethodPost, "/v1/shutdown", nil, nil)
 }
 
-// Events calls fn for each event with a sequence number greater than after, oldest first, on the
+// Events calls fn for each event that follows the given sequence number, oldest first, on the
 // caller's goroutine. It runs until ctx ends or the connection breaks, and always returns a non-nil
 // error.
 func (c *Client) Events(ctx context.Context, after uint64, fn func(Event)) error {
@@ -111,10 +111,10 @@ func (c *Client) Events(ctx context.Context, after uint64, fn func(Event)) error
 // statusTimeout bounds the status request that precedes each event stream.
 const statusTimeout = time.Second
 
-// WatchEvents calls fn once for each event of the node until ctx ends, across reconnections and node
-// restarts. It reconnects with exponential backoff from retry up to 2 s. A receive from again
-// triggers an immediate reconnection. Sequence numbers restart with each process, so it checks the
-// process before each stream.
+// WatchEvents calls fn once for each event of the node until ctx ends, across reconnections and
+// node restarts. It reconnects with exponential backoff, from the `retry` delay up to 2 s. A signal
+// on the channel `again` triggers an immediate reconnection. Before each reconnection it checks
+// whether the node has restarted, because a restart resets the sequence numbers.
 func (c *Client) WatchEvents(ctx context.Context, retry time.Duration, again <-chan struct{}, fn func(Event)) {
 	after, of, wait := uint64(0), Status{}, retry
 	for ctx.Err() == nil {
@@ -141,8 +141,8 @@ func (c *Client) WatchEvents(ctx context.Context, retry time.Duration, again <-c
 	}
 }
 
-// readEventStream reads events until the stream ends or again is signaled. It returns the last
-// sequence number seen.
+// readEventStream reads events until the stream ends or a reconnection is requested. It returns the
+// last sequence number seen.
 func (c *Client) readEventStream(ctx context.Context, after uint64, again <-chan struct{}, fn func(Event)) uint64 {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
@@ -193,7 +193,7 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach node at %s: %w", c.Address, err)
 	}
-	if req.URL.Host != c.Address { // a discovered address must not change the path
+	if req.URL.Host != c.Address { // reject an address that would inject a URL path
 		return nil, fmt.Errorf("invalid admin address %q: expected host:port", c.Address)
 	}
 	if body != nil {
@@ -201,7 +201,7 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 	}
 	resp, err := cmp.Or(c.HTTP, anonymousClient).Do(req)
 	if u, ok := errors.AsType[*url.Error](err); ok {
-		err = u.Err // the text of url.Error would repeat the address
+		err = u.Err // unwrap url.Error, whose text would repeat the address
 	}
 	if errors.Is(err, ErrCredentialsWithheld) {
 		return nil, err
@@ -227,7 +227,7 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 	if e.Code == CodeRetryLater {
 		return nil, fmt.Errorf("node at %s is %w: %s", c.Address, ErrRetryLater, e.Message)
 	}
-	// The wording of TLSRequiredMessage differs between versions.
+	// Match only part of TLSRequiredMessage, because its wording differs between versions.
 	needsTLS := resp.StatusCode == http.StatusBadRequest && e.Code == "" && strings.Contains(e.Message, "TLS")
 	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden || needsTLS {
 		return nil, fmt.Errorf("%w by node at %s: %s", ErrDenied, c.Address, e.Message)

@@ -13,8 +13,8 @@ import (
 type Connection struct {
 	ID       uint64    `json:"id"` // connection ID; unique since the node started serving
 	Address  string    `json:"address"`
-	ClientID string    `json:"client_id,omitempty"` // value that the client has chosen
-	Login    string    `json:"login,omitempty"`     // value that the client has chosen
+	ClientID string    `json:"client_id,omitempty"` // client ID supplied by the client
+	Login    string    `json:"login,omitempty"`     // user name supplied by the client
 	Name     string    `json:"name,omitempty"`      // value of the client-name header
 	Protocol string    `json:"protocol"`
 	Since    time.Time `json:"since"`
@@ -42,7 +42,7 @@ func (c Connection) DisplayName() string { return cmp.Or(c.ClientID, c.Name, c.L
 
 // Consumer is a subscription that receives messages.
 type Consumer struct {
-	ID          string `json:"id,omitempty"` // value that the client has chosen
+	ID          string `json:"id,omitempty"` // subscription ID supplied by the client
 	Destination string `json:"destination"`
 	Selector    string `json:"selector,omitempty"`
 	Ack         string `json:"ack"` // acknowledgement mode: auto, cumulative or individual
@@ -53,8 +53,8 @@ type Consumer struct {
 	Browser     bool   `json:"browser,omitempty"` // a queue browser, which does not consume
 }
 
-// Connections returns the leader's client connections, sorted by ID. If queue is not empty, it
-// returns only the consumers of that queue, with the figures for that queue.
+// Connections returns the leader's client connections, sorted by ID. If a queue is named, it
+// returns only the consumers of that queue, and counts only that queue's messages.
 func (c *Client) Connections(ctx context.Context, queue string) ([]Connection, error) {
 	q := url.Values{}
 	setString(q, "queue", queue)
@@ -63,8 +63,8 @@ func (c *Client) Connections(ctx context.Context, queue string) ([]Connection, e
 }
 
 // Disconnect closes a client connection. Its unacknowledged messages return to their queues. The
-// leader blocks reconnections for keepOut, which is at most [MaxBlockDuration]. It recognizes the client
-// by its client ID, or else by its login, name and host address.
+// leader blocks reconnections for the given duration, which is at most [MaxBlockDuration]. It
+// recognizes the client by its client ID, or else by its login, name and host address.
 func (c *Client) Disconnect(ctx context.Context, id uint64, keepOut time.Duration) error {
 	q := url.Values{}
 	setNumber(q, "keep-out-ms", keepOut.Milliseconds())

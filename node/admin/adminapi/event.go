@@ -43,7 +43,7 @@ const (
 	KindSnapshotFinished = "repl.snapshot_finished"
 	KindCorruption       = "store.damaged" // log corruption was detected
 	KindHalted           = "store.halted"  // a committed batch cannot be applied; field: position
-	KindHaltCleared      = "store.went_on" // the halted batch was applied or skipped; field: position
+	KindHaltCleared      = "store.went_on" // the node resumed applying its log; field: position
 
 	KindSuspected    = "election.suspected"
 	KindSealing      = "election.sealing"       // a new epoch was written to ZooKeeper

@@ -22,7 +22,8 @@ type Halt struct {
 	Command  string       `json:"command"`            // command line that inspects and skips the batch
 }
 
-// HaltRecord describes one record of a halted batch, as far as it can be decoded.
+// HaltRecord describes one record of a batch that cannot be applied. Fields that cannot be decoded
+// are empty.
 type HaltRecord struct {
 	Type   string `json:"type"`
 	Queue  string `json:"queue,omitempty"`
@@ -70,8 +71,8 @@ type Skip struct {
 	Checksum uint32 `json:"checksum"`
 }
 
-// Skip asks the leader to commit the decision to ignore a batch. It returns when the leader has
-// passed the batch. The leader then serves clients, unless it halts at another batch.
+// Skip asks the leader to make all nodes ignore a batch. It returns after the leader has skipped
+// the batch. The leader then serves clients, unless it cannot apply a later batch.
 func (c *Client) Skip(ctx context.Context, s Skip) error {
 	resp, err := c.sendJSON(ctx, http.MethodPost, "/v1/skip", nil, s)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 // Condition is the overall health of a cluster.
 type Condition string
 
-// Cluster conditions. Clients are served only in the first three.
+// Cluster conditions. Clients are served only in Healthy, NoSession and Degraded.
 const (
 	Healthy   Condition = "healthy"    // all followers are in sync
 	NoSession Condition = "no session" // all followers are in sync, but a node has lost ZooKeeper
@@ -39,9 +39,8 @@ type Health struct {
 	Leader    *Status // leader of the newest epoch; nil if there is none
 }
 
-// AssessHealth derives the health of a cluster from the status of its nodes. The argument members lists
-// the cluster's members, or is empty if they are unknown. Non-members are ignored unless they lead,
-// follow or learn.
+// AssessHealth derives the health of a cluster from the status of its nodes. The member list may be
+// empty if it is unknown. A non-member is ignored unless it is a leader, follower or learner.
 func AssessHealth(members []string, nodes []NodeReport) Health {
 	h := Health{Condition: NoLeader}
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n NodeReport) bool {
@@ -99,7 +98,7 @@ func explainNoLeader(nodes []NodeReport) string {
 	return why + unreachable
 }
 
-// replicaProblems describes the replicas that are not in sync with leader l, or returns "".
+// replicaProblems describes the replicas that are not in sync with the leader, or returns "".
 func replicaProblems(nodes []NodeReport, l *Status) string {
 	var bad []string
 	excused := 0
@@ -117,7 +116,7 @@ func replicaProblems(nodes []NodeReport, l *Status) string {
 	return all
 }
 
-// replicaProblem explains why the node is not an in-sync replica of leader l, or returns "".
+// replicaProblem explains why a node is not in sync with the leader, or returns "".
 func (n NodeReport) replicaProblem(l *Status) string {
 	s := n.Status
 	switch {
@@ -144,8 +143,8 @@ func (n NodeReport) replicaProblem(l *Status) string {
 	return ""
 }
 
-// ConfigProblems lists configuration and file problems: settings that differ from the leader's, unusable
-// certificates or users files, and a leader's corrupt log. The leader l may be nil.
+// ConfigProblems lists configuration and file problems: settings that differ from the leader's,
+// unusable certificates or users files, and a leader's corrupt log. The leader may be nil.
 func ConfigProblems(nodes []NodeReport, l *Status) (list []string) {
 	l = cmp.Or(l, &Status{})
 	for _, n := range nodes {

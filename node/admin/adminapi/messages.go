@@ -48,7 +48,7 @@ type Message struct {
 	Pending      bool     `json:"pending"` // the message is delivered but unacknowledged
 	Headers      []Header `json:"headers,omitempty"`
 	BodySize     int      `json:"body_size"` // size of the whole body in bytes
-	// Text holds the start of the body if that is valid UTF-8. Otherwise Body holds it.
+	// Text holds the start of the body if the body is valid UTF-8. Other bodies are in Body.
 	Text string `json:"text,omitempty"`
 	Body []byte `json:"body,omitempty"` // binary body; base64 in JSON
 	// Truncated is set if Text or Body holds only part of the body.
@@ -66,7 +66,7 @@ type Page struct {
 type Browse struct {
 	After string // Next cursor of the previous page; empty for the first page
 	Limit int    // messages per page; 0 means BrowseLimit
-	Body  int    // bytes of each body; 0 means BrowseBody, -1 means none
+	Body  int    // bytes to return of each body; 0 means BrowseBody, -1 means none
 
 	// Selector and Text filter the messages; a message must match both. A page ends after
 	// [BrowseSearch] scanned messages, even if none matched.
@@ -79,12 +79,12 @@ type Move struct {
 	// To is the target destination. If it is empty, each dead letter returns to its original
 	// destination.
 	To   string   `json:"to,omitempty"`
-	Refs []string `json:"refs,omitempty"` // messages to move; excludes All
-	All  bool     `json:"all,omitempty"`  // move all messages; excludes Refs
+	Refs []string `json:"refs,omitempty"` // messages to move; cannot be combined with All
+	All  bool     `json:"all,omitempty"`  // move all messages; cannot be combined with Refs
 }
 
-// Purge selects at least one message to delete. A purge request without a body deletes all
-// messages.
+// Purge lists the messages to delete, and must not be empty. To delete all messages, send a purge
+// request without a body.
 type Purge struct {
 	Refs []string `json:"refs"`
 }
@@ -92,16 +92,16 @@ type Purge struct {
 // Publish is a message to add to a queue.
 type Publish struct {
 	Headers   []Header `json:"headers,omitempty"`
-	Text      string   `json:"text,omitempty"` // text body; excludes Body
-	Body      []byte   `json:"body,omitempty"` // binary body, base64 in JSON; excludes Text
+	Text      string   `json:"text,omitempty"` // text body; cannot be combined with Body
+	Body      []byte   `json:"body,omitempty"` // binary body, base64 in JSON; cannot be combined with Text
 	Priority  *uint8   `json:"priority,omitempty"`
 	Expires   int64    `json:"expires,omitempty"` // Unix milliseconds
 	Transient bool     `json:"transient,omitempty"`
 	DedupID   string   `json:"dedup_id,omitempty"` // deduplication ID
 }
 
-// Progress reports on a running purge or move. The last report has Finished or Error set. Messages
-// that are counted in Done are not restored after an error.
+// Progress reports on a running purge or move. The last report has Finished or Error set. An error
+// does not undo the work that is counted in Done.
 type Progress struct {
 	Done     uint64 `json:"done"`
 	Kept     uint64 `json:"kept"`  // messages skipped because they are unacknowledged or cannot be moved
@@ -175,7 +175,7 @@ func (c *Client) Purge(ctx context.Context, queue string, fn func(Progress)) (Pr
 	return c.postWithProgress(ctx, queuePath(queue, "/purge"), nil, fn)
 }
 
-// Remove is like [Client.Purge], but deletes only the messages in refs, which must not be empty.
+// Remove is like [Client.Purge], but deletes only the listed messages. The list must not be empty.
 func (c *Client) Remove(ctx context.Context, queue string, refs []string, fn func(Progress)) (Progress, error) {
 	return c.postWithProgress(ctx, queuePath(queue, "/purge"), Purge{refs}, fn)
 }
@@ -210,7 +210,7 @@ func (c *Client) Unsubscribe(ctx context.Context, clientID, name string) error {
 	return c.callJSON(ctx, http.MethodDelete, "/v1/subscriptions/"+escapeName(clientID)+"/"+escapeName(name), nil, nil)
 }
 
-// postWithProgress sends a POST request and reads the progress reports until the last one.
+// postWithProgress sends a POST request and reads the stream of progress reports to its end.
 func (c *Client) postWithProgress(ctx context.Context, path string, body any, fn func(Progress)) (p Progress, err error) {
 	resp, err := c.sendJSON(ctx, http.MethodPost, path, nil, body)
 	if err != nil {

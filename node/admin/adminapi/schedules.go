@@ -58,7 +58,7 @@ type ListSchedules struct {
 	Queue string // destination queue; empty means all
 	After string // Next cursor of the previous page; empty for the first page
 	Limit int    // entries per page; 0 means BrowseLimit
-	Body  int    // bytes of each body; more than 0 requires the operate role
+	Body  int    // bytes to return of each body; more than 0 requires the operate role
 }
 
 // ScheduleFilter selects scheduled messages to delete. A message must match all fields that are set.
@@ -66,10 +66,10 @@ type ScheduleFilter struct {
 	ID          string
 	Queue       string // matches messages whose only destination is this queue
 	From, Until int64  // range of the next delivery, in Unix milliseconds; 0 means unbounded
-	All         bool   // selects all messages; excludes the other fields
+	All         bool   // selects all messages; cannot be combined with other fields
 }
 
-// Valid reports whether either All or at least one other field is set, but not both.
+// Valid reports whether the filter sets either All alone or at least one other field.
 func (p ScheduleFilter) Valid() bool {
 	all := p.All
 	p.All = false

@@ -28,7 +28,7 @@ const (
 	StateCatchingUp = "catching up" // the follower is receiving older records
 	StateInSync     = "in sync"     // the follower is within the lag limit
 	StateLagging    = "lagging"     // the follower was in sync, but now exceeds the lag limit
-	StateSealed     = "sealed"      // the node has sealed an epoch and waits for its leader
+	StateSealed     = "sealed"      // the node has sealed a new epoch and waits for the election result
 	StateWaiting    = "waiting"     // the node waits for ZooKeeper, members or the leader's address
 )
 
@@ -66,8 +66,8 @@ type Status struct {
 	Process   Process    `json:"process"`
 	Usage     Usage      `json:"usage"`
 	Security  Security   `json:"security"`
-	// Alarms describes the first few queues that exceed an alarm threshold, followed by the number
-	// of further ones. It is set only on the leader.
+	// Alarms describes the first few queues that exceed an alarm threshold. The last entry counts
+	// any remaining queues. Only the leader sets it.
 	Alarms []string `json:"alarms,omitempty"`
 	// SizeMismatch is nil unless the node is a member whose --replicas exceeds the cluster size.
 	SizeMismatch *SizeMismatch `json:"size_mismatch,omitempty"`
@@ -78,7 +78,8 @@ type Status struct {
 type SizeMismatch struct {
 	// Advice states the mismatch and names the command that adds members.
 	Advice string `json:"advice"`
-	// Degraded is false if an operator has changed the membership, which can leave the flag outdated.
+	// Degraded is true if the mismatch degrades the cluster's health. It is false after a
+	// membership change, because --replicas may then be outdated.
 	Degraded bool `json:"degraded"`
 }
 
@@ -93,7 +94,7 @@ type Security struct {
 	Problem string    `json:"trouble,omitempty"` // why the certificates must be replaced; empty if they are valid
 }
 
-// ExpiryWarning is how long before a certificate expires the warnings begin.
+// ExpiryWarning is the remaining validity at which a certificate causes warnings.
 const ExpiryWarning = 30 * 24 * time.Hour
 
 // Users describes the users file that a node has loaded. It should be equal on all nodes.
@@ -101,7 +102,7 @@ type Users struct {
 	Digest  string `json:"digest"` // hash of the file
 	Count   int    `json:"count"`
 	Refused uint64 `json:"refused"`           // failed logins since the process started
-	Problem string `json:"trouble,omitempty"` // why the current file could not be loaded; empty if it was
+	Problem string `json:"trouble,omitempty"` // error from the last reload of the file; empty on success
 }
 
 // Identity identifies a node process.
@@ -196,7 +197,7 @@ type Link struct {
 	Leader      string    `json:"leader"`
 	Address     string    `json:"address"`
 	Stomp       string    `json:"stomp,omitempty"` // leader's published STOMP address
-	Admin       string    `json:"admin,omitempty"` // leader's published admin address; outlives its ZooKeeper session
+	Admin       string    `json:"admin,omitempty"` // leader's published admin address; kept after its ZooKeeper session expires
 	Connected   bool      `json:"connected"`
 	Since       time.Time `json:"since"`
 	LastHeardMS int64     `json:"last_heard_ms"` // milliseconds since the last message from the leader
@@ -217,13 +218,13 @@ type ZooKeeper struct {
 	Expiries  int      `json:"expiries"`
 }
 
-// Clients holds the figures of client connections. They are all zero on a follower.
+// Clients holds the statistics of client connections. They are all zero on a follower.
 type Clients struct {
 	Connections   int    `json:"connections"`
 	Subscriptions int    `json:"subscriptions"`
 	Refused       uint64 `json:"refused"` // connections rejected since this node became leader
-	// Dropped is the number of messages for topic subscribers and temporary destinations that were
-	// dropped since this node became leader.
+	// Dropped counts the messages dropped from topics and temporary destinations since this node
+	// became leader.
 	Dropped uint64 `json:"dropped"`
 	// BlockedBySubscribers is the number of senders that wait for a slow topic subscriber.
 	BlockedBySubscribers int `json:"blocked_by_subscribers,omitempty"`
@@ -238,7 +239,7 @@ type Clients struct {
 type ClientMemory struct {
 	Bodies       int64 `json:"bodies"` // large message bodies being received
 	Transactions int64 `json:"transactions"`
-	Outputs      int64 `json:"outputs"` // pending output beyond 16 KiB per client
+	Outputs      int64 `json:"outputs"` // buffered output in excess of 16 KiB per client
 	Topics       int64 `json:"topics"`
 	Proposals    int64 `json:"proposals"`
 	Waiting      int64 `json:"waiting"` // sends blocked by flow control
@@ -290,16 +291,16 @@ type Process struct {
 	LogDropped uint64  `json:"log_dropped"` // log lines dropped because the output was too slow
 }
 
-// Queue holds the figures of one queue. Followers report only the figures in their index.
-// Consumers, Pending and the delivery figures are known only to the leader.
+// Queue holds the statistics of one queue. Only the leader reports Consumers, Pending and the
+// delivery statistics.
 type Queue struct {
 	Name      string `json:"name"`
 	Depth     uint64 `json:"depth"` // stored messages, including unacknowledged deliveries
 	Bytes     uint64 `json:"bytes"`
 	Pending   int    `json:"pending"` // delivered but unacknowledged messages
 	Consumers int    `json:"consumers"`
-	Enqueued  uint64 `json:"enqueued"`  // number of messages since the queue was created
-	Acked     uint64 `json:"acked"`     // number of messages since the queue was created
+	Enqueued  uint64 `json:"enqueued"`  // messages enqueued since the queue was created
+	Acked     uint64 `json:"acked"`     // messages acknowledged since the queue was created
 	OldestMS  int64  `json:"oldest_ms"` // age of the first message; 0 if the queue is empty
 
 	// ClientID and Subscription are set only for the queue of a durable subscription.
@@ -314,12 +315,12 @@ type Queue struct {
 	Redelivered  uint64 `json:"redelivered"`   // redeliveries that count toward the redelivery limit
 	Expired      uint64 `json:"expired"`       // number of messages
 	DeadLettered uint64 `json:"dead_lettered"` // messages that were rejected or exceeded the redelivery limit
-	Discarded    uint64 `json:"discarded"`     // expired or dead-lettered messages that no dead-letter queue kept
+	Discarded    uint64 `json:"discarded"`     // expired or rejected messages that were deleted instead of dead-lettered
 
 	Delayed int  `json:"delayed,omitempty"` // messages waiting for their redelivery delay
 	Paused  bool `json:"paused,omitempty"`  // delivery is paused
 	// Waiting explains why stored messages are not being delivered. Blocked explains why producers
-	// are blocked. Each is empty if it does not apply.
+	// are blocked. Both are normally empty.
 	Waiting          string `json:"waiting,omitempty"`
 	Blocked          string `json:"blocked,omitempty"`
 	BlockedProducers int    `json:"blocked_producers,omitempty"` // number of blocked connections

@@ -11,24 +11,24 @@ type LogEnd struct {
 type Storage struct {
 	// End is the end of the current log.
 	End LogEnd `json:"end"`
-	// LostEnd is the end that the log may have had before a storage fault. It is
+	// LostEnd is the furthest position that the log may have reached before a storage fault. It is
 	// zero if there was no fault, or if a leader has repaired the log.
 	LostEnd LogEnd `json:"lost_end,omitzero"`
 	// Corruption describes the corruption found in the current log, if any.
 	Corruption string `json:"corruption,omitempty"`
 	// Logs are the quarantined logs, and the current log if it is corrupt.
 	Logs []LogCopy `json:"logs,omitempty"`
-	// Surveyed is false while the node is still reading the logs listed in Logs.
+	// Surveyed is true once the node has finished inspecting the entries of Logs.
 	Surveyed bool `json:"surveyed"`
 }
 
 // LogCopy is a quarantined or corrupt log.
 type LogCopy struct {
-	// Name is its directory within the data directory: "log" or "damaged-N".
+	// Name is the log's subdirectory in the data directory: "log" or "damaged-N".
 	Name string `json:"name"`
 	// Usable is the end of the intact prefix, zero if no prefix is usable.
 	Usable LogEnd `json:"usable"`
-	// End is the last end that the log is known to have had.
+	// End is the last known end of the log, including its corrupt part.
 	End LogEnd `json:"end"`
 	// Error is the I/O error that stopped the reading, if any.
 	Error string `json:"error,omitempty"`

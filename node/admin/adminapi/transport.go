@@ -16,8 +16,8 @@ import (
 // ErrDenied means that authentication failed, or that the caller lacks the required role.
 var ErrDenied = errors.New("access denied")
 
-// ErrCredentialsWithheld means that a request needed credentials, but the client did not send them
-// to the address. See [NewHTTPClient] for the rule. Such an error also matches [ErrDenied].
+// ErrCredentialsWithheld means that the client did not send required credentials because the
+// address is not trusted; see [NewHTTPClient]. Such an error also matches [ErrDenied].
 var ErrCredentialsWithheld = errors.New("the connection is not encrypted and the address is not loopback")
 
 // TLSRequiredMessage is the response body with which a TLS port rejects a plaintext request.
@@ -43,9 +43,10 @@ type HTTPConfig struct {
 // NewHTTPClient returns an HTTP client for the admin ports of nodes.
 //
 // The client sends credentials only over verified TLS, to a loopback address, or to one of
-// cfg.Endpoints. It sends a GET request to any other address anonymously, because a node may allow
-// that. If the node does not, or if the request has another method, the request fails with
-// [ErrCredentialsWithheld]. The client ignores proxy settings and does not follow redirects.
+// cfg.Endpoints. To any other address it sends only GET requests, without credentials. Other
+// methods, and GET requests that the node denies, fail with [ErrCredentialsWithheld].
+//
+// The client ignores proxy settings and does not follow redirects.
 func NewHTTPClient(cfg HTTPConfig) *http.Client {
 	dial := host.PinLocalhost(dialer.DialContext)
 	if cfg.TLS != nil {
@@ -71,7 +72,7 @@ func (c HTTPConfig) MaySendCredentials(address string) bool {
 	return host.IsLocal(address) || slices.ContainsFunc(c.Endpoints, func(e string) bool { return strings.EqualFold(e, address) })
 }
 
-// authTransport adds credentials to the requests that may carry them.
+// authTransport adds credentials to requests for trusted addresses.
 type authTransport struct {
 	cfg  HTTPConfig
 	base *http.Transport

@@ -50,7 +50,7 @@ func Open(path, node string, log *slog.Logger) *Log {
 		}
 		for line := range bytes.Lines(text) {
 			var c adminapi.AuditEntry
-			if json.Unmarshal(line, &c) == nil { // skips a line that a crash left incomplete
+			if json.Unmarshal(line, &c) == nil { // skip a line that a crash left incomplete
 				l.addToList(c)
 			}
 		}
@@ -72,7 +72,8 @@ func (l *Log) addToList(c adminapi.AuditEntry) {
 	}
 }
 
-// Add records c with the current time. The key-value pairs in more appear only in the node's log.
+// Add records an entry with the current time. Additional key-value pairs appear only in the node's
+// log.
 func (l *Log) Add(c adminapi.AuditEntry, more ...any) {
 	if l == nil {
 		return
@@ -91,8 +92,8 @@ func (l *Log) Add(c adminapi.AuditEntry, more ...any) {
 	}
 }
 
-// LogOnly writes c only to the node's log. Use it for entries that unauthenticated callers can cause
-// at will.
+// LogOnly writes an entry only to the node's log. Use it for unauthenticated callers, which could
+// otherwise flood the audit log.
 func (l *Log) LogOnly(c adminapi.AuditEntry, more ...any) {
 	if l == nil {
 		return
@@ -149,8 +150,8 @@ func (l *Log) runWrite() {
 	}
 }
 
-// appendLine appends line to the file, and rotates the file first if it is full. It opens the file
-// if f is nil, and returns the file for the next call.
+// appendLine appends a line to the audit file, which it opens or rotates if necessary. It returns
+// the open file for the next call.
 func (l *Log) appendLine(f *os.File, line []byte) (*os.File, error) {
 	if st, err := os.Stat(l.path); err == nil && st.Size()+int64(len(line)) > fileMax {
 		if err := os.Rename(l.path, rotatedPath(l.path)); err != nil {

@@ -33,9 +33,8 @@ func (l *Lines) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// After returns the retained lines with a sequence number greater than seq, oldest first. If seq is
-// beyond the last line, it is from an earlier process, and After returns all lines. A nil Lines is
-// empty.
+// After returns the retained lines that follow the given sequence number, oldest first. A number
+// beyond the last line indicates a restart, so After then returns all lines. A nil Lines is empty.
 func (l *Lines) After(seq uint64) []adminapi.LogLine {
 	if l == nil {
 		return []adminapi.LogLine{}

@@ -32,8 +32,8 @@ type Ring struct {
 	}
 }
 
-// New returns a ring that holds size events of the named node. The loggers that [Ring.Add]
-// returns write to log, which may be nil.
+// New returns a ring with the given capacity for the events of one node. [Ring.Add] derives its
+// loggers from `log`, which may be nil.
 func New(node string, size int, log *slog.Logger) *Ring {
 	r := &Ring{node: node, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
 	r.mu.buf = make([]adminapi.Event, max(size, 1))
@@ -45,8 +45,8 @@ func New(node string, size int, log *slog.Logger) *Ring {
 // Add records an event with the current time. The text is a sentence for the console. The fields
 // alternate between name and value.
 //
-// Add does not log the event. It returns a logger that carries the epoch and the fields, on which the
-// caller logs a constant message, unless another component has already logged the event.
+// Add does not log the event. The caller can log it with the returned logger, which includes the
+// epoch and the fields.
 func (r *Ring) Add(kind string, epoch uint64, text string, fields ...string) *slog.Logger {
 	e := adminapi.Event{At: time.Now(), Node: r.node, Kind: kind, Epoch: epoch, Text: text}
 	var args []any

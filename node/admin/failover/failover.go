@@ -23,23 +23,22 @@ type Run struct {
 	EpochBefore  uint64
 	Epoch        uint64 // the new leader's epoch; 0 until an election starts
 
-	Detected     time.Time // the first follower suspected the leader
-	Sealed       time.Time // a quorum sealed the new epoch
-	Elected      time.Time // the winner was written to ZooKeeper
-	Promoted     time.Time // the new leader opened its client ports
-	FirstReceipt time.Time // the new leader confirmed the first send
+	Detected     time.Time // when the first follower suspected the leader
+	Sealed       time.Time // when a quorum sealed the new epoch
+	Elected      time.Time // when the winner was written to ZooKeeper
+	Promoted     time.Time // when the new leader opened its client ports
+	FirstReceipt time.Time // when the new leader confirmed the first send
 
-	Alarm   bool // a suspicion or an announced stop or transfer started the failover, not a known fault
+	Alarm   bool // true if the failover was inferred from node events instead of a reported fault
 	Planned bool // leadership was transferred, so there is no suspicion phase
-	// Heard is set if a monitored producer received a receipt from the new leader. Otherwise
-	// FirstReceipt comes from the leader's event, and that producer may have connected long after
-	// the failover.
+	// Heard is true if FirstReceipt was measured by a monitored producer. Otherwise FirstReceipt
+	// comes from the leader's event, and can be much later than the end of the outage.
 	Heard bool
 
 	early []time.Time // receipts reported before the promotion event; at most earlyMax
 }
 
-// FalseAlarm reports whether a suspicion or an announced transfer has led to no election.
+// FalseAlarm reports whether no election followed a suspicion or an announced transfer.
 func (r Run) FalseAlarm() bool {
 	return r.Alarm && r.Sealed.IsZero() && r.Elected.IsZero() && r.Promoted.IsZero()
 }
@@ -53,7 +52,7 @@ type Phase struct {
 // Done reports whether the new leader has confirmed a send.
 func (r Run) Done() bool { return !r.FirstReceipt.IsZero() }
 
-// Served reports whether the new leader accepts clients. From then on, a fault starts a new Run,
+// Served reports whether the new leader accepts clients. Any later fault counts as a new failover,
 // even if no send has been confirmed.
 func (r Run) Served() bool { return r.Done() || !r.Promoted.IsZero() }
 
@@ -70,7 +69,7 @@ func (r Run) Outage() time.Duration {
 	return -1
 }
 
-// Values of Run.Cause for a failover without a reported fault.
+// Values of Run.Cause for a failover whose fault was not passed to [Tracker.Fault].
 const (
 	suspected = "suspected"
 	election  = "election"
@@ -129,15 +128,14 @@ func (t *Tracker) Leader() (node string, epoch uint64) {
 	return t.leader, t.epoch
 }
 
-// causeMax is the length in bytes after which no further fault is appended to Run.Cause.
+// causeMax is the length of Run.Cause, in bytes, at which further faults are no longer appended.
 const causeMax = 200
 
 // earlyMax is the number of receipts that are buffered until the new leader's promotion event
 // arrives.
 const earlyMax = 4096
 
-// alarmMax is the longest time by which a suspicion can precede an election and still count as its
-// start.
+// alarmMax is the maximum time from a suspicion to an election for both to count as one failover.
 const alarmMax = 10 * time.Second
 
 // Fault records a fault that is injected into a node. If that node is the leader, a new [Run]
@@ -181,7 +179,7 @@ func (t *Tracker) Observe(e adminapi.Event) {
 			r.Planned, r.Detected = true, time.Time{}
 		}
 	case adminapi.KindFollowing:
-		if t.epoch == 0 { // the leader may be gone before its own events are read
+		if t.epoch == 0 { // learn the leader from a follower, because the leader's own events may be lost
 			t.leader, t.epoch = e.Fields["leader"], e.Epoch
 		}
 	case adminapi.KindQuorumSealed, adminapi.KindElected, adminapi.KindServing, adminapi.KindFirstReceipt:
@@ -190,10 +188,10 @@ func (t *Tracker) Observe(e adminapi.Event) {
 	}
 }
 
-// Receipt records that a producer received a receipt at the time at, on a connection opened at the
-// time connected. A receipt counts only if the connection is newer than the fault and the receipt
-// follows the promotion, because the old leader still confirms sends during a transfer. The
-// promotion event may arrive after this call.
+// Receipt records when a producer received a receipt, and when it had connected. The receipt counts
+// only if the producer connected after the fault and the receipt follows the promotion. This
+// excludes receipts from the old leader during a transfer. The promotion event may arrive after
+// this call.
 func (t *Tracker) Receipt(connected, at time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -242,8 +240,8 @@ func (t *Tracker) beginRun(at time.Time, cause string) *Run {
 	return t.lastRun()
 }
 
-// observeIntent records that the leader of epoch announced a stop or a transfer. That event may
-// arrive after the resulting events of other nodes. It returns the affected run, or nil.
+// observeIntent records that a leader announced a stop or a transfer. The announcement may arrive
+// after the election events that it caused. It returns the affected failover, or nil.
 func (t *Tracker) observeIntent(e adminapi.Event, epoch uint64, cause string) *Run {
 	r := t.lastRun()
 	if r == nil || r.EpochBefore != epoch {
@@ -267,7 +265,7 @@ func (t *Tracker) observeSuspicion(e adminapi.Event) {
 	}
 	r := t.lastRun()
 	if r != nil && r.Planned && e.Epoch == r.EpochBefore {
-		return // the old leader is gone because of the transfer
+		return // a transfer makes followers lose the old leader, which is expected
 	}
 	if e.Epoch < t.epoch { // a late event about an earlier leader
 		if r == nil || e.Epoch != r.EpochBefore || e.Epoch == 0 {
@@ -302,7 +300,7 @@ func (t *Tracker) observePhase(e adminapi.Event) {
 	}
 }
 
-// addReceipt records a monitored producer's receipt, and reports whether r has changed.
+// addReceipt records a monitored producer's receipt, and reports whether the failover changed.
 func (r *Run) addReceipt(at time.Time) bool {
 	first := !at.Before(r.Promoted) && (r.FirstReceipt.IsZero() || at.Before(r.FirstReceipt))
 	if first {

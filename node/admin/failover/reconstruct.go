@@ -14,10 +14,10 @@ func IsRelevant(e adminapi.Event) bool {
 	}, e.Kind)
 }
 
-// FromEvents reconstructs failovers from the events that nodes have retained, which must be sorted
-// by time. A restarted node has lost the events of its time as leader. FromEvents assumes that such
-// a leader served from the moment a follower was in sync. Otherwise its whole epoch would count as
-// an outage.
+// FromEvents reconstructs failovers from the nodes' events, which must be sorted by time.
+//
+// A leader loses its events when it restarts. FromEvents then assumes that it served clients from
+// the moment a follower was in sync. Otherwise its whole epoch would count as an outage.
 func FromEvents(events []adminapi.Event) []Run {
 	type leadership struct {
 		node  string

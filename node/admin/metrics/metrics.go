@@ -72,8 +72,8 @@ var (
 	diskFree            = newDesc("disk_free_bytes", "Free space on the data directory's file system in bytes.")
 )
 
-// Describe sends no descriptors, which makes this an unchecked collector. The set of queues and
-// followers changes at run time.
+// Describe sends no descriptors, because the queues and followers change at run time. Prometheus
+// calls this an unchecked collector.
 func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect reads the status and the queues once and sends all metrics.

@@ -45,8 +45,8 @@ type seriesSet struct {
 	names map[string]bool
 }
 
-// splitQueues separates the queues that have their own series from the others. It assigns free
-// slots to the deepest queues.
+// splitQueues separates the queues that get their own time series from the rest. Below the limit of
+// QueuesMax, the deepest queues are added first.
 func (l *seriesSet) splitQueues(all []adminapi.Queue) (own, others []adminapi.Queue) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -110,7 +110,8 @@ func (c collector) collectQueues(gauge func(*description, float64, ...string), c
 	gauge(unlistedBytes, float64(restBytes))
 }
 
-// collectAlarms reports the alarms of all queues, including queues that have no other series.
+// collectAlarms reports queue alarms, even for queues that are omitted from the other per-queue
+// metrics.
 func (c collector) collectAlarms(gauge func(*description, float64, ...string), all []adminapi.Queue) {
 	seen := map[[2]string]bool{}
 	for i := range all {

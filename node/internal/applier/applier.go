@@ -28,11 +28,11 @@ type Store interface {
 type Applier struct {
 	store  Store
 	wake   chan struct{} // capacity 1; signals that the commit position has advanced
-	hurry  chan struct{} // capacity 1; ends the batching delay
+	hurry  chan struct{} // capacity 1; ends the batching delay early
 	onHalt func(*store.HaltError)
 
-	// applying serializes applying, truncation and log replacement. It is held during I/O. The lock
-	// mu and the sink's locks are acquired after it.
+	// The mutex `applying` serializes index updates, truncation and log replacement. It is held
+	// during I/O. Acquire it before mu and the sink's locks.
 	applying sync.Mutex
 
 	committed, applied timeline.Timeline
@@ -48,15 +48,15 @@ type Applier struct {
 	}
 }
 
-// New returns an applier for s. It calls onHalt when it stops at a batch that cannot be applied, and
-// again with nil when it has passed that batch. The callback runs with no lock held.
+// New returns an applier for a store. The applier calls onHalt when it cannot apply a batch, and
+// again with nil when it resumes. The callback runs with no lock held.
 func New(s Store, onHalt func(*store.HaltError)) *Applier {
 	a := &Applier{store: s, wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1), onHalt: onHalt}
 	a.mu.target, _ = s.Applied()
 	return a
 }
 
-// Commit raises the commit position to p. A lower p has no effect.
+// Commit raises the commit position. A lower position has no effect.
 func (a *Applier) Commit(p record.Position) {
 	a.mu.Lock()
 	more := p > a.mu.target
@@ -80,15 +80,14 @@ func (a *Applier) Committed() record.Position {
 // Wake makes the applier check for committed records. It does not block.
 func (a *Applier) Wake() { sleep.Wake(a.wake) }
 
-// SetSink passes all records applied from now on to s, which may be nil. When it returns, no call
-// to the previous sink is running.
+// SetSink sets the sink that receives applied records; nil removes it. When SetSink returns, no
+// call to the previous sink is running.
 func (a *Applier) SetSink(s index.Sink) {
 	_ = a.BuildSink(func() (index.Sink, error) { return s, nil })
 }
 
-// BuildSink calls build and installs the resulting sink. No record is applied during the call. A
-// sink that initializes itself from the index therefore misses no record, not even one that it
-// proposes at once.
+// BuildSink creates and installs a sink while the applier is paused. A sink that initializes itself
+// from the index therefore misses no record.
 func (a *Applier) BuildSink(build func() (index.Sink, error)) error {
 	a.applying.Lock()
 	defer a.applying.Unlock()
@@ -102,8 +101,8 @@ func (a *Applier) BuildSink(build func() (index.Sink, error)) error {
 	return nil
 }
 
-// Wait blocks until all records below p are applied. It returns an error if ctx ends or applying
-// has failed.
+// Wait blocks until the log is applied up to the given position. It returns an error if ctx ends or
+// the applier has failed.
 func (a *Applier) Wait(ctx context.Context, p record.Position) error {
 	a.mu.Lock()
 	a.mu.waiting++
@@ -135,8 +134,8 @@ func (a *Applier) Wait(ctx context.Context, p record.Position) error {
 	}
 }
 
-// Truncate truncates the log at to and lowers the commit position accordingly. Only the local_*
-// sync policies can commit records that are later truncated.
+// Truncate truncates the log at the given position and lowers the commit position accordingly. Only
+// the local_* sync policies can commit records that are later truncated.
 func (a *Applier) Truncate(to record.Position) error {
 	a.applying.Lock()
 	defer a.applying.Unlock()
@@ -144,16 +143,16 @@ func (a *Applier) Truncate(to record.Position) error {
 	return a.store.Truncate(to)
 }
 
-// LimitCommit lowers the commit position to at most end. After a forced recovery, a later leader
-// may write different records above end.
+// LimitCommit caps the commit position. It is needed after a forced recovery, because a new leader
+// may overwrite records that were committed.
 func (a *Applier) LimitCommit(end record.Position) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.mu.target = min(a.mu.target, end)
 }
 
-// ReplaceLog pauses applying and calls f, which replaces the log with one that ends at end. The
-// commit position is kept up to end, and the new log is applied up to it.
+// ReplaceLog pauses the applier and calls f to replace the log. It caps the commit position at
+// `end`, the end of the new log. The applier then applies the new log up to the commit position.
 func (a *Applier) ReplaceLog(end record.Position, f func() error) error {
 	a.applying.Lock()
 	defer a.applying.Unlock()
@@ -164,12 +163,12 @@ func (a *Applier) ReplaceLog(end record.Position, f func() error) error {
 	return f()
 }
 
-// followerDelay is how long commits are batched when there is no sink and no waiter. Batching saves
-// the fixed cost of a round. The delay also bounds the backlog that a follower must apply on
-// promotion.
+// followerDelay is how long a follower collects commits before it applies them together, which
+// saves CPU time. The delay also bounds the backlog that the follower must apply on promotion.
 const followerDelay = 20 * time.Millisecond
 
-// haltRetryDelay is the period at which a halted applier checks whether its batch has been skipped.
+// haltRetryDelay is how often the applier retries a batch that it cannot apply, in case the batch
+// has been skipped.
 const haltRetryDelay = 100 * time.Millisecond
 
 // Run applies committed records until ctx ends, and then returns nil. It returns early with the
@@ -219,8 +218,7 @@ func (a *Applier) batchDelay() time.Duration {
 	return 0
 }
 
-// applyCommitted applies the committed records once. The result behind is true if some of them
-// remain unapplied.
+// applyCommitted applies the available committed records, and reports whether any remain unapplied.
 func (a *Applier) applyCommitted() (behind bool, err error) {
 	a.applying.Lock()
 	a.mu.Lock()
@@ -233,7 +231,7 @@ func (a *Applier) applyCommitted() (behind bool, err error) {
 
 	var halt *store.HaltError
 	if errors.As(err, &halt) {
-		err = nil // a halt is not fatal; waiters keep waiting
+		err = nil // a batch that cannot be applied is not fatal, so calls of Wait keep blocking
 	}
 	a.mu.Lock()
 	was := a.mu.halt
@@ -249,8 +247,8 @@ func (a *Applier) applyCommitted() (behind bool, err error) {
 	return at < target, err
 }
 
-// Times returns when this node learned that position p was committed, and when it applied p. A time
-// is zero if the event has not happened or is no longer recorded.
+// Times returns when this node learned of the commit of a log position, and when it applied that
+// position. A time is zero if the event has not happened or is no longer recorded.
 func (a *Applier) Times(p record.Position) (committed, applied time.Time) {
 	return a.committed.When(p), a.applied.When(p)
 }

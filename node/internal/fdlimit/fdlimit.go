@@ -22,8 +22,8 @@ const (
 // Limit is the maximum number of open files of a process. Zero means unknown and rejects nothing.
 type Limit int
 
-// Check returns an error if the limit is too low to run a node. It logs a warning if the limit allows
-// fewer clients than maxConnections.
+// Check returns an error if the limit is too low to run a node. It logs a warning if the limit
+// allows fewer clients than the configured maximum.
 func (l Limit) Check(maxConnections int, log *slog.Logger) error {
 	if l == 0 {
 		return nil
@@ -37,7 +37,7 @@ func (l Limit) Check(maxConnections int, log *slog.Logger) error {
 	return nil
 }
 
-// AdmitClient returns an error if the new client connection nc uses a reserved descriptor.
+// AdmitClient returns an error if a new client connection uses a reserved descriptor.
 func (l Limit) AdmitClient(nc net.Conn) error {
 	if l.leavesFree(nc, clientReserve) {
 		return nil
@@ -45,8 +45,9 @@ func (l Limit) AdmitClient(nc net.Conn) error {
 	return errors.New("too many connections: the server is close to its open file limit; try again later")
 }
 
-// leavesFree reports whether reserve descriptors remain after the new connection nc. The kernel
-// assigns the lowest free number, so the number of nc shows how many descriptors are in use.
+// leavesFree reports whether the reserved number of descriptors is still free after a new
+// connection. The kernel assigns the lowest free descriptor, so the connection's descriptor shows
+// how many are in use.
 func (l Limit) leavesFree(nc net.Conn, reserve int) bool {
 	sc, ok := nc.(syscall.Conn)
 	if l == 0 || !ok {

@@ -1,10 +1,10 @@
-// Package health decides when a leader should give way to another node. It does no I/O: the node
-// passes periodic observations to an [Evaluator] and carries out the verdict. The rules cover a
-// stalled disk, a full disk and a network partition that isolates the leader.
+// Package health decides when an unhealthy leader should step down. It does no I/O: the node passes
+// periodic observations to an [Evaluator] and carries out the verdict.
 //
-// A failover disrupts clients, so a leader gives way for a disk problem only if a quorum of healthy
-// members can serve without it. To tolerate a busy machine, only time during which the process ran
-// is counted. A slow disk operation gets three times as long while commits still advance.
+// The rules cover a stalled disk, a full disk and a network partition that isolates the leader. A
+// failover disrupts clients, so a disk problem causes one only if the other members form a healthy
+// quorum. Time during which the process was not scheduled is not counted. The time limit for a disk
+// operation is tripled while commits still advance.
 package health
 
 import (
@@ -44,8 +44,8 @@ type Verdict struct {
 	// ProbeZooKeeper asks the node to check that ZooKeeper accepts a write. It is set while the
 	// leader has no quorum.
 	ProbeZooKeeper bool
-	// Suspend asks the node to disconnect its clients until a quorum is back. The leader is
-	// isolated, so another leader may exist without its knowledge.
+	// Suspend asks the node to disconnect its clients until the quorum is restored. The leader is
+	// isolated, so another leader may have been elected.
 	Suspend bool
 }
 
@@ -56,7 +56,7 @@ type Evaluator struct {
 	at      time.Time     // time of the last observation
 
 	call     uint64
-	stalled  streak // how long the operation in call has been pending
+	stalled  streak // how long the oldest disk operation has been pending
 	full     streak
 	hasSpace streak // how long the disk has had free space
 	isFull   bool
@@ -88,8 +88,8 @@ func (p *progress) update(at record.Position, d time.Duration) {
 	p.at = at
 }
 
-// New returns an evaluator without observations. All time limits are multiples of electionTimeout.
-// A problem must last about that long to cause an action.
+// New returns an evaluator whose time limits are multiples of the election timeout. A problem must
+// last about one election timeout to cause an action.
 func New(electionTimeout time.Duration) *Evaluator {
 	return &Evaluator{timeout: electionTimeout, flushed: map[string]progress{}}
 }
@@ -98,11 +98,11 @@ func New(electionTimeout time.Duration) *Evaluator {
 func (j *Evaluator) Interval() time.Duration { return j.timeout / 8 }
 
 const (
-	slowDiskTimeouts = 3  // stall limit in election timeouts, while commits still advance
-	recoveryTimeouts = 10 // election timeouts with free space before a full disk counts as healthy
+	slowDiskTimeouts = 3  // time limit for a disk operation while commits advance, in election timeouts
+	recoveryTimeouts = 10 // how long a full disk must have free space again, in election timeouts
 )
 
-// Evaluate records the observation s, made at the time now, and returns the verdict.
+// Evaluate records an observation with its time, and returns the verdict.
 func (j *Evaluator) Evaluate(now time.Time, s Observation) Verdict {
 	passed := j.elapsedRunning(now)
 	same := s.Call != 0 && s.Call == j.call
@@ -154,7 +154,7 @@ func (j *Evaluator) trackPositions(s Observation, passed time.Duration) {
 // isStuck reports whether a position has not advanced for an election timeout.
 func (j *Evaluator) isStuck(p progress) bool { return p.unchanged.duration >= j.timeout }
 
-// checkDisk sets the actions in v that a stalled or full disk requires.
+// checkDisk updates the verdict for a stalled or full disk.
 func (j *Evaluator) checkDisk(s Observation, v *Verdict) {
 	if s.Superseded && j.stalled.duration >= j.timeout {
 		v.Resign = true // the role loop would step down, but it is blocked on the disk
@@ -181,8 +181,8 @@ func (j *Evaluator) checkDisk(s Observation, v *Verdict) {
 
 // countHealthyPeers counts the followers that could serve without this node, and returns one that
 // could take over. A follower qualifies if it has flushed everything sent to it, or is making
-// progress. A detached follower counts only while commits are stuck, because this node's disk may
-// be what blocks its connection.
+// progress. A disconnected follower counts only while commits are stalled, because this node's disk
+// may be blocking the connection.
 func (j *Evaluator) countHealthyPeers(s Observation, stuck bool) (count int, successor string) {
 	for _, o := range s.Peers {
 		able := o.Attached && (o.Flushed >= o.Sent || !j.isStuck(j.flushed[o.Node]))
@@ -197,8 +197,9 @@ func (j *Evaluator) countHealthyPeers(s Observation, stuck bool) (count int, suc
 	return count, successor
 }
 
-// checkPartition sets the actions in v for a leader without a quorum. Clients may stay as long as
-// ZooKeeper accepts this node's writes, because the node would then learn of a new leader.
+// checkPartition updates the verdict for a leader without a quorum. Clients stay connected as long
+// as ZooKeeper accepts this node's writes, because ZooKeeper would then notify the node of a new
+// leader.
 func (j *Evaluator) checkPartition(now time.Time, s Observation, v *Verdict) {
 	connected := 1
 	for _, o := range s.Peers {

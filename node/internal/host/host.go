@@ -21,8 +21,8 @@ type Identity struct {
 	IP      string // address at which other machines can probably reach this one
 }
 
-// Detect returns the identity of the local machine. It chooses the IP address by the route to the
-// ZooKeeper servers zk, which are host:port pairs.
+// Detect returns the identity of the local machine. Its IP address is the one that routes to the
+// ZooKeeper servers, which are given as host:port.
 func Detect(zk []string) Identity { return Identity{Machine: machineID(), IP: outboundIP(zk)} }
 
 // machineID returns a hash that identifies the network namespace on Linux, and the host name
@@ -37,8 +37,8 @@ func machineID() string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// routeTo returns the local IP address that is used to reach the address to, or nil if there is no
-// route. The boolean result reports whether the destination is this machine.
+// routeTo returns the local IP address that is used to reach a destination, or nil if there is no
+// route. It also reports whether the destination is this machine.
 func routeTo(to string) (own net.IP, here bool) {
 	c, err := net.DialTimeout("udp", to, time.Second) // dialing UDP sends no packet
 	if err != nil {
@@ -49,8 +49,8 @@ func routeTo(to string) (own net.IP, here bool) {
 	return own, own.Equal(c.RemoteAddr().(*net.UDPAddr).IP)
 }
 
-// LocalServer returns the one server in zk that runs on this machine, or "" if there are none or
-// several. A session with that server is not affected when another machine is partitioned.
+// LocalServer returns the ZooKeeper server that runs on this machine, or "" unless there is exactly
+// one. A session with that server is not affected when another machine is partitioned.
 func LocalServer(zk []string) (server string) {
 	for _, to := range zk {
 		switch _, here := routeTo(to); {
@@ -66,7 +66,8 @@ func LocalServer(zk []string) (server string) {
 // outboundIP returns the local IP address on the route to ZooKeeper. If ZooKeeper is on loopback,
 // it uses the default route, and then any global unicast address.
 func outboundIP(zk []string) string {
-	// The two extra addresses are reserved for documentation, so they select the default route.
+	// The two fallback addresses are in ranges reserved for documentation, so only the default
+	// route matches them.
 	for _, to := range append(slices.Clip(zk), "192.0.2.1:9", "[2001:db8::1]:9") {
 		if ip, _ := routeTo(to); ip != nil && !ip.IsLoopback() {
 			return ip.String()
@@ -81,8 +82,8 @@ func outboundIP(zk []string) string {
 	return "127.0.0.1"
 }
 
-// Advertise returns the address to publish for a listener. That is advertise if it is set.
-// Otherwise it is listen, with a wildcard host replaced by id.IP.
+// Advertise returns the address to publish for a listener. An explicit advertise address takes
+// precedence. Otherwise it returns the listen address, with a wildcard host replaced by id.IP.
 func (id Identity) Advertise(advertise, listen string) string {
 	if advertise != "" {
 		return advertise

@@ -52,11 +52,11 @@ const (
 	exitTimeout = 200 * time.Millisecond // bounds writing the stack trace, because stderr may block
 )
 
-// Exit ends the process because of the recovered panic p. It prints where, p and the stack trace,
-// and does not return.
+// Exit ends the process after a recovered panic. It prints the location, the panic value and the
+// stack trace, and does not return.
 func Exit(where string, p any) {
 	text := fmt.Sprintf("%s: %v: the process exits because shared state may be inconsistent\n\n%s", where, p, debug.Stack())
 	time.AfterFunc(exitTimeout, func() { os.Exit(exitCode) })
-	go panic(text) // on a new goroutine, so that no caller can recover it
+	go panic(text) // panic on a new goroutine, so that no caller can recover
 	select {}
 }

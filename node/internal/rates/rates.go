@@ -26,8 +26,8 @@ type sample struct {
 	in, out           float64
 }
 
-// withRates returns r with rates computed from the previous sample, which may be zero. It returns
-// the previous sample instead if that sample is less than minInterval old.
+// withRates computes the rates since the previous sample, which may be the zero value. If the
+// previous sample is less than minInterval old, it returns that sample unchanged.
 func (r sample) withRates(was sample) sample {
 	passed := r.at.Sub(was.at)
 	switch {
@@ -55,8 +55,8 @@ func (r *Tracker) FillQueues(queues []adminapi.Queue, now time.Time) {
 	}
 }
 
-// FillConnections sets InRate and OutRate of each connection. If all is true, the list is complete
-// and the tracker forgets all other connections.
+// FillConnections sets InRate and OutRate of each connection. If `all` is true, the tracker forgets
+// the connections that are not in the list.
 func (r *Tracker) FillConnections(list []adminapi.Connection, all bool, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

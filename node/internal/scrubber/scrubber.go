@@ -24,7 +24,7 @@ type Scrubber struct {
 	Rate     int64         // read rate in bytes per second
 	Interval time.Duration // minimum time between the starts of two passes
 	Logger   *slog.Logger
-	// OnCorruption is called once in each pass that finds a [wal.CorruptionError] in log.
+	// OnCorruption is called once in each pass that finds a [wal.CorruptionError].
 	OnCorruption func(log *wal.Log, err error)
 }
 

@@ -7,11 +7,12 @@ import (
 	"baton/store/snapshot"
 )
 
-// gracePeriod is how long a snapshot pins the log after its transfer has ended. A follower that
-// reconnects within this time can resume the transfer, or fetch the records after the snapshot.
+// gracePeriod is how long a snapshot still prevents log deletion after its transfer has ended. A
+// follower that reconnects within this time can resume the transfer, or fetch the records after the
+// snapshot.
 const gracePeriod = 2 * time.Minute
 
-// pinSet tracks the snapshots that pin the log.
+// pinSet tracks the snapshots that prevent log segments from being deleted.
 type pinSet struct {
 	mu     sync.Mutex
 	timers map[*snapshot.Snapshot]*time.Timer // grace period timers; nil during a transfer
@@ -23,8 +24,8 @@ func (p *pinSet) add(s *snapshot.Snapshot) {
 	p.timers[s] = nil
 }
 
-// startGrace starts the grace period of s and ends all earlier grace periods. One pin is enough,
-// because each covers the whole log from its start position.
+// startGrace starts the grace period of a snapshot, and releases the snapshots that were already in
+// theirs. One snapshot is enough, because it retains the whole log from its start position.
 func (p *pinSet) startGrace(s *snapshot.Snapshot) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -39,7 +40,7 @@ func (p *pinSet) startGrace(s *snapshot.Snapshot) {
 	})
 }
 
-// remove releases s without a grace period.
+// remove releases a snapshot without a grace period.
 func (p *pinSet) remove(s *snapshot.Snapshot) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -47,8 +48,8 @@ func (p *pinSet) remove(s *snapshot.Snapshot) {
 	s.Release()
 }
 
-// releaseLocked releases the snapshots in their grace period, or all snapshots, and returns their
-// number. A snapshot that is being sent keeps its entry until the transfer ends.
+// releaseLocked releases either all snapshots or only those in their grace period, and returns
+// their number. A snapshot that is being sent stays in the set until the transfer ends.
 func (p *pinSet) releaseLocked(all bool) (n int) {
 	for s, grace := range p.timers {
 		if grace != nil {

@@ -24,7 +24,7 @@ type Service struct {
 	pins  pinSet
 }
 
-// New returns a service for s. Call Close before closing s.
+// New returns a service for a store. Close the service before the store.
 func New(s *store.Store) *Service {
 	return &Service{store: s, pins: pinSet{timers: map[*snapshot.Snapshot]*time.Timer{}}}
 }
@@ -40,15 +40,15 @@ func (s *Service) Backup(ctx context.Context) (backup io.WriterTo, release func(
 	return snap, func() { s.pins.remove(snap) }, nil
 }
 
-// UnpinAll releases all pins and returns their number. Transfers in progress fail, and their
-// followers request a new snapshot.
+// UnpinAll releases all snapshots, so that their log segments can be deleted, and returns their
+// number. Transfers in progress fail, and their followers request a new snapshot.
 func (s *Service) UnpinAll() int {
 	s.pins.mu.Lock()
 	defer s.pins.mu.Unlock()
 	return s.pins.releaseLocked(true)
 }
 
-// Close releases the pins of finished transfers.
+// Close releases the snapshots of finished transfers.
 func (s *Service) Close() {
 	s.pins.mu.Lock()
 	defer s.pins.mu.Unlock()

@@ -33,8 +33,8 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	// Kernels with Yama require this permission. If either call fails and that matters, the
-	// watchdog reports it.
+	// The Yama security module requires this ptrace permission. Errors are ignored, because the
+	// watchdog reports any that affect it.
 	_ = unix.Prctl(unix.PR_SET_PTRACER, uintptr(cmd.Process.Pid), 0, 0, 0)
 	_ = json.NewEncoder(stdin).Encode(cfg)
 	if err = cmd.Wait(); cmd.ProcessState.ExitCode() == ExitUnavailable {
@@ -47,7 +47,7 @@ func Run(ctx context.Context, cfg Config) error {
 // until standard input is closed. After an error, the caller must print it to standard error and
 // exit with [ExitUnavailable].
 func Main() error {
-	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // without a name, top would show the process as "exe"
+	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // set a name, because top would otherwise show the process as "exe"
 	var cfg Config
 	if err := json.NewDecoder(os.Stdin).Decode(&cfg); err != nil {
 		return err
@@ -133,8 +133,9 @@ func localAddress(fd int) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// hangUp ends a connection as the death of its owner would. It sends a reset if there is unread
-// data, which also wakes a client that is blocked in a write. Otherwise it shuts down normally.
+// hangUp closes a connection in the same way as the kernel does when a process exits. It sends a
+// reset if there is unread data, which also wakes a client that is blocked in a write. Otherwise it
+// shuts down normally.
 func hangUp(fd int) {
 	if unread, _ := unix.IoctlGetInt(fd, unix.SIOCINQ); unread > 0 {
 		unspecified := unix.RawSockaddr{Family: unix.AF_UNSPEC} // connect(2) with AF_UNSPEC resets the connection

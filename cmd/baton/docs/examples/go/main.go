@@ -94,7 +94,8 @@ func produce() {
 	}
 }
 
-// isRefusal reports whether the broker refused a message. Any other error leaves it in doubt.
+// isRefusal reports whether the broker refused a message. After any other error, the message may or
+// may not be stored.
 func isRefusal(err error) bool {
 	var e stomp.Error
 	return errors.As(err, &e) && e.Frame != nil &&
