@@ -46,7 +46,7 @@ func TestRejectedProducersStopWaiting(t *testing.T) {
 					p := attach(t, b)
 					refuse(t, p)
 					synctest.Wait()
-					require.Contains(t, fmt.Sprint(p.outcomes()), "flow control already blocks")
+					require.Contains(t, fmt.Sprint(p.outcomes()), "blocked by flow control")
 					p.sess.Abort()
 					require.NoError(t, p.sess.Close(false))
 				}

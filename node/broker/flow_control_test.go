@@ -279,7 +279,7 @@ func TestAcksProceedWhenBlockedBufferIsFull(t *testing.T) {
 		require.NoError(t, out["ack"])
 		require.NoError(t, out["0"], "the ack has made room for it")
 		require.ErrorIs(t, out["99"], broker.ErrFull)
-		require.ErrorContains(t, out["99"], "already blocks 10 messages")
+		require.ErrorContains(t, out["99"], "already has 10 messages")
 		require.Equal(t, "0", string(c.next(t, 1)[0].Message.Body))
 		c.sess.Abort()
 		b.Close()

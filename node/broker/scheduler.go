@@ -123,7 +123,7 @@ func (sc *scheduler) processAllDue(after *Due) (next time.Duration, leading bool
 		list, err = sc.b.cfg.Index.DueBefore(math.MaxInt64, *after, 1)
 	}
 	if err != nil {
-		sc.b.reportFailure(fmt.Errorf("cannot read the expired and scheduled messages that are due: %w", err))
+		sc.b.reportFailure(fmt.Errorf("cannot read the messages that are due for expiry or scheduled delivery: %w", err))
 		return dueWaitMax, true
 	}
 	if len(list) == 0 {

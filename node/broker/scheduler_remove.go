@@ -41,7 +41,7 @@ func (sc *scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (
 	select {
 	case <-sc.token:
 	case <-ctx.Done():
-		return 0, fmt.Errorf("stopped waiting for scheduled sends in progress: %w", ctx.Err())
+		return 0, fmt.Errorf("the request ended while scheduled messages were being delivered: %w", ctx.Err())
 	case <-sc.b.ctx.Done():
 		return 0, ErrClosed
 	}

@@ -92,7 +92,7 @@ func (t *transaction) confirmAcks(confirm func(*queue.Queue, uint64, []*queue.Me
 		})
 	}
 	if lost > 0 {
-		return fmt.Errorf("%d of the acknowledged messages are no longer in their queues", lost)
+		return fmt.Errorf("the transaction acknowledged messages that are no longer in their queues (count: %d)", lost)
 	}
 	return nil
 }

@@ -119,7 +119,7 @@ func CheckName(name string) (pattern bool, err error) {
 		return false, invalidf("the name is empty")
 	}
 	if len(name) > NameMax {
-		return false, invalidf("the name has %d bytes, limit %d", len(name), NameMax)
+		return false, invalidf("the name is too long (%d bytes, limit %d)", len(name), NameMax)
 	}
 	ascii, start := true, 0
 	for i := range len(name) {

@@ -65,7 +65,7 @@ func Parse(text []byte, base Policy) (Table, error) {
 		case slowLine > 0 && r.Match.Kind != destination.Topic:
 			return nil, strictyaml.Errorf(slowLine, "slow-subscriber applies to topics, but the rule matches %s: use limits for queues", r.Match)
 		case slowLine > 0 && slow.Timeout > 0 && slow.Action != Block:
-			return nil, strictyaml.Errorf(slowLine, "timeout has no effect with action %s: remove it, or use action %s", slow.Action, Block)
+			return nil, strictyaml.Errorf(slowLine, "timeout has no effect with action %s: remove the timeout, or use action %s", slow.Action, Block)
 		}
 		t = append(t, r)
 	}

@@ -130,7 +130,7 @@ func (q *Queue) Scanned(s Scan, found []Entry) {
 	var list []*Message
 	for _, e := range found {
 		if e.Sequence < l.next {
-			panic(fmt.Sprintf("queue: the index was read from %d and returned %d", l.next, e.Sequence))
+			panic(fmt.Sprintf("queue: an index scan starting at sequence number %d returned sequence number %d", l.next, e.Sequence))
 		}
 		l.next = e.Sequence + 1
 		if _, is := removed[e.Sequence]; !is && l.findMessage(e.Sequence) == nil {

@@ -39,7 +39,7 @@ type Selector struct {
 func Parse(text string) (*Selector, error) {
 	p := &parser{text: text}
 	if len(text) > TextMax {
-		p.failAt(0, "the selector has %d bytes, limit %d", len(text), TextMax)
+		p.failAt(0, "the selector is too long: %d bytes, limit %d", len(text), TextMax)
 	}
 	if !utf8.ValidString(text) {
 		p.failAt(0, "the selector is not valid UTF-8")

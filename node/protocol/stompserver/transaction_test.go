@@ -328,7 +328,7 @@ func TestTransactionFailsIfMessageWasMoved(t *testing.T) {
 		f, err := c.Next()
 		require.NoError(t, err)
 		if f.Command == "ERROR" {
-			require.Contains(t, f.Get("message"), "1 of the acknowledged messages are no longer")
+			require.Contains(t, f.Get("message"), "acknowledged messages that are no longer in their queues (count: 1)")
 			continue
 		}
 		require.Equal(t, "1", string(f.Body))

@@ -266,6 +266,6 @@ func appendValue(dst []byte, v any, modified bool) []byte {
 		}
 		return dst
 	default:
-		panic(fmt.Sprintf("primitive: a value of type %T", v))
+		panic(fmt.Sprintf("primitive: unsupported value type %T", v))
 	}
 }
