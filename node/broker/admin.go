@@ -143,7 +143,7 @@ func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (st
 		err = r.addTo(p, m, 0)
 	}
 	if err == nil {
-		err = a.b.reserveRoom(p, r.rooms, true, nil, nil)
+		err = a.b.reserveCapacity(p, r.rooms, true, nil, nil)
 	}
 	if err != nil {
 		return "", err

@@ -51,7 +51,7 @@ func TestPauseQueue(t *testing.T) {
 	require.Equal(t, "2", string(c.next(t, 1)[0].Message.Body))
 }
 
-func TestBrowseSearches(t *testing.T) {
+func TestBrowseFilters(t *testing.T) {
 	b := brokertest.NewLog().Broker(t)
 	for i, body := range []string{"Timeout of A", "fine", "timeout of b", "ÄRGER"} {
 		put(t, b, "q", uint8(i), body)

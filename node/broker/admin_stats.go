@@ -86,7 +86,7 @@ func (d *dispatcher) countConsumers() int {
 // caller holds d.mu, which is released during the reads.
 func (d *dispatcher) loadOldest() {
 	for !d.running && !d.broken {
-		ask, is := d.queue.Peek()
+		ask, is := d.queue.OldestEntryScan()
 		if !is {
 			return
 		}

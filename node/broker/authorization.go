@@ -73,8 +73,8 @@ func (s *Session) MayReplyTo(to []destination.Destination) error {
 	return nil
 }
 
-// maySee reports whether the client may receive from all destinations of a scheduled message.
-func (s *Session) maySee(x *Scheduled) bool {
+// mayViewScheduled reports whether the client may receive from all destinations of a scheduled message.
+func (s *Session) mayViewScheduled(x *Scheduled) bool {
 	if s.permissions == nil {
 		return true
 	}
@@ -86,7 +86,7 @@ func (s *Session) maySee(x *Scheduled) bool {
 // enough for a queue, because receiving also removes messages. A topic requires send permission as
 // well.
 func (s *Session) mayUnschedule(x *Scheduled) bool {
-	if !s.maySee(x) {
+	if !s.mayViewScheduled(x) {
 		return false
 	}
 	to, _ := destination.Append(nil, x.Plan.To)

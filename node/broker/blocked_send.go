@@ -171,7 +171,7 @@ func (p *blockedSends) runRetries() {
 		}
 		p.mu.Unlock()
 		if next := p.retryAll(items); !next.IsZero() {
-			p.waitForRoom(next.Sub(p.s.b.cfg.Now()))
+			p.waitForCapacity(next.Sub(p.s.b.cfg.Now()))
 		}
 	}
 }
@@ -189,7 +189,7 @@ func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 		}
 		err := ErrClosed
 		if !dead {
-			err = p.s.b.reserveRoom(x.proposal, x.rooms, x.batch != nil, p.s, x.waiter)
+			err = p.s.b.reserveCapacity(x.proposal, x.rooms, x.batch != nil, p.s, x.waiter)
 		}
 		now := p.s.b.cfg.Now()
 		if retry := x.retryAt(err, now); err != nil && !dead && retry.After(now) {
@@ -245,8 +245,8 @@ func (p *blockedSends) finishSend(x *blockedSend, err error) {
 	}
 }
 
-// waitForRoom blocks until space may be available, the timeout expires, or the session is aborted.
-func (p *blockedSends) waitForRoom(left time.Duration) {
+// waitForCapacity blocks until space may be available, the timeout expires, or the session is aborted.
+func (p *blockedSends) waitForCapacity(left time.Duration) {
 	if p.s.b.cfg.StoreBytes > 0 {
 		left = min(left, storageInterval) // the store does not signal when space is freed, so the sender polls
 	}

@@ -241,7 +241,7 @@ func TestStalledConsumerIsResumed(t *testing.T) {
 }
 
 // One old unacknowledged message does not make the delivery list grow.
-func TestUnsettledListStaysShort(t *testing.T) {
+func TestDeliveryListIsBounded(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
 	c := attach(t, b)

@@ -97,34 +97,34 @@ func (w *browser) currentQueues() []*dispatcher { return nil }
 
 // runBrowse delivers all messages, followed by an end marker.
 func (w *browser) runBrowse() {
-	show := w.showLog
+	show := w.browsePersistentQueue
 	switch {
 	case w.sub.options.Backlog:
-		show = w.showBacklog
+		show = w.deliverBacklog
 	case w.memory != nil:
-		show = w.showMemory
+		show = w.browseMemoryQueue
 	}
 	if show() && w.waitForClient(endSize, 0) {
 		w.sub.client.Deliver(Delivery{Subscription: w.sub, End: true, Reserved: endSize})
 	}
 }
 
-// showMemory delivers the messages of an in-memory queue. It returns false if the browser has
+// browseMemoryQueue delivers the messages of an in-memory queue. It returns false if the browser has
 // stopped.
-func (w *browser) showMemory() bool {
+func (w *browser) browseMemoryQueue() bool {
 	w.memory.mu.Lock()
 	all := w.memory.queue.InMemory()
 	w.memory.mu.Unlock()
 	for _, m := range all {
-		if ok := w.showMessage(m.Content, m.Entry); !ok {
+		if ok := w.deliverIfSelected(m.Content, m.Entry); !ok {
 			return false
 		}
 	}
 	return true
 }
 
-// showLog delivers the messages of a persistent queue. It returns false if the browser has stopped.
-func (w *browser) showLog() bool {
+// browsePersistentQueue delivers the messages of a persistent queue. It returns false if the browser has stopped.
+func (w *browser) browsePersistentQueue() bool {
 	b := w.sub.b
 	b.cfg.CatchUp()
 	levels, err := b.store.indexLevels(w.queue)
@@ -143,7 +143,7 @@ func (w *browser) showLog() bool {
 				b.browseFailed(w.queue, err)
 				return false
 			}
-			if !gone && !w.showMessage(&got.Message, e) {
+			if !gone && !w.deliverIfSelected(&got.Message, e) {
 				return false
 			}
 		}
@@ -158,8 +158,8 @@ func (b *Broker) browseFailed(queue string, err error) {
 	b.reportFailure(fmt.Errorf("cannot browse queue %q: %w", queue, err))
 }
 
-// showMessage delivers m if it matches the selector. It returns false if the browser has stopped.
-func (w *browser) showMessage(m *record.Message, e Entry) bool {
+// deliverIfSelected delivers m if it matches the selector. It returns false if the browser has stopped.
+func (w *browser) deliverIfSelected(m *record.Message, e Entry) bool {
 	if s := w.sub.options.Selector; s != nil && !s.Matches(&jms.Properties{Message: m, Redeliveries: e.Redeliveries, Queue: w.queue}) {
 		return true
 	}

@@ -74,7 +74,7 @@ func (d *dispatcher) afterChange() {
 // deadlines. The caller holds d.mu.
 func (d *dispatcher) forwardEvents() {
 	if d.inMemory {
-		for _, why := range d.queue.TakeLost() {
+		for _, why := range d.queue.TakeDropReasons() {
 			d.b.dropped.Add(1)
 			d.b.dropLog.addEvent(d.name, why)
 		}
@@ -232,7 +232,7 @@ func (d *dispatcher) loadMessages(reads []queue.Read) (err error) {
 		more := true
 		d.updateQueue(func(q *queue.Queue) {
 			if gone {
-				q.Gone(r)
+				q.MarkMissing(r)
 			} else {
 				more = q.Loaded(r, &e.Message)
 			}
@@ -251,12 +251,12 @@ func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
 		if err != nil {
 			return err
 		}
-		k.Found(found)
+		k.AddCandidates(found)
 	}
 	selector, wanted := k.Consumer.Data.(*queueConsumer).sub.options.Selector, 0
 	for i := range k.List {
 		x := &k.List[i]
-		if k.Enough(wanted) {
+		if k.ShouldStop(wanted) {
 			break
 		}
 		x.Seen = true
@@ -275,7 +275,7 @@ func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
 		}
 	}
 	var w queue.Work
-	d.updateQueue(func(q *queue.Queue) { q.Claim(k, d.b.cfg.Now().UnixMilli(), &w) })
+	d.updateQueue(func(q *queue.Queue) { q.DeliverMatches(k, d.b.cfg.Now().UnixMilli(), &w) })
 	for i := range w.Deliveries {
 		k.Consumer.Data.(*queueConsumer).deliverMessage(&w.Deliveries[i])
 	}
@@ -298,7 +298,7 @@ func (d *dispatcher) readMessage(r *queue.Read) (e record.Enqueue, gone bool, er
 // onEnqueued adds an indexed message to the queue. It returns false if the queue was dropped.
 func (d *dispatcher) onEnqueued(priority uint8, seq record.Sequence, at record.Position, size int, e *record.Enqueue) bool {
 	if d.policy.Limits.Bounded() {
-		defer d.beginArrival(e.Message.ID)()
+		defer d.beginEnqueue(e.Message.ID)()
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -315,10 +315,10 @@ func (d *dispatcher) onEnqueued(priority uint8, seq record.Sequence, at record.P
 	return true
 }
 
-// beginArrival locks d.flow while a message is added to the queue. The returned function releases
+// beginEnqueue locks d.flow while a message is added to the queue. The returned function releases
 // the message's reservation and then the lock. The lock prevents the message from counting twice
 // toward the queue's limit.
-func (d *dispatcher) beginArrival(id string) func() {
+func (d *dispatcher) beginEnqueue(id string) func() {
 	d.flow.Lock()
 	return func() {
 		defer d.flow.Unlock()

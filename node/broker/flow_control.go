@@ -224,11 +224,11 @@ func (d *dispatcher) blockedProducers() (producers int, why string) {
 	return len(d.flow.waiting), d.flow.why
 }
 
-// reserveRoom reserves capacity in queues and subscriber backlogs and attaches the reservations to
+// reserveCapacity reserves capacity in queues and subscriber backlogs and attaches the reservations to
 // the proposal. It also checks the store limit if the send writes to the log. On failure it
 // reserves nothing and returns ErrFull. If a waiter is given, the session is then notified when
 // space may be available.
-func (b *Broker) reserveRoom(p *proposal, rooms []reservation, stored bool, s *Session, w *waiter) (err error) {
+func (b *Broker) reserveCapacity(p *proposal, rooms []reservation, stored bool, s *Session, w *waiter) (err error) {
 	before := len(p.resources)
 	if stored {
 		err = b.storage.checkLimit(b)

@@ -93,7 +93,7 @@ func TestFullQueueBlocksProducers(t *testing.T) {
 }
 
 // Acks are processed while the same connection has a blocked send, because they free the room.
-func TestAcksOvertakeBlockedSend(t *testing.T) {
+func TestAcksProceedWhileSendIsBlocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, limited(policy.Limits{Messages: 3, Wait: time.Minute}))
@@ -153,7 +153,7 @@ func TestEmptyQueueAcceptsOversizedMessage(t *testing.T) {
 
 // A transaction without room blocks as a whole, including its acks. It is rolled back if it times
 // out.
-func TestTransactionWaitsForRoom(t *testing.T) {
+func TestTransactionWaitsForQueueCapacity(t *testing.T) {
 	for _, room := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			log := brokertest.NewLog()

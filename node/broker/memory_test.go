@@ -82,7 +82,7 @@ func TestOneLargeMessageFitsInMemory(t *testing.T) {
 
 // A slightly slow subscriber gets all messages while memory lasts. A stalled one keeps the newest.
 // Total memory is bounded.
-func TestSubscribersShareTheMemory(t *testing.T) {
+func TestSubscribersShareMemoryLimit(t *testing.T) {
 	b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.MemoryBytes = memoryBytes })
 	p, late := attach(t, b), attach(t, b)
 	sub := late.subscribeTo(t, "/topic/a", 1)

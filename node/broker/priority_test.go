@@ -62,7 +62,7 @@ func TestPriorities(t *testing.T) {
 }
 
 // A message with a higher priority overtakes undelivered messages.
-func TestPriorityOvertakes(t *testing.T) {
+func TestHigherPriorityIsDeliveredFirst(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
 	c := attach(t, b)

@@ -222,7 +222,7 @@ func (p *proposal) end(o Outcome) {
 			if x.local && !o.unproposed {
 				return false
 			}
-			x.releaseRoom()
+			x.releaseReservations()
 			return true
 		})
 	}

@@ -132,7 +132,7 @@ func TestPoisonMessageIsDeadLettered(t *testing.T) {
 	require.Equal(t, 49, log.Depth("q"))
 }
 
-func TestNackAsActiveMQ(t *testing.T) {
+func TestNackDeadLettersInActiveMQMode(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t, with(func(p *policy.Policy) { p.Redelivery.Nack = policy.NackDeadLetter }))
 	c := attach(t, b)

@@ -88,9 +88,9 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 		case d.Kind == destination.Queue:
 			r.targets = append(r.targets, target{queue: d.Name, original: original, deadline: r.b.expiryFor(p, m)})
 		case d.Kind == destination.Topic:
-			err = r.toTopic(d, m, original)
+			err = r.routeToTopic(d, m, original)
 		default:
-			err = r.toTemporary(d, m)
+			err = r.routeToTemporary(d, m)
 		}
 		if err != nil {
 			return err
@@ -288,11 +288,11 @@ func (b *Broker) publishInMemory(published []publication) {
 		} else {
 			b.eachSubscriber(p, func(sub *topicSubscriber) { sub.addToBacklog(p) })
 		}
-		p.releaseRoom()
+		p.releaseReservations()
 	}
 }
 
-func (p *publication) releaseRoom() {
+func (p *publication) releaseReservations() {
 	for _, d := range p.reserved {
 		d.updateQueue(func(q *queue.Queue) { q.Unreserve(1, p.Size) })
 	}

@@ -101,7 +101,7 @@ func (s *Session) browseSchedule(replyTo string, pick adminapi.ScheduleFilter) e
 	}
 	var failed error
 	err = s.b.scheduler.forEach(Due{}, func(_ Due, x Scheduled) bool {
-		if x.Next < pick.From || !s.maySee(&x) {
+		if x.Next < pick.From || !s.mayViewScheduled(&x) {
 			return true
 		}
 		if pick.Until != 0 && x.Next > pick.Until {

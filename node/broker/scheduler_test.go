@@ -202,7 +202,7 @@ func TestScheduleFiresOnceAfterOutage(t *testing.T) {
 }
 
 // An in-doubt delivery is not repeated. A refused delivery is retried.
-func TestScheduleFiresOnceInDoubt(t *testing.T) {
+func TestInDoubtScheduledDeliveryIsNotRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t)
@@ -296,7 +296,7 @@ func TestScheduleToTopicsAndComposites(t *testing.T) {
 
 // An earlier deadline causes a rescan, which must not resend a message whose removal is not yet
 // applied.
-func TestScheduleFiresOnceWhileAnotherIsApplied(t *testing.T) {
+func TestScheduleFiresOnceDuringConcurrentApply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, told := range []error{nil, broker.ErrNoQuorum} {
 			log := brokertest.NewLog()

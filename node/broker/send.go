@@ -61,7 +61,7 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 	}
 	op := Op{OpSend, receipt, len(r.targets) == 0}
 	if s.blocked.hasItems() || len(r.rooms) > 0 || s.b.cfg.StoreBytes > 0 || mayBlock(r.staged.published) {
-		if s.orderKeys = r.appendOrderKeys(s.orderKeys[:0]); s.mustWait(&r.staged, s.orderKeys, r.rooms, !op.Local) {
+		if s.orderKeys = r.appendOrderKeys(s.orderKeys[:0]); s.reserveOrBlock(&r.staged, s.orderKeys, r.rooms, !op.Local) {
 			return s.blockRouted(m, op)
 		}
 	}
@@ -74,11 +74,11 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 	return s.addOp(op)
 }
 
-// mustWait reports whether a send must block, because a destination is full or has an earlier
+// reserveOrBlock reports whether a send must block, because a destination is full or has an earlier
 // blocked send. Otherwise it reserves capacity for the send and attaches the reservation to the
 // proposal.
-func (s *Session) mustWait(p *proposal, places []string, rooms []reservation, stored bool) bool {
-	return s.blocked.hasItems() && s.blocked.blocksAny(places) || s.b.reserveRoom(p, rooms, stored, nil, nil) != nil
+func (s *Session) reserveOrBlock(p *proposal, places []string, rooms []reservation, stored bool) bool {
+	return s.blocked.hasItems() && s.blocked.blocksAny(places) || s.b.reserveCapacity(p, rooms, stored, nil, nil) != nil
 }
 
 func (s *Session) blockRouted(m record.Message, op Op) error {

@@ -75,9 +75,9 @@ func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message
 	return nil
 }
 
-// showBacklog delivers the backlog counts as one JSON message. It reports whether the browser is
+// deliverBacklog delivers the backlog counts as one JSON message. It reports whether the browser is
 // still open.
-func (w *browser) showBacklog() bool {
+func (w *browser) deliverBacklog() bool {
 	backlog, err := w.sub.b.admin.countBacklog(w.sub.session, w.sub.options)
 	if err != nil {
 		w.sub.b.reportFailure(fmt.Errorf("cannot count the backlog: %w", err))
@@ -85,7 +85,7 @@ func (w *browser) showBacklog() bool {
 	}
 	body, _ := json.Marshal(backlog) // strings and numbers always marshal
 	m := &record.Message{ID: w.sub.b.nextID(nil), Body: body, Headers: []record.HeaderField{{Name: jms.HeaderLength}}}
-	return w.showMessage(m, Entry{Size: messageSize(m)})
+	return w.deliverIfSelected(m, Entry{Size: messageSize(m)})
 }
 
 // countBacklog counts the messages in the queues that o.From names. With o.Relay it includes the
@@ -111,7 +111,7 @@ func (a *Admin) countBacklog(s *Session, o *SubscribeOptions) ([]adminapi.Backlo
 	all := slices.ContainsFunc(o.From, func(d destination.Destination) bool { return d.Kind == destination.Queue && d.Name == ">" })
 	scheduled := map[string]uint64{}
 	err := s.b.scheduler.forEach(Due{}, func(_ Due, x Scheduled) bool {
-		if to, _ := destination.Append(nil, x.Plan.To); (all || slices.ContainsFunc(to, selected)) && s.maySee(&x) {
+		if to, _ := destination.Append(nil, x.Plan.To); (all || slices.ContainsFunc(to, selected)) && s.mayViewScheduled(&x) {
 			scheduled[x.Plan.To]++
 		}
 		return true

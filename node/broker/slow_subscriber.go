@@ -143,7 +143,7 @@ func (c *backlogClaim) tryReserve(w *waiter) bool {
 	d := c.sub.d
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.dropped || d.isNext(w) && d.queue.Reserve(c.Demand) {
+	if d.dropped || d.isFirstWaiter(w) && d.queue.Reserve(c.Demand) {
 		return true
 	}
 	if w == nil {
@@ -208,7 +208,7 @@ func (w *waiter) shouldRetry() bool {
 	d := w.at
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.dropped || d.isNext(w) && d.queue.Fits(d.waiters[0].demand)
+	return d.dropped || d.isFirstWaiter(w) && d.queue.Fits(d.waiters[0].demand)
 }
 
 // findWaiter returns the position of w in d.waiters. The caller holds d.mu.
@@ -216,8 +216,8 @@ func (d *dispatcher) findWaiter(w *waiter) (int, bool) {
 	return slices.BinarySearchFunc(d.waiters, w.ticket, func(x queuedWaiter, ticket uint64) int { return cmp.Compare(x.ticket, ticket) })
 }
 
-// isNext reports whether no waiter is ahead of w. The caller holds d.mu.
-func (d *dispatcher) isNext(w *waiter) bool {
+// isFirstWaiter reports whether no waiter is ahead of w. The caller holds d.mu.
+func (d *dispatcher) isFirstWaiter(w *waiter) bool {
 	return len(d.waiters) == 0 || w != nil && w.ticket <= d.waiters[0].ticket
 }
 

@@ -105,7 +105,7 @@ func TestBlockPolicyDeliversEveryMessage(t *testing.T) {
 	}
 }
 
-func TestLikeActiveMQDropsNothing(t *testing.T) {
+func TestActiveMQCompatibilityDropsNoTopicMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		like, err := policy.Like("activemq")
 		require.NoError(t, err)
@@ -169,7 +169,7 @@ func TestBlockedSendTimesOut(t *testing.T) {
 
 // A connection that consumes only queues cannot make room in a topic backlog, so
 // the broker stops reading it instead of refusing its sends.
-func TestQueueConsumerIsBlockedNotRefused(t *testing.T) {
+func TestSenderWithQueueConsumerIsBlockedNotRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, slowPolicy(policy.Block, 1), func(c *broker.Config) { c.InFlight = 4 })
 		p, c := attach(t, b), attach(t, b)

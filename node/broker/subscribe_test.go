@@ -75,7 +75,7 @@ func TestWildcardConsumerLimitsReadAhead(t *testing.T) {
 	})
 }
 
-func TestConsumersAreBounded(t *testing.T) {
+func TestConsumerLimit(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t, func(c *broker.Config) { c.Consumers, c.Durables = 5, 1 })
 	p := attach(t, b)

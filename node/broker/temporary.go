@@ -60,9 +60,9 @@ func (b *Broker) findTemporary(from *Session, d destination.Destination) (*tempo
 	return t, nil
 }
 
-// toTemporary routes a message to a temporary destination. A full temporary queue rejects the
+// routeToTemporary routes a message to a temporary destination. A full temporary queue rejects the
 // message, because only its owner can free space and messages must not be dropped.
-func (r *router) toTemporary(d destination.Destination, m *record.Message) error {
+func (r *router) routeToTemporary(d destination.Destination, m *record.Message) error {
 	t, err := r.b.findTemporary(r.from, d)
 	if err != nil {
 		return err

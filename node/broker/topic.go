@@ -39,7 +39,7 @@ func (t *topicSubscriber) acceptsMessage(p *publication) bool {
 	return s == nil || s.Matches(&jms.Properties{Message: p.Content})
 }
 
-func (r *router) toTopic(d destination.Destination, m *record.Message, original string) (err error) {
+func (r *router) routeToTopic(d destination.Destination, m *record.Message, original string) (err error) {
 	if r.targets, err = r.b.durables.appendTargets(r.targets, r.from, d, m, original); err != nil {
 		return err
 	}

@@ -142,7 +142,7 @@ func (s *Session) Commit(name, receipt string) error {
 	op := Op{OpCommit, receipt, false}
 	if t.batch != nil || len(t.published) > 0 { // a transaction that only acknowledges is exempt from flow control
 		slices.Sort(t.orderKeys)
-		if t.orderKeys = slices.Compact(t.orderKeys); s.mustWait(t.proposal, t.orderKeys, t.rooms, t.batch != nil) {
+		if t.orderKeys = slices.Compact(t.orderKeys); s.reserveOrBlock(t.proposal, t.orderKeys, t.rooms, t.batch != nil) {
 			return s.blocked.addSend(&blockedSend{transaction: t, op: op, orderKeys: t.orderKeys, until: s.b.cfg.Now().Add(t.wait)})
 		}
 	}
@@ -281,13 +281,13 @@ func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, n
 		if nack {
 			sets = &t.nacks
 		}
-		before := countOf(*sets)
+		before := countAckedMessages(*sets)
 		all, err := sub.from.settleMessages(*sets, ref, queue.Settlement{Requeue: nack, Tx: t.number})
 		*sets = all // stored even after an error, so that a rollback restores the messages
 		if err != nil {
 			return err
 		}
-		added = countOf(all) - before
+		added = countAckedMessages(all) - before
 		return t.reserveMemory(settledBytes * (4 + added))
 	})
 	return added, err
@@ -345,7 +345,7 @@ func (o *openTransactions) abandonAll() {
 	o.byName = nil
 }
 
-func countOf(sets []*ackSet) (n int) {
+func countAckedMessages(sets []*ackSet) (n int) {
 	for _, a := range sets {
 		n += len(a.list)
 	}

@@ -24,7 +24,7 @@ const transferMessages = 1500
 // Workers move messages between queues in local and XA transactions, with rollbacks, nacks, slow
 // commits and failovers. Each message ends up exactly once in the target queue or the dead-letter
 // queue.
-func TestRandomTransfers(t *testing.T) {
+func TestRandomTransactionalTransfers(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	if v := os.Getenv("BATON_SEED"); v != "" {
 		n, err := strconv.ParseUint(v, 10, 64)

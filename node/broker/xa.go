@@ -124,12 +124,12 @@ func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if t.batch == nil && len(t.published) == 0 && countOf(t.heldAcks)+countOf(t.nacks) == 0 {
+	if t.batch == nil && len(t.published) == 0 && countAckedMessages(t.heldAcks)+countAckedMessages(t.nacks) == 0 {
 		t.end(canceled)
 		return false, nil
 	}
 	var p *proposal
-	if (t.batch != nil || mayBlock(t.published)) && s.mustWait(t.proposal, t.orderKeys, t.rooms, t.batch != nil) {
+	if (t.batch != nil || mayBlock(t.published)) && s.reserveOrBlock(t.proposal, t.orderKeys, t.rooms, t.batch != nil) {
 		err = ErrFull
 	} else {
 		p, err = s.b.xa.prepareProposal(s.login, id, t)

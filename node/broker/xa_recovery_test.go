@@ -12,7 +12,7 @@ import (
 	"baton/store/record"
 )
 
-func TestRollbackOfPreparedTransactionReleasesQueueRoom(t *testing.T) {
+func TestRollbackOfPreparedTransactionReleasesQueueCapacity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		c := attach(t, log.Broker(t, limited(policy.Limits{Messages: 3})))
@@ -31,7 +31,7 @@ func TestRollbackOfPreparedTransactionReleasesQueueRoom(t *testing.T) {
 	})
 }
 
-func TestNewLeaderHoldsPreparedAcksGivenOutOfOrder(t *testing.T) {
+func TestNewLeaderRecoversOutOfOrderPreparedAcks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t)

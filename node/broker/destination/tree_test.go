@@ -78,7 +78,7 @@ func filter(all []string, f func(string) bool) []string {
 }
 
 // A search may be stopped at any value.
-func TestSearchStops(t *testing.T) {
+func TestTreeIterationStopsEarly(t *testing.T) {
 	var tree destination.Tree[int]
 	for i := range 100 {
 		tree.Add(fmt.Sprintf("a.%d.b", i), i)

@@ -19,7 +19,7 @@ func parse(t *testing.T, text string) (policy.Table, error) {
 }
 
 // The example in the package comment must parse.
-func TestDocumentedFile(t *testing.T) {
+func TestPackageDocExampleParses(t *testing.T) {
 	src, err := os.ReadFile("doc.go")
 	require.NoError(t, err)
 	var text strings.Builder
@@ -172,7 +172,7 @@ func TestDeadLetterAccepts(t *testing.T) {
 	require.False(t, d.Accepts(false, true))
 }
 
-func TestLike(t *testing.T) {
+func TestActiveMQCompatibilityPolicy(t *testing.T) {
 	def, err := policy.Like("")
 	require.NoError(t, err)
 	require.Equal(t, policy.Default(), def)

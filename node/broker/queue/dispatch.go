@@ -13,9 +13,9 @@ const stepMax = 64
 // Work is the next task for the caller of [Queue.Next]. At most one field is set.
 type Work struct {
 	Deliveries   []Delivery    // messages to pass to consumers
-	Reads        []Read        // messages to read; report each result with Loaded or Gone
+	Reads        []Read        // messages to read; report each result with Loaded or MarkMissing
 	Scan         Scan          // index range to read if Limit > 0; pass the result to Scanned
-	SelectorScan *SelectorScan // selector to evaluate; pass the result to Claim
+	SelectorScan *SelectorScan // selector to evaluate; pass the result to DeliverMatches
 }
 
 // Idle reports whether there is nothing to do.
@@ -44,7 +44,7 @@ type Read struct {
 	Entry
 }
 
-func readOf(m *Message) Read { return Read{m, m.Priority, m.Entry} }
+func newRead(m *Message) Read { return Read{m, m.Priority, m.Entry} }
 
 // Ready reports whether Next may return work. Once the queue is idle, only a change to the queue
 // can create more work.
@@ -82,7 +82,7 @@ func (q *Queue) assignMessages(now int64, w *Work) {
 			if len(w.Deliveries) == stepMax || q.withCredit == 0 {
 				return
 			}
-			if passed == l.inOrder() {
+			if passed == l.countDeliverable() {
 				if l.next > l.last || passed >= q.cfg.Window {
 					break // every cached message belongs to a group whose consumer is busy
 				}
@@ -100,7 +100,7 @@ func (q *Queue) assignMessages(now int64, w *Work) {
 			}
 			m.readHeaders(m.content)
 			if cause, is := q.deadLetterCause(m, now, ""); is {
-				if q.deadFull() {
+				if q.deadLimitReached() {
 					return
 				}
 				l.removeWaiting(passed)
@@ -177,10 +177,10 @@ func (q *Queue) pendingReads(l *level, i int) []Read {
 	}
 	var list []Read
 	for size := 0; i < len(l.waiting) && l.waiting[i].content == nil && len(list) < max(min(room, stepMax), 1); i++ {
-		if size += l.waiting[i].Size; len(list) > 0 && !q.hasRoom(size) {
+		if size += l.waiting[i].Size; len(list) > 0 && !q.cacheHasSpace(size) {
 			break
 		}
-		list = append(list, readOf(l.waiting[i]))
+		list = append(list, newRead(l.waiting[i]))
 	}
 	return list
 }
@@ -194,12 +194,12 @@ func (q *Queue) Loaded(r Read, content *record.Message) bool {
 	}
 	m.readHeaders(content)
 	q.cacheContent(m, content) // the cache limit is ignored, because delivery needs the content
-	return q.hasRoom(m.Size)
+	return q.cacheHasSpace(m.Size)
 }
 
-// Gone completes a Read for a message that is no longer in the index. This happens when an ack
+// MarkMissing completes a Read for a message that is no longer in the index. This happens when an ack
 // commits after its proposal timed out.
-func (q *Queue) Gone(r Read) { q.Acked(r.Priority, []record.Sequence{r.Sequence}) }
+func (q *Queue) MarkMissing(r Read) { q.Acked(r.Priority, []record.Sequence{r.Sequence}) }
 
 // Due returns the time at which to call Tick, or the zero time if no redelivery is delayed.
 func (q *Queue) Due() time.Time {

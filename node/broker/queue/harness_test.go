@@ -105,7 +105,7 @@ func (w *harness) run(between func()) (out []queue.Delivery) {
 			for _, r := range work.Reads {
 				between()
 				if m := w.live[key{r.Priority, r.Sequence}]; m == nil {
-					w.q.Gone(r)
+					w.q.MarkMissing(r)
 				} else if !w.q.Loaded(r, m) {
 					break
 				}
@@ -117,7 +117,7 @@ func (w *harness) run(between func()) (out []queue.Delivery) {
 		default:
 			w.look(work.SelectorScan, between)
 			more := queue.Work{}
-			w.q.Claim(work.SelectorScan, w.now.UnixMilli(), &more)
+			w.q.DeliverMatches(work.SelectorScan, w.now.UnixMilli(), &more)
 			out = w.deliverAll(more.Deliveries, out)
 		}
 	}
@@ -139,7 +139,7 @@ func (w *harness) look(k *queue.SelectorScan, between func()) {
 	if k.Scan.Limit > 0 {
 		found := w.scan(k.Scan)
 		between()
-		k.Found(found)
+		k.AddCandidates(found)
 	}
 	for i := range k.List {
 		x := &k.List[i]

@@ -41,17 +41,17 @@ func (l *level) searchWaiting(s record.Sequence) (int, bool) {
 	return slices.BinarySearchFunc(l.waiting, s, bySequence)
 }
 
-// inOrder returns the number of waiting messages that precede all unread index entries.
-func (l *level) inOrder() int {
+// countDeliverable returns the number of waiting messages that precede all unread index entries.
+func (l *level) countDeliverable() int {
 	i, _ := l.searchWaiting(l.next)
 	return i
 }
 
 func (l *level) hasWork() bool { return len(l.waiting) > 0 || l.next <= l.last }
 
-// hasSince reports whether there may be an undelivered message with a sequence number of at least
+// hasUndeliveredFrom reports whether there may be an undelivered message with a sequence number of at least
 // s.
-func (l *level) hasSince(s record.Sequence) bool {
+func (l *level) hasUndeliveredFrom(s record.Sequence) bool {
 	n := len(l.waiting)
 	return l.next <= l.last || n > 0 && l.waiting[n-1].Sequence >= s
 }

@@ -102,7 +102,7 @@ func (q *Queue) freePrefetch() (n int) {
 	return n
 }
 
-// Reasons for dropping messages; see TakeLost.
+// Reasons for dropping messages; see TakeDropReasons.
 const (
 	backlogFull  = "the subscriber's backlog is full"
 	disconnected = "the subscriber was disconnected because its backlog was full"
@@ -135,7 +135,7 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	switch {
 	case limit.Action == policy.DropOldest:
 		q.trimBacklog(x, limit.Messages)
-	case limit.Action == policy.Disconnect && (q.overLimit(limit.Messages) || q.exceedsAlone(x, limit.Messages)):
+	case limit.Action == policy.Disconnect && (q.overLimit(limit.Messages) || q.exceedsEmptyQueueLimit(x, limit.Messages)):
 		q.overflowed = true
 		for _, l := range q.levels {
 			for _, m := range l.waiting {
@@ -153,8 +153,8 @@ func (q *Queue) overLimit(limit int) bool {
 	return n > 1 && (n-q.freePrefetch() > limit || q.cfg.Memory.Budget.exceedsShare(q.used))
 }
 
-// exceedsAlone reports whether the newest message would exceed a limit even in an empty queue.
-func (q *Queue) exceedsAlone(newest *Message, limit int) bool {
+// exceedsEmptyQueueLimit reports whether the newest message would exceed a limit even in an empty queue.
+func (q *Queue) exceedsEmptyQueueLimit(newest *Message, limit int) bool {
 	b := q.cfg.Memory.Budget
 	return 1-q.freePrefetch() > limit || b.Used()-int64(newest.Size) >= b.Max
 }
@@ -169,7 +169,7 @@ func (q *Queue) trimBacklog(newest *Message, limit int) {
 			break
 		}
 	}
-	if q.overLimit(limit) || q.exceedsAlone(newest, limit) {
+	if q.overLimit(limit) || q.exceedsEmptyQueueLimit(newest, limit) {
 		newest.level.removeWaiting(len(newest.level.waiting) - 1)
 		q.dropMessage(newest, backlogFull)
 	}
@@ -209,8 +209,8 @@ func (q *Queue) freePayload(m *Message) {
 	m.payload, m.content = nil, nil
 }
 
-// TakeLost returns one reason for each message dropped from an in-memory queue since the last call.
-func (q *Queue) TakeLost() []string {
+// TakeDropReasons returns one reason for each message dropped from an in-memory queue since the last call.
+func (q *Queue) TakeDropReasons() []string {
 	lost := q.lost
 	q.lost = nil
 	return lost

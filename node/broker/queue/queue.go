@@ -40,7 +40,7 @@ type Queue struct {
 	dead      []Dead     // expired or rejected messages that TakeDead has not returned yet
 	counts    []*Message // messages whose redelivery count must be stored; see TakeCounts
 
-	lost       []string                      // one reason per dropped message; see TakeLost
+	lost       []string                      // one reason per dropped message; see TakeDropReasons
 	used       int                           // bytes held by an in-memory queue
 	reserved   struct{ messages, bytes int } // capacity that senders reserved in an in-memory queue
 	overflowed bool                          // the backlog was full under policy.Disconnect; see Put
@@ -99,11 +99,11 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 		}
 		return
 	}
-	if e.Sequence != l.next || l.removed != nil || len(l.waiting) >= q.cfg.Window && l.inOrder() >= q.cfg.Window {
+	if e.Sequence != l.next || l.removed != nil || len(l.waiting) >= q.cfg.Window && l.countDeliverable() >= q.cfg.Window {
 		return // a later scan reads the message from the index
 	}
 	// Queues without consumers may use only a quarter of the cache.
-	soon := q.hasRoom(e.Size) && (len(q.consumers) > 0 || q.cfg.Cache.used.Load() < q.cfg.Cache.Max/4)
+	soon := q.cacheHasSpace(e.Size) && (len(q.consumers) > 0 || q.cfg.Cache.used.Load() < q.cfg.Cache.Max/4)
 	if !soon && len(l.waiting) > 0 {
 		return // an idle queue keeps only its oldest entry, for Summary
 	}
@@ -184,7 +184,7 @@ func (q *Queue) Empty() bool {
 	return !slices.ContainsFunc(q.levels, func(l *level) bool { return l.last > 0 })
 }
 
-func (q *Queue) hasRoom(size int) bool {
+func (q *Queue) cacheHasSpace(size int) bool {
 	return q.cached+int64(size) <= q.cfg.CacheMax && q.cfg.Cache.used.Load()+int64(size) <= q.cfg.Cache.Max
 }
 

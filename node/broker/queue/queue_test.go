@@ -212,7 +212,7 @@ func TestDeadLetterCauses(t *testing.T) {
 }
 
 // A lost connection counts as a failed delivery only for its first message.
-func TestLostConnectionCountsOnce(t *testing.T) {
+func TestLostConnectionCountsOneFailedDelivery(t *testing.T) {
 	w := newHarness(t)
 	w.fill(4, 3)
 	c := w.consumer(3)
@@ -283,7 +283,7 @@ func TestQueueInMemory(t *testing.T) {
 	w := make()
 	put := func(id string, size int) []string {
 		w.q.Put(&queue.Payload{Content: &record.Message{ID: id, Priority: 4}, Size: size}, queue.Limit{Action: policy.DropOldest, Messages: 3})
-		return w.q.TakeLost()
+		return w.q.TakeDropReasons()
 	}
 	require.Empty(t, put("1", 10))
 	require.Empty(t, put("2", 10))

@@ -51,25 +51,25 @@ func (q *Queue) offerRequeued(m *Message) {
 func (q *Queue) nextSelective() *Consumer {
 	for range q.selective {
 		q.selectorTurn++
-		if c := q.selective[q.selectorTurn%len(q.selective)]; c.hasCredit && c.hasUnseen() {
+		if c := q.selective[q.selectorTurn%len(q.selective)]; c.hasCredit && c.hasUnexamined() {
 			return c
 		}
 	}
 	return nil
 }
 
-func (c *Consumer) hasUnseen() bool {
+func (c *Consumer) hasUnexamined() bool {
 	return len(c.cursor.requeued) > 0 || slices.ContainsFunc(c.q.levels, func(l *level) bool {
 		from := c.cursor.next[l]
-		return l.last > 0 && from <= l.last && l.hasSince(from)
+		return l.last > 0 && from <= l.last && l.hasUndeliveredFrom(from)
 	})
 }
 
 // A SelectorScan lists candidate messages for a consumer with a selector. The caller processes it
 // in three steps:
-//   - If the Scan field is set, read the index and pass the result to Found.
-//   - Set Seen and Wanted for the candidates in List. Stop early if Enough returns true.
-//   - Call [Queue.Claim].
+//   - If the Scan field is set, read the index and pass the result to AddCandidates.
+//   - Set Seen and Wanted for the candidates in List. Stop early if ShouldStop returns true.
+//   - Call [Queue.DeliverMatches].
 type SelectorScan struct {
 	Consumer *Consumer
 	Scan     Scan // Limit is 0 if no index scan is needed
@@ -88,7 +88,7 @@ type Candidate struct {
 	Wanted  bool
 }
 
-func newCandidate(m *Message) Candidate { return Candidate{Read: readOf(m), Content: m.content} }
+func newCandidate(m *Message) Candidate { return Candidate{Read: newRead(m), Content: m.content} }
 
 func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
 	k := &SelectorScan{Consumer: c, resets: c.cursor.resets}
@@ -109,7 +109,7 @@ func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
 		k.level = l
 		if from < l.next {
 			first, _ := l.searchWaiting(from)
-			rest := l.waiting[first:l.inOrder()]
+			rest := l.waiting[first:l.countDeliverable()]
 			for _, m := range rest[:min(len(rest), selectorScanMax)] {
 				k.List = append(k.List, newCandidate(m))
 			}
@@ -127,8 +127,8 @@ func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
 	return k
 }
 
-// Found adds the result of k.Scan to the candidates.
-func (k *SelectorScan) Found(found []Entry) {
+// AddCandidates adds the result of k.Scan to the candidates.
+func (k *SelectorScan) AddCandidates(found []Entry) {
 	k.next = k.Scan.last + 1
 	if len(found) == k.Scan.Limit {
 		k.next = found[len(found)-1].Sequence + 1
@@ -138,12 +138,12 @@ func (k *SelectorScan) Found(found []Entry) {
 	}
 }
 
-// Enough reports whether the scan should stop, given the total size in bytes of the matches so far.
-func (k *SelectorScan) Enough(bytes int) bool { return bytes >= selectorScanBytesMax }
+// ShouldStop reports whether the scan should stop, given the total size in bytes of the matches so far.
+func (k *SelectorScan) ShouldStop(bytes int) bool { return bytes >= selectorScanBytesMax }
 
-// Claim delivers the matching candidates that are still waiting. Candidates that the consumer
+// DeliverMatches delivers the matching candidates that are still waiting. Candidates that the consumer
 // cannot take now are examined again later.
-func (q *Queue) Claim(k *SelectorScan, now int64, w *Work) {
+func (q *Queue) DeliverMatches(k *SelectorScan, now int64, w *Work) {
 	c := k.Consumer
 	if k.level != nil && k.resets == c.cursor.resets {
 		c.cursor.next[k.level] = k.next
@@ -171,7 +171,7 @@ func (q *Queue) Claim(k *SelectorScan, now int64, w *Work) {
 			continue
 		}
 		if cause, is := q.deadLetterCause(m, now, ""); is {
-			if !q.deadFull() {
+			if !q.deadLimitReached() {
 				q.removeIfWaiting(m)
 				q.deadLetter(m, cause)
 			}

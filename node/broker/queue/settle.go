@@ -294,7 +294,7 @@ func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bo
 	return Cause{}, false
 }
 
-func (q *Queue) deadFull() bool { return q.deadCount >= deadMax }
+func (q *Queue) deadLimitReached() bool { return q.deadCount >= deadMax }
 
 // deadLetter marks m as dead, or drops it from an in-memory queue. m must not be in the waiting
 // list.
@@ -337,7 +337,7 @@ func (q *Queue) TakeDead(n int) []Dead {
 
 // ReadDead returns the log location of an expired or rejected message, or false if it was already
 // removed.
-func (q *Queue) ReadDead(x Dead) (Read, bool) { return readOf(x.Message), x.state == dead }
+func (q *Queue) ReadDead(x Dead) (Read, bool) { return newRead(x.Message), x.state == dead }
 
 // ReturnDead undoes TakeDead.
 func (q *Queue) ReturnDead(list []Dead) { q.dead = append(q.dead, list...) }

@@ -38,23 +38,23 @@ func (q *Queue) Summary() Summary {
 		}
 	}
 	if q.hasWork() {
-		s.Waiting = q.whyWaiting()
+		s.Waiting = q.blockedReason()
 	}
 	return s
 }
 
-func (q *Queue) whyWaiting() string {
+func (q *Queue) blockedReason() string {
 	can := func(c *Consumer) bool { return c.hasCredit }
-	looks := func(c *Consumer) bool { return c.hasCredit && c.hasUnseen() }
+	looks := func(c *Consumer) bool { return c.hasCredit && c.hasUnexamined() }
 	switch {
 	case q.paused:
 		return "the queue is paused"
 	case len(q.consumers) == 0:
 		return "no consumer"
 	case q.exclusive != nil && !q.exclusive.hasCredit:
-		return "exclusive consumer: " + q.exclusive.whyNoCredit()
+		return "exclusive consumer: " + q.exclusive.noCreditReason()
 	case !slices.ContainsFunc(q.consumers, can):
-		return q.consumers[0].whyNoCredit()
+		return q.consumers[0].noCreditReason()
 	case slices.ContainsFunc(q.selective, looks):
 		return ""
 	case q.withCredit == 0:
@@ -73,8 +73,8 @@ func (q *Queue) whyWaiting() string {
 	return ""
 }
 
-// whyNoCredit explains why an attached consumer of an unpaused queue cannot take a message.
-func (c *Consumer) whyNoCredit() string {
+// noCreditReason explains why an attached consumer of an unpaused queue cannot take a message.
+func (c *Consumer) noCreditReason() string {
 	switch {
 	case c.Prefetch == 0 && !c.pulling:
 		return "consumer has not requested a message (prefetch 0)"
@@ -88,10 +88,10 @@ func (c *Consumer) whyNoCredit() string {
 	return "acknowledgements are waiting to be committed"
 }
 
-// Peek returns an index scan that lets Summary find the oldest message. The scan reads the first
-// entry of a priority level that has no messages in memory. Peek returns false if no scan is
+// OldestEntryScan returns an index scan that lets Summary find the oldest message. The scan reads the first
+// entry of a priority level that has no messages in memory. OldestEntryScan returns false if no scan is
 // needed.
-func (q *Queue) Peek() (Scan, bool) {
+func (q *Queue) OldestEntryScan() (Scan, bool) {
 	for _, l := range q.levels {
 		if len(l.waiting) == 0 && len(l.notWaiting) == 0 && l.next <= l.last && l.removed == nil {
 			return l.beginScan(l.next, 1), true
