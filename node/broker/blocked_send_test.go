@@ -20,13 +20,13 @@ import (
 func TestRejectedProducersStopWaiting(t *testing.T) {
 	large := strings.Repeat("x", 5000)
 	for name, refuse := range map[string]func(*testing.T, *consumer){
-		"all wait for too much": func(t *testing.T, p *consumer) { p.send(t, "q", large) },
-		"a transaction": func(t *testing.T, p *consumer) {
+		"send exceeds the broker limit for blocked sends": func(t *testing.T, p *consumer) { p.send(t, "q", large) },
+		"commit exceeds the broker limit for blocked sends": func(t *testing.T, p *consumer) {
 			require.NoError(t, p.sess.Begin("t", ""))
 			require.NoError(t, p.sess.Send(queueNamed("q"), record.Message{Priority: 4, Body: []byte(large)}, "t", ""))
 			require.NoError(t, p.sess.Commit("t", "refused"))
 		},
-		"the connection waits for too much": func(t *testing.T, p *consumer) {
+		"send exceeds the connection limit for blocked sends": func(t *testing.T, p *consumer) {
 			p.subscribe(t, "acks", broker.Individual, 1)
 			for i := range 3 {
 				p.send(t, "q", fmt.Sprint(i))
@@ -87,7 +87,7 @@ func TestBlockedSendsResumePerQueue(t *testing.T) {
 
 // Rejected or rolled-back sends do not create queues.
 func TestRejectedSendCreatesNoQueue(t *testing.T) {
-	for name, limits := range map[string]policy.Limits{"with limits": {Messages: 5}, "without": {}} {
+	for name, limits := range map[string]policy.Limits{"bounded queue": {Messages: 5}, "unbounded queue": {}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				log := brokertest.NewLog()

@@ -262,7 +262,7 @@ func TestDeliveryListIsBounded(t *testing.T) {
 
 func TestReadErrorStopsDelivery(t *testing.T) {
 	broken := errors.New("disk is gone")
-	for name, errs := range map[string][2]error{"log": {broken, nil}, "index": {nil, broken}} {
+	for name, errs := range map[string][2]error{"log read error": {broken, nil}, "index read error": {nil, broken}} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			attach(t, log.Broker(t)).publish(t, "q", 1, 5)

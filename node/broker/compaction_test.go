@@ -15,7 +15,7 @@ import (
 // before the read.
 func TestCompactedMessagesAreDelivered(t *testing.T) {
 	for _, tell := range []bool{true, false} {
-		t.Run(fmt.Sprintf("told=%v", tell), func(t *testing.T) {
+		t.Run(fmt.Sprintf("broker notified=%v", tell), func(t *testing.T) {
 			log := brokertest.NewLog()
 			none := func(c *broker.Config) { c.CacheQueue, c.Window = 1, 20 } // every message is read from the log
 			b := log.Broker(t, none)

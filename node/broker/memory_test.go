@@ -42,7 +42,7 @@ func (c *consumer) subscribeTo(t testing.TB, from string, prefetch int) *broker.
 func TestOneLargeMessageFitsInMemory(t *testing.T) {
 	for _, from := range []string{"/topic/t", "/topic/>", "/temp-topic/t", "/temp-queue/t"} {
 		for _, size := range []int{memoryBytes * 2 / 5, memoryBytes * 9 / 10, memoryBytes * 2} {
-			t.Run(fmt.Sprint(from, size), func(t *testing.T) {
+			t.Run(fmt.Sprintf("destination %s, %d bytes", from, size), func(t *testing.T) {
 				b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.MemoryBytes = memoryBytes })
 				for i := range 10 {
 					hoarder, name := attach(t, b), fmt.Sprint("/topic/of.", i)

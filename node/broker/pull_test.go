@@ -26,9 +26,9 @@ func bodies(list []broker.Delivery) (out []string) {
 // several.
 func TestPull(t *testing.T) {
 	for what, from := range map[string][]destination.Destination{
-		"one queue":  queueNamed("a.1"),
-		"a pattern":  {{Kind: destination.Queue, Name: "a.*", Pattern: true}},
-		"two queues": append(queueNamed("a.2"), queueNamed("a.1")...),
+		"one queue":             queueNamed("a.1"),
+		"wildcard subscription": {{Kind: destination.Queue, Name: "a.*", Pattern: true}},
+		"two queues":            append(queueNamed("a.2"), queueNamed("a.1")...),
 	} {
 		t.Run(what, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t)
@@ -67,7 +67,7 @@ func TestPull(t *testing.T) {
 
 func TestSetPrefetch(t *testing.T) {
 	for what, from := range map[string][]destination.Destination{
-		"one queue": queueNamed("a"), "a pattern": {{Kind: destination.Queue, Name: "*", Pattern: true}},
+		"one queue": queueNamed("a"), "wildcard subscription": {{Kind: destination.Queue, Name: "*", Pattern: true}},
 	} {
 		t.Run(what, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t)
@@ -95,7 +95,7 @@ func TestSetPrefetch(t *testing.T) {
 // Messages that the application never saw do not count as redelivered.
 func TestUnsubscribeAt(t *testing.T) {
 	for what, from := range map[string][]destination.Destination{
-		"one queue": queueNamed("a"), "a pattern": {{Kind: destination.Queue, Name: "*", Pattern: true}},
+		"one queue": queueNamed("a"), "wildcard subscription": {{Kind: destination.Queue, Name: "*", Pattern: true}},
 	} {
 		t.Run(what, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t)

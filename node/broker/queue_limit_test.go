@@ -40,26 +40,26 @@ func TestQueueLimitIsExactWhileIndexLags(t *testing.T) {
 	const limit = 10
 	one := func(t *testing.T, p *consumer, i int) { p.send(t, "q", fmt.Sprint(i)) }
 	for name, send := range map[string]func(*testing.T, *consumer, int){
-		"one by one": one,
-		"composite": func(t *testing.T, p *consumer, i int) {
+		"single sends": one,
+		"composite destination": func(t *testing.T, p *consumer, i int) {
 			to, err := destination.Append(nil, fmt.Sprintf("/queue/q,/queue/other%d", i))
 			require.NoError(t, err)
 			require.NoError(t, p.sess.Send(to, record.Message{Priority: 4}, "", fmt.Sprint(i)))
 			require.NoError(t, p.sess.Flush())
 		},
-		"transactions": func(t *testing.T, p *consumer, i int) {
+		"transactional sends": func(t *testing.T, p *consumer, i int) {
 			require.NoError(t, p.sess.Begin("t", ""))
 			require.NoError(t, p.sess.Send(queueNamed("q"), record.Message{Priority: 4}, "t", ""))
 			require.NoError(t, p.sess.Commit("t", fmt.Sprint(i)))
 		},
-		"levels": func(t *testing.T, p *consumer, i int) {
+		"mixed priorities": func(t *testing.T, p *consumer, i int) {
 			require.NoError(t, p.sess.Send(queueNamed("q"), record.Message{Priority: uint8(i % 10)}, "", fmt.Sprint(i)))
 			require.NoError(t, p.sess.Flush())
 		},
 	} {
 		for _, wait := range []time.Duration{0, time.Minute} {
 			for _, outcome := range []error{nil, broker.ErrNoQuorum} {
-				t.Run(fmt.Sprintf("%s, wait %s, outcome %v", name, wait, outcome), func(t *testing.T) {
+				t.Run(fmt.Sprintf("%s, send timeout=%s, proposal error=%v", name, wait, outcome), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						log := brokertest.NewLog()
 						b := log.Broker(t, limited(policy.Limits{Messages: limit, Wait: wait}))

@@ -26,7 +26,7 @@ func TestRandomClients(t *testing.T) {
 	}
 	t.Logf("BATON_SEED=%d", seed)
 	for _, faulty := range []bool{false, true} {
-		t.Run("faulty "+strconv.FormatBool(faulty), func(t *testing.T) {
+		t.Run("fault injection="+strconv.FormatBool(faulty), func(t *testing.T) {
 			r := &randomRun{t: t, log: brokertest.NewLog(), faulty: faulty, acked: map[string]bool{}}
 			r.b = r.log.Broker(t, func(c *broker.Config) { c.Window, c.CacheQueue, c.AckWindow = 16, 2000, 8 })
 			r.run(seed)

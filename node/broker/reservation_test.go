@@ -136,12 +136,12 @@ func TestFailedSendReleasesReservations(t *testing.T) {
 			m := record.Message{Priority: 4, DedupID: string(make([]byte, record.MaxStringSize+1))}
 			require.ErrorIs(r, r.producer.sess.Send(destinations(r, r.to), m, "", ""), broker.ErrMessageSize)
 		},
-		"log refuses": func(r *reservationTest) {
+		"log rejects the batch": func(r *reservationTest) {
 			r.log.FailProposals(broker.ErrBusy)
 			r.producer.post(r, r.to, "send", "")
 			r.requireRefused("send", broker.ErrBusy)
 		},
-		"in doubt": func(r *reservationTest) {
+		"batch outcome is in doubt": func(r *reservationTest) {
 			r.log.Hold()
 			r.producer.post(r, r.to, "send", "")
 			r.log.CommitLate(broker.ErrNoQuorum)
@@ -159,25 +159,25 @@ func TestFailedSendReleasesReservations(t *testing.T) {
 			r.requireBlockedWithoutRoom()
 			r.requireRefused("send", broker.ErrFull)
 		},
-		"backlog is full": func(r *reservationTest) {
+		"subscriber backlog is full": func(r *reservationTest) {
 			r.fill("/topic/t")
 			require.NoError(r, r.send(r.to, "", 1))
 			r.requireBlockedWithoutRoom()
 			r.requireRefused("send", broker.ErrFull)
 		},
-		"too many blocked bytes": func(r *reservationTest) {
+		"blocked sends exceed the memory limit": func(r *reservationTest) {
 			r.fill("/queue/q")
 			require.NoError(r, r.send(r.to, "", 32<<10))
 			require.ErrorIs(r, r.producer.outcomes()["send"], broker.ErrFull)
 		},
-		"session aborted before it blocks": func(r *reservationTest) {
+		"session aborted before the send blocks": func(r *reservationTest) {
 			r.fill("/queue/q")
 			require.NoError(r, r.send("/queue/other", "", 1))
 			r.producer.sess.Abort()
 			require.ErrorIs(r, r.send(r.to, "", 1), broker.ErrClosed)
 			require.ErrorIs(r, r.send(r.to, "", 1), broker.ErrClosed)
 		},
-		"log refuses a scheduled delivery": func(r *reservationTest) {
+		"log rejects a scheduled delivery": func(r *reservationTest) {
 			require.NoError(r, r.producer.sess.Schedule(destinations(r, "/topic/t,/queue/q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
 			require.NoError(r, r.producer.sess.Drain())
 			r.log.FailProposals(broker.ErrBusy)
@@ -195,31 +195,31 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 	for name, scenario := range map[string]func(*reservationTest){
 		"rollback":       func(r *reservationTest) { require.NoError(r, r.producer.sess.Rollback("tx", "")) },
 		"session closed": func(*reservationTest) {},
-		"timeout": func(r *reservationTest) {
+		"transaction timeout": func(r *reservationTest) {
 			clocktest.Advance(time.Hour)
 			require.Zero(r, r.b.Stats().TransactionBytes)
 			require.ErrorIs(r, r.commit(), broker.ErrTransaction)
 		},
-		"too large, then rollback": func(r *reservationTest) {
+		"rollback of an oversized transaction": func(r *reservationTest) {
 			require.ErrorIs(r, r.send(r.to, "tx", 64<<10), broker.ErrTransaction)
 			require.ErrorIs(r, r.send(r.to, "tx", 1), broker.ErrTransaction)
 			require.NoError(r, r.producer.sess.Rollback("tx", ""))
 		},
-		"commit cannot flush": func(r *reservationTest) {
+		"commit fails to flush earlier operations": func(r *reservationTest) {
 			require.NoError(r, r.send(r.to, "tx", 1))
 			r.producer.sess.Abort()
 			require.ErrorIs(r, r.commit(), broker.ErrClosed)
 		},
-		"commit after abort": func(r *reservationTest) {
+		"commit after session abort": func(r *reservationTest) {
 			r.producer.sess.Abort()
 			require.ErrorIs(r, r.commit(), broker.ErrClosed)
 		},
-		"commit refused": func(r *reservationTest) {
+		"log rejects the commit": func(r *reservationTest) {
 			r.log.FailProposals(broker.ErrBusy)
 			require.NoError(r, r.commit())
 			r.requireRefused("commit", broker.ErrBusy)
 		},
-		"commit with a lost ack": func(r *reservationTest) {
+		"commit after an acknowledged message was requeued": func(r *reservationTest) {
 			r.loseAck()
 			require.ErrorContains(r, r.commit(), "no longer in their queues")
 		},
@@ -234,22 +234,22 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 			synctest.Wait()
 			r.producer.sess.Abort()
 		},
-		"blocked commit with a lost ack": func(r *reservationTest) {
+		"blocked commit after an acknowledged message was requeued": func(r *reservationTest) {
 			r.fill("/topic/t")
 			require.NoError(r, r.commit())
 			r.loseAck()
 			r.subscriber.drain(r)
 			r.requireRefused("commit", broker.ErrTransaction)
 		},
-		"prepare after abort": func(r *reservationTest) {
+		"prepare after session abort": func(r *reservationTest) {
 			r.producer.sess.Abort()
 			require.ErrorIs(r, r.prepare(), broker.ErrClosed)
 		},
-		"prepare finds no room": func(r *reservationTest) {
+		"prepare fails on a full destination": func(r *reservationTest) {
 			r.fill("/topic/t")
 			require.ErrorIs(r, r.prepare(), broker.ErrFull)
 		},
-		"prepare with a lost ack": func(r *reservationTest) {
+		"prepare after an acknowledged message was requeued": func(r *reservationTest) {
 			r.loseAck()
 			require.ErrorContains(r, r.prepare(), "no longer in their queues")
 		},
@@ -261,12 +261,12 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 			require.ErrorContains(r, r.prepare(), "already exists")
 			require.NoError(r, other.sess.Decide("tx", true, ""))
 		},
-		"prepare refused": func(r *reservationTest) {
+		"log rejects the prepare": func(r *reservationTest) {
 			r.log.FailProposals(broker.ErrBusy)
 			require.NoError(r, r.prepare())
 			r.requireRefused("prepare", broker.ErrBusy)
 		},
-		"prepared, commit refused, rollback": func(r *reservationTest) {
+		"rollback after the log rejects an XA commit": func(r *reservationTest) {
 			require.NoError(r, r.prepare())
 			r.log.FailProposals(broker.ErrBusy)
 			r.decide(true)
@@ -288,7 +288,7 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 
 func TestStoredTransactionReleasesReservations(t *testing.T) {
 	for _, x := range []struct{ xa, inDoubt bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
-		runReservationTest(t, fmt.Sprintf("%+v", x), func(r *reservationTest) {
+		runReservationTest(t, fmt.Sprintf("XA=%t, outcome in doubt=%t", x.xa, x.inDoubt), func(r *reservationTest) {
 			r.begin()
 			if x.xa {
 				require.NoError(r, r.prepare())

@@ -70,25 +70,25 @@ func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
 		dead   int
 		stays  int // in the schedule
 	}{
-		"a policy was tightened": {to: "/queue/small,/queue/q", body: make([]byte, 2000), cause: "the limit for /queue/small is 1000", dead: 3, stays: 1},
-		"durable subscriptions came": {to: "/topic/t", body: large, cause: "30 copies", dead: 3, stays: 1,
+		"message size limit was lowered": {to: "/queue/small,/queue/q", body: make([]byte, 2000), cause: "the limit for /queue/small is 1000", dead: 3, stays: 1},
+		"copies for new durable subscriptions exceed the batch size": {to: "/topic/t", body: large, cause: "30 copies", dead: 3, stays: 1,
 			before: func(t *testing.T, log *brokertest.Log) {
 				for i := range 30 {
 					appendRecord(t, log, record.TypeSubscribe, record.Subscribe{ClientID: "c", Name: fmt.Sprint(i), Destination: "t"}.AppendTo)
 				}
 			}},
-		"it has no plan": {cause: "no schedule", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
+		"missing schedule header": {cause: "no schedule", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
 			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: record.Message{ID: "x", Deadline: 1, Priority: 4}}.AppendTo)
 		}},
-		"its plan cannot be read": {cause: "cannot decode the schedule", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
+		"malformed schedule header": {cause: "cannot decode the schedule", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
 			m := record.Message{ID: "x", Deadline: 1, Priority: 4, Headers: []record.HeaderField{{Name: "\x03plan", Value: "{"}}}
 			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
 		}},
-		"its destination cannot be read": {cause: "invalid destination", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
+		"malformed destination": {cause: "invalid destination", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
 			m := record.Message{ID: "x", Deadline: 1, Priority: 4, Headers: plan(schedule.Plan{To: "/nowhere"})}
 			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
 		}},
-		"it does not fit twice": {cause: "too large", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
+		"delivery and next occurrence exceed the batch size": {cause: "too large", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
 			m := record.Message{ID: "x", Deadline: 1, Priority: 4, Headers: plan(schedule.Plan{To: "/queue/q", Period: 1000, Repeat: 3}), Body: make([]byte, 70<<20)}
 			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
 		}},
@@ -156,9 +156,9 @@ func TestScheduleRejectsUndeliverableMessage(t *testing.T) {
 func TestTransactionOfSmallMessagesIsBounded(t *testing.T) {
 	const most = 1 << 20
 	for name, m := range map[string]record.Message{
-		"empty":     {},
-		"dedup ids": {DedupID: strings.Repeat("d", 256)},
-		"headers":   {Headers: []record.HeaderField{{Name: "a"}, {Name: "b"}, {Name: "c"}}},
+		"empty messages":                  {},
+		"messages with deduplication IDs": {DedupID: strings.Repeat("d", 256)},
+		"messages with headers":           {Headers: []record.HeaderField{{Name: "a"}, {Name: "b"}, {Name: "c"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()

@@ -30,7 +30,7 @@ func TestRandomConsumerOptions(t *testing.T) {
 	}
 	t.Logf("BATON_SEED=%d", seed)
 	for _, faulty := range []bool{false, true} {
-		t.Run("faulty "+strconv.FormatBool(faulty), func(t *testing.T) {
+		t.Run("fault injection="+strconv.FormatBool(faulty), func(t *testing.T) {
 			r := &consumerRun{t: t, log: brokertest.NewLog(), holder: map[string]*consumer{}, held: map[string]int{}}
 			r.b = r.log.Broker(t, func(c *broker.Config) {
 				c.Window, c.CacheQueue, c.AckWindow = 16, 2000, 8

@@ -32,10 +32,10 @@ func TestAcksAndNacksInRandomOrder(t *testing.T) {
 	composite, err := destination.Append(nil, "/queue/x.a,/queue/x.b")
 	require.NoError(t, err)
 	for name, from := range map[string][]destination.Destination{
-		"one queue": queueNamed("x.a"), "several queues": composite, "a pattern": pattern("x.*"),
+		"one queue": queueNamed("x.a"), "several queues": composite, "wildcard subscription": pattern("x.*"),
 	} {
 		for _, mode := range []broker.Mode{broker.Cumulative, broker.Individual} {
-			t.Run(fmt.Sprintf("%s, mode %d", name, mode), func(t *testing.T) {
+			t.Run(fmt.Sprintf("%s, ack mode=%d", name, mode), func(t *testing.T) {
 				for i := range uint64(40) {
 					synctest.Test(t, func(t *testing.T) {
 						s := &settler{t: t, rng: rand.New(rand.NewPCG(seed, i)), log: brokertest.NewLog(), mode: mode}
@@ -198,7 +198,7 @@ func (s *settler) leave(b *broker.Broker) {
 func TestAcksInATransactionInAnyOrder(t *testing.T) {
 	for _, mode := range []broker.Mode{broker.Cumulative, broker.Individual} {
 		for _, commit := range []bool{true, false} {
-			t.Run(fmt.Sprintf("mode %d, commit %v", mode, commit), func(t *testing.T) {
+			t.Run(fmt.Sprintf("ack mode=%d, commit=%v", mode, commit), func(t *testing.T) {
 				log := brokertest.NewLog()
 				b := log.Broker(t)
 				c := attach(t, b)

@@ -76,7 +76,7 @@ func TestBlockPolicyDeliversEveryMessage(t *testing.T) {
 		{"/topic/t", "/topic/t"}, {"/topic/>", "/topic/t"}, {"/topic/t,/queue/other", "/topic/t"},
 		{"/topic/t", "/queue/copy,/topic/t"}, {"/temp-topic/t", "/temp-topic/t"},
 	} {
-		t.Run(x.from+" "+x.to, func(t *testing.T) {
+		t.Run("subscribe to "+x.from+", send to "+x.to, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				log := brokertest.NewLog()
 				b := log.Broker(t, slowPolicy(policy.Block, 5))

@@ -44,7 +44,7 @@ func TestPreparedTransactions(t *testing.T) {
 	for _, x := range []struct{ gone, deposed, commit bool }{
 		{false, false, true}, {true, false, true}, {true, true, true}, {false, false, false}, {true, false, false}, {true, true, false},
 	} {
-		t.Run(fmt.Sprintf("client gone %t, next leader %t, commit %t", x.gone, x.deposed, x.commit), func(t *testing.T) {
+		t.Run(fmt.Sprintf("client disconnected=%t, failover=%t, commit=%t", x.gone, x.deposed, x.commit), func(t *testing.T) {
 			log := brokertest.NewLog()
 			bounded := with(func(p *policy.Policy) { p.Limits.Messages = 100 })
 			b := log.Broker(t, bounded)

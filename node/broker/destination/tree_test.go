@@ -134,7 +134,7 @@ func BenchmarkTree(b *testing.B) {
 		for i := range n {
 			names.Add(fmt.Sprintf("orders.r%d.c%d", i%100, i), i)
 		}
-		b.Run(fmt.Sprint("one level of ", n), func(b *testing.B) {
+		b.Run(fmt.Sprint("sibling names=", n), func(b *testing.B) {
 			for b.Loop() {
 				for range names.Matching("orders.*.c17") {
 				}
@@ -144,7 +144,7 @@ func BenchmarkTree(b *testing.B) {
 		for i := range n {
 			patterns.Add(fmt.Sprintf("orders.*.c%d", i), i)
 		}
-		b.Run(fmt.Sprint("patterns of ", n), func(b *testing.B) {
+		b.Run(fmt.Sprint("patterns=", n), func(b *testing.B) {
 			for b.Loop() {
 				for range patterns.PatternsMatching("orders.r5.c17") {
 				}

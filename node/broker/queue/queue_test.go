@@ -21,23 +21,23 @@ func TestConsumerAssignment(t *testing.T) {
 		run  func(w *harness) []*client
 		want [][]string // messages by consumer
 	}{
-		{"in turn", func(w *harness) []*client {
+		{"consumers are served round-robin", func(w *harness) []*client {
 			a, b := w.consumer(10), w.consumer(10)
 			w.fill(4, 4)
 			return []*client{a, b}
 		}, [][]string{{"4-1", "4-3"}, {"4-2", "4-4"}}},
-		{"up to the prefetch", func(w *harness) []*client {
+		{"delivery stops at the prefetch limit", func(w *harness) []*client {
 			w.fill(4, 5)
 			return []*client{w.consumer(2)}
 		}, [][]string{{"4-1", "4-2"}}},
-		{"a higher priority first, also behind the window", func(w *harness) []*client {
+		{"higher-priority messages are delivered first even beyond the read-ahead window", func(w *harness) []*client {
 			w.fill(4, 20)
 			w.fill(7, 20)
 			w.fill(9, 1)
 			return []*client{w.consumer(22)}
 		}, [][]string{{"9-1", "7-1", "7-2", "7-3", "7-4", "7-5", "7-6", "7-7", "7-8", "7-9", "7-10", "7-11", "7-12", "7-13", "7-14", "7-15",
 			"7-16", "7-17", "7-18", "7-19", "7-20", "4-1"}}},
-		{"nobody while the queue is paused, and then all in order", func(w *harness) []*client {
+		{"paused queue delivers in order after it resumes", func(w *harness) []*client {
 			a := w.consumer(10)
 			w.fill(4, 1)
 			w.run(nil)
@@ -53,47 +53,47 @@ func TestConsumerAssignment(t *testing.T) {
 			require.True(w.t, w.q.Ready())
 			return []*client{a, b}
 		}, [][]string{{"4-1", "4-3"}, {"4-2", "4-4"}}},
-		{"the exclusive consumer alone", func(w *harness) []*client {
+		{"exclusive consumer receives all messages", func(w *harness) []*client {
 			a := w.consumer(10)
 			b := w.consumer(2, func(o *queue.Options) { o.Exclusive = true })
 			w.fill(4, 4)
 			return []*client{a, b}
 		}, [][]string{nil, {"4-1", "4-2"}}},
-		{"the consumer of a higher priority while it can", func(w *harness) []*client {
+		{"higher-priority consumer is served until its prefetch is full", func(w *harness) []*client {
 			a := w.consumer(10)
 			b := w.consumer(2, func(o *queue.Options) { o.Priority = 5 })
 			w.fill(4, 4)
 			return []*client{a, b}
 		}, [][]string{{"4-3", "4-4"}, {"4-1", "4-2"}}},
-		{"in turn, whatever becomes of those of a higher priority", func(w *harness) []*client {
+		{"each consumer priority has its own round-robin order", func(w *harness) []*client {
 			a, b, c := w.consumer(10), w.consumer(10), w.consumer(1, func(o *queue.Options) { o.Priority = 5 })
 			w.fill(4, 5)
 			return []*client{a, b, c}
 		}, [][]string{{"4-2", "4-4"}, {"4-3", "4-5"}, {"4-1"}}},
-		{"a group stays with its consumer, others pass it", func(w *harness) []*client {
+		{"busy message group does not block other messages", func(w *harness) []*client {
 			a, b := w.consumer(1), w.consumer(10)
 			w.enqueue(4, grouped("g"))
 			w.enqueue(4, grouped("g"))
 			w.fill(4, 2)
 			return []*client{a, b}
 		}, [][]string{{"4-1"}, {"4-3", "4-4"}}},
-		{"a group that ended goes to anybody", func(w *harness) []*client {
+		{"closed message group can be reassigned", func(w *harness) []*client {
 			a, b := w.consumer(1), w.consumer(10)
 			w.enqueue(4, grouped("g", record.HeaderField{Name: "JMSXGroupSeq", Value: "-1"}))
 			w.enqueue(4, grouped("g"))
 			return []*client{a, b}
 		}, [][]string{{"4-1"}, {"4-2"}}},
-		{"a selector reaches behind the window", func(w *harness) []*client {
+		{"selector matches messages beyond the read-ahead window", func(w *harness) []*client {
 			w.fill(4, 300)
 			return []*client{w.selecting(10, func(m *record.Message) bool { return m.ID == "4-2" || m.ID == "4-290" })}
 		}, [][]string{{"4-2", "4-290"}}},
-		{"who has no room is passed over", func(w *harness) []*client {
+		{"consumer without buffer space is skipped", func(w *harness) []*client {
 			a, b := w.consumer(10), w.consumer(10)
 			a.room = 1
 			w.fill(4, 4)
 			return []*client{a, b}
 		}, [][]string{{"4-1"}, {"4-2", "4-3", "4-4"}}},
-		{"what is refused comes after a delay", func(w *harness) []*client {
+		{"nacked message is redelivered after a delay", func(w *harness) []*client {
 			a := w.consumer(2)
 			w.fill(4, 3)
 			w.run(nil)
@@ -105,7 +105,7 @@ func TestConsumerAssignment(t *testing.T) {
 			require.NoError(w.t, w.settle(a, 2))
 			return []*client{a}
 		}, [][]string{{"4-1", "4-2", "4-3", "4-1"}}},
-		{"what a consumer leaves comes before the others, in order", func(w *harness) []*client {
+		{"messages of a removed consumer are redelivered first and in order", func(w *harness) []*client {
 			a := w.consumer(3)
 			w.fill(4, 5)
 			w.run(nil)
@@ -154,25 +154,25 @@ func TestDeadLetterCauses(t *testing.T) {
 		run   func(w *harness, c *client)
 		cause string
 	}{
-		{"expired while it waits", func(w *harness, c *client) { expired(w) }, "the message expired"},
-		{"expired with a consumer that leaves", func(w *harness, c *client) {
+		{"message expires before delivery", func(w *harness, c *client) { expired(w) }, "the message expired"},
+		{"message expires in flight and its consumer is removed", func(w *harness, c *client) {
 			w.run(nil)
 			expired(w)
 			w.q.Remove(c.Consumer, queue.Left, queue.All, w.now)
 		}, "the message expired"},
-		{"expired while it is deferred", func(w *harness, c *client) {
+		{"message expires during the redelivery delay", func(w *harness, c *client) {
 			w.run(nil)
 			require.NoError(w.t, w.refuse(c, 1))
 			expired(w)
 			w.q.Tick(w.now)
 		}, "the message expired"},
-		{"expired, found by its deadline", func(w *harness, c *client) {
+		{"expiry scan finds the expired message", func(w *harness, c *client) {
 			expired(w)
 			x, is := w.q.Expire(4, w.entry(w.last), w.now.UnixMilli())
 			require.True(w.t, is)
 			w.q.ReturnDead([]queue.Dead{x}) // the log refused the removal temporarily
 		}, "the message expired"},
-		{"came back too often", func(w *harness, c *client) {
+		{"redelivery limit exceeded", func(w *harness, c *client) {
 			for n := range uint64(7) {
 				w.run(nil)
 				require.NoError(w.t, w.refuse(c, n+1))
@@ -180,12 +180,12 @@ func TestDeadLetterCauses(t *testing.T) {
 				w.q.Tick(w.now)
 			}
 		}, "redelivery limit (6) exceeded; last failure: NACK from the consumer"},
-		{"refused for good by the policy", func(w *harness, c *client) {
+		{"policy dead-letters on the first nack", func(w *harness, c *client) {
 			w.policy.Redelivery.Nack = policy.NackDeadLetter
 			w.run(nil)
 			require.NoError(w.t, w.refuse(c, 1))
 		}, "rejected by the consumer"},
-		{"rejected with a cause", func(w *harness, c *client) {
+		{"consumer rejects the message with a cause", func(w *harness, c *client) {
 			w.run(nil)
 			require.NoError(w.t, w.settleAs(c, 1, queue.Settlement{Requeue: true, Reject: "poison"}))
 		}, "poison"},
@@ -335,11 +335,11 @@ func TestSummaryExplainsBlockedDelivery(t *testing.T) {
 		do         func(w *harness)
 	}{
 		{"no consumer", "no consumer", func(w *harness) {}},
-		{"it is full", "prefetch limit reached", func(w *harness) { w.consumer(1) }},
-		{"the exclusive one is full", "exclusive consumer: prefetch limit reached", func(w *harness) { w.consumer(1, exclusive); w.consumer(9) }},
-		{"nobody wants them", "no available consumer matches", func(w *harness) { w.selecting(9, none) }},
-		{"one wants none, the other is full", "no available consumer matches", func(w *harness) { w.selecting(9, none); w.consumer(1) }},
-		{"the consumer of the group is full", "owns the message group", func(w *harness) { w.consumer(1); w.run(nil); w.consumer(9) }},
+		{"consumer at its prefetch limit", "prefetch limit reached", func(w *harness) { w.consumer(1) }},
+		{"exclusive consumer at its prefetch limit", "exclusive consumer: prefetch limit reached", func(w *harness) { w.consumer(1, exclusive); w.consumer(9) }},
+		{"no selector matches", "no available consumer matches", func(w *harness) { w.selecting(9, none) }},
+		{"selector does not match and the other consumer is at its prefetch limit", "no available consumer matches", func(w *harness) { w.selecting(9, none); w.consumer(1) }},
+		{"message group owner at its prefetch limit", "owns the message group", func(w *harness) { w.consumer(1); w.run(nil); w.consumer(9) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newHarness(t)

@@ -14,16 +14,16 @@ func TestMalformedMapsAreRejected(t *testing.T) {
 		deep = primitive.Map{{Name: "a", Value: []any{deep}}}
 	}
 	for name, b := range map[string][]byte{
-		"more entries than bytes": {0x7f, 0xff, 0xff, 0xff},
-		"a third too many":        {0, 0, 0, 2, 0, 0, 0, 0},
-		"negative count":          {0xff, 0xff, 0xff, 0xfe},
-		"unknown value":           {0, 0, 0, 1, 0, 0, 14},
-		"list":                    {0, 0, 0, 1, 0, 0, 12, 0x7f, 0xff, 0xff, 0xff},
-		"block":                   {0, 0, 0, 1, 0, 0, 10, 0xff, 0xff, 0xff, 0xff},
-		"big string":              {0, 0, 0, 1, 0, 0, 13, 0x7f, 0xff, 0xff, 0xff},
-		"behind the end":          {0, 0, 0, 0, 0},
-		"too deep":                primitive.AppendMap(nil, deep, true),
-		"too many values":         primitive.AppendMap(nil, make(primitive.Map, 50_001), true),
+		"more entries than bytes":         {0x7f, 0xff, 0xff, 0xff},
+		"entry count exceeds the input":   {0, 0, 0, 2, 0, 0, 0, 0},
+		"negative count":                  {0xff, 0xff, 0xff, 0xfe},
+		"unknown value type":              {0, 0, 0, 1, 0, 0, 14},
+		"list length exceeds the input":   {0, 0, 0, 1, 0, 0, 12, 0x7f, 0xff, 0xff, 0xff},
+		"negative byte array length":      {0, 0, 0, 1, 0, 0, 10, 0xff, 0xff, 0xff, 0xff},
+		"string length exceeds the input": {0, 0, 0, 1, 0, 0, 13, 0x7f, 0xff, 0xff, 0xff},
+		"trailing bytes":                  {0, 0, 0, 0, 0},
+		"nesting too deep":                primitive.AppendMap(nil, deep, true),
+		"too many values":                 primitive.AppendMap(nil, make(primitive.Map, 50_001), true),
 	} {
 		_, err := primitive.ParseMap(b)
 		require.ErrorIs(t, err, primitive.ErrMalformed, name)
