@@ -23,9 +23,9 @@ type Config struct {
 	Faults  []fault.Fault
 	For     time.Duration // duration of the load; default 20 s
 
-	DrainTimeout  time.Duration // limit for draining the queues; default 30 s
-	HealthTimeout time.Duration // limit for becoming healthy after the drain; default 30 s
-	Progress      func(string)  // receives each progress line, possibly concurrently; may be nil
+	DrainTimeout  time.Duration // timeout for draining the queues; default 30 s
+	HealthTimeout time.Duration // timeout for the cluster to become healthy after the drain; default 30 s
+	Progress      func(string)  // callback for progress lines; may be nil and may be called concurrently
 	// Watch, if not nil, is called after the cluster and the load have started. The returned
 	// function is called before they stop.
 	Watch  func(*cluster.Cluster) (stop func(), err error)
@@ -128,8 +128,8 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 	return r, nil
 }
 
-// faultTimeout limits the injection of one fault. A leadership transfer, for example, waits for the
-// leader.
+// faultTimeout limits the time to inject one fault. Some faults, such as a leadership transfer,
+// must wait for an election.
 const faultTimeout = 15 * time.Second
 
 // injectPlan injects the faults and returns after cfg.For. Each fault runs in its own goroutine, so

@@ -15,7 +15,7 @@ import (
 // Report holds the results of a headless run. Its JSON form is the output of baton demo -o json.
 type Report struct {
 	ledger.Summary
-	Lost      uint64 `json:"lost"`       // confirmed messages that were not received; reliable only if Drained is true
+	Lost      uint64 `json:"lost"`       // number of confirmed messages never received; valid only if Drained is true
 	ElapsedMS int64  `json:"elapsed_ms"` // duration of the load, including the drain
 
 	Failovers []Failover    `json:"failovers"`
@@ -23,7 +23,7 @@ type Report struct {
 	Faults    []FaultResult `json:"faults"`
 
 	StartupMS    int64    `json:"startup_ms"`
-	LongestGapMS float64  `json:"longest_gap_ms"` // longest period without a receipt
+	LongestGapMS float64  `json:"longest_gap_ms"` // longest period in which no send was confirmed
 	SendP50MS    float64  `json:"send_p50_ms"`
 	SendP99MS    float64  `json:"send_p99_ms"`
 	Drained      bool     `json:"drained"`
@@ -35,8 +35,8 @@ type Report struct {
 	Problems     []string `json:"problems,omitempty"`
 }
 
-// Failover describes one leader change. Times are in milliseconds since the fault. A time is nil if
-// its phase did not occur, such as failure detection in a planned transfer.
+// Failover describes one leader change. Times are in milliseconds since the fault. The time of a
+// skipped phase is nil. For example, a planned transfer skips failure detection.
 type Failover struct {
 	Cause          string   `json:"cause"`
 	LeaderBefore   string   `json:"leader_before"`
@@ -49,7 +49,6 @@ type Failover struct {
 	FirstReceiptMS *float64 `json:"first_receipt_ms"`
 }
 
-// NodeResult is the state of a node at the end of the run.
 type NodeResult struct {
 	Name          string `json:"name"`
 	Process       string `json:"process"` // process state, such as running, paused or exited

@@ -19,20 +19,20 @@ import (
 	"baton/node/sleep"
 )
 
-// CatchUpConfig configures the catch-up benchmark. The benchmark kills one follower, grows the log
-// by Bytes, and restarts the follower while producers send at full speed.
+// CatchUpConfig configures the catch-up benchmark. The benchmark kills one follower, writes to the
+// log, and restarts the follower while producers send at full speed.
 type CatchUpConfig struct {
 	Cluster cluster.Config
-	Load    load.Config   // Addresses and Rate are set by the benchmark
-	Bytes   int64         // amount of log that the follower misses; default 2 GiB
+	Load    load.Config   // load settings; the benchmark overrides Addresses and Rate
+	Bytes   int64         // bytes written to the log while the follower is down; default 2 GiB
 	Measure time.Duration // duration of each baseline measurement; default 5 s
-	Settle  time.Duration // limit for growing the log and for catching up; default 2 min
+	Settle  time.Duration // timeout for filling the log, and for the catch-up; default 2 min
 
 	Progress func(string)
 }
 
 const (
-	catchUpBytesMin = 16 << 20 // a smaller gap closes before the first status poll
+	catchUpBytesMin = 16 << 20 // with less lag, the follower would catch up before the first status poll
 	fillBody        = 256 << 10
 	fillQueue       = "/queue/bench.fill"
 	fillSenders     = 16
@@ -77,15 +77,15 @@ type CatchUpReport struct {
 	StartMS  float64 `json:"start_ms"` // time from the restart until the follower connected
 	Seconds  float64 `json:"seconds"`  // time from connecting until the follower was in sync
 	Rate     float64 `json:"bytes_per_second"`
-	Samples  int     `json:"progress_samples"` // status polls that showed catch-up progress
+	Samples  int     `json:"progress_samples"` // number of status polls that showed catch-up progress
 
 	Before float64 `json:"producers_before"` // producer rate before the follower was killed
 	Away   float64 `json:"producers_away"`   // producer rate while the follower was down
 	During float64 `json:"producers_during"` // producer rate during the catch-up
 	After  float64 `json:"producers_after"`  // producer rate after the catch-up
 
-	ToBefore float64 `json:"ratio_to_before"` // During divided by Before
-	ToAway   float64 `json:"ratio_to_away"`   // During divided by Away
+	ToBefore float64 `json:"ratio_to_before"` // ratio of the producer rate during the catch-up to the initial rate
+	ToAway   float64 `json:"ratio_to_away"`   // ratio of the producer rate during the catch-up to the rate with the follower down
 
 	Sent        uint64   `json:"sent"`
 	Receipted   uint64   `json:"receipted"`
@@ -226,7 +226,8 @@ func (b *catchUpBench) growLog(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// followerStatus returns the leader's view of the follower, and the append position of the leader.
+// followerStatus returns the follower's status as reported by the leader, and the end position of
+// the leader's log.
 func (b *catchUpBench) followerStatus(ctx context.Context) (f adminapi.Follower, end uint64) {
 	for _, s := range b.c.Poll(ctx) {
 		if s.Err != nil || s.Status.Role != adminapi.RoleLeader {
@@ -247,7 +248,7 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 	lost, end := b.followerStatus(ctx) // the leader retains the last position of a disconnected follower
 	from := lost.Flushed
 	b.r.Behind = end - min(from, end)
-	m := b.newMark() // fallback start, in case the catch-up ends before the first poll
+	m := b.newMark() // start time to use if the catch-up ends before the first poll
 	if err := b.c.Start(b.r.Follower); err != nil {
 		return err
 	}
@@ -255,7 +256,7 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 	for {
 		f, end := b.followerStatus(ctx)
 		switch {
-		case f.State == adminapi.StateInSync && f.Flushed >= from+b.r.Behind: // the state alone may be stale
+		case f.State == adminapi.StateInSync && f.Flushed >= from+b.r.Behind: // also check the position, because the reported state may be stale
 			b.r.Seconds = time.Since(m.at).Seconds()
 			b.r.During = m.rateSince(b.l)
 			b.r.Bytes = f.Flushed - from

@@ -23,17 +23,17 @@ import (
 // FailoverConfig configures a benchmark of consecutive failovers.
 type FailoverConfig struct {
 	Cluster cluster.Config
-	Load    load.Config   // Addresses and OnReceipt are set by the benchmark
-	Clients int           // idle clients that each send one message when the leader fails
+	Load    load.Config   // load settings; the benchmark overrides Addresses and OnReceipt
+	Clients int           // number of idle clients; each sends one message when the leader fails
 	Runs    int           // number of failovers; default 20
 	Fault   string        // kill-leader (default), pause-leader, cut-leader or transfer
-	Settle  time.Duration // limit for one failover and the recovery from it; default 30 s
+	Settle  time.Duration // timeout for one failover, including the recovery; default 30 s
 
 	Progress func(string)
 }
 
-// maxIdleClients stays below the default limit of 10,000 connections per node, to leave room for
-// the load.
+// maxIdleClients leaves room for the load generator within the default limit of 10,000 connections
+// per node.
 const maxIdleClients = 9000
 
 // undoFault maps each fault that causes a failover to the action that undoes it.
@@ -69,7 +69,7 @@ func (c FailoverConfig) Validate() error {
 	return errors.Join(c.Cluster.Validate(), c.Load.Validate())
 }
 
-// Spread summarizes one duration over all runs, in milliseconds.
+// Spread summarizes the duration of one failover phase over all runs, in milliseconds.
 type Spread struct {
 	Min    float64 `json:"min_ms"`
 	Median float64 `json:"median_ms"`
@@ -174,7 +174,7 @@ func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluste
 const phaseAllClients = "all clients"
 
 // measureFailover injects the fault, measures the failover, and waits until the cluster is healthy
-// again. back is the time from the fault until all idle clients had a receipt.
+// again. It also returns the time from the fault until every idle client had a confirmed send.
 func measureFailover(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, others idleClients) (run failover.Run, back time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.Settle)
 	defer cancel()

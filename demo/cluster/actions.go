@@ -14,7 +14,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// actions returns the implementation of every verb of package fault, by name.
+// actions returns the implementation of every [fault.Verb], by name.
 func actions() map[string]action {
 	slow, narrow := func(p *supervisor.Proxy) { p.Delay(fault.DelayAmount) }, func(p *supervisor.Proxy) { p.Throttle(fault.ThrottleAmount) }
 	silent := func(p *supervisor.Proxy) { p.Cut(supervisor.CutSilent) }
@@ -74,10 +74,11 @@ func actions() map[string]action {
 	}
 }
 
-// action implements a verb. It must call recordFault. An empty target means all nodes.
+// action implements a [fault.Verb]. It must call recordFault. An empty target means all nodes.
 type action func(ctx context.Context, c *Cluster, v fault.Verb, target string) error
 
-// Do applies the named verb to a node or ZooKeeper process. Cluster-wide verbs ignore target.
+// Do applies the named action to a node or ZooKeeper server. Cluster-wide actions ignore the
+// target.
 func (c *Cluster) Do(ctx context.Context, verb, target string) error {
 	v, ok := fault.FindVerb(verb)
 	if !ok {
@@ -89,8 +90,8 @@ func (c *Cluster) Do(ctx context.Context, verb, target string) error {
 	return actions()[v.Name](ctx, c, v, target)
 }
 
-// recordFault adds a fault to the event log and the failover tracker. An empty text defaults to the
-// verb and the target. node names the node that may lose leadership.
+// recordFault adds a fault to the event log and the failover tracker. The description defaults to
+// the action name and the target. The last argument is the node that may lose leadership.
 func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 	text = cmp.Or(text, v.Name+" "+target)
 	now := time.Now()
@@ -100,7 +101,7 @@ func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 	c.log.add(adminapi.Event{At: now, Node: target, Kind: KindFault, Text: text, Fields: map[string]string{FieldVerb: v.Name}})
 }
 
-// onMember returns an action that calls do with the target node.
+// onMember adapts a function that operates on one node to the action type.
 func onMember(do func(context.Context, *Cluster, fault.Verb, *member) error) action {
 	return func(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
 		m, err := c.findMember(name)
@@ -111,7 +112,7 @@ func onMember(do func(context.Context, *Cluster, fault.Verb, *member) error) act
 	}
 }
 
-// onLoad returns an action that calls do on the running load.
+// onLoad adapts a function that operates on the load generator to the action type.
 func onLoad(do func(context.Context, *load.Load) error) action {
 	return func(ctx context.Context, c *Cluster, v fault.Verb, _ string) error {
 		l := c.Load()

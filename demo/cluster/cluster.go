@@ -45,7 +45,7 @@ type link struct{ from, to string }
 type Cluster struct {
 	cfg         Config
 	dir         string
-	temp        bool         // Close removes dir
+	temp        bool         // the data directory is temporary, so Close removes it
 	reservation net.Listener // reserves the port range; see Config.reservePorts
 	zk          zooKeeper
 	members     []*member
@@ -54,19 +54,19 @@ type Cluster struct {
 	tracker     failover.Tracker
 	load        atomic.Pointer[load.Load]
 
-	ctx    context.Context // Close cancels this context
+	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
 	storage struct {
 		sync.Mutex // the lock is held while a storage fault is injected
 		rng        *rand.Rand
-		damage     []corruption.Damage // faults not yet returned by TakeDamage
+		damage     []corruption.Damage // injected storage faults that TakeDamage has not returned yet
 	}
 
 	mu    sync.Mutex // mu guards the fields below
 	cut   map[string]bool
-	exits []string // exits not yet returned by TakeUnexpectedExits
+	exits []string // unexpected process exits that TakeUnexpectedExits has not returned yet
 }
 
 // Launch starts a cluster and waits until it has a leader and all followers are in sync. After an
@@ -167,7 +167,7 @@ func (c *Cluster) createMembers() error {
 	return nil
 }
 
-// openProxies opens the proxies for the outgoing connections of m, and for its clients if
+// openProxies opens the proxies for the outgoing connections of a node, and for its clients if
 // configured.
 func (c *Cluster) openProxies(m *member, zk []string) error {
 	if c.cfg.Direct {
@@ -219,7 +219,7 @@ func (c *Cluster) nodeArgs(m *member) []string {
 		"--replicas", strconv.Itoa(c.cfg.Nodes), "--sync", c.cfg.Sync,
 		"--listen-stomp", m.stomp, "--listen-openwire", m.openwire, "--listen-repl", m.repl, "--listen-admin", m.admin,
 		"--log-format", "json", "--parent-fd", strconv.Itoa(supervisor.ParentFD),
-		"--watchdog", // disconnects clients without heartbeats from a paused leader
+		"--watchdog", // the watchdog closes the client connections of a paused leader
 	}
 	if !c.cfg.Direct {
 		args = append(args, "--disk-drill", c.diskFaultFile(m.name))
@@ -281,9 +281,8 @@ func (c *Cluster) recordUnexpectedExit(e supervisor.Event) {
 	c.exits = append(c.exits, text)
 }
 
-// TakeUnexpectedExits describes each process exit since the previous call that no
-// fault requested, even if the process was restarted afterwards. A description
-// includes the last log lines of the process.
+// TakeUnexpectedExits returns a description of each process crash since the previous call, with the
+// last log lines of the process. Exits caused by an injected fault are not included.
 func (c *Cluster) TakeUnexpectedExits() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -319,7 +318,7 @@ func (c *Cluster) StartLoad(cfg load.Config) (*load.Load, error) {
 	return l, nil
 }
 
-// RestartLoad closes the current load and starts a new one with an empty ledger.
+// RestartLoad replaces the load generator with a new one whose counters start at zero.
 func (c *Cluster) RestartLoad(cfg load.Config) error {
 	if l := c.Load(); l != nil {
 		if err := l.Close(); err != nil {

@@ -25,13 +25,13 @@ var (
 	ErrExternal = errors.New("the demo cannot control an external ZooKeeper; stop or start it on its own host")
 	// ErrDirect is returned for a network fault if Config.Direct disables the proxies.
 	ErrDirect = errors.New("network faults are unavailable because the nodes are connected without proxies")
-	// ErrNoLoad is returned for a load fault if no load is running.
+	// ErrNoLoad is returned if an action needs the load generator and it is not running.
 	ErrNoLoad = errors.New("the load generator is not running")
 	// ErrNotReady is returned if the cluster does not become healthy in time.
 	ErrNotReady = errors.New("the cluster did not become healthy")
 )
 
-// DefaultBasePort is the default of Config.BasePort.
+// DefaultBasePort is the first port of a demo cluster unless Config.BasePort is set.
 const DefaultBasePort = 61610
 
 const nodesMax = 9
@@ -41,14 +41,14 @@ const nodesMax = 9
 // ZooKeeper listens on BasePort; see [ensemble.PortsAt] for a real ensemble. Node i uses
 // BasePort+10(i-1) plus 1 for the admin API, 3 for STOMP, 6 for OpenWire and 9 for replication.
 type Config struct {
-	Binary string   // executable with the node and zk subcommands; default this program
+	Binary string   // path of the baton executable; defaults to the running program
 	Env    []string // additional environment variables for the child processes
 
 	Nodes     int    // number of nodes; default 3
 	Sync      string // sync policy; default quorum_disk
 	BasePort  int    // first port of the cluster
-	NextPorts bool   // use the next free port range if BasePort's is taken
-	DataDir   string // data directory that Close keeps; if empty, a temporary directory is used
+	NextPorts bool   // try higher port ranges if the range at BasePort is in use
+	DataDir   string // data directory; if empty, a temporary directory is used and later removed
 
 	ZooKeeper []string // addresses of an external ensemble, as host:port
 	ZKRoot    string   // chroot path that is prepended to ZKPath; may be empty
@@ -90,8 +90,8 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// defaultZKPath returns a path that separates runs on a shared external ensemble. A persistent data
-// directory always maps to the same path. A temporary one gets a new path.
+// defaultZKPath returns the cluster's path in ZooKeeper. On an external ensemble, the path is
+// unique to the data directory, so that several demos can share the ensemble.
 func (c Config) defaultZKPath() string {
 	if len(c.ZooKeeper) == 0 {
 		return "/baton/demo"
@@ -151,12 +151,12 @@ func (c Config) requiredPorts(base int) []ensemble.Port {
 	return out
 }
 
-// portsStep is the distance between the candidate base ports.
+// portsStep is the increment by which the base port is raised when a port range is in use.
 const portsStep = 100
 
-// reservePorts returns a base port whose range is free: BasePort, or a later one if NextPorts is
-// set. The returned listener reserves the range against other clusters that start at the same time.
-// The caller must close it with the cluster.
+// reservePorts finds a free port range and returns its base port. It tries ranges above BasePort
+// only if NextPorts is set. The returned listener keeps other demos from using the range until the
+// caller closes it.
 func (c Config) reservePorts() (base int, claim net.Listener, err error) {
 	var taken *ensemble.Port
 	for base = c.BasePort; base <= 65535-10*nodesMax && base < c.BasePort+100*portsStep; base += portsStep {
@@ -174,9 +174,9 @@ func (c Config) reservePorts() (base int, claim net.Listener, err error) {
 	return 0, nil, fmt.Errorf("%w: %d (%s); choose other ports with --base-port", ErrPortTaken, taken.Number, taken.Use)
 }
 
-// claimPorts reserves the range at base, or returns the first port in use. It takes the reservation
-// before it probes the other ports, because probing could make the nodes of a starting cluster fail
-// to listen.
+// claimPorts reserves a port range, or returns the first port in use. It takes the reservation
+// before it probes the other ports, because a probe could briefly occupy a port that another
+// starting demo needs.
 func (c Config) claimPorts(base int) (net.Listener, *ensemble.Port) {
 	claim, err := net.Listen("tcp", loopbackAddr(base+2)) // no node or ZooKeeper server uses this port
 	if err != nil {

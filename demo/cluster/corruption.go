@@ -15,8 +15,8 @@ import (
 // NodeDir returns the data directory of a node.
 func (c *Cluster) NodeDir(name string) string { return filepath.Join(c.dir, name) }
 
-// SeedStorageFaults seeds the choice of the files and bits that storage faults
-// damage. Without a call the seed is random.
+// SeedStorageFaults sets the random seed that selects which files and bits storage faults corrupt.
+// The default seed is random.
 func (c *Cluster) SeedStorageFaults(seed uint64) {
 	c.storage.Lock()
 	defer c.storage.Unlock()
@@ -33,8 +33,8 @@ func (c *Cluster) TakeDamage() []corruption.Damage {
 	return damage
 }
 
-// onFiles returns an action that damages the files of the target node. If the verb allows an empty
-// target, that selects all nodes.
+// onFiles returns an action that corrupts the files of the target node. If the target is optional
+// and empty, the action applies to all nodes.
 func onFiles(inject corruption.Func) action {
 	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		if name == "" && v.TargetOptional {
@@ -63,7 +63,7 @@ func (c *Cluster) injectStorageFault(m *member, v fault.Verb, inject corruption.
 	return nil
 }
 
-// whilePaused returns an action that freezes a running node with SIGSTOP for the duration of do.
+// whilePaused wraps an action so that the target node is frozen with SIGSTOP while the action runs.
 func whilePaused(do action) action {
 	return onMember(func(ctx context.Context, c *Cluster, v fault.Verb, m *member) error {
 		if err := m.waitStarted(ctx); err != nil {

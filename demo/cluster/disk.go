@@ -76,7 +76,7 @@ func powerLoss(ctx context.Context, c *Cluster, v fault.Verb, name string) error
 	if err != nil {
 		return err
 	}
-	for _, m := range targets { // a node that is still starting would miss the change of its fault file
+	for _, m := range targets { // wait for startup, because a starting node would miss the power loss signal
 		if err := m.waitStarted(ctx); err != nil {
 			return err
 		}
@@ -103,8 +103,8 @@ func (m *member) waitStarted(ctx context.Context) error {
 	return nil
 }
 
-// powerLossTargets returns the live members among the targets. It fails if one is paused, because a
-// node must run to discard its unsynced writes.
+// powerLossTargets returns the running nodes that a power loss affects. It fails if one of them is
+// paused, because a node must run to discard its unsynced writes.
 func (c *Cluster) powerLossTargets(name string) ([]*member, error) {
 	candidates := c.members
 	if name != "" {

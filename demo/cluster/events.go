@@ -7,14 +7,14 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Kinds of the events that the cluster adds to those of the nodes. Event.Node names the affected
-// process, and is empty if a fault has no single target.
+// Event kinds for process changes and injected faults. Event.Node names the affected process, and
+// is empty if a fault has no single target.
 const (
 	KindProcess = "demo.process" // a child process changed state
 	KindFault   = "demo.fault"   // a fault was injected or undone
 )
 
-// FieldVerb is the field of a KindFault event that holds the name of the verb.
+// FieldVerb is the field of a KindFault event that holds the name of the action, such as kill.
 const FieldVerb = "verb"
 
 // entriesMax is the number of recent events that a reader can retrieve.
@@ -35,7 +35,7 @@ func (l *eventLog) add(e adminapi.Event) {
 	if e.Kind == KindFault || e.Kind == KindProcess {
 		e.Seq = l.seq
 	}
-	if len(l.entries) >= 2*entriesMax { // trim rarely, because trimming copies the slice
+	if len(l.entries) >= 2*entriesMax { // trim in large batches, because trimming copies the slice
 		l.entries = slices.Clone(l.entries[entriesMax+1:])
 	}
 	l.entries = append(l.entries, e)

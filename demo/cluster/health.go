@@ -17,19 +17,19 @@ type Health struct {
 	Problem      string // describes the problem if OK is false
 	Leader       string // serving leader; empty if there is none
 	Epoch        uint64
-	ExpectedDown []string // nodes that a fault made unavailable; they do not affect OK
+	ExpectedDown []string // nodes that an injected fault made unavailable; the health check ignores them
 }
 
-// Health polls the nodes and checks the cluster. It is healthy if a leader serves with a quorum and
-// all other expected nodes are in sync.
+// Health polls the nodes and checks the cluster. The cluster is healthy if the leader has a quorum
+// and all nodes are in sync, except those that a fault made unavailable.
 func (c *Cluster) Health(ctx context.Context) Health {
 	statuses := c.Poll(ctx)
 	return EvaluateHealth(c.Nodes(), statuses)
 }
 
-// EvaluateHealth is like [Cluster.Health], but uses the given statuses. procs and statuses must
-// list the same nodes in the same order. ZooKeeper connectivity is ignored, because a fault plan
-// may stop ZooKeeper.
+// EvaluateHealth is like [Cluster.Health], but does not poll the nodes. Both slices must list the
+// same nodes in the same order. It ignores ZooKeeper connectivity, because a fault plan may stop
+// ZooKeeper.
 func EvaluateHealth(procs []Process, statuses []NodeStatus) Health {
 	var h Health
 	var answers []adminapi.NodeReport

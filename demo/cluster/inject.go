@@ -13,7 +13,7 @@ import (
 	"baton/node/sleep"
 )
 
-// CheckFault returns an error if a cluster with this configuration can never inject f.
+// CheckFault returns an error if a cluster with this configuration does not support the fault.
 func (c Config) CheckFault(f fault.Fault) error {
 	n := cmp.Or(c.Nodes, 3)
 	if slices.Contains(fault.ZooKeeperFaultNames(), f.Name) {
@@ -49,8 +49,8 @@ func (c Config) CheckFault(f fault.Fault) error {
 // leaderWait limits how long a fault that targets the leader waits for an election.
 const leaderWait = 5 * time.Second
 
-// Inject injects f immediately, ignoring f.At. It returns the name of the affected process, or ""
-// if the fault has no single target.
+// Inject injects a fault immediately, ignoring its planned time. It returns the name of the
+// affected process, or "" if the fault has no single target.
 func (c *Cluster) Inject(ctx context.Context, f fault.Fault) (node string, err error) {
 	if slices.Contains(fault.ZooKeeperFaultNames(), f.Name) {
 		return c.injectZooKeeper(ctx, f)
@@ -62,8 +62,8 @@ func (c *Cluster) Inject(ctx context.Context, f fault.Fault) (node string, err e
 	return node, c.Do(ctx, verb, node)
 }
 
-// ResolveNode returns the node that LeaderNode or FollowerNode currently denotes.
-// It returns any other name unchanged.
+// ResolveNode converts the placeholders "leader" and "follower" to a node ID. It returns any other
+// name unchanged.
 func (c *Cluster) ResolveNode(ctx context.Context, node string) (string, error) {
 	switch node {
 	case fault.LeaderNode:
@@ -78,7 +78,7 @@ func (c *Cluster) waitLeader(ctx context.Context) (string, error) {
 	return pollForLeader(ctx, c.Leader)
 }
 
-// pollForLeader calls leader until it succeeds or leaderWait has elapsed.
+// pollForLeader retries a leader lookup until it succeeds or leaderWait has elapsed.
 func pollForLeader[T any](ctx context.Context, leader func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
@@ -114,8 +114,8 @@ func (c *Cluster) Leader(ctx context.Context) (string, error) {
 	return h.Leader, nil
 }
 
-// transferLeadership asks the leader to transfer leadership to the given node. If that is empty or
-// the leader itself, the leader chooses.
+// transferLeadership asks the leader to transfer leadership to the given node. If no other node is
+// given, the leader chooses its successor.
 func transferLeadership(ctx context.Context, c *Cluster, v fault.Verb, to string) error {
 	leader, err := c.waitLeader(ctx)
 	if err != nil {

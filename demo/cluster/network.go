@@ -17,8 +17,7 @@ var ErrNoClientProxy = errors.New("client network faults are unavailable because
 // faults require.
 func (c *Cluster) ProxiesClients() bool { return c.cfg.ClientProxies && !c.cfg.Direct }
 
-// onLinks returns an action that calls do on each proxy that selectProxies returns for
-// the target node.
+// onLinks returns an action that applies a function to the selected proxies of the target node.
 func onLinks(selectProxies func(*Cluster, *member) ([]*supervisor.Proxy, error), do func(*supervisor.Proxy)) action {
 	return onMember(func(_ context.Context, c *Cluster, v fault.Verb, m *member) error {
 		links, err := selectProxies(c, m)
@@ -60,8 +59,8 @@ func clientProxies(_ *Cluster, m *member) ([]*supervisor.Proxy, error) {
 	return []*supervisor.Proxy{m.clients}, nil
 }
 
-// ClientAddresses returns the STOMP addresses for the load. They belong to the client proxies if
-// those are enabled.
+// ClientAddresses returns the STOMP addresses to which the load generator connects. If client
+// proxies are enabled, these are the addresses of the proxies.
 func (c *Cluster) ClientAddresses() []string {
 	return c.mapMembers(func(m *member) string {
 		if m.clients != nil {
@@ -71,8 +70,8 @@ func (c *Cluster) ClientAddresses() []string {
 	})
 }
 
-// isolate returns an action that partitions a node from its peers and from ZooKeeper. The first
-// mode applies to outgoing connections and the second to incoming ones.
+// isolate returns an action that partitions a node from its peers and from ZooKeeper. The arguments
+// are the partition modes for outgoing and incoming connections.
 func isolate(dials, dialled supervisor.CutMode) action {
 	return onMember(func(_ context.Context, c *Cluster, v fault.Verb, m *member) error {
 		if c.cfg.Direct {

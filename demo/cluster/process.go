@@ -22,7 +22,7 @@ const (
 type Process struct {
 	supervisor.Status
 	Kind string
-	Cut  bool   // partitioned from its peers and from ZooKeeper
+	Cut  bool   // the node is partitioned from its peers and from ZooKeeper
 	Mode string // mode of a real ZooKeeper server, such as "leader"; otherwise empty
 }
 
@@ -79,8 +79,8 @@ func (c *Cluster) Logs(name string, after uint64) (lines []adminapi.LogLine, dro
 	return lines, dropped, nil
 }
 
-// onProcess returns an action that calls do on the target process. If the verb affects
-// availability, the process must be alive.
+// onProcess returns an action that applies a function to the target process. An action that can
+// cause a failover fails if the process is already down.
 func onProcess(do func(*supervisor.Process) error) action {
 	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		p, err := c.findProcess(name)
@@ -158,7 +158,7 @@ func (c *Cluster) forEachMember(do func(*member) error) error {
 	return forEachParallel(c.members, do)
 }
 
-// forEachParallel calls do concurrently for all given members and joins the errors.
+// forEachParallel calls a function concurrently for each node and joins the errors.
 func forEachParallel(members []*member, do func(*member) error) error {
 	errs := make([]error, len(members))
 	var all sync.WaitGroup

@@ -43,8 +43,8 @@ func (c *Cluster) runStatus(m *member) {
 	}
 }
 
-// addMissingMembers asks a leader to add the launched nodes that are not members. That is
-// needed if the data directory holds a restored backup or a smaller cluster.
+// addMissingMembers asks the leader to add the nodes that are running but are not cluster members.
+// Such nodes exist if the data directory holds a restored backup or a smaller cluster.
 func (c *Cluster) addMissingMembers(leader *member, s adminapi.Status) {
 	if s.State != adminapi.StateServing || s.SizeMismatch == nil || !s.SizeMismatch.Degraded {
 		return
@@ -54,7 +54,7 @@ func (c *Cluster) addMissingMembers(leader *member, s adminapi.Status) {
 	})
 	ctx, cancel := context.WithTimeout(c.ctx, statusTimeout)
 	defer cancel()
-	_, _ = leader.api.ChangeMembers(ctx, missing, nil) // the next status poll retries
+	_, _ = leader.api.ChangeMembers(ctx, missing, nil) // after an error, the next status poll tries again
 }
 
 // pollStatus requests the status of a node and caches the result.
@@ -134,8 +134,8 @@ func (c *Cluster) Statuses() []NodeStatus {
 	return out
 }
 
-// Events returns the merged events after the cursor after, in arrival order, and the cursor for the
-// next call. The first cursor is 0. Events from a node keep the sequence numbers of that node.
+// Events returns the events that follow the given cursor, in arrival order, and the cursor for the
+// next call. Pass 0 in the first call. Events from a node keep that node's sequence numbers.
 func (c *Cluster) Events(after uint64) (events []adminapi.Event, last uint64) {
 	return c.log.eventsAfter(after)
 }
@@ -171,7 +171,6 @@ func (c *Cluster) NodeNames() []string {
 	return c.mapMembers(func(m *member) string { return m.name })
 }
 
-// mapMembers returns the result of f for each node, in node order.
 func (c *Cluster) mapMembers(f func(*member) string) []string {
 	out := make([]string, len(c.members))
 	for i, m := range c.members {
@@ -189,9 +188,8 @@ func (c *Cluster) AdminAddresses() map[string]string {
 	return out
 }
 
-// WaitHealthy waits until the cluster is healthy and the failover tracker knows the leader, which
-// it needs to measure the next failover. It returns [ErrNotReady] if ctx is cancelled or a process
-// exits unexpectedly.
+// WaitHealthy waits until the cluster is healthy and the failover tracker has seen the leader. It
+// returns [ErrNotReady] if ctx is cancelled or a process exits unexpectedly.
 func (c *Cluster) WaitHealthy(ctx context.Context) error {
 	for {
 		h := c.Health(ctx)

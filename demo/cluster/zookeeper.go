@@ -76,7 +76,7 @@ func (z *zooKeeper) localServers() []zkServer {
 	return out
 }
 
-// startServers starts every server that is down, and then calls waitReady.
+// startServers starts every ZooKeeper server that is down, and waits until the servers are ready.
 func (z *zooKeeper) startServers(ctx context.Context) error {
 	for _, s := range z.localServers() {
 		if !s.proc.Status().State.Alive() {
@@ -88,8 +88,8 @@ func (z *zooKeeper) startServers(ctx context.Context) error {
 	return z.waitReady(ctx)
 }
 
-// waitReady waits until the live, unpaused servers accept clients. It returns immediately if they
-// are too few to form a quorum.
+// waitReady waits until the running ZooKeeper servers accept clients. It returns immediately if too
+// few servers are running to form a quorum.
 func (z *zooKeeper) waitReady(ctx context.Context) error {
 	up, all := 0, z.localServers()
 	for _, s := range all {
@@ -137,7 +137,8 @@ func (z *zooKeeper) close() error {
 	return errors.Join(errs...)
 }
 
-// checkZooKeeperFault returns an error if the configuration has no server that f could target.
+// checkZooKeeperFault returns an error if the fault targets a ZooKeeper server that the demo does
+// not control.
 func (c Config) checkZooKeeperFault(f fault.Fault) error {
 	switch {
 	case len(c.ZooKeeper) > 0:
@@ -174,7 +175,7 @@ func (c *Cluster) injectZooKeeper(ctx context.Context, f fault.Fault) (string, e
 	}
 	name := ZooKeeperName + f.Node
 	if f.Node == fault.LeaderNode {
-		s, err := pollForLeader(ctx, c.zk.ensemble.Leader) // the leader of the ensemble, not of the brokers
+		s, err := pollForLeader(ctx, c.zk.ensemble.Leader) // this is the ZooKeeper leader, not the broker leader
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", f.Name, err)
 		}
@@ -183,9 +184,10 @@ func (c *Cluster) injectZooKeeper(ctx context.Context, f fault.Fault) (string, e
 	return name, c.Do(ctx, verb, name)
 }
 
-// applyToAllZooKeepers applies a verb to every ZooKeeper server whose state allows it.
+// applyToAllZooKeepers applies an action to every ZooKeeper server, skipping servers that are in
+// the wrong state for it.
 func (c *Cluster) applyToAllZooKeepers(ctx context.Context, verb string) error {
-	if len(c.zk.localServers()) == 1 { // a single server gets the usual process events and errors
+	if len(c.zk.localServers()) == 1 { // treat a single server like any other process
 		return c.Do(ctx, verb, c.zk.localServers()[0].name)
 	}
 	c.recordFault(fault.Verb{Name: verb + "-zookeeper"}, "", verb+" every ZooKeeper server", "")
@@ -210,8 +212,8 @@ func (c *Cluster) applyToAllZooKeepers(ctx context.Context, verb string) error {
 	return errors.Join(errs...)
 }
 
-// ReachesZooKeeper reports whether no injected fault separates a node from any
-// ZooKeeper server. The node itself notices a silent partition only after a timeout.
+// ReachesZooKeeper reports whether the node's links to all ZooKeeper servers are free of injected
+// partitions. The node's own status shows a partition only after a timeout.
 func (c *Cluster) ReachesZooKeeper(name string) bool {
 	m, err := c.findMember(name)
 	if err != nil {

@@ -17,10 +17,9 @@ import (
 // Client sends requests to the control socket at Path.
 type Client struct{ Path string }
 
-// responseMax is the maximum size of a response body in bytes.
 const responseMax = 1 << 20
 
-// Do asks the demo to apply a verb, or only to forecast its effect if r.DryRun is set.
+// Do asks the demo to apply an action. If r.DryRun is set, the demo only predicts its effect.
 func (c Client) Do(ctx context.Context, r Request) (Response, error) {
 	var a Response
 	b, err := json.Marshal(r)
@@ -30,7 +29,7 @@ func (c Client) Do(ctx context.Context, r Request) (Response, error) {
 	return a, c.roundTrip(ctx, http.MethodPost, "/v1/do", bytes.NewReader(b), &a)
 }
 
-// State returns the health of the cluster and the possible targets.
+// State returns the health of the cluster and the processes that actions can target.
 func (c Client) State(ctx context.Context) (State, error) {
 	var s State
 	return s, c.roundTrip(ctx, http.MethodGet, "/v1/state", http.NoBody, &s)
@@ -66,7 +65,7 @@ func (c Client) roundTrip(ctx context.Context, method, path string, body io.Read
 	return nil
 }
 
-// decodeError converts an error response to an error that wraps the same sentinel as on the server.
+// decodeError converts an HTTP error response back to the sentinel error that the server returned.
 func decodeError(code int, body []byte) error {
 	var f errorResponse
 	if json.Unmarshal(body, &f) != nil || f.Error == "" {

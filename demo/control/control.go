@@ -16,9 +16,9 @@ import (
 )
 
 var (
-	// ErrInvalidRequest is returned for an unknown verb or an invalid target.
+	// ErrInvalidRequest is returned for an unknown action or an invalid target.
 	ErrInvalidRequest = errors.New("invalid request")
-	// ErrNotApplicable is returned if the current state of the cluster does not allow the verb.
+	// ErrNotApplicable is returned if the action is not possible in the current cluster state.
 	ErrNotApplicable = errors.New("cannot apply the action")
 	// ErrNoCluster is returned if no server listens on the socket.
 	ErrNoCluster = errors.New("no demo is running")
@@ -27,30 +27,30 @@ var (
 // Handler executes the requests of a [Server].
 type Handler interface {
 	// Do executes a request. It returns [ErrInvalidRequest] if the request is invalid, and
-	// [ErrNotApplicable] if the state of the cluster does not allow the verb.
+	// [ErrNotApplicable] if the action is not possible in the current cluster state.
 	Do(ctx context.Context, r Request) (Response, error)
 	// State returns the state of the cluster. The server fills in ZKLocation.
 	State() State
 }
 
-// Request asks the demo to apply a verb.
+// Request asks the demo to apply an action, such as kill or heal.
 type Request struct {
 	Verb   string `json:"verb"`
 	Target string `json:"target,omitempty"` // process name, "leader" or "follower"; empty for the whole cluster
 	DryRun bool   `json:"dry_run,omitempty"`
 }
 
-// Response holds the forecast and the result of a [Request].
+// Response holds the predicted effects and the result of a [Request].
 type Response struct {
 	Verb     string   `json:"verb"`
 	Target   string   `json:"target"`
-	Forecast []string `json:"forecast"` // expected effects; empty if the verb carries no risk
-	Done     bool     `json:"done"`     // the verb was applied; false after a dry run
+	Forecast []string `json:"forecast"` // predicted effects; empty for a harmless action
+	Done     bool     `json:"done"`     // the action was applied; false after a dry run
 	TookMS   int64    `json:"took_ms"`
-	Undo     string   `json:"undo,omitempty"` // name of the verb that undoes this one
+	Undo     string   `json:"undo,omitempty"` // name of the action that undoes the requested action
 }
 
-// State describes the health of a demo cluster and the targets that verbs accept.
+// State describes the health of a demo cluster and the processes that actions can target.
 type State struct {
 	Cluster string   `json:"cluster"`
 	Health  string   `json:"health"`

@@ -15,7 +15,6 @@ import (
 	"time"
 )
 
-// requestMax is the maximum size of a request body in bytes.
 const requestMax = 4 << 10
 
 // pathMax is the longest Unix socket path that all supported systems accept.
@@ -27,7 +26,7 @@ type Server struct {
 	location ZKLocation
 	path     string
 	http     http.Server
-	ctx      context.Context // Close cancels this context
+	ctx      context.Context // cancelled by Close
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 }

@@ -23,7 +23,7 @@ const (
 	metaFile = "META"
 )
 
-// ErrNoTarget means that the directory lacks the data that a fault would damage.
+// ErrNoTarget is returned if the data directory contains no file that the fault can corrupt.
 var ErrNoTarget = errors.New("no data to corrupt")
 
 // Func injects one fault into the data directory dir. It takes all random choices
@@ -39,9 +39,8 @@ type Damage struct {
 	present func() bool
 }
 
-// Present reports whether the flipped bit is still in its file, or FLUSHED is
-// still missing. It is false for all other faults: a node that has caught up with
-// its leader has repaired them.
+// Present reports whether a flipped bit or a missing FLUSHED file is still unrepaired. It returns
+// false for other faults, which a node repairs by catching up with the leader.
 func (d Damage) Present() bool { return d.present != nil && d.present() }
 
 // byteRange is the range [from, to) of a file.
@@ -49,12 +48,12 @@ type byteRange struct{ from, to int64 }
 
 func (s byteRange) randomOffset(rng *rand.Rand) int64 { return s.from + rng.Int64N(s.to-s.from) }
 
-// contextBytes is the number of bytes on each side of a flipped bit that Present
-// compares. A single byte could match by chance after the file is rewritten.
+// contextBytes is the number of bytes on each side of a flipped bit that are compared to detect a
+// repair. A single byte could match by chance after the file is rewritten.
 const contextBytes = 32
 
-// flipBit inverts one bit at offset, in place. The bytes in stable, which contains
-// offset, must not be rewritten by a healthy node.
+// flipBit inverts one bit of a file in place. The given byte range must contain the bit, and must
+// be one that a healthy node never rewrites.
 func flipBit(path string, stable byteRange, offset int64, bit int) (Damage, error) {
 	window := byteRange{max(stable.from, offset-contextBytes), min(stable.to, offset+contextBytes)}
 	damaged, err := readRange(path, window)
@@ -90,8 +89,8 @@ func readRange(path string, s byteRange) ([]byte, error) {
 	return b, nil
 }
 
-// FlipMeta flips one bit in META. It never changes only the case of a letter,
-// because JSON keys are matched case-insensitively.
+// FlipMeta flips one bit in the META file. It avoids flips that only change the case of a letter,
+// because the JSON decoder would ignore them.
 func FlipMeta(dir string, rng *rand.Rand) (Damage, error) {
 	const caseBit = 5
 	path := filepath.Join(dir, metaFile)
@@ -121,7 +120,7 @@ func RemoveFlushed(dir string, _ *rand.Rand) (Damage, error) {
 	}}, os.Remove(path)
 }
 
-// File and directory names that operating systems, editors and operators leave behind.
+// Typical names of stray files and directories that editors, operators and the OS create.
 var (
 	strayFiles = []string{".DS_Store", "Thumbs.db", ".nfs000000000001", "notes.txt", "gc.log", "0000000000000000.log.bak", "START~"}
 	strayDirs  = []string{"lost+found", ".snapshot", "backup.tmp", "old.log"}

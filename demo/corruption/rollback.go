@@ -10,7 +10,6 @@ import (
 	"slices"
 )
 
-// copyAttempts limits the number of times that CopyDir tries to make a consistent copy.
 const copyAttempts = 5
 
 // CopyPath returns where CopyDir stores the copy of dir.
@@ -67,8 +66,8 @@ func listVersions(dir string) (versions []string, err error) {
 	return versions, err
 }
 
-// RollBackDir replaces a data directory with the copy that CopyDir made. The copy
-// is consumed. The node must be down.
+// RollBackDir replaces a data directory by renaming the copy that CopyDir made. The node must be
+// down.
 func RollBackDir(dir string, _ *rand.Rand) (Damage, error) {
 	if _, err := os.Stat(CopyPath(dir)); err != nil {
 		return Damage{}, fmt.Errorf("%w: there is no copy of the data directory; run copy-dir first", ErrNoTarget)

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// checksummedHeader is the length of the checksummed part of a segment header.
-	// The flush marks follow it. They are redundant, so damage to one has no effect.
+	// checksummedHeader is the length of the checksummed part of a segment header, in bytes. The
+	// rest of the header is redundant, so corrupting it has no effect.
 	checksummedHeader = 3072
 	// tailBatches is the number of batches that count as the tail of the log.
 	tailBatches = 32
@@ -27,8 +27,8 @@ type segment struct {
 	base record.Position
 }
 
-// listSegments returns the segments of a data directory, oldest first. It returns
-// ErrNoTarget if there are fewer than atLeast.
+// listSegments returns the segments of a data directory, oldest first. It returns ErrNoTarget if
+// there are fewer segments than the given minimum.
 func listSegments(dir string, atLeast int) ([]segment, error) {
 	entries, err := os.ReadDir(filepath.Join(dir, logDir))
 	if err != nil {
@@ -46,8 +46,8 @@ func listSegments(dir string, atLeast int) ([]segment, error) {
 	return segments, nil
 }
 
-// readBatches returns the file ranges of the valid batches at the start of s. It stops at
-// preallocated space, at the old content of a recycled file, and at a torn write.
+// readBatches returns the byte ranges of the valid batches in the segment. It stops at the first
+// invalid data, such as preallocated space, recycled content or a torn write.
 func (s segment) readBatches() ([]byteRange, error) {
 	f, err := os.Open(s.path)
 	if err != nil {
@@ -69,13 +69,13 @@ func (s segment) readBatches() ([]byteRange, error) {
 	}
 }
 
-// pickTail returns one of the last tailBatches batches. Later ones are more likely.
+// pickTail returns a random batch near the end of the log, preferring the newest batches.
 func pickTail(batches []byteRange, rng *rand.Rand) byteRange {
 	return batches[len(batches)-1-rng.IntN(1+rng.IntN(min(len(batches), tailBatches)))]
 }
 
-// flipBatch flips one bit in the first of segments that has a batch. The function
-// pick selects the batch. One flip in four is placed in the batch header.
+// flipBatch flips one bit in the first non-empty segment, in the batch that the callback selects.
+// The bit is in the batch header in about a quarter of the calls.
 func flipBatch(segments []segment, rng *rand.Rand, pick func([]byteRange, *rand.Rand) byteRange) (Damage, error) {
 	for _, s := range segments {
 		batches, err := s.readBatches()
@@ -116,8 +116,8 @@ func FlipTail(dir string, rng *rand.Rand) (Damage, error) {
 	return flipBatch(segments, rng, pickTail)
 }
 
-// FlipHeader flips one bit in the header of a random segment. Half of the flips
-// are placed in the fixed fields, because most of a header is padding.
+// FlipHeader flips one bit in the header of a random segment. In half of the calls it targets the
+// fixed fields, because most of a header is padding.
 func FlipHeader(dir string, rng *rand.Rand) (Damage, error) {
 	const fixedFields = 32
 	segments, err := listSegments(dir, 1)
@@ -159,8 +159,8 @@ func removeSegment(dir string, atLeast int, pick func(n int) int) (Damage, error
 	return Damage{Text: fmt.Sprintf("removed %s, segment %d of %d", filepath.Base(path), i+1, len(segments))}, os.Remove(path)
 }
 
-// TruncateSegment shortens the newest segment. It cuts at a batch boundary, which
-// leaves a valid but shorter log, inside a batch, or inside the segment header.
+// TruncateSegment truncates the newest segment at a random offset. The offset is at a batch
+// boundary, inside a batch, or inside the segment header.
 func TruncateSegment(dir string, rng *rand.Rand) (Damage, error) {
 	segments, err := listSegments(dir, 1)
 	if err != nil {

@@ -22,7 +22,7 @@ type Faults struct {
 	Full        bool   `json:"full,omitempty"`          // writes fail with vfs.ErrFull
 	Hangs       bool   `json:"hangs,omitempty"`         // writes and syncs block
 	SyncDelayMS int64  `json:"sync_delay_ms,omitempty"` // additional duration of every sync, in milliseconds
-	PowerLoss   string `json:"power_loss,omitempty"`    // a new non-empty value triggers a power loss
+	PowerLoss   string `json:"power_loss,omitempty"`    // changing this to a different non-empty value triggers a power loss
 }
 
 // FS wraps the file system of the operating system and injects the [Faults] that the control file
@@ -30,14 +30,14 @@ type Faults struct {
 type FS struct {
 	*PowerLossFS
 	full      atomic.Bool
-	freed     atomic.Int64 // bytes freed, and not yet rewritten, since the disk became full
+	freed     atomic.Int64 // bytes that may still be written to the full disk, because files were removed
 	hangs     atomic.Bool
 	delay     atomic.Int64
 	powerLoss string // value of Faults.PowerLoss at startup
 }
 
-// pollInterval is the interval between reads of the control file. It also bounds the time between
-// the power losses of several nodes in a blackout.
+// pollInterval is the interval between reads of the control file. In a simulated power loss of all
+// nodes, the nodes therefore fail up to this far apart.
 const pollInterval = 20 * time.Millisecond
 
 // Start returns a file system that polls the control file until ctx is cancelled. A simulated power
@@ -66,7 +66,7 @@ func (d *FS) losePower(logger *slog.Logger) {
 	if err := d.PowerOff(); err != nil {
 		logger.Error("cannot discard all unsynced writes", "error", err)
 	}
-	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL) // a process may always signal itself
+	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL) // cannot fail, because a process may always signal itself
 }
 
 // reloadFaults reads the control file and activates its faults. A missing or invalid file selects
@@ -100,9 +100,9 @@ func (d *FS) injectFaults(op vfs.Op) error {
 	return nil
 }
 
-// chargeFullDisk allows writes to a full disk only up to the space that the node has freed, such as
-// its reserve file. Overwrites need space too. A real disk would fail only at the next segment,
-// which takes too long for a demonstration.
+// chargeFullDisk simulates a full disk. A write fails unless the node has freed enough space by
+// removing files. Unlike on a real disk, overwrites also fail, so the fault takes effect
+// immediately.
 func (d *FS) chargeFullDisk(op vfs.Op) error {
 	switch op.Kind {
 	case vfs.OpRemove:

@@ -22,9 +22,9 @@ const pageSize = 4096
 // PowerLossFS keeps the previous contents of each overwritten page in memory until the next Sync.
 // Name changes and truncations are durable immediately, which the contract of vfs.FS permits.
 type PowerLossFS struct {
-	*vfs.Hook // acquires gate for the methods that are not overridden
-	// Every operation holds gate for reading, except while it waits for a sync. PowerOff locks it
-	// for writing and never unlocks it.
+	*vfs.Hook // makes the methods that are not overridden block after a power loss
+	// gate blocks all file operations after a power loss. Operations hold its read lock, except
+	// during a sync. PowerOff takes its write lock and never releases it.
 	gate sync.RWMutex
 	mu   struct {
 		sync.Mutex
@@ -40,8 +40,8 @@ type fileState struct {
 	size       int64
 	synced     int64            // file size as of the last completed Sync
 	savedPages map[int64][]byte // previous contents of the pages written since the last Sync began
-	// While a Sync is in progress, these fields hold the previous contents of the pages that it
-	// covers, and the file size that it makes durable.
+	// These fields describe the Sync in progress: the previous contents of the pages being synced,
+	// and the file size when the Sync began.
 	syncingPages map[int64][]byte
 	syncingSize  int64
 	inSync       bool
@@ -62,9 +62,9 @@ func NewPowerLossFS(fsys vfs.FS) *PowerLossFS {
 // PowerOff reverts all unsynced writes, including those of a Sync that has not returned. All
 // pending and later operations block forever, so the caller must exit the process.
 func (l *PowerLossFS) PowerOff() error {
-	l.gate.Lock() // the gate stays locked, so all later operations block
+	l.gate.Lock() // never unlocked, so that all later operations block
 	var errs []error
-	for name, v := range l.mu.files { // the gate excludes all other access
+	for name, v := range l.mu.files { // no other lock is needed while the write lock is held
 		if err := l.revertFile(name, v); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, fmt.Errorf("discard unsynced writes in %s: %w", name, err))
 		}
@@ -73,7 +73,7 @@ func (l *PowerLossFS) PowerOff() error {
 }
 
 func (l *PowerLossFS) revertFile(name string, v *fileState) error {
-	maps.Copy(v.savedPages, v.syncingPages) // the contents from before the pending Sync are the durable ones
+	maps.Copy(v.savedPages, v.syncingPages) // the pending Sync did not complete, so revert its pages too
 	if len(v.savedPages) == 0 && v.size == v.synced {
 		return nil
 	}
@@ -254,7 +254,7 @@ func (v *fileState) truncateSynced(size int64) {
 	}
 }
 
-// Sync makes all writes durable that completed before the call.
+// Sync makes all previously completed writes durable.
 func (f *powerLossFile) Sync() error {
 	v := f.v
 	v.syncing.Lock()
@@ -266,7 +266,7 @@ func (f *powerLossFile) Sync() error {
 	v.mu.Unlock()
 	f.l.gate.RUnlock()
 
-	err := f.f.Sync() // sync without holding the gate, so that a slow sync cannot delay PowerOff
+	err := f.f.Sync() // sync without holding the lock, so that a slow sync cannot delay PowerOff
 
 	f.l.gate.RLock()
 	defer f.l.gate.RUnlock()

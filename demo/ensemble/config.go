@@ -52,7 +52,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate applies the defaults and returns [ErrConfig] for the first invalid field.
+// Validate returns an error that wraps [ErrConfig] if the configuration is invalid.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	switch {
@@ -68,13 +68,13 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// portStep is the distance between the ports of consecutive servers. Demo nodes use the same step.
+// portStep is the difference between the port numbers of consecutive ZooKeeper servers.
 const portStep = 10
 
 // Ports lists the ports of one ZooKeeper server.
 type Ports struct {
-	Client   int // serves clients and four-letter commands
-	Peer     int // accepts followers while this server leads
+	Client   int // port for clients and four-letter commands
+	Peer     int // port on which the ZooKeeper leader accepts its followers
 	Election int
 }
 
@@ -106,8 +106,8 @@ func PortsOf(base, servers int) []Port {
 	return out
 }
 
-// checkPorts returns an error that names the first port in use. Without this check, ZooKeeper would
-// exit or, if its peer port is taken, never form a quorum.
+// checkPorts returns an error if a required port is in use. Without this check, ZooKeeper would
+// exit or silently fail to form a quorum.
 func (c Config) checkPorts() error {
 	if p, err := FirstTaken(PortsOf(c.BasePort, c.Servers)); p != nil {
 		return fmt.Errorf("%w: %d (%s); stop the process that listens on it or choose another base port: %w", ErrPortTaken, p.Number, p.Use, err)
@@ -147,14 +147,14 @@ func serverName(number int) string { return "zookeeper" + strconv.Itoa(number) }
 
 func loopbackAddr(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// Server timing. The limits count ticks: a server has 20 s to load its data and join the quorum,
-// and a silent peer is dropped after 2 s.
+// ZooKeeper timing. The init limit gives a server 20 s to load its data and join the quorum. The
+// sync limit disconnects an unresponsive peer after 2 s. Both are measured in ticks.
 const (
 	tick              = 200 * time.Millisecond
 	initLimit         = 100
 	syncLimit         = 10
 	minSessionTimeout = 200 * time.Millisecond
-	maxSessionTimeout = 60 * time.Second // ZooKeeper's default of 20 ticks would be only 4 s
+	maxSessionTimeout = 60 * time.Second // ZooKeeper's default maximum of 20 ticks would be only 4 s
 )
 
 // zooCfg returns the contents of zoo.cfg for one server.

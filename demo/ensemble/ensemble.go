@@ -37,12 +37,12 @@ type Server struct {
 
 	mu         sync.Mutex
 	mode       fourletter.Mode
-	generation int           // generation of the process that reported mode
+	generation int           // process generation at the time of the latest probe
 	wake       chan struct{} // signals a state change of the process
 }
 
-// Mode returns the mode from the latest probe, which is at most 500 ms old. It returns
-// [fourletter.ModeUnknown] while the process is down or paused.
+// Mode returns the role of the server, such as leader or follower, as of at most 500 ms ago. It
+// returns [fourletter.ModeUnknown] while the process is down or paused.
 func (s *Server) Mode() fourletter.Mode {
 	st := s.Process.Status()
 	s.mu.Lock()
@@ -57,7 +57,7 @@ func (s *Server) Mode() fourletter.Mode {
 type Ensemble struct {
 	cfg     Config
 	servers []*Server
-	ctx     context.Context // Close cancels this context
+	ctx     context.Context // cancelled by Close
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 }
@@ -157,9 +157,9 @@ func (e *Ensemble) Start() error {
 	return errors.Join(errs...)
 }
 
-// Await waits until every live, unpaused server accepts clients. It returns [ErrNotServing] if that
-// has not happened when ctx is cancelled, or if a server exits unexpectedly. In the second case,
-// the error includes the last log lines of that server.
+// Await waits until every running server accepts clients, ignoring paused servers. It returns
+// [ErrNotServing] if ctx is cancelled first or a server exits unexpectedly. After an exit, the
+// error includes the last log lines of the server.
 func (e *Ensemble) Await(ctx context.Context) error {
 	for {
 		waiting, up := "", 0
@@ -203,7 +203,7 @@ func (e *Ensemble) Close() error {
 	return err
 }
 
-// forEachFollowersFirst calls do concurrently for all followers, and then for the remaining
+// forEachFollowersFirst calls a function concurrently for all followers, and then for the remaining
 // servers.
 func (e *Ensemble) forEachFollowersFirst(do func(*supervisor.Process) error) error {
 	var followers, rest []*supervisor.Process
@@ -228,7 +228,7 @@ func (e *Ensemble) forEachFollowersFirst(do func(*supervisor.Process) error) err
 // runProbe polls the mode of a server and marks its process ready when it accepts clients.
 func (e *Ensemble) runProbe(s *Server) {
 	for e.ctx.Err() == nil {
-		mode, every := fourletter.ModeUnknown, time.Duration(0) // an interval of 0 waits for a state change
+		mode, every := fourletter.ModeUnknown, time.Duration(0) // an interval of 0 suspends probing until the process state changes
 		st := s.Process.Status()
 		switch st.State {
 		case supervisor.StateStarting:
@@ -237,7 +237,7 @@ func (e *Ensemble) runProbe(s *Server) {
 			mode, every = fourletter.QueryMode(e.ctx, s.Address), probeRunning
 		}
 		if mode.Serves() {
-			s.Process.Ready() // must happen before the mode is published
+			s.Process.Ready() // mark the process as ready before callers can see its mode
 		}
 		s.mu.Lock()
 		s.mode, s.generation = mode, st.Generation

@@ -17,7 +17,7 @@ var ErrNotInstalled = errors.New("cannot start Apache ZooKeeper")
 // Installation locates the Java runtime and the ZooKeeper jars.
 type Installation struct {
 	Java      string   // path of the java executable
-	ClassPath []string // zookeeper.jar and an SLF4J binding, which its manifest omits
+	ClassPath []string // paths of zookeeper.jar and of an SLF4J logging backend
 }
 
 const (

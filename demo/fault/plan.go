@@ -14,12 +14,12 @@ var ErrInvalid = errors.New("invalid fault")
 
 // Fault is one step of a fault plan. At is relative to the start of the load.
 type Fault struct {
-	Name string // a name from FaultNames or NodeFaultNames
+	Name string // fault name; see FaultNames and NodeFaultNames
 	Node string // node ID, LeaderNode, FollowerNode or a ZooKeeper server number; may be empty
 	At   time.Duration
 }
 
-// Symbolic targets, as in pause:leader. They are resolved when the fault is injected.
+// These placeholders select a node by its role at injection time, as in pause:leader.
 const (
 	LeaderNode   = "leader"
 	FollowerNode = "follower"
@@ -67,7 +67,8 @@ func ZooKeeperFaultNames() []string {
 // nodes.
 func NeedsClientProxy(name string) bool { return strings.HasSuffix(name, "-clients") }
 
-// Expand returns the verb and the target of f. It resolves shorthands such as kill-leader.
+// Expand returns the action and the target of the fault. For example, the shorthand kill-leader
+// expands to kill and leader.
 func (f Fault) Expand() (verb, node string) {
 	for _, s := range shorthands {
 		if s.name == f.Name && f.Node == "" {
@@ -95,7 +96,6 @@ func FormatPlan(plan []Fault) string {
 	return strings.Join(list, ",")
 }
 
-// faultsMax is the maximum number of faults in a plan.
 const faultsMax = 1000
 
 // ParsePlan parses a comma-separated list of NAME[:TARGET]@TIME, such as

@@ -13,69 +13,66 @@ import (
 // ErrNoLeader is returned by operations that need a leader while the cluster has none.
 var ErrNoLeader = errors.New("the cluster has no leader")
 
-// Verb describes a fault or a recovery action. The console, baton chaos, fault plans and lessons
-// all take their names, keys, help texts and forecasts from these descriptions.
+// Verb describes an action that injects or undoes a fault, such as kill or heal. The console, baton
+// chaos, fault plans and lessons share these descriptions.
 type Verb struct {
 	Name    string // name in the console menu, baton chaos, fault plans and lessons
-	Key     string // key in the console menu; if empty, the verb is only for plans and lessons
+	Key     string // keyboard shortcut in the console; if empty, the menu omits the action
 	Help    string
-	Note    string // additional text for the forecast
+	Note    string // explanation that the console shows with the predicted effect
 	Confirm bool   // the console shows a forecast and asks for confirmation
-	Undo    string // name of the verb that undoes this one; may be empty
+	Undo    string // name of the action that undoes this action; may be empty
 
 	Scope          Scope
 	Needs          Precondition
 	Effect         Effect
-	TargetOptional bool // without a target, the verb affects all nodes or chooses one
+	TargetOptional bool // the target may be omitted; the action then selects all nodes or one node itself
 	LosesUnsynced  bool // the target loses its unsynced writes
 	LosesSynced    bool // the target may lose synced data
 
-	Remote Remote // implementation for clusters that this process did not launch
+	Remote Remote // admin API implementation, for clusters that the demo did not start
 }
 
-// Scope is the kind of target that a verb accepts.
+// Scope is the kind of target to which a [Verb] applies.
 type Scope uint8
 
-// Scopes of a verb.
 const (
-	ScopeProcess Scope = iota // one node or one ZooKeeper server
+	ScopeProcess Scope = iota // the target is one node or one ZooKeeper server
 	ScopeNode                 // the target is one node
-	ScopeCluster              // the whole cluster, without a target
+	ScopeCluster              // the action applies to the whole cluster and takes no target
 )
 
-// Precondition is the state that the target of a verb must be in.
+// Precondition is the state that a process must be in before a [Verb] can be applied to it.
 type Precondition uint8
 
-// Preconditions of a verb.
 const (
 	NeedsProcess Precondition = iota // the process is running or paused
 	NeedsRunning                     // the process is running and not paused
 	NeedsPaused
 	NeedsDown
-	NeedsInSync // an in-sync follower, or a leader that has one
+	NeedsInSync // the target is an in-sync follower, or a leader with an in-sync follower
 	NeedsNothing
 )
 
-// Effect describes how a verb affects the availability of its target.
+// Effect describes how a [Verb] affects the availability of its target.
 type Effect uint8
 
-// Effects of a verb.
 const (
 	EffectNone         Effect = iota // no failover is expected
 	EffectCrash                      // the sockets close, so peers detect the failure immediately
 	EffectUnresponsive               // peers detect the failure only after a timeout
 	EffectShutdown                   // clean shutdown; a leader transfers leadership first
-	EffectTransfer                   // leadership moves, and the target keeps running
+	EffectTransfer                   // another node becomes the leader, and the target keeps running
 )
 
-// TakesDown reports whether the target is unavailable afterwards.
+// TakesDown reports whether the effect makes the target process unavailable.
 func (e Effect) TakesDown() bool { return e != EffectNone && e != EffectTransfer }
 
-// Remote applies a verb through the admin API. It is zero if the verb requires control of the
-// process.
+// Remote implements a [Verb] through the admin API. Actions that need direct control of the
+// process, such as kill, have a zero Remote.
 type Remote struct {
 	Command []string // equivalent command line, with TARGET as a placeholder
-	// Do sends the request. at returns the admin client for a node ID.
+	// Do sends the admin API request. Its function argument returns the client for a node ID.
 	Do func(ctx context.Context, at func(node string) *adminapi.Client, leader, target string) error
 }
 
@@ -90,7 +87,7 @@ const (
 // while the queue is full.
 var SmallPolicy = fmt.Sprintf("destinations:\n  - match: /queue/%s\n    limits: {messages: %d, wait: 24h}\n", SmallQueue, SmallQueueMax)
 
-// Magnitudes of the network, disk and consumer slowdowns.
+// Settings of the faults that slow down the network, the disk or the consumers.
 const (
 	DelayAmount    = 200 * time.Millisecond
 	ThrottleAmount = 64 << 10 // bytes per second in each direction
@@ -98,7 +95,7 @@ const (
 	ConsumerDelay  = 50 * time.Millisecond
 )
 
-// Verbs returns all verbs in menu order.
+// Verbs returns all actions in the order of the console menu.
 func Verbs() []Verb {
 	return append([]Verb{
 		{Name: "kill", Key: "k", Help: "SIGKILL: crash; connections close at once", Confirm: true, Undo: "start",
@@ -166,8 +163,8 @@ func Verbs() []Verb {
 	}, StorageVerbs()...)
 }
 
-// StorageVerbs returns the verbs that change the files of a node. They have no key, because the
-// console cannot forecast their effect.
+// StorageVerbs returns the actions that corrupt or copy the files of a node. The console menu omits
+// them, because the console cannot predict their effect.
 func StorageVerbs() []Verb {
 	verb := func(name string, needs Precondition, help string) Verb {
 		return Verb{Name: name, Help: help, Scope: ScopeNode, Needs: needs, LosesSynced: true}
@@ -188,7 +185,7 @@ func StorageVerbs() []Verb {
 	}
 }
 
-// FindVerb returns the verb with the given name, and reports whether it exists.
+// FindVerb returns the action with the given name and reports whether it exists.
 func FindVerb(name string) (Verb, bool) {
 	all := Verbs()
 	if i := slices.IndexFunc(all, func(v Verb) bool { return v.Name == name }); i >= 0 {

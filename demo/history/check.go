@@ -59,7 +59,7 @@ type Counts struct {
 	Expired      int `json:"expired"`
 }
 
-// Add adds o to c.
+// Add adds the given counts to the receiver.
 func (c *Counts) Add(o Counts) {
 	c.Messages += o.Messages
 	c.Confirmed += o.Confirmed
@@ -76,16 +76,16 @@ func (c *Counts) Add(o Counts) {
 // copyKey identifies one stored copy of a message.
 type copyKey struct{ place, id string }
 
-// evidence lists the effects of an in-doubt operation that were and were not observed.
+// evidence records which effects of an in-doubt operation were observed and which were missing.
 type evidence struct{ happened, not []string }
 
 type checker struct {
 	h            *History
 	counts       Counts
 	violations   []Violation
-	doubts       map[*Message]*evidence     // in-doubt sends outside of transactions
+	doubts       map[*Message]*evidence     // observed effects of each in-doubt send outside a transaction
 	commits      map[*Transaction]*evidence // observed effects of each in-doubt commit
-	firstMessage map[*Transaction]*Message  // message whose timeline is reported for the transaction
+	firstMessage map[*Transaction]*Message  // first message of each transaction, used in violation reports
 	transactions map[*Transaction]bool
 }
 
@@ -123,7 +123,8 @@ func (ch *checker) checkAtomicity(m *Message, what string, e *evidence) {
 	}
 }
 
-// outcome returns the combined outcome of all send attempts, or that of the enclosing transaction.
+// outcome returns the combined outcome of all attempts to send the message. For a transactional
+// send, it returns the outcome of the transaction.
 func (m *Message) outcome() Outcome {
 	if m.Transaction != nil {
 		return m.Transaction.Outcome
@@ -154,7 +155,7 @@ func (ch *checker) checkMessage(m *Message) {
 			ch.addViolation(Corrupted, m, "delivered from %s with a modified body", d.Place)
 		}
 	}
-	firsts := map[string][]time.Duration{} // time of the first delivery of each copy, by place
+	firsts := map[string][]time.Duration{} // time of the first delivery of each copy, by queue or subscription
 	for k, chain := range copies {
 		slices.SortFunc(chain, func(a, b *Delivery) int { return cmp.Compare(a.At, b.At) })
 		firsts[k.place] = append(firsts[k.place], chain[0].At)
@@ -200,8 +201,8 @@ func (ch *checker) countMessage(m *Message, outcome Outcome) {
 	}
 }
 
-// place is a queue or subscription that may receive a message. If required is set, it must receive
-// the message once that is stored.
+// place is a queue or subscription that may receive a message. Its required field is true if
+// delivery of the stored message is mandatory.
 type place struct {
 	name     string
 	required bool
@@ -243,8 +244,8 @@ func (m *Message) storeInterval() (first, last time.Duration) {
 	return first, last
 }
 
-// checkArrivals checks the number of copies that arrived in a place, and the times of scheduled
-// copies.
+// checkArrivals checks how many copies of a message a queue or subscription delivered. It also
+// checks that no scheduled copy arrived early.
 func (ch *checker) checkArrivals(m *Message, outcome Outcome, p place, firsts []time.Duration) {
 	n := len(firsts)
 	slices.Sort(firsts)
@@ -267,7 +268,7 @@ func (ch *checker) checkArrivals(m *Message, outcome Outcome, p place, firsts []
 	wait := cmp.Or(m.Delay, m.Period)
 	first, _ := m.storeInterval()
 	if m.Transaction != nil {
-		first = m.Sends[0].Began // the delay starts at the SEND, not at the COMMIT
+		first = m.Sends[0].Began // the scheduling delay starts at the SEND, not at the COMMIT
 	}
 	for i, came := range firsts {
 		if due := first + wait + time.Duration(i)*m.Period; came < due-clockSlack {
@@ -302,7 +303,7 @@ func (ch *checker) commitEvidence(t *Transaction, m *Message) *evidence {
 	return ch.commits[t]
 }
 
-// effectiveOutcome returns the outcome of the settlement, or that of its enclosing transaction.
+// effectiveOutcome returns the outcome of the ACK or NACK, or of its transaction if it has one.
 func (s *Settlement) effectiveOutcome() Outcome {
 	if s.Transaction != nil {
 		return s.Transaction.Outcome
@@ -310,8 +311,8 @@ func (s *Settlement) effectiveOutcome() Outcome {
 	return s.Outcome
 }
 
-// isStaleLeader reports whether a leader of a later epoch had accepted a client before the given
-// time.
+// isStaleLeader reports whether the leader that accepted the connection had been replaced by the
+// given time. The evidence is a client connection to a leader of a later epoch.
 func (ch *checker) isStaleLeader(connection int, when time.Duration) bool {
 	epoch := ch.epochOf(connection)
 	return epoch > 0 && slices.ContainsFunc(ch.h.Connections, func(c Connection) bool { return c.Epoch > epoch && c.Opened < when })
@@ -332,7 +333,7 @@ func (ch *checker) checkFencing(m *Message, o Operation) {
 	}
 }
 
-// checkDeliveries checks the deliveries of one copy of a message. chain must be sorted by time.
+// checkDeliveries checks the deliveries of one copy of a message, which must be sorted by time.
 func (ch *checker) checkDeliveries(m *Message, k copyKey, chain []*Delivery) {
 	for _, d := range chain {
 		for _, s := range d.Settled {
@@ -378,16 +379,17 @@ func (ch *checker) checkDeliveries(m *Message, k copyKey, chain []*Delivery) {
 	ch.checkDeadLetter(m, k.place, chain)
 }
 
-// mayLoseMessages reports whether a place may legitimately lose messages. This applies to removed
-// or non-durable subscriptions, and to auto-acknowledge consumers that lost a connection.
+// mayLoseMessages reports whether a queue or subscription is allowed to lose messages. Loss is
+// allowed for removed or non-durable subscriptions, and after an auto-acknowledge consumer has lost
+// its connection.
 func (ch *checker) mayLoseMessages(place string) bool {
 	return ch.h.Auto[place] && ch.h.Losses[place] > 0 || slices.ContainsFunc(ch.h.Subscriptions, func(s *Subscription) bool {
 		return s.Name == place && (s.Removed.Began > 0 || !s.Durable)
 	})
 }
 
-// checkDeadLetter checks that a copy was dead-lettered according to the redelivery limit or its
-// expiry time.
+// checkDeadLetter checks that a message was dead-lettered only after it exceeded the redelivery
+// limit or expired.
 func (ch *checker) checkDeadLetter(m *Message, place string, chain []*Delivery) {
 	at := slices.IndexFunc(chain, func(d *Delivery) bool { return d.Dead != nil })
 	nacks, confirmed := 0, 0
@@ -421,7 +423,7 @@ func (ch *checker) checkDeadLetter(m *Message, place string, chain []*Delivery) 
 	}
 }
 
-// checkOrder checks the delivery order in a place with one producer and one consumer.
+// checkOrder checks the delivery order of a queue that has one producer and one consumer.
 func (ch *checker) checkOrder(place string) {
 	latest, before := time.Duration(0), 0
 	for _, m := range slices.SortedFunc(slices.Values(ch.h.Messages), func(a, b *Message) int { return cmp.Compare(a.Number, b.Number) }) {
@@ -445,8 +447,8 @@ func (ch *checker) checkOrder(place string) {
 	}
 }
 
-// Missing returns the number of confirmed copies that have not been delivered yet. The drain is
-// incomplete until it is 0.
+// Missing returns the number of confirmed messages that have not been delivered yet. A message
+// counts once for each copy that the broker must deliver.
 func (h *History) Missing() int {
 	missing := 0
 	ch := checker{h: h}

@@ -33,7 +33,6 @@ import (
 // Outcome is the result of an operation as its client saw it. The zero value is InDoubt.
 type Outcome uint8
 
-// Outcomes of an operation.
 const (
 	InDoubt Outcome = iota
 	Done            // the broker confirmed the operation with a receipt
@@ -51,13 +50,14 @@ type Operation struct {
 	Connection int           `json:"connection"`
 }
 
-// Connection is a client connection that the leader of Epoch accepted.
+// Connection is a client connection. Epoch identifies the leader that accepted it.
 type Connection struct {
 	Epoch  uint64        `json:"epoch"`
 	Opened time.Duration `json:"opened"`
 }
 
-// Transaction is the COMMIT of a transaction. An ABORT is recorded as a refused COMMIT.
+// Transaction records the COMMIT request of a transaction. An ABORT is recorded as a refused
+// COMMIT.
 type Transaction struct {
 	Operation
 }
@@ -67,8 +67,8 @@ type Message struct {
 	Number int      `json:"number"` // position in send order, starting at 1
 	To     []string `json:"to"`     // destinations, such as /queue/a or /topic/t
 
-	// A scheduled message is delivered Times times: first after Delay, and then every Period. Times
-	// is 1 for an ordinary message.
+	// Times is the number of scheduled deliveries, or 1 for an ordinary message. The first delivery
+	// is due after Delay, and later deliveries are Period apart.
 	Times  int           `json:"times"`
 	Delay  time.Duration `json:"delay,omitempty"`
 	Period time.Duration `json:"period,omitempty"`
@@ -85,13 +85,13 @@ type Message struct {
 // Delivery is one MESSAGE frame that a consumer received.
 type Delivery struct {
 	At          time.Duration   `json:"at"`
-	Place       string          `json:"place"` // queue or subscription; for a dead letter, its original queue
+	Place       string          `json:"place"` // source queue or subscription; for a dead letter, the original queue
 	ID          string          `json:"id"`    // message ID assigned by the broker
 	Connection  int             `json:"connection"`
 	Redelivered bool            `json:"redelivered,omitempty"` // the broker set the redelivered flag
 	Corrupt     bool            `json:"corrupt,omitempty"`
 	Dead        *DeadLetterInfo `json:"dead,omitempty"` // non-nil if received from the dead-letter queue
-	Left        bool            `json:"left,omitempty"` // read while disconnecting, so possibly after its redelivery
+	Left        bool            `json:"left,omitempty"` // the consumer read the frame while disconnecting, so it may be out of order
 
 	Settled []*Settlement `json:"settled,omitempty"`
 }
@@ -110,7 +110,7 @@ type Settlement struct {
 	Transaction *Transaction `json:"transaction,omitempty"` // enclosing transaction; nil for a non-transactional ACK
 }
 
-// Subscription is a topic subscription. Its deliveries use Name as their place. Removed is zero
+// Subscription is a topic subscription. Its name appears in [Delivery.Place]. Removed is zero
 // unless the client unsubscribed. A non-durable subscription ends with its connection.
 type Subscription struct {
 	Name    string    `json:"name"`
@@ -122,20 +122,20 @@ type Subscription struct {
 
 // History holds all client operations of one test round, including the final drain.
 type History struct {
-	Connections   []Connection // connection number n is at index n-1
+	Connections   []Connection // client connections, indexed by connection number minus 1
 	Messages      []*Message
 	Subscriptions []*Subscription
-	// Unknown lists the deliveries that match no message of this history.
+	// Unknown lists the deliveries of messages that were never sent.
 	Unknown []*Delivery
-	// Losses counts, per place, the consumer connections that ended without a confirmed DISCONNECT.
-	// Each loss can increase the redelivery count of a message.
+	// Losses counts the consumer connections that ended without a confirmed DISCONNECT, by queue or
+	// subscription. Each lost connection can increase the redelivery count of a message.
 	Losses map[string]int
-	// Redeliveries holds the redelivery limit of each place. A place without an entry has no limit.
+	// Redeliveries holds the redelivery limit of each queue. A missing entry means no limit.
 	Redeliveries map[string]int
-	// Auto marks the places that are consumed in auto-acknowledge mode. Messages in flight to such
-	// a consumer may be lost with its connection.
+	// Auto is the set of queues that are consumed in auto-acknowledge mode. Messages in flight to
+	// such a consumer may be lost if its connection fails.
 	Auto map[string]bool
-	// Ordered marks the places with one producer and one consumer.
+	// Ordered is the set of queues with one producer and one consumer.
 	Ordered map[string]bool
 }
 

@@ -65,18 +65,18 @@ type Summary struct {
 	InDoubt     uint64 `json:"in_doubt"`
 	Resent      uint64 `json:"resent"`      // in-doubt messages that were sent again
 	Received    uint64 `json:"received"`    // distinct messages received
-	Outstanding uint64 `json:"outstanding"` // confirmed messages not yet received; they are lost if the queue is drained
+	Outstanding uint64 `json:"outstanding"` // confirmed messages not yet received; after a drain, these are lost
 	Acked       uint64 `json:"acked"`       // ACKs that the broker confirmed
 	Recovered   uint64 `json:"recovered"`
-	Redelivered uint64 `json:"redelivered"` // number of allowed repeated deliveries
-	Duplicates  uint64 `json:"duplicates"`  // number of forbidden repeated deliveries
+	Redelivered uint64 `json:"redelivered"` // number of legitimate redeliveries
+	Duplicates  uint64 `json:"duplicates"`  // number of duplicate deliveries, which violate the delivery guarantees
 	OutOfOrder  uint64 `json:"out_of_order"`
 	Phantom     uint64 `json:"phantom"` // number of deliveries of messages that were never sent
 	Corrupt     uint64 `json:"corrupt"` // number of deliveries with a modified body
 }
 
-// Violations describes each violated guarantee, and returns nil if there is none. Outstanding
-// messages count as lost only if drained is true.
+// Violations returns a description of each violated guarantee, or nil. Messages that were not
+// received count as lost only if the queues were drained.
 func (s Summary) Violations(drained bool) []string {
 	var v []string
 	add := func(n uint64, what string) {
@@ -101,7 +101,7 @@ const (
 	inDoubt
 	received
 	acked
-	late // first received after a later message of its producer
+	late // the message arrived after a later message from the same producer
 )
 
 type entry struct {
@@ -115,20 +115,19 @@ func (e entry) complete() bool {
 	return e.bits&(receipted|refused|inDoubt) != 0 && e.bits&received != 0 && e.bits&acked != 0
 }
 
-// window is the minimum number of recent messages kept per producer. Complete messages are evicted
-// once per window of sends.
+// window is the minimum number of recent messages that the ledger keeps per producer.
 const window = 4096
 
 type producer struct {
 	ordered    bool
-	base       uint64            // highest sequence number that has left the window
-	incomplete map[uint64]*entry // incomplete messages that have left the window
-	entries    []entry           // messages in the window, starting at base+1
+	base       uint64            // highest sequence number that has been evicted from the entries slice
+	incomplete map[uint64]*entry // evicted messages that still await a send result, delivery or ACK
+	entries    []entry           // state of the recent messages, starting at sequence number base+1
 	highest    uint64            // highest sequence number received
 }
 
-// slideWindow evicts the older half of the entries once there are 2*window of them. Incomplete
-// messages move to p.incomplete.
+// slideWindow evicts the older half of the entries when their number reaches 2*window. It keeps the
+// unfinished messages among them in a separate map.
 func (p *producer) slideWindow() {
 	if len(p.entries) < 2*window {
 		return
@@ -147,8 +146,8 @@ func (p *producer) slideWindow() {
 	p.base += window
 }
 
-// lookup returns the entry of a message. It returns (nil, true) for a complete message that was
-// evicted, and (nil, false) for a message that was never sent.
+// lookup returns the entry of a message. It returns (nil, true) if the message was acknowledged and
+// evicted, and (nil, false) if it was never sent.
 func (p *producer) lookup(seq uint64) (e *entry, sent bool) {
 	switch {
 	case seq == 0 || seq > p.base+uint64(len(p.entries)):
@@ -166,7 +165,7 @@ type Ledger struct {
 	producers []*producer
 	sum       Summary
 
-	due        map[Key]uint64 // value of sum.Received above which a message is overdue
+	due        map[Key]uint64 // for each outstanding message, the receive count at which it is considered lost
 	dueUpdated time.Time
 }
 
@@ -179,7 +178,7 @@ func (l *Ledger) AddProducer(ordered bool) int {
 	return len(l.producers) - 1
 }
 
-// Sent records that producer p is about to send its next message, and returns the key of that
+// Sent records that a producer is about to send its next message, and returns the key of that
 // message.
 func (l *Ledger) Sent(p int) Key {
 	l.mu.Lock()
@@ -256,7 +255,7 @@ func (l *Ledger) Received(k Key, d Delivery) {
 	if d.Corrupt {
 		l.sum.Corrupt++
 	}
-	if e == nil { // evicted, so its ACK was already confirmed
+	if e == nil { // the entry was evicted, so the ACK of this message was already confirmed
 		l.sum.Duplicates++
 		return
 	}
@@ -347,10 +346,9 @@ const overdueAfter = 2000
 // overdueMax limits the number of outstanding messages that Overdue tracks.
 const overdueMax = 1000
 
-// Overdue estimates the number of lost messages while the load is still running. It counts the
-// confirmed messages that overdueAfter later messages have overtaken. An outage does not increase
-// the count, because no messages are received during it. The set of outstanding messages is
-// refreshed at most once per second of now.
+// Overdue estimates the number of lost messages while the load is running. A confirmed message
+// counts as lost once 2000 later messages have overtaken it. An outage therefore does not increase
+// the count. The set of outstanding messages is refreshed at most once per second.
 func (l *Ledger) Overdue(now time.Time) (lost uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

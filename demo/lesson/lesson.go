@@ -24,11 +24,11 @@ type Lesson struct {
 	Name  string
 	Title string
 	About string // one-sentence summary for the table of contents
-	// Sync and Policies are the sync policy and the destination policies that the cluster must use.
-	// An empty Sync means quorum_disk, and empty Policies accept any.
+	// Sync is the sync policy that the lesson requires; empty means quorum_disk. Policies holds the
+	// required destination policies in YAML, and may be empty.
 	Sync         string
 	Policies     string
-	OwnZooKeeper bool // the lesson stops ZooKeeper, so it must not be external
+	OwnZooKeeper bool // the lesson stops ZooKeeper, so it cannot use an external ensemble
 	Steps        func() []Step
 }
 
@@ -38,22 +38,22 @@ type Step struct {
 	Story string
 	Hint  string
 
-	Question string // prediction that the learner is asked for; may be empty
+	Question string // question that asks the learner to predict the result; may be empty
 	Choices  []string
 	// CorrectChoice returns the index of the choice that matches the observed behaviour.
 	CorrectChoice func(*Observation) int
 
 	Verb   string                    // action passed to Environment.Do; may be empty
-	Target func(*Observation) string // returns the target of Verb; nil for cluster-wide verbs
+	Target func(*Observation) string // returns the node that the action targets; nil for cluster-wide actions
 	Checks []Check
 	// Forbidden lists conditions that fail the lesson if they become true after the action.
 	Forbidden []Check
 	Explain   func(*Observation) string // returns the explanation shown after all checks have passed
-	Timeout   time.Duration             // limit for the checks after the action; default 45 s
+	Timeout   time.Duration             // time allowed for the checks to pass after the action; default 45 s
 }
 
-// Check is a condition that the cluster must reach. It is polled repeatedly. Once it has been true,
-// it stays passed, because many failover states are brief.
+// Check is a condition that the cluster must reach. The session polls it until it is true once,
+// because many states during a failover are brief.
 type Check struct {
 	Text  string
 	Holds func(*Observation) bool
@@ -75,8 +75,8 @@ type State struct {
 	Nodes     []Node
 	Leader    string // serving leader of the highest epoch; empty if there is none
 	Epoch     uint64
-	Healthy   bool // a leader serves and all expected nodes are in sync
-	AllInSync bool // healthy, and no node is down, paused or partitioned
+	Healthy   bool // the cluster has a serving leader, and all nodes without a fault are in sync
+	AllInSync bool // the cluster is healthy, and no node is down, paused or partitioned
 	Runs      []failover.Run
 	Messages  ledger.Summary
 	Events    []adminapi.Event // recent events, with Seq renumbered in arrival order
@@ -120,22 +120,22 @@ func (f *State) Followers() []string {
 type Environment interface {
 	// State returns the current state. It may query the nodes.
 	State(ctx context.Context) State
-	// Do applies a verb to a target.
+	// Do applies the named action, such as kill, to a target node.
 	Do(ctx context.Context, verb, target string) error
 }
 
-// Observation is the input of the checks of a step. It holds the current and earlier states of the
-// cluster, and the notes of earlier steps.
+// Observation is the input to the checks of a step. It holds the current and earlier cluster
+// states, and values saved by earlier steps.
 type Observation struct {
 	Now      State
-	AtStart  State // state when the step began
-	AtAction State // state when the action started; equals AtStart until then
+	AtStart  State // cluster state when the step began
+	AtAction State // cluster state when the action started; before the action, equal to AtStart
 	Acted    bool
 	Notes    map[string]string
 }
 
-// NewEvents returns the events since the step began. After the action, it omits those that preceded
-// the action by more than one second.
+// NewEvents returns the events since the step began. Once the action has started, it returns only
+// the events since one second before the action.
 func (s *Observation) NewEvents() []adminapi.Event {
 	from := s.AtStart.At
 	if s.Acted {

@@ -94,8 +94,8 @@ func wipedDiskLesson() Lesson {
 		}}
 }
 
-// incarnationRegistered reports whether the leader has registered the new incarnation of the wiped
-// node.
+// incarnationRegistered reports whether the leader has registered the new disk ID (incarnation) of
+// the wiped node.
 func incarnationRegistered(s *Observation) bool {
 	now := s.Now.Node(s.Notes["follower"]).Status
 	return now.Incarnation != s.Notes["incarnation"] && slices.ContainsFunc(s.NewEvents(), func(e adminapi.Event) bool {
@@ -113,8 +113,8 @@ func backlogStep() Step {
 	}
 }
 
-// policyLesson returns a lesson for a cluster with the given sync policy. It builds a backlog
-// before it runs steps.
+// policyLesson returns a lesson for a cluster with the given sync policy. It prepends an
+// introduction and a step that fills the queues.
 func policyLesson(name, policy, title, about, promise string, steps func() []Step) Lesson {
 	return Lesson{Name: name, Title: title, About: about,
 		Sync: policy,
@@ -166,8 +166,8 @@ func syncLesson(name, policy, title, about string, loses bool) Lesson {
 	})
 }
 
-// countLossStep waits until the message counts have been stable for three seconds. It then checks
-// that confirmed messages are missing if and only if loses is true.
+// countLossStep returns a step that waits until the message counts have been stable for three
+// seconds. The argument says whether the step expects confirmed messages to be lost.
 func countLossStep(loses bool) Step {
 	text := "no confirmed message is missing"
 	if loses {

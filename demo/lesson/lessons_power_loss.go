@@ -61,8 +61,8 @@ func slowDisksStep(loses bool) Step {
 	}
 }
 
-// powerOnStep restarts the nodes. The first two form a quorum and elect a leader. Under quorum_mem,
-// the third may have synced more than both of them. It then stops instead of truncating its log.
+// powerOnStep restarts the nodes. The first two elect a leader. With quorum_mem, the third node may
+// have committed records that the leader lacks. That node then stops instead of discarding them.
 func powerOnStep(loses bool) Step {
 	back := allInSync()
 	if loses {

@@ -16,7 +16,7 @@ import (
 type Session struct {
 	lesson Lesson
 	env    Environment
-	auto   bool // act and advance without a learner
+	auto   bool // the session performs actions and advances without user input
 
 	mu struct {
 		sync.Mutex
@@ -29,8 +29,8 @@ type Session struct {
 	}
 }
 
-// NewSession returns a session at the first step of l. The caller must drive it with Run or Poll.
-// If auto is true, the session skips the predictions, and acts and advances by itself.
+// NewSession returns a session at the first step of a lesson. The caller must call Run or Poll. In
+// automatic mode, the session skips the questions and advances without user input.
 func NewSession(l Lesson, w Environment, auto bool) *Session {
 	s := &Session{lesson: l, env: w, auto: auto}
 	s.mu.steps = l.Steps()
@@ -67,7 +67,7 @@ func (s *Session) Poll(ctx context.Context) {
 	act := s.evaluateStep(facts)
 	s.mu.Unlock()
 	if act {
-		_ = s.Act(ctx) // Act records any error in the view
+		_ = s.Act(ctx) // Act also stores the error in the session, where View reports it
 	}
 }
 
@@ -138,7 +138,7 @@ func firstFailedCheck(v StepView) string {
 	return ""
 }
 
-// completeStep marks a step as passed and computes its explanation and correct choice.
+// completeStep marks a step as passed, and determines its explanation and the correct answer.
 func (s *Session) completeStep(step *Step, v *StepView) {
 	v.Ready, v.Do = true, ""
 	if step.Explain != nil {

@@ -11,7 +11,6 @@ import (
 
 func isHealthy(s *Observation) bool { return s.Now.Healthy }
 
-// allInSync checks that all three nodes are in sync after the action.
 func allInSync() Check {
 	return Check{"all three nodes are in sync again", func(s *Observation) bool { return s.Acted && s.Now.AllInSync }}
 }
@@ -23,7 +22,6 @@ func sendsConfirmed(text string) Check {
 	}}
 }
 
-// nothingLost checks that every confirmed message has been received.
 func nothingLost() Check {
 	return Check{"every confirmed message was received", func(s *Observation) bool {
 		m := s.Now.Messages
@@ -36,8 +34,8 @@ func duplicateSeen() Check {
 	return Check{"a message was delivered twice", func(s *Observation) bool { return s.Now.Messages.Duplicates > 0 }}
 }
 
-// Verbs that the lessons use. The exported ones are not in package fault. They combine several
-// faults, and the [Environment] must implement them.
+// Actions that the lessons use. The exported actions combine several faults. Package fault does not
+// define them, so the [Environment] must implement them.
 const (
 	stopProducers     = "stop-producers" // stop the producers, so that the queues drain
 	holdConsumers     = "hold-consumers" // pause the consumers, so that messages accumulate
@@ -53,7 +51,7 @@ const (
 	VerbPowerOn       = "power-on" // clear all faults and start all nodes
 )
 
-// describeVerb returns the text that the lesson screen shows for a verb.
+// describeVerb returns the text that the lesson screen shows for an action.
 func describeVerb(verb string) string {
 	text := map[string]string{
 		stopProducers: "stop the producers", holdConsumers: "pause the consumers", slowConsumers: "slow down the consumers", normalLoad: "restore the normal consumer speed",
@@ -95,8 +93,8 @@ func verifyStep() Step {
 	}
 }
 
-// rememberLeader returns the node that was the leader before the action, and stores it in the notes
-// for later steps.
+// rememberLeader returns the node that was the leader before the action, and saves its ID for later
+// steps.
 func rememberLeader(s *Observation) string {
 	if s.Notes["leader"] == "" || !s.Acted {
 		s.Notes["leader"] = s.Now.Leader
@@ -139,7 +137,7 @@ func failoverComplete() Check {
 // rememberedLeader returns the node that rememberLeader stored in an earlier step.
 func rememberedLeader(s *Observation) string { return s.Notes["leader"] }
 
-// choiceIndex returns 1 if second is true, and 0 otherwise.
+// choiceIndex converts a bool to the index of an answer: 0 for false and 1 for true.
 func choiceIndex(second bool) int {
 	if second {
 		return 1
@@ -147,8 +145,8 @@ func choiceIndex(second bool) int {
 	return 0
 }
 
-// unchangedFor reports whether value has stayed the same for longer than d. It keeps its state in
-// the notes, under key. The period restarts whenever reset is true.
+// unchangedFor reports whether a value has stayed the same for longer than the given duration. It
+// saves the value in Observation.Notes between calls. The last argument restarts the timer.
 func unchangedFor(s *Observation, key, value string, d time.Duration, reset bool) bool {
 	if s.Notes[key] != value || reset {
 		s.Notes[key], s.Notes[key+" since"] = value, s.Now.At.Format(time.RFC3339Nano)
@@ -158,7 +156,8 @@ func unchangedFor(s *Observation, key, value string, d time.Duration, reset bool
 	return err == nil && s.Now.At.Sub(since) > d
 }
 
-// isFollower checks that the node stored in the notes under key is a follower after the action.
+// isFollower checks that a node is a follower after the action. The key selects the node ID in
+// Observation.Notes.
 func isFollower(text, key string) Check {
 	return Check{text, func(s *Observation) bool {
 		return s.Acted && s.Now.Node(s.Notes[key]).Status.Role == adminapi.RoleFollower

@@ -7,15 +7,15 @@ import "time"
 type View struct {
 	Name, Title string
 	Steps       []StepView
-	Step        int // index of the current step; len(Steps) after the last one
+	Step        int // index of the current step; len(Steps) when the lesson is complete
 	Failed      string
 
 	Begun   time.Time
-	Watched bool // the view is for a viewer, who can vote but not act
+	Watched bool // the user is an audience member, who can vote but cannot inject faults
 
-	// Only a runner.Course sets the following fields.
-	Book    []CatalogEntry // table of contents
-	Earlier []View         // lessons that ran before this one
+	// The following fields are set only for lessons that run in a runner.Course.
+	Book    []CatalogEntry // list of all lessons
+	Earlier []View         // final state of the previously run lessons
 	Scores  []Score        // scores of the audience, best first
 }
 
@@ -36,9 +36,9 @@ type StepView struct {
 	Ready   bool   // all checks have passed, so the learner may continue
 
 	// The following fields describe the audience poll.
-	Open    bool   // voting is open and the tally is hidden from viewers
+	Open    bool   // voting is open, so the audience cannot see the vote counts
 	Tally   []int  // votes per choice; nil if there are none
-	Trainer string // letter of the trainer's choice; set after the reveal
+	Trainer string // letter of the trainer's answer; set when the trainer closes the poll
 }
 
 // CheckView is the display state of one check.
@@ -57,5 +57,5 @@ type CatalogEntry struct {
 // Score is the prediction score of one viewer.
 type Score struct {
 	Name         string
-	Right, Asked int // numbers of correct and of evaluated predictions
+	Right, Asked int // number of correct answers, and number of answers that were graded
 }

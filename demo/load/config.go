@@ -30,12 +30,12 @@ type Config struct {
 	Rate      float64  // total messages per second; 0 pauses the producers
 	Producers int      // number of producers; default 4
 	Consumers int      // number of consumers, assigned to the queues round-robin; default 1 per queue
-	Queues    []string // producers are assigned to them round-robin; default demo.orders
+	Queues    []string // queue names, assigned to the producers round-robin; default demo.orders
 	BodySize  int      // body size in bytes; default 256
 	Prefetch  int      // prefetch limit of each consumer; default 100
 
-	// OnReceipt, if not nil, is called for each receipt with the time at which its connection was
-	// established and the time at which it arrived.
+	// OnReceipt, if not nil, is called for each confirmed send. It receives the time at which the
+	// producer connected and the time of the confirmation.
 	OnReceipt func(connectedAt, at time.Time)
 	Logger    *slog.Logger
 }

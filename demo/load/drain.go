@@ -19,12 +19,12 @@ func (l *Load) Drain(ctx context.Context) error {
 	l.clientsMu.Lock()
 	defer l.clientsMu.Unlock()
 	if l.Rate() > 0 {
-		l.recordGap(time.Now()) // count an ongoing outage as a gap
+		l.recordGap(time.Now()) // include an ongoing outage in the longest outage
 	}
 	l.stopSending()
 	l.PauseConsumers(false)
 	stopped := make(chan struct{})
-	go func() { // exits with the producers, at the latest in Close
+	go func() { // this goroutine exits when the producers stop, at the latest in Close
 		l.prodWG.Wait()
 		close(stopped)
 	}()

@@ -11,7 +11,7 @@ import (
 // delivery.
 const PoisonHeader = "demo-poison"
 
-// SetConsumerDelay makes the consumers spend d on each message; 0 removes the delay.
+// SetConsumerDelay sets the processing time of the consumers per message; 0 removes the delay.
 func (l *Load) SetConsumerDelay(d time.Duration) { l.consumerDelay.Store(int64(d)) }
 
 // Reset restores the configured rate, removes the consumer delay and resumes the consumers.
@@ -37,7 +37,7 @@ func (l *Load) SendPoison(ctx context.Context) error {
 // Nacks returns the number of times that consumers have rejected a poison message.
 func (l *Load) Nacks() uint64 { return l.nacks.Load() }
 
-// rejectPoison sends a NACK if m is a poison message, and reports whether it is one.
+// rejectPoison sends a NACK for a poison message. It returns false for any other message.
 func (l *Load) rejectPoison(m *client.Message) bool {
 	if m.Get(PoisonHeader) == "" {
 		return false
@@ -48,8 +48,8 @@ func (l *Load) rejectPoison(m *client.Message) bool {
 	return true
 }
 
-// AddProducer starts another producer for queue. It shares the ledger and the lifetime of the other
-// producers.
+// AddProducer starts another producer for the given queue. The producer stops together with the
+// other producers.
 func (l *Load) AddProducer(queue string) error {
 	l.clientsMu.Lock()
 	defer l.clientsMu.Unlock()
@@ -63,8 +63,8 @@ func (l *Load) AddConsumer(queue string) error {
 	return l.startConsumer(len(l.consumers), queue)
 }
 
-// SendAfter connects a new producer, calls do, and then sends one message in the background. The
-// send starts immediately, even if all other producers are waiting for receipts.
+// SendAfter connects a new producer, calls the given function, and then sends one message in the
+// background. The send starts even if all other producers are waiting for receipts.
 func (l *Load) SendAfter(ctx context.Context, do func() error) error {
 	c, err := l.newClient("late producer", true, 0)
 	if err != nil {

@@ -18,11 +18,11 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// KeyHeader is the message header that carries the [ledger.Key].
+// KeyHeader is the message header that holds the producer and sequence number. See [ledger.Key].
 const KeyHeader = "demo-key"
 
-// runHeader is the message header that identifies the sending load. Consumers acknowledge messages
-// left by an earlier load without recording them.
+// runHeader is the message header that identifies the load generator. Consumers acknowledge
+// messages from an earlier load generator without recording them.
 const runHeader = "demo-load"
 
 // Load is a running load generator. The caller must close it.
@@ -32,12 +32,12 @@ type Load struct {
 	rate      atomic.Uint64 // messages per second, as math.Float64bits
 	wake      chan struct{} // wakes a paused producer after SetRate
 	clientsMu sync.Mutex    // clientsMu serializes Drain and the addition of clients
-	name      string        // random ID of this load, sent in runHeader
+	name      string        // random ID of this load generator, sent with every message
 
 	consumerDelay atomic.Int64  // processing time per message in nanoseconds
 	nacks         atomic.Uint64 // number of NACKs sent for poison messages
 
-	ctx         context.Context // Close cancels this context
+	ctx         context.Context // cancelled by Close
 	cancel      context.CancelFunc
 	sendCtx     context.Context // the producers stop when sendCtx is cancelled
 	stopSending context.CancelFunc
@@ -108,8 +108,8 @@ func (l *Load) startProducer(ctx context.Context, queue string, ordered bool) er
 	return nil
 }
 
-// idleProbe is how long a consumer may receive only heartbeats before it looks for another leader.
-// An isolated leader keeps sending heartbeats.
+// idleProbe is how long a consumer waits without messages before it looks for another leader.
+// Heartbeats alone prove nothing, because an isolated leader keeps sending them.
 const idleProbe = time.Second
 
 func (l *Load) startConsumer(number int, queue string) error {
@@ -149,7 +149,7 @@ func (l *Load) handleMessage(number int, m *client.Message) {
 	}
 	k, err := ledger.ParseKey(m.Get(KeyHeader))
 	if err != nil {
-		k = ledger.Key{Producer: -1} // foreign message; the ledger counts it as a phantom
+		k = ledger.Key{Producer: -1} // the message has no valid key; the ledger counts it as never sent
 	}
 	l.ledger.Received(k, ledger.Delivery{
 		MessageID: m.ID, Connection: m.Connection*l.cfg.Consumers + number,
@@ -163,8 +163,8 @@ func (l *Load) handleMessage(number int, m *client.Message) {
 	})
 }
 
-// catchUpMax limits how far behind schedule a producer may be and still catch up. A short stall
-// then does not lower the rate, and a failover is not followed by a burst.
+// catchUpMax is the longest stall for which a producer compensates by sending faster. The limit
+// prevents a burst of messages after a failover.
 const catchUpMax = 250 * time.Millisecond
 
 // runProducer sends messages at this producer's share of the total rate.
@@ -210,7 +210,7 @@ func (l *Load) sendMessage(ctx context.Context, c *client.Client, account int, d
 		l.cfg.OnReceipt(r.ConnectedAt, r.At)
 	case errors.Is(err, client.ErrRefused):
 		l.ledger.Refused(k)
-	default: // a message that was never written also counts as in doubt
+	default: // any other failure counts as in doubt, even if the message was never written
 		l.ledger.InDoubt(k)
 	}
 }
@@ -232,8 +232,8 @@ func (l *Load) sendInterval() time.Duration {
 	return time.Duration(float64(l.cfg.Producers) / r * float64(time.Second))
 }
 
-// waitForRate waits for a call of SetRate, or for 50 ms, because SetRate wakes only one producer.
-// It returns false if ctx is cancelled.
+// waitForRate blocks a paused producer until the rate changes, for at most 50 ms. The timeout is
+// needed because SetRate wakes only one producer. It returns false if ctx is cancelled.
 func (l *Load) waitForRate(ctx context.Context) bool {
 	select {
 	case <-l.wake:

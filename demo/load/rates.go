@@ -15,10 +15,10 @@ const (
 
 // Rates holds the throughput and latency of the producers.
 type Rates struct {
-	Sent    float64       // receipts per second during the last second
-	SendP50 time.Duration // median time from send to receipt since the start
+	Sent    float64       // number of sends confirmed during the last second
+	SendP50 time.Duration // median send latency since the load started
 	SendP99 time.Duration
-	GapMax  time.Duration // longest period without a receipt since the start
+	GapMax  time.Duration // longest period without a confirmed send since the load started
 }
 
 // receiptStats holds the samples from which Rates is computed.
@@ -30,7 +30,7 @@ type receiptStats struct {
 	gapMax   time.Duration
 }
 
-// latencyMax is the highest send latency that is recorded. Longer sends count as this long.
+// latencyMax is the highest send latency that can be recorded. Higher values are clamped to it.
 const latencyMax = 2 * time.Minute
 
 func (l *Load) recordReceipt(began, at time.Time) {
@@ -43,7 +43,7 @@ func (l *Load) recordReceipt(began, at time.Time) {
 	}
 }
 
-// recordGap updates the longest gap with the time between the latest receipt and at.
+// recordGap updates the longest outage with the period from the latest receipt to the given time.
 func (l *Load) recordGap(at time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,7 +12,7 @@ func childAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// maxPipeSize exceeds the default capacity of a pipe, in bytes.
+// maxPipeSize is the upper bound, in bytes, of the search for the smallest pipe capacity.
 const maxPipeSize = 1 << 20
 
 // shrinkOutputPipes reduces the stdout and stderr pipes of a process to the smallest possible
@@ -23,7 +23,7 @@ func shrinkOutputPipes(pid int) error {
 		if err != nil {
 			return err
 		}
-		err = unix.EBUSY // EBUSY means that the buffered data exceeds the size
+		err = unix.EBUSY // EBUSY means that the pipe holds more data than the requested capacity
 		for size := os.Getpagesize(); err == unix.EBUSY && size <= maxPipeSize; size *= 2 {
 			_, err = unix.FcntlInt(f.Fd(), unix.F_SETPIPE_SZ, size)
 		}

@@ -4,7 +4,8 @@ package supervisor
 
 import "syscall"
 
-// childAttr sets no parent-death signal, which only Linux has. The child must watch ParentFD.
+// childAttr returns the attributes of a child process. Only Linux has a parent-death signal, so the
+// child must use WatchParent instead.
 func childAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
 // shrinkOutputPipes does nothing, because only Linux can resize a pipe.

@@ -10,17 +10,16 @@ import (
 )
 
 // logRing keeps the latest output lines of a process in memory and appends them to a file. It
-// truncates lines at lineMax bytes, drops and counts lines that exceed the rate limit, and stops
-// writing the file at fileMax bytes. It never returns an error to the process, and blocks the
-// process only after setBlocked(true).
+// limits the line length, the output rate and the file size. Writes never fail, and block only
+// after setBlocked(true).
 type logRing struct {
 	lineMax int
 	fileMax int64
-	rate    float64 // bytes per second, with a burst of rateBurstSeconds
+	rate    float64 // output rate limit in bytes per second
 	now     func() time.Time
 
 	mu       sync.Mutex
-	lines    []adminapi.LogLine // ring buffer; when it is full, next indexes the oldest line
+	lines    []adminapi.LogLine // ring buffer of the latest output lines
 	next     int
 	seq      uint64
 	dropped  uint64
@@ -123,7 +122,7 @@ func (r *logRing) waitUnblocked() {
 	}
 }
 
-// linesAfter returns the retained lines whose sequence number exceeds after, oldest first.
+// linesAfter returns the retained lines that follow the given sequence number, oldest first.
 func (r *logRing) linesAfter(after uint64) (lines []adminapi.LogLine, dropped uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -139,9 +138,9 @@ func (r *logRing) linesAfter(after uint64) (lines []adminapi.LogLine, dropped ui
 type lineWriter struct {
 	ring *logRing
 
-	mu        sync.Mutex // mu guards the fields below; a blocked Write can outlive the process
+	mu        sync.Mutex // mu guards the fields below
 	buf       []byte
-	truncated bool // the current line exceeded lineMax
+	truncated bool // the current line exceeded the length limit
 }
 
 func (w *lineWriter) Write(p []byte) (int, error) {

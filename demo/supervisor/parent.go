@@ -11,9 +11,9 @@ import (
 // ParentFD is the file descriptor of the pipe that a child inherits from its parent.
 const ParentFD = 3
 
-// WatchParent returns a channel that is closed when the parent process exits for any reason. The
-// child should then shut down. fd is the inherited pipe; 0 means [ParentFD]. The watch cannot be
-// cancelled.
+// WatchParent returns a channel that is closed when the parent process exits. The watch cannot be
+// cancelled. The argument is the descriptor of the pipe inherited from the parent; 0 means
+// [ParentFD].
 func WatchParent(fd int) (<-chan struct{}, error) {
 	fd = cmp.Or(fd, ParentFD)
 	var st syscall.Stat_t

@@ -70,7 +70,7 @@ type Process struct {
 
 	mu            sync.Mutex // mu guards the fields below
 	status        Status
-	exitRequested bool          // the next exit was requested by a caller
+	exitRequested bool          // a caller asked the process to exit, so the exit is not a crash
 	exited        chan struct{} // exited is closed when the current child has been reaped
 	closed        bool
 }
@@ -99,8 +99,8 @@ func (p *Process) Status() Status {
 	return p.status
 }
 
-// Logs returns the retained output lines whose sequence number exceeds after, oldest first. It also
-// returns the total number of lines dropped by the rate limit.
+// Logs returns the retained output lines that follow the given sequence number, oldest first. It
+// also returns the total number of lines dropped by the rate limit.
 func (p *Process) Logs(after uint64) (lines []adminapi.LogLine, dropped uint64) {
 	return p.log.linesAfter(after)
 }
@@ -168,7 +168,7 @@ func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 		started <- err
 		return
 	}
-	defer w.Close() // closing earlier would signal the parent's exit to the child
+	defer w.Close() // the child would mistake an earlier close for the exit of its parent
 	cmd.ExtraFiles = []*os.File{r}
 	err = cmd.Start()
 	r.Close()
@@ -211,7 +211,7 @@ func exitOf(cmd *exec.Cmd, err error) Exit {
 	return e
 }
 
-// updateStatus applies f to the status and calls OnEvent. Events are delivered in order.
+// updateStatus modifies the process status and passes the result to OnEvent, in order.
 func (p *Process) updateStatus(f func(*Status)) {
 	p.eventMu.Lock()
 	defer p.eventMu.Unlock()
@@ -225,8 +225,8 @@ func (p *Process) updateStatus(f func(*Status)) {
 	}
 }
 
-// setStateIfAlive changes the state to the given one, unless the process has exited. If from is not
-// empty, the current state must equal it.
+// setStateIfAlive changes the state of a live process from one state to another. An empty first
+// argument matches any current state.
 func (p *Process) setStateIfAlive(from State, to State) {
 	p.eventMu.Lock()
 	defer p.eventMu.Unlock()
@@ -243,6 +243,6 @@ func (p *Process) setStateIfAlive(from State, to State) {
 	}
 }
 
-// Ready changes the state from StateStarting to StateRunning, and does nothing in other states. The
-// owner calls it when the program first responds.
+// Ready changes the state from StateStarting to StateRunning, and does nothing in other states.
+// Call it when the child process first responds to a request.
 func (p *Process) Ready() { p.setStateIfAlive(StateStarting, StateRunning) }

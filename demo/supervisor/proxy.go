@@ -14,23 +14,21 @@ import (
 	"baton/node/sleep"
 )
 
-// CutMode selects how a network partition affects the connections of a [Proxy].
+// PartitionMode selects how a network partition affects the connections of a [Proxy].
 type CutMode int
 
-// Partition modes.
 const (
-	// CutSilent blocks both directions without an error, as if packets were dropped. New
+	// PartitionSilent blocks both directions without an error, as if packets were dropped. New
 	// connections are accepted but carry no data. All connections resume after Heal.
 	CutSilent CutMode = iota
-	// CutReset resets all existing connections, and resets new ones as soon as they are accepted.
+	// PartitionReset resets all existing connections, and resets each new connection immediately.
 	CutReset
-	// CutToTarget and CutToDialler block one direction of existing connections. New connections
-	// wait for Heal, because a TCP handshake needs both directions.
+	// PartitionToTarget and PartitionToDialler block one direction of existing connections. New
+	// connections wait for Heal, because a TCP handshake needs both directions.
 	CutToTarget
 	CutToDialler
 )
 
-// direction is the direction in which bytes flow through a proxy.
 type direction int
 
 const (
@@ -38,7 +36,6 @@ const (
 	toDialler
 )
 
-// blocks reports whether the mode blocks direction d.
 func (m CutMode) blocks(d direction) bool {
 	return !(m == CutToTarget && d == toDialler || m == CutToDialler && d == toTarget)
 }
@@ -67,9 +64,9 @@ type Proxy struct {
 	conns      map[*proxyConn]struct{}
 	cut        bool
 	mode       CutMode
-	cutChanged chan struct{} // the channel is closed and replaced when cut or mode changes
+	cutChanged chan struct{} // closed and replaced whenever the partition state changes
 	delay      time.Duration
-	rate       float64 // bytes per second per connection and direction; 0 is unlimited
+	rate       float64 // bandwidth limit per connection and direction, in bytes per second; 0 means none
 	forwarded  uint64
 }
 
@@ -114,7 +111,8 @@ func (p *Proxy) State() ProxyState {
 	}
 }
 
-// Cut partitions the link. If the link is already partitioned, Cut changes the mode.
+// Partition simulates a network partition until [Proxy.Heal] is called. Calling it again changes
+// the partition mode.
 func (p *Proxy) Cut(mode CutMode) {
 	p.mu.Lock()
 	p.cut, p.mode = true, mode
@@ -137,14 +135,14 @@ func (p *Proxy) Heal() {
 	p.notifyCutChanged()
 }
 
-// notifyCutChanged wakes the goroutines in waitUnblocked. The caller must hold p.mu.
+// notifyPartitionChanged wakes the goroutines in waitUnblocked. The caller must hold p.mu.
 func (p *Proxy) notifyCutChanged() {
 	close(p.cutChanged)
 	p.cutChanged = make(chan struct{})
 }
 
-// Delay adds a latency of d in each direction; 0 removes it. Data that is already queued keeps its
-// previous delay.
+// Delay adds the given latency in each direction; 0 removes the latency. Data that is already
+// queued keeps its previous delay.
 func (p *Proxy) Delay(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -181,7 +179,7 @@ func (p *Proxy) runAccept() {
 			}
 			return
 		}
-		if err != nil { // probably out of file descriptors; retry
+		if err != nil { // Accept probably ran out of file descriptors, so retry
 			p.cfg.Logger.Warn("proxy cannot accept a connection", "proxy", p.cfg.Name, "error", err)
 			sleep.For(p.ctx, 50*time.Millisecond)
 			continue
@@ -190,8 +188,8 @@ func (p *Proxy) runAccept() {
 	}
 }
 
-// startConn starts forwarding c. It resets c instead if the mode is CutReset, the connection limit
-// is reached, or the proxy is closed.
+// startConn starts forwarding an accepted connection. It resets the connection instead if the mode
+// is PartitionReset, the connection limit is reached, or the proxy is closed.
 func (p *Proxy) startConn(c net.Conn) {
 	l := &proxyConn{p: p, client: c}
 	l.ctx, l.cancel = context.WithCancel(p.ctx)

@@ -11,8 +11,7 @@ import (
 	"baton/node/sleep"
 )
 
-// These limits bound the data that one direction of a partitioned or delayed connection buffers: 32
-// chunks of 32 KiB, or 1 MiB.
+// A partitioned or delayed connection buffers at most 32 chunks of 32 KiB in each direction.
 const (
 	chunkMax  = 32 << 10
 	chunksMax = 32
@@ -21,8 +20,8 @@ const (
 // dialTimeout limits the time to connect to the target.
 const dialTimeout = 2 * time.Second
 
-// chunk is the result of one read. A chunk without data marks the end of the stream. The end is
-// queued like data, so delays and partitions apply to it too.
+// chunk is the data from one read of a connection. An empty chunk represents EOF, so that delays
+// and partitions also apply to EOF.
 type chunk struct {
 	data []byte
 	due  time.Time
@@ -32,7 +31,7 @@ type chunk struct {
 // proxyConn is one proxied connection.
 type proxyConn struct {
 	p      *Proxy
-	ctx    context.Context // ctx is cancelled on reset or after both directions end
+	ctx    context.Context // cancelled when the connection is reset or both directions reach EOF
 	cancel context.CancelFunc
 
 	mu     sync.Mutex
@@ -102,7 +101,7 @@ func (pc *proxyConn) forward(from, to net.Conn, way direction) {
 	var reader sync.WaitGroup
 	reader.Go(func() { pc.runRead(from, ch) })
 	if err := pc.runWrite(to, ch, way); err != nil {
-		pc.reset() // the reset also unblocks the reader
+		pc.reset() // resetting the connection also unblocks the reader goroutine
 	}
 	reader.Wait()
 }
@@ -160,7 +159,8 @@ func (pc *proxyConn) runWrite(to net.Conn, ch <-chan chunk, way direction) error
 	}
 }
 
-// writeChunk writes data. On a throttled link, each write covers 50 ms of the allowed rate.
+// writeChunk writes data to the connection. If the link is throttled, it splits the data into
+// pieces that each take 50 ms at the bandwidth limit.
 func (pc *proxyConn) writeChunk(to net.Conn, data []byte) error {
 	for len(data) > 0 {
 		n := len(data)

@@ -27,8 +27,8 @@ func (p *Process) killLocked() error {
 	return nil
 }
 
-// ExpectExit calls cause, which must make the process exit, and waits up to the given duration for
-// the process to be reaped. The exit is recorded as requested.
+// ExpectExit calls a function that makes the process exit, and waits for the exit until the timeout
+// elapses. The exit is not reported as a crash.
 func (p *Process) ExpectExit(within time.Duration, cause func() error) error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
@@ -39,7 +39,7 @@ func (p *Process) ExpectExit(within time.Duration, cause func() error) error {
 	if !alive {
 		return fmt.Errorf("wait for %s to exit: %w", p.cfg.Name, ErrNotRunning)
 	}
-	p.ReadOutput() // blocked output would delay the exit
+	p.ReadOutput() // a process that is blocked on its output cannot exit promptly
 	err := cause()
 	if err == nil && !waitFor(exited, within) {
 		err = fmt.Errorf("wait for %s to exit: the process is still running after %v", p.cfg.Name, within)
@@ -120,7 +120,7 @@ func (p *Process) IgnoreOutput() error {
 	return nil
 }
 
-// ReadOutput undoes [Process.IgnoreOutput].
+// ReadOutput resumes reading the output of the process after [Process.IgnoreOutput].
 func (p *Process) ReadOutput() { p.log.setBlocked(false) }
 
 // Restart stops the process if it is running, and then starts it.
@@ -170,7 +170,7 @@ func (p *Process) sendSignal(verb string, sig syscall.Signal, ends bool) (exited
 	p.exitRequested = p.exitRequested || ends
 	p.mu.Unlock()
 	if ends {
-		p.ReadOutput() // blocked output would delay the exit
+		p.ReadOutput() // a process that is blocked on its output cannot exit promptly
 	}
 	if err := syscall.Kill(-pid, sig); err != nil {
 		if err == syscall.ESRCH {

@@ -8,11 +8,11 @@ import (
 )
 
 var (
-	// ErrClosed is returned when a closed process is started.
+	// ErrClosed is returned by an attempt to start a process after Close.
 	ErrClosed = errors.New("the process supervisor is closed")
-	// ErrRunning is returned when an operation requires the process to be down.
+	// ErrRunning is returned if the process is running but the operation requires it to be down.
 	ErrRunning = errors.New("process is already running")
-	// ErrNotRunning is returned when an operation requires a live process.
+	// ErrNotRunning is returned if the process is down but the operation requires it to be running.
 	ErrNotRunning = errors.New("process is not running")
 	// ErrNotPaused is returned by Resume if the process is not paused.
 	ErrNotPaused = errors.New("process is not paused")
@@ -21,7 +21,6 @@ var (
 // State is the lifecycle state of a process.
 type State string
 
-// Process states.
 const (
 	StateIdle     State = "idle"     // the process has never been started
 	StateStarting State = "starting" // the process has started, but Ready has not been called
@@ -62,8 +61,8 @@ type Status struct {
 	State      State
 	PID        int       // process ID; 0 if the process is not alive
 	Since      time.Time // time of the last state change
-	Generation int       // number of starts so far
-	Exit       *Exit     // most recent exit; nil before the first one
+	Generation int       // number of times that the process has been started
+	Exit       *Exit     // most recent exit; nil if the process has never exited
 }
 
 // Event reports a state change of a process.

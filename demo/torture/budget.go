@@ -15,19 +15,19 @@ import (
 )
 
 const (
-	// evidenceTime is how long a node must replicate after its directory was copied
-	// before a rollback is detectable. The leader records the flushed positions in
-	// ZooKeeper several times in this period.
+	// evidenceTime is how long a node must replicate after its data directory is copied, so that a
+	// rollback to the copy is detectable. In this period, the leader records the node's newer log
+	// position in ZooKeeper.
 	evidenceTime = 2 * time.Second
 	// statusLag bounds how long the status of a node may lag behind its files.
 	statusLag = 250 * time.Millisecond
 )
 
-// budget keeps storage faults within the fault model:
+// budget limits storage faults to the combinations that the cluster must tolerate:
 //
 //   - At most a minority of the nodes has an unrepaired storage fault or a new disk.
-//   - The loss of FLUSHED cannot be combined with another fault on the same node.
-//   - A directory is rolled back only if ZooKeeper has recorded later progress.
+//   - The loss of the FLUSHED file cannot be combined with another fault on the same node.
+//   - A data directory is rolled back only if ZooKeeper has recorded a newer log position.
 //
 // It does no I/O apart from Damage.Present, and is not safe for concurrent use.
 type budget struct {
@@ -36,43 +36,43 @@ type budget struct {
 	copies  map[string]*dirCopy
 }
 
-// damagedNode is a node with unrepaired storage faults.
 type damagedNode struct {
 	faults  []string
 	damage  []corruption.Damage
-	cleanAt time.Time // time at which the damage disappeared; zero while it is present
+	cleanAt time.Time // time at which the files were found intact; zero while they are corrupt
 }
 
-// dirCopy tracks the progress of a node since its directory was copied.
+// dirCopy tracks whether a node has replicated enough to make a rollback of its data directory
+// detectable.
 type dirCopy struct {
-	since      time.Time // start of the current in-sync period; zero while out of sync
+	since      time.Time // start of the observation period; zero while the node is out of sync
 	flushed    uint64    // flushed position at the start of the in-sync period
-	advanced   bool      // the flushed position has advanced; since restarts at that time
+	advanced   bool      // the flushed position has advanced, which restarts the observation period
 	detectable bool
 }
 
-// replica is the state of a leader with a quorum, or of an in-sync voting follower.
+// replica is the replication state of a healthy leader or follower.
 type replica struct {
-	at       time.Time // time of the oldest status report that shows this state
+	at       time.Time // time of the oldest status report from which this state was derived
 	flushed  uint64
-	recorded bool // the leader can record this position in ZooKeeper
+	recorded bool // the leader can record the node's flushed position in ZooKeeper
 }
 
 func newBudget(nodes int) *budget {
 	return &budget{limit: (nodes - 1) / 2, damaged: map[string]*damagedNode{}, copies: map[string]*dirCopy{}}
 }
 
-// isDamaging reports whether a fault counts against the budget.
+// isDamaging reports whether the named fault can destroy data that was synced to disk.
 func isDamaging(name string) bool {
 	v, _ := fault.FindVerb(name)
 	return v.LosesSynced
 }
 
-// check returns the reason why a fault on node would exceed the fault model, or nil.
+// check returns an error if the cluster is not required to tolerate the fault in its current state.
 func (b *budget) check(name, node string) error {
 	d := b.damaged[node]
 	switch {
-	case name == "copy-dir" && d != nil: // a rollback would restore damage that is no longer tracked
+	case name == "copy-dir" && d != nil: // a later rollback to this copy would bring back corruption unnoticed
 		return errors.New("the node has an unrepaired storage fault")
 	case !isDamaging(name):
 		return nil
@@ -86,7 +86,7 @@ func (b *budget) check(name, node string) error {
 	return nil
 }
 
-// record accounts for an injected fault.
+// record adds an injected fault to the set of unrepaired faults, or starts tracking a copy.
 func (b *budget) record(name, node string, damage []corruption.Damage) {
 	switch name {
 	case "copy-dir":
@@ -105,7 +105,7 @@ func (b *budget) record(name, node string, damage []corruption.Damage) {
 	d.faults, d.damage, d.cleanAt = append(d.faults, name), append(d.damage, damage...), time.Time{}
 }
 
-// update takes the current healthy replicas and returns the nodes that are now repaired.
+// update returns the nodes that have been repaired, given the current healthy replicas.
 func (b *budget) update(now time.Time, replicas map[string]replica) (repaired []string) {
 	for node, c := range b.copies {
 		c.update(replicas[node])
@@ -138,7 +138,7 @@ func (c *dirCopy) update(r replica) {
 	}
 }
 
-// needRestart returns the nodes with damage that only a restart can reveal.
+// needRestart returns the nodes that must restart to detect their corrupt files.
 func (b *budget) needRestart() (nodes []string) {
 	for node, d := range b.damaged {
 		if slices.ContainsFunc(d.damage, func(d corruption.Damage) bool { return d.StartupOnly && d.Present() }) {
@@ -160,9 +160,9 @@ func (b *budget) String() string {
 	return strings.Join(list, ", ")
 }
 
-// healthyReplicas returns the serving leader and its in-sync voting followers. The
-// leader and the follower must both report that state. procs and statuses list the
-// same nodes in the same order.
+// healthyReplicas returns the serving leader and its in-sync voting followers. A follower counts
+// only if the leader also reports it as in sync. Both slices must list the same nodes in the same
+// order.
 func healthyReplicas(procs []cluster.Process, statuses []cluster.NodeStatus, reachesZooKeeper func(node string) bool) map[string]replica {
 	current := map[string]cluster.NodeStatus{}
 	for i, p := range procs {

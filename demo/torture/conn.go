@@ -18,7 +18,7 @@ const (
 	receiptTimeout = 5 * time.Second
 )
 
-// conn is a STOMP connection with its number in the history.
+// conn is a STOMP connection with the number that identifies it in the recorded history.
 type conn struct {
 	*client.Conn
 	number        int
@@ -38,12 +38,12 @@ func (w *workers) dial(ctx context.Context, clientID string) (*conn, error) {
 }
 
 func newFrame(command string, body []byte, headers []header) *stomp.Frame {
-	return &stomp.Frame{Command: command, Body: body, Headers: slices.Clip(headers)} // retries append headers
+	return &stomp.Frame{Command: command, Body: body, Headers: slices.Clip(headers)} // clip the slice, because retries append headers to it
 }
 
 // sendAsync sends a frame without waiting for its receipt.
 func (c *conn) sendAsync(command string, body []byte, headers ...header) {
-	_ = c.SendAsync(context.Background(), newFrame(command, body, headers)) // a failure surfaces in the next request
+	_ = c.SendAsync(context.Background(), newFrame(command, body, headers)) // the next synchronous request reports any failure
 }
 
 // request sends a frame and waits for its receipt. If no response arrives, it closes the connection

@@ -39,7 +39,7 @@ func (c *consumer) placeName() string {
 	return c.from
 }
 
-// runConsume connects and disconnects at random intervals until load is cancelled.
+// runConsume connects and disconnects at random intervals until the context is cancelled.
 func (c *consumer) runConsume(load context.Context) {
 	for load.Err() == nil {
 		life, cancel := context.WithTimeout(load, time.Duration(100+c.rng.IntN(8000))*time.Millisecond)
@@ -58,8 +58,9 @@ func (c *consumer) runDrain(ctx context.Context) {
 	}
 }
 
-// runConnection connects, consumes and disconnects once. dialCtx limits the connection attempt, and
-// life limits the consumption. If draining is set, the consumer acknowledges every message.
+// runConnection connects, consumes and disconnects once. The first context limits the connection
+// attempt, and the second limits consumption. In drain mode, the consumer acknowledges every
+// message.
 func (c *consumer) runConnection(dialCtx, life context.Context, draining bool) {
 	clientID := ""
 	if c.sub != nil && c.sub.Durable {
@@ -132,8 +133,8 @@ func (c *consumer) subscribe(cn *conn, mode string, draining bool) bool {
 	return outcome == history.Done
 }
 
-// handleDelivery acknowledges, rejects, forwards or abandons a message at random. It returns false
-// if the consumer should disconnect.
+// handleDelivery randomly chooses to acknowledge, reject or forward a message, or to leave it
+// unacknowledged. It returns false if the consumer should disconnect.
 func (c *consumer) handleDelivery(cn *conn, u unacked, in chan unacked, mode string, draining bool) bool {
 	n := c.rng.IntN(100)
 	switch {
@@ -161,8 +162,8 @@ func (c *consumer) handleDelivery(cn *conn, u unacked, in chan unacked, mode str
 	return c.sendSettlement(cn, stomp.CmdAck, u.ack, all...)
 }
 
-// sendSettlement sends one ACK or NACK frame that covers the deliveries, and reports whether it was
-// confirmed.
+// sendSettlement sends one ACK or NACK frame for the given deliveries, and reports whether the
+// broker confirmed it.
 func (c *consumer) sendSettlement(cn *conn, command string, ack header, all ...*history.Delivery) bool {
 	s := &history.Settlement{Operation: c.w.rec.beginOperation(cn), Nack: command == stomp.CmdNack}
 	for _, d := range all {
@@ -205,7 +206,7 @@ func (c *consumer) disconnect(cn *conn) (disconnectOp history.Operation) {
 	if way == 1 && (c.sub == nil || !c.sub.Durable) { // UNSUBSCRIBE would delete a durable subscription
 		_, _ = cn.request(stomp.CmdUnsubscribe, nil, header{Name: "id", Value: "s"})
 	}
-	if way > 0 { // way 0 closes the socket without DISCONNECT
+	if way > 0 { // otherwise, close the socket without DISCONNECT
 		outcome, _ := cn.request(stomp.CmdDisconnect, nil)
 		c.w.rec.endOperation(&disconnectOp, outcome)
 	}

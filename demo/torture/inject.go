@@ -17,9 +17,8 @@ import (
 // observeEvery is the interval at which a round checks for repairs and exits.
 const observeEvery = 50 * time.Millisecond
 
-// injectPlan injects each fault at its planned time, or as soon as the previous fault is done. The
-// duration of copy-dir postpones the rest of the plan, because a rollback needs the planned
-// interval after the copy.
+// injectPlan injects the faults one at a time, each no earlier than its planned time. A copy-dir
+// fault delays the rest of the plan by its duration, to preserve the interval before the rollback.
 func (r *round) injectPlan(load context.Context, plan []fault.Fault) {
 	origin := r.began
 	for _, f := range plan {
@@ -36,7 +35,7 @@ func (r *round) injectPlan(load context.Context, plan []fault.Fault) {
 	}
 }
 
-// injectFault injects one fault, unless it would exceed the fault model.
+// injectFault injects one fault. It skips a fault that the cluster is not required to tolerate.
 func (r *round) injectFault(ctx context.Context, f fault.Fault) {
 	ctx, cancel := context.WithTimeout(ctx, faultTimeout)
 	defer cancel()
@@ -54,7 +53,7 @@ func (r *round) injectFault(ctx context.Context, f fault.Fault) {
 	}
 	node, err := r.c.Inject(ctx, f)
 	damage := r.c.TakeDamage()
-	if err != nil { // an earlier fault has made this one inapplicable
+	if err != nil { // for example, an earlier fault has already stopped the target
 		r.logf("%s %s: %v", f.Name, node, err)
 		return
 	}
@@ -67,7 +66,7 @@ func (r *round) injectFault(ctx context.Context, f fault.Fault) {
 	r.logf("%s", text)
 }
 
-// observeCluster reports unexpected exits and updates the budget from the cached node statuses.
+// observeCluster reports unexpected process exits and records which nodes have been repaired.
 func (r *round) observeCluster() {
 	r.reportExits()
 	replicas := healthyReplicas(r.c.Nodes(), r.c.Statuses(), r.c.ReachesZooKeeper)

@@ -44,9 +44,9 @@ var transientFaults = []transientFault{
 // storagePercent is the percentage of fault sequences in a plan that include a storage fault.
 const storagePercent = 40
 
-// Plan returns a random fault plan for one round. Faults may overlap. The plan
-// depends only on the arguments. It has storage faults if storage is set and the
-// cluster has at least three nodes.
+// Plan returns a random fault plan for one round. The plan depends only on the arguments, and its
+// faults may overlap. It includes storage faults only if they are requested and the cluster has at
+// least three nodes.
 func Plan(rng *rand.Rand, length time.Duration, nodes int, storage bool) []fault.Fault {
 	p := planner{rng: rng, length: length, nodes: nodes}
 	for p.advance(time.Second, 3*time.Second); p.at < length; p.advance(200*time.Millisecond, 5200*time.Millisecond) {
@@ -69,8 +69,8 @@ type planner struct {
 	plan   []fault.Fault
 }
 
-// addFault appends a fault at the current time, unless the round is over. Faults with
-// the same time are injected in the order of the calls.
+// addFault appends a fault at the current plan time, unless that time is after the end of the
+// round. Faults with the same time keep their order.
 func (p *planner) addFault(name, node string) {
 	if p.at < p.length {
 		p.plan = append(p.plan, fault.Fault{Name: name, Node: node, At: p.at})
@@ -82,8 +82,8 @@ func (p *planner) advance(from, to time.Duration) {
 	p.at += from + time.Duration(p.rng.Int64N(int64((to-from)/time.Millisecond)))*time.Millisecond
 }
 
-// addTransientFault adds a random transient fault and its undo action. One in three overlaps with
-// the next fault.
+// addTransientFault adds a random fault and the action that undoes it. One third of these faults
+// are still active when the next fault starts.
 func (p *planner) addTransientFault() {
 	m, node := transientFaults[p.rng.IntN(len(transientFaults))], ""
 	if m.targetsNode {

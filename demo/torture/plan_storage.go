@@ -2,7 +2,8 @@ package torture
 
 import "time"
 
-// offlineFaults are injected while the node is down. Repeated names are more likely.
+// offlineFaults are injected while the node is down. A name is repeated to increase its
+// probability.
 var offlineFaults = []string{
 	"flip-tail", "flip-tail", "flip-tail", "flip-tail", "flip-log", "flip-header", "flip-meta", "lose-flushed",
 	"lose-newest-segment", "lose-newest-segment", "lose-oldest-segment", "lose-middle-segment",
@@ -12,7 +13,7 @@ var offlineFaults = []string{
 // onlineFaults are injected into a running node.
 var onlineFaults = []string{"flip-tail", "flip-tail", "flip-log", "flip-log", "flip-header"}
 
-// staleQuorumTime is the typical duration of the fault sequence of addStaleQuorum.
+// staleQuorumTime is the typical duration of the faults that addStaleQuorum plans.
 const staleQuorumTime = 10 * time.Second
 
 // addStorageFault adds one fault sequence with a storage fault, followed by time for the repair.
@@ -30,9 +31,9 @@ func (p *planner) addStorageFault() {
 	p.advance(time.Second, 2*time.Second)
 }
 
-// addStaleQuorum adds the fault sequence in which a storage fault could lose confirmed messages. A
-// minority is down or partitioned while the other nodes store messages. These nodes crash, and one
-// of them is damaged. The damaged node returns first, together with the stale minority. They form a
+// addStaleQuorum plans a scenario that could lose confirmed messages. A minority is down or
+// partitioned while the majority stores messages. The majority then crashes, and the files of one
+// of its nodes are corrupted. The corrupt node and the outdated minority restart first. They form a
 // quorum, but must not elect a leader that lacks the messages.
 func (p *planner) addStaleQuorum() {
 	nodes := p.shuffledNodes()
@@ -67,7 +68,7 @@ func (p *planner) addStaleQuorum() {
 	p.addFault("restart", "")
 }
 
-// addOfflineFault damages one node between its crash or shutdown and its restart.
+// addOfflineFault takes one node down, corrupts its files, and restarts it.
 func (p *planner) addOfflineFault() {
 	node, fault := p.randomNode(), p.pickOne(offlineFaults...)
 	p.addPrerequisites(fault, node)
@@ -82,8 +83,8 @@ func (p *planner) addOfflineFault() {
 	p.addFault("restart", "")
 }
 
-// addOnlineFault flips a bit in a running node. A segment header is read only at
-// startup, so that fault is followed by a restart.
+// addOnlineFault flips a bit in the log of a running node. If the bit is in a segment header, it
+// also restarts the node, because headers are read only at startup.
 func (p *planner) addOnlineFault() {
 	node, fault := p.randomNode(), p.pickOne(onlineFaults...)
 	p.addFault(fault, node)
@@ -101,8 +102,8 @@ func (p *planner) addStrayFiles() {
 	p.addFault("restart", "")
 }
 
-// addPrerequisites adds the steps that must precede a fault on victim. A rollback needs a copy, and
-// then progress that the leader can record.
+// addPrerequisites plans the steps that must precede a storage fault. A rollback requires a copy of
+// the data directory, followed by a period of replication.
 func (p *planner) addPrerequisites(fault, victim string) {
 	if fault != "roll-back-dir" {
 		return

@@ -28,11 +28,11 @@ type draft struct {
 	m       *history.Message
 	body    []byte
 	headers []header
-	dedup   bool // send with a deduplication ID, and retry while in doubt
+	dedup   bool // use a deduplication ID, and resend the message while its outcome is unknown
 }
 
-// runProduce sends messages until load is cancelled. It retries an in-doubt send until hard is
-// cancelled. If next is nil, the messages are random.
+// runProduce sends messages until the first context is cancelled. It retries an in-doubt send until
+// the second context is cancelled. Without a generator function, the messages are random.
 func (p *producer) runProduce(load, hard context.Context, every time.Duration, next func() draft) {
 	defer func() {
 		if p.conn != nil {
@@ -76,14 +76,14 @@ func (p *producer) ensureConnected(ctx context.Context) bool {
 	return true
 }
 
-// randomDraft returns a message with a random destination and random features.
+// randomDraft returns a message with a random destination, body and headers.
 func (p *producer) randomDraft() draft {
 	d := draft{m: &history.Message{To: []string{p.randomQueue()}}, dedup: p.rng.IntN(2) == 0}
 	switch n := p.rng.IntN(100); {
 	case n < 25:
 		p.addSchedule(&d)
 	case n < 35:
-		d.m.To, d.dedup = []string{topic}, false // topic subscribers may receive a retried send twice
+		d.m.To, d.dedup = []string{topic}, false // no retries, because topic subscribers could receive the message twice
 	case n < 38:
 		d.m.To = []string{autoQueue}
 	case n < 42:
@@ -106,8 +106,8 @@ func (p *producer) randomDraft() draft {
 
 func (p *producer) randomQueue() string { return queues[p.rng.IntN(len(queues))] }
 
-// addSchedule schedules the message within the next few seconds. The random delays make schedules
-// overlap and fire out of send order.
+// addSchedule adds headers that delay the delivery by up to a few seconds. The delays are random,
+// so scheduled messages become due in a different order than they were sent.
 func (p *producer) addSchedule(d *draft) {
 	ms := func(name string, least, most int) time.Duration {
 		n := least + p.rng.IntN(most-least)
@@ -161,7 +161,7 @@ func (p *producer) addPayload(d *draft) {
 }
 
 // send sends a message. A message with a deduplication ID is retried until its outcome is known or
-// hard is cancelled.
+// the context is cancelled.
 func (p *producer) send(hard context.Context, d draft) {
 	p.w.rec.addMessage(d.m)
 	headers := append(p.w.rec.identityHeaders(d.m, d.body), d.headers...)
@@ -191,7 +191,7 @@ func (p *producer) sendTransaction() {
 	t := p.w.beginTransaction(p.conn)
 	for range 1 + p.rng.IntN(5) {
 		d := p.randomDraft()
-		d.dedup = d.dedup && p.rng.IntN(2) == 0 // transactional sends are never retried
+		d.dedup = d.dedup && p.rng.IntN(2) == 0 // the ID is optional here, because transactional sends are never retried
 		var more []header
 		if d.dedup {
 			more = append(more, p.dedupID())
@@ -215,11 +215,11 @@ func (w *workers) beginTransaction(c *conn) *transaction {
 	t := &transaction{w: w, c: c, t: &history.Transaction{}, id: header{Name: "transaction", Value: fmt.Sprintf("t%d", w.rec.now())}}
 	t.t.Operation = w.rec.beginOperation(c)
 	t.t.Outcome = history.Refused
-	c.sendAsync(stomp.CmdBegin, nil, t.id) // a failure surfaces at COMMIT
+	c.sendAsync(stomp.CmdBegin, nil, t.id) // the COMMIT request reports any failure
 	return t
 }
 
-// sendInTransaction sends a message as part of t, without waiting for a receipt.
+// sendInTransaction sends a message in a transaction, without waiting for a receipt.
 func (w *workers) sendInTransaction(t *transaction, d draft, more ...header) {
 	d.m.Transaction, d.m.Sends = t.t, []history.Operation{w.rec.beginOperation(t.c)}
 	w.rec.addMessage(d.m)
@@ -232,7 +232,7 @@ func (w *workers) sendInTransaction(t *transaction, d draft, more ...header) {
 // finish commits or aborts the transaction and returns the outcome.
 func (t *transaction) finish(commit bool) history.Outcome {
 	if !commit {
-		_, _ = t.c.request(stomp.CmdAbort, nil, t.id) // without a COMMIT, the response does not matter
+		_, _ = t.c.request(stomp.CmdAbort, nil, t.id) // the transaction is aborted regardless of the response
 		t.t.Ended = t.w.rec.now()
 		return history.Refused
 	}

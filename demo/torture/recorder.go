@@ -14,12 +14,12 @@ import (
 
 // Headers that identify and verify a message on delivery.
 const (
-	numberHeader = "torture-number" // ROUND-MESSAGE, such as "2-117"
+	numberHeader = "torture-number" // round number and message number, such as "2-117"
 	sumHeader    = "torture-sum"    // CRC-32 of the body in hexadecimal
 )
 
-// recorder builds the history of a round. It is safe for concurrent use. Each returned record
-// belongs to the calling goroutine until all workers have exited.
+// recorder builds the history of a round. It is safe for concurrent use. Only the goroutine that
+// created a history entry may modify it while the workers run.
 type recorder struct {
 	round int
 	began time.Time
@@ -59,9 +59,9 @@ func (r *recorder) identityHeaders(m *history.Message, body []byte) []header {
 	}
 }
 
-// addConnection records a new connection and returns its number. server is the header of that name
-// in the CONNECTED frame. It ends with the epoch, followed by "r" and a counter if the leader has
-// temporarily stopped accepting clients in that epoch.
+// addConnection records a new connection and returns its number. It parses the leader's epoch from
+// the end of the server header of the CONNECTED frame. The epoch may be followed by "r" and a
+// counter, which are ignored.
 func (r *recorder) addConnection(server string) int {
 	last, _, _ := strings.Cut(server[strings.LastIndexByte(server, '-')+1:], "r")
 	epoch, err := strconv.ParseUint(last, 10, 64)
@@ -130,16 +130,16 @@ func (r *recorder) endOperation(o *history.Operation, outcome history.Outcome) {
 	o.Ended, o.Outcome = r.now(), outcome
 }
 
-// missingCopies returns the number of confirmed copies that have not been delivered. All producers
-// must have exited.
+// missingCopies returns the number of confirmed messages that have not been delivered. All
+// producers must have exited.
 func (r *recorder) missingCopies() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.h.Missing()
 }
 
-// addSubscribeAttempt merges a SUBSCRIBE attempt into s.Made. The subscription was created between
-// the first attempt that may have succeeded and the first confirmed attempt.
+// addSubscribeAttempt records a SUBSCRIBE attempt. It narrows the creation time of the subscription
+// to the period from the first attempt to the first confirmation.
 func (r *recorder) addSubscribeAttempt(s *history.Subscription, attempt history.Operation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -20,8 +20,8 @@ import (
 
 // Config configures a torture run.
 type Config struct {
-	Cluster cluster.Config // DataDir is required, and also receives the node configuration file
-	For     time.Duration  // no round starts after this time; default 1 minute
+	Cluster cluster.Config // cluster settings; DataDir is required
+	For     time.Duration  // run time after which no new round starts; default 1 minute
 	Round   time.Duration  // duration of the load in each round; default 30 s
 	Seed    uint64         // seed of the first round, incremented for each further round
 	Rate    float64        // messages per second; default 100
@@ -29,7 +29,7 @@ type Config struct {
 
 	NoStorageFaults bool // omit storage faults from random plans
 
-	Progress func(string) // receives each progress line; may be nil
+	Progress func(string) // callback for progress lines; may be nil
 	Logger   *slog.Logger
 }
 
@@ -67,10 +67,10 @@ type Report struct {
 	Rounds     int                 `json:"rounds"`
 	ElapsedMS  int64               `json:"elapsed_ms"`
 	Faults     map[string]int      `json:"faults"`
-	Skipped    map[string]int      `json:"skipped,omitempty"` // faults that would have exceeded the fault model
-	Repairs    int                 `json:"repairs"`           // recoveries of a node from storage faults or a wipe
+	Skipped    map[string]int      `json:"skipped,omitempty"` // counts of faults skipped because the cluster need not tolerate them
+	Repairs    int                 `json:"repairs"`           // number of times that a node recovered from a storage fault or a wiped disk
 	Counts     history.Counts      `json:"counts"`
-	OutageMS   int64               `json:"outage_ms"` // longest period without any receipt
+	OutageMS   int64               `json:"outage_ms"` // longest period in which no send was confirmed
 	Refusals   map[string]int      `json:"refusals"`  // number of ERROR frames by message text
 	Problems   []string            `json:"problems,omitempty"`
 	Violations []history.Violation `json:"violations,omitempty"`
@@ -106,16 +106,15 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	if err := os.WriteFile(file, []byte(policies), 0o600); err != nil {
 		return r, fmt.Errorf("write configuration: %w", err)
 	}
-	// The node flags make rare events frequent:
+	// These node flags make rare events frequent:
 	//
 	//   - Small segments and short retention cause compaction and snapshot transfers within
 	//     minutes.
-	//   - --retain-bytes holds several of the largest messages, because a leader abandons a
-	//     snapshot that pins more.
+	//   - --retain-bytes fits several of the largest messages. A leader aborts a snapshot transfer
+	//     that needs more log than this limit.
 	//   - Frequent scrubbing finds a flipped bit within the round.
-	//   - The deduplication window outlasts every retry.
-	//   - Without the watchdog, clients stay connected to a paused leader and observe it after it
-	//     resumes.
+	//   - The deduplication window is longer than any retry.
+	//   - The watchdog is off, so clients stay connected to a paused leader until it resumes.
 	cfg.Cluster.NodeArgs = append([]string{"--config", file, "--segment-size", "1048576", "--retain-bytes", "67108864",
 		"--scrub-rate", "67108864", "--scrub-pause", "5s",
 		"--dedup-window", (2 * recoveryTimeout).String(), "--dedup-bytes", "1073741824", "--watchdog=false"}, cfg.Cluster.NodeArgs...)
@@ -150,9 +149,9 @@ type round struct {
 }
 
 const (
-	recoveryTimeout = time.Minute // limit for the cluster to become healthy after the faults
-	drainTimeout    = time.Minute // limit without a delivery while messages are missing
-	quietTime       = time.Second // period without a delivery that ends a successful drain
+	recoveryTimeout = time.Minute // timeout for the cluster to become healthy after the faults
+	drainTimeout    = time.Minute // the drain fails if messages are missing and none arrives for this long
+	quietTime       = time.Second // the drain succeeds if no message is missing and none arrives for this long
 	faultTimeout    = 15 * time.Second
 )
 

@@ -12,8 +12,8 @@ import (
 	"baton/node/sleep"
 )
 
-// Destinations of the test messages. Only the queues listed in the variable queues have a
-// redelivery limit, redeliveriesMax.
+// Destinations of the test messages. The redelivery limit applies only to the queues torture.a,
+// torture.b and torture.c.
 const (
 	topic        = "/topic/torture"
 	orderedQueue = "/queue/torture.ordered"
@@ -57,8 +57,8 @@ type workers struct {
 	consumers   []*consumer
 }
 
-// endRequest records the response to a request in op. It counts each ERROR frame by its text, until
-// there are 100 distinct texts.
+// endRequest records the outcome of a request. It also counts ERROR frames by message text, for up
+// to 100 distinct texts.
 func (w *workers) endRequest(op *history.Operation, outcome history.Outcome, err error) {
 	w.rec.endOperation(op, outcome)
 	w.mu.Lock()
@@ -71,8 +71,8 @@ func (w *workers) endRequest(op *history.Operation, outcome history.Outcome, err
 // newRand returns a random generator for use by one goroutine.
 func (w *workers) newRand() *rand.Rand { return rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())) }
 
-// start starts the producers and consumers. They send rate messages per second until load is
-// cancelled. Pending sends may continue until hard is cancelled.
+// start starts the producers and consumers, at the given rate in messages per second. The first
+// context stops new sends, and the second context aborts pending sends.
 func (w *workers) start(load, hard context.Context, rate float64) {
 	for _, q := range queues {
 		for range 1 + w.rng.IntN(2) {
@@ -126,7 +126,8 @@ func (w *workers) addSubscriber(load context.Context, durable bool) {
 	w.startConsumer(load, &consumer{from: topic, sub: s})
 }
 
-// startDrain runs every consumer in drain mode until ctx is cancelled. The load must have stopped.
+// startDrain makes the consumers acknowledge every message until ctx is cancelled. The producers
+// must have stopped.
 func (w *workers) startDrain(ctx context.Context) {
 	w.consumers = append(w.consumers, &consumer{w: w, rng: w.newRand(), from: backlogQueue})
 	for _, c := range w.consumers {

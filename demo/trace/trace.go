@@ -21,7 +21,7 @@ import (
 	"baton/node/sleep"
 )
 
-// ErrNotSeen is returned if the message does not reach a step in time.
+// ErrNotSeen is returned if the trace times out while waiting for the message.
 var ErrNotSeen = errors.New("the trace timed out")
 
 // Config configures a trace.
@@ -38,8 +38,8 @@ type Step struct {
 	At   time.Duration // time since the send; -1 if the step was not observed
 	What string
 	Node string // node ID; empty for steps of the client
-	// Within is the uncertainty of At caused by the clock offset of the node. It is 0 if no offset
-	// was detected.
+	// Within is the margin of error of At. It is 0 if the clock of the node shows no offset from
+	// the local clock.
 	Within time.Duration
 }
 
@@ -78,8 +78,8 @@ func (s Step) When() string {
 
 const (
 	pollInterval    = 2 * time.Millisecond // interval between requests to a node
-	followerTimeout = 2 * time.Second      // limit on waiting for slow followers
-	deleteTimeout   = 5 * time.Second      // limit on deleting the temporary queue
+	followerTimeout = 2 * time.Second      // timeout for slow followers to report their timestamps
+	deleteTimeout   = 5 * time.Second      // timeout for deleting the temporary queue
 )
 
 // Run sends one message and traces it. After a confirmed send, Run deletes the temporary queue even
@@ -90,7 +90,7 @@ func Run(ctx context.Context, cfg Config) (Trace, error) {
 	if i := slices.IndexFunc(cfg.Stomp, broker.Exposes); i >= 0 {
 		return t, fmt.Errorf("refusing to send the password to the unverified address %q without TLS; pass the cluster's CA certificate with --ca", cfg.Stomp[i])
 	}
-	c, err := client.Dial(ctx, broker) // connect first, so that the trace excludes it
+	c, err := client.Dial(ctx, broker) // connect first, so that the trace excludes the connection setup
 	if err != nil {
 		return t, fmt.Errorf("trace a message: %w", err)
 	}
@@ -150,8 +150,8 @@ func (t *Trace) consumeMessage(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// deleteQueue purges and deletes the temporary queue. It tries all nodes repeatedly, because only
-// the leader accepts the request, and only after the consumer has unsubscribed.
+// deleteQueue purges and deletes the temporary queue. It retries on all nodes, because the leader
+// is unknown and the consumer may still be subscribed.
 func (t *Trace) deleteQueue(ctx context.Context, cfg Config) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
 	defer cancel()
@@ -216,9 +216,8 @@ func pollNodeTimes(ctx context.Context, id string, api *adminapi.Client, positio
 	}
 }
 
-// clockOffset estimates how far the clock of a node is ahead of the local clock, and the
-// uncertainty of the estimate. now is the time that the node reported. If it lies between the
-// request and the response, the offset is 0.
+// clockOffset estimates how far the clock of a node is ahead of the local clock, with a margin of
+// error. The offset is 0 if the node's time lies between the request and the response.
 func clockOffset(asked, now, answered time.Time) (d, within time.Duration) {
 	if !now.Before(asked) && !now.After(answered) {
 		return 0, 0
@@ -227,8 +226,8 @@ func clockOffset(asked, now, answered time.Time) (d, within time.Duration) {
 	return now.Sub(asked.Add(within)), within
 }
 
-// addNodeSteps adds the steps recorded by the nodes and sorts all steps. Only the leader
-// contributes the commit time.
+// addNodeSteps adds the steps recorded by the nodes and sorts all steps. The commit time is taken
+// from the leader only.
 func (t *Trace) addNodeSteps(stamps []nodeTimes) {
 	for _, s := range stamps {
 		step := func(what string, at time.Time) {
@@ -251,15 +250,15 @@ func (t *Trace) addNodeSteps(stamps []nodeTimes) {
 		}
 		return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(causalRank(a.What), causalRank(b.What)))
 	})
-	for i := range t.Steps { // restore causal order within the clock uncertainty
+	for i := range t.Steps { // reorder steps that clock error has placed before their cause
 		for ; i > 0 && t.Steps[i].mustPrecede(t.Steps[i-1]); i-- {
 			t.Steps[i], t.Steps[i-1] = t.Steps[i-1], t.Steps[i]
 		}
 	}
 }
 
-// mustPrecede reports whether s causally precedes o and their times differ by no more than the
-// clock uncertainty.
+// mustPrecede reports whether this step must happen before the other step, and clock error could
+// explain the difference between their timestamps.
 func (s Step) mustPrecede(o Step) bool {
 	within := s.Within + o.Within
 	return within > 0 && s.At >= 0 && o.At >= 0 && s.At-o.At <= within && causalRank(s.What) < causalRank(o.What)

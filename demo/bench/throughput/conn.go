@@ -11,20 +11,19 @@ import (
 // connectTimeout limits the time to connect to a broker.
 const connectTimeout = 10 * time.Second
 
-// brokerConn is the connection of one producer or one consumer to a target. Callbacks passed to its
+// brokerConn is the connection of one producer or consumer to a broker. Callbacks passed to its
 // methods must not block.
 type brokerConn interface {
-	// send starts sending a persistent message. If send returns nil, it calls done exactly once
-	// with the result.
+	// send starts sending a persistent message. Unless send returns an error, it calls the callback
+	// exactly once with the result.
 	send(ctx context.Context, queue string, body []byte, done func(error)) error
-	// consume subscribes to a queue and acknowledges each message individually. It calls done with
-	// the latency or the error of each ACK.
+	// consume subscribes to a queue and acknowledges each message individually. The callback
+	// receives the latency or the error of each ACK.
 	consume(ctx context.Context, queue string, prefetch int, done func(time.Duration, error)) error
 	Close() error
 }
 
-// connect connects to the target. It blocks until the connection is established or ctx is
-// cancelled.
+// connect blocks until it has connected to the broker or ctx is cancelled.
 func connect(ctx context.Context, t Target) (brokerConn, error) {
 	cfg, err := client.ParseURI(t.URI)
 	if err != nil {

@@ -28,8 +28,8 @@ func fillQueue(ctx context.Context, t Target, queue string, body []byte, n int) 
 	return nil
 }
 
-// startConsumer starts a consumer that acknowledges each message individually. It calls on with the
-// latency of each confirmed ACK, and fail with each error.
+// startConsumer starts a consumer that acknowledges each message individually. The two callbacks
+// receive the latency of each confirmed ACK, and each error.
 func startConsumer(ctx context.Context, t Target, queue string, prefetch int, on func(time.Duration), fail func(error)) (brokerConn, error) {
 	c, err := connect(ctx, t)
 	if err != nil {

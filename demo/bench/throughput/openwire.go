@@ -63,6 +63,6 @@ func (l *openWireConn) acknowledge(d *openwire.MessageDispatch) {
 	if done == nil || d.Message == nil {
 		return
 	}
-	// An error closes the connection, which consume reports.
+	// A send error closes the connection, and the goroutine in the consume method reports it.
 	_ = l.SendAsync(openwireclient.AckOf(d), func(err error) { (*done)(time.Since(began), err) })
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// recorder counts confirmed operations and records their latency while running is true.
+// recorder counts confirmed operations and records their latency during a measurement.
 type recorder struct {
 	running atomic.Bool
 	n       atomic.Int64
@@ -75,7 +75,7 @@ func newProducer(ctx context.Context, t Target, queues []string, body []byte, wi
 	return &producer{c: c, queues: queues, body: body, window: make(chan struct{}, window), onReceipt: on, onError: fail}, nil
 }
 
-// run sends until ctx is cancelled or it has sent limit messages; 0 means no limit. It then waits
+// run sends until ctx is cancelled or the message limit is reached; 0 means no limit. It then waits
 // for the outstanding receipts.
 func (p *producer) run(ctx context.Context, limit int) {
 	var wg sync.WaitGroup

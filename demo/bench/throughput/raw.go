@@ -20,17 +20,17 @@ const (
 	rawFrame    = 16 // minimum log overhead per message in bytes
 )
 
-// Raw measures the I/O limit of a three-node cluster on this machine, in messages per second. It
-// reproduces only the network hops and disk syncs of the quorum_disk policy.
+// Raw measures the highest message rate that the disk and network of this machine allow for three
+// nodes. It reproduces only the network hops and disk syncs of the quorum_disk policy.
 //
 // The calling process sends one batch at a time over loopback to a leader process. The leader
 // forwards the batch to two follower processes. Each of the three writes it to a preallocated file
-// and calls fdatasync. The leader responds when two of them have finished. A batch holds writers
-// messages of size bytes each.
+// and calls fdatasync. The leader responds when two of them have finished. A batch holds one
+// message of the given size per writer.
 //
-// command must start a process that calls [ServeRaw]. Raw appends three arguments: the directory
-// for the file, the address to connect to, and the number of followers. All processes have exited
-// when Raw returns.
+// The command must start a process that calls [ServeRaw]. Raw appends three arguments: the
+// directory for the file, the address to connect to, and the number of followers. All processes
+// have exited when Raw returns.
 func Raw(ctx context.Context, command []string, dir string, size, writers int, d time.Duration) (float64, error) {
 	batch := make([]byte, writers*(size+rawFrame))
 	if len(batch) > rawFileSize {
@@ -41,7 +41,7 @@ func Raw(ctx context.Context, command []string, dir string, size, writers int, d
 		return 0, err
 	}
 	defer leader.close()
-	if err := leader.append(batch); err != nil { // warm-up; all processes are connected after it
+	if err := leader.append(batch); err != nil { // this warm-up write waits until all processes are connected
 		return 0, err
 	}
 	began, batches := time.Now(), 0
@@ -63,7 +63,7 @@ type rawProcess struct {
 	mu     sync.Mutex // mu serializes appends
 	conn   net.Conn
 	cmd    *exec.Cmd
-	stderr *bytes.Buffer // read only after the process has exited
+	stderr *bytes.Buffer // error output of the process; must not be read until the process has exited
 	exited chan struct{}
 }
 

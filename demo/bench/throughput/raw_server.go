@@ -17,8 +17,8 @@ import (
 
 const rawFileSize = 64 << 20 // size of the preallocated, circularly written file in bytes
 
-// ServeRaw runs one helper process of [Raw]. args are the arguments that Raw appended to command.
-// ServeRaw returns when the parent closes the connection.
+// ServeRaw runs one helper process of [Raw], with the command and the arguments that Raw supplied.
+// It returns when the parent closes the connection.
 func ServeRaw(ctx context.Context, command, args []string) error {
 	if len(args) != 3 {
 		return errors.New("expected three arguments: a directory, an address and the number of followers")
@@ -88,8 +88,8 @@ func (n *rawNode) serve(conn net.Conn) error {
 	}
 }
 
-// append writes b to all replicas. It returns when at most one write, of this or an earlier batch,
-// is still pending.
+// append writes a batch to all replicas. It returns when all writes except one have completed,
+// which simulates waiting for a quorum.
 func (n *rawNode) append(b []byte) error {
 	if len(n.followers) == 0 {
 		return n.own.append(b)

@@ -26,7 +26,7 @@ type Row struct {
 	Raw      Series
 }
 
-// Series holds the samples of one target, one per round.
+// Series holds the measurements of one broker, one per round.
 type Series struct {
 	Name    string
 	Samples []Sample
@@ -62,7 +62,7 @@ func (s Series) maxLatency() (d time.Duration) {
 	return d
 }
 
-// ratioTo returns the median rate of s divided by that of other, or 0 if other has no samples.
+// ratioTo returns the ratio of the median rates of two series, or 0 if the divisor has no samples.
 func (s Series) ratioTo(other Series) float64 {
 	_, m, _ := s.Rate()
 	_, o, _ := other.Rate()
@@ -82,8 +82,8 @@ func (r Row) progressLine() string {
 	return b.String()
 }
 
-// Text formats the report as a table. The ratios compare median rates with the raw baseline and with
-// the first target.
+// Text formats the report as a table. Its ratio columns compare each median rate with the raw I/O
+// baseline and with the first broker.
 func (r Report) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "messages per second (%d rounds of %v, alternating between brokers)\n\n", r.Rounds, r.For)

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// Sample is the result of measuring one target once.
+// Sample is the result of one measurement of one broker.
 type Sample struct {
 	Rate   float64       // messages per second
 	P50    time.Duration // median time from a send or ACK to its receipt
@@ -51,7 +51,8 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	return r, nil
 }
 
-// measureRound measures each target once. For publish workloads, it also measures the raw baseline.
+// measureRound measures each broker once. For publish workloads, it also measures the raw I/O
+// baseline.
 func measureRound(ctx context.Context, cfg Config, w Workload, size, round int, row *Row) error {
 	for i, t := range cfg.Targets {
 		queue := fmt.Sprintf("bench.%s.%d.%d.%d", w.Name, size, os.Getpid(), round)
@@ -137,7 +138,7 @@ func measurePublish(ctx context.Context, cfg Config, t Target, w Workload, queue
 	return sampleFor(ctx, cfg.For, t, result)
 }
 
-// sampleFor enables the recorder for d and returns the resulting sample.
+// sampleFor measures for the given duration and returns the result.
 func sampleFor(ctx context.Context, d time.Duration, t Target, result *recorder) (Sample, error) {
 	cpu, err := cpuTime(t.PIDs)
 	if err != nil {

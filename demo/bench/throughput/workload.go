@@ -20,11 +20,11 @@ type Workload struct {
 	Producers int
 	Window    int // maximum number of unconfirmed sends per producer
 	Consumers int
-	Queues    int // number of queues that a producer cycles through; 0 means one
+	Queues    int // number of queues to which a producer sends in turn; 0 means one
 }
 
-// queueNames returns the queues to which the workload sends, and a name or wildcard that matches
-// all of them.
+// queueNames returns the queues to which the workload sends, and the destination from which it
+// consumes. With several queues, that destination is a wildcard.
 func (w Workload) queueNames(name string) (each []string, all string) {
 	if w.Queues == 0 {
 		return []string{name}, name
@@ -70,7 +70,7 @@ type Target struct {
 	Name string
 	URI  string      // broker URI in the format of client.ParseURI
 	TLS  *tls.Config // TLS settings for stomp+ssl:// URIs; nil uses the system CA pool
-	PIDs []int       // local broker processes; if empty, CPU time is not measured
+	PIDs []int       // process IDs of the broker; if empty, CPU time is not measured
 
 	OpenWire bool // use OpenWire instead of STOMP
 }
@@ -84,7 +84,7 @@ type Config struct {
 	Rounds    int           // measurements per workload and target; default 3
 	Backlog   int           // messages queued before a consume workload; default 20,000
 	Prefetch  int           // prefetch limit of each consumer; default 1000
-	RawDir    string        // directory for measuring the raw baseline; empty skips it
+	RawDir    string        // directory for the files of the raw I/O baseline; if empty, it is not measured
 
 	// RawCommand starts a helper process that calls [ServeRaw]. It is required if RawDir is set.
 	RawCommand []string
@@ -100,7 +100,7 @@ const (
 func (c Config) withDefaults() Config {
 	if len(c.Workloads) == 0 {
 		for _, w := range workloads {
-			if w.Queues == 0 { // create thousands of queues only on request
+			if w.Queues == 0 { // workloads with thousands of queues run only on request
 				c.Workloads = append(c.Workloads, w.Name)
 			}
 		}

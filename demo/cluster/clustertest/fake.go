@@ -1,9 +1,9 @@
-// Package clustertest is a fake of the baton executable, for testing launches, faults and health
-// checks without a real broker. It implements the zk and node subcommands with the real flags.
+// Package clustertest is a fake of the baton executable, for testing startup, faults and health
+// checks without a real broker. It accepts the real flags for running a node or ZooKeeper.
 //
-// The fake nodes elect a leader with a file lock in a shared directory, which the kernel passes on
-// when the holder dies. A journal in the same directory replaces replication. Each node pings
-// ZooKeeper and its leader through the configured addresses, so its status reflects partitions.
+// The fake node that holds a file lock in a shared directory is the leader. A shared journal file
+// takes the place of replication. Each node pings ZooKeeper and its leader through the configured
+// addresses, so its status reflects partitions.
 package clustertest
 
 import (

@@ -11,11 +11,11 @@ import (
 	"baton/zkclient/porttest"
 )
 
-// RequireEnv names an environment variable. If it is 1, a test that needs ZooKeeper fails where
-// ZooKeeper is not installed. Otherwise the test is skipped.
+// RequireEnv is the environment variable that controls tests when ZooKeeper is not installed. If it
+// is 1, tests that need ZooKeeper fail. Otherwise they are skipped.
 const RequireEnv = "BATON_REQUIRE_ZOOKEEPER"
 
-// startTimeout allows for a loaded machine. A server usually starts in 1 to 6 s.
+// startTimeout is generous, because the machine may be busy. ZooKeeper usually starts in 1 to 6 s.
 const startTimeout = 180 * time.Second
 
 // RequireInstalled skips the test if Java or ZooKeeper is not installed. See [RequireEnv].

@@ -18,7 +18,7 @@ type poll struct {
 	revealed bool
 }
 
-// isOpen reports whether the poll accepts votes. While it does, only the trainer sees the tally.
+// isOpen reports whether the poll accepts votes. Only the trainer sees the votes of an open poll.
 func (p poll) isOpen(s lesson.StepView) bool { return s.Ask != "" && !s.Ready && !p.revealed }
 
 // trainerView returns the view of the lesson with the tallies of all polls.
@@ -86,13 +86,13 @@ func (c *Course) scoresLocked() []lesson.Score {
 	return out
 }
 
-// Voter is one viewer in the audience. It has the same methods as a [Course], but can only vote.
+// Voter is one audience member. It has the same methods as a [Course], but can only vote.
 type Voter struct {
 	course *Course
 	id     string
 }
 
-// Voter registers a viewer. id must be unique, and name appears in the scores.
+// Voter registers an audience member. The ID must be unique. The name appears in the score list.
 func (c *Course) Voter(id, name string) *Voter {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,14 +13,14 @@ import (
 	"baton/demo/load"
 )
 
-// CourseConfig configures a [Course]. Cluster must be the configuration with which Running was
-// started.
+// CourseConfig configures a [Course]. The Running field is the cluster, and the Cluster field must
+// be the configuration with which it was started.
 type CourseConfig struct {
 	Running *cluster.Cluster
 	Cluster cluster.Config
 	Load    load.Config
 	Passed  []string          // names of the lessons passed in earlier runs
-	OnPass  func(name string) // receives the name of each passed lesson; may be nil
+	OnPass  func(name string) // called with the lesson name when a lesson passes; may be nil
 }
 
 // Course runs lessons on one cluster, one at a time and in any order. It is safe for concurrent
@@ -64,8 +64,8 @@ func (c *Course) catalogLocked() []lesson.CatalogEntry {
 	return out
 }
 
-// unsupportedReason explains why a lesson cannot run on a cluster with configuration c. It returns
-// "" if the lesson can run.
+// unsupportedReason explains why a lesson cannot run with the given cluster configuration. It
+// returns "" if the lesson can run.
 func unsupportedReason(l lesson.Lesson, c cluster.Config) string {
 	const usual = "quorum_disk"
 	switch sync := cmp.Or(l.Sync, usual); {
@@ -94,14 +94,14 @@ func (c *Course) Begin(l lesson.Lesson) {
 	}
 	c.mu.now = n
 	c.mu.Unlock()
-	go func() { // exits when the lesson finishes or ctx is cancelled
+	go func() { // this goroutine exits when the lesson finishes or ctx is cancelled
 		defer cancel()
 		n.Run(ctx)
 		if v := n.View(); n.Err() == nil && v.Step == len(v.Steps) {
 			c.markPassed(l.Name)
 		}
 		if ld := c.cfg.Running.Load(); ld != nil && ctx.Err() == nil {
-			ld.Reset() // the last step stopped the producers
+			ld.Reset() // restart the producers, which the last lesson step stopped
 		}
 	}()
 }
@@ -131,7 +131,7 @@ func (c *Course) Start(ctx context.Context, name string) error {
 	busy := c.mu.starting
 	c.mu.starting = true
 	if n := c.mu.now; n != nil && !busy {
-		n.stop() // the old lesson must not evaluate the reset
+		n.stop() // stop the previous lesson first, or the cluster reset would fail its checks
 	}
 	c.mu.Unlock()
 	if busy {

@@ -95,7 +95,7 @@ func Prepare(l lesson.Lesson, c *cluster.Config, ld *load.Config) {
 	if ld.Rate <= 0 {
 		ld.Rate = lessonRate
 	}
-	if l.Sync != "" { // these lessons count lost messages, so keep them queued instead of prefetched
+	if l.Sync != "" { // keep messages in the queues, because prefetched messages cannot be lost
 		c.Sync, ld.Prefetch = l.Sync, 1
 	}
 	if l.Policies != "" {

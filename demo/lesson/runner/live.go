@@ -28,8 +28,7 @@ type liveCluster struct {
 	queuesAt time.Time // time of the latest request for queue statistics
 }
 
-// eventsMax is the number of events that are kept when the list is trimmed. Only a session that
-// stays open for days reaches it.
+// eventsMax is the number of events that remain after old events are discarded.
 const eventsMax = 20_000
 
 // recentEvents returns the recent events of the cluster. Later calls do not modify the returned
@@ -38,18 +37,18 @@ func (w *liveCluster) recentEvents() []adminapi.Event {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	fresh, last := w.cluster.Events(w.last)
-	for i := range fresh { // renumber, because each node has its own sequence
+	for i := range fresh { // renumber the events, because each node has its own sequence numbers
 		fresh[i].Seq = last - uint64(len(fresh)-1-i)
 	}
 	w.last = last
-	if len(w.events) >= 2*eventsMax { // trim rarely, because trimming copies the slice
+	if len(w.events) >= 2*eventsMax { // trim in large batches, because trimming copies the slice
 		w.events = slices.Clone(w.events[len(w.events)-eventsMax:])
 	}
 	w.events = append(w.events, fresh...)
 	return w.events
 }
 
-// freshFor is the maximum age of a status for its node to count as responding.
+// freshFor is how long a node counts as responding after its latest status report.
 const freshFor = 400 * time.Millisecond
 
 // State implements [lesson.Environment]. It uses the cached node statuses.
@@ -95,7 +94,7 @@ func (w *liveCluster) queueStats(ctx context.Context) []adminapi.Queue {
 	return w.queues
 }
 
-// resetCluster undoes all faults and restarts the load with an empty ledger.
+// resetCluster undoes all faults and restarts the load generator with its counters at zero.
 func (w *liveCluster) resetCluster(ctx context.Context, ld load.Config) error {
 	errs := []error{w.cluster.Heal(""), w.cluster.Resume("")}
 	for _, p := range w.cluster.Processes() {
