@@ -54,7 +54,7 @@ type NodeResult struct {
 	Process       string `json:"process"` // process state, such as running, paused or exited
 	Exit          string `json:"exit,omitempty"`
 	Starts        int    `json:"starts"`
-	Cut           bool   `json:"cut,omitempty"`
+	Partitioned   bool   `json:"cut,omitempty"`
 	ExpectedDown  bool   `json:"expected_down"`
 	Role          string `json:"role,omitempty"`
 	State         string `json:"state,omitempty"`
@@ -125,7 +125,7 @@ func (r *Report) addNodes(c *cluster.Cluster) {
 	statuses := c.Statuses()
 	for i, p := range c.Nodes() {
 		s := statuses[i].Status
-		n := NodeResult{Name: p.Name, Process: string(p.State), Starts: p.Generation, Cut: p.Cut, ExpectedDown: p.ExpectedDown(), Epoch: s.Epoch,
+		n := NodeResult{Name: p.Name, Process: string(p.State), Starts: p.Generation, Partitioned: p.Partitioned, ExpectedDown: p.ExpectedDown(), Epoch: s.Epoch,
 			Commit: s.Positions.Commit, Append: s.Positions.Append, ChainPosition: s.Chain.Position, ChainHash: s.Chain.Hash}
 		if p.State.Alive() {
 			n.Role, n.State = s.Role, s.State

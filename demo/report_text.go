@@ -43,7 +43,7 @@ func (r Report) Text() string {
 	fmt.Fprintln(w, "  node\tprocess\trole\tepoch\tcommit\tlog hash")
 	for _, n := range r.Nodes {
 		process, role := n.Process, strings.TrimSuffix(n.Role+", "+n.State, ", ")
-		if n.Cut {
+		if n.Partitioned {
 			process += ", isolated"
 		}
 		if n.ExpectedDown {

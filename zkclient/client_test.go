@@ -512,7 +512,7 @@ func TestRolledBackServer(t *testing.T) {
 	backup := t.TempDir()
 	require.NoError(t, os.CopyFS(backup, os.DirFS(data)))
 	require.NoError(t, server.Process.Start())
-	require.NoError(t, e.Await(ctx))
+	require.NoError(t, e.WaitReady(ctx))
 
 	c := connect(t, zkclient.Config{Servers: e.Addresses(), SessionTimeout: 30 * time.Second, RefusedLimit: 500 * time.Millisecond})
 	_, err = c.Create(ctx, "/lost", nil, zkclient.Persistent)
@@ -523,7 +523,7 @@ func TestRolledBackServer(t *testing.T) {
 	require.NoError(t, os.RemoveAll(data))
 	require.NoError(t, os.CopyFS(data, os.DirFS(backup)))
 	require.NoError(t, server.Process.Start())
-	require.NoError(t, e.Await(ctx))
+	require.NoError(t, e.WaitReady(ctx))
 	select {
 	case <-s.Done():
 	case <-ctx.Done():

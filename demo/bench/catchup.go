@@ -157,7 +157,7 @@ func (b *catchUpBench) run(ctx context.Context) error {
 
 // measureRate measures the producer rate for cfg.Measure.
 func (b *catchUpBench) measureRate(ctx context.Context, what string) (float64, error) {
-	m := b.newMark()
+	m := b.newRateCheckpoint()
 	if !sleep.For(ctx, b.cfg.Measure) {
 		return 0, ctx.Err()
 	}
@@ -166,15 +166,17 @@ func (b *catchUpBench) measureRate(ctx context.Context, what string) (float64, e
 	return r, nil
 }
 
-// rateMark is the starting point of a rate measurement.
-type rateMark struct {
+// rateCheckpoint is the starting point of a rate measurement.
+type rateCheckpoint struct {
 	at       time.Time
 	receipts uint64
 }
 
-func (b *catchUpBench) newMark() rateMark { return rateMark{time.Now(), b.l.Summary().Receipted} }
+func (b *catchUpBench) newRateCheckpoint() rateCheckpoint {
+	return rateCheckpoint{time.Now(), b.l.Summary().Receipted}
+}
 
-func (m rateMark) rateSince(l *load.Load) float64 {
+func (m rateCheckpoint) rateSince(l *load.Load) float64 {
 	return float64(l.Summary().Receipted-m.receipts) / time.Since(m.at).Seconds()
 }
 
@@ -248,7 +250,7 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 	lost, end := b.followerStatus(ctx) // the leader retains the last position of a disconnected follower
 	from := lost.Flushed
 	b.r.Behind = end - min(from, end)
-	m := b.newMark() // start time to use if the catch-up ends before the first poll
+	m := b.newRateCheckpoint() // start time to use if the catch-up ends before the first poll
 	if err := b.c.Start(b.r.Follower); err != nil {
 		return err
 	}
@@ -266,7 +268,7 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 			return nil
 		case f.CatchUp != nil && !seen:
 			seen, b.r.StartMS = true, demo.Millis(time.Since(m.at))
-			m, from = b.newMark(), f.CatchUp.From
+			m, from = b.newRateCheckpoint(), f.CatchUp.From
 			b.r.Behind = end - from
 		case f.CatchUp != nil:
 			b.r.Samples++

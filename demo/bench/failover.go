@@ -69,32 +69,32 @@ func (c FailoverConfig) Validate() error {
 	return errors.Join(c.Cluster.Validate(), c.Load.Validate())
 }
 
-// Spread summarizes the duration of one failover phase over all runs, in milliseconds.
-type Spread struct {
+// DurationSummary summarizes the duration of one failover phase over all runs, in milliseconds.
+type DurationSummary struct {
 	Min    float64 `json:"min_ms"`
 	Median float64 `json:"median_ms"`
 	Max    float64 `json:"max_ms"`
 }
 
-func spreadOf(v []float64) Spread {
+func summarizeDurations(v []float64) DurationSummary {
 	slices.Sort(v)
 	if len(v) == 0 {
-		return Spread{}
+		return DurationSummary{}
 	}
-	return Spread{Min: v[0], Median: v[len(v)/2], Max: v[len(v)-1]}
+	return DurationSummary{Min: v[0], Median: v[len(v)/2], Max: v[len(v)-1]}
 }
 
 // FailoverReport holds the results of [Failover]. Each phase is measured from the time of the
 // fault. A planned transfer has no detection phase.
 type FailoverReport struct {
-	Fault     string            `json:"fault"`
-	Runs      int               `json:"runs"`
-	Phases    map[string]Spread `json:"phases"`
-	Failovers []demo.Failover   `json:"failovers"`
-	Sent      uint64            `json:"sent"`
-	Receipted uint64            `json:"receipted"`
-	Lost      uint64            `json:"lost"`
-	Problems  []string          `json:"problems,omitempty"`
+	Fault     string                     `json:"fault"`
+	Runs      int                        `json:"runs"`
+	Phases    map[string]DurationSummary `json:"phases"`
+	Failovers []demo.Failover            `json:"failovers"`
+	Sent      uint64                     `json:"sent"`
+	Receipted uint64                     `json:"receipted"`
+	Lost      uint64                     `json:"lost"`
+	Problems  []string                   `json:"problems,omitempty"`
 }
 
 // Err returns an error if a message was lost or a run failed.
@@ -127,7 +127,7 @@ func Failover(ctx context.Context, cfg FailoverConfig) (FailoverReport, error) {
 }
 
 func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster) (FailoverReport, error) {
-	r := FailoverReport{Fault: cfg.Fault, Runs: cfg.Runs, Phases: map[string]Spread{}}
+	r := FailoverReport{Fault: cfg.Fault, Runs: cfg.Runs, Phases: map[string]DurationSummary{}}
 	l, err := c.StartLoad(cfg.Load)
 	if err != nil {
 		return r, err
@@ -158,7 +158,7 @@ func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluste
 		r.Failovers = append(r.Failovers, demo.FailoverOf(run))
 	}
 	for name, v := range figures {
-		r.Phases[name] = spreadOf(v)
+		r.Phases[name] = summarizeDurations(v)
 	}
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), cfg.Settle)
 	defer cancel()

@@ -17,7 +17,7 @@ import (
 // actions returns the implementation of every [fault.Verb], by name.
 func actions() map[string]action {
 	slow, narrow := func(p *supervisor.Proxy) { p.Delay(fault.DelayAmount) }, func(p *supervisor.Proxy) { p.Throttle(fault.ThrottleAmount) }
-	silent := func(p *supervisor.Proxy) { p.Cut(supervisor.CutSilent) }
+	silent := func(p *supervisor.Proxy) { p.Partition(supervisor.PartitionSilent) }
 	return map[string]action{
 		"kill":             onProcess((*supervisor.Process).Kill),
 		"stop":             onProcess((*supervisor.Process).Stop),
@@ -26,9 +26,9 @@ func actions() map[string]action {
 		"pause":            onProcess((*supervisor.Process).Pause),
 		"resume":           resumeProcess,
 		"transfer":         transferLeadership,
-		"cut":              isolate(supervisor.CutSilent, supervisor.CutSilent),
-		"cut-in":           isolate(supervisor.CutToDialler, supervisor.CutToTarget),
-		"cut-out":          isolate(supervisor.CutToTarget, supervisor.CutToDialler),
+		"cut":              isolate(supervisor.PartitionSilent, supervisor.PartitionSilent),
+		"cut-in":           isolate(supervisor.PartitionToDialler, supervisor.PartitionToTarget),
+		"cut-out":          isolate(supervisor.PartitionToTarget, supervisor.PartitionToDialler),
 		"cut-zookeeper":    onLinks(zooKeeperProxies, silent),
 		"cut-clients":      onLinks(clientProxies, silent),
 		"delay":            onLinks(peerProxies, slow),
@@ -39,7 +39,7 @@ func actions() map[string]action {
 		"fill-disk":        onDisk(func(d *diskfault.Faults) { d.Full = true }),
 		"slow-disk":        onDisk(func(d *diskfault.Faults) { d.SyncDelayMS = fault.SyncDelay.Milliseconds() }),
 		"hang-disk":        onDisk(func(d *diskfault.Faults) { d.Hangs = true }),
-		"ignore-log":       onProcess((*supervisor.Process).IgnoreOutput),
+		"ignore-log":       onProcess((*supervisor.Process).BlockOutput),
 		"power-loss":       powerLoss,
 		"blackout":         powerLoss,
 		"start-all":        startAll,

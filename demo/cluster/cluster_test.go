@@ -151,7 +151,7 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 	})
 	t.Run("the leader is partitioned and healed", func(t *testing.T) {
 		l := inject(t, c, "cut-leader")
-		require.True(t, process(c, l).Cut)
+		require.True(t, process(c, l).Partitioned)
 		require.Eventually(t, func() bool {
 			down := 0
 			for _, s := range c.Poll(testContext(t)) {
@@ -165,7 +165,7 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 		inject(t, c, "heal")
 		require.NoError(t, c.WaitHealthy(testContext(t)))
 		for _, p := range c.Links() {
-			require.False(t, p.Cut)
+			require.False(t, p.Partitioned)
 		}
 	})
 	t.Run("a follower is restarted with the restart verb", func(t *testing.T) {
@@ -259,7 +259,7 @@ func countEvents(c *cluster.Cluster, source, kind string) int {
 	return n
 }
 
-func TestDataDirectory(t *testing.T) {
+func TestCloseRemovesOnlyTemporaryDataDirectory(t *testing.T) {
 	t.Run("temporary", func(t *testing.T) {
 		c, err := cluster.Launch(testContext(t), config(t, ""))
 		require.NoError(t, err)
@@ -283,7 +283,7 @@ func TestDataDirectory(t *testing.T) {
 	})
 }
 
-func TestLaunchFails(t *testing.T) {
+func TestLaunchReportsStartupErrors(t *testing.T) {
 	t.Run("port taken", func(t *testing.T) {
 		cfg := config(t, "")
 		ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", cfg.BasePort+13))
@@ -358,7 +358,7 @@ func TestEvaluateHealth(t *testing.T) {
 		"all well":           {func([]pair) {}, "", nil},
 		"killed on purpose":  {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Requested: true} }, "", []string{"n3"}},
 		"paused":             {func(n []pair) { n[1].p.State = "paused" }, "", []string{"n2"}},
-		"cut":                {func(n []pair) { n[1].p.Cut, n[1].s.Status.State = true, "probing" }, "", []string{"n2"}},
+		"cut":                {func(n []pair) { n[1].p.Partitioned, n[1].s.Status.State = true, "probing" }, "", []string{"n2"}},
 		"crashed":            {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Code: 2} }, "n3 exited unexpectedly: exit 2", nil},
 		"silent":             {func(n []pair) { n[1].s.Err = os.ErrDeadlineExceeded }, "n2 is unreachable: i/o timeout", nil},
 		"answer of old life": {func(n []pair) { n[1].s.Status.PID = 6 }, "n2 has not responded since it started", nil},

@@ -160,7 +160,7 @@ const portsStep = 100
 func (c Config) reservePorts() (base int, claim net.Listener, err error) {
 	var taken *ensemble.Port
 	for base = c.BasePort; base <= 65535-10*nodesMax && base < c.BasePort+100*portsStep; base += portsStep {
-		claim, first := c.claimPorts(base)
+		claim, first := c.tryReservePorts(base)
 		switch {
 		case first == nil && (taken == nil || c.NextPorts):
 			return base, claim, nil
@@ -174,15 +174,15 @@ func (c Config) reservePorts() (base int, claim net.Listener, err error) {
 	return 0, nil, fmt.Errorf("%w: %d (%s); choose other ports with --base-port", ErrPortTaken, taken.Number, taken.Use)
 }
 
-// claimPorts reserves a port range, or returns the first port in use. It takes the reservation
+// tryReservePorts reserves a port range, or returns the first port in use. It takes the reservation
 // before it probes the other ports, because a probe could briefly occupy a port that another
 // starting demo needs.
-func (c Config) claimPorts(base int) (net.Listener, *ensemble.Port) {
+func (c Config) tryReservePorts(base int) (net.Listener, *ensemble.Port) {
 	claim, err := net.Listen("tcp", loopbackAddr(base+2)) // no node or ZooKeeper server uses this port
 	if err != nil {
 		return nil, &ensemble.Port{Number: base + 2, Use: "reserved by another cluster"}
 	}
-	if taken, _ := ensemble.FirstTaken(c.requiredPorts(base)); taken != nil {
+	if taken, _ := ensemble.FirstPortInUse(c.requiredPorts(base)); taken != nil {
 		claim.Close()
 		return nil, taken
 	}

@@ -97,7 +97,7 @@ func (c *Cluster) anyFollower(ctx context.Context) (string, error) {
 		return "", err
 	}
 	for _, m := range c.members {
-		if m.name != leader && m.proc.Status().State == supervisor.StateRunning && !c.isCut(m.name) {
+		if m.name != leader && m.proc.Status().State == supervisor.StateRunning && !c.isPartitioned(m.name) {
 			return m.name, nil
 		}
 	}

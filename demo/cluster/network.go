@@ -72,7 +72,7 @@ func (c *Cluster) ClientAddresses() []string {
 
 // isolate returns an action that partitions a node from its peers and from ZooKeeper. The arguments
 // are the partition modes for outgoing and incoming connections.
-func isolate(dials, dialled supervisor.CutMode) action {
+func isolate(dials, dialled supervisor.PartitionMode) action {
 	return onMember(func(_ context.Context, c *Cluster, v fault.Verb, m *member) error {
 		if c.cfg.Direct {
 			return ErrDirect
@@ -82,14 +82,14 @@ func isolate(dials, dialled supervisor.CutMode) action {
 		c.cut[m.name] = true
 		c.mu.Unlock()
 		for _, p := range m.zk {
-			p.Cut(dials)
+			p.Partition(dials)
 		}
 		for l, p := range c.links {
 			switch m.name {
 			case l.from:
-				p.Cut(dials)
+				p.Partition(dials)
 			case l.to:
-				p.Cut(dialled)
+				p.Partition(dialled)
 			}
 		}
 		return nil
@@ -111,7 +111,7 @@ func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	for _, m := range c.members {
 		if name == "" || m.name == name {
 			m.healLinks()
-			m.proc.ReadOutput()
+			m.proc.UnblockOutput()
 		}
 	}
 	for l, p := range c.links {
@@ -167,7 +167,7 @@ func (c *Cluster) Links() []supervisor.ProxyState {
 	return out
 }
 
-func (c *Cluster) isCut(name string) bool {
+func (c *Cluster) isPartitioned(name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.cut[name]

@@ -21,15 +21,15 @@ const (
 // Process is a snapshot of one child process.
 type Process struct {
 	supervisor.Status
-	Kind string
-	Cut  bool   // the node is partitioned from its peers and from ZooKeeper
-	Mode string // mode of a real ZooKeeper server, such as "leader"; otherwise empty
+	Kind        string
+	Partitioned bool   // the node is partitioned from its peers and from ZooKeeper
+	Mode        string // mode of a real ZooKeeper server, such as "leader"; otherwise empty
 }
 
 // ExpectedDown reports whether the process is deliberately unavailable: not yet started, or killed,
 // stopped, paused or partitioned by a fault.
 func (p Process) ExpectedDown() bool {
-	return p.Cut || p.State == supervisor.StatePaused || p.State == supervisor.StateIdle ||
+	return p.Partitioned || p.State == supervisor.StatePaused || p.State == supervisor.StateIdle ||
 		p.State == supervisor.StateExited && p.Exit != nil && p.Exit.Requested
 }
 
@@ -48,7 +48,7 @@ func (c *Cluster) Nodes() []Process {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range c.members {
-		out = append(out, Process{Status: m.proc.Status(), Kind: KindOfNode, Cut: c.cut[m.name]})
+		out = append(out, Process{Status: m.proc.Status(), Kind: KindOfNode, Partitioned: c.cut[m.name]})
 	}
 	return out
 }

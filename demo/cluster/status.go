@@ -63,7 +63,7 @@ func (c *Cluster) pollStatus(ctx context.Context, m *member) NodeStatus {
 	defer cancel()
 	s, err := m.api.Status(ctx)
 	if err == nil {
-		m.proc.Ready()
+		m.proc.MarkReady()
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -101,7 +101,7 @@ func (z *zooKeeper) waitReady(ctx context.Context) error {
 	case up <= len(all)/2:
 		return nil
 	case z.ensemble != nil:
-		if err := z.ensemble.Await(ctx); err != nil {
+		if err := z.ensemble.WaitReady(ctx); err != nil {
 			return fmt.Errorf("%w: %w", ErrNotReady, err)
 		}
 		return nil
@@ -114,7 +114,7 @@ func (z *zooKeeper) waitEmbeddedReady(ctx context.Context) error {
 		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", z.addresses[0])
 		if err == nil {
 			conn.Close()
-			z.embedded.Ready()
+			z.embedded.MarkReady()
 			return nil
 		}
 		if s := z.embedded.Status(); s.State == supervisor.StateExited {
@@ -224,5 +224,5 @@ func (c *Cluster) ReachesZooKeeper(name string) bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(m.zk, func(p *supervisor.Proxy) bool { return p.State().Cut })
+	return !slices.ContainsFunc(m.zk, func(p *supervisor.Proxy) bool { return p.State().Partitioned })
 }

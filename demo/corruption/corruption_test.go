@@ -46,7 +46,7 @@ func walk(t *testing.T, dir string) (batches, findings int) {
 }
 
 // Every fault must damage written data, not preallocated space or padding.
-func TestFaultsDamageTheStore(t *testing.T) {
+func TestFaultsCorruptTheStore(t *testing.T) {
 	const batches = 200
 	intact := filepath.Join(t.TempDir(), "n1")
 	appendBatches(t, intact, batches)
@@ -93,7 +93,7 @@ func TestRollBackRestoresTheCopyOnce(t *testing.T) {
 	require.Equal(t, []int{10, 0}, []int{batches, findings})
 }
 
-func TestRemoveFlushedIsPresentUntilTheFileReturns(t *testing.T) {
+func TestMissingFlushedFileIsReportedUntilRecreated(t *testing.T) {
 	dir := t.TempDir()
 	_, err := corruption.RemoveFlushed(dir, nil)
 	require.ErrorIs(t, err, fs.ErrNotExist)

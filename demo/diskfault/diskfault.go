@@ -54,13 +54,13 @@ func Start(ctx context.Context, file string, logger *slog.Logger) *FS {
 func (d *FS) runWatch(ctx context.Context, file string, logger *slog.Logger) {
 	for sleep.For(ctx, pollInterval) {
 		if p := d.reloadFaults(file, logger).PowerLoss; p != "" && p != d.powerLoss {
-			d.losePower(logger)
+			d.simulatePowerLoss(logger)
 		}
 	}
 }
 
-// losePower discards all unsynced writes and kills the process with SIGKILL.
-func (d *FS) losePower(logger *slog.Logger) {
+// simulatePowerLoss discards all unsynced writes and kills the process with SIGKILL.
+func (d *FS) simulatePowerLoss(logger *slog.Logger) {
 	logger.Warn("simulating a power loss; discarding unsynced writes")
 	d.hangs.Store(false)
 	if err := d.PowerOff(); err != nil {
@@ -95,15 +95,15 @@ func (d *FS) injectFaults(op vfs.Op) error {
 	case op.Kind == vfs.OpSync && d.delay.Load() > 0:
 		time.Sleep(time.Duration(d.delay.Load()) * time.Millisecond)
 	case d.full.Load():
-		return d.chargeFullDisk(op)
+		return d.simulateFullDisk(op)
 	}
 	return nil
 }
 
-// chargeFullDisk simulates a full disk. A write fails unless the node has freed enough space by
+// simulateFullDisk simulates a full disk. A write fails unless the node has freed enough space by
 // removing files. Unlike on a real disk, overwrites also fail, so the fault takes effect
 // immediately.
-func (d *FS) chargeFullDisk(op vfs.Op) error {
+func (d *FS) simulateFullDisk(op vfs.Op) error {
 	switch op.Kind {
 	case vfs.OpRemove:
 		if info, err := (vfs.OS{}).Stat(op.Name); err == nil {

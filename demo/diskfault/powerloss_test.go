@@ -68,7 +68,7 @@ func TestPowerOffRevertsUnsyncedWrites(t *testing.T) {
 }
 
 // A power loss does not undo a removal, a rename or a truncating create.
-func TestPowerOffKeepsNameChanges(t *testing.T) {
+func TestPowerOffKeepsRenamesAndRemovals(t *testing.T) {
 	inner := vfstest.NewMem()
 	l := NewPowerLossFS(inner)
 	put := func(name, s string, sync bool) {

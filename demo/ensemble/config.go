@@ -109,15 +109,15 @@ func PortsOf(base, servers int) []Port {
 // checkPorts returns an error if a required port is in use. Without this check, ZooKeeper would
 // exit or silently fail to form a quorum.
 func (c Config) checkPorts() error {
-	if p, err := FirstTaken(PortsOf(c.BasePort, c.Servers)); p != nil {
+	if p, err := FirstPortInUse(PortsOf(c.BasePort, c.Servers)); p != nil {
 		return fmt.Errorf("%w: %d (%s); stop the process that listens on it or choose another base port: %w", ErrPortTaken, p.Number, p.Use, err)
 	}
 	return nil
 }
 
-// FirstTaken returns the first loopback port on which Listen fails, with the error. It returns nil
+// FirstPortInUse returns the first loopback port on which Listen fails, with the error. It returns nil
 // if all ports are free.
-func FirstTaken(ports []Port) (*Port, error) {
+func FirstPortInUse(ports []Port) (*Port, error) {
 	for _, p := range ports {
 		ln, err := net.Listen("tcp", loopbackAddr(p.Number))
 		if err != nil {

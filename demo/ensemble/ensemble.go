@@ -146,7 +146,7 @@ func (e *Ensemble) Leader(ctx context.Context) (*Server, error) {
 	return nil, fmt.Errorf("%w: the ensemble has no leader", ErrNoServer)
 }
 
-// Start starts every server that is down. Use [Ensemble.Await] to wait until they are ready.
+// Start starts every server that is down. Use [Ensemble.WaitReady] to wait until they are ready.
 func (e *Ensemble) Start() error {
 	var errs []error
 	for _, s := range e.servers {
@@ -157,10 +157,10 @@ func (e *Ensemble) Start() error {
 	return errors.Join(errs...)
 }
 
-// Await waits until every running server accepts clients, ignoring paused servers. It returns
+// WaitReady waits until every running server accepts clients, ignoring paused servers. It returns
 // [ErrNotServing] if ctx is cancelled first or a server exits unexpectedly. After an exit, the
 // error includes the last log lines of the server.
-func (e *Ensemble) Await(ctx context.Context) error {
+func (e *Ensemble) WaitReady(ctx context.Context) error {
 	for {
 		waiting, up := "", 0
 		for _, s := range e.servers {
@@ -237,7 +237,7 @@ func (e *Ensemble) runProbe(s *Server) {
 			mode, every = fourletter.QueryMode(e.ctx, s.Address), probeRunning
 		}
 		if mode.Serves() {
-			s.Process.Ready() // mark the process as ready before callers can see its mode
+			s.Process.MarkReady() // mark the process as ready before callers can see its mode
 		}
 		s.mu.Lock()
 		s.mode, s.generation = mode, st.Generation

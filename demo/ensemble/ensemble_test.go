@@ -95,7 +95,7 @@ func TestSessionSurvivesServerFailures(t *testing.T) {
 		require.NoError(t, b.doing(server.Process))
 		survives(server.Name + " " + b.name)
 		require.NoError(t, b.undo(server.Process))
-		require.NoError(t, e.Await(timeoutContext(t, waitTimeout)))
+		require.NoError(t, e.WaitReady(timeoutContext(t, waitTimeout)))
 	}
 	for _, b := range breaks {
 		leader, err := e.Leader(timeoutContext(t, waitTimeout))
@@ -107,7 +107,7 @@ func TestSessionSurvivesServerFailures(t *testing.T) {
 		require.NoError(t, err)
 		require.NotEqual(t, leader.Number, next.Number)
 		require.NoError(t, b.undo(leader.Process))
-		require.NoError(t, e.Await(timeoutContext(t, waitTimeout)))
+		require.NoError(t, e.WaitReady(timeoutContext(t, waitTimeout)))
 		require.Eventually(t, func() bool { return leader.Mode() == fourletter.ModeFollower }, waitTimeout, poll)
 	}
 }
@@ -138,17 +138,17 @@ func TestEnsembleRecoversFromQuorumLoss(t *testing.T) {
 	}
 	last := e.Servers()[2]
 	require.Eventually(t, func() bool { return last.Mode() == fourletter.ModeNoQuorum }, waitTimeout, poll)
-	err = e.Await(timeoutContext(t, 50*time.Millisecond))
+	err = e.WaitReady(timeoutContext(t, 50*time.Millisecond))
 	require.ErrorIs(t, err, ensemble.ErrNotServing)
 	require.ErrorContains(t, err, last.Address)
 	_, err = e.Leader(timeoutContext(t, waitTimeout))
 	require.ErrorIs(t, err, ensemble.ErrNoServer)
 	require.NoError(t, e.Start(), "starts those that are not there")
-	require.NoError(t, e.Await(timeoutContext(t, waitTimeout)))
+	require.NoError(t, e.WaitReady(timeoutContext(t, waitTimeout)))
 	require.NoError(t, e.Stop())
-	require.ErrorContains(t, e.Await(timeoutContext(t, 100*time.Millisecond)), "no server is running")
+	require.ErrorContains(t, e.WaitReady(timeoutContext(t, 100*time.Millisecond)), "no server is running")
 	require.NoError(t, e.Start())
-	require.NoError(t, e.Await(timeoutContext(t, waitTimeout)))
+	require.NoError(t, e.WaitReady(timeoutContext(t, waitTimeout)))
 	data, _, err := c.Get(timeoutContext(t, waitTimeout), "/kept")
 	require.NoError(t, err)
 	require.Equal(t, "x", string(data))
@@ -201,7 +201,7 @@ func TestOpenRejectsInvalidSetup(t *testing.T) {
 		require.NoError(t, err)
 		defer e.Close()
 		require.NoError(t, e.Start())
-		err = e.Await(timeoutContext(t, waitTimeout))
+		err = e.WaitReady(timeoutContext(t, waitTimeout))
 		require.ErrorIs(t, err, ensemble.ErrNotServing)
 		require.ErrorContains(t, err, "server 1 exited unexpectedly: exit 3; last output:\n  no memory")
 	})

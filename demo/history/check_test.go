@@ -284,7 +284,7 @@ func TestCheckAutoAcknowledge(t *testing.T) {
 	require.NotEmpty(t, got)
 }
 
-func TestUnknownDeliveriesArePhantoms(t *testing.T) {
+func TestCheckReportsDeliveryOfUnsentMessage(t *testing.T) {
 	h := history.History{Unknown: []*history.Delivery{delivery(20, "x", 1)}}
 	_, got := h.Check()
 	require.Equal(t, map[string]int{history.Phantom: 1}, kinds(got))

@@ -97,7 +97,7 @@ func TestLedgerClassifiesHistories(t *testing.T) {
 	}
 }
 
-func TestOutstandingIsLostOnlyAfterTheDrain(t *testing.T) {
+func TestUndeliveredMessageCountsAsLostOnlyAfterDrain(t *testing.T) {
 	l := &ledger.Ledger{}
 	s := replayHistory(t, l, "s r1 s r2 s r3 g2")
 	require.Empty(t, s.Violations(false))
@@ -106,7 +106,7 @@ func TestOutstandingIsLostOnlyAfterTheDrain(t *testing.T) {
 	require.Len(t, l.Missing(1), 1)
 }
 
-func TestOrderNeedsOneConsumer(t *testing.T) {
+func TestOrderIsCheckedOnlyWithOneConsumer(t *testing.T) {
 	l := &ledger.Ledger{}
 	p := l.AddProducer(false)
 	a, b := l.Sent(p), l.Sent(p)
@@ -117,7 +117,7 @@ func TestOrderNeedsOneConsumer(t *testing.T) {
 	require.Zero(t, l.Summary().OutOfOrder)
 }
 
-func TestSecondOutcomePanics(t *testing.T) {
+func TestRecordingSecondSendOutcomePanics(t *testing.T) {
 	l := &ledger.Ledger{}
 	k := l.Sent(l.AddProducer(true))
 	l.Receipted(k)

@@ -18,7 +18,7 @@ func divergentTailLesson() Lesson {
 					Story:    "A network partition separates the leader from the followers and from ZooKeeper. Its clients stay connected and keep sending.",
 					Question: "What happens to those sends?", Choices: []string{"they are confirmed, because the leader has them on disk", "they are not confirmed, because one node is not a quorum", "the leader rejects them immediately"},
 					CorrectChoice: func(*Observation) int { return 1 },
-					Verb:          VerbCutAndSend, Target: rememberLeader,
+					Verb:          VerbIsolateAndSend, Target: rememberLeader,
 					Checks: []Check{
 						leaderChanged(),
 						{"producers have reconnected to the new leader", func(s *Observation) bool {

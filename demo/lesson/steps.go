@@ -37,25 +37,25 @@ func duplicateSeen() Check {
 // Actions that the lessons use. The exported actions combine several faults. Package fault does not
 // define them, so the [Environment] must implement them.
 const (
-	stopProducers     = "stop-producers" // stop the producers, so that the queues drain
-	holdConsumers     = "hold-consumers" // pause the consumers, so that messages accumulate
-	slowConsumers     = "slow-consumers"
-	normalLoad        = "normal-load"
-	poison            = "poison"
-	VerbPoisonAndKill = "poison-and-kill" // send a poison message and kill the target after its second NACK
-	VerbCutAndSend    = "cut-and-send"    // partition the target and send to it, so that its log diverges
-	fillQueue         = "fill-queue"
-	drainQueue        = "drain-queue"
-	slowAll           = "slow-disk"
-	blackout          = "blackout"
-	VerbPowerOn       = "power-on" // clear all faults and start all nodes
+	stopProducers      = "stop-producers" // stop the producers, so that the queues drain
+	holdConsumers      = "hold-consumers" // pause the consumers, so that messages accumulate
+	slowConsumers      = "slow-consumers"
+	normalLoad         = "normal-load"
+	poison             = "poison"
+	VerbPoisonAndKill  = "poison-and-kill" // send a poison message and kill the target after its second NACK
+	VerbIsolateAndSend = "cut-and-send"    // partition the target and send to it, so that its log diverges
+	fillQueue          = "fill-queue"
+	drainQueue         = "drain-queue"
+	slowAll            = "slow-disk"
+	blackout           = "blackout"
+	VerbPowerOn        = "power-on" // clear all faults and start all nodes
 )
 
 // describeVerb returns the text that the lesson screen shows for an action.
 func describeVerb(verb string) string {
 	text := map[string]string{
 		stopProducers: "stop the producers", holdConsumers: "pause the consumers", slowConsumers: "slow down the consumers", normalLoad: "restore the normal consumer speed",
-		"cut": "isolate", VerbCutAndSend: "isolate", "heal": "reconnect", "transfer": "transfer leadership to", poison: "send a poison message", VerbPoisonAndKill: "send a poison message, then kill",
+		"cut": "isolate", VerbIsolateAndSend: "isolate", "heal": "reconnect", "transfer": "transfer leadership to", poison: "send a poison message", VerbPoisonAndKill: "send a poison message, then kill",
 		fillQueue: "send to the queue " + fault.SmallQueue, drainQueue: "consume from the queue " + fault.SmallQueue,
 		slowAll: "slow down every disk", blackout: "power off all nodes", VerbPowerOn: "restore the disks and start all nodes",
 		"start-all": "start all stopped nodes", "stop-zookeeper": "stop ZooKeeper", "start-zookeeper": "start ZooKeeper",

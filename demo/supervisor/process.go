@@ -243,6 +243,6 @@ func (p *Process) setStateIfAlive(from State, to State) {
 	}
 }
 
-// Ready changes the state from StateStarting to StateRunning, and does nothing in other states.
+// MarkReady changes the state from StateStarting to StateRunning, and does nothing in other states.
 // Call it when the child process first responds to a request.
-func (p *Process) Ready() { p.setStateIfAlive(StateStarting, StateRunning) }
+func (p *Process) MarkReady() { p.setStateIfAlive(StateStarting, StateRunning) }

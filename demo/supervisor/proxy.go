@@ -15,18 +15,18 @@ import (
 )
 
 // PartitionMode selects how a network partition affects the connections of a [Proxy].
-type CutMode int
+type PartitionMode int
 
 const (
 	// PartitionSilent blocks both directions without an error, as if packets were dropped. New
 	// connections are accepted but carry no data. All connections resume after Heal.
-	CutSilent CutMode = iota
+	PartitionSilent PartitionMode = iota
 	// PartitionReset resets all existing connections, and resets each new connection immediately.
-	CutReset
+	PartitionReset
 	// PartitionToTarget and PartitionToDialler block one direction of existing connections. New
 	// connections wait for Heal, because a TCP handshake needs both directions.
-	CutToTarget
-	CutToDialler
+	PartitionToTarget
+	PartitionToDialler
 )
 
 type direction int
@@ -36,8 +36,8 @@ const (
 	toDialler
 )
 
-func (m CutMode) blocks(d direction) bool {
-	return !(m == CutToTarget && d == toDialler || m == CutToDialler && d == toTarget)
+func (m PartitionMode) blocks(d direction) bool {
+	return !(m == PartitionToTarget && d == toDialler || m == PartitionToDialler && d == toTarget)
 }
 
 // ProxyConfig configures a [Proxy].
@@ -60,20 +60,20 @@ type Proxy struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu         sync.Mutex // mu guards the fields below
-	conns      map[*proxyConn]struct{}
-	cut        bool
-	mode       CutMode
-	cutChanged chan struct{} // closed and replaced whenever the partition state changes
-	delay      time.Duration
-	rate       float64 // bandwidth limit per connection and direction, in bytes per second; 0 means none
-	forwarded  uint64
+	mu               sync.Mutex // mu guards the fields below
+	conns            map[*proxyConn]struct{}
+	partitioned      bool
+	mode             PartitionMode
+	partitionChanged chan struct{} // closed and replaced whenever the partition state changes
+	delay            time.Duration
+	rate             float64 // bandwidth limit per connection and direction, in bytes per second; 0 means none
+	forwarded        uint64
 }
 
 // ProxyState is a snapshot of the faults and counters of a proxy.
 type ProxyState struct {
 	Name, Addr, Target string
-	Cut                bool
+	Partitioned        bool
 	Delay              time.Duration
 	Rate               float64
 	Connections        int
@@ -92,7 +92,7 @@ func NewProxy(cfg ProxyConfig) (*Proxy, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open proxy %s: %w", cfg.Name, err)
 	}
-	p := &Proxy{cfg: cfg, ln: ln, conns: map[*proxyConn]struct{}{}, cutChanged: make(chan struct{})}
+	p := &Proxy{cfg: cfg, ln: ln, conns: map[*proxyConn]struct{}{}, partitionChanged: make(chan struct{})}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.wg.Go(p.runAccept)
 	return p, nil
@@ -106,19 +106,19 @@ func (p *Proxy) State() ProxyState {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return ProxyState{
-		Name: p.cfg.Name, Addr: p.Addr(), Target: p.cfg.Target, Cut: p.cut,
+		Name: p.cfg.Name, Addr: p.Addr(), Target: p.cfg.Target, Partitioned: p.partitioned,
 		Delay: p.delay, Rate: p.rate, Connections: len(p.conns), Bytes: p.forwarded,
 	}
 }
 
 // Partition simulates a network partition until [Proxy.Heal] is called. Calling it again changes
 // the partition mode.
-func (p *Proxy) Cut(mode CutMode) {
+func (p *Proxy) Partition(mode PartitionMode) {
 	p.mu.Lock()
-	p.cut, p.mode = true, mode
-	p.notifyCutChanged()
+	p.partitioned, p.mode = true, mode
+	p.notifyPartitionChanged()
 	var reset []*proxyConn
-	if mode == CutReset {
+	if mode == PartitionReset {
 		reset = slices.Collect(maps.Keys(p.conns))
 	}
 	p.mu.Unlock()
@@ -131,14 +131,14 @@ func (p *Proxy) Cut(mode CutMode) {
 func (p *Proxy) Heal() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.cut = false
-	p.notifyCutChanged()
+	p.partitioned = false
+	p.notifyPartitionChanged()
 }
 
 // notifyPartitionChanged wakes the goroutines in waitUnblocked. The caller must hold p.mu.
-func (p *Proxy) notifyCutChanged() {
-	close(p.cutChanged)
-	p.cutChanged = make(chan struct{})
+func (p *Proxy) notifyPartitionChanged() {
+	close(p.partitionChanged)
+	p.partitionChanged = make(chan struct{})
 }
 
 // Delay adds the given latency in each direction; 0 removes the latency. Data that is already
@@ -194,7 +194,7 @@ func (p *Proxy) startConn(c net.Conn) {
 	l := &proxyConn{p: p, client: c}
 	l.ctx, l.cancel = context.WithCancel(p.ctx)
 	p.mu.Lock()
-	refuse := p.cut && p.mode == CutReset || len(p.conns) >= p.cfg.ConnectionsMax || p.ctx.Err() != nil
+	refuse := p.partitioned && p.mode == PartitionReset || len(p.conns) >= p.cfg.ConnectionsMax || p.ctx.Err() != nil
 	if !refuse {
 		p.conns[l] = struct{}{}
 		p.wg.Add(1)
@@ -212,7 +212,7 @@ func (p *Proxy) startConn(c net.Conn) {
 func (p *Proxy) waitUnblocked(ctx context.Context, ways ...direction) bool {
 	for {
 		p.mu.Lock()
-		blocked, changed := p.cut && slices.ContainsFunc(ways, p.mode.blocks), p.cutChanged
+		blocked, changed := p.partitioned && slices.ContainsFunc(ways, p.mode.blocks), p.partitionChanged
 		p.mu.Unlock()
 		if !blocked {
 			return ctx.Err() == nil

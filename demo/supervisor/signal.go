@@ -39,7 +39,7 @@ func (p *Process) ExpectExit(within time.Duration, cause func() error) error {
 	if !alive {
 		return fmt.Errorf("wait for %s to exit: %w", p.cfg.Name, ErrNotRunning)
 	}
-	p.ReadOutput() // a process that is blocked on its output cannot exit promptly
+	p.UnblockOutput() // a process that is blocked on its output cannot exit promptly
 	err := cause()
 	if err == nil && !waitFor(exited, within) {
 		err = fmt.Errorf("wait for %s to exit: the process is still running after %v", p.cfg.Name, within)
@@ -104,9 +104,9 @@ func (p *Process) Resume() error {
 	return nil
 }
 
-// IgnoreOutput stops reading stdout and stderr of the process, like a hung log collector. The pipes
-// then fill quickly. Reading resumes after ReadOutput or when the process exits.
-func (p *Process) IgnoreOutput() error {
+// BlockOutput stops reading stdout and stderr of the process, like a hung log collector. The pipes
+// then fill quickly. Reading resumes after UnblockOutput or when the process exits.
+func (p *Process) BlockOutput() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
 	s := p.Status()
@@ -120,8 +120,8 @@ func (p *Process) IgnoreOutput() error {
 	return nil
 }
 
-// ReadOutput resumes reading the output of the process after [Process.IgnoreOutput].
-func (p *Process) ReadOutput() { p.log.setBlocked(false) }
+// UnblockOutput resumes reading the output of the process after [Process.BlockOutput].
+func (p *Process) UnblockOutput() { p.log.setBlocked(false) }
 
 // Restart stops the process if it is running, and then starts it.
 func (p *Process) Restart() error {
@@ -170,7 +170,7 @@ func (p *Process) sendSignal(verb string, sig syscall.Signal, ends bool) (exited
 	p.exitRequested = p.exitRequested || ends
 	p.mu.Unlock()
 	if ends {
-		p.ReadOutput() // a process that is blocked on its output cannot exit promptly
+		p.UnblockOutput() // a process that is blocked on its output cannot exit promptly
 	}
 	if err := syscall.Kill(-pid, sig); err != nil {
 		if err == syscall.ESRCH {

@@ -23,7 +23,7 @@ type State string
 
 const (
 	StateIdle     State = "idle"     // the process has never been started
-	StateStarting State = "starting" // the process has started, but Ready has not been called
+	StateStarting State = "starting" // the process has started, but MarkReady has not been called
 	StateRunning  State = "running"
 	StatePaused   State = "paused" // the process is frozen by SIGSTOP
 	StateExited   State = "exited"

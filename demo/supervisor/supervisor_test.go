@@ -134,7 +134,7 @@ func TestProcessLifecycle(t *testing.T) {
 	t.Run("starts, stops and restarts", func(t *testing.T) {
 		p, r := start(t, "polite", nil)
 		waitForOutput(t, p, "up")
-		p.Ready()
+		p.MarkReady()
 		require.ErrorIs(t, p.Start(), supervisor.ErrRunning)
 		require.NoError(t, p.Stop())
 		s := p.Status()
@@ -183,7 +183,7 @@ func TestProcessLifecycle(t *testing.T) {
 		require.False(t, p.Status().Exit.Requested)
 		waitForOutput(t, p, "cannot go on")
 		require.Equal(t, []supervisor.State{"starting", "exited"}, r.all())
-		p.Ready()
+		p.MarkReady()
 		require.Equal(t, supervisor.StateExited, p.Status().State)
 	})
 	t.Run("does not exist", func(t *testing.T) {
@@ -224,7 +224,7 @@ func TestLogsAreBounded(t *testing.T) {
 }
 
 // A process blocks while its output is not read, and can still be killed.
-func TestIgnoreOutputBlocksProcess(t *testing.T) {
+func TestBlockOutputStallsProcess(t *testing.T) {
 	p, _ := start(t, "chatty", func(c *supervisor.Config) { c.LogRate = 1 << 30 })
 	written := func() uint64 {
 		lines, _ := p.Logs(0)
@@ -240,14 +240,14 @@ func TestIgnoreOutputBlocksProcess(t *testing.T) {
 		return last > before
 	}
 	require.Eventually(t, grows, waitTimeout, time.Millisecond)
-	require.NoError(t, p.IgnoreOutput())
+	require.NoError(t, p.BlockOutput())
 	require.Eventually(t, func() bool { return !grows() }, waitTimeout, 50*time.Millisecond)
-	p.ReadOutput()
+	p.UnblockOutput()
 	require.Eventually(t, grows, waitTimeout, time.Millisecond)
-	require.NoError(t, p.IgnoreOutput())
+	require.NoError(t, p.BlockOutput())
 	require.NoError(t, p.Kill())
 	require.Equal(t, supervisor.StateExited, p.Status().State)
-	require.ErrorIs(t, p.IgnoreOutput(), supervisor.ErrNotRunning)
+	require.ErrorIs(t, p.BlockOutput(), supervisor.ErrNotRunning)
 }
 
 func TestLongLineIsTruncated(t *testing.T) {

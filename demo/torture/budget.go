@@ -15,22 +15,22 @@ import (
 )
 
 const (
-	// evidenceTime is how long a node must replicate after its data directory is copied, so that a
+	// rollbackDetectionTime is how long a node must replicate after its data directory is copied, so that a
 	// rollback to the copy is detectable. In this period, the leader records the node's newer log
 	// position in ZooKeeper.
-	evidenceTime = 2 * time.Second
+	rollbackDetectionTime = 2 * time.Second
 	// statusLag bounds how long the status of a node may lag behind its files.
 	statusLag = 250 * time.Millisecond
 )
 
-// budget limits storage faults to the combinations that the cluster must tolerate:
+// faultBudget limits storage faults to the combinations that the cluster must tolerate:
 //
 //   - At most a minority of the nodes has an unrepaired storage fault or a new disk.
 //   - The loss of the FLUSHED file cannot be combined with another fault on the same node.
 //   - A data directory is rolled back only if ZooKeeper has recorded a newer log position.
 //
 // It does no I/O apart from Damage.Present, and is not safe for concurrent use.
-type budget struct {
+type faultBudget struct {
 	limit   int // maximum number of damaged nodes
 	damaged map[string]*damagedNode
 	copies  map[string]*dirCopy
@@ -58,8 +58,8 @@ type replica struct {
 	recorded bool // the leader can record the node's flushed position in ZooKeeper
 }
 
-func newBudget(nodes int) *budget {
-	return &budget{limit: (nodes - 1) / 2, damaged: map[string]*damagedNode{}, copies: map[string]*dirCopy{}}
+func newFaultBudget(nodes int) *faultBudget {
+	return &faultBudget{limit: (nodes - 1) / 2, damaged: map[string]*damagedNode{}, copies: map[string]*dirCopy{}}
 }
 
 // isDamaging reports whether the named fault can destroy data that was synced to disk.
@@ -69,7 +69,7 @@ func isDamaging(name string) bool {
 }
 
 // check returns an error if the cluster is not required to tolerate the fault in its current state.
-func (b *budget) check(name, node string) error {
+func (b *faultBudget) check(name, node string) error {
 	d := b.damaged[node]
 	switch {
 	case name == "copy-dir" && d != nil: // a later rollback to this copy would bring back corruption unnoticed
@@ -81,13 +81,13 @@ func (b *budget) check(name, node string) error {
 	case d != nil && (name == "lose-flushed" || slices.Contains(d.faults, "lose-flushed")):
 		return errors.New("the loss of FLUSHED cannot be combined with another storage fault")
 	case name == "roll-back-dir" && (b.copies[node] == nil || !b.copies[node].detectable):
-		return fmt.Errorf("the rollback would be undetectable: the node has not replicated for %v since copy-dir", evidenceTime)
+		return fmt.Errorf("the rollback would be undetectable: the node has not replicated for %v since copy-dir", rollbackDetectionTime)
 	}
 	return nil
 }
 
 // record adds an injected fault to the set of unrepaired faults, or starts tracking a copy.
-func (b *budget) record(name, node string, damage []corruption.Damage) {
+func (b *faultBudget) record(name, node string, damage []corruption.Damage) {
 	switch name {
 	case "copy-dir":
 		b.copies[node] = &dirCopy{}
@@ -106,7 +106,7 @@ func (b *budget) record(name, node string, damage []corruption.Damage) {
 }
 
 // update returns the nodes that have been repaired, given the current healthy replicas.
-func (b *budget) update(now time.Time, replicas map[string]replica) (repaired []string) {
+func (b *faultBudget) update(now time.Time, replicas map[string]replica) (repaired []string) {
 	for node, c := range b.copies {
 		c.update(replicas[node])
 	}
@@ -134,12 +134,12 @@ func (c *dirCopy) update(r replica) {
 	case !c.advanced && r.flushed > c.flushed:
 		c.since, c.advanced = r.at, true
 	case c.advanced:
-		c.detectable = r.at.Sub(c.since) >= evidenceTime
+		c.detectable = r.at.Sub(c.since) >= rollbackDetectionTime
 	}
 }
 
-// needRestart returns the nodes that must restart to detect their corrupt files.
-func (b *budget) needRestart() (nodes []string) {
+// nodesNeedingRestart returns the nodes that must restart to detect their corrupt files.
+func (b *faultBudget) nodesNeedingRestart() (nodes []string) {
 	for node, d := range b.damaged {
 		if slices.ContainsFunc(d.damage, func(d corruption.Damage) bool { return d.StartupOnly && d.Present() }) {
 			nodes = append(nodes, node)
@@ -149,7 +149,7 @@ func (b *budget) needRestart() (nodes []string) {
 }
 
 // String lists the unrepaired faults, for example "n2 (flip-log, wipe)".
-func (b *budget) String() string {
+func (b *faultBudget) String() string {
 	var list []string
 	for _, node := range slices.Sorted(maps.Keys(b.damaged)) {
 		list = append(list, fmt.Sprintf("%s (%s)", node, strings.Join(b.damaged[node].faults, ", ")))

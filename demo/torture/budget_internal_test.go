@@ -16,8 +16,8 @@ var start = time.Unix(1700000000, 0)
 
 func second(n int) time.Time { return start.Add(time.Duration(n) * time.Second) }
 
-func TestBudgetAllowsOnlyAMinority(t *testing.T) {
-	b := newBudget(3)
+func TestFaultBudgetLimitsCorruptionToMinority(t *testing.T) {
+	b := newFaultBudget(3)
 	b.record("wipe", "n1", nil)
 	require.ErrorContains(t, b.check("flip-tail", "n2"), "n1 (wipe)")
 	require.Error(t, b.check("wipe", "n2"))
@@ -26,7 +26,7 @@ func TestBudgetAllowsOnlyAMinority(t *testing.T) {
 	require.NoError(t, b.check("flip-tail", "n1"))
 	require.NoError(t, b.check("stray-files", "n2"))
 
-	b = newBudget(5)
+	b = newFaultBudget(5)
 	b.record("lose-flushed", "n1", nil)
 	require.Error(t, b.check("flip-tail", "n1"))
 	require.NoError(t, b.check("flip-tail", "n2"))
@@ -34,19 +34,19 @@ func TestBudgetAllowsOnlyAMinority(t *testing.T) {
 	require.Error(t, b.check("flip-tail", "n3"))
 }
 
-func TestRepairNeedsIntactFilesAndALaterStatus(t *testing.T) {
+func TestRepairRequiresIntactFilesAndFreshStatus(t *testing.T) {
 	dir := t.TempDir()
 	writeMeta := func() { require.NoError(t, os.WriteFile(filepath.Join(dir, "META"), []byte("{}"), 0o600)) }
 	writeMeta()
 	d, err := corruption.FlipMeta(dir, rand.New(rand.NewPCG(1, 0)))
 	require.NoError(t, err)
-	b := newBudget(3)
+	b := newFaultBudget(3)
 	b.record("flip-meta", "n1", []corruption.Damage{d})
 	inSync := func(n int) map[string]replica { return map[string]replica{"n1": {at: second(n)}} }
 
 	require.Empty(t, b.update(second(0), inSync(0)))
 	require.Empty(t, b.update(second(1), inSync(1)), "the bit is still flipped")
-	require.Equal(t, []string{"n1"}, b.needRestart())
+	require.Equal(t, []string{"n1"}, b.nodesNeedingRestart())
 	writeMeta()
 	require.Empty(t, b.update(second(2), inSync(1)))
 	require.Empty(t, b.update(second(3), inSync(1)), "the status is older than the repair")
@@ -66,7 +66,7 @@ func TestRollbackNeedsRecordedProgress(t *testing.T) {
 		"interrupted every 3 s": {func(n int) replica { return replica{flushed: uint64(n), recorded: n%3 != 0} }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBudget(3)
+			b := newFaultBudget(3)
 			require.Error(t, b.check("roll-back-dir", "n1"))
 			b.record("copy-dir", "n1", nil)
 			for n := range 10 {

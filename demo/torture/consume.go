@@ -93,7 +93,7 @@ func (c *consumer) runConnection(dialCtx, life context.Context, draining bool) {
 	}
 	if !c.subscribe(cn, mode, draining) {
 		cn.Close()
-		c.w.rec.addLoss(place)
+		c.w.rec.addConnectionLoss(place)
 		sleep.For(dialCtx, dialEvery)
 		return
 	}
@@ -211,7 +211,7 @@ func (c *consumer) disconnect(cn *conn) (disconnectOp history.Operation) {
 		c.w.rec.endOperation(&disconnectOp, outcome)
 	}
 	if disconnectOp.Outcome != history.Done {
-		c.w.rec.addLoss(c.placeName())
+		c.w.rec.addConnectionLoss(c.placeName())
 	}
 	return disconnectOp
 }

@@ -7,7 +7,7 @@
 // as far as timing allows.
 //
 // Plans include storage faults. A round skips a storage fault that would exceed the fault model
-// (see budget), so the injected faults also depend on how fast the nodes repair themselves.
+// (see faultBudget), so the injected faults also depend on how fast the nodes repair themselves.
 //
 // A round has one goroutine per producer, per consumer and per connection. All of them exit with
 // the round.

@@ -89,7 +89,7 @@ func (r *round) recoverCluster(ctx context.Context) {
 	if _, err := r.c.Inject(ctx, fault.Fault{Name: "start-zookeeper"}); err != nil && !errors.Is(err, supervisor.ErrRunning) {
 		errs = append(errs, err)
 	}
-	for _, node := range r.budget.needRestart() {
+	for _, node := range r.budget.nodesNeedingRestart() {
 		if err := r.c.Do(ctx, "stop", node); !errors.Is(err, supervisor.ErrNotRunning) {
 			errs = append(errs, err)
 		}
@@ -115,9 +115,9 @@ func (r *round) recoverCluster(ctx context.Context) {
 	r.logf("all faults removed; the cluster was healthy after %v", elapsed)
 }
 
-// removeLeftovers removes unused directory copies and quarantined logs after a
+// removeUnusedFiles removes unused directory copies and quarantined logs after a
 // successful round, so that a long run does not fill the disk.
-func (r *round) removeLeftovers() {
+func (r *round) removeUnusedFiles() {
 	for _, node := range r.c.NodeNames() {
 		dir := r.c.NodeDir(node)
 		errs := []error{os.RemoveAll(corruption.CopyPath(dir))}

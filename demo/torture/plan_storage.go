@@ -109,7 +109,7 @@ func (p *planner) addPrerequisites(fault, victim string) {
 		return
 	}
 	p.addFault("copy-dir", victim)
-	p.advance(evidenceTime+1500*time.Millisecond, evidenceTime+2500*time.Millisecond)
+	p.advance(rollbackDetectionTime+1500*time.Millisecond, rollbackDetectionTime+2500*time.Millisecond)
 }
 
 func (p *planner) pickOne(names ...string) string { return names[p.rng.IntN(len(names))] }

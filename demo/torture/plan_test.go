@@ -44,7 +44,7 @@ func TestPlanWithoutStorageFaults(t *testing.T) {
 }
 
 // At least a third of the rounds start a damaged node before the intact ones.
-func TestPlanOftenStartsADamagedNodeFirst(t *testing.T) {
+func TestPlanOftenRestartsCorruptNodeFirst(t *testing.T) {
 	const rounds = 300
 	found := 0
 	for seed := range uint64(rounds) {

@@ -74,8 +74,8 @@ func (r *recorder) addConnection(server string) int {
 	return len(r.h.Connections)
 }
 
-// addLoss records that a consumer connection ended without a confirmed DISCONNECT.
-func (r *recorder) addLoss(place string) {
+// addConnectionLoss records that a consumer connection ended without a confirmed DISCONNECT.
+func (r *recorder) addConnectionLoss(place string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.Losses[place]++

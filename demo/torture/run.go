@@ -125,7 +125,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	}
 	began := time.Now()
 	for r.Rounds == 0 || time.Since(began) < cfg.For && ctx.Err() == nil && r.Err() == nil {
-		one := round{cfg: cfg, c: c, number: r.Rounds + 1, seed: cfg.Seed + uint64(r.Rounds), report: &r, budget: newBudget(cfg.Cluster.Nodes)}
+		one := round{cfg: cfg, c: c, number: r.Rounds + 1, seed: cfg.Seed + uint64(r.Rounds), report: &r, budget: newFaultBudget(cfg.Cluster.Nodes)}
 		one.run(ctx)
 		r.Rounds++
 	}
@@ -143,7 +143,7 @@ type round struct {
 	number int
 	seed   uint64
 	report *Report
-	budget *budget
+	budget *faultBudget
 	w      *workers
 	began  time.Time
 }
@@ -182,7 +182,7 @@ func (r *round) run(ctx context.Context) {
 		r.addProblem("cannot remove the durable subscriptions: %v", err)
 	}
 	if r.report.Err() == nil {
-		r.removeLeftovers()
+		r.removeUnusedFiles()
 	}
 }
 

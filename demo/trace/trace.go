@@ -21,8 +21,8 @@ import (
 	"baton/node/sleep"
 )
 
-// ErrNotSeen is returned if the trace times out while waiting for the message.
-var ErrNotSeen = errors.New("the trace timed out")
+// ErrTimeout is returned if the trace times out while waiting for the message.
+var ErrTimeout = errors.New("the trace timed out")
 
 // Config configures a trace.
 type Config struct {
@@ -58,14 +58,14 @@ func (t Trace) Text() string {
 	fmt.Fprintf(&b, "message %s at log position %d\n", t.ID, t.Position)
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, s := range t.Steps {
-		fmt.Fprintf(w, "  %s\t%s\t%s\n", s.When(), s.What, s.Node)
+		fmt.Fprintf(w, "  %s\t%s\t%s\n", s.FormatTime(), s.What, s.Node)
 	}
 	w.Flush()
 	return b.String()
 }
 
-// When formats the time of the step, such as "+5.0 ms ±1.0".
-func (s Step) When() string {
+// FormatTime formats the time of the step, such as "+5.0 ms ±1.0".
+func (s Step) FormatTime() string {
 	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 	switch {
 	case s.At < 0:
@@ -142,7 +142,7 @@ func (t *Trace) consumeMessage(ctx context.Context, c *client.Client) error {
 		}
 		t.addStep("acknowledgement committed", time.Now())
 	case <-ctx.Done():
-		return fmt.Errorf("%w waiting for the delivery", ErrNotSeen)
+		return fmt.Errorf("%w waiting for the delivery", ErrTimeout)
 	}
 	if err := sub.Close(); err != nil {
 		return fmt.Errorf("unsubscribe from the trace queue: %w", err)
@@ -183,7 +183,7 @@ func (t *Trace) findMessage(ctx context.Context, cfg Config) error {
 			last = cmp.Or(err, last)
 		}
 		if !sleep.For(ctx, pollInterval) {
-			return fmt.Errorf("%w waiting for the message to appear in its queue: %w", ErrNotSeen, errors.Join(last, ctx.Err()))
+			return fmt.Errorf("%w waiting for the message to appear in its queue: %w", ErrTimeout, errors.Join(last, ctx.Err()))
 		}
 	}
 }

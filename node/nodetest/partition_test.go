@@ -31,11 +31,11 @@ func awaitNewLeader(c *nodetest.Cluster, old string) (leader string) {
 
 func TestLeaderPartitionedFromFollowers(t *testing.T) {
 	skipUnlessLong(t)
-	for name, mode := range map[string]supervisor.CutMode{
-		"both ways":             supervisor.CutSilent,
-		"it hears nobody":       supervisor.CutToTarget,
-		"nobody hears it":       supervisor.CutToDialler,
-		"connections are reset": supervisor.CutReset,
+	for name, mode := range map[string]supervisor.PartitionMode{
+		"both ways":             supervisor.PartitionSilent,
+		"it hears nobody":       supervisor.PartitionToTarget,
+		"nobody hears it":       supervisor.PartitionToDialler,
+		"connections are reset": supervisor.PartitionReset,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // every step waits for a timeout
@@ -46,8 +46,8 @@ func TestLeaderPartitionedFromFollowers(t *testing.T) {
 			stop := orders.Produce(2)
 			orders.AwaitReceipts(20)
 			for _, f := range c.Followers(old) {
-				c.Link(f, old).Cut(mode)
-				c.Link(old, f).Cut(mode)
+				c.Link(f, old).Partition(mode)
+				c.Link(old, f).Partition(mode)
 			}
 			leader := awaitNewLeader(c, old)
 			c.AwaitEvent(old, adminapi.KindSteppedDown, nil)
@@ -79,7 +79,7 @@ func TestLeaderPartitionedFromFollowersAndZooKeeper(t *testing.T) {
 	orders.AwaitReceipts(20)
 	for range 2 {
 		for _, f := range c.Followers(leader) {
-			c.Link(f, leader).Cut(supervisor.CutSilent)
+			c.Link(f, leader).Partition(supervisor.PartitionSilent)
 		}
 		c.Until("its clients are let go", func() string {
 			if nc, err := net.Dial("tcp", c.Stomp(leader)); err == nil {
@@ -105,10 +105,10 @@ func TestLeaderPartitionedFromFollowersAndZooKeeper(t *testing.T) {
 // A leader with a quorum keeps leading, even though the partitioned follower suspects it.
 func TestFollowerPartitionedFromLeader(t *testing.T) {
 	skipUnlessLong(t)
-	for name, mode := range map[string]supervisor.CutMode{
-		"both ways":        supervisor.CutSilent,
-		"it is not heard":  supervisor.CutToTarget,
-		"it hears nothing": supervisor.CutToDialler,
+	for name, mode := range map[string]supervisor.PartitionMode{
+		"both ways":        supervisor.PartitionSilent,
+		"it is not heard":  supervisor.PartitionToTarget,
+		"it hears nothing": supervisor.PartitionToDialler,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // every step waits for a timeout
@@ -119,8 +119,8 @@ func TestFollowerPartitionedFromLeader(t *testing.T) {
 			orders := c.Traffic("orders")
 			stop := orders.Produce(2)
 			orders.AwaitReceipts(20)
-			c.Link(cut, leader).Cut(mode)
-			c.Link(leader, cut).Cut(mode)
+			c.Link(cut, leader).Partition(mode)
+			c.Link(leader, cut).Partition(mode)
 			c.AwaitEvent(cut, adminapi.KindSuspected, nil)
 			orders.AwaitReceipts(300)
 			require.Equal(t, leader, c.Leader())
@@ -152,11 +152,11 @@ func TestPartitionsHealInAnyOrder(t *testing.T) {
 			}
 		}
 	}
-	modes := []supervisor.CutMode{supervisor.CutSilent, supervisor.CutReset, supervisor.CutToTarget, supervisor.CutToDialler}
+	modes := []supervisor.PartitionMode{supervisor.PartitionSilent, supervisor.PartitionReset, supervisor.PartitionToTarget, supervisor.PartitionToDialler}
 	for range 3 {
 		rng.Shuffle(len(pairs), func(i, j int) { pairs[i], pairs[j] = pairs[j], pairs[i] })
 		for _, p := range pairs {
-			c.Link(p[0], p[1]).Cut(modes[rng.IntN(len(modes))])
+			c.Link(p[0], p[1]).Partition(modes[rng.IntN(len(modes))])
 		}
 		c.Until("nobody has a quorum", func() string {
 			for _, id := range c.IDs() {

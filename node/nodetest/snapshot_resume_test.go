@@ -45,7 +45,7 @@ func TestSnapshotTransferResumes(t *testing.T) {
 		}
 		return fmt.Sprintf("%d bytes are", done)
 	})
-	link.Cut(supervisor.CutReset)
+	link.Partition(supervisor.PartitionReset)
 	c.AwaitEvent(leader, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "will be retried") })
 	c.Stop(away)
 	fillAndConsume(t, c, "kept", segment) // now all of it could go but 60 segments

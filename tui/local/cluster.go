@@ -118,7 +118,7 @@ func (l *Cluster) Links() []data.Link {
 		case strings.HasPrefix(to, cluster.ZooKeeperName):
 			kind = data.LinkZooKeeper
 		}
-		out = append(out, data.Link{Kind: kind, From: from, To: to, Cut: p.Cut, Delay: p.Delay, Rate: p.Rate, Connections: p.Connections, Bytes: p.Bytes})
+		out = append(out, data.Link{Kind: kind, From: from, To: to, Cut: p.Partitioned, Delay: p.Delay, Rate: p.Rate, Connections: p.Connections, Bytes: p.Bytes})
 	}
 	return out
 }

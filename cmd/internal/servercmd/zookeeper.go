@@ -102,7 +102,7 @@ func runEnsemble(ctx context.Context, out io.Writer, servers int, listen, dir st
 		return err
 	}
 	if err = e.Start(); err == nil {
-		err = e.Await(ctx)
+		err = e.WaitReady(ctx)
 	}
 	if err == nil {
 		fmt.Fprintln(out, "listening on", strings.Join(e.Addresses(), ","))

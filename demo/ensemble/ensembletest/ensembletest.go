@@ -52,7 +52,7 @@ func Start(t testing.TB, servers int) *ensemble.Ensemble {
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	if err = e.Start(); err == nil {
-		err = e.Await(ctx)
+		err = e.WaitReady(ctx)
 	}
 	if err != nil {
 		t.Fatalf("start ZooKeeper: %v", err)

@@ -61,10 +61,10 @@ func (w *liveCluster) State(ctx context.Context) lesson.State {
 	nodes, statuses := w.cluster.Nodes(), w.cluster.Statuses()
 	for i, p := range nodes {
 		s := statuses[i]
-		n := lesson.Node{ID: p.Name, Up: p.State == supervisor.StateRunning, Paused: p.State == supervisor.StatePaused, Cut: p.Cut, Status: s.Status}
+		n := lesson.Node{ID: p.Name, Up: p.State == supervisor.StateRunning, Paused: p.State == supervisor.StatePaused, Partitioned: p.Partitioned, Status: s.Status}
 		n.Responding = n.Up && s.Err == nil && f.At.Sub(s.At) < freshFor
 		f.Nodes = append(f.Nodes, n)
-		if n.Responding && !n.Cut && s.Status.Role == adminapi.RoleLeader && s.Status.State == adminapi.StateServing && s.Status.Epoch >= f.Epoch {
+		if n.Responding && !n.Partitioned && s.Status.Role == adminapi.RoleLeader && s.Status.State == adminapi.StateServing && s.Status.Epoch >= f.Epoch {
 			f.Leader, f.Epoch = n.ID, s.Status.Epoch
 		}
 	}
@@ -133,7 +133,7 @@ func (w *liveCluster) Do(ctx context.Context, verb, target string) error {
 			return err
 		}
 		verb = "kill"
-	case lesson.VerbCutAndSend:
+	case lesson.VerbIsolateAndSend:
 		l := w.cluster.Load()
 		if l == nil {
 			return cluster.ErrNoLoad

@@ -40,7 +40,7 @@ func (d *traceDialog) View(a dialog.Area) []string {
 	t, w := a.Theme, min(76, a.W)
 	lines := []string{" " + d.ID + t.Paint(style.Dim, "   log position "+component.Grouped(d.Position)), ""}
 	for _, s := range d.Steps {
-		at, role := s.When(), style.Accent
+		at, role := s.FormatTime(), style.Accent
 		if s.At < 0 {
 			role = style.Warn
 		}
