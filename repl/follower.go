@@ -19,7 +19,7 @@ import (
 // FollowerListener holds callbacks for a follower's events. Any field may be nil. The callbacks run
 // on the follower's goroutines with no lock held. They must not block or call Stop.
 type FollowerListener struct {
-	// LinkUp is called when the log ends at the position from which the leader replicates.
+	// LinkUp is called when the follower is connected and its log is a prefix of the leader's log.
 	LinkUp   func()
 	LinkLost func(err error)
 	// LeaderDead is called once for each outage in which the leader should be suspected: an
@@ -30,17 +30,17 @@ type FollowerListener struct {
 	// end of this node's log.
 	Commit    func(leaderCommit record.Position)
 	Truncated func(from, to record.Position, epoch record.Epoch)
-	// InSync is called once for each link, when the log reaches the end that the leader had when
-	// the link came up.
+	// InSync is called once per connection, when the follower has caught up with the log that the
+	// leader had at connection time.
 	InSync func()
 	// SnapshotStarted is called when the leader starts to send a snapshot.
 	SnapshotStarted func(SnapshotEvent)
 	// SnapshotReceived is called when a complete snapshot is durable and the follower has ended.
 	// The owner must install the snapshot and start a new follower.
 	SnapshotReceived func(SnapshotEvent)
-	// NoSpaceForSnapshot is called when the follower has ended because a snapshot does not fit on
-	// the disk and the local log is obsolete. The owner must delete the log, take a new incarnation
-	// and start a new follower.
+	// NoSpaceForSnapshot is called when the follower has stopped because the disk cannot hold both
+	// a snapshot and the obsolete log. The owner must delete the log, create a new incarnation and
+	// start a new follower.
 	NoSpaceForSnapshot func(SnapshotEvent)
 	// Fenced is called when the follower has ended because this node or the leader's node has
 	// sealed a higher epoch.
@@ -66,8 +66,7 @@ type FollowerConfig struct {
 	// ForceSnapshot requests a snapshot because Log is corrupt.
 	Snapshots     SnapshotSink
 	ForceSnapshot bool
-	// Applied returns the applied position, which acks carry for the leader's status. It may be
-	// nil.
+	// Applied, if not nil, returns the applied position. Acks report it to the leader.
 	Applied func() record.Position
 	// Seal durably promises to reject all epochs below the given one. Sealed returns the highest
 	// sealed epoch without waiting for I/O.
@@ -134,7 +133,8 @@ type Follower struct {
 		commit   record.Position
 		incoming *snapshotTransfer // snapshot being received, or nil
 
-		// These fields measure the lag as in package progress. mark was the leader's end at markAt.
+		// These fields measure the replication lag. The leader's log ended at `mark` at time
+		// markAt.
 		caughtUp time.Time
 		mark     record.Position
 		markAt   time.Time
@@ -186,7 +186,6 @@ func (f *Follower) Stop() {
 	<-f.done
 }
 
-// Status returns the state of the link.
 func (f *Follower) Status() FollowerLink {
 	written, now := f.cfg.Log.Positions().Written, time.Now()
 	f.mu.Lock()
@@ -222,8 +221,8 @@ func (f *Follower) setCommit(c record.Position) {
 	}
 }
 
-// recordContact records a frame from the leader and updates the lag. leaderEnd is 0 if the frame
-// does not carry it. own is the end of the local log.
+// recordContact records a frame from the leader and updates the lag. Its arguments are the leader's
+// log end (0 if the frame has none) and the local log end.
 func (f *Follower) recordContact(leaderEnd, own record.Position) {
 	now := time.Now()
 	f.mu.Lock()
@@ -252,7 +251,7 @@ func (f *Follower) setLink(up bool, err error) {
 // terminalError ends the follower instead of causing a reconnect.
 type terminalError struct {
 	err    error
-	fenced record.Epoch // higher epoch that ended the followed epoch, or 0
+	fenced record.Epoch // newer epoch that fenced this follower, or 0
 
 	received *SnapshotEvent // set if a snapshot was received completely
 	noSpace  *SnapshotEvent // set if a snapshot does not fit and the local log is obsolete
@@ -269,7 +268,7 @@ func logFailure(what string, err error) error {
 	return &terminalError{err: fmt.Errorf("%s: %w: %w", what, ErrLog, err)}
 }
 
-// newRefusal returns the error for a refusal by this node.
+// newRefusal returns the error with which this node rejects the leader.
 func newRefusal(code wire.Code, e record.Epoch, format string, args ...any) *transport.RefusedError {
 	return &transport.RefusedError{Refuse: wire.Refuse{Code: code, Epoch: e, Text: fmt.Sprintf(format, args...)}}
 }

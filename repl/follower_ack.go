@@ -8,7 +8,7 @@ import (
 )
 
 // runAck sends acks and answers heartbeats. It sends a frame at least every HeartbeatInterval, even
-// while an append is blocked. If this node ends the link, runAck sends the final refusal.
+// while an append is blocked. If this node closes the link, runAck sends a Refuse frame last.
 func (l *link) runAck(done chan<- struct{}) {
 	defer close(done)
 	if err := l.sendAcks(); err != nil {
@@ -19,7 +19,7 @@ func (l *link) runAck(done chan<- struct{}) {
 	l.closeWithRefusal()
 }
 
-// sendAcks returns nil when this node ends the link or the reader has stopped.
+// sendAcks sends acks until the link closes. It fails on a send error or a log error.
 func (l *link) sendAcks() error {
 	f := l.f
 	logC, cancel := f.cfg.Log.Subscribe(l.ackTriggers())

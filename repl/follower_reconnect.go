@@ -43,7 +43,7 @@ func (f *Follower) runLink() {
 	f.markEnded(ErrStopped)
 }
 
-// failureDetector combines the leader's failure detector with the last reported refusal.
+// failureDetector adds the last reported refusal to a Suspicion, to suppress duplicate reports.
 type failureDetector struct {
 	*suspicion.Suspicion
 	refusal wire.Refuse
@@ -87,7 +87,7 @@ func (f *Follower) reportFailure(s *failureDetector, err error, up time.Duration
 	}
 }
 
-// reportEnd marks the follower as ended and calls the listener for the cause.
+// reportEnd marks the follower as stopped and reports the cause to the listener.
 func (f *Follower) reportEnd(o *terminalError) {
 	f.markEnded(o.err)
 	if o.fenced != 0 {

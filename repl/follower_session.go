@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// If the sync policy does not count writes, write acks only free the leader's flow control
-	// window. They are then sent after ackDelay or ackBytes, whichever comes first.
+	// If the sync policy counts only flushes, acks of writes serve only flow control. They are then
+	// delayed for up to ackDelay or ackBytes.
 	ackDelay = 5 * time.Millisecond
 	ackBytes = 256 << 10
 	// closeTimeout limits the time for sending the final frames of a link.
@@ -33,7 +33,7 @@ type link struct {
 	// These fields are owned by the reading goroutine.
 	end          record.Position // end of the local log
 	epoch        record.Epoch    // epoch of the last batch in the local log
-	target       record.Position // the leader's end when the link came up
+	target       record.Position // the leader's log end at connection time
 	ackWrites    bool
 	synced       bool
 	unackedBytes int // bytes appended since runAck was last signalled
@@ -55,7 +55,7 @@ func (l *link) attach(peer transport.Peer) error {
 	sealed := f.cfg.Sealed()
 	switch v, by := accept.CheckEpoch(peer.Epoch, e, sealed); {
 	case v == accept.Fenced && by == sealed:
-		// Notify the leader, in case the seal is newer than the Hello frame.
+		// Tell the leader about the seal, which may have happened after the Hello frame.
 		l.conn.Refuse(sealed, l.fencedRefusal(sealed))
 		return fencedBy(sealed, "this node has sealed epoch %d, which is newer than epoch %d", sealed, e)
 	case v == accept.Fenced:
@@ -65,8 +65,7 @@ func (l *link) attach(peer transport.Peer) error {
 	}
 	if sealed < e {
 		if err := f.cfg.Seal(e); err != nil {
-			// The node may have sealed a higher epoch concurrently. That is fencing, not a disk
-			// failure.
+			// If the node sealed a higher epoch concurrently, report fencing, not a disk failure.
 			if sealed = f.cfg.Sealed(); sealed > e {
 				l.conn.Refuse(sealed, l.fencedRefusal(sealed))
 				return fencedBy(sealed, "this node has sealed epoch %d, which is newer than epoch %d", sealed, e)
@@ -117,7 +116,7 @@ func (l *link) alignLog(a wire.Position, p record.Positions) error {
 		}
 		err := f.cfg.Log.TruncateTo(a.At)
 		if errors.Is(err, ErrFull) {
-			return fmt.Errorf("cannot truncate the log from position %d to %d: %w", p.Append, a.At, err) // not terminal: space may be free at the next attempt
+			return fmt.Errorf("cannot truncate the log from position %d to %d: %w", p.Append, a.At, err) // retryable: disk space may become available
 		}
 		if err != nil {
 			return logFailure(fmt.Sprintf("cannot truncate the log from position %d to %d", p.Append, a.At), err)
@@ -235,7 +234,7 @@ func (l *link) handleFrame(epoch record.Epoch, body wire.Body) error {
 	return nil
 }
 
-// appendBatches appends the batches in b if all are valid and continue the log. Otherwise it
+// appendBatches appends the encoded batches if all are valid and continue the log. Otherwise it
 // appends nothing.
 func (l *link) appendBatches(b []byte) error {
 	at, epoch := l.end, l.epoch
@@ -287,7 +286,7 @@ func (l *link) checkSync() {
 	}
 }
 
-// fail ends the link with err. runAck then sends the matching refusal, if there is one.
+// fail closes the link with an error. runAck then sends the leader a Refuse frame if one applies.
 func (l *link) fail(err error) {
 	var r *transport.RefusedError
 	var o *terminalError

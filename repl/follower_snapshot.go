@@ -28,8 +28,8 @@ type snapshotReceiver struct {
 }
 
 // receiveSnapshot receives a snapshot and sends no acks meanwhile. It always returns an error.
-// After a complete snapshot that is a *terminalError, because the owner must install the snapshot
-// before following again.
+// Success is reported as a *terminalError, because the follower must stop until its owner has
+// installed the snapshot.
 func (l *link) receiveSnapshot(b wire.Snapshot) error {
 	f := l.f
 	e := f.cfg.Epoch
@@ -77,16 +77,15 @@ func (l *link) receiveSnapshot(b wire.Snapshot) error {
 	return &terminalError{err: fmt.Errorf("%w: %s", ErrSnapshot, event), received: &event}
 }
 
-// logBlocksSnapshot reports whether err means a full disk, and the snapshot beginning at start
-// makes the local log obsolete.
+// logBlocksSnapshot reports whether the disk is full and the local log can be deleted to free
+// space, because the log ends before the snapshot starts.
 func (l *link) logBlocksSnapshot(start record.Position, err error) bool {
 	p := l.f.cfg.Log.Positions()
 	return errors.Is(err, ErrFull) && accept.Superseded(start, accept.Log{Start: p.Start, End: p.Append})
 }
 
-// keepAlive sends heartbeat acks until the returned function is called, which waits for the last
-// write. Resuming a large snapshot first rereads it from disk, and the leader must not time out
-// meanwhile.
+// keepAlive sends heartbeat acks, so that the leader does not time out while a partial snapshot is
+// reread from disk. The returned function stops the acks and waits for the last write.
 func (l *link) keepAlive() (end func()) {
 	stop, ended := make(chan struct{}), make(chan struct{})
 	go func() {

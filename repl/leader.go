@@ -39,7 +39,8 @@ type LeaderListener struct {
 	// Fenced is called when the leader has ended because a higher epoch exists. Pending proposals
 	// fail with ErrFenced.
 	Fenced func(epoch record.Epoch)
-	// QuorumLost is called when too few voters are in sync. missing lists the others.
+	// QuorumLost is called when too few voters are in sync. It receives the IDs of the members that
+	// are not in sync.
 	QuorumLost     func(missing []string)
 	QuorumRestored func()
 	// LogFailed is called when the leader has ended because its own log failed.
@@ -133,13 +134,13 @@ type Leader struct {
 	ctx      context.Context // cancelled when leadership ends
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup // tracks runCommit and the sessions
-	kick     chan struct{}  // a send wakes the runCommit goroutine
+	kick     chan struct{}  // wakes the runCommit goroutine
 	ready    chan struct{}
 	commit   atomic.Uint64
 	changed  chan struct{} // signals replication progress to a pending leadership transfer
 
-	// completion is held while the commit position advances and proposal callbacks run. Lock order:
-	// completion, appendMu, mu.
+	// The completion mutex is held while the commit position advances and proposal callbacks run.
+	// Lock order: completion, appendMu, mu.
 	completion struct {
 		sync.Mutex
 		fin []proposalResult // buffer that completeProposals reuses
@@ -158,9 +159,9 @@ type Leader struct {
 		self          quorum.Self  // leader's log positions at the last commit update
 		waiting       proposalQueue
 		group         groupcommit.Group // newest proposals, delayed for group commit
-		groupDue      *time.Timer       // uncorks the log; nil while the log is not corked
-		outstanding   int               // bytes of admitted proposals that have not completed
-		admission     chan struct{}     // closed to wake proposals blocked in admission; nil if there are none
+		groupDue      *time.Timer       // timer that ends the group commit delay; nil if there is no delay
+		outstanding   int               // total bytes of the pending proposals
+		admission     chan struct{}     // closed to wake proposals blocked in reserveBytes; nil if there are none
 		transferring  bool
 		fencedBy      record.Epoch
 		quorum        quorumState
@@ -202,7 +203,7 @@ func StartLeader(cfg LeaderConfig) (*Leader, error) {
 // the commit position covers all commits of earlier leaders.
 func (l *Leader) Ready() <-chan struct{} { return l.ready }
 
-// Err returns why leadership ended, or nil if it has not.
+// Err returns the reason why leadership ended, or nil while it lasts.
 func (l *Leader) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -227,7 +228,7 @@ func (l *Leader) Stop(err error) {
 // are notified immediately. The caller must still call Stop.
 func (l *Leader) End(err error) { l.endWith(err) }
 
-// endWith ends leadership with err. It returns false if leadership had already ended.
+// endWith ends leadership with the given error. It returns false if leadership had already ended.
 func (l *Leader) endWith(err error) bool {
 	l.mu.Lock()
 	first := l.mu.ended == nil

@@ -83,8 +83,8 @@ func (l *Leader) commitTriggers() record.PositionMask {
 	return record.FlushChanged
 }
 
-// advanceCommit updates the commit position and appends the finished proposals to fin. It calls
-// listeners only after releasing mu.
+// advanceCommit updates the commit position and appends the finished proposals to the slice. It
+// calls listeners only after releasing mu.
 func (l *Leader) advanceCommit(p record.Positions, ticked bool, fin []proposalResult) []proposalResult {
 	now := l.cfg.Now()
 	l.mu.Lock()
@@ -129,8 +129,7 @@ func (l *Leader) advanceCommit(p record.Positions, ticked bool, fin []proposalRe
 	return fin
 }
 
-// computeCommit returns the new commit position, given the previous position was. The caller must
-// hold mu.
+// computeCommit computes the new commit position from the previous one. The caller must hold mu.
 func (l *Leader) computeCommit(was record.Position) record.Position {
 	return l.commitRule().Advance(l.mu.self, l.voterAcks(), was)
 }
@@ -156,7 +155,8 @@ func (l *Leader) notifySessions() {
 	}
 }
 
-// expireProposals moves the proposals that exceeded QuorumTimeout to fin. The caller must hold mu.
+// expireProposals dequeues the proposals that exceeded QuorumTimeout and appends them to the slice.
+// The caller must hold mu.
 func (l *Leader) expireProposals(now time.Time, fin []proposalResult) []proposalResult {
 	for w := l.mu.waiting.first(); w != nil && now.Sub(w.at) >= l.cfg.QuorumTimeout; w = l.mu.waiting.first() {
 		missing := "all replicas are in sync, but the disks are too slow"
@@ -196,7 +196,7 @@ func (l *Leader) updateQuorum(end record.Position, now time.Time) (events []func
 			events = append(events, orNoop(l.cfg.Listener.QuorumRestored))
 		}
 		q.lost, q.everFull = false, true
-	case l.mu.transferring: // the followers leave to elect the next leader
+	case l.mu.transferring: // followers are expected to disconnect during a transfer
 	case !q.lost && (q.everFull || now.Sub(l.started) >= quorumGrace):
 		q.lost = true
 		missing := slices.Clone(q.missing)

@@ -8,10 +8,10 @@ import (
 	"baton/store/record"
 )
 
-// SetMembership switches the commit rule to a new membership and disconnects the nodes outside it.
-// changed holds the nodes whose voting incarnation has changed. It then appends the membership to
-// the log, bypassing the OutstandingBytes limit. After an error the caller must retry. Calls must
-// not overlap.
+// SetMembership switches the commit rule to a new membership and disconnects non-members. The map
+// lists the changed voting incarnations by node ID. The membership is then appended to the log,
+// bypassing the OutstandingBytes limit. After an error the caller must retry. Calls must not
+// overlap.
 func (l *Leader) SetMembership(changed map[string]string, r quorum.Membership) error {
 	served := r.AllNodes()
 	l.mu.Lock()

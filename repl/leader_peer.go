@@ -16,12 +16,12 @@ type peer struct {
 	session  *session           // newest session; nil while disconnected
 	remote   string
 	applied  record.Position
-	rtt      time.Duration  // latest time from an append to its ack
+	rtt      time.Duration  // latest round-trip time from an append to its ack
 	state    progress.State // state at the last call of updatePeer
 }
 
-// addPeer returns the node's peer and creates it if necessary. The peer for the leader's own node
-// is not stored. The caller must hold mu, unless the leader is not shared yet.
+// addPeer returns the node's peer, creating it if necessary. The leader's own node is not added to
+// the peer list. The caller must hold mu, except during construction.
 func (l *Leader) addPeer(node string) *peer {
 	pe := l.mu.peers[node]
 	if pe == nil {

@@ -84,7 +84,7 @@ func (l *Leader) Propose(b *record.Batch, done func(error)) {
 	done(err)
 }
 
-// appendBatch appends b and queues w. On an error w is not queued.
+// appendBatch appends a batch to the log and, on success, queues its proposal.
 func (l *Leader) appendBatch(b *record.Batch, w *pendingProposal) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
@@ -114,8 +114,8 @@ func (l *Leader) appendBatch(b *record.Batch, w *pendingProposal) error {
 	return nil
 }
 
-// joinGroup corks the log if the next batch should be delayed for group commit. It returns an error
-// if leadership has ended.
+// joinGroup delays log writes (see Log.Cork) if the next batch should wait for group commit. It
+// returns an error if leadership has ended.
 func (l *Leader) joinGroup(size int, now time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -145,8 +145,8 @@ func (l *Leader) uncork() {
 	}
 }
 
-// reserveBytes waits until size bytes fit within OutstandingBytes and no transfer is in progress,
-// and then reserves them.
+// reserveBytes adds a proposal's size to the outstanding bytes. It blocks while OutstandingBytes
+// would be exceeded or a leadership transfer is in progress.
 func (l *Leader) reserveBytes(size int) error {
 	var timeout <-chan time.Time
 	for {

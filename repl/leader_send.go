@@ -22,7 +22,7 @@ func (s *session) runSend() error {
 	late := time.NewTimer(time.Hour)
 	late.Stop()
 	defer late.Stop()
-	var due record.Position // commit position to send when the late timer fires
+	var due record.Position // commit position to send when the commitDelay timer fires
 	if err := s.sendHeartbeat(); err != nil {
 		return err
 	}
@@ -56,8 +56,7 @@ func (s *session) runSend() error {
 	}
 }
 
-// readyIf returns a closed channel if more is true, and nil otherwise. It lets a select poll its
-// other cases without blocking.
+// readyIf returns a closed channel for true and nil for false, to enable or disable a select case.
 func readyIf(more bool) <-chan struct{} {
 	if more {
 		return closed
@@ -71,12 +70,13 @@ var closed = func() <-chan struct{} {
 	return c
 }()
 
-// maxStalledHeartbeats is the number of heartbeats for which a follower may stall at a position
-// that the leader no longer retains.
+// maxStalledHeartbeats is how long, in heartbeats, a follower may stall at a log position that the
+// leader has already deleted.
 const maxStalledHeartbeats = 20
 
-// checkStalled returns an error if the follower has stalled, for example on a full disk, at a
-// position that is no longer retained. The follower then reconnects and receives a snapshot.
+// checkStalled returns an error if the follower has stalled, for example on a full disk, and the
+// leader has deleted the records that it needs. The follower then reconnects and receives a
+// snapshot.
 func (s *session) checkStalled() error {
 	start := s.l.cfg.Log.Positions().Start
 	s.l.mu.Lock()
@@ -159,8 +159,8 @@ func (s *session) sendAppend() (more bool, err error) {
 	return true, nil
 }
 
-// updateSurplus records whether the follower's ack arrived after the quorum was already complete.
-// commit is the commit position before the ack.
+// updateSurplus records whether the follower's ack was unnecessary because the records were already
+// committed. The caller passes the commit position from before the ack.
 func (s *session) updateSurplus(a wire.Ack, commit record.Position) {
 	counts := a.Flushed
 	if s.l.cfg.Policy.Mem() {
@@ -206,14 +206,14 @@ const maxSlowRead = 10 * time.Second
 // again.
 func (s *session) readWithHeartbeats(buf *reuse.Buffer, from record.Position, most int) ([]byte, error) {
 	every := s.l.cfg.HeartbeatInterval
-	var mu sync.Mutex // keeps timer heartbeats from overlapping later writes by runSend
+	var mu sync.Mutex // keeps these heartbeats from overlapping later writes by runSend
 	left := int(maxSlowRead / every)
 	mu.Lock()
 	var beat *time.Timer
 	beat = time.AfterFunc(every, func() {
 		mu.Lock()
 		defer mu.Unlock()
-		if left--; left >= 0 && s.sendHeartbeat() == nil { // the next write reports any error again
+		if left--; left >= 0 && s.sendHeartbeat() == nil { // an error will recur on the next write
 			beat.Reset(every)
 		}
 	})
@@ -226,8 +226,8 @@ func (s *session) readWithHeartbeats(buf *reuse.Buffer, from record.Position, mo
 	return b, err
 }
 
-// markSent records the end of the data before it is sent, because the ack may arrive immediately.
-// It returns false if a newer session has replaced this one.
+// markSent records the sent position. It must precede the send, because the ack may arrive
+// immediately. It returns false if a newer session has replaced this one.
 func (s *session) markSent(to record.Position) bool {
 	s.l.mu.Lock()
 	defer s.l.mu.Unlock()

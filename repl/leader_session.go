@@ -21,15 +21,15 @@ import (
 const (
 	// chunkSize is the maximum payload of an Append in bytes, unless a single batch is larger.
 	chunkSize = 512 << 10
-	// commitDelay is how long a new commit position waits for an Append to carry it before it is
-	// sent in a heartbeat. The delay does not affect safety, because a new leader commits the same
+	// commitDelay is how long the leader waits to piggyback a new commit position on an Append
+	// before it sends a heartbeat instead. The delay is safe, because a new leader commits the same
 	// records again.
 	commitDelay = 5 * time.Millisecond
 	// batchDelay is the minimum interval between Appends to a follower that the quorum does not
-	// need. If a faster follower stalls, one commit can be late by this much.
+	// need. If a faster follower stalls, one commit can be delayed by up to batchDelay.
 	batchDelay = 2 * time.Millisecond
-	// longBatchDelay replaces batchDelay while several proposals with less than smallBytes in total
-	// are outstanding. The number of fsyncs then limits throughput.
+	// longBatchDelay replaces batchDelay while several proposals totaling less than smallBytes are
+	// outstanding. That workload is limited by fsync calls, so larger batches help.
 	longBatchDelay = 6 * time.Millisecond
 	smallBytes     = 32 << 10
 	// maxPaceSleep limits one sleep of a throttled catch-up, so that heartbeats continue.
@@ -53,8 +53,8 @@ type session struct {
 	blocked        bool        // the flow control window was full; guarded by Leader.mu
 	commitTimerSet atomic.Bool // runSend has set a timer to send the commit position
 
-	counted record.Position // last acknowledged position that the policy counts; owned by the reader
-	surplus atomic.Bool     // the quorum was complete before the last ack arrived
+	counted record.Position // last acknowledged position under the sync policy; owned by the reader
+	surplus atomic.Bool     // the last ack was not needed for the commit
 	needed  chan struct{}   // signals that the quorum needs this follower again
 
 	// These fields hold the pending round-trip sample and are guarded by Leader.mu.
@@ -126,8 +126,8 @@ func (l *Leader) checkPeerEpoch(p transport.Peer) {
 	}
 }
 
-// registerSession makes s the node's current session, or returns a refusal. The caller must close
-// the returned previous session and wait for it.
+// registerSession sets the node's current session, or returns a refusal. It returns the previous
+// session, which the caller must close and wait for.
 func (l *Leader) registerSession(s *session, p transport.Peer) (refusal *wire.Refuse, old *session) {
 	l.mu.Lock()
 	pe := l.mu.peers[p.Node]
@@ -162,7 +162,7 @@ func (l *Leader) unregisterSession(s *session) {
 // serveSnapshot runs a session that sends a snapshot, and reports its end to the listener.
 func (l *Leader) serveSnapshot(s *session, p transport.Peer, why string, log *slog.Logger) {
 	err := s.serveSnapshot(p, why, log)
-	if s.outgoing == nil { // otherwise the listener reports the result
+	if s.outgoing == nil { // later failures are reported to the listener
 		log.Warn("cannot start snapshot transfer", keyError, err)
 	}
 	l.detach(s)
@@ -299,8 +299,8 @@ func (s *session) handleAck(a wire.Ack) error {
 	if wake {
 		s.blocked = false
 	}
-	// Only one ack for each batch advances the commit position. If l.mu.self is stale, runCommit is
-	// about to run and will count this ack.
+	// Skip completeProposals unless this ack advances the commit position. If l.mu.self is stale,
+	// runCommit is about to run and will count this ack.
 	was := l.Commit()
 	commits := moved && l.computeCommit(was) > was
 	changed := s.pe.prog.State() != before

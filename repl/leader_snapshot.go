@@ -69,8 +69,8 @@ func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) 
 }
 
 // discardAcks discards the follower's earlier acks, because its log is about to be replaced. It
-// must run before the snapshot is created. The snapshot then contains every record that those acks
-// helped to commit.
+// must run before the snapshot is created, so that the snapshot contains every record committed
+// with those acks.
 func (l *Leader) discardAcks(s *session, p transport.Peer) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -42,12 +42,11 @@ type FollowerStatus struct {
 	Applied, Next             record.Position
 	LagBytes                  uint64
 	Lag                       time.Duration // time since the follower last had the leader's whole log
-	RTT                       time.Duration // latest time from an append to the ack that the policy counts
+	RTT                       time.Duration // latest round-trip time from an append to its ack
 	CatchUp                   *progress.CatchUp
-	Snapshot                  bool // CatchUp describes a snapshot transfer
+	Snapshot                  bool // the catch-up is a snapshot transfer
 }
 
-// Status returns the current state of the leader and its followers.
 func (l *Leader) Status() LeaderStatus {
 	end, now := l.cfg.Log.Positions().Append, l.cfg.Now()
 	l.mu.Lock()

@@ -11,14 +11,15 @@ import (
 	"baton/store/record"
 )
 
-// Transfer prepares a leadership transfer to node, or to any voter if node is "". It waits until
-// the target is in sync, blocks new proposals, and waits until the whole log is committed and
-// flushed by the target. It returns the chosen node. Proposals stay blocked until Stop or Resume.
+// Transfer prepares a leadership transfer to the given node, or to any voter if the ID is "". It
+// waits until the target is in sync and then blocks new proposals. It returns the target's ID once
+// the whole log is committed and the target has flushed it. Proposals stay blocked until Stop or
+// Resume.
 //
-// If ctx or leadership ends, or the target is not ready within TransferTimeout, Transfer unblocks
-// proposals and returns an error.
+// Transfer unblocks proposals and returns an error if ctx is canceled, leadership ends, or the
+// target is not ready within TransferTimeout.
 func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
-	look := time.NewTicker(l.cfg.HeartbeatInterval) // also poll: states change with time, and another transfer may take the signal
+	look := time.NewTicker(l.cfg.HeartbeatInterval) // poll too, because a concurrent transfer may consume the signal
 	defer look.Stop()
 	if err := l.awaitInSync(ctx, look.C, node); err != nil {
 		return "", err
@@ -94,7 +95,7 @@ func (l *Leader) describeTargetLag(node string) (lack string, err error) {
 	return lack, nil
 }
 
-// Resume unblocks proposals after a Transfer that the caller abandons.
+// Resume cancels a prepared Transfer and unblocks proposals.
 func (l *Leader) Resume() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -112,8 +113,8 @@ func (l *Leader) blockProposals(node string) error {
 	return nil
 }
 
-// checkTransferTarget returns an error if leadership cannot be transferred to node. The caller must
-// hold mu.
+// checkTransferTarget returns an error if the node cannot become the leader. The caller must hold
+// mu.
 func (l *Leader) checkTransferTarget(node string) error {
 	pe := l.mu.peers[node]
 	switch {
@@ -141,8 +142,7 @@ func (l *Leader) hasVoter() bool {
 	return false
 }
 
-// findSuccessor returns a node that can take over now. If there is none, to is "" and lack explains
-// why.
+// findSuccessor returns a node that can take over now, or "" and the reason why none can.
 func (l *Leader) findSuccessor(node string) (to, lack string, err error) {
 	end := l.cfg.Log.Positions().Append
 	l.mu.Lock()

@@ -24,8 +24,8 @@ type Log interface {
 	AppendRaw(b []byte) (end record.Position, err error)
 	// Cork(true) lets the log delay writes until Cork(false). It does not wait for I/O.
 	Cork(on bool)
-	// ReadInto returns whole batches from a batch boundary up to the written position. It returns
-	// at most max bytes, but at least one batch, and nil at the end of the log. The result is
+	// ReadInto reads whole batches, starting at a batch boundary. It returns at most max bytes,
+	// unless the first batch is larger, and nil at the end of the written log. The result is
 	// read-only and is valid until buf is reused.
 	ReadInto(buf *reuse.Buffer, from record.Position, max int) ([]byte, error)
 	// Positions returns the log's current positions without waiting for I/O.
@@ -47,7 +47,6 @@ type Identity = transport.Identity
 
 // Errors returned by this package. Test for them with errors.Is.
 var (
-	// ErrConfig means that a configuration is invalid.
 	ErrConfig = errors.New("invalid replication configuration")
 	// ErrNoQuorum means that too few replicas acknowledged in time.
 	ErrNoQuorum = errors.New("no quorum")
@@ -60,8 +59,8 @@ var (
 	ErrStopped = errors.New("replication stopped")
 	// ErrFenced means that a higher epoch exists.
 	ErrFenced = errors.New("fenced by a newer epoch")
-	// ErrInDoubt accompanies another error if the proposal was appended. A later leader may either
-	// commit or truncate it.
+	// ErrInDoubt is wrapped together with another error if the proposal was appended but not
+	// committed. A later leader may either commit or truncate the proposal.
 	ErrInDoubt = errors.New("outcome in doubt")
 	// ErrFull means that the disk is full: the proposal was not appended.
 	ErrFull = record.ErrFull
@@ -94,7 +93,7 @@ func trySignal(c chan struct{}) {
 	}
 }
 
-// DialTCP is the default for FollowerConfig.Dial.
+// DialTCP opens a plain TCP connection. It is the default for FollowerConfig.Dial.
 func DialTCP(ctx context.Context, address string) (net.Conn, error) {
 	var d net.Dialer
 	return d.DialContext(ctx, "tcp", address)

@@ -26,8 +26,8 @@ type ServerConfig struct {
 	Listener         net.Listener        // Server.Close closes the listener
 	HandshakeTimeout time.Duration       // time limit for authenticating a peer; default 2 s
 	DeadAfter        time.Duration       // read timeout for follower connections; default 1 s
-	// Refused, if not nil, is called for each connection that either side refused, unless the only
-	// reason is that this node is not the leader. It must not block.
+	// Refused, if not nil, is called when either side rejects a connection. It is not called when
+	// this node merely is not the leader. It must not block.
 	Refused func(Refusal)
 	// VerifyPeer, if not nil, checks that the connection's TLS certificate belongs to the node that
 	// the peer claims to be.
@@ -175,7 +175,8 @@ func (s *Server) runConn(nc net.Conn) {
 	conn, peer, attach, err := s.handshake(nc)
 	<-s.slots
 	if err != nil {
-		// The Refused callback reports refusals. A peer that just disconnects has found another leader.
+		// Do not log refusals, which go to the Refused callback, or plain disconnects, which mean
+		// that the peer has found another leader.
 		if _, refused := errors.AsType[*transport.RefusedError](err); !refused && !errors.Is(err, io.EOF) {
 			s.cfg.Logger.Warn("replication handshake failed", "peer", peer.Node, keyRemote, remote, keyError, err)
 		}

@@ -22,9 +22,9 @@ type OutgoingSnapshot interface {
 	// Describe returns the snapshot's log range and its manifest. The manifest is passed to the
 	// follower's SnapshotSink and must not exceed wire.MaxManifest bytes.
 	Describe() (start, end record.Position, manifest []byte)
-	// Next returns the chunk that starts at w, and the start of the following chunk. A chunk has at
-	// most max bytes, unless a single batch is larger. An empty chunk marks the end. w comes from
-	// the peer and must be validated.
+	// Next returns the chunk at the requested offset, and the offset of the following chunk. A
+	// chunk has at most max bytes, unless a single batch is larger. An empty chunk marks the end.
+	// The offset comes from the peer and must be validated.
 	Next(w wire.Want, max int) (wire.Chunk, wire.Want, error)
 	// Release frees the snapshot. It is called exactly once.
 	Release()
@@ -82,7 +82,7 @@ func (f *inFlightChunks) addChunk(end wire.Want, size int) {
 	f.bytes += size
 }
 
-// acknowledge removes the chunks that end at or before w.
+// acknowledge removes the chunks that the follower has received.
 func (f *inFlightChunks) acknowledge(w wire.Want) {
 	for len(f.chunks) > 0 && !wantLess(w, f.chunks[0].end) {
 		f.bytes -= f.chunks[0].size
@@ -90,7 +90,7 @@ func (f *inFlightChunks) acknowledge(w wire.Want) {
 	}
 }
 
-// wantLess reports whether a is an earlier offset in a snapshot than b.
+// wantLess reports whether snapshot offset a precedes offset b.
 func wantLess(a, b wire.Want) bool {
 	return a.Part < b.Part || a.Part == b.Part && a.At < b.At
 }

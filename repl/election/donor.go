@@ -7,24 +7,24 @@ import (
 	"baton/store/record"
 )
 
-// A corrupt log may be newer than every intact log, and still have a readable
-// tail. Its node then stands as a candidate once more, as a donor: it leads without
-// serving clients until the intact logs have caught up, and resigns. The donor's
-// log is complete, so this is as safe as a leader with undetected corruption.
+// A corrupt log may be newer than every intact log and still have a readable tail. The node with
+// that log may then be elected as a donor. A donor leads without serving clients, and resigns when
+// the intact logs have caught up. Its log is complete, so this is as safe as a leader with
+// undetected corruption.
 
-// donorTimeouts is how long a donor leads while no follower makes progress, in
-// election timeouts.
+// donorTimeouts is the number of election timeouts after which a donor resigns if no follower makes
+// progress.
 const donorTimeouts = 5
 
-// donation tracks the attempts of a node with a corrupt log to pass its tail to other nodes.
+// donation tracks a node's attempts to replicate the readable tail of its corrupt log.
 type donation struct {
 	tried    record.LogEnd   // the newest intact log at the last attempt
 	flushed  record.Position // last value of Followers.Flushed, to detect progress
 	deadline time.Time
 }
 
-// offerTail makes this node a donor if the election in the view is blocked and the node can help.
-// It reports whether it did. There is one attempt for each state of the newest intact log.
+// offerTail makes this node a donor if its corrupt log can unblock the election, and reports
+// whether it did. It tries again only after the newest intact log has changed.
 func (l *Loop) offerTail() bool {
 	s, c := &l.Self, l.View.Cluster
 	if s.DamagedAt == 0 || s.Donor || s.Loss != (record.Loss{}) || !l.View.Connected || c.Phase != PhaseSealing || s.SealedHere != c.Epoch {

@@ -13,8 +13,8 @@ import (
 
 // Config configures an [Elector] or a [Loop].
 type Config struct {
-	// ElectionTimeout is how long an elected node may take to publish its address. It is also the
-	// delay between the turns of nodes that could write the same step. The default is 1 s.
+	// ElectionTimeout is how long an elected node may take to publish its address. It is also how
+	// long a node waits for the previous node in join order to write to ZooKeeper. Default 1 s.
 	ElectionTimeout time.Duration
 	// JoinGrace is how long a quorum waits for the remaining members before it
 	// recreates the cluster znode or starts the first election. Default 200 ms.
@@ -47,7 +47,7 @@ type Elector struct {
 	suspect             record.Epoch
 	decided             decision
 	sawMembershipChange bool         // a completed or pending membership change was observed
-	legacyGrowthEpoch   record.Epoch // newest epoch in which an earlier version may have grown the cluster
+	legacyGrowthEpoch   record.Epoch // newest epoch in which an older Baton release may have added members
 
 	hasView        bool   // at least one view was observed
 	reads          uint64 // identifies the current ZooKeeper connection
@@ -68,7 +68,6 @@ type condition struct {
 	touched bool
 }
 
-// New returns an Elector.
 func New(cfg Config) *Elector {
 	return &Elector{cfg: cfg.withDefaults(), since: map[string]condition{}}
 }
@@ -78,7 +77,7 @@ func New(cfg Config) *Elector {
 func (e *Elector) Decide(now time.Time, v View, s Self) Decision {
 	e.now, e.wake, e.suspect = now, 0, 0
 	step := e.nextStep(v, s)
-	for name, c := range e.since { // reset the timers of conditions that this decision did not check
+	for name, c := range e.since { // reset the timers that this decision did not use
 		if !c.touched {
 			delete(e.since, name)
 			continue
@@ -118,9 +117,9 @@ func (e *Elector) nextStep(v View, s Self) Step {
 	}
 }
 
-// observeBallot records whether an election started during the current ZooKeeper connection. Only
-// such an election may be decided. Any other could be a decided election that a ZooKeeper rollback
-// has reopened.
+// observeBallot records whether an election started during the current ZooKeeper connection. This
+// process may decide only such elections. An earlier election may already have had a winner before
+// a ZooKeeper rollback.
 func (e *Elector) observeBallot(v View) {
 	if v.Reads != e.reads || !e.hasView {
 		e.hasView, e.reads, e.initialBallot, e.observedBallot = true, v.Reads, v.Cluster.Ballot, ""
@@ -129,8 +128,8 @@ func (e *Elector) observeBallot(v View) {
 	}
 }
 
-// checkMembership reports whether this node may take part in the cluster. If it may not, the step
-// refuses the node, registers it or restores a lost membership.
+// checkMembership reports whether this node may take part in the cluster. If not, the returned step
+// rejects the node, registers it, or restores a membership that ZooKeeper has lost.
 func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 	c := v.Cluster
 	if s.ClusterID != "" && s.ClusterID != c.ID {
@@ -151,7 +150,7 @@ func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 	case !known && (c.isTarget(s.Node) || leaves):
 		return Step{}, true
 	case c.MembershipVersion == 0 && s.Replicas < c.Replicas:
-		// If ZooKeeper were wiped, this node would form a smaller cluster of its own.
+		// After a ZooKeeper wipe, a node with too low a --replicas would form a separate cluster.
 		return refuse("%s is configured for %d replicas, but the cluster has %d; restart it with --replicas %d",
 			s.Node, s.Replicas, c.Replicas, c.Replicas), false
 	}
@@ -201,8 +200,8 @@ func (e *Elector) stepLeader(v View, s Self) Step {
 		Reason: fmt.Sprintf("ZooKeeper was rolled back to epoch %d, but %s is still the leader of epoch %d", c.Epoch, s.Node, s.Leading)}
 }
 
-// recreateAsLeader lets a leader recreate the cluster znode after ZooKeeper was wiped. It waits for
-// a quorum of its voters, because one of them would reveal a newer epoch.
+// recreateAsLeader recreates the cluster znode after ZooKeeper was wiped. The leader first waits
+// for a quorum of its voters, because any quorum would reveal a newer epoch.
 func recreateAsLeader(v View, s Self) Step {
 	if top := highestSealed(v, s); top > s.Leading {
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("epoch %d was sealed", top)}
@@ -214,8 +213,8 @@ func recreateAsLeader(v View, s Self) Step {
 	return Step{Kind: CreateCluster, Reason: "ZooKeeper lost its data; the leader restored the cluster state", Cluster: c}
 }
 
-// sizeComesFromLog reports whether the node ignores --replicas when it recreates the cluster znode.
-// That is the case after a membership change, and for a learner that was about to join.
+// sizeComesFromLog reports whether a recreated cluster znode takes its size from the log instead of
+// --replicas. That applies after a membership change, and to a joining learner.
 func (s Self) sizeComesFromLog() bool {
 	h := s.LoggedMembership
 	return h.Version > 0 || h.Outgoing.Replicas > 0 || len(h.Members) > 0 && h.Members[s.Node] != s.Incarnation && (s.Replicas != h.Replicas || s.Replicas == 1)
@@ -263,7 +262,7 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	sealed := highestSealed(v, s)
 	switch {
 	case top == 0 && (len(v.Progress) > 0 || slices.ContainsFunc(nodes, func(m Member) bool { return m.Loss != record.Loss{} })):
-		// The cluster had data. Forming it again would serve empty queues.
+		// The cluster had data. Bootstrapping it again would silently empty all queues.
 		return waitForOperator("the cluster had data, but no running node has an intact log; to recover, run: %s", forceCommand)
 	case top > 0 && len(s.LoggedMembership.Members) == 0 && s.LastEpoch < top:
 		return wait("waiting for a member that knows the voters of epoch %d", top)
@@ -285,8 +284,8 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	if s.Replicas < s.LoggedMembership.Replicas {
 		c.Epoch += standaloneEpochGap
 	}
-	// If the log has no membership, or that of a larger cluster, the first nodes to register become
-	// the members. With --replicas 1, this node is the only member.
+	// If the logged membership is missing or exceeds the cluster size, the first nodes to register
+	// become the members. With --replicas 1, this node is the only member.
 	if len(c.Members) == 0 || countDisks(c.Members) > c.Replicas || c.Replicas == 1 {
 		c.Members = map[string]string{s.Node: s.Incarnation}
 	}
@@ -297,9 +296,9 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 // one of which may hold a restored backup.
 const bootstrapGrace = 5 * time.Second
 
-// awaitBootstrap reports whether nodes without data may form a cluster although
-// others are absent. They may not if they have sealed an epoch, because an absent
-// node may then hold the only copy of the history.
+// awaitBootstrap reports whether empty nodes may bootstrap a cluster while other nodes are down.
+// After any epoch was sealed they must not, because a node that is down may hold the only copy of
+// the data.
 func (e *Elector) awaitBootstrap(running, replicas int, sealed bool) (Step, bool) {
 	st := wait("%d of %d nodes are running and none has data; start the other nodes", running, replicas)
 	switch {
@@ -311,8 +310,8 @@ func (e *Elector) awaitBootstrap(running, replicas int, sealed bool) (Step, bool
 	return st, e.heldFor("bootstrap", "", bootstrapGrace)
 }
 
-// standaloneEpochGap is added to the epoch when nodes continue without the other members. The other
-// members may start epochs too, and one epoch number must never identify two histories.
+// standaloneEpochGap is added to the epoch when nodes continue without the other members. The gap
+// keeps the two groups from using the same epoch number for different logs.
 const standaloneEpochGap = 1000
 
 // stepSealing returns the next step while an election is in progress.
@@ -335,7 +334,7 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 	need := quorum.Size(c.Replicas)
 	win, rule, ok := c.pickWinner(sealed)
 	if !ok && c.hasQuorum(sealed) && len(sealed) == len(voters) {
-		return waitForOperator("%s", Diagnose(v).Reason) // a new epoch would have the same result
+		return waitForOperator("%s", Diagnose(v).Reason) // another election would not change the outcome
 	}
 	if ok {
 		if awaitsTransferTarget(voters, sealed, c.Prefer) && !e.heldFor("prefer", timerKey(v), e.cfg.ElectionTimeout) {
@@ -356,7 +355,7 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 		w := c.clone()
 		w.Phase, w.Leader, w.Prefer = PhaseElected, win.Node, ""
 		if c.isJoint() {
-			w.MembershipVersion = c.nextMembershipVersion() // supersedes any membership that an interim leader left in a log
+			w.MembershipVersion = c.nextMembershipVersion() // outrank any membership logged by an earlier leader
 		}
 		return Step{Kind: Elect, Cluster: w, Rule: rule, Reason: fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule)}
 	}
@@ -369,8 +368,8 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 			able++
 		}
 	}
-	// Delay the retry even if this election cannot succeed. An ineligible node would still be
-	// ineligible in an election that starts immediately.
+	// Wait before starting another election, even if this one cannot succeed. An immediate retry
+	// would find the same nodes ineligible.
 	stuck := able < need && e.heldFor("unable", timerKey(v), e.cfg.ElectionTimeout/4) || e.heldFor("sealing", timerKey(v), 2*e.cfg.ElectionTimeout)
 	if stuck && len(voters) >= need {
 		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was not sealed by a quorum in time", c.Epoch))
@@ -387,7 +386,7 @@ func (e *Elector) stepElected(v View, s Self) Step {
 	voters := v.voters()
 	if top := highestSealed(v, s); top > c.Epoch && !s.LinkUp {
 		if s.Sealed > c.Epoch && !s.isVoter(c) {
-			// This learner cannot follow an epoch below its seal, so it starts an election itself.
+			// This learner has sealed a higher epoch and cannot follow, so it starts an election.
 			voters = append(voters, Member{Node: s.Node, Incarnation: s.Incarnation})
 		}
 		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d is already sealed", top))
@@ -421,13 +420,14 @@ func (e *Elector) stepElected(v View, s Self) Step {
 	return e.stepFollower(v, s, why)
 }
 
-// contradictsDecision reports whether c shows an older epoch than this process has observed, or
-// another leader for the same epoch. Such an epoch must not be led or followed.
+// contradictsDecision reports whether the cluster znode conflicts with an election result that this
+// process has observed: the znode has an older epoch, or a different leader for the same epoch. The
+// node must then neither lead nor follow.
 func (e *Elector) contradictsDecision(c Cluster) bool {
 	return c.Epoch < e.decided.epoch || c.Epoch == e.decided.epoch && c.Leader != e.decided.leader
 }
 
-// stepFollower returns the step that follows the current leader, once its address is known.
+// stepFollower returns a follower's next step. It connects once the leader's address is published.
 func (e *Elector) stepFollower(v View, s Self, why string) Step {
 	c := v.Cluster
 	m, ok := v.findMember(c.Leader)
@@ -472,7 +472,8 @@ func (e *Elector) suspicionReason(v View, s Self) string {
 	return ""
 }
 
-// startElection starts the next epoch when it is this node's turn among the nodes in order.
+// startElection returns the step that starts the next epoch. The node waits one election timeout
+// for each node that precedes it in the `order` list.
 func (e *Elector) startElection(v View, s Self, order []Member, why string) Step {
 	top := max(highestSealed(v, s), v.Cluster.Epoch, e.decided.epoch)
 	if !e.isMyTurn("start", timerKey(v), order, s) {
@@ -481,8 +482,8 @@ func (e *Elector) startElection(v View, s Self, order []Member, why string) Step
 	return Step{Kind: StartElection, Cluster: NextElection(v.Cluster, top, "", e.cfg.NewID()), Reason: why}
 }
 
-// NextElection returns the cluster znode that starts an election for the epoch after top. prefer is
-// the target of a leadership transfer, which wins a tie, or "". ballot must be unique.
+// NextElection returns the cluster znode that starts an election for an epoch above both c.Epoch
+// and `top`. The preferred node, if not "", wins a tie. The ballot must be unique.
 func NextElection(c Cluster, top record.Epoch, prefer, ballot string) Cluster {
 	w := c.clone()
 	w.Ballot = ballot

@@ -12,11 +12,10 @@ import (
 	"baton/store/record"
 )
 
-// forceCommand is the command that performs a forced recovery.
 const forceCommand = "baton cluster recover --yes"
 
-// Forced is an operator's decision to continue from one log, although committed
-// records may be missing from it. Each node applies it before it seals Epoch.
+// Forced describes a forced recovery: the cluster continues from one chosen log, which may lack
+// committed records. Each node applies the recovery before it seals Epoch.
 type Forced struct {
 	Epoch       record.Epoch  // first epoch of the new history; 0 if there was no forced recovery
 	Incarnation string        // incarnation of the chosen disk
@@ -24,18 +23,17 @@ type Forced struct {
 	Salvage     bool          // the chosen log is corrupt or quarantined
 }
 
-// Outage is a reason why the nodes in a view cannot commit without an operator.
+// Outage explains why a cluster cannot commit until an operator intervenes.
 type Outage struct {
 	Reason string // the cause and the remedy; "" if there is no such outage
-	// Forcible reports that the cause is lost data, and that enough nodes are
-	// running for Force.
+	// Forcible is true if data was lost and enough nodes are running for a forced recovery.
 	Forcible bool
-	// TooFewNodes reports that fewer than a quorum of the members are running.
+	// TooFewNodes is true if fewer than a quorum of the members are running.
 	TooFewNodes bool
 }
 
-// Diagnose reports the outage of the cluster in v, if it has one. It ignores
-// causes that the view does not show, such as a partition between the nodes.
+// Diagnose reports whether the cluster needs an operator, and why. It detects only causes that are
+// visible in ZooKeeper, so it misses a network partition between the nodes.
 func Diagnose(v View) Outage {
 	c, voters := v.Cluster, v.voters()
 	if !v.Exists {
@@ -63,8 +61,8 @@ func Diagnose(v View) Outage {
 	return Outage{Reason: cause + "; " + remedy + " (add --dry-run to see what would be lost)", Forcible: true}
 }
 
-// diagnoseWiped is Diagnose for a view without a cluster znode. A running leader recreates the
-// znode only with a quorum of its voters.
+// diagnoseWiped implements Diagnose when ZooKeeper has lost the cluster znode. A running leader can
+// recreate the znode only with a quorum of its voters.
 func diagnoseWiped(v View) Outage {
 	nodes := v.nodes()
 	i := slices.IndexFunc(nodes, func(m Member) bool { return m.Address != "" })
@@ -79,7 +77,7 @@ func diagnoseWiped(v View) Outage {
 		"recover from the log of %s with: %s", nodes[i].Node, forceCommand)}
 }
 
-// recoveryAdvice returns the suffix that a waiting node adds to its reason when data was lost.
+// recoveryAdvice returns recovery instructions to append to a Wait reason if data was lost.
 func recoveryAdvice(v View) string {
 	if o := Diagnose(v); o.Forcible {
 		return "; " + o.Reason
@@ -98,7 +96,6 @@ func (c Cluster) quorumOfIDs(nodes []Member) bool {
 	return true
 }
 
-// filterMembers returns the nodes whose IDs are members of the configuration.
 func filterMembers(conf Configuration, nodes []Member) []Member {
 	return slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { _, is := conf.Members[m.Node]; return !is })
 }
@@ -158,17 +155,16 @@ type Offer struct {
 // ErrTooFewNodes means that a forced recovery needs more running members.
 var ErrTooFewNodes = errors.New("a quorum of the members must be running; start them, with empty data directories if their disks are lost")
 
-// Force returns the cluster znode that starts a forced recovery from the newest offer, and the ID
-// of the node that made that offer. offers is indexed by node ID. ballot must be unique. clusterID
-// is used if v has no cluster znode.
+// Force returns the cluster znode that starts a forced recovery from the newest offered log, and
+// the ID of the node that has this log. The offers are indexed by node ID. The ballot must be
+// unique. clusterID is used only if the cluster znode does not exist.
 //
-// Exactly one quorum of disks is registered, and the chosen disk is among them, so the election
-// cannot be decided without it. The other members become learners, and the leader promotes them
-// when they have caught up.
+// Force registers exactly one quorum of disks, including the chosen disk, so the election requires
+// that disk. The other members become learners until they have caught up.
 func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster, chosen string, err error) {
 	c, nodes, top := v.Cluster.clone(), v.nodes(), highestSealed(v, Self{})
 	for _, o := range offers {
-		top = max(top, o.End.Epoch) // a disk that lost its META has forgotten its seals
+		top = max(top, o.End.Epoch) // a disk without a META file reports no sealed epoch
 	}
 	if !v.Exists {
 		c.ID = clusterID
@@ -193,7 +189,7 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 		w.Members[m.Node] = m.Incarnation
 	}
 	if w.Restored = v.Exists || top > 0; w.MembershipVersion > 0 || wanted != nil || !v.Exists && top > 0 {
-		w.MembershipVersion = w.nextMembershipVersion() // supersedes the memberships in the logs
+		w.MembershipVersion = w.nextMembershipVersion() // outrank all logged memberships
 	}
 	offer := offers[nodes[0].Node]
 	if w.Forced = (Forced{w.Epoch, nodes[0].Incarnation, offer.End, offer.Salvage}); v.hasRunningLeader(offer.End.Epoch) {
@@ -202,9 +198,9 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 	return w, nodes[0].Node, nil
 }
 
-// Restore returns the cluster znode that makes the cluster in v continue from the restored log of
-// m, which ends at end. The caller must ensure that the cluster has stored nothing. ok is false if
-// m cannot become a member, or was started with another cluster size.
+// Restore returns the cluster znode that makes the cluster continue from a backup restored on node
+// m. The caller must ensure that the cluster has no data. ok is false if the node cannot become a
+// member, or was started with a different cluster size.
 func Restore(v View, m Member, end record.LogEnd, ballot string) (c Cluster, ok bool) {
 	v.Cluster = v.Cluster.clone()
 	if _, is := v.Cluster.Members[m.Node]; !is {
@@ -218,9 +214,9 @@ func Restore(v View, m Member, end record.LogEnd, ballot string) (c Cluster, ok 
 	return c, err == nil
 }
 
-// forcedConfiguration returns the members after a forced recovery, which include
-// the node with the newest offer. nodes are sorted by offer, newest first. wanted
-// is the membership change that remains to be completed, nil if there is none.
+// forcedConfiguration returns the members after a forced recovery, including the node with the
+// newest log. It also returns the target of an unfinished membership change, or nil. The nodes must
+// be sorted by offered log, newest first.
 func (c Cluster) forcedConfiguration(nodes []Member, offers map[string]Offer) (conf Configuration, wanted []string) {
 	conf = c.configuration()
 	newest := offers[filterMembers(conf, nodes)[0].Node]
@@ -240,12 +236,11 @@ func (c Cluster) forcedConfiguration(nodes []Member, offers map[string]Offer) (c
 	return conf, nil
 }
 
-// hasRunningLeader reports whether a running member leads the epoch.
 func (v View) hasRunningLeader(epoch record.Epoch) bool {
 	return slices.ContainsFunc(v.nodes(), func(m Member) bool { return m.Address != "" && m.Sealed == epoch })
 }
 
-// compareOffers orders offers by their end. An intact log wins a tie.
+// compareOffers orders offers by log end. An intact log wins a tie.
 func compareOffers(a, b Offer) int {
 	switch {
 	case a.End.Before(b.End), a.End == b.End && a.Salvage && !b.Salvage:

@@ -14,10 +14,10 @@ const MaxReplicas = 99
 // ErrChangeUnavailable means that the membership cannot be changed right now. The caller may retry.
 var ErrChangeUnavailable = errors.New("the membership cannot be changed right now; try again")
 
-// ChangeMembership requests that the nodes in join be added and the members in leave be removed. It
-// replaces an earlier request that has not entered joint consensus yet, and it is idempotent. then
-// receives the sorted target members once the request is stored in ZooKeeper. From then on, any
-// leader completes the change. The error wraps [ErrChangeUnavailable] if a retry may succeed.
+// ChangeMembership requests that nodes be added to and removed from the cluster. It is idempotent,
+// and replaces an earlier request that has not entered joint consensus. The callback receives the
+// sorted target members once the request is stored in ZooKeeper. The current or a later leader then
+// completes the change. The error wraps [ErrChangeUnavailable] if a retry may succeed.
 func (l *Loop) ChangeMembership(join, leave []string, then func(wanted []string, err error)) {
 	c := l.View.Cluster.clone()
 	if !l.View.Connected || !l.Self.isLeaderOf(c) || !l.Self.Ready || c.isJoint() {
@@ -75,12 +75,10 @@ func (c Cluster) membersAfter(join, leave []string) ([]string, error) {
 
 func (c Cluster) isTarget(node string) bool { return slices.Contains(c.Target, node) }
 
-// isJoint reports whether the cluster is in joint consensus.
 func (c Cluster) isJoint() bool { return c.Outgoing.Replicas > 0 }
 
-// nextMembershipVersion returns the version for a membership written in the epoch of c. The epoch
-// forms the high bits, so the result also exceeds versions of earlier leaders that ZooKeeper has
-// lost.
+// nextMembershipVersion returns the version for the next membership. Its high bits hold the epoch,
+// so it exceeds every version written by earlier leaders, even if ZooKeeper has lost them.
 func (c Cluster) nextMembershipVersion() uint64 {
 	return max(c.MembershipVersion+1, uint64(c.Epoch)<<20)
 }
@@ -127,8 +125,8 @@ func (e *Elector) leaveJoint(c Cluster, s Self) Step {
 	return Step{Kind: ChangeMembership, Cluster: w, Reason: why}
 }
 
-// restoreMembership handles a log whose membership is newer than ZooKeeper's. It writes the newer
-// membership back and starts an election, so that the outdated members cannot elect a leader.
+// restoreMembership writes the logged membership back to ZooKeeper if ZooKeeper has an older one.
+// It also starts an election, so that the outdated members cannot elect a leader.
 func (e *Elector) restoreMembership(v View, s Self) Step {
 	if s.LinkUp {
 		return wait("waiting for the leader to restore the cluster state in ZooKeeper")

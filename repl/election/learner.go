@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// PromoteLearner makes the caught-up disk of a member a voter. It first updates ZooKeeper, which
-// fails if a newer epoch has started, then the commit rule, and then the log. If the promotion is
-// not possible now, the call has no effect and the leader reports the learner again.
+// PromoteLearner makes a caught-up learner a voter. It updates ZooKeeper, the commit rule and the
+// log, in that order. The ZooKeeper write fails if a newer epoch has started. If the promotion is
+// not possible now, the call has no effect and the leader retries later.
 func (l *Loop) PromoteLearner(node, incarnation string) {
 	epoch, c := l.Self.Leading, l.View.Cluster.clone()
 	if _, is := c.Members[node]; !is || !l.Self.isLeaderOf(c) || c.isJoint() || c.MembershipVersion != l.Self.MembershipVersion {
@@ -26,10 +26,9 @@ func (l *Loop) PromoteLearner(node, incarnation string) {
 	})
 }
 
-// syncMembership makes the leader use the membership that ZooKeeper shows for its epoch. This
-// includes nodes that registered for the first time after the election. Such a node ID never had
-// another disk, so it can safely vote at once. Without its vote, a leader that loses a voter before
-// its first commit could never commit.
+// syncMembership makes the leader adopt the membership that ZooKeeper has for its epoch. A node
+// that first registered after the election can vote at once, because it never had another disk. The
+// leader needs that vote if it loses a voter before its first commit.
 func (l *Loop) syncMembership() {
 	c, s := l.View.Cluster, &l.Self
 	if !s.isLeaderOf(c) || c.MembershipVersion < s.MembershipVersion {
@@ -52,8 +51,7 @@ func (l *Loop) syncMembership() {
 	}
 }
 
-// applyMembership passes the current membership to the leader. changed holds the nodes whose voting
-// incarnation has changed.
+// applyMembership passes the leader the current membership and the changed voting incarnations.
 func (l *Loop) applyMembership(changed map[string]string) {
 	l.unlogged = !l.host.SetMembership(changed, l.Self.leaderMembership())
 }

@@ -10,8 +10,8 @@ import (
 	"baton/store/record"
 )
 
-// Host is the node that a [Loop] controls. Only the loop calls its methods. A callback named then
-// must be called exactly once on the loop's goroutine, either before the method returns or later.
+// Host is the node that a [Loop] controls. Only the loop calls its methods. A method that takes a
+// callback must call it exactly once on the loop's goroutine, either synchronously or later.
 type Host interface {
 	Disk
 	Repairer
@@ -28,10 +28,10 @@ type Host interface {
 // pending.
 type Disk interface {
 	// Seal durably promises to reject all frames of lower epochs. It fails if a higher epoch is
-	// already sealed, which the replication link can do concurrently.
+	// already sealed. The replication link can seal epochs concurrently.
 	Seal(epoch record.Epoch, then func(ok bool))
 	SealedEpoch() record.Epoch
-	// Flush waits without a timeout until the log is durable up to end.
+	// Flush waits, without a timeout, until the log is durable up to the given position.
 	Flush(end record.Position, then func(ok bool))
 	// Log returns the epoch of the last record and the end position of the log.
 	Log() (last record.Epoch, end record.Position)
@@ -49,10 +49,10 @@ type Leader interface {
 	// StopLeading ends the leader role. It returns after the role's last write.
 	StopLeading(why string)
 	Followers() Followers
-	// SetMembership switches the commit rule to a membership and disconnects the nodes outside it.
-	// changed holds the nodes whose voting incarnation has changed. It then appends the membership
-	// to the log, which allows recovery after a ZooKeeper wipe. It returns false if the append
-	// failed. It does not wait for a quorum.
+	// SetMembership switches the commit rule to a new membership and disconnects non-members. The
+	// map lists the changed voting incarnations by node ID. The membership is also appended to the
+	// log, so that it survives a ZooKeeper wipe. SetMembership returns false if the append failed.
+	// It does not wait for a quorum.
 	SetMembership(changed map[string]string, r Membership) (logged bool)
 }
 
@@ -78,8 +78,8 @@ type Link interface {
 type ZooKeeper interface {
 	// Publish updates this node's member znode from Loop.Self and d.Suspect.
 	Publish(d Decision)
-	// Write stores s.Cluster in the cluster znode, on condition that the znode still has the
-	// version in the loop's view. A version conflict is reported as [ErrVersionConflict].
+	// Write stores s.Cluster in the cluster znode. It fails with [ErrVersionConflict] if the znode
+	// has changed since the loop last read it.
 	Write(s Step, then func(error))
 }
 
@@ -89,8 +89,8 @@ var ErrVersionConflict = errors.New("the cluster state in ZooKeeper was changed 
 const (
 	// maxSteps limits the steps in one call of Advance. Two or three are typical.
 	maxSteps = 100
-	// retryWrite is the delay after a failed ZooKeeper write. After a version conflict the delay is
-	// a tenth of this, because the watch soon delivers the new state.
+	// retryWrite is the delay after a failed ZooKeeper write. A version conflict uses a tenth of
+	// the delay, because the watch soon delivers the new state.
 	retryWrite = 200 * time.Millisecond
 	// These durations are in election timeouts.
 	ineligibleTimeouts = 5 // how long a node that failed to lead stays ineligible
@@ -112,7 +112,7 @@ type Loop struct {
 	newID   func() string
 
 	forced   record.Epoch // epoch of the last forced recovery that this process applied
-	inSync   bool         // the log has reached the end that the leader had when the link came up
+	inSync   bool         // the follower has caught up since it connected
 	donation donation
 	baseline baseline
 	clearAt  time.Time // earliest time to retry a failed ClearLoss
@@ -126,7 +126,7 @@ type Loop struct {
 	isolatedUntil   time.Time // time at which a leader without enough followers resigns; zero if it has enough
 }
 
-// NewLoop returns a loop for the node described by self. It reads the log state from the host.
+// NewLoop returns the election loop for a node. It reads the initial log state from the host.
 func NewLoop(cfg Config, parts Host, self Self) *Loop {
 	cfg = cfg.withDefaults()
 	l := &Loop{Self: self, host: parts, elector: New(cfg), timeout: cfg.ElectionTimeout, newID: cfg.NewID}
@@ -134,7 +134,6 @@ func NewLoop(cfg Config, parts Host, self Self) *Loop {
 	return l
 }
 
-// SetView replaces the loop's view of ZooKeeper.
 func (l *Loop) SetView(v View) {
 	l.View = v
 	l.syncMembership()
@@ -170,7 +169,7 @@ func (l *Loop) Advance() (wake time.Duration, idle bool) {
 		l.Self.Ready = l.Self.Followers.Ready
 		l.updateEligibility(l.host.Now())
 		if last, end := l.host.Log(); last != l.Self.LastEpoch {
-			l.reloadLogState() // replication has appended records of another epoch
+			l.reloadLogState() // the last epoch in the log has changed
 		} else {
 			l.Self.End = end
 		}
@@ -233,8 +232,8 @@ func (l *Loop) executeStep(s Step) {
 	}
 }
 
-// sealDisk seals the epoch on disk and then calls then. If the replication link has already sealed
-// a higher epoch, it records that epoch for the next decision instead.
+// sealDisk seals the epoch on disk and runs the callback. If the replication link has already
+// sealed a higher epoch, sealDisk only records that epoch for the next decision.
 func (l *Loop) sealDisk(epoch record.Epoch, then func()) {
 	l.waitingForDisk = true
 	l.host.Seal(epoch, func(ok bool) {
@@ -249,10 +248,10 @@ func (l *Loop) sealDisk(epoch record.Epoch, then func()) {
 	})
 }
 
-// standForElection runs after the seal is durable. It ends the node's role, flushes the log, and
-// records the log's end as the candidacy. The end is read only when no role can move it. The node
-// does not stand if it is ineligible and not a witness, or if its log has a newer membership than
-// c.
+// standForElection makes the node a candidate after its seal is durable. It first stops leading and
+// following, so that the log cannot change. It then flushes the log and records the log end. A node
+// is not a candidate if its log has a newer membership than ZooKeeper, or if it is ineligible and
+// not a witness.
 func (l *Loop) standForElection(s Step, c Cluster) {
 	l.LeaveRoles(fmt.Sprintf("the election for epoch %d has started", s.Epoch))
 	_, end := l.host.Log()
@@ -317,7 +316,7 @@ func (l *Loop) startLeading(epoch record.Epoch) {
 	l.reloadLogState()
 }
 
-// startFollowing ends the current role and connects to the leader named in s.
+// startFollowing ends the current role and connects to the step's leader.
 func (l *Loop) startFollowing(s Step) {
 	l.LeaveRoles("another node is the leader")
 	if l.ensureClusterID() {
@@ -339,7 +338,6 @@ func (l *Loop) ensureClusterID() bool {
 	return true
 }
 
-// LeaveRoles stops leading and following.
 func (l *Loop) LeaveRoles(why string) {
 	l.StepDown(why)
 	l.stopFollowing()
@@ -365,7 +363,7 @@ func (l *Loop) stopFollowing() {
 	}
 	l.host.StopFollowing()
 	l.Self.Following, l.Self.FollowingAt, l.Self.LinkUp, l.inSync = 0, "", false, false
-	l.Self.Sealed = l.host.SealedEpoch() // the link may have sealed its leader's epoch
+	l.Self.Sealed = l.host.SealedEpoch() // the follower may have sealed the leader's epoch
 	l.reloadLogState()
 }
 
@@ -375,8 +373,8 @@ func (l *Loop) LinkIsUp() {
 	l.Self.LinkUp, l.Self.LinkDead, l.Self.Sealed = true, 0, l.host.SealedEpoch()
 }
 
-// LinkIsLost is called when the connection to the leader breaks and the follower reconnects. It
-// rereads the log state, because the newest log determines the voters if ZooKeeper was wiped too.
+// LinkIsLost is called when the connection to the leader breaks. It rereads the log state, which is
+// needed to restore the voters if ZooKeeper was also wiped.
 func (l *Loop) LinkIsLost() {
 	l.Self.LinkUp = false
 	l.reloadLogState()
@@ -388,7 +386,7 @@ func (l *Loop) LinkIsDead() {
 	l.reloadLogState()
 }
 
-// ReplaceLog stops following and then calls put, which replaces the log.
+// ReplaceLog stops following and then runs the callback, which must replace the log.
 func (l *Loop) ReplaceLog(put func() (ok bool)) {
 	l.stopFollowing()
 	if put() {
@@ -396,9 +394,8 @@ func (l *Loop) ReplaceLog(put func() (ok bool)) {
 	}
 }
 
-// InstallSnapshot is like ReplaceLog, for a snapshot received in the given epoch. It returns false
-// without calling put if a higher epoch was sealed, because the end of the old log may have been
-// published with that seal.
+// InstallSnapshot is like ReplaceLog for a snapshot received in the given epoch. If a higher epoch
+// was sealed, it returns false and keeps the log, because an election may rely on the log's end.
 func (l *Loop) InstallSnapshot(epoch record.Epoch, put func() (ok bool)) (may bool) {
 	l.ReplaceLog(func() bool {
 		may = l.host.SealedEpoch() == epoch
@@ -427,7 +424,7 @@ func (l *Loop) Resign(why string) {
 	l.StepDown(why)
 }
 
-// SuspendCandidacy keeps this node from standing for election for five election timeouts.
+// SuspendCandidacy makes this node ineligible as leader for five election timeouts.
 func (l *Loop) SuspendCandidacy(why string) {
 	l.Self.Ineligible, l.ineligibleUntil = why, l.host.Now().Add(ineligibleTimeouts*l.timeout)
 }
@@ -454,9 +451,8 @@ func (l *Loop) updateEligibility(now time.Time) {
 	}
 }
 
-// isIsolatedLeader reports whether this leader cannot commit its first record because too few
-// voters are connected, although the other running voters form a quorum. Without such a quorum,
-// resigning would not help.
+// isIsolatedLeader reports whether a new leader cannot commit because too few voters have
+// connected, although the other running voters form a quorum and could elect another leader.
 func (l *Loop) isIsolatedLeader() bool {
 	if l.Self.Leading == 0 || !l.View.Connected {
 		return false

@@ -17,7 +17,7 @@ type Flushed struct {
 // outside the disks that it describes, so that it can reveal a disk rollback.
 type Progress map[string]Flushed
 
-// Merge returns the newer entry of p and o for each node. It changes neither.
+// Merge returns a map with the newer entry for each node. It does not modify its inputs.
 func (p Progress) Merge(o Progress) Progress {
 	merged := Progress{}
 	maps.Copy(merged, p)
@@ -29,8 +29,8 @@ func (p Progress) Merge(o Progress) Progress {
 	return merged
 }
 
-// baseline is the node's sealed epoch at the time when its log last changed. Rollback detection
-// uses it instead of the current seal, because a later seal cannot have shortened the log.
+// baseline records which epoch was sealed when the log last changed. Rollback detection uses this
+// epoch, because a later seal cannot explain a shorter log.
 type baseline struct {
 	set    bool
 	end    record.LogEnd
@@ -43,13 +43,13 @@ func (b *baseline) update(s Self, sealed record.Epoch) {
 	}
 }
 
-// rollbackEvidence returns why the node's data directory must be an older copy,
-// or "" if the view has no such evidence. sealed is the node's highest sealed epoch.
-// base is the epoch that was sealed when the log last changed.
+// rollbackEvidence describes the evidence that the node's data directory was replaced by an older
+// copy, or returns "". `sealed` is the node's highest sealed epoch, and `base` is the epoch that
+// was sealed when the log last changed.
 //
-// A seal never decreases. A log can become shorter for only three valid reasons: the node has
-// sealed a later epoch, a storage fault is recorded in Self.Loss, or a recovery was forced.
-// A forced recovery invalidates the evidence of earlier epochs.
+// The sealed epoch never decreases. A log may shrink only after a later seal, a storage fault
+// recorded in Self.Loss, or a forced recovery. A forced recovery invalidates the evidence of
+// earlier epochs.
 func rollbackEvidence(v View, s Self, sealed, base record.Epoch) string {
 	if f := v.Progress[s.Node]; f.Incarnation == s.Incarnation && f.End.Epoch >= v.Cluster.Forced.Epoch {
 		if base <= f.End.Epoch && s.logEnd().Max(s.Loss.Possible).Before(f.End) {

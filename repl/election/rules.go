@@ -15,7 +15,6 @@ func wait(format string, args ...any) Step {
 	return Step{Kind: Wait, Reason: fmt.Sprintf(format, args...)}
 }
 
-// waitForOperator returns a Wait step whose reason asks an operator to intervene.
 func waitForOperator(format string, args ...any) Step {
 	st := wait(format, args...)
 	st.NeedsOperator = true
@@ -40,8 +39,8 @@ func firstNodeID(order []Member) string {
 // timerKey identifies a state of the cluster znode. A timer restarts when its key changes.
 func timerKey(v View) string { return fmt.Sprintf("%d/%d", v.Version, v.Cluster.Epoch) }
 
-// heldFor reports whether the named condition has held for d with the same key. If it has not,
-// heldFor schedules a wake-up for the remaining time.
+// heldFor reports whether the named condition has been true for the given duration. If not, it
+// schedules a wake-up. A different key restarts the timer.
 func (e *Elector) heldFor(name, key string, d time.Duration) bool {
 	c, ok := e.since[name]
 	if !ok || c.key != key {
@@ -59,8 +58,8 @@ func (e *Elector) heldFor(name, key string, d time.Duration) bool {
 	return false
 }
 
-// isMyTurn reports whether this node should act now. The first node in order acts immediately, and
-// each further node waits one more election timeout.
+// isMyTurn staggers ZooKeeper writes. It returns true immediately for the first node in the list,
+// and one election timeout later for each further node.
 func (e *Elector) isMyTurn(name, key string, order []Member, s Self) bool {
 	i := slices.IndexFunc(order, func(m Member) bool { return m.Node == s.Node && m.Incarnation == s.Incarnation })
 	if i < 0 {
@@ -70,7 +69,7 @@ func (e *Elector) isMyTurn(name, key string, order []Member, s Self) bool {
 }
 
 // awaitMembers reports whether enough members are running to create the cluster or start its first
-// election. It needs all members, or a quorum after JoinGrace.
+// election. All members are required at first. After JoinGrace, a quorum is enough.
 func (e *Elector) awaitMembers(name string, members []Member, replicas int) (Step, bool) {
 	need := quorum.Size(replicas)
 	if len(members) < need {
@@ -101,8 +100,7 @@ func highestSealed(v View, s Self) record.Epoch {
 	return top
 }
 
-// sealedFor returns the voters that have sealed the epoch and ballot of c, as candidates or as
-// witnesses.
+// sealedFor returns the candidates and witnesses that have sealed the current epoch and ballot.
 func sealedFor(voters []Member, c Cluster) []Member {
 	var out []Member
 	for _, m := range voters {
@@ -119,8 +117,8 @@ func (c Cluster) hasQuorum(voters []Member) bool {
 	return quorumOf(c.configuration(), voters) && quorumOf(c.Outgoing, voters)
 }
 
-// quorumOf reports whether the voters include a quorum of c. It returns true for the zero
-// Configuration.
+// quorumOf reports whether the voters include a quorum of the configuration. It returns true for
+// the zero Configuration.
 func quorumOf(c Configuration, voters []Member) bool {
 	n := 0
 	for _, m := range voters {
@@ -131,8 +129,8 @@ func quorumOf(c Configuration, voters []Member) bool {
 	return c.Replicas == 0 || n >= quorum.Size(c.Replicas)
 }
 
-// suspectingVoters returns the voters that suspect the leader of epoch. It always includes this
-// node if it is a voter, because its own suspicion may not be published yet.
+// suspectingVoters returns the voters that suspect the epoch's leader. If this node is a voter, it
+// is always included, because its own suspicion may not be published yet.
 func suspectingVoters(voters []Member, s Self, epoch record.Epoch) []Member {
 	var out []Member
 	for _, m := range voters {
@@ -150,9 +148,9 @@ func awaitsTransferTarget(voters, sealed []Member, prefer string) bool {
 	return prefer != "" && slices.ContainsFunc(voters, is) && !slices.ContainsFunc(sealed, is)
 }
 
-// findNewerLog returns a voter that has not sealed yet and whose log has a later epoch than all
-// sealed logs. The election waits briefly for it, because it may have confirmed messages while it
-// ran as a standalone node.
+// findNewerLog returns a voter that has not sealed yet and has a newer log epoch than all sealed
+// voters. The election waits briefly for this voter, which may have confirmed messages as a
+// standalone node.
 func findNewerLog(voters, sealed []Member, epoch record.Epoch) (Member, bool) {
 	var top record.Epoch
 	for _, m := range sealed {
@@ -166,9 +164,8 @@ func findNewerLog(voters, sealed []Member, epoch record.Epoch) (Member, bool) {
 	return Member{}, false
 }
 
-// bestCandidate picks the leader among the sealed voters: the newest log wins, then the preferred
-// node, then the highest weight, then the earliest to join. It also returns the last rule that was
-// needed to separate the winner from the other candidates.
+// bestCandidate picks the leader among the sealed voters, and returns the rule that decided. It
+// compares the logs first, then the transfer target, the weight and the join order.
 func bestCandidate(sealed []Member, prefer string) (Member, string) {
 	win, rule := sealed[0], "the only candidate"
 	for _, m := range sealed[1:] {
@@ -191,7 +188,7 @@ func bestCandidate(sealed []Member, prefer string) (Member, string) {
 // match on these names, so they must not change. [DescribeRule] gives the text for users.
 var rules = []string{"newest epoch", "highest position", "preferred", "highest weight", "arrived first"}
 
-// DescribeRule returns a code for logs and a phrase for users that explain the Rule of an Elect step.
+// DescribeRule converts Step.Rule to a short code for logs and an explanation for users.
 func DescribeRule(rule string) (code, text string) {
 	switch rule {
 	case rules[0]:
@@ -208,7 +205,7 @@ func DescribeRule(rule string) (code, text string) {
 	return "only_candidate", "it was the only candidate"
 }
 
-// ruleRank returns a rule's precedence. A later tie-break has a lower rank.
+// ruleRank returns a rule's precedence. Rules that are applied first have a higher rank.
 func ruleRank(rule string) int { return len(rules) - slices.Index(rules, rule) }
 
 func compareCandidates(a, b Member, prefer string) (bool, string) {
@@ -225,10 +222,10 @@ func compareCandidates(a, b Member, prefer string) (bool, string) {
 	return a.Sequence < b.Sequence, rules[4]
 }
 
-// CanPromoteLearner reports whether a leader may register an incarnation for node. inSync counts
-// the voters that are in sync, including the leader and excluding node. A new incarnation requires
-// a quorum of them. Otherwise, after a ZooKeeper rollback, a stale leader could build a quorum with
-// a wiped disk that has lost its seal. An incarnation that is already registered is always allowed.
+// CanPromoteLearner reports whether a leader may register a node's incarnation as a voter. inSync
+// is the number of other voters in sync, including the leader. A new incarnation requires a quorum
+// in sync. Otherwise, after a ZooKeeper rollback, a stale leader could form a quorum with a wiped
+// disk that has lost its seal. A registered incarnation is always allowed.
 func CanPromoteLearner(c Cluster, node, incarnation string, inSync int) bool {
 	return c.Members[node] == incarnation || inSync >= quorum.Size(c.Replicas)
 }

@@ -11,17 +11,16 @@ type Repairer interface {
 	Commit() record.Position
 	// ClearLoss flushes the log and then durably resets the recorded loss.
 	ClearLoss(then func(ok bool))
-	// Quarantine moves the log aside and begins an empty one. If newDisk is true,
-	// the disk gets a new incarnation. If it is false, the disk keeps its
-	// incarnation and records the end of the old log as its Loss.
+	// Quarantine renames the log and creates an empty one. If newDisk is true, the disk gets a new
+	// incarnation. Otherwise the end of the old log is recorded as the disk's Loss.
 	Quarantine(why string, newDisk bool) (ok bool)
 	// Salvage replaces the empty log with the newest intact prefix of the
 	// quarantined logs, if there is one.
 	Salvage() (ok bool)
 }
 
-// LinkIsInSync is called when the log reaches the end that the leader had when the link came up.
-// The log then holds every committed record that this node had lost.
+// LinkIsInSync is called when the follower has caught up with the log that the leader had at
+// connection time. The node then has every committed record that it had lost.
 func (l *Loop) LinkIsInSync() { l.inSync = true }
 
 // repairStorage performs the pending storage repair, if there is one, and reports whether it did.
@@ -52,15 +51,14 @@ func (l *Loop) repairStorage() bool {
 	return false
 }
 
-// applyForced prepares the disk for a forced recovery. The chosen disk restores
-// its best log. Any other disk quarantines its log unless that is provably a prefix
-// of the chosen one.
+// applyForced prepares the disk for a forced recovery. The chosen disk restores its best log. Every
+// other disk quarantines its log, unless the log is a proven prefix of the chosen log.
 func (l *Loop) applyForced(f Forced) {
 	const why = "forced recovery"
 	l.LeaveRoles(why)
 	s := &l.Self
 	chosen := f.Incarnation == s.Incarnation
-	// A log that ends in an earlier epoch may hold commits of a discarded history.
+	// A log that ends in an earlier epoch may hold records that a forced recovery discarded.
 	prefix := s.LastEpoch == f.End.Epoch && s.End <= f.End.Position
 	replace := s.Damaged != "" || !chosen && !prefix || chosen && f.Salvage
 	if replace && s.End > 0 && !l.quarantineLog(why, false) {
@@ -73,8 +71,8 @@ func (l *Loop) applyForced(f Forced) {
 		l.reloadLogState()
 	}
 	if chosen && s.logEnd().Before(f.End) {
-		// The operator has accepted no loss below f.End. If a fault has shortened
-		// the log since, the recorded loss keeps it from being elected.
+		// The operator agreed to lose only records after f.End. The log has shrunk since then, so
+		// keep the recorded loss, which prevents the election of this node.
 		l.forced, l.changed = f.Epoch, true
 		return
 	}
@@ -108,9 +106,8 @@ func (l *Loop) clearLoss(done func()) {
 	})
 }
 
-// MarkCorrupt ends the node's role until its log is replaced by another node's log. Until then the
-// node takes part in elections as a witness. after is a position just after the start of the
-// corruption, or 0 if that is unknown.
+// MarkCorrupt stops leading and following. The node votes only as a witness until it has received
+// another node's log. The position is just past the start of the corruption, or 0 if unknown.
 func (l *Loop) MarkCorrupt(cause string, after record.Position) {
 	s := &l.Self
 	s.DamagedAt = max(s.DamagedAt, after)
@@ -120,8 +117,7 @@ func (l *Loop) MarkCorrupt(cause string, after record.Position) {
 	}
 }
 
-// LeaderFailed is called when the leadership has ended because it could not read
-// its log. A donor then resigns at once.
+// LeaderFailed is called when the leader could not read its log. A donor then resigns at once.
 func (l *Loop) LeaderFailed() {
 	if l.Self.Donor && l.Self.Leading != 0 {
 		l.resignDamaged()

@@ -29,9 +29,9 @@ type Cluster struct {
 	Phase    Phase
 	Leader   string // node ID; "" during an election and before the first one
 	Prefer   string // target of a leadership transfer, which wins a tie
-	// Ballot is a unique ID that distinguishes two attempts to start the same epoch. The writes
-	// that start and decide an epoch are sent at most once, on the connection that supplied their
-	// view. A retry after a ZooKeeper rollback could start or decide the epoch again.
+	// Ballot is a unique ID that distinguishes two attempts to start the same epoch. Writes that
+	// start or decide an epoch are never retried on another ZooKeeper connection. After a ZooKeeper
+	// rollback, a retry could start or decide the epoch twice.
 	Ballot string
 
 	// These fields, together with Replicas and Members, form the [Membership]. The JSON keys are
@@ -59,7 +59,6 @@ func (c Cluster) Membership() Membership {
 	return Membership{Replicas: c.Replicas, Members: maps.Clone(c.Members), Outgoing: c.Outgoing, Version: c.MembershipVersion, Target: c.Target}
 }
 
-// WithMembership returns a copy of the cluster with its membership replaced.
 func (c Cluster) WithMembership(r Membership) Cluster {
 	c.Replicas, c.Members, c.Outgoing, c.MembershipVersion, c.Target = r.Replicas, r.Members, r.Outgoing, r.Version, r.Target
 	return c.clone()
@@ -69,7 +68,6 @@ func (c Cluster) configuration() Configuration {
 	return Configuration{Replicas: c.Replicas, Members: c.Members}
 }
 
-// votingIncarnation returns the node's registered incarnation, or "" if it has none.
 func (c Cluster) votingIncarnation(node string) string {
 	return cmp.Or(c.Members[node], c.Outgoing.Members[node])
 }
@@ -97,15 +95,15 @@ type Member struct {
 	Weight      int          // election tie-break; the higher weight wins
 	Address     string       // replication address while the node leads, otherwise ""
 	// Loss is set after a storage fault. It holds a lower and an upper bound for the former end of
-	// the log. A member with a Loss, a Ballot and no Position is a witness.
+	// the log. A witness publishes a Loss and a Ballot, but no Position.
 	Loss record.Loss
 }
 
 // View is one node's snapshot of the state in ZooKeeper.
 type View struct {
 	Connected bool // if false, the other fields hold the last known state
-	// Reads is incremented when the state is reread after a reconnect. ZooKeeper cannot have been
-	// rolled back while Reads is unchanged, because a rollback breaks every connection.
+	// Reads is incremented at each reconnect. A ZooKeeper rollback breaks every connection, so an
+	// unchanged value proves that there was no rollback.
 	Reads   uint64
 	Exists  bool // the cluster znode exists
 	Version int32
@@ -152,10 +150,9 @@ func (v View) nodes() []Member {
 	return out
 }
 
-// ApplyWrite updates the view after a successful write, which saves waiting for the watch. version
-// and reads come from the view on which the step was decided. The view is left unchanged if the
-// watch has already delivered newer state, or after a reconnect, because ZooKeeper may have been
-// wiped since the write.
+// ApplyWrite applies a successful write to the view without waiting for the watch. The caller
+// passes the view's Version and Reads from before the write. ApplyWrite does nothing if either has
+// changed, because the view is then newer than the write.
 func (v *View) ApplyWrite(st Step, version int32, reads uint64) {
 	switch {
 	case v.Reads != reads:
@@ -179,13 +176,13 @@ type Self struct {
 	Sealed           record.Epoch    // highest durably sealed epoch
 	SealedHere       record.Epoch    // epoch for which this process is a candidate, or 0
 	SealedFor        string          // ballot of the epoch in SealedHere
-	SealedEnd        record.Position // durable log end at the time of that seal
+	SealedEnd        record.Position // durable log end when SealedHere was sealed
 	Leading          record.Epoch    // epoch that the node leads, or 0
 	Following        record.Epoch    // epoch that the node follows, or 0
 	FollowingAt      string          // replication address of the followed leader
 	LinkUp           bool            // the link to the leader is established
 	LinkDead         record.Epoch    // epoch whose leader is unreachable, or 0
-	Ineligible       string          // why the node temporarily does not stand for election, or ""
+	Ineligible       string          // why the node is temporarily ineligible as leader, or ""
 	Damaged          string          // why the log must be replaced before the node can be elected, or ""
 	DamagedAt        record.Position // position just after the start of the corruption; 0 if unknown
 	Donor            bool            // the node may lead despite Damaged, without clients; see donor.go
@@ -202,7 +199,6 @@ type Self struct {
 	Followers         Followers
 }
 
-// leaderMembership returns the membership that this node uses as the leader.
 func (s Self) leaderMembership() Membership {
 	return Membership{Replicas: cmp.Or(s.Size, s.Replicas), Members: maps.Clone(s.Voters), Outgoing: s.Outgoing, Version: s.MembershipVersion, Target: s.Target}
 }
@@ -211,8 +207,8 @@ func (s *Self) setLeaderMembership(r Membership) {
 	s.Size, s.Voters, s.Outgoing, s.MembershipVersion, s.Target = r.Replicas, r.Members, r.Outgoing, r.Version, r.Target
 }
 
-// HasNewerMembership reports whether the node's log has a newer membership than c. If it has, the
-// node must not vote in an election among the members of c.
+// HasNewerMembership reports whether the node's log has a newer membership than the cluster znode.
+// If so, the node must not vote under the outdated membership.
 func (s Self) HasNewerMembership(c Cluster) bool {
 	return s.LoggedMembership.Version > c.MembershipVersion || s.knowsLegacyGrowth(c)
 }
@@ -243,7 +239,7 @@ func (s Self) Candidacy() (position int64, ballot string) {
 	return int64(s.SealedEnd), s.SealedFor
 }
 
-// isLeaderOf reports whether this node leads and c confirms its leadership.
+// isLeaderOf reports whether this node leads and the cluster znode names it as the leader.
 func (s Self) isLeaderOf(c Cluster) bool {
 	return s.Leading != 0 && c.Epoch == s.Leading && c.Phase == PhaseElected && c.Leader == s.Node
 }
@@ -265,9 +261,8 @@ type Step struct {
 // Kind is the type of a [Step].
 type Kind int
 
-// The kinds of steps.
 const (
-	Wait             Kind = iota // do nothing; Reason names the awaited event
+	Wait             Kind = iota // do nothing; Reason says what the node is waiting for
 	Refuse                       // stay out of the cluster; Reason explains why
 	CreateCluster                // create the cluster znode
 	Register                     // add this node to the cluster znode

@@ -8,11 +8,11 @@ import (
 
 func (s Self) logEnd() record.LogEnd { return record.LogEnd{Epoch: s.LastEpoch, Position: s.End} }
 
-// isWitness reports whether the log is known to lack data. A witness votes with the former end of
-// its log and cannot be elected.
+// isWitness reports whether the node's log is known to lack data. Such a node is a witness: it
+// votes with the former end of its log and cannot be elected.
 func (s Self) isWitness() bool { return s.Damaged != "" && !s.Donor || s.logEnd().Before(s.Loss.Known) }
 
-// PublishedLoss returns the value of Member.Loss for this node.
+// PublishedLoss returns the data loss that this node reports in its member znode.
 func (s Self) PublishedLoss() record.Loss {
 	if s.Damaged == "" || s.Donor {
 		return s.Loss
@@ -28,7 +28,6 @@ func (m Member) logEnd() record.LogEnd {
 	return record.LogEnd{Epoch: m.LastEpoch, Position: record.Position(m.Position)}
 }
 
-// isWitness reports whether the member has sealed as a witness.
 func (m Member) isWitness() bool { return m.Position < 0 && m.Ballot != "" && m.Loss != record.Loss{} }
 
 // candidates returns the sealed voters that are not witnesses.
@@ -36,9 +35,9 @@ func candidates(sealed []Member) []Member {
 	return slices.DeleteFunc(slices.Clone(sealed), func(m Member) bool { return m.Position < 0 })
 }
 
-// pickWinner returns the best candidate among the sealed voters and the rule that decided. ok is
-// false unless that candidate provably holds every committed record. See "Storage faults" in the
-// package comment.
+// pickWinner returns the best candidate among the sealed voters, and the deciding rule. ok is true
+// only if the candidate provably has every committed record. See "Storage faults" in the package
+// comment.
 func (c Cluster) pickWinner(sealed []Member) (win Member, rule string, ok bool) {
 	able := candidates(sealed)
 	if len(able) == 0 || !c.hasQuorum(sealed) {
@@ -53,8 +52,7 @@ func (c Cluster) pickWinner(sealed []Member) (win Member, rule string, ok bool) 
 	return win, rule, !knownLoss && len(c.absentVoters(sealed)) == 0
 }
 
-// absentVoters returns the sorted IDs of the members that have a registered disk and are not in
-// list.
+// absentVoters returns the sorted IDs of the registered voters that are missing from the list.
 func (c Cluster) absentVoters(list []Member) (ids []string) {
 	for id, disk := range c.Membership().AllNodes() {
 		if disk != "" && !slices.ContainsFunc(list, func(m Member) bool { return m.Node == id }) {

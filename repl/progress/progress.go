@@ -24,7 +24,6 @@ var ErrAck = errors.New("invalid acknowledgement from the follower")
 // State is the replication state of a follower.
 type State uint8
 
-// The replication states.
 const (
 	Probing    State = iota // disconnected, or waiting for the first ack
 	CatchingUp              // connected, but not yet in sync
@@ -45,10 +44,9 @@ type Config struct {
 	InSyncBytes uint64        // lag at which a follower becomes in sync; default 1 MiB
 	LagBytes    uint64        // lag at which a follower becomes lagging; default 64 MiB
 	LagTime     time.Duration // delay at which a follower becomes lagging; default 2 s
-	Disk        bool          // Match returns the flushed position instead of the received position
+	Disk        bool          // measure lag from the flushed position, not the received position
 }
 
-// WithDefaults returns c with its zero fields set to their defaults.
 func (c Config) WithDefaults() Config {
 	if c.Window <= 0 {
 		c.Window = 8 << 20
@@ -71,12 +69,11 @@ type Follower struct {
 	received record.Position
 	flushed  record.Position
 
-	from, to record.Position // range of the catch-up at the start of the session
+	from, to record.Position // log range that the follower lacked when the session started
 	began    time.Time       // start time of the session
 
-	// caughtUp is the latest time at which the leader's log had an end that the follower has since
-	// reached. It is measured by setting mark to the leader's end and waiting until the follower
-	// passes it.
+	// caughtUp is the time of the newest leader state that the follower has reached. To measure it,
+	// the leader's log end is sampled in `mark`, with the time in markAt.
 	caughtUp time.Time
 	mark     record.Position
 	markAt   time.Time
@@ -87,7 +84,7 @@ func New(cfg Config, now time.Time) Follower {
 	return Follower{cfg: cfg.WithDefaults(), caughtUp: now, markAt: now}
 }
 
-// Attached starts a session that replicates from next. It discards the acks of earlier sessions.
+// Attached starts a session that replicates from the given position. It discards earlier acks.
 func (f *Follower) Attached(next, leaderEnd record.Position, now time.Time) {
 	f.attached, f.state = true, Probing
 	f.next, f.received, f.flushed = next, 0, 0
@@ -142,7 +139,7 @@ func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 	near := lag <= f.cfg.InSyncBytes || lag <= f.cfg.LagBytes && age <= f.cfg.LagTime/2
 	switch f.state {
 	case CatchingUp, Lagging:
-		// Require recent data too. Otherwise a follower that has just reconnected would become
+		// Check the lag time too, or a follower that has just reconnected would be marked as
 		// lagging at the next tick.
 		if near && age <= f.cfg.LagTime {
 			f.state = InSync
@@ -154,10 +151,9 @@ func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 	}
 }
 
-// State returns the follower's state as of the last event.
 func (f *Follower) State() State { return f.state }
 
-// IsAttached reports whether there is a session.
+// IsAttached reports whether the follower has a session.
 func (f *Follower) IsAttached() bool { return f.attached }
 
 // Received returns the position up to which the follower has written the log.
@@ -178,10 +174,10 @@ func (f *Follower) Match() record.Position {
 	return f.received
 }
 
-// FreeWindow returns the number of bytes that may be sent now. If it is positive, the caller may
-// send one larger batch, so that no batch is too large for the window.
+// FreeWindow returns the number of bytes that may be sent now. While it is positive, the caller may
+// exceed it by one batch, so that a large batch cannot block replication.
 func (f *Follower) FreeWindow() int {
-	// Before the first ack, received is 0, but the follower has the log up to f.from.
+	// f.received is 0 until the first ack, although the follower has the log up to f.from.
 	return max(0, f.cfg.Window-int(f.next-max(f.received, f.from)))
 }
 
@@ -218,7 +214,7 @@ func (f *Follower) CatchUp(leaderEnd record.Position, now time.Time) (CatchUp, b
 	return NewCatchUp(f.from, max(f.to, leaderEnd), f.received, now.Sub(f.began)), true
 }
 
-// NewCatchUp returns the progress of a transfer of the range from..to that has reached done in the
+// NewCatchUp computes the rate and ETA of a transfer from its range, its current position and the
 // elapsed time.
 func NewCatchUp(from, to, done record.Position, elapsed time.Duration) CatchUp {
 	c := CatchUp{From: from, To: to, Done: max(done, from)}

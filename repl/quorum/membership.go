@@ -49,8 +49,8 @@ func (r Membership) AllNodes() map[string]string {
 	return all
 }
 
-// Commit is like the function [Commit], for this membership. During joint consensus it returns the
-// position that both configurations have committed.
+// Commit returns the new commit position under this membership; see the function [Commit]. During
+// joint consensus it returns the position that both configurations have committed.
 func (r Membership) Commit(p Policy, leader string, self Self, acks []Ack, epochStart, current record.Position) record.Position {
 	if r.Outgoing.Replicas == 0 {
 		return Commit(p, r.Replicas, self, acks, epochStart, current)
@@ -63,7 +63,7 @@ func (r Membership) Commit(p Policy, leader string, self Self, acks []Ack, epoch
 			}
 		}
 		if c.Members[leader] == "" {
-			c.Replicas += 2 // require one more ack, because Commit counts the leader, which is not in c
+			c.Replicas += 2 // raise the quorum by one, because Commit counts the non-member leader
 		}
 		return Commit(p, c.Replicas, self, own, epochStart, current)
 	}

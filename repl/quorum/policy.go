@@ -66,19 +66,18 @@ func (p Policy) Valid() bool { return p != 0 && p < QuorumDisk<<1 }
 // Disk reports whether p requires a flush on any follower.
 func (p Policy) Disk() bool { return p&(RemoteDisk|QuorumDisk) != 0 }
 
-// Mem reports whether a follower's write alone can move the commit position.
+// Mem reports whether a follower's unflushed write can advance the commit position.
 func (p Policy) Mem() bool { return p&(RemoteMem|QuorumMem) != 0 }
 
-// OwnWrite reports whether the leader's write alone can move the commit
-// position.
+// OwnWrite reports whether the leader's unflushed write can advance the commit position.
 func (p Policy) OwnWrite() bool { return p&(LocalMem|QuorumMem) != 0 }
 
 // RequiresQuorum reports whether p requires a majority of all replicas. Only then does a commit
 // survive every failover.
 func (p Policy) RequiresQuorum() bool { return p&(QuorumMem|QuorumDisk) != 0 }
 
-// Durable reports whether a commit also survives a power loss of all replicas.
-// Only then is it an error to truncate a committed record.
+// Durable reports whether commits survive both a failover and a power loss of all replicas. Other
+// policies allow committed records to be truncated.
 func (p Policy) Durable() bool { return p&QuorumDisk != 0 }
 
 // Followers returns the number of followers that p needs in addition to the leader.

@@ -25,12 +25,12 @@ type Ack struct {
 // the number of connected nodes.
 func Size(replicas int) int { return replicas/2 + 1 }
 
-// Commit returns the new commit position, which is never below current and never advances beyond
+// Commit returns the new commit position. It never decreases and never advances beyond
 // self.Written.
 //
-// epochStart is the end of the leader's epoch-start record. The position advances only to
-// epochStart or beyond. As in Raft, records of earlier epochs are thus committed only together with
-// a record of the current epoch.
+// epochStart is the end of the leader's epoch-start record. The commit position does not move until
+// it can reach epochStart. As in Raft, records of earlier epochs are thus committed only together
+// with a record of the current epoch.
 func Commit(p Policy, replicas int, self Self, acks []Ack, epochStart, current record.Position) record.Position {
 	if !p.Valid() {
 		return current
@@ -58,8 +58,8 @@ func Commit(p Policy, replicas int, self Self, acks []Ack, epochStart, current r
 	return max(current, to)
 }
 
-// nthHighest returns the highest position that at least n replicas have reached. It returns 0 if
-// there are fewer than n positions, and all if n is 0. It sorts at in place.
+// nthHighest returns the highest position that at least n replicas have reached, or 0 if there are
+// fewer than n positions. If n is 0, it returns its last argument. It sorts the slice in place.
 func nthHighest(n int, at []record.Position, all record.Position) record.Position {
 	if n == 0 {
 		return all

@@ -3,7 +3,7 @@ package suspicion
 import "time"
 
 const (
-	// margin is the factor by which the timeout exceeds the worst recent frame delay.
+	// margin is the ratio of the timeout to the longest recent frame delay.
 	margin = 4
 	// decayTime is the time in which the timeout falls from Max to Min if no frame is late.
 	decayTime = time.Minute
@@ -21,13 +21,12 @@ type AdaptiveTimeout struct {
 	at    time.Time
 }
 
-// Limit returns the current timeout.
 func (p *AdaptiveTimeout) Limit(now time.Time) time.Duration {
 	forgotten := float64(p.Max-p.Min) * min(max(now.Sub(p.at).Seconds()/decayTime.Seconds(), 0), 1)
 	return p.Min + max(p.extra-time.Duration(forgotten), 0)
 }
 
-// Observe records the time that passed before a frame arrived.
+// Observe records how long the follower waited for a frame.
 func (p *AdaptiveTimeout) Observe(silence time.Duration, now time.Time) {
 	if extra := min(margin*(silence-p.Heartbeat), p.Max-p.Min); extra > 0 && p.Min+extra > p.Limit(now) {
 		p.extra, p.at = extra, now

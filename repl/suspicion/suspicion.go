@@ -23,7 +23,6 @@ const (
 // Outcome is the way in which a connection attempt or an established link ended.
 type Outcome uint8
 
-// The possible outcomes.
 const (
 	Closed    Outcome = iota // the connection failed or was closed
 	Silent                   // the read timeout expired
@@ -41,21 +40,19 @@ type Suspicion struct {
 	backoff   time.Duration
 }
 
-// New returns a detector that suspects the leader after it has been silent for deadAfter, starting
-// at now.
+// New returns a detector that suspects the leader after deadAfter without a frame.
 func New(deadAfter time.Duration, now time.Time) *Suspicion {
 	return &Suspicion{deadAfter: deadAfter, heard: now}
 }
 
-// LinkUp records that a link was established.
 func (s *Suspicion) LinkUp(now time.Time) {
 	s.attached, s.declared, s.failures, s.heard = true, false, 0, now
 	s.backoff = min(s.backoff, backoffMin)
 }
 
-// Ended records the end of an attempt or a link. up is the duration of the link, or 0 if none was
-// established. heard is the time of the leader's last frame, and text describes the failure. Ended
-// returns the reason to suspect the leader, at most once for each outage, and otherwise "".
+// Ended records the end of a connection or a connection attempt. Its arguments are the outcome, the
+// error text, the connection's duration (0 if it never connected) and the time of the leader's last
+// frame. It returns the reason to suspect the leader at most once per outage, and "" otherwise.
 func (s *Suspicion) Ended(o Outcome, text string, up time.Duration, heard, now time.Time) (reason string) {
 	if up >= stableLink {
 		s.backoff = 0
@@ -65,7 +62,7 @@ func (s *Suspicion) Ended(o Outcome, text string, up time.Duration, heard, now t
 	}
 	switch o {
 	case NotLeader:
-		s.backoff = min(s.backoff, backoffMin) // retry soon: the peer may be about to lead
+		s.backoff = min(s.backoff, backoffMin) // retry soon: the peer may be about to become the leader
 		if s.attached {
 			reason = text
 		}

@@ -22,16 +22,16 @@ type Hello struct {
 	Nonce                        [NonceSize]byte
 }
 
-// Challenge answers a Hello.
+// Challenge is the leader's reply to a Hello. It carries the leader's IDs and nonce.
 type Challenge struct {
 	ClusterID, Node string
 	Nonce           [NonceSize]byte
 }
 
-// Proof shows that the follower knows the token.
+// Proof authenticates the follower with a MAC keyed by the cluster token.
 type Proof struct{ MAC [MACSize]byte }
 
-// Welcome shows that the leader knows the token.
+// Welcome authenticates the leader with a MAC keyed by the cluster token.
 type Welcome struct{ MAC [MACSize]byte }
 
 // Code is the reason for a refusal.
@@ -40,7 +40,7 @@ type Code uint16
 // The refusal codes. A number is never reused.
 const (
 	CodeNotLeader Code = 1  // the node is not the leader; Epoch is its highest sealed epoch
-	CodeFenced    Code = 2  // the sender has sealed the higher epoch in Epoch
+	CodeFenced    Code = 2  // the sender has sealed a higher epoch, given in Refuse.Epoch
 	CodeCluster   Code = 3  // the cluster IDs differ
 	CodeToken     Code = 4  // the cluster tokens differ
 	CodeVersion   Code = 5  // the protocol versions differ
@@ -79,7 +79,7 @@ type Attach struct {
 
 // Position answers an Attach with the position from which replication continues.
 type Position struct {
-	Truncate  bool // truncate the log at At; if false, At is the follower's end
+	Truncate  bool // truncate the log to At; if false, the log already ends there
 	AckWrites bool // acknowledge each write immediately, not only each flush
 	At        record.Position
 	LeaderEnd record.Position
@@ -236,8 +236,8 @@ func appendU64(b []byte, vs ...uint64) []byte {
 	return b
 }
 
-// appendStrings appends length-prefixed strings, truncated to MaxString bytes. Only refusal texts
-// can be that long, because IDs are validated in the configuration.
+// appendStrings appends length-prefixed strings, truncated to MaxString bytes. Truncation affects
+// only refusal texts, because IDs have a lower limit.
 func appendStrings(b []byte, ss ...string) []byte {
 	for _, s := range ss {
 		s = s[:min(len(s), MaxString)]

@@ -43,7 +43,6 @@ func (e *VersionError) Error() string {
 	return fmt.Sprintf("the peer uses replication protocol version %d, but this node uses version %d; upgrade the older node", e.Theirs, Version)
 }
 
-// Type is the type of a frame.
 type Type uint8
 
 // Frame types. A number is never reused.
@@ -91,7 +90,6 @@ type Body interface {
 	appendTo([]byte) []byte
 }
 
-// AppendFrame appends a whole frame to dst.
 func AppendFrame(dst []byte, epoch record.Epoch, body Body) []byte {
 	at := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
@@ -110,7 +108,8 @@ func AppendHead(dst []byte, epoch record.Epoch, commit record.Position, batches 
 	return dst
 }
 
-// putHeader fills in the header at the start of f, for a frame that consists of f followed by tail.
+// putHeader fills in the header at the start of f. The length and checksum also cover the tail,
+// which is sent separately.
 func putHeader(f []byte, t Type, epoch record.Epoch, tail []byte) {
 	if len(f)+len(tail) > MaxFrame {
 		panic(fmt.Sprintf("wire: %s frame of %d bytes, at most %d", t, len(f)+len(tail), MaxFrame))

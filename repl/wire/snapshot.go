@@ -27,7 +27,7 @@ type Snapshot struct {
 	Manifest  []byte
 }
 
-// Want reports that the follower has all earlier parts of a snapshot, and Part up to At. The first
+// Want requests a snapshot from offset At of Part, and acknowledges all earlier data. The first
 // Want starts the transfer. Later ones free the flow control window.
 type Want struct {
 	Part Part

@@ -64,7 +64,7 @@ type Outcome struct {
 	Leader         string       // node that serves clients at the end, or ""
 	Epoch          record.Epoch // epoch in which Leader serves
 	Rule           string       // rule that decided the last election; "" if there was no election
-	OperatorAction string       // a node's request for operator action, or ""
+	OperatorAction string       // operator action that the cluster needs, or ""
 }
 
 // Without returns a copy of the situation in which the given nodes are down.
@@ -82,9 +82,9 @@ func (s Situation) updateNodes(which func(*Node) bool, do func(*Node)) Situation
 	return s
 }
 
-// Candidates returns one outcome for each possible leader, with the most likely first. There can be
-// several if the cluster is busy, or if more than a quorum is running, because the first quorum to
-// seal decides the election.
+// Candidates returns one outcome for each possible leader, most likely first. Several leaders are
+// possible if the cluster is busy. The same holds if more than a quorum is running, because the
+// first quorum to seal decides the election.
 func Candidates(s Situation) []Outcome {
 	out := []Outcome{Simulate(s)}
 	if out[0].Rule == "" || out[0].Leader == "" {
@@ -105,8 +105,8 @@ func Candidates(s Situation) []Outcome {
 	return out
 }
 
-// addIfNewLeader appends o unless it has no leader or its leader is already listed. It reports
-// whether it did.
+// addIfNewLeader appends the outcome if its leader is not listed yet, and reports whether it did.
+// It skips outcomes without a leader.
 func addIfNewLeader(out *[]Outcome, o Outcome) bool {
 	if o.Leader == "" || slices.ContainsFunc(*out, func(p Outcome) bool { return p.Leader == o.Leader }) {
 		return false
@@ -128,8 +128,8 @@ const (
 	maxPlans    = 12
 )
 
-// RecoveryPlans returns the smallest sets of remedies that each result in a leader. It returns nil
-// if a leader emerges without any remedy, or if more than three remedies would be needed.
+// RecoveryPlans returns the smallest sets of remedies after which a leader is elected. It returns
+// nil if no remedy is needed, or if more than three are needed.
 func RecoveryPlans(s Situation) (ways [][]Remedy) {
 	if Simulate(s).Leader != "" {
 		return nil
@@ -187,7 +187,7 @@ func (s Situation) withRemedies(done []Remedy) Situation {
 	return s
 }
 
-// subsets returns the subsets of all that have the given size, in lexicographic order.
+// subsets returns all subsets of the given size, in lexicographic order.
 func subsets(all []Remedy, size int) (sets [][]Remedy) {
 	if size == 0 {
 		return [][]Remedy{nil}

@@ -135,7 +135,6 @@ func (n *node) startLoop() {
 	}
 }
 
-// findNode returns the first matching node, or nil.
 func (w *world) findNode(match func(*node) bool) *node {
 	if i := slices.IndexFunc(w.nodes, match); i >= 0 {
 		return w.nodes[i]
@@ -462,7 +461,7 @@ func (n *node) Write(s election.Step, then func(error)) {
 		_, n.w.rule, _ = strings.Cut(s.Reason, ": ")
 	}
 	if !exists {
-		n.w.version = -1 // the write below creates version 0
+		n.w.version = -1 // the next write increments the version to 0
 	}
 	n.w.writeCluster(s.Cluster)
 	then(nil)

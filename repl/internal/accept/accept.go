@@ -11,7 +11,6 @@ import (
 // Verdict is the result of validating a frame from the leader.
 type Verdict uint8
 
-// The possible verdicts.
 const (
 	OK            Verdict = iota // the frame is valid
 	Fenced                       // a higher epoch has ended the followed epoch
@@ -20,8 +19,8 @@ const (
 	BelowCommit                  // the frame would remove committed records
 )
 
-// CheckEpoch validates a frame's epoch against the followed epoch and the highest sealed epoch. If
-// the verdict is Fenced, by is the epoch that ended the followed one.
+// CheckEpoch validates a frame's epoch against the followed epoch and the highest sealed epoch.
+// With the verdict Fenced, it also returns the newer epoch.
 func CheckEpoch(said, followed, sealed record.Epoch) (v Verdict, by record.Epoch) {
 	switch {
 	case sealed > followed:
@@ -43,8 +42,8 @@ type Log struct {
 }
 
 // CheckPosition validates the position from which the leader wants to replicate. If the verdict is
-// OK and at is below the log's end, the caller must truncate the log there. The string explains any
-// other verdict.
+// OK and the position is below the log's end, the caller must truncate the log there. The string
+// explains any other verdict.
 func CheckPosition(at record.Position, truncate bool, l Log) (Verdict, string) {
 	switch {
 	case at > l.End || at < l.Start || !truncate && at != l.End:
@@ -55,7 +54,7 @@ func CheckPosition(at record.Position, truncate bool, l Log) (Verdict, string) {
 	return OK, ""
 }
 
-// CheckSnapshot validates a snapshot that ends at end and is to replace the follower's log.
+// CheckSnapshot checks that a snapshot with the given end position may replace the follower's log.
 func CheckSnapshot(end record.Position, l Log) (Verdict, string) {
 	if end < l.Commit && l.Durable {
 		return BelowCommit, fmt.Sprintf("replacement of this log with a snapshot that ends at position %d, but it is committed up to position %d", end, l.Commit)
@@ -63,13 +62,13 @@ func CheckSnapshot(end record.Position, l Log) (Verdict, string) {
 	return OK, ""
 }
 
-// Superseded reports whether the follower may delete its log, because the leader's log starts after
-// its end. A leader discards only committed records, so a quorum without this follower has
-// acknowledged everything before start.
+// Superseded reports whether the follower's log ends before the leader's log starts. The follower
+// may then delete its log: a leader discards only committed records, so a quorum without this
+// follower has acknowledged them.
 func Superseded(start record.Position, l Log) bool { return l.End > l.Start && l.End < start }
 
-// CheckBatch validates that a batch at position at continues a log that ends at end in epoch last.
-// The batch's epoch must be between last and followed.
+// CheckBatch checks that a batch starts at the end of the log. The batch's epoch must lie between
+// the log's last epoch and the followed epoch, inclusive.
 func CheckBatch(at record.Position, epoch record.Epoch, end record.Position, last, followed record.Epoch) (Verdict, string) {
 	switch {
 	case at != end:

@@ -21,10 +21,8 @@ type Log struct {
 	Boundaries []record.EpochBoundary
 }
 
-// Kind is the type of a [Verdict].
 type Kind uint8
 
-// The possible verdicts.
 const (
 	Continue Kind = 1 // the follower's log is a prefix of the leader's
 	Truncate Kind = 2 // the logs are identical up to Verdict.At
@@ -32,16 +30,16 @@ const (
 	Refuse   Kind = 4 // the follower's log is inconsistent with the leader's history
 )
 
-// Verdict specifies how replication to a follower starts. Reason is a sentence that is set for
-// Snapshot and Refuse.
+// Verdict specifies how replication to a follower starts. Reason is set only for the kinds Snapshot
+// and Refuse.
 type Verdict struct {
 	Kind   Kind
 	At     record.Position
 	Reason string
 }
 
-// Decide compares the two logs at the start of a session. epoch is the leader's epoch, whose
-// epoch-start record must already be in the leader's log.
+// Decide compares the leader's and the follower's log at the start of a session. The leader's log
+// must already contain the epoch-start record of the given epoch.
 func Decide(leader, follower Log, epoch record.Epoch) Verdict {
 	if r := validateFollower(follower, epoch); r != "" {
 		return Verdict{Kind: Refuse, Reason: r}
@@ -68,8 +66,8 @@ func Decide(leader, follower Log, epoch record.Epoch) Verdict {
 	return Verdict{Kind: Truncate, At: at}
 }
 
-// commonPrefix returns the end of the common prefix and the last common epoch, which is 0 if there
-// is none. refuse is set if the logs have different histories.
+// commonPrefix returns the end of the logs' common prefix and their last common epoch, or 0 if
+// there is none. If the logs have incompatible histories, it returns the reason.
 func commonPrefix(leader, follower Log) (at record.Position, last record.Epoch, refuse string) {
 	i, j := len(leader.Boundaries)-1, len(follower.Boundaries)-1
 	for i >= 0 && j >= 0 {

@@ -1,12 +1,12 @@
 // Package groupcommit decides which proposals the leader delays, so that several share one write,
 // one frame and one fsync on each node. It has no clock and starts no goroutines.
 //
-// Producers that are confirmed together send their next messages one by one. Writing the first
-// message immediately would spend a whole replication round on it. A group therefore waits until it
-// has as many proposals as were recently outstanding. If that wait keeps failing, the group waits
-// for half as many, so that one half replicates while the other half is confirmed. If that fails
-// too, proposals are not delayed. PostgreSQL's commit_delay and commit_siblings apply the same idea
-// with fixed numbers.
+// Producers whose messages are confirmed together send their next messages at slightly different
+// times. Writing the first message immediately would use a whole replication round for one message.
+// A group therefore waits until it has as many proposals as were recently outstanding. After
+// repeated timeouts, the group waits for half as many, so that two groups alternate. If those waits
+// also time out, proposals are not delayed. PostgreSQL's commit_delay and commit_siblings apply the
+// same idea with fixed numbers.
 package groupcommit
 
 import "time"
@@ -15,7 +15,7 @@ import "time"
 const MaxDelay = 1500 * time.Microsecond
 
 const (
-	minSiblings = 8        // minimum number of outstanding proposals for any delay
+	minSiblings = 8        // proposals are delayed only if at least this many are outstanding
 	maxBytes    = 32 << 10 // a group of this many bytes is written immediately
 	period      = 8        // number of groups in one measurement period
 	maxBackoff  = 1024
@@ -28,8 +28,8 @@ type Group struct {
 	peak, lastPeak int // maximum outstanding proposals in the current and the previous period
 	groups         int // groups completed in the current period
 
-	full backoff // suspends waiting for a full group; counted in groups
-	half backoff // suspends all waiting; counted in proposals
+	full backoff // backoff for waiting for a full group, counted in groups
+	half backoff // backoff for waiting for half a group, counted in proposals
 
 	halfFull    time.Time     // time at which the group became half full
 	lastLatency time.Duration // latest commit latency
@@ -58,12 +58,11 @@ func (g *Group) targetSize() (int, *backoff) {
 	}
 }
 
-// Len returns the number of delayed proposals.
 func (g *Group) Len() int { return g.count }
 
-// Add adds a proposal of size bytes and reports whether the write should be delayed. outstanding is
-// the number of uncommitted proposals, including this one. If Add returns false, the group is empty
-// again and the caller must write all its proposals.
+// Add adds a proposal of the given size in bytes and reports whether to delay the write. The
+// outstanding count includes this proposal. If Add returns false, the group is reset and the caller
+// must write all delayed proposals.
 func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 	g.count++
 	g.bytes += size
@@ -73,13 +72,13 @@ func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 		g.halfFull = now
 	}
 	switch {
-	case size >= maxBytes: // the sender already batches, so little is gained by delaying
+	case size >= maxBytes: // a large proposal gains little from a delay
 		g.half.skip = max(g.half.skip, minSiblings)
 	case g.half.skip > 0:
 		g.half.skip--
 	case g.count < full && g.bytes < maxBytes:
 		return true
-	case trial == &g.full && now.Sub(g.halfFull) > g.lastLatency: // the first half could have been committed during the wait
+	case trial == &g.full && now.Sub(g.halfFull) > g.lastLatency: // the wait took longer than committing half the group
 		trial.recordFailure()
 	case g.count > 1:
 		trial.recordSuccess()
@@ -89,12 +88,12 @@ func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 	return false
 }
 
-// Committed records the latency of the latest commit. Waiting longer than that for the second half
-// of a group counts as a failure.
+// Committed records the latency of the latest commit. Add counts a longer wait for the second half
+// of a group as a failure.
 func (g *Group) Committed(took time.Duration) { g.lastLatency = took }
 
-// Expire empties a group that has waited for MaxDelay. It lowers the expected group size to
-// outstanding, the current number of uncommitted proposals.
+// Expire resets a group that has waited for MaxDelay. It lowers the expected group size to the
+// given number of outstanding proposals.
 func (g *Group) Expire(outstanding int) {
 	_, trial := g.targetSize()
 	trial.recordFailure()

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// targetShare is the fraction of the undisturbed commit rate that producers should keep over a
-	// whole cycle. It includes a margin for measurement error.
+	// targetShare is the fraction of their normal commit rate that producers should keep during a
+	// catch-up. It includes a margin for measurement error.
 	targetShare = 0.85
 
 	sendFor   = 50 * time.Millisecond
-	restMin   = 15 * time.Millisecond  // shortest rest that allows measuring a commit rate
-	restMax   = 500 * time.Millisecond // longest rest, so that the catch-up makes progress
+	restMin   = 15 * time.Millisecond  // shortest pause in which a commit rate can be measured
+	restMax   = 500 * time.Millisecond // longest pause, so that the catch-up makes progress
 	drainMax  = 250 * time.Millisecond // longest wait for acks, in case the follower hangs
 	drainPoll = 2 * time.Millisecond   // polling interval while data is in flight
 	weight    = 0.3                    // weight of a new sample in the moving average
@@ -84,7 +84,7 @@ func (p *Pacer) enterPhase(ph phase, now time.Time, commit record.Position) {
 	p.phase, p.since, p.from = ph, now, commit
 }
 
-// smoothedRate folds the commit rate of the current phase into the moving average was.
+// smoothedRate returns the moving average updated with the commit rate of the current phase.
 func (p *Pacer) smoothedRate(was float64, now time.Time, commit record.Position) float64 {
 	took := now.Sub(p.since).Seconds()
 	if took <= 0 || commit < p.from {
@@ -97,8 +97,8 @@ func (p *Pacer) smoothedRate(was float64, now time.Time, commit record.Position)
 	return was + weight*(rate-was)
 }
 
-// restAfter returns how long to rest after sending for took, so that the commit rate over both
-// phases is targetShare of the resting rate.
+// restAfter returns how long to pause after a sending phase of the given duration, so that the
+// average commit rate is targetShare of the rate during pauses.
 func (p *Pacer) restAfter(took time.Duration) time.Duration {
 	if p.resting == 0 {
 		return restMin

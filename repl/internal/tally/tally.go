@@ -27,8 +27,8 @@ type Peer struct {
 	voter    string    // voting incarnation; "" for a learner
 	reported time.Time // time at which LearnerCaughtUp last returned true
 	// retired is set when a learner is reported for promotion. The previous incarnation then stops
-	// voting, so that two disks never count for one node. If the previous incarnation reconnects,
-	// it is promoted again like any learner.
+	// voting, so that one node never has two votes. If the previous incarnation reconnects, it is
+	// treated as a learner.
 	retired bool
 }
 
@@ -43,7 +43,7 @@ func (p *Peer) SetVoter(incarnation string) { p.voter, p.retired = incarnation, 
 // IsVoter reports whether the peer's acks count towards a quorum.
 func (p *Peer) IsVoter() bool { return p.voter != "" && p.Incarnation == p.voter && !p.retired }
 
-// Attached starts a session that replicates from position at.
+// Attached starts a session that replicates from the given position.
 func (p *Peer) Attached(incarnation string, at, leaderEnd record.Position, now time.Time) {
 	p.Incarnation = incarnation
 	p.Prog.Attached(at, leaderEnd, now)
@@ -69,8 +69,8 @@ type LeaderState struct {
 // should be promoted now. After it returns true, the previously registered incarnation no longer
 // votes. It returns true again every LearnerInterval until the promotion.
 func (p *Peer) LearnerCaughtUp(l LeaderState, now time.Time) bool {
-	// Under load, a policy without a quorum can keep the commit position ahead of the learner's
-	// disk forever. Such a policy gives no guarantee that requires waiting.
+	// Without a quorum policy, the commit position may stay ahead of the learner forever under
+	// load. Such a policy guarantees no durability, so do not wait for the learner.
 	behind := p.Prog.Flushed() < l.Commit && l.RequiresQuorum
 	if p.IsVoter() || !p.InSync() || behind || l.Commit < l.EpochEnd || now.Sub(p.reported) < LearnerInterval {
 		return false
@@ -95,8 +95,8 @@ type Rule struct {
 	EpochEnd   record.Position // end of the epoch-start record
 }
 
-// Advance returns the new commit position, given the previous position was. It panics if the
-// position would decrease or pass the end that the leader has written.
+// Advance computes the new commit position from the previous one. It panics if the position would
+// decrease or exceed the leader's written log.
 func (r Rule) Advance(self quorum.Self, acks []quorum.Ack, was record.Position) record.Position {
 	to := r.Membership.Commit(r.Policy, r.Leader, self, acks, r.EpochEnd, was)
 	if to < was || to > self.Written && to != was {
@@ -105,8 +105,8 @@ func (r Rule) Advance(self quorum.Self, acks []quorum.Ack, was record.Position) 
 	return to
 }
 
-// FlushedByQuorum reports whether a quorum has flushed the log up to a position in this epoch,
-// regardless of the sync policy.
+// FlushedByQuorum reports whether a quorum has flushed the log up to the given position in this
+// epoch, regardless of the sync policy.
 func (r Rule) FlushedByQuorum(self quorum.Self, acks []quorum.Ack, upTo record.Position) bool {
 	return r.Membership.Commit(quorum.QuorumDisk, r.Leader, self, acks, r.EpochEnd, 0) >= upTo
 }

@@ -114,7 +114,6 @@ func (c *Conn) Next() (record.Epoch, wire.Body, error) {
 	return f.Epoch, b, err
 }
 
-// Send writes one frame.
 func (c *Conn) Send(epoch record.Epoch, b wire.Body) error {
 	c.out = wire.AppendFrame(c.out[:0], epoch, b)
 	return c.write(c.out, nil)
@@ -148,8 +147,8 @@ func (c *Conn) write(head, tail []byte) error {
 	return nil
 }
 
-// writeVectored writes head and step without copying on plain TCP. TLS makes a record of each
-// write, so for TLS it copies head and the start of step into one record.
+// writeVectored writes a frame header and a payload. On plain TCP it uses writev. On TLS it copies
+// the header and the start of the payload into one buffer, because each write becomes a TLS record.
 func (c *Conn) writeVectored(head, step []byte) error {
 	if _, plain := c.nc.(*net.TCPConn); !plain {
 		with := min(len(step), max(0, tlsRecord-len(head)))
@@ -166,8 +165,8 @@ func (c *Conn) writeVectored(head, step []byte) error {
 	return err
 }
 
-// Refuse sends r, waits briefly for the peer to read it, and closes the connection. It must be
-// called by the writing goroutine while no read is in progress.
+// Refuse sends a refusal, waits briefly for the peer to read it, and closes the connection. Only
+// the writing goroutine may call it, and no read may be in progress.
 func (c *Conn) Refuse(epoch record.Epoch, r wire.Refuse) *RefusedError {
 	defer c.Close()
 	e := &RefusedError{Refuse: r}
@@ -191,11 +190,10 @@ func (c *Conn) Refuse(epoch record.Epoch, r wire.Refuse) *RefusedError {
 // Close closes the connection and unblocks pending reads and writes.
 func (c *Conn) Close() { c.nc.Close() }
 
-// Remote returns the peer's address.
 func (c *Conn) Remote() string { return c.nc.RemoteAddr().String() }
 
-// HalfClose closes the write side, and then waits until done is closed or d has passed, so that the
-// peer can read the last frames. It may run concurrently with a read.
+// HalfClose closes the write side, so that the peer can read the last frames. It then waits until
+// the channel is closed or the timeout expires. It may run concurrently with a read.
 func (c *Conn) HalfClose(done <-chan struct{}, d time.Duration) {
 	h, ok := c.nc.(interface{ CloseWrite() error })
 	if !ok || h.CloseWrite() != nil {

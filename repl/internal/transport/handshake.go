@@ -29,8 +29,8 @@ const maxIDLength = 255
 // ErrIdentity means that an identity is incomplete or too long.
 var ErrIdentity = errors.New("invalid node identity")
 
-// Validate checks that the node ID is set and that no ID is too long. The cluster ID may be empty,
-// and then matches only another empty ID.
+// Validate checks that the node ID is set and that no ID is too long. An empty cluster ID is valid,
+// but matches only a peer whose cluster ID is also empty.
 func (id Identity) Validate() error {
 	if id.Node == "" || len(id.Node) > maxIDLength || len(id.ClusterID) > maxIDLength || len(id.Incarnation) > maxIDLength {
 		return fmt.Errorf("%w: node %q, cluster %q, incarnation %q: the node ID is required, and each value is limited to %d bytes",
@@ -60,7 +60,7 @@ type Options struct {
 }
 
 // Accept performs the leader's side of the handshake. On success the caller owns the Conn. On error
-// nc is closed. A *RefusedError was either sent to the peer or received from it.
+// the connection is closed. A *RefusedError means that either side rejected the other.
 func Accept(nc net.Conn, o Options) (*Conn, Peer, error) {
 	c, idle, err := newConn(nc, o.Handshake)
 	if err != nil {
@@ -115,8 +115,8 @@ func (c *Conn) acceptHandshake(o Options) (Peer, error) {
 	return p, nil
 }
 
-// Connect performs the follower's side of the handshake. leader is the node ID that the peer must
-// have. Errors and ownership are as for [Accept].
+// Connect performs the follower's side of the handshake and checks the leader's node ID. Errors and
+// ownership are the same as for [Accept].
 func Connect(nc net.Conn, o Options, leader string) (*Conn, Peer, error) {
 	c, idle, err := newConn(nc, o.Handshake)
 	if err != nil {

@@ -5,19 +5,18 @@ import (
 	"slices"
 )
 
-// Plant is a deliberate bug that the exploration must detect.
+// Bug is a deliberately injected bug that the model checker must detect.
 type Plant int
 
-// The planted bugs.
 const (
 	PlantNone                   Plant = iota
 	PlantNoEpoch                      // elections compare only positions and ignore epochs
-	PlantWipedVotes                   // a replaced disk keeps the vote of its predecessor
+	PlantWipedVotes                   // a replacement disk inherits the old disk's vote
 	PlantCurrentVoters                // a leader uses the current voters in ZooKeeper instead of its epoch's voters
 	PlantCommitOld                    // records of earlier epochs are committed without one of the current epoch
 	PlantNoRefusal                    // followers accept frames from epochs below their sealed epoch
 	PlantAckEarly                     // a follower acknowledges before it flushes
-	PlantMemoryPosition               // a node publishes the highest end that its log ever had
+	PlantMemoryPosition               // a node publishes its highest log end, even after truncation
 	PlantNoSeal                       // a follower replicates without sealing the leader's epoch
 	PlantStaleSeals                   // seals from before a ZooKeeper rollback count in an election
 	PlantIgnoreOutgoing               // elections ignore the outgoing members during joint consensus

@@ -32,8 +32,8 @@ func setOf(members map[string]string) (s nodeSet) {
 	return s
 }
 
-// membership is a compact election.Membership in which all nodes have their first disk. It is zero
-// unless Config.Changes is set.
+// membership is a compact election.Membership for runs without disk replacements. It is zero unless
+// Config.Changes is set.
 type membership struct {
 	now, old nodeSet
 	version  int8 // 16 times the epoch, plus the number of changes in that epoch
@@ -67,7 +67,7 @@ func (n *node) loggedMembership() (membership, int8) {
 	return membership{}, 0
 }
 
-// applyMembership makes a leader commit by r and appends r to its log.
+// applyMembership sets a leader's commit rule and appends the membership to its log.
 func (n *node) applyMembership(r membership) {
 	n.membership, n.memberships[n.n] = r, r
 	n.appendEntry(n.lead)
@@ -87,8 +87,8 @@ type membershipOutput struct {
 	membership membership
 }
 
-// decideMembership runs the Elector for a leader, or for a node that sees an election. The leader
-// assumes that all nodes are in sync, because safety must not depend on that.
+// decideMembership runs the Elector for a leader, or for a node during an election. It reports all
+// nodes as in sync, because safety must not depend on their progress.
 func (r *rules) decideMembership(q membershipInput) membershipOutput {
 	if a, ok := r.answers[q]; ok {
 		return a
@@ -130,7 +130,7 @@ func (x *explorer) takesPart(s *state, n int8) bool {
 }
 
 // membershipSteps generates the membership steps of node n. A leader may enter or leave joint
-// consensus, or learn that its write succeeded. Any other node may restore a membership that
+// consensus, or apply a change stored in ZooKeeper. Other nodes may restore a membership that
 // ZooKeeper has lost.
 func (x *explorer) membershipSteps(s *state, n int8, out func(step, *state, string)) {
 	nd, q := &s.node[n], x.inputFor(s, n)

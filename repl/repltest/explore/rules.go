@@ -60,7 +60,7 @@ func (b ballot) cluster() election.Cluster {
 	return c
 }
 
-// electLeader returns the result that the Elector computes for b.
+// electLeader runs the production Elector on an election state and returns the result.
 func (r *rules) electLeader(b ballot) outcome {
 	if w, ok := r.elected[b]; ok {
 		return w
@@ -113,8 +113,7 @@ func (r *rules) electLeader(b ballot) outcome {
 	return win
 }
 
-// ballotName maps a ballot number to a ballot string that distinguishes the current ballot from
-// earlier ones.
+// ballotName returns one string for the current ballot and another for all earlier ballots.
 func (r *rules) ballotName(ballot, current int8) string {
 	if ballot == current || r.plant == PlantStaleSeals {
 		return "now"
@@ -122,8 +121,8 @@ func (r *rules) ballotName(ballot, current int8) string {
 	return "before"
 }
 
-// canPromoteLearner reports whether leader n may register the new disk of f. It assumes that every
-// voter which could be in sync is in sync.
+// canPromoteLearner reports whether leader n may register the new disk of follower f. It assumes
+// that as many voters as possible are in sync.
 func (r *rules) canPromoteLearner(s *state, n, f int8) bool {
 	nd := &s.node[n]
 	in := 1
@@ -181,7 +180,7 @@ func divergeLog(n *node) diverge.Log {
 	return l
 }
 
-// commitPosition returns the commit position of leader n if its log is flushed up to flushed.
+// commitPosition returns the commit position of leader n, given its flushed position.
 func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 	nd := &s.node[n]
 	var buf [nodes]quorum.Ack

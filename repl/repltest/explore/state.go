@@ -35,7 +35,7 @@ type node struct {
 
 // published is a node's seal as ZooKeeper shows it.
 type published struct {
-	sealed, ballot, last, end, disk int8 // sealed is 0 if nothing is published
+	sealed, ballot, last, end, disk int8 // sealed is 0 until the node publishes a seal
 }
 
 // tree is ZooKeeper's data.
@@ -48,7 +48,7 @@ type tree struct {
 	membership membership
 }
 
-// absent is an incarnation that no disk has.
+// absent is a sentinel that matches no disk's incarnation.
 const absent = -1
 
 // state is the state of the whole cluster. It contains no pointers, so equal states have equal
@@ -130,7 +130,7 @@ func (x *explorer) normalizeState(s *state) {
 	}
 }
 
-// renumberBallots resets the ballot numbers to their minimum once no rollback can restore old ones.
+// renumberBallots normalizes the ballot numbers once a rollback can no longer restore old ballots.
 func (x *explorer) renumberBallots(s *state) {
 	switch {
 	case !s.sealing:

@@ -2,7 +2,7 @@ package explore
 
 import "fmt"
 
-// step is one state transition. The meaning of n, f and k depends on its kind.
+// step is one state transition. Its kind defines the meaning of the operands n, f and k.
 type step struct {
 	kind    kind
 	n, f, k int8
@@ -37,8 +37,8 @@ func (a step) String() string {
 	return fmt.Sprintf(f+"%.0[4]d", a.n, a.f, a.k, 0)
 }
 
-// forEachSuccessor calls out for every possible step in s, with the resulting state and the
-// invariant that it violates, or "".
+// forEachSuccessor runs the callback for every possible step from a state. It passes the resulting
+// state and the violated invariant, or "".
 func (x *explorer) forEachSuccessor(s *state, out func(step, *state, string)) {
 	done := func(a step, t *state, bad string) {
 		if b := x.advanceCommits(t); bad == "" {
@@ -65,8 +65,8 @@ func (x *explorer) forEachSuccessor(s *state, out func(step, *state, string)) {
 	}
 }
 
-// rollbackSteps generates the backup of ZooKeeper, or the rollback to it. Running nodes need not
-// republish their data afterwards.
+// rollbackSteps generates the steps that back up ZooKeeper or restore the backup. Nodes may leave
+// their znodes outdated after a rollback.
 func (x *explorer) rollbackSteps(s *state, out func(step, *state, string)) {
 	t := *s
 	if !s.saved {
@@ -139,7 +139,7 @@ func (x *explorer) failureSteps(s *state, n int8, out func(step, *state, string)
 		x.forEachLogEnd(s, n, func(full *state, end int8) {
 			for k := nd.flushed; k <= end; k++ {
 				if end > nd.n && k < end {
-					continue // this state is also generated with fewer proposals
+					continue // a run with fewer proposals reaches the same state
 				}
 				t := *full
 				c := &t.node[n]
@@ -251,7 +251,7 @@ func (x *explorer) replicationSteps(s *state, n, f int8, out func(step, *state, 
 	x.forEachLogEnd(s, n, func(full *state, end int8) {
 		from := at
 		if end > s.node[n].n {
-			from = end // new proposals are appended only to be replicated in this step
+			from = end // a leader appends proposals only when it replicates them
 		}
 		for k := from; k <= end; k++ {
 			t := *full
@@ -283,8 +283,8 @@ func (x *explorer) replicationSteps(s *state, n, f int8, out func(step, *state, 
 }
 
 // advanceCommits advances every leader's commit position as far as possible, and returns the
-// violated invariant, or "". Delayed acks need no separate steps, because an earlier commit is the
-// stricter case.
+// violated invariant, or "". Delayed acks are not modeled, because the earliest commit exposes the
+// same violations.
 func (x *explorer) advanceCommits(s *state) (bad string) {
 	for n := range int8(nodes) {
 		nd := &s.node[n]

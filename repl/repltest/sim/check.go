@@ -26,19 +26,19 @@ type checker struct {
 	changes int
 
 	copies       map[uint64]int  // size of the quorum that committed each entry, by chain hash
-	mayLose      map[uint64]bool // chain hashes of the entries that may be lost undetectably
+	mayLose      map[uint64]bool // chain hashes of the entries whose loss the fault model allows
 	forced       forcedRecovery  // most recent forced recovery
 	forcedEpochs []record.Epoch  // first epochs of all forced recoveries, ascending
-	history      record.Epoch    // first epoch after the newest forced recovery that has committed
+	history      record.Epoch    // first epoch of the newest forced recovery that has committed an entry
 	undetectable int
 }
 
-// forcedRecovery is the result that the preview of a forced recovery promised.
+// forcedRecovery is the expected result of a forced recovery.
 type forcedRecovery struct {
 	epoch record.Epoch
-	log   []entry // intact entries of the chosen offer
-	node  *node   // node that made the offer
-	hits  int     // number of storage faults on that node at the time of the offer
+	log   []entry // intact entries of the chosen log
+	node  *node   // node that has the chosen log
+	hits  int     // number of storage faults on that node when its log was chosen
 }
 
 type entryKey struct {
@@ -132,7 +132,7 @@ func (c *checker) onLead(p *process, e record.Epoch) {
 	}
 }
 
-// historyOf returns the epoch of the last forced recovery up to e, or 0.
+// historyOf returns the epoch of the last forced recovery at or before epoch e, or 0.
 func (c *checker) historyOf(e record.Epoch) (h record.Epoch) {
 	for _, forced := range c.forcedEpochs {
 		if forced <= e {
@@ -144,8 +144,8 @@ func (c *checker) historyOf(e record.Epoch) (h record.Epoch) {
 
 func (c *checker) forgetFrom(i int) { c.log, c.ends, c.in = c.log[:i], c.ends[:i], c.in[:i] }
 
-// onCorruption records the entries that a disk has lost above known, the bound that the node can
-// prove. If a quorum of disks loses a committed entry in this way, the loss looks exactly like torn
+// onCorruption records the entries that a disk has lost beyond its known durable position. If a
+// quorum of disks loses a committed entry in this way, the loss is indistinguishable from torn
 // writes, and the fault model allows it.
 func (c *checker) onCorruption(d *disk, entries []entry, known record.LogEnd) {
 	for _, e := range entries {
@@ -165,7 +165,7 @@ func (c *checker) onCorruption(d *disk, entries []entry, known record.LogEnd) {
 	}
 }
 
-// smallestQuorum returns the size of the membership's smaller quorum, at most limit.
+// smallestQuorum returns the smaller quorum size of the old and new members, capped at the limit.
 func smallestQuorum(r election.Membership, limit int) int {
 	for _, replicas := range []int{r.Replicas, r.Outgoing.Replicas} {
 		if replicas > 0 {
@@ -179,7 +179,7 @@ func smallestQuorum(r election.Membership, limit int) int {
 // epochs. It ignores later epochs, because the leader may be stale.
 func (c *checker) checkLeaderCompleteness(p *process, format string, e record.Epoch) {
 	if c.historyOf(e) != c.history {
-		return // a forced recovery lies between this leader and the committed entries
+		return // a forced recovery may have discarded the committed entries
 	}
 	log := p.n.disk.log
 	for i := range c.log {
@@ -228,7 +228,7 @@ func (c *checker) onCommit(l *leadership, to record.Position) {
 			c.log, c.ends, c.in = append(c.log, entry.chain), append(c.ends, entry.end), append(c.in, e)
 		}
 	}
-	// A leader of a later epoch may already exist. It must have these entries too.
+	// A leader of a later epoch may already exist. It must also have the newly committed entries.
 	for _, n := range c.s.nodes {
 		if q := n.proc; q != nil && q.role.lead != nil && !q.role.lead.ended && q.role.lead.epoch > e {
 			c.checkLeaderCompleteness(q, "the leader of epoch %d, %s, lacks position %d, which a stale leader committed", q.role.lead.epoch)
@@ -337,8 +337,8 @@ func (s *Sim) unhealthyReason() string {
 	return ""
 }
 
-// foreignDisk describes a disk that belongs to another cluster, or returns "". Such a disk
-// waives the liveness check.
+// foreignDisk describes a disk that belongs to another cluster, or returns "". The liveness check
+// is skipped if there is such a disk.
 func (s *Sim) foreignDisk() string {
 	for _, n := range s.nodes {
 		if t := s.zk.tree; t.exists && n.disk.cluster != "" && n.disk.cluster != t.cluster.ID {

@@ -9,8 +9,7 @@ type event struct {
 	do  func()
 }
 
-// events is a min-heap ordered by time. It avoids container/heap, which would allocate for each
-// event on the simulator's hottest path.
+// events is a min-heap ordered by time. It does not use container/heap, which allocates per event.
 type events []event
 
 func (q events) less(i, j int) bool {

@@ -19,11 +19,10 @@ const (
 	livenessTimeout = 90 * time.Second
 )
 
-// Plant is a deliberate bug that the checkers must detect. The bugs are known faults of ActiveMQ's
-// replicated LevelDB store, and likely implementation mistakes.
+// Bug is a deliberately injected bug that the checkers must detect. The bugs are known faults of
+// ActiveMQ's replicated LevelDB store, and likely implementation mistakes.
 type Plant int
 
-// The planted bugs.
 const (
 	PlantNone                   Plant = iota
 	PlantNoEpoch                      // elections compare only positions and ignore epochs
@@ -39,8 +38,8 @@ const (
 	PlantOneQuorum                    // commits ignore the outgoing members during joint consensus
 	PlantEarlyLeaveJoint              // joint consensus ends before both quorums have flushed it
 	PlantIgnoreLoggedMembership       // a node ignores a newer membership in its own log
-	PlantLossForgotten                // a node that starts with a damaged log votes with the remaining part
-	PlantRollbackIgnored              // the progress record is not read
+	PlantLossForgotten                // a node with a corrupt log votes as if it had lost no data
+	PlantRollbackIgnored              // a node does not check for a disk rollback
 	plants
 )
 
@@ -50,7 +49,6 @@ func (p Plant) String() string {
 		"single-quorum", "early-leave-joint", "logged-membership-ignored", "shortened-log-votes", "rollback-ignored"}[p]
 }
 
-// Plants returns all planted bugs.
 func Plants() []Plant {
 	var all []Plant
 	for p := PlantNone + 1; p < plants; p++ {
@@ -86,7 +84,7 @@ type Result struct {
 	FaultsApplied int
 	Forced        int    // number of forced recoveries
 	Undetectable  int    // losses of committed entries that the fault model allows
-	Stuck         string // why the liveness check was waived, or ""
+	Stuck         string // why the liveness check was skipped, or ""
 }
 
 // swarm selects the faults of a run. A random subset of faults finds more bugs than all faults
@@ -102,7 +100,7 @@ type swarm struct {
 	zkDelay       time.Duration // mean latency of ZooKeeper requests and watches
 	flush         time.Duration // mean duration of a flush
 	produce       time.Duration // mean time between proposals
-	progress      bool          // nodes keep the progress record
+	progress      bool          // disk rollback detection is enabled
 	weights       bool
 	window        int           // maximum bytes in flight to a follower
 	faultDuration time.Duration // mean duration of a fault

@@ -15,7 +15,7 @@ type entry struct {
 	epoch   record.Epoch
 	at      record.Position
 	end     record.Position
-	id      uint64              // unique value that stands for the content
+	id      uint64              // unique value that represents the content
 	chain   uint64              // hash of this entry and all earlier entries
 	commit  record.Position     // leader's commit position when it appended the entry
 	start   election.Membership // membership in an epoch-start record; zero for other entries
@@ -25,7 +25,7 @@ type entry struct {
 	torn    bool // a power loss interrupted the write of the entry
 }
 
-// chainOf folds an entry into the running hash.
+// chainOf returns the chain hash extended by one entry.
 func chainOf(prev uint64, e entry) uint64 {
 	h := prev ^ 14695981039346656037
 	for _, x := range [...]uint64{uint64(e.epoch), uint64(e.at), uint64(e.end), e.id} {
@@ -52,12 +52,11 @@ type disk struct {
 
 	gap        *gap         // nil if no segment is missing
 	metaLost   bool         // META is missing or corrupt
-	rolledBack record.Epoch // epoch of the evidence that the disk was rolled back, or 0
-	headerLost bool         // loss.Possible may be short of the end of the last lost entry
+	rolledBack record.Epoch // epoch of the record that proves a rollback of this disk, or 0
+	headerLost bool         // a batch header is corrupt, so loss.Possible may be too low
 	unproven   []uint64     // chain hashes of the entries lost to corruption above loss.Known
 }
 
-// endOf returns the end of the first n entries.
 func (d *disk) endOf(n int) record.LogEnd {
 	if n == 0 {
 		return record.LogEnd{}

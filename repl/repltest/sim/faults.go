@@ -30,7 +30,7 @@ func (s *Sim) injectFault() {
 	if len(all) > 0 {
 		n := s.nodes[s.randomNodeIndex()]
 		if l := s.newestLeader(); l != nil && s.chance(1, 3) {
-			n = l // faults on the leader find the most bugs
+			n = l // faults on the leader expose the most bugs
 		}
 		s.faults++
 		all[s.rng.IntN(len(all))].do(n)
@@ -122,7 +122,7 @@ func (s *Sim) trimLog(n *node) {
 	}
 }
 
-// partitionNetwork isolates a random group that includes n from the other nodes.
+// partitionNetwork isolates node n and a random group of nodes from the others.
 func (s *Sim) partitionNetwork(n *node) {
 	until := s.now + s.faultDuration()
 	side := map[int]bool{n.i: true}
@@ -187,8 +187,8 @@ func (s *Sim) zkWipe(*node) {
 	s.zk.wipeData()
 }
 
-// quorumKnowsCluster reports whether the members that have never sealed an epoch are fewer than a
-// quorum. After a ZooKeeper wipe, a quorum of such disks is indistinguishable from a new cluster.
+// quorumKnowsCluster reports whether every quorum includes a member that has sealed an epoch.
+// Otherwise the cluster would look new after a ZooKeeper wipe.
 func (s *Sim) quorumKnowsCluster() bool {
 	if s.changing {
 		return s.emptyNodesLackQuorum()
@@ -207,7 +207,7 @@ func (s *Sim) zkRollback(*node) {
 		return
 	}
 	i := len(s.zk.past) - 1 - s.rng.IntN(min(len(s.zk.past), 1+s.rng.IntN(pastKept)))
-	if s.chance(1, 2) { // prefer a copy with an open election, which finds the most bugs
+	if s.chance(1, 2) { // prefer a copy with an undecided election, which exposes the most bugs
 		for j := i; j >= 0; j-- {
 			if s.zk.past[j].cluster.Phase == election.PhaseSealing {
 				i = j
@@ -223,9 +223,8 @@ func (s *Sim) zkRollback(*node) {
 	s.zk.rollBackTo(s.zk.past[i])
 }
 
-// isSafeRollback reports whether ZooKeeper may be rolled back to t. The copy must list all members,
-// unless the run has no disk replacements, non-members or membership changes. See the package
-// comment.
+// isSafeRollback reports whether the fault model allows restoring the given copy of ZooKeeper. In
+// runs with disk replacements, non-members or membership changes, the copy must list all members.
 func (s *Sim) isSafeRollback(t tree) bool {
 	return t.exists && (len(t.cluster.Members) == s.cfg.Replicas || t.cluster.MembershipVersion > 0 || !s.swarm.replacesDisks() && !s.swarm.nonMember && !s.cfg.Changes)
 }

@@ -24,7 +24,7 @@ type link struct {
 	commit        record.Position // last commit position received from the leader
 	forceSnapshot bool            // request a snapshot because the local log is corrupt
 	try           int
-	syncAt        record.Position // the leader's end when the link came up; 0 once the log has reached it
+	syncAt        record.Position // the leader's log end at connection time; 0 after catching up
 
 	suspicion *suspicion.Suspicion
 	heard     time.Duration
@@ -39,7 +39,7 @@ func newLink(r *role, st election.Step, gen int) *link {
 	return f
 }
 
-// post runs g in the role loop, unless the link has been replaced.
+// post runs the callback in the election loop, unless the link has been replaced.
 func (f *link) post(g func(*role)) {
 	f.r.post(func(r *role) {
 		if r.gen == f.gen {
@@ -128,8 +128,8 @@ func (f *link) onFenced(by record.Epoch) {
 	f.post(func(r *role) { r.LinkIsDead() })
 }
 
-// checkEpoch validates a message's epoch with accept.CheckEpoch and reports whether to process the
-// message. older is the outcome to report if that epoch is too low.
+// checkEpoch reports whether a message's epoch is valid. If the epoch is too low, it drops the
+// connection with the given outcome.
 func (f *link) checkEpoch(said record.Epoch, older suspicion.Outcome) bool {
 	sealed := f.p.n.disk.sealed
 	if f.p.n.s.cfg.Plant == PlantNoRefusal {
@@ -313,8 +313,8 @@ func (p *process) appendEntry(e entry) {
 	p.n.s.check.onAppend(p.n, e)
 }
 
-// readEntries returns at most most intact entries from a position on, and their end. They fit in
-// room bytes, unless the first entry alone is larger.
+// readEntries returns consecutive intact entries and their end position, within a byte limit and a
+// count limit. The first entry may exceed the byte limit.
 func (d *disk) readEntries(from record.Position, room, most int) (list []entry, to record.Position) {
 	to = from
 	for _, e := range d.log[d.entriesUpTo(from):] {

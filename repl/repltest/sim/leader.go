@@ -154,7 +154,7 @@ func (l *leadership) post(f func(*role)) {
 	})
 }
 
-// setMembership switches the commit rule to r, disconnects the nodes outside r, and logs r.
+// setMembership switches the commit rule, disconnects non-members and logs the new membership.
 func (l *leadership) setMembership(r election.Membership) {
 	all := r.AllNodes()
 	l.order = slices.DeleteFunc(l.order, func(id string) bool {
@@ -279,7 +279,7 @@ func (l *leadership) onTick() {
 				continue
 			}
 			beat := message{kind: kindHeartbeat, epoch: l.epoch, leaderEnd: d.end()}
-			if pe.Prog.IsAttached() { // a log that awaits a snapshot may diverge before the commit position
+			if pe.Prog.IsAttached() { // a follower that needs a snapshot may diverge before the commit position
 				beat.commit = l.commit
 			}
 			c.send(beat)
@@ -469,7 +469,7 @@ func (l *leadership) sendEntries() {
 	}
 }
 
-// onUnreadableEntry ends a session whose next entry is trimmed or corrupt.
+// onUnreadableEntry ends a session whose next entry was deleted or is corrupt.
 func (l *leadership) onUnreadableEntry(pe *peer) {
 	c := pe.session
 	if pe.Prog.Next() >= l.p.n.disk.start {

@@ -40,8 +40,8 @@ func (s *Sim) changeMembership() {
 	})
 }
 
-// isBootstrapped reports whether all initial members have flushed the full membership. Before that,
-// an extra node could take a member's place after ZooKeeper loses it.
+// isBootstrapped reports whether all initial members have flushed the full membership. Until then,
+// a non-member could take a member's place after a ZooKeeper wipe.
 func (s *Sim) isBootstrapped() bool {
 	for _, n := range s.memberNodes() {
 		if n.proc == nil || len(n.proc.loggedMembership().Members) < s.cfg.Replicas || n.disk.flushed < len(n.disk.log) {

@@ -125,8 +125,8 @@ func (c *conn) deliverNext() {
 	f()
 }
 
-// dial connects to the node with the given ID. It calls either up or failed once, unless the
-// process dies first.
+// dial connects to the node with the given ID. It calls exactly one of the two callbacks, unless
+// the process dies first.
 func (p *process) dial(to string, up func(*conn), failed func()) {
 	s, n := p.n.s, p.n
 	target := s.byID[to]
@@ -173,8 +173,8 @@ func (s *Sim) breakConns(i int) {
 	}
 }
 
-// hangUpAll closes the connections of a dead process. If silent is true, as after a power loss, the
-// peers are not notified.
+// hangUpAll closes the connections of a dead process. A silent close, as after a power loss, does
+// not notify the peers.
 func (p *process) hangUpAll(silent bool) {
 	for _, c := range p.n.s.conns {
 		if c.owner == p && !c.closed {

@@ -80,7 +80,7 @@ func (n *node) start() {
 	for _, e := range d.log {
 		told = max(told, e.commit)
 	}
-	if n.s.cfg.Storage { // simulate an index checkpoint, below which entries are not read
+	if n.s.cfg.Storage { // simulate an index checkpoint, which skips earlier entries
 		p.applied = n.s.rng.IntN(d.entriesUpTo(told) + 1)
 	}
 	p.progress = d.progress.forCluster(d.cluster)
@@ -91,7 +91,7 @@ func (n *node) start() {
 	p.role.runLoop()
 }
 
-// stop kills the process. If power is true, the machine also loses power.
+// stop kills the process, and optionally cuts the machine's power.
 func (n *node) stop(power bool) {
 	p := n.proc
 	if p == nil {
@@ -106,8 +106,8 @@ func (n *node) stop(power bool) {
 	}
 }
 
-// exitWithError simulates a fatal error of the process. That is a violation unless the run has had
-// an undetectable loss.
+// exitWithError simulates a fatal error. It fails the run unless the fault model has allowed a loss
+// of committed entries.
 func (p *process) exitWithError(why string) {
 	p.n.s.tracef("%s exits with a fatal error: %s", p.n.id, why)
 	n, s := p.n, p.n.s
@@ -115,8 +115,8 @@ func (p *process) exitWithError(why string) {
 		s.failf("%s exited with a fatal error: %s", n.id, why)
 		return
 	}
-	// The node has an entry that the voters have lost. Like an operator who follows the error
-	// message, restart it with an empty data directory.
+	// The node has an entry that the voters have lost. Restart it with an empty data directory, as
+	// the error message tells an operator to do.
 	s.after(0, func() {
 		if n.proc == p {
 			n.stop(false)

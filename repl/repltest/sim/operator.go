@@ -34,8 +34,8 @@ func (s *Sim) operatorView() (v election.View, ok bool) {
 	return v, s.now >= s.zk.downUntil
 }
 
-// needsForcedRecovery reports whether the cluster asks the operator for a forced recovery. Without
-// a cluster znode, the nodes ask in their status.
+// needsForcedRecovery reports whether the cluster requires a forced recovery. If the cluster znode
+// is missing, it checks the status of each node.
 func (s *Sim) needsForcedRecovery() bool {
 	v, ok := s.operatorView()
 	if !v.Exists {
@@ -89,8 +89,8 @@ func (s *Sim) forceRecovery() {
 	})
 }
 
-// needlessOutage returns why the cluster must recover without an operator, or "".
-// It is called when all nodes run, and it reads their disks rather than ZooKeeper.
+// needlessOutage returns the reason why the cluster should have recovered without an operator, or
+// "". All nodes must be running. It inspects their disks, not ZooKeeper.
 func (s *Sim) needlessOutage() string {
 	t := s.zk.tree
 	if !t.exists {
@@ -112,7 +112,8 @@ func (s *Sim) needlessOutage() string {
 	return ""
 }
 
-// quorumReached reports whether a quorum of the registered disks has never had a log beyond end.
+// quorumReached reports whether the given log end covers the logs of a quorum of voters, including
+// any entries that they may have lost.
 func (s *Sim) quorumReached(members map[string]string, replicas int, end record.LogEnd) bool {
 	reached := 0
 	for _, n := range s.nodes {

@@ -19,7 +19,7 @@ type progressRecord struct {
 	members election.Progress
 }
 
-// forCluster returns the entries if the record belongs to the cluster, and nil otherwise.
+// forCluster returns the flushed positions, or nil if they were recorded for a different cluster.
 func (r progressRecord) forCluster(cluster string) election.Progress {
 	if r.cluster != cluster {
 		return nil
@@ -27,8 +27,8 @@ func (r progressRecord) forCluster(cluster string) election.Progress {
 	return r.members
 }
 
-// syncProgress merges the record in ZooKeeper with the process's record, in both
-// directions. It calls done with false if the record could not be read.
+// syncProgress merges the flushed positions in ZooKeeper and in the process, and updates both. The
+// callback receives false if ZooKeeper could not be read.
 func (p *process) syncProgress(done func(ok bool)) {
 	c, z := p.zk, p.n.s.zk
 	p.after(c.delay(), func() {
@@ -39,13 +39,13 @@ func (p *process) syncProgress(done func(ok bool)) {
 		id := p.n.disk.cluster
 		p.progress = p.progress.Merge(z.tree.progress.forCluster(id))
 		if id != "" && (!c.view.Exists || c.view.Cluster.ID == id) {
-			z.tree.progress = progressRecord{id, p.progress} // the record has no watches
+			z.tree.progress = progressRecord{id, p.progress} // no client watches this znode
 		}
 		done(true)
 	})
 }
 
-// copyProgress periodically reads the record and saves it on the disk.
+// copyProgress periodically copies the flushed positions from ZooKeeper to the disk.
 func (p *process) copyProgress() {
 	if !p.n.s.swarm.progress {
 		return
@@ -56,7 +56,7 @@ func (p *process) copyProgress() {
 	})
 }
 
-// recordProgress writes the flushed ends that the leader knows.
+// recordProgress stores the flushed positions of the leader and its followers in ZooKeeper.
 func (l *leadership) recordProgress() {
 	p, d := l.p, l.p.n.disk
 	if !p.n.s.swarm.progress {
@@ -73,8 +73,8 @@ func (l *leadership) recordProgress() {
 	}
 }
 
-// progressCheck makes the role loop read the progress record before it acts on a new ZooKeeper
-// connection or a new cluster znode, as a real node does.
+// progressCheck tracks the read of the progress record that must precede any election step after a
+// ZooKeeper reconnect or a new cluster znode.
 type progressCheck struct {
 	reading  bool
 	done     bool

@@ -10,7 +10,7 @@ import (
 // markSyncInterval is the interval at which the flush mark is made durable.
 const markSyncInterval = 200 * time.Millisecond
 
-// flushMark models the mark file of package wal. Its values count entries.
+// flushMark models the file in which package wal records its flushed position. The unit is entries.
 type flushMark struct {
 	written int // value that survives a process crash
 	synced  int // value that survives a power loss
@@ -87,7 +87,8 @@ func (n *node) openStore() {
 	d.mark.reset(len(d.log))
 }
 
-// tailReach models wal.Tail.Reach for a log whose entries are invalid from index valid on.
+// tailReach returns an upper bound for the former end of a log, given the index of its first
+// invalid entry. It models wal.Tail.Reach.
 func (n *node) tailReach(valid int) record.LogEnd {
 	d := n.disk
 	if valid == len(d.log)-1 && n.s.chance(1, 4) { // the batch header is corrupt
@@ -97,9 +98,9 @@ func (n *node) tailReach(valid int) record.LogEnd {
 	return d.endOf(len(d.log))
 }
 
-// cutTail removes the invalid entries above the flush mark. It records a loss if
-// the tail is suspect, as store.recordSuspectTail does. It returns false and cuts
-// nothing if a committed entry looks corrupt.
+// cutTail removes the invalid entries above the flush mark. If they may have been acknowledged, it
+// records a loss, like store.recordSuspectTail. If a committed entry looks corrupt, it returns
+// false and removes nothing.
 func (n *node) cutTail(valid int) bool {
 	s, d := n.s, n.disk
 	from, commit := d.endOf(valid), record.Position(0)
@@ -107,7 +108,7 @@ func (n *node) cutTail(valid int) bool {
 		commit = max(commit, e.commit)
 	}
 	corrupt := !d.log[valid].torn
-	complete := corrupt || s.chance(1, 2) // a torn batch may have no zeroed sector
+	complete := corrupt || s.chance(1, 2) // a torn batch can look complete
 	if complete || commit > from.Position {
 		loss, committed := record.Loss{Possible: n.tailReach(valid)}, s.cfg.Policy.Durable() && commit > from.Position
 		if committed {
@@ -151,7 +152,7 @@ func (n *node) quarantineAtStart(valid int) {
 	d.moveLogAside()
 }
 
-// addLoss mirrors store.Meta.addLoss.
+// addLoss records a data loss, like store.Meta.addLoss.
 func (d *disk) addLoss(l record.Loss) {
 	if l.Known.Epoch == record.UnknownEpoch {
 		l.Known.Epoch = d.sealed

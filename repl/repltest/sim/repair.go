@@ -50,8 +50,7 @@ func (r *role) Salvage() bool {
 	return true
 }
 
-// logReplaced restarts the applier on a new log. At most the entries up to
-// commit remain known to be committed.
+// logReplaced resets the applied position for a new log, and caps the known commit position.
 func (p *process) logReplaced(commit record.Position) {
 	p.n.cuts++
 	p.logs++

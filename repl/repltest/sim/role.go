@@ -200,7 +200,7 @@ func (r *role) closeLink() {
 	if r.link != nil {
 		r.link.stop()
 		r.link = nil
-		r.p.target = r.Commit() // after a forced recovery, different entries may follow this log
+		r.p.target = r.Commit() // a forced recovery may discard commits beyond this log
 		r.gen++
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"baton/store/record"
 )
 
-// Scene is a deterministic simulated cluster without random faults. A test scripts its events with
-// [Scene.Do] and inspects its nodes.
+// Scenario is a deterministic simulated cluster without random faults. A test scripts its events
+// with [Scenario.Do] and inspects its nodes.
 type Scene struct{ s *Sim }
 
-// Actor is the state of one node in a [Scene].
+// NodeState is the state of one node in a [Scenario].
 type Actor struct {
 	ID        string
 	Up        bool // a process exists, although it may be paused
@@ -24,7 +24,7 @@ type Actor struct {
 	InSync    []string          // followers that are in sync, if the node leads
 }
 
-// NewScene returns a healthy cluster of cfg.Replicas nodes named n1, n2 and so on. One more node
+// NewScenario returns a healthy cluster of cfg.Replicas nodes named n1, n2 and so on. One more node
 // exists but is not started.
 func NewScene(cfg Config) *Scene {
 	ms := time.Millisecond
@@ -41,7 +41,7 @@ func NewScene(cfg Config) *Scene {
 	return c
 }
 
-// forever is longer than any scene.
+// forever is longer than any scenario.
 const forever = 1000 * time.Hour
 
 // Do executes one command. It panics on an unknown command. A and B are node IDs.
@@ -102,7 +102,7 @@ func (c *Scene) Do(what string) {
 	}
 }
 
-// partitionUntil partitions n from m, or from all nodes if m is nil.
+// partitionUntil partitions node n from node m, or from all nodes if m is nil.
 func (c *Scene) partitionUntil(n, m *node, until time.Duration) {
 	for _, o := range c.s.nodes {
 		if o != n && (m == nil || o == m) {
@@ -129,7 +129,7 @@ func (c *Scene) ZooKeeper() election.View {
 	return v
 }
 
-// Cuts returns the partitioned (from, to) pairs. to is "zookeeper" for a ZooKeeper partition.
+// Partitions returns the blocked (source, destination) pairs. A destination may be "zookeeper".
 func (c *Scene) Cuts() (out [][2]string) {
 	s := c.s
 	for i, from := range s.nodes {
@@ -145,7 +145,7 @@ func (c *Scene) Cuts() (out [][2]string) {
 	return out
 }
 
-// Actors returns the nodes that are running or have joined the cluster before, in node order.
+// Nodes returns the nodes that are running or have joined the cluster before, in node order.
 func (c *Scene) Actors() (out []Actor) {
 	for _, n := range c.s.nodes {
 		a := Actor{ID: n.id, End: n.disk.end()}

@@ -25,7 +25,7 @@ type Sim struct {
 	cuts   [][]time.Duration // time at which the partition ends, by source and destination index
 	zk     *zookeeper
 	check  *checker
-	strict bool // the sync policy guarantees that no committed entry is lost
+	strict bool // the sync policy forbids the loss of committed entries
 	ids    uint64
 	faults int
 
@@ -113,8 +113,8 @@ func (s *Sim) randomizeConfig() {
 	s.tracef("seed %d: %d replicas, %s, faults for %s: %+v", s.cfg.Seed, s.cfg.Replicas, s.cfg.Policy, s.cfg.Faulty, w)
 }
 
-// swarmForPlant returns a swarm that exposes the planted bug quickly, with frequent leader changes
-// and uncommitted tails. It disables the progress record, which would mask some planted bugs.
+// swarmForBug returns faults that expose the injected bug quickly, with frequent leader changes and
+// uncommitted tails. It disables rollback detection, which would mask some bugs.
 func (s *Sim) swarmForPlant(w swarm) swarm {
 	s.cfg.Replicas, s.cfg.Policy, s.cfg.Faulty = 3, quorum.QuorumDisk, 30*time.Second
 	h := swarm{window: w.window, kill: w.kill, power: w.power, pause: w.pause, wipe: w.wipe, cut: true, oneway: w.oneway, breakLinks: w.breakLinks,
@@ -193,7 +193,7 @@ func (s *Sim) produceLoad() {
 }
 
 // awaitRecovery ends all faults and checks that the cluster becomes healthy. It returns a reason if
-// the check had to be waived, and "" otherwise.
+// the check was skipped, and "" otherwise.
 func (s *Sim) awaitRecovery() string {
 	if s.violation != "" {
 		return ""
@@ -212,7 +212,7 @@ func (s *Sim) awaitRecovery() string {
 		} else if s.now-outageFrom > operatorDelay && s.foreignDisk() == "" {
 			if why := s.needlessOutage(); why != "" {
 				s.failf("the cluster waits for an operator, although %s", why)
-			} else if forces++; forces > len(s.nodes) { // latent corruption can spoil one attempt per node
+			} else if forces++; forces > len(s.nodes) { // undetected corruption can make one recovery per node fail
 				s.failf("the cluster still waits for an operator after %d forced recoveries", len(s.nodes))
 			}
 			s.forceRecovery()

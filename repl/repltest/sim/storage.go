@@ -48,8 +48,8 @@ func (s *Sim) damageTails(first *node) {
 	}
 }
 
-// crashBriefly crashes the node and restarts it later. It may cut the power, unless the sync policy
-// is one whose guarantee ends with a power loss.
+// crashBriefly crashes the node and restarts it later. It may also cut the power if the sync policy
+// tolerates a power loss.
 func (s *Sim) crashBriefly(n *node) {
 	n.stop(s.chance(2, 3) && !s.commitsInMemory())
 	s.after(s.faultDuration(), n.start)
@@ -66,7 +66,7 @@ func (s *Sim) longOutage(n *node) {
 	s.after(s.upTo(s.cfg.Faulty), n.start)
 }
 
-// commitsInMemory reports whether the policy's guarantee ends with a power loss.
+// commitsInMemory reports whether the sync policy can lose committed entries in a power loss.
 func (s *Sim) commitsInMemory() bool {
 	return s.cfg.Policy.RequiresQuorum() && !s.cfg.Policy.Durable()
 }
@@ -105,9 +105,8 @@ func (s *Sim) loseMeta(n *node) {
 	n.disk.metaLost = true
 }
 
-// rollBack takes a copy of the data directory, or restores the copy that was
-// taken earlier. It restores only a copy that the progress record in ZooKeeper
-// contradicts.
+// rollBack backs up the data directory, or restores an earlier backup. It restores the backup only
+// if the progress record in ZooKeeper would reveal the rollback.
 func (s *Sim) rollBack(n *node) {
 	d, t := n.disk, s.zk.tree
 	if n.proc == nil || d.rolledBack != 0 {
@@ -142,9 +141,8 @@ func (d *disk) clone() *disk {
 	return &c
 }
 
-// mayReplaceDisk reports whether the node may lose its incarnation now. In a run with storage
-// faults and a reliable ZooKeeper, any number of disks may. Otherwise a quorum of registered disks
-// must remain.
+// mayReplaceDisk reports whether the fault model allows replacing the node's disk now. A quorum of
+// registered disks must remain, except in runs with storage faults and a reliable ZooKeeper.
 func (s *Sim) mayReplaceDisk(n *node) bool {
 	t := s.zk.tree
 	if s.cfg.Changes && !s.changing || !t.exists || t.cluster.Epoch == 0 {

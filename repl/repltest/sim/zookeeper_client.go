@@ -23,7 +23,7 @@ type client struct {
 	view    election.View
 	zxid    int64 // zxid at which view.Cluster was read
 	members map[uint64]znode
-	gone    map[uint64]int64 // zxid of the removal, by sequence number of a removed znode
+	gone    map[uint64]int64 // zxid at which each member znode was removed, by sequence number
 
 	own     uint64 // sequence number of the client's own member znode
 	joined  bool
@@ -82,7 +82,7 @@ func (c *client) connect() {
 			}
 			c.up = true
 			c.readTree(t)
-			c.deliverWatches() // pick up the changes since that read
+			c.deliverWatches() // deliver the changes made since the tree was read
 			c.syncMember()
 			c.postView()
 		})
@@ -266,8 +266,8 @@ func (c *client) syncMember() {
 	})
 }
 
-// adoptOwnZnode looks for znodes that this session created in a request whose reply was lost. Like
-// package group, it keeps the first and removes the others.
+// adoptOwnZnode finds znodes that this session created without receiving a reply. Like package
+// group, it keeps the first and removes the others.
 func (c *client) adoptOwnZnode(id int64, want election.Member) bool {
 	own := uint64(0)
 	found := false
@@ -326,10 +326,10 @@ func (c *client) removeStaleZnodes(own uint64) {
 	})
 }
 
-// writeCluster writes the cluster znode, or creates it if version is negative. It retries until the
-// outcome is known or the session timeout has passed. If on is not 0, it sends the request at most
-// once, on the connection whose View.Reads equals on. done receives true only if the write is known
-// to have succeeded.
+// writeCluster writes the cluster znode, or creates it if the version is negative. It retries until
+// the outcome is known or the session times out. If `on` is not 0, the request is sent at most
+// once, on the connection with that View.Reads value. The callback receives true only for a
+// confirmed write.
 func (c *client) writeCluster(w election.Cluster, version int32, on uint64, done func(ok bool)) {
 	s := c.p.n.s
 	if s.cfg.Plant == PlantStaleSeals {
