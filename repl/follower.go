@@ -113,7 +113,7 @@ func (c FollowerConfig) Validate() error {
 	case c.Epoch == 0:
 		return fmt.Errorf("%w: a follower requires an epoch above 0", ErrConfig)
 	case c.Policy != 0 && !c.Policy.Valid():
-		return fmt.Errorf("%w: sync policy %#x", ErrConfig, uint8(c.Policy))
+		return fmt.Errorf("%w: unknown sync mode %#x", ErrConfig, uint8(c.Policy))
 	}
 	return nil
 }

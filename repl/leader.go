@@ -114,13 +114,13 @@ func (c LeaderConfig) Validate() error {
 	case c.Epoch == 0:
 		return fmt.Errorf("%w: a leader requires an epoch above 0", ErrConfig)
 	case c.Membership.Replicas < 1:
-		return fmt.Errorf("%w: %d replicas", ErrConfig, c.Membership.Replicas)
+		return fmt.Errorf("%w: the replica count must be at least 1, got %d", ErrConfig, c.Membership.Replicas)
 	case !self:
 		return fmt.Errorf("%w: node %s is not among the voters", ErrConfig, c.Identity.Node)
 	case len(c.Membership.Members) > c.Membership.Replicas:
-		return fmt.Errorf("%w: %d voters for %d replicas", ErrConfig, len(c.Membership.Members), c.Membership.Replicas)
+		return fmt.Errorf("%w: %d voters exceed the cluster size of %d", ErrConfig, len(c.Membership.Members), c.Membership.Replicas)
 	case c.Policy != 0 && !c.Policy.Valid():
-		return fmt.Errorf("%w: sync policy %#x", ErrConfig, uint8(c.Policy))
+		return fmt.Errorf("%w: unknown sync mode %#x", ErrConfig, uint8(c.Policy))
 	}
 	return nil
 }

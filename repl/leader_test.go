@@ -436,7 +436,7 @@ func TestTransfer(t *testing.T) {
 		a.mustCommit("x")
 		_, err := a.leader.Transfer(context.Background(), "n2")
 		require.ErrorIs(t, err, repl.ErrNotCandidate)
-		require.ErrorContains(t, err, "did not catch up within 50ms: the best candidate has flushed up to")
+		require.ErrorContains(t, err, "did not catch up within 50ms: the most up-to-date follower has flushed up to")
 		a.mustCommit("y")
 	})
 	t.Run("rejects an ineligible target", func(t *testing.T) {

@@ -167,5 +167,5 @@ func (l *Leader) findSuccessor(node string) (to, lack string, err error) {
 			to = n
 		}
 	}
-	return to, fmt.Sprintf("the best candidate has flushed up to position %d of %d", best, end), nil
+	return to, fmt.Sprintf("the most up-to-date follower has flushed up to position %d of %d", best, end), nil
 }

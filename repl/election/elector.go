@@ -265,7 +265,7 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 		// The cluster had data. Bootstrapping it again would silently empty all queues.
 		return waitForOperator("the cluster had data, but no running node has an intact log; to recover, run: %s", forceCommand)
 	case top > 0 && len(s.LoggedMembership.Members) == 0 && s.LastEpoch < top:
-		return wait("waiting for a member that knows the voters of epoch %d", top)
+		return wait("waiting for a member whose log has the member list of epoch %d", top)
 	case (top > 0 || e.sawMembershipChange) && len(s.LoggedMembership.Members) == 0:
 		return wait("no running node has the member list; start a node that has data, or recover without it by running: %s", forceCommand)
 	}
@@ -328,7 +328,7 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 		return Step{Kind: Seal, Epoch: c.Epoch, Ballot: c.Ballot}
 	}
 	if s.SealedHere == c.Epoch && s.SealedFor != c.Ballot {
-		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d was started before", c.Epoch))
+		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: the election for epoch %d was already started once", c.Epoch))
 	}
 	sealed := sealedFor(voters, c)
 	need := quorum.Size(c.Replicas)
@@ -345,9 +345,9 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 		}
 		if e.observedBallot == "" || e.observedBallot != c.Ballot {
 			if !e.heldFor("unwatched", timerKey(v), e.cfg.ElectionTimeout) {
-				return wait("waiting for a member that witnessed the start of epoch %d to elect the leader", c.Epoch)
+				return wait("waiting for another member to choose the leader of epoch %d, because this node missed the start of the election", c.Epoch)
 			}
-			return e.startElection(v, s, voters, fmt.Sprintf("no member that witnessed the start of epoch %d is available", c.Epoch))
+			return e.startElection(v, s, voters, fmt.Sprintf("all available members missed the start of the election for epoch %d", c.Epoch))
 		}
 		if !e.isMyTurn("elect", timerKey(v), sealed, s) {
 			return wait("waiting for %s to elect the leader", sealed[0].Node)
@@ -372,7 +372,7 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 	// would find the same nodes ineligible.
 	stuck := able < need && e.heldFor("unable", timerKey(v), e.cfg.ElectionTimeout/4) || e.heldFor("sealing", timerKey(v), 2*e.cfg.ElectionTimeout)
 	if stuck && len(voters) >= need {
-		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was not sealed by a quorum in time", c.Epoch))
+		return e.startElection(v, s, voters, fmt.Sprintf("the election for epoch %d timed out without a quorum", c.Epoch))
 	}
 	if c.hasQuorum(sealed) {
 		return wait("waiting for more members to seal epoch %d: %s", c.Epoch, describeDataLoss(sealed))

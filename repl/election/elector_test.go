@@ -330,7 +330,7 @@ func TestUnobservedElectionIsNotDecided(t *testing.T) {
 			d = e.Decide(t0.Add(at), open, other)
 		}
 		require.Equal(t, election.StartElection, d.Kind, d.Reason)
-		require.Contains(t, d.Reason, "was started before")
+		require.Contains(t, d.Reason, "was already started once")
 	})
 	t.Run("a node that sealed another ballot does not lead", func(t *testing.T) {
 		v := threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })

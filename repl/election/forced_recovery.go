@@ -137,9 +137,9 @@ func describeDataLoss(sealed []Member) string {
 	for _, m := range sealed {
 		switch {
 		case have.Before(m.Loss.Known):
-			lost = append(lost, fmt.Sprintf("the log of %s is corrupt and had reached %v", m.Node, m.Loss.Known))
+			lost = append(lost, fmt.Sprintf("the log of %s is corrupt (it previously ended at %v)", m.Node, m.Loss.Known))
 		case have.Before(m.Loss.Possible):
-			lost = append(lost, fmt.Sprintf("the log of %s is corrupt or incomplete at its end and may have reached %v", m.Node, m.Loss.Possible))
+			lost = append(lost, fmt.Sprintf("the damaged log of %s may have reached %v", m.Node, m.Loss.Possible))
 		}
 	}
 	slices.Sort(lost)

@@ -53,7 +53,7 @@ func (b *baseline) update(s Self, sealed record.Epoch) {
 func rollbackEvidence(v View, s Self, sealed, base record.Epoch) string {
 	if f := v.Progress[s.Node]; f.Incarnation == s.Incarnation && f.End.Epoch >= v.Cluster.Forced.Epoch {
 		if base <= f.End.Epoch && s.logEnd().Max(s.Loss.Possible).Before(f.End) {
-			return fmt.Sprintf("%s had flushed %v, but its log ends at %v", s.Node, f.End, s.logEnd())
+			return fmt.Sprintf("%s had flushed its log up to %v, but the log now ends at %v", s.Node, f.End, s.logEnd())
 		}
 	}
 	seen := sealed

@@ -110,11 +110,11 @@ func (f *Follower) Sent(to record.Position) {
 func (f *Follower) Acked(received, flushed, leaderEnd record.Position, now time.Time) (moved bool, err error) {
 	switch {
 	case !f.attached:
-		return false, fmt.Errorf("%w: no session", ErrAck)
+		return false, fmt.Errorf("%w: the follower is not connected", ErrAck)
 	case flushed > received || received > f.next:
-		return false, fmt.Errorf("%w: received %d, flushed %d, sent %d", ErrAck, received, flushed, f.next)
+		return false, fmt.Errorf("%w: the positions are inconsistent (received %d, flushed %d, sent %d)", ErrAck, received, flushed, f.next)
 	case received < f.received || flushed < f.flushed:
-		return false, fmt.Errorf("%w: received %d after %d, flushed %d after %d", ErrAck, received, f.received, flushed, f.flushed)
+		return false, fmt.Errorf("%w: a position decreased (received %d, previously %d; flushed %d, previously %d)", ErrAck, received, f.received, flushed, f.flushed)
 	}
 	moved = received != f.received || flushed != f.flushed
 	f.received, f.flushed = received, flushed

@@ -325,7 +325,7 @@ func (d *decoder) readAttach() Attach {
 	}
 	flags := d.readUint(1)
 	if flags&^flagForceSnapshot != 0 && d.err == nil {
-		d.err = fmt.Errorf("%w: attach flags %#x", ErrBody, flags)
+		d.err = fmt.Errorf("%w: unknown attach flags %#x", ErrBody, flags)
 	}
 	a.ForceSnapshot = flags&flagForceSnapshot != 0
 	return a
@@ -334,7 +334,7 @@ func (d *decoder) readAttach() Attach {
 func (d *decoder) readPositionBody() Position {
 	verdict, flags := d.readUint(1), d.readUint(1)
 	if d.err == nil && (verdict < 1 || verdict > 2 || flags&^flagAckWrites != 0) {
-		d.err = fmt.Errorf("%w: verdict %d, flags %#x", ErrBody, verdict, flags)
+		d.err = fmt.Errorf("%w: unknown verdict %d or flags %#x", ErrBody, verdict, flags)
 	}
 	return Position{Truncate: verdict == 2, AckWrites: flags&flagAckWrites != 0,
 		At: d.readPosition(), LeaderEnd: d.readPosition(), Commit: d.readPosition()}

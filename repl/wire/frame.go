@@ -151,13 +151,13 @@ func (r *Reader) Next() (Frame, error) {
 	size := int64(binary.LittleEndian.Uint32(h))
 	switch {
 	case size < HeaderSize:
-		return Frame{}, fmt.Errorf("%w: length %d", ErrCorrupt, size)
+		return Frame{}, fmt.Errorf("%w: invalid length %d", ErrCorrupt, size)
 	case h[5] != Version:
 		return Frame{}, &VersionError{Theirs: h[5]}
 	case size > int64(r.limit):
 		return Frame{}, fmt.Errorf("%w: frame of %d bytes (limit: %d)", ErrTooLarge, size, r.limit)
 	case h[6] != 0 || h[7] != 0:
-		return Frame{}, fmt.Errorf("%w: reserved bytes %#x", ErrCorrupt, h[6:8])
+		return Frame{}, fmt.Errorf("%w: reserved bytes are not zero (%#x)", ErrCorrupt, h[6:8])
 	}
 	f := Frame{Type: Type(h[4]), Epoch: record.Epoch(binary.LittleEndian.Uint64(h[8:]))}
 	var buf []byte

@@ -80,7 +80,7 @@ func commonPrefix(leader, follower Log) (at record.Position, last record.Epoch, 
 		default:
 			seen := max(leader.Start, follower.Start)
 			if l.Start != f.Start && (l.Start > seen || f.Start > seen) {
-				return 0, 0, fmt.Sprintf("epoch %d begins at %d in the leader's log and at %d in the follower's: "+
+				return 0, 0, fmt.Sprintf("epoch %d begins at position %d on the leader but at position %d on the follower, so "+
 					"the logs have different histories", l.Epoch, l.Start, f.Start)
 			}
 			return min(epochEnd(leader, i), epochEnd(follower, j)), l.Epoch, ""
@@ -109,12 +109,12 @@ func validateFollower(f Log, epoch record.Epoch) string {
 		return fmt.Sprintf("the follower's log begins at %d, past its end at %d", f.Start, f.End)
 	}
 	if len(f.Boundaries) == 0 && f.End != f.Start {
-		return fmt.Sprintf("the follower's log ends at %d but contains no epoch", f.End)
+		return fmt.Sprintf("the follower's log ends at position %d but contains no epoch", f.End)
 	}
 	var prev record.EpochBoundary
 	for i, b := range f.Boundaries {
 		if b.Epoch <= prev.Epoch || b.Start >= f.End || i > 0 && b.Start <= prev.Start {
-			return fmt.Sprintf("the follower's epoch %d at %d is out of order", b.Epoch, b.Start)
+			return fmt.Sprintf("epoch %d at position %d is out of order in the follower's log", b.Epoch, b.Start)
 		}
 		prev = b
 	}
