@@ -44,7 +44,7 @@ func (l *link) receiveSnapshot(b wire.Snapshot) error {
 	snapshot, err := f.cfg.Snapshots.Receive(b.Manifest)
 	alive()
 	event := SnapshotEvent{Node: f.cfg.Leader, Start: b.Start, End: b.End}
-	if l.logBlocksSnapshot(b.Start, err) {
+	if l.canDeleteLogForSnapshot(b.Start, err) {
 		return &terminalError{err: err, noSpace: &event}
 	}
 	if err != nil {
@@ -68,7 +68,7 @@ func (l *link) receiveSnapshot(b wire.Snapshot) error {
 	close(t.stop)
 	<-wanted
 	l.conn.Close()
-	if l.logBlocksSnapshot(b.Start, err) {
+	if l.canDeleteLogForSnapshot(b.Start, err) {
 		return &terminalError{err: err, noSpace: &event}
 	}
 	if err != nil {
@@ -77,9 +77,9 @@ func (l *link) receiveSnapshot(b wire.Snapshot) error {
 	return &terminalError{err: fmt.Errorf("%w: %s", ErrSnapshot, event), received: &event}
 }
 
-// logBlocksSnapshot reports whether the disk is full and the local log can be deleted to free
+// canDeleteLogForSnapshot reports whether the disk is full and the local log can be deleted to free
 // space, because the log ends before the snapshot starts.
-func (l *link) logBlocksSnapshot(start record.Position, err error) bool {
+func (l *link) canDeleteLogForSnapshot(start record.Position, err error) bool {
 	p := l.f.cfg.Log.Positions()
 	return errors.Is(err, ErrFull) && accept.Superseded(start, accept.Log{Start: p.Start, End: p.Append})
 }

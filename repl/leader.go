@@ -234,7 +234,7 @@ func (l *Leader) endWith(err error) bool {
 	first := l.mu.ended == nil
 	if first {
 		l.mu.ended = err
-		l.wakeAdmission()
+		l.wakeBlockedProposals()
 		l.uncork()
 	}
 	l.mu.Unlock()

@@ -185,11 +185,11 @@ func (l *Leader) reserveBytes(size int) error {
 // releaseBytes releases a reservation made by reserveBytes. The caller must hold mu.
 func (l *Leader) releaseBytes(size int) {
 	l.mu.outstanding -= size
-	l.wakeAdmission()
+	l.wakeBlockedProposals()
 }
 
-// wakeAdmission wakes the proposals that are blocked in reserveBytes. The caller must hold mu.
-func (l *Leader) wakeAdmission() {
+// wakeBlockedProposals wakes the proposals that are blocked in reserveBytes. The caller must hold mu.
+func (l *Leader) wakeBlockedProposals() {
 	if l.mu.admission != nil {
 		close(l.mu.admission)
 		l.mu.admission = nil

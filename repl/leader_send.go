@@ -159,9 +159,9 @@ func (s *session) sendAppend() (more bool, err error) {
 	return true, nil
 }
 
-// updateSurplus records whether the follower's ack was unnecessary because the records were already
+// updateAckRedundancy records whether the follower's ack was unnecessary because the records were already
 // committed. The caller passes the commit position from before the ack.
-func (s *session) updateSurplus(a wire.Ack, commit record.Position) {
+func (s *session) updateAckRedundancy(a wire.Ack, commit record.Position) {
 	counts := a.Flushed
 	if s.l.cfg.Policy.Mem() {
 		counts = a.Received
@@ -171,7 +171,7 @@ func (s *session) updateSurplus(a wire.Ack, commit record.Position) {
 	}
 	s.counted = counts
 	surplus := counts <= commit && s.l.cfg.Policy.RequiresQuorum() // without a quorum policy, a failover would lose delayed batches
-	if s.surplus.Swap(surplus) && !surplus {
+	if s.ackRedundant.Swap(surplus) && !surplus {
 		trySignal(s.needed)
 	}
 }
@@ -183,7 +183,7 @@ func (s *session) delayForBatching(longer bool) {
 	case <-s.needed: // discard a stale signal
 	default:
 	}
-	if !s.surplus.Load() {
+	if !s.ackRedundant.Load() {
 		return
 	}
 	wait := batchDelay

@@ -53,9 +53,9 @@ type session struct {
 	blocked        bool        // the flow control window was full; guarded by Leader.mu
 	commitTimerSet atomic.Bool // runSend has set a timer to send the commit position
 
-	counted record.Position // last acknowledged position under the sync policy; owned by the reader
-	surplus atomic.Bool     // the last ack was not needed for the commit
-	needed  chan struct{}   // signals that the quorum needs this follower again
+	counted      record.Position // last acknowledged position under the sync policy; owned by the reader
+	ackRedundant atomic.Bool     // the last ack was not needed for the commit
+	needed       chan struct{}   // signals that the quorum needs this follower again
 
 	// These fields hold the pending round-trip sample and are guarded by Leader.mu.
 	rttEnd record.Position
@@ -308,7 +308,7 @@ func (s *session) handleAck(a wire.Ack) error {
 	if wake {
 		trySignal(s.kick)
 	}
-	s.updateSurplus(a, was)
+	s.updateAckRedundancy(a, was)
 	if commits || changed {
 		l.completeProposals(false)
 	}

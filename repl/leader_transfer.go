@@ -100,7 +100,7 @@ func (l *Leader) Resume() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.transferring = false
-	l.wakeAdmission()
+	l.wakeBlockedProposals()
 }
 
 func (l *Leader) blockProposals(node string) error {

@@ -23,9 +23,9 @@ type donation struct {
 	deadline time.Time
 }
 
-// offerTail makes this node a donor if its corrupt log can unblock the election, and reports
+// tryBecomeDonor makes this node a donor if its corrupt log can unblock the election, and reports
 // whether it did. It tries again only after the newest intact log has changed.
-func (l *Loop) offerTail() bool {
+func (l *Loop) tryBecomeDonor() bool {
 	s, c := &l.Self, l.View.Cluster
 	if s.DamagedAt == 0 || s.Donor || s.Loss != (record.Loss{}) || !l.View.Connected || c.Phase != PhaseSealing || s.SealedHere != c.Epoch {
 		return false

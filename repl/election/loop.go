@@ -208,7 +208,7 @@ func (l *Loop) executeStep(s Step) {
 	switch s.Kind {
 	case Seal:
 		c := l.View.Cluster
-		l.sealDisk(s.Epoch, func() { l.standForElection(s, c) })
+		l.sealDisk(s.Epoch, func() { l.becomeCandidate(s, c) })
 	case SealLate: // the node missed the election, so it is not a candidate
 		l.sealDisk(s.Epoch, func() {
 			l.Self.Sealed = s.Epoch
@@ -248,11 +248,11 @@ func (l *Loop) sealDisk(epoch record.Epoch, then func()) {
 	})
 }
 
-// standForElection makes the node a candidate after its seal is durable. It first stops leading and
+// becomeCandidate makes the node a candidate after its seal is durable. It first stops leading and
 // following, so that the log cannot change. It then flushes the log and records the log end. A node
 // is not a candidate if its log has a newer membership than ZooKeeper, or if it is ineligible and
 // not a witness.
-func (l *Loop) standForElection(s Step, c Cluster) {
+func (l *Loop) becomeCandidate(s Step, c Cluster) {
 	l.LeaveRoles(fmt.Sprintf("the election for epoch %d has started", s.Epoch))
 	_, end := l.host.Log()
 	l.waitingForDisk = true

@@ -29,7 +29,7 @@ func (l *Loop) LinkIsInSync() { l.inSync = true }
 func (l *Loop) repairStorage() bool {
 	s, c := &l.Self, l.View.Cluster
 	l.baseline.update(*s, l.host.SealedEpoch())
-	if l.offerTail() || l.endDonation() {
+	if l.tryBecomeDonor() || l.endDonation() {
 		l.changed = true
 		return true
 	}

@@ -14,7 +14,7 @@ import (
 	"baton/tui/data"
 )
 
-// situations lists cluster scenarios with the expected forecast. A script consists of sim.Scene.Do
+// situations lists cluster scenarios with the expected forecast. A script consists of sim.Scenario.Do
 // commands and durations. The forecast is for the last step, or for no action if that step is a
 // duration.
 var situations = []struct {
@@ -80,25 +80,25 @@ var situations = []struct {
 func TestForecastsMatchSimulatedCluster(t *testing.T) {
 	for _, c := range situations {
 		t.Run(strings.ReplaceAll(c.script, " ", "_"), func(t *testing.T) {
-			scene, last := runScript(c.replicas, c.script)
+			scenario, last := runScript(c.replicas, c.script)
 			verb, target, _ := strings.Cut(last, " ")
-			s := snapshotOf(scene, strings.Contains(c.script, "busy"))
+			s := snapshotOf(scenario, strings.Contains(c.script, "busy"))
 			f := s.CurrentForecast()
 			if verb != "" {
 				f = s.Forecast(verb, target)
-				scene.Do(last)
+				scenario.Do(last)
 			}
 			text := f.Outcome
 			if f.Recovery != "" {
 				text += "; " + f.Recovery
 			}
-			scene.Run(40 * time.Second)
-			leader, epoch := scene.Serves()
+			scenario.Run(40 * time.Second)
+			leader, epoch := scenario.ServingLeader()
 			t.Logf("forecast %q, then %q leads epoch %d", text, leader, epoch)
 			if len(f.Candidates) == 0 {
 				require.Empty(t, leader)
 				if strings.Contains(text, "cannot vote yet") {
-					require.False(t, snapshotOf(scene, false).Quorum.OK, "a new disk is counted")
+					require.False(t, snapshotOf(scenario, false).Quorum.OK, "a new disk is counted")
 				}
 			} else {
 				require.Contains(t, f.Candidates, leader)
@@ -114,7 +114,7 @@ func TestForecastsMatchSimulatedCluster(t *testing.T) {
 					again.Do(what)
 				}
 				again.Run(40 * time.Second)
-				leader, _ := again.Serves()
+				leader, _ := again.ServingLeader()
 				require.NotEmpty(t, leader, way)
 			}
 		})
@@ -152,23 +152,23 @@ func parseRecovery(text string) (out [][]string) {
 
 // runScript runs a script. If the last step is a command, it returns that step instead of running
 // it.
-func runScript(replicas int, script string) (*sim.Scene, string) {
-	scene := sim.NewScene(sim.Config{Seed: 1, Replicas: replicas, Policy: quorum.Default})
+func runScript(replicas int, script string) (*sim.Scenario, string) {
+	scenario := sim.NewScenario(sim.Config{Seed: 1, Replicas: replicas, Policy: quorum.Default})
 	steps := strings.Split(script, ", ")
 	for i, step := range steps {
 		if d, err := time.ParseDuration(step); err == nil {
-			scene.Run(d)
+			scenario.Run(d)
 		} else if i == len(steps)-1 {
-			return scene, step
+			return scenario, step
 		} else {
-			scene.Do(step)
+			scenario.Do(step)
 		}
 	}
-	return scene, ""
+	return scenario, ""
 }
 
 // snapshotOf returns the snapshot that a console would collect from a simulated cluster.
-func snapshotOf(c *sim.Scene, busy bool) *data.Snapshot {
+func snapshotOf(c *sim.Scenario, busy bool) *data.Snapshot {
 	now := time.Unix(1000, 0)
 	v := c.ZooKeeper()
 	s := &data.Snapshot{At: now, Launched: true, Tree: data.Tree{At: now, Path: "/b", View: v, Replicas: v.Cluster.Replicas, Epoch: uint64(v.Cluster.Epoch),
@@ -184,7 +184,7 @@ func snapshotOf(c *sim.Scene, busy bool) *data.Snapshot {
 		s.Tree.Members = append(s.Tree.Members, data.Member{Node: m.Node, Epoch: uint64(m.LastEpoch), Position: m.Position, Sealed: uint64(m.Sealed),
 			Suspect: uint64(m.Suspect), Weight: m.Weight, Address: m.Address})
 	}
-	for _, a := range c.Actors() {
+	for _, a := range c.Nodes() {
 		p := data.Process{Name: a.ID, Kind: "node", State: data.ProcessRunning}
 		n := data.Node{ID: a.ID, Admin: a.ID + ":1", Fresh: data.Fresh, SeenAt: now, ByteRate: -1, Status: statusOf(a, v.Cluster.Members[a.ID], uint64(v.Cluster.Epoch))}
 		switch {
@@ -198,7 +198,7 @@ func snapshotOf(c *sim.Scene, busy bool) *data.Snapshot {
 		}
 		s.Nodes, s.Processes = append(s.Nodes, n), append(s.Processes, p)
 	}
-	for _, way := range c.Cuts() {
+	for _, way := range c.Partitions() {
 		kind := data.LinkReplication
 		if way[1] == "zookeeper" {
 			kind = data.LinkZooKeeper
@@ -210,7 +210,7 @@ func snapshotOf(c *sim.Scene, busy bool) *data.Snapshot {
 }
 
 // statusOf returns the status that a simulated node would report.
-func statusOf(a sim.Actor, registered string, epoch uint64) adminapi.Status {
+func statusOf(a sim.NodeState, registered string, epoch uint64) adminapi.Status {
 	self, end := a.Self, uint64(a.End)
 	st := adminapi.Status{Node: a.ID, Incarnation: self.Incarnation, Role: adminapi.RoleElecting, State: adminapi.StateWaiting, Epoch: epoch, Sealed: uint64(self.Sealed),
 		Sync: "quorum_disk", Positions: adminapi.Positions{Append: end, Flush: end, Commit: end}, ZooKeeper: adminapi.ZooKeeper{Path: "/b", Connected: a.Connected},
@@ -243,11 +243,11 @@ func BenchmarkForecast(b *testing.B) {
 		replicas int
 		script   string
 	}{{"leader", 3, "busy, 1s"}, {"nobody", 3, "cut n1, 8s"}, {"seven", 7, "busy, 1s"}, {"five of seven down", 7, "kill n1, kill n2, kill n3, kill n4, kill n5, 8s"}} {
-		scene, _ := runScript(c.replicas, c.script)
+		scenario, _ := runScript(c.replicas, c.script)
 		b.Run(c.name, func(b *testing.B) {
 			for b.Loop() {
 				b.StopTimer()
-				s := snapshotOf(scene, strings.HasPrefix(c.script, "busy")) // a new snapshot has an empty cache
+				s := snapshotOf(scenario, strings.HasPrefix(c.script, "busy")) // a new snapshot has an empty cache
 				b.StartTimer()
 				s.Forecast(data.ActionKill, s.Leader)
 			}

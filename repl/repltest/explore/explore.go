@@ -6,24 +6,24 @@ import (
 )
 
 // Bug is a deliberately injected bug that the model checker must detect.
-type Plant int
+type Bug int
 
 const (
-	PlantNone                   Plant = iota
-	PlantNoEpoch                      // elections compare only positions and ignore epochs
-	PlantWipedVotes                   // a replacement disk inherits the old disk's vote
-	PlantCurrentVoters                // a leader uses the current voters in ZooKeeper instead of its epoch's voters
-	PlantCommitOld                    // records of earlier epochs are committed without one of the current epoch
-	PlantNoRefusal                    // followers accept frames from epochs below their sealed epoch
-	PlantAckEarly                     // a follower acknowledges before it flushes
-	PlantMemoryPosition               // a node publishes its highest log end, even after truncation
-	PlantNoSeal                       // a follower replicates without sealing the leader's epoch
-	PlantStaleSeals                   // seals from before a ZooKeeper rollback count in an election
-	PlantIgnoreOutgoing               // elections ignore the outgoing members during joint consensus
-	PlantOldCommits                   // commits ignore the new members during joint consensus
-	PlantNewCommits                   // commits ignore the outgoing members during joint consensus
-	PlantEarlyLeaveJoint              // joint consensus ends before both quorums have flushed it
-	PlantIgnoreLoggedMembership       // a node ignores a newer membership in its own log
+	BugNone                   Bug = iota
+	BugNoEpoch                    // elections compare only positions and ignore epochs
+	BugWipedVotes                 // a replacement disk inherits the old disk's vote
+	BugCurrentVoters              // a leader uses the current voters in ZooKeeper instead of its epoch's voters
+	BugCommitOld                  // records of earlier epochs are committed without one of the current epoch
+	BugNoRefusal                  // followers accept frames from epochs below their sealed epoch
+	BugAckEarly                   // a follower acknowledges before it flushes
+	BugMemoryPosition             // a node publishes its highest log end, even after truncation
+	BugNoSeal                     // a follower replicates without sealing the leader's epoch
+	BugStaleSeals                 // seals from before a ZooKeeper rollback count in an election
+	BugIgnoreOutgoing             // elections ignore the outgoing members during joint consensus
+	BugOldCommits                 // commits ignore the new members during joint consensus
+	BugNewCommits                 // commits ignore the outgoing members during joint consensus
+	BugEarlyLeaveJoint            // joint consensus ends before both quorums have flushed it
+	BugIgnoreLoggedMembership     // a node ignores a newer membership in its own log
 )
 
 // Config bounds the exploration.
@@ -35,7 +35,7 @@ type Config struct {
 	Rollbacks int8 // maximum number of ZooKeeper rollbacks; at most 1
 	Changes   int8 // maximum number of membership changes; cannot be combined with Wipes
 	States    int  // stop after this many states; 0 means no limit
-	Plant     Plant
+	Bug       Bug
 }
 
 // Result is the outcome of an exploration.
@@ -61,7 +61,7 @@ func Run(cfg Config) (Result, error) {
 	if cfg.Epochs > epochs || int(cfg.Epochs+cfg.Records+2*cfg.Changes) > logMax {
 		return Result{}, fmt.Errorf("explore: %d epochs and %d records exceed the limits (%d epochs, %d log entries); a membership change takes two entries", cfg.Epochs, cfg.Records, epochs, logMax)
 	}
-	x := &explorer{cfg: cfg, rules: newRules(cfg.Plant)}
+	x := &explorer{cfg: cfg, rules: newRules(cfg.Bug)}
 	level, numbers := []state{{}}, []uint32{0}
 	if cfg.Changes > 0 {
 		level, numbers = make([]state, nodes), make([]uint32, nodes)

@@ -40,7 +40,7 @@ func TestExplore(t *testing.T) {
 // that epoch already prevents earlier leaders from truncating the log. The seal is kept so that a
 // single rule rejects all stale frames.
 func TestSafetyHoldsWithoutSealOnAttach(t *testing.T) {
-	cfg := explore.Config{Epochs: 2, Records: 2, Crashes: 2, Wipes: 1, Plant: explore.PlantNoSeal}
+	cfg := explore.Config{Epochs: 2, Records: 2, Crashes: 2, Wipes: 1, Bug: explore.BugNoSeal}
 	if !longtest.Wanted() {
 		cfg.Records, cfg.Crashes = 1, 1
 	}
@@ -50,18 +50,18 @@ func TestSafetyHoldsWithoutSealOnAttach(t *testing.T) {
 	require.Empty(t, r.Violation, strings.Join(r.Trace, "\n"))
 }
 
-// TestPlantedFaultsAreFound checks that the exploration detects each disabled rule.
-func TestPlantedFaultsAreFound(t *testing.T) {
+// TestInjectedBugsAreDetected checks that the exploration detects each disabled rule.
+func TestInjectedBugsAreDetected(t *testing.T) {
 	longtest.Skip(t, "takes long under the race detector, and has one thread")
 	for name, c := range map[string]explore.Config{
-		"no epoch in the election":        {Epochs: 3, Records: 1, Crashes: 1, Plant: explore.PlantNoEpoch},
-		"a wiped disk votes":              {Epochs: 3, Records: 1, Crashes: 2, Wipes: 1, Plant: explore.PlantWipedVotes},
-		"the current voters are counted":  {Epochs: 3, Records: 1, Crashes: 1, Wipes: 1, Plant: explore.PlantCurrentVoters},
-		"an old epoch is committed alone": {Epochs: 4, Plant: explore.PlantCommitOld},
-		"lower epochs are not refused":    {Epochs: 2, Records: 1, Plant: explore.PlantNoRefusal},
-		"acknowledged before the flush":   {Epochs: 3, Records: 1, Crashes: 1, Plant: explore.PlantAckEarly},
-		"decided twice":                   {Epochs: 2, Records: 1, Crashes: 1, Rollbacks: 1, Plant: explore.PlantStaleSeals},
-		"a position from memory":          {Epochs: 4, Records: 2, Plant: explore.PlantMemoryPosition},
+		"no epoch in the election":        {Epochs: 3, Records: 1, Crashes: 1, Bug: explore.BugNoEpoch},
+		"a wiped disk votes":              {Epochs: 3, Records: 1, Crashes: 2, Wipes: 1, Bug: explore.BugWipedVotes},
+		"the current voters are counted":  {Epochs: 3, Records: 1, Crashes: 1, Wipes: 1, Bug: explore.BugCurrentVoters},
+		"an old epoch is committed alone": {Epochs: 4, Bug: explore.BugCommitOld},
+		"lower epochs are not refused":    {Epochs: 2, Records: 1, Bug: explore.BugNoRefusal},
+		"acknowledged before the flush":   {Epochs: 3, Records: 1, Crashes: 1, Bug: explore.BugAckEarly},
+		"decided twice":                   {Epochs: 2, Records: 1, Crashes: 1, Rollbacks: 1, Bug: explore.BugStaleSeals},
+		"a position from memory":          {Epochs: 4, Records: 2, Bug: explore.BugMemoryPosition},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.States = 8_000_000

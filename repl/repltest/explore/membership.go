@@ -116,7 +116,7 @@ func (r *rules) decideMembership(q membershipInput) membershipOutput {
 // inputFor returns the decision inputs of node n, assuming that it does not lead.
 func (x *explorer) inputFor(s *state, n int8) membershipInput {
 	q := membershipInput{n: n, epoch: s.epoch, sealed: s.node[n].sealed, shown: s.membership}
-	if x.cfg.Plant != PlantIgnoreLoggedMembership {
+	if x.cfg.Bug != BugIgnoreLoggedMembership {
 		q.history, _ = s.node[n].loggedMembership()
 	}
 	return q
@@ -159,7 +159,7 @@ func (x *explorer) membershipSteps(s *state, n int8, out func(step, *state, stri
 		t.node[n].applyMembership(s.membership)
 		out(step{kind: stepApplyMembership, n: n}, &t, "")
 	case nd.membership.old != 0:
-		q.agreed = nd.commit >= end || x.cfg.Plant == PlantEarlyLeaveJoint
+		q.agreed = nd.commit >= end || x.cfg.Bug == BugEarlyLeaveJoint
 		write(stepLeaveJoint)
 	case s.changes < x.cfg.Changes && nd.commit > 0:
 		for q.wanted = 1; q.wanted < 1<<nodes; q.wanted++ {

@@ -34,13 +34,13 @@ func TestMembershipChanges(t *testing.T) {
 	}
 }
 
-func TestPlantedMembershipFaultsAreFound(t *testing.T) {
+func TestInjectedMembershipBugsAreDetected(t *testing.T) {
 	for name, c := range map[string]explore.Config{
-		"elections ignore the old members": {Plant: explore.PlantIgnoreOutgoing},
-		"commits ignore the new members":   {Plant: explore.PlantOldCommits},
-		"commits ignore the old members":   {Plant: explore.PlantNewCommits, Rollbacks: 1},
-		"joint consensus ends too early":   {Plant: explore.PlantEarlyLeaveJoint},
-		"the logged membership is ignored": {Plant: explore.PlantIgnoreLoggedMembership, Rollbacks: 1},
+		"elections ignore the old members": {Bug: explore.BugIgnoreOutgoing},
+		"commits ignore the new members":   {Bug: explore.BugOldCommits},
+		"commits ignore the old members":   {Bug: explore.BugNewCommits, Rollbacks: 1},
+		"joint consensus ends too early":   {Bug: explore.BugEarlyLeaveJoint},
+		"the logged membership is ignored": {Bug: explore.BugIgnoreLoggedMembership, Rollbacks: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.Changes, c.Epochs = 1, 2

@@ -12,7 +12,7 @@ import (
 
 // rules calls the production code and caches its results.
 type rules struct {
-	plant       Plant
+	bug         Bug
 	elected     map[ballot]outcome
 	common      map[pair]int8
 	answers     map[membershipInput]membershipOutput
@@ -40,8 +40,8 @@ type pair struct {
 	epoch              int8
 }
 
-func newRules(p Plant) *rules {
-	return &rules{plant: p, elected: map[ballot]outcome{}, common: map[pair]int8{}, answers: map[membershipInput]membershipOutput{}, memberships: map[membership]election.Membership{}}
+func newRules(p Bug) *rules {
+	return &rules{bug: p, elected: map[ballot]outcome{}, common: map[pair]int8{}, answers: map[membershipInput]membershipOutput{}, memberships: map[membership]election.Membership{}}
 }
 
 func nodeID(n int) string { return [nodes]string{"n1", "n2", "n3"}[n] }
@@ -66,7 +66,7 @@ func (r *rules) electLeader(b ballot) outcome {
 		return w
 	}
 	v := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
-	if r.plant == PlantIgnoreOutgoing {
+	if r.bug == BugIgnoreOutgoing {
 		v.Cluster.Outgoing = election.Configuration{}
 	}
 	first, low := -1, uint64(1<<63)
@@ -76,11 +76,11 @@ func (r *rules) electLeader(b ballot) outcome {
 		}
 		seq := uint64(i+nodes-int(b.first)) % nodes
 		d := m.disk
-		if r.plant == PlantWipedVotes {
+		if r.bug == BugWipedVotes {
 			d = b.registry[i]
 		}
 		last := record.Epoch(m.last)
-		if r.plant == PlantNoEpoch {
+		if r.bug == BugNoEpoch {
 			last = 1
 		}
 		v.Members = append(v.Members, election.Member{Node: nodeID(i), Incarnation: incarnationName(d), Sequence: seq,
@@ -115,7 +115,7 @@ func (r *rules) electLeader(b ballot) outcome {
 
 // ballotName returns one string for the current ballot and another for all earlier ballots.
 func (r *rules) ballotName(ballot, current int8) string {
-	if ballot == current || r.plant == PlantStaleSeals {
+	if ballot == current || r.bug == BugStaleSeals {
 		return "now"
 	}
 	return "before"
@@ -131,7 +131,7 @@ func (r *rules) canPromoteLearner(s *state, n, f int8) bool {
 			in++
 		}
 	}
-	if r.plant == PlantCurrentVoters {
+	if r.bug == BugCurrentVoters {
 		in = nodes
 	}
 	return election.CanPromoteLearner(ballot{registry: s.registry, epoch: s.epoch}.cluster(), nodeID(int(f)), incarnationName(s.node[f].disk), in)
@@ -144,7 +144,7 @@ func (r *rules) wouldLead(s *state, n int, e int8) bool {
 	v := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
 	v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, nodeID(n)
 	inc := incarnationName(nd.disk)
-	if r.plant == PlantWipedVotes {
+	if r.bug == BugWipedVotes {
 		inc = incarnationName(s.registry[n])
 	}
 	self := election.Self{Node: nodeID(n), ClusterID: "c", Replicas: v.Cluster.Replicas, Incarnation: inc, Sealed: record.Epoch(nd.sealed),
@@ -186,23 +186,23 @@ func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 	var buf [nodes]quorum.Ack
 	acks := buf[:0]
 	voters, by := nd.voters, nd.membership
-	if by.old != 0 && r.plant == PlantOldCommits {
+	if by.old != 0 && r.bug == BugOldCommits {
 		by.now = by.old
-	} else if by.old != 0 && r.plant == PlantNewCommits {
+	} else if by.old != 0 && r.bug == BugNewCommits {
 		by.old = by.now
 	}
-	if r.plant == PlantCurrentVoters {
+	if r.bug == BugCurrentVoters {
 		voters = s.registry
 	}
 	for f := range int8(nodes) {
-		if f != n && (by.now == 0 || (by.now | by.old).has(f)) && (nd.ackedBy[f] == voters[f] || r.plant == PlantWipedVotes) {
+		if f != n && (by.now == 0 || (by.now | by.old).has(f)) && (nd.ackedBy[f] == voters[f] || r.bug == BugWipedVotes) {
 			p := record.Position(nd.acked[f])
 			acks = append(acks, quorum.Ack{Node: nodeID(int(f)), Received: p, Flushed: p})
 		}
 	}
 	start := record.Position(0)
 	for i := range nd.n {
-		if nd.log[i] == nd.lead && r.plant != PlantCommitOld {
+		if nd.log[i] == nd.lead && r.bug != BugCommitOld {
 			start = record.Position(i + 1)
 			break
 		}

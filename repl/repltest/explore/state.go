@@ -21,7 +21,7 @@ type node struct {
 	flushed     int8               // number of flushed entries
 	sealed      int8
 	disk        int8 // incarnation of the disk
-	high        int8 // highest log end in this process; used only by PlantMemoryPosition
+	high        int8 // highest log end in this process; used only by BugMemoryPosition
 
 	vote       bool // the process has sealed and is still a candidate
 	ballot     int8 // ballot of the candidacy
@@ -105,7 +105,7 @@ func (s *state) hasCommitted(n int8) bool {
 func (x *explorer) normalizeState(s *state) {
 	for i := range s.node {
 		nd := &s.node[i]
-		if !s.isElectionOpen(nd.sealed, nd.ballot) && !(s.saved && s.copied.isElectionOpen(nd.sealed, nd.ballot)) && !(x.cfg.Plant == PlantStaleSeals && nd.vote) {
+		if !s.isElectionOpen(nd.sealed, nd.ballot) && !(s.saved && s.copied.isElectionOpen(nd.sealed, nd.ballot)) && !(x.cfg.Bug == BugStaleSeals && nd.vote) {
 			nd.vote = false
 		}
 		if !nd.vote {
@@ -171,7 +171,7 @@ func (x *explorer) normalizeLeader(s *state, n int8) {
 
 // mayReceiveAck reports whether leader n can still receive an ack that counts.
 func (x *explorer) mayReceiveAck(s *state, n int8) bool {
-	if x.cfg.Plant != PlantNone || s.node[n].membership.now == 1<<n {
+	if x.cfg.Bug != BugNone || s.node[n].membership.now == 1<<n {
 		return true
 	}
 	nd := &s.node[n]

@@ -74,7 +74,7 @@ func (x *explorer) rollbackSteps(s *state, out func(step, *state, string)) {
 		out(step{kind: stepBackup}, &t, "")
 		return
 	}
-	t.tree, t.fresh = s.copied, x.cfg.Plant == PlantStaleSeals
+	t.tree, t.fresh = s.copied, x.cfg.Bug == BugStaleSeals
 	t.rollbacks++
 	out(step{kind: stepRollback}, &t, "")
 }
@@ -108,7 +108,7 @@ func (x *explorer) sealSteps(s *state, n int8, out func(step, *state, string)) {
 			c.sealed, c.vote, c.ballot, c.flushed = t.epoch, true, t.ballot, c.n
 			c.clearLeaderState()
 			m := published{t.epoch, t.ballot, c.lastEpoch(), c.n, c.disk}
-			if x.cfg.Plant == PlantMemoryPosition {
+			if x.cfg.Bug == BugMemoryPosition {
 				c.high = max(c.high, c.n)
 				m.end = c.high
 			}
@@ -222,7 +222,7 @@ func (x *explorer) leaderSteps(s *state, n int8, out func(step, *state, string))
 func (x *explorer) followerSteps(s *state, n, f int8, out func(step, *state, string)) {
 	nd, fd := &s.node[n], &s.node[f]
 	e := nd.lead
-	if (fd.sealed <= e || x.cfg.Plant == PlantNoRefusal) && fd.lead != e {
+	if (fd.sealed <= e || x.cfg.Bug == BugNoRefusal) && fd.lead != e {
 		x.replicationSteps(s, n, f, out)
 	}
 	if s.registry[f] != fd.disk && nd.ackedBy[f] == fd.disk && !s.sealing && s.epoch == e &&
@@ -256,7 +256,7 @@ func (x *explorer) replicationSteps(s *state, n, f int8, out func(step, *state, 
 		for k := from; k <= end; k++ {
 			t := *full
 			c := &t.node[f]
-			if x.cfg.Plant != PlantNoSeal {
+			if x.cfg.Bug != BugNoSeal {
 				c.sealed = max(c.sealed, e)
 			}
 			c.vote = false
@@ -266,10 +266,10 @@ func (x *explorer) replicationSteps(s *state, n, f int8, out func(step, *state, 
 				c.memberships[i] = t.node[n].memberships[i]
 				c.appendEntry(t.node[n].log[i])
 			}
-			if x.cfg.Plant == PlantMemoryPosition {
+			if x.cfg.Bug == BugMemoryPosition {
 				c.high = max(c.high, k)
 			}
-			if x.cfg.Plant != PlantAckEarly {
+			if x.cfg.Bug != BugAckEarly {
 				c.flushed = c.n
 			}
 			l := &t.node[n]

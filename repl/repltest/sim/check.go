@@ -77,7 +77,7 @@ func (c *checker) onAccept(n *node, epoch record.Epoch) {
 
 // onSeal checks that a disk's sealed epoch never decreases.
 func (c *checker) onSeal(n *node, e record.Epoch) {
-	if old := c.seals[n.disk.incarnation]; e < old && c.s.cfg.Plant != PlantWipedVotes {
+	if old := c.seals[n.disk.incarnation]; e < old && c.s.cfg.Bug != BugWipedVotes {
 		c.s.failf("%s sealed %d after %d", n.id, e, old)
 	}
 	c.seals[n.disk.incarnation] = max(e, c.seals[n.disk.incarnation])
@@ -85,7 +85,7 @@ func (c *checker) onSeal(n *node, e record.Epoch) {
 
 // onStart checks that a disk's seal has survived the restart.
 func (c *checker) onStart(n *node) {
-	if old := c.seals[n.disk.incarnation]; n.disk.sealed < old && c.s.cfg.Plant != PlantWipedVotes {
+	if old := c.seals[n.disk.incarnation]; n.disk.sealed < old && c.s.cfg.Bug != BugWipedVotes {
 		c.s.failf("%s restarts with epoch %d sealed, but it had sealed epoch %d", n.id, n.disk.sealed, old)
 	}
 }
@@ -93,7 +93,7 @@ func (c *checker) onStart(n *node) {
 // onQuarantine checks that a running node quarantines its log only after a rollback or a forced
 // recovery. A corrupt batch header above the flush mark can look like a rollback by one batch.
 func (c *checker) onQuarantine(n *node, why string, newDisk bool) {
-	justified := n.disk.rolledBack != 0 || n.disk.headerLost || c.s.cfg.Plant == PlantWipedVotes
+	justified := n.disk.rolledBack != 0 || n.disk.headerLost || c.s.cfg.Bug == BugWipedVotes
 	if !newDisk {
 		justified = n.disk.sealed < c.forced.epoch
 	}
@@ -105,7 +105,7 @@ func (c *checker) onQuarantine(n *node, why string, newDisk bool) {
 // onPublish checks that a rolled-back disk never joins under its old incarnation, unless a forced
 // recovery has invalidated the evidence.
 func (c *checker) onPublish(n *node) {
-	if n.disk.rolledBack == 0 || c.s.cfg.Plant == PlantRollbackIgnored {
+	if n.disk.rolledBack == 0 || c.s.cfg.Bug == BugRollbackIgnored {
 		return
 	}
 	if n.disk.rolledBack >= c.forced.epoch {
@@ -142,7 +142,7 @@ func (c *checker) historyOf(e record.Epoch) (h record.Epoch) {
 	return h
 }
 
-func (c *checker) forgetFrom(i int) { c.log, c.ends, c.in = c.log[:i], c.ends[:i], c.in[:i] }
+func (c *checker) discardCommitsFrom(i int) { c.log, c.ends, c.in = c.log[:i], c.ends[:i], c.in[:i] }
 
 // onCorruption records the entries that a disk has lost beyond its known durable position. If a
 // quorum of disks loses a committed entry in this way, the loss is indistinguishable from torn
@@ -189,7 +189,7 @@ func (c *checker) checkLeaderCompleteness(p *process, format string, e record.Ep
 		if c.mayLose[c.log[i]] {
 			c.s.tracef("position %d is lost undetectably", c.ends[i])
 			c.undetectable++
-			c.forgetFrom(i)
+			c.discardCommitsFrom(i)
 		} else {
 			c.s.failf(format, e, p.n.id, c.ends[i])
 		}
@@ -207,7 +207,7 @@ func (c *checker) onCommit(l *leadership, to record.Position) {
 	c.checkReplication(p, e, max(l.membership.Replicas, l.membership.Outgoing.Replicas), to)
 	if h := c.historyOf(e); h > c.history {
 		c.history = h
-		c.forgetFrom(0) // the history continues from the chosen log
+		c.discardCommitsFrom(0) // the history continues from the chosen log
 	}
 	log := p.n.disk.log
 	for i := p.n.disk.entriesUpTo(to) - 1; i >= 0 && c.copies[log[i].chain] == 0; i-- {
@@ -241,7 +241,7 @@ func (c *checker) onCommit(l *leadership, to record.Position) {
 // have truncated.
 func (c *checker) checkReplication(p *process, e record.Epoch, replicas int, to record.Position) {
 	w := c.s.swarm
-	if w.wipe || w.power || w.blackout || c.s.cfg.Storage || c.epoch > e || c.s.cfg.Plant != PlantNone {
+	if w.wipe || w.power || w.blackout || c.s.cfg.Storage || c.epoch > e || c.s.cfg.Bug != BugNone {
 		return
 	}
 	last := p.n.disk.log[p.n.disk.entriesUpTo(to)-1]

@@ -21,37 +21,37 @@ const (
 
 // Bug is a deliberately injected bug that the checkers must detect. The bugs are known faults of
 // ActiveMQ's replicated LevelDB store, and likely implementation mistakes.
-type Plant int
+type Bug int
 
 const (
-	PlantNone                   Plant = iota
-	PlantNoEpoch                      // elections compare only positions and ignore epochs
-	PlantAckEarly                     // a follower acknowledges a flush before it completes
-	PlantMemoryPosition               // a node publishes its received position instead of its durable position
-	PlantWipedVotes                   // a replaced disk keeps its incarnation and its vote
-	PlantCurrentVoters                // a leader uses the current voters in ZooKeeper instead of its epoch's voters
-	PlantResume                       // a restarted leader continues to lead its epoch
-	PlantNoRefusal                    // followers accept frames from epochs below their sealed epoch
-	PlantCommitOld                    // records of earlier epochs are committed without one of the current epoch
-	PlantStaleSeals                   // seals from before a ZooKeeper rollback count in an election
-	PlantAckTwice                     // an ack counts twice after the follower reconnects
-	PlantOneQuorum                    // commits ignore the outgoing members during joint consensus
-	PlantEarlyLeaveJoint              // joint consensus ends before both quorums have flushed it
-	PlantIgnoreLoggedMembership       // a node ignores a newer membership in its own log
-	PlantLossForgotten                // a node with a corrupt log votes as if it had lost no data
-	PlantRollbackIgnored              // a node does not check for a disk rollback
-	plants
+	BugNone                   Bug = iota
+	BugNoEpoch                    // elections compare only positions and ignore epochs
+	BugAckEarly                   // a follower acknowledges a flush before it completes
+	BugMemoryPosition             // a node publishes its received position instead of its durable position
+	BugWipedVotes                 // a replaced disk keeps its incarnation and its vote
+	BugCurrentVoters              // a leader uses the current voters in ZooKeeper instead of its epoch's voters
+	BugResume                     // a restarted leader continues to lead its epoch
+	BugNoRefusal                  // followers accept frames from epochs below their sealed epoch
+	BugCommitOld                  // records of earlier epochs are committed without one of the current epoch
+	BugStaleSeals                 // seals from before a ZooKeeper rollback count in an election
+	BugAckTwice                   // an ack counts twice after the follower reconnects
+	BugOneQuorum                  // commits ignore the outgoing members during joint consensus
+	BugEarlyLeaveJoint            // joint consensus ends before both quorums have flushed it
+	BugIgnoreLoggedMembership     // a node ignores a newer membership in its own log
+	BugLossForgotten              // a node with a corrupt log votes as if it had lost no data
+	BugRollbackIgnored            // a node does not check for a disk rollback
+	bugCount
 )
 
-func (p Plant) String() string {
+func (p Bug) String() string {
 	return [...]string{"none", "no-epoch", "ack-before-flush", "position-from-memory", "wiped-disk-votes", "current-voters",
 		"leader-resumes", "no-refusal-after-seal", "commit-old-epoch", "decided-twice", "ack-counted-twice",
 		"single-quorum", "early-leave-joint", "logged-membership-ignored", "shortened-log-votes", "rollback-ignored"}[p]
 }
 
-func Plants() []Plant {
-	var all []Plant
-	for p := PlantNone + 1; p < plants; p++ {
+func Bugs() []Bug {
+	var all []Bug
+	for p := BugNone + 1; p < bugCount; p++ {
 		all = append(all, p)
 	}
 	return all
@@ -66,7 +66,7 @@ type Config struct {
 	Blackouts bool // the only fault is a power loss of all nodes
 	Policy    quorum.Policy
 	Faulty    time.Duration // duration of the fault injection phase
-	Plant     Plant
+	Bug       Bug
 	Trace     func(line string) // receives one line for each event; may be nil
 }
 

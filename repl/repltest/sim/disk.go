@@ -48,7 +48,7 @@ type disk struct {
 	start       record.Position // start of the retained log; earlier entries are kept only for the checkers
 	mark        flushMark
 	progress    progressRecord
-	quarantined salvageable // the newest quarantined log
+	quarantined intactLogPrefix // the newest quarantined log
 
 	gap        *gap         // nil if no segment is missing
 	metaLost   bool         // META is missing or corrupt

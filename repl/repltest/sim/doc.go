@@ -84,5 +84,5 @@
 // failover may lose records. Under quorum_mem, a power loss of all nodes may lose records, and no
 // other power loss is injected.
 //
-// A [Plant] disables one safety rule, to prove that the checkers detect the resulting fault.
+// A [Bug] disables one safety rule, to prove that the checkers detect the resulting fault.
 package sim

@@ -20,11 +20,11 @@ func (s *Sim) injectFault() {
 	all := []fault{
 		{w.kill, func(n *node) { s.crashNode(n, false) }}, {w.power, func(n *node) { s.crashNode(n, true) }},
 		{w.pause, s.pauseProcess}, {w.wipe, s.wipeDisk}, {w.cut, s.partitionNetwork}, {w.oneway, s.partitionOneWay}, {w.breakLinks, s.breakLinks},
-		{w.zkCut, s.zkCut}, {w.zkDown, s.zkDown}, {w.zkWipe, s.zkWipe}, {w.zkRollback, s.zkRollback}, {w.expire, s.expireSession},
+		{w.zkCut, s.partitionFromZooKeeper}, {w.zkDown, s.stopZooKeeper}, {w.zkWipe, s.wipeZooKeeper}, {w.zkRollback, s.rollBackZooKeeper}, {w.expire, s.expireSession},
 		{w.slowDisk, s.slowDisk}, {w.portInUse, s.occupyClientPort}, {w.transfer, s.transferLeadership}, {w.nonMember, s.startNonMember},
-		{w.damage, s.corruptEntry}, {w.trim, s.trimLog}, {w.damage, func(n *node) { n.scrubLog() }}, {w.damageTails, s.damageTails},
+		{w.damage, s.corruptEntry}, {w.trim, s.trimLog}, {w.damage, func(n *node) { n.scrubLog() }}, {w.damageTails, s.corruptLogTails},
 		{w.loseSegment, s.loseSegment}, {w.loseMeta, s.loseMeta}, {w.rollBack, s.rollBack}, {w.rollBack, s.rollBack},
-		{w.blackout, s.powerOffAll}, {w.longOutage, s.longOutage},
+		{w.blackout, s.powerOffAll}, {w.longOutage, s.injectLongOutage},
 	}
 	all = slices.DeleteFunc(all, func(f fault) bool { return !f.on })
 	if len(all) > 0 {
@@ -160,7 +160,7 @@ func (s *Sim) breakLinks(n *node) {
 	s.breakConns(n.i)
 }
 
-func (s *Sim) zkCut(n *node) {
+func (s *Sim) partitionFromZooKeeper(n *node) {
 	d := s.faultDuration()
 	if s.chance(1, 3) {
 		d += sessionTimeout
@@ -168,18 +168,18 @@ func (s *Sim) zkCut(n *node) {
 	s.tracef("FAULT %s is partitioned from ZooKeeper for %s", n.id, d)
 	n.zkCut = max(n.zkCut, s.now+d)
 	if n.proc != nil {
-		n.proc.zk.cutOff()
+		n.proc.zk.partition()
 	}
 }
 
-func (s *Sim) zkDown(*node) {
+func (s *Sim) stopZooKeeper(*node) {
 	d := s.faultDuration()
 	s.tracef("FAULT ZooKeeper is down for %s", d)
 	s.zk.stopUntil(s.now + d)
 }
 
-func (s *Sim) zkWipe(*node) {
-	if !s.chance(1, 2) || !s.zk.tree.exists || !s.quorumKnowsCluster() || !s.zkMayForget() {
+func (s *Sim) wipeZooKeeper(*node) {
+	if !s.chance(1, 2) || !s.zk.tree.exists || !s.quorumKnowsCluster() || !s.mayLoseZooKeeperData() {
 		return
 	}
 	s.tracef("FAULT ZooKeeper is wiped")
@@ -202,7 +202,7 @@ func (s *Sim) quorumKnowsCluster() bool {
 	return s.check.epoch == 0 || unaware < quorum.Size(s.cfg.Replicas)
 }
 
-func (s *Sim) zkRollback(*node) {
+func (s *Sim) rollBackZooKeeper(*node) {
 	if len(s.zk.past) == 0 || !s.zk.tree.exists {
 		return
 	}
@@ -215,7 +215,7 @@ func (s *Sim) zkRollback(*node) {
 			}
 		}
 	}
-	if !s.isSafeRollback(s.zk.past[i]) || !s.zkMayForget() || s.zk.past[i].cluster.Epoch < s.check.forced.epoch {
+	if !s.isSafeRollback(s.zk.past[i]) || !s.mayLoseZooKeeperData() || s.zk.past[i].cluster.Epoch < s.check.forced.epoch {
 		return
 	}
 	s.tracef("FAULT ZooKeeper is rolled back")

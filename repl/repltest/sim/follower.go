@@ -132,7 +132,7 @@ func (f *link) onFenced(by record.Epoch) {
 // connection with the given outcome.
 func (f *link) checkEpoch(said record.Epoch, older suspicion.Outcome) bool {
 	sealed := f.p.n.disk.sealed
-	if f.p.n.s.cfg.Plant == PlantNoRefusal {
+	if f.p.n.s.cfg.Bug == BugNoRefusal {
 		sealed = 0
 	}
 	switch v, by := accept.CheckEpoch(said, f.epoch, sealed); v {
@@ -295,7 +295,7 @@ func (f *link) sendAck() {
 	}
 	d := f.p.n.disk
 	m := message{kind: kindAck, epoch: f.epoch, node: f.p.n.id, received: d.end(), flush: d.flushEnd()}
-	if f.p.n.s.cfg.Plant == PlantAckEarly {
+	if f.p.n.s.cfg.Bug == BugAckEarly {
 		m.flush = m.received
 	}
 	f.conn.send(m)

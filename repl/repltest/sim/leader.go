@@ -39,7 +39,7 @@ type leadership struct {
 type peer struct {
 	tally.Peer
 	session *conn
-	earlier quorum.Ack // ack of the previous session; used only by PlantAckTwice
+	earlier quorum.Ack // ack of the previous session; used only by BugAckTwice
 }
 
 type proposal struct {
@@ -56,7 +56,7 @@ func (l *leadership) progressConfig() progress.Config {
 func startLeadership(p *process, e record.Epoch, membership election.Membership) (*leadership, error) {
 	n := p.n
 	s := n.s
-	if n.disk.lastEpoch() >= e && s.cfg.Plant != PlantResume {
+	if n.disk.lastEpoch() >= e && s.cfg.Bug != BugResume {
 		return nil, fmt.Errorf("epoch %d: the log is at epoch %d already", e, n.disk.lastEpoch())
 	}
 	voters := membership.AllNodes()
@@ -176,7 +176,7 @@ func (l *leadership) setMembership(r election.Membership) {
 }
 
 func (l *leadership) isVoter(id string, pe *peer) bool {
-	if s := l.p.n.s; s.cfg.Plant == PlantCurrentVoters {
+	if s := l.p.n.s; s.cfg.Bug == BugCurrentVoters {
 		return pe.Incarnation == s.zk.tree.cluster.Members[id]
 	}
 	return pe.IsVoter()
@@ -185,7 +185,7 @@ func (l *leadership) isVoter(id string, pe *peer) bool {
 func (l *leadership) followers() election.Followers {
 	f := election.Followers{Ready: l.commit >= l.epochEnd, Learners: map[string]string{}}
 	rule, self := l.collectAcks()
-	f.MembershipCommitted = rule.FlushedByQuorum(self, l.acks, l.membershipEnd) || l.p.n.s.cfg.Plant == PlantEarlyLeaveJoint
+	f.MembershipCommitted = rule.FlushedByQuorum(self, l.acks, l.membershipEnd) || l.p.n.s.cfg.Bug == BugEarlyLeaveJoint
 	for _, id := range l.order {
 		if pe := l.peers[id]; l.isVoter(id, pe) && pe.session != nil {
 			f.Attached++
@@ -210,16 +210,16 @@ func (l *leadership) collectAcks() (tally.Rule, quorum.Self) {
 	for _, id := range l.order {
 		if pe := l.peers[id]; l.isVoter(id, pe) {
 			l.acks = append(l.acks, quorum.Ack{Node: id, Received: pe.Prog.Received(), Flushed: pe.Prog.Flushed()})
-			if s.cfg.Plant == PlantAckTwice {
+			if s.cfg.Bug == BugAckTwice {
 				l.acks = append(l.acks, pe.earlier)
 			}
 		}
 	}
 	rule := tally.Rule{Policy: s.cfg.Policy, Membership: l.membership, Leader: l.p.n.id, EpochEnd: l.epochEnd}
-	if s.cfg.Plant == PlantCommitOld {
+	if s.cfg.Bug == BugCommitOld {
 		rule.EpochEnd = 0
 	}
-	if s.cfg.Plant == PlantOneQuorum {
+	if s.cfg.Bug == BugOneQuorum {
 		rule.Membership.Outgoing = election.Configuration{}
 	}
 	return rule, quorum.Self{Written: d.end(), Flush: d.flushEnd()}

@@ -87,10 +87,10 @@ func (c *conn) close() {
 		return
 	}
 	c.closed = true
-	c.hangUp()
+	c.disconnect()
 }
 
-func (c *conn) hangUp() {
+func (c *conn) disconnect() {
 	peer := c.peer
 	c.enqueueDelivery(func() {
 		peer.owner.dispatch(func() {
@@ -167,20 +167,20 @@ func (p *process) dial(to string, up func(*conn), failed func()) {
 func (s *Sim) breakConns(i int) {
 	for _, c := range s.conns {
 		if c.from == i && !c.closed {
-			c.hangUp()
-			c.peer.hangUp()
+			c.disconnect()
+			c.peer.disconnect()
 		}
 	}
 }
 
-// hangUpAll closes the connections of a dead process. A silent close, as after a power loss, does
+// disconnectAll closes the connections of a dead process. A silent close, as after a power loss, does
 // not notify the peers.
-func (p *process) hangUpAll(silent bool) {
+func (p *process) disconnectAll(silent bool) {
 	for _, c := range p.n.s.conns {
 		if c.owner == p && !c.closed {
 			c.closed = true
 			if !silent {
-				c.hangUp()
+				c.disconnect()
 			}
 		}
 	}

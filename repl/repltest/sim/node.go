@@ -33,7 +33,7 @@ type node struct {
 
 func (n *node) newDisk() {
 	n.disk = &disk{incarnation: n.nextIncarnation()}
-	if n.s.cfg.Plant == PlantWipedVotes {
+	if n.s.cfg.Bug == BugWipedVotes {
 		n.disk.incarnation = n.id + "-disk1"
 	}
 	n.cuts++
@@ -98,7 +98,7 @@ func (n *node) stop(power bool) {
 		return
 	}
 	p.dead, n.proc = true, nil
-	p.hangUpAll(power)
+	p.disconnectAll(power)
 	p.zk.abandonSession()
 	if power {
 		n.poweredOff = true

@@ -89,9 +89,9 @@ func (s *Sim) forceRecovery() {
 	})
 }
 
-// needlessOutage returns the reason why the cluster should have recovered without an operator, or
+// avoidableOutageReason returns the reason why the cluster should have recovered without an operator, or
 // "". All nodes must be running. It inspects their disks, not ZooKeeper.
-func (s *Sim) needlessOutage() string {
+func (s *Sim) avoidableOutageReason() string {
 	t := s.zk.tree
 	if !t.exists {
 		return ""

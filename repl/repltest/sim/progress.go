@@ -96,7 +96,7 @@ func (r *role) checkedView() election.View {
 	c.reading = true
 	r.p.syncProgress(func(ok bool) {
 		next := progressCheck{done: ok, reads: v.Reads, exists: v.Exists, evidence: r.p.progress}
-		if r.p.n.s.cfg.Plant == PlantRollbackIgnored {
+		if r.p.n.s.cfg.Bug == BugRollbackIgnored {
 			next.evidence = nil
 		}
 		pause := heartbeat

@@ -68,7 +68,7 @@ func (n *node) openStore() {
 	if i := slices.IndexFunc(d.log[base:], func(e entry) bool { return e.damaged && e.at >= d.start || e.torn }); i >= 0 {
 		valid = base + i
 	}
-	refused := d.gap != nil || valid < d.mark.written || valid < len(d.log) && !n.cutTail(valid)
+	refused := d.gap != nil || valid < d.mark.written || valid < len(d.log) && !n.truncateInvalidTail(valid)
 	if refused {
 		n.quarantineAtStart(valid)
 	}
@@ -80,16 +80,16 @@ func (n *node) openStore() {
 			d.sealed, d.cluster = d.lastEpoch(), d.log[len(d.log)-1].cluster
 		}
 	}
-	if s.cfg.Plant == PlantLossForgotten {
+	if s.cfg.Bug == BugLossForgotten {
 		d.loss = record.Loss{}
 	}
 	d.metaLost, d.flushed = false, len(d.log)
 	d.mark.reset(len(d.log))
 }
 
-// tailReach returns an upper bound for the former end of a log, given the index of its first
+// maxLostLogEnd returns an upper bound for the former end of a log, given the index of its first
 // invalid entry. It models wal.Tail.Reach.
-func (n *node) tailReach(valid int) record.LogEnd {
+func (n *node) maxLostLogEnd(valid int) record.LogEnd {
 	d := n.disk
 	if valid == len(d.log)-1 && n.s.chance(1, 4) { // the batch header is corrupt
 		d.headerLost = true
@@ -98,10 +98,10 @@ func (n *node) tailReach(valid int) record.LogEnd {
 	return d.endOf(len(d.log))
 }
 
-// cutTail removes the invalid entries above the flush mark. If they may have been acknowledged, it
+// truncateInvalidTail removes the invalid entries above the flush mark. If they may have been acknowledged, it
 // records a loss, like store.recordSuspectTail. If a committed entry looks corrupt, it returns
 // false and removes nothing.
-func (n *node) cutTail(valid int) bool {
+func (n *node) truncateInvalidTail(valid int) bool {
 	s, d := n.s, n.disk
 	from, commit := d.endOf(valid), record.Position(0)
 	for _, e := range d.log[valid:] {
@@ -110,7 +110,7 @@ func (n *node) cutTail(valid int) bool {
 	corrupt := !d.log[valid].torn
 	complete := corrupt || s.chance(1, 2) // a torn batch can look complete
 	if complete || commit > from.Position {
-		loss, committed := record.Loss{Possible: n.tailReach(valid)}, s.cfg.Policy.Durable() && commit > from.Position
+		loss, committed := record.Loss{Possible: n.maxLostLogEnd(valid)}, s.cfg.Policy.Durable() && commit > from.Position
 		if committed {
 			loss.Known = record.LogEnd{Epoch: from.Epoch, Position: commit}
 		}
@@ -130,7 +130,7 @@ func (n *node) cutTail(valid int) bool {
 // wal.Damaged.Loss.
 func (n *node) quarantineAtStart(valid int) {
 	d := n.disk
-	loss := record.Loss{Known: d.endOf(max(valid, d.mark.written)), Possible: n.tailReach(valid)}
+	loss := record.Loss{Known: d.endOf(max(valid, d.mark.written)), Possible: n.maxLostLogEnd(valid)}
 	if g := d.gap; g != nil && g.last {
 		loss.Known = d.endOf(max(g.from, d.mark.written))
 		loss.Possible = record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}
@@ -164,26 +164,26 @@ func (d *disk) addLoss(l record.Loss) {
 
 func (d *disk) clearLoss() { d.loss, d.unproven, d.headerLost = record.Loss{}, nil, false }
 
-// salvageable is the intact prefix of a corrupt or quarantined log.
-type salvageable struct {
+// intactLogPrefix is the intact prefix of a corrupt or quarantined log.
+type intactLogPrefix struct {
 	log   []entry
 	start record.Position
 }
 
-func (c salvageable) end() record.LogEnd { return (&disk{log: c.log}).endOf(len(c.log)) }
+func (c intactLogPrefix) end() record.LogEnd { return (&disk{log: c.log}).endOf(len(c.log)) }
 
 // intactPrefix returns the log up to its first invalid entry, or the zero value if no retained
 // entry is usable.
-func (d *disk) intactPrefix() salvageable {
+func (d *disk) intactPrefix() intactLogPrefix {
 	first := d.entriesUpTo(d.start)
 	i := slices.IndexFunc(d.log[first:], func(e entry) bool { return e.damaged || e.torn })
 	if i < 0 {
 		i = len(d.log) - first
 	}
 	if i == 0 {
-		return salvageable{}
+		return intactLogPrefix{}
 	}
-	return salvageable{slices.Clone(d.log[:first+i]), d.start}
+	return intactLogPrefix{slices.Clone(d.log[:first+i]), d.start}
 }
 
 // moveLogAside quarantines the log and begins an empty one. Only the newest

@@ -35,7 +35,7 @@ func newRole(p *process) *role {
 	r := &role{p: p}
 	r.Loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, NewID: n.s.newID}, r,
 		election.Self{Node: n.id, Incarnation: d.incarnation, ClusterID: d.cluster, Replicas: n.replicas, Sealed: d.sealed})
-	if n.s.cfg.Plant == PlantResume {
+	if n.s.cfg.Bug == BugResume {
 		r.Self.SealedHere, r.Self.SealedEnd = d.sealed, d.end()
 	}
 	return r
@@ -47,7 +47,7 @@ func (r *role) post(f func(*role)) {
 }
 
 func (r *role) onView(v election.View) {
-	if r.p.n.s.cfg.Plant == PlantResume && r.Self.SealedFor == "" {
+	if r.p.n.s.cfg.Bug == BugResume && r.Self.SealedFor == "" {
 		r.Self.SealedFor = v.Cluster.Ballot
 	}
 	r.snapshot = v
@@ -114,7 +114,7 @@ func (r *role) SealedEpoch() record.Epoch { return r.p.n.disk.sealed }
 func (r *role) Flush(end record.Position, then func(ok bool)) {
 	r.awaitFlush(end, func() {
 		then(true)
-		if r.p.n.s.cfg.Plant == PlantMemoryPosition {
+		if r.p.n.s.cfg.Bug == BugMemoryPosition {
 			r.Self.SealedEnd = max(end, r.p.highest)
 		}
 		r.p.n.s.tracef("%s: sealed %d at (%d, %d)", r.p.n.id, r.Self.Sealed, r.Self.LastEpoch, end)
@@ -146,7 +146,7 @@ func (r *role) Log() (record.Epoch, record.Position) {
 
 func (r *role) LoggedMembership() (election.Membership, bool) {
 	h := r.p.loggedMembership()
-	if r.p.n.s.cfg.Plant == PlantIgnoreLoggedMembership {
+	if r.p.n.s.cfg.Bug == BugIgnoreLoggedMembership {
 		h.Version = 0
 	}
 	return h, h.Members != nil
@@ -191,7 +191,7 @@ func (r *role) Follow(st election.Step) bool {
 }
 
 func (r *role) StopFollowing() {
-	if r.p.n.s.cfg.Plant != PlantNoRefusal || r.last.Kind != election.Seal {
+	if r.p.n.s.cfg.Bug != BugNoRefusal || r.last.Kind != election.Seal {
 		r.closeLink()
 	}
 }
@@ -221,7 +221,7 @@ func (r *role) Publish(d election.Decision) {
 	if r.lead != nil {
 		m.Address = n.id
 	}
-	if n.s.cfg.Plant == PlantNoEpoch {
+	if n.s.cfg.Bug == BugNoEpoch {
 		m.LastEpoch = min(m.LastEpoch, 1)
 	}
 	r.want = m

@@ -87,7 +87,7 @@ func (s *Sim) randomizeConfig() {
 		*f = s.chance(2, 5)
 	}
 	w.blackout = s.chance(1, 8)
-	if s.cfg.Storage = s.chance(1, 4) && s.cfg.Plant == PlantNone || s.cfg.Storage; s.cfg.Storage {
+	if s.cfg.Storage = s.chance(1, 4) && s.cfg.Bug == BugNone || s.cfg.Storage; s.cfg.Storage {
 		for _, f := range []*bool{&w.damage, &w.damageTails, &w.loseSegment, &w.loseMeta, &w.rollBack, &w.longOutage, &w.forceEarly} {
 			*f = s.chance(1, 2)
 		}
@@ -105,8 +105,8 @@ func (s *Sim) randomizeConfig() {
 		w = swarm{blackout: true, progress: true, window: 2000, every: 3 * time.Second, delay: w.delay, zkDelay: w.zkDelay, flush: w.flush,
 			produce: 10 * ms, faultDuration: w.faultDuration}
 	}
-	if s.cfg.Plant != PlantNone {
-		w = s.swarmForPlant(w)
+	if s.cfg.Bug != BugNone {
+		w = s.swarmForBug(w)
 	}
 	s.strict = s.cfg.Policy.RequiresQuorum()
 	s.swarm = w
@@ -115,23 +115,23 @@ func (s *Sim) randomizeConfig() {
 
 // swarmForBug returns faults that expose the injected bug quickly, with frequent leader changes and
 // uncommitted tails. It disables rollback detection, which would mask some bugs.
-func (s *Sim) swarmForPlant(w swarm) swarm {
+func (s *Sim) swarmForBug(w swarm) swarm {
 	s.cfg.Replicas, s.cfg.Policy, s.cfg.Faulty = 3, quorum.QuorumDisk, 30*time.Second
 	h := swarm{window: w.window, kill: w.kill, power: w.power, pause: w.pause, wipe: w.wipe, cut: true, oneway: w.oneway, breakLinks: w.breakLinks,
 		transfer: w.transfer, slowDisk: w.slowDisk, zkCut: w.zkCut, every: min(w.every, 500*time.Millisecond), delay: w.delay,
 		zkDelay: min(w.zkDelay, 20*time.Millisecond), flush: w.flush, produce: 30 * time.Millisecond, faultDuration: time.Second, weights: w.weights}
-	switch s.cfg.Plant {
-	case PlantAckTwice:
+	switch s.cfg.Bug {
+	case BugAckTwice:
 		s.cfg.Replicas = 5 // with three replicas, one ack already completes the quorum
-	case PlantOneQuorum, PlantEarlyLeaveJoint, PlantIgnoreLoggedMembership:
-		s.cfg.Changes, h.wipe, h.kill, h.zkCut, h.zkRollback = true, false, true, true, s.cfg.Plant == PlantIgnoreLoggedMembership
-	case PlantLossForgotten:
+	case BugOneQuorum, BugEarlyLeaveJoint, BugIgnoreLoggedMembership:
+		s.cfg.Changes, h.wipe, h.kill, h.zkCut, h.zkRollback = true, false, true, true, s.cfg.Bug == BugIgnoreLoggedMembership
+	case BugLossForgotten:
 		s.cfg.Storage, h.wipe, h.damageTails, h.loseSegment = true, false, true, true
-	case PlantRollbackIgnored:
+	case BugRollbackIgnored:
 		s.cfg.Storage, h.wipe, h.rollBack, h.kill, h.progress = true, false, true, true, true
-	case PlantStaleSeals: // make members miss election results
+	case BugStaleSeals: // make members miss election results
 		h.zkRollback, h.zkCut, h.pause, h.zkDelay = true, true, true, 50*time.Millisecond
-	case PlantCommitOld: // create long tails that take several rounds to replicate
+	case BugCommitOld: // create long tails that take several rounds to replicate
 		h.kill, h.wipe, h.power, h.faultDuration, h.delay, h.produce = true, false, false, 500*time.Millisecond, 20*time.Millisecond, 20*time.Millisecond
 		h.every, h.breakLinks, h.oneway, h.window = 200*time.Millisecond, true, true, 80
 	}
@@ -210,7 +210,7 @@ func (s *Sim) awaitRecovery() string {
 		if !s.needsForcedRecovery() {
 			outageFrom = s.now
 		} else if s.now-outageFrom > operatorDelay && s.foreignDisk() == "" {
-			if why := s.needlessOutage(); why != "" {
+			if why := s.avoidableOutageReason(); why != "" {
 				s.failf("the cluster waits for an operator, although %s", why)
 			} else if forces++; forces > len(s.nodes) { // undetected corruption can make one recovery per node fail
 				s.failf("the cluster still waits for an operator after %d forced recoveries", len(s.nodes))

@@ -18,7 +18,7 @@ import (
 
 var (
 	seedFlag      = flag.Uint64("seed", 0, "run this seed alone, with its trace")
-	plantFlag     = flag.Int("plant", 0, "with this planted fault")
+	bugFlag       = flag.Int("bug", 0, "with this injected bug")
 	changesFlag   = flag.Bool("changes", false, "with members that join and leave")
 	storageFlag   = flag.Bool("storage", false, "with storage faults in every seed")
 	blackoutsFlag = flag.String("blackouts", "", "with power losses of all nodes only, under this sync policy")
@@ -43,7 +43,7 @@ func seed(t *testing.T) uint64 {
 
 // reproduceCommand returns the command that reproduces a run.
 func reproduceCommand(r sim.Result) string {
-	text := fmt.Sprintf("go test ./repl/repltest/sim -run 'TestSim$' -v -seed %d -plant %d", r.Seed, int(r.Plant))
+	text := fmt.Sprintf("go test ./repl/repltest/sim -run 'TestSim$' -v -seed %d -bug %d", r.Seed, int(r.Bug))
 	if r.Changes {
 		text += " -changes"
 	}
@@ -60,7 +60,7 @@ func reproduceCommand(r sim.Result) string {
 // that long.
 func TestSim(t *testing.T) {
 	if n := seed(t); n != 0 {
-		cfg := sim.Config{Seed: n, Changes: *changesFlag, Storage: *storageFlag, Plant: sim.Plant(*plantFlag), Trace: func(line string) { fmt.Println(line) }}
+		cfg := sim.Config{Seed: n, Changes: *changesFlag, Storage: *storageFlag, Bug: sim.Bug(*bugFlag), Trace: func(line string) { fmt.Println(line) }}
 		if cfg.Blackouts = *blackoutsFlag != ""; cfg.Blackouts {
 			var err error
 			cfg.Policy, err = quorum.Parse(*blackoutsFlag)

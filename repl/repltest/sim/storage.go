@@ -37,9 +37,9 @@ func (s *Sim) flipBit(n *node, last int) {
 	e.damaged = true
 }
 
-// damageTails crashes the node and some others, and flips a bit near the end of
+// corruptLogTails crashes the node and some others, and flips a bit near the end of
 // their logs. After a power loss that bit is often above the flush mark.
-func (s *Sim) damageTails(first *node) {
+func (s *Sim) corruptLogTails(first *node) {
 	for _, n := range s.nodes {
 		if n.proc != nil && (n == first || s.chance(1, 3)) {
 			s.crashBriefly(n)
@@ -55,9 +55,9 @@ func (s *Sim) crashBriefly(n *node) {
 	s.after(s.faultDuration(), n.start)
 }
 
-// longOutage keeps one node down while the others go through several elections,
+// injectLongOutage keeps one node down while the others go through several elections,
 // repairs or forced recoveries.
-func (s *Sim) longOutage(n *node) {
+func (s *Sim) injectLongOutage(n *node) {
 	if n.proc == nil || slices.ContainsFunc(s.memberNodes(), func(m *node) bool { return m.proc == nil }) {
 		return
 	}
@@ -165,9 +165,9 @@ func (s *Sim) mayReplaceDisk(n *node) bool {
 	return lost <= s.faultTolerance()
 }
 
-// zkMayForget reports whether ZooKeeper may lose data now. It must not lose the only evidence of a
+// mayLoseZooKeeperData reports whether ZooKeeper may lose data now. It must not lose the only evidence of a
 // disk rollback, or a forced recovery that some node has not applied yet.
-func (s *Sim) zkMayForget() bool {
+func (s *Sim) mayLoseZooKeeperData() bool {
 	return !slices.ContainsFunc(s.nodes, func(n *node) bool {
 		return n.disk.rolledBack != 0 || n.disk.cluster != "" && n.disk.endOf(n.disk.flushed).Epoch < s.check.forced.epoch
 	})

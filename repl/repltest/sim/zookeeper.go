@@ -218,7 +218,7 @@ func (z *zookeeper) stopUntil(until time.Duration) {
 	z.downUntil = max(z.downUntil, until)
 	for _, n := range z.s.nodes {
 		if n.proc != nil {
-			n.proc.zk.cutOff()
+			n.proc.zk.partition()
 		}
 	}
 }

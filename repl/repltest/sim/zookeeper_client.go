@@ -96,7 +96,7 @@ func (c *client) onDisconnect() {
 	c.postView()
 }
 
-func (c *client) cutOff() {
+func (c *client) partition() {
 	if c.session != nil {
 		c.z.startSessionTimeout(c.session)
 	}
@@ -157,14 +157,14 @@ func (c *client) deliverWatches() {
 	}
 	for _, q := range slices.Sorted(maps.Keys(c.members)) {
 		if _, ok := t.members[q]; !ok {
-			bring(func() bool { return c.readGone(q, t.zxid) })
+			bring(func() bool { return c.readRemovedMember(q, t.zxid) })
 		}
 	}
 }
 
 func (c *client) readTree(t tree) {
 	c.view.Connected = true
-	if c.p.n.s.cfg.Plant != PlantStaleSeals || c.view.Reads == 0 {
+	if c.p.n.s.cfg.Bug != BugStaleSeals || c.view.Reads == 0 {
 		c.view.Reads++
 	}
 	c.readCluster(t)
@@ -173,7 +173,7 @@ func (c *client) readTree(t tree) {
 	}
 	for q, m := range c.members {
 		if _, ok := t.members[q]; !ok && m.zxid < t.zxid {
-			c.readGone(q, t.zxid)
+			c.readRemovedMember(q, t.zxid)
 		}
 	}
 }
@@ -199,7 +199,7 @@ func (c *client) readMember(q uint64, m znode) bool {
 	return true
 }
 
-func (c *client) readGone(q uint64, zxid int64) bool {
+func (c *client) readRemovedMember(q uint64, zxid int64) bool {
 	m, ok := c.members[q]
 	if !ok || m.zxid > zxid {
 		return false
@@ -332,7 +332,7 @@ func (c *client) removeStaleZnodes(own uint64) {
 // confirmed write.
 func (c *client) writeCluster(w election.Cluster, version int32, on uint64, done func(ok bool)) {
 	s := c.p.n.s
-	if s.cfg.Plant == PlantStaleSeals {
+	if s.cfg.Bug == BugStaleSeals {
 		w.Ballot = fmt.Sprint(w.Epoch)
 	}
 	deadline := s.now + sessionTimeout

@@ -10,10 +10,10 @@ import (
 
 // Scenario is a deterministic simulated cluster without random faults. A test scripts its events
 // with [Scenario.Do] and inspects its nodes.
-type Scene struct{ s *Sim }
+type Scenario struct{ s *Sim }
 
 // NodeState is the state of one node in a [Scenario].
-type Actor struct {
+type NodeState struct {
 	ID        string
 	Up        bool // a process exists, although it may be paused
 	Paused    bool
@@ -26,17 +26,17 @@ type Actor struct {
 
 // NewScenario returns a healthy cluster of cfg.Replicas nodes named n1, n2 and so on. One more node
 // exists but is not started.
-func NewScene(cfg Config) *Scene {
+func NewScenario(cfg Config) *Scenario {
 	ms := time.Millisecond
 	s := newSim(cfg, 1)
 	s.swarm = swarm{window: 2000, delay: ms / 10, zkDelay: ms / 2, flush: ms, produce: 20 * ms}
 	s.strict = cfg.Policy.RequiresQuorum()
-	s.tracef("a scene of %d replicas, %s", cfg.Replicas, cfg.Policy)
+	s.tracef("a scenario of %d replicas, %s", cfg.Replicas, cfg.Policy)
 	s.addNodes(cfg.Replicas + 1)
 	for i, n := range s.nodes[:cfg.Replicas] {
 		s.after(time.Duration(i)*10*ms, n.start)
 	}
-	c := &Scene{s}
+	c := &Scenario{s}
 	c.Run(5 * time.Second)
 	return c
 }
@@ -56,7 +56,7 @@ const forever = 1000 * time.Hour
 //	deaf A B              drop the traffic from B to A
 //	zookeeper-down, zookeeper-up
 //	busy                  start producing messages
-func (c *Scene) Do(what string) {
+func (c *Scenario) Do(what string) {
 	s := c.s
 	s.tracef("SCENE %s", what)
 	words := append(strings.Fields(what), "", "")
@@ -79,12 +79,12 @@ func (c *Scene) Do(what string) {
 		n.weight = 5
 	case "cut-zookeeper":
 		n.zkCut = forever
-		n.proc.zk.cutOff()
+		n.proc.zk.partition()
 	case "cut":
 		c.partitionUntil(n, m, forever)
 		if m == nil {
 			n.zkCut = forever
-			n.proc.zk.cutOff()
+			n.proc.zk.partition()
 		}
 	case "deaf":
 		s.cuts[m.i][n.i] = forever
@@ -98,12 +98,12 @@ func (c *Scene) Do(what string) {
 	case "busy":
 		s.after(0, s.produceLoad)
 	default:
-		panic("sim: unknown scene command: " + what)
+		panic("sim: unknown scenario command: " + what)
 	}
 }
 
 // partitionUntil partitions node n from node m, or from all nodes if m is nil.
-func (c *Scene) partitionUntil(n, m *node, until time.Duration) {
+func (c *Scenario) partitionUntil(n, m *node, until time.Duration) {
 	for _, o := range c.s.nodes {
 		if o != n && (m == nil || o == m) {
 			c.s.cuts[n.i][o.i], c.s.cuts[o.i][n.i] = until, until
@@ -112,7 +112,7 @@ func (c *Scene) partitionUntil(n, m *node, until time.Duration) {
 }
 
 // Run advances virtual time by d. It panics if an invariant is violated.
-func (c *Scene) Run(d time.Duration) {
+func (c *Scenario) Run(d time.Duration) {
 	c.s.runUntil(c.s.now + d)
 	if c.s.violation != "" {
 		panic("sim: " + c.s.violation)
@@ -120,7 +120,7 @@ func (c *Scene) Run(d time.Duration) {
 }
 
 // ZooKeeper returns the current state and availability of ZooKeeper.
-func (c *Scene) ZooKeeper() election.View {
+func (c *Scenario) ZooKeeper() election.View {
 	t := c.s.zk.tree
 	v := election.View{Connected: c.s.now >= c.s.zk.downUntil, Exists: t.exists, Version: t.version, Cluster: t.cluster}
 	for _, q := range t.order {
@@ -130,7 +130,7 @@ func (c *Scene) ZooKeeper() election.View {
 }
 
 // Partitions returns the blocked (source, destination) pairs. A destination may be "zookeeper".
-func (c *Scene) Cuts() (out [][2]string) {
+func (c *Scenario) Partitions() (out [][2]string) {
 	s := c.s
 	for i, from := range s.nodes {
 		for j, to := range s.nodes {
@@ -146,9 +146,9 @@ func (c *Scene) Cuts() (out [][2]string) {
 }
 
 // Nodes returns the nodes that are running or have joined the cluster before, in node order.
-func (c *Scene) Actors() (out []Actor) {
+func (c *Scenario) Nodes() (out []NodeState) {
 	for _, n := range c.s.nodes {
-		a := Actor{ID: n.id, End: n.disk.end()}
+		a := NodeState{ID: n.id, End: n.disk.end()}
 		if p := n.proc; p != nil {
 			a.Up, a.Paused, a.Self, a.Decision, a.Connected = true, p.paused, p.role.Self, p.role.last, p.zk.view.Connected
 			if p.role.lead != nil {
@@ -164,9 +164,9 @@ func (c *Scene) Actors() (out []Actor) {
 	return out
 }
 
-// Serves proposes an entry to every serving leader and runs for one second. It returns the newest
+// ServingLeader proposes an entry to every serving leader and runs for one second. It returns the newest
 // leader that committed the entry and its epoch, or "" if none did.
-func (c *Scene) Serves() (leader string, epoch record.Epoch) {
+func (c *Scenario) ServingLeader() (leader string, epoch record.Epoch) {
 	for _, n := range c.s.nodes {
 		p := n.proc
 		if p == nil || p.paused || p.role.lead == nil || !p.role.lead.serving {
