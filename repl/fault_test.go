@@ -99,7 +99,7 @@ func TestStaleLeaderCommitsNothing(t *testing.T) {
 		require.Equal(t, 1, b.journal.count("fenced"))
 		c.journal.wait(t, "fenced 2") // the old leader reports why it no longer leads
 	})
-	t.Run("both followers sealed and left; the leader wakes up", func(t *testing.T) {
+	t.Run("the leader resumes after both followers sealed and disconnected", func(t *testing.T) {
 		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		for _, n := range []*node{b, c} {
@@ -112,7 +112,7 @@ func TestStaleLeaderCommitsNothing(t *testing.T) {
 		err := result(t, a.propose("too late"))
 		require.ErrorIs(t, err, repl.ErrFenced)
 	})
-	t.Run("a follower of the new epoch reaches the old leader", func(t *testing.T) {
+	t.Run("a follower of a newer epoch fences the old leader", func(t *testing.T) {
 		a, b, c := startThreeNodes(t)
 		b.follower.Stop()
 		c.follower.Stop()
@@ -198,7 +198,7 @@ func TestSecondSessionCountsOnce(t *testing.T) {
 	require.NoError(t, result(t, out), "a third node makes the quorum")
 }
 
-func TestLearner(t *testing.T) {
+func TestLearnerVotesOnlyAfterPromotion(t *testing.T) {
 	checkGoroutines(t)
 	a, b, c := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
 	b.id.Incarnation = "replaced-disk"
@@ -256,7 +256,7 @@ func TestLearner(t *testing.T) {
 		x.leader.SetVoter("n2", "n2-a")
 		require.NoError(t, result(t, out))
 	})
-	t.Run("a member that registered during the epoch is served", func(t *testing.T) {
+	t.Run("a member that registers during the epoch can replicate", func(t *testing.T) {
 		late := newNode(t, "n7")
 		late.follow(a, 1)
 		late.journal.wait(t, "refused stranger")
@@ -273,11 +273,11 @@ func TestRefusals(t *testing.T) {
 		change  func(*node)
 		refused string
 	}{
-		"stranger":          {func(n *node) { n.id.Node = "n9" }, "refused stranger: node n9 is not a member"},
-		"other cluster":     {func(n *node) { n.id.ClusterID = "c2" }, "refused other cluster: node n2 belongs to cluster \"c2\", but node n1 belongs to cluster \"c1\""},
-		"other token":       {func(n *node) { n.id.Token = []byte("other") }, "refused wrong token: nodes n2 and n1"},
-		"no token":          {func(n *node) { n.id.Token = nil }, "refused wrong token: nodes n2 and n1"},
-		"an impossible log": {func(n *node) { fill(t, n, 1, 3) }, "refused diverged: the follower has epoch 1"},
+		"stranger":                {func(n *node) { n.id.Node = "n9" }, "refused stranger: node n9 is not a member"},
+		"different cluster ID":    {func(n *node) { n.id.ClusterID = "c2" }, "refused other cluster: node n2 belongs to cluster \"c2\", but node n1 belongs to cluster \"c1\""},
+		"different token":         {func(n *node) { n.id.Token = []byte("other") }, "refused wrong token: nodes n2 and n1"},
+		"no token":                {func(n *node) { n.id.Token = nil }, "refused wrong token: nodes n2 and n1"},
+		"invalid log description": {func(n *node) { fill(t, n, 1, 3) }, "refused diverged: the follower has epoch 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t, "n2")
@@ -296,7 +296,7 @@ func TestRefusals(t *testing.T) {
 		n.follow(other, 1, func(c *repl.FollowerConfig) { c.Leader = "n1" })
 		n.journal.wait(t, "refused wrong node: node n2 tried to connect to node n1 but reached node n3")
 	})
-	t.Run("a node that becomes the leader later", func(t *testing.T) {
+	t.Run("the follower connects once its peer becomes the leader", func(t *testing.T) {
 		n, other := newNode(t, "n2"), newNode(t, "n1")
 		require.NoError(t, other.Seal(1))
 		n.follow(other, 1)
@@ -304,14 +304,14 @@ func TestRefusals(t *testing.T) {
 		other.lead(1, []*node{n})
 		n.journal.wait(t, "in sync")
 	})
-	t.Run("both without a token", func(t *testing.T) {
+	t.Run("nodes without a token can connect", func(t *testing.T) {
 		n, other := newNode(t, "n2"), newNode(t, "n1")
 		n.id.Token, other.id.Token = nil, []byte{}
 		other.lead(1, []*node{n})
 		n.follow(other, 1)
 		n.journal.wait(t, "in sync")
 	})
-	t.Run("a position that the leader no longer retains", func(t *testing.T) {
+	t.Run("the follower needs records that the leader has deleted", func(t *testing.T) {
 		n, other := newNode(t, "n2"), newNode(t, "n1")
 		other.lead(1, []*node{n})
 		other.propose("x")
@@ -380,7 +380,7 @@ func TestFollowerLogFailure(t *testing.T) {
 			a.mustCommit("the others go on")
 		})
 	}
-	t.Run("a seal that fails", func(t *testing.T) {
+	t.Run("sealing the epoch fails", func(t *testing.T) {
 		a, b := newNode(t, "n1"), newNode(t, "n2")
 		a.lead(1, []*node{b})
 		b.follow(a, 1, func(c *repl.FollowerConfig) {
@@ -393,7 +393,7 @@ func TestFollowerLogFailure(t *testing.T) {
 
 func TestFollowerSuspectsDeadLeader(t *testing.T) {
 	checkGoroutines(t)
-	t.Run("immediately if its process is killed", func(t *testing.T) {
+	t.Run("a killed leader is suspected immediately", func(t *testing.T) {
 		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		a.kill()
@@ -404,7 +404,7 @@ func TestFollowerSuspectsDeadLeader(t *testing.T) {
 		require.Equal(t, 1, b.journal.count("leader dead"), "once per loss")
 		require.Equal(t, 1, b.journal.count("link lost"))
 	})
-	t.Run("behind a proxy that still accepts", func(t *testing.T) {
+	t.Run("a dead leader behind a proxy is suspected", func(t *testing.T) {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
 		accepting := make(chan struct{})
@@ -425,7 +425,7 @@ func TestFollowerSuspectsDeadLeader(t *testing.T) {
 		ln.Close()
 		<-accepting
 	})
-	t.Run("after DeadAfter of silence", func(t *testing.T) {
+	t.Run("a silent leader is suspected after DeadAfter", func(t *testing.T) {
 		b := newNode(t, "n2")
 		fake := newFakeLeader(t, b, 1)
 		began := time.Now()
@@ -436,14 +436,14 @@ func TestFollowerSuspectsDeadLeader(t *testing.T) {
 		b.journal.wait(t, "leader dead: no heartbeat for "+shortSilence.String())
 		require.GreaterOrEqual(t, time.Since(began), shortSilence)
 	})
-	t.Run("a leader that never answers", func(t *testing.T) {
+	t.Run("a leader that never responds is suspected", func(t *testing.T) {
 		b := newNode(t, "n2")
 		fake := newFakeLeader(t, b, 1)
 		b.follow(&node{id: fake.id, server: fake.server}, 1, short, fake.at)
 		b.journal.wait(t, "leader dead: no heartbeat for")
 		require.Zero(t, b.journal.count("link"))
 	})
-	t.Run("again after a reconnect", func(t *testing.T) {
+	t.Run("a leader is suspected again after a reconnect", func(t *testing.T) {
 		a, b, _ := startThreeNodes(t)
 		addr := a.server.Addr().String()
 		require.NoError(t, a.server.Close())
@@ -458,7 +458,7 @@ func TestFollowerSuspectsDeadLeader(t *testing.T) {
 		require.NoError(t, a.server.Close())
 		eventually(t, func() bool { return b.journal.count("leader dead") == 2 }, "suspected again")
 	})
-	t.Run("a leader that stepped down reports it", func(t *testing.T) {
+	t.Run("a leader that stepped down is suspected", func(t *testing.T) {
 		a, b, _ := startThreeNodes(t)
 		a.server.SetLeader(nil)
 		a.leader.Stop(nil)
@@ -531,14 +531,14 @@ func TestFollowerConfig(t *testing.T) {
 	}
 	require.NoError(t, good().Validate())
 	for name, spoil := range map[string]func(*repl.FollowerConfig){
-		"no log":     func(c *repl.FollowerConfig) { c.Log = nil },
-		"no seal":    func(c *repl.FollowerConfig) { c.Seal = nil },
-		"no sealed":  func(c *repl.FollowerConfig) { c.Sealed = nil },
-		"itself":     func(c *repl.FollowerConfig) { c.Leader = "n2" },
-		"nobody":     func(c *repl.FollowerConfig) { c.Leader = "" },
-		"no epoch":   func(c *repl.FollowerConfig) { c.Epoch = 0 },
-		"bad policy": func(c *repl.FollowerConfig) { c.Policy = 64 },
-		"no node id": func(c *repl.FollowerConfig) { c.Identity.Node = "" },
+		"no log":                  func(c *repl.FollowerConfig) { c.Log = nil },
+		"missing Seal function":   func(c *repl.FollowerConfig) { c.Seal = nil },
+		"missing Sealed function": func(c *repl.FollowerConfig) { c.Sealed = nil },
+		"itself":                  func(c *repl.FollowerConfig) { c.Leader = "n2" },
+		"nobody":                  func(c *repl.FollowerConfig) { c.Leader = "" },
+		"no epoch":                func(c *repl.FollowerConfig) { c.Epoch = 0 },
+		"bad policy":              func(c *repl.FollowerConfig) { c.Policy = 64 },
+		"no node id":              func(c *repl.FollowerConfig) { c.Identity.Node = "" },
 	} {
 		c := good()
 		spoil(&c)

@@ -215,7 +215,7 @@ func TestNewLeaderReportsMissingQuorum(t *testing.T) {
 	}
 }
 
-func TestAdmissionIsBounded(t *testing.T) {
+func TestOutstandingBytesAreLimited(t *testing.T) {
 	a := newNode(t, "n1")
 	a.lead(1, nil, func(c *repl.LeaderConfig) {
 		c.QuorumTimeout, c.OutstandingBytes = 150*time.Millisecond, 2000
@@ -332,7 +332,7 @@ func TestStopWaitsForPendingAppend(t *testing.T) {
 
 func TestLogFailureEndsLeadership(t *testing.T) {
 	checkGoroutines(t)
-	t.Run("detected by a proposal", func(t *testing.T) {
+	t.Run("a proposal detects the log failure", func(t *testing.T) {
 		a, _, _ := startThreeNodes(t)
 		a.log.HoldFlush(true)
 		a.log.Fail(errors.New("no space left on device"))
@@ -342,7 +342,7 @@ func TestLogFailureEndsLeadership(t *testing.T) {
 		require.Contains(t, a.journal.all(), "no space left")
 		<-a.leader.Done()
 	})
-	t.Run("detected without a proposal", func(t *testing.T) {
+	t.Run("an idle leader detects the log failure", func(t *testing.T) {
 		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		b.log.HoldFlush(true)
@@ -460,7 +460,7 @@ func TestTransfer(t *testing.T) {
 		_, err := a.leader.Transfer(context.Background(), "")
 		require.ErrorIs(t, err, repl.ErrNotCandidate)
 	})
-	t.Run("ends with leadership", func(t *testing.T) {
+	t.Run("fails when leadership ends", func(t *testing.T) {
 		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		b.log.HoldFlush(true)

@@ -31,7 +31,7 @@ func TestWALMeetsContract(t *testing.T) {
 // checkLogContract tests that an implementation meets the contract of repl.Log. open must return an empty
 // log. It is called by each subtest and may register cleanups.
 func checkLogContract(t *testing.T, open func(t *testing.T) repl.Log) {
-	t.Run("append, then read whole batches", func(t *testing.T) {
+	t.Run("reads return whole appended batches", func(t *testing.T) {
 		l := open(t)
 		end := appendBatches(t, l, 1, 10, 100)
 		awaitFlushed(t, l, end)

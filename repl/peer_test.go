@@ -15,8 +15,8 @@ import (
 	"baton/store/record/reuse"
 )
 
-// TestBadPeers drives both sides with hand-made frames.
-func TestBadPeers(t *testing.T) {
+// TestProtocolViolationsEndSession drives both sides with hand-made frames.
+func TestProtocolViolationsEndSession(t *testing.T) {
 	checkGoroutines(t)
 	batch := func(epoch record.Epoch, at record.Position) []byte {
 		b := message("x")
@@ -29,12 +29,12 @@ func TestBadPeers(t *testing.T) {
 		body    wire.Body
 		refused string
 	}{
-		"a gap":                     {1, wire.Append{Batches: batch(1, 100)}, "refused protocol error: received a batch for position 100, but the log ends at position 0"},
-		"a batch from the future":   {1, wire.Append{Batches: batch(2, 0)}, "refused protocol error: received a batch of epoch 2"},
+		"a batch after a gap":       {1, wire.Append{Batches: batch(1, 100)}, "refused protocol error: received a batch for position 100, but the log ends at position 0"},
+		"a batch of a newer epoch":  {1, wire.Append{Batches: batch(2, 0)}, "refused protocol error: received a batch of epoch 2"},
 		"a damaged batch":           {1, wire.Append{Batches: damaged}, "refused protocol error: invalid batch at position 0"},
-		"half a batch":              {1, wire.Append{Batches: batch(1, 0)[:60]}, "refused protocol error: invalid batch at position 0"},
-		"nothing":                   {1, wire.Append{}, "refused protocol error: invalid batch at position 0"},
-		"a frame of another role":   {1, wire.Ack{}, "refused protocol error: unexpected ack frame"},
+		"a truncated batch":         {1, wire.Append{Batches: batch(1, 0)[:60]}, "refused protocol error: invalid batch at position 0"},
+		"an empty append":           {1, wire.Append{}, "refused protocol error: invalid batch at position 0"},
+		"an unexpected frame type":  {1, wire.Ack{}, "refused protocol error: unexpected ack frame"},
 		"a frame of an older epoch": {0, wire.Heartbeat{}, "refused protocol error: received a heartbeat frame of epoch 0"},
 		"a frame of a newer epoch":  {2, wire.Heartbeat{}, "fenced 2"},
 	} {
@@ -51,7 +51,7 @@ func TestBadPeers(t *testing.T) {
 		})
 	}
 	for name, answer := range map[string]wire.Position{
-		"past the end": {At: 1}, "a cut past the end": {Truncate: true, At: 5000},
+		"a position past the log end": {At: 1}, "a truncation past the log end": {Truncate: true, At: 5000},
 	} {
 		t.Run("leader answers "+name, func(t *testing.T) {
 			b := newNode(t, "n2")
@@ -66,13 +66,13 @@ func TestBadPeers(t *testing.T) {
 		body  wire.Body
 		lost  string
 	}{
-		"an ack beyond the sent data":   {1, wire.Ack{Received: 1 << 40}, "invalid acknowledgement"},
-		"flushed past received":         {1, wire.Ack{Flushed: 1}, "invalid acknowledgement"},
-		"an ack of another epoch":       {0, wire.Ack{}, "ack frame of epoch 0"},
-		"a frame of another role":       {1, wire.Heartbeat{}, "unexpected heartbeat"},
-		"nothing at all":                {0, nil, "timed out waiting for data"},
-		"a refusal":                     {1, wire.Refuse{Code: wire.CodeProtocol, Text: "no thanks"}, "no thanks"},
-		"a claim that it sealed higher": {3, wire.Ack{}, "fenced"},
+		"an ack beyond the sent data":                    {1, wire.Ack{Received: 1 << 40}, "invalid acknowledgement"},
+		"a flushed position above the received position": {1, wire.Ack{Flushed: 1}, "invalid acknowledgement"},
+		"an ack of another epoch":                        {0, wire.Ack{}, "ack frame of epoch 0"},
+		"an unexpected frame type":                       {1, wire.Heartbeat{}, "unexpected heartbeat"},
+		"no frames":                                      {0, nil, "timed out waiting for data"},
+		"a refusal":                                      {1, wire.Refuse{Code: wire.CodeProtocol, Text: "no thanks"}, "no thanks"},
+		"an ack of a newer epoch":                        {3, wire.Ack{}, "fenced"},
 	} {
 		t.Run("follower sends "+name, func(t *testing.T) {
 			a := newNode(t, "n1")

@@ -307,7 +307,7 @@ func TestSnapshotShowsInStatusAndDoesNotBlockCommits(t *testing.T) {
 	c.journal.wait(t, "snapshot received")
 }
 
-func TestSnapshotEnds(t *testing.T) {
+func TestSnapshotTransferAborts(t *testing.T) {
 	for name, end := range map[string]func(a, c *node){
 		"the follower is stopped":   func(a, c *node) { c.follower.Stop() },
 		"the leader is stopped":     func(a, c *node) { a.leader.Stop(nil) },

@@ -76,28 +76,28 @@ func TestDecide(t *testing.T) {
 	}{
 		{name: "a healthy follower waits", view: threeMemberView(), self: self("n2"), kind: election.Wait},
 		{name: "a healthy leader waits", view: threeMemberView(), self: self("n1"), kind: election.Wait},
-		{name: "ZooKeeper away changes nothing for a leader", view: threeMemberView(func(v *election.View) { v.Connected = false }), self: self("n1"), kind: election.Wait},
-		{name: "one suspicion is no quorum", view: threeMemberView(), self: self("n2", withDeadLink), kind: election.Wait, suspect: 5},
-		{name: "two suspicions begin the next epoch, the first in line acts",
+		{name: "the leader keeps leading while ZooKeeper is unreachable", view: threeMemberView(func(v *election.View) { v.Connected = false }), self: self("n1"), kind: election.Wait},
+		{name: "one suspecting follower does not start an election", view: threeMemberView(), self: self("n2", withDeadLink), kind: election.Wait, suspect: 5},
+		{name: "the first node in join order starts the election when a quorum suspects the leader",
 			view: threeMemberView(func(v *election.View) { v.Members[2].Suspect = 5 }), self: self("n2", withDeadLink), kind: election.StartElection, suspect: 5,
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, record.Epoch(6), d.Cluster.Epoch)
 				require.Equal(t, election.PhaseSealing, d.Cluster.Phase)
 				require.Empty(t, d.Cluster.Leader)
 			}},
-		{name: "the second in line waits its turn",
+		{name: "the second node in join order does not start the election immediately",
 			view: threeMemberView(func(v *election.View) { v.Members[1].Suspect = 5 }), self: self("n3", withDeadLink), kind: election.Wait, suspect: 5,
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) }},
-		{name: "an expired session of the leader is no suspicion while the link works",
+		{name: "a connected follower ignores the expiry of the leader's ZooKeeper session",
 			view: threeMemberView(func(v *election.View) { v.Members = v.Members[1:] }), self: self("n2"), kind: election.Wait},
-		{name: "a leader that was gone before it was met is suspected",
+		{name: "a disconnected follower suspects a leader without a ZooKeeper session",
 			view: threeMemberView(func(v *election.View) { v.Members = v.Members[1:] }), kind: election.Wait, suspect: 5,
 			self: self("n2", func(s *election.Self) { s.Following, s.LinkUp = 0, false })},
 		{name: "a restarted leader suspects itself",
 			view: threeMemberView(), self: self("n1", func(s *election.Self) { s.Leading = 0 }), kind: election.Wait, suspect: 5},
 		{name: "a leader steps down for a higher epoch", view: threeMemberView(sealing()), self: self("n1"), kind: election.StepDown},
-		{name: "a follower seals although its link works", view: threeMemberView(sealing()), self: self("n2"), kind: election.Seal},
-		{name: "one seal is not enough", view: threeMemberView(sealing("n2")), kind: election.Wait,
+		{name: "a connected follower seals a new epoch", view: threeMemberView(sealing()), self: self("n2"), kind: election.Seal},
+		{name: "one seal does not elect a leader", view: threeMemberView(sealing("n2")), kind: election.Wait,
 			self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })},
 		{name: "two seals elect the newest log",
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[2].Position = 101 }), kind: election.Elect,
@@ -110,10 +110,10 @@ func TestDecide(t *testing.T) {
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[1].Position = 9999; v.Members[1].LastEpoch = 4 }), kind: election.Elect,
 			self:  self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, "n3", d.Cluster.Leader) }},
-		{name: "a wiped disk does not count",
+		{name: "a wiped disk does not vote",
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[2].Incarnation = "new" }), kind: election.Wait,
 			self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })},
-		{name: "two member nodes of one process count once",
+		{name: "duplicate member znodes count as one vote",
 			view: threeMemberView(sealing("n2"), func(v *election.View) {
 				m := v.Members[1]
 				m.Sequence = 40
@@ -127,31 +127,31 @@ func TestDecide(t *testing.T) {
 			view:  threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Prefer = "n3" }),
 			self:  self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 }),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) }},
-		{name: "a transfer does not wait for a target that is gone", kind: election.Elect,
+		{name: "a transfer does not wait for a stopped target", kind: election.Elect,
 			view: threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Prefer = "n3"; v.Members = v.Members[:2] }),
 			self: self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 })},
-		{name: "a live voter with a later epoch is waited for", kind: election.Wait,
+		{name: "the election waits for a running voter with a newer log epoch", kind: election.Wait,
 			view:  threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[0].LastEpoch = 7 }),
 			self:  self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) }},
-		{name: "the elected promotes", kind: election.BecomeLeader, self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
+		{name: "the elected node becomes the leader", kind: election.BecomeLeader, self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
-		{name: "the elected that was restarted does not", kind: election.Wait, suspect: 6, self: self("n2", func(s *election.Self) { s.Sealed, s.Following = 6, 0; s.LinkUp = false }),
+		{name: "an elected node does not lead after a restart", kind: election.Wait, suspect: 6, self: self("n2", func(s *election.Self) { s.Sealed, s.Following = 6, 0; s.LinkUp = false }),
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" }),
 			check: func(t *testing.T, d election.Decision) {
 				require.Contains(t, d.Reason, "n2 stepped down or was restarted")
 			}},
-		{name: "the loser waits for the address", kind: election.Wait, self: self("n3", func(s *election.Self) { s.Sealed, s.SealedHere, s.LinkUp, s.Following = 6, 6, false, 0 }),
+		{name: "a follower waits for the new leader's address", kind: election.Wait, self: self("n3", func(s *election.Self) { s.Sealed, s.SealedHere, s.LinkUp, s.Following = 6, 6, false, 0 }),
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
-		{name: "and follows it", kind: election.Follow, self: self("n3", func(s *election.Self) { s.Sealed, s.SealedHere, s.LinkUp, s.Following = 6, 6, false, 0 }),
+		{name: "a follower connects once the new leader publishes its address", kind: election.Follow, self: self("n3", func(s *election.Self) { s.Sealed, s.SealedHere, s.LinkUp, s.Following = 6, 6, false, 0 }),
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) {
 				v.Cluster.Phase, v.Cluster.Leader, v.Members[1].Address = election.PhaseElected, "n2", "n2:1"
 			}),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, "n2:1", d.Address) }},
 		{name: "a non-member is refused", view: threeMemberView(), self: self("n4"), kind: election.Refuse},
-		{name: "another cluster's data is refused", view: threeMemberView(), self: self("n2", func(s *election.Self) { s.ClusterID = "x" }), kind: election.Refuse},
-		{name: "fewer replicas than the cluster has are refused", view: threeMemberView(), self: self("n2", func(s *election.Self) { s.Replicas = 1 }), kind: election.Refuse},
-		{name: "a wiped ZooKeeper: the leader forms the cluster again in its own epoch",
+		{name: "a data directory of another cluster is refused", view: threeMemberView(), self: self("n2", func(s *election.Self) { s.ClusterID = "x" }), kind: election.Refuse},
+		{name: "a replica count below the cluster size is refused", view: threeMemberView(), self: self("n2", func(s *election.Self) { s.Replicas = 1 }), kind: election.Refuse},
+		{name: "after a ZooKeeper wipe the leader recreates the cluster znode",
 			view: threeMemberView(func(v *election.View) { v.Exists = false; v.Cluster = election.Cluster{} }), kind: election.CreateCluster,
 			self: self("n1", func(s *election.Self) { s.Voters = map[string]string{"n1": "i1", "n2": "i2"} }),
 			check: func(t *testing.T, d election.Decision) {
@@ -159,15 +159,15 @@ func TestDecide(t *testing.T) {
 				require.Equal(t, "n1", d.Cluster.Leader)
 				require.Len(t, d.Cluster.Members, 2)
 			}},
-		{name: "a wiped ZooKeeper: a leader waits for a quorum of its voters, a new disk is none", kind: election.Wait,
+		{name: "after a ZooKeeper wipe a new disk does not count toward the leader's quorum", kind: election.Wait,
 			view: threeMemberView(func(v *election.View) { v.Exists = false; v.Members = v.Members[:2]; v.Members[1].Incarnation = "new" }),
 			self: self("n1", func(s *election.Self) { s.Voters = map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"} })},
-		{name: "a wiped ZooKeeper: a leader that was succeeded steps down", kind: election.StepDown,
+		{name: "after a ZooKeeper wipe a stale leader steps down", kind: election.StepDown,
 			view: threeMemberView(func(v *election.View) { v.Exists = false; v.Members[2].Sealed = 6 }),
 			self: self("n1", func(s *election.Self) { s.Voters = map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"} })},
-		{name: "a wiped ZooKeeper: a follower with a working link waits",
+		{name: "after a ZooKeeper wipe a connected follower waits",
 			view: threeMemberView(func(v *election.View) { v.Exists = false }), self: self("n2"), kind: election.Wait},
-		{name: "a wiped ZooKeeper: who knows the voters forms the cluster with them", kind: election.CreateCluster, view: wipedView(),
+		{name: "after a ZooKeeper wipe a node restores the membership from its log", kind: election.CreateCluster, view: wipedView(),
 			self: self("n2", withoutLeader, func(s *election.Self) {
 				s.LoggedMembership = election.Membership{Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "old"}}
 			}),
@@ -175,16 +175,16 @@ func TestDecide(t *testing.T) {
 				require.Equal(t, map[string]string{"n1": "i1", "n2": "i2", "n3": "old"}, d.Cluster.Members)
 				require.Equal(t, record.Epoch(5), d.Cluster.Epoch)
 			}},
-		{name: "a wiped ZooKeeper: who holds the newest epoch but cannot tell its voters does not form", kind: election.Wait,
+		{name: "after a ZooKeeper wipe a node without a logged membership waits", kind: election.Wait,
 			view: wipedView(), self: self("n2", withoutLeader)},
-		{name: "a wiped ZooKeeper: without any history all members are waited for", kind: election.Wait,
+		{name: "empty nodes wait for all members before bootstrapping", kind: election.Wait,
 			view: wipedView(func(v *election.View) {
 				v.Members = v.Members[:2]
 				v.Members[0].LastEpoch, v.Members[1].LastEpoch = 0, 0
 			}),
 			self:  self("n2", withoutLeader, func(s *election.Self) { s.LastEpoch = 0 }),
 			check: func(t *testing.T, d election.Decision) { require.Contains(t, d.Reason, "2 of 3 nodes are running") }},
-		{name: "without any history, but all are there", kind: election.CreateCluster,
+		{name: "empty nodes bootstrap when all members are running", kind: election.CreateCluster,
 			view: wipedView(func(v *election.View) {
 				for i := range v.Members {
 					v.Members[i].LastEpoch = 0
@@ -193,20 +193,20 @@ func TestDecide(t *testing.T) {
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, map[string]string{"n2": "i2"}, d.Cluster.Members)
 			}},
-		{name: "a disk that comes to a cluster with a history counts when its leader says so", kind: election.Register,
+		{name: "a new disk joins a restored cluster as a learner", kind: election.Register,
 			view: threeMemberView(func(v *election.View) { delete(v.Cluster.Members, "n3"); v.Cluster.Restored = true }), self: self("n3"),
 			check: func(t *testing.T, d election.Decision) {
 				inc, ok := d.Cluster.Members["n3"]
 				require.True(t, ok)
 				require.Empty(t, inc)
 			}},
-		{name: "a disk without which there is no quorum counts at once", kind: election.Register,
+		{name: "a new disk votes immediately if the quorum needs it", kind: election.Register,
 			view: threeMemberView(func(v *election.View) { delete(v.Cluster.Members, "n3"); delete(v.Cluster.Members, "n2") }), self: self("n3"),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, "i3", d.Cluster.Members["n3"]) }},
-		{name: "ZooKeeper rolled back: the leader asserts its epoch", kind: election.Elect, self: self("n1"),
+		{name: "after a ZooKeeper rollback the leader restores its epoch", kind: election.Elect, self: self("n1"),
 			view:  threeMemberView(func(v *election.View) { v.Cluster.Epoch, v.Cluster.Leader = 3, "n2" }),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, record.Epoch(5), d.Cluster.Epoch) }},
-		{name: "all disks are new: it says what to do", kind: election.Wait,
+		{name: "the wait reason gives recovery advice when all disks are new", kind: election.Wait,
 			view: threeMemberView(func(v *election.View) {
 				for i := range v.Members {
 					v.Members[i].Incarnation, v.Members[i].Address = "new", ""
@@ -271,7 +271,7 @@ func TestEpochIsNotDecidedTwiceAfterRollback(t *testing.T) {
 		}), s)
 		return e, s
 	}
-	t.Run("the election is open again", func(t *testing.T) {
+	t.Run("the rollback reopens the election", func(t *testing.T) {
 		e, s := seen("n1")
 		d := e.Decide(t0, threeMemberView(sealing("n2", "n3")), s)
 		require.Equal(t, election.StartElection, d.Kind, d.Reason)
@@ -284,7 +284,7 @@ func TestEpochIsNotDecidedTwiceAfterRollback(t *testing.T) {
 		}), s)
 		require.Equal(t, election.StartElection, d.Kind, d.Reason)
 	})
-	t.Run("an older leader is shown", func(t *testing.T) {
+	t.Run("the rollback restores an older leader", func(t *testing.T) {
 		e, s := seen("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 5, 0 })
 		d := e.Decide(t0, threeMemberView(func(v *election.View) { v.Members[0].Sequence = 30 }), s)
 		require.Equal(t, election.StartElection, d.Kind, d.Reason)
@@ -297,7 +297,7 @@ func TestEpochIsNotDecidedTwiceAfterRollback(t *testing.T) {
 func TestUnobservedElectionIsNotDecided(t *testing.T) {
 	open := threeMemberView(sealing("n2", "n3"))
 	s := self("n2", withoutLeader, func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })
-	t.Run("a new election replaces it", func(t *testing.T) {
+	t.Run("a new election replaces the unobserved election", func(t *testing.T) {
 		e := election.New(election.Config{})
 		d := e.Decide(t0, open, s)
 		require.Equal(t, election.Wait, d.Kind)
@@ -310,7 +310,7 @@ func TestUnobservedElectionIsNotDecided(t *testing.T) {
 		require.Equal(t, record.Epoch(7), d.Cluster.Epoch)
 		require.NotEqual(t, "b6", d.Cluster.Ballot)
 	})
-	t.Run("it is not decided after a reconnect", func(t *testing.T) {
+	t.Run("an election is not decided after a reconnect", func(t *testing.T) {
 		e := connectedElector()
 		again := open
 		again.Reads++

@@ -26,8 +26,8 @@ func TestDiagnose(t *testing.T) {
 		{"one new disk", threeMemberView(newDisk(2)), "", false},
 		{"one node down", threeMemberView(withoutFirst), "", false},
 		{"two nodes down", threeMemberView(withoutFirst, withoutFirst), "1 of 3 members are running, 2 required; start or reconnect n1 or n2", false},
-		{"two new disks beside the leader", threeMemberView(newDisk(1), newDisk(2)), "n2 and n3 cannot vote", true},
-		{"two new disks and no cluster node", threeMemberView(newDisk(1), newDisk(2), func(v *election.View) {
+		{"both followers have new disks", threeMemberView(newDisk(1), newDisk(2)), "n2 and n3 cannot vote", true},
+		{"two new disks and no cluster znode", threeMemberView(newDisk(1), newDisk(2), func(v *election.View) {
 			v.Exists, v.Members[0].Replicas, v.Members[1].LastEpoch, v.Members[2].LastEpoch = false, 3, 0, 0
 		}), "recover from the log of n1", true},
 		{"one node down and one new disk", threeMemberView(newDisk(2), withoutFirst), "start n1, which may have the data, or", true},
@@ -41,7 +41,7 @@ func TestDiagnose(t *testing.T) {
 	}
 }
 
-func TestForceRegistersOneQuorumAroundTheNewestLog(t *testing.T) {
+func TestForceRegistersQuorumIncludingNewestLog(t *testing.T) {
 	offers := map[string]election.Offer{"n1": {End: end5(50)}, "n3": {End: end5(90), Salvage: true}}
 	c, chosen, err := election.Force(threeMemberView(newDisk(0), newDisk(1)), offers, "", "b")
 	require.NoError(t, err)
@@ -54,7 +54,7 @@ func TestForceRegistersOneQuorumAroundTheNewestLog(t *testing.T) {
 	require.ErrorIs(t, err, election.ErrTooFewNodes)
 }
 
-func TestForceBeginsAboveTheEpochOfEveryLog(t *testing.T) {
+func TestForceUsesEpochAboveAllLogs(t *testing.T) {
 	v := election.View{Members: []election.Member{{Node: "n1", Incarnation: "i1", Replicas: 1}}}
 	c, _, err := election.Force(v, map[string]election.Offer{"n1": {End: end5(90), Salvage: true}}, "c", "b")
 	require.NoError(t, err)
@@ -81,10 +81,10 @@ func TestNodesApplyForcedRecoveryBeforeSealing(t *testing.T) {
 		forced election.Forced
 		want   []string
 	}{
-		{"chosen and intact", election.Forced{Incarnation: "i2", End: end5(100)}, []string{clear, seal}},
-		{"chosen for a quarantined log", election.Forced{Incarnation: "i2", End: end5(200), Salvage: true}, []string{quarantine, "salvage", clear, seal}},
-		{"behind the chosen log", election.Forced{Incarnation: "i3", End: end5(100)}, []string{clear, seal}},
-		{"ahead of the chosen log", election.Forced{Incarnation: "i3", End: end5(99)}, []string{quarantine, clear, seal}},
+		{"the chosen node keeps its intact log", election.Forced{Incarnation: "i2", End: end5(100)}, []string{clear, seal}},
+		{"the chosen node salvages its quarantined log", election.Forced{Incarnation: "i2", End: end5(200), Salvage: true}, []string{quarantine, "salvage", clear, seal}},
+		{"a prefix of the chosen log is kept", election.Forced{Incarnation: "i3", End: end5(100)}, []string{clear, seal}},
+		{"a log longer than the chosen log is quarantined", election.Forced{Incarnation: "i3", End: end5(99)}, []string{quarantine, clear, seal}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.forced.Epoch = 6

@@ -43,14 +43,14 @@ func TestJointConsensusStepOrder(t *testing.T) {
 
 func TestChangeMembershipValidatesRequests(t *testing.T) {
 	for _, c := range []struct{ name, join, leave, written, refused string }{
-		{name: "the same again", join: "n4", leave: "n3", written: "nothing"},
-		{name: "something else", join: "n5 n6 n5", written: "n1 n2 n3 n5 n6"},
-		{name: "the opposite", join: "n3", leave: "n4"},
-		{name: "what is so already", join: "n2", leave: "n9", written: "nothing"},
-		{name: "a stranger to go", join: "n5", leave: "n9", refused: "n9 is not a cluster member"},
-		{name: "a member to come", join: "n2", leave: "n3", refused: "n2 is already a member"},
-		{name: "one for itself", join: "n3", leave: "n3", refused: "cannot replace itself"},
-		{name: "all to go", leave: "n1 n2 n3", refused: "would result in 0 members"},
+		{name: "a repeated request writes nothing", join: "n4", leave: "n3", written: "nothing"},
+		{name: "a different request replaces the pending change", join: "n5 n6 n5", written: "n1 n2 n3 n5 n6"},
+		{name: "the reverse request cancels the pending change", join: "n3", leave: "n4"},
+		{name: "a request that is already satisfied writes nothing", join: "n2", leave: "n9", written: "nothing"},
+		{name: "removing a non-member is rejected", join: "n5", leave: "n9", refused: "n9 is not a cluster member"},
+		{name: "adding an existing member is rejected", join: "n2", leave: "n3", refused: "n2 is already a member"},
+		{name: "replacing a node with itself is rejected", join: "n3", leave: "n3", refused: "cannot replace itself"},
+		{name: "removing all members is rejected", leave: "n1 n2 n3", refused: "would result in 0 members"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p, written := servingLeader(withTarget), "nothing"

@@ -15,14 +15,14 @@ func TestNextWakeHonorsTimers(t *testing.T) {
 		wake time.Duration
 		want time.Duration
 	}{
-		"nothing to do":                  {want: time.Second},
-		"the elector's timer":            {wake: 30 * time.Millisecond, want: 30 * time.Millisecond},
-		"a write that lost a race":       {l: Loop{retryAt: soon}, want: 20 * time.Millisecond},
-		"an expired retry delay":         {l: Loop{retryAt: now.Add(-time.Second)}, want: time.Second},
-		"the end of ineligibility":       {l: Loop{ineligibleUntil: soon}, want: 20 * time.Millisecond},
-		"an isolated leader":             {l: Loop{isolatedUntil: soon}, want: 20 * time.Millisecond},
-		"the first of several":           {l: Loop{retryAt: soon, ineligibleUntil: now.Add(time.Minute)}, wake: 30 * time.Millisecond, want: 20 * time.Millisecond},
-		"a long elector timer is capped": {wake: time.Minute, want: time.Second},
+		"no timer is pending":                    {want: time.Second},
+		"the elector's timer is pending":         {wake: 30 * time.Millisecond, want: 30 * time.Millisecond},
+		"a ZooKeeper write retry is pending":     {l: Loop{retryAt: soon}, want: 20 * time.Millisecond},
+		"an expired retry delay is ignored":      {l: Loop{retryAt: now.Add(-time.Second)}, want: time.Second},
+		"the ineligibility timer is pending":     {l: Loop{ineligibleUntil: soon}, want: 20 * time.Millisecond},
+		"the isolation timer is pending":         {l: Loop{isolatedUntil: soon}, want: 20 * time.Millisecond},
+		"the earliest of several timers is used": {l: Loop{retryAt: soon, ineligibleUntil: now.Add(time.Minute)}, wake: 30 * time.Millisecond, want: 20 * time.Millisecond},
+		"a long elector timer is capped":         {wake: time.Minute, want: time.Second},
 	} {
 		t.Run(name, func(t *testing.T) { require.Equal(t, c.want+time.Millisecond, c.l.nextWake(now, c.wake)) })
 	}

@@ -145,10 +145,10 @@ func TestPromoteLearner(t *testing.T) {
 		err    error
 		want   []string
 	}{
-		"written":                  {want: []string{"write enlist", "count map[n3:new] of map[n1:i1 n2:i2 n3:new]"}},
-		"another node wrote first": {err: election.ErrVersionConflict, want: []string{"write enlist"}},
-		"the node no longer leads": {before: func(p *fakeHost) { p.loop.StepDown("") }, want: []string{"write enlist", "stop leading"}},
-		"no quorum would remain":   {before: func(p *fakeHost) { p.followers.InSync = []string{"n3"} }, want: nil},
+		"written": {want: []string{"write enlist", "count map[n3:new] of map[n1:i1 n2:i2 n3:new]"}},
+		"the ZooKeeper write has a version conflict": {err: election.ErrVersionConflict, want: []string{"write enlist"}},
+		"the node no longer leads":                   {before: func(p *fakeHost) { p.loop.StepDown("") }, want: []string{"write enlist", "stop leading"}},
+		"no quorum would remain":                     {before: func(p *fakeHost) { p.followers.InSync = []string{"n3"} }, want: nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := startLoop(threeMemberView(), self("n1", voters))
@@ -213,16 +213,16 @@ func elected(leader string) func(*election.View) {
 }
 
 // Following or leading ends the candidacy.
-func TestCandidacyEndsWithNextRole(t *testing.T) {
+func TestCandidacyEndsOnRoleChange(t *testing.T) {
 	for name, c := range map[string]struct {
 		view   election.View
 		noPort error
 		did    string
 	}{
-		"following":       {view: threeMemberView(elected("n3")), did: "follow n3"},
-		"leading":         {view: threeMemberView(elected("n2")), did: "lead 6"},
-		"failing to lead": {view: threeMemberView(elected("n2")), noPort: errors.New("the port is taken"), did: "resign: n2 cannot lead: the port is taken"},
-		"a later seal":    {view: threeMemberView(elected("n3"), func(v *election.View) { v.Cluster.Epoch = 7 }), did: "seal 7"},
+		"the node starts following":       {view: threeMemberView(elected("n3")), did: "follow n3"},
+		"the node starts leading":         {view: threeMemberView(elected("n2")), did: "lead 6"},
+		"the node fails to start leading": {view: threeMemberView(elected("n2")), noPort: errors.New("the port is taken"), did: "resign: n2 cannot lead: the port is taken"},
+		"the node seals a newer epoch":    {view: threeMemberView(elected("n3"), func(v *election.View) { v.Cluster.Epoch = 7 }), did: "seal 7"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := sealedFollower(self("n2"))
@@ -290,10 +290,10 @@ func TestFirstRegistrationVotesImmediately(t *testing.T) {
 		known map[string]string
 		want  []string
 	}{
-		"new":                               {view: threeMemberView(), known: map[string]string{"n1": "i1", "n3": "i3"}, want: []string{"count map[n2:i2] of map[n1:i1 n2:i2 n3:i3]"}},
-		"a known node must catch up first":  {view: threeMemberView(), known: map[string]string{"n1": "i1", "n2": "", "n3": "i3"}},
-		"registered in another epoch":       {view: threeMemberView(func(v *election.View) { v.Cluster.Epoch = 6 }), known: map[string]string{"n1": "i1"}},
-		"another node leads the same epoch": {view: threeMemberView(func(v *election.View) { v.Cluster.Leader = "n2" }), known: map[string]string{"n1": "i1"}},
+		"new": {view: threeMemberView(), known: map[string]string{"n1": "i1", "n3": "i3"}, want: []string{"count map[n2:i2] of map[n1:i1 n2:i2 n3:i3]"}},
+		"a previously registered node must catch up before voting": {view: threeMemberView(), known: map[string]string{"n1": "i1", "n2": "", "n3": "i3"}},
+		"the node registered in another epoch":                     {view: threeMemberView(func(v *election.View) { v.Cluster.Epoch = 6 }), known: map[string]string{"n1": "i1"}},
+		"another node leads the same epoch":                        {view: threeMemberView(func(v *election.View) { v.Cluster.Leader = "n2" }), known: map[string]string{"n1": "i1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Equal(t, c.want, startLoop(c.view, self("n1", func(s *election.Self) { s.Voters = c.known })).drain())

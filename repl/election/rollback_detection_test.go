@@ -23,17 +23,17 @@ func TestRollbackDetection(t *testing.T) {
 		loss       record.Position
 		rolledBack bool
 	}{
-		{"the record matches", threeMemberView(flushed("i2", 5, 100)), 0, false},
-		{"more was flushed in the same epoch", threeMemberView(flushed("i2", 5, 101)), 0, true},
-		{"a later epoch was flushed", threeMemberView(flushed("i2", 6, 50)), 0, true},
-		{"a divergent tail was cut since", threeMemberView(flushed("i2", 4, 200)), 0, false},
-		{"the record is of a previous disk", threeMemberView(flushed("old", 6, 200)), 0, false},
-		{"the recorded loss covers the record", threeMemberView(flushed("i2", 5, 200)), 200, false},
-		{"the record is beyond the recorded loss", threeMemberView(flushed("i2", 5, 201)), 200, true},
-		{"a member node has sealed more", threeMemberView(func(v *election.View) { v.Members[1].Sealed = 6 }), 0, true},
-		{"it leads a later epoch", threeMemberView(func(v *election.View) { v.Cluster.Epoch, v.Cluster.Leader = 6, "n2" }), 0, true},
-		{"a forced recovery came later", threeMemberView(flushed("i2", 5, 200), func(v *election.View) { v.Cluster.Forced.Epoch, v.Cluster.Forced.End = 6, end5(100) }), 0, false},
-		{"another cluster uses the path", threeMemberView(flushed("i2", 6, 50), func(v *election.View) { v.Cluster.ID = "other" }), 0, false},
+		{"the log ends at the recorded flush position", threeMemberView(flushed("i2", 5, 100)), 0, false},
+		{"the log ends before the recorded flush position", threeMemberView(flushed("i2", 5, 101)), 0, true},
+		{"the recorded flush has a newer epoch than the log", threeMemberView(flushed("i2", 6, 50)), 0, true},
+		{"a divergent tail was truncated after the recorded flush", threeMemberView(flushed("i2", 4, 200)), 0, false},
+		{"the recorded flush belongs to a previous disk", threeMemberView(flushed("old", 6, 200)), 0, false},
+		{"a known data loss explains the shorter log", threeMemberView(flushed("i2", 5, 200)), 200, false},
+		{"the recorded flush exceeds the known data loss", threeMemberView(flushed("i2", 5, 201)), 200, true},
+		{"the member znode has a higher sealed epoch", threeMemberView(func(v *election.View) { v.Members[1].Sealed = 6 }), 0, true},
+		{"ZooKeeper names the node as leader of a newer epoch", threeMemberView(func(v *election.View) { v.Cluster.Epoch, v.Cluster.Leader = 6, "n2" }), 0, true},
+		{"a forced recovery supersedes the recorded flush", threeMemberView(flushed("i2", 5, 200), func(v *election.View) { v.Cluster.Forced.Epoch, v.Cluster.Forced.End = 6, end5(100) }), 0, false},
+		{"the ZooKeeper path belongs to another cluster", threeMemberView(flushed("i2", 6, 50), func(v *election.View) { v.Cluster.ID = "other" }), 0, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := startLoop(c.view, self("n2", func(s *election.Self) {
@@ -51,7 +51,7 @@ func TestRollbackDetection(t *testing.T) {
 	}
 }
 
-func TestEvidenceThatArrivesAfterASealStillCounts(t *testing.T) {
+func TestRollbackIsDetectedAfterLaterSeal(t *testing.T) {
 	p := startLoop(threeMemberView(), self("n2", func(s *election.Self) { s.Following, s.LinkUp = 0, false }))
 	p.loop.Advance()
 	p.sealed, p.loop.Self.Sealed = 6, 6
@@ -60,7 +60,7 @@ func TestEvidenceThatArrivesAfterASealStillCounts(t *testing.T) {
 	require.Contains(t, p.drain(), "quarantine, new disk: true")
 }
 
-func TestClusterThatHadDataIsNotFormedEmpty(t *testing.T) {
+func TestClusterThatHadDataIsNotBootstrappedAgain(t *testing.T) {
 	v := election.View{Connected: true, Members: []election.Member{{Node: "n1", Incarnation: "new", Sealed: 5, Position: -1}},
 		Progress: election.Progress{"n1": {Incarnation: "old", End: end5(900)}}}
 	d := election.New(election.Config{}).Decide(t0, v, election.Self{Node: "n1", Incarnation: "new", Replicas: 1, Sealed: 5})

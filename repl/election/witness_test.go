@@ -42,16 +42,16 @@ func TestElectionWithLostData(t *testing.T) {
 		voters [3]voter
 		leader string // expected winner; "" if the cluster must wait
 	}{
-		{"the intact log reaches both witnesses", [3]voter{{-1, 100, 100}, {-1, 100, 100}, {position: 100}}, "n3"},
-		{"the intact log reaches one witness", [3]voter{{-1, 200, 200}, {-1, 100, 100}, {position: 100}}, "n3"},
-		{"the intact log reaches no witness", [3]voter{{-1, 200, 200}, {-1, 101, 101}, {position: 100}}, ""},
+		{"the intact log covers the data lost by both witnesses", [3]voter{{-1, 100, 100}, {-1, 100, 100}, {position: 100}}, "n3"},
+		{"the intact log covers the data lost by one witness", [3]voter{{-1, 200, 200}, {-1, 100, 100}, {position: 100}}, "n3"},
+		{"the intact log covers the data lost by neither witness", [3]voter{{-1, 200, 200}, {-1, 101, 101}, {position: 100}}, ""},
 		{"a witness and a stale log", [3]voter{{-1, 200, 200}, {}, {position: 100}}, ""},
 		{"two intact logs outvote a witness", [3]voter{{-1, 200, 200}, {position: 100}, {position: 90}}, "n2"},
 		{"only witnesses", [3]voter{{-1, 100, 100}, {-1, 100, 100}, {-1, 100, 100}}, ""},
-		{"suspect tails on all nodes", [3]voter{{100, 0, 150}, {110, 0, 150}, {100, 0, 150}}, "n2"},
-		{"a suspect tail while a node is down", [3]voter{{100, 0, 150}, {}, {position: 100}}, ""},
-		{"a suspect tail that the winner covers", [3]voter{{100, 0, 150}, {}, {position: 150}}, "n3"},
-		{"a suspect tail beside a known loss", [3]voter{{100, 0, 150}, {-1, 150, 150}, {position: 100}}, ""},
+		{"possible data loss on all nodes", [3]voter{{100, 0, 150}, {110, 0, 150}, {100, 0, 150}}, "n2"},
+		{"possible data loss while a node is down", [3]voter{{100, 0, 150}, {}, {position: 100}}, ""},
+		{"the winner's log covers a possible data loss", [3]voter{{100, 0, 150}, {}, {position: 150}}, "n3"},
+		{"possible data loss on one node and known loss on another", [3]voter{{100, 0, 150}, {-1, 150, 150}, {position: 100}}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v, e := sealedBy(c.voters), connectedElector()

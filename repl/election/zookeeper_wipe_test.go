@@ -11,7 +11,7 @@ import (
 )
 
 // ZooKeeper was wiped, n1 has lost its log to corruption, and n2 and n3 are empty.
-func TestEmptyNodesFormNoClusterBesideDamagedNode(t *testing.T) {
+func TestEmptyNodesDoNotBootstrapWhileANodeIsCorrupt(t *testing.T) {
 	v := threeMemberView(func(v *election.View) { v.Exists, v.Cluster = false, election.Cluster{} })
 	for i := range v.Members {
 		v.Members[i].LastEpoch, v.Members[i].Sealed, v.Members[i].Address = 0, 0, ""

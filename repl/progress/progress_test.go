@@ -30,7 +30,7 @@ func ack(t *testing.T, f *progress.Follower, received, flushed, end record.Posit
 }
 
 func TestStates(t *testing.T) {
-	t.Run("is probing until its first ack", func(t *testing.T) {
+	t.Run("the follower is probing until its first ack", func(t *testing.T) {
 		f := progress.New(small, t0)
 		require.Equal(t, progress.Probing, f.State())
 		f.Attached(50, 50, t0)
@@ -38,7 +38,7 @@ func TestStates(t *testing.T) {
 		require.True(t, ack(t, &f, 50, 50, 50, 1))
 		require.Equal(t, progress.InSync, f.State())
 	})
-	t.Run("catches up, then is in sync", func(t *testing.T) {
+	t.Run("the follower is in sync after catching up", func(t *testing.T) {
 		f := follower(0, 1000)
 		ack(t, &f, 0, 0, 1000, 1)
 		require.Equal(t, progress.CatchingUp, f.State())
@@ -55,7 +55,7 @@ func TestStates(t *testing.T) {
 		_, ok = f.CatchUp(1000, at(700))
 		require.False(t, ok)
 	})
-	t.Run("received is enough under a memory policy", func(t *testing.T) {
+	t.Run("a memory policy does not require a flush", func(t *testing.T) {
 		cfg := small
 		cfg.Disk = false
 		f := progress.New(cfg, t0)
@@ -64,7 +64,7 @@ func TestStates(t *testing.T) {
 		ack(t, &f, 1000, 0, 1000, 1)
 		require.Equal(t, progress.InSync, f.State())
 	})
-	t.Run("becomes in sync while the leader keeps writing", func(t *testing.T) {
+	t.Run("the follower catches up while the leader keeps writing", func(t *testing.T) {
 		f := follower(0, 1000)
 		end := record.Position(1000)
 		f.Sent(end)
@@ -74,7 +74,7 @@ func TestStates(t *testing.T) {
 		ack(t, &f, 1100, 1100, 1200, 1000)
 		require.Equal(t, progress.InSync, f.State(), "what it holds is 0.1 s old")
 	})
-	t.Run("lags by bytes", func(t *testing.T) {
+	t.Run("the follower is lagging when it exceeds LagBytes", func(t *testing.T) {
 		f := follower(0, 0)
 		ack(t, &f, 0, 0, 0, 1)
 		require.Equal(t, progress.InSync, f.State())
@@ -86,7 +86,7 @@ func TestStates(t *testing.T) {
 		ack(t, &f, 201, 195, 201, 4)
 		require.Equal(t, progress.InSync, f.State())
 	})
-	t.Run("lags by time when its disk hangs", func(t *testing.T) {
+	t.Run("a follower with a stalled disk is lagging after LagTime", func(t *testing.T) {
 		f := follower(0, 0)
 		ack(t, &f, 0, 0, 0, 0)
 		f.Sent(5)
@@ -99,13 +99,13 @@ func TestStates(t *testing.T) {
 		require.Equal(t, progress.InSync, f.State())
 		require.Zero(t, f.LagTime(5, at(1002)))
 	})
-	t.Run("an idle leader does not make it lag", func(t *testing.T) {
+	t.Run("the follower stays in sync while the leader is idle", func(t *testing.T) {
 		f := follower(7, 7)
 		ack(t, &f, 7, 7, 7, 1)
 		f.Tick(7, at(1_000_000))
 		require.Equal(t, progress.InSync, f.State())
 	})
-	t.Run("is not in sync immediately after a long outage", func(t *testing.T) {
+	t.Run("the follower is not in sync immediately after a long outage", func(t *testing.T) {
 		f := progress.New(small, t0)
 		f.Attached(100, 105, at(5000))
 		ack(t, &f, 100, 100, 105, 5001)
@@ -117,7 +117,7 @@ func TestStates(t *testing.T) {
 }
 
 func TestSessions(t *testing.T) {
-	t.Run("acks survive a lost session but not the next attach", func(t *testing.T) {
+	t.Run("acks are kept on disconnect and discarded on reconnect", func(t *testing.T) {
 		f := follower(0, 50)
 		f.Sent(50)
 		ack(t, &f, 50, 40, 50, 1)
@@ -129,9 +129,9 @@ func TestSessions(t *testing.T) {
 		require.Zero(t, f.Match())
 		require.Equal(t, record.Position(45), f.Next())
 	})
-	t.Run("impossible acks", func(t *testing.T) {
+	t.Run("invalid acks are rejected", func(t *testing.T) {
 		for name, bad := range map[string][2]record.Position{
-			"beyond the sent data": {51, 40}, "flushed past received": {40, 41},
+			"beyond the sent data": {51, 40}, "a flushed position above the received position": {40, 41},
 			"received decreases": {39, 20}, "flushed goes back": {45, 19},
 		} {
 			f := follower(0, 50)
@@ -146,14 +146,14 @@ func TestSessions(t *testing.T) {
 		_, err := f.Acked(0, 0, 0, t0)
 		require.ErrorIs(t, err, progress.ErrAck, "without a session")
 	})
-	t.Run("a repeated ack moves nothing", func(t *testing.T) {
+	t.Run("a duplicate ack has no effect", func(t *testing.T) {
 		f := follower(0, 50)
 		f.Sent(50)
 		require.True(t, ack(t, &f, 40, 20, 50, 1))
 		require.False(t, ack(t, &f, 40, 20, 50, 2))
 		require.True(t, ack(t, &f, 40, 21, 50, 3))
 	})
-	t.Run("sending backwards or without a session panics", func(t *testing.T) {
+	t.Run("Sent panics on a lower position or without a session", func(t *testing.T) {
 		f := follower(10, 50)
 		require.Panics(t, func() { f.Sent(9) })
 		f.Lost()

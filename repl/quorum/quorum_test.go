@@ -154,22 +154,22 @@ func TestCommit(t *testing.T) {
 		start, current record.Position
 		want           record.Position
 	}{
-		"one replica needs itself":                  {quorum.QuorumDisk, 1, self(90, 80), nil, 10, 0, 80},
-		"the slowest of three does not matter":      {quorum.QuorumDisk, 3, self(100, 90), acks(80, 70, 10, 5), 10, 0, 70},
-		"followers without the leader's flush":      {quorum.QuorumDisk, 3, self(100, 0), acks(80, 70, 90, 60), 10, 0, 60},
-		"remote alone leaves out the leader":        {quorum.RemoteDisk, 3, self(100, 0), acks(80, 70, 10, 5), 10, 0, 70},
-		"nobody connected":                          {quorum.QuorumDisk, 3, self(100, 100), nil, 10, 20, 20},
-		"local policies need no follower":           {quorum.LocalDisk, 3, self(100, 90), nil, 10, 0, 90},
-		"older epochs are not committed alone":      {quorum.QuorumDisk, 3, self(100, 100), acks(99, 99), 100, 50, 50},
-		"the epoch's record commits older epochs":   {quorum.QuorumDisk, 3, self(100, 100), acks(100, 100), 100, 50, 100},
-		"never backwards":                           {quorum.QuorumDisk, 3, self(100, 100), acks(60, 60), 10, 80, 80},
-		"commit is capped at the leader's log":      {quorum.RemoteMem, 3, self(100, 100), acks(500, 500), 10, 0, 100},
-		"all listed policies must hold":             {quorum.LocalDisk | quorum.RemoteMem, 3, self(100, 40), acks(90, 0), 10, 0, 40},
-		"remote needs no follower with one replica": {quorum.RemoteDisk, 1, self(100, 40), nil, 10, 0, 100},
-		"an invalid policy commits nothing":         {0, 1, self(100, 100), nil, 10, 7, 7},
-		"four replicas need three":                  {quorum.QuorumMem, 4, self(100, 0), acks(90, 0), 10, 0, 0},
-		"four replicas, three connected":            {quorum.QuorumMem, 4, self(100, 0), acks(90, 0, 80, 0), 10, 0, 80},
-		"more than eight replicas are sorted too":   {quorum.QuorumMem, 11, self(100, 0), acks(1, 0, 2, 0, 3, 0, 4, 0, 5, 0, 60, 0, 70, 0, 80, 0, 90, 0, 95, 0), 10, 0, 60},
+		"a single replica commits at its flushed position":        {quorum.QuorumDisk, 1, self(90, 80), nil, 10, 0, 80},
+		"the slowest of three replicas does not delay the commit": {quorum.QuorumDisk, 3, self(100, 90), acks(80, 70, 10, 5), 10, 0, 70},
+		"two followers form a quorum before the leader flushes":   {quorum.QuorumDisk, 3, self(100, 0), acks(80, 70, 90, 60), 10, 0, 60},
+		"remote_disk does not wait for the leader's flush":        {quorum.RemoteDisk, 3, self(100, 0), acks(80, 70, 10, 5), 10, 0, 70},
+		"nothing commits without connected followers":             {quorum.QuorumDisk, 3, self(100, 100), nil, 10, 20, 20},
+		"local policies need no follower":                         {quorum.LocalDisk, 3, self(100, 90), nil, 10, 0, 90},
+		"old records do not commit before the epoch-start record": {quorum.QuorumDisk, 3, self(100, 100), acks(99, 99), 100, 50, 50},
+		"the epoch-start record commits records of older epochs":  {quorum.QuorumDisk, 3, self(100, 100), acks(100, 100), 100, 50, 100},
+		"the commit position never decreases":                     {quorum.QuorumDisk, 3, self(100, 100), acks(60, 60), 10, 80, 80},
+		"commit is capped at the leader's log":                    {quorum.RemoteMem, 3, self(100, 100), acks(500, 500), 10, 0, 100},
+		"all listed policies must hold":                           {quorum.LocalDisk | quorum.RemoteMem, 3, self(100, 40), acks(90, 0), 10, 0, 40},
+		"remote_disk needs no follower in a single-node cluster":  {quorum.RemoteDisk, 1, self(100, 40), nil, 10, 0, 100},
+		"an invalid policy commits nothing":                       {0, 1, self(100, 100), nil, 10, 7, 7},
+		"two of four replicas are not a quorum":                   {quorum.QuorumMem, 4, self(100, 0), acks(90, 0), 10, 0, 0},
+		"three of four replicas are a quorum":                     {quorum.QuorumMem, 4, self(100, 0), acks(90, 0, 80, 0), 10, 0, 80},
+		"six of eleven replicas are a quorum":                     {quorum.QuorumMem, 11, self(100, 0), acks(1, 0, 2, 0, 3, 0, 4, 0, 5, 0, 60, 0, 70, 0, 80, 0, 90, 0, 95, 0), 10, 0, 60},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Equal(t, c.want, quorum.Commit(c.policy, c.replicas, c.self, c.acks, c.start, c.current))

@@ -16,7 +16,7 @@ func TestSuspicion(t *testing.T) {
 	max := func(d time.Duration) time.Duration { return d - 1 }
 	fresh := func() *suspicion.Suspicion { return suspicion.New(time.Second, t0) }
 
-	t.Run("a lost link is tried again at once, then the leader is suspected once", func(t *testing.T) {
+	t.Run("the leader is suspected once after an immediate reconnect fails", func(t *testing.T) {
 		s := fresh()
 		s.LinkUp(at(0))
 		require.Empty(t, s.Ended(suspicion.Closed, down, 5*time.Second, at(5000), at(5000)))
@@ -28,7 +28,7 @@ func TestSuspicion(t *testing.T) {
 		require.Empty(t, s.Ended(suspicion.Closed, down, 5*time.Second, at(11000), at(11000)))
 		require.NotEmpty(t, s.Ended(suspicion.Closed, down, 0, at(11000), at(11001)), "and again for the next loss")
 	})
-	t.Run("silence is enough", func(t *testing.T) {
+	t.Run("a read timeout causes suspicion", func(t *testing.T) {
 		s := fresh()
 		s.LinkUp(at(0))
 		require.Contains(t, s.Ended(suspicion.Silent, "silence", 5*time.Second, at(4000), at(5000)), "no heartbeat")
@@ -40,7 +40,7 @@ func TestSuspicion(t *testing.T) {
 			require.LessOrEqual(t, s.Wait(at(ms*100), max), time.Second, "not later than silence would count")
 		}
 	})
-	t.Run("a node that does not lead yet gets DeadAfter", func(t *testing.T) {
+	t.Run("an elected node has DeadAfter to start leading", func(t *testing.T) {
 		s := fresh()
 		require.Empty(t, s.Ended(suspicion.NotLeader, "because", 0, t0, at(1)))
 		for ms := 50; ms < 1000; ms += 50 {
@@ -55,7 +55,7 @@ func TestSuspicion(t *testing.T) {
 		require.Empty(t, s.Ended(suspicion.Closed, down, 10, at(10), at(10)))
 		require.Equal(t, "because", s.Ended(suspicion.NotLeader, "because", 0, at(10), at(11)))
 	})
-	t.Run("back-off grows, is bounded, and a link that lasted resets it", func(t *testing.T) {
+	t.Run("backoff grows to a limit and resets after a stable connection", func(t *testing.T) {
 		s := fresh()
 		var last time.Duration
 		for range 12 {
@@ -71,7 +71,7 @@ func TestSuspicion(t *testing.T) {
 		s.Ended(suspicion.Closed, down, 2*time.Second, at(9000), at(9000))
 		require.Zero(t, s.Wait(at(9000), max))
 	})
-	t.Run("jitter stays within half", func(t *testing.T) {
+	t.Run("jitter changes the delay by at most half", func(t *testing.T) {
 		s := fresh()
 		for range 12 {
 			s.Ended(suspicion.Closed, down, 0, t0, at(5000))

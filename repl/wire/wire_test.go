@@ -46,7 +46,7 @@ func encodeAll() (stream []byte) {
 	return stream
 }
 
-func TestFramesRoundTripInAnyPieces(t *testing.T) {
+func TestFramesRoundTripWithPartialReads(t *testing.T) {
 	for name, split := range map[string]func(io.Reader) io.Reader{
 		"whole": func(r io.Reader) io.Reader { return r }, "halved": iotest.HalfReader,
 		"byte by byte": iotest.OneByteReader, "data with EOF": iotest.DataErrReader,
@@ -67,13 +67,13 @@ func TestFramesRoundTripInAnyPieces(t *testing.T) {
 	}
 }
 
-func TestAppendHeadIsTheSameFrame(t *testing.T) {
+func TestAppendHeadMatchesAppendFrame(t *testing.T) {
 	batches := bytes.Repeat([]byte("abc"), 1000)
 	whole := wire.AppendFrame(nil, 3, wire.Append{Commit: 5, Batches: batches})
 	require.Equal(t, whole, append(wire.AppendHead(nil, 3, 5, batches), batches...))
 }
 
-func TestAppendChunkHeadIsTheSameFrame(t *testing.T) {
+func TestAppendChunkHeadMatchesAppendFrame(t *testing.T) {
 	c := wire.Chunk{Part: 2, At: 77, Sum: [32]byte{1}, Data: bytes.Repeat([]byte("abc"), 1000)}
 	require.Equal(t, wire.AppendFrame(nil, 3, c), append(wire.AppendChunkHead(nil, 3, c), c.Data...))
 }

@@ -40,11 +40,11 @@ func TestCheckPosition(t *testing.T) {
 		truncate bool
 		verdict  accept.Verdict
 	}{
-		{"continues at the end", 100, false, accept.OK},
+		{"replication continues at the log end", 100, false, accept.OK},
 		{"truncation at the commit position", 60, true, accept.OK},
 		{"truncation below the commit position", 59, true, accept.BelowCommit},
 		{"truncation below the log start", 9, true, accept.ProtocolError},
-		{"past the end", 101, true, accept.ProtocolError},
+		{"a position past the log end", 101, true, accept.ProtocolError},
 		{"earlier position without truncation", 60, false, accept.ProtocolError},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -65,12 +65,12 @@ func TestCheckBatch(t *testing.T) {
 		epoch   record.Epoch
 		verdict accept.Verdict
 	}{
-		{"continues the log", 100, 4, accept.OK},
-		{"begins a later epoch", 100, 6, accept.OK},
-		{"leaves a gap", 101, 4, accept.ProtocolError},
-		{"comes twice", 99, 4, accept.ProtocolError},
-		{"epoch below that of the last batch", 100, 3, accept.ProtocolError},
-		{"epoch above that of the leader", 100, 7, accept.ProtocolError},
+		{"the batch continues the log", 100, 4, accept.OK},
+		{"the batch starts a newer epoch", 100, 6, accept.OK},
+		{"the batch leaves a gap", 101, 4, accept.ProtocolError},
+		{"the batch is a duplicate", 99, 4, accept.ProtocolError},
+		{"the batch is older than the log's last epoch", 100, 3, accept.ProtocolError},
+		{"the batch is newer than the leader's epoch", 100, 7, accept.ProtocolError},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v, why := accept.CheckBatch(c.at, c.epoch, 100, 4, 6)
@@ -86,10 +86,10 @@ func TestSuperseded(t *testing.T) {
 		log        accept.Log
 		superseded bool
 	}{
-		{"the leader's log starts after the end", 200, accept.Log{Start: 10, End: 100}, true},
-		{"the leader's log starts at the end", 100, accept.Log{Start: 10, End: 100}, false},
+		{"the leader's log starts after the follower's log ends", 200, accept.Log{Start: 10, End: 100}, true},
+		{"the leader's log starts where the follower's log ends", 100, accept.Log{Start: 10, End: 100}, false},
 		{"the logs overlap", 50, accept.Log{Start: 10, End: 100}, false},
-		{"there is nothing to remove", 200, accept.Log{Start: 100, End: 100}, false},
+		{"the follower's log is empty", 200, accept.Log{Start: 100, End: 100}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.superseded, accept.Superseded(c.start, c.log)) })
 	}

@@ -51,7 +51,7 @@ func TestAddDelaysUntilGroupIsFull(t *testing.T) {
 	}
 }
 
-func TestRemainingProducerIsDelayedOnce(t *testing.T) {
+func TestLastActiveProducerIsDelayedOnlyOnce(t *testing.T) {
 	g := warmedUp(1000)
 	require.True(t, g.Add(100, 1, now))
 	g.Expire(1)

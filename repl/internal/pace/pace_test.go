@@ -65,12 +65,12 @@ func TestProducersKeepMostOfTheirRate(t *testing.T) {
 		shareAtLeast   float64
 		producersBelow float64 // upper bound, as a fraction of the undisturbed commit rate
 	}{
-		"a catch-up that costs nothing":   {5e6, 5e6, 10 * time.Millisecond, 0.60, 1.01},
-		"a cheap catch-up":                {5e6, 4.5e6, 10 * time.Millisecond, 0.60, 0.97},
-		"a catch-up that costs 75%":       {5e6, 1.25e6, 10 * time.Millisecond, 0.10, 0.92},
-		"a catch-up that stops producers": {5e6, 0, 10 * time.Millisecond, 0.08, 0.92},
-		"a catch-up with slow acks":       {5e6, 1e6, 100 * time.Millisecond, 0.04, 0.95},
-		"almost idle producers":           {100, 50, 10 * time.Millisecond, 0.08, 0.98},
+		"the catch-up does not slow producers":  {5e6, 5e6, 10 * time.Millisecond, 0.60, 1.01},
+		"the catch-up slows producers slightly": {5e6, 4.5e6, 10 * time.Millisecond, 0.60, 0.97},
+		"the catch-up slows producers by 75%":   {5e6, 1.25e6, 10 * time.Millisecond, 0.10, 0.92},
+		"a catch-up that stops producers":       {5e6, 0, 10 * time.Millisecond, 0.08, 0.92},
+		"a catch-up with slow acks":             {5e6, 1e6, 100 * time.Millisecond, 0.04, 0.95},
+		"almost idle producers":                 {100, 50, 10 * time.Millisecond, 0.08, 0.98},
 	} {
 		t.Run(name, func(t *testing.T) {
 			seed := rand.Uint64()

@@ -88,12 +88,12 @@ func TestMismatchIsReportedToBothSides(t *testing.T) {
 		f, l transport.Identity
 		code wire.Code
 	}{
-		"token":                 {identity("n2", "a"), identity("n1", "b"), wire.CodeToken},
-		"follower has no token": {identity("n2", ""), identity("n1", "b"), wire.CodeToken},
-		"leader has no token":   {identity("n2", "a"), identity("n1", ""), wire.CodeToken},
-		"wrong node":            {identity("n2", "a"), identity("n3", "a"), wire.CodeWrongNode},
-		"same node ID":          {identity("n1", "a"), identity("n1", "a"), wire.CodeNotMember},
-		"cluster, and token":    {transport.Identity{ClusterID: "c2", Node: "n2"}, identity("n1", "b"), wire.CodeCluster},
+		"token":                          {identity("n2", "a"), identity("n1", "b"), wire.CodeToken},
+		"follower has no token":          {identity("n2", ""), identity("n1", "b"), wire.CodeToken},
+		"leader has no token":            {identity("n2", "a"), identity("n1", ""), wire.CodeToken},
+		"wrong node":                     {identity("n2", "a"), identity("n3", "a"), wire.CodeWrongNode},
+		"same node ID":                   {identity("n1", "a"), identity("n1", "a"), wire.CodeNotMember},
+		"different cluster ID and token": {transport.Identity{ClusterID: "c2", Node: "n2"}, identity("n1", "b"), wire.CodeCluster},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client, server := tcp(t)
@@ -189,7 +189,7 @@ func TestHandshakeDetectsTampering(t *testing.T) {
 	}
 	keep := func(b wire.Body) wire.Body { return b }
 	for name, change := range map[string]func(bool, int, []byte) []byte{
-		"epoch of the hello": func(follower bool, n int, b []byte) []byte {
+		"modified epoch in the Hello frame": func(follower bool, n int, b []byte) []byte {
 			if follower && n == 0 {
 				return rewrite(b, 9, keep)
 			}
@@ -207,7 +207,7 @@ func TestHandshakeDetectsTampering(t *testing.T) {
 			}
 			return b
 		},
-		"epoch of the challenge": func(follower bool, n int, b []byte) []byte {
+		"modified epoch in the Challenge frame": func(follower bool, n int, b []byte) []byte {
 			if !follower && n == 0 {
 				return rewrite(b, 9, keep)
 			}
@@ -229,7 +229,7 @@ func TestHandshakeDetectsTampering(t *testing.T) {
 			require.Equal(t, wire.CodeToken, r.Code)
 		})
 	}
-	t.Run("welcome of an impostor", func(t *testing.T) {
+	t.Run("a forged Welcome frame is rejected", func(t *testing.T) {
 		client, server, _ := proxy(t, func(follower bool, n int, b []byte) []byte {
 			if !follower && n == 1 {
 				return rewrite(b, 1, func(wire.Body) wire.Body { return wire.Welcome{} })
@@ -245,7 +245,7 @@ func TestHandshakeDetectsTampering(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, wire.CodeToken, body.(wire.Refuse).Code, "the leader is told")
 	})
-	t.Run("a proof cannot be sent back as a welcome", func(t *testing.T) {
+	t.Run("a Proof reflected as a Welcome is rejected", func(t *testing.T) {
 		var proof []byte
 		client, server, _ := proxy(t, func(follower bool, n int, b []byte) []byte {
 			if follower && n == 1 {
@@ -263,7 +263,7 @@ func TestHandshakeDetectsTampering(t *testing.T) {
 
 func TestOtherProtocolVersion(t *testing.T) {
 	later := func(b []byte) []byte { b[5] = wire.Version + 1; return b }
-	t.Run("of the follower", func(t *testing.T) {
+	t.Run("the follower uses another version", func(t *testing.T) {
 		client, server := tcp(t)
 		go client.Write(later(wire.AppendFrame(nil, 1, wire.Hello{})))
 		_, _, err := transport.Accept(server, options(identity("n1", ""), 1))
@@ -275,7 +275,7 @@ func TestOtherProtocolVersion(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, wire.TypeRefuse, f.Type)
 	})
-	t.Run("of the leader", func(t *testing.T) {
+	t.Run("the leader uses another version", func(t *testing.T) {
 		client, server := tcp(t)
 		go func() {
 			wire.NewReader(server).Next()
@@ -318,7 +318,7 @@ func TestHandshakeIsBounded(t *testing.T) {
 		<-stopped
 		require.ErrorIs(t, err, transport.ErrSilent)
 	})
-	t.Run("a peer that sends too much", func(t *testing.T) {
+	t.Run("a peer that sends an oversized frame", func(t *testing.T) {
 		client, server := tcp(t)
 		go client.Write(wire.AppendFrame(nil, 1, wire.Append{Batches: make([]byte, wire.MaxHandshake)}))
 		_, _, err := transport.Accept(server, options(identity("n1", ""), 1))

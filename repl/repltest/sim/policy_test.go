@@ -13,9 +13,9 @@ import (
 var policies = []string{"local_mem", "local_disk", "remote_mem", "remote_disk", "quorum_mem", "quorum_disk",
 	"local_disk,remote_mem", "local_disk,remote_disk", "local_disk,quorum_mem"}
 
-// TestBlackoutNeedsNoOperator cuts the power of all nodes repeatedly. Torn tails
+// TestTotalPowerLossRecoversAutomatically cuts the power of all nodes repeatedly. Torn tails
 // may look like corruption, but the cluster must recover under every policy.
-func TestBlackoutNeedsNoOperator(t *testing.T) {
+func TestTotalPowerLossRecoversAutomatically(t *testing.T) {
 	var sum total
 	for n := *fromFlag; n < *fromFlag+*countFlag && sum.bad < 20; n += uint64(longtest.Stride(100)) {
 		for _, name := range policies {
