@@ -139,7 +139,7 @@ func describeDataLoss(sealed []Member) string {
 		case have.Before(m.Loss.Known):
 			lost = append(lost, fmt.Sprintf("the log of %s is corrupt (it previously ended at %v)", m.Node, m.Loss.Known))
 		case have.Before(m.Loss.Possible):
-			lost = append(lost, fmt.Sprintf("the damaged log of %s may have reached %v", m.Node, m.Loss.Possible))
+			lost = append(lost, fmt.Sprintf("the log of %s is corrupt or incomplete (it may have reached %v)", m.Node, m.Loss.Possible))
 		}
 	}
 	slices.Sort(lost)
