@@ -75,7 +75,7 @@ func TestClusterServes(t *testing.T) {
 
 func TestStoppedNodesLeakNothing(t *testing.T) {
 	before := runtime.NumGoroutine() + 1 // Eventually calls from one of its own
-	t.Run("a cluster lives", func(t *testing.T) {
+	t.Run("cluster lifetime", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		orders := c.Traffic("orders")
 		orders.Send(5)

@@ -14,6 +14,7 @@ import (
 
 // A higher --replicas adds no members in any start order. The nodes name the command that does.
 func TestHigherReplicasNeedsMemberAdd(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name     string
 		from, to int
