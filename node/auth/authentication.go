@@ -43,13 +43,13 @@ type Authenticator struct {
 
 	knownAddresses struct {
 		sync.Mutex
-		from map[string]bool // known "user address" pairs, at most maxTrackedAddresses
+		from map[string]bool // set of "user address" pairs that have logged in; at most maxTrackedAddresses
 	}
 
 	cacheKey string // random HMAC key for the passcode cache
 	cache    struct {
 		sync.Mutex
-		of map[string]string // HMAC of the verified passcode, keyed by stored hash
+		of map[string]string // passcode cache: maps a stored hash to the HMAC of the verified passcode
 	}
 }
 
@@ -115,8 +115,8 @@ func (g *Authenticator) authenticate(ctx context.Context, c Credentials) (*User,
 		return nil, g.refuseLogin(c, "the certificate's user is not in the users file")
 	}
 	u := users.Find(c.Login)
-	// A user-chosen passcode bypasses the throttle only from a known address. Otherwise an attacker
-	// could treat any slow answer as a wrong guess and skip the delay.
+	// A user-chosen passcode bypasses the throttle only if the user has logged in from this address
+	// before. Otherwise an attacker could detect wrong guesses without waiting out the delay.
 	if g.verifyCached(u, c.Passcode) && (u.passcode.rounds == 0 || g.hasLoggedInFrom(u.Name, c.Address)) {
 		return u, nil
 	}
@@ -150,7 +150,7 @@ func (g *Authenticator) authenticate(ctx context.Context, c Credentials) (*User,
 	return nil, err
 }
 
-// dummyUser stands in for an unknown user name, so that the login takes the usual time.
+// dummyUser replaces an unknown user, so that the login takes as long as for a known user.
 var dummyUser = &User{passcode: passcodeHash{salt: "0123456789abcdef"}}
 
 // verifyCached is the fast path of a login. It verifies generated passcodes, and user-chosen
@@ -180,7 +180,6 @@ func (g *Authenticator) recordLogin(user, address string) {
 	}
 }
 
-// hasLoggedInFrom reports whether a user has logged in from an address before.
 func (g *Authenticator) hasLoggedInFrom(user, address string) bool {
 	g.knownAddresses.Lock()
 	defer g.knownAddresses.Unlock()
@@ -212,7 +211,7 @@ func (u *Users) verifySlow(x *User, passcode string) (fits bool) {
 	return fits
 }
 
-// maxLoggedName is the number of bytes of an untrusted user name that are logged.
+// maxLoggedName limits the length, in bytes, of an untrusted user name in the logs.
 const maxLoggedName = 64
 
 func (g *Authenticator) refuseLogin(c Credentials, why string) error {

@@ -32,9 +32,9 @@ const (
 // temporary destinations, as in ActiveMQ, so that replies work.
 func (u *User) MaySend(to destination.Destination) error { return u.checkPermission(verbSend, to) }
 
-// MayReceive returns a [*Denial] if the user may not receive from a destination, or from every
-// destination that a pattern can match. It allows temporary destinations, because the broker checks
-// their ownership.
+// MayReceive returns a [*Denial] unless the user may receive from the destination. For a pattern,
+// the permission must cover every possible match. Temporary destinations are always allowed,
+// because the broker checks their ownership.
 func (u *User) MayReceive(from destination.Destination) error {
 	return u.checkPermission(verbReceive, from)
 }
@@ -59,9 +59,9 @@ func isCovered(rules []destination.Destination, d destination.Destination) bool 
 	})
 }
 
-// closestRule describes the rule that the operator probably intended. It prefers a rule that
-// matches the name but has the wrong verb or destination kind. Otherwise it picks the rule with the
-// longest common prefix.
+// closestRule describes the user's rule that is most similar to a denied operation. It prefers a
+// rule that matches the name but has the wrong verb or destination kind. Otherwise it picks the
+// rule with the longest common prefix.
 func (u *User) closestRule(verb string, d destination.Destination) string {
 	best, found := 0, ""
 	for _, v := range []string{verb, verbSend, verbReceive} {

@@ -16,8 +16,8 @@ type LogLimiter struct {
 	n, suppressed int
 }
 
-// Allow reports whether another line may be logged. If lines were suppressed since the last one,
-// more holds slog attributes with their number.
+// Allow reports whether another line may be logged. If lines were suppressed since the last allowed
+// line, it also returns their count as slog attributes.
 func (q *LogLimiter) Allow(now time.Time) (more []any, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -14,7 +14,7 @@ const (
 	failuresBeforeThrottle = 10              // failed logins per address and minute before throttling starts
 	failureDelay           = time.Second     // delay after each further failed login
 	maxTrackedAddresses    = 4096            // maximum number of addresses tracked individually
-	sharedAddress          = "other address" // key shared by all addresses beyond that maximum
+	sharedAddress          = "other address" // key shared by all addresses once maxTrackedAddresses is reached
 )
 
 // loginThrottle slows down passcode guessing. An address with many recent failures gets one login
@@ -44,8 +44,8 @@ func throttleKey(address string) string {
 	return p.String()
 }
 
-// acquire serializes the login attempts of a throttled address. It returns at once for other
-// addresses. The caller must call leave when the attempt ends.
+// acquire serializes the login attempts of a throttled address. It returns immediately if the
+// address is not throttled. The caller must call the returned function when the attempt ends.
 func (b *loginThrottle) acquire(ctx context.Context, address string) (leave func(), err error) {
 	b.mu.Lock()
 	f := b.byAddress[throttleKey(address)]

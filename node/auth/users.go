@@ -63,7 +63,7 @@ const maxFileSize = 16 << 20
 // known, the line number.
 func Load(path string) (*Users, error) { return loadIfChanged(path, nil) }
 
-// loadIfChanged is like Load, but returns before if the file content is unchanged.
+// loadIfChanged is like Load, but reuses the previous result if the file content is unchanged.
 func loadIfChanged(path string, before *Users) (*Users, error) {
 	st, err := os.Stat(path)
 	if err != nil {
@@ -94,7 +94,6 @@ func fileDigest(text []byte) string {
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-// userYAML is one item of the "users" list.
 type userYAML struct {
 	Name, Passcode, Role strictyaml.Scalar
 	Send, Receive        []strictyaml.Scalar
@@ -129,7 +128,6 @@ func Parse(text []byte) (*Users, error) {
 	return u, nil
 }
 
-// isBlank reports whether a file has only comments and blank lines.
 func isBlank(text []byte) bool {
 	doc, err := strictyaml.Parse(text)
 	return doc == nil && err == nil

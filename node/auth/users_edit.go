@@ -64,8 +64,8 @@ func Remove(text []byte, name string) ([]byte, error) {
 	})
 }
 
-// detachComments removes and returns the free-standing comments in the tree at n, which are those
-// followed by a blank line. yaml/v3 attaches them to a nearby node.
+// detachComments removes and returns the free-standing comments in a YAML subtree. A comment is
+// free-standing if a blank line follows it. yaml/v3 attaches such comments to a nearby node.
 func detachComments(n *yaml.Node) string {
 	head := n.HeadComment + "\n"
 	comments := []string{head[:max(strings.LastIndex(head, "\n\n"), 0)]}
@@ -77,8 +77,8 @@ func detachComments(n *yaml.Node) string {
 	return strings.Join(slices.DeleteFunc(comments, func(c string) bool { return c == "" }), "\n")
 }
 
-// SetPasscode returns the content of a users file in which the named user has a new passcode hash,
-// or [ErrNoUser]. It keeps comments. Users that shared the old hash through an alias keep it.
+// SetPasscode replaces a user's passcode hash and returns the new file content, or [ErrNoUser].
+// Comments are kept. Other users that share the old hash through a YAML alias are unaffected.
 func SetPasscode(text []byte, name, hash string) ([]byte, error) {
 	key, value := &yaml.Node{Kind: yaml.ScalarNode, Value: "passcode"}, &yaml.Node{Kind: yaml.ScalarNode, Value: hash}
 	out, err := editUser(text, name, func(_, list *yaml.Node, i int) error {
@@ -100,7 +100,8 @@ func SetPasscode(text []byte, name, hash string) ([]byte, error) {
 	if !errors.Is(err, errSideEffect) {
 		return out, err
 	}
-	// Other users merge this entry. Leave it unchanged and override the passcode in a wrapper.
+	// Other users inherit from this entry through YAML merge keys. Leave the entry unchanged, and
+	// wrap it in a mapping that overrides the passcode.
 	return editUser(text, name, func(_, list *yaml.Node, i int) error {
 		item, merge := list.Content[i], &yaml.Node{Kind: yaml.ScalarNode, Value: "<<"}
 		list.Content[i] = &yaml.Node{Kind: yaml.MappingNode, HeadComment: item.HeadComment, Content: []*yaml.Node{key, value, merge, item}}
@@ -119,8 +120,8 @@ func keyIndex(mapping *yaml.Node, key string) int {
 	return -1
 }
 
-// editUser applies change to the syntax tree of a users file, which preserves comments and aliases.
-// change receives the "users" key, its list, and the index of the named user or -1. editUser
+// editUser edits the YAML syntax tree of a users file, which preserves comments and aliases. The
+// callback receives the "users" key, its list, and the index of the named user or -1. editUser
 // verifies that the result is valid and that all other users are unchanged.
 func editUser(text []byte, name string, change func(key, list *yaml.Node, i int) error) ([]byte, error) {
 	before, err := Parse(text)
@@ -154,8 +155,8 @@ func editUser(text []byte, name string, change func(key, list *yaml.Node, i int)
 	return out.Bytes(), nil
 }
 
-// repairAliases moves each anchored value that an edit removed to the place of its first alias.
-// seen holds the nodes that precede n in the output.
+// repairAliases fixes YAML aliases whose anchor an edit has removed. It moves the anchored value to
+// the first such alias. The seen set holds the nodes that were already visited.
 func repairAliases(n *yaml.Node, seen map[*yaml.Node]bool) {
 	seen[n] = true
 	if n.Tag == "!!merge" {

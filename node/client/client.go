@@ -71,14 +71,14 @@ func (c *Client) Wait(ctx context.Context) error {
 // Peer describes the server at the other end of a connection.
 type Peer struct {
 	Address    string
-	Remote     string // Address after name resolution; "" with TLS, where one endpoint can route to several servers
-	BrokerID   string // identifies the cluster if Shovel is true; "" if it is unknown
-	Software   string // the server header of CONNECTED
-	Shovel     bool   // the server has confirmed [Config.Shovel]
+	Remote     string // resolved IP address and port; "" with TLS, because a proxy may route to several servers
+	BrokerID   string // ID of the server's cluster; "" if it is unknown or Shovel is false
+	Software   string // value of the "server" header in the CONNECTED frame
+	Shovel     bool   // the server has enabled the shovel extension
 	Connection int    // sequence number of the connection, starting at 1
 }
 
-// Peer waits for a connection, like Wait, and describes its server.
+// Peer waits for a connection, like [Client.Wait], and returns information about the server.
 func (c *Client) Peer(ctx context.Context) (Peer, error) {
 	s, err := c.awaitSession(ctx)
 	if err != nil {

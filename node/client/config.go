@@ -54,15 +54,15 @@ type Config struct {
 
 	InitialReconnectDelay time.Duration // minimum delay between connection attempts; default 10 ms
 	MaxReconnectDelay     time.Duration // maximum delay between connection attempts; default 1 s
-	MaxReconnectAttempts  int           // connection attempts per address and outage; 0 means no limit
+	MaxReconnectAttempts  int           // maximum attempts per address during one outage; 0 means no limit
 	Timeout               time.Duration // maximum wait for a connection in Send and Subscribe; 0 means no limit
 
 	ConnectTimeout time.Duration // limit for TCP connect and, without TLS, the STOMP handshake; default 1 s
-	ReceiptTimeout time.Duration // wait for a receipt, after which the send is in doubt; default 30 s
-	ProbeAfter     time.Duration // wait for a receipt before probing the other addresses; default 300 ms
-	IdleProbe      time.Duration // idle time before probing the other addresses; 0 disables it
+	ReceiptTimeout time.Duration // maximum wait for a receipt before a send is in doubt; default 30 s
+	ProbeAfter     time.Duration // receipt delay after which the client looks for a new leader; default 300 ms
+	IdleProbe      time.Duration // idle time after which the client looks for a new leader; 0 disables the check
 	HeartBeat      time.Duration // requested heartbeat interval in both directions; default 1 s, negative disables heartbeats
-	Resend         bool          // Send retries an in-doubt message with deduplication until its context ends
+	Resend         bool          // if true, Send retries in-doubt messages with a deduplication ID until its context ends
 
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
 	Logger *slog.Logger

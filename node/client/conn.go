@@ -26,11 +26,11 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	return &Conn{s}, nil
 }
 
-// Start starts reading and writing. deliver is called for each MESSAGE frame on the reading
-// goroutine, so no receipt is processed until it returns. The frame is valid only during the call.
+// Start starts reading and writing. It calls the deliver callback for each MESSAGE frame. No
+// receipt is processed until the callback returns. The frame is valid only during the call.
 func (c *Conn) Start(deliver func(*stomp.Frame)) { c.s.start(deliver) }
 
-// Software returns the server header of the CONNECTED frame.
+// Software returns the value of the "server" header in the CONNECTED frame.
 func (c *Conn) Software() string { return c.s.software }
 
 // Done returns a channel that is closed when the connection has ended.

@@ -37,8 +37,8 @@ func (h *activityConn) Read(b []byte) (int, error) {
 }
 
 // dialAny dials all addresses concurrently, each with its own backoff, and returns the first
-// connection that receives CONNECTED. If tries is positive, it limits the attempts per address. If
-// fatal is true, a permanent error from any address ends all attempts.
+// connection that receives CONNECTED. A positive `tries` limits the attempts per address. If
+// `fatal` is true, a permanent error from any address ends all attempts.
 func (c *Client) dialAny(ctx context.Context, addresses []string, tries int, fatal bool) (*session, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -87,7 +87,7 @@ func (c *Client) dialWithRetry(ctx context.Context, address string, tries int, f
 		if err != nil {
 			return nil, err
 		}
-		late := time.AfterFunc(c.cfg.ConnectTimeout, release) // a hanging attempt must not block other clients
+		late := time.AfterFunc(c.cfg.ConnectTimeout, release) // release the dial slot if the attempt hangs, so that other clients can dial
 		s, err := c.dialOnce(ctx, address, timeout)
 		late.Stop()
 		if err == nil {
@@ -106,8 +106,8 @@ func (c *Client) dialWithRetry(ctx context.Context, address string, tries int, f
 		next := min(max(time.Since(began)/8, c.cfg.InitialReconnectDelay), c.cfg.MaxReconnectDelay)
 		again := time.Now().Add(time.Duration(float64(next) * (0.75 + rand.Float64()/2)))
 		if !sleep.For(ctx, time.Until(again)) {
-			// The dial was cancelled, usually because another address succeeded. Hold the slot a
-			// little longer, because the next client would fail at this address too.
+			// The dial was cancelled, usually because another address succeeded. Delay the release
+			// of the dial slot, because the next client would probably fail at this address too.
 			time.AfterFunc(min(time.Until(again), maxSlotHold), release)
 			return nil, err
 		}
@@ -115,9 +115,9 @@ func (c *Client) dialWithRetry(ctx context.Context, address string, tries int, f
 	}
 }
 
-// After a failover, all clients connect to the new leader at once, and TLS handshakes are
-// expensive. With short timeouts every client would give up and retry before it is served. The
-// other addresses are still tried during these long waits.
+// These timeouts are long because all clients start expensive TLS handshakes at once after a
+// failover. With short timeouts, every client would retry before the leader could serve it. A long
+// wait for one address does not delay attempts at the other addresses.
 const (
 	secureTimeout       = 10 * time.Second // replaces ConnectTimeout for the TLS and STOMP handshakes
 	handshakeTimeoutMax = 40 * time.Second // limit for the handshake timeout, which doubles after each expiry
@@ -125,8 +125,8 @@ const (
 
 var errHandshakeTimeout = errors.New("no response")
 
-// dialOnce connects to one address within ConnectTimeout. The whole attempt, including the TLS and
-// STOMP handshakes, must finish within timeout.
+// dialOnce makes one connection attempt. ConnectTimeout limits the TCP connect. The timeout
+// parameter limits the whole attempt, including the TLS and STOMP handshakes.
 func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Duration) (_ *session, err error) {
 	began := time.Now()
 	dialing, cancel := context.WithTimeout(ctx, c.cfg.ConnectTimeout)

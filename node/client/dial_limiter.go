@@ -13,15 +13,14 @@ import (
 // first successful connection to the new leader.
 const maxConcurrentDials = 16
 
-// maxSlotHold is how long a dial slot can stay occupied after its client failed and stopped
-// dialing.
+// maxSlotHold limits how long a client holds a dial slot after it has stopped dialing.
 const maxSlotHold = 100 * time.Millisecond
 
 // dialLimiters holds a FIFO semaphore for each address that has been dialed.
 var dialLimiters sync.Map // maps an address to its *semaphore.Weighted
 
-// acquireDialSlot waits for permission to dial address. The caller must call release, which is
-// idempotent.
+// acquireDialSlot waits for permission to dial an address. The caller must call the returned
+// release function, which is idempotent.
 func acquireDialSlot(ctx context.Context, address string) (release func(), err error) {
 	at, _ := dialLimiters.LoadOrStore(address, semaphore.NewWeighted(maxConcurrentDials))
 	limiter := at.(*semaphore.Weighted)

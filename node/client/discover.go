@@ -8,14 +8,13 @@ import (
 	"baton/node/sleep"
 )
 
-// Config.Discover is first called after the time that a normal failover takes. The interval then
-// doubles up to discoverMax.
+// The client first calls Config.Discover after discoverFirst, the duration of a normal failover.
+// The interval between calls then doubles up to discoverMax.
 const (
 	discoverFirst = 100 * time.Millisecond
 	discoverMax   = 5 * time.Second
 )
 
-// knownAddresses returns the configured addresses and the most recently discovered ones.
 func (c *Client) knownAddresses() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

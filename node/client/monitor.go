@@ -52,8 +52,8 @@ func (s *session) isOverdue(now time.Time) bool {
 	return false
 }
 
-// probeOtherNodes dials all other addresses for up to ProbeAfter. If one accepts, that node is the
-// newer leader, so the session ends and passes the new connection on as its successor.
+// probeOtherNodes dials all other addresses for up to ProbeAfter. A node that accepts is the new
+// leader. In that case, the current session ends and the client switches to the new connection.
 func (s *session) probeOtherNodes() {
 	others := slices.DeleteFunc(s.c.knownAddresses(), func(a string) bool { return a == s.address })
 	if len(others) == 0 {

@@ -18,7 +18,7 @@ const DedupHeader = "baton-dedup-id"
 // Receipt describes the confirmation of a send.
 type Receipt struct {
 	Server      string
-	ConnectedAt time.Time // time at which the confirming connection was established
+	ConnectedAt time.Time // when the connection that received the receipt was established
 	At          time.Time
 	Attempts    int // number of times the message was sent; above 1 only after an in-doubt attempt
 }
@@ -46,7 +46,7 @@ func (c *Client) Send(ctx context.Context, destination, contentType string, body
 	return r, err
 }
 
-// withDedupID returns headers, or a copy with a generated DedupHeader if it has none.
+// withDedupID adds a generated DedupHeader to a copy of the headers, unless they already have one.
 func (c *Client) withDedupID(headers map[string]string) map[string]string {
 	if headers[DedupHeader] != "" {
 		return headers
@@ -58,8 +58,8 @@ func (c *Client) withDedupID(headers map[string]string) map[string]string {
 	return headers
 }
 
-// resendInDoubt resends a message until its outcome is known, ctx ends or the client is closed.
-// headers must contain a DedupHeader. doubt is the error of the previous attempt.
+// resendInDoubt resends a message until its outcome is known, ctx ends or the client is closed. The
+// headers must contain a DedupHeader. `doubt` is the error of the previous attempt.
 func (c *Client) resendInDoubt(ctx context.Context, doubt error, destination, contentType string, body []byte, headers map[string]string) (Receipt, error) {
 	for attempts := 2; ctx.Err() == nil && c.ctx.Err() == nil; attempts++ {
 		r, err := c.sendOnce(ctx, destination, contentType, body, headers)
@@ -101,8 +101,8 @@ func (c *Client) sendOnce(ctx context.Context, destination, contentType string, 
 	return r, sendError(destination, err)
 }
 
-// withSession calls send with the current connection. If that connection ends before the frame is
-// queued, it calls send again with the next one.
+// withSession runs a send function on the current connection. If the connection ends before the
+// frame is queued, it retries on the next connection.
 func (c *Client) withSession(ctx context.Context, send func(*session) error) error {
 	for {
 		s, err := c.awaitSession(ctx)
@@ -122,9 +122,9 @@ func sendError(destination string, err error) error {
 	return fmt.Errorf("send to %s failed: %w", destination, err)
 }
 
-// SendAsync sends a message without waiting for its receipt. done receives nil, [ErrRefused] or
-// [ErrInDoubt]. It runs on a goroutine of the connection and must not block. If SendAsync returns
-// an error, nothing was sent and done is not called.
+// SendAsync sends a message without waiting for its receipt. The done callback receives nil,
+// [ErrRefused] or [ErrInDoubt]. It runs on a goroutine of the connection and must not block. If
+// SendAsync returns an error, nothing was sent and the callback is not called.
 //
 // SendAsync ignores [Config.Resend]. The caller must limit the number of unconfirmed messages.
 func (c *Client) SendAsync(ctx context.Context, destination, contentType string, body []byte, headers map[string]string, done func(error)) error {
@@ -135,7 +135,6 @@ func (c *Client) SendAsync(ctx context.Context, destination, contentType string,
 	}))
 }
 
-// frameError converts an ERROR frame to an error.
 func frameError(f *stomp.Frame) error {
 	if f.Get("baton-outcome") == "in-doubt" {
 		return fmt.Errorf("%w: %w: %s", ErrInDoubt, ErrRefused, errorText(f))

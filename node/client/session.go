@@ -14,7 +14,7 @@ import (
 
 const (
 	outMax       = 128             // capacity of the write queue, in frames
-	outBytesMax  = 64 << 10        // number of bytes at which coalescing of frames stops
+	outBytesMax  = 64 << 10        // size in bytes at which the writer stops adding frames to one write
 	writeTimeout = 5 * time.Second // timeout of one socket write
 )
 
@@ -37,9 +37,9 @@ type session struct {
 	frames  *stomp.Decoder
 	address string
 	at      time.Time // arrival time of the CONNECTED frame
-	// software is the server header of CONNECTED.
+	// software is the value of the "server" header in the CONNECTED frame.
 	software string
-	shovel   bool   // the server has confirmed the shovel extension
+	shovel   bool   // the server has enabled the shovel extension
 	brokerID string // ID of the server's cluster; see Peer.BrokerID
 	remote   string // resolved server address; see Peer.Remote
 	version  stomp.Version
@@ -90,7 +90,6 @@ func (s *session) start(deliver func(*stomp.Frame)) {
 	s.wg.Go(s.runWrite)
 }
 
-// discardUnstarted closes a session whose goroutines were never started.
 func (s *session) discardUnstarted() {
 	s.cancel()
 	s.conn.Close()
@@ -143,8 +142,8 @@ func (s *session) enqueueFrame(ctx context.Context, f *stomp.Frame) error {
 	}
 }
 
-// sendWithReceipt queues a frame with a new receipt ID. done receives the outcome and must not
-// block. If sendWithReceipt returns an error, done is not called.
+// sendWithReceipt queues a frame with a new receipt ID. The done callback receives the outcome and
+// must not block. If sendWithReceipt returns an error, the callback is not called.
 func (s *session) sendWithReceipt(ctx context.Context, f *stomp.Frame, done func(error)) (id string, err error) {
 	id = s.c.nextID()
 	f.Set("receipt", id)
@@ -159,7 +158,7 @@ func (s *session) sendWithReceipt(ctx context.Context, f *stomp.Frame, done func
 		if _, ok := s.takePending(id); ok {
 			return id, err
 		}
-		// The session has ended concurrently, and closeWithError calls done.
+		// The session has ended concurrently, so closeWithError will run the callback.
 	}
 	return id, nil
 }

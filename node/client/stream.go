@@ -21,7 +21,6 @@ type Stream struct {
 // streamBytes bounds the total body size of a stream's unconfirmed messages, excluding the newest.
 const streamBytes = 64 << 20
 
-// streamMessage is a message that waits for its receipt.
 type streamMessage struct {
 	to, contentType string
 	body            []byte
@@ -29,8 +28,8 @@ type streamMessage struct {
 	receipt         chan error
 }
 
-// NewStream returns a stream that allows up to window unconfirmed messages, but at least one. It
-// allows fewer if their bodies exceed 64 MiB. The stream need not be closed.
+// NewStream returns a stream. The window is the maximum number of unconfirmed messages and is at
+// least 1. Their bodies are also limited to 64 MiB in total. The stream need not be closed.
 func (c *Client) NewStream(window int) *Stream { return &Stream{c: c, window: max(window, 1)} }
 
 // Sent returns the number of confirmed messages.
@@ -102,8 +101,8 @@ func (m *streamMessage) awaitReceipt(ctx context.Context) error {
 	}
 }
 
-// drainAfterFailure waits for the messages after the failed message m, and adds their outcomes to
-// err.
+// drainAfterFailure waits for the receipts of all messages sent after a failed message, and adds
+// their outcomes to the error.
 func (t *Stream) drainAfterFailure(ctx context.Context, m *streamMessage, err error) error {
 	stored, doubt := 0, 0
 	for _, m := range t.inFlight {

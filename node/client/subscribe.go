@@ -67,9 +67,9 @@ func WithHeader(name, value string) Option {
 	return func(s *Subscription) { s.headers[name] = value }
 }
 
-// Subscribe calls handler for each message, one at a time, until the subscription is closed. It
-// returns after the server has confirmed the subscription. At most prefetch messages are
-// unacknowledged; 0 selects 100.
+// Subscribe calls the handler for each message, one at a time, until the subscription is closed. It
+// returns after the server has confirmed the subscription. The prefetch limits the number of
+// unacknowledged messages; 0 selects 100.
 //
 // When a connection is lost, its buffered messages are discarded and the server redelivers them. In
 // [AckAuto] mode they are still passed to the handler. A handler in that mode must not send through
@@ -187,7 +187,7 @@ func (c *Client) deliverMessage(s *session, f *stomp.Frame) {
 		Redelivered: f.Get("redelivered") == "true", Connection: s.num, sub: sub, s: s,
 	}
 	select {
-	case sub.first <- nil: // a message confirms the subscription; go-stomp's server sends no receipt
+	case sub.first <- nil: // treat a message as confirmation, because go-stomp's server sends no receipt
 	default:
 	}
 	select {
@@ -211,8 +211,8 @@ func (sub *Subscription) runHandler() {
 	}
 }
 
-// closeLocally ends the subscription without sending UNSUBSCRIBE. The first call returns the
-// session on which it was last subscribed.
+// closeLocally ends the subscription without sending UNSUBSCRIBE. Only the first call returns the
+// subscription's most recent session.
 func (sub *Subscription) closeLocally(err error) (last *session) {
 	sub.mu.Lock()
 	if sub.err == nil {

@@ -58,7 +58,7 @@ func ParseURI(s string) (Config, error) {
 }
 
 func (c *Config) addAddress(s string) error {
-	// An address without a scheme inherits the previous one.
+	// An address without a scheme uses the scheme of the previous address.
 	address, secure := s, !strings.Contains(s, "://") && c.Secure
 	if rest, ok := cutScheme(s, "tcp://"); ok {
 		s = "stomp://" + rest

@@ -91,8 +91,8 @@ func (a *Authority) PEM() (cert, key []byte, err error) {
 	return encodeCertificate(a.cert), key, err
 }
 
-// Issue returns a new certificate and private key in PEM format, valid for the duration life. hosts
-// are the DNS names and IP addresses that third-party clients verify.
+// Issue returns a new certificate with the given lifetime and its private key, both in PEM format.
+// hosts are the DNS names and IP addresses that third-party clients verify.
 func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, life time.Duration) (cert, key []byte, err error) {
 	name := Name{Cluster: a.cluster, Kind: kind, ID: id}
 	if err := name.Validate(); err != nil {

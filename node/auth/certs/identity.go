@@ -18,7 +18,6 @@ import (
 // Kind is the type of identity in a certificate.
 type Kind string
 
-// Kinds of identity.
 const (
 	Node Kind = "node" // a cluster member, trusted with data, tokens and passcodes
 	User Kind = "user" // a client application or an operator

@@ -16,7 +16,7 @@ import (
 // it.
 const FirstByte = 0x16
 
-// hintTimeout is the time that a plaintext client gets to read why it was refused.
+// hintTimeout is how long a rejected plaintext client has to read the error message.
 const hintTimeout = time.Second
 
 // Port is the TLS configuration of a listening port. It detects from the first byte whether a
@@ -35,9 +35,9 @@ type Port struct {
 	slots chan struct{} // semaphore with one handshake slot per CPU
 }
 
-// handshakeSlot limits the number of concurrent TLS handshakes. It is held from the ClientHello to
-// the server's reply, which is the CPU-intensive part. After a failover all clients reconnect at
-// once. Without the limit, all handshakes would finish late, after many clients have timed out.
+// handshakeSlot limits the number of concurrent TLS handshakes. A connection holds a slot during
+// the CPU-intensive phase, from the ClientHello to the server's reply. Without the limit, the mass
+// reconnect after a failover would slow every handshake, and many clients would time out.
 type handshakeSlot struct {
 	port *Port
 	held bool
@@ -186,7 +186,7 @@ func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 		return begun, nil
 	}
 	// Drain the input. Closing with unread data would reset the connection before the client reads
-	// the hint.
+	// the error message.
 	nc.SetDeadline(time.Now().Add(hintTimeout))
 	if _, err := nc.Write(p.Hint); err == nil && closeWrite(nc) == nil {
 		io.CopyN(io.Discard, nc, 64<<10)

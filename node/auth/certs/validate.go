@@ -16,7 +16,7 @@ type Files struct {
 	CA        string // if empty, the system root CAs are used
 }
 
-// pemContents holds the contents of the three files in a Files.
+// pemContents holds the contents of the certificate, private key and CA files.
 type pemContents struct{ cert, key, ca string }
 
 // bundle is a parsed and validated set of certificate files.
@@ -86,7 +86,8 @@ func parseBundle(f Files, t pemContents, node string, now time.Time) (*bundle, e
 			return nil, fmt.Errorf("%s %w; copy the certificate and the CA certificate from the same directory, or %s", f.Cert, err, renew)
 		}
 	}
-	// Require both usages at startup. Otherwise the node would fail only when its role changes.
+	// Require serverAuth and clientAuth at startup. Otherwise a missing key usage would go
+	// unnoticed until the node's role changes.
 	if node != "" && (h.verifyChain(list, now, x509.ExtKeyUsageServerAuth) != nil || h.verifyChain(list, now, x509.ExtKeyUsageClientAuth) != nil) {
 		return nil, fmt.Errorf("%s must allow both serverAuth and clientAuth, because a node acts as server and as client; add both to its extended key usage, or %s", f.Cert, renew)
 	}
@@ -96,7 +97,6 @@ func parseBundle(f Files, t pemContents, node string, now time.Time) (*bundle, e
 	return h, nil
 }
 
-// trackExpiry records the certificate's expiry if it is the earliest so far.
 func (h *bundle) trackExpiry(file string, c *x509.Certificate) {
 	if h.expiry.IsZero() || c.NotAfter.Before(h.expiry) {
 		h.expiry, h.expiringFile = c.NotAfter, file

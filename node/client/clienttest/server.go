@@ -34,7 +34,7 @@ type entry struct {
 	Headers map[string]string `json:"headers,omitempty"`
 	Body    []byte            `json:"body,omitempty"`
 	tries   int
-	holder  *subscription // subscription that has the message unacknowledged; nil if it is ready
+	holder  *subscription // subscription to which the message was delivered; nil if the message is ready
 }
 
 // dedupKey returns the queue and deduplication ID of the message, or "" if it has no such ID.
@@ -138,7 +138,7 @@ func (s *Server) Hold(on bool) {
 	s.hold = on
 }
 
-// Stats returns the current counters.
+// Stats returns a snapshot of the counters.
 func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -332,7 +332,7 @@ func (s *Server) handleFrame(c *conn, f *stomp.Frame) {
 	}
 }
 
-// backlogFrame returns the message that the shovel extension sends to a queue browser.
+// backlogFrame returns the backlog report that the shovel extension sends to a queue browser.
 func (s *Server) backlogFrame(subscription, queue string) *stomp.Frame {
 	f := newFrame(stomp.CmdMessage, "subscription", subscription)
 	if f.Body = []byte("[]"); len(s.queues[queue]) > 0 {
@@ -380,7 +380,7 @@ func (s *Server) ackMessage(c *conn, id string) bool {
 
 func (s *Server) writeJournal(e *entry) {
 	if s.cfg.Journal != nil {
-		b, _ := json.Marshal(e) // an entry always marshals
+		b, _ := json.Marshal(e) // marshalling an entry cannot fail
 		_, _ = s.cfg.Journal.Write(append(b, '\n'))
 	}
 }

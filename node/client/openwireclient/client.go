@@ -21,7 +21,7 @@ import (
 const (
 	frameMax     = 256 << 20        // maximum size of a frame from the broker, in bytes
 	closeTimeout = 10 * time.Second // maximum wait for the broker during Close
-	dialTimeout  = 5 * time.Second  // limit per address in DialAny, so that a frozen node does not block the others
+	dialTimeout  = 5 * time.Second  // dial timeout per address in DialAny, so that a frozen node does not delay other attempts
 	dialPause    = time.Second      // delay after all addresses have failed
 )
 
@@ -149,7 +149,7 @@ func (c *Client) negotiateWireFormat() error {
 	return err
 }
 
-// Shovel reports whether the broker has confirmed [Config.Shovel].
+// Shovel reports whether the broker has enabled the shovel extension.
 func (c *Client) Shovel() bool { return c.peer.Shovel }
 
 // Baton reports whether the broker is a Baton node.
@@ -166,7 +166,7 @@ func (c *Client) BrokerID(ctx context.Context) string {
 	}
 }
 
-// Abort ends the connection at once, which unblocks all calls. The caller still calls Close.
+// Abort ends the connection immediately and unblocks all calls. The caller must still call Close.
 func (c *Client) Abort() { c.nc.Close() }
 
 // ID returns the connection ID.
@@ -182,9 +182,9 @@ func (c *Client) ProducerID(n int64) openwire.ProducerID {
 	return openwire.ProducerID{ConnectionID: c.id.Value, SessionID: 1, Value: n}
 }
 
-// SendAsync sends a command without waiting for a response. If done is not nil, it is called once
-// with nil, [ErrRefused] or the error that ended the connection. It must not block. If SendAsync
-// returns an error, done is not called.
+// SendAsync sends a command without waiting for a response. The optional done callback is called
+// once with nil, [ErrRefused] or the error that ended the connection. It must not block. If
+// SendAsync returns an error, the callback is not called.
 func (c *Client) SendAsync(cmd openwire.Command, done func(error)) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,11 +15,12 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// This file finds the messages that ActiveMQ holds.
+// This file counts the messages that remain in ActiveMQ.
 //
-// A consumer of a pattern such as Consumer.A.VirtualTopic.orders.> makes ActiveMQ create a queue
-// with that literal name, called a wildcard queue here. Only a consumer of exactly that name
-// receives from it, and advisories do not announce it. Only the statistics plugin lists it.
+// When a consumer subscribes to a pattern such as Consumer.A.VirtualTopic.orders.>, ActiveMQ
+// creates a queue with that literal name, called a wildcard queue here. A consumer must use exactly
+// that name to receive from it. Advisories omit wildcard queues; only the statistics plugin lists
+// them.
 
 // ActiveMQ's system topics.
 const (
@@ -29,13 +30,13 @@ const (
 	connectionAdvisories = "ActiveMQ.Advisory.Connection"
 	schedulerTopic       = "ActiveMQ.Scheduler.Management"
 	brokerStatistics     = "ActiveMQ.Statistics.Broker"
-	queueStatistics      = "ActiveMQ.Statistics.Destinationqueue://>" // older versions accept no dot after the prefix
+	queueStatistics      = "ActiveMQ.Statistics.Destinationqueue://>" // has no trailing dot, because older ActiveMQ versions do not accept one
 	topicStatistics      = "ActiveMQ.Statistics.Destinationtopic://>"
 )
 
 var errNoQueueList = errors.New("the source does not list its queues")
 
-// noQueueListError returns errNoQueueList with advice for the kind of broker.
+// noQueueListError wraps errNoQueueList with advice for either Baton or ActiveMQ.
 func noQueueListError(baton bool) error {
 	if baton {
 		return fmt.Errorf("%w because it runs an older Baton; check it with \"baton queue list\", or name each queue", errNoQueueList)
@@ -47,7 +48,8 @@ func noQueueListError(baton bool) error {
 type catalog struct {
 	queues []string // queues that match OpenWireSource.Queues
 	topics []string // excludes system topics and topics known to have no subscriber
-	// complete is true if the statistics plugin has answered, so queues includes wildcard queues.
+	// complete is true if the statistics plugin supplied the list, which then includes wildcard
+	// queues.
 	complete bool
 }
 
@@ -79,7 +81,7 @@ func isWildcardQueue(name string) bool {
 	return isPattern(topic) && !isPattern(strings.TrimSuffix(name, topic))
 }
 
-// listByStatistics returns the zero catalog if the broker has no statistics plugin.
+// listByStatistics queries ActiveMQ's statistics plugin. Without the plugin, the catalog is empty.
 func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error) {
 	installed := false
 	if err := in.queryManagement(ctx, brokerStatistics, nil, func(*openwire.Message) { installed = true }); err != nil || !installed {
@@ -131,8 +133,8 @@ func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error
 	return c, nil
 }
 
-// findWildcardQueues returns the selected wildcard queues that the source reveals. It ignores
-// errors, because the backlog check reports them.
+// findWildcardQueues lists the source's wildcard queues that match Queues. It ignores errors,
+// because the backlog check reports them.
 func (s *OpenWireSource) findWildcardQueues(ctx context.Context) []string {
 	if !slices.ContainsFunc(s.Queues, isPattern) {
 		return nil
@@ -168,8 +170,8 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 	return backlog, err
 }
 
-// uncountablePlaces returns the places that may hold selected messages, but that no client can
-// count.
+// uncountablePlaces lists the durable subscriptions and wildcard queues that may hold messages to
+// migrate, but whose backlog ActiveMQ does not report.
 func uncountablePlaces(c catalog, selected []string) (left []adminapi.Backlog) {
 	if len(c.topics) > 0 && slices.Contains(selected, ">") {
 		left = append(left, adminapi.Backlog{Place: "durable subscriptions to " + summarizeNames(c.topics), Unknown: true,
@@ -183,7 +185,8 @@ func uncountablePlaces(c catalog, selected []string) (left []adminapi.Backlog) {
 	return left
 }
 
-// coversConsumerGroups reports whether a pattern may select wildcard queues that it does not name.
+// coversConsumerGroups reports whether a broad pattern, such as Consumer.>, may match wildcard
+// queues.
 func coversConsumerGroups(pattern string) bool {
 	first, _, _ := strings.Cut(pattern, ".")
 	return isPattern(pattern) && !isWildcardQueue(pattern) && (first == "Consumer" || isPattern(first))

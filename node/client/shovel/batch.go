@@ -7,7 +7,7 @@ const (
 	batchLinger = 2 * time.Millisecond // a batch is also complete when no message arrives for this long
 )
 
-// collectBatch returns first and the deliveries that follow it without a pause, at most limit.
+// collectBatch collects deliveries until the batch is full or none arrives within batchLinger.
 func collectBatch[D any](first D, deliveries <-chan D, limit int, size func(D) int) []D {
 	batch, bytes := []D{first}, size(first)
 	linger := time.NewTimer(batchLinger)

@@ -12,8 +12,8 @@
 //     during a failover.
 //   - If the source identifies its copies, the key also survives redelivery and a restart of the
 //     shovel. Baton does so over both protocols, and ActiveMQ over OpenWire. With any other source
-//     the key is random, and a lost acknowledgement produces a duplicate. It also does if Baton
-//     compacts the log between two deliveries of the copy.
+//     the key is random, and a lost acknowledgement produces a duplicate. So does log compaction
+//     between two deliveries of the copy.
 //   - When the source has no more messages to deliver, Run asks it which messages it still holds.
 //   - A topic does not redeliver messages, so a failure can lose messages from a topic source.
 //     [STOMPSource.Loss] reports this.

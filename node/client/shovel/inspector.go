@@ -16,9 +16,9 @@ type inspector struct {
 	client *openwireclient.Client
 	lastID int64 // number of the latest consumer or producer
 
-	mu     sync.Mutex // guards the fields below, and is held during handle
+	mu     sync.Mutex // guards the fields below; held while the delivery handler runs
 	active openwire.ConsumerID
-	handle func(*openwire.MessageDispatch) // if handle is nil, deliveries are discarded
+	handle func(*openwire.MessageDispatch) // delivery handler; nil discards deliveries
 }
 
 // newInspector connects to the source. The caller closes the inspector's client.
@@ -51,11 +51,11 @@ func (in *inspector) setHandler(id openwire.ConsumerID, handle func(*openwire.Me
 type query struct {
 	from   openwire.Destination
 	browse bool
-	// requests are sent after the consumer exists.
+	// requests are the commands to send after the consumer is created.
 	requests []openwire.Command
-	// visit receives each delivery and reports whether it was the last one that is needed.
+	// visit is called for each delivery and returns true to end the query.
 	visit func(*openwire.MessageDispatch) (last bool)
-	// synchronous means that the broker makes all deliveries before it confirms the consumer.
+	// synchronous is true if the broker sends all deliveries before it responds to ConsumerInfo.
 	synchronous bool
 }
 
@@ -95,9 +95,10 @@ func (in *inspector) runQuery(ctx context.Context, q query) error {
 	})
 }
 
-// queryManagement sends a message to a management topic and passes each reply to visit. The broker
-// replies before it confirms the send. A message that the inspector then sends to its own reply
-// queue therefore marks the end. There are no replies if the broker does not serve the topic.
+// queryManagement sends a request to a management topic and passes each reply to the callback. The
+// broker sends all replies before it confirms the request. The inspector then sends an end marker
+// to its own reply queue and reads up to that marker. A broker that does not support the topic
+// sends no replies.
 func (in *inspector) queryManagement(ctx context.Context, topic string, properties primitive.Map, visit func(*openwire.Message)) error {
 	c, producer := in.client, in.client.ProducerID(in.nextID())
 	// Replies are never acknowledged, so each request needs a new queue.

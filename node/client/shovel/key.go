@@ -8,7 +8,7 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// keyOf hashes the values that identify a copy into its key. The result is the same in every
+// keyOf derives a deduplication key by hashing the given values. The result is the same in every
 // process.
 func keyOf(identity ...any) string {
 	h := sha256.New()
@@ -18,9 +18,9 @@ func keyOf(identity ...any) string {
 	return fmt.Sprintf("%s%x", openwire.ShovelKeyPrefix, h.Sum(nil)[:16])
 }
 
-// batonKey returns the key of a copy from its copy ID. Without a copy ID the key is random, so the
-// delivery is never taken for a duplicate. The message ID is included because forced recovery of
-// a cluster can reuse log positions.
+// batonKey derives a deduplication key from Baton's copy ID and the message ID. The message ID is
+// needed because forced recovery can reuse log positions, and thus copy IDs. Without a copy ID the
+// key is random, so the delivery is never mistaken for a duplicate.
 func batonKey(copyID, messageID string) string {
 	if copyID == "" {
 		return keyOf(rand.Text())
@@ -28,7 +28,8 @@ func batonKey(copyID, messageID string) string {
 	return keyOf(copyID, messageID)
 }
 
-// recentKeysMin is far more than the number of acknowledgements that can be in doubt at once.
+// recentKeysMin is the minimum number of keys to remember. It far exceeds the number of
+// acknowledgements that can be in doubt at once.
 const recentKeysMin = 1 << 15
 
 // recentKeys is a set that holds at least the latest recentKeysMin keys and at most twice as

@@ -16,7 +16,7 @@ const brokerIDWait = 5 * time.Second
 // Feeds reports whether a message sent to the first STOMP destination can reach a consumer of the
 // second on the same broker. It considers composites, patterns and virtual topics.
 func Feeds(to, from string) bool {
-	targets, _ := destination.Append(nil, to) // the broker reports an invalid destination
+	targets, _ := destination.Append(nil, to) // ignore the error; the broker will reject an invalid destination
 	sources, _ := destination.Append(nil, from)
 	return to == from || slices.ContainsFunc(targets, func(target destination.Destination) bool {
 		return slices.ContainsFunc(sources, func(source destination.Destination) bool { return canReach(target, source) })
@@ -59,7 +59,8 @@ func SameOpenWireBroker(ctx context.Context, source *OpenWireSource, target *Ope
 	ctx, cancel := context.WithTimeout(ctx, brokerIDWait)
 	defer cancel()
 	id := c.BrokerID(ctx)
-	// Other ActiveMQ IDs come from a configuration file, which may be a copy.
+	// ActiveMQ generates unique broker IDs that start with "ID:". A manually configured ID may be
+	// shared by two brokers.
 	unique := c.Baton() || strings.HasPrefix(id, "ID:")
 	return unique && id != "" && id == target.client.BrokerID(ctx), nil
 }

@@ -15,15 +15,14 @@ import (
 const (
 	reconnectDelay = 200 * time.Millisecond
 	// reconnectLimit is the number of consecutive failed connections after which the shovel gives
-	// up. It ends the loop that a message causes if a broker closes the connection because of it.
+	// up. It prevents endless retries of a message that makes the broker close the connection.
 	reconnectLimit = 10
 )
 
 // ErrUnreachable means that no OpenWire broker accepted a connection within [Endpoint.Timeout].
 var ErrUnreachable = errors.New("cannot connect")
 
-// OpenWireCopy is a copy that was delivered over OpenWire. Its Queue is the name of the queue in
-// which the target stores it.
+// OpenWireCopy is a message copy delivered over OpenWire. Its Queue field names the target queue.
 type OpenWireCopy = Copy[*openwire.MessageDispatch]
 
 // Endpoint describes an OpenWire broker, or the nodes of a cluster.
@@ -67,8 +66,8 @@ func (e *Endpoint) withDeadline(ctx context.Context, c *openwireclient.Client, f
 	return err
 }
 
-// retryAfter returns nil, after a pause, if the caller should reconnect after err. Otherwise it
-// returns the error to report. failures counts the consecutive failures, including this one.
+// retryAfter pauses and returns nil if the caller should reconnect after an error. Otherwise it
+// returns the error to report. The failure count includes the current failure.
 func (e *Endpoint) retryAfter(ctx context.Context, err error, failures int) error {
 	switch {
 	case errors.Is(err, openwireclient.ErrRefused) || errors.Is(err, ErrUnreachable) || ctx.Err() != nil:
@@ -83,10 +82,10 @@ func (e *Endpoint) retryAfter(ctx context.Context, err error, failures int) erro
 	return nil
 }
 
-// refusals holds the first refusal of a command that was sent without waiting for its answer.
+// refusals holds the first error response to an asynchronous command.
 type refusals chan error
 
-// recordAs returns a response callback that records a refusal, prefixed with action.
+// recordAs returns a response callback that records an error as "cannot ACTION: REASON".
 func (r refusals) recordAs(action string) func(error) {
 	return func(err error) {
 		if errors.Is(err, openwireclient.ErrRefused) {
@@ -98,7 +97,7 @@ func (r refusals) recordAs(action string) func(error) {
 	}
 }
 
-// takeFirst returns the first refusal, or nil.
+// takeFirst returns the recorded error response, or nil.
 func (r refusals) takeFirst() error {
 	select {
 	case err := <-r:

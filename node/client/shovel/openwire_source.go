@@ -16,7 +16,8 @@ import (
 const (
 	// openwireBatch is the largest batch, in messages. The prefetch is twice as large.
 	openwireBatch = 500
-	// stableConnection is the age at which a connection no longer counts towards reconnectLimit.
+	// stableConnection is how long a connection must last so that its failure does not count
+	// towards reconnectLimit.
 	stableConnection = 5 * time.Second
 )
 
@@ -27,10 +28,9 @@ type OpenWireSource struct {
 	Queues []string // queue names or wildcard patterns
 
 	conn     *sourceConn // current connection; nil while disconnected
-	failures int         // consecutive connections that have failed early
+	failures int         // number of consecutive connections that lasted less than stableConnection
 }
 
-// sourceConn is one connection of an OpenWireSource.
 type sourceConn struct {
 	*openwireclient.Client
 	since      time.Time
@@ -115,7 +115,7 @@ func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (ba
 		select {
 		case d := <-c.deliveries:
 			for _, d := range collectBatch(d, c.deliveries, openwireBatch, size) {
-				if queue, ok := targetQueue(d); ok { // other messages stay at the source and appear in the backlog
+				if queue, ok := targetQueue(d); ok { // messages that are skipped here stay at the source and are reported as backlog
 					batch = append(batch, c.newCopy(d, queue))
 				}
 			}
@@ -161,9 +161,9 @@ func (c *sourceConn) newCopy(d *openwire.MessageDispatch, queue string) OpenWire
 		return OpenWireCopy{Key: batonKey(m.ShovelInfo().CopyID, id.String()), Queue: queue, Message: d}
 	}
 	m.SetShovelInfo(openwire.ShovelInfo{})
-	// ActiveMQ stores a broker sequence number and an arrival time with each copy. A Baton without
-	// the extension numbers the deliveries of each consumer and has no arrival time of its own, so
-	// the consumer is part of the key there, and a redelivery produces a duplicate.
+	// ActiveMQ stores a broker sequence number and an arrival time with each copy. An older Baton
+	// without the shovel extension only numbers the deliveries of each consumer. The key must then
+	// include the consumer ID, so a redelivery produces a duplicate.
 	var consumer openwire.ConsumerID
 	if c.Baton() {
 		consumer = d.ConsumerID
@@ -172,14 +172,14 @@ func (c *sourceConn) newCopy(d *openwire.MessageDispatch, queue string) OpenWire
 	return OpenWireCopy{Key: key, Queue: queue, Message: d}
 }
 
-// Ack implements [Source]. It does not wait for the broker's response, which arrives only after
-// further deliveries. Receive reports a refusal.
+// Ack implements [Source]. It does not wait for the broker's response, which may be queued behind
+// further deliveries. A later Receive reports an error response.
 func (s *OpenWireSource) Ack(ctx context.Context, copies []OpenWireCopy) error {
 	c := s.conn
 	err := s.withDeadline(ctx, c.Client, func(context.Context) error {
 		for i, x := range copies {
 			var done func(error)
-			if i == len(copies)-1 { // request one response per batch; ActiveMQ syncs its journal for each
+			if i == len(copies)-1 { // request only one response per batch, because each costs ActiveMQ a journal sync
 				done = c.refused.recordAs("acknowledge messages that the target has stored")
 			}
 			if err := c.SendAsync(openwireclient.AckOf(x.Message), done); err != nil {

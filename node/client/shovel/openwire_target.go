@@ -15,8 +15,9 @@ const (
 	txEnd    = 7 // the broker responds after all earlier commands
 )
 
-// OpenWireTarget is a [Target] that stores each batch in one transaction, each copy in the queue
-// [Copy.Queue]. Set Endpoint before the first call. It is not safe for concurrent use.
+// OpenWireTarget is a [Target] that stores each batch in one transaction. Each copy goes to the
+// queue named by [Copy.Queue]. Set Endpoint before the first call. It is not safe for concurrent
+// use.
 type OpenWireTarget struct {
 	Endpoint
 
@@ -69,7 +70,6 @@ func (t *OpenWireTarget) Store(ctx context.Context, copies []OpenWireCopy) (int,
 	}
 }
 
-// commitBatch sends copies in one transaction and commits it.
 func (t *OpenWireTarget) commitBatch(ctx context.Context, copies []OpenWireCopy) error {
 	t.lastTransaction++
 	c, refused := t.client, make(refusals, 1)
@@ -86,7 +86,7 @@ func (t *OpenWireTarget) commitBatch(ctx context.Context, copies []OpenWireCopy)
 			return err
 		}
 	}
-	for _, op := range []int8{txEnd, txCommit} { // ActiveMQ would commit a transaction in which it has refused a send
+	for _, op := range []int8{txEnd, txCommit} { // check for rejected sends first, because ActiveMQ would commit the transaction anyway
 		err := c.Request(ctx, operation(op))
 		if refusal := refused.takeFirst(); refusal != nil {
 			return refusal
@@ -98,7 +98,6 @@ func (t *OpenWireTarget) commitBatch(ctx context.Context, copies []OpenWireCopy)
 	return nil
 }
 
-// outgoingMessage returns the message to send for a copy.
 func (t *OpenWireTarget) outgoingMessage(x OpenWireCopy, tx openwire.TransactionID) *openwire.Message {
 	m := *x.Message.Message
 	m.MessageID = openwire.ShovelMessageID(x.Key, m.MessageID.String())

@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// After an interruption, shutdownGrace bounds the current batch and checkGrace the backlog check.
+	// Time limits after cancellation: shutdownGrace for the current batch, and checkGrace for the
+	// backlog check.
 	shutdownGrace = 5 * time.Second
 	checkGrace    = 10 * time.Second
-	// finalWait is how long Run waits for messages that it expects before it ends.
+	// finalWait is how long Run waits for late messages before it ends.
 	finalWait = 500 * time.Millisecond
 )
 
@@ -22,7 +23,8 @@ const (
 // acknowledgements. The source then redelivers the copies that it still holds.
 var ErrAckInDoubt = errors.New("acknowledgement in doubt")
 
-// Copy is one delivery of one stored copy of a message. M is the protocol's message type.
+// Copy is a message as delivered by a [Source]. Several copies can share one message ID, for
+// example after a send to a composite destination. M is the protocol's message type.
 type Copy[M any] struct {
 	Key     string // deduplication key; never equal for different copies of a message
 	Queue   string // queue name, used for Result.ByQueue
@@ -32,7 +34,7 @@ type Copy[M any] struct {
 	Err error
 }
 
-// afterFailure describes the state of a copy that was not transferred, for an error message.
+// afterFailure returns the phrase with which an error reports the fate of an untransferred message.
 func (c Copy[M]) afterFailure() string {
 	if hasTopic(c.Queue) {
 		return "is lost with the rest of the subscription's backlog"
@@ -42,27 +44,28 @@ func (c Copy[M]) afterFailure() string {
 
 // Source delivers copies and removes those that are acknowledged.
 type Source[M any] interface {
-	// Receive returns the next batch. It reconnects as needed. It returns an empty batch if it
-	// was connected for the duration wait and no message arrived. A wait of 0 means no limit.
+	// Receive returns the next batch and reconnects as needed. It returns an empty batch if no
+	// message arrives within the timeout, measured while connected. A timeout of 0 means no limit.
 	Receive(ctx context.Context, wait time.Duration) ([]Copy[M], error)
-	// Ack acknowledges copies of the latest batch. It may return ErrAckInDoubt.
+	// Ack acknowledges messages from the most recent batch. It may return ErrAckInDoubt.
 	Ack(ctx context.Context, copies []Copy[M]) error
-	// Backlog returns all unacknowledged deliveries to the source, and then counts the messages
-	// that it holds. Receive may be called again afterwards.
+	// Backlog requeues all unacknowledged deliveries, and then counts the messages that remain at
+	// the source. Receive may be called again afterwards.
 	Backlog(ctx context.Context) (Backlog, error)
 }
 
-// Target stores copies.
+// Target is the receiving end of a transfer, such as a broker or an output file.
 type Target[M any] interface {
-	// Store stores copies in order and returns the length of the confirmed prefix. It returns an
-	// error if not all copies are confirmed. The unconfirmed copies may or may not be stored.
+	// Store stores the copies in order and returns how many were confirmed, counting from the
+	// first. It returns an error if any copy is unconfirmed. Unconfirmed copies may or may not be
+	// stored.
 	Store(ctx context.Context, copies []Copy[M]) (int, error)
 }
 
 // Backlog describes the messages that a source still holds.
 type Backlog struct {
 	Left []adminapi.Backlog
-	// Unchecked has one sentence for each kind of message that this source cannot count.
+	// Unchecked lists warnings about the kinds of messages that the source cannot count.
 	Unchecked []string
 }
 
@@ -84,9 +87,9 @@ type Result struct {
 	Backlog Backlog
 }
 
-// Run transfers copies from source to target until opts or ctx end it. The end of ctx is not an
-// error, and the current batch gets a few seconds to complete. The result is valid also after an
-// error. The caller closes source and target.
+// Run transfers messages from the source to the target until a limit in opts is reached or ctx is
+// cancelled. Cancellation is not an error, and the current batch gets a few seconds to complete.
+// The result is valid even after an error. The caller closes the source and the target.
 func Run[M any](ctx context.Context, source Source[M], target Target[M], opts Options) (Result, error) {
 	s := &shovel[M]{source: source, target: target, opts: opts, result: Result{ByQueue: map[string]int{}}}
 	err := s.run(ctx)
@@ -98,14 +101,13 @@ func Run[M any](ctx context.Context, source Source[M], target Target[M], opts Op
 	return s.result, err
 }
 
-// shovel holds the state of one call of [Run].
 type shovel[M any] struct {
 	source Source[M]
 	target Target[M]
 	opts   Options
 
 	result     Result
-	stored     recentKeys // keys of stored copies; their redeliveries are only acknowledged
+	stored     recentKeys // keys of copies that the target has stored; a redelivery is acknowledged but not stored again
 	ackInDoubt bool       // at least one acknowledgement may have been lost
 }
 
@@ -189,8 +191,8 @@ func (s *shovel[M]) transferBatch(ctx context.Context, batch []Copy[M]) error {
 	return errors.Join(failure, err)
 }
 
-// selectFresh returns the copies of a batch that have to be stored. It stops at [Options.Count],
-// and at a copy with an error, which it returns.
+// selectFresh returns the copies of a batch that are not stored yet, up to [Options.Count]. It
+// stops at the first copy whose Err is set, and returns that error.
 func (s *shovel[M]) selectFresh(batch []Copy[M]) (fresh []Copy[M], err error) {
 	selected := map[string]bool{} // a batch that spans a reconnect can contain a copy twice
 	for _, c := range batch {

@@ -23,8 +23,9 @@ const (
 	stompBatch = 64
 	// browseLimit is where a browser stops counting. It is ActiveMQ's default maxBrowsePageSize.
 	browseLimit = 400
-	// ackFailureLimit is the number of consecutive connections that may end without a confirmed
-	// acknowledgement. A failover ends one. A source that rejects an ACK ends all of them.
+	// ackFailureLimit is how many consecutive connections may end without a confirmed
+	// acknowledgement. It distinguishes a single failover from a source that closes the connection
+	// on every ACK.
 	ackFailureLimit = 5
 )
 
@@ -34,21 +35,21 @@ type STOMPCopy = Copy[*client.Message]
 // STOMPSource is a [Source] that subscribes to one STOMP destination. Set the exported fields
 // before the first call. It is not safe for concurrent use.
 type STOMPSource struct {
-	Client      *client.Client // created with [client.Config.Shovel]; the caller closes it
+	Client      *client.Client // must have [client.Config.Shovel] set; the caller closes the client
 	Destination string
 	Relay       bool              // the target is another broker; see [stomp.HeaderRelay]
-	MaxPrefetch int               // lowers the prefetch if it is not 0
+	MaxPrefetch int               // upper limit for the prefetch; 0 selects the default
 	Timeout     time.Duration     // timeout of a backlog check; 0 means no limit
 	Warn        func(text string) // receives warnings for the user; may be nil
 
 	sub *subscription // current subscription; nil before Receive and after Backlog
 
-	topicConnection int   // the connection that has the topic subscription; 0 if there is none
+	topicConnection int   // sequence number of the connection that subscribed to the topic; 0 if there is none
 	loss            error // error returned by Loss
 
-	ackFailures      int   // connections that have lost an acknowledgement since the last confirmed one
-	failedConnection int   // latest connection that lost an acknowledgement
-	ackError         error // latest error of an acknowledgement
+	ackFailures      int   // number of consecutive connections that lost an acknowledgement
+	failedConnection int   // sequence number of the last connection that lost an acknowledgement
+	ackError         error // most recent acknowledgement error
 }
 
 // subscription passes the messages of a client subscription to a channel.
@@ -104,7 +105,7 @@ func (s *STOMPSource) recordLoss(reason string) {
 	s.loss = fmt.Errorf("messages of %s may be lost: %s; a queue or a virtual topic would keep them", s.Destination, reason)
 }
 
-// checkReconnect records and announces the gap that a reconnect leaves in a topic subscription.
+// checkReconnect records a possible message loss if a topic subscription has reconnected.
 func (s *STOMPSource) checkReconnect() {
 	if connection := s.Client.Connections(); s.topicConnection != 0 && connection != s.topicConnection {
 		s.warn(s.Loss().Error())
@@ -170,7 +171,7 @@ func (s *STOMPSource) Receive(ctx context.Context, wait time.Duration) ([]STOMPC
 
 func stompCopy(m *client.Message) STOMPCopy {
 	c, copyID := STOMPCopy{Queue: m.Destination, Message: m}, ""
-	if m.Peer().Shovel { // otherwise a producer could have set these headers
+	if m.Peer().Shovel { // without the shovel extension, a producer could have forged these headers
 		copyID = m.Get(stomp.HeaderCopyID)
 		if m.Get(stomp.HeaderOpaque) == "true" {
 			c.Err = fmt.Errorf("message %s of %s %s: STOMP cannot carry the body of a JMS object or blob message; use \"baton queue migrate\" or \"baton queue move\"",
@@ -217,8 +218,8 @@ func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 	return s.countAckFailure(copies[len(copies)-1].Message.Connection)
 }
 
-// countAckFailure records that a connection lost an acknowledgement. It returns ErrAckInDoubt until
-// ackFailureLimit consecutive connections have done so.
+// countAckFailure records that a connection lost an acknowledgement. It returns ErrAckInDoubt, or a
+// fatal error after ackFailureLimit consecutive failures.
 func (s *STOMPSource) countAckFailure(connection int) error {
 	if connection != s.failedConnection {
 		s.failedConnection = connection
@@ -262,7 +263,6 @@ func (s *STOMPSource) Backlog(ctx context.Context) (Backlog, error) {
 	return backlog, nil
 }
 
-// browseQueue returns the backlog of one queue or pattern.
 func (s *STOMPSource) browseQueue(ctx context.Context, q destination.Destination) ([]adminapi.Backlog, error) {
 	sub, err := s.subscribe(ctx, q.String(), client.AckAuto, 2*browseLimit, client.WithHeader("browser", "true"))
 	if err != nil {
@@ -294,7 +294,7 @@ func (s *STOMPSource) browseQueue(ctx context.Context, q destination.Destination
 	}
 }
 
-// browsedBacklog returns the backlog of a queue in which a browser has seen count messages.
+// browsedBacklog converts the number of browsed messages in a queue to a backlog report.
 func browsedBacklog(queue string, count int) []adminapi.Backlog {
 	if count == 0 {
 		return nil
@@ -302,7 +302,7 @@ func browsedBacklog(queue string, count int) []adminapi.Backlog {
 	return []adminapi.Backlog{{Place: "queue " + queue, Messages: uint64(count), AtLeast: count >= browseLimit}}
 }
 
-// parseBacklog parses the message that the shovel extension sends to a browser.
+// parseBacklog parses the backlog report that the shovel extension sends to a queue browser.
 func parseBacklog(body []byte) (left []adminapi.Backlog, err error) {
 	if err := json.Unmarshal(body, &left); err != nil {
 		return nil, fmt.Errorf("cannot parse the broker's response: %w", err)

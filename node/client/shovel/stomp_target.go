@@ -16,7 +16,7 @@ import (
 // STOMPTarget is a [Target] that sends each copy to one destination on several brokers. A copy
 // is stored when all of them have confirmed it. Set the exported fields before the first call.
 type STOMPTarget struct {
-	Clients     []*client.Client // created with [client.Config.Shovel]; the caller closes them
+	Clients     []*client.Client // must have [client.Config.Shovel] set; the caller closes the clients
 	Destination string
 	Warn        func(text string) // receives warnings for the user; may be nil
 
@@ -63,7 +63,7 @@ func (t *STOMPTarget) sendCopies(ctx context.Context, c *client.Client, copies [
 	return stream.Sent(), err
 }
 
-// topicWarning explains how the targets can lose a confirmed message to a topic.
+// topicWarning returns a warning that messages forwarded to a topic can be lost.
 func (t *STOMPTarget) topicWarning(ctx context.Context) string {
 	for _, c := range t.Clients {
 		if peer, err := c.Peer(ctx); err == nil && !peer.Shovel {
@@ -75,25 +75,27 @@ func (t *STOMPTarget) topicWarning(ctx context.Context) string {
 
 // hasTopic reports whether a STOMP destination is a topic or a composite that includes one.
 func hasTopic(text string) bool {
-	parts, _ := destination.Append(nil, text) // the broker reports an invalid destination
+	parts, _ := destination.Append(nil, text) // ignore the error; the broker will reject an invalid destination
 	return slices.ContainsFunc(parts, destination.Destination.IsTopic)
 }
 
-// Substitutes for headers that a broker without the shovel extension ignores in SEND.
+// These custom headers carry the original message ID and redelivered flag to a broker that lacks
+// the shovel extension.
 const (
 	headerOriginalID          = "original-message-id"
 	headerOriginalRedelivered = "original-redelivered"
 )
 
 var (
-	// deliveryHeaders describe one delivery or one frame, and not the message.
+	// deliveryHeaders are the headers that describe a delivery or a frame instead of the message.
 	deliveryHeaders = []string{"destination", "subscription", "ack", "receipt", "transaction", "content-length", "content-type",
 		"JMSXGroupFirstForConsumer", stomp.HeaderCopyID, stomp.HeaderOpaque}
 	// historyHeaders are accepted in SEND only with the shovel extension.
 	historyHeaders = []string{"message-id", "redelivered", "JMSXDeliveryCount", stomp.HeaderInherited}
 )
 
-// sendHeaders returns the headers for a broker that has, or does not have, the shovel extension.
+// sendHeaders returns the SEND headers for a copy. They depend on whether the target supports the
+// shovel extension.
 func sendHeaders(c STOMPCopy, extension bool) map[string]string {
 	m, headers := c.Message, map[string]string{}
 	setDefault := func(name, value string) {
@@ -105,7 +107,7 @@ func sendHeaders(c STOMPCopy, extension bool) map[string]string {
 		switch {
 		case slices.Contains(deliveryHeaders, h.Name):
 		case slices.Contains(historyHeaders, h.Name) && !extension:
-		case strings.HasPrefix(h.Name, "AMQ_SCHEDULED_"): // a message that was in a queue is already due
+		case strings.HasPrefix(h.Name, "AMQ_SCHEDULED_"): // a shoveled message is already due, so it must not be scheduled again
 		default:
 			setDefault(h.Name, h.Value)
 		}
@@ -122,7 +124,8 @@ func sendHeaders(c STOMPCopy, extension bool) map[string]string {
 			headers[headerOriginalRedelivered] = "true"
 		}
 	}
-	// The client adds content-length, which would otherwise select a JMS bytes message.
+	// Mark the message as text. The client always adds content-length, which implies a JMS bytes
+	// message.
 	if _, sized := m.Lookup("content-length"); !sized {
 		setDefault("amq-msg-type", "text")
 	}

@@ -14,8 +14,8 @@ type WriterTarget[M any] struct {
 	Format func(M) ([]byte, error) // returns the bytes to write for a message
 }
 
-// Store implements [Target]. If ctx ends during a write that blocks, Store returns without
-// waiting for it, and the target must not be used again.
+// Store implements [Target]. If ctx ends during a blocked write, Store returns immediately, and the
+// target must not be used again.
 func (t WriterTarget[M]) Store(ctx context.Context, copies []Copy[M]) (int, error) {
 	type outcome struct {
 		n   int

@@ -95,7 +95,7 @@ func (s *Server) RefreshUsers() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.mu.conns {
-		if c.info.Load() != nil { // a connection that is still logging in refreshes itself
+		if c.info.Load() != nil { // skip connections that are still logging in; Login refreshes their user
 			c.refreshUser()
 		}
 	}

@@ -16,8 +16,8 @@ const BodyCopies = 2
 
 const (
 	bodyMemoryTimeout = 30 * time.Second // maximum wait for the memory for a large body
-	slowGrace         = 5 * time.Second  // time before a slow client can be disconnected
-	slowRate          = 64 << 10         // minimum rate of a large body after slowGrace, in bytes per second
+	slowGrace         = 5 * time.Second  // grace period before a slow client can be disconnected
+	slowRate          = 64 << 10         // minimum upload rate for a large body after slowGrace, in bytes per second
 	slowInterval      = time.Second      // interval between checks for a slow client
 )
 
@@ -37,9 +37,9 @@ type bodyWaiter struct {
 	granted chan struct{} // closed when the memory is reserved
 }
 
-// acquire reserves n bytes and reports whether it succeeded. It waits in FIFO order until timeout
-// expires or end is closed. With a timeout of 0, it ignores other waiters and takes only memory
-// that is free now.
+// acquire reserves n bytes and reports whether it succeeded. It waits in FIFO order until the
+// timeout expires or the `end` channel is closed. With a timeout of 0, it bypasses other waiters
+// and succeeds only if the memory is free.
 func (r *bodyLimiter) acquire(n int64, timeout time.Duration, end <-chan struct{}) bool {
 	r.mu.Lock()
 	if (len(r.waiting) == 0 || timeout == 0) && r.used+n <= r.max {
@@ -109,7 +109,7 @@ func (in *bodyReader) Reserve(n, held int) error {
 	if held > 0 {
 		timeout = 0
 	}
-	if err := in.Session.Flush(); err != nil { // earlier operations must not wait for this reservation
+	if err := in.Session.Flush(); err != nil { // flush first, so that earlier operations are not delayed by the wait for memory
 		return err
 	}
 	if !in.s.bodies.acquire(need, timeout, in.socketClosed) {
@@ -145,8 +145,6 @@ func (in *bodyReader) readPart(p []byte) (int, error) {
 	}
 }
 
-// isTooSlow reports whether the body arrives below slowRate while other connections wait for
-// memory.
 func (in *bodyReader) isTooSlow() bool {
 	allowed := time.Since(in.since) - slowGrace
 	if allowed <= 0 || float64(in.received) >= allowed.Seconds()*slowRate {

@@ -19,8 +19,8 @@ type clientIDLease struct {
 	released     chan struct{} // closed when the connection releases the client ID
 }
 
-// tryAcquire assigns id to the lease c and returns nil. If id is in use, it returns the current
-// holder.
+// tryAcquire leases a client ID and returns nil. If the ID is in use, it returns the existing
+// lease.
 func (i *clientIDTable) tryAcquire(id string, c *clientIDLease) (holder *clientIDLease) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -43,13 +43,13 @@ type TCPState struct {
 // clockSlack is the measurement error allowed for TCPState.Idle.
 const clockSlack = 10 * time.Millisecond
 
-// holderState is the result of probing the connection that holds a contested client ID.
+// holderState is the result of probing the connection that already holds a requested client ID.
 type holderState int
 
 const (
-	holderReleased    holderState = iota // the holder has released the client ID
-	holderAlive                          // the holder's client responds, or the holder is still closing
-	holderUnreachable                    // the host of the holder's client does not respond
+	holderReleased    holderState = iota // the existing connection has released the client ID
+	holderAlive                          // the existing connection responds, or is still closing
+	holderUnreachable                    // the remote host of the existing connection does not respond
 )
 
 // acquireClientID assigns a client ID to this connection. It fails if a live connection holds the
@@ -92,8 +92,8 @@ func (c *Conn) acquireClientID(id, connectionID string) error {
 	}
 }
 
-// probeHolder waits until the holder releases the client ID, its client responds, or HolderTimeout
-// expires.
+// probeHolder checks whether the connection that holds a client ID is alive. It waits until the ID
+// is released, the client responds, or HolderTimeout expires.
 func (c *Conn) probeHolder(holder *clientIDLease) holderState {
 	if tcp, ok := holder.socket.(interface {
 		SetKeepAliveConfig(net.KeepAliveConfig) error
@@ -119,7 +119,7 @@ func (c *Conn) probeHolder(holder *clientIDLease) holderState {
 		case !closing && peer.Idle+clockSlack < elapsed:
 			return holderAlive
 		case elapsed < c.s.cfg.HolderTimeout:
-		case closing: // the holder is still storing its client's last messages
+		case closing: // the old connection is still storing its client's last messages
 			return holderAlive
 		default:
 			return holderUnreachable

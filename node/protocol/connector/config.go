@@ -21,8 +21,8 @@ type Limits struct {
 	MaxSubscriptions         int           // subscriptions per connection; default 1000
 	ConnectTimeout           time.Duration // time allowed from accept to login; default 30 s
 	WriteTimeout             time.Duration // time after which a client that does not read is disconnected; default 30 s
-	BodyMemory               int64         // memory for receiving bodies above 64 KiB, each charged twice; default 256 MiB
-	OutputMemory             int64         // buffered output beyond 16 KiB per connection; default 256 MiB
+	BodyMemory               int64         // memory for receiving bodies above 64 KiB, which count at twice their size; default 256 MiB
+	OutputMemory             int64         // total output buffer size, excluding the first 16 KiB of each connection; default 256 MiB
 }
 
 // Protocol creates the connection handlers for one wire protocol.
@@ -49,7 +49,7 @@ type Config struct {
 	Limits
 	BodyMax int64 // maximum body size in bytes; default 16 MiB
 
-	HolderTimeout time.Duration // time for the holder of a contested client ID to prove it is alive; default 2 s
+	HolderTimeout time.Duration // liveness timeout for the old connection when two use one client ID; default 2 s
 	MaxOutput     int           // buffered bytes per connection at which deliveries pause; default 1 MiB
 	ServerName    string        // unique name that is reported to clients and used in session IDs; default "baton"
 

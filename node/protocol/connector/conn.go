@@ -19,8 +19,8 @@ import (
 // ServeClient and CloseConsumers. Any goroutine may call the other methods.
 type Handler interface {
 	// ServeClient reads and handles frames until the connection ends. If it returns nil, the
-	// connection ends gracefully and pending output is written first. The handler must call its
-	// parsers through package panics and return a [*panics.ParserError] that it receives.
+	// connection ends gracefully and pending output is written first. The handler must use package
+	// panics to recover from parser panics, and return the resulting [*panics.ParserError].
 	ServeClient() error
 	// CloseConsumers ends all subscriptions after a graceful disconnect.
 	CloseConsumers()
@@ -68,7 +68,7 @@ type Conn struct {
 	leaving     atomic.Bool    // the client has disconnected, but its sends may still be in progress
 
 	progress writeProgress // state of the write timeout; used only by the writer goroutine
-	caughtUp atomic.Bool   // all output was written, so the write timeout restarts
+	caughtUp atomic.Bool   // set when all output was written; restarts the write timeout
 
 	socketClosed chan struct{} // closed when the socket is closed
 	closeOnce    sync.Once
@@ -149,8 +149,8 @@ func (c *Conn) runHandler() (graceful bool) {
 	return err == nil
 }
 
-// exitOnPanic ends the process after a panic. A method that a decoder calls must defer it if the
-// method uses shared state, so that the panic is not taken for a panic in the decoder.
+// exitOnPanic ends the process after a panic. Decoder callbacks that use shared state must defer
+// it. Otherwise their panics would be recovered as parser panics.
 func (c *Conn) exitOnPanic() {
 	if p := recover(); p != nil {
 		panics.Exit("client at "+c.Host, p)
@@ -166,8 +166,8 @@ func (c *Conn) RecordError(denial *auth.Denial) {
 	}
 }
 
-// RecordReceipts counts n receipts. stored is true if one of them confirms a committed message. It
-// is safe for concurrent use.
+// RecordReceipts counts n receipts. The `stored` flag indicates that at least one confirms a
+// committed message. It is safe for concurrent use.
 func (c *Conn) RecordReceipts(n int, stored bool) {
 	if n > 0 {
 		c.s.receipts.Add(uint64(n))
@@ -275,8 +275,7 @@ func (c *Conn) resumeStalled() {
 	}
 }
 
-// heartbeatLead is how much earlier than its interval a heartbeat is sent, so that it arrives in
-// time.
+// heartbeatLead is the margin by which a heartbeat is sent early, so that it arrives in time.
 const heartbeatLead = 50 * time.Millisecond
 
 // awaitOutput blocks until the writer is woken or a heartbeat is due. It reports whether a

@@ -55,7 +55,7 @@ func (c *Conn) describeConn(info *clientInfo, queue string) adminapi.Connection 
 const evictGrace = 200 * time.Millisecond
 
 // Disconnect closes the connection with the given ID on behalf of an operator, and blocks the
-// client's logins for the duration blockFor. It returns ErrNoClient if the ID is unknown.
+// client from logging in for the given duration. It returns ErrNoClient if the ID is unknown.
 func (s *Server) Disconnect(number uint64, blockFor time.Duration) error {
 	s.mu.Lock()
 	var c *Conn

@@ -13,16 +13,16 @@ import (
 type outbox struct {
 	highWater int           // buffered bytes at which deliveries pause
 	budget    *outputBudget // output memory limit that all connections share
-	needed    int64         // bytes requested while waiting for the budget, otherwise 0; guarded by budget.mu
+	needed    int64         // bytes that this outbox is waiting to reserve, or 0; guarded by budget.mu
 	wake      chan struct{} // wakes the writer; capacity 1
 
 	mu              sync.Mutex
 	drained         *sync.Cond  // signalled when output was written or the outbox was closed
 	queued          frameBuffer // output appended since the last swapBuffers
 	writing         frameBuffer
-	writeOffset     int   // number of bytes of the writing buffer that are written
+	writeOffset     int   // number of bytes already written from the current write buffer
 	partEnd         int   // end offset of the write in progress
-	writtenMessages int   // number of messages of the writing buffer that are completely written
+	writtenMessages int   // number of messages completely written from the current write buffer
 	reserved        int   // bytes reserved for deliveries in progress
 	charged         int64 // bytes charged to the shared budget
 	stalled         []*broker.Subscription
@@ -53,7 +53,7 @@ type messageSpan struct {
 	from, to int
 }
 
-const spareMax = 256 << 10 // capacity in bytes above which a connection does not reuse a buffer
+const spareMax = 256 << 10 // a connection discards buffers larger than this many bytes instead of reusing them
 
 func newOutbox(high int, shared *outputBudget) *outbox {
 	o := &outbox{highWater: high, budget: shared, wake: make(chan struct{}, 1)}
@@ -79,8 +79,8 @@ func (o *outbox) updateBudget() {
 
 func (o *outbox) wakeWriter() { sleep.Wake(o.wake) }
 
-// Write calls encode to append output for the client. encode must not block. Write is safe for
-// concurrent use.
+// Write appends output for the client by calling the encode function, which must not block. Write
+// is safe for concurrent use.
 func (o *outbox) Write(encode func([]byte) []byte) {
 	o.mu.Lock()
 	if !o.closed && !o.draining {
@@ -159,7 +159,7 @@ func (o *outbox) StopDelivery(c *Consumer) {
 
 // removeMessages removes the consumer's messages that start at or after offset.
 func (s *frameBuffer) removeMessages(c *Consumer, offset int) {
-	kept, to, removed := s.messages[:0], 0, 0 // the variable to is the end of the compacted bytes
+	kept, to, removed := s.messages[:0], 0, 0 // `to` is the write offset for the bytes that are kept
 	for _, x := range s.messages {
 		if x.from >= offset && x.sub.Data == c {
 			if removed == 0 {
@@ -180,8 +180,8 @@ func (s *frameBuffer) removeMessages(c *Consumer, offset int) {
 	}
 }
 
-// appendIfAutoAck appends x to list if its subscription is in auto mode. It keeps only the last of
-// consecutive messages of one subscription, because the notification is cumulative.
+// appendIfAutoAck appends the message to the list if its subscription is in auto mode. It replaces
+// a preceding entry of the same subscription, because write notifications are cumulative.
 func (x messageSpan) appendIfAutoAck(list []messageSpan) []messageSpan {
 	switch n := len(list); {
 	case x.sub.Mode() != broker.Auto:
@@ -193,8 +193,8 @@ func (x messageSpan) appendIfAutoAck(list []messageSpan) []messageSpan {
 	return append(list, x)
 }
 
-// notifyWritten reports written messages to their subscriptions. The caller must not hold
-// outbox.mu.
+// notifyWritten notifies subscriptions that their messages were written to the socket. The caller
+// must not hold outbox.mu.
 func notifyWritten(list []messageSpan) {
 	for _, x := range list {
 		x.sub.Written(x.tag)
@@ -209,8 +209,8 @@ const unsentMax = 64 << 10
 // Limits.WriteTimeout.
 const partMax = 256 << 10
 
-// nextPart returns the bytes to write next, which may be none. begins is true if all earlier output
-// has been written. last is true if the writer must exit.
+// nextPart returns the next bytes to write, which may be empty. `begins` is true if all earlier
+// output has been written. `last` is true if the writer must exit.
 func (o *outbox) nextPart() (part []byte, begins, last bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -243,8 +243,8 @@ func (o *outbox) swapBuffers() {
 	}
 }
 
-// markWritten records that n bytes of the current part were written. It acknowledges the auto-mode
-// messages that are now complete.
+// markWritten records that n more bytes were written to the socket. It acknowledges the auto-mode
+// messages that are now completely written.
 func (o *outbox) markWritten(n int) {
 	o.mu.Lock()
 	o.writeOffset += n
@@ -261,9 +261,9 @@ func (o *outbox) markWritten(n int) {
 	notifyWritten(done)
 }
 
-// takeStalled returns the stalled subscriptions and clears the list, unless the outbox is still
-// more than half full with data to write. A subscription that stalls again is not forgotten: a
-// delivery in progress or freed budget wakes the writer.
+// takeStalled removes and returns the subscriptions that wait for outbox space. It returns nil
+// while the outbox is more than half full and has unwritten data. If a subscription stalls again,
+// the writer retries after the next delivery or when output memory is freed.
 func (o *outbox) takeStalled() []*broker.Subscription {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -275,7 +275,6 @@ func (o *outbox) takeStalled() []*broker.Subscription {
 	return subs
 }
 
-// usesBudget reports whether the outbox is charged to the shared budget.
 func (o *outbox) usesBudget() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -6,21 +6,21 @@ import (
 	"sync/atomic"
 )
 
-// outputBudget bounds the total output that is buffered for all clients. The first unchargedOutput
-// bytes of each client are not charged.
+// outputBudget limits the total memory for buffered output across all clients. The first
+// unchargedOutput bytes of each client do not count.
 //
-// A client that is already charged can reserve only within the first half of the budget. The second
-// half is kept for clients that have read their output. Clients that do not read therefore hold at
-// most half of the budget plus one message each. Conn.writeSome disconnects them while other
-// clients wait for that memory.
+// A client that already uses the budget can reserve more only while half of the budget stays free.
+// That half is kept for clients that have read all their output. Slow clients therefore hold at
+// most half of the budget plus one message each. Conn.writeSome disconnects them if other clients
+// wait for memory.
 //
-// Only messages wait for the budget. Receipts, errors and heartbeats are charged but never delayed;
-// outbox.waitForDrain bounds their number.
+// Only messages wait for the budget. Receipts, errors and heartbeats count towards it but are never
+// delayed; outbox.waitForDrain limits their number.
 type outputBudget struct {
 	max    int64
 	spares sync.Pool // pool of *[]byte buffers from idle connections
 
-	used    atomic.Int64 // charged bytes; written only with mu held
+	used    atomic.Int64 // bytes of the budget in use; written only with mu held
 	mu      sync.Mutex
 	waiters []*outbox // outboxes that wait for budget, oldest first
 }
@@ -32,11 +32,10 @@ const OutputBodies = 2
 // budget.
 const unchargedOutput = 16 << 10
 
-// chargedBytes returns the budget used by a client that buffers size bytes.
 func chargedBytes(size int) int64 { return max(int64(size)-unchargedOutput, 0) }
 
-// tryReserve raises the charge of an outbox to the given number of bytes and reports whether the
-// budget allowed it. After a failure, an uncharged outbox is woken when budget is freed.
+// tryReserve raises an outbox's reservation to the given size and reports whether the budget
+// allowed it. On failure, an outbox without a reservation is woken when memory is freed.
 func (b *outputBudget) tryReserve(o *outbox, from, to int64) bool {
 	if from == to {
 		return true
@@ -58,7 +57,7 @@ func (b *outputBudget) tryReserve(o *outbox, from, to int64) bool {
 	return false
 }
 
-// adjustUsage changes the charge of an outbox, even if that exceeds the budget.
+// adjustUsage changes the size of an outbox's reservation, even if that exceeds the budget.
 func (b *outputBudget) adjustUsage(from, to int64) {
 	if from == to {
 		return
@@ -95,8 +94,8 @@ func (b *outputBudget) removeWaiter(o *outbox) {
 	}
 }
 
-// recycleBuffer returns buf if it is small. Otherwise it releases buf and returns nil, so that idle
-// connections do not keep large buffers.
+// recycleBuffer returns a small buffer for reuse. It releases a large buffer and returns nil, so
+// that idle connections use little memory.
 func (b *outputBudget) recycleBuffer(buf []byte) []byte {
 	if cap(buf) <= unchargedOutput {
 		return buf
@@ -107,7 +106,6 @@ func (b *outputBudget) recycleBuffer(buf []byte) []byte {
 	return nil
 }
 
-// takeBuffer returns a recycled buffer, or nil if the pool is empty.
 func (b *outputBudget) takeBuffer() []byte {
 	if p, ok := b.spares.Get().(*[]byte); ok {
 		return *p

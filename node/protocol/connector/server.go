@@ -18,7 +18,7 @@ import (
 	"baton/node/sleep"
 )
 
-// Server serves clients on its listeners for the duration of one leadership.
+// Server serves clients on its listeners during one leadership term.
 type Server struct {
 	cfg       Config
 	listeners []*Listener
@@ -74,7 +74,7 @@ type Stats struct {
 	OutputWaiting int    // connections that wait for output memory
 }
 
-// Stats returns the current statistics.
+// Stats returns a snapshot of the counters.
 func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	n := len(s.mu.conns)

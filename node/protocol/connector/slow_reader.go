@@ -16,9 +16,9 @@ type writeProgress struct {
 // recordMax is the maximum payload of a TLS record, in bytes.
 const recordMax = 16 << 10
 
-// writePart writes a prefix of part and returns its length. ok is false if the client must be
-// disconnected. Without TLS it blocks for at most slowInterval. With TLS it blocks until one record
-// is written.
+// writePart writes some of the given bytes and returns their count. ok is false if the client must
+// be disconnected. Without TLS it blocks for at most slowInterval. With TLS it blocks until one TLS
+// record is written.
 func (c *Conn) writePart(part []byte) (n int, ok bool) {
 	if c.nc == c.socket {
 		n, err := c.writeSome(part)
@@ -32,8 +32,8 @@ func (c *Conn) writePart(part []byte) (n int, ok bool) {
 var errSlow = errors.New("the client is not reading from its connection")
 
 // writeSome writes to the socket for at most slowInterval. It returns errSlow if the client has not
-// read partMax bytes within WriteTimeout. The limit is slowGrace instead if the client uses output
-// budget for which other clients wait.
+// read partMax bytes within WriteTimeout. The timeout is slowGrace instead if the client holds
+// output memory that other clients are waiting for.
 func (c *Conn) writeSome(b []byte) (n int, err error) {
 	p := &c.progress
 	if c.caughtUp.Swap(false) {

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// limitUnsent limits the bytes that the kernel buffers but cannot send yet to unsentMax. Bytes in
+// limitUnsent caps the unsent data in the kernel's socket buffer at unsentMax bytes. Bytes in
 // flight are not limited.
 func limitUnsent(nc net.Conn) {
 	sc, ok := nc.(syscall.Conn)

@@ -146,7 +146,7 @@ func (c *codec) visitString(v *string) {
 	}
 }
 
-// visitText reads or writes a string for which null and the empty string are distinct.
+// visitText reads or writes a nullable string. Unlike visitString, it distinguishes null from "".
 func (c *codec) visitText(v **string) {
 	if !c.presenceFlag(*v != nil) {
 		return
@@ -187,8 +187,8 @@ func (c *codec) visitThrowable(v *Throwable) {
 	}
 }
 
-// visitObject reads or writes a field that holds a structure of one fixed type. When writing,
-// present is false for null.
+// visitObject reads or writes a field that holds a structure of one fixed type. When writing, it
+// encodes null if `present` is false.
 func (c *codec) visitObject(v Structure, present bool) {
 	kind := Type(0)
 	if present {

@@ -25,8 +25,8 @@ const (
 // MemoryLimiter bounds the memory that several decoders use for frames above 64 KiB. A decoder
 // reserves the memory before it reads such a frame.
 type MemoryLimiter interface {
-	// Reserve reserves n more bytes for a frame that already has held bytes reserved. It may block
-	// only if held is 0. An error is returned by [Decoder.Next].
+	// Reserve reserves n more bytes for a frame. `held` is the number of bytes already reserved.
+	// Reserve may block only if that is 0. [Decoder.Next] passes an error on to its caller.
 	Reserve(n, held int) error
 	// Release frees n reserved bytes.
 	Release(n int)
@@ -157,7 +157,8 @@ func (d *Decoder) rejectOversized(n int) error {
 		}
 		// Decode the leading fields that fit in the buffer.
 		m.visitFields(&codec{Cursor: primitive.Cursor{Buf: d.buf[d.begin:][sizeLength+1 : LoginMax]}})
-		// The ID follows the transaction field on the wire.
+		// The message ID follows the transaction ID on the wire, so its presence shows that the
+		// producer and transaction were decoded.
 		if m.MessageID == (MessageID{}) {
 			return fmt.Errorf("%w: a message of %d bytes does not start with a message ID", ErrMalformed, n)
 		}
@@ -168,7 +169,6 @@ func (d *Decoder) rejectOversized(n int) error {
 	return e
 }
 
-// skipOversized discards the rest of a frame that exceeded the limit.
 func (d *Decoder) skipOversized() error {
 	for d.skip > 0 {
 		n := min(d.skip, d.end-d.begin)

@@ -24,8 +24,8 @@ const (
 )
 
 // ServerWireFormat returns the server's WireFormatInfo. An option is enabled only if both sides
-// enable it, so every client ends up with loose encoding, no cache and no stack traces. name and
-// version identify the server software. The entries of extra are added to the properties.
+// enable it, so every client uses loose encoding, no cache and no stack traces. The name and
+// version identify the server software. The extra entries are added to the properties.
 func ServerWireFormat(name, version string, extra ...primitive.Entry) *WireFormatInfo {
 	return &WireFormatInfo{Version: VersionMax, Properties: primitive.AppendMap(nil, append(primitive.Map{
 		{Name: "TightEncodingEnabled", Value: false},

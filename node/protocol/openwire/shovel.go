@@ -7,15 +7,15 @@ const ShovelProperty = "BatonShovel"
 // ShovelKeyPrefix begins the deduplication ID of every copy that a shovel sends.
 const ShovelKeyPrefix = "forward-"
 
-// ShovelMessageID returns the message ID for the copy with the given key. Applications read
-// originalID as its JMSMessageID. Brokers and Java clients detect duplicates by producer ID and
-// sequence number, which depend only on key. Copies with the same originalID thus stay distinct.
+// ShovelMessageID returns the message ID for a shoveled copy. Applications see originalID as the
+// JMSMessageID. The producer ID and sequence number are derived from the deduplication key, so
+// brokers and Java clients do not mistake copies with the same originalID for duplicates.
 func ShovelMessageID(key, originalID string) MessageID {
 	return MessageID{TextView: originalID, ProducerID: ProducerID{ConnectionID: "ID:" + key, SessionID: 1, Value: 1}, ProducerSequenceID: 1}
 }
 
-// ShovelInfo is the data that the extension adds to a message. It is sent in the fields for
-// networks of brokers, which Baton does not otherwise use.
+// ShovelInfo is the data that the shovel extension adds to a message. It is carried in OpenWire's
+// network-of-brokers fields, which Baton does not otherwise use.
 type ShovelInfo struct {
 	CopyID    string // identifies the stored copy; "" if the message is not stored
 	Inherited bool   // an earlier leader may have delivered the message

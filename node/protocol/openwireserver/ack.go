@@ -40,8 +40,8 @@ func isPositive(x *openwire.MessageAck) bool {
 	return x.AckType == ackStandard || x.AckType == ackIndividual
 }
 
-// handleAck handles MessageAck. An unknown consumer or message is not an error, because failovers
-// leave such acknowledgements behind.
+// handleAck handles MessageAck. An unknown consumer or message is not an error, because such
+// acknowledgements are normal after a failover.
 func (c *conn) handleAck(x *openwire.MessageAck) error {
 	co := c.consumers[x.ConsumerID]
 	tx := transactionName(x.TransactionID)
@@ -51,7 +51,7 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 	if co == nil || c.isPrepared(x.TransactionID) {
 		return c.sendResponse(&x.BaseCommand)
 	}
-	if co.browser { // any acknowledgement from a browser only returns credit
+	if co.browser { // a queue browser's acknowledgement frees prefetch credit but removes no message
 		return c.Session.Ack(co.sub, broker.Ref{Tag: c.deliveryTag(x.LastMessageID.BrokerSequenceID)}, "", responseTo(&x.BaseCommand))
 	}
 	if co.mayHaveWithheld(x) {
@@ -67,7 +67,7 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 	case ackRedelivered:
 		err = c.sendResponse(&x.BaseCommand)
 	case ackStandard, ackIndividual, ackPoison, ackExpired:
-		co.extendPrefetch(-int(max(x.MessageCount, 1))) // must precede the settlement, or the prefetch window would grow twice
+		co.extendPrefetch(-int(max(x.MessageCount, 1))) // shrink the prefetch before applying the acknowledgement, or credit would be freed twice
 		if err = c.settleCovered(co, x); errors.Is(err, broker.ErrUnknownMessage) {
 			err = c.settleUnmatched(co, x)
 		}
@@ -77,15 +77,15 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 	if broker.AlreadyReported(err) && !x.ResponseRequired {
 		return nil
 	}
-	// After a suppressed duplicate, a pulling application still waits for a message.
+	// Repeat the last pull after a suppressed duplicate, because the application is still waiting.
 	if err == nil && isSuppressed(x) && co.prefetch == 0 && co.lastPull != nil {
 		return c.handlePull(co.lastPull)
 	}
 	return err
 }
 
-// settleCovered settles the deliveries that an acknowledgement covers. It returns
-// broker.ErrUnknownMessage if it cannot identify them, and otherwise any error of the session.
+// settleCovered applies an acknowledgement to the deliveries in its range. It returns
+// broker.ErrUnknownMessage if it cannot identify them, or any error from the broker session.
 func (c *conn) settleCovered(co *consumer, x *openwire.MessageAck) error {
 	ref, ok := co.coveredRange(x)
 	if !ok {
@@ -116,8 +116,9 @@ func (c *conn) settleCovered(co *consumer, x *openwire.MessageAck) error {
 	return c.Session.Ack(co.sub, ref, "", receipt)
 }
 
-// isMiscounted reports whether a failover client's range differs from the n deliveries that it
-// added to a transaction. The client can discard a delivery inside a range, or retry out of order.
+// isMiscounted reports whether the message count in a failover client's acknowledgement differs
+// from n, the broker's count for that range. They differ if the client discarded or reordered
+// deliveries.
 func (c *conn) isMiscounted(x *openwire.MessageAck, n int) bool {
 	count := int(x.MessageCount)
 	switch {
@@ -125,7 +126,7 @@ func (c *conn) isMiscounted(x *openwire.MessageAck, n int) bool {
 		return false
 	case x.FirstMessageID.BrokerSequenceID > x.LastMessageID.BrokerSequenceID:
 		return true
-	case x.TransactionID.Kind == openwire.XATransactionID: // a resumed branch repeats its range
+	case x.TransactionID.Kind == openwire.XATransactionID: // a resumed XA branch acknowledges its earlier deliveries again
 		return c.client.FailoverReconnect && n > count
 	}
 	return n != count
@@ -159,8 +160,9 @@ func (c *conn) settleUnmatched(co *consumer, x *openwire.MessageAck) error {
 	if !c.client.FaultTolerant {
 		return c.refuseTransaction(x)
 	}
-	// A client retries a transaction with the same stale copies until its redelivery policy
-	// gives up. It then discards the whole range, including deliveries of this socket.
+	// A client retries a transaction with the same stale copies until its redelivery limit is
+	// reached. It then discards the whole range, including messages delivered on the current
+	// socket.
 	retried := x.TransactionID.Kind != 0 && co.noteRefusal(x)
 	discarded := c.client.FailoverReconnect && x.AckType == ackPoison && !isSuppressed(x) && co.hasStaleEnd(x)
 	switch {
@@ -191,8 +193,9 @@ func ackMatches(x *openwire.MessageAck, queue string, stored *record.Message) bo
 	return m.Destination == x.Destination && sameMessage(x.LastMessageID, m.MessageID)
 }
 
-// refuseTransaction answers an unmatched acknowledgement and marks its transaction, if any, for
-// rollback. Other consumers may receive the messages, so the results must not be committed.
+// refuseTransaction responds to an acknowledgement that matches no delivery, and marks its
+// transaction, if any, for rollback. A commit would be unsafe, because other consumers may receive
+// the same messages.
 func (c *conn) refuseTransaction(x *openwire.MessageAck) error {
 	if !c.isPrepared(x.TransactionID) {
 		_ = c.Session.FailTransaction(transactionName(x.TransactionID), errors.New("the transaction acknowledges messages that were requeued, usually because of a failover"))

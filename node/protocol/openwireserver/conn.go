@@ -26,7 +26,7 @@ type conn struct {
 	tagOffset int64                    // constant added to delivery tags, to keep them unique across sockets
 
 	connected     time.Time   // when the client sent its ConnectionInfo
-	transactional atomic.Bool // a transaction was used on this socket; read by dispatchers
+	transactional atomic.Bool // the client has used a transaction on this socket; read by dispatcher goroutines
 
 	consumers         map[openwire.ConsumerID]*consumer
 	advisoryConsumers map[openwire.ConsumerID]func() // advisory consumers and their cancel functions
@@ -53,8 +53,8 @@ func (c *conn) AppendDisconnectError(b []byte, why string) []byte {
 // uses version 10, does. The Java client expects standard UTF-8.
 func (c *conn) usesModifiedUTF8() bool { return c.format.Version == openwire.VersionMin }
 
-// deliveryTag converts a broker sequence number to a delivery tag. It returns 0 for a number below
-// the range of this socket.
+// deliveryTag converts a broker sequence number to a delivery tag. It returns 0 if the number is
+// lower than any that this socket assigns.
 func (c *conn) deliveryTag(number int64) uint64 { return uint64(max(number-c.tagOffset, 0)) }
 
 func (c *conn) writeCommand(cmd openwire.Command) {
@@ -106,7 +106,6 @@ func (c *conn) sendResponse(cmd *openwire.BaseCommand) error {
 	return nil
 }
 
-// handleCommand executes one command of a logged-in client.
 func (c *conn) handleCommand(cmd openwire.Command) error {
 	switch x := cmd.(type) {
 	case *openwire.Message:
@@ -158,7 +157,7 @@ type Protocol struct {
 	cfg  Config
 	seed maphash.Seed
 
-	transacted connectionSet // transacted connections, whose consumers skip probing after a reconnect
+	transacted connectionSet // connections known to use transactions; their consumers reconnect in aliasing mode
 }
 
 // New returns the protocol for a [connector.Listener].

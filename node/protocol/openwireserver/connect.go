@@ -76,7 +76,7 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 	if x.FailoverReconnect {
 		c.replay = replayTracker{remaining: replayMax, open: map[openwire.TransactionID]*replayedTx{}, numbers: map[int32]bool{}}
 	}
-	c.Session.OnExpiry(c.CloseSocket) // a client that stayed connected would suppress the redelivery of requeued messages
+	c.Session.OnExpiry(c.CloseSocket) // disconnect on expiry, or the client would suppress the requeued messages as duplicates
 	c.ReadTimeout = 2 * c.format.Inactivity
 	c.dec.Limit(int(c.Config().BodyMax) + frameOverhead)
 	return c.sendResponse(&x.BaseCommand)
@@ -89,8 +89,7 @@ func (c *conn) CloseConsumers() {
 	}
 }
 
-// lastUnknown is the LastDeliveredSequenceID with which a client reports that it does not know the
-// last delivered message.
+// lastUnknown is the LastDeliveredSequenceID value that means "unknown".
 const lastUnknown = -2
 
 // handleRemove removes a consumer, a producer, a session with its consumers, or the connection.

@@ -23,21 +23,21 @@ type consumer struct {
 	connector.Consumer
 	conn    *conn
 	id      openwire.ConsumerID
-	from    openwire.Destination // subscribed destination; the default for deliveries that specify none
+	from    openwire.Destination // subscribed destination; used for deliveries that have no destination of their own
 	browser bool
 	sub     *broker.Subscription
 
-	credit   sync.Mutex // guards prefetch, extended and dropped, which expireProbe reads on a timer
+	credit   sync.Mutex // guards the fields prefetch, extended and dropped, which expireProbe reads on a timer
 	prefetch int        // prefetch requested by the client
 	extended int        // messages that the client reported as delivered but has not acknowledged
 	dropped  bool
 
 	redelivery redelivery
 
-	pullTimer *time.Timer           // ends the latest pull; nil if it has no timeout
+	pullTimer *time.Timer           // timeout of the latest pull request; nil if it has none
 	lastPull  *openwire.MessagePull // latest pull request; nil before the first
 
-	refusals map[int64]uint64 // maps the broker sequence of an unmatched acknowledgement to its transaction's hash
+	refusals map[int64]uint64 // unmatched acknowledgements: maps a broker sequence number to a hash of the transaction ID
 	lastTag  atomic.Uint64    // tag of the latest delivery; written by any goroutine
 }
 
@@ -89,7 +89,7 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 	}
 	c.consumers[co.id] = co
 	c.Session.Start(co.sub)
-	co.setPrefetch(co.prefetch) // applies the lower limit used while probing
+	co.setPrefetch(co.prefetch) // reapply the prefetch, which is limited to 1 in probing mode
 	if x.Browser {              // a browser must see earlier sends
 		if err := c.Session.Drain(); err != nil {
 			return err
@@ -100,7 +100,7 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 	return nil
 }
 
-// removeConsumer ends a consumer. last is the broker sequence of the last message that the
+// removeConsumer ends a consumer. `last` is the broker sequence number of the last message that the
 // application received.
 func (c *conn) removeConsumer(co *consumer, last int64) {
 	delete(c.consumers, co.id)

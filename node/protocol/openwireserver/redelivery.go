@@ -16,55 +16,58 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// A failover client remembers the producer ID and sequence of each delivery, and suppresses a
-// second delivery with the same pair. It also remembers prefetched messages that it discarded in
-// a failover, so a suppression does not prove that the application received the message.
+// A failover client remembers the producer ID and sequence number of each delivery, and suppresses
+// a second delivery with the same pair as a duplicate. This includes prefetched messages that it
+// discarded in a failover, so the application may never have received a suppressed message.
 //
-// The broker therefore delivers a suppressed message again under an alias: another producer ID,
-// with the original JMSMessageID as the text view.
+// The broker therefore redelivers a suppressed message under an alias: a message ID with a
+// different producer ID. The application still sees the original JMSMessageID.
 //
-// A message must not overtake a suppressed one. Only a message inherited from an earlier leader
-// can be suppressed unexpectedly, so the consumers of a reconnected client start by probing.
+// Later messages must not overtake a suppressed message. Only inherited messages, which an earlier
+// leader may have delivered, can be suppressed unexpectedly. The consumers of a reconnected client
+// therefore start in probing mode, in which they receive one message at a time.
 
-// deliveryMode selects how a consumer receives inherited messages.
+// deliveryMode selects how a consumer receives messages that an earlier leader may have delivered.
 type deliveryMode uint8
 
 const (
-	// The zero value uses original IDs and the full prefetch.
+	// The default mode uses original message IDs and the full prefetch.
 	_ deliveryMode = iota
-	// probing uses original IDs and a prefetch of one. Each message is acknowledged or suppressed
-	// before the next one is sent.
+	// Probing mode uses original message IDs and a prefetch of one. The client acknowledges each
+	// message, or suppresses it as a duplicate, before the next one is sent.
 	probing
-	// aliasing uses aliases and the full prefetch, so that nothing is suppressed. It follows
-	// probing. Probing comes first because it sets JMSRedelivered only where that is needed.
+	// Aliasing mode uses substitute message IDs and the full prefetch, so the client suppresses
+	// nothing. It follows probing mode, which avoids setting JMSRedelivered unnecessarily.
 	aliasing
 )
 
 const (
-	// probeTimeout is how long probing waits for an acknowledgement before aliasing begins.
+	// probeTimeout is how long a consumer in probing mode may take to acknowledge a message before
+	// it switches to aliasing mode.
 	probeTimeout = 500 * time.Millisecond
-	// probePeriod is how long probing continues after a reconnect, and after each suppression.
+	// probePeriod is how long probing mode lasts after a reconnect or a suppressed duplicate.
 	probePeriod = 10 * time.Second
-	// aliasDepth is the number of deliveries after which aliasing ends. It is twice the largest
-	// prefetch, because the suppressed messages can be anywhere in an earlier prefetch.
+	// aliasDepth is the number of deliveries after which aliasing mode ends. It is twice the
+	// largest prefetch, because the client may suppress any message that it had prefetched.
 	aliasDepth = 1 << 16
 )
 
-// redelivery is a consumer's state for suppressed messages. The connection's reader, the
-// dispatchers and a timer share it. No other lock is taken while mu is held.
+// redelivery holds a consumer's state for redelivering messages that the client suppressed as
+// duplicates. The connection's reader, the dispatchers and a timer share it. No other lock is taken
+// while mu is held.
 type redelivery struct {
 	mu          sync.Mutex
 	mode        deliveryMode
 	reconnected bool
-	suppressed  bool        // the client has suppressed a delivery
+	suppressed  bool        // the client has suppressed a delivery as a duplicate
 	transacted  bool        // the consumer works in transactions
 	noRetries   bool        // the client rejects every message that has JMSRedelivered set
 	padded      tagSet      // deliveries whose counter was raised from 0 to 1 to set JMSRedelivered
-	nonce       uint32      // distinguishes aliases from earlier ones for the same message
-	probe       uint64      // tag of the latest probe: an inherited message sent with its original ID
-	groupStart  string      // ID of the latest probe that started a message group
+	nonce       uint32      // random part of alias IDs, so that a new alias differs from earlier ones
+	probe       uint64      // tag of the latest delivery that was sent with its original ID in probing mode
+	groupStart  string      // ID of the latest message that started a message group in probing mode
 	periodEnd   time.Time   // end of probePeriod
-	timeoutAt   time.Time   // when the timer expires
+	timeoutAt   time.Time   // expiry time of the timer that ends probing mode
 	timer       *time.Timer // ends probing; nil if the consumer never probed
 }
 
@@ -73,7 +76,7 @@ type tagSet []tagRange
 
 type tagRange struct{ first, last uint64 }
 
-// tagSetMax exceeds the largest prefetch.
+// tagSetMax is the maximum number of ranges in a tagSet. It exceeds the largest prefetch.
 const tagSetMax = 1 << 15
 
 func (s *tagSet) add(tag uint64) {
@@ -133,10 +136,10 @@ func (co *consumer) startProbing() {
 	}
 }
 
-// mayHaveWithheld reports whether a transacted consumer may have withheld the latest probe from the
-// application. The client does that if a transaction had the message before, even when its own copy
-// is gone. With transactedIndividualAck, it then acknowledges the probe like a consumed message.
-// The caller must resynchronize the client, which then receives only aliases.
+// mayHaveWithheld reports whether a transacted client may have hidden the latest probing-mode
+// delivery from the application. The client hides a message that an earlier transaction received,
+// even if it no longer has that copy. With transactedIndividualAck, it also acknowledges the hidden
+// message. The caller must then force a reconnect, after which the client receives alias IDs.
 func (co *consumer) mayHaveWithheld(x *openwire.MessageAck) bool {
 	if !isTransactionDuplicate(x) && (x.AckType != ackIndividual || x.TransactionID.Kind == 0) {
 		return false
@@ -147,15 +150,15 @@ func (co *consumer) mayHaveWithheld(x *openwire.MessageAck) bool {
 	return r.probe != 0 && r.probe == co.conn.deliveryTag(x.LastMessageID.BrokerSequenceID)
 }
 
-// deliveryLimit returns the number of unacknowledged messages allowed for a prefetch and its
-// extension.
+// deliveryLimit returns the maximum number of unacknowledged messages: the prefetch plus its
+// extension, or at most 1 in probing mode.
 func (r *redelivery) deliveryLimit(prefetch, extended int) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
 	case r.mode != probing:
 		return prefetch + extended
-	case prefetch > 0 && r.timeoutAt.IsZero(): // an idle consumer must not keep a prefetch of one
+	case prefetch > 0 && r.timeoutAt.IsZero(): // start the timer, so that an idle consumer also leaves probing mode
 		r.setTimer(probePeriod)
 	}
 	return min(prefetch, 1)
@@ -167,8 +170,8 @@ func (r *redelivery) setTimer(after time.Duration) {
 	r.timer.Reset(after)
 }
 
-// expireProbe runs on the timer. It ends probing and restores the full prefetch. A consumer that
-// pulls continues to probe, because it receives one message at a time anyway.
+// expireProbe is the timer callback that ends probing mode and restores the full prefetch. A pull
+// consumer stays in probing mode, because it receives one message at a time anyway.
 func (co *consumer) expireProbe() {
 	co.credit.Lock()
 	defer co.credit.Unlock()
@@ -218,8 +221,9 @@ func (co *consumer) setRedeliveryFields(m *openwire.Message, d *broker.Delivery)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	alias := d.Redelivered && (r.reconnected || r.suppressed) || d.Inherited && r.mode == aliasing && d.Tag <= aliasDepth
-	// An alias bypasses the client's duplicate check, so it needs the flag unless transactions
-	// prevent duplicates. Before a consumer's first commit, only its connection reveals that.
+	// An alias bypasses the client's duplicate check, so it needs the redelivered flag unless the
+	// consumer is transacted. Until its first commit, a consumer counts as transacted if its
+	// connection has used a transaction.
 	transacted := r.transacted || co.conn.transactional.Load() && !r.suppressed
 	flag := d.Redelivered || alias && !transacted
 	// OpenWire has no redelivered flag, only a counter.
@@ -238,7 +242,7 @@ func (co *consumer) setRedeliveryFields(m *openwire.Message, d *broker.Delivery)
 	}
 	switch {
 	case r.mode != probing:
-	case !d.Inherited: // no messages of the earlier leader remain
+	case !d.Inherited: // all messages that an earlier leader may have delivered are sent, so end probing mode
 		r.setTimer(0)
 	default:
 		r.setTimer(probeTimeout)
@@ -252,8 +256,8 @@ func (co *consumer) setRedeliveryFields(m *openwire.Message, d *broker.Delivery)
 }
 
 // The connection ID of an alias consists of aliasPrefix, a nonce and a hash of the original
-// connection ID. The numbers of the original ID are kept, because the client's record is a sliding
-// window per producer.
+// connection ID. The session, producer and sequence numbers are kept, because the client detects
+// duplicates with a sliding window per producer.
 const aliasPrefix = "ID:baton-redelivery-"
 
 func aliasOf(id openwire.MessageID, nonce uint32) openwire.MessageID {
@@ -262,7 +266,8 @@ func aliasOf(id openwire.MessageID, nonce uint32) openwire.MessageID {
 	return id
 }
 
-// aliasSuffix is the same on every leader, so that a late acknowledgement can name an alias.
+// aliasSuffix hashes the original connection ID. The result is the same on every node, so a new
+// leader can match acknowledgements that use an earlier leader's alias.
 func aliasSuffix(original openwire.MessageID) string {
 	h := fnv.New64a()
 	h.Write([]byte(original.ProducerID.ConnectionID))
@@ -273,7 +278,7 @@ func isAlias(id openwire.MessageID) bool {
 	return strings.HasPrefix(id.ProducerID.ConnectionID, aliasPrefix)
 }
 
-// sameMessage reports whether the ID in an acknowledgement is id or an alias of id.
+// sameMessage reports whether an acknowledged message ID equals the given ID or is an alias of it.
 func sameMessage(acked, id openwire.MessageID) bool {
 	if isAlias(acked) && strings.HasSuffix(acked.ProducerID.ConnectionID, aliasSuffix(id)) {
 		acked.ProducerID.ConnectionID = id.ProducerID.ConnectionID
@@ -281,13 +286,13 @@ func sameMessage(acked, id openwire.MessageID) bool {
 	return acked.ProducerID == id.ProducerID && acked.ProducerSequenceID == id.ProducerSequenceID
 }
 
-// policyLimit finds the limit in the cause that a Java client gives when its redelivery policy
-// is exhausted.
+// policyLimit extracts maximumRedeliveries from the error text in a Java client's poison
+// acknowledgement.
 var policyLimit = regexp.MustCompile(`redelivery policy limit:.*?\bmaximumRedeliveries = (\d{1,9})\b`)
 
-// rejectedEarly reports whether a poison acknowledgement came one attempt too early because the
-// counter was padded. tag is the last delivery that x covers; the client judges a range by its
-// counter. failures is the number of attempts that the application made.
+// rejectedEarly reports whether the client gave up on a message one attempt too early, because the
+// broker raised the redelivery counter from 0 to 1. It also returns the number of attempts made.
+// The tag must identify the last delivery in the range, whose counter the client has checked.
 func (r *redelivery) rejectedEarly(x *openwire.MessageAck, tag uint64) (failures uint32, early bool) {
 	match := policyLimit.FindStringSubmatch(x.PoisonCause.Message)
 	r.mu.Lock()
@@ -298,7 +303,8 @@ func (r *redelivery) rejectedEarly(x *openwire.MessageAck, tag uint64) (failures
 	if limit, _ := strconv.Atoi(match[1]); limit > 0 {
 		return uint32(limit), true
 	}
-	// With a limit of 0, a transacted consumer rejects the message at dispatch, before any attempt.
+	// With maximumRedeliveries=0, a transacted consumer rejects the message before the application
+	// sees it.
 	if stage, _, _ := strings.Cut(x.PoisonCause.Message, "["); !strings.HasSuffix(strings.ToLower(stage), "dispatch") {
 		return 0, false
 	}

@@ -10,8 +10,8 @@ import (
 // socket. The Java client replays their sends, but not their acknowledgements. Committing such a
 // transaction would store its results and also redeliver the consumed messages.
 //
-// A client numbers its commands consecutively. A transaction is therefore rolled back if a number
-// between its begin and its end is missing and a consumer may have used it for an acknowledgement.
+// Command IDs are consecutive, so a gap may indicate a lost acknowledgement. A transaction is
+// rolled back if its command IDs have a gap and a consumer may have taken part in it.
 type replayTracker struct {
 	remaining int // how many more transactions to track; 0 once the replay has ended
 	open      map[openwire.TransactionID]*replayedTx
@@ -27,7 +27,7 @@ const replayMax = 1000
 
 const numbersMax = 1 << 14
 
-// isNew records a command number and reports whether it is certain to be new on this socket.
+// isNew records a command ID and reports whether this is certainly its first use on this socket.
 func (r *replayTracker) isNew(number int32) bool {
 	isNew := number > r.highest
 	r.highest = max(r.highest, number)
@@ -40,7 +40,7 @@ func (r *replayTracker) isNew(number int32) bool {
 
 type replayedTx struct {
 	begin    int32 // command ID of the transaction's begin
-	received int32 // number of distinct later commands received
+	received int32 // number of distinct commands received since the transaction began
 	consumes bool  // a consumer may have taken part in the transaction
 	sends    bool  // the transaction contains a send
 	prepared bool  // the client has replayed the XA prepare
@@ -95,7 +95,6 @@ func (c *conn) trackReplayedTransaction(x *openwire.TransactionInfo) {
 	}
 }
 
-// sessionHasConsumer reports whether a session has a consumer other than a browser.
 func (c *conn) sessionHasConsumer(session int64) bool {
 	for id, co := range c.consumers {
 		if id.SessionID == session && !co.browser {
@@ -105,8 +104,8 @@ func (c *conn) sessionHasConsumer(session int64) bool {
 	return false
 }
 
-// endTransaction stops tracking a completed transaction, and reports whether its prepare was
-// replayed.
+// endTransaction stops tracking a completed transaction, and reports whether the client replayed
+// its XA prepare command.
 func (r *replayTracker) endTransaction(id openwire.TransactionID) (prepared bool) {
 	t := r.open[id]
 	delete(r.open, id)

@@ -38,7 +38,8 @@ func receiptType(receipt string) openwire.Type {
 	return openwire.Type(receipt[typeAt])
 }
 
-// operationError converts the reason for a refused operation to the error that its client expects.
+// operationError converts the broker's reason for rejecting an operation to the error that OpenWire
+// clients expect.
 func operationError(op *broker.Op, why error) error {
 	switch {
 	case op.Kind == broker.OpDecide:
@@ -51,8 +52,7 @@ func operationError(op *broker.Op, why error) error {
 	return why
 }
 
-// commandOf reconstructs the ID and the ResponseRequired flag of the command that a receipt
-// answers.
+// commandOf recovers the command ID and the ResponseRequired flag from an encoded response.
 func commandOf(receipt string) *openwire.BaseCommand {
 	if t := receiptType(receipt); t == 0 || t == (&openwire.ProducerAck{}).Type() {
 		return &openwire.BaseCommand{}

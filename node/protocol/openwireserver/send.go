@@ -80,7 +80,7 @@ func (c *conn) refuseLarge(x *openwire.TooLargeError) {
 	if c.windows[x.Producer] && !x.ResponseRequired {
 		c.writeCommand(&openwire.ProducerAck{ProducerID: x.Producer, Size: int32(min(messageOverhead+x.Size, math.MaxInt32))})
 	}
-	_ = c.Session.FailTransaction(transactionName(x.Transaction), errors.New(x.Error())) // a later commit then rolls back
+	_ = c.Session.FailTransaction(transactionName(x.Transaction), errors.New(x.Error())) // mark the transaction as failed, so that a later commit rolls back
 	c.sendError(&openwire.BaseCommand{CommandID: x.CommandID, ResponseRequired: x.ResponseRequired}, x)
 }
 
@@ -126,7 +126,7 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 	}
 	c.Sent.Add(1)
 	tx := transactionName(x.TransactionID)
-	if plan.IsScheduled() && !c.format.Shovel { // a message that was in a queue is already due
+	if plan.IsScheduled() && !c.format.Shovel { // a shoveled message is already due, so it must not be scheduled again
 		return c.Session.Schedule(to, m, plan, tx, c.messageReceipt(x))
 	}
 	return c.Session.Send(to, m, tx, c.messageReceipt(x))

@@ -8,7 +8,8 @@ import (
 	"baton/store/record"
 )
 
-// restoreHistory applies those fields of a shovel's message that are ignored for other clients.
+// restoreHistory keeps the delivery history of a shoveled message, such as its redelivery count.
+// These fields are ignored for other clients.
 func (c *conn) restoreHistory(x *openwire.Message, to []destination.Destination, m *record.Message) error {
 	info := x.ShovelInfo()
 	h := broker.History{Redelivered: info.Padded, Inherited: info.Inherited}

@@ -16,17 +16,18 @@ import (
 // also hold a new delivery of the same message, which the application would receive after the
 // commit. A transaction that acknowledges a stale copy is therefore rolled back.
 
-// refusalsMax bounds the refusals that a consumer remembers.
+// refusalsMax limits the number of unmatched acknowledgements that a consumer remembers.
 const refusalsMax = 4096
 
-// isStale reports whether an ID belongs to a delivery of an earlier socket. Its broker sequence
-// can be higher or lower than the current range, because the clocks of leaders differ.
+// isStale reports whether a message was delivered on an earlier socket. Its broker sequence number
+// can be above or below this socket's range, because the clocks of leaders differ.
 func (co *consumer) isStale(id openwire.MessageID) bool {
 	tag := co.conn.deliveryTag(id.BrokerSequenceID)
 	return tag == 0 || tag > co.lastTag.Load()
 }
 
-// hasStaleEnd reports whether the first or last ID of an acknowledgement is stale.
+// hasStaleEnd reports whether the first or last message of an acknowledged range was delivered on
+// an earlier socket.
 func (co *consumer) hasStaleEnd(x *openwire.MessageAck) bool {
 	return co.isStale(x.LastMessageID) || x.FirstMessageID != openwire.MessageID{} && co.isStale(x.FirstMessageID)
 }
@@ -35,19 +36,19 @@ func (co *consumer) hasStaleEnd(x *openwire.MessageAck) bool {
 // unknown.
 func (co *consumer) coveredRange(x *openwire.MessageAck) (ref broker.Ref, ok bool) {
 	first, last := x.FirstMessageID, x.LastMessageID
-	// Without a first ID, a standard acknowledgement is cumulative and the others cover one message.
+	// Without a first ID, a standard acknowledgement is cumulative. Other types cover one message.
 	ref = broker.Ref{Tag: co.conn.deliveryTag(last.BrokerSequenceID), ID: last.String(), UpTo: first != openwire.MessageID{} || x.AckType == ackStandard}
 	if !co.hasStaleEnd(x) {
 		ref.From = co.conn.deliveryTag(first.BrokerSequenceID)
 		return ref, true
 	}
-	// Outside a transaction, the application has consumed the deliveries of this socket up to the
-	// last one. The stale part of the range is redelivered.
+	// Outside a transaction, apply the part of the range that was delivered on this socket.
+	// Messages from an earlier socket are redelivered.
 	return ref, x.TransactionID.Kind == 0 && isPositive(x) && !co.isStale(last)
 }
 
-// noteRefusal records an unmatched acknowledgement in a transaction. It reports whether another
-// transaction was refused for the same copy.
+// noteRefusal records a transacted acknowledgement that matches no delivery. It reports whether an
+// earlier transaction was rejected for acknowledging the same delivery.
 func (co *consumer) noteRefusal(x *openwire.MessageAck) (retried bool) {
 	id := x.FirstMessageID
 	if id == (openwire.MessageID{}) {

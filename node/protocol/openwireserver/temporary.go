@@ -48,7 +48,6 @@ var advisoryTopics = map[openwire.Type]string{
 	openwire.ActiveMQTempTopic: advisoryPrefix + "TempTopic",
 }
 
-// isAdvisory reports whether d is an advisory topic for temporary destinations.
 func isAdvisory(d openwire.Destination) bool {
 	return d.Kind == openwire.ActiveMQTopic && strings.HasPrefix(d.PhysicalName, advisoryPrefix+"Temp")
 }
@@ -91,7 +90,6 @@ func (c *conn) removeAdvisoryConsumer(id openwire.ConsumerID) {
 	}
 }
 
-// newAdvisory returns the advisory message for a temporary destination that was created or deleted.
 func newAdvisory(to openwire.ConsumerID, broker string, number int64, d openwire.Destination, gone bool) *openwire.MessageDispatch {
 	what := &openwire.DestinationInfo{Destination: d, OperationType: destinationAdd}
 	if gone {

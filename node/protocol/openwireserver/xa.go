@@ -136,13 +136,13 @@ func xaError(err error) error {
 // xaBranches tracks a connection's participation in XA transactions, by transaction name. Other
 // connections can join the same transactions.
 type xaBranches struct {
-	// refused lists the transactions that could not be joined. The client does not wait for a
-	// response to the begin, and another connection may still open the transaction. The failure is
-	// therefore reported when the client ends the branch.
+	// refused lists the transactions that this connection failed to join. The failure is reported
+	// when the client ends the branch, because the client does not wait for a response to its begin
+	// command. Another connection may open the transaction in the meantime.
 	refused []string
 	// done lists the ended branches of a reconnected client, oldest first. Such a client replays
-	// every transaction that it has joined, including those that other connections have committed.
-	// These are rolled back when the connection reaches its transaction limit.
+	// every transaction that it has joined, even if another connection has committed it. The listed
+	// branches are rolled back when the connection reaches its transaction limit.
 	done []string
 }
 

@@ -12,15 +12,15 @@ import (
 const (
 	bufferMin = 4 << 10  // initial size of the read buffer
 	bufferMax = 64 << 10 // size to which the read buffer grows under load
-	bodyStep  = 64 << 10 // minimum growth of a body buffer; content-length is not allocated in advance
-	bodyKeep  = 64 << 10 // larger body buffers are not reused for the next frame
+	bodyStep  = 64 << 10 // minimum growth of a body buffer; the declared content-length is never preallocated
+	bodyKeep  = 64 << 10 // body buffers above this size are not reused for the next frame
 )
 
 // MemoryLimiter bounds the memory that several decoders use for bodies above 64 KiB. A decoder
 // reserves the memory before it reads such a body.
 type MemoryLimiter interface {
-	// Reserve reserves n more bytes for a body that already has held bytes reserved. It may block
-	// only if held is 0. An error is returned by [Decoder.Next].
+	// Reserve reserves n more bytes for a body. `held` is the number of bytes already reserved.
+	// Reserve may block only if that is 0. [Decoder.Next] passes an error on to its caller.
 	Reserve(n, held int) error
 	// Release frees n reserved bytes.
 	Release(n int)
@@ -45,7 +45,7 @@ type Decoder struct {
 	limiter MemoryLimiter // limits the memory for large bodies; nil means no limit
 
 	frame    Frame
-	used     int // bytes read of the current frame
+	used     int // number of bytes read so far in the current frame
 	reserved int // bytes reserved for the current body
 	head     []byte
 	spans    []headerSpan

@@ -5,7 +5,6 @@ import (
 	"strings"
 )
 
-// needsEscape reports whether s contains a byte that version v escapes.
 func needsEscape(v Version, s string) bool {
 	for i := range len(s) { // faster than strings.ContainsAny, which builds a table on each call
 		if c := s[i]; c == '\\' || c == '\n' || c == ':' || c == '\r' && v != V11 {

@@ -34,7 +34,7 @@ func (h HeartBeat) String() string {
 }
 
 // NegotiateHeartBeat returns the server's heart-beat header, which holds the negotiated intervals.
-// It accepts the client's intervals, but raises them to at least floor.
+// It accepts the client's intervals, but raises them to the given minimum.
 func NegotiateHeartBeat(client HeartBeat, floor time.Duration) (answer HeartBeat) {
 	if client.Want > 0 {
 		answer.Offer = max(client.Want, floor)

@@ -11,8 +11,8 @@ const (
 	HeaderRelay = "baton-relay"
 	// HeaderCopyID in MESSAGE identifies the stored copy. It is empty if the message is not stored.
 	HeaderCopyID = "baton-copy-id"
-	// HeaderInherited in MESSAGE and SEND is "true" if the only reason for the redelivered
-	// header is that an earlier leader may have delivered the message.
+	// HeaderInherited in MESSAGE and SEND is "true" if the message is marked as redelivered only
+	// because an earlier leader may have delivered it.
 	HeaderInherited = "baton-inherited"
 	// HeaderOpaque in MESSAGE is "true" if the frame omits a body that STOMP cannot represent.
 	HeaderOpaque = "baton-opaque"

@@ -28,8 +28,8 @@ func (v Version) String() string {
 	return fmt.Sprintf("version-%d", uint8(v))
 }
 
-// Negotiate returns the highest supported version in accept, the value of an accept-version header.
-// An empty value selects 1.0. Negotiate returns [ErrVersion] if no listed version is supported.
+// Negotiate returns the highest supported version listed in an accept-version header. An empty
+// value selects 1.0. Negotiate returns [ErrVersion] if no listed version is supported.
 func Negotiate(accept string) (Version, error) {
 	if accept == "" {
 		return V10, nil

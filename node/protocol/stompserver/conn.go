@@ -12,8 +12,8 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// conn handles one STOMP connection. Only the connection's reader uses its fields, except version
-// and aliases.
+// conn handles one STOMP connection. Only the reader goroutine uses its fields, except for the
+// version and aliases fields.
 type conn struct {
 	*connector.Conn
 	cfg *Config

@@ -18,11 +18,11 @@ const deliveryCount = "JMSXDeliveryCount"
 // consumer is the connection's state for one subscription.
 type consumer struct {
 	connector.Consumer        // the ID may be empty in STOMP 1.0
-	number             uint64 // consumer number within the connection; it starts each ack ID
+	number             uint64 // consumer number within the connection; used as the prefix of ack IDs
 	destinations       []destination.Destination
 	version            stomp.Version
 	prefix             []byte // encoded command and subscription header of MESSAGE frames
-	destinationHeader  []byte // encoded destination header for deliveries that specify none
+	destinationHeader  []byte // encoded destination header for deliveries that have no destination of their own
 	aliases            *tempAliases
 	shovel             bool // the connection uses the shovel extension
 	sub                *broker.Subscription
@@ -30,8 +30,8 @@ type consumer struct {
 	durable string
 }
 
-// newConsumer returns a consumer whose broker subscription is not set yet. The first of
-// destinations is reported for deliveries that specify no destination.
+// newConsumer returns a consumer whose broker subscription is not set yet. The first destination is
+// the default for deliveries that have no destination of their own.
 func (c *conn) newConsumer(id string, destinations []destination.Destination) *consumer {
 	c.lastSub++
 	prefix := stomp.AppendCommand(nil, stomp.CmdMessage)

@@ -6,8 +6,8 @@ import (
 	"baton/node/auth"
 )
 
-// An ERROR whose OutcomeHeader is OutcomeInDoubt means that the operation may still be committed. A
-// message that is resent with the same [DedupHeader] is stored only once.
+// An ERROR frame with OutcomeHeader set to OutcomeInDoubt means that the operation may still be
+// committed. A message that is resent with the same [DedupHeader] is stored only once.
 const (
 	OutcomeHeader  = "baton-outcome"
 	OutcomeInDoubt = "in-doubt"

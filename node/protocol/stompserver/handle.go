@@ -43,9 +43,9 @@ func (c *conn) handleFrame(f *stomp.Frame) error {
 	return newFatalRefusal("unknown STOMP command")
 }
 
-// failTransaction converts the error of a frame to a refusal, and marks the frame's transaction, if
-// any, as failed. Later frames of that transaction get an ERROR only if they request a receipt.
-// COMMIT always gets one.
+// failTransaction converts a frame's error to an ERROR response, and marks the frame's transaction,
+// if any, as failed. Later frames of that transaction get an ERROR only if they request a receipt.
+// COMMIT always gets an ERROR.
 func (c *conn) failTransaction(f *stomp.Frame, err error) error {
 	if err == nil || broker.AlreadyReported(err) && f.Get("receipt") == "" {
 		return nil

@@ -105,7 +105,8 @@ func (o *tempAliases) add(name, alias string) {
 	o.aliases[name] = alias
 }
 
-// aliasFor returns the client's alias for a destination, or name if it has none.
+// aliasFor returns the client's alias for a destination, or the unchanged name if there is no
+// alias.
 func (o *tempAliases) aliasFor(name string) string {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
@@ -115,7 +116,6 @@ func (o *tempAliases) aliasFor(name string) string {
 	return name
 }
 
-// transactionOf returns the transaction header of a frame, or "" if the frame has none.
 func transactionOf(f *stomp.Frame) (string, error) {
 	tx, ok := f.Lookup("transaction")
 	if ok && tx == "" {
@@ -139,7 +139,7 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 		switch h.Name {
 		case "destination", "receipt", "message-id", "redelivered", "subscription", "ack", "JMSXUserID", "transaction", deliveryCount, broker.HeaderJob, jms.Header,
 			stomp.HeaderInherited,
-			broker.HeaderOriginalDestination: // a forged origin would let a dead-letter retry bypass authorization
+			broker.HeaderOriginalDestination: // a forged original destination would let a dead-letter retry bypass authorization
 		case contentLength:
 			sized = true
 		case "persistent":
@@ -177,7 +177,7 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 		}
 	}
 	if sized {
-		// Store only a marker. The length is computed for each delivery.
+		// Record only that content-length was present. Its value is computed for each delivery.
 		c.headers = append(c.headers, headerField{Name: contentLength})
 	}
 	if !timed {
@@ -220,7 +220,7 @@ func (c *conn) parseDeliveryHeader(m *record.Message, h *stomp.Header) error {
 	return nil
 }
 
-// parseBounded parses an integer header in the range [low, high] into *to.
+// parseBounded parses an integer header and checks that it is in the range [low, high].
 func parseBounded(h *stomp.Header, to *int64, low, high int64) error {
 	n, err := strconv.ParseInt(strings.TrimSpace(h.Value), 10, 64)
 	if err != nil || n < low || n > high {

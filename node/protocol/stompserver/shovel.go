@@ -11,7 +11,7 @@ import (
 	"baton/store/record"
 )
 
-// appendShovelHeaders appends the headers of the shovel extension to a MESSAGE frame. All are
+// appendShovelHeaders appends the headers of the shovel extension to a MESSAGE frame. They are
 // always present and precede the producer's headers, so a producer cannot forge them.
 func appendShovelHeaders(b []byte, v stomp.Version, d *broker.Delivery) []byte {
 	b = stomp.AppendHeader(b, v, stomp.HeaderCopyID, d.CopyID())
@@ -19,7 +19,8 @@ func appendShovelHeaders(b []byte, v stomp.Version, d *broker.Delivery) []byte {
 	return stomp.AppendHeader(b, v, stomp.HeaderOpaque, strconv.FormatBool(jms.Opaque(d.Message)))
 }
 
-// restoreHistory applies those headers of a shovel's SEND that are ignored for other clients.
+// restoreHistory keeps the delivery history of a shoveled message, such as its redelivered flag.
+// These headers are ignored for other clients.
 func (c *conn) restoreHistory(f *stomp.Frame, to []destination.Destination, m *record.Message) error {
 	deliveries := int64(1)
 	if value, ok := f.Lookup(deliveryCount); ok {

@@ -105,7 +105,6 @@ func (c *conn) handleUnsubscribe(f *stomp.Frame) error {
 	return nil
 }
 
-// durableName returns the name of the durable subscription in a frame, or "" if it names none.
 func durableName(f *stomp.Frame) (string, error) {
 	for _, header := range []string{"activemq.subscriptionName", "durable-subscription-name"} {
 		if name, ok := f.Lookup(header); ok {
@@ -163,7 +162,7 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 		}
 		return do(co.sub, ref, tx, receipt)
 	}
-	for _, ref.New = range []bool{true, false} { // STOMP 1.0 names no subscription, so try each consumer
+	for _, ref.New = range []bool{true, false} { // a STOMP 1.0 ACK has no subscription header, so try each consumer
 		for _, co := range c.consumers {
 			if err := do(co.sub, ref, tx, receipt); !errors.Is(err, broker.ErrUnknownMessage) {
 				return err
@@ -230,8 +229,8 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 	return o, nil
 }
 
-// parseSubscribeOption applies one SUBSCRIBE header to o. Like ActiveMQ, it ignores unknown
-// options. That includes activemq.retroactive, which has no effect in ActiveMQ's default
+// parseSubscribeOption applies one SUBSCRIBE header to the options. Like ActiveMQ, it ignores
+// unknown headers. It also ignores activemq.retroactive, which has no effect in ActiveMQ's default
 // configuration.
 func (c *conn) parseSubscribeOption(o *broker.SubscribeOptions, name, value string) (err error) {
 	switch name {
@@ -273,7 +272,6 @@ func parseAckMode(value string) (broker.Mode, error) {
 	return broker.Auto, newRefusal("ack must be auto, client or client-individual")
 }
 
-// parseIntHeader parses an integer header value in the range [least, most].
 func parseIntHeader(name, value string, least, most int64) (n int, err error) {
 	var v int64
 	err = parseBounded(&stomp.Header{Name: name, Value: value}, &v, least, most)

@@ -20,7 +20,7 @@ func Authority(t testing.TB, cluster string, now time.Time) *certs.Authority {
 	return a
 }
 
-// TempDir issues a certificate and returns a temporary directory with its tls.crt, tls.key and
+// TempDir issues a certificate and returns a temporary directory that contains tls.crt, tls.key and
 // ca.crt.
 func TempDir(t testing.TB, a *certs.Authority, kind certs.Kind, id string, now time.Time, life time.Duration) string {
 	t.Helper()
@@ -41,7 +41,7 @@ func TempDir(t testing.TB, a *certs.Authority, kind certs.Kind, id string, now t
 	return dir
 }
 
-// Keys issues a currently valid certificate and returns it loaded.
+// Keys issues a valid certificate and loads it.
 func Keys(t testing.TB, a *certs.Authority, kind certs.Kind, id string) *certs.Keys {
 	t.Helper()
 	node := ""

@@ -79,7 +79,6 @@ func parseStructure(line string) structure {
 
 func exportedName(name string) string { return strings.ToUpper(name[:1]) + name[1:] }
 
-// writeKinds writes the named type numbers and the function newStructure.
 func writeKinds(out *bytes.Buffer, all []structure) {
 	fmt.Fprint(out, "\n// Values of the Kind field of Message, Destination and TransactionID.\nconst (\n")
 	for _, s := range all {
@@ -167,8 +166,8 @@ func writeField(out *bytes.Buffer, f field, all []structure) {
 	}
 }
 
-// goType returns the Go type for a field kind. The kind key is a string, so that the enclosing ID
-// can be a map key.
+// goType returns the Go type for a field kind. Fields of kind "key" become strings, so that the
+// enclosing ID can be a map key.
 func goType(kind string) string {
 	switch kind {
 	case "bytes":

@@ -8,7 +8,6 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// destinationTypes maps each jms.DestinationKind to its OpenWire type.
 var destinationTypes = []openwire.Type{
 	jms.Queue: openwire.ActiveMQQueue, jms.Topic: openwire.ActiveMQTopic,
 	jms.TempQueue: openwire.ActiveMQTempQueue, jms.TempTopic: openwire.ActiveMQTempTopic,
@@ -27,9 +26,9 @@ func Destination(text string) openwire.Destination {
 	return openwire.Destination{Kind: destinationTypes[d.Kind], PhysicalName: d.Name}
 }
 
-// parseReplyTo converts a producer's reply-to header, or returns the zero value if the broker
-// cannot parse it. Such a value was not authorized, but a client might still use it: clients read
-// /queue/secret?a=b as the queue "secret".
+// parseReplyTo converts a producer's reply-to header. It returns the zero value for an invalid
+// header, which has bypassed authorization and must not reach clients. For example, a client would
+// read /queue/secret?a=b as the queue "secret".
 func parseReplyTo(text string) openwire.Destination {
 	if _, err := destination.Append(nil, text); err != nil {
 		return openwire.Destination{}

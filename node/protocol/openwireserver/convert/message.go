@@ -17,8 +17,8 @@ import (
 // is restored unchanged. A STOMP message becomes a TextMessage, or a BytesMessage if it had a
 // content-length or is not valid UTF-8. Its other headers become string properties.
 //
-// modified selects the string encoding in maps; see [primitive.AppendMap]. The result may share its
-// body with m. The caller sets the counters, and sets Destination if it is zero.
+// The `modified` flag selects modified UTF-8 in maps; see [primitive.AppendMap]. The result may
+// share its body with m. The caller sets the counters, and sets Destination if it is zero.
 func OpenWire(m *record.Message, modified bool) *openwire.Message {
 	b := jms.EnvelopeOf(m.Headers)
 	out := &openwire.Message{

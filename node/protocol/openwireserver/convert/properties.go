@@ -28,7 +28,6 @@ func DropUser(m *openwire.Message, modified bool) error {
 	return nil
 }
 
-// parseChecked parses a client's message properties after checking their limits.
 func parseChecked(properties []byte) (primitive.Map, error) {
 	if err := checkProperties(properties); err != nil {
 		return nil, err
@@ -37,8 +36,8 @@ func parseChecked(properties []byte) (primitive.Map, error) {
 }
 
 // TakePlan removes the scheduling properties from a message, as ActiveMQ does, and returns them as
-// a plan that is not yet validated. It returns [openwire.ErrMalformed] or [schedule.ErrPlan] for
-// invalid properties.
+// an unvalidated schedule. It returns [openwire.ErrMalformed] or [schedule.ErrPlan] for invalid
+// properties.
 func TakePlan(m *openwire.Message, modified bool) (plan schedule.Plan, err error) {
 	if !bytes.Contains(m.Properties, []byte("AMQ_SCHEDULED_")) {
 		return plan, nil
@@ -69,7 +68,7 @@ func TakePlan(m *openwire.Message, modified bool) (plan schedule.Plan, err error
 // Limits on the number and size of message properties. They bound the cost of evaluating selectors.
 const (
 	propertiesMax     = 1000
-	propertiesSizeMax = 1 << 20 // in bytes
+	propertiesSizeMax = 1 << 20 // maximum encoded size of all properties, in bytes
 )
 
 func checkProperties(b []byte) error {

@@ -57,7 +57,6 @@ type script struct {
 	values  map[string]string
 }
 
-// scriptConn is one connection of a test case.
 type scriptConn struct {
 	*Conn
 	expected []string       // frames that are expected in any order
@@ -131,8 +130,8 @@ func (s *script) runStep(c *scriptConn, verb, rest, line string) {
 	}
 }
 
-// expectFrame reads a frame and fails unless it matches want. It skips the duplicate deliveries
-// that ActiveMQ occasionally makes.
+// expectFrame reads a frame and fails the test unless it matches the expectation. It skips the
+// duplicate deliveries that ActiveMQ occasionally makes.
 func (s *script) expectFrame(c *scriptConn, want, line string) {
 	f := s.nextFrame(c, line)
 	err := s.matchFrame(f, want)
@@ -187,7 +186,6 @@ func (s *script) encodeFrame(line string) string {
 
 var variable = regexp.MustCompile(`\$\w+`)
 
-// expandVariables replaces the variables in text with their values.
 func (s *script) expandVariables(text string) string {
 	return variable.ReplaceAllStringFunc(text, func(name string) string {
 		value, ok := s.values[name]
@@ -196,8 +194,8 @@ func (s *script) expandVariables(text string) string {
 	})
 }
 
-// matchFrame returns an error if f differs from want. After a match, it binds the new variables in
-// want.
+// matchFrame returns an error if a frame differs from the expectation. After a match, it binds the
+// expectation's new variables.
 func (s *script) matchFrame(f *stomp.Frame, want string) error {
 	head, body, hasBody := strings.Cut(want, " | ")
 	parts := strings.Split(head, "; ")
