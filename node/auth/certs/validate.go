@@ -73,7 +73,7 @@ func parseBundle(f Files, t pemContents, node string, now time.Time) (*bundle, e
 	}
 	pair, err := tls.X509KeyPair([]byte(t.cert), []byte(t.key))
 	if err != nil {
-		return nil, fmt.Errorf("the private key %s does not match the certificate %s; copy both from the same directory, or %s", f.Key, f.Cert, renew)
+		return nil, fmt.Errorf("the private key %s does not match the certificate %s; copy both files from the same directory, or %s", f.Key, f.Cert, renew)
 	}
 	if now.Before(leaf.NotBefore) {
 		return nil, fmt.Errorf("%s is not valid until %s, but the current time is %s; check this host's clock", f.Cert, leaf.NotBefore.Format(time.RFC3339), now.Format(time.RFC3339))
@@ -89,7 +89,7 @@ func parseBundle(f Files, t pemContents, node string, now time.Time) (*bundle, e
 	// Require serverAuth and clientAuth at startup. Otherwise a missing key usage would go
 	// unnoticed until the node's role changes.
 	if node != "" && (h.verifyChain(list, now, x509.ExtKeyUsageServerAuth) != nil || h.verifyChain(list, now, x509.ExtKeyUsageClientAuth) != nil) {
-		return nil, fmt.Errorf("%s must allow both serverAuth and clientAuth, because a node acts as server and as client; add both to its extended key usage, or %s", f.Cert, renew)
+		return nil, fmt.Errorf("%s must allow both serverAuth and clientAuth, because a node is both a TLS server and a TLS client; add both to its extended key usage, or %s", f.Cert, renew)
 	}
 	pair.Leaf = leaf
 	h.certificate, h.name = &pair, name

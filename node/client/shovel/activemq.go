@@ -39,7 +39,7 @@ var errNoQueueList = errors.New("the source does not list its queues")
 // noQueueListError wraps errNoQueueList with advice for either Baton or ActiveMQ.
 func noQueueListError(baton bool) error {
 	if baton {
-		return fmt.Errorf("%w because it runs an older Baton; check it with \"baton queue list\", or name each queue", errNoQueueList)
+		return fmt.Errorf("%w because it runs an older Baton version; find the queues with \"baton queue list\" and name each queue", errNoQueueList)
 	}
 	return fmt.Errorf("%w; enable ActiveMQ's advisories or its statisticsBrokerPlugin, or name each queue", errNoQueueList)
 }
@@ -180,7 +180,7 @@ func uncountablePlaces(c catalog, selected []string) (left []adminapi.Backlog) {
 	virtual := slices.DeleteFunc(slices.Clone(c.topics), func(name string) bool { return !strings.HasPrefix(name, "VirtualTopic.") })
 	if !c.complete && len(virtual) > 0 && slices.ContainsFunc(selected, coversConsumerGroups) {
 		left = append(left, adminapi.Backlog{Place: "queues of wildcard consumers of " + summarizeNames(virtual), Unknown: true,
-			Reason: "ActiveMQ lists them only with its statisticsBrokerPlugin; pass each queue name as its consumer writes it, such as 'Consumer.A.VirtualTopic.>'"})
+			Reason: "ActiveMQ lists them only with its statisticsBrokerPlugin; pass the exact pattern that each consumer subscribes to, such as 'Consumer.A.VirtualTopic.>'"})
 	}
 	return left
 }

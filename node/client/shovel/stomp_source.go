@@ -102,7 +102,7 @@ func (s *STOMPSource) Loss() error {
 }
 
 func (s *STOMPSource) recordLoss(reason string) {
-	s.loss = fmt.Errorf("messages of %s may be lost: %s; a queue or a virtual topic would keep them", s.Destination, reason)
+	s.loss = fmt.Errorf("messages of %s may be lost: %s; use a queue or a virtual topic to prevent this", s.Destination, reason)
 }
 
 // checkReconnect records a possible message loss if a topic subscription has reconnected.

@@ -178,7 +178,7 @@ func (c *conn) endBranch(x *openwire.TransactionInfo, name string) error {
 		// Open the transaction so that the client's rollback succeeds. After a failed rollback, the
 		// client would acknowledge the consumed messages in its next transaction.
 		_ = c.joinTransaction(name, "")
-		return c.Session.FailTransaction(name, &xaException{xaRolledBack, "the transaction does not contain the sends and acknowledgements of this connection"})
+		return c.Session.FailTransaction(name, &xaException{xaRolledBack, "this connection could not join the XA transaction, so its sends and acknowledgements are not part of it"})
 	}
 	if len(w.done) >= branchesMax {
 		w.done = slices.DeleteFunc(w.done, func(n string) bool { return !c.Session.IsOpen(n) })
