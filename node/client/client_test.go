@@ -222,7 +222,7 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 		a.Mute(true)
 		require.Eventually(t, func() bool { return c.Server() == "" || c.Connections() > 1 }, patience, time.Millisecond)
 	})
-	t.Run("connection is kept without another leader", func(t *testing.T) {
+	t.Run("connection is kept if no other leader exists", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)
 		c := connect(t, client.Config{Addresses: []string{a.Addr(), freeAddr(t)}, ProbeAfter: 10 * time.Millisecond})
 		require.NoError(t, c.Wait(within(t)))
@@ -234,7 +234,7 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.Equal(t, 1, c.Connections())
 	})
-	t.Run("idle probe", func(t *testing.T) {
+	t.Run("idle client detects a new leader", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)
 		second := freeAddr(t)
 		c := connect(t, client.Config{Addresses: []string{a.Addr(), second}, IdleProbe: 50 * time.Millisecond, ProbeAfter: 20 * time.Millisecond})
@@ -401,11 +401,11 @@ func TestCloseWithUnresponsiveServer(t *testing.T) {
 
 func TestMalformedServerResponse(t *testing.T) {
 	for name, answer := range map[string]string{
-		"wrong frame":      "RECEIPT\nreceipt-id:1\n\n\x00",
-		"not stomp":        "HTTP/1.1 400 Bad Request\r\n\r\n",
-		"impossible size":  "ERROR\ncontent-length:9223372036854775807\n\n\x00",
-		"negative size":    "ERROR\ncontent-length:-5\n\n\x00",
-		"ends in a header": "CONNECTED\nversion",
+		"RECEIPT instead of CONNECTED": "RECEIPT\nreceipt-id:1\n\n\x00",
+		"HTTP response":                "HTTP/1.1 400 Bad Request\r\n\r\n",
+		"oversized content-length":     "ERROR\ncontent-length:9223372036854775807\n\n\x00",
+		"negative content-length":      "ERROR\ncontent-length:-5\n\n\x00",
+		"truncated header":             "CONNECTED\nversion",
 	} {
 		t.Run(name, func(t *testing.T) {
 			ln := listen(t, "127.0.0.1:0")
@@ -460,7 +460,7 @@ func TestParseURI(t *testing.T) {
 		"stomp+ssl://a:1,stomp://b:2", "a:1,stomp+ssl://b:2",
 		strings.Repeat("a:1,", 70) + "a:1",
 	} {
-		t.Run("bad "+in, func(t *testing.T) {
+		t.Run("invalid "+in, func(t *testing.T) {
 			_, err := client.ParseURI(in)
 			require.ErrorIs(t, err, client.ErrURI)
 		})

@@ -84,24 +84,24 @@ func TestOpenRejectsInvalidFiles(t *testing.T) {
 		after  time.Duration
 		want   string // expected error; "" means success
 	}{
-		{"as they were made", nil, "n1", 0, ""},
-		{"a group may read the key, as on Kubernetes", mode(0o440), "n1", 0, ""},
-		{"all may", mode(0o444), "n1", 0, "run: chmod o= "},
-		{"another node's", nil, "n2", 0, "is for node n1, but this is node n2; use the files of n2, or issue new ones with: baton cert issue prod n2"},
-		{"a user's", take("tls.crt", folder(t, prod, certs.User, "ann", certs.Lifetime)), "n1", 0, "is for user ann, but this is node n1"},
-		{"the key of another", take("tls.key", folder(t, prod, certs.Node, "n1", certs.Lifetime)), "n1", 0, "tls.key does not match the certificate "},
-		{"the CA of another", take("ca.crt", folder(t, other, certs.Node, "n1", certs.Lifetime)), "n1", 0, `but by "baton prod"; copy the certificate and the CA certificate from the same directory`},
-		{"ended", nil, "n1", certs.Lifetime + time.Second, "expired on 28 February 2031, 12:00:00 UTC; issue a new certificate with: baton cert issue prod n1"},
-		{"the CA ended", nil, "n1", certs.AuthorityLifetime + time.Second, "the CA certificate expired on"},
-		{"an earlier CA ended", put("ca.crt", string(ended)+string(current)), "n1", 0, ""},
-		{"a clock that is behind", nil, "n1", -24 * time.Hour, "check this host's clock"},
-		{"for a server alone", reissueWithUsage(prod, x509.ExtKeyUsageServerAuth), "n1", 0, "must allow both serverAuth and clientAuth"},
-		{"for a client alone", reissueWithUsage(prod, x509.ExtKeyUsageClientAuth), "n1", 0, "must allow both serverAuth and clientAuth"},
-		{"which is enough to dial with", reissueWithUsage(prod, x509.ExtKeyUsageClientAuth), "", 0, ""},
-		{"for whatever use", reissueWithUsage(prod), "n1", 0, ""},
+		{"valid files", nil, "n1", 0, ""},
+		{"group-readable key is accepted", mode(0o440), "n1", 0, ""},
+		{"world-readable key", mode(0o444), "n1", 0, "run: chmod o= "},
+		{"certificate of another node", nil, "n2", 0, "is for node n1, but this is node n2; use the files of n2, or issue new ones with: baton cert issue prod n2"},
+		{"user certificate on a node", take("tls.crt", folder(t, prod, certs.User, "ann", certs.Lifetime)), "n1", 0, "is for user ann, but this is node n1"},
+		{"key does not match the certificate", take("tls.key", folder(t, prod, certs.Node, "n1", certs.Lifetime)), "n1", 0, "tls.key does not match the certificate "},
+		{"CA of another cluster", take("ca.crt", folder(t, other, certs.Node, "n1", certs.Lifetime)), "n1", 0, `but by "baton prod"; copy the certificate and the CA certificate from the same directory`},
+		{"expired certificate", nil, "n1", certs.Lifetime + time.Second, "expired on 28 February 2031, 12:00:00 UTC; issue a new certificate with: baton cert issue prod n1"},
+		{"expired CA", nil, "n1", certs.AuthorityLifetime + time.Second, "the CA certificate expired on"},
+		{"expired CA next to a valid CA is ignored", put("ca.crt", string(ended)+string(current)), "n1", 0, ""},
+		{"certificate is not valid yet", nil, "n1", -24 * time.Hour, "check this host's clock"},
+		{"node certificate without clientAuth", reissueWithUsage(prod, x509.ExtKeyUsageServerAuth), "n1", 0, "must allow both serverAuth and clientAuth"},
+		{"node certificate without serverAuth", reissueWithUsage(prod, x509.ExtKeyUsageClientAuth), "n1", 0, "must allow both serverAuth and clientAuth"},
+		{"client needs only clientAuth", reissueWithUsage(prod, x509.ExtKeyUsageClientAuth), "", 0, ""},
+		{"unrestricted key usage is accepted", reissueWithUsage(prod), "n1", 0, ""},
 		{"no certificate in the file", put("tls.crt", "hello"), "n1", 0, "no PEM certificate found"},
-		{"half a file", put("ca.crt", "-----BEGIN CERTIFICATE-----\nAA"), "n1", 0, "must contain the CA certificate"},
-		{"no file", func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "tls.key"))) }, "n1", 0, "no such file or directory; a TLS directory must contain"},
+		{"truncated CA file", put("ca.crt", "-----BEGIN CERTIFICATE-----\nAA"), "n1", 0, "must contain the CA certificate"},
+		{"missing key file", func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "tls.key"))) }, "n1", 0, "no such file or directory; a TLS directory must contain"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := folder(t, prod, certs.Node, "n1", certs.Lifetime)
@@ -201,18 +201,18 @@ func TestPeerVerification(t *testing.T) {
 		clientErr, why string // expected errors; "" means none
 	}{
 		{"node to node", n1, certs.RequireNodeCert, n2.NodeClientConfig("n1"), "", ""},
-		{"to another node than expected", n1, certs.RequireNodeCert, n2.NodeClientConfig("n3"), "is node n1, expected node n3", "certificate"},
-		{"a user where nodes meet", n1, certs.RequireNodeCert, ann.NodeClientConfig("n1"), "bad certificate", "is for user ann, but this port accepts only nodes"},
-		{"a user where members come", n1, certs.RequireClusterCert, ann.NodeClientConfig(""), "", ""},
-		{"nobody where members come", n1, certs.RequireClusterCert, nobody.NodeClientConfig(""), "bad certificate", "sent no certificate"},
-		{"nobody where anybody comes", n1, certs.OptionalCert, nobody.NodeClientConfig(""), "", ""},
-		{"a client of another CA", n1, certs.OptionalCert, &tls.Config{InsecureSkipVerify: true, GetClientCertificate: strange.NodeClientConfig("").GetClientCertificate}, "bad certificate", "was not signed by the CA in"},
-		{"a server of another CA", strange, certs.OptionalCert, n1.NodeClientConfig(""), "was not signed by the CA in", "certificate"},
-		{"a user as the server", ann, certs.OptionalCert, n1.NodeClientConfig(""), "the server's certificate is invalid", "certificate"},
-		{"a client whose certificate has ended", late, certs.RequireNodeCert, brief.NodeClientConfig("n1"), "bad certificate", "the client's certificate expired on 1 March 2026, 12:00:20 UTC"},
-		{"a server whose certificate has ended", brief, certs.OptionalCert, late.NodeClientConfig(""), "the server's certificate expired on 1 March 2026, 12:00:20 UTC", "certificate"},
+		{"unexpected server node ID", n1, certs.RequireNodeCert, n2.NodeClientConfig("n3"), "is node n1, expected node n3", "certificate"},
+		{"user is rejected on a node-only port", n1, certs.RequireNodeCert, ann.NodeClientConfig("n1"), "bad certificate", "is for user ann, but this port accepts only nodes"},
+		{"user is accepted when a cluster certificate is required", n1, certs.RequireClusterCert, ann.NodeClientConfig(""), "", ""},
+		{"anonymous client is rejected when a certificate is required", n1, certs.RequireClusterCert, nobody.NodeClientConfig(""), "bad certificate", "sent no certificate"},
+		{"anonymous client is accepted when a certificate is optional", n1, certs.OptionalCert, nobody.NodeClientConfig(""), "", ""},
+		{"client certificate from another CA", n1, certs.OptionalCert, &tls.Config{InsecureSkipVerify: true, GetClientCertificate: strange.NodeClientConfig("").GetClientCertificate}, "bad certificate", "was not signed by the CA in"},
+		{"server certificate from another CA", strange, certs.OptionalCert, n1.NodeClientConfig(""), "was not signed by the CA in", "certificate"},
+		{"server presents a user certificate", ann, certs.OptionalCert, n1.NodeClientConfig(""), "the server's certificate is invalid", "certificate"},
+		{"expired client certificate", late, certs.RequireNodeCert, brief.NodeClientConfig("n1"), "bad certificate", "the client's certificate expired on 1 March 2026, 12:00:20 UTC"},
+		{"expired server certificate", brief, certs.OptionalCert, late.NodeClientConfig(""), "the server's certificate expired on 1 March 2026, 12:00:20 UTC", "certificate"},
 		{"TLS 1.1", n1, certs.OptionalCert, &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS11, MaxVersion: tls.VersionTLS11}, "protocol version", "unsupported versions"},
-		{"a client that goes by the address alone", n1, certs.OptionalCert, nobody.ClientConfig(), "", ""},
+		{"client verifies only the host name", n1, certs.OptionalCert, nobody.ClientConfig(), "", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var refused error
@@ -247,7 +247,7 @@ func TestPortAcceptsTLSAndPlaintext(t *testing.T) {
 	require.True(t, known)
 	require.Equal(t, "n2", name.ID)
 
-	t.Run("plaintext client gets a hint", func(t *testing.T) {
+	t.Run("plaintext client gets an error message", func(t *testing.T) {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
 		secure := (&certs.Port{TLS: n1.ServerConfig(certs.RequireNodeCert), Hint: []byte("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nTLS")}).Listen(ln)

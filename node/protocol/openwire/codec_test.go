@@ -98,8 +98,8 @@ func TestDecoderHandlesSplitReads(t *testing.T) {
 		stream = append(append(stream, 0, 0, 0, 1, 0), f.frame...) // a null command before each
 	}
 	for name, r := range map[string]io.Reader{
-		"whole": bytes.NewReader(stream), "halves": iotest.HalfReader(bytes.NewReader(stream)), "bytes": iotest.OneByteReader(bytes.NewReader(stream)),
-		"with EOF": iotest.DataErrReader(bytes.NewReader(stream)),
+		"single read": bytes.NewReader(stream), "half reads": iotest.HalfReader(bytes.NewReader(stream)), "one-byte reads": iotest.OneByteReader(bytes.NewReader(stream)),
+		"data returned with EOF": iotest.DataErrReader(bytes.NewReader(stream)),
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := openwire.NewDecoder(r)

@@ -23,22 +23,22 @@ func TestMalformedFramesAreRejected(t *testing.T) {
 		frame string
 		is    error
 	}{
-		"no type":                      {"", openwire.ErrMalformed},
-		"no command":                   {"\x64", openwire.ErrType},
-		"of a broker's store":          {"\x32\x00", openwire.ErrType},
-		"part of a command":            {"\x3c\x00", openwire.ErrType},
-		"cut off":                      {"\x04\x00\x00", openwire.ErrMalformed},
-		"longer than its fields":       {"\x0b" + command + "\x00", openwire.ErrMalformed},
-		"boolean of 2":                 {"\x0b\x00\x00\x00\x01\x02", openwire.ErrMalformed},
-		"string longer than frame":     {"\x0e" + command + "\x01\xff\xffab", openwire.ErrMalformed},
-		"block longer than frame":      {"\x01ActiveMQ\x00\x00\x00\x0c\x01\x7f\xff\xff\xff", openwire.ErrMalformed},
-		"block of negative length":     {"\x01ActiveMQ\x00\x00\x00\x0c\x01\xff\xff\xff\xff", openwire.ErrMalformed},
-		"other magic":                  {"\x01ActiveMX\x00\x00\x00\x0c\x00", openwire.ErrMalformed},
-		"array longer than frame":      {"\x21" + command + "\x00\x00\x00\x01\x01\x7f\xff", openwire.ErrMalformed},
-		"array of negative length":     {"\x21" + command + "\x00\x00\x00\x01\x01\xff\xff", openwire.ErrMalformed},
-		"a queue as a connection's id": {"\x10" + command + "\x00\x01\x64\x00", openwire.ErrMalformed},
-		"unknown structure":            {"\x0c" + command + "\x01\x63", openwire.ErrMalformed},
-		"structures within each other": {"\x0c" + command + strings.Repeat("\x01\x0c"+command, 100), openwire.ErrMalformed},
+		"empty frame":                        {"", openwire.ErrMalformed},
+		"type is not a command":              {"\x64", openwire.ErrType},
+		"broker-internal journal type":       {"\x32\x00", openwire.ErrType},
+		"nested structure sent as a command": {"\x3c\x00", openwire.ErrType},
+		"truncated command":                  {"\x04\x00\x00", openwire.ErrMalformed},
+		"trailing bytes":                     {"\x0b" + command + "\x00", openwire.ErrMalformed},
+		"invalid boolean value":              {"\x0b\x00\x00\x00\x01\x02", openwire.ErrMalformed},
+		"string longer than frame":           {"\x0e" + command + "\x01\xff\xffab", openwire.ErrMalformed},
+		"block longer than frame":            {"\x01ActiveMQ\x00\x00\x00\x0c\x01\x7f\xff\xff\xff", openwire.ErrMalformed},
+		"block of negative length":           {"\x01ActiveMQ\x00\x00\x00\x0c\x01\xff\xff\xff\xff", openwire.ErrMalformed},
+		"wrong magic bytes":                  {"\x01ActiveMX\x00\x00\x00\x0c\x00", openwire.ErrMalformed},
+		"array longer than frame":            {"\x21" + command + "\x00\x00\x00\x01\x01\x7f\xff", openwire.ErrMalformed},
+		"array of negative length":           {"\x21" + command + "\x00\x00\x00\x01\x01\xff\xff", openwire.ErrMalformed},
+		"queue in a connection ID field":     {"\x10" + command + "\x00\x01\x64\x00", openwire.ErrMalformed},
+		"unknown structure":                  {"\x0c" + command + "\x01\x63", openwire.ErrMalformed},
+		"deeply nested structures":           {"\x0c" + command + strings.Repeat("\x01\x0c"+command, 100), openwire.ErrMalformed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cmd, err := openwire.Decode([]byte(c.frame))

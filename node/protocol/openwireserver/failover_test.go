@@ -83,11 +83,11 @@ func TestReplayWithoutAckRollsBack(t *testing.T) {
 		session  int64 // the consumer's session; the producer uses session 1
 		stored   int
 	}{
-		"lost":                        {false, true, 1, 0},
-		"nothing is lost":             {false, false, 1, 1},
-		"another session's":           {false, true, 2, 1},
-		"of a coordinator":            {true, true, 2, 0},
-		"of a coordinator, and whole": {true, false, 1, 1},
+		"missing command rolls back a local transaction":            {false, true, 1, 0},
+		"complete local transaction commits":                        {false, false, 1, 1},
+		"missing command is ignored if the session has no consumer": {false, true, 2, 1},
+		"missing command rolls back an XA transaction":              {true, true, 2, 0},
+		"complete XA transaction commits":                           {true, false, 1, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()

@@ -107,7 +107,7 @@ func TestSuppressedMessagesKeepTheirOrder(t *testing.T) {
 		transacted bool
 		work       time.Duration
 	}{
-		{"auto", 1, false, 0}, {"slow", 1, false, time.Second}, {"longer than the probe period", 1, false, 400 * time.Millisecond},
+		{"auto", 1, false, 0}, {"slow consumer", 1, false, time.Second}, {"longer than the probe period", 1, false, 400 * time.Millisecond},
 		{"client batch", 8, false, 0}, {"transacted", 1, true, 0}, {"transacted batch", 8, true, 0},
 	} {
 		for _, from := range []string{"queue", "composite", "durable"} {
@@ -254,12 +254,12 @@ func exhausted(stage string, limit int) func(*openwire.MessageAck) {
 func TestRedeliveredFlagCostsNoAttempt(t *testing.T) {
 	// Each function leaves a message in q that has the redelivered flag and a count of 0.
 	for origin, prepare := range map[string]func(*failoverClient){
-		"suppressed": func(f *failoverClient) {
+		"suppressed as a duplicate": func(f *failoverClient) {
 			f.send(queue("q"), "1")
 			f.receive(f.consume(queue("q"), nil), "1")
 			f.failOver()
 		},
-		"moved": func(f *failoverClient) {
+		"moved from another queue": func(f *failoverClient) {
 			f.send(queue("old"), "1")
 			co := f.consume(queue("old"), nil)
 			co.leave(co.want("1")[0].Message.MessageID.BrokerSequenceID)
@@ -283,9 +283,9 @@ func TestRedeliveredFlagCostsNoAttempt(t *testing.T) {
 			limit   int
 			counter int32 // of the additional delivery; -1 for none
 		}{
-			"rejected before the first attempt": {"listener dispatch[1] to ID:x", 0, 0},
-			"one of two attempts made":          {"Delivery[2]", 1, 1},
-			"the only attempt made":             {"Delivery[2]", 0, -1},
+			"rejected before the first attempt":       {"listener dispatch[1] to ID:x", 0, 0},
+			"rejected after one of two attempts":      {"Delivery[2]", 1, 1},
+			"rejected after the only allowed attempt": {"Delivery[2]", 0, -1},
 		} {
 			t.Run(origin+"/"+name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
@@ -355,14 +355,14 @@ func TestAliasesAcrossTwoFailovers(t *testing.T) {
 		run  func(*testing.T, *failoverClient, *consumer, []*openwire.MessageDispatch)
 		left []string
 	}{
-		"late": {func(_ *testing.T, f *failoverClient, _ *consumer, got []*openwire.MessageDispatch) {
+		"late acknowledgement": {func(_ *testing.T, f *failoverClient, _ *consumer, got []*openwire.MessageDispatch) {
 			f.failOver()
 			f.consume(queue("q"), idle).ack(individual, nil, got[1], nil)
 		}, []string{"1", "3"}},
-		"range": {func(_ *testing.T, f *failoverClient, co *consumer, got []*openwire.MessageDispatch) {
+		"range acknowledgement": {func(_ *testing.T, f *failoverClient, co *consumer, got []*openwire.MessageDispatch) {
 			co.ack(standard, got[0], got[1], nil)
 		}, []string{"3"}},
-		"stale range": {func(t *testing.T, f *failoverClient, _ *consumer, got []*openwire.MessageDispatch) {
+		"stale range acknowledgement": {func(t *testing.T, f *failoverClient, _ *consumer, got []*openwire.MessageDispatch) {
 			f.failOver()
 			co := f.consume(queue("q"), nil)
 			f.receive(co, "1", "2", "3")
@@ -370,13 +370,13 @@ func TestAliasesAcrossTwoFailovers(t *testing.T) {
 			co.ack(standard, got[0], got[1], inTransaction(tx, 2))
 			require.IsType(t, &openwire.ExceptionResponse{}, finish(f.client, tx, onePhase))
 		}, []string{"1", "2", "3"}},
-		"XA, prepared": {func(t *testing.T, f *failoverClient, co *consumer, got []*openwire.MessageDispatch) {
+		"prepared XA transaction": {func(t *testing.T, f *failoverClient, co *consumer, got []*openwire.MessageDispatch) {
 			require.IsType(t, &openwire.IntegerResponse{}, xa(f, co, got))
 			f.failOver()
 			f.receive(f.consume(queue("q"), nil), "3")
 			require.IsType(t, &openwire.IntegerResponse{}, finish(f.client, branch, commit))
 		}, []string{"3"}},
-		"XA, stale": {func(t *testing.T, f *failoverClient, _ *consumer, got []*openwire.MessageDispatch) {
+		"stale acknowledgement in an XA transaction": {func(t *testing.T, f *failoverClient, _ *consumer, got []*openwire.MessageDispatch) {
 			f.failOver()
 			co := f.consume(queue("q"), nil)
 			f.receive(co, "1", "2", "3")

@@ -28,19 +28,19 @@ func TestProtocolViolationClosesConnection(t *testing.T) {
 	hello := &openwire.WireFormatInfo{Version: 12}
 	named := &openwire.ConnectionInfo{ConnectionID: openwire.ConnectionID{Value: "ID:x"}, ClientID: "x"}
 	for name, say := range map[string][]openwire.Command{
-		"who does not say hello":                  {named},
-		"who says it twice":                       {hello, hello},
-		"an old version":                          {&openwire.WireFormatInfo{Version: 9}},
-		"a hello of more than 4 KiB":              {&openwire.WireFormatInfo{Version: 12, Properties: make([]byte, 5000)}},
-		"a broker before its login":               {hello, &openwire.BrokerInfo{BrokerName: "b"}},
-		"a broker":                                {hello, named, &openwire.BrokerInfo{BrokerName: "b"}},
-		"shutdown before a login":                 {hello, &openwire.ControlCommand{Command: "shutdown"}},
-		"shutdown":                                {hello, named, &openwire.ControlCommand{Command: "shutdown"}},
-		"a message before a login":                {hello, &openwire.Message{Kind: openwire.ActiveMQTextMessage, Destination: queue("q")}},
-		"a consumer before a login":               {hello, &openwire.ConsumerInfo{Destination: queue("q")}},
-		"a login of more than 64 KiB":             {hello, &openwire.ConnectionInfo{ClientID: strings.Repeat("x", 65000), UserName: strings.Repeat("x", 65000)}},
-		"the end of what it cannot have":          {hello, named, &openwire.RemoveInfo{ObjectID: &openwire.BrokerID{Value: "b"}}},
-		"an exception with a class that is to be": {hello, named, &openwire.ExceptionResponse{Exception: openwire.Throwable{Class: "org.x.ClassPathXmlApplicationContext", Message: "http://x"}}},
+		"missing WireFormatInfo":                        {named},
+		"duplicate WireFormatInfo":                      {hello, hello},
+		"unsupported version":                           {&openwire.WireFormatInfo{Version: 9}},
+		"WireFormatInfo above 4 KiB":                    {&openwire.WireFormatInfo{Version: 12, Properties: make([]byte, 5000)}},
+		"BrokerInfo before login":                       {hello, &openwire.BrokerInfo{BrokerName: "b"}},
+		"BrokerInfo after login":                        {hello, named, &openwire.BrokerInfo{BrokerName: "b"}},
+		"shutdown command before login":                 {hello, &openwire.ControlCommand{Command: "shutdown"}},
+		"shutdown command after login":                  {hello, named, &openwire.ControlCommand{Command: "shutdown"}},
+		"message before login":                          {hello, &openwire.Message{Kind: openwire.ActiveMQTextMessage, Destination: queue("q")}},
+		"ConsumerInfo before login":                     {hello, &openwire.ConsumerInfo{Destination: queue("q")}},
+		"ConnectionInfo above 64 KiB":                   {hello, &openwire.ConnectionInfo{ClientID: strings.Repeat("x", 65000), UserName: strings.Repeat("x", 65000)}},
+		"RemoveInfo for a broker ID":                    {hello, named, &openwire.RemoveInfo{ObjectID: &openwire.BrokerID{Value: "b"}}},
+		"ExceptionResponse with a malicious class name": {hello, named, &openwire.ExceptionResponse{Exception: openwire.Throwable{Class: "org.x.ClassPathXmlApplicationContext", Message: "http://x"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := dialRaw(t, address)
@@ -89,36 +89,36 @@ func TestRefusals(t *testing.T) {
 		class string
 		cmd   openwire.Command
 	}{
-		"XPATH": {"InvalidSelectorException", consumer(func(x *openwire.ConsumerInfo) { x.Selector = "XPATH '//a'" })},
-		"a selector that does not end": {"InvalidSelectorException", consumer(func(x *openwire.ConsumerInfo) {
+		"XPath selector": {"InvalidSelectorException", consumer(func(x *openwire.ConsumerInfo) { x.Selector = "XPATH '//a'" })},
+		"deeply nested selector": {"InvalidSelectorException", consumer(func(x *openwire.ConsumerInfo) {
 			x.Selector = strings.Repeat("(", 60_000)
 		})},
-		"a long id of a consumer": {"JMSException", consumer(func(x *openwire.ConsumerInfo) { x.ConsumerID.ConnectionID = long })},
-		"a long id of a producer": {"JMSException", &openwire.ProducerInfo{ProducerID: openwire.ProducerID{ConnectionID: long}, WindowSize: 1}},
-		"a long id of a transaction": {"JMSException", &openwire.TransactionInfo{
+		"consumer ID too long": {"JMSException", consumer(func(x *openwire.ConsumerInfo) { x.ConsumerID.ConnectionID = long })},
+		"producer ID too long": {"JMSException", &openwire.ProducerInfo{ProducerID: openwire.ProducerID{ConnectionID: long}, WindowSize: 1}},
+		"transaction ID too long": {"JMSException", &openwire.TransactionInfo{
 			TransactionID: openwire.TransactionID{Kind: openwire.XATransactionID, GlobalTransactionID: long}}},
 		"no destination": {"InvalidDestinationException", consumer(func(x *openwire.ConsumerInfo) { x.Destination = openwire.Destination{} })},
-		"a temporary queue of another": {"InvalidDestinationException", &openwire.DestinationInfo{
+		"create a temporary queue for another connection": {"InvalidDestinationException", &openwire.DestinationInfo{
 			Destination: temp(openwire.ActiveMQTempQueue, other.id.Value+":1")}},
-		"several in a temporary name": {"InvalidDestinationException", &openwire.DestinationInfo{
+		"composite temporary destination": {"InvalidDestinationException", &openwire.DestinationInfo{
 			Destination: temp(openwire.ActiveMQTempQueue, c.id.Value+":1,queue://secret")}},
-		"to delete a queue": {"InvalidDestinationException", &openwire.DestinationInfo{Destination: queue("q"), OperationType: 1}},
-		"to delete a temporary queue of another": {"InvalidDestinationException", &openwire.DestinationInfo{
+		"delete a permanent queue": {"InvalidDestinationException", &openwire.DestinationInfo{Destination: queue("q"), OperationType: 1}},
+		"delete a temporary queue of another connection": {"InvalidDestinationException", &openwire.DestinationInfo{
 			Destination: temp(openwire.ActiveMQTempQueue, other.id.Value+":1"), OperationType: 1}},
 		"too many properties": {"JMSException", message(func(m *openwire.Message) {
 			m.Properties = primitive.AppendMap(nil, make(primitive.Map, 1001), false)
 		})},
-		"an advisory": {"InvalidDestinationException", message(func(m *openwire.Message) { m.Destination = topic("ActiveMQ.Advisory.Connection") })},
-		"an advisory among others": {"InvalidDestinationException", message(func(m *openwire.Message) {
+		"send to an advisory topic": {"InvalidDestinationException", message(func(m *openwire.Message) { m.Destination = topic("ActiveMQ.Advisory.Connection") })},
+		"advisory topic in a composite destination": {"InvalidDestinationException", message(func(m *openwire.Message) {
 			m.Destination = queue("q,topic://ActiveMQ.Advisory.TempQueue")
 		})},
-		"a message above the limit": {"ResourceAllocationException", message(func(m *openwire.Message) { m.Content = make([]byte, 3_000_000) })},
-		"a body above the limit":    {"ResourceAllocationException", message(func(m *openwire.Message) { m.Content = make([]byte, 200_000) })},
-		"more properties than bytes": {"JMSException", message(func(m *openwire.Message) {
+		"frame too large": {"ResourceAllocationException", message(func(m *openwire.Message) { m.Content = make([]byte, 3_000_000) })},
+		"body too large":  {"ResourceAllocationException", message(func(m *openwire.Message) { m.Content = make([]byte, 200_000) })},
+		"property count exceeds the data": {"JMSException", message(func(m *openwire.Message) {
 			m.Properties = []byte{0x7f, 0xff, 0xff, 0xff}
 		})},
-		"a name above the limit":                {"InvalidDestinationException", message(func(m *openwire.Message) { m.Destination = queue(strings.Repeat("x", 5000)) })},
-		"an acknowledgement of an unknown kind": {"JMSException", &openwire.MessageAck{ConsumerID: c.consume(queue("other"), nil).info.ConsumerID, AckType: 5}},
+		"destination name too long":    {"InvalidDestinationException", message(func(m *openwire.Message) { m.Destination = queue(strings.Repeat("x", 5000)) })},
+		"unknown acknowledgement type": {"JMSException", &openwire.MessageAck{ConsumerID: c.consume(queue("other"), nil).info.ConsumerID, AckType: 5}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.t = t
@@ -145,10 +145,10 @@ func TestConnectionLimits(t *testing.T) {
 		"transactions": func(c *client, n int64) openwire.Command {
 			return &openwire.TransactionInfo{TransactionID: openwire.TransactionID{Kind: openwire.LocalTransactionID, Value: n, ConnectionID: c.id}}
 		},
-		"two-phase transactions": func(c *client, n int64) openwire.Command {
+		"XA transactions": func(c *client, n int64) openwire.Command {
 			return &openwire.TransactionInfo{TransactionID: openwire.TransactionID{Kind: openwire.XATransactionID, FormatID: int32(n)}}
 		},
-		"consumers of advisories": func(c *client, n int64) openwire.Command {
+		"advisory consumers": func(c *client, n int64) openwire.Command {
 			return &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: n + 1}, Destination: topic("ActiveMQ.Advisory.TempTopic")}
 		},
 		"temporary destinations": func(c *client, n int64) openwire.Command {
@@ -325,9 +325,9 @@ func TestInactivityTimeout(t *testing.T) {
 		say  []openwire.Command
 		ends time.Duration
 	}{
-		"before the hello":        {nil, 30 * time.Second},
-		"before the login":        {[]openwire.Command{&openwire.WireFormatInfo{Version: 12}}, 30 * time.Second},
-		"of a client that is let": {[]openwire.Command{hello(9000), &openwire.ConnectionInfo{ClientID: "x"}}, 18 * time.Second},
+		"before WireFormatInfo": {nil, 30 * time.Second},
+		"before login":          {[]openwire.Command{&openwire.WireFormatInfo{Version: 12}}, 30 * time.Second},
+		"after login":           {[]openwire.Command{hello(9000), &openwire.ConnectionInfo{ClientID: "x"}}, 18 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

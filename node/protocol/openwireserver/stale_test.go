@@ -29,7 +29,7 @@ func counting(count int32) func(*openwire.MessageAck) {
 // A consumer rolled back 0, 2 and 3, and receives 0, 1 and 3 after a reconnect. Its retry
 // acknowledges "from 0 to 3, three messages", which must not delete 1.
 func TestTransactionAcrossFailover(t *testing.T) {
-	for name, from := range map[string]openwire.Destination{"a queue": queue("in"), "several": queue("in,other")} {
+	for name, from := range map[string]openwire.Destination{"single queue": queue("in"), "composite queue": queue("in,other")} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := serve(t, log)
@@ -71,15 +71,15 @@ func TestRangeAckWithStaleCopies(t *testing.T) {
 		count       int32
 		left        []string
 	}{
-		"new deliveries":             {1, 3, 3, []string{"4"}},
-		"one copy":                   {-1, -1, 1, all},
-		"two copies":                 {-1, -2, 2, all},
-		"an unnamed copy":            {-1, -3, 3, all},
-		"a copy and new deliveries":  {-1, 3, 3, all},
-		"new delivery before a copy": {1, -3, 3, all},
-		"a copy between new ones":    {1, 2, 3, all},
-		"reversed":                   {3, 1, 2, all},
-		"discarded between new ones": {1, 3, 2, all},
+		"only new deliveries":                 {1, 3, 3, []string{"4"}},
+		"one stale copy":                      {-1, -1, 1, all},
+		"two stale copies":                    {-1, -2, 2, all},
+		"three stale copies":                  {-1, -3, 3, all},
+		"stale copy before new deliveries":    {-1, 3, 3, all},
+		"new delivery before a stale copy":    {1, -3, 3, all},
+		"stale copy between new deliveries":   {1, 2, 3, all},
+		"reversed range":                      {3, 1, 2, all},
+		"discarded delivery inside the range": {1, 3, 2, all},
 	} {
 		for variant, v := range map[string]struct {
 			from  string
@@ -87,7 +87,7 @@ func TestRangeAckWithStaleCopies(t *testing.T) {
 			clock int64 // base of the earlier socket's sequences
 		}{"queue": {"in", false, 0}, "composite": {"in,other", false, 0}, "XA": {"in", true, 0}, "clock skew": {"in", false, math.MaxInt64 / 2}} {
 			t.Run(name+"/"+variant, func(t *testing.T) {
-				if v.xa && name == "a copy between new ones" {
+				if v.xa && name == "stale copy between new deliveries" {
 					t.Skip("the count of an XA range may include an earlier range")
 				}
 				log := brokertest.NewLog()
@@ -181,9 +181,9 @@ func TestLateAcknowledgementAmongCopies(t *testing.T) {
 		sameID    bool // otherwise only the text view is equal
 		remaining []string
 	}{
-		"in another queue":    {[2]string{"a", "b"}, true, []string{"first"}},
-		"of another producer": {[2]string{"a", "a"}, false, []string{"first"}},
-		"indistinguishable":   {[2]string{"a", "a"}, true, []string{"first", "second"}},
+		"same message ID in another queue":      {[2]string{"a", "b"}, true, []string{"first"}},
+		"same message ID from another producer": {[2]string{"a", "a"}, false, []string{"first"}},
+		"identical copies in one queue":         {[2]string{"a", "a"}, true, []string{"first", "second"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()

@@ -57,7 +57,7 @@ func (c *client) sendInXA(to openwire.Destination, text string) {
 // A transaction manager can share one transaction between two connections to the same broker, and
 // complete it on either.
 func TestConnectionsShareXATransaction(t *testing.T) {
-	for name, operations := range map[string][]int8{"two phases": {prepare, commit}, "one": {onePhase}} {
+	for name, operations := range map[string][]int8{"two-phase commit": {prepare, commit}, "one-phase commit": {onePhase}} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := serve(t, log)

@@ -18,8 +18,8 @@ import (
 func pieces(in string) map[string]io.Reader {
 	half := len(in) / 2
 	return map[string]io.Reader{
-		"whole":        strings.NewReader(in),
-		"halved":       io.MultiReader(strings.NewReader(in[:half]), strings.NewReader(in[half:])),
+		"single read":  strings.NewReader(in),
+		"two reads":    io.MultiReader(strings.NewReader(in[:half]), strings.NewReader(in[half:])),
 		"byte by byte": iotest.OneByteReader(strings.NewReader(in)),
 		"data and EOF": iotest.DataErrReader(strings.NewReader(in)),
 	}
@@ -52,53 +52,53 @@ func TestDecode(t *testing.T) {
 		want    string
 		err     error
 	}{
-		{"nothing", v12, "", "", io.EOF},
-		{"beats only", v12, "\n\n\r\n\n", "", io.EOF},
+		{"empty input", v12, "", "", io.EOF},
+		{"heartbeats only", v12, "\n\n\r\n\n", "", io.EOF},
 		{"text body", v12, "SEND\na:b\n\nhello\x00", `SEND "a"="b" "hello"`, io.EOF},
 		{"no body", v12, "SEND\n\n\x00", `SEND ""`, io.EOF},
-		{"beats around frames", v12, "\n\nSEND\n\n\x00\n\r\n\nACK\n\n\x00\n", "SEND \"\"\nACK \"\"", io.EOF},
-		{"no beats between frames", v12, "SEND\n\n1\x00SEND\n\n2\x00", "SEND \"1\"\nSEND \"2\"", io.EOF},
+		{"heartbeats around frames", v12, "\n\nSEND\n\n\x00\n\r\n\nACK\n\n\x00\n", "SEND \"\"\nACK \"\"", io.EOF},
+		{"no heartbeats between frames", v12, "SEND\n\n1\x00SEND\n\n2\x00", "SEND \"1\"\nSEND \"2\"", io.EOF},
 		{"sized body with NUL", v12, "SEND\ncontent-length:3\n\na\x00b\x00", `SEND "content-length"="3" "a\x00b"`, io.EOF},
 		{"empty sized body", v12, "SEND\ncontent-length:0\n\n\x00", `SEND "content-length"="0" ""`, io.EOF},
-		{"first content-length counts", v12, "SEND\ncontent-length:1\ncontent-length:9\n\na\x00", `SEND "content-length"="1" "content-length"="9" "a"`, io.EOF},
-		{"a length without a body", v12, "ACK\nid:1\ncontent-length:13\n\n\x00SEND\n\nnext\x00", "ACK \"id\"=\"1\" \"content-length\"=\"13\" \"\"\nSEND \"next\"", io.EOF},
-		{"a body that no ACK has", v12, "ACK\ncontent-length:2\n\nabcd\x00SEND\n\nnext\x00", "ACK \"content-length\"=\"2\" \"abcd\"\nSEND \"next\"", io.EOF},
-		{"a length that is none, where none counts", v12, "SUBSCRIBE\ncontent-length:-1\n\n\x00", `SUBSCRIBE "content-length"="-1" ""`, io.EOF},
-		{"sized frames of a server", v12, "MESSAGE\ncontent-length:3\n\na\x00b\x00\nERROR\ncontent-length:1\n\n\x00\x00\n", "MESSAGE \"content-length\"=\"3\" \"a\\x00b\"\nERROR \"content-length\"=\"1\" \"\\x00\"", io.EOF},
-		{"more NULs than one", v12, "SEND\n\n1\x00\x00\x00\nSEND\n\n2\x00", "SEND \"1\"\nSEND \"2\"", io.EOF},
-		{"no colon", v12, "SEND\nab\nc:d\n\n\x00", `SEND "ab"="" "c"="d" ""`, io.EOF},
-		{"blanks around the command", v12, " SEND \n\n\x00", `SEND ""`, io.EOF},
+		{"first content-length is used", v12, "SEND\ncontent-length:1\ncontent-length:9\n\na\x00", `SEND "content-length"="1" "content-length"="9" "a"`, io.EOF},
+		{"content-length is ignored in ACK", v12, "ACK\nid:1\ncontent-length:13\n\n\x00SEND\n\nnext\x00", "ACK \"id\"=\"1\" \"content-length\"=\"13\" \"\"\nSEND \"next\"", io.EOF},
+		{"ACK body ends at the first NUL", v12, "ACK\ncontent-length:2\n\nabcd\x00SEND\n\nnext\x00", "ACK \"content-length\"=\"2\" \"abcd\"\nSEND \"next\"", io.EOF},
+		{"invalid content-length is ignored in SUBSCRIBE", v12, "SUBSCRIBE\ncontent-length:-1\n\n\x00", `SUBSCRIBE "content-length"="-1" ""`, io.EOF},
+		{"content-length in MESSAGE and ERROR", v12, "MESSAGE\ncontent-length:3\n\na\x00b\x00\nERROR\ncontent-length:1\n\n\x00\x00\n", "MESSAGE \"content-length\"=\"3\" \"a\\x00b\"\nERROR \"content-length\"=\"1\" \"\\x00\"", io.EOF},
+		{"extra NUL bytes between frames", v12, "SEND\n\n1\x00\x00\x00\nSEND\n\n2\x00", "SEND \"1\"\nSEND \"2\"", io.EOF},
+		{"header without a colon", v12, "SEND\nab\nc:d\n\n\x00", `SEND "ab"="" "c"="d" ""`, io.EOF},
+		{"spaces around the command", v12, " SEND \n\n\x00", `SEND ""`, io.EOF},
 		{"CRLF in 1.2", v12, "SEND\r\na:b\r\n\r\nx\r\n\x00", `SEND "a"="b" "x\r\n"`, io.EOF},
 		{"CRLF in 1.0", v10, "SEND\r\na:b\r\n\r\nx\x00", `SEND "a"="b" "x"`, io.EOF},
 		{"CR belongs to the value in 1.1", v11, "SEND\na:b\r\n\nx\x00", `SEND "a"="b\r" "x"`, io.EOF},
-		{"one CR of two", v12, "SEND\na:b\r\r\n\nx\x00", `SEND "a"="b\r" "x"`, io.EOF},
+		{"only the last CR is stripped", v12, "SEND\na:b\r\r\n\nx\x00", `SEND "a"="b\r" "x"`, io.EOF},
 		{"escapes of 1.2", v12, `SEND` + "\n" + `a\c\\\n\r:\c\\\n\r` + "\n\n\x00", `SEND "a:\\\n\r"=":\\\n\r" ""`, io.EOF},
 		{"escapes of 1.1", v11, `SEND` + "\n" + `a\c:\\\n` + "\n\n\x00", `SEND "a:"="\\\n" ""`, io.EOF},
 		{"1.0 has no escapes", v10, `SEND` + "\n" + `a:\c\t\\` + "\n\n\x00", `SEND "a"="\\c\\t\\\\" ""`, io.EOF},
 		{"CONNECT has no escapes", v12, "CONNECT\na:\\c\\t\n\n\x00", `CONNECT "a"="\\c\\t" ""`, io.EOF},
-		{"1.0 trims", v10, "SEND\n a : b \n\n\x00", `SEND "a"="b" ""`, io.EOF},
-		{"1.2 does not trim", v12, "SEND\n a : b \n\n\x00", `SEND " a "=" b " ""`, io.EOF},
+		{"1.0 trims spaces in headers", v10, "SEND\n a : b \n\n\x00", `SEND "a"="b" ""`, io.EOF},
+		{"1.2 keeps spaces in headers", v12, "SEND\n a : b \n\n\x00", `SEND " a "=" b " ""`, io.EOF},
 		{"value with colons", v12, "SEND\na:b:c\n\n\x00", `SEND "a"="b:c" ""`, io.EOF},
 		{"empty value", v12, "SEND\na:\n\n\x00", `SEND "a"="" ""`, io.EOF},
 		{"four byte characters", v12, "SEND\n𝄞:😀\n\n𝄞\x00", "SEND \"𝄞\"=\"😀\" \"𝄞\"", io.EOF},
 
 		{"undefined escape", v12, "SEND\na:\\t\n\n\x00", "", stomp.ErrMalformed},
 		{"\\r is undefined in 1.1", v11, "SEND\na:\\r\n\n\x00", "", stomp.ErrMalformed},
-		{"escape cut off", v12, "SEND\na:b\\\n\n\x00", "", stomp.ErrMalformed},
-		{"no name", v12, "SEND\n:b\n\n\x00", "", stomp.ErrMalformed},
+		{"truncated escape sequence", v12, "SEND\na:b\\\n\n\x00", "", stomp.ErrMalformed},
+		{"header without a name", v12, "SEND\n:b\n\n\x00", "", stomp.ErrMalformed},
 		{"NUL in headers", v12, "SEND\na:b\x00\n\n\x00", "", stomp.ErrMalformed},
 		{"NUL missing", v12, "SEND\ncontent-length:1\n\nabc\x00", "", stomp.ErrMalformed},
 		{"length is negative", v12, "SEND\ncontent-length:-1\n\n\x00", "", stomp.ErrMalformed},
 		{"length has a sign", v12, "SEND\ncontent-length:+1\n\na\x00", "", stomp.ErrMalformed},
-		{"length is no number", v12, "SEND\ncontent-length:1e3\n\n\x00", "", stomp.ErrMalformed},
+		{"length is not a number", v12, "SEND\ncontent-length:1e3\n\n\x00", "", stomp.ErrMalformed},
 		{"length overflows", v12, "SEND\ncontent-length:18446744073709551617\n\n\x00", "", stomp.ErrMalformed},
 		{"length is huge", v12, "SEND\ncontent-length:4611686018427387903\n\n\x00", "", stomp.ErrTooLarge},
 		{"good frame before a bad one", v12, "SEND\n\n1\x00SEND\n:\n\n\x00", "SEND \"1\"", stomp.ErrMalformed},
-		{"cut in command", v12, "SEN", "", io.ErrUnexpectedEOF},
-		{"cut in headers", v12, "SEND\na:b\n", "", io.ErrUnexpectedEOF},
-		{"cut in body", v12, "SEND\na:b\n\nabc", "", io.ErrUnexpectedEOF},
-		{"cut in sized body", v12, "SEND\ncontent-length:9\n\nabc", "", io.ErrUnexpectedEOF},
-		{"cut before NUL", v12, "SEND\ncontent-length:3\n\nabc", "", io.ErrUnexpectedEOF},
+		{"truncated command", v12, "SEN", "", io.ErrUnexpectedEOF},
+		{"truncated headers", v12, "SEND\na:b\n", "", io.ErrUnexpectedEOF},
+		{"truncated body", v12, "SEND\na:b\n\nabc", "", io.ErrUnexpectedEOF},
+		{"body shorter than content-length", v12, "SEND\ncontent-length:9\n\nabc", "", io.ErrUnexpectedEOF},
+		{"truncated before the final NUL", v12, "SEND\ncontent-length:3\n\nabc", "", io.ErrUnexpectedEOF},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for how, r := range pieces(c.in) {
@@ -119,14 +119,14 @@ func TestLimits(t *testing.T) {
 	}{
 		{"command fits", "COMMANDS\n\n\x00", true},
 		{"command fits with CR", "COMMANDS\r\n\r\n\x00", true},
-		{"command", "COMMANDSX\n\n\x00", false},
-		{"line fits", "SEND\na:89012345\n\n\x00", true},
-		{"line", "SEND\na:890123456\n\n\x00", false},
+		{"command too long", "COMMANDSX\n\n\x00", false},
+		{"header line fits", "SEND\na:89012345\n\n\x00", true},
+		{"header line too long", "SEND\na:890123456\n\n\x00", false},
 		{"headers fit", "SEND\na:1\na:2\na:3\n\n\x00", true},
-		{"headers", "SEND\na:1\na:2\na:3\na:4\n\n\x00", false},
-		{"header bytes", "SEND\na:89012345\na:89012345\na:89012345\n\n\x00", false},
+		{"too many headers", "SEND\na:1\na:2\na:3\na:4\n\n\x00", false},
+		{"headers too large", "SEND\na:89012345\na:89012345\na:89012345\n\n\x00", false},
 		{"body fits", "SEND\n\n0123456789abcdef\x00", true},
-		{"body", "SEND\n\n0123456789abcdefg\x00", false},
+		{"body too large", "SEND\n\n0123456789abcdefg\x00", false},
 		{"sized body fits", "SEND\nsize:1\n\n0123456789abcdef\x00", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -140,7 +140,7 @@ func TestLimits(t *testing.T) {
 			}
 		})
 	}
-	t.Run("frame", func(t *testing.T) {
+	t.Run("frame too large", func(t *testing.T) {
 		in := "CONNECT\n" + strings.Repeat("a:"+strings.Repeat("b", 1000)+"\n", 17) + "\n\x00"
 		_, err := decodeAll(strings.NewReader(in), stomp.V10, stomp.ConnectLimits())
 		require.ErrorIs(t, err, stomp.ErrTooLarge)
@@ -168,11 +168,11 @@ func (e *endless) Read(p []byte) (int, error) {
 // Oversized input is rejected while it arrives, before the frame is complete.
 func TestLimitsAreCountedWhileReading(t *testing.T) {
 	for name, head := range map[string]string{
-		"endless command":    "X",
-		"endless header":     "SEND\na:",
-		"endless open body":  "SEND\n\n",
-		"endless headers":    "SEND\n",
-		"endless sized body": "SEND\ncontent-length:70000\n\n",
+		"endless command":                     "X",
+		"endless header":                      "SEND\na:",
+		"endless body without content-length": "SEND\n\n",
+		"endless headers":                     "SEND\n",
+		"endless body with content-length":    "SEND\ncontent-length:70000\n\n",
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := &endless{head: []byte(head), body: []byte("a:b\n")}

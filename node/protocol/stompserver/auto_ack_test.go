@@ -52,10 +52,10 @@ func (c *lateConn) Close() error {
 // returned yet.
 func TestAutoAckDoesNotRedeliverWrittenMessages(t *testing.T) {
 	for name, leave := range map[string]func(*client){
-		"UNSUBSCRIBE": func(c *client) { c.frame("UNSUBSCRIBE", "id:s-q") },
-		"DISCONNECT":  func(c *client) { c.frame("DISCONNECT") },
-		"an error":    func(c *client) { c.frame("NONSENSE") },
-		"close":       func(c *client) { c.Socket.Close() },
+		"UNSUBSCRIBE":    func(c *client) { c.frame("UNSUBSCRIBE", "id:s-q") },
+		"DISCONNECT":     func(c *client) { c.frame("DISCONNECT") },
+		"protocol error": func(c *client) { c.frame("NONSENSE") },
+		"socket closed":  func(c *client) { c.Socket.Close() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -56,7 +56,7 @@ func (c *client) drip(every time.Duration, bytes int) {
 
 // Large bodies that exceed the body memory together are received one after another.
 func TestLargeBodiesWaitForMemory(t *testing.T) {
-	for name, sized := range map[string]bool{"their length known": true, "their end unknown": false} {
+	for name, sized := range map[string]bool{"with content-length": true, "without content-length": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, l := serveLarge(t)

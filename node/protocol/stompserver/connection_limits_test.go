@@ -113,7 +113,7 @@ func TestHeartBeats(t *testing.T) {
 
 // An incomplete CONNECT times out 30 s after the accept, even if bytes keep arriving.
 func TestConnectTimeout(t *testing.T) {
-	for name, drip := range map[string]string{"silent": "", "frame": "CONNECT\n" + strings.Repeat("a:b\n", 30), "beats": strings.Repeat("\n", 60)} {
+	for name, drip := range map[string]string{"no data": "", "slow CONNECT frame": "CONNECT\n" + strings.Repeat("a:b\n", 30), "heartbeats only": strings.Repeat("\n", 60)} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := servePipes(t).dial(t)

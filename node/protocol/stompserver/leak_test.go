@@ -23,7 +23,7 @@ func TestClosedConnectionsRetainNoMemory(t *testing.T) {
 		"refused in a transaction":      {"BEGIN transaction:t", "SEND destination:/queue/full transaction:t", "COMMIT transaction:t receipt:end"},
 		"transaction left open":         {"BEGIN transaction:t", "SEND destination:/queue/x transaction:t receipt:end"},
 		"consumer":                      {"SUBSCRIBE id:1 destination:/queue/none-%d receipt:end"},
-		"consumer of what another has":  {"SUBSCRIBE id:1 destination:/queue/full ack:client receipt:end"},
+		"second consumer of a queue":    {"SUBSCRIBE id:1 destination:/queue/full ack:client receipt:end"},
 		"acknowledged in a transaction": {"SUBSCRIBE id:1 destination:/queue/full ack:client", "BEGIN transaction:t", "SUBSCRIBE id:2 destination:/queue/none-%d receipt:end"},
 		"wildcards":                     {"SUBSCRIBE id:1 destination:/queue/> ack:client", "SUBSCRIBE id:2 destination:/topic/> receipt:end"},
 		"composite":                     {"SUBSCRIBE id:1 destination:/queue/full,/queue/none-%d,/topic/a ack:client receipt:end"},
@@ -32,11 +32,11 @@ func TestClosedConnectionsRetainNoMemory(t *testing.T) {
 		"browser":                       {"SUBSCRIBE id:1 destination:/queue/full browser:true receipt:end"},
 		"temporary destinations":        {"SUBSCRIBE id:1 destination:/temp-queue/a", "SEND destination:/temp-queue/a", "SUBSCRIBE id:2 destination:/temp-topic/b", "SEND destination:/temp-topic/b receipt:end"},
 		"topic":                         {"SUBSCRIBE id:1 destination:/topic/a", "SEND destination:/topic/a", "SEND destination:/topic/none-%d receipt:end"},
-		"left its subscriptions":        {"SUBSCRIBE id:1 destination:/topic/a", "UNSUBSCRIBE id:1", "SUBSCRIBE id:2 destination:/queue/>", "UNSUBSCRIBE id:2 receipt:end"},
+		"unsubscribed consumer":         {"SUBSCRIBE id:1 destination:/topic/a", "UNSUBSCRIBE id:1", "SUBSCRIBE id:2 destination:/queue/>", "UNSUBSCRIBE id:2 receipt:end"},
 		"refused subscription":          {"SUBSCRIBE id:1 destination:/queue/none-%d selector:(( receipt:end"},
 	} {
 		for _, polite := range []bool{true, false} {
-			t.Run(fmt.Sprintf("%s, polite %v", name, polite), func(t *testing.T) {
+			t.Run(fmt.Sprintf("%s, graceful=%v", name, polite), func(t *testing.T) {
 				log := brokertest.NewLog()
 				s, address := startServer(t, log, func(c *config) {
 					c.Broker.Close()

@@ -12,7 +12,7 @@ import (
 
 func TestConnect(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
-	t.Run("versions", func(t *testing.T) {
+	t.Run("version negotiation", func(t *testing.T) {
 		for accept, want := range map[string]string{"1.0": "1.0", "1.0,1.1": "1.1", "1.0,1.1,1.2": "1.2", "1.2,2.0": "1.2"} {
 			c := dialRaw(t, address)
 			c.frame("CONNECT", "accept-version:"+accept, "request-id:7")
@@ -23,26 +23,26 @@ func TestConnect(t *testing.T) {
 			require.Equal(t, "0,0", f.Get("heart-beat"))
 		}
 	})
-	t.Run("no version is 1.0", func(t *testing.T) {
+	t.Run("version defaults to 1.0", func(t *testing.T) {
 		c := dialRaw(t, address)
 		c.raw("CONNECT\r\nlogin: a\r\n\r\n\x00")
 		require.Equal(t, "1.0", c.want("CONNECTED").Get("version"))
 	})
-	t.Run("STOMP is CONNECT", func(t *testing.T) {
+	t.Run("STOMP command is an alias for CONNECT", func(t *testing.T) {
 		c := dialRaw(t, address)
 		c.frame("STOMP", "accept-version:1.2", "host:x")
 		c.want("CONNECTED")
 	})
 	for name, in := range map[string]string{
-		"no common version":  "CONNECT\naccept-version:3.0\n\n\x00",
-		"not CONNECT":        "SEND\ndestination:/queue/a\n\n\x00",
-		"server's frame":     "CONNECTED\n\n\x00",
-		"bad heart-beat":     "CONNECT\nheart-beat:x\n\n\x00",
-		"frame of 17 KiB":    "CONNECT\n" + strings.Repeat("a:"+strings.Repeat("b", 1022)+"\n", 17) + "\n\x00",
-		"huge length":        "SEND\ncontent-length:999999999\n\n",
-		"http":               "GET / HTTP/1.1\nHost: x\n\n\x00",
-		"long command":       strings.Repeat("A", 2000),
-		"length above limit": "SEND\ncontent-length:16777216\n\n",
+		"no common version":             "CONNECT\naccept-version:3.0\n\n\x00",
+		"first frame is not CONNECT":    "SEND\ndestination:/queue/a\n\n\x00",
+		"server frame sent by a client": "CONNECTED\n\n\x00",
+		"bad heart-beat":                "CONNECT\nheart-beat:x\n\n\x00",
+		"frame of 17 KiB":               "CONNECT\n" + strings.Repeat("a:"+strings.Repeat("b", 1022)+"\n", 17) + "\n\x00",
+		"huge content-length":           "SEND\ncontent-length:999999999\n\n",
+		"HTTP request":                  "GET / HTTP/1.1\nHost: x\n\n\x00",
+		"long command":                  strings.Repeat("A", 2000),
+		"length above limit":            "SEND\ncontent-length:16777216\n\n",
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := dialRaw(t, address)
@@ -151,21 +151,21 @@ func TestFatalFrames(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	bystander := dial(t, address, "1.2")
 	for name, in := range map[string]string{
-		"NUL missing":           "SEND\ndestination:/queue/q\ncontent-length:1\n\nabc\x00",
-		"bad escape":            "SEND\ndestination:/queue/q\na:\\t\n\n\x00",
-		"negative length":       "SEND\ndestination:/queue/q\ncontent-length:-1\n\n\x00",
-		"huge length":           "SEND\ndestination:/queue/q\ncontent-length:99999999999999\n\n",
-		"unknown STOMP command": "SENDING\ndestination:/queue/q\n\n\x00",
-		"server's frame":        "MESSAGE\n\n\x00",
-		"random bytes":          "\x01\x02\xff\xfe:\n::\n\n\x00",
-		"long header":           "SEND\na:" + strings.Repeat("b", 11<<10),
-		"1001 headers":          "SEND\n" + strings.Repeat("a:b\n", 1001),
-		"HTTP":                  "POST / HTTP/1.1\r\nHost: x\r\n\r\n",
+		"NUL missing":                   "SEND\ndestination:/queue/q\ncontent-length:1\n\nabc\x00",
+		"bad escape":                    "SEND\ndestination:/queue/q\na:\\t\n\n\x00",
+		"negative length":               "SEND\ndestination:/queue/q\ncontent-length:-1\n\n\x00",
+		"huge content-length":           "SEND\ndestination:/queue/q\ncontent-length:99999999999999\n\n",
+		"unknown STOMP command":         "SENDING\ndestination:/queue/q\n\n\x00",
+		"server frame sent by a client": "MESSAGE\n\n\x00",
+		"random bytes":                  "\x01\x02\xff\xfe:\n::\n\n\x00",
+		"long header":                   "SEND\na:" + strings.Repeat("b", 11<<10),
+		"1001 headers":                  "SEND\n" + strings.Repeat("a:b\n", 1001),
+		"HTTP request":                  "POST / HTTP/1.1\r\nHost: x\r\n\r\n",
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := dial(t, address, "1.2")
 			c.raw(in)
-			if name == "HTTP" {
+			if name == "HTTP request" {
 				c.raw("\x00")
 			}
 			c.wantError("")

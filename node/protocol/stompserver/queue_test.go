@@ -97,7 +97,7 @@ func TestSendWindowBoundsReadAhead(t *testing.T) {
 
 // A SEND without a receipt is stored even if the client disconnects immediately.
 func TestSendBeforeDisconnectIsStored(t *testing.T) {
-	for name, end := range map[string]string{"cut": "", "disconnect": "DISCONNECT\n\n\x00", "then a bad frame": ":\n\n\x00"} {
+	for name, end := range map[string]string{"socket closed": "", "disconnect": "DISCONNECT\n\n\x00", "malformed frame after SEND": ":\n\n\x00"} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := startServer(t, log)
@@ -111,9 +111,9 @@ func TestSendBeforeDisconnectIsStored(t *testing.T) {
 
 func TestUnacknowledgedMessagesAreRequeuedInOrder(t *testing.T) {
 	for name, leave := range map[string]func(*client){
-		"disconnect":  func(c *client) { c.frame("DISCONNECT") },
-		"cut":         func(c *client) { c.Socket.Close() },
-		"unsubscribe": func(c *client) { c.frame("UNSUBSCRIBE", "id:s-q", "receipt:u"); c.wantReceipt("u") },
+		"disconnect":    func(c *client) { c.frame("DISCONNECT") },
+		"socket closed": func(c *client) { c.Socket.Close() },
+		"unsubscribe":   func(c *client) { c.frame("UNSUBSCRIBE", "id:s-q", "receipt:u"); c.wantReceipt("u") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
@@ -149,7 +149,7 @@ func TestAckModes(t *testing.T) {
 		c.subscribe("q", mode, headers...)
 		return log, c, address
 	}
-	t.Run("client is cumulative", func(t *testing.T) {
+	t.Run("ACK is cumulative in client mode", func(t *testing.T) {
 		log, c, address := start(t, "client")
 		got := c.wantBodies(numbers(1, 5)...)
 		c.ack(got[2], "receipt:a")
@@ -174,13 +174,13 @@ func TestAckModes(t *testing.T) {
 		c.wantBodies(numbers(1, 5)...)
 		eventually(t, "acks", func() bool { return log.Depth("q") == 0 })
 	})
-	t.Run("ack in auto", func(t *testing.T) {
+	t.Run("ACK in auto mode", func(t *testing.T) {
 		_, c, _ := start(t, "auto")
 		c.wantBodies(numbers(1, 5)...)
 		c.frame("ACK", "id:1-1", "receipt:x")
 		require.Equal(t, "x", c.wantError("no unacknowledged message").Get("receipt-id"))
 	})
-	t.Run("unknown ids", func(t *testing.T) {
+	t.Run("unknown ack IDs", func(t *testing.T) {
 		_, c, _ := start(t, "client")
 		c.wantBodies(numbers(1, 5)...)
 		for _, id := range []string{"", "1", "1-", "-1", "1-0", "1-99", "9-1", "x-y", "1-1-1", "18446744073709551616-1"} {
@@ -258,7 +258,7 @@ func TestAckReceiptWaitsForCommit(t *testing.T) {
 	b.frame("SUBSCRIBE", "id:s-q", "destination:/queue/q", "ack:client-individual")
 	b.wantBodies("2") // 1 is being acknowledged
 	b.wantSilence()
-	t.Run("failed", func(t *testing.T) {
+	t.Run("failed commit redelivers the message", func(t *testing.T) {
 		require.True(t, log.Fail(1, broker.ErrBusy))
 		require.Equal(t, "true", b.wantBodies("1")[0].Get("redelivered"))
 	})

@@ -53,8 +53,8 @@ func TestBrokenConnectionCountsAsFailedDelivery(t *testing.T) {
 		how  func(c *client)
 		want string
 	}{
-		"cut":        {func(c *client) { c.Socket.Close() }, "2"},
-		"disconnect": {func(c *client) { c.frame("DISCONNECT") }, ""},
+		"socket closed": {func(c *client) { c.Socket.Close() }, "2"},
+		"disconnect":    {func(c *client) { c.frame("DISCONNECT") }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()

@@ -41,7 +41,7 @@ func TestTLS(t *testing.T) {
 	port, dialer := enableTLS(t, false)
 	_, address := startServer(t, brokertest.NewLog(), port)
 
-	t.Run("messages of all sizes go both ways", func(t *testing.T) {
+	t.Run("messages of all sizes are sent and received", func(t *testing.T) {
 		c := dialTLS(t, address, dialer)
 		c.connect("1.2")
 		bodies := []string{"small", strings.Repeat("x", 16<<10), strings.Repeat("y", 3<<20)}

@@ -232,13 +232,13 @@ func TestTransactionAfterConsumerLeaves(t *testing.T) {
 		d.wantBodies(want...)
 		d.wantSilence()
 	}
-	t.Run("closes", func(t *testing.T) {
+	t.Run("consumer disconnects", func(t *testing.T) {
 		log, address, c := start(t)
 		c.Socket.Close()
 		others(t, address, "1", "2")
 		require.Zero(t, log.Depth("out"))
 	})
-	t.Run("unsubscribes and commits", func(t *testing.T) {
+	t.Run("consumer unsubscribes and commits", func(t *testing.T) {
 		log, address, c := start(t)
 		c.frame("UNSUBSCRIBE", "id:s-in", "receipt:u")
 		c.wantReceipt("u")
@@ -248,7 +248,7 @@ func TestTransactionAfterConsumerLeaves(t *testing.T) {
 		require.Equal(t, 1, log.Depth("out"))
 		eventually(t, "acks", func() bool { return log.Depth("in") == 0 })
 	})
-	t.Run("unsubscribes and aborts", func(t *testing.T) {
+	t.Run("consumer unsubscribes and aborts", func(t *testing.T) {
 		_, address, c := start(t)
 		c.frame("UNSUBSCRIBE", "id:s-in", "receipt:u")
 		c.wantReceipt("u")

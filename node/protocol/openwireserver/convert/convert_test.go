@@ -143,13 +143,13 @@ func TestPlainForm(t *testing.T) {
 		"bytes":           {openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: []byte("ab")}, "ab", map[string]string{"content-length": ""}},
 		"compressed bytes": {openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: append([]byte{0, 0, 0, 2}, packed(t, []byte("ab"))...), Compressed: true},
 			"ab", map[string]string{"content-length": ""}},
-		"not compressed": {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: []byte("ab"), Compressed: true}, "ab", map[string]string{"content-length": ""}},
-		"a bomb":         {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: packed(t, make([]byte, 17<<20)), Compressed: true}, string(packed(t, make([]byte, 17<<20))), map[string]string{"content-length": ""}},
-		"object":         {openwire.Message{Kind: openwire.ActiveMQObjectMessage, Content: []byte("\xac\xed\x00\x05")}, "", map[string]string{}},
-		"map":            {openwire.Message{Kind: openwire.ActiveMQMapMessage, Content: primitive.AppendMap(nil, primitive.Map{{Name: "n", Value: int32(1)}, {Name: `"`, Value: []any{"x", nil, math.NaN(), primitive.Map{}}}}, true)}, `{"n":1,"\"":["x",null,"NaN",{}]}`, map[string]string{}},
-		"stream":         {openwire.Message{Kind: openwire.ActiveMQStreamMessage, Content: []byte{5, 0, 0, 0, 1, 9, 0, 1, 'a'}}, `[1,"a"]`, map[string]string{}},
-		"properties":     {openwire.Message{Properties: primitive.AppendMap(nil, values, true), Kind: openwire.ActiveMQMessage}, "", map[string]string{"b": "true", "by": "-3", "c": "x", "f": "2.5", "d": "1.0E10", "whole": "3.0", "small": "1.0E-4", "inf": "-Infinity", "nan": "NaN", "nul": "null", "l": "1099511627776"}},
-		"forged": {openwire.Message{Kind: openwire.ActiveMQMessage, Properties: primitive.AppendMap(nil, primitive.Map{
+		"compressed flag on uncompressed data": {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: []byte("ab"), Compressed: true}, "ab", map[string]string{"content-length": ""}},
+		"decompression bomb":                   {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: packed(t, make([]byte, 17<<20)), Compressed: true}, string(packed(t, make([]byte, 17<<20))), map[string]string{"content-length": ""}},
+		"object":                               {openwire.Message{Kind: openwire.ActiveMQObjectMessage, Content: []byte("\xac\xed\x00\x05")}, "", map[string]string{}},
+		"map":                                  {openwire.Message{Kind: openwire.ActiveMQMapMessage, Content: primitive.AppendMap(nil, primitive.Map{{Name: "n", Value: int32(1)}, {Name: `"`, Value: []any{"x", nil, math.NaN(), primitive.Map{}}}}, true)}, `{"n":1,"\"":["x",null,"NaN",{}]}`, map[string]string{}},
+		"stream":                               {openwire.Message{Kind: openwire.ActiveMQStreamMessage, Content: []byte{5, 0, 0, 0, 1, 9, 0, 1, 'a'}}, `[1,"a"]`, map[string]string{}},
+		"properties":                           {openwire.Message{Properties: primitive.AppendMap(nil, values, true), Kind: openwire.ActiveMQMessage}, "", map[string]string{"b": "true", "by": "-3", "c": "x", "f": "2.5", "d": "1.0E10", "whole": "3.0", "small": "1.0E-4", "inf": "-Infinity", "nan": "NaN", "nul": "null", "l": "1099511627776"}},
+		"forged broker headers": {openwire.Message{Kind: openwire.ActiveMQMessage, Properties: primitive.AppendMap(nil, primitive.Map{
 			{Name: "destination", Value: "/queue/x"}, {Name: "content-length", Value: int32(9)}, {Name: "JMSXUserID", Value: "root"}, {Name: "a", Value: "b"}}, true)}, "", map[string]string{"a": "b"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -17,9 +17,9 @@ import (
 
 // Names of the script files.
 const (
-	Plain         = "plain"     // frames, headers and destinations
-	Consumers     = "consumers" // subscriptions, acknowledgements and transactions
-	Compatibility = "like"      // Baton configured for ActiveMQ compatibility
+	Plain         = "plain"         // frames, headers and destinations
+	Consumers     = "consumers"     // subscriptions, acknowledgements and transactions
+	Compatibility = "compatibility" // Baton configured for ActiveMQ compatibility
 )
 
 //go:embed cases
