@@ -53,7 +53,7 @@ func TestForward(t *testing.T) {
 		await(t, "all messages are stored or acknowledged", func() bool { return from.Stats().Acked+from.Depth("/queue/q") == 200 })
 		require.LessOrEqual(t, from.Stats().Acked, b.Stats().Enqueued)
 		b.Mute(false) // unmute first, or the client would wait for the response to CONNECT
-		b.Drop()
+		b.ResetConnections()
 		require.NoError(t, p.cmd.Wait())
 		for _, s := range []*clienttest.Server{a, b} {
 			require.Equal(t, 200, s.Depth("/queue/r"))
@@ -72,7 +72,7 @@ func TestForward(t *testing.T) {
 		once := []string{"queue", "forward", "q", "--uri", from.Addr(), "--to", to.Addr(), "--count", "50"}
 		p := start(t, once...)
 		await(t, "forwarding has started", func() bool { return to.Stats().Enqueued > 0 })
-		from.Drop() // the lost acknowledgements cause redeliveries
+		from.ResetConnections() // the lost acknowledgements cause redeliveries
 		require.NoError(t, p.cmd.Wait())
 		require.Zero(t, from.Depth("/queue/q"))
 		require.Equal(t, 50, to.Depth("/queue/q"))
@@ -163,7 +163,7 @@ func TestReceivePrintsEachMessageOnce(t *testing.T) {
 	p := start(t, "receive", "q", "--uri", from.Addr(), "--count", "300")
 	for _, share := range []int{20, 100, 200} {
 		await(t, "some are acknowledged", func() bool { return from.Stats().Acked >= share })
-		from.Drop()
+		from.ResetConnections()
 	}
 	seen := map[string]bool{}
 	for l := range p.lines {

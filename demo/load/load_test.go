@@ -131,7 +131,7 @@ func TestLoadDetectsMessageLoss(t *testing.T) {
 	a := serve(t, first, nil, false)
 	l := start(t, load.Config{Addresses: []string{a.Addr(), second}, Rate: 1000, Prefetch: 1})
 	waitReceived(t, l, 50)
-	a.Hold(true) // stores and confirms, delivers nothing
+	a.PauseDelivery(true) // stores and confirms, delivers nothing
 	// Wait for more outstanding messages than can be in flight.
 	require.Eventually(t, func() bool { return l.Summary().Outstanding > 50 }, waitTimeout, time.Millisecond)
 	a.Close()
@@ -164,7 +164,7 @@ func TestDrainTimesOutWithoutBroker(t *testing.T) {
 	s := serve(t, listen(t, "127.0.0.1:0"), nil, false)
 	l := start(t, load.Config{Addresses: []string{s.Addr()}, Rate: 500})
 	waitReceived(t, l, 20)
-	s.Hold(true)
+	s.PauseDelivery(true)
 	require.Eventually(t, func() bool { return l.Summary().Outstanding > 0 }, waitTimeout, time.Millisecond)
 	s.Close()
 	require.ErrorIs(t, l.Drain(timeoutContext(t, 400*time.Millisecond)), context.DeadlineExceeded, "nobody serves")

@@ -105,7 +105,7 @@ func TestPasswordVerificationIsCached(t *testing.T) {
 
 // If the file contains a PBKDF2 hash, failed logins take the same time for unknown users and
 // generated passcodes.
-func TestFailuresTakeTheSameTime(t *testing.T) {
+func TestFailedLoginsTakeConstantTime(t *testing.T) {
 	_, kept := auth.NewPasscode()
 	own := fastPBKDF2Hash(t, "correct horse battery")
 	g := open(t, auth.Entry{Name: "made", Passcode: kept}, auth.Entry{Name: "own", Passcode: own})

@@ -85,7 +85,7 @@ func TestSendFailsOver(t *testing.T) {
 	require.Equal(t, 2, c.Connections())
 }
 
-func TestInDoubt(t *testing.T) {
+func TestInDoubtSends(t *testing.T) {
 	t.Parallel()
 	t.Run("connection lost", func(t *testing.T) {
 		s := serve(t, "127.0.0.1:0", nil)
@@ -100,7 +100,7 @@ func TestInDoubt(t *testing.T) {
 			}()
 		}
 		require.Eventually(t, func() bool { return s.Depth("/queue/a") == cap(errs) }, patience, time.Millisecond)
-		s.Drop()
+		s.ResetConnections()
 		for range cap(errs) {
 			err := <-errs
 			require.ErrorIs(t, err, client.ErrInDoubt)
@@ -145,7 +145,7 @@ func TestInDoubt(t *testing.T) {
 			}()
 			require.Eventually(t, func() bool { return s.Depth("/queue/a") == i+1 }, patience, time.Millisecond)
 			s.Mute(false) // unmute first, or the client would wait for CONNECTED
-			s.Drop()
+			s.ResetConnections()
 			require.NoError(t, <-done)
 			require.Equal(t, i+1, s.Depth("/queue/a"))
 			require.Equal(t, i+1, s.Stats().Duplicates)
@@ -157,7 +157,7 @@ func TestInDoubt(t *testing.T) {
 	})
 	t.Run("in-doubt ERROR frame", func(t *testing.T) {
 		s := serve(t, "127.0.0.1:0", nil)
-		s.Doubt("no quorum")
+		s.RespondInDoubt("no quorum")
 		c := connect(t, client.Config{Addresses: []string{s.Addr()}})
 		_, err := c.Send(within(t), "/queue/a", "", []byte("x"), nil)
 		require.ErrorIs(t, err, client.ErrInDoubt)
@@ -170,7 +170,7 @@ func TestInDoubt(t *testing.T) {
 			done <- err
 		}()
 		require.Eventually(t, func() bool { return s.Stats().Duplicates > 2 }, patience, time.Millisecond)
-		s.Doubt("")
+		s.RespondInDoubt("")
 		require.NoError(t, <-done)
 		require.Equal(t, 2, s.Depth("/queue/a"))
 	})
@@ -244,7 +244,7 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 	})
 }
 
-func TestRefused(t *testing.T) {
+func TestBrokerRejections(t *testing.T) {
 	t.Parallel()
 	t.Run("login", func(t *testing.T) {
 		s := serve(t, "127.0.0.1:0", func(c *clienttest.Config) { c.Passcode = "a:b\\c" })
@@ -372,10 +372,10 @@ func TestCloseLeaksNoGoroutines(t *testing.T) {
 		_, err = c.Subscribe(within(t), "/queue/a", client.AckAuto, 1, nil)
 		require.ErrorIs(t, err, client.ErrClosed)
 	}
-	require.Eventually(t, func() bool { return runtime.NumGoroutine() <= before+1 }, patience, 5*time.Millisecond, "%s", stacks())
+	require.Eventually(t, func() bool { return runtime.NumGoroutine() <= before+1 }, patience, 5*time.Millisecond, "%s", goroutineStacks())
 }
 
-func stacks() string {
+func goroutineStacks() string {
 	b := make([]byte, 64<<10)
 	return string(b[:runtime.Stack(b, true)])
 }
@@ -485,7 +485,7 @@ func FuzzParseURI(f *testing.F) {
 	})
 }
 
-func TestPasswordForLocalhostStaysOnThisMachine(t *testing.T) {
+func TestLocalhostPasswordIsSentOnlyToLoopback(t *testing.T) {
 	local, remote := serve(t, "127.0.0.1:0", nil), serve(t, "127.0.0.1:0", nil)
 	_, port, _ := net.SplitHostPort(local.Addr())
 	// This dialer acts like a resolver that maps localhost to another machine.

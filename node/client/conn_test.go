@@ -31,7 +31,7 @@ func TestConnDoesNotReconnect(t *testing.T) {
 	doubt := make(chan error, 1)
 	go func() { doubt <- c.Request(within(t), send("lost")) }()
 	require.Eventually(t, func() bool { return s.Stats().Enqueued == 3 }, patience, time.Millisecond)
-	s.Drop()
+	s.ResetConnections()
 	require.ErrorIs(t, <-doubt, client.ErrInDoubt)
 	<-c.Done()
 	require.ErrorIs(t, c.Request(within(t), send("late")), client.ErrStale, "it is not made again")

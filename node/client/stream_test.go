@@ -39,7 +39,7 @@ func TestStream(t *testing.T) {
 			case 30:
 				require.Eventually(t, func() bool { return s.Depth("/queue/q") == i }, patience, time.Millisecond)
 				s.Mute(false)
-				s.Drop()
+				s.ResetConnections()
 			}
 			require.NoError(t, send(stream, i))
 			want = append(want, fmt.Sprint(i))
@@ -69,7 +69,7 @@ func TestStream(t *testing.T) {
 		default:
 		}
 		s.Mute(false)
-		s.Drop()
+		s.ResetConnections()
 		require.NoError(t, <-full)
 		require.NoError(t, stream.Flush(within(t)))
 		require.Equal(t, 5, s.Depth("/queue/q"))
@@ -125,7 +125,7 @@ func TestStream(t *testing.T) {
 		require.Eventually(t, func() bool { return s.Depth("/queue/q") == 2 }, patience, time.Millisecond)
 		s.Refuse("disk full")
 		s.Mute(false)
-		s.Drop()
+		s.ResetConnections()
 		err := stream.Flush(within(t))
 		require.ErrorIs(t, err, client.ErrRefused)
 		require.ErrorIs(t, err, client.ErrInDoubt, "it is stored")

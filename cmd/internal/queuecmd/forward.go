@@ -50,7 +50,7 @@ func forwardCommand() *cobra.Command {
 			if err := checkLimits(opts); err != nil {
 				return err
 			}
-			overlap := shovel.Feeds(target.Destination, source.Destination)
+			overlap := shovel.Reaches(target.Destination, source.Destination)
 			if err := checkTargets(cmd, &from, uris, overlap); err != nil {
 				return err
 			}

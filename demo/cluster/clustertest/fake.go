@@ -298,7 +298,7 @@ func (n *node) serveAsLeader() error {
 	if err != nil {
 		return err
 	}
-	s.Hold(hasDefect("hold") && epoch == 1)
+	s.PauseDelivery(hasDefect("hold") && epoch == 1)
 	if err := os.WriteFile(filepath.Join(n.shared, "leader"), fmt.Appendf(nil, "%d %s", epoch, n.id), 0o600); err != nil {
 		return err
 	}

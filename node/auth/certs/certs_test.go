@@ -22,11 +22,11 @@ import (
 
 var start = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-func authority(t *testing.T, cluster string) *certs.Authority {
+func newAuthority(t *testing.T, cluster string) *certs.Authority {
 	return certstest.Authority(t, cluster, start)
 }
 
-func folder(t *testing.T, a *certs.Authority, kind certs.Kind, id string, life time.Duration) string {
+func issueCertDir(t *testing.T, a *certs.Authority, kind certs.Kind, id string, life time.Duration) string {
 	return certstest.TempDir(t, a, kind, id, start, life)
 }
 
@@ -57,7 +57,7 @@ func reissueWithUsage(a *certs.Authority, usage ...x509.ExtKeyUsage) func(*testi
 
 // TestOpenRejectsInvalidFiles checks that each error names the file and the remedy.
 func TestOpenRejectsInvalidFiles(t *testing.T) {
-	prod, other := authority(t, "prod"), authority(t, "other")
+	prod, other := newAuthority(t, "prod"), newAuthority(t, "other")
 	take := func(file, from string) func(*testing.T, string) {
 		return func(t *testing.T, dir string) {
 			b, err := os.ReadFile(filepath.Join(from, file))
@@ -88,9 +88,9 @@ func TestOpenRejectsInvalidFiles(t *testing.T) {
 		{"group-readable key is accepted", mode(0o440), "n1", 0, ""},
 		{"world-readable key", mode(0o444), "n1", 0, "run: chmod o= "},
 		{"certificate of another node", nil, "n2", 0, "is for node n1, but this is node n2; use the files of n2, or issue new ones with: baton cert issue prod n2"},
-		{"user certificate on a node", take("tls.crt", folder(t, prod, certs.User, "ann", certs.Lifetime)), "n1", 0, "is for user ann, but this is node n1"},
-		{"key does not match the certificate", take("tls.key", folder(t, prod, certs.Node, "n1", certs.Lifetime)), "n1", 0, "tls.key does not match the certificate "},
-		{"CA of another cluster", take("ca.crt", folder(t, other, certs.Node, "n1", certs.Lifetime)), "n1", 0, `but by "baton prod"; copy the certificate and the CA certificate from the same directory`},
+		{"user certificate on a node", take("tls.crt", issueCertDir(t, prod, certs.User, "ann", certs.Lifetime)), "n1", 0, "is for user ann, but this is node n1"},
+		{"key does not match the certificate", take("tls.key", issueCertDir(t, prod, certs.Node, "n1", certs.Lifetime)), "n1", 0, "tls.key does not match the certificate "},
+		{"CA of another cluster", take("ca.crt", issueCertDir(t, other, certs.Node, "n1", certs.Lifetime)), "n1", 0, `but by "baton prod"; copy the certificate and the CA certificate from the same directory`},
 		{"expired certificate", nil, "n1", certs.Lifetime + time.Second, "expired on 28 February 2031, 12:00:00 UTC; issue a new certificate with: baton cert issue prod n1"},
 		{"expired CA", nil, "n1", certs.AuthorityLifetime + time.Second, "the CA certificate expired on"},
 		{"expired CA next to a valid CA is ignored", put("ca.crt", string(ended)+string(current)), "n1", 0, ""},
@@ -104,7 +104,7 @@ func TestOpenRejectsInvalidFiles(t *testing.T) {
 		{"missing key file", func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "tls.key"))) }, "n1", 0, "no such file or directory; a TLS directory must contain"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			dir := folder(t, prod, certs.Node, "n1", certs.Lifetime)
+			dir := issueCertDir(t, prod, certs.Node, "n1", certs.Lifetime)
 			if c.change != nil {
 				c.change(t, dir)
 			}
@@ -120,8 +120,8 @@ func TestOpenRejectsInvalidFiles(t *testing.T) {
 	}
 }
 
-func TestNames(t *testing.T) {
-	a := authority(t, "prod")
+func TestCertificateIdentities(t *testing.T) {
+	a := newAuthority(t, "prod")
 	for _, bad := range []string{"", "a/b", "a\nb", strings.Repeat("x", 256)} {
 		_, _, err := a.Issue(certs.User, bad, nil, start, certs.Lifetime)
 		require.Error(t, err, "%q", bad)
@@ -130,7 +130,7 @@ func TestNames(t *testing.T) {
 		_, err := certs.NewAuthority(bad, start)
 		require.Error(t, err, "%q", bad)
 	}
-	k := open(t, folder(t, a, certs.User, "ann@example.org", certs.Lifetime), "", at(0))
+	k := open(t, issueCertDir(t, a, certs.User, "ann@example.org", certs.Lifetime), "", at(0))
 	name, ok := k.Name()
 	require.True(t, ok)
 	require.Equal(t, certs.Name{Cluster: "prod", Kind: certs.User, ID: "ann@example.org"}, name)
@@ -141,7 +141,7 @@ func TestNames(t *testing.T) {
 	require.NoError(t, err)
 	_, _, err = again.Issue(certs.User, "ann", nil, start, certs.Lifetime)
 	require.NoError(t, err, "the parsed authority has a valid cluster name")
-	_, foreign, err := authority(t, "prod").PEM()
+	_, foreign, err := newAuthority(t, "prod").PEM()
 	require.NoError(t, err)
 	_, err = certs.ParseAuthority(cert, foreign)
 	require.ErrorContains(t, err, "does not match")
@@ -183,15 +183,15 @@ func exchangeMessages(t *testing.T, p *certs.Port, c *tls.Config) (server *certs
 }
 
 func TestPeerVerification(t *testing.T) {
-	prod, other := authority(t, "prod"), authority(t, "prod") // same cluster name, different CA key
-	n1 := open(t, folder(t, prod, certs.Node, "n1", certs.Lifetime), "n1", at(0))
-	n2 := open(t, folder(t, prod, certs.Node, "n2", certs.Lifetime), "n2", at(0))
-	ann := open(t, folder(t, prod, certs.User, "ann", certs.Lifetime), "", at(0))
-	strange := open(t, folder(t, other, certs.Node, "n2", certs.Lifetime), "n2", at(0))
-	brief := open(t, folder(t, prod, certs.Node, "n2", 20*time.Second), "n2", at(0))
-	nobody, err := certs.Open(certs.Files{CA: filepath.Join(folder(t, prod, certs.User, "x", certs.Lifetime), "ca.crt")}, "", at(0))
+	prod, other := newAuthority(t, "prod"), newAuthority(t, "prod") // same cluster name, different CA key
+	n1 := open(t, issueCertDir(t, prod, certs.Node, "n1", certs.Lifetime), "n1", at(0))
+	n2 := open(t, issueCertDir(t, prod, certs.Node, "n2", certs.Lifetime), "n2", at(0))
+	ann := open(t, issueCertDir(t, prod, certs.User, "ann", certs.Lifetime), "", at(0))
+	strange := open(t, issueCertDir(t, other, certs.Node, "n2", certs.Lifetime), "n2", at(0))
+	brief := open(t, issueCertDir(t, prod, certs.Node, "n2", 20*time.Second), "n2", at(0))
+	nobody, err := certs.Open(certs.Files{CA: filepath.Join(issueCertDir(t, prod, certs.User, "x", certs.Lifetime), "ca.crt")}, "", at(0))
 	require.NoError(t, err)
-	late := open(t, folder(t, prod, certs.Node, "n1", certs.Lifetime), "n1", at(21*time.Second))
+	late := open(t, issueCertDir(t, prod, certs.Node, "n1", certs.Lifetime), "n1", at(21*time.Second))
 
 	for _, c := range []struct {
 		name           string
@@ -231,9 +231,9 @@ func TestPeerVerification(t *testing.T) {
 }
 
 func TestPortAcceptsTLSAndPlaintext(t *testing.T) {
-	prod := authority(t, "prod")
-	n1 := open(t, folder(t, prod, certs.Node, "n1", certs.Lifetime), "n1", at(0))
-	n2 := open(t, folder(t, prod, certs.Node, "n2", certs.Lifetime), "n2", at(0))
+	prod := newAuthority(t, "prod")
+	n1 := open(t, issueCertDir(t, prod, certs.Node, "n1", certs.Lifetime), "n1", at(0))
+	n2 := open(t, issueCertDir(t, prod, certs.Node, "n2", certs.Lifetime), "n2", at(0))
 	p := &certs.Port{TLS: n1.ServerConfig(certs.RequireNodeCert), Cluster: "prod", Plain: true}
 	c, clientErr, serverErr := exchangeMessages(t, p, nil)
 	require.NoError(t, clientErr)
@@ -270,8 +270,8 @@ func TestPortAcceptsTLSAndPlaintext(t *testing.T) {
 // TestReloadAppliesToNewConnections checks that new connections use reloaded certificates, and that
 // invalid files are ignored.
 func TestReloadAppliesToNewConnections(t *testing.T) {
-	prod := authority(t, "prod")
-	dir := folder(t, prod, certs.Node, "n1", 20*time.Second)
+	prod := newAuthority(t, "prod")
+	dir := issueCertDir(t, prod, certs.Node, "n1", 20*time.Second)
 	k := open(t, dir, "n1", at(0))
 	_, ends := k.Expiry()
 	require.Equal(t, start.Add(20*time.Second), ends)
@@ -286,7 +286,7 @@ func TestReloadAppliesToNewConnections(t *testing.T) {
 	require.Equal(t, start.Add(20*time.Second), ends, "the old one is in use")
 
 	server := k.ServerConfig(certs.OptionalCert) // created before the reload
-	fresh := folder(t, prod, certs.Node, "n1", certs.Lifetime)
+	fresh := issueCertDir(t, prod, certs.Node, "n1", certs.Lifetime)
 	for _, f := range []string{"tls.crt", "tls.key"} {
 		b, err := os.ReadFile(filepath.Join(fresh, f))
 		require.NoError(t, err)
@@ -302,8 +302,8 @@ func TestReloadAppliesToNewConnections(t *testing.T) {
 
 // TestConcurrentHandshakes checks that all handshakes finish, even if some clients abort theirs.
 func TestConcurrentHandshakes(t *testing.T) {
-	a := authority(t, "prod")
-	n1 := open(t, folder(t, a, certs.Node, "n1", certs.Lifetime), "n1", at(0))
+	a := newAuthority(t, "prod")
+	n1 := open(t, issueCertDir(t, a, certs.Node, "n1", certs.Lifetime), "n1", at(0))
 	p := &certs.Port{TLS: n1.ServerConfig(certs.OptionalCert)}
 	ended := make(chan error, 200)
 	for i := range cap(ended) {

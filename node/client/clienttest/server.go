@@ -123,16 +123,16 @@ func (s *Server) Refuse(text string) {
 	s.refuse, s.doubt = text, false
 }
 
-// Doubt is like [Server.Refuse], but the server stores each message and marks the ERROR as in
+// RespondInDoubt is like [Server.Refuse], but the server stores each message and marks the ERROR as in
 // doubt. This simulates a loss of quorum.
-func (s *Server) Doubt(text string) {
+func (s *Server) RespondInDoubt(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.refuse, s.doubt = text, text != ""
 }
 
-// Hold pauses or resumes the delivery of messages.
-func (s *Server) Hold(on bool) {
+// PauseDelivery pauses or resumes the delivery of messages.
+func (s *Server) PauseDelivery(on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.hold = on
@@ -152,8 +152,8 @@ func (s *Server) Depth(queue string) int {
 	return len(s.queues[queue])
 }
 
-// Drop resets all connections. The server continues to listen.
-func (s *Server) Drop() {
+// ResetConnections resets all connections. The server continues to listen.
+func (s *Server) ResetConnections() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
@@ -167,7 +167,7 @@ func (s *Server) Close() {
 	s.closed = true
 	s.mu.Unlock()
 	s.cfg.Listener.Close()
-	s.Drop()
+	s.ResetConnections()
 	s.wg.Wait()
 }
 

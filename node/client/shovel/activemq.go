@@ -166,13 +166,13 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 	if errors.Is(err, openwireclient.ErrRefused) {
 		backlog.Unchecked, err = []string{fmt.Sprintf("Scheduled messages were not checked: %v.", err)}, nil
 	}
-	backlog.Left = slices.Concat(backlog.Left, scheduled, uncountablePlaces(c, in.source.Queues))
+	backlog.Left = slices.Concat(backlog.Left, scheduled, uncountableBacklogs(c, in.source.Queues))
 	return backlog, err
 }
 
-// uncountablePlaces lists the durable subscriptions and wildcard queues that may hold messages to
+// uncountableBacklogs lists the durable subscriptions and wildcard queues that may hold messages to
 // migrate, but whose backlog ActiveMQ does not report.
-func uncountablePlaces(c catalog, selected []string) (left []adminapi.Backlog) {
+func uncountableBacklogs(c catalog, selected []string) (left []adminapi.Backlog) {
 	if len(c.topics) > 0 && slices.Contains(selected, ">") {
 		left = append(left, adminapi.Backlog{Place: "durable subscriptions to " + summarizeNames(c.topics), Unknown: true,
 			Reason: "ActiveMQ does not report their backlog; let the subscribers consume it, or name the queues to migrate"})

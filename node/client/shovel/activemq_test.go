@@ -25,7 +25,7 @@ func TestTargetQueue(t *testing.T) {
 	}
 }
 
-func TestUncountablePlaces(t *testing.T) {
+func TestUncountableBacklogs(t *testing.T) {
 	virtual := []string{"VirtualTopic.orders"}
 	for _, x := range []struct {
 		catalog  catalog
@@ -40,7 +40,7 @@ func TestUncountablePlaces(t *testing.T) {
 		{catalog{topics: virtual}, "Consumer.A.VirtualTopic.>", 0},
 		{catalog{topics: virtual}, "orders.>", 0},
 	} {
-		require.Len(t, uncountablePlaces(x.catalog, []string{x.selected}), x.places, x)
+		require.Len(t, uncountableBacklogs(x.catalog, []string{x.selected}), x.places, x)
 	}
 }
 

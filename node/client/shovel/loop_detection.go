@@ -13,9 +13,9 @@ import (
 // brokerIDWait bounds the wait for a broker that does not announce its ID.
 const brokerIDWait = 5 * time.Second
 
-// Feeds reports whether a message sent to the first STOMP destination can reach a consumer of the
+// Reaches reports whether a message sent to the first STOMP destination can reach a consumer of the
 // second on the same broker. It considers composites, patterns and virtual topics.
-func Feeds(to, from string) bool {
+func Reaches(to, from string) bool {
 	targets, _ := destination.Append(nil, to) // ignore the error; the broker will reject an invalid destination
 	sources, _ := destination.Append(nil, from)
 	return to == from || slices.ContainsFunc(targets, func(target destination.Destination) bool {

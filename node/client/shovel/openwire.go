@@ -82,11 +82,11 @@ func (e *Endpoint) retryAfter(ctx context.Context, err error, failures int) erro
 	return nil
 }
 
-// refusals holds the first error response to an asynchronous command.
-type refusals chan error
+// firstError holds the first error response to an asynchronous command.
+type firstError chan error
 
 // recordAs returns a response callback that records an error as "cannot ACTION: REASON".
-func (r refusals) recordAs(action string) func(error) {
+func (r firstError) recordAs(action string) func(error) {
 	return func(err error) {
 		if errors.Is(err, openwireclient.ErrRefused) {
 			select {
@@ -98,7 +98,7 @@ func (r refusals) recordAs(action string) func(error) {
 }
 
 // takeFirst returns the recorded error response, or nil.
-func (r refusals) takeFirst() error {
+func (r firstError) takeFirst() error {
 	select {
 	case err := <-r:
 		return err

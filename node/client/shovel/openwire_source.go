@@ -36,11 +36,11 @@ type sourceConn struct {
 	since      time.Time
 	deliveries chan *openwire.MessageDispatch // the channel is unbuffered, so TCP flow control bounds memory
 	closing    chan struct{}                  // deliveries are discarded after this channel is closed
-	refused    refusals
+	refused    firstError
 }
 
 func (s *OpenWireSource) connect(ctx context.Context) (err error) {
-	c := &sourceConn{deliveries: make(chan *openwire.MessageDispatch), closing: make(chan struct{}), refused: make(refusals, 1)}
+	c := &sourceConn{deliveries: make(chan *openwire.MessageDispatch), closing: make(chan struct{}), refused: make(firstError, 1)}
 	if c.Client, err = s.dial(ctx, c.handleDelivery); err != nil {
 		return err
 	}

@@ -72,7 +72,7 @@ func (t *OpenWireTarget) Store(ctx context.Context, copies []OpenWireCopy) (int,
 
 func (t *OpenWireTarget) commitBatch(ctx context.Context, copies []OpenWireCopy) error {
 	t.lastTransaction++
-	c, refused := t.client, make(refusals, 1)
+	c, refused := t.client, make(firstError, 1)
 	id := openwire.TransactionID{Kind: openwire.LocalTransactionID, ConnectionID: c.ID(), Value: t.lastTransaction}
 	operation := func(op int8) *openwire.TransactionInfo {
 		return &openwire.TransactionInfo{ConnectionID: c.ID(), TransactionID: id, Operation: op}

@@ -34,8 +34,8 @@ type Copy[M any] struct {
 	Err error
 }
 
-// afterFailure returns the phrase with which an error reports the fate of an untransferred message.
-func (c Copy[M]) afterFailure() string {
+// describeFate returns the phrase with which an error reports the fate of an untransferred message.
+func (c Copy[M]) describeFate() string {
 	if hasTopic(c.Queue) {
 		return "is lost with the rest of the subscription's backlog"
 	}
@@ -165,7 +165,7 @@ func (s *shovel[M]) checkBacklog(ctx context.Context) (Backlog, error) {
 
 // transferBatch stores the new copies of a batch, and then acknowledges all copies that are stored.
 func (s *shovel[M]) transferBatch(ctx context.Context, batch []Copy[M]) error {
-	fresh, failure := s.selectFresh(batch)
+	fresh, failure := s.selectUnstored(batch)
 	if len(fresh) > 0 {
 		n, err := s.target.Store(ctx, fresh)
 		for _, c := range fresh[:n] {
@@ -191,9 +191,9 @@ func (s *shovel[M]) transferBatch(ctx context.Context, batch []Copy[M]) error {
 	return errors.Join(failure, err)
 }
 
-// selectFresh returns the copies of a batch that are not stored yet, up to [Options.Count]. It
+// selectUnstored returns the copies of a batch that are not stored yet, up to [Options.Count]. It
 // stops at the first copy whose Err is set, and returns that error.
-func (s *shovel[M]) selectFresh(batch []Copy[M]) (fresh []Copy[M], err error) {
+func (s *shovel[M]) selectUnstored(batch []Copy[M]) (fresh []Copy[M], err error) {
 	selected := map[string]bool{} // a batch that spans a reconnect can contain a copy twice
 	for _, c := range batch {
 		switch {

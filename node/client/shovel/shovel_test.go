@@ -172,7 +172,7 @@ func TestCrashAtEachStepLosesNoCopy(t *testing.T) {
 	}
 }
 
-func TestCountTakesExactlyThatManyCopies(t *testing.T) {
+func TestCountLimitsTransferredMessages(t *testing.T) {
 	first := rand.Uint64()
 	for seed := first; seed != first+1000; seed++ {
 		m := newModel(t, seed)

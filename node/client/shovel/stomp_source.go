@@ -175,7 +175,7 @@ func stompCopy(m *client.Message) STOMPCopy {
 		copyID = m.Get(stomp.HeaderCopyID)
 		if m.Get(stomp.HeaderOpaque) == "true" {
 			c.Err = fmt.Errorf("message %s of %s %s: STOMP cannot carry the body of a JMS object or blob message; use \"baton queue migrate\" or \"baton queue move\"",
-				m.ID, m.Destination, c.afterFailure())
+				m.ID, m.Destination, c.describeFate())
 		}
 	}
 	c.Key = batonKey(copyID, m.ID)

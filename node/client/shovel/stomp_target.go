@@ -35,7 +35,7 @@ func (t *STOMPTarget) Store(ctx context.Context, copies []STOMPCopy) (int, error
 	if n == len(copies) {
 		return n, nil
 	}
-	return n, fmt.Errorf("cannot forward message %s, which %s: %w", copies[n].Message.ID, copies[n].afterFailure(), errors.Join(errs...))
+	return n, fmt.Errorf("cannot forward message %s, which %s: %w", copies[n].Message.ID, copies[n].describeFate(), errors.Join(errs...))
 }
 
 // sendCopies sends copies to one broker. The stream keeps their order and resends those in doubt.

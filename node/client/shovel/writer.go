@@ -36,7 +36,7 @@ func (t WriterTarget[M]) Store(ctx context.Context, copies []Copy[M]) (int, erro
 		o.err = fmt.Errorf("the output is blocked: %w", ctx.Err())
 	}
 	if o.err != nil {
-		o.err = fmt.Errorf("cannot print a message, which %s: %w", copies[o.n].afterFailure(), o.err)
+		o.err = fmt.Errorf("cannot print a message, which %s: %w", copies[o.n].describeFate(), o.err)
 	}
 	return o.n, o.err
 }

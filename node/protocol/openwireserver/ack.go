@@ -35,8 +35,8 @@ func isTransactionDuplicate(x *openwire.MessageAck) bool {
 	return x.AckType == ackDelivered && x.FirstMessageID == openwire.MessageID{}
 }
 
-// isPositive reports whether an acknowledgement means that the application consumed the messages.
-func isPositive(x *openwire.MessageAck) bool {
+// isConsumedAck reports whether an acknowledgement means that the application consumed the messages.
+func isConsumedAck(x *openwire.MessageAck) bool {
 	return x.AckType == ackStandard || x.AckType == ackIndividual
 }
 
@@ -68,7 +68,7 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 		err = c.sendResponse(&x.BaseCommand)
 	case ackStandard, ackIndividual, ackPoison, ackExpired:
 		co.extendPrefetch(-int(max(x.MessageCount, 1))) // shrink the prefetch before applying the acknowledgement, or credit would be freed twice
-		if err = c.settleCovered(co, x); errors.Is(err, broker.ErrUnknownMessage) {
+		if err = c.settleAckRange(co, x); errors.Is(err, broker.ErrUnknownMessage) {
 			err = c.settleUnmatched(co, x)
 		}
 	default:
@@ -84,14 +84,14 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 	return err
 }
 
-// settleCovered applies an acknowledgement to the deliveries in its range. It returns
+// settleAckRange applies an acknowledgement to the deliveries in its range. It returns
 // broker.ErrUnknownMessage if it cannot identify them, or any error from the broker session.
-func (c *conn) settleCovered(co *consumer, x *openwire.MessageAck) error {
+func (c *conn) settleAckRange(co *consumer, x *openwire.MessageAck) error {
 	ref, ok := co.coveredRange(x)
 	if !ok {
 		return broker.ErrUnknownMessage
 	}
-	if tx := transactionName(x.TransactionID); tx != "" && isPositive(x) {
+	if tx := transactionName(x.TransactionID); tx != "" && isConsumedAck(x) {
 		n, err := c.Session.AckCounted(co.sub, ref, tx)
 		if err != nil {
 			return err
@@ -163,14 +163,14 @@ func (c *conn) settleUnmatched(co *consumer, x *openwire.MessageAck) error {
 	// A client retries a transaction with the same stale copies until its redelivery limit is
 	// reached. It then discards the whole range, including messages delivered on the current
 	// socket.
-	retried := x.TransactionID.Kind != 0 && co.noteRefusal(x)
-	discarded := c.client.FailoverReconnect && x.AckType == ackPoison && !isSuppressed(x) && co.hasStaleEnd(x)
+	retried := x.TransactionID.Kind != 0 && co.recordUnmatchedAck(x)
+	discarded := c.client.FailoverReconnect && x.AckType == ackPoison && !isSuppressed(x) && co.hasStaleBoundary(x)
 	switch {
 	case retried, discarded:
 		return c.resyncClient()
 	case x.TransactionID.Kind != 0:
 		return c.refuseTransaction(x)
-	case c.client.FailoverReconnect && isPositive(x) && x.MessageCount <= 1 && co.isStale(x.LastMessageID):
+	case c.client.FailoverReconnect && isConsumedAck(x) && x.MessageCount <= 1 && co.isStale(x.LastMessageID):
 		// A late acknowledgement: the application finished this message during the failover.
 		if err := c.Session.AckLate(co.sub, func(queue string, m *record.Message) bool { return ackMatches(x, queue, m) }); err != nil {
 			return err

@@ -36,7 +36,7 @@ func TestAuthorization(t *testing.T) {
 	}
 	root.mustRequest(announce(temporary, 0))
 	root.consume(temporary, nil)
-	root.consume(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }).leave(0)
+	root.consume(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }).closeConsumer(0)
 	c := dial(t, address, func(x *openwire.ConnectionInfo) { // IDs are scoped to the user
 		x.UserName, x.Password, x.ClientID, x.ConnectionID = "u", passcode, "shared", root.id
 	})
@@ -143,6 +143,6 @@ func TestAuthorization(t *testing.T) {
 	require.Equal(t, 3, log.Depth("out"))
 
 	raw := dialRaw(t, address)
-	raw.greet("5.17.2")
+	raw.negotiateWireFormat("5.17.2")
 	require.Equal(t, "java.lang.SecurityException", raw.wantException("SecurityException", &openwire.ConnectionInfo{ConnectionID: raw.id, UserName: "u", Password: "wrong"}).Class)
 }

@@ -73,7 +73,7 @@ func newClient(t testing.TB, nc net.Conn) *client {
 func dial(t testing.TB, address string, change func(*openwire.ConnectionInfo)) *client {
 	t.Helper()
 	c := dialRaw(t, address)
-	c.greet("5.17.2")
+	c.negotiateWireFormat("5.17.2")
 	info := &openwire.ConnectionInfo{ConnectionID: c.id, ClientID: c.id.Value + "-client", Manageable: true}
 	if change != nil {
 		change(info)
@@ -91,7 +91,7 @@ func dialInBubble(t testing.TB) *client {
 	own, other := net.Pipe()
 	l.conns <- other
 	c := newClient(t, own)
-	c.greet("5.17.2")
+	c.negotiateWireFormat("5.17.2")
 	c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id})
 	return c
 }
@@ -104,8 +104,8 @@ func (c *client) wantNoFrames() {
 	require.Empty(c.t, c.early)
 }
 
-// greet exchanges WireFormatInfo commands as the given version of ActiveMQ's client.
-func (c *client) greet(version string) {
+// negotiateWireFormat exchanges WireFormatInfo commands as the given version of ActiveMQ's client.
+func (c *client) negotiateWireFormat(version string) {
 	c.t.Helper()
 	c.write(&openwire.WireFormatInfo{Version: 12, Properties: primitive.AppendMap(nil, primitive.Map{
 		{Name: "MaxInactivityDuration", Value: int64(30000)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: version}}, false)})
@@ -294,8 +294,8 @@ func (co *consumer) ack(kind int8, first, last *openwire.MessageDispatch, change
 	co.c.mustRequest(a)
 }
 
-// leave ends the consumer.
-func (co *consumer) leave(last int64) {
+// closeConsumer ends the consumer.
+func (co *consumer) closeConsumer(last int64) {
 	co.c.t.Helper()
 	co.c.mustRequest(&openwire.RemoveInfo{ObjectID: &co.info.ConsumerID, LastDeliveredSequenceID: last})
 }

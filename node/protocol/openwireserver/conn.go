@@ -69,7 +69,7 @@ func (c *conn) ServeClient() error {
 		var large *openwire.TooLargeError
 		switch {
 		case errors.As(err, &large) && c.client != nil:
-			c.refuseLarge(large)
+			c.refuseOversized(large)
 			continue
 		case err != nil && c.loggedOut && !panics.InParser(err):
 			return nil

@@ -107,7 +107,7 @@ func TestRedeliveryCounter(t *testing.T) {
 		co := c.consume(queue("q"), nil)
 		got := co.want("1", "2")
 		require.Equal(t, []int32{n, 0}, []int32{got[0].RedeliveryCounter, got[1].RedeliveryCounter})
-		co.leave(got[0].Message.MessageID.BrokerSequenceID)
+		co.closeConsumer(got[0].Message.MessageID.BrokerSequenceID)
 	}
 }
 

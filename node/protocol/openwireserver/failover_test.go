@@ -40,7 +40,7 @@ func TestReconnectReplacesOldSocket(t *testing.T) {
 	old.consume(queue("q"), nil)
 
 	c := dialRaw(t, address)
-	c.greet("5.17.2")
+	c.negotiateWireFormat("5.17.2")
 	c.wantException("InvalidClientIDException", &openwire.ConnectionInfo{ConnectionID: c.id, ClientID: old.id.Value + "-client"})
 	c.wantClosed()
 
@@ -165,7 +165,7 @@ func TestPullAcrossFailover(t *testing.T) {
 func TestSpuriousCommandsAfterFailover(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dialRaw(t, address)
-	c.greet("5.17.2")
+	c.negotiateWireFormat("5.17.2")
 	c.write(&openwire.ConnectionControl{FaultTolerant: true})
 	c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id, ClientID: "x", FailoverReconnect: true})
 	c.write(&openwire.Response{})

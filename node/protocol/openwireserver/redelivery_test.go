@@ -57,7 +57,7 @@ func (f *failoverClient) connect(t testing.TB, change func(*openwire.ConnectionI
 	own, other := net.Pipe()
 	f.pipes.conns <- other
 	f.client = newClient(t, own)
-	f.greet("5.17.2")
+	f.negotiateWireFormat("5.17.2")
 	info := &openwire.ConnectionInfo{ConnectionID: f.id}
 	change(info)
 	f.id = info.ConnectionID
@@ -165,7 +165,7 @@ func TestSuppressedMessagesKeepTheirOrder(t *testing.T) {
 	}
 }
 
-func TestProbingEnds(t *testing.T) {
+func TestProbingModeEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFailoverClient(t)
 		f.send(queue("q"), numbers(40)...)
@@ -184,7 +184,7 @@ func TestProbingEnds(t *testing.T) {
 }
 
 // The client cannot detect that an alias is a duplicate.
-func TestAliasesAreFlaggedOutsideTransactions(t *testing.T) {
+func TestAliasesAreMarkedRedeliveredOutsideTransactions(t *testing.T) {
 	for transacted, counter := range map[bool]int32{false: 1, true: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFailoverClient(t)
@@ -229,7 +229,7 @@ func TestWithheldProbeIsRedelivered(t *testing.T) {
 	}
 }
 
-func TestSuppressionsDoNotCount(t *testing.T) {
+func TestSuppressedDuplicatesDoNotCountAsAttempts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFailoverClient(t)
 		f.send(queue("q"), "1")
@@ -251,7 +251,7 @@ func exhausted(stage string, limit int) func(*openwire.MessageAck) {
 }
 
 // JMSRedelivered needs a counter of 1, which costs one attempt of the client's policy.
-func TestRedeliveredFlagCostsNoAttempt(t *testing.T) {
+func TestRedeliveredFlagDoesNotCountAsAttempt(t *testing.T) {
 	// Each function leaves a message in q that has the redelivered flag and a count of 0.
 	for origin, prepare := range map[string]func(*failoverClient){
 		"suppressed as a duplicate": func(f *failoverClient) {
@@ -262,7 +262,7 @@ func TestRedeliveredFlagCostsNoAttempt(t *testing.T) {
 		"moved from another queue": func(f *failoverClient) {
 			f.send(queue("old"), "1")
 			co := f.consume(queue("old"), nil)
-			co.leave(co.want("1")[0].Message.MessageID.BrokerSequenceID)
+			co.closeConsumer(co.want("1")[0].Message.MessageID.BrokerSequenceID)
 			_, err := f.broker.Admin().Move(f.t.Context(), "old", "q", nil, nil)
 			require.NoError(f.t, err)
 		},
@@ -275,7 +275,7 @@ func TestRedeliveredFlagCostsNoAttempt(t *testing.T) {
 			co := f.consume(queue("q"), func(i *openwire.ConsumerInfo) { i.PrefetchSize = 2 })
 			d := co.want("0", "1")[0]
 			co.ack(individual, nil, d, nil)
-			co.leave(d.Message.MessageID.BrokerSequenceID)
+			co.closeConsumer(d.Message.MessageID.BrokerSequenceID)
 		},
 	} {
 		for name, x := range map[string]struct {
@@ -311,12 +311,12 @@ func TestRedeliveredFlagCostsNoAttempt(t *testing.T) {
 }
 
 // A delivery that the application left unacknowledged counts as an attempt.
-func TestFailedDeliveryCostsAnAttempt(t *testing.T) {
+func TestFailedDeliveryCountsAsAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFailoverClient(t)
 		f.send(queue("q"), "1")
 		co := f.consume(queue("q"), nil)
-		co.leave(co.want("1")[0].Message.MessageID.BrokerSequenceID)
+		co.closeConsumer(co.want("1")[0].Message.MessageID.BrokerSequenceID)
 		co = f.consume(queue("q"), nil)
 		co.ack(poison, nil, co.want("1")[0], exhausted("Dispatch[1] to ID:x", 0))
 		synctest.Wait()
@@ -326,7 +326,7 @@ func TestFailedDeliveryCostsAnAttempt(t *testing.T) {
 
 // Messages with one ID, such as the dead letters of a composite send, are suppressed without
 // any failover.
-func TestCopiesWithOneIDAreDelivered(t *testing.T) {
+func TestCopiesWithSameIDAreDelivered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFailoverClient(t)
 		m := f.message(queue("q"), "copy")

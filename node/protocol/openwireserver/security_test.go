@@ -210,7 +210,7 @@ func TestAuthentication(t *testing.T) {
 
 	for _, wrong := range []string{"u", "nobody"} {
 		c := dialRaw(t, address)
-		c.greet("6.1.0")
+		c.negotiateWireFormat("6.1.0")
 		require.Equal(t, "java.lang.SecurityException", c.wantException("SecurityException", &openwire.ConnectionInfo{
 			ConnectionID: c.id, ClientID: "x", UserName: wrong, Password: "wr0ng-passcode"}).Class)
 		c.wantClosed()
@@ -327,7 +327,7 @@ func TestInactivityTimeout(t *testing.T) {
 	}{
 		"before WireFormatInfo": {nil, 30 * time.Second},
 		"before login":          {[]openwire.Command{&openwire.WireFormatInfo{Version: 12}}, 30 * time.Second},
-		"after login":           {[]openwire.Command{hello(9000), &openwire.ConnectionInfo{ClientID: "x"}}, 18 * time.Second},
+		"after login":           {[]openwire.Command{wireFormatInfo(9000), &openwire.ConnectionInfo{ClientID: "x"}}, 18 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -361,7 +361,7 @@ func TestInactivityTimeout(t *testing.T) {
 	}
 }
 
-// hello returns a WireFormatInfo with the given inactivity timeout in milliseconds.
-func hello(silence int64) *openwire.WireFormatInfo {
+// wireFormatInfo returns a WireFormatInfo with the given inactivity timeout in milliseconds.
+func wireFormatInfo(silence int64) *openwire.WireFormatInfo {
 	return &openwire.WireFormatInfo{Version: 12, Properties: primitive.AppendMap(nil, primitive.Map{{Name: "MaxInactivityDuration", Value: silence}}, false)}
 }

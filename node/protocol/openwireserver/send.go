@@ -74,9 +74,9 @@ func (c *conn) handleMessage(x *openwire.Message) error {
 	return c.Session.FailTransaction(transactionName(x.TransactionID), err)
 }
 
-// refuseLarge refuses an oversized command that the decoder skipped. It frees the message's space
+// refuseOversized refuses an oversized command that the decoder skipped. It frees the message's space
 // in the producer window and marks its transaction as failed.
-func (c *conn) refuseLarge(x *openwire.TooLargeError) {
+func (c *conn) refuseOversized(x *openwire.TooLargeError) {
 	if c.windows[x.Producer] && !x.ResponseRequired {
 		c.writeCommand(&openwire.ProducerAck{ProducerID: x.Producer, Size: int32(min(messageOverhead+x.Size, math.MaxInt32))})
 	}
@@ -136,10 +136,10 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 // are valid until the next call.
 func (c *conn) parseMessage(x *openwire.Message) (m record.Message, plan schedule.Plan, err error) {
 	defer panics.Recover(&err)
-	if err = convert.DropUser(x, c.usesModifiedUTF8()); err != nil {
+	if err = convert.RemoveUserID(x, c.usesModifiedUTF8()); err != nil {
 		return m, plan, err
 	}
-	if plan, err = convert.TakePlan(x, c.usesModifiedUTF8()); err != nil {
+	if plan, err = convert.ExtractSchedule(x, c.usesModifiedUTF8()); err != nil {
 		return m, plan, err
 	}
 	m, err = convert.Store(x, c.headers[:0])

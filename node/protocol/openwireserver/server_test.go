@@ -40,7 +40,7 @@ func TestSendAndReceive(t *testing.T) {
 	stale.Message.MessageID.ProducerSequenceID = 77
 	co.ack(individual, nil, &stale, nil)
 	require.Equal(t, 1, log.Depth("a"), "what is acknowledged is not what has the number now")
-	co.leave(got[4].Message.MessageID.BrokerSequenceID)
+	co.closeConsumer(got[4].Message.MessageID.BrokerSequenceID)
 	d := c.consume(queue("a"), nil).want("2")[0]
 	require.EqualValues(t, 1, d.RedeliveryCounter)
 	require.EqualValues(t, 1, d.Message.RedeliveryCounter)

@@ -36,7 +36,7 @@ func TestDeliveredTopicMessagesDoNotBlockProducers(t *testing.T) {
 		all = append(all, co.want(text)...)
 	}
 	co.ack(2, all[0], all[24], nil)
-	co.leave(0)
+	co.closeConsumer(0)
 	require.Zero(t, b.Stats().MemoryBytes)
 	require.Zero(t, b.Stats().Dropped)
 }

@@ -26,9 +26,9 @@ func (co *consumer) isStale(id openwire.MessageID) bool {
 	return tag == 0 || tag > co.lastTag.Load()
 }
 
-// hasStaleEnd reports whether the first or last message of an acknowledged range was delivered on
+// hasStaleBoundary reports whether the first or last message of an acknowledged range was delivered on
 // an earlier socket.
-func (co *consumer) hasStaleEnd(x *openwire.MessageAck) bool {
+func (co *consumer) hasStaleBoundary(x *openwire.MessageAck) bool {
 	return co.isStale(x.LastMessageID) || x.FirstMessageID != openwire.MessageID{} && co.isStale(x.FirstMessageID)
 }
 
@@ -38,18 +38,18 @@ func (co *consumer) coveredRange(x *openwire.MessageAck) (ref broker.Ref, ok boo
 	first, last := x.FirstMessageID, x.LastMessageID
 	// Without a first ID, a standard acknowledgement is cumulative. Other types cover one message.
 	ref = broker.Ref{Tag: co.conn.deliveryTag(last.BrokerSequenceID), ID: last.String(), UpTo: first != openwire.MessageID{} || x.AckType == ackStandard}
-	if !co.hasStaleEnd(x) {
+	if !co.hasStaleBoundary(x) {
 		ref.From = co.conn.deliveryTag(first.BrokerSequenceID)
 		return ref, true
 	}
 	// Outside a transaction, apply the part of the range that was delivered on this socket.
 	// Messages from an earlier socket are redelivered.
-	return ref, x.TransactionID.Kind == 0 && isPositive(x) && !co.isStale(last)
+	return ref, x.TransactionID.Kind == 0 && isConsumedAck(x) && !co.isStale(last)
 }
 
-// noteRefusal records a transacted acknowledgement that matches no delivery. It reports whether an
+// recordUnmatchedAck records a transacted acknowledgement that matches no delivery. It reports whether an
 // earlier transaction was rejected for acknowledging the same delivery.
-func (co *consumer) noteRefusal(x *openwire.MessageAck) (retried bool) {
+func (co *consumer) recordUnmatchedAck(x *openwire.MessageAck) (retried bool) {
 	id := x.FirstMessageID
 	if id == (openwire.MessageID{}) {
 		id = x.LastMessageID

@@ -111,7 +111,7 @@ func TestRangeAckWithStaleCopies(t *testing.T) {
 				co.ack(standard, pick(x.first), pick(x.last), inTransaction(tx, x.count))
 				_, refused := finish(c, tx, onePhase).(*openwire.ExceptionResponse)
 				require.Equal(t, len(x.left) == len(all), refused)
-				co.leave(0)
+				co.closeConsumer(0)
 				require.Equal(t, len(x.left), log.Depth("in"))
 				c.consume(queue("in"), nil).want(x.left...)
 			})
@@ -170,12 +170,12 @@ func TestStaleRangeOutsideATransaction(t *testing.T) {
 	co.ack(standard, staleCopy(got[0], 1), staleCopy(got[2], 3), counting(3))
 	require.Equal(t, 4, log.Depth("q"))
 	co.ack(standard, staleCopy(got[3], 1), got[1], counting(3))
-	co.leave(0)
+	co.closeConsumer(0)
 	c.consume(queue("q"), nil).want("3", "4")
 }
 
 // Several stored messages can have the same JMSMessageID.
-func TestLateAcknowledgementAmongCopies(t *testing.T) {
+func TestLateAckWithDuplicateMessageIDs(t *testing.T) {
 	for name, x := range map[string]struct {
 		to        [2]string
 		sameID    bool // otherwise only the text view is equal

@@ -69,7 +69,7 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 				a.sendInXA(queue("out"), "of a")
 				b.sendInXA(queue("out"), "of b")
 				co.ack(standard, got, got, func(x *openwire.MessageAck) { x.TransactionID = branch })
-				co.leave(0)
+				co.closeConsumer(0)
 				for _, operation := range operations {
 					require.IsType(t, &openwire.IntegerResponse{}, finish(ender, branch, operation))
 				}

@@ -204,7 +204,7 @@ func TestAudit(t *testing.T) {
 
 // A client cannot set the original destination. Otherwise an operator's dead-letter retry would
 // move its messages to a queue that it may not send to.
-func TestOriginCannotBeForged(t *testing.T) {
+func TestOriginalDestinationCannotBeForged(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	c := dial(t, address, "1.2")
 	c.frame("SUBSCRIBE", "id:1", "destination:/queue/q")

@@ -43,8 +43,8 @@ func (c *client) nextWithin(t *testing.T, d time.Duration) (command, what string
 	return f.Command, f.Get("receipt-id") + f.Get("message")
 }
 
-// drip sends one byte at a time until the connection ends.
-func (c *client) drip(every time.Duration, bytes int) {
+// sendSlowly sends one byte at a time until the connection ends.
+func (c *client) sendSlowly(every time.Duration, bytes int) {
 	c.Socket.SetWriteDeadline(time.Time{})
 	for {
 		if _, err := c.Socket.Write(make([]byte, bytes)); err != nil {
@@ -109,7 +109,7 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 }
 
 // A slow sender of a large body is disconnected only when another client needs its memory.
-func TestSlowLargeBodyIsEvictedForMemory(t *testing.T) {
+func TestSlowUploadIsEvictedUnderMemoryPressure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := serveLarge(t)
 		var slow []*client
@@ -117,7 +117,7 @@ func TestSlowLargeBodyIsEvictedForMemory(t *testing.T) {
 			c := l.dial(t)
 			c.connect("1.2")
 			c.raw(largeHead("slow", true))
-			go c.drip(500*time.Millisecond, 1)
+			go c.sendSlowly(500*time.Millisecond, 1)
 			slow = append(slow, c)
 		}
 		clocktest.Advance(5 * time.Minute)
@@ -168,7 +168,7 @@ func TestBodyMemoryWaitTimesOut(t *testing.T) {
 			return c
 		}
 		for range 2 { // slow, but above the minimum rate
-			go ask("busy").drip(100*time.Millisecond, 7<<10)
+			go ask("busy").sendSlowly(100*time.Millisecond, 7<<10)
 		}
 		synctest.Wait()
 		began := time.Now()

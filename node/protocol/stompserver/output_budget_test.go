@@ -125,7 +125,7 @@ func TestStalledConsumersUseBoundedMemory(t *testing.T) {
 
 // If stalled consumers use the whole output budget, the server disconnects as many as needed for a
 // consumer that reads. Their messages are redelivered.
-func TestStalledConsumersAreEvictedForMemory(t *testing.T) {
+func TestStalledConsumersAreEvictedUnderMemoryPressure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := serveBudget(t)
 		const slow = 300

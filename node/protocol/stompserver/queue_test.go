@@ -12,7 +12,7 @@ import (
 	"baton/node/protocol/stompserver"
 )
 
-func TestNothingUncommittedIsDeliveredOrConfirmed(t *testing.T) {
+func TestUncommittedMessagesAreNotDeliveredOrConfirmed(t *testing.T) {
 	log := brokertest.NewLog()
 	var first atomic.Int64
 	s, address := startServer(t, log, func(c *config) { c.OnFirstReceipt = func() { first.Add(1) } })
@@ -37,7 +37,7 @@ func TestNothingUncommittedIsDeliveredOrConfirmed(t *testing.T) {
 	require.Equal(t, uint64(3), s.Stats().Receipts)
 }
 
-func TestReceiptsComeInOrder(t *testing.T) {
+func TestReceiptsArriveInOrder(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
 	c := dial(t, address, "1.2")

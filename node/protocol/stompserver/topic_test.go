@@ -302,7 +302,7 @@ func TestTemporaryTopic(t *testing.T) {
 }
 
 // An alias is private to its connection, and the number of temporary destinations is limited.
-func TestTemporaryLimit(t *testing.T) {
+func TestTemporaryDestinationLimit(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) {
 		c.Broker.Close()

@@ -212,7 +212,7 @@ func TestTransactionLimits(t *testing.T) {
 }
 
 // A client disconnects or unsubscribes while a transaction holds its acknowledgements.
-func TestTransactionAfterConsumerLeaves(t *testing.T) {
+func TestTransactionAfterConsumerCloses(t *testing.T) {
 	start := func(t *testing.T) (*brokertest.Log, string, *client) {
 		log := brokertest.NewLog()
 		_, address := startServer(t, log)

@@ -115,7 +115,7 @@ func headers(m *record.Message) map[string]string {
 	return all
 }
 
-func packed(t *testing.T, b []byte) []byte {
+func compress(t *testing.T, b []byte) []byte {
 	var out bytes.Buffer
 	w := zlib.NewWriter(&out)
 	_, err := w.Write(b)
@@ -138,13 +138,13 @@ func TestPlainForm(t *testing.T) {
 	}{
 		"text": {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: text, Persistent: true, CorrelationID: &corr, ReplyTo: openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: "ID:x"}},
 			"a😀", map[string]string{"persistent": "true", "correlation-id": "k", "reply-to": "/remote-temp-queue/ID:x"}},
-		"compressed text": {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: packed(t, text), Compressed: true}, "a😀", map[string]string{}},
+		"compressed text": {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: compress(t, text), Compressed: true}, "a😀", map[string]string{}},
 		"null text":       {openwire.Message{Kind: openwire.ActiveMQTextMessage}, "", map[string]string{}},
 		"bytes":           {openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: []byte("ab")}, "ab", map[string]string{"content-length": ""}},
-		"compressed bytes": {openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: append([]byte{0, 0, 0, 2}, packed(t, []byte("ab"))...), Compressed: true},
+		"compressed bytes": {openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: append([]byte{0, 0, 0, 2}, compress(t, []byte("ab"))...), Compressed: true},
 			"ab", map[string]string{"content-length": ""}},
 		"compressed flag on uncompressed data": {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: []byte("ab"), Compressed: true}, "ab", map[string]string{"content-length": ""}},
-		"decompression bomb":                   {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: packed(t, make([]byte, 17<<20)), Compressed: true}, string(packed(t, make([]byte, 17<<20))), map[string]string{"content-length": ""}},
+		"decompression bomb":                   {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: compress(t, make([]byte, 17<<20)), Compressed: true}, string(compress(t, make([]byte, 17<<20))), map[string]string{"content-length": ""}},
 		"object":                               {openwire.Message{Kind: openwire.ActiveMQObjectMessage, Content: []byte("\xac\xed\x00\x05")}, "", map[string]string{}},
 		"map":                                  {openwire.Message{Kind: openwire.ActiveMQMapMessage, Content: primitive.AppendMap(nil, primitive.Map{{Name: "n", Value: int32(1)}, {Name: `"`, Value: []any{"x", nil, math.NaN(), primitive.Map{}}}}, true)}, `{"n":1,"\"":["x",null,"NaN",{}]}`, map[string]string{}},
 		"stream":                               {openwire.Message{Kind: openwire.ActiveMQStreamMessage, Content: []byte{5, 0, 0, 0, 1, 9, 0, 1, 'a'}}, `[1,"a"]`, map[string]string{}},
@@ -160,7 +160,7 @@ func TestPlainForm(t *testing.T) {
 	}
 }
 
-func TestSelectorsSeeTypes(t *testing.T) {
+func TestSelectorsUsePropertyTypes(t *testing.T) {
 	group := "g"
 	typed := stored(t, openwire.Message{Kind: openwire.ActiveMQTextMessage, JmsType: &group, GroupID: &group, GroupSequence: 3, ReplyTo: openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "r"},
 		Properties: primitive.AppendMap(nil, primitive.Map{{Name: "n", Value: int32(5)}, {Name: "s", Value: "5"}, {Name: "t", Value: true}, {Name: "f", Value: float32(2.5)}, {Name: "nul", Value: nil}, {Name: "type", Value: "own"}}, true)})
@@ -188,15 +188,15 @@ func TestMalformedPropertiesAreRefused(t *testing.T) {
 	}
 }
 
-func TestTakePlan(t *testing.T) {
+func TestExtractSchedule(t *testing.T) {
 	m := openwire.Message{Properties: primitive.AppendMap(nil, primitive.Map{
 		{Name: "AMQ_SCHEDULED_DELAY", Value: int64(5)}, {Name: "a", Value: "b"}, {Name: "AMQ_SCHEDULED_REPEAT", Value: int32(2)}, {Name: "AMQ_SCHEDULED_PERIOD", Value: "7"},
 		{Name: "AMQ_SCHEDULED_CRON", Value: "* * * * *"}}, true)}
-	plan, err := convert.TakePlan(&m, true)
+	plan, err := convert.ExtractSchedule(&m, true)
 	require.NoError(t, err)
 	require.Equal(t, schedule.Plan{Delay: 5, Repeat: 2, Period: 7, Cron: "* * * * *"}, plan)
 	require.Equal(t, primitive.AppendMap(nil, primitive.Map{{Name: "a", Value: "b"}}, true), m.Properties)
 	m.Properties = primitive.AppendMap(nil, primitive.Map{{Name: "AMQ_SCHEDULED_DELAY", Value: "soon"}}, true)
-	_, err = convert.TakePlan(&m, true)
+	_, err = convert.ExtractSchedule(&m, true)
 	require.ErrorIs(t, err, schedule.ErrPlan)
 }

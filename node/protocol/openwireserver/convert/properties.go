@@ -14,9 +14,9 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// DropUser removes the JMSXUserID property, so that a client cannot forge its identity. It returns
+// RemoveUserID removes the JMSXUserID property, so that a client cannot forge its identity. It returns
 // [openwire.ErrMalformed] for invalid properties.
-func DropUser(m *openwire.Message, modified bool) error {
+func RemoveUserID(m *openwire.Message, modified bool) error {
 	if !bytes.Contains(m.Properties, []byte(jms.PropertyUser)) {
 		return nil
 	}
@@ -35,10 +35,10 @@ func parseChecked(properties []byte) (primitive.Map, error) {
 	return primitive.ParseMap(properties)
 }
 
-// TakePlan removes the scheduling properties from a message, as ActiveMQ does, and returns them as
+// ExtractSchedule removes the scheduling properties from a message, as ActiveMQ does, and returns them as
 // an unvalidated schedule. It returns [openwire.ErrMalformed] or [schedule.ErrPlan] for invalid
 // properties.
-func TakePlan(m *openwire.Message, modified bool) (plan schedule.Plan, err error) {
+func ExtractSchedule(m *openwire.Message, modified bool) (plan schedule.Plan, err error) {
 	if !bytes.Contains(m.Properties, []byte("AMQ_SCHEDULED_")) {
 		return plan, nil
 	}
