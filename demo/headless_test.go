@@ -133,14 +133,14 @@ func TestHeadlessReportsAfterInterrupt(t *testing.T) {
 
 func TestHeadlessConfigValidation(t *testing.T) {
 	for name, change := range map[string]func(*demo.Config){
-		"fault after the end": func(c *demo.Config) { c.Faults = []fault.Fault{{Name: "heal", At: time.Hour}} },
-		"unknown node":        func(c *demo.Config) { c.Faults = []fault.Fault{{Name: "kill", Node: "n7"}} },
-		"external zookeeper": func(c *demo.Config) {
+		"fault scheduled after the end of the run": func(c *demo.Config) { c.Faults = []fault.Fault{{Name: "heal", At: time.Hour}} },
+		"fault targets an unknown node":            func(c *demo.Config) { c.Faults = []fault.Fault{{Name: "kill", Node: "n7"}} },
+		"fault targets an external ZooKeeper": func(c *demo.Config) {
 			c.Cluster.ZooKeeper = []string{"h:2181"}
 			c.Faults = []fault.Fault{{Name: "stop-zookeeper"}}
 		},
-		"nodes": func(c *demo.Config) { c.Cluster.Nodes = 99 },
-		"rate":  func(c *demo.Config) { c.Load.Rate = -1 },
+		"too many nodes":        func(c *demo.Config) { c.Cluster.Nodes = 99 },
+		"negative message rate": func(c *demo.Config) { c.Load.Rate = -1 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := demo.Config{}

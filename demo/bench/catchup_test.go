@@ -10,8 +10,8 @@ import (
 
 func TestCatchUpConfigValidation(t *testing.T) {
 	for name, change := range map[string]func(*bench.CatchUpConfig){
-		"too little":     func(c *bench.CatchUpConfig) { c.Bytes = 1000 },
-		"no quorum left": func(c *bench.CatchUpConfig) { c.Cluster.Nodes = 1 },
+		"catch-up size below the minimum": func(c *bench.CatchUpConfig) { c.Bytes = 1000 },
+		"fewer than three nodes":          func(c *bench.CatchUpConfig) { c.Cluster.Nodes = 1 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := bench.CatchUpConfig{}

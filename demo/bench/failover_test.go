@@ -41,9 +41,9 @@ func TestFailoverReportsPhases(t *testing.T) {
 
 func TestFailoverConfigValidation(t *testing.T) {
 	for name, change := range map[string]func(*bench.FailoverConfig){
-		"a fault that changes no leader": func(c *bench.FailoverConfig) { c.Fault = "kill-follower" },
-		"no load":                        func(c *bench.FailoverConfig) { c.Load.Rate = 0 },
-		"too many runs":                  func(c *bench.FailoverConfig) { c.Runs = 1 << 20 },
+		"fault does not cause a failover": func(c *bench.FailoverConfig) { c.Fault = "kill-follower" },
+		"zero message rate":               func(c *bench.FailoverConfig) { c.Load.Rate = 0 },
+		"too many runs":                   func(c *bench.FailoverConfig) { c.Runs = 1 << 20 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := bench.FailoverConfig{Load: load.Config{Rate: 400}}

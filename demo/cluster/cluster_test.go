@@ -168,7 +168,7 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 			require.False(t, p.Partitioned)
 		}
 	})
-	t.Run("a follower is restarted with the restart verb", func(t *testing.T) {
+	t.Run("a follower is restarted", func(t *testing.T) {
 		follower := inject(t, c, "restart:follower")
 		require.NotEqual(t, leader(t, c), follower)
 		require.NoError(t, c.WaitHealthy(testContext(t)))
@@ -211,7 +211,7 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 		require.NoError(t, c.WaitHealthy(testContext(t)))
 		require.NoError(t, c.Heal(""))
 	})
-	t.Run("all are killed", func(t *testing.T) {
+	t.Run("all nodes are killed", func(t *testing.T) {
 		inject(t, c, "kill-follower")
 		inject(t, c, "kill-all")
 		require.False(t, c.Health(testContext(t)).OK)
@@ -260,7 +260,7 @@ func countEvents(c *cluster.Cluster, source, kind string) int {
 }
 
 func TestCloseRemovesOnlyTemporaryDataDirectory(t *testing.T) {
-	t.Run("temporary", func(t *testing.T) {
+	t.Run("temporary directory is removed", func(t *testing.T) {
 		c, err := cluster.Launch(testContext(t), config(t, ""))
 		require.NoError(t, err)
 		require.DirExists(t, c.DataDir())
@@ -274,7 +274,7 @@ func TestCloseRemovesOnlyTemporaryDataDirectory(t *testing.T) {
 			require.ErrorIs(t, syscall.Kill(pid, 0), syscall.ESRCH)
 		}
 	})
-	t.Run("kept", func(t *testing.T) {
+	t.Run("configured directory is kept", func(t *testing.T) {
 		cfg := config(t, "")
 		cfg.DataDir = filepath.Join(t.TempDir(), "kept")
 		c := launch(t, cfg)
@@ -284,7 +284,7 @@ func TestCloseRemovesOnlyTemporaryDataDirectory(t *testing.T) {
 }
 
 func TestLaunchReportsStartupErrors(t *testing.T) {
-	t.Run("port taken", func(t *testing.T) {
+	t.Run("port is in use", func(t *testing.T) {
 		cfg := config(t, "")
 		ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", cfg.BasePort+13))
 		require.NoError(t, err)
@@ -307,16 +307,16 @@ func TestLaunchReportsStartupErrors(t *testing.T) {
 		require.ErrorIs(t, err, cluster.ErrNotReady)
 		require.ErrorContains(t, err, "n1 is unreachable")
 	})
-	t.Run("no such program", func(t *testing.T) {
+	t.Run("executable does not exist", func(t *testing.T) {
 		cfg := config(t, "")
 		cfg.Binary = "/nowhere/baton"
 		_, err := cluster.Launch(testContext(t), cfg)
 		require.ErrorContains(t, err, "start zookeeper: ")
 	})
 	for name, cfg := range map[string]cluster.Config{
-		"nodes": {Nodes: 10}, "negative": {Nodes: -1}, "port": {BasePort: 65500}, "zk": {ZooKeeper: []string{"x"}}, "path": {ZKPath: "a/"},
+		"node count above the limit": {Nodes: 10}, "node count below zero": {Nodes: -1}, "base port": {BasePort: 65500}, "ZooKeeper address": {ZooKeeper: []string{"x"}}, "ZooKeeper path": {ZKPath: "a/"},
 	} {
-		t.Run("bad "+name, func(t *testing.T) {
+		t.Run("invalid "+name, func(t *testing.T) {
 			_, err := cluster.Launch(testContext(t), cfg)
 			require.Error(t, err)
 		})
@@ -355,26 +355,26 @@ func TestEvaluateHealth(t *testing.T) {
 		problem string
 		down    []string
 	}{
-		"all well":           {func([]pair) {}, "", nil},
-		"killed on purpose":  {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Requested: true} }, "", []string{"n3"}},
-		"paused":             {func(n []pair) { n[1].p.State = "paused" }, "", []string{"n2"}},
-		"cut":                {func(n []pair) { n[1].p.Partitioned, n[1].s.Status.State = true, "probing" }, "", []string{"n2"}},
-		"crashed":            {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Code: 2} }, "n3 exited unexpectedly: exit 2", nil},
-		"silent":             {func(n []pair) { n[1].s.Err = os.ErrDeadlineExceeded }, "n2 is unreachable: i/o timeout", nil},
-		"answer of old life": {func(n []pair) { n[1].s.Status.PID = 6 }, "n2 has not responded since it started", nil},
-		"leader paused":      {func(n []pair) { n[0].p.State = "paused" }, "no reachable node is the leader", []string{"n1"}},
-		"promoting":          {func(n []pair) { n[0].s.Status.State = "promoting" }, "n1 was elected and is waiting for a quorum of followers", nil},
-		"no quorum": {func(n []pair) { n[0].s.Status.Quorum = adminapi.Quorum{Missing: []string{"n2"}} },
+		"all nodes are healthy":                     {func([]pair) {}, "", nil},
+		"follower killed by an injected fault":      {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Requested: true} }, "", []string{"n3"}},
+		"follower paused by an injected fault":      {func(n []pair) { n[1].p.State = "paused" }, "", []string{"n2"}},
+		"follower partitioned by an injected fault": {func(n []pair) { n[1].p.Partitioned, n[1].s.Status.State = true, "probing" }, "", []string{"n2"}},
+		"follower exited unexpectedly":              {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Code: 2} }, "n3 exited unexpectedly: exit 2", nil},
+		"follower is unreachable":                   {func(n []pair) { n[1].s.Err = os.ErrDeadlineExceeded }, "n2 is unreachable: i/o timeout", nil},
+		"status predates the node restart":          {func(n []pair) { n[1].s.Status.PID = 6 }, "n2 has not responded since it started", nil},
+		"leader is paused":                          {func(n []pair) { n[0].p.State = "paused" }, "no reachable node is the leader", []string{"n1"}},
+		"new leader is waiting for a quorum":        {func(n []pair) { n[0].s.Status.State = "promoting" }, "n1 was elected and is waiting for a quorum of followers", nil},
+		"leader has no quorum": {func(n []pair) { n[0].s.Status.Quorum = adminapi.Quorum{Missing: []string{"n2"}} },
 			"leader n1 has no quorum (0 of 0 replicas in sync, 0 required); sends are blocked", nil},
-		"catching up": {func(n []pair) { n[1].s.Status.State = "catching up" }, "n2 is catching up", nil},
-		"learner":     {func(n []pair) { n[1].s.Status.Role, n[1].s.Status.Reason = "learner", "new disk" }, "n2 is learner: new disk", nil},
-		"behind":      {func(n []pair) { n[1].s.Status.Epoch = 2 }, "n2 follows n1 in epoch 2 instead of n1 in epoch 3", nil},
-		"lags as its leader sees it": {func(n []pair) { n[0].s.Status.Followers = []adminapi.Follower{{Node: "n3", State: "lagging"}} },
+		"follower is catching up":     {func(n []pair) { n[1].s.Status.State = "catching up" }, "n2 is catching up", nil},
+		"node is a learner":           {func(n []pair) { n[1].s.Status.Role, n[1].s.Status.Reason = "learner", "new disk" }, "n2 is learner: new disk", nil},
+		"follower is in an old epoch": {func(n []pair) { n[1].s.Status.Epoch = 2 }, "n2 follows n1 in epoch 2 instead of n1 in epoch 3", nil},
+		"leader reports a lagging follower": {func(n []pair) { n[0].s.Status.Followers = []adminapi.Follower{{Node: "n3", State: "lagging"}} },
 			"n3 is lagging according to leader n1", nil},
-		"two leaders, the newer counts": {func(n []pair) {
+		"stale leader is reported": {func(n []pair) {
 			n[1].s.Status.Role, n[1].s.Status.State, n[1].s.Status.Epoch = "leader", "serving", 4
 		}, "n1 is a stale leader of epoch 3; n3 follows n1 in epoch 3 instead of n2 in epoch 4", nil},
-		"without ZooKeeper": {func(n []pair) { n[0].s.Status.ZooKeeper.Connected = false }, "", nil},
+		"ZooKeeper disconnection is ignored": {func(n []pair) { n[0].s.Status.ZooKeeper.Connected = false }, "", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := []pair{node("n1", "leader", "serving"), node("n2", "follower", "in sync"), node("n3", "follower", "in sync")}

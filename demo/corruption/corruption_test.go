@@ -54,10 +54,10 @@ func TestFaultsCorruptTheStore(t *testing.T) {
 		inject corruption.Func
 		flip   bool
 	}{
-		"flip log": {corruption.FlipLog, true}, "flip tail": {corruption.FlipTail, true},
-		"flip header": {corruption.FlipHeader, true}, "flip META": {corruption.FlipMeta, true},
-		"remove newest": {inject: corruption.RemoveNewestSegment}, "remove oldest": {inject: corruption.RemoveOldestSegment},
-		"remove middle": {inject: corruption.RemoveMiddleSegment}, "truncate": {inject: corruption.TruncateSegment},
+		"bit flip in the log": {corruption.FlipLog, true}, "bit flip in the log tail": {corruption.FlipTail, true},
+		"bit flip in a segment header": {corruption.FlipHeader, true}, "bit flip in the META file": {corruption.FlipMeta, true},
+		"newest segment removed": {inject: corruption.RemoveNewestSegment}, "oldest segment removed": {inject: corruption.RemoveOldestSegment},
+		"middle segment removed": {inject: corruption.RemoveMiddleSegment}, "segment truncated": {inject: corruption.TruncateSegment},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "n1")

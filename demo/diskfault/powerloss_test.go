@@ -104,9 +104,9 @@ func TestPowerOffDuringASync(t *testing.T) {
 		fails error
 		want  string
 	}{
-		{"overtaken", false, nil, "first "},
-		{"done", true, nil, "first second"},
-		{"failed", true, errDisk, "first "},
+		{"power fails before the sync completes", false, nil, "first "},
+		{"power fails after the sync completes", true, nil, "first second"},
+		{"power fails after a sync error", true, errDisk, "first "},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inner := vfstest.NewMem()

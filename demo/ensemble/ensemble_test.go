@@ -121,7 +121,7 @@ func retryOnDisconnect(ctx context.Context, do func() error) error {
 	}
 }
 
-// With two of three servers down, the third reports no quorum and Await fails. The data survives
+// With two of three servers down, the third reports no quorum and WaitReady fails. The data survives
 // the restart.
 func TestEnsembleRecoversFromQuorumLoss(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
@@ -168,12 +168,12 @@ func TestOpenRejectsInvalidSetup(t *testing.T) {
 		return err
 	}
 	for name, cfg := range map[string]ensemble.Config{
-		"even":         {Servers: 2, Dir: t.TempDir(), BasePort: base},
-		"too many":     {Servers: 9, Dir: t.TempDir(), BasePort: base},
-		"no directory": {BasePort: base},
-		"no port":      {Dir: t.TempDir()},
-		"high port":    {Dir: t.TempDir(), BasePort: 65530},
-		"negative":     {Dir: t.TempDir(), BasePort: base, StopTimeout: -1},
+		"even number of servers": {Servers: 2, Dir: t.TempDir(), BasePort: base},
+		"too many servers":       {Servers: 9, Dir: t.TempDir(), BasePort: base},
+		"missing directory":      {BasePort: base},
+		"missing base port":      {Dir: t.TempDir()},
+		"base port too high":     {Dir: t.TempDir(), BasePort: 65530},
+		"negative stop timeout":  {Dir: t.TempDir(), BasePort: base, StopTimeout: -1},
 	} {
 		t.Run(name, func(t *testing.T) { require.ErrorIs(t, open(t, cfg), ensemble.ErrConfig) })
 	}
@@ -187,7 +187,7 @@ func TestOpenRejectsInvalidSetup(t *testing.T) {
 		require.ErrorContains(t, err, fmt.Sprintf("%d (election port of ZooKeeper server 2)", election))
 		require.NoError(t, open(t, ensemble.Config{Servers: 1, Dir: t.TempDir(), BasePort: base}), "one server has no such port")
 	})
-	t.Run("directory of a different ensemble size", func(t *testing.T) {
+	t.Run("directory was created for a different number of servers", func(t *testing.T) {
 		dir := t.TempDir()
 		require.NoError(t, open(t, ensemble.Config{Servers: 1, Dir: dir, BasePort: base}))
 		require.NoError(t, open(t, ensemble.Config{Servers: 1, Dir: dir, BasePort: base}))

@@ -86,9 +86,9 @@ func TestSessionReportsFailures(t *testing.T) {
 		then func(*fakeEnvironment)
 		says string
 	}{
-		"a forbidden condition holds":  {func(w *fakeEnvironment) { w.facts.Messages = ledger.Summary{Outstanding: 1} }, "something was lost"},
-		"when the cluster is too slow": {func(w *fakeEnvironment) { w.facts.At = w.facts.At.Add(2 * time.Minute) }, "timed out waiting for this check: n1 is gone"},
-		"when the action fails":        {func(w *fakeEnvironment) { w.err = errors.New("no such process") }, "no such process"},
+		"a forbidden condition becomes true": {func(w *fakeEnvironment) { w.facts.Messages = ledger.Summary{Outstanding: 1} }, "something was lost"},
+		"a check times out":                  {func(w *fakeEnvironment) { w.facts.At = w.facts.At.Add(2 * time.Minute) }, "timed out waiting for this check: n1 is gone"},
+		"the action returns an error":        {func(w *fakeEnvironment) { w.err = errors.New("no such process") }, "no such process"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := &fakeEnvironment{facts: lesson.State{At: time.Now(), Leader: "n1"}}
@@ -97,7 +97,7 @@ func TestSessionReportsFailures(t *testing.T) {
 			if w.err == nil {
 				c.then(w)
 			}
-			if name == "when the action fails" {
+			if name == "the action returns an error" {
 				s.Poll(t.Context())
 				require.ErrorContains(t, s.Err(), c.says)
 				return

@@ -172,12 +172,12 @@ func TestDrainTimesOutWithoutBroker(t *testing.T) {
 
 func TestConfigValidation(t *testing.T) {
 	for name, c := range map[string]load.Config{
-		"no address":        {},
-		"bad address":       {Addresses: []string{"x"}},
-		"negative rate":     {Addresses: []string{"a:1"}, Rate: -1},
-		"bad queue":         {Addresses: []string{"a:1"}, Queues: []string{"a/b"}},
-		"huge body":         {Addresses: []string{"a:1"}, BodySize: 1 << 30},
-		"too few consumers": {Addresses: []string{"a:1"}, Queues: []string{"a", "b"}, Consumers: 1},
+		"missing address":             {},
+		"invalid address":             {Addresses: []string{"x"}},
+		"negative rate":               {Addresses: []string{"a:1"}, Rate: -1},
+		"invalid queue name":          {Addresses: []string{"a:1"}, Queues: []string{"a/b"}},
+		"body exceeds the size limit": {Addresses: []string{"a:1"}, BodySize: 1 << 30},
+		"fewer consumers than queues": {Addresses: []string{"a:1"}, Queues: []string{"a", "b"}, Consumers: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := load.Start(c)

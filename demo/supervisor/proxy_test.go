@@ -81,7 +81,7 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		require.Eventually(t, func() bool { return p.State().Connections == 0 }, long, time.Millisecond)
 		require.Equal(t, uint64(10), p.State().Bytes)
 	})
-	t.Run("silent cut blocks all data until healed", func(t *testing.T) {
+	t.Run("silent partition blocks all data until healed", func(t *testing.T) {
 		p := proxy(t, startEchoServer(t).Addr().String())
 		c := dial(t, p.Addr())
 		writeString(t, c, "a")
@@ -97,7 +97,7 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		require.NoError(t, expectString(t, c, "b", long))
 		require.NoError(t, expectString(t, fresh, "c", long))
 	})
-	t.Run("a peer that dies behind a silent cut is not noticed until healed", func(t *testing.T) {
+	t.Run("silent partition hides a closed connection until healed", func(t *testing.T) {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
 		defer ln.Close()
@@ -111,7 +111,7 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		p.Heal()
 		require.ErrorIs(t, expectString(t, c, "x", long), io.EOF)
 	})
-	t.Run("reset cut closes connections and refuses new ones", func(t *testing.T) {
+	t.Run("reset partition closes connections and refuses new ones", func(t *testing.T) {
 		p := proxy(t, startEchoServer(t).Addr().String())
 		c := dial(t, p.Addr())
 		writeString(t, c, "a")
@@ -124,12 +124,12 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		writeString(t, c, "d")
 		require.NoError(t, expectString(t, c, "d", long))
 	})
-	t.Run("unreachable target closes the connection", func(t *testing.T) {
+	t.Run("client is disconnected if the target is unreachable", func(t *testing.T) {
 		ln := startEchoServer(t)
 		require.NoError(t, ln.Close())
 		requireRefused(t, proxy(t, ln.Addr().String()).Addr())
 	})
-	t.Run("delays and throttles", func(t *testing.T) {
+	t.Run("adds latency and limits bandwidth", func(t *testing.T) {
 		p := proxy(t, startEchoServer(t).Addr().String())
 		c := dial(t, p.Addr())
 		p.Delay(20 * time.Millisecond)
@@ -154,7 +154,7 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		require.NoError(t, expectString(t, c, "a", long))
 		requireRefused(t, p.Addr())
 	})
-	t.Run("closes while cut and busy", func(t *testing.T) {
+	t.Run("Close succeeds during a partition with buffered data", func(t *testing.T) {
 		p := proxy(t, startEchoServer(t).Addr().String())
 		c := dial(t, p.Addr())
 		p.Partition(supervisor.PartitionSilent)
@@ -164,7 +164,7 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		_, err := net.Dial("tcp", p.Addr())
 		require.Error(t, err)
 	})
-	t.Run("needs a target and a free port", func(t *testing.T) {
+	t.Run("NewProxy requires a target and a free port", func(t *testing.T) {
 		_, err := supervisor.NewProxy(supervisor.ProxyConfig{})
 		require.Error(t, err)
 		ln := startEchoServer(t)

@@ -131,7 +131,7 @@ func procState(t *testing.T, pid int) string {
 }
 
 func TestProcessLifecycle(t *testing.T) {
-	t.Run("starts, stops and restarts", func(t *testing.T) {
+	t.Run("process starts, stops and restarts", func(t *testing.T) {
 		p, r := start(t, "polite", nil)
 		waitForOutput(t, p, "up")
 		p.MarkReady()
@@ -147,7 +147,7 @@ func TestProcessLifecycle(t *testing.T) {
 		require.Equal(t, 2, p.Status().Generation)
 		require.Equal(t, []supervisor.State{"starting", "running", "exited", "starting"}, r.all())
 	})
-	t.Run("is killed", func(t *testing.T) {
+	t.Run("Kill terminates the process", func(t *testing.T) {
 		p, _ := start(t, "polite", nil)
 		pid := p.Status().PID
 		require.NoError(t, p.Kill())
@@ -156,7 +156,7 @@ func TestProcessLifecycle(t *testing.T) {
 		require.Equal(t, -1, p.Status().Exit.Code)
 		require.Equal(t, "signal killed", p.Status().Exit.String())
 	})
-	t.Run("is paused and resumed", func(t *testing.T) {
+	t.Run("process is paused and resumed", func(t *testing.T) {
 		p, r := start(t, "polite", nil)
 		waitForOutput(t, p, "up")
 		require.ErrorIs(t, p.Resume(), supervisor.ErrNotPaused)
@@ -170,13 +170,13 @@ func TestProcessLifecycle(t *testing.T) {
 		require.NoError(t, p.Stop(), "a paused process is continued to stop")
 		require.Equal(t, 0, p.Status().Exit.Code)
 	})
-	t.Run("is killed when it does not stop", func(t *testing.T) {
+	t.Run("Stop kills a process that ignores SIGTERM", func(t *testing.T) {
 		p, _ := start(t, "stubborn", func(c *supervisor.Config) { c.StopTimeout = 50 * time.Millisecond })
 		waitForOutput(t, p, "up")
 		require.NoError(t, p.Stop())
 		require.Equal(t, syscall.SIGKILL, p.Status().Exit.Signal)
 	})
-	t.Run("ends by itself", func(t *testing.T) {
+	t.Run("unexpected exit is reported", func(t *testing.T) {
 		p, r := start(t, "fail", nil)
 		require.Eventually(t, func() bool { return p.Status().State == supervisor.StateExited }, waitTimeout, time.Millisecond)
 		require.Equal(t, 3, p.Status().Exit.Code)
@@ -186,7 +186,7 @@ func TestProcessLifecycle(t *testing.T) {
 		p.MarkReady()
 		require.Equal(t, supervisor.StateExited, p.Status().State)
 	})
-	t.Run("does not exist", func(t *testing.T) {
+	t.Run("Start fails for a missing executable", func(t *testing.T) {
 		p, err := supervisor.New(supervisor.Config{Name: "x", Path: "/nowhere/at/all"})
 		require.NoError(t, err)
 		require.ErrorContains(t, p.Start(), "start x: ")
@@ -195,7 +195,7 @@ func TestProcessLifecycle(t *testing.T) {
 		require.NoError(t, p.Close())
 		require.ErrorIs(t, p.Start(), supervisor.ErrClosed)
 	})
-	t.Run("closes while paused", func(t *testing.T) {
+	t.Run("Close stops a paused process", func(t *testing.T) {
 		p, _ := start(t, "stubborn", func(c *supervisor.Config) { c.StopTimeout = 20 * time.Millisecond })
 		require.NoError(t, p.Pause())
 		pid := p.Status().PID
@@ -272,7 +272,7 @@ func TestChildDiesWithParent(t *testing.T) {
 }
 
 func TestWatchParent(t *testing.T) {
-	t.Run("end of file", func(t *testing.T) {
+	t.Run("closing the pipe signals the parent's exit", func(t *testing.T) {
 		// Start the child without the supervisor, so that no parent-death signal is set.
 		r, w, err := os.Pipe()
 		require.NoError(t, err)
@@ -286,7 +286,7 @@ func TestWatchParent(t *testing.T) {
 		require.ErrorAs(t, cmd.Wait(), &ee)
 		require.Equal(t, 7, ee.ExitCode())
 	})
-	t.Run("no such descriptor", func(t *testing.T) {
+	t.Run("invalid descriptor is rejected", func(t *testing.T) {
 		_, err := supervisor.WatchParent(987)
 		require.ErrorContains(t, err, "descriptor 987")
 	})

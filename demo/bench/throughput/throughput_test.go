@@ -99,12 +99,12 @@ func TestRunFailsOnUnreachableBroker(t *testing.T) {
 func TestConfigValidation(t *testing.T) {
 	a := []throughput.Target{{Name: "a", URI: "127.0.0.1:1"}}
 	for name, cfg := range map[string]throughput.Config{
-		"no target":        {},
-		"unknown workload": {Targets: a, Workloads: []string{"publish-sideways"}},
-		"no bytes":         {Targets: a, Sizes: []int{0}},
-		"no time":          {Targets: a, For: time.Microsecond},
-		"no raw command":   {Targets: a, RawDir: "."},
-		"no rounds":        {Targets: a, Rounds: -1},
+		"no broker configured":           {},
+		"unknown workload":               {Targets: a, Workloads: []string{"publish-sideways"}},
+		"zero message size":              {Targets: a, Sizes: []int{0}},
+		"duration below the minimum":     {Targets: a, For: time.Microsecond},
+		"raw baseline without a command": {Targets: a, RawDir: "."},
+		"negative number of rounds":      {Targets: a, Rounds: -1},
 	} {
 		t.Run(name, func(t *testing.T) { require.Error(t, cfg.Validate()) })
 	}
