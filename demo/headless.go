@@ -96,7 +96,7 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 	if cfg.Watch != nil {
 		stop, err := cfg.Watch(c)
 		if err != nil {
-			return Report{}, fmt.Errorf("watch the run: %w", err)
+			return Report{}, fmt.Errorf("start monitoring the run: %w", err)
 		}
 		defer stop()
 	}

@@ -119,7 +119,7 @@ func (r *Report) addNodes(c *cluster.Cluster) {
 	r.Nodes, r.ExpectedDown = []NodeResult{}, []string{}
 	for _, f := range r.Faults {
 		if f.Error != "" {
-			r.Problems = append(r.Problems, fmt.Sprintf("fault %s at %d ms could not be injected: %s", f.Name, f.PlannedMS, f.Error))
+			r.Problems = append(r.Problems, fmt.Sprintf("cannot inject the fault %s planned at %d ms: %s", f.Name, f.PlannedMS, f.Error))
 		}
 	}
 	statuses := c.Statuses()

@@ -64,7 +64,7 @@ func (c FailoverConfig) Validate() error {
 		return fmt.Errorf("invalid number of clients %d: must be between 0 and %d", c.Clients, maxIdleClients)
 	}
 	if c.Load.Rate <= 0 {
-		return errors.New("the rate must be greater than 0, because a failover is measured until the first confirmed send")
+		return errors.New("the rate must be greater than 0, because the benchmark needs a confirmed send to detect the end of a failover")
 	}
 	return errors.Join(c.Cluster.Validate(), c.Load.Validate())
 }

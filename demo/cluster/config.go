@@ -118,7 +118,7 @@ func (c Config) Validate() error {
 	}
 	if c.Ensemble != 0 {
 		if len(c.ZooKeeper) > 0 {
-			return errors.New("cannot both start a ZooKeeper ensemble and use external servers")
+			return errors.New("a local ZooKeeper ensemble cannot be combined with external ZooKeeper servers")
 		}
 		if err := (ensemble.Config{Servers: c.Ensemble, Dir: "any", BasePort: max(c.BasePort, 1)}).Validate(); err != nil {
 			return err

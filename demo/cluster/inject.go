@@ -43,7 +43,7 @@ func (c Config) CheckFault(f fault.Fault) error {
 	if v, _ := fault.FindVerb(f.Name); slices.Contains(ours, f.Node) && v.Scope == fault.ScopeProcess {
 		return nil
 	}
-	return fmt.Errorf("%w: %s: %w; use n1 to n%d, or leader", fault.ErrInvalid, f, ErrUnknownNode, n)
+	return fmt.Errorf("%w: %s: %w; specify a node from n1 to n%d, or \"leader\"", fault.ErrInvalid, f, ErrUnknownNode, n)
 }
 
 // leaderWait limits how long a fault that targets the leader waits for an election.

@@ -93,7 +93,7 @@ type checker struct {
 func (h *History) Check() (Counts, []Violation) {
 	ch := &checker{h: h, doubts: map[*Message]*evidence{}, commits: map[*Transaction]*evidence{}, firstMessage: map[*Transaction]*Message{}, transactions: map[*Transaction]bool{}}
 	for _, d := range h.Unknown {
-		ch.violations = append(ch.violations, Violation{Kind: Phantom, Text: "a message that was never sent was " + d.describe() + " at " + formatTime(d.At)})
+		ch.violations = append(ch.violations, Violation{Kind: Phantom, Text: "unknown message (never sent): " + d.describe() + " at " + formatTime(d.At)})
 	}
 	for _, m := range h.Messages {
 		ch.checkMessage(m)
@@ -406,7 +406,7 @@ func (ch *checker) checkDeadLetter(m *Message, place string, chain []*Delivery) 
 	most, limited := ch.h.Redeliveries[place]
 	losses := ch.h.Losses[place]
 	if limited && confirmed > most+1+losses {
-		ch.addViolation(DeadLetter, m, "%d NACKs were confirmed in %s, but the message should be dead-lettered after %d", confirmed, place, most+1)
+		ch.addViolation(DeadLetter, m, "rejected %d times in %s, but should have been dead-lettered after %d rejections", confirmed, place, most+1)
 	}
 	if at < 0 {
 		return

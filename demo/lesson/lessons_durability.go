@@ -15,8 +15,8 @@ func divergentTailLesson() Lesson {
 				introStep("The leader appends each message to its own log and then replicates it. If a network partition isolates the leader, its log can contain records that no other node has."),
 				{
 					Title:    "Isolate the leader",
-					Story:    "A network partition separates the leader from the followers and from ZooKeeper. Its clients stay connected and keep sending.",
-					Question: "What happens to those sends?", Choices: []string{"they are confirmed, because the leader has them on disk", "they are not confirmed, because one node is not a quorum", "the leader rejects them immediately"},
+					Story:    "A network partition separates the leader from the followers and from ZooKeeper. The leader's clients stay connected and keep sending.",
+					Question: "What happens to sends to the isolated leader?", Choices: []string{"they are confirmed, because the leader has them on disk", "they are not confirmed, because one node is not a quorum", "the leader rejects them immediately"},
 					CorrectChoice: func(*Observation) int { return 1 },
 					Verb:          VerbIsolateAndSend, Target: rememberLeader,
 					Checks: []Check{
@@ -47,7 +47,7 @@ func divergentTailLesson() Lesson {
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return "The records are saved in the diverged/ directory of " + s.Notes["leader"] + " and are never merged. These sends were never confirmed, so their producers know that they must send them again."
+						return "The records are saved in the diverged/ directory of " + s.Notes["leader"] + " and are never merged. These messages were never confirmed, so the producers must resend them."
 					},
 				},
 				verifyStep(),
@@ -59,7 +59,7 @@ func wipedDiskLesson() Lesson {
 	return Lesson{Name: "wiped-disk", Title: "Disk replacement", About: "Wipe a follower's disk and see when the node may vote again",
 		Steps: func() []Step {
 			return []Step{
-				introStep("After a disk replacement, a node has its old name but an empty log. It no longer has the messages that it reported as stored."),
+				introStep("After a disk replacement, a node has its old name but an empty log. The messages that the node had acknowledged to the leader are gone from its disk."),
 				{
 					Title:    "Wipe a follower",
 					Story:    "A follower is killed and restarts with an empty data directory.",
@@ -86,7 +86,7 @@ func wipedDiskLesson() Lesson {
 					},
 					Forbidden: []Check{duplicateSeen(), {"the leader changed", func(s *Observation) bool { return s.Now.Epoch > s.AtStart.Epoch }}},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("%s had the whole log again after %.1f s. It did not count toward the quorum until the leader registered its new disk.", s.Notes["follower"], s.Elapsed().Seconds())
+						return fmt.Sprintf("%s copied the whole log in %.1f s. The node did not count toward the quorum until the leader had registered the new disk.", s.Notes["follower"], s.Elapsed().Seconds())
 					},
 				},
 				verifyStep(),
@@ -107,7 +107,7 @@ func incarnationRegistered(s *Observation) bool {
 func backlogStep() Step {
 	return Step{
 		Title:  "Build a backlog",
-		Story:  "The consumers are paused, so that messages stay in the queues. Only a message that has not been consumed yet can be lost.",
+		Story:  "The consumers are paused, so that messages stay in the queues. A failure can lose only messages that are still queued.",
 		Verb:   holdConsumers,
 		Checks: []Check{{"the queues have a backlog", func(s *Observation) bool { return s.Acted && s.Now.Messages.Outstanding > 30 }}},
 	}
@@ -137,13 +137,13 @@ func syncQuorumLesson() Lesson {
 func syncLesson(name, policy, title, about string, loses bool) Lesson {
 	promise := "A send is confirmed after a quorum (2 of 3 nodes) has the message on disk."
 	if loses {
-		promise = "A send is confirmed as soon as the leader has the message on its own disk. This is faster, but only as safe as a single broker."
+		promise = "A send is confirmed as soon as the leader has the message on its own disk. This policy is faster, but is no safer than a single broker."
 	}
 	return policyLesson(name, policy, title, about, promise, func() []Step {
 		return []Step{
 			{
 				Title:    "Isolate the leader",
-				Story:    "A network partition separates the leader from the followers and from ZooKeeper. Its clients stay connected for a while. The followers elect a new leader, which lacks the old leader's latest messages.",
+				Story:    "A network partition separates the leader from the followers and from ZooKeeper. The leader's clients stay connected for a while. The followers elect a new leader, which lacks the old leader's latest messages.",
 				Question: "Will confirmed messages be lost?", Choices: []string{"no", "yes, the messages that only the isolated leader has"},
 				CorrectChoice: func(*Observation) int { return choiceIndex(loses) },
 				Verb:          "cut", Target: rememberLeader,

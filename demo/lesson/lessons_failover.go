@@ -40,7 +40,7 @@ func failoverLesson() Lesson {
 					Checks:    []Check{allInSync(), isFollower("the old leader is a follower", "leader")},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return s.Notes["leader"] + " compared its log with the leader's log and copied the missing records. It counts toward the quorum again."
+						return s.Notes["leader"] + " compared its log with the leader's log and copied the missing records. The node now counts toward the quorum again."
 					},
 				},
 				verifyStep(),
@@ -52,7 +52,7 @@ func transferLesson() Lesson {
 	return Lesson{Name: "transfer", Title: "Leadership transfer", About: "Transfer leadership on request and compare the outage with a crash",
 		Steps: func() []Step {
 			return []Step{
-				introStep("Before you stop the leader for maintenance, you can transfer leadership to a follower. The leader waits until that follower has the whole log, and then starts an election."),
+				introStep("Before you stop the leader for maintenance, you can transfer leadership to a follower. The leader starts an election as soon as that follower has the whole log."),
 				{
 					Title:    "Transfer leadership",
 					Story:    "Leadership moves to a follower that is in sync. Unlike a crash, a transfer needs no failure detection.",
@@ -82,7 +82,7 @@ func catchUpLesson() Lesson {
 				{
 					Title:    "Stop a follower",
 					Story:    "One follower shuts down cleanly. Producers keep sending, so the leader's log grows.",
-					Question: "What will producers notice?", Choices: []string{"nothing", "they wait until the follower restarts", "they wait for a failover"},
+					Question: "What will producers notice?", Choices: []string{"nothing", "sends block until the follower restarts", "sends block during a failover"},
 					CorrectChoice: func(s *Observation) int {
 						if _, failed := s.LastFailover(); failed {
 							return 2

@@ -66,7 +66,7 @@ func slowDisksStep(loses bool) Step {
 func powerOnStep(loses bool) Step {
 	back := allInSync()
 	if loses {
-		back = Check{"all nodes are in sync, or one has stopped because its log is ahead", func(s *Observation) bool {
+		back = Check{"all nodes are in sync, or one stopped to keep records the leader lacks", func(s *Observation) bool {
 			return s.Acted && (s.Now.AllInSync || stoppedNode(s) != "")
 		}}
 	}
@@ -78,7 +78,7 @@ func powerOnStep(loses bool) Step {
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(s *Observation) string {
 			if n := stoppedNode(s); n != "" {
-				return fmt.Sprintf("%s is the leader. %s started after the election and has committed records that the leader lacks. It stopped instead of discarding them. An operator can recover the messages from its log and then wipe the node.", s.Now.Leader, n)
+				return fmt.Sprintf("%s is the leader. %s started after the election and has committed records that the leader lacks. That node stopped to avoid discarding the records. An operator can recover the messages from its log and then wipe the node.", s.Now.Leader, n)
 			}
 			return fmt.Sprintf("%s is the leader in epoch %d.", s.Now.Leader, s.Now.Epoch)
 		},
@@ -103,7 +103,7 @@ func countPowerLossStep(loses bool) Step {
 		if loses {
 			return fmt.Sprintf("%d confirmed messages were lost, because they were only in memory. With quorum_mem, give each node an independent power supply, or make sure that producers can send their messages again.", m.Outstanding)
 		}
-		return fmt.Sprintf("%d messages were confirmed and none was lost. The power loss affected only unconfirmed sends. Producers knew that %d sends were in doubt and could send them again.", m.Receipted, m.Resent+m.InDoubt)
+		return fmt.Sprintf("%d messages were confirmed and none was lost. The power loss affected only unconfirmed sends. The producers received no confirmation for %d sends, so they knew which messages to resend.", m.Receipted, m.Resent+m.InDoubt)
 	}
 	return st
 }

@@ -18,7 +18,7 @@ func deadLetterLesson() Lesson {
 				introStep("A consumer acknowledges each message that it has processed (ACK) and rejects each message that it cannot process (NACK). If a consumer disconnects, its unacknowledged messages are redelivered."),
 				{
 					Title:    "Send a poison message",
-					Story:    "The consumer always rejects one message, but processes all others.",
+					Story:    "A producer sends a poison message, which the consumer rejects on every delivery. The consumer processes all other messages normally.",
 					Question: "What happens to the poison message?", Choices: []string{"it blocks the queue until an operator removes it", "it is redelivered several times and then dead-lettered", "it is dropped after the first rejection"},
 					CorrectChoice: func(s *Observation) int {
 						switch again := s.Now.Nacks - s.AtAction.Nacks; {
@@ -29,7 +29,7 @@ func deadLetterLesson() Lesson {
 						}
 						return 2
 					},
-					Hint: "The cause may be temporary (a database outage) or permanent (a bug).",
+					Hint: "A consumer can fail for a temporary reason (a database outage) or a permanent one (a bug).",
 					Verb: poison,
 					Checks: []Check{
 						{"the consumer rejected the message", func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks }},
@@ -41,7 +41,7 @@ func deadLetterLesson() Lesson {
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("The message was delivered %d times in %.0f s. It then moved to the queue %s with its headers and the name of its original queue. After you fix the consumer, run \"baton queue retry %s\" to send it back.",
+						return fmt.Sprintf("The message was delivered %d times in %.0f s. It then moved to the queue %s with its headers and the name of its original queue. After you fix the consumer, run \"baton queue retry %s\" to return the message to its original queue.",
 							s.Now.Nacks-s.AtAction.Nacks, s.Elapsed().Seconds(), deadLetters, deadLetters)
 					},
 				},
@@ -59,7 +59,7 @@ func deadLetterLesson() Lesson {
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("The message was rejected %d times in total, under two leaders. The redelivery count is stored in the replicated log, so it survives a failover.", s.Now.Nacks-s.AtAction.Nacks)
+						return fmt.Sprintf("The message was rejected %d times in total, before and after the failover. The redelivery count is stored in the replicated log, so it survives a failover.", s.Now.Nacks-s.AtAction.Nacks)
 					},
 				},
 				{Title: "Restart the old leader", Story: "The old leader restarts and rejoins as a follower.", Verb: "start", Target: rememberedLeader, Checks: []Check{allInSync()}},
@@ -113,7 +113,7 @@ func slowConsumerLesson() Lesson {
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("The backlog is %d messages, and the oldest has waited %.1f s. Queue depth alone does not show the delay that users experience. Set an alarm on the age of the oldest message.", totalDepth(&s.Now), oldestMessageAge(&s.Now).Seconds())
+						return fmt.Sprintf("The queues hold %d messages, and the oldest message has waited %.1f s. Queue depth alone does not show the delay that users experience. Set an alarm on the age of the oldest message.", totalDepth(&s.Now), oldestMessageAge(&s.Now).Seconds())
 					},
 				},
 				{

@@ -30,7 +30,7 @@ func fencingLesson() Lesson {
 					Story:    "The old leader resumes. For a moment, two nodes act as the leader.",
 					Question: "What can the old leader still do?", Choices: []string{"confirm sends until ZooKeeper notifies it", "nothing; it cannot reach a quorum and steps down", "take leadership back, because it was elected first"},
 					CorrectChoice: func(*Observation) int { return 1 },
-					Hint:          "Every replicated record carries the leader's epoch. The followers have sealed a newer epoch: they have promised to reject older ones.",
+					Hint:          "Every replicated record carries the leader's epoch. During the election, the followers promised to reject records from older epochs. This promise is called a seal.",
 					Verb:          "resume", Target: rememberedLeader,
 					Checks: []Check{
 						{"the old leader is a follower", func(s *Observation) bool {
@@ -42,7 +42,7 @@ func fencingLesson() Lesson {
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(*Observation) string {
-						return "The old leader saw the newer epoch and stepped down. It could not confirm any sends, because a quorum had sealed the new epoch and rejects writes from older epochs. This is called fencing."
+						return "The old leader saw the newer epoch and stepped down. It could not confirm any sends, because the other nodes reject writes from older epochs. This protection is called fencing."
 					},
 				},
 				verifyStep(),
@@ -86,7 +86,7 @@ func noQuorumLesson() Lesson {
 						}},
 					},
 					Explain: func(*Observation) string {
-						return "The leader stops confirming sends. Otherwise, confirmed messages would exist on only one disk, and one more failure could lose them. Baton chooses durability over availability."
+						return "The leader stops confirming sends. If it continued, confirmed messages would exist on only one disk, and one more failure could lose them. Baton chooses durability over availability."
 					},
 				},
 				{
@@ -111,7 +111,7 @@ func zooKeeperOutageLesson() Lesson {
 				{
 					Title:    "Stop ZooKeeper",
 					Story:    "ZooKeeper is stopped, and every node loses its connection to it.",
-					Question: "What will producers notice?", Choices: []string{"nothing", "a failover", "they wait until ZooKeeper restarts"},
+					Question: "What will producers notice?", Choices: []string{"nothing", "a failover", "sends block until ZooKeeper restarts"},
 					CorrectChoice: func(s *Observation) int {
 						_, failed := s.LastFailover()
 						return choiceIndex(failed)
@@ -128,7 +128,7 @@ func zooKeeperOutageLesson() Lesson {
 					},
 					Forbidden: []Check{{"the leader changed", func(s *Observation) bool { return s.Now.Epoch > s.AtStart.Epoch }}},
 					Explain: func(s *Observation) string {
-						return s.Now.Leader + " still has a quorum, so it can safely confirm sends. However, if it fails now, the cluster cannot elect a new leader until ZooKeeper is available again."
+						return s.Now.Leader + " still has a quorum, so it can safely confirm sends. However, if the leader fails now, the cluster cannot elect a new leader until ZooKeeper is available again."
 					},
 				},
 				{
@@ -145,7 +145,7 @@ func zooKeeperOutageLesson() Lesson {
 						}},
 					},
 					Explain: func(*Observation) string {
-						return "No election took place. The followers never lost contact with the leader, so they had no reason to replace it."
+						return "No election took place. The followers never lost contact with the leader, so they did not need a new leader."
 					},
 				},
 				verifyStep(),

@@ -88,7 +88,7 @@ func verifyStep() Step {
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(s *Observation) string {
 			m := s.Now.Messages
-			return fmt.Sprintf("%d messages were sent, %d confirmed and %d received. Sends in doubt (the connection closed before the confirmation arrived): %d. Confirmed messages lost: %d.", m.Sent, m.Receipted, m.Received, m.InDoubt, m.Outstanding)
+			return fmt.Sprintf("%d messages were sent, %d confirmed and %d received. %d sends are in doubt, because the connection closed before their confirmation arrived. Confirmed messages lost: %d.", m.Sent, m.Receipted, m.Received, m.InDoubt, m.Outstanding)
 		},
 	}
 }

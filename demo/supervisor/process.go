@@ -86,7 +86,7 @@ func New(cfg Config) (*Process, error) {
 	p.status = Status{Name: cfg.Name, State: StateIdle, Since: time.Now()}
 	if cfg.LogDir != "" {
 		if err := p.log.openFile(filepath.Join(cfg.LogDir, cfg.Name+".log")); err != nil {
-			return nil, fmt.Errorf("open log of %s: %w", cfg.Name, err)
+			return nil, fmt.Errorf("open the log file of %s: %w", cfg.Name, err)
 		}
 	}
 	return p, nil

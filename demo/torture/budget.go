@@ -77,11 +77,11 @@ func (b *faultBudget) check(name, node string) error {
 	case !isDamaging(name):
 		return nil
 	case d == nil && len(b.damaged) >= b.limit:
-		return fmt.Errorf("only a minority of the nodes may have storage faults; unrepaired: %s", b)
+		return fmt.Errorf("only a minority of the nodes may have storage faults; unrepaired faults: %s", b)
 	case d != nil && (name == "lose-flushed" || slices.Contains(d.faults, "lose-flushed")):
-		return errors.New("the loss of FLUSHED cannot be combined with another storage fault")
+		return errors.New("the loss of the FLUSHED file cannot be combined with another storage fault")
 	case name == "roll-back-dir" && (b.copies[node] == nil || !b.copies[node].detectable):
-		return fmt.Errorf("the rollback would be undetectable: the node has not replicated for %v since copy-dir", rollbackDetectionTime)
+		return fmt.Errorf("the rollback would be undetectable: the node must first replicate for %v after copy-dir", rollbackDetectionTime)
 	}
 	return nil
 }

@@ -44,7 +44,7 @@ func ServeRaw(ctx context.Context, command, args []string) error {
 	}
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
-		return fmt.Errorf("connect to the raw baseline: %w", err)
+		return fmt.Errorf("connect to the parent benchmark process: %w", err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
