@@ -26,7 +26,7 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 	return slices.Concat(
 		keymap.Map{
 			{Keys: []string{"?"}, Label: "help", Help: "show or hide this help", InFooter: true, Run: m.openHelp},
-			{Keys: []string{"q"}, Label: "quit", Help: "quit; asks before stopping a demo cluster", InFooter: true, Run: m.requestQuit},
+			{Keys: []string{"q"}, Label: "quit", Help: "quit (a demo asks for confirmation)", InFooter: true, Run: m.requestQuit},
 		}.WithTopic("general"),
 		m.navigationKeys(state).WithTopic("navigation"),
 		m.searchKeys(state).WithTopic("search"),
@@ -73,8 +73,8 @@ func (m *Model) searchKeys(state page.State) keymap.Map {
 			m.filter = newFilterBar(m.ctx.Screen, state.Filter)
 			return nil
 		}},
-		{Keys: []string{"n"}, Label: "next match", Help: "next match; logs show it in context", Disabled: noFilter, Run: find(1)},
-		{Keys: []string{"N"}, Label: "previous match", Help: "previous match", Disabled: noFilter, Run: find(-1)},
+		{Keys: []string{"n"}, Label: "next match", Help: "go to the next match", Disabled: noFilter, Run: find(1)},
+		{Keys: []string{"N"}, Label: "previous match", Help: "go to the previous match", Disabled: noFilter, Run: find(-1)},
 		{Keys: []string{sortKey}, Label: "sort", Help: "sort queues by the next column", InFooter: true, Disabled: noSort, Run: m.sendAction(page.SortMsg{})},
 		{Keys: []string{"S"}, Label: "reverse", Help: "reverse the sort order", Disabled: noSort, Run: m.sendAction(page.SortMsg{Reverse: true})},
 		{Keys: []string{paletteKey}, Label: "command", Help: "search for an action and run it", InFooter: true,
@@ -100,15 +100,15 @@ func (m *Model) movementKeys() keymap.Map {
 	return keymap.Map{
 		move(page.NextPane, "next pane", "focus the next pane", "tab"),
 		move(page.PrevPane, "previous pane", "focus the previous pane", "shift+tab"),
-		move(page.Left, "left", "previous node", "left", "h"),
-		move(page.Right, "right", "next node", "right"),
+		move(page.Left, "left", "select the previous node", "left", "h"),
+		move(page.Right, "right", "select the next node", "right"),
 		move(page.Up, "up", "one row up", "up", "k"),
 		move(page.Down, "down", "one row down", "down", "j"),
 		move(page.PageUp, "page up", "one page up", "pgup", "ctrl+u"),
 		move(page.PageDown, "page down", "one page down", "pgdown", "ctrl+d"),
-		move(page.Top, "top", "first row or oldest event", "home", "g"),
-		move(page.Bottom, "bottom", "last row or newest event", "end", "G"),
-		{Keys: []string{"m"}, Label: "mouse", Help: "toggle the mouse; off allows text selection", Run: m.toggleMouse},
+		move(page.Top, "top", "go to the first row or oldest event", "home", "g"),
+		move(page.Bottom, "bottom", "go to the last row or newest event", "end", "G"),
+		{Keys: []string{"m"}, Label: "mouse", Help: "toggle the mouse (turn off to select text)", Run: m.toggleMouse},
 	}
 }
 

@@ -48,10 +48,10 @@ func TestReplayDescribesEachFailoverPhase(t *testing.T) {
 	}
 	require.Equal(t, `
 n1 is the leader of epoch 7 and confirms sends.
-kill n1. No follower has detected it yet.
+kill n1. No follower has detected the fault yet.
 A follower suspects that n1 failed. A quorum must seal epoch 8.
 A quorum sealed epoch 8, so n1 can no longer commit.
-n2 is elected because no log is newer. It commits its first record.
+n2 is elected because it has the newest log. It must now commit a record.
 n2 accepts clients. Producers reconnect and resend.
 Sends are confirmed again. No confirmed message was lost.`, seen)
 	require.Contains(t, m.View(), "done in 93 ms")

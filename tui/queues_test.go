@@ -143,7 +143,7 @@ func TestMenuActsOnQueueWithLongName(t *testing.T) {
 	queues := &pagetest.Queues{}
 	m := startModel(Config{Theme: plain(), Queues: queues, Source: attachedSource}, manyQueues(0), 80, 24)
 	settle(t, m, "x", "Z")
-	require.Contains(t, m.View(), "open a queue with enter, then press Z")
+	require.Contains(t, m.View(), "press enter to open a queue, then press Z")
 	require.Empty(t, mutatingCalls(queues))
 
 	settle(t, m, "enter", "x", "P")

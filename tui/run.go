@@ -29,7 +29,7 @@ import (
 var (
 	ErrNoTerminal = errors.New("the console requires a terminal; use `baton status` or `baton demo --headless`")
 	ErrConfig     = errors.New("invalid console configuration")
-	ErrStalled    = errors.New("the terminal stopped accepting output and was not restored; run `reset` to restore it")
+	ErrStalled    = errors.New("the terminal stopped accepting output; run `reset` to restore it")
 	ErrCrashed    = errors.New("internal error in the console")
 )
 

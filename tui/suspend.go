@@ -88,5 +88,5 @@ func (m *Model) suspendToShell() tea.Cmd {
 	case m.suspension.requestStop():
 		return m.suspension.execCommand()
 	}
-	return m.ctx.Status.Info("cannot suspend: no shell with job control could resume the console")
+	return m.ctx.Status.Info("cannot suspend: the console needs a shell with job control")
 }

@@ -104,7 +104,7 @@ func rowLine(t style.Theme, r keymap.Binding, confirms, cursor bool, w int) stri
 	}
 	asks := ""
 	if confirms {
-		asks = t.Paint(style.Warn, "asks ")
+		asks = t.Paint(style.Warn, "confirm ")
 	}
 	text := lead + t.Paint(style.Focus, r.Key()) + "  " + t.Paint(style.Strong, label) + r.Help
 	return component.FitSpread(w, [2]string{text, asks}, [2]string{text, ""})

@@ -206,7 +206,7 @@ func (s *Snapshot) checkSuspicion(size int) Check {
 		return Check{"suspicion", CheckDone, "the old leader is suspected"}
 	}
 	n, missing := s.countVoters(func(m Member) bool { return m.Suspect >= s.Tree.Epoch })
-	return quorumCheck("suspicion", fmt.Sprintf("%d of %d required nodes suspect the leader of epoch %d", n, size, s.Tree.Epoch), n >= size, missing)
+	return quorumCheck("suspicion", fmt.Sprintf("the leader of epoch %d is suspected by %s, %d required", s.Tree.Epoch, component.Count(n, "node"), size), n >= size, missing)
 }
 
 // hasNewLeader reports whether ZooKeeper names a newly elected leader that no node follows yet.
@@ -228,12 +228,12 @@ func (s *Snapshot) checkSealed(size int) Check {
 		return Check{"sealed", CheckWaiting, fmt.Sprintf("the election for epoch %d has not started", epoch+1)}
 	}
 	n, missing := s.countVoters(func(m Member) bool { return m.Sealed >= epoch })
-	return quorumCheck("sealed", fmt.Sprintf("%d sealed epoch %d, %d required", n, epoch, size), n >= size, missing)
+	return quorumCheck("sealed", fmt.Sprintf("%s sealed epoch %d, %d required", component.Count(n, "node"), epoch, size), n >= size, missing)
 }
 
 func (s *Snapshot) checkElected() Check {
 	if !s.hasNewLeader() {
-		return Check{"elected", CheckWaiting, "the sealed node with the longest log wins"}
+		return Check{"elected", CheckWaiting, "the candidate with the longest log wins"}
 	}
 	text := s.Tree.Leader
 	if r := s.electionRule(s.Tree.Epoch); r != "" {

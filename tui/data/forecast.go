@@ -96,7 +96,7 @@ func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, targe
 	case sit.Busy:
 		f.Outcome = fmt.Sprintf("the node with the longest log becomes leader (%s). Tie-break: %s (%s)", all, first, tieText(out[0].Rule))
 	default:
-		f.Outcome = fmt.Sprintf("%s becomes leader. The logs are equal, so %s (%s) wins unless the others seal the epoch sooner", all, first, tieText(out[0].Rule))
+		f.Outcome = fmt.Sprintf("%s becomes leader. The logs are equal, so %s (%s) wins unless the other nodes form a quorum first", all, first, tieText(out[0].Rule))
 	}
 }
 

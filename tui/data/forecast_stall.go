@@ -36,7 +36,7 @@ func (s *Snapshot) forecastStall(f *Forecast, action string) {
 	}
 	switch effectOf(action) {
 	case fault.EffectUnresponsive:
-		f.StallText = "producers wait slightly longer than the election timeout, which is the time needed to detect an unresponsive leader"
+		f.StallText = "producers wait about one election timeout, until the followers detect that the leader is unresponsive"
 	case fault.EffectTransfer, fault.EffectShutdown:
 		f.StallText = "producers wait tens of milliseconds, because a planned transfer needs no failure detection"
 	default:

@@ -126,13 +126,13 @@ func (s *Snapshot) powerLossRisk(nodes int) string {
 	quorum := s.Quorum.Size
 	switch {
 	case policy == "":
-		return "Confirmed messages may be lost, depending on the sync policy. No node has reported its policy."
+		return "Confirmed messages may be lost, depending on the sync policy. No node has reported its sync policy yet."
 	case strings.Contains(policy, "quorum_disk"), strings.Contains(policy, "remote_disk") && nodes < quorum:
 		return "With " + policy + ", no confirmed message is lost, because messages are written to disk before they are confirmed."
 	case strings.Contains(policy, "quorum_mem") && nodes < quorum:
 		return "With " + policy + ", no confirmed message is lost, because another node has a copy."
 	case strings.Contains(policy, "disk"):
-		return "With " + policy + ", each confirmed message is on at least one disk. It is lost if the next leader does not have it."
+		return "With " + policy + ", each confirmed message is on at least one disk. A message is lost if the next leader has no copy of it."
 	}
 	return "With " + policy + ", confirmed messages that are not yet on disk are lost."
 }

@@ -49,7 +49,7 @@ func TestChecklist(t *testing.T) {
 
 	s := tuitest.Failover() // no leader is elected yet, and only one node has sealed
 	s.Tree.Phase, s.Tree.Leader, s.Tree.Members[1].Sealed = "sealing", "", 7
-	require.Equal(t, "sealed: 1 sealed epoch 8, 2 required; waiting for n1, n3", waits(s))
+	require.Equal(t, "sealed: 1 node sealed epoch 8, 2 required; waiting for n1, n3", waits(s))
 	s = tuitest.Failover() // the leader is down and one follower suspects it
 	s.Tree.Epoch, s.Tree.Phase, s.Tree.Leader = 7, "elected", "n1"
 	for i := range s.Tree.Members {
@@ -59,7 +59,7 @@ func TestChecklist(t *testing.T) {
 	for i := 1; i < 3; i++ {
 		s.Nodes[i].Status.Leader = "n1"
 	}
-	require.Equal(t, "suspicion: 1 of 2 required nodes suspect the leader of epoch 7; waiting for n1, n3", waits(s))
+	require.Equal(t, "suspicion: the leader of epoch 7 is suspected by 1 node, 2 required; waiting for n1, n3", waits(s))
 	s.Tree.Members = s.Tree.Members[:1]
 	require.Equal(t, "members: 1 of 3 present, 2 required; waiting for n1, n3", waits(s))
 }
@@ -179,7 +179,7 @@ func TestPowerLossWarningDependsOnSyncPolicy(t *testing.T) {
 	}
 	require.Contains(t, say("blackout", "quorum_disk"), "no confirmed message is lost")
 	require.Contains(t, say("blackout", "quorum_mem"), "confirmed messages that are not yet on disk are lost")
-	require.Contains(t, say("blackout", "local_disk"), "lost if the next leader does not have it")
+	require.Contains(t, say("blackout", "local_disk"), "lost if the next leader has no copy of it")
 	require.Contains(t, say("power-loss", "quorum_mem"), "another node has a copy")
 	require.Contains(t, say("power-loss", "local_mem"), "confirmed messages that are not yet on disk are lost")
 

@@ -51,11 +51,11 @@ func QueryZKServer(ctx context.Context, address string, timeout time.Duration) (
 	begun := time.Now()
 	answer, err := fourletter.Send(ctx, address, "srvr", timeout)
 	if err != nil {
-		return ZKServer{}, fmt.Errorf("query ZooKeeper server %s: %w", address, err)
+		return ZKServer{}, fmt.Errorf("cannot query ZooKeeper server %s: %w", address, err)
 	}
 	out, err := parseSrvr(answer)
 	if err != nil {
-		return ZKServer{}, fmt.Errorf("query ZooKeeper server %s: %w", address, err)
+		return ZKServer{}, fmt.Errorf("cannot query ZooKeeper server %s: %w", address, err)
 	}
 	out.Address, out.Took = address, time.Since(begun)
 	return out, nil

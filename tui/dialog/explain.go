@@ -37,7 +37,7 @@ var glossary = map[string]string{
 	"position":    "a byte offset in the write-ahead log",
 	"promoted":    "the new leader has committed its first record and accepts clients",
 	"quorum":      "a majority of the nodes, such as 2 of 3",
-	"confirmed":   "the broker told the producer that the message is stored",
+	"confirmed":   "the broker has stored the message and sent a receipt to the producer",
 	"redelivered": "delivered again because it was not acknowledged",
 	"sealed":      "the node has recorded the new epoch on disk and rejects leaders of older epochs",
 	"session":     "a node's registration in ZooKeeper; it expires after a timeout when the node fails",

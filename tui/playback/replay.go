@@ -51,7 +51,7 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 	case r == nil && live.ActiveFailover() != nil:
 		return status.Info("the failover is still in progress")
 	case r == nil:
-		return status.Info("no failover yet; to cause one, select the leader and press x, then k")
+		return status.Info("no failover to replay; select the leader and press x, then k to kill it")
 	case c.player != nil:
 		c.nav.BeginReplay(false)
 	case live.Playback != nil:

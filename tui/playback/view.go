@@ -81,13 +81,13 @@ func describePhase(s *data.Snapshot) (text, since string) {
 	case !r.Promoted.IsZero():
 		text = next + " accepts clients. Producers reconnect and resend."
 	case !r.Elected.IsZero():
-		text = next + " is elected because no log is newer. It commits its first record."
+		text = next + " is elected because it has the newest log. It must now commit a record."
 	case !r.Sealed.IsZero():
 		text = fmt.Sprintf("A quorum sealed epoch %d, so %s can no longer commit.", epoch, old)
 	case !r.Detected.IsZero():
 		text = fmt.Sprintf("A follower suspects that %s failed. A quorum must seal epoch %d.", old, epoch)
 	default:
-		text = r.Cause + ". No follower has detected it yet."
+		text = r.Cause + ". No follower has detected the fault yet."
 	}
 	return text, "+" + component.Span(s.At.Sub(r.Fault))
 }

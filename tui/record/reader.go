@@ -47,12 +47,12 @@ type frame struct {
 func Read(path string) (*Recording, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("read recording: %w", err)
+		return nil, fmt.Errorf("cannot read the recording: %w", err)
 	}
 	defer f.Close()
 	r, err := decodeRecording(f)
 	if err != nil {
-		return nil, fmt.Errorf("read recording %s: %w", path, err)
+		return nil, fmt.Errorf("cannot read recording %s: %w", path, err)
 	}
 	r.Path = path
 	return r, nil

@@ -71,18 +71,18 @@ func Create(cfg Config) (*Writer, error) {
 	}
 	cfg.Header.Magic, cfg.Header.Version = magic, Version
 	if err := durable.MkdirAll(filepath.Dir(cfg.Path)); err != nil {
-		return nil, fmt.Errorf("create recording: %w", err)
+		return nil, fmt.Errorf("cannot create the recording: %w", err)
 	}
 	f, err := os.OpenFile(cfg.Path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("create recording: %w", err)
+		return nil, fmt.Errorf("cannot create the recording: %w", err)
 	}
 	w := &Writer{cfg: cfg, file: f, inbox: make(chan *data.Snapshot, cfg.Backlog), done: make(chan struct{}),
 		last: map[string][]byte{}, events: map[eventKey]struct{}{}}
 	w.count.to = f
 	w.zip = gzip.NewWriter(&w.count)
 	if err := w.writeLine(cfg.Header); err != nil {
-		return nil, errors.Join(fmt.Errorf("write recording header: %w", err), f.Close(), os.Remove(cfg.Path))
+		return nil, errors.Join(fmt.Errorf("cannot write the recording header: %w", err), f.Close(), os.Remove(cfg.Path))
 	}
 	go w.runWrite()
 	return w, nil
@@ -157,7 +157,7 @@ func (w *Writer) closeFile(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err != nil && !errors.Is(err, errFull) {
-		w.mu.err = fmt.Errorf("write recording %s: %w", w.cfg.Path, err)
+		w.mu.err = fmt.Errorf("cannot write recording %s: %w", w.cfg.Path, err)
 	}
 }
 
@@ -219,7 +219,7 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 	for name, v := range now {
 		b, err := json.Marshal(v)
 		if err != nil {
-			return fmt.Errorf("encode %s: %w", name, err)
+			return fmt.Errorf("cannot encode %s: %w", name, err)
 		}
 		if f.Key || !bytes.Equal(w.last[name], b) {
 			f.Parts[name], w.last[name] = b, b
@@ -268,7 +268,7 @@ func (w *Writer) newLogs(s *data.Snapshot) []data.LogLine {
 func (w *Writer) writeLine(v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("encode frame: %w", err)
+		return fmt.Errorf("cannot encode a frame: %w", err)
 	}
 	if len(b) > lineMax {
 		return fmt.Errorf("%w: one frame has %d bytes", ErrTooBig, len(b))

@@ -79,7 +79,7 @@ func firstInSyncTime(run failover.Run, events []adminapi.Event) time.Time {
 	return time.Time{}
 }
 
-const electionRuleText = "The sealed node with the newest log wins. Ties are broken by weight, then by join order."
+const electionRuleText = "Among the nodes that sealed the epoch, the one with the newest log wins. Ties are broken by weight, then by join order."
 
 // explainPhase returns the explanation of a failover phase, given its index in run.Phases.
 func explainPhase(run failover.Run, phase int, events []adminapi.Event, f Failover) string {
@@ -105,7 +105,7 @@ func explainPhase(run failover.Run, phase int, events []adminapi.Event, f Failov
 		}
 		return fmt.Sprintf("%s won because %s. The result was stored in ZooKeeper.", after, data.ExplainRule(data.ElectionRule(f.Rule)))
 	case 3:
-		return fmt.Sprintf("%s committed the first record of epoch %d on a quorum and started to accept clients.", after, max(run.Epoch, run.EpochBefore+1))
+		return fmt.Sprintf("%s committed the first record of epoch %d and started to accept clients.", after, max(run.Epoch, run.EpochBefore+1))
 	}
 	if !run.Heard {
 		return fmt.Sprintf("The first send was confirmed %s after %s was ready. The producer may have been idle during that time.",
@@ -128,7 +128,7 @@ func explainMissingPhase(run failover.Run, phase int) string {
 	return []string{"",
 		fmt.Sprintf("A quorum must seal epoch %d on disk before a leader can be elected.", next),
 		electionRuleText,
-		fmt.Sprintf("The new leader must commit the first record of epoch %d on a quorum.", next),
+		fmt.Sprintf("The new leader must replicate the first record of epoch %d to a quorum.", next),
 		"The outage ends when the new leader confirms a send."}[phase]
 }
 

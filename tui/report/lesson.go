@@ -141,7 +141,7 @@ func (l Lesson) Text() string {
 		}
 	}
 	if l.Failed != "" {
-		fmt.Fprintf(&b, "\n  ! not observed: %s\n", l.Failed)
+		fmt.Fprintf(&b, "\n  ! failed check: %s\n", l.Failed)
 	}
 	for _, s := range l.Scores {
 		fmt.Fprintf(&b, "  %s: %d of %d predictions were correct\n", s.Name, s.Right, s.Asked)
@@ -177,7 +177,7 @@ func (l Lesson) Markdown() string {
 		}
 	}
 	if l.Failed != "" {
-		fmt.Fprintf(&b, "\n**Not observed: %s**\n", escapeMarkdown(l.Failed))
+		fmt.Fprintf(&b, "\n**Failed check: %s**\n", escapeMarkdown(l.Failed))
 	}
 	if len(l.Scores) > 0 {
 		b.WriteString("\n| participant | correct | questions |\n|---|--:|--:|\n")

@@ -99,7 +99,7 @@ func Start(cfg Config) (*Server, error) {
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, 2*time.Hour)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if err := durable.MkdirAll(filepath.Dir(cfg.KeyFile)); err != nil {
-		return nil, fmt.Errorf("create the host key directory: %w", err)
+		return nil, fmt.Errorf("cannot create the host key directory: %w", err)
 	}
 	_, keyErr := os.Stat(cfg.KeyFile)
 	s := &Server{cfg: cfg}
@@ -113,21 +113,21 @@ func Start(cfg Config) (*Server, error) {
 	}
 	var err error
 	if s.ssh, err = wish.NewServer(options...); err != nil {
-		return nil, fmt.Errorf("start SSH server: %w", err)
+		return nil, fmt.Errorf("cannot start the SSH server: %w", err)
 	}
 	if err := checkKeyMode(cfg.KeyFile); err != nil {
 		return nil, err
 	}
 	if errors.Is(keyErr, os.ErrNotExist) { // wish.NewServer generated the key
 		if err := durable.Sync(cfg.KeyFile); err != nil {
-			return nil, fmt.Errorf("sync host key: %w", err)
+			return nil, fmt.Errorf("cannot sync the host key: %w", err)
 		}
 	}
 	if s.fingerprint, err = keyFingerprint(cfg.KeyFile); err != nil {
 		return nil, err
 	}
 	if s.ln, err = net.Listen("tcp", cfg.Listen); err != nil {
-		return nil, fmt.Errorf("start SSH server: %w", err)
+		return nil, fmt.Errorf("cannot start the SSH server: %w", err)
 	}
 	s.wg.Go(s.runServe)
 	return s, nil
@@ -137,7 +137,7 @@ func Start(cfg Config) (*Server, error) {
 func checkKeyMode(path string) error {
 	st, err := os.Stat(path)
 	if err != nil {
-		return fmt.Errorf("read host key: %w", err)
+		return fmt.Errorf("cannot read the host key: %w", err)
 	}
 	if st.Mode().Perm()&0o077 != 0 {
 		return fmt.Errorf("%w: host key %s is accessible to other users (mode %#o); run chmod 600 %s", ErrConfig, path, st.Mode().Perm(), path)
@@ -291,11 +291,11 @@ func externalAddress() string {
 func keyFingerprint(file string) (string, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
-		return "", fmt.Errorf("read host key: %w", err)
+		return "", fmt.Errorf("cannot read the host key: %w", err)
 	}
 	key, err := gossh.ParsePrivateKey(b)
 	if err != nil {
-		return "", fmt.Errorf("read host key %s: %w", file, err)
+		return "", fmt.Errorf("cannot read host key %s: %w", file, err)
 	}
 	return gossh.FingerprintSHA256(key.PublicKey()), nil
 }

@@ -231,7 +231,7 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	if v.s.Tree.Foreign {
 		var lines []string
 		for _, p := range []string{
-			"The member with the lowest znode is the elector.", "Without a master, each member publishes its log position. The elector chooses the highest.",
+			"The member with the lowest sequence number is the elector.", "Without a master, each member publishes its log position. The elector chooses the member with the highest position.",
 			"The new master publishes its address. While a master exists, positions are -1 (not published).",
 			"ActiveMQ has no epochs, so it cannot fence a replaced master."} {
 			lines = append(lines, component.Wrap(p, w-3)...)
@@ -244,7 +244,7 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	box := component.Box{Title: title, Footer: v.t.Paint(style.Dim, "v raw znode")}
 	if len(ballots) == 0 {
 		lines := component.Paragraph(v.t, style.Dim, "", "No details were recorded.", w-3)
-		lines = append(lines, component.Wrap("A quorum seals the epoch. The highest (epoch, position) among those nodes wins. Tie-breaks: weight, then join order.", w-3)...)
+		lines = append(lines, component.Wrap("A quorum seals the epoch. Among those nodes, the newest log wins. Tie-breaks: weight, then join order.", w-3)...)
 		return box.Render(v.t, lines, w, h)
 	}
 	tb := component.Table{Columns: []component.Column{{Title: "NODE", Width: 5}, {Title: "EPOCH", Width: 5, Right: true}, {Title: "LOG POSITION", Width: 13, Right: true}, {Title: ""}}, Cursor: -1}
@@ -267,7 +267,7 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	}
 	why := "The newest log in a quorum has every committed record."
 	if slices.ContainsFunc(v.s.Tree.View.Members, func(m rules.Member) bool { return m.Loss.Possible.Epoch > 0 }) {
-		why = "A node lost data. It can vote only for a log as long as the one it had."
+		why = "A node lost data. It rejects candidates behind its former log position."
 	} else if data.ElectionRule(rule) == "arrived first" {
 		why = "The logs were equal, so the node that joined first won."
 	}

@@ -23,7 +23,7 @@ var Screen = page.Screen{Name: "failovers", Help: "phases and causes of each fai
 
 // Explanation describes this screen and the failover pane of the overview.
 var Explanation = dialog.Explanation{Title: "failovers",
-	Text:  "This shows each phase of a failover, from the fault to the first confirmed send. Press A to replay the last failover in slow motion.",
+	Text:  "This view shows each phase of a failover, from the fault to the first confirmed send. Press A to replay the last failover in slow motion.",
 	Terms: []string{"suspected", "sealed", "elected", "promoted", "confirmed", "in doubt"}}
 
 // Page is the model of the failover report screen.

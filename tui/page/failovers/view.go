@@ -20,7 +20,7 @@ func (p *Page) render(f page.Frame) []string {
 	if !ok {
 		lines := []string{"", "  No failovers yet.", "",
 			"  Every failover is timed automatically, regardless of its cause.",
-			"  To cause one, press x and kill the leader, or press 7 and start lesson 1.", ""}
+			"  To cause a failover, press x and kill the leader, or press 7 for lessons.", ""}
 		return component.Box{Title: t.Paint(style.Strong, "failovers"), Focus: true}.Render(t, lines, f.W, min(f.H, len(lines)+2))
 	}
 	v := view{Frame: f, t: t, s: f.Snap, scroll: p.scroll, r: run, rep: report.NewFailover(run, f.Snap.Events), n: len(realFailovers(f.Snap))}

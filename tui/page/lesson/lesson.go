@@ -128,7 +128,7 @@ func (p *Page) advanceLesson() tea.Cmd {
 			p.ctx.Async(startTimeout, func(ctx context.Context) tea.Msg { return doneMsg{started: true, err: teacher.Start(ctx, name)} }))
 	}
 	if l.Step >= len(l.Steps) || l.Failed != "" {
-		return status.Info("that was the last lesson; the cluster keeps running")
+		return status.Info("no lessons remain; the cluster keeps running")
 	}
 	switch step := l.Steps[l.Step]; {
 	case step.Ready:

@@ -69,7 +69,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
 	return keymap.Map{
-		{Keys: []string{"f"}, Label: "follow", Help: "pause or follow the log", InFooter: true, Run: p.toggleFollow},
+		{Keys: []string{"f"}, Label: "follow", Help: "pause or resume automatic scrolling", InFooter: true, Run: p.toggleFollow},
 		{Keys: []string{"v"}, Label: "level", Help: "change the minimum log level", InFooter: true, Run: p.cycleLevel},
 		{Keys: []string{"w"}, Label: "wrap", Help: "wrap or truncate long lines", InFooter: true, Run: keymap.Toggle(&p.wrap)},
 		{Keys: []string{"d"}, Label: "details", Help: "show or hide the selected node's details", InFooter: true, Run: p.toggleDetails},
@@ -95,7 +95,7 @@ func (p *Page) toggleFollow() tea.Cmd {
 		return nil
 	}
 	p.pauseAt(lines[len(lines)-1], p.ctx.Snap, false)
-	return p.ctx.Status.Info("log paused; press f to follow it")
+	return p.ctx.Status.Info("log paused; press f to resume")
 }
 
 func (p *Page) cycleLevel() tea.Cmd {

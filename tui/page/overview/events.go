@@ -16,7 +16,7 @@ func (v view) eventsPane(w, h int) []string {
 	title := v.paintTitle("events")
 	back := min(v.eventScroll, max(0, len(v.s.Events)-1))
 	if back > 0 {
-		title += v.t.Paint(style.Warn, "  "+strconv.Itoa(back)+" newer below")
+		title += v.t.Paint(style.Warn, "  "+strconv.Itoa(back)+" newer events")
 	}
 	box := component.Box{Title: title, Focus: v.hasFocus(paneEvents), Footer: v.lastFailoverText(), Pad: v.tall}
 	if text := v.activeWarnings(); text != "" {

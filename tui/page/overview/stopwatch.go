@@ -265,7 +265,7 @@ func (v view) medianText() string {
 	if len(all) < 2 {
 		return ""
 	}
-	return v.t.Paint(style.Dim, fmt.Sprintf("median of %d: %s", len(all), component.Span(all[len(all)/2])))
+	return v.t.Paint(style.Dim, fmt.Sprintf("median of %d runs: %s", len(all), component.Span(all[len(all)/2])))
 }
 
 func (v view) sortedOutages() []time.Duration {

@@ -49,7 +49,7 @@ func (p *Page) startChange(change func(context.Context, page.Queues) (string, er
 
 func (p *Page) promptSearch() tea.Cmd {
 	return p.ctx.OpenDialog(&dialog.Prompt{Title: "search in " + p.name, Input: dialog.NewInput(p.search, maxInputLength),
-		Text: "Enter text to find in the ID, headers or body. To use a selector, start with =, as in =customer = '4711'. Leave empty to show all messages.",
+		Text: "Enter text to find in the ID, headers or body. To use a selector, type = first, for example: =amount > 100. Leave empty to show all messages.",
 		OnSubmit: func(text string) tea.Cmd {
 			p.search = strings.TrimSpace(text)
 			return p.turnToPage([]string{""})
@@ -77,7 +77,7 @@ func (p *Page) promptMove() tea.Cmd {
 		return p.ctx.Status.Info("no message is selected to move")
 	}
 	return p.ctx.OpenDialog(&dialog.Prompt{Title: "move " + component.Count(len(refs), "message") + " from " + name, Input: dialog.NewInput("", maxInputLength),
-		Text: "Enter the target queue, such as /queue/orders. Leave empty to return dead letters to their original queues. Start with * to move all messages.",
+		Text: "Enter the target queue, such as /queue/orders. Leave empty to return dead letters to their original queues. Type * first to move all messages.",
 		OnSubmit: func(text string) tea.Cmd {
 			move := adminapi.Move{Refs: refs}
 			if rest, all := strings.CutPrefix(text, "*"); all {

@@ -84,7 +84,7 @@ func (d *clientsDialog) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 func (d *clientsDialog) promptDisconnect(c adminapi.Connection) tea.Cmd {
 	p := d.owner
 	return p.ctx.OpenDialog(&dialog.Prompt{Title: "disconnect " + clientName(c), Input: dialog.NewInput("", 16),
-		Text: fmt.Sprintf("The client's %d unacknowledged messages will be redelivered. Most clients reconnect immediately. Block reconnects for (such as 30s; leave empty to allow them):", c.Unacked),
+		Text: fmt.Sprintf("The client's %d unacknowledged messages will be redelivered. Most clients reconnect immediately. To block reconnects, enter a duration such as 30s. Leave empty to allow them.", c.Unacked),
 		OnSubmit: func(text string) tea.Cmd {
 			blockFor, err := time.ParseDuration(cmp.Or(text, "0"))
 			if err != nil || blockFor < 0 || blockFor > adminapi.MaxBlockDuration {

@@ -177,7 +177,7 @@ func (p *Page) menuRow(keys keymap.Map, key, label, help string) keymap.Binding 
 		b.Run = func() tea.Cmd {
 			p.browser = browser{}
 			p.ctx.Show(page.QueueScreen)
-			return p.ctx.Status.Info(label + ": open a queue with enter, then press " + key)
+			return p.ctx.Status.Info(label + ": press enter to open a queue, then press " + key)
 		}
 	}
 	return b

@@ -105,7 +105,7 @@ func (v view) renderMessageList(w, h int) []string {
 	if v.waiting {
 		title += v.t.Paint(style.Warn, "  loading"+v.t.Glyphs.Ellipsis)
 	} else {
-		title += v.t.Paint(style.Dim, fmt.Sprintf("  page %d at %s; browsing does not consume", len(v.pageStarts), v.loadedAt.Format("15:04:05")))
+		title += v.t.Paint(style.Dim, fmt.Sprintf("  page %d at %s; messages are not consumed", len(v.pageStarts), v.loadedAt.Format("15:04:05")))
 	}
 	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "n next  b back  C clients  Z pause  M move  D delete  P purge")}
 	switch {
@@ -190,7 +190,7 @@ func (v view) replicationLines(m adminapi.Message) []string {
 	if l := v.s.LeaderNode(); l != nil && l.Status.Positions.Commit > m.Position {
 		position += v.t.Paint(style.Good, " committed")
 	}
-	out := v.t.Paint(style.Dim, "on disk of  ")
+	out := v.t.Paint(style.Dim, "stored on   ")
 	for i := range v.s.Nodes {
 		n := &v.s.Nodes[i]
 		flushed := n.Status.Positions.Flush

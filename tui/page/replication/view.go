@@ -224,7 +224,7 @@ func (v view) renderQuorum(w, h int) []string {
 			lines = append(lines, v.t.Paint(role, mark+" "+component.Pad(f.Node, 4))+note)
 		}
 	} else {
-		lines = append(lines, v.t.Paint(style.Bad, "no leader, so no commits"))
+		lines = append(lines, v.t.Paint(style.Bad, "no commits without a leader"))
 	}
 	if len(q.Missing) > 0 {
 		lines = append(lines, v.t.Paint(style.Warn, "missing: "+strings.Join(q.Missing, ", ")))
