@@ -41,7 +41,7 @@ func (c *clipboard) text(t *testing.T) string {
 }
 
 func TestCopySelectionToClipboard(t *testing.T) {
-	s := tuitest.Story()
+	s := tuitest.TwoFailovers()
 	s.Derive()
 	clip := &clipboard{}
 	cfg := configFor(style.New(style.Mono, false, false), s)

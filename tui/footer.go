@@ -104,7 +104,7 @@ func (m *Model) footerButtons() (hints, tabs []button) {
 	space := m.w - component.Width(joinButtons(tabs))
 	local, global := m.router.localKeys(), m.activeKeys(nil)
 	for i, b := range slices.Concat(global[:2], local, global[2:]) {
-		if !b.InFooter || m.ctx.Refusal(b) != "" {
+		if !b.InFooter || m.ctx.DisabledReason(b) != "" {
 			continue
 		}
 		if _, overridden := local.Find(b.Keys[0]); overridden && (i < 2 || i >= 2+len(local)) {

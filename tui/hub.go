@@ -12,10 +12,10 @@ import (
 // viewers receive snapshots only while its Run method runs.
 type Hub struct {
 	Source
-	// Served, if not nil, returns the SSH connection details to show on the presenter's console. It
+	// SSHInfo, if not nil, returns the SSH connection details to show on the presenter's console. It
 	// must be set before Run.
-	Served func() *data.SSHInfo
-	mu     struct {
+	SSHInfo func() *data.SSHInfo
+	mu      struct {
 		sync.Mutex
 		last    *data.Snapshot
 		viewers map[*Viewer]struct{}
@@ -38,9 +38,9 @@ func (h *Hub) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 			v.box.put(s)
 		}
 		h.mu.Unlock()
-		if h.Served != nil {
+		if h.SSHInfo != nil {
 			own := *s
-			own.SSH, s = h.Served(), &own
+			own.SSH, s = h.SSHInfo(), &own
 		}
 		publish(s)
 	})

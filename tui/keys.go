@@ -51,7 +51,7 @@ func (m *Model) navigationKeys(state page.State) keymap.Map {
 			Run:      func() tea.Cmd { return m.ctx.Open(state.Link) }},
 		m.menu.OpenBinding(state.Node),
 		{Keys: []string{"i"}, Label: "explain", Help: "explain the selected pane and its terms", InFooter: true, Run: m.openExplanation},
-		{Keys: []string{"l"}, Label: "logs", Help: "show the logs of the selected node", Disabled: m.ctx.NoSnapshot(),
+		{Keys: []string{"l"}, Label: "logs", Help: "show the logs of the selected node", Disabled: m.ctx.NoSnapshotReason(),
 			Run: func() tea.Cmd { return m.ctx.Open(page.Link{Screen: page.LogsScreen, Item: state.Node}) }},
 		{Keys: []string{"esc"}, Label: "back", Help: "go back, clear the filter or end playback", Run: m.goBack},
 	}
@@ -87,7 +87,7 @@ func (m *Model) exportKeys(state page.State) keymap.Map {
 	return keymap.Map{
 		m.menu.UndoBinding(),
 		{Keys: []string{"E"}, Label: "export", Help: "save a report of this session", InFooter: true, Disabled: noExport, Run: m.saveReport},
-		{Keys: []string{"y"}, Label: "copy", Help: "copy a message, log line or report", Disabled: m.ctx.NoSnapshot(),
+		{Keys: []string{"y"}, Label: "copy", Help: "copy a message, log line or report", Disabled: m.ctx.NoSnapshotReason(),
 			Run: func() tea.Cmd { return copySelection(m.ctx, state) }},
 		{Keys: []string{"ctrl+s"}, Label: "screenshot", Help: "save this screen as SVG and text", Disabled: noExport, Run: m.saveScreenshot},
 	}
@@ -95,7 +95,7 @@ func (m *Model) exportKeys(state page.State) keymap.Map {
 
 func (m *Model) movementKeys() keymap.Map {
 	move := func(msg page.MoveMsg, label, help string, keys ...string) keymap.Binding {
-		return keymap.Binding{Keys: keys, Label: label, Help: help, InFooter: msg == page.NextPane, Disabled: m.ctx.NoSnapshot(), Run: m.sendAction(msg)}
+		return keymap.Binding{Keys: keys, Label: label, Help: help, InFooter: msg == page.NextPane, Disabled: m.ctx.NoSnapshotReason(), Run: m.sendAction(msg)}
 	}
 	return keymap.Map{
 		move(page.NextPane, "next pane", "focus the next pane", "tab"),
@@ -135,7 +135,7 @@ const paletteKey = ":"
 func (m *Model) paletteEntries() []dialog.Entry {
 	var entries []dialog.Entry
 	for _, b := range m.activeKeys(m.router.localKeys()) {
-		if b.Disabled = m.ctx.Refusal(b); b.Key() != paletteKey {
+		if b.Disabled = m.ctx.DisabledReason(b); b.Key() != paletteKey {
 			entries = append(entries, dialog.Entry{Binding: b, Name: b.Label})
 		}
 	}
@@ -160,8 +160,8 @@ func (m *Model) toggleMouse() tea.Cmd {
 	return tea.Batch(tea.DisableMouse, m.ctx.Status.Info("mouse off; drag to select text"))
 }
 
-// foreignKeyHints maps keys that are common in other programs to the equivalent in this console.
-var foreignKeyHints = map[string]string{
+// alternativeKeyHints maps keys that are common in other programs to the equivalent in this console.
+var alternativeKeyHints = map[string]string{
 	"ctrl+k": "press x, then k to kill the selected node", "K": "press x, then k to kill the selected node", "R": "press x, then R to restart the selected node",
 	"p": "press x, then p to pause the selected node", "e": "press E to export a report, or 6 to manage queues", "z": "press U to undo the last action",
 	"r": "the screen refreshes automatically", "ctrl+r": "the screen refreshes automatically", "f5": "the screen refreshes automatically",
@@ -174,5 +174,5 @@ func unboundKeyHint(key string, screens int) string {
 	if key == "0" {
 		return fmt.Sprintf("press 1 to %d to switch screens", min(screens, 9))
 	}
-	return cmp.Or(foreignKeyHints[key], keymap.KeyName(key)+" has no function here; press ? for help or : to search for an action")
+	return cmp.Or(alternativeKeyHints[key], keymap.KeyName(key)+" has no function here; press ? for help or : to search for an action")
 }

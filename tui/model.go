@@ -62,7 +62,7 @@ func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
 	cfg = cfg.withDefaults()
 	ctx := &page.Context{
 		Frame: page.Frame{Theme: cfg.Theme, Hints: page.Hints{Filter: filterKey, Sort: sortKey}},
-		Base:  base, Queues: cfg.Queues, Teacher: cfg.Lesson, Launched: cfg.Launched, ExportDir: cfg.ExportDir, Clipboard: cfg.Clipboard,
+		Base:  base, Queues: cfg.Queues, Lessons: cfg.Lesson, Launched: cfg.Launched, ExportDir: cfg.ExportDir, Clipboard: cfg.Clipboard,
 	}
 	if cfg.ReadOnly {
 		ctx.ReadOnly = cmp.Or(cfg.ReadOnlyReason, defaultReadOnlyReason)
@@ -231,7 +231,7 @@ func (m *Model) View() string {
 	if m.w == 0 {
 		return "starting" + m.ctx.Theme.Glyphs.Ellipsis
 	}
-	return component.Finish(m.ctx.Theme, m.renderLines(), m.w, m.h)
+	return component.Finalize(m.ctx.Theme, m.renderLines(), m.w, m.h)
 }
 
 // renderLines draws the header, the current screen, the footer and the dialogs.

@@ -16,7 +16,7 @@ import (
 
 // modelAfterFailover returns a console that received snapshots before and after n1 was killed.
 func modelAfterFailover(t *testing.T, th style.Theme) *Model {
-	before, after := tuitest.Healthy(), tuitest.Story()
+	before, after := tuitest.Healthy(), tuitest.TwoFailovers()
 	r := after.Failovers[1]
 	before.At = r.Fault.Add(-200 * time.Millisecond)
 	before.Failovers = after.Failovers[:1]
@@ -62,7 +62,7 @@ Sends are confirmed again. No confirmed message was lost.`, seen)
 
 func TestReplayAfterHistoryEviction(t *testing.T) {
 	m := startModel(Config{Launched: true, Theme: plain()}, nil, 80, 24)
-	begin := tuitest.Story()
+	begin := tuitest.TwoFailovers()
 	r := begin.Failovers[1]
 	for i := range 1500 {
 		s := *begin
@@ -81,7 +81,7 @@ func TestReplayAfterHistoryEviction(t *testing.T) {
 
 // A console that starts after a failover reconstructs it from the nodes' events.
 func TestReplayOfFailoverBeforeStartup(t *testing.T) {
-	late := tuitest.Story()
+	late := tuitest.TwoFailovers()
 	late.Launched, late.Processes = false, nil
 	late.Derive()
 	m := startModel(Config{Theme: plain()}, late, 140, 40, "A")

@@ -19,7 +19,7 @@ type router struct {
 
 	current      int
 	selected     bool  // a screen has been selected, so Screen.ShowFirst no longer applies
-	trail        []int // navigation history; esc returns to the last entry
+	history      []int // navigation history; esc returns to the last entry
 	beforeReplay int   // screen to show again when the replay of a failover ends
 }
 
@@ -67,7 +67,7 @@ func (r *router) broadcast(msg tea.Msg) tea.Cmd {
 func (r *router) showScreen(name string) {
 	if i := slices.IndexFunc(r.screens, func(s page.Screen) bool { return s.Name == name }); i >= 0 {
 		r.setCurrent(i)
-		r.selected, r.trail = true, nil
+		r.selected, r.history = true, nil
 	}
 }
 
@@ -85,11 +85,11 @@ func (r *router) openLink(l page.Link) tea.Cmd {
 	if l.Disabled != "" {
 		return r.ctx.Status.Info(l.Disabled)
 	}
-	trail := append(r.trail, r.current)
+	trail := append(r.history, r.current)
 	if r.showScreen(l.Screen); r.ctx.Screen != l.Screen {
 		return nil
 	}
-	r.trail = trail
+	r.history = trail
 	return r.sendToCurrent(page.OpenMsg(l))
 }
 
@@ -103,10 +103,10 @@ func (r *router) goBack() (cmd tea.Cmd, ok bool) {
 	if state.InDetail {
 		cmd = r.sendToCurrent(page.CloseMsg{})
 	}
-	switch n := len(r.trail); {
+	switch n := len(r.history); {
 	case n > 0:
-		r.setCurrent(r.trail[n-1])
-		r.trail = r.trail[:n-1]
+		r.setCurrent(r.history[n-1])
+		r.history = r.history[:n-1]
 	case state.InDetail:
 	case r.current != homeScreen:
 		r.setCurrent(homeScreen)

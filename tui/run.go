@@ -73,11 +73,11 @@ type Config struct {
 	ReadOnly    bool     // refuse every action that changes the cluster
 	// ReadOnlyReason replaces the default message for refused actions.
 	ReadOnlyReason string
-	Player         *record.Player // controls the recording that Source plays; nil for a live cluster
-	Queues         page.Queues    // queue, client and schedule operations; nil disables them
-	Lesson         page.Teacher   // lesson control; nil if this console cannot run lessons
-	ExportDir      string         // directory for reports and screenshots; empty disables saving
-	Remote         bool           // the terminal is remote, so the console cannot be suspended
+	Player         *record.Player    // controls the recording that Source plays; nil for a live cluster
+	Queues         page.Queues       // queue, client and schedule operations; nil disables them
+	Lesson         page.LessonRunner // lesson control; nil if this console cannot run lessons
+	ExportDir      string            // directory for reports and screenshots; empty disables saving
+	Remote         bool              // the terminal is remote, so the console cannot be suspended
 	Theme          style.Theme
 	NoMouse        bool
 	In, Out        *os.File  // terminal input and output; must be distinct files; default to stdin and stdout

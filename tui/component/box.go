@@ -83,9 +83,9 @@ func (b Box) renderBottom(t style.Theme, e style.Border, role style.Role, inner 
 
 func repeat(s string, n int) string { return strings.Repeat(s, max(0, n)) }
 
-// Beside joins blocks of lines side by side. Block i is padded to widths[i], and shorter blocks are
+// JoinHorizontal joins blocks of lines side by side. Block i is padded to widths[i], and shorter blocks are
 // padded with blank lines.
-func Beside(widths []int, blocks ...[]string) []string {
+func JoinHorizontal(widths []int, blocks ...[]string) []string {
 	rows := 0
 	for _, b := range blocks {
 		rows = max(rows, len(b))

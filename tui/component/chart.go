@@ -20,9 +20,9 @@ func SparkLow(t style.Theme, values []float64, w int) string {
 	return renderSpark(t, values, w, 1.5, 0)
 }
 
-// Depth is like [SparkLow] for queue depths. The y-axis extends to at least 20, so that a single
+// DepthSpark is like [SparkLow] for queue depths. The y-axis extends to at least 20, so that a single
 // message does not look like a spike.
-func Depth(t style.Theme, values []float64, w int) string {
+func DepthSpark(t style.Theme, values []float64, w int) string {
 	return renderSpark(t, values, w, 1.5, 20)
 }
 

@@ -123,9 +123,9 @@ var ambiguous = strings.NewReplacer("–", "-", "…", "~", "·", ".", "→", ">
 // characters, such as letters in queue names.
 func ToASCII(s string) string { return ambiguous.Replace(s) }
 
-// Finish converts lines to terminal output of at most w by h cells. It removes all styling for a
+// Finalize converts lines to terminal output of at most w by h cells. It removes all styling for a
 // plain theme, and replaces symbols for an ASCII theme.
-func Finish(t style.Theme, lines []string, w, h int) string {
+func Finalize(t style.Theme, lines []string, w, h int) string {
 	out := strings.Join(Clip(lines, w, h), "\n")
 	if t.Level == style.Plain {
 		out = ansi.Strip(out)

@@ -131,7 +131,7 @@ func TestTrend(t *testing.T) {
 	require.Equal(t, 0, component.Trend(nil))
 }
 
-func TestBoxIsExactlyItsSize(t *testing.T) {
+func TestBoxHasRequestedSize(t *testing.T) {
 	box := component.Box{Title: "a title that is longer than most boxes", Right: "right", Footer: "some footer", Focus: true}
 	for w := 4; w < 70; w++ {
 		for h := 2; h < 6; h++ {
@@ -193,8 +193,8 @@ func TestCutMiddle(t *testing.T) {
 		require.Equal(t, c.want, got)
 	}
 	th := style.New(style.Mono, false, false)
-	require.Equal(t, "a "+th.Paint(style.Match, "Bc")+" d "+th.Paint(style.Match, "bC"), component.Mark(th, "a Bc d bC", "BC"))
-	require.Equal(t, "abc", component.Mark(th, "abc", ""))
+	require.Equal(t, "a "+th.Paint(style.Match, "Bc")+" d "+th.Paint(style.Match, "bC"), component.Highlight(th, "a Bc d bC", "BC"))
+	require.Equal(t, "abc", component.Highlight(th, "abc", ""))
 }
 
 // The fast path of Width must agree with ansi.StringWidth.

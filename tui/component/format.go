@@ -75,9 +75,9 @@ func bytesIn(v float64, gap, suffix string) string {
 	return "huge"
 }
 
-// When formats a time in at most twelve cells. The result is "15:04:05" for today, "Jan 02 15:04"
+// FormatTime formats a time in at most twelve cells. The result is "15:04:05" for today, "Jan 02 15:04"
 // for this year, and "2027-01-02" otherwise.
-func When(now, t time.Time) string {
+func FormatTime(now, t time.Time) string {
 	switch {
 	case t.Year() != now.Year():
 		return t.Format("2006-01-02")

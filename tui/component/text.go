@@ -93,8 +93,8 @@ func CutAround(s string, w int, part, tail string) string {
 	return Cut(tail+rest, w, tail)
 }
 
-// Mark highlights every case-insensitive match of a substring in plain text.
-func Mark(t style.Theme, s, part string) string {
+// Highlight highlights every case-insensitive match of a substring in plain text.
+func Highlight(t style.Theme, s, part string) string {
 	out := ""
 	for part != "" {
 		from, to := indexFold(s, part)
@@ -237,13 +237,13 @@ func Wrap(text string, w int) []string {
 	return out
 }
 
-// Hang wraps text to w cells with a hanging indent. The head argument prefixes the first line.
-func Hang(head, text string, w int) []string {
-	return PaintedHang(style.Theme{}, style.Text, head, text, w)
+// WrapHanging wraps text to w cells with a hanging indent. The head argument prefixes the first line.
+func WrapHanging(head, text string, w int) []string {
+	return WrapHangingStyled(style.Theme{}, style.Text, head, text, w)
 }
 
-// PaintedHang is like [Hang], but also styles the text.
-func PaintedHang(t style.Theme, role style.Role, head, text string, w int) []string {
+// WrapHangingStyled is like [WrapHanging], but also styles the text.
+func WrapHangingStyled(t style.Theme, role style.Role, head, text string, w int) []string {
 	indent := spaces(Width(head))
 	lines := Paragraph(t, role, indent, text, max(8, w-len(indent)))
 	if len(lines) == 0 {

@@ -94,9 +94,9 @@ func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, targe
 	case len(out) == 1:
 		f.Outcome = first + " becomes leader because " + ExplainRule(out[0].Rule)
 	case sit.Busy:
-		f.Outcome = fmt.Sprintf("the node with the longest log becomes leader (%s). Tie-break: %s (%s)", all, first, tieText(out[0].Rule))
+		f.Outcome = fmt.Sprintf("the node with the longest log becomes leader (%s). Tie-break: %s (%s)", all, first, describeTieBreak(out[0].Rule))
 	default:
-		f.Outcome = fmt.Sprintf("%s becomes leader. The logs are equal, so %s (%s) wins unless the other nodes form a quorum first", all, first, tieText(out[0].Rule))
+		f.Outcome = fmt.Sprintf("%s becomes leader. The logs are equal, so %s (%s) wins unless the other nodes form a quorum first", all, first, describeTieBreak(out[0].Rule))
 	}
 }
 
@@ -130,7 +130,7 @@ func ExplainRule(rule string) string {
 	return rule
 }
 
-func tieText(rule string) string {
+func describeTieBreak(rule string) string {
 	if rule == "highest weight" {
 		return "highest weight"
 	}

@@ -72,7 +72,7 @@ func normalizePositions(nodes []forecast.Node) {
 func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast.Node {
 	st := &n.Status
 	f := forecast.Node{ID: n.ID, Incarnation: st.Incarnation, Replicas: cmp.Or(st.Quorum.Replicas, v.Cluster.Replicas), LastEpoch: record.Epoch(st.Epoch),
-		End: record.Position(min(st.Positions.Flush, st.Positions.Append)), Sealed: record.Epoch(st.Sealed), Down: !n.State.isRunning(), ZooKeeperUnreachable: s.lostZooKeeper(n), Halted: st.Halt != nil}
+		End: record.Position(min(st.Positions.Flush, st.Positions.Append)), Sealed: record.Epoch(st.Sealed), Down: !n.State.isRunning(), ZooKeeperUnreachable: s.isDisconnectedFromZooKeeper(n), Halted: st.Halt != nil}
 	for _, m := range v.Members {
 		if m.Node == n.ID && m.Sequence+1 >= f.Sequence { // ZooKeeper sequence numbers start at 0, the simulator's at 1
 			f.Sequence, f.Weight, f.LastEpoch, f.Loss = m.Sequence+1, m.Weight, max(m.LastEpoch, 0), m.Loss
@@ -127,7 +127,7 @@ func (s *Snapshot) electionView() election.View {
 	return v
 }
 
-func (s *Snapshot) lostZooKeeper(n *Node) bool {
+func (s *Snapshot) isDisconnectedFromZooKeeper(n *Node) bool {
 	cut, links := 0, 0
 	for _, l := range s.Links {
 		if l.Kind == LinkZooKeeper && l.From == n.ID {

@@ -97,13 +97,13 @@ func (s *Source) Connections(ctx context.Context, queue string) ([]adminapi.Conn
 }
 
 // Disconnect closes a client's connection and blocks reconnection for the given duration.
-func (s *Source) Disconnect(ctx context.Context, client uint64, keepOut time.Duration) error {
+func (s *Source) Disconnect(ctx context.Context, client uint64, blockFor time.Duration) error {
 	c, err := s.leaderClient()
 	if err != nil {
 		return err
 	}
-	err = c.Disconnect(ctx, client, keepOut)
-	s.logQueueAction(err, fmt.Sprintf("disconnect client %d and block it for %s", client, keepOut))
+	err = c.Disconnect(ctx, client, blockFor)
+	s.logQueueAction(err, fmt.Sprintf("disconnect client %d and block it for %s", client, blockFor))
 	return err
 }
 

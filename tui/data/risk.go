@@ -37,7 +37,7 @@ func (s *Snapshot) canVote(n *Node) bool {
 	if disk, own := s.electionView().Cluster.Members[n.ID], n.Status.Incarnation; disk != "" && own != "" && disk != own {
 		return false // the node has a new disk that is not registered yet
 	}
-	return n.State.Alive() && (!s.ZooKeeperUp() || !s.lostZooKeeper(n))
+	return n.State.Alive() && (!s.ZooKeeperUp() || !s.isDisconnectedFromZooKeeper(n))
 }
 
 // VotersAfter returns the number of nodes that can vote after an action is applied to target.

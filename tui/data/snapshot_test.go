@@ -97,7 +97,7 @@ func TestForecast(t *testing.T) {
 	behind := derived(tuitest.CatchingUp()) // a lagging follower cannot win
 	require.Equal(t, []string{"n2"}, behind.Forecast(data.ActionKill, "n1").Candidates)
 
-	story := derived(tuitest.Story()) // n1 is already down, and kills were measured
+	story := derived(tuitest.TwoFailovers()) // n1 is already down, and kills were measured
 	f = story.Forecast(data.ActionKill, "n2")
 	require.True(t, f.Unavailable)
 	require.Equal(t, []string{"no leader can be elected: n1 is down", "start n1 or start n2"}, []string{f.Outcome, f.Recovery})
@@ -113,7 +113,7 @@ func TestForecast(t *testing.T) {
 
 // A node whose disk was full stays ineligible for some time after space is freed. It is running and
 // in sync, but it does not count for an election.
-func TestForecastNamesIneligibleNode(t *testing.T) {
+func TestForecastReportsIneligibleNode(t *testing.T) {
 	s := tuitest.Healthy()
 	s.Tree.Members[2].Trouble = "the disk of n3 is full"
 	f := derived(s).Forecast(data.ActionKill, "n1")
@@ -224,7 +224,7 @@ func TestQueryZKServer(t *testing.T) {
 }
 
 func TestEpochsAndBallots(t *testing.T) {
-	s := derived(tuitest.Story())
+	s := derived(tuitest.TwoFailovers())
 	e := s.Epochs()
 	require.Len(t, e, 2)
 	require.Equal(t, []any{uint64(8), "n2", true, 66 * time.Millisecond}, []any{e[0].Number, e[0].Leader, e[0].To.IsZero(), e[0].Gap})

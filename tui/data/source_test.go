@@ -203,7 +203,7 @@ func TestSourceCollectsClusterState(t *testing.T) {
 	wait("a rate", func(s *data.Snapshot) bool { return s.Queues[0].InRate > 100 && s.Queues[0].InRate < 3000 })
 }
 
-func TestFreshnessOfUnresponsiveNode(t *testing.T) {
+func TestUnresponsiveNodeBecomesStale(t *testing.T) {
 	ns, cfg := threeNodes(t)
 	_, wait := watch(t, cfg)
 	wait("fresh", allFresh)
@@ -285,7 +285,7 @@ func TestEventsAreMergedByTimeAndBounded(t *testing.T) {
 	require.Equal(t, "39", s.Events[29].Text, "the newest are kept")
 }
 
-func TestTreeDiscoversNodesAndFailsIndependently(t *testing.T) {
+func TestZooKeeperDiscoveryAndOutage(t *testing.T) {
 	n := newNode(t, "n1", adminapi.RoleLeader, 7)
 	var mu sync.Mutex
 	var broken error

@@ -58,7 +58,7 @@ func (c *Confirm) View(a Area) []string {
 		if len(c.Text) == 1 {
 			bullet = "    "
 		}
-		lines = append(lines, component.Hang(bullet, s, w-4)...)
+		lines = append(lines, component.WrapHanging(bullet, s, w-4)...)
 	}
 	lines = append(lines, "")
 	if c.Word == "" {

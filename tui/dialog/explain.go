@@ -64,7 +64,7 @@ func (e *Explain) View(a Area) []string {
 	t, w := a.Theme, min(76, a.W)
 	lines := slices.Concat([]string{""}, component.Paragraph(t, style.Text, "  ", e.Text, w-6), []string{""})
 	for _, term := range e.Terms {
-		lines = append(lines, component.Hang("  "+t.Paint(style.Focus, component.Pad(term, 13)), glossary[term], w-4)...)
+		lines = append(lines, component.WrapHanging("  "+t.Paint(style.Focus, component.Pad(term, 13)), glossary[term], w-4)...)
 	}
 	box := component.Box{Title: t.Paint(style.Strong, e.Title), Focus: true, Footer: t.Paint(style.Dim, "tab next pane  esc close")}
 	return box.Render(t, lines, w, min(len(lines)+2, a.H))

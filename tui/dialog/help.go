@@ -52,7 +52,7 @@ func (h *Help) renderColumns(a Area) []string {
 	blocks = append(blocks, legendLines(a.Theme))
 	for height := 1; ; height++ {
 		if columns := packColumns(blocks, height, n); columns != nil {
-			return component.Beside(widths, columns...)
+			return component.JoinHorizontal(widths, columns...)
 		}
 	}
 }
@@ -79,7 +79,7 @@ func topicLines(t style.Theme, topic keymap.Topic, w int) []string {
 		wide = max(wide, component.Width(l.Keys)+2)
 	}
 	for _, l := range topic.Lines {
-		out = append(out, component.Hang("  "+t.Paint(style.Focus, component.Pad(l.Keys, wide)), l.Help, w)...)
+		out = append(out, component.WrapHanging("  "+t.Paint(style.Focus, component.Pad(l.Keys, wide)), l.Help, w)...)
 	}
 	return out
 }

@@ -23,7 +23,7 @@ func CheckLines(t style.Theme, checks []data.Check, w int) []string {
 		if c.State == data.CheckLater {
 			textRole = style.Dim
 		}
-		out = append(out, component.PaintedHang(t, textRole, t.Paint(role, mark+" "+component.Pad(c.Name, 10))+" ", c.Text, w)...)
+		out = append(out, component.WrapHangingStyled(t, textRole, t.Paint(role, mark+" "+component.Pad(c.Name, 10))+" ", c.Text, w)...)
 	}
 	return out
 }

@@ -45,7 +45,7 @@ type Context struct {
 
 	Base      context.Context // parent context of all commands
 	Queues    Queues          // queue operations; nil if queues cannot be accessed
-	Teacher   Teacher         // lesson control; nil if this console cannot run lessons
+	Lessons   LessonRunner    // lesson control; nil if this console cannot run lessons
 	Launched  bool            // the console started the cluster
 	ReadOnly  string          // reason why changes to the cluster are refused; empty if they are allowed
 	ExportDir string          // directory for saved files; empty disables saving
@@ -57,21 +57,23 @@ type Context struct {
 	Show func(screen string)
 }
 
-// Refusal returns the reason why the binding cannot run now, or "" if it can run.
-func (c *Context) Refusal(b keymap.Binding) string {
+// DisabledReason returns the reason why the binding cannot run now, or "" if it can run.
+func (c *Context) DisabledReason(b keymap.Binding) string {
 	if b.Mutates && c.ReadOnly != "" {
 		return c.ReadOnly
 	}
 	return b.Disabled
 }
 
-// NoSnapshot returns a reason for disabling a binding until the first snapshot arrives, and then
+// NoSnapshotReason returns a reason for disabling a binding until the first snapshot arrives, and then
 // "".
-func (c *Context) NoSnapshot() string { return keymap.Unless(c.Snap != nil, "no cluster data yet") }
+func (c *Context) NoSnapshotReason() string {
+	return keymap.Unless(c.Snap != nil, "no cluster data yet")
+}
 
 // Run runs the binding's action. If the action is unavailable, Run shows the reason instead.
 func (c *Context) Run(b keymap.Binding) tea.Cmd {
-	if reason := c.Refusal(b); reason != "" {
+	if reason := c.DisabledReason(b); reason != "" {
 		return c.Status.Info(b.Label + ": " + reason)
 	}
 	return b.Run()
@@ -124,8 +126,8 @@ type Queues interface {
 	Trace(ctx context.Context) (trace.Trace, error)
 }
 
-// Teacher runs lessons. Only Act and Start may block, until their context is done.
-type Teacher interface {
+// LessonRunner runs lessons. Only Act and Start may block, until their context is done.
+type LessonRunner interface {
 	// Guess records the user's answer to the current question. Choices are numbered from 0.
 	Guess(choice int)
 	// Act performs the action of the current step.

@@ -119,7 +119,7 @@ func (c *Controller) GoLive() tea.Cmd {
 
 // KeyMap returns the playback key bindings.
 func (c *Controller) KeyMap() keymap.Map {
-	noData := c.ctx.NoSnapshot()
+	noData := c.ctx.NoSnapshotReason()
 	noPlayback := keymap.Unless(c.hasPlayback(), "available only in a recording or a failover replay (A)")
 	skip := func(d time.Duration) func() tea.Cmd {
 		return func() tea.Cmd { return c.adjustPlayback(func(f *record.Playback) { f.Skip(d) }) }

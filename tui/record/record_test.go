@@ -17,8 +17,8 @@ import (
 	"baton/tui/tuitest"
 )
 
-// story returns n snapshots, 250 ms apart, of a healthy cluster that then fails over.
-func story(n int) []*data.Snapshot {
+// sampleSnapshots returns n snapshots, 250 ms apart, of a healthy cluster that then fails over.
+func sampleSnapshots(n int) []*data.Snapshot {
 	var out []*data.Snapshot
 	for i := range n {
 		s := tuitest.Healthy()
@@ -61,7 +61,7 @@ func (s fakeSource) Can(string) (bool, string)                { return true, "" 
 
 func TestRecordingRoundTrip(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "sub", "run.baton")
-	snaps := story(120)
+	snaps := sampleSnapshots(120)
 	write(t, path, snaps)
 	r, err := record.Read(path)
 	require.NoError(t, err)
@@ -89,7 +89,7 @@ func TestRecordingRoundTrip(t *testing.T) {
 
 func TestReadAcceptsTruncatedFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run.baton")
-	write(t, path, story(90))
+	write(t, path, sampleSnapshots(90))
 	whole, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(path, whole[:len(whole)*2/3], 0o600))
@@ -139,9 +139,9 @@ func TestCreateDoesNotOverwrite(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrExist)
 }
 
-func TestSizeLimitStopsOnlyTheRecording(t *testing.T) {
+func TestSizeLimitStopsRecordingWithoutError(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run.baton")
-	snaps := story(40)
+	snaps := sampleSnapshots(40)
 	ended := make(chan error, 1)
 	w, err := record.Create(record.Config{Path: path, BytesMax: 1, Header: record.Header{At: snaps[0].At}, OnEnd: func(err error) { ended <- err }})
 	require.NoError(t, err)
@@ -166,7 +166,7 @@ func TestSizeLimitStopsOnlyTheRecording(t *testing.T) {
 
 func TestPlayer(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run.baton")
-	write(t, path, story(100))
+	write(t, path, sampleSnapshots(100))
 	r, err := record.Read(path)
 	require.NoError(t, err)
 	p := record.NewPlayer(r)

@@ -14,7 +14,7 @@ import (
 )
 
 func TestReportDescribesFailover(t *testing.T) {
-	s := tuitest.Story()
+	s := tuitest.TwoFailovers()
 	s.Derive()
 	r := report.New(s, s.Events, s.Events[0].At)
 	require.Equal(t, "degraded", r.Health)
@@ -45,7 +45,7 @@ func TestReportDescribesFailover(t *testing.T) {
 }
 
 func TestReportListsLossAndUnfinishedFailover(t *testing.T) {
-	s := tuitest.Story()
+	s := tuitest.TwoFailovers()
 	s.Ledger.Lost, s.Ledger.Duplicates = 2, 1
 	s.Failovers = append(s.Failovers, failover.Run{ID: 3, Cause: "pause n2", Fault: s.At.Add(-60e9), LeaderBefore: "n2", EpochBefore: 8},
 		failover.Run{ID: 4, Cause: "suspected", Fault: s.At.Add(-50e9), Alarm: true})
@@ -59,7 +59,7 @@ func TestReportListsLossAndUnfinishedFailover(t *testing.T) {
 
 // Text from a node must not be able to inject a table row.
 func TestMarkdownEscapesUntrustedText(t *testing.T) {
-	s := tuitest.Story()
+	s := tuitest.TwoFailovers()
 	s.Failovers[1].Cause = "kill n1 | <b> | `x`\n| a | b |"
 	s.Derive()
 	md := report.New(s, s.Events, s.At).Markdown()

@@ -2,10 +2,10 @@ package shot
 
 import "fmt"
 
-// lineOf returns the stroke code of a box-drawing character, or "" for other characters. The
+// strokeCode returns the stroke code of a box-drawing character, or "" for other characters. The
 // letters l, r, u and d name the cell edges that the line touches. Upper case means a double line,
 // and the prefix c means a rounded corner.
-func lineOf(s string) string {
+func strokeCode(s string) string {
 	return map[string]string{
 		"─": "lr", "│": "ud", "╭": "crd", "╮": "cld", "╰": "cru", "╯": "clu", "├": "udr",
 		"═": "LR", "║": "UD", "╔": "RD", "╗": "LD", "╚": "RU", "╝": "LU",
@@ -20,7 +20,7 @@ func (d *drawing) drawLines(x, y float64, cells []cell, colour string, faint boo
 	}
 	path := ""
 	for i, c := range cells {
-		path += d.strokePath(lineOf(c.text), x+float64(i)*d.cw, y)
+		path += d.strokePath(strokeCode(c.text), x+float64(i)*d.cw, y)
 	}
 	fmt.Fprintf(&d.out, `<path d="%s" fill="none" stroke="%s" stroke-width="1.1"%s/>`+"\n", path, colour, opacity)
 }

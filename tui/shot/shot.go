@@ -97,7 +97,7 @@ func continuesRun(first, next string) bool {
 
 func isGraphic(s string) bool {
 	_, block := blockOf(s)
-	return block || lineOf(s) != ""
+	return block || strokeCode(s) != ""
 }
 
 func (d *drawing) drawRun(x, y, w int, cells []cell) {
@@ -122,7 +122,7 @@ func (d *drawing) drawRun(x, y, w int, cells []cell) {
 			px+b.x*d.cw, py+b.y*d.ch, wide, b.h*d.ch+.3, fore, b.shade)
 		return
 	}
-	if lineOf(cells[0].text) != "" {
+	if strokeCode(cells[0].text) != "" {
 		d.drawLines(px, py, cells, fore, s.faint)
 		return
 	}

@@ -176,8 +176,8 @@ func Starting() *data.Snapshot {
 // Empty returns a snapshot without any nodes.
 func Empty() *data.Snapshot { return &data.Snapshot{At: at, Cluster: "demo"} }
 
-// Five returns a cluster of five nodes, whose cards do not fit into 80 columns.
-func Five() *data.Snapshot {
+// FiveNodes returns a cluster of five nodes, whose cards do not fit into 80 columns.
+func FiveNodes() *data.Snapshot {
 	s := Healthy()
 	s.Tree = newTree(7, "elected", "n1", 5)
 	for i := 4; i <= 5; i++ {
@@ -191,8 +191,8 @@ func Five() *data.Snapshot {
 	return s
 }
 
-// Hostile returns a snapshot with unsanitized escape sequences and control characters.
-func Hostile() *data.Snapshot {
+// Unsanitized returns a snapshot with unsanitized escape sequences and control characters.
+func Unsanitized() *data.Snapshot {
 	s := Healthy()
 	evil := "\x1b[2J\x1b[31mA\x1b]0;owned\x07\u202eB\r\n\x00\u200fC\u009b31m日本" + strings.Repeat("長", 200)
 	s.Cluster = evil

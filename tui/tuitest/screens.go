@@ -57,8 +57,8 @@ func logLine(ago time.Duration, source, level, text string) data.LogLine {
 	return data.LogLine{At: at.Add(-ago), Source: source, Level: level, Text: text}
 }
 
-// Story returns a cluster after two failovers, with the events and logs of the second failover.
-func Story() *data.Snapshot {
+// TwoFailovers returns a cluster after two failovers, with the events and logs of the second failover.
+func TwoFailovers() *data.Snapshot {
 	s := FailedOver()
 	s.Events, s.EventsTotal = nil, 0
 	at0 := 2 * time.Second
@@ -108,9 +108,9 @@ func Lesson() *data.Snapshot {
 	return s
 }
 
-// Taught is like [Lesson], but the checks of the current step have passed.
-func Taught() *data.Snapshot {
-	s := Story()
+// LessonStepPassed is like [Lesson], but the checks of the current step have passed.
+func LessonStepPassed() *data.Snapshot {
+	s := TwoFailovers()
 	asked := Lesson()
 	s.Lesson, s.SSH = asked.Lesson, asked.SSH
 	step := &s.Lesson.Steps[1]
@@ -122,8 +122,8 @@ func Taught() *data.Snapshot {
 	return s
 }
 
-// Disturbed returns a cluster with one delayed, one partitioned and one throttled link.
-func Disturbed() *data.Snapshot {
+// FaultyLinks returns a cluster with one delayed, one partitioned and one throttled link.
+func FaultyLinks() *data.Snapshot {
 	s := CatchingUp()
 	s.Links = healthyLinks(3)
 	s.Links[0].Delay, s.Links[1].Cut, s.Links[4].Rate = fault.DelayAmount, true, fault.ThrottleAmount
@@ -132,13 +132,13 @@ func Disturbed() *data.Snapshot {
 
 // Replayed returns a frame of a paused recording.
 func Replayed() *data.Snapshot {
-	s := Story()
+	s := TwoFailovers()
 	s.Playback = &data.PlaybackStatus{File: "run.baton", At: 12 * time.Second, Length: 95 * time.Second, Frame: 48, Frames: 380, Speed: 1}
 	return s
 }
 
-// Foreign returns the ZooKeeper tree of an ActiveMQ store whose second member is the master.
-func Foreign() *data.Snapshot {
+// ActiveMQ returns the ZooKeeper tree of an ActiveMQ store whose second member is the master.
+func ActiveMQ() *data.Snapshot {
 	s := &data.Snapshot{At: at, Seq: 1, Cluster: "/activemq/leveldb-stores", Tree: data.Tree{At: at, Path: "/activemq/leveldb-stores", Server: "127.0.0.1:2181", SessionMS: 2000, Foreign: true}}
 	for i, addr := range []string{"", "tcp://10.0.0.2:61619", ""} {
 		m := data.Member{Eid: fmt.Sprintf("%010d", 4+i), Node: fmt.Sprintf("broker-%d", 4+i), Session: fmt.Sprintf("1b%d", i), Position: -1, Weight: 1, Address: addr}

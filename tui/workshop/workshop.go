@@ -176,7 +176,7 @@ func (m *Model) View() string {
 		box := m.faultMenu()
 		lines = component.Overlay(lines, box, max(0, (m.w-component.Width(box[0]))/2), max(0, (m.h-len(box))/2), m.w)
 	}
-	return component.Finish(t, lines, m.w, m.h)
+	return component.Finalize(t, lines, m.w, m.h)
 }
 
 func (m *Model) footerLine() string {

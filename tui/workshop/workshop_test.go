@@ -14,7 +14,7 @@ import (
 
 // The screen must fit every terminal size with seats in every state.
 func TestTrainerScreenListsSeatsAndInjectsFaults(t *testing.T) {
-	story := tuitest.Story()
+	story := tuitest.TwoFailovers()
 	story.Derive()
 	var sent []string
 	m := workshop.New(t.Context(), workshop.Config{

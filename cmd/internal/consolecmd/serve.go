@@ -36,7 +36,7 @@ func (f *serveFlags) runConsole(ctx context.Context, cmd *cobra.Command, cfg tui
 	if err != nil {
 		return err
 	}
-	hub.Served, cfg.Source = s.SSHInfo, hub
+	hub.SSHInfo, cfg.Source = s.SSHInfo, hub
 	err = tui.Run(ctx, cfg)
 	if err := s.Close(); err != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), "baton:", err)

@@ -55,17 +55,17 @@ func (p *Page) render(f page.Frame) []string {
 	// The checklist pane grows to fit its text. The epoch table gets the remaining rows.
 	left, right := f.W*55/100, f.W-f.W*55/100
 	lines := v.checklistLines(left)
-	checklist := fitAbove(max(decision, len(lines)+2), rest)
-	decision = fitAbove(decision, rest)
-	columns := component.Beside([]int{left, right},
+	checklist := upperPaneHeight(max(decision, len(lines)+2), rest)
+	decision = upperPaneHeight(decision, rest)
+	columns := component.JoinHorizontal([]int{left, right},
 		append(v.renderChecklist(lines, left, checklist), v.renderEpochs(left, rest-checklist)...),
 		append(v.renderDecision(all, right, decision), v.renderServers(right, rest-decision)...))
 	return slices.Concat(v.renderMembers(all, f.W, members), columns, v.renderEvents(f.W, events))
 }
 
-// fitAbove returns the height of the upper of two stacked panes. The upper pane gets the total
+// upperPaneHeight returns the height of the upper of two stacked panes. The upper pane gets the total
 // height if the lower pane would have fewer than four rows.
-func fitAbove(want, total int) int {
+func upperPaneHeight(want, total int) int {
 	if total-want < 4 {
 		return total
 	}
@@ -329,7 +329,7 @@ func (v view) renderEvents(w, h int) []string {
 	var lines []string
 	for _, e := range v.s.Events {
 		if strings.HasPrefix(e.Kind, "zk.") || strings.HasPrefix(e.Kind, "election.") || e.Kind == data.KindConsole {
-			lines = append(lines, component.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 9)+" ", data.CauseFirst(e.Text), w-2)...)
+			lines = append(lines, component.WrapHanging(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 9)+" ", data.CauseFirst(e.Text), w-2)...)
 		}
 	}
 	return component.Box{Title: v.paintTitle("events") + v.t.Paint(style.Dim, "  ZooKeeper, elections and your actions")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)

@@ -56,7 +56,7 @@ func (p *Page) State() page.State {
 }
 
 func (p *Page) moveCursor(move page.MoveMsg) {
-	n := len(realFailovers(p.ctx.Snap))
+	n := len(actualFailovers(p.ctx.Snap))
 	switch move {
 	case page.Left, page.PrevPane:
 		p.fromNewest, p.scroll = p.fromNewest+1, 0
@@ -78,14 +78,14 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 // maxScroll limits scrolling in the pane of phase explanations, in lines.
 const maxScroll = 40
 
-// realFailovers returns the failovers without false alarms, oldest first.
-func realFailovers(s *data.Snapshot) []failover.Run {
+// actualFailovers returns the failovers without false alarms, oldest first.
+func actualFailovers(s *data.Snapshot) []failover.Run {
 	return slices.DeleteFunc(slices.Clone(s.Failovers), func(r failover.Run) bool { return r.FalseAlarm() })
 }
 
 // selectedFailover returns the displayed failover, or false if there is none.
 func (p *Page) selectedFailover(s *data.Snapshot) (failover.Run, bool) {
-	all := realFailovers(s)
+	all := actualFailovers(s)
 	if len(all) == 0 {
 		return failover.Run{}, false
 	}

@@ -23,7 +23,7 @@ func (p *Page) render(f page.Frame) []string {
 			"  To cause a failover, press x and kill the leader, or press 7 for lessons.", ""}
 		return component.Box{Title: t.Paint(style.Strong, "failovers"), Focus: true}.Render(t, lines, f.W, min(f.H, len(lines)+2))
 	}
-	v := view{Frame: f, t: t, s: f.Snap, scroll: p.scroll, r: run, rep: report.NewFailover(run, f.Snap.Events), n: len(realFailovers(f.Snap))}
+	v := view{Frame: f, t: t, s: f.Snap, scroll: p.scroll, r: run, rep: report.NewFailover(run, f.Snap.Events), n: len(actualFailovers(f.Snap))}
 	phases := min(9, f.H)
 	out := v.renderPhases(f.W, phases)
 	rest := f.H - phases
@@ -41,7 +41,7 @@ func (p *Page) render(f page.Frame) []string {
 		cols = component.Split(f.W, 2)
 		blocks = [][]string{v.renderMessageCounts(cols[0], facts), v.renderComparison(cols[1], facts)}
 	}
-	out = append(out, component.Beside(cols, blocks...)...)
+	out = append(out, component.JoinHorizontal(cols, blocks...)...)
 	rest -= facts
 	if rest < 3 {
 		return out
@@ -57,7 +57,7 @@ func (p *Page) render(f page.Frame) []string {
 
 // Chart draws the phases of a failover for use on another screen.
 func Chart(f page.Frame, r failover.Run, w, h int) []string {
-	return view{Frame: f, t: f.Theme, s: f.Snap, r: r, rep: report.NewFailover(r, f.Snap.Events), n: len(realFailovers(f.Snap)), embedded: true}.renderPhases(w, h)
+	return view{Frame: f, t: f.Theme, s: f.Snap, r: r, rep: report.NewFailover(r, f.Snap.Events), n: len(actualFailovers(f.Snap)), embedded: true}.renderPhases(w, h)
 }
 
 type view struct {
@@ -221,7 +221,7 @@ func (v view) renderComparison(w, h int) []string {
 func (v view) reasonLines(w int) []string {
 	var lines []string
 	explain := func(i int, text string) {
-		lines = append(lines, component.Hang(v.t.Paint(PhaseRoles[i], component.Pad(v.rep.Phases[i].Name, 14))+" ", text, w-3)...)
+		lines = append(lines, component.WrapHanging(v.t.Paint(PhaseRoles[i], component.Pad(v.rep.Phases[i].Name, 14))+" ", text, w-3)...)
 	}
 	running, waits := -1, ""
 	if v.isNewest() && v.r.Running() >= 0 { // list the phase in progress first
@@ -262,7 +262,7 @@ func (v view) renderTimeline(w, h int) []string {
 			sign, d = "-", -d
 		}
 		head := v.t.Paint(style.Dim, component.PadLeft(fmt.Sprintf("%s%.1f ms", sign, float64(d.Microseconds())/1000), 12)) + "  " + component.Pad(e.Node, 9) + " "
-		lines = append(lines, component.Hang(head, data.CauseFirst(e.Text), w-2)...)
+		lines = append(lines, component.WrapHanging(head, data.CauseFirst(e.Text), w-2)...)
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "timeline since the fault")}.Render(v.t, lines, w, h)
 }

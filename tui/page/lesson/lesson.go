@@ -85,24 +85,24 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
-	live, teacher := p.ctx.Live, p.ctx.Teacher
-	noTeacher := keymap.Unless(live.Lesson != nil && teacher != nil, "this console cannot control lessons")
+	live, lessons := p.ctx.Live, p.ctx.Lessons
+	noRunner := keymap.Unless(live.Lesson != nil && lessons != nil, "this console cannot control lessons")
 	noLesson := keymap.Unless(inProgress(live), "no lesson is in progress")
 	keys := keymap.Map{
-		{Keys: []string{"enter"}, Label: "continue", Help: "start or continue the lesson", InFooter: true, Mutates: true, Disabled: noTeacher, Run: p.advanceLesson},
+		{Keys: []string{"enter"}, Label: "continue", Help: "start or continue the lesson", InFooter: true, Mutates: true, Disabled: noRunner, Run: p.advanceLesson},
 		{Keys: []string{"t"}, Label: "all lessons", Help: "show the lesson list or the current lesson", InFooter: true, Disabled: noLesson, Run: p.toggleContents},
-		{Keys: []string{"r"}, Label: "reveal", Help: "reveal the votes to the audience", Disabled: noTeacher, Run: func() tea.Cmd {
-			teacher.Reveal()
+		{Keys: []string{"r"}, Label: "reveal", Help: "reveal the votes to the audience", Disabled: noRunner, Run: func() tea.Cmd {
+			lessons.Reveal()
 			return nil
 		}},
 		{Keys: []string{"h"}, Label: "hint", Help: "show or hide the hint of this step", InFooter: true, Disabled: noLesson, Run: keymap.Toggle(&p.showHint)},
 	}
-	if noTeacher == "" && p.lessonToStart(live) != "" {
+	if noRunner == "" && p.lessonToStart(live) != "" {
 		keys[0].FooterLabel = "start"
 	}
 	for i, key := range []string{"a", "b", "c", "d"} {
-		keys = append(keys, keymap.Binding{Keys: []string{key}, Label: "answer " + key, Help: "choose answer " + key, Disabled: noTeacher, Run: func() tea.Cmd {
-			teacher.Guess(i)
+		keys = append(keys, keymap.Binding{Keys: []string{key}, Label: "answer " + key, Help: "choose answer " + key, Disabled: noRunner, Run: func() tea.Cmd {
+			lessons.Guess(i)
 			return nil
 		}})
 	}
@@ -122,24 +122,24 @@ func (p *Page) toggleContents() tea.Cmd {
 // advanceLesson handles the enter key. It starts the selected lesson, performs the action of the
 // current step, or continues with the next step.
 func (p *Page) advanceLesson() tea.Cmd {
-	l, teacher, status := p.ctx.Live.Lesson, p.ctx.Teacher, &p.ctx.Status
+	l, lessons, status := p.ctx.Live.Lesson, p.ctx.Lessons, &p.ctx.Status
 	if name := p.lessonToStart(p.ctx.Live); name != "" {
 		return tea.Batch(status.Info("repairing the cluster"+p.ctx.Theme.Glyphs.Ellipsis),
-			p.ctx.Async(startTimeout, func(ctx context.Context) tea.Msg { return doneMsg{started: true, err: teacher.Start(ctx, name)} }))
+			p.ctx.Async(startTimeout, func(ctx context.Context) tea.Msg { return doneMsg{started: true, err: lessons.Start(ctx, name)} }))
 	}
 	if l.Step >= len(l.Steps) || l.Failed != "" {
 		return status.Info("no lessons remain; the cluster keeps running")
 	}
 	switch step := l.Steps[l.Step]; {
 	case step.Ready:
-		teacher.Next()
+		lessons.Next()
 		return nil
 	case step.Ask != "" && step.Guess < 0:
 		return status.Info("predict the result first: press the letter of your answer")
 	case step.Do == "":
 		return status.Info("waiting for the cluster to reach the expected state")
 	}
-	return p.ctx.Async(actionTimeout, func(ctx context.Context) tea.Msg { return doneMsg{err: teacher.Act(ctx)} })
+	return p.ctx.Async(actionTimeout, func(ctx context.Context) tea.Msg { return doneMsg{err: lessons.Act(ctx)} })
 }
 
 // lessonToStart returns the lesson that the enter key starts, or "" during a lesson. In the table

@@ -18,26 +18,26 @@ func TestGolden(t *testing.T) {
 	pagetest.GoldenSizes(t, Screen, "contents-unavailable", "healthy", page.Down)
 }
 
-// fakeTeacher records the calls of the screen.
-type fakeTeacher struct {
+// fakeRunner records the calls of the screen.
+type fakeRunner struct {
 	calls []string
 	err   error
 }
 
-func (f *fakeTeacher) record(call string) error {
+func (f *fakeRunner) record(call string) error {
 	f.calls = append(f.calls, call)
 	return f.err
 }
 
-func (f *fakeTeacher) Guess(choice int)                           { _ = f.record(fmt.Sprint("guess ", choice)) }
-func (f *fakeTeacher) Next()                                      { _ = f.record("next") }
-func (f *fakeTeacher) Reveal()                                    { _ = f.record("reveal") }
-func (f *fakeTeacher) Act(context.Context) error                  { return f.record("act") }
-func (f *fakeTeacher) Start(_ context.Context, name string) error { return f.record("start " + name) }
+func (f *fakeRunner) Guess(choice int)                           { _ = f.record(fmt.Sprint("guess ", choice)) }
+func (f *fakeRunner) Next()                                      { _ = f.record("next") }
+func (f *fakeRunner) Reveal()                                    { _ = f.record("reveal") }
+func (f *fakeRunner) Act(context.Context) error                  { return f.record("act") }
+func (f *fakeRunner) Start(_ context.Context, name string) error { return f.record("start " + name) }
 
-func TestKeysDriveTheTeacher(t *testing.T) {
-	d, teacher := pagetest.New(t, Screen, "lesson", 80, 24), &fakeTeacher{}
-	d.Context.Teacher = teacher
+func TestKeysControlLesson(t *testing.T) {
+	d, fake := pagetest.New(t, Screen, "lesson", 80, 24), &fakeRunner{}
+	d.Context.Lessons = fake
 	l := d.Context.Live.Lesson
 	d.Send("enter")
 	require.Contains(t, d.Context.Status.Text, "predict the result first")
@@ -46,10 +46,10 @@ func TestKeysDriveTheTeacher(t *testing.T) {
 	d.Send("enter")
 	l.Steps[l.Step].Ready = true
 	d.Send("enter", "t", page.Top, "enter")
-	require.Equal(t, []string{"guess 1", "reveal", "act", "next", "start " + l.Book[0].Name}, teacher.calls)
+	require.Equal(t, []string{"guess 1", "reveal", "act", "next", "start " + l.Book[0].Name}, fake.calls)
 	require.Contains(t, d.View(), "step 2 of 3", "starting a lesson closes the table of contents")
 
-	teacher.err = errors.New("the cluster is down")
+	fake.err = errors.New("the cluster is down")
 	d.Send("t", "enter")
 	require.True(t, d.Context.Status.IsError)
 	require.Equal(t, "the cluster is down", d.Context.Status.Text)

@@ -30,7 +30,7 @@ func (p *textBuilder) addParagraph(role style.Role, text string) {
 
 // addItem appends a list item with a bullet symbol and a hanging indent.
 func (p *textBuilder) addItem(mark string, role style.Role, text string) {
-	p.lines = append(p.lines, component.PaintedHang(p.t, role, mark+" ", text, p.w)...)
+	p.lines = append(p.lines, component.WrapHangingStyled(p.t, role, mark+" ", text, p.w)...)
 }
 
 func (p *textBuilder) addBlankLine() { p.lines = append(p.lines, "") }

@@ -36,7 +36,7 @@ func (p *Page) render(f page.Frame) []string {
 	left := max(50, f.W*45/100)
 	right := f.W - left
 	side := v.renderNodes(right, 3)
-	side = append(side, v.renderLedger(right, 5)...)
+	side = append(side, v.renderMessageCounts(right, 5)...)
 	if failed {
 		side = append(side, failovers.Chart(f, run, right, chartRows)...)
 	}
@@ -47,7 +47,7 @@ func (p *Page) render(f page.Frame) []string {
 	if rest := f.H - len(side); rest > 2 {
 		side = append(side, v.renderEvents(right, rest)...)
 	}
-	return component.Beside([]int{left, right}, v.renderStep(left, f.H), side)
+	return component.JoinHorizontal([]int{left, right}, v.renderStep(left, f.H), side)
 }
 
 // chartRows is the height of the failover chart.
@@ -95,7 +95,7 @@ func (v view) renderNodes(w, h int) []string {
 	return component.Box{Title: v.t.Paint(style.Strong, "nodes")}.Render(v.t, []string{line}, w, h)
 }
 
-func (v view) renderLedger(w, h int) []string {
+func (v view) renderMessageCounts(w, h int) []string {
 	l := v.s.Ledger
 	lost := v.t.Paint(style.Good, "0")
 	if l.Lost > 0 {
@@ -127,7 +127,7 @@ func (v view) renderStepList(w, h int) []string {
 func (v view) renderEvents(w, h int) []string {
 	var lines []string
 	for _, e := range v.s.Events[max(0, len(v.s.Events)-(h-2)):] {
-		lines = append(lines, component.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 4)+" ", data.CauseFirst(e.Text), w-2)...)
+		lines = append(lines, component.WrapHanging(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 4)+" ", data.CauseFirst(e.Text), w-2)...)
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "events")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
 }

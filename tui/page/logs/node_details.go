@@ -23,7 +23,7 @@ func renderNodeDetails(f page.Frame, n *data.Node) []string {
 		lines = append(lines, component.Paragraph(t, style.Warn, " ", why, w)...)
 	}
 	for _, fact := range nodeFields(f, n) {
-		lines = append(lines, component.Hang(" "+t.Paint(style.Dim, component.Pad(fact[0], 11))+" ", fact[1], w+1)...)
+		lines = append(lines, component.WrapHanging(" "+t.Paint(style.Dim, component.Pad(fact[0], 11))+" ", fact[1], w+1)...)
 	}
 	return box.Render(t, lines, f.W, min(len(lines)+2, f.H/2))
 }

@@ -91,7 +91,7 @@ func (p *Page) renderLine(f page.Frame, l line, names, w int) []string {
 		if i > 0 {
 			head = component.Fill("", w-room)
 		}
-		out = append(out, head+component.Mark(t, component.Cut(part, room, t.Glyphs.Ellipsis), p.filter))
+		out = append(out, head+component.Highlight(t, component.Cut(part, room, t.Glyphs.Ellipsis), p.filter))
 	}
 	return out
 }
@@ -99,11 +99,11 @@ func (p *Page) renderLine(f page.Frame, l line, names, w int) []string {
 // paintMessage highlights filter matches and dims the attributes that follow the log message.
 func (p *Page) paintMessage(t style.Theme, text string) string {
 	msg, rest, _ := strings.Cut(text, "  ")
-	out := component.Mark(t, msg, p.filter)
+	out := component.Highlight(t, msg, p.filter)
 	if rest == "" {
 		return out
 	}
-	return out + t.PaintAll(style.Dim, "  "+component.Mark(t, rest, p.filter))
+	return out + t.PaintAll(style.Dim, "  "+component.Highlight(t, rest, p.filter))
 }
 
 // sourceRoles are the colors that distinguish nodes. They exclude the colors for warnings and

@@ -104,7 +104,7 @@ func (v view) tallCard(n *data.Node, w int) []string {
 			component.Spread(fmt.Sprintf("connections %d", st.Clients.Connections), fmt.Sprintf("subscriptions %d", st.Clients.Subscriptions), w))
 	case n.State.Follows():
 		lines = append(lines, v.syncBar(n, w), v.linkLine(n, w),
-			component.Spread("lag "+v.t.Paint(page.LagRole(n), strings.Join(component.Chart(v.t, lastOf(n.Lag, sparkSpan), max(0, w-14), 1, page.LagFloor), "")), component.Bytes(n.LagBytes), w),
+			component.Spread("lag "+v.t.Paint(page.LagRole(n), strings.Join(component.Chart(v.t, lastValues(n.Lag, sparkSpan), max(0, w-14), 1, page.LagFloor), "")), component.Bytes(n.LagBytes), w),
 			v.reasonLine(n, w))
 	default:
 		room := 4
@@ -286,13 +286,13 @@ func (v view) loadLine(n *data.Node, w int) string {
 }
 
 func (v view) paintSpark(values []float64, w int, role style.Role) string {
-	return v.t.Paint(role, component.SparkLow(v.t, lastOf(values, sparkSpan), max(0, w)))
+	return v.t.Paint(role, component.SparkLow(v.t, lastValues(values, sparkSpan), max(0, w)))
 }
 
 // sparkSpan is the number of samples in a sparkline: one minute at 4 Hz.
 const sparkSpan = 240
 
-func lastOf(values []float64, n int) []float64 { return values[max(0, len(values)-n):] }
+func lastValues(values []float64, n int) []float64 { return values[max(0, len(values)-n):] }
 
 func formatUptime(n *data.Node, now time.Time) string {
 	if n.Status.StartedAt.IsZero() {

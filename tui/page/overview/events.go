@@ -69,7 +69,7 @@ func (v view) renderEvent(e adminapi.Event, names, w, h int) []string {
 	}
 	text := data.CauseFirst(strings.TrimPrefix(e.Text, "you: "))
 	head := v.t.Paint(style.Dim, e.At.Format("15:04:05.000")) + " " + component.Pad(e.Node, names) + " " + v.t.Paint(role, component.Pad(group, 8)) + " "
-	lines := component.Hang(head, text, w)
+	lines := component.WrapHanging(head, text, w)
 	if len(lines) > h {
 		lines = append(lines[:h-1], component.Cut(lines[h-1]+" "+strings.TrimSpace(lines[h]), w, v.t.Glyphs.Ellipsis))
 	}

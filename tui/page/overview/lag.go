@@ -46,7 +46,7 @@ func (v view) lagPane(w, h int) []string {
 // lagRows draws a chart of one follower's lag, with the current value and the trend.
 func (v view) lagRows(n *data.Node, w, rows int) []string {
 	name := component.Pad(n.ID, max(2, min(10, v.longestNode())))
-	recent := lastOf(n.Lag, sparkSpan)
+	recent := lastValues(n.Lag, sparkSpan)
 	arrow := page.LagTrend(v.t, n, recent)
 	figures := component.PadLeft(component.Bytes(n.LagBytes), 8) + component.PadLeft(component.Seconds(n.LagSeconds), 6) + " " + arrow
 	role := page.LagRole(n)

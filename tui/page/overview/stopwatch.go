@@ -64,8 +64,8 @@ func (v view) phaseFill(i int) string {
 	return []string{"█", "▓", "█", "▓", "█"}[i%5]
 }
 
-// fillOf returns the fill character for phase i. The phase in progress has a distinct fill.
-func (v view) fillOf(s phase, i int) string {
+// phaseBarFill returns the fill character for phase i. The phase in progress has a distinct fill.
+func (v view) phaseBarFill(s phase, i int) string {
 	switch {
 	case !s.running:
 		return v.phaseFill(i)
@@ -164,7 +164,7 @@ func (v view) phaseBar(st []phase, w int) string {
 	var b strings.Builder
 	cells := distributeCells(st, inner)
 	for i, n := range cells {
-		b.WriteString(v.t.Paint(failovers.PhaseRoles[i], strings.Repeat(v.fillOf(st[i], i), n)))
+		b.WriteString(v.t.Paint(failovers.PhaseRoles[i], strings.Repeat(v.phaseBarFill(st[i], i), n)))
 	}
 	return v.t.Paint(style.Dim, v.t.Glyphs.BarLeft) + component.Fill(b.String(), inner) + v.t.Paint(style.Dim, v.t.Glyphs.BarRight)
 }
@@ -201,7 +201,7 @@ func (v view) waterfallRows(r *failover.Run, st []phase, w int) []string {
 	for i, s := range st {
 		mark, role, text := v.phaseStatus(s, i)
 		line := " " + v.t.Paint(role, component.Pad(mark+" "+s.name, name-1)) + component.PadLeft(text, took-2) + "  "
-		line += component.Fill("", at) + v.t.Paint(role, strings.Repeat(v.fillOf(s, i), cells[i]))
+		line += component.Fill("", at) + v.t.Paint(role, strings.Repeat(v.phaseBarFill(s, i), cells[i]))
 		at += cells[i]
 		lines = append(lines, component.Fill(line, name+took+bar)+v.t.Paint(style.Dim, component.Cut(v.describePhase(r, s, i), description, v.t.Glyphs.Ellipsis)))
 	}

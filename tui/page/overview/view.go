@@ -19,12 +19,12 @@ func (p *Page) render(f page.Frame) []string {
 	out := v.cardsRow()
 	out = append(out, v.middleRow()...)
 	if l.ledger > 0 {
-		out = append(out, v.ledgerLine(l.w))
+		out = append(out, v.messageCountsLine(l.w))
 	}
 	queues := p.queues.Render(f, l.queueWidth, l.queues, queuelist.Options{Title: "queues", Focus: v.hasFocus(paneQueues), Pad: v.tall})
 	if l.wide {
 		side := l.w - l.queueWidth
-		queues = component.Beside([]int{l.queueWidth, side}, queues, v.failoverPane(side, l.queues))
+		queues = component.JoinHorizontal([]int{l.queueWidth, side}, queues, v.failoverPane(side, l.queues))
 	}
 	out = append(out, queues...)
 	return append(out, v.eventsPane(l.w, l.events)...)
@@ -55,7 +55,7 @@ func (v view) cardsRow() []string {
 	for i := range v.s.Nodes {
 		blocks[i] = v.renderCard(i, v.cardCols[i], v.cards)
 	}
-	return component.Beside(v.cardCols, blocks...)
+	return component.JoinHorizontal(v.cardCols, blocks...)
 }
 
 // middleRow draws the ZooKeeper and lag panes, or the stopwatch during a failover.
@@ -64,7 +64,7 @@ func (v view) middleRow() []string {
 		return v.renderStopwatch(r, v.w, v.middle)
 	}
 	lag := v.w - v.treeWidth
-	return component.Beside([]int{v.treeWidth, lag}, v.treePane(v.treeWidth, v.middle), v.lagPane(lag, v.middle))
+	return component.JoinHorizontal([]int{v.treeWidth, lag}, v.treePane(v.treeWidth, v.middle), v.lagPane(lag, v.middle))
 }
 
 func (v view) paintTitle(name string) string { return v.t.Paint(style.Strong, name) }
@@ -90,8 +90,8 @@ func (v view) nodesTable(w, h int) []string {
 	return component.Box{Title: v.t.Paint(style.Strong, "nodes"), Focus: v.hasFocus(paneNode)}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
-// ledgerLine returns the load generator's message counts on one line.
-func (v view) ledgerLine(w int) string {
+// messageCountsLine returns the load generator's message counts on one line.
+func (v view) messageCountsLine(w int) string {
 	l := v.s.Ledger
 	t := v.t
 	lost := t.Paint(style.Good, t.Glyphs.OK+" LOST 0")

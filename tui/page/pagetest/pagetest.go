@@ -140,7 +140,7 @@ func (d *Driver) routeMessage(msg tea.Msg) tea.Cmd {
 func (d *Driver) View() string {
 	ctx := d.Context
 	ctx.Dialogs.Area = dialog.Area{Theme: ctx.Theme, W: ctx.W, H: ctx.H}
-	return component.Finish(ctx.Theme, ctx.Dialogs.Overlay(strings.Split(d.page.View(), "\n"), ctx.W, ctx.H), ctx.W, ctx.H)
+	return component.Finalize(ctx.Theme, ctx.Dialogs.Overlay(strings.Split(d.page.View(), "\n"), ctx.W, ctx.H), ctx.W, ctx.H)
 }
 
 // Golden compares the view with testdata/NAME-WIDTH.golden.

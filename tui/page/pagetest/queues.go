@@ -71,8 +71,8 @@ func (s *Queues) Connections(_ context.Context, queue string) ([]adminapi.Connec
 }
 
 // Disconnect implements [page.Queues].
-func (s *Queues) Disconnect(_ context.Context, client uint64, keepOut time.Duration) error {
-	s.Calls = append(s.Calls, fmt.Sprintf("disconnect %d for %s", client, keepOut))
+func (s *Queues) Disconnect(_ context.Context, client uint64, blockFor time.Duration) error {
+	s.Calls = append(s.Calls, fmt.Sprintf("disconnect %d for %s", client, blockFor))
 	return s.Err
 }
 

@@ -52,7 +52,7 @@ func (p *Page) promptSearch() tea.Cmd {
 		Text: "Enter text to find in the ID, headers or body. To use a selector, type = first, for example: =amount > 100. Leave empty to show all messages.",
 		OnSubmit: func(text string) tea.Cmd {
 			p.search = strings.TrimSpace(text)
-			return p.turnToPage([]string{""})
+			return p.loadPage([]string{""})
 		}})
 }
 

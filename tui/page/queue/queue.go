@@ -265,18 +265,18 @@ func (p *Page) nextPage() tea.Cmd {
 	if p.result.Next == "" {
 		return nil
 	}
-	return p.turnToPage(append(p.pageStarts, p.result.Next))
+	return p.loadPage(append(p.pageStarts, p.result.Next))
 }
 
 func (p *Page) previousPage() tea.Cmd {
 	if len(p.pageStarts) < 2 {
 		return nil
 	}
-	return p.turnToPage(p.pageStarts[:len(p.pageStarts)-1])
+	return p.loadPage(p.pageStarts[:len(p.pageStarts)-1])
 }
 
-// turnToPage replaces the stack of pagination cursors and loads the page for the last cursor.
-func (p *Page) turnToPage(starts []string) tea.Cmd {
+// loadPage replaces the stack of pagination cursors and loads the page for the last cursor.
+func (p *Page) loadPage(starts []string) tea.Cmd {
 	p.pageStarts, p.cursor = starts, page.Cursor{}
 	return p.loadMessages(true)
 }

@@ -41,7 +41,7 @@ func (p *Page) render(f page.Frame) []string {
 	}
 	if f.W >= 110 {
 		right := f.W * 2 / 5
-		return append(head, component.Beside([]int{f.W - right, right}, v.renderMessageList(f.W-right, rest), v.renderMessage(right, rest))...)
+		return append(head, component.JoinHorizontal([]int{f.W - right, right}, v.renderMessageList(f.W-right, rest), v.renderMessage(right, rest))...)
 	}
 	list := max(4, rest/2)
 	return append(append(head, v.renderMessageList(f.W, list)...), v.renderMessage(f.W, rest-list)...)
@@ -66,7 +66,7 @@ func (v view) renderStats(w, h int) []string {
 			oldest = component.Span(time.Duration(q.OldestMS) * time.Millisecond)
 		}
 		return box.Render(v.t, []string{
-			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), component.Depth(v.t, q.Trend, min(30, max(0, w-70))),
+			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), component.DepthSpark(v.t, q.Trend, min(30, max(0, w-70))),
 				component.Short(q.InRate), component.Short(q.OutRate), oldest, component.Bytes(float64(q.Bytes))),
 			fmt.Sprintf("consumers %d   unacknowledged %d", q.Consumers, q.Pending) + v.pausedText(q) + v.scheduledText(),
 			fmt.Sprintf("total enqueued %s   total acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked)),
@@ -94,7 +94,7 @@ func (v view) scheduledText() string {
 		count += " or more"
 	}
 	next := time.UnixMilli(v.schedules.Schedules[0].Next).In(v.s.At.Location())
-	return v.t.Paint(style.Accent, fmt.Sprintf("   scheduled %s, next %s", count, component.When(v.s.At, next))) + v.t.Paint(style.Dim, "  T list")
+	return v.t.Paint(style.Accent, fmt.Sprintf("   scheduled %s, next %s", count, component.FormatTime(v.s.At, next))) + v.t.Paint(style.Dim, "  T list")
 }
 
 func (v view) renderMessageList(w, h int) []string {

@@ -143,11 +143,11 @@ func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 }
 
 func (l *List) rowCells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown []int, name int) []string {
-	out := []string{component.Mark(t, component.CutAround(q.Name, name, l.filter, t.Glyphs.Ellipsis), l.filter)}
+	out := []string{component.Highlight(t, component.CutAround(q.Name, name, l.filter, t.Glyphs.Ellipsis), l.filter)}
 	for _, c := range shown {
 		switch {
 		case c == trend:
-			out = append(out, component.Depth(t, q.Trend, trendWidth))
+			out = append(out, component.DepthSpark(t, q.Trend, trendWidth))
 		case !s.QueuesStale:
 			out = append(out, columns[c].text(q))
 		case columns[c].showStale:

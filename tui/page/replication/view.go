@@ -23,7 +23,7 @@ func (p *Page) render(f page.Frame) []string {
 	facts := min(9, rest/2)
 	out = append(out, v.renderLagCharts(f.W, rest-facts)...)
 	half := f.W / 2
-	return append(out, component.Beside([]int{half, f.W - half}, v.renderQuorum(half, facts), v.renderThroughput(f.W-half, facts))...)
+	return append(out, component.JoinHorizontal([]int{half, f.W - half}, v.renderQuorum(half, facts), v.renderThroughput(f.W-half, facts))...)
 }
 
 type view struct {
