@@ -19,14 +19,14 @@ var pictures = []struct {
 	keys               []string
 }{
 	{name: "overview", title: "three nodes, one catching up", state: "catching-up", w: 140, h: 40},
-	{name: "election", title: "leader election", state: "story", w: 120, h: 34, keys: []string{"2"}},
+	{name: "election", title: "leader election", state: "two-failovers", w: 120, h: 34, keys: []string{"2"}},
 	{name: "replication", title: "replication lag and catch-up", state: "catching-up", w: 120, h: 30, keys: []string{"3"}},
-	{name: "logs", title: "merged logs", state: "story", w: 120, h: 18, keys: []string{"4"}},
-	{name: "failovers", title: "failover report", state: "story", w: 120, h: 34, keys: []string{"5"}},
+	{name: "logs", title: "merged logs", state: "two-failovers", w: 120, h: 18, keys: []string{"4"}},
+	{name: "failovers", title: "failover report", state: "two-failovers", w: 120, h: 34, keys: []string{"5"}},
 	{name: "queue", title: "message browser", state: "healthy", w: 120, h: 28, keys: []string{"down", "enter"}},
 	{name: "queues", title: "all queues", state: "many", w: 120, h: 16, keys: []string{"6"}},
 	{name: "clients", title: "clients and unacknowledged messages", state: "healthy", w: 120, h: 16, keys: []string{"6", "C"}},
-	{name: "lesson", title: "a lesson", state: "taught", w: 120, h: 32, keys: []string{"7"}},
+	{name: "lesson", title: "a lesson", state: "lesson-step-passed", w: 120, h: 32, keys: []string{"7"}},
 	{name: "lessons", title: "all lessons", state: "lesson", w: 140, h: 26, keys: []string{"7", "t"}},
 	{name: "actions", title: "action menu with a forecast", state: "catching-up", w: 100, h: 30, keys: []string{"x"}},
 	{name: "palette", title: "command palette", state: "healthy", w: 100, h: 30, keys: []string{":", "k", "i", "l", "l"}},
@@ -48,13 +48,13 @@ func TestPictures(t *testing.T) {
 			checkPicture(t, p.name, p.title, m)
 		})
 	}
-	t.Run("again", func(t *testing.T) {
+	t.Run("replay", func(t *testing.T) {
 		m := modelAfterFailover(t, style.New(style.Colour, false, false))
 		press(m, "A")
 		for at := time.Unix(0, 0); !strings.Contains(m.View(), "is elected because"); at = at.Add(40 * time.Millisecond) {
 			m.Update(playback.FrameMsg{At: at, Generation: 1})
 		}
-		checkPicture(t, "again", "slow-motion replay of a failover", m)
+		checkPicture(t, "replay", "slow-motion replay of a failover", m)
 	})
 }
 

@@ -22,7 +22,7 @@ func TestQueueScreen(t *testing.T) {
 		settle(t, m, "down", "enter")
 		return m
 	}
-	t.Run("browse, read, turn the page", func(t *testing.T) {
+	t.Run("browsing shows messages and loads the next page", func(t *testing.T) {
 		queues := &pagetest.Queues{}
 		m := open(queues, Config{})
 		settle(t, m, "down", "down")
@@ -55,7 +55,7 @@ func TestQueueScreen(t *testing.T) {
 			require.Contains(t, d, "browse orders")
 		}
 	})
-	t.Run("scheduled messages of a queue", func(t *testing.T) {
+	t.Run("delete the scheduled messages of one queue", func(t *testing.T) {
 		queues := &pagetest.Queues{}
 		m := open(queues, Config{})
 		require.Contains(t, m.View(), "scheduled 2, next 12:50:00  T list")
@@ -66,21 +66,21 @@ func TestQueueScreen(t *testing.T) {
 		require.Contains(t, m.View(), "scheduled messages deleted: 2")
 		require.Subset(t, queues.Calls, []string{`unschedule id="n1-1-4" queue="" all=false`, `unschedule id="" queue="orders" all=false`})
 	})
-	t.Run("all scheduled messages", func(t *testing.T) {
+	t.Run("delete all scheduled messages", func(t *testing.T) {
 		queues := &pagetest.Queues{}
 		m := startModel(Config{Queues: queues, Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 80, 24)
 		settle(t, m, "T")
 		settle(t, m, "D", "x", "r", "D", "y")
 		require.Equal(t, []string{`unschedule id="" queue="" all=true`}, queues.Calls)
 	})
-	t.Run("a message is traced", func(t *testing.T) {
+	t.Run("trace shows the steps of a test message", func(t *testing.T) {
 		queues := &pagetest.Queues{}
 		m := open(queues, Config{})
 		settle(t, m, "t")
 		require.Contains(t, queues.Calls, "trace")
 		require.Contains(t, m.View(), "log position 1 048 210")
 	})
-	t.Run("an error is shown", func(t *testing.T) {
+	t.Run("a failed request shows its error", func(t *testing.T) {
 		m := open(&pagetest.Queues{Err: errors.New("node at 127.0.0.1:1 refused: needs a token")}, Config{})
 		require.Contains(t, m.View(), "needs a token")
 	})

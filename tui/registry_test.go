@@ -165,7 +165,7 @@ func TestNoControlCharacterReachesTheTerminal(t *testing.T) {
 
 func TestASCIIThemeDrawsOnlyASCII(t *testing.T) {
 	for _, st := range tuitest.States() {
-		if st.Name == "hostile" {
+		if st.Name == "unsanitized" {
 			continue
 		}
 		for i := range st.Snap.Queues {

@@ -91,11 +91,11 @@ func TestRunRestoresTerminal(t *testing.T) {
 		code int
 		make func(*oneShotSource)
 	}{
-		{name: "the user leaves", end: func(t *testing.T, tm *terminal, _ func()) {
+		{name: "the user quits", end: func(t *testing.T, tm *terminal, _ func()) {
 			_, err := tm.control.WriteString("q")
 			require.NoError(t, err)
 		}},
-		{name: "the context ends", end: func(_ *testing.T, _ *terminal, cancel func()) { cancel() }},
+		{name: "the context is canceled", end: func(_ *testing.T, _ *terminal, cancel func()) { cancel() }},
 		{name: "SIGTERM", end: signalSelf(syscall.SIGTERM), want: &SignalError{syscall.SIGTERM}, code: 143},
 		{name: "SIGHUP", end: signalSelf(syscall.SIGHUP), want: &SignalError{syscall.SIGHUP}, code: 129},
 		{name: "SIGINT", end: signalSelf(syscall.SIGINT), want: &SignalError{syscall.SIGINT}, code: 130},

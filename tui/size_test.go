@@ -103,7 +103,7 @@ func TestSizes(t *testing.T) {
 
 // TestScrolledViewsFitAfterShrinking scrolls to the end and then shrinks the terminal.
 func TestScrolledViewsFitAfterShrinking(t *testing.T) {
-	snap := tuitest.MustState("story")
+	snap := tuitest.MustState("two-failovers")
 	check := func(name string, m *Model) {
 		press(m, slices.Repeat([]string{"pgdown"}, 6)...)
 		for w := 1; w <= 120; w += 17 {

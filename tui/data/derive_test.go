@@ -15,7 +15,7 @@ func TestHealth(t *testing.T) {
 		"healthy": data.HealthHealthy, "catching-up": data.HealthDegraded, "failover": data.HealthFailover,
 		"failed-over": data.HealthDegraded, "no-quorum": data.HealthNoQuorum, "zk-down": data.HealthZKDown,
 		"paused": data.HealthDegraded, "stale": data.HealthUnreachable, "attached": data.HealthHealthy,
-		"starting": data.HealthStarting, "empty": data.HealthUnknown, "five": data.HealthHealthy,
+		"starting": data.HealthStarting, "empty": data.HealthUnknown, "five-nodes": data.HealthHealthy,
 	}
 	for _, st := range tuitest.States() {
 		if h, ok := want[st.Name]; ok {
@@ -36,7 +36,7 @@ func TestRisk(t *testing.T) {
 		{"healthy", data.ActionKill, "zookeeper", 1},
 		{"failed-over", data.ActionPause, "n3", 1},
 		{"failed-over", data.ActionKill, "n1", 0},
-		{"five", data.ActionKill, "n4", 0},
+		{"five-nodes", data.ActionKill, "n4", 0},
 		{"healthy", data.ActionKill, "nobody", 0},
 	}
 	states := map[string]*data.Snapshot{}

@@ -242,7 +242,7 @@ func BenchmarkForecast(b *testing.B) {
 		name     string
 		replicas int
 		script   string
-	}{{"leader", 3, "busy, 1s"}, {"nobody", 3, "cut n1, 8s"}, {"seven", 7, "busy, 1s"}, {"five of seven down", 7, "kill n1, kill n2, kill n3, kill n4, kill n5, 8s"}} {
+	}{{"three healthy nodes", 3, "busy, 1s"}, {"isolated leader", 3, "cut n1, 8s"}, {"seven healthy nodes", 7, "busy, 1s"}, {"five of seven nodes down", 7, "kill n1, kill n2, kill n3, kill n4, kill n5, 8s"}} {
 		scenario, _ := runScript(c.replicas, c.script)
 		b.Run(c.name, func(b *testing.B) {
 			for b.Loop() {

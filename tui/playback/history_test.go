@@ -22,7 +22,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		own    bool // events
 		want   int
 	}{
-		{"light", 2, false, maxSnapshots},
+		{"few queues", 2, false, maxSnapshots},
 		{"many queues", 1000, false, maxRows / 1001},
 		{"very many queues", 20_000, false, minSnapshots},
 		{"bursts of late events", 2, true, maxRows / 2003},

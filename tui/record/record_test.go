@@ -115,13 +115,13 @@ func TestReadRejectsInvalidFiles(t *testing.T) {
 		content []byte
 		want    error
 	}{
-		"text":           {[]byte("hello"), record.ErrFormat},
-		"empty":          {nil, record.ErrFormat},
-		"other JSON":     {zipped(`{"a":1}` + "\n"), record.ErrFormat},
-		"newer":          {zipped(`{"format":"baton recording","version":2}` + "\n"), record.ErrVersion},
-		"no frame":       {zipped(header), record.ErrEmpty},
-		"broken inside":  {zipped(header + `{"t":0,"key":true}` + "\nnonsense\n" + `{"t":1}` + "\n"), record.ErrFormat},
-		"part of a part": {zipped(header + `{"t":0}` + "\n" + `{"t":1}` + "\n"), record.ErrFormat},
+		"not gzip data":                   {[]byte("hello"), record.ErrFormat},
+		"empty file":                      {nil, record.ErrFormat},
+		"JSON without a recording header": {zipped(`{"a":1}` + "\n"), record.ErrFormat},
+		"unsupported version":             {zipped(`{"format":"baton recording","version":2}` + "\n"), record.ErrVersion},
+		"header without frames":           {zipped(header), record.ErrEmpty},
+		"corrupt frame in the middle":     {zipped(header + `{"t":0,"key":true}` + "\nnonsense\n" + `{"t":1}` + "\n"), record.ErrFormat},
+		"first frame is not a key frame":  {zipped(header + `{"t":0}` + "\n" + `{"t":1}` + "\n"), record.ErrFormat},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "f")

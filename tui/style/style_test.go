@@ -19,20 +19,20 @@ func TestDetect(t *testing.T) {
 		ascii bool
 		bad   bool
 	}{
-		{name: "default", level: style.Colour},
-		{name: "NO_COLOR", env: map[string]string{"NO_COLOR": "1"}, level: style.Mono},
-		{name: "the flag wins over NO_COLOR", o: style.Options{Color: "always"}, env: map[string]string{"NO_COLOR": "1"}, level: style.Colour},
-		{name: "never", o: style.Options{Color: "never"}, level: style.Mono},
-		{name: "dumb", env: map[string]string{"TERM": "dumb"}, level: style.Mono, ascii: true},
+		{name: "color by default", level: style.Colour},
+		{name: "NO_COLOR disables color", env: map[string]string{"NO_COLOR": "1"}, level: style.Mono},
+		{name: "the color flag overrides NO_COLOR", o: style.Options{Color: "always"}, env: map[string]string{"NO_COLOR": "1"}, level: style.Colour},
+		{name: "color mode never", o: style.Options{Color: "never"}, level: style.Mono},
+		{name: "dumb terminal", env: map[string]string{"TERM": "dumb"}, level: style.Mono, ascii: true},
 		{name: "mono theme", o: style.Options{Theme: "mono"}, level: style.Mono},
-		{name: "light by COLORFGBG", env: map[string]string{"COLORFGBG": "0;default;15"}, level: style.Colour, light: true},
-		{name: "dark by COLORFGBG", env: map[string]string{"COLORFGBG": "15;0"}, level: style.Colour},
-		{name: "the flag wins over COLORFGBG", o: style.Options{Theme: "dark"}, env: map[string]string{"COLORFGBG": "0;15"}, level: style.Colour},
+		{name: "COLORFGBG selects the light theme", env: map[string]string{"COLORFGBG": "0;default;15"}, level: style.Colour, light: true},
+		{name: "COLORFGBG selects the dark theme", env: map[string]string{"COLORFGBG": "15;0"}, level: style.Colour},
+		{name: "the theme flag overrides COLORFGBG", o: style.Options{Theme: "dark"}, env: map[string]string{"COLORFGBG": "0;15"}, level: style.Colour},
 		{name: "a locale without UTF-8", env: map[string]string{"LANG": "C.UTF-8", "LC_ALL": "C"}, level: style.Colour, ascii: true},
 		{name: "a locale with UTF-8", env: map[string]string{"LANG": "de_DE", "LC_CTYPE": "de_DE.utf8"}, level: style.Colour},
-		{name: "ascii", o: style.Options{ASCII: true}, level: style.Colour, ascii: true},
-		{name: "bad theme", o: style.Options{Theme: "pink"}, bad: true},
-		{name: "bad colour", o: style.Options{Color: "maybe"}, bad: true},
+		{name: "ASCII option", o: style.Options{ASCII: true}, level: style.Colour, ascii: true},
+		{name: "unknown theme", o: style.Options{Theme: "pink"}, bad: true},
+		{name: "unknown color mode", o: style.Options{Color: "maybe"}, bad: true},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {

@@ -34,8 +34,8 @@ func States() []State {
 	}{
 		{"healthy", Healthy}, {"catching-up", CatchingUp}, {"failover", Failover}, {"failed-over", FailedOver},
 		{"no-quorum", NoQuorum}, {"zk-down", ZooKeeperDown}, {"paused", Paused}, {"stale", StaleLeader},
-		{"attached", Attached}, {"starting", Starting}, {"empty", Empty}, {"five", FiveNodes}, {"hostile", Unsanitized},
-		{"story", TwoFailovers}, {"lesson", Lesson}, {"taught", LessonStepPassed}, {"disturbed", FaultyLinks}, {"replayed", Replayed}, {"foreign", ActiveMQ}, {"ensemble", Ensemble},
+		{"attached", Attached}, {"starting", Starting}, {"empty", Empty}, {"five-nodes", FiveNodes}, {"unsanitized", Unsanitized},
+		{"two-failovers", TwoFailovers}, {"lesson", Lesson}, {"lesson-step-passed", LessonStepPassed}, {"faulty-links", FaultyLinks}, {"replayed", Replayed}, {"activemq", ActiveMQ}, {"ensemble", Ensemble},
 	} {
 		snap := s.make()
 		snap.Derive()

@@ -9,6 +9,6 @@ import (
 
 func TestGolden(t *testing.T) {
 	pagetest.GoldenSizes(t, Screen, "none", "attached")
-	pagetest.GoldenSizes(t, Screen, "story", "story")
-	pagetest.GoldenSizes(t, Screen, "older", "story", page.Left)
+	pagetest.GoldenSizes(t, Screen, "two-failovers", "two-failovers")
+	pagetest.GoldenSizes(t, Screen, "older", "two-failovers", page.Left)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func TestGolden(t *testing.T) {
-	pagetest.GoldenSizes(t, Screen, "story", "story")
-	pagetest.GoldenSizes(t, Screen, "held", "story", page.Up, "w")
+	pagetest.GoldenSizes(t, Screen, "two-failovers", "two-failovers")
+	pagetest.GoldenSizes(t, Screen, "paused", "two-failovers", page.Up, "w")
 	pagetest.GoldenSizes(t, Screen, "attached", "attached")
 }

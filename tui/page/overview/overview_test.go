@@ -12,10 +12,10 @@ import (
 )
 
 func TestGolden(t *testing.T) {
-	for _, state := range []string{"healthy", "catching-up", "failover", "failed-over", "no-quorum", "zk-down", "paused", "stale", "attached", "starting", "empty", "five"} {
+	for _, state := range []string{"healthy", "catching-up", "failover", "failed-over", "no-quorum", "zk-down", "paused", "stale", "attached", "starting", "empty", "five-nodes"} {
 		pagetest.GoldenSizes(t, Screen, state, state)
 	}
-	pagetest.GoldenSizes(t, Screen, "activemq", "foreign")
+	pagetest.GoldenSizes(t, Screen, "activemq", "activemq")
 	pagetest.New(t, Screen, "healthy", 80, 24).Send(page.FilterMsg("or")).Golden("filter")
 	pagetest.New(t, Screen, "healthy", 80, 24).Send(page.Down, page.Down, page.SortMsg{}).Golden("queues")
 }

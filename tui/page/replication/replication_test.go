@@ -9,5 +9,5 @@ import (
 func TestGolden(t *testing.T) {
 	pagetest.GoldenSizes(t, Screen, "healthy", "healthy")
 	pagetest.GoldenSizes(t, Screen, "catching-up", "catching-up")
-	pagetest.GoldenSizes(t, Screen, "disturbed", "disturbed")
+	pagetest.GoldenSizes(t, Screen, "faulty-links", "faulty-links")
 }
