@@ -512,6 +512,15 @@ func TestWriteAcksOpenWindowWhileFlushHangs(t *testing.T) {
 	c.log.HoldFlush(false)
 }
 
+// The log can be flushed before the commit loop subscribes to it. The commit must not wait for the
+// next heartbeat.
+func TestLeaderCommitsFlushThatPrecedesCommitLoop(t *testing.T) {
+	checkGoroutines(t)
+	a := newNode(t, "n1")
+	a.lead(1, nil, func(cfg *repl.LeaderConfig) { cfg.Membership.Replicas, cfg.HeartbeatInterval = 1, time.Hour })
+	eventually(t, func() bool { return a.leader.Status().Ready }, "the first record is committed")
+}
+
 func TestServerClosesDuringHandshakes(t *testing.T) {
 	checkGoroutines(t)
 	a := newNode(t, "n1")

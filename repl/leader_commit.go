@@ -32,6 +32,7 @@ type proposalResult struct {
 func (l *Leader) runCommit() {
 	logC, cancel := l.cfg.Log.Subscribe(l.commitTriggers())
 	defer cancel()
+	trySignal(l.kick) // the log may have been flushed before the subscription
 	tick := time.NewTicker(l.cfg.HeartbeatInterval)
 	defer tick.Stop()
 	for {
