@@ -80,7 +80,7 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 	n.state.setLeadership(l)
 	l.wg.Go(l.runProgress)
 	if r.Self.Donor {
-		n.events.Add(adminapi.KindCorruption, uint64(epoch), "leading temporarily without clients, so that a node with an intact log can copy the newest records").
+		n.events.Add(adminapi.KindCorruption, uint64(epoch), "this node is the temporary leader and accepts no clients while a node with an intact log copies its newest records").
 			Warn("leading without clients for log repair")
 		return nil
 	}

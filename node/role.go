@@ -132,7 +132,7 @@ func (r *role) checkElectionQuorum() {
 // reportDecision emits an event when the election loop's decision has changed.
 func (r *role) reportDecision(d election.Decision) {
 	if d.Kind == election.Refuse && r.n.store.Meta().Restored() && r.Self.ClusterID != r.View.Cluster.ID {
-		d.Reason = fmt.Sprintf("%s has a restored backup, but another cluster uses %s; the node can join only an empty cluster with a free member slot and the same --replicas; "+
+		d.Reason = fmt.Sprintf("%s has a restored backup, but another cluster uses %s; it can join that cluster only if the cluster is empty, has a free member slot and has the same --replicas; "+
 			"otherwise, start it with another --zk-path and move its messages with baton queue migrate", r.Self.Node, r.n.cfg.ZKPath)
 	}
 	if d.Suspect != 0 && d.Suspect != r.last.Suspect {

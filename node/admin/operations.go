@@ -101,7 +101,7 @@ func queryInt(r *http.Request, name string, def, most int) (int, error) {
 func queryPage(r *http.Request, defaultBody int) (limit, body int, err error) {
 	limit, err = queryInt(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
 	if err == nil && limit == 0 {
-		err = errors.New("limit must be at least 1")
+		err = errors.New("the parameter limit must be at least 1")
 	}
 	body, bodyErr := queryInt(r, "body", defaultBody, adminapi.BrowseBodyMax)
 	return limit, body, errors.Join(err, bodyErr)
@@ -183,7 +183,7 @@ func (s *Server) handleMove(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if m.All == (len(m.Refs) > 0) {
-		badRequest(w, "select messages with either refs or all")
+		badRequest(w, "set exactly one of the fields refs and all")
 		return
 	}
 	auditDetail(w, " to "+cmp.Or(m.To, "their original queues"))

@@ -210,7 +210,7 @@ func TestMessages(t *testing.T) {
 
 	for _, m := range []adminapi.Move{{}, {All: true, Refs: []string{"4-1"}}} {
 		_, err = c.MoveMessages(ctx, "q", m, nil)
-		require.ErrorContains(t, err, "select messages")
+		require.ErrorContains(t, err, "set exactly one of the fields refs and all")
 	}
 	_, err = c.MoveMessages(ctx, "q", adminapi.Move{To: "r", Refs: []string{"4-1"}}, nil)
 	require.NoError(t, err)

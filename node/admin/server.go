@@ -142,7 +142,7 @@ func (s *Server) handleStatus(w http.ResponseWriter, _ *http.Request) {
 func (s *Server) handleRecordTimes(w http.ResponseWriter, r *http.Request) {
 	p, err := strconv.ParseUint(r.URL.Query().Get("position"), 10, 64)
 	if err != nil {
-		badRequest(w, "position must be a number")
+		badRequest(w, "the parameter position must be a number")
 		return
 	}
 	writeJSON(w, s.cfg.Node.RecordTimes(p))
@@ -195,7 +195,7 @@ func writeHealth(w http.ResponseWriter, st adminapi.Status, ok bool) {
 func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseUint(r.URL.Query().Get("after"), 10, 64)
 	if err != nil && r.URL.Query().Has("after") {
-		badRequest(w, "after must be a number: the seq of the last event received")
+		badRequest(w, "the parameter after must be a number: the sequence number of the last event received")
 		return
 	}
 	rc := http.NewResponseController(w)
@@ -229,7 +229,7 @@ func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 func (s *Server) handleLog(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseUint(r.URL.Query().Get("after"), 10, 64)
 	if err != nil {
-		badRequest(w, "after must be a number: the seq of the last line received, or 0")
+		badRequest(w, "the parameter after must be a number: the sequence number of the last line received, or 0")
 		return
 	}
 	writeJSON(w, s.cfg.Log.After(after))

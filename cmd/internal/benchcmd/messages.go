@@ -41,9 +41,9 @@ func benchMessagesCommand() *cobra.Command {
 		Use:   "messages",
 		Short: "Measure message throughput and latency",
 		Long: `Run workloads against a new local cluster, or against the broker at --uri. With
---vs, other brokers take turns in the same run, so the ratios stay meaningful on
-a busy machine. --raw also measures the disk limit, with minimal processes that
-sync one batch at a time to two of three files.
+--vs, the brokers are measured alternately, so that background load affects them
+equally. --raw also measures the disk's maximum throughput without a broker: it
+syncs one batch at a time to two of three files.
 
 Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 		Example: "  baton bench messages --workload publish-window-256,consume-1 --raw\n" +
@@ -64,7 +64,7 @@ Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 	f.StringArrayVar(&b.vs, "vs", nil, "another broker to compare, as `NAME=URI`; can be repeated")
 	f.IntSliceVar(&b.vsPIDs, "vs-pid", nil, "process `IDs` of the first --vs broker")
 	f.BoolVar(&b.openwire, "openwire", false, "use OpenWire instead of STOMP; addresses are tcp:// or ssl://")
-	f.BoolVar(&b.raw, "raw", false, "also measure the limit of the disk")
+	f.BoolVar(&b.raw, "raw", false, "also measure the disk's maximum throughput")
 	f.BoolVar(&b.tls, "tls", false, "also measure a second cluster that uses TLS")
 	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // ignore BATON_TLS, which holds a node's certificate directory
 	b.trust.AddFlags(c)

@@ -37,14 +37,14 @@ flip-tail:n2@5s:
 
 ` + storageFaultTable() + `
 At most a minority of the nodes has an unrepaired storage fault or a wiped disk
-at any time. A directory is rolled back only after ZooKeeper has recorded later
-progress of its node. A fault that would break these rules is skipped, also with
---fault. The run fails if a node exits by itself, or if corruption remains at the
+at any time. A data directory is rolled back only if the progress record in ZooKeeper
+can reveal the rollback. A fault that would break these rules is skipped, even if
+--fault lists it. The run fails if a node exits by itself, or if corruption remains at the
 end of a round.
 
-The exit code is 0 only if no message was lost, duplicated, corrupted or
-delivered after its confirmed acknowledgement, no schedule fired too early or too
-often, and all nodes hold the same log. Otherwise the command prints the
+The run also fails if a message is lost, duplicated, corrupted or delivered after
+its confirmed acknowledgement. Schedules must not fire too early or too often, and
+all nodes must hold the same log. After a failure, the command prints the affected
 message's history, the flags that repeat the round, and the data directory.`,
 		Example: "  baton dev torture --for 10m\n" +
 			"  baton dev torture --seed 17 --round 30s --for 1s",

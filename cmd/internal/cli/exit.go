@@ -26,7 +26,7 @@ var ExitCodes = []struct {
 	{ExitNoLeader, "For status only: the cluster has no leader or no quorum."},
 	{ExitUnreachable, "The cluster could not be reached or started, it has no leader to run the command, or --timeout expired."},
 	{ExitLesson, "A headless lesson did not produce the expected result."},
-	{ExitUsage, "Usage error: an unknown command, or an invalid flag, argument or configuration, or a missing --yes or terminal."},
+	{ExitUsage, "Usage error: the command, a flag, an argument or the configuration is invalid, or the command needs --yes or a terminal."},
 	{ExitInterrupted, "The command was interrupted before it finished."},
 }
 

@@ -173,7 +173,7 @@ type zkFlag struct{ cfg *cluster.Config }
 
 // AddLaunchZKFlag adds --zk to a command that launches a local cluster.
 func AddLaunchZKFlag(fs *pflag.FlagSet, cfg *cluster.Config) {
-	fs.Var(zkFlag{cfg}, "zk", "ZooKeeper `servers` as host:port,..., or \"ensemble\" to start three from Debian's packages (\"ensemble:1\" starts one); "+
+	fs.Var(zkFlag{cfg}, "zk", "ZooKeeper `servers` as host:port,..., or \"ensemble\" to start three local servers from Debian's packages (\"ensemble:1\" starts one); "+
 		"the default is an embedded server, and BATON_ZK is not used")
 	_ = fs.SetAnnotation("zk", CommandLineOnly, nil) // fails only for an unknown flag
 }

@@ -144,7 +144,7 @@ Nodes of the old cluster cannot join the new one.`,
 			if cli.DryRun(cmd) {
 				_, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 					m, err := verifyFile(args[0])
-					return cli.Effectf("This restores %d bytes of log to %s as node %s, if that directory is empty.", m.End-m.Start, dir, id), err
+					return cli.Effectf("This restores %d bytes of log to %s as node %s. The directory must be empty.", m.End-m.Start, dir, id), err
 				})
 				return err
 			}
@@ -172,13 +172,13 @@ func restoreSteps(dir, id, clusterID string) string {
 	others := slices.DeleteFunc([]string{"n1", "n2", "n3"}, func(other string) bool { return other == id })[:2]
 	where := fmt.Sprintf("--zk ZOOKEEPER --zk-path /%.15s", clusterID)
 	return fmt.Sprintf(`Restored the backup to %[1]s. Node %[2]s is the only member of the new cluster %[3]s.
-To run it with three members (replace ZOOKEEPER and EMPTY_DIR, and add your usual flags):
+To run the cluster with three members (replace ZOOKEEPER and EMPTY_DIR, and add your usual flags):
   1. Start the restored node under a --zk-path that no cluster uses:
        baton node run --id %[2]s --data-dir %[1]s %[4]s
   2. Start two nodes with empty data directories:
        baton node run --id %[5]s --data-dir EMPTY_DIR %[4]s
        baton node run --id %[6]s --data-dir EMPTY_DIR %[4]s
-  3. Add them. Until then, messages are stored on %[2]s only:
+  3. Add the two nodes as members. Until then, messages are stored on %[2]s only:
        baton member add %[5]s %[6]s %[4]s
   4. Check that the cluster is healthy, and then connect the clients:
        baton status %[4]s

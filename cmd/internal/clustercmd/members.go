@@ -30,7 +30,7 @@ const changeHelp = `The change uses joint consensus: it needs a quorum of the ol
 quorum of the new members. Clients stay connected. The command returns when the
 change is complete. The cluster continues the change if the command is
 interrupted or the leader fails. To cancel a change that is waiting for new nodes,
-run the opposite command.`
+run the reverse change, such as baton member remove after baton member add.`
 
 // MemberCommands returns the subcommands of "member".
 func MemberCommands() []*cobra.Command {

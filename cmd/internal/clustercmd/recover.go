@@ -34,8 +34,8 @@ replaced, rolled back or corrupted.
 
 The command lists the log of every node, including quarantined logs, and states
 the possible data loss. After you confirm, the cluster continues from the newest
-intact log. A single flipped bit in a batch is corrected. Logs that do not match
-the new history are quarantined, not deleted.
+intact log. A single flipped bit in a batch is corrected. Logs that diverge from
+the chosen log are quarantined, not deleted.
 
 A quorum of the members must be running. If a node that is down may still have
 the data, start that node instead.
@@ -90,7 +90,7 @@ func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
 	}
 	if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 		prompted = true
-		return cli.Effect{Text: "This discards all history that is not in the log of " + r.chosen + ".", Details: report}, nil
+		return cli.Effect{Text: "This discards all data that is not in the log of " + r.chosen + ".", Details: report}, nil
 	}); !ok {
 		return err
 	}
@@ -122,7 +122,7 @@ func switchToZooKeeper(ctx context.Context, at *cli.Target) error {
 	}
 	snap, err := cli.ReadTree(ctx, *at)
 	if err == nil && !slices.ContainsFunc(snap.Members, func(m group.Member) bool { return slices.Contains(endpoints, m.Data.Admin) }) {
-		return cli.UsageError("no node of the cluster at %s in ZooKeeper publishes an address in --endpoints: check --zk, --zk-path and --cluster", at.Path)
+		return cli.UsageError("--endpoints does not match any node of the cluster at ZooKeeper path %s: check --zk, --zk-path and --cluster", at.Path)
 	}
 	return err
 }

@@ -69,7 +69,7 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 			return err
 		}),
 	}
-	c.Flags().Uint64Var(&position, "position", 0, "log `position` of the batch, as shown without this flag")
+	c.Flags().Uint64Var(&position, "position", 0, "log `position` of the batch to skip; omit the flag to see the position")
 	cli.AddConfirmFlags(c)
 	o.AddFlags(c)
 	return c

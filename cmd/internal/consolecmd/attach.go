@@ -76,11 +76,11 @@ func AttachCommand() *cobra.Command {
 		Use:   "attach",
 		Short: "Open the console on a running cluster",
 		Long: `Open the console on a running cluster. The console is read-only unless you give
---allow-actions with credentials. Actions that take a node out of service ask you
-to type its name.
+--allow-actions with credentials. Before an action takes a node out of service,
+you must type the node's name.
 
 The nodes are discovered in ZooKeeper and cached, so the console also works while
-ZooKeeper is down. If several clusters are below --zk-path, you choose one. The
+ZooKeeper is down. If --zk-path contains several clusters, you are asked to choose. The
 console can also show the ZooKeeper tree of an ActiveMQ replicated store.`,
 		Example: "  baton attach --zk zk1:2181\n" +
 			"  baton attach --cluster prod --allow-actions",

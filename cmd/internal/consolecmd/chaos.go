@@ -30,8 +30,8 @@ func ChaosCommand() *cobra.Command {
 		Use:   "chaos [VERB [TARGET]]",
 		Short: "Inject a fault into a running demo",
 		Long: `Inject a fault into a demo that runs in another terminal, and print its expected
-effect. The verbs are those of the console's action menu (key x). TARGET is a
-node, a ZooKeeper server, leader or follower. Without a verb, the command lists
+effect. VERB is an action from the console's action menu (key x). TARGET is a
+node ID, a ZooKeeper server, "leader" or "follower". Without a verb, the command lists
 the verbs and the current targets.
 
 ` + verbTable(),

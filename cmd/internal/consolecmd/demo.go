@@ -60,14 +60,14 @@ prints a report. The exit code is 0 only if no confirmed message was lost.
 
 A fault is written as NAME@TIME. The names are: ` + strings.Join(fault.FaultNames(), ", ") + `.
 
-These faults take a node, as in kill:n2@5s: ` + strings.Join(fault.NodeFaultNames(), ", ") + `.
+These faults need a node ID, as in kill:n2@5s: ` + strings.Join(fault.NodeFaultNames(), ", ") + `.
 
 With --zk ensemble, a ZooKeeper fault can name one server, as in
 kill-zookeeper:2@5s or pause-zookeeper:leader@5s.
 
-For the base port B, ZooKeeper listens on B. Node i uses B+10(i-1), plus 1 for
-admin, 3 for STOMP, 6 for OpenWire and 9 for replication. Server k of an ensemble
-uses B+10(k-1), plus 0 for clients, 7 for peers and 8 for elections.`,
+Each node has a block of 10 ports, and the first block starts at --base-port. The
+offsets in a block are 1 for admin, 3 for STOMP, 6 for OpenWire and 9 for replication.
+ZooKeeper servers use the offsets 0 for clients, 7 for peers and 8 for elections.`,
 		Example: "  baton demo\n  baton demo --headless --for 30s --fault kill-leader@5s,restart@12s -o json\n" +
 			"  baton demo --zk ensemble --headless --fault kill-zookeeper:leader@5s",
 		Args: noLessonName,

@@ -144,7 +144,7 @@ and baton attach record every session and print the file name when they end.`,
 		},
 	}
 	c.Flags().DurationVar(&at, "at", 0, "start at this offset from the beginning")
-	c.Flags().Float64Var(&speed, "speed", 1, "playback speed, from 0.001; the keys + and - change it")
+	c.Flags().Float64Var(&speed, "speed", 1, "playback speed, at least 0.001; press + or - to change it during playback")
 	f.addFlags(c)
 	viewers.addFlags(c)
 	return c
@@ -184,7 +184,7 @@ func ReportCommand() *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&markdown, "markdown", false, "print Markdown")
-	c.Flags().BoolVar(&use, "use", false, "show the memory and goroutine usage of the console and the nodes instead, once per minute")
+	c.Flags().BoolVar(&use, "use", false, "report the memory and goroutine usage of each process, at one-minute intervals")
 	return cli.AddOutputFlag(c)
 }
 

@@ -83,8 +83,9 @@ func disconnectCommand() *cobra.Command {
 		Long: `Close a client's connection. CLIENT is a client ID, or a connection number from
 baton client list. The client's unacknowledged messages are redelivered at once.
 
-Most clients reconnect automatically. --keep-out blocks the client by its client
-ID, or else by its login, name and host. A failover ends the block.`,
+Most clients reconnect automatically. --keep-out blocks reconnection for a time.
+The client is recognized by its client ID, or else by its login, name and host.
+A failover ends the block.`,
 		Example: "  baton client disconnect billing-7\n  baton client disconnect 17 --keep-out 1m",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if block < 0 || block > adminapi.MaxBlockDuration {

@@ -15,9 +15,9 @@ import (
 )
 
 const forwardHelp = `Send the messages of a queue to every --to broker over STOMP. A message is acknowledged at the source after all
-targets have confirmed it, so a failure cannot lose a persistent message between two queues. A Baton target
-stores each message once, even if it fails over. If the source is Baton too, the target also recognizes
-messages that are sent again within its --dedup-window after a source failover or a restart of the command.
+targets have confirmed it, so a persistent message cannot be lost in transit between queues. A Baton target
+stores each message once, even across a failover. If both brokers are Baton, a source failover or a restart
+of the command also causes no duplicates, within the target's --dedup-window.
 Other failures can produce duplicates.
 
 A Baton target keeps the message ID, headers, original destination and redelivered flag. JMS properties become
@@ -29,8 +29,8 @@ strings, and map and stream messages become JSON. To keep JMS types, use baton q
 would receive, so the message stays at the source and the command fails. Another broker or an older Baton
 confirms and discards such a message. No broker stores messages for a non-durable subscriber.
 
-The command ends after --count messages, when no message arrives for --idle, or with ctrl+c. Unless it has
-reached --count, it then reports the messages that remain in the queue and exits with 1 if there are any.`
+The command ends after --count messages, when no message arrives for --idle, or with ctrl+c. In the last two
+cases, it reports any messages that remain in the queue and exits with 1 if there are any.`
 
 func forwardCommand() *cobra.Command {
 	from, to := clientFlags{shovel: true}, clientFlags{shovel: true}
@@ -85,7 +85,7 @@ func forwardCommand() *cobra.Command {
 		},
 	}
 	from.addFlags(c)
-	c.Flags().StringArrayVar(&uris, "to", nil, "target broker `address`, in the forms of --uri; can be repeated (required)")
+	c.Flags().StringArrayVar(&uris, "to", nil, "target broker `address`, in the same format as --uri; can be repeated (required)")
 	c.Flags().StringVar(&toQueue, "to-queue", "", "target `queue` (default: the name of the source)")
 	c.Flags().StringVar(&to.Login, "to-login", "", "`user` name at the target brokers")
 	c.Flags().StringVar(&to.PasscodeFile, "to-passcode-file", "", "`file` containing the password of --to-login")

@@ -22,13 +22,13 @@ import (
 
 var errSameBroker = cli.UsageError("--from and --to are the same broker")
 
-const migrateHelp = `Move the messages in the queues of one broker to the queues of the same names on another, and print the
-number for each queue. QUEUE is a name or a pattern such as orders.>. Without one, all queues are moved.
+const migrateHelp = `Move queued messages from one broker to another, keeping the queue names. The command prints the message
+count for each queue. QUEUE is a name or a pattern such as orders.>. Without QUEUE, all queues are moved.
 The command uses OpenWire, so a message keeps its ID, type, properties, original destination, failure cause
 and redelivered flag.
 
 A message is acknowledged at the source after the target has stored it. The command reconnects after a
-failure, and you can run it again after it was stopped or killed. Baton stores a repeated message once within
+failure, and you can run it again after it was stopped or killed. Baton discards duplicate messages within
 its --dedup-window. ActiveMQ detects a duplicate only while the first copy is still in the queue.
 
 At the end, the command reports the messages that are left at the source and exits with 1 if there are any.
@@ -94,7 +94,7 @@ func migrateCommand() *cobra.Command {
 	cli.Annotate(c, cli.Unattended)
 	cli.AddConfirmFlags(c)
 	c.Flags().DurationVar(&opts.Idle, "idle", 5*time.Second, "stop when no message arrives for this long; 0 means never")
-	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to wait for a broker that accepts connections")
+	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to wait for a broker to accept the connection")
 	return c
 }
 

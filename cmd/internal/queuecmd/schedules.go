@@ -28,8 +28,8 @@ func scheduleListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "List scheduled and recurring messages",
-		Long: `List scheduled and recurring messages, ordered by their next delivery. A message
-that a schedule has sent carries the schedule's ID in the header scheduledJobId.`,
+		Long: `List scheduled and recurring messages, ordered by their next delivery. Each
+delivered message carries the ID of its schedule in the header scheduledJobId.`,
 		Example: "  baton schedule list\n" +
 			"  baton schedule list --queue orders --count 0",
 		RunE: func(cmd *cobra.Command, _ []string) error {

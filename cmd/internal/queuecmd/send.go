@@ -42,7 +42,7 @@ func (f *clientFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.uri, "uri", "", "broker `address` to use instead of --zk: stomp://host:port, stomp+ssl://host:port, host:port,... or failover:(stomp://host:port,...)")
 	f.LoginFlags.AddFlags(c)
 	cli.AddOutputFlag(c)
-	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for a broker that accepts connections")
+	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for a broker to accept the connection")
 }
 
 // dial creates a client. It prints a notice if no broker accepts the connection within two seconds,
@@ -186,9 +186,9 @@ confirmed each message. QUEUE is a name or a destination such as /topic/news.
 If a confirmation is lost in a failover, the message is sent again with the same
 deduplication ID, so the queue stores it once.
 
---window sends several messages before it waits, which is much faster and keeps
-their order. If the broker rejects a message, later ones may have been stored.
-The error reports how many.
+--window allows several unconfirmed messages at a time. This is much faster and
+keeps the message order. If the broker rejects a message, it may already have
+stored later messages. The error reports their number.
 
 If you set --timeout, it also limits the wait for each confirmation. Otherwise
 the command waits as long as the leader lacks a quorum or the queue is full.`

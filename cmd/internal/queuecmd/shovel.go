@@ -18,7 +18,7 @@ import (
 // topicSourceHelp is the paragraph about topics in the help of "receive" and "queue forward".
 const topicSourceHelp = `QUEUE can be a topic, such as /topic/news. A topic keeps messages only in memory and only while the command
 is connected, so a failure can lose them. Baton disconnects the command if its backlog exhausts the topic
-memory. After any disconnection the command warns, continues, and exits with 1 at the end. Another broker or
+memory. After a disconnection, the command prints a warning and continues, but its exit code is 1. Another broker or
 an older Baton can drop messages without notice.`
 
 // addLimitFlags adds --count and --idle, which stop the commands "receive" and "queue forward".

@@ -55,8 +55,8 @@ func subscriptionDeleteCommand() *cobra.Command {
 		Long: `Permanently delete a durable subscription and its messages. CLIENT is the client
 ID. A subscription cannot be deleted while it has a consumer.
 
-If CLIENT is -, a virtual topic stops copying messages to the consumer queues
-called NAME. These queues keep their messages.`,
+To unsubscribe consumer queues from a virtual topic, pass "-" as CLIENT and the
+name of the queues as NAME. These queues keep their messages.`,
 		Example: "  baton subscription delete billing invoices",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 			client, name := args[0], args[1]

@@ -19,7 +19,7 @@ func TraceCommand() *cobra.Command {
 		Long: `Send one message through the queue baton.trace.NUMBER, and show when it was
 written, synced, committed, delivered and acknowledged.
 
-With authentication, the user needs the role view and permission to send to and
+With authentication, the user needs the "view" role and permission to send to and
 receive from /queue/baton.trace.>.`,
 		Example: "  baton trace",
 		RunE: func(cmd *cobra.Command, _ []string) error {

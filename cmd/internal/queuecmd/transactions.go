@@ -39,8 +39,8 @@ func transactionListCommand() *cobra.Command {
 		Short: "List prepared XA transactions",
 		Long: `List the prepared (in-doubt) XA transactions, oldest first. Until a transaction
 is committed or rolled back, its messages are invisible, and the messages that it
-has acknowledged are not redelivered. If its coordinator is lost, check the
-outcome in the other resources, and resolve it the same way here.`,
+has acknowledged are not redelivered. If the transaction manager is lost, check
+whether the other XA resources committed or rolled back, and do the same in Baton.`,
 		Example: "  baton transaction list",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
 			list, err := admin.Transactions(cmd.Context())

@@ -18,8 +18,8 @@ const nodeLong = `Run one node of a cluster. The node registers in ZooKeeper and
 or a follower. Only the leader accepts STOMP and OpenWire clients. SIGTERM stops
 the node gracefully, and SIGHUP reloads its certificates and users.
 
-Every flag is also a key of the --config file and an environment variable, such
-as BATON_ZK_PATH for --zk-path. A size is a number of bytes, with an optional
+Every flag can also be set as a key in the --config file, or as an environment
+variable such as BATON_ZK_PATH for --zk-path. A size is a number of bytes, with an optional
 unit as in 64MiB. The file can also set policies for queues and topics:
 
   destinations:
@@ -40,18 +40,18 @@ The first matching rule applies. Give all nodes the same rules. An alarm appears
 in baton status, the console and the metrics while a queue exceeds its depth or
 age threshold, or has messages but no consumer.
 
-slow-subscriber applies when the backlog of a non-durable subscriber reaches
-"messages" (default 10000, 0 means no limit) or its share of --topic-memory. The
-action drop-oldest (default) drops and counts messages, disconnect closes the
-subscriber's connection, and block makes producers wait. A blocked send fails
+The slow-subscriber policy applies when a non-durable subscriber's backlog reaches
+the "messages" limit (default 10000, 0 means no limit) or its share of
+--topic-memory. The default action, "drop-oldest", drops the oldest messages.
+"disconnect" closes the subscriber's connection. "block" makes producers wait. A blocked send fails
 after "timeout" (default 0, which means no limit).
 
 For applications that were written for ActiveMQ, set:
 
   like: activemq
 
-Unless a rule overrides it, dead letters then go to ActiveMQ.DLQ, a NACK
-dead-letters a message at once, and a lost consumer never does. Queues ignore
+This changes the default policies. Dead letters go to ActiveMQ.DLQ. A NACK
+dead-letters a message at once, but a consumer disconnection never does. Queues ignore
 priorities, and a slow topic subscriber blocks producers.
 
 The defaults of the resource limits are lower if the process has less than 2GiB

@@ -33,7 +33,8 @@ elections, so use it only for development and demos. In production, run three
 ZooKeeper servers.
 
 --ensemble runs real ZooKeeper servers on this machine instead, from Debian's
-packages. Server k listens 10(k-1) ports above --listen. Real servers support
+packages. The first server uses the --listen port, and each further server adds 10
+to the port. Real servers support
 features that the embedded one lacks, such as container nodes, TTLs, persistent
 watches and quotas.`,
 		Example: "  baton dev zookeeper\n" +
@@ -72,9 +73,9 @@ watches and quotas.`,
 		},
 	}
 	c.Flags().StringVar(&listen, "listen", "127.0.0.1:2181", "`address` for clients")
-	c.Flags().StringVar(&dir, "data-dir", "", "`directory` for the tree and the sessions (default: memory only)")
+	c.Flags().StringVar(&dir, "data-dir", "", "`directory` that stores the znodes and sessions (default: memory only)")
 	c.Flags().DurationVar(&tick, "tick-time", 2*time.Second, "ZooKeeper's tickTime; session timeouts are limited to 2 to 20 ticks")
-	c.Flags().IntVar(&servers, "ensemble", 0, "number of real ZooKeeper servers to run instead: 1, 3, 5 or 7")
+	c.Flags().IntVar(&servers, "ensemble", 0, "number of real ZooKeeper servers to run instead of the embedded one: 1, 3, 5 or 7")
 	addParentFlag(c, &parentFD)
 	log.addFlags(c)
 	return c

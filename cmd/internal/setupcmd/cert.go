@@ -30,10 +30,10 @@ func CertIssueCommand() *cobra.Command {
 		Short: "Issue or renew the certificate of a node or a user",
 		Long: `Issue a certificate for the node or user NAME, and write it to DIR/NAME. DIR is
 the directory that baton cluster init created. To rotate a node's certificate,
-copy tls.crt and tls.key to the node. It reloads them within 10 seconds, or at
+copy tls.crt and tls.key to the node. The node reloads them within 10 seconds, or at
 once on SIGHUP. A node's directory also gets the current users.yaml.
 
-A new NAME is a user, or a node if you give --address. The credentials of a user
+A new NAME gets a user certificate, or a node certificate with --address. The credentials of a user
 with a role include the ZooKeeper password. Anyone with this password can disrupt
 elections.
 

@@ -64,9 +64,9 @@ var deployKinds = []struct {
 const deployLong = `Print files that install and monitor a cluster of this Baton version. Each file
 begins with instructions.
 
-The addresses come from the directory of baton cluster init if it is in the
-current directory, or else from the running cluster. After you remove or replace
-a member, stop that node and delete its directory, or it stays in the output.`
+The addresses come from the cluster directory that baton cluster init created. If
+that is not in the current directory, they come from the running cluster. To drop a
+removed member from the output, stop that node and delete its directory.`
 
 // DeployCommand returns the command "deploy" with a subcommand for each kind of file.
 func DeployCommand() *cobra.Command {

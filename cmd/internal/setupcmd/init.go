@@ -77,7 +77,7 @@ needs it, so keep it off the cluster's machines.`,
 	c.Flags().Var(&p.nodes, "nodes", "`nodes` as id=host,..., where host is the name or IP address that clients and other nodes use (required)")
 	c.Flags().StringVar(&p.zk, "zk", "", "ZooKeeper `servers` as host:port,... (required)")
 	c.Flags().StringVar(&p.zkPath, "zk-path", "/baton", "ZooKeeper `path` of the cluster")
-	c.Flags().BoolVar(&p.zkTLS, "zk-tls", false, "use TLS to ZooKeeper at the secureClientPort in --zk, and create certificates for its servers")
+	c.Flags().BoolVar(&p.zkTLS, "zk-tls", false, "connect to ZooKeeper with TLS, and create its server certificates; --zk must list the secureClientPort")
 	c.Flags().StringVar(&p.dataDir, "data-dir", "/var/lib/baton", "data `directory` on each node")
 	for _, name := range []string{"nodes", "zk", "zk-path", "zk-tls", "data-dir"} {
 		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil) // ignore the environment, which describes an existing cluster

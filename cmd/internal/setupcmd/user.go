@@ -19,14 +19,14 @@ import (
 )
 
 const userLong = `Manage the users file that baton node run --users reads. It holds each user's
-password hash, destination permissions and operator role. Anything that it does
-not list is denied. A destination is a queue, a topic, or a pattern such as
+password hash, destination permissions and operator role. Any access that the
+file does not grant is denied. A destination is a queue, a topic, or a pattern such as
 /queue/orders.>. Permission to receive from /queue/Consumer.X.> covers every
 virtual topic.
 
 Give all nodes the same file. They reload it within 10 seconds, or on SIGHUP, and
-disconnect users that were removed or lost a permission. In a directory from
-baton cluster init, the nodes' copies are updated too.`
+disconnect users that were removed or lost a permission. If baton cluster init
+created the file, these commands also update the copies in the node directories.`
 
 // UserCommand returns the command "user" with its subcommands.
 func UserCommand() *cobra.Command {

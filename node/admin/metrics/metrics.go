@@ -38,8 +38,8 @@ func newDesc(name, help string, labels ...string) *prometheus.Desc {
 
 // Node metrics. They have no node label, because the scraper identifies the instance.
 var (
-	leader              = newDesc("leader", "Whether this node is the leader and has completed its promotion (1) or not (0).")
-	usersStale          = newDesc("users_file_refused", "Whether the users file is invalid, so that the previous version remains in use (1) or not (0).")
+	leader              = newDesc("leader", "Whether this node is the active leader (1) or not (0). A new leader reports 0 until its promotion is complete.")
+	usersStale          = newDesc("users_file_refused", "Whether the users file is invalid (1) or not (0). While it is invalid, the previous version remains in use.")
 	badLogins           = newDesc("logins_refused_total", "Total number of failed authentication attempts by clients and operators.")
 	halted              = newDesc("halted", "Whether this node is halted because it cannot apply its log (1) or not (0).")
 	quorumOK            = newDesc("quorum", "Whether a quorum of replicas is in sync (1) or not (0). Always 0 on followers.")

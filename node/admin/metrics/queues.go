@@ -26,7 +26,7 @@ var (
 	redelivered  = newDesc("queue_redelivered_total", "Total number of redeliveries since this node became leader.", "queue")
 	expired      = newDesc("queue_expired_total", "Total number of expired messages since this node became leader.", "queue")
 	deadLettered = newDesc("queue_dead_lettered_total", "Total number of messages that were rejected or exceeded the redelivery limit since this node became leader.", "queue")
-	discarded    = newDesc("queue_discarded_total", "Total number of expired or rejected messages discarded instead of dead-lettered since this node became leader.", "queue")
+	discarded    = newDesc("queue_discarded_total", "Total number of expired or rejected messages that were discarded instead of dead-lettered. Counted since this node became leader.", "queue")
 	waiting      = newDesc("queue_waiting", "Whether delivery from the queue is stalled (1) or not (0). GET /v1/queues shows the reason.", "queue")
 	blocked      = newDesc("queue_blocked", "Whether flow control blocks the queue's producers (1) or not (0). GET /v1/queues shows the reason.", "queue")
 
