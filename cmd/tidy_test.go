@@ -191,7 +191,7 @@ func below(dir, top string) bool { return dir == top || strings.HasPrefix(dir, t
 // pure lists the packages that hold safety rules. They use no clock, goroutine, file or socket.
 var pure = []string{"store/record", "repl/quorum", "repl/progress", "repl/election", "repl/election/forecast", "node/protocol/stomp", "node/protocol/openwire", "node/broker/destination", "node/broker/jms", "node/broker/jms/primitive", "node/protocol/openwireserver/convert", "node/broker/selector", "demo/history"}
 
-func TestPurePackagesStayPure(t *testing.T) {
+func TestDeterministicPackagesDoNoIO(t *testing.T) {
 	_, files := load(t)
 	for _, f := range files {
 		if f.test || !slices.Contains(pure, f.dir) {
@@ -325,7 +325,7 @@ func TestNoUnfinishedWorkMarkers(t *testing.T) {
 	}
 }
 
-func TestHardPackagesHaveADesignPage(t *testing.T) {
+func TestComplexPackagesHaveADesignPage(t *testing.T) {
 	for _, d := range []string{"store", "repl", "zkclient", "node", "tui"} {
 		if _, err := os.Stat(filepath.Join("..", d, "DESIGN.md")); err != nil {
 			t.Error(fmt.Errorf("%s needs a DESIGN.md: %w", d, err))

@@ -43,7 +43,7 @@ func TestDefaultLimitsAreAccepted(t *testing.T) {
 }
 
 // The scaled defaults must be valid and must fit into the given memory.
-func TestLimitsWithinLittleMemory(t *testing.T) {
+func TestLimitsScaleDownForSmallMemory(t *testing.T) {
 	require.Equal(t, DefaultLimits(), DefaultLimits().Within(0))
 	require.Equal(t, DefaultLimits(), DefaultLimits().Within(64<<30))
 	for _, mib := range []int64{1, 64, 256, 300, 512, 1000, 1024, 2047} {

@@ -47,14 +47,14 @@ func TestFindDuplicateNodeID(t *testing.T) {
 		want    uint64
 		none    bool
 	}{
-		"nobody":                       {none: true},
-		"others only":                  {members: []group.Member{member(0, "n2", "p", "follower")}, none: true},
-		"itself":                       {members: []group.Member{member(0, "n1", "own", "follower")}, none: true},
-		"the first of all":             {members: []group.Member{member(0, "n1", "p", "follower")}},
-		"the newest of two":            {members: []group.Member{member(0, "n1", "p", ""), member(3, "n1", "q", ""), member(4, "n2", "r", "")}, want: 3},
-		"one that was refused":         {members: []group.Member{member(0, "n1", "p", adminapi.RoleRefused)}, none: true},
-		"none that came before it":     {from: 4, members: []group.Member{member(3, "n1", "p", "")}, none: true},
-		"one that came right after it": {from: 4, members: []group.Member{member(4, "n1", "p", "")}, want: 4},
+		"no members":                           {none: true},
+		"only other node IDs":                  {members: []group.Member{member(0, "n2", "p", "follower")}, none: true},
+		"own znode is ignored":                 {members: []group.Member{member(0, "n1", "own", "follower")}, none: true},
+		"duplicate with sequence number 0":     {members: []group.Member{member(0, "n1", "p", "follower")}},
+		"newest of two duplicates is returned": {members: []group.Member{member(0, "n1", "p", ""), member(3, "n1", "q", ""), member(4, "n2", "r", "")}, want: 3},
+		"refused duplicate is ignored":         {members: []group.Member{member(0, "n1", "p", adminapi.RoleRefused)}, none: true},
+		"older duplicate is ignored":           {from: 4, members: []group.Member{member(3, "n1", "p", "")}, none: true},
+		"duplicate at the minimum sequence":    {from: 4, members: []group.Member{member(4, "n1", "p", "")}, want: 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := &role{n: &Node{cfg: Config{ID: "n1"}, process: "own"}, snap: group.Snapshot{Connected: true, Members: c.members}}
@@ -77,13 +77,13 @@ func TestAddressesOfMembersOnOtherMachines(t *testing.T) {
 		says   string
 		own    bool
 	}{
-		"on one machine":                {"127.0.0.1:1", on("here", "127.0.0.1:2"), "", false},
-		"a member that does not say":    {"127.0.0.1:1", on("", "127.0.0.1:2"), "", false},
-		"reachable on both":             {"10.0.0.1:1", on("there", "10.0.0.2:1"), "", false},
-		"a tunnel on both":              {"localhost:1", on("there", "localhost:2"), "", false},
-		"this one cannot be reached":    {"127.0.0.1:1", on("there", "10.0.0.2:1"), "--listen-admin to an address of this host, such as 10.0.0.1:1, or set --advertise-admin", true},
-		"the other one cannot":          {"10.0.0.1:1", on("there", "127.0.0.1:1"), "restart n2 with --listen-admin", false},
-		"neither, as with the defaults": {"[::1]:1", on("there", "127.0.0.1:1"), "n2 runs on another host and cannot reach n1 at [::1]:1", true},
+		"loopback on the same machine": {"127.0.0.1:1", on("here", "127.0.0.1:2"), "", false},
+		"peer without machine ID":      {"127.0.0.1:1", on("", "127.0.0.1:2"), "", false},
+		"both addresses are routable":  {"10.0.0.1:1", on("there", "10.0.0.2:1"), "", false},
+		"both use a localhost tunnel":  {"localhost:1", on("there", "localhost:2"), "", false},
+		"own address is loopback":      {"127.0.0.1:1", on("there", "10.0.0.2:1"), "--listen-admin to an address of this host, such as 10.0.0.1:1, or set --advertise-admin", true},
+		"peer address is loopback":     {"10.0.0.1:1", on("there", "127.0.0.1:1"), "restart n2 with --listen-admin", false},
+		"both addresses are loopback":  {"[::1]:1", on("there", "127.0.0.1:1"), "n2 runs on another host and cannot reach n1 at [::1]:1", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := &Node{cfg: Config{ID: "n1", SessionTimeout: time.Nanosecond}, host: host.Identity{Machine: "here", IP: "10.0.0.1"}, adminAddr: c.admin, replAddr: "10.0.0.1:9",

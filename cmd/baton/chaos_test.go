@@ -115,10 +115,10 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 		return s
 	}
 	for name, c := range map[string]struct{ before, says string }{
-		"two leaders":     {"cut leader", `no leader can be elected: (n\d) is isolated`},
-		"a cut follower":  {"cut follower", `no leader can be elected: (n\d) is isolated`},
-		"a learner":       {"throttle follower, wipe follower", `no leader can be elected: (n\d) has a new disk and cannot vote yet`},
-		"without trouble": {"", `Forecast: .*becomes leader`},
+		"isolated leader":             {"cut leader", `no leader can be elected: (n\d) is isolated`},
+		"isolated follower":           {"cut follower", `no leader can be elected: (n\d) is isolated`},
+		"wiped follower is a learner": {"throttle follower, wipe follower", `no leader can be elected: (n\d) has a new disk and cannot vote yet`},
+		"healthy cluster":             {"", `Forecast: .*becomes leader`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			until(t, "healthy", "--json", func(o outcome) bool { return state(o).Health == "HEALTHY" })

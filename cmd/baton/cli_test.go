@@ -156,14 +156,14 @@ func TestConfigFile(t *testing.T) {
 		"duplicate key":              {"id: n1\n\nid: n2\n", `line 3: duplicate key "id"`},
 		"a value of the wrong type":  {"id: n1\nreplicas: many\n", "line 2: "},
 		"a duration without a unit":  {"quorum-timeout: 5\n", "line 1: "},
-		"a list in a list":           {"zk:\n  - [a]\n", "line 2: expected a single value"},
+		"nested list":                {"zk:\n  - [a]\n", "line 2: expected a single value"},
 		"not a mapping":              {"- id\n", "line 1: expected a mapping (key: value)"},
 		"invalid YAML":               {"id: [\n", "--config " + file + ", line 1"},
 		"destinations is not a list": {"id: n1\ndestinations: 5\n", "--config " + file + ", line 2: expected a list"},
 		"empty destinations":         {"id: n1\ndestinations:\n", `line 2: "destinations" has no value`},
-		"a second document":          {"id: n1\n---\nreplicas: 5\n", "line 2: the file must contain only one YAML document"},
+		"multiple YAML documents":    {"id: n1\n---\nreplicas: 5\n", "line 2: the file must contain only one YAML document"},
 		"a size with a comma":        {"store-limit: 1,5GB\n", "commas are not allowed"},
-		"destinations twice":         {"destinations: []\ndestinations: []\n", `line 2: duplicate key "destinations"`},
+		"duplicate destinations key": {"destinations: []\ndestinations: []\n", `line 2: duplicate key "destinations"`},
 		"invalid value in a policy":  {"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: soon\n", `line 4: invalid duration "soon"`},
 		"nested value for a flag":    {"id: {a: {b: c}}\n", "line 1: expected a single value"},
 	} {
@@ -185,7 +185,7 @@ func TestConfigFile(t *testing.T) {
 	t.Run("the environment overrides the file", func(t *testing.T) {
 		run(t, rest+"id: file/\n", []string{"BATON_ID=env/"}).refused(t, exitUsage, taken("env/"))
 	})
-	t.Run("the command line overrides both", func(t *testing.T) {
+	t.Run("flags override the environment and the file", func(t *testing.T) {
 		run(t, rest+"id: file/\n", []string{"BATON_ID=env/"}, "--id", "line/").refused(t, exitUsage, taken("line/"))
 	})
 	t.Run("the error names an invalid environment variable", func(t *testing.T) {
@@ -418,7 +418,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 	t.Run("a healthy cluster refuses forced recovery", func(t *testing.T) {
 		run(t, "", "cluster", "recover", "--yes").refused(t, 1, "no data is lost", "nothing was changed")
 	})
-	t.Run("a leader without a ZooKeeper session is reported and used", func(t *testing.T) {
+	t.Run("commands find a leader that has no ZooKeeper session", func(t *testing.T) {
 		l := leaderOf(t, c)
 		_, err := c.Inject(within(t), fault.Fault{Name: "cut-zookeeper", Node: l})
 		require.NoError(t, err)
@@ -431,7 +431,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.NoError(t, c.Heal(l))
 		await(t, "the leader reconnects to ZooKeeper", func() bool { return run(t, "", "status").code == 0 })
 	})
-	t.Run("degraded, then without a quorum", func(t *testing.T) {
+	t.Run("status reports degradation and then quorum loss", func(t *testing.T) {
 		var followers []string
 		for _, n := range c.NodeNames() {
 			if n != leaderOf(t, c) {

@@ -264,7 +264,7 @@ func TestPausedLeaderConfirmsNothingAfterFailover(t *testing.T) {
 
 // An isolated leader appends records that are never replicated. When it rejoins, that log tail is
 // quarantined.
-func TestDivergentLogTailIsSetAside(t *testing.T) {
+func TestDivergentLogTailIsQuarantined(t *testing.T) {
 	longtest.Skip(t, "waits for elections")
 	c := launch(t, shortElectionTimeout)
 	old := leaderOf(t, c)

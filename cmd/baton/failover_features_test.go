@@ -286,7 +286,7 @@ func TestMessageGroupsAndExclusiveConsumersAfterFailover(t *testing.T) {
 	reached := checkGroupOwners(t, before, map[string]int{})
 
 	after := []*stomptest.Conn{connect(t, c), connect(t, c), connect(t, c)}
-	t.Run("groups", func(t *testing.T) {
+	t.Run("message groups", func(t *testing.T) {
 		all := consumeGroups(t, after, groups*messages, func(int) bool { return depthNow(c, "groups") == 0 })
 		from := map[string]int{}
 		for _, d := range all {
@@ -301,7 +301,7 @@ func TestMessageGroupsAndExclusiveConsumersAfterFailover(t *testing.T) {
 			require.Equal(t, messages, n, "group %s", g)
 		}
 	})
-	t.Run("exclusive", func(t *testing.T) {
+	t.Run("exclusive consumer", func(t *testing.T) {
 		third, fourth := connect(t, c), connect(t, c)
 		consume(t, third, "/queue/alone", "activemq.exclusive:true")
 		consume(t, fourth, "/queue/alone", "activemq.exclusive:true")

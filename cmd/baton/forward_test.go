@@ -41,7 +41,7 @@ func fill(t *testing.T, s *clienttest.Server, queue string, n int) {
 }
 
 func TestForward(t *testing.T) {
-	t.Run("acknowledged after every target's receipt, stored once", func(t *testing.T) {
+	t.Run("a message is acknowledged after all targets confirm it", func(t *testing.T) {
 		from, a, b := brokerForTest(t), brokerForTest(t), brokerForTest(t)
 		fill(t, from, "/queue/q", 200)
 		b.Mute(true) // the broker stores messages, but responds to no frame, including CONNECT

@@ -183,7 +183,7 @@ func TestDemoSurvivesFullAndSlowDisks(t *testing.T) {
 // With quorum_disk, confirmed messages survive a power loss of one node or of all nodes.
 func TestConfirmedMessagesSurvivePowerLoss(t *testing.T) {
 	longtest.Skip(t, "launches two clusters")
-	for name, faults := range map[string]string{"of one": "power-loss:n2@1s,start:n2@4s", "of all": "blackout@1s,restart@4s"} {
+	for name, faults := range map[string]string{"one node loses power": "power-loss:n2@1s,start:n2@4s", "all nodes lose power": "blackout@1s,restart@4s"} {
 		t.Run(name, func(t *testing.T) {
 			o := baton(t, "", "demo", "--headless", "--json", "--for", "5s", "--election-timeout", silence.String(), "--fault", faults,
 				"--base-port", strconv.Itoa(clustertest.FreeBase(t)))

@@ -163,7 +163,7 @@ func TestStoreRepairOfASingleNode(t *testing.T) {
 	o.requireMessages(29)
 }
 
-func TestPowerLossOfAllNodesNeedsNoOperator(t *testing.T) {
+func TestClusterRecoversAutomaticallyFromPowerLoss(t *testing.T) {
 	longtest.Skip(t, "launches a cluster for each sync policy")
 	for _, policy := range []string{"local_mem", "local_disk", "remote_mem", "remote_disk", "quorum_mem", "quorum_disk"} {
 		t.Run(policy, func(t *testing.T) {

@@ -36,11 +36,11 @@ func TestForwardToTopicNeedsASubscriber(t *testing.T) {
 		toQueue      string
 		left         int
 	}{
-		"no subscriber":        {nil, "/topic/t", 3},
-		"selector rejects":     {[]client.Option{client.WithHeader("selector", "color = 'red'")}, "/topic/t", 3},
-		"connected subscriber": {[]client.Option{}, "/topic/t", 0},
-		"durable subscription": {[]client.Option{client.WithHeader("activemq.subscriptionName", "s")}, "/topic/t", 0},
-		"topic and queue":      {nil, "/topic/t,/queue/r", 0},
+		"no subscriber":           {nil, "/topic/t", 3},
+		"selector does not match": {[]client.Option{client.WithHeader("selector", "color = 'red'")}, "/topic/t", 3},
+		"connected subscriber":    {[]client.Option{}, "/topic/t", 0},
+		"durable subscription":    {[]client.Option{client.WithHeader("activemq.subscriptionName", "s")}, "/topic/t", 0},
+		"topic and queue":         {nil, "/topic/t,/queue/r", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -112,7 +112,7 @@ func TestReceiveFromTopicReportsOrAvoidsDrops(t *testing.T) {
 	}
 }
 
-func TestForwardFromTopicDoesNotClaimThatARefusedMessageStays(t *testing.T) {
+func TestForwardFromTopicDoesNotReportRefusedMessageAsRetained(t *testing.T) {
 	t.Parallel()
 	from, to := startBroker(t), startBroker(t)
 	p := startTopicShovel(t, from, "queue", "forward", "/topic/t", "--uri", from.stomp, "--to", to.stomp)

@@ -132,7 +132,7 @@ func TestShovelKeepsIdenticalMessagesOnRoundTrips(t *testing.T) {
 }
 
 // The copies have equal IDs, deduplication IDs and log positions in two clusters.
-func TestForwardJoinsCopiesFromTwoClusters(t *testing.T) {
+func TestForwardMergesCopiesFromTwoClusters(t *testing.T) {
 	t.Parallel()
 	source, a, b, sink := startBroker(t), startBroker(t), startBroker(t), startBroker(t)
 	source.fillWithTwins(t, "q", 1)
@@ -265,7 +265,7 @@ func TestShovelReportsMessagesLeftBehind(t *testing.T) {
 	succeeds(t, shovelCommands["migrate"]("free", from, to)...)
 }
 
-func TestSTOMPCommandsLeaveObjectMessages(t *testing.T) {
+func TestSTOMPCommandsDoNotConsumeObjectMessages(t *testing.T) {
 	t.Parallel()
 	from, to := startBroker(t), startBroker(t)
 	c, err := openwireclient.Dial(within(t), openwireclient.Config{Address: from.openwire})
@@ -284,7 +284,7 @@ func TestSTOMPCommandsLeaveObjectMessages(t *testing.T) {
 	require.NotContains(t, succeeds(t, "receive", "q", "--uri", to.stomp, "--count", "1", "--json").stdout, "content-length", "text stays text")
 }
 
-func TestForwardWithoutTheExtension(t *testing.T) {
+func TestForwardWithoutShovelExtension(t *testing.T) {
 	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAdvanceWorksOnlyInBubble(t *testing.T) {
+func TestAdvanceRequiresSynctestBubble(t *testing.T) {
 	require.Panics(t, func() { Advance(0) })
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()

@@ -36,14 +36,14 @@ func TestPanicInReadOnlyRequestFailsOnlyThatRequest(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestPanicInChangingRequestEndsProcess runs the request in a child process.
-func TestPanicInChangingRequestEndsProcess(t *testing.T) {
+// TestPanicInMutatingRequestEndsProcess runs the request in a child process.
+func TestPanicInMutatingRequestEndsProcess(t *testing.T) {
 	if os.Getenv("BATON_TEST_PANIC") != "" {
 		c, _ := startWith(t, &panicking{}, &fakeOperator{}, "")
 		_ = c.Transfer(t.Context(), "n2")
 		return
 	}
-	cmd := exec.Command(os.Args[0], "-test.run=^TestPanicInChangingRequestEndsProcess$")
+	cmd := exec.Command(os.Args[0], "-test.run=^TestPanicInMutatingRequestEndsProcess$")
 	cmd.Env = append(os.Environ(), "BATON_TEST_PANIC=1")
 	out, err := cmd.CombinedOutput()
 	require.Error(t, err)

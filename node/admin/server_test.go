@@ -63,7 +63,7 @@ func TestStatusAndQueues(t *testing.T) {
 	require.NotNil(t, q, "an empty list, not null")
 }
 
-func TestEventsStreamOldAndNew(t *testing.T) {
+func TestEventStreamSendsPastAndLiveEvents(t *testing.T) {
 	c, ring := start(t, &fakeNode{}, "")
 	ring.Add("a", 1, "before")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -93,7 +93,7 @@ func TestTransferAndShutdownRequireTheToken(t *testing.T) {
 		require.NoError(t, c.Transfer(t.Context(), "n2"))
 		require.Equal(t, "n2", f.to)
 	})
-	t.Run("with a bearer header, as curl and Prometheus send it", func(t *testing.T) {
+	t.Run("with a raw bearer header", func(t *testing.T) {
 		req, _ := http.NewRequest(http.MethodPost, "http://"+c.Address+"/v1/transfer?to=n5", nil)
 		req.Header.Set("Authorization", "Bearer s3cret")
 		resp, err := http.DefaultClient.Do(req)
@@ -106,7 +106,7 @@ func TestTransferAndShutdownRequireTheToken(t *testing.T) {
 		f.err = errors.New("n3 is not in sync")
 		require.ErrorContains(t, c.Transfer(t.Context(), "n3"), "n3 is not in sync")
 	})
-	t.Run("from a web page", func(t *testing.T) {
+	t.Run("cross-origin request", func(t *testing.T) {
 		req, _ := http.NewRequest(http.MethodPost, "http://"+c.Address+"/v1/shutdown", nil)
 		req.Header.Set("Origin", "http://evil.example")
 		req.Header.Set("Authorization", "Bearer s3cret")

@@ -63,7 +63,7 @@ func TestSendFailsWithoutQuorum(t *testing.T) {
 
 func TestZooKeeperOutage(t *testing.T) {
 	skipUnlessLong(t)
-	for name, volatile := range map[string]bool{"and back": false, "and back with nothing": true} {
+	for name, volatile := range map[string]bool{"ZooKeeper restarts with its data": false, "ZooKeeper restarts without its data": true} {
 		t.Run(name, func(t *testing.T) {
 			c := nodetest.Start(t, nodetest.Config{VolatileZooKeeper: volatile})
 			leader := c.Healthy()
@@ -115,7 +115,7 @@ func TestZooKeeperOutage(t *testing.T) {
 	}
 }
 
-func TestEverySyncPolicyServes(t *testing.T) {
+func TestClusterServesWithEverySyncPolicy(t *testing.T) {
 	skipUnlessLong(t)
 	for _, policy := range []string{"local_mem", "local_disk", "remote_mem", "remote_disk", "quorum_mem", "local_disk,quorum_mem"} {
 		t.Run(policy, func(t *testing.T) {
@@ -147,7 +147,7 @@ func TestSingleNodeCluster(t *testing.T) {
 
 // An unreachable winner writes an epoch-start record. It then has the newest log and could win
 // every later election.
-func TestUnreachableNodeDoesNotKeepWinning(t *testing.T) {
+func TestUnreachableNodeIsNotReelected(t *testing.T) {
 	skipUnlessLong(t)
 	nowhere := closedAddress(t)
 	c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) {
@@ -168,7 +168,7 @@ func TestUnreachableNodeDoesNotKeepWinning(t *testing.T) {
 
 func TestClientPortInUse(t *testing.T) {
 	skipUnlessLong(t)
-	t.Run("another node leads", func(t *testing.T) {
+	t.Run("another node becomes leader", func(t *testing.T) {
 		c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) {
 			if cfg.ID == "n3" {
 				cfg.Weight = 9
@@ -186,7 +186,7 @@ func TestClientPortInUse(t *testing.T) {
 		}
 		c.Traffic("orders").Send(1)
 	})
-	t.Run("a node alone tries again", func(t *testing.T) {
+	t.Run("single node retries", func(t *testing.T) {
 		c := nodetest.New(t, nodetest.Config{Nodes: 1, Edit: func(cfg *node.Config) { cfg.ElectionTimeout = 400 * time.Millisecond }})
 		c.StopZooKeeper()
 		c.StartNodes("n1")

@@ -72,14 +72,14 @@ func TestBrokerStateSurvivesFailover(t *testing.T) {
 	leader := c.Healthy()
 	c.Stop(leader)
 	next := dialLeader(t, c)
-	t.Run("counts", func(t *testing.T) {
+	t.Run("redelivery counts", func(t *testing.T) {
 		subscribe(t, next, "returned")
 		f := message(t, next)
 		require.Equal(t, []string{"x", "true", "7"}, []string{string(f.Body), f.Get("redelivered"), f.Get("priority")})
 		require.Equal(t, "3", f.Get("JMSXDeliveryCount"), "the old leader's end does not count")
 		require.NoError(t, next.Request("ACK", "", "id:"+f.Get("ack")))
 	})
-	t.Run("ids", func(t *testing.T) {
+	t.Run("deduplication IDs", func(t *testing.T) {
 		for _, id := range []string{"a", "b", "c"} {
 			require.NoError(t, next.Request("SEND", id, "destination:/queue/ids", "baton-dedup-id:"+id))
 		}
@@ -91,7 +91,7 @@ func TestBrokerStateSurvivesFailover(t *testing.T) {
 			return ""
 		})
 	})
-	t.Run("schedule", func(t *testing.T) {
+	t.Run("scheduled messages", func(t *testing.T) {
 		subscribe(t, next, "later")
 		seen := map[string]int{}
 		for range scheduled {
@@ -102,7 +102,7 @@ func TestBrokerStateSurvivesFailover(t *testing.T) {
 		require.Len(t, seen, scheduled, "each once")
 		require.EqualValues(t, scheduled, c.Queue(c.Leader(), "later").Enqueued)
 	})
-	t.Run("expiry", func(t *testing.T) {
+	t.Run("message expiry", func(t *testing.T) {
 		subscribe(t, next, "DLQ")
 		f := message(t, next)
 		require.Equal(t, []string{"short", "/queue/short"}, []string{string(f.Body), f.Get("original-destination")})

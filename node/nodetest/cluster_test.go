@@ -40,7 +40,7 @@ func TestClusterServes(t *testing.T) {
 			require.ErrorContains(t, err, "connection refused", id)
 		}
 	})
-	t.Run("leadership goes to the node that was named", func(t *testing.T) {
+	t.Run("leadership transfers to the requested node", func(t *testing.T) {
 		to := c.Followers(leader)[1]
 		require.ErrorContains(t, c.Transfer(to, leader), "send the request to the leader, "+leader)
 		require.ErrorContains(t, c.Transfer(leader, leader), "is already the leader")

@@ -91,7 +91,7 @@ func TestScrubberDetectsCorruption(t *testing.T) {
 			orders.ExactlyOnce()
 		})
 	}
-	t.Run("of a node alone", func(t *testing.T) {
+	t.Run("on a single-node cluster", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Nodes: 1, Edit: scrubQuickly})
 		orders := c.Traffic("orders")
 		orders.Send(300)
@@ -104,7 +104,7 @@ func TestScrubberDetectsCorruption(t *testing.T) {
 
 // A consumer requests a message that is corrupt on the leader.
 func TestConsumerReadDetectsCorruption(t *testing.T) {
-	t.Run("another node has it", func(t *testing.T) {
+	t.Run("another node has an intact copy", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Edit: smallSegments})
 		old := c.Healthy()
 		orders := c.Traffic("orders").Padded(1000) // the corruption is in a message body
@@ -117,7 +117,7 @@ func TestConsumerReadDetectsCorruption(t *testing.T) {
 		orders.ExactlyOnce()
 		c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed a snapshot from") })
 	})
-	t.Run("no other node has it", func(t *testing.T) {
+	t.Run("no intact copy exists", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Nodes: 1, Edit: smallSegments})
 		orders := c.Traffic("orders").Padded(1000) // the corruption is in a message body
 		orders.Send(100)

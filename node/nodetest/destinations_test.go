@@ -81,14 +81,14 @@ func TestDestinationsSurviveFailover(t *testing.T) {
 		require.NoError(t, x.Request("SUBSCRIBE", "", orders...))
 		require.Equal(t, []string{"order 1", "order 2"}, receiveBodies(t, x, 2))
 	})
-	t.Run("patterns", func(t *testing.T) {
+	t.Run("wildcard subscription", func(t *testing.T) {
 		w := dialLeader(t, c)
 		subscribe(t, w, "w.*")
 		require.Equal(t, []string{"before", "before"}, receiveBodies(t, w, 2))
 		send(t, p, "/queue/w.3", "new")
 		require.Equal(t, []string{"new"}, receiveBodies(t, w, 1))
 	})
-	t.Run("groups", func(t *testing.T) { testGroups(t, dialLeader(t, c), dialLeader(t, c)) })
+	t.Run("message groups", func(t *testing.T) { testGroups(t, dialLeader(t, c), dialLeader(t, c)) })
 	t.Run("temporary queue", func(t *testing.T) {
 		r := dialLeader(t, c)
 		subscribe(t, r, "ask")

@@ -129,7 +129,7 @@ func TestNonMembersAreRefused(t *testing.T) {
 		require.Equal(t, "n4 is not a cluster member (members: n1, n2, n3); add it with baton member add n4, or baton member replace MEMBER --with n4", refused(id).Reason)
 		healthyWithout(id)
 	})
-	t.Run("a member with another number of replicas", func(t *testing.T) {
+	t.Run("member with a different replica count", func(t *testing.T) {
 		id := c.Followers(c.Healthy())[0]
 		c.Stop(id)
 		cfg := c.NodeConfig(id)
@@ -140,7 +140,7 @@ func TestNonMembersAreRefused(t *testing.T) {
 		c.StartNodes(id)
 		c.Converged()
 	})
-	t.Run("a directory of another cluster", func(t *testing.T) {
+	t.Run("data directory of another cluster", func(t *testing.T) {
 		id := c.Followers(c.Healthy())[0]
 		c.Stop(id)
 		other := nodetest.New(t, nodetest.Config{Nodes: 1, Edit: func(cfg *node.Config) { cfg.ID = id }})
@@ -155,7 +155,7 @@ func TestNonMembersAreRefused(t *testing.T) {
 		c.StartNodes(id)
 		c.Converged()
 	})
-	t.Run("a directory of another node", func(t *testing.T) {
+	t.Run("data directory of another node", func(t *testing.T) {
 		id := c.Followers(c.Healthy())[0]
 		c.Stop(id)
 		cfg := c.NodeConfig(id)
@@ -181,7 +181,7 @@ func TestCopiedDirectoryIsRefused(t *testing.T) {
 		c.StartAs(twin, cfg)
 		return leader, id, twin
 	}
-	t.Run("while the first process lives", func(t *testing.T) {
+	t.Run("original process is running", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		leader, id, twin := start(t, c)
 		refused := c.AwaitEvent(twin, adminapi.KindRefused, nil)
@@ -199,7 +199,7 @@ func TestCopiedDirectoryIsRefused(t *testing.T) {
 		require.Equal(t, leader, c.Healthy())
 		c.Converged()
 	})
-	t.Run("which it cannot reach", func(t *testing.T) {
+	t.Run("original process is unreachable", func(t *testing.T) {
 		nowhere := closedAddress(t)
 		c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
 			if len(cfg.ID) == 2 && cfg.ID != "n4" {
@@ -242,7 +242,7 @@ func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 		c.Converged()
 		orders.ExactlyOnce()
 	}
-	t.Run("as a follower", func(t *testing.T) {
+	t.Run("follower has the wrong token", func(t *testing.T) {
 		c := setup(t, 1)
 		c.StartNodes("n1", "n2")
 		c.Healthy()
@@ -255,7 +255,7 @@ func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 		require.Equal(t, "n3", told.Fields["peer"])
 		served(t, c)
 	})
-	t.Run("as the elected leader", func(t *testing.T) {
+	t.Run("leader has the wrong token", func(t *testing.T) {
 		c := setup(t, 9)
 		c.StartNodes("n3", "n1")
 		heard := c.AwaitEvent("n1", adminapi.KindRefused, nil)

@@ -32,10 +32,10 @@ func awaitNewLeader(c *nodetest.Cluster, old string) (leader string) {
 func TestLeaderPartitionedFromFollowers(t *testing.T) {
 	skipUnlessLong(t)
 	for name, mode := range map[string]supervisor.PartitionMode{
-		"both ways":             supervisor.PartitionSilent,
-		"it hears nobody":       supervisor.PartitionToTarget,
-		"nobody hears it":       supervisor.PartitionToDialler,
-		"connections are reset": supervisor.PartitionReset,
+		"both directions are dropped":        supervisor.PartitionSilent,
+		"traffic to the leader is dropped":   supervisor.PartitionToTarget,
+		"traffic from the leader is dropped": supervisor.PartitionToDialler,
+		"connections are reset":              supervisor.PartitionReset,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // every step waits for a timeout
@@ -106,9 +106,9 @@ func TestLeaderPartitionedFromFollowersAndZooKeeper(t *testing.T) {
 func TestFollowerPartitionedFromLeader(t *testing.T) {
 	skipUnlessLong(t)
 	for name, mode := range map[string]supervisor.PartitionMode{
-		"both ways":        supervisor.PartitionSilent,
-		"it is not heard":  supervisor.PartitionToTarget,
-		"it hears nothing": supervisor.PartitionToDialler,
+		"both directions are dropped":          supervisor.PartitionSilent,
+		"traffic from the follower is dropped": supervisor.PartitionToTarget,
+		"traffic to the follower is dropped":   supervisor.PartitionToDialler,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // every step waits for a timeout

@@ -20,9 +20,9 @@ func TestHigherReplicasNeedsMemberAdd(t *testing.T) {
 		from, to int
 		newFirst bool
 	}{
-		{"from one to three, new nodes first", 1, 3, true},
-		{"from one to three, member first", 1, 3, false},
-		{"from three to five, new nodes first", 3, 5, true},
+		{"1 to 3 nodes, new nodes start first", 1, 3, true},
+		{"1 to 3 nodes, existing member restarts first", 1, 3, false},
+		{"3 to 5 nodes, new nodes start first", 3, 5, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cl := nodetest.New(t, nodetest.Config{Nodes: c.to})

@@ -68,7 +68,7 @@ func anything(vfs.Op) bool   { return true }         // like an unreachable file
 // another node serves. Its status reports the stall. It rejoins when the disk recovers.
 func TestLeaderWithStalledDiskResigns(t *testing.T) {
 	skipUnlessLong(t)
-	for name, keeps := range map[string]func(vfs.Op) bool{"syncs": syncs, "changes": changes, "anything": anything} {
+	for name, keeps := range map[string]func(vfs.Op) bool{"fsync hangs": syncs, "all writes hang": changes, "all disk operations hang": anything} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // every step waits for a timeout
 			var d stallableDisks
@@ -107,9 +107,9 @@ func awaitClientPortClosed(c *nodetest.Cluster, id string) {
 
 // With only one follower, the leader keeps leading, because no other quorum exists. Its status
 // reports the stall.
-func TestLeaderWithStalledDiskStaysWithoutSuccessor(t *testing.T) {
+func TestStalledLeaderDoesNotResignWithoutHealthyQuorum(t *testing.T) {
 	skipUnlessLong(t)
-	for name, keeps := range map[string]func(vfs.Op) bool{"syncs": syncs, "changes": changes, "anything": anything} {
+	for name, keeps := range map[string]func(vfs.Op) bool{"fsync hangs": syncs, "all writes hang": changes, "all disk operations hang": anything} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // every step waits for a timeout
 			var d stallableDisks

@@ -23,7 +23,7 @@ func TestStartErrorMessages(t *testing.T) {
 		"--listen-repl":  func(cfg *node.Config) { cfg.ListenRepl = at },
 		"--listen-admin": func(cfg *node.Config) { cfg.ListenAdmin = at },
 	} {
-		t.Run(flag+" is taken", func(t *testing.T) {
+		t.Run(flag+" port is in use", func(t *testing.T) {
 			cfg := c.NodeConfig("n1")
 			set(&cfg)
 			_, err := node.Start(cfg)

@@ -44,7 +44,7 @@ func awaitRecorded(c *nodetest.Cluster, holder, id string) {
 
 func TestRolledBackDiskDoesNotVote(t *testing.T) {
 	skipUnlessLong(t)
-	for name, wipeZooKeeper := range map[string]bool{"ZooKeeper has the evidence": false, "a peer has the evidence": true} {
+	for name, wipeZooKeeper := range map[string]bool{"ZooKeeper has the progress record": false, "only a peer has the progress record": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := nodetest.Start(t, nodetest.Config{VolatileZooKeeper: true})
@@ -118,7 +118,7 @@ func TestCorruptLeaderUnderLoadWithOneFollower(t *testing.T) {
 	orders.ExactlyOnce()
 }
 
-func TestStaleLogIsNotElectedBesideCorruptLogs(t *testing.T) {
+func TestStaleNodeIsNotElectedWhileOtherLogsAreCorrupt(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: smallSegments})
@@ -149,7 +149,7 @@ func TestStaleLogIsNotElectedBesideCorruptLogs(t *testing.T) {
 }
 
 // A batch whose write was torn can look like corruption on every node at once.
-func TestSuspectTailsOnAllNodesNeedNoOperator(t *testing.T) {
+func TestSuspectTailsOnAllNodesRecoverAutomatically(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
@@ -201,8 +201,8 @@ func TestRestoredNodeMayStartLast(t *testing.T) {
 		c.StartNodes("n1")
 	}
 	for name, await := range map[string]func(*nodetest.Cluster){
-		"while the empty nodes wait":  func(c *nodetest.Cluster) { awaitReason(c, "n2", "2 of 3 nodes are running and none has data") },
-		"after they formed a cluster": func(c *nodetest.Cluster) { c.Healthy() },
+		"before the empty nodes form a cluster": func(c *nodetest.Cluster) { awaitReason(c, "n2", "2 of 3 nodes are running and none has data") },
+		"after the empty nodes form a cluster":  func(c *nodetest.Cluster) { c.Healthy() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -223,7 +223,7 @@ func TestRestoredNodeMayStartLast(t *testing.T) {
 			require.EqualValues(t, 1, c.Queue(c.Healthy(), "orders").Depth)
 		})
 	}
-	t.Run("after they stored a message", func(t *testing.T) {
+	t.Run("after the new cluster stores a message", func(t *testing.T) {
 		t.Parallel()
 		c := nodetest.New(t, nodetest.Config{})
 		c.StartNodes("n2", "n3")
@@ -237,7 +237,7 @@ func TestRestoredNodeMayStartLast(t *testing.T) {
 }
 
 // The corrupt logs are newer than the intact one, but their tails are readable.
-func TestCorruptLogDonatesItsTail(t *testing.T) {
+func TestNewestRecordsAreCopiedFromCorruptLog(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: scrubQuickly})

@@ -86,7 +86,7 @@ func TestClusterWithTLS(t *testing.T) {
 		require.True(t, st.Security.TLS)
 		require.WithinDuration(t, time.Now().Add(certs.Lifetime), st.Security.Expires, time.Hour)
 	})
-	t.Run("only nodes replicate, each as itself", func(t *testing.T) {
+	t.Run("replication requires a matching node certificate", func(t *testing.T) {
 		at := c.Status(leader).Addresses.Repl
 		follower := c.Followers(leader)[0]
 		c.Stop(follower)

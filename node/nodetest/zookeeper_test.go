@@ -9,7 +9,7 @@ import (
 	"baton/node/nodetest"
 )
 
-func TestOnTheRealZooKeeper(t *testing.T) {
+func TestClusterOnRealZooKeeper(t *testing.T) {
 	skipUnlessLong(t)
 	c := nodetest.Start(t, nodetest.Config{ZooKeeper: []string{ensembletest.Standalone(t)}})
 	orders := c.Traffic("orders")

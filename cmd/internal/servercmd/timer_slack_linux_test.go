@@ -27,9 +27,9 @@ func init() {
 
 func TestRelaxTimersReexecutesOnce(t *testing.T) {
 	for name, c := range map[string]struct{ given, want time.Duration }{
-		"as usual":                {defaultTimerSlack, timerSlack},
-		"somebody's choice":       {70 * time.Microsecond, 70 * time.Microsecond},
-		"relaxed before it began": {timerSlack, timerSlack},
+		"default slack is raised":      {defaultTimerSlack, timerSlack},
+		"custom slack is kept":         {70 * time.Microsecond, 70 * time.Microsecond},
+		"already raised slack is kept": {timerSlack, timerSlack},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runtime.LockOSThread() // a child gets the slack of the thread that starts it

@@ -46,7 +46,7 @@ func TestReaderWaitsForTheNextEvent(t *testing.T) {
 	}
 }
 
-func TestReaderEndsWithItsContext(t *testing.T) {
+func TestReaderStopsOnContextCancellation(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := events.New("n1", 1, nil).After(ctx, 0)

@@ -56,7 +56,7 @@ func millis(r failover.Run) (out []int) {
 	return out
 }
 
-func TestColdStartIsNoFailover(t *testing.T) {
+func TestColdStartIsNotAFailover(t *testing.T) {
 	tr := serving()
 	tr.Receipt(at(-590), at(-580))
 	require.Empty(t, tr.Runs())
@@ -84,7 +84,7 @@ func TestFailoverAfterKill(t *testing.T) {
 	require.Equal(t, []any{1, "kill n1", "n1", "n2", uint64(1), uint64(2)}, []any{r.ID, r.Cause, r.LeaderBefore, r.LeaderAfter, r.EpochBefore, r.Epoch})
 }
 
-func TestFaultOnFollowerIsNoFailover(t *testing.T) {
+func TestFollowerFaultIsNotAFailover(t *testing.T) {
 	tr := serving()
 	tr.Fault(at(0), "kill n3", "n3")
 	require.Empty(t, tr.Runs())
@@ -183,7 +183,7 @@ func TestFailoverWithoutReportedFault(t *testing.T) {
 }
 
 func TestFalseAlarm(t *testing.T) {
-	t.Run("is no failover", func(t *testing.T) {
+	t.Run("suspicion alone is not a failover", func(t *testing.T) {
 		tr := serving()
 		tr.Observe(ev(0, "n3", adminapi.KindSuspected, 1))
 		tr.Receipt(at(10), at(20)) // a client that happened to connect then
@@ -191,7 +191,7 @@ func TestFalseAlarm(t *testing.T) {
 		require.True(t, tr.Runs()[0].FalseAlarm())
 		require.False(t, tr.Runs()[0].Done())
 	})
-	t.Run("does not affect the timing of a later kill", func(t *testing.T) {
+	t.Run("false alarm does not affect the timing of a later kill", func(t *testing.T) {
 		tr := serving()
 		tr.Observe(ev(-300, "n3", adminapi.KindSuspected, 1))
 		tr.Fault(at(0), "kill n1", "n1")
@@ -204,7 +204,7 @@ func TestFalseAlarm(t *testing.T) {
 		require.False(t, runs[0].FalseAlarm())
 		require.Equal(t, []int{3, 20, 25, 40, -1}, millis(runs[0]))
 	})
-	t.Run("does not affect the timing of a later election", func(t *testing.T) {
+	t.Run("false alarm does not affect the timing of a later election", func(t *testing.T) {
 		tr := serving()
 		tr.Observe(ev(-60_000, "n3", adminapi.KindSuspected, 1))
 		for _, e := range failoverEvents(0) {
@@ -212,7 +212,7 @@ func TestFalseAlarm(t *testing.T) {
 		}
 		require.Equal(t, []int{0, 17, 22, 37, -1}, millis(tr.Runs()[0]))
 	})
-	t.Run("is not the fault of a follower", func(t *testing.T) {
+	t.Run("follower fault is not recorded as the cause", func(t *testing.T) {
 		tr := serving()
 		tr.Observe(ev(0, "n3", adminapi.KindSuspected, 1))
 		tr.Fault(at(5), "kill n3", "n3")

@@ -60,44 +60,44 @@ func TestStalledDisk(t *testing.T) {
 		see    func(passed time.Duration) health.Observation
 		within time.Duration // 0 means never
 	}{
-		{"nothing is under way", always(leading()), 0},
-		{"a call does not end", always(call), timeout + timeout/8},
-		{"calls end", func(passed time.Duration) health.Observation {
+		{"no pending disk operation", always(leading()), 0},
+		{"disk operation hangs", always(call), timeout + timeout/8},
+		{"disk operations complete", func(passed time.Duration) health.Observation {
 			s := call
 			s.Call = uint64(passed / (timeout * 3 / 4))
 			return s
 		}, 0},
-		{"commits go on without it", func(passed time.Duration) health.Observation {
+		{"commits advance despite the stall", func(passed time.Duration) health.Observation {
 			s := call
 			s.Commit += record.Position(passed / time.Millisecond)
 			return s
 		}, 3*timeout + timeout/8},
-		{"one follower is gone", func(time.Duration) health.Observation {
+		{"one follower is down", func(time.Duration) health.Observation {
 			s := call
 			s.Peers = s.Peers[:1]
 			return s
 		}, 0},
-		{"the disk of a follower is as still", func(time.Duration) health.Observation {
+		{"follower disk is also stalled", func(time.Duration) health.Observation {
 			s := call
 			s.Peers = []health.Peer{s.Peers[0], attached("n3", 100, 50)}
 			return s
 		}, 0},
-		{"a follower catches up", func(passed time.Duration) health.Observation {
+		{"follower is catching up", func(passed time.Duration) health.Observation {
 			s := call
 			s.Peers = []health.Peer{s.Peers[0], attached("n3", 1<<20, record.Position(passed/time.Millisecond))}
 			return s
 		}, timeout + timeout/8},
-		{"a follower had to stand back itself", func(time.Duration) health.Observation {
+		{"follower is unhealthy", func(time.Duration) health.Observation {
 			s := call
 			s.Peers = []health.Peer{s.Peers[0], {Node: "n3", Attached: true, Sent: 100, Flushed: 100}}
 			return s
 		}, 0},
-		{"a follower is cut off by it", func(time.Duration) health.Observation {
+		{"stall disconnects a follower", func(time.Duration) health.Observation {
 			s := call
 			s.Peers = []health.Peer{s.Peers[0], {Node: "n3", Healthy: true}}
 			return s
 		}, timeout + timeout/8},
-		{"a follower is cut off by it after commits went on for a while", func(passed time.Duration) health.Observation {
+		{"stall disconnects a follower after further commits", func(passed time.Duration) health.Observation {
 			s := call
 			s.Commit += record.Position(min(passed, timeout/2) / time.Millisecond)
 			if passed > timeout/2 {
@@ -105,14 +105,14 @@ func TestStalledDisk(t *testing.T) {
 			}
 			return s
 		}, timeout*3/2 + timeout/8},
-		{"the disk of a follower stands still a little later", func(passed time.Duration) health.Observation {
+		{"follower disk stalls shortly afterwards", func(passed time.Duration) health.Observation {
 			s := call
 			flushed := record.Position(min(passed, timeout/2) / time.Millisecond)
 			s.Commit += flushed
 			s.Peers = []health.Peer{s.Peers[0], attached("n3", 1000, flushed)}
 			return s
 		}, 0},
-		{"followers come back again and again, with disks as still", func(passed time.Duration) health.Observation {
+		{"followers with stalled disks reconnect repeatedly", func(passed time.Duration) health.Observation {
 			s, flushed := call, record.Position(50)
 			if passed/(timeout/2)%2 == 1 {
 				flushed = 0 // the follower has not acknowledged yet
@@ -120,12 +120,12 @@ func TestStalledDisk(t *testing.T) {
 			s.Peers = []health.Peer{s.Peers[0], attached("n3", 100, flushed)}
 			return s
 		}, 0},
-		{"another was elected, and the others are gone", func(time.Duration) health.Observation {
+		{"leader is superseded and has no followers", func(time.Duration) health.Observation {
 			s := call
 			s.Peers, s.Superseded = nil, true
 			return s
 		}, timeout + timeout/8},
-		{"it does not lead", always(health.Observation{Call: 7}), 0},
+		{"node is not the leader", always(health.Observation{Call: 7}), 0},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			took, _ := watch().until(resigns, row.see)
@@ -137,7 +137,7 @@ func TestStalledDisk(t *testing.T) {
 
 // A process that was stopped finds an old pending operation when it resumes. That is no evidence of
 // a stalled disk.
-func TestPausedProcessDoesNotBlameItsDisk(t *testing.T) {
+func TestProcessPauseIsNotADiskStall(t *testing.T) {
 	w, s := watch(), leading()
 	s.Call = 7
 	w.Evaluate(w.now, s)
