@@ -30,7 +30,7 @@ func (o operator) requireLeader() (*leadership, *broker.Broker, *connector.Serve
 			return l, b, s, nil
 		}
 	}
-	return nil, nil, nil, o.n.notLeader(leader)
+	return nil, nil, nil, o.n.notLeaderError(leader)
 }
 
 // callBroker passes the leader's broker to the callback. If `changes` is true, it then waits until

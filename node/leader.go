@@ -85,7 +85,7 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 		return nil
 	}
 	l.wg.Go(l.runServe)
-	l.wg.Go(l.runHaltedTransfer)
+	l.wg.Go(l.transferIfHalted)
 	l.wg.Go(l.runLeaderPlacement)
 	l.wg.Go(l.runCompaction)
 	l.wg.Go(l.runDedupExpiry)

@@ -14,16 +14,16 @@ import (
 	"baton/store/record"
 )
 
-// runHaltedTransfer handles a new leader that cannot apply a committed batch. It transfers
+// transferIfHalted handles a new leader that cannot apply a committed batch. It transfers
 // leadership to a follower that has applied the batch, such as one with a newer version. It returns
 // once this leader serves clients.
-func (l *leadership) runHaltedTransfer() {
+func (l *leadership) transferIfHalted() {
 	for sleep.For(l.ctx, l.n.cfg.ElectionTimeout) && !l.isServing() {
 		h := l.n.halt.current.Load()
 		if h == nil {
 			continue
 		}
-		if to, ok := l.followerPastHalt(h); ok {
+		if to, ok := l.findFollowerPastHaltedBatch(h); ok {
 			if err := l.n.Transfer(l.ctx, to); err != nil && l.ctx.Err() == nil {
 				l.n.cfg.Logger.Warn("leadership transfer failed", "to", to, "reason", "leader halted", "error", err)
 			}
@@ -31,9 +31,9 @@ func (l *leadership) runHaltedTransfer() {
 	}
 }
 
-// followerPastHalt returns an in-sync voter that has applied the batch that this leader cannot
+// findFollowerPastHaltedBatch returns an in-sync voter that has applied the batch that this leader cannot
 // apply.
-func (l *leadership) followerPastHalt(h *adminapi.Halt) (string, bool) {
+func (l *leadership) findFollowerPastHaltedBatch(h *adminapi.Halt) (string, bool) {
 	for _, f := range l.leader.Status().Followers {
 		if f.Voter && f.Connected && f.State == progress.InSync && uint64(f.Applied) > h.Position {
 			return f.Node, true
@@ -55,14 +55,14 @@ func (o operator) Skip(ctx context.Context, s adminapi.Skip) error {
 	}
 	switch {
 	case l == nil:
-		return refuse("not_leader", o.n.notLeader(leader))
+		return refuse("not_leader", o.n.notLeaderError(leader))
 	case h == nil:
 		return refuse("not_halted", fmt.Errorf("%w: %s is not halted", errNotHalted, o.n.cfg.ID))
 	case h.Skip() != s:
 		return refuse("not_halted", fmt.Errorf("%w at position %d of epoch %d with checksum %08x: %s is halted at position %d of epoch %d with checksum %08x",
 			errNotHalted, s.Position, s.Epoch, s.Checksum, o.n.cfg.ID, h.Position, h.Epoch, h.Checksum))
 	}
-	if to, ok := l.followerPastHalt(h); ok {
+	if to, ok := l.findFollowerPastHaltedBatch(h); ok {
 		return refuse("not_halted", fmt.Errorf("%w: %s has applied the batch and will become the leader; upgrade the other nodes to its version", errNotHalted, to))
 	}
 	batch := record.NewBatch(32)

@@ -45,7 +45,7 @@ func (l *leadership) compactLog() error {
 		if err := l.awaitApplied(); err != nil {
 			return err
 		}
-		l.n.trimmer.trimSoon()
+		l.n.trimmer.requestTrim()
 		l.n.cfg.Logger.Debug("oldest segment compacted", "position", seg.From, "bytes", moved)
 	}
 	return nil

@@ -26,7 +26,7 @@ const stopTransferTimeout = 2 * time.Second
 func (n *Node) Transfer(ctx context.Context, to string) error {
 	l, leader := n.state.currentLeadership()
 	if l == nil || !l.isServing() && n.halt.current.Load() == nil {
-		return n.notLeader(leader)
+		return n.notLeaderError(leader)
 	}
 	if to == n.cfg.ID {
 		return fmt.Errorf("cannot transfer leadership: %s is already the leader", to)

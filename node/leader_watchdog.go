@@ -18,7 +18,7 @@ const watchdogInterval = 200 * time.Millisecond
 // RunWatchdogProcess checks whether this process was started as a watchdog. If so, it runs the
 // watchdog and returns the exit code and true. Otherwise it returns false at once.
 func RunWatchdogProcess(args []string, stderr io.Writer) (exitCode int, ran bool) {
-	if !watchdog.Called(args) {
+	if !watchdog.IsWatchdogProcess(args) {
 		return 0, false
 	}
 	if err := watchdog.Main(); err != nil {

@@ -34,9 +34,9 @@ type trimmer struct {
 	store     *store.Store
 	snapshots *snapshots.Service
 	events    *events.Ring
-	// followerNeed returns the lowest position that a follower still needs, and reports whether
+	// minFollowerPosition returns the lowest position that a follower still needs, and reports whether
 	// this node is the leader.
-	followerNeed func() (need record.Position, leading bool)
+	minFollowerPosition func() (need record.Position, leading bool)
 
 	wake    chan struct{} // capacity 1; starts the next round of retention early
 	pending trimReport    // only the run goroutine accesses this field
@@ -68,7 +68,7 @@ func (t *trimmer) trim(ctx context.Context) (store.TrimResult, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, trimTimeout)
 	defer cancel()
-	t.limitPins(free)
+	t.cancelSlowSnapshots(free)
 	to := t.retainFrom(free)
 	for limit := t.store.Log().Positions().Start + trimStep; limit < to; limit += trimStep {
 		did, err := t.store.Trim(ctx, limit)
@@ -76,7 +76,7 @@ func (t *trimmer) trim(ctx context.Context) (store.TrimResult, error) {
 			return did, err
 		}
 		if did.Segments > 0 {
-			t.trimSoon()
+			t.requestTrim()
 			return did, nil
 		}
 	}
@@ -87,7 +87,7 @@ func (t *trimmer) trim(ctx context.Context) (store.TrimResult, error) {
 // queue needs. A leader retains up to Config.RetainBytes more for lagging members. A member that
 // lags further needs a snapshot.
 func (t *trimmer) retainFrom(free record.Position) record.Position {
-	need, leading := t.followerNeed()
+	need, leading := t.minFollowerPosition()
 	if !leading {
 		return subtractClamped(free, followerSpareSegments*t.cfg.SegmentSize)
 	}
@@ -98,8 +98,8 @@ func subtractClamped(p record.Position, bytes int64) record.Position {
 	return p - min(p, record.Position(bytes))
 }
 
-// trimSoon starts the next round of retention early.
-func (t *trimmer) trimSoon() { sleep.Wake(t.wake) }
+// requestTrim starts the next round of retention early.
+func (t *trimmer) requestTrim() { sleep.Wake(t.wake) }
 
 // trimReport sums the deleted segments for the next event. It also holds the last error, to avoid
 // logging it twice.
@@ -134,9 +134,9 @@ func (t *trimmer) reportTrim(did store.TrimResult, err error) {
 	r.segments, r.at = 0, time.Now()
 }
 
-// limitPins cancels all snapshot transfers if they keep too much obsolete log on disk. Otherwise a
+// cancelSlowSnapshots cancels all snapshot transfers if they keep too much obsolete log on disk. Otherwise a
 // slow transfer could fill the leader's disk.
-func (t *trimmer) limitPins(free record.Position) {
+func (t *trimmer) cancelSlowSnapshots(free record.Position) {
 	start := t.store.Log().Positions().Start
 	if free < start || int64(free-start) <= 2*(t.cfg.RetainBytes+t.cfg.SegmentSize) {
 		return
@@ -147,9 +147,9 @@ func (t *trimmer) limitPins(free record.Position) {
 	}
 }
 
-// followerNeed returns the lowest flushed position of all followers, and reports whether this node
+// minFollowerPosition returns the lowest flushed position of all followers, and reports whether this node
 // is the leader.
-func (n *Node) followerNeed() (need record.Position, leading bool) {
+func (n *Node) minFollowerPosition() (need record.Position, leading bool) {
 	l, _ := n.state.currentLeadership()
 	if l == nil {
 		return 0, false

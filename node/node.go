@@ -58,7 +58,7 @@ type Node struct {
 	snapshots *snapshots.Service
 	trimmer   *trimmer
 	halt      *haltTracker
-	logs      *logSurvey
+	logs      *logInspector
 
 	server   *repl.Server
 	admin    *admin.Server
@@ -199,8 +199,8 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 	n.halt = &haltTracker{cfg: cfg, store: n.store, events: n.events, mail: n.mail}
 	n.applier = applier.New(n.store, n.halt.update)
 	n.applier.Commit(n.store.Recovered().Log.Commit) // the log may hold committed batches that recovery could not apply
-	n.trimmer = &trimmer{cfg: cfg, store: n.store, snapshots: n.snapshots, events: n.events, followerNeed: n.followerNeed, wake: make(chan struct{}, 1)}
-	n.logs = &logSurvey{store: n.store, dir: store.Config{Dir: cfg.DataDir, FS: cfg.FS}, wake: make(chan struct{}, 1)}
+	n.trimmer = &trimmer{cfg: cfg, store: n.store, snapshots: n.snapshots, events: n.events, minFollowerPosition: n.minFollowerPosition, wake: make(chan struct{}, 1)}
+	n.logs = &logInspector{store: n.store, dir: store.Config{Dir: cfg.DataDir, FS: cfg.FS}, wake: make(chan struct{}, 1)}
 	n.sampler = &sampler{cfg: cfg, store: n.store, alarms: n.queueAlarms}
 	return nil
 }
@@ -219,7 +219,7 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.trimmer.run(ctx) })
 	loops.Go(func() { scrub.Run(ctx) })
 	loops.Go(func() { n.logs.run(ctx) })
-	loops.Go(func() { n.progress.run(ctx, func() { n.mail.post((*role).noteOwnProgress) }) })
+	loops.Go(func() { n.progress.run(ctx, func() { n.mail.post((*role).recordOwnProgress) }) })
 	loops.Go(func() { n.runRole(ctx) })
 	loops.Go(func() { n.health.run(ctx) })
 	loops.Go(func() { n.sampler.run(ctx) })
@@ -297,8 +297,8 @@ func (l truncatingLog) TruncateTo(to record.Position) error {
 	return l.applier.Truncate(to)
 }
 
-// notLeader returns [ErrNotLeader], with the leader's ID added if it is known.
-func (n *Node) notLeader(leader string) error {
+// notLeaderError returns [ErrNotLeader], with the leader's ID added if it is known.
+func (n *Node) notLeaderError(leader string) error {
 	if leader != "" && leader != n.cfg.ID {
 		return fmt.Errorf("%w; send the request to the leader, %s", ErrNotLeader, leader)
 	}

@@ -66,7 +66,7 @@ func (n *Node) runRole(ctx context.Context) {
 		for _, f := range n.mail.drain() {
 			f(r)
 		}
-		timer.Reset(r.runTurn())
+		timer.Reset(r.runIteration())
 	}
 }
 
@@ -90,8 +90,8 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 	r.passViewToLoop()
 }
 
-// runTurn runs one iteration of the election loop and returns the delay until the next.
-func (r *role) runTurn() time.Duration {
+// runIteration runs one iteration of the election loop and returns the delay until the next.
+func (r *role) runIteration() time.Duration {
 	if !r.joined {
 		if why, ok := r.mayJoin(); !ok {
 			r.n.state.setStatus(r.waitingStatus(why))

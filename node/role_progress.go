@@ -59,9 +59,9 @@ func (r *role) passViewToLoop() {
 	})
 }
 
-// noteOwnProgress adds this follower's flushed position to the progress record, because a leader
+// recordOwnProgress adds this follower's flushed position to the progress record, because a leader
 // with an older version does not do so.
-func (r *role) noteOwnProgress() {
+func (r *role) recordOwnProgress() {
 	if r.Self.LinkUp {
 		r.n.progress.merge(election.Progress{r.Self.Node: {Incarnation: r.Self.Incarnation, End: r.n.store.Log().FlushedEnd()}})
 	}

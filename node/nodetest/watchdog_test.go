@@ -30,7 +30,7 @@ func TestUnavailableWatchdogLogsAWarning(t *testing.T) {
 }
 
 func TestMain(m *testing.M) {
-	if watchdog.Called(os.Args) {
+	if watchdog.IsWatchdogProcess(os.Args) {
 		os.Exit(watchdog.ExitUnavailable)
 	}
 	os.Exit(m.Run())

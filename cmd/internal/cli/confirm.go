@@ -44,8 +44,8 @@ type Effect struct {
 // Effectf returns an Effect with a formatted text.
 func Effectf(format string, args ...any) Effect { return Effect{Text: fmt.Sprintf(format, args...)} }
 
-// Counting returns a copy of the effect with the number of affected messages set.
-func (e Effect) Counting(messages uint64) Effect {
+// WithMessageCount returns a copy of the effect with the number of affected messages set.
+func (e Effect) WithMessageCount(messages uint64) Effect {
 	e.Messages = &messages
 	return e
 }
@@ -79,13 +79,13 @@ func Confirm(cmd *cobra.Command, describe func() (Effect, error)) (bool, error) 
 	case !terminal:
 		return false, UsageError("%s Use --yes to confirm.", effect.Text)
 	}
-	err = askYes(cmd, effect.Text)
+	err = promptConfirmation(cmd, effect.Text)
 	restartTimeout(cmd)
 	return err == nil, err
 }
 
-// askYes shows text on standard error, and returns an error unless the user answers y or yes.
-func askYes(cmd *cobra.Command, text string) error {
+// promptConfirmation shows text on standard error, and returns an error unless the user answers y or yes.
+func promptConfirmation(cmd *cobra.Command, text string) error {
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s\nContinue? [y/N] ", text)
 	answer := make(chan string, 1)
 	go func(in io.Reader) { // a read from a terminal cannot be canceled

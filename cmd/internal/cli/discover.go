@@ -185,7 +185,7 @@ func Discover(ctx context.Context, at Target) (Cluster, error) {
 }
 
 // QueryNodes requests the status of every member in snap. It also queries a leader that has no
-// ZooKeeper session; see [Cluster.Unlisted].
+// ZooKeeper session; see [Cluster.UnregisteredLeader].
 func QueryNodes(ctx context.Context, at Target, snap group.Snapshot) (Cluster, error) {
 	ctx, cancel := withNodeTimeout(ctx)
 	defer cancel()
@@ -196,7 +196,7 @@ func QueryNodes(ctx context.Context, at Target, snap group.Snapshot) (Cluster, e
 		wg.Go(func() { d.Nodes[i].queryMember(ctx, at) })
 	}
 	wg.Wait()
-	if l, ok := d.Unlisted(); ok {
+	if l, ok := d.UnregisteredLeader(); ok {
 		l.queryMember(ctx, at)
 		d.Nodes = append(d.Nodes, l)
 	}
@@ -222,9 +222,9 @@ func (n *Node) requestStatus(ctx context.Context, at Target) {
 	n.ClockOffset = time.Until(n.Status.Now)
 }
 
-// Unlisted returns a leader that has lost its ZooKeeper session but still has a connected follower.
+// UnregisteredLeader returns a leader that has lost its ZooKeeper session but still has a connected follower.
 // The follower's status supplies the leader's addresses.
-func (d Cluster) Unlisted() (l Node, ok bool) {
+func (d Cluster) UnregisteredLeader() (l Node, ok bool) {
 	for _, n := range d.Nodes {
 		at := n.Status.Link
 		if n.Err != nil || at == nil || !at.Connected || at.Admin == "" || slices.ContainsFunc(d.Snapshot.Members, func(m group.Member) bool { return m.Data.Node == at.Leader }) {

@@ -100,7 +100,7 @@ func queryEndpoints(ctx context.Context, at Target) (Cluster, error) {
 	if len(failures) == len(nodes) {
 		return d, Exit(ExitUnreachable, fmt.Errorf("no node at --endpoints responds: %s", strings.Join(failures, "; ")))
 	}
-	if l, ok := d.Unlisted(); ok {
+	if l, ok := d.UnregisteredLeader(); ok {
 		n := queryEndpoint(ctx, at, l.Member.Data.Admin)
 		if n.Err != nil {
 			n.Member = l.Member

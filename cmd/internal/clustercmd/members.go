@@ -35,21 +35,21 @@ run the reverse change, such as baton member remove after baton member add.`
 // MemberCommands returns the subcommands of "member".
 func MemberCommands() []*cobra.Command {
 	var with string
-	replace := withChange(&cobra.Command{
+	replace := newMembershipCommand(&cobra.Command{
 		Use:     "replace NODE",
 		Short:   "Replace a member with a new node",
 		Long:    "Replace a member with a node that has another ID. The member can be the leader or unreachable.\n\n" + joinHelp + "\n\n" + changeHelp,
 		Example: "  baton member replace n3 --with n4",
 	}, func(args []string) (join, leave []string) { return []string{with}, args })
 	replace.Flags().StringVar(&with, "with", "", "`ID` of the new node (required)")
-	add := withChange(&cobra.Command{
+	add := newMembershipCommand(&cobra.Command{
 		Use:     "add NODE...",
 		Short:   "Add nodes to the cluster",
 		Long:    "Add nodes to the cluster.\n\n" + joinHelp + "\n\n" + changeHelp,
 		Example: "  baton member add n4 n5",
 	}, func(args []string) (join, leave []string) { return args, nil })
 	add.Flags().Lookup("yes").Hidden = true // this command never prompts for confirmation
-	remove := withChange(&cobra.Command{
+	remove := newMembershipCommand(&cobra.Command{
 		Use:     "remove NODE...",
 		Short:   "Remove members from the cluster",
 		Long:    "Remove members from the cluster. You can remove any member, including the leader or an unreachable node. Stop the removed nodes afterwards.\n\n" + changeHelp,
@@ -58,9 +58,9 @@ func MemberCommands() []*cobra.Command {
 	return []*cobra.Command{memberListCommand(), add, remove, replace}
 }
 
-// withChange adds the implementation and flags to a command that changes the membership. The
+// newMembershipCommand adds the implementation and flags to a command that changes the membership. The
 // callback derives the joining and leaving nodes from the arguments.
-func withChange(c *cobra.Command, parse func(args []string) (join, leave []string)) *cobra.Command {
+func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, leave []string)) *cobra.Command {
 	ch := memberChange{OperatorFlags: cli.OperatorFlags{Timeout: cli.NoTimeout}}
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ch.join, ch.leave = parse(args)

@@ -140,12 +140,12 @@ type recovery struct {
 // planRecovery waits until every running node has described its logs, and then chooses the log to
 // recover from.
 func planRecovery(ctx context.Context, at cli.Target) (*recovery, error) {
-	d, err := discoverSettled(ctx, at)
+	d, err := discoverUntilReady(ctx, at)
 	if err != nil {
 		return nil, err
 	}
 	r := &recovery{view: d.RunningView(), running: map[string]adminapi.Status{}, offers: map[string]election.Offer{}}
-	if err := checkForcible(d, r.view); err != nil {
+	if err := checkRecoveryNeeded(d, r.view); err != nil {
 		return nil, fmt.Errorf("%w; nothing was changed", err)
 	}
 	clusterID := ""
@@ -159,7 +159,7 @@ func planRecovery(ctx context.Context, at cli.Target) (*recovery, error) {
 		if id := n.Status.ClusterID; id != "" && clusterID != "" && id != clusterID {
 			return nil, fmt.Errorf("the running nodes belong to different clusters (%s, %s): stop the nodes of the wrong cluster", clusterID, id)
 		}
-		r.running[n.Status.Node], r.offers[n.Status.Node] = n.Status, offerOf(n.Status.Storage)
+		r.running[n.Status.Node], r.offers[n.Status.Node] = n.Status, newestUsableLog(n.Status.Storage)
 		clusterID = cmp.Or(clusterID, n.Status.ClusterID)
 	}
 	if r.next, r.chosen, err = election.Force(r.view, r.offers, cmp.Or(clusterID, rand.Text()), rand.Text()); err != nil {
@@ -180,9 +180,9 @@ const recoveryPollInterval = 100 * time.Millisecond
 // It is longer than the session timeout of a dead node.
 const settleTimeout = 45 * time.Second
 
-// discoverSettled repeats discovery until every node in ZooKeeper responds and has finished reading
+// discoverUntilReady repeats discovery until every node in ZooKeeper responds and has finished reading
 // its quarantined logs.
-func discoverSettled(ctx context.Context, at cli.Target) (cli.Cluster, error) {
+func discoverUntilReady(ctx context.Context, at cli.Target) (cli.Cluster, error) {
 	for began := time.Now(); ; {
 		d, err := cli.Discover(ctx, at)
 		if err != nil {
@@ -209,8 +209,8 @@ func discoverSettled(ctx context.Context, at cli.Target) (cli.Cluster, error) {
 	}
 }
 
-// checkForcible refuses a forced recovery of a cluster that does not need one.
-func checkForcible(d cli.Cluster, v election.View) error {
+// checkRecoveryNeeded refuses a forced recovery of a cluster that does not need one.
+func checkRecoveryNeeded(d cli.Cluster, v election.View) error {
 	outage := election.Diagnose(v)
 	l, leads := d.Leader()
 	switch {
@@ -224,8 +224,8 @@ func checkForcible(d cli.Cluster, v election.View) error {
 	return errors.New("recovery is not needed: the running nodes can elect a leader without losing data")
 }
 
-// offerOf returns the most recent usable log of a node.
-func offerOf(s *adminapi.Storage) (o election.Offer) {
+// newestUsableLog returns the most recent usable log of a node.
+func newestUsableLog(s *adminapi.Storage) (o election.Offer) {
 	if s.Corruption == "" {
 		o.End = logEnd(s.End)
 	}

@@ -120,7 +120,7 @@ func assessCluster(d cli.Cluster) clusterStatus {
 	if outage := election.Diagnose(d.RunningView()); !d.WithoutZooKeeper && (outage.Forcible || outage.Reason != "" && !h.Condition.Serves()) {
 		s.Reason = withOutage(h, answers, outage.Reason)
 	}
-	trouble := strings.Join(append(adminapi.ConfigProblems(answers, h.Leader), troubleReports(d, s.Leader)...), "; ")
+	trouble := strings.Join(append(adminapi.ConfigProblems(answers, h.Leader), collectProblems(d, s.Leader)...), "; ")
 	switch {
 	case h.Condition == adminapi.Healthy && trouble == "":
 		s.Health = "healthy"
@@ -148,10 +148,10 @@ func withOutage(h adminapi.Health, answers []adminapi.NodeReport, outage string)
 	return unreachable + outage
 }
 
-// troubleReports returns address mismatches, clock skew warnings, and the health problems that
+// collectProblems returns address mismatches, clock skew warnings, and the health problems that
 // members publish in ZooKeeper. A node with a stalled disk may be unable to report through the
 // admin API.
-func troubleReports(d cli.Cluster, leader string) (list []string) {
+func collectProblems(d cli.Cluster, leader string) (list []string) {
 	for _, n := range d.Nodes {
 		if errors.Is(n.Err, cli.ErrWrongNode) {
 			list = append(list, n.Err.Error())

@@ -70,7 +70,7 @@ offsets in a block are 1 for admin, 3 for STOMP, 6 for OpenWire and 9 for replic
 ZooKeeper servers use the offsets 0 for clients, 7 for peers and 8 for elections.`,
 		Example: "  baton demo\n  baton demo --headless --for 30s --fault kill-leader@5s,restart@12s -o json\n" +
 			"  baton demo --zk ensemble --headless --fault kill-zookeeper:leader@5s",
-		Args: noLessonName,
+		Args: rejectDemoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	fl := c.Flags()
@@ -140,8 +140,8 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	return f.runConsole(cmd)
 }
 
-// noLessonName rejects arguments, with a hint if the argument is a lesson.
-func noLessonName(_ *cobra.Command, args []string) error {
+// rejectDemoArgs rejects arguments, with a hint if the argument is a lesson.
+func rejectDemoArgs(_ *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
@@ -231,8 +231,8 @@ func timedProgress(cmd *cobra.Command) func(string) {
 	return func(line string) { fmt.Fprintf(cmd.ErrOrStderr(), "%6.1fs  %s\n", time.Since(began).Seconds(), line) }
 }
 
-// cliOf returns the flags that suggested commands need to reach a demo cluster.
-func cliOf(c *cluster.Cluster) data.CLI {
+// demoCLISettings returns the flags that suggested commands need to reach a demo cluster.
+func demoCLISettings(c *cluster.Cluster) data.CLI {
 	return data.CLI{Launched: true, Flags: chaosFlags(c.BasePort())}
 }
 
@@ -241,7 +241,7 @@ func cliOf(c *cluster.Cluster) data.CLI {
 func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Lesson) (func(), error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	logger := slog.New(slog.DiscardHandler)
-	src, closeTree, err := localSource(ctx, c, local.NewCluster(c, cliOf(c)), view, logger)
+	src, closeTree, err := localSource(ctx, c, local.NewCluster(c, demoCLISettings(c)), view, logger)
 	if err != nil {
 		cancel()
 		return nil, err
@@ -286,7 +286,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	f.warnPortChange(cmd.ErrOrStderr(), c)
 	logger, closeLog := consoleLog(c.DataDir())
 	defer closeLog()
-	adapter := local.NewCluster(c, cliOf(c))
+	adapter := local.NewCluster(c, demoCLISettings(c))
 	launched := make(chan error, 1)
 	go func() {
 		err := c.Run(ctx)
@@ -307,7 +307,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	}
 	if err == nil {
 		stopControl := serveControl(c, src, logger)
-		cfg := tui.Config{Source: withRecording(src, rec), Cluster: "demo", Launched: true, CLI: cliOf(c), Theme: theme, NoMouse: f.console.noMouse, Queues: src, Lesson: course, Logger: logger}
+		cfg := tui.Config{Source: withRecording(src, rec), Cluster: "demo", Launched: true, CLI: demoCLISettings(c), Theme: theme, NoMouse: f.console.noMouse, Queues: src, Lesson: course, Logger: logger}
 		err = f.serve.runConsole(ctx, cmd, cfg, course)
 		stopControl()
 		closeTree()

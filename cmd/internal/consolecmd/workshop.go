@@ -184,14 +184,14 @@ func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config) (*w
 	logger := slog.New(slog.DiscardHandler)
 	traffic := load.Config{Rate: f.rate, Producers: 2, Consumers: 2, Queues: []string{"orders", "payments"}}
 	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: cfg, Load: traffic})
-	src, closeTree, err := localSource(ctx, c, local.NewCluster(c, cliOf(c)), course.View, logger)
+	src, closeTree, err := localSource(ctx, c, local.NewCluster(c, demoCLISettings(c)), course.View, logger)
 	if err != nil {
 		cancel()
 		return nil, errors.Join(err, c.Close())
 	}
 	stopControl := serveControl(c, src, logger)
 	return &workshop.Cluster{
-		Source: src, Course: course, CLI: cliOf(c), BasePort: c.BasePort(),
+		Source: src, Course: course, CLI: demoCLISettings(c), BasePort: c.BasePort(),
 		Start: func() error {
 			if err := c.Run(ctx); err != nil {
 				return err

@@ -45,8 +45,8 @@ func forwardCommand() *cobra.Command {
 			"  baton queue forward DLQ --to-queue orders --idle 1s --to 'failover:(stomp://a:61613,stomp://b:61613)'",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			cli.IgnoreSIGPIPE()
-			source := &shovel.STOMPSource{Destination: parseDestination(args[0]), Relay: true, MaxPrefetch: opts.Count, Timeout: from.timeout, Warn: warnOn(cmd)}
-			target := &shovel.STOMPTarget{Destination: parseDestination(cmp.Or(toQueue, args[0])), Warn: warnOn(cmd)}
+			source := &shovel.STOMPSource{Destination: parseDestination(args[0]), Relay: true, MaxPrefetch: opts.Count, Timeout: from.timeout, Warn: newWarningPrinter(cmd)}
+			target := &shovel.STOMPTarget{Destination: parseDestination(cmp.Or(toQueue, args[0])), Warn: newWarningPrinter(cmd)}
 			if err := checkLimits(opts); err != nil {
 				return err
 			}
@@ -79,7 +79,7 @@ func forwardCommand() *cobra.Command {
 				return clientError(err)
 			}
 			result, err := runShovel(cmd, source, target, opts, "forwarded", nil)
-			summary := map[string]any{"forwarded": result.Stored, "source": source.Destination, "target": target.Destination, "left": leftBehind(result)}
+			summary := map[string]any{"forwarded": result.Stored, "source": source.Destination, "target": target.Destination, "left": remainingBacklog(result)}
 			return printSummary(cmd, summary, errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss()),
 				fmt.Sprintf("%d forwarded from %s to %s on %s", result.Stored, source.Destination, target.Destination, cli.Plural(len(uris), "broker")))
 		},

@@ -50,7 +50,7 @@ func migrateCommand() *cobra.Command {
 			if opts.Idle < 0 || timeout <= 0 {
 				return cli.UsageError("--idle cannot be negative, and --timeout must be positive")
 			}
-			from.Timeout, from.Warn, to.Timeout, to.Warn = timeout, warnOn(cmd), timeout, warnOn(cmd)
+			from.Timeout, from.Warn, to.Timeout, to.Warn = timeout, newWarningPrinter(cmd), timeout, newWarningPrinter(cmd)
 			if err := from.parse("from", t); err != nil {
 				return err
 			}
@@ -82,7 +82,7 @@ func migrateCommand() *cobra.Command {
 				result, err = runShovel(cmd, source, target, opts, "moved", nil)
 			}
 			if err == nil && len(result.Backlog.Left) == 0 {
-				warnOfEmptyQueues(warnOn(cmd), queues, result)
+				warnOfEmptyQueues(newWarningPrinter(cmd), queues, result)
 			}
 			return printMigration(cmd, result, shovelOutcome(cmd, result.Backlog, err))
 		},
@@ -178,7 +178,7 @@ func printMigration(cmd *cobra.Command, result shovel.Result, err error) error {
 	}
 	queues := map[string]int{}
 	maps.Copy(queues, result.ByQueue)
-	return printSummary(cmd, map[string]any{"moved": result.Stored, "queues": queues, "left": leftBehind(result)}, err, "")
+	return printSummary(cmd, map[string]any{"moved": result.Stored, "queues": queues, "left": remainingBacklog(result)}, err, "")
 }
 
 // printMoved prints the number of moved messages for each queue, and the total.

@@ -15,7 +15,7 @@ Its redelivery count is reset. If any message is left behind, the exit code is 1
 
 func moveCommand() *cobra.Command {
 	var m adminapi.Move
-	c := withMove(&m, &cobra.Command{
+	c := newMoveCommand(&m, &cobra.Command{
 		Use:     "move QUEUE",
 		Short:   "Move messages to another queue",
 		Long:    "Move all messages of a queue, or those named with --message, to another queue.\n\n" + moveHelp,
@@ -33,7 +33,7 @@ func moveCommand() *cobra.Command {
 }
 
 func retryCommand() *cobra.Command {
-	return withMove(&adminapi.Move{}, &cobra.Command{
+	return newMoveCommand(&adminapi.Move{}, &cobra.Command{
 		Use:     "retry QUEUE",
 		Short:   "Move dead letters back to their original queues",
 		Long:    "Move the messages of a dead-letter queue back to their original queues.\n\n" + moveHelp,
@@ -41,9 +41,9 @@ func retryCommand() *cobra.Command {
 	})
 }
 
-// withMove adds the implementation and flags to a command that moves messages. If no target is set,
+// newMoveCommand adds the implementation and flags to a command that moves messages. If no target is set,
 // the messages return to their original queues.
-func withMove(m *adminapi.Move, c *cobra.Command) *cobra.Command {
+func newMoveCommand(m *adminapi.Move, c *cobra.Command) *cobra.Command {
 	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	c.RunE = o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 		r := bulkResult{Queue: queueName(args[0])}
@@ -53,7 +53,7 @@ func withMove(m *adminapi.Move, c *cobra.Command) *cobra.Command {
 				target = fmt.Sprintf("to %q", m.To)
 			}
 			n, err := countSelected(cmd.Context(), admin, r.Queue, m.Refs)
-			return cli.Effectf("This moves %s from %q %s.", cli.Plural(n, "message"), r.Queue, target).Counting(n), err
+			return cli.Effectf("This moves %s from %q %s.", cli.Plural(n, "message"), r.Queue, target).WithMessageCount(n), err
 		})
 		if !ok {
 			return err

@@ -24,7 +24,7 @@ those named with --message. Unacknowledged messages are kept.`,
 			r := bulkResult{Queue: queueName(args[0])}
 			ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 				n, err := countSelected(cmd.Context(), admin, r.Queue, refs)
-				return cli.Effectf("This permanently deletes %s from %q.", cli.Plural(n, "message"), r.Queue).Counting(n), err
+				return cli.Effectf("This permanently deletes %s from %q.", cli.Plural(n, "message"), r.Queue).WithMessageCount(n), err
 			})
 			if !ok {
 				return err
@@ -66,7 +66,7 @@ purged but not deleted, and the command fails.`,
 				n, err := countSelected(cmd.Context(), admin, r.Queue, nil)
 				scheduled, scheduleErr := countSchedules(cmd.Context(), admin, filter)
 				return cli.Effectf("This permanently deletes the queue %q with %s and %s.", r.Queue,
-					cli.Plural(n, "message"), cli.Plural(scheduled, "scheduled message")).Counting(n), cmp.Or(err, scheduleErr)
+					cli.Plural(n, "message"), cli.Plural(scheduled, "scheduled message")).WithMessageCount(n), cmp.Or(err, scheduleErr)
 			})
 			if !ok {
 				return err

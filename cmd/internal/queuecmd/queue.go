@@ -114,7 +114,7 @@ func (q queueInfo) print(w io.Writer) error {
 }
 
 func pauseCommand() *cobra.Command {
-	return withPauseState(true, &cobra.Command{
+	return newPauseStateCommand(true, &cobra.Command{
 		Use:   "pause QUEUE",
 		Short: "Stop deliveries from a queue",
 		Long: `Stop deliveries from a queue until baton queue resume. Producers can still send,
@@ -125,15 +125,15 @@ replicated, so it survives a failover.`,
 }
 
 func resumeCommand() *cobra.Command {
-	return withPauseState(false, &cobra.Command{
+	return newPauseStateCommand(false, &cobra.Command{
 		Use:     "resume QUEUE",
 		Short:   "Resume deliveries from a paused queue",
 		Example: "  baton queue resume orders",
 	})
 }
 
-// withPauseState adds the implementation and flags to a command that pauses or resumes a queue.
-func withPauseState(paused bool, c *cobra.Command) *cobra.Command {
+// newPauseStateCommand adds the implementation and flags to a command that pauses or resumes a queue.
+func newPauseStateCommand(paused bool, c *cobra.Command) *cobra.Command {
 	var o cli.OperatorFlags
 	c.RunE = o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 		queue := queueName(args[0])

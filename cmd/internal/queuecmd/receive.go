@@ -56,7 +56,7 @@ reports them and exits with 1.`,
 				return err
 			}
 			defer broker.Close()
-			source := &shovel.STOMPSource{Client: broker, Destination: parseDestination(args[0]), MaxPrefetch: opts.Count, Timeout: f.timeout, Warn: warnOn(cmd)}
+			source := &shovel.STOMPSource{Client: broker, Destination: parseDestination(args[0]), MaxPrefetch: opts.Count, Timeout: f.timeout, Warn: newWarningPrinter(cmd)}
 			defer source.Close()
 			target := shovel.WriterTarget[*client.Message]{Out: cmd.OutOrStdout(), Format: formatBody}
 			if cli.BeginJSONStream(cmd) {

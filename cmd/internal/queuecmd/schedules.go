@@ -120,7 +120,7 @@ schedules. After the command returns, no deleted schedule fires again.`,
 				if err == nil && n == 0 && p.ID != "" {
 					err = notFound
 				}
-				return cli.Effectf("This permanently deletes %s.", cli.Plural(n, "scheduled message")).Counting(n), err
+				return cli.Effectf("This permanently deletes %s.", cli.Plural(n, "scheduled message")).WithMessageCount(n), err
 			}); !ok {
 				return err
 			}

@@ -108,7 +108,7 @@ func (f *clientFlags) resolveURI(cmd *cobra.Command) error {
 	all := cli.ClientAddresses(snap)
 	if c := snap.Cluster; c != nil && !slices.ContainsFunc(snap.Members, func(m group.Member) bool { return m.Data.Node == c.Leader }) {
 		if d, err := cli.QueryNodes(ctx, f.Target, snap); err == nil { // a leader may serve without a ZooKeeper session
-			if l, ok := d.Unlisted(); ok {
+			if l, ok := d.UnregisteredLeader(); ok {
 				all = append(all, l.Member.Data.Clients)
 			}
 		}
@@ -214,7 +214,7 @@ func SendCommand() *cobra.Command {
 				return cli.UsageError("--count cannot be negative")
 			}
 			if cli.OnCommandLine(cmd.Flags(), "count") && !cmd.Flags().Changed("body") {
-				warnOn(cmd)("--count has no effect without --body")
+				newWarningPrinter(cmd)("--count has no effect without --body")
 			}
 			if transient {
 				if headers == nil {

@@ -52,8 +52,8 @@ func runShovel[M any](cmd *cobra.Command, source shovel.Source[M], target shovel
 	return shovel.Run(cmd.Context(), source, target, opts)
 }
 
-// warnOn returns a function that prints a warning on the command's standard error.
-func warnOn(cmd *cobra.Command) func(string) {
+// newWarningPrinter returns a function that prints a warning on the command's standard error.
+func newWarningPrinter(cmd *cobra.Command) func(string) {
 	return func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", escapeUnprintable(text)) }
 }
 
@@ -67,7 +67,7 @@ func shovelOutcome(cmd *cobra.Command, backlog shovel.Backlog, err error) error 
 		return clientError(err)
 	}
 	for _, text := range backlog.Unchecked {
-		warnOn(cmd)(text)
+		newWarningPrinter(cmd)(text)
 	}
 	if len(backlog.Left) == 0 {
 		return nil
@@ -102,7 +102,7 @@ func hostsOf(uris ...string) string {
 	return strings.Join(addresses, ",")
 }
 
-// leftBehind returns the messages that remain at the source, as a list that is never nil.
-func leftBehind(result shovel.Result) []adminapi.Backlog {
+// remainingBacklog returns the messages that remain at the source, as a list that is never nil.
+func remainingBacklog(result shovel.Result) []adminapi.Backlog {
 	return append([]adminapi.Backlog{}, result.Backlog.Left...)
 }

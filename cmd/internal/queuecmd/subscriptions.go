@@ -83,7 +83,7 @@ func describeUnsubscribe(ctx context.Context, admin *adminapi.Client, client, na
 		switch {
 		case s.Name != name:
 		case s.ClientID == client:
-			return cli.Effectf("This permanently deletes the subscription %q of client %q with %s.", name, client, cli.Plural(s.Depth, "message")).Counting(s.Depth), nil
+			return cli.Effectf("This permanently deletes the subscription %q of client %q with %s.", name, client, cli.Plural(s.Depth, "message")).WithMessageCount(s.Depth), nil
 		case s.ClientID == "" && client == "-":
 			return cli.Effectf("This stops virtual topics from copying messages to the queues %q.", name), nil
 		}

@@ -16,14 +16,14 @@ import (
 // TransactionCommands returns the subcommands of "transaction".
 func TransactionCommands() []*cobra.Command {
 	return []*cobra.Command{transactionListCommand(),
-		withDecision(true, &cobra.Command{
+		newResolveCommand(true, &cobra.Command{
 			Use:   "commit ID",
 			Short: "Commit a prepared XA transaction",
 			Long: `Commit a prepared XA transaction without its coordinator. Its messages become
 visible, and the messages that it has acknowledged are deleted.`,
 			Example: "  baton transaction commit 131077:3137:3031",
 		}),
-		withDecision(false, &cobra.Command{
+		newResolveCommand(false, &cobra.Command{
 			Use:   "rollback ID",
 			Short: "Roll back a prepared XA transaction",
 			Long: `Roll back a prepared XA transaction without its coordinator. Its messages are
@@ -60,9 +60,9 @@ func transactionRow(t adminapi.Transaction) string {
 	return fmt.Sprintf("%s\t%s\t%s\t%d\t%d\t%s", t.ID, formatMillis(t.Prepared), max(time.Since(at), 0).Round(time.Second), t.Sends, t.Acks, cmp.Or(t.Login, "-"))
 }
 
-// withDecision adds the implementation and flags to a command that commits or rolls back a prepared
+// newResolveCommand adds the implementation and flags to a command that commits or rolls back a prepared
 // transaction.
-func withDecision(commit bool, c *cobra.Command) *cobra.Command {
+func newResolveCommand(commit bool, c *cobra.Command) *cobra.Command {
 	var o cli.OperatorFlags
 	verb, done := "commits", "committed"
 	if !commit {

@@ -46,7 +46,7 @@ func addLegacyFlags(c *cobra.Command) {
 // start with the command's current name. Cobra reports any errors later.
 func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
 	cmd, args := findTarget(root, args)
-	words := wordsOf(cmd, args)
+	words := positionalArgs(cmd, args)
 	switch {
 	case len(words) > 0 && strings.HasPrefix(words[0], cobra.ShellCompRequestCmd): // pass shell completion requests to cobra unchanged
 	case cmd.HasSubCommands() && len(words) > 0: // drop the flags, so that the error is about the unknown command
@@ -62,7 +62,7 @@ func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
 func findTarget(root *cobra.Command, args []string) (*cobra.Command, []string) {
 	cmd, typed, unattended := root, "", false
 	for cmd.HasSubCommands() {
-		i := indexOfWord(cmd, args)
+		i := firstPositionalIndex(cmd, args)
 		if i < 0 {
 			break
 		}
@@ -76,7 +76,7 @@ func findTarget(root *cobra.Command, args []string) (*cobra.Command, []string) {
 		cmd, typed, args = next, spelling, slices.Concat(args[:i], args[i+1:])
 	}
 	if a, ok := findAlias(typed); ok && cmd.HasSubCommands() {
-		if verb := findCommand(root, a.new); impliesVerb(verb, typed, args) {
+		if verb := findCommand(root, a.new); impliesSubcommand(verb, typed, args) {
 			cmd = verb
 		}
 	}
@@ -99,10 +99,10 @@ func findAlias(old string) (alias, bool) {
 	return aliases[i], true
 }
 
-// impliesVerb reports whether a group name without a subcommand is an old command, as "node" is for
+// impliesSubcommand reports whether a group name without a subcommand is an old command, as "node" is for
 // "node run". It returns false for a mistyped subcommand or a request for the group's help.
-func impliesVerb(verb *cobra.Command, typed string, args []string) bool {
-	switch words := wordsOf(verb, args); {
+func impliesSubcommand(verb *cobra.Command, typed string, args []string) bool {
+	switch words := positionalArgs(verb, args); {
 	case len(words) > 0:
 		return takesArgs(verb) && (verb.ValidateArgs(words) == nil || len(suggestCommands(verb.Parent(), words[0])) == 0)
 	case wantsHelp(verb, args):
@@ -146,9 +146,9 @@ func (a alias) applyFlag(cmd *cobra.Command, flag *pflag.Flag, args []string) (*
 	return cmd, args
 }
 
-// indexOfWord returns the index of the first positional argument. It returns -1 if there is none,
+// firstPositionalIndex returns the index of the first positional argument. It returns -1 if there is none,
 // or if "--" or an unknown flag comes first.
-func indexOfWord(scope *cobra.Command, args []string) int {
+func firstPositionalIndex(scope *cobra.Command, args []string) int {
 	for i := 0; i < len(args); {
 		if !strings.HasPrefix(args[i], "-") || args[i] == "-" {
 			return i
@@ -162,13 +162,13 @@ func indexOfWord(scope *cobra.Command, args []string) int {
 	return -1
 }
 
-// wordsOf returns the positional arguments, up to "--" or the first unknown flag.
-func wordsOf(scope *cobra.Command, args []string) []string {
-	i := indexOfWord(scope, args)
+// positionalArgs returns the positional arguments, up to "--" or the first unknown flag.
+func positionalArgs(scope *cobra.Command, args []string) []string {
+	i := firstPositionalIndex(scope, args)
 	if i < 0 {
 		return nil
 	}
-	return append([]string{args[i]}, wordsOf(scope, args[i+1:])...)
+	return append([]string{args[i]}, positionalArgs(scope, args[i+1:])...)
 }
 
 // filterFlags returns the flags that the predicate accepts, with their values. The predicate

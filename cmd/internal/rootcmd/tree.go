@@ -43,30 +43,30 @@ On a terminal, baton without a command runs the demo.`,
 	}
 	addGroup(root, "Start", demo, clustercmd.StatusCommand(), consolecmd.AttachCommand())
 	addGroup(root, "Messaging", queuecmd.SendCommand(), queuecmd.ReceiveCommand(), queuecmd.TraceCommand(),
-		noun("queue", "Inspect and manage queues", queuecmd.QueueCommands()...),
-		noun("subscription", "List and delete durable subscriptions", queuecmd.SubscriptionCommands()...),
-		noun("schedule", "List and delete scheduled messages", queuecmd.ScheduleCommands()...),
-		noun("transaction", "List and resolve prepared XA transactions", queuecmd.TransactionCommands()...),
-		noun("client", "List and disconnect clients", queuecmd.ClientCommands()...))
+		newCommandGroup("queue", "Inspect and manage queues", queuecmd.QueueCommands()...),
+		newCommandGroup("subscription", "List and delete durable subscriptions", queuecmd.SubscriptionCommands()...),
+		newCommandGroup("schedule", "List and delete scheduled messages", queuecmd.ScheduleCommands()...),
+		newCommandGroup("transaction", "List and resolve prepared XA transactions", queuecmd.TransactionCommands()...),
+		newCommandGroup("client", "List and disconnect clients", queuecmd.ClientCommands()...))
 	addGroup(root, "Cluster",
-		noun("cluster", "Create a cluster, transfer leadership, recover from failures",
+		newCommandGroup("cluster", "Create a cluster, transfer leadership, recover from failures",
 			setupcmd.InitCommand(), clustercmd.TransferCommand(), clustercmd.RecoverCommand(), clustercmd.SkipBatchCommand()),
-		noun("member", "List and change the cluster membership", clustercmd.MemberCommands()...),
-		noun("node", "Run or stop a broker node, and read its logs", servercmd.RunCommand(), clustercmd.StopCommand(), clustercmd.LogsCommand()),
-		noun("config", "Validate a node's configuration", servercmd.ConfigCheckCommand()),
-		noun("context", "Select the cluster that commands connect to", setupcmd.ContextCommands()...),
-		noun("backup", "Create, verify and restore backups", clustercmd.BackupCommands()...),
-		noun("store", "Inspect or repair a data directory", clustercmd.StoreCommands()...),
+		newCommandGroup("member", "List and change the cluster membership", clustercmd.MemberCommands()...),
+		newCommandGroup("node", "Run or stop a broker node, and read its logs", servercmd.RunCommand(), clustercmd.StopCommand(), clustercmd.LogsCommand()),
+		newCommandGroup("config", "Validate a node's configuration", servercmd.ConfigCheckCommand()),
+		newCommandGroup("context", "Select the cluster that commands connect to", setupcmd.ContextCommands()...),
+		newCommandGroup("backup", "Create, verify and restore backups", clustercmd.BackupCommands()...),
+		newCommandGroup("store", "Inspect or repair a data directory", clustercmd.StoreCommands()...),
 		setupcmd.DeployCommand())
 	addGroup(root, "Security", setupcmd.UserCommand(),
-		noun("cert", "Issue and renew TLS certificates", setupcmd.CertIssueCommand()),
-		noun("audit", "Read the audit log", clustercmd.AuditListCommand()))
+		newCommandGroup("cert", "Issue and renew TLS certificates", setupcmd.CertIssueCommand()),
+		newCommandGroup("audit", "Read the audit log", clustercmd.AuditListCommand()))
 	addGroup(root, "Learn and test",
-		noun("lesson", "Take guided lessons on a local cluster", consolecmd.LessonCommands()...),
-		noun("recording", "Play or summarize a recorded console session", consolecmd.PlayCommand(), consolecmd.ReportCommand()),
+		newCommandGroup("lesson", "Take guided lessons on a local cluster", consolecmd.LessonCommands()...),
+		newCommandGroup("recording", "Play or summarize a recorded console session", consolecmd.PlayCommand(), consolecmd.ReportCommand()),
 		consolecmd.WorkshopCommand(), consolecmd.ChaosCommand(),
-		noun("bench", "Measure throughput, failover time and catch-up speed", benchcmd.BenchCommands()...),
-		noun("dev", "Run tools for development and testing", servercmd.ZooKeeperCommand(), benchcmd.TortureCommand()))
+		newCommandGroup("bench", "Measure throughput, failover time and catch-up speed", benchcmd.BenchCommands()...),
+		newCommandGroup("dev", "Run tools for development and testing", servercmd.ZooKeeperCommand(), benchcmd.TortureCommand()))
 	help := helpCommand()
 	addGroup(root, "Other", cli.VersionCommand(), help)
 	addCompletion(root)
@@ -90,8 +90,8 @@ func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 	}
 }
 
-// noun returns a command group, such as "queue". The plural of its name is an alias.
-func noun(name, short string, verbs ...*cobra.Command) *cobra.Command {
+// newCommandGroup returns a command group, such as "queue". The plural of its name is an alias.
+func newCommandGroup(name, short string, verbs ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{Use: name, Short: short, Aliases: []string{name + "s"}}
 	c.AddCommand(verbs...)
 	return c

@@ -33,14 +33,14 @@ func UserCommand() *cobra.Command {
 	file := ""
 	c := &cobra.Command{Use: "user", Aliases: []string{"users"}, Short: "Manage users and permissions", Long: userLong}
 	c.PersistentFlags().StringVar(&file, "users", "users.yaml", "users `file`; baton user add creates it")
-	c.AddCommand(userAdd(&file), userList(&file), userRemove(&file), userPasscode(&file))
+	c.AddCommand(userAddCommand(&file), userListCommand(&file), userRemoveCommand(&file), userPasswdCommand(&file))
 	for _, verb := range c.Commands() {
 		cli.AddOutputFlag(verb)
 	}
 	return c
 }
 
-func userAdd(file *string) *cobra.Command {
+func userAddCommand(file *string) *cobra.Command {
 	e := auth.Entry{}
 	own := false
 	c := &cobra.Command{
@@ -96,7 +96,7 @@ func addOwnPasscodeFlag(c *cobra.Command, own *bool) {
 	c.Flags().BoolVar(own, "own-passcode", false, fmt.Sprintf("prompt for a password of at least %d characters, or read it from standard input", auth.MinPasswordLength))
 }
 
-func userRemove(file *string) *cobra.Command {
+func userRemoveCommand(file *string) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "remove NAME",
 		Short:   "Remove a user",
@@ -124,7 +124,7 @@ func userRemove(file *string) *cobra.Command {
 	return c
 }
 
-func userPasscode(file *string) *cobra.Command {
+func userPasswdCommand(file *string) *cobra.Command {
 	own := false
 	c := &cobra.Command{
 		Use:   "passwd NAME",
@@ -139,7 +139,7 @@ func userPasscode(file *string) *cobra.Command {
 	return c
 }
 
-func userList(file *string) *cobra.Command {
+func userListCommand(file *string) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Short:   "List users with their roles and permissions",
@@ -183,7 +183,7 @@ func destinationNames(list []destination.Destination) []string {
 func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(text []byte, hash string) ([]byte, error)) error {
 	passcode, hash := auth.NewPasscode()
 	if own {
-		chosen, err := askPasscode(cmd)
+		chosen, err := promptPassword(cmd)
 		if err != nil {
 			return err
 		}
@@ -201,9 +201,9 @@ func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(te
 	return cli.Printf(cmd, map[string]string{"user": name, "password": passcode}, "%s\n", passcode)
 }
 
-// askPasscode reads a password. On a terminal it prompts twice without echo. Otherwise it reads one
+// promptPassword reads a password. On a terminal it prompts twice without echo. Otherwise it reads one
 // line.
-func askPasscode(cmd *cobra.Command) (string, error) {
+func promptPassword(cmd *cobra.Command) (string, error) {
 	if !cli.IsTerminal(cmd.InOrStdin()) {
 		line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
 		if err != nil && !errors.Is(err, io.EOF) {

@@ -28,7 +28,7 @@ func (o *mbean) asReference() any { return map[string]any{"objectName": o.name.S
 // buildMBeans returns all MBeans of the node, using the given broker name.
 func (s Source) buildMBeans(broker string) []*mbean {
 	st, every := s.Status(), s.Queues()
-	queues, durables := realQueues(every), s.listSubscribers(every)
+	queues, durables := ordinaryQueues(every), s.listSubscribers(every)
 	name := func(more ...string) objectName {
 		n := objectName{domain: domain, keys: map[string]string{"type": "Broker", brokerKey: broker}}
 		for i := 0; i < len(more); i += 2 {
@@ -82,8 +82,8 @@ func (s Source) buildMBeans(broker string) []*mbean {
 	}})
 }
 
-// realQueues returns the queues that do not belong to a durable subscription.
-func realQueues(all []adminapi.Queue) []adminapi.Queue {
+// ordinaryQueues returns the queues that do not belong to a durable subscription.
+func ordinaryQueues(all []adminapi.Queue) []adminapi.Queue {
 	return slices.DeleteFunc(slices.Clone(all), func(q adminapi.Queue) bool { return q.Subscription != "" })
 }
 

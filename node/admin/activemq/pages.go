@@ -55,7 +55,7 @@ func escapeXML(s string) (string, error) {
 
 // QueuePage serves /admin/xml/queues.jsp.
 func (s Source) QueuePage(w http.ResponseWriter, _ *http.Request) {
-	writePage(w, "queues", realQueues(s.Queues()))
+	writePage(w, "queues", ordinaryQueues(s.Queues()))
 }
 
 // TopicPage serves /admin/xml/topics.jsp. It lists only topics with durable subscriptions, because

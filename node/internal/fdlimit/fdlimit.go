@@ -39,16 +39,16 @@ func (l Limit) Check(maxConnections int, log *slog.Logger) error {
 
 // AdmitClient returns an error if a new client connection uses a reserved descriptor.
 func (l Limit) AdmitClient(nc net.Conn) error {
-	if l.leavesFree(nc, clientReserve) {
+	if l.keepsReserve(nc, clientReserve) {
 		return nil
 	}
 	return errors.New("too many connections: the server is close to its open file limit; try again later")
 }
 
-// leavesFree reports whether the reserved number of descriptors is still free after a new
+// keepsReserve reports whether the reserved number of descriptors is still free after a new
 // connection. The kernel assigns the lowest free descriptor, so the connection's descriptor shows
 // how many are in use.
-func (l Limit) leavesFree(nc net.Conn, reserve int) bool {
+func (l Limit) keepsReserve(nc net.Conn, reserve int) bool {
 	sc, ok := nc.(syscall.Conn)
 	if l == 0 || !ok {
 		return true
@@ -75,7 +75,7 @@ type adminListener struct {
 func (a adminListener) Accept() (net.Conn, error) {
 	for {
 		nc, err := a.Listener.Accept()
-		if err != nil || a.limit.leavesFree(nc, adminReserve) {
+		if err != nil || a.limit.keepsReserve(nc, adminReserve) {
 			return nc, err
 		}
 		nc.Close()

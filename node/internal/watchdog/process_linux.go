@@ -20,7 +20,7 @@ import (
 
 // Run starts a watchdog for this process and waits until it exits or ctx ends. The error wraps
 // [ErrUnavailable] if the system does not permit a watchdog. The program must call [Main] when
-// [Called] is true. Only one watchdog may run at a time.
+// [IsWatchdogProcess] is true. Only one watchdog may run at a time.
 func Run(ctx context.Context, cfg Config) error {
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, "/proc/self/exe") // the running binary, even if an upgrade replaced the file
@@ -113,7 +113,7 @@ func (p process) closeClientSockets(cfg Config) error {
 			}
 			is, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ACCEPTCONN)
 			if err == nil && is == listens && cfg.isOwn(localAddress(fd)) {
-				hangUp(fd)
+				closeConnection(fd)
 			}
 			unix.Close(fd)
 		}
@@ -133,10 +133,10 @@ func localAddress(fd int) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// hangUp closes a connection in the same way as the kernel does when a process exits. It sends a
+// closeConnection closes a connection in the same way as the kernel does when a process exits. It sends a
 // reset if there is unread data, which also wakes a client that is blocked in a write. Otherwise it
 // shuts down normally.
-func hangUp(fd int) {
+func closeConnection(fd int) {
 	if unread, _ := unix.IoctlGetInt(fd, unix.SIOCINQ); unread > 0 {
 		unspecified := unix.RawSockaddr{Family: unix.AF_UNSPEC} // connect(2) with AF_UNSPEC resets the connection
 		_, _, _ = unix.Syscall(unix.SYS_CONNECT, uintptr(fd), uintptr(unsafe.Pointer(&unspecified)), unsafe.Sizeof(unspecified))

@@ -38,8 +38,8 @@ const (
 // processName is the complete command line of a watchdog process.
 const processName = "baton-watchdog"
 
-// Called reports whether args is the command line of a process that [Run] started.
-func Called(args []string) bool { return len(args) == 1 && args[0] == processName }
+// IsWatchdogProcess reports whether args is the command line of a process that [Run] started.
+func IsWatchdogProcess(args []string) bool { return len(args) == 1 && args[0] == processName }
 
 // isOwn reports whether a socket with this local address belongs to a client listener.
 func (c Config) isOwn(local netip.AddrPort) bool {
@@ -53,7 +53,7 @@ func (c Config) isOwn(local netip.AddrPort) bool {
 func (c Config) anotherServes() bool {
 	open := make(chan bool, len(c.Others))
 	for _, address := range c.Others {
-		go func() { open <- answersSTOMP(address) }()
+		go func() { open <- respondsToSTOMP(address) }()
 	}
 	for range c.Others {
 		if <-open {
@@ -63,10 +63,10 @@ func (c Config) anotherServes() bool {
 	return false
 }
 
-// answersSTOMP reports whether a node responds on its STOMP port. An accepted connection is not
+// respondsToSTOMP reports whether a node responds on its STOMP port. An accepted connection is not
 // enough, because proxies and stopped processes also accept connections. The probe needs no
 // credentials, because a serving node rejects it with an ERROR frame, with or without TLS.
-func answersSTOMP(address string) bool {
+func respondsToSTOMP(address string) bool {
 	const question, refusal = "DISCONNECT\n\n\x00", "ERROR\n"
 	conn, err := net.DialTimeout("tcp", address, probeTimeout)
 	if err != nil {

@@ -12,9 +12,9 @@ import (
 	"baton/store/record"
 )
 
-// logSurvey inspects corrupt and quarantined logs for the node status. The inspection is slow, so
+// logInspector inspects corrupt and quarantined logs for the node status. The inspection is slow, so
 // it runs in the background.
-type logSurvey struct {
+type logInspector struct {
 	store *store.Store
 	dir   store.Config  // store configuration with the path of the data directory
 	wake  chan struct{} // capacity 1; requests a new inspection
@@ -28,7 +28,7 @@ type logSurvey struct {
 
 // setDamage records corruption in the current log and requests a new inspection. An empty string
 // clears the record. An earlier description is not overwritten.
-func (s *logSurvey) setDamage(why string) {
+func (s *logInspector) setDamage(why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if why != "" && s.damage != "" {
@@ -39,11 +39,11 @@ func (s *logSurvey) setDamage(why string) {
 	sleep.Wake(s.wake)
 }
 
-// surveyInterval is how often the node checks whether quarantined logs were deleted.
-const surveyInterval = 5 * time.Second
+// inspectionInterval is how often the node checks whether quarantined logs were deleted.
+const inspectionInterval = 5 * time.Second
 
-func (s *logSurvey) run(ctx context.Context) {
-	tick := time.NewTicker(surveyInterval)
+func (s *logInspector) run(ctx context.Context) {
+	tick := time.NewTicker(inspectionInterval)
 	defer tick.Stop()
 	for {
 		s.mu.Lock()
@@ -56,7 +56,7 @@ func (s *logSurvey) run(ctx context.Context) {
 		if damaged {
 			names = append(names, store.CurrentLog)
 		}
-		logs := surveyLogs(ctx, s.dir, names, known)
+		logs := inspectLogs(ctx, s.dir, names, known)
 		s.mu.Lock()
 		s.logs, s.current = logs, s.changes == changes
 		s.mu.Unlock()
@@ -69,8 +69,8 @@ func (s *logSurvey) run(ctx context.Context) {
 	}
 }
 
-// surveyLogs inspects the named logs. It reuses earlier results that have no error.
-func surveyLogs(ctx context.Context, cfg store.Config, names []string, known []adminapi.LogCopy) (logs []adminapi.LogCopy) {
+// inspectLogs inspects the named logs. It reuses earlier results that have no error.
+func inspectLogs(ctx context.Context, cfg store.Config, names []string, known []adminapi.LogCopy) (logs []adminapi.LogCopy) {
 	for _, name := range names {
 		if i := slices.IndexFunc(known, func(c adminapi.LogCopy) bool { return c.Name == name && c.Error == "" }); i >= 0 {
 			logs = append(logs, known[i])
@@ -87,7 +87,7 @@ func surveyLogs(ctx context.Context, cfg store.Config, names []string, known []a
 }
 
 // describe summarizes the current and quarantined logs for Status.Storage.
-func (s *logSurvey) describe() *adminapi.Storage {
+func (s *logInspector) describe() *adminapi.Storage {
 	p, loss := s.store.Log().Positions(), s.store.Meta().Loss
 	s.mu.Lock()
 	defer s.mu.Unlock()
