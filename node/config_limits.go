@@ -60,7 +60,6 @@ func (l *Limits) frameLimits() stomp.Limits {
 	return stomp.Limits{Body: int(l.Body), HeaderLine: int(l.HeaderLine), Headers: l.Headers}
 }
 
-// validate returns one error for each invalid limit.
 func (l Limits) validate() (errs []error) {
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	const count, size, duration = "a number", "a size in bytes", "a duration"

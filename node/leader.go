@@ -268,7 +268,6 @@ func (l *leadership) currentService() (*broker.Broker, *connector.Server) {
 	return l.mu.broker, l.mu.server
 }
 
-// isServing reports whether the client ports are open.
 func (l *leadership) isServing() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -335,8 +334,8 @@ func (l *leadership) leaderListener() repl.LeaderListener {
 	}
 }
 
-// reportFollowerLost emits the event for a closed follower connection. It logs a warning, unless the
-// connection closed because the leadership is ending.
+// reportFollowerLost emits the event for a closed follower connection. It logs a warning, unless
+// the connection closed because the leadership is ending.
 func (l *leadership) reportFollowerLost(node string, err error) {
 	log := l.n.events.Add(adminapi.KindDetached, uint64(l.epoch), fmt.Sprintf("follower %s disconnected: %v", node, err), "follower", node)
 	st := l.leader.Status()

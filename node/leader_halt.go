@@ -31,8 +31,8 @@ func (l *leadership) transferIfHalted() {
 	}
 }
 
-// findFollowerPastHaltedBatch returns an in-sync voter that has applied the batch that this leader cannot
-// apply.
+// findFollowerPastHaltedBatch returns an in-sync voter that has applied the batch that this leader
+// cannot apply.
 func (l *leadership) findFollowerPastHaltedBatch(h *adminapi.Halt) (string, bool) {
 	for _, f := range l.leader.Status().Followers {
 		if f.Voter && f.Connected && f.State == progress.InSync && uint64(f.Applied) > h.Position {

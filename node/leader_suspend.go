@@ -21,7 +21,6 @@ func (l *leadership) abortLeadership(why string) {
 	})
 }
 
-// closeConnections closes the client ports and all client connections.
 func (l *leadership) closeConnections() {
 	if _, s := l.currentService(); s != nil {
 		s.Abort("this node has stopped serving clients")

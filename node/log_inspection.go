@@ -12,8 +12,8 @@ import (
 	"baton/store/record"
 )
 
-// logInspector inspects corrupt and quarantined logs for the node status. The inspection is slow, so
-// it runs in the background.
+// logInspector inspects corrupt and quarantined logs for the node status. The inspection is slow,
+// so it runs in the background.
 type logInspector struct {
 	store *store.Store
 	dir   store.Config  // store configuration with the path of the data directory

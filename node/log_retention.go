@@ -134,8 +134,8 @@ func (t *trimmer) reportTrim(did store.TrimResult, err error) {
 	r.segments, r.at = 0, time.Now()
 }
 
-// cancelSlowSnapshots cancels all snapshot transfers if they keep too much obsolete log on disk. Otherwise a
-// slow transfer could fill the leader's disk.
+// cancelSlowSnapshots cancels all snapshot transfers if they keep too much obsolete log on disk.
+// Otherwise a slow transfer could fill the leader's disk.
 func (t *trimmer) cancelSlowSnapshots(free record.Position) {
 	start := t.store.Log().Positions().Start
 	if free < start || int64(free-start) <= 2*(t.cfg.RetainBytes+t.cfg.SegmentSize) {
@@ -147,8 +147,8 @@ func (t *trimmer) cancelSlowSnapshots(free record.Position) {
 	}
 }
 
-// minFollowerPosition returns the lowest flushed position of all followers, and reports whether this node
-// is the leader.
+// minFollowerPosition returns the lowest flushed position of all followers, and reports whether
+// this node is the leader.
 func (n *Node) minFollowerPosition() (need record.Position, leading bool) {
 	l, _ := n.state.currentLeadership()
 	if l == nil {

@@ -70,7 +70,6 @@ func (n *Node) runRole(ctx context.Context) {
 	}
 }
 
-// observeZooKeeper processes a new snapshot of the ZooKeeper state.
 func (r *role) observeZooKeeper(s group.Snapshot) {
 	if s.Connected != r.snap.Connected { // package zkclient logs connection changes
 		if s.Connected {

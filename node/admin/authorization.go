@@ -221,7 +221,6 @@ func auditFailure(w http.ResponseWriter, why string) {
 	}
 }
 
-// connKey is the context key of a request's connection.
 type connKey struct{}
 
 func withConn(ctx context.Context, c net.Conn) context.Context {

@@ -78,7 +78,6 @@ func badRequest(w http.ResponseWriter, format string, args ...any) {
 	writeError(w, http.StatusBadRequest, "bad_request", fmt.Sprintf(format, args...))
 }
 
-// pathName returns the unescaped name in a path parameter.
 func pathName(r *http.Request, segment string) string {
 	return adminapi.ParseName(r.PathValue(segment))
 }

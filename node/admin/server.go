@@ -166,7 +166,6 @@ func (s *Server) handleQueues(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, nonNil(s.cfg.Node.Queues()))
 }
 
-// isServing reports whether the node is a leader that accepts clients.
 func isServing(st adminapi.Status) bool {
 	return st.Halt == nil && st.Role == adminapi.RoleLeader && st.State == adminapi.StateServing
 }

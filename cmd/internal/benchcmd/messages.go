@@ -20,7 +20,6 @@ import (
 	"baton/store/bytesize"
 )
 
-// benchMessages holds the flags of baton bench messages.
 type benchMessages struct {
 	plan    throughput.Config
 	cluster cluster.Config

@@ -84,7 +84,8 @@ func Confirm(cmd *cobra.Command, describe func() (Effect, error)) (bool, error) 
 	return err == nil, err
 }
 
-// promptConfirmation shows text on standard error, and returns an error unless the user answers y or yes.
+// promptConfirmation shows text on standard error, and returns an error unless the user answers y
+// or yes.
 func promptConfirmation(cmd *cobra.Command, text string) error {
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s\nContinue? [y/N] ", text)
 	answer := make(chan string, 1)

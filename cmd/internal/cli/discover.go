@@ -222,8 +222,8 @@ func (n *Node) requestStatus(ctx context.Context, at Target) {
 	n.ClockOffset = time.Until(n.Status.Now)
 }
 
-// UnregisteredLeader returns a leader that has lost its ZooKeeper session but still has a connected follower.
-// The follower's status supplies the leader's addresses.
+// UnregisteredLeader returns a leader that has lost its ZooKeeper session but still has a connected
+// follower. The follower's status supplies the leader's addresses.
 func (d Cluster) UnregisteredLeader() (l Node, ok bool) {
 	for _, n := range d.Nodes {
 		at := n.Status.Link

@@ -21,7 +21,6 @@ const (
 	FormatLegacyJSON = "legacy-json"
 )
 
-// output is the value of --output.
 type output struct {
 	format  string
 	printed bool // true after a JSON result has been written

@@ -58,8 +58,8 @@ func MemberCommands() []*cobra.Command {
 	return []*cobra.Command{memberListCommand(), add, remove, replace}
 }
 
-// newMembershipCommand adds the implementation and flags to a command that changes the membership. The
-// callback derives the joining and leaving nodes from the arguments.
+// newMembershipCommand adds the implementation and flags to a command that changes the membership.
+// The callback derives the joining and leaving nodes from the arguments.
 func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, leave []string)) *cobra.Command {
 	ch := memberChange{OperatorFlags: cli.OperatorFlags{Timeout: cli.NoTimeout}}
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -95,7 +95,6 @@ type memberChange struct {
 	target      []string // the new membership; nil until the leader has accepted the request
 }
 
-// describe states the membership that results from the change.
 func (ch *memberChange) describe(d cli.Cluster) (cli.Effect, error) {
 	if d.Snapshot.Cluster == nil {
 		return cli.Effect{}, cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot read the membership: %s", cmp.Or(d.Outage(), "see baton status")))

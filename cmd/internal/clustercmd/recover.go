@@ -52,7 +52,6 @@ The command needs --zk or a context, because it writes to ZooKeeper. Add
 	return c
 }
 
-// recoveryReport describes a forced recovery.
 type recoveryReport struct {
 	Logs   []recoveryLog   `json:"logs"`
 	Source string          `json:"source"` // ID of the node whose log the cluster recovers from
@@ -127,7 +126,6 @@ func switchToZooKeeper(ctx context.Context, at *cli.Target) error {
 	return err
 }
 
-// recovery is a planned forced recovery.
 type recovery struct {
 	view     election.View
 	running  map[string]adminapi.Status // status by node ID
@@ -180,8 +178,8 @@ const recoveryPollInterval = 100 * time.Millisecond
 // It is longer than the session timeout of a dead node.
 const settleTimeout = 45 * time.Second
 
-// discoverUntilReady repeats discovery until every node in ZooKeeper responds and has finished reading
-// its quarantined logs.
+// discoverUntilReady repeats discovery until every node in ZooKeeper responds and has finished
+// reading its quarantined logs.
 func discoverUntilReady(ctx context.Context, at cli.Target) (cli.Cluster, error) {
 	for began := time.Now(); ; {
 		d, err := cli.Discover(ctx, at)

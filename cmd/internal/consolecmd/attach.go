@@ -58,7 +58,6 @@ func consoleError(err error) error {
 	return cli.Exit(tui.ExitCode(err), err)
 }
 
-// attachFlags are the flags of baton attach.
 type attachFlags struct {
 	console consoleFlags
 	record  recordFlags

@@ -32,7 +32,6 @@ import (
 	"baton/tui/report"
 )
 
-// demoFlags are the flags of baton demo.
 type demoFlags struct {
 	headless bool
 	duration time.Duration
@@ -178,7 +177,8 @@ func (f *demoFlags) warnPortChange(w io.Writer, c *cluster.Cluster) {
 	}
 }
 
-// prepareLesson finds the lesson, if one was named, and configures the cluster and the workload for it.
+// prepareLesson finds the lesson, if one was named, and configures the cluster and the workload for
+// it.
 func (f *demoFlags) prepareLesson() (l lesson.Lesson, err error) {
 	if f.lesson == "" {
 		return l, nil

@@ -20,7 +20,6 @@ import (
 	"baton/tui/report"
 )
 
-// recordFlags holds the --record flag.
 type recordFlags struct{ path string }
 
 func (f *recordFlags) addFlags(c *cobra.Command) {
@@ -30,7 +29,6 @@ func (f *recordFlags) addFlags(c *cobra.Command) {
 // maxRecordings is the number of automatically named recordings to keep.
 const maxRecordings = 20
 
-// recordSuffix is the file extension of automatically named recordings.
 const recordSuffix = ".recording"
 
 // openRecording creates the recording file. It returns a nil writer if recording is off. Failure to

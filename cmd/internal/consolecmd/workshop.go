@@ -41,7 +41,6 @@ const (
 	seatStartTimeout = 2 * time.Minute
 )
 
-// workshopFlags are the flags of baton workshop.
 type workshopFlags struct {
 	seats   int
 	rate    float64

@@ -10,7 +10,6 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// bulkResult is the result of a purge or a move.
 type bulkResult struct {
 	Queue string `json:"queue"`
 	adminapi.Progress

@@ -156,8 +156,8 @@ func migrateQueues(args []string) (queues []string, err error) {
 	return queues, nil
 }
 
-// warnOfEmptyQueues prints a warning for each name or pattern for which no message was moved. This is not an
-// error, because a repeated migration finds empty queues.
+// warnOfEmptyQueues prints a warning for each name or pattern for which no message was moved. This
+// is not an error, because a repeated migration finds empty queues.
 func warnOfEmptyQueues(warn func(string), queues []string, result shovel.Result) {
 	moved := slices.Collect(maps.Keys(result.ByQueue))
 	for _, queue := range queues {

@@ -41,8 +41,8 @@ func retryCommand() *cobra.Command {
 	})
 }
 
-// newMoveCommand adds the implementation and flags to a command that moves messages. If no target is set,
-// the messages return to their original queues.
+// newMoveCommand adds the implementation and flags to a command that moves messages. If no target
+// is set, the messages return to their original queues.
 func newMoveCommand(m *adminapi.Move, c *cobra.Command) *cobra.Command {
 	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	c.RunE = o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {

@@ -36,7 +36,6 @@ func findQueue(ctx context.Context, admin *adminapi.Client, name string) (admina
 	return queues[i], nil
 }
 
-// queueName removes the optional /queue/ prefix from an argument.
 func queueName(arg string) string { return strings.TrimPrefix(arg, "/queue/") }
 
 // queueInfo is the result of baton queue info.
@@ -132,7 +131,8 @@ func resumeCommand() *cobra.Command {
 	})
 }
 
-// newPauseStateCommand adds the implementation and flags to a command that pauses or resumes a queue.
+// newPauseStateCommand adds the implementation and flags to a command that pauses or resumes a
+// queue.
 func newPauseStateCommand(paused bool, c *cobra.Command) *cobra.Command {
 	var o cli.OperatorFlags
 	c.RunE = o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {

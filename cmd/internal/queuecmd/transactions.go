@@ -60,8 +60,8 @@ func transactionRow(t adminapi.Transaction) string {
 	return fmt.Sprintf("%s\t%s\t%s\t%d\t%d\t%s", t.ID, formatMillis(t.Prepared), max(time.Since(at), 0).Round(time.Second), t.Sends, t.Acks, cmp.Or(t.Login, "-"))
 }
 
-// newResolveCommand adds the implementation and flags to a command that commits or rolls back a prepared
-// transaction.
+// newResolveCommand adds the implementation and flags to a command that commits or rolls back a
+// prepared transaction.
 func newResolveCommand(commit bool, c *cobra.Command) *cobra.Command {
 	var o cli.OperatorFlags
 	verb, done := "commits", "committed"

@@ -99,8 +99,8 @@ func findAlias(old string) (alias, bool) {
 	return aliases[i], true
 }
 
-// impliesSubcommand reports whether a group name without a subcommand is an old command, as "node" is for
-// "node run". It returns false for a mistyped subcommand or a request for the group's help.
+// impliesSubcommand reports whether a group name without a subcommand is an old command, as "node"
+// is for "node run". It returns false for a mistyped subcommand or a request for the group's help.
 func impliesSubcommand(verb *cobra.Command, typed string, args []string) bool {
 	switch words := positionalArgs(verb, args); {
 	case len(words) > 0:
@@ -146,8 +146,8 @@ func (a alias) applyFlag(cmd *cobra.Command, flag *pflag.Flag, args []string) (*
 	return cmd, args
 }
 
-// firstPositionalIndex returns the index of the first positional argument. It returns -1 if there is none,
-// or if "--" or an unknown flag comes first.
+// firstPositionalIndex returns the index of the first positional argument. It returns -1 if there
+// is none, or if "--" or an unknown flag comes first.
 func firstPositionalIndex(scope *cobra.Command, args []string) int {
 	for i := 0; i < len(args); {
 		if !strings.HasPrefix(args[i], "-") || args[i] == "-" {

@@ -10,7 +10,6 @@ import (
 	"baton/cmd/internal/cli"
 )
 
-// logFlags holds --log-level and --log-format.
 type logFlags struct{ level, format string }
 
 func (l *logFlags) addFlags(c *cobra.Command) {

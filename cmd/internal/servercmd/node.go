@@ -58,7 +58,6 @@ The defaults of the resource limits are lower if the process has less than 2GiB
 of memory. The node also rejects clients while fewer than 256 file descriptors
 are free (ulimit -n).`
 
-// nodeSettings holds the flags of a node.
 type nodeSettings struct {
 	cfg                           node.Config
 	log                           logFlags

@@ -12,7 +12,6 @@ import (
 	"baton/store/bytesize"
 )
 
-// addFlags adds the flags of a node, in sections by topic.
 func (s *nodeSettings) addFlags(c *cobra.Command) {
 	f, cfg := c.Flags(), &s.cfg
 	cli.FlagSection(c, "Node flags", func() {

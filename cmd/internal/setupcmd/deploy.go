@@ -94,7 +94,6 @@ func DeployCommand() *cobra.Command {
 	return c
 }
 
-// renderFile returns the content of the deployment file of the given kind.
 func (d *deployment) renderFile(kind string) ([]byte, error) {
 	if kind == "grafana" {
 		return json.MarshalIndent(grafanaDashboard(d.Version), "", "  ")

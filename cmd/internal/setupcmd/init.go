@@ -23,7 +23,6 @@ import (
 	"baton/zkclient"
 )
 
-// Names of the files, directories and users that baton cluster init creates.
 const (
 	zkSecretName = "zk.secret"
 	usersName    = "users.yaml"
@@ -85,7 +84,6 @@ needs it, so keep it off the cluster's machines.`,
 	return cli.AddOutputFlag(c)
 }
 
-// member is one node of a clusterPlan.
 type member struct{ id, address string }
 
 func (p *clusterPlan) parseMembers() (list []member, err error) {

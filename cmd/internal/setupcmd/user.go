@@ -201,8 +201,8 @@ func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(te
 	return cli.Printf(cmd, map[string]string{"user": name, "password": passcode}, "%s\n", passcode)
 }
 
-// promptPassword reads a password. On a terminal it prompts twice without echo. Otherwise it reads one
-// line.
+// promptPassword reads a password. On a terminal it prompts twice without echo. Otherwise it reads
+// one line.
 func promptPassword(cmd *cobra.Command) (string, error) {
 	if !cli.IsTerminal(cmd.InOrStdin()) {
 		line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')

@@ -7,7 +7,6 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Limits of a Lines buffer.
 const (
 	linesMax = 1000
 	lineMax  = 4 << 10 // bytes per line; longer lines are truncated

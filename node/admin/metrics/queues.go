@@ -12,7 +12,6 @@ import (
 // cardinality. The remaining queues are reported as sums.
 const QueuesMax = 1000
 
-// Queue metrics.
 var (
 	depth        = newDesc("queue_depth", "Number of messages in the queue, including unacknowledged deliveries.", "queue")
 	queueBytes   = newDesc("queue_bytes", "Size of the messages in the queue in bytes, including unacknowledged deliveries.", "queue")

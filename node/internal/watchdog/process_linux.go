@@ -133,9 +133,9 @@ func localAddress(fd int) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// closeConnection closes a connection in the same way as the kernel does when a process exits. It sends a
-// reset if there is unread data, which also wakes a client that is blocked in a write. Otherwise it
-// shuts down normally.
+// closeConnection closes a connection in the same way as the kernel does when a process exits. It
+// sends a reset if there is unread data, which also wakes a client that is blocked in a write.
+// Otherwise it shuts down normally.
 func closeConnection(fd int) {
 	if unread, _ := unix.IoctlGetInt(fd, unix.SIOCINQ); unread > 0 {
 		unspecified := unix.RawSockaddr{Family: unix.AF_UNSPEC} // connect(2) with AF_UNSPEC resets the connection
