@@ -38,8 +38,8 @@ func (s *Store) openIndex() error {
 	if why := s.recovered.IndexRebuilt; why != "" {
 		s.cfg.Logger.Warn("rebuilding the index from the log", "reason", why, "position", s.recovered.Log.Commit)
 	}
-	// Apply at least up to the position recorded by the last trim, which is known to be committed.
-	// Below it, the index may still refer to trimmed messages.
+	// Apply at least up to the applied position of the last trim, which is known to be committed.
+	// An index at a lower position may still refer to trimmed messages.
 	err = s.Apply(max(s.recovered.Log.Commit, s.start.Applied), nil)
 	if halt := (*HaltError)(nil); errors.As(err, &halt) {
 		return nil // the next call of Apply reports the halt
@@ -47,8 +47,8 @@ func (s *Store) openIndex() error {
 	return err
 }
 
-// indexMismatch describes why an index does not belong to this log, or returns "". The index
-// matches if the log has the index's epoch at the applied position.
+// indexMismatch returns the reason why an index does not match the log, or "" if it matches. The
+// index and the log must have the same epoch at the applied position.
 func (s *Store) indexMismatch(ix *index.Index) string {
 	applied, _ := ix.Applied()
 	pos := s.log.Positions()
@@ -74,8 +74,8 @@ func (s *Store) indexMismatch(ix *index.Index) string {
 	return ""
 }
 
-// openIndexFiles opens the index. Opening writes some data, so it releases the index reserve if the
-// disk is full.
+// openIndexFiles opens the index. Opening needs disk space, so it frees the index's reserve file if
+// the disk is full.
 func (s *Store) openIndexFiles() (*index.Index, error) {
 	ix, err := index.Open(s.cfg.FS, s.indexPath())
 	if vfs.IsFull(err) && s.useReserve(s.reserves.index, 0) {
@@ -100,8 +100,8 @@ func (s *Store) setIndex(ix *index.Index) {
 	s.mu.index = ix
 }
 
-// rebuildIndex replaces the index with one rebuilt from the log up to a position. The new index
-// ignores the skipped batches. The caller holds s.applying or is opening the store.
+// rebuildIndex replaces the index with one rebuilt from the log up to position upTo, ignoring the
+// batches listed in skipped. The caller holds s.applying or is opening the store.
 func (s *Store) rebuildIndex(upTo record.Position, skipped ...index.Skipped) error {
 	if ix := s.Index(); ix != nil {
 		ix.Close() // the error is irrelevant, because the index is wiped next
@@ -124,9 +124,8 @@ func (s *Store) rebuildIndex(upTo record.Position, skipped ...index.Skipped) err
 	return s.applyToIndex(ix, upTo, nil)
 }
 
-// Apply applies the batches that end at or below the committed position to. Batches that are
-// already applied are skipped, and batches that are not yet written are left for the next call.
-// sink may be nil.
+// Apply applies the log to the index up to position `to`, which must be committed. It skips batches
+// that are already applied, and leaves unwritten batches for the next call. sink may be nil.
 //
 // Apply rebuilds a corrupt index and waits while the disk is full. It returns a [*HaltError] for a
 // batch that cannot be applied. Any other error is fatal for the node.
@@ -145,7 +144,7 @@ func (s *Store) Apply(to record.Position, sink index.Sink) error {
 	if !errors.Is(err, index.ErrCorrupt) {
 		return err
 	}
-	// Do not replay to the sink the batches that it has already received.
+	// Do not notify the sink again of batches that it has already received.
 	if at, _ := ix.Applied(); at > before {
 		before = at
 	}
@@ -169,7 +168,7 @@ func (s *Store) applyToIndex(ix *index.Index, to record.Position, sink index.Sin
 				return err
 			}
 		}
-		s.writeBase(ix, at) // a read never crosses a segment boundary, so no base is missed
+		s.writeBase(ix, at) // reads stop at segment boundaries, so this sees every segment start
 		raw, err := s.log.ReadInto(&s.applyBuf, at, int(min(to-at, applyChunk)))
 		if err != nil {
 			return fmt.Errorf("apply log from position %d: %w", at, err)
@@ -214,8 +213,8 @@ func (s *Store) Enqueued(at record.Position) (record.Enqueue, error) {
 	return messageOf(r, at)
 }
 
-// ReadAhead reads the messages at the leading positions that a single log read covers. It stops
-// before the first unreadable message; call [Store.Enqueued] to get that error.
+// ReadAhead reads the messages at the given positions with a single log read, so it may return only
+// the first few. It stops at an unreadable message; [Store.Enqueued] returns the error.
 func (s *Store) ReadAhead(at []record.Position) []record.Enqueue {
 	records, _ := s.Log().ReadRecords(at)
 	list := make([]record.Enqueue, 0, len(records))

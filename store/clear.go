@@ -19,10 +19,10 @@ func (s *Store) Abandon() {
 	s.mu.abandoned = true
 }
 
-// Clear deletes the log and any partly received snapshot, to free disk space for a replacement log.
-// It starts an empty log under a new incarnation, so the node counts in no quorum until a leader
-// has caught it up. The sealed epoch is kept. Preconditions and error handling are as for
-// [Store.Install].
+// Clear deletes the log and any partly received snapshot, to free disk space for a new copy. The
+// store gets an empty log and a new incarnation, so the node does not count toward a quorum until
+// it has caught up with a leader. The sealed epoch is kept. Preconditions and error handling are as
+// for [Store.Install].
 func (s *Store) Clear() error {
 	err := s.beginEmptyLog((*Meta).becomeNewDisk, func() error { return snapshot.RemoveLog(s.cfg.FS, s.cfg.Dir) })
 	if err != nil {
@@ -32,8 +32,9 @@ func (s *Store) Clear() error {
 	return nil
 }
 
-// beginEmptyLog applies change to META, calls remove to dispose of the closed log, and opens an
-// empty log. It saves META first, so that a crash cannot make the empty log look complete.
+// beginEmptyLog replaces the log with an empty one. The change callback updates META, and the
+// remove callback disposes of the old log. META is saved first, so that the data loss is on record
+// even after a crash.
 func (s *Store) beginEmptyLog(change func(*Meta), remove func() error) error {
 	s.trimming.Lock()
 	defer s.trimming.Unlock()

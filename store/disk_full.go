@@ -20,10 +20,9 @@ const (
 	probeFile  = "probe" + vfs.TempSuffix
 )
 
-// retryApplyWhenSpaceFrees resumes an Apply that failed on a full disk, once space is available.
-// Waiting loses nothing, because the log has all the data. The index stays readable until there is
-// space to reopen it. before is the position up to which the sink has been notified. The caller
-// holds s.applying.
+// retryApplyWhenSpaceFrees waits for free disk space and then resumes a failed Apply. The index
+// stays readable during the wait. The sink has already been notified up to position `before`. The
+// caller holds s.applying.
 func (s *Store) retryApplyWhenSpaceFrees(before, to record.Position, sink index.Sink, err error) error {
 	s.cfg.Logger.Warn("disk full; index writes are paused", "dir", s.cfg.Dir, "error", err)
 	for vfs.IsFull(err) {
@@ -49,7 +48,7 @@ func (s *Store) retryApplyWhenSpaceFrees(before, to record.Position, sink index.
 			err = s.rebuildIndex(before)
 		}
 		if err == nil {
-			err = s.applyToIndex(s.Index(), before, nil) // completes an interrupted rebuild, without notifying the sink
+			err = s.applyToIndex(s.Index(), before, nil) // finish an interrupted index rebuild without notifying the sink
 		}
 		if err == nil {
 			err = s.applyToIndex(s.Index(), to, sink)

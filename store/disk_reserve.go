@@ -12,10 +12,10 @@ import (
 	"baton/store/wal"
 )
 
-// Two reserve files hold disk space for the index and for META, so that acknowledgements and seals
-// can be recorded on a full disk. When the index or META runs out of space, its reserve file is
-// shrunk or removed. The log then allocates no space until the reserves are refilled. The content
-// of the files is irrelevant, so they are not synced.
+// Two reserve files set aside disk space for the index and for META, so that the node can record
+// acknowledgements and sealed epochs on a full disk. When the index or META runs out of space, its
+// reserve file is shrunk or removed. The log then allocates no space until the reserve files have
+// their full size again. Their content is irrelevant, so they are not synced.
 const (
 	indexReserveFile = "reserve-index"
 	metaReserveFile  = "reserve-meta"
@@ -131,7 +131,7 @@ func (s *Store) openReserves() error {
 	return err
 }
 
-// holdLogSpace stops a newly opened log from allocating space while the reserves are incomplete.
+// holdLogSpace stops a newly opened log from allocating space until the reserve files are refilled.
 func (s *Store) holdLogSpace() {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
@@ -147,8 +147,8 @@ func (s *Store) fillReserves() error {
 	return s.reserves.index.fill()
 }
 
-// useReserve frees all but keep bytes of a reserve after a write failed on a full disk. It returns
-// false if there was nothing left to free.
+// useReserve shrinks a reserve file to `keep` bytes, to free space on a full disk. It returns false
+// if there was nothing left to free.
 func (s *Store) useReserve(r *reserve, keep int64) bool {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
@@ -168,16 +168,16 @@ func (s *Store) useReserve(r *reserve, keep int64) bool {
 	return true
 }
 
-// keptForSeals returns the number of bytes of the META reserve that other files must not use. A
-// node that cannot record a seal cannot vote.
+// keptForSeals returns how many bytes of the META reserve are set aside for saving the sealed
+// epoch. A node that cannot save it cannot vote.
 func (s *Store) keptForSeals() int64 { return s.reserves.meta.target / 2 }
 
-// withReserve runs a small write. If the disk is full, it frees all but keep bytes of the META
-// reserve and retries once. do must have no effect when it fails on a full disk.
+// withReserve runs a small write. If the disk is full, it shrinks the META reserve to `keep` bytes
+// and retries once. A write that fails on a full disk must have no effect.
 func (s *Store) withReserve(keep int64, do func() error) error {
 	err := do()
 	if vfs.IsFull(err) {
-		s.useReserve(s.reserves.meta, keep) // retry even if nothing was freed, because a refill may have held the space
+		s.useReserve(s.reserves.meta, keep) // retry even if this frees nothing; a concurrent refill may have released space
 		err = do()
 	}
 	return err
@@ -210,11 +210,11 @@ func (s *Store) runRefill() {
 	}
 }
 
-// tryRefill attempts to refill the reserves and reports whether they are complete.
+// tryRefill tries to restore the reserve files to full size and reports whether it succeeded.
 func (s *Store) tryRefill(said *string) bool {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
-	// Wait for twice the missing space, so that the refill does not make concurrent writes fail.
+	// Refill only if twice the required space is free, so that concurrent writes do not fail.
 	missing := s.reserves.meta.target - s.reserves.meta.size + s.reserves.index.target - s.reserves.index.size
 	if free, known := vfs.Free(s.cfg.FS, s.cfg.Dir); known && free < 2*missing {
 		return false

@@ -10,8 +10,8 @@
 //	DIR/incoming/   snapshot being received; see package snapshot
 //	DIR/install/    complete snapshot that is about to replace DIR/log
 //	DIR/replaced/   replaced log that is being removed
-//	DIR/damaged-N/  quarantined log: corrupt, rolled back or abandoned
-//	DIR/diverged/   divergent and torn tails that were cut from the log
+//	DIR/damaged-N/  quarantined log that was corrupt, rolled back or abandoned
+//	DIR/diverged/   copies of diverged batches and torn writes removed from the log
 //
 // META is a JSON object with the keys "version", "crc32c" and "meta". The version is 1, or 2 while
 // Meta.Loss is set. The checksum covers the bytes of "meta". The file is replaced atomically.

@@ -28,7 +28,7 @@ type Meta struct {
 	ClusterID string `json:"clusterId"` // empty until the node joins a cluster
 	Node      string `json:"node"`      // node ID; empty until SetIdentity sets it
 	// Incarnation is a random ID of this directory's content. It is regenerated when the log or
-	// META is lost, because promises made under the old incarnation no longer hold.
+	// META is lost, because the node's earlier votes and acknowledgements are then invalid.
 	Incarnation string `json:"incarnation"`
 	// Sealed is the highest epoch that the node has sealed. The node rejects data from leaders of
 	// lower epochs.
@@ -40,7 +40,7 @@ type Meta struct {
 	Loss record.Loss `json:"loss,omitzero"`
 }
 
-// becomeNewDisk gives the directory a new incarnation, which has acknowledged nothing.
+// resetIncarnation assigns a new incarnation, which disowns all earlier acknowledgements.
 func (m *Meta) becomeNewDisk() { m.Incarnation, m.Loss = newIncarnation(), record.Loss{} }
 
 type metaEnvelope struct {

@@ -16,8 +16,8 @@ import (
 // deletes them.
 const quarantineDir = "damaged-%d"
 
-// addLoss records in m that the log may have lost acknowledged batches. A node
-// acknowledges nothing in an epoch above its seal, which bounds an unknown epoch.
+// addLoss records that the log may have lost acknowledged batches. It uses the sealed epoch in
+// place of an unknown epoch, because the node acknowledged nothing in a later one.
 func (m *Meta) addLoss(l record.Loss) {
 	if l.Known.Epoch == record.UnknownEpoch {
 		l.Known.Epoch = m.Sealed
@@ -27,15 +27,15 @@ func (m *Meta) addLoss(l record.Loss) {
 	m.Loss = m.Loss.Merge(l)
 }
 
-// ClearLoss durably resets Meta.Loss. The caller must first have flushed a log
-// that holds every committed batch which the node ever acknowledged.
+// ClearLoss durably resets Meta.Loss. Call it only after the flushed log again contains every
+// committed batch that this node has acknowledged.
 func (s *Store) ClearLoss() error {
 	return s.updateMeta(func(m *Meta) { m.Loss = record.Loss{} })
 }
 
-// recordSuspectTail records a possible loss before Open cuts a log tail that may hold acknowledged
-// batches. It refuses the cut if committed data would be lost and no peer has a copy, or if a
-// committed batch is corrupt rather than torn.
+// recordSuspectTail records a possible data loss before Open removes an invalid tail from the log.
+// It returns an error to prevent the removal in two cases: committed data would be lost and no peer
+// has a copy, or a committed batch was fully written and is now corrupt.
 func (s *Store) recordSuspectTail(segment string, t wal.Tail) error {
 	corrupt := &wal.CorruptionError{File: segment, Position: t.From.Position, Found: "no valid batch", Hint: wal.HintRepair,
 		Expected: fmt.Sprintf("valid batches up to the committed position %d", t.Commit)}
@@ -55,16 +55,16 @@ func (s *Store) recordSuspectTail(segment string, t wal.Tail) error {
 	return nil
 }
 
-// canQuarantine reports whether Open may continue without the log after err.
+// canQuarantine reports whether err allows Open to quarantine the log and continue.
 func (s *Store) canQuarantine(err error) bool {
 	var c *wal.CorruptionError
 	return s.cfg.Quarantine && s.lock != nil && errors.As(err, &c)
 }
 
-// reopenWithoutLog quarantines a log that Open refused and opens the store with
-// an empty one. Meta.Loss keeps the last known end of the old log.
+// reopenWithoutLog quarantines a corrupt log and opens the store with an empty one. Meta.Loss keeps
+// the last known end of the old log.
 func (s *Store) reopenWithoutLog(cause error) (*Store, error) {
-	err := s.closeFiles() // close the log before moving its directory, where it creates files
+	err := s.closeFiles() // an open log may still create files in the directory that is about to move
 	var moved string
 	if err == nil {
 		moved, err = s.quarantineUnreadable()
@@ -98,9 +98,9 @@ func (s *Store) quarantineUnreadable() (moved string, err error) {
 }
 
 // Quarantine moves the log into a new directory damaged-N, returns that path, and starts an empty
-// log. Meta.Loss records the end of the old log. Set newDisk if that end is not an upper bound of
-// the acknowledged position; the store then gets a new incarnation instead. Preconditions and error
-// handling are as for [Store.Install].
+// log. Meta.Loss records the end of the old log. Set newDisk if the node may have acknowledged data
+// beyond that end; the store then gets a new incarnation instead. Preconditions and error handling
+// are as for [Store.Install].
 func (s *Store) Quarantine(newDisk bool) (moved string, err error) {
 	p := s.Log().Positions()
 	end := record.LogEnd{Epoch: p.Epoch, Position: p.Append}

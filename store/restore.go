@@ -16,8 +16,9 @@ import (
 	"baton/store/vfs"
 )
 
-// restoredEpochGap is added to the epoch of a restored cluster. It avoids epochs that the original
-// cluster may have used after the backup, because an epoch must identify one history.
+// restoredEpochGap is added to the epoch of a restored cluster. It skips the epochs that the
+// original cluster may have used after the backup, because two different logs must never share an
+// epoch.
 const restoredEpochGap = 1000
 
 // restoringFile marks a data directory as partly restored. Restore works in place, because the
@@ -108,9 +109,9 @@ func (s *Store) restoreBackup(ctx context.Context, node string, backup io.Reader
 	return s.Meta(), s.appendRestoredEpoch(ctx, from.Epoch+restoredEpochGap)
 }
 
-// appendRestoredEpoch starts an epoch in which this node is the only voter, so that no leader can
-// be elected without it. It appends the epoch-start record twice, because the second batch header
-// marks the first batch as committed.
+// appendRestoredEpoch starts an epoch in which this node is the only voter, so that every election
+// must include it. It appends the epoch-start record twice, because a batch is marked as committed
+// only by the header of a later batch.
 func (s *Store) appendRestoredEpoch(ctx context.Context, epoch record.Epoch) error {
 	m := s.Meta()
 	start := record.EpochStart{ClusterID: m.ClusterID, Leader: m.Node, Replicas: 1, Members: map[string]string{m.Node: m.Incarnation}}

@@ -75,9 +75,9 @@ type TrimResult struct {
 	Segments int
 }
 
-// Trim removes the leading segments that end at or below limit and hold no live messages or
-// retained deduplication IDs. Their acknowledgements are no longer needed, because they refer to
-// messages in the same or earlier segments.
+// Trim removes the oldest segments, up to position `limit`, that hold no live messages or retained
+// deduplication IDs. Ack records in those segments are obsolete, because they refer only to removed
+// messages.
 //
 // ctx limits the wait for the applied position to be flushed. An error loses no data, and a later
 // call resumes the trim.
@@ -199,11 +199,11 @@ func (s *Store) OldestLiveSegment() (Segment, bool, error) {
 }
 
 // ScanLive calls yield, in log order, for each applied record in [from, to) that holds a live
-// message. It stops at the first error from yield and returns it. e aliases the read buffer, and
-// the message may be acknowledged concurrently.
+// message. It stops at the first error from yield and returns it. The message shares memory with
+// the read buffer, and may be acknowledged concurrently.
 //
-// The scan starts at the nearest base file at or below from. It returns [wal.ErrBelowStart] if the
-// range has been trimmed.
+// The scan starts at the nearest preceding base file. It returns [wal.ErrBelowStart] if the range
+// has been trimmed.
 func (s *Store) ScanLive(from, to record.Position, yield func(l index.Live, e record.Enqueue) error) error {
 	ix, log := s.Index(), s.Log()
 	if ix == nil {
@@ -267,8 +267,8 @@ func (s *Store) baseFor(log *wal.Log, at record.Position) (index.Base, error) {
 	return s.readBase(bases[0])
 }
 
-// Checkpoint returns the highest segment base from which the index can be rebuilt without the
-// earlier log.
+// Checkpoint returns the position of the newest base file, or the log start if that is higher. An
+// index rebuild needs no log data before this position.
 func (s *Store) Checkpoint() record.Position {
 	return max(record.Position(s.checkpoint.Load()), s.Log().Positions().Start)
 }

@@ -75,7 +75,7 @@ func (s *Store) seedIndex(ix *index.Index) error {
 	return ix.InitFromBase(b, s.start)
 }
 
-// dropBases durably removes the base files for which gone returns true.
+// dropBases durably removes the base files that the predicate selects.
 func (s *Store) dropBases(gone func(record.Position) bool) error {
 	return s.dropFiles(func(name string) bool {
 		base, ok := wal.ParseBaseName(name)
@@ -86,7 +86,7 @@ func (s *Store) dropBases(gone func(record.Position) bool) error {
 	})
 }
 
-// dropSideFiles removes START and all base files after their log has been lost.
+// dropTrimFiles removes START and all base files after their log has been lost.
 func (s *Store) dropSideFiles() error {
 	return s.dropFiles(func(name string) bool {
 		_, isBase := wal.ParseBaseName(name)

@@ -132,7 +132,7 @@ type retentionDriver struct {
 	rng     *rand.Rand
 	h       history
 	flushed record.Position
-	stale   []record.Move // earlier moves, to be repeated as void moves
+	stale   []record.Move // earlier moves, to be repeated as no-op moves
 	trims   int
 
 	messages int // counter for unique message IDs

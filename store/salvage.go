@@ -22,7 +22,7 @@ type LogCopy struct {
 	// count as intact, because Salvage corrects them. Usable is zero if the prefix is too short to
 	// rebuild the queues.
 	Usable record.LogEnd
-	// End is the last end that the log is known to have had.
+	// End is the last known end of the log before it was corrupted.
 	End record.LogEnd
 }
 
@@ -58,7 +58,7 @@ func SurveyLog(ctx context.Context, cfg Config, name string) (LogCopy, error) {
 	return c, err
 }
 
-// salvageSource is a log that may be corrupt, with its side files.
+// salvageSource is a log that may be corrupt, with its START and base files.
 type salvageSource struct {
 	log      *wal.Damaged
 	start    index.Trim
@@ -172,7 +172,7 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 }
 
 // Repair quarantines the log in cfg.Dir and salvages its intact prefix, so that a node without
-// peers can start. Meta.Loss stays set, so missing data must still be accepted with a forced
+// peers can start. Meta.Loss stays set until an operator accepts the data loss with a forced
 // recovery. Errors come from [Open] and [Store.Salvage].
 func Repair(ctx context.Context, cfg Config) (kept LogCopy, err error) {
 	cfg.Quarantine, cfg.repairing = true, true

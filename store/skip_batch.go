@@ -11,9 +11,9 @@ import (
 	"baton/store/wal"
 )
 
-// HaltError reports a committed batch that cannot be applied. The index stops before the batch
-// until a [record.Skip] for it is committed, or until a version that can apply it is started. The
-// log keeps accepting appends.
+// HaltError reports a committed batch that cannot be applied. Apply stops at that batch until the
+// cluster commits a [record.Skip] for it, or the node is upgraded to a version that can apply it.
+// The log keeps accepting appends.
 type HaltError struct {
 	Header record.Header // header of the batch that cannot be applied
 	Err    error         // reason why the batch cannot be applied
@@ -52,8 +52,8 @@ func (s *Store) handleApplyError(ix *index.Index, to record.Position, sink index
 	return ix, err
 }
 
-// findSkipDecision searches the committed log for a Skip record for the bad batch, and registers it
-// with the index. It returns a HaltError if there is none yet.
+// findSkipDecision searches the committed log for a Skip record that names the failed batch, and
+// registers it with the index. It returns a HaltError if there is none yet.
 func (s *Store) findSkipDecision(ix *index.Index, bad *HaltError, to record.Position) error {
 	if s.halt.err == nil || s.halt.err.Header != bad.Header {
 		s.halt = haltState{bad, bad.Header.End()}
@@ -112,8 +112,8 @@ func (s *Store) rebuildWithoutBatch(ix *index.Index, late index.Skipped) (*index
 	return s.Index(), err
 }
 
-// hasBatch reports whether the log contains the batch that skip identifies. It scans from the
-// segment base, because skip.Position may not be a batch boundary.
+// hasBatch reports whether the log contains the batch named by a Skip record. It scans from the
+// start of the segment, because the record's position may not be a batch boundary.
 func (s *Store) hasBatch(skip record.Skip) (bool, error) {
 	var at record.Position
 	for _, base := range s.log.Bases() {

@@ -110,7 +110,7 @@ func (s *Store) takeReceiver() *snapshot.Receiver {
 	return r
 }
 
-// replaceLog closes the log and index, calls replace to change their files, and reopens them.
+// replaceLog closes the log and index, runs a callback that replaces their files, and reopens them.
 func (s *Store) replaceLog(ix *index.Index, replace func() error) error {
 	ix.Close()    // the error is irrelevant, because the index is wiped next
 	s.log.Close() // ignore the error: a failed or corrupt log may be the reason for replacing it
@@ -159,7 +159,7 @@ func (s *Store) pinLog(from record.Position) (release func()) {
 	}
 }
 
-// lowestPinned returns the lowest position that a snapshot has pinned, or limit if that is lower. The log
+// lowestPinned returns the lowest position that a snapshot still needs, capped at `limit`. The log
 // must not be trimmed beyond the result.
 func (s *Store) lowestPinned(limit record.Position) record.Position {
 	s.mu.Lock()

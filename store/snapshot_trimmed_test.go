@@ -14,7 +14,7 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// TestInstallTrimmedLog checks that a snapshot of a trimmed log with moves and void moves produces
+// TestInstallTrimmedLog checks that a snapshot of a trimmed log with moves and no-op moves produces
 // the same index.
 func TestInstallTrimmedLog(t *testing.T) {
 	seed := seedOf(t)

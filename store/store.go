@@ -64,13 +64,13 @@ type Config struct {
 	// Quarantine lets Open move a corrupt log aside and start an empty one. Set it if the node has
 	// peers from which it can repair its log.
 	Quarantine bool
-	// DurableCommits states that a committed batch is on stable storage, on this
-	// node or a quorum. An invalid batch below a commit position is then a known loss.
+	// DurableCommits means that every committed batch is on stable storage, on this node or on a
+	// quorum. If it is set, Open treats an invalid committed batch as data loss.
 	DurableCommits bool
 	Logger         *slog.Logger // a nil Logger disables logging
 	Now            func() time.Time
 
-	repairing bool // Open quarantines a log instead of cutting a suspect tail
+	repairing bool // makes Open quarantine a log with an invalid tail instead of truncating it
 }
 
 func (c Config) withDefaults() Config {
@@ -110,7 +110,7 @@ type Recovered struct {
 	Quarantined string
 	// IndexRebuilt is the reason why the index was rebuilt from the log, or "".
 	IndexRebuilt string
-	// Applied is the applied position of the index before Open replayed the log up to Log.Commit.
+	// Applied is the position of the index before Open replayed the log.
 	Applied record.Position
 	Took    time.Duration
 }
@@ -126,7 +126,7 @@ type Store struct {
 		saving     sync.Mutex // held while META is written; acquire before meta.Mutex
 		sync.Mutex            // guards Meta; never held during I/O
 		Meta
-		err error // failed save, after which all saves fail; guarded by saving
+		err error // first save error, which fails all later saves; guarded by saving
 	}
 
 	trimming sync.Mutex // held by Trim; acquire before applying
@@ -134,7 +134,7 @@ type Store struct {
 
 	// The following fields are guarded by applying, except during Open.
 	start    index.Trim      // content of START; zero if the log was never trimmed
-	lastBase record.Position // position of the last base that writeBase handled
+	lastBase record.Position // position of the last attempt to write a base file
 	halt     haltState
 
 	applyBuf reuse.Buffer // read buffer of Apply
@@ -156,7 +156,7 @@ type Store struct {
 		log    *wal.Log // same as Store.log, for callers that do not hold applying
 		index  *index.Index
 		closed bool
-		// abandoned is set by Abandon and reset by Clear.
+		// abandoned stops Apply from waiting for disk space. Abandon sets it and Clear resets it.
 		abandoned bool
 
 		pins     map[uint64]record.Position // lowest position that each snapshot needs, by pin ID
@@ -266,7 +266,7 @@ func (s *Store) openMeta() error {
 }
 
 // rebuildMeta recreates a missing or corrupt META from the log. The node gets a new incarnation,
-// because its seals are lost.
+// because its sealed epoch is lost.
 func (s *Store) rebuildMeta() error {
 	if s.recovered.MetaLost == "" {
 		return nil

@@ -10,9 +10,8 @@ import (
 	"baton/store/wal"
 )
 
-// VerifyFiles checks the parts of the log that reading its batches does not
-// cover: the existence and header of every segment, START, and the base file that
-// START names. It reports corruption as a *wal.CorruptionError.
+// VerifyFiles checks the log's metadata: the existence and header of every segment, the START file
+// and its base file. It reads no batches. It reports corruption as a *wal.CorruptionError.
 func (s *Store) VerifyFiles() error {
 	s.trimming.Lock() // excludes Trim and the replacement of the log
 	defer s.trimming.Unlock()

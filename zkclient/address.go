@@ -67,8 +67,8 @@ func FullAddress(s string) (string, error) {
 }
 
 // Resolve looks up the host names of the servers. It returns an error if no name resolves.
-// Otherwise some describes the failed lookups, and is empty if there were none. A failed name can
-// resolve later, because every connection attempt repeats the lookup.
+// Otherwise it returns a description of the failed lookups, or "" if there were none. A failure is
+// not permanent, because every connection attempt repeats the lookup.
 func Resolve(ctx context.Context, servers []string) (some string, err error) {
 	errs := make([]error, len(servers))
 	var wg sync.WaitGroup

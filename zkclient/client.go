@@ -90,8 +90,8 @@ func (c *Client) Session(ctx context.Context) (*Session, error) {
 }
 
 // Verify probes the current server and switches to another one if there is no reply before ctx
-// expires. The session is kept. Call it when the server's host may have failed silently, which the
-// client would otherwise detect only after two thirds of the session timeout.
+// expires. The session is kept. Call it when the server's host may have failed silently. Without
+// it, the client detects such a failure only after two thirds of the session timeout.
 func (c *Client) Verify(ctx context.Context) {
 	c.mu.Lock()
 	st, l := c.mu.state, c.mu.session.state.link
@@ -143,8 +143,8 @@ func (c *Client) runSessions(s *Session) {
 }
 
 // watchSession returns when the session ends or the client closes. It abandons a session that the
-// servers have refused for longer than RefusedLimit. A server that lost its data refuses the
-// session forever, and go-zookeeper does not report that as an expiry.
+// servers have refused for longer than RefusedLimit. This is needed because a server that lost its
+// data refuses the session forever, which go-zookeeper does not report as an expiry.
 func (c *Client) watchSession(s *Session) {
 	tick := time.NewTicker(max(c.cfg.RefusedLimit/10, 10*time.Millisecond))
 	defer tick.Stop()

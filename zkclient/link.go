@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	handshakeLenMin = 20  // bytes of version, timeout, session ID and an empty password
+	handshakeLenMin = 20  // size of a handshake reply with an empty password, in bytes
 	handshakeLenMax = 256 // real handshake replies have 36 or 37 bytes
-	replyLenMin     = 16  // bytes of xid, zxid and error code
+	replyLenMin     = 16  // size of a reply header (xid, zxid and error code), in bytes
 	zxidAt          = 8   // offset of the zxid in a reply frame and in a handshake request
 	frameKeep       = 64 << 10
 	grantedMin      = 10 * time.Millisecond
@@ -104,8 +104,8 @@ type link struct {
 	authSent bool // the credentials were sent; only go-zookeeper's writer goroutine uses this field
 }
 
-// SetReadDeadline does nothing during the handshake. At that point go-zookeeper would set a
-// deadline of 6.67 session timeouts and then remove it.
+// SetReadDeadline is ignored during the handshake, so that go-zookeeper cannot override the
+// handshake timeout with its much longer one.
 func (l *link) SetReadDeadline(t time.Time) error {
 	if !l.handshakeDone {
 		return nil

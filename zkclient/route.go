@@ -13,12 +13,12 @@ import (
 const (
 	backoffBase    = 20 * time.Millisecond
 	backoffJitter  = 30 * time.Millisecond
-	backoffGrowth  = 20 // rounds through the server list that double the delay
+	backoffGrowth  = 20 // rounds through the server list per increase of the delay
 	backoffFactor  = 8  // maximum multiple of the initial delay
 	stableConnAge  = 500 * time.Millisecond
 	handshakeFloor = 200 * time.Millisecond
 	handshakeMax   = 15 * time.Second
-	connectFirst   = 300 * time.Millisecond // connect timeout while untried servers remain
+	connectFirst   = 300 * time.Millisecond // connect timeout until every server has been tried once
 )
 
 // route selects the next server and the delay before trying it. It lives as long as the client, so
@@ -31,7 +31,7 @@ type route struct {
 		sync.Mutex
 		next   int // index of the next server to try
 		tried  int // attempts since the last stable connection
-		lookup int // rotates through the addresses of a host name
+		lookup int // counter that selects one of a host name's IP addresses
 	}
 }
 
@@ -53,15 +53,15 @@ func (r *route) nextServer() string {
 	return s
 }
 
-// repeatServer makes nextServer return the same server again, because that server answered.
+// repeatServer makes nextServer return the same server again. Call it when that server has replied.
 func (r *route) repeatServer() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.next = (r.mu.next + len(r.servers) - 1) % len(r.servers)
 }
 
-// recordUptime resets the backoff if a connection stayed up long enough. A short-lived connection
-// does not reset it, because the client would then flood a server that drops every connection.
+// recordUptime resets the backoff if a connection stayed up long enough. Short connections do not
+// count, so that the client does not flood a server that drops every connection.
 func (r *route) recordUptime(d time.Duration) {
 	if d < stableConnAge {
 		return
@@ -117,9 +117,8 @@ func (h hostProvider) Init([]string) error { return nil } // the server list is 
 func (h hostProvider) Len() int            { return len(h.servers) }
 func (h hostProvider) Connected()          {}
 
-// Next returns the next server. go-zookeeper holds a lock during this call, so the dialer applies
-// the backoff instead. The library checks for shutdown only when retryStart is true, so Next
-// returns true after the session has ended.
+// Next returns the next server. It must not sleep, because go-zookeeper holds a lock during the
+// call. Once the session has ended, it sets retryStart, which makes the library check for shutdown.
 func (h hostProvider) Next() (server string, retryStart bool) {
 	if h.s.ctx.Err() != nil {
 		return h.servers[0], true

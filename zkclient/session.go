@@ -33,7 +33,7 @@ type Session struct {
 	client  *Client
 	conn    *zk.Conn
 	events  <-chan zk.Event
-	started chan struct{} // closed when conn and events are set
+	started chan struct{} // closed once the conn and events fields are set
 
 	ctx    context.Context // canceled when the session ends
 	cancel context.CancelFunc

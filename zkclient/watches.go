@@ -16,8 +16,7 @@ type watches struct {
 	granted   map[watch]struct{}
 }
 
-// watch is the key of go-zookeeper's watch table, except that existence watches and data watches
-// share one key.
+// watch identifies a watch by path and kind. Existence watches count as data watches.
 type watch struct {
 	path     string
 	children bool
@@ -71,7 +70,7 @@ func (w *watches) observeReply(xid, code int32, body []byte) {
 		return
 	}
 	delete(w.requested, xid)
-	if code == 0 || code == codeNoNode { // only Exists watches a missing znode; an extra event is harmless
+	if code == 0 || code == codeNoNode { // the request may be an Exists, which sets a watch; a spurious event is harmless
 		if w.granted == nil {
 			w.granted = make(map[watch]struct{})
 		}

@@ -42,7 +42,7 @@ func Parse(text string) (int64, error) {
 		return 0, fmt.Errorf("%q is not a size: it must not be negative", text)
 	case n > math.MaxInt64, err != nil && strings.HasPrefix(err.Error(), "too large"):
 		return 0, fmt.Errorf("%q is too large: a size must be less than 8EiB", text)
-	case err != nil, n == 0 && strings.ContainsAny(s, "123456789"): // 0.5 must not become 0, which often means no limit
+	case err != nil, n == 0 && strings.ContainsAny(s, "123456789"): // rounding 0.5 down to 0 would often mean "no limit"
 		return 0, fmt.Errorf("%q is not a size: write a number of bytes, or use a unit as in 64MiB or 500MB", text)
 	}
 	return int64(n), nil
@@ -92,7 +92,6 @@ func (v Value[T]) Set(text string) error {
 	return nil
 }
 
-// String formats the size with [Format].
 func (v Value[T]) String() string { return Format(int64(*v.p)) }
 
 // Type returns the name of the flag's argument in help output.

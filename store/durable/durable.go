@@ -71,7 +71,7 @@ func Write(path string, fill func(*os.File) error) error {
 	return syncParentDir(path)
 }
 
-// Rename renames a file or a directory within its directory.
+// Rename durably renames a file or directory. Both paths must have the same parent directory.
 func Rename(from, to string) error {
 	if err := os.Rename(from, to); err != nil {
 		return err

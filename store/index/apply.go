@@ -37,17 +37,15 @@ type Sink interface {
 	Unsubscribed(clientID, name string)
 }
 
-// headSlack is the number of acknowledged sequences above a queue's head at which the head is
-// recomputed.
+// headSlack is how many acknowledged messages a queue's head may lag before it is recomputed.
 const headSlack = 1024
 
 // maxEdited is the approximate number of blocks that one changeSet may edit. Apply splits larger
 // inputs into several change sets.
 const maxEdited = 256
 
-// Apply applies verified batches that continue the applied log, and skips those that are already
-// applied. sink may be nil. After an error, a prefix of the batches may have been applied and
-// reported to the sink.
+// Apply applies verified log batches to the index, and skips those that are already applied. sink
+// may be nil. After an error, some batches may have been applied and reported to the sink.
 //
 // Errors: ErrGap, *BatchError (which wraps ErrRecord), *SkipError, ErrCorrupt and I/O errors.
 func (ix *Index) Apply(raw []byte, sink Sink) error {
@@ -67,8 +65,8 @@ func (ix *Index) Apply(raw []byte, sink Sink) error {
 	return nil
 }
 
-// applyBefore applies the batches that precede the failing batch if err is a BatchError. It returns
-// err unless those batches fail too.
+// applyBefore handles a BatchError by applying the batches that precede the failed batch. It
+// returns the original error, unless applying those batches fails too.
 func (ix *Index) applyBefore(err error, raw []byte, sink Sink) error {
 	var bad *BatchError
 	if !errors.As(err, &bad) {
@@ -126,15 +124,15 @@ type changeSet struct {
 	state
 	scratchLists
 	start   *epochStart
-	skips   []Skipped                        // skipped batches; see Index.Skips
+	skips   []Skipped                        // batches that an operator has skipped; see Index.Skips
 	paused  []string                         // sorted names of the paused queues
 	created map[string]*queue                // new queues that are not yet in the index
 	last    *block                           // most recently used block
 	subs    map[subscriptionID]*Subscription // changed subscriptions; nil marks a deletion
 	time    int64                            // time of the current batch in Unix milliseconds
-	kv      leveldb.Batch                    // writes that are added to Index.mu.pending on publish
+	kv      leveldb.Batch                    // key-value writes; publish moves them to Index.mu.pending
 	key     [25]byte                         // reusable buffer for database keys
-	spans   map[int]*span                    // drafts of the changed spans, by index in Index.mu.spans
+	spans   map[int]*span                    // modified copies of Index.mu.spans entries, by slice index
 	sink    Sink
 
 	forgotten   record.Position            // deduplication IDs below this position have expired
@@ -148,7 +146,7 @@ type scratchLists struct {
 	editedQueues []*queue
 	editedBlocks []*block
 	points       []Point
-	events       []func(Sink) // sink calls in order; nil means the next entry of enqueued
+	events       []func(Sink) // queued sink calls; a nil entry reports the next enqueued message
 	enqueued     []enqueued
 }
 
@@ -170,8 +168,8 @@ func (c *changeSet) notifySink() {
 	}
 }
 
-// releaseDrafts discards the drafts and recycles the scratch lists. If the change set was not
-// published, the index is unchanged.
+// releaseDrafts discards the change set's working copies and recycles its slices. The index is
+// unchanged unless the change set was published.
 func (c *changeSet) releaseDrafts() {
 	for _, q := range c.editedQueues {
 		q.edited = false
@@ -182,7 +180,7 @@ func (c *changeSet) releaseDrafts() {
 	c.ix.lists = scratchLists{clearForReuse(c.editedQueues), clearForReuse(c.editedBlocks), clearForReuse(c.points), clearForReuse(c.events), clearForReuse(c.enqueued)}
 }
 
-// clearForReuse returns list emptied for reuse, or nil if it is unusually long.
+// clearForReuse empties a slice for reuse. It returns nil if the slice is too large to keep.
 func clearForReuse[T any](list []T) []T {
 	if len(list) > 2048 {
 		return nil
@@ -364,9 +362,8 @@ func (c *changeSet) publish() {
 	}
 }
 
-// refreshHeads recomputes the head of queues whose head lags because of out-of-order
-// acknowledgements. The new head is saved with the queue's next change. A stale head only makes
-// scans slower.
+// refreshHeads recomputes QueueInfo.Head where out-of-order acknowledgements have made it stale.
+// The new value is saved with the queue's next change. A stale head only makes scans slower.
 func (c *changeSet) refreshHeads() error {
 	for _, q := range c.editedQueues {
 		if q.ID == 0 || uint64(q.Next-q.Head) <= q.Depth+headSlack {
@@ -376,7 +373,7 @@ func (c *changeSet) refreshHeads() error {
 		if err != nil {
 			return err
 		}
-		// The head cannot advance while its own message is unacknowledged.
+		// The head cannot advance past an unacknowledged message.
 		if len(entries) == 0 || entries[0].Seq == q.Head {
 			continue
 		}

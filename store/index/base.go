@@ -24,7 +24,7 @@ type Base struct {
 	Start      record.EpochStart
 	StartEpoch record.Epoch
 	IDs        uint64          // number of queue IDs assigned, including deleted queues
-	Floor      record.Sequence // lowest sequence above all those used by deleted queues
+	Floor      record.Sequence // first sequence number of a new queue; above those of all deleted queues
 	Queues     []BaseQueue     // queues in ascending ID order
 	// Subscriptions lists the durable subscriptions, sorted by client ID and name.
 	Subscriptions []Subscription
@@ -45,15 +45,15 @@ type BaseQueue struct {
 	Duplicates uint64
 }
 
-// Trim records that the log was trimmed to Base when the index was at Applied. At that time, no
-// live message or retained deduplication ID was below Base.
+// Trim describes a log trim. Base is the new start of the log, and Applied is the applied position
+// at the time of the trim. No live message or retained deduplication ID was below Base.
 //
-// Void lists, in ascending order, the records between Base and Applied that had no effect because
-// of data below Base. A replay of the trimmed log cannot detect these cases:
+// NoOps lists, in ascending order, the records between Base and Applied that had no effect because
+// of trimmed data. A replay needs this list to recognize:
 //
-//   - a move from below Base whose message was no longer there;
-//   - an enqueue whose DedupID first appeared below Base;
-//   - a deletion of a queue that was not empty.
+//   - a move record for a message that was already acknowledged or moved;
+//   - an enqueue record whose DedupID first appeared below Base;
+//   - a delete-queue record for a queue that was not empty.
 type Trim struct {
 	Base, Applied record.Position
 	Void          []record.Position
@@ -64,7 +64,7 @@ const (
 	trimMagic   = "BTNTRIM1"
 	baseVersion = 4
 	trimVersion = 1
-	frameSize   = 16 // bytes of the magic, version and CRC
+	frameSize   = 16 // total size of the magic number, version and CRC in bytes
 )
 
 // ErrBase means that an encoded Base or Trim is corrupt or has an unknown version.
@@ -238,8 +238,8 @@ func (b *Base) decodeSubscriptions(d *fieldReader) error {
 }
 
 // Encode returns t in the START file format. The framing is as in [Base.Encode], with the magic
-// "BTNTRIM1". The uvarint fields are the base, the applied position, the number of void records and
-// their positions.
+// "BTNTRIM1". The uvarint fields are Base, Applied, the number of no-op records and their
+// positions.
 func (t Trim) Encode() []byte {
 	out := binary.LittleEndian.AppendUint32([]byte(trimMagic), trimVersion)
 	for _, v := range append([]record.Position{t.Base, t.Applied, record.Position(len(t.Void))}, t.Void...) {
@@ -288,9 +288,9 @@ func parseFrame(data []byte, magic string, newest uint32) (body []byte, version 
 	return body[12:], version, nil
 }
 
-// InitFromBase initializes an empty index with the state b of a log that was trimmed to t.Base. The
-// index is accurate only after the log is applied up to t.Applied. Until then, it lacks messages
-// from below t.Base that were still live.
+// InitFromBase initializes an empty index from the state saved at the start of a trimmed log. The
+// index is complete only after the log is applied up to t.Applied, because later move records
+// restore the live messages of the trimmed part.
 func (ix *Index) InitFromBase(b Base, t Trim) error {
 	if at, _ := ix.Applied(); at != 0 || b.Position != t.Base {
 		panic(fmt.Sprintf("index: begin at position %d with a trim at %d, applied %d", b.Position, t.Base, at))

@@ -192,7 +192,7 @@ func TestMove(t *testing.T) {
 	require.True(t, ok)
 	require.Len(t, trim.Void, 2, "of 2, and the second of 1")
 	apply(func(b *record.Batch) {
-		addMove(&l, b, "q", 2, at[2]) // a void move after the trim
+		addMove(&l, b, "q", 2, at[2]) // a no-op move after the trim
 		put(b, "q", "five")
 	})
 
@@ -215,7 +215,7 @@ func TestMove(t *testing.T) {
 	require.True(t, ok)
 	first, _, err := ix.TrimAt(cut)
 	require.NoError(t, err)
-	require.Equal(t, first, second, "it knows of the same void moves")
+	require.Equal(t, first, second, "it knows of the same no-op moves")
 
 	apply(func(b *record.Batch) { ack(b, "q", 1, 4, 5) })
 	_, live = ix.OldestLive()

@@ -10,7 +10,7 @@ import (
 	"baton/store/record"
 )
 
-// blockSize is the number of sequences per block, so that a block's bitmap is one uint64.
+// blockSize is the number of messages per block, chosen so that a block's bitmap is one uint64.
 const blockSize = 64
 
 // messageID identifies a message by queue ID and sequence.
@@ -19,7 +19,7 @@ type messageID struct {
 	seq   record.Sequence
 }
 
-// blockID identifies the block of a queue that starts at sequence number*blockSize.
+// blockID identifies a block by queue and block number. Block n starts at sequence n*blockSize.
 type blockID struct{ queue, number uint64 }
 
 func (m messageID) blockID() blockID { return blockID{m.queue, uint64(m.seq) / blockSize} }
@@ -46,8 +46,8 @@ func (p slot) toEntry(seq record.Sequence) Entry {
 // slotSet holds the entries of one block.
 type slotSet struct {
 	present uint64 // bit i is set if list[i] holds an entry
-	list    []slot // slots by offset, up to the highest offset ever used
-	shared  int    // number of leading slots that readers share; copy before writing
+	list    []slot // indexed by offset in the block; grows to the highest offset used
+	shared  int    // number of slots that readers may still see; copy them before writing
 }
 
 func (s *slotSet) get(offset int) slot {
@@ -70,7 +70,7 @@ func (s *slotSet) set(offset int, p slot) {
 
 func (s *slotSet) remove(offset int) { s.present &^= 1 << offset }
 
-// appendEntries appends to out the entries whose sequence is at least from.
+// appendEntries appends the block's entries, starting at sequence number `from`.
 func (s *slotSet) appendEntries(out []Entry, number uint64, from record.Sequence) []Entry {
 	first := record.Sequence(number * blockSize)
 	for left := s.present; left != 0; left &= left - 1 {

@@ -8,25 +8,25 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 )
 
-// block is a cached block of entries. Only Apply modifies it. Apply holds Index.mu to change its
-// slots and flags, because readers access unwritten blocks.
+// block is a cached block of entries. Only Apply modifies it, and does so under Index.mu, because
+// readers use blocks that are not yet in the database.
 type block struct {
 	blockID
 	slotSet
 	stored    bool    // the database contains a version of this block
 	unwritten bool    // the block differs from the database
-	edited    bool    // the current change set has a draft; owned by Apply
+	edited    bool    // the current change set has modified this block; owned by Apply
 	young     bool    // the block is in the cache's young generation; owned by Apply
-	draft     slotSet // unpublished new content; owned by Apply
+	draft     slotSet // modified copy that readers cannot see yet; owned by Apply
 }
 
-// cacheBlocks is the capacity of one cache generation, in addition to one block per busy queue. A
-// block takes at most 2 KiB.
+// cacheBlocks is the base capacity of a cache generation. The capacity grows by one block per
+// recently changed queue. A block takes at most 2 KiB.
 const cacheBlocks = 512
 
-// blockCache holds recently used blocks and all unwritten blocks. It is owned by Apply. It has two
-// generations. When the young generation is full, it replaces the old one, whose clean blocks are
-// evicted.
+// blockCache holds recently used blocks and all unwritten blocks, in a young and an old generation.
+// When the young generation is full, the old generation's clean blocks are evicted and the young
+// generation becomes the old one. Only Apply uses the cache.
 type blockCache struct {
 	young, old map[blockID]*block
 	entered    int // blocks added to the current young generation
@@ -60,7 +60,7 @@ func (c *blockCache) put(b *block) {
 			if b.unwritten || b.edited {
 				c.young[id], b.young = b, true
 			} else {
-				b.list = nil // free the slots, because a queue may still refer to b
+				b.list = nil // release the memory even if a queue still points to the block
 			}
 		}
 	}
@@ -73,7 +73,7 @@ func (c *blockCache) drop(b *block) {
 	b.young, b.list = false, nil
 }
 
-// editBlock returns the draft of a block, and creates the draft if necessary.
+// editBlock returns a modifiable copy of a block, and creates the copy if necessary.
 func (c *changeSet) editBlock(b *block) *slotSet {
 	if !b.edited {
 		b.edited, b.draft = true, slotSet{b.present, b.list, len(b.list)}
@@ -108,7 +108,7 @@ func (c *changeSet) loadBlock(id blockID) (*block, error) {
 // tailBlock returns the block for the next sequence of a queue.
 func (c *changeSet) tailBlock(q *queueDraft) (b *block, err error) {
 	switch m := (messageID{q.ID, q.Next}); {
-	case m.offset() == 0: // the first sequence of a block, so no lookup is needed
+	case m.offset() == 0: // the message starts a new block, so no lookup is needed
 		b = &block{blockID: m.blockID()}
 		if q.tail != nil && q.tail.edited { // the queue is busy, so this block will fill soon
 			b.list = make([]slot, 0, blockSize)
@@ -123,8 +123,8 @@ func (c *changeSet) tailBlock(q *queueDraft) (b *block, err error) {
 	return b, err
 }
 
-// findSlot returns a message's block and slot. The slot is zero if the message does not exist. The
-// caller must edit the block before it loads another, which could evict this one.
+// findSlot returns a message's block and slot. The slot is zero if the message does not exist.
+// Loading another block may evict the returned block, so the caller must edit it first.
 func (c *changeSet) findSlot(m messageID) (*block, slot, error) {
 	b, err := c.loadBlock(m.blockID())
 	if err != nil {
@@ -136,7 +136,7 @@ func (c *changeSet) findSlot(m messageID) (*block, slot, error) {
 	return b, b.get(m.offset()), nil
 }
 
-// publishBlocks replaces the edited blocks with their drafts. The caller holds Index.mu.
+// publishBlocks makes the modified blocks visible to readers. The caller holds Index.mu.
 func (c *changeSet) publishBlocks() {
 	ix := c.ix
 	for _, b := range c.editedBlocks {
@@ -147,8 +147,7 @@ func (c *changeSet) publishBlocks() {
 		case !has && b.unwritten:
 			ix.removeUnwritten(b)
 		}
-		// Drop a block that was filled and emptied without ever being written. It cannot be used
-		// again.
+		// All messages of this block were acknowledged before it was written, so discard the block.
 		if b.present == 0 && !b.stored && len(b.list) == blockSize {
 			ix.blocks.drop(b)
 		} else if b.present == 0 && b.stored {

@@ -42,9 +42,9 @@ func (c *changeSet) dropDeadline(queue uint64, seq record.Sequence, deadline int
 }
 
 // DueBefore returns up to limit messages whose deadline is at or before t, in Unix milliseconds.
-// They are ordered by deadline, queue ID and sequence. To page, pass the last result of the
-// previous call as after; the zero Due starts at the beginning. The first message of a new queue
-// may be omitted until the Sink has been notified of it.
+// They are ordered by deadline, queue ID and sequence. For the next page, pass the last result as
+// `after`; pass the zero Due for the first page. The first message of a new queue may be omitted
+// until the Sink has been notified of it.
 func (ix *Index) DueBefore(t int64, after Due, limit int) ([]Due, error) {
 	it := ix.newCursor(appendDeadlineKey(nil, after.Deadline, messageID{after.QueueID, after.Seq + 1}), prefixEnd('x'))
 	defer it.Release()

@@ -61,7 +61,7 @@ type unwrittenIDs struct {
 }
 
 // checkDuplicate reports whether the queue has already seen the message's deduplication ID. If not,
-// it records the ID. During a replay of a trimmed log, it also consults Trim.Void, because the
+// it records the ID. During a replay of a trimmed log, it also consults Trim.NoOps, because the
 // original message may have been trimmed.
 func (c *changeSet) checkDuplicate(at record.Position, e record.Enqueue) (bool, error) {
 	r := dedupEntry{at: at, time: c.time, queue: e.Queue, id: e.Message.DedupID}
@@ -81,7 +81,7 @@ func (c *changeSet) checkDuplicate(at record.Position, e record.Enqueue) (bool, 
 		q.Duplicates++
 	}
 	if c.sink != nil {
-		e := e // copy, so that e escapes to the heap only on this path
+		e := e // copy, so that only this branch causes a heap allocation
 		c.events = append(c.events, func(s Sink) { s.Duplicate(e.Queue, &e) })
 	}
 	return true, nil
@@ -196,8 +196,8 @@ func (ix *Index) putIDs(kv *leveldb.Batch) {
 	}
 }
 
-// idsFrom calls yield for each retained deduplication ID at or above from, oldest first, until
-// yield returns false.
+// idsFrom calls yield for each retained deduplication ID, in log order from the given position. It
+// stops when yield returns false.
 func (ix *Index) idsFrom(from record.Position, yield func(dedupEntry) bool) error {
 	ix.mu.RLock()
 	from = max(from, ix.mu.forgotten, record.Position(ix.oldestID.Load()))
@@ -272,8 +272,8 @@ func (ix *Index) OldestDedupID() (at record.Position, ok bool, err error) {
 	return at, ok, err
 }
 
-// raiseOldestID records that no retained ID is below at, so that later scans skip the database's
-// tombstones.
+// raiseOldestID raises the lower bound for the position of the oldest deduplication ID, so that
+// later scans skip the database's tombstones.
 func (ix *Index) raiseOldestID(at record.Position) {
 	for {
 		was := ix.oldestID.Load()
@@ -287,13 +287,12 @@ func (ix *Index) raiseOldestID(at record.Position) {
 // limits.
 type DedupWindow struct {
 	Count uint64          // maximum number of IDs
-	Bytes record.Position // maximum bytes of log after the oldest ID
+	Bytes record.Position // maximum distance from the oldest ID to the applied position, in bytes
 	Since time.Time       // IDs from batches before this time expire
 }
 
-// DedupCutoff returns the position below which deduplication IDs must expire to satisfy w, or 0 if
-// none must. It considers at most limit IDs, oldest first, which bounds the work of the resulting
-// [record.Forget].
+// DedupCutoff returns the position below which deduplication IDs fall outside the window, or 0 if
+// all are inside it. It examines at most `limit` IDs, to keep the resulting [record.Forget] cheap.
 func (ix *Index) DedupCutoff(w DedupWindow, limit int) (below record.Position, err error) {
 	ix.mu.RLock()
 	applied, n := ix.mu.applied, ix.mu.ids

@@ -22,7 +22,7 @@
 //	                                orders deduplication IDs by age
 //	'c' client ID length,           position and record body of a durable subscription
 //	    client ID, name
-//	'v' position (8)                position of the record that made this record void
+//	'v' position (8)                position of the record that made this record a no-op
 //	'k' position (8) epoch (8)      end of the batch with the Skip record for this
 //	    checksum (4)                skipped batch
 //	'p' queue name                  empty; the queue is paused
@@ -47,8 +47,8 @@
 // The index can still be rebuilt from the remaining log and a [Base], which holds the queues and
 // durable subscriptions at the new start.
 //
-// A void record is a record that had no effect. Moves, enqueues with a deduplication ID, and queue
-// deletions can be void because of data that is later trimmed. The index lists void records under
+// A no-op record is one that had no effect. Moves, enqueues with a deduplication ID, and queue
+// deletions can be no-ops because of data that is later trimmed. The index lists such records under
 // the key prefix 'v'. A [Trim] lists those that a replay could not detect.
 //
 // A move record repeats the message's deadline and redelivery count, so these survive the trimming

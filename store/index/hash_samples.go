@@ -11,8 +11,8 @@ const (
 	coarseBytes = 1 << 20
 )
 
-// hashSamples keeps samples of the running hash: the most recent batch ends, and the first batch
-// end in each MiB of log. Nodes that are several MiB apart therefore still have samples in common.
+// hashSamples keeps samples of the log's running hash: one after each recent batch, and one per MiB
+// of older log. The older samples let nodes compare logs even if one node lags by several MiB.
 type hashSamples struct {
 	fine, coarse []Point
 }

@@ -38,7 +38,7 @@ type QueueInfo struct {
 	Name string
 	ID   uint64          // identifies the queue in database keys; assigned from 1 upwards
 	Next record.Sequence // sequence of the next enqueued message
-	// Head is a lower bound for the sequence of the oldest message in the queue.
+	// Head is a lower bound for the sequence number of the oldest message in the queue.
 	Head     record.Sequence
 	Depth    uint64 // number of messages in the queue
 	Bytes    uint64 // total size of the queued messages' records
@@ -50,12 +50,11 @@ type QueueInfo struct {
 
 // Entry describes a queued message and the location of its log record.
 type Entry struct {
-	Seq       record.Sequence
-	Position  record.Position // log position of the message's record
-	Size      int             // size of the message's record in bytes
-	Timestamp int64           // message timestamp in Unix milliseconds
-	Deadline  int64           // message deadline in Unix milliseconds; 0 means none
-	// Redeliveries is the message's redelivery count.
+	Seq          record.Sequence
+	Position     record.Position
+	Size         int   // size of the message's record in bytes
+	Timestamp    int64 // message timestamp in Unix milliseconds
+	Deadline     int64 // message deadline in Unix milliseconds; 0 means none
 	Redeliveries uint32
 }
 
@@ -72,7 +71,7 @@ type state struct {
 	chain   uint64
 	queues  uint64          // number of queue IDs assigned
 	deleted uint64          // number of deleted queues
-	floor   record.Sequence // first sequence of a new queue, above those of all deleted queues
+	floor   record.Sequence // first sequence number of a new queue; above those of all deleted queues
 	ids     uint64          // number of retained deduplication IDs
 	ignored uint64          // number of acknowledgements for messages that did not exist
 }
@@ -89,7 +88,7 @@ type Index struct {
 	blocks   *blockCache   // only Apply uses the block cache
 	lists    scratchLists  // slices that Apply reuses between change sets
 	filter   idFilter      // Bloom filter of deduplication IDs; owned by Apply
-	trim     *Trim         // set by InitFromBase; nil if the index was built from position 0
+	trim     *Trim         // last trim, set by InitFromBase; nil if built from an untrimmed log
 	oldestID atomic.Uint64 // lower bound for the position of the oldest deduplication ID
 
 	// The following fields track how far the database lags behind the applied position. They are
@@ -97,7 +96,7 @@ type Index struct {
 	written   record.Position // applied position as of the last database write
 	synced    record.Position // applied position as of the last database sync
 	unwritten int             // number of unwritten blocks
-	changed   struct {        // unwritten changes other than blocks and mu.pending
+	changed   struct {        // there are unwritten changes outside blocks and mu.pending
 		queues map[string]*queue // changed queues by name; ID 0 marks a deletion
 		spans  map[record.Position]struct{}
 		ids    leveldb.Batch // deletions of expired deduplication IDs
@@ -156,9 +155,9 @@ func openDB(storage *fileStorage) (*leveldb.DB, error) {
 		BlockCacheCapacity:     4 << 20, // small, because the page cache and blockCache also hold the data
 		OpenFilesCacheCapacity: 128,
 		DisableSeeksCompaction: true,
-		// Use few levels, because each level adds a compaction step to every deletion. Level 2 (300
-		// MiB) holds about 60 million messages. Level 1 is small, because every level-0 table spans
-		// the whole key range and is merged with all of it.
+		// Keep the number of goleveldb levels low, because each level adds a compaction step to
+		// every deletion. Level 2 (300 MiB) holds about 60 million messages. Level 1 is small,
+		// because every level-0 compaction rewrites all of it.
 		CompactionTotalSize:           3 << 20,
 		CompactionTotalSizeMultiplier: 100,
 	})
@@ -329,8 +328,8 @@ func (ix *Index) AppliedEpoch() record.Epoch {
 	return ix.mu.epoch
 }
 
-// Points returns up to 256 recent samples of the running hash in ascending order. The newest are at
-// batch ends, and older ones are about 1 MiB apart. Nodes that applied the same log sample the same
+// Points returns up to 256 recent samples of the running hash in ascending order. Recent samples
+// are one batch apart, and older ones about 1 MiB. Nodes with the same log sample the same
 // positions, so they can compare hashes.
 func (ix *Index) Points() []Point {
 	ix.mu.RLock()

@@ -162,12 +162,12 @@ type fileReader struct {
 func (r *fileReader) Close() error { return r.f.Close() }
 
 // fileWriter appends to a file through a buffer. Each journal record becomes a single write, which
-// a process crash cannot split. goleveldb never calls Flush, so Index.writeChanges does.
+// a process crash cannot split. Index.writeChanges calls Flush, because goleveldb never does.
 type fileWriter struct {
 	s *fileStorage
 	f vfs.File
 
-	mu        sync.Mutex // needed because the creator of the next journal syncs this one
+	mu        sync.Mutex // another goroutine syncs this journal when it creates the next one
 	buf       []byte
 	off       int64
 	kind      storage.FileType
@@ -239,8 +239,8 @@ func (w *fileWriter) Close() error {
 	}
 	w.closed = true
 	if w.kind == storage.TypeTable {
-		// A table is either synced already or abandoned. Do not flush it, because an error from a
-		// full disk would make goleveldb panic later.
+		// Do not flush a table file. It is already synced or abandoned, and a disk-full error here
+		// would make goleveldb panic later.
 		return w.f.Close()
 	}
 	err := w.flushLocked()

@@ -11,9 +11,9 @@ import (
 	"baton/store/record"
 )
 
-// span counts the live records between start and the next span, normally one segment. Counting is
-// much cheaper than indexing every live record by position. Log compaction reads the segment
-// anyway, and finds the live records with a LiveFinder.
+// span counts the live records in a range of the log, normally one segment. Counting is much
+// cheaper than indexing every live record by position. Log compaction uses a LiveFinder to locate
+// the individual records.
 type span struct {
 	start   record.Position
 	records uint64
@@ -43,8 +43,8 @@ func (ix *Index) StartSegment() {
 	}
 }
 
-// countLive adds (by = 1) or removes (by = -1) a live record in the span of a position. It reads
-// the spans without the lock, because only Apply modifies them.
+// countLive adds a live record to the counters of its segment, or removes it if `by` is -1. It
+// needs no lock, because only Apply modifies the counters.
 func (c *changeSet) countLive(by int, at record.Position, size uint32) error {
 	i := spanOf(c.ix.mu.spans, at)
 	if i < 0 {
@@ -64,8 +64,8 @@ func (c *changeSet) countLive(by int, at record.Position, size uint32) error {
 	return nil
 }
 
-// putSpans adds the changed spans to a database batch. It includes new empty spans, so that segment
-// boundaries survive a restart.
+// putSpans adds the changed per-segment counters to a database batch. It includes those of new,
+// empty segments, so that segment boundaries survive a restart.
 func (ix *Index) putSpans(kv *leveldb.Batch) {
 	for _, s := range ix.mu.spans {
 		if _, changed := ix.changed.spans[s.start]; changed {
@@ -74,7 +74,7 @@ func (ix *Index) putSpans(kv *leveldb.Batch) {
 	}
 }
 
-// forgetSpans drops the empty spans below a position. The caller holds ix.mu.
+// forgetSpans drops the counters of empty segments below a position. The caller holds ix.mu.
 func (ix *Index) forgetSpans(below record.Position) {
 	if len(ix.mu.spans) == 0 {
 		return
@@ -138,9 +138,9 @@ type Live struct {
 	Size     int // size of the record in bytes
 }
 
-// LiveFinder determines which log records hold queued messages. Enqueue records do not contain
-// their sequence, so it recomputes sequences. It must see every record in log order, starting at a
-// [Base].
+// LiveFinder determines which log records hold queued messages. It recomputes sequence numbers,
+// because enqueue records do not store them. It must therefore see every record in log order,
+// starting at a [Base].
 type LiveFinder struct {
 	ix    *Index
 	next  map[string]record.Sequence
@@ -163,7 +163,7 @@ func (f *LiveFinder) Skip(r record.Record) error {
 }
 
 // Find reports whether a record holds a queued message, and returns that message with its current
-// redelivery count. e aliases r.
+// redelivery count. The returned message shares memory with the record.
 func (f *LiveFinder) Find(r record.Record) (l Live, e record.Enqueue, live bool, err error) {
 	l, e, holds, err := f.identifyMessage(r)
 	if err == nil && holds {
@@ -185,8 +185,8 @@ func (f *LiveFinder) lookupEntry(l Live) (e Entry, live bool, err error) {
 	return e, live && e.Position == l.Position, err
 }
 
-// identifyMessage returns the queue and sequence of the message in a record. holds is false if the
-// record added no message.
+// identifyMessage returns the queue and sequence number of the message in a record. The boolean
+// result is false if the record added no message.
 func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue, holds bool, err error) {
 	l = Live{Position: r.Position, Size: record.RecordHeaderSize + len(r.Body)}
 	switch r.Type {

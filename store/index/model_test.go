@@ -263,7 +263,7 @@ type logGenerator struct {
 	logBuilder
 	*model
 	rng   *rand.Rand
-	moves []record.Move // earlier moves, to be repeated as void moves
+	moves []record.Move // earlier moves, to be repeated as no-op moves
 }
 
 func (w *logGenerator) queueName() string { return fmt.Sprint("q", w.rng.IntN(4)) }

@@ -13,9 +13,9 @@ func voidKey(at record.Position) []byte {
 	return binary.BigEndian.AppendUint64([]byte{'v'}, uint64(at))
 }
 
-// applyMove updates a message's position if the message is still at the record's From position.
-// Otherwise it marks the record as void. During a replay of a trimmed log, it restores a message
-// whose original record was trimmed.
+// applyMove applies a move record, which gives a message a new log position. The record is a no-op
+// if the message is no longer at its From position. During a replay of a trimmed log, it restores a
+// message whose original record was trimmed.
 func (c *changeSet) applyMove(r record.Record) error {
 	m, err := record.ParseMove(r.Body)
 	if err != nil {
@@ -56,19 +56,19 @@ func (c *changeSet) applyMove(r record.Record) error {
 	return nil
 }
 
-// isVoid reports whether the applied record at a position had no effect.
+// isNoOp reports whether the applied record at a position had no effect.
 func (ix *Index) isVoid(at record.Position) (bool, error) {
 	_, ok, err := ix.getValue(voidKey(at))
 	return ok, err
 }
 
-// restoresMessage reports whether the move record at position at originally moved a message out of
-// the trimmed part of the log.
+// restoresMessage reports whether a replayed move record must restore a message whose previous
+// record has been trimmed.
 func (t *Trim) restoresMessage(at, from record.Position) bool {
 	return t != nil && from < t.Base && at < t.Applied && !t.isVoid(at)
 }
 
-// isVoid reports whether the trim lists the record at a position as having had no effect.
+// isNoOp reports whether t.NoOps contains the given position.
 func (t *Trim) isVoid(at record.Position) bool {
 	if t == nil {
 		return false
@@ -77,8 +77,8 @@ func (t *Trim) isVoid(at record.Position) bool {
 	return void
 }
 
-// markVoid records that the record at position at had no effect because of the record at from. A
-// replay could not detect this once from is trimmed.
+// markNoOp notes that the record at position `at` had no effect because of the earlier record at
+// position `from`. A replay needs this marker once the earlier record is trimmed.
 func (c *changeSet) markVoid(at, from record.Position) {
 	c.kv.Put(voidKey(at), binary.AppendUvarint(nil, uint64(from)))
 }
@@ -111,7 +111,7 @@ func (ix *Index) TrimAt(base record.Position) (Trim, bool, error) {
 	return t, true, nil
 }
 
-// ForgetBelow drops the void markers and empty spans below the new start of a trimmed log.
+// ForgetBelow drops the no-op markers and segment counters below the new start of a trimmed log.
 func (ix *Index) ForgetBelow(base record.Position) error {
 	it := ix.newCursor(voidKey(0), voidKey(base))
 	defer it.Release()

@@ -63,8 +63,8 @@ func (ix *Index) getValue(key []byte) (value []byte, ok bool, err error) {
 	ix.mu.RLock()
 	p, db := ix.mu.pending, ix.mu.db
 	ix.mu.RUnlock()
-	// A key that is not in p is up to date in the database, even if p has been written and replaced
-	// meanwhile.
+	// If the key has no pending write, the database has its current value. This holds even if the
+	// pending writes were flushed concurrently.
 	if v, err := p.Get(key); err == nil {
 		return v[1:], v[0] == keyPut, nil
 	}
@@ -89,7 +89,7 @@ type cursor struct {
 func (ix *Index) newCursor(start, limit []byte) *cursor {
 	ix.mu.RLock()
 	p := ix.mu.pending
-	snap, err := ix.mu.db.GetSnapshot() // taken under the lock, so that it is consistent with p
+	snap, err := ix.mu.db.GetSnapshot() // taken under the lock, so that it is consistent with the pending writes
 	ix.mu.RUnlock()
 	if err != nil {
 		return &cursor{err: err}

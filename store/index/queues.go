@@ -3,21 +3,21 @@ package index
 import "baton/store/record"
 
 // queue is the in-memory state of a queue. Readers copy QueueInfo, and Apply owns the other fields.
-// They share one struct so that each message needs only one map lookup.
+// Using one struct for both saves a map lookup per message.
 type queue struct {
 	QueueInfo
-	edited    bool       // the current change set has a draft of this queue
+	edited    bool       // the current change set has modified this queue
 	unwritten bool       // the queue is listed in Index.changed
-	draft     queueDraft // unpublished new state of the queue
+	draft     queueDraft // modified copy that readers cannot see yet
 }
 
 type queueDraft struct {
 	QueueInfo        // ID 0 marks a deleted queue
-	tail      *block // block of the last enqueued message; only a hint
+	tail      *block // cached block of the last enqueued message; may be stale
 }
 
-// draftOf returns the draft of a queue, which may be marked as deleted. It returns nil if the name
-// is unknown.
+// draftOf returns the modifiable copy of a queue, even if the queue is marked as deleted. It
+// returns nil if the name is unknown.
 func (c *changeSet) draftOf(name string) *queueDraft {
 	q := c.ix.mu.queues[name] // no lock is needed, because only Apply modifies the map
 	if q == nil {
@@ -32,7 +32,7 @@ func (c *changeSet) draftOf(name string) *queueDraft {
 	return &q.draft
 }
 
-// editQueue returns the modifiable draft of a queue, or nil if the queue does not exist.
+// editQueue returns the modifiable copy of a queue, or nil if the queue does not exist.
 func (c *changeSet) editQueue(name string) *queueDraft {
 	if q := c.draftOf(name); q != nil && q.ID != 0 {
 		return q
@@ -53,8 +53,8 @@ func (c *changeSet) newQueue(name string) *queueDraft {
 	return q
 }
 
-// applyDeleteQueue deletes a queue if it is empty. Otherwise it marks the record as void, because
-// the queue could appear empty in a replay of a trimmed log.
+// applyDeleteQueue deletes a queue if it is empty. Otherwise it marks the record as a no-op,
+// because the queue could appear empty in a replay of a trimmed log.
 func (c *changeSet) applyDeleteQueue(r record.Record) error {
 	d, err := record.ParseDeleteQueue(r.Body)
 	if err != nil {
@@ -77,7 +77,7 @@ func (c *changeSet) applyDeleteQueue(r record.Record) error {
 	return nil
 }
 
-// publishQueues replaces the edited queues with their drafts. The caller holds Index.mu.
+// publishQueues makes the modified queues visible to readers. The caller holds Index.mu.
 func (c *changeSet) publishQueues() {
 	ix := c.ix
 	for _, q := range c.editedQueues {

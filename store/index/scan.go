@@ -18,9 +18,9 @@ type blockEntries struct {
 	entries []Entry
 }
 
-// snapshotQueue returns a queue's unwritten blocks starting at from, up to about limit entries, and
-// a database snapshot. It takes both under one lock, so that a reader cannot see a message and miss
-// an earlier one. The caller must release the snapshot.
+// snapshotQueue returns a database snapshot and the queue's unwritten blocks. The blocks start at
+// sequence number `from` and hold about `limit` entries at most. Both are taken under one lock, so
+// that a scan has no gaps. The caller must release the snapshot.
 func (ix *Index) snapshotQueue(queue string, from record.Sequence, limit int) (QueueInfo, []blockEntries, *leveldb.Snapshot, error) {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
@@ -41,8 +41,8 @@ func (ix *Index) snapshotQueue(queue string, from record.Sequence, limit int) (Q
 	return q.QueueInfo, runs, snap, err
 }
 
-// Scan returns up to limit messages of a queue in ascending order, starting at sequence from. It
-// returns [ErrNoQueue] if the queue does not exist.
+// Scan returns up to limit messages of a queue in ascending order, starting at sequence number
+// `from`. It returns [ErrNoQueue] if the queue does not exist.
 func (ix *Index) Scan(queue string, from record.Sequence, limit int) ([]Entry, error) {
 	q, runs, snap, err := ix.snapshotQueue(queue, from, limit)
 	if err != nil {
@@ -190,7 +190,7 @@ func (ix *Index) countNamedIDs() (n uint64, err error) {
 	return n, classifyError(it.Error())
 }
 
-// spanTotals recomputes the live data per span from the entries, to verify the stored counters.
+// spanTotals recounts the live records of each segment, to verify the stored counters.
 type spanTotals []span
 
 func (ix *Index) emptySpanTotals() spanTotals {

@@ -80,8 +80,8 @@ func (ix *Index) loadSkips() error {
 	})
 }
 
-// SkippedUpTo returns the end of the last Skip record that the index depends on, or 0. The index is
-// invalid for a shorter log.
+// SkippedUpTo returns the end position of the last batch that holds a known Skip record, or 0. The
+// index must be rebuilt if the log ends before that position.
 func (ix *Index) SkippedUpTo() (end record.Position) {
 	for _, s := range ix.Skips() {
 		end = max(end, s.Decided)

@@ -10,8 +10,8 @@ import (
 	"baton/store/record"
 )
 
-// Subscription is a durable subscription. Position is the position of the record that created or
-// last replaced it, and identifies this version permanently.
+// Subscription is a durable subscription. Position is the log position of its latest Subscribe
+// record, and serves as a unique version number.
 type Subscription struct {
 	record.Subscribe
 	Position record.Position

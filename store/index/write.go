@@ -17,7 +17,7 @@ const (
 	writeLogBytes record.Position = 8 << 20  // bytes of log applied since the last write
 	writeBlocks                   = 1024     // number of unwritten blocks, not counting one per queue
 	writeQueues                   = 1 << 14  // number of changed queues
-	queueLogBytes                 = 8 << 10  // bytes of log per changed queue; raises writeLogBytes for many queues
+	queueLogBytes                 = 8 << 10  // log bytes per changed queue; used if the total exceeds writeLogBytes
 	writePending                  = 1 << 20  // bytes of pending keys and values
 	writeIDs                      = 1 << 14  // number of new deduplication IDs
 	syncLogBytes  record.Position = 64 << 20 // bytes of log between database syncs
@@ -43,7 +43,7 @@ func (ix *Index) writeChanges() error {
 	if ix.mu.applied == ix.written && ix.mu.pending.Len() == 0 && len(ix.changed.spans) == 0 {
 		return nil
 	}
-	kv := leveldb.MakeBatch(160*ix.unwritten + 64*len(ix.changed.queues)) // estimated size, because a leveldb.Batch grows in small steps
+	kv := leveldb.MakeBatch(160*ix.unwritten + 64*len(ix.changed.queues)) // preallocate, because a leveldb.Batch grows in small steps
 	ix.mu.pending.addTo(kv)
 	ix.putIDs(kv)
 	ix.putBlocks(kv)

@@ -63,13 +63,13 @@ type Walker struct {
 	Start, End record.Position
 	Boundaries []record.EpochBoundary
 	Ignored    []string // paths in the log directory that are not part of the log
-	TornBytes  int64    // size of the torn tail after End, which the node cuts at startup
+	TornBytes  int64    // size of the incomplete write after End, which the node removes at startup
 	// SkippedBatches lists the undecodable batches that a later Skip record makes the cluster
 	// ignore. CheckBodies sets it.
 	SkippedBatches []record.Header
 
 	meta   store.Meta                      // content of the META file
-	marked record.LogEnd                   // content of the mark file, read before the segments
+	marked record.LogEnd                   // flush position from the mark file, read before the segments
 	skips  map[record.Skip]record.Position // Skip records of the log; loaded lazily by isSkipped
 }
 
@@ -106,7 +106,7 @@ func (w *Walker) Walk() error {
 			return err
 		}
 		if sealed && i == len(bases)-1 {
-			// The last segment is sealed. Its successor was either created meanwhile or is missing.
+			// The last listed segment is sealed, so a later one was just created or is missing.
 			again, err := w.listSegments()
 			if err != nil {
 				return err
@@ -126,8 +126,8 @@ func (w *Walker) Walk() error {
 	return nil
 }
 
-// checkMark reports a log that ends before its mark file. It is skipped if the
-// mark has changed meanwhile, because a running node may have truncated the log.
+// checkMark reports a log that ends before the flush position in its mark file. It does nothing if
+// that position changed during the walk, because a running node may have truncated the log.
 func (w *Walker) checkMark() {
 	path := filepath.Join(w.Dir, store.MarkFile)
 	mark, _ := os.ReadFile(path)
@@ -178,7 +178,7 @@ func (w *Walker) listSegments() (bases []record.Position, err error) {
 	return bases, nil
 }
 
-// scanSegment verifies segment i. It reports whether that is the last segment and is marked as
+// scanSegment verifies the i-th segment. It returns true for a last segment that is marked as
 // sealed.
 func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err error) {
 	base, last := bases[i], i == len(bases)-1
@@ -263,8 +263,7 @@ func (s *segmentScan) readBytes(off, n int64) ([]byte, error) {
 	return s.buf[from:min(from+n, int64(len(s.buf)))], nil
 }
 
-// readBatch reads the batch at a position. bad is set if the batch is invalid, and err is an I/O
-// error.
+// readBatch reads the batch at a position. It returns validation errors and I/O errors separately.
 func (s *segmentScan) readBatch(p record.Position) (h record.Header, b []byte, bad, err error) {
 	if b, err = s.readBytes(s.offset(p), record.HeaderSize); err != nil {
 		return h, nil, nil, err
@@ -348,8 +347,8 @@ func (s *segmentScan) visitBatch(h record.Header, b []byte) error {
 
 func (s *segmentScan) logEnd() record.LogEnd { return record.FlushedEnd(s.at, s.w.Boundaries) }
 
-// examineTail reports whether the invalid bytes above the segment's flush mark are corruption.
-// Otherwise they are a clean end, a torn write or a write in progress.
+// examineTail reports whether the bytes after the last valid batch are corrupt. Zeros, a torn write
+// and a write in progress do not count as corruption.
 func (s *segmentScan) examineTail() (corrupt bool, err error) {
 	t, err := wal.ReadTail(s.f, s.size, s.head, s.logEnd())
 	if errors.Is(err, io.EOF) { // a running node has shortened the file

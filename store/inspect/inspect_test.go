@@ -76,7 +76,7 @@ func TestIntactDirectory(t *testing.T) {
 }
 
 // TestTrimmedDirectory checks that queue depths are computed for a trimmed log, and that corrupt
-// side files are reported.
+// START and base files are reported.
 func TestTrimmedDirectory(t *testing.T) {
 	dir, s := sampleDirectory(t)
 	b := record.NewBatch(300)

@@ -41,8 +41,8 @@ func readStart(dir string) (index.Trim, index.Base, *Finding) {
 	return t, b, nil
 }
 
-// checkStart compares the log with START. It must run after the walk, because a running node may
-// advance START meanwhile.
+// checkStart compares the log with the START file. It must run after the walk, because a running
+// node may trim the log during the walk.
 func (w *Walker) checkStart() {
 	t, _, bad := readStart(w.Dir)
 	switch {
@@ -96,7 +96,7 @@ func (r *replay) needsSkips() bool {
 
 func (r *replay) addBatch(h record.Header, batch []byte) {
 	if at, _ := r.ix.Applied(); h.End() <= at {
-		return // the batch is below START, in a segment that is not yet removed
+		return // the batch was trimmed, but its segment file still exists
 	}
 	r.buf = append(r.buf, batch...)
 	if len(r.buf) >= readSize {

@@ -46,7 +46,7 @@ type Record struct {
 type Batch struct {
 	buf          []byte
 	count        uint32
-	hasNonUrgent bool  // the batch contains a record that is not urgent
+	hasNonUrgent bool  // the batch has a record that may not use the disk reserve
 	requiredType Type  // highest record type above BaselineType, or 0
 	err          error // validation error of the first invalid record
 }
@@ -54,8 +54,8 @@ type Batch struct {
 // NewBatch returns an empty batch with capacity for size bytes of record bodies.
 func NewBatch(size int) *Batch { return NewBatchIn(nil, size) }
 
-// NewBatchIn is like [NewBatch], but reuses memory if it is large enough. The batch takes ownership
-// of memory.
+// NewBatchIn is like [NewBatch], but takes ownership of the given buffer and reuses it if it is
+// large enough.
 func NewBatchIn(memory []byte, size int) *Batch {
 	if need := HeaderSize + RecordHeaderSize + size; cap(memory) < need {
 		memory = make([]byte, 0, need)
@@ -178,8 +178,8 @@ func FindHeader(b []byte) int {
 	return bytes.Index(b, []byte{batchMagic & 0xff, batchMagic >> 8 & 0xff, batchMagic >> 16 & 0xff, batchMagic >> 24})
 }
 
-// IsCorruptHeader reports whether b begins with an invalid header that still has
-// the magic or the position of a batch at the given position.
+// IsCorruptHeader reports whether b begins with a corrupt batch header, as opposed to unrelated
+// data. It recognizes a header by its magic number or by the expected log position.
 func IsCorruptHeader(b []byte, at Position) bool {
 	if _, err := ParseHeader(b); !errors.Is(err, ErrCorrupt) {
 		return false
@@ -287,8 +287,8 @@ func Batches(b []byte) iter.Seq2[Header, []byte] {
 	}
 }
 
-// BatchesUpTo returns the leading batches of raw that end at or below to. raw must consist of
-// whole, verified batches.
+// BatchesUpTo returns the prefix of raw whose batches end at or below the given position. raw must
+// consist of whole, verified batches.
 func BatchesUpTo(raw []byte, to Position) []byte {
 	n := 0
 	for h := range Batches(raw) {
@@ -313,7 +313,7 @@ func RecordLength(b []byte) (int, error) {
 	return int(n), nil
 }
 
-// ParseRecord decodes and verifies the record at the start of b. at is its log position.
+// ParseRecord decodes and verifies the record at the start of b, given its log position.
 func ParseRecord(b []byte, at Position) (Record, error) {
 	size, err := recordSize(b)
 	if err != nil {

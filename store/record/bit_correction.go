@@ -37,12 +37,11 @@ func CorrectBody(b []byte) bool {
 	return err == nil
 }
 
-// correctBit flips the bit of data that explains a CRC-32C syndrome, which is the
-// XOR of the expected and the computed checksum, if there is such a bit.
+// correctBit repairs a single-bit error in data, if one matches the CRC-32C syndrome. The syndrome
+// is the XOR of the expected and the computed checksum.
 //
-// A CRC is linear. An error in the last bit has the generator polynomial as its
-// syndrome, and each earlier bit multiplies that by x. The syndromes are distinct
-// for data shorter than 256 MiB.
+// A CRC is linear. The syndrome of the last bit is the generator polynomial, and each step toward
+// the first bit multiplies it by x. The syndromes are distinct for data shorter than 256 MiB.
 func correctBit(data []byte, syndrome uint32) {
 	s := uint32(crc32.Castagnoli)
 	for bit := 8*len(data) - 1; bit >= 0 && syndrome != 0; bit-- {

@@ -18,7 +18,6 @@ type Redelivered struct {
 	Count    uint32 // total number of redeliveries, not an increment
 }
 
-// AppendTo appends the encoded record body to b.
 func (r Redeliver) AppendTo(b []byte) []byte {
 	b = appendString(b, r.Queue)
 	b = binary.AppendUvarint(b, uint64(len(r.Messages)))
@@ -52,7 +51,6 @@ type DeleteQueue struct {
 	Queue string
 }
 
-// AppendTo appends the encoded record body to b.
 func (q DeleteQueue) AppendTo(b []byte) []byte { return appendString(b, q.Queue) }
 
 // ParseDeleteQueue decodes a body of TypeDeleteQueue.
@@ -72,7 +70,6 @@ type Pause struct {
 
 const flagPaused = 1
 
-// AppendTo appends the encoded record body to b.
 func (p Pause) AppendTo(b []byte) []byte {
 	b = appendString(b, p.Queue)
 	if p.Paused {
@@ -100,7 +97,6 @@ type Forget struct {
 	Below Position
 }
 
-// AppendTo appends the encoded record body to b.
 func (f Forget) AppendTo(b []byte) []byte { return binary.AppendUvarint(b, uint64(f.Below)) }
 
 // ParseForget decodes a body of TypeForget.

@@ -14,7 +14,6 @@ type Skip struct {
 // SkipOf returns the Skip that identifies the batch with header h.
 func SkipOf(h Header) Skip { return Skip{h.Position, h.Epoch, h.BodyCRC} }
 
-// AppendTo appends the encoded record body to b.
 func (s Skip) AppendTo(b []byte) []byte {
 	for _, v := range []uint64{uint64(s.Position), uint64(s.Epoch), uint64(s.BodyCRC)} {
 		b = binary.AppendUvarint(b, v)

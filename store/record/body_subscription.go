@@ -20,7 +20,6 @@ const (
 	flagOwner   = 2
 )
 
-// AppendTo appends the encoded record body to b.
 func (s Subscribe) AppendTo(b []byte) []byte {
 	b = appendString(b, s.ClientID)
 	b = appendString(b, s.Name)
@@ -65,7 +64,6 @@ type Unsubscribe struct {
 	Name     string
 }
 
-// AppendTo appends the encoded record body to b.
 func (u Unsubscribe) AppendTo(b []byte) []byte {
 	return appendString(appendString(b, u.ClientID), u.Name)
 }

@@ -12,14 +12,14 @@ type LogEnd struct {
 	Position Position `json:"position"`
 }
 
-// Upper bounds for the fields of a LogEnd whose true values cannot be read.
+// Placeholders for an epoch or position that cannot be read. They exceed all real values.
 const (
 	UnknownEpoch    Epoch    = math.MaxInt64
 	UnknownPosition Position = math.MaxInt64
 )
 
-// Before reports whether e is older than o. Epochs are compared first, as in
-// an election. A log that is not before o holds every committed batch of o.
+// Before reports whether e is older than o. As in an election, it compares epochs first and
+// positions second. A log contains all committed batches of every older log.
 func (e LogEnd) Before(o LogEnd) bool {
 	return e.Epoch < o.Epoch || e.Epoch == o.Epoch && e.Position < o.Position
 }
@@ -42,14 +42,13 @@ func (e LogEnd) String() string {
 	return fmt.Sprintf("position %d in epoch %d", e.Position, e.Epoch)
 }
 
-// Loss holds a lower and an upper bound for where a log ended before a storage
-// fault removed or corrupted part of it. The zero value means that nothing was lost.
-// Possible is never before Known.
+// Loss holds a lower and an upper bound for the end of a log before a storage fault. The zero value
+// means that nothing was lost. The upper bound is never below the lower bound.
 type Loss struct {
 	// Known is a lower bound: the log was flushed or committed up to here.
 	Known LogEnd `json:"known"`
-	// Possible is an upper bound: the node acknowledged nothing beyond it.
-	// The bytes between Known and Possible may also be a torn write.
+	// Possible is an upper bound: the node acknowledged nothing beyond it. Data between the two
+	// bounds may have been only a torn write.
 	Possible LogEnd `json:"possible"`
 }
 

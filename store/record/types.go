@@ -40,7 +40,7 @@ const (
 // that all members support. A released body format must never change; add a new type instead.
 const (
 	NewestType   = TypePause // newest record type that this version supports
-	BaselineType = TypeSkip  // assumed for old members that advertise no record type
+	BaselineType = TypeSkip  // newest record type assumed for old members that do not advertise one
 )
 
 // Urgent reports whether records of this type must be accepted when the disk is full. Such records
@@ -110,8 +110,8 @@ type Positions struct {
 	Epoch   Epoch    // epoch of the last batch before Append, 0 if empty
 }
 
-// PositionMask selects the log positions whose changes a subscriber is notified of. All subscribers
-// are notified of other events, such as errors.
+// PositionMask selects which position changes wake a subscriber. Other events, such as errors, wake
+// all subscribers.
 type PositionMask uint8
 
 // Bits of a PositionMask.
@@ -120,7 +120,7 @@ const (
 	FlushChanged
 )
 
-// ChangedSince returns the mask of the positions that differ between p and since.
+// ChangedSince returns a mask of the positions that differ from an earlier value.
 func (p Positions) ChangedSince(since Positions) (m PositionMask) {
 	if p.Written != since.Written {
 		m |= WrittenChanged

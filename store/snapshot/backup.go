@@ -11,7 +11,7 @@ import (
 	"baton/store/record"
 )
 
-// A backup file is a snapshot's manifest, side files and log, concatenated without padding.
+// A backup file holds a snapshot's manifest, trim metadata and log batches, without padding.
 
 // ErrNoBackup means that a file does not start with a snapshot manifest.
 var ErrNoBackup = errors.New("not a Baton backup")
@@ -74,11 +74,11 @@ func (c *Verifier) Write(part Part, at record.Position, b []byte, sum [sha256.Si
 	return c.hashBatches(b)
 }
 
-// ReadBackup reads a backup from r, which must contain nothing else. It passes the manifest to
-// begin, and all chunks to the ChunkWriter that begin returns.
+// ReadBackup reads a backup from r, which must contain nothing else. It calls the begin callback
+// with the manifest, and writes all chunks to the returned ChunkWriter.
 //
 // Errors: ErrNoBackup, ErrManifest, ErrVersion, ErrChunk, ErrDiffers, io.ErrUnexpectedEOF for a
-// truncated backup, and errors from r, begin and the ChunkWriter.
+// truncated backup, and errors from r, the callback and the ChunkWriter.
 func ReadBackup(r io.Reader, begin func(Manifest) (ChunkWriter, error)) error {
 	m, err := readManifest(r)
 	if err != nil {

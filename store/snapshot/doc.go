@@ -4,7 +4,7 @@
 // # Contents
 //
 // A snapshot consists of a [Manifest] and the log's batches from its start to a fixed end. If the
-// log has been trimmed, the snapshot also contains two side files, which summarize the removed
+// log has been trimmed, the snapshot also contains trim metadata, which summarizes the removed
 // records. It does not contain the index, because the receiver rebuilds the index from the log.
 //
 // Creating a snapshot copies no log data. The sender reads the log on demand and pins its segments
@@ -26,15 +26,15 @@
 //	    40    8 running hash at the start (record.Chain)
 //	    48    8 check position, between start and end
 //	    56    8 running hash at the check position
-//	    64    8 size of the side files, or 0
-//	    72   32 SHA-256 of the side files
+//	    64    8 size of the trim metadata, or 0
+//	    72   32 SHA-256 of the trim metadata
 //	   104    4 length of the cluster ID
 //	   108    4 number of epoch boundaries (at most 4096)
 //	   112      cluster ID
 //	            16 bytes per boundary: epoch and start position, ascending
 //	            4 CRC of all preceding bytes
 //
-// # Side files
+// # Trim metadata
 //
 //	offset size field
 //	     0    8 length of START

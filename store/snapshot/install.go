@@ -10,9 +10,8 @@ import (
 	"baton/store/vfs"
 )
 
-// Commit durably marks the log that a Receiver has finished as the replacement for the current log.
-// [Resume] performs the replacement. After an error, the mark may or may not be durable. The old
-// log must not be appended to once Commit is called.
+// Commit durably marks a fully received log for installation by [Resume]. After an error, the mark
+// may or may not be durable. Do not append to the old log after calling Commit.
 func Commit(fsys vfs.FS, dir string) error {
 	if err := fsys.Rename(filepath.Join(dir, IncomingDir), filepath.Join(dir, installDir)); err != nil {
 		return fmt.Errorf("commit the received snapshot: %w", err)

@@ -55,7 +55,7 @@ type Manifest struct {
 	// hash of the log at that position.
 	Check    record.Position
 	Chain    uint64
-	SideSize int64 // size of the side files in bytes; 0 if there are none
+	SideSize int64 // size of the trim metadata in bytes; 0 if the log is untrimmed
 	SideSum  [sha256.Size]byte
 	// Boundaries lists the most recent epochs that began before End, in ascending order.
 	Boundaries []record.EpochBoundary

@@ -10,7 +10,7 @@ import (
 // progress tracks how much of a snapshot has arrived, and verifies it against the manifest.
 type progress struct {
 	m      Manifest
-	side   []byte // side file data received so far
+	side   []byte // trim metadata received so far
 	sideAt int64
 	end    record.Position
 	chain  uint64
@@ -54,7 +54,7 @@ func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha2
 	return nil
 }
 
-// addSideChunk buffers a chunk of the side files. After the last chunk, it returns the decoded
+// addTrimChunk buffers a chunk of the trim metadata. After the last chunk, it returns the decoded
 // files. Errors: ErrDiffers, ErrChunk.
 func (p *progress) addSideChunk(b []byte) (*SideFiles, error) {
 	p.side = append(p.side, b...)
@@ -71,7 +71,7 @@ func (p *progress) addSideChunk(b []byte) (*SideFiles, error) {
 }
 
 // hashBatches adds batches to the running hash and advances the end position. It returns ErrDiffers
-// if the hash does not match at the check position.
+// if the hash at Manifest.Check differs from the sender's.
 func (p *progress) hashBatches(b []byte) error {
 	for h, batch := range record.Batches(b) {
 		p.end, p.chain = h.End(), record.Chain(p.chain, batch)

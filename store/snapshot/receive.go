@@ -90,7 +90,7 @@ func (r *Receiver) isPrefix() bool {
 	return p.Append == p.Start || p.Epoch == record.FlushedEnd(p.Append, r.m.Boundaries).Epoch && p.Epoch != 0
 }
 
-// openSide reuses the side files of an earlier attempt if they match the manifest.
+// reuseTrimFiles keeps the START and base files of an earlier attempt if they match the manifest.
 func (r *Receiver) openSide() error {
 	if r.m.SideSize == 0 {
 		return nil
@@ -103,7 +103,7 @@ func (r *Receiver) openSide() error {
 		return err
 	}
 	if b := side.encode(); int64(len(b)) != r.m.SideSize || sha256.Sum256(b) != r.m.SideSum {
-		return nil // stale side files are overwritten later
+		return nil // stale files are overwritten later
 	}
 	r.sideAt = r.m.SideSize
 	return nil

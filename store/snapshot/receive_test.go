@@ -13,7 +13,7 @@ import (
 	"baton/store/wal"
 )
 
-// TestReceiveTrimmedLog checks that the side files and the earlier epoch boundaries are
+// TestReceiveTrimmedLog checks that the trim files and the earlier epoch boundaries are
 // transferred.
 func TestReceiveTrimmedLog(t *testing.T) {
 	before := []record.EpochBoundary{{Epoch: 2, Start: 0}, {Epoch: 3, Start: 70000}}

@@ -13,14 +13,14 @@ type Part uint8
 
 // Parts of a snapshot. A number is never reused.
 const (
-	PartSide Part = 1 // the side files, addressed by byte offset
+	PartSide Part = 1 // the START and base files, addressed by byte offset
 	PartLog  Part = 2 // whole log batches, addressed by log position
 )
 
 // Log is the source of a snapshot's batches.
 type Log interface {
-	// Read returns whole batches starting at from, which must be a batch boundary. It returns at
-	// most max bytes, but at least one batch. It returns nil at the end of the log.
+	// Read returns whole batches starting at the given batch boundary. It returns at most max
+	// bytes, but at least one batch. It returns nil at the end of the log.
 	Read(from record.Position, max int) ([]byte, error)
 }
 
@@ -36,8 +36,8 @@ type Snapshot struct {
 	}
 }
 
-// New returns a snapshot of log. It keeps the side files in memory and adds their size and checksum
-// to the manifest. [Snapshot.Release] calls release once.
+// New returns a snapshot of a log. It keeps the trim metadata in memory and adds its size and
+// checksum to the manifest. [Snapshot.Release] calls the release callback once.
 func New(m Manifest, log Log, side SideFiles, release func()) (*Snapshot, error) {
 	blob := side.encode()
 	m.SideSize = int64(len(blob))
@@ -55,8 +55,8 @@ func New(m Manifest, log Log, side SideFiles, release func()) (*Snapshot, error)
 // Manifest returns the snapshot's manifest.
 func (s *Snapshot) Manifest() Manifest { return s.manifest }
 
-// Chunk returns the data of a part starting at a position, and its SHA-256. It returns at most max
-// bytes, but at least one batch of the log. At the end of the part it returns no data.
+// Chunk reads from one part of the snapshot and returns the data with its SHA-256. It returns at
+// most max bytes, but never splits a batch. At the end of the part it returns no data.
 func (s *Snapshot) Chunk(part Part, at record.Position, max int) ([]byte, [sha256.Size]byte, error) {
 	b, err := s.readPart(part, at, max)
 	if err != nil {

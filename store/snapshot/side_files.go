@@ -9,8 +9,8 @@ import (
 	"baton/store/vfs"
 )
 
-// SideFiles holds the two files that a trimmed log needs in addition to its segments. Package store
-// defines their content.
+// TrimFiles holds the two metadata files that a trimmed log needs in addition to its segments.
+// Package store defines their content.
 type SideFiles struct {
 	Start []byte // content of log/START, the record of the last trim
 	Base  []byte // content of log/<start>.base, the index state at the log start
@@ -20,8 +20,8 @@ const startFile = "START"
 
 func baseFile(start record.Position) string { return fmt.Sprintf("%016x.base", uint64(start)) }
 
-// ReadSideFiles reads from dir the side files of a log that was trimmed to start. It returns
-// fs.ErrNotExist if a file is missing.
+// ReadTrimFiles reads the START file and the base file of a trimmed log. It returns fs.ErrNotExist
+// if a file is missing.
 func ReadSideFiles(fsys vfs.FS, dir string, start record.Position) (s SideFiles, err error) {
 	if s.Start, err = vfs.ReadFile(fsys, filepath.Join(dir, startFile), MaxSideSize/2); err == nil {
 		s.Base, err = vfs.ReadFile(fsys, filepath.Join(dir, baseFile(start)), MaxSideSize/2)
@@ -29,7 +29,7 @@ func ReadSideFiles(fsys vfs.FS, dir string, start record.Position) (s SideFiles,
 	return s, err
 }
 
-// Write durably creates the side files in dir, for a log that begins at start.
+// Write durably creates the START file and the base file in dir.
 func (s SideFiles) Write(fsys vfs.FS, dir string, start record.Position) error {
 	if err := vfs.WriteFile(fsys, filepath.Join(dir, baseFile(start)), s.Base); err != nil {
 		return err

@@ -53,8 +53,8 @@ func Parse(text []byte) (*yaml.Node, error) {
 
 func isEmpty(n *yaml.Node) bool { return n.ShortTag() == "!!null" && n.Value == "" }
 
-// checkNode rejects null values, custom tags, complex keys and invalid merges in the tree at n.
-// name describes n in errors. If top is true, the values of n may be empty.
+// checkNode rejects null values, custom tags, complex keys and invalid merges in a YAML subtree.
+// Errors refer to the subtree by the given name. Top-level values may be empty.
 func checkNode(n *yaml.Node, name string, top bool) error {
 	switch tag := n.ShortTag(); {
 	case tag == "!!null":
@@ -102,13 +102,13 @@ var translations = []struct {
 
 var anchorError = regexp.MustCompile(`anchor '(.*)'`)
 
-// translateError rewrites an error of yaml/v3 for users. text is the file.
+// translateError rewrites a yaml/v3 error for users, given the content of the file.
 func translateError(err error, text []byte) error {
 	if err == nil {
 		return nil
 	}
 	message := strings.TrimPrefix(err.Error(), "yaml: ")
-	if m := anchorError.FindStringSubmatch(message); m != nil { // yaml/v3 reports these without a line
+	if m := anchorError.FindStringSubmatch(message); m != nil { // yaml/v3 reports these errors without a line number
 		if before, _, found := bytes.Cut(text, []byte("*"+m[1])); found {
 			return Errorf(1+bytes.Count(before, []byte("\n")), "%s", message)
 		}
@@ -134,7 +134,6 @@ type Scalar struct {
 	Line int // line in the file; 0 if the key is absent
 }
 
-// UnmarshalYAML implements [yaml.Unmarshaler].
 func (s *Scalar) UnmarshalYAML(n *yaml.Node) error {
 	if n.Kind != yaml.ScalarNode {
 		return Errorf(n.Line, "expected a single value, not a list or a mapping")

@@ -26,8 +26,7 @@ type entry struct {
 	at time.Time
 }
 
-// Advance records that the position reached to at the given time. Times must not decrease between
-// calls.
+// Advance records the time at which a log position was reached. Times must not decrease.
 func (m *Timeline) Advance(to record.Position, at time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -39,8 +38,8 @@ func (m *Timeline) Advance(to record.Position, at time.Time) {
 	m.next = (m.next + 1) % capacity
 }
 
-// When returns the time at which the position advanced past the record at p. It returns the zero
-// time if that has not happened yet or is no longer retained.
+// When returns the time at which the tracked position passed p. It returns the zero time if that
+// has not happened yet or the entry was evicted.
 func (m *Timeline) When(p record.Position) (at time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -1,8 +1,8 @@
 package vfs
 
-// Allocate extends a file that ends at off by n zero bytes with disk space allocated, if possible
-// without writing them. It returns the number of bytes allocated, even after an error. A [Hook]
-// sees the call as a write.
+// Allocate appends n zero bytes to a file of size off, and allocates disk space for them. It avoids
+// writing the zeros if possible. It returns the number of bytes allocated, even after an error. A
+// [Hook] sees the call as a write.
 func Allocate(f File, off, n int64) (int64, error) {
 	if a, can := f.(allocator); can {
 		return a.Allocate(off, n)

@@ -15,8 +15,8 @@ func IsFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// NonRetryable hides a full-disk error from [IsFull]. Use it for operations that must not be
-// retried, such as a failed sync.
+// NonRetryable wraps a disk-full error so that [IsFull] returns false for it. Use it for operations
+// that must not be retried, such as a failed sync.
 func NonRetryable(err error) error {
 	if IsFull(err) {
 		return nonRetryableError{err}

@@ -5,11 +5,10 @@ import "io"
 // Kind identifies an operation of [FS] or [File].
 type Kind string
 
-// Kinds of operations.
 const (
 	OpCreate   Kind = "create"
 	OpOpen     Kind = "open"
-	OpRename   Kind = "rename" // Op.Name is the new name
+	OpRename   Kind = "rename" // for a rename, Op.Name holds the new name
 	OpRemove   Kind = "remove"
 	OpMkdir    Kind = "mkdir"
 	OpList     Kind = "list"
@@ -47,8 +46,8 @@ type Hook struct {
 
 var _ FS = (*Hook)(nil)
 
-// NewHook returns an FS that calls before ahead of each call to fsys. If before returns an error,
-// the call is skipped and the error is returned. before may block, and must be safe for concurrent
+// NewHook returns an FS that runs a callback before each call to fsys. If the callback returns an
+// error, the call fails with that error. The callback may block, and must be safe for concurrent
 // use.
 func NewHook(fsys FS, before func(Op) error) *Hook {
 	return &Hook{fs: fsys, around: func(op Op, do func() error) error {
@@ -59,8 +58,8 @@ func NewHook(fsys FS, before func(Op) error) *Hook {
 	}}
 }
 
-// Intercept returns a Hook that passes each call to around. The function must call do to perform
-// the operation on fsys.
+// Intercept returns a Hook that wraps each call to fsys in a callback. The callback performs the
+// operation by calling its function argument.
 func Intercept(fsys FS, around func(op Op, do func() error) error) *Hook {
 	return &Hook{fs: fsys, around: around}
 }

@@ -142,8 +142,8 @@ func WriteFileFunc(fsys FS, name string, fill func(File) error) error {
 	return NonRetryable(fsys.SyncDir(filepath.Dir(name)))
 }
 
-// RemoveBelow durably removes the content of dir, recursively, except for the top-level entries
-// listed in keep.
+// RemoveBelow durably and recursively removes the content of dir, except for the top-level entries
+// listed in `keep`.
 func RemoveBelow(fsys FS, dir string, keep ...string) error {
 	list, err := fsys.List(dir)
 	if err != nil {

@@ -7,14 +7,14 @@ import (
 	"baton/store/record/reuse"
 )
 
-// Append seals b at the end of the log and queues it for writing. Leaders use it, and pass the
-// commit position that they know. It returns the end position of the batch without waiting for the
-// disk, but blocks while the write queue is full. The log takes ownership of b. Callers that need a
-// specific batch order must serialize their calls.
+// Append adds a new batch to the leader's log. It writes the epoch and the commit position into the
+// batch header, queues the batch, and returns its end position. It does not wait for the disk, but
+// blocks while the write queue is full. The log takes ownership of b. Callers that need a specific
+// batch order must serialize their calls.
 //
 // Append returns [ErrFull] if the disk is full and [record.ErrRefused] for an invalid batch.
-// Nothing is appended in either case. An urgent batch may use the reserve, and gets ErrFull only
-// when the reserve is exhausted.
+// Nothing is appended in either case. An urgent batch gets ErrFull only when the disk reserve is
+// exhausted.
 //
 // Append panics if epoch is lower than the epoch of the last batch.
 func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch) (record.Position, error) {
@@ -45,12 +45,12 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 	return pos.Append, nil
 }
 
-// AppendRaw queues a copy of batches that a leader has sealed, and returns their end position.
-// Followers use it. It appends nothing unless all batches are valid, continue the log without a
-// gap, and do not decrease the epoch.
+// AppendRaw adds a copy of replicated batches to a follower's log, and returns their end position.
+// It appends nothing unless all batches are valid, continue the log without a gap, and do not
+// decrease the epoch.
 //
-// It may use half of the reserve, or all of it if every record is urgent. Errors: ErrGap, ErrEpoch,
-// and those of [record.Verify] and [Log.Append].
+// It may use half of the disk reserve, or all of it if every record is urgent. Errors: ErrGap,
+// ErrEpoch, and those of [record.Verify] and [Log.Append].
 func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 	headers, err := verifyAll(b)
 	if err != nil {
@@ -106,7 +106,7 @@ func verifyAll(b []byte) ([]record.Header, error) {
 	return headers, nil
 }
 
-// waitForQueue waits until the write queue can take size more bytes. The caller holds l.mu.
+// waitForQueue waits until the write queue has room for an append. The caller holds l.mu.
 func (l *Log) waitForQueue(size int64) error {
 	for {
 		if err := l.checkUsable(); err != nil {
@@ -138,8 +138,8 @@ func (l *Log) enqueueWrite(q []byte) {
 }
 
 // Cork(true) delays the writing of new appends until Cork(false), so that they share one write and
-// one sync. Earlier appends are not delayed. TruncateTo and appends to a full queue block until the
-// log is uncorked. Close does not.
+// one sync. Earlier appends are not delayed. While the log is corked, TruncateTo blocks, and so
+// does an append to a full queue. Close does not block.
 func (l *Log) Cork(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -147,8 +147,8 @@ func (l *Log) Cork(on bool) {
 	l.wakeWriter()
 }
 
-// wakeWriter wakes the flusher to write the queue, or the writer if the flusher is busy. The caller
-// holds l.mu.
+// wakeWriter wakes a goroutine to write the queued batches: the flusher if it is idle, and the
+// writer otherwise. The caller holds l.mu.
 func (l *Log) wakeWriter() {
 	l.mu.due = l.mu.due || len(l.mu.queue) > 0 && !l.mu.corked
 	switch {

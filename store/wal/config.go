@@ -21,7 +21,7 @@ const (
 	allocChunk     = 1 << 20  // bytes preallocated at a time
 	allocFraction  = 16       // the preallocator wakes after each 1/16 of a chunk is used
 	aheadMax       = 8 << 20  // maximum bytes preallocated in addition to the reserve
-	smallSync      = 32 << 10 // writes are padded with zeros while syncs are below this size
+	smallSync      = 32 << 10 // pad writes with zeros if the average sync is smaller than this
 	largeWrite     = 64 << 10 // appends of this size are written without being copied
 	padBytes       = 256 << 10
 	readChunk      = 1 << 20
@@ -113,12 +113,11 @@ type Config struct {
 	// Flushed is a position that the caller knows to have been flushed. A log that ends below it is
 	// corrupt.
 	Flushed record.Position
-	// MarkFile is the path of the mark file; see the package comment. If it is
-	// empty, the log keeps none. The caller removes it together with the log.
+	// MarkFile is the path of the file in which the log records its exact flush position. An empty
+	// path disables the file. The caller must remove the file when it removes the log.
 	MarkFile string
-	// BeforeSuspectCut is called before Open cuts a tail that may hold
-	// acknowledged batches. If it returns an error, Open fails with that error
-	// and leaves the segment unchanged. It may be nil.
+	// BeforeSuspectCut, if not nil, is called before Open removes an invalid tail that may hold
+	// acknowledged batches. An error makes Open fail and leaves the segment unchanged.
 	BeforeSuspectCut func(segment string, t Tail) error
 
 	Logger *slog.Logger     // a nil Logger disables logging

@@ -9,23 +9,22 @@ import (
 	"baton/store/record"
 )
 
-// Damaged reads a log that Open may refuse. It never changes a file.
+// Damaged gives read-only access to a log that may be too corrupt for Open.
 type Damaged struct {
 	cfg      Config
 	segments []*segment
 	sizes    []int64
 }
 
-// OpenDamaged lists the segments of the log that cfg names. The result holds no
-// open files. Errors, here and in its methods, are I/O errors.
+// OpenDamaged lists the segments of a log. The result holds no open files. OpenDamaged and the
+// methods of Damaged return only I/O errors.
 func OpenDamaged(cfg Config) (*Damaged, error) {
 	cfg = cfg.withDefaults()
 	segments, sizes, _, err := listSegments(cfg, filepath.Join(cfg.Dir, cfg.Name))
 	return &Damaged{cfg: cfg, segments: segments, sizes: sizes}, err
 }
 
-// loadHeader reads the header block of segment i into that segment. ok is false if the block is
-// invalid.
+// loadHeader reads and stores the header of the i-th segment. ok is false if the header is invalid.
 func (d *Damaged) loadHeader(i int) (m flushMark, ok bool, err error) {
 	m, err = readHeader(d.cfg, d.segments[i])
 	if _, corrupt := errors.AsType[*CorruptionError](err); corrupt {
@@ -47,10 +46,9 @@ func (d *Damaged) scanSegment(i int, f func(*scanner) error) error {
 	return nil
 }
 
-// Loss returns bounds for the end that the log had when it was intact. It uses
-// the mark file and the last segment. If the last batches are missing, the upper
-// bound is record.UnknownEpoch and record.UnknownPosition. Without a mark file,
-// the lower bound is then the same, because any amount of data may be missing.
+// Loss estimates where the log ended before it was corrupted, from the mark file and the last
+// segment. If the last batches are missing, the upper bound is unknown (record.UnknownPosition). If
+// the mark file is missing too, both bounds are unknown.
 func (d *Damaged) Loss() (record.Loss, error) {
 	known, err := readMarkFile(d.cfg)
 	loss := record.Loss{Known: known, Possible: record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}}
@@ -97,10 +95,10 @@ func (d *Damaged) Boundaries() ([]record.EpochBoundary, error) {
 	return nil, nil
 }
 
-// ReadIntact calls visit for each batch from Config.Start up to the first invalid or missing one,
-// and returns the end of the visited batches. It corrects a single flipped bit per batch and
-// ignores invalid segment headers. The batch is valid only during the call. An error from visit
-// stops the scan and is returned.
+// ReadIntact calls visit for each batch from Config.Start, and stops at the first invalid or
+// missing batch. It returns the end of the last visited batch. It corrects a single flipped bit per
+// batch and ignores invalid segment headers. The batch is valid only during the call. An error from
+// visit stops the scan and is returned.
 func (d *Damaged) ReadIntact(visit func(batch []byte) error) (record.LogEnd, error) {
 	end := record.LogEnd{Position: d.cfg.Start}
 	for i, s := range d.segments {

@@ -12,7 +12,7 @@
 // cleanly with zeros. In a recycled file it may instead end with stale batches, whose positions do
 // not match their offsets.
 //
-// Files named *.tmp are incomplete. START and %016x.base are side files that belong to package
+// Files named *.tmp are incomplete. START and %016x.base hold trim metadata and belong to package
 // store. Other files are ignored.
 //
 // # Header block

@@ -39,8 +39,8 @@ func (l *Log) WaitFlushed(ctx context.Context, pos record.Position) error {
 
 const notTruncated = ^record.Position(0)
 
-// completeWaiters completes each WaitFlushed call whose position is flushed, lies above the
-// truncation point cut, or can no longer be flushed. The caller holds l.mu.
+// completeWaiters ends each WaitFlushed call whose position is flushed, was truncated, or can no
+// longer be flushed. The caller holds l.mu.
 func (l *Log) completeWaiters(cut record.Position) {
 	l.mu.waiters = slices.DeleteFunc(l.mu.waiters, func(w *flushWaiter) bool {
 		switch {

@@ -13,8 +13,8 @@ import (
 // sync.
 func (l *Log) runFlusher() {
 	for l.awaitWork() {
-		// A sync blocks this OS thread, so yield first to let replication send a small write. Then
-		// include any batches that were appended meanwhile.
+		// Yield before the sync blocks this OS thread, so that replication can send a small write
+		// first. Then write any batches that were appended meanwhile.
 		if size := l.writeQueued(); 0 < size && size < largeWrite {
 			runtime.Gosched()
 			l.writeQueued()

@@ -46,8 +46,8 @@ type Log struct {
 		waiters    []*flushWaiter
 		cache      writeCache
 
-		// These flags coordinate access to the active segment. exclusive blocks the flusher and the
-		// preallocator during a segment roll or a truncation.
+		// These flags coordinate access to the active segment. The exclusive flag blocks the
+		// flusher and the preallocator during a segment roll or a truncation.
 		busyWrite, busyFlush bool
 		resting              bool // the flusher is waiting for FlushInterval
 		exclusive            bool
@@ -64,8 +64,8 @@ type Log struct {
 		told    record.Positions // positions at the last subscriber notification
 		metrics Metrics
 	}
-	// Condition variables on mu. work, flush and fill wake the writer, the flusher and the
-	// preallocator. room wakes blocked appends. idle wakes callers that wait for I/O to finish.
+	// Condition variables on mu. `work` wakes the writer, `flush` the flusher and `fill` the
+	// preallocator. `room` wakes blocked appends, and `idle` wakes callers that wait for I/O.
 	work, flush, fill, room, idle *sync.Cond
 }
 
@@ -188,8 +188,8 @@ func (l *Log) notifySubscribers() {
 	}
 }
 
-// fail permanently stops the log. A failed sync may have dropped dirty pages, so a retry could
-// succeed without the data. The caller holds l.mu.
+// fail permanently stops the log. Retrying is unsafe: after a failed sync, the kernel may drop the
+// dirty pages and report success the next time. The caller holds l.mu.
 func (l *Log) fail(err error) {
 	if l.mu.err != nil {
 		return

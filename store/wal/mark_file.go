@@ -16,7 +16,8 @@ import (
 const (
 	markFileMagic = "BTNFLU1\n"
 	markFileSize  = 28
-	// markSyncInterval is the maximum age of the mark file after a power loss.
+	// markSyncInterval is how often the mark file is synced. It bounds staleness after a power
+	// loss.
 	markSyncInterval = 200 * time.Millisecond
 )
 
@@ -48,7 +49,7 @@ func readMarkFile(cfg Config) (record.LogEnd, error) {
 	return ParseMarkFile(b), nil
 }
 
-// openMarkFile opens or creates Config.MarkFile and durably records end. It
+// openMarkFile opens or creates Config.MarkFile and durably records the given flush position. It
 // returns nil if the disk has no space for a new file.
 func openMarkFile(cfg Config, end record.LogEnd) (*markFile, error) {
 	if cfg.MarkFile == "" {
@@ -85,8 +86,8 @@ func (m *markFile) write(end record.LogEnd) error {
 	return nil
 }
 
-// advance records a later end without syncing. A full disk is not an error,
-// because the previous mark remains a valid lower bound.
+// advance records a higher flush position without syncing. It ignores a full disk, because the
+// previous position remains a valid lower bound.
 func (m *markFile) advance(end record.LogEnd) error {
 	if m == nil {
 		return nil
@@ -97,7 +98,7 @@ func (m *markFile) advance(end record.LogEnd) error {
 	return nil
 }
 
-// reset durably records an end that may be earlier than the previous one.
+// reset durably records a flush position, which may be lower than the previous one.
 func (m *markFile) reset(end record.LogEnd) error {
 	if m == nil {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"baton/store/vfs"
 )
 
-// allocJob describes n bytes to preallocate at offset off, in segment s or in a new spare file.
+// allocJob is a byte range to preallocate, in an existing segment or in a new spare segment.
 type allocJob struct {
 	s      *segment
 	f      vfs.File // open file of segment s
@@ -57,8 +57,8 @@ func (l *Log) waitForAllocJob(chunk int64) (allocJob, bool) {
 	}
 }
 
-// findAllocJob chooses the next range to preallocate. Space that blocked appends need comes first.
-// The caller holds l.mu.
+// findAllocJob chooses the next range to preallocate. It gives priority to blocked appends. The
+// caller holds l.mu.
 func (l *Log) findAllocJob(chunk int64) (allocJob, bool) {
 	sp := &l.mu.space
 	for i, need := range sp.needs {

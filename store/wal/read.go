@@ -10,9 +10,9 @@ import (
 	"baton/store/record/reuse"
 )
 
-// Read returns verified batches starting at from, which must be a batch boundary. It returns at
-// most max bytes, but at least one batch. At the written position it returns nil and no error. The
-// caller owns the result. Errors: ErrBelowStart, ErrPosition, *CorruptionError.
+// Read returns verified batches starting at the given batch boundary. It returns at most max bytes,
+// but at least one batch. At the end of the written data it returns nil and no error. The caller
+// owns the result. Errors: ErrBelowStart, ErrPosition, *CorruptionError.
 func (l *Log) Read(from record.Position, max int) ([]byte, error) {
 	return l.readFile(new(reuse.Buffer), from, max)
 }
@@ -137,13 +137,13 @@ func (l *Log) readBatches(buf *reuse.Buffer, v segmentView, from record.Position
 	return b[:whole], nil
 }
 
-// isPartialRead reports whether a batch failed verification only because fewer bytes were read than
-// its length.
+// isPartialRead reports whether a batch failed verification only because it was not read
+// completely.
 func isPartialRead(err error, h record.Header, have int) bool {
 	return errors.Is(err, record.ErrShort) && (have < record.HeaderSize || have < int(h.Length))
 }
 
-// readFull fills b from position at. It reports a file that is too short as corruption.
+// readFull fills b from a log position. It reports a file that is too short as corruption.
 func readFull(f io.ReaderAt, v segmentView, b []byte, at record.Position) error {
 	n, err := f.ReadAt(b, v.offset(at))
 	if n == len(b) {
@@ -189,8 +189,8 @@ func (l *Log) ReadRecord(at record.Position) (record.Record, error) {
 	return list[0], nil
 }
 
-// ReadRecords reads the record at the first position, and the following records that are close
-// enough to share one file read. It returns an error only if the first record is unreadable.
+// ReadRecords reads the records at the given positions with a single file read, so it may return
+// only the first few. It returns an error only if the first record is unreadable.
 func (l *Log) ReadRecords(at []record.Position) ([]record.Record, error) {
 	for {
 		v, err := l.viewAt(at[0])
@@ -214,8 +214,7 @@ const (
 	spanMax     = 62 << 10 // maximum distance from the first record to the last
 )
 
-// adjacentPositions returns the leading positions below end that are close enough to share one
-// read.
+// adjacentPositions returns the longest prefix of the given positions that one file read can cover.
 func adjacentPositions(at []record.Position, end record.Position) []record.Position {
 	n := 1
 	for n < len(at) && at[n-1] < at[n] && at[n] < end && at[n]-at[n-1] <= gapMax && at[n]-at[0] <= spanMax {
@@ -249,8 +248,8 @@ func (l *Log) readRecords(v segmentView, at []record.Position) ([]record.Record,
 	return list, nil
 }
 
-// recordFrom decodes the record at a position. It copies the record from head, which holds data
-// already read from there, or reads it from f if head is too short.
+// recordFrom decodes the record at a position. It uses the prefetched bytes if they contain the
+// whole record, and reads the file otherwise.
 func recordFrom(f io.ReaderAt, v segmentView, at record.Position, head []byte) (record.Record, error) {
 	n, err := record.RecordLength(head)
 	if err == nil && int64(n) > int64(v.end-at) {
@@ -259,7 +258,7 @@ func recordFrom(f io.ReaderAt, v segmentView, at record.Position, head []byte) (
 	if err != nil {
 		return record.Record{}, corruptBatchError(v, at, record.Header{}, err)
 	}
-	b := make([]byte, n) // exact size, because callers account for memory by record size
+	b := make([]byte, n) // allocate the exact size, because callers track memory by record size
 	if copy(b, head) < n {
 		if err := readFull(f, v, b, at); err != nil {
 			return record.Record{}, err

@@ -18,8 +18,8 @@ type Recovery struct {
 	Epoch    record.Epoch    // epoch of the last batch
 	Segments int
 
-	// TornBytes is the number of invalid bytes after Append that were removed
-	// from TornFile. TornCopy is the file that keeps them, "" if the disk is full.
+	// TornBytes is the size of the incomplete write that was removed from the end of TornFile.
+	// TornCopy is the path of a copy of those bytes, or "" if the disk was full.
 	TornBytes int64
 	TornFile  string
 	TornCopy  string
@@ -199,8 +199,8 @@ func readHeader(cfg Config, s *segment) (flushMark, error) {
 	return decodeMarks(b), nil
 }
 
-// recoverActive scans the last segment and cuts a torn tail (rules 4 and 5 of recoverLog). flushed
-// is the segment's own flush mark.
+// recoverActive scans the last segment and removes an incomplete write from its end (rules 4 and 5
+// of recoverLog). `flushed` is the flush mark in the segment's header.
 func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed record.Position) error {
 	marked, err := readMarkFile(cfg)
 	if err != nil {

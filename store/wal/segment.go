@@ -27,14 +27,14 @@ type segment struct {
 	path   string
 	header segmentHeader
 
-	// The following fields are used only for the active segment and spares.
+	// The following fields are used only for the active segment and for spare segments.
 	file      *fileHandle
 	allocated int64 // file offset up to which space is allocated; guarded by Log.mu
-	padded    int64 // file offset up to which blocks were written, a hint; guarded by Log.mu
-	marked    int64 // bytes of the segment below the last flush mark; guarded like slot
-	slot      int64 // file offset of the next flush mark; owned by the flusher or exclusive holder
+	padded    int64 // approximate file offset up to which data or padding is written; guarded by Log.mu
+	marked    int64 // bytes covered by the last flush mark; owned by the flusher or under beginExclusive
+	slot      int64 // file offset of the next flush mark; owned by the flusher or under beginExclusive
 
-	recycled bool // this spare reuses the file of a trimmed segment
+	recycled bool // the file previously held a segment that was trimmed
 }
 
 func (s *segment) offset(p record.Position) int64 { return headerBlock + int64(p-s.base) }
@@ -63,7 +63,7 @@ func segmentPath(cfg Config, base record.Position) string {
 	return filepath.Join(cfg.Dir, cfg.Name, fmt.Sprintf("%016x%s", uint64(base), segmentExt))
 }
 
-// IsSideFile reports whether name is START or a base file. Package store keeps these files in the
+// IsTrimFile reports whether name is START or a base file. Package store keeps these files in the
 // log directory.
 func IsSideFile(name string) bool {
 	return strings.HasSuffix(name, baseExt) || name == startFile

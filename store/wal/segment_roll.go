@@ -8,8 +8,8 @@ import (
 	"baton/store/vfs"
 )
 
-// beginExclusive waits until the flusher and the preallocator have left the active segment, and
-// keeps them out. The caller holds l.mu.
+// beginExclusive waits until the flusher and the preallocator are not using the active segment, and
+// blocks them until endExclusive. The caller holds l.mu.
 func (l *Log) beginExclusive() {
 	l.mu.exclusive = true
 	active := l.mu.segments[len(l.mu.segments)-1]
@@ -26,11 +26,11 @@ func (l *Log) endExclusive() {
 	l.wakeAll()
 }
 
-// rollSegment seals the active segment, which ends at base, and makes the first spare the new
-// active segment. No step allocates disk space.
+// rollSegment seals the active segment and makes the first spare segment active, starting at
+// position `base`. No step allocates disk space.
 //
-// Recovery depends on the order of the steps. The old segment durably has its final size before the
-// new one appears, and is marked as sealed only afterwards.
+// Recovery depends on the order of the steps. First the old segment's final size is synced, then
+// the new segment appears, and then the old segment is marked as sealed.
 func (l *Log) rollSegment(old *segment, base record.Position) error {
 	l.mu.Lock()
 	l.beginExclusive()

@@ -10,10 +10,10 @@ import (
 )
 
 // The log accepts a batch only if its space is already allocated, in the active segment or in a
-// spare. Writes and segment rolls therefore never need new disk space. runPreallocator detects a
-// full disk before any accepted batch depends on the space.
+// spare segment. Writes and segment rolls therefore never need new disk space, and a full disk
+// cannot affect an accepted batch.
 
-// fileOffset is a location in the active segment or in a spare.
+// fileOffset is a location in the active segment or in a spare segment.
 type fileOffset struct {
 	file int   // 0 is the active segment, 1 the first spare, and so on
 	off  int64 // byte offset in that file
@@ -29,8 +29,8 @@ type spaceState struct {
 	spares []*segment // preallocated files that become the next segments
 	named  uint64     // number of spare names generated since Open
 
-	// demand is the furthest location that a blocked append needs. needs holds the size to which
-	// each file must be allocated for it.
+	// Space that blocked appends are waiting for: the furthest location, and the required size of
+	// each file.
 	demand fileOffset
 	needs  []int64
 
@@ -39,13 +39,12 @@ type spaceState struct {
 	busy         bool     // the preallocator is running a job
 	blocked      bool     // the preallocator is backing off after a full disk
 	held         bool     // allocation is suspended by HoldSpace
-	full         bool     // the preallocator found the disk full and has not caught up
+	full         bool     // the disk was full, and preallocation has not caught up since
 	writeBlocked bool     // a write found the disk full and is being retried
 }
 
-// offsetAfter returns the location after a batch of size bytes that is placed at at. As in the
-// writer, a batch that exceeds the segment's remaining space goes to the next segment, unless the
-// segment is empty.
+// offsetAfter returns the location of the end of a batch that is appended at the given location. A
+// batch that does not fit in a non-empty segment moves to the next segment.
 func (l *Log) offsetAfter(at fileOffset, size int64) fileOffset {
 	if at.off > headerBlock && at.off-headerBlock+size > l.cfg.SegmentSize {
 		at = fileOffset{at.file + 1, headerBlock}
@@ -54,8 +53,8 @@ func (l *Log) offsetAfter(at fileOffset, size int64) fileOffset {
 	return at
 }
 
-// preparedFile returns the active segment for i = 0, or else the i-th spare, or nil if it does not
-// exist. The caller holds l.mu.
+// preparedFile returns the active segment if i is 0, and the i-th spare segment otherwise. It
+// returns nil if there is no such segment. The caller holds l.mu.
 func (l *Log) preparedFile(i int) *segment {
 	if i == 0 {
 		return l.mu.segments[len(l.mu.segments)-1]

@@ -13,8 +13,7 @@ import (
 
 const (
 	sectorSize = 512
-	// zeroSuffix is the number of trailing zero bytes that marks a batch as
-	// incompletely written.
+	// zeroSuffix is how many zero bytes at the end of a batch indicate an incomplete write.
 	zeroSuffix = 8
 )
 
@@ -24,22 +23,23 @@ type Tail struct {
 	From record.LogEnd
 	// Bytes is the length of the tail. It is 0 if the segment ends cleanly.
 	Bytes int64
-	// Reach is the end of the last batch that left a trace in the tail, or From if there is none.
-	// Its epoch is record.UnknownEpoch if that batch's header is invalid. Both of its fields are
-	// unknown if Truncated is set.
+	// Reach is the end of the last batch that is at least partly present in the tail, or From if
+	// there is none. Reach.Epoch is unknown if that batch's header is invalid. If Truncated is set,
+	// Reach.Position is unknown too.
 	Reach record.LogEnd
 	// Commit is the highest commit position in the tail's batch headers. If it
 	// is above From, the first invalid batch was committed.
 	Commit record.Position
-	// Complete reports that the first invalid batch has no unwritten sector, or
-	// has exactly one flipped bit. It then looks like corruption, not a torn write.
+	// Complete is true if the first invalid batch has no unwritten sector, or has exactly one
+	// flipped bit. This indicates corruption rather than a torn write.
 	Complete bool
-	// Truncated reports that the file ends inside a batch. Space is allocated
-	// before a batch is written, so this batch and later ones may have been lost.
+	// Truncated is true if the file ends inside a batch. A crash cannot cause this, because space
+	// is preallocated, so later batches may have been lost too.
 	Truncated bool
 }
 
-// Corrupt reports whether the first invalid batch was complete or committed.
+// Corrupt reports whether the tail is corruption rather than a torn write, because its first batch
+// was fully written or committed.
 func (t Tail) Corrupt() bool { return t.Complete || t.Commit > t.From.Position }
 
 // ReadTail examines a segment file of the given size, from the end of its valid batches onwards. It
@@ -57,7 +57,7 @@ type scanner struct {
 	f    io.ReaderAt
 	size int64
 	base record.Position
-	// correct makes readBatch repair single flipped bits in memory.
+	// If correct is set, readBatch repairs single flipped bits in memory.
 	correct bool
 	buf     []byte
 	off     int64 // file offset of buf
@@ -81,8 +81,8 @@ func (s *scanner) readBytes(off, n int64) ([]byte, error) {
 	return s.buf[off-s.off : off-s.off+n], nil
 }
 
-// readBatch reads and verifies the batch that continues the log at end. It reports an invalid batch
-// as errNoBatch. Other errors are I/O errors.
+// readBatch reads and verifies the batch that follows the given log end. It reports an invalid
+// batch as errNoBatch. Other errors are I/O errors.
 func (s *scanner) readBatch(end record.LogEnd) (record.Header, []byte, error) {
 	off := s.offset(end.Position)
 	b, err := s.readBytes(off, record.HeaderSize)
@@ -110,8 +110,8 @@ func (s *scanner) readBatch(end record.LogEnd) (record.Header, []byte, error) {
 	return h, b, nil
 }
 
-// walkBatches visits the valid batches from end onwards and returns their end. The error is never
-// nil. It wraps errNoBatch unless reading or visit failed.
+// walkBatches visits the valid batches after the given log end, and returns the new log end. It
+// always returns an error: errNoBatch when the valid batches end, or a read or visit error.
 func (s *scanner) walkBatches(end record.LogEnd, visit func(record.Header, []byte) error) (record.LogEnd, error) {
 	for {
 		h, b, err := s.readBatch(end)
@@ -129,7 +129,7 @@ func (s *scanner) walkBatches(end record.LogEnd, visit func(record.Header, []byt
 // previous segment are not part of the tail.
 func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 	t, off := Tail{From: from, Reach: from}, s.offset(from.Position)
-	var firstEnd record.Position // end of the first invalid batch, 0 if there is no trace of one
+	var firstEnd record.Position // end of the first invalid batch; 0 if no such batch is found
 	for next := off; ; {
 		h, found, err := s.findHeader(next)
 		if err != nil {
@@ -173,16 +173,15 @@ func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 	return t, err
 }
 
-// endsInsideBatch reports whether the file ends before end, where its last batch should end, or
-// inside a header that starts there. A file that ends exactly at end is normal after a segment roll
-// or a truncation.
+// endsInsideBatch reports whether the file is shorter than the expected end of its last batch, or
+// ends inside the next header. Ending exactly at a batch boundary is normal.
 func (s *scanner) endsInsideBatch(end int64) (bool, error) {
 	b, err := s.readBytes(end, record.HeaderSize)
 	return end > s.size || len(b) < record.HeaderSize && !isZero(b), err
 }
 
-// findHeader returns the first valid batch header at or after off that states
-// its own position. Such a batch was written to this segment.
+// findHeader returns the first valid batch header at or after a file offset. It skips stale headers
+// in a recycled file, whose positions do not match their offsets.
 func (s *scanner) findHeader(off int64) (record.Header, bool, error) {
 	for off < s.size {
 		b, err := s.readBytes(off, 16*sectorSize)
@@ -206,10 +205,9 @@ func (s *scanner) findHeader(off int64) (record.Header, bool, error) {
 	return record.Header{}, false, nil
 }
 
-// fullyWritten reports whether the file range from off to end exists, has no zeroed sector and does
-// not end in zeros. Space is preallocated as zeros, so zeros indicate an interrupted write; etcd's
-// WAL uses the same test. A batch with a single flipped bit counts as fully written even if it
-// contains zeros.
+// fullyWritten reports whether a file range exists, has no zeroed sector and does not end in zeros.
+// Space is preallocated as zeros, so zeros indicate an interrupted write; etcd's WAL uses the same
+// test. A batch with a single flipped bit always counts as fully written.
 func (s *scanner) fullyWritten(off, end int64) (bool, error) {
 	if end > s.size {
 		return false, nil
@@ -233,7 +231,7 @@ func (s *scanner) fullyWritten(off, end int64) (bool, error) {
 
 func isZero(b []byte) bool { return len(bytes.TrimRight(b, "\x00")) == 0 }
 
-// nonZero returns the distance from off to the end of the file's last non-zero byte.
+// nonZeroLength returns the length of the file after an offset, excluding trailing zeros.
 func (s *scanner) nonZero(off int64) (int64, error) {
 	var last int64
 	for at := off; at < s.size; {
@@ -249,8 +247,8 @@ func (s *scanner) nonZero(off int64) (int64, error) {
 	return last, nil
 }
 
-// saveTail copies a tail to the directory of diverged tails and returns the
-// path of the copy. It returns "" if the disk is full, so that the node starts.
+// saveTail copies a tail to DIR/diverged and returns the path of the copy. If the disk is full, it
+// returns "" and no error, so that the node can still start.
 func saveTail(cfg Config, s *scanner, t Tail) (string, error) {
 	dir, from := filepath.Join(cfg.Dir, divergedDir), t.From.Position
 	path := filepath.Join(dir, fmt.Sprintf("torn-%016x-%016x%s", uint64(from), uint64(from)+uint64(t.Bytes), segmentExt))

@@ -95,8 +95,8 @@ func (l *Log) retireSegment(s *segment) error {
 	return l.recycleSegment(name)
 }
 
-// removeGradually truncates a file in steps, with pauses, and then removes it. A file system that
-// discards freed blocks stalls all syncs for about 0.5 ms per MiB.
+// removeGradually truncates a file in steps, with pauses, and then removes it. Removing it at once
+// could stall all syncs for about 0.5 ms per MiB on a file system mounted with discard.
 func (l *Log) removeGradually(name string) error {
 	f, err := l.cfg.FS.Open(name)
 	if err != nil {
@@ -112,7 +112,7 @@ func (l *Log) removeGradually(name string) error {
 	return l.discardSpare(&segment{path: name, file: &fileHandle{File: f}})
 }
 
-// recycledMax is the number of spares at which trimmed segments are deleted instead of recycled.
+// recycledMax limits the spare segments. Further trimmed segments are deleted, not recycled.
 const recycledMax = 2
 
 // wantsSpare returns a new spare path and reports whether a trimmed segment should be recycled.

@@ -9,8 +9,9 @@ import (
 	"baton/store/vfs"
 )
 
-// TruncateTo durably removes all batches at and above to, which must be a batch boundary or the end
-// of the log. It first copies them to DIR/diverged. Appends block during the call.
+// TruncateTo durably shortens the log to the given position, which must be a batch boundary or the
+// end of the log. It first copies the removed batches to DIR/diverged. Appends block during the
+// call.
 //
 // It returns ErrBelowStart, ErrPosition, or ErrFull if there is no space for the copy. Any other
 // I/O error is fatal for the log.
@@ -103,7 +104,7 @@ func (l *Log) truncateLog(to record.Position) (record.Position, error) {
 	return pos.Append, err
 }
 
-// truncatePositions updates the in-memory state so that the log ends at to. The caller holds l.mu.
+// truncatePositions updates the in-memory state after a truncation. The caller holds l.mu.
 func (l *Log) truncatePositions(to record.Position) {
 	pos := &l.mu.pos
 	pos.Append, pos.Written, pos.Flush = to, to, min(pos.Flush, to)
@@ -118,7 +119,7 @@ func (l *Log) truncatePositions(to record.Position) {
 	l.notifySubscribers()
 }
 
-// checkBoundary returns an error unless a batch starts at to.
+// checkBoundary returns an error unless a batch starts at the given position.
 func (l *Log) checkBoundary(to record.Position) error {
 	v, err := l.viewAt(to)
 	if err != nil {
@@ -180,9 +181,9 @@ func (l *Log) copyRaw(v segmentView, at record.Position, b []byte) error {
 	return readFull(f, v, b, at)
 }
 
-// truncateFiles removes the segments after index keep, and truncates segment keep. It lowers the
-// flush marks first, then removes segments from the last one down, and cuts the tail last. A crash
-// at any point leaves a valid log that ends between to and the old end.
+// truncateFiles shortens segments[keep] and removes all later segments. It lowers the flush marks,
+// removes the segments newest first, and then truncates the file. A crash at any step leaves a
+// valid log that ends between the new and the old end.
 func (l *Log) truncateFiles(segments []*segment, keep int, to record.Position) error {
 	if err := l.mark.reset(l.FlushedEnd()); err != nil {
 		return err
@@ -216,7 +217,7 @@ func (l *Log) truncateFiles(segments []*segment, keep int, to record.Position) e
 			return fmt.Errorf("open segment: %w", err)
 		}
 	}
-	// Use the flush position for the mark, because to may not be synced yet.
+	// Write the flush position into the mark, because the new end may not be synced yet.
 	if err := resetMarks(s.file, flushMark{Position: l.Positions().Flush}); err != nil {
 		return fmt.Errorf("reset flush mark of %s: %w", s.path, err)
 	}

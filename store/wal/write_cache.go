@@ -10,7 +10,7 @@ import (
 // Memory limits of the write cache, in bytes.
 const (
 	cacheMax     = 24 << 20
-	cacheApplied = 512 << 10 // applied data that is kept for slightly lagging followers
+	cacheApplied = 512 << 10 // bytes of applied batches that stay cached for lagging followers
 )
 
 // writeCache keeps the buffers of recent writes, so that replication and the index need not read
@@ -19,7 +19,7 @@ type writeCache struct {
 	writes []cachedWrite // contiguous writes in ascending order
 	memory int           // total capacity of the cached buffers in bytes
 
-	applied, appliedMemory int // count and capacity of the leading writes that are applied
+	applied, appliedMemory int // number and memory size of the cached writes that are already applied
 }
 
 // cachedWrite is a cached buffer of whole batches from one segment.
@@ -63,8 +63,7 @@ func (l *Log) ReleaseApplied(to record.Position) {
 	}
 }
 
-// readCached serves a ReadInto from the write cache. It returns nil if no cached batch starts at
-// from.
+// readCached serves a ReadInto from the write cache. It returns nil on a cache miss.
 func (l *Log) readCached(buf *reuse.Buffer, from record.Position, limit int) []byte {
 	buf.Reset()
 	skip, has := l.holdCached(buf, from, limit)
@@ -78,8 +77,8 @@ func (l *Log) readCached(buf *reuse.Buffer, from record.Position, limit int) []b
 	return b[:wholeBatchBytes(b, int64(limit), true)]
 }
 
-// holdCached adds to buf the cached write that contains from, and returns the offset of from in it.
-// It also adds the following small writes of the same segment, up to limit bytes.
+// holdCached adds to buf the cached write that contains a position, and returns the position's
+// offset in that write. It also adds later small writes of the same segment, up to `limit` bytes.
 func (l *Log) holdCached(buf *reuse.Buffer, from record.Position, limit int) (skip int, has bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -60,8 +60,8 @@ func (l *Log) writeQueued() int64 {
 	return size
 }
 
-// writeGroup writes a group of appends at position at, and takes ownership of their buffers. It
-// combines small appends into one write per segment.
+// writeGroup writes a group of appends to the log and takes ownership of their buffers. It combines
+// small appends into one write per segment.
 func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 	for len(group) > 0 {
 		s := l.activeSegment()
@@ -92,10 +92,9 @@ func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 	return nil
 }
 
-// paddingAfter returns the number of zero bytes to add to a write that ends at offset end. The
-// first sync of a block also commits file system metadata, which doubles the time of a small sync.
-// Padding pays that cost once for many blocks. Large syncs get no padding, because it would write
-// every block twice.
+// paddingAfter returns the number of zero bytes to add to a write. The first sync of each disk
+// block also commits file system metadata, which doubles the time of a small sync. Padding pays
+// that cost once for many blocks. Large syncs are not padded, to avoid writing every block twice.
 func (l *Log) paddingAfter(s *segment, end int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -112,8 +111,8 @@ func (l *Log) activeSegment() *segment {
 	return l.mu.segments[len(l.mu.segments)-1]
 }
 
-// nextWriteSize returns the number of leading bytes of group to write in one call. That is one
-// large append or a run of small ones, limited to room as in wholeBatchBytes.
+// nextWriteSize returns the size in bytes of the next write. A write holds one large append or
+// several small ones, and is limited as described for wholeBatchBytes.
 func nextWriteSize(group [][]byte, room int64, alone bool) (n int) {
 	for _, q := range group {
 		if n > 0 && len(q) >= largeWrite {
@@ -127,8 +126,8 @@ func nextWriteSize(group [][]byte, room int64, alone bool) (n int) {
 	return n
 }
 
-// wholeBatchBytes returns the size of the leading whole batches of b that fit in room bytes. If
-// alone is true, it always includes the first batch.
+// wholeBatchBytes returns the size of the longest prefix of whole batches that fits in `room`
+// bytes. If `alone` is true, the prefix includes the first batch even if it does not fit.
 func wholeBatchBytes(b []byte, room int64, alone bool) (n int) {
 	if int64(len(b)) <= room {
 		return len(b)
@@ -143,8 +142,8 @@ func wholeBatchBytes(b []byte, room int64, alone bool) (n int) {
 	return n
 }
 
-// coalesceBuffers removes the first n bytes from group and returns them in a single buffer that the
-// caller owns.
+// coalesceBuffers removes the first n bytes from a list of buffers, and returns them in a single
+// buffer that the caller owns.
 func coalesceBuffers(group [][]byte, n int) (b []byte, rest [][]byte) {
 	if len(group[0]) == n {
 		return group[0], group[1:]

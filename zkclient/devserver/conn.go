@@ -27,8 +27,8 @@ type conn struct {
 	slots  chan struct{} // semaphore for the requests in flight
 	done   chan struct{} // closed when the writer has stopped
 
-	// session is set by the processor and read by runConn, so that packets keep the session alive
-	// while the processor is busy.
+	// session is set by the processor. runConn reads it to keep the session alive while the
+	// processor is busy.
 	session atomic.Pointer[session.Session]
 
 	out struct { // outgoing queue and its lock
@@ -116,9 +116,8 @@ func (c *conn) readPackets(ctx context.Context, tasks chan<- task) {
 	}
 }
 
-// enqueueFrame queues a reply (answer is true) or a watch event. Replies have no size limit,
-// because requestsInFlight limits their number. A client is disconnected if its queued events
-// exceed MaxQueuedBytes.
+// enqueueFrame queues a reply or a watch event. It disconnects a client whose queued events exceed
+// MaxQueuedBytes. Replies do not count, because requestsInFlight limits their number.
 func (c *conn) enqueueFrame(frame []byte, answer bool) {
 	c.out.Lock()
 	if c.out.last {

@@ -137,9 +137,9 @@ func (db *database) close() error {
 	return db.disk.Close()
 }
 
-// beginEpoch makes all future zxids and session IDs greater than all earlier ones, including those
-// of a previous in-memory server. It derives them from the start time, which allows 4096 changes
-// and 32 sessions per microsecond of the previous server's lifetime.
+// beginEpoch advances the zxid and session ID counters beyond all values of earlier runs, even if
+// those were not saved. It derives them from the clock, and assumes that earlier runs made at most
+// 4096 changes and 32 sessions per microsecond.
 func (db *database) beginEpoch(now time.Time) {
 	stored := (db.zxid>>32 + 1) << 32
 	if db.zxid == 0 {

@@ -17,8 +17,8 @@ const (
 	batchMax     = 256  // maximum number of requests per disk write
 	// expiryGranularity is the minimum interval between two checks for expired sessions.
 	expiryGranularity = 5 * time.Millisecond
-	// lateAlarm is the timer delay above which the server assumes that it was suspended. It then
-	// extends all sessions by that delay, because it could not read the clients' packets.
+	// lateAlarm is the timer delay that indicates a suspended server. After such a delay, the
+	// server extends all sessions, because it could not receive heartbeats.
 	lateAlarm = 100 * time.Millisecond
 )
 
@@ -197,7 +197,7 @@ func (p *processor) flushOutbox() {
 func (p *processor) nextAlarm() time.Time {
 	next, ok := p.db.sessions.Next()
 	if !ok {
-		next = p.now.Add(time.Minute) // a new session triggers an earlier recalculation
+		next = p.now.Add(time.Minute) // recomputed earlier if a session is opened
 	}
 	// Count from the last check instead of the current time. Otherwise a busy server would postpone
 	// the check forever.

@@ -138,7 +138,7 @@ func (s *Server) admitConn(nc net.Conn) {
 	full := len(s.mu.conns) >= s.cfg.MaxConnections
 	logFull := full && !s.mu.full
 	s.mu.full = full
-	stopped := s.ctx.Err() != nil // if false, closeSockets has not started and will see c
+	stopped := s.ctx.Err() != nil // if false, closeSockets has not started yet and will close this connection
 	if !full && !stopped {
 		s.mu.conns[c] = struct{}{}
 	}

@@ -10,7 +10,7 @@ import (
 	"baton/zkclient/devserver/wire"
 )
 
-// fireWatches sends e to the connections that watch the znode or its parent.
+// fireWatches sends an event to the connections that watch the znode or its parent.
 func (p *processor) fireWatches(e watch.Event) {
 	parent, _ := tree.Split(e.Path)
 	switch e.Type {
@@ -82,8 +82,8 @@ func (p *processor) applyChange(c *conn, tx *transaction, r wire.Change) (result
 	return e.Bytes(), wire.OK
 }
 
-// prepareChange converts a request into a tree change, or returns an error code. kind is the watch
-// event to fire, or zero. The checks run in the same order as in ZooKeeper.
+// prepareChange validates a request and converts it into a tree change. It also returns the watch
+// event to fire, if any, and an error code. The checks run in the same order as in ZooKeeper.
 func (p *processor) prepareChange(c *conn, r wire.Change) (change tree.Change, kind wire.EventType, code wire.Code) {
 	switch r.Op {
 	case wire.OpCreate, wire.OpCreate2:

@@ -13,7 +13,6 @@ import (
 // Mode is a server's role, as reported by the "srvr" command.
 type Mode string
 
-// Server modes.
 const (
 	ModeUnknown    Mode = ""           // the server does not answer
 	ModeNoQuorum   Mode = "no quorum"  // the server answers but does not serve clients yet

@@ -21,7 +21,7 @@ type Timing struct {
 
 const (
 	syncLimitUsual = 5               // syncLimit in ZooKeeper's and Debian's sample configurations
-	noticeMax      = 3 * time.Second // longest detection time that produces no advice
+	noticeMax      = 3 * time.Second // Advice warns about detection times above this limit
 	timingTimeout  = 500 * time.Millisecond
 )
 

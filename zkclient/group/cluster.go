@@ -48,9 +48,9 @@ func (g *Group) WriteCluster(ctx context.Context, c ClusterData, version int32) 
 	})
 }
 
-// WriteClusterNow is like WriteCluster, but sends at most one request, and only on the connection
-// identified by reads (see [Snapshot].Reads). This prevents a write to a ZooKeeper that was
-// restored from an older copy, where the version could match again. After
+// WriteClusterNow is like WriteCluster, but does not retry. It writes only on the connection on
+// which the snapshot was read; pass [Snapshot].Reads to identify it. After a reconnect, ZooKeeper
+// could have been restored from an older copy with the same znode version. After
 // [zkclient.ErrDisconnected] the outcome is unknown.
 func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int32, reads uint64) error {
 	data, err := g.encodeUpdate(c, version)

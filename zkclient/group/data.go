@@ -33,7 +33,7 @@ type MemberData struct {
 	Incarnation string `json:"incarnation"`        // random ID of the data directory
 	Epoch       uint64 `json:"epoch"`              // epoch of the last durable record
 	Sealed      uint64 `json:"sealed"`             // sealed epoch; the member rejects frames from earlier epochs
-	Ballot      string `json:"ballot,omitempty"`   // ID of the election that Position was published for; empty if none
+	Ballot      string `json:"ballot,omitempty"`   // ID of the election for which Position is valid; empty if none
 	Suspect     uint64 `json:"suspect"`            // epoch whose leader is suspected to have failed; 0 if none
 	State       string `json:"state"`              // human-readable state of the node
 	Clients     string `json:"clients"`            // client address as host:port
@@ -44,7 +44,7 @@ type MemberData struct {
 	Machine     string `json:"machine,omitempty"`  // ID of the host that runs the member; empty if unknown
 	Format      int    `json:"format,omitempty"`   // newest record format that the node can read; 0 if unknown
 	Loss        Loss   `json:"loss,omitzero"`      // set while the node's log may lack data that the node acknowledged
-	Restored    LogEnd `json:"restored,omitzero"`  // end of the node's log, while the node waits to join with a restored backup
+	Restored    LogEnd `json:"restored,omitzero"`  // log end of a restored backup; set while the node waits to join
 }
 
 // Loss holds bounds for where a member's log ended before a storage fault.

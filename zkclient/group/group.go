@@ -13,9 +13,9 @@ import (
 type Group struct {
 	*Observer
 
-	wake chan struct{} // wakes the keeper; capacity 1
+	wake chan struct{} // wakes the goroutine that maintains the member znode; capacity 1
 
-	// want holds the requested membership state and the keeper's progress toward it.
+	// want holds the desired state of the member znode and whether the znode exists.
 	want struct {
 		sync.Mutex
 		joined  bool

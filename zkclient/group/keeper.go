@@ -38,7 +38,7 @@ func (g *Group) runKeeper() {
 	}
 }
 
-// history holds the facts about the member znode that are kept across ZooKeeper sessions.
+// history is the state of the member znode's keeper that outlives a ZooKeeper session.
 type history struct {
 	past    map[int64]bool // IDs of this process's ended sessions
 	created bool           // this process has created a member znode before
@@ -46,8 +46,7 @@ type history struct {
 }
 
 // keeper maintains the member znode during one session. All its requests use that session, so none
-// can be executed in a later session. It never abandons a request, so a new request cannot overtake
-// one whose outcome is unknown.
+// can run in a later one. It waits for each reply, so its requests cannot be reordered.
 type keeper struct {
 	*history
 	g *Group
@@ -145,8 +144,8 @@ func (g *Group) mayBePresent() bool {
 	return g.want.present
 }
 
-// verifyZnode refreshes the keeper's record of its znode after an unknown outcome, or when the view
-// disagrees with that record.
+// verifyZnode reads the state of the member znode again. It is needed after a lost reply, and when
+// the observer reports a different state than the keeper expects.
 func (k *keeper) verifyZnode(member MemberData) error {
 	if k.unsure {
 		return k.findZnodes(member)
@@ -156,11 +155,11 @@ func (k *keeper) verifyZnode(member MemberData) error {
 	}
 	view := k.g.Snapshot()
 	if !view.Connected {
-		return nil // the keeper runs again when the view is complete
+		return nil // retried when the observer has read the whole tree
 	}
 	for _, m := range slices.Concat(view.Members, view.OtherMembers) {
 		if m.Session == k.s.ID() && m.Eid != k.eid() && m.Data.Node == member.Node && m.Data.Incarnation == member.Incarnation {
-			k.unsure = true // a create that seemed lost was executed late
+			k.unsure = true // a create request with a lost reply was executed after all
 			return k.findZnodes(member)
 		}
 		if m.Eid == k.eid() && m.Session == k.s.ID() && m.Version <= k.version {
@@ -237,8 +236,7 @@ type nodeRead struct {
 	err  error
 }
 
-// readAll reads the member znodes among names in parallel. It omits znodes that were deleted
-// meanwhile.
+// readAll reads the named member znodes in parallel. It omits znodes that were deleted meanwhile.
 func (k *keeper) readAll(names []string) ([]nodeRead, error) {
 	names = slices.DeleteFunc(names, func(n string) bool { _, _, ok := ParseName(n); return !ok })
 	names = names[:min(len(names), membersMax)]
@@ -303,7 +301,7 @@ func (k *keeper) writeZnode(data []byte) error {
 	case errors.Is(err, zkclient.ErrNoNode) || errors.Is(err, zkclient.ErrVersion):
 		return k.reloadZnode()
 	case err != nil:
-		// A retry after a disconnect uses the same version, so a conflict shows that this write succeeded.
+		// The write may have succeeded. The retry detects this as a version conflict.
 		return err
 	}
 	k.data, k.version = data, stat.Version
@@ -320,9 +318,8 @@ func (k *keeper) deleteZnode() error {
 	return nil
 }
 
-// deleteLeftovers deletes stale znodes of the same data directory. They come from this process's
-// earlier sessions, or existed when it first joined. The version check protects a znode that
-// another process still updates.
+// deleteLeftovers deletes the member znodes that earlier sessions or processes left behind for this
+// data directory. The version check protects a znode that another process still updates.
 func (k *keeper) deleteLeftovers() error {
 	for len(k.leftovers) > 0 {
 		l := k.leftovers[0]

@@ -53,7 +53,7 @@ type Observer struct {
 	cancel      context.CancelFunc
 	wg          sync.WaitGroup
 	updates     chan Snapshot
-	selfChanged chan struct{} // requests a new snapshot after this process's member znode changed; capacity 1
+	selfChanged chan struct{} // signals that this process's member znode changed; capacity 1
 	changed     func()        // called after each published snapshot; must not block
 
 	mu struct {

@@ -18,28 +18,28 @@ type LogEnd struct {
 	Position uint64 `json:"position"`
 }
 
-// Flushed is a log end that a disk has reported as durable.
+// Flushed is the durable end of one member's log, with the incarnation of its data directory.
 type Flushed struct {
 	Incarnation string `json:"incarnation"`
 	End         LogEnd `json:"end"`
 }
 
-// ProgressData is the content of the persistent node "progress". It records how
-// far each member has flushed its log, so that a rolled-back disk is detected.
+// ProgressData is the content of the persistent znode "progress". It records how far each member
+// has flushed its log, so that a rolled-back disk is detected.
 type ProgressData struct {
 	ClusterID string             `json:"clusterId"`
 	Members   map[string]Flushed `json:"members"` // keyed by node ID
 	Checksum  uint32             `json:"crc32"`   // checksum computed by ProgressData.Sum
 }
 
-// Sum returns the checksum of the other fields. A corrupt position in the record
-// would make an intact disk look rolled back.
+// Sum returns the checksum of the cluster ID and the members. Without a checksum, a corrupt
+// position could make an intact disk look rolled back.
 func (p ProgressData) Sum() uint32 {
 	return crc32.ChecksumIEEE(fmt.Append(nil, p.ClusterID, p.Members)) // fmt sorts map keys
 }
 
-// DecodeProgress decodes and verifies a progress record. It returns the zero
-// ProgressData, which holds no evidence, if the record is malformed.
+// DecodeProgress decodes and verifies the progress znode. It returns the zero value if the data is
+// malformed.
 func DecodeProgress(b []byte) ProgressData {
 	var p ProgressData
 	if decodeObject(b, clusterBytesMax, &p) != nil || p.Checksum != p.Sum() {
@@ -58,9 +58,9 @@ func (g *Group) ReadProgress(ctx context.Context) (ProgressData, int32, error) {
 	return DecodeProgress(b), stat.Version, err
 }
 
-// WriteProgress replaces the progress node if it has the given version, or
-// creates it if the version is -1. It returns zkclient.ErrVersion or
-// zkclient.ErrNodeExists if another member wrote first.
+// WriteProgress replaces the progress znode if it has the given version, or creates it if the
+// version is -1. It returns zkclient.ErrVersion or zkclient.ErrNodeExists if another member wrote
+// first.
 func (g *Group) WriteProgress(ctx context.Context, p ProgressData, version int32) error {
 	data, err := json.Marshal(p)
 	if err != nil {

@@ -20,9 +20,9 @@ const (
 	resyncEvery = 20 * time.Second // period at which each znode is read again, plus up to 50% jitter
 )
 
-// tracker follows the tree during one connection. Each znode has a goroutine that reads it and
-// waits for its watch, so reads run in parallel. These goroutines send updates to the run
-// goroutine, which owns the view.
+// tracker maintains a view of the tree during one connection. One goroutine per znode reads and
+// watches it, so reads run in parallel. They send updates to the main goroutine (tracker.run),
+// which owns the view.
 type tracker struct {
 	o       *Observer
 	s       *zkclient.Session
@@ -30,9 +30,9 @@ type tracker struct {
 	ctx     context.Context // canceled when the connection is lost
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
-	updates chan func() // view updates for the run goroutine to execute; unbuffered
+	updates chan func() // view updates for the main goroutine to execute; unbuffered
 
-	// The run goroutine owns the following fields.
+	// The main goroutine owns the following fields.
 	members        map[string]*memberView // keyed by znode name
 	membersRead    bool                   // the member list has been read
 	cluster        *ClusterData
@@ -128,7 +128,7 @@ func (t *tracker) publishView() {
 	t.o.publishSnapshot(s.clone())
 }
 
-// publishError publishes the error that keeps the view incomplete.
+// publishError publishes the read error that prevents a complete view.
 func (t *tracker) publishError() {
 	if err := t.firstError(); err != nil {
 		s := t.o.Snapshot()
@@ -146,7 +146,7 @@ func (t *tracker) firstError() error {
 	return nil
 }
 
-// submitUpdate passes f to the run goroutine for execution, unless ctx ends first.
+// submitUpdate passes a function to the tracker's main goroutine, unless ctx ends first.
 func (t *tracker) submitUpdate(ctx context.Context, f func()) {
 	select {
 	case t.updates <- f:
@@ -179,8 +179,7 @@ func (t *tracker) watchZnode(ctx context.Context, path string, read func(watch b
 	}
 }
 
-// awaitEvent waits for the watch to fire. It returns true instead if the znode is deleted or ctx
-// ends.
+// awaitEvent returns false when the watch fires, and true when the znode is deleted or ctx ends.
 func (t *tracker) awaitEvent(ctx context.Context, events <-chan zkclient.Event, read func(bool) (<-chan zkclient.Event, error)) bool {
 	for {
 		select {
@@ -281,8 +280,8 @@ func (t *tracker) readZnode(ctx context.Context, path string, watch bool) ([]byt
 	return data, stat, nil, err
 }
 
-// awaitNode sets a watch for the creation of a missing znode. events is nil if the znode now
-// exists.
+// awaitNode sets a watch for the creation of a missing znode. It returns a nil channel if the znode
+// already exists.
 func (t *tracker) awaitNode(path string) (events <-chan zkclient.Event, err error) {
 	exists, _, events, err := t.s.ExistsW(t.ctx, path)
 	if exists || err != nil {
@@ -297,7 +296,7 @@ func closedEvents() <-chan zkclient.Event {
 	return ch
 }
 
-// setChildren updates the view from a new list of children. It runs in the run goroutine.
+// setChildren updates the view from a new list of children. It runs in the main goroutine.
 func (t *tracker) setChildren(names []string) {
 	t.membersRead = true
 	keep := make(map[string]bool, len(names))
@@ -322,8 +321,8 @@ func (t *tracker) setChildren(names []string) {
 	}
 }
 
-// removeMember removes a deleted member from the view. It ignores a stale v, because a recreated
-// tree can reuse the znode name. It runs in the run goroutine.
+// removeMember removes a deleted member from the view, unless a newer znode has reused its name. It
+// runs in the main goroutine.
 func (t *tracker) removeMember(name string, v *memberView) {
 	if t.members[name] != v {
 		return
@@ -334,7 +333,7 @@ func (t *tracker) removeMember(name string, v *memberView) {
 	delete(t.malformed, t.o.cfg.childPath(name))
 }
 
-// setMember stores the result of reading a member znode. It runs in the run goroutine.
+// setMember stores the result of reading a member znode. It runs in the main goroutine.
 func (t *tracker) setMember(name string, v *memberView, m *Member, malformed error) {
 	if t.members[name] != v {
 		return
@@ -343,7 +342,7 @@ func (t *tracker) setMember(name string, v *memberView, m *Member, malformed err
 	t.setDecodeError(t.o.cfg.childPath(name), malformed)
 }
 
-// setCluster stores the result of reading the cluster znode. It runs in the run goroutine.
+// setCluster stores the result of reading the cluster znode. It runs in the main goroutine.
 func (t *tracker) setCluster(c *ClusterData, version int32, malformed error) {
 	t.clusterRead, t.cluster, t.clusterVersion = true, c, version
 	t.setDecodeError(t.o.cfg.childPath(clusterName), malformed)
@@ -361,7 +360,6 @@ func (t *tracker) setDecodeError(path string, malformed error) {
 	t.malformed[path] = malformed
 }
 
-// pause waits for d or until ctx ends.
 func pause(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():

@@ -2,7 +2,7 @@ package zktest
 
 import "baton/zkclient/devserver/wire"
 
-// This file implements the client side of the ZooKeeper protocol, which only tests need.
+// This file implements the client side of the ZooKeeper protocol for tests.
 
 // EncodeConnect returns the packet of a connect request.
 func EncodeConnect(r wire.ConnectRequest) []byte {

@@ -49,15 +49,15 @@ func (b *Buffer) Sized(n int) []byte {
 	return b.own
 }
 
-// Hold takes a reference to s and appends it to the data that [Buffer.Joined] returns. Another
-// reference to s must exist during the call.
+// Hold adds a reference to a shared buffer and includes it in the result of [Buffer.Joined]. The
+// caller must own a reference during the call.
 func (b *Buffer) Hold(s *Shared) {
 	s.refs.Add(1)
 	b.held = append(b.held, s)
 }
 
-// Joined returns the concatenation of the held buffers, without the first skip bytes of the first
-// one. A single buffer is not copied. Call Joined at most once between Hold and Reset.
+// Joined concatenates the held buffers and drops `skip` bytes from the start. It does not copy if
+// there is only one buffer. Call Joined at most once between Hold and Reset.
 func (b *Buffer) Joined(skip int) []byte {
 	first := b.held[0].Bytes[skip:]
 	if len(b.held) == 1 {

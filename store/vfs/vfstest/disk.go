@@ -120,7 +120,7 @@ func (d *Disk) Rename(from, to string) error {
 		return err
 	}
 	d.freeFile(to)
-	for name, e := range d.mu.files { // from is a file, or a directory with files below it
+	for name, e := range d.mu.files { // the source is a file, or a directory that contains files
 		if below, ok := strings.CutPrefix(name+"/", filepath.Clean(from)+"/"); ok {
 			delete(d.mu.files, name)
 			d.mu.files[filepath.Join(to, below)] = e

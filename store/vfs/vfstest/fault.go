@@ -13,7 +13,7 @@ type Rule struct {
 	Nth   int               // number of the first matching call to affect; 0 and 1 mean the first
 	Times int               // number of calls to affect; 0 means one, and negative means all
 
-	// Before runs before the call. It may block to simulate a slow disk.
+	// Before, if set, runs first. It may block to simulate a slow disk.
 	Before func(vfs.Op)
 	// Err, if not nil, is returned instead of making the call.
 	Err error
@@ -123,7 +123,7 @@ func (f *faultFile) WriteAt(p []byte, off int64) (int, error) {
 	if r.Err != nil {
 		n := 0
 		if short := min(r.Short, int64(len(p))); short > 0 {
-			n, _ = f.File.WriteAt(p[:short], off) // r.Err is what the caller gets
+			n, _ = f.File.WriteAt(p[:short], off) // the caller receives the injected error instead
 		}
 		return n, r.Err
 	}

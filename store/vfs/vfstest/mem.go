@@ -156,8 +156,8 @@ func (n *node) crashedData(f crashModel) []byte {
 	return out
 }
 
-// garbleSector overwrites the end of a sector's changed bytes with garbage. Unchanged bytes keep
-// their synced content, as databases assume.
+// garbleSector simulates a torn write by replacing the last modified bytes of a sector with
+// garbage. Unmodified bytes stay intact, as databases commonly assume.
 func (n *node) garbleSector(rng *rand.Rand, sector []byte, at int64) {
 	old := make([]byte, len(sector))
 	if at < int64(len(n.synced)) {

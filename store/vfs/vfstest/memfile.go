@@ -13,8 +13,8 @@ type memFile struct {
 	closed bool
 }
 
-// lockIfUsable acquires f.m.mu, unless it returns an error because the file is closed or the file
-// system has crashed.
+// lockIfUsable acquires f.m.mu. If the file is closed or the file system has crashed, it returns an
+// error and does not hold the lock.
 func (f *memFile) lockIfUsable(op string) error {
 	f.m.mu.Lock()
 	err := error(nil)

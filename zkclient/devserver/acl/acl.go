@@ -25,8 +25,8 @@ func Digest(credentials string) ID {
 	return ID{Scheme: "digest", Name: user + ":" + base64.StdEncoding.EncodeToString(sum[:])}
 }
 
-// Allowed reports whether any of ids has at least one of the permission bits in perm. An empty ACL
-// allows everything.
+// Allowed reports whether an ACL grants at least one of the permissions to at least one of the
+// identities. An empty ACL allows everything.
 func Allowed(rules []wire.ACL, ids []ID, perm int32) bool {
 	if len(rules) == 0 {
 		return true

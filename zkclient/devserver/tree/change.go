@@ -14,7 +14,6 @@ var ErrInapplicable = errors.New("invalid znode change")
 // Kind is the type of a [Change].
 type Kind int32
 
-// Kinds of changes.
 const (
 	Create  Kind = 1
 	Delete  Kind = 2

@@ -16,8 +16,8 @@ type Node struct {
 	Czxid, Mzxid, Pzxid int64
 	Ctime, Mtime        int64 // Unix milliseconds
 	Version, Aversion   int32
-	// Creates counts all children ever created. It provides the numbers of sequential children, and
-	// the Cversion is derived from it.
+	// Creates counts all children ever created. Sequential znode numbers and Cversion derive from
+	// it.
 	Creates int32
 
 	children map[string]struct{}

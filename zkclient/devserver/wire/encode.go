@@ -59,7 +59,7 @@ func (e *Encoder) ACLs(v []ACL) {
 	}
 }
 
-// Raw appends bytes that are encoded already.
+// Raw appends bytes that are already encoded.
 func (e *Encoder) Raw(v []byte) { e.buf = append(e.buf, v...) }
 
 // Stat appends the metadata of a znode.

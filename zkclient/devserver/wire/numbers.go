@@ -55,7 +55,6 @@ const (
 // EventType is the kind of change that fired a watch.
 type EventType int32
 
-// Event types.
 const (
 	EventNodeCreated         EventType = 1
 	EventNodeDeleted         EventType = 2
