@@ -77,7 +77,7 @@ func ParseMeta(b []byte) (Meta, error) {
 	}
 	if e.Version > metaVersion {
 		return m, fmt.Errorf("%w %d (supported: %d); run the Baton version that wrote the file. If no newer version has run here, "+
-			"the file is corrupt: delete it, and the node keeps its log and rejoins as a new disk", ErrVersion, e.Version, metaVersion)
+			"the file is corrupt: delete it. The node then keeps its log and rejoins as a new disk", ErrVersion, e.Version, metaVersion)
 	}
 	if crc := crc32.Checksum(e.Meta, castagnoli); e.Version < 1 || crc != e.CRC {
 		return m, fmt.Errorf("%w: version %d, checksum is %#x, expected %#x", ErrMeta, e.Version, crc, e.CRC)

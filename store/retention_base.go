@@ -30,7 +30,7 @@ func (s *Store) writeBase(ix *index.Index, at record.Position) {
 	data, path := ix.Base().Encode(), wal.BasePath(s.cfg.Dir, at)
 	if has, err := vfs.ReadFile(s.cfg.FS, path, baseLimit); err != nil || !bytes.Equal(has, data) {
 		if err := s.withReserve(s.keptForSeals(), func() error { return vfs.WriteFile(s.cfg.FS, path, data) }); err != nil {
-			s.cfg.Logger.Warn("cannot write the base file of a segment; retention is delayed until the next segment", "position", at, "error", err)
+			s.cfg.Logger.Warn("cannot save the index checkpoint; old segments are kept until the next one is saved", "position", at, "error", err)
 			return
 		}
 	}

@@ -97,7 +97,7 @@ func (s *Store) rebuildWithoutBatch(ix *index.Index, late index.Skipped) (*index
 	if start := s.log.Positions().Start; late.Position < start {
 		return ix, &wal.CorruptionError{File: filepath.Join(s.cfg.Dir, logDir), Position: late.Position,
 			Expected: "the skipped batch, which is required to rebuild the index",
-			Found:    fmt.Sprintf("a log that starts later, at position %d", start), Hint: wal.HintRepair}
+			Found:    fmt.Sprintf("a log that starts after that batch, at position %d", start), Hint: wal.HintRepair}
 	}
 	if there, err := s.hasBatch(late.Skip); err != nil {
 		return ix, err

@@ -50,7 +50,7 @@ var (
 	ErrSealed = errors.New("a higher epoch is already sealed")
 	// ErrTrimmed means that the log cannot be truncated, because an earlier trim relied on the
 	// records to be removed.
-	ErrTrimmed = errors.New("cannot truncate records that log retention depends on")
+	ErrTrimmed = errors.New("cannot truncate the log, because retention has already deleted data needed to rebuild the queues")
 	// ErrClosed means that the Store has been closed.
 	ErrClosed = errors.New("the store was closed")
 )

@@ -258,7 +258,7 @@ func DecodeTrim(data []byte) (Trim, error) {
 	t := Trim{Base: record.Position(d.nextUvarint()), Applied: record.Position(d.nextUvarint())}
 	n := d.nextUvarint()
 	if n > uint64(len(d.b)) {
-		return t, fmt.Errorf("%w: %d void records cannot fit in %d bytes", ErrBase, n, len(d.b))
+		return t, fmt.Errorf("%w: %d no-op records cannot fit in %d bytes", ErrBase, n, len(d.b))
 	}
 	for range n {
 		t.Void = append(t.Void, record.Position(d.nextUvarint()))
@@ -293,7 +293,7 @@ func parseFrame(data []byte, magic string, newest uint32) (body []byte, version 
 // restore the live messages of the trimmed part.
 func (ix *Index) InitFromBase(b Base, t Trim) error {
 	if at, _ := ix.Applied(); at != 0 || b.Position != t.Base {
-		panic(fmt.Sprintf("index: begin at position %d with a trim at %d, applied %d", b.Position, t.Base, at))
+		panic(fmt.Sprintf("cannot initialize the index at position %d (log start %d, applied position %d)", b.Position, t.Base, at))
 	}
 	s := state{applied: b.Position, epoch: b.Epoch, chain: b.Chain, queues: b.IDs, deleted: b.IDs - uint64(len(b.Queues)), floor: b.Floor}
 	queues := make([]*QueueInfo, 0, len(b.Queues))

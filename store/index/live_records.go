@@ -56,7 +56,7 @@ func (c *changeSet) countLive(by int, at record.Position, size uint32) error {
 		s, c.spans[i] = &draft, &draft
 	}
 	if by < 0 && (s.records == 0 || s.bytes < uint64(size)) {
-		return fmt.Errorf("%w: live count underflow (%d records, %d bytes in the segment at position %d; removing %d bytes)",
+		return fmt.Errorf("%w: the live record count would become negative (%d records, %d bytes in the segment at position %d; removing %d bytes)",
 			ErrCorrupt, s.records, s.bytes, s.start, size)
 	}
 	s.records += uint64(by)

@@ -98,15 +98,15 @@ func (ix *Index) TrimAt(base record.Position) (Trim, bool, error) {
 	for it.Next() {
 		d := fieldReader{b: it.Value()}
 		from := record.Position(d.nextUvarint())
-		if err := d.finishValue("void record"); err != nil || len(it.Key()) != 9 {
-			return t, false, fmt.Errorf("%w: void record: %w", ErrCorrupt, err)
+		if err := d.finishValue("no-op record"); err != nil || len(it.Key()) != 9 {
+			return t, false, fmt.Errorf("%w: no-op record: %w", ErrCorrupt, err)
 		}
 		if from < base {
 			t.Void = append(t.Void, record.Position(binary.BigEndian.Uint64(it.Key()[1:])))
 		}
 	}
 	if err := it.Error(); err != nil {
-		return t, false, fmt.Errorf("scan void records: %w", err)
+		return t, false, fmt.Errorf("scan no-op records: %w", err)
 	}
 	return t, true, nil
 }
@@ -120,7 +120,7 @@ func (ix *Index) ForgetBelow(base record.Position) error {
 		gone = append(gone, bytes.Clone(it.Key()))
 	}
 	if err := it.Error(); err != nil {
-		return fmt.Errorf("delete void records: %w", err)
+		return fmt.Errorf("delete no-op records: %w", err)
 	}
 	ix.mu.Lock()
 	defer ix.mu.Unlock()

@@ -155,7 +155,7 @@ func (b *Batch) BodyChecksum() uint32 { return crc32.Checksum(b.buf[HeaderSize:]
 // empty or exceeds MaxBatchSize, so callers must check Err first.
 func (b *Batch) Seal(epoch Epoch, at, commit Position, now time.Time, bodyCRC uint32) []byte {
 	if b.count == 0 || len(b.buf) > MaxBatchSize {
-		panic(fmt.Sprintf("record: seal of a batch with %d records, %d bytes", b.count, len(b.buf)))
+		panic(fmt.Sprintf("cannot seal an empty or oversized batch (%d records, %d bytes)", b.count, len(b.buf)))
 	}
 	h := b.buf[:HeaderSize]
 	clear(h)
@@ -277,7 +277,7 @@ func Batches(b []byte) iter.Seq2[Header, []byte] {
 		for len(b) > 0 {
 			h, err := ParseHeader(b)
 			if err != nil || int(h.Length) > len(b) {
-				panic(fmt.Sprintf("record: unverified bytes: %v, %d of %d", err, len(b), h.Length))
+				panic(fmt.Sprintf("cannot iterate over an invalid batch: %v (%d of %d bytes)", err, len(b), h.Length))
 			}
 			if !yield(h, b[:h.Length:h.Length]) {
 				return

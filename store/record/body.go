@@ -54,7 +54,7 @@ func (d *decoder) readEpochStart() (EpochStart, error) {
 	e.Replicas, e.Members = d.readMembers()
 	if len(d.b) > 0 {
 		if e.Changed = d.readUvarint(1 << 63); e.Changed == 0 && d.err == nil {
-			d.fail(fmt.Errorf("%w: a membership change has no sequence number", ErrCorrupt))
+			d.fail(fmt.Errorf("%w: a membership change has no version number", ErrCorrupt))
 		}
 		e.OldReplicas, e.OldMembers = d.readMembers()
 	}

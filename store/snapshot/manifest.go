@@ -40,7 +40,7 @@ var (
 	// ErrIncomplete means that the snapshot has not been fully received.
 	ErrIncomplete = errors.New("the snapshot is incomplete")
 	// ErrReleased means that the snapshot was read after Release.
-	ErrReleased = errors.New("the snapshot was released")
+	ErrReleased = errors.New("the snapshot is already closed")
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -133,11 +133,11 @@ func (m Manifest) findInconsistency() string {
 	case m.Check < m.Start || m.Check > m.End:
 		return fmt.Sprintf("check position %d is outside the log range %d to %d", m.Check, m.Start, m.End)
 	case m.SideSize < 0 || m.SideSize > MaxSideSize:
-		return fmt.Sprintf("invalid side file size of %d bytes", m.SideSize)
+		return fmt.Sprintf("invalid trim metadata size of %d bytes", m.SideSize)
 	case m.Start == 0 && (m.SideSize != 0 || m.StartChain != 0):
-		return "a log that starts at position 0 must not have side files"
+		return "a log that starts at position 0 must not have trim metadata"
 	case len(m.Boundaries) == 0 || m.Boundaries[len(m.Boundaries)-1].Epoch != m.Epoch:
-		return fmt.Sprintf("epoch %d is not the last of %d boundaries", m.Epoch, len(m.Boundaries))
+		return fmt.Sprintf("the snapshot's epoch %d does not match the last of its %d epoch boundaries", m.Epoch, len(m.Boundaries))
 	}
 	var prev record.EpochBoundary
 	for i, e := range m.Boundaries {

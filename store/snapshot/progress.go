@@ -37,7 +37,7 @@ func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha2
 	}
 	if part == PartSide {
 		if p.sideAt+int64(len(b)) > p.m.SideSize {
-			return fmt.Errorf("%w: side files are longer than %d bytes", ErrChunk, p.m.SideSize)
+			return fmt.Errorf("%w: the trim metadata is longer than %d bytes", ErrChunk, p.m.SideSize)
 		}
 		return nil
 	}
@@ -64,7 +64,7 @@ func (p *progress) addSideChunk(b []byte) (*SideFiles, error) {
 	whole := p.side
 	p.side = nil
 	if sha256.Sum256(whole) != p.m.SideSum {
-		return nil, fmt.Errorf("%w: checksum mismatch in the side files", ErrDiffers)
+		return nil, fmt.Errorf("%w: checksum mismatch in the trim metadata", ErrDiffers)
 	}
 	side, err := decodeSide(whole)
 	return &side, err
@@ -76,7 +76,7 @@ func (p *progress) hashBatches(b []byte) error {
 	for h, batch := range record.Batches(b) {
 		p.end, p.chain = h.End(), record.Chain(p.chain, batch)
 		if p.end == p.m.Check && p.chain != p.m.Chain {
-			return fmt.Errorf("%w: at position %d, the running hash should be %016x but is %016x", ErrDiffers, p.end, p.m.Chain, p.chain)
+			return fmt.Errorf("%w: at position %d, the log hash should be %016x but is %016x", ErrDiffers, p.end, p.m.Chain, p.chain)
 		}
 	}
 	return nil

@@ -89,7 +89,7 @@ func (s *Snapshot) readPart(part Part, at record.Position, max int) ([]byte, err
 		}
 		return b, nil
 	}
-	return nil, fmt.Errorf("%w: part %d has no position %d", ErrChunk, part, at)
+	return nil, fmt.Errorf("%w: snapshot part %d does not contain position %d", ErrChunk, part, at)
 }
 
 // Release unpins the log's segments. It is safe to call more than once.

@@ -48,7 +48,7 @@ func (s SideFiles) encode() []byte {
 
 func decodeSide(b []byte) (SideFiles, error) {
 	if len(b) < 8 || binary.LittleEndian.Uint64(b) > uint64(len(b)-8) {
-		return SideFiles{}, fmt.Errorf("%w: invalid side file size of %d bytes", ErrChunk, len(b))
+		return SideFiles{}, fmt.Errorf("%w: invalid trim metadata size of %d bytes", ErrChunk, len(b))
 	}
 	n := binary.LittleEndian.Uint64(b)
 	return SideFiles{Start: b[8 : 8+n], Base: b[8+n:]}, nil

@@ -72,7 +72,7 @@ func checkNode(n *yaml.Node, name string, top bool) error {
 		case i%2 == 0:
 			err = checkNode(child, "a key", false)
 		case n.Content[i-1].ShortTag() == "!!merge" && !isMergeable(child):
-			err = Errorf(child.Line, "<< needs a mapping or a list of mappings")
+			err = Errorf(child.Line, "the merge key << needs a mapping or a list of mappings")
 		case !top || !isEmpty(child):
 			err = checkNode(child, fmt.Sprintf("%q", n.Content[i-1].Value), false)
 		}

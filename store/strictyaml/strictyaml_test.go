@@ -52,7 +52,7 @@ func TestUnmarshalErrors(t *testing.T) {
 		"- items":                               "line 1: expected a mapping (key: value)",
 		"items:\n- a: [1]":                      "line 2: expected a single value, not a list or a mapping",
 		"items:\n- a: !env HOME":                "line 2: the YAML tag !env is not supported",
-		"items:\n- <<: [1]":                     "line 2: << needs a mapping or a list of mappings",
+		"items:\n- <<: [1]":                     "line 2: the merge key << needs a mapping or a list of mappings",
 		"items:\n- a: *missing":                 "line 2: unknown anchor 'missing' referenced",
 		"items:\n- &self\n  <<: *self":          "line 3: anchor 'self' value contains itself",
 		"items: []\n---\nitems: []":             "line 2: the file must contain only one YAML document",

@@ -35,7 +35,7 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 	}
 	pos := &l.mu.pos
 	if epoch < pos.Epoch {
-		panic(fmt.Sprintf("wal: append in epoch %d at position %d, the log is in epoch %d", epoch, pos.Append, pos.Epoch))
+		panic(fmt.Sprintf("cannot append a batch of epoch %d at position %d: the log is already in epoch %d", epoch, pos.Append, pos.Epoch))
 	}
 	sealed := b.Seal(epoch, pos.Append, commit, l.cfg.Now(), crc)
 	l.advanceAppend(epoch, pos.Append, commit, size)

@@ -49,9 +49,9 @@ var (
 	// ErrPosition means that the position is beyond the end of the log or is not a batch boundary.
 	ErrPosition = errors.New("invalid log position")
 	// ErrGap means that batches passed to AppendRaw do not start at the end of the log.
-	ErrGap = errors.New("non-contiguous batch")
+	ErrGap = errors.New("the batch does not start at the end of the log")
 	// ErrEpoch means that a batch passed to AppendRaw has a lower epoch than the preceding batch.
-	ErrEpoch = errors.New("batch from an older epoch")
+	ErrEpoch = errors.New("the batch is from an older epoch")
 	// ErrTruncated means that the log was truncated below the position that WaitFlushed was waiting
 	// for.
 	ErrTruncated = errors.New("the log was truncated")

@@ -111,7 +111,7 @@ func (l *Log) runAllocJob(job *allocJob) error {
 		f, err := l.cfg.FS.Create(job.create)
 		if err != nil {
 			job.n = 0
-			return fmt.Errorf("create spare segment: %w", err)
+			return fmt.Errorf("preallocate the next segment: %w", err)
 		}
 		job.s, job.f = &segment{path: job.create, file: &fileHandle{File: f, path: job.create}}, f
 	}

@@ -41,7 +41,7 @@ func (l *Log) rollSegment(old *segment, base record.Position) error {
 		}
 	}
 	if len(l.mu.space.spares) == 0 {
-		panic(fmt.Sprintf("wal: no spare segment for position %d", base))
+		panic(fmt.Sprintf("no preallocated segment for position %d", base))
 	}
 	next := l.mu.space.spares[0]
 	h.Recycled = next.recycled

@@ -150,7 +150,7 @@ func TestAppendAndRead(t *testing.T) {
 		require.ErrorIs(t, err, wal.ErrPosition)
 	})
 	t.Run("older epoch panics", func(t *testing.T) {
-		require.PanicsWithValue(t, fmt.Sprintf("wal: append in epoch 2 at position %d, the log is in epoch 3", end),
+		require.PanicsWithValue(t, fmt.Sprintf("cannot append a batch of epoch 2 at position %d: the log is already in epoch 3", end),
 			func() { l.Append(2, 0, newBatch("x", 1)) })
 	})
 }

@@ -211,7 +211,7 @@ func (p *processor) nextAlarm() time.Time {
 func (p *processor) expireSessions(now time.Time) {
 	p.now, p.looked = now, now
 	if late := now.Sub(p.alarm); late > lateAlarm {
-		p.cfg.Logger.Warn("server pause detected; extending session timeouts", "late", late)
+		p.cfg.Logger.Warn("the server process was suspended; extending session timeouts", "late", late)
 		p.db.sessions.Prolong(late, now)
 	}
 	for _, s := range p.db.sessions.Expire(now) {

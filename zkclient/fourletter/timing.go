@@ -88,6 +88,6 @@ func (p Timing) Advice() string {
 		return ""
 	}
 	return fmt.Sprintf("ZooKeeper needs at least %s to detect that its own leader is unreachable (tickTime=%d, syncLimit=%d). This delays failover "+
-		"if both leaders fail together. Set %s on the ZooKeeper servers",
+		"if the Baton leader and the ZooKeeper leader fail together. Set %s on the ZooKeeper servers",
 		notices, p.Tick.Milliseconds(), limit, strings.Join(RecommendedConfig(), ", "))
 }

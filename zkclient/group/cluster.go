@@ -63,7 +63,7 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if l.reads != reads {
-		return fmt.Errorf("write %s: %w: the cluster state was read on an earlier connection", g.cfg.childPath(clusterName), zkclient.ErrDisconnected)
+		return fmt.Errorf("write %s: %w: the client reconnected after the cluster state was read", g.cfg.childPath(clusterName), zkclient.ErrDisconnected)
 	}
 	select {
 	case <-l.detached:

@@ -294,7 +294,7 @@ func (m *Mem) Rename(from, to string) error {
 		return err
 	}
 	if fromDir != toDir {
-		return fmt.Errorf("rename %s to %s: only within a directory", from, to)
+		return fmt.Errorf("rename %s to %s: both paths must be in the same directory", from, to)
 	}
 	fromDir.changeEntries(map[string]*node{fromBase: nil, toBase: n})
 	return nil

@@ -265,7 +265,7 @@ func readFrame(c net.Conn) ([]byte, error) {
 	}
 	n := binary.BigEndian.Uint32(head)
 	if n < 4 || n > frameMax {
-		return nil, fmt.Errorf("frame of %d bytes", n)
+		return nil, fmt.Errorf("invalid frame length of %d bytes", n)
 	}
 	frame := append(head, make([]byte, n)...)
 	_, err := io.ReadFull(c, frame[4:])
