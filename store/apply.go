@@ -164,7 +164,7 @@ func (s *Store) applyToIndex(ix *index.Index, to record.Position, sink index.Sin
 			return nil
 		}
 		if bad := s.halt.err; bad != nil && bad.Header.Position == at {
-			if err := s.findSkipDecision(ix, bad, to); err != nil {
+			if err := s.findSkipRecord(ix, bad, to); err != nil {
 				return err
 			}
 		}
@@ -257,7 +257,7 @@ func (s *Store) Truncate(to record.Position) error {
 		}
 	}
 	s.checkpoint.Store(0)
-	if err := s.dropBases(func(base record.Position) bool { return base > to }); err != nil {
+	if err := s.removeBaseFiles(func(base record.Position) bool { return base > to }); err != nil {
 		return err
 	}
 	return s.log.TruncateTo(to)

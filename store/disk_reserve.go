@@ -131,8 +131,8 @@ func (s *Store) openReserves() error {
 	return err
 }
 
-// holdLogSpace stops a newly opened log from allocating space until the reserve files are refilled.
-func (s *Store) holdLogSpace() {
+// suspendLogAllocation stops a newly opened log from allocating space until the reserve files are refilled.
+func (s *Store) suspendLogAllocation() {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
 	if s.reserves.held {
@@ -168,9 +168,9 @@ func (s *Store) useReserve(r *reserve, keep int64) bool {
 	return true
 }
 
-// keptForSeals returns how many bytes of the META reserve are set aside for saving the sealed
+// sealReserveBytes returns how many bytes of the META reserve are set aside for saving the sealed
 // epoch. A node that cannot save it cannot vote.
-func (s *Store) keptForSeals() int64 { return s.reserves.meta.target / 2 }
+func (s *Store) sealReserveBytes() int64 { return s.reserves.meta.target / 2 }
 
 // withReserve runs a small write. If the disk is full, it shrinks the META reserve to `keep` bytes
 // and retries once. A write that fails on a full disk must have no effect.

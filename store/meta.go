@@ -41,7 +41,7 @@ type Meta struct {
 }
 
 // resetIncarnation assigns a new incarnation, which disowns all earlier acknowledgements.
-func (m *Meta) becomeNewDisk() { m.Incarnation, m.Loss = newIncarnation(), record.Loss{} }
+func (m *Meta) resetIncarnation() { m.Incarnation, m.Loss = newIncarnation(), record.Loss{} }
 
 type metaEnvelope struct {
 	Version int             `json:"version"`

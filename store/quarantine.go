@@ -94,7 +94,7 @@ func (s *Store) quarantineUnreadable() (moved string, err error) {
 	if err := s.updateMeta(func(m *Meta) { m.addLoss(loss); m.HasLog = false }); err != nil {
 		return "", err
 	}
-	return s.moveLogAside()
+	return s.moveToQuarantine()
 }
 
 // Quarantine moves the log into a new directory damaged-N, returns that path, and starts an empty
@@ -106,10 +106,10 @@ func (s *Store) Quarantine(newDisk bool) (moved string, err error) {
 	end := record.LogEnd{Epoch: p.Epoch, Position: p.Append}
 	err = s.beginEmptyLog(func(m *Meta) {
 		if m.addLoss(record.Loss{Known: end, Possible: end}); newDisk {
-			m.becomeNewDisk()
+			m.resetIncarnation()
 		}
 	}, func() (err error) {
-		moved, err = s.moveLogAside()
+		moved, err = s.moveToQuarantine()
 		return err
 	})
 	if err != nil {
@@ -118,9 +118,9 @@ func (s *Store) Quarantine(newDisk bool) (moved string, err error) {
 	return moved, nil
 }
 
-// moveLogAside renames the closed log to the next free quarantine name, and
+// moveToQuarantine renames the closed log to the next free quarantine name, and
 // removes its index.
-func (s *Store) moveLogAside() (string, error) {
+func (s *Store) moveToQuarantine() (string, error) {
 	numbers, err := quarantineNumbers(s.cfg)
 	if err != nil {
 		return "", err

@@ -20,7 +20,7 @@ func (s *Store) openLog() (rec wal.Recovery, err error) {
 		return rec, err
 	}
 	if !hasLog {
-		err = errors.Join(s.dropSideFiles(), s.removeMarkFile())
+		err = errors.Join(s.dropTrimFiles(), s.removeMarkFile())
 	} else {
 		s.start, err = s.readStart()
 	}
@@ -36,7 +36,7 @@ func (s *Store) openLog() (rec wal.Recovery, err error) {
 		return rec, err
 	}
 	rec.Start = s.log.Positions().Start
-	return rec, s.dropBases(func(base record.Position) bool { return base < s.start.Base })
+	return rec, s.removeBaseFiles(func(base record.Position) bool { return base < s.start.Base })
 }
 
 func (s *Store) mainLogConfig() wal.Config {
@@ -95,7 +95,7 @@ func (s *Store) Trim(ctx context.Context, limit record.Position) (TrimResult, er
 		return t, err
 	}
 	s.checkpoint.Store(max(s.checkpoint.Load(), uint64(t.To)))
-	if err := s.dropBases(func(base record.Position) bool { return base < t.To }); err != nil {
+	if err := s.removeBaseFiles(func(base record.Position) bool { return base < t.To }); err != nil {
 		return t, err
 	}
 	s.applying.Lock()
@@ -156,10 +156,10 @@ func (s *Store) writeStart(old record.Position) error {
 		return nil
 	}
 	useless := func(base record.Position) bool { return base > old && base < s.start.Base }
-	if derr := s.dropBases(useless); derr != nil {
+	if derr := s.removeBaseFiles(useless); derr != nil {
 		return errors.Join(err, derr)
 	}
-	return s.withReserve(s.keptForSeals(), func() error { return vfs.WriteFile(s.cfg.FS, path, data) })
+	return s.withReserve(s.sealReserveBytes(), func() error { return vfs.WriteFile(s.cfg.FS, path, data) })
 }
 
 func (s *Store) isClosed() bool {

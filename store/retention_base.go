@@ -29,7 +29,7 @@ func (s *Store) writeBase(ix *index.Index, at record.Position) {
 	s.growReserve()
 	data, path := ix.Base().Encode(), wal.BasePath(s.cfg.Dir, at)
 	if has, err := vfs.ReadFile(s.cfg.FS, path, baseLimit); err != nil || !bytes.Equal(has, data) {
-		if err := s.withReserve(s.keptForSeals(), func() error { return vfs.WriteFile(s.cfg.FS, path, data) }); err != nil {
+		if err := s.withReserve(s.sealReserveBytes(), func() error { return vfs.WriteFile(s.cfg.FS, path, data) }); err != nil {
 			s.cfg.Logger.Warn("cannot save the index checkpoint; old segments are kept until the next one is saved", "position", at, "error", err)
 			return
 		}
@@ -75,8 +75,8 @@ func (s *Store) seedIndex(ix *index.Index) error {
 	return ix.InitFromBase(b, s.start)
 }
 
-// dropBases durably removes the base files that the predicate selects.
-func (s *Store) dropBases(gone func(record.Position) bool) error {
+// removeBaseFiles durably removes the base files that the predicate selects.
+func (s *Store) removeBaseFiles(gone func(record.Position) bool) error {
 	return s.dropFiles(func(name string) bool {
 		base, ok := wal.ParseBaseName(name)
 		if ok && !gone(base) {
@@ -87,7 +87,7 @@ func (s *Store) dropBases(gone func(record.Position) bool) error {
 }
 
 // dropTrimFiles removes START and all base files after their log has been lost.
-func (s *Store) dropSideFiles() error {
+func (s *Store) dropTrimFiles() error {
 	return s.dropFiles(func(name string) bool {
 		_, isBase := wal.ParseBaseName(name)
 		return isBase || name == filepath.Base(wal.StartPath(""))

@@ -60,10 +60,10 @@ func SurveyLog(ctx context.Context, cfg Config, name string) (LogCopy, error) {
 
 // salvageSource is a log that may be corrupt, with its START and base files.
 type salvageSource struct {
-	log      *wal.Damaged
-	start    index.Trim
-	side     snapshot.SideFiles
-	hasStart bool // START and the base file are intact
+	log       *wal.Damaged
+	start     index.Trim
+	trimFiles snapshot.TrimFiles
+	hasStart  bool // START and the base file are intact
 }
 
 func openSalvageSource(cfg Config, name string) (src salvageSource, err error) {
@@ -76,10 +76,10 @@ func openSalvageSource(cfg Config, name string) (src salvageSource, err error) {
 		return src, err
 	default:
 		if src.start, err = index.DecodeTrim(data); err == nil {
-			src.side, err = snapshot.ReadSideFiles(cfg.FS, dir, src.start.Base)
+			src.trimFiles, err = snapshot.ReadTrimFiles(cfg.FS, dir, src.start.Base)
 		}
 		if err == nil {
-			_, err = index.DecodeBase(src.side.Base)
+			_, err = index.DecodeBase(src.trimFiles.Base)
 		}
 		src.hasStart = err == nil
 	}
@@ -168,7 +168,7 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 	if err = errors.Join(err, out.Close()); err != nil || w.Start == 0 {
 		return err
 	}
-	return src.side.Write(s.cfg.FS, filepath.Join(s.cfg.Dir, w.Name), w.Start)
+	return src.trimFiles.Write(s.cfg.FS, filepath.Join(s.cfg.Dir, w.Name), w.Start)
 }
 
 // Repair quarantines the log in cfg.Dir and salvages its intact prefix, so that a node without

@@ -43,7 +43,7 @@ func (s *Store) handleApplyError(ix *index.Index, to record.Position, sink index
 		if bad.Stack != "" {
 			s.cfg.Logger.Error("panic while applying a batch", "error", bad.Err, "stack", bad.Stack)
 		}
-		return ix, s.findSkipDecision(ix, &HaltError{bad.Header, bad.Err}, to)
+		return ix, s.findSkipRecord(ix, &HaltError{bad.Header, bad.Err}, to)
 	case errors.As(err, &late) && sink != nil:
 		return ix, &HaltError{late.Header, err} // events already delivered to the sink cannot be undone
 	case errors.As(err, &late):
@@ -52,9 +52,9 @@ func (s *Store) handleApplyError(ix *index.Index, to record.Position, sink index
 	return ix, err
 }
 
-// findSkipDecision searches the committed log for a Skip record that names the failed batch, and
+// findSkipRecord searches the committed log for a Skip record that names the failed batch, and
 // registers it with the index. It returns a HaltError if there is none yet.
-func (s *Store) findSkipDecision(ix *index.Index, bad *HaltError, to record.Position) error {
+func (s *Store) findSkipRecord(ix *index.Index, bad *HaltError, to record.Position) error {
 	if s.halt.err == nil || s.halt.err.Header != bad.Header {
 		s.halt = haltState{bad, bad.Header.End()}
 	}

@@ -27,11 +27,11 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 			m.Boundaries = append(m.Boundaries, b)
 		}
 	}
-	var side snapshot.SideFiles
+	var trimFiles snapshot.TrimFiles
 	var err error
 	if p.Start > 0 {
-		if side, err = snapshot.ReadSideFiles(s.cfg.FS, filepath.Join(s.cfg.Dir, logDir), p.Start); err == nil {
-			m.StartChain, err = baseChain(side.Base)
+		if trimFiles, err = snapshot.ReadTrimFiles(s.cfg.FS, filepath.Join(s.cfg.Dir, logDir), p.Start); err == nil {
+			m.StartChain, err = baseChain(trimFiles.Base)
 		}
 	}
 	if err == nil {
@@ -42,7 +42,7 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	}
 	var snap *snapshot.Snapshot
 	if err == nil {
-		snap, err = snapshot.New(m, log, side, release)
+		snap, err = snapshot.New(m, log, trimFiles, release)
 	}
 	if err != nil {
 		release()

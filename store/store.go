@@ -222,7 +222,7 @@ func (s *Store) openFiles() error {
 		return err
 	}
 	s.mu.log = s.log
-	s.holdLogSpace()
+	s.suspendLogAllocation()
 	if !s.meta.HasLog {
 		if err := s.updateMeta(func(m *Meta) { m.HasLog = true }); err != nil {
 			return err
@@ -259,7 +259,7 @@ func (s *Store) openMeta() error {
 		return nil
 	}
 	if !found || s.recovered.LogLost {
-		return s.updateMeta(func(m *Meta) { m.becomeNewDisk(); m.HasLog = false })
+		return s.updateMeta(func(m *Meta) { m.resetIncarnation(); m.HasLog = false })
 	}
 	// Sync the directory, because a killed process may have renamed META without syncing.
 	return s.cfg.FS.SyncDir(s.cfg.Dir)
@@ -274,7 +274,7 @@ func (s *Store) rebuildMeta() error {
 	s.cfg.Logger.Error("META file unusable; the node keeps its log and rejoins as a new disk", "dir", s.cfg.Dir, "error", s.recovered.MetaLost)
 	start, _, _ := s.LastEpochStart()
 	return s.updateMeta(func(m *Meta) {
-		m.becomeNewDisk()
+		m.resetIncarnation()
 		m.ClusterID, m.Sealed = start.ClusterID, s.recovered.Log.Epoch
 	})
 }

@@ -16,9 +16,9 @@ import (
 type Client struct {
 	Ops
 
-	cfg   Config
-	log   *slog.Logger
-	route *route
+	cfg      Config
+	log      *slog.Logger
+	selector *serverSelector
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
@@ -41,7 +41,7 @@ func Connect(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	c := &Client{cfg: cfg, log: cfg.Logger, route: newRoute(cfg.Servers, cfg.First)}
+	c := &Client{cfg: cfg, log: cfg.Logger, selector: newServerSelector(cfg.Servers, cfg.First)}
 	c.Ops = Ops{pick: c.Session, cfg: &c.cfg}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.mu.changed = make(chan struct{})

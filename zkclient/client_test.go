@@ -226,7 +226,7 @@ func testWatch(t *testing.T, addr string) {
 		s, err := c.Session(ctx)
 		require.NoError(t, err)
 		detached := s.Detached()
-		p.Cut()
+		p.CloseConnections()
 		fired(watches)
 		<-detached
 		require.Equal(t, session, connected(t, c).SessionID)
@@ -253,7 +253,7 @@ func testCut(t *testing.T, addr string) {
 		require.NoError(t, err)
 		detached := s.Detached()
 		start := time.Now()
-		p.Cut()
+		p.CloseConnections()
 		<-detached
 		_, _, err = c.Exists(within(t, waitMax), "/")
 		require.NoError(t, err)
@@ -293,7 +293,7 @@ func testExpiry(t *testing.T, addr string) {
 	}, waitMax, poll, "ephemeral node outlives the session")
 	// The proxy must not forward the bytes that it held, because they belong to a closed
 	// connection.
-	p.Cut()
+	p.CloseConnections()
 	require.NoError(t, p.Heal())
 	for range writes {
 		require.Error(t, <-errs)
@@ -343,7 +343,7 @@ func testHungServer(t *testing.T, addr string) {
 		current, hung = b, a
 	}
 	hung.BlackHole()
-	current.Cut() // the next server in turn is the hung one
+	current.CloseConnections() // the next server in turn is the hung one
 	require.Eventually(t, func() bool { return !c.State().Connected }, waitMax, poll)
 	after := connected(t, c)
 	require.Equal(t, st.SessionID, after.SessionID)
@@ -360,8 +360,8 @@ func testWiped(t *testing.T, addr, wiped, kind string) {
 	before := connected(t, c)
 	s, err := c.Session(within(t, waitMax))
 	require.NoError(t, err)
-	p.Target(wiped)
-	p.Cut()
+	p.SetTarget(wiped)
+	p.CloseConnections()
 	<-s.Done()
 	_, _, err = s.Get(within(t, waitMax), "/")
 	require.ErrorIs(t, err, zkclient.ErrSessionExpired)
@@ -393,7 +393,7 @@ func testPassword(t *testing.T, addr string) {
 		s, err := owner.Session(ctx)
 		require.NoError(t, err)
 		detached := s.Detached()
-		p.Cut()
+		p.CloseConnections()
 		<-detached
 		_, err = owner.Set(ctx, r, []byte("mine"), zkclient.AnyVersion)
 		require.NoError(t, err)
@@ -487,7 +487,7 @@ func testBlocked(t *testing.T, addr string) {
 		s, err := c.Session(ctx)
 		require.NoError(t, err)
 		detached := s.Detached()
-		p.Cut()
+		p.CloseConnections()
 		<-detached
 		_, _, err = c.Get(ctx, r)
 		require.NoError(t, err)

@@ -27,7 +27,7 @@ const (
 // dial is the dialer that go-zookeeper calls. The library passes no context and holds no lock
 // during the call.
 func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, error) {
-	if d := s.client.route.backoff(); d > 0 {
+	if d := s.client.selector.backoff(); d > 0 {
 		select {
 		case <-s.ctx.Done():
 		case <-time.After(d):
@@ -38,12 +38,12 @@ func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, e
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, min(limit, s.handshakeTimeout()))
 	defer cancel()
-	address, err := s.client.route.resolveServer(ctx, server)
+	address, err := s.client.selector.resolveServer(ctx, server)
 	if err != nil {
 		s.recordDialError(err)
 		return nil, err
 	}
-	if s.client.route.hasUntriedServers() {
+	if s.client.selector.hasUntriedServers() {
 		var hurry context.CancelFunc
 		ctx, hurry = context.WithTimeout(ctx, connectFirst)
 		defer hurry()
@@ -174,7 +174,7 @@ func (l *link) readFrame() error {
 		return fmt.Errorf("read from %s: %w", l.address, err)
 	}
 	n := int(binary.BigEndian.Uint32(head))
-	if n < replyLenMin || n > answerMax {
+	if n < replyLenMin || n > replyMax {
 		return fmt.Errorf("read from %s: %w: invalid frame length of %d bytes", l.address, ErrProtocol, n)
 	}
 	l.frame = slices.Grow(head, n)[:4+n]

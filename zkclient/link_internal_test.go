@@ -42,7 +42,7 @@ func getW(xid int32, op uint32, path string) []byte {
 func pipe(t *testing.T) (*link, net.Conn) {
 	t.Helper()
 	cfg := Config{Servers: []string{"s:1"}}.withDefaults()
-	c := &Client{cfg: cfg, log: cfg.Logger, route: newRoute(cfg.Servers, "")}
+	c := &Client{cfg: cfg, log: cfg.Logger, selector: newServerSelector(cfg.Servers, "")}
 	c.mu.changed = make(chan struct{})
 	s := &Session{client: c, done: make(chan struct{}), cancel: func() {}}
 	s.state.since = time.Now()
@@ -111,7 +111,7 @@ func TestLinkKeepsTheZxid(t *testing.T) {
 
 func TestLinkRejectsInvalidFrames(t *testing.T) {
 	good := answerOf(4000, 0x77)
-	long := binary.BigEndian.AppendUint32(nil, answerMax+1)
+	long := binary.BigEndian.AppendUint32(nil, replyMax+1)
 	for name, row := range map[string]struct {
 		stream []byte
 		want   error
@@ -246,8 +246,8 @@ func FuzzWatches(f *testing.F) {
 	})
 }
 
-func TestRouteBackoff(t *testing.T) {
-	r := newRoute([]string{"a", "b", "c"}, "")
+func TestServerSelectorBackoff(t *testing.T) {
+	r := newServerSelector([]string{"a", "b", "c"}, "")
 	seen := map[string]bool{}
 	for range 3 { // each server once without a wait
 		seen[r.nextServer()] = true

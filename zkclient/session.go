@@ -16,10 +16,10 @@ const (
 	// callsMax limits the calls in flight per session. go-zookeeper queues 16 requests and then
 	// blocks, ignoring contexts.
 	callsMax = 64
-	// requestMax and answerMax limit packet sizes, in bytes. Servers accept requests of up to 1
+	// requestMax and replyMax limit packet sizes, in bytes. Servers accept requests of up to 1
 	// MiB. A reply that lists children can be larger.
 	requestMax = 1 << 20
-	answerMax  = 8 << 20
+	replyMax   = 8 << 20
 	// closeWait is how long to wait for the server to confirm that a session is closed.
 	closeWait = time.Second
 )
@@ -76,10 +76,10 @@ func (c *Client) openSession() (*Session, error) {
 	c.mu.Unlock()
 	conn, events, err := zk.Connect(c.cfg.Servers, c.cfg.SessionTimeout,
 		zk.WithDialer(s.dial),
-		zk.WithHostProvider(hostProvider{c.route, s}),
+		zk.WithHostProvider(hostProvider{c.selector, s}),
 		zk.WithEventCallback(s.onEvent),
 		zk.WithLogger(libraryLog{c.log}),
-		zk.WithMaxBufferSize(answerMax),
+		zk.WithMaxBufferSize(replyMax),
 		zk.WithMaxConnBufferSize(requestMax))
 	if err != nil {
 		s.cancel()
@@ -121,7 +121,7 @@ func (s *Session) onEvent(ev zk.Event) {
 	case zk.StateDisconnected:
 		s.markDetached()
 	case zk.StateExpired:
-		s.client.route.repeatServer()
+		s.client.selector.repeatServer()
 		s.markEnded(ErrSessionExpired)
 	}
 }
@@ -156,7 +156,7 @@ func (s *Session) markDetached() {
 
 func (s *Session) detachLocked() {
 	c := s.client
-	c.route.recordUptime(time.Since(s.state.since))
+	c.selector.recordUptime(time.Since(s.state.since))
 	s.state.attached, s.state.since = false, time.Now()
 	s.state.up = make(chan struct{})
 	close(s.state.down)

@@ -56,7 +56,7 @@ type BaseQueue struct {
 //   - a delete-queue record for a queue that was not empty.
 type Trim struct {
 	Base, Applied record.Position
-	Void          []record.Position
+	NoOps         []record.Position
 }
 
 const (
@@ -242,7 +242,7 @@ func (b *Base) decodeSubscriptions(d *fieldReader) error {
 // positions.
 func (t Trim) Encode() []byte {
 	out := binary.LittleEndian.AppendUint32([]byte(trimMagic), trimVersion)
-	for _, v := range append([]record.Position{t.Base, t.Applied, record.Position(len(t.Void))}, t.Void...) {
+	for _, v := range append([]record.Position{t.Base, t.Applied, record.Position(len(t.NoOps))}, t.NoOps...) {
 		out = binary.AppendUvarint(out, uint64(v))
 	}
 	return binary.LittleEndian.AppendUint32(out, crc32.Checksum(out, castagnoli))
@@ -261,12 +261,12 @@ func DecodeTrim(data []byte) (Trim, error) {
 		return t, fmt.Errorf("%w: %d no-op records cannot fit in %d bytes", ErrBase, n, len(d.b))
 	}
 	for range n {
-		t.Void = append(t.Void, record.Position(d.nextUvarint()))
+		t.NoOps = append(t.NoOps, record.Position(d.nextUvarint()))
 	}
 	if err := d.finishValue("trim"); err != nil {
 		return t, fmt.Errorf("%w: %w", ErrBase, err)
 	}
-	if t.Base > t.Applied || !slices.IsSorted(t.Void) {
+	if t.Base > t.Applied || !slices.IsSorted(t.NoOps) {
 		return t, fmt.Errorf("%w: positions are out of order (base %d, applied %d)", ErrBase, t.Base, t.Applied)
 	}
 	return t, nil

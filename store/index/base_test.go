@@ -29,7 +29,7 @@ func sampleBase() index.Base {
 }
 
 func sampleTrim() index.Trim {
-	return index.Trim{Base: 1 << 33, Applied: 1<<33 + 5000, Void: []record.Position{1<<33 + 1, 1<<33 + 900}}
+	return index.Trim{Base: 1 << 33, Applied: 1<<33 + 5000, NoOps: []record.Position{1<<33 + 1, 1<<33 + 900}}
 }
 
 func TestBaseEncoding(t *testing.T) {
@@ -190,7 +190,7 @@ func TestMove(t *testing.T) {
 	trim, ok, err := ix.TrimAt(cut)
 	require.NoError(t, err)
 	require.True(t, ok)
-	require.Len(t, trim.Void, 2, "of 2, and the second of 1")
+	require.Len(t, trim.NoOps, 2, "of 2, and the second of 1")
 	apply(func(b *record.Batch) {
 		addMove(&l, b, "q", 2, at[2]) // a no-op move after the trim
 		put(b, "q", "five")
@@ -231,7 +231,7 @@ func TestMove(t *testing.T) {
 	require.NoError(t, ix.ForgetBelow(l.end))
 	trim, _, err = ix.TrimAt(0)
 	require.NoError(t, err)
-	require.Empty(t, trim.Void)
+	require.Empty(t, trim.NoOps)
 }
 
 // BenchmarkBase measures the cost of encoding a base at a segment boundary, without disk I/O.

@@ -70,13 +70,13 @@ func (c *changeSet) checkDuplicate(at record.Position, e record.Enqueue) (bool, 
 	if err != nil {
 		return false, err
 	}
-	if first == 0 && !c.ix.trim.isVoid(at) {
+	if first == 0 && !c.ix.trim.isNoOp(at) {
 		c.idPositions[string(key)] = at
 		c.newIDs = append(c.newIDs, r)
 		c.state.ids++
 		return false, nil
 	}
-	c.markVoid(at, first)
+	c.markNoOp(at, first)
 	if q := c.editQueue(e.Queue); q != nil {
 		q.Duplicates++
 	}
@@ -96,7 +96,7 @@ func (c *changeSet) idPosition(key []byte) (record.Position, error) {
 	if at := c.ix.mu.newIDs.at[string(key)]; at > 0 && at >= c.forgotten {
 		return at, nil
 	}
-	if !c.ix.filter.mayHave(key) {
+	if !c.ix.filter.mayContain(key) {
 		return 0, nil
 	}
 	at, err := writtenID(c.ix.mu.db, key)

@@ -51,8 +51,8 @@ func (f *idFilter) add(key []byte, at record.Position) {
 	}
 }
 
-// mayHave reports whether an ID may be in the filter. It has no false negatives.
-func (f *idFilter) mayHave(key []byte) bool {
+// mayContain reports whether an ID may be in the filter. It has no false negatives.
+func (f *idFilter) mayContain(key []byte) bool {
 	h, step := f.hashKey(key)
 	return slices.ContainsFunc(f.generations, func(g *generation) bool { return g.has(h, step) })
 }

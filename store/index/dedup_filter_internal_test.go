@@ -16,13 +16,13 @@ func TestFilter(t *testing.T) {
 	key := func(i int) []byte { return idKey("orders", fmt.Sprint("producer-1-", i)) }
 	const n = 3*generationIDs + 100
 	for i := range n {
-		require.False(t, i == 0 && f.mayHave(key(i)), "an empty one has nothing")
+		require.False(t, i == 0 && f.mayContain(key(i)), "an empty one has nothing")
 		f.add(key(i), record.Position(100+i))
 	}
 	wrong := 0
 	for i := range n {
-		require.True(t, f.mayHave(key(i)), i)
-		if f.mayHave(key(n + i)) {
+		require.True(t, f.mayContain(key(i)), i)
+		if f.mayContain(key(n + i)) {
 			wrong++
 		}
 	}
@@ -31,10 +31,10 @@ func TestFilter(t *testing.T) {
 	for _, below := range []int{0, generationIDs - 1, generationIDs, generationIDs + 1, 3 * generationIDs, n} {
 		f.dropBelow(record.Position(100 + below))
 		for i := below; i < n; i += 7 {
-			require.True(t, f.mayHave(key(i)), "%d after a drop below %d", i, below)
+			require.True(t, f.mayContain(key(i)), "%d after a drop below %d", i, below)
 		}
 	}
 	require.Empty(t, f.generations, "what is forgotten costs nothing")
 	f.add(key(1), 5)
-	require.True(t, f.mayHave(key(1)))
+	require.True(t, f.mayContain(key(1)))
 }

@@ -74,8 +74,8 @@ func (ix *Index) putSpans(kv *leveldb.Batch) {
 	}
 }
 
-// forgetSpans drops the counters of empty segments below a position. The caller holds ix.mu.
-func (ix *Index) forgetSpans(below record.Position) {
+// removeEmptySpans drops the counters of empty segments below a position. The caller holds ix.mu.
+func (ix *Index) removeEmptySpans(below record.Position) {
 	if len(ix.mu.spans) == 0 {
 		return
 	}
@@ -195,7 +195,7 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 			break
 		}
 		if e.Message.DedupID != "" {
-			if void, err := f.ix.isVoid(r.Position); err != nil || void {
+			if noOp, err := f.ix.isNoOp(r.Position); err != nil || noOp {
 				return l, e, false, err
 			}
 		}
@@ -225,8 +225,8 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 }
 
 func (f *LiveFinder) trackDeletion(at record.Position, queue string) error {
-	void, err := f.ix.isVoid(at)
-	if next, ok := f.next[queue]; err == nil && !void && ok {
+	noOp, err := f.ix.isNoOp(at)
+	if next, ok := f.next[queue]; err == nil && !noOp && ok {
 		f.floor = max(f.floor, next)
 		delete(f.next, queue)
 	}

@@ -9,7 +9,7 @@ import (
 	"baton/store/record"
 )
 
-func voidKey(at record.Position) []byte {
+func noOpKey(at record.Position) []byte {
 	return binary.BigEndian.AppendUint64([]byte{'v'}, uint64(at))
 }
 
@@ -40,7 +40,7 @@ func (c *changeSet) applyMove(r record.Record) error {
 		q.Acked--
 		q.Head = min(q.Head, m.Sequence)
 	default:
-		c.markVoid(r.Position, m.From)
+		c.markNoOp(r.Position, m.From)
 		return nil
 	}
 	if was.deadline != entry.Deadline {
@@ -57,30 +57,30 @@ func (c *changeSet) applyMove(r record.Record) error {
 }
 
 // isNoOp reports whether the applied record at a position had no effect.
-func (ix *Index) isVoid(at record.Position) (bool, error) {
-	_, ok, err := ix.getValue(voidKey(at))
+func (ix *Index) isNoOp(at record.Position) (bool, error) {
+	_, ok, err := ix.getValue(noOpKey(at))
 	return ok, err
 }
 
 // restoresMessage reports whether a replayed move record must restore a message whose previous
 // record has been trimmed.
 func (t *Trim) restoresMessage(at, from record.Position) bool {
-	return t != nil && from < t.Base && at < t.Applied && !t.isVoid(at)
+	return t != nil && from < t.Base && at < t.Applied && !t.isNoOp(at)
 }
 
 // isNoOp reports whether t.NoOps contains the given position.
-func (t *Trim) isVoid(at record.Position) bool {
+func (t *Trim) isNoOp(at record.Position) bool {
 	if t == nil {
 		return false
 	}
-	_, void := slices.BinarySearch(t.Void, at)
-	return void
+	_, noOp := slices.BinarySearch(t.NoOps, at)
+	return noOp
 }
 
 // markNoOp notes that the record at position `at` had no effect because of the earlier record at
 // position `from`. A replay needs this marker once the earlier record is trimmed.
-func (c *changeSet) markVoid(at, from record.Position) {
-	c.kv.Put(voidKey(at), binary.AppendUvarint(nil, uint64(from)))
+func (c *changeSet) markNoOp(at, from record.Position) {
+	c.kv.Put(noOpKey(at), binary.AppendUvarint(nil, uint64(from)))
 }
 
 // TrimAt returns the Trim needed to rebuild the index from a log that is trimmed to base. The
@@ -93,7 +93,7 @@ func (ix *Index) TrimAt(base record.Position) (Trim, bool, error) {
 	if ix.trim != nil && t.Applied < ix.trim.Applied {
 		return t, false, nil
 	}
-	it := ix.newCursor(voidKey(base), prefixEnd('v'))
+	it := ix.newCursor(noOpKey(base), prefixEnd('v'))
 	defer it.Release()
 	for it.Next() {
 		d := fieldReader{b: it.Value()}
@@ -102,7 +102,7 @@ func (ix *Index) TrimAt(base record.Position) (Trim, bool, error) {
 			return t, false, fmt.Errorf("%w: no-op record: %w", ErrCorrupt, err)
 		}
 		if from < base {
-			t.Void = append(t.Void, record.Position(binary.BigEndian.Uint64(it.Key()[1:])))
+			t.NoOps = append(t.NoOps, record.Position(binary.BigEndian.Uint64(it.Key()[1:])))
 		}
 	}
 	if err := it.Error(); err != nil {
@@ -113,7 +113,7 @@ func (ix *Index) TrimAt(base record.Position) (Trim, bool, error) {
 
 // ForgetBelow drops the no-op markers and segment counters below the new start of a trimmed log.
 func (ix *Index) ForgetBelow(base record.Position) error {
-	it := ix.newCursor(voidKey(0), voidKey(base))
+	it := ix.newCursor(noOpKey(0), noOpKey(base))
 	defer it.Release()
 	var gone [][]byte
 	for it.Next() {
@@ -127,6 +127,6 @@ func (ix *Index) ForgetBelow(base record.Position) error {
 	for _, key := range gone {
 		ix.mu.pending.Delete(key)
 	}
-	ix.forgetSpans(base)
+	ix.removeEmptySpans(base)
 	return nil
 }

@@ -64,8 +64,8 @@ func (c *changeSet) applyDeleteQueue(r record.Record) error {
 	if q == nil {
 		return nil
 	}
-	if q.Depth > 0 || c.ix.trim.isVoid(r.Position) {
-		c.markVoid(r.Position, 0)
+	if q.Depth > 0 || c.ix.trim.isNoOp(r.Position) {
+		c.markNoOp(r.Position, 0)
 		return nil
 	}
 	c.state.deleted++

@@ -168,7 +168,7 @@ func (w *Walker) listSegments() (bases []record.Position, err error) {
 		case ok && !e.IsDir():
 			bases = append(bases, base)
 			w.Segments++
-		case !vfs.IsTemp(e.Name()) && !wal.IsSideFile(e.Name()):
+		case !vfs.IsTemp(e.Name()) && !wal.IsTrimFile(e.Name()):
 			w.Ignored = append(w.Ignored, filepath.Join(dir, e.Name()))
 		}
 	}

@@ -31,7 +31,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (written int64, err error) {
 	if err := put(s.manifest.Encode()); err != nil {
 		return written, err
 	}
-	if err := put(s.side); err != nil {
+	if err := put(s.trimData); err != nil {
 		return written, err
 	}
 	for at := s.manifest.Start; at < s.manifest.End; {
@@ -67,8 +67,8 @@ func (c *Verifier) Write(part Part, at record.Position, b []byte, sum [sha256.Si
 	if err := c.checkChunk(part, at, b, sum); err != nil {
 		return err
 	}
-	if part == PartSide {
-		_, err := c.addSideChunk(b)
+	if part == PartTrim {
+		_, err := c.addTrimChunk(b)
 		return err
 	}
 	return c.hashBatches(b)
@@ -91,8 +91,8 @@ func ReadBackup(r io.Reader, begin func(Manifest) (ChunkWriter, error)) error {
 	buf := make([]byte, 0, backupChunk)
 	for !to.Complete() {
 		part, at := to.Next()
-		if part == PartSide {
-			buf = buf[:min(m.SideSize-int64(at), backupChunk)]
+		if part == PartTrim {
+			buf = buf[:min(m.TrimSize-int64(at), backupChunk)]
 			if _, err = io.ReadFull(r, buf); err != nil {
 				return unexpectedEOF(err)
 			}

@@ -14,7 +14,7 @@ import (
 const (
 	MaxManifest   = fixedSize + maxClusterID + 16*MaxBoundaries + 4
 	MaxBoundaries = 4096
-	MaxSideSize   = 1 << 30
+	MaxTrimSize   = 1 << 30
 	maxClusterID  = 1 << 10
 )
 
@@ -55,8 +55,8 @@ type Manifest struct {
 	// hash of the log at that position.
 	Check    record.Position
 	Chain    uint64
-	SideSize int64 // size of the trim metadata in bytes; 0 if the log is untrimmed
-	SideSum  [sha256.Size]byte
+	TrimSize int64 // size of the trim metadata in bytes; 0 if the log is untrimmed
+	TrimSum  [sha256.Size]byte
 	// Boundaries lists the most recent epochs that began before End, in ascending order.
 	Boundaries []record.EpochBoundary
 }
@@ -71,10 +71,10 @@ func (m Manifest) Encode() []byte {
 	b = append(b, magic...)
 	b = binary.LittleEndian.AppendUint32(b, version)
 	b = binary.LittleEndian.AppendUint32(b, uint32(cap(b)))
-	for _, v := range []uint64{uint64(m.Start), uint64(m.End), uint64(m.Epoch), m.StartChain, uint64(m.Check), m.Chain, uint64(m.SideSize)} {
+	for _, v := range []uint64{uint64(m.Start), uint64(m.End), uint64(m.Epoch), m.StartChain, uint64(m.Check), m.Chain, uint64(m.TrimSize)} {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
-	b = append(b, m.SideSum[:]...)
+	b = append(b, m.TrimSum[:]...)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(id)))
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(bounds)))
 	b = append(b, id...)
@@ -113,8 +113,8 @@ func Decode(b []byte) (Manifest, error) {
 	}
 	m := Manifest{
 		Start: record.Position(u64(b[16:])), End: record.Position(u64(b[24:])), Epoch: record.Epoch(u64(b[32:])),
-		StartChain: u64(b[40:]), Check: record.Position(u64(b[48:])), Chain: u64(b[56:]), SideSize: int64(u64(b[64:])),
-		SideSum: [sha256.Size]byte(b[72:104]), ClusterID: string(b[fixedSize : fixedSize+idLen]),
+		StartChain: u64(b[40:]), Check: record.Position(u64(b[48:])), Chain: u64(b[56:]), TrimSize: int64(u64(b[64:])),
+		TrimSum: [sha256.Size]byte(b[72:104]), ClusterID: string(b[fixedSize : fixedSize+idLen]),
 	}
 	for at := fixedSize + idLen; at < len(b)-4; at += 16 {
 		m.Boundaries = append(m.Boundaries, record.EpochBoundary{Epoch: record.Epoch(u64(b[at:])), Start: record.Position(u64(b[at+8:]))})
@@ -132,9 +132,9 @@ func (m Manifest) findInconsistency() string {
 		return fmt.Sprintf("invalid log range %d to %d", m.Start, m.End)
 	case m.Check < m.Start || m.Check > m.End:
 		return fmt.Sprintf("check position %d is outside the log range %d to %d", m.Check, m.Start, m.End)
-	case m.SideSize < 0 || m.SideSize > MaxSideSize:
-		return fmt.Sprintf("invalid trim metadata size of %d bytes", m.SideSize)
-	case m.Start == 0 && (m.SideSize != 0 || m.StartChain != 0):
+	case m.TrimSize < 0 || m.TrimSize > MaxTrimSize:
+		return fmt.Sprintf("invalid trim metadata size of %d bytes", m.TrimSize)
+	case m.Start == 0 && (m.TrimSize != 0 || m.StartChain != 0):
 		return "a log that starts at position 0 must not have trim metadata"
 	case len(m.Boundaries) == 0 || m.Boundaries[len(m.Boundaries)-1].Epoch != m.Epoch:
 		return fmt.Sprintf("the snapshot's epoch %d does not match the last of its %d epoch boundaries", m.Epoch, len(m.Boundaries))

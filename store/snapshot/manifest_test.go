@@ -12,7 +12,7 @@ import (
 func manifest() snapshot.Manifest {
 	return snapshot.Manifest{
 		ClusterID: "c1", Start: 4096, End: 90000, Epoch: 5, StartChain: 7, Check: 80000, Chain: 8,
-		SideSize: 33, SideSum: [32]byte{1, 31: 2},
+		TrimSize: 33, TrimSum: [32]byte{1, 31: 2},
 		Boundaries: []record.EpochBoundary{{Epoch: 1, Start: 0}, {Epoch: 5, Start: 5000}},
 	}
 }
@@ -41,19 +41,19 @@ func TestManifest(t *testing.T) {
 
 func TestDecodeRejectsInconsistentManifest(t *testing.T) {
 	for name, change := range map[string]func(*snapshot.Manifest){
-		"no log":                 func(m *snapshot.Manifest) { m.End = m.Start },
-		"end before start":       func(m *snapshot.Manifest) { m.End = m.Start - 1 },
-		"huge":                   func(m *snapshot.Manifest) { m.End = 1 << 63 },
-		"check below":            func(m *snapshot.Manifest) { m.Check = 1 },
-		"check above":            func(m *snapshot.Manifest) { m.Check = m.End + 1 },
-		"side too large":         func(m *snapshot.Manifest) { m.SideSize = snapshot.MaxSideSize + 1 },
-		"side negative":          func(m *snapshot.Manifest) { m.SideSize = -1 },
-		"side at 0":              func(m *snapshot.Manifest) { m.Start = 0 },
-		"no epochs":              func(m *snapshot.Manifest) { m.Boundaries = nil },
-		"another last epoch":     func(m *snapshot.Manifest) { m.Epoch = 6 },
-		"epochs out of order":    func(m *snapshot.Manifest) { m.Boundaries[0].Epoch = 5 },
-		"positions out of order": func(m *snapshot.Manifest) { m.Boundaries[0].Start = 6000 },
-		"epoch past the end":     func(m *snapshot.Manifest) { m.Boundaries[1].Start = m.End },
+		"no log":                  func(m *snapshot.Manifest) { m.End = m.Start },
+		"end before start":        func(m *snapshot.Manifest) { m.End = m.Start - 1 },
+		"huge":                    func(m *snapshot.Manifest) { m.End = 1 << 63 },
+		"check below":             func(m *snapshot.Manifest) { m.Check = 1 },
+		"check above":             func(m *snapshot.Manifest) { m.Check = m.End + 1 },
+		"trim metadata too large": func(m *snapshot.Manifest) { m.TrimSize = snapshot.MaxTrimSize + 1 },
+		"trim metadata negative":  func(m *snapshot.Manifest) { m.TrimSize = -1 },
+		"trim metadata at 0":      func(m *snapshot.Manifest) { m.Start = 0 },
+		"no epochs":               func(m *snapshot.Manifest) { m.Boundaries = nil },
+		"another last epoch":      func(m *snapshot.Manifest) { m.Epoch = 6 },
+		"epochs out of order":     func(m *snapshot.Manifest) { m.Boundaries[0].Epoch = 5 },
+		"positions out of order":  func(m *snapshot.Manifest) { m.Boundaries[0].Start = 6000 },
+		"epoch past the end":      func(m *snapshot.Manifest) { m.Boundaries[1].Start = m.End },
 	} {
 		m := manifest()
 		change(&m)
@@ -80,7 +80,7 @@ func TestManifestKeepsTheNewestEpochs(t *testing.T) {
 func FuzzManifest(f *testing.F) {
 	f.Add(manifest().Encode())
 	small := manifest()
-	small.Start, small.StartChain, small.SideSize, small.ClusterID = 0, 0, 0, ""
+	small.Start, small.StartChain, small.TrimSize, small.ClusterID = 0, 0, 0, ""
 	f.Add(small.Encode())
 	f.Add([]byte("BTNSNAP\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {

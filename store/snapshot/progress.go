@@ -9,23 +9,23 @@ import (
 
 // progress tracks how much of a snapshot has arrived, and verifies it against the manifest.
 type progress struct {
-	m      Manifest
-	side   []byte // trim metadata received so far
-	sideAt int64
-	end    record.Position
-	chain  uint64
+	m        Manifest
+	trimData []byte // trim metadata received so far
+	trimAt   int64
+	end      record.Position
+	chain    uint64
 }
 
 // Next returns the part and position of the next chunk to write.
 func (p *progress) Next() (Part, record.Position) {
-	if p.sideAt < p.m.SideSize {
-		return PartSide, record.Position(p.sideAt)
+	if p.trimAt < p.m.TrimSize {
+		return PartTrim, record.Position(p.trimAt)
 	}
 	return PartLog, p.end
 }
 
 // Complete reports whether all chunks have been written.
-func (p *progress) Complete() bool { return p.sideAt == p.m.SideSize && p.end == p.m.End }
+func (p *progress) Complete() bool { return p.trimAt == p.m.TrimSize && p.end == p.m.End }
 
 // checkChunk returns ErrChunk if a chunk is corrupt or is not the one that Next requested.
 func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha256.Size]byte) error {
@@ -35,9 +35,9 @@ func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha2
 	if len(b) == 0 || sha256.Sum256(b) != sum {
 		return fmt.Errorf("%w: checksum mismatch in %d bytes at position %d", ErrChunk, len(b), at)
 	}
-	if part == PartSide {
-		if p.sideAt+int64(len(b)) > p.m.SideSize {
-			return fmt.Errorf("%w: the trim metadata is longer than %d bytes", ErrChunk, p.m.SideSize)
+	if part == PartTrim {
+		if p.trimAt+int64(len(b)) > p.m.TrimSize {
+			return fmt.Errorf("%w: the trim metadata is longer than %d bytes", ErrChunk, p.m.TrimSize)
 		}
 		return nil
 	}
@@ -56,18 +56,18 @@ func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha2
 
 // addTrimChunk buffers a chunk of the trim metadata. After the last chunk, it returns the decoded
 // files. Errors: ErrDiffers, ErrChunk.
-func (p *progress) addSideChunk(b []byte) (*SideFiles, error) {
-	p.side = append(p.side, b...)
-	if p.sideAt += int64(len(b)); p.sideAt < p.m.SideSize {
+func (p *progress) addTrimChunk(b []byte) (*TrimFiles, error) {
+	p.trimData = append(p.trimData, b...)
+	if p.trimAt += int64(len(b)); p.trimAt < p.m.TrimSize {
 		return nil, nil
 	}
-	whole := p.side
-	p.side = nil
-	if sha256.Sum256(whole) != p.m.SideSum {
+	whole := p.trimData
+	p.trimData = nil
+	if sha256.Sum256(whole) != p.m.TrimSum {
 		return nil, fmt.Errorf("%w: checksum mismatch in the trim metadata", ErrDiffers)
 	}
-	side, err := decodeSide(whole)
-	return &side, err
+	trimData, err := decodeTrimFiles(whole)
+	return &trimData, err
 }
 
 // hashBatches adds batches to the running hash and advances the end position. It returns ErrDiffers

@@ -64,7 +64,7 @@ func (r *Receiver) openIncoming() (err error) {
 	if r.log, _, err = wal.Open(r.cfg); err != nil {
 		return err
 	}
-	if err := r.openSide(); err != nil {
+	if err := r.reuseTrimFiles(); err != nil {
 		return err
 	}
 	r.end, r.chain = r.log.Positions().Start, r.m.StartChain
@@ -91,21 +91,21 @@ func (r *Receiver) isPrefix() bool {
 }
 
 // reuseTrimFiles keeps the START and base files of an earlier attempt if they match the manifest.
-func (r *Receiver) openSide() error {
-	if r.m.SideSize == 0 {
+func (r *Receiver) reuseTrimFiles() error {
+	if r.m.TrimSize == 0 {
 		return nil
 	}
-	side, err := ReadSideFiles(r.cfg.FS, r.dir, r.m.Start)
+	trimFiles, err := ReadTrimFiles(r.cfg.FS, r.dir, r.m.Start)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if b := side.encode(); int64(len(b)) != r.m.SideSize || sha256.Sum256(b) != r.m.SideSum {
+	if b := trimFiles.encode(); int64(len(b)) != r.m.TrimSize || sha256.Sum256(b) != r.m.TrimSum {
 		return nil // stale files are overwritten later
 	}
-	r.sideAt = r.m.SideSize
+	r.trimAt = r.m.TrimSize
 	return nil
 }
 
@@ -115,13 +115,13 @@ func (r *Receiver) Write(part Part, at record.Position, b []byte, sum [sha256.Si
 	if err := r.checkChunk(part, at, b, sum); err != nil {
 		return err
 	}
-	if part == PartSide {
-		side, err := r.addSideChunk(b)
-		if err == nil && side != nil {
-			err = side.Write(r.cfg.FS, r.dir, r.m.Start)
+	if part == PartTrim {
+		trimFiles, err := r.addTrimChunk(b)
+		if err == nil && trimFiles != nil {
+			err = trimFiles.Write(r.cfg.FS, r.dir, r.m.Start)
 		}
 		if err != nil {
-			r.sideAt = 0
+			r.trimAt = 0
 		}
 		return err
 	}

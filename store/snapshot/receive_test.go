@@ -35,9 +35,9 @@ func TestReceiveTrimmedLog(t *testing.T) {
 		require.NoError(t, err)
 		chain, at = record.Chain(chain, b), at+record.Position(len(b))
 	}
-	side := snapshot.SideFiles{Start: []byte("why it begins there"), Base: make([]byte, 5000)}
+	trimFiles := snapshot.TrimFiles{Start: []byte("why it begins there"), Base: make([]byte, 5000)}
 	m := snapshot.Manifest{ClusterID: "c", Start: p.Start, End: p.Append, Epoch: 3, StartChain: 77, Check: p.Append, Chain: chain, Boundaries: before}
-	snap, err := snapshot.New(m, log, side, func() {})
+	snap, err := snapshot.New(m, log, trimFiles, func() {})
 	require.NoError(t, err)
 
 	disk := vfstest.NewMem()
@@ -61,9 +61,9 @@ func TestReceiveTrimmedLog(t *testing.T) {
 	installed, err := snapshot.Resume(disk, "/receiver")
 	require.NoError(t, err)
 	require.True(t, installed)
-	got, err := snapshot.ReadSideFiles(disk, "/receiver/log", p.Start)
+	got, err := snapshot.ReadTrimFiles(disk, "/receiver/log", p.Start)
 	require.NoError(t, err)
-	require.Equal(t, side, got)
+	require.Equal(t, trimFiles, got)
 	cfg.FS, cfg.Start = disk, p.Start
 	installedLog, _, err := wal.Open(cfg)
 	require.NoError(t, err)

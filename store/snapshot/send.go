@@ -13,7 +13,7 @@ type Part uint8
 
 // Parts of a snapshot. A number is never reused.
 const (
-	PartSide Part = 1 // the START and base files, addressed by byte offset
+	PartTrim Part = 1 // the START and base files, addressed by byte offset
 	PartLog  Part = 2 // whole log batches, addressed by log position
 )
 
@@ -29,7 +29,7 @@ type Log interface {
 type Snapshot struct {
 	manifest Manifest
 	log      Log
-	side     []byte
+	trimData []byte
 	mu       struct {
 		sync.Mutex
 		release func() // unpins the log segments; Release sets it to nil
@@ -38,16 +38,16 @@ type Snapshot struct {
 
 // New returns a snapshot of a log. It keeps the trim metadata in memory and adds its size and
 // checksum to the manifest. [Snapshot.Release] calls the release callback once.
-func New(m Manifest, log Log, side SideFiles, release func()) (*Snapshot, error) {
-	blob := side.encode()
-	m.SideSize = int64(len(blob))
+func New(m Manifest, log Log, trimData TrimFiles, release func()) (*Snapshot, error) {
+	blob := trimData.encode()
+	m.TrimSize = int64(len(blob))
 	if len(blob) > 0 {
-		m.SideSum = sha256.Sum256(blob)
+		m.TrimSum = sha256.Sum256(blob)
 	}
 	if why := m.findInconsistency(); why != "" {
 		return nil, fmt.Errorf("%w: %s", ErrManifest, why)
 	}
-	s := &Snapshot{manifest: m, log: log, side: blob}
+	s := &Snapshot{manifest: m, log: log, trimData: blob}
 	s.mu.release = release
 	return s, nil
 }
@@ -73,8 +73,8 @@ func (s *Snapshot) readPart(part Part, at record.Position, max int) ([]byte, err
 		return nil, ErrReleased
 	}
 	switch {
-	case part == PartSide && at <= record.Position(len(s.side)):
-		b := s.side[at:]
+	case part == PartTrim && at <= record.Position(len(s.trimData)):
+		b := s.trimData[at:]
 		return b[:min(len(b), max)], nil
 	case part == PartLog && at >= s.manifest.Start && at <= s.manifest.End:
 		if at == s.manifest.End {

@@ -56,17 +56,17 @@ func (l *Log) awaitWork() bool {
 
 // waitFlushInterval sleeps for Config.FlushInterval, or until the log is closed.
 func (l *Log) waitFlushInterval() {
-	l.setResting(true)
+	l.setFlusherSleeping(true)
 	pause := time.NewTimer(l.cfg.FlushInterval)
 	select {
 	case <-pause.C:
 	case <-l.closing:
 	}
 	pause.Stop()
-	l.setResting(false)
+	l.setFlusherSleeping(false)
 }
 
-func (l *Log) setResting(on bool) {
+func (l *Log) setFlusherSleeping(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.resting = on

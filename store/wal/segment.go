@@ -65,7 +65,7 @@ func segmentPath(cfg Config, base record.Position) string {
 
 // IsTrimFile reports whether name is START or a base file. Package store keeps these files in the
 // log directory.
-func IsSideFile(name string) bool {
+func IsTrimFile(name string) bool {
 	return strings.HasSuffix(name, baseExt) || name == startFile
 }
 

@@ -162,7 +162,7 @@ func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 		t.Complete, err = s.fullyWritten(off, s.offset(firstEnd))
 	}
 	if err == nil && !recycled {
-		t.Bytes, err = s.nonZero(off)
+		t.Bytes, err = s.nonZeroLength(off)
 	}
 	if err == nil {
 		t.Truncated, err = s.endsInsideBatch(s.offset(t.Reach.Position))
@@ -232,7 +232,7 @@ func (s *scanner) fullyWritten(off, end int64) (bool, error) {
 func isZero(b []byte) bool { return len(bytes.TrimRight(b, "\x00")) == 0 }
 
 // nonZeroLength returns the length of the file after an offset, excluding trailing zeros.
-func (s *scanner) nonZero(off int64) (int64, error) {
+func (s *scanner) nonZeroLength(off int64) (int64, error) {
 	var last int64
 	for at := off; at < s.size; {
 		b, err := s.readBytes(at, readChunk)

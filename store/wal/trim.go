@@ -58,7 +58,7 @@ func (l *Log) TrimTo(base record.Position) error {
 	}
 	l.trim.gone = append(l.trim.gone, gone...)
 	for len(l.trim.gone) > 0 {
-		if err := l.retireSegment(l.trim.gone[0]); err != nil {
+		if err := l.recycleOrRemoveSegment(l.trim.gone[0]); err != nil {
 			return fmt.Errorf("trim log to position %d: %w", base, err)
 		}
 		l.trim.gone = l.trim.gone[1:]
@@ -66,13 +66,13 @@ func (l *Log) TrimTo(base record.Position) error {
 	return nil
 }
 
-// retireSegment recycles the file of a trimmed segment as a spare, or deletes it if no spare is
+// recycleOrRemoveSegment recycles the file of a trimmed segment as a spare, or deletes it if no spare is
 // needed. Recycled files are faster to sync, because their blocks are already written.
-func (l *Log) retireSegment(s *segment) error {
+func (l *Log) recycleOrRemoveSegment(s *segment) error {
 	if err := l.files.drop(s.path); err != nil {
 		return err
 	}
-	name, wanted := l.wantsSpare()
+	name, wanted := l.spareForRecycling()
 	if !wanted && (l.cfg.SegmentSize <= shrinkStep || l.Full()) {
 		if err := l.cfg.FS.Remove(s.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -115,9 +115,9 @@ func (l *Log) removeGradually(name string) error {
 // recycledMax limits the spare segments. Further trimmed segments are deleted, not recycled.
 const recycledMax = 2
 
-// wantsSpare returns a new spare path and reports whether a trimmed segment should be recycled.
+// spareForRecycling returns a new spare path and reports whether a trimmed segment should be recycled.
 // Segments are not recycled while the disk is full.
-func (l *Log) wantsSpare() (string, bool) {
+func (l *Log) spareForRecycling() (string, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	sp := &l.mu.space

@@ -94,7 +94,7 @@ func (c *client) attach(r wire.ConnectRequest) error {
 	if err != nil {
 		return err
 	}
-	response, err := zktest.DecodeConnected(packet)
+	response, err := zktest.DecodeConnectResponse(packet)
 	c.session, c.password, c.timeout = response.SessionID, response.Password, response.TimeoutMillis
 	return err
 }

@@ -67,7 +67,7 @@ func (c *conn) serve(ctx context.Context, tasks chan<- task) {
 	writer.Go(c.runWriter)
 	c.readPackets(ctx, tasks)
 	select {
-	case tasks <- task{kind: taskGone, conn: c}:
+	case tasks <- task{kind: taskDisconnect, conn: c}:
 	case <-ctx.Done():
 		c.closeNow()
 	}

@@ -17,9 +17,9 @@ const (
 	batchMax     = 256  // maximum number of requests per disk write
 	// expiryGranularity is the minimum interval between two checks for expired sessions.
 	expiryGranularity = 5 * time.Millisecond
-	// lateAlarm is the timer delay that indicates a suspended server. After such a delay, the
+	// suspendThreshold is the timer delay that indicates a suspended server. After such a delay, the
 	// server extends all sessions, because it could not receive heartbeats.
-	lateAlarm = 100 * time.Millisecond
+	suspendThreshold = 100 * time.Millisecond
 )
 
 type taskKind int
@@ -28,7 +28,7 @@ const (
 	taskConnect    taskKind = iota // first packet of a connection
 	taskPacket                     // any packet after the first
 	taskFourLetter                 // four-letter command
-	taskGone                       // the connection has ended
+	taskDisconnect                 // the connection has ended
 )
 
 // task is a unit of work for the processor.
@@ -92,7 +92,7 @@ func newProcessor(cfg Config, now time.Time) (*processor, error) {
 // run processes tasks until ctx ends or a write to the data directory fails.
 func (p *processor) run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, p.db.close()) }()
-	p.db.sessions.Prolong(math.MaxInt32*time.Second, time.Now()) // give every recovered session its full timeout
+	p.db.sessions.ExtendDeadlines(math.MaxInt32*time.Second, time.Now()) // give every recovered session its full timeout
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	p.alarm = time.Now()
@@ -103,7 +103,7 @@ func (p *processor) run(ctx context.Context) (err error) {
 		case <-timer.C:
 		case t := <-p.tasks:
 			p.handleTask(t)
-			p.handleWaiting()
+			p.handleQueuedTasks()
 		}
 		if now := time.Now(); !now.Before(p.alarm) {
 			p.expireSessions(now)
@@ -113,12 +113,12 @@ func (p *processor) run(ctx context.Context) (err error) {
 		}
 		p.sync = false
 		p.flushOutbox()
-		p.alarm = p.nextAlarm()
+		p.alarm = p.nextExpiryCheck()
 		timer.Reset(time.Until(p.alarm))
 	}
 }
 
-func (p *processor) handleWaiting() {
+func (p *processor) handleQueuedTasks() {
 	for range batchMax - 1 {
 		select {
 		case t := <-p.tasks:
@@ -132,7 +132,7 @@ func (p *processor) handleWaiting() {
 func (p *processor) handleTask(t task) {
 	p.now = time.Now()
 	c := t.conn
-	if t.kind == taskGone {
+	if t.kind == taskDisconnect {
 		p.detachConn(c)
 		delete(p.conns, c)
 		p.queueClose(c)
@@ -193,8 +193,8 @@ func (p *processor) flushOutbox() {
 	p.outbox = p.outbox[:0]
 }
 
-// nextAlarm returns the time of the next check for expired sessions.
-func (p *processor) nextAlarm() time.Time {
+// nextExpiryCheck returns the time of the next check for expired sessions.
+func (p *processor) nextExpiryCheck() time.Time {
 	next, ok := p.db.sessions.Next()
 	if !ok {
 		next = p.now.Add(time.Minute) // recomputed earlier if a session is opened
@@ -210,9 +210,9 @@ func (p *processor) nextAlarm() time.Time {
 // expireSessions ends the sessions whose timeout has passed.
 func (p *processor) expireSessions(now time.Time) {
 	p.now, p.looked = now, now
-	if late := now.Sub(p.alarm); late > lateAlarm {
+	if late := now.Sub(p.alarm); late > suspendThreshold {
 		p.cfg.Logger.Warn("the server process was suspended; extending session timeouts", "late", late)
-		p.db.sessions.Prolong(late, now)
+		p.db.sessions.ExtendDeadlines(late, now)
 	}
 	for _, s := range p.db.sessions.Expire(now) {
 		p.counts.expired++

@@ -44,7 +44,7 @@ func (p *processor) handleRequest(c *conn, t task) {
 func (p *processor) dispatchOp(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) (code wire.Code) {
 	switch op {
 	case wire.OpCreate, wire.OpCreate2, wire.OpDelete, wire.OpSetData, wire.OpSetACL, wire.OpCheck:
-		return p.changeOne(c, op, d, body)
+		return p.handleWrite(c, op, d, body)
 	case wire.OpMulti:
 		return p.handleMulti(c, d, body)
 	case wire.OpPing:

@@ -181,8 +181,8 @@ func (p *processor) checkDelete(c *conn, r wire.Change) wire.Code {
 	return wire.OK
 }
 
-// changeOne executes a single write request.
-func (p *processor) changeOne(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) wire.Code {
+// handleWrite executes a single write request.
+func (p *processor) handleWrite(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) wire.Code {
 	tx := p.beginTx()
 	r, _ := wire.DecodeChange(op, d)
 	if d.Err() != nil {

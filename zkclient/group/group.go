@@ -119,6 +119,6 @@ var (
 	// ErrClosed means that the group was closed.
 	ErrClosed = errors.New("the ZooKeeper group is closed")
 
-	// errGone stops the watch loop of a deleted znode.
-	errGone = errors.New("the znode was deleted")
+	// errZnodeDeleted stops the watch loop of a deleted znode.
+	errZnodeDeleted = errors.New("the znode was deleted")
 )

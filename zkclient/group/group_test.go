@@ -286,7 +286,7 @@ func testLostCreate(t *testing.T, addr string) {
 	p := e.proxy()
 	a, b := e.group(p.Addr()), e.group(addr)
 	for round := range int64(5) {
-		lost := p.LoseReply(faultproxy.OpCreate)
+		lost := p.DropReply(faultproxy.OpCreate)
 		a.Join(data("a", round))
 		<-lost
 		s := e.until(a, "a sees itself", func(s group.Snapshot) bool { return s.Self != "" && holds(data("a", round))(s) })
@@ -309,7 +309,7 @@ func testLostSet(t *testing.T, addr string) {
 	a.Join(data("a", 0))
 	e.until(b, "a", holds(data("a", 0)))
 	for round := int64(1); round <= 5; round++ {
-		lost := p.LoseReply(faultproxy.OpSet)
+		lost := p.DropReply(faultproxy.OpSet)
 		a.Publish(data("a", 10*round))
 		<-lost
 		a.Publish(data("a", 10*round+1))

@@ -29,7 +29,7 @@ func (g *Group) runKeeper() {
 			g.setPresent(false)
 			return
 		}
-		k := &keeper{g: g, s: s, history: h, unsure: true}
+		k := &keeper{g: g, s: s, history: h, createUncertain: true}
 		k.run()
 		h.past[s.ID()] = true
 		// The session has ended, so ZooKeeper deletes its ephemeral znodes.
@@ -55,14 +55,14 @@ type keeper struct {
 	name    string // name of the member znode; empty if there is none
 	data    []byte // current data of the member znode
 	version int32  // current version of the member znode
-	// unsure is true if the reply to a create was lost, so the znode may exist under an unknown
+	// createUncertain is true if the reply to a create was lost, so the znode may exist under an unknown
 	// name.
-	unsure bool
-	// leftovers lists the znodes that remain from this member's earlier sessions.
-	leftovers []leftover
+	createUncertain bool
+	// staleZnodes lists the znodes that remain from this member's earlier sessions.
+	staleZnodes []staleZnode
 }
 
-type leftover struct {
+type staleZnode struct {
 	name    string
 	version int32
 }
@@ -114,7 +114,7 @@ func (k *keeper) reconcile() error {
 		}
 		// Read the requested state after the wait, because it may have changed meanwhile.
 		data, member, joined := k.g.desiredState()
-		if !joined && k.name == "" && !(k.unsure && k.g.mayBePresent()) {
+		if !joined && k.name == "" && !(k.createUncertain && k.g.mayBePresent()) {
 			return nil
 		}
 		if err := k.verifyZnode(member); err != nil {
@@ -130,7 +130,7 @@ func (k *keeper) reconcile() error {
 		case !bytes.Equal(k.data, data):
 			err = k.writeZnode(data)
 		default:
-			return k.deleteLeftovers()
+			return k.deleteStaleZnodes()
 		}
 		if err != nil {
 			return err
@@ -147,7 +147,7 @@ func (g *Group) mayBePresent() bool {
 // verifyZnode reads the state of the member znode again. It is needed after a lost reply, and when
 // the observer reports a different state than the keeper expects.
 func (k *keeper) verifyZnode(member MemberData) error {
-	if k.unsure {
+	if k.createUncertain {
 		return k.findZnodes(member)
 	}
 	if k.name == "" {
@@ -159,7 +159,7 @@ func (k *keeper) verifyZnode(member MemberData) error {
 	}
 	for _, m := range slices.Concat(view.Members, view.OtherMembers) {
 		if m.Session == k.s.ID() && m.Eid != k.eid() && m.Data.Node == member.Node && m.Data.Incarnation == member.Incarnation {
-			k.unsure = true // a create request with a lost reply was executed after all
+			k.createUncertain = true // a create request with a lost reply was executed after all
 			return k.findZnodes(member)
 		}
 		if m.Eid == k.eid() && m.Session == k.s.ID() && m.Version <= k.version {
@@ -193,7 +193,7 @@ func (k *keeper) reloadZnode() error {
 func (k *keeper) findZnodes(member MemberData) error {
 	names, _, err := k.s.Children(k.g.ctx, k.g.cfg.Path)
 	if errors.Is(err, zkclient.ErrNoNode) {
-		k.name, k.unsure = "", false
+		k.name, k.createUncertain = "", false
 		return nil
 	}
 	if err != nil {
@@ -205,7 +205,7 @@ func (k *keeper) findZnodes(member MemberData) error {
 		return err
 	}
 	own, extra := "", []string(nil)
-	k.leftovers = nil
+	k.staleZnodes = nil
 	for _, n := range nodes {
 		d, err := DecodeMember(n.data)
 		same := err == nil && d.Node == member.Node && d.Incarnation == member.Incarnation
@@ -217,7 +217,7 @@ func (k *keeper) findZnodes(member MemberData) error {
 			}
 			own, k.data, k.version = n.name, n.data, n.stat.Version
 		case same && n.stat.EphemeralOwner != 0 && member.Node != "" && (k.past[n.stat.EphemeralOwner] || !k.created):
-			k.leftovers = append(k.leftovers, leftover{n.name, n.stat.Version})
+			k.staleZnodes = append(k.staleZnodes, staleZnode{n.name, n.stat.Version})
 		}
 	}
 	for _, name := range extra {
@@ -225,7 +225,7 @@ func (k *keeper) findZnodes(member MemberData) error {
 			return err
 		}
 	}
-	k.name, k.unsure = own, false
+	k.name, k.createUncertain = own, false
 	return nil
 }
 
@@ -266,18 +266,18 @@ func (k *keeper) createZnode(data []byte) error {
 	if !k.g.beginCreate() {
 		return nil // Leave was called in the meantime
 	}
-	k.unsure = true
+	k.createUncertain = true
 	path, err := k.s.Create(k.g.ctx, k.g.cfg.childPath(memberPrefix), data, zkclient.Ephemeral|zkclient.Sequential)
 	if errors.Is(err, zkclient.ErrNoNode) {
-		k.unsure = false
+		k.createUncertain = false
 		return k.s.CreateAll(k.g.ctx, k.g.cfg.Path)
 	}
 	if err != nil {
-		k.unsure = errors.Is(err, zkclient.ErrDisconnected)
+		k.createUncertain = errors.Is(err, zkclient.ErrDisconnected)
 		return err
 	}
 	k.created = true
-	k.name, k.data, k.version, k.unsure = path[strings.LastIndexByte(path, '/')+1:], data, 0, false
+	k.name, k.data, k.version, k.createUncertain = path[strings.LastIndexByte(path, '/')+1:], data, 0, false
 	k.g.log.Debug("registered in ZooKeeper", "znode", path)
 	k.warnIfWorldWritable()
 	return nil
@@ -318,16 +318,16 @@ func (k *keeper) deleteZnode() error {
 	return nil
 }
 
-// deleteLeftovers deletes the member znodes that earlier sessions or processes left behind for this
+// deleteStaleZnodes deletes the member znodes that earlier sessions or processes left behind for this
 // data directory. The version check protects a znode that another process still updates.
-func (k *keeper) deleteLeftovers() error {
-	for len(k.leftovers) > 0 {
-		l := k.leftovers[0]
+func (k *keeper) deleteStaleZnodes() error {
+	for len(k.staleZnodes) > 0 {
+		l := k.staleZnodes[0]
 		err := k.s.Delete(k.g.ctx, k.g.cfg.childPath(l.name), l.version)
 		if err != nil && !errors.Is(err, zkclient.ErrNoNode) && !errors.Is(err, zkclient.ErrVersion) {
 			return fmt.Errorf("remove the stale znode of an earlier session: %w", err)
 		}
-		k.leftovers = k.leftovers[1:]
+		k.staleZnodes = k.staleZnodes[1:]
 	}
 	return nil
 }

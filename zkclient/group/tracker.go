@@ -160,7 +160,7 @@ func (t *tracker) watchZnode(ctx context.Context, path string, read func(watch b
 	failed := false
 	for ctx.Err() == nil {
 		events, err := read(true)
-		if errors.Is(err, errGone) {
+		if errors.Is(err, errZnodeDeleted) {
 			return
 		}
 		if err != nil && ctx.Err() == nil {
@@ -188,7 +188,7 @@ func (t *tracker) awaitEvent(ctx context.Context, events <-chan zkclient.Event, 
 		case <-events:
 			return false
 		case <-time.After(resyncEvery + rand.N(resyncEvery/2)):
-			if _, err := read(false); errors.Is(err, errGone) {
+			if _, err := read(false); errors.Is(err, errZnodeDeleted) {
 				return true
 			}
 		}
@@ -257,7 +257,7 @@ func (t *tracker) runMember(ctx context.Context, name string, v *memberView) {
 		data, stat, events, err := t.readZnode(ctx, path, watch)
 		if errors.Is(err, zkclient.ErrNoNode) {
 			t.submitUpdate(ctx, func() { t.removeMember(name, v) })
-			return nil, errGone
+			return nil, errZnodeDeleted
 		}
 		if err != nil {
 			return nil, err

@@ -18,8 +18,8 @@ func EncodeConnect(r wire.ConnectRequest) []byte {
 	return e.Bytes()
 }
 
-// DecodeConnected decodes the reply to a connect request.
-func DecodeConnected(packet []byte) (wire.ConnectResponse, error) {
+// DecodeConnectResponse decodes the reply to a connect request.
+func DecodeConnectResponse(packet []byte) (wire.ConnectResponse, error) {
 	d := wire.NewDecoder(packet)
 	d.Int32()
 	r := wire.ConnectResponse{TimeoutMillis: d.Int32(), SessionID: d.Int64(), Password: d.Buffer()}

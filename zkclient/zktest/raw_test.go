@@ -52,7 +52,7 @@ func (r *raw) connect(request wire.ConnectRequest) {
 		r.x.logf("%s: connect: %s", r.name, ending(err))
 		return
 	}
-	response, err := zktest.DecodeConnected(packet)
+	response, err := zktest.DecodeConnectResponse(packet)
 	require.NoError(r.x.t, err)
 	r.session, r.password = response.SessionID, response.Password
 	if r.session != 0 {

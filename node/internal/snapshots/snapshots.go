@@ -95,7 +95,7 @@ func (g outgoing) Next(w wire.Want, limit int) (wire.Chunk, wire.Want, error) {
 	m := g.Manifest()
 	b, sum, err := g.Chunk(snapshot.Part(w.Part), w.At, limit)
 	next := wire.Want{Part: w.Part, At: w.At + record.Position(len(b))}
-	if snapshot.Part(w.Part) == snapshot.PartSide && int64(next.At) == m.SideSize {
+	if snapshot.Part(w.Part) == snapshot.PartTrim && int64(next.At) == m.TrimSize {
 		next = wire.Want{Part: wire.Part(snapshot.PartLog), At: m.Start}
 	}
 	return wire.Chunk{Part: w.Part, At: w.At, Sum: sum, Data: b}, next, err
@@ -106,7 +106,7 @@ type incoming struct{ *snapshot.Receiver }
 func (t incoming) Want() (wire.Want, record.Position, bool) {
 	part, at := t.Next()
 	end := at
-	if part == snapshot.PartSide {
+	if part == snapshot.PartTrim {
 		end = 0
 	}
 	return wire.Want{Part: wire.Part(part), At: at}, end, t.Complete()

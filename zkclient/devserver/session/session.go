@@ -90,10 +90,10 @@ func (t *Tracker) Next() (at time.Time, ok bool) {
 	return t.base.Add(time.Duration(next)), len(t.sessions) > 0
 }
 
-// Prolong extends every session's deadline by the given duration, up to one full timeout from now.
+// ExtendDeadlines extends every session's deadline by the given duration, up to one full timeout from now.
 // The server calls it after it was suspended, because that time must not count as client
 // inactivity.
-func (t *Tracker) Prolong(by time.Duration, now time.Time) {
+func (t *Tracker) ExtendDeadlines(by time.Duration, now time.Time) {
 	for _, s := range t.sessions {
 		heard := s.lastActive.Load()
 		s.lastActive.CompareAndSwap(heard, min(heard+int64(by), int64(now.Sub(t.base))))

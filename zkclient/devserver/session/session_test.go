@@ -63,9 +63,9 @@ func TestExpiry(t *testing.T) {
 		}},
 		{"prolonged by the time the server stood still, never into the future", func(t *testing.T, tr *session.Tracker) {
 			tr.Add(1, nil, second, start)
-			tr.Prolong(400*time.Millisecond, at(1200))
+			tr.ExtendDeadlines(400*time.Millisecond, at(1200))
 			require.Empty(t, tr.Expire(at(1399)))
-			tr.Prolong(time.Hour, at(1399))
+			tr.ExtendDeadlines(time.Hour, at(1399))
 			require.Empty(t, tr.Expire(at(2398)))
 			require.Equal(t, []int64{1}, ids(tr.Expire(at(2399))))
 		}},

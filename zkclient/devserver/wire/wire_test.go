@@ -109,7 +109,7 @@ func TestRoundTrip(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, request, got)
 	response := wire.ConnectResponse{TimeoutMillis: 1, SessionID: 2, Password: []byte("p"), HasReadOnly: true}
-	gotResponse, err := zktest.DecodeConnected(response.Encode())
+	gotResponse, err := zktest.DecodeConnectResponse(response.Encode())
 	require.NoError(t, err)
 	require.Equal(t, response, gotResponse)
 	stat := wire.Stat{Czxid: 1, Mzxid: 2, Ctime: 3, Mtime: 4, Version: 5, Cversion: 6, Aversion: 7, EphemeralOwner: 8, DataLength: 9, NumChildren: 10, Pzxid: 11}

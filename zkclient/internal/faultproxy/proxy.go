@@ -13,7 +13,7 @@ import (
 
 const frameMax = 16 << 20
 
-// Opcodes that [Proxy.LoseReply] accepts.
+// Opcodes that [Proxy.DropReply] accepts.
 const (
 	OpCreate int32 = 1
 	OpDelete int32 = 2
@@ -56,15 +56,15 @@ func Start(listen, target string) (*Proxy, error) {
 // Addr returns the proxy's address as host:port.
 func (p *Proxy) Addr() string { return p.addr }
 
-// Links returns the number of open connections through the proxy.
-func (p *Proxy) Links() int {
+// OpenConnections returns the number of open connections through the proxy.
+func (p *Proxy) OpenConnections() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.links)
 }
 
-// Target directs new connections to another server.
-func (p *Proxy) Target(addr string) {
+// SetTarget directs new connections to another server.
+func (p *Proxy) SetTarget(addr string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.target = addr
@@ -78,11 +78,11 @@ func (p *Proxy) Refuse() {
 		p.listener = nil
 	}
 	p.mu.Unlock()
-	p.Cut()
+	p.CloseConnections()
 }
 
-// Cut closes all open connections. New connections are still accepted.
-func (p *Proxy) Cut() {
+// CloseConnections closes all open connections. New connections are still accepted.
+func (p *Proxy) CloseConnections() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for l := range p.links {
@@ -117,9 +117,9 @@ func (p *Proxy) Heal() error {
 	return nil
 }
 
-// LoseReply forwards the next request with the given opcode, drops its reply, and closes the
+// DropReply forwards the next request with the given opcode, drops its reply, and closes the
 // connection. The returned channel is closed when the reply is dropped.
-func (p *Proxy) LoseReply(op int32) <-chan struct{} {
+func (p *Proxy) DropReply(op int32) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.loseOp, p.lost = op, make(chan struct{})
@@ -222,7 +222,7 @@ func (p *Proxy) forwardRequests(l *link) {
 	}
 }
 
-// markReplyToDrop records the request's xid if its opcode is the one passed to LoseReply.
+// markReplyToDrop records the request's xid if its opcode is the one passed to DropReply.
 func (p *Proxy) markReplyToDrop(l *link, frame []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -21,10 +21,10 @@ const (
 	connectFirst   = 300 * time.Millisecond // connect timeout until every server has been tried once
 )
 
-// route selects the next server and the delay before trying it. It lives as long as the client, so
+// serverSelector selects the next server and the delay before trying it. It lives as long as the client, so
 // a new session starts with the server that answered last. It replaces go-zookeeper's host
 // provider, whose 1 s sleep after each round can expire the session.
-type route struct {
+type serverSelector struct {
 	servers []string
 
 	mu struct {
@@ -35,8 +35,8 @@ type route struct {
 	}
 }
 
-func newRoute(servers []string, first string) *route {
-	r := &route{servers: servers}
+func newServerSelector(servers []string, first string) *serverSelector {
+	r := &serverSelector{servers: servers}
 	if r.mu.next = slices.Index(servers, first); r.mu.next < 0 {
 		r.mu.next = rand.IntN(len(servers)) // spread clients over the servers
 	}
@@ -44,7 +44,7 @@ func newRoute(servers []string, first string) *route {
 }
 
 // nextServer returns the next server to try.
-func (r *route) nextServer() string {
+func (r *serverSelector) nextServer() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.servers[r.mu.next]
@@ -54,7 +54,7 @@ func (r *route) nextServer() string {
 }
 
 // repeatServer makes nextServer return the same server again. Call it when that server has replied.
-func (r *route) repeatServer() {
+func (r *serverSelector) repeatServer() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.next = (r.mu.next + len(r.servers) - 1) % len(r.servers)
@@ -62,7 +62,7 @@ func (r *route) repeatServer() {
 
 // recordUptime resets the backoff if a connection stayed up long enough. Short connections do not
 // count, so that the client does not flood a server that drops every connection.
-func (r *route) recordUptime(d time.Duration) {
+func (r *serverSelector) recordUptime(d time.Duration) {
 	if d < stableConnAge {
 		return
 	}
@@ -73,7 +73,7 @@ func (r *route) recordUptime(d time.Duration) {
 
 // backoff returns the delay before the current attempt. It is 0 while untried servers remain, and
 // then grows slowly.
-func (r *route) backoff() time.Duration {
+func (r *serverSelector) backoff() time.Duration {
 	r.mu.Lock()
 	round := (r.mu.tried - 1) / len(r.servers)
 	r.mu.Unlock()
@@ -85,14 +85,14 @@ func (r *route) backoff() time.Duration {
 }
 
 // hasUntriedServers reports whether any server has not been tried since the last stable connection.
-func (r *route) hasUntriedServers() bool {
+func (r *serverSelector) hasUntriedServers() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.mu.tried < len(r.servers)
 }
 
 // resolveServer returns one address of a server. Successive calls rotate through its addresses.
-func (r *route) resolveServer(ctx context.Context, server string) (string, error) {
+func (r *serverSelector) resolveServer(ctx context.Context, server string) (string, error) {
 	host, port, err := net.SplitHostPort(server)
 	if err != nil {
 		return "", fmt.Errorf("resolve %s: %w", server, err)
@@ -107,13 +107,13 @@ func (r *route) resolveServer(ctx context.Context, server string) (string, error
 	return net.JoinHostPort(hosts[r.mu.lookup%len(hosts)], port), nil
 }
 
-// hostProvider adapts a route to zk.HostProvider for one session.
+// hostProvider adapts a serverSelector to zk.HostProvider for one session.
 type hostProvider struct {
-	*route
+	*serverSelector
 	s *Session
 }
 
-func (h hostProvider) Init([]string) error { return nil } // the server list is already in the route
+func (h hostProvider) Init([]string) error { return nil } // the server list is already in the serverSelector
 func (h hostProvider) Len() int            { return len(h.servers) }
 func (h hostProvider) Connected()          {}
 

@@ -11,7 +11,7 @@ import (
 
 // TrimFiles holds the two metadata files that a trimmed log needs in addition to its segments.
 // Package store defines their content.
-type SideFiles struct {
+type TrimFiles struct {
 	Start []byte // content of log/START, the record of the last trim
 	Base  []byte // content of log/<start>.base, the index state at the log start
 }
@@ -22,15 +22,15 @@ func baseFile(start record.Position) string { return fmt.Sprintf("%016x.base", u
 
 // ReadTrimFiles reads the START file and the base file of a trimmed log. It returns fs.ErrNotExist
 // if a file is missing.
-func ReadSideFiles(fsys vfs.FS, dir string, start record.Position) (s SideFiles, err error) {
-	if s.Start, err = vfs.ReadFile(fsys, filepath.Join(dir, startFile), MaxSideSize/2); err == nil {
-		s.Base, err = vfs.ReadFile(fsys, filepath.Join(dir, baseFile(start)), MaxSideSize/2)
+func ReadTrimFiles(fsys vfs.FS, dir string, start record.Position) (s TrimFiles, err error) {
+	if s.Start, err = vfs.ReadFile(fsys, filepath.Join(dir, startFile), MaxTrimSize/2); err == nil {
+		s.Base, err = vfs.ReadFile(fsys, filepath.Join(dir, baseFile(start)), MaxTrimSize/2)
 	}
 	return s, err
 }
 
 // Write durably creates the START file and the base file in dir.
-func (s SideFiles) Write(fsys vfs.FS, dir string, start record.Position) error {
+func (s TrimFiles) Write(fsys vfs.FS, dir string, start record.Position) error {
 	if err := vfs.WriteFile(fsys, filepath.Join(dir, baseFile(start)), s.Base); err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (s SideFiles) Write(fsys vfs.FS, dir string, start record.Position) error {
 }
 
 // encode concatenates both files, or returns nil if they are empty.
-func (s SideFiles) encode() []byte {
+func (s TrimFiles) encode() []byte {
 	if len(s.Start)+len(s.Base) == 0 {
 		return nil
 	}
@@ -46,10 +46,10 @@ func (s SideFiles) encode() []byte {
 	return append(append(b, s.Start...), s.Base...)
 }
 
-func decodeSide(b []byte) (SideFiles, error) {
+func decodeTrimFiles(b []byte) (TrimFiles, error) {
 	if len(b) < 8 || binary.LittleEndian.Uint64(b) > uint64(len(b)-8) {
-		return SideFiles{}, fmt.Errorf("%w: invalid trim metadata size of %d bytes", ErrChunk, len(b))
+		return TrimFiles{}, fmt.Errorf("%w: invalid trim metadata size of %d bytes", ErrChunk, len(b))
 	}
 	n := binary.LittleEndian.Uint64(b)
-	return SideFiles{Start: b[8 : 8+n], Base: b[8+n:]}, nil
+	return TrimFiles{Start: b[8 : 8+n], Base: b[8+n:]}, nil
 }
