@@ -49,7 +49,7 @@ func TestClear(t *testing.T) {
 	require.Equal(t, logBytes(t, from), logBytes(t, s))
 }
 
-func TestAbandonEndsAnApplyThatWaitsForSpace(t *testing.T) {
+func TestAbandonInterruptsApplyOnFullDisk(t *testing.T) {
 	mem := vfstest.NewMem()
 	var full atomic.Bool
 	waits := make(chan struct{}, 1)

@@ -128,7 +128,7 @@ func TestBitFlipWithoutMarkFileIsRecordedAsLoss(t *testing.T) {
 }
 
 // The mark file lags after a power loss. The segment must then show the loss itself.
-func TestDamageAboveAStaleMarkIsRecordedAsLoss(t *testing.T) {
+func TestCorruptionAboveStaleMarkIsRecordedAsLoss(t *testing.T) {
 	mem := vfstest.NewMem()
 	s := openStore(t, memberConfig(mem))
 	require.NoError(t, s.Seal(3))
@@ -190,7 +190,7 @@ func TestProcessCrashRecordsNoLoss(t *testing.T) {
 	}
 }
 
-func TestIdleMarkSurvivesPowerLoss(t *testing.T) {
+func TestMarkFileOfIdleLogSurvivesPowerLoss(t *testing.T) {
 	mem := vfstest.NewMem()
 	s := openStore(t, memberConfig(mem))
 	end := appendText(t, s, 30)
@@ -201,7 +201,7 @@ func TestIdleMarkSurvivesPowerLoss(t *testing.T) {
 	}, time.Minute, 10*time.Millisecond)
 }
 
-func TestTornWriteIsNoKnownLoss(t *testing.T) {
+func TestTornWriteIsNotRecordedAsDefiniteLoss(t *testing.T) {
 	for seed := range uint64(200) {
 		mem := vfstest.NewMem()
 		var hold atomic.Bool
@@ -244,12 +244,12 @@ func TestLostSegmentIsRecordedAsLoss(t *testing.T) {
 		harm func(disk vfs.FS) error
 		want record.Loss
 	}{
-		"first":  {func(d vfs.FS) error { return d.Remove(paths[0]) }, record.Loss{Known: end, Possible: end}},
-		"middle": {func(d vfs.FS) error { return d.Remove(paths[1]) }, record.Loss{Known: end, Possible: end}},
-		"last":   {func(d vfs.FS) error { return d.Remove(paths[3]) }, record.Loss{Known: end, Possible: unknown}},
-		"last, and the mark file": {func(d vfs.FS) error { return errors.Join(d.Remove(paths[3]), d.Remove("/data/"+store.MarkFile)) },
+		"first segment missing":  {func(d vfs.FS) error { return d.Remove(paths[0]) }, record.Loss{Known: end, Possible: end}},
+		"middle segment missing": {func(d vfs.FS) error { return d.Remove(paths[1]) }, record.Loss{Known: end, Possible: end}},
+		"last segment missing":   {func(d vfs.FS) error { return d.Remove(paths[3]) }, record.Loss{Known: end, Possible: unknown}},
+		"last segment and mark file missing": {func(d vfs.FS) error { return errors.Join(d.Remove(paths[3]), d.Remove("/data/"+store.MarkFile)) },
 			record.Loss{Known: unknown, Possible: unknown}},
-		"the last batch": {func(d vfs.FS) error {
+		"last batch missing": {func(d vfs.FS) error {
 			editFile(t, d, paths[3], func(b []byte) []byte { return b[:bytes.LastIndex(b, []byte("BTN1"))] })
 			return nil
 		}, record.Loss{Known: end, Possible: unknown}},
@@ -278,7 +278,7 @@ func TestUnknownFilesAreIgnored(t *testing.T) {
 	require.NoError(t, s.Clear(), "they do not prevent replacing the log and the index")
 }
 
-func TestUnusableMetaIsRebuiltAsNewDisk(t *testing.T) {
+func TestUnusableMetaIsRebuiltWithNewIncarnation(t *testing.T) {
 	var backup bytes.Buffer
 	_, err := makeSnapshot(t, senderStore(t)).WriteTo(&backup)
 	require.NoError(t, err)
@@ -287,9 +287,9 @@ func TestUnusableMetaIsRebuiltAsNewDisk(t *testing.T) {
 	require.NoError(t, err)
 	want := openStore(t, memberConfig(intact.Clone()))
 	for name, harm := range map[string]func(vfs.FS){
-		"missing": func(d vfs.FS) { require.NoError(t, d.Remove("/data/META")) },
-		"empty":   func(d vfs.FS) { editFile(t, d, "/data/META", func([]byte) []byte { return nil }) },
-		"corrupt": func(d vfs.FS) { editFile(t, d, "/data/META", func(b []byte) []byte { b[70] ^= 1; return b }) },
+		"missing META": func(d vfs.FS) { require.NoError(t, d.Remove("/data/META")) },
+		"empty META":   func(d vfs.FS) { editFile(t, d, "/data/META", func([]byte) []byte { return nil }) },
+		"corrupt META": func(d vfs.FS) { editFile(t, d, "/data/META", func(b []byte) []byte { b[70] ^= 1; return b }) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := intact.Clone()
@@ -339,7 +339,7 @@ func TestSalvageKeepsTheIntactPrefix(t *testing.T) {
 	require.Equal(t, endOf(at[200]), s.Meta().Loss.Known, "only the caller accepts the loss")
 }
 
-func TestRepairKeepsASuspectTail(t *testing.T) {
+func TestRepairQuarantinesInvalidTail(t *testing.T) {
 	disk, at := killedStore(t, 3, 30)
 	require.NoError(t, disk.Remove("/data/"+store.MarkFile))
 	flipBit(t, disk, at[2]+80)
@@ -397,11 +397,11 @@ func TestCrashDuringQuarantine(t *testing.T) {
 func TestVerifyFilesOfAnOpenStore(t *testing.T) {
 	flipFirst := func(b []byte) []byte { b[0] ^= 1; return b }
 	for name, harm := range map[string]func(disk vfs.FS, start record.Position){
-		"corrupt header":  func(d vfs.FS, _ record.Position) { editFile(t, d, segmentPaths(t, d, "/trimmed/log")[0], flipFirst) },
-		"missing segment": func(d vfs.FS, _ record.Position) { require.NoError(t, d.Remove(segmentPaths(t, d, "/trimmed/log")[0])) },
-		"corrupt START":   func(d vfs.FS, _ record.Position) { editFile(t, d, wal.StartPath("/trimmed"), flipFirst) },
-		"missing START":   func(d vfs.FS, _ record.Position) { require.NoError(t, d.Remove(wal.StartPath("/trimmed"))) },
-		"corrupt base":    func(d vfs.FS, start record.Position) { editFile(t, d, wal.BasePath("/trimmed", start), flipFirst) },
+		"corrupt header":    func(d vfs.FS, _ record.Position) { editFile(t, d, segmentPaths(t, d, "/trimmed/log")[0], flipFirst) },
+		"missing segment":   func(d vfs.FS, _ record.Position) { require.NoError(t, d.Remove(segmentPaths(t, d, "/trimmed/log")[0])) },
+		"corrupt START":     func(d vfs.FS, _ record.Position) { editFile(t, d, wal.StartPath("/trimmed"), flipFirst) },
+		"missing START":     func(d vfs.FS, _ record.Position) { require.NoError(t, d.Remove(wal.StartPath("/trimmed"))) },
+		"corrupt base file": func(d vfs.FS, start record.Position) { editFile(t, d, wal.BasePath("/trimmed", start), flipFirst) },
 	} {
 		disk := vfstest.NewMem()
 		s := trimmedStoreOn(t, disk)

@@ -23,9 +23,9 @@ var crashModes = []struct {
 	name  string
 	crash func(m *vfstest.Mem, seed uint64) *vfstest.Mem
 }{
-	{"everything unsynced is lost", func(m *vfstest.Mem, _ uint64) *vfstest.Mem { return m.Drop() }},
-	{"everything is kept", func(m *vfstest.Mem, _ uint64) *vfstest.Mem { return m.Kill() }},
-	{"any sector and name is lost, kept or garbled", func(m *vfstest.Mem, seed uint64) *vfstest.Mem { return m.Tear(seed) }},
+	{"all unsynced data is lost", func(m *vfstest.Mem, _ uint64) *vfstest.Mem { return m.Drop() }},
+	{"all unsynced data survives", func(m *vfstest.Mem, _ uint64) *vfstest.Mem { return m.Kill() }},
+	{"unsynced data is randomly lost or corrupted", func(m *vfstest.Mem, seed uint64) *vfstest.Mem { return m.Tear(seed) }},
 }
 
 // crashAtCall returns a file system that crashes at the given mutating call.
@@ -145,7 +145,7 @@ func TestCrashAtEveryCall(t *testing.T) {
 	}
 	stride := longtest.Stride(3)
 	var points, again atomic.Int64
-	t.Run("modes", func(t *testing.T) {
+	t.Run("all crash modes", func(t *testing.T) {
 		for i, mode := range crashModes {
 			t.Run(mode.name, func(t *testing.T) {
 				t.Parallel()

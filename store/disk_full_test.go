@@ -69,7 +69,7 @@ func TestApplyWaitsForDiskSpace(t *testing.T) {
 	require.Equal(t, at[60], applied)
 	require.Equal(t, rebuild(t, s, at[60]), dump(t, s))
 
-	t.Run("close ends the wait", func(t *testing.T) {
+	t.Run("Close interrupts a waiting Apply", func(t *testing.T) {
 		more := many(40)
 		for len(full) > 0 {
 			<-full
@@ -91,9 +91,9 @@ func TestApplyWaitsForDiskSpace(t *testing.T) {
 	})
 }
 
-// TestFullDiskIsDrained checks that acknowledgements, seals and trims work on a full disk, and that
+// TestQueuesCanBeDrainedOnFullDisk checks that acknowledgements, seals and trims work on a full disk, and that
 // the freed space lets the log accept messages again.
-func TestFullDiskIsDrained(t *testing.T) {
+func TestQueuesCanBeDrainedOnFullDisk(t *testing.T) {
 	disk := vfstest.NewDisk(vfstest.NewMem(), 48<<20)
 	cfg := store.Config{Dir: "/data", FS: disk, SegmentSize: 8 << 20}
 	s := openStore(t, cfg)
@@ -162,9 +162,9 @@ func TestFullDiskIsDrained(t *testing.T) {
 	require.Equal(t, live, dump(t, s))
 }
 
-// TestFullIndexUsesItsReserve checks that the index uses its reserve on a full disk, and that the
+// TestIndexUsesReserveOnFullDisk checks that the index uses its reserve on a full disk, and that the
 // reserve is refilled later.
-func TestFullIndexUsesItsReserve(t *testing.T) {
+func TestIndexUsesReserveOnFullDisk(t *testing.T) {
 	const reserve = 8 << 20
 	disk := vfstest.NewDisk(vfstest.NewMem(), 1<<30)
 	s := openStore(t, store.Config{Dir: "/data", FS: disk, SegmentSize: 2 * reserve})
@@ -222,9 +222,9 @@ func TestOpenOnAFullDisk(t *testing.T) {
 	require.EqualValues(t, 1, q.Depth)
 }
 
-// TestBaseFileLeavesRoomForASeal checks that base files use only part of the META reserve, so that
+// TestBaseFileLeavesSpaceToSealEpoch checks that base files use only part of the META reserve, so that
 // a seal still succeeds on a full disk.
-func TestBaseFileLeavesRoomForASeal(t *testing.T) {
+func TestBaseFileLeavesSpaceToSealEpoch(t *testing.T) {
 	disk := vfstest.NewDisk(vfstest.NewMem(), 64<<20)
 	full := false
 	fs := vfs.NewHook(disk, func(op vfs.Op) error {

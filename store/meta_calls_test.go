@@ -12,8 +12,8 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// TestMetaCallsInOrder checks that META is replaced atomically and durably before Seal returns.
-func TestMetaCallsInOrder(t *testing.T) {
+// TestMetaFileOperationOrder checks that META is replaced atomically and durably before Seal returns.
+func TestMetaFileOperationOrder(t *testing.T) {
 	var mu sync.Mutex
 	var calls []string
 	mem := vfstest.NewMem()

@@ -38,7 +38,7 @@ func trimmedStoreOn(t *testing.T, disk *vfstest.Mem) *store.Store {
 
 // Restore creates a single-node cluster with all messages and a new cluster ID.
 func TestRestore(t *testing.T) {
-	for name, from := range map[string]*store.Store{"from its start": senderStore(t), "after a trim": trimmedStore(t)} {
+	for name, from := range map[string]*store.Store{"untrimmed log": senderStore(t), "trimmed log": trimmedStore(t)} {
 		t.Run(name, func(t *testing.T) {
 			var backup bytes.Buffer
 			n, err := makeSnapshot(t, from).WriteTo(&backup)

@@ -263,18 +263,18 @@ func TestTrimRetainsNeededSegments(t *testing.T) {
 	k.where = "after trims"
 	k.compare(s)
 
-	t.Run("records that a trim relied on cannot be truncated", func(t *testing.T) {
+	t.Run("truncation below the last trim's applied position fails", func(t *testing.T) {
 		require.ErrorIs(t, s.Truncate(did.To), store.ErrTrimmed)
 		k.compare(s)
 	})
 	require.NoError(t, s.Close())
 	for name, harm := range map[string]func(mem *vfstest.Mem) error{
-		"missing base": func(mem *vfstest.Mem) error { return mem.Remove(wal.BasePath("/node/data", did.To)) },
-		"damaged base": func(mem *vfstest.Mem) error {
+		"missing base file": func(mem *vfstest.Mem) error { return mem.Remove(wal.BasePath("/node/data", did.To)) },
+		"corrupt base file": func(mem *vfstest.Mem) error {
 			return vfs.WriteFile(mem, wal.BasePath("/node/data", did.To), []byte("BTNBASE1 nonsense"))
 		},
 		"missing START": func(mem *vfstest.Mem) error { return mem.Remove(wal.StartPath("/node/data")) },
-		"damaged START": func(mem *vfstest.Mem) error { return vfs.WriteFile(mem, wal.StartPath("/node/data"), []byte("x")) },
+		"corrupt START": func(mem *vfstest.Mem) error { return vfs.WriteFile(mem, wal.StartPath("/node/data"), []byte("x")) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := mem.Kill()
@@ -286,7 +286,7 @@ func TestTrimRetainsNeededSegments(t *testing.T) {
 			require.NotEmpty(t, damage.Hint)
 		})
 	}
-	t.Run("lost log", func(t *testing.T) {
+	t.Run("missing log directory", func(t *testing.T) {
 		mem := mem.Kill()
 		infos, err := mem.List("/node/data/log")
 		require.NoError(t, err)
@@ -303,10 +303,10 @@ func TestTrimRetainsNeededSegments(t *testing.T) {
 	})
 }
 
-// TestCompactionMovesStuckMessage checks that one unacknowledged message does not retain the later
+// TestCompactionMovesOldLiveMessage checks that one unacknowledged message does not retain the later
 // log. It writes as many small segments as 100 GB would fill at the default size. BATON_PASS sets
 // another number of bytes.
-func TestCompactionMovesStuckMessage(t *testing.T) {
+func TestCompactionMovesOldLiveMessage(t *testing.T) {
 	const segment, body, batch = 64 << 10, 8 << 10, 3
 	through := int64(100e9 / wal.DefaultSegmentSize * segment)
 	if s := os.Getenv("BATON_PASS"); s != "" {

@@ -141,7 +141,7 @@ func TestReceiveResumesInterruptedTransfer(t *testing.T) {
 		require.NoError(t, r.Write(part, at, b, sum))
 		half += len(b)
 	}
-	t.Run("after an interruption, from a sender with a longer log", func(t *testing.T) {
+	t.Run("resumes after the sender's log has grown", func(t *testing.T) {
 		require.NoError(t, r.Close())
 		fill(t, from, 3, 5)
 		r, err = s.Receive(makeSnapshot(t, from).Manifest())
@@ -149,7 +149,7 @@ func TestReceiveResumesInterruptedTransfer(t *testing.T) {
 		_, at := r.Next()
 		require.EqualValues(t, half, at)
 	})
-	t.Run("after a restart", func(t *testing.T) {
+	t.Run("resumes after a receiver restart", func(t *testing.T) {
 		require.NoError(t, r.Close())
 		require.NoError(t, s.Close())
 		disk = disk.Crash(1)
@@ -160,7 +160,7 @@ func TestReceiveResumesInterruptedTransfer(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, int(snap.Manifest().End)-half, shipped)
 	})
-	t.Run("restarts for a snapshot of another history", func(t *testing.T) {
+	t.Run("starts over for a snapshot of a diverged log", func(t *testing.T) {
 		other := openStore(t, store.Config{Dir: "/other", FS: vfstest.NewMem(), SegmentSize: segmentSize})
 		require.NoError(t, other.SetIdentity("c1", "n3"))
 		fill(t, other, 4, 40)
@@ -197,12 +197,12 @@ func TestReceiveRejectsInvalidSnapshots(t *testing.T) {
 	bad := append([]byte(nil), b...)
 	bad[70] ^= 1
 	for name, write := range map[string]func() error{
-		"a flipped bit":         func() error { return r.Write(snapshot.PartLog, 0, bad, sum) },
-		"a flipped bit, signed": func() error { return r.Write(snapshot.PartLog, 0, bad, sha256.Sum256(bad)) },
-		"another position":      func() error { return r.Write(snapshot.PartLog, record.Position(len(b)), b, sum) },
-		"another part":          func() error { return r.Write(snapshot.PartTrim, 0, b, sum) },
-		"half a batch":          func() error { return r.Write(snapshot.PartLog, 0, b[:100], sha256.Sum256(b[:100])) },
-		"nothing":               func() error { return r.Write(snapshot.PartLog, 0, nil, sha256.Sum256(nil)) },
+		"a flipped bit": func() error { return r.Write(snapshot.PartLog, 0, bad, sum) },
+		"flipped bit with a matching chunk checksum": func() error { return r.Write(snapshot.PartLog, 0, bad, sha256.Sum256(bad)) },
+		"wrong position":      func() error { return r.Write(snapshot.PartLog, record.Position(len(b)), b, sum) },
+		"wrong snapshot part": func() error { return r.Write(snapshot.PartTrim, 0, b, sum) },
+		"truncated batch":     func() error { return r.Write(snapshot.PartLog, 0, b[:100], sha256.Sum256(b[:100])) },
+		"empty chunk":         func() error { return r.Write(snapshot.PartLog, 0, nil, sha256.Sum256(nil)) },
 	} {
 		require.ErrorIs(t, write(), snapshot.ErrChunk, name)
 	}
@@ -212,7 +212,7 @@ func TestReceiveRejectsInvalidSnapshots(t *testing.T) {
 	require.ErrorIs(t, s.Install(), snapshot.ErrIncomplete)
 	require.Equal(t, uint64(2), uint64(s.Log().Positions().Epoch), "and is as it was")
 
-	t.Run("a log that differs from the sender's", func(t *testing.T) {
+	t.Run("log hash differs from the manifest", func(t *testing.T) {
 		_, cfg := receiverDisk(t)
 		s := openStore(t, cfg)
 		m := snap.Manifest()
@@ -223,7 +223,7 @@ func TestReceiveRejectsInvalidSnapshots(t *testing.T) {
 		require.ErrorIs(t, err, snapshot.ErrDiffers)
 		require.NoError(t, r.Close())
 	})
-	t.Run("released", func(t *testing.T) {
+	t.Run("reading a released snapshot fails", func(t *testing.T) {
 		snap.Release()
 		snap.Release()
 		_, _, err := snap.Chunk(snapshot.PartLog, 0, 1000)

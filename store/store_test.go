@@ -57,7 +57,7 @@ func dump(t testing.TB, s *store.Store) string {
 }
 
 func TestStoreKeepsMessages(t *testing.T) {
-	for name, fs := range map[string]vfs.FS{"os": vfs.OS{}, "mem": vfstest.NewMem()} {
+	for name, fs := range map[string]vfs.FS{"real file system": vfs.OS{}, "in-memory file system": vfstest.NewMem()} {
 		t.Run(name, func(t *testing.T) {
 			cfg := store.Config{Dir: filepath.Join(t.TempDir(), "data"), FS: fs, SegmentSize: 8 << 10}
 			s := openStore(t, cfg)
@@ -90,14 +90,14 @@ func TestStoreKeepsMessages(t *testing.T) {
 }
 
 func TestDoubleOpen(t *testing.T) {
-	for name, fs := range map[string]vfs.FS{"os": vfs.OS{}, "mem": vfstest.NewMem()} {
+	for name, fs := range map[string]vfs.FS{"real file system": vfs.OS{}, "in-memory file system": vfstest.NewMem()} {
 		t.Run(name, func(t *testing.T) {
 			cfg := store.Config{Dir: filepath.Join(t.TempDir(), "data"), FS: fs}
 			s := openStore(t, cfg)
 			_, err := store.Open(cfg)
 			require.ErrorIs(t, err, store.ErrLocked)
 			require.ErrorContains(t, err, cfg.Dir)
-			if name == "os" {
+			if name == "real file system" {
 				require.ErrorContains(t, err, "pid "+strconv.Itoa(os.Getpid()))
 			}
 			fill(t, s, 1, 3) // the first store still works
@@ -161,7 +161,7 @@ func TestLostLogGetsNewIncarnation(t *testing.T) {
 	require.Equal(t, incarnation, s.Meta().Incarnation)
 }
 
-func TestSealFailureIsFinal(t *testing.T) {
+func TestSealFailureIsPermanent(t *testing.T) {
 	errDisk := errors.New("disk is broken")
 	var broken atomic.Bool
 	mem := vfstest.NewMem()
@@ -215,17 +215,17 @@ func TestIndexIsRebuilt(t *testing.T) {
 		name, why string
 		harm      func(t *testing.T, mem *vfstest.Mem, at []record.Position)
 	}{
-		{"lost", "index is missing", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {
+		{"missing index", "index is missing", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {
 			infos, err := mem.List("/data/index")
 			require.NoError(t, err)
 			for _, info := range infos {
 				require.NoError(t, mem.Remove("/data/index/"+info.Name))
 			}
 		}},
-		{"damaged", "corrupt", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {
+		{"corrupt index", "corrupt", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {
 			require.NoError(t, vfs.WriteFile(mem, "/data/index/CURRENT", []byte("what?")))
 		}},
-		{"of an earlier format", "format 4", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {
+		{"index in an older format", "format 4", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {
 			const old = "testdata/index-format-4" // written by a version that used index format 4
 			require.NoError(t, index.Wipe(mem, "/data/index"))
 			infos, err := vfs.OS{}.List(old)
@@ -236,10 +236,10 @@ func TestIndexIsRebuilt(t *testing.T) {
 				require.NoError(t, vfs.WriteFile(mem, "/data/index/"+info.Name, b))
 			}
 		}},
-		{"ahead of the log", "log ends at", func(t *testing.T, mem *vfstest.Mem, at []record.Position) {
+		{"index ahead of the log", "log ends at", func(t *testing.T, mem *vfstest.Mem, at []record.Position) {
 			require.NoError(t, cutLog(t, mem, at[len(at)-2]).Close())
 		}},
-		{"of another history", "epoch", func(t *testing.T, mem *vfstest.Mem, at []record.Position) {
+		{"index of a diverged log", "epoch", func(t *testing.T, mem *vfstest.Mem, at []record.Position) {
 			l := cutLog(t, mem, at[len(at)-3])
 			b := record.NewBatch(1000)
 			enqueue(b, "other", "x", make([]byte, 2000))

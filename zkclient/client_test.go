@@ -56,16 +56,16 @@ func TestClient(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			addr := start(t)
 			t.Run("reads, writes and transactions", func(t *testing.T) { testOps(t, addr) })
-			t.Run("errors are those of the package", func(t *testing.T) { testErrors(t, addr) })
-			t.Run("watches fire on a change and on a cut", func(t *testing.T) { testWatch(t, addr) })
-			t.Run("cut keeps the session", func(t *testing.T) { testCut(t, addr) })
-			t.Run("black hole expires the session and a queued write is never sent", func(t *testing.T) { testExpiry(t, addr) })
-			t.Run("Verify leaves an unresponsive server", func(t *testing.T) { testVerify(t, addr) })
-			t.Run("hung server does not cost the session", func(t *testing.T) { testHungServer(t, addr) })
-			t.Run("password", func(t *testing.T) { testPassword(t, addr) })
-			t.Run("close ends the session and leaves no goroutine", func(t *testing.T) { testClose(t, addr) })
-			t.Run("listener and subscription see the newest state", func(t *testing.T) { testStates(t, addr) })
-			t.Run("unread watches block nothing", func(t *testing.T) { testBlocked(t, addr) })
+			t.Run("server errors map to sentinel errors", func(t *testing.T) { testErrors(t, addr) })
+			t.Run("watches fire on a change and on a disconnect", func(t *testing.T) { testWatch(t, addr) })
+			t.Run("session survives a disconnect", func(t *testing.T) { testCut(t, addr) })
+			t.Run("queued write is not sent after the session expires", func(t *testing.T) { testExpiry(t, addr) })
+			t.Run("Verify switches away from an unresponsive server", func(t *testing.T) { testVerify(t, addr) })
+			t.Run("session survives a hung server", func(t *testing.T) { testHungServer(t, addr) })
+			t.Run("password authentication", func(t *testing.T) { testPassword(t, addr) })
+			t.Run("Close ends the session without leaking goroutines", func(t *testing.T) { testClose(t, addr) })
+			t.Run("State reports disconnects and reconnects", func(t *testing.T) { testStates(t, addr) })
+			t.Run("unread watch events do not block the client", func(t *testing.T) { testBlocked(t, addr) })
 			t.Run("recovers after the server loses its data", func(t *testing.T) {
 				if kind == "ensemble" { // an empty copy of the ensemble would need three more processes
 					start = ensembletest.Standalone
@@ -160,13 +160,13 @@ func testErrors(t *testing.T, addr string) {
 		call func() error
 		want error
 	}{
-		{"create again", func() error { _, err := c.Create(ctx, r+"/x", nil, 0); return err }, zkclient.ErrNodeExists},
+		{"create an existing znode", func() error { _, err := c.Create(ctx, r+"/x", nil, 0); return err }, zkclient.ErrNodeExists},
 		{"create without parent", func() error { _, err := c.Create(ctx, r+"/no/x", nil, 0); return err }, zkclient.ErrNoNode},
-		{"read missing", func() error { _, _, err := c.Get(ctx, r+"/no"); return err }, zkclient.ErrNoNode},
-		{"write other version", func() error { _, err := c.Set(ctx, r+"/x", nil, 7); return err }, zkclient.ErrVersion},
-		{"delete other version", func() error { return c.Delete(ctx, r+"/x/y", 7) }, zkclient.ErrVersion},
+		{"read a missing znode", func() error { _, _, err := c.Get(ctx, r+"/no"); return err }, zkclient.ErrNoNode},
+		{"write with the wrong version", func() error { _, err := c.Set(ctx, r+"/x", nil, 7); return err }, zkclient.ErrVersion},
+		{"delete with the wrong version", func() error { return c.Delete(ctx, r+"/x/y", 7) }, zkclient.ErrVersion},
 		{"delete with children", func() error { return c.Delete(ctx, r+"/x", 0) }, zkclient.ErrNotEmpty},
-		{"too large", func() error { _, err := c.Set(ctx, r+"/x", make([]byte, zkclient.DataMax+1), 0); return err }, zkclient.ErrTooLarge},
+		{"data too large", func() error { _, err := c.Set(ctx, r+"/x", make([]byte, zkclient.DataMax+1), 0); return err }, zkclient.ErrTooLarge},
 	} {
 		err := row.call()
 		require.ErrorIs(t, err, row.want, row.name)
@@ -554,13 +554,13 @@ func TestNoZooKeeper(t *testing.T) {
 
 func TestConfig(t *testing.T) {
 	for name, cfg := range map[string]zkclient.Config{
-		"no server":        {},
-		"bad address":      {Servers: []string{"a:b:c"}},
-		"no host":          {Servers: []string{":2181"}},
-		"timeout short":    {Servers: []string{"a"}, SessionTimeout: time.Millisecond},
-		"timeout long":     {Servers: []string{"a"}, SessionTimeout: time.Hour},
-		"negative timeout": {Servers: []string{"a"}, SessionTimeout: -1},
-		"no user":          {Servers: []string{"a"}, Password: ":b"},
+		"no server":               {},
+		"bad address":             {Servers: []string{"a:b:c"}},
+		"no host":                 {Servers: []string{":2181"}},
+		"timeout too short":       {Servers: []string{"a"}, SessionTimeout: time.Millisecond},
+		"timeout too long":        {Servers: []string{"a"}, SessionTimeout: time.Hour},
+		"negative timeout":        {Servers: []string{"a"}, SessionTimeout: -1},
+		"password without a user": {Servers: []string{"a"}, Password: ":b"},
 	} {
 		_, err := zkclient.Connect(cfg)
 		require.Error(t, err, name)

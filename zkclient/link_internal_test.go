@@ -79,7 +79,7 @@ func TestLinkPassesFrames(t *testing.T) {
 	stream = append(stream, replyOf(-2, 0)...)
 	stream = append(stream, replyOf(2, 0, make([]byte, 2*frameKeep)...)...)
 	stream = append(stream, replyOf(3, -101)...)
-	for name, size := range map[string]int{"whole": len(stream), "halved": (len(stream) + 1) / 2, "byte by byte": 1} {
+	for name, size := range map[string]int{"full reads": len(stream), "partial reads": (len(stream) + 1) / 2, "one-byte reads": 1} {
 		t.Run(name, func(t *testing.T) {
 			l, far := pipe(t)
 			go feed(far, stream, size)
@@ -116,18 +116,18 @@ func TestLinkRejectsInvalidFrames(t *testing.T) {
 		stream []byte
 		want   error
 	}{
-		"closed at once":        {nil, ErrRefused},
-		"closed in the answer":  {good[:11], ErrRefused},
-		"web server":            {[]byte("HTTP/1.1 400 Bad Request\r\n\r\n"), ErrProtocol},
-		"answer too short":      {append([]byte{0, 0, 0, 8}, make([]byte, 8)...), ErrProtocol},
-		"no session timeout":    {answerOf(0, 0x77), ErrProtocol},
-		"negative timeout":      {answerOf(-5, 0x77), ErrProtocol},
-		"password too long":     {func() []byte { b := answerOf(4000, 1); b[23] = 99; return b }(), ErrProtocol},
-		"frame too short":       {append(good[:len(good):len(good)], 0, 0, 0, 15), ErrProtocol},
-		"frame too long":        {append(good[:len(good):len(good)], long...), ErrProtocol},
-		"frame of negative len": {append(good[:len(good):len(good)], 255, 255, 255, 255), ErrProtocol},
-		"credentials refused":   {append(good[:len(good):len(good)], replyOf(-4, -115)...), ErrAuth},
-		"torn frame":            {append(good[:len(good):len(good)], replyOf(1, 0)[:9]...), io.ErrUnexpectedEOF},
+		"connection closed before the handshake reply": {nil, ErrRefused},
+		"connection closed during the handshake reply": {good[:11], ErrRefused},
+		"HTTP response instead of a handshake":         {[]byte("HTTP/1.1 400 Bad Request\r\n\r\n"), ErrProtocol},
+		"handshake reply too short":                    {append([]byte{0, 0, 0, 8}, make([]byte, 8)...), ErrProtocol},
+		"no session timeout":                           {answerOf(0, 0x77), ErrProtocol},
+		"negative timeout":                             {answerOf(-5, 0x77), ErrProtocol},
+		"password too long":                            {func() []byte { b := answerOf(4000, 1); b[23] = 99; return b }(), ErrProtocol},
+		"frame too short":                              {append(good[:len(good):len(good)], 0, 0, 0, 15), ErrProtocol},
+		"frame too long":                               {append(good[:len(good):len(good)], long...), ErrProtocol},
+		"negative frame length":                        {append(good[:len(good):len(good)], 255, 255, 255, 255), ErrProtocol},
+		"credentials refused":                          {append(good[:len(good):len(good)], replyOf(-4, -115)...), ErrAuth},
+		"truncated frame":                              {append(good[:len(good):len(good)], replyOf(1, 0)[:9]...), io.ErrUnexpectedEOF},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l, far := pipe(t)
@@ -148,8 +148,8 @@ func TestLinkRejectsUnexpectedSession(t *testing.T) {
 	require.EqualValues(t, 0x55, l.s.ID())
 }
 
-func TestLinkHandshakeIsBounded(t *testing.T) {
-	for name, sent := range map[string][]byte{"silent": nil, "length only": {0, 0, 0, 36}, "half": answerOf(4000, 1)[:20]} {
+func TestLinkHandshakeTimesOut(t *testing.T) {
+	for name, sent := range map[string][]byte{"server sends nothing": nil, "server sends only the length prefix": {0, 0, 0, 36}, "server sends a partial reply": answerOf(4000, 1)[:20]} {
 		t.Run(name, func(t *testing.T) {
 			l, far := pipe(t)
 			l.s.client.cfg.SessionTimeout = 3 * handshakeFloor

@@ -12,9 +12,9 @@ import (
 	"baton/store/vfs"
 )
 
-// BenchmarkKeepUp measures Apply for a queue whose consumers keep up. Messages are acknowledged a
+// BenchmarkShallowQueue measures Apply for a queue whose consumers keep up. Messages are acknowledged a
 // few thousand messages later, in batches of several sizes.
-func BenchmarkKeepUp(b *testing.B) {
+func BenchmarkShallowQueue(b *testing.B) {
 	for _, size := range []int{1, 16, 1000} {
 		for _, lag := range []int{1000, 200_000} {
 			b.Run(fmt.Sprintf("batch=%d/lag=%d", size, lag), func(b *testing.B) {

@@ -155,7 +155,7 @@ func TestApply(t *testing.T) {
 	_, epoch, ok = ix.LastEpochStart()
 	require.True(t, ok)
 	require.Equal(t, record.Epoch(1), epoch)
-	t.Run("gap is refused", func(t *testing.T) {
+	t.Run("non-contiguous batch is rejected", func(t *testing.T) {
 		before := dump(t, ix)
 		l.add(2, func(b *record.Batch) { put(b, "a", "x") })
 		next := l.add(2, func(b *record.Batch) { put(b, "a", "y") })
@@ -166,9 +166,9 @@ func TestApply(t *testing.T) {
 
 func TestApplyStopsAtUnknownRecord(t *testing.T) {
 	for name, fill := range map[string]func(b *record.Batch){
-		"type":       func(b *record.Batch) { b.Add(99, func(b []byte) []byte { return b }) },
-		"body":       func(b *record.Batch) { b.Add(record.TypeAck, func(b []byte) []byte { return append(b, 0xff) }) },
-		"body after": func(b *record.Batch) { put(b, "q", "x"); b.Add(record.TypeEnqueue, func(b []byte) []byte { return b }) },
+		"unknown record type":                 func(b *record.Batch) { b.Add(99, func(b []byte) []byte { return b }) },
+		"invalid record body":                 func(b *record.Batch) { b.Add(record.TypeAck, func(b []byte) []byte { return append(b, 0xff) }) },
+		"invalid record after a valid record": func(b *record.Batch) { put(b, "q", "x"); b.Add(record.TypeEnqueue, func(b []byte) []byte { return b }) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			var l logBuilder
@@ -242,9 +242,9 @@ func TestApplyIsIndependentOfChunking(t *testing.T) {
 	}
 }
 
-// TestHeadFollowsAcksOutOfOrder checks that the head advances after out-of-order acknowledgements.
+// TestHeadAdvancesAfterOutOfOrderAcks checks that the head advances after out-of-order acknowledgements.
 // Otherwise scans would get slower over time.
-func TestHeadFollowsAcksOutOfOrder(t *testing.T) {
+func TestHeadAdvancesAfterOutOfOrderAcks(t *testing.T) {
 	var l logBuilder
 	mem := vfstest.NewMem()
 	ix := open(t, mem)

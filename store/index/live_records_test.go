@@ -9,9 +9,9 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// TestSpansSurviveARestart checks that an empty span survives a restart. Otherwise its later
+// TestLiveRecordCountsSurviveRestart checks that an empty span survives a restart. Otherwise its later
 // records would keep the previous segment from being trimmed.
-func TestSpansSurviveARestart(t *testing.T) {
+func TestLiveRecordCountsSurviveRestart(t *testing.T) {
 	mem := vfstest.NewMem()
 	ix := open(t, mem)
 	var l logBuilder

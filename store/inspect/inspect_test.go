@@ -173,19 +173,19 @@ func TestCorruptDirectories(t *testing.T) {
 			[]string{".log", "expected a valid batch", "checksum", "the next valid batch is at", "from the leader"}},
 		"a flipped byte below the flush mark": {func(t *testing.T, dir string) { n := segments(t, dir); overwrite(t, n[len(n)-1], 4096+80, 0xff, 0xfe) },
 			[]string{"expected a valid batch"}},
-		"a header that is gone": {func(t *testing.T, dir string) { overwrite(t, segments(t, dir)[1], 0, 'X') },
+		"missing segment header": {func(t *testing.T, dir string) { overwrite(t, segments(t, dir)[1], 0, 'X') },
 			[]string{"segment header with base position", `magic number "XTNSEG1`}},
 		"a missing segment": {func(t *testing.T, dir string) { require.NoError(t, os.Remove(segments(t, dir)[1])) },
 			[]string{"batches up to", "where the next segment starts", "end of the file"}},
 		"a missing last segment": {func(t *testing.T, dir string) { n := segments(t, dir); require.NoError(t, os.Remove(n[len(n)-1])) },
 			[]string{"the next segment", "no such file"}},
-		"a segment that is too short": {func(t *testing.T, dir string) { require.NoError(t, os.Truncate(segments(t, dir)[1], 6000)) },
+		"truncated segment": {func(t *testing.T, dir string) { require.NoError(t, os.Truncate(segments(t, dir)[1], 6000)) },
 			[]string{"position"}},
-		"a damaged META": {func(t *testing.T, dir string) { overwrite(t, filepath.Join(dir, "META"), 20, '#') },
+		"corrupt META file": {func(t *testing.T, dir string) { overwrite(t, filepath.Join(dir, "META"), 20, '#') },
 			[]string{"META", "a valid META file"}},
-		"no META": {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "META"))) },
+		"missing META file": {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "META"))) },
 			[]string{"META", "no such file"}},
-		"no log": {func(t *testing.T, dir string) { require.NoError(t, os.RemoveAll(filepath.Join(dir, "log"))) },
+		"missing log directory": {func(t *testing.T, dir string) { require.NoError(t, os.RemoveAll(filepath.Join(dir, "log"))) },
 			[]string{"no such directory"}},
 		"an empty log": {func(t *testing.T, dir string) {
 			for _, n := range segments(t, dir) {
@@ -208,7 +208,7 @@ func TestCorruptDirectories(t *testing.T) {
 	}
 }
 
-func TestTornTailIsNoFinding(t *testing.T) {
+func TestTornTailIsNotReported(t *testing.T) {
 	dir, s := sampleDirectory(t)
 	require.NoError(t, s.Close())
 	n := segments(t, dir)
@@ -325,9 +325,9 @@ func TestStatsAndDumpCoverAllRecordTypes(t *testing.T) {
 	}
 }
 
-// TestRecycledSegmentIsNoFinding checks that stale data in a recycled segment is reported neither
+// TestRecycledSegmentIsNotReported checks that stale data in a recycled segment is reported neither
 // as corruption nor as a torn tail.
-func TestRecycledSegmentIsNoFinding(t *testing.T) {
+func TestRecycledSegmentIsNotReported(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s, err := store.Open(store.Config{Dir: dir, SegmentSize: 4 << 10})
 	require.NoError(t, err)

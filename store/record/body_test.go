@@ -113,11 +113,11 @@ func TestEncodings(t *testing.T) {
 
 func TestMessageFields(t *testing.T) {
 	for name, m := range map[string]record.Message{
-		"none":         {ID: "i"},
-		"deadline":     {ID: "i", Deadline: 1},
-		"dedup id":     {ID: "i", DedupID: "d"},
-		"redeliveries": {ID: "i", Redeliveries: 1},
-		"all":          {ID: "i", Deadline: 1<<63 - 1, DedupID: "d", Redeliveries: 1<<32 - 1, Transient: true},
+		"no optional fields":  {ID: "i"},
+		"deadline":            {ID: "i", Deadline: 1},
+		"deduplication ID":    {ID: "i", DedupID: "d"},
+		"redeliveries":        {ID: "i", Redeliveries: 1},
+		"all optional fields": {ID: "i", Deadline: 1<<63 - 1, DedupID: "d", Redeliveries: 1<<32 - 1, Transient: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			want := record.Enqueue{Queue: "q", Message: m}
@@ -137,12 +137,12 @@ func TestFlags(t *testing.T) {
 		b    []byte
 		want error
 	}{
-		"unknown":                      {body(16), record.ErrVersion},
-		"a deadline of 0":              {body(2, 0), record.ErrCorrupt},
-		"an empty dedup id":            {body(4, 0), record.ErrCorrupt},
-		"redeliveries of 0":            {body(8, 0), record.ErrCorrupt},
-		"a deadline above the limit":   {body(2, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 1), record.ErrTooLarge},
-		"redeliveries above the limit": {body(8, 0x80, 0x80, 0x80, 0x80, 0x10), record.ErrTooLarge},
+		"unknown flag":                     {body(16), record.ErrVersion},
+		"a deadline of 0":                  {body(2, 0), record.ErrCorrupt},
+		"empty deduplication ID":           {body(4, 0), record.ErrCorrupt},
+		"redelivery count of 0":            {body(8, 0), record.ErrCorrupt},
+		"a deadline above the limit":       {body(2, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 1), record.ErrTooLarge},
+		"redelivery count above the limit": {body(8, 0x80, 0x80, 0x80, 0x80, 0x10), record.ErrTooLarge},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := record.ParseEnqueue(c.b)

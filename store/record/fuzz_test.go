@@ -27,16 +27,16 @@ func samples() map[string][]byte {
 	full.Message.Deadline, full.Message.DedupID, full.Message.Redeliveries = 1700000001000, "p1-7", 3
 	s := record.EpochStart{ClusterID: "c", Leader: "n1", Replicas: 3, Members: map[string]string{"n1": "a", "n2": "b"}}
 	return map[string][]byte{
-		"enqueue": sealed(func(b *record.Batch) { b.Add(record.TypeEnqueue, e.AppendTo) }),
-		"ack":     sealed(func(b *record.Batch) { b.Add(record.TypeAck, a.AppendTo) }),
-		"epoch":   sealed(func(b *record.Batch) { b.Add(record.TypeEpochStart, s.AppendTo) }),
-		"full":    sealed(func(b *record.Batch) { b.Add(record.TypeEnqueue, full.AppendTo) }),
-		"broker": sealed(func(b *record.Batch) {
+		"enqueue":                 sealed(func(b *record.Batch) { b.Add(record.TypeEnqueue, e.AppendTo) }),
+		"ack":                     sealed(func(b *record.Batch) { b.Add(record.TypeAck, a.AppendTo) }),
+		"epoch-start record":      sealed(func(b *record.Batch) { b.Add(record.TypeEpochStart, s.AppendTo) }),
+		"enqueue with all fields": sealed(func(b *record.Batch) { b.Add(record.TypeEnqueue, full.AppendTo) }),
+		"queue and subscription records": sealed(func(b *record.Batch) {
 			for typ, body := range brokerBodies() {
 				b.Add(typ, func(to []byte) []byte { return append(to, body...) })
 			}
 		}),
-		"three": sealed(func(b *record.Batch) {
+		"three record types": sealed(func(b *record.Batch) {
 			b.Add(record.TypeEpochStart, s.AppendTo)
 			b.Add(record.TypeEnqueue, e.AppendTo)
 			b.Add(record.TypeAck, a.AppendTo)

@@ -25,17 +25,17 @@ func TestBatchRejectsUndecodableRecords(t *testing.T) {
 		typ    record.Type
 		encode func([]byte) []byte
 	}{
-		"a type that is not known": {99, raw(nil)},
-		"a body that is cut short": {record.TypeAck, raw([]byte{5, 'q'})},
-		"bytes left over":          {record.TypeForget, raw([]byte{1, 1})},
-		"a negative deadline":      {record.TypeEnqueue, enqueue(func(m *record.Message) { m.Deadline = -1 })},
-		"a negative time":          {record.TypeEnqueue, enqueue(func(m *record.Message) { m.Timestamp = -1 })},
-		"a long id":                {record.TypeEnqueue, enqueue(func(m *record.Message) { m.DedupID = long })},
-		"a long header":            {record.TypeEnqueue, enqueue(func(m *record.Message) { m.Headers = []record.HeaderField{{Name: "a", Value: long}} })},
-		"many headers": {record.TypeEnqueue, enqueue(func(m *record.Message) {
+		"unknown record type": {99, raw(nil)},
+		"truncated body":      {record.TypeAck, raw([]byte{5, 'q'})},
+		"trailing bytes":      {record.TypeForget, raw([]byte{1, 1})},
+		"a negative deadline": {record.TypeEnqueue, enqueue(func(m *record.Message) { m.Deadline = -1 })},
+		"negative timestamp":  {record.TypeEnqueue, enqueue(func(m *record.Message) { m.Timestamp = -1 })},
+		"ID too long":         {record.TypeEnqueue, enqueue(func(m *record.Message) { m.DedupID = long })},
+		"header too long":     {record.TypeEnqueue, enqueue(func(m *record.Message) { m.Headers = []record.HeaderField{{Name: "a", Value: long}} })},
+		"too many headers": {record.TypeEnqueue, enqueue(func(m *record.Message) {
 			m.Headers = make([]record.HeaderField, record.MaxHeaders+1)
 		})},
-		"a batch that is too large": {record.TypeEnqueue, enqueue(func(m *record.Message) { m.Body = make([]byte, record.MaxBatchSize) })},
+		"batch too large": {record.TypeEnqueue, enqueue(func(m *record.Message) { m.Body = make([]byte, record.MaxBatchSize) })},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, b := range []*record.Batch{{}, record.NewBatch(64)} {

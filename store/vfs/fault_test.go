@@ -22,7 +22,7 @@ func TestFaults(t *testing.T) {
 		fsys.Set(rules...)
 		return fsys, f
 	}
-	t.Run("error on the nth call, some times", func(t *testing.T) {
+	t.Run("error starts at the nth call and repeats", func(t *testing.T) {
 		fsys, f := begin(t, vfstest.Rule{Match: isWrite, Nth: 2, Times: 2, Err: errDisk})
 		for _, want := range []error{nil, errDisk, errDisk, nil} {
 			_, err := f.WriteAt([]byte("x"), 0)
@@ -30,7 +30,7 @@ func TestFaults(t *testing.T) {
 		}
 		require.Equal(t, 2, fsys.Hits())
 	})
-	t.Run("every kind of call", func(t *testing.T) {
+	t.Run("error is injected into every operation", func(t *testing.T) {
 		fsys, f := begin(t, vfstest.Rule{Times: -1, Err: errDisk})
 		_, e1 := fsys.Create("/y")
 		_, e2 := fsys.Open("/x")
@@ -68,7 +68,7 @@ func TestFaults(t *testing.T) {
 		require.Equal(t, "Ab", string(b))
 		require.Equal(t, "abcdef", vfstest.Content(t, fsys, "/x"), "only that read")
 	})
-	t.Run("slow", func(t *testing.T) {
+	t.Run("delayed call", func(t *testing.T) {
 		entered, gate := make(chan struct{}), make(chan struct{})
 		_, f := begin(t, vfstest.Rule{Match: func(op vfs.Op) bool { return op.Kind == vfs.OpSync }, Before: func(vfs.Op) {
 			close(entered)

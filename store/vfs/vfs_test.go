@@ -15,9 +15,9 @@ import (
 // TestFileSystems runs the same contract tests on every FS.
 func TestFileSystems(t *testing.T) {
 	for name, fsys := range map[string]vfs.FS{
-		"os": vfs.OS{}, "mem": vfstest.NewMem(), "hook": vfs.NewHook(vfstest.NewMem(), func(vfs.Op) error { return nil }),
-		"faults": vfstest.NewFaults(vfstest.NewMem()), "disk": vfstest.NewDisk(vfstest.NewMem(), 1<<20),
-		"watch": vfs.NewWatch(vfstest.NewMem()),
+		"real file system": vfs.OS{}, "in-memory file system": vfstest.NewMem(), "Hook wrapper": vfs.NewHook(vfstest.NewMem(), func(vfs.Op) error { return nil }),
+		"Faults wrapper": vfstest.NewFaults(vfstest.NewMem()), "Disk wrapper": vfstest.NewDisk(vfstest.NewMem(), 1<<20),
+		"Watch wrapper": vfs.NewWatch(vfstest.NewMem()),
 	} {
 		t.Run(name, func(t *testing.T) { vfstest.CheckContract(t, fsys) })
 	}
@@ -83,7 +83,7 @@ func TestCrashKeepsSyncedDirectoryEntries(t *testing.T) {
 	require.Len(t, seen, 2)
 }
 
-func TestKillKeepsEverythingUnsynced(t *testing.T) {
+func TestKillPreservesUnsyncedData(t *testing.T) {
 	mem := vfstest.NewMem()
 	f, err := mem.Create("/x")
 	require.NoError(t, err)

@@ -58,9 +58,9 @@ func (tr *callTrace) mark(what string) {
 	tr.lines = append(tr.lines, "# "+what)
 }
 
-// TestCallsInOrder compares the log's disk calls with a golden file, because recovery relies on
+// TestFileOperationOrder compares the log's disk calls with a golden file, because recovery relies on
 // their order. BATON_GOLDEN=write updates the file.
-func TestCallsInOrder(t *testing.T) {
+func TestFileOperationOrder(t *testing.T) {
 	tr := &callTrace{}
 	mem := vfstest.NewMem()
 	require.NoError(t, vfs.MkdirAll(mem, "/data"))

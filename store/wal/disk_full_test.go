@@ -117,9 +117,9 @@ func TestDiskFullFollower(t *testing.T) {
 	require.NoError(t, l.WaitFlushed(context.Background(), got))
 }
 
-// TestFullAfterRestart checks that a log opened on a full disk still serves reads and accepts
+// TestDiskFullAfterRestart checks that a log opened on a full disk still serves reads and accepts
 // acknowledgements.
-func TestFullAfterRestart(t *testing.T) {
+func TestDiskFullAfterRestart(t *testing.T) {
 	disk := vfstest.NewDisk(vfstest.NewMem(), 150<<10)
 	l, _ := open(t, disk, func(c *wal.Config) { c.SegmentSize = 64 << 10 })
 	end := fillUp(t, l)
@@ -136,9 +136,9 @@ func TestFullAfterRestart(t *testing.T) {
 // its accepted batches and repeat a short write.
 func TestWriteRetriesWhenOverwriteNeedsSpace(t *testing.T) {
 	for name, match := range map[string]func(vfs.Op) bool{
-		"write":  func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && op.Offset > 0 && op.Length%776 == 0 },
-		"rename": func(op vfs.Op) bool { return op.Kind == vfs.OpRename && strings.HasSuffix(op.Name, ".log") },
-		"header": func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && op.Offset == 0 && op.Length == 4096 },
+		"batch write fails":          func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && op.Offset > 0 && op.Length%776 == 0 },
+		"segment rename fails":       func(op vfs.Op) bool { return op.Kind == vfs.OpRename && strings.HasSuffix(op.Name, ".log") },
+		"segment header write fails": func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && op.Offset == 0 && op.Length == 4096 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := vfstest.NewMem()
@@ -166,9 +166,9 @@ func TestWriteRetriesWhenOverwriteNeedsSpace(t *testing.T) {
 	}
 }
 
-// TestFullSyncIsFinal checks that a sync that fails on a full disk is fatal, because it may have
+// TestSyncFailureOnFullDiskIsPermanent checks that a sync that fails on a full disk is fatal, because it may have
 // dropped data.
-func TestFullSyncIsFinal(t *testing.T) {
+func TestSyncFailureOnFullDiskIsPermanent(t *testing.T) {
 	for _, ext := range []string{".log", ".tmp"} {
 		t.Run(ext, func(t *testing.T) {
 			faults := vfstest.NewFaults(vfstest.NewMem())
@@ -205,8 +205,8 @@ func TestTruncateWhenFull(t *testing.T) {
 	fill(t, l, 1, 50, 700)
 }
 
-// TestRollNeedsNoSpace rolls a segment inside the reserve, on a disk with no free space.
-func TestRollNeedsNoSpace(t *testing.T) {
+// TestSegmentRollNeedsNoSpace rolls a segment inside the reserve, on a disk with no free space.
+func TestSegmentRollNeedsNoSpace(t *testing.T) {
 	disk := vfstest.NewDisk(vfstest.NewMem(), 1<<20)
 	var grew atomic.Bool
 	var watching atomic.Bool

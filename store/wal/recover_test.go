@@ -58,12 +58,12 @@ func killedLog(t testing.TB, n, size int) (*vfstest.Mem, []record.Position) {
 // with zeros or garbage.
 func TestTornTail(t *testing.T) {
 	ways := map[string]func(f vfs.File, off, end int64) error{
-		"end of file": func(f vfs.File, off, _ int64) error { return f.Truncate(off) },
-		"zeros": func(f vfs.File, off, end int64) error {
+		"file ends inside the batch": func(f vfs.File, off, _ int64) error { return f.Truncate(off) },
+		"batch ends in zeros": func(f vfs.File, off, end int64) error {
 			_, err := f.WriteAt(make([]byte, end-off), off)
 			return err
 		},
-		"garbage": func(f vfs.File, off, end int64) error {
+		"batch ends in garbage": func(f vfs.File, off, end int64) error {
 			_, err := f.WriteAt(slices.Repeat([]byte{0xa5}, int(end-off)+1000), off)
 			return err
 		},
@@ -79,8 +79,8 @@ func TestTornTail(t *testing.T) {
 				})
 				l, r := open(t, mem)
 				require.Equal(t, last, r.Append, "cut at %d", p)
-				require.Equal(t, p == last && name != "garbage", r.TornBytes == 0, "cut at %d", p)
-				if name == "end of file" {
+				require.Equal(t, p == last && name != "batch ends in garbage", r.TornBytes == 0, "cut at %d", p)
+				if name == "file ends inside the batch" {
 					// Trailing zeros of the batch do not count as torn bytes.
 					require.LessOrEqual(t, r.TornBytes, int64(p-last))
 				}
@@ -148,7 +148,7 @@ func corruptions() []corruption {
 		{"bit flipped in the last header", func(t *testing.T, fs *vfstest.Mem, bases, _ []record.Position) {
 			flip(t, fs, segmentName(bases[2]), 9)
 		}, nil},
-		{"header of another segment", func(t *testing.T, fs *vfstest.Mem, bases, _ []record.Position) {
+		{"header has the wrong base position", func(t *testing.T, fs *vfstest.Mem, bases, _ []record.Position) {
 			require.NoError(t, fs.Rename(segmentName(bases[1]), segmentName(bases[2])))
 		}, nil},
 		{"newer segment version", func(t *testing.T, fs *vfstest.Mem, bases, _ []record.Position) {
@@ -244,7 +244,7 @@ func cloneOf(fs *vfstest.Mem) *vfstest.Mem {
 }
 
 func TestRecovery(t *testing.T) {
-	t.Run("the exact end is known after Close", func(t *testing.T) {
+	t.Run("truncation after a clean Close is detected", func(t *testing.T) {
 		mem := vfstest.NewMem()
 		l, _ := open(t, mem)
 		at := fill(t, l, 1, 3, 60)
@@ -254,7 +254,7 @@ func TestRecovery(t *testing.T) {
 		require.ErrorAs(t, openErr(mem), &damaged)
 		require.Equal(t, at[2], damaged.Position)
 	})
-	t.Run("damage in an earlier segment is found by reading", func(t *testing.T) {
+	t.Run("corruption in an earlier segment is detected on read", func(t *testing.T) {
 		mem, at := killedLog(t, 20, 900)
 		flip(t, mem, segmentName(0), 4096+int64(at[2])+80)
 		l, _ := open(t, mem)
@@ -271,7 +271,7 @@ func TestRecovery(t *testing.T) {
 			require.ErrorIs(t, damaged, record.ErrCorrupt)
 		}
 	})
-	t.Run("leftovers of a creation are removed", func(t *testing.T) {
+	t.Run("temporary segment files are removed", func(t *testing.T) {
 		mem, at := killedLog(t, 3, 60)
 		f, err := mem.Create(segmentName(999) + ".tmp")
 		require.NoError(t, err)
@@ -284,7 +284,7 @@ func TestRecovery(t *testing.T) {
 }
 
 func TestRecoveryReports(t *testing.T) {
-	t.Run("epochs and commit survive", func(t *testing.T) {
+	t.Run("epoch boundaries and commit position survive a restart", func(t *testing.T) {
 		mem := vfstest.NewMem()
 		l, _ := open(t, mem)
 		for e := record.Epoch(1); e < 400; e++ {
@@ -299,7 +299,7 @@ func TestRecoveryReports(t *testing.T) {
 		require.Equal(t, want[398].Start, r.Commit, "fill tells the append position of before as commit")
 		require.Equal(t, end, r.Append)
 	})
-	t.Run("writes of a killed process are synced before they count as flushed", func(t *testing.T) {
+	t.Run("Open syncs the unsynced writes of a killed process", func(t *testing.T) {
 		mem := vfstest.NewMem()
 		l, _ := open(t, mem)
 		at := fill(t, l, 1, 2, 60)
@@ -317,7 +317,7 @@ func TestRecoveryReports(t *testing.T) {
 		require.True(t, synced)
 		require.Greater(t, r.Append, at[2])
 	})
-	t.Run("a lost start is noticed", func(t *testing.T) {
+	t.Run("missing start of the log is detected", func(t *testing.T) {
 		mem := vfstest.NewMem()
 		l, _, err := wal.Open(wal.Config{Dir: "/data", FS: mem, Start: 5000})
 		require.NoError(t, err)

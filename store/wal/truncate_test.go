@@ -20,7 +20,7 @@ func TestTruncateTo(t *testing.T) {
 		name string
 		keep int
 	}{
-		{"inside the active segment", 18}, {"across segments", 3}, {"at a segment's base", 8}, {"everything", 0},
+		{"inside the active segment", 18}, {"across segments", 3}, {"at a segment boundary", 8}, {"whole log", 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			mem := vfstest.NewMem()
@@ -56,7 +56,7 @@ func TestTruncateTo(t *testing.T) {
 			}
 		})
 	}
-	t.Run("refused", func(t *testing.T) {
+	t.Run("invalid positions are rejected", func(t *testing.T) {
 		l, _ := open(t, vfstest.NewMem())
 		at := fill(t, l, 1, 3, 100)
 		require.ErrorIs(t, l.TruncateTo(at[1]+1), wal.ErrPosition)

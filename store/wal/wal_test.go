@@ -89,37 +89,37 @@ func TestAppendAndRead(t *testing.T) {
 	require.Equal(t, record.Positions{Append: end, Written: end, Flush: end, Epoch: 3}, l.Positions())
 	require.Equal(t, []record.EpochBoundary{{Epoch: 3, Start: 0}}, l.EpochBoundaries())
 
-	t.Run("one batch at least", func(t *testing.T) {
+	t.Run("read returns at least one batch", func(t *testing.T) {
 		b, err := l.Read(at[2], 1)
 		require.NoError(t, err)
 		require.Len(t, b, int(at[3]-at[2]))
 	})
-	t.Run("no more than asked", func(t *testing.T) {
+	t.Run("read respects the size limit", func(t *testing.T) {
 		b, err := l.Read(at[2], int(at[5]-at[2])-1)
 		require.NoError(t, err)
 		require.Len(t, b, int(at[4]-at[2]))
 	})
-	t.Run("across segments", func(t *testing.T) {
+	t.Run("read across segments", func(t *testing.T) {
 		require.Greater(t, end, record.Position(16<<10), "test needs three segments")
 		require.Len(t, readAll(t, l, 0), int(end))
 	})
-	t.Run("nothing at the end", func(t *testing.T) {
+	t.Run("read at the end of the log returns no data", func(t *testing.T) {
 		b, err := l.Read(end, 1000)
 		require.NoError(t, err)
 		require.Nil(t, b)
 	})
-	t.Run("beyond the end", func(t *testing.T) {
+	t.Run("read beyond the end of the log fails", func(t *testing.T) {
 		_, err := l.Read(end+1, 1000)
 		require.ErrorIs(t, err, wal.ErrPosition)
 	})
-	t.Run("one record", func(t *testing.T) {
+	t.Run("ReadRecord returns one record", func(t *testing.T) {
 		r, err := l.ReadRecord(at[7] + record.HeaderSize)
 		require.NoError(t, err)
 		e, err := record.ParseEnqueue(r.Body)
 		require.NoError(t, err)
 		require.Equal(t, "7", e.Message.ID)
 	})
-	t.Run("several records", func(t *testing.T) {
+	t.Run("ReadRecords returns several records", func(t *testing.T) {
 		var want []record.Position
 		for _, p := range at[:40] {
 			want = append(want, p+record.HeaderSize)
@@ -136,20 +136,20 @@ func TestAppendAndRead(t *testing.T) {
 			}
 		}
 		require.Equal(t, 3, reads, "one for each segment")
-		for name, third := range map[string]record.Position{"backwards": want[0], "twice": want[2], "no record": at[3], "beyond the end": end + 1} {
+		for name, third := range map[string]record.Position{"descending position": want[0], "duplicate position": want[2], "no record": at[3], "beyond the end": end + 1} {
 			list, err := l.ReadRecords([]record.Position{want[1], want[2], third, want[4]})
 			require.NoError(t, err, name)
 			require.Len(t, list, 2, name)
 		}
 	})
-	t.Run("no record there", func(t *testing.T) {
+	t.Run("ReadRecord fails at an invalid position", func(t *testing.T) {
 		_, err := l.ReadRecord(at[7])
 		var damaged *wal.CorruptionError
 		require.ErrorAs(t, err, &damaged)
 		_, err = l.ReadRecord(end)
 		require.ErrorIs(t, err, wal.ErrPosition)
 	})
-	t.Run("older epoch panics", func(t *testing.T) {
+	t.Run("append with an older epoch panics", func(t *testing.T) {
 		require.PanicsWithValue(t, fmt.Sprintf("cannot append a batch of epoch 2 at position %d: the log is already in epoch 3", end),
 			func() { l.Append(2, 0, newBatch("x", 1)) })
 	})
@@ -216,9 +216,9 @@ func TestAppendRaw(t *testing.T) {
 	require.Equal(t, end, got)
 }
 
-// TestRawSplitsAtSegments checks that one AppendRaw call is split across segments at batch
+// TestAppendRawSplitsAtSegmentBoundaries checks that one AppendRaw call is split across segments at batch
 // boundaries.
-func TestRawSplitsAtSegments(t *testing.T) {
+func TestAppendRawSplitsAtSegmentBoundaries(t *testing.T) {
 	mem := vfstest.NewMem()
 	l, _ := open(t, mem)
 	var raw []byte
@@ -280,7 +280,7 @@ func TestGroupCommit(t *testing.T) {
 	require.Equal(t, uint64(end), m.Bytes)
 }
 
-func TestFailureIsFinal(t *testing.T) {
+func TestIOErrorIsPermanent(t *testing.T) {
 	errDisk := errors.New("disk is broken")
 	for _, kind := range []vfs.Kind{vfs.OpSync, vfs.OpWrite} {
 		t.Run(string(kind), func(t *testing.T) {
@@ -318,9 +318,9 @@ func TestFailureIsFinal(t *testing.T) {
 	}
 }
 
-// TestEveryFault fails each mutating disk call in turn, and checks that all batches reported as
+// TestFlushedBatchesSurviveEachInjectedFault fails each mutating disk call in turn, and checks that all batches reported as
 // flushed survive.
-func TestEveryFault(t *testing.T) {
+func TestFlushedBatchesSurviveEachInjectedFault(t *testing.T) {
 	errDisk := errors.New("disk is broken")
 	for nth := 1; ; nth++ {
 		mem := vfstest.NewMem()
@@ -502,10 +502,10 @@ func TestSubscribe(t *testing.T) {
 
 func TestValidate(t *testing.T) {
 	for name, cfg := range map[string]wal.Config{
-		"no directory":      {},
-		"tiny segments":     {Dir: "/d", SegmentSize: 1},
-		"negative interval": {Dir: "/d", FlushInterval: -1},
-		"negative bound":    {Dir: "/d", QueueBytes: -1},
+		"no directory":            {},
+		"segment size too small":  {Dir: "/d", SegmentSize: 1},
+		"negative flush interval": {Dir: "/d", FlushInterval: -1},
+		"negative queue limit":    {Dir: "/d", QueueBytes: -1},
 	} {
 		_, _, err := wal.Open(cfg)
 		require.Error(t, err, name)

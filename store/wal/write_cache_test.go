@@ -36,7 +36,7 @@ func TestRecentWritesAreCached(t *testing.T) {
 
 // After any sequence of operations, cached reads return the same bytes as file reads, and those
 // bytes stay valid.
-func TestCacheAgreesWithFiles(t *testing.T) {
+func TestCachedReadsMatchFileReads(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))

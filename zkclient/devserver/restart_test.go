@@ -142,9 +142,9 @@ func verify(t *testing.T, c *client, answered map[string]string) {
 	require.Equal(t, len(children)-2, int(stat.Cversion), "each was created once; /zookeeper is a child that was not")
 }
 
-// TestStoppedServerDoesNotExpireItsClients freezes the server for longer than the session timeout.
+// TestSuspendedServerDoesNotExpireSessions freezes the server for longer than the session timeout.
 // The session must survive.
-func TestStoppedServerDoesNotExpireItsClients(t *testing.T) {
+func TestSuspendedServerDoesNotExpireSessions(t *testing.T) {
 	t.Parallel()
 	addr, process, _ := startChild(t, t.TempDir())
 	const timeout = 2 * time.Second // longer than the stalls of a busy machine
@@ -210,9 +210,9 @@ func TestStateSurvivesCleanRestart(t *testing.T) {
 	require.Greater(t, fresh.session, c.session)
 }
 
-// TestRestartGivesFullTimeouts stops the server for longer than the session timeout. The session
+// TestRestartResetsSessionDeadlines stops the server for longer than the session timeout. The session
 // then gets its full timeout from the restart.
-func TestRestartGivesFullTimeouts(t *testing.T) {
+func TestRestartResetsSessionDeadlines(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := start(t, devserver.Config{DataDir: dir})

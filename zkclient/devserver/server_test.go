@@ -40,7 +40,7 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-func TestTakenPortIsNamed(t *testing.T) {
+func TestAddressInUseErrorNamesAddress(t *testing.T) {
 	first := start(t, devserver.Config{})
 	_, err := devserver.Start(devserver.Config{Listen: first.Addr()})
 	require.ErrorIs(t, err, devserver.ErrAddressInUse)
@@ -102,7 +102,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 	}, patience, time.Millisecond, "a free place is taken again")
 }
 
-func TestSilentConnectionIsClosed(t *testing.T) {
+func TestConnectionWithoutHandshakeIsClosed(t *testing.T) {
 	s := start(t, devserver.Config{HandshakeTimeout: 50 * time.Millisecond})
 	c := dial(t, s.Addr())
 	c.ended()
@@ -216,8 +216,8 @@ func TestPipelining(t *testing.T) {
 func TestExpiryIsExact(t *testing.T) {
 	t.Parallel()
 	s := start(t, devserver.Config{})
-	t.Run("idle", func(t *testing.T) { testExpiry(t, s) })
-	t.Run("busy", func(t *testing.T) {
+	t.Run("idle server", func(t *testing.T) { testExpiry(t, s) })
+	t.Run("busy server", func(t *testing.T) {
 		busy, done := connect(t, s.Addr(), time.Minute), make(chan struct{})
 		go func() {
 			defer close(done)
@@ -273,7 +273,7 @@ func TestStorageFailureStopsTheServer(t *testing.T) {
 	require.ErrorContains(t, s.Err(), dir)
 }
 
-func TestDataDirInUseIsNamed(t *testing.T) {
+func TestDataDirInUseErrorNamesDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	start(t, devserver.Config{DataDir: dir})
 	_, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0", DataDir: dir})

@@ -42,7 +42,7 @@ func TestGroup(t *testing.T) {
 			if kind == "ensemble" { // an empty copy of the ensemble would need three more processes
 				return
 			}
-			t.Run("server with an empty tree is joined again", func(t *testing.T) { testWiped(t, addr, start(t)) })
+			t.Run("member rejoins after ZooKeeper loses its data", func(t *testing.T) { testWiped(t, addr, start(t)) })
 		})
 	}
 }
@@ -62,25 +62,25 @@ var behaviours = []struct {
 	name string
 	run  func(*testing.T, string)
 }{
-	{"members see each other join, publish and leave", testMembers},
-	{"a change reaches the others fast", testLatency},
-	{"of many publications the newest stays", testNewestWins},
-	{"expired session: one node comes back", testExpiry},
-	{"lost reply of create: no duplicate", testLostCreate},
-	{"lost reply of publish", testLostSet},
-	{"node deleted by somebody comes back", testDeleted},
-	{"node overwritten by somebody is written again", testOverwritten},
-	{"publication while disconnected lands on the new node only", testPublishOffline},
-	{"leftover of a killed process is removed", testLeftover},
-	{"copied data directory does not fight", testDuplicateIdentity},
-	{"cluster node is compare-and-set", testCluster},
-	{"lost reply of cluster writes", testLostCluster},
-	{"confirming changes nothing", testConfirm},
-	{"disconnected view keeps the last known", testDisconnected},
-	{"observer reads ActiveMQ's members and ignores rubbish", testForeign},
-	{"other group ids are set apart", testOtherGroupID},
-	{"leave while a creation is under way", testLeaveRace},
-	{"close leaves no goroutine", testClose},
+	{"members observe joins, updates and departures", testMembers},
+	{"updates reach other members promptly", testLatency},
+	{"the last of many updates wins", testNewestWins},
+	{"session expiry recreates exactly one znode", testExpiry},
+	{"lost create reply causes no duplicate znode", testLostCreate},
+	{"Publish recovers from a lost reply", testLostSet},
+	{"deleted member znode is recreated", testDeleted},
+	{"overwritten member znode is restored", testOverwritten},
+	{"update during a disconnect is written only to the new znode", testPublishOffline},
+	{"stale znode of a killed process is removed", testLeftover},
+	{"processes with the same incarnation keep each other's znodes", testDuplicateIdentity},
+	{"cluster znode writes are compare-and-set", testCluster},
+	{"cluster znode writes recover from a lost reply", testLostCluster},
+	{"Confirm does not modify the tree", testConfirm},
+	{"disconnected view keeps the last known state", testDisconnected},
+	{"observer reads ActiveMQ members and ignores malformed znodes", testForeign},
+	{"members of other groups are listed separately", testOtherGroupID},
+	{"Leave during znode creation", testLeaveRace},
+	{"Close leaks no goroutines", testClose},
 }
 
 // env is one test's tree.

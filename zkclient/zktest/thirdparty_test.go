@@ -32,9 +32,9 @@ var foreigners = []foreign{
 	{"kazoo", "python3-kazoo", kazoo, func(output string) []string { return strings.Split(shapeForeign(output), "\n") }},
 }
 
-// TestThirdPartyClientsSeeNoDifference runs each client against the real server
+// TestThirdPartyClientsMatchRealZooKeeper runs each client against the real server
 // and the embedded one.
-func TestThirdPartyClientsSeeNoDifference(t *testing.T) {
+func TestThirdPartyClientsMatchRealZooKeeper(t *testing.T) {
 	longtest.Skip(t, "starts Java processes")
 	real := ensembletest.Standalone(t)
 	for _, f := range foreigners {

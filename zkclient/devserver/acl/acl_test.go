@@ -19,24 +19,24 @@ func TestAllowed(t *testing.T) {
 		perm  int32
 		want  bool
 	}{
-		{"no rules", nil, me, wire.PermAdmin, true},
-		{"anyone", rule("world", "anyone"), nil, wire.PermRead, true},
-		{"another permission", rule("world", "anyone"), me, wire.PermWrite, false},
-		{"one of two permissions", rule("world", "anyone"), me, wire.PermRead | wire.PermAdmin, true},
-		{"my digest", rule("digest", acl.Digest("me:secret").Name), me, wire.PermRead, true},
-		{"another password", rule("digest", acl.Digest("me:other").Name), me, wire.PermRead, false},
-		{"my address", rule("ip", "10.1.2.3"), me, wire.PermRead, true},
-		{"my net", rule("ip", "10.1.0.0/16"), me, wire.PermRead, true},
-		{"another net", rule("ip", "10.2.0.0/16"), me, wire.PermRead, false},
-		{"IPv4 within IPv6", rule("ip", "10.1.2.3"), []acl.ID{{Scheme: "ip", Name: "::ffff:10.1.2.3"}}, wire.PermRead, true},
-		{"a name for an address", rule("ip", "10.1.2.3"), []acl.ID{{Scheme: "ip", Name: "host"}}, wire.PermRead, false},
+		{"empty ACL allows access", nil, me, wire.PermAdmin, true},
+		{"world scheme allows anonymous access", rule("world", "anyone"), nil, wire.PermRead, true},
+		{"missing permission is denied", rule("world", "anyone"), me, wire.PermWrite, false},
+		{"one matching permission is enough", rule("world", "anyone"), me, wire.PermRead | wire.PermAdmin, true},
+		{"matching digest is allowed", rule("digest", acl.Digest("me:secret").Name), me, wire.PermRead, true},
+		{"wrong password is denied", rule("digest", acl.Digest("me:other").Name), me, wire.PermRead, false},
+		{"matching IP address is allowed", rule("ip", "10.1.2.3"), me, wire.PermRead, true},
+		{"matching subnet is allowed", rule("ip", "10.1.0.0/16"), me, wire.PermRead, true},
+		{"different subnet is denied", rule("ip", "10.2.0.0/16"), me, wire.PermRead, false},
+		{"IPv4-mapped IPv6 address is allowed", rule("ip", "10.1.2.3"), []acl.ID{{Scheme: "ip", Name: "::ffff:10.1.2.3"}}, wire.PermRead, true},
+		{"host name does not match an IP rule", rule("ip", "10.1.2.3"), []acl.ID{{Scheme: "ip", Name: "host"}}, wire.PermRead, false},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.want, acl.Allowed(c.rules, c.ids, c.perm)) })
 	}
 }
 
-func TestResolveIsBounded(t *testing.T) {
+func TestResolveLimitsEntries(t *testing.T) {
 	many := make([]wire.ACL, acl.MaxRules+1)
 	_, ok := acl.Resolve(many, nil)
 	require.False(t, ok)

@@ -24,7 +24,7 @@ func TestExpiry(t *testing.T) {
 		name string
 		run  func(t *testing.T, tr *session.Tracker)
 	}{
-		{"exactly at the timeout, the earliest first", func(t *testing.T, tr *session.Tracker) {
+		{"sessions expire at their deadlines in order", func(t *testing.T, tr *session.Tracker) {
 			tr.Add(1, nil, 3*second, start)
 			tr.Add(2, nil, second, start)
 			tr.Add(3, nil, 2*second, start)
@@ -38,7 +38,7 @@ func TestExpiry(t *testing.T) {
 			_, ok = tr.Next()
 			require.False(t, ok)
 		}},
-		{"a session heard from lives on", func(t *testing.T, tr *session.Tracker) {
+		{"activity extends a session", func(t *testing.T, tr *session.Tracker) {
 			s := tr.Add(1, nil, second, start)
 			s.Touch(at(900))
 			require.Empty(t, tr.Expire(at(1899)))
@@ -54,14 +54,14 @@ func TestExpiry(t *testing.T) {
 			require.Nil(t, tr.Get(1))
 			require.Equal(t, []int64{2}, ids(tr.Expire(at(5000))))
 		}},
-		{"another timeout counts from its time", func(t *testing.T, tr *session.Tracker) {
+		{"a changed timeout applies from the last activity", func(t *testing.T, tr *session.Tracker) {
 			s := tr.Add(1, nil, 10*second, start)
 			s.Timeout = second
 			s.Touch(at(500))
 			require.Empty(t, tr.Expire(at(1499)))
 			require.Equal(t, []int64{1}, ids(tr.Expire(at(1500))))
 		}},
-		{"prolonged by the time the server stood still, never into the future", func(t *testing.T, tr *session.Tracker) {
+		{"extension after a server pause is capped at one timeout", func(t *testing.T, tr *session.Tracker) {
 			tr.Add(1, nil, second, start)
 			tr.ExtendDeadlines(400*time.Millisecond, at(1200))
 			require.Empty(t, tr.Expire(at(1399)))

@@ -22,10 +22,10 @@ func TestReadFrame(t *testing.T) {
 		stream = append(stream, wire.Frame(packet)...)
 	}
 	readers := map[string]func(io.Reader) io.Reader{
-		"whole":        func(r io.Reader) io.Reader { return r },
-		"halved":       iotest.HalfReader,
-		"byte by byte": iotest.OneByteReader,
-		"data and EOF": iotest.DataErrReader,
+		"full reads":                      func(r io.Reader) io.Reader { return r },
+		"partial reads":                   iotest.HalfReader,
+		"one-byte reads":                  iotest.OneByteReader,
+		"last read returns data with EOF": iotest.DataErrReader,
 	}
 	for name, wrap := range readers {
 		t.Run(name, func(t *testing.T) {
@@ -39,7 +39,7 @@ func TestReadFrame(t *testing.T) {
 			require.Equal(t, io.EOF, err)
 		})
 	}
-	t.Run("cut short", func(t *testing.T) {
+	t.Run("truncated frame", func(t *testing.T) {
 		short := wire.Frame([]byte("abcdef"))
 		for n := 1; n < len(short); n++ {
 			_, err := wire.ReadFrame(bytes.NewReader(short[:n]))
@@ -54,9 +54,9 @@ func TestReadFrame(t *testing.T) {
 	}
 }
 
-// TestClaimedLengthIsNotAllocated reads frames that have a length prefix of one megabyte but no
+// TestLengthPrefixDoesNotCauseAllocation reads frames that have a length prefix of one megabyte but no
 // data.
-func TestClaimedLengthIsNotAllocated(t *testing.T) {
+func TestLengthPrefixDoesNotCauseAllocation(t *testing.T) {
 	claim := binary.BigEndian.AppendUint32(nil, wire.MaxFrame)
 	result := testing.Benchmark(func(b *testing.B) {
 		b.ReportAllocs()
@@ -73,7 +73,7 @@ func TestDecoderRefusesImpossibleLengths(t *testing.T) {
 		"buffer":  func(d *wire.Decoder) { d.Buffer() },
 		"string":  func(d *wire.Decoder) { _ = d.String() },
 		"strings": func(d *wire.Decoder) { d.Strings() },
-		"rules":   func(d *wire.Decoder) { d.ACLs() },
+		"ACLs":    func(d *wire.Decoder) { d.ACLs() },
 	}
 	for name, read := range reads {
 		for _, n := range []uint32{1, 100, 1 << 30, 1<<31 - 1, 1 << 31, 1<<32 - 2} {
