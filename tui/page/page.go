@@ -17,7 +17,11 @@ import (
 type Screen struct {
 	Name string // unique name, used in the tab bar, the command palette and links
 	Help string // one-line description
-	New  func(*Context) Page
+	// Nouns are the words, besides Name, that open this screen from the command palette. Each noun is
+	// lowercase and singular; the palette also accepts its plural. The screen receives an [OpenMsg]
+	// whose View is the noun.
+	Nouns []string
+	New   func(*Context) Page
 	// ShowFirst, if not nil, reports whether the console should start on this screen. It is ignored
 	// once a screen has been selected.
 	ShowFirst func(*data.Snapshot) bool
@@ -53,7 +57,9 @@ type State struct {
 // Link points to a screen, and optionally to an item on it. The zero value means no link.
 type Link struct {
 	Screen   string // name of the destination screen
-	Item     string // node ID or queue name
+	View     string // one of the screen's nouns, which may select a part of the screen; empty for the default view
+	Item     string // object to select: a node ID, a queue or topic name, or a client's display name
+	Group    string // part of the item to select, such as the origin of dead letters
 	Details  bool   // show the item's details as well
 	Label    string // name of the destination in the footer
 	Disabled string // reason why the link cannot be followed; empty if it can
@@ -61,8 +67,10 @@ type Link struct {
 
 // Names of the screens that several packages link to.
 const (
-	LogsScreen  = "logs"
-	QueueScreen = "queue"
+	LogsScreen    = "logs"
+	QueueScreen   = "queue"
+	ClientsScreen = "clients"
+	TopicsScreen  = "topics"
 )
 
 // NodeLink returns a link to the logs and details of a node, or the zero Link if id is empty.
@@ -76,7 +84,8 @@ func NodeLink(id string) Link {
 // SnapshotMsg notifies all screens, including hidden ones, that Context.Live has changed.
 type SnapshotMsg struct{}
 
-// OpenMsg notifies a screen that the user followed a link to it.
+// OpenMsg notifies a screen that the user followed a link to it. The screen selects the link's item,
+// even if the item's data arrives later.
 type OpenMsg Link
 
 // CloseMsg asks the current screen to close its detail view.
