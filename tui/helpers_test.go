@@ -18,11 +18,11 @@ import (
 // waitLimit limits every wait, and is long because the machine may be busy.
 const waitLimit = time.Minute
 
-// pinnedScreens returns the seven screens that the README describes. Most tests use this list instead
+// pinnedScreens returns the screens that the README describes. Most tests use this list instead
 // of the registry, so that a new screen changes neither their key presses nor the pictures.
 func pinnedScreens() []page.Screen {
 	var out []page.Screen
-	for _, name := range []string{"overview", "election", "replication", "logs", "failovers", "queue", "lesson"} {
+	for _, name := range []string{"overview", "election", "replication", "logs", "failovers", "queue", "lesson", "clients"} {
 		out = append(out, screens[slices.IndexFunc(screens, func(s page.Screen) bool { return s.Name == name })])
 	}
 	return out

@@ -2,6 +2,7 @@ package tui
 
 import (
 	"baton/tui/page"
+	"baton/tui/page/clients"
 	"baton/tui/page/election"
 	"baton/tui/page/failovers"
 	"baton/tui/page/lesson"
@@ -21,4 +22,5 @@ var screens = []page.Screen{
 	failovers.Screen,
 	queue.Screen,
 	lesson.Screen,
+	clients.Screen,
 }

@@ -66,10 +66,11 @@ func TestSizes(t *testing.T) {
 		samples = 2
 	}
 	variants := map[string][][]string{
-		"overview":   {{"x"}, {"x", "k"}, {"?"}, {"q"}, {"/"}, {":"}, {"i"}, {"C"}, {"T"}},
+		"overview":   {{"x"}, {"x", "k"}, {"?"}, {"q"}, {"/"}, {":"}, {"i"}, {"T"}},
 		"election":   {{"v"}},
 		"logs":       {{"w"}, {"1", "enter"}},
 		"lesson":     {{"t"}},
+		"clients":    {{"r"}, {"d"}},
 		"open queue": {{"down", "down"}, {"t"}, {"p"}},
 	}
 	for _, st := range tuitest.States() {

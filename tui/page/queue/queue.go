@@ -1,6 +1,6 @@
 // Package queue implements the queue screen. It lists all queues, and shows the statistics and
 // messages of an open queue without consuming them. It also provides the operator's actions on
-// messages, and the dialogs for client connections and scheduled messages.
+// messages, and the dialog for scheduled messages.
 package queue
 
 import (
@@ -35,7 +35,7 @@ var explanation = dialog.Explanation{Title: "queue",
 const (
 	// requestTimeout is the timeout for each request to the leader.
 	requestTimeout = 30 * time.Second
-	// refreshInterval is the minimum time between automatic reloads of messages or clients.
+	// refreshInterval is the minimum time between automatic reloads of messages.
 	refreshInterval = 2 * time.Second
 )
 
@@ -119,18 +119,15 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
-	noQueues := func(reason string) string { return keymap.Unless(p.ctx.Queues != nil, reason) }
 	keys := keymap.Map{
-		{Keys: []string{"C"}, Label: "clients", Help: "list or disconnect clients", Scope: keymap.Global, Topic: "actions",
-			Disabled: noQueues("this console cannot list clients"), Run: p.openClients},
 		{Keys: []string{"T"}, Label: "schedules", Help: "list scheduled messages", Scope: keymap.Global, Topic: "actions",
-			Disabled: noQueues("this console cannot list scheduled messages"), Run: p.openSchedules},
+			Disabled: keymap.Unless(p.ctx.Queues != nil, "this console cannot list scheduled messages"), Run: p.openSchedules},
 	}
 	if p.ctx.Queues == nil {
 		return keys
 	}
 	messageKeys := p.messageKeys()
-	keys = append(keys, keymap.Binding{Keys: keys[0].Keys, Label: "disconnect", Help: "select a client to disconnect", Detail: keys[0].Help, Scope: keymap.Menu, Run: p.openClients},
+	keys = append(keys,
 		p.menuRow(messageKeys, "Z", "pause queue", "pause or resume delivery"),
 		p.menuRow(messageKeys, "M", "move messages", "move to another queue, or retry dead letters"),
 		p.menuRow(messageKeys, "P", "purge queue", "delete all ready messages"))
@@ -158,6 +155,8 @@ func (p *Page) messageKeys() keymap.Map {
 		{Keys: []string{"v"}, Label: "format", Help: "switch the body format: auto, text or hex", InFooter: true, Run: p.cycleFormat},
 		{Keys: []string{"/"}, Label: "search", Help: "search messages by text or selector", InFooter: true, Run: p.promptSearch},
 		{Keys: []string{" "}, Label: "mark", Help: "mark a message to move, delete or save", InFooter: true, Run: p.toggleMark},
+		{Keys: []string{"C"}, Label: "consumers", Help: "list the clients that consume from the queue",
+			Run: func() tea.Cmd { return p.ctx.Open(page.Link{Screen: page.ClientsScreen, Item: p.name}) }},
 		{Keys: []string{"w"}, Label: "save", Help: "save marked or selected messages to a file", Run: p.saveMessages},
 		{Keys: []string{"D"}, Label: "delete", Help: "delete the marked or selected messages", Mutates: true, Run: p.confirmDelete},
 		{Keys: []string{"Z"}, Label: "pause", Help: "pause or resume delivery from the queue", Mutates: true, Run: p.togglePause},
@@ -227,20 +226,15 @@ func (p *Page) loadMessages(byUser bool) tea.Cmd {
 	})
 }
 
-// reloadIfStale periodically reloads the client list. It also reloads the open queue after a
-// change.
+// reloadIfStale reloads the open queue after a change.
 func (p *Page) reloadIfStale() tea.Cmd {
 	live := p.ctx.Live
-	var cmds []tea.Cmd
-	if d, ok := p.ctx.Dialogs.Top().(*clientsDialog); ok && !d.loading && live.At.Sub(d.requestedAt) >= refreshInterval {
-		cmds = append(cmds, d.loadClients())
-	}
 	if p.visibleQueue() != "" && p.ctx.Snap == live && !p.loading && live.At.Sub(p.loadedAt) >= refreshInterval {
 		if q := live.QueueByName(p.name); q != nil && p.counters != countersOf(q) {
-			cmds = append(cmds, p.loadMessages(false))
+			return p.loadMessages(false)
 		}
 	}
-	return tea.Batch(cmds...)
+	return nil
 }
 
 // applyResult shows the result of a browse request and keeps the cursor on the same message.

@@ -25,11 +25,9 @@ func TestGolden(t *testing.T) {
 	start(80, 24).Send(open, "t").Golden("trace")
 	start(80, 24).Send(open, "T").Golden("schedules-queue")
 	start(80, 24).Send("T").Golden("schedules")
-	start(80, 24).Send(open, "C").Golden("clients")
-	start(140, 40).Send("C").Golden("clients")
 }
 
-func TestVisibleQueueAndClientsReloadWhenStale(t *testing.T) {
+func TestVisibleQueueReloadsWhenStale(t *testing.T) {
 	d, queues := pagetest.New(t, Screen, "healthy", 80, 24), &pagetest.Queues{}
 	ctx := d.Context
 	ctx.Queues = queues
@@ -43,7 +41,6 @@ func TestVisibleQueueAndClientsReloadWhenStale(t *testing.T) {
 	require.Empty(t, advance(time.Second, 1), "too early")
 	require.Equal(t, []string{"browse orders after "}, advance(time.Second, 0))
 	require.Empty(t, advance(time.Minute, 0), "the queue is unchanged")
-	d.Send("C")
 	ctx.Screen = "overview"
-	require.Equal(t, []string{"clients orders"}, advance(time.Minute, 1), "a hidden queue is not reloaded")
+	require.Empty(t, advance(time.Minute, 1), "a hidden queue is not reloaded")
 }

@@ -101,3 +101,16 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 	h := min(a.H, len(tb.Rows)+3)
 	return box.Render(t, tb.Render(t, w-2, h-2), w, h)
 }
+
+// renderPlaceholder draws a list dialog without rows: a loading notice, an error or a default text.
+func renderPlaceholder(a dialog.Area, box component.Box, w int, loading bool, err error, empty string) []string {
+	t := a.Theme
+	lines := []string{"", t.Paint(style.Dim, "  "+empty), ""}
+	switch {
+	case loading:
+		lines[1] = "  loading" + t.Glyphs.Ellipsis
+	case err != nil:
+		lines = append(lines[:1], component.Wrap(t.Glyphs.Down+" "+component.Clean(err.Error()), w-4)...)
+	}
+	return box.Render(t, lines, w, min(a.H, len(lines)+2))
+}

@@ -1,0 +1,185 @@
+// Package clients implements the clients screen. It lists the leader's client connections, with the
+// client that holds the most unacknowledged messages in the first row.
+package clients
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/node/admin/adminapi"
+	"baton/tui/component"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
+	"baton/tui/page"
+)
+
+// Screen is the registry entry of this screen.
+var Screen = page.Screen{Name: page.ClientsScreen, Help: "connected clients and their unacknowledged messages",
+	New: func(ctx *page.Context) page.Page { return &model{ctx: ctx} },
+}
+
+var explanation = dialog.Explanation{Title: "clients",
+	Text:  "This screen lists the connections to the leader. The client with the most unacknowledged messages is in the first row.",
+	Terms: []string{"unacked", "redelivered", "confirmed"}}
+
+const (
+	// requestTimeout is the timeout for each request to the leader.
+	requestTimeout = 30 * time.Second
+	// refreshInterval is the minimum time between automatic reloads of the list.
+	refreshInterval = 2 * time.Second
+)
+
+type model struct {
+	ctx    *page.Context
+	queue  string // lists only the consumers of this queue; empty means all clients
+	filter string
+
+	all         []adminapi.Connection // result of the last request
+	rows        []adminapi.Connection // the connections that match the filter
+	err         error
+	loaded      bool      // a result for the current queue has arrived
+	loading     bool      // a request is pending
+	requestedAt time.Time // snapshot time of the last request
+	cursor      page.Cursor
+}
+
+// listMsg is the result of a request for the client list.
+type listMsg struct {
+	queue string
+	list  []adminapi.Connection
+	err   error
+}
+
+// disconnectMsg is the result of a request to disconnect a client.
+type disconnectMsg struct {
+	name string
+	err  error
+}
+
+// Init implements [tea.Model].
+func (m *model) Init() tea.Cmd { return nil }
+
+// Update implements [tea.Model].
+func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+	switch msg := msg.(type) {
+	case page.OpenMsg:
+		*m = model{ctx: m.ctx, queue: msg.Item}
+		return m, m.loadClients()
+	case page.CloseMsg:
+		*m = model{ctx: m.ctx}
+	case page.SnapshotMsg:
+		if m.ctx.Screen == page.ClientsScreen && !m.loading && m.ctx.Live.At.Sub(m.requestedAt) >= refreshInterval {
+			return m, m.loadClients()
+		}
+	case page.MoveMsg:
+		m.cursor.Move(msg, len(m.rows), m.ctx.H/2)
+	case page.FindMsg:
+		m.cursor.At = page.Cycle(m.cursor.At, int(msg), max(1, len(m.rows)))
+	case page.FilterMsg:
+		m.filter = string(msg)
+		m.updateRows()
+	case listMsg:
+		if msg.queue == m.queue {
+			m.loaded, m.loading, m.all, m.err = true, false, msg.list, msg.err
+			m.updateRows()
+		}
+	case disconnectMsg:
+		return m, tea.Batch(m.ctx.Status.Report("disconnected "+msg.name, msg.err), m.loadClients())
+	}
+	return m, nil
+}
+
+// KeyMap implements [page.Page].
+func (m *model) KeyMap() keymap.Map {
+	noClients := keymap.Unless(m.ctx.Queues != nil, "this console cannot list clients")
+	open := func() tea.Cmd {
+		if m.ctx.Screen == page.ClientsScreen {
+			return nil
+		}
+		return m.ctx.Open(page.Link{Screen: page.ClientsScreen})
+	}
+	keys := keymap.Map{
+		{Keys: []string{"C"}, Label: "list clients", Help: "list or disconnect clients", Scope: keymap.Global, Topic: "actions", Disabled: noClients, Run: open},
+		{Keys: []string{"d"}, Label: "disconnect", Help: "disconnect the selected client", InFooter: true, Mutates: true,
+			Disabled: keymap.Unless(len(m.rows) > 0, "no client is selected"), Run: m.promptDisconnect},
+		{Keys: []string{"r"}, Label: "refresh", Help: "reload the list", Disabled: noClients, Run: m.loadClients},
+	}
+	if noClients == "" {
+		keys = append(keys, keymap.Binding{Keys: []string{"C"}, Label: "disconnect", Help: "select a client to disconnect", Detail: "list or disconnect clients", Scope: keymap.Menu, Run: open})
+	}
+	return keys
+}
+
+// State implements [page.Page].
+func (m *model) State() page.State {
+	return page.State{Title: "clients", Explanation: explanation, InDetail: m.queue != "", Filterable: true, Filter: m.filter}
+}
+
+// loadClients requests the client list from the leader.
+func (m *model) loadClients() tea.Cmd {
+	queues, queue := m.ctx.Queues, m.queue
+	if queues == nil {
+		return nil
+	}
+	m.loading, m.requestedAt = true, m.ctx.Live.At
+	return m.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
+		list, err := queues.Connections(ctx, queue)
+		slices.SortStableFunc(list, func(x, y adminapi.Connection) int {
+			return cmp.Or(cmp.Compare(y.Unacked, x.Unacked), cmp.Compare(y.UnackedMS, x.UnackedMS))
+		})
+		return listMsg{queue, list, err}
+	})
+}
+
+// updateRows applies the filter and keeps the cursor on the same client.
+func (m *model) updateRows() {
+	id, filter := m.selectedClient().ID, strings.ToLower(m.filter)
+	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(c adminapi.Connection) bool { return filter != "" && !strings.Contains(searchText(c), filter) })
+	if i := slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.ID == id }); i >= 0 {
+		m.cursor.At = i
+	}
+	m.cursor.At = max(0, min(m.cursor.At, len(m.rows)-1))
+}
+
+// searchText returns the lower-case text that the filter searches.
+func searchText(c adminapi.Connection) string {
+	fields := []string{c.ClientID, c.Name, c.Login, c.Address, c.Protocol}
+	for _, x := range c.Consumers {
+		fields = append(fields, x.Destination)
+	}
+	return strings.ToLower(strings.Join(fields, " "))
+}
+
+// selectedClient returns the client under the cursor, or the zero value if the list is empty.
+func (m *model) selectedClient() (c adminapi.Connection) {
+	if m.cursor.At < len(m.rows) {
+		c = m.rows[m.cursor.At]
+	}
+	return c
+}
+
+// promptDisconnect asks how long to block reconnects, and then disconnects the selected client.
+func (m *model) promptDisconnect() tea.Cmd {
+	c, ctx, queues := m.selectedClient(), m.ctx, m.ctx.Queues
+	return ctx.OpenDialog(&dialog.Prompt{Title: "disconnect " + clientName(c), Input: dialog.NewInput("", 16),
+		Text: fmt.Sprintf("The client's %d unacknowledged messages will be redelivered. Most clients reconnect immediately. To block reconnects, enter a duration such as 30s. Leave empty to allow them.", c.Unacked),
+		OnSubmit: func(text string) tea.Cmd {
+			blockFor, err := time.ParseDuration(cmp.Or(text, "0"))
+			if err != nil || blockFor < 0 || blockFor > adminapi.MaxBlockDuration {
+				return ctx.Status.Error(fmt.Sprintf("invalid duration %q: enter 0s to %s, such as 30s or 5m", text, adminapi.MaxBlockDuration))
+			}
+			return tea.Batch(ctx.Status.Info("waiting for the leader"+ctx.Theme.Glyphs.Ellipsis), ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
+				return disconnectMsg{clientName(c), queues.Disconnect(ctx, c.ID, blockFor)}
+			}))
+		}})
+}
+
+func clientName(c adminapi.Connection) string {
+	return component.Clean(cmp.Or(c.DisplayName(), c.Address))
+}

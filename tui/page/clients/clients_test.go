@@ -1,0 +1,44 @@
+package clients
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/tui/page"
+	"baton/tui/page/pagetest"
+)
+
+func start(t *testing.T, w, h int) (*pagetest.Driver, *pagetest.Queues) {
+	d, queues := pagetest.New(t, Screen, "healthy", w, h), &pagetest.Queues{}
+	d.Context.Queues = queues
+	return d.Send(page.SnapshotMsg{}), queues
+}
+
+func TestGolden(t *testing.T) {
+	d, _ := start(t, 80, 24)
+	d.Send(page.OpenMsg{Item: "orders"}).Golden("clients")
+	d, _ = start(t, 140, 40)
+	d.Golden("clients")
+}
+
+func TestListReloadsOnlyWhileVisible(t *testing.T) {
+	d, queues := start(t, 80, 24)
+	advance := func(by time.Duration) []string {
+		queues.Calls, d.Context.Live.At = nil, d.Context.Live.At.Add(by)
+		d.Send(page.SnapshotMsg{})
+		return queues.Calls
+	}
+	require.Empty(t, advance(time.Second), "too early")
+	require.Equal(t, []string{"clients "}, advance(time.Second))
+	d.Context.Screen = "overview"
+	require.Empty(t, advance(time.Minute))
+}
+
+func TestFilterSelectsTheClientToDisconnect(t *testing.T) {
+	d, queues := start(t, 80, 24)
+	d.Send(page.FilterMsg("SHOP"), "d", "enter")
+	require.NotContains(t, d.View(), "billing-2")
+	require.Contains(t, queues.Calls, "disconnect 3 for 0s")
+}
