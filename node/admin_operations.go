@@ -150,7 +150,7 @@ func (o operator) Connections(queue string) ([]adminapi.Connection, error) {
 		return nil, toAPIError(err)
 	}
 	list := s.Connections(queue)
-	o.n.clientRates.FillConnections(list, queue == "", time.Now())
+	o.n.rates.FillConnections(list, time.Now())
 	return list, nil
 }
 

@@ -67,9 +67,9 @@ type Node struct {
 	group    *group.Group
 	progress *progressRecord
 
-	health                  healthMonitor
-	sampler                 *sampler
-	queueRates, clientRates rates.Tracker
+	health  healthMonitor
+	sampler *sampler
+	rates   rates.Tracker
 
 	adminAddr, replAddr string       // local addresses of the listeners
 	size                atomic.Int32 // cluster size as last seen by the role loop
@@ -223,6 +223,7 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.runRole(ctx) })
 	loops.Go(func() { n.health.run(ctx) })
 	loops.Go(func() { n.sampler.run(ctx) })
+	loops.Go(func() { n.sampleRates(ctx) })
 	loops.Go(func() { n.runReload(ctx) })
 	var err error
 	select {

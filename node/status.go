@@ -206,7 +206,7 @@ func (n *Node) Queues() []adminapi.Queue {
 	} else {
 		list = broker.SortQueues(broker.QueueRows(storeindex.Adapter(n.store.Index)))
 	}
-	n.queueRates.FillQueues(list, time.Now())
+	n.rates.FillQueues(list, time.Now())
 	return list
 }
 

@@ -21,8 +21,8 @@ type Connection struct {
 
 	Sent      uint64  `json:"sent"`      // messages sent by the client
 	Delivered uint64  `json:"delivered"` // messages delivered to the client
-	InRate    float64 `json:"in_rate"`   // recent rate of Sent, per second
-	OutRate   float64 `json:"out_rate"`  // recent rate of Delivered, per second
+	InRate    float64 `json:"in_rate"`   // increase of Sent per second, over the last 5 seconds
+	OutRate   float64 `json:"out_rate"`  // increase of Delivered per second, over the last 5 seconds
 
 	Unacked   int   `json:"unsettled"`    // delivered but unacknowledged messages
 	UnackedMS int64 `json:"unsettled_ms"` // age of the oldest unacknowledged delivery

@@ -307,8 +307,8 @@ type Queue struct {
 	ClientID     string `json:"client_id,omitempty"`
 	Subscription string `json:"subscription,omitempty"`
 
-	InRate     float64 `json:"in_rate"`    // recent enqueue rate, per second
-	OutRate    float64 `json:"out_rate"`   // recent acknowledgement rate, per second
+	InRate     float64 `json:"in_rate"`    // enqueued messages per second, over the last 5 seconds
+	OutRate    float64 `json:"out_rate"`   // acknowledged messages per second, over the last 5 seconds
 	Duplicates uint64  `json:"duplicates"` // total of messages suppressed by deduplication
 
 	// The next four counters start at zero when a node becomes leader.

@@ -1,73 +1,89 @@
 // Package rates converts the message counters of queues and connections to messages per second.
+//
+// A node records its counters every [Interval]. A rate is the increase of a counter during the last
+// [Window]. Reading a rate changes nothing, so rates do not depend on who requests them, or when.
 package rates
 
 import (
-	"cmp"
-	"strconv"
 	"sync"
 	"time"
 
 	"baton/node/admin/adminapi"
 )
 
-// minInterval is the minimum time over which a rate is measured.
-const minInterval = time.Second
+const (
+	// Window is the period over which a rate is averaged. The actual period is up to one [Interval]
+	// longer, and it is shorter while the node has just started.
+	Window = 5 * time.Second
+	// Interval is the time between two calls of [Tracker.Record].
+	Interval = time.Second
+)
 
-// Tracker computes rates from successive readings of counters. Use one Tracker for queues and
-// another for connections. The zero value is ready to use, and it is safe for concurrent use.
+// Counts holds the message totals of one queue or connection.
+type Counts struct{ In, Out uint64 }
+
+// Sample holds all counters at one time. An object that is missing did not exist at that time.
+type Sample struct {
+	At          time.Time
+	Queues      map[string]Counts // enqueued and acknowledged messages by queue name
+	Connections map[uint64]Counts // sent and delivered messages by connection ID
+}
+
+// Tracker keeps the samples of the last [Window]. The zero value is ready to use, and it is safe
+// for concurrent use.
 type Tracker struct {
 	mu      sync.Mutex
-	samples map[string]sample
+	samples []Sample // oldest first; only the first sample is older than Window
 }
 
-type sample struct {
-	at                time.Time
-	inTotal, outTotal uint64
-	in, out           float64
-}
-
-// withRates computes the rates since the previous sample, which may be the zero value. If the
-// previous sample is less than minInterval old, it returns that sample unchanged.
-func (r sample) withRates(was sample) sample {
-	passed := r.at.Sub(was.at)
-	switch {
-	// The counters decrease when a queue is deleted and recreated.
-	case was.at.IsZero() || r.inTotal < was.inTotal || r.outTotal < was.outTotal:
-		return r
-	case passed < minInterval:
-		return was
+// Record adds a sample. Its maps must not change afterwards, but several samples may share them.
+func (t *Tracker) Record(s Sample) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.samples = append(t.samples, s)
+	for len(t.samples) > 1 && s.At.Sub(t.samples[1].At) >= Window {
+		t.samples[0] = Sample{} // release the maps
+		t.samples = t.samples[1:]
 	}
-	r.in, r.out = float64(r.inTotal-was.inTotal)/passed.Seconds(), float64(r.outTotal-was.outTotal)/passed.Seconds()
-	return r
 }
 
-// FillQueues sets InRate and OutRate of each queue. The list must be complete, because the tracker
-// forgets all other queues.
-func (r *Tracker) FillQueues(queues []adminapi.Queue, now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	previous := r.samples
-	r.samples = make(map[string]sample, len(queues))
-	for i := range queues {
+// baseline returns the sample at the start of the window, if there is one.
+func (t *Tracker) baseline() (Sample, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.samples) == 0 {
+		return Sample{}, false
+	}
+	return t.samples[0], true
+}
+
+// ratesSince returns the increase per second since an earlier reading.
+func (c Counts) ratesSince(earlier Counts, elapsed time.Duration) (in, out float64) {
+	if c.In < earlier.In || c.Out < earlier.Out { // the queue was deleted and created again
+		earlier = Counts{}
+	}
+	seconds := max(elapsed, Interval).Seconds()
+	return float64(c.In-earlier.In) / seconds, float64(c.Out-earlier.Out) / seconds
+}
+
+// FillQueues sets InRate and OutRate of each queue.
+func (t *Tracker) FillQueues(queues []adminapi.Queue, now time.Time) {
+	base, ok := t.baseline()
+	for i := 0; ok && i < len(queues); i++ {
 		q := &queues[i]
-		x := sample{at: now, inTotal: q.Enqueued, outTotal: q.Acked}.withRates(previous[q.Name])
-		r.samples[q.Name], q.InRate, q.OutRate = x, x.in, x.out
+		q.InRate, q.OutRate = Counts{q.Enqueued, q.Acked}.ratesSince(base.Queues[q.Name], now.Sub(base.At))
 	}
 }
 
-// FillConnections sets InRate and OutRate of each connection. If `all` is true, the tracker forgets
-// the connections that are not in the list.
-func (r *Tracker) FillConnections(list []adminapi.Connection, all bool, now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	previous := r.samples
-	if all || previous == nil {
-		r.samples = make(map[string]sample, len(list))
-	}
-	for i := range list {
-		c, id := &list[i], strconv.FormatUint(list[i].ID, 10)
-		was := cmp.Or(previous[id], sample{at: c.Since}) // a new connection starts with zero counters
-		x := sample{at: now, inTotal: c.Sent, outTotal: c.Delivered}.withRates(was)
-		r.samples[id], c.InRate, c.OutRate = x, x.in, x.out
+// FillConnections sets InRate and OutRate of each connection.
+func (t *Tracker) FillConnections(list []adminapi.Connection, now time.Time) {
+	base, ok := t.baseline()
+	for i := 0; ok && i < len(list); i++ {
+		c := &list[i]
+		earlier := base.Connections[c.ID]
+		if c.Since.After(base.At) { // IDs start again in each leadership
+			earlier = Counts{}
+		}
+		c.InRate, c.OutRate = Counts{c.Sent, c.Delivered}.ratesSince(earlier, now.Sub(base.At))
 	}
 }

@@ -9,21 +9,41 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-func TestRates(t *testing.T) {
+var start = time.Unix(1700000000, 0)
+
+func second(n int) time.Time { return start.Add(time.Duration(n) * time.Second) }
+
+func queueRates(r *Tracker, at int, q adminapi.Queue) Counts {
+	list := []adminapi.Queue{q}
+	r.FillQueues(list, second(at))
+	return Counts{uint64(list[0].InRate), uint64(list[0].OutRate)}
+}
+
+func TestQueueRatesCoverOnlyTheWindow(t *testing.T) {
 	var r Tracker
-	begin := time.Unix(1700000000, 0)
-	look := func(after time.Duration, enqueued, acked uint64) []float64 {
-		list := []adminapi.Queue{{Name: "q", Enqueued: enqueued, Acked: acked}}
-		r.FillQueues(list, begin.Add(after))
-		return []float64{list[0].InRate, list[0].OutRate}
+	require.Zero(t, queueRates(&r, 0, adminapi.Queue{Name: "q", Enqueued: 1000}), "stored totals are not a rate")
+	total := Counts{1000, 900}
+	run := func(from, to int, perSecond Counts) Counts {
+		for s := from; s <= to; s++ {
+			total = Counts{total.In + perSecond.In, total.Out + perSecond.Out}
+			r.Record(Sample{At: second(s), Queues: map[string]Counts{"q": total}})
+		}
+		return queueRates(&r, to, adminapi.Queue{Name: "q", Enqueued: total.In, Acked: total.Out})
 	}
-	require.Equal(t, []float64{0, 0}, look(0, 1000, 900), "one look is none")
-	require.Equal(t, []float64{0, 0}, look(500*time.Millisecond, 1100, 900), "too soon")
-	require.Equal(t, []float64{100, 50}, look(2*time.Second, 1200, 1000))
-	require.Equal(t, []float64{100, 50}, look(2500*time.Millisecond, 9999, 1000), "stays as it is between two looks")
-	require.Equal(t, []float64{0, 20}, look(12*time.Second, 1200, 1200))
-	require.Equal(t, []float64{0, 0}, look(14*time.Second, 3, 0), "a new queue of the same name")
-	require.Equal(t, []float64{1, 1}, look(16*time.Second, 5, 2))
-	r.FillQueues(nil, begin)
-	require.Empty(t, r.samples)
+	require.Equal(t, Counts{100, 50}, run(0, 2, Counts{100, 50}), "the window is not full yet")
+	require.Equal(t, Counts{20, 10}, run(3, 60, Counts{20, 10}))
+	require.Equal(t, Counts{20, 10}, run(61, 60, Counts{}), "a second request has the same result")
+	require.Equal(t, Counts{12, 6}, run(61, 62, Counts{}))
+	require.Zero(t, run(63, 65, Counts{}))
+	require.Len(t, r.samples, 6)
+	require.Equal(t, Counts{2, 1}, queueRates(&r, 65, adminapi.Queue{Name: "new", Enqueued: 10, Acked: 5}))
+	require.Equal(t, Counts{2, 0}, queueRates(&r, 65, adminapi.Queue{Name: "q", Enqueued: 10}), "the queue was created again")
+}
+
+func TestConnectionRatesIgnoreAReusedID(t *testing.T) {
+	var r Tracker
+	r.Record(Sample{At: second(10), Connections: map[uint64]Counts{1: {50, 1000}, 2: {50, 0}}})
+	list := []adminapi.Connection{{ID: 1, Since: second(0), Sent: 100, Delivered: 1000}, {ID: 2, Since: second(11), Sent: 100}}
+	r.FillConnections(list, second(15))
+	require.Equal(t, []float64{10, 0, 20}, []float64{list[0].InRate, list[0].OutRate, list[1].InRate})
 }

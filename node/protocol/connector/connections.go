@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/internal/rates"
 )
 
 // ErrNoClient means that no connection has the given ID.
@@ -33,6 +34,20 @@ func (s *Server) Connections(queue string) []adminapi.Connection {
 		}
 	}
 	return list
+}
+
+// MessageCounts returns the number of messages that each connection has sent and received, by
+// connection ID. It is much cheaper than [Server.Connections].
+func (s *Server) MessageCounts() map[uint64]rates.Counts {
+	s.mu.Lock()
+	conns := slices.Collect(maps.Keys(s.mu.conns))
+	s.mu.Unlock()
+	counts := make(map[uint64]rates.Counts, len(conns))
+	for _, c := range conns {
+		delivered, _ := c.outputStats()
+		counts[c.number] = rates.Counts{In: c.Sent.Load(), Out: delivered}
+	}
+	return counts
 }
 
 func (c *Conn) describeConn(info *clientInfo, queue string) adminapi.Connection {
