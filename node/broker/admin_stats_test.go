@@ -51,5 +51,5 @@ func TestSnapshotReportsCounters(t *testing.T) {
 
 func TestQueueLabel(t *testing.T) {
 	require.Equal(t, "a b/ä", adminapi.Queue{Name: "a b/ä"}.Label())
-	require.Equal(t, "a\uFFFD\uFFFD", adminapi.Queue{Name: "a\n\u202e"}.Label())
+	require.Equal(t, `a\x0a\u202e`, adminapi.Queue{Name: "a\n\u202e"}.Label())
 }

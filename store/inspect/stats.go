@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	"baton/store"
@@ -131,7 +132,8 @@ func (l Line) String() string {
 	case l.Leader != "":
 		out += fmt.Sprintf("\tleader %s\tmembers %v", l.Leader, l.Members)
 	case l.ID != "":
-		out += fmt.Sprintf("\t%q\t%s", l.Queue, l.ID)
+		id := strconv.Quote(l.ID) // a client can choose the ID
+		out += fmt.Sprintf("\t%q\t%s", l.Queue, id[1:len(id)-1])
 	case l.Queue != "":
 		out += fmt.Sprintf("\t%q\t%v", l.Queue, l.Sequences)
 	}

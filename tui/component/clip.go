@@ -7,6 +7,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
+	"baton/node/escape"
 	"baton/tui/style"
 )
 
@@ -65,7 +66,7 @@ func keepTextAndColors(s string) string {
 }
 
 func isUnprintable(r rune) bool {
-	return r < 0x20 || r >= 0x7f && r < 0xa0 || r == utf8.RuneError || unsafeFormat(r)
+	return r == utf8.RuneError || escape.IsUnsafe(r)
 }
 
 // sgrLength returns the length of the SGR sequence at the start of s, or 0 if there is none.

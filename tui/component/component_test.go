@@ -48,8 +48,8 @@ func TestWidths(t *testing.T) {
 
 func TestClean(t *testing.T) {
 	cases := map[string]string{
-		"plain": "plain", "日本語": "日本語", "a\tb\nc": "a b c", "\x1b[2Jx\x1b]0;t\x07y": "xy",
-		"a\u202eb\u200fc\ufeff": "abc", "\x00\x7f\u009b": "", "bad\xffutf": "bad?utf",
+		"plain": "plain", "日本語": "日本語", "a\tb\nc": "a b c", "\x1b[2Jx\x1b]0;t\x07y": `\x1b[2Jx\x1b]0;t\x07y`,
+		"a\u202eb\u200fc\ufeff": `a\u202eb\u200fc\ufeff`, "👩\u200d💻": "👩\u200d💻", "bad\xffutf": `bad\xffutf`,
 	}
 	for in, want := range cases {
 		require.Equal(t, want, component.Clean(in), "%q", in)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
+	"baton/node/escape"
 	"baton/tui/style"
 )
 
@@ -186,34 +187,16 @@ func FitSpread(w int, pairs ...[2]string) string {
 
 func spaces(n int) string { return repeat(" ", n) }
 
-// Clean makes untrusted text safe to display. It removes escape sequences, control characters and
-// invisible formatting characters, and replaces tabs and line breaks with spaces.
+// Clean makes untrusted text safe to display on one line. It replaces tabs and line breaks with
+// spaces, and applies [escape.Text].
 func Clean(s string) string {
-	if !strings.ContainsFunc(s, func(r rune) bool { return r < 0x20 || r >= 0x7f }) {
-		return s
+	if strings.ContainsAny(s, "\t\n\r") {
+		s = whiteSpace.Replace(s)
 	}
-	s = ansi.Strip(strings.ToValidUTF8(s, "?"))
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r == '\t' || r == '\n' || r == '\r':
-			return ' '
-		case unicode.IsControl(r), unsafeFormat(r):
-			return -1
-		}
-		return r
-	}, s)
+	return escape.Text(s)
 }
 
-// unsafeFormat reports whether r is a Unicode formatting character that can reorder or hide text.
-func unsafeFormat(r rune) bool {
-	switch {
-	case r >= 0x200b && r <= 0x200f, r >= 0x2028 && r <= 0x202e, r >= 0x2060 && r <= 0x206f:
-		return true
-	case r == 0x061c, r == 0xfeff, r == 0x00ad, r >= 0xfff9 && r <= 0xfffb, r >= 0xe0000 && r <= 0xe007f:
-		return true
-	}
-	return false
-}
+var whiteSpace = strings.NewReplacer("\t", " ", "\n", " ", "\r", " ")
 
 // Wrap breaks text at white space into lines of at most w cells. A word wider than w gets a line of
 // its own. Unlike ansi.Wordwrap, it never breaks at a hyphen, so flags and host names stay intact.

@@ -8,7 +8,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
-	"baton/tui/component"
+	"baton/node/escape"
 )
 
 // seriesMax is the default length of a series: two minutes at four values per second.
@@ -112,7 +112,7 @@ const trendMax = 60
 // recently reported a newer epoch.
 func (s *Source) recordQueues(st adminapi.Status, queues []adminapi.Queue) {
 	for i := range queues {
-		queues[i].Name = component.Clean(queues[i].Name)
+		queues[i].Name = escape.Name(queues[i].Name)
 	}
 	now := s.cfg.Now()
 	s.mu.Lock()

@@ -11,8 +11,12 @@ import (
 
 	"baton/demo/trace"
 	"baton/node/admin/adminapi"
+	"baton/node/escape"
 	"baton/tui/component"
 )
+
+// Queue names in snapshots are escaped with [escape.Name]. The operations in this file accept
+// names in that form.
 
 var errNoLeader = errors.New("the cluster has no leader; try again after the election")
 
@@ -30,7 +34,7 @@ func (s *Source) Browse(ctx context.Context, queue string, b adminapi.Browse) (a
 	if err != nil {
 		return adminapi.Page{}, err
 	}
-	p, err := c.Browse(ctx, queue, b)
+	p, err := c.Browse(ctx, escape.ParseName(queue), b)
 	for i := range p.Messages {
 		m := &p.Messages[i]
 		sanitizeStrings(&m.Ref, &m.ID)
@@ -47,7 +51,7 @@ func (s *Source) Publish(ctx context.Context, queue, text string) (string, error
 	if err != nil {
 		return "", err
 	}
-	id, err := c.Publish(ctx, queue, adminapi.Publish{Text: text})
+	id, err := c.Publish(ctx, escape.ParseName(queue), adminapi.Publish{Text: text})
 	s.logQueueAction(err, fmt.Sprintf("publish %d bytes to %s", len(text), queue))
 	return component.Clean(id), err
 }
@@ -78,7 +82,7 @@ func (s *Source) Pause(ctx context.Context, queue string, paused bool) error {
 	if err != nil {
 		return err
 	}
-	err = c.PauseQueue(ctx, queue, paused)
+	err = c.PauseQueue(ctx, escape.ParseName(queue), paused)
 	verb := "resume "
 	if paused {
 		verb = "pause "
@@ -93,7 +97,7 @@ func (s *Source) Connections(ctx context.Context, queue string) ([]adminapi.Conn
 	if err != nil {
 		return nil, err
 	}
-	return c.Connections(ctx, queue)
+	return c.Connections(ctx, escape.ParseName(queue))
 }
 
 // Disconnect closes a client's connection and blocks reconnection for the given duration.
@@ -116,9 +120,9 @@ func (s *Source) Purge(ctx context.Context, queue string, refs []string) (admina
 	}
 	var p adminapi.Progress
 	if refs == nil {
-		p, err = c.Purge(ctx, queue, nil)
+		p, err = c.Purge(ctx, escape.ParseName(queue), nil)
 	} else {
-		p, err = c.Remove(ctx, queue, refs, nil)
+		p, err = c.Remove(ctx, escape.ParseName(queue), refs, nil)
 	}
 	s.logQueueAction(err, fmt.Sprintf("purge %s: %d messages", queue, p.Done))
 	return p, err
@@ -130,8 +134,9 @@ func (s *Source) MoveMessages(ctx context.Context, queue string, m adminapi.Move
 	if err != nil {
 		return adminapi.Progress{}, err
 	}
-	p, err := c.MoveMessages(ctx, queue, m, nil)
 	to := cmp.Or(m.To, "their original queues")
+	m.To = escape.ParseName(m.To)
+	p, err := c.MoveMessages(ctx, escape.ParseName(queue), m, nil)
 	s.logQueueAction(err, fmt.Sprintf("move %d messages from %s to %s", p.Done, queue, to))
 	return p, err
 }
@@ -142,6 +147,7 @@ func (s *Source) Schedules(ctx context.Context, l adminapi.ListSchedules) (admin
 	if err != nil {
 		return adminapi.SchedulePage{}, err
 	}
+	l.Queue = escape.ParseName(l.Queue)
 	p, err := c.Schedules(ctx, l)
 	for i := range p.Schedules {
 		x := &p.Schedules[i]
@@ -156,6 +162,7 @@ func (s *Source) RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter)
 	if err != nil {
 		return 0, err
 	}
+	p.Queue = escape.ParseName(p.Queue)
 	n, err := c.RemoveSchedules(ctx, p)
 	s.logQueueAction(err, fmt.Sprintf("remove %d scheduled messages", n))
 	return n, err

@@ -4,16 +4,17 @@ import (
 	"reflect"
 	"regexp"
 
+	"baton/node/escape"
 	"baton/tui/component"
 )
 
 func sanitizeStrings(fields ...*string) {
 	for _, f := range fields {
-		*f = component.Clean(*f)
+		*f = escape.Text(*f)
 	}
 }
 
-// Sanitized returns a copy of v with control characters removed from all exported strings. It
+// Sanitized returns a copy of v with control characters escaped in all exported strings. It
 // copies pointers, slices and maps before changing them, so shared data is not modified.
 func Sanitized[T any](v T) T {
 	sanitizeValue(reflect.ValueOf(&v).Elem())

@@ -185,7 +185,7 @@ func TestSourceCollectsClusterState(t *testing.T) {
 	ns, cfg := threeNodes(t)
 	_, wait := watch(t, cfg)
 	s := wait("healthy", func(s *data.Snapshot) bool { return allFresh(s) && s.Health == data.HealthHealthy })
-	require.Equal(t, "evil", s.Queues[0].Name, "text of the outside is cleaned")
+	require.Equal(t, `evil\x1b[2J\u202e`, s.Queues[0].Name, "text of the outside is cleaned")
 	require.Equal(t, 9.0, s.NodeByID("n3").LagBytes)
 	require.True(t, s.Tree.Derived)
 	ns[0].set(func(n *fakeNode) { n.queues = []adminapi.Queue{{Name: "q", Depth: 10, Enqueued: 1000}} })
@@ -230,7 +230,7 @@ func TestQueuesAreStaleAfterLeaderLoss(t *testing.T) {
 	ns[0].Listener.Close()
 	s := wait("down", func(s *data.Snapshot) bool { return s.NodeByID("n1").State == data.StateDown })
 	require.True(t, s.QueuesStale)
-	require.Equal(t, "evil", s.Queues[0].Name, "the last figures stay, marked")
+	require.Equal(t, `evil\x1b[2J\u202e`, s.Queues[0].Name, "the last figures stay, marked")
 	require.Empty(t, s.Leader)
 }
 
@@ -302,7 +302,7 @@ func TestZooKeeperDiscoveryAndOutage(t *testing.T) {
 	broken = errors.New("no server \x1b[31m")
 	mu.Unlock()
 	s := wait("tree marked", func(s *data.Snapshot) bool { return s.Tree.Error != "" })
-	require.Equal(t, "no server ", s.Tree.Error)
+	require.Equal(t, `no server \x1b[31m`, s.Tree.Error)
 	require.Len(t, s.Tree.Members, 1, "what was read last stays")
 	require.Equal(t, data.HealthZKDown, s.Health)
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"baton/node/escape"
 )
 
 // Unattended marks a destructive command that needs no --yes when standard input is not a terminal.
@@ -87,7 +89,7 @@ func Confirm(cmd *cobra.Command, describe func() (Effect, error)) (bool, error) 
 // promptConfirmation shows text on standard error, and returns an error unless the user answers y
 // or yes.
 func promptConfirmation(cmd *cobra.Command, text string) error {
-	fmt.Fprintf(cmd.ErrOrStderr(), "%s\nContinue? [y/N] ", text)
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s\nContinue? [y/N] ", escape.Lines(text))
 	answer := make(chan string, 1)
 	go func(in io.Reader) { // a read from a terminal cannot be canceled
 		line, _ := bufio.NewReader(in).ReadString('\n')

@@ -10,6 +10,8 @@ import (
 
 	"github.com/charmbracelet/x/term"
 	"github.com/spf13/cobra"
+
+	"baton/node/escape"
 )
 
 // Values of --output.
@@ -57,10 +59,15 @@ func WantsJSON(cmd *cobra.Command) bool { return outputOf(cmd).format != formatT
 func WantsLegacyJSON(cmd *cobra.Command) bool { return outputOf(cmd).format == FormatLegacyJSON }
 
 // Print writes a command's result to standard output. It encodes the value if JSON is selected, and
-// calls the text function otherwise.
+// calls the text function otherwise. It escapes the text with [escape.Lines].
 func Print(cmd *cobra.Command, v any, text func(io.Writer) error) error {
 	if !WantsJSON(cmd) {
-		return text(cmd.OutOrStdout())
+		f := &frame{screen: cmd.OutOrStdout()}
+		err := text(f)
+		if _, writeErr := io.WriteString(f.screen, escape.Lines(f.String())); err == nil {
+			err = writeErr
+		}
+		return err
 	}
 	return writeJSON(cmd, v, watchInterval(cmd) == 0)
 }
@@ -87,7 +94,7 @@ func PrintList[T any](cmd *cobra.Command, list []T, table func(io.Writer, []T) e
 }
 
 // PrintTable is like [PrintList] for a table. Cells in the heading and in each row are separated by
-// tabs.
+// tabs; see [Row].
 func PrintTable[T any](cmd *cobra.Command, list []T, heading string, row func(T) string) error {
 	return PrintList(cmd, list, func(w io.Writer, list []T) error {
 		t := NewTable(w)
@@ -153,7 +160,7 @@ func PrintFinal(to io.Writer, text string) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		fmt.Fprintln(to, text)
+		fmt.Fprintln(to, escape.Lines(text))
 	}()
 	select {
 	case <-done:
@@ -170,7 +177,7 @@ func IsTerminal(stream any) bool {
 // TerminalSize returns the columns and rows of out, or 0, 0 if out is not a terminal.
 func TerminalSize(out io.Writer) (w, h int) {
 	if f, ok := out.(*frame); ok {
-		out = f.screen
+		return TerminalSize(f.screen)
 	}
 	f, ok := out.(*os.File)
 	if !ok {

@@ -2,14 +2,18 @@ package cli
 
 import (
 	"bytes"
+	"fmt"
 	"io"
+	"slices"
 	"strings"
 
+	"baton/node/escape"
 	"baton/tui/component"
 )
 
 // Table aligns tab-separated lines in columns. It measures terminal cells, so wide characters count
-// as two.
+// as two. It escapes every cell with [escape.Text]. Use [Row] for cells that may contain a tab or a
+// line feed.
 type Table struct {
 	bytes.Buffer
 	Out io.Writer
@@ -21,6 +25,21 @@ type Table struct {
 // NewTable returns a table without a width limit. The caller must call [Table.Flush].
 func NewTable(to io.Writer) *Table { return &Table{Out: to} }
 
+// Row formats a table row like [fmt.Sprintf]. It escapes the string arguments, so that text from a
+// client cannot add columns or rows.
+func Row(format string, args ...any) string {
+	args = slices.Clone(args)
+	for i, arg := range args {
+		if s, ok := arg.(string); ok {
+			args[i] = escape.Text(s)
+		}
+	}
+	return fmt.Sprintf(format, args...)
+}
+
+// Quote returns a name from a client in double quotes. Unlike %q, it keeps joiners.
+func Quote(name string) string { return `"` + escape.Name(name) + `"` }
+
 const (
 	tableGap     = 2  // spaces between columns
 	minNameWidth = 16 // minimum width of a shortened first column
@@ -30,7 +49,7 @@ const (
 func (t *Table) Flush() error {
 	var rows [][]string
 	for l := range strings.Lines(t.String()) {
-		rows = append(rows, strings.Split(strings.TrimSuffix(l, "\n"), "\t"))
+		rows = append(rows, strings.Split(escape.Lines(strings.TrimSuffix(l, "\n")), "\t"))
 	}
 	t.Reset()
 	rows, widths := fitColumns(rows, t.Width)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"baton/node/escape"
 )
 
 // AddWatchFlag adds --watch, which repeats c.RunE until the user interrupts it. Call it after RunE
@@ -52,7 +54,7 @@ func Repeat(cmd *cobra.Command, interval time.Duration, step func() error) error
 	}
 }
 
-// frame buffers the output of one --watch refresh. [TerminalSize] returns the size of the
+// frame buffers the output of [Print] or of one --watch refresh. [TerminalSize] returns the size of the
 // underlying terminal for it.
 type frame struct {
 	bytes.Buffer
@@ -80,6 +82,9 @@ func drawFrame(cmd *cobra.Command, run func() error) error {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%v; retrying\n", err)
 	}
 	text := f.String()
+	if !WantsJSON(cmd) {
+		text = escape.Lines(text)
+	}
 	if _, height := TerminalSize(out); height > 1 && !WantsJSON(cmd) {
 		const home, clearLine, clearRest = "\x1b[H", "\x1b[K\n", "\x1b[J"
 		lines := strings.Split(text, "\n")

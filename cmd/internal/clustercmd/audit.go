@@ -101,6 +101,5 @@ func auditRow(c adminapi.AuditEntry) string {
 	if c.Messages != nil {
 		messages = strconv.FormatUint(*c.Messages, 10)
 	}
-	what := strings.Trim(strconv.Quote(c.What), `"`)
-	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s", c.At.Local().Format(time.DateTime), c.Node, c.User, c.Remote, c.Verb, what, messages, c.Outcome)
+	return cli.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s", c.At.Local().Format(time.DateTime), c.Node, c.User, c.Remote, c.Verb, c.What, messages, c.Outcome)
 }

@@ -10,6 +10,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/escape"
 )
 
 // StopCommand returns the command "node stop".
@@ -131,7 +132,7 @@ func followLog(cmd *cobra.Command, admin *adminapi.Client, lines []adminapi.LogL
 
 func printLogLines(w io.Writer, lines []adminapi.LogLine) error {
 	for _, line := range lines {
-		if _, err := fmt.Fprintln(w, strings.TrimSuffix(line.Text, "\n")); err != nil {
+		if _, err := fmt.Fprintln(w, escape.Lines(strings.TrimSuffix(line.Text, "\n"))); err != nil {
 			return err
 		}
 	}

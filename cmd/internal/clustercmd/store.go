@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/node/escape"
 	"baton/store"
 	"baton/store/inspect"
 	"baton/store/record"
@@ -31,7 +32,7 @@ type findings struct {
 
 func (f *findings) add(x inspect.Finding) {
 	f.n++
-	fmt.Fprintln(f.out, x)
+	fmt.Fprintln(f.out, escape.Lines(fmt.Sprint(x)))
 }
 
 // exitError returns the command's final error. An unreadable path is a usage error, and other

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/escape"
 	"baton/store/bytesize"
 )
 
@@ -96,9 +96,9 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 		notes = append(notes, "expires "+formatMillis(m.Expires))
 	}
 	w := bufio.NewWriter(out)
-	fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", m.Ref, formatMillis(m.Timestamp), escapeUnprintable(m.ID), strings.Join(notes, ", "))
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", m.Ref, formatMillis(m.Timestamp), escape.Text(m.ID), strings.Join(notes, ", "))
 	for _, h := range m.Headers {
-		fmt.Fprintf(w, "\t%s: %s\n", escapeUnprintable(h.Name), escapeUnprintable(h.Value))
+		fmt.Fprintf(w, "\t%s: %s\n", escape.Text(h.Name), escape.Text(h.Value))
 	}
 	body := m.Text
 	if m.Body != nil {
@@ -108,28 +108,13 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 		body += " ..."
 	}
 	for line := range strings.Lines(body) {
-		fmt.Fprintf(w, "\t%s\n", escapeUnprintable(strings.TrimSuffix(line, "\n")))
+		fmt.Fprintf(w, "\t%s\n", escape.Text(strings.TrimSuffix(line, "\n")))
 	}
 	return w.Flush()
 }
 
 // formatMillis formats a time in Unix milliseconds as RFC 3339 in UTC.
 func formatMillis(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
-
-// escapeUnprintable replaces unprintable characters with Go escape sequences such as \x1b and
-// \u202e.
-func escapeUnprintable(s string) string {
-	var b strings.Builder
-	for _, r := range s {
-		if strconv.IsPrint(r) {
-			b.WriteRune(r)
-			continue
-		}
-		q := strconv.QuoteRune(r)
-		b.WriteString(q[1 : len(q)-1])
-	}
-	return b.String()
-}
 
 // bodyLimit is a size flag that also accepts -1, which omits message bodies.
 type bodyLimit struct {

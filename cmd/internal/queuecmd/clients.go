@@ -13,6 +13,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/escape"
 )
 
 // ClientCommands returns the subcommands of "client".
@@ -55,7 +56,7 @@ func printClients(out io.Writer, list []adminapi.Connection) error {
 		if s == "" {
 			return "-"
 		}
-		return fmt.Sprintf("%q", s)
+		return cli.Quote(s)
 	}
 	for _, c := range list {
 		consumes, oldest := "-", "-"
@@ -99,7 +100,7 @@ A failover ends the block.`,
 			if err != nil {
 				return err
 			}
-			conn, err := findConnection(list, args[0])
+			conn, err := findConnection(list, escape.ParseName(args[0]))
 			if err != nil {
 				return err
 			}

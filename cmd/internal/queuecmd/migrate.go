@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +17,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/client"
 	"baton/node/client/shovel"
+	"baton/node/escape"
 )
 
 var errSameBroker = cli.UsageError("--from and --to are the same broker")
@@ -183,9 +183,9 @@ func printMigration(cmd *cobra.Command, result shovel.Result, err error) error {
 
 // printMoved prints the number of moved messages for each queue, and the total.
 func printMoved(out io.Writer, result shovel.Result) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := cli.NewTable(out)
 	for _, name := range slices.Sorted(maps.Keys(result.ByQueue)) {
-		fmt.Fprintf(w, "%s\t%d\n", escapeUnprintable(name), result.ByQueue[name])
+		fmt.Fprintf(w, "%s\t%d\n", escape.Name(name), result.ByQueue[name])
 	}
 	fmt.Fprintf(w, "moved\t%d\n", result.Stored)
 	return w.Flush()

@@ -12,6 +12,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/escape"
 )
 
 // QueueCommands returns the subcommands of "queue".
@@ -28,7 +29,7 @@ func findQueue(ctx context.Context, admin *adminapi.Client, name string) (admina
 	}
 	i := slices.IndexFunc(queues, func(q adminapi.Queue) bool { return q.Name == name })
 	if i < 0 {
-		i = slices.IndexFunc(queues, func(q adminapi.Queue) bool { return q.Label() == name })
+		i = slices.IndexFunc(queues, func(q adminapi.Queue) bool { return q.Label() == escape.Name(name) })
 	}
 	if i < 0 {
 		return adminapi.Queue{}, fmt.Errorf("queue %q does not exist (see: baton queue list)", name)
@@ -36,7 +37,7 @@ func findQueue(ctx context.Context, admin *adminapi.Client, name string) (admina
 	return queues[i], nil
 }
 
-func queueName(arg string) string { return strings.TrimPrefix(arg, "/queue/") }
+func queueName(arg string) string { return escape.ParseName(strings.TrimPrefix(arg, "/queue/")) }
 
 // queueInfo is the result of baton queue info.
 type queueInfo struct {
@@ -102,7 +103,7 @@ func (q queueInfo) print(w io.Writer) error {
 		{"Alarms", q.AlarmText()},
 	} {
 		if row[1] != "" {
-			fmt.Fprintf(t, "%s:\t%v\n", row[0], row[1])
+			fmt.Fprintln(t, cli.Row("%s:\t%v", row[0], row[1]))
 		}
 	}
 	if err := t.Flush(); err != nil || len(q.Clients) == 0 {

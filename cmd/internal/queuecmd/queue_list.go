@@ -13,6 +13,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/escape"
 )
 
 // queueOrders maps each numeric --sort column to its sort key. Queues sort in descending order by
@@ -143,7 +144,7 @@ func printQueues(t *cli.Table, list []scheduledQueue) error {
 			notes = append(notes, fmt.Sprintf("%d scheduled, next in %s (see: baton schedule list)", q.Scheduled, next))
 		}
 		fmt.Fprintf(t, "%s\t%d\t%d\t%.0f\t%.0f\t%d\t%d\t%s\t%d\t%d\t%d\t%d\t%s\n", q.Label(), q.Depth, q.Bytes, q.InRate, q.OutRate, q.Consumers, q.Pending,
-			(time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second), q.Redelivered, q.Expired, q.DeadLettered, q.Duplicates, strings.Join(notes, "; "))
+			(time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second), q.Redelivered, q.Expired, q.DeadLettered, q.Duplicates, escape.Text(strings.Join(notes, "; ")))
 	}
 	return t.Flush()
 }

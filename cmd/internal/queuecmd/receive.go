@@ -13,6 +13,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/client"
 	"baton/node/client/shovel"
+	"baton/node/escape"
 	"baton/node/protocol/stomp"
 )
 
@@ -37,7 +38,8 @@ func ReceiveCommand() *cobra.Command {
 		Long: `Print the body of each message on its own line, or one JSON object per line with
 -o json. A message is acknowledged after it is written. If the output fails, the
 remaining messages stay in the queue. A message that Baton redelivers after a
-failover is not printed again.
+failover is not printed again. On a terminal, control characters in a body are
+escaped. A pipe or a file receives the body unchanged.
 
 ` + topicSourceHelp + `
 
@@ -61,9 +63,11 @@ reports them and exits with 1.`,
 			target := shovel.WriterTarget[*client.Message]{Out: cmd.OutOrStdout(), Format: formatBody}
 			if cli.BeginJSONStream(cmd) {
 				target.Format = formatJSON
+			} else if cli.IsTerminal(target.Out) {
+				target.Format = formatEscapedBody
 			}
 			result, err := runShovel(cmd, source, target, opts, "received", target.Out)
-			fmt.Fprintf(cmd.ErrOrStderr(), "%d received from %s\n", result.Stored, source.Destination)
+			fmt.Fprintf(cmd.ErrOrStderr(), "%d received from %s\n", result.Stored, escape.Name(source.Destination))
 			return errors.Join(shovelOutcome(cmd, shovel.Backlog{Left: result.Backlog.Left}, err), source.Loss())
 		},
 	}
@@ -73,6 +77,10 @@ reports them and exits with 1.`,
 }
 
 func formatBody(m *client.Message) ([]byte, error) { return append(slices.Clip(m.Body), '\n'), nil }
+
+func formatEscapedBody(m *client.Message) ([]byte, error) {
+	return []byte(escape.Lines(string(m.Body)) + "\n"), nil
+}
 
 func formatJSON(m *client.Message) ([]byte, error) {
 	line := receivedMessage{ID: m.ID, Destination: m.Destination, Redelivered: m.Redelivered, Headers: map[string]string{}}

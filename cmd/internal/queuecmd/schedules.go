@@ -36,6 +36,7 @@ delivered message carries the ID of its schedule in the header scheduledJobId.`,
 			if count < 0 {
 				return cli.UsageError("--count cannot be negative")
 			}
+			l := l // --watch runs this function repeatedly
 			l.Queue = queueName(l.Queue)
 			admin, err := o.Leader(cmd.Context())
 			if err != nil {
@@ -89,7 +90,7 @@ func scheduleRow(s adminapi.Schedule) string {
 		body += " ..."
 	}
 	next := time.UnixMilli(s.Next)
-	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%d\t%s", s.ID, cmp.Or(s.Destination, "?"), formatMillis(s.Next),
+	return cli.Row("%s\t%s\t%s\t%s\t%s\t%d\t%s", s.ID, cmp.Or(s.Destination, "?"), formatMillis(s.Next),
 		max(time.Until(next), 0).Round(time.Second), s.Recurrence(), s.BodySize, body)
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/client"
+	"baton/node/escape"
 	"baton/zkclient/group"
 )
 
@@ -167,7 +168,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 
 // parseDestination adds the /queue/ prefix to a bare queue name.
 func parseDestination(s string) string {
-	if strings.HasPrefix(s, "/") {
+	if s = escape.ParseName(s); strings.HasPrefix(s, "/") {
 		return s
 	}
 	return "/queue/" + s
@@ -299,7 +300,7 @@ func (f *clientFlags) explainStall(ctx context.Context) string {
 // can partly succeed.
 func printSummary(cmd *cobra.Command, result map[string]any, err error, line string) error {
 	if !cli.WantsJSON(cmd) {
-		fmt.Fprintln(cmd.ErrOrStderr(), line)
+		fmt.Fprintln(cmd.ErrOrStderr(), escape.Lines(line))
 		return err
 	}
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/client"
 	"baton/node/client/shovel"
+	"baton/node/escape"
 )
 
 // topicSourceHelp is the paragraph about topics in the help of "receive" and "queue forward".
@@ -54,7 +55,7 @@ func runShovel[M any](cmd *cobra.Command, source shovel.Source[M], target shovel
 
 // newWarningPrinter returns a function that prints a warning on the command's standard error.
 func newWarningPrinter(cmd *cobra.Command) func(string) {
-	return func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", escapeUnprintable(text)) }
+	return func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", escape.Text(text)) }
 }
 
 // shovelOutcome returns the final error of a message transfer, with its exit code. If the transfer
@@ -84,9 +85,9 @@ func shovelOutcome(cmd *cobra.Command, backlog shovel.Backlog, err error) error 
 		} else {
 			verb = "are"
 		}
-		fmt.Fprintf(&list, "\n  %s in %s", count, escapeUnprintable(b.Place))
+		fmt.Fprintf(&list, "\n  %s in %s", count, escape.Text(b.Place))
 		if b.Reason != "" {
-			fmt.Fprintf(&list, " (%s)", escapeUnprintable(b.Reason))
+			fmt.Fprintf(&list, " (%s)", escape.Text(b.Reason))
 		}
 	}
 	return fmt.Errorf("messages %s left at the source:%s", verb, list.String())

@@ -8,6 +8,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/escape"
 )
 
 // SubscriptionCommands returns the subcommands of "subscription".
@@ -36,15 +37,15 @@ func subscriptionListCommand() *cobra.Command {
 
 // subscriptionRow formats one subscription as a table row. It quotes client-supplied text.
 func subscriptionRow(s adminapi.Subscription) string {
-	client := fmt.Sprintf("%q", s.ClientID)
+	client := cli.Quote(s.ClientID)
 	if s.ClientID == "" {
 		client = "-" // a virtual topic's consumer queue has no client ID
 	}
 	selector := ""
 	if s.Selector != "" {
-		selector = fmt.Sprintf("%q", s.Selector)
+		selector = cli.Quote(s.Selector)
 	}
-	return fmt.Sprintf("%s\t%q\t%s\t%d\t%d\t%s", client, s.Name, s.Destination, s.Depth, s.Consumers, selector)
+	return cli.Row("%s\t%s\t%s\t%d\t%d\t%s", client, cli.Quote(s.Name), escape.Name(s.Destination), s.Depth, s.Consumers, selector)
 }
 
 func subscriptionDeleteCommand() *cobra.Command {
@@ -59,7 +60,7 @@ To unsubscribe consumer queues from a virtual topic, pass "-" as CLIENT and the
 name of the queues as NAME. These queues keep their messages.`,
 		Example: "  baton subscription delete billing invoices",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
-			client, name := args[0], args[1]
+			client, name := escape.ParseName(args[0]), escape.ParseName(args[1])
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) { return describeUnsubscribe(cmd.Context(), admin, client, name) }); !ok {
 				return err
 			}

@@ -3,7 +3,8 @@ package adminapi
 import (
 	"strings"
 	"time"
-	"unicode"
+
+	"baton/node/escape"
 )
 
 // Values of Status.Role.
@@ -343,18 +344,13 @@ func (q Queue) AlarmText() string {
 	return strings.Join(texts, ", ")
 }
 
-// Label returns the queue's name for display and for metrics. Unprintable characters are replaced.
+// Label returns the queue's name for display and for metrics. It is escaped with [escape.Name].
 func (q Queue) Label() string {
 	name := q.Name
 	if q.Subscription != "" {
 		name = "durable:" + q.ClientID + ":" + q.Subscription
 	}
-	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return '\uFFFD'
-		}
-		return r
-	}, name)
+	return escape.Name(name)
 }
 
 // Error is the response body of a failed request.

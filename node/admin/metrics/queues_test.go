@@ -80,7 +80,7 @@ func TestSeriesAreBounded(t *testing.T) {
 	after := own()
 	require.Len(t, after, metrics.QueuesMax)
 	require.True(t, after["q00000"], "a place that is free is given away")
-	src.list = []adminapi.Queue{{Name: "a\x01"}, {Name: "a\x02"}, {Name: "a\uFFFD"}}
+	src.list = []adminapi.Queue{{Name: "durable:a:b:c"}, {Name: "s1", ClientID: "a", Subscription: "b:c"}, {Name: "s2", ClientID: "a:b", Subscription: "c"}}
 	require.Len(t, own(), 1, "names that look alike are one")
 	require.Contains(t, scrape(t, h), "baton_queues_unlisted 2\n")
 }

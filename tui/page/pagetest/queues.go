@@ -22,7 +22,7 @@ func (s *Queues) Browse(_ context.Context, queue string, b adminapi.Browse) (adm
 		return adminapi.Page{}, s.Err
 	}
 	at := time.Date(2026, 5, 14, 12, 40, 0, 0, time.UTC)
-	bodies := []string{`{"order":88121,"sku":"A-17","qty":2,"customer":"東京-0042"}`, "plain words \x1b[2J that do not clear", "", "<b>not markup</b>"}
+	bodies := []string{`{"order":88121,"sku":"A-17","qty":2,"customer":"東京-0042"}`, "plain words that are too long for the column", "", "<b>not markup</b>"}
 	p := adminapi.Page{Next: "4-1047009"}
 	for i, body := range bodies {
 		m := adminapi.Message{Ref: fmt.Sprintf("4-%d", 1_047_006+i), ID: fmt.Sprintf("n1-1-%d", i), Priority: 4, Sequence: uint64(1_047_006 + i), Position: uint64(1_040_000 + 100_000*i),
@@ -63,7 +63,7 @@ func (s *Queues) Connections(_ context.Context, queue string) ([]adminapi.Connec
 	s.Calls = append(s.Calls, "clients "+queue)
 	since := time.Date(2026, 5, 14, 9, 10, 11, 0, time.UTC)
 	return []adminapi.Connection{
-		{ID: 3, Address: "10.0.0.7:40100", Name: "shop \x1b[2J", Protocol: "STOMP 1.2", Since: since, Sent: 91_003, InRate: 50},
+		{ID: 3, Address: "10.0.0.7:40100", Name: "shop", Protocol: "STOMP 1.2", Since: since, Sent: 91_003, InRate: 50},
 		{ID: 7, Address: "10.0.0.9:51002", ClientID: "billing-2", Protocol: "STOMP 1.1", Since: since, Delivered: 4711, OutRate: 12.5, Unacked: 25, UnackedMS: 3_725_000, Unread: 70_000, Subscriptions: 7,
 			Consumers: []adminapi.Consumer{{ID: "1", Destination: "/queue/orders", Ack: "individual", Prefetch: 25, Unacked: 25, Selector: "region = 'eu'"}, {Destination: "/topic/news", Ack: "auto", Prefetch: 32766}}},
 		{ID: 8, Address: "10.0.0.9:51004", Protocol: "STOMP 1.2", Since: since, Subscriptions: 1, Consumers: []adminapi.Consumer{{Destination: "/queue/orders", Ack: "auto", Prefetch: 1}}},
