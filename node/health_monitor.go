@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/admin/adminapi"
 	"baton/node/internal/health"
 	"baton/node/sleep"
 	"baton/repl/quorum"
@@ -71,9 +72,9 @@ func (m *healthMonitor) observeNode(l *leadership, call vfs.Call) health.Observa
 func (m *healthMonitor) describeVerdict(v health.Verdict, call vfs.Call) string {
 	switch {
 	case v.Stalled >= m.n.cfg.ElectionTimeout:
-		return fmt.Sprintf("the disk of %s is unresponsive: a %s call on %s has not returned", m.n.cfg.ID, call.Kind, call.Name)
+		return fmt.Sprintf("%s: a %s call on %s has not returned", adminapi.DiskStalledReason(m.n.cfg.ID), call.Kind, call.Name)
 	case v.Full:
-		return fmt.Sprintf("the disk of %s is full", m.n.cfg.ID)
+		return adminapi.DiskFullReason(m.n.cfg.ID)
 	}
 	return ""
 }

@@ -30,6 +30,10 @@ type NodeReport struct {
 	Status       *Status // nil if the node did not respond
 	Unreachable  string  // why there is no status, such as "is down"
 	ExpectedDown bool    // the node is down on purpose, which does not degrade the cluster
+
+	// The remaining fields are optional.
+	Trouble     string        // the problem that the node has published in ZooKeeper
+	ClockOffset time.Duration // the node's clock minus the caller's clock
 }
 
 // Health is the assessment of a cluster.
@@ -43,9 +47,7 @@ type Health struct {
 // empty if it is unknown. A non-member is ignored unless it is a leader, follower or learner.
 func AssessHealth(members []string, nodes []NodeReport) Health {
 	h := Health{Condition: NoLeader}
-	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n NodeReport) bool {
-		return len(members) > 0 && !slices.Contains(members, n.Node) && (n.Status == nil || !n.Status.takesPart())
-	})
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n NodeReport) bool { return n.IsNonMember(members) })
 	for _, n := range nodes {
 		if s := n.Status; s != nil && !n.ExpectedDown && s.Role == RoleLeader && (h.Leader == nil || s.Epoch > h.Leader.Epoch) {
 			h.Leader = s
@@ -79,8 +81,11 @@ func AssessHealth(members []string, nodes []NodeReport) Health {
 	return h
 }
 
-func (s *Status) takesPart() bool {
-	return s.Role == RoleLeader || s.Role == RoleFollower || s.Role == RoleLearner
+// IsNonMember reports whether the node is neither one of the members nor a leader, follower or
+// learner. It returns false if the member list is empty.
+func (n NodeReport) IsNonMember(members []string) bool {
+	replicates := n.Status != nil && slices.Contains([]string{RoleLeader, RoleFollower, RoleLearner}, n.Status.Role)
+	return len(members) > 0 && !slices.Contains(members, n.Node) && !replicates
 }
 
 // explainNoLeader explains why there is no leader, and lists the unreachable nodes.
@@ -105,7 +110,7 @@ func replicaProblems(nodes []NodeReport, l *Status) string {
 	for _, n := range nodes {
 		if n.ExpectedDown {
 			excused++
-		} else if why := n.replicaProblem(l); why != "" {
+		} else if why := n.ReplicaProblem(l); why != "" {
 			bad = append(bad, n.Node+" "+why)
 		}
 	}
@@ -116,8 +121,8 @@ func replicaProblems(nodes []NodeReport, l *Status) string {
 	return all
 }
 
-// replicaProblem explains why a node is not in sync with the leader, or returns "".
-func (n NodeReport) replicaProblem(l *Status) string {
+// ReplicaProblem explains why a node is not in sync with the leader, or returns "".
+func (n NodeReport) ReplicaProblem(l *Status) string {
 	s := n.Status
 	switch {
 	case s == nil:
@@ -177,7 +182,7 @@ func sessionProblems(nodes []NodeReport, l *Status) string {
 	others := false // true if any node has a ZooKeeper session
 	for _, n := range nodes {
 		switch {
-		case n.ExpectedDown, n.Status == nil, n.replicaProblem(l) != "": // replicaProblems reports these nodes
+		case n.ExpectedDown, n.Status == nil, n.ReplicaProblem(l) != "": // replicaProblems reports these nodes
 		case n.Status.ZooKeeper.Connected:
 			others = true
 		default:
@@ -229,3 +234,9 @@ func DiffSettings(a, b string) []string {
 	}
 	return out
 }
+
+// DiskFullReason returns the Status.Reason of a node whose disk is full.
+func DiskFullReason(node string) string { return "the disk of " + node + " is full" }
+
+// DiskStalledReason returns the prefix of the Status.Reason of a node whose disk does not respond.
+func DiskStalledReason(node string) string { return "the disk of " + node + " is unresponsive" }

@@ -72,6 +72,8 @@ type Status struct {
 	Alarms []string `json:"alarms,omitempty"`
 	// SizeMismatch is nil unless the node is a member whose --replicas exceeds the cluster size.
 	SizeMismatch *SizeMismatch `json:"size_mismatch,omitempty"`
+	// History is nil if the node's version does not report it.
+	History *History `json:"history,omitempty"`
 }
 
 // SizeMismatch reports that a member was started with a higher --replicas than the cluster has.
@@ -327,6 +329,9 @@ type Queue struct {
 	BlockedProducers int    `json:"blocked_producers,omitempty"` // number of blocked connections
 
 	Alarms []Alarm `json:"alarms,omitempty"` // exceeded thresholds of the queue's policy
+	// Symptom is the kind of the queue's most important symptom, if it has one. See
+	// problem.QueueStatus.
+	Symptom string `json:"symptom,omitempty"`
 }
 
 // Alarm is an exceeded threshold of a queue's policy.

@@ -1,0 +1,39 @@
+package adminapi
+
+import "time"
+
+// History is a node's record of conditions that a single status cannot show. Package problem
+// produces and interprets it. All times are by the node's clock.
+type History struct {
+	// Symptoms lists the conditions that currently hold. The number per kind is limited.
+	Symptoms []Symptom `json:"symptoms,omitempty"`
+	// Omitted counts, by kind, the symptoms that exceed that limit.
+	Omitted map[string]int `json:"omitted,omitempty"`
+	// Elections lists the most recent leader changes that the node has observed, oldest first.
+	Elections []Election `json:"elections,omitempty"`
+}
+
+// Symptom is a lasting condition of a node, destination or transaction. The kind determines which
+// of the optional fields are set. A symptom contains no message content.
+type Symptom struct {
+	Kind  string    `json:"kind"`           // a problem.Kind
+	Name  string    `json:"name,omitempty"` // node ID, queue name, topic name or transaction ID
+	Since time.Time `json:"since"`
+
+	ClientID     string `json:"client_id,omitempty"` // set for the queue of a durable subscription
+	Subscription string `json:"subscription,omitempty"`
+
+	Client   string  `json:"client,omitempty"` // name or address of the responsible client
+	Prefetch int     `json:"prefetch,omitempty"`
+	Messages uint64  `json:"messages,omitempty"` // number of affected messages
+	Rate     float64 `json:"rate,omitempty"`     // messages per second
+	Origin   string  `json:"origin,omitempty"`   // queue from which most dead letters come
+	Others   int     `json:"others,omitempty"`   // number of further origins or stalled consumers
+	Detail   string  `json:"detail,omitempty"`   // reason, as a phrase
+}
+
+// Election is a leader change.
+type Election struct {
+	Epoch uint64    `json:"epoch"`
+	At    time.Time `json:"at"` // when the node first led or followed the epoch
+}

@@ -1,0 +1,169 @@
+package problem
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"baton/node/admin/adminapi"
+)
+
+const (
+	// fillingPercent is the usage at which a disk or the store limit counts as filling.
+	fillingPercent = 85
+	// A disk that has more free bytes than ampleSpace, and more than the store uses, does not count
+	// as filling. Other data often occupies most of a large disk.
+	ampleSpace = 5 << 30
+	// certificateCritical is the remaining validity at which an expiring certificate is critical.
+	certificateCritical = 3 * 24 * time.Hour
+	// maxClockSkew is the tolerated clock difference between nodes. It exceeds the latency of a
+	// status request.
+	maxClockSkew = 2 * time.Second
+)
+
+func formatBytes(n uint64) string { return humanize.IBytes(n) }
+
+// checkNode applies the rules that concern a single node.
+func (f *finder) checkNode(n adminapi.NodeReport) {
+	f.checkDisk(n)
+	s := n.Status
+	if s == nil {
+		return
+	}
+	if h := s.Halt; h != nil {
+		p := Problem{Kind: Halted, Degrades: true, Action: "Inspect the batch, and skip it if necessary.", Command: h.Command}
+		why := h.Error
+		if h.Newer {
+			p.Action, why = "Upgrade "+s.Node+". If you cannot upgrade, inspect and skip the batch.", "a newer version wrote it"
+		}
+		if !f.health.Condition.Serves() {
+			p.Severity = Critical
+		}
+		f.addNode(p, s.Node, "halted", fmt.Sprintf(": cannot apply the batch at position %d: %s", h.Position, why))
+	}
+	f.checkLogs(s)
+	f.checkCertificate(s)
+	f.checkConfiguration(n)
+}
+
+func (f *finder) checkDisk(n adminapi.NodeReport) {
+	// A node with a stalled disk may report through ZooKeeper only.
+	reason := n.Trouble
+	if n.Status != nil {
+		reason += "\n" + n.Status.Reason
+	}
+	space := Problem{Kind: DiskFilling, Command: command("queue list --sort bytes --top 10"), Action: "Enlarge the volume, or drain the largest queues."}
+	slow := Problem{Kind: DiskSlow, Command: command("trace"), Action: "Check the disk of " + n.Node + " and other processes that use it."}
+	switch {
+	case strings.Contains(reason, adminapi.DiskFullReason(n.Node)):
+		space.Kind, space.Severity, space.Degrades = DiskFull, Critical, true
+		f.addNode(space, n.Node, "disk full", "; the node cannot store messages")
+		return
+	case strings.Contains(reason, adminapi.DiskStalledReason(n.Node)):
+		slow.Severity, slow.Degrades, slow.Command = Critical, true, ""
+		f.addNode(slow, n.Node, "disk unresponsive", "; the node cannot store messages")
+		return
+	case n.Trouble != "" && n.Status != nil && n.Status.Halt == nil:
+		f.addNode(Problem{Kind: Configuration, Degrades: true, Action: "Find the reason in the logs of " + n.Node + "."}, n.Node, "unable to lead", ": "+n.Trouble)
+	}
+	s := n.Status
+	if s == nil {
+		return
+	}
+	for _, x := range historyOf(s).Symptoms {
+		if Kind(x.Kind) == DiskSlow && x.Detail != "" {
+			f.addNode(slow, s.Node, "disk slow", ": "+x.Detail)
+		}
+	}
+	p, limit := s.Process, s.Usage.Store
+	disk := adminapi.Utilization{Used: int64(p.DiskTotal - p.DiskFree), Limit: int64(p.DiskTotal)}
+	switch hasLimit := limit.Limit != int64(p.StoreBytes+p.DiskFree); {
+	case disk.Percent() >= fillingPercent && p.DiskFree < max(ampleSpace, p.StoreBytes):
+		f.addNode(space, s.Node, "disk nearly full", fmt.Sprintf(": %d%% used, %s free", disk.Percent(), formatBytes(p.DiskFree)))
+	case hasLimit && limit.Percent() >= fillingPercent && s == f.health.Leader:
+		space.Action = "Drain the largest queues, or raise --store-limit."
+		f.addNode(space, s.Node, "store nearly full", fmt.Sprintf(": %d%% of the %s limit used", limit.Percent(), formatBytes(uint64(limit.Limit))))
+	}
+}
+
+func (f *finder) checkLogs(s *adminapi.Status) {
+	if s.Storage == nil {
+		return
+	}
+	if why := s.Storage.Corruption; why != "" {
+		p := Problem{Kind: CorruptLog, Degrades: s.Role == adminapi.RoleLeader, Action: "Check the disk. The node copies the log from a leader."}
+		if p.Degrades {
+			p.Severity, p.Action, p.Command = Critical, "Transfer leadership, so that the node can copy an intact log.", command("cluster transfer-leader")
+		}
+		f.addNode(p, s.Node, "corrupt log", ": "+why)
+	}
+	var names []string
+	for _, c := range s.Storage.Logs {
+		if c.Name != "log" {
+			names = append(names, c.Name)
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	advice := "Keep it until the cluster is healthy."
+	if f.health.Condition == adminapi.Healthy {
+		advice = "Delete it when you no longer need its messages."
+	}
+	f.addNode(Problem{Kind: QuarantinedLog, Action: advice + " Check the disk for errors."}, s.Node,
+		"quarantined log", ": corruption was found; see "+strings.Join(names, ", ")+" in its data directory")
+}
+
+func (f *finder) checkCertificate(s *adminapi.Status) {
+	sec := s.Security
+	p := Problem{Kind: CertificateExpiry, Degrades: sec.Problem != "", Command: command("cert issue", "DIR", s.Node),
+		Action: "Renew the certificate. DIR is the directory that baton cluster init created."}
+	left := sec.Expires.Sub(s.Now)
+	if sec.TLS && left < certificateCritical {
+		p.Severity = Critical
+	}
+	switch {
+	case sec.Problem != "":
+		f.addNode(p, s.Node, "certificate unusable", ": "+sec.Problem)
+	case sec.TLS && left < adminapi.ExpiryWarning:
+		in := formatDuration(max(left, 0))
+		if left >= certificateCritical {
+			in = plural(int((left+12*time.Hour)/(24*time.Hour)), "day")
+		}
+		f.addNode(p, s.Node, "certificate expires in "+in, " ("+sec.File+")")
+		last := &f.list[len(f.list)-1]
+		last.Cause = printable("certificate expires in " + in + prefixed(": ", sec.File)) // a second duration would confuse
+	}
+}
+
+func (f *finder) checkConfiguration(n adminapi.NodeReport) {
+	s, l := n.Status, f.health.Leader
+	add := func(degrades bool, age time.Duration, state, detail, action, cmd string) {
+		f.add(Problem{Kind: Configuration, Object: OnNode, Name: s.Node, Degrades: degrades, Action: action, Command: cmd}, age, state, detail)
+	}
+	uptime := s.Now.Sub(s.StartedAt)
+	if m := s.SizeMismatch; m != nil {
+		add(m.Degraded, uptime, "wrong --replicas", ": "+m.Advice, "Add members, or correct --replicas.", command("member list"))
+	}
+	if u := s.Users; u != nil && u.Problem != "" {
+		add(true, f.age(Configuration, s.Node), "invalid users file", "; the previous users remain in use: "+u.Problem, "Correct the users file.", logsCommand(s.Node))
+	}
+	if s.Role == adminapi.RoleRefused && (l == nil || n.IsNonMember(f.Members)) {
+		add(false, f.age(Configuration, s.Node), "refused", ": "+s.Reason, "Correct the node's configuration, or stop the node.", logsCommand(s.Node))
+	}
+	if l == nil {
+		return
+	}
+	if other := adminapi.DiffSettings(l.Settings, s.Settings); len(other) > 0 {
+		add(true, unknownAge, fmt.Sprintf("%s and %s have different %s", s.Node, l.Node, strings.Join(other, " and ")), "",
+			"Give all nodes the same configuration and users file.", command("config check --help"))
+	}
+	for _, leader := range f.Nodes {
+		if off := (n.ClockOffset - leader.ClockOffset).Abs(); leader.Status == l && off > maxClockSkew {
+			f.addNode(Problem{Kind: ClockSkew, Degrades: true, Command: "timedatectl status", Action: "Synchronize the clocks with NTP. Expiry and schedules use the leader's clock."},
+				s.Node, fmt.Sprintf("the clocks of %s and %s differ by %s", s.Node, l.Node, off.Round(time.Second)), "")
+		}
+	}
+}

@@ -1,0 +1,218 @@
+// Package problem derives the list of a cluster's problems from the status of its nodes. The
+// console, baton status and the metrics all use [Find].
+//
+// Some problems are visible only over time. Each node therefore passes periodic samples to a
+// tracker, and publishes the result as [adminapi.Status.History]. A caller needs only one status
+// per node to get causes and durations.
+//
+// The package is pure: it uses no clock, goroutine, file or socket.
+package problem
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/node/admin/adminapi"
+)
+
+// Kind identifies the rule that found a problem. The values appear in JSON output and in metrics.
+type Kind string
+
+// Problem kinds. The manual lists their thresholds and remedies.
+const (
+	NoLeader          Kind = "no-leader"
+	QuorumLost        Kind = "quorum-lost"
+	Halted            Kind = "halted"
+	ZooKeeperLost     Kind = "zookeeper-unreachable"
+	DiskFull          Kind = "disk-full"
+	DiskSlow          Kind = "disk-slow"
+	CorruptLog        Kind = "corrupt-log"
+	RedundancyLost    Kind = "redundancy-lost"
+	FollowerLagging   Kind = "follower-lagging"
+	DiskFilling       Kind = "disk-filling"
+	QueueFull         Kind = "queue-full"
+	ConsumerStalled   Kind = "consumer-stalled"
+	DeadLettering     Kind = "dead-lettering"
+	QueuePaused       Kind = "queue-paused"
+	NoConsumers       Kind = "no-consumers"
+	TopicBlocked      Kind = "topic-blocked"
+	TopicDropping     Kind = "topic-dropping"
+	OldTransaction    Kind = "old-transaction"
+	QueueAlarm        Kind = "queue-alarm"
+	RepeatedElections Kind = "repeated-elections"
+	QuarantinedLog    Kind = "quarantined-log"
+	CertificateExpiry Kind = "certificate-expiry"
+	ClockSkew         Kind = "clock-skew"
+	Configuration     Kind = "configuration"
+)
+
+// Kinds lists all kinds. Problems of equal severity are sorted in this order, which puts causes
+// before their effects.
+var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DiskFull, DiskSlow, CorruptLog, RedundancyLost, FollowerLagging,
+	DiskFilling, QueueFull, ConsumerStalled, DeadLettering, QueuePaused, NoConsumers, TopicBlocked, TopicDropping, OldTransaction,
+	QueueAlarm, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration}
+
+// Severity is the urgency of a problem.
+type Severity string
+
+// Severities.
+const (
+	Critical Severity = "critical" // clients are not served, or the cluster cannot fail over
+	Warning  Severity = "warning"
+)
+
+// Label returns "CRIT" or "WARN".
+func (s Severity) Label() string { return strings.ToUpper(string(s[:min(len(s), 4)])) }
+
+// Object is the type of the thing that has a problem.
+type Object string
+
+// Object types.
+const (
+	OnCluster     Object = "cluster"
+	OnZooKeeper   Object = "zookeeper"
+	OnNode        Object = "node"
+	OnQueue       Object = "queue" // includes the queues of durable subscriptions
+	OnTopic       Object = "topic"
+	OnTransaction Object = "transaction"
+)
+
+// Problem is a condition that needs an operator's attention. Label, Cause, Action and Command
+// contain no control characters. Name, Client and Origin are unescaped identifiers.
+type Problem struct {
+	Kind     Kind     `json:"kind"`
+	Severity Severity `json:"severity"`
+	Object   Object   `json:"object"`
+	// Name is the node ID, queue name, topic name or transaction ID. It is empty for the cluster,
+	// for ZooKeeper, and for an entry that stands for several problems.
+	Name  string `json:"name,omitempty"`
+	Label string `json:"label"` // the object's name for display; never empty
+	// Count is 1, except in an entry that stands for problems that a node did not list individually.
+	Count int `json:"count"`
+
+	Since   time.Time `json:"since,omitzero"`   // start by the caller's clock; zero if unknown
+	Seconds int64     `json:"duration_seconds"` // time since the start; 0 if unknown
+
+	// Cause is a phrase that follows the label, such as "down for 18s; one more failure loses
+	// quorum". It includes the duration if that is known.
+	Cause   string `json:"cause"`
+	Action  string `json:"action"`  // the next step, as a sentence
+	Command string `json:"command"` // shell command for that step, without connection flags
+
+	Client string `json:"client,omitempty"` // responsible client, as accepted by baton client disconnect
+	Origin string `json:"origin,omitempty"` // queue from which most dead letters come
+
+	// Degrades is true if the cluster does not count as healthy while it has this problem.
+	Degrades bool `json:"degrades"`
+}
+
+// Cluster is the input of [Find]. Only Now and Nodes are required.
+type Cluster struct {
+	Now     time.Time
+	Members []string // IDs of the members; empty if unknown
+	// Nodes holds a report for each node that the caller tried to reach. Other members are judged
+	// by the leader's status.
+	Nodes []adminapi.NodeReport
+	// Outage is the reason from election.Diagnose. It explains a missing leader or quorum.
+	Outage string
+	// ZooKeeperUnreachable is true if the caller tried to reach ZooKeeper and failed.
+	ZooKeeperUnreachable bool
+}
+
+// Find returns the problems of a cluster, most important first. It returns nil for a healthy
+// cluster. Its cost and the length of its result do not depend on the number of queues.
+func Find(c Cluster) []Problem {
+	f := newFinder(c)
+	f.checkCluster()
+	return f.sorted()
+}
+
+// A finder holds the input and the result of one evaluation.
+type finder struct {
+	Cluster
+	health adminapi.Health
+	list   []Problem
+}
+
+func newFinder(c Cluster) *finder {
+	c.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(n adminapi.NodeReport) bool { return n.Status == nil && n.IsNonMember(c.Members) })
+	return &finder{Cluster: c, health: adminapi.AssessHealth(c.Members, c.Nodes)}
+}
+
+func (f *finder) sorted() []Problem {
+	slices.SortStableFunc(f.list, func(a, b Problem) int {
+		return cmp.Or(cmp.Compare(a.Severity, b.Severity), slices.Index(Kinds, a.Kind)-slices.Index(Kinds, b.Kind))
+	})
+	return f.list
+}
+
+// add completes and appends a problem. Its cause is the state, the duration and the detail, in that
+// order. The age is negative if it is unknown.
+func (f *finder) add(p Problem, age time.Duration, state, detail string) {
+	if age >= 0 {
+		p.Since, p.Seconds = f.Now.Add(-age), int64(age/time.Second)
+		state += " for " + formatDuration(age)
+	}
+	p.Severity, p.Count = cmp.Or(p.Severity, Warning), max(p.Count, 1)
+	p.Label = printable(cmp.Or(p.Label, p.Name, string(p.Object)))
+	p.Cause, p.Action = printable(state+detail), printable(p.Action)
+	f.list = append(f.list, p)
+}
+
+const unknownAge time.Duration = -1
+
+// age returns the longest time for which any node has had a symptom, or unknownAge.
+func (f *finder) age(kind Kind, name string) time.Duration {
+	age := unknownAge
+	for s := range f.statuses {
+		for _, x := range historyOf(s).Symptoms {
+			if Kind(x.Kind) == kind && x.Name == name {
+				age = max(age, s.Now.Sub(x.Since), 0)
+			}
+		}
+	}
+	return age
+}
+
+// statuses iterates over the nodes that have responded.
+func (f *finder) statuses(yield func(*adminapi.Status) bool) {
+	for _, n := range f.Nodes {
+		if n.Status != nil && !n.ExpectedDown && !yield(n.Status) {
+			return
+		}
+	}
+}
+
+func historyOf(s *adminapi.Status) adminapi.History {
+	if s.History == nil {
+		return adminapi.History{}
+	}
+	return *s.History
+}
+
+func printable(text string) string { return adminapi.Queue{Name: text}.Label() }
+
+// formatDuration returns a duration in at most two units, such as "18s", "1m58s" or "3d4h".
+func formatDuration(d time.Duration) string {
+	switch s := int64(d / time.Second); {
+	case s < 60:
+		return fmt.Sprintf("%ds", s)
+	case s < 3600:
+		return fmt.Sprintf("%dm%02ds", s/60, s%60)
+	case s < 86400:
+		return fmt.Sprintf("%dh%02dm", s/3600, s/60%60)
+	default:
+		return fmt.Sprintf("%dd%dh", s/86400, s/3600%24)
+	}
+}
+
+// plural returns a count and a noun, such as "1 message" or "2 messages".
+func plural[N int | uint64](n N, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}

@@ -1,0 +1,145 @@
+package problem
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"baton/node/admin/adminapi"
+)
+
+// Results of [QueueStatus].
+const (
+	StatusOK            = "OK"
+	StatusStalled       = "STALLED"
+	StatusNoConsumers   = "NO CONSUMERS"
+	StatusPaused        = "PAUSED"
+	StatusFull          = "FULL"
+	StatusDeadLettering = "DEAD-LETTERING"
+)
+
+// QueueStatus returns the value of the STATUS column for a queue that the leader has reported.
+// It describes the present state, so PAUSED, FULL and NO CONSUMERS can appear before [Find]
+// reports a problem.
+func QueueStatus(q adminapi.Queue) string {
+	switch kind := Kind(q.Symptom); {
+	case q.Paused:
+		return StatusPaused
+	case q.Blocked != "" || kind == QueueFull:
+		return StatusFull
+	case kind == ConsumerStalled && q.Consumers > 0:
+		return StatusStalled
+	case kind == DeadLettering:
+		return StatusDeadLettering
+	case q.Consumers == 0 && q.Depth > 0:
+		return StatusNoConsumers
+	}
+	return StatusOK
+}
+
+// workloadKinds maps the kinds that concern destinations and transactions to their object type,
+// and to the phrase that names their state.
+var workloadKinds = map[Kind]struct {
+	object Object
+	state  string
+}{
+	QueueFull:       {OnQueue, "full"},
+	ConsumerStalled: {OnQueue, "stalled"},
+	DeadLettering:   {OnQueue, "receiving dead letters"},
+	QueuePaused:     {OnQueue, "paused"},
+	NoConsumers:     {OnQueue, "no consumers"},
+	QueueAlarm:      {OnQueue, "alarm"},
+	TopicBlocked:    {OnTopic, "producers blocked"},
+	TopicDropping:   {OnTopic, "dropping messages"},
+	OldTransaction:  {OnTransaction, "prepared"},
+}
+
+// checkWorkload reports the leader's symptoms of destinations and transactions.
+func (f *finder) checkWorkload(l *adminapi.Status) {
+	if l.History == nil { // the leader runs an older version
+		for _, text := range l.Alarms {
+			f.add(Problem{Kind: QueueAlarm, Object: OnCluster, Degrades: true, Action: "Check the queue's consumers.", Command: command("queue list")}, unknownAge, text, "")
+		}
+		return
+	}
+	for _, x := range l.History.Symptoms {
+		if _, ok := workloadKinds[Kind(x.Kind)]; ok {
+			f.addSymptom(x, max(l.Now.Sub(x.Since), 0))
+		}
+	}
+	for _, kind := range Kinds {
+		if n, w := l.History.Omitted[string(kind)], workloadKinds[kind]; n > 0 && w.object != "" {
+			f.add(Problem{Kind: kind, Object: w.object, Label: string(w.object) + "s", Count: n, Degrades: kind == QueueAlarm,
+				Action: "List all of them.", Command: command(string(w.object) + " list")}, unknownAge, fmt.Sprintf("%d more: %s", n, w.state), "")
+		}
+	}
+}
+
+func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
+	w := workloadKinds[Kind(x.Kind)]
+	p := Problem{Kind: Kind(x.Kind), Object: w.object, Name: x.Name, Client: x.Client, Origin: x.Origin, Command: command("queue info", x.Name),
+		Label: adminapi.Queue{Name: x.Name, ClientID: x.ClientID, Subscription: x.Subscription}.Label()}
+	if x.Subscription != "" {
+		p.Command = command("subscription list")
+	}
+	state, detail := w.state, ": "+x.Detail
+	switch p.Kind {
+	case QueueFull:
+		p.Action = "Drain the queue, or raise its limit."
+	case ConsumerStalled:
+		detail = fmt.Sprintf(": %s has %s (prefetch %d)", x.Client, plural(x.Messages, "unacknowledged message"), x.Prefetch)
+		if x.Detail != "" {
+			detail = ": " + x.Client + " " + x.Detail
+		}
+		if x.Others > 0 {
+			detail += "; " + plural(x.Others, "more stalled consumer")
+		}
+		p.Action, p.Command = "Restart or disconnect the client. Its messages are then redelivered.", command("client disconnect", x.Client)
+	case DeadLettering:
+		from := "from " + x.Origin
+		if x.Others > 0 {
+			from += " and " + plural(x.Others, "other queue")
+		}
+		state, detail = "dead letters "+from+" ("+x.Detail+")", ": "+describeFlow(x)
+		p.Action, p.Command = "Inspect the dead letters. Fix the cause, then retry them.", command("queue browse", x.Name)
+		if x.Origin == "" {
+			state, p.Action, p.Command = "discarding messages ("+x.Detail+")", "Fix the consumer. The queue's policy keeps no dead letters.", command("client list")
+		}
+	case QueuePaused:
+		detail, p.Action = ": "+plural(x.Messages, "message")+" waiting", "Resume delivery if the pause is no longer needed."
+		p.Command = command("queue resume", x.Name)
+	case NoConsumers:
+		detail, p.Action = fmt.Sprintf(": %s, growing by %s", plural(x.Messages, "message"), formatRate(x.Rate)), "Start a consumer, or stop the producers."
+	case QueueAlarm:
+		p.Degrades, p.Action = true, "Check the queue's consumers."
+	case TopicBlocked, TopicDropping:
+		if p.Kind == TopicDropping {
+			detail = ": " + describeFlow(x) + prefixed("; ", x.Detail)
+		}
+		p.Action, p.Command = "Speed up or disconnect the slow subscriber.", command("client list")
+	case OldTransaction:
+		p.Label = "xa:" + x.Name[max(len(x.Name)-12, 0):]
+		state, detail = "transaction prepared", ": "+plural(x.Messages, "message")+" held until it is committed or rolled back"
+		p.Action, p.Command = "Restart the transaction manager. If it is lost, commit or roll back the transaction manually.", command("transaction list")
+	}
+	f.add(p, age, state, detail)
+}
+
+// describeFlow returns the number of affected messages, and their rate unless it is zero.
+func describeFlow(x adminapi.Symptom) string {
+	text := plural(x.Messages, "message")
+	if x.Rate > 0 {
+		text += ", " + formatRate(x.Rate)
+	}
+	return text
+}
+
+func formatRate(perSecond float64) string {
+	switch {
+	case perSecond >= 10:
+		return fmt.Sprintf("%.0f/s", perSecond)
+	case perSecond >= 0.1:
+		return fmt.Sprintf("%.1f/s", perSecond)
+	}
+	return fmt.Sprintf("%d/min", cmp.Or(int(perSecond*60+0.5), 1))
+}
