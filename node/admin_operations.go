@@ -154,6 +154,19 @@ func (o operator) Connections(queue string) ([]adminapi.Connection, error) {
 	return list, nil
 }
 
+func (o operator) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, error) {
+	l, _, s, err := o.requireLeader()
+	if err != nil {
+		return adminapi.ConnectionChanges{}, toAPIError(err)
+	}
+	changes, err := s.ConnectionChanges(after)
+	if err != nil { // the leader has just closed its client ports
+		return changes, toAPIError(o.n.notLeaderError(""))
+	}
+	changes.Epoch = uint64(l.epoch)
+	return changes, nil
+}
+
 func (o operator) Disconnect(id uint64, keepOut time.Duration) error {
 	_, _, s, err := o.requireLeader()
 	if err == nil {

@@ -32,7 +32,7 @@ func (l *leadership) addLeaderStatus(s *adminapi.Status) {
 }
 
 func clientStatus(s connector.Stats, b broker.Stats) adminapi.Clients {
-	return adminapi.Clients{Connections: s.Connections, Subscriptions: b.Subscriptions, Refused: s.Refused, Dropped: b.Dropped,
+	return adminapi.Clients{Connections: s.Connections, Revision: s.Revision, Subscriptions: b.Subscriptions, Refused: s.Refused, Dropped: b.Dropped,
 		BlockedBySubscribers: b.BlockedBySubscribers, EvictedSubscribers: b.EvictedSubscribers, Memory: adminapi.ClientMemory{
 			Bodies: s.BodyBytes, Transactions: b.TransactionBytes, Outputs: s.OutputBytes, Topics: b.MemoryBytes, Proposals: b.ProposalBytes, Waiting: b.WaitingBytes}}
 }

@@ -31,6 +31,7 @@ var needs = map[string]auth.Role{
 	"GET /v1/passage":                          auth.View,
 	"GET /v1/events":                           auth.View,
 	"GET /metrics":                             auth.View,
+	"GET /v1/clients/changes":                  auth.View,
 	"GET /v1/clients":                          auth.View,
 	"GET /v1/subscriptions":                    auth.View,
 	"GET /v1/schedules":                        auth.View,

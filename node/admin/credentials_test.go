@@ -20,11 +20,12 @@ func errorOf[T any](_ T, err error) error { return err }
 func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() error {
 	const q = "a/b %?"
 	return map[string]func() error{
-		"Audit":         func() error { return errorOf(c.Audit(ctx)) },
-		"Browse":        func() error { return errorOf(c.Browse(ctx, q, adminapi.Browse{Selector: "a = 'b c'"})) },
-		"ChangeMembers": func() error { return errorOf(c.ChangeMembers(ctx, []string{"n4"}, nil)) },
-		"Claim":         func() error { return errorOf(c.Claim(ctx, "127.0.0.1:1")) },
-		"Connections":   func() error { return errorOf(c.Connections(ctx, q)) },
+		"Audit":             func() error { return errorOf(c.Audit(ctx)) },
+		"Browse":            func() error { return errorOf(c.Browse(ctx, q, adminapi.Browse{Selector: "a = 'b c'"})) },
+		"ChangeMembers":     func() error { return errorOf(c.ChangeMembers(ctx, []string{"n4"}, nil)) },
+		"Claim":             func() error { return errorOf(c.Claim(ctx, "127.0.0.1:1")) },
+		"ConnectionChanges": func() error { return errorOf(c.ConnectionChanges(ctx, 0)) },
+		"Connections":       func() error { return errorOf(c.Connections(ctx, q)) },
 		"ResolveTransaction": func() error {
 			return errors.Join(c.ResolveTransaction(ctx, "1:2", true), c.ResolveTransaction(ctx, "1:2", false))
 		},

@@ -32,6 +32,7 @@ type Operator interface {
 	PauseQueue(ctx context.Context, queue string, paused bool) error
 	// Connections returns the consumers of a queue, or all clients if queue is empty, sorted by ID.
 	Connections(queue string) ([]adminapi.Connection, error)
+	ConnectionChanges(after uint64) (adminapi.ConnectionChanges, error)
 	Disconnect(id uint64, keepOut time.Duration) error
 	Subscriptions() ([]adminapi.Subscription, error)
 	Unsubscribe(ctx context.Context, clientID, name string) error
@@ -269,6 +270,17 @@ func (s *Server) resolveHandler(commit bool) http.HandlerFunc {
 func (s *Server) handleClients(w http.ResponseWriter, r *http.Request) {
 	list, err := s.cfg.Operator.Connections(r.URL.Query().Get("queue"))
 	writeResult(w, nonNil(list), err)
+}
+
+func (s *Server) handleClientChanges(w http.ResponseWriter, r *http.Request) {
+	text := cmp.Or(r.URL.Query().Get("after"), "0")
+	after, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		badRequest(w, "invalid after %q: expected the revision of an earlier response", text)
+		return
+	}
+	changes, err := s.cfg.Operator.ConnectionChanges(after)
+	writeResult(w, changes, err)
 }
 
 func (s *Server) handleDisconnect(w http.ResponseWriter, r *http.Request) {

@@ -78,6 +78,11 @@ func (f *fakeOperator) ResolveTransaction(_ context.Context, id string, commit b
 	return f.err
 }
 
+func (f *fakeOperator) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, error) {
+	list, err := f.Connections("")
+	return adminapi.ConnectionChanges{Revision: after + 1, Connections: list}, err
+}
+
 func (f *fakeOperator) Connections(queue string) ([]adminapi.Connection, error) {
 	f.queue = queue
 	return nil, f.err

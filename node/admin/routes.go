@@ -45,6 +45,7 @@ func (s *Server) routes() []route {
 		{"events", "GET /v1/events", auth.View, s.handleEvents},
 		{"metrics", "GET /metrics", auth.View, s.cfg.Metrics.ServeHTTP},
 		{"clients", "GET /v1/clients", auth.View, s.handleClients},
+		{"clients", "GET /v1/clients/changes", auth.View, s.handleClientChanges},
 		{"subscriptions", "GET /v1/subscriptions", auth.View, s.handleSubscriptions},
 		{"schedules", "GET /v1/schedules", auth.View, s.handleSchedules}, // message bodies require auth.Operate
 		{"transactions", "GET /v1/transactions", auth.View, s.handleTransactions},

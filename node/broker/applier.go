@@ -9,6 +9,7 @@ import (
 // Duplicate reports that deduplication dropped a message. Its producer still receives a normal
 // confirmation.
 func (b *Broker) Duplicate(name string, e *record.Enqueue) {
+	b.resends.countDuplicate(e.Message.ID)
 	name, _ = destination.SplitLevel(name)
 	q := b.queues.find(name)
 	if q == nil || q.flow.pending.Load() == 0 {

@@ -37,6 +37,7 @@ type Broker struct {
 	cancel context.CancelFunc
 
 	proposals proposalMemory
+	resends   resendTable
 	storage   storeUsage
 
 	lastID          atomic.Uint64

@@ -46,6 +46,10 @@ func (s *Session) validateAndAssignID(m *record.Message) error {
 	if m.ID == "" {
 		m.ID = s.b.nextID(s.scratch[:])
 	}
+	if m.DedupID != "" && s.tracked < trackedSends {
+		s.tracked++
+		s.b.resends.trackMessage(m.ID, s.deduplicated)
+	}
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/queue"
@@ -39,10 +40,13 @@ type Op struct {
 type Session struct {
 	b      *Broker
 	client Client
+	// deduplicated is allocated separately, so that Broker.resends does not retain closed sessions.
+	deduplicated *atomic.Uint64
 
 	// Only the connection's reader uses these fields.
 	current *proposal
 	hint    int // size of the previous batch in bytes
+	tracked int // number of sends that were added to Broker.resends
 	ops     []Op
 	router  *router
 	message record.Message // the message that Send is processing
@@ -89,7 +93,7 @@ type pendingAnswer struct {
 
 // NewSession returns a session for a client connection. The caller must close it.
 func (b *Broker) NewSession(c Client) *Session {
-	s := &Session{b: b, client: c, current: &proposal{}}
+	s := &Session{b: b, client: c, deduplicated: new(atomic.Uint64), current: &proposal{}}
 	s.ctx, s.cancel = context.WithCancel(b.ctx)
 	s.blocked.init(s)
 	s.open.s = s

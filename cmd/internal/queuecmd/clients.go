@@ -28,7 +28,11 @@ func clientListCommand() *cobra.Command {
 		Use:   "list",
 		Short: "List connected clients",
 		Long: `List the clients that are connected to the leader. Clients with the most
-unacknowledged messages come first.`,
+unacknowledged messages come first.
+
+The column RISKS names client settings that can lose or duplicate messages, or
+prolong an outage. Each risk is explained below the table, with its remedy. Risks
+do not change the exit code.`,
 		Example: "  baton client list\n" +
 			"  baton client list --queue orders --watch",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
@@ -39,7 +43,11 @@ unacknowledged messages come first.`,
 			slices.SortStableFunc(list, func(x, y adminapi.Connection) int {
 				return cmp.Or(cmp.Compare(y.Unacked, x.Unacked), cmp.Compare(y.UnackedMS, x.UnackedMS))
 			})
-			return cli.PrintList(cmd, list, printClients)
+			rows := make([]clientRow, len(list))
+			for i, c := range list {
+				rows[i] = clientRow{c, append([]adminapi.Risk{}, c.Risks()...)}
+			}
+			return cli.PrintList(cmd, rows, func(w io.Writer, _ []clientRow) error { return printClients(w, list) })
 		}),
 	}
 	cli.AddWatchFlag(c)
@@ -48,10 +56,16 @@ unacknowledged messages come first.`,
 	return c
 }
 
-// printClients prints a table of connections. It quotes client-supplied text.
+// clientRow is the JSON form of a client.
+type clientRow struct {
+	adminapi.Connection
+	Risks []adminapi.Risk `json:"risks"`
+}
+
+// printClients prints a table of connections and explains their risks. It quotes client-supplied text.
 func printClients(out io.Writer, list []adminapi.Connection) error {
 	w := cli.NewTable(out)
-	fmt.Fprintln(w, "ID\tADDRESS\tCLIENT\tUNACKED\tOLDEST\tRECEIVES/S\tSENDS/S\tCONNECTED\tCONSUMES")
+	fmt.Fprintln(w, "ID\tADDRESS\tCLIENT\tUNACKED\tOLDEST\tRECEIVES/S\tSENDS/S\tCONNECTED\tCONSUMES\tRISKS")
 	quoted := func(s string) string {
 		if s == "" {
 			return "-"
@@ -69,10 +83,29 @@ func printClients(out io.Writer, list []adminapi.Connection) error {
 		if c.Unacked > 0 {
 			oldest = (time.Duration(c.UnackedMS) * time.Millisecond).Round(time.Second).String()
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%s\t%.0f\t%.0f\t%s\t%s\n", c.ID, c.Address, quoted(c.DisplayName()), c.Unacked, oldest,
-			c.OutRate, c.InRate, time.Since(c.Since).Round(time.Second), consumes)
+		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%s\t%.0f\t%.0f\t%s\t%s\t%s\n", c.ID, c.Address, quoted(c.DisplayName()), c.Unacked, oldest,
+			c.OutRate, c.InRate, time.Since(c.Since).Round(time.Second), consumes, cmp.Or(strings.Join(c.RiskCodes(), ","), "-"))
 	}
-	return w.Flush()
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	return printRisks(out, list)
+}
+
+// printRisks prints the explanation and the remedy of each risk once.
+func printRisks(out io.Writer, list []adminapi.Connection) error {
+	var text strings.Builder
+	seen := map[adminapi.Risk]bool{}
+	for _, c := range list {
+		for _, r := range c.Risks() {
+			if !seen[r] {
+				seen[r] = true
+				fmt.Fprintf(&text, "\n%s: %s\n  Remedy: %s\n", r.Code, r.Explanation, r.Remedy)
+			}
+		}
+	}
+	_, err := io.WriteString(out, text.String())
+	return err
 }
 
 func disconnectCommand() *cobra.Command {

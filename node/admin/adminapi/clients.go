@@ -18,6 +18,7 @@ type Connection struct {
 	Name     string    `json:"name,omitempty"`      // value of the client-name header
 	Protocol string    `json:"protocol"`
 	Since    time.Time `json:"since"`
+	Closed   time.Time `json:"closed,omitzero"` // end of the connection; set only in ConnectionChanges
 
 	Sent      uint64  `json:"sent"`      // messages sent by the client
 	Delivered uint64  `json:"delivered"` // messages delivered to the client
@@ -32,6 +33,57 @@ type Connection struct {
 	// total number.
 	Consumers     []Consumer `json:"consumers,omitempty"`
 	Subscriptions int        `json:"subscriptions"`
+
+	Activity *Activity `json:"activity,omitempty"` // nil if the node's version does not report it
+}
+
+// Activity describes the settings of a client and how it has used its connection so far.
+type Activity struct {
+	ConnectionID      string `json:"connection_id,omitempty"`      // OpenWire connection ID, which the failover transport keeps when it reconnects
+	FailoverTransport bool   `json:"failover_transport,omitempty"` // the OpenWire client uses a failover: URI
+	BrokerHeartbeatMS int64  `json:"broker_heartbeat_ms"`          // interval of the broker's heartbeats; 0 if the client requested none
+	ClientHeartbeats  bool   `json:"client_heartbeats"`            // the client sends heartbeats
+
+	// SendsTo and ReceivesFrom are the first [DestinationsMax] destinations that the client has used,
+	// sorted by name. The name of a temporary destination is "*".
+	SendsTo      []string `json:"sends_to,omitempty"`
+	ReceivesFrom []string `json:"receives_from,omitempty"`
+	// AutoAck and OptimizedAck report whether the client has consumed from a queue or a durable
+	// subscription in STOMP's auto mode, or with the JMS option optimizeAcknowledge.
+	AutoAck      bool `json:"auto_ack,omitempty"`
+	OptimizedAck bool `json:"optimized_ack,omitempty"`
+
+	Unconfirmed    uint64 `json:"unconfirmed"`      // sends for which the client requested no confirmation
+	WithoutDedupID uint64 `json:"without_dedup_id"` // sends without a deduplication ID
+	// Deduplicated counts the sends that a queue had already stored. It is a lower bound for the
+	// client's resends, because a resend looks like a new message if its first attempt was not stored.
+	Deduplicated uint64 `json:"deduplicated"`
+	// PossiblyRedelivered counts the deliveries of messages that an earlier leader had stored. It is an
+	// upper bound for redeliveries after a failover, because deliveries are not replicated.
+	PossiblyRedelivered uint64 `json:"possibly_redelivered"`
+}
+
+// DestinationsMax is the maximum length of Activity.SendsTo and Activity.ReceivesFrom.
+const DestinationsMax = 16
+
+// ConnectionChanges lists the connections that changed after a revision. A connection changes when
+// it logs in, closes, uses a new destination or shows a new [Risk], and when Activity.Deduplicated or
+// Activity.PossiblyRedelivered increases. The entries omit consumers, delivery statistics and rates.
+// If a connection appears twice, either entry may be used.
+type ConnectionChanges struct {
+	Epoch    uint64 `json:"epoch"`    // the leader's epoch
+	Revision uint64 `json:"revision"` // revision to pass in the next request
+	// Complete is true if the list includes all open connections. Any other connection has closed.
+	Complete    bool         `json:"complete"`
+	Connections []Connection `json:"connections"`
+}
+
+// ConnectionChanges returns the changes to the leader's connections after a revision. Pass 0 to get
+// all connections. [Clients.Revision] shows whether there are changes.
+func (c *Client) ConnectionChanges(ctx context.Context, after uint64) (ConnectionChanges, error) {
+	var changes ConnectionChanges
+	err := c.callJSON(ctx, http.MethodGet, "/v1/clients/changes", url.Values{"after": {strconv.FormatUint(after, 10)}}, &changes)
+	return changes, err
 }
 
 // ConsumersMax is the maximum length of Connection.Consumers.

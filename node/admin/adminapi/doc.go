@@ -7,6 +7,7 @@
 //	GET    /v1/queues            []Queue
 //	GET    /v1/schedules         SchedulePage
 //	GET    /v1/clients?queue=Q   []Connection
+//	GET    /v1/clients/changes   ConnectionChanges
 //	DELETE /v1/clients/ID        disconnect a client
 //	POST   /v1/queues/Q/pause    pause delivery from a queue; /resume resumes it
 //	GET    /v1/log?after=SEQ     []LogLine, the most recent lines

@@ -226,6 +226,9 @@ type Clients struct {
 	Connections   int    `json:"connections"`
 	Subscriptions int    `json:"subscriptions"`
 	Refused       uint64 `json:"refused"` // connections rejected since this node became leader
+	// Revision increases when a connection changes; see [ConnectionChanges]. It is 0 if the node does
+	// not serve clients, or if its version does not report changes.
+	Revision uint64 `json:"revision,omitempty"`
 	// Dropped counts the messages dropped from topics and temporary destinations since this node
 	// became leader.
 	Dropped uint64 `json:"dropped"`

@@ -17,6 +17,9 @@ type LoginRequest struct {
 	// has none. A login with the same ConnectionID, host and user replaces the old socket
 	// immediately.
 	ConnectionID string
+	// FailoverTransport is true if the client's library reconnects by itself. SendsHeartbeats is true
+	// if the client has agreed to send heartbeats. Both are only for display.
+	FailoverTransport, SendsHeartbeats bool
 }
 
 // Login authenticates a client and acquires its client ID. It may be called again after
@@ -29,7 +32,8 @@ func (c *Conn) Login(req LoginRequest) error {
 	if err := c.authenticate(req.Login, req.Passcode); err != nil {
 		return err
 	}
-	p := &clientInfo{clientID: req.ID, login: req.Login, name: req.Name, host: c.Host}
+	p := &clientInfo{clientID: req.ID, login: req.Login, name: req.Name, host: c.Host,
+		connectionID: req.ConnectionID, failoverTransport: req.FailoverTransport, sendsHeartbeats: req.SendsHeartbeats}
 	if u := c.user.Load(); u != nil {
 		p.login = u.Name
 	}
@@ -40,6 +44,7 @@ func (c *Conn) Login(req LoginRequest) error {
 		return err
 	}
 	c.info.Store(p)
+	c.activity.changes.Add(1)
 	c.refreshUser() // the users file may have been reloaded during the login
 	c.Session.SetClientID(req.ID)
 	c.Session.SetClientName(req.Name)

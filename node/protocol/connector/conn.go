@@ -44,8 +44,7 @@ type Conn struct {
 	// HeartbeatInterval is the maximum time between two writes to the client, in nanoseconds. Zero
 	// disables heartbeats. Any goroutine may change it.
 	HeartbeatInterval atomic.Int64
-	Host              string        // IP address of the client
-	Sent              atomic.Uint64 // number of messages that the client has sent
+	Host              string // IP address of the client
 
 	s        *Server
 	handler  Handler
@@ -60,6 +59,9 @@ type Conn struct {
 	evicted      atomic.Bool                // the server is disconnecting the client
 	receivedData bool                       // at least one byte has been read
 	deadline     time.Time                  // deadline for the login
+
+	sent     atomic.Uint64 // number of messages that the client has sent
+	activity activity
 
 	body bodyReader // reads large bodies within the memory limit
 
@@ -111,11 +113,13 @@ func (c *Conn) BodyMemory() *bodyReader { return &c.body }
 func (c *Conn) runConn() {
 	defer c.s.wg.Done()
 	defer c.s.removeConn(c)
+	defer c.s.changes.retainClosed(c)
 	c.deadline = time.Now().Add(c.s.cfg.ConnectTimeout)
 	c.nc.SetReadDeadline(c.deadline)
 	go c.runWriter()
 	graceful := c.runHandler()
 	c.leaving.Store(true)
+	c.recordClose()
 	if graceful {
 		c.handler.CloseConsumers()
 		c.closeAfterFlush()

@@ -16,7 +16,11 @@ import (
 var ErrNoClient = errors.New("no such client; list the connected clients with \"baton client list\"")
 
 // clientInfo identifies a logged-in client. The name is only for display.
-type clientInfo struct{ clientID, login, name, host string }
+type clientInfo struct {
+	clientID, login, name, host        string
+	connectionID                       string
+	failoverTransport, sendsHeartbeats bool
+}
 
 // Connections describes the logged-in clients, ordered by connection ID. If queue is not empty, it
 // includes only the consumers of that queue.
@@ -45,14 +49,13 @@ func (s *Server) MessageCounts() map[uint64]rates.Counts {
 	counts := make(map[uint64]rates.Counts, len(conns))
 	for _, c := range conns {
 		delivered, _ := c.outputStats()
-		counts[c.number] = rates.Counts{In: c.Sent.Load(), Out: delivered}
+		counts[c.number] = rates.Counts{In: c.sent.Load(), Out: delivered}
 	}
 	return counts
 }
 
 func (c *Conn) describeConn(info *clientInfo, queue string) adminapi.Connection {
-	v := adminapi.Connection{ID: c.number, Address: c.nc.RemoteAddr().String(), ClientID: info.clientID, Login: info.login, Name: info.name,
-		Protocol: c.handler.Protocol(), Since: c.since, Sent: c.Sent.Load()}
+	v := c.describeActivity(info)
 	v.Delivered, v.Unread = c.outputStats()
 	consumers, data := c.Session.Consumers(queue)
 	for i := range consumers {
@@ -104,13 +107,13 @@ type banList struct {
 	until map[clientInfo]time.Time
 }
 
-// banKey identifies a client across connections. The key is the client ID and login, or all fields
-// if the client has no client ID.
+// banKey identifies a client across connections. The key is the client ID and login. Without a
+// client ID, it is the login, name and host.
 func (p *clientInfo) banKey() clientInfo {
 	if p.clientID != "" {
 		return clientInfo{clientID: p.clientID, login: p.login}
 	}
-	return *p
+	return clientInfo{login: p.login, name: p.name, host: p.host}
 }
 
 func (e *banList) add(info *clientInfo, until time.Time) {

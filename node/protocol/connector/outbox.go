@@ -2,6 +2,7 @@ package connector
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"baton/node/broker"
 	"baton/node/sleep"
@@ -15,6 +16,7 @@ type outbox struct {
 	budget    *outputBudget // output memory limit that all connections share
 	needed    int64         // bytes that this outbox is waiting to reserve, or 0; guarded by budget.mu
 	wake      chan struct{} // wakes the writer; capacity 1
+	inherited atomic.Uint64 // number of deliveries that an earlier leader may also have made
 
 	mu              sync.Mutex
 	drained         *sync.Cond  // signalled when output was written or the outbox was closed
@@ -131,6 +133,9 @@ func (o *outbox) Deliver(d broker.Delivery) {
 	}
 	o.queued.bytes = c.Append(o.queued.bytes, &d)
 	o.messages++
+	if d.Inherited {
+		o.inherited.Add(1)
+	}
 	o.queued.messages = append(o.queued.messages, messageSpan{d.Subscription, d.Tag, from, len(o.queued.bytes)})
 	o.updateBudget()
 	o.mu.Unlock()

@@ -27,6 +27,7 @@ type Server struct {
 
 	clientIDs clientIDTable
 	bans      banList
+	changes   changeLog
 
 	mu struct {
 		sync.Mutex
@@ -58,12 +59,15 @@ func New(cfg Config, listeners ...*Listener) (*Server, error) {
 	s.bodies.max, s.outputs.max = s.cfg.BodyMemory, s.cfg.OutputMemory
 	s.mu.conns = map[*Conn]struct{}{}
 	s.mu.addresses = map[string]int{}
+	s.changes.revision = uint64(time.Now().UnixMicro()) // exceeds the revisions of the node's earlier servers
+	s.changes.oldest = s.changes.revision
 	return s, nil
 }
 
 // Stats holds the counters and the current resource usage of a server.
 type Stats struct {
 	Connections   int
+	Revision      uint64 // see [Server.ConnectionChanges]
 	Receipts      uint64
 	Errors        uint64 // error responses sent to clients
 	Refused       uint64 // connections rejected by a limit or by Config.Admit
@@ -83,7 +87,7 @@ func (s *Server) Stats() Stats {
 	return Stats{
 		OutputBytes: s.outputs.used.Load(), OutputWaiting: s.outputs.waiterCount(),
 		BodyBytes: used, BodyWaiting: waiting,
-		Connections: n, Receipts: s.receipts.Load(), Errors: s.errorsSent.Load(),
+		Connections: n, Revision: s.currentRevision(), Receipts: s.receipts.Load(), Errors: s.errorsSent.Load(),
 		Refused: s.refused.Load(), Panics: s.panics.Load(),
 	}
 }

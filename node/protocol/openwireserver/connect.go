@@ -64,7 +64,8 @@ func (c *conn) handleWireFormat(x *openwire.WireFormatInfo) error {
 }
 
 func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
-	err := c.Login(connector.LoginRequest{ID: x.ClientID, Login: x.UserName, Passcode: x.Password, ConnectionID: x.ConnectionID.Value})
+	err := c.Login(connector.LoginRequest{ID: x.ClientID, Login: x.UserName, Passcode: x.Password, ConnectionID: x.ConnectionID.Value,
+		FailoverTransport: x.FaultTolerant, SendsHeartbeats: c.format.Inactivity > 0})
 	if err != nil {
 		return err
 	}

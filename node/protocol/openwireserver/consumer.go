@@ -87,6 +87,7 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 	if co.sub, err = c.Session.Subscribe(o); err != nil {
 		return err
 	}
+	c.RecordSubscription(&o, x.OptimizedAcknowledge)
 	c.consumers[co.id] = co
 	c.Session.Start(co.sub)
 	co.setPrefetch(co.prefetch) // reapply the prefetch, which is limited to 1 in probing mode

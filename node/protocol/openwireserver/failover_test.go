@@ -2,6 +2,7 @@ package openwireserver_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -177,4 +178,21 @@ func TestSpuriousCommandsAfterFailover(t *testing.T) {
 
 func temporary(c *client, number int) openwire.Destination {
 	return openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: c.id.Value + ":" + string(rune('0'+number))}
+}
+
+func TestConnectionsReportRisks(t *testing.T) {
+	s, address := serve(t, brokertest.NewLog())
+	safe := dial(t, address, func(x *openwire.ConnectionInfo) { x.FaultTolerant = true })
+	m := safe.message(queue("q"), "1")
+	safe.mustRequest(m)
+	safe.mustRequest(m)
+	risky := dial(t, address, nil)
+	risky.write(risky.message(queue("q"), "2"))
+	risky.consume(queue("empty"), func(x *openwire.ConsumerInfo) { x.OptimizedAcknowledge = true })
+
+	list := s.Connections("")
+	require.Empty(t, list[0].Risks())
+	require.Equal(t, safe.id.Value, list[0].Activity.ConnectionID)
+	require.Equal(t, []string{"unconfirmed-sends", "no-failover", "optimized-ack"}, list[1].RiskCodes())
+	require.Eventually(t, func() bool { return s.Connections("")[0].Activity.Deduplicated == 1 }, time.Minute, time.Millisecond)
 }

@@ -124,8 +124,8 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 		name.TextView = "" // TextView is not unique, so it is excluded from the deduplication ID
 		m.DedupID = name.String()
 	}
-	c.Sent.Add(1)
 	tx := transactionName(x.TransactionID)
+	c.RecordSend(to, x.ResponseRequired || tx != "", m.DedupID != "")
 	if plan.IsScheduled() && !c.format.Shovel { // a shoveled message is already due, so it must not be scheduled again
 		return c.Session.Schedule(to, m, plan, tx, c.messageReceipt(x))
 	}

@@ -26,10 +26,12 @@ type conn struct {
 	consumers []*consumer          // open consumers, sorted by consumer.number
 	byID      map[string]*consumer // consumers that have a subscription ID
 	lastSub   uint64
-	aliases   tempAliases               // the client's names for its temporary destinations
-	headers   []headerField             // buffer reused for each SEND
-	to        []destination.Destination // buffer reused for each SEND and SUBSCRIBE
-	plan      schedule.Plan             // schedule of the latest SEND
+	// transactedSends is the number of transactional sends since the last COMMIT or ABORT.
+	transactedSends uint64
+	aliases         tempAliases               // the client's names for its temporary destinations
+	headers         []headerField             // buffer reused for each SEND
+	to              []destination.Destination // buffer reused for each SEND and SUBSCRIBE
+	plan            schedule.Plan             // schedule of the latest SEND
 }
 
 // NewHandler implements [connector.Protocol].

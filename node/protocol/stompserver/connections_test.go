@@ -1,11 +1,13 @@
 package stompserver_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/admin/adminapi"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/connector"
 )
@@ -76,4 +78,74 @@ func TestOperatorDisconnectsAndBlocksClient(t *testing.T) {
 	require.NoError(t, s.Disconnect(s.Connections("q")[0].ID, 0))
 	p.wantError("disconnected")
 	dial(t, address, "1.2").subscribe("q", "auto")
+}
+
+func TestConnectionsReportRisks(t *testing.T) {
+	const send, subscribe = "SEND destination:/queue/q ", "SUBSCRIBE id:1 "
+	for name, x := range map[string]struct {
+		heartbeat string
+		frames    []string
+		want      []string
+	}{
+		"safe client":             {"9000,9000", []string{"BEGIN transaction:t", send + "transaction:t baton-dedup-id:1", subscribe + "destination:/queue/q ack:client"}, nil},
+		"no heartbeats":           {"9000,0", nil, []string{"no-heartbeats"}},
+		"silent consumer":         {"0,9000", []string{subscribe + "destination:/queue/q ack:client"}, []string{"one-way-heartbeats"}},
+		"plain send":              {"9000,9000", []string{send}, []string{"unconfirmed-sends", "no-dedup-id"}},
+		"commit without receipt":  {"9000,9000", []string{"BEGIN transaction:t", send + "transaction:t baton-dedup-id:1", "COMMIT transaction:t"}, []string{"unconfirmed-sends"}},
+		"auto mode on a queue":    {"9000,9000", []string{subscribe + "destination:/queue/q"}, []string{"auto-ack"}},
+		"auto mode on a topic":    {"9000,9000", []string{subscribe + "destination:/topic/t"}, nil},
+		"auto mode while durable": {"9000,9000", []string{subscribe + "destination:/topic/t activemq.subscriptionName:d"}, []string{"auto-ack"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, address := startServer(t, brokertest.NewLog())
+			c := dial(t, address, "1.2", "client-id:c", "heart-beat:"+x.heartbeat)
+			for _, f := range x.frames {
+				words := strings.Fields(f)
+				c.frame(words[0], words[1:]...)
+			}
+			c.frame("BEGIN", "transaction:last", "receipt:done")
+			c.wantReceipt("done")
+			require.Equal(t, x.want, s.Connections("")[0].RiskCodes())
+		})
+	}
+}
+
+func TestConnectionChanges(t *testing.T) {
+	s, address := startServer(t, brokertest.NewLog())
+	var revision uint64
+	changes := func() adminapi.ConnectionChanges {
+		c, err := s.ConnectionChanges(revision)
+		require.NoError(t, err)
+		revision = c.Revision
+		return c
+	}
+	send := func(c *client, id string) {
+		c.frame("SEND", "destination:/queue/a,/queue/b", "baton-dedup-id:"+id, "receipt:r")
+		c.wantReceipt("r")
+	}
+	first := dial(t, address, "1.2", "client-name:first")
+	send(first, "1")
+	all := changes()
+	require.True(t, all.Complete)
+	require.Equal(t, []string{"/queue/a", "/queue/b"}, all.Connections[0].Activity.SendsTo)
+
+	send(first, "2")
+	require.Equal(t, revision, s.Stats().Revision, "ordinary traffic is not a change")
+	require.Empty(t, changes().Connections)
+
+	second := dial(t, address, "1.2", "client-name:second")
+	send(second, "2")
+	send(second, "3")
+	second.frame("DISCONNECT")
+	second.wantClosed()
+	require.Eventually(t, func() bool { return s.Stats().Connections == 1 }, time.Minute, time.Millisecond)
+	delta := changes()
+	require.False(t, delta.Complete)
+	require.Len(t, delta.Connections, 1, "a connection that opened and closed between two requests is reported")
+	got := delta.Connections[0]
+	require.Equal(t, []any{"second", false, uint64(1)}, []any{got.Name, got.Closed.IsZero(), got.Activity.Deduplicated})
+
+	s.Abort("test")
+	_, err := s.ConnectionChanges(revision)
+	require.ErrorIs(t, err, connector.ErrClosed)
 }

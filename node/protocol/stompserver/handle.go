@@ -83,9 +83,12 @@ func (c *conn) handleTransaction(f *stomp.Frame) error {
 	do := c.Session.Begin
 	switch f.Command {
 	case stomp.CmdCommit:
-		do = c.Session.Commit
+		if f.Get("receipt") == "" {
+			c.RecordUnconfirmed(c.transactedSends)
+		}
+		do, c.transactedSends = c.Session.Commit, 0
 	case stomp.CmdAbort:
-		do = c.Session.Rollback
+		do, c.transactedSends = c.Session.Rollback, 0
 	}
 	return do(name, f.Get("receipt"))
 }
@@ -114,7 +117,7 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 	c.HeartbeatInterval.Store(int64(answer.Offer))
 	c.ReadTimeout = time.Duration(float64(answer.Want) * c.cfg.HeartBeatGrace)
 	client := f.Get("client-id")
-	switch err := c.Login(connector.LoginRequest{ID: client, Name: f.Get("client-name"), Login: f.Get("login"), Passcode: f.Get("passcode")}); {
+	switch err := c.Login(connector.LoginRequest{ID: client, Name: f.Get("client-name"), Login: f.Get("login"), Passcode: f.Get("passcode"), SendsHeartbeats: answer.Want > 0}); {
 	case errors.Is(err, connector.ErrDisconnected):
 		return err
 	case err != nil:

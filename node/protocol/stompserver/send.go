@@ -47,7 +47,11 @@ func (c *conn) handleSend(f *stomp.Frame) error {
 	if err != nil {
 		return err
 	}
-	c.Sent.Add(1)
+	confirmed := f.Get("receipt") != ""
+	c.RecordSend(to, confirmed || tx != "", m.DedupID != "")
+	if tx != "" {
+		c.transactedSends++
+	}
 	if c.plan.IsScheduled() {
 		return c.Session.Schedule(to, m, c.plan, tx, f.Get("receipt"))
 	}

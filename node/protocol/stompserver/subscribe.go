@@ -36,6 +36,7 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	if co.sub, err = c.Session.Subscribe(o); err != nil {
 		return err
 	}
+	c.RecordSubscription(&o, false)
 	c.consumers = append(c.consumers, co)
 	if id != "" {
 		c.byID[id] = co

@@ -1,0 +1,230 @@
+package connector
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/broker"
+	"baton/node/broker/destination"
+)
+
+// activity records how a client uses its connection; see [adminapi.Activity].
+type activity struct {
+	// changes increases after each event that [Server.ConnectionChanges] must report.
+	changes                     atomic.Uint64
+	sendsTo, receivesFrom       destinationSet
+	unconfirmed, withoutDedupID atomic.Uint64
+	autoAck, optimizedAck       atomic.Bool
+	closedAt                    atomic.Pointer[time.Time]
+
+	// changeLog.mu guards these fields.
+	seenChanges uint64 // result of Conn.changeCount at the last scan
+	revision    uint64 // revision in which the connection last changed
+}
+
+// destinationSet holds the first [adminapi.DestinationsMax] destinations of a connection. Only the
+// connection's reader may add to it. Any goroutine may read it.
+type destinationSet struct {
+	list atomic.Pointer[[]destination.Destination]
+}
+
+func (s *destinationSet) load() []destination.Destination {
+	if list := s.list.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// addAll adds destinations and reports whether the set changed. It drops the names of temporary
+// destinations, because they differ for each connection.
+func (s *destinationSet) addAll(destinations []destination.Destination) (changed bool) {
+	for _, d := range destinations {
+		if d.Temporary() {
+			d.Name = "*"
+		}
+		if list := s.load(); len(list) < adminapi.DestinationsMax && !slices.Contains(list, d) {
+			d.Name = strings.Clone(d.Name)
+			longer := append(slices.Clip(list), d)
+			s.list.Store(&longer)
+			changed = true
+		}
+	}
+	return changed
+}
+
+func (s *destinationSet) sortedNames() (names []string) {
+	for _, d := range s.load() {
+		names = append(names, d.String())
+	}
+	slices.Sort(names)
+	return names
+}
+
+// RecordSend counts a message that the client has sent. The send is confirmed if the client waits
+// for its outcome, or for the outcome of its transaction.
+func (c *Conn) RecordSend(to []destination.Destination, confirmed, hasDedupID bool) {
+	a := &c.activity
+	c.sent.Add(1)
+	if !confirmed {
+		c.RecordUnconfirmed(1)
+	}
+	changed := !hasDedupID && a.withoutDedupID.Add(1) == 1
+	if a.sendsTo.addAll(to) || changed {
+		a.changes.Add(1)
+	}
+}
+
+// RecordUnconfirmed counts n sent messages for which the client requested no confirmation.
+func (c *Conn) RecordUnconfirmed(n uint64) {
+	if n > 0 && c.activity.unconfirmed.Add(n) == n {
+		c.activity.changes.Add(1)
+	}
+}
+
+// RecordSubscription records a new subscription. The optimizedAck argument reports whether an
+// OpenWire consumer acknowledges in batches.
+func (c *Conn) RecordSubscription(o *broker.SubscribeOptions, optimizedAck bool) {
+	a := &c.activity
+	a.receivesFrom.addAll(o.From)
+	stored := o.Durable != "" || slices.ContainsFunc(o.From, func(d destination.Destination) bool { return d.Kind == destination.Queue })
+	if stored && !o.Browse {
+		a.autoAck.CompareAndSwap(false, o.Mode == broker.Auto)
+		a.optimizedAck.CompareAndSwap(false, optimizedAck)
+	}
+	a.changes.Add(1)
+}
+
+// recordClose records the end of the connection, unless the server has ended it by stopping.
+func (c *Conn) recordClose() {
+	if !c.s.isClosed() {
+		c.activity.closedAt.Store(new(time.Now()))
+		c.activity.changes.Add(1)
+	}
+}
+
+// changeCount returns a number that increases whenever the connection changes.
+func (c *Conn) changeCount() uint64 {
+	return c.activity.changes.Load() + c.inherited.Load() + c.Session.Deduplicated()
+}
+
+// describeActivity describes the connection without its consumers and their statistics.
+func (c *Conn) describeActivity(info *clientInfo) adminapi.Connection {
+	a := &c.activity
+	return adminapi.Connection{ID: c.number, Address: c.nc.RemoteAddr().String(), ClientID: info.clientID, Login: info.login, Name: info.name,
+		Protocol: c.handler.Protocol(), Since: c.since, Sent: c.sent.Load(),
+		Activity: &adminapi.Activity{
+			ConnectionID: info.connectionID, FailoverTransport: info.failoverTransport,
+			BrokerHeartbeatMS: time.Duration(c.HeartbeatInterval.Load()).Milliseconds(), ClientHeartbeats: info.sendsHeartbeats,
+			SendsTo: a.sendsTo.sortedNames(), ReceivesFrom: a.receivesFrom.sortedNames(), AutoAck: a.autoAck.Load(), OptimizedAck: a.optimizedAck.Load(),
+			Unconfirmed: a.unconfirmed.Load(), WithoutDedupID: a.withoutDedupID.Load(),
+			Deduplicated: c.Session.Deduplicated(), PossiblyRedelivered: c.inherited.Load(),
+		}}
+}
+
+// identifierMax is the length in bytes at which client-supplied identifiers are cut in a change.
+const identifierMax = 256
+
+// describeChange is like describeActivity, but includes the closing time and has a bounded size.
+func (c *Conn) describeChange(info *clientInfo) adminapi.Connection {
+	v := c.describeActivity(info)
+	if at := c.activity.closedAt.Load(); at != nil {
+		v.Closed = *at
+	}
+	for _, s := range []*string{&v.ClientID, &v.Login, &v.Name, &v.Activity.ConnectionID} {
+		if len(*s) > identifierMax {
+			*s = strings.Clone(strings.ToValidUTF8((*s)[:identifierMax], ""))
+		}
+	}
+	return v
+}
+
+// closedMax is the number of closed connections that a changeLog retains.
+const closedMax = 1024
+
+// changeLog numbers the changes to a server's connections, so that a console can keep its client
+// list current without fetching the whole list. Acquire mu before Server.mu.
+type changeLog struct {
+	mu       sync.Mutex
+	revision uint64
+	oldest   uint64 // oldest revision after which all changes are retained
+	closed   []closedConn
+}
+
+type closedConn struct {
+	revision uint64
+	adminapi.Connection
+}
+
+// scanChanges assigns a new revision to the connections that changed since the last scan. The
+// caller holds s.changes.mu.
+func (s *Server) scanChanges() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	next := s.changes.revision + 1
+	for c := range s.mu.conns {
+		if n := c.changeCount(); n != c.activity.seenChanges {
+			c.activity.seenChanges, c.activity.revision, s.changes.revision = n, next, next
+		}
+	}
+}
+
+// currentRevision returns the revision of the list of connections.
+func (s *Server) currentRevision() uint64 {
+	s.changes.mu.Lock()
+	defer s.changes.mu.Unlock()
+	s.scanChanges()
+	return s.changes.revision
+}
+
+// retainClosed adds a connection that has ended to the change log.
+func (l *changeLog) retainClosed(c *Conn) {
+	info := c.info.Load()
+	if info == nil || c.activity.closedAt.Load() == nil {
+		return
+	}
+	v := c.describeChange(info)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.closed) == closedMax {
+		l.oldest, l.closed = l.closed[0].revision, l.closed[1:]
+	}
+	l.revision++
+	l.closed = append(l.closed, closedConn{l.revision, v})
+}
+
+// ConnectionChanges returns the connections that changed after the given revision. It returns a
+// complete list if it no longer has all those changes. It returns [ErrClosed] after the server has
+// stopped, because its list then no longer shows which clients were connected.
+func (s *Server) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, error) {
+	l := &s.changes
+	l.mu.Lock()
+	s.scanChanges()
+	out := adminapi.ConnectionChanges{Revision: l.revision, Complete: after < l.oldest || after > l.revision, Connections: []adminapi.Connection{}}
+	if out.Complete {
+		after = 0
+	}
+	s.mu.Lock()
+	conns, stopped := slices.Collect(maps.Keys(s.mu.conns)), s.mu.closed
+	s.mu.Unlock()
+	conns = slices.DeleteFunc(conns, func(c *Conn) bool { return c.activity.revision <= after })
+	for _, c := range l.closed {
+		if c.revision > after {
+			out.Connections = append(out.Connections, c.Connection)
+		}
+	}
+	l.mu.Unlock()
+	if stopped {
+		return adminapi.ConnectionChanges{}, ErrClosed
+	}
+	for _, c := range conns {
+		if info := c.info.Load(); info != nil {
+			out.Connections = append(out.Connections, c.describeChange(info))
+		}
+	}
+	return out, nil
+}
