@@ -98,6 +98,8 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case snapshotMsg:
 		cmd = tea.Batch(m.playback.Receive(msg.snap, msg.at), m.broadcast(page.SnapshotMsg{}))
 		m.router.showFirstScreen(msg.snap)
+	case Notice:
+		cmd = m.showNotice(msg)
 	case suspendMsg:
 		cmd = m.suspension.execCommand()
 	case tea.ResumeMsg:
@@ -172,6 +174,8 @@ func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
 			return nil
 		}
 		return m.router.sendToCurrent(page.FilterMsg(text))
+	case keymap.IsNonLatin(msg) && !dialog.AcceptsText(top):
+		return m.ctx.Status.Info(keymap.LayoutHint)
 	case top != nil:
 		return top.HandleKey(&m.ctx.Dialogs, msg)
 	}

@@ -77,6 +77,7 @@ type Config struct {
 	Queues         page.Queues       // queue, client and schedule operations; nil disables them
 	Lesson         page.LessonRunner // lesson control; nil if this console cannot run lessons
 	ExportDir      string            // directory for reports and screenshots; empty disables saving
+	Notices        Notices           // messages to show in the footer; may be nil
 	Remote         bool              // the terminal is remote, so the console cannot be suspended
 	Theme          style.Theme
 	NoMouse        bool
@@ -176,6 +177,8 @@ func (c *console) startProgram(ctx context.Context) <-chan error {
 				return
 			case s := <-newest:
 				c.program.Send(s) // blocks while the program draws on a slow terminal
+			case n := <-c.cfg.Notices:
+				c.program.Send(n)
 			}
 		}
 	})

@@ -95,6 +95,7 @@ func (c *Cluster) Do(ctx context.Context, verb, target string) error {
 func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 	text = cmp.Or(text, v.Name+" "+target)
 	now := time.Now()
+	c.faultInjected.Store(true)
 	if v.Effect != fault.EffectNone {
 		c.tracker.Fault(now, text, node)
 	}

@@ -9,11 +9,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"baton/demo/corruption"
 	"baton/demo/diskfault"
@@ -44,8 +44,7 @@ type link struct{ from, to string }
 // Cluster is a local cluster of child processes. The caller must close it.
 type Cluster struct {
 	cfg         Config
-	dir         string
-	temp        bool         // the data directory is temporary, so Close removes it
+	dir         dataDir
 	reservation net.Listener // reserves the port range; see Config.reservePorts
 	zk          zooKeeper
 	members     []*member
@@ -53,6 +52,8 @@ type Cluster struct {
 	log         eventLog
 	tracker     failover.Tracker
 	load        atomic.Pointer[load.Load]
+
+	faultInjected atomic.Bool // at least one fault has been injected
 
 	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
@@ -95,33 +96,45 @@ func (c *Cluster) runUntilHealthy(ctx context.Context) error {
 	return err
 }
 
+// WaitStarted waits until a cluster that [Cluster.Run] started has its first leader. It returns an
+// error with the last output of the nodes if a process crashes before that, or if no leader is
+// elected within Config.StartTimeout. Unlike [Launch], it tolerates faults that are injected meanwhile.
+func (c *Cluster) WaitStarted(ctx context.Context) error {
+	deadline := time.Now().Add(c.cfg.StartTimeout)
+	for {
+		if err := c.checkCrashes(); err != nil {
+			return err
+		}
+		if leader, _ := c.tracker.Leader(); leader != "" || c.faultInjected.Load() {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%w within %v: %s%s", ErrNotReady, c.cfg.StartTimeout, c.Health(ctx).Problem, c.logTails())
+		}
+		if !sleep.For(ctx, 10*time.Millisecond) {
+			return ctx.Err()
+		}
+	}
+}
+
 // Open prepares a cluster and starts only its proxies. The console can then display the cluster
 // while [Cluster.Run] starts the processes.
 func Open(cfg Config) (*Cluster, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	cfg, err := cfg.withDefaults()
-	if err != nil {
-		return nil, err
-	}
+	cfg = cfg.withDefaults()
 	base, claim, err := cfg.reservePorts()
 	if err != nil {
 		return nil, err
 	}
 	cfg.BasePort = base
-	c := &Cluster{cfg: cfg, reservation: claim, dir: cfg.DataDir, cut: map[string]bool{}, links: map[link]*supervisor.Proxy{}}
+	c := &Cluster{cfg: cfg, reservation: claim, cut: map[string]bool{}, links: map[link]*supervisor.Proxy{}}
 	c.SeedStorageFaults(rand.Uint64())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	if c.dir == "" {
-		c.dir, err = os.MkdirTemp("", "baton-demo-")
-		c.temp = true
-	} else {
-		err = os.MkdirAll(c.dir, 0o700)
-	}
-	if err != nil {
+	if c.dir, err = openDataDir(cfg.DataDir); err != nil {
 		claim.Close()
-		return nil, fmt.Errorf("create data directory: %w", err)
+		return nil, err
 	}
 	if err := c.createMembers(); err != nil {
 		c.Close()
@@ -130,7 +143,7 @@ func Open(cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-func (c *Cluster) policyFile() string { return filepath.Join(c.dir, "policies.yaml") }
+func (c *Cluster) policyFile() string { return filepath.Join(c.dir.path, "policies.yaml") }
 
 // createMembers creates the proxies and the processes, but does not start the processes.
 func (c *Cluster) createMembers() error {
@@ -242,13 +255,9 @@ func (c *Cluster) nodeArgs(m *member) []string {
 	return args
 }
 
-// clearedEnv unsets the variables that hold credentials and TLS settings for other clusters, so
-// that demo nodes do not inherit them.
-var clearedEnv = []string{"BATON_ZK_PASSWORD_FILE=", "BATON_TOKEN_FILE=", "BATON_REPL_TOKEN_FILE=", "BATON_ADMIN_TOKEN_FILE=", "BATON_TLS=", "BATON_PLAIN=", "BATON_ZK_TLS="}
-
 func (c *Cluster) newProcess(name string, args []string, m *member) (*supervisor.Process, error) {
 	return supervisor.New(supervisor.Config{
-		Name: name, Path: c.cfg.Binary, Args: args, Env: slices.Concat(clearedEnv, c.cfg.Env), LogDir: c.dir,
+		Name: name, Path: c.cfg.Binary, Args: args, Env: c.cfg.Env, LogDir: c.dir.path, LogFileMax: c.cfg.LogFileMax,
 		StopTimeout: c.cfg.StopTimeout, Logger: c.cfg.Logger,
 		OnEvent: func(e supervisor.Event) { c.handleProcessEvent(m, e) },
 	})
@@ -360,8 +369,5 @@ func (c *Cluster) Close() error {
 	}
 	c.wg.Wait()
 	c.reservation.Close()
-	if c.temp {
-		errs = append(errs, os.RemoveAll(c.dir))
-	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, c.dir.close())...)
 }

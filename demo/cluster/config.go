@@ -61,6 +61,7 @@ type Config struct {
 	NodeArgs         []string      // extra node arguments; {node} expands to the node name
 	Admin            *http.Client  // HTTP client for the admin API, if that requires authentication
 	Policies         string        // destination policies in YAML, passed to each node with --config
+	LogFileMax       int64         // size in bytes at which the log file of a process is rotated; default 64 MiB
 	Direct           bool          // disable proxies and disk fault injection, for benchmarks
 
 	StartTimeout time.Duration // limit for Launch; default 30 s
@@ -68,14 +69,7 @@ type Config struct {
 	Logger       *slog.Logger
 }
 
-func (c Config) withDefaults() (Config, error) {
-	if c.Binary == "" {
-		exe, err := os.Executable()
-		if err != nil {
-			return c, fmt.Errorf("locate the baton executable: %w", err)
-		}
-		c.Binary = exe
-	}
+func (c Config) withDefaults() Config {
 	c.Nodes = cmp.Or(c.Nodes, 3)
 	c.Sync = cmp.Or(c.Sync, "quorum_disk")
 	c.BasePort = cmp.Or(c.BasePort, DefaultBasePort)
@@ -87,7 +81,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.ZKPath = cmp.Or(c.ZKPath, c.defaultZKPath())
 	c.ZKPath, c.ZKRoot = c.ZKRoot+c.ZKPath, ""
-	return c, nil
+	return c
 }
 
 // defaultZKPath returns the cluster's path in ZooKeeper. On an external ensemble, the path is

@@ -13,7 +13,7 @@ import (
 )
 
 // NodeDir returns the data directory of a node.
-func (c *Cluster) NodeDir(name string) string { return filepath.Join(c.dir, name) }
+func (c *Cluster) NodeDir(name string) string { return filepath.Join(c.dir.path, name) }
 
 // SeedStorageFaults sets the random seed that selects which files and bits storage faults corrupt.
 // The default seed is random.

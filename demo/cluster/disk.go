@@ -21,7 +21,7 @@ import (
 // ErrNoDiskFaults is returned for a disk fault if Config.Direct disables disk fault injection.
 var ErrNoDiskFaults = errors.New("disk fault injection is not enabled for this cluster")
 
-func (c *Cluster) diskFaultFile(name string) string { return filepath.Join(c.dir, name+".drill") }
+func (c *Cluster) diskFaultFile(name string) string { return filepath.Join(c.dir.path, name+".drill") }
 
 // onDisk returns an action that changes the disk faults of the target node, or of all nodes if the
 // target is empty.

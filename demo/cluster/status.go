@@ -144,7 +144,7 @@ func (c *Cluster) Events(after uint64) (events []adminapi.Event, last uint64) {
 func (c *Cluster) Tracker() *failover.Tracker { return &c.tracker }
 
 // DataDir returns the directory that holds the data directories and log files of all processes.
-func (c *Cluster) DataDir() string { return c.dir }
+func (c *Cluster) DataDir() string { return c.dir.path }
 
 // BasePort returns the first port of the cluster. It can differ from Config.BasePort if NextPorts
 // is set.
@@ -198,16 +198,30 @@ func (c *Cluster) WaitHealthy(ctx context.Context) error {
 		} else if h.OK {
 			h.Problem = fmt.Sprintf("%s is the leader, but its event stream is not connected yet", h.Leader)
 		}
-		for _, p := range c.Processes() {
-			if p.State == supervisor.StateExited && p.Exit != nil && !p.Exit.Requested {
-				proc, _ := c.findProcess(p.Name)
-				return fmt.Errorf("%w: %s exited unexpectedly: %s%s", ErrNotReady, p.Name, p.Exit, proc.LogTail())
-			}
+		if err := c.checkCrashes(); err != nil {
+			return err
 		}
 		if !sleep.For(ctx, 10*time.Millisecond) {
 			return fmt.Errorf("%w: %s", ErrNotReady, h.Problem)
 		}
 	}
+}
+
+// checkCrashes returns an error with the last output of a process that has exited unexpectedly.
+func (c *Cluster) checkCrashes() error {
+	for _, p := range c.Processes() {
+		if p.State == supervisor.StateExited && p.Exit != nil && !p.Exit.Requested {
+			proc, _ := c.findProcess(p.Name)
+			return fmt.Errorf("%w: %s exited unexpectedly: %s%s", ErrNotReady, p.Name, p.Exit, proc.LogTail())
+		}
+	}
+	return nil
+}
+
+// CLIFlags returns the flags with which a baton command selects this cluster. They take precedence
+// over BATON_* variables and the current context.
+func (c *Cluster) CLIFlags() string {
+	return "--zk " + strings.Join(c.ZooKeeper(), ",") + " --zk-path " + c.ZKPath()
 }
 
 // logTails returns the last log lines of every node, for the error message of a failed launch.

@@ -36,7 +36,7 @@ func (c *Cluster) openZooKeeper() (zooKeeper, error) {
 		return zooKeeper{addresses: c.cfg.ZooKeeper}, nil
 	case c.cfg.Ensemble > 0:
 		e, err := ensemble.Open(ensemble.Config{
-			Servers: c.cfg.Ensemble, Dir: c.dir, BasePort: c.cfg.BasePort, StopTimeout: c.cfg.StopTimeout, Logger: c.cfg.Logger,
+			Servers: c.cfg.Ensemble, Dir: c.dir.path, BasePort: c.cfg.BasePort, StopTimeout: c.cfg.StopTimeout, Logger: c.cfg.Logger,
 			OnEvent: func(e supervisor.Event) { c.handleProcessEvent(nil, e) },
 		})
 		if err != nil {
@@ -45,7 +45,7 @@ func (c *Cluster) openZooKeeper() (zooKeeper, error) {
 		return zooKeeper{addresses: e.Addresses(), ensemble: e}, nil
 	}
 	address := loopbackAddr(c.cfg.BasePort)
-	args := []string{"dev", "zookeeper", "--listen", address, "--data-dir", filepath.Join(c.dir, "zk"),
+	args := []string{"dev", "zookeeper", "--listen", address, "--data-dir", filepath.Join(c.dir.path, "zk"),
 		"--parent-fd", strconv.Itoa(supervisor.ParentFD)}
 	if d := c.cfg.ZKSessionTimeout; d > 0 { // ZooKeeper allows session timeouts of 2 to 20 ticks
 		args = append(args, "--tick-time", (d / 4).String())

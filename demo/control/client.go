@@ -45,7 +45,7 @@ func (c Client) roundTrip(ctx context.Context, method, path string, body io.Read
 		return err
 	}
 	resp, err := (&http.Client{Transport: transport}).Do(req)
-	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ENOTDIR) || err != nil && len(c.Path) > pathMax {
 		return fmt.Errorf("%w: no process is listening on %s", ErrNoCluster, c.Path)
 	}
 	if err != nil {

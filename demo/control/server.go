@@ -40,8 +40,7 @@ func Listen(path string, h Handler, at ZKLocation, logger *slog.Logger) (*Server
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fmt.Errorf("open the control socket: %w", err)
 	}
-	if c, err := net.DialTimeout("unix", path, time.Second); err == nil {
-		c.Close()
+	if IsListening(path) {
 		return nil, fmt.Errorf("open the control socket: another process is listening on %s", path)
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -63,6 +62,15 @@ func Listen(path string, h Handler, at ZKLocation, logger *slog.Logger) (*Server
 		BaseContext: func(net.Listener) context.Context { return s.ctx }}
 	s.wg.Go(func() { s.runServe(ln, logger) })
 	return s, nil
+}
+
+// IsListening reports whether a process accepts connections on the socket at path.
+func IsListening(path string) bool {
+	c, err := net.DialTimeout("unix", path, time.Second)
+	if err == nil {
+		c.Close()
+	}
+	return err == nil
 }
 
 func (s *Server) runServe(ln net.Listener, logger *slog.Logger) {

@@ -83,6 +83,7 @@ type State struct {
 	ZKDown    bool
 	Queues    []adminapi.Queue // recent queue statistics from the leader
 	Nacks     uint64           // number of NACKs sent for poison messages
+	CLIFlags  string           // flags that select this cluster in a suggested baton command
 }
 
 // Queue returns the statistics of the named queue. They are zero if the queue does not exist.

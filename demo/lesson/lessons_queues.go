@@ -41,8 +41,8 @@ func deadLetterLesson() Lesson {
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("The message was delivered %d times in %.0f s. It then moved to the queue %s with its headers and the name of its original queue. After you fix the consumer, run \"baton queue retry %s\" to return the message to its original queue.",
-							s.Now.Nacks-s.AtAction.Nacks, s.Elapsed().Seconds(), deadLetters, deadLetters)
+						return fmt.Sprintf("The message was delivered %d times in %.0f s. It then moved to the queue %s with its headers and the name of its original queue. After you fix the consumer, run \"baton queue retry %s %s\" to return the message to its original queue.",
+							s.Now.Nacks-s.AtAction.Nacks, s.Elapsed().Seconds(), deadLetters, deadLetters, s.Now.CLIFlags)
 					},
 				},
 				{

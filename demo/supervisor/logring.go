@@ -2,7 +2,6 @@ package supervisor
 
 import (
 	"bytes"
-	"os"
 	"sync"
 	"time"
 
@@ -25,8 +24,7 @@ type logRing struct {
 	dropped  uint64
 	tokens   float64
 	refilled time.Time
-	fileSize int64
-	file     *os.File
+	file     *LogFile      // nil if the output stays in memory
 	blocked  chan struct{} // non-nil while writers are blocked; closed to release them
 }
 
@@ -41,18 +39,13 @@ func newLogRing(lines, lineMax int, rate float64, fileMax int64) *logRing {
 
 // openFile appends all further lines to the file at path.
 func (r *logRing) openFile(path string) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	f, err := OpenLogFile(path, r.fileMax)
 	if err != nil {
-		return err
-	}
-	fi, err := f.Stat()
-	if err != nil {
-		f.Close()
 		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.file, r.fileSize = f, fi.Size()
+	r.file = f
 	return nil
 }
 
@@ -90,14 +83,10 @@ func (r *logRing) addLine(text string) {
 		r.next = (r.next + 1) % len(r.lines)
 	}
 	f := r.file
-	if f == nil || r.fileSize+int64(len(text))+1 > r.fileMax {
-		r.mu.Unlock()
-		return
-	}
-	r.fileSize += int64(len(text)) + 1
 	r.mu.Unlock()
-	// Ignore write errors: they must not affect the child, and the line is still in memory.
-	_, _ = f.WriteString(text + "\n")
+	if f != nil { // write errors must not affect the child, and the line is still in memory
+		_, _ = f.Write([]byte(text + "\n"))
+	}
 }
 
 // setBlocked blocks or releases the goroutines that copy the output of the process.

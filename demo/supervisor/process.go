@@ -20,9 +20,9 @@ import (
 // Config configures a [Process].
 type Config struct {
 	Name    string   // process name for messages and the log file; required
-	Path    string   // path of the executable; required
+	Path    string   // path of the executable; if empty, the running program is used
 	Args    []string // command-line arguments, without the program name
-	Env     []string // environment variables in addition to those of the parent
+	Env     []string // additional environment variables; BATON_* variables are not inherited
 	LogDir  string   // directory for NAME.log; if empty, output stays in memory only
 	OnEvent func(Event)
 	Logger  *slog.Logger
@@ -31,7 +31,7 @@ type Config struct {
 	LogLines    int           // output lines kept in memory; default 2000
 	LogLineMax  int           // maximum line length in bytes; default 4096
 	LogRate     int           // output limit in bytes per second; default 1 MiB
-	LogFileMax  int64         // maximum log file size in bytes; default 64 MiB
+	LogFileMax  int64         // size in bytes at which NAME.log is renamed to NAME.log.1; default 64 MiB
 }
 
 func (c Config) withDefaults() Config {
@@ -48,9 +48,6 @@ func (c Config) withDefaults() Config {
 func (c Config) Validate() error {
 	if c.Name == "" || c.Name != filepath.Base(c.Name) {
 		return fmt.Errorf("process name %q is not a valid file name", c.Name)
-	}
-	if c.Path == "" {
-		return fmt.Errorf("process %s has no executable", c.Name)
 	}
 	return nil
 }
@@ -158,7 +155,11 @@ func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 	defer close(exited)
 
 	cmd := exec.Command(p.cfg.Path, p.cfg.Args...)
-	cmd.Env = append(os.Environ(), p.cfg.Env...)
+	if p.cfg.Path == "" {
+		cmd.Path, cmd.Err = RunningExecutable()
+		cmd.Args[0], _ = os.Executable() // the name is only displayed
+	}
+	cmd.Env = append(inheritedEnv(), p.cfg.Env...)
 	cmd.SysProcAttr = childAttr()
 	cmd.WaitDelay = time.Second // a grandchild may keep the output pipes open
 	out, errOut := &lineWriter{ring: p.log}, &lineWriter{ring: p.log}

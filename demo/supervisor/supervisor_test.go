@@ -218,9 +218,11 @@ func TestLogsAreBounded(t *testing.T) {
 	}
 	newer, _ := p.Logs(lines[40].Seq)
 	require.Len(t, newer, 9)
-	fi, err := os.Stat(dir + "/noisy.log")
-	require.NoError(t, err)
-	require.Equal(t, int64(20_000), fi.Size())
+	for _, name := range []string{"/noisy.log", "/noisy.log.1"} {
+		fi, err := os.Stat(dir + name)
+		require.NoError(t, err)
+		require.LessOrEqual(t, fi.Size(), int64(20_000))
+	}
 }
 
 // A process blocks while its output is not read, and can still be killed.
@@ -293,7 +295,7 @@ func TestWatchParent(t *testing.T) {
 }
 
 func TestConfigValidation(t *testing.T) {
-	for _, c := range []supervisor.Config{{}, {Name: "a/b", Path: "x"}, {Name: "a"}} {
+	for _, c := range []supervisor.Config{{}, {Name: "a/b", Path: "x"}} {
 		_, err := supervisor.New(c)
 		require.Error(t, err)
 	}

@@ -58,3 +58,14 @@ func (s *Stack) Overlay(lines []string, w, h int) []string {
 	}
 	return lines
 }
+
+// AcceptsText reports whether a dialog reads typed text instead of single keys. d may be nil.
+func AcceptsText(d Dialog) bool {
+	switch d := d.(type) {
+	case *Prompt, *Palette:
+		return true
+	case *Confirm:
+		return d.Word != ""
+	}
+	return false
+}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"unicode"
 
 	tea "github.com/charmbracelet/bubbletea"
 )
@@ -64,6 +65,16 @@ var keyNames = map[string]string{" ": "space", "up": "↑", "down": "↓", "left
 
 // KeyName returns the display name of a key, such as "↑" for "up".
 func KeyName(key string) string { return cmp.Or(keyNames[key], key) }
+
+// LayoutHint is the status message for a key for which [IsNonLatin] is true.
+const LayoutHint = "keys need a Latin keyboard layout; switch the layout to English"
+
+// IsNonLatin reports whether a key is a letter of a script other than Latin. No binding has such a key.
+func IsNonLatin(key tea.KeyMsg) bool {
+	return key.Type == tea.KeyRunes && slices.ContainsFunc(key.Runes, func(r rune) bool {
+		return unicode.In(r, unicode.Letter, unicode.Mark) && !unicode.Is(unicode.Latin, r)
+	})
+}
 
 // Map is a list of bindings in display order.
 type Map []Binding

@@ -58,16 +58,22 @@ type Config struct {
 
 // Validate returns an error that wraps [ErrConfig] if the configuration is invalid.
 func (c Config) Validate() error {
-	host, _, err := net.SplitHostPort(c.Listen)
-	if err != nil {
-		return fmt.Errorf("%w: listen address %q must be host:port: %w", ErrConfig, c.Listen, err)
-	}
-	ip := net.ParseIP(host)
-	if loopback := host == "localhost" || ip != nil && ip.IsLoopback(); !loopback && c.AuthorizedKeys == "" {
-		return fmt.Errorf("%w: %s is reachable from other machines and requires authentication; provide an authorized keys file or listen on 127.0.0.1", ErrConfig, c.Listen)
-	}
 	if c.Hub == nil && c.OpenConsole == nil || c.KeyFile == "" {
 		return fmt.Errorf("%w: a console and a host key file are required", ErrConfig)
+	}
+	return ValidateAddress(c.Listen, c.AuthorizedKeys)
+}
+
+// ValidateAddress returns an error that wraps [ErrConfig] if the listen address is malformed, or if
+// it requires an authorized_keys file and none is given.
+func ValidateAddress(listen, authorizedKeys string) error {
+	host, _, err := net.SplitHostPort(listen)
+	if err != nil {
+		return fmt.Errorf("%w: listen address %q must be host:port: %w", ErrConfig, listen, err)
+	}
+	ip := net.ParseIP(host)
+	if loopback := host == "localhost" || ip != nil && ip.IsLoopback(); !loopback && authorizedKeys == "" {
+		return fmt.Errorf("%w: %s is reachable from other machines and requires authentication; provide an authorized keys file or listen on 127.0.0.1", ErrConfig, listen)
 	}
 	return nil
 }

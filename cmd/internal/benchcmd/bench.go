@@ -68,12 +68,11 @@ duration of each failover phase.`,
 	f.IntVar(&cfg.Load.Producers, "producers", 4, "number of producers; each waits for its confirmations")
 	f.IntVar(&cfg.Clients, "clients", 0, "number of extra clients that each send one message after the failure")
 	f.BoolVar(&tls, "tls", false, "use TLS and authentication")
-	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // ignore BATON_TLS, which holds a node's certificate directory
 	addClusterFlags(f, &cfg.Cluster)
 	cli.AddLaunchZKFlag(f, &cfg.Cluster)
 	f.DurationVar(&cfg.Cluster.ZKSessionTimeout, "zk-session-timeout", 0, "ZooKeeper session timeout of the nodes (default 4s)")
 	f.DurationVar(&cfg.Cluster.ElectionTimeout, "election-timeout", 0, "election timeout of the nodes (default: 400ms to 1s)")
-	return cli.AddOutputFlag(c)
+	return cli.IgnoreClusterEnv(cli.AddOutputFlag(c))
 }
 
 func benchCatchUpCommand() *cobra.Command {
@@ -109,5 +108,5 @@ before, during and after the outage.`,
 	addClusterFlags(f, &cfg.Cluster)
 	f.StringVar(&cfg.Cluster.DataDir, "data-dir", "", "keep the nodes' data in this `directory` (default: a temporary one)")
 	cli.AddLaunchZKFlag(f, &cfg.Cluster)
-	return cli.AddOutputFlag(c)
+	return cli.IgnoreClusterEnv(cli.AddOutputFlag(c))
 }

@@ -72,7 +72,7 @@ message's history, the flags that repeat the round, and the data directory.`,
 	fl.StringVar(&cfg.Cluster.DataDir, "data-dir", "", "keep the nodes' data in this `directory` (default: a temporary one, kept if the test fails)")
 	fl.IntVar(&cfg.Cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
 	cli.AddLaunchZKFlag(fl, &cfg.Cluster)
-	return cli.AddOutputFlag(c)
+	return cli.IgnoreClusterEnv(cli.AddOutputFlag(c))
 }
 
 func storageFaultTable() string {

@@ -25,8 +25,7 @@ func KnownClusters() (names []string) {
 	if err != nil {
 		return nil
 	}
-	files, _ := filepath.Glob(filepath.Join(dir, "*", SettingsName))
-	for _, f := range files {
+	for _, f := range MatchFiles(dir, "*/"+SettingsName) {
 		names = append(names, filepath.Base(filepath.Dir(f)))
 	}
 	return names

@@ -3,8 +3,8 @@ package cli
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -38,34 +38,72 @@ type RunningDemo struct {
 	BasePort int // first port of the demo's port range
 }
 
+// ControlSocket returns the path of a demo's control socket in the given state directory.
+func ControlSocket(stateDir string, basePort int) string {
+	return filepath.Join(stateDir, "run", "demo-"+strconv.Itoa(basePort)+".sock")
+}
+
+// FindControlSocket returns the path of the control socket of the demo with the given base port. If
+// no such demo is running, it returns the preferred path.
+func FindControlSocket(basePort int) string {
+	dirs := stateDirs()
+	for _, d := range dirs {
+		if path := ControlSocket(d.path, basePort); d.checkAccess() == nil && control.IsListening(path) {
+			return path
+		}
+	}
+	return ControlSocket(dirs[0].path, basePort)
+}
+
 // RunningDemos returns the demos on this machine and, for each, the flags that select it.
 func RunningDemos(ctx context.Context) (all []RunningDemo, names []string) {
-	dir, err := StateDir()
-	if err != nil {
-		return nil, nil
-	}
-	sockets, _ := filepath.Glob(filepath.Join(dir, "run", "demo-*.sock"))
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	for _, s := range sockets {
-		if st, err := (control.Client{Path: s}).State(ctx); err == nil && len(st.ZooKeeper) > 0 {
-			base, _ := strconv.Atoi(strings.TrimSuffix(strings.TrimPrefix(filepath.Base(s), "demo-"), ".sock"))
-			all = append(all, RunningDemo{st.ZKLocation, base})
-			names = append(names, "--zk "+strings.Join(st.ZooKeeper, ",")+" --zk-path "+st.Path)
+	for _, d := range stateDirs() {
+		if d.checkAccess() != nil {
+			continue
+		}
+		for _, s := range MatchFiles(d.path, "run/demo-*.sock") {
+			if st, err := (control.Client{Path: s}).State(ctx); err == nil && len(st.ZooKeeper) > 0 {
+				base, _ := strconv.Atoi(strings.TrimSuffix(strings.TrimPrefix(filepath.Base(s), "demo-"), ".sock"))
+				all = append(all, RunningDemo{st.ZKLocation, base})
+				names = append(names, "--zk "+strings.Join(st.ZooKeeper, ",")+" --zk-path "+ShellQuote(st.Path))
+			}
 		}
 	}
 	return all, names
 }
 
-// StateDir returns the directory for recordings and demo control sockets. It is
-// $XDG_STATE_HOME/baton, or ~/.local/state/baton by default.
-func StateDir() (string, error) {
-	if d := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(d) {
-		return filepath.Join(d, "baton"), nil
+// selectorFlags lists the flags that select a cluster without a context.
+var selectorFlags = []string{"zk", "endpoints", "uri"}
+
+// isolateDemo keeps the environment's settings for another cluster away from a running demo. If the
+// command addresses a demo, it discards the inherited addresses and credentials. If the environment
+// selects another cluster, it prints a notice instead. Call it only if no context is used.
+func isolateDemo(cmd *cobra.Command) {
+	fs := cmd.Flags()
+	if fs.Lookup(ClusterFlag) == nil {
+		return
 	}
-	home, err := os.UserHomeDir()
-	if err != nil {
-		return "", fmt.Errorf("cannot locate the state directory: %w; set XDG_STATE_HOME", err)
+	fromEnv := slices.DeleteFunc(slices.Concat(selectorFlags, credentialFlags, []string{"zk-tls", "zk-password-file"}), func(name string) bool {
+		return !fs.Changed(name) || OnCommandLine(fs, name) || fs.Lookup(name).Value.String() == ""
+	})
+	if len(fromEnv) == 0 || OnCommandLine(fs, "endpoints") || OnCommandLine(fs, "uri") {
+		return
 	}
-	return filepath.Join(home, ".local", "state", "baton"), nil
+	demos, flags := RunningDemos(cmd.Context())
+	if len(demos) == 0 {
+		return
+	}
+	zk, _ := fs.Lookup("zk").Value.(zkServersFlag)
+	named := slices.ContainsFunc(demos, func(d RunningDemo) bool { return slices.Equal(d.ZooKeeper, zk.Servers) && d.Path == zk.Path })
+	switch selected := slices.Contains(selectorFlags, fromEnv[0]); {
+	case OnCommandLine(fs, "zk") && !named:
+	case OnCommandLine(fs, "zk") || !selected:
+		for _, name := range fromEnv {
+			_ = fs.Lookup(name).Value.Set("") // checkEndpoints has cleared --endpoints, and the other flags are strings
+		}
+	case !named:
+		fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the cluster in %s; select the running demo with %s\n", EnvName(fromEnv[0]), strings.Join(flags, ", or "))
+	}
 }

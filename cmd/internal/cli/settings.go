@@ -46,6 +46,9 @@ func configure(cmd *cobra.Command) (context string, err error) {
 		return "", err
 	}
 	if context, err = selectContext(cmd); context == "" {
+		if err == nil {
+			isolateDemo(cmd)
+		}
 		return "", err
 	}
 	return context, applyContext(cmd.Flags(), context)
@@ -57,6 +60,22 @@ const inherited = "baton-inherited"
 // CommandLineOnly marks a flag that ignores its environment variable. For example, a new demo must
 // not join the existing cluster in BATON_ZK.
 const CommandLineOnly = "baton-command-line-only"
+
+// localClusterEnv lists the flags whose environment variables also apply to a local cluster. They
+// have no meaning for a node or a client of another cluster.
+var localClusterEnv = []string{"theme", "color", "ascii", "no-mouse", "output", "json", "record", "record-dir", "serve", "serve-keys", "base-port", "headless", "fault", "seats", "seed", "timeout"}
+
+// IgnoreClusterEnv makes a command that starts a local cluster ignore the environment variables that
+// may be meant for another cluster, such as BATON_DATA_DIR and BATON_SYNC. Call it after all flags
+// are added.
+func IgnoreClusterEnv(c *cobra.Command) *cobra.Command {
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if !slices.Contains(localClusterEnv, f.Name) {
+			_ = c.Flags().SetAnnotation(f.Name, CommandLineOnly, nil) // fails only for an unknown flag
+		}
+	})
+	return c
+}
 
 // OnCommandLine reports whether a flag exists and was set on the command line. Conflict checks use
 // it to ignore values from the environment or a context.
@@ -188,7 +207,7 @@ func ReadSecret(flag, path string) (string, error) {
 		return "", UsageError("--%s: %w", flag, err)
 	}
 	if st.Mode().Perm()&0o007 != 0 {
-		return "", UsageError("--%s %s is accessible to other users (mode %#o): run chmod 600 %s", flag, path, st.Mode().Perm(), path)
+		return "", UsageError("--%s %s is accessible to other users (mode %#o): run chmod 600 %s", flag, path, st.Mode().Perm(), ShellQuote(path))
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {

@@ -55,12 +55,12 @@ func (p *Target) Args() string {
 	if len(p.Endpoints) > 0 {
 		return "--endpoints " + strings.Join(p.Endpoints, ",") + p.TLSFlags.formatArgs()
 	}
-	s := "--zk " + strings.Join(p.Servers, ",") + " --zk-path " + p.Path
+	s := "--zk " + strings.Join(p.Servers, ",") + " --zk-path " + ShellQuote(p.Path)
 	if p.ZKPasswordFile != "" {
-		s += " --zk-password-file " + p.ZKPasswordFile
+		s += " --zk-password-file " + ShellQuote(p.ZKPasswordFile)
 	}
 	if p.ZKTLSDir != "" {
-		s += " --zk-tls " + p.ZKTLSDir
+		s += " --zk-tls " + ShellQuote(p.ZKTLSDir)
 	}
 	return s + p.TLSFlags.formatArgs()
 }
@@ -102,7 +102,6 @@ func (p *Target) Locate(cmd *cobra.Command) error {
 		}
 	}
 	p.Servers, p.Path = at.ZooKeeper, at.Path
-	p.TLSFlags = TLSFlags{} // ignore TLS settings from the environment, because a demo does not use TLS
 	return nil
 }
 
@@ -171,11 +170,10 @@ const ensembleKeyword = "ensemble"
 // "ensemble" to start three real ZooKeeper servers, or "ensemble:N" to start N servers.
 type zkFlag struct{ cfg *cluster.Config }
 
-// AddLaunchZKFlag adds --zk to a command that launches a local cluster.
+// AddLaunchZKFlag adds --zk to a command that launches a local cluster. See also [IgnoreClusterEnv].
 func AddLaunchZKFlag(fs *pflag.FlagSet, cfg *cluster.Config) {
 	fs.Var(zkFlag{cfg}, "zk", "ZooKeeper `servers` as host:port,..., or \"ensemble\" to start three local servers from Debian's packages (\"ensemble:1\" starts one); "+
 		"the default is an embedded server, and BATON_ZK is not used")
-	_ = fs.SetAnnotation("zk", CommandLineOnly, nil) // fails only for an unknown flag
 }
 
 func (f zkFlag) String() string {

@@ -62,10 +62,10 @@ func OmitUnacceptedCert(c *tls.Config) *tls.Config {
 // formatArgs returns --ca and --cert as command-line text, each with a leading space.
 func (t *TLSFlags) formatArgs() (s string) {
 	if t.CA != "" {
-		s += " --ca " + t.CA
+		s += " --ca " + ShellQuote(t.CA)
 	}
 	if t.Cert != "" {
-		s += " --cert " + t.Cert
+		s += " --cert " + ShellQuote(t.Cert)
 	}
 	return s
 }

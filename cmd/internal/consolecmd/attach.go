@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"strings"
@@ -58,6 +59,19 @@ func consoleError(err error) error {
 	return cli.Exit(tui.ExitCode(err), err)
 }
 
+// consoleWarning returns a function that shows a warning in the console's footer and event list.
+func consoleWarning(src *data.Source, notices tui.Notices) func(error) {
+	return func(err error) {
+		src.AddEvent(data.KindConsole, "", "warning: "+err.Error())
+		notices.Post(tui.Notice{Text: err.Error(), IsError: true})
+	}
+}
+
+// printWarning returns a function that prints a warning on standard error.
+func printWarning(cmd *cobra.Command) func(error) {
+	return func(err error) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err) }
+}
+
 type attachFlags struct {
 	console consoleFlags
 	record  recordFlags
@@ -99,6 +113,9 @@ func (f *attachFlags) run(cmd *cobra.Command) error {
 	if f.actions && f.tokenFile == "" && f.Login == "" && f.Cert == "" {
 		return cli.UsageError("--allow-actions needs --token-file, --login or --cert, because actions require authentication")
 	}
+	if err := f.serve.validate(); err != nil {
+		return err
+	}
 	token, err := cli.ReadSecret("token-file", f.tokenFile)
 	if err != nil {
 		return err
@@ -128,10 +145,10 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, token string, theme style.
 	logger := slog.New(slog.DiscardHandler)
 	command := data.CLI{Flags: f.Args()}
 	if f.tokenFile != "" {
-		command.Flags += " --token-file " + f.tokenFile
+		command.Flags += " --token-file " + cli.ShellQuote(f.tokenFile)
 	}
 	if f.Login != "" {
-		command.Flags += " --login " + f.Login + " --passcode-file " + f.PasscodeFile
+		command.Flags += " --login " + cli.ShellQuote(f.Login) + " --passcode-file " + cli.ShellQuote(f.PasscodeFile)
 	}
 	clients, err := f.NodeTLS()
 	if err != nil {
@@ -162,12 +179,13 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, token string, theme style.
 	if err != nil {
 		return err
 	}
-	rec, err := f.record.openRecording(record.Header{Cluster: f.Path}, cmd.ErrOrStderr())
+	notices := tui.NewNotices()
+	rec, err := f.record.openRecording(record.Header{Cluster: f.Path}, consoleWarning(src, notices))
 	if err != nil {
 		return err
 	}
-	defer f.record.finishRecording(rec, true, cmd.ErrOrStderr())
+	defer finishRecording(rec, true, cmd.ErrOrStderr())
 	defer func() { saveNodeCache(f.Target, src.Snapshot()) }()
-	cfg := tui.Config{Source: withRecording(src, rec), Cluster: f.Path, CLI: command, ReadOnly: !f.actions, Theme: theme, NoMouse: f.console.noMouse, Queues: src, Logger: logger}
+	cfg := tui.Config{Source: withRecording(src, rec), Cluster: f.Path, CLI: command, ReadOnly: !f.actions, Theme: theme, NoMouse: f.console.noMouse, Queues: src, Notices: notices, Logger: logger}
 	return f.serve.runConsole(ctx, cmd, cfg, nil)
 }

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"path/filepath"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,11 +43,7 @@ the verbs and the current targets.
 					return err
 				}
 			}
-			path, err := controlPath(base)
-			if err != nil {
-				return err
-			}
-			client := control.Client{Path: path}
+			client := control.Client{Path: cli.FindControlSocket(base)}
 			if len(args) == 0 {
 				return printChaosState(cmd, client)
 			}
@@ -70,7 +66,7 @@ the verbs and the current targets.
 	cli.AddTargetFlags(c, &at)
 	c.Flags().BoolVar(&dry, "dry-run", false, "show the expected effect and change nothing")
 	cli.AddTimeoutFlag(c, cli.NoTimeout, nil)
-	return cli.AddOutputFlag(c)
+	return cli.IgnoreClusterEnv(cli.AddOutputFlag(c))
 }
 
 // findDemoPort returns the base port of the local demo that matches the ZooKeeper flags. It returns
@@ -167,33 +163,24 @@ func controlError(err error) error {
 	return err
 }
 
-// controlPath returns the path of the control socket of the demo with the given base port.
-func controlPath(base int) (string, error) {
-	dir, err := cli.StateDir()
-	if err != nil {
-		return "", err
-	}
-	return filepath.Join(dir, "run", "demo-"+strconv.Itoa(base)+".sock"), nil
-}
-
 // chaosFlags returns the flags that baton chaos needs to find the demo with the given base port.
 func chaosFlags(base int) string {
-	if base == cluster.DefaultBasePort {
+	if base == cluster.DefaultBasePort && os.Getenv(cli.EnvName("base-port")) == "" {
 		return ""
 	}
 	return "--base-port " + strconv.Itoa(base)
 }
 
-// serveControl opens the control socket that baton chaos connects to. If that fails, it logs a
-// warning and the demo continues without the socket.
-func serveControl(c *cluster.Cluster, src local.Source, logger *slog.Logger) (stop func()) {
-	path, err := controlPath(c.BasePort())
+// serveControl opens the control socket through which other commands find the demo. If that fails, it
+// calls warn, and the demo continues without the socket.
+func serveControl(c *cluster.Cluster, src local.Source, logger *slog.Logger, warn func(error)) (stop func()) {
 	var s *control.Server
-	if err == nil {
-		s, err = control.Listen(path, local.Controller{Source: src}, control.ZKLocation{ZooKeeper: c.ZooKeeper(), Path: c.ZKPath()}, logger)
-	}
+	err := cli.UseStateDir(func(dir string) (err error) {
+		s, err = control.Listen(cli.ControlSocket(dir, c.BasePort()), local.Controller{Source: src}, control.ZKLocation{ZooKeeper: c.ZooKeeper(), Path: c.ZKPath()}, logger)
+		return err
+	})
 	if err != nil {
-		logger.Warn("cannot open the control socket; baton chaos is unavailable", "error", err)
+		warn(fmt.Errorf("baton chaos is unavailable, and commands in other terminals need %s: %w", c.CLIFlags(), err))
 		return func() {}
 	}
 	return func() {

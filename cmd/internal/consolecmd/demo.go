@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,6 +22,7 @@ import (
 	"baton/demo/lesson"
 	"baton/demo/lesson/runner"
 	"baton/demo/load"
+	"baton/demo/supervisor"
 	"baton/repl/quorum"
 	"baton/store/bytesize"
 	"baton/tui"
@@ -42,6 +42,8 @@ type demoFlags struct {
 	record   recordFlags
 	serve    serveFlags
 	lesson   string
+
+	storeLimit int64 // value of --store-limit, in bytes
 }
 
 // DemoCommand returns the command "demo".
@@ -66,7 +68,10 @@ kill-zookeeper:2@5s or pause-zookeeper:leader@5s.
 
 Each node has a block of 10 ports, and the first block starts at --base-port. The
 offsets in a block are 1 for admin, 3 for STOMP, 6 for OpenWire and 9 for replication.
-ZooKeeper servers use the offsets 0 for clients, 7 for peers and 8 for elections.`,
+ZooKeeper servers use the offsets 0 for clients, 7 for peers and 8 for elections.
+
+The demo ignores BATON_* variables that may be meant for another cluster, such as
+BATON_ZK and BATON_DATA_DIR. With the default flags, it uses less than 300 MiB of disk.`,
 		Example: "  baton demo\n  baton demo --headless --for 30s --fault kill-leader@5s,restart@12s -o json\n" +
 			"  baton demo --zk ensemble --headless --fault kill-zookeeper:leader@5s",
 		Args: rejectDemoArgs,
@@ -99,7 +104,7 @@ func (f *demoFlags) addFlags(c *cobra.Command) {
 		fl.IntVar(&f.cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
 		cli.AddLaunchZKFlag(fl, &f.cluster)
 		fl.StringVar(&f.cluster.ZKPath, "zk-path", "", "ZooKeeper `path` (default: /baton/demo, or a unique path with --zk)")
-		_ = fl.SetAnnotation("zk-path", cli.CommandLineOnly, nil)
+		fl.Var(bytesize.Flag(&f.storeLimit, defaultStoreLimit), "store-limit", "total size of all queues at which producers wait, to limit disk usage; 0 means no limit")
 		fl.DurationVar(&f.cluster.ElectionTimeout, "election-timeout", 0, "election timeout of the nodes (default: 400ms to 1s)")
 		fl.DurationVar(&f.cluster.ZKSessionTimeout, "zk-session-timeout", 0, "ZooKeeper session timeout of the nodes (default 4s)")
 	})
@@ -112,7 +117,7 @@ func (f *demoFlags) addFlags(c *cobra.Command) {
 		fl.Var((*cli.CommaList)(&f.load.Queues), "queues", "`names` of the queues")
 	})
 	f.console.addFlags(c)
-	cli.AddOutputFlag(c)
+	cli.IgnoreClusterEnv(cli.AddOutputFlag(c))
 }
 
 func (f *demoFlags) run(cmd *cobra.Command) error {
@@ -166,8 +171,12 @@ func (f *demoFlags) validate(fs *pflag.FlagSet) error {
 		return cli.UsageError("--sync: %w", err)
 	}
 	f.cluster.Policies = fault.SmallPolicy
+	f.cluster.NodeArgs, f.cluster.LogFileMax = storageArgs(f.storeLimit), demoLogFileMax
 	f.cluster.NextPorts = !fs.Changed("base-port")
-	return nil
+	if f.headless {
+		return nil
+	}
+	return f.serve.validate()
 }
 
 // warnPortChange prints a notice if the demo had to use a different base port.
@@ -204,16 +213,16 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 		return cli.Exit(cli.ExitUsage, err)
 	}
 	cfg.Progress = timedProgress(cmd)
-	rec, err := f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, cmd.ErrOrStderr())
+	rec, err := f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, printWarning(cmd))
 	if err != nil {
 		return err
 	}
 	launched := false
-	defer func() { f.record.finishRecording(rec, launched, cmd.ErrOrStderr()) }()
+	defer func() { finishRecording(rec, launched, cmd.ErrOrStderr()) }()
 	cfg.Watch = func(c *cluster.Cluster) (func(), error) {
 		launched = true
 		f.warnPortChange(cmd.ErrOrStderr(), c)
-		return watchHeadless(c, rec, nil)
+		return watchHeadless(c, rec, nil, printWarning(cmd))
 	}
 	r, err := demo.Headless(cmd.Context(), cfg)
 	if err != nil {
@@ -238,7 +247,7 @@ func demoCLISettings(c *cluster.Cluster) data.CLI {
 
 // watchHeadless records a headless run and serves its control socket. A nil writer disables
 // recording. The returned function stops both.
-func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Lesson) (func(), error) {
+func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Lesson, warn func(error)) (func(), error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	logger := slog.New(slog.DiscardHandler)
 	src, closeTree, err := localSource(ctx, c, local.NewCluster(c, demoCLISettings(c)), view, logger)
@@ -256,7 +265,7 @@ func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Less
 		defer close(done)
 		_ = src.Run(ctx, take) // returns when ctx is canceled
 	}()
-	stopControl := serveControl(c, src, logger)
+	stopControl := serveControl(c, src, logger, warn)
 	return func() {
 		stopControl()
 		take(src.Snapshot())
@@ -289,40 +298,49 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	adapter := local.NewCluster(c, demoCLISettings(c))
 	launched := make(chan error, 1)
 	go func() {
-		err := c.Run(ctx)
-		if err == nil && f.load.Rate > 0 {
-			_, err = c.StartLoad(f.load)
-		}
+		err := startCluster(ctx, c, f.load)
 		launched <- err
 		if err != nil {
 			cancel()
 		}
 	}()
-	rec, err := f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, cmd.ErrOrStderr())
 	course := f.newCourse(ctx, c)
-	var src *data.Source
-	closeTree := func() {}
+	var rec *record.Writer
+	src, closeTree, err := localSource(ctx, c, adapter, course.View, logger)
 	if err == nil {
-		src, closeTree, err = localSource(ctx, c, adapter, course.View, logger)
-	}
-	if err == nil {
-		stopControl := serveControl(c, src, logger)
-		cfg := tui.Config{Source: withRecording(src, rec), Cluster: "demo", Launched: true, CLI: demoCLISettings(c), Theme: theme, NoMouse: f.console.noMouse, Queues: src, Lesson: course, Logger: logger}
-		err = f.serve.runConsole(ctx, cmd, cfg, course)
-		stopControl()
+		notices := tui.NewNotices()
+		warn := consoleWarning(src, notices)
+		if rec, err = f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, warn); err == nil {
+			stopControl := serveControl(c, src, logger, warn)
+			cfg := tui.Config{Source: withRecording(src, rec), Cluster: "demo", Launched: true, CLI: demoCLISettings(c), Theme: theme, NoMouse: f.console.noMouse,
+				Queues: src, Lesson: course, Notices: notices, Logger: logger}
+			err = f.serve.runConsole(ctx, cmd, cfg, course)
+			stopControl()
+		}
 		closeTree()
 	}
 	cancel()
-	code := tui.ExitCode(err)
 	if e := <-launched; e != nil && !errors.Is(e, context.Canceled) {
-		err, code = e, cli.ExitUnreachable
+		finishRecording(rec, false, cmd.ErrOrStderr())
+		return cli.LaunchFailure(errors.Join(e, c.Close()))
 	}
 	f.shutDown(cmd.ErrOrStderr(), c)
-	f.record.finishRecording(rec, code != cli.ExitUnreachable, cmd.ErrOrStderr())
-	if err != nil {
-		return cli.Exit(code, err)
+	finishRecording(rec, true, cmd.ErrOrStderr())
+	return err
+}
+
+// startCluster starts the processes and the workload of an opened cluster, and waits until the start
+// has succeeded or failed. A rate of 0 disables the workload.
+func startCluster(ctx context.Context, c *cluster.Cluster, workload load.Config) error {
+	if err := c.Run(ctx); err != nil {
+		return err
 	}
-	return nil
+	if workload.Rate > 0 {
+		if _, err := c.StartLoad(workload); err != nil {
+			return err
+		}
+	}
+	return c.WaitStarted(ctx)
 }
 
 // drainTimeout limits the wait for in-flight messages when the demo exits.
@@ -352,14 +370,14 @@ func (f *demoFlags) shutDown(w io.Writer, c *cluster.Cluster) {
 		}
 	}
 	if f.cluster.DataDir != "" {
-		fmt.Fprintf(w, "data kept in %s; open it again with: baton demo --data-dir %s\n", f.cluster.DataDir, f.cluster.DataDir)
+		fmt.Fprintf(w, "data kept in %s; open it again with: baton demo --data-dir %s\n", f.cluster.DataDir, cli.ShellQuote(f.cluster.DataDir))
 	}
 }
 
 // consoleLog returns a logger that writes to console.log in dir, and a function that closes the
 // file. The logger discards its output if the file cannot be opened.
 func consoleLog(dir string) (*slog.Logger, func()) {
-	file, err := os.OpenFile(filepath.Join(dir, "console.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	file, err := supervisor.OpenLogFile(filepath.Join(dir, "console.log"), demoLogFileMax)
 	if err != nil {
 		return slog.New(slog.DiscardHandler), func() {}
 	}

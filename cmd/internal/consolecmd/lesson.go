@@ -71,17 +71,17 @@ if the cluster does not behave as the lesson describes.`,
 // runLesson runs a lesson without a terminal. It fails if the cluster does not behave as the lesson
 // describes.
 func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
-	rec, err := f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, cmd.ErrOrStderr())
+	rec, err := f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, printWarning(cmd))
 	if err != nil {
 		return err
 	}
 	launched := false
-	defer func() { f.record.finishRecording(rec, launched, cmd.ErrOrStderr()) }()
+	defer func() { finishRecording(rec, launched, cmd.ErrOrStderr()) }()
 	cfg := runner.Config{Cluster: f.cluster, Load: f.load, Progress: timedProgress(cmd)}
 	cfg.Watch = func(c *cluster.Cluster, s *lesson.Session) (func(), error) {
 		launched = true
 		f.warnPortChange(cmd.ErrOrStderr(), c)
-		return watchHeadless(c, rec, s.View)
+		return watchHeadless(c, rec, s.View, printWarning(cmd))
 	}
 	o, err := runner.Play(cmd.Context(), l, cfg)
 	if err != nil {

@@ -31,15 +31,20 @@ const maxRecordings = 20
 
 const recordSuffix = ".recording"
 
-// openRecording creates the recording file. It returns a nil writer if recording is off. Failure to
-// create an automatically named file is only a warning, and also returns a nil writer.
-func (f *recordFlags) openRecording(h record.Header, warn io.Writer) (*record.Writer, error) {
+// openRecording creates the recording file. It returns a nil writer if recording is off. It calls warn
+// as soon as the recording fails. Failure to create an automatically named file is only a warning,
+// and also returns a nil writer.
+func (f *recordFlags) openRecording(h record.Header, warn func(error)) (*record.Writer, error) {
 	if f.path == "off" {
 		return nil, nil
 	}
 	h.Product, h.Command, h.At = cli.Version(), strings.Join(os.Args, " "), time.Now()
+	cfg := record.Config{Path: f.path, Header: h, OnEnd: func(err error) { warn(fmt.Errorf("the recording has stopped: %w", err)) }}
+	if h.Launched {
+		cfg.BytesMax = demoRecordingMax
+	}
 	if f.path != "" {
-		w, err := record.Create(record.Config{Path: f.path, Header: h})
+		w, err := record.Create(cfg)
 		if err != nil {
 			return nil, cli.Exit(cli.ExitUsage, err)
 		}
@@ -48,40 +53,37 @@ func (f *recordFlags) openRecording(h record.Header, warn io.Writer) (*record.Wr
 	var w *record.Writer
 	dir, err := cli.StateDir()
 	if err == nil {
-		w, err = record.Create(record.Config{Path: filepath.Join(dir, "runs", h.At.Format("20060102-150405.000")+recordSuffix), Header: h})
+		cfg.Path = filepath.Join(dir, "runs", h.At.Format("20060102-150405.000")+recordSuffix)
+		w, err = record.Create(cfg)
 	}
 	if err != nil {
-		fmt.Fprintln(warn, "warning: cannot record this session:", err)
+		warn(fmt.Errorf("this session is not recorded: %w", err))
 		return nil, nil
 	}
+	pruneRecordings(filepath.Dir(cfg.Path))
 	return w, nil
 }
 
-// finishRecording closes a recording, prints the commands that display it, and prunes old
-// recordings. If the run never began, it deletes the new file instead.
-func (f *recordFlags) finishRecording(w *record.Writer, began bool, to io.Writer) {
+// finishRecording closes a recording and prints the commands that display it. If the run never
+// began, it deletes the new file instead.
+func finishRecording(w *record.Writer, began bool, to io.Writer) {
 	if w == nil {
 		return
 	}
 	switch err := w.Close(); {
 	case !began:
 		_ = os.Remove(w.Path())
-		return
 	case err != nil:
 		fmt.Fprintln(to, "baton:", err)
 	default:
-		fmt.Fprintf(to, "recording saved; view it with: baton recording report %s, baton recording play %[1]s\n", w.Path())
-	}
-	if f.path == "" {
-		pruneRecordings(filepath.Dir(w.Path()))
+		fmt.Fprintf(to, "recording saved; view it with:\n  baton recording report %s\n  baton recording play %[1]s\n", cli.ShellQuote(w.Path()))
 	}
 }
 
 // pruneRecordings deletes all but the newest maxRecordings automatically named recordings.
 func pruneRecordings(dir string) {
-	files, _ := filepath.Glob(filepath.Join(dir, "2???????-??????.???.*")) // older versions used another suffix
+	files := cli.MatchFiles(dir, "2???????-??????.???.*") // older versions used another suffix
 	files = slices.DeleteFunc(files, func(f string) bool { return filepath.Ext(f) != recordSuffix && filepath.Ext(f) != ".baton" })
-	slices.Sort(files)
 	for len(files) > maxRecordings {
 		_ = os.Remove(files[0]) // best effort; another user may own the file
 		files = files[1:]
@@ -122,6 +124,9 @@ and baton attach record every session and print the file name when they end.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if speed < record.MinSpeed || speed > record.MaxSpeed {
 				return cli.UsageError("--speed is %g: it must be between %g and %g (1 is real time)", speed, record.MinSpeed, float64(record.MaxSpeed))
+			}
+			if err := viewers.validate(); err != nil {
+				return err
 			}
 			r, err := readRecording(args[0])
 			if err != nil {

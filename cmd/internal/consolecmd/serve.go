@@ -21,14 +21,22 @@ func (f *serveFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.keys, "serve-keys", "", "authorized_keys `file` of the viewers; required unless the address is loopback")
 }
 
+// validate returns a usage error if the flags are invalid. Call it before starting a cluster.
+func (f *serveFlags) validate() error {
+	if f.listen == "" && f.keys != "" {
+		return cli.UsageError("--serve-keys needs --serve")
+	}
+	if err := serve.ValidateAddress(f.listen, f.keys); f.listen != "" && err != nil {
+		return cli.UsageError("--serve: %w", err)
+	}
+	return nil
+}
+
 // runConsole runs the console until it ends. With --serve, it also shares the console with SSH
 // viewers. The course may be nil.
 func (f *serveFlags) runConsole(ctx context.Context, cmd *cobra.Command, cfg tui.Config, course *runner.Course) error {
 	cfg.ExportDir = statePath("reports")
 	if f.listen == "" {
-		if f.keys != "" {
-			return cli.UsageError("--serve-keys needs --serve")
-		}
 		return consoleError(tui.Run(ctx, cfg))
 	}
 	hub := tui.NewHub(cfg.Source)

@@ -20,6 +20,7 @@ import (
 	"baton/demo/lesson/runner"
 	"baton/demo/load"
 	"baton/store/bytesize"
+	"baton/tui/data"
 	"baton/tui/local"
 	"baton/tui/serve"
 	"baton/tui/workshop"
@@ -74,7 +75,7 @@ machine has enough memory and CPUs before it starts.`,
 	fl.StringVar(&f.serve.listen, "serve", "127.0.0.1:2222", "SSH `address`")
 	fl.StringVar(&f.serve.keys, "serve-keys", "", "authorized_keys `file` of the participants; required unless the address is loopback")
 	f.console.addFlags(c)
-	return c
+	return cli.IgnoreClusterEnv(c)
 }
 
 // checkBudget returns a summary of the required and available memory and CPUs, or a usage error if
@@ -188,7 +189,7 @@ func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config) (*w
 		cancel()
 		return nil, errors.Join(err, c.Close())
 	}
-	stopControl := serveControl(c, src, logger)
+	stopControl := serveControl(c, src, logger, func(err error) { src.AddEvent(data.KindConsole, "", "warning: "+err.Error()) })
 	return &workshop.Cluster{
 		Source: src, Course: course, CLI: demoCLISettings(c), BasePort: c.BasePort(),
 		Start: func() error {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"baton/demo/supervisor"
 )
 
 const (
@@ -27,7 +29,7 @@ func RelaxTimers() {
 	if unix.Gettid() != os.Getpid() || currentTimerSlack() != defaultTimerSlack {
 		return
 	}
-	path, err := os.Executable()
+	path, err := supervisor.RunningExecutable()
 	if err != nil {
 		return
 	}

@@ -1,0 +1,84 @@
+package main_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/longtest"
+	"baton/demo/cluster/clustertest"
+)
+
+// One demo runs in an environment that is set up for another cluster, with an unusable home
+// directory, and with a binary that is replaced.
+func TestDemoIsIndependentOfItsEnvironment(t *testing.T) {
+	longtest.Skip(t, "launches a cluster")
+	dir, base := filepath.Join(t.TempDir(), "Ann's [work] files"), strconv.Itoa(clustertest.FreeBase(t))
+	require.NoError(t, os.Mkdir(dir, 0o700))
+	binary, recording, missing := filepath.Join(dir, "baton"), filepath.Join(dir, "a b.recording"), filepath.Join(dir, "missing")
+	require.NoError(t, exec.Command("cp", os.Getenv(builtAs), binary).Run())
+	credentials := []string{"XDG_STATE_HOME=", "HOME=" + binary, "TMPDIR=" + dir, "http_proxy=http://127.0.0.1:1", "BATON_ZK_PATH=/prod", "BATON_LOGIN=ops"}
+	for _, name := range []string{"TOKEN_FILE", "CA", "ZK_TLS", "ZK_PASSWORD_FILE", "USERS", "CONFIG", "DATA_DIR"} {
+		credentials = append(credentials, "BATON_"+name+"="+missing)
+	}
+	env := append([]string{"BATON_ZK=127.0.0.1:1", "BATON_URI=127.0.0.1:1", "BATON_SYNC=none", "BATON_NODES=a,b", "BATON_ADVERTISE_REPL=127.0.0.1:1"}, credentials...)
+
+	demo := exec.Command(binary, "demo", "--headless", "--for", "10m", "--rate", "10", "--base-port", base, "--record", recording)
+	var stderr strings.Builder
+	demo.Env, demo.Stderr = append(cleanEnv(), env...), &stderr
+	require.NoError(t, demo.Start())
+	t.Cleanup(func() { _ = demo.Process.Kill() })
+	eventually := func(env []string, line string) {
+		t.Helper()
+		var o outcome
+		require.Eventually(t, func() bool { o = batonWith(t, env, "", strings.Fields(line)...); return o.code == 0 }, patience, 100*time.Millisecond, "%s: %s", line, &o)
+	}
+	eventually(credentials, "status")
+	selectDemo := "--zk 127.0.0.1:" + base + " --zk-path /baton/demo"
+	require.Contains(t, batonWith(t, env, "", "status").stderr, "select the running demo with "+selectDemo)
+	eventually(append(env, "BATON_CLUSTER=prod", "BATON_ENDPOINTS=127.0.0.1:1"), "send other --body x "+selectDemo)
+	require.NoDirExists(t, missing)
+
+	if runtime.GOOS == "linux" {
+		require.NoError(t, os.Remove(binary))
+		require.NoError(t, os.WriteFile(binary, []byte("#!/bin/sh\nexit 1\n"), 0o700))
+	}
+	eventually(env, "chaos kill n1")
+	eventually(env, "chaos start n1")
+	eventually(env, "status "+selectDemo)
+
+	require.NoError(t, demo.Process.Signal(os.Interrupt))
+	_ = demo.Wait() // an interrupted demo has a nonzero exit code
+	_, rest, _ := strings.Cut(stderr.String(), "baton recording report ")
+	word, _, _ := strings.Cut(rest, "\n")
+	out, err := exec.Command("sh", "-c", "printf %s "+word).Output()
+	require.NoError(t, err)
+	require.Equal(t, recording, string(out))
+}
+
+func TestConsoleReportsAFailedStart(t *testing.T) {
+	longtest.Skip(t, "launches a cluster")
+	for _, c := range []struct {
+		script, want string
+		code         int
+	}{
+		{`ulimit -n 256; "$0" demo --base-port $1`, "ulimit", 3},
+		{`TMPDIR=/dev/null "$0" demo --base-port $1`, "set TMPDIR", 3},
+		{`"$0" demo --base-port $1 --serve 0.0.0.0:0`, "requires authentication", exitUsage},
+		{`"$0" demo --base-port $1 --serve 127.0.0.1:$2`, "address already in use", exitUsage},
+	} {
+		taken := takenPort(t)
+		console := onTerminal(t, t.TempDir(), exec.Command("sh", "-c", c.script+`; echo "exit code $?."`,
+			os.Getenv(builtAs), strconv.Itoa(clustertest.FreeBase(t)), taken[strings.LastIndex(taken, ":")+1:]))
+		require.Eventually(t, func() bool { return strings.Contains(console.text(), "exit code ") }, patience, 10*time.Millisecond, c.script)
+		require.Contains(t, console.text(), c.want)
+		require.Contains(t, console.text(), "exit code "+strconv.Itoa(c.code)+".")
+	}
+}

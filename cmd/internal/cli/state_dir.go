@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// StateDir creates and returns the directory for recordings, reports and caches. It is
+// $XDG_STATE_HOME/baton, or ~/.local/state/baton by default. If that directory is not writable, it
+// is a private directory in /tmp or $TMPDIR.
+func StateDir() (dir string, err error) {
+	err = UseStateDir(func(candidate string) error { dir = candidate; return nil })
+	return dir, err
+}
+
+// UseStateDir creates the possible state directories in order of preference, and calls use with each
+// until a call succeeds.
+func UseStateDir(use func(dir string) error) error {
+	var errs []error
+	for _, d := range stateDirs() {
+		err := os.MkdirAll(d.path, 0o700)
+		if err == nil {
+			err = d.checkAccess()
+		}
+		if err == nil {
+			if err = use(d.path); err == nil {
+				return nil
+			}
+		}
+		errs = append(errs, err)
+	}
+	return fmt.Errorf("%w; set XDG_STATE_HOME to a writable directory with a short path", errs[0])
+}
+
+// stateDir is one possible location of the state directory.
+type stateDir struct {
+	path   string
+	shared bool // other users can create files in the parent directory
+}
+
+// stateDirs returns the possible state directories in order of preference. The names of the
+// temporary ones depend on the preferred one, so that separate home directories stay separate. /tmp
+// precedes $TMPDIR, because two terminals may have different values of TMPDIR.
+func stateDirs() (dirs []stateDir) {
+	base := os.Getenv("XDG_STATE_HOME")
+	if !filepath.IsAbs(base) {
+		base = filepath.Join(os.Getenv("HOME"), ".local", "state")
+	}
+	if filepath.IsAbs(base) {
+		dirs = append(dirs, stateDir{path: filepath.Join(base, "baton")})
+	}
+	h := fnv.New32a()
+	h.Write([]byte(filepath.Clean(base)))
+	for _, tmp := range slices.Compact([]string{"/tmp", filepath.Clean(os.TempDir())}) {
+		dirs = append(dirs, stateDir{filepath.Join(tmp, fmt.Sprintf("baton-state-%d-%08x", os.Geteuid(), h.Sum32())), true})
+	}
+	return dirs
+}
+
+// checkAccess returns an error if the directory is not writable, or if another user could have
+// prepared its content.
+func (d stateDir) checkAccess() error {
+	if err := unix.Access(d.path, unix.W_OK); err != nil {
+		return fmt.Errorf("cannot write to %s: %w", d.path, err)
+	}
+	if !d.shared {
+		return nil
+	}
+	info, err := os.Lstat(d.path)
+	if err == nil && (!info.IsDir() || info.Mode().Perm()&0o077 != 0 || int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid()) {
+		return errors.New(d.path + " is not a private directory of this user")
+	}
+	return err
+}
+
+// MatchFiles returns the paths in dir that match a pattern of [filepath.Match], in sorted order.
+// Unlike [filepath.Glob], it does not interpret special characters in dir. It ignores I/O errors.
+func MatchFiles(dir, pattern string) []string {
+	paths, _ := fs.Glob(os.DirFS(dir), pattern)
+	for i, p := range paths {
+		paths[i] = filepath.Join(dir, p)
+	}
+	return paths
+}

@@ -1,0 +1,113 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+)
+
+const (
+	// tempPrefix starts the name of every temporary data directory.
+	tempPrefix = "baton-demo-"
+	// tempMarker is the file that marks a data directory as temporary. The demo locks the file while
+	// it runs. The file contains the directory's name, so a copy of the directory is not temporary.
+	tempMarker = "temporary.lock"
+)
+
+// dataDir is the directory that holds the data and the logs of all processes of a cluster.
+type dataDir struct {
+	path   string
+	marker *os.File // locked marker file; nil if the user named the directory
+}
+
+// openDataDir creates the named directory, or a temporary one if named is empty. It also removes the
+// temporary directories of demos that were killed.
+func openDataDir(named string) (dataDir, error) {
+	if named != "" {
+		if err := os.MkdirAll(named, 0o700); err != nil {
+			return dataDir{}, fmt.Errorf("cannot create the data directory: %w", err)
+		}
+		unmarkTemporary(named)
+		removeAbandonedDirs()
+		return dataDir{path: named}, nil
+	}
+	removeAbandonedDirs()
+	d, err := createTempDir()
+	if err != nil {
+		return d, fmt.Errorf("cannot create a temporary data directory: %w; set TMPDIR to a writable directory, or use --data-dir", err)
+	}
+	return d, nil
+}
+
+func createTempDir() (d dataDir, err error) {
+	if d.path, err = os.MkdirTemp("", tempPrefix); err != nil {
+		return d, err
+	}
+	if d.marker, err = os.Create(filepath.Join(d.path, tempMarker)); err != nil {
+		return dataDir{}, errors.Join(err, os.Remove(d.path))
+	}
+	// Write the name only while the lock is held. The marker stays empty on a file system without
+	// locks, and other demos then never remove the directory.
+	if syscall.Flock(int(d.marker.Fd()), syscall.LOCK_EX) == nil {
+		if _, err := d.marker.WriteString(filepath.Base(d.path)); err != nil {
+			return dataDir{}, errors.Join(err, d.close())
+		}
+	}
+	return d, nil
+}
+
+// close removes the directory if it is temporary.
+func (d dataDir) close() error {
+	if d.marker == nil {
+		return nil
+	}
+	return errors.Join(os.RemoveAll(d.path), d.marker.Close())
+}
+
+// unmarkTemporary protects a directory from removeAbandonedDirs. A user may name the directory of a
+// killed demo, or a subdirectory of it.
+func unmarkTemporary(dir string) {
+	if abs, err := filepath.Abs(dir); err == nil {
+		dir = abs
+	}
+	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
+		dir = resolved
+	}
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if strings.HasPrefix(filepath.Base(dir), tempPrefix) {
+			_ = os.Remove(filepath.Join(dir, tempMarker)) // most directories have no marker
+		}
+	}
+}
+
+// removeAbandonedDirs removes this user's temporary data directories whose demo is no longer
+// running. It ignores errors, because the next demo tries again.
+func removeAbandonedDirs() {
+	entries, _ := os.ReadDir(os.TempDir())
+	for _, e := range entries {
+		if !e.IsDir() || !strings.HasPrefix(e.Name(), tempPrefix) {
+			continue
+		}
+		if info, err := e.Info(); err == nil && int(info.Sys().(*syscall.Stat_t).Uid) == os.Geteuid() {
+			removeIfAbandoned(filepath.Join(os.TempDir(), e.Name()))
+		}
+	}
+}
+
+func removeIfAbandoned(dir string) {
+	marker, err := os.Open(filepath.Join(dir, tempMarker))
+	if err != nil {
+		return
+	}
+	defer marker.Close()
+	if syscall.Flock(int(marker.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil {
+		return
+	}
+	if name, _ := io.ReadAll(io.LimitReader(marker, 256)); string(name) == filepath.Base(dir) {
+		_ = os.RemoveAll(dir)
+	}
+}
