@@ -81,7 +81,7 @@ func summarizeDurations(v []float64) DurationSummary {
 	if len(v) == 0 {
 		return DurationSummary{}
 	}
-	return DurationSummary{Min: v[0], Median: v[len(v)/2], Max: v[len(v)-1]}
+	return DurationSummary{Min: v[0], Median: failover.Median(v), Max: v[len(v)-1]}
 }
 
 // FailoverReport holds the results of [Failover]. Each phase is measured from the time of the

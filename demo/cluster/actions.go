@@ -98,6 +98,8 @@ func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 	c.faultInjected.Store(true)
 	if v.Effect != fault.EffectNone {
 		c.tracker.Fault(now, text, node)
+	} else if v.Repairs() {
+		c.tracker.Repair(now)
 	}
 	c.log.add(adminapi.Event{At: now, Node: target, Kind: KindFault, Text: text, Fields: map[string]string{FieldVerb: v.Name}})
 }

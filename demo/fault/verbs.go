@@ -33,6 +33,11 @@ type Verb struct {
 	Remote Remote // admin API implementation, for clusters that the demo did not start
 }
 
+// Repairs reports whether the action undoes another action.
+func (v Verb) Repairs() bool {
+	return slices.ContainsFunc(Verbs(), func(other Verb) bool { return other.Undo == v.Name })
+}
+
 // Scope is the kind of target to which a [Verb] applies.
 type Scope uint8
 

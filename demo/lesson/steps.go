@@ -1,12 +1,13 @@
 package lesson
 
 import (
-	"baton/node/admin/adminapi"
 	"cmp"
 	"fmt"
 	"time"
 
 	"baton/demo/fault"
+	"baton/demo/ledger"
+	"baton/node/admin/adminapi"
 )
 
 func isHealthy(s *Observation) bool { return s.Now.Healthy }
@@ -88,9 +89,17 @@ func verifyStep() Step {
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(s *Observation) string {
 			m := s.Now.Messages
-			return fmt.Sprintf("%d messages were sent, %d confirmed and %d received. %d sends are in doubt, because the connection closed before their confirmation arrived. Confirmed messages lost: %d.", m.Sent, m.Receipted, m.Received, m.InDoubt, m.Outstanding)
+			return fmt.Sprintf("%d messages were sent, %d confirmed and %d received. %s Confirmed messages lost: %d.", m.Sent, m.Receipted, m.Received, describeResends(m), m.Outstanding)
 		},
 	}
+}
+
+// describeResends reports the sends whose connection closed before their confirmation arrived.
+func describeResends(m ledger.Summary) string {
+	if m.Resent+m.InDoubt == 0 {
+		return "No message had to be resent."
+	}
+	return fmt.Sprintf("Messages resent because their connection closed before the confirmation: %d. Sends still in doubt: %d.", m.Resent, m.InDoubt)
 }
 
 // rememberLeader returns the node that was the leader before the action, and saves its ID for later

@@ -7,17 +7,18 @@ import (
 	"time"
 
 	"baton/demo/fault"
+	"baton/node/admin/failover"
 	"baton/tui/component"
 )
 
-// measuredStalls returns how long producers waited in each failover caused by only this action. The
-// result is sorted.
+// measuredStalls returns how long producers waited in each automatic failover caused by only this
+// action. The result is sorted.
 func (s *Snapshot) measuredStalls(action string) []time.Duration {
 	var stalls []time.Duration
 	for i := range s.Failovers {
 		r := &s.Failovers[i]
 		verb, rest, _ := strings.Cut(r.Cause, " ")
-		if v, ok := VerbByName(verb); ok && verb == action && v.Scope != ScopeCluster && r.Heard && !strings.Contains(rest, ",") {
+		if v, ok := VerbByName(verb); ok && verb == action && v.Scope != ScopeCluster && r.Heard && r.Automatic() && !strings.Contains(rest, ",") {
 			stalls = append(stalls, r.Outage())
 		}
 	}
@@ -29,7 +30,7 @@ func (s *Snapshot) measuredStalls(action string) []time.Duration {
 // measured failovers, or a fixed estimate if there are none.
 func (s *Snapshot) forecastStall(f *Forecast, action string) {
 	if stalls := s.measuredStalls(action); len(stalls) > 0 {
-		f.Stall, f.Runs = stalls[len(stalls)/2], len(stalls)
+		f.Stall, f.Runs = failover.Median(stalls), len(stalls)
 		runs := component.Count(f.Runs, "run")
 		f.StallText = fmt.Sprintf("producers typically wait %s (%s, range %s to %s)", component.Span(f.Stall), runs, component.Span(stalls[0]), component.Span(stalls[len(stalls)-1]))
 		return

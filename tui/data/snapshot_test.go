@@ -104,6 +104,9 @@ func TestForecast(t *testing.T) {
 	measured := tuitest.CatchingUp()
 	require.Contains(t, derived(measured).Forecast(data.ActionKill, "n1").StallText, "typically wait 96 ms (1 run,")
 	require.Contains(t, derived(measured).Forecast(data.ActionPause, "n1").StallText, "election timeout", "no pause was measured")
+	measured.Failovers[0].Repaired = measured.Failovers[0].Detected
+	require.Zero(t, derived(measured).Forecast(data.ActionKill, "n1").Runs, "a failover that waited for an operator is not counted")
+	measured.Failovers[0].Repaired = time.Time{}
 	measured.Failovers[0].Cause = "kill n3, pause n1"
 	require.Zero(t, derived(measured).Forecast(data.ActionKill, "n1").Runs, "a failover with two causes is not counted")
 

@@ -17,7 +17,7 @@ import (
 // NewFailover builds the report for one failover. The events may cover the whole run.
 func NewFailover(run failover.Run, events []adminapi.Event) Failover {
 	f := Failover{ID: run.ID, Cause: run.Cause, At: run.Fault, LeaderBefore: run.LeaderBefore, LeaderAfter: run.LeaderAfter,
-		EpochBefore: run.EpochBefore, Epoch: run.Epoch}
+		EpochBefore: run.EpochBefore, Epoch: run.Epoch, WaitedForOperator: run.WaitedForOperator()}
 	own := eventsOfRun(run, events)
 	f.Candidates, f.Rule = data.Ballots(own, run.Epoch)
 	f.Outcome = Outcome(run)
@@ -45,6 +45,8 @@ func Outcome(run failover.Run) string {
 	switch {
 	case !run.Served():
 		return "not finished"
+	case run.WaitedForOperator():
+		return span + " outage; waited for an operator"
 	case !run.Done():
 		return "service restored after " + span + "; no sends yet"
 	case run.Heard || run.Promoted.IsZero():

@@ -91,8 +91,8 @@ func (r Report) Markdown() string {
 		fmt.Fprintf(&b, "\n**%s**\n", escapeMarkdown(p))
 	}
 	if m := r.Messages; m != nil {
-		fmt.Fprintf(&b, "\n| sent | confirmed | received | lost | duplicates | out of order | in doubt |\n|--:|--:|--:|--:|--:|--:|--:|\n| %d | %d | %d | %d | %d | %d | %d |\n",
-			m.Sent, m.Receipted, m.Received, m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt)
+		fmt.Fprintf(&b, "\n| sent | confirmed | received | lost | duplicates | out of order | in doubt | resent |\n|--:|--:|--:|--:|--:|--:|--:|--:|\n| %d | %d | %d | %d | %d | %d | %d | %d |\n",
+			m.Sent, m.Receipted, m.Received, m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
 	}
 	for _, l := range r.Lessons {
 		b.WriteString("\n" + l.Markdown())

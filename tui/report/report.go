@@ -60,6 +60,8 @@ type Failover struct {
 	Candidates   []data.Ballot `json:"candidates,omitempty"`
 	Rule         string        `json:"rule,omitempty"`
 	RedundantMS  *float64      `json:"redundant_ms,omitempty"` // time until a follower was in sync again
+	// WaitedForOperator is true if the outage ended only after a repair, such as a node restart.
+	WaitedForOperator bool `json:"waited_for_operator,omitempty"`
 }
 
 // Phase is one step of a failover.
@@ -142,19 +144,27 @@ func CauseVerb(cause string) string {
 	return strings.TrimSuffix(verb, ",")
 }
 
+// outageGroup is the ActionStats.Action of the failovers that waited for an operator.
+const outageGroup = "outage"
+
 // Compare groups the completed failovers by the action that caused them, and returns statistics for
-// each group. The largest group comes first.
+// each group. Failovers that waited for an operator form the group "outage". The largest group
+// comes first.
 func Compare(runs []failover.Run) []ActionStats {
 	byVerb := map[string][]time.Duration{}
 	for _, r := range runs {
+		group := CauseVerb(r.Cause)
+		if r.WaitedForOperator() {
+			group = outageGroup
+		}
 		if r.Served() {
-			byVerb[CauseVerb(r.Cause)] = append(byVerb[CauseVerb(r.Cause)], r.Outage())
+			byVerb[group] = append(byVerb[group], r.Outage())
 		}
 	}
 	out := []ActionStats{}
 	for verb, d := range byVerb {
 		slices.Sort(d)
-		out = append(out, ActionStats{verb, len(d), millis(d[0]), millis(d[len(d)/2]), millis(d[len(d)-1])})
+		out = append(out, ActionStats{verb, len(d), millis(d[0]), millis(failover.Median(d)), millis(d[len(d)-1])})
 	}
 	slices.SortFunc(out, func(a, b ActionStats) int {
 		return cmp.Or(cmp.Compare(b.Runs, a.Runs), cmp.Compare(a.Action, b.Action))

@@ -31,7 +31,7 @@ func TestReportDescribesFailover(t *testing.T) {
 	require.Contains(t, f.Phases[0].Why, "n2 detected the failure first")
 	require.Contains(t, f.Phases[1].Why, "n2 at 1 048 210")
 	require.Equal(t, []report.Action{{At: s.Events[1].At, Text: "kill n1", Command: "baton chaos kill n1", Plan: "--fault kill:n1@14m0s"}}, r.Actions)
-	require.Equal(t, report.ActionStats{Action: "kill", Runs: 2, BestMS: 93, MedianMS: 96, WorstMS: 96}, r.Compared[0])
+	require.Equal(t, report.ActionStats{Action: "kill", Runs: 2, BestMS: 93, MedianMS: 94.5, WorstMS: 96}, r.Compared[0])
 	require.Empty(t, r.Problems)
 
 	text, md := r.Text(), r.Markdown()
@@ -67,4 +67,14 @@ func TestMarkdownEscapesUntrustedText(t *testing.T) {
 	for _, line := range strings.Split(md, "\n") {
 		require.False(t, strings.HasPrefix(line, "| a |"), line)
 	}
+}
+
+func TestOutagesAreListedSeparately(t *testing.T) {
+	runs := tuitest.TwoFailovers().Failovers
+	runs[0].Repaired = runs[0].Detected
+	require.Equal(t, []report.ActionStats{
+		{Action: "kill", Runs: 1, BestMS: 93, MedianMS: 93, WorstMS: 93},
+		{Action: "outage", Runs: 1, BestMS: 96, MedianMS: 96, WorstMS: 96},
+	}, report.Compare(runs))
+	require.Equal(t, "96 ms outage; waited for an operator", report.Outcome(runs[0]))
 }

@@ -28,6 +28,7 @@ type Run struct {
 	Elected      time.Time // when the winner was written to ZooKeeper
 	Promoted     time.Time // when the new leader opened its client ports
 	FirstReceipt time.Time // when the new leader confirmed the first send
+	Repaired     time.Time // when a node or a link was first restored during the failover; zero if never
 
 	Alarm   bool // true if the failover was inferred from node events instead of a reported fault
 	Planned bool // leadership was transferred, so there is no suspicion phase
@@ -67,6 +68,21 @@ func (r Run) Outage() time.Duration {
 		return max(0, r.Promoted.Sub(r.Fault))
 	}
 	return -1
+}
+
+// WaitedForOperator reports whether the outage ended only after a repair, such as the restart of a
+// node. The duration of such an outage says nothing about the speed of an automatic failover.
+func (r Run) WaitedForOperator() bool {
+	return r.Served() && r.Repaired.After(r.Fault) && r.Repaired.Before(r.Fault.Add(r.Outage()))
+}
+
+// Automatic reports whether the failover has finished without a repair.
+func (r Run) Automatic() bool { return r.Served() && !r.WaitedForOperator() }
+
+// Median returns the median of a sorted, non-empty slice. For an even count, it returns the mean of
+// the two middle values.
+func Median[T ~int64 | ~float64](sorted []T) T {
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
 // Values of Run.Cause for a failover whose fault was not passed to [Tracker.Fault].
@@ -160,6 +176,24 @@ func (t *Tracker) Fault(at time.Time, cause, node string) {
 	}
 }
 
+// Repair records that a fault was undone, for example by starting a node or healing a partition.
+func (t *Tracker) Repair(at time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.recordRepair(at, 0)
+}
+
+// repairDelayMin is the time after a fault from which the return of a node counts as a repair. An
+// earlier return is part of the fault, as in a restart.
+const repairDelayMin = 2 * time.Second
+
+// recordRepair records the first repair that happens more than delay after the last fault.
+func (t *Tracker) recordRepair(at time.Time, delay time.Duration) {
+	if r := t.lastRun(); r != nil && !r.Done() && at.Sub(r.Fault) > delay && !r.Repaired.After(r.Fault) {
+		r.Repaired, t.cachedRuns = at, nil
+	}
+}
+
 // Observe updates the failovers with one event of a node.
 func (t *Tracker) Observe(e adminapi.Event) {
 	t.mu.Lock()
@@ -178,6 +212,8 @@ func (t *Tracker) Observe(e adminapi.Event) {
 		if r := t.observeIntent(e, e.Epoch, strings.TrimSpace("transfer to "+e.Fields["to"])); r != nil {
 			r.Planned, r.Detected = true, time.Time{}
 		}
+	case adminapi.KindStarted, adminapi.KindZKConnected:
+		t.recordRepair(e.At, repairDelayMin)
 	case adminapi.KindFollowing:
 		if t.epoch == 0 { // learn the leader from a follower, because the leader's own events may be lost
 			t.leader, t.epoch = e.Fields["leader"], e.Epoch

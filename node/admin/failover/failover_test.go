@@ -309,3 +309,37 @@ func TestRunningPhase(t *testing.T) {
 	require.Equal(t, 2, failover.Run{Sealed: t0}.Running(), "a phase that was passed over is not waited for")
 	require.Equal(t, -1, failover.Run{Promoted: t0}.Running())
 }
+
+func TestWaitedForOperator(t *testing.T) {
+	started := func(ms int) func(*failover.Tracker) {
+		return func(tr *failover.Tracker) { tr.Observe(ev(ms, "n3", adminapi.KindStarted, 0)) }
+	}
+	repaired := func(ms int) func(*failover.Tracker) { return func(tr *failover.Tracker) { tr.Repair(at(ms)) } }
+	for name, c := range map[string]struct {
+		during   func(*failover.Tracker)
+		election int // start of the election, in milliseconds after the fault
+		want     bool
+	}{
+		"repair before the election":         {repaired(500), 600, true},
+		"repair after the promotion":         {repaired(500), 0, false},
+		"node returns after seconds":         {started(8000), 8100, true},
+		"node restarts as part of the fault": {started(30), 30, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tr := serving()
+			tr.Fault(at(0), "kill n1", "n1")
+			c.during(tr)
+			for _, e := range failoverEvents(c.election) {
+				tr.Observe(e)
+			}
+			require.Equal(t, c.want, tr.Runs()[0].WaitedForOperator())
+			require.Equal(t, !c.want, tr.Runs()[0].Automatic())
+		})
+	}
+}
+
+func TestMedian(t *testing.T) {
+	require.Equal(t, 2.0, failover.Median([]float64{1, 2, 9}))
+	require.Equal(t, 5.5, failover.Median([]float64{2, 9}))
+	require.Equal(t, time.Second, failover.Median([]time.Duration{time.Second}))
+}

@@ -11,6 +11,7 @@ func IsRelevant(e adminapi.Event) bool {
 	return slices.Contains([]string{
 		adminapi.KindSuspected, adminapi.KindStopping, adminapi.KindTransfer, adminapi.KindFollowing, adminapi.KindSealed,
 		adminapi.KindQuorumSealed, adminapi.KindElected, adminapi.KindServing, adminapi.KindFirstReceipt, adminapi.KindInSync,
+		adminapi.KindStarted, adminapi.KindZKConnected,
 	}, e.Kind)
 }
 

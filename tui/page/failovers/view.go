@@ -79,7 +79,7 @@ var PhaseRoles = []style.Role{style.Bad, style.Warn, style.Accent, style.Follow,
 func (v view) renderPhases(w, h int) []string {
 	title := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d of %d", v.r.ID, v.n)) + "  " + v.r.Cause + v.t.Paint(style.Dim, " at "+v.r.Fault.Format("15:04:05.000"))
 	right := v.t.Paint(style.Warn, v.rep.Outcome)
-	if v.r.Served() {
+	if v.r.Automatic() {
 		right = v.t.Paint(style.Good, v.rep.Outcome)
 	}
 	lines := v.waterfallRows(w - 2)

@@ -99,6 +99,9 @@ func (v view) renderStopwatch(r *failover.Run, w, h int) []string {
 	role, state := style.Bad, "running"
 	if v.s.ActiveFailover() == nil {
 		elapsed, role, state = r.Outage(), style.Good, "done in"
+		if r.WaitedForOperator() {
+			role, state = style.Warn, "outage of"
+		}
 	}
 	title := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d", r.ID)) + "  " + r.Cause +
 		v.t.Paint(style.Dim, " at "+r.Fault.Format("15:04:05.000"))
@@ -265,13 +268,14 @@ func (v view) medianText() string {
 	if len(all) < 2 {
 		return ""
 	}
-	return v.t.Paint(style.Dim, fmt.Sprintf("median of %d runs: %s", len(all), component.Span(all[len(all)/2])))
+	return v.t.Paint(style.Dim, fmt.Sprintf("median of %d runs: %s", len(all), component.Span(failover.Median(all))))
 }
 
+// sortedOutages returns the durations of the automatic failovers, shortest first.
 func (v view) sortedOutages() []time.Duration {
 	var all []time.Duration
 	for i := range v.s.Failovers {
-		if r := &v.s.Failovers[i]; r.Served() {
+		if r := &v.s.Failovers[i]; r.Automatic() {
 			all = append(all, r.Outage())
 		}
 	}
@@ -312,7 +316,7 @@ func (v view) failoverPane(w, h int) []string {
 	}
 	if all := v.sortedOutages(); len(all) > 1 && h-2 > len(lines) {
 		lines = append(lines, v.t.Paint(style.Dim, component.Cut(fmt.Sprintf("best %s  median %s  count %d",
-			component.Span(all[0]), component.Span(all[len(all)/2]), len(all)), inner, v.t.Glyphs.Ellipsis)))
+			component.Span(all[0]), component.Span(failover.Median(all)), len(all)), inner, v.t.Glyphs.Ellipsis)))
 	}
 	return box.Render(v.t, lines, w, h)
 }
@@ -323,6 +327,8 @@ func (v view) failoverLine(r *failover.Run, w int) string {
 	switch now := v.s.ActiveFailover(); {
 	case now != nil && now.ID == r.ID:
 		sum = v.t.Paint(style.Warn, "running")
+	case r.WaitedForOperator():
+		sum = v.t.Paint(style.Warn, "outage "+component.Span(r.Outage()))
 	case r.Served():
 		sum = v.t.Paint(style.Good, component.Span(r.Outage()))
 	case r.FalseAlarm():
