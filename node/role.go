@@ -136,8 +136,8 @@ func (r *role) reportDecision(d election.Decision) {
 	}
 	if d.Suspect != 0 && d.Suspect != r.last.Suspect {
 		r.n.events.Add(adminapi.KindSuspected, uint64(d.Suspect),
-			fmt.Sprintf("%s suspects that the leader of epoch %d has failed: %s", r.Self.Node, d.Suspect, d.Reason)).
-			Warn("leader failure suspected", "leader", r.View.Cluster.Leader, "reason", d.Reason)
+			fmt.Sprintf("suspects leader %s: %s", r.View.Cluster.Leader, d.SuspectReason)).
+			Warn("leader failure suspected", "leader", r.View.Cluster.Leader, "reason", d.SuspectReason)
 	}
 	if d.Kind == election.Refuse && r.last.Kind != election.Refuse || d.NeedsOperator && d.Reason != r.last.Reason {
 		r.n.events.Add(adminapi.KindRefused, uint64(r.View.Cluster.Epoch), d.Reason).Error("cannot join the cluster", "reason", d.Reason)

@@ -40,6 +40,9 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 		s.leader, s.epoch = r.View.Cluster.Leader, uint64(r.Self.Following)
 	default:
 		s.state, s.reason = adminapi.StateWaiting, d.Reason
+		if d.Kind == election.Elect || d.Kind == election.BecomeLeader { // these reasons are labels, not sentences
+			s.reason = "waiting for the elected leader to take over"
+		}
 		if r.Self.SealedHere != 0 {
 			s.state = adminapi.StateSealed
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	tea "github.com/charmbracelet/bubbletea"
 	"github.com/stretchr/testify/require"
 
 	"baton/tui/playback"
@@ -47,17 +48,35 @@ func TestReplayDescribesEachFailoverPhase(t *testing.T) {
 		}
 	}
 	require.Equal(t, `
-n1 is the leader of epoch 7 and confirms sends.
+n1 is the leader of epoch 7.
 kill n1. No follower has detected the fault yet.
 A follower suspects that n1 failed. A quorum must seal epoch 8.
-A quorum sealed epoch 8, so n1 can no longer commit.
-n2 is elected because it has the newest log. It must now commit a record.
-n2 accepts clients. Producers reconnect and resend.
+A quorum sealed epoch 8, so n1 can no longer commit in epoch 7.
+n2 is elected because no candidate has a newer log.
+n2 committed a record and accepts clients. Producers reconnect.
 Sends are confirmed again. No confirmed message was lost.`, seen)
 	require.Contains(t, m.View(), "done in 93 ms")
+	for _, size := range [][2]int{{80, 24}, {140, 40}} {
+		m.Update(tea.WindowSizeMsg{Width: size[0], Height: size[1]})
+		for text := range strings.SplitSeq(seen, "\n") {
+			require.Contains(t, m.View(), text, "the explanations accumulate")
+		}
+		require.NotContains(t, m.View(), "DEPTH", "the explanations replace the queue list")
+	}
 	press(m, "esc")
 	require.Nil(t, m.ctx.Snap.Playback)
 	require.Equal(t, "replication", m.ctx.Screen, "back where it was begun")
+}
+
+func TestReplayRequestedDuringFailoverStartsAfterIt(t *testing.T) {
+	running, done := tuitest.Failover(), tuitest.FailedOver()
+	done.At = running.At.Add(time.Second)
+	running.Derive()
+	done.Derive()
+	m := startModel(Config{Launched: true, Theme: plain()}, running, 80, 24, "A")
+	require.False(t, m.playback.Replaying())
+	m.Update(snapshotMsg{done, time.Time{}})
+	require.True(t, m.playback.Replaying(), m.ctx.Status.Text)
 }
 
 func TestReplayAfterHistoryEviction(t *testing.T) {

@@ -45,6 +45,7 @@ type Elector struct {
 	since               map[string]condition
 	wake                time.Duration
 	suspect             record.Epoch
+	suspectReason       string
 	decided             decision
 	sawMembershipChange bool         // a completed or pending membership change was observed
 	legacyGrowthEpoch   record.Epoch // newest epoch in which an older Baton release may have added members
@@ -75,7 +76,7 @@ func New(cfg Config) *Elector {
 // Decide returns the node's next step. The caller must call it again when the view or the node's
 // state changes, and after Decision.Wake.
 func (e *Elector) Decide(now time.Time, v View, s Self) Decision {
-	e.now, e.wake, e.suspect = now, 0, 0
+	e.now, e.wake, e.suspect, e.suspectReason = now, 0, 0, ""
 	step := e.nextStep(v, s)
 	for name, c := range e.since { // reset the timers that this decision did not use
 		if !c.touched {
@@ -85,7 +86,7 @@ func (e *Elector) Decide(now time.Time, v View, s Self) Decision {
 		c.touched = false
 		e.since[name] = c
 	}
-	return Decision{Step: step, Suspect: e.suspect, Wake: e.wake}
+	return Decision{Step: step, Suspect: e.suspect, SuspectReason: e.suspectReason, Wake: e.wake}
 }
 
 func (e *Elector) nextStep(v View, s Self) Step {
@@ -411,7 +412,7 @@ func (e *Elector) stepElected(v View, s Self) Step {
 	}
 	why := e.suspicionReason(v, s)
 	if why != "" {
-		e.suspect = c.Epoch
+		e.suspect, e.suspectReason = c.Epoch, why
 		suspects := suspectingVoters(voters, s, c.Epoch)
 		if need := quorum.Size(c.Replicas); len(suspects) >= need {
 			return e.startElection(v, s, suspects, fmt.Sprintf("%d of %d members cannot reach %s (%s)", len(suspects), c.Replicas, c.Leader, why))

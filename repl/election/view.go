@@ -290,6 +290,7 @@ func (k Kind) AtMostOnce() bool { return k == StartElection || k == Elect || k =
 // Decision is the result of [Elector.Decide].
 type Decision struct {
 	Step
-	Suspect record.Epoch  // epoch to publish as suspected, or 0
-	Wake    time.Duration // delay after which Decide must be called again; 0 if no timer is pending
+	Suspect       record.Epoch  // epoch to publish as suspected, or 0
+	SuspectReason string        // why the leader of that epoch is suspected
+	Wake          time.Duration // delay after which Decide must be called again; 0 if no timer is pending
 }

@@ -59,7 +59,7 @@ func (s *Snapshot) findLeader() {
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if n.Fresh != Fresh && n.Fresh != Stale || n.Status.Role != adminapi.RoleLeader || isStopped(n.Process) {
+		if n.Fresh != Fresh && n.Fresh != Stale || n.Status.Role != adminapi.RoleLeader || n.Process.Stopped() {
 			continue
 		}
 		if n.Status.Epoch >= s.Epoch {
@@ -68,7 +68,8 @@ func (s *Snapshot) findLeader() {
 	}
 }
 
-func isStopped(p *Process) bool {
+// Stopped reports whether the process has exited or is paused. It returns false for a nil process.
+func (p *Process) Stopped() bool {
 	return p != nil && (p.State == ProcessExited || p.State == ProcessPaused)
 }
 

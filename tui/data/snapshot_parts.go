@@ -67,6 +67,7 @@ type PlaybackStatus struct {
 	Playing   bool
 	Speed     float64
 	Truncated bool // the recording ends in the middle of a frame
+	Failover  bool // the position is within the slow replay of a failover
 }
 
 // Aliases for the state of a running lesson, its steps and their checks.

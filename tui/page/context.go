@@ -22,6 +22,15 @@ type Frame struct {
 	W, H  int       // size of the screen's body in cells
 	Now   time.Time // current time for the failover stopwatch; never earlier than Snap.At
 	Hints Hints
+	// Replay explains the phases that the slow replay of a failover has reached, oldest first. It is
+	// empty outside a replay.
+	Replay []ReplayStep
+}
+
+// ReplayStep explains one phase of a failover.
+type ReplayStep struct {
+	Since string // time since the fault, such as "+12 ms"; empty for the state before the fault
+	Text  string
 }
 
 // Small reports whether the frame is too small for panes side by side.

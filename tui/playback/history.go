@@ -6,6 +6,7 @@ import (
 
 	"baton/node/admin/failover"
 	"baton/tui/data"
+	"baton/tui/record"
 )
 
 // Limits of the snapshot history. The history normally covers two minutes. It is shorter if the
@@ -63,11 +64,11 @@ func (h *history) addSnapshot(s *data.Snapshot) {
 
 // pinFailover retains the evicted snapshots of the given failover and drops those of older ones.
 func (h *history) pinFailover(r *failover.Run, evicted []entry) {
-	if len(h.pinned) > 0 && !inReplayWindow(r, h.pinned[0].At) {
+	if len(h.pinned) > 0 && !record.InReplayWindow(r, h.pinned[0].At) {
 		h.pinned = nil
 	}
 	for _, e := range evicted {
-		if inReplayWindow(r, e.At) && len(h.pinned) < maxPinned {
+		if record.InReplayWindow(r, e.At) && len(h.pinned) < maxPinned {
 			h.pinned = append(h.pinned, e)
 		}
 	}

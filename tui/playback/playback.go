@@ -7,6 +7,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/node/admin/failover"
 	"baton/tui/data"
 	"baton/tui/keymap"
 	"baton/tui/page"
@@ -48,9 +49,13 @@ type Controller struct {
 	now        time.Time      // current stopwatch time, derived from the live snapshot's timestamp
 	ticking    bool           // a TickMsg is pending
 
-	replay     *record.Playback // replay of a failover of the live cluster; nil if none is active
-	advancedAt time.Time        // time of the last FrameMsg
-	generation int              // generation of the pending FrameMsg
+	replayWantedUntil time.Time // a failover that ends before this time is replayed at once
+
+	replay       *record.Playback // replay of a failover of the live cluster; nil if none is active
+	replayed     failover.Run     // failover that the replay shows
+	replayFrames frames           // snapshots that the replay plays
+	advancedAt   time.Time        // time of the last FrameMsg
+	generation   int              // generation of the pending FrameMsg
 }
 
 // New returns a controller that displays the live snapshot. The player is nil for a live cluster.
@@ -62,6 +67,11 @@ func New(ctx *page.Context, nav Navigator, player *record.Player) *Controller {
 func (c *Controller) Receive(s *data.Snapshot, at time.Time) tea.Cmd {
 	c.ctx.Live, c.receivedAt, c.now = s, at, s.At
 	c.history.addSnapshot(s)
+	c.extendReplay(s)
+	if s.At.Before(c.replayWantedUntil) && !isRunning(s, lastFinishedFailover(s)) {
+		c.replayWantedUntil = time.Time{}
+		return tea.Batch(c.showSnapshot(c.frozen), c.replayLastFailover())
+	}
 	return c.showSnapshot(c.frozen)
 }
 
@@ -92,6 +102,7 @@ func (c *Controller) showSnapshot(frozen *data.Snapshot) tea.Cmd {
 	if frozen != nil {
 		c.ctx.Snap, c.ctx.Now = frozen, frozen.At
 	}
+	c.ctx.Replay = explainReplay(c.ctx.Snap)
 	if c.ctx.Snap.Playback == nil {
 		c.ctx.Hints.Replay = replayKey
 	}
@@ -113,7 +124,7 @@ func (c *Controller) GoLive() tea.Cmd {
 	if c.replay != nil {
 		c.nav.EndReplay()
 	}
-	c.replay = nil
+	c.replay, c.replayFrames = nil, nil
 	return c.showSnapshot(nil)
 }
 

@@ -11,9 +11,6 @@ import (
 	"baton/tui/record"
 )
 
-// replayMargin is the time before and after a failover that its replay includes.
-const replayMargin = time.Second
-
 // frames adapts history entries to [record.Frames].
 type frames []entry
 
@@ -24,23 +21,24 @@ func (f frames) EventCount(i int) uint64                { return f[i].EventsTota
 func (f frames) Snapshot(i int) (*data.Snapshot, error) { return f[i].Snapshot, nil }
 
 // lastFinishedFailover returns the newest finished failover, or nil. If there are no producers, a
-// failover ends a short time (replayMargin) after the new leader is promoted.
+// failover ends one second after the new leader is promoted.
 func lastFinishedFailover(s *data.Snapshot) *failover.Run {
 	for i := len(s.Failovers) - 1; i >= 0; i-- {
-		if r := &s.Failovers[i]; r.Done() || !r.Promoted.IsZero() && s.At.Sub(r.Promoted) > replayMargin {
+		if r := &s.Failovers[i]; r.Done() || !r.Promoted.IsZero() && s.At.Sub(r.Promoted) > time.Second {
 			return r
 		}
 	}
 	return nil
 }
 
-// inReplayWindow reports whether the given time falls within the replay of a failover.
-func inReplayWindow(r *failover.Run, at time.Time) bool {
-	end := r.Promoted
-	if r.Done() {
-		end = r.FirstReceipt
-	}
-	return at.After(r.Fault.Add(-replayMargin)) && (end.IsZero() || at.Before(end.Add(replayMargin)))
+// maxReplayWait is how long a replay that was requested during a failover waits for its end.
+const maxReplayWait = 5 * time.Second
+
+// isRunning reports whether a failover is in progress that is newer than the finished one, which may
+// be nil.
+func isRunning(s *data.Snapshot, finished *failover.Run) bool {
+	active := s.ActiveFailover()
+	return active != nil && active != finished
 }
 
 // replayLastFailover starts a slow-motion replay of the newest finished failover.
@@ -48,7 +46,8 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 	live, status := c.ctx.Live, &c.ctx.Status
 	r := lastFinishedFailover(live)
 	switch {
-	case r == nil && live.ActiveFailover() != nil:
+	case isRunning(live, r) && (r == nil || live.At.Sub(live.LastFailover().Fault) < maxReplayWait):
+		c.replayWantedUntil = live.At.Add(maxReplayWait)
 		return status.Info("the failover is still in progress")
 	case r == nil:
 		return status.Info("no failover to replay; select the leader and press x, then k to kill it")
@@ -57,7 +56,7 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 	case live.Playback != nil:
 		return status.Info("only the presenter can replay this recording")
 	default:
-		seen := slices.DeleteFunc(slices.Concat(c.history.pinned, c.history.recent), func(e entry) bool { return !inReplayWindow(r, e.At) })
+		seen := slices.DeleteFunc(slices.Concat(c.history.pinned, c.history.recent), func(e entry) bool { return !record.InReplayWindow(r, e.At) })
 		if len(seen) < 2 || seen[0].At.After(r.Fault) {
 			// The console started after the fault. Reconstruct the earlier state from the nodes' events.
 			before := record.ReconstructBefore(live, *r)
@@ -68,9 +67,17 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 		}
 		status.Clear()
 		c.nav.BeginReplay(c.replay == nil)
-		c.replay = record.NewPlayback(frames(seen))
+		c.replayed, c.replayFrames = *r, seen
+		c.replay = record.NewPlayback(&c.replayFrames)
 	}
 	return c.adjustPlayback(func(f *record.Playback) { f.ReplayFailover(*r) })
+}
+
+// extendReplay adds a live snapshot to a replay that started before the cluster had settled.
+func (c *Controller) extendReplay(s *data.Snapshot) {
+	if c.replay != nil && record.InReplayWindow(&c.replayed, s.At) && s.At.After(c.replayFrames[len(c.replayFrames)-1].At) && len(c.replayFrames) < maxSnapshots+maxPinned {
+		c.replayFrames = append(c.replayFrames, entry{Snapshot: s})
+	}
 }
 
 // showReplayFrame displays the replay's current frame, and schedules the next one unless it is paused.

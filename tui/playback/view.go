@@ -6,6 +6,8 @@ import (
 
 	"baton/tui/component"
 	"baton/tui/data"
+	"baton/tui/page"
+	"baton/tui/record"
 	"baton/tui/style"
 )
 
@@ -42,16 +44,16 @@ func formatSpeed(speed float64) string {
 	return fmt.Sprintf("x%.3g", speed)
 }
 
-// Caption returns a footer line that describes the current failover phase during slow playback. It
-// returns "" at normal speed.
+// Caption returns a footer line that describes the current phase of a replayed failover. It returns
+// "" outside a replay.
 func (c *Controller) Caption() string {
-	s, t := c.ctx.Snap, c.ctx.Theme
-	if s.Playback == nil || s.Playback.Speed >= 1 {
+	s, t, steps := c.ctx.Snap, c.ctx.Theme, c.ctx.Replay
+	if len(steps) == 0 {
 		return ""
 	}
-	text, since := describePhase(s)
-	if text == "" {
-		return ""
+	text, since := steps[len(steps)-1].Text, ""
+	if len(steps) > 1 {
+		since = "+" + component.Span(s.At.Sub(s.LastFailover().Fault))
 	}
 	left := t.Paint(style.Accent, " "+t.Glyphs.Cursor+" ") + t.Paint(style.Strong, text)
 	right := t.Paint(style.Accent, since) + " "
@@ -62,32 +64,46 @@ func (c *Controller) Caption() string {
 	return component.FitSpread(c.ctx.W, [2]string{left, keys + right}, [2]string{left, right}, [2]string{left, ""})
 }
 
-// describePhase returns a sentence about the current failover phase, and the time since the fault.
-func describePhase(s *data.Snapshot) (text, since string) {
-	r := s.LastFailover()
-	if r == nil || r.Done() && s.At.Sub(r.FirstReceipt) > replayMargin {
-		if s.Leader == "" {
-			return "", ""
+// explainReplay returns one explanation for the state before the fault, and one for each phase that
+// the failover has reached. It returns nil unless a failover is replayed or played in slow motion.
+func explainReplay(s *data.Snapshot) []page.ReplayStep {
+	p, r := s.Playback, s.LastFailover()
+	if p == nil || !p.Failover && p.Speed >= 1 {
+		return nil
+	}
+	serving := func(leader string, epoch uint64) []page.ReplayStep {
+		return []page.ReplayStep{{Text: fmt.Sprintf("%s is the leader of epoch %d.", leader, epoch)}}
+	}
+	switch current := s.ActiveFailover() != nil || r != nil && r.Served() && record.InReplayWindow(r, s.At); {
+	case !current && p.Failover && s.Leader != "":
+		return serving(s.Leader, s.Epoch)
+	case !current:
+		return nil
+	}
+	old, next, epoch := r.LeaderBefore, r.LeaderAfter, max(r.Epoch, r.EpochBefore+1)
+	steps := serving(old, r.EpochBefore)
+	add := func(at time.Time, text string) {
+		if !at.IsZero() {
+			steps = append(steps, page.ReplayStep{Since: "+" + component.Span(max(0, at.Sub(r.Fault))), Text: text})
 		}
-		return fmt.Sprintf("%s is the leader of epoch %d and confirms sends.", s.Leader, s.Epoch), ""
 	}
-	old, next := r.LeaderBefore, r.LeaderAfter
-	epoch := max(r.Epoch, r.EpochBefore+1)
 	switch {
-	case r.Done() && s.Ledger.OK && s.Ledger.Lost == 0:
-		text = "Sends are confirmed again. No confirmed message was lost."
-	case r.Done():
-		text = "Sends are confirmed again."
-	case !r.Promoted.IsZero():
-		text = next + " accepts clients. Producers reconnect and resend."
-	case !r.Elected.IsZero():
-		text = next + " is elected because it has the newest log. It must now commit a record."
-	case !r.Sealed.IsZero():
-		text = fmt.Sprintf("A quorum sealed epoch %d, so %s can no longer commit.", epoch, old)
-	case !r.Detected.IsZero():
-		text = fmt.Sprintf("A follower suspects that %s failed. A quorum must seal epoch %d.", old, epoch)
-	default:
-		text = r.Cause + ". No follower has detected the fault yet."
+	case r.Planned:
+		add(r.Fault, r.Cause+". The leader starts the election itself.")
+	case !r.Alarm && !r.Fault.Equal(r.Detected):
+		add(r.Fault, r.Cause+". No follower has detected the fault yet.")
 	}
-	return text, "+" + component.Span(s.At.Sub(r.Fault))
+	add(r.Detected, fmt.Sprintf("A follower suspects that %s failed. A quorum must seal epoch %d.", old, epoch))
+	if r.Repaired.After(r.Fault) && !r.Repaired.After(s.At) && (r.Sealed.IsZero() || r.Repaired.Before(r.Sealed)) {
+		add(r.Repaired, "An operator repairs a fault, so that a quorum can form.")
+	}
+	add(r.Sealed, fmt.Sprintf("A quorum sealed epoch %d, so %s can no longer commit in epoch %d.", epoch, old, r.EpochBefore))
+	add(r.Elected, next+" is elected because no candidate has a newer log.")
+	add(r.Promoted, next+" committed a record and accepts clients. Producers reconnect.")
+	confirmed := "Sends are confirmed again."
+	if s.Ledger.OK && s.Ledger.Lost == 0 {
+		confirmed += " No confirmed message was lost."
+	}
+	add(r.FirstReceipt, confirmed)
+	return steps
 }

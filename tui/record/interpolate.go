@@ -3,7 +3,6 @@ package record
 import (
 	"slices"
 	"sort"
-	"strconv"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -12,35 +11,58 @@ import (
 )
 
 // Interpolate reconstructs the cluster state at a time between two snapshots. The later snapshot
-// must contain all events up to that time.
+// supplies the events and the failovers up to that time.
 //
-// A failover is often shorter than the polling interval, so no snapshot shows it. Interpolate
-// derives the intermediate roles from the timestamped node events. Counters keep their values from
-// the earlier snapshot.
+// A snapshot combines statuses that were polled at different times, and a failover is often shorter
+// than the polling interval. During a failover, Interpolate therefore derives every role, link and
+// quorum from the failover's timeline. Only measurements, such as CPU usage, come from the statuses.
 func Interpolate(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 	s := *before
 	s.At = at
 	s.Nodes, s.Tree.Members = slices.Clone(before.Nodes), slices.Clone(before.Tree.Members)
 	s.Processes = processesAt(before, after, at)
 	s.Failovers = runsAt(after.Failovers, at)
-	n := sort.Search(len(after.Events), func(i int) bool { return after.Events[i].At.After(at) })
+	n := sort.Search(len(after.Events), func(i int) bool { return after.Events[i].At.After(at.Add(clockSlack)) })
 	s.Events, s.EventsTotal = after.Events[:n:n], after.EventsTotal-min(after.EventsTotal, uint64(len(after.Events)-n))
 	lines := len(after.Logs)
 	for lines > 0 && after.Logs[lines-1].At.After(at) {
 		lines--
 	}
 	s.Logs, s.LogsTotal = after.Logs[:lines:lines], after.LogsTotal-min(after.LogsTotal, uint64(len(after.Logs)-lines))
-	from := sort.Search(n, func(i int) bool { return after.Events[i].At.After(before.At.Add(-maxStatusAge)) })
-	for _, e := range s.Events[from:] {
-		applyEvent(&s, after, e)
+	if slices.ContainsFunc(s.Events, func(e adminapi.Event) bool { return e.Kind == data.KindConsole && e.At.After(before.At) }) {
+		s.Links = after.Links
 	}
-	s.Derive()
+	if r := failoverAround(after, at); r != nil {
+		newTimeline(&s, after, *r).apply()
+	} else {
+		s.Derive()
+	}
 	return &s
 }
 
-// maxStatusAge is the maximum age of a node status in a snapshot. Interpolate also applies the
-// events from this long before the snapshot, because they may be newer than the status.
-const maxStatusAge = 2 * time.Second
+// ReplayMargin is the time before and after a failover that belongs to its replay.
+const ReplayMargin = 2 * time.Second
+
+// InReplayWindow reports whether a time falls within the replay of a failover.
+func InReplayWindow(r *failover.Run, at time.Time) bool {
+	end := r.Promoted
+	if r.Done() {
+		end = r.FirstReceipt
+	}
+	return at.After(r.Fault.Add(-ReplayMargin)) && (end.IsZero() || at.Before(end.Add(ReplayMargin)))
+}
+
+// failoverAround returns the failover whose replay includes the given time, or nil. It prefers the
+// newest failover that has begun.
+func failoverAround(s *data.Snapshot, at time.Time) (found *failover.Run) {
+	for i := range s.Failovers {
+		r := &s.Failovers[i]
+		if (r.Served() || r == s.ActiveFailover()) && InReplayWindow(r, at) && (found == nil || !r.Fault.After(at)) {
+			found = r
+		}
+	}
+	return found
+}
 
 func processesAt(before, after *data.Snapshot, at time.Time) []data.Process {
 	out := slices.Clone(after.Processes)
@@ -65,79 +87,26 @@ func runsAt(runs []failover.Run, at time.Time) []failover.Run {
 		return nil
 	}
 	out := slices.Clone(runs[:n])
-	r := &out[n-1]
-	for _, t := range []*time.Time{&r.Detected, &r.Sealed, &r.Elected, &r.Promoted, &r.FirstReceipt} {
-		if t.After(at.Add(clockSlack)) {
-			*t = time.Time{}
-		}
-	}
-	if r.Elected.IsZero() {
-		r.LeaderAfter = ""
-	}
+	out[n-1] = runAt(out[n-1], at)
 	return out
 }
 
-// applyEvent updates the node status and the ZooKeeper tree in s with an event. It ignores an event
-// that is older than the node's status.
-func applyEvent(s, after *data.Snapshot, e adminapi.Event) {
-	if e.Kind == adminapi.KindSuspected {
-		if l := s.NodeByID(leaderOf(s, e.Epoch)); l != nil && l.Process == nil && l.SeenAt.Before(e.At) {
-			l.Fresh = data.Unknown // on an attached cluster, only this event shows that the leader failed
+// runAt returns a failover without the phases that end after the given time. Different nodes report
+// the phases, so their times can be out of order. A phase then ends together with the next one.
+func runAt(r failover.Run, at time.Time) failover.Run {
+	var next time.Time
+	for _, t := range []*time.Time{&r.FirstReceipt, &r.Promoted, &r.Elected, &r.Sealed, &r.Detected} {
+		if at.Before(r.Fault) || t.After(at.Add(clockSlack)) {
+			*t = next
+		}
+		if !t.IsZero() {
+			next = *t
 		}
 	}
-	n := s.NodeByID(e.Node)
-	if n == nil || !e.At.After(n.SeenAt) {
-		return
+	if r.Elected.IsZero() && !r.Served() {
+		r.LeaderAfter = ""
 	}
-	m := &data.Member{}
-	for i := range s.Tree.Members {
-		if s.Tree.Members[i].Node == e.Node {
-			m = &s.Tree.Members[i]
-		}
-	}
-	st := &n.Status
-	switch e.Kind {
-	case adminapi.KindLinkLost:
-		if st.Link != nil {
-			l := *st.Link
-			l.Connected, st.Link = false, &l
-		}
-	case adminapi.KindSuspected:
-		st.Role, st.State, m.Suspect = adminapi.RoleElecting, adminapi.StateWaiting, e.Epoch
-	case adminapi.KindSealing:
-		s.Tree.Epoch, s.Tree.Phase, s.Tree.Leader = e.Epoch, "sealing", ""
-	case adminapi.KindSealed:
-		st.Role, st.State, m.Suspect = adminapi.RoleElecting, adminapi.StateSealed, 0
-		st.Sealed, m.Sealed = e.Epoch, e.Epoch
-		if p, err := strconv.ParseUint(e.Fields["position"], 10, 63); err == nil {
-			m.Position, st.Positions.Append, st.Positions.Flush = int64(p), p, p
-		}
-	case adminapi.KindElected:
-		s.Tree.Epoch, s.Tree.Phase, s.Tree.Leader = e.Epoch, "elected", e.Fields["leader"]
-	case adminapi.KindServing:
-		st.Role, st.State, st.Epoch, st.Leader = adminapi.RoleLeader, adminapi.StateServing, e.Epoch, e.Node
-		if a := after.NodeByID(e.Node); a != nil && a.Status.Role == adminapi.RoleLeader && a.Status.Epoch == e.Epoch {
-			n.Status = a.Status // use the later snapshot's status, which includes the followers
-		}
-	case adminapi.KindFollowing:
-		st.Role, st.State, st.Epoch, st.Leader = adminapi.RoleFollower, adminapi.StateProbing, e.Epoch, e.Fields["leader"]
-	case adminapi.KindInSync:
-		if e.Fields["follower"] == "" { // the follower itself emitted the event
-			st.Role, st.State = adminapi.RoleFollower, adminapi.StateInSync
-		}
-	case adminapi.KindSteppedDown, adminapi.KindFenced, adminapi.KindResigned:
-		st.Role, st.State = adminapi.RoleElecting, adminapi.StateWaiting
-	}
-}
-
-// leaderOf returns the ID of the node that claims to lead an epoch, or "".
-func leaderOf(s *data.Snapshot, epoch uint64) string {
-	for i := range s.Nodes {
-		if st := &s.Nodes[i].Status; st.Role == adminapi.RoleLeader && st.Epoch == epoch {
-			return s.Nodes[i].ID
-		}
-	}
-	return ""
+	return r
 }
 
 // ReconstructBefore estimates the cluster state just before a failover that the console did not
@@ -148,33 +117,18 @@ func ReconstructBefore(now *data.Snapshot, r failover.Run) *data.Snapshot {
 		return nil
 	}
 	s := *now
-	s.At = r.Fault.Add(-time.Second)
+	s.At = r.Fault.Add(-ReplayMargin / 2)
 	s.Nodes, s.Processes, s.Tree.Members = slices.Clone(now.Nodes), slices.Clone(now.Processes), slices.Clone(now.Tree.Members)
-	s.Tree.Epoch, s.Tree.Phase, s.Tree.Leader, s.Tree.Error = r.EpochBefore, "elected", r.LeaderBefore, ""
-	for i := range s.Tree.Members {
-		m := &s.Tree.Members[i]
-		m.Sealed, m.Suspect = r.EpochBefore, 0
-	}
+	s.Tree.Error = ""
 	for i := range s.Processes {
 		s.Processes[i].State, s.Processes[i].Since = data.ProcessRunning, s.At
 	}
-	q := s.Quorum
-	q.Have, q.OK, q.Missing = q.Replicas, true, nil
-	var followers []adminapi.Follower
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		n.Fresh, n.SeenAt, n.Refused = data.Fresh, s.At, false
+		n.Fresh, n.SeenAt, n.Refused, n.Error = data.Fresh, s.At, false, ""
 		st := &n.Status
-		st.Node, st.Epoch, st.Leader, st.Sealed, st.Reason, st.Quorum = n.ID, r.EpochBefore, r.LeaderBefore, r.EpochBefore, "", q
-		st.Role, st.State, st.Followers = adminapi.RoleFollower, adminapi.StateInSync, nil
-		st.Link = &adminapi.Link{Leader: r.LeaderBefore, Connected: true}
-		st.ZooKeeper.Connected = true
-		if n.ID != r.LeaderBefore {
-			followers = append(followers, adminapi.Follower{Node: n.ID, State: adminapi.StateInSync, Voter: true, Connected: true})
-		}
-	}
-	if l := s.NodeByID(r.LeaderBefore); l != nil {
-		l.Status.Role, l.Status.State, l.Status.Link, l.Status.Followers = adminapi.RoleLeader, adminapi.StateServing, nil, followers
+		st.Node, st.Epoch, st.Sealed, st.Quorum = n.ID, r.EpochBefore, r.EpochBefore, s.Quorum
+		st.Role, st.State, st.ZooKeeper.Connected = adminapi.RoleFollower, adminapi.StateInSync, true
 	}
 	return Interpolate(&s, now, s.At)
 }

@@ -29,7 +29,8 @@ type Playback struct {
 	offset   time.Duration // offset from the current frame
 	playing  bool
 	speed    float64
-	segments []segment // time ranges of the failover replay, each with its own speed; nil outside a replay
+	segments []segment     // time ranges of the failover replay, each with its own speed; nil outside a replay
+	replayed *failover.Run // failover of the last replay; nil if there was none
 	cache    frameCache
 }
 
@@ -54,11 +55,16 @@ func (f *Playback) lastFrame() int { return f.frames.Len() - 1 }
 
 func (f *Playback) now() time.Duration { return f.frames.Time(f.frame) + f.offset }
 
-// shouldInterpolate reports whether playback is in slow motion and events occurred shortly after
-// the current frame.
+// inReplay reports whether the playback position is within the replayed failover.
+func (f *Playback) inReplay() bool {
+	return f.replayed != nil && InReplayWindow(f.replayed, f.frames.Start().Add(f.now()))
+}
+
+// shouldInterpolate reports whether the position is within the replayed failover, or whether
+// playback is in slow motion and events occurred shortly after the current frame.
 func (f *Playback) shouldInterpolate() bool {
 	speed, _ := f.currentSpeed()
-	return speed < 1 && f.frames.EventCount(f.lookaheadFrame()) > f.frames.EventCount(f.frame)
+	return f.inReplay() || speed < 1 && f.frames.EventCount(f.lookaheadFrame()) > f.frames.EventCount(f.frame)
 }
 
 // maxEventDelay is the longest expected time for an event to reach the console.
@@ -93,7 +99,7 @@ func (f *Playback) Advance(by time.Duration) {
 	}
 	speed, until := f.currentSpeed()
 	to := f.now() + time.Duration(float64(by)*speed)
-	if f.frame < f.lastFrame() && f.offset <= maxGap && to-f.frames.Time(f.frame) > maxGap {
+	if f.segments == nil && f.frame < f.lastFrame() && f.offset <= maxGap && to-f.frames.Time(f.frame) > maxGap {
 		to = max(to, f.frames.Time(f.frame+1))
 	}
 	f.Seek(min(to, until))
@@ -177,11 +183,11 @@ func (f *Playback) StepSpeed(step int) {
 }
 
 // ReplayFailover plays a failover in slow motion over ten seconds and then pauses. Each phase stays
-// on screen long enough to read.
+// on screen long enough to read. The last frame shows the recovered cluster.
 func (f *Playback) ReplayFailover(r failover.Run) {
 	fault := r.Fault.Sub(f.frames.Start())
 	begin, all := replaySegments(r, fault)
-	f.segments, f.playing = all, true
+	f.segments, f.playing, f.replayed = all, true, &r
 	f.Seek(begin)
 }
 
@@ -197,9 +203,13 @@ const (
 	minPhaseDuration = 1300 * time.Millisecond
 )
 
+// settleTime is how long a replay continues after the last phase. In this time, the remaining
+// followers catch up, the consumers reconnect and the rates recover.
+const settleTime = 1250 * time.Millisecond
+
 // replaySegments divides replayDuration among the phases of a failover. Each phase gets
 // minPhaseDuration plus a share of the remainder in proportion to its real length. The first
-// segment shows the moment before the fault.
+// segment shows the moment before the fault, and the last segment shows the recovery.
 func replaySegments(r failover.Run, fault time.Duration) (begin time.Duration, out []segment) {
 	ends := []time.Duration{0}
 	for _, p := range r.Phases() {
@@ -210,28 +220,29 @@ func replaySegments(r failover.Run, fault time.Duration) (begin time.Duration, o
 	total := ends[len(ends)-1]
 	lead := max(time.Millisecond, min(total/8, 250*time.Millisecond))
 	out = append(out, segment{fault, float64(lead) / float64(minPhaseDuration)})
-	spare := float64(replayDuration - minPhaseDuration*time.Duration(len(ends)))
+	spare := float64(replayDuration - minPhaseDuration*time.Duration(len(ends)+1))
 	for i := 1; i < len(ends); i++ {
 		took := float64(ends[i] - ends[i-1])
 		out = append(out, segment{fault + ends[i], took / (float64(minPhaseDuration) + spare*took/float64(total))})
 	}
-	return fault - lead, out
+	return fault - lead, append(out, segment{fault + total + settleTime, float64(settleTime) / float64(minPhaseDuration)})
 }
 
 // position identifies the snapshot that a Playback displays.
 type position struct {
 	frame       int
 	at          time.Time
-	interpolate bool // show an interpolated state instead of the frame
-	lookahead   int  // later frame that supplies the events for interpolation
+	interpolate bool          // show an interpolated state instead of the frame
+	lookahead   int           // later frame that supplies the events for interpolation
+	replayed    *failover.Run // final state of the replayed failover; may be nil
 	status      data.PlaybackStatus
 }
 
 func (f *Playback) currentPosition() position {
 	speed, _ := f.currentSpeed()
-	return position{frame: f.frame, at: f.frames.Start().Add(f.now()), interpolate: f.offset > 0 && f.shouldInterpolate(), lookahead: f.lookaheadFrame(),
+	return position{frame: f.frame, at: f.frames.Start().Add(f.now()), interpolate: f.shouldInterpolate(), lookahead: f.lookaheadFrame(), replayed: f.replayed,
 		status: data.PlaybackStatus{File: f.file, At: f.now(), Length: f.frames.Time(f.lastFrame()), Frame: f.frame, Frames: f.frames.Len(),
-			Playing: f.playing, Speed: speed, Truncated: f.truncated}}
+			Playing: f.playing, Speed: speed, Truncated: f.truncated, Failover: f.inReplay()}}
 }
 
 // Current returns the snapshot at the playback position, with its Playback field set.
@@ -272,8 +283,21 @@ func (l *frameCache) snapshotAt(frames Frames, at position) (*data.Snapshot, err
 		if err != nil {
 			return nil, err
 		}
-		shown = *Interpolate(before, after, at.at)
+		shown = *Interpolate(before, withFailover(after, at.replayed), at.at)
 	}
 	shown.Playback = &at.status
 	return &shown, nil
+}
+
+// withFailover returns a copy of s that contains the final state of a failover. The snapshot may be
+// older than the events that complete the failover. It returns s if r is nil.
+func withFailover(s *data.Snapshot, r *failover.Run) *data.Snapshot {
+	if r == nil || s.At.Before(r.Fault.Add(-ReplayMargin)) {
+		return s
+	}
+	out := *s
+	out.Failovers = slices.DeleteFunc(slices.Clone(s.Failovers), func(o failover.Run) bool { return o.EpochBefore == r.EpochBefore })
+	at := sort.Search(len(out.Failovers), func(i int) bool { return out.Failovers[i].EpochBefore > r.EpochBefore })
+	out.Failovers = slices.Insert(out.Failovers, at, *r)
+	return &out
 }

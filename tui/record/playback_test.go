@@ -67,7 +67,7 @@ func TestReplayFailoverShowsEveryPhase(t *testing.T) {
 		}
 		states[now] += 20 * time.Millisecond
 		if !s.Playback.Playing {
-			require.Equal(t, r.FirstReceipt, s.At, "it holds when a producer hears success")
+			require.True(t, s.At.After(r.FirstReceipt), "the replay pauses after the first confirmed send")
 			require.True(t, s.LastFailover().Done())
 			break
 		}

@@ -67,7 +67,7 @@ func Failover() *data.Snapshot {
 	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), newFailover(2, 71*ms, "kill n1", 12*ms, 24*ms, 33*ms)}
 	addEvents(s,
 		"-71ms n1 console.action you: kill n1",
-		"-59ms n2 election.suspected n2 suspects that the leader of epoch 7 has failed",
+		"-59ms n2 election.suspected suspects leader n1: the replication connection failed",
 		"-47ms n3 election.quorum_sealed a quorum has sealed epoch 8",
 		"-38ms n2 election.elected n2 elected leader for epoch 8: it has the longest log")
 	return s
@@ -89,7 +89,7 @@ func FailedOver() *data.Snapshot {
 	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), newFailover(2, 2*time.Second, "kill n1", 12*ms, 24*ms, 33*ms, 66*ms, 93*ms)}
 	addEvents(s,
 		"-2s n1 console.action you: kill n1",
-		"-1.988s n2 election.suspected n2 suspects that the leader of epoch 7 has failed",
+		"-1.988s n2 election.suspected suspects leader n1: the replication connection failed",
 		"-1.976s n3 election.quorum_sealed a quorum has sealed epoch 8",
 		"-1.967s n2 election.elected n2 elected leader for epoch 8: it has the longest log",
 		"-1.934s n2 election.serving n2 is accepting connections on 127.0.0.1:61623 in epoch 8",

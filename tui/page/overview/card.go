@@ -3,10 +3,13 @@ package overview
 import (
 	"fmt"
 	"math"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"baton/node/admin/adminapi"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -204,9 +207,9 @@ func (v view) syncBar(n *data.Node, w int) string {
 			share = math.Max(0, 1-n.LagBytes/end)
 		}
 		text, role = fmt.Sprintf(" %2.0f%%", math.Floor(share*100)), style.Warn
-		if n.State == data.StateInSync {
-			share, text, role = 1, " 100%", style.Follow
-		}
+	}
+	if n.State == data.StateInSync {
+		share, text, role = 1, " 100%", style.Follow
 	}
 	return component.Bar(v.t, role, share, w-component.Width(text)) + text
 }
@@ -228,13 +231,36 @@ func (v view) linkLine(n *data.Node, w int) string {
 
 // reasonLines is like reasonLine, but wraps the text to a limited number of lines.
 func (v view) reasonLines(n *data.Node, w, room int) (out []string) {
-	if n.Status.Reason == "" {
-		return []string{v.reasonLine(n, w)}
-	}
-	for _, l := range v.wrapLimited(n.Status.Reason, w, room) {
+	for _, l := range v.fitReason(n, w, room) {
 		out = append(out, v.t.Paint(style.Warn, l))
 	}
+	if len(out) == 0 {
+		return []string{v.reasonLine(n, w)}
+	}
 	return out
+}
+
+// clauseEnd matches the places at which a reason can be shortened to a complete statement.
+var clauseEnd = regexp.MustCompile(`; |: | \(|, `)
+
+// fitReason wraps the reason that a node reports, and drops trailing clauses until it fits. It
+// returns nil if the default text for the node's state is more informative than a truncated reason.
+func (v view) fitReason(n *data.Node, w, room int) []string {
+	reason := n.Status.Reason
+	// Older nodes report the election result as a label, such as "n3 leads epoch 2: arrived first".
+	if reason == "" || reason == "elected" || strings.Contains(reason, " leads epoch ") {
+		return nil
+	}
+	for _, end := range slices.Backward(append(clauseEnd.FindAllStringIndex(reason, -1), []int{len(reason)})) {
+		text := reason[:end[0]]
+		if lines := component.Wrap(text, w); len(lines) <= room && strings.Count(text, "(") == strings.Count(text, ")") {
+			return lines
+		}
+	}
+	if strings.HasPrefix(reason, "waiting for ") && n.Status.Role == adminapi.RoleElecting {
+		return nil
+	}
+	return v.wrapLimited(reason, w, room)
 }
 
 // wrapLimited wraps text to a limited number of lines and truncates the last line.
@@ -248,10 +274,9 @@ func (v view) wrapLimited(text string, w, room int) []string {
 
 // reasonLine returns the explanation that the node reports for its state, or a default text.
 func (v view) reasonLine(n *data.Node, w int) string {
-	st := n.Status
-	switch {
-	case st.Reason != "":
-		return v.t.Paint(style.Warn, component.Cut(st.Reason, w, v.t.Glyphs.Ellipsis))
+	switch reason := v.fitReason(n, w, 1); {
+	case len(reason) > 0:
+		return v.t.Paint(style.Warn, reason[0])
 	case n.Member != nil && n.Member.Suspect > 0:
 		return v.t.Paint(style.Warn, component.Fit(w, fmt.Sprintf("suspects the leader of epoch %d", n.Member.Suspect), "suspects its leader"))
 	case n.State.Follows() && n.Follower != nil && !n.Follower.Voter:

@@ -22,6 +22,9 @@ func (p *Page) renderSmall(f page.Frame, l layout) []string {
 	if h < 3 {
 		return out
 	}
+	if len(f.Replay) > 0 {
+		return append(out, v.replayPane(f.W, h)...)
+	}
 	switch p.focusedPane {
 	case paneNode:
 		if len(f.Snap.Nodes) == 0 {

@@ -125,12 +125,21 @@ func (v view) renderStopwatch(r *failover.Run, w, h int) []string {
 	} else {
 		lines = v.phaseRows(st, inner)
 		if !r.Served() {
-			if way := v.s.CurrentForecast().Recovery; way != "" {
+			if way := v.recoveryAdvice(r); way != "" {
 				box.Footer = v.t.Paint(style.Warn, "to recover: "+way)
 			}
 		}
 	}
 	return box.Render(v.t, append(lines, v.outcomeLine(r, inner)), w, h)
+}
+
+// recoveryAdvice returns the repair that a running failover needs, or "". In a replay, it is known
+// whether and when the failover was repaired.
+func (v view) recoveryAdvice(r *failover.Run) string {
+	if p := v.s.Playback; p != nil && p.Failover && !r.Repaired.After(v.s.At) {
+		return ""
+	}
+	return v.s.CurrentForecast().Recovery
 }
 
 // phaseStatus returns the symbol, color and duration text of phase i.
@@ -217,8 +226,8 @@ func (v view) describePhase(r *failover.Run, s phase, i int) string {
 	case s.at >= 0:
 		return v.describeCompletedPhase(r, i)
 	case s.running:
-		if f := v.s.CurrentForecast(); f.Recovery != "" {
-			return "to recover: " + f.Recovery
+		if way := v.recoveryAdvice(r); way != "" {
+			return "to recover: " + way
 		}
 		return []string{"waiting for a follower to detect the failure", fmt.Sprintf("waiting for a quorum to seal epoch %d", max(r.Epoch, r.EpochBefore+1)),
 			"electing the node with the newest log", "waiting for the first record to commit", "waiting for the first confirmed send"}[i]

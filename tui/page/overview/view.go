@@ -21,6 +21,9 @@ func (p *Page) render(f page.Frame) []string {
 	if l.ledger > 0 {
 		out = append(out, v.messageCountsLine(l.w))
 	}
+	if len(f.Replay) > 0 {
+		return append(out, v.replayPanes(f.H-len(out))...)
+	}
 	queues := p.queues.Render(f, l.queueWidth, l.queues, queuelist.Options{Title: "queues", Focus: v.hasFocus(paneQueues), Pad: v.tall})
 	if l.wide {
 		side := l.w - l.queueWidth
