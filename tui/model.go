@@ -11,16 +11,17 @@ import (
 	"strings"
 	"time"
 
-	"baton/tui/component"
-	"baton/tui/style"
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/tui/actionmenu"
+	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
 	"baton/tui/page"
 	"baton/tui/playback"
+	"baton/tui/style"
+	"baton/tui/terminal"
 )
 
 // Source produces snapshots of a cluster and performs actions on it. [data.Source] implements it for
@@ -120,12 +121,9 @@ func (m *Model) broadcast(msg tea.Msg) tea.Cmd {
 	return tea.Batch(m.ctx.Status.Update(msg), m.playback.Update(msg), m.menu.Update(msg), m.router.broadcast(msg))
 }
 
-// setSize records the terminal size and derives the sizes of the body and the dialogs. It assumes
-// 80x24 if the terminal reports no size.
+// setSize records the terminal size and derives the sizes of the body and the dialogs.
 func (m *Model) setSize(w, h int) {
-	if w <= 0 || h <= 0 {
-		w, h = 80, 24
-	}
+	w, h = terminal.LimitSize(w, h)
 	m.w, m.h = w, h
 	m.ctx.W, m.ctx.H = w, max(0, h-2)
 	m.ctx.Dialogs.Area = dialog.Area{Theme: m.ctx.Theme, W: w, H: h}

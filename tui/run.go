@@ -19,10 +19,12 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/charmbracelet/x/term"
 
+	"baton/node/sleep"
 	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/record"
 	"baton/tui/style"
+	"baton/tui/terminal"
 )
 
 // Errors returned by [Run].
@@ -146,13 +148,13 @@ func Run(ctx context.Context, cfg Config) error {
 	saved, _ := term.GetState(cfg.In.Fd())
 	c := &console{cfg: cfg, failed: make(chan struct{}, 1)}
 	options := []tea.ProgramOption{
-		tea.WithAltScreen(), tea.WithFPS(20), tea.WithoutSignalHandler(), tea.WithInput(cfg.In), tea.WithOutput(syncWriter{cfg.Out, cfg.Out.Fd()}),
+		tea.WithAltScreen(), tea.WithFPS(20), tea.WithoutSignalHandler(), tea.WithOutput(syncWriter{cfg.Out, cfg.Out.Fd()}),
 	}
 	if !cfg.NoMouse {
 		options = append(options, tea.WithMouseCellMotion())
 	}
 	model := newModel(ctx, cfg, screens)
-	c.program = tea.NewProgram(model, options...)
+	c.program = terminal.NewProgram(model, cfg.In, options...)
 	stops := make(chan os.Signal, 4)
 	signal.Notify(stops, syscall.SIGTSTP, syscall.SIGCONT)
 	defer signal.Stop(stops)
@@ -263,6 +265,24 @@ func (c *console) waitForGoroutines() {
 	}
 }
 
+// Limits of a remote terminal. They are strict, because all remote consoles share the memory and
+// the CPU of one process.
+const (
+	maxRemoteWidth       = 320
+	maxRemoteHeight      = 100
+	remoteResizeInterval = 100 * time.Millisecond
+	remoteReadInterval   = 10 * time.Millisecond
+)
+
+// pacedReader waits before each read, which limits the number of frames that remote input causes.
+type pacedReader struct{ io.Reader }
+
+// Read implements [io.Reader].
+func (r pacedReader) Read(b []byte) (int, error) {
+	time.Sleep(remoteReadInterval)
+	return r.Reader.Read(b)
+}
+
 // RunRemote shows the console on a remote terminal until the user quits, ctx is done or the
 // connection closes. The iterator named sizes yields the terminal's width and height, and must stop
 // when ctx is done. RunRemote ignores cfg.In and cfg.Out.
@@ -276,11 +296,23 @@ func RunRemote(ctx context.Context, cfg Config, in io.Reader, out io.Writer, siz
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	c := &console{cfg: cfg, failed: make(chan struct{}, 1)}
-	c.program = tea.NewProgram(newModel(ctx, cfg, screens), tea.WithAltScreen(), tea.WithFPS(10), tea.WithoutSignalHandler(),
-		tea.WithInput(in), tea.WithOutput(out), tea.WithContext(ctx))
+	c.program = terminal.NewProgram(newModel(ctx, cfg, screens), pacedReader{in}, tea.WithAltScreen(), tea.WithFPS(10), tea.WithoutSignalHandler(),
+		tea.WithOutput(out), tea.WithContext(ctx))
+	newest := newMailbox[tea.WindowSizeMsg]()
 	c.startGoroutine(func() {
 		for w, h := range sizes {
-			c.program.Send(tea.WindowSizeMsg{Width: w, Height: h})
+			newest.put(tea.WindowSizeMsg{Width: min(w, maxRemoteWidth), Height: min(h, maxRemoteHeight)})
+		}
+	})
+	c.startGoroutine(func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case size := <-newest:
+				c.program.Send(size)
+				sleep.For(ctx, remoteResizeInterval)
+			}
 		}
 	})
 	err := c.waitForExit(ctx, nil, c.startProgram(ctx))

@@ -20,20 +20,20 @@ import (
 	"baton/tui/tuitest"
 )
 
-// terminal is a pty whose output is collected by a goroutine.
-type terminal struct {
+// testTerminal is a pty whose output is collected by a goroutine.
+type testTerminal struct {
 	control, tty, screen *os.File // screen is a second handle of tty, used as stdout
 	mu                   sync.Mutex
 	out                  bytes.Buffer
 }
 
-func openTerminal(t *testing.T, reading bool) *terminal {
+func openTerminal(t *testing.T, reading bool) *testTerminal {
 	control, tty, err := pty.Open()
 	require.NoError(t, err)
 	require.NoError(t, pty.Setsize(control, &pty.Winsize{Rows: 24, Cols: 80}))
 	screen, err := os.OpenFile(tty.Name(), os.O_RDWR, 0)
 	require.NoError(t, err)
-	tm := &terminal{control: control, tty: tty, screen: screen}
+	tm := &testTerminal{control: control, tty: tty, screen: screen}
 	if reading {
 		go func() { // ends when the pty is closed
 			buf := make([]byte, 4096)
@@ -58,7 +58,7 @@ func openTerminal(t *testing.T, reading bool) *terminal {
 	return tm
 }
 
-func (tm *terminal) received(s string) bool {
+func (tm *testTerminal) received(s string) bool {
 	tm.mu.Lock()
 	defer tm.mu.Unlock()
 	return bytes.Contains(tm.out.Bytes(), []byte(s))
@@ -86,21 +86,21 @@ func (s *oneShotSource) Run(ctx context.Context, publish func(*data.Snapshot)) e
 func TestRunRestoresTerminal(t *testing.T) {
 	cases := []struct {
 		name string
-		end  func(t *testing.T, tm *terminal, cancel func())
+		end  func(t *testing.T, tm *testTerminal, cancel func())
 		want error
 		code int
 		make func(*oneShotSource)
 	}{
-		{name: "the user quits", end: func(t *testing.T, tm *terminal, _ func()) {
+		{name: "the user quits", end: func(t *testing.T, tm *testTerminal, _ func()) {
 			_, err := tm.control.WriteString("q")
 			require.NoError(t, err)
 		}},
-		{name: "the context is canceled", end: func(_ *testing.T, _ *terminal, cancel func()) { cancel() }},
+		{name: "the context is canceled", end: func(_ *testing.T, _ *testTerminal, cancel func()) { cancel() }},
 		{name: "SIGTERM", end: signalSelf(syscall.SIGTERM), want: &SignalError{syscall.SIGTERM}, code: 143},
 		{name: "SIGHUP", end: signalSelf(syscall.SIGHUP), want: &SignalError{syscall.SIGHUP}, code: 129},
 		{name: "SIGINT", end: signalSelf(syscall.SIGINT), want: &SignalError{syscall.SIGINT}, code: 130},
 		{name: "the source panics", make: func(s *oneShotSource) { s.panics = true }, want: ErrCrashed, code: 1,
-			end: func(*testing.T, *terminal, func()) {}},
+			end: func(*testing.T, *testTerminal, func()) {}},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -143,8 +143,8 @@ func TestRunRestoresTerminal(t *testing.T) {
 	}
 }
 
-func signalSelf(s syscall.Signal) func(*testing.T, *terminal, func()) {
-	return func(t *testing.T, _ *terminal, _ func()) { require.NoError(t, syscall.Kill(os.Getpid(), s)) }
+func signalSelf(s syscall.Signal) func(*testing.T, *testTerminal, func()) {
+	return func(t *testing.T, _ *testTerminal, _ func()) { require.NoError(t, syscall.Kill(os.Getpid(), s)) }
 }
 
 func TestRunReturnsOnStalledTerminal(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/style"
+	"baton/tui/terminal"
 )
 
 // Seat is the state of one participant's cluster.
@@ -79,7 +80,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := tui.CheckTerminal(os.Stdin, os.Stdout); err != nil {
 		return err
 	}
-	_, err := tea.NewProgram(New(ctx, cfg), tea.WithAltScreen(), tea.WithContext(ctx)).Run()
+	_, err := terminal.NewProgram(New(ctx, cfg), os.Stdin, tea.WithAltScreen(), tea.WithContext(ctx)).Run()
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -95,7 +96,7 @@ func (m *Model) Init() tea.Cmd { return tick() }
 func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case tea.WindowSizeMsg:
-		m.w, m.h = msg.Width, msg.Height
+		m.w, m.h = terminal.LimitSize(msg.Width, msg.Height)
 	case tickMsg:
 		return m, tick()
 	case faultResultMsg:

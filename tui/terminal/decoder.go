@@ -1,0 +1,289 @@
+package terminal
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	tea "github.com/charmbracelet/bubbletea"
+)
+
+// Limits of the decoder.
+const (
+	maxSequence    = 32       // bytes in a control sequence; longer sequences are discarded
+	maxPaste       = 64 << 10 // bytes in a paste; the rest is discarded
+	maxTypedRunes  = 200      // characters in one read; more are a paste without brackets
+	maxReadEvents  = 128      // special keys and mouse reports in one read; the rest is discarded
+	escapeTimeout  = 50 * time.Millisecond
+	burstTimeout   = 500 * time.Millisecond // a pause of this length ends a burst of input
+	abandonTimeout = 5 * time.Second        // a pause of this length ends an unterminated sequence or paste
+)
+
+const (
+	ctrlC    = 0x03
+	bel      = 0x07
+	esc      = 0x1b
+	pasteEnd = "\x1b[201~"
+)
+
+type state int
+
+const (
+	stateGround  state = iota
+	stateEscape        // after ESC
+	stateCSI           // in a control sequence, after ESC [ or ESC O
+	stateMouse         // in the three bytes of an X10 mouse report
+	stateString        // in a control string (OSC, DCS, SOS, PM or APC)
+	stateDiscard       // before the last byte of a function key of the Linux console
+	statePaste         // in a bracketed paste
+)
+
+// decoder converts terminal input to key and mouse messages. It keeps its state between reads, so a
+// sequence can be split at any byte. It uses constant memory and no clock. The sequences are those
+// of ECMA-48 and of "XTerm Control Sequences".
+type decoder struct {
+	state   state
+	pending []byte // the incomplete character, sequence or paste
+	tail    []byte // the last bytes of a paste, to find its end
+	out     []tea.Msg
+
+	now       time.Time // time of the current read
+	mouseAt   time.Time // time of the last mouse report
+	escapeAt  time.Time // time at which a lone ESC was last reported as a key
+	floodAt   time.Time // time of the last read that belonged to a paste without brackets
+	floodSize int       // characters that were delivered from that paste
+}
+
+// decode returns the messages that the input completes.
+func (d *decoder) decode(input []byte, now time.Time) []tea.Msg {
+	d.now, d.out = now, nil
+	if d.state == stateGround && now.Sub(d.escapeAt) < abandonTimeout && isSequenceTail(input) {
+		d.state = stateEscape // the network delayed the rest of a sequence
+	} else if d.state == stateEscape && len(input) > 0 && !strings.ContainsRune("[O]PX^_\\", rune(input[0])) {
+		d.emitEscape()
+	}
+	d.escapeAt = time.Time{}
+	for _, b := range input {
+		d.step(b)
+	}
+	return d.limit(d.out)
+}
+
+// isSequenceTail reports whether input looks like a control sequence without its ESC.
+func isSequenceTail(input []byte) bool {
+	return len(input) > 1 && input[0] == '[' && input[1] != '[' && input[1] != ']'
+}
+
+// timeout returns the length of the pause after which the caller must call expire, or 0 if no
+// input is incomplete.
+func (d *decoder) timeout() time.Duration {
+	switch {
+	case d.state == stateGround:
+		return 0
+	case d.state == stateEscape && d.now.Sub(d.mouseAt) < escapeTimeout:
+		return abandonTimeout // more likely the next mouse report than the escape key
+	case d.state == stateEscape, d.pasteInterrupted():
+		return escapeTimeout
+	}
+	return abandonTimeout
+}
+
+// pasteInterrupted reports whether the last byte of an unterminated paste is ctrl+c. If a pause
+// follows, the user has pressed the key. Otherwise the byte is part of the pasted text.
+func (d *decoder) pasteInterrupted() bool {
+	return d.state == statePaste && bytes.HasSuffix(d.tail, []byte{ctrlC})
+}
+
+// expire ends the incomplete input after a pause, and returns the key that it represents, if any.
+func (d *decoder) expire() []tea.Msg {
+	d.out = nil
+	switch {
+	case d.pasteInterrupted():
+		d.out = append(d.out, tea.KeyMsg{Type: tea.KeyCtrlC})
+	case d.state == stateEscape && d.timeout() == escapeTimeout:
+		d.emitEscape()
+		d.escapeAt = d.now
+	}
+	d.enter(stateGround)
+	return d.out
+}
+
+func (d *decoder) enter(s state) { d.state, d.pending, d.tail = s, d.pending[:0], d.tail[:0] }
+
+func (d *decoder) emit(msg tea.Msg) {
+	d.out = append(d.out, msg)
+	d.enter(stateGround)
+}
+
+func (d *decoder) emitEscape() { d.emit(tea.KeyMsg{Type: tea.KeyEscape}) }
+
+func (d *decoder) step(b byte) {
+	switch {
+	case d.state == statePaste:
+		d.stepPaste(b)
+	case b == ctrlC:
+		d.emit(tea.KeyMsg{Type: tea.KeyCtrlC})
+	case b == esc:
+		if d.state == stateEscape {
+			d.emitEscape()
+		}
+		d.enter(stateEscape)
+	case d.state == stateGround:
+		d.stepGround(b)
+	case d.state == stateEscape:
+		d.stepEscape(b)
+	case d.state == stateCSI:
+		d.stepSequence(b)
+	case d.state == stateMouse:
+		if d.pending = append(d.pending, b); len(d.pending) == 3 {
+			d.emitMouse(int(d.pending[0])-32, int(d.pending[1])-32, int(d.pending[2])-32, false)
+		}
+	case d.state == stateDiscard, b == bel:
+		d.enter(stateGround)
+	}
+}
+
+func (d *decoder) stepGround(b byte) {
+	if b < ' ' || b == 0x7f {
+		d.emit(tea.KeyMsg{Type: tea.KeyType(b)})
+		return
+	}
+	if utf8.RuneStart(b) {
+		d.pending = d.pending[:0]
+	}
+	if d.pending = append(d.pending, b); !utf8.FullRune(d.pending) {
+		return
+	}
+	switch r, _ := utf8.DecodeRune(d.pending); {
+	case r == utf8.RuneError || unicode.IsControl(r):
+		d.enter(stateGround)
+	case r == ' ':
+		d.emit(tea.KeyMsg{Type: tea.KeySpace, Runes: []rune{r}})
+	default:
+		d.emit(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune{r}})
+	}
+}
+
+func (d *decoder) stepEscape(b byte) {
+	switch {
+	case b == '[' || b == 'O':
+		d.enter(stateCSI)
+	case strings.IndexByte("]PX^_", b) >= 0:
+		d.enter(stateString)
+	case b == '\\' || b >= utf8.RuneSelf: // ESC \ ends a control string
+		d.enter(stateGround)
+	case b < ' ' || b == 0x7f:
+		d.emit(tea.KeyMsg{Type: tea.KeyType(b), Alt: true})
+	default:
+		d.emit(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune{rune(b)}, Alt: true})
+	}
+}
+
+func (d *decoder) stepSequence(b byte) {
+	if len(d.pending) <= maxSequence {
+		d.pending = append(d.pending, b)
+	}
+	if b < '@' || b > '~' { // not a final byte
+		return
+	}
+	sequence := string(d.pending)
+	d.enter(stateGround)
+	var button, x, y int
+	switch key, isKey := keys[sequence]; {
+	case isKey:
+		d.emit(tea.KeyMsg{Type: key})
+	case sequence == "200~":
+		d.enter(statePaste)
+	case sequence == "M":
+		d.enter(stateMouse)
+	case sequence == "[":
+		d.enter(stateDiscard)
+	case len(sequence) <= maxSequence && (b == 'M' || b == 'm'):
+		if _, err := fmt.Sscanf(sequence, "<%d;%d;%d", &button, &x, &y); err == nil {
+			d.emitMouse(button, x, y, b == 'm')
+		}
+	}
+}
+
+// keys maps control sequences, without ESC [ or ESC O, to keys. Other sequences are discarded.
+var keys = map[string]tea.KeyType{
+	"A": tea.KeyUp, "B": tea.KeyDown, "C": tea.KeyRight, "D": tea.KeyLeft, "Z": tea.KeyShiftTab,
+	"1;2A": tea.KeyShiftUp, "1;2B": tea.KeyShiftDown, "1;2C": tea.KeyShiftRight, "1;2D": tea.KeyShiftLeft,
+	"1;5A": tea.KeyCtrlUp, "1;5B": tea.KeyCtrlDown, "1;5C": tea.KeyCtrlRight, "1;5D": tea.KeyCtrlLeft,
+	"H": tea.KeyHome, "1~": tea.KeyHome, "7~": tea.KeyHome, "F": tea.KeyEnd, "4~": tea.KeyEnd, "8~": tea.KeyEnd,
+	"2~": tea.KeyInsert, "3~": tea.KeyDelete, "5~": tea.KeyPgUp, "6~": tea.KeyPgDown,
+	"P": tea.KeyF1, "11~": tea.KeyF1, "15~": tea.KeyF5, "21~": tea.KeyF10,
+}
+
+// mouseButtons maps the button codes of mouse reports to buttons. Other codes, such as those for
+// motion, are discarded.
+var mouseButtons = map[int]tea.MouseButton{
+	0: tea.MouseButtonLeft, 1: tea.MouseButtonMiddle, 2: tea.MouseButtonRight, 64: tea.MouseButtonWheelUp, 65: tea.MouseButtonWheelDown,
+}
+
+// emitMouse reports a button press. The coordinates start at 1.
+func (d *decoder) emitMouse(code, x, y int, released bool) {
+	const modifiers = 4 | 8 | 16 // shift, alt and ctrl
+	d.mouseAt = d.now
+	d.enter(stateGround)
+	if button, ok := mouseButtons[code&^modifiers]; ok && !released && x > 0 && y > 0 {
+		d.emit(tea.MouseMsg{X: x - 1, Y: y - 1, Button: button, Action: tea.MouseActionPress})
+	}
+}
+
+func (d *decoder) stepPaste(b byte) {
+	if len(d.pending) < maxPaste {
+		d.pending = append(d.pending, b)
+	}
+	if len(d.tail) == len(pasteEnd) {
+		d.tail = slices.Delete(d.tail, 0, 1)
+	}
+	if d.tail = append(d.tail, b); string(d.tail) == pasteEnd {
+		text := strings.ToValidUTF8(strings.TrimSuffix(string(d.pending), pasteEnd), "")
+		d.emit(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune(text), Paste: true})
+	}
+}
+
+// limit bounds the work that one read causes. If the read contains more characters than a person
+// can type, they become a paste, and so does the input that follows without a pause. Ctrl+c is
+// always delivered.
+func (d *decoder) limit(msgs []tea.Msg) []tea.Msg {
+	var typed []rune
+	for _, msg := range msgs {
+		if key, ok := msg.(tea.KeyMsg); ok && !key.Paste {
+			typed = append(typed, key.Runes...)
+		}
+	}
+	if d.now.Sub(d.floodAt) >= burstTimeout {
+		d.floodSize = 0
+	}
+	var out []tea.Msg
+	flood := len(typed) > maxTypedRunes || d.floodSize > 0
+	if len(typed) > 1 && flood { // single key presses do not prolong the paste
+		d.floodAt = d.now
+	}
+	if n := min(len(typed), maxPaste-d.floodSize); flood && n > 0 {
+		out, d.floodSize = append(out, tea.KeyMsg{Type: tea.KeyRunes, Runes: typed[:n], Paste: true}), d.floodSize+n
+	}
+	events, interrupts := 0, 0
+	for _, msg := range msgs {
+		switch key, _ := msg.(tea.KeyMsg); {
+		case key.Type == tea.KeyCtrlC:
+			if interrupts++; interrupts > 2 { // the second one confirms quitting
+				continue
+			}
+		case flood:
+			continue
+		case len(key.Runes) == 0 || key.Paste:
+			if events++; events > maxReadEvents {
+				continue
+			}
+		}
+		out = append(out, msg)
+	}
+	return out
+}
