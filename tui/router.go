@@ -23,6 +23,9 @@ type router struct {
 	beforeReplay int   // screen to show again when the replay of a failover ends
 }
 
+// maxHistory is the number of navigation steps that esc can undo.
+const maxHistory = 100
+
 // homeScreen is the index of the screen that is shown at startup.
 const homeScreen = 0
 
@@ -85,7 +88,7 @@ func (r *router) openLink(l page.Link) tea.Cmd {
 	if l.Disabled != "" {
 		return r.ctx.Status.Info(l.Disabled)
 	}
-	trail := append(r.history, r.current)
+	trail := append(r.history[max(0, len(r.history)-maxHistory+1):], r.current)
 	if r.showScreen(l.Screen); r.ctx.Screen != l.Screen {
 		return nil
 	}

@@ -53,11 +53,30 @@ func simpleWidth(s string) (n int, ok bool) {
 	return n, true
 }
 
-// Cut truncates s to at most w cells. The tail argument, such as "…", marks the truncation.
+// Prefix returns at most the first n bytes of s, without splitting a character.
+func Prefix(s string, n int) string {
+	if len(s) <= n {
+		return s
+	}
+	for n > 0 && !utf8.RuneStart(s[n]) {
+		n--
+	}
+	return s[:n]
+}
+
+// maxCellBytes is the most text, including color sequences, that [Cut] examines per cell.
+const maxCellBytes = 64
+
+// Cut truncates s to at most w cells. The tail argument, such as "…", marks the truncation. Its cost
+// depends on w, and not on the length of s.
 func Cut(s string, w int, tail string) string {
-	switch {
-	case w <= 0:
+	if w <= 0 {
 		return ""
+	}
+	if limit := (w + 16) * maxCellBytes; len(s) > limit {
+		s = ansi.Strip(Prefix(s, limit)) + tail // the prefix may lack the sequence that ends a color
+	}
+	switch {
 	case Width(s) <= w:
 		return s
 	case w <= Width(tail):
@@ -218,6 +237,14 @@ func Wrap(text string, w int) []string {
 		out = append(out, line)
 	}
 	return out
+}
+
+// Break splits a line of plain text into lines of at most w cells, at any character.
+func Break(line string, w int) []string {
+	if Width(line) <= w {
+		return []string{line}
+	}
+	return strings.Split(ansi.Hardwrap(line, w, true), "\n")
 }
 
 // WrapHanging wraps text to w cells with a hanging indent. The head argument prefixes the first line.

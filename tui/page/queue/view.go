@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/escape"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -142,12 +143,15 @@ func (v view) renderMessageList(w, h int) []string {
 	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
+// previewBytes is the length of the start of a body that the message list shows.
+const previewBytes = 1024
+
 // previewBody returns the message body on one line, or a placeholder for a binary body.
 func previewBody(m *adminapi.Message) string {
 	if m.Text == "" && len(m.Body) > 0 {
 		return fmt.Sprintf("<binary, %d bytes>", m.BodySize)
 	}
-	return component.Clean(m.Text)
+	return component.Clean(component.Prefix(m.Text, previewBytes))
 }
 
 func (v view) renderMessage(w, h int) []string {
@@ -220,13 +224,37 @@ func formatBody(m adminapi.Message, form int) ([]byte, int) {
 	if form == formatAuto {
 		form = formatText
 		switch {
-		case json.Valid(raw) && json.Indent(&pretty, raw, "", "  ") == nil:
+		case nestingDepth(raw) <= maxIndentDepth && json.Valid(raw) && json.Indent(&pretty, raw, "", "  ") == nil:
 			raw = pretty.Bytes()
 		case m.Text == "" && len(m.Body) > 0:
 			form = formatHex
 		}
 	}
 	return raw, form
+}
+
+// maxIndentDepth is the deepest JSON that is indented. The size of indented JSON grows with the
+// square of its depth.
+const maxIndentDepth = 20
+
+// nestingDepth returns the greatest number of nested arrays and objects in a JSON text.
+func nestingDepth(text []byte) (deepest int) {
+	depth, inString := 0, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			inString = !inString
+		case inString:
+		case c == '[' || c == '{':
+			depth++
+			deepest = max(deepest, depth)
+		case c == ']' || c == '}':
+			depth--
+		}
+	}
+	return deepest
 }
 
 // bodyLines returns the message body in the selected format, wrapped to w cells.
@@ -240,12 +268,8 @@ func (v view) bodyLines(m adminapi.Message, w int) []string {
 		return out
 	}
 	for _, l := range strings.Split(string(raw), "\n") {
-		l = component.Clean(l)
-		for component.Width(l) > w && w > 8 {
-			head := component.Cut(l, w, "")
-			out, l = append(out, head), strings.TrimPrefix(l, head)
-		}
-		out = append(out, l)
+		l = escape.Text(strings.ReplaceAll(strings.TrimSuffix(l, "\r"), "\t", " "))
+		out = append(out, component.Break(l, w)...)
 	}
 	return out
 }
