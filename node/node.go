@@ -69,6 +69,7 @@ type Node struct {
 
 	health  healthMonitor
 	sampler *sampler
+	history historyRecorder
 	rates   rates.Tracker
 
 	adminAddr, replAddr string       // local addresses of the listeners
@@ -105,7 +106,7 @@ func Start(cfg Config) (*Node, error) {
 	n.events.Observer = cfg.OnEvent
 	n.certs = certificates{cfg: &n.cfg, events: n.events}
 	n.users = userFile{cfg: &n.cfg, events: n.events}
-	n.health.n = n
+	n.health.n, n.history.n = n, n
 	n.state.setStatus(roleStatus{role: adminapi.RoleStarting})
 	if err := n.openComponents(); err != nil {
 		n.close()
@@ -201,7 +202,8 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 	n.applier.Commit(n.store.Recovered().Log.Commit) // the log may hold committed batches that recovery could not apply
 	n.trimmer = &trimmer{cfg: cfg, store: n.store, snapshots: n.snapshots, events: n.events, minFollowerPosition: n.minFollowerPosition, wake: make(chan struct{}, 1)}
 	n.logs = &logInspector{store: n.store, dir: store.Config{Dir: cfg.DataDir, FS: cfg.FS}, wake: make(chan struct{}, 1)}
-	n.sampler = &sampler{cfg: cfg, store: n.store, alarms: n.queueAlarms}
+	n.sampler = &sampler{cfg: cfg, store: n.store}
+	n.state.setInitialEpoch(uint64(n.sealedEpoch()))
 	return nil
 }
 
@@ -224,6 +226,8 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.health.run(ctx) })
 	loops.Go(func() { n.sampler.run(ctx) })
 	loops.Go(func() { n.sampleRates(ctx) })
+	loops.Go(func() { n.history.sampleNode(ctx) })
+	loops.Go(func() { n.history.sampleWorkload(ctx) })
 	loops.Go(func() { n.runReload(ctx) })
 	var err error
 	select {

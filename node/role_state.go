@@ -2,8 +2,10 @@ package node
 
 import (
 	"sync"
+	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
 	"baton/repl"
 )
 
@@ -20,12 +22,23 @@ type roleView struct {
 	follower   *repl.Follower     // nil unless the node follows
 	leaderAt   adminapi.Addresses // published addresses of the leader being followed
 	totals     totals             // counters of all finished leaderships
+	elections  problem.ElectionLog
 }
 
 func (s *roleState) setStatus(status roleStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.view.status = status
+	if status.leader != "" {
+		s.view.elections.Observe(time.Now(), status.epoch)
+	}
+}
+
+// setInitialEpoch records the node's sealed epoch at startup. Later epochs count as leader changes.
+func (s *roleState) setInitialEpoch(epoch uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.view.elections.Epoch = epoch
 }
 
 // setLeadership records the start of a leadership, or its end if l is nil.

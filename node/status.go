@@ -9,7 +9,6 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
-	"baton/node/broker/policy"
 	"baton/node/broker/storeindex"
 	"baton/repl/election"
 	"baton/repl/quorum"
@@ -81,6 +80,14 @@ func (r *role) roleName() string {
 // Status returns the node's status for GET /v1/status.
 func (n *Node) Status() adminapi.Status {
 	v := n.state.currentView()
+	s := n.basicStatus(v)
+	n.addCounters(&s, v.totals, v.leadership)
+	n.history.addHistory(&s, v.elections.Recent)
+	return s
+}
+
+// basicStatus returns the status without the history and the message totals.
+func (n *Node) basicStatus(v roleView) adminapi.Status {
 	rs, l, f := v.status, v.leadership, v.follower
 	if why := n.health.unhealthyReason(); why != "" && (l == nil || rs.reason == "") {
 		rs.reason = why // a disk problem takes precedence over other reasons
@@ -96,9 +103,8 @@ func (n *Node) Status() adminapi.Status {
 		ZooKeeper: n.zooKeeperStatus(rs), Security: n.certs.describe(),
 	}
 	s.Users, s.Storage, s.SizeMismatch = n.users.describe(), n.logs.describe(), rs.sizeMismatch
-	s.Process, s.Alarms = n.sampler.latestSample()
+	s.Process = n.sampler.latestSample()
 	n.addPositions(&s)
-	n.addCounters(&s, v.totals, l)
 	switch {
 	case l != nil:
 		l.addLeaderStatus(&s)
@@ -192,8 +198,8 @@ func (n *Node) addCounters(s *adminapi.Status, t totals, l *leadership) {
 		t.add(l)
 	}
 	w := n.store.Log().Metrics()
-	s.Counters = adminapi.Counters{Batches: w.Batches, Flushes: w.Flushes,
-		Delivered: t.delivered, Receipts: t.receipts, Commits: t.commits}
+	c := &s.Counters
+	c.Batches, c.Flushes, c.Delivered, c.Receipts, c.Commits = w.Batches, w.Flushes, t.delivered, t.receipts, t.commits
 	for _, q := range n.store.Index().Queues() {
 		s.Counters.Enqueued += q.Enqueued
 		s.Counters.Acked += q.Acked
@@ -206,6 +212,10 @@ func (n *Node) Queues() []adminapi.Queue {
 	var list []adminapi.Queue
 	if _, b, _, err := (operator{n}).requireLeader(); err == nil {
 		list = b.Admin().Snapshot()
+		symptoms := n.history.currentWorkload().ByQueue
+		for i := range list {
+			list[i].Symptom = string(symptoms[list[i].Name])
+		}
 	} else {
 		list = broker.SortQueues(broker.QueueRows(storeindex.Adapter(n.store.Index)))
 	}
@@ -227,29 +237,4 @@ func (n *Node) addHalt(s *adminapi.Status) {
 	if s.Role == adminapi.RoleLeader && s.State == adminapi.StatePromoting {
 		s.State = adminapi.StateHalted
 	}
-}
-
-// maxAlarms is the maximum number of queues whose alarms the status lists.
-const maxAlarms = 5
-
-// queueAlarms describes the queues that exceed an alarm threshold. It returns nil unless this node
-// leads.
-func (n *Node) queueAlarms() (list []string) {
-	if l, _ := n.state.currentLeadership(); l == nil || !slices.ContainsFunc(n.cfg.Policies, func(r policy.Rule) bool { return r.Policy.Alarm != policy.Alarm{} }) {
-		return nil
-	}
-	more := 0
-	for _, q := range n.Queues() {
-		switch {
-		case len(q.Alarms) == 0:
-		case len(list) == maxAlarms:
-			more++
-		default:
-			list = append(list, "queue "+q.Label()+" "+q.AlarmText())
-		}
-	}
-	if more > 0 {
-		list = append(list, fmt.Sprintf("%d more queues have alarms; see baton queue list", more))
-	}
-	return list
 }

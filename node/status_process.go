@@ -17,13 +17,11 @@ import (
 // sampler computes the slow parts of the status in the background. A status request therefore never
 // waits for a stalled disk.
 type sampler struct {
-	cfg    *Config
-	store  *store.Store
-	alarms func() []string
+	cfg   *Config
+	store *store.Store
 
-	mu         sync.Mutex
-	process    adminapi.Process
-	lastAlarms []string
+	mu      sync.Mutex
+	process adminapi.Process
 }
 
 // run takes a sample at most once a second until ctx ends.
@@ -34,9 +32,8 @@ func (s *sampler) run(ctx context.Context) {
 		if b, err := s.store.DiskBytes(); err == nil {
 			p.StoreBytes = uint64(b)
 		}
-		alarms := s.alarms()
 		s.mu.Lock()
-		s.process, s.lastAlarms = p, alarms
+		s.process = p
 		s.mu.Unlock()
 		// Measuring a large store is slow. Spend at most 1% of the time on it.
 		if !sleep.For(ctx, max(time.Second, 100*time.Since(began))) {
@@ -45,14 +42,14 @@ func (s *sampler) run(ctx context.Context) {
 	}
 }
 
-func (s *sampler) latestSample() (p adminapi.Process, alarms []string) {
+func (s *sampler) latestSample() adminapi.Process {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p = s.process
+	p := s.process
 	if s.cfg.LogDropped != nil {
 		p.LogDropped = s.cfg.LogDropped()
 	}
-	return p, s.lastAlarms
+	return p
 }
 
 // readProcessStats returns the resource usage of this process and of the file system that holds

@@ -51,6 +51,7 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 		row := rows[d.name]
 		row.Name = d.name
 		row.BlockedProducers, row.Blocked = d.blockedProducers()
+		row.Full = d.describeFull(&row)
 		if oldest := d.fillSummary(&row); oldest > 0 && row.Depth > 0 {
 			row.OldestMS = max(now-oldest, 0)
 		}

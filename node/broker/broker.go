@@ -54,6 +54,7 @@ type Broker struct {
 
 	dropLog, deadLetterLog logSummary
 	dispatched             chan struct{} // wakes runStallChecks
+	workload               workloadRecord
 }
 
 // New returns a broker for the queues in the index. From the start of this call, the applier must

@@ -42,8 +42,11 @@ func (x *deadMessage) end(o Outcome) {
 			x.d.counters.count(x)
 		}
 	})
+	if !o.Stored() {
+		return
+	}
+	x.recordLoss()
 	switch {
-	case !o.Stored():
 	case !x.discarded:
 		x.d.b.deadLetterLog.addEvent(x.d.logName(), x.Text)
 	case !x.Expired: // dropping expired messages is routine

@@ -21,6 +21,8 @@ type dispatcher struct {
 	policy   policy.Policy
 	inMemory bool // the queue's messages are not stored in the log
 	flow     flowControl
+	// subscriber is the client name or address of a topic subscriber. It is empty for other queues.
+	subscriber string
 
 	mu        sync.Mutex // guards the fields below
 	queue     *queue.Queue
@@ -77,6 +79,7 @@ func (d *dispatcher) forwardEvents() {
 		for _, why := range d.queue.TakeDropReasons() {
 			d.b.dropped.Add(1)
 			d.b.dropLog.addEvent(d.name, why)
+			d.recordDrop(why)
 		}
 		d.wakeWaiter()
 	}

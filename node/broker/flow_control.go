@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/sleep"
 	"baton/store/record"
@@ -25,6 +26,7 @@ type flowControl struct {
 	pending         atomic.Int64              // reserved messages, including reservations in progress
 	waiting         map[*Session]struct{}
 	why             string // the limit that blocked the most recent producer
+	refusedAt       int64  // number of messages at the last refusal; 0 if a later send succeeded
 }
 
 // reservedCopies counts the reserved messages that share one ID. Clients may reuse IDs.
@@ -76,6 +78,7 @@ func (x *reservation) tryReserve(p *proposal, s *Session) error {
 	}
 	if why != "" {
 		d.flow.pending.Add(-x.messages)
+		d.flow.refusedAt = messages
 		if s != nil {
 			if d.flow.waiting == nil {
 				d.flow.waiting = map[*Session]struct{}{}
@@ -85,6 +88,7 @@ func (x *reservation) tryReserve(p *proposal, s *Session) error {
 		return fmt.Errorf("%w: %s; consume messages or raise the limit", ErrFull, why)
 	}
 	delete(d.flow.waiting, s)
+	d.flow.refusedAt = 0
 	d.addReservation(p, x)
 	return nil
 }
@@ -222,6 +226,26 @@ func (d *dispatcher) blockedProducers() (producers int, why string) {
 		return 0, ""
 	}
 	return len(d.flow.waiting), d.flow.why
+}
+
+// describeFull returns the value of adminapi.Queue.Full. A queue is full if it has reached a limit,
+// or if it has not shrunk since it refused a send.
+func (d *dispatcher) describeFull(q *adminapi.Queue) string {
+	most := &d.policy.Limits
+	if !most.Bounded() {
+		return ""
+	}
+	d.flow.Lock()
+	defer d.flow.Unlock()
+	depth, bytes := int64(q.Depth), int64(q.Bytes)
+	refuses := len(d.flow.waiting) > 0 || d.flow.refusedAt > 0 && depth >= d.flow.refusedAt
+	switch {
+	case most.Messages > 0 && (depth >= most.Messages || refuses && most.Bytes == 0):
+		return fmt.Sprintf("%d messages (limit %d)", depth, most.Messages)
+	case most.Bytes > 0 && (bytes >= most.Bytes || refuses):
+		return fmt.Sprintf("%d bytes (limit %d)", bytes, most.Bytes)
+	}
+	return ""
 }
 
 // reserveCapacity reserves capacity in queues and subscriber backlogs and attaches the reservations to

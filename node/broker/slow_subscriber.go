@@ -153,6 +153,7 @@ func (c *backlogClaim) tryReserve(w *waiter) bool {
 	if !found {
 		d.waiters = slices.Insert(d.waiters, i, queuedWaiter{waiter: w})
 		d.b.slow.blocked.Add(1)
+		d.b.workload.blocking.Store(c.sub, nil)
 	}
 	d.waiters[i].demand = c.Demand
 	if now := d.b.cfg.Now(); now.Sub(d.warned) >= backlogWarnInterval {

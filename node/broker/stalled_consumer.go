@@ -1,8 +1,12 @@
 package broker
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
+	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
 	"baton/node/sleep"
 )
 
@@ -10,6 +14,9 @@ const (
 	// stallTimeout is how long a consumer may hold messages without an ack or nack before it counts
 	// as stalled. It equals the default of ActiveMQ's abortSlowAckConsumerStrategy.
 	stallTimeout = 30 * time.Second
+	// maxStallTimeout limits the longer timeout of a consumer that has recovered from a stall. Such
+	// a consumer may need more than stallTimeout for every message.
+	maxStallTimeout = 2 * time.Minute
 	// stallCheckInterval is the time between checks for stalled consumers.
 	stallCheckInterval = 5 * time.Second
 	// stallLogInterval is the minimum time between two warnings about one consumer.
@@ -25,6 +32,25 @@ type stallDetector struct {
 	settled  uint64    // number of settled deliveries at the last check
 	progress time.Time // time of the last check that found newly settled deliveries
 	warned   time.Time
+	stalled  time.Duration // time without progress at the last check
+	timeout  time.Duration // replaces stallTimeout if it is longer
+}
+
+// observe samples a consumer. It returns how long the consumer has been stalled, or 0.
+func (s *stallDetector) observe(now time.Time, settled uint64, unacked int, oldest time.Time) time.Duration {
+	if settled != s.settled {
+		s.settled, s.progress, s.timeout = settled, now, 0
+		if s.stalled >= stallTimeout-stallCheckInterval {
+			s.timeout = min(2*s.stalled, maxStallTimeout)
+		}
+	}
+	if s.stalled = min(now.Sub(s.progress), now.Sub(oldest)); unacked == 0 {
+		s.stalled = 0
+	}
+	if s.stalled < max(stallTimeout, s.timeout) {
+		return 0
+	}
+	return s.stalled
 }
 
 // A stalledConsumer holds the details for a "consumer stalled" warning.
@@ -32,9 +58,10 @@ type stalledConsumer struct {
 	sub     *Subscription
 	unacked int
 	stalled time.Duration
+	warn    bool // a warning is due
 }
 
-// runStallChecks logs stalled consumers of queues and durable subscriptions until the broker
+// runStallChecks finds stalled consumers of queues and durable subscriptions until the broker
 // closes. It sleeps while no message is unacknowledged.
 func (b *Broker) runStallChecks() {
 	for {
@@ -43,42 +70,54 @@ func (b *Broker) runStallChecks() {
 		case <-b.ctx.Done():
 			return
 		}
-		for sleep.For(b.ctx, stallCheckInterval) && b.logStalledConsumers() {
+		for sleep.For(b.ctx, stallCheckInterval) && b.checkStalledConsumers() {
 		}
 	}
 }
 
-// logStalledConsumers runs one check, and reports whether any message is unacknowledged.
-func (b *Broker) logStalledConsumers() (anyUnacked bool) {
-	left := stallLinesMax
+// checkStalledConsumers logs the stalled consumers and records them for the problem list. It
+// reports whether any message is unacknowledged.
+func (b *Broker) checkStalledConsumers() (anyUnacked bool) {
+	var symptoms []adminapi.Symptom
+	now, left := b.cfg.Now(), stallLinesMax
 	for _, d := range b.queues.sortedQueues() {
-		list, unacked := d.takeStalled(b.cfg.Now(), left)
-		left, anyUnacked = left-len(list), anyUnacked || unacked
-		for _, c := range list {
-			b.cfg.Logger.Warn("consumer stalled", "destination", d.logName(), "client", c.sub.clientName, "remote", c.sub.clientAddress,
-				"unacked", c.unacked, "prefetch", c.sub.prefetch.Load(), "stalled_for", c.stalled.Round(time.Second))
+		list, unacked := d.findStalled(now, left)
+		if anyUnacked = anyUnacked || unacked; len(list) == 0 {
+			continue
 		}
+		for _, c := range list {
+			if c.warn {
+				left--
+				b.cfg.Logger.Warn("consumer stalled", "destination", d.logName(), "client", c.sub.clientName, "remote", c.sub.clientAddress,
+					"unacked", c.unacked, "prefetch", c.sub.prefetch.Load(), "stalled_for", c.stalled.Round(time.Second))
+			}
+		}
+		c := slices.MaxFunc(list, func(x, y stalledConsumer) int { return cmp.Compare(x.stalled, y.stalled) })
+		symptoms = append(symptoms, adminapi.Symptom{Kind: string(problem.ConsumerStalled), Name: d.name, Since: now.Add(-c.stalled),
+			Client: c.sub.clientName, Remote: c.sub.clientAddress, Messages: uint64(c.unacked), Prefetch: int(c.sub.prefetch.Load()), Others: len(list) - 1})
 	}
+	b.workload.stalled.Store(&symptoms)
 	return anyUnacked
 }
 
-// takeStalled samples the progress of the queue's consumers. It returns up to limit stalled
-// consumers and marks them as reported.
-func (d *dispatcher) takeStalled(now time.Time, limit int) (list []stalledConsumer, anyUnacked bool) {
+// findStalled samples the progress of the queue's consumers, and returns the stalled ones. It
+// selects up to maxWarnings of them for a warning.
+func (d *dispatcher) findStalled(now time.Time, maxWarnings int) (list []stalledConsumer, anyUnacked bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, c := range d.queue.Consumers() {
 		p := c.Data.(*queueConsumer)
 		unacked, oldest := c.Unsettled()
 		anyUnacked = anyUnacked || unacked > 0
-		if settled := c.Delivered() - uint64(unacked); settled != p.stall.settled {
-			p.stall.settled, p.stall.progress = settled, now
+		stalled := p.stall.observe(now, c.Delivered()-uint64(unacked), unacked, time.UnixMilli(oldest))
+		if stalled == 0 {
+			continue
 		}
-		stalled := min(now.Sub(p.stall.progress), now.Sub(time.UnixMilli(oldest)))
-		if unacked > 0 && stalled >= stallTimeout && now.Sub(p.stall.warned) >= stallLogInterval && len(list) < limit {
-			p.stall.warned = now
-			list = append(list, stalledConsumer{p.sub, unacked, stalled})
+		warn := maxWarnings > 0 && now.Sub(p.stall.warned) >= stallLogInterval
+		if warn {
+			p.stall.warned, maxWarnings = now, maxWarnings-1
 		}
+		list = append(list, stalledConsumer{p.sub, unacked, stalled, warn})
 	}
 	return list, anyUnacked
 }

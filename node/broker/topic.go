@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"cmp"
+	"fmt"
 	"sync"
 
 	"baton/node/broker/destination"
@@ -85,6 +87,7 @@ func (s *Session) subscribeTopic(d destination.Destination, o *SubscribeOptions)
 // binding is opened and closed, with the given lock held.
 func (s *Session) newTopicBinding(queueName, topic string, o *SubscribeOptions, lock sync.Locker, join, leave func(*topicSubscriber)) queueBinding {
 	q := s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Lookup(destination.Topic, topic), &queue.Memory{ReleaseDelivered: o.ClientRedelivers})
+	q.subscriber = fmt.Sprintf("%.64s", cmp.Or(s.clientID, s.clientName, s.address, "a subscriber"))
 	x := &topicSubscriber{d: q, session: s, options: o}
 	return queueBinding{
 		open: func() *dispatcher {

@@ -23,7 +23,12 @@ type Symptom struct {
 	ClientID     string `json:"client_id,omitempty"` // set for the queue of a durable subscription
 	Subscription string `json:"subscription,omitempty"`
 
-	Client   string  `json:"client,omitempty"` // name or address of the responsible client
+	Client string `json:"client,omitempty"` // name or address of the responsible client
+	Remote string `json:"remote,omitempty"` // the client's address
+	// Connection is the ID of the client's connection. It is set only if Client does not identify
+	// the connection.
+	Connection uint64 `json:"connection,omitempty"`
+
 	Prefetch int     `json:"prefetch,omitempty"`
 	Messages uint64  `json:"messages,omitempty"` // number of affected messages
 	Rate     float64 `json:"rate,omitempty"`     // messages per second

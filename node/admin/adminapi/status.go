@@ -330,6 +330,9 @@ type Queue struct {
 	Waiting          string `json:"waiting,omitempty"`
 	Blocked          string `json:"blocked,omitempty"`
 	BlockedProducers int    `json:"blocked_producers,omitempty"` // number of blocked connections
+	// Full names the limit that the queue has reached, such as "100 messages (limit 100)". It is
+	// set even if no producer is waiting.
+	Full string `json:"full,omitempty"`
 
 	Alarms []Alarm `json:"alarms,omitempty"` // exceeded thresholds of the queue's policy
 	// Symptom is the kind of the queue's most important symptom, if it has one. See

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
 )
 
 // Source supplies the values for a scrape.
@@ -69,6 +70,7 @@ var (
 	clock               = newDesc("time_seconds", "Current time on this node in Unix seconds. Message expiry and schedules use the leader's clock.")
 	replicas            = newDesc("replicas", "Number of members in the cluster.")
 	replicasInSync      = newDesc("replicas_in_sync", "Number of in-sync replicas, including the leader. Always 0 on followers.")
+	problems            = newDesc("problems", "Number of problems that this node can see, by kind and severity. Only the leader reports the problems of followers, destinations and transactions.", "kind", "severity")
 	diskFree            = newDesc("disk_free_bytes", "Free space on the data directory's file system in bytes.")
 )
 
@@ -135,7 +137,25 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	gauge(replicasInSync, float64(s.Quorum.Have))
 	gauge(diskFree, float64(s.Process.DiskFree))
 	count(logDropped, s.Process.LogDropped)
+	collectProblems(gauge, &s)
 	c.collectQueues(gauge, count)
+}
+
+// collectProblems sends a series for every kind and severity, so that each series exists before its
+// first problem.
+func collectProblems(gauge func(*prometheus.Desc, float64, ...string), s *adminapi.Status) {
+	found := problem.FindLocal(s)
+	for _, kind := range problem.Kinds {
+		for _, severity := range []problem.Severity{problem.Critical, problem.Warning} {
+			n := 0
+			for _, p := range found {
+				if p.Kind == kind && p.Severity == severity {
+					n += p.Count
+				}
+			}
+			gauge(problems, float64(n), string(kind), string(severity))
+		}
+	}
 }
 
 func boolToFloat(b bool) float64 {

@@ -44,11 +44,11 @@ func (f *finder) checkAvailability() {
 	case f.Outage != "" && f.health.Condition.Serves(): // ZooKeeper has lost its state
 		p.Kind, p.Action = QuorumLost, remedy
 		f.addOutage(p, unknownAge, "recovery required", ": "+cause)
-	case f.health.Condition.Serves(), l != nil && l.Halt != nil: // checkNode reports a halt
+	case f.health.Condition.Serves(), f.followsLeader, l != nil && l.Halt != nil: // checkNode reports a halt
 	case f.health.Condition == adminapi.NoQuorum:
 		q := l.Quorum
 		p.Kind, p.Action = QuorumLost, cmp.Or(remedy, "Start or reconnect "+cmp.Or(strings.Join(q.Missing, " or "), "the followers")+".")
-		f.addOutage(p, time.Duration(l.Counters.NoQuorumMS)*time.Millisecond, "no quorum",
+		f.addOutage(p, max(time.Duration(l.Counters.NoQuorumMS)*time.Millisecond, f.age(NoLeader, "")), "no quorum",
 			fmt.Sprintf(": %d of %d replicas in sync, %d required; sends are blocked", q.Have, q.Replicas, q.Size))
 	default:
 		f.addNoLeader(p, cause, remedy)
@@ -111,7 +111,7 @@ func (f *finder) checkZooKeeper() {
 	for s := range f.statuses {
 		if s.ZooKeeper.Connected {
 			connected = true
-		} else if s.Role != adminapi.RoleStopping {
+		} else if s.Role != adminapi.RoleStopping && s.Role != adminapi.RoleStarting {
 			lost = append(lost, s)
 		}
 	}
@@ -190,7 +190,7 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) {
 		}
 	}
 	p := Problem{Kind: RedundancyLost, Object: OnNode, Name: id, Degrades: true, Command: logsCommand(id)}
-	age := max(f.age(RedundancyLost, id), f.age(FollowerLagging, id))
+	age := f.age(RedundancyLost, id)
 	switch {
 	case n != nil && n.Status == nil && link.Connected && link.State == adminapi.StateInSync:
 		p.Action, p.Command = "Check that "+id+" is running, and that this host can reach its admin port.", command("member list")
@@ -201,7 +201,7 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) {
 			state, _, _ = strings.Cut(strings.TrimPrefix(n.Unreachable, "is "), ":")
 		}
 		if l == nil {
-			age = f.age(NoLeader, "")
+			age = max(age, f.age(NoLeader, ""))
 		}
 		p.Action, p.Command = "Start or reconnect "+id+". If its host is lost, replace the member.", command("member list")
 		f.add(p, age, cmp.Or(state, "unreachable"), f.describeMargin())
@@ -218,13 +218,13 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) {
 }
 
 func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
-	if f.health.Leader.History != nil && age < lagGrace {
+	if f.health.Leader.History != nil && age < f.lagGrace {
 		return
 	}
 	p.Kind, p.Action = FollowerLagging, "Check the disk of "+p.Name+" and its network link to the leader."
 	state, detail := "lagging", ": "+formatBytes(link.LagBytes)+" behind"
 	if c := link.CatchUp; c != nil {
-		state = "catching up"
+		detail += ", catching up"
 		if c.ETASecs > 0 {
 			detail += ", about " + formatDuration(time.Duration(c.ETASecs+1)*time.Second) + " left"
 		}

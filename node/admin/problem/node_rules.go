@@ -132,9 +132,7 @@ func (f *finder) checkCertificate(s *adminapi.Status) {
 		if left >= certificateCritical {
 			in = plural(int((left+12*time.Hour)/(24*time.Hour)), "day")
 		}
-		f.addNode(p, s.Node, "certificate expires in "+in, " ("+sec.File+")")
-		last := &f.list[len(f.list)-1]
-		last.Cause = printable("certificate expires in " + in + prefixed(": ", sec.File)) // a second duration would confuse
+		f.addNode(p, s.Node, "", "certificate expires in "+in+prefixed(": ", sec.File))
 	}
 }
 
@@ -157,8 +155,8 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 		return
 	}
 	if other := adminapi.DiffSettings(l.Settings, s.Settings); len(other) > 0 {
-		add(true, unknownAge, fmt.Sprintf("%s and %s have different %s", s.Node, l.Node, strings.Join(other, " and ")), "",
-			"Give all nodes the same configuration and users file.", command("config check --help"))
+		add(true, unknownAge, "", fmt.Sprintf("%s and %s have different %s", s.Node, l.Node, strings.Join(other, " and ")),
+			"Give all nodes the same configuration and users file.", logsCommand(s.Node))
 	}
 	for _, leader := range f.Nodes {
 		if off := (n.ClockOffset - leader.ClockOffset).Abs(); leader.Status == l && off > maxClockSkew {

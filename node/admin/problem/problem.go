@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/escape"
 )
 
 // Kind identifies the rule that found a problem. The values appear in JSON output and in metrics.
@@ -135,11 +136,14 @@ type finder struct {
 	Cluster
 	health adminapi.Health
 	list   []Problem
+
+	lagGrace      time.Duration // a follower that has lagged for a shorter time is not reported
+	followsLeader bool          // a leader exists, although the input lacks its status
 }
 
 func newFinder(c Cluster) *finder {
 	c.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(n adminapi.NodeReport) bool { return n.Status == nil && n.IsNonMember(c.Members) })
-	return &finder{Cluster: c, health: adminapi.AssessHealth(c.Members, c.Nodes)}
+	return &finder{Cluster: c, health: adminapi.AssessHealth(c.Members, c.Nodes), lagGrace: lagGrace}
 }
 
 func (f *finder) sorted() []Problem {
@@ -150,15 +154,17 @@ func (f *finder) sorted() []Problem {
 }
 
 // add completes and appends a problem. Its cause is the state, the duration and the detail, in that
-// order. The age is negative if it is unknown.
+// order. Without a state, the cause is the detail alone. The age is negative if it is unknown.
 func (f *finder) add(p Problem, age time.Duration, state, detail string) {
 	if age >= 0 {
 		p.Since, p.Seconds = f.Now.Add(-age), int64(age/time.Second)
-		state += " for " + formatDuration(age)
+		if state != "" {
+			state += " for " + formatDuration(age)
+		}
 	}
 	p.Severity, p.Count = cmp.Or(p.Severity, Warning), max(p.Count, 1)
-	p.Label = printable(cmp.Or(p.Label, p.Name, string(p.Object)))
-	p.Cause, p.Action = printable(state+detail), printable(p.Action)
+	p.Label = cmp.Or(p.Label, escape.Name(p.Name), string(p.Object))
+	p.Cause, p.Action = escape.Text(state+detail), escape.Text(p.Action)
 	f.list = append(f.list, p)
 }
 
@@ -192,8 +198,6 @@ func historyOf(s *adminapi.Status) adminapi.History {
 	}
 	return *s.History
 }
-
-func printable(text string) string { return adminapi.Queue{Name: text}.Label() }
 
 // formatDuration returns a duration in at most two units, such as "18s", "1m58s" or "3d4h".
 func formatDuration(d time.Duration) string {

@@ -25,7 +25,7 @@ func QueueStatus(q adminapi.Queue) string {
 	switch kind := Kind(q.Symptom); {
 	case q.Paused:
 		return StatusPaused
-	case q.Blocked != "" || kind == QueueFull:
+	case q.Blocked != "" || q.Full != "":
 		return StatusFull
 	case kind == ConsumerStalled && q.Consumers > 0:
 		return StatusStalled
@@ -79,6 +79,9 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 	w := workloadKinds[Kind(x.Kind)]
 	p := Problem{Kind: Kind(x.Kind), Object: w.object, Name: x.Name, Client: x.Client, Origin: x.Origin, Command: command("queue info", x.Name),
 		Label: adminapi.Queue{Name: x.Name, ClientID: x.ClientID, Subscription: x.Subscription}.Label()}
+	if x.Connection != 0 {
+		p.Client = fmt.Sprint(x.Connection)
+	}
 	if x.Subscription != "" {
 		p.Command = command("subscription list")
 	}
@@ -88,15 +91,12 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 		p.Action = "Drain the queue, or raise its limit."
 	case ConsumerStalled:
 		detail = fmt.Sprintf(": %s has %s (prefetch %d)", x.Client, plural(x.Messages, "unacknowledged message"), x.Prefetch)
-		if x.Detail != "" {
-			detail = ": " + x.Client + " " + x.Detail
-		}
 		if x.Others > 0 {
 			detail += "; " + plural(x.Others, "more stalled consumer")
 		}
-		p.Action, p.Command = "Restart or disconnect the client. Its messages are then redelivered.", command("client disconnect", x.Client)
+		p.Action, p.Command = "Restart or disconnect the client. Its messages are then redelivered.", command("client disconnect", p.Client)
 	case DeadLettering:
-		from := "from " + x.Origin
+		from := "from " + adminapi.Queue{Name: x.Origin}.Label()
 		if x.Others > 0 {
 			from += " and " + plural(x.Others, "other queue")
 		}
@@ -112,11 +112,12 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 		detail, p.Action = fmt.Sprintf(": %s, growing by %s", plural(x.Messages, "message"), formatRate(x.Rate)), "Start a consumer, or stop the producers."
 	case QueueAlarm:
 		p.Degrades, p.Action = true, "Check the queue's consumers."
-	case TopicBlocked, TopicDropping:
-		if p.Kind == TopicDropping {
-			detail = ": " + describeFlow(x) + prefixed("; ", x.Detail)
-		}
-		p.Action, p.Command = "Speed up or disconnect the slow subscriber.", command("client list")
+	case TopicBlocked:
+		detail = ": the backlog of subscriber " + x.Client + " is full"
+		p.Action, p.Command = "Speed up or disconnect the subscriber.", command("client disconnect", p.Client)
+	case TopicDropping:
+		detail = " (" + x.Detail + "): " + describeFlow(x)
+		p.Action, p.Command = "Speed up the subscriber, or use a durable subscription.", command("client list")
 	case OldTransaction:
 		p.Label = "xa:" + x.Name[max(len(x.Name)-12, 0):]
 		state, detail = "transaction prepared", ": "+plural(x.Messages, "message")+" held until it is committed or rolled back"

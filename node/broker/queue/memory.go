@@ -255,3 +255,6 @@ func (q *Queue) Discard() {
 	}
 	q.levels, q.deferred = nil, nil
 }
+
+// IsOverflow reports whether a drop reason means that the backlog was full.
+func IsOverflow(why string) bool { return why == backlogFull || why == disconnected }

@@ -36,6 +36,9 @@ const rejected = "rejected by the consumer"
 type Cause struct {
 	Text    string // explanation for operators
 	Expired bool
+	// Brief is a short form of Text. It omits a reason that the client has supplied, because that
+	// reason may quote the message.
+	Brief string
 }
 
 // Dead is an expired or rejected message that must be removed from the queue. It is no longer
@@ -225,6 +228,9 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, reject string, now 
 			if counts && reject == "" && !cause.Expired {
 				cause.Text += "; last failure: " + describeFailure(why, from)
 			}
+			if counts && !cause.Expired {
+				cause.Brief = describeFailure(why, from)
+			}
 			q.deadLetter(m, cause)
 			continue
 		}
@@ -280,16 +286,16 @@ func (q *Queue) makeWaiting(list []*Message) {
 // consumer's reason for rejecting the message, or "".
 func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bool) {
 	if m.Deadline != 0 && (now >= m.Deadline || reject == Expired) {
-		return Cause{Expired, true}, true
+		return Cause{Text: Expired, Expired: true, Brief: "expired"}, true
 	}
 	if q.cfg.DeadLetters { // a dead-letter queue cannot dead-letter to itself
 		return Cause{}, false
 	}
 	if reject != "" {
-		return Cause{Text: reject}, true
+		return Cause{Text: reject, Brief: "rejected"}, true
 	}
 	if r := &q.cfg.Policy.Redelivery; m.Redeliveries > 0 && r.Exhausted(m.Redeliveries) {
-		return Cause{Text: fmt.Sprintf("redelivery limit (%d) exceeded", r.Max)}, true
+		return Cause{Text: fmt.Sprintf("redelivery limit (%d) exceeded", r.Max), Brief: "redelivery limit exceeded"}, true
 	}
 	return Cause{}, false
 }

@@ -1,0 +1,224 @@
+package problem
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"baton/node/admin/adminapi"
+)
+
+const (
+	// patience is how long a queue may lack consumers, a queue or subscriber may block producers,
+	// and a transaction may stay prepared.
+	patience = 30 * time.Second
+	// durablePatience replaces patience for a durable subscription without a consumer, because such
+	// a subscriber is expected to be offline at times.
+	durablePatience = 5 * time.Minute
+	// stuckFullPatience replaces patience for a full queue from which nothing is consumed.
+	stuckFullPatience = 10 * time.Second
+	// A queue without consumers is growing if it has grown over at least growthPeriod, and has last
+	// grown within growthQuietPeriod. A single burst does not qualify.
+	growthPeriod      = 10 * time.Second
+	growthQuietPeriod = 2 * time.Minute
+	// maxPerKind is the maximum number of symptoms of one kind in a status.
+	maxPerKind = 10
+)
+
+// Workload is a sample of the leader's destinations and transactions.
+type Workload struct {
+	Queues   []adminapi.Queue // sorted by name
+	Prepared []adminapi.Transaction
+	Losses   []Loss
+	// Stalled holds one symptom for each queue that has stalled consumers.
+	Stalled []adminapi.Symptom
+	// Blocking holds one symptom for each topic subscriber that blocks producers. Since is unset.
+	Blocking []adminapi.Symptom
+}
+
+// Findings is the result of [WorkloadTracker.Observe].
+type Findings struct {
+	Symptoms []adminapi.Symptom // at most 10 per kind, oldest first
+	Omitted  map[string]int     // number of further symptoms by kind
+	ByQueue  map[string]Kind    // value for adminapi.Queue.Symptom by queue name
+}
+
+// WorkloadTracker finds the symptoms of destinations and transactions during one leadership. It
+// keeps state only for queues that are paused, full, above an alarm threshold, or non-empty without
+// consumers. The zero value is ready to use. It is not safe for concurrent use.
+type WorkloadTracker struct {
+	conditions map[conditionKey]*condition
+	round      uint64 // number of samples
+	now        time.Time
+}
+
+type conditionKey struct {
+	kind Kind
+	name string
+}
+
+// A condition has held in every sample since its start.
+type condition struct {
+	since time.Time
+	round uint64 // last sample in which it held
+
+	// These fields follow one counter of the queue.
+	value                   uint64
+	firstValue              uint64 // value at firstChange
+	firstChange, lastChange time.Time
+
+	acked       uint64 // the queue's acknowledgements in the last sample
+	deadLetters bool   // the queue has received dead letters
+}
+
+// hold records that a condition holds in this sample. A new condition starts with the given value.
+func (t *WorkloadTracker) hold(kind Kind, name string, value uint64) *condition {
+	c := t.conditions[conditionKey{kind, name}]
+	if c == nil {
+		c = &condition{since: t.now, value: value}
+		t.conditions[conditionKey{kind, name}] = c
+	}
+	if c.round = t.round; value > c.value {
+		if t.now.Sub(c.lastChange) > growthQuietPeriod {
+			c.firstChange, c.firstValue = t.now, value
+		}
+		c.lastChange = t.now
+	}
+	c.value = value
+	return c
+}
+
+// Observe takes a periodic sample and returns the current symptoms.
+func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
+	if t.now, t.round = now, t.round+1; t.conditions == nil {
+		t.conditions = map[conditionKey]*condition{}
+	}
+	out := Findings{ByQueue: map[string]Kind{}}
+	all, targets := summarizeLosses(w.Losses), map[string]bool{}
+	for _, l := range w.Losses {
+		if l.Kind == DeadLettering {
+			out.ByQueue[l.Name], targets[l.Target] = DeadLettering, true
+		}
+	}
+	for _, x := range w.Stalled {
+		all, out.ByQueue[x.Name] = append(all, x), ConsumerStalled
+	}
+	for i := range w.Queues {
+		all = t.appendQueueSymptoms(all, &w.Queues[i], targets[w.Queues[i].Name])
+	}
+	for _, x := range w.Blocking {
+		if x.Since = t.hold(TopicBlocked, x.Name+"\x00"+x.Remote, 0).since; now.Sub(x.Since) >= patience {
+			all = append(all, x)
+		}
+	}
+	for _, tx := range w.Prepared {
+		if since := time.UnixMilli(tx.Prepared); now.Sub(since) >= patience {
+			all = append(all, adminapi.Symptom{Kind: string(OldTransaction), Name: tx.ID, Since: since, Messages: uint64(tx.Sends + tx.Acks)})
+		}
+	}
+	for key, c := range t.conditions {
+		if c.round != t.round {
+			delete(t.conditions, key)
+		}
+	}
+	out.Symptoms, out.Omitted = limitSymptoms(all)
+	labelSubscriptions(out.Symptoms, w.Queues)
+	return out
+}
+
+func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *adminapi.Queue, receivesDeadLetters bool) []adminapi.Symptom {
+	add := func(kind Kind, c *condition, rate float64, detail string) {
+		list = append(list, adminapi.Symptom{Kind: string(kind), Name: q.Name, Since: c.since, Messages: q.Depth, Rate: rate, Detail: detail})
+	}
+	if q.Paused {
+		add(QueuePaused, t.hold(QueuePaused, q.Name, 0), 0, "")
+	}
+	if len(q.Alarms) > 0 {
+		add(QueueAlarm, t.hold(QueueAlarm, q.Name, 0), 0, q.AlarmText())
+	}
+	if q.Full != "" {
+		c := t.hold(QueueFull, q.Name, q.Acked)
+		if age := t.now.Sub(c.since); age >= patience || min(age, t.now.Sub(c.lastChange)) >= stuckFullPatience {
+			detail := q.Full
+			if q.BlockedProducers > 0 {
+				detail += "; " + plural(q.BlockedProducers, "producer") + " blocked"
+			}
+			if q.Consumers == 0 {
+				detail += "; no consumers"
+			}
+			add(QueueFull, c, 0, detail)
+		}
+	}
+	if q.Consumers == 0 && q.Depth > 0 && !q.Paused {
+		c, limit := t.hold(NoConsumers, q.Name, q.Depth), patience
+		if q.Acked != c.acked { // a consumer came and went between two samples
+			*c = condition{since: t.now, round: t.round, value: q.Depth, deadLetters: c.deadLetters}
+		}
+		c.acked, c.deadLetters = q.Acked, c.deadLetters || receivesDeadLetters
+		if q.Subscription != "" {
+			limit = durablePatience
+		}
+		grown := c.lastChange.Sub(c.firstChange)
+		if !c.deadLetters && t.now.Sub(c.since) >= limit && grown >= growthPeriod && t.now.Sub(c.lastChange) <= growthQuietPeriod && q.Depth > c.firstValue {
+			add(NoConsumers, c, float64(q.Depth-c.firstValue)/t.now.Sub(c.firstChange).Seconds(), "")
+		}
+	}
+	return list
+}
+
+// summarizeLosses returns one symptom per dead-letter queue, and one for each destination that
+// discards its messages. A dead-letter queue's symptom names the origin with the highest rate.
+func summarizeLosses(losses []Loss) (list []adminapi.Symptom) {
+	losses = slices.SortedFunc(slices.Values(losses), func(a, b Loss) int {
+		return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Messages, a.Messages), cmp.Compare(a.Name, b.Name))
+	})
+	byTarget := map[string]int{}
+	for _, l := range losses {
+		if i, ok := byTarget[l.Target]; ok {
+			x := &list[i]
+			x.Messages, x.Rate, x.Others = x.Messages+l.Messages, x.Rate+l.Rate, x.Others+1
+			if l.Since.Before(x.Since) {
+				x.Since = l.Since
+			}
+			continue
+		}
+		x := adminapi.Symptom{Kind: string(l.Kind), Name: l.Name, Since: l.Since, Messages: l.Messages, Rate: l.Rate, Detail: l.Reason}
+		if l.Target != "" {
+			x.Name, x.Origin, byTarget[l.Target] = l.Target, l.Name, len(list)
+		}
+		list = append(list, x)
+	}
+	return list
+}
+
+// labelSubscriptions replaces the internal queue names of durable subscriptions with readable ones.
+func labelSubscriptions(symptoms []adminapi.Symptom, queues []adminapi.Queue) {
+	find := func(name string) adminapi.Queue {
+		if i, ok := slices.BinarySearchFunc(queues, name, func(q adminapi.Queue, name string) int { return cmp.Compare(q.Name, name) }); ok {
+			return queues[i]
+		}
+		return adminapi.Queue{}
+	}
+	for i := range symptoms {
+		x := &symptoms[i]
+		q := find(x.Name)
+		x.ClientID, x.Subscription = q.ClientID, q.Subscription
+		if q = find(x.Origin); q.Subscription != "" {
+			x.Origin = "durable:" + q.ClientID + ":" + q.Subscription
+		}
+	}
+}
+
+// limitSymptoms keeps the oldest symptoms of each kind, and counts the others.
+func limitSymptoms(all []adminapi.Symptom) (kept []adminapi.Symptom, omitted map[string]int) {
+	slices.SortFunc(all, func(a, b adminapi.Symptom) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Name, b.Name)) })
+	count, omitted := map[string]int{}, map[string]int{}
+	for _, x := range all {
+		if count[x.Kind]++; count[x.Kind] <= maxPerKind {
+			kept = append(kept, x)
+		} else {
+			omitted[x.Kind]++
+		}
+	}
+	return kept, omitted
+}

@@ -1,0 +1,71 @@
+package broker
+
+import (
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
+	"baton/node/broker/queue"
+)
+
+// workloadRecord collects the evidence for the problem list that the queues' counters lack.
+type workloadRecord struct {
+	stalled  atomic.Pointer[[]adminapi.Symptom] // result of the last stall check
+	blocking sync.Map                           // set of each *topicSubscriber that has blocked a producer
+
+	mu     sync.Mutex
+	losses problem.LossLog
+}
+
+// Workload returns a sample for the problem list. Call it periodically, because it also removes
+// outdated records.
+func (a *Admin) Workload() problem.Workload {
+	r := &a.b.workload
+	w := problem.Workload{Queues: a.Snapshot(), Prepared: a.Prepared()}
+	if list := r.stalled.Load(); list != nil {
+		w.Stalled = *list
+	}
+	for key := range r.blocking.Range {
+		sub := key.(*topicSubscriber)
+		sub.d.mu.Lock()
+		if len(sub.d.waiters) == 0 || sub.d.dropped {
+			r.blocking.Delete(key)
+		} else {
+			w.Blocking = append(w.Blocking, adminapi.Symptom{Kind: string(problem.TopicBlocked), Name: strings.TrimPrefix(sub.d.name, topicPrefix), Remote: sub.session.address})
+		}
+		sub.d.mu.Unlock()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	w.Losses = r.losses.Recent(a.b.cfg.Now())
+	return w
+}
+
+const topicPrefix = "/topic/"
+
+func (r *workloadRecord) addLoss(now time.Time, x problem.Loss) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.losses.Add(now, x)
+}
+
+// recordDrop records a message that the backlog of a topic subscriber had no space for.
+func (d *dispatcher) recordDrop(why string) {
+	if topic, ok := strings.CutPrefix(d.name, topicPrefix); ok && queue.IsOverflow(why) {
+		d.b.workload.addLoss(d.b.cfg.Now(), problem.Loss{Kind: problem.TopicDropping, Name: topic, Reason: d.subscriber + " is too slow"})
+	}
+}
+
+// recordLoss records a message that was dead-lettered, or rejected and discarded.
+func (x *deadMessage) recordLoss() {
+	loss := problem.Loss{Kind: problem.DeadLettering, Name: x.d.name, Reason: x.Brief}
+	if !x.discarded {
+		loss.Target = x.d.policy.DeadLetter.Queue
+	} else if x.Expired {
+		return // dropping expired messages is routine
+	}
+	x.d.b.workload.addLoss(x.d.b.cfg.Now(), loss)
+}

@@ -1,0 +1,126 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
+	"baton/node/broker"
+	"baton/node/sleep"
+)
+
+const (
+	// historyInterval is the time between two samples. With many queues, the workload is sampled
+	// only once per queueSampleBudget and queue, but at least once per maxWorkloadInterval.
+	historyInterval     = time.Second
+	queueSampleBudget   = 2 * time.Millisecond
+	maxWorkloadInterval = 10 * time.Second
+	// maxAlarms is the maximum number of queues that Status.Alarms lists.
+	maxAlarms = 5
+)
+
+// historyRecorder samples the node for Status.History. Package problem holds the rules. The node
+// and its workload have separate loops, because a stalled disk can block a workload sample.
+type historyRecorder struct {
+	n        *Node
+	node     atomic.Pointer[[]adminapi.Symptom]
+	workload atomic.Pointer[workloadFindings] // nil unless the node serves clients
+}
+
+type workloadFindings struct {
+	problem.Findings
+	broker *broker.Broker // the findings are outdated when this broker has closed
+	alarms []string
+}
+
+// sampleNode tracks the symptoms of the node until ctx ends.
+func (h *historyRecorder) sampleNode(ctx context.Context) {
+	var tracker problem.NodeTracker
+	for sleep.For(ctx, historyInterval) {
+		m := h.n.store.Log().Metrics()
+		symptoms := tracker.Observe(h.n.basicStatus(h.n.state.currentView()), problem.Syncs{Count: m.Flushes, Total: m.FlushTotal})
+		h.node.Store(&symptoms)
+	}
+}
+
+// sampleWorkload tracks the symptoms of destinations and transactions until ctx ends.
+func (h *historyRecorder) sampleWorkload(ctx context.Context) {
+	var tracker problem.WorkloadTracker
+	for queues := 0; sleep.For(ctx, min(max(historyInterval, time.Duration(queues)*queueSampleBudget), maxWorkloadInterval)); {
+		_, b, server, err := (operator{h.n}).requireLeader()
+		if last := h.workload.Load(); last != nil && last.broker != b {
+			h.workload.Store(nil)
+			tracker, queues = problem.WorkloadTracker{}, 0
+		}
+		if err != nil {
+			continue
+		}
+		w := b.Admin().Workload()
+		found := &workloadFindings{tracker.Observe(time.Now(), w), b, describeAlarms(w.Queues)}
+		if slices.ContainsFunc(found.Symptoms, func(x adminapi.Symptom) bool { return x.Remote != "" }) {
+			identifyClients(found.Symptoms, server.Connections(""))
+		}
+		h.workload.Store(found)
+		queues = len(w.Queues)
+	}
+}
+
+// identifyClients names the client of each symptom so that baton client disconnect finds it.
+func identifyClients(symptoms []adminapi.Symptom, conns []adminapi.Connection) {
+	for i := range symptoms {
+		x := &symptoms[i]
+		at := slices.IndexFunc(conns, func(c adminapi.Connection) bool { return c.Address == x.Remote })
+		if at < 0 {
+			x.Client = cmp.Or(x.Client, x.Remote)
+			continue
+		}
+		name := conns[at].DisplayName()
+		x.Client = fmt.Sprintf("%.64s", cmp.Or(name, x.Remote))
+		if x.Client != name || slices.ContainsFunc(conns, func(c adminapi.Connection) bool {
+			return c.ID != conns[at].ID && (c.DisplayName() == name || fmt.Sprint(c.ID) == name)
+		}) {
+			x.Connection = conns[at].ID
+		}
+	}
+}
+
+// describeAlarms describes the queues that exceed an alarm threshold.
+func describeAlarms(queues []adminapi.Queue) (list []string) {
+	more := 0
+	for i := range queues {
+		switch q := &queues[i]; {
+		case len(q.Alarms) == 0:
+		case len(list) == maxAlarms:
+			more++
+		default:
+			list = append(list, "queue "+q.Label()+" "+q.AlarmText())
+		}
+	}
+	if more > 0 {
+		list = append(list, fmt.Sprintf("%d more queues have alarms; see baton queue list", more))
+	}
+	return list
+}
+
+// currentWorkload returns the last findings, or empty findings if the node does not serve clients.
+func (h *historyRecorder) currentWorkload() *workloadFindings {
+	_, b, _, _ := (operator{h.n}).requireLeader()
+	if w := h.workload.Load(); w != nil && w.broker == b {
+		return w
+	}
+	return &workloadFindings{}
+}
+
+// addHistory sets Status.History and Status.Alarms.
+func (h *historyRecorder) addHistory(s *adminapi.Status, elections []adminapi.Election) {
+	w := h.currentWorkload()
+	s.History, s.Alarms = &adminapi.History{Symptoms: w.Symptoms, Omitted: w.Omitted, Elections: elections}, w.alarms
+	if own := h.node.Load(); own != nil {
+		s.History.Symptoms = slices.Concat(*own, w.Symptoms)
+	}
+}
