@@ -20,6 +20,12 @@
 // such as the leader, health, lag and trends, are not stored.
 //
 // The stream is flushed every second, so a killed console loses at most one second. A line is
-// limited to 16 MiB and a file to 256 MiB by default. The reader accepts at most 2 GiB of
-// uncompressed data.
+// limited to 16 MiB.
+//
+// # Rotation
+//
+// The stream consists of several gzip members, each of which starts with a key frame. When the file
+// approaches [Config.BytesMax], the writer deletes the oldest members. [Read] accepts a file of any
+// length, including the single-member files of older releases, and keeps the newest frames that fit
+// in 192 MiB of memory.
 package record

@@ -15,8 +15,8 @@ const magic = "baton recording"
 
 const (
 	lineMax          = 16 << 20
-	memoryMax        = 2 << 30
-	keyFrameInterval = 40 // number of frames between key frames
+	memoryMax        = 192 << 20 // memory for a loaded recording; older frames are skipped
+	keyFrameInterval = 40        // number of frames between key frames
 )
 
 // Errors returned when reading a recording.
@@ -24,7 +24,7 @@ var (
 	ErrFormat  = errors.New("not a valid Baton recording")
 	ErrVersion = errors.New("unsupported recording version")
 	ErrEmpty   = errors.New("the recording is empty")
-	ErrTooBig  = errors.New("the recording is too large")
+	ErrTooBig  = errors.New("the frames of the recording are too large")
 )
 
 // Header is the first line of a recording and describes the run.
@@ -36,6 +36,7 @@ type Header struct {
 	Launched bool      `json:"launched"` // the console launched the cluster
 	At       time.Time `json:"at"`
 	Command  string    `json:"command,omitempty"` // command line that started the run
+	Rotated  bool      `json:"rotated,omitempty"` // the oldest frames were deleted, or were skipped by [Read]
 }
 
 // nodePart is the stored form of a node. It omits the derived fields of data.Node by shadowing

@@ -2,6 +2,8 @@ package record
 
 import (
 	"bufio"
+	"bytes"
+	"compress/flate"
 	"compress/gzip"
 	"encoding/json"
 	"errors"
@@ -28,9 +30,16 @@ type Recording struct {
 	frames []frame
 	events []adminapi.Event // all events in order of arrival
 	logs   []data.LogLine
+	// skipped counts the events and log lines that were removed from the start of those lists.
+	skipped struct{ events, logs int }
 
+	unpacked struct { // the most recently decompressed block
+		block *block
+		lines [][]byte
+	}
 	at        int // index of the most recently decoded frame; -1 if none
 	parts     map[string]json.RawMessage
+	queues    []data.QueueRow // decoded form of the part "queues"; nil if it is not decoded yet
 	series    map[string][]float64
 	sampledAt time.Time // time of the newest sample in the time series
 }
@@ -38,11 +47,25 @@ type Recording struct {
 type frame struct {
 	t            time.Duration
 	key          bool
-	parts        map[string]json.RawMessage
+	block        *block
+	line         int // index of the frame in its block
 	events, logs int // total numbers of events and log lines up to this frame
 }
 
-// Read loads a recording into memory. If the file is truncated, Read returns the complete frames
+// block holds the lines of consecutive frames in compressed form.
+type block struct {
+	compressed []byte
+	cost       int // estimated memory for the frames and their events and log lines, in bytes
+}
+
+// Sizes for loading a recording, in bytes.
+const (
+	blockBytes = 1 << 20 // uncompressed size at which a block ends
+	itemCost   = 200     // estimated memory for a frame, an event or a log line, without its text
+)
+
+// Read loads a recording into memory. If the recording needs more than 192 MiB, Read skips its oldest
+// frames and sets Header.Rotated. If the file is truncated, Read returns the complete frames
 // and sets Truncated. An invalid file yields [ErrFormat], [ErrVersion], [ErrEmpty] or [ErrTooBig].
 func Read(path string) (*Recording, error) {
 	f, err := os.Open(path)
@@ -50,7 +73,7 @@ func Read(path string) (*Recording, error) {
 		return nil, fmt.Errorf("cannot read the recording: %w", err)
 	}
 	defer f.Close()
-	r, err := decodeRecording(f)
+	r, err := decodeRecording(f, memoryMax)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read recording %s: %w", path, err)
 	}
@@ -58,7 +81,7 @@ func Read(path string) (*Recording, error) {
 	return r, nil
 }
 
-func decodeRecording(from io.Reader) (*Recording, error) {
+func decodeRecording(from io.Reader, memory int) (*Recording, error) {
 	zip, err := gzip.NewReader(from)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
@@ -66,18 +89,18 @@ func decodeRecording(from io.Reader) (*Recording, error) {
 	r := &Recording{at: -1}
 	lines := bufio.NewScanner(zip)
 	lines.Buffer(make([]byte, 0, 64<<10), lineMax+1)
-	size := 0
+	l := loader{Recording: r, block: &block{}}
 	for n := 0; lines.Scan(); n++ {
-		if size += len(lines.Bytes()); size > memoryMax {
-			return nil, ErrTooBig
-		}
 		if n == 0 {
 			if err := r.parseHeader(lines.Bytes()); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		if err := r.addFrame(lines.Bytes()); err != nil {
+		if l.used > memory && !l.skipOldest() {
+			return nil, ErrTooBig
+		}
+		if err := l.addFrame(lines.Bytes()); err != nil {
 			if lines.Scan() { // only the last line may be incomplete
 				return nil, fmt.Errorf("%w: line %d: %w", ErrFormat, n+1, err)
 			}
@@ -96,6 +119,7 @@ func decodeRecording(from io.Reader) (*Recording, error) {
 	if len(r.frames) == 0 {
 		return nil, ErrEmpty
 	}
+	l.endBlock()
 	return r, nil
 }
 
@@ -110,24 +134,88 @@ func (r *Recording) parseHeader(b []byte) error {
 	return nil
 }
 
-func (r *Recording) addFrame(b []byte) error {
-	var l frameLine
-	if err := json.Unmarshal(b, &l); err != nil {
+// loader adds frames to a Recording.
+type loader struct {
+	*Recording
+	used  int    // cost of all complete blocks
+	block *block // the incomplete block
+	lines []byte // lines of the incomplete block
+	count int    // number of those lines
+	zip   *flate.Writer
+}
+
+func (l *loader) addFrame(line []byte) error {
+	var f struct { // a frameLine without its parts, which are decoded on demand
+		T      time.Duration
+		Key    bool
+		Events []adminapi.Event
+		Logs   []data.LogLine
+	}
+	if err := json.Unmarshal(line, &f); err != nil {
 		return err
 	}
-	if len(r.frames) == 0 && !l.Key {
+	if len(l.frames) == 0 && !f.Key {
 		return errors.New("the first frame is not a key frame")
 	}
-	if n := len(r.frames); n > 0 && time.Duration(l.T) < r.frames[n-1].t {
-		l.T = int64(r.frames[n-1].t) // the clock moved backward
+	if n := len(l.frames); n > 0 {
+		f.T = max(f.T, l.frames[n-1].t) // the clock may have moved backward
 	}
-	l.Events = data.Sanitized(l.Events)
-	for i := range l.Logs {
-		l.Logs[i].Text, l.Logs[i].Source = component.Clean(l.Logs[i].Text), component.Clean(l.Logs[i].Source)
+	l.block.cost += itemCost
+	for _, e := range data.Sanitized(f.Events) {
+		l.events = append(l.events, e)
+		l.block.cost += 2*itemCost + len(e.Text)
 	}
-	r.events, r.logs = append(r.events, l.Events...), append(r.logs, l.Logs...)
-	r.frames = append(r.frames, frame{t: time.Duration(l.T), key: l.Key, parts: l.Parts, events: len(r.events), logs: len(r.logs)})
+	for _, x := range data.Sanitized(f.Logs) {
+		l.logs = append(l.logs, x)
+		l.block.cost += itemCost + len(x.Text)
+	}
+	l.frames = append(l.frames, frame{t: f.T, key: f.Key, block: l.block, line: l.count,
+		events: l.skipped.events + len(l.events), logs: l.skipped.logs + len(l.logs)})
+	l.lines, l.count = append(append(l.lines, line...), '\n'), l.count+1
+	if len(l.lines) >= blockBytes {
+		l.endBlock()
+	}
 	return nil
+}
+
+// endBlock compresses the incomplete block and starts a new one. Writing to a buffer cannot fail.
+func (l *loader) endBlock() {
+	var b bytes.Buffer
+	if l.zip == nil {
+		l.zip, _ = flate.NewWriter(nil, flate.BestSpeed)
+	}
+	l.zip.Reset(&b)
+	_, _ = l.zip.Write(l.lines)
+	_ = l.zip.Close()
+	l.block.compressed = bytes.Clone(b.Bytes())
+	l.block.cost += b.Len()
+	l.used += l.block.cost
+	l.block, l.lines, l.count = &block{}, l.lines[:0], 0
+}
+
+// skipOldest removes the frames before the first key frame that is not in the oldest block. It
+// reports false if there is no such key frame.
+func (l *loader) skipOldest() bool {
+	n := slices.IndexFunc(l.frames, func(f frame) bool { return f.key && f.block != l.frames[0].block })
+	if n < 0 {
+		return false
+	}
+	for i, f := range l.frames[:n] {
+		if f.block != l.frames[i+1].block {
+			l.used -= f.block.cost
+		}
+	}
+	last := l.frames[n-1]
+	l.frames = dropFirst(l.frames, n)
+	l.events, l.logs = dropFirst(l.events, last.events-l.skipped.events), dropFirst(l.logs, last.logs-l.skipped.logs)
+	l.skipped.events, l.skipped.logs, l.Header.Rotated = last.events, last.logs, true
+	return true
+}
+
+// dropFirst removes n elements from the start of a list, and releases the memory that they refer to.
+func dropFirst[T any](list []T, n int) []T {
+	clear(list[:n])
+	return list[n:]
 }
 
 // Len returns the number of frames.
@@ -160,39 +248,64 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 		for !r.frames[from].key {
 			from--
 		}
-		r.at, r.parts, r.series, r.sampledAt = from-1, map[string]json.RawMessage{}, map[string][]float64{}, time.Time{}
+		r.at, r.parts, r.series, r.sampledAt = from-1, map[string]json.RawMessage{}, nil, time.Time{}
 	}
 	var s *data.Snapshot
 	for s == nil || r.at < i {
+		var err error
 		if r.at < i {
 			r.at++
-			r.frames[r.at].applyTo(r.parts)
+			var queuesChanged bool
+			if queuesChanged, err = r.applyFrame(r.at, r.parts); queuesChanged {
+				r.queues = nil
+			}
 		}
-		var err error
-		if s, err = r.buildSnapshot(); err != nil {
+		if err == nil {
+			s, err = r.buildSnapshot(i - r.at)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("%w: frame %d: %w", ErrFormat, r.at, err)
 		}
 	}
 	return s, nil
 }
 
-// applyTo merges the frame's changes into the state of the previous frame. A key frame replaces it.
-func (f frame) applyTo(parts map[string]json.RawMessage) {
+// applyFrame merges the changes of frame i into the parts of the previous frame. A key frame replaces
+// them.
+func (r *Recording) applyFrame(i int, parts map[string]json.RawMessage) (queuesChanged bool, err error) {
+	f := r.frames[i]
+	if r.unpacked.block != f.block {
+		lines, err := io.ReadAll(flate.NewReader(bytes.NewReader(f.block.compressed)))
+		if err != nil {
+			return false, err
+		}
+		r.unpacked.block, r.unpacked.lines = f.block, bytes.Split(lines, []byte{'\n'})
+	}
+	var line struct{ Parts map[string]json.RawMessage }
+	if err := json.Unmarshal(r.unpacked.lines[f.line], &line); err != nil {
+		return false, err
+	}
 	if f.key {
 		clear(parts)
 	}
-	maps.Copy(parts, f.parts)
+	maps.Copy(parts, line.Parts)
 	maps.DeleteFunc(parts, func(_ string, raw json.RawMessage) bool { return string(raw) == "null" })
+	return f.key || line.Parts["queues"] != nil, nil
 }
 
 // eventsMax is the maximum number of events in a snapshot.
 const eventsMax = 2000
 
-func (r *Recording) buildSnapshot() (*data.Snapshot, error) {
+// trendMax is the length of a queue's depth trend.
+const trendMax = 60
+
+// buildSnapshot returns the snapshot of frame r.at. If the caller wants a frame that is a number of
+// frames ahead, the snapshot contains only what the time series of that frame need.
+func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	f := r.frames[r.at]
 	s := &data.Snapshot{At: r.Header.At.Add(f.t), Cluster: r.Header.Cluster}
 	var c counts
-	for name, to := range map[string]any{"counts": &c, "tree": &s.Tree, "queues": &s.Queues, "ledger": &s.Ledger, "processes": &s.Processes,
+	for name, to := range map[string]any{"counts": &c, "tree": &s.Tree, "ledger": &s.Ledger, "processes": &s.Processes,
 		"failovers": &s.Failovers, "servers": &s.Servers, "links": &s.Links, "lesson": &s.Lesson, "chains": &s.Chains, "self": &s.Usage} {
 		if raw, ok := r.parts[name]; ok {
 			if err := json.Unmarshal(raw, to); err != nil {
@@ -213,9 +326,22 @@ func (r *Recording) buildSnapshot() (*data.Snapshot, error) {
 	}
 	slices.SortFunc(s.Nodes, func(a, b data.Node) int { return strings.Compare(a.ID, b.ID) })
 	*s = data.Sanitized(*s)
-	s.Events = slices.Clone(r.events[max(0, f.events-eventsMax):f.events])
-	slices.SortStableFunc(s.Events, func(a, b adminapi.Event) int { return a.At.Compare(b.At) })
-	s.Logs = r.logs[max(0, f.logs-5000):f.logs]
+	if ahead <= trendMax {
+		if raw, ok := r.parts["queues"]; ok && r.queues == nil {
+			if err := json.Unmarshal(raw, &r.queues); err != nil {
+				r.queues = nil
+				return nil, fmt.Errorf("queues: %w", err)
+			}
+			r.queues = data.Sanitized(r.queues)
+		}
+		s.Queues = slices.Clone(r.queues)
+	}
+	if ahead == 0 {
+		events, logs := f.events-r.skipped.events, f.logs-r.skipped.logs
+		s.Events = slices.Clone(r.events[max(0, events-eventsMax):events])
+		slices.SortStableFunc(s.Events, func(a, b adminapi.Event) int { return a.At.Compare(b.At) })
+		s.Logs = r.logs[max(0, logs-5000):logs]
+	}
 	s.Derive()
 	r.updateTrends(s)
 	return s, nil
@@ -227,12 +353,15 @@ func (r *Recording) updateTrends(s *data.Snapshot) {
 	if sample {
 		r.sampledAt = s.At
 	}
+	previous := r.series
+	r.series = make(map[string][]float64, len(previous)) // omit the series of deleted queues
 	row := func(name string, v float64, most int) []float64 {
+		row := previous[name]
 		if sample {
-			row := append(slices.Clone(r.series[name]), v)
-			r.series[name] = row[max(0, len(row)-most):]
+			row = append(slices.Clip(row[max(0, len(row)-most+1):]), v)
 		}
-		return r.series[name]
+		r.series[name] = row
+		return row
 	}
 	in, out := 0.0, 0.0
 	if l := s.LeaderNode(); l != nil {
@@ -246,7 +375,7 @@ func (r *Recording) updateTrends(s *data.Snapshot) {
 		s.Nodes[i].Lag = row("lag/"+s.Nodes[i].ID, s.Nodes[i].LagBytes, seriesMax)
 	}
 	for i := range s.Queues {
-		s.Queues[i].Trend = row("queue/"+s.Queues[i].Name, float64(s.Queues[i].Depth), 60)
+		s.Queues[i].Trend = row("queue/"+s.Queues[i].Name, float64(s.Queues[i].Depth), trendMax)
 	}
 }
 

@@ -5,13 +5,16 @@ import (
 	"compress/gzip"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/tui/data"
 	"baton/tui/record"
 	"baton/tui/tuitest"
@@ -139,29 +142,55 @@ func TestCreateDoesNotOverwrite(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrExist)
 }
 
-func TestSizeLimitStopsRecordingWithoutError(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "run.baton")
-	snaps := sampleSnapshots(40)
-	ended := make(chan error, 1)
-	w, err := record.Create(record.Config{Path: path, BytesMax: 1, Header: record.Header{At: snaps[0].At}, OnEnd: func(err error) { ended <- err }})
-	require.NoError(t, err)
-	deadline := time.After(time.Minute)
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for i := 0; ; i++ {
-		w.Record(snaps[i%len(snaps)])
-		select {
-		case err := <-ended:
-			require.ErrorContains(t, err, "reached its size")
-			require.NoError(t, w.Close())
-			_, err = record.Read(path)
+func TestRotationKeepsNewestFrames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit, frames = 128 << 10, 600
+		dir := t.TempDir()
+		path := filepath.Join(dir, "run.baton")
+		w, err := record.Create(record.Config{Path: path, BytesMax: limit, Header: record.Header{At: tuitest.At()}, OnEnd: func(err error) { t.Error(err) }})
+		require.NoError(t, err)
+		for i, s := range sampleSnapshots(frames) {
+			w.Record(s)
+			clocktest.Advance(250 * time.Millisecond)
+			st, err := os.Stat(path)
 			require.NoError(t, err)
-			return
-		case <-deadline:
-			t.Fatal("never full")
-		case <-tick.C:
+			require.Less(t, st.Size(), int64(limit*2/3))
+			if i%200 == 199 {
+				_, err = record.Read(path)
+				require.NoError(t, err, "the file is readable while it is written")
+			}
 		}
+		require.NoError(t, w.Close())
+		files, err := os.ReadDir(dir)
+		require.NoError(t, err)
+		require.Len(t, files, 1)
+
+		r, err := record.Read(path)
+		require.NoError(t, err)
+		require.True(t, r.Header.Rotated)
+		require.False(t, r.Truncated)
+		require.Greater(t, r.Len(), 20)
+		for _, i := range []int{0, r.Len() - 1} {
+			s, err := r.Snapshot(i)
+			require.NoError(t, err)
+			require.EqualValues(t, 1000+frames-r.Len()+i, s.Ledger.Sent)
+			require.Len(t, s.Nodes, 3)
+		}
+	})
+}
+
+func TestHugeQueueListDoesNotStopRecording(t *testing.T) {
+	path, s := filepath.Join(t.TempDir(), "run.baton"), tuitest.Healthy()
+	s.Queues = make([]data.QueueRow, 17_000)
+	for i := range s.Queues {
+		s.Queues[i].Name, s.Queues[i].Depth = fmt.Sprintf("%01000d", i), uint64(i)
 	}
+	write(t, path, []*data.Snapshot{s})
+	r, err := record.Read(path)
+	require.NoError(t, err)
+	last, err := r.Last()
+	require.NoError(t, err)
+	require.EqualValues(t, 16_999, last.Queues[len(last.Queues)-1].Depth)
 }
 
 func TestPlayer(t *testing.T) {

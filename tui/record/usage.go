@@ -23,10 +23,18 @@ func (r *Recording) Usage(every time.Duration) ([]Usage, error) {
 	var out []Usage
 	parts := map[string]json.RawMessage{}
 	next := time.Duration(0)
+	applied := 0 // number of frames that are merged into parts
 	for i, f := range r.frames {
-		f.applyTo(parts)
+		if f.key {
+			applied = i
+		}
 		if r.Time(i) < next {
 			continue
+		}
+		for ; applied <= i; applied++ {
+			if _, err := r.applyFrame(applied, parts); err != nil {
+				return nil, fmt.Errorf("%w: frame %d: %w", ErrFormat, applied, err)
+			}
 		}
 		u, err := decodeUsage(parts)
 		if err != nil {

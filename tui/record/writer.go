@@ -3,14 +3,13 @@ package record
 import (
 	"bytes"
 	"cmp"
-	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,19 +22,16 @@ import (
 type Config struct {
 	Path     string
 	Header   Header
-	BytesMax int64 // maximum file size; default 256 MiB
+	BytesMax int64 // maximum disk use; the oldest frames are deleted to stay below it; default 128 MiB
 	Backlog  int   // number of queued snapshots before new ones are dropped; default 16
-	// OnEnd is called once if recording stops before Close, because of a write error or the size
-	// limit.
+	// OnEnd is called once if recording stops before Close, because of a write error.
 	OnEnd func(error)
 }
 
 // Writer writes a recording in a background goroutine. The caller must call Close.
 type Writer struct {
 	cfg   Config
-	file  *os.File
-	count countingWriter
-	zip   *gzip.Writer
+	file  *rotatingFile
 	inbox chan *data.Snapshot
 	done  chan struct{}
 
@@ -64,7 +60,7 @@ type eventKey struct {
 // Create starts a recording in a new file, and creates its directory if needed. It fails if the
 // file exists.
 func Create(cfg Config) (*Writer, error) {
-	cfg.BytesMax = cmp.Or(cfg.BytesMax, 256<<20)
+	cfg.BytesMax = cmp.Or(cfg.BytesMax, 128<<20)
 	cfg.Backlog = cmp.Or(cfg.Backlog, 16)
 	if cfg.OnEnd == nil {
 		cfg.OnEnd = func(error) {}
@@ -73,17 +69,12 @@ func Create(cfg Config) (*Writer, error) {
 	if err := durable.MkdirAll(filepath.Dir(cfg.Path)); err != nil {
 		return nil, fmt.Errorf("cannot create the recording: %w", err)
 	}
-	f, err := os.OpenFile(cfg.Path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	f, err := createRotatingFile(cfg.Path, cfg.Header, cfg.BytesMax)
 	if err != nil {
 		return nil, fmt.Errorf("cannot create the recording: %w", err)
 	}
 	w := &Writer{cfg: cfg, file: f, inbox: make(chan *data.Snapshot, cfg.Backlog), done: make(chan struct{}),
 		last: map[string][]byte{}, events: map[eventKey]struct{}{}}
-	w.count.to = f
-	w.zip = gzip.NewWriter(&w.count)
-	if err := w.writeLine(cfg.Header); err != nil {
-		return nil, errors.Join(fmt.Errorf("cannot write the recording header: %w", err), f.Close(), os.Remove(cfg.Path))
-	}
 	go w.runWrite()
 	return w, nil
 }
@@ -105,8 +96,7 @@ func (w *Writer) Record(s *data.Snapshot) {
 	}
 }
 
-// Close writes the queued snapshots and closes the file. It returns the first write error. Reaching
-// the size limit is not an error.
+// Close writes the queued snapshots and closes the file. It returns the first write error.
 func (w *Writer) Close() error {
 	w.mu.Lock()
 	if !w.mu.closed {
@@ -117,9 +107,6 @@ func (w *Writer) Close() error {
 	<-w.done
 	return w.mu.err
 }
-
-// errFull is passed to Config.OnEnd when the file reaches Config.BytesMax.
-var errFull = errors.New("the file reached its size limit, so later events are not recorded")
 
 func (w *Writer) runWrite() {
 	defer close(w.done)
@@ -135,10 +122,7 @@ func (w *Writer) runWrite() {
 			}
 			err = w.writeFrame(s)
 		case <-flush.C:
-			err = w.zip.Flush()
-		}
-		if err == nil && w.count.n > w.cfg.BytesMax {
-			err = errFull
+			err = w.file.flush()
 		}
 	}
 	w.closeFile(err)
@@ -148,15 +132,15 @@ func (w *Writer) runWrite() {
 }
 
 func (w *Writer) closeFile(err error) {
-	err = errors.Join(err, w.zip.Close(), w.file.Close())
-	if err == nil || errors.Is(err, errFull) {
+	err = errors.Join(err, w.file.close())
+	if err == nil {
 		if err = durable.Sync(w.cfg.Path); errors.Is(err, os.ErrNotExist) { // the user moved or deleted the file
 			err = nil
 		}
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err != nil && !errors.Is(err, errFull) {
+	if err != nil {
 		w.mu.err = fmt.Errorf("cannot write recording %s: %w", w.cfg.Path, err)
 	}
 }
@@ -198,6 +182,12 @@ type counts struct {
 func sameRows(a, b []data.QueueRow) bool { return len(a) > 0 && len(a) == len(b) && &a[0] == &b[0] }
 
 func (w *Writer) writeFrame(s *data.Snapshot) error {
+	if w.file.segmentFull() {
+		if err := w.file.startSegment(); err != nil {
+			return err
+		}
+		w.frames = 0 // a segment starts with a key frame
+	}
 	f := frameLine{T: s.At.Sub(w.cfg.Header.At).Nanoseconds(), Key: w.frames%keyFrameInterval == 0, Parts: map[string]json.RawMessage{}}
 	w.frames++
 	now := map[string]any{
@@ -208,13 +198,9 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 	for i := range s.Nodes {
 		now["node/"+s.Nodes[i].ID] = nodePart{Node: s.Nodes[i]}
 	}
-	if f.Key || s.At.Sub(w.queues) >= time.Second && !sameRows(s.Queues, w.rows) {
+	if f.Key || s.At.Sub(w.queues) >= max(time.Second, time.Duration(len(s.Queues))*time.Second/queuesPerSecond) && !sameRows(s.Queues, w.rows) {
 		w.queues, w.rows = s.At, s.Queues
-		rows := append([]data.QueueRow{}, s.Queues...)
-		for i := range rows {
-			rows[i].Trend = nil
-		}
-		now["queues"] = rows
+		now["queues"] = storedQueues(s.Queues)
 	}
 	for name, v := range now {
 		b, err := json.Marshal(v)
@@ -232,7 +218,44 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 		}
 	}
 	f.Events, f.Logs = w.newEvents(s), w.newLogs(s)
-	return w.writeLine(f)
+	for {
+		line, err := json.Marshal(f)
+		switch {
+		case err != nil:
+			return fmt.Errorf("cannot encode a frame: %w", err)
+		case len(line) <= lineMax:
+			return w.file.writeLine(line)
+		case len(f.Events)+len(f.Logs) == 0:
+			return fmt.Errorf("%w: one frame has %d bytes", ErrTooBig, len(line))
+		}
+		f.Events, f.Logs = f.Events[(len(f.Events)+1)/2:], f.Logs[(len(f.Logs)+1)/2:] // keep the newer half
+	}
+}
+
+// Limits of the recorded queue list.
+const (
+	queuesPerSecond = 500     // rows per second; a longer list is recorded less often
+	queueBytesMax   = 4 << 20 // estimated size of one list
+	queueRowBytes   = 400     // estimated size of a row without its strings
+)
+
+// storedQueues returns the rows to record. If they exceed queueBytesMax, it omits the queues with the
+// fewest messages.
+func storedQueues(all []data.QueueRow) []data.QueueRow {
+	rows := append([]data.QueueRow{}, all...)
+	slices.SortStableFunc(rows, func(a, b data.QueueRow) int { return cmp.Compare(b.Depth, a.Depth) })
+	kept, size := map[string]bool{}, 0
+	for _, q := range rows {
+		size += queueRowBytes + 2*(len(q.Name)+len(q.ClientID)+len(q.Subscription))
+		kept[q.Name] = size <= queueBytesMax
+	}
+	rows = rows[:0]
+	for _, q := range all {
+		if q.Trend = nil; kept[q.Name] {
+			rows = append(rows, q)
+		}
+	}
+	return rows
 }
 
 // newEvents returns the events that have not been recorded yet. It checks the whole list, because a
@@ -263,29 +286,6 @@ func (w *Writer) newLogs(s *data.Snapshot) []data.LogLine {
 	}
 	w.logs = max(w.logs, s.LogsTotal)
 	return s.Logs[from:]
-}
-
-func (w *Writer) writeLine(v any) error {
-	b, err := json.Marshal(v)
-	if err != nil {
-		return fmt.Errorf("cannot encode a frame: %w", err)
-	}
-	if len(b) > lineMax {
-		return fmt.Errorf("%w: one frame has %d bytes", ErrTooBig, len(b))
-	}
-	_, err = w.zip.Write(append(b, '\n'))
-	return err
-}
-
-type countingWriter struct {
-	to io.Writer
-	n  int64
-}
-
-func (c *countingWriter) Write(b []byte) (int, error) {
-	n, err := c.to.Write(b)
-	c.n += int64(n)
-	return n, err
 }
 
 // Source is a console source that can be recorded.

@@ -176,7 +176,14 @@ func ReportCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r := report.New(last, rec.Events(), rec.Header.At)
+			from := rec.Header.At
+			if rec.Header.Rotated {
+				from = rec.Start()
+			}
+			r := report.New(last, rec.Events(), from)
+			if rec.Header.Rotated {
+				r.Problems = append(r.Problems, "the session began at "+rec.Header.At.Format(time.DateTime)+"; the recording keeps only its most recent part")
+			}
 			if rec.Truncated {
 				r.Problems = append(r.Problems, "the recording is truncated, so later events are missing")
 			}
