@@ -16,7 +16,7 @@ import (
 // in Apache ZooKeeper's format. The resulting Text is the message, two spaces, and the attributes.
 // Lines in other formats are only sanitized and truncated.
 func parseLog(l *LogLine) {
-	text := l.Text[:min(len(l.Text), logLineMax)]
+	text := strings.Clone(component.Prefix(l.Text, logLineMax)) // a substring would keep the whole line in memory
 	l.Text = component.Clean(text)
 	var fields map[string]any
 	switch {

@@ -2,6 +2,7 @@ package data
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -35,35 +36,33 @@ func (s *Source) runLocalEvents(ctx context.Context) {
 	})
 }
 
-// remoteLogsInterval is the polling interval for the logs of an attached cluster. remoteLogsRetry
-// is the delay after a failed request.
-const (
-	remoteLogsInterval = time.Second
-	remoteLogsRetry    = 15 * time.Second
-)
+// remoteLogsInterval is the polling interval for the logs of an attached cluster.
+const remoteLogsInterval = time.Second
 
-// runRemoteLogs collects the logs of an attached cluster through the admin API until ctx is done.
-func (s *Source) runRemoteLogs(ctx context.Context) {
-	after, refused := map[string]uint64{}, map[string]time.Time{}
+// runLogs collects the node's log through the admin API until ctx is done. After the node has
+// denied a request, runLogs sends no more until the node restarts, because a node may audit every
+// denial.
+func (p *poller) runLogs(ctx context.Context) {
+	s := p.source
+	var cursor adminapi.LogCursor
+	var deniedBy *time.Time // start time of the process that denied a request
 	runEvery(ctx, remoteLogsInterval, func() {
-		var fresh []LogLine
-		for _, n := range s.Snapshot().Nodes {
-			if n.Fresh != Fresh || s.cfg.Now().Sub(refused[n.ID]) < remoteLogsRetry {
-				continue
-			}
-			call, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
-			lines, err := s.clientOf(n.ID).Log(call, after[n.ID])
-			cancel()
-			if err != nil {
-				refused[n.ID] = s.cfg.Now()
-				continue
-			}
-			for _, l := range lines {
-				after[n.ID] = l.Seq
-				x := LogLine{At: s.cfg.Now(), Source: n.ID, Text: l.Text}
-				parseLog(&x)
-				fresh = append(fresh, x)
-			}
+		s.mu.Lock()
+		n := p.nodeState(s.cfg.Now())
+		s.mu.Unlock()
+		if n.Fresh != Fresh || deniedBy != nil && deniedBy.Equal(n.Status.StartedAt) {
+			return
+		}
+		call, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+		defer cancel()
+		lines, err := cursor.Next(call, &p.client)
+		if errors.Is(err, adminapi.ErrDenied) {
+			deniedBy = &n.Status.StartedAt
+		}
+		fresh := make([]LogLine, len(lines))
+		for i, l := range lines {
+			fresh[i] = LogLine{At: s.cfg.Now(), Source: n.ID, Text: l.Text}
+			parseLog(&fresh[i])
 		}
 		s.addLogs(fresh, 0)
 	})

@@ -1,7 +1,6 @@
 package data
 
 import (
-	"baton/node/sleep"
 	"cmp"
 	"context"
 	"errors"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/sleep"
 	"baton/tui/component"
 )
 
@@ -18,6 +18,8 @@ type poller struct {
 	source    *Source
 	client    adminapi.Client
 	reconnect chan struct{} // signals that the event stream must reconnect
+	stop      func()        // ends the poller's goroutines
+	addedAt   time.Time
 	// queuesDue is the earliest time for the next queue request. Only runStatus accesses it.
 	queuesDue time.Time
 
@@ -42,7 +44,7 @@ type sample struct {
 func newPoller(s *Source, e Endpoint) *poller {
 	id := cmp.Or(e.ID, e.Admin)
 	return &poller{
-		source: s, id: component.Clean(id), reconnect: make(chan struct{}, 1),
+		source: s, id: component.Clean(id), reconnect: make(chan struct{}, 1), addedAt: s.cfg.Now(),
 		client: adminapi.Client{Address: e.Admin, HTTP: s.cfg.HTTP},
 	}
 }

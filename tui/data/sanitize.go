@@ -14,6 +14,10 @@ func sanitizeStrings(fields ...*string) {
 	}
 }
 
+// maxStringBytes is the length at which [Sanitized] truncates a string. It exceeds the length of every
+// escaped name.
+const maxStringBytes = 8 << 10
+
 // Sanitized returns a copy of v with control characters escaped in all exported strings. It
 // copies pointers, slices and maps before changing them, so shared data is not modified.
 func Sanitized[T any](v T) T {
@@ -24,7 +28,11 @@ func Sanitized[T any](v T) T {
 func sanitizeValue(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.String:
-		v.SetString(component.Clean(v.String()))
+		s := v.String()
+		if len(s) > maxStringBytes {
+			s = component.Prefix(s, maxStringBytes) + "…"
+		}
+		v.SetString(component.Clean(s))
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if f := v.Field(i); f.CanSet() { // skip unexported fields, such as those in time.Time

@@ -1,18 +1,19 @@
 package data
 
 import (
-	"baton/node/sleep"
 	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/node/sleep"
 	"baton/tui/component"
 )
 
@@ -179,7 +180,7 @@ func (s *Source) Run(ctx context.Context, publish func(*Snapshot)) error {
 		s.running.Go(func() { runEvery(ctx, logsInterval, s.collectLogs) })
 		s.running.Go(func() { s.runLocalEvents(ctx) })
 	} else {
-		s.running.Go(func() { s.runRemoteLogs(ctx) })
+		s.running.Go(func() { runEvery(ctx, time.Second, s.removeFormerNodes) })
 	}
 	s.runPublish(ctx, publish)
 	return ctx.Err()
@@ -228,10 +229,58 @@ func (s *Source) addNode(ctx context.Context, e Endpoint) {
 	}
 	p := newPoller(s, e)
 	s.mu.pollers[e.Admin] = p
+	ctx, p.stop = context.WithCancel(ctx)
 	s.running.Go(func() { p.runStatus(ctx) })
 	if s.cfg.Local == nil {
 		s.running.Go(func() { p.client.WatchEvents(ctx, s.cfg.Refresh, p.reconnect, s.recordEvent) })
+		s.running.Go(func() { p.runLogs(ctx) })
 	}
+}
+
+// removeFormerNodes stops polling each address that does not respond and is no longer in use,
+// because its node has left the cluster or has moved to another address. A member that is only down
+// is kept.
+func (s *Source) removeFormerNodes() {
+	now := s.cfg.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	members := s.memberIDs(now)
+	for address, p := range s.mu.pollers {
+		announced := slices.ContainsFunc(s.mu.tree.Members, func(m Member) bool { return m.Admin == address })
+		if announced || now.Sub(cmp.Or(p.seenAt, p.addedAt)) <= s.cfg.UnknownAfter {
+			continue
+		}
+		// Without ZooKeeper, an address that has never responded may belong to any member.
+		identified := !p.seenAt.IsZero() || p.id != address || s.mu.tree.Error == "" && len(s.mu.tree.Registered) > 0
+		former := identified && len(members) > 0 && !slices.Contains(members, p.id)
+		for _, other := range s.mu.pollers {
+			former = former || other.id == p.id && cmp.Or(other.seenAt, other.addedAt).After(cmp.Or(p.seenAt, p.addedAt))
+		}
+		if former {
+			p.stop()
+			delete(s.mu.pollers, address)
+		}
+	}
+}
+
+// memberIDs returns the members according to ZooKeeper, or else according to a leader with a quorum.
+// It returns nil if they are unknown. The caller must hold s.mu.
+func (s *Source) memberIDs(now time.Time) []string {
+	if t := &s.mu.tree; t.Error == "" && len(t.Registered) > 0 {
+		return t.Registered
+	}
+	for _, p := range s.mu.pollers {
+		if st := &p.status; st.Role == adminapi.RoleLeader && st.Quorum.OK && now.Sub(p.seenAt) <= s.cfg.StaleAfter {
+			ids := append([]string{st.Node}, st.Quorum.Missing...)
+			for _, f := range st.Followers {
+				ids = append(ids, f.Node)
+			}
+			if len(ids) >= st.Quorum.Replicas {
+				return ids
+			}
+		}
+	}
+	return nil
 }
 
 // runTree polls the ZooKeeper tree until ctx is done, and starts a poller for each node in it.

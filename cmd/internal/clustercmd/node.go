@@ -110,11 +110,11 @@ available only where the node's standard error is collected.`,
 
 // followLog prints the given lines, and then polls the node for newer ones.
 func followLog(cmd *cobra.Command, admin *adminapi.Client, lines []adminapi.LogLine) error {
-	var last uint64
+	var cursor adminapi.LogCursor
 	asJSON := cli.BeginJSONStream(cmd)
 	return cli.Repeat(cmd, pollInterval, func() (err error) {
 		for _, line := range lines {
-			if last = line.Seq; asJSON {
+			if cursor.Last = line; asJSON {
 				err = cli.PrintJSONLine(cmd, line)
 			} else {
 				err = printLogLines(cmd.OutOrStdout(), []adminapi.LogLine{line})
@@ -123,7 +123,7 @@ func followLog(cmd *cobra.Command, admin *adminapi.Client, lines []adminapi.LogL
 				return err
 			}
 		}
-		if lines, err = admin.Log(cmd.Context(), last); err != nil {
+		if lines, err = cursor.Next(cmd.Context(), admin); err != nil {
 			return cli.Exit(cli.ExitUnreachable, err)
 		}
 		return nil
