@@ -223,6 +223,13 @@ func (n *Node) Queues() []adminapi.Queue {
 	return list
 }
 
+// Topics returns the topic statistics for GET /v1/topics. It fails unless this node is the leader.
+func (n *Node) Topics() ([]adminapi.Topic, error) {
+	list, err := callBroker(operator{n}, false, func(a *broker.Admin) ([]adminapi.Topic, error) { return a.Topics(), nil })
+	n.rates.FillTopics(list, time.Now())
+	return list, err
+}
+
 func (n *Node) replAddress() string  { return n.host.Advertise(n.cfg.AdvertiseRepl, n.replAddr) }
 func (n *Node) adminAddress() string { return n.host.Advertise(n.cfg.AdvertiseAdmin, n.adminAddr) }
 

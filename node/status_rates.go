@@ -17,12 +17,14 @@ func (n *Node) sampleRates(ctx context.Context) {
 	var sample rates.Sample
 	var sampled record.Position
 	for {
-		sample.At, sample.Connections = time.Now(), nil
+		sample.At, sample.Connections, sample.Topics = time.Now(), nil, nil
 		if applied, _ := n.store.Applied(); applied != sampled {
 			sampled, sample.Queues = applied, queueCounts(n.store.Index().Queues())
 		}
-		if _, _, server, err := (operator{n}).requireLeader(); err == nil {
+		if _, b, server, err := (operator{n}).requireLeader(); err == nil {
 			sample.Connections = server.MessageCounts()
+			sample.Topics = map[string]rates.Counts{}
+			b.Admin().TopicCounters(func(name string, in, out uint64) { sample.Topics[name] = rates.Counts{In: in, Out: out} })
 		}
 		n.rates.Record(sample)
 		if !sleep.For(ctx, rates.Interval) {

@@ -41,6 +41,7 @@ func (s *Server) routes() []route {
 
 		{"status", "GET /v1/status", auth.View, s.handleStatus},
 		{"queues", "GET /v1/queues", auth.View, s.handleQueues},
+		{"topics", "GET /v1/topics", auth.View, s.handleTopics},
 		{"passage", "GET /v1/passage", auth.View, s.handleRecordTimes},
 		{"events", "GET /v1/events", auth.View, s.handleEvents},
 		{"metrics", "GET /metrics", auth.View, s.cfg.Metrics.ServeHTTP},

@@ -30,9 +30,10 @@ import (
 
 // Node is the node that the server reports on and controls.
 type Node interface {
-	// Status and Queues return snapshots. They must not wait for other nodes.
+	// Status, Queues and Topics return snapshots. They must not wait for other nodes.
 	Status() adminapi.Status
 	Queues() []adminapi.Queue
+	Topics() ([]adminapi.Topic, error) // fails unless the node is the leader
 	RecordTimes(position uint64) adminapi.RecordTimes
 	// Transfer transfers leadership to the named follower, or to any follower if the name is empty.
 	// It blocks until the transfer ends.
@@ -164,6 +165,11 @@ const maxAddressLen = 300
 
 func (s *Server) handleQueues(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, nonNil(s.cfg.Node.Queues()))
+}
+
+func (s *Server) handleTopics(w http.ResponseWriter, _ *http.Request) {
+	list, err := s.cfg.Node.Topics()
+	writeResult(w, nonNil(list), err)
 }
 
 func isServing(st adminapi.Status) bool {

@@ -8,7 +8,6 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
-	"baton/node/broker/queue"
 )
 
 // workloadRecord collects the evidence for the problem list that the queues' counters lack.
@@ -50,13 +49,6 @@ func (r *workloadRecord) addLoss(now time.Time, x problem.Loss) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.losses.Add(now, x)
-}
-
-// recordDrop records a message that the backlog of a topic subscriber had no space for.
-func (d *dispatcher) recordDrop(why string) {
-	if topic, ok := strings.CutPrefix(d.name, topicPrefix); ok && queue.IsOverflow(why) {
-		d.b.workload.addLoss(d.b.cfg.Now(), problem.Loss{Kind: problem.TopicDropping, Name: topic, Reason: d.subscriber + " is too slow"})
-	}
 }
 
 // recordLoss records a message that was dead-lettered, or rejected and discarded.

@@ -266,6 +266,9 @@ func (p *blockedSends) countDropped(x *blockedSend, why string) {
 	for i := range x.published {
 		p.s.b.dropped.Add(1)
 		p.s.b.dropLog.addEvent(x.published[i].to.String(), why)
+		if to := x.published[i].to; to.IsTopic() {
+			p.s.b.topics.stats.countDrop(to, "", why)
+		}
 	}
 }
 

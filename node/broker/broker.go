@@ -70,7 +70,7 @@ func New(cfg Config) (*Broker, error) {
 	b.deadLetterLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Warn("messages dead-lettered", fields...) }}
 	b.store = &storeReader{index: cfg.Index, messages: cfg.Messages}
 	b.queues = &queueTable{b: b, byName: map[string]*dispatcher{}}
-	b.topics.init()
+	b.topics.init(b.cfg.Now)
 	b.durables, b.scheduler, b.xa, b.maintenance = loadDurables(b), newScheduler(b), newXATable(b), newMaintenance(b)
 	b.admin = &Admin{b: b, store: b.store, queues: b.queues}
 	b.proposals.init(b.cfg.ProposalBytes)

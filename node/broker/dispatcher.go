@@ -21,8 +21,8 @@ type dispatcher struct {
 	policy   policy.Policy
 	inMemory bool // the queue's messages are not stored in the log
 	flow     flowControl
-	// subscriber is the client name or address of a topic subscriber. It is empty for other queues.
-	subscriber string
+	// subscriber is nil unless the queue is the backlog of a non-durable topic subscriber.
+	subscriber *topicSubscriber
 
 	mu        sync.Mutex // guards the fields below
 	queue     *queue.Queue
@@ -76,10 +76,12 @@ func (d *dispatcher) afterChange() {
 // deadlines. The caller holds d.mu.
 func (d *dispatcher) forwardEvents() {
 	if d.inMemory {
-		for _, why := range d.queue.TakeDropReasons() {
+		for _, drop := range d.queue.TakeDrops() {
 			d.b.dropped.Add(1)
-			d.b.dropLog.addEvent(d.name, why)
-			d.recordDrop(why)
+			d.b.dropLog.addEvent(d.name, drop.Reason)
+			if d.subscriber != nil {
+				d.subscriber.countDrop(drop)
+			}
 		}
 		d.wakeWaiter()
 	}

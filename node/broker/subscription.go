@@ -255,6 +255,7 @@ func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
 
 func (p *queueConsumer) deliverMessage(x *queue.Delivery) {
 	p.sub.b.delivered.Add(1)
+	p.sub.b.topics.stats.countDelivery(p.d, x.Content)
 	redelivered, inherited := redeliveryFlags(x.Content)
 	d := Delivery{Subscription: p.sub, Message: x.Content, Position: x.Position, Destination: p.origin, Tag: x.Tag,
 		First: x.First, Redelivered: x.Redelivered || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size}

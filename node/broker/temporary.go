@@ -70,6 +70,7 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 	p := publication{temp: t, to: d}
 	if t.topic {
 		p.slow = t.slow
+		r.staged.attachResource(&r.b.topics.stats.temporary)
 	} else {
 		has := false
 		t.d.updateQueue(func(q *queue.Queue) {
@@ -97,7 +98,7 @@ func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOpti
 	if !t.topic {
 		return queueBinding{open: func() *dispatcher { return t.d }, filters: true}, nil
 	}
-	return s.newTopicBinding(t.name, t.name, o, &t.mu, func(x *topicSubscriber) { t.subscribers = append(t.subscribers, x) },
+	return s.newTopicBinding(t.name, t.destination(), o, &t.mu, func(x *topicSubscriber) { t.subscribers = append(t.subscribers, x) },
 		func(x *topicSubscriber) {
 			t.subscribers = slices.DeleteFunc(t.subscribers, func(y *topicSubscriber) bool { return y == x })
 		}), nil

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
@@ -18,9 +20,12 @@ type topics struct {
 	temporary   map[string]*temporary // temporary destinations by broker-wide name
 	announced   chan struct{}         // closed and replaced when a temporary destination is created
 	watchers    map[*Session][]*watcher
+
+	stats topicStats // has its own lock
 }
 
-func (t *topics) init() {
+func (t *topics) init(now func() time.Time) {
+	t.stats.now, t.stats.byName = now, map[string]*topicCounters{}
 	t.temporary, t.announced = map[string]*temporary{}, make(chan struct{})
 	t.watchers = map[*Session][]*watcher{}
 }
@@ -31,6 +36,9 @@ type topicSubscriber struct {
 	d       *dispatcher
 	session *Session
 	options *SubscribeOptions
+	topic   destination.Destination // subscribed topic or wildcard
+	client  string                  // client ID, name or address
+	dropped atomic.Uint64
 }
 
 func (t *topicSubscriber) acceptsMessage(p *publication) bool {
@@ -42,16 +50,23 @@ func (t *topicSubscriber) acceptsMessage(p *publication) bool {
 }
 
 func (r *router) routeToTopic(d destination.Destination, m *record.Message, original string) (err error) {
+	before := len(r.targets)
 	if r.targets, err = r.b.durables.appendTargets(r.targets, r.from, d, m, original); err != nil {
 		return err
 	}
 	t := &r.b.topics
+	limit := trackedUnsubscribed
+	if len(r.targets) > before {
+		limit = trackedSubscribed
+	}
 	t.RLock()
 	defer t.RUnlock()
 	for range t.subscribers.PatternsMatching(d.Name) {
 		r.addPublication(publication{to: d, slow: r.b.policyFor(d).SlowSubscriber}, m, original)
+		limit = trackedSubscribed
 		break
 	}
+	r.staged.attachResource(t.stats.countersFor(d.Name, limit))
 	return nil
 }
 
@@ -79,16 +94,16 @@ func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
 
 func (s *Session) subscribeTopic(d destination.Destination, o *SubscribeOptions) queueBinding {
 	t := &s.b.topics
-	return s.newTopicBinding(d.String(), d.Name, o, t, func(x *topicSubscriber) { t.subscribers.Add(d.Name, x) },
+	return s.newTopicBinding(d.String(), d, o, t, func(x *topicSubscriber) { t.subscribers.Add(d.Name, x) },
 		func(x *topicSubscriber) { t.subscribers.Remove(d.Name, x) })
 }
 
 // newTopicBinding creates a subscriber's in-memory queue. The join and leave callbacks run when the
 // binding is opened and closed, with the given lock held.
-func (s *Session) newTopicBinding(queueName, topic string, o *SubscribeOptions, lock sync.Locker, join, leave func(*topicSubscriber)) queueBinding {
-	q := s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Lookup(destination.Topic, topic), &queue.Memory{ReleaseDelivered: o.ClientRedelivers})
-	q.subscriber = fmt.Sprintf("%.64s", cmp.Or(s.clientID, s.clientName, s.address, "a subscriber"))
-	x := &topicSubscriber{d: q, session: s, options: o}
+func (s *Session) newTopicBinding(queueName string, topic destination.Destination, o *SubscribeOptions, lock sync.Locker, join, leave func(*topicSubscriber)) queueBinding {
+	q := s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Lookup(destination.Topic, topic.Name), &queue.Memory{ReleaseDelivered: o.ClientRedelivers})
+	x := &topicSubscriber{d: q, session: s, options: o, topic: topic, client: fmt.Sprintf("%.64s", cmp.Or(s.clientID, s.clientName, s.address, "a subscriber"))}
+	q.subscriber = x
 	return queueBinding{
 		open: func() *dispatcher {
 			lock.Lock()

@@ -14,6 +14,10 @@ import (
 // settledBytes is the memory charged to a transaction for each message that it acks or nacks.
 const settledBytes = 64
 
+// resourceBytes is the memory charged to a transaction for each resource of a send. A send to a
+// topic without subscribers holds nothing else.
+const resourceBytes = 16
+
 // openTransactions holds the open transactions of one session by name. The session's reader,
 // sessions that joined an XA branch, and timeout timers all use it under its lock.
 type openTransactions struct {
@@ -259,12 +263,12 @@ func AlreadyReported(err error) bool {
 // sendInTransaction adds the routed message to a transaction and charges its encoded size.
 func (s *Session) sendInTransaction(name string, m record.Message) error {
 	return s.open.withTransaction(name, func(t *transaction) error {
-		before := t.size()
+		before, resources := t.size(), len(s.router.staged.resources)
 		t.orderKeys = s.router.appendOrderKeys(t.orderKeys)
 		if err := s.router.addTo(t.proposal, m, 0); err != nil {
 			return err
 		}
-		if err := t.reserveMemory(t.size() - before); err != nil {
+		if err := t.reserveMemory(t.size() - before + resources*resourceBytes); err != nil {
 			return err
 		}
 		t.rooms = mergeReservations(t.rooms, s.router.rooms)

@@ -200,6 +200,9 @@ func wrap(text string) string {
 type sampleNode struct{ status adminapi.Status }
 
 func (n sampleNode) Status() adminapi.Status { return n.status }
+func (sampleNode) Topics() ([]adminapi.Topic, error) {
+	return []adminapi.Topic{{Name: "prices"}}, nil
+}
 func (sampleNode) Queues() []adminapi.Queue {
 	return []adminapi.Queue{{Name: "orders", Alarms: []adminapi.Alarm{{Kind: "messages"}}}}
 }

@@ -5,6 +5,7 @@
 //
 //	GET    /v1/status            Status
 //	GET    /v1/queues            []Queue
+//	GET    /v1/topics            []Topic
 //	GET    /v1/schedules         SchedulePage
 //	GET    /v1/clients?queue=Q   []Connection
 //	GET    /v1/clients/changes   ConnectionChanges

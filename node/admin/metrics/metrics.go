@@ -17,18 +17,19 @@ import (
 type Source interface {
 	Status() adminapi.Status
 	Queues() []adminapi.Queue
+	Topics() ([]adminapi.Topic, error) // fails unless the node is the leader
 }
 
 // Handler serves GET /metrics in the Prometheus text format.
 func Handler(src Source) http.Handler {
 	reg := prometheus.NewRegistry()
-	reg.MustRegister(collector{src, &seriesSet{}}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	reg.MustRegister(collector{src, &seriesSet{}, &seriesSet{}}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
 }
 
 type collector struct {
-	src    Source
-	series *seriesSet
+	src                      Source
+	queueSeries, topicSeries *seriesSet
 }
 
 type description = prometheus.Desc
@@ -139,6 +140,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	count(logDropped, s.Process.LogDropped)
 	collectProblems(gauge, &s)
 	c.collectQueues(gauge, count)
+	c.collectTopics(gauge, count)
 }
 
 // collectProblems sends a series for every kind and severity, so that each series exists before its

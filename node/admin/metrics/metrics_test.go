@@ -21,6 +21,8 @@ func (source) Status() adminapi.Status {
 		Followers: []adminapi.Follower{{Node: "n2", State: adminapi.StateInSync, LagBytes: 12}}}
 }
 
+func (source) Topics() ([]adminapi.Topic, error) { return nil, nil }
+
 func (source) Queues() []adminapi.Queue {
 	return []adminapi.Queue{{Name: `odd "name"`, Depth: 3, OldestMS: 1500}}
 }

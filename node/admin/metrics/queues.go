@@ -37,33 +37,36 @@ var (
 	unlistedBytes = newDesc("queues_unlisted_bytes", "Size in bytes of the messages in the queues omitted from the per-queue metrics.")
 )
 
-// seriesSet remembers which queues have their own time series. A queue keeps its series even if
-// other queues become deeper.
+// seriesSet remembers which queues or topics have their own time series. A destination keeps its
+// series even if others become larger.
 type seriesSet struct {
 	mu    sync.Mutex
 	names map[string]bool
 }
 
-// splitQueues separates the queues that get their own time series from the rest. Below the limit of
-// QueuesMax, the deepest queues are added first.
-func (l *seriesSet) splitQueues(all []adminapi.Queue) (own, others []adminapi.Queue) {
+// splitSeries separates the destinations that get their own time series from the rest. Below the
+// limit, the destinations with the highest weight are added first.
+func splitSeries[T any](l *seriesSet, all []T, limit int, describe func(T) (name string, weight uint64)) (own, others []T) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	names := make(map[string]bool, min(len(all), QueuesMax))
-	for _, q := range all {
-		if l.names[q.Name] {
-			names[q.Name] = true
-			own = append(own, q)
+	names := make(map[string]bool, min(len(all), limit))
+	for _, x := range all {
+		if name, _ := describe(x); l.names[name] {
+			names[name] = true
+			own = append(own, x)
 		} else {
-			others = append(others, q)
+			others = append(others, x)
 		}
 	}
-	slices.SortStableFunc(others, func(a, b adminapi.Queue) int {
-		return cmp.Or(cmp.Compare(b.Depth, a.Depth), cmp.Compare(a.Name, b.Name))
+	slices.SortStableFunc(others, func(a, b T) int {
+		nameA, weightA := describe(a)
+		nameB, weightB := describe(b)
+		return cmp.Or(cmp.Compare(weightB, weightA), cmp.Compare(nameA, nameB))
 	})
-	n := min(QueuesMax-len(own), len(others))
-	for _, q := range others[:n] {
-		names[q.Name] = true
+	n := min(limit-len(own), len(others))
+	for _, x := range others[:n] {
+		name, _ := describe(x)
+		names[name] = true
 	}
 	l.names = names
 	return append(own, others[:n]...), others[n:]
@@ -71,7 +74,7 @@ func (l *seriesSet) splitQueues(all []adminapi.Queue) (own, others []adminapi.Qu
 
 func (c collector) collectQueues(gauge func(*description, float64, ...string), count func(*description, uint64, ...string)) {
 	all := c.src.Queues()
-	own, others := c.series.splitQueues(all)
+	own, others := splitSeries(c.queueSeries, all, QueuesMax, func(q adminapi.Queue) (string, uint64) { return q.Name, q.Depth })
 	used := make(map[string]bool, len(own))
 	for i := range own {
 		q := &own[i]

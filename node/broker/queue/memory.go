@@ -102,7 +102,7 @@ func (q *Queue) freePrefetch() (n int) {
 	return n
 }
 
-// Reasons for dropping messages; see TakeDropReasons.
+// Reasons for dropping messages; see TakeDrops.
 const (
 	backlogFull  = "the subscriber's backlog is full"
 	disconnected = "the subscriber was disconnected because its backlog was full"
@@ -114,7 +114,7 @@ const (
 // first occurs, and the caller must then disconnect the consumer.
 func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	if q.overflowed {
-		q.lost = append(q.lost, disconnected)
+		q.lost = append(q.lost, Drop{disconnected, p.Content})
 		return false
 	}
 	m := p.Content
@@ -193,8 +193,8 @@ func (q *Queue) dropOldest(keep *Message) bool {
 // waiting list.
 func (q *Queue) dropMessage(m *Message, why string) {
 	m.state = gone
+	q.lost = append(q.lost, Drop{why, m.content})
 	q.freePayload(m)
-	q.lost = append(q.lost, why)
 }
 
 // freePayload releases the memory of a message in an in-memory queue. It is idempotent.
@@ -209,8 +209,14 @@ func (q *Queue) freePayload(m *Message) {
 	m.payload, m.content = nil, nil
 }
 
-// TakeDropReasons returns one reason for each message dropped from an in-memory queue since the last call.
-func (q *Queue) TakeDropReasons() []string {
+// A Drop is a message that was dropped from an in-memory queue.
+type Drop struct {
+	Reason  string
+	Content *record.Message // nil if the message was already freed; see Memory.ReleaseDelivered
+}
+
+// TakeDrops returns the messages dropped from an in-memory queue since the last call.
+func (q *Queue) TakeDrops() []Drop {
 	lost := q.lost
 	q.lost = nil
 	return lost
@@ -241,6 +247,14 @@ func (q *Queue) InMemory() (all []MemoryMessage) {
 		slices.SortFunc(all[n:], func(x, y MemoryMessage) int { return cmp.Compare(x.Sequence, y.Sequence) })
 	}
 	return all
+}
+
+// InMemoryCount returns the number of messages that [Queue.InMemory] would return.
+func (q *Queue) InMemoryCount() (n int) {
+	for _, l := range q.levels {
+		n += len(l.waiting) + len(l.notWaiting)
+	}
+	return n
 }
 
 // Discard drops all messages of an in-memory queue that is being deleted.

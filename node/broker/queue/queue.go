@@ -40,7 +40,7 @@ type Queue struct {
 	dead      []Dead     // expired or rejected messages that TakeDead has not returned yet
 	counts    []*Message // messages whose redelivery count must be stored; see TakeCounts
 
-	lost       []string                      // one reason per dropped message; see TakeDropReasons
+	lost       []Drop                        // see TakeDrops
 	used       int                           // bytes held by an in-memory queue
 	reserved   struct{ messages, bytes int } // capacity that senders reserved in an in-memory queue
 	overflowed bool                          // the backlog was full under policy.Disconnect; see Put

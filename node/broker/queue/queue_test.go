@@ -281,9 +281,9 @@ func TestQueueInMemory(t *testing.T) {
 		return newHarness(t, func(c *queue.Config) { c.Memory = &queue.Memory{Budget: all} })
 	}
 	w := make()
-	put := func(id string, size int) []string {
+	put := func(id string, size int) []queue.Drop {
 		w.q.Put(&queue.Payload{Content: &record.Message{ID: id, Priority: 4}, Size: size}, queue.Limit{Action: policy.DropOldest, Messages: 3})
-		return w.q.TakeDropReasons()
+		return w.q.TakeDrops()
 	}
 	require.Empty(t, put("1", 10))
 	require.Empty(t, put("2", 10))

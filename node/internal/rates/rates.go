@@ -1,4 +1,4 @@
-// Package rates converts the message counters of queues and connections to messages per second.
+// Package rates converts the message counters of queues, topics and connections to messages per second.
 //
 // A node records its counters every [Interval]. A rate is the increase of a counter during the last
 // [Window]. Reading a rate changes nothing, so rates do not depend on who requests them, or when.
@@ -19,13 +19,14 @@ const (
 	Interval = time.Second
 )
 
-// Counts holds the message totals of one queue or connection.
+// Counts holds the message totals of one queue, topic or connection.
 type Counts struct{ In, Out uint64 }
 
 // Sample holds all counters at one time. An object that is missing did not exist at that time.
 type Sample struct {
 	At          time.Time
 	Queues      map[string]Counts // enqueued and acknowledged messages by queue name
+	Topics      map[string]Counts // published and delivered messages by topic name
 	Connections map[uint64]Counts // sent and delivered messages by connection ID
 }
 
@@ -72,6 +73,15 @@ func (t *Tracker) FillQueues(queues []adminapi.Queue, now time.Time) {
 	for i := 0; ok && i < len(queues); i++ {
 		q := &queues[i]
 		q.InRate, q.OutRate = Counts{q.Enqueued, q.Acked}.ratesSince(base.Queues[q.Name], now.Sub(base.At))
+	}
+}
+
+// FillTopics sets InRate and OutRate of each topic.
+func (t *Tracker) FillTopics(topics []adminapi.Topic, now time.Time) {
+	base, ok := t.baseline()
+	for i := 0; ok && i < len(topics); i++ {
+		x := &topics[i]
+		x.InRate, x.OutRate = Counts{x.Published, x.Delivered}.ratesSince(base.Topics[x.Name], now.Sub(base.At))
 	}
 }
 

@@ -1,0 +1,243 @@
+package broker
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
+	"baton/node/broker/destination"
+	"baton/node/broker/queue"
+	"baton/store/record"
+)
+
+// A topic gets its own counters only while the table has fewer entries than the limit for its
+// kind. The limits increase with importance, so that topics without subscribers cannot displace a
+// topic that drops messages.
+const (
+	trackedUnsubscribed = 1000
+	trackedSubscribed   = 2000
+	// TopicsMax is the maximum number of topics that have their own counters. Further topics are
+	// counted under [adminapi.OtherTopics].
+	TopicsMax = 3000
+)
+
+// topicIdleTime is the minimum time without messages after which a full table forgets a topic.
+const topicIdleTime = 5 * time.Minute
+
+type topicCounters struct {
+	published, delivered, dropped atomic.Uint64
+	lastDrop                      atomic.Pointer[adminapi.TopicDrop]
+	swept                         uint64 // sum of the counters at the last sweep; guarded by topicStats.mu
+}
+
+// end counts one published message when its proposal completes.
+func (c *topicCounters) end(o Outcome) {
+	if o.Stored() {
+		c.published.Add(1)
+	}
+}
+
+func (c *topicCounters) sum() uint64 {
+	return c.published.Load() + c.delivered.Load() + c.dropped.Load()
+}
+
+// topicStats holds the counters of at most TopicsMax topics. No other lock is acquired under mu.
+type topicStats struct {
+	now              func() time.Time
+	temporary, other topicCounters
+
+	mu        sync.RWMutex
+	byName    map[string]*topicCounters
+	nextSweep time.Time
+}
+
+// countersFor returns the counters of a topic. It adds the topic if the table has fewer entries
+// than the limit.
+func (s *topicStats) countersFor(topic string, limit int) *topicCounters {
+	s.mu.RLock()
+	c := s.byName[topic]
+	full := c == nil && len(s.byName) >= limit && s.now().Before(s.nextSweep)
+	s.mu.RUnlock()
+	switch {
+	case c != nil:
+		return c
+	case full:
+		return &s.other
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c = s.byName[topic]; c != nil {
+		return c
+	}
+	if now := s.now(); len(s.byName) >= limit && !now.Before(s.nextSweep) {
+		s.nextSweep = now.Add(topicIdleTime)
+		maps.DeleteFunc(s.byName, func(_ string, c *topicCounters) bool {
+			before := c.swept
+			c.swept = c.sum() + 1 // never 0, so that a new topic survives its first sweep
+			return c.swept == before
+		})
+	}
+	if len(s.byName) >= limit {
+		return &s.other
+	}
+	c = &topicCounters{}
+	s.byName[strings.Clone(topic)] = c
+	return c
+}
+
+// topicOf returns the topic that a stored or in-memory copy was published to. m may be nil.
+func topicOf(m *record.Message) (topic string, ok bool) {
+	if m == nil || len(m.Headers) == 0 || m.Headers[0].Name != headerDestination {
+		return "", false
+	}
+	return strings.CutPrefix(m.Headers[0].Value, topicPrefix)
+}
+
+// countDelivery counts a delivery from d if the message was published to a topic.
+func (s *topicStats) countDelivery(d *dispatcher, m *record.Message) {
+	if topic, ok := topicOf(m); ok {
+		s.countersFor(topic, trackedSubscribed).delivered.Add(1)
+	} else if d.subscriber != nil {
+		s.temporary.delivered.Add(1)
+	}
+}
+
+// countDrop counts a dropped message of a regular or temporary topic.
+func (s *topicStats) countDrop(topic destination.Destination, subscriber, reason string) {
+	c := &s.temporary
+	if !topic.Temporary() {
+		c = s.countersFor(topic.Name, TopicsMax)
+	}
+	c.lastDrop.Store(&adminapi.TopicDrop{At: s.now(), Subscriber: subscriber, Reason: fmt.Sprintf("%.*s", loggedReasonMax, reason)})
+	c.dropped.Add(1)
+}
+
+// countDrop counts a message that was dropped from the subscriber's backlog, and reports an overflow
+// to the problem list.
+func (t *topicSubscriber) countDrop(drop queue.Drop) {
+	topic := t.topic
+	if name, ok := topicOf(drop.Content); ok {
+		topic.Name = name
+	}
+	t.dropped.Add(1)
+	t.session.b.topics.stats.countDrop(topic, t.client, drop.Reason)
+	if b := t.session.b; !topic.Temporary() && queue.IsOverflow(drop.Reason) {
+		b.workload.addLoss(b.cfg.Now(), problem.Loss{Kind: problem.TopicDropping, Name: topic.Name, Reason: t.client + " is too slow"})
+	}
+}
+
+// TopicCounters calls f with the published and delivered totals of each entry of [Admin.Topics]
+// that has counters. f must not call the broker.
+func (a *Admin) TopicCounters(f func(name string, published, delivered uint64)) {
+	a.b.topics.stats.forEach(func(name string, c *topicCounters) { f(name, c.published.Load(), c.delivered.Load()) })
+}
+
+func (s *topicStats) forEach(f func(name string, c *topicCounters)) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	visit := func(name string, c *topicCounters) {
+		if c.sum() > 0 {
+			f(name, c)
+		}
+	}
+	for name, c := range s.byName {
+		visit(name, c)
+	}
+	visit(adminapi.TemporaryTopics, &s.temporary)
+	visit(adminapi.OtherTopics, &s.other)
+}
+
+// topicRows collects the result of [Admin.Topics].
+type topicRows map[string]*adminapi.Topic
+
+func (rows topicRows) findOrAdd(name string) *adminapi.Topic {
+	if rows[name] == nil {
+		wildcard, _ := destination.CheckName(name) // the combined entries are not valid names
+		rows[name] = &adminapi.Topic{Name: name, Wildcard: wildcard}
+	}
+	return rows[name]
+}
+
+func (rows topicRows) addSubscription(name string, s adminapi.TopicSubscription) {
+	row := rows.findOrAdd(name)
+	row.Subscriptions = append(row.Subscriptions, s)
+	row.Backlog += s.Backlog
+	if s.Connected {
+		row.Subscribers++
+	}
+	if s.Durable != "" {
+		row.Durable++
+	}
+}
+
+// Topics returns the statistics of each topic that has messages in this leadership term or has a
+// subscription, sorted by name. It leaves the rates at zero.
+func (a *Admin) Topics() []adminapi.Topic {
+	rows := topicRows{}
+	a.b.topics.stats.forEach(func(name string, c *topicCounters) {
+		row := rows.findOrAdd(name)
+		row.Published, row.Delivered, row.Dropped, row.LastDrop = c.published.Load(), c.delivered.Load(), c.dropped.Load(), c.lastDrop.Load()
+	})
+	for _, sub := range a.b.topics.listSubscribers() {
+		name := sub.topic.Name
+		if sub.topic.Temporary() {
+			name = adminapi.TemporaryTopics
+		}
+		rows.addSubscription(name, sub.describe())
+	}
+	for _, d := range a.DurableSubscriptions() {
+		rows.addSubscription(strings.TrimPrefix(d.Destination, topicPrefix),
+			adminapi.TopicSubscription{Client: d.ClientID, Durable: d.Name, Selector: d.Selector, Connected: d.Consumers > 0, Backlog: d.Depth})
+	}
+	var wildcards destination.Tree[*adminapi.Topic]
+	for name, row := range rows {
+		if row.Wildcard {
+			wildcards.Add(name, row)
+		}
+	}
+	list := make([]adminapi.Topic, 0, len(rows))
+	for _, name := range slices.Sorted(maps.Keys(rows)) {
+		row := *rows[name]
+		if !row.Wildcard && name != adminapi.TemporaryTopics && name != adminapi.OtherTopics {
+			for w := range wildcards.PatternsMatching(name) {
+				row.Subscribers, row.Durable, row.Backlog = row.Subscribers+w.Subscribers, row.Durable+w.Durable, row.Backlog+w.Backlog
+			}
+		}
+		slices.SortStableFunc(row.Subscriptions, func(x, y adminapi.TopicSubscription) int {
+			return cmp.Or(cmp.Compare(x.Client, y.Client), cmp.Compare(x.Durable, y.Durable))
+		})
+		list = append(list, row)
+	}
+	return list
+}
+
+// listSubscribers returns the non-durable subscribers of all regular and temporary topics.
+func (t *topics) listSubscribers() []*topicSubscriber {
+	t.RLock()
+	list, temporaries := slices.Collect(t.subscribers.Matching(">")), slices.Collect(maps.Values(t.temporary))
+	t.RUnlock()
+	for _, x := range temporaries {
+		x.mu.Lock()
+		list = append(list, x.subscribers...)
+		x.mu.Unlock()
+	}
+	return list
+}
+
+func (t *topicSubscriber) describe() adminapi.TopicSubscription {
+	s := adminapi.TopicSubscription{Client: t.client, Connected: true, Dropped: t.dropped.Load()}
+	if t.options.Selector != nil {
+		s.Selector = t.options.Selector.String()
+	}
+	t.d.mu.Lock()
+	defer t.d.mu.Unlock()
+	s.Backlog = uint64(t.d.queue.InMemoryCount())
+	return s
+}

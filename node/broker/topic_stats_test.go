@@ -1,0 +1,83 @@
+package broker_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/clocktest"
+	"baton/node/admin/adminapi"
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/policy"
+)
+
+func topicNamed(t *testing.T, b *broker.Broker, name string) adminapi.Topic {
+	t.Helper()
+	synctest.Wait()
+	list := b.Admin().Topics()
+	i := slices.IndexFunc(list, func(x adminapi.Topic) bool { return x.Name == name })
+	require.GreaterOrEqual(t, i, 0, "topic %s is not listed", name)
+	return list[i]
+}
+
+func TestTopicStatistics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t, slowPolicy(policy.DropOldest, 2))
+		producer, slow, durable := attach(t, b), attach(t, b), attach(t, b)
+		slow.sess.SetClientID("ticker")
+		slow.subscribeTo(t, "/topic/prices.>", 1)
+		durable.sess.SetClientID("archive")
+		durable.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/prices.eur"), Durable: "all", Mode: broker.Individual, Prefetch: 100})
+		for _, body := range sequence(10) {
+			producer.post(t, "/topic/prices.eur", body, "")
+			synctest.Wait()
+		}
+		producer.post(t, "/topic/unheard", "x", "")
+		require.NoError(t, producer.sess.Begin("tx", ""))
+		producer.post(t, "/topic/unheard", "uncommitted", "tx")
+		slow.subscribeTo(t, "/temp-topic/replies", 1)
+		slow.post(t, "/temp-topic/replies", "x", "")
+
+		require.Equal(t, adminapi.Topic{Name: "prices.eur", Subscribers: 2, Durable: 1, Backlog: 13, Published: 10, Delivered: 11, Dropped: 7,
+			LastDrop:      &adminapi.TopicDrop{At: time.Now(), Subscriber: "ticker", Reason: "the subscriber's backlog is full"},
+			Subscriptions: []adminapi.TopicSubscription{{Client: "archive", Durable: "all", Connected: true, Backlog: 10}}}, topicNamed(t, b, "prices.eur"))
+		require.Equal(t, adminapi.Topic{Name: "prices.>", Wildcard: true, Subscribers: 1, Backlog: 3,
+			Subscriptions: []adminapi.TopicSubscription{{Client: "ticker", Connected: true, Backlog: 3, Dropped: 7}}}, topicNamed(t, b, "prices.>"))
+		require.Equal(t, adminapi.Topic{Name: "unheard", Published: 1}, topicNamed(t, b, "unheard"))
+		temporary := topicNamed(t, b, adminapi.TemporaryTopics)
+		require.Equal(t, []uint64{1, 1, 1}, []uint64{uint64(temporary.Subscribers), temporary.Published, temporary.Delivered})
+		require.Len(t, b.Admin().Topics(), 4)
+	})
+}
+
+func TestTopicStatisticsAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t, slowPolicy(policy.DropOldest, 1))
+		c := attach(t, b)
+		const names = 2 * broker.TopicsMax
+		for i := range names {
+			c.post(t, fmt.Sprint("/topic/session.", i), "x", "")
+		}
+		var published uint64
+		for _, topic := range b.Admin().Topics() {
+			published += topic.Published
+		}
+		require.EqualValues(t, names, published)
+		require.LessOrEqual(t, len(b.Admin().Topics()), broker.TopicsMax)
+
+		c.subscribeTo(t, "/topic/prices", 1)
+		for _, body := range sequence(5) {
+			c.post(t, "/topic/prices", body, "")
+		}
+		require.EqualValues(t, 3, topicNamed(t, b, "prices").Dropped, "a subscribed topic has its own entry")
+
+		clocktest.Advance(time.Hour)
+		c.post(t, "/topic/new", "x", "")
+		require.EqualValues(t, 1, topicNamed(t, b, "new").Published, "idle topics are forgotten")
+	})
+}
