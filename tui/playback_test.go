@@ -69,8 +69,9 @@ Sends are confirmed again. No confirmed message was lost.`, seen)
 }
 
 func TestReplayRequestedDuringFailoverStartsAfterIt(t *testing.T) {
-	running, done := tuitest.Failover(), tuitest.FailedOver()
-	done.At = running.At.Add(time.Second)
+	running, done := tuitest.TwoFailovers(), tuitest.TwoFailovers()
+	r := &running.Failovers[1]
+	running.At, r.Promoted, r.FirstReceipt = r.Elected, time.Time{}, time.Time{}
 	running.Derive()
 	done.Derive()
 	m := startModel(Config{Launched: true, Theme: plain()}, running, 80, 24, "A")
