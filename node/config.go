@@ -184,7 +184,7 @@ func (c Config) Validate() error {
 		bad("--data-dir is required: set it to the directory for this node's data")
 	}
 	if len(c.ZK) == 0 {
-		bad("--zk is required: list the ZooKeeper servers as host:port,host:port (to start a development server, run: baton dev zookeeper)")
+		bad("--zk is required: list the ZooKeeper servers as host:port,host:port")
 	}
 	for _, a := range c.ZK {
 		if _, err := zkclient.FullAddress(a); err != nil {

@@ -13,6 +13,7 @@ import (
 	"baton/repl/election"
 	"baton/repl/quorum"
 	"baton/store/record"
+	"baton/zkclient/group"
 )
 
 // roleStatus is the role loop's part of the node status.
@@ -104,6 +105,7 @@ func (n *Node) basicStatus(v roleView) adminapi.Status {
 	}
 	s.Users, s.Storage, s.SizeMismatch = n.users.describe(), n.logs.describe(), rs.sizeMismatch
 	s.Process = n.sampler.latestSample()
+	s.Peers = peersOf(n.group.Snapshot(), n.cfg.ID)
 	n.addPositions(&s)
 	switch {
 	case l != nil:
@@ -115,6 +117,16 @@ func (n *Node) basicStatus(v roleView) adminapi.Status {
 	s.Usage = n.computeUsage(&s)
 	n.addHalt(&s)
 	return s
+}
+
+// peersOf returns the other nodes in a ZooKeeper snapshot, which is kept during an outage.
+func peersOf(snap group.Snapshot, self string) (list []adminapi.Peer) {
+	for _, m := range snap.Members {
+		if m.Data.Node != self && m.Data.Admin != "" {
+			list = append(list, adminapi.Peer{Node: m.Data.Node, Admin: m.Data.Admin})
+		}
+	}
+	return list
 }
 
 // computeUsage fills in Status.Usage from the other fields of the status.

@@ -230,7 +230,7 @@ func TestCommandsReportUnreachableCluster(t *testing.T) {
 	for _, args := range []string{"status --zk 127.0.0.1:1", "cluster transfer-leader --zk 127.0.0.1:1", "node stop n1 --zk 127.0.0.1:1"} {
 		t.Run(args, func(t *testing.T) {
 			t.Parallel() // each command retries for seconds
-			baton(t, "", strings.Fields(args)...).refused(t, 3, "ZooKeeper is unreachable (127.0.0.1:1: ", "baton dev zookeeper")
+			baton(t, "", strings.Fields(args)...).refused(t, 3, "ZooKeeper is unreachable (127.0.0.1:1: ", "use --endpoints")
 		})
 	}
 	for _, args := range []string{"status", "cluster transfer-leader", "node stop n1"} {

@@ -153,7 +153,11 @@ func (t *Trace) consumeMessage(ctx context.Context, c *client.Client) error {
 // deleteQueue purges and deletes the temporary queue. It retries on all nodes, because the leader
 // is unknown and the consumer may still be subscribed.
 func (t *Trace) deleteQueue(ctx context.Context, cfg Config) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
+	limit := deleteTimeout
+	if ctx.Err() != nil { // do not exceed the caller's time limit by much
+		limit = time.Second
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
 	for {
 		var last error

@@ -31,6 +31,7 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 		},
 		"DeleteQueue":     func() error { return c.DeleteQueue(ctx, q) },
 		"Disconnect":      func() error { return c.Disconnect(ctx, 1, 0) },
+		"Identity":        func() error { return errorOf(c.Identity(ctx)) },
 		"Log":             func() error { return errorOf(c.Log(ctx, 0)) },
 		"MoveMessages":    func() error { return errorOf(c.MoveMessages(ctx, q, adminapi.Move{All: true}, nil)) },
 		"RecordTimes":     func() error { return errorOf(c.RecordTimes(ctx, 7)) },

@@ -157,7 +157,8 @@ func (s *Server) handleIdentity(w http.ResponseWriter, r *http.Request) {
 		s.cfg.Claimed(by)
 	}
 	st := s.cfg.Node.Status()
-	writeJSON(w, adminapi.Identity{Node: st.Node, Incarnation: st.Incarnation, PID: st.PID, Process: s.cfg.Process})
+	writeJSON(w, adminapi.Identity{Node: st.Node, Incarnation: st.Incarnation, PID: st.PID, Process: s.cfg.Process,
+		ClusterID: st.ClusterID, ZKPath: st.ZooKeeper.Path, Stomp: st.Addresses.Stomp})
 }
 
 // maxAddressLen is the maximum length of a host:port pair, in bytes.

@@ -63,6 +63,9 @@ type Config struct {
 	IdleProbe      time.Duration // idle time after which the client looks for a new leader; 0 disables the check
 	HeartBeat      time.Duration // requested heartbeat interval in both directions; default 1 s, negative disables heartbeats
 	Resend         bool          // if true, Send retries in-doubt messages with a deduplication ID until its context ends
+	// OnRetry, if not nil, receives the error of an in-doubt send before the message is sent again.
+	// It runs on the sender's goroutine.
+	OnRetry func(error)
 
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
 	Logger *slog.Logger

@@ -62,12 +62,15 @@ func (c *Client) withDedupID(headers map[string]string) map[string]string {
 // headers must contain a DedupHeader. `doubt` is the error of the previous attempt.
 func (c *Client) resendInDoubt(ctx context.Context, doubt error, destination, contentType string, body []byte, headers map[string]string) (Receipt, error) {
 	for attempts := 2; ctx.Err() == nil && c.ctx.Err() == nil; attempts++ {
+		if c.cfg.OnRetry != nil {
+			c.cfg.OnRetry(doubt)
+		}
 		r, err := c.sendOnce(ctx, destination, contentType, body, headers)
 		r.Attempts = attempts
 		switch {
 		case err == nil:
 			return r, nil
-		case errors.Is(err, ErrInDoubt):
+		case errors.Is(err, ErrInDoubt) && ctx.Err() == nil:
 			doubt = err
 		default: // the earlier attempt is still in doubt
 			return r, fmt.Errorf("%w (the retry also failed: %w)", doubt, err)

@@ -25,7 +25,7 @@ func findDemo(cmd *cobra.Command) (at control.ZKLocation, err error) {
 	case len(demos) == 0 && hasContexts:
 		return at, UsageError("no cluster is selected: use %s, or set a default with baton context use", contexts)
 	case len(demos) == 0:
-		return at, UsageError("no cluster is selected, and no demo is running: use --zk host:port,... (or BATON_ZK), --endpoints or --cluster")
+		return at, UsageError("no cluster is selected, and no demo is running: use --zk host:port,... (or BATON_ZK), --endpoints, --cluster or --config")
 	case hasContexts:
 		fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the running demo; select another cluster with %s\n", contexts)
 	}

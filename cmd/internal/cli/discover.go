@@ -23,9 +23,11 @@ import (
 type Cluster struct {
 	Snapshot group.Snapshot
 	Nodes    []Node // nodes in join order
-	// WithoutZooKeeper is true if the nodes were found through --endpoints. Some running members
-	// may then be missing.
+	// WithoutZooKeeper is true if the nodes were found through --endpoints or at their last known
+	// addresses. Some running members may then be missing.
 	WithoutZooKeeper bool
+	// ZooKeeperErr is the reason why the last known addresses were used, or nil.
+	ZooKeeperErr error
 }
 
 // Node holds the ZooKeeper member record and the status of one node.
@@ -41,10 +43,9 @@ const DiscoverTimeout = 5 * time.Second
 
 const nodeTimeout = 2 * time.Second
 
-// withNodeTimeout limits a status request to nodeTimeout or half of the remaining time, whichever
-// is shorter. A frozen follower then cannot use up a short --timeout.
-func withNodeTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	limit := nodeTimeout
+// withTimeShare limits one step of a command to the given duration or half of the remaining time,
+// whichever is shorter. A frozen server then cannot use up a short --timeout.
+func withTimeShare(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(deadline)/2)
 	}
@@ -55,7 +56,7 @@ func withNodeTimeout(ctx context.Context) (context.Context, context.CancelFunc) 
 func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Client, error) {
 	servers := cfg.Servers
 	if _, err := zkclient.Resolve(ctx, servers); err != nil {
-		return nil, Exit(ExitUnreachable, fmt.Errorf("--zk: %w", err))
+		return nil, Exit(ExitUnreachable, fmt.Errorf("%w: --zk: %w", ErrZooKeeperUnreachable, err))
 	}
 	if why, all := probeServers(ctx, servers, true); all {
 		return nil, zkUnreachableError(why)
@@ -66,14 +67,16 @@ func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Clien
 	}
 	if _, err := zk.Session(ctx); err != nil {
 		zk.Close()
-		why, _ := probeServers(context.WithoutCancel(ctx), servers, false)
+		probing, cancel := context.WithTimeout(context.WithoutCancel(ctx), 200*time.Millisecond)
+		defer cancel()
+		why, _ := probeServers(probing, servers, false)
 		return nil, zkUnreachableError(why)
 	}
 	return zk, nil
 }
 
 func zkUnreachableError(tried string) error {
-	return Exit(ExitUnreachable, fmt.Errorf("ZooKeeper is unreachable (%s): check --zk, or start one for development with: baton dev zookeeper", tried))
+	return Exit(ExitUnreachable, fmt.Errorf("%w (%s): check the ZooKeeper servers and --zk", ErrZooKeeperUnreachable, tried))
 }
 
 // probeServers dials each server. It describes the results, and reports whether all servers refused
@@ -94,7 +97,7 @@ func probeServers(ctx context.Context, servers []string, stopAtFirst bool) (desc
 				if stopAtFirst {
 					cancel()
 				}
-				results[i] = s + ": connected, but it is not a ZooKeeper server or has no quorum"
+				results[i] = s + ": connected, but it is not a ZooKeeper server, has no quorum or is frozen"
 			case refused[i]:
 				results[i] = s + ": connection refused"
 			default:
@@ -121,13 +124,16 @@ func CheckZooKeeper(ctx context.Context, servers []string) error {
 	return zk.Close()
 }
 
-// ReadTree reads the cluster's tree from ZooKeeper once. With --endpoints it derives the tree from
-// the status of those nodes instead.
+// ReadTree reads the cluster's tree from ZooKeeper once. With --endpoints, or if ZooKeeper is
+// unreachable, it derives the tree from the status of the nodes. Snapshot.Connected is then false.
+// If the nodes deny access, the tree may still hold their client addresses.
 func ReadTree(ctx context.Context, at Target) (group.Snapshot, error) {
-	if len(at.Endpoints) > 0 {
-		d, err := queryEndpoints(ctx, at)
-		return d.Snapshot, err
-	}
+	d, err := FindNodes(ctx, at)
+	return d.Snapshot, err
+}
+
+// readZooKeeper reads the cluster's tree from ZooKeeper, and caches the node addresses.
+func readZooKeeper(ctx context.Context, at Target) (group.Snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, DiscoverTimeout)
 	defer cancel()
 	cfg, err := at.ZKConfig()
@@ -150,11 +156,13 @@ func ReadTree(ctx context.Context, at Target) (group.Snapshot, error) {
 			case errors.Is(s.Err, zkclient.ErrAuth):
 				return s, ZKAuthError(at)
 			case s.Connected:
+				at.CacheAddresses(s)
 				return s, s.Err
 			}
 		case <-ctx.Done():
 			s := o.Snapshot()
-			return s, cmp.Or(s.Err, noClusterError(at))
+			why := cmp.Or(s.Err, errors.New("no response"))
+			return s, zkUnreachableError(fmt.Sprintf("cannot read %s: %v", at.Path, why))
 		}
 	}
 }
@@ -172,22 +180,20 @@ func ZKAuthError(at Target) error {
 }
 
 // Discover reads the cluster's state from ZooKeeper and requests the status of every node. With
-// --endpoints it does not use ZooKeeper.
+// --endpoints it does not use ZooKeeper. If ZooKeeper is unreachable, it uses the last known
+// addresses and prints a notice.
 func Discover(ctx context.Context, at Target) (Cluster, error) {
-	if len(at.Endpoints) > 0 {
-		return queryEndpoints(ctx, at)
+	d, err := FindNodes(ctx, at)
+	if err != nil || d.WithoutZooKeeper {
+		return d, err
 	}
-	snap, err := ReadTree(ctx, at)
-	if err != nil {
-		return Cluster{Snapshot: snap}, err
-	}
-	return QueryNodes(ctx, at, snap)
+	return QueryNodes(ctx, at, d.Snapshot)
 }
 
 // QueryNodes requests the status of every member in snap. It also queries a leader that has no
 // ZooKeeper session; see [Cluster.UnregisteredLeader].
 func QueryNodes(ctx context.Context, at Target, snap group.Snapshot) (Cluster, error) {
-	ctx, cancel := withNodeTimeout(ctx)
+	ctx, cancel := withTimeShare(ctx, nodeTimeout)
 	defer cancel()
 	d := Cluster{Snapshot: snap, Nodes: make([]Node, len(snap.Members))}
 	var wg sync.WaitGroup

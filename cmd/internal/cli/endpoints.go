@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,8 +18,8 @@ import (
 	"baton/zkclient/group"
 )
 
-// defaultAdminPort is added to an endpoint that has no port.
-const defaultAdminPort = "61611"
+// DefaultAdminPort is the default port of the admin API. It is added to an endpoint without a port.
+const DefaultAdminPort = "61611"
 
 // endpointList is the value of --endpoints: admin addresses as host:port.
 type endpointList []string
@@ -37,7 +38,7 @@ func (l *endpointList) Set(s string) error {
 			return fmt.Errorf("%q is not host:port; omit the scheme, and use --ca for TLS", a)
 		}
 		if !strings.Contains(a, ":") {
-			a = net.JoinHostPort(a, defaultAdminPort)
+			a = net.JoinHostPort(a, DefaultAdminPort)
 		}
 		host, port, err := net.SplitHostPort(a)
 		if n, portErr := strconv.ParseUint(port, 10, 16); err != nil || portErr != nil || n == 0 || host == "" {
@@ -76,42 +77,55 @@ func checkEndpoints(cmd *cobra.Command) error {
 	return nil
 }
 
-// queryEndpoints builds the view of a cluster from the nodes in --endpoints, without ZooKeeper. If
-// an endpoint is a follower, its leader is queried too. An unresponsive node is identified by its
-// address. The result has a cluster record only if the leader responds.
+// errNoResponse means that none of the nodes that were queried without ZooKeeper has responded.
+var errNoResponse = errors.New("no node responds")
+
+// queryEndpoints builds the view of a cluster from the nodes in --endpoints. An unresponsive node is
+// identified by its address.
 func queryEndpoints(ctx context.Context, at Target) (Cluster, error) {
-	nodes := make([]Node, len(at.Endpoints))
-	var wg sync.WaitGroup
-	for i, address := range at.Endpoints {
-		wg.Go(func() { nodes[i] = queryEndpoint(ctx, at, address) })
+	var seeds []Node
+	for _, address := range at.Endpoints {
+		seeds = append(seeds, nodeAt(address, address))
 	}
-	wg.Wait()
+	d, err := queryDirectly(ctx, at, seeds, nil)
+	if errors.Is(err, errNoResponse) {
+		err = Exit(ExitUnreachable, fmt.Errorf("no node at --endpoints responds: %s", d.describeErrors()))
+	}
+	return d, err
+}
+
+func nodeAt(id, address string) Node {
+	return Node{Member: group.Member{Data: group.MemberData{Node: id, Admin: address}}}
+}
+
+// queryDirectly builds the view of a cluster without ZooKeeper. It queries the given nodes, and then
+// the nodes that they refer to. If `book` is not nil, every node must match it. The result has a
+// cluster record only if the leader responds.
+func queryDirectly(ctx context.Context, at Target, seeds []Node, book *AddressBook) (Cluster, error) {
 	d := Cluster{WithoutZooKeeper: true}
-	var failures []string
-	for _, n := range nodes {
-		if n.Err != nil {
-			failures = append(failures, n.Err.Error())
-		}
+	for _, n := range queryEach(ctx, at, seeds, book) {
 		d.addEndpoint(n)
 	}
 	if err := d.accessError(); err != nil {
 		return d, err
 	}
-	if len(failures) == len(nodes) {
-		return d, Exit(ExitUnreachable, fmt.Errorf("no node at --endpoints responds: %s", strings.Join(failures, "; ")))
+	i := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.Err == nil })
+	if i < 0 {
+		return d, fmt.Errorf("%w at its last known address: %s", errNoResponse, d.describeErrors())
 	}
-	if l, ok := d.UnregisteredLeader(); ok {
-		n := queryEndpoint(ctx, at, l.Member.Data.Admin)
-		if n.Err != nil {
-			n.Member = l.Member
+	expected := cmp.Or(book, &AddressBook{ClusterID: d.Nodes[i].Status.ClusterID, Path: d.Nodes[i].Status.ZooKeeper.Path})
+	leader, _ := d.UnregisteredLeader()
+	for _, n := range queryEach(ctx, at, d.referredNodes(at.FindPeers), expected) {
+		// With --endpoints, the other published addresses may be unreachable by design.
+		if n.Err == nil || book != nil || n.Member.Data.Node == leader.Member.Data.Node {
+			d.addEndpoint(n)
 		}
-		d.addEndpoint(n)
 	}
 	clusterID := ""
 	for _, n := range d.Nodes {
 		if id := n.Status.ClusterID; id != "" && n.Status.Leader != "" {
 			if clusterID != "" && id != clusterID {
-				return d, UsageError("--endpoints names nodes of different clusters (%s and %s)", clusterID, id)
+				return d, UsageError("the node addresses belong to different clusters (%s and %s): list the nodes of one cluster with --endpoints", clusterID, id)
 			}
 			clusterID = id
 		}
@@ -122,29 +136,87 @@ func queryEndpoints(ctx context.Context, at Target) (Cluster, error) {
 	return d, nil
 }
 
-// addEndpoint adds a node, unless the same node was already reached through another endpoint.
+func (d Cluster) describeErrors() string {
+	var failures []string
+	for _, n := range d.Nodes {
+		failures = append(failures, n.Err.Error())
+	}
+	return strings.Join(failures, "; ")
+}
+
+// referredNodes returns the nodes that the responding nodes know and that have not been queried: the
+// leader and, optionally, all other peers.
+func (d Cluster) referredNodes(peers bool) (list []Node) {
+	add := func(n Node) {
+		if !slices.ContainsFunc(slices.Concat(d.Nodes, list), func(o Node) bool {
+			return o.Member.Data.Admin == n.Member.Data.Admin || o.Member.Data.Node == n.Member.Data.Node && o.Err == nil
+		}) {
+			list = append(list, n)
+		}
+	}
+	if l, ok := d.UnregisteredLeader(); ok {
+		add(l)
+	}
+	for _, n := range d.Nodes {
+		for _, peer := range n.Status.Peers {
+			if peers {
+				add(nodeAt(peer.Node, peer.Admin))
+			}
+		}
+	}
+	return list
+}
+
+// addEndpoint adds a node. Of two entries for the same node, it keeps the one that responds.
 func (d *Cluster) addEndpoint(n Node) {
-	if !slices.ContainsFunc(d.Nodes, func(o Node) bool {
-		return o.Member.Data.Node == n.Member.Data.Node && o.Status.Incarnation == n.Status.Incarnation
-	}) {
+	i := slices.IndexFunc(d.Nodes, func(o Node) bool {
+		return o.Member.Data.Node == n.Member.Data.Node && (o.Err != nil || o.Status.Incarnation == n.Status.Incarnation)
+	})
+	switch {
+	case i < 0:
 		d.Nodes, d.Snapshot.Members = append(d.Nodes, n), append(d.Snapshot.Members, n.Member)
+	case d.Nodes[i].Err != nil && n.Err == nil:
+		d.Nodes[i], d.Snapshot.Members[i] = n, n.Member
 	}
 }
 
-// queryEndpoint requests the status at an admin address, and derives the member record from it.
-func queryEndpoint(ctx context.Context, at Target, address string) Node {
-	ctx, cancel := withNodeTimeout(ctx)
+// queryEach requests the status of all given nodes concurrently, and returns the same slice.
+func queryEach(ctx context.Context, at Target, nodes []Node, book *AddressBook) []Node {
+	ctx, cancel := withTimeShare(ctx, nodeTimeout)
 	defer cancel()
-	n := Node{Member: group.Member{Data: group.MemberData{Node: address, Admin: address}}}
-	if n.requestStatus(ctx, at); n.Err != nil {
-		return n
+	var wg sync.WaitGroup
+	for i := range nodes {
+		wg.Go(func() { nodes[i].queryEndpoint(ctx, at, book) })
 	}
+	wg.Wait()
+	return nodes
+}
+
+// queryEndpoint requests the node's status, and derives the member record from it. If the status is
+// denied, it uses the node's public identity, so that a user without a role can still find the
+// client addresses. The response of a node that does not match `book` is discarded.
+func (n *Node) queryEndpoint(ctx context.Context, at Target, book *AddressBook) {
+	n.requestStatus(ctx, at)
 	s, m := n.Status, &n.Member.Data
+	if errors.Is(n.Err, adminapi.ErrDenied) {
+		id, err := (&adminapi.Client{Address: m.Admin, HTTP: at.Nodes}).Identity(ctx)
+		if err != nil || id.Stomp == "" { // older versions report no addresses
+			return
+		}
+		s = adminapi.Status{Node: id.Node, ClusterID: id.ClusterID, ZooKeeper: adminapi.ZooKeeper{Path: id.ZKPath}, Addresses: adminapi.Addresses{Stomp: id.Stomp}}
+	} else if n.Err != nil {
+		return
+	}
+	if book != nil {
+		if err := book.checkNode(m.Node, s); err != nil {
+			n.Status, n.Err, m.Clients = adminapi.Status{}, err, ""
+			return
+		}
+	}
 	n.Member.Eid, m.Node, m.Incarnation, m.State, m.Clients = s.ZooKeeper.Eid, s.Node, s.Incarnation, s.Role, s.Addresses.Stomp
 	if s.Role == adminapi.RoleLeader {
 		m.Address = s.Addresses.Repl
 	}
-	return n
 }
 
 // clusterRecordOf derives the members, the epoch and the leader from the leader's status.

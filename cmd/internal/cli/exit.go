@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"strings"
 )
 
@@ -26,7 +28,7 @@ var ExitCodes = []struct {
 	{ExitNoLeader, "For status only: the cluster has no leader or no quorum."},
 	{ExitUnreachable, "The cluster could not be reached or started, it has no leader to run the command, or --timeout expired."},
 	{ExitLesson, "A headless lesson did not produce the expected result."},
-	{ExitUsage, "Usage error: the command, a flag, an argument or the configuration is invalid, or the command needs --yes or a terminal."},
+	{ExitUsage, "Usage error: the command, a flag, an argument or the configuration is invalid, an input file is missing, or the command needs --yes or a terminal."},
 	{ExitInterrupted, "The command was interrupted before it finished."},
 }
 
@@ -51,6 +53,14 @@ func Exit(code int, err error) error { return ExitError{code, err} }
 // UsageError returns a formatted error with the code [ExitUsage].
 func UsageError(format string, args ...any) error {
 	return Exit(ExitUsage, fmt.Errorf(format, args...))
+}
+
+// CheckInputFile returns a usage error if a file that the command reads does not exist.
+func CheckInputFile(path string) error {
+	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
+		return UsageError("cannot read %s: no such file or directory", path)
+	}
+	return nil
 }
 
 // LaunchFailure attaches [ExitUnreachable] to an error from starting a local cluster. It returns

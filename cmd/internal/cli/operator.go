@@ -55,7 +55,11 @@ func (o *OperatorFlags) Authenticate() (err error) {
 	if err != nil {
 		return err
 	}
-	return o.SetCredentials(c)
+	if err := o.SetCredentials(c); err != nil {
+		return err
+	}
+	o.Nodes.Transport = livenessTransport{o.Nodes.Transport, DefaultTimeout}
+	return nil
 }
 
 // LoginFlags holds the user name and the password file for authentication.
@@ -117,7 +121,7 @@ func (o *OperatorFlags) NodeOf(d Cluster, id string) (*adminapi.Client, error) {
 	}
 	n, listed := d.Node(id)
 	switch {
-	case !listed && d.WithoutZooKeeper:
+	case !listed && len(o.Endpoints) > 0:
 		return nil, Exit(ExitUnreachable, fmt.Errorf("%s does not respond at any address in --endpoints", id))
 	case !listed:
 		return nil, Exit(ExitUnreachable, fmt.Errorf("%s %s: see baton status", id, MemberDown))

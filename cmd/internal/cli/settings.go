@@ -45,6 +45,11 @@ func configure(cmd *cobra.Command) (context string, err error) {
 	if err := checkEndpoints(cmd); err != nil {
 		return "", err
 	}
+	if file, err := selectedNodeConfig(cmd.Flags()); err != nil {
+		return "", err
+	} else if file != nil {
+		return "", file.apply(cmd.Flags())
+	}
 	if context, err = selectContext(cmd); context == "" {
 		if err == nil {
 			isolateDemo(cmd)
@@ -118,7 +123,9 @@ func applySettings(fs *pflag.FlagSet) error {
 		}
 	}
 	if f := fs.Lookup("config"); f != nil && f.Value.String() != "" {
-		return f.Value.(*ConfigFile).load(fs, given)
+		if file, ok := f.Value.(*ConfigFile); ok {
+			return file.load(fs, given)
+		}
 	}
 	return nil
 }

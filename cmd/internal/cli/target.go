@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -26,6 +27,12 @@ type Target struct {
 	chroot, relativePath string
 	Nodes                *http.Client // HTTP client for the admin API; SetCredentials creates it
 	TLSFlags
+	// FindPeers makes discovery with --endpoints also query the other nodes that the endpoints know.
+	FindPeers bool
+
+	config         nodeConfigFlag
+	command        *cobra.Command // command that has the cluster flags; nil if there is none
+	fallbackNotice *sync.Once     // set together with command
 }
 
 // ZKConfig returns the ZooKeeper client configuration, including the password and TLS.
@@ -78,11 +85,13 @@ func AddDiscoveryFlags(c *cobra.Command, p *Target) {
 	}
 }
 
-// AddClusterFlags adds the ZooKeeper and TLS flags, --cluster and --endpoints.
+// AddClusterFlags adds the ZooKeeper and TLS flags, --cluster, --config and --endpoints.
 func AddClusterFlags(c *cobra.Command, p *Target) {
 	AddZKFlags(c, p)
 	p.TLSFlags.AddFlags(c)
 	addClusterFlag(c)
+	p.command, p.fallbackNotice = c, new(sync.Once)
+	c.Flags().Var(&p.config, "config", "configuration `file` of a node on this host; supplies the cluster's address and the node's credentials")
 	c.Flags().Var((*endpointList)(&p.Endpoints), "endpoints", "admin `addresses` of nodes as host:port,...; used instead of ZooKeeper")
 }
 

@@ -78,6 +78,9 @@ func backupVerifyCommand() *cobra.Command {
 		Short:   "Check that a backup is complete and not corrupt",
 		Example: "  baton backup verify monday.backup",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := cli.CheckInputFile(args[0]); err != nil {
+				return err
+			}
 			m, err := verifyFile(args[0])
 			if err != nil {
 				return err
@@ -140,6 +143,9 @@ Nodes of the old cluster cannot join the new one.`,
 			}
 			if err := node.CheckID(id); err != nil {
 				return cli.UsageError("%w", err)
+			}
+			if err := cli.CheckInputFile(args[0]); err != nil {
+				return err
 			}
 			if cli.DryRun(cmd) {
 				_, err := cli.Confirm(cmd, func() (cli.Effect, error) {

@@ -40,7 +40,7 @@ is elected.`,
 			}
 			after, err := cli.ReadTree(ctx, o.Target)
 			for err == nil && d.WithoutZooKeeper && after.Cluster == nil && sleep.For(ctx, pollInterval) {
-				after, err = cli.ReadTree(ctx, o.Target) // ask ZooKeeper, because the nodes in --endpoints do not know the new leader yet
+				after, err = cli.ReadTree(ctx, o.Target) // the nodes do not know the new leader yet
 			}
 			if err != nil {
 				return err

@@ -76,6 +76,9 @@ func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, lea
 		if err = cmp.Or(err, d.CheckNodes(ch.leave...)); err != nil {
 			return err
 		}
+		if l, ok := d.Leader(); ok && d.WithoutZooKeeper && !l.Status.ZooKeeper.Connected {
+			return cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot change the membership, because the leader %s cannot reach ZooKeeper: restore ZooKeeper first", l.Status.Node))
+		}
 		if len(ch.leave) > 0 || cli.DryRun(cmd) {
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) { return ch.describe(d) }); !ok {
 				return err
@@ -143,10 +146,10 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 		}
 	}
 	snap, err := cli.ReadTree(ctx, ch.Target)
-	direct := len(ch.Endpoints) > 0
+	direct := len(ch.Endpoints) > 0 || err == nil && !snap.Connected
 	switch {
 	case (err != nil || snap.Cluster == nil) && direct:
-		return "for a node at --endpoints that knows the leader", nil
+		return "for a node that knows the leader", nil
 	case err != nil || snap.Cluster == nil:
 		return "for ZooKeeper", nil
 	case direct:

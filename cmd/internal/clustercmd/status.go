@@ -43,7 +43,7 @@ type nodeStatus struct {
 
 // StatusCommand returns the command "status".
 func StatusCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	o := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health of a cluster",
@@ -51,8 +51,11 @@ func StatusCommand() *cobra.Command {
 
 The exit code is 0 if the cluster is healthy, 1 if it is degraded, 2 if it has no
 leader or no quorum, and 3 if it cannot be reached. If the status cannot be read,
-the JSON output has the health "unknown" and an error.`,
-		Example: "  baton status\n  baton status --watch\n  baton status --zk zk1:2181,zk2:2181,zk3:2181 -o json",
+the JSON output has the health "unknown" and an error.
+
+If ZooKeeper is unreachable, the command uses the last known node addresses, and
+reports the cluster as degraded.`,
+		Example: "  baton status\n  baton status --watch\n  baton status --config /etc/baton/baton.yaml\n  baton status --zk zk1:2181,zk2:2181,zk3:2181 -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := o.Discover(cmd.Context())
 			if err != nil {
@@ -60,8 +63,10 @@ the JSON output has the health "unknown" and an error.`,
 				return errors.Join(err, cli.Printf(cmd, unknown, ""))
 			}
 			s := assessCluster(d)
-			if pace, ok := fourletter.QueryTiming(cmd.Context(), o.PlaintextServers()); ok {
-				s.Advice = pace.Advice()
+			if !d.WithoutZooKeeper {
+				if pace, ok := fourletter.QueryTiming(cmd.Context(), o.PlaintextServers()); ok {
+					s.Advice = pace.Advice()
+				}
 			}
 			if err := cli.Print(cmd, s, s.print); err != nil {
 				return err
@@ -152,6 +157,9 @@ func withOutage(h adminapi.Health, answers []adminapi.NodeReport, outage string)
 // members publish in ZooKeeper. A node with a stalled disk may be unable to report through the
 // admin API.
 func collectProblems(d cli.Cluster, leader string) (list []string) {
+	if d.ZooKeeperErr != nil {
+		list = append(list, d.DescribeZooKeeperOutage())
+	}
 	for _, n := range d.Nodes {
 		if errors.Is(n.Err, cli.ErrWrongNode) {
 			list = append(list, n.Err.Error())

@@ -92,8 +92,8 @@ func AttachCommand() *cobra.Command {
 --allow-actions with credentials. Before an action takes a node out of service,
 you must type the node's name.
 
-The nodes are discovered in ZooKeeper and cached, so the console also works while
-ZooKeeper is down. If --zk-path contains several clusters, you are asked to choose. The
+The nodes are discovered in ZooKeeper. While ZooKeeper is down, the console uses
+their last known addresses. If --zk-path contains several clusters, you are asked to choose. The
 console can also show the ZooKeeper tree of an ActiveMQ replicated store.`,
 		Example: "  baton attach --zk zk1:2181\n" +
 			"  baton attach --cluster prod --allow-actions",
@@ -124,22 +124,48 @@ func (f *attachFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if len(f.Endpoints) > 0 {
-		f.Path = strings.Join(f.Endpoints, ",") // the console shows the path as the cluster's name
-		return f.openConsole(cmd, token, theme)
-	}
-	all, err := findClusters(cmd.Context(), f.Target)
-	if e, ok := errors.AsType[cli.ExitError](err); ok { // the console itself reports any other error
-		return e
-	}
-	if f.Path, err = promptForCluster(all, f.Path, os.Stdin, os.Stdout); err != nil {
+	passcode, err := f.Passcode()
+	if err != nil {
 		return err
 	}
-	return f.openConsole(cmd, token, theme)
+	if err := f.SetCredentials(adminapi.Credentials{Token: token, Login: f.Login, Password: passcode}); err != nil {
+		return err
+	}
+	nodes, err := f.selectCluster(cmd.Context())
+	if err != nil {
+		return err
+	}
+	return f.openConsole(cmd, nodes, passcode, theme)
+}
+
+// selectCluster sets f.Path to the cluster to show. It returns the nodes that the console cannot
+// discover in ZooKeeper.
+func (f *attachFlags) selectCluster(ctx context.Context) (nodes []data.Endpoint, err error) {
+	if len(f.Endpoints) > 0 {
+		f.Path = strings.Join(f.Endpoints, ",") // the console shows the path as the cluster's name
+		for _, address := range f.Endpoints {
+			nodes = append(nodes, data.Endpoint{Admin: address})
+		}
+		return nodes, nil
+	}
+	if d, err := cli.FindNodes(ctx, f.Target); d.WithoutZooKeeper || errors.Is(err, cli.ErrZooKeeperUnreachable) {
+		for _, n := range d.Nodes {
+			if !errors.Is(n.Err, cli.ErrWrongNode) {
+				nodes = append(nodes, data.Endpoint{ID: n.Member.Data.Node, Admin: n.Member.Data.Admin})
+			}
+		}
+		return nodes, nil // the console reports the outage and waits for ZooKeeper
+	}
+	all, err := findClusters(ctx, f.Target)
+	if e, ok := errors.AsType[cli.ExitError](err); ok { // the console itself reports any other error
+		return nil, e
+	}
+	f.Path, err = promptForCluster(all, f.Path, os.Stdin, os.Stdout)
+	return nil, err
 }
 
 // openConsole runs the console on the selected cluster.
-func (f *attachFlags) openConsole(cmd *cobra.Command, token string, theme style.Theme) error {
+func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, passcode string, theme style.Theme) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(cmd.Context()))
 	defer cancel()
 	logger := slog.New(slog.DiscardHandler)
@@ -154,18 +180,8 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, token string, theme style.
 	if err != nil {
 		return err
 	}
-	passcode, err := f.Passcode()
-	if err != nil {
-		return err
-	}
-	if err := f.SetCredentials(adminapi.Credentials{Token: token, Login: f.Login, Password: passcode}); err != nil {
-		return err
-	}
 	source := data.Config{HTTP: f.Nodes, TLS: clients, Login: f.Login, Passcode: passcode, Cluster: f.Path, CLI: command,
-		ZKServers: f.PlaintextServers()}
-	for _, address := range f.Endpoints {
-		source.Nodes = append(source.Nodes, data.Endpoint{Admin: address})
-	}
+		ZKServers: f.PlaintextServers(), Nodes: nodes}
 	if len(f.Endpoints) == 0 {
 		tree, err := watchTree(f.Target, logger)
 		if err != nil {
@@ -173,7 +189,7 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, token string, theme style.
 		}
 		defer tree.close()
 		go tree.runWatch(ctx)
-		source.Nodes, source.Tree, source.TreeChanged = loadNodeCache(f.Target), tree.readTree, tree.changed
+		source.Tree, source.TreeChanged = tree.readTree, tree.changed
 	}
 	src, err := data.New(source)
 	if err != nil {
@@ -185,7 +201,6 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, token string, theme style.
 		return err
 	}
 	defer finishRecording(rec, true, cmd.ErrOrStderr())
-	defer func() { saveNodeCache(f.Target, src.Snapshot()) }()
 	cfg := tui.Config{Source: withRecording(src, rec), Cluster: f.Path, CLI: command, ReadOnly: !f.actions, Theme: theme, NoMouse: f.console.noMouse, Queues: src, Notices: notices, Logger: logger}
 	return f.serve.runConsole(ctx, cmd, cfg, nil)
 }

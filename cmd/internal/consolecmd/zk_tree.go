@@ -46,12 +46,14 @@ func (t *treeWatch) close() {
 	_ = t.zk.Close()
 }
 
-// runWatch forwards tree updates to t.changed without blocking, until ctx is canceled.
+// runWatch forwards tree updates to t.changed without blocking, until ctx is canceled. It also
+// caches the node addresses.
 func (t *treeWatch) runWatch(ctx context.Context) {
 	for {
 		select {
-		case <-t.group.Updates():
+		case s := <-t.group.Updates():
 			sleep.Wake(t.changed)
+			t.at.CacheAddresses(s)
 		case <-ctx.Done():
 			return
 		}

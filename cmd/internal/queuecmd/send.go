@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
 	"baton/node/client"
 	"baton/node/escape"
 	"baton/zkclient/group"
@@ -34,8 +35,9 @@ type clientFlags struct {
 	uri        string
 	timeout    time.Duration
 	resend     bool
-	shovel     bool // request the shovel extension
-	discovered bool // true if uri came from cluster discovery
+	onRetry    func(error) // see client.Config.OnRetry
+	shovel     bool        // request the shovel extension
+	discovered bool        // true if uri came from cluster discovery
 }
 
 func (f *clientFlags) addFlags(c *cobra.Command) {
@@ -43,7 +45,7 @@ func (f *clientFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.uri, "uri", "", "broker `address` to use instead of --zk: stomp://host:port, stomp+ssl://host:port, host:port,... or failover:(stomp://host:port,...)")
 	f.LoginFlags.AddFlags(c)
 	cli.AddOutputFlag(c)
-	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for a broker to accept the connection")
+	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for a broker that does not respond; 0 means no limit")
 }
 
 // dial creates a client. It prints a notice if no broker accepts the connection within two seconds,
@@ -94,19 +96,17 @@ func (f *clientFlags) resolveURI(cmd *cobra.Command) error {
 		return err
 	}
 	secure := f.CA != ""
-	if len(f.Endpoints) > 0 { // the addresses come from the admin API, which may require the login
-		admin := cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}
-		if err := admin.Authenticate(); err != nil {
-			return err
-		}
-		f.Target = admin.Target
+	admin := cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}
+	if err := admin.Authenticate(); err != nil { // without ZooKeeper, the addresses come from the admin API
+		return err
 	}
+	f.Target = admin.Target
 	snap, err := cli.ReadTree(ctx, f.Target) // a send-only user cannot read node status
-	if err != nil {
+	all := cli.ClientAddresses(snap)
+	if err != nil && (len(all) == 0 || !errors.Is(err, adminapi.ErrDenied)) {
 		return err
 	}
 	f.discovered = true
-	all := cli.ClientAddresses(snap)
 	if c := snap.Cluster; c != nil && !slices.ContainsFunc(snap.Members, func(m group.Member) bool { return m.Data.Node == c.Leader }) {
 		if d, err := cli.QueryNodes(ctx, f.Target, snap); err == nil { // a leader may serve without a ZooKeeper session
 			if l, ok := d.UnregisteredLeader(); ok {
@@ -152,7 +152,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 		}
 	}
 	if f.discovered && slices.ContainsFunc(cfg.Addresses, cfg.Exposes) {
-		return nil, cli.UsageError("cannot send the password without TLS to addresses discovered in ZooKeeper: specify the cluster's --ca, or list the brokers with --uri")
+		return nil, cli.UsageError("cannot send the password without TLS to discovered addresses: specify the cluster's --ca, or list the brokers with --uri")
 	}
 	if f.discovered {
 		cfg.Discover = func(ctx context.Context) []string {
@@ -160,7 +160,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 			return slices.DeleteFunc(cli.ClientAddresses(snap), cfg.Exposes)
 		}
 	}
-	cfg.Resend, cfg.Shovel = f.resend, f.shovel
+	cfg.Resend, cfg.Shovel, cfg.OnRetry = f.resend, f.shovel, f.onRetry
 	cfg.Login = cmp.Or(f.Login, cfg.Login)
 	cfg.Timeout = cmp.Or(cfg.Timeout, f.timeout)
 	return client.New(cfg)
@@ -191,8 +191,8 @@ deduplication ID, so the queue stores it once.
 keeps the message order. If the broker rejects a message, it may already have
 stored later messages. The error reports their number.
 
-If you set --timeout, it also limits the wait for each confirmation. Otherwise
-the command waits as long as the leader lacks a quorum or the queue is full.`
+--timeout also limits the wait for each confirmation. With --timeout 0, the
+command waits as long as the leader lacks a quorum or the queue is full.`
 
 // SendCommand returns the command "send".
 func SendCommand() *cobra.Command {
@@ -223,15 +223,13 @@ func SendCommand() *cobra.Command {
 				}
 				headers["persistent"] = "false"
 			}
+			f.onRetry = newRetryReporter(cmd.ErrOrStderr())
 			c, err := f.dial(cmd)
 			if err != nil {
 				return err
 			}
 			defer c.Close()
-			s := sender{stream: c.NewStream(window), to: parseDestination(args[0]), contentType: contentType, headers: headers}
-			if cmd.Flags().Changed("timeout") {
-				s.timeout = f.timeout
-			}
+			s := sender{stream: c.NewStream(window), to: parseDestination(args[0]), contentType: contentType, headers: headers, timeout: f.timeout}
 			if cmd.Flags().Changed("body") {
 				err = s.sendCopies(cmd.Context(), body, count)
 			} else {
@@ -255,6 +253,19 @@ func SendCommand() *cobra.Command {
 	c.Flags().IntVar(&window, "window", 1, "maximum number of unconfirmed messages")
 	c.Flags().BoolVar(&transient, "transient", false, "send non-persistent messages")
 	return c
+}
+
+// newRetryReporter returns a function that prints the broker's error before a retry. It does not
+// print the same error twice in a row.
+func newRetryReporter(w io.Writer) func(error) {
+	last := ""
+	return func(err error) {
+		_, text, fromBroker := strings.Cut(err.Error(), client.ErrRefused.Error()+": ")
+		if fromBroker && text != last {
+			last = text
+			fmt.Fprintf(w, "baton: not confirmed, retrying: %s\n", text)
+		}
+	}
 }
 
 type sender struct {

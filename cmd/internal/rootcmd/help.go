@@ -23,7 +23,7 @@ const (
 
 // globalFlags have the same meaning in all commands that accept them. The help lists them in this
 // order.
-var globalFlags = []string{"output", "yes", "timeout", "cluster", "endpoints", "zk", "zk-path", "zk-tls", "zk-password-file",
+var globalFlags = []string{"output", "yes", "timeout", "cluster", "config", "endpoints", "zk", "zk-path", "zk-tls", "zk-password-file",
 	"ca", "cert", "token-file", "login", "passcode-file", "help", "version"}
 
 const globalFlagsHelp = `Global flags can come before or after the command. Each command's help lists the

@@ -110,7 +110,7 @@ func applyConventions(c *cobra.Command) {
 		c.Aliases = append(c.Aliases, "ls")
 	}
 	if !c.HasSubCommands() {
-		if c.Flag("yes") == nil && c.Flag("config") == nil { // scripts can pass --yes even if the command never prompts
+		if c.Flag("yes") == nil && c.Flag("listen-admin") == nil { // scripts can pass --yes even if the command never prompts
 			c.Flags().BoolP("yes", "y", false, "")
 			c.Flag("yes").Hidden = true
 		}

@@ -45,7 +45,7 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 		f.StringVar(&cfg.ListenStomp, "listen-stomp", "127.0.0.1:61613", "`address` for STOMP clients; open only on the leader")
 		f.StringVar(&cfg.ListenOpenwire, "listen-openwire", "", "`address` for OpenWire clients, or none; open only on the leader (default: three ports above --listen-stomp, if that port is free)")
 		f.StringVar(&cfg.ListenRepl, "listen-repl", "127.0.0.1:61619", "`address` for replication to followers")
-		f.StringVar(&cfg.ListenAdmin, "listen-admin", "127.0.0.1:61611", "`address` for the admin API and metrics")
+		f.StringVar(&cfg.ListenAdmin, "listen-admin", cli.DefaultAdminAddress, "`address` for the admin API and metrics")
 		f.StringVar(&cfg.AdvertiseStomp, "advertise-stomp", "", "`address` to publish instead of --listen-stomp")
 		f.StringVar(&cfg.AdvertiseRepl, "advertise-repl", "", "`address` to publish instead of --listen-repl")
 		f.StringVar(&cfg.AdvertiseAdmin, "advertise-admin", "", "`address` to publish instead of --listen-admin")

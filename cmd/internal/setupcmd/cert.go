@@ -129,7 +129,7 @@ func writeUserSettings(dir, name string) (note string, err error) {
 		return "", nil
 	}
 	return "To run commands as this user, copy the directory to ~/.config/baton/NAME. It becomes the context NAME.\n",
-		copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.SettingsName, zkSecretName)
+		errors.Join(copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.SettingsName, zkSecretName), copyAddressBook(dir, name))
 }
 
 // writeNodeSettings copies the users file to a new node's directory, along with an existing node's
@@ -144,10 +144,20 @@ func writeNodeSettings(dir, id string) error {
 		other := filepath.Join(dir, f.Name())
 		if text, err := os.ReadFile(filepath.Join(other, cli.SettingsName)); err == nil && idLine.Match(text) {
 			return errors.Join(writePrivateFile(own, cli.SettingsName, idLine.ReplaceAllLiteral(text, []byte("id: "+id))),
-				copyFiles(other, own, zkSecretName), copyFiles(dir, own, usersName))
+				copyFiles(other, own, zkSecretName), copyFiles(dir, own, usersName), copyAddressBook(dir, id))
 		}
 	}
 	return fmt.Errorf("the certificate is in %s, but %s contains no other node configuration: copy %s, %s and %s from a running node", own, dir, cli.SettingsName, zkSecretName, usersName)
+}
+
+// copyAddressBook copies the operator's address book to the directory of a node or user. Clusters
+// that an older version created have no address book.
+func copyAddressBook(dir, name string) error {
+	err := copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.AddressBookName)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 func copyFiles(from, to string, names ...string) error {

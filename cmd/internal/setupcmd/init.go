@@ -172,10 +172,15 @@ func (p *clusterPlan) writeFiles(dir string, a *certs.Authority, members []membe
 	secret := []byte("baton:" + rand.Text() + "\n")
 	users, err := p.initialUsers()
 	err = errors.Join(err, writePrivateFile(dir, "ca.crt", cert), writePrivateFile(dir, authorityKey, key), writePrivateFile(dir, usersName, users))
+	book := cli.AddressBook{Admin: map[string]string{}}
+	for _, m := range members {
+		book.Admin[m.id] = net.JoinHostPort(m.address, cli.DefaultAdminPort)
+	}
 	for _, m := range members {
 		own := filepath.Join(dir, m.id)
 		if err = errors.Join(err, issueCertificate(own, a, certs.Node, m.id, []string{m.address}, certs.Lifetime),
-			writePrivateFile(own, zkSecretName, secret), writePrivateFile(own, usersName, users), writePrivateFile(own, cli.SettingsName, []byte(p.nodeSettings(m, len(members))))); err != nil {
+			writePrivateFile(own, zkSecretName, secret), writePrivateFile(own, usersName, users), writePrivateFile(own, cli.SettingsName, []byte(p.nodeSettings(m, len(members)))),
+			book.Write(filepath.Join(own, cli.AddressBookName))); err != nil {
 			return err
 		}
 	}
@@ -185,7 +190,7 @@ func (p *clusterPlan) writeFiles(dir string, a *certs.Authority, members []membe
 	}
 	own := filepath.Join(dir, operatorName)
 	return errors.Join(err, issueCertificate(own, a, certs.User, operatorName, nil, certs.Lifetime),
-		writePrivateFile(own, zkSecretName, secret), writePrivateFile(own, cli.SettingsName, []byte(p.operatorSettings())))
+		writePrivateFile(own, zkSecretName, secret), writePrivateFile(own, cli.SettingsName, []byte(p.operatorSettings())), book.Write(filepath.Join(own, cli.AddressBookName)))
 }
 
 // initialUsers returns a users file with two users who may use all destinations. The operator
@@ -216,7 +221,7 @@ func portSettings(address string) (text string) {
 	if net.ParseIP(address) == nil {
 		listen = "0.0.0.0"
 	}
-	for _, port := range []struct{ name, number string }{{"stomp", "61613"}, {"repl", "61619"}, {"admin", "61611"}} {
+	for _, port := range []struct{ name, number string }{{"stomp", "61613"}, {"repl", "61619"}, {"admin", cli.DefaultAdminPort}} {
 		text += fmt.Sprintf("listen-%s: %q\n", port.name, net.JoinHostPort(listen, port.number))
 		if listen != address {
 			text += fmt.Sprintf("advertise-%s: %q\n", port.name, net.JoinHostPort(address, port.number))

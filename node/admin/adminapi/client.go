@@ -44,6 +44,11 @@ func (c *Client) Claim(ctx context.Context, by string) (id Identity, err error) 
 	return id, c.callJSON(ctx, http.MethodGet, "/v1/identity", url.Values{"claimed-by": {by}}, &id)
 }
 
+// Identity returns the node's identity. It requires no role.
+func (c *Client) Identity(ctx context.Context) (id Identity, err error) {
+	return id, c.callJSON(ctx, http.MethodGet, "/v1/identity", nil, &id)
+}
+
 // Queues returns all queues, sorted by name.
 func (c *Client) Queues(ctx context.Context) ([]Queue, error) {
 	var q []Queue

@@ -58,6 +58,7 @@ type Status struct {
 	Quorum    Quorum     `json:"quorum"`
 	Followers []Follower `json:"followers,omitempty"` // only the leader reports followers
 	Link      *Link      `json:"link,omitempty"`      // replication link; nil unless the node is a follower
+	Peers     []Peer     `json:"peers,omitempty"`     // other nodes that this node last saw in ZooKeeper
 	Halt      *Halt      `json:"halt,omitempty"`      // nil unless the node cannot apply its log
 	Storage   *Storage   `json:"storage,omitempty"`   // nil if the node's version does not report it
 	Users     *Users     `json:"users,omitempty"`     // nil if authentication is disabled
@@ -114,6 +115,16 @@ type Identity struct {
 	Incarnation string `json:"incarnation"`
 	PID         int    `json:"pid"`
 	Process     string `json:"process"` // random ID of the process
+	// The remaining fields let a client without a role find the cluster while ZooKeeper is down.
+	ClusterID string `json:"cluster_id,omitempty"`
+	ZKPath    string `json:"zk_path,omitempty"`
+	Stomp     string `json:"stomp,omitempty"` // published STOMP address
+}
+
+// Peer is another node and its published admin address.
+type Peer struct {
+	Node  string `json:"node"`
+	Admin string `json:"admin"`
 }
 
 // Addresses lists a node's published addresses. Only the leader listens on the STOMP address.

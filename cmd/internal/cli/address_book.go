@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+
+	"baton/node/admin/adminapi"
+	"baton/store/durable"
+	"baton/zkclient/group"
+)
+
+// AddressBookName is the name of the [AddressBook] that baton cluster init writes next to each
+// configuration file.
+const AddressBookName = "nodes.json"
+
+// AddressBook holds the admin addresses of a cluster's nodes, for use while ZooKeeper is
+// unreachable. Its addresses count as discovered, so they receive credentials only over TLS or
+// loopback.
+type AddressBook struct {
+	Path      string            `json:"path,omitempty"`       // ZooKeeper path of the cluster; empty if the configuration file sets it
+	ClusterID string            `json:"cluster_id,omitempty"` // empty if the cluster had not started yet
+	Admin     map[string]string `json:"admin"`                // admin address by node ID
+}
+
+// readAddressBook returns the zero value if the file is missing or invalid, or has another
+// ZooKeeper path.
+func readAddressBook(file, zkPath string) (b AddressBook) {
+	if text, err := os.ReadFile(file); err != nil || json.Unmarshal(text, &b) != nil || b.Path != "" && b.Path != zkPath {
+		return AddressBook{}
+	}
+	return b
+}
+
+// Write replaces the file atomically.
+func (b AddressBook) Write(file string) error {
+	text, err := json.MarshalIndent(b, "", "  ")
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(file, append(text, '\n'))
+}
+
+// cacheFile returns the path of the cluster's cached address book, or "" if there is no state
+// directory.
+func (p *Target) cacheFile() string {
+	dir, err := StateDir()
+	if err != nil {
+		return ""
+	}
+	h := fnv.New64a()
+	fmt.Fprint(h, strings.Join(slices.Sorted(slices.Values(p.Servers)), ","), p.Path)
+	return filepath.Join(dir, "clusters", fmt.Sprintf("%016x.json", h.Sum64()))
+}
+
+// CacheAddresses stores the admin addresses in a ZooKeeper snapshot. A member that is down keeps
+// its previous address. Errors are ignored, because commands work without the cache.
+func (p *Target) CacheAddresses(snap group.Snapshot) {
+	file := p.cacheFile()
+	if file == "" || !snap.Connected || snap.Cluster == nil {
+		return
+	}
+	old, b := readAddressBook(file, p.Path), AddressBook{Path: p.Path, ClusterID: snap.Cluster.ClusterID, Admin: map[string]string{}}
+	for id, address := range old.Admin {
+		if _, member := snap.Cluster.Members[id]; member && old.ClusterID == b.ClusterID {
+			b.Admin[id] = address
+		}
+	}
+	for _, m := range snap.Members {
+		if m.Data.Admin != "" {
+			b.Admin[m.Data.Node] = m.Data.Admin
+		}
+	}
+	if !reflect.DeepEqual(b, old) {
+		_ = b.Write(file)
+	}
+}
+
+// knownAddresses returns the cached addresses, or else those that baton cluster init wrote. With
+// --config it adds the address of that node.
+func (p *Target) knownAddresses() AddressBook {
+	b := readAddressBook(p.cacheFile(), p.Path)
+	if p.command != nil {
+		if dir := settingsDir(p.command.Flags()); len(b.Admin) == 0 && dir != "" {
+			b = readAddressBook(filepath.Join(dir, AddressBookName), p.Path)
+		}
+	}
+	if b.Path = p.Path; b.Admin == nil {
+		b.Admin = map[string]string{}
+	}
+	maps.Copy(b.Admin, p.config.localNode)
+	return b
+}
+
+// checkNode returns [ErrWrongNode] if a status does not come from the expected node of this cluster.
+// Another cluster may have taken over a cached address.
+func (b AddressBook) checkNode(id string, s adminapi.Status) error {
+	switch {
+	case b.ClusterID != "" && s.ClusterID != b.ClusterID, s.ZooKeeper.Path != b.Path:
+		return fmt.Errorf("%w: the last known address of %s belongs to a different cluster", ErrWrongNode, id)
+	case s.Node != id:
+		return fmt.Errorf("%w: the last known address of %s belongs to %s", ErrWrongNode, id, s.Node)
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"baton/node/sleep"
+)
+
+// ErrZooKeeperUnreachable means that no ZooKeeper server responded in time.
+var ErrZooKeeperUnreachable = errors.New("ZooKeeper is unreachable")
+
+// fallbackDelay is how long a command waits for ZooKeeper before it also asks the known nodes.
+const fallbackDelay = 500 * time.Millisecond
+
+// FindNodes reads the cluster from --endpoints or ZooKeeper. If ZooKeeper is unreachable, it queries
+// the nodes at their last known addresses. Only a result without ZooKeeper includes node statuses.
+func FindNodes(ctx context.Context, at Target) (Cluster, error) {
+	if len(at.Endpoints) > 0 {
+		return queryEndpoints(ctx, at)
+	}
+	book := at.knownAddresses()
+	if len(book.Admin) == 0 || at.needsZooKeeper() {
+		snap, err := readZooKeeper(ctx, at)
+		if errors.Is(err, ErrZooKeeperUnreachable) && !at.needsZooKeeper() {
+			err = fmt.Errorf("%w; to reach the nodes without ZooKeeper, use --endpoints HOST:PORT,... or, on a node's host, --config FILE", err)
+		}
+		return Cluster{Snapshot: snap}, err
+	}
+	reading, stopReading := withTimeShare(ctx, DiscoverTimeout)
+	defer stopReading()
+	confirmed := make(chan Cluster, 1)
+	go func() { // stop waiting for a frozen ZooKeeper as soon as the nodes confirm the outage
+		for sleep.For(reading, fallbackDelay) {
+			if d, err := queryAddressBook(reading, at, book); err == nil && reading.Err() == nil && !d.hasZooKeeperSession() {
+				confirmed <- d
+				stopReading()
+			}
+		}
+	}()
+	snap, zkErr := readZooKeeper(reading, at)
+	if !errors.Is(zkErr, ErrZooKeeperUnreachable) || ctx.Err() != nil {
+		return Cluster{Snapshot: snap}, zkErr
+	}
+	stopReading()
+	var d Cluster
+	var err error
+	select {
+	case d = <-confirmed:
+	default:
+		d, err = queryAddressBook(ctx, at, book)
+	}
+	if d.ZooKeeperErr = zkErr; errors.Is(err, errNoResponse) {
+		return d, Exit(ExitUnreachable, fmt.Errorf("%w; %w; if the nodes have other addresses, use --endpoints", zkErr, err))
+	}
+	at.reportFallback()
+	return d, err
+}
+
+// DescribeZooKeeperOutage describes the effect of [Cluster.ZooKeeperErr].
+func (d Cluster) DescribeZooKeeperOutage() string {
+	if d.hasZooKeeperSession() {
+		return "ZooKeeper is unreachable from this host; failover is unavailable if the nodes lose it too"
+	}
+	return "ZooKeeper is unreachable; failover is unavailable"
+}
+
+// hasZooKeeperSession reports whether any responding node is connected to ZooKeeper.
+func (d Cluster) hasZooKeeperSession() bool {
+	return slices.ContainsFunc(d.Nodes, func(n Node) bool { return n.Err == nil && n.Status.ZooKeeper.Connected })
+}
+
+// queryAddressBook builds the view of a cluster from the nodes in an address book, and from the
+// peers that these nodes report.
+func queryAddressBook(ctx context.Context, at Target, book AddressBook) (Cluster, error) {
+	var seeds []Node
+	for _, id := range slices.Sorted(maps.Keys(book.Admin)) {
+		seeds = append(seeds, nodeAt(id, book.Admin[id]))
+	}
+	at.FindPeers = true
+	return queryDirectly(ctx, at, seeds, &book)
+}
+
+func (p *Target) needsZooKeeper() bool {
+	if p.command == nil {
+		return false
+	}
+	_, needs := p.command.Annotations[NeedsZooKeeper]
+	return needs
+}
+
+// reportFallback tells the user, once per command, that the cached addresses are in use.
+func (p *Target) reportFallback() {
+	if p.command != nil {
+		p.fallbackNotice.Do(func() {
+			fmt.Fprintln(p.command.ErrOrStderr(), "baton: ZooKeeper is unreachable; using the last known node addresses")
+		})
+	}
+}

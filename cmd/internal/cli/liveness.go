@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"baton/node/sleep"
+)
+
+// livenessTransport ends a request without a deadline if the node stops responding. A backup or a
+// purge may take any amount of time, but must not wait forever for a frozen node.
+type livenessTransport struct {
+	base  http.RoundTripper
+	limit time.Duration // time without a response after which the node counts as frozen
+}
+
+func (t livenessTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if _, limited := r.Context().Deadline(); limited {
+		return t.base.RoundTrip(r)
+	}
+	ctx, cancel := context.WithCancelCause(r.Context())
+	go func() {
+		interval := t.limit / 6
+		for sleep.For(ctx, interval) {
+			if t.probeTimesOut(ctx, r.URL.Host, t.limit-interval) {
+				cancel(Exit(ExitUnreachable, fmt.Errorf("timed out: the node has not responded for %v; see baton status", t.limit)))
+			}
+		}
+	}()
+	resp, err := t.base.RoundTrip(r.WithContext(ctx))
+	if err != nil {
+		cancel(err)
+		return nil, err
+	}
+	resp.Body = cancelOnClose{resp.Body, cancel}
+	return resp, nil
+}
+
+// probeTimesOut reports whether a health check gets no response within the limit.
+func (t livenessTransport) probeTimesOut(ctx context.Context, address string, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/healthz", nil); err == nil {
+		if resp, err := t.base.RoundTrip(r); err == nil {
+			resp.Body.Close()
+		}
+	}
+	return ctx.Err() != nil
+}
+
+type cancelOnClose struct {
+	io.ReadCloser
+	cancel context.CancelCauseFunc
+}
+
+func (c cancelOnClose) Close() error {
+	defer c.cancel(nil)
+	return c.ReadCloser.Close()
+}

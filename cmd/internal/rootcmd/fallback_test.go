@@ -1,0 +1,119 @@
+package rootcmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+	"baton/zkclient/group"
+)
+
+const deadZooKeeper = "127.0.0.1:1"
+
+// fakeLeader is the admin API of a single-node cluster that has lost ZooKeeper.
+type fakeLeader struct {
+	address       string
+	authorization atomic.Value // Authorization header of the last request
+}
+
+func startFakeLeader(t *testing.T, clusterID string) *fakeLeader {
+	l := &fakeLeader{}
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		l.authorization.Store(r.Header.Get("Authorization"))
+		var body any = []adminapi.Queue{{Name: "orders"}}
+		if r.URL.Path == "/v1/status" {
+			body = adminapi.Status{Node: "n1", ClusterID: clusterID, Role: adminapi.RoleLeader, State: adminapi.StateServing, Leader: "n1",
+				Quorum: adminapi.Quorum{Replicas: 1, Size: 1, Have: 1, OK: true}, ZooKeeper: adminapi.ZooKeeper{Path: "/baton"}}
+		}
+		require.NoError(t, json.NewEncoder(w).Encode(body))
+	}))
+	t.Cleanup(s.Close)
+	l.address = s.Listener.Addr().String()
+	return l
+}
+
+func cacheAddress(zk, clusterID, address string) {
+	at := cli.Target{Servers: []string{zk}, Path: "/baton"}
+	at.CacheAddresses(group.Snapshot{Connected: true, Cluster: &group.ClusterData{ClusterID: clusterID},
+		Members: []group.Member{{Data: group.MemberData{Node: "n1", Admin: address}}}})
+}
+
+func TestCommandsUseCachedAddressesWithoutZooKeeper(t *testing.T) {
+	isolate(t)
+	frozen, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections, but never responds
+	require.NoError(t, err)
+	defer frozen.Close()
+	leader := startFakeLeader(t, "ours")
+	expect(t, "status --zk "+deadZooKeeper, cli.ExitUnreachable, "use --endpoints")
+	for _, zk := range []string{deadZooKeeper, frozen.Addr().String()} {
+		cacheAddress(zk, "ours", leader.address)
+		code, output := run(t, "queue list --zk "+zk)
+		require.Zero(t, code, output)
+		require.Contains(t, output, "orders")
+		require.Equal(t, 1, strings.Count(output, "using the last known node addresses"))
+	}
+	expect(t, "status --zk "+deadZooKeeper, cli.ExitFailure, "failover is unavailable")
+	expect(t, "member add n2 --zk "+deadZooKeeper, cli.ExitUnreachable, "restore ZooKeeper first")
+	expect(t, "cluster recover --zk "+deadZooKeeper, cli.ExitUnreachable, "ZooKeeper is unreachable")
+}
+
+func TestCachedAddressOfAnotherClusterIsRefused(t *testing.T) {
+	isolate(t)
+	cacheAddress(deadZooKeeper, "ours", startFakeLeader(t, "theirs").address)
+	for _, command := range []string{"status", "queue purge orders --yes", "send orders --body x"} {
+		expect(t, command+" --zk "+deadZooKeeper, cli.ExitUnreachable, "belongs to a different cluster")
+	}
+}
+
+// The address 0.0.0.0 reaches this machine, but it is not a loopback address.
+func TestCachedAddressGetsNoCredentials(t *testing.T) {
+	isolate(t)
+	leader, token := startFakeLeader(t, "ours"), filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(token, []byte("s3cret"), 0o600))
+	cacheAddress(deadZooKeeper, "ours", strings.Replace(leader.address, "127.0.0.1", "0.0.0.0", 1))
+	expect(t, "queue pause orders --zk "+deadZooKeeper+" --token-file "+token, cli.ExitFailure, "credentials were not sent")
+	require.Empty(t, leader.authorization.Load())
+}
+
+func TestNodeConfigSelectsTheClusterAndTheToken(t *testing.T) {
+	isolate(t)
+	leader, dir := startFakeLeader(t, "ours"), t.TempDir()
+	file := filepath.Join(dir, "node.yaml")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "admin"), []byte("s3cret"), 0o600))
+	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "id: n1\nzk: %s\nlisten-admin: %q\nadmin-token-file: admin\ntoken-file: replication\ndestinations:\n  - match: /queue/a\n",
+		deadZooKeeper, strings.TrimPrefix(leader.address, "127.0.0.1")), 0o600))
+	t.Setenv("BATON_ENDPOINTS", "127.0.0.1:2")
+	expect(t, "queue list --config "+file, cli.ExitOK, "orders")
+	require.Equal(t, "Bearer s3cret", leader.authorization.Load())
+	expect(t, "status --cluster a --config "+file, cli.ExitUsage, "cannot be used together")
+	expect(t, "status --config "+file+"x", cli.ExitUsage, "no such file")
+	t.Setenv("BATON_CONFIG", file)
+	expect(t, "status --zk 127.0.0.1:3", cli.ExitUnreachable, "127.0.0.1:3")
+}
+
+func TestInitWritesTheNodeAddresses(t *testing.T) {
+	isolate(t)
+	expect(t, "cluster init prod --nodes n1=127.0.0.201,n2=127.0.0.202 --zk "+deadZooKeeper, cli.ExitOK, "prod")
+	for _, flags := range []string{"--cluster prod", "--config prod/n1/baton.yaml"} {
+		expect(t, "status "+flags, cli.ExitUnreachable, "127.0.0.202:61611")
+	}
+}
+
+func TestMissingInputFileIsAUsageError(t *testing.T) {
+	isolate(t)
+	for _, command := range []string{"backup verify none", "backup restore none --data-dir d", "store verify none", "recording report none",
+		"user list --users none", "user remove a --users none --yes", "user remove a --users none --dry-run", "user passwd a --users none", "config check none"} {
+		expect(t, command, cli.ExitUsage, "none")
+	}
+}
