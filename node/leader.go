@@ -288,6 +288,7 @@ func (l *leadership) leaderListener() repl.LeaderListener {
 	return repl.LeaderListener{
 		Commit: n.applier.Commit,
 		FollowerAttached: func(f repl.FollowerAttached) {
+			n.guard.releaseStop(f.Node)
 			n.events.Add(adminapi.KindAttached, epoch, "follower "+f.Node+" connected", "follower", f.Node, "from", fmt.Sprint(f.From)).Info("follower connected")
 		},
 		FollowerLost: l.reportFollowerLost,

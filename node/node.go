@@ -67,6 +67,7 @@ type Node struct {
 	group    *group.Group
 	progress *progressRecord
 
+	guard   quorumGuard
 	health  healthMonitor
 	sampler *sampler
 	history historyRecorder
@@ -106,7 +107,7 @@ func Start(cfg Config) (*Node, error) {
 	n.events.Observer = cfg.OnEvent
 	n.certs = certificates{cfg: &n.cfg, events: n.events}
 	n.users = userFile{cfg: &n.cfg, events: n.events}
-	n.health.n, n.history.n = n, n
+	n.health.n, n.history.n, n.guard.n = n, n, n
 	n.state.setStatus(roleStatus{role: adminapi.RoleStarting})
 	if err := n.openComponents(); err != nil {
 		n.close()
@@ -178,7 +179,7 @@ func (n *Node) openComponents() error {
 	n.progress.load()
 	// The admin server starts last, because its handlers use all other components.
 	n.audit = audit.Open(filepath.Join(cfg.DataDir, "audit.jsonl"), cfg.ID, cfg.Logger)
-	n.admin = admin.Start(admin.Config{Listener: n.certs.wrapListener(portAdmin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Events: n.events,
+	n.admin = admin.Start(admin.Config{Listener: n.certs.wrapListener(portAdmin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Guard: &n.guard, Events: n.events,
 		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, Users: n.users.auth, Audit: n.audit, Claimed: n.reportIDClaim, Logger: cfg.Logger})
 	return nil
 }

@@ -105,7 +105,7 @@ func (n *Node) basicStatus(v roleView) adminapi.Status {
 	}
 	s.Users, s.Storage, s.SizeMismatch = n.users.describe(), n.logs.describe(), rs.sizeMismatch
 	s.Process = n.sampler.latestSample()
-	s.Peers = peersOf(n.group.Snapshot(), n.cfg.ID)
+	s.Peers, s.Stopping = peersOf(n.group.Snapshot(), n.cfg.ID), n.isStopping()
 	n.addPositions(&s)
 	switch {
 	case l != nil:

@@ -199,8 +199,12 @@ func FindVerb(name string) (Verb, bool) {
 	return Verb{}, false
 }
 
-func remoteStop(ctx context.Context, at func(string) *adminapi.Client, _, target string) error {
-	return at(target).Shutdown(ctx)
+func remoteStop(ctx context.Context, at func(string) *adminapi.Client, leader, target string) error {
+	var leaderClient *adminapi.Client
+	if leader != "" {
+		leaderClient = at(leader)
+	}
+	return adminapi.StopNode(ctx, leaderClient, at(target), target)
 }
 
 func remoteTransfer(ctx context.Context, at func(string) *adminapi.Client, leader, target string) error {

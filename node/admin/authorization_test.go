@@ -61,6 +61,7 @@ var needs = map[string]auth.Role{
 	"DELETE /v1/subscriptions/{client}/{name}": auth.Admin,
 	"POST /v1/skip":                            auth.Admin,
 	"POST /v1/members":                         auth.Admin,
+	"POST /v1/stop-reservations":               auth.Admin,
 	"POST /v1/shutdown":                        auth.Admin,
 }
 

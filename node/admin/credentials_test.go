@@ -41,6 +41,7 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 		"Queues":          func() error { return errorOf(c.Queues(ctx)) },
 		"Remove":          func() error { return errorOf(c.Remove(ctx, q, []string{"4-1"}, nil)) },
 		"RemoveSchedules": func() error { return errorOf(c.RemoveSchedules(ctx, adminapi.ScheduleFilter{Queue: q})) },
+		"ReserveStop":     func() error { return c.ReserveStop(ctx, "n2") },
 		"Schedules":       func() error { return errorOf(c.Schedules(ctx, adminapi.ListSchedules{Queue: q})) },
 		"Shutdown":        func() error { return c.Shutdown(ctx) },
 		"Skip":            func() error { return c.Skip(ctx, adminapi.Skip{}) },

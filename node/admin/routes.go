@@ -78,6 +78,7 @@ func (s *Server) routes() []route {
 		{"unsubscribe", "DELETE /v1/subscriptions/{client}/{name}", auth.Admin, s.handleUnsubscribe},
 		{"skip", "POST /v1/skip", auth.Admin, s.handleSkip},
 		{"members", "POST /v1/members", auth.Admin, s.handleChangeMembers},
+		{"reserve stop", "POST /v1/stop-reservations", auth.Admin, s.handleReserveStop},
 		{"shutdown", "POST /v1/shutdown", auth.Admin, s.handleShutdown},
 	}
 }

@@ -49,6 +49,7 @@ type Config struct {
 	Listener net.Listener // Server.Close closes the listener
 	Node     Node
 	Operator Operator
+	Guard    QuorumGuard // nil disables the protection of the quorum
 	Events   *events.Ring
 	Log      *events.Lines       // source of GET /v1/log
 	Audit    *audit.Log          // nil disables the audit log
@@ -246,6 +247,9 @@ func (s *Server) handleAudit(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (s *Server) handleTransfer(w http.ResponseWriter, r *http.Request) {
+	if !isForced(r) && s.refusedByGuard(w, QuorumGuard.CheckTransfer) {
+		return
+	}
 	if err := s.cfg.Node.Transfer(r.Context(), r.URL.Query().Get("to")); err != nil {
 		writeError(w, http.StatusConflict, "transfer_failed", err.Error())
 		return
@@ -255,6 +259,9 @@ func (s *Server) handleTransfer(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) handleChangeMembers(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
+	if !isForced(r) && s.refusedByGuard(w, func(g QuorumGuard) error { return g.CheckChange(q["join"], q["leave"]) }) {
+		return
+	}
 	switch wanted, err := s.cfg.Node.ChangeMembers(r.Context(), q["join"], q["leave"]); {
 	case errors.Is(err, election.ErrChangeUnavailable):
 		writeError(w, http.StatusServiceUnavailable, adminapi.CodeRetryLater, err.Error())
@@ -265,7 +272,10 @@ func (s *Server) handleChangeMembers(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (s *Server) handleShutdown(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleShutdown(w http.ResponseWriter, r *http.Request) {
+	if s.refusedByGuard(w, func(g QuorumGuard) error { return g.ReserveStop("", isForced(r)) }) {
+		return
+	}
 	writeJSON(w, struct{}{})
 	s.cfg.Node.Shutdown()
 }

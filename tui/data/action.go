@@ -3,8 +3,10 @@ package data
 import (
 	"baton/node/sleep"
 	"context"
+	"errors"
 	"fmt"
 
+	"baton/demo/fault"
 	"baton/node/admin/adminapi"
 	"baton/tui/component"
 )
@@ -70,7 +72,31 @@ const (
 // doRemote performs an action through the admin API of an attached cluster.
 func (s *Source) doRemote(ctx context.Context, action, node string) error {
 	v, _ := VerbByName(action) // Source.Can has validated the action
-	return v.Remote.Do(ctx, s.clientOf, s.Snapshot().Leader, node)
+	snap := s.Snapshot()
+	err := v.checkQuorum(snap, node)
+	if err == nil {
+		err = v.Remote.Do(ctx, s.clientOf, snap.Leader, node)
+	}
+	if _, refused := errors.AsType[adminapi.QuorumRiskError](err); refused {
+		return fmt.Errorf("%w; to proceed anyway, run: %s --force", err, v.Command(s.cfg.CLI, node, snap.Leader))
+	}
+	return err
+}
+
+// checkQuorum returns an error if the action would cost an attached cluster its quorum.
+func (v Verb) checkQuorum(s *Snapshot, target string) error {
+	var reports []adminapi.NodeReport
+	for i := range s.Nodes {
+		r := adminapi.NodeReport{Node: s.Nodes[i].ID}
+		if s.Nodes[i].Fresh == Fresh {
+			r.Status = &s.Nodes[i].Status
+		}
+		reports = append(reports, r)
+	}
+	if v.Effect == fault.EffectTransfer {
+		return adminapi.AvailabilityOf(reports).CheckTransfer()
+	}
+	return adminapi.AvailabilityOf(reports).CheckStop(target)
 }
 
 func (s *Source) clientOf(node string) *adminapi.Client {

@@ -15,12 +15,13 @@ import (
 func TransferCommand() *cobra.Command {
 	var o cli.OperatorFlags
 	var to string
+	var force forceFlag
 	c := &cobra.Command{
 		Use:   "transfer-leader",
 		Short: "Transfer leadership to another node",
 		Long: `Transfer leadership to a follower after it has caught up. No message is lost, and
 clients reconnect to the new leader. With --to, the command fails if another node
-is elected.`,
+is elected. Without --force, it fails if no quorum could elect a new leader.`,
 		Example: "  baton cluster transfer-leader\n  baton cluster transfer-leader --to n2",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
@@ -34,6 +35,11 @@ is elected.`,
 			admin, err := o.LeaderOf(d)
 			if err != nil {
 				return err
+			}
+			if admin.Force = force.set; !force.set {
+				if err := availabilityOf(d).CheckTransfer(); err != nil {
+					return err
+				}
 			}
 			if err := admin.Transfer(ctx, to); err != nil {
 				return err
@@ -53,6 +59,7 @@ is elected.`,
 		},
 	}
 	c.Flags().StringVar(&to, "to", "", "`ID` of the new leader (default: the most up-to-date follower)")
+	force.addFlag(c)
 	o.AddFlags(c)
 	return c
 }

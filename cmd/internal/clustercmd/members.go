@@ -32,13 +32,16 @@ change is complete. The cluster continues the change if the command is
 interrupted or the leader fails. To cancel a change that is waiting for new nodes,
 run the reverse change, such as baton member remove after baton member add.`
 
+const removeHelp = `Without --force, the command fails if the remaining members would have no quorum.
+With --force, the change waits until they have one.`
+
 // MemberCommands returns the subcommands of "member".
 func MemberCommands() []*cobra.Command {
 	var with string
 	replace := newMembershipCommand(&cobra.Command{
 		Use:     "replace NODE",
 		Short:   "Replace a member with a new node",
-		Long:    "Replace a member with a node that has another ID. The member can be the leader or unreachable.\n\n" + joinHelp + "\n\n" + changeHelp,
+		Long:    "Replace a member with a node that has another ID. The member can be the leader or unreachable.\n\n" + joinHelp + "\n\n" + changeHelp + "\n\n" + removeHelp,
 		Example: "  baton member replace n3 --with n4",
 	}, func(args []string) (join, leave []string) { return []string{with}, args })
 	replace.Flags().StringVar(&with, "with", "", "`ID` of the new node (required)")
@@ -48,11 +51,12 @@ func MemberCommands() []*cobra.Command {
 		Long:    "Add nodes to the cluster.\n\n" + joinHelp + "\n\n" + changeHelp,
 		Example: "  baton member add n4 n5",
 	}, func(args []string) (join, leave []string) { return args, nil })
-	add.Flags().Lookup("yes").Hidden = true // this command never prompts for confirmation
+	add.Flags().Lookup("yes").Hidden = true   // this command never prompts for confirmation
+	add.Flags().Lookup("force").Hidden = true // adding a node cannot cost the quorum
 	remove := newMembershipCommand(&cobra.Command{
 		Use:     "remove NODE...",
 		Short:   "Remove members from the cluster",
-		Long:    "Remove members from the cluster. You can remove any member, including the leader or an unreachable node. Stop the removed nodes afterwards.\n\n" + changeHelp,
+		Long:    "Remove members from the cluster. You can remove any member, including the leader or an unreachable node. Stop the removed nodes afterwards.\n\n" + changeHelp + "\n\n" + removeHelp,
 		Example: "  baton member remove n4 n5\n  baton member remove n4 n5 --dry-run",
 	}, func(args []string) (join, leave []string) { return nil, args })
 	return []*cobra.Command{memberListCommand(), add, remove, replace}
@@ -80,13 +84,14 @@ func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, lea
 			return cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot change the membership, because the leader %s cannot reach ZooKeeper: restore ZooKeeper first", l.Status.Node))
 		}
 		if len(ch.leave) > 0 || cli.DryRun(cmd) {
-			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) { return ch.describe(d) }); !ok {
+			if ok, err := ch.force.confirm(cmd, availabilityOf(d).CheckChange(ch.join, ch.leave), func() (cli.Effect, error) { return ch.describe(d) }); !ok {
 				return err
 			}
 		}
 		return ch.run(cmd)
 	}
 	cli.AddConfirmFlags(c)
+	ch.force.addFlag(c)
 	ch.AddFlags(c)
 	return c
 }
@@ -94,6 +99,7 @@ func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, lea
 // memberChange is one request to change the membership.
 type memberChange struct {
 	cli.OperatorFlags
+	force       forceFlag
 	join, leave []string
 	target      []string // the new membership; nil until the leader has accepted the request
 }
@@ -181,6 +187,7 @@ func (ch *memberChange) request(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	admin.Force = ch.force.set
 	target, err := admin.ChangeMembers(ctx, ch.join, ch.leave)
 	if _, disconnected := errors.AsType[*url.Error](err); disconnected {
 		err = fmt.Errorf("%w: the leader may have started the change; see baton member list", err)

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -15,13 +16,17 @@ import (
 
 // StopCommand returns the command "node stop".
 func StopCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	o := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
+	var force forceFlag
 	c := &cobra.Command{
 		Use:   "stop NODE",
 		Short: "Stop a node gracefully",
 		Long: `Ask a node to stop gracefully. A leader transfers leadership first. The node
 remains a member of the cluster. The command returns when the node has accepted
-the request.`,
+the request.
+
+Without --force, the command fails if the cluster would lose quorum or could not
+elect a new leader. This does not apply to a single-node cluster.`,
 		Example: "  baton node stop n2\n  baton node stop n2 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := args[0]
@@ -29,22 +34,48 @@ the request.`,
 			if err != nil {
 				return err
 			}
-			admin, err := o.NodeOf(d, id)
-			if err != nil {
+			if _, err := o.NodeOf(d, id); err != nil {
 				return err
 			}
-			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) { return describeStop(d, id), nil }); !ok {
+			prompted := false
+			if ok, err := force.confirm(cmd, availabilityOf(d).CheckStop(id), func() (cli.Effect, error) {
+				prompted = true
+				return describeStop(d, id), nil
+			}); !ok {
 				return err
 			}
-			if err := admin.Shutdown(cmd.Context()); err != nil {
+			if prompted { // other nodes may have failed during the prompt
+				if d, err = o.Discover(cmd.Context()); err != nil {
+					return err
+				}
+			}
+			if err := stopNode(cmd.Context(), &o, d, id, force.set); err != nil {
 				return err
 			}
 			return cli.Printf(cmd, map[string]any{"node": id, "stopping": true}, "node %q is stopping\n", id)
 		},
 	}
 	cli.AddConfirmFlags(c)
+	force.addFlag(c)
 	o.AddFlags(c)
 	return c
+}
+
+// stopNode checks the quorum, and then stops the node with the leader's agreement.
+func stopNode(ctx context.Context, o *cli.OperatorFlags, d cli.Cluster, id string, force bool) error {
+	target, err := o.NodeOf(d, id)
+	if err == nil && !force {
+		err = availabilityOf(d).CheckStop(id)
+	}
+	if err != nil {
+		return err
+	}
+	target.Force = force
+	var leader *adminapi.Client
+	if l, ok := d.Leader(); ok {
+		leader = &adminapi.Client{Address: l.Member.Data.Admin, HTTP: o.Nodes, Force: force}
+	}
+	return adminapi.StopNode(ctx, leader, target, id)
 }
 
 // describeStop states how stopping a node affects the quorum.

@@ -20,6 +20,8 @@ import (
 type Client struct {
 	Address string       // admin address as host:port
 	HTTP    *http.Client // from NewHTTPClient; nil means anonymous and without TLS
+	// Force disables the node's refusal of operations that would cost the quorum.
+	Force bool
 }
 
 // maxResponseSize is the maximum size of a JSON response, in bytes.
@@ -65,7 +67,7 @@ func (c *Client) Log(ctx context.Context, after uint64) ([]LogLine, error) {
 // Transfer asks the leader to transfer leadership to the named node. If the name is empty, the
 // leader chooses a follower.
 func (c *Client) Transfer(ctx context.Context, to string) error {
-	return c.callJSON(ctx, http.MethodPost, "/v1/transfer", url.Values{"to": {to}}, nil)
+	return c.callJSON(ctx, http.MethodPost, "/v1/transfer", c.withForce(url.Values{"to": {to}}), nil)
 }
 
 // CodeRetryLater is the [Error] code of a temporary failure. The caller may retry with the current
@@ -78,13 +80,13 @@ var ErrRetryLater = errors.New("temporarily unavailable")
 // ChangeMembers asks the leader to add and remove members. It returns the new membership. The
 // change completes later, when the new nodes have caught up.
 func (c *Client) ChangeMembers(ctx context.Context, join, leave []string) (wanted []string, err error) {
-	err = c.callJSON(ctx, http.MethodPost, "/v1/members", url.Values{"join": join, "leave": leave}, &wanted)
+	err = c.callJSON(ctx, http.MethodPost, "/v1/members", c.withForce(url.Values{"join": join, "leave": leave}), &wanted)
 	return wanted, err
 }
 
 // Shutdown asks the node to stop gracefully. It returns before the node has stopped.
 func (c *Client) Shutdown(ctx context.Context) error {
-	return c.callJSON(ctx, http.MethodPost, "/v1/shutdown", nil, nil)
+	return c.callJSON(ctx, http.MethodPost, "/v1/shutdown", c.withForce(url.Values{}), nil)
 }
 
 // Events calls fn for each event that follows the given sequence number, oldest first, on the
@@ -228,6 +230,9 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 		if resp.StatusCode == http.StatusNotFound {
 			e.Message = "this operation is not supported; upgrade the node if it runs an older version"
 		}
+	}
+	if e.Code == CodeQuorumRisk {
+		return nil, QuorumRiskError(e.Message)
 	}
 	if e.Code == CodeRetryLater {
 		return nil, fmt.Errorf("node at %s is %w: %s", c.Address, ErrRetryLater, e.Message)

@@ -14,6 +14,7 @@
 //	GET    /v1/log?after=SEQ     []LogLine, the most recent lines
 //	GET    /v1/events?after=SEQ  server-sent events, each an Event in JSON
 //	POST   /v1/transfer?to=NODE  transfer leadership to a caught-up follower
+//	POST   /v1/stop-reservations ask the leader whether a node may stop
 //	POST   /v1/shutdown          stop the node gracefully
 //	GET    /metrics              Prometheus text format
 //	GET    /healthz              200 while the process runs

@@ -49,6 +49,8 @@ type Status struct {
 	Leader string `json:"leader,omitempty"` // leader's node ID; empty if unknown
 	Epoch  uint64 `json:"epoch"`            // epoch that the node leads or follows
 	Sealed uint64 `json:"sealed"`           // highest epoch sealed on disk
+	// Stopping is true during a graceful shutdown.
+	Stopping bool `json:"stopping,omitempty"`
 
 	Addresses Addresses  `json:"addresses"`
 	Positions Positions  `json:"positions"`

@@ -1,0 +1,62 @@
+package clustercmd
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+)
+
+// forceFlag is the value of --force, which overrides the protection of the quorum.
+type forceFlag struct{ set bool }
+
+// addFlag adds --force. Call it after c.RunE is set, because it adds a hint to refusals.
+func (f *forceFlag) addFlag(c *cobra.Command) {
+	c.Flags().BoolVar(&f.set, "force", false, "proceed even if the cluster would lose quorum")
+	_ = c.Flags().SetAnnotation("force", cli.CommandLineOnly, nil) // ignore BATON_FORCE, because an outage needs an explicit decision
+	run := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if f.set { // a script does not need --yes as well
+			cli.Annotate(cmd, cli.Unattended)
+		}
+		err := run(cmd, args)
+		if _, refused := errors.AsType[adminapi.QuorumRiskError](err); refused {
+			return fmt.Errorf("%w; use --force to proceed anyway", err)
+		}
+		return err
+	}
+}
+
+// confirm is like [cli.Confirm], but returns `risk` instead unless it is nil or --force is set. A
+// dry run reports the refusal as part of the effect.
+func (f *forceFlag) confirm(cmd *cobra.Command, risk error, describe func() (cli.Effect, error)) (bool, error) {
+	refused := risk != nil && !f.set
+	if refused && !cli.DryRun(cmd) {
+		return false, risk
+	}
+	return cli.Confirm(cmd, func() (cli.Effect, error) {
+		effect, err := describe()
+		if refused {
+			effect.Text += fmt.Sprintf(" The command needs --force (%v).", risk)
+		}
+		return effect, err
+	})
+}
+
+// availabilityOf returns the input of the quorum rules. A node that denies access is running, so the
+// leader's view of it applies.
+func availabilityOf(d cli.Cluster) adminapi.Availability {
+	var reports []adminapi.NodeReport
+	for _, id := range d.NodeIDs() {
+		switch n, listed := d.Node(id); {
+		case listed && n.Err == nil:
+			reports = append(reports, adminapi.NodeReport{Node: id, Status: &n.Status})
+		case listed && !errors.Is(n.Err, adminapi.ErrDenied):
+			reports = append(reports, adminapi.NodeReport{Node: id})
+		}
+	}
+	return adminapi.AvailabilityOf(reports)
+}

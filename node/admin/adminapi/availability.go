@@ -1,0 +1,190 @@
+package adminapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// CodeQuorumRisk is the [Error] code of an operation that was refused because the cluster would stop
+// serving clients. The query parameter force=true overrides the check.
+const CodeQuorumRisk = "quorum_risk"
+
+// QuorumRiskError is the refusal of an operation after which the cluster would stop serving clients.
+type QuorumRiskError string
+
+func (e QuorumRiskError) Error() string { return string(e) }
+
+// Reasons for which a member does not count toward a quorum, as phrases that follow its ID.
+const (
+	ReasonDown      = "is down"
+	ReasonOutOfSync = "is not in sync"
+	ReasonStopping  = "is stopping"
+	ReasonNoSession = "cannot reach ZooKeeper"
+)
+
+// Membership is a set of nodes of which a majority is required.
+type Membership struct {
+	Nodes []string
+	Size  int // number of members; it exceeds len(Nodes) if some members are unknown
+}
+
+// Availability is the input of the rules that protect the quorum from operator commands. Commands,
+// the console and the leader apply the same rules, each to its own view of the cluster.
+type Availability struct {
+	// Memberships starts with the current members. During a membership change, it also has the other
+	// side of the change.
+	Memberships []Membership
+	Leader      string            // "" if there is no leader
+	Unavailable map[string]string // why a node does not count toward a quorum, by node ID
+	NoSession   []string          // nodes that cannot vote in an election
+}
+
+// AvailabilityOf derives the availability from status responses. For members without a report, it
+// relies on the leader's status.
+func AvailabilityOf(nodes []NodeReport) Availability {
+	a := Availability{Unavailable: map[string]string{}}
+	var members Membership
+	var leader *Status
+	for _, n := range nodes {
+		s := n.Status
+		switch {
+		case s == nil:
+			a.Unavailable[n.Node] = ReasonDown
+			continue
+		case s.Role == RoleRefused, s.Role == RoleLearner:
+			continue
+		case s.Stopping:
+			a.Unavailable[n.Node] = ReasonStopping
+		case !s.ZooKeeper.Connected:
+			a.NoSession = append(a.NoSession, n.Node)
+		}
+		members = Membership{append(members.Nodes, n.Node), max(members.Size, s.Quorum.Replicas)}
+		if s.Role == RoleLeader && (leader == nil || s.Epoch > leader.Epoch) {
+			leader = s
+		}
+	}
+	if leader == nil {
+		members.Nodes = slices.AppendSeq(members.Nodes, maps.Keys(a.Unavailable))
+	} else {
+		a.Leader, members = leader.Node, Membership{append([]string{leader.Node}, leader.Quorum.Missing...), leader.Quorum.Replicas}
+		for _, f := range leader.Followers {
+			if f.Voter {
+				members.Nodes = append(members.Nodes, f.Node)
+			}
+			if f.Connected && slices.Contains(leader.Quorum.Missing, f.Node) {
+				a.Unavailable[f.Node] = cmp.Or(a.Unavailable[f.Node], ReasonOutOfSync)
+			}
+		}
+		for _, id := range leader.Quorum.Missing {
+			a.Unavailable[id] = cmp.Or(a.Unavailable[id], ReasonDown)
+		}
+	}
+	members.Nodes = slices.Compact(slices.Sorted(slices.Values(members.Nodes)))
+	a.Memberships = []Membership{members}
+	return a
+}
+
+// lacksQuorum reports whether less than a majority is available without the node `except`. If so, it
+// also describes the unavailable members. With `electing`, members also need a ZooKeeper session.
+func (a Availability) lacksQuorum(m Membership, except string, electing bool) (causes string, lacks bool) {
+	var list []string
+	available := 0
+	for _, id := range m.Nodes {
+		switch why := a.Unavailable[id]; {
+		case id == except:
+		case why != "":
+			list = append(list, id+" "+why)
+		case electing && slices.Contains(a.NoSession, id):
+			list = append(list, id+" "+ReasonNoSession)
+		default:
+			available++
+		}
+	}
+	required := m.Size/2 + 1
+	return cmp.Or(strings.Join(list, ", "), fmt.Sprintf("%d of %d members would remain, %d required", available, m.Size, required)), available < required
+}
+
+// CheckStop returns a [QuorumRiskError] if the cluster cannot serve clients without the node.
+// Non-members and the node of a single-node cluster may always stop.
+func (a Availability) CheckStop(id string) error {
+	for _, m := range a.Memberships {
+		if m.Size <= 1 || !slices.Contains(m.Nodes, id) {
+			continue
+		}
+		if causes, lacks := a.lacksQuorum(m, id, false); lacks {
+			return QuorumRiskError(fmt.Sprintf("refusing to stop %s: the cluster would lose quorum (%s)", id, causes))
+		}
+		if causes, lacks := a.lacksQuorum(m, id, true); lacks && id == a.Leader {
+			return QuorumRiskError(fmt.Sprintf("refusing to stop the leader %s: no quorum could elect a new leader (%s)", id, causes))
+		}
+	}
+	return nil
+}
+
+// CheckTransfer returns a [QuorumRiskError] if no new leader could be elected after the leader has
+// stepped down.
+func (a Availability) CheckTransfer() error {
+	for _, m := range a.Memberships {
+		if causes, lacks := a.lacksQuorum(m, "", true); lacks && m.Size > 1 {
+			return QuorumRiskError(fmt.Sprintf("refusing to transfer leadership: no quorum could elect a new leader (%s)", causes))
+		}
+	}
+	return nil
+}
+
+// MembersAfter returns the membership that results from a change.
+func (a Availability) MembersAfter(join, leave []string) Membership {
+	nodes := slices.Compact(slices.Sorted(slices.Values(slices.Concat(a.Memberships[0].Nodes, join))))
+	nodes = slices.DeleteFunc(nodes, func(id string) bool { return slices.Contains(leave, id) })
+	return Membership{nodes, len(nodes)}
+}
+
+// CheckChange returns a [QuorumRiskError] if a change removes a member and the resulting members have
+// no quorum. Joining nodes count as available, because the change waits for them. If the quorum is
+// already lost, the change is allowed, and waits for a quorum of both memberships.
+func (a Availability) CheckChange(join, leave []string) error {
+	removes := slices.ContainsFunc(leave, func(id string) bool { return slices.Contains(a.Memberships[0].Nodes, id) })
+	_, lost := a.lacksQuorum(a.Memberships[0], "", false)
+	after := a.MembersAfter(join, leave)
+	a.Unavailable = maps.Clone(a.Unavailable)
+	maps.DeleteFunc(a.Unavailable, func(id, _ string) bool { return slices.Contains(join, id) })
+	if causes, lacks := a.lacksQuorum(after, "", slices.Contains(leave, a.Leader)); lacks && removes && !lost && after.Size > 0 {
+		return QuorumRiskError(fmt.Sprintf("refusing to remove %s: the remaining members would have no quorum (%s)", strings.Join(leave, ", "), causes))
+	}
+	return nil
+}
+
+// ReserveStop asks the leader whether a node may stop. If so, the leader counts that node as
+// unavailable in its next checks. Two concurrent commands therefore cannot both take the last
+// spare member.
+func (c *Client) ReserveStop(ctx context.Context, node string) error {
+	return c.callJSON(ctx, http.MethodPost, "/v1/stop-reservations", c.withForce(url.Values{"node": {node}}), nil)
+}
+
+// StopNode stops a node gracefully, if the leader agrees. `leader` is nil if there is no leader. A
+// leader that is unreachable or runs an older version does not prevent the stop, so the caller must
+// apply [Availability.CheckStop] first.
+func StopNode(ctx context.Context, leader, target *Client, id string) error {
+	if leader != nil && leader.Address != target.Address { // a leader checks its own shutdown request
+		asking, cancel := context.WithTimeout(ctx, 2*statusTimeout)
+		defer cancel()
+		if risk, refused := errors.AsType[QuorumRiskError](leader.ReserveStop(asking, id)); refused {
+			return risk
+		}
+	}
+	return target.Shutdown(ctx)
+}
+
+func (c *Client) withForce(q url.Values) url.Values {
+	if c.Force {
+		q.Set("force", "true")
+	}
+	return q
+}

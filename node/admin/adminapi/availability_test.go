@@ -1,0 +1,78 @@
+package adminapi
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// availability describes nodes n1, n2, ... with one letter each: L is the leader, f a follower in
+// sync, c a follower that is catching up, d is down, s is stopping, z has no ZooKeeper session, u is
+// unreachable but still in sync according to the leader, and e is electing.
+func availability(letters string) Availability {
+	leader := &Status{Role: RoleLeader, Quorum: Quorum{Replicas: len(letters)}, ZooKeeper: ZooKeeper{Connected: true}}
+	var reports []NodeReport
+	for i, letter := range letters {
+		id := "n" + string(rune('1'+i))
+		s := &Status{Role: RoleFollower, Quorum: Quorum{Replicas: len(letters)}, Stopping: letter == 's', ZooKeeper: ZooKeeper{Connected: letter != 'z'}}
+		switch letter {
+		case 'L':
+			s, leader.Node = leader, id
+		case 'd', 'u':
+			s = nil
+		}
+		if letter == 'c' || letter == 'd' {
+			leader.Quorum.Missing = append(leader.Quorum.Missing, id)
+		}
+		if letter != 'L' && letter != 'd' {
+			leader.Followers = append(leader.Followers, Follower{Node: id, Voter: true, Connected: true})
+		}
+		reports = append(reports, NodeReport{Node: id, Status: s})
+	}
+	return AvailabilityOf(reports)
+}
+
+func TestQuorumRules(t *testing.T) {
+	for _, x := range []struct{ nodes, command, refusal string }{
+		{"Lff", "stop n1", ""},
+		{"Lff", "stop n2", ""},
+		{"L", "stop n1", ""},
+		{"Lf", "stop n2", "1 of 2 members would remain, 2 required"},
+		{"Lfd", "stop n2", "refusing to stop n2: the cluster would lose quorum (n3 is down)"},
+		{"Lfd", "stop n1", "n3 is down"},
+		{"Lfd", "stop n9", ""},
+		{"Lfc", "stop n2", "n3 is not in sync"},
+		{"Lfc", "stop n3", ""},
+		{"Lfs", "stop n2", "n3 is stopping"},
+		{"Lfu", "stop n2", "n3 is down"},
+		{"Lzz", "stop n2", ""},
+		{"Lzf", "stop n1", "no quorum could elect a new leader (n2 cannot reach ZooKeeper)"},
+		{"Lfffd", "stop n2", ""},
+		{"Lffdd", "stop n2", "n4 is down, n5 is down"},
+		{"eee", "stop n1", ""},
+		{"eed", "stop n1", "n3 is down"},
+		{"Lfd", "transfer", ""},
+		{"Lzd", "transfer", "n2 cannot reach ZooKeeper, n3 is down"},
+		{"Lfd", "remove n3", ""},
+		{"Lfd", "remove n2", "n3 is down"},
+		{"Lfd", "remove n2 n3", ""},
+		{"Lfd", "replace n2", ""},
+		{"Lfd", "remove n9", ""},
+		{"Ldd", "remove n2", ""},
+		{"Lzf", "remove n1", "n2 cannot reach ZooKeeper"},
+	} {
+		a, words := availability(x.nodes), strings.Fields(x.command)
+		err := map[string]func() error{
+			"stop":     func() error { return a.CheckStop(words[1]) },
+			"transfer": a.CheckTransfer,
+			"remove":   func() error { return a.CheckChange(nil, words[1:]) },
+			"replace":  func() error { return a.CheckChange([]string{"n9"}, words[1:]) },
+		}[words[0]]()
+		if x.refusal == "" {
+			assert.NoError(t, err, "%+v", x)
+		} else {
+			assert.ErrorContains(t, err, x.refusal, "%+v", x)
+		}
+	}
+}
