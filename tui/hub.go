@@ -18,6 +18,7 @@ type Hub struct {
 	mu      struct {
 		sync.Mutex
 		last    *data.Snapshot
+		replay  *data.Snapshot // frame of the presenter's replay; nil if there is none
 		viewers map[*Viewer]struct{}
 	}
 }
@@ -53,6 +54,24 @@ func (h *Hub) Last() *data.Snapshot {
 	return h.mu.last
 }
 
+// presenter is a source whose viewers follow the replays of its console.
+type presenter interface {
+	// presentReplay shows a frame of a replay to the viewers. A nil frame ends the replay.
+	presentReplay(frame *data.Snapshot)
+}
+
+func (h *Hub) presentReplay(frame *data.Snapshot) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if frame == h.mu.replay {
+		return
+	}
+	h.mu.replay = frame
+	for v := range h.mu.viewers {
+		v.replay.put(frame)
+	}
+}
+
 // Console returns a source that receives the hub's snapshots and may perform actions.
 func (h *Hub) Console() Source { return writableViewer{h.Source, h.Viewer()} }
 
@@ -64,8 +83,11 @@ type writableViewer struct {
 
 // Run implements [Source].
 func (c writableViewer) Run(ctx context.Context, publish func(*data.Snapshot)) error {
+	defer c.presentReplay(nil)
 	return c.viewer.Run(ctx, publish)
 }
+
+func (c writableViewer) presentReplay(frame *data.Snapshot) { c.viewer.hub.presentReplay(frame) }
 
 // Viewer is a read-only [Source] that receives the snapshots of a [Hub].
 type Viewer struct {
@@ -74,10 +96,14 @@ type Viewer struct {
 	FilterLesson func(*data.Lesson) *data.Lesson
 	hub          *Hub
 	box          mailbox[*data.Snapshot]
+	replay       mailbox[*data.Snapshot]
+	onReplay     func(frame *data.Snapshot) // receives the frames of the presenter's replay; may be nil
 }
 
 // Viewer returns a new viewer. The viewer is subscribed only while its Run method runs.
-func (h *Hub) Viewer() *Viewer { return &Viewer{hub: h, box: newMailbox[*data.Snapshot]()} }
+func (h *Hub) Viewer() *Viewer {
+	return &Viewer{hub: h, box: newMailbox[*data.Snapshot](), replay: newMailbox[*data.Snapshot]()}
+}
 
 // Run implements [Source].
 func (v *Viewer) Run(ctx context.Context, publish func(*data.Snapshot)) error {
@@ -86,6 +112,7 @@ func (v *Viewer) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	h.mu.viewers[v] = struct{}{}
 	if h.mu.last != nil {
 		v.box.put(h.mu.last)
+		v.replay.put(h.mu.replay)
 	}
 	h.mu.Unlock()
 	defer func() {
@@ -98,13 +125,23 @@ func (v *Viewer) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case s := <-v.box:
-			if v.FilterLesson != nil {
-				own := *s
-				own.Lesson, s = v.FilterLesson(s.Lesson), &own
+			publish(v.filter(s))
+		case frame := <-v.replay:
+			if v.onReplay != nil {
+				v.onReplay(v.filter(frame))
 			}
-			publish(s)
 		}
 	}
+}
+
+// filter returns the part of a snapshot that the viewer may see. s may be nil.
+func (v *Viewer) filter(s *data.Snapshot) *data.Snapshot {
+	if s == nil || v.FilterLesson == nil {
+		return s
+	}
+	own := *s
+	own.Lesson = v.FilterLesson(s.Lesson)
+	return &own
 }
 
 // ErrViewer is returned for every action of a [Viewer].

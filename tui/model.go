@@ -99,6 +99,8 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case snapshotMsg:
 		cmd = tea.Batch(m.playback.Receive(msg.snap, msg.at), m.broadcast(page.SnapshotMsg{}))
 		m.router.showFirstScreen(msg.snap)
+	case playback.FollowMsg:
+		cmd = m.playback.Follow(msg.Frame)
 	case Notice:
 		cmd = m.showNotice(msg)
 	case suspendMsg:
@@ -112,6 +114,9 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	}
 	if m.filter != nil && m.filter.screen != m.ctx.Screen { // a click or a snapshot switched screens
 		m.filter = nil
+	}
+	if p, ok := m.cfg.Source.(presenter); ok {
+		p.presentReplay(m.playback.ReplayFrame())
 	}
 	return m, cmd
 }

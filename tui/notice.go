@@ -1,12 +1,16 @@
 package tui
 
-import tea "github.com/charmbracelet/bubbletea"
+import (
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/tui/page"
+)
 
 // Notice is a message for the user from outside the console, such as the failure of the recording.
 type Notice struct {
 	Text    string
-	IsError bool   // keep the text in the footer until the next key press
-	Screen  string // name of a screen to show; may be empty
+	IsError bool      // keep the text in the footer until the next key press
+	Link    page.Link // item to open with live data; may be the zero Link
 }
 
 // Notices delivers notices to a console; see Config.Notices.
@@ -23,10 +27,12 @@ func (n Notices) Post(notice Notice) {
 	}
 }
 
-func (m *Model) showNotice(n Notice) tea.Cmd {
-	m.router.showScreen(n.Screen)
-	if n.IsError {
-		return m.ctx.Status.Error(n.Text)
+func (m *Model) showNotice(n Notice) (cmd tea.Cmd) {
+	if n.Link.Screen != "" && m.ctx.Live != nil {
+		cmd = tea.Batch(m.playback.GoLive(), m.ctx.Open(n.Link))
 	}
-	return m.ctx.Status.Info(n.Text)
+	if n.IsError {
+		return tea.Batch(cmd, m.ctx.Status.Error(n.Text))
+	}
+	return tea.Batch(cmd, m.ctx.Status.Info(n.Text))
 }

@@ -124,3 +124,26 @@ func TestReplayOfFailoverBeforeStartup(t *testing.T) {
 		require.Contains(t, states, state)
 	}
 }
+
+func TestViewerFollowsThePresentersReplay(t *testing.T) {
+	trainer, hub := modelAfterFailover(t, plain()), NewHub(&fakeSource{})
+	trainer.cfg.Source = hub
+	source, viewer := hub.Viewer(), startModel(Config{ReadOnly: true, Theme: plain()}, tuitest.Healthy(), 140, 40, "3")
+	hub.mu.viewers[source] = struct{}{}
+	trainerPresses := func(key string) {
+		press(trainer, key)
+		viewer.Update(playback.FollowMsg{Frame: <-source.replay})
+	}
+	trainerPresses("A")
+	viewer.Update(snapshotMsg{tuitest.Healthy(), time.Time{}})
+	require.Equal(t, "overview", viewer.ctx.Screen)
+	require.Same(t, trainer.ctx.Snap, viewer.ctx.Snap)
+	trainerPresses("esc")
+	require.Equal(t, "replication", viewer.ctx.Screen)
+	require.Nil(t, viewer.ctx.Snap.Playback)
+
+	trainerPresses("A")
+	press(viewer, "esc")
+	trainerPresses("]")
+	require.Nil(t, viewer.ctx.Snap.Playback, "the viewer has left the replay")
+}

@@ -22,6 +22,7 @@ import (
 	"baton/node/sleep"
 	"baton/tui/data"
 	"baton/tui/page"
+	"baton/tui/playback"
 	"baton/tui/record"
 	"baton/tui/style"
 	"baton/tui/terminal"
@@ -172,6 +173,9 @@ func Run(ctx context.Context, cfg Config) error {
 // program's result.
 func (c *console) startProgram(ctx context.Context) <-chan error {
 	newest := newMailbox[snapshotMsg]()
+	if v, ok := c.cfg.Source.(*Viewer); ok {
+		v.onReplay = func(frame *data.Snapshot) { c.program.Send(playback.FollowMsg{Frame: frame}) }
+	}
 	c.startGoroutine(func() {
 		for {
 			select {

@@ -117,7 +117,7 @@ func TestWorkshopRunsTenSeats(t *testing.T) {
 	w := start(t, "workshop", "--seats", strconv.Itoa(seats), "--serve", "127.0.0.1:0")
 	require.Contains(t, w.line(t), "10 seats: up to 1500 MiB")
 	var port string
-	_, err := fmt.Sscanf(w.line(t), "ssh -p %s 127.0.0.1", &port)
+	_, err := fmt.Sscanf(w.line(t), "ssh -p %s NAME@127.0.0.1", &port)
 	require.NoError(t, err)
 	require.Contains(t, w.line(t), "host key SHA256:")
 
@@ -159,6 +159,16 @@ func TestWorkshopRunsTenSeats(t *testing.T) {
 		require.NotContains(t, line, ": 0 failovers")
 		require.Contains(t, line, "lost 0")
 	}
+	dir, ok := strings.CutPrefix(strings.TrimSpace(w.line(t)), "the recordings and handouts are in ")
+	require.True(t, ok)
+	recordings, _ := filepath.Glob(filepath.Join(dir, "seat-*.recording"))
+	require.Len(t, recordings, seats)
+	for _, file := range recordings {
+		handout, err := os.ReadFile(strings.TrimSuffix(file, ".recording") + ".md")
+		require.NoError(t, err)
+		require.Contains(t, string(handout), "kill n")
+	}
+	require.Contains(t, baton(t, "", "recording", "report", recordings[0]).stdout, "kill n")
 }
 
 // Three viewers vote on a lesson question over SSH. The trainer sees the vote counts and reveals
@@ -170,7 +180,7 @@ func TestViewersVoteOverSSH(t *testing.T) {
 	c.until("step 2 of 4", "\r", "", "") // this step asks a question
 	var port string
 	_, after, _ := strings.Cut(c.text(), "ssh -p ")
-	_, err := fmt.Sscanf(after, "%s 127.0.0.1", &port)
+	_, err := fmt.Sscanf(after, "%s NAME@127.0.0.1", &port)
 	require.NoError(t, err)
 
 	const tally = "audience votes:   a 1   b 2   c 0"
@@ -189,11 +199,19 @@ func TestViewersVoteOverSSH(t *testing.T) {
 		require.NoError(t, err)
 	}
 	c.until(tally)
+	again, client, err := logIn("127.0.0.1:"+port, "bob") // a second session changes bob's vote
+	require.NoError(t, err)
+	t.Cleanup(func() { client.Close() })
+	require.NoError(t, again.until("step 2 of 4", "7"))
+	_, err = io.WriteString(again.in, "c")
+	require.NoError(t, err)
+	const changed = "audience votes:   a 0   b 2   c 1"
+	c.until(changed)
 	for name := range said {
-		require.NotContains(t, people[name].text(), tally, "nobody is told before")
+		require.NotContains(t, people[name].text(), "audience votes:   a", "nobody is told before")
 	}
 	c.typed("r")
 	for name := range said {
-		require.NoError(t, people[name].until(tally))
+		require.NoError(t, people[name].until(changed))
 	}
 }

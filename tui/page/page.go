@@ -70,6 +70,7 @@ const (
 	LogsScreen    = "logs"
 	QueueScreen   = "queue"
 	ClientsScreen = "clients"
+	LessonScreen  = "lesson"
 	TopicsScreen  = "topics"
 )
 

@@ -56,6 +56,8 @@ type Controller struct {
 	replayFrames frames           // snapshots that the replay plays
 	advancedAt   time.Time        // time of the last FrameMsg
 	generation   int              // generation of the pending FrameMsg
+
+	following following
 }
 
 // New returns a controller that displays the live snapshot. The player is nil for a live cluster.
@@ -67,6 +69,9 @@ func New(ctx *page.Context, nav Navigator, player *record.Player) *Controller {
 func (c *Controller) Receive(s *data.Snapshot, at time.Time) tea.Cmd {
 	c.ctx.Live, c.receivedAt, c.now = s, at, s.At
 	c.history.addSnapshot(s)
+	if frame := c.following.early; frame != nil {
+		return c.Follow(frame)
+	}
 	c.extendReplay(s)
 	if s.At.Before(c.replayWantedUntil) && !isRunning(s, lastFinishedFailover(s)) {
 		c.replayWantedUntil = time.Time{}
@@ -117,13 +122,14 @@ func (c *Controller) showSnapshot(frozen *data.Snapshot) tea.Cmd {
 func (c *Controller) Frozen() bool { return c.frozen != nil }
 
 // Replaying reports whether a failover of the live cluster is being replayed.
-func (c *Controller) Replaying() bool { return c.replay != nil }
+func (c *Controller) Replaying() bool { return c.replay != nil || c.following.active }
 
 // GoLive ends a replay or a freeze, and displays the live snapshot.
 func (c *Controller) GoLive() tea.Cmd {
-	if c.replay != nil {
+	if c.Replaying() {
 		c.nav.EndReplay()
 	}
+	c.following.active = false
 	c.replay, c.replayFrames = nil, nil
 	return c.showSnapshot(nil)
 }
@@ -132,6 +138,9 @@ func (c *Controller) GoLive() tea.Cmd {
 func (c *Controller) KeyMap() keymap.Map {
 	noData := c.ctx.NoSnapshotReason()
 	noPlayback := keymap.Unless(c.hasPlayback(), "available only in a recording or a failover replay (A)")
+	if c.following.active {
+		noPlayback = "the presenter controls this replay; press esc to leave it"
+	}
 	skip := func(d time.Duration) func() tea.Cmd {
 		return func() tea.Cmd { return c.adjustPlayback(func(f *record.Playback) { f.Skip(d) }) }
 	}
@@ -170,6 +179,7 @@ func (c *Controller) adjustPlayback(change func(*record.Playback)) tea.Cmd {
 }
 
 func (c *Controller) stepSnapshot(step int) tea.Cmd {
+	c.following.active = false
 	all := c.history.recent
 	switch {
 	case c.hasPlayback():
@@ -181,6 +191,7 @@ func (c *Controller) stepSnapshot(step int) tea.Cmd {
 }
 
 func (c *Controller) stepEvent(step int) tea.Cmd {
+	c.following.active = false
 	if c.hasPlayback() {
 		return c.adjustPlayback(func(f *record.Playback) { f.StepEvent(step) })
 	}

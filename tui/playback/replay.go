@@ -66,7 +66,8 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 			seen = []entry{{Snapshot: before}, {Snapshot: live}}
 		}
 		status.Clear()
-		c.nav.BeginReplay(c.replay == nil)
+		c.nav.BeginReplay(!c.Replaying())
+		c.following.active = false
 		c.replayed, c.replayFrames = *r, seen
 		c.replay = record.NewPlayback(&c.replayFrames)
 	}

@@ -20,7 +20,7 @@ func (c *Controller) Badge() string {
 		if p.Playing {
 			word = formatSpeed(p.Speed)
 		}
-		if c.replay != nil {
+		if c.Replaying() {
 			return "  " + t.Paint(style.WarnBadge, " replay "+word+" ") + " "
 		}
 		return "  " + t.Paint(style.WarnBadge, fmt.Sprintf(" %s/%s %s ", component.Span(p.At), component.Span(p.Length), word)) + " "

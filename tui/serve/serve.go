@@ -1,6 +1,6 @@
 // Package serve shares the console over SSH. Each session has its own terminal size and screen.
-// Sessions are read-only, unless [Config.OpenConsole] gives each login its own cluster. The server
-// offers no shell, commands, port forwarding or file access.
+// Sessions are read-only, unless [Config.Seats] gives each user a separate cluster. The server offers
+// no shell, port forwarding or file access. Its only command is "handout", which needs Config.Seats.
 //
 // [Server.Close] stops the accept loop and the goroutines of all sessions.
 package serve
@@ -10,13 +10,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -29,7 +28,6 @@ import (
 	"baton/demo/lesson/runner"
 	"baton/store/durable"
 	"baton/tui"
-	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/style"
 )
@@ -46,19 +44,17 @@ type Config struct {
 	AuthorizedKeys string
 	Hub            *tui.Hub
 	Course         *runner.Course // lessons in which viewers can vote; may be nil
-	// OpenConsole, if not nil, returns a separate, writable console for each login. Hub is then
-	// unused. The function may block until ctx is done. The server calls leave when the session
-	// ends.
-	OpenConsole func(ctx context.Context, login string) (c tui.Config, leave func(), err error)
-	Console     tui.Config    // template for the viewers' consoles
-	ViewersMax  int           // maximum number of sessions; default 100
-	IdleTimeout time.Duration // idle sessions are closed after this time; default 2 h
-	Logger      *slog.Logger
+	Seats          Seats          // if not nil, provides the consoles instead of Hub
+	Console        tui.Config     // template for the viewers' consoles
+	ViewersMax     int            // maximum number of sessions; default 100
+	IdleTimeout    time.Duration  // idle sessions are closed after this time; default 2 h
+	KeepAlive      time.Duration  // interval of keep-alive requests; default 10 s
+	Logger         *slog.Logger
 }
 
 // Validate returns an error that wraps [ErrConfig] if the configuration is invalid.
 func (c Config) Validate() error {
-	if c.Hub == nil && c.OpenConsole == nil || c.KeyFile == "" {
+	if c.Hub == nil && c.Seats == nil || c.KeyFile == "" {
 		return fmt.Errorf("%w: a console and a host key file are required", ErrConfig)
 	}
 	return ValidateAddress(c.Listen, c.AuthorizedKeys)
@@ -91,9 +87,8 @@ type Server struct {
 
 	fingerprint string // SHA-256 fingerprint of the host key
 
-	mu     sync.Mutex // mu guards closed and joined
+	mu     sync.Mutex // mu guards closed
 	closed bool
-	joined int // number of voters that have joined since the server started
 }
 
 // Start starts an SSH server. The caller must call Close.
@@ -103,6 +98,7 @@ func Start(cfg Config) (*Server, error) {
 	}
 	cfg.ViewersMax = cmp.Or(cfg.ViewersMax, 100)
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, 2*time.Hour)
+	cfg.KeepAlive = cmp.Or(cfg.KeepAlive, 10*time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if err := durable.MkdirAll(filepath.Dir(cfg.KeyFile)); err != nil {
 		return nil, fmt.Errorf("cannot create the host key directory: %w", err)
@@ -146,7 +142,7 @@ func checkKeyMode(path string) error {
 		return fmt.Errorf("cannot read the host key: %w", err)
 	}
 	if st.Mode().Perm()&0o077 != 0 {
-		return fmt.Errorf("%w: host key %s is accessible to other users (mode %#o); run chmod 600 %s", ErrConfig, path, st.Mode().Perm(), path)
+		return fmt.Errorf("%w: host key %s is accessible to other users (mode %#o); run chmod 600 on it", ErrConfig, path, st.Mode().Perm())
 	}
 	return nil
 }
@@ -212,8 +208,11 @@ func (s *Server) handleSession(sess ssh.Session) {
 		return
 	}
 	defer s.viewers.Add(-1)
-	pty, windows, ok := sess.Pty()
-	if !ok || len(sess.Command()) > 0 {
+	if s.cfg.Seats != nil && slices.Equal(sess.Command(), []string{"handout"}) {
+		s.sendHandout(sess)
+		return
+	}
+	if _, _, ok := sess.Pty(); !ok || len(sess.Command()) > 0 {
 		wish.Fatalln(sess, "This server only shows the Baton console. Connect from a terminal, without a command.")
 		return
 	}
@@ -221,55 +220,65 @@ func (s *Server) handleSession(sess ssh.Session) {
 	defer cancel()
 	stop := context.AfterFunc(sess.Context(), cancel)
 	defer stop()
-	cfg, leave, err := s.consoleConfig(ctx, sess)
-	if err != nil {
-		wish.Fatalln(sess, err.Error())
-		return
+	go runKeepAlive(ctx, sess.Context().Value(ssh.ContextKeyConn).(gossh.Conn), s.cfg.KeepAlive)
+	input, err := readInput(ctx, sess, cancel), ErrRejoin
+	for errors.Is(err, ErrRejoin) {
+		err = s.runConsole(ctx, sess, input)
 	}
-	defer leave()
-	cfg.Theme = detectTheme(sess.Environ(), pty.Term)
-	if err := tui.RunRemote(ctx, cfg, cancelingReader{sess, cancel}, sess, windowSizes(ctx, pty.Window, windows)); err != nil {
-		s.cfg.Logger.Warn("SSH session failed", "remote", sess.RemoteAddr().String(), "error", err)
-	}
-	if s.ctx.Err() != nil {
+	switch {
+	case s.ctx.Err() != nil:
 		wish.Println(sess, "The host closed the console.")
+	case err != nil:
+		wish.Fatalln(sess, "baton: "+err.Error())
+	case s.cfg.Seats != nil:
+		wish.Print(sess, "Your cluster keeps running. Log in with the same name to return to it.\r\n"+
+			"To save your handout, append this to your ssh command: handout > handout.md\r\n")
 	}
 }
 
-// consoleConfig returns the console configuration for a session. The console is read-only unless
-// Config.OpenConsole is set.
-func (s *Server) consoleConfig(ctx context.Context, sess ssh.Session) (tui.Config, func(), error) {
-	if s.cfg.OpenConsole != nil {
-		return s.cfg.OpenConsole(ctx, LoginName(sess.User()))
+func (s *Server) sendHandout(sess ssh.Session) {
+	text, err := s.cfg.Seats.Handout(userOf(sess))
+	if err != nil {
+		wish.Fatalln(sess, "baton: "+err.Error())
+		return
+	}
+	wish.Print(sess, text)
+}
+
+// runConsole shows one console on a session. It returns nil if the user quit, and otherwise the cause
+// that ended the console.
+func (s *Server) runConsole(ctx context.Context, sess ssh.Session, input <-chan []byte) error {
+	ctx, disconnect := context.WithCancelCause(ctx)
+	defer disconnect(nil)
+	cfg, leave, err := s.consoleConfig(userOf(sess), disconnect)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	pty, windows, _ := sess.Pty()
+	cfg.Theme = detectTheme(sess.Environ(), pty.Term)
+	if err := tui.RunRemote(ctx, cfg, &consoleInput{ctx: ctx, chunks: input}, sess, windowSizes(ctx, pty.Window, windows)); err != nil {
+		s.cfg.Logger.Warn("SSH session failed", "remote", sess.RemoteAddr().String(), "error", err)
+	}
+	return context.Cause(ctx)
+}
+
+// consoleConfig returns the console configuration for a user. The console is read-only unless
+// Config.Seats is set.
+func (s *Server) consoleConfig(user User, disconnect func(error)) (tui.Config, func(), error) {
+	if s.cfg.Seats != nil {
+		return s.cfg.Seats.Join(user, disconnect)
 	}
 	cfg, viewer := s.cfg.Console, s.cfg.Hub.Viewer()
 	cfg.Source, cfg.ReadOnly, cfg.Launched, cfg.ExportDir = viewer, true, false, ""
-	cfg.Lesson, cfg.Player, cfg.Queues = nil, nil, nil
+	cfg.Lesson, cfg.Player, cfg.Queues, cfg.Notices = nil, nil, nil, nil
 	if s.cfg.Course != nil {
-		voter := s.newVoter(sess)
+		voter := s.cfg.Course.Voter(cmp.Or(user.Key, user.Login), user.Name) // a person can change the login, but not the key
 		cfg.Lesson, viewer.FilterLesson = voter, voter.FilterView
 	}
 	cfg.ReadOnlyReason = "this console is read-only"
 	return cfg, func() {}, nil
 }
-
-// newVoter registers the viewer as a lesson voter. The voter's name is the login plus a number,
-// because viewers often share a login.
-func (s *Server) newVoter(sess ssh.Session) *runner.Voter {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.joined++
-	return s.cfg.Course.Voter(strconv.Itoa(s.joined), fmt.Sprintf("%s#%d", LoginName(sess.User()), s.joined))
-}
-
-// LoginName sanitizes an SSH user name and truncates it for display.
-func LoginName(user string) string {
-	name := []rune(component.Clean(user))
-	return string(name[:min(len(name), nameMax)])
-}
-
-// nameMax is the maximum length of a displayed login name, in characters.
-const nameMax = 16
 
 // SSHInfo returns the connection details for viewers.
 func (s *Server) SSHInfo() *data.SSHInfo {
@@ -277,7 +286,7 @@ func (s *Server) SSHInfo() *data.SSHInfo {
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
 		host = externalAddress()
 	}
-	return &data.SSHInfo{Command: "ssh -p " + port + " " + host, Fingerprint: s.fingerprint, Viewers: s.Viewers()}
+	return &data.SSHInfo{Command: "ssh -p " + port + " NAME@" + host, Fingerprint: s.fingerprint, Viewers: s.Viewers()}
 }
 
 // externalAddress returns a global unicast IPv4 address of this machine, or else its host name.
@@ -304,22 +313,6 @@ func keyFingerprint(file string) (string, error) {
 		return "", fmt.Errorf("cannot read host key %s: %w", file, err)
 	}
 	return gossh.FingerprintSHA256(key.PublicKey()), nil
-}
-
-// cancelingReader cancels the session when a read fails. This detects dropped connections, and
-// clients that close the session but not the connection.
-type cancelingReader struct {
-	io.Reader
-	cancel func()
-}
-
-// Read implements io.Reader.
-func (r cancelingReader) Read(b []byte) (int, error) {
-	n, err := r.Reader.Read(b)
-	if err != nil {
-		r.cancel()
-	}
-	return n, err
 }
 
 // windowSizes yields the initial terminal size and each size change until ctx is done.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -218,4 +219,26 @@ func TestConfigValidation(t *testing.T) {
 		require.ErrorIs(t, serve.Config{Listen: listen, KeyFile: "k", Hub: tui.NewHub(&fakeSource{})}.Validate(), serve.ErrConfig, listen)
 	}
 	require.NoError(t, serve.Config{Listen: "0.0.0.0:2222", KeyFile: "k", AuthorizedKeys: "f", Hub: tui.NewHub(&fakeSource{})}.Validate())
+}
+
+func TestKeepAliveClosesAnUnresponsiveConnection(t *testing.T) {
+	t.Parallel()
+	s, err := serve.Start(serve.Config{Listen: "127.0.0.1:0", KeyFile: filepath.Join(t.TempDir(), "key"), Hub: tui.NewHub(&fakeSource{}), KeepAlive: 20 * time.Millisecond})
+	require.NoError(t, err)
+	defer s.Close()
+	tcp, err := net.Dial("tcp", s.Addr())
+	require.NoError(t, err)
+	conn, channels, unanswered, err := gossh.NewClientConn(tcp, "", &gossh.ClientConfig{HostKeyCallback: gossh.InsecureIgnoreHostKey()})
+	require.NoError(t, err)
+	defer conn.Close()
+	none := make(chan *gossh.Request)
+	close(none)
+	sess, err := gossh.NewClient(conn, channels, none).NewSession()
+	require.NoError(t, err)
+	_, err = sess.StdinPipe() // keeps the session's input open
+	require.NoError(t, err)
+	require.NoError(t, sess.RequestPty("xterm", 24, 80, nil))
+	require.NoError(t, sess.Shell())
+	require.Equal(t, "keepalive@openssh.com", (<-unanswered).Type)
+	require.Eventually(t, func() bool { return s.Viewers() == 0 }, waitTimeout, time.Millisecond)
 }

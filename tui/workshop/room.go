@@ -5,166 +5,327 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"sync"
 
-	"baton/demo/control"
-	"baton/demo/lesson/runner"
 	"baton/tui"
 	"baton/tui/data"
-	"baton/tui/local"
+	"baton/tui/page"
+	"baton/tui/serve"
 )
+
+// Source is the data source of a seat's cluster.
+type Source interface {
+	tui.Source
+	Snapshot() *data.Snapshot
+}
 
 // Cluster is the demo cluster of one seat.
 type Cluster struct {
-	Source   *data.Source
-	Course   *runner.Course
+	Source   Source
+	Queues   page.Queues
+	Lessons  page.LessonRunner
 	CLI      data.CLI
 	BasePort int
-	// Start starts the nodes and the load generator. An error appears on the trainer's screen.
+	// Start starts the nodes and the load generator, and waits until the start has succeeded or failed.
 	Start func() error
-	// Close stops the cluster and releases its resources.
+	// Handout returns the report of the cluster's lessons and failovers in Markdown.
+	Handout func() string
+	// Close saves the handout, stops the cluster and releases its resources.
 	Close func() error
 }
 
-// Room assigns seats to SSH logins and owns their clusters. It is safe for concurrent use.
-type Room struct {
-	open   func(ctx context.Context, seat int) (*Cluster, error)
-	ctx    context.Context // canceled by Close
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-
-	mu    sync.Mutex // mu guards the fields of all seats
-	seats []*seat
+// Seat is the state of one participant's cluster.
+type Seat struct {
+	Number    int
+	Login     string // name of the participant; "" if the seat is free
+	Connected bool   // the participant has an open console
+	BasePort  int
+	Problem   string         // latest failure, such as a failed start or recording; "" if none
+	Snapshot  *data.Snapshot // latest snapshot; nil before the first one
 }
 
-// seat is the state of one seat. The cluster and hub fields do not change once they are set.
-type seat struct {
-	Seat
+// RoomConfig configures a [Room]. All fields are required.
+type RoomConfig struct {
+	Seats int // initial number of seats
+	// Open creates the cluster of a seat. It is never called concurrently. The room cancels ctx before
+	// it closes the cluster. The cluster may call warn at any time to report a failure.
+	Open func(ctx context.Context, seat Seat, warn func(error)) (*Cluster, error)
+	// CheckSeats returns an error if the machine cannot run the given number of seats.
+	CheckSeats func(seats int) error
+}
+
+// Room assigns seats to SSH users and owns their clusters. It is safe for concurrent use.
+type Room struct {
+	cfg RoomConfig
+
+	assignMu sync.Mutex // assignMu serializes the operations that open or close clusters, and guards closed
+	closed   bool
+
+	mu       sync.Mutex  // mu guards the fields below and the mutable fields of all occupants
+	seats    []*occupant // occupant of each seat; nil if the seat is free
+	finished []Seat      // final state of each closed cluster
+}
+
+// occupant is a participant with a running cluster.
+type occupant struct {
+	user    serve.User
 	cluster *Cluster
 	hub     *tui.Hub
+	cancel  context.CancelFunc
+	wg      sync.WaitGroup
+
+	seat    Seat     // guarded by Room.mu
+	session *session // open console, or nil; guarded by Room.mu
 }
 
-// NewRoom returns a room with n free seats, numbered from 1. The open function creates a seat's
-// cluster at the first login. It is never called concurrently, and [Room.Close] cancels its
-// context.
-func NewRoom(n int, open func(ctx context.Context, seat int) (*Cluster, error)) *Room {
-	r := &Room{open: open}
-	r.ctx, r.cancel = context.WithCancel(context.Background())
-	for i := range n {
-		r.seats = append(r.seats, &seat{Seat: Seat{Number: i + 1}})
+// session is the open console of a participant.
+type session struct {
+	notices    tui.Notices
+	disconnect func(cause error)
+}
+
+// Causes that end a participant's console. The participant sees the text.
+var (
+	errTakenOver = errors.New("your seat was opened in another session")
+	errFreed     = errors.New("the trainer freed your seat")
+)
+
+// NewRoom returns a room with free seats, numbered from 1. The caller must close it.
+func NewRoom(cfg RoomConfig) *Room {
+	return &Room{cfg: cfg, seats: make([]*occupant, cfg.Seats)}
+}
+
+// Join implements [serve.Seats]. A new user gets the first free seat. A returning user takes over the
+// old seat, and the previous console is disconnected.
+func (r *Room) Join(user serve.User, disconnect func(cause error)) (cfg tui.Config, leave func(), err error) {
+	r.assignMu.Lock()
+	defer r.assignMu.Unlock()
+	o, err := r.findOccupant(user)
+	if o == nil && err == nil {
+		o, err = r.occupyFreeSeat(user)
 	}
-	return r
-}
-
-// Join assigns a seat to an SSH user and returns the console configuration. A returning user gets
-// the same seat again, unless that seat still has an open console. The caller must call the
-// returned function when the console closes.
-func (r *Room) Join(_ context.Context, login string) (cfg tui.Config, leave func(), err error) {
-	login = cmp.Or(login, "guest")
+	if err != nil {
+		return cfg, nil, err
+	}
+	s := &session{tui.NewNotices(), disconnect}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var s *seat
-	for _, c := range r.seats {
-		if c.Login == login && c.Consoles == 0 {
-			s = c
-			break
-		}
-		if c.Login == "" && s == nil {
-			s = c
-		}
+	o.disconnectLocked(errTakenOver)
+	if o.session = s; o.seat.Problem != "" {
+		s.notices.Post(tui.Notice{Text: o.seat.Problem, IsError: true})
 	}
-	if s == nil {
-		return tui.Config{}, nil, fmt.Errorf("all %d seats are taken; ask the trainer to increase --seats", len(r.seats))
-	}
-	if s.cluster == nil {
-		if err := r.startClusterLocked(s); err != nil {
-			return tui.Config{}, nil, fmt.Errorf("cannot create your cluster: %w", err)
-		}
-	}
-	s.Login = login
-	s.Consoles++
-	c := s.cluster
-	cfg = tui.Config{Source: s.hub.Console(), Cluster: fmt.Sprintf("seat %d", s.Number), Launched: true, KeepRunning: true, CLI: c.CLI, Queues: c.Source, Lesson: c.Course}
+	c := o.cluster
+	cfg = tui.Config{Source: o.hub.Console(), Cluster: o.seat.Title(), Launched: true, KeepRunning: true, CLI: c.CLI, Queues: c.Queues, Lesson: c.Lessons, Notices: s.notices}
 	return cfg, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		s.Consoles--
+		if o.session == s {
+			o.session = nil
+		}
 	}, nil
 }
 
-func (r *Room) startClusterLocked(s *seat) error {
-	c, err := r.open(r.ctx, s.Number)
-	if err != nil {
-		return err
+// Handout implements [serve.Seats].
+func (r *Room) Handout(user serve.User) (string, error) {
+	o, err := r.findOccupant(user)
+	if o == nil {
+		return "", cmp.Or(err, fmt.Errorf("%s has no seat; log in with the name that you used before", user.Name))
 	}
-	s.cluster, s.hub, s.BasePort = c, tui.NewHub(c.Source), c.BasePort
-	r.wg.Go(func() { _ = s.hub.Run(r.ctx, func(*data.Snapshot) {}) })
-	r.wg.Go(func() {
-		if err := c.Start(); err != nil && r.ctx.Err() == nil {
-			r.mu.Lock()
-			s.StartError = err.Error()
-			r.mu.Unlock()
+	return o.cluster.Handout(), nil
+}
+
+// Title returns the name of the seat's cluster in the console and in the handout.
+func (s Seat) Title() string { return fmt.Sprintf("seat %d %s", s.Number, s.Login) }
+
+// occupants returns the occupants of the taken seats, in order.
+func (r *Room) occupants() []*occupant {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(r.seats), func(o *occupant) bool { return o == nil })
+}
+
+// findOccupant returns the occupant with the user's login, or nil. It returns an error if that
+// occupant authenticated with another key.
+func (r *Room) findOccupant(user serve.User) (*occupant, error) {
+	for _, o := range r.occupants() {
+		switch {
+		case o.user.Login != user.Login:
+		case o.user.Key != user.Key:
+			return nil, fmt.Errorf("a participant with another SSH key uses the name %s; log in with a different name, or ask the trainer to free that seat", user.Name)
+		default:
+			return o, nil
+		}
+	}
+	return nil, nil
+}
+
+// occupyFreeSeat gives the user the first free seat. The caller must hold r.assignMu.
+func (r *Room) occupyFreeSeat(user serve.User) (*occupant, error) {
+	r.mu.Lock()
+	free, total := slices.Index(r.seats, nil), len(r.seats)
+	r.mu.Unlock()
+	if free < 0 {
+		return nil, fmt.Errorf("all %d seats are taken; ask the trainer to add or free a seat, and log in again", total)
+	}
+	return r.occupySeat(free+1, user)
+}
+
+// occupySeat starts a cluster for the user. The caller must hold r.assignMu.
+func (r *Room) occupySeat(number int, user serve.User) (*occupant, error) {
+	if r.closed {
+		return nil, errors.New("the workshop has ended")
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	o := &occupant{user: user, cancel: cancel, seat: Seat{Number: number, Login: user.Name}}
+	warn := func(err error) {
+		r.mu.Lock()
+		o.seat.Problem = err.Error()
+		r.mu.Unlock()
+		r.notify(o, tui.Notice{Text: err.Error(), IsError: true})
+	}
+	c, err := r.cfg.Open(ctx, o.seat, warn)
+	if err != nil {
+		cancel()
+		return nil, fmt.Errorf("cannot create a cluster: %w", err)
+	}
+	o.cluster, o.hub = c, tui.NewHub(c.Source)
+	o.wg.Go(func() { _ = o.hub.Run(ctx, func(*data.Snapshot) {}) }) // returns when ctx is canceled
+	o.wg.Go(func() {
+		if err := c.Start(); err != nil && ctx.Err() == nil {
+			warn(err)
 		}
 	})
-	return nil
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	o.seat.BasePort, r.seats[number-1] = c.BasePort, o
+	return o, nil
+}
+
+// vacateSeat ends the occupant's console with the given cause, and closes the cluster. The seat is
+// free afterwards, even if there is an error. The caller must hold r.assignMu.
+func (r *Room) vacateSeat(o *occupant, cause error) error {
+	r.mu.Lock()
+	o.disconnectLocked(cause)
+	r.seats[o.seat.Number-1], r.finished = nil, append(r.finished, o.stateLocked())
+	r.mu.Unlock()
+	o.cancel()
+	o.wg.Wait()
+	return o.cluster.Close()
+}
+
+func (o *occupant) disconnectLocked(cause error) {
+	if o.session != nil {
+		o.session.disconnect(cause)
+		o.session = nil
+	}
+}
+
+func (o *occupant) stateLocked() Seat {
+	s := o.seat
+	s.Connected, s.Snapshot = o.session != nil, o.hub.Last()
+	return s
+}
+
+// notify shows a notice on the occupant's console, if it is open.
+func (r *Room) notify(o *occupant, n tui.Notice) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if o.session != nil {
+		o.session.notices.Post(n)
+	}
 }
 
 // Seats returns the current state of all seats, ordered by number.
 func (r *Room) Seats() []Seat {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var out []Seat
-	for _, s := range r.seats {
-		state := s.Seat
-		if s.cluster != nil {
-			state.Snapshot = s.hub.Last()
+	out := make([]Seat, len(r.seats))
+	for i, o := range r.seats {
+		if out[i].Number = i + 1; o != nil {
+			out[i] = o.stateLocked()
 		}
-		out = append(out, state)
 	}
 	return out
 }
 
-// forEachCluster calls f concurrently for every seat that has a cluster. It returns those seats and
-// the result for each.
-func (r *Room) forEachCluster(f func(*Cluster) error) ([]*seat, []error) {
+// occupantOf returns the occupant of a seat. It returns an error if the seat has been freed or given
+// to another participant since s was read.
+func (r *Room) occupantOf(s Seat) (*occupant, error) {
 	r.mu.Lock()
-	var taken []*seat
-	for _, s := range r.seats {
-		if s.cluster != nil {
-			taken = append(taken, s)
-		}
+	defer r.mu.Unlock()
+	if o := r.seats[s.Number-1]; o != nil && o.seat.Login == s.Login {
+		return o, nil
 	}
-	r.mu.Unlock()
-	errs := make([]error, len(taken))
+	return nil, fmt.Errorf("%s no longer has seat %d", s.Login, s.Number)
+}
+
+// AddSeat adds a free seat and returns its number.
+func (r *Room) AddSeat() (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.cfg.CheckSeats(len(r.seats) + 1); err != nil {
+		return 0, fmt.Errorf("cannot add a seat: %w", err)
+	}
+	r.seats = append(r.seats, nil)
+	return len(r.seats), nil
+}
+
+// FreeSeat disconnects the participant and deletes the seat's cluster.
+func (r *Room) FreeSeat(s Seat) error {
+	r.assignMu.Lock()
+	defer r.assignMu.Unlock()
+	o, err := r.occupantOf(s)
+	if err != nil {
+		return err
+	}
+	return r.vacateSeat(o, errFreed)
+}
+
+// ResetSeat replaces the seat's cluster with a new one. An open console switches to the new cluster.
+func (r *Room) ResetSeat(s Seat) error {
+	r.assignMu.Lock()
+	defer r.assignMu.Unlock()
+	o, err := r.occupantOf(s)
+	if err != nil {
+		return err
+	}
+	closeErr := r.vacateSeat(o, serve.ErrRejoin)
+	_, err = r.occupySeat(s.Number, o.user)
+	return errors.Join(closeErr, err)
+}
+
+// WatchConfig returns the configuration of a read-only console for a seat.
+func (r *Room) WatchConfig(s Seat) (tui.Config, error) {
+	o, err := r.occupantOf(s)
+	if err != nil {
+		return tui.Config{}, err
+	}
+	notices := tui.NewNotices()
+	notices.Post(tui.Notice{Text: "watching " + s.Title() + "; press q to return to the seats"})
+	return tui.Config{Source: o.hub.Viewer(), Cluster: s.Title(), Launched: true, KeepRunning: true, CLI: o.cluster.CLI, Notices: notices,
+		ReadOnly: true, ReadOnlyReason: "you are watching this seat; press q to return to the seats"}, nil
+}
+
+// Close stops all clusters concurrently and waits for them. It returns the final state of every
+// cluster that the room has run, ordered by seat number.
+func (r *Room) Close() ([]Seat, error) {
+	r.assignMu.Lock()
+	defer r.assignMu.Unlock()
+	r.closed = true
+	all := r.occupants()
+	errs := forEach(all, func(o *occupant) error { return r.vacateSeat(o, context.Canceled) })
+	slices.SortStableFunc(r.finished, func(a, b Seat) int { return a.Number - b.Number })
+	return r.finished, errors.Join(errs...)
+}
+
+// forEach calls f concurrently for every occupant, and returns the results in the same order.
+func forEach[T any](all []*occupant, f func(*occupant) T) []T {
+	results := make([]T, len(all))
 	var wg sync.WaitGroup
-	for i, s := range taken {
-		wg.Go(func() { errs[i] = f(s.cluster) })
+	for i, o := range all {
+		wg.Go(func() { results[i] = f(o) })
 	}
 	wg.Wait()
-	return taken, errs
-}
-
-// InjectFault injects the same fault into every cluster concurrently and returns a one-line
-// summary.
-func (r *Room) InjectFault(ctx context.Context, verb, target string) string {
-	taken, errs := r.forEachCluster(func(c *Cluster) error {
-		_, err := local.Controller{Source: c.Source}.Do(ctx, control.Request{Verb: verb, Target: target})
-		return err
-	})
-	var failures []string
-	for i, err := range errs {
-		if err != nil {
-			failures = append(failures, fmt.Sprintf("; seat %d: %v", taken[i].Number, err))
-		}
-	}
-	return fmt.Sprintf("%s %s: applied to %d of %d seats", verb, target, len(taken)-len(failures), len(taken)) + strings.Join(failures, "")
-}
-
-// Close stops all clusters concurrently and waits for them.
-func (r *Room) Close() error {
-	r.cancel()
-	_, errs := r.forEachCluster(func(c *Cluster) error { return c.Close() })
-	r.wg.Wait()
-	return errors.Join(errs...)
+	return results
 }

@@ -1,78 +1,71 @@
 // Package workshop runs a workshop in which each participant has a demo cluster. A [Room] assigns
-// the clusters to SSH logins. The trainer's screen lists all seats and can inject the same fault
-// into every cluster.
+// the clusters to SSH users. On the trainer's screen, the trainer manages the seats, and starts a
+// lesson or injects a fault on all of them.
 package workshop
 
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
-	"strings"
+	"slices"
 	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/demo/control"
+	"baton/demo/lesson"
 	"baton/tui"
 	"baton/tui/component"
 	"baton/tui/data"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
 	"baton/tui/page"
 	"baton/tui/style"
 	"baton/tui/terminal"
 )
 
-// Seat is the state of one participant's cluster.
-type Seat struct {
-	Number     int
-	Login      string // SSH login; "" if the seat is free
-	Consoles   int    // number of open consoles
-	BasePort   int
-	StartError string         // error from starting the cluster; "" if none
-	Snapshot   *data.Snapshot // latest snapshot; nil before the first one
-}
-
-// Config configures the trainer's screen. All function fields are required.
+// Config configures the trainer's screen. All fields except NoMouse are required.
 type Config struct {
-	Seats func() []Seat // returns the seats in order; must not block
-	// InjectFault injects a fault into every cluster and returns a one-line summary.
-	InjectFault func(ctx context.Context, verb, target string) string
-	SSHInfo     func() *data.SSHInfo // returns the connection details; may return nil
-	Budget      string               // one-line summary of the host resources that the workshop needs
-	Theme       style.Theme
+	Room    *Room
+	SSHInfo *data.SSHInfo          // connection details for the participants
+	Budget  func(seats int) string // returns a one-line summary of the host resources that the seats need
+	Theme   style.Theme
+	NoMouse bool // disable the mouse while watching a seat
 }
 
 // refresh is the redraw interval of the seat table.
 const refresh = 500 * time.Millisecond
 
-// faultTimeout limits the time for injecting a fault into all clusters.
-const faultTimeout = 30 * time.Second
+// actionTimeout limits the time for injecting a fault or starting a lesson on all clusters.
+const actionTimeout = time.Minute
 
-type (
-	tickMsg        struct{}
-	faultResultMsg struct{ text string }
-)
+type tickMsg struct{}
+
+// resultMsg carries the result of an action for display in the footer.
+type resultMsg struct {
+	text string
+	err  error
+}
 
 // Model is the Bubble Tea model of the trainer's screen.
 type Model struct {
-	ctx         context.Context // parent context for fault injection
-	cfg         Config
-	w, h        int
-	cursor      page.Cursor
-	menu        bool
-	verb        page.Cursor
-	target      int // selected fault target, as an index into targets
-	confirmQuit bool
-	status      string
+	ctx        context.Context // parent context of all actions
+	cfg        Config
+	w, h       int
+	cursor     page.Cursor
+	dialogs    dialog.Stack
+	quitDialog *dialog.Confirm
+	status     page.Status
 }
-
-// targets lists the fault targets that exist in every cluster.
-var targets = []string{"leader", "follower"}
 
 // New returns the model of the trainer's screen.
 func New(ctx context.Context, cfg Config) *Model {
-	if cfg.Theme.Glyphs.Leader == "" {
-		cfg.Theme = style.New(cfg.Theme.Level, cfg.Theme.Light, cfg.Theme.ASCII)
-	}
-	return &Model{ctx: ctx, cfg: cfg, w: 80, h: 24}
+	m := &Model{ctx: ctx, cfg: cfg}
+	m.setSize(80, 24)
+	m.quitDialog = &dialog.Confirm{Title: "stop all clusters and quit", OnAccept: func() tea.Cmd { return tea.Quit },
+		Text: []string{"All participants are disconnected, and their clusters are deleted."}}
+	return m
 }
 
 // Run shows the trainer's screen until the trainer quits or ctx is done.
@@ -96,190 +89,186 @@ func (m *Model) Init() tea.Cmd { return tick() }
 func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case tea.WindowSizeMsg:
-		m.w, m.h = terminal.LimitSize(msg.Width, msg.Height)
+		m.setSize(terminal.LimitSize(msg.Width, msg.Height))
 	case tickMsg:
 		return m, tick()
-	case faultResultMsg:
-		m.status = msg.text
+	case resultMsg:
+		return m, m.status.Report(msg.text, msg.err)
 	case tea.KeyMsg:
-		return m, m.handleKey(msg.String())
+		if !msg.Paste { // pasted text never runs an action
+			return m, m.handleKey(msg)
+		}
 	}
-	return m, nil
+	return m, m.status.Update(msg)
 }
 
-func (m *Model) handleKey(k string) tea.Cmd {
-	move, ok := page.ListKeys[k]
+func (m *Model) setSize(w, h int) {
+	m.w, m.h = w, h
+	m.dialogs.Area = dialog.Area{Theme: m.cfg.Theme, W: w, H: max(2, h-2)}
+}
+
+func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
+	key, top := msg.String(), m.dialogs.Top()
+	m.status.Clear()
 	switch {
-	case m.confirmQuit:
-		m.confirmQuit = false
-		if k == "y" || k == "ctrl+c" {
-			return tea.Quit
-		}
-	case k == "q" && !m.menu || k == "ctrl+c":
-		m.confirmQuit = true
-	case m.menu && ok:
-		m.verb.Move(move, len(data.Verbs()), 10)
-	case m.menu && (k == "left" || k == "right" || k == "tab"):
-		m.target = 1 - m.target
-	case m.menu && k == "enter":
-		m.menu = false
-		return m.injectFault(data.Verbs()[m.verb.At])
-	case m.menu:
-		m.menu = false
-	case ok:
-		m.cursor.Move(move, len(m.cfg.Seats()), m.h-6)
-	case k == "x":
-		m.menu = true
+	case key == "ctrl+c" && top == m.quitDialog:
+		return tea.Quit
+	case key == "ctrl+c":
+		return m.openDialog(m.quitDialog)
+	case keymap.IsNonLatin(msg):
+		return m.status.Info(keymap.LayoutHint)
+	case top != nil:
+		return top.HandleKey(&m.dialogs, msg)
 	}
+	if move, ok := page.ListKeys[key]; ok {
+		m.cursor.Move(move, len(m.cfg.Room.Seats()), m.h-6)
+		return nil
+	}
+	switch b, ok := m.keyMap().Find(key); {
+	case !ok:
+		return m.status.Info(keymap.KeyName(key) + " has no function here; press ? for help")
+	case b.Disabled != "":
+		return m.status.Info(b.Label + ": " + b.Disabled)
+	default:
+		return b.Run()
+	}
+}
+
+// keyMap returns the bindings in the order of the footer.
+func (m *Model) keyMap() keymap.Map {
+	seats := m.cfg.Room.Seats()
+	seat := seats[m.cursor.At]
+	isFree := keymap.Unless(seat.Login != "", fmt.Sprintf("seat %d is free", seat.Number))
+	noneTaken := keymap.Unless(countTaken(seats) > 0, "no participant has logged in yet")
+	return slices.Concat(keymap.Map{
+		{Keys: []string{"?"}, Label: "help", Help: "show or hide this help", Run: func() tea.Cmd {
+			return m.openDialog(&dialog.Help{Topics: m.keyMap().Topics(), Forward: m.handleKey})
+		}},
+		{Keys: []string{"q"}, Label: "quit", Help: "stop all clusters and quit", Run: func() tea.Cmd { return m.openDialog(m.quitDialog) }},
+	}.WithTopic("general"), keymap.Map{
+		{Keys: []string{"enter"}, Label: "watch", Help: "watch the seat in a read-only console; q returns", Disabled: isFree, Run: func() tea.Cmd { return m.watchSeat(seat) }},
+		{Keys: []string{"f"}, Label: "free", Help: "disconnect the participant and free the seat", Disabled: isFree, Run: func() tea.Cmd { return m.confirmFree(seat) }},
+		{Keys: []string{"r"}, Label: "reset", Help: "give the participant a new cluster", Disabled: isFree, Run: func() tea.Cmd { return m.confirmReset(seat) }},
+	}.WithTopic("selected seat"), keymap.Map{
+		{Keys: []string{"a", "+"}, Label: "add seat", Help: "add a free seat", Run: m.addSeat},
+		{Keys: []string{"l"}, Label: "lesson", Help: "start a lesson for everyone", Disabled: noneTaken, Run: func() tea.Cmd { return m.openLessonMenu(seats) }},
+		{Keys: []string{"x"}, Label: "fault", Help: "inject a fault into all clusters", Disabled: noneTaken, Run: m.openFaultMenu},
+	}.WithTopic("all seats"))
+}
+
+func countTaken(seats []Seat) (n int) {
+	for _, s := range seats {
+		if s.Login != "" {
+			n++
+		}
+	}
+	return n
+}
+
+func (m *Model) openDialog(d dialog.Dialog) tea.Cmd {
+	m.dialogs.Push(d)
 	return nil
 }
 
-func (m *Model) injectFault(v data.Verb) tea.Cmd {
-	target := v.EffectiveTarget(targets[m.target])
-	m.status = "applying " + v.Name + " " + target + " to all seats" + m.cfg.Theme.Glyphs.Ellipsis
-	return func() tea.Msg {
-		ctx, cancel := context.WithTimeout(m.ctx, faultTimeout)
-		defer cancel()
-		return faultResultMsg{m.cfg.InjectFault(ctx, v.Name, target)}
-	}
+// confirm asks for confirmation. It then runs the action in the background and shows its result.
+func (m *Model) confirm(title string, text []string, action func(context.Context) (string, error)) tea.Cmd {
+	return m.openDialog(&dialog.Confirm{Title: title, Text: text, OnAccept: func() tea.Cmd {
+		return tea.Batch(m.status.Info(title+m.cfg.Theme.Glyphs.Ellipsis), func() tea.Msg {
+			ctx, cancel := context.WithTimeout(m.ctx, actionTimeout)
+			defer cancel()
+			text, err := action(ctx)
+			return resultMsg{text, err}
+		})
+	}})
 }
 
-// View implements tea.Model.
-func (m *Model) View() string {
-	t := m.cfg.Theme
-	seats := m.cfg.Seats()
-	taken := 0
+func (m *Model) addSeat() tea.Cmd {
+	number, err := m.cfg.Room.AddSeat()
+	return m.status.Report(fmt.Sprintf("added seat %d", number), err)
+}
+
+func (m *Model) confirmFree(s Seat) tea.Cmd {
+	text := []string{s.Login + " is disconnected, and the cluster is deleted with its messages.", "The next participant who logs in gets the seat."}
+	return m.confirm("free "+s.Title(), text, func(context.Context) (string, error) {
+		return fmt.Sprintf("seat %d is free", s.Number), m.cfg.Room.FreeSeat(s)
+	})
+}
+
+func (m *Model) confirmReset(s Seat) tea.Cmd {
+	text := []string{"The cluster is deleted with its messages and its lesson progress.", s.Login + " keeps the seat and gets a new cluster."}
+	return m.confirm("reset "+s.Title(), text, func(context.Context) (string, error) {
+		return fmt.Sprintf("seat %d has a new cluster", s.Number), m.cfg.Room.ResetSeat(s)
+	})
+}
+
+// watchSeat hands the terminal to a read-only console until the trainer quits that console.
+func (m *Model) watchSeat(s Seat) tea.Cmd {
+	cfg, err := m.cfg.Room.WatchConfig(s)
+	if err != nil {
+		return m.status.Error(err.Error())
+	}
+	cfg.Theme, cfg.NoMouse = m.cfg.Theme, m.cfg.NoMouse
+	return tea.Exec(terminalFunc(func() error { return tui.Run(m.ctx, cfg) }), func(err error) tea.Msg { return resultMsg{err: err} })
+}
+
+// terminalFunc adapts a function that uses the process's terminal to [tea.ExecCommand].
+type terminalFunc func() error
+
+func (f terminalFunc) Run() error        { return f() }
+func (terminalFunc) SetStdin(io.Reader)  {}
+func (terminalFunc) SetStdout(io.Writer) {}
+func (terminalFunc) SetStderr(io.Writer) {}
+
+func (m *Model) openLessonMenu(seats []Seat) tea.Cmd {
+	var catalog []lesson.CatalogEntry // all seats have the same lessons
 	for _, s := range seats {
-		if s.Login != "" {
-			taken++
+		if s.Snapshot != nil && s.Snapshot.Lesson != nil {
+			catalog = s.Snapshot.Lesson.Book
 		}
 	}
-	title := " " + t.Paint(style.Strong, "baton workshop") + fmt.Sprintf("  %d of %d seats taken", taken, len(seats))
-	lines := []string{component.FitSpread(m.w, [2]string{title, m.cfg.Budget + " "}, [2]string{title, ""})}
-	if a := m.cfg.SSHInfo(); a != nil {
-		join, key := " "+t.Paint(style.Accent, a.Command), t.Paint(style.Dim, " host key "+a.Fingerprint)
-		if component.Width(join)+component.Width(key) < m.w { // the host key fingerprint fits on the same line
-			join, key = join+" "+key, ""
-		}
-		if lines = append(lines, join); key != "" {
-			lines = append(lines, key)
-		}
+	if len(catalog) == 0 {
+		return m.status.Info("lesson: the clusters are still starting")
 	}
-	table := component.Box{Title: t.Paint(style.Strong, "seats"), Focus: !m.menu}
-	height := m.h - len(lines) - 1
-	rows := m.seatRows(seats)
-	show := max(1, height-3)
-	from := component.Scroll(m.cursor.At, show, len(rows)-1)
-	shown := append([]string{rows[0]}, rows[1+from:min(len(rows), 1+from+show)]...)
-	lines = append(lines, table.Render(t, shown, m.w, height)...)
-	lines = append(lines, m.footerLine())
-	if m.menu {
-		box := m.faultMenu()
-		lines = component.Overlay(lines, box, max(0, (m.w-component.Width(box[0]))/2), max(0, (m.h-len(box))/2), m.w)
+	d := &menu{title: "start a lesson for everyone"}
+	for _, e := range catalog {
+		d.items = append(d.items, menuItem{name: e.Name, help: e.Title, disabled: e.Why != ""})
 	}
-	return component.Finalize(t, lines, m.w, m.h)
+	d.onSelect = func(item int, _ string) tea.Cmd {
+		e := catalog[item]
+		if e.Why != "" {
+			return m.status.Error(e.Why)
+		}
+		text := []string{"Every cluster is restored to a healthy state, and lessons in progress end.", "Every participant's console shows the lesson: " + e.Title + "."}
+		return m.confirm("start the lesson "+e.Name+" on all seats", text, func(ctx context.Context) (string, error) { return m.cfg.Room.StartLesson(ctx, e.Name) })
+	}
+	return m.openDialog(d)
 }
 
-func (m *Model) footerLine() string {
-	t := m.cfg.Theme
-	switch {
-	case m.confirmQuit:
-		return t.Paint(style.Bad, " stop all clusters and quit?") + "  y quit   any other key cancels"
-	case m.status != "":
-		return " " + component.Cut(t.Paint(style.Accent, m.status), m.w-30, t.Glyphs.Ellipsis) + t.Paint(style.Dim, "   x inject fault   q quit")
+func (m *Model) openFaultMenu() tea.Cmd {
+	verbs := data.Verbs()
+	d := &menu{title: "inject a fault into all clusters", targets: []string{"leader", "follower"}}
+	for _, v := range verbs {
+		d.items = append(d.items, menuItem{name: v.Name, help: v.Help})
 	}
-	return " " + t.Paint(style.Strong, "x") + t.Paint(style.Dim, " inject a fault into all clusters   ") + t.Paint(style.Strong, "q") + t.Paint(style.Dim, " quit")
+	d.onSelect = func(item int, target string) tea.Cmd {
+		fault := control.Request{Verb: verbs[item].Name, Target: target}
+		if verbs[item].Scope == data.ScopeCluster || fault.Verb == data.ActionHeal { // heal without a target applies to all nodes
+			fault.Target = ""
+		}
+		return m.confirm(faultName(fault)+" on all seats", m.fitForecast(m.cfg.Room.Forecast(m.ctx, fault)),
+			func(ctx context.Context) (string, error) { return m.cfg.Room.InjectFault(ctx, fault) })
+	}
+	return m.openDialog(d)
 }
 
-// seatRows returns the table header and one line per seat.
-func (m *Model) seatRows(seats []Seat) []string {
-	t := m.cfg.Theme
-	cells := func(lead string, c ...string) string {
-		widths := []int{3, 13, 10, 7, 6, 10, 8, 5, 20}
-		line := lead
-		if m.w < 90 { // omit the PORTS column on narrow terminals
-			c = c[:min(len(c), len(widths))]
-		}
-		for i, s := range c {
-			if i < len(widths) {
-				s = component.Cut(s, widths[i]-1, t.Glyphs.Ellipsis)
-			}
-			if i < len(c)-1 {
-				s = component.Pad(s, widths[i])
-			}
-			line += s
-		}
-		return line
+// fitForecast omits the last paragraphs of a forecast if the confirmation dialog would be taller than
+// the screen.
+func (m *Model) fitForecast(paragraphs []string) []string {
+	unlimited := m.dialogs.Area
+	unlimited.H++
+	text := paragraphs
+	for n := len(paragraphs) - 1; n > 0 && len((&dialog.Confirm{Text: text}).View(unlimited)) > m.dialogs.H; n-- {
+		text = append(paragraphs[:n:n], "Enlarge the terminal to see "+component.Count(len(paragraphs)-n, "more forecast")+".")
 	}
-	out := []string{t.Paint(style.Dim, cells("  ", "#", "LOGIN", "HEALTH", "LEADER", "EPOCH", "FAILOVERS", "LAST", "LOST", "LESSON", "PORTS"))}
-	for i, s := range seats {
-		lead := component.CursorMark(t, i == m.cursor.At)
-		login := s.Login
-		switch {
-		case login == "":
-			out = append(out, cells(lead, fmt.Sprint(s.Number), t.Paint(style.Dim, "free")))
-			continue
-		case s.StartError != "":
-			out = append(out, lead+fmt.Sprintf("%-3d%s ", s.Number, component.Pad(login, 12))+t.Paint(style.Bad, s.StartError))
-			continue
-		case s.Consoles == 0:
-			login += " (left)"
-		}
-		if s.Snapshot == nil {
-			out = append(out, cells(lead, fmt.Sprint(s.Number), login, t.Paint(style.Warn, "starting")))
-			continue
-		}
-		out = append(out, cells(lead, append([]string{fmt.Sprint(s.Number), login}, m.clusterCells(s)...)...))
-	}
-	return out
-}
-
-// clusterCells returns the table cells that describe the cluster of a seat.
-func (m *Model) clusterCells(s Seat) []string {
-	t, snap := m.cfg.Theme, s.Snapshot
-	_, role := page.HealthStyle(t, snap.Health)
-	count, last := 0, ""
-	for _, r := range snap.Failovers {
-		if r.FalseAlarm() {
-			continue
-		}
-		count++
-		last = "ongoing"
-		if r.Done() {
-			last = component.Span(r.FirstReceipt.Sub(r.Fault))
-		}
-	}
-	lost := t.Paint(style.Good, "0")
-	if snap.Ledger.Lost > 0 {
-		lost = t.Paint(style.Bad, fmt.Sprint(snap.Ledger.Lost))
-	}
-	taken := ""
-	if l := snap.Lesson; l != nil && l.Name != "" {
-		taken = fmt.Sprintf("%s %d/%d", l.Name, min(l.Step+1, len(l.Steps)), len(l.Steps))
-		if l.Step >= len(l.Steps) {
-			taken = l.Name + " " + t.Glyphs.OK
-		}
-	}
-	return []string{t.Paint(role, strings.ToLower(snap.Health.Label())), snap.Leader, fmt.Sprint(snap.Epoch), fmt.Sprint(count), last, lost, taken, fmt.Sprint(s.BasePort)}
-}
-
-// faultMenu renders the menu of faults that can be injected into all clusters.
-func (m *Model) faultMenu() []string {
-	t, verbs := m.cfg.Theme, data.Verbs()
-	show := max(1, min(len(verbs), m.h-8))
-	from := component.Scroll(m.verb.At, show, len(verbs))
-	line := "  target: "
-	for i, name := range targets {
-		if i == m.target {
-			name = t.Paint(style.Badge, " "+name+" ")
-		}
-		line += name + "  "
-	}
-	lines := []string{line, ""}
-	for i := from; i < min(len(verbs), from+show); i++ {
-		lead := component.CursorMark(t, i == m.verb.At)
-		lines = append(lines, lead+t.Paint(style.Strong, component.Pad(verbs[i].Name, 17))+verbs[i].Help)
-	}
-	box := component.Box{Title: t.Paint(style.Strong, "inject a fault into all clusters"), Footer: t.Paint(style.Dim, "enter apply  ←→ target  esc close"), Focus: true}
-	return box.Render(t, lines, min(76, m.w), len(lines)+2)
+	return text
 }

@@ -2,50 +2,201 @@ package workshop_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/stretchr/testify/require"
 
+	"baton/demo/lesson"
+	"baton/tui"
 	"baton/tui/data"
+	"baton/tui/page"
+	"baton/tui/page/pagetest"
+	"baton/tui/serve"
+	"baton/tui/style"
 	"baton/tui/tuitest"
 	"baton/tui/workshop"
 )
 
-// The screen must fit every terminal size with seats in every state.
-func TestTrainerScreenListsSeatsAndInjectsFaults(t *testing.T) {
-	story := tuitest.TwoFailovers()
-	story.Derive()
-	var sent []string
-	m := workshop.New(t.Context(), workshop.Config{
-		Seats: func() []workshop.Seat {
-			return []workshop.Seat{{Number: 1, Login: "anna", Consoles: 1, BasePort: 61710, Snapshot: story}, {Number: 2, Login: "bert", Snapshot: story},
-				{Number: 3, Login: "cleo", Consoles: 1}, {Number: 4, Login: "dora", Consoles: 1, StartError: "no node came up"}, {Number: 5}}
-		},
-		InjectFault: func(_ context.Context, verb, target string) string {
-			sent = append(sent, verb+" "+target)
-			return "applied to 4 of 4 seats"
-		},
-		SSHInfo: func() *data.SSHInfo { return &data.SSHInfo{Command: "ssh -p 2222 10.0.0.1", Fingerprint: "SHA256:x"} },
-		Budget:  "5 seats: up to 750 MiB",
-	})
-	for _, w := range [][2]int{{140, 40}, {80, 24}, {20, 5}} {
-		m.Update(tea.WindowSizeMsg{Width: w[0], Height: w[1]})
-		require.NotEmpty(t, m.View())
+// fixture is a workshop with two seats and fake clusters.
+type fixture struct {
+	t      *testing.T
+	room   *workshop.Room
+	screen *workshop.Model
+
+	mu    sync.Mutex
+	calls []string // actions on the clusters, as "login action"
+}
+
+// fakeCluster publishes one snapshot and records the actions on it.
+type fakeCluster struct {
+	page.LessonRunner
+	snap   *data.Snapshot
+	record func(action string) error
+}
+
+func (c fakeCluster) Run(ctx context.Context, publish func(*data.Snapshot)) error {
+	publish(c.snap)
+	<-ctx.Done()
+	return nil
+}
+func (c fakeCluster) Snapshot() *data.Snapshot                   { return c.snap }
+func (c fakeCluster) Can(string) (bool, string)                  { return true, "" }
+func (c fakeCluster) Do(_ context.Context, verb, _ string) error { return c.record(verb) }
+func (c fakeCluster) Start(_ context.Context, name string) error { return c.record(name) }
+
+func newFixture(t *testing.T) *fixture {
+	f := &fixture{t: t}
+	f.room = workshop.NewRoom(workshop.RoomConfig{Seats: 2, Open: f.openCluster, CheckSeats: func(n int) error {
+		if n > 3 {
+			return errors.New("not enough memory")
+		}
+		return nil
+	}})
+	t.Cleanup(func() { f.room.Close() })
+	f.screen = workshop.New(t.Context(), workshop.Config{Room: f.room, Theme: style.New(style.Plain, false, false),
+		SSHInfo: &data.SSHInfo{Command: "ssh -p 2222 NAME@10.0.0.1"}, Budget: func(n int) string { return fmt.Sprint(n, " seats") }})
+	f.screen.Update(tea.WindowSizeMsg{Width: 140, Height: 40})
+	return f
+}
+
+func (f *fixture) openCluster(_ context.Context, seat workshop.Seat, warn func(error)) (*workshop.Cluster, error) {
+	c := fakeCluster{snap: tuitest.TwoFailovers(), record: func(action string) error {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.calls = append(f.calls, seat.Login+" "+action)
+		return nil
+	}}
+	c.snap.Lesson = &lesson.View{Book: []lesson.CatalogEntry{{Name: "zookeeper", Why: "needs its own ZooKeeper"}, {Name: "failover"}}}
+	c.snap.Derive()
+	if seat.Login == "dora" {
+		warn(errors.New("the disk is full"))
 	}
-	m.Update(tea.WindowSizeMsg{Width: 140, Height: 40})
-	for _, want := range []string{"4 of 5 seats taken", "ssh -p 2222 10.0.0.1", "anna", "bert (left)", "starting", "no node came up", "free", "93 ms", "61710"} {
-		require.Contains(t, m.View(), want)
+	return &workshop.Cluster{Source: c, Lessons: c, BasePort: 61710, Start: func() error { return nil },
+		Handout: func() string { return "handout of " + seat.Login }, Close: func() error { return c.record("close") }}, c.record("open")
+}
+
+// console is a participant's open console. cause is set when the room disconnects it.
+type console struct {
+	tui.Config
+	leave func()
+	cause error
+}
+
+func (f *fixture) join(name string) *console {
+	f.t.Helper()
+	c := &console{}
+	var err error
+	c.Config, c.leave, err = f.room.Join(serve.User{Login: name, Name: name}, func(cause error) { c.cause = cause })
+	require.NoError(f.t, err)
+	require.Eventually(f.t, func() bool {
+		return !slices.ContainsFunc(f.room.Seats(), func(s workshop.Seat) bool { return s.Login != "" && s.Snapshot == nil })
+	}, time.Minute, time.Millisecond)
+	return c
+}
+
+// press sends keys to the trainer's screen and returns the resulting frame. After y, it waits for the
+// confirmed action.
+func (f *fixture) press(keys ...string) string {
+	for _, k := range keys {
+		if _, cmd := f.screen.Update(pagetest.Key(k)); k == "y" {
+			batch := cmd().(tea.BatchMsg)
+			f.screen.Update(batch[len(batch)-1]())
+		}
 	}
-	press := func(k tea.KeyMsg) tea.Cmd { _, cmd := m.Update(k); return cmd }
-	press(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune("x")})
-	require.Contains(t, m.View(), "enter apply")
-	press(tea.KeyMsg{Type: tea.KeyRight})
-	m.Update(press(tea.KeyMsg{Type: tea.KeyEnter})())
-	require.Equal(t, []string{"kill follower"}, sent)
-	require.Contains(t, m.View(), "applied to 4 of 4 seats")
-	press(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune("q")})
-	require.Nil(t, press(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune("n")}), "any other key stays")
-	press(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune("q")})
-	require.IsType(t, tea.QuitMsg{}, press(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune("y")})())
+	return f.screen.View()
+}
+
+func TestReturningUserTakesOverTheSeat(t *testing.T) {
+	f := newFixture(t)
+	first := f.join("ann")
+	second := f.join("ann")
+	require.ErrorContains(t, first.cause, "another session")
+	first.leave()
+	require.True(t, f.room.Seats()[0].Connected)
+	require.Equal(t, []string{"ann open"}, f.calls)
+
+	stranger := serve.User{Login: "ann", Name: "ann", Key: "SHA256:other"}
+	_, _, err := f.room.Join(stranger, nil)
+	require.ErrorContains(t, err, "another SSH key")
+	_, err = f.room.Handout(stranger)
+	require.Error(t, err)
+	require.NoError(t, second.cause)
+	handout, err := f.room.Handout(serve.User{Login: "ann"})
+	require.NoError(t, err)
+	require.Equal(t, "handout of ann", handout)
+}
+
+func TestTrainerAddsResetsAndFreesSeats(t *testing.T) {
+	f := newFixture(t)
+	require.Contains(t, f.press("f"), "seat 1 is free")
+	ann, bob := f.join("ann"), f.join("bob")
+	_, _, err := f.room.Join(serve.User{Login: "dora"}, nil)
+	require.ErrorContains(t, err, "all 2 seats are taken")
+	require.Contains(t, f.press("a"), "added seat 3")
+	require.Contains(t, f.press("a"), "not enough memory")
+	dora := f.join("dora")
+	require.Equal(t, "the disk is full", (<-dora.Notices).Text)
+	bob.leave()
+	for _, want := range []string{"3 of 3 seats taken", "ssh -p 2222 NAME@10.0.0.1", "bob (left)", "seat 3: the disk is full", "93 ms", "61710"} {
+		require.Contains(t, f.press("end"), want)
+	}
+
+	f.calls = nil
+	f.press("home", "r", "n")
+	require.Empty(t, f.calls)
+	require.Contains(t, f.press("r", "y"), "seat 1 has a new cluster")
+	require.ErrorIs(t, ann.cause, serve.ErrRejoin)
+	ann = f.join("ann")
+	require.Contains(t, f.press("f", "y"), "2 of 3 seats taken")
+	require.ErrorContains(t, ann.cause, "freed your seat")
+	require.Equal(t, "seat 1 carl", f.join("carl").Cluster)
+	require.Equal(t, []string{"ann close", "ann open", "ann close", "carl open"}, f.calls)
+	require.Error(t, f.room.FreeSeat(workshop.Seat{Number: 1, Login: "ann"}), "a late confirmation must not affect the next participant")
+
+	watch, err := f.room.WatchConfig(f.room.Seats()[0])
+	require.NoError(t, err)
+	require.ErrorIs(t, watch.Source.Do(t.Context(), "kill", "n1"), tui.ErrViewer)
+	finished, err := f.room.Close()
+	require.NoError(t, err)
+	require.Len(t, finished, 5)
+}
+
+func TestActionsOnAllSeatsNeedConfirmation(t *testing.T) {
+	f := newFixture(t)
+	ann := f.join("ann")
+	f.join("bob")
+	f.calls = nil
+	forecast := f.press("x", "enter")
+	require.Contains(t, forecast, "kill leader on all seats?")
+	require.Contains(t, forecast, "Seat 1 (and similarly 2): ")
+	f.press("n")
+	require.Empty(t, f.calls)
+	require.Contains(t, f.press("x", "tab", "enter", "y"), "kill follower: applied to 2 of 2 seats")
+	require.Contains(t, (<-ann.Notices).Text, "kill follower")
+
+	require.Contains(t, f.press("l", "enter"), "needs its own ZooKeeper")
+	require.Contains(t, f.press("l", "down", "enter", "y"), "lesson failover: applied to 2 of 2 seats")
+	require.Equal(t, page.LessonScreen, (<-ann.Notices).Link.Screen)
+	require.ElementsMatch(t, []string{"ann kill", "bob kill", "ann failover", "bob failover"}, f.calls)
+}
+
+func TestTrainerScreenHasHelpAndFitsSmallTerminals(t *testing.T) {
+	f := newFixture(t)
+	f.join("dora")
+	require.Contains(t, f.press("?"), "start a lesson for everyone")
+	for _, size := range [][2]int{{80, 24}, {20, 5}, {1, 1}} {
+		f.screen.Update(tea.WindowSizeMsg{Width: size[0], Height: size[1]})
+		for _, key := range []string{"esc", "x", "enter", "n", "l", "esc", "?"} {
+			require.NotPanics(t, func() { f.press(key) })
+		}
+	}
+	f.press("esc", "q")
+	_, cmd := f.screen.Update(pagetest.Key("y"))
+	require.IsType(t, tea.QuitMsg{}, cmd())
 }

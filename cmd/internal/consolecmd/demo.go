@@ -250,7 +250,7 @@ func demoCLISettings(c *cluster.Cluster) data.CLI {
 func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Lesson, warn func(error)) (func(), error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	logger := slog.New(slog.DiscardHandler)
-	src, closeTree, err := localSource(ctx, c, local.NewCluster(c, demoCLISettings(c)), view, logger)
+	src, closeTree, err := localSource(ctx, "demo", c, local.NewCluster(c, demoCLISettings(c)), view, logger)
 	if err != nil {
 		cancel()
 		return nil, err
@@ -306,7 +306,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	}()
 	course := f.newCourse(ctx, c)
 	var rec *record.Writer
-	src, closeTree, err := localSource(ctx, c, adapter, course.View, logger)
+	src, closeTree, err := localSource(ctx, "demo", c, adapter, course.View, logger)
 	if err == nil {
 		notices := tui.NewNotices()
 		warn := consoleWarning(src, notices)
@@ -386,12 +386,12 @@ func consoleLog(dir string) (*slog.Logger, func()) {
 
 // localSource returns the console's data source for a local cluster, and a function that closes its
 // ZooKeeper connection.
-func localSource(ctx context.Context, c *cluster.Cluster, local data.Local, view func() *data.Lesson, logger *slog.Logger) (*data.Source, func(), error) {
+func localSource(ctx context.Context, name string, c *cluster.Cluster, local data.Local, view func() *data.Lesson, logger *slog.Logger) (*data.Source, func(), error) {
 	tree, err := watchTree(cli.Target{Servers: c.ZooKeeper(), Path: c.ZKPath()}, logger)
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg := data.Config{Cluster: "demo", Local: local, Tree: tree.readTree, TreeChanged: tree.changed, ZKServers: c.ZooKeeper(), Lesson: view}
+	cfg := data.Config{Cluster: name, Local: local, Tree: tree.readTree, TreeChanged: tree.changed, ZKServers: c.ZooKeeper(), Lesson: view}
 	for _, name := range c.NodeNames() {
 		cfg.Nodes = append(cfg.Nodes, data.Endpoint{ID: name, Admin: c.AdminAddresses()[name]})
 	}

@@ -1,12 +1,15 @@
 package consolecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
+	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
@@ -20,8 +23,12 @@ import (
 	"baton/demo/lesson/runner"
 	"baton/demo/load"
 	"baton/store/bytesize"
+	"baton/store/durable"
+	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/local"
+	"baton/tui/record"
+	"baton/tui/report"
 	"baton/tui/serve"
 	"baton/tui/workshop"
 	"baton/zkclient/devserver"
@@ -43,11 +50,12 @@ const (
 )
 
 type workshopFlags struct {
-	seats   int
-	rate    float64
-	memory  int64
-	serve   serveFlags
-	console consoleFlags
+	seats     int
+	rate      float64
+	memory    int64
+	recordDir string
+	serve     serveFlags
+	console   consoleFlags
 }
 
 // WorkshopCommand returns the command "workshop".
@@ -58,18 +66,22 @@ func WorkshopCommand() *cobra.Command {
 		Short: "Give each SSH participant a cluster and a console",
 		Long: `Listen for SSH connections. Each participant gets a three-node cluster on this
 machine, with a workload and a console that can inject faults and run lessons.
-Participants who reconnect under the same name keep their cluster. They do not
-get a shell.
+A participant who logs in again under the same name takes over the old seat.
+Participants do not get a shell.
 
-On a terminal, you see all seats in one table and can inject a fault into all of
-them. The clusters share one embedded ZooKeeper. The command checks that the
-machine has enough memory and CPUs before it starts.`,
+On a terminal, you see all seats in one table. You can watch, add, free and reset
+seats, and start a lesson or inject a fault on all of them. Press ? for the keys.
+Each seat leaves a recording and a handout in --record-dir.
+
+The clusters share one embedded ZooKeeper. The command checks that the machine
+has enough memory and CPUs before it starts.`,
 		Example: "  baton workshop --seats 10\n" +
 			"  baton workshop --seats 20 --serve 0.0.0.0:2222 --serve-keys participants.pub",
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	fl := c.Flags()
-	fl.IntVar(&f.seats, "seats", 10, "maximum number of participants")
+	fl.IntVar(&f.seats, "seats", 10, "initial number of seats; press a to add one")
+	fl.StringVar(&f.recordDir, "record-dir", "", "`directory` for each seat's recording and handout (default: a new one in $XDG_STATE_HOME/baton/workshops)")
 	fl.Var(bytesize.Flag(&f.memory, 0), "memory", "memory for all seats; 0 means three quarters of the free memory")
 	fl.Float64Var(&f.rate, "rate", 10, "messages per second in each cluster")
 	fl.StringVar(&f.serve.listen, "serve", "127.0.0.1:2222", "SSH `address`")
@@ -80,26 +92,26 @@ machine has enough memory and CPUs before it starts.`,
 
 // checkBudget returns a summary of the required and available memory and CPUs, or a usage error if
 // the seats do not fit.
-func (f *workshopFlags) checkBudget(free int64, cpus int) (string, error) {
-	if f.seats < 1 || f.seats > maxSeats {
-		return "", cli.UsageError("--seats is %d: it must be between 1 and %d", f.seats, maxSeats)
+func (f *workshopFlags) checkBudget(seats int, free int64, cpus int) (string, error) {
+	if seats < 1 || seats > maxSeats {
+		return "", cli.UsageError("cannot run %d seats: --seats must be between 1 and %d", seats, maxSeats)
 	}
-	need, limit, of := int64(f.seats)*seatMemory, f.memory, "--memory"
+	need, limit, of := int64(seats)*seatMemory, f.memory, "--memory"
 	if limit == 0 {
 		limit, of = free/4*3, "three quarters of the free memory"
 	}
 	if limit > 0 && need > limit {
-		return "", cli.UsageError("%d seats need %s of memory, but %s is %s: use at most --seats %d", f.seats, mebibytes(need), of, mebibytes(limit), limit/seatMemory)
+		return "", cli.UsageError("%d seats need %s of memory, but %s is %s: use at most --seats %d", seats, mebibytes(need), of, mebibytes(limit), limit/seatMemory)
 	}
-	if busy := float64(f.seats) * seatCPU; busy > float64(cpus) {
+	if busy := float64(seats) * seatCPU; busy > float64(cpus) {
 		return "", cli.UsageError("%d seats use %.1f CPUs when idle, but this machine has %d: use at most --seats %d",
-			f.seats, busy, cpus, int(float64(cpus)/seatCPU))
+			seats, busy, cpus, int(float64(cpus)/seatCPU))
 	}
 	have := "of " + mebibytes(limit)
 	if limit == 0 {
 		have = "(free memory unknown)"
 	}
-	return fmt.Sprintf("%d seats: up to %s %s, %.1f of %d CPUs", f.seats, mebibytes(need), have, float64(f.seats)*seatCPU, cpus), nil
+	return fmt.Sprintf("%d seats: up to %s %s, %.1f of %d CPUs", seats, mebibytes(need), have, float64(seats)*seatCPU, cpus), nil
 }
 
 func mebibytes(n int64) string { return fmt.Sprintf("%d MiB", n>>20) }
@@ -120,12 +132,14 @@ func freeMemory() int64 {
 }
 
 func (f *workshopFlags) run(cmd *cobra.Command) error {
-	budget, err := f.checkBudget(freeMemory(), runtime.GOMAXPROCS(0))
-	if err != nil {
+	free, cpus := freeMemory(), runtime.GOMAXPROCS(0)
+	checkSeats := func(seats int) error { _, err := f.checkBudget(seats, free, cpus); return err }
+	budget := func(seats int) string { text, _ := f.checkBudget(seats, free, cpus); return text }
+	theme, err := f.console.theme()
+	if err := cmp.Or(checkSeats(f.seats), err, f.serve.validate()); err != nil {
 		return err
 	}
-	theme, err := f.console.theme()
-	if err != nil {
+	if err := f.createRecordDir(); err != nil {
 		return err
 	}
 	cli.IgnoreSIGPIPE() // SIGPIPE would kill this process and therefore its nodes
@@ -134,76 +148,128 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 		return cli.LaunchFailure(err)
 	}
 	defer zk.Close()
-	room := workshop.NewRoom(f.seats, func(ctx context.Context, seat int) (*workshop.Cluster, error) {
-		return f.openCluster(ctx, f.seatConfig(seat, zk.Addr()))
-	})
-	s, err := f.serve.startServer(serve.Config{OpenConsole: room.Join, ViewersMax: 3 * f.seats})
+	opened := 0 // a new cluster must not find the znodes of the seat's previous one
+	room := workshop.NewRoom(workshop.RoomConfig{Seats: f.seats, CheckSeats: checkSeats,
+		Open: func(ctx context.Context, seat workshop.Seat, warn func(error)) (*workshop.Cluster, error) {
+			opened++
+			return f.openCluster(ctx, seatConfig(opened, zk.Addr()), seat, warn)
+		}})
+	s, err := f.serve.startServer(serve.Config{Seats: room, ViewersMax: 3 * maxSeats})
 	if err != nil {
 		return err
 	}
 	out, at := cmd.OutOrStdout(), s.SSHInfo()
-	fmt.Fprintf(out, "%s\n%s\nhost key %s\n", budget, at.Command, at.Fingerprint)
+	fmt.Fprintf(out, "%s\n%s\nhost key %s\n", budget(f.seats), at.Command, at.Fingerprint)
 	if cli.IsTerminal(os.Stdout) && cli.IsTerminal(os.Stdin) {
-		err = workshop.Run(cmd.Context(), workshop.Config{Seats: room.Seats, InjectFault: room.InjectFault, SSHInfo: s.SSHInfo, Budget: budget, Theme: theme})
+		err = workshop.Run(cmd.Context(), workshop.Config{Room: room, SSHInfo: at, Budget: budget, Theme: theme, NoMouse: f.console.noMouse})
 	} else {
 		<-cmd.Context().Done()
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), "stopping all clusters")
-	err = errors.Join(err, s.Close(), room.Close())
-	printSeatSummaries(out, room.Seats())
-	return consoleError(err)
+	err = errors.Join(err, s.Close())
+	seats, closeErr := room.Close()
+	printSeatSummaries(out, seats)
+	if len(seats) > 0 {
+		fmt.Fprintf(out, "the recordings and handouts are in %s\n", cli.ShellQuote(f.recordDir))
+	}
+	return consoleError(errors.Join(err, closeErr))
+}
+
+// createRecordDir checks --record-dir, or sets it to a new path in the state directory. That path is
+// created with the first recording.
+func (f *workshopFlags) createRecordDir() error {
+	if f.recordDir != "" {
+		if err := durable.MkdirAll(f.recordDir); err != nil {
+			return cli.UsageError("--record-dir: %w", err)
+		}
+		return nil
+	}
+	dir, err := cli.StateDir()
+	f.recordDir = filepath.Join(dir, "workshops", time.Now().Format("20060102-150405"))
+	return err
+}
+
+// unsafeInFileName matches the characters of a login that are not used in a file name.
+var unsafeInFileName = regexp.MustCompile(`[^\pL\pN_-]+`)
+
+// seatFileBase returns an unused path, without an extension, for the recording and the handout of a
+// seat's cluster.
+func (f *workshopFlags) seatFileBase(seat workshop.Seat) string {
+	name := fmt.Sprintf("seat-%d-%s", seat.Number, unsafeInFileName.ReplaceAllString(seat.Login, "_"))
+	unique := name
+	for n := 2; len(cli.MatchFiles(f.recordDir, unique+".*")) > 0; n++ {
+		unique = name + "-" + strconv.Itoa(n)
+	}
+	return filepath.Join(f.recordDir, unique)
 }
 
 func printSeatSummaries(w io.Writer, seats []workshop.Seat) {
 	for _, s := range seats {
 		if s.Snapshot != nil {
-			fmt.Fprintf(w, "seat %d  %s: %d failovers, epoch %d, lost %d\n", s.Number, s.Login, len(s.Snapshot.Failovers), s.Snapshot.Epoch, s.Snapshot.Ledger.Lost)
+			fmt.Fprintf(w, "seat %d  %s: %s, epoch %d, lost %d\n", s.Number, s.Login, component.Count(len(s.Snapshot.Failovers), "failover"), s.Snapshot.Epoch, s.Snapshot.Ledger.Lost)
+		}
+		if s.Problem != "" {
+			fmt.Fprintf(w, "seat %d  %s: %s\n", s.Number, s.Login, s.Problem)
 		}
 	}
 }
 
-// seatConfig returns the cluster configuration of a seat. The nodes use little memory, and their
+// seatConfig returns the cluster configuration of the workshop's nth cluster. The nodes use little memory, and their
 // long timeouts tolerate a busy machine. A killed leader is still detected immediately.
-func (f *workshopFlags) seatConfig(number int, zk string) cluster.Config {
+func seatConfig(n int, zk string) cluster.Config {
 	return cluster.Config{
-		ZooKeeper: []string{zk}, ZKPath: "/workshop/seat-" + strconv.Itoa(number), NextPorts: true,
+		ZooKeeper: []string{zk}, ZKPath: "/workshop/cluster-" + strconv.Itoa(n), NextPorts: true,
 		Env:             []string{"GOMEMLIMIT=" + strconv.Itoa(nodeMemory), "GOGC=50", "GOMAXPROCS=2"},
 		ElectionTimeout: seatElectionTimeout, ZKSessionTimeout: 5 * seatElectionTimeout, ClientProxies: true, Policies: fault.SmallPolicy,
-		NodeArgs:     []string{"--segment-size", strconv.Itoa(4 << 20), "--retain-bytes", strconv.Itoa(16 << 20)},
+		NodeArgs: storageArgs(defaultStoreLimit), LogFileMax: demoLogFileMax,
 		StartTimeout: seatStartTimeout,
 	}
 }
 
-// openCluster prepares the cluster of a seat, with its data source, lessons and control server.
-func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config) (*workshop.Cluster, error) {
+// seatSource is the data source of a seat. It records the snapshots that it publishes.
+type seatSource struct {
+	record.Source
+	live *data.Source
+}
+
+func (s seatSource) Snapshot() *data.Snapshot { return s.live.Snapshot() }
+
+// openCluster prepares the cluster of a seat, with its data source, lessons, recording and control
+// server.
+func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config, seat workshop.Seat, warn func(error)) (*workshop.Cluster, error) {
 	c, err := cluster.Open(cfg)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	logger := slog.New(slog.DiscardHandler)
+	logger, began := slog.New(slog.DiscardHandler), time.Now()
 	traffic := load.Config{Rate: f.rate, Producers: 2, Consumers: 2, Queues: []string{"orders", "payments"}}
 	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: cfg, Load: traffic})
-	src, closeTree, err := localSource(ctx, c, local.NewCluster(c, demoCLISettings(c)), course.View, logger)
+	src, closeTree, err := localSource(ctx, seat.Title(), c, local.NewCluster(c, demoCLISettings(c)), course.View, logger)
 	if err != nil {
-		cancel()
 		return nil, errors.Join(err, c.Close())
 	}
-	stopControl := serveControl(c, src, logger, func(err error) { src.AddEvent(data.KindConsole, "", "warning: "+err.Error()) })
+	base := f.seatFileBase(seat)
+	rec, err := (&recordFlags{path: base + recordSuffix}).openRecording(record.Header{Cluster: seat.Title(), Launched: true}, warn)
+	if err != nil {
+		warn(err)
+	}
+	handout := func() string {
+		s := src.Snapshot()
+		return report.New(s, s.Events, began).Markdown()
+	}
+	stopControl := serveControl(c, src, logger, warn)
 	return &workshop.Cluster{
-		Source: src, Course: course, CLI: demoCLISettings(c), BasePort: c.BasePort(),
-		Start: func() error {
-			if err := c.Run(ctx); err != nil {
-				return err
-			}
-			_, err := c.StartLoad(traffic)
-			return err
-		},
+		Source: seatSource{withRecording(src, rec), src}, Queues: src, Lessons: course, CLI: demoCLISettings(c), BasePort: c.BasePort(),
+		Start:   func() error { return startCluster(ctx, c, traffic) },
+		Handout: handout,
 		Close: func() error {
 			stopControl()
-			cancel()
+			errs := []error{durable.WriteFile(base+".md", []byte(handout()))}
+			if rec != nil {
+				errs = append(errs, rec.Close())
+			}
 			closeTree()
-			return c.Close()
+			return errors.Join(append(errs, c.Close())...)
 		},
 	}, nil
 }

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
+	"strconv"
 
 	"baton/demo/lesson"
 )
@@ -92,11 +94,18 @@ type Voter struct {
 	id     string
 }
 
-// Voter registers an audience member. The ID must be unique. The name appears in the score list.
+// Voter returns the audience member with the given ID. Voters with the same ID share one vote and one
+// score. The score list shows the first name given for an ID, with a number if that name is taken.
 func (c *Course) Voter(id, name string) *Voter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.mu.names[id] = name
+	if _, known := c.mu.names[id]; !known {
+		unique, taken := name, slices.Collect(maps.Values(c.mu.names))
+		for n := 2; slices.Contains(taken, unique); n++ {
+			unique = name + "#" + strconv.Itoa(n)
+		}
+		c.mu.names[id] = unique
+	}
 	return &Voter{c, id}
 }
 

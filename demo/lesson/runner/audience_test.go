@@ -30,7 +30,9 @@ func TestAudienceVotesAreHiddenUntilReveal(t *testing.T) {
 	anna, bert, cleo := c.Voter("1", "anna"), c.Voter("2", "bert"), c.Voter("3", "cleo")
 	look()
 	anna.Guess(0)
-	anna.Guess(1) // the last one counts
+	c.Voter("1", "other name").Guess(1) // the same person in another session
+	c.Voter("4", "anna")
+	require.Equal(t, "anna#2", c.mu.names["4"])
 	bert.Guess(0)
 	bert.Guess(7) // there is no such choice
 	c.Guess(0)    // the trainer

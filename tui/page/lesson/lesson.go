@@ -18,7 +18,7 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: "lesson", Help: "guided lessons",
+var Screen = page.Screen{Name: page.LessonScreen, Help: "guided lessons",
 	New:       func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 	ShowFirst: inProgress,
 }
@@ -71,6 +71,8 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 				p.cursor.At, p.cursorMoved = i, true
 			}
 		}
+	case page.OpenMsg:
+		p.contentsOpen = p.contentsOpen && msg.Item == "" // a link to a lesson shows that lesson
 	case doneMsg:
 		if msg.err != nil && !errors.Is(msg.err, lesson.ErrNoAction) {
 			return p, p.ctx.Status.Error(msg.err.Error())

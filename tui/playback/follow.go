@@ -1,0 +1,46 @@
+package playback
+
+import (
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/tui/data"
+)
+
+// FollowMsg delivers a frame of the presenter's replay to a viewer. Frame is nil when the replay ends.
+type FollowMsg struct{ Frame *data.Snapshot }
+
+// following is the relation of a viewer to the presenter's replay.
+type following struct {
+	started bool           // the presenter's replay has started and not yet ended
+	active  bool           // the viewer's screen shows the replay; false after the viewer has left it
+	early   *data.Snapshot // frame that arrived before the first live snapshot
+}
+
+// ReplayFrame returns the displayed frame of this console's replay, or nil if there is no replay.
+func (c *Controller) ReplayFrame() *data.Snapshot {
+	if s := c.ctx.Snap; c.replay != nil || c.player != nil && s != nil && s.Playback != nil && s.Playback.Failover {
+		return s
+	}
+	return nil
+}
+
+// Follow displays a frame of the presenter's replay, or returns to the live view if frame is nil. A
+// viewer who leaves the replay is not shown its remaining frames.
+func (c *Controller) Follow(frame *data.Snapshot) (cmd tea.Cmd) {
+	f := &c.following
+	switch {
+	case c.ctx.Live == nil:
+		f.early = frame
+		return nil
+	case frame == nil && f.active:
+		cmd = c.GoLive()
+	case frame != nil && !f.started:
+		cmd = c.GoLive() // ends the viewer's own replay
+		c.nav.BeginReplay(true)
+		f.active = true
+	}
+	if f.started, f.early = frame != nil, nil; f.active {
+		c.showSnapshot(frame) // a frozen display needs no timer
+	}
+	return cmd
+}

@@ -1,0 +1,96 @@
+package workshop
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"baton/demo/control"
+	"baton/tui"
+	"baton/tui/component"
+	"baton/tui/local"
+	"baton/tui/page"
+)
+
+// InjectFault injects the same fault into every cluster concurrently. It returns a one-line summary,
+// which is an error if any cluster refused the fault.
+func (r *Room) InjectFault(ctx context.Context, fault control.Request) (string, error) {
+	name := faultName(fault)
+	return r.applyToAll(name, tui.Notice{Text: "the trainer injected a fault: " + name}, func(c *Cluster) error {
+		_, err := local.Controller{Source: c.Source}.Do(ctx, fault)
+		return err
+	})
+}
+
+// StartLesson starts a lesson on every cluster concurrently, and shows it on the participants'
+// consoles. The result is as for [Room.InjectFault].
+func (r *Room) StartLesson(ctx context.Context, name string) (string, error) {
+	notice := tui.Notice{Text: "the trainer started the lesson " + name, Link: page.Link{Screen: page.LessonScreen, Item: name}}
+	return r.applyToAll("lesson "+name, notice, func(c *Cluster) error { return c.Lessons.Start(ctx, name) })
+}
+
+func faultName(fault control.Request) string {
+	return strings.TrimSpace(fault.Verb + " " + fault.Target)
+}
+
+func (r *Room) applyToAll(action string, notice tui.Notice, apply func(*Cluster) error) (string, error) {
+	all := r.occupants()
+	var failures []string
+	for i, err := range forEach(all, func(o *occupant) error { return apply(o.cluster) }) {
+		if err != nil {
+			failures = append(failures, fmt.Sprintf("; seat %d: %v", all[i].seat.Number, err))
+		} else {
+			r.notify(all[i], notice)
+		}
+	}
+	summary := fmt.Sprintf("%s: applied to %d of %s", action, len(all)-len(failures), component.Count(len(all), "seat"))
+	if len(failures) > 0 {
+		return "", errors.New(summary + strings.Join(failures, ""))
+	}
+	return summary, nil
+}
+
+// clusterSpecific matches the node names and durations in which equivalent forecasts differ.
+var clusterSpecific = regexp.MustCompile(`\bn\d+\b|[\d.]+ ?(ms|s)\b`)
+
+// Forecast predicts the effect of a fault on every cluster. It returns one paragraph per group of
+// seats with the same outcome, smallest group first. It changes nothing and performs no I/O.
+func (r *Room) Forecast(ctx context.Context, fault control.Request) []string {
+	type group struct {
+		key, text string
+		seats     []string
+	}
+	fault.DryRun = true
+	all := r.occupants()
+	var groups []group
+	for i, text := range forEach(all, func(o *occupant) string {
+		switch response, err := (local.Controller{Source: o.cluster.Source}).Do(ctx, fault); {
+		case err != nil:
+			return "Skipped: " + err.Error()
+		case len(response.Forecast) > 0:
+			return strings.Join(response.Forecast, " ")
+		}
+		return "No effect on availability is expected."
+	}) {
+		key := clusterSpecific.ReplaceAllString(text, "")
+		at := slices.IndexFunc(groups, func(g group) bool { return g.key == key })
+		if at < 0 {
+			at, groups = len(groups), append(groups, group{key: key, text: text})
+		}
+		groups[at].seats = append(groups[at].seats, strconv.Itoa(all[i].seat.Number))
+	}
+	slices.SortStableFunc(groups, func(a, b group) int { return len(a.seats) - len(b.seats) })
+	var out []string
+	for _, g := range groups {
+		label := "Seat " + g.seats[0]
+		if len(g.seats) > 1 {
+			label += " (and similarly " + strings.Join(g.seats[1:], ", ") + ")"
+		}
+		out = append(out, label+": "+g.text)
+	}
+	return out
+}

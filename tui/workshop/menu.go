@@ -1,0 +1,70 @@
+package workshop
+
+import (
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/tui/component"
+	"baton/tui/dialog"
+	"baton/tui/page"
+	"baton/tui/style"
+)
+
+// menu is a dialog in which the trainer selects a lesson, or a fault and its target.
+type menu struct {
+	title    string
+	items    []menuItem
+	targets  []string // choices for the left and right keys; may be empty
+	onSelect func(item int, target string) tea.Cmd
+
+	cursor page.Cursor
+	target int
+}
+
+type menuItem struct {
+	name, help string
+	disabled   bool // draw the item dimmed; onSelect explains why
+}
+
+// HandleKey implements [dialog.Dialog].
+func (d *menu) HandleKey(s *dialog.Stack, msg tea.KeyMsg) tea.Cmd {
+	key := msg.String()
+	switch move, isMove := page.ListKeys[key]; {
+	case isMove:
+		d.cursor.Move(move, len(d.items), s.H-4)
+	case len(d.targets) > 0 && (key == "left" || key == "right" || key == "tab"):
+		d.target = page.Cycle(d.target, 1, len(d.targets))
+	case key == "enter":
+		s.Pop()
+		return d.onSelect(d.cursor.At, append(d.targets, "")[d.target])
+	case key == "esc" || key == "q":
+		s.Pop()
+	}
+	return nil
+}
+
+// View implements [dialog.Dialog].
+func (d *menu) View(a dialog.Area) []string {
+	t, keys := a.Theme, "enter select  esc close"
+	var lines []string
+	if len(d.targets) > 0 {
+		line := "  target: "
+		for i, name := range d.targets {
+			if i == d.target {
+				name = t.Paint(style.Badge, "["+name+"]")
+			}
+			line += name + "  "
+		}
+		lines, keys = []string{line, ""}, "tab target  "+keys
+	}
+	show := max(1, min(len(d.items), a.H-2-len(lines)))
+	from := component.Scroll(d.cursor.At, show, len(d.items))
+	for i, item := range d.items[from:min(len(d.items), from+show)] {
+		text := t.Paint(style.Strong, component.Pad(item.name, 17)) + item.help
+		if item.disabled {
+			text = t.Paint(style.Dim, component.Pad(item.name, 17)+"(not available in a workshop)")
+		}
+		lines = append(lines, component.CursorMark(t, from+i == d.cursor.At)+text)
+	}
+	box := component.Box{Title: t.Paint(style.Strong, d.title), Footer: t.Paint(style.Dim, keys), Focus: true}
+	return box.Render(t, lines, min(76, a.W), len(lines)+2)
+}
