@@ -10,11 +10,9 @@ import (
 	"baton/tui/component"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
+	"baton/tui/page"
 	"baton/tui/style"
 )
-
-// tabNamesWidth is the minimum terminal width for showing screen names in the tab bar.
-const tabNamesWidth = 120
 
 // maxFilterLength limits the filter text, in characters.
 const maxFilterLength = 128
@@ -42,7 +40,7 @@ func (b *filterBar) handleKey(key tea.KeyMsg) (text string, done bool) {
 	return b.input.Text(), false
 }
 
-// button is a clickable part of the footer.
+// button is a clickable part of the footer or the tab bar.
 type button struct {
 	text    string
 	binding keymap.Binding
@@ -55,13 +53,12 @@ func joinButtons(buttons []button) (text string) {
 	return text
 }
 
-// renderFooter draws the last line. It shows the key hints and the tab bar unless there is a notice.
+// renderFooter draws the last line. It shows the key hints unless there is a notice.
 func (m *Model) renderFooter() string {
 	if line := m.footerNotice(); line != "" {
 		return line
 	}
-	hints, tabs := m.footerButtons()
-	return component.FitSpread(m.w, [2]string{joinButtons(hints), joinButtons(tabs)}, [2]string{joinButtons(hints), ""})
+	return component.Fill(joinButtons(m.footerButtons()), m.w)
 }
 
 // footerNotice returns the filter bar, the status message or the replay caption, in that order of
@@ -79,29 +76,20 @@ func (m *Model) footerNotice() string {
 	return m.playback.Caption()
 }
 
-// clickFooter runs the binding of the footer button in column x, if there is one.
-func (m *Model) clickFooter(x int) tea.Cmd {
-	if m.footerNotice() != "" {
-		return nil
-	}
-	buttons, tabs := m.footerButtons()
-	if from := m.w - component.Width(joinButtons(tabs)); x >= from {
-		buttons, x = tabs, x-from
-	}
+// clickButton runs the binding of the button in column x, if there is one.
+func clickButton(ctx *page.Context, buttons []button, x int) tea.Cmd {
 	for _, b := range buttons {
 		if x -= component.Width(b.text); x < 0 {
-			return m.ctx.Run(b.binding)
+			return ctx.Run(b.binding)
 		}
 	}
 	return nil
 }
 
-// footerButtons returns the tab bar and as many key hints as fit beside it. The hints start with help
-// and quit, followed by the keys of the current screen.
-func (m *Model) footerButtons() (hints, tabs []button) {
-	t := m.ctx.Theme
-	tabs = tabButtons(m.router)
-	space := m.w - component.Width(joinButtons(tabs))
+// footerButtons returns as many key hints as fit. The hints start with help and quit, followed by the
+// keys of the current screen.
+func (m *Model) footerButtons() (hints []button) {
+	t, space := m.ctx.Theme, m.w
 	local, global := m.router.localKeys(), m.activeKeys(nil)
 	for i, b := range slices.Concat(global[:2], local, global[2:]) {
 		if !b.InFooter || m.ctx.DisabledReason(b) != "" {
@@ -116,22 +104,33 @@ func (m *Model) footerButtons() (hints, tabs []button) {
 		}
 		hints = append(hints, button{text, b})
 	}
-	return hints, tabs
+	return hints
 }
 
-// tabButtons returns the tab bar, with one button per screen.
+// tabButtons returns the tab bar, with one button per screen. If the names do not fit, it uses the
+// short names, and then only the name of the current screen.
 func tabButtons(r *router) (tabs []button) {
-	t := r.ctx.Theme
-	for i, b := range r.screenKeys() {
-		role, mark, number := style.Dim, "", strconv.Itoa(i+1)
-		if i == r.current {
-			role, mark = style.Focus, t.Glyphs.Cursor
+	t, keys := r.ctx.Theme, r.screenKeys()
+	for _, form := range []struct {
+		gap           string
+		short, digits bool
+	}{{gap: " "}, {}, {short: true}, {digits: true}} {
+		tabs = tabs[:0]
+		for i, b := range keys {
+			mark, role, name := " ", style.Dim, " "+b.Label
+			if form.short {
+				name = " " + cmp.Or(r.screens[i].Short, b.Label)
+			}
+			if i == r.current {
+				mark, role = t.Paint(style.Focus, t.Glyphs.Cursor), style.Focus
+			} else if form.digits {
+				name = ""
+			}
+			tabs = append(tabs, button{mark + t.Paint(style.Strong, strconv.Itoa(i+1)) + t.Paint(role, name) + form.gap, b})
 		}
-		text := t.Paint(role, mark+number) + " "
-		if r.ctx.W >= tabNamesWidth {
-			text = t.Paint(style.Strong, number) + " " + t.Paint(role, mark+b.Label) + "  "
+		if component.Width(joinButtons(tabs)) <= r.ctx.W {
+			break
 		}
-		tabs = append(tabs, button{text, b})
 	}
 	return tabs
 }

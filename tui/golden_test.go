@@ -43,7 +43,7 @@ func TestGoldenHeaderFooterAndDialogs(t *testing.T) {
 		add := func(name, state string, theme style.Theme, keys ...string) {
 			snap := tuitest.MustState(state)
 			lines := strings.Split(startModelWith(stubs, configFor(theme, snap), snap, w, 24, keys...).View(), "\n")
-			fmt.Fprintf(&bars, "%s\n%s\n%s\n\n", name, lines[0], lines[23])
+			fmt.Fprintf(&bars, "%s\n%s\n%s\n%s\n\n", name, lines[0], lines[22], lines[23])
 		}
 		for _, st := range tuitest.States() {
 			add(st.Name, st.Name, plain())

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"baton/tui/component"
+	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/style"
 )
@@ -14,13 +15,11 @@ import (
 // less important parts on narrow terminals.
 func (m *Model) renderHeader() string {
 	s, t := m.ctx.Snap, m.ctx.Theme
-	left := " " + t.Paint(style.Strong, "baton") + "  " + component.Cut(s.Cluster, 20, t.Glyphs.Ellipsis) + "  " + m.modeBadge()
+	name := " " + component.Cut(s.Cluster, 20, t.Glyphs.Ellipsis) + "  " + m.modeBadge()
+	left := " " + t.Paint(style.Strong, "baton") + " " + name
 	g, role := page.HealthStyle(t, s.Health)
 	health := t.Paint(role, g) + " " + t.Paint(style.Strong, t.Paint(role, s.Health.Label()))
-	quorum := fmt.Sprintf("quorum %d/%d", s.Quorum.Have, s.Quorum.Replicas)
-	if s.Quorum.Replicas == 0 {
-		quorum = fmt.Sprintf("%d members", s.Quorum.Have)
-	}
+	quorum := formatQuorum(s)
 	if !s.Quorum.OK {
 		quorum = t.Paint(style.Bad, quorum)
 	}
@@ -43,9 +42,25 @@ func (m *Model) renderHeader() string {
 		[2]string{left + "  " + health + "  " + quorum, short + "  " + epoch + "  " + clock + end},
 		[2]string{left + "  " + health + "  " + quorum, short + "  " + clock + end},
 		[2]string{left + "  " + health + "  " + quorum, clock + end},
-		[2]string{left + "  " + health, clock + end},
+		[2]string{name + "  " + health + "  " + quorum, clock + end},
+		[2]string{name + "  " + health + "  " + quorum, strings.TrimSpace(end)},
+		[2]string{" " + m.modeBadge() + "  " + health + "  " + quorum, strings.TrimSpace(end)},
 		[2]string{" " + health + "  " + quorum, clock + end},
+		[2]string{" " + health + "  " + quorum, strings.TrimSpace(end)},
 		[2]string{" " + health, strings.TrimSpace(end)})
+}
+
+// formatQuorum returns the number of replicas that are in sync. Without a leader, it returns the
+// number of nodes that can take part in an election.
+func formatQuorum(s *data.Snapshot) string {
+	q, state := s.Quorum, "in sync"
+	if q.Replicas == 0 {
+		return fmt.Sprintf("%d members", q.Have)
+	}
+	if !s.QuorumKnown {
+		state = "available"
+	}
+	return fmt.Sprintf("%s %d/%d (%d required)", state, q.Have, q.Replicas, q.Size)
 }
 
 // formatRates returns the leader's message rates, or the elapsed time during a failover.

@@ -135,6 +135,9 @@ func (m *Model) setSize(w, h int) {
 	if h > 12 { // leave the header and footer visible
 		m.ctx.Dialogs.H = h - 2
 	}
+	if h >= tabBarHeight {
+		m.ctx.H--
+	}
 }
 
 // handleInput splits a KeyMsg into key presses, because fast typing arrives as one message with
@@ -197,7 +200,11 @@ func (m *Model) handleMouse(msg tea.MouseMsg) tea.Cmd {
 		return m.router.sendToCurrent(page.Down)
 	case msg.Button != tea.MouseButtonLeft || msg.Action != tea.MouseActionPress:
 	case msg.Y == m.h-1:
-		return m.clickFooter(msg.X)
+		if m.footerNotice() == "" {
+			return clickButton(m.ctx, m.footerButtons(), msg.X)
+		}
+	case msg.Y == m.h-2 && m.h >= tabBarHeight:
+		return clickButton(m.ctx, tabButtons(m.router), msg.X)
 	default:
 		click := page.ClickMsg{X: msg.X, Y: msg.Y - 1, Repeat: m.clicked}
 		m.clicked = true
@@ -233,6 +240,9 @@ const (
 	minHeight = 6
 )
 
+// tabBarHeight is the minimum terminal height for showing the tab bar above the footer.
+const tabBarHeight = 13
+
 // View implements [tea.Model]. The result always fits the terminal.
 func (m *Model) View() string {
 	if m.w == 0 {
@@ -241,7 +251,7 @@ func (m *Model) View() string {
 	return component.Finalize(m.ctx.Theme, m.renderLines(), m.w, m.h)
 }
 
-// renderLines draws the header, the current screen, the footer and the dialogs.
+// renderLines draws the header, the current screen, the tab bar, the footer and the dialogs.
 func (m *Model) renderLines() []string {
 	t := m.ctx.Theme
 	if m.ctx.Snap == nil {
@@ -254,5 +264,8 @@ func (m *Model) renderLines() []string {
 	lines := make([]string, m.h)
 	lines[0], lines[m.h-1] = m.renderHeader(), m.renderFooter()
 	copy(lines[1:m.h-1], strings.Split(m.router.currentPage().View(), "\n"))
+	if m.h >= tabBarHeight {
+		lines[m.h-2] = joinButtons(tabButtons(m.router))
+	}
 	return m.ctx.Dialogs.Overlay(lines, m.w, m.h)
 }

@@ -204,9 +204,9 @@ func TestMouse(t *testing.T) {
 	require.NotContains(t, m.View(), "source n3")
 	click(60, 3)
 	require.Contains(t, m.View(), "source n3", "a second one opens")
-	last := strings.Split(m.View(), "\n")[23]
-	click(ansi.StringWidth(last[:strings.Index(last, " 3 ")+1]), 23)
-	require.Contains(t, m.View(), "log positions", "screens and keys in the last line take clicks")
+	last := strings.Split(m.View(), "\n")[22]
+	click(ansi.StringWidth(last[:strings.Index(last, " 3 ")+1]), 22)
+	require.Contains(t, m.View(), "log positions", "a click on a tab switches screens")
 	press(m, "6")
 	for _, want := range []string{"QUEUE▲", "QUEUE▼"} {
 		click(4, 2)

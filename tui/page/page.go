@@ -15,8 +15,9 @@ import (
 
 // Screen describes a screen to the registry in package tui.
 type Screen struct {
-	Name string // unique name, used in the tab bar, the command palette and links
-	Help string // one-line description
+	Name  string // unique name, used in the tab bar, the command palette and links
+	Short string // abbreviated name for a narrow tab bar; defaults to Name
+	Help  string // one-line description
 	// Nouns are the words, besides Name, that open this screen from the command palette. Each noun is
 	// lowercase and singular; the palette also accepts its plural. The screen receives an [OpenMsg]
 	// whose View is the noun.

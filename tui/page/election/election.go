@@ -12,7 +12,7 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: "election", Help: "current leader and likely successor",
+var Screen = page.Screen{Name: "election", Short: "elect", Help: "current leader and likely successor",
 	New:       func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 	ShowFirst: func(s *data.Snapshot) bool { return s.Tree.Foreign },
 }

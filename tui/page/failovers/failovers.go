@@ -17,7 +17,7 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: "failovers", Help: "phases and causes of each failover",
+var Screen = page.Screen{Name: "failovers", Short: "failover", Help: "phases and causes of each failover",
 	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 }
 

@@ -11,7 +11,7 @@ const (
 	fullWidth  = 132 // minimum width for showing the failover and queue panes side by side
 	fullHeight = 34
 	minWidth   = 80
-	minHeight  = 22
+	minHeight  = 21
 	cardWidth  = 24 // minimum width of a node card; a table is used if the cards do not fit
 )
 
@@ -69,7 +69,7 @@ func (l *layout) computeHeights(s *data.Snapshot, nodes int) {
 	}
 	// The events pane gets the rows that the queues do not need. Both panes have a minimum height.
 	want := len(s.Queues) + 3
-	l.queues = max(4, min(want, rest*6/10))
+	l.queues = max(4, min(want, (rest*6+2)/10))
 	if l.wide && l.tall {
 		l.queues = max(l.queues, 9)
 	}

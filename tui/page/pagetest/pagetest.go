@@ -88,12 +88,13 @@ type Driver struct {
 }
 
 // New starts a screen in a terminal of w by h cells, with the named snapshot from [tuitest.States].
-// Two rows are reserved for the header and footer. The screen is read-only for an attached cluster.
+// Three rows are reserved for the header, the tab bar and the footer. The screen is read-only for an
+// attached cluster.
 func New(t *testing.T, screen page.Screen, state string, w, h int) *Driver {
 	t.Helper()
 	snap := tuitest.MustState(state)
 	ctx := &page.Context{
-		Frame: page.Frame{Snap: snap, Now: snap.At, Theme: style.New(style.Plain, false, false), W: w, H: h - 2,
+		Frame: page.Frame{Snap: snap, Now: snap.At, Theme: style.New(style.Plain, false, false), W: w, H: h - 3,
 			Hints: page.Hints{Filter: "/", Sort: "s", ActionMenu: "x", Replay: "A"}},
 		Live: snap, Screen: screen.Name, Base: context.Background(), Launched: snap.Launched,
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: "replication", Help: "log positions, lag and catch-up",
+var Screen = page.Screen{Name: "replication", Short: "repl", Help: "log positions, lag and catch-up",
 	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 }
 
