@@ -69,7 +69,7 @@ func (m *Model) searchKeys(state page.State) keymap.Map {
 		return m.sendAction(step)
 	}
 	return keymap.Map{
-		{Keys: []string{filterKey}, Label: "filter", Help: "filter by text", InFooter: true, Disabled: noFilter, Run: func() tea.Cmd {
+		{Keys: []string{filterKey}, Label: "filter", Help: "filter by text or regular expression", InFooter: true, Disabled: noFilter, Run: func() tea.Cmd {
 			m.filter = newFilterBar(m.ctx.Screen, state.Filter)
 			return nil
 		}},

@@ -63,6 +63,7 @@ func TestKeyBindings(t *testing.T) {
 		{name: "ctrl+c asks for confirmation", state: "healthy", keys: []string{"x", "ctrl+c"}, see: "Quitting stops the 4 processes"},
 		{name: "ctrl+c twice always quits", state: "healthy", keys: []string{"/", "ctrl+c", "ctrl+c"}, quit: true},
 		{name: "the filter hides other queues", state: "healthy", keys: []string{"/", "p", "a", "y"}, see: `filter "pay"`, not: "orders"},
+		{name: "the filter is a regular expression", state: "healthy", keys: []string{"/", "^(pay|mail)"}, see: "queues 2/6", not: "orders"},
 		{name: "filter input does not run bindings", state: "healthy", keys: []string{"/", "q", "x"}, see: "no matching queues", not: "Quitting stops"},
 		{name: "esc restores the previous filter", state: "healthy", keys: []string{"/", "p", "a", "y", "esc"}, see: "orders"},
 		{name: "esc clears an applied filter", state: "healthy", keys: []string{"/", "p", "a", "y", "enter", "esc"}, see: "orders"},

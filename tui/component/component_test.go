@@ -188,13 +188,32 @@ func TestCutMiddle(t *testing.T) {
 		{"orders", 2, "", "o…"},
 		{"orders", 0, "", ""},
 	} {
-		got := component.CutAround(c.s, c.w, c.part, "…")
+		got := component.NewPattern(c.part).Cut(c.s, c.w, "…")
 		require.LessOrEqual(t, component.Width(got), c.w)
 		require.Equal(t, c.want, got)
 	}
 	th := style.New(style.Mono, false, false)
-	require.Equal(t, "a "+th.Paint(style.Match, "Bc")+" d "+th.Paint(style.Match, "bC"), component.Highlight(th, "a Bc d bC", "BC"))
-	require.Equal(t, "abc", component.Highlight(th, "abc", ""))
+	require.Equal(t, "a "+th.Paint(style.Match, "Bc")+" d "+th.Paint(style.Match, "bC"), component.NewPattern("BC").Highlight(th, "a Bc d bC"))
+	require.Equal(t, "abc", component.Pattern{}.Highlight(th, "abc"))
+}
+
+func TestPatternMatch(t *testing.T) {
+	for _, c := range []struct {
+		pattern, text string
+		want          bool
+	}{
+		{"", "orders", true},
+		{"^(ord|pay).*S$", "Payments", true},
+		{"^ord", "old-orders", false},
+		{`\d+$`, "tenant-17", true},
+		{"jobs[eu]", "jobs[eu]", true},
+		{"jobs[", "jobs[eu]", true},
+		{"jobs[", "jobs", false},
+		{"ОЧЕРЕДЬ", "очередь", true},
+		{"(.?){1000}", "orders", false},
+	} {
+		require.Equal(t, c.want, component.NewPattern(c.pattern).Match(c.text), "%q in %q", c.pattern, c.text)
+	}
 }
 
 // The fast path of Width must agree with ansi.StringWidth.

@@ -5,7 +5,6 @@ package component
 
 import (
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/charmbracelet/x/ansi"
@@ -98,52 +97,6 @@ func CutMiddle(s string, w int, tail string) string {
 	}
 	head := ansi.Truncate(s, room/3, "")
 	return head + tail + ansi.TruncateLeft(s, width-(room-Width(head)), "")
-}
-
-// CutAround is like [CutMiddle], but keeps the first case-insensitive match of a substring visible.
-func CutAround(s string, w int, part, tail string) string {
-	short := CutMiddle(s, w, tail)
-	from, _ := indexFold(short, part)
-	at, _ := indexFold(s, part)
-	if from >= 0 || at < 0 || part == "" {
-		return short
-	}
-	before := Width(s[:at])
-	rest := ansi.TruncateLeft(s, max(0, before-max(0, w-Width(part)-2*Width(tail))/2), "")
-	return Cut(tail+rest, w, tail)
-}
-
-// Highlight highlights every case-insensitive match of a substring in plain text.
-func Highlight(t style.Theme, s, part string) string {
-	out := ""
-	for part != "" {
-		from, to := indexFold(s, part)
-		if from < 0 {
-			break
-		}
-		out += s[:from] + t.Paint(style.Match, s[from:to])
-		s = s[to:]
-	}
-	return out + s
-}
-
-// indexFold returns the byte range of the first case-insensitive match of a substring, or -1, -1.
-func indexFold(s, part string) (from, to int) {
-	for from = range s {
-		to = from
-		for _, want := range part {
-			r, n := utf8.DecodeRuneInString(s[to:])
-			if n == 0 || unicode.ToLower(r) != unicode.ToLower(want) {
-				to = -1
-				break
-			}
-			to += n
-		}
-		if to > from {
-			return from, to
-		}
-	}
-	return -1, -1
 }
 
 // Pad truncates or pads s to exactly w cells, aligned to the left.

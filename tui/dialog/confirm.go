@@ -68,6 +68,6 @@ func (c *Confirm) View(a Area) []string {
 			"  "+t.Paint(style.Bad, "enter")+" confirm    "+t.Paint(style.Strong, "esc")+" cancel")
 	}
 	lines = append(lines, "")
-	box := component.Box{Title: t.Paint(style.Bad, component.CutAround(c.Title, max(8, w-10), "", t.Glyphs.Ellipsis)+"?"), Focus: true}
+	box := component.Box{Title: t.Paint(style.Bad, component.CutMiddle(c.Title, max(8, w-10), t.Glyphs.Ellipsis)+"?"), Focus: true}
 	return box.Render(t, lines, w, min(len(lines)+2, a.H))
 }

@@ -99,7 +99,8 @@ type ClickMsg struct {
 	Repeat bool // the previous input was also a click on the screen
 }
 
-// FilterMsg sets the filter text of the current screen. An empty text clears the filter.
+// FilterMsg sets the filter text of the current screen. An empty text clears the filter. Screens
+// compile the text with component.NewPattern.
 type FilterMsg string
 
 // FindMsg moves the cursor to the next (1) or previous (-1) match of the filter.

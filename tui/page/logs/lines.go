@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -85,7 +84,7 @@ func levelOf(kind string) string {
 // passesFilters reports whether l passes the source, level and text filters.
 func (p *Page) passesFilters(l line) bool {
 	if l.separator {
-		return p.filter == ""
+		return p.filter.String() == ""
 	}
 	if p.logSource != "" && l.source != p.logSource {
 		return false
@@ -93,11 +92,11 @@ func (p *Page) passesFilters(l line) bool {
 	if i := slices.Index(levels, l.level); i >= 0 && i < p.minLevel {
 		return false
 	}
-	return p.filter == "" || p.showContext || p.matchesText(l)
+	return p.filter.String() == "" || p.showContext || p.matchesText(l)
 }
 
 func (p *Page) matchesText(l line) bool {
-	return p.filter != "" && !l.separator && strings.Contains(strings.ToLower(l.source+" "+l.text), strings.ToLower(p.filter))
+	return p.filter.String() != "" && !l.separator && (p.filter.Match(l.text) || p.filter.Match(l.source+" "+l.text))
 }
 
 // visibleLines returns the lines that pass the filters and the number of hidden lines. While the

@@ -9,6 +9,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
@@ -31,7 +32,7 @@ type Page struct {
 	ctx         *page.Context
 	minLevel    int    // lowest log level shown, as an index into levels
 	logSource   string // selected log source; empty shows all
-	filter      string
+	filter      component.Pattern
 	wrap        bool
 	showDetails bool // show the details of the selected node
 	showContext bool // highlight matches instead of hiding the other lines
@@ -57,7 +58,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case page.OpenMsg:
 		p.logSource, p.showDetails, p.paused = msg.Item, msg.Details, false
 	case page.FilterMsg:
-		p.filter, p.showContext = string(msg), false
+		p.filter, p.showContext = component.NewPattern(string(msg)), false
 	case page.FindMsg:
 		if !p.findMatch(int(msg), p.ctx.Frame) {
 			return p, p.ctx.Status.Info("no matches; press esc to clear the search")
@@ -78,7 +79,7 @@ func (p *Page) KeyMap() keymap.Map {
 
 // State implements [page.Page].
 func (p *Page) State() page.State {
-	s := page.State{Title: "logs", Explanation: explanation, Filterable: true, Filter: p.filter, Selection: p.selectedLine}
+	s := page.State{Title: "logs", Explanation: explanation, Filterable: true, Filter: p.filter.String(), Selection: p.selectedLine}
 	if p.ctx.Snap.NodeByID(p.logSource) != nil {
 		s.Node = p.logSource
 	}

@@ -25,8 +25,8 @@ func (p *Page) render(f page.Frame) []string {
 		lines = slices.Concat(lines, rest[:min(len(rest), f.H/2)])
 	}
 	title := t.Paint(style.Strong, "logs") + t.Paint(style.Dim, "  level "+levels[p.minLevel]+"+   source ") + cmp.Or(p.logSource, "all")
-	if p.filter != "" {
-		title += t.Paint(style.Dim, "   match ") + t.Paint(style.Focus, `"`+p.filter+`"`)
+	if p.filter.String() != "" {
+		title += t.Paint(style.Dim, "   match ") + t.Paint(style.Focus, `"`+p.filter.String()+`"`)
 	}
 	right := t.Paint(style.Good, "following")
 	if p.paused {
@@ -91,7 +91,7 @@ func (p *Page) renderLine(f page.Frame, l line, names, w int) []string {
 		if i > 0 {
 			head = component.Fill("", w-room)
 		}
-		out = append(out, head+component.Highlight(t, component.Cut(part, room, t.Glyphs.Ellipsis), p.filter))
+		out = append(out, head+p.filter.Highlight(t, component.Cut(part, room, t.Glyphs.Ellipsis)))
 	}
 	return out
 }
@@ -99,11 +99,11 @@ func (p *Page) renderLine(f page.Frame, l line, names, w int) []string {
 // paintMessage highlights filter matches and dims the attributes that follow the log message.
 func (p *Page) paintMessage(t style.Theme, text string) string {
 	msg, rest, _ := strings.Cut(text, "  ")
-	out := component.Highlight(t, msg, p.filter)
+	out := p.filter.Highlight(t, msg)
 	if rest == "" {
 		return out
 	}
-	return out + t.PaintAll(style.Dim, "  "+component.Highlight(t, rest, p.filter))
+	return out + t.PaintAll(style.Dim, "  "+p.filter.Highlight(t, rest))
 }
 
 // sourceRoles are the colors that distinguish nodes. They exclude the colors for warnings and

@@ -57,7 +57,7 @@ type view struct {
 
 // renderStats draws the statistics of the open queue.
 func (v view) renderStats(w, h int) []string {
-	box := component.Box{Title: v.t.Paint(style.Strong, component.CutAround(v.name, max(8, w-8), "", v.t.Glyphs.Ellipsis)), Pad: true}
+	box := component.Box{Title: v.t.Paint(style.Strong, component.CutMiddle(v.name, max(8, w-8), v.t.Glyphs.Ellipsis)), Pad: true}
 	if v.s.QueuesStale {
 		box.Right = v.t.Paint(style.Warn, "stale: no leader")
 	}

@@ -6,10 +6,10 @@ package queuelist
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
@@ -25,7 +25,7 @@ var Explanation = dialog.Explanation{Title: "queues",
 type List struct {
 	order    int  // index of the sort column
 	reversed bool // sort opposite to the column's default direction
-	filter   string
+	filter   component.Pattern
 	cursor   page.Cursor
 	queue    string // name of the selected queue
 
@@ -49,8 +49,8 @@ type row struct {
 // New returns a list sorted by depth, deepest queue first.
 func New() List { return List{order: byDepth} }
 
-// Filter returns the text that queue names must contain, ignoring case.
-func (l *List) Filter() string { return l.filter }
+// Filter returns the pattern that queue names must match.
+func (l *List) Filter() string { return l.filter.String() }
 
 // Order describes the sort order, such as "depth, highest first".
 func (l *List) Order() string {
@@ -82,7 +82,7 @@ func (l *List) Move(move page.MoveMsg, s *data.Snapshot, visible int) {
 func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
 	switch msg := msg.(type) {
 	case page.FilterMsg:
-		l.filter, l.cursor, l.queue = string(msg), page.Cursor{}, ""
+		l.filter, l.cursor, l.queue = component.NewPattern(string(msg)), page.Cursor{}, ""
 	case page.FindMsg:
 		if l.refreshRows(ctx.Snap); len(l.rows.shown) == 0 {
 			return ctx.Status.Info("no matching queues")
@@ -136,22 +136,22 @@ func (l *List) refreshRows(s *data.Snapshot) {
 	if len(s.Queues) > 0 {
 		of = &s.Queues[0]
 	}
-	if r.of == of && r.all == len(s.Queues) && r.order == l.order && r.reversed == l.reversed && r.filter == l.filter {
+	if r.of == of && r.all == len(s.Queues) && r.order == l.order && r.reversed == l.reversed && r.filter == l.Filter() {
 		return
 	}
 	var before []row // reuse the previous order, because nearly sorted input sorts faster
-	if r.all == len(s.Queues) && r.order == l.order && r.reversed == l.reversed && r.filter == "" && l.filter == "" {
+	if r.all == len(s.Queues) && r.order == l.order && r.reversed == l.reversed && r.filter == "" && l.Filter() == "" {
 		before = r.shown
 	}
-	r.of, r.all, r.order, r.reversed, r.filter = of, len(s.Queues), l.order, l.reversed, l.filter
+	r.of, r.all, r.order, r.reversed, r.filter = of, len(s.Queues), l.order, l.reversed, l.Filter()
 	r.shown, r.longest = make([]row, 0, len(s.Queues)), 0
-	key, want := columns[l.order].key, strings.ToLower(l.filter)
+	key := columns[l.order].key
 	for i := range s.Queues {
 		if before != nil {
 			i = int(before[i].at)
 		}
 		q := &s.Queues[i]
-		if want != "" && !strings.Contains(strings.ToLower(q.Name), want) {
+		if !l.filter.Match(q.Name) {
 			continue
 		}
 		r.longest = max(r.longest, len(q.Name))

@@ -143,7 +143,7 @@ func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 }
 
 func (l *List) rowCells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown []int, name int) []string {
-	out := []string{component.Highlight(t, component.CutAround(q.Name, name, l.filter, t.Glyphs.Ellipsis), l.filter)}
+	out := []string{l.filter.Highlight(t, l.filter.Cut(q.Name, name, t.Glyphs.Ellipsis))}
 	for _, c := range shown {
 		switch {
 		case c == trend:
@@ -162,8 +162,8 @@ func (l *List) rowCells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown
 func (l *List) titleText(f page.Frame, title string, shown int) string {
 	t, s := f.Theme, f.Snap
 	out := t.Paint(style.Strong, title) + fmt.Sprintf(" %d", len(s.Queues))
-	if l.filter != "" {
-		out = t.Paint(style.Strong, title) + fmt.Sprintf(" %d/%d  filter %q", shown, len(s.Queues), l.filter)
+	if l.Filter() != "" {
+		out = t.Paint(style.Strong, title) + fmt.Sprintf(" %d/%d  filter \"%s\"", shown, len(s.Queues), l.filter)
 	}
 	out += t.Paint(style.Dim, "  sort "+columns[l.order].word)
 	if s.QueuesStale && !s.QueuesAt.IsZero() {
@@ -190,7 +190,7 @@ func (l *List) footerText(f page.Frame, q *data.QueueRow, focus bool, w int) str
 
 func (l *List) emptyText(s *data.Snapshot) string {
 	switch {
-	case l.filter != "" && len(s.Queues) > 0:
+	case l.Filter() != "" && len(s.Queues) > 0:
 		return "no matching queues; press esc to clear the filter"
 	case s.QueuesAt.IsZero():
 		return "waiting for the queue list from a leader"
