@@ -18,7 +18,7 @@ func (p *Page) render(f page.Frame) []string {
 	v := view{Page: p, Frame: f, layout: l, t: f.Theme, s: f.Snap}
 	out := v.cardsRow()
 	out = append(out, v.middleRow()...)
-	if l.ledger > 0 {
+	if l.ledger > 0 && (len(f.Replay) == 0 || f.H > minHeight) { // a replay needs the row for its explanations
 		out = append(out, v.messageCountsLine(l.w))
 	}
 	if len(f.Replay) > 0 {
