@@ -166,7 +166,7 @@ func threeNodes(t *testing.T) (ns [3]*fakeNode, cfg data.Config) {
 		cfg.Nodes = append(cfg.Nodes, data.Endpoint{Admin: ns[i].address()})
 	}
 	ns[0].set(func(n *fakeNode) {
-		n.status.Followers = []adminapi.Follower{{Node: "n2", State: "in sync"}, {Node: "n3", State: "in sync", LagBytes: 9}}
+		n.status.Followers = []adminapi.Follower{{Node: "n2", State: "in sync", Voter: true}, {Node: "n3", State: "in sync", Voter: true, LagBytes: 9}}
 		n.queues = []adminapi.Queue{{Name: "evil\x1b[2J\u202e", Depth: 4}}
 	})
 	return ns, cfg
@@ -370,8 +370,13 @@ func TestAttachedActionsUseAdminAPI(t *testing.T) {
 	require.ErrorIs(t, src.Do(t.Context(), data.ActionKill, "n1"), data.ErrUnsupported)
 	require.NoError(t, src.Do(t.Context(), "transfer", "n2"))
 	require.NoError(t, src.Do(t.Context(), "stop", "n3"))
-	require.Equal(t, []string{"/v1/transfer?to=n2"}, ns[0].posts)
+	require.Equal(t, []string{"/v1/transfer?to=n2", "/v1/stop-reservations?node=n3"}, ns[0].posts)
 	require.Equal(t, []string{"/v1/shutdown"}, ns[2].posts)
+
+	ns[2].set(func(n *fakeNode) { n.status.Stopping = true })
+	wait("n3 stops", func(s *data.Snapshot) bool { return s.NodeByID("n3").Status.Stopping })
+	require.ErrorContains(t, src.Do(t.Context(), "stop", "n2"), "run: baton node stop n2 --force")
+	require.Empty(t, ns[1].posts)
 }
 
 func TestConfigValidation(t *testing.T) {
