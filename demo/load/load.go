@@ -84,9 +84,13 @@ func Start(cfg Config) (*Load, error) {
 	return l, nil
 }
 
+// ClientNamePrefix starts the name of each client of the load generator. It distinguishes them from
+// the applications that a user connects to the demo.
+const ClientNamePrefix = "demo "
+
 func (l *Load) newClient(name string, resend bool, idleProbe time.Duration) (*client.Client, error) {
 	c, err := client.New(client.Config{
-		Name: name, Addresses: l.cfg.Addresses, Login: l.cfg.Login, Passcode: l.cfg.Passcode, Secure: l.cfg.TLS != nil, TLS: l.cfg.TLS,
+		Name: ClientNamePrefix + name, Addresses: l.cfg.Addresses, Login: l.cfg.Login, Passcode: l.cfg.Passcode, Secure: l.cfg.TLS != nil, TLS: l.cfg.TLS,
 		Resend: resend, IdleProbe: idleProbe, Logger: l.cfg.Logger,
 	})
 	if err != nil {

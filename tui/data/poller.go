@@ -22,6 +22,7 @@ type poller struct {
 	addedAt   time.Time
 	// queuesDue is the earliest time for the next queue request. Only runStatus accesses it.
 	queuesDue time.Time
+	clients   clientCursor // only runStatus accesses it
 
 	id      string
 	status  adminapi.Status
@@ -50,7 +51,7 @@ func newPoller(s *Source, e Endpoint) *poller {
 }
 
 // runStatus polls the node's status until ctx is done. If the node is the leader, it also polls the
-// queues.
+// clients and the queues.
 func (p *poller) runStatus(ctx context.Context) {
 	runEvery(ctx, p.source.cfg.Refresh, func() { p.pollOnce(ctx) })
 }
@@ -71,6 +72,9 @@ func (p *poller) pollOnce(ctx context.Context) {
 		st.Halt = &adminapi.Halt{Position: h.Position, Epoch: h.Epoch}
 	}
 	p.recordStatus(st)
+	if st.Role == adminapi.RoleLeader {
+		p.pollClients(ctx, st)
+	}
 	if st.Role != adminapi.RoleLeader || p.source.cfg.Now().Before(p.queuesDue) {
 		return
 	}

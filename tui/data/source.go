@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"baton/demo/load"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
 	"baton/node/sleep"
@@ -131,6 +132,7 @@ type Source struct {
 		tree    Tree
 		events  eventLog
 		runs    failoverLog // failover history; used only for an attached cluster
+		clients failover.ClientHistory
 		logs    logBuffer
 		servers []ZKServer
 		queues  queueLog
@@ -150,6 +152,9 @@ func New(cfg Config) (*Source, error) {
 	}
 	s := &Source{cfg: cfg.withDefaults(), wake: make(chan struct{}, 1)}
 	s.mu.pollers = map[string]*poller{}
+	if cfg.Local != nil {
+		s.mu.clients.LoadPrefix = load.ClientNamePrefix
+	}
 	s.mu.events.limit = s.cfg.EventsMax
 	s.mu.logs.seen, s.mu.logs.dropped = map[string]uint64{}, map[string]uint64{}
 	for _, a := range s.cfg.ZKServers {

@@ -46,6 +46,7 @@ func (s *Source) collectState(snap *Snapshot) {
 	if !snap.Launched {
 		snap.Failovers = s.mu.runs.list()
 	}
+	snap.Failovers = s.mu.clients.Annotate(snap.Failovers)
 	newest := map[string]*poller{}
 	for _, p := range s.mu.pollers {
 		if old := newest[p.id]; old == nil || p.seenAt.After(old.seenAt) {

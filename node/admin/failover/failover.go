@@ -1,6 +1,6 @@
 // Package failover reconstructs failovers from cluster events: the cause, the old and the new
-// leader, and the duration of each phase. It never reads the clock, so a recording gives the same
-// result as the live run.
+// leader, the duration of each phase, and the impact on each client. It never reads the clock, so a
+// recording gives the same result as the live run.
 package failover
 
 import (
@@ -35,6 +35,8 @@ type Run struct {
 	// Heard is true if FirstReceipt was measured by a monitored producer. Otherwise FirstReceipt
 	// comes from the leader's event, and can be much later than the end of the outage.
 	Heard bool
+
+	Clients *Impact `json:",omitempty"` // set by [ClientHistory.Annotate]; nil if unknown
 
 	early []time.Time // receipts reported before the promotion event; at most earlyMax
 }

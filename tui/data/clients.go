@@ -1,0 +1,63 @@
+package data
+
+import (
+	"context"
+	"time"
+
+	"baton/node/admin/adminapi"
+)
+
+// clientsPerSecond is the maximum number of connections that a console fetches from the leader per
+// second to keep its client history current.
+const clientsPerSecond = 1000
+
+// clientsRetry is the delay after a failed request. It is also the minimum polling interval for a
+// node that does not report changes.
+const clientsRetry = time.Second
+
+// clientCursor is a poller's position in its node's client list.
+type clientCursor struct {
+	epoch, revision uint64
+	due             time.Time // earliest time for the next request
+}
+
+// pollClients updates the client history from the leader with the given status. It sends a request
+// only if the status shows a change. The request needs the same role as the status, so it is not
+// refused.
+func (p *poller) pollClients(ctx context.Context, st adminapi.Status) {
+	s, cursor := p.source, &p.clients
+	changes := adminapi.ConnectionChanges{Epoch: st.Epoch}
+	if st.Epoch != cursor.epoch || st.Clients.Revision == 0 || st.Clients.Revision > cursor.revision {
+		if st.State != adminapi.StateServing || st.Epoch == cursor.epoch && s.cfg.Now().Before(cursor.due) {
+			return
+		}
+		var err error
+		changes, err = p.fetchClients(ctx, st)
+		delay := time.Duration(len(changes.Connections)) * time.Second / clientsPerSecond
+		if st.Clients.Revision == 0 || err != nil {
+			delay = max(5*delay, clientsRetry)
+		}
+		if cursor.due = s.cfg.Now().Add(delay); err != nil {
+			return
+		}
+		cursor.epoch, cursor.revision, changes = changes.Epoch, changes.Revision, Sanitized(changes)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.clients.Observe(st.Now, changes)
+}
+
+// fetchClients returns the changes since the last request, or the complete list from a node that
+// does not report changes.
+func (p *poller) fetchClients(ctx context.Context, st adminapi.Status) (adminapi.ConnectionChanges, error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*p.source.cfg.Timeout) // the first list can be long
+	defer cancel()
+	if st.Epoch != p.clients.epoch {
+		p.clients = clientCursor{epoch: st.Epoch}
+	}
+	if st.Clients.Revision != 0 {
+		return p.client.ConnectionChanges(ctx, p.clients.revision)
+	}
+	list, err := p.client.Connections(ctx, "")
+	return adminapi.ConnectionChanges{Epoch: st.Epoch, Complete: true, Connections: list}, err
+}
