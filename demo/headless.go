@@ -123,7 +123,7 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 	cfg.Progress("waiting for the cluster to be healthy")
 	awaitHealthy(ctx, cfg, c, &r)
 	r.addMessageCounts(l)
-	r.addFailovers(c.Tracker().Runs())
+	r.Failovers = FailoversOf(c.Tracker().Runs())
 	r.addNodes(c)
 	return r, nil
 }

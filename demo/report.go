@@ -47,6 +47,8 @@ type Failover struct {
 	ElectedMS      *float64 `json:"elected_ms"`
 	PromotedMS     *float64 `json:"promoted_ms"`
 	FirstReceiptMS *float64 `json:"first_receipt_ms"`
+
+	Clients *failover.Impact `json:"clients,omitempty"` // nil if the clients were not observed
 }
 
 type NodeResult struct {
@@ -92,20 +94,21 @@ func (r *Report) addMessageCounts(l *load.Load) {
 	r.Problems = append(r.Problems, s.Violations(true)...)
 }
 
-// addFailovers adds the measured failovers to the report. It skips false alarms, in which the
+// FailoversOf converts measured failovers to their report format. It skips false alarms, in which the
 // leader did not change.
-func (r *Report) addFailovers(runs []failover.Run) {
-	r.Failovers = []Failover{}
+func FailoversOf(runs []failover.Run) []Failover {
+	list := []Failover{}
 	for _, run := range runs {
 		if !run.FalseAlarm() {
-			r.Failovers = append(r.Failovers, FailoverOf(run))
+			list = append(list, FailoverOf(run))
 		}
 	}
+	return list
 }
 
 // FailoverOf converts a measured failover to its report format.
 func FailoverOf(run failover.Run) Failover {
-	f := Failover{Cause: run.Cause, LeaderBefore: run.LeaderBefore, LeaderAfter: run.LeaderAfter, Epoch: run.Epoch}
+	f := Failover{Cause: run.Cause, LeaderBefore: run.LeaderBefore, LeaderAfter: run.LeaderAfter, Epoch: run.Epoch, Clients: run.Clients}
 	for i, p := range run.Phases() {
 		if p.At >= 0 {
 			ms := Millis(p.At)

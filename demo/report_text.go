@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"text/tabwriter"
+
+	"baton/node/admin/failover"
 )
 
 // Text formats the report for a terminal with 80 columns.
@@ -38,6 +40,7 @@ func (r Report) Text() string {
 		}
 		w.Flush()
 	}
+	b.WriteString(ClientImpactText(r.Failovers))
 	fmt.Fprintln(&b, "\nFinal node state")
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "  node\tprocess\trole\tepoch\tcommit\tlog hash")
@@ -54,6 +57,20 @@ func (r Report) Text() string {
 	w.Flush()
 	if r.ChainsEqual {
 		fmt.Fprintln(&b, "  The logs are identical at every position that the nodes share.")
+	}
+	return b.String()
+}
+
+// ClientImpactText formats the impact of each failover on the clients. It returns "" if none is known.
+func ClientImpactText(failovers []Failover) string {
+	var b strings.Builder
+	for i, f := range failovers {
+		if f.Clients != nil {
+			fmt.Fprintf(&b, "\nClients in failover %d: %s\n%s", i+1, f.Clients.Summary(), f.Clients.Text("  "))
+		}
+	}
+	if b.Len() > 0 {
+		b.WriteString("\n" + failover.Legend)
 	}
 	return b.String()
 }

@@ -69,6 +69,7 @@ func TestSizes(t *testing.T) {
 		"overview":   {{"x"}, {"x", "k"}, {"?"}, {"q"}, {"/"}, {":"}, {"i"}, {"T"}},
 		"election":   {{"v"}},
 		"logs":       {{"w"}, {"1", "enter"}},
+		"failovers":  {{"enter"}, {"down", "down"}, {"left"}},
 		"lesson":     {{"t"}},
 		"clients":    {{"r"}, {"d"}},
 		"open queue": {{"down", "down"}, {"t"}, {"p"}},

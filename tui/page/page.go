@@ -60,7 +60,7 @@ type Link struct {
 	Screen   string // name of the destination screen
 	View     string // one of the screen's nouns, which may select a part of the screen; empty for the default view
 	Item     string // object to select: a node ID, a queue or topic name, or a client's display name
-	Group    string // part of the item to select, such as the origin of dead letters
+	Group    string // part of the item to select, such as the origin of dead letters or the queue of consumers
 	Details  bool   // show the item's details as well
 	Label    string // name of the destination in the footer
 	Disabled string // reason why the link cannot be followed; empty if it can

@@ -17,7 +17,7 @@ import (
 // NewFailover builds the report for one failover. The events may cover the whole run.
 func NewFailover(run failover.Run, events []adminapi.Event) Failover {
 	f := Failover{ID: run.ID, Cause: run.Cause, At: run.Fault, LeaderBefore: run.LeaderBefore, LeaderAfter: run.LeaderAfter,
-		EpochBefore: run.EpochBefore, Epoch: run.Epoch, WaitedForOperator: run.WaitedForOperator()}
+		EpochBefore: run.EpochBefore, Epoch: run.Epoch, WaitedForOperator: run.WaitedForOperator(), Clients: run.Clients}
 	own := eventsOfRun(run, events)
 	f.Candidates, f.Rule = data.Ballots(own, run.Epoch)
 	f.Outcome = Outcome(run)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"baton/node/admin/failover"
 )
 
 // Text renders the report as plain text, about 100 columns wide.
@@ -27,6 +29,7 @@ func (r Report) Text() string {
 	for _, f := range r.Failovers {
 		b.WriteString("\n" + f.Text())
 	}
+	b.WriteString(r.clientLegend())
 	if len(r.Compared) > 0 {
 		b.WriteString("\nOutage by action, in milliseconds\n")
 		t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
@@ -55,6 +58,14 @@ func (r Report) Text() string {
 	return b.String()
 }
 
+// clientLegend returns a paragraph that explains the client tables, or "" if there are none.
+func (r Report) clientLegend() string {
+	if !slices.ContainsFunc(r.Failovers, func(f Failover) bool { return f.Clients != nil && len(f.Clients.Clients) > 0 }) {
+		return ""
+	}
+	return "\n" + failover.Legend
+}
+
 // repeatCommands returns the command and the --fault flag that repeat the action, if they exist.
 func (a Action) repeatCommands() []string {
 	return slices.DeleteFunc([]string{a.Command, a.Plan}, func(s string) bool { return s == "" })
@@ -80,6 +91,9 @@ func (f Failover) Text() string {
 	if f.RedundantMS != nil {
 		fmt.Fprintf(&b, "  redundancy restored after %.1f ms, when a follower was in sync with the new leader\n", *f.RedundantMS)
 	}
+	if f.Clients != nil {
+		fmt.Fprintf(&b, "  clients: %s\n%s", f.Clients.Summary(), f.Clients.Text("    "))
+	}
 	return b.String()
 }
 
@@ -100,6 +114,7 @@ func (r Report) Markdown() string {
 	for _, f := range r.Failovers {
 		b.WriteString("\n" + f.Markdown())
 	}
+	b.WriteString(r.clientLegend())
 	if len(r.Compared) > 0 {
 		b.WriteString("\n## Outage by action\n\n| action | runs | best ms | median ms | worst ms |\n|---|--:|--:|--:|--:|\n")
 		for _, c := range r.Compared {
@@ -139,6 +154,22 @@ func (f Failover) Markdown() string {
 			}
 			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", escapeMarkdown(c.Node), escapeMarkdown(c.LastEpoch), escapeMarkdown(c.Position), won)
 		}
+	}
+	if f.Clients != nil {
+		b.WriteString(clientsMarkdown(f.Clients))
+	}
+	return b.String()
+}
+
+func clientsMarkdown(i *failover.Impact) string {
+	var b strings.Builder
+	fmt.Fprintln(&b, strings.Join(append([]string{"\nClients: " + i.Summary() + "."}, i.Caveats()...), " "))
+	if len(i.Clients) > 0 {
+		b.WriteString("\n| client | destinations | reconnect | resent | redelivered | risks |\n|---|---|--:|--:|--:|---|\n")
+	}
+	for _, c := range i.Clients {
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", escapeMarkdown(c.Label()), escapeMarkdown(c.Destinations()), c.Reconnect(), c.Resent, c.Redelivered,
+			escapeMarkdown(strings.Join(c.Risks, ", ")))
 	}
 	return b.String()
 }

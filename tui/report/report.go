@@ -62,6 +62,8 @@ type Failover struct {
 	RedundantMS  *float64      `json:"redundant_ms,omitempty"` // time until a follower was in sync again
 	// WaitedForOperator is true if the outage ended only after a repair, such as a node restart.
 	WaitedForOperator bool `json:"waited_for_operator,omitempty"`
+	// Clients is nil if the console had no client list.
+	Clients *failover.Impact `json:"clients,omitempty"`
 }
 
 // Phase is one step of a failover.

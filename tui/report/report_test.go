@@ -78,3 +78,16 @@ func TestOutagesAreListedSeparately(t *testing.T) {
 	}, report.Compare(runs))
 	require.Equal(t, "96 ms outage; waited for an operator", report.Outcome(runs[0]))
 }
+
+func TestReportListsClientImpact(t *testing.T) {
+	s := tuitest.MustState("client-impact")
+	s.Failovers[1].Clients.Clients[2].Name = "a|b"
+	r := report.New(s, s.Events, s.At)
+	require.Contains(t, r.Text(), "clients: 4 of 5 returned, slowest after 1.2 s")
+	require.Regexp(t, `STOMP 127.0.0.1 +to tasks +not returned \? +- +-\n`, r.Text())
+	require.Contains(t, r.Text(), failover.Legend)
+	require.Contains(t, r.Markdown(), `| a\|b | from tasks | 160 ms | - | up to 12 |`)
+	b, err := json.Marshal(r)
+	require.NoError(t, err)
+	require.Contains(t, string(b), `"resent":{"accuracy":"unknown"}`, "an unknown count has no value")
+}

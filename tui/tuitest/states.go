@@ -35,7 +35,7 @@ func States() []State {
 		{"healthy", Healthy}, {"catching-up", CatchingUp}, {"failover", Failover}, {"failed-over", FailedOver},
 		{"no-quorum", NoQuorum}, {"zk-down", ZooKeeperDown}, {"paused", Paused}, {"stale", StaleLeader},
 		{"attached", Attached}, {"starting", Starting}, {"empty", Empty}, {"five-nodes", FiveNodes}, {"unsanitized", Unsanitized},
-		{"two-failovers", TwoFailovers}, {"lesson", Lesson}, {"lesson-step-passed", LessonStepPassed}, {"faulty-links", FaultyLinks}, {"replayed", Replayed}, {"activemq", ActiveMQ}, {"ensemble", Ensemble},
+		{"two-failovers", TwoFailovers}, {"client-impact", ClientImpact}, {"lesson", Lesson}, {"lesson-step-passed", LessonStepPassed}, {"faulty-links", FaultyLinks}, {"replayed", Replayed}, {"activemq", ActiveMQ}, {"ensemble", Ensemble},
 	} {
 		snap := s.make()
 		snap.Derive()

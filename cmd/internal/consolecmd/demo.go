@@ -219,15 +219,17 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 	}
 	launched := false
 	defer func() { finishRecording(rec, launched, cmd.ErrOrStderr()) }()
+	var failovers []demo.Failover
 	cfg.Watch = func(c *cluster.Cluster) (func(), error) {
 		launched = true
 		f.warnPortChange(cmd.ErrOrStderr(), c)
-		return watchHeadless(c, rec, nil, printWarning(cmd))
+		return watchHeadless(c, rec, nil, printWarning(cmd), &failovers)
 	}
 	r, err := demo.Headless(cmd.Context(), cfg)
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
+	r.Failovers = failovers
 	if err := cli.Printf(cmd, r, "%s", r.Text()); err != nil && !errors.Is(err, syscall.EPIPE) {
 		return err
 	}
@@ -246,8 +248,9 @@ func demoCLISettings(c *cluster.Cluster) data.CLI {
 }
 
 // watchHeadless records a headless run and serves its control socket. A nil writer disables
-// recording. The returned function stops both.
-func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Lesson, warn func(error)) (func(), error) {
+// recording. The returned function stops both, and stores the failovers with their impact on
+// the clients.
+func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Lesson, warn func(error), failovers *[]demo.Failover) (func(), error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	logger := slog.New(slog.DiscardHandler)
 	src, closeTree, err := localSource(ctx, "demo", c, local.NewCluster(c, demoCLISettings(c)), view, logger)
@@ -268,7 +271,9 @@ func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Less
 	stopControl := serveControl(c, src, logger, warn)
 	return func() {
 		stopControl()
-		take(src.Snapshot())
+		last := src.Snapshot()
+		take(last)
+		*failovers = demo.FailoversOf(last.Failovers)
 		cancel()
 		<-done
 		closeTree()

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/demo"
 	"baton/demo/cluster"
 	"baton/demo/lesson"
 	"baton/demo/lesson/runner"
@@ -78,16 +79,21 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 	launched := false
 	defer func() { finishRecording(rec, launched, cmd.ErrOrStderr()) }()
 	cfg := runner.Config{Cluster: f.cluster, Load: f.load, Progress: timedProgress(cmd)}
+	var result struct {
+		runner.Outcome
+		Failovers []demo.Failover `json:"failovers"`
+	}
 	cfg.Watch = func(c *cluster.Cluster, s *lesson.Session) (func(), error) {
 		launched = true
 		f.warnPortChange(cmd.ErrOrStderr(), c)
-		return watchHeadless(c, rec, s.View, printWarning(cmd))
+		return watchHeadless(c, rec, s.View, printWarning(cmd), &result.Failovers)
 	}
 	o, err := runner.Play(cmd.Context(), l, cfg)
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
-	if err := cli.Printf(cmd, o, "%s", o.Text()); err != nil {
+	result.Outcome = o
+	if err := cli.Printf(cmd, result, "%s%s", o.Text(), demo.ClientImpactText(result.Failovers)); err != nil {
 		return err
 	}
 	if err := o.Err(); err != nil {

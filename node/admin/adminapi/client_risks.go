@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -12,56 +13,72 @@ type Risk struct {
 	Remedy      string `json:"remedy"`
 }
 
-// Risks returns the risky settings of a client, with the most serious first. A node that does not
-// report [Activity] reveals only the acknowledgement mode.
-func (c Connection) Risks() []Risk {
-	a, openWire := c.ActivityOrEstimate(), c.IsOpenWire()
-	known := c.Activity != nil
-	byProtocol := func(stomp, jms string) string {
-		if openWire {
-			return jms
+// riskRules lists the risks, with the most serious first. A rule's jmsRemedy, if any, replaces the
+// remedy for OpenWire clients.
+var riskRules = []struct {
+	Risk
+	jmsRemedy string
+	applies   func(Connection, Activity) bool
+}{
+	{Risk{"unconfirmed-sends", "A failover can lose sent messages unnoticed.", "Add a receipt header to SEND or COMMIT, and wait for it."},
+		"Send persistent messages without jms.useAsyncSend.",
+		func(_ Connection, a Activity) bool { return a.Unconfirmed > 0 }},
+	{Risk{"auto-ack", "A consumer crash loses unprocessed messages.", "Use ack:client-individual, and ACK after processing."}, "",
+		func(_ Connection, a Activity) bool { return a.AutoAck }},
+	{Risk{"no-failover", "The client library will not reconnect.", "Use failover:(tcp://HOST1:PORT,...) with all nodes."}, "",
+		func(c Connection, a Activity) bool {
+			return c.Activity != nil && c.IsOpenWire() && !a.FailoverTransport
+		}},
+	{Risk{"no-heartbeats", "The client cannot detect a frozen leader.", "Set heart-beat:2000,2000 in CONNECT."},
+		"Set wireFormat.maxInactivityDuration=5000.",
+		func(c Connection, a Activity) bool { return c.Activity != nil && a.BrokerHeartbeatMS == 0 }},
+	{Risk{"one-way-heartbeats", "A frozen consumer keeps its messages.", "Set heart-beat:2000,2000 in CONNECT."}, "",
+		func(_ Connection, a Activity) bool {
+			return a.BrokerHeartbeatMS > 0 && !a.ClientHeartbeats && len(a.ReceivesFrom) > 0
+		}},
+	{Risk{"no-dedup-id", "A resend after a failover can be stored twice.", "Set a unique baton-dedup-id header on each message."}, "",
+		func(c Connection, a Activity) bool {
+			return !c.IsOpenWire() && a.WithoutDedupID > 0 && slices.ContainsFunc(a.SendsTo, isQueue)
+		}},
+	{Risk{"optimized-ack", "A failover redelivers processed messages.", "Remove jms.optimizeAcknowledge=true."}, "",
+		func(_ Connection, a Activity) bool { return a.OptimizedAck }},
+}
+
+// RiskCodes returns the codes of the client's risky settings, with the most serious first. A node
+// that does not report [Activity] reveals only the acknowledgement mode.
+func (c Connection) RiskCodes() (codes []string) {
+	a := c.ActivityOrEstimate()
+	for _, rule := range riskRules {
+		if rule.applies(c, a) {
+			codes = append(codes, rule.Code)
 		}
-		return stomp
 	}
-	var risks []Risk
-	for _, rule := range [...]struct {
-		applies bool
-		Risk
-	}{
-		{a.Unconfirmed > 0, Risk{"unconfirmed-sends", "A failover can lose sent messages unnoticed.",
-			byProtocol("Add a receipt header to SEND or COMMIT, and wait for it.", "Send persistent messages without jms.useAsyncSend.")}},
-		{a.AutoAck, Risk{"auto-ack", "A consumer crash loses unprocessed messages.",
-			"Use ack:client-individual, and ACK after processing."}},
-		{known && openWire && !a.FailoverTransport, Risk{"no-failover", "The client library will not reconnect.",
-			"Use failover:(tcp://HOST1:PORT,...) with all nodes."}},
-		{known && a.BrokerHeartbeatMS == 0, Risk{"no-heartbeats", "The client cannot detect a frozen leader.",
-			byProtocol("Set heart-beat:2000,2000 in CONNECT.", "Set wireFormat.maxInactivityDuration=5000.")}},
-		{a.BrokerHeartbeatMS > 0 && !a.ClientHeartbeats && len(a.ReceivesFrom) > 0, Risk{"one-way-heartbeats", "A frozen consumer keeps its messages.",
-			"Set heart-beat:2000,2000 in CONNECT."}},
-		{!openWire && a.WithoutDedupID > 0 && slices.ContainsFunc(a.SendsTo, isQueue), Risk{"no-dedup-id", "A resend after a failover can be stored twice.",
-			"Set a unique baton-dedup-id header on each message."}},
-		{a.OptimizedAck, Risk{"optimized-ack", "A failover redelivers processed messages.",
-			"Remove jms.optimizeAcknowledge=true."}},
-	} {
-		if rule.applies {
+	return codes
+}
+
+// Risks describes the client's risky settings, in the order of [Connection.RiskCodes].
+func (c Connection) Risks() []Risk { return DescribeRisks(c.Protocol, c.RiskCodes()) }
+
+// DescribeRisks returns the risks with the given codes, with the remedies for a protocol. It ignores
+// unknown codes.
+func DescribeRisks(protocol string, codes []string) (risks []Risk) {
+	for _, rule := range riskRules {
+		if slices.Contains(codes, rule.Code) {
+			if isOpenWire(protocol) {
+				rule.Remedy = cmp.Or(rule.jmsRemedy, rule.Remedy)
+			}
 			risks = append(risks, rule.Risk)
 		}
 	}
 	return risks
 }
 
-// RiskCodes returns the codes of the client's risky settings.
-func (c Connection) RiskCodes() (codes []string) {
-	for _, r := range c.Risks() {
-		codes = append(codes, r.Code)
-	}
-	return codes
-}
+func isOpenWire(protocol string) bool { return strings.HasPrefix(protocol, "OpenWire") }
 
 func isQueue(destination string) bool { return strings.HasPrefix(destination, "/queue/") }
 
 // IsOpenWire reports whether the client uses OpenWire instead of STOMP.
-func (c Connection) IsOpenWire() bool { return strings.HasPrefix(c.Protocol, "OpenWire") }
+func (c Connection) IsOpenWire() bool { return isOpenWire(c.Protocol) }
 
 // ActivityOrEstimate returns the connection's activity. If the node does not report it, only
 // ReceivesFrom and AutoAck are set, from the connection's consumers.

@@ -154,12 +154,10 @@ func (i *Impact) Caveats() (notes []string) {
 }
 
 // Legend explains the notation of [ClientImpact.Reconnect] and [Count.String].
-var Legend = []string{
-	"?: uncertain match by login, host and destinations; set a client ID.",
-	"Resent: the broker sees only resends that it had already stored.",
-	"Resends are unknown if the client sets no deduplication ID.",
-	"Redelivered: counts messages that the old leader may have delivered.",
-}
+const Legend = `A question mark marks an uncertain match: the client has no stable ID.
+The broker sees only resends with a deduplication ID that it had already stored.
+Redelivered counts the messages that the old leader may have delivered too.
+`
 
 // Text formats the impact as a table. It starts each line with the given indentation.
 func (i *Impact) Text(indent string) string {
@@ -172,18 +170,10 @@ func (i *Impact) Text(indent string) string {
 		fmt.Fprintf(w, "%s%s\t%s\t%s\t%s\t%s\n", indent, c.Label(), c.Destinations(), c.Reconnect(), c.Resent, c.Redelivered)
 	}
 	w.Flush()
-	for _, note := range i.Notes() {
+	for _, note := range i.Caveats() {
 		fmt.Fprintln(&b, indent+note)
 	}
 	return b.String()
-}
-
-// Notes returns the caveats, followed by the legend if any client is listed.
-func (i *Impact) Notes() []string {
-	if len(i.Clients) == 0 {
-		return i.Caveats()
-	}
-	return append(i.Caveats(), Legend...)
 }
 
 // millis converts d to milliseconds, rounded to one decimal place.

@@ -12,6 +12,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/demo/load"
 	"baton/node/admin/adminapi"
 	"baton/tui/component"
 	"baton/tui/dialog"
@@ -19,13 +20,20 @@ import (
 	"baton/tui/page"
 )
 
+// Nouns that limit the list to one kind of client.
+const (
+	consumerView = "consumer"
+	producerView = "producer"
+)
+
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: page.ClientsScreen, Help: "connected clients and their unacknowledged messages",
-	New: func(ctx *page.Context) page.Page { return &model{ctx: ctx} },
+var Screen = page.Screen{Name: page.ClientsScreen, Help: "connected clients and their risky settings",
+	Nouns: []string{"connection", consumerView, producerView},
+	New:   func(ctx *page.Context) page.Page { return &model{ctx: ctx} },
 }
 
 var explanation = dialog.Explanation{Title: "clients",
-	Text:  "This screen lists the connections to the leader. The client with the most unacknowledged messages is in the first row.",
+	Text:  "This screen lists the connections to the leader. The client with the most unacknowledged messages is in the first row. RISKS names settings that can lose or duplicate messages, or prolong an outage. Select a client to see the remedies.",
 	Terms: []string{"unacked", "redelivered", "confirmed"}}
 
 const (
@@ -38,10 +46,13 @@ const (
 type model struct {
 	ctx    *page.Context
 	queue  string // lists only the consumers of this queue; empty means all clients
+	view   string // consumerView or producerView; any other value lists both
+	wanted string // display name of the client to select when the list arrives
 	filter string
 
 	all         []adminapi.Connection // result of the last request
 	rows        []adminapi.Connection // the connections that match the filter
+	risky       int                   // number of rows with a risky setting
 	err         error
 	loaded      bool      // a result for the current queue has arrived
 	loading     bool      // a request is pending
@@ -69,7 +80,7 @@ func (m *model) Init() tea.Cmd { return nil }
 func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case page.OpenMsg:
-		*m = model{ctx: m.ctx, queue: msg.Item}
+		*m = model{ctx: m.ctx, queue: msg.Group, view: msg.View, wanted: msg.Item}
 		return m, m.loadClients()
 	case page.CloseMsg:
 		*m = model{ctx: m.ctx}
@@ -88,6 +99,7 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		if msg.queue == m.queue {
 			m.loaded, m.loading, m.all, m.err = true, false, msg.list, msg.err
 			m.updateRows()
+			return m, m.selectWanted()
 		}
 	case disconnectMsg:
 		return m, tea.Batch(m.ctx.Status.Report("disconnected "+msg.name, msg.err), m.loadClients())
@@ -118,7 +130,7 @@ func (m *model) KeyMap() keymap.Map {
 
 // State implements [page.Page].
 func (m *model) State() page.State {
-	return page.State{Title: "clients", Explanation: explanation, InDetail: m.queue != "", Filterable: true, Filter: m.filter}
+	return page.State{Title: "clients", Explanation: explanation, InDetail: m.queue != "" || m.view == consumerView || m.view == producerView, Filterable: true, Filter: m.filter}
 }
 
 // loadClients requests the client list from the leader.
@@ -131,16 +143,45 @@ func (m *model) loadClients() tea.Cmd {
 	return m.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
 		list, err := queues.Connections(ctx, queue)
 		slices.SortStableFunc(list, func(x, y adminapi.Connection) int {
-			return cmp.Or(cmp.Compare(y.Unacked, x.Unacked), cmp.Compare(y.UnackedMS, x.UnackedMS))
+			return cmp.Or(cmp.Compare(y.Unacked, x.Unacked), cmp.Compare(y.UnackedMS, x.UnackedMS), cmp.Compare(loadRank(x), loadRank(y)))
 		})
 		return listMsg{queue, list, err}
 	})
 }
 
+// loadRank sorts the demo's load clients after other clients.
+func loadRank(c adminapi.Connection) int {
+	if strings.HasPrefix(c.Name, load.ClientNamePrefix) {
+		return 1
+	}
+	return 0
+}
+
+// selectWanted moves the cursor to the client that a link named.
+func (m *model) selectWanted() tea.Cmd {
+	name := m.wanted
+	if name == "" || m.err != nil {
+		return nil
+	}
+	m.wanted = ""
+	i := slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return clientName(c) == name || c.Address == name })
+	if i < 0 {
+		return m.ctx.Status.Info("client " + name + " is not connected")
+	}
+	m.cursor.At = i
+	return nil
+}
+
 // updateRows applies the filter and keeps the cursor on the same client.
 func (m *model) updateRows() {
 	id, filter := m.selectedClient().ID, strings.ToLower(m.filter)
-	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(c adminapi.Connection) bool { return filter != "" && !strings.Contains(searchText(c), filter) })
+	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(c adminapi.Connection) bool {
+		return m.view == consumerView && c.Subscriptions == 0 || m.view == producerView && c.Sent == 0 || filter != "" && !strings.Contains(searchText(c), filter)
+	})
+	m.risky = 0
+	for _, c := range m.rows {
+		m.risky += min(1, len(c.RiskCodes()))
+	}
 	if i := slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.ID == id }); i >= 0 {
 		m.cursor.At = i
 	}
@@ -149,7 +190,7 @@ func (m *model) updateRows() {
 
 // searchText returns the lower-case text that the filter searches.
 func searchText(c adminapi.Connection) string {
-	fields := []string{c.ClientID, c.Name, c.Login, c.Address, c.Protocol}
+	fields := slices.Concat([]string{c.ClientID, c.Name, c.Login, c.Address, c.Protocol}, c.RiskCodes(), c.ActivityOrEstimate().SendsTo)
 	for _, x := range c.Consumers {
 		fields = append(fields, x.Destination)
 	}

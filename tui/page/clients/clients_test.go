@@ -18,9 +18,20 @@ func start(t *testing.T, w, h int) (*pagetest.Driver, *pagetest.Queues) {
 
 func TestGolden(t *testing.T) {
 	d, _ := start(t, 80, 24)
-	d.Send(page.OpenMsg{Item: "orders"}).Golden("clients")
+	d.Send(page.OpenMsg{Group: "orders"}).Golden("clients")
 	d, _ = start(t, 140, 40)
 	d.Golden("clients")
+	d.Send(page.OpenMsg{View: producerView}).Golden("risks")
+	d, _ = start(t, 80, 24)
+	d.Send(page.OpenMsg{}, page.Down).Golden("risks")
+}
+
+func TestLinkSelectsTheNamedClient(t *testing.T) {
+	d, queues := start(t, 80, 24)
+	d.Send(page.OpenMsg{Item: "10.0.0.9:51004"}, "d", "enter")
+	require.Contains(t, queues.Calls, "disconnect 8 for 0s")
+	d.Send(page.OpenMsg{Item: "gone"})
+	require.Equal(t, "client gone is not connected", d.Context.Status.Text)
 }
 
 func TestListReloadsOnlyWhileVisible(t *testing.T) {

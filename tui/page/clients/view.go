@@ -2,6 +2,8 @@ package clients
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -14,6 +16,9 @@ import (
 func (m *model) View() string {
 	t, w, h := m.ctx.Theme, m.ctx.W, m.ctx.H
 	box := component.Box{Title: t.Paint(style.Strong, "clients"), Focus: true}
+	if m.view == consumerView || m.view == producerView {
+		box.Title = t.Paint(style.Strong, m.view+"s")
+	}
 	if m.queue != "" {
 		box.Title += t.Paint(style.Dim, " of ") + component.Cut(m.queue, w/2, t.Glyphs.Ellipsis)
 	}
@@ -23,15 +28,20 @@ func (m *model) View() string {
 	if text := m.placeholder(); text != "" {
 		return page.JoinLines(box.Render(t, append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...), w, h))
 	}
-	box.Right = component.Grouped(uint64(len(m.rows)))
+	box.Right = component.Grouped(uint64(len(m.rows))) + " listed"
+	if m.risky > 0 {
+		box.Right += t.Paint(style.Warn, fmt.Sprintf(", %s with risky settings", component.Grouped(uint64(m.risky))))
+	}
 	details := m.renderDetails(t, w-4)
-	rows := min(len(m.rows)+1, max(2, h-2-len(details)))
+	rows := min(len(m.rows)+1, max(2, h/4, h-2-len(details)))
 	return page.JoinLines(box.Render(t, append(m.renderTable(t, w-2, rows), details...), w, h))
 }
 
 // placeholder returns the text that replaces an empty table, or "" if there are rows.
 func (m *model) placeholder() string {
 	switch glyphs := m.ctx.Theme.Glyphs; {
+	case m.ctx.Live.Playback != nil:
+		return "A recording has no client list. Press 5 to see the impact of each failover on the clients."
 	case m.ctx.Queues == nil:
 		return "this console cannot list clients"
 	case m.err != nil:
@@ -50,15 +60,27 @@ func (m *model) placeholder() string {
 func (m *model) renderTable(t style.Theme, w, h int) []string {
 	first := component.Scroll(m.cursor.At, h-1, len(m.rows))
 	tb := component.Table{Columns: []component.Column{{Title: "CLIENT"}, {Title: "UNACKED", Width: 7, Right: true}, {Title: "OLDEST", Width: 8, Right: true},
-		{Title: "RECV/s", Width: 7, Right: true}, {Title: "SEND/s", Width: 7, Right: true}, {Title: "ADDRESS", Width: 21}, {Title: "SUBSCRIPTIONS", Width: max(12, w/4)}}, Cursor: m.cursor.At - first, Focus: true}
+		{Title: "RECV/s", Width: 7, Right: true}, {Title: "SEND/s", Width: 7, Right: true}, {Title: "RISKS", Width: 21}}, Cursor: m.cursor.At - first, Focus: true}
+	if w >= 110 {
+		tb.Columns = append(tb.Columns, component.Column{Title: "SUBSCRIPTIONS", Width: w / 5})
+	}
+	if w >= 130 {
+		tb.Columns = append(tb.Columns, component.Column{Title: "ADDRESS", Width: 21})
+	}
 	for _, c := range m.rows[first:min(len(m.rows), first+h-1)] {
-		tb.Rows = append(tb.Rows, tableRow(c))
+		tb.Rows = append(tb.Rows, tableRow(t, c))
 	}
 	return tb.Render(t, w, h)
 }
 
-func tableRow(c adminapi.Connection) []string {
-	oldest, subscriptions := "–", "–"
+func tableRow(t style.Theme, c adminapi.Connection) []string {
+	oldest, subscriptions, risks := "–", "–", "–"
+	switch codes := c.RiskCodes(); {
+	case len(codes) == 1:
+		risks = t.Paint(style.Warn, codes[0])
+	case len(codes) > 1:
+		risks = t.Paint(style.Warn, fmt.Sprintf("%s +%d", codes[0], len(codes)-1))
+	}
 	if c.Unacked > 0 {
 		oldest = component.Span(time.Duration(c.UnackedMS) * time.Millisecond)
 	}
@@ -68,28 +90,46 @@ func tableRow(c adminapi.Connection) []string {
 	if c.Subscriptions > 1 {
 		subscriptions = fmt.Sprintf("%d: %s", c.Subscriptions, subscriptions)
 	}
-	return []string{clientName(c), component.Grouped(uint64(c.Unacked)), oldest, component.Short(c.OutRate), component.Short(c.InRate), c.Address, subscriptions}
+	return []string{clientName(c), component.Grouped(uint64(c.Unacked)), oldest, component.Short(c.OutRate), component.Short(c.InRate), risks, subscriptions, c.Address}
 }
 
-// maxConsumerLines limits the number of consumers listed for the selected client.
-const maxConsumerLines = 5
-
-// renderDetails describes the selected client and its consumers.
+// renderDetails describes the selected client, its destinations and its risks.
 func (m *model) renderDetails(t style.Theme, w int) []string {
 	c := m.selectedClient()
-	facts := []string{"", fmt.Sprintf("  %s   connected at %s   sent %s   received %s", c.Protocol, c.Since.Format("15:04:05"), component.Grouped(c.Sent), component.Grouped(c.Delivered))}
+	facts := []string{"", fmt.Sprintf("  %s from %s since %s", c.Protocol, c.Address, c.Since.Format("15:04:05")),
+		fmt.Sprintf("  received %s   sent %s", component.Grouped(c.Delivered), component.Grouped(c.Sent))}
+	if a := c.Activity; a != nil && c.Sent > 0 {
+		if a.Unconfirmed > 0 {
+			facts[2] += " (" + component.Grouped(a.Unconfirmed) + " unconfirmed)"
+		}
+		facts[2] = component.Cut(facts[2]+" to "+component.Clean(strings.Join(a.SendsTo, ", ")), w, t.Glyphs.Ellipsis)
+	}
 	if c.Unread > 0 {
 		facts[1] += t.Paint(style.Warn, "   unread "+component.Bytes(float64(c.Unread)))
 	}
+	var risks []string
+	for _, r := range c.Risks() {
+		head := "  " + t.Paint(style.Warn, "! "+component.Pad(r.Code, 19))
+		if line := head + r.Explanation + " " + r.Remedy; component.Width(line) <= w {
+			risks = append(risks, line)
+		} else {
+			risks = append(risks, head+r.Explanation, "    "+t.Paint(style.Dim, "remedy: ")+r.Remedy)
+		}
+	}
+	return slices.Concat(facts, consumerLines(t, c, w, min(5, max(1, m.ctx.H-12-len(risks)))), risks)
+}
+
+// consumerLines describes up to limit of the client's consumers.
+func consumerLines(t style.Theme, c adminapi.Connection, w, limit int) (lines []string) {
 	for i, x := range c.Consumers {
-		if i == maxConsumerLines {
-			return append(facts, t.Paint(style.Dim, fmt.Sprintf("  %s and %d more", t.Glyphs.Ellipsis, c.Subscriptions-i)))
+		if i == limit {
+			return append(lines, t.Paint(style.Dim, fmt.Sprintf("  %s and %d more", t.Glyphs.Ellipsis, c.Subscriptions-i)))
 		}
 		text := fmt.Sprintf("  %s %s   %d unacknowledged, prefetch %d, ack mode %s", t.Glyphs.Dot, component.Clean(x.Destination), x.Unacked, x.Prefetch, x.Ack)
 		if x.Selector != "" {
 			text += "   selector " + component.Clean(x.Selector)
 		}
-		facts = append(facts, component.Cut(text, w, t.Glyphs.Ellipsis))
+		lines = append(lines, component.Cut(text, w, t.Glyphs.Ellipsis))
 	}
-	return facts
+	return lines
 }

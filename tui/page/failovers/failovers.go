@@ -1,5 +1,6 @@
 // Package failovers implements the failover report screen. For each failover it shows the phases and
-// their durations, the election candidates, the message counts and a comparison with other failovers.
+// their durations, the impact on each client, the election candidates, the message counts and a
+// comparison with other failovers.
 package failovers
 
 import (
@@ -16,8 +17,13 @@ import (
 	"baton/tui/report"
 )
 
+const (
+	screenName = "failovers"
+	impactView = "impact" // noun of the view that lists the clients of a failover
+)
+
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: "failovers", Short: "failover", Help: "phases and causes of each failover",
+var Screen = page.Screen{Name: screenName, Short: "failover", Help: "phases, causes and client impact of each failover", Nouns: []string{impactView},
 	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 }
 
@@ -26,11 +32,18 @@ var Explanation = dialog.Explanation{Title: "failovers",
 	Text:  "This view shows each phase of a failover, from the fault to the first confirmed send. Press A to replay the last failover in slow motion.",
 	Terms: []string{"suspected", "sealed", "elected", "promoted", "confirmed", "in doubt"}}
 
+var impactExplanation = dialog.Explanation{Title: "client impact",
+	Text:  "This view lists the clients that were connected before the failover. The time to reconnect is measured from the start of the failover. A question mark means that the client has no stable ID, so the match is uncertain.",
+	Terms: []string{"in doubt", "redelivered"}}
+
 // Page is the model of the failover report screen.
 type Page struct {
 	ctx        *page.Context
 	fromNewest int // position of the displayed failover, counted from the newest
 	scroll     int // first visible line of the phase explanations
+
+	showClients bool // the list of clients replaces the report
+	client      page.Cursor
 }
 
 // Init implements [tea.Model].
@@ -41,8 +54,13 @@ func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
 
 // Update implements [tea.Model].
 func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
-	if move, ok := msg.(page.MoveMsg); ok {
-		p.moveCursor(move)
+	switch msg := msg.(type) {
+	case page.MoveMsg:
+		p.moveCursor(msg)
+	case page.OpenMsg:
+		p.showClients, p.client = msg.View == impactView, page.Cursor{}
+	case page.CloseMsg:
+		p.showClients = false
 	}
 	return p, nil
 }
@@ -52,11 +70,21 @@ func (p *Page) KeyMap() keymap.Map { return nil }
 
 // State implements [page.Page].
 func (p *Page) State() page.State {
-	return page.State{Title: "failovers", Explanation: Explanation, Selection: p.selectedReport}
+	state := page.State{Title: "failovers", Explanation: Explanation, Selection: p.selectedReport}
+	switch r, ok := p.selectedFailover(p.ctx.Snap); {
+	case ok && p.showClients:
+		state.Title, state.Explanation, state.InDetail = "client impact", impactExplanation, true
+	case r.Clients != nil:
+		state.Link = page.Link{Screen: screenName, View: impactView, Label: "clients"}
+	}
+	return state
 }
 
 func (p *Page) moveCursor(move page.MoveMsg) {
 	n := len(actualFailovers(p.ctx.Snap))
+	if r, _ := p.selectedFailover(p.ctx.Snap); p.showClients && r.Clients != nil {
+		p.client.Move(move, len(r.Clients.Clients), p.ctx.H/2)
+	}
 	switch move {
 	case page.Left, page.PrevPane:
 		p.fromNewest, p.scroll = p.fromNewest+1, 0

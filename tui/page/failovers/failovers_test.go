@@ -12,3 +12,11 @@ func TestGolden(t *testing.T) {
 	pagetest.GoldenSizes(t, Screen, "two-failovers", "two-failovers")
 	pagetest.GoldenSizes(t, Screen, "older", "two-failovers", page.Left)
 }
+
+func TestClientImpactGolden(t *testing.T) {
+	pagetest.GoldenSizes(t, Screen, "clients", "client-impact")
+	pagetest.GoldenSizes(t, Screen, "client-details", "client-impact", page.OpenMsg{View: impactView}, page.Down)
+	attached := pagetest.New(t, Screen, "client-impact", 80, 24)
+	attached.Context.Snap.Ledger.OK = false
+	attached.Golden("clients-attached")
+}

@@ -24,11 +24,43 @@ func (p *Page) render(f page.Frame) []string {
 		return component.Box{Title: t.Paint(style.Strong, "failovers"), Focus: true}.Render(t, lines, f.W, min(f.H, len(lines)+2))
 	}
 	v := view{Frame: f, t: t, s: f.Snap, scroll: p.scroll, r: run, rep: report.NewFailover(run, f.Snap.Events), n: len(actualFailovers(f.Snap))}
-	phases := min(9, f.H)
-	out := v.renderPhases(f.W, phases)
-	rest := f.H - phases
+	if p.showClients {
+		return v.renderClientDetails(p.client.At)
+	}
+	if hasApplicationClients(run.Clients) && f.H >= clientPaneHeight {
+		return v.renderWithClients()
+	}
+	out := v.renderPhases(f.W, min(9, f.H))
+	return append(out, v.renderBelowPhases(f.H-len(out))...)
+}
+
+// clientPaneHeight is the minimum height of the screen for a pane of clients below the phases.
+const clientPaneHeight = 14
+
+// renderWithClients draws the report with a pane for the clients. On a low terminal, that pane
+// replaces the comparison of failovers.
+func (v view) renderWithClients() []string {
+	out := v.renderPhases(v.W, 9)
+	rest, wanted := v.H-len(out), len(v.r.Clients.Clients)+3
+	switch {
+	case v.H >= 30:
+		out = append(out, v.renderClientPane(v.W, min(wanted, rest-14))...)
+		return append(out, v.renderBelowPhases(v.H-len(out))...)
+	case v.s.Ledger.OK && rest >= 13 && !v.Small():
+		out = append(out, v.renderClientPane(v.W, min(wanted, rest-7))...)
+		const counts = 34
+		h := v.H - len(out)
+		return append(out, component.JoinHorizontal([]int{counts, v.W - counts}, v.renderMessageCounts(counts, h), v.renderReasons(v.reasonLines(v.W-counts), v.W-counts, h))...)
+	}
+	out = append(out, v.renderClientPane(v.W, min(wanted, max(5, rest-4)))...)
+	return append(out, v.renderReasons(v.reasonLines(v.W), v.W, v.H-len(out))...)
+}
+
+// renderBelowPhases draws the remaining panes in the given number of rows.
+func (v view) renderBelowPhases(rest int) []string {
+	f := v.Frame
 	if f.Small() {
-		return append(out, v.renderReasons(v.reasonLines(f.W), f.W, max(0, rest))...)
+		return v.renderReasons(v.reasonLines(f.W), f.W, rest)
 	}
 	facts := 7
 	if f.H >= 30 {
@@ -41,7 +73,7 @@ func (p *Page) render(f page.Frame) []string {
 		cols = component.Split(f.W, 2)
 		blocks = [][]string{v.renderMessageCounts(cols[0], facts), v.renderComparison(cols[1], facts)}
 	}
-	out = append(out, component.JoinHorizontal(cols, blocks...)...)
+	out := component.JoinHorizontal(cols, blocks...)
 	rest -= facts
 	if rest < 3 {
 		return out
@@ -97,7 +129,11 @@ func (v view) renderPhases(w, h int) []string {
 		below, right = " "+right, ""
 	}
 	lines = append(lines, below, component.FitSpread(w-2, [2]string{leaders, v.t.Paint(style.Dim, redundant)}, [2]string{leaders, ""}))
-	return component.Box{Title: title, Right: right, Focus: !v.embedded}.Render(v.t, lines, w, h)
+	box := component.Box{Title: title, Right: right, Focus: !v.embedded}
+	if summary := v.clientSummary(); summary != "" && !v.embedded && !(hasApplicationClients(v.r.Clients) && v.H >= clientPaneHeight) {
+		box.Footer = v.t.Paint(style.Dim, "clients: ") + summary
+	}
+	return box.Render(v.t, lines, w, h)
 }
 
 // waterfallRows returns one line per phase, with a bar that starts where the previous phase ended.

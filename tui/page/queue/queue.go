@@ -156,7 +156,7 @@ func (p *Page) messageKeys() keymap.Map {
 		{Keys: []string{"/"}, Label: "search", Help: "search messages by text or selector", InFooter: true, Run: p.promptSearch},
 		{Keys: []string{" "}, Label: "mark", Help: "mark a message to move, delete or save", InFooter: true, Run: p.toggleMark},
 		{Keys: []string{"C"}, Label: "consumers", Help: "list the clients that consume from the queue",
-			Run: func() tea.Cmd { return p.ctx.Open(page.Link{Screen: page.ClientsScreen, Item: p.name}) }},
+			Run: func() tea.Cmd { return p.ctx.Open(page.Link{Screen: page.ClientsScreen, Group: p.name}) }},
 		{Keys: []string{"w"}, Label: "save", Help: "save marked or selected messages to a file", Run: p.saveMessages},
 		{Keys: []string{"D"}, Label: "delete", Help: "delete the marked or selected messages", Mutates: true, Run: p.confirmDelete},
 		{Keys: []string{"Z"}, Label: "pause", Help: "pause or resume delivery from the queue", Mutates: true, Run: p.togglePause},

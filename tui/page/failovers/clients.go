@@ -1,0 +1,126 @@
+package failovers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
+	"baton/tui/component"
+	"baton/tui/style"
+)
+
+// hasApplicationClients reports whether a client other than the demo's load clients is listed.
+func hasApplicationClients(i *failover.Impact) bool {
+	return i != nil && len(i.Clients) > 0 && !i.Clients[0].Load
+}
+
+// clientSummary returns the totals of the displayed failover, or "" while it is in progress.
+func (v view) clientSummary() string {
+	switch i := v.r.Clients; {
+	case !v.r.Served():
+		return ""
+	case i == nil:
+		return v.t.Paint(style.Dim, "unknown; the console has no client list for this failover")
+	case i.Returned < i.Connected:
+		return v.t.Paint(style.Warn, i.Summary())
+	default:
+		return v.t.Paint(style.Good, i.Summary())
+	}
+}
+
+// renderClientPane draws the first rows of the client table.
+func (v view) renderClientPane(w, h int) []string {
+	foot := "enter details"
+	if hidden := v.r.Clients.Connected - min(len(v.r.Clients.Clients), h-3); hidden > 0 {
+		foot = fmt.Sprintf("%d more  %s", hidden, foot)
+	}
+	if slices.ContainsFunc(v.r.Clients.Clients, func(c failover.ClientImpact) bool { return c.Uncertain }) {
+		foot = "? uncertain match  " + foot
+	}
+	box := component.Box{Title: v.t.Paint(style.Strong, "clients") + "  " + v.clientSummary(), Footer: v.t.Paint(style.Dim, foot)}
+	return box.Render(v.t, v.clientTable(-1, w-2, h-2), w, h)
+}
+
+// clientTable draws the header and the visible clients. A cursor of -1 selects no row.
+func (v view) clientTable(cursor, w, h int) []string {
+	table := component.Table{Cursor: cursor, Focus: true, Columns: []component.Column{{Title: "CLIENT", Width: max(18, w/5)}, {Title: "DESTINATIONS"},
+		{Title: "RECONNECT", Width: 14}, {Title: "RESENT", Width: 12}, {Title: "REDELIVERED", Width: 12}}}
+	if w >= 110 {
+		table.Columns = append(table.Columns, component.Column{Title: "RISKS", Width: w / 4})
+	}
+	for _, c := range v.r.Clients.Clients {
+		role := style.Good
+		if !c.Returned {
+			role = style.Bad
+		}
+		label := component.CutMiddle(c.Label(), table.Columns[0].Width, v.t.Glyphs.Ellipsis)
+		if c.Load {
+			label = v.t.Paint(style.Dim, label)
+		}
+		table.Rows = append(table.Rows, []string{label, c.Destinations(), v.t.Paint(role, c.Reconnect()), c.Resent.String(), c.Redelivered.String(),
+			v.t.Paint(style.Warn, strings.Join(c.Risks, " "))})
+	}
+	return table.Render(v.t, w, h)
+}
+
+// renderClientDetails draws all listed clients, and explains the results of the selected one.
+func (v view) renderClientDetails(cursor int) []string {
+	title := v.t.Paint(style.Strong, fmt.Sprintf("clients in failover #%d", v.r.ID)) + "  " + v.clientSummary()
+	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "←→ other failovers  esc back")}
+	i := v.r.Clients
+	if i == nil {
+		return box.Render(v.t, nil, v.W, v.H)
+	}
+	details := []string{""}
+	for _, note := range i.Caveats() {
+		details = append(details, component.Paragraph(v.t, style.Warn, "  ", note, v.W-6)...)
+	}
+	if len(i.Clients) == 0 {
+		return box.Render(v.t, details, v.W, v.H)
+	}
+	cursor = min(cursor, len(i.Clients)-1)
+	for _, fact := range explainClient(i.Clients[cursor], v.r) {
+		details = append(details, component.WrapHanging("  "+v.t.Paint(style.Dim, component.Pad(fact[0], 13)), component.Cut(fact[1], 2*v.W, v.t.Glyphs.Ellipsis), v.W-4)...)
+	}
+	rows := min(len(i.Clients)+1, max(v.H/3, v.H-2-len(details)))
+	return box.Render(v.t, append(v.clientTable(cursor, v.W-2, rows), details...), v.W, v.H)
+}
+
+// explainClient returns the labels and texts that describe one client's results.
+func explainClient(c failover.ClientImpact, r failover.Run) (facts [][2]string) {
+	add := func(label, text string) {
+		if text != "" {
+			facts = append(facts, [2]string{label, text})
+		}
+	}
+	add("connection", strings.TrimSpace(c.Name+" "+c.Protocol)+" from "+c.Address)
+	switch {
+	case !c.Returned:
+		add("reconnect", "Not returned. Check that the client reconnects, and that it has the addresses of all nodes.")
+	case c.Epoch > r.Epoch:
+		add("reconnect", fmt.Sprintf("Returned only after a later failover, in epoch %d.", c.Epoch))
+	}
+	switch {
+	case c.Identical > 0:
+		add("match", fmt.Sprintf("Uncertain: %d identical clients cannot be told apart. Give each a client ID.", c.Identical))
+	case c.Uncertain:
+		add("match", "Uncertain: recognized by login, host, settings and destinations. Set a client ID for a certain match.")
+	default:
+		add("match", "Certain: recognized by its client ID or connection ID.")
+	}
+	add("resent", map[failover.Accuracy]string{
+		failover.AtLeast: "The broker sees only the resends that it had already stored. It discards those copies.",
+		failover.Unknown: "The broker cannot count resends without a deduplication ID, or on a node of an older version.",
+	}[c.Resent.Accuracy])
+	add("redelivered", map[failover.Accuracy]string{
+		failover.Exact:   "The client received no message from before the failover.",
+		failover.AtMost:  "The client received this many messages from before the failover. The old leader may have delivered them too.",
+		failover.Unknown: "The new leader runs an older version, which does not count redeliveries.",
+	}[c.Redelivered.Accuracy])
+	for _, risk := range adminapi.DescribeRisks(c.Protocol, c.Risks) {
+		add("risk", risk.Code+": "+risk.Remedy)
+	}
+	return facts
+}
