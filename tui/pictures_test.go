@@ -22,7 +22,7 @@ var pictures = []struct {
 	{name: "election", title: "leader election", state: "two-failovers", w: 120, h: 34, keys: []string{"2"}},
 	{name: "replication", title: "replication lag and catch-up", state: "catching-up", w: 120, h: 30, keys: []string{"3"}},
 	{name: "logs", title: "merged logs", state: "two-failovers", w: 120, h: 18, keys: []string{"4"}},
-	{name: "failovers", title: "failover report", state: "two-failovers", w: 120, h: 34, keys: []string{"5"}},
+	{name: "failovers", title: "failover report", state: "client-impact", w: 120, h: 38, keys: []string{"5"}},
 	{name: "impact", title: "impact of a failover on each client", state: "client-impact", w: 120, h: 18, keys: []string{"5", "enter"}},
 	{name: "queue", title: "message browser", state: "healthy", w: 120, h: 28, keys: []string{"down", "enter"}},
 	{name: "queues", title: "all queues", state: "many", w: 120, h: 16, keys: []string{"6"}},

@@ -3,6 +3,7 @@ package failovers
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,23 +38,30 @@ func (p *Page) render(f page.Frame) []string {
 // clientPaneHeight is the minimum height of the screen for a pane of clients below the phases.
 const clientPaneHeight = 14
 
-// renderWithClients draws the report with a pane for the clients. On a low terminal, that pane
-// replaces the comparison of failovers.
+// renderWithClients draws the report with a pane for the clients. A low terminal omits the comparison
+// of failovers and the load clients, and shows the message counts in one line.
 func (v view) renderWithClients() []string {
-	out := v.renderPhases(v.W, 9)
-	rest, wanted := v.H-len(out), len(v.r.Clients.Clients)+3
-	switch {
-	case v.H >= 30:
-		out = append(out, v.renderClientPane(v.W, min(wanted, rest-14))...)
+	const borderAndHeader = 3
+	out, clients := v.renderPhases(v.W, 9), v.r.Clients.Clients
+	if v.H >= 30 {
+		out = append(out, v.renderClientPane(v.W, min(len(clients)+borderAndHeader, v.H-len(out)-14))...)
 		return append(out, v.renderBelowPhases(v.H-len(out))...)
-	case v.s.Ledger.OK && rest >= 13 && !v.Small():
-		out = append(out, v.renderClientPane(v.W, min(wanted, rest-7))...)
-		const counts = 34
-		h := v.H - len(out)
-		return append(out, component.JoinHorizontal([]int{counts, v.W - counts}, v.renderMessageCounts(counts, h), v.renderReasons(v.reasonLines(v.W-counts), v.W-counts, h))...)
 	}
-	out = append(out, v.renderClientPane(v.W, min(wanted, max(5, rest-4)))...)
-	return append(out, v.renderReasons(v.reasonLines(v.W), v.W, v.H-len(out))...)
+	var counts []string
+	if l := v.s.Ledger; l.OK && !v.Small() {
+		line := fmt.Sprintf("confirmed %s  received %s  in doubt %s  lost %s", component.Grouped(l.Receipted), component.Grouped(l.Received), component.Grouped(l.InDoubt), v.lostText())
+		line = component.Fit(v.W-4, line+"  duplicates "+component.Grouped(l.Duplicates), line)
+		counts = component.Box{Title: v.t.Paint(style.Strong, "message counts"), Pad: true}.Render(v.t, []string{line}, v.W, 3)
+	}
+	if i := slices.IndexFunc(clients, func(c failover.ClientImpact) bool { return c.Load }); i >= 0 {
+		clients = clients[:i]
+	}
+	rest := v.H - len(out) - len(counts)
+	pane := len(clients) + borderAndHeader
+	if rest-pane < 3 { // the explanation does not fit
+		pane = rest
+	}
+	return slices.Concat(out, v.renderClientPane(v.W, pane), counts, v.renderReasons(v.reasonLines(v.W), v.W, rest-pane))
 }
 
 // renderBelowPhases draws the remaining panes in the given number of rows.
@@ -200,18 +208,22 @@ func (v view) isNewest() bool {
 	return r != nil && r.ID == v.r.ID
 }
 
+// lostText returns the number of lost messages with a symbol for success or failure.
+func (v view) lostText() string {
+	if lost := v.s.Ledger.Lost; lost > 0 {
+		return v.t.Paint(style.Bad, v.t.Glyphs.Down+" "+component.Grouped(lost))
+	}
+	return v.t.Paint(style.Good, v.t.Glyphs.OK+" 0")
+}
+
 func (v view) renderMessageCounts(w, h int) []string {
 	l := v.s.Ledger
 	lines := []string{v.t.Paint(style.Dim, "Message counts require the"), v.t.Paint(style.Dim, "demo's load generator.")}
 	if l.OK {
-		verdict := v.t.Paint(style.Good, v.t.Glyphs.OK+" 0")
-		if l.Lost > 0 {
-			verdict = v.t.Paint(style.Bad, v.t.Glyphs.Down+" "+component.Grouped(l.Lost))
-		}
 		lines = []string{
 			component.Spread("confirmed", component.Grouped(l.Receipted), w-4), component.Spread("received", component.Grouped(l.Received), w-4),
 			component.Spread("in doubt", component.Grouped(l.InDoubt), w-4), component.Spread("duplicates", component.Grouped(l.Duplicates), w-4),
-			component.Spread("out of order", component.Grouped(l.OutOfOrder), w-4), component.Spread("confirmed but lost", verdict, w-4),
+			component.Spread("out of order", component.Grouped(l.OutOfOrder), w-4), component.Spread("confirmed but lost", v.lostText(), w-4),
 		}
 		if h < 9 {
 			lines = append(lines[:4:4], lines[5])
