@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
 	"baton/node/nodetest"
 )
 
@@ -49,7 +50,7 @@ func TestHigherReplicasNeedsMemberAdd(t *testing.T) {
 			}
 			cl.Until("the member names the command", func() string {
 				s := cl.Status("n1")
-				text := strings.Join(adminapi.ConfigProblems([]adminapi.NodeReport{{Node: "n1", Status: &s}}, nil), "; ")
+				text := strings.Join(problem.DegradedReasons(problem.FindLocal(&s)), "; ")
 				if !strings.HasSuffix(text, "baton member add "+strings.Join(fresh, " ")) {
 					return fmt.Sprintf("it reports %q", text)
 				}

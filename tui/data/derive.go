@@ -9,6 +9,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/node/admin/problem"
 )
 
 // firstReceiptTimeout is how long a failover waits for the first confirmed send after the new
@@ -235,7 +236,7 @@ func (s *Snapshot) healthWithLeader() Health {
 		answers = append(answers, a)
 	}
 	v := adminapi.AssessHealth(s.Tree.Registered, answers)
-	s.DegradedReason = strings.TrimPrefix(strings.Join(append([]string{v.Reason}, adminapi.ConfigProblems(answers, v.Leader)...), "; "), "; ")
+	s.DegradedReason = strings.TrimPrefix(strings.Join(append([]string{v.Reason}, problem.DegradedReasons(problem.Find(problem.Cluster{Now: s.At, Members: s.Tree.Registered, Nodes: answers}))...), "; "), "; ")
 	switch {
 	case v.Condition == adminapi.NoQuorum:
 		return HealthNoQuorum

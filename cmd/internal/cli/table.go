@@ -18,8 +18,10 @@ type Table struct {
 	bytes.Buffer
 	Out io.Writer
 	// Width is the maximum line width in terminal cells; 0 means no limit. A wider table first
-	// drops all-zero columns, and then shortens the first column.
+	// drops all-zero columns, then drops optional columns, and then shortens the first column.
 	Width int
+	// Optional lists the headings of the columns that may be dropped, least important first.
+	Optional []string
 }
 
 // NewTable returns a table without a width limit. The caller must call [Table.Flush].
@@ -52,7 +54,7 @@ func (t *Table) Flush() error {
 		rows = append(rows, strings.Split(escape.Lines(strings.TrimSuffix(l, "\n")), "\t"))
 	}
 	t.Reset()
-	rows, widths := fitColumns(rows, t.Width)
+	rows, widths := fitColumns(rows, t.Width, t.Optional)
 	var out bytes.Buffer
 	for _, row := range rows {
 		line := ""
@@ -70,18 +72,26 @@ func (t *Table) Flush() error {
 
 // fitColumns narrows the table as described at [Table.Width]. It returns the remaining cells and
 // the column widths.
-func fitColumns(rows [][]string, width int) ([][]string, []int) {
+func fitColumns(rows [][]string, width int, optional []string) ([][]string, []int) {
 	widths, all := measureColumns(rows)
-	for i := len(widths) - 2; i > 0 && width > 0 && all-widths[0]+min(widths[0], width/2) > width; i-- {
-		if !isZeroColumn(rows, i) {
-			continue
-		}
+	tooWide := func(nameWidth int) bool { return width > 0 && all-widths[0]+min(widths[0], nameWidth) > width }
+	drop := func(i int) {
 		for n, row := range rows {
 			if i < len(row) {
 				rows[n] = append(row[:i:i], row[i+1:]...)
 			}
 		}
 		widths, all = measureColumns(rows)
+	}
+	for i := len(widths) - 2; i > 0 && tooWide(width/2); i-- {
+		if isZeroColumn(rows, i) {
+			drop(i)
+		}
+	}
+	for _, heading := range optional {
+		if i := slices.Index(rows[0], heading); i > 0 && tooWide(max(width/4, minNameWidth)) {
+			drop(i)
+		}
 	}
 	if over := all - width; width > 0 && over > 0 {
 		widths[0] = max(min(minNameWidth, widths[0]), widths[0]-over)

@@ -13,8 +13,8 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
 	"baton/repl/election"
-	"baton/store"
 	"baton/tui/data"
 	"baton/zkclient/fourletter"
 	"baton/zkclient/group"
@@ -29,6 +29,8 @@ type clusterStatus struct {
 	Epoch   uint64             `json:"epoch"`
 	Cluster *group.ClusterData `json:"cluster,omitempty"`
 	Nodes   []nodeStatus       `json:"nodes"`
+	// Problems is sorted by importance. A problem affects Health only if it has "degrades" set.
+	Problems []problem.Problem `json:"problems"`
 	// Advice describes ZooKeeper timing settings that would slow the next failover. It is empty if
 	// none are known.
 	Advice string `json:"advice,omitempty"`
@@ -39,6 +41,9 @@ type nodeStatus struct {
 	Eid    string           `json:"eid"`
 	Error  string           `json:"error,omitempty"`
 	Status *adminapi.Status `json:"status,omitempty"`
+
+	trouble     string // the problem that the node has published in ZooKeeper
+	clockOffset time.Duration
 }
 
 // StatusCommand returns the command "status".
@@ -47,11 +52,13 @@ func StatusCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health of a cluster",
-		Long: `Show the health of a cluster, and the role and log position of each node.
+		Long: `Show the health of a cluster, the role and log position of each node, and the
+problem list. Each problem has a severity, a cause, a duration and a next step.
 
 The exit code is 0 if the cluster is healthy, 1 if it is degraded, 2 if it has no
-leader or no quorum, and 3 if it cannot be reached. If the status cannot be read,
-the JSON output has the health "unknown" and an error.
+leader or no quorum, and 3 if it cannot be reached. Most problems of queues and
+topics do not change the exit code. If the status cannot be read, the JSON output
+has the health "unknown" and an error.
 
 If ZooKeeper is unreachable, the command uses the last known node addresses, and
 reports the cluster as degraded.`,
@@ -59,10 +66,11 @@ reports the cluster as degraded.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := o.Discover(cmd.Context())
 			if err != nil {
-				unknown := clusterStatus{Health: "unknown", Reason: err.Error(), Error: err.Error(), Nodes: []nodeStatus{}}
+				unknown := clusterStatus{Health: "unknown", Reason: err.Error(), Error: err.Error(), Nodes: []nodeStatus{}, Problems: []problem.Problem{}}
 				return errors.Join(err, cli.Printf(cmd, unknown, ""))
 			}
 			s := assessCluster(d)
+			addConnectionFlags(cmd, s.Problems)
 			if !d.WithoutZooKeeper {
 				if pace, ok := fourletter.QueryTiming(cmd.Context(), o.PlaintextServers()); ok {
 					s.Advice = pace.Advice()
@@ -96,7 +104,7 @@ func assessCluster(d cli.Cluster) clusterStatus {
 		}) {
 			continue // a killed process's znode remains until its session expires
 		}
-		ns := nodeStatus{Node: n.Member.Data.Node, Eid: n.Member.Eid}
+		ns := nodeStatus{Node: n.Member.Data.Node, Eid: n.Member.Eid, trouble: n.Member.Data.Trouble, clockOffset: n.ClockOffset}
 		if n.Err != nil {
 			ns.Error = "is unreachable: " + data.CauseFirst(n.Err.Error())
 		} else {
@@ -113,19 +121,22 @@ func assessCluster(d cli.Cluster) clusterStatus {
 			}
 		}
 	}
+	slices.SortStableFunc(s.Nodes, func(a, b nodeStatus) int { return strings.Compare(a.Node, b.Node) })
 	var answers []adminapi.NodeReport
 	for _, n := range s.Nodes {
-		answers = append(answers, adminapi.NodeReport{Node: n.Node, Status: n.Status, Unreachable: n.Error})
+		answers = append(answers, adminapi.NodeReport{Node: n.Node, Status: n.Status, Unreachable: n.Error, Trouble: n.trouble, ClockOffset: n.clockOffset})
 	}
 	h := adminapi.AssessHealth(members, answers)
 	s.Reason = h.Reason
 	if h.Leader != nil {
 		s.Leader, s.Epoch = h.Leader.Node, h.Leader.Epoch
 	}
+	state := problem.Cluster{Now: time.Now(), Members: members, Nodes: answers, ZooKeeperUnreachable: d.ZooKeeperErr != nil}
 	if outage := election.Diagnose(d.RunningView()); !d.WithoutZooKeeper && (outage.Forcible || outage.Reason != "" && !h.Condition.Serves()) {
-		s.Reason = withOutage(h, answers, outage.Reason)
+		s.Reason, state.Outage = withOutage(h, answers, outage.Reason), outage.Reason
 	}
-	trouble := strings.Join(append(adminapi.ConfigProblems(answers, h.Leader), collectProblems(d, s.Leader)...), "; ")
+	s.Problems = append([]problem.Problem{}, problem.Find(state)...)
+	trouble := strings.Join(append(problem.DegradedReasons(s.Problems), discoveryProblems(d)...), "; ")
 	switch {
 	case h.Condition == adminapi.Healthy && trouble == "":
 		s.Health = "healthy"
@@ -153,41 +164,14 @@ func withOutage(h adminapi.Health, answers []adminapi.NodeReport, outage string)
 	return unreachable + outage
 }
 
-// collectProblems returns address mismatches, clock skew warnings, and the health problems that
-// members publish in ZooKeeper. A node with a stalled disk may be unable to report through the
-// admin API.
-func collectProblems(d cli.Cluster, leader string) (list []string) {
+// discoveryProblems describes the errors in finding the nodes, such as a wrong published address.
+func discoveryProblems(d cli.Cluster) (list []string) {
 	if d.ZooKeeperErr != nil {
 		list = append(list, d.DescribeZooKeeperOutage())
 	}
 	for _, n := range d.Nodes {
 		if errors.Is(n.Err, cli.ErrWrongNode) {
 			list = append(list, n.Err.Error())
-		}
-		if why := n.Member.Data.Trouble; why != "" {
-			if id := n.Member.Data.Node; !strings.Contains(why, id) {
-				why = id + ": " + why
-			}
-			list = append(list, why)
-		}
-	}
-	return append(list, clockWarnings(d, leader)...)
-}
-
-// maxClockSkew is the tolerated clock difference between nodes. It exceeds the latency of a status
-// request.
-const maxClockSkew = 2 * time.Second
-
-// clockWarnings returns a warning for each node whose clock differs from the leader's by more than
-// maxClockSkew. Message expiry and schedules use the leader's clock.
-func clockWarnings(d cli.Cluster, leader string) (list []string) {
-	i := slices.IndexFunc(d.Nodes, func(n cli.Node) bool { return n.Err == nil && n.Status.Node == leader })
-	if i < 0 {
-		return nil
-	}
-	for _, n := range d.Nodes {
-		if off := n.ClockOffset - d.Nodes[i].ClockOffset; n.Err == nil && off.Abs() > maxClockSkew {
-			list = append(list, fmt.Sprintf("the clocks of %s and %s differ by %s", n.Status.Node, leader, off.Abs().Round(time.Second)))
 		}
 	}
 	return list
@@ -200,6 +184,8 @@ func (s clusterStatus) print(w io.Writer) error {
 	}
 	if s.Reason != "" {
 		headline += ": " + s.Reason
+	} else if n := countProblems(s.Problems); n > 0 {
+		headline += ", but with " + cli.Plural(n, "problem")
 	}
 	fmt.Fprintf(w, "%s\n\n", headline)
 	t := cli.NewTable(w)
@@ -221,8 +207,8 @@ func (s clusterStatus) print(w io.Writer) error {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t%s\n", st.Node, st.Role, st.State, st.Epoch,
 			st.Positions.Append, st.Positions.Commit, lag, st.Addresses.Stomp, st.Addresses.Admin)
 	}
-	err := t.Flush()
-	for _, note := range append(s.nodeNotes(time.Now()), s.membershipNote(), s.versionNote(), s.Advice) {
+	err := errors.Join(t.Flush(), printProblems(w, s.Problems))
+	for _, note := range append(s.plaintextNotes(), s.membershipNote(), s.versionNote(), s.Advice) {
 		if note != "" && err == nil {
 			_, err = fmt.Fprintf(w, "\n%s\n", note)
 		}
@@ -264,33 +250,11 @@ func (s clusterStatus) versionNote() string {
 	return "the nodes run different versions: " + strings.Join(list, ", ")
 }
 
-// nodeNotes returns security warnings, quarantined logs and the reasons why nodes were refused.
-// These notes are printed even if the cluster is healthy.
-func (s clusterStatus) nodeNotes(now time.Time) (notes []string) {
+// plaintextNotes lists the nodes that have TLS but also accept connections without it.
+func (s clusterStatus) plaintextNotes() (notes []string) {
 	for _, n := range s.Nodes {
-		if n.Status == nil {
-			continue
-		}
-		notes = append(notes, n.Status.SecurityWarnings(now)...)
-		notes = append(notes, quarantineNotes(n.Status, s.Health == "healthy")...)
-		if why := n.Status.Reason; n.Status.Role == adminapi.RoleRefused && !strings.Contains(s.Reason, why) {
-			notes = append(notes, why)
-		}
-	}
-	return notes
-}
-
-func quarantineNotes(s *adminapi.Status, healthy bool) (notes []string) {
-	if s.Storage == nil {
-		return nil
-	}
-	advice := "Keep it until the cluster is healthy."
-	if healthy {
-		advice = "Delete it when you no longer need its messages."
-	}
-	for _, c := range s.Storage.Logs {
-		if c.Name != store.CurrentLog {
-			notes = append(notes, fmt.Sprintf("%s has a quarantined log: %s in its data directory. %s", s.Node, c.Name, advice))
+		if n.Status != nil {
+			notes = append(notes, n.Status.PlaintextWarning())
 		}
 	}
 	return notes

@@ -86,6 +86,7 @@ func (q queueInfo) print(w io.Writer) error {
 	for _, row := range [][2]any{
 		{"Queue", q.Label()},
 		{"State", state},
+		{"Status", q.Status},
 		{"Depth", q.Depth},
 		{"Unacknowledged", q.Pending},
 		{"Awaiting redelivery", q.Delayed},

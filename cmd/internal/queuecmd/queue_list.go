@@ -49,9 +49,11 @@ func queueListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "List queues with their depth, rates and consumers",
-		Long: `List the queues with their depth, rates and consumers, and the reason if messages
-are not being delivered. On a narrow terminal, long names are shortened and
-columns that hold only zeros are omitted.`,
+		Long: `List the queues with their depth, rates, consumers and status, and the reason if
+messages are not being delivered. The status is OK, STALLED, NO CONSUMERS,
+PAUSED, FULL, DEAD-LETTERING or ALARM. On a narrow terminal, long names are
+shortened and less important columns are omitted; baton queue info shows all
+values of one queue.`,
 		Example: "  baton queue list\n" +
 			"  baton queue list --sort oldest --top 10\n" +
 			"  baton queue list --match billing --watch",
@@ -130,7 +132,8 @@ func (l *queueList) print(cmd *cobra.Command) error {
 }
 
 func printQueues(t *cli.Table, list []scheduledQueue) error {
-	fmt.Fprintln(t, "QUEUE\tDEPTH\tBYTES\tIN/S\tOUT/S\tCONSUMERS\tUNACKED\tOLDEST\tREDELIVERED\tEXPIRED\tDEAD\tDUPLICATES\tNOTE")
+	t.Optional = []string{"DUPLICATES", "NOTE", "REDELIVERED", "EXPIRED", "BYTES", "OLDEST", "DEAD", "IN/S", "OUT/S"}
+	fmt.Fprintln(t, "QUEUE\tDEPTH\tBYTES\tIN/S\tOUT/S\tCONSUMERS\tUNACKED\tOLDEST\tREDELIVERED\tEXPIRED\tDEAD\tDUPLICATES\tSTATUS\tNOTE")
 	for _, q := range list {
 		var notes []string
 		if a := q.AlarmText(); a != "" {
@@ -143,8 +146,8 @@ func printQueues(t *cli.Table, list []scheduledQueue) error {
 			next := max(time.Until(time.UnixMilli(q.ScheduledNext)), 0).Round(time.Second)
 			notes = append(notes, fmt.Sprintf("%d scheduled, next in %s (see: baton schedule list)", q.Scheduled, next))
 		}
-		fmt.Fprintf(t, "%s\t%d\t%d\t%.0f\t%.0f\t%d\t%d\t%s\t%d\t%d\t%d\t%d\t%s\n", q.Label(), q.Depth, q.Bytes, q.InRate, q.OutRate, q.Consumers, q.Pending,
-			(time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second), q.Redelivered, q.Expired, q.DeadLettered, q.Duplicates, escape.Text(strings.Join(notes, "; ")))
+		fmt.Fprintf(t, "%s\t%d\t%d\t%.0f\t%.0f\t%d\t%d\t%s\t%d\t%d\t%d\t%d\t%s\t%s\n", q.Label(), q.Depth, q.Bytes, q.InRate, q.OutRate, q.Consumers, q.Pending,
+			(time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second), q.Redelivered, q.Expired, q.DeadLettered, q.Duplicates, q.Status, escape.Text(strings.Join(notes, "; ")))
 	}
 	return t.Flush()
 }

@@ -11,6 +11,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
 )
 
 // scheduleBody is the number of body bytes requested for each scheduled message.
@@ -156,8 +157,9 @@ func countSchedules(ctx context.Context, admin *adminapi.Client, p adminapi.Sche
 // scheduledQueue is a queue with a summary of its scheduled messages.
 type scheduledQueue struct {
 	adminapi.Queue
-	Scheduled     int   `json:"scheduled,omitempty"`      // number of scheduled messages for the queue
-	ScheduledNext int64 `json:"scheduled_next,omitempty"` // next delivery time in Unix milliseconds
+	Status        string `json:"status"`                   // see problem.QueueStatus
+	Scheduled     int    `json:"scheduled,omitempty"`      // number of scheduled messages for the queue
+	ScheduledNext int64  `json:"scheduled_next,omitempty"` // next delivery time in Unix milliseconds
 }
 
 // maxCountedSchedules limits the number of schedules that are fetched to annotate queues.
@@ -169,7 +171,7 @@ func withSchedules(queues []adminapi.Queue, list []adminapi.Schedule) (out []sch
 	at := map[string]int{}
 	for i, q := range queues {
 		at["/queue/"+q.Name] = i
-		out = append(out, scheduledQueue{Queue: q})
+		out = append(out, scheduledQueue{Queue: q, Status: problem.QueueStatus(q)})
 	}
 	for _, s := range list {
 		known := false

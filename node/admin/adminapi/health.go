@@ -148,34 +148,6 @@ func (n NodeReport) ReplicaProblem(l *Status) string {
 	return ""
 }
 
-// ConfigProblems lists configuration and file problems: settings that differ from the leader's,
-// unusable certificates or users files, and a leader's corrupt log. The leader may be nil.
-func ConfigProblems(nodes []NodeReport, l *Status) (list []string) {
-	l = cmp.Or(l, &Status{})
-	for _, n := range nodes {
-		s := n.Status
-		if s == nil || n.ExpectedDown {
-			continue
-		}
-		if other := DiffSettings(l.Settings, s.Settings); len(other) > 0 {
-			list = append(list, fmt.Sprintf("%s and %s have different %s", n.Node, l.Node, strings.Join(other, " and ")))
-		}
-		if m := s.SizeMismatch; m != nil && m.Degraded {
-			list = append(list, m.Advice)
-		}
-		if why := s.Security.Problem; why != "" {
-			list = append(list, n.Node+": "+why)
-		}
-		if st := s.Storage; st != nil && st.Corruption != "" && s.Role == RoleLeader {
-			list = append(list, n.Node+" is the leader and has a corrupt log: "+st.Corruption)
-		}
-		if u := s.Users; u != nil && u.Problem != "" {
-			list = append(list, n.Node+" cannot reload the users file and keeps the previous users: "+u.Problem)
-		}
-	}
-	return list
-}
-
 // sessionProblems describes the nodes that have lost their ZooKeeper session, or returns "".
 func sessionProblems(nodes []NodeReport, l *Status) string {
 	var lost []string
@@ -200,20 +172,13 @@ func sessionProblems(nodes []NodeReport, l *Status) string {
 	return strings.Join(lost, " and ") + " cannot vote: no ZooKeeper session"
 }
 
-// SecurityWarnings lists the node's security warnings: plaintext ports, and a certificate that expires
-// soon.
-func (s *Status) SecurityWarnings(now time.Time) (list []string) {
-	sec := s.Security
-	if m := s.SizeMismatch; m != nil && !m.Degraded {
-		list = append(list, m.Advice)
+// PlaintextWarning names the ports that accept connections without TLS although the node has
+// certificates. It returns "" if there are none.
+func (s *Status) PlaintextWarning() string {
+	if len(s.Security.Plain) == 0 {
+		return ""
 	}
-	if len(sec.Plain) > 0 {
-		list = append(list, fmt.Sprintf("%s accepts connections without TLS (--plain %s)", s.Node, strings.Join(sec.Plain, ",")))
-	}
-	if left := sec.Expires.Sub(now); sec.TLS && left < ExpiryWarning {
-		list = append(list, fmt.Sprintf("the certificate of %s expires in %d days; renew it with baton cert issue", s.Node, int((left+12*time.Hour)/(24*time.Hour))))
-	}
-	return list
+	return fmt.Sprintf("%s accepts connections without TLS (--plain %s)", s.Node, strings.Join(s.Security.Plain, ","))
 }
 
 // DiffSettings compares two values of Status.Settings and returns the names of the settings that

@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -58,15 +59,15 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 	slow := Problem{Kind: DiskSlow, Command: command("trace"), Action: "Check the disk of " + n.Node + " and other processes that use it."}
 	switch {
 	case strings.Contains(reason, adminapi.DiskFullReason(n.Node)):
-		space.Kind, space.Severity, space.Degrades = DiskFull, Critical, true
+		space.Kind, space.Severity, space.Degrades, space.reason = DiskFull, Critical, true, adminapi.DiskFullReason(n.Node)
 		f.addNode(space, n.Node, "disk full", "; the node cannot store messages")
 		return
 	case strings.Contains(reason, adminapi.DiskStalledReason(n.Node)):
-		slow.Severity, slow.Degrades, slow.Command = Critical, true, ""
+		slow.Severity, slow.Degrades, slow.Command, slow.reason = Critical, true, "", cmp.Or(n.Trouble, adminapi.DiskStalledReason(n.Node))
 		f.addNode(slow, n.Node, "disk unresponsive", "; the node cannot store messages")
 		return
 	case n.Trouble != "" && n.Status != nil && n.Status.Halt == nil:
-		f.addNode(Problem{Kind: Configuration, Degrades: true, Action: "Find the reason in the logs of " + n.Node + "."}, n.Node, "unable to lead", ": "+n.Trouble)
+		f.addNode(Problem{Kind: Configuration, Degrades: true, Action: "Find the reason in the logs of " + n.Node + ".", reason: n.Node + ": " + n.Trouble}, n.Node, "unable to lead", ": "+n.Trouble)
 	}
 	s := n.Status
 	if s == nil {
@@ -96,6 +97,7 @@ func (f *finder) checkLogs(s *adminapi.Status) {
 		p := Problem{Kind: CorruptLog, Degrades: s.Role == adminapi.RoleLeader, Action: "Check the disk. The node copies the log from a leader."}
 		if p.Degrades {
 			p.Severity, p.Action, p.Command = Critical, "Transfer leadership, so that the node can copy an intact log.", command("cluster transfer-leader")
+			p.reason = s.Node + " is the leader and has a corrupt log: " + why
 		}
 		f.addNode(p, s.Node, "corrupt log", ": "+why)
 	}
@@ -113,12 +115,12 @@ func (f *finder) checkLogs(s *adminapi.Status) {
 		advice = "Delete it when you no longer need its messages."
 	}
 	f.addNode(Problem{Kind: QuarantinedLog, Action: advice + " Check the disk for errors."}, s.Node,
-		"quarantined log", ": corruption was found; see "+strings.Join(names, ", ")+" in its data directory")
+		"", s.Node+" has a quarantined log: "+strings.Join(names, ", ")+" in its data directory")
 }
 
 func (f *finder) checkCertificate(s *adminapi.Status) {
 	sec := s.Security
-	p := Problem{Kind: CertificateExpiry, Degrades: sec.Problem != "", Command: command("cert issue", "DIR", s.Node),
+	p := Problem{Kind: CertificateExpiry, Degrades: sec.Problem != "", reason: s.Node + ": " + sec.Problem, Command: command("cert issue", "DIR", s.Node),
 		Action: "Renew the certificate. DIR is the directory that baton cluster init created."}
 	left := sec.Expires.Sub(s.Now)
 	if sec.TLS && left < certificateCritical {
@@ -129,39 +131,40 @@ func (f *finder) checkCertificate(s *adminapi.Status) {
 		f.addNode(p, s.Node, "certificate unusable", ": "+sec.Problem)
 	case sec.TLS && left < adminapi.ExpiryWarning:
 		in := formatDuration(max(left, 0))
-		if left >= certificateCritical {
+		if left >= 36*time.Hour {
 			in = plural(int((left+12*time.Hour)/(24*time.Hour)), "day")
 		}
-		f.addNode(p, s.Node, "", "certificate expires in "+in+prefixed(": ", sec.File))
+		f.addNode(p, s.Node, "", "the certificate of "+s.Node+" expires in "+in+prefixed(": ", sec.File))
 	}
 }
 
 func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 	s, l := n.Status, f.health.Leader
-	add := func(degrades bool, age time.Duration, state, detail, action, cmd string) {
-		f.add(Problem{Kind: Configuration, Object: OnNode, Name: s.Node, Degrades: degrades, Action: action, Command: cmd}, age, state, detail)
+	add := func(p Problem, text string) {
+		p.Kind, p.reason = cmp.Or(p.Kind, Configuration), text
+		f.addNode(p, s.Node, "", text)
 	}
-	uptime := s.Now.Sub(s.StartedAt)
 	if m := s.SizeMismatch; m != nil {
-		add(m.Degraded, uptime, "wrong --replicas", ": "+m.Advice, "Add members, or correct --replicas.", command("member list"))
+		add(Problem{Degrades: m.Degraded, Action: "Add members, or correct --replicas.", Command: command("member list")}, m.Advice)
 	}
 	if u := s.Users; u != nil && u.Problem != "" {
-		add(true, f.age(Configuration, s.Node), "invalid users file", "; the previous users remain in use: "+u.Problem, "Correct the users file.", logsCommand(s.Node))
+		add(Problem{Degrades: true, Action: "Correct the users file. Do not restart the node before then."},
+			s.Node+" cannot reload the users file and keeps the previous users: "+u.Problem)
 	}
 	if s.Role == adminapi.RoleRefused && (l == nil || n.IsNonMember(f.Members)) {
-		add(false, f.age(Configuration, s.Node), "refused", ": "+s.Reason, "Correct the node's configuration, or stop the node.", logsCommand(s.Node))
+		add(Problem{Action: "Correct the node's configuration, or stop the node."}, s.Reason)
 	}
 	if l == nil {
 		return
 	}
 	if other := adminapi.DiffSettings(l.Settings, s.Settings); len(other) > 0 {
-		add(true, unknownAge, "", fmt.Sprintf("%s and %s have different %s", s.Node, l.Node, strings.Join(other, " and ")),
-			"Give all nodes the same configuration and users file.", logsCommand(s.Node))
+		add(Problem{Degrades: true, Action: "Give all nodes the same configuration and users file."},
+			fmt.Sprintf("%s and %s have different %s", s.Node, l.Node, strings.Join(other, " and ")))
 	}
 	for _, leader := range f.Nodes {
 		if off := (n.ClockOffset - leader.ClockOffset).Abs(); leader.Status == l && off > maxClockSkew {
-			f.addNode(Problem{Kind: ClockSkew, Degrades: true, Command: "timedatectl status", Action: "Synchronize the clocks with NTP. Expiry and schedules use the leader's clock."},
-				s.Node, fmt.Sprintf("the clocks of %s and %s differ by %s", s.Node, l.Node, off.Round(time.Second)), "")
+			add(Problem{Kind: ClockSkew, Degrades: true, Command: "timedatectl status", Action: "Synchronize the clocks with NTP. Expiry and schedules use the leader's clock."},
+				fmt.Sprintf("the clocks of %s and %s differ by %s", s.Node, l.Node, off.Round(time.Second)))
 		}
 	}
 }

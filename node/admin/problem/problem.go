@@ -108,6 +108,8 @@ type Problem struct {
 
 	// Degrades is true if the cluster does not count as healthy while it has this problem.
 	Degrades bool `json:"degrades"`
+
+	reason string // sentence for DegradedReasons; empty if adminapi.Health.Reason covers the problem
 }
 
 // Cluster is the input of [Find]. Only Now and Nodes are required.
@@ -129,6 +131,17 @@ func Find(c Cluster) []Problem {
 	f := newFinder(c)
 	f.checkCluster()
 	return f.sorted()
+}
+
+// DegradedReasons returns a short sentence for each problem that degrades the cluster and is not
+// part of [adminapi.Health.Reason].
+func DegradedReasons(list []Problem) (reasons []string) {
+	for _, p := range list {
+		if p.Degrades && p.reason != "" {
+			reasons = append(reasons, escape.Text(p.reason))
+		}
+	}
+	return reasons
 }
 
 // A finder holds the input and the result of one evaluation.
@@ -154,12 +167,14 @@ func (f *finder) sorted() []Problem {
 }
 
 // add completes and appends a problem. Its cause is the state, the duration and the detail, in that
-// order. Without a state, the cause is the detail alone. The age is negative if it is unknown.
+// order. Without a state, the duration follows the detail. The age is negative if it is unknown.
 func (f *finder) add(p Problem, age time.Duration, state, detail string) {
 	if age >= 0 {
 		p.Since, p.Seconds = f.Now.Add(-age), int64(age/time.Second)
 		if state != "" {
 			state += " for " + formatDuration(age)
+		} else {
+			detail += " (reported for " + formatDuration(age) + ")"
 		}
 	}
 	p.Severity, p.Count = cmp.Or(p.Severity, Warning), max(p.Count, 1)

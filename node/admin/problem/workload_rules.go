@@ -16,6 +16,7 @@ const (
 	StatusPaused        = "PAUSED"
 	StatusFull          = "FULL"
 	StatusDeadLettering = "DEAD-LETTERING"
+	StatusAlarm         = "ALARM" // the queue exceeds an alarm threshold and has no other status
 )
 
 // QueueStatus returns the value of the STATUS column for a queue that the leader has reported.
@@ -33,6 +34,8 @@ func QueueStatus(q adminapi.Queue) string {
 		return StatusDeadLettering
 	case q.Consumers == 0 && q.Depth > 0:
 		return StatusNoConsumers
+	case len(q.Alarms) > 0:
+		return StatusAlarm
 	}
 	return StatusOK
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/style"
@@ -33,7 +34,14 @@ func (v view) activeWarnings() string {
 	}
 	for i := range v.s.Nodes {
 		if n := &v.s.Nodes[i]; n.Fresh == data.Fresh {
-			list = append(list, n.Status.SecurityWarnings(v.s.At)...)
+			if text := n.Status.PlaintextWarning(); text != "" {
+				list = append(list, text)
+			}
+			for _, p := range problem.FindLocal(&n.Status) {
+				if !p.Degrades && (p.Kind == problem.CertificateExpiry || p.Kind == problem.Configuration) {
+					list = append(list, p.Cause)
+				}
+			}
 		}
 	}
 	return strings.Join(list, "; ")
