@@ -121,6 +121,8 @@ type Config struct {
 	// program's main function must call [RunWatchdogProcess].
 	Watchdog bool
 
+	// Flags holds the command-line settings by flag name, for GET /v1/config. It must not contain secrets.
+	Flags   map[string]string
 	Version string // program version, reported in the status
 	// Logger must drop lines instead of blocking when its output is slow. LogDropped, if not nil,
 	// returns the number of dropped lines.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"baton/node/admin/adminapi"
 	"baton/node/broker/policy"
 )
 
@@ -34,4 +35,13 @@ func splitRules(t policy.Table) (rules string, slow []policy.SlowSubscriber) {
 		slow = append(slow, r.Policy.SlowSubscriber)
 	}
 	return rules, slow
+}
+
+// describe returns the response of GET /v1/config.
+func (c Config) describe() adminapi.Config {
+	out := adminapi.Config{Settings: c.Flags, Destinations: []string{}}
+	for _, r := range c.destinationPolicies() {
+		out.Destinations = append(out.Destinations, fmt.Sprintf("%s %+v", r.Match, r.Policy))
+	}
+	return out
 }

@@ -83,6 +83,7 @@ func TestEveryCommandWithAToken(t *testing.T) {
 		{"trace", "", 0, ""},
 		{"audit list", "", 0, "purge"},
 		{"backup create", filepath.Join(dir, "backup"), 0, "backup"},
+		{"support-bundle", filepath.Join(dir, "bundle"), 0, "Wrote the support bundle"},
 		{"cluster skip-batch", "", 0, ""},
 		{"cluster recover", "--dry-run", 1, "no data is lost"},
 		{"cluster transfer-leader", "--to n1", 1, "is already the leader"},

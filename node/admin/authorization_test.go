@@ -45,6 +45,7 @@ var needs = map[string]auth.Role{
 	"POST /api/jolokia/{path...}":              auth.View,
 	"POST /v1/transactions/{id}/commit":        auth.Operate,
 	"POST /v1/transactions/{id}/rollback":      auth.Operate,
+	"GET /v1/config":                           auth.Operate,
 	"GET /v1/audit":                            auth.Operate,
 	"GET /v1/log":                              auth.Operate,
 	"GET /v1/queues/{queue}/messages":          auth.Operate,

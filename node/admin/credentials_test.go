@@ -25,6 +25,7 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 		"ChangeMembers":     func() error { return errorOf(c.ChangeMembers(ctx, []string{"n4"}, nil)) },
 		"Claim":             func() error { return errorOf(c.Claim(ctx, "127.0.0.1:1")) },
 		"ConnectionChanges": func() error { return errorOf(c.ConnectionChanges(ctx, 0)) },
+		"Config":            func() error { return errorOf(c.Config(ctx)) },
 		"Connections":       func() error { return errorOf(c.Connections(ctx, q)) },
 		"ResolveTransaction": func() error {
 			return errors.Join(c.ResolveTransaction(ctx, "1:2", true), c.ResolveTransaction(ctx, "1:2", false))

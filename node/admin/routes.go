@@ -60,6 +60,7 @@ func (s *Server) routes() []route {
 		{"jolokia", "POST /api/jolokia/{path...}", auth.View, watch.Jolokia},
 
 		{"audit", "GET /v1/audit", auth.Operate, s.handleAudit},
+		{"config", "GET /v1/config", auth.Operate, func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, s.cfg.Settings) }},
 		{"log", logRoute, auth.Operate, s.handleLog},
 		{"browse", "GET /v1/queues/{queue}/messages", auth.Operate, s.handleBrowse},
 		{"publish", "POST /v1/queues/{queue}/messages", auth.Operate, s.handlePublish},

@@ -52,6 +52,7 @@ type Config struct {
 	Guard    QuorumGuard // nil disables the protection of the quorum
 	Events   *events.Ring
 	Log      *events.Lines       // source of GET /v1/log
+	Settings adminapi.Config     // response of GET /v1/config
 	Audit    *audit.Log          // nil disables the audit log
 	Metrics  http.Handler        // serves GET /metrics
 	Token    string              // bearer token that grants the admin role; empty disables it

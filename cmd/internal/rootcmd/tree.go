@@ -57,7 +57,7 @@ On a terminal, baton without a command runs the demo.`,
 		newCommandGroup("context", "Select the cluster that commands connect to", setupcmd.ContextCommands()...),
 		newCommandGroup("backup", "Create, verify and restore backups", clustercmd.BackupCommands()...),
 		newCommandGroup("store", "Inspect or repair a data directory", clustercmd.StoreCommands()...),
-		setupcmd.DeployCommand())
+		clustercmd.SupportBundleCommand(), setupcmd.DeployCommand())
 	addGroup(root, "Security", setupcmd.UserCommand(),
 		newCommandGroup("cert", "Issue and renew TLS certificates", setupcmd.CertIssueCommand()),
 		newCommandGroup("audit", "Read the audit log", clustercmd.AuditListCommand()))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"baton/cmd/internal/cli"
 	"baton/demo/diskfault"
@@ -87,6 +88,7 @@ func RunCommand() *cobra.Command {
 				return err
 			}
 			cfg.LogDropped, cfg.Logger = lines.Dropped, logger.With("node", cfg.ID)
+			cfg.Flags = flagValues(cmd.Flags())
 			ctx, err := withParent(cmd.Context(), s.parentFD)
 			if err != nil {
 				return err
@@ -118,6 +120,18 @@ func (s *nodeSettings) config() (cfg node.Config, err error) {
 	}
 	cfg.ZKPassword, err = cli.ReadSecret("zk-password-file", s.zk.ZKPasswordFile)
 	return cfg, err
+}
+
+// flagValues returns the value of each documented flag. No flag holds a secret, because secrets are
+// passed as files.
+func flagValues(fs *pflag.FlagSet) map[string]string {
+	values := map[string]string{}
+	fs.VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden && f.Name != "help" {
+			values[f.Name] = f.Value.String()
+		}
+	})
+	return values
 }
 
 // runNode runs a node until ctx ends or it fails.

@@ -1,0 +1,47 @@
+package clustercmd
+
+import (
+	"bytes"
+	"encoding/json"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
+)
+
+func TestRedactLogLine(t *testing.T) {
+	const secret = `SECRET "quoted" reason=SECRET,"error":"SECRET\`
+	var out bytes.Buffer
+	for _, log := range []*slog.Logger{slog.New(slog.NewTextHandler(&out, nil)), slog.New(slog.NewJSONHandler(&out, nil))} {
+		log.Warn("messages dead-lettered", "reason", secret, "destination", "KEPT")
+		log.Warn("client rejected", "remote", "KEPT", "error", "SECRET")
+		log.Warn("authentication failed", "user", secret, "reason", "KEPT")
+		log.Warn("users file reload failed; keeping the previous users", "node", "KEPT", "error", secret)
+		log.Info("audit", "user", "KEPT", "target", "orders selector="+secret, "outcome", secret)
+		log.Warn("cannot accept client connection", "error", "KEPT")
+		log.Warn("follower disconnected", "error", "KEPT")
+	}
+	for line := range strings.Lines(out.String()) {
+		assert.Contains(t, redactLogLine(line), "KEPT")
+		for end := range len(line) { // a node truncates long lines
+			assert.NotContains(t, redactLogLine(line[:end]), "SECRET")
+		}
+	}
+}
+
+func TestRedactStatusAndEvents(t *testing.T) {
+	status := adminapi.Status{
+		History: &adminapi.History{Symptoms: []adminapi.Symptom{{Kind: string(problem.DeadLettering), Detail: "SECRET"}, {Kind: string(problem.DiskSlow), Detail: "KEPT"}}},
+		Halt:    &adminapi.Halt{Contents: []adminapi.HaltRecord{{Detail: "selector=SECRET"}}},
+		Users:   &adminapi.Users{Problem: "line 3: SECRET"},
+	}
+	redactStatus(&status)
+	text, err := json.Marshal([]any{status, redactEvent(adminapi.Event{Kind: adminapi.KindUsers, Text: "cannot reload the users file: SECRET"})})
+	assert.NoError(t, err)
+	assert.NotContains(t, string(text), "SECRET")
+	assert.Contains(t, string(text), "KEPT")
+}

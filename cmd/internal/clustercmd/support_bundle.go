@@ -1,0 +1,253 @@
+package clustercmd
+
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"net/url"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+	"baton/store/durable"
+	"baton/zkclient/fourletter"
+)
+
+const supportBundleHelp = `Write a tar.gz archive for a bug report or an incident review. It contains the
+cluster's status and problems, the ZooKeeper state, and each reachable node's
+status, recent events and logs, effective configuration and queues. It also lists
+the leader's clients. The default FILE is baton-support-TIME.tar.gz.
+
+The command needs neither ZooKeeper nor a leader. It reports the items that it
+could not collect, and lists them in manifest.json. Logs and configuration need
+the "operate" role. The exit code is 3 if no node responds.
+
+The archive contains no passwords, tokens, keys, message bodies or message
+headers. Text that can quote them, such as selectors and rejection reasons, is
+redacted. It does contain addresses, paths and the names of queues, clients and
+users.`
+
+// SupportBundleCommand returns the command "support-bundle".
+func SupportBundleCommand() *cobra.Command {
+	o := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
+	c := &cobra.Command{
+		Use:     "support-bundle [FILE]",
+		Short:   "Collect status, logs and configuration in one archive",
+		Long:    supportBundleHelp,
+		Example: "  baton support-bundle\n  baton support-bundle incident.tar.gz --config /etc/baton/baton.yaml",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			b := &bundle{at: time.Now().UTC().Truncate(time.Second), files: map[string][]byte{}, missing: []missingItem{}}
+			file := b.directory() + ".tar.gz"
+			if len(args) > 0 {
+				file = args[0]
+			}
+			if _, err := os.Lstat(file); !errors.Is(err, fs.ErrNotExist) {
+				return cli.UsageError("%s already exists: choose another file name", file)
+			}
+			d, err := o.Discover(cmd.Context())
+			if err != nil {
+				return err
+			}
+			b.collect(cmd.Context(), o.Target, d)
+			if errors.Is(cmd.Context().Err(), context.Canceled) {
+				return cmd.Context().Err()
+			}
+			m := b.addManifest()
+			if err := durable.Write(file, func(f *os.File) error { return b.writeArchive(f) }); err != nil {
+				return fmt.Errorf("cannot write the support bundle %s: %w", file, err)
+			}
+			if !slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Err == nil }) {
+				err = cli.Exit(cli.ExitUnreachable, errors.New("no node responds, so the support bundle contains only the ZooKeeper state"))
+			}
+			m.File = file
+			return errors.Join(err, cli.Print(cmd, m, m.print))
+		},
+	}
+	o.AddFlags(c)
+	return c
+}
+
+// manifest describes a support bundle. It is the command's result and the file manifest.json.
+type manifest struct {
+	File      string        `json:"file,omitempty"` // path of the archive; not set in manifest.json
+	CreatedAt time.Time     `json:"created_at"`
+	Version   string        `json:"version"` // version of the command
+	Collected []string      `json:"collected"`
+	Missing   []missingItem `json:"missing"`
+}
+
+// missingItem is a file or directory of the archive that could not be collected.
+type missingItem struct {
+	Item  string `json:"item"`
+	Error string `json:"error"`
+}
+
+func (m manifest) print(w io.Writer) error {
+	fmt.Fprintf(w, "Wrote the support bundle %s (%s).\n", m.File, cli.Plural(len(m.Collected), "file"))
+	for _, x := range m.Missing {
+		fmt.Fprintf(w, "Not collected: %s: %s\n", x.Item, x.Error)
+	}
+	return nil
+}
+
+// bundle holds the content of a support bundle. Its add methods are safe for concurrent use.
+type bundle struct {
+	at time.Time
+
+	mu      sync.Mutex
+	files   map[string][]byte // content by path in the archive
+	missing []missingItem
+}
+
+func (b *bundle) directory() string { return "baton-support-" + b.at.Format("20060102T150405Z") }
+
+// add stores a file, or records the error that prevented its collection.
+func (b *bundle) add(name string, content []byte, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if err != nil {
+		b.missing = append(b.missing, missingItem{name, err.Error()})
+	} else {
+		b.files[name] = content
+	}
+}
+
+func (b *bundle) addJSON(name string, v any, err error) {
+	text, encodeErr := json.MarshalIndent(v, "", "  ")
+	b.add(name, append(text, '\n'), cmp.Or(err, encodeErr))
+}
+
+// itemTimeout limits the collection of one item, so that a frozen server does not delay the bundle.
+const itemTimeout = 10 * time.Second
+
+// collect gathers all items concurrently.
+func (b *bundle) collect(ctx context.Context, at cli.Target, d cli.Cluster) {
+	ctx, cancel := context.WithTimeout(ctx, itemTimeout)
+	defer cancel()
+	for i := range d.Nodes {
+		redactStatus(&d.Nodes[i].Status)
+	}
+	status := assessCluster(d)
+	var text bytes.Buffer
+	err := status.print(&text)
+	b.add("status.txt", text.Bytes(), err)
+	b.addJSON("status.json", status, nil)
+	var wg sync.WaitGroup
+	wg.Go(func() { b.collectZooKeeper(ctx, at, d) })
+	for _, id := range d.NodeIDs() {
+		n, listed := d.Node(id)
+		if !listed {
+			n.Err = errors.New("the node is down, or its address is unknown")
+		}
+		if dir := "nodes/" + url.PathEscape(id); n.Err != nil {
+			b.add(dir, nil, n.Err)
+		} else {
+			b.collectNode(ctx, &wg, dir, n.Status, &adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes})
+		}
+	}
+	for _, n := range d.Nodes {
+		if m := n.Member.Data; m.Node == m.Admin && n.Err != nil { // an unreachable endpoint has no ID
+			b.add("endpoint "+m.Admin, nil, n.Err)
+		}
+	}
+	wg.Wait()
+}
+
+// collectZooKeeper adds the cluster's znodes and the statistics of each ZooKeeper server.
+func (b *bundle) collectZooKeeper(ctx context.Context, at cli.Target, d cli.Cluster) {
+	if d.WithoutZooKeeper {
+		b.add("zookeeper", nil, cmp.Or(d.ZooKeeperErr, errors.New("--endpoints bypasses ZooKeeper")))
+		return
+	}
+	b.addJSON("zookeeper/znodes.json", map[string]any{"path": at.Path, "cluster": d.Snapshot.Cluster, "members": d.Snapshot.Members}, nil)
+	for _, server := range at.PlaintextServers() {
+		stats, err := fourletter.Send(ctx, server, "srvr", time.Second)
+		b.add("zookeeper/"+strings.ReplaceAll(server, ":", "_")+".txt", []byte(stats), err)
+	}
+}
+
+// collectNode starts to collect the items of one node.
+func (b *bundle) collectNode(ctx context.Context, wg *sync.WaitGroup, dir string, status adminapi.Status, node *adminapi.Client) {
+	b.addJSON(dir+"/status.json", status, nil)
+	wg.Go(func() {
+		config, err := node.Config(ctx)
+		b.addJSON(dir+"/config.json", config, err)
+	})
+	wg.Go(func() {
+		queues, err := node.Queues(ctx)
+		b.addJSON(dir+"/queues.json", queues, err)
+	})
+	wg.Go(func() {
+		events, err := recentEvents(ctx, node)
+		b.addJSON(dir+"/events.json", events, err)
+	})
+	wg.Go(func() {
+		lines, err := node.Log(ctx, 0)
+		var text []byte
+		for _, line := range lines {
+			text = fmt.Appendln(text, redactLogLine(line.Text))
+		}
+		b.add(dir+"/log.txt", text, err)
+	})
+	if status.Role == adminapi.RoleLeader {
+		wg.Go(func() {
+			clients, err := node.Connections(ctx, "")
+			redactSelectors(clients)
+			b.addJSON(dir+"/clients.json", clients, err)
+		})
+	}
+}
+
+// recentEvents returns the redacted events that a node has retained. The node sends them in one
+// burst and keeps the stream open, so reading ends at the first pause.
+func recentEvents(ctx context.Context, node *adminapi.Client) (list []adminapi.Event, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	idle := time.AfterFunc(itemTimeout, cancel)
+	defer idle.Stop()
+	err = node.Events(ctx, 0, func(e adminapi.Event) {
+		list = append(list, redactEvent(e))
+		idle.Reset(500 * time.Millisecond)
+	})
+	if len(list) > 0 {
+		return list, nil
+	}
+	return nil, err
+}
+
+// addManifest adds manifest.json and returns its content. Call it after the collection has ended.
+func (b *bundle) addManifest() manifest {
+	slices.SortFunc(b.missing, func(x, y missingItem) int { return strings.Compare(x.Item, y.Item) })
+	m := manifest{CreatedAt: b.at, Version: cli.Version(), Collected: slices.Sorted(maps.Keys(b.files)), Missing: b.missing}
+	b.addJSON("manifest.json", m, nil)
+	return m
+}
+
+func (b *bundle) writeArchive(w io.Writer) error {
+	compressed := gzip.NewWriter(w)
+	archive := tar.NewWriter(compressed)
+	for _, name := range slices.Sorted(maps.Keys(b.files)) {
+		if err := archive.WriteHeader(&tar.Header{Name: path.Join(b.directory(), name), Mode: 0o600, Size: int64(len(b.files[name])), ModTime: b.at}); err != nil {
+			return err
+		}
+		if _, err := archive.Write(b.files[name]); err != nil {
+			return err
+		}
+	}
+	return errors.Join(archive.Close(), compressed.Close())
+}

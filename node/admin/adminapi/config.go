@@ -1,0 +1,21 @@
+package adminapi
+
+import (
+	"context"
+	"net/http"
+)
+
+// Config is the effective configuration of a node. It holds the paths of secret files, but never
+// their content.
+type Config struct {
+	// Settings holds the value of each flag of baton node run, including defaults, by flag name.
+	Settings map[string]string `json:"settings"`
+	// Destinations describes the destination rules in order, with their defaults applied. The format
+	// is for humans and may change.
+	Destinations []string `json:"destinations"`
+}
+
+// Config returns the node's effective configuration.
+func (c *Client) Config(ctx context.Context) (cfg Config, err error) {
+	return cfg, c.callJSON(ctx, http.MethodGet, "/v1/config", nil, &cfg)
+}
