@@ -124,5 +124,5 @@ func TestZooKeeperFaultValidation(t *testing.T) {
 		}
 	}
 	require.ErrorIs(t, cluster.Config{Ensemble: 2}.Validate(), ensemble.ErrConfig)
-	require.ErrorContains(t, cluster.Config{Ensemble: 3, ZooKeeper: []string{"h:1"}}.Validate(), "not both")
+	require.ErrorContains(t, cluster.Config{Ensemble: 3, ZooKeeper: []string{"h:1"}}.Validate(), "cannot be combined with external ZooKeeper servers")
 }
