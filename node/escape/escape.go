@@ -47,10 +47,9 @@ func escapeExcept(s, keep string) string {
 			b = append(b, '\\', "tnr"[short])
 		case size == 1:
 			b = fmt.Appendf(b, `\x%02x`, s[i])
-		case r <= 0xffff:
-			b = fmt.Appendf(b, `\u%04x`, r)
 		default:
-			b = fmt.Appendf(b, `\U%08x`, r)
+			quoted := strconv.QuoteRuneToASCII(r)
+			b = append(b, quoted[1:len(quoted)-1]...)
 		}
 	}
 	if b == nil {

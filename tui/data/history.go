@@ -114,6 +114,7 @@ func (s *Source) recordQueues(st adminapi.Status, queues []adminapi.Queue) {
 	for i := range queues {
 		queues[i].Name = escape.Name(queues[i].Name)
 	}
+	queues = Sanitized(queues)
 	now := s.cfg.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -97,7 +97,8 @@ func (s *Source) Connections(ctx context.Context, queue string) ([]adminapi.Conn
 	if err != nil {
 		return nil, err
 	}
-	return c.Connections(ctx, escape.ParseName(queue))
+	list, err := c.Connections(ctx, escape.ParseName(queue))
+	return Sanitized(list), err
 }
 
 // Disconnect closes a client's connection and blocks reconnection for the given duration.
