@@ -140,8 +140,8 @@ func (m *Model) setSize(w, h int) {
 	}
 }
 
-// handleInput splits a KeyMsg into key presses, because fast typing arrives as one message with
-// several runes. Pasted text goes only to the filter bar or a prompt, and never runs a binding.
+// handleInput handles each character of a KeyMsg as a key press.
+// Pasted text goes only to the filter bar or a prompt, and never runs a binding.
 func (m *Model) handleInput(msg tea.KeyMsg) tea.Cmd {
 	if msg.Paste && m.filter == nil {
 		if p, ok := m.ctx.Dialogs.Top().(*dialog.Prompt); ok {

@@ -24,7 +24,7 @@ func (p *Page) render(f page.Frame) []string {
 		rest := p.filteredLines(f.Snap)[len(lines):]
 		lines = slices.Concat(lines, rest[:min(len(rest), f.H/2)])
 	}
-	title := t.Paint(style.Strong, "logs") + t.Paint(style.Dim, "  level "+levels[p.minLevel]+"+   source ") + cmp.Or(p.logSource, "all")
+	title := t.Paint(style.Strong, "logs") + t.Paint(style.Dim, "  from "+levels[p.minLevel]+" up   source ") + cmp.Or(p.logSource, "all")
 	if p.filter.String() != "" {
 		title += t.Paint(style.Dim, "   match ") + t.Paint(style.Focus, `"`+p.filter.String()+`"`)
 	}
