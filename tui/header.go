@@ -38,6 +38,7 @@ func (m *Model) renderHeader() string {
 	title := m.router.currentState().Title
 	return component.FitSpread(m.w,
 		[2]string{left + "  " + health + "   " + quorum + extra + "   " + title, rates + "   " + epoch + "   " + clock + end},
+		[2]string{left + "  " + health + "  " + quorum + strings.ReplaceAll(extra, "   ", "  ") + "  " + title, rates + "  " + epoch + "  " + clock + end},
 		[2]string{left + "  " + health + "   " + quorum + extra, rates + "   " + epoch + "   " + clock + end},
 		[2]string{left + "  " + health + "  " + quorum, short + "  " + epoch + "  " + clock + end},
 		[2]string{left + "  " + health + "  " + quorum, short + "  " + clock + end},
