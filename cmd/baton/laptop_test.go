@@ -1,9 +1,11 @@
 package main_test
 
 import (
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
@@ -25,14 +27,14 @@ func TestDemoIsIndependentOfItsEnvironment(t *testing.T) {
 	binary, recording, missing := filepath.Join(dir, "baton"), filepath.Join(dir, "a b.recording"), filepath.Join(dir, "missing")
 	require.NoError(t, exec.Command("cp", os.Getenv(builtAs), binary).Run())
 	credentials := []string{"XDG_STATE_HOME=", "HOME=" + binary, "TMPDIR=" + dir, "http_proxy=http://127.0.0.1:1", "BATON_ZK_PATH=/prod", "BATON_LOGIN=ops"}
-	for _, name := range []string{"TOKEN_FILE", "CA", "ZK_TLS", "ZK_PASSWORD_FILE", "USERS", "CONFIG", "DATA_DIR"} {
+	for _, name := range []string{"TOKEN_FILE", "CA", "ZK_TLS", "ZK_PASSWORD_FILE", "USERS", "DATA_DIR"} {
 		credentials = append(credentials, "BATON_"+name+"="+missing)
 	}
 	env := append([]string{"BATON_ZK=127.0.0.1:1", "BATON_URI=127.0.0.1:1", "BATON_SYNC=none", "BATON_NODES=a,b", "BATON_ADVERTISE_REPL=127.0.0.1:1"}, credentials...)
 
 	demo := exec.Command(binary, "demo", "--headless", "--for", "10m", "--rate", "10", "--base-port", base, "--record", recording)
 	var stderr strings.Builder
-	demo.Env, demo.Stderr = append(cleanEnv(), env...), &stderr
+	demo.Env, demo.Stderr = append(append(cleanEnv(), env...), "BATON_CONFIG="+missing), &stderr
 	require.NoError(t, demo.Start())
 	t.Cleanup(func() { _ = demo.Process.Kill() })
 	eventually := func(env []string, line string) {
@@ -43,7 +45,7 @@ func TestDemoIsIndependentOfItsEnvironment(t *testing.T) {
 	eventually(credentials, "status")
 	selectDemo := "--zk 127.0.0.1:" + base + " --zk-path /baton/demo"
 	require.Contains(t, batonWith(t, env, "", "status").stderr, "select the running demo with "+selectDemo)
-	eventually(append(env, "BATON_CLUSTER=prod", "BATON_ENDPOINTS=127.0.0.1:1"), "send other --body x "+selectDemo)
+	eventually(append(env, "BATON_CLUSTER=prod", "BATON_CONFIG="+missing, "BATON_ENDPOINTS=127.0.0.1:1"), "send other --body x "+selectDemo)
 	require.NoDirExists(t, missing)
 
 	if runtime.GOOS == "linux" {
@@ -81,4 +83,41 @@ func TestConsoleReportsAFailedStart(t *testing.T) {
 		require.Contains(t, console.text(), c.want)
 		require.Contains(t, console.text(), "exit code "+strconv.Itoa(c.code)+".")
 	}
+}
+
+// Large messages write as much log in seconds as the default workload writes in a quarter of an hour.
+// One follower stays down, and the consumers stop at the end.
+func TestDemoLimitsItsDiskUsage(t *testing.T) {
+	longtest.Skip(t, "launches a cluster")
+	dir, base := t.TempDir(), strconv.Itoa(clustertest.FreeBase(t))
+	demo := start(t, "demo", "--headless", "--for", "10m", "--base-port", base, "--data-dir", dir, "--queues", "orders", "--body-size", "256KiB", "--rate", "400")
+	run := func(line string, done func(outcome) bool) {
+		t.Helper()
+		var o outcome
+		require.Eventually(t, func() bool { o = baton(t, "", strings.Fields(line)...); return o.code == 0 && done(o) }, 4*patience, 200*time.Millisecond, "%s: %s", line, &o)
+	}
+	waitForCount := func(key string, least int) {
+		t.Helper()
+		run("queue list -o json --zk-path /baton/demo --zk 127.0.0.1:"+base, func(o outcome) bool {
+			m := regexp.MustCompile(`"` + key + `": *(\d+)`).FindStringSubmatch(o.stdout + `"` + key + `":0`)
+			n, _ := strconv.Atoi(m[1])
+			return n >= least
+		})
+	}
+	succeeded := func(outcome) bool { return true }
+	run("chaos kill follower --base-port "+base, succeeded)
+	waitForCount("enqueued", 4*120)
+	run("chaos hold-consumers --base-port "+base, succeeded)
+	waitForCount("bytes", 12<<20)
+	var used int64
+	require.NoError(t, filepath.WalkDir(dir, func(_ string, d fs.DirEntry, _ error) error {
+		if info, err := d.Info(); err == nil { // a node may delete the file meanwhile
+			used += info.Size()
+		}
+		return nil
+	}))
+	require.Less(t, used, int64(160<<20))
+
+	require.NoError(t, demo.cmd.Process.Signal(os.Interrupt))
+	require.Contains(t, demo.line(t), "PASSED: no confirmed message was lost")
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"baton/demo/supervisor"
@@ -212,7 +213,14 @@ func (c *Cluster) checkCrashes() error {
 	for _, p := range c.Processes() {
 		if p.State == supervisor.StateExited && p.Exit != nil && !p.Exit.Requested {
 			proc, _ := c.findProcess(p.Name)
-			return fmt.Errorf("%w: %s exited unexpectedly: %s%s", ErrNotReady, p.Name, p.Exit, proc.LogTail())
+			output := proc.LogTail()
+			if _, cause, ok := strings.Cut(output, "\n  baton: "); ok { // the log lines before the node's own error add nothing
+				output = "\n  " + cause
+			}
+			if strings.Contains(output, syscall.ENOSPC.Error()) {
+				output += "\nFree some disk space, or select another disk with TMPDIR or --data-dir."
+			}
+			return fmt.Errorf("%w: %s exited unexpectedly: %s%s", ErrNotReady, p.Name, p.Exit, output)
 		}
 	}
 	return nil

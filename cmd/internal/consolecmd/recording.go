@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,7 +40,12 @@ func (f *recordFlags) openRecording(h record.Header, warn func(error)) (*record.
 		return nil, nil
 	}
 	h.Product, h.Command, h.At = cli.Version(), strings.Join(os.Args, " "), time.Now()
-	cfg := record.Config{Path: f.path, Header: h, OnEnd: func(err error) { warn(fmt.Errorf("the recording has stopped: %w", err)) }}
+	cfg := record.Config{Path: f.path, Header: h, OnEnd: func(err error) {
+		if errno, ok := errors.AsType[syscall.Errno](err); ok { // the path would push the cause off the console's footer
+			err = errno
+		}
+		warn(fmt.Errorf("the recording has stopped: %w", err))
+	}}
 	if h.Launched {
 		cfg.BytesMax = demoRecordingMax
 	}
