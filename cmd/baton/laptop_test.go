@@ -85,7 +85,7 @@ func TestConsoleReportsAFailedStart(t *testing.T) {
 	}
 }
 
-// Large messages write as much log in seconds as the default workload writes in a quarter of an hour.
+// Large messages write as much log in seconds as the default workload writes in ten minutes.
 // One follower stays down, and the consumers stop at the end.
 func TestDemoLimitsItsDiskUsage(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
@@ -106,7 +106,7 @@ func TestDemoLimitsItsDiskUsage(t *testing.T) {
 	}
 	succeeded := func(outcome) bool { return true }
 	run("chaos kill follower --base-port "+base, succeeded)
-	waitForCount("enqueued", 4*120)
+	waitForCount("enqueued", 4*60)
 	run("chaos hold-consumers --base-port "+base, succeeded)
 	waitForCount("bytes", 12<<20)
 	var used int64
@@ -116,7 +116,7 @@ func TestDemoLimitsItsDiskUsage(t *testing.T) {
 		}
 		return nil
 	}))
-	require.Less(t, used, int64(160<<20))
+	require.Less(t, used, int64(120<<20))
 
 	require.NoError(t, demo.cmd.Process.Signal(os.Interrupt))
 	require.Contains(t, demo.line(t), "PASSED: no confirmed message was lost")

@@ -304,6 +304,9 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	launched := make(chan error, 1)
 	go func() {
 		err := startCluster(ctx, c, f.load)
+		if ctx.Err() != nil { // the console ended first
+			err = nil
+		}
 		launched <- err
 		if err != nil {
 			cancel()
@@ -325,7 +328,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 		closeTree()
 	}
 	cancel()
-	if e := <-launched; e != nil && !errors.Is(e, context.Canceled) {
+	if e := <-launched; e != nil {
 		finishRecording(rec, false, cmd.ErrOrStderr())
 		return cli.LaunchFailure(errors.Join(e, c.Close()))
 	}
