@@ -99,10 +99,10 @@ func (f *finder) addOutage(p Problem, age time.Duration, state, detail string) {
 func splitOutage(text string) (cause, remedy string) {
 	text = strings.TrimPrefix(text, "no quorum: ")
 	i := strings.LastIndex(text, "; ")
-	if i < 0 {
+	if i < 0 || i+2 == len(text) {
 		return text, ""
 	}
-	return text[:i], "To recover, " + strings.TrimPrefix(text[i+2:], "recover from ") + "."
+	return text[:i], strings.ToUpper(text[i+2:i+3]) + text[i+3:] + "."
 }
 
 func (f *finder) checkZooKeeper() {

@@ -1,0 +1,73 @@
+package broker_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/clocktest"
+	"baton/node/admin/problem"
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/policy"
+)
+
+func TestWorkloadReportsStalledConsumer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t)
+		defer b.Close()
+		c := attach(t, b)
+		c.sess.SetClientID("billing-7")
+		sub := c.subscribe(t, "q", broker.Individual, 1)
+		c.publish(t, "q", 1, 20)
+		stalledAfter := func(d time.Duration) bool {
+			clocktest.Advance(d)
+			synctest.Wait()
+			return len(b.Admin().Workload().Stalled) > 0
+		}
+		ack := func() {
+			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "", ""))
+			require.NoError(t, c.sess.Flush())
+		}
+		require.False(t, stalledAfter(26*time.Second))
+		require.True(t, stalledAfter(15*time.Second))
+		x := b.Admin().Workload().Stalled[0]
+		require.Equal(t, []any{"q", "billing-7", uint64(1), 1}, []any{x.Name, x.Client, x.Messages, x.Prefetch})
+		for range 3 {
+			ack()
+			require.False(t, stalledAfter(45*time.Second), "the consumer is known to be slow")
+		}
+		require.True(t, stalledAfter(time.Minute))
+	})
+}
+
+// The view role may read the problem list, so a reason from a client must not appear in it.
+func TestWorkloadReportsDeadLettersWithoutClientText(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t)
+		defer b.Close()
+		c := attach(t, b)
+		c.sess.SetClientID("pay-1")
+		sub := c.subscribe(t, "q", broker.Individual, 1)
+		c.publish(t, "q", 1, 1)
+		require.NoError(t, c.sess.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "invalid card number 4111", ""))
+		synctest.Wait()
+		require.Equal(t, []problem.Loss{{Kind: problem.DeadLettering, Name: "q", Target: "DLQ", Reason: "NACK from pay-1", Since: time.Now(), Messages: 1, Rate: 1}},
+			b.Admin().Workload().Losses)
+	})
+}
+
+func TestWorkloadReportsFullQueueWithoutBlockedProducer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t, with(func(p *policy.Policy) { p.Limits.Messages = 2 }))
+		defer b.Close()
+		c := attach(t, b)
+		for _, want := range []string{"", "2 messages (limit 2)"} {
+			c.publish(t, "q", 1, 1)
+			synctest.Wait()
+			require.Equal(t, want, b.Admin().Workload().Queues[0].Full)
+		}
+	})
+}
