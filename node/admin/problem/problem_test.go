@@ -148,6 +148,14 @@ func TestIncidents(t *testing.T) {
 		}), "WARN consumer-stalled orders | stalled for 40s: billing-7 has 20 unacknowledged messages (prefetch 20) | baton client disconnect billing-7"},
 		"growing queue without consumers": {func(c *cluster, second int) { c.setQueue(adminapi.Queue{Name: "q", Depth: uint64(2 + 2*second)}) },
 			"WARN no-consumers q | no consumers for 40s: 82 messages, growing by 2.0/s | baton queue info q"},
+		"selector that matches nothing": {func(c *cluster, second int) {
+			c.setQueue(adminapi.Queue{Name: "q", Depth: uint64(1 + second), Consumers: 1, Waiting: "no match"})
+		}, "WARN no-consumers q | not consumed for 40s: 41 messages, growing by 1.0/s; no match | baton queue info q"},
+		"full queue without consumers": {func(c *cluster, second int) {
+			if c.setQueue(adminapi.Queue{Name: "q", Depth: uint64(min(second, 20))}); second >= 20 {
+				c.workload.Queues[0].Full = "20 messages (limit 20)"
+			}
+		}, "WARN queue-full q | full for 20s: 20 messages (limit 20); no consumers | baton queue info q"},
 		"paused queue with a hostile name": {once(func(c *cluster) { c.setQueue(adminapi.Queue{Name: "-a'; rm\x1b", Paused: true, Depth: 1}) }),
 			`WARN queue-paused -a'; rm\x1b | paused for 40s: 1 message waiting | baton queue resume -- '-a'\''; rm\x1b'`},
 		"full queue": {once(func(c *cluster) {

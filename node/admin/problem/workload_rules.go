@@ -113,6 +113,9 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 		p.Command = command("queue resume", x.Name)
 	case NoConsumers:
 		detail, p.Action = fmt.Sprintf(": %s, growing by %s", plural(x.Messages, "message"), formatRate(x.Rate)), "Start a consumer, or stop the producers."
+		if x.Detail != "" {
+			state, detail, p.Action = "not consumed", detail+"; "+x.Detail, "Check the consumers and their selectors."
+		}
 	case QueueAlarm:
 		p.Degrades, p.Action = true, "Check the queue's consumers."
 	case TopicBlocked:

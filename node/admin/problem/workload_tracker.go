@@ -149,7 +149,8 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 			add(QueueFull, c, 0, detail)
 		}
 	}
-	if q.Consumers == 0 && q.Depth > 0 && !q.Paused {
+	// Consumers that receive nothing, for example because of their selectors, count as absent.
+	if idle := q.Consumers == 0 || q.Pending == 0 && q.Waiting != ""; idle && q.Depth > 0 && !q.Paused && q.Full == "" {
 		c, limit := t.hold(NoConsumers, q.Name, q.Depth), patience
 		if q.Acked != c.acked { // a consumer came and went between two samples
 			*c = condition{since: t.now, round: t.round, value: q.Depth, deadLetters: c.deadLetters}
@@ -160,7 +161,11 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 		}
 		grown := c.lastChange.Sub(c.firstChange)
 		if !c.deadLetters && t.now.Sub(c.since) >= limit && grown >= growthPeriod && t.now.Sub(c.lastChange) <= growthQuietPeriod && q.Depth > c.firstValue {
-			add(NoConsumers, c, float64(q.Depth-c.firstValue)/t.now.Sub(c.firstChange).Seconds(), "")
+			detail := ""
+			if q.Consumers > 0 {
+				detail = q.Waiting
+			}
+			add(NoConsumers, c, float64(q.Depth-c.firstValue)/t.now.Sub(c.firstChange).Seconds(), detail)
 		}
 	}
 	return list
