@@ -67,6 +67,10 @@ func TestCommandsDuringAnIncident(t *testing.T) {
 	require.Contains(t, run("node stop --dry-run "+up).stdout, "needs --force")
 	require.ErrorContains(t, (&adminapi.Client{Address: c.AdminAddresses()[leader]}).Shutdown(t.Context()), "would lose quorum")
 
+	await(t, "status without ZooKeeper lists the stopped member", func() bool {
+		return strings.Contains(run("status --endpoints "+c.AdminAddresses()[leader]).stdout, "\n"+down+" ")
+	})
+
 	_, err := c.Inject(within(t), fault.Fault{Name: "stop-zookeeper"})
 	require.NoError(t, err)
 	o := run("status")

@@ -22,6 +22,8 @@ var (
 	logField = regexp.MustCompile(`([\w.-]+)=("(?:[^"\\]|\\.)*"?|\S*)|"([\w.-]+)":("(?:[^"\\]|\\.)*"?|[^,}]*)`)
 	// aboutInput matches the log messages whose errors and reasons can quote input.
 	aboutInput = regexp.MustCompile(`client|consumer|subscriber|message|selector|transaction|users file|admin request`)
+	// aboutFailedLogin matches the log messages whose user name may be a mistyped password.
+	aboutFailedLogin = regexp.MustCompile(`authentication failed|login.*refused|refused.*login`)
 	// aboutListener matches the exceptions to aboutInput, which concern the client ports.
 	aboutListener = regexp.MustCompile(`accept`)
 )
@@ -47,16 +49,14 @@ func isSensitiveField(message, key, value string) bool {
 	switch key {
 	case "selector", "cause", "panic", "message", "job":
 		return true
-	case "error", "reason":
+	case "error", "reason", "err", "why": // older versions use the last two keys
 		return aboutInput.MatchString(message) && !aboutListener.MatchString(message)
 	case "user":
-		return message == "authentication failed"
-	case "target":
-		return strings.Contains(value, "selector=")
+		return aboutFailedLogin.MatchString(message)
 	case "outcome":
 		return value != adminapi.OutcomeDone
 	}
-	return false
+	return strings.Contains(value, "selector=")
 }
 
 // redactStatus changes the status and the data that it points to.

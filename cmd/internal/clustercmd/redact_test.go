@@ -22,6 +22,8 @@ func TestRedactLogLine(t *testing.T) {
 		log.Warn("authentication failed", "user", secret, "reason", "KEPT")
 		log.Warn("users file reload failed; keeping the previous users", "node", "KEPT", "error", secret)
 		log.Info("audit", "user", "KEPT", "target", "orders selector="+secret, "outcome", secret)
+		log.Info("audit: browse", "user", "KEPT", "what", "selector="+secret) // format of older versions
+		log.Warn("messages were dropped", "last_of", "KEPT", "why", secret)
 		log.Warn("cannot accept client connection", "error", "KEPT")
 		log.Warn("follower disconnected", "error", "KEPT")
 	}

@@ -121,6 +121,7 @@ func assessCluster(d cli.Cluster) clusterStatus {
 			}
 		}
 	}
+	s.Nodes = append(s.Nodes, disconnectedMembers(d)...)
 	slices.SortStableFunc(s.Nodes, func(a, b nodeStatus) int { return strings.Compare(a.Node, b.Node) })
 	var answers []adminapi.NodeReport
 	for _, n := range s.Nodes {
@@ -136,17 +137,36 @@ func assessCluster(d cli.Cluster) clusterStatus {
 		s.Reason, state.Outage = withOutage(h, answers, outage.Reason), outage.Reason
 	}
 	s.Problems = append([]problem.Problem{}, problem.Find(state)...)
-	trouble := strings.Join(append(problem.DegradedReasons(s.Problems), discoveryProblems(d)...), "; ")
+	if d.ZooKeeperErr != nil { // name the outage only once
+		s.Reason = strings.Replace(s.Reason, adminapi.NoSessionReason, d.DescribeZooKeeperOutage(), 1)
+	}
+	troubles := append(problem.DegradedReasons(s.Problems), discoveryProblems(d)...)
 	switch {
-	case h.Condition == adminapi.Healthy && trouble == "":
+	case h.Condition == adminapi.Healthy && len(troubles) == 0:
 		s.Health = "healthy"
 	case h.Condition.Serves():
 		s.Health = "degraded"
 	}
-	if trouble != "" && !strings.Contains(s.Reason, trouble) {
-		s.Reason = strings.TrimPrefix(s.Reason+"; "+trouble, "; ")
+	for _, trouble := range troubles {
+		if !strings.Contains(s.Reason, trouble) {
+			s.Reason = strings.TrimPrefix(s.Reason+"; "+trouble, "; ")
+		}
 	}
 	return s
+}
+
+// disconnectedMembers returns the members that discovery without ZooKeeper has not found and that
+// the leader has lost. It returns nil if an unreachable endpoint could be one of them.
+func disconnectedMembers(d cli.Cluster) (list []nodeStatus) {
+	if !d.WithoutZooKeeper || slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Member.Data.Node == n.Member.Data.Admin }) {
+		return nil
+	}
+	for id, why := range availabilityOf(d).Unavailable {
+		if _, listed := d.Node(id); !listed && why == adminapi.ReasonDown {
+			list = append(list, nodeStatus{Node: id, Error: cli.MemberDown})
+		}
+	}
+	return list
 }
 
 // withOutage returns the reason for an unhealthy cluster, with an outage diagnosis appended. If

@@ -63,7 +63,7 @@ func TestCommandsUseCachedAddressesWithoutZooKeeper(t *testing.T) {
 		require.Contains(t, output, "orders")
 		require.Equal(t, 1, strings.Count(output, "using the last known node addresses"))
 	}
-	expect(t, "status --zk "+deadZooKeeper, cli.ExitFailure, "failover is unavailable")
+	expect(t, "status --zk "+deadZooKeeper, cli.ExitFailure, "degraded: ZooKeeper is unreachable; failover is unavailable\n")
 	expect(t, "member add n2 --zk "+deadZooKeeper, cli.ExitUnreachable, "restore ZooKeeper first")
 	expect(t, "cluster recover --zk "+deadZooKeeper, cli.ExitUnreachable, "ZooKeeper is unreachable")
 }

@@ -21,6 +21,9 @@ const (
 	NoLeader  Condition = "no leader"
 )
 
+// NoSessionReason is the part of Health.Reason that reports a ZooKeeper outage.
+const NoSessionReason = "no node can reach ZooKeeper; failover is not possible"
+
 // Serves reports whether clients can send and receive.
 func (c Condition) Serves() bool { return c == Healthy || c == NoSession || c == Degraded }
 
@@ -165,7 +168,7 @@ func sessionProblems(nodes []NodeReport, l *Status) string {
 	case len(lost) == 0:
 		return ""
 	case !others:
-		return "no node can reach ZooKeeper; failover is not possible"
+		return NoSessionReason
 	case len(lost) == 1 && lost[0] == l.Node:
 		return "leader " + l.Node + " has no ZooKeeper session; it serves clients but cannot transfer leadership"
 	}
