@@ -48,6 +48,7 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 		"Skip":            func() error { return c.Skip(ctx, adminapi.Skip{}) },
 		"Status":          func() error { return errorOf(c.Status(ctx)) },
 		"Subscriptions":   func() error { return errorOf(c.Subscriptions(ctx)) },
+		"Topics":          func() error { return errorOf(c.Topics(ctx)) },
 		"Transactions":    func() error { return errorOf(c.Transactions(ctx)) },
 		"Transfer":        func() error { return c.Transfer(ctx, "n2") },
 		"Unsubscribe":     func() error { return c.Unsubscribe(ctx, q, q) },
