@@ -131,8 +131,8 @@ var layers = []layer{
 	{dir: "demo/ensemble", may: []string{"demo/ensemble", "demo/supervisor", "node/sleep", "zkclient"}},
 	{dir: "demo/corruption", may: []string{"demo/corruption", "store"}}, // needs the file formats
 	{dir: "demo/fault", may: []string{"node/admin/adminapi"}},
-	{dir: "demo/lesson/runner", may: []string{"demo", "node/admin/adminapi", "node/sleep"}},
-	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/sleep"}}, // no process launcher
+	{dir: "demo/lesson/runner", may: []string{"demo", "node/admin/adminapi", "node/admin/problem", "node/sleep"}},
+	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/admin/problem", "node/sleep"}}, // no process launcher
 	{dir: "demo", may: []string{"demo", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/durable", "store/vfs", "demo/ensemble"}},
 	{dir: "tui/local", may: []string{"tui", "demo", "node/admin/adminapi", "node/admin/failover"}},
 	{dir: "tui", may: []string{"tui", "node/escape", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/failover", "node/admin/problem", "node/client", "node/sleep"}, maynot: []string{"demo/cluster", "demo/ensemble", "demo/supervisor"}},

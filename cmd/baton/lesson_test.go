@@ -29,7 +29,7 @@ func lessons(t *testing.T) []string {
 	for line := range strings.SplitSeq(strings.TrimSpace(o.stdout), "\n") {
 		out = append(out, strings.Fields(line)[0])
 	}
-	require.GreaterOrEqual(t, len(out), 8)
+	require.GreaterOrEqual(t, len(out), 18)
 	return out
 }
 
@@ -126,11 +126,13 @@ func (c *console) waitExit() int {
 }
 
 // TestLessonsInConsole completes lessons in the console with only the keys that a learner uses.
+// TestLessonsHeadless runs every lesson, so this test takes one of each kind: a plain lesson, a
+// lesson with its own sync policy, and a lesson with a seed.
 func TestLessonsInConsole(t *testing.T) {
 	longtest.Skip(t, "launches a cluster per lesson")
-	for _, name := range lessons(t) {
-		t.Run(name, func(t *testing.T) {
-			c := openConsole(t, "lesson", "start", name, "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+	for _, args := range [][]string{{"failover"}, {"sync-quorum"}, {"on-call", "--seed", "1"}} {
+		t.Run(args[0], func(t *testing.T) {
+			c := openConsole(t, append([]string{"lesson", "start", "--base-port", strconv.Itoa(clustertest.FreeBase(t))}, args...)...)
 			c.until("Lesson complete", "b", "\r", "")
 			require.NotContains(t, c.text(), "The lesson failed")
 			c.typed("qy")
@@ -162,6 +164,7 @@ func TestLessonsHeadless(t *testing.T) {
 	t.Run("invalid usage", func(t *testing.T) {
 		baton(t, "", "lesson", "start", "nonsense", "--headless").refused(t, exitUsage, "nonsense", "failover")
 		baton(t, "", "lesson", "start", "failover", "--headless", "--fault", "kill-leader@1s").refused(t, exitUsage, "unknown flag: --fault")
+		baton(t, "", "lesson", "start", "failover", "--headless", "--seed", "1").refused(t, exitUsage, "omit --seed")
 	})
 }
 

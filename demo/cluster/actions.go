@@ -90,9 +90,25 @@ func (c *Cluster) Do(ctx context.Context, verb, target string) error {
 	return actions()[v.Name](ctx, c, v, target)
 }
 
+// InjectHidden is like [Cluster.Do], but leaves only the symptoms of the fault visible. The fault
+// appears in no event, failover cause or node log. [Cluster.Links] omits partitions until all nodes
+// are healed.
+func (c *Cluster) InjectHidden(ctx context.Context, verb, target string) error {
+	v, ok := fault.FindVerb(verb)
+	if !ok {
+		return fmt.Errorf("%w: unknown action %q", fault.ErrInvalid, verb)
+	}
+	v.Hidden = true
+	c.hidden.Store(true)
+	return actions()[v.Name](ctx, c, v, target)
+}
+
 // recordFault adds a fault to the event log and the failover tracker. The description defaults to
 // the action name and the target. The last argument is the node that may lose leadership.
 func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
+	if v.Hidden {
+		return
+	}
 	text = cmp.Or(text, v.Name+" "+target)
 	now := time.Now()
 	c.faultInjected.Store(true)

@@ -33,13 +33,24 @@ type member struct {
 	clients                      *supervisor.Proxy   // proxy for STOMP clients; nil unless Config.ClientProxies is set
 	changed                      chan struct{}       // signals a restart or state change of the process
 
-	mu         sync.Mutex // mu guards the fields below
-	last       NodeStatus
-	diskFaults diskfault.Faults // current contents of the disk fault file
+	mu           sync.Mutex // mu guards the fields below
+	last         NodeStatus
+	diskFaults   diskfault.Faults   // current contents of the disk fault file
+	stopWatching context.CancelFunc // ends runStatus and runEvents; nil until the node starts
 }
 
 // link identifies the replication connections that one node opens to another.
 type link struct{ from, to string }
+
+// topology holds the nodes and their replication proxies. It is immutable once the cluster is open;
+// [Cluster.ProvisionReplacement] stores a new one.
+type topology struct {
+	members []*member
+	links   map[link]*supervisor.Proxy
+}
+
+func (c *Cluster) members() []*member                { return c.topology.Load().members }
+func (c *Cluster) links() map[link]*supervisor.Proxy { return c.topology.Load().links }
 
 // Cluster is a local cluster of child processes. The caller must close it.
 type Cluster struct {
@@ -47,13 +58,14 @@ type Cluster struct {
 	dir         dataDir
 	reservation net.Listener // reserves the port range; see Config.reservePorts
 	zk          zooKeeper
-	members     []*member
-	links       map[link]*supervisor.Proxy
+	topology    atomic.Pointer[topology]
 	log         eventLog
 	tracker     failover.Tracker
 	load        atomic.Pointer[load.Load]
 
 	faultInjected atomic.Bool // at least one fault has been injected
+
+	hidden atomic.Bool // a hidden fault is active; see InjectHidden
 
 	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
@@ -65,9 +77,10 @@ type Cluster struct {
 		damage     []corruption.Damage // injected storage faults that TakeDamage has not returned yet
 	}
 
-	mu    sync.Mutex // mu guards the fields below
-	cut   map[string]bool
-	exits []string // unexpected process exits that TakeUnexpectedExits has not returned yet
+	mu       sync.Mutex // mu guards the fields below
+	cut      map[string]bool
+	exits    []string // unexpected process exits that TakeUnexpectedExits has not returned yet
+	replaced string   // lost node that is still a member; see ProvisionReplacement
 }
 
 // Launch starts a cluster and waits until it has a leader and all followers are in sync. After an
@@ -129,7 +142,8 @@ func Open(cfg Config) (*Cluster, error) {
 		return nil, err
 	}
 	cfg.BasePort = base
-	c := &Cluster{cfg: cfg, reservation: claim, cut: map[string]bool{}, links: map[link]*supervisor.Proxy{}}
+	c := &Cluster{cfg: cfg, reservation: claim, cut: map[string]bool{}}
+	c.topology.Store(&topology{links: map[link]*supervisor.Proxy{}})
 	c.SeedStorageFaults(rand.Uint64())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if c.dir, err = openDataDir(cfg.DataDir); err != nil {
@@ -159,17 +173,17 @@ func (c *Cluster) createMembers() error {
 	c.zk = zk
 	for i := range c.cfg.Nodes {
 		base := c.cfg.BasePort + 10*i
-		c.members = append(c.members, &member{
-			name: fmt.Sprintf("n%d", i+1), admin: loopbackAddr(base + 1), stomp: loopbackAddr(base + 3), openwire: loopbackAddr(base + 6), repl: loopbackAddr(base + 9), changed: make(chan struct{}, 1),
+		c.topology.Load().members = append(c.members(), &member{
+			name: c.nodeName(i), admin: loopbackAddr(base + 1), stomp: loopbackAddr(base + 3), openwire: loopbackAddr(base + 6), repl: loopbackAddr(base + 9), changed: make(chan struct{}, 1),
 		})
 	}
-	for _, m := range c.members {
+	for _, m := range c.members() {
 		if err := c.openProxies(m, zk.addresses); err != nil {
 			return err
 		}
 	}
-	for _, m := range c.members {
-		p, err := c.newProcess(m.name, c.nodeArgs(m), m)
+	for _, m := range c.members() {
+		p, err := c.newProcess(m.name, c.nodeArgs(c.topology.Load(), m), m)
 		if err != nil {
 			return err
 		}
@@ -200,7 +214,7 @@ func (c *Cluster) openProxies(m *member, zk []string) error {
 		}
 		m.clients = p
 	}
-	for _, to := range c.members {
+	for _, to := range c.members() {
 		if to == m {
 			continue
 		}
@@ -208,12 +222,12 @@ func (c *Cluster) openProxies(m *member, zk []string) error {
 		if err != nil {
 			return err
 		}
-		c.links[link{m.name, to.name}] = p
+		c.links()[link{m.name, to.name}] = p
 	}
 	return nil
 }
 
-func (c *Cluster) nodeArgs(m *member) []string {
+func (c *Cluster) nodeArgs(t *topology, m *member) []string {
 	var zk, via []string
 	for _, p := range m.zk {
 		zk = append(zk, p.Addr())
@@ -221,9 +235,12 @@ func (c *Cluster) nodeArgs(m *member) []string {
 	if c.cfg.Direct {
 		zk = c.zk.addresses
 	}
-	for _, to := range c.members {
-		if p := c.links[link{m.name, to.name}]; p != nil {
+	for _, to := range t.members {
+		if p := t.links[link{m.name, to.name}]; p != nil {
 			via = append(via, to.name+"="+p.Addr())
+			if other := c.replacementName(to.name); other != "" {
+				via = append(via, other+"="+p.Addr())
+			}
 		}
 	}
 	args := []string{
@@ -305,13 +322,25 @@ func (c *Cluster) Run(ctx context.Context) error {
 	if err := c.zk.startServers(ctx); err != nil {
 		return err
 	}
-	for _, m := range c.members {
-		if err := m.proc.Start(); err != nil {
+	for _, m := range c.members() {
+		if err := c.startMember(m); err != nil {
 			return err
 		}
-		c.wg.Go(func() { c.runStatus(m) })
-		c.wg.Go(func() { c.runEvents(m) })
 	}
+	return nil
+}
+
+// startMember starts a node for the first time, and watches its status and its events.
+func (c *Cluster) startMember(m *member) error {
+	if err := m.proc.Start(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(c.ctx)
+	m.mu.Lock()
+	m.stopWatching = cancel
+	m.mu.Unlock()
+	c.wg.Go(func() { c.runStatus(ctx, m) })
+	c.wg.Go(func() { c.runEvents(ctx, m) })
 	return nil
 }
 
@@ -356,7 +385,7 @@ func (c *Cluster) Close() error {
 		return m.proc.Close()
 	}))
 	errs = append(errs, c.zk.close())
-	for _, m := range c.members {
+	for _, m := range c.members() {
 		for _, p := range m.proxies() {
 			p.Close()
 		}
@@ -364,7 +393,7 @@ func (c *Cluster) Close() error {
 			m.api.HTTP.CloseIdleConnections()
 		}
 	}
-	for _, p := range c.links {
+	for _, p := range c.links() {
 		p.Close()
 	}
 	c.wg.Wait()

@@ -433,3 +433,23 @@ func TestCheckFault(t *testing.T) {
 	require.NoError(t, cluster.Config{}.CheckFault(fault.Fault{Name: "kill", Node: cluster.ZooKeeperName}))
 	require.Error(t, cluster.Config{}.CheckFault(fault.Fault{Name: "cut", Node: cluster.ZooKeeperName}))
 }
+
+func TestHiddenFaultLeavesNoRecord(t *testing.T) {
+	c := launch(t, config(t, ""))
+	partitioned := func() bool {
+		return slices.ContainsFunc(c.Links(), func(l supervisor.ProxyState) bool { return l.Partitioned })
+	}
+	require.NoError(t, c.InjectHidden(testContext(t), "cut", leader(t, c)))
+	events, _ := c.Events(0)
+	for _, e := range events {
+		require.NotEqual(t, cluster.KindFault, e.Kind, e.Text)
+	}
+	for _, r := range c.Tracker().Runs() {
+		require.NotContains(t, r.Cause, "cut")
+	}
+	require.False(t, partitioned())
+
+	require.NoError(t, c.Heal(""))
+	require.NoError(t, c.Do(testContext(t), "cut", "n1"))
+	require.True(t, partitioned(), "later faults are visible again")
+}

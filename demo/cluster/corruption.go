@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 
 	"baton/demo/corruption"
 	"baton/demo/fault"
 	"baton/demo/supervisor"
+	"baton/store"
 )
 
 // NodeDir returns the data directory of a node.
@@ -77,4 +79,16 @@ func whilePaused(do action) action {
 		}
 		return errors.Join(do(ctx, c, v, m.name), m.proc.Resume())
 	})
+}
+
+// DeleteQuarantinedLogs deletes the quarantined logs in the data directory of a node.
+func (c *Cluster) DeleteQuarantinedLogs(name string) error {
+	if _, err := c.findMember(name); err != nil {
+		return err
+	}
+	logs, err := store.QuarantinedLogs(store.Config{Dir: c.NodeDir(name)})
+	for _, log := range logs {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(c.NodeDir(name), log)))
+	}
+	return err
 }

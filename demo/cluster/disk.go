@@ -48,6 +48,7 @@ func (c *Cluster) setDiskFaults(m *member, change func(*diskfault.Faults)) error
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	change(&m.diskFaults)
+	m.diskFaults.Quiet = c.hidden.Load()
 	b, err := json.Marshal(m.diskFaults)
 	if err != nil {
 		return err
@@ -106,7 +107,7 @@ func (m *member) waitStarted(ctx context.Context) error {
 // powerLossTargets returns the running nodes that a power loss affects. It fails if one of them is
 // paused, because a node must run to discard its unsynced writes.
 func (c *Cluster) powerLossTargets(name string) ([]*member, error) {
-	candidates := c.members
+	candidates := c.members()
 	if name != "" {
 		m, err := c.findMember(name)
 		if err != nil {

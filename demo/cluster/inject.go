@@ -96,7 +96,7 @@ func (c *Cluster) anyFollower(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for _, m := range c.members {
+	for _, m := range c.members() {
 		if m.name != leader && m.proc.Status().State == supervisor.StateRunning && !c.isPartitioned(m.name) {
 			return m.name, nil
 		}

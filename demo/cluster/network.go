@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -37,7 +38,7 @@ func peerProxies(c *Cluster, m *member) (out []*supervisor.Proxy, err error) {
 	if c.cfg.Direct {
 		return nil, ErrDirect
 	}
-	for l, p := range c.links {
+	for l, p := range c.links() {
 		if l.from == m.name || l.to == m.name {
 			out = append(out, p)
 		}
@@ -84,7 +85,7 @@ func isolate(dials, dialled supervisor.PartitionMode) action {
 		for _, p := range m.zk {
 			p.Partition(dials)
 		}
-		for l, p := range c.links {
+		for l, p := range c.links() {
 			switch m.name {
 			case l.from:
 				p.Partition(dials)
@@ -100,6 +101,7 @@ func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	text := ""
 	if name == "" {
 		text = "heal everything"
+		c.hidden.Store(false)
 	} else if _, err := c.findMember(name); err != nil {
 		return err
 	}
@@ -108,13 +110,13 @@ func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	maps.DeleteFunc(c.cut, func(n string, _ bool) bool { return name == "" || n == name })
 	stillCut := maps.Clone(c.cut)
 	c.mu.Unlock()
-	for _, m := range c.members {
+	for _, m := range c.members() {
 		if name == "" || m.name == name {
 			m.healLinks()
 			m.proc.UnblockOutput()
 		}
 	}
-	for l, p := range c.links {
+	for l, p := range c.links() {
 		if !stillCut[l.from] && !stillCut[l.to] {
 			p.Heal()
 		}
@@ -124,7 +126,7 @@ func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		}
 	}
 	var errs []error
-	for _, m := range c.members {
+	for _, m := range c.members() {
 		if name == "" || m.name == name {
 			errs = append(errs, c.clearDiskFaults(m))
 		}
@@ -149,20 +151,28 @@ func (m *member) healLinks() {
 	}
 }
 
-// Links returns the state of every proxy, with the replication proxies first.
+// Links returns the state of every proxy, with the replication proxies first. While a hidden fault
+// is active, no link appears partitioned.
 func (c *Cluster) Links() []supervisor.ProxyState {
 	var out []supervisor.ProxyState
-	for _, from := range c.members {
-		for _, to := range c.members {
-			if p := c.links[link{from.name, to.name}]; p != nil {
-				out = append(out, p.State())
-			}
+	add := func(p *supervisor.Proxy, from, to string) {
+		if p != nil {
+			s := p.State()
+			s.Name, s.Partitioned = from+"->"+to, s.Partitioned && !c.hidden.Load() // a replacement node inherits its proxies
+			out = append(out, s)
 		}
 	}
-	for _, m := range c.members {
-		for _, p := range m.proxies() {
-			out = append(out, p.State())
+	t := c.topology.Load()
+	for _, from := range t.members {
+		for _, to := range t.members {
+			add(t.links[link{from.name, to.name}], from.name, to.name)
 		}
+	}
+	for _, m := range t.members {
+		for i, p := range m.zk {
+			add(p, m.name, fmt.Sprint(ZooKeeperName, i+1))
+		}
+		add(m.clients, "clients", m.name)
 	}
 	return out
 }

@@ -47,7 +47,7 @@ func (c *Cluster) Nodes() []Process {
 	var out []Process
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, m := range c.members {
+	for _, m := range c.members() {
 		out = append(out, Process{Status: m.proc.Status(), Kind: KindOfNode, Partitioned: c.cut[m.name]})
 	}
 	return out
@@ -93,6 +93,16 @@ func onProcess(do func(*supervisor.Process) error) action {
 		c.recordFault(v, name, "", name)
 		return do(p)
 	}
+}
+
+// PauseHost pauses a node together with its watchdog, as if the node's host were frozen.
+func (c *Cluster) PauseHost(name string) error {
+	m, err := c.findMember(name)
+	if err != nil {
+		return err
+	}
+	m.proc.PauseChildren()
+	return c.Do(c.ctx, "pause", name)
 }
 
 // Resume resumes the named paused process, or all paused processes if name is empty.
@@ -155,7 +165,7 @@ func resumePaused(p *supervisor.Process) error {
 }
 
 func (c *Cluster) forEachMember(do func(*member) error) error {
-	return forEachParallel(c.members, do)
+	return forEachParallel(c.members(), do)
 }
 
 // forEachParallel calls a function concurrently for each node and joins the errors.
@@ -170,7 +180,7 @@ func forEachParallel(members []*member, do func(*member) error) error {
 }
 
 func (c *Cluster) findMember(name string) (*member, error) {
-	for _, m := range c.members {
+	for _, m := range c.members() {
 		if m.name == name {
 			return m, nil
 		}

@@ -29,18 +29,18 @@ type NodeStatus struct {
 	Err    error           // error of the latest poll; nil after a success
 }
 
-// runStatus polls the status of a node until the cluster is closed.
-func (c *Cluster) runStatus(m *member) {
-	for c.ctx.Err() == nil {
+// runStatus polls the status of a node until ctx is cancelled.
+func (c *Cluster) runStatus(ctx context.Context, m *member) {
+	for ctx.Err() == nil {
 		every := statusEvery
 		switch m.proc.Status().State {
 		case supervisor.StateStarting:
 			every = startEvery
-			c.pollStatus(c.ctx, m)
+			c.pollStatus(ctx, m)
 		case supervisor.StateRunning:
-			c.addMissingMembers(m, c.pollStatus(c.ctx, m).Status)
+			c.addMissingMembers(m, c.pollStatus(ctx, m).Status)
 		}
-		sleep.For(c.ctx, every)
+		sleep.For(ctx, every)
 	}
 }
 
@@ -77,8 +77,8 @@ func (c *Cluster) pollStatus(ctx context.Context, m *member) NodeStatus {
 
 // runEvents copies the events of a node to the event log and the failover tracker. It reconnects
 // after each restart of the node.
-func (c *Cluster) runEvents(m *member) {
-	m.api.WatchEvents(c.ctx, startEvery, m.changed, func(e adminapi.Event) {
+func (c *Cluster) runEvents(ctx context.Context, m *member) {
+	m.api.WatchEvents(ctx, startEvery, m.changed, func(e adminapi.Event) {
 		c.tracker.Observe(e)
 		c.log.add(e)
 	})
@@ -87,7 +87,7 @@ func (c *Cluster) runEvents(m *member) {
 // Status returns the status of the node with the given admin address. It uses the cached status if
 // that is at most 200 ms old.
 func (c *Cluster) Status(ctx context.Context, admin string) (adminapi.Status, error) {
-	for _, m := range c.members {
+	for _, m := range c.members() {
 		if m.admin != admin {
 			continue
 		}
@@ -105,7 +105,7 @@ func (c *Cluster) Status(ctx context.Context, admin string) (adminapi.Status, er
 // Poll requests the status of all running nodes, and then returns [Cluster.Statuses].
 func (c *Cluster) Poll(ctx context.Context) []NodeStatus {
 	var asking sync.WaitGroup
-	for _, m := range c.members {
+	for _, m := range c.members() {
 		if s := m.proc.Status().State; s == supervisor.StateStarting || s == supervisor.StateRunning {
 			asking.Go(func() { c.pollStatus(ctx, m) })
 		}
@@ -126,8 +126,8 @@ func (c *Cluster) Queues(ctx context.Context) ([]adminapi.Queue, error) {
 
 // Statuses returns the cached status of each node, in node order.
 func (c *Cluster) Statuses() []NodeStatus {
-	out := make([]NodeStatus, 0, len(c.members))
-	for _, m := range c.members {
+	out := make([]NodeStatus, 0, len(c.members()))
+	for _, m := range c.members() {
 		m.mu.Lock()
 		out = append(out, m.last)
 		m.mu.Unlock()
@@ -173,8 +173,8 @@ func (c *Cluster) NodeNames() []string {
 }
 
 func (c *Cluster) mapMembers(f func(*member) string) []string {
-	out := make([]string, len(c.members))
-	for i, m := range c.members {
+	out := make([]string, len(c.members()))
+	for i, m := range c.members() {
 		out[i] = f(m)
 	}
 	return out
@@ -183,7 +183,7 @@ func (c *Cluster) mapMembers(f func(*member) string) []string {
 // AdminAddresses returns the admin API addresses by node ID.
 func (c *Cluster) AdminAddresses() map[string]string {
 	out := map[string]string{}
-	for _, m := range c.members {
+	for _, m := range c.members() {
 		out[m.name] = m.admin
 	}
 	return out
@@ -235,7 +235,7 @@ func (c *Cluster) CLIFlags() string {
 // logTails returns the last log lines of every node, for the error message of a failed launch.
 func (c *Cluster) logTails() string {
 	var b strings.Builder
-	for _, m := range c.members {
+	for _, m := range c.members() {
 		if t := m.proc.LogTail(); t != "" {
 			b.WriteString("\n" + m.name + strings.TrimPrefix(t, ";"))
 		}

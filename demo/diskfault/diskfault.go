@@ -23,6 +23,7 @@ type Faults struct {
 	Hangs       bool   `json:"hangs,omitempty"`         // writes and syncs block
 	SyncDelayMS int64  `json:"sync_delay_ms,omitempty"` // additional duration of every sync, in milliseconds
 	PowerLoss   string `json:"power_loss,omitempty"`    // changing this to a different non-empty value triggers a power loss
+	Quiet       bool   `json:"quiet,omitempty"`         // the node does not log these faults
 }
 
 // FS wraps the file system of the operating system and injects the [Faults] that the control file
@@ -81,7 +82,7 @@ func (d *FS) reloadFaults(file string, logger *slog.Logger) Faults {
 	if full != f.Full {
 		d.freed.Store(0)
 	}
-	if full != f.Full || hangs != f.Hangs || delay != f.SyncDelayMS {
+	if !f.Quiet && (full != f.Full || hangs != f.Hangs || delay != f.SyncDelayMS) {
 		logger.Warn("injected disk faults changed", "full", f.Full, "hangs", f.Hangs, "sync_delay_ms", f.SyncDelayMS)
 	}
 	return f

@@ -29,6 +29,7 @@ type Verb struct {
 	TargetOptional bool // the target may be omitted; the action then selects all nodes or one node itself
 	LosesUnsynced  bool // the target loses its unsynced writes
 	LosesSynced    bool // the target may lose synced data
+	Hidden         bool // the action is not recorded, so that a learner can diagnose it
 
 	Remote Remote // admin API implementation, for clusters that the demo did not start
 }

@@ -9,6 +9,7 @@ import (
 	"baton/demo/ledger"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/node/admin/problem"
 )
 
 // Errors for an unknown lesson name, a failed lesson, and a step without a pending action.
@@ -30,6 +31,9 @@ type Lesson struct {
 	Policies     string
 	OwnZooKeeper bool // the lesson stops ZooKeeper, so it cannot use an external ensemble
 	Steps        func() []Step
+	// RandomSteps replaces Steps in a lesson that makes random choices. Equal seeds give equal steps.
+	RandomSteps func(seed uint64) []Step
+	Seed        uint64 // seed for RandomSteps; 0 selects a random seed
 }
 
 // Step is one step of a lesson, with an optional question, an optional action and its checks.
@@ -45,6 +49,7 @@ type Step struct {
 
 	Verb   string                    // action passed to Environment.Do; may be empty
 	Target func(*Observation) string // returns the node that the action targets; nil for cluster-wide actions
+	Label  string                    // description of the action; replaces the verb and the target on screen
 	Checks []Check
 	// Forbidden lists conditions that fail the lesson if they become true after the action.
 	Forbidden []Check
@@ -84,6 +89,22 @@ type State struct {
 	Queues    []adminapi.Queue // recent queue statistics from the leader
 	Nacks     uint64           // number of NACKs sent for poison messages
 	CLIFlags  string           // flags that select this cluster in a suggested baton command
+
+	Problems    []problem.Problem // problem list, as in the overview and in baton status
+	IdleClients map[string]string // node to which each idle client is connected, by client name
+	// Replaceable is the node that [VerbProvision] replaces with the node Replacement.
+	Replaceable, Replacement string
+}
+
+// Problem returns the problem of a kind that concerns the named object, or nil. An empty name
+// matches any object.
+func (f *State) Problem(kind problem.Kind, name string) *problem.Problem {
+	for i, p := range f.Problems {
+		if p.Kind == kind && (name == "" || p.Name == name) {
+			return &f.Problems[i]
+		}
+	}
+	return nil
 }
 
 // Queue returns the statistics of the named queue. They are zero if the queue does not exist.

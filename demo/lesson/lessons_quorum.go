@@ -9,22 +9,24 @@ import (
 )
 
 func fencingLesson() Lesson {
-	return Lesson{Name: "fencing", Title: "Fencing a stale leader", About: "Pause the leader during a failover and see how epochs prevent split brain",
+	return Lesson{Name: "fencing", Title: "Fencing and heartbeats", About: "Pause the leader and see why clients need heartbeats and nodes need epochs",
 		Steps: func() []Step {
 			return []Step{
 				introStep("A leader can freeze without crashing, for example when its virtual machine is paused. When it resumes, it still acts as the leader. Fencing stops this stale leader from causing a split brain."),
+				connectIdleClientsStep(),
 				{
 					Title:    "Pause the leader",
-					Story:    "SIGSTOP freezes the leader. Its connections stay open, but it stops sending heartbeats.",
+					Story:    "SIGSTOP freezes the leader and its watchdog process, as if the whole host were frozen. The leader's connections stay open, but it stops sending heartbeats.",
 					Question: "When will the followers start an election?", Choices: []string{"immediately, as they do after a crash", "after the election timeout (0.4 to 1 s)", "never, because the connections are still open"},
 					CorrectChoice: func(s *Observation) int { return choiceIndex(outageDuration(s) >= 250*time.Millisecond) },
-					Verb:          "pause", Target: rememberLeader,
+					Verb:          VerbPauseHost, Target: rememberLeader,
 					Checks:    []Check{leaderChanged(), failoverComplete()},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
 						return fmt.Sprintf("The outage lasted %.1f s. No connection was closed, so the followers had to wait for a timeout. This is why a freeze takes longer to detect than a crash.", outageDuration(s).Seconds())
 					},
 				},
+				compareIdleClientsStep(),
 				{
 					Title:    "Resume the old leader",
 					Story:    "The old leader resumes. For a moment, two nodes act as the leader.",
@@ -39,6 +41,7 @@ func fencingLesson() Lesson {
 						}},
 						allInSync(),
 						{"the new leader is still the leader", func(s *Observation) bool { return s.Acted && s.Now.Leader == s.AtStart.Leader }},
+						{"the client without heartbeats has finally reconnected", func(s *Observation) bool { return s.Acted && isOnLeader(s, ClientWithoutHeartbeats) }},
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(*Observation) string {
@@ -48,6 +51,53 @@ func fencingLesson() Lesson {
 				verifyStep(),
 			}
 		}}
+}
+
+// isOnLeader reports whether the named idle client is connected to the current leader.
+func isOnLeader(s *Observation, client string) bool {
+	return s.Now.Leader != "" && s.Now.IdleClients[client] == s.Now.Leader
+}
+
+func connectIdleClientsStep() Step {
+	return Step{
+		Title: "Connect two clients",
+		Story: "Two more clients connect and wait, like consumers of an empty queue. Both know the addresses of all nodes. One client requests a heartbeat every second. The other client uses no heartbeats, which is the default of many STOMP libraries.",
+		Verb:  VerbConnectIdle, Label: "connect both clients",
+		Checks: []Check{{"both clients are connected to the leader", func(s *Observation) bool {
+			return isOnLeader(s, ClientWithHeartbeats) && isOnLeader(s, ClientWithoutHeartbeats)
+		}}},
+	}
+}
+
+// hangTime is how long a client must stay connected to a paused leader to count as hanging.
+const hangTime = 3 * time.Second
+
+func compareIdleClientsStep() Step {
+	pausedFor := func(s *Observation) time.Duration {
+		if len(s.Now.Runs) == 0 {
+			return 0
+		}
+		return s.Now.At.Sub(s.Now.Runs[len(s.Now.Runs)-1].Fault)
+	}
+	return Step{
+		Title:    "Check the two clients",
+		Story:    "The cluster has a new leader. The old leader is still frozen, so it has not closed any connection.",
+		Question: "Which of the two clients has moved to the new leader?", Choices: []string{"both, because both know all addresses", "only the client with heartbeats", "neither"},
+		CorrectChoice: func(*Observation) int { return 1 },
+		Hint:          "How can a client distinguish a frozen broker from a broker that has no messages to deliver?",
+		Verb:          VerbObserve, Label: "check where the clients are connected",
+		Checks: []Check{
+			{"both clients have had at least 3 s to react", func(s *Observation) bool {
+				return s.Acted && pausedFor(s) > hangTime && isOnLeader(s, ClientWithHeartbeats) && s.Now.IdleClients[ClientWithoutHeartbeats] == s.Notes["leader"]
+			}},
+		},
+		Explain: func(s *Observation) string {
+			return fmt.Sprintf("The client with heartbeats noticed the silence and moved to %s. The other client hangs: after %.0f s it is still connected to %s, and it reports no error. "+
+				"Enable heartbeats in every client, for example with the STOMP header heart-beat:1000,1000. "+
+				"The demo runs nodes with --watchdog, which disconnects clients if only the process is paused. The watchdog is off by default, and cannot help if the host freezes.",
+				s.Now.Leader, pausedFor(s).Seconds(), s.Notes["leader"])
+		},
+	}
 }
 
 func noQuorumLesson() Lesson {

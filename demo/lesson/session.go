@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -33,7 +34,12 @@ type Session struct {
 // automatic mode, the session skips the questions and advances without user input.
 func NewSession(l Lesson, w Environment, auto bool) *Session {
 	s := &Session{lesson: l, env: w, auto: auto}
-	s.mu.steps = l.Steps()
+	if l.RandomSteps != nil {
+		s.lesson.Seed = cmp.Or(l.Seed, 1+rand.Uint64N(randomSeedMax))
+		s.mu.steps = l.RandomSteps(s.lesson.Seed)
+	} else {
+		s.mu.steps = l.Steps()
+	}
 	s.mu.view = View{Name: l.Name, Title: l.Title, Begun: time.Now()}
 	s.mu.seen.Notes = map[string]string{}
 	for _, st := range s.mu.steps {
@@ -45,6 +51,9 @@ func NewSession(l Lesson, w Environment, auto bool) *Session {
 	}
 	return s
 }
+
+// randomSeedMax keeps a random seed short enough to type.
+const randomSeedMax = 999_999
 
 // PollInterval is the interval between two evaluations of the current step.
 const PollInterval = 50 * time.Millisecond
@@ -92,6 +101,7 @@ func (s *Session) evaluateStep(facts State) (act bool) {
 			if step.Target != nil {
 				v.Do += " " + step.Target(&m.seen)
 			}
+			v.Do = cmp.Or(step.Label, v.Do)
 		}
 	}
 	for _, c := range step.Forbidden {
@@ -160,6 +170,9 @@ func (s *Session) advanceStep() {
 }
 
 func (s *Session) failLesson(why string) {
+	if s.lesson.RandomSteps != nil {
+		why += fmt.Sprintf(" (seed %d)", s.lesson.Seed)
+	}
 	s.mu.view.Failed = why
 	s.mu.over = true
 }
@@ -222,7 +235,7 @@ func (s *Session) Act(ctx context.Context) error {
 	m.seen.AtAction, m.seen.Acted = m.seen.Now, true
 	m.seen.AtAction.At = time.Now()
 	v := &m.view.Steps[m.view.Step]
-	v.Acted, v.Did = true, strings.TrimSpace(describeVerb(step.Verb)+" "+target)
+	v.Acted, v.Did = true, cmp.Or(step.Label, strings.TrimSpace(describeVerb(step.Verb)+" "+target))
 	s.mu.Unlock()
 	err := s.env.Do(ctx, step.Verb, target)
 	s.mu.Lock()

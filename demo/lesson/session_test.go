@@ -120,6 +120,9 @@ func TestCatalogLessonsAreComplete(t *testing.T) {
 		require.False(t, seen[l.Name])
 		seen[l.Name] = true
 		require.NotEmpty(t, l.About)
+		if l.RandomSteps != nil {
+			l.Steps = func() []lesson.Step { return l.RandomSteps(1) }
+		}
 		for _, s := range l.Steps() {
 			require.NotEmpty(t, s.Title)
 			require.NotEmpty(t, s.Story)

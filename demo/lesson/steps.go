@@ -26,7 +26,8 @@ func sendsConfirmed(text string) Check {
 func nothingLost() Check {
 	return Check{"every confirmed message was received", func(s *Observation) bool {
 		m := s.Now.Messages
-		return s.Acted && m.Outstanding == 0 && m.Receipted > 0
+		settled := m.Sent == m.Receipted+m.InDoubt+m.Refused || s.Elapsed() > 2*time.Second // wait for the last sends, so that the counts add up
+		return s.Acted && settled && m.Outstanding == 0 && m.Receipted > 0
 	}}
 }
 
@@ -50,6 +51,22 @@ const (
 	slowAll            = "slow-disk"
 	blackout           = "blackout"
 	VerbPowerOn        = "power-on" // clear all faults and start all nodes
+
+	VerbObserve          = "observe"           // do nothing; the step only waits for the learner's answer
+	VerbConnectIdle      = "connect-idle"      // connect ClientWithHeartbeats and ClientWithoutHeartbeats
+	VerbPauseHost        = "pause-host"        // pause the target and its watchdog
+	VerbDeleteQuarantine = "delete-quarantine" // delete the quarantined logs of the target
+	VerbProvision        = "provision"         // start State.Replacement with an empty data directory
+	VerbReplaceMember    = "replace-member"    // make the provisioned node a member in place of the lost node
+	VerbRepair           = "repair"            // undo all faults of the nodes and of the load
+	// HiddenPrefix precedes the name of a fault that must leave no trace other than its symptoms.
+	HiddenPrefix = "hidden:"
+)
+
+// Names of the clients that [VerbConnectIdle] connects.
+const (
+	ClientWithHeartbeats    = "with-heartbeats"
+	ClientWithoutHeartbeats = "without-heartbeats"
 )
 
 // describeVerb returns the text that the lesson screen shows for an action.
@@ -59,6 +76,8 @@ func describeVerb(verb string) string {
 		"cut": "isolate", VerbIsolateAndSend: "isolate", "heal": "reconnect", "transfer": "transfer leadership to", poison: "send a poison message", VerbPoisonAndKill: "send a poison message, then kill",
 		fillQueue: "send to the queue " + fault.SmallQueue, drainQueue: "consume from the queue " + fault.SmallQueue,
 		slowAll: "slow down every disk", blackout: "power off all nodes", VerbPowerOn: "restore the disks and start all nodes",
+		VerbPauseHost: "pause", VerbDeleteQuarantine: "delete the quarantined log of", "flip-log": "flip one bit in the log of",
+		VerbProvision: "start the new node", VerbReplaceMember: "run: baton member replace",
 		"start-all": "start all stopped nodes", "stop-zookeeper": "stop ZooKeeper", "start-zookeeper": "start ZooKeeper",
 	}[verb]
 	return cmp.Or(text, verb)

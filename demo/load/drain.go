@@ -58,6 +58,9 @@ func (l *Load) Close() error {
 	l.cancel()
 	l.mu.Lock()
 	all := slices.Concat(l.producers, l.consumers)
+	for _, c := range l.idle {
+		all = append(all, c.Client)
+	}
 	l.mu.Unlock()
 	for _, c := range all {
 		c.Close()

@@ -63,6 +63,41 @@ func (l *Load) AddConsumer(queue string) error {
 	return l.startConsumer(len(l.consumers), queue)
 }
 
+// AddIdleClient connects a client that sends nothing. Like most client libraries, it reconnects only
+// if its connection closes or its heartbeats time out. It runs until the load is closed.
+func (l *Load) AddIdleClient(name string, heartbeats bool) error {
+	cfg := client.Config{Name: name, Addresses: l.cfg.Addresses, Login: l.cfg.Login, Passcode: l.cfg.Passcode, Secure: l.cfg.TLS != nil, TLS: l.cfg.TLS, Logger: l.cfg.Logger}
+	if !heartbeats {
+		cfg.HeartBeat = -1
+	}
+	c, err := client.New(cfg)
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.idle = append(l.idle, idleClient{name, c})
+	return nil
+}
+
+// idleClient is a client that [Load.AddIdleClient] connected.
+type idleClient struct {
+	name string
+	*client.Client
+}
+
+// IdleClients returns the address to which each idle client is connected, by client name. The
+// address is empty while the client reconnects.
+func (l *Load) IdleClients() map[string]string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	servers := map[string]string{}
+	for _, c := range l.idle {
+		servers[c.name] = c.Server()
+	}
+	return servers
+}
+
 // SendAfter connects a new producer, calls the given function, and then sends one message in the
 // background. The send starts even if all other producers are waiting for receipts.
 func (l *Load) SendAfter(ctx context.Context, do func() error) error {

@@ -48,6 +48,7 @@ type Load struct {
 	consumers []*client.Client
 
 	mu      sync.Mutex // mu guards the fields below
+	idle    []idleClient
 	stats   receiptStats
 	latency *hdrhistogram.Histogram // send latencies in microseconds
 	resumed chan struct{}           // non-nil while consumers are paused; closed to resume them

@@ -42,6 +42,7 @@ type demoFlags struct {
 	record   recordFlags
 	serve    serveFlags
 	lesson   string
+	seed     uint64 // seed of a lesson with random choices; 0 selects a random seed
 
 	storeLimit int64 // value of --store-limit, in bytes
 }
@@ -197,6 +198,9 @@ func (f *demoFlags) prepareLesson() (l lesson.Lesson, err error) {
 	}
 	if l.Name == "zookeeper" && len(f.cluster.ZooKeeper) > 0 {
 		return l, cli.UsageError("the lesson zookeeper stops ZooKeeper: omit --zk, so that the demo starts its own server")
+	}
+	if l.Seed = f.seed; l.Seed != 0 && l.RandomSteps == nil {
+		return l, cli.UsageError("the lesson %s makes no random choices: omit --seed", l.Name)
 	}
 	runner.Prepare(l, &f.cluster, &f.load)
 	return l, nil

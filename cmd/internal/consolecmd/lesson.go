@@ -59,12 +59,13 @@ func lessonStartCommand() *cobra.Command {
 		Long: `Start a local cluster and take a guided lesson in the console. With --headless,
 the lesson performs its own steps and checks the results. The exit code is then 4
 if the cluster does not behave as the lesson describes.`,
-		Example: "  baton lesson start failover\n  baton lesson start failover --headless -o json",
+		Example: "  baton lesson start failover\n  baton lesson start failover --headless -o json\n  baton lesson start on-call --seed 42",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.lesson = args[0]
 			return f.run(cmd)
 		},
 	}
+	c.Flags().Uint64Var(&f.seed, "seed", 0, "repeat the on-call exercise that printed this `number` (default: random)")
 	f.addFlags(c)
 	return c
 }
@@ -107,6 +108,7 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 func (f *demoFlags) newCourse(ctx context.Context, c *cluster.Cluster) *runner.Course {
 	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: f.cluster, Load: f.load, Passed: passedLessons(), OnPass: savePassedLesson})
 	if l, err := lesson.Find(f.lesson); err == nil { // Find fails if no lesson was named
+		l.Seed = f.seed
 		course.Begin(l)
 	}
 	return course

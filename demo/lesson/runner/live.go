@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"baton/demo/load"
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
 	"baton/node/sleep"
 )
 
@@ -71,10 +73,30 @@ func (w *liveCluster) State(ctx context.Context) lesson.State {
 	h := cluster.EvaluateHealth(nodes, statuses)
 	f.Healthy, f.AllInSync = h.OK, h.OK && len(h.ExpectedDown) == 0
 	if l := w.cluster.Load(); l != nil {
-		f.Messages, f.Nacks = l.Summary(), l.Nacks()
+		f.Messages, f.Nacks, f.IdleClients = l.Summary(), l.Nacks(), l.IdleClients()
 	}
+	for name, address := range f.IdleClients {
+		if i := slices.Index(w.cluster.ClientAddresses(), address); i >= 0 {
+			f.IdleClients[name] = nodes[i].Name
+		}
+	}
+	f.Replaceable, f.Replacement = w.cluster.Replacement()
+	f.Problems = findProblems(f.At, f.Nodes, statuses)
 	f.Queues = w.queueStats(ctx)
 	return f
+}
+
+// findProblems returns the problem list that an operator would see. Injected faults are not excused.
+func findProblems(now time.Time, nodes []lesson.Node, statuses []cluster.NodeStatus) []problem.Problem {
+	c := problem.Cluster{Now: now}
+	for i, n := range nodes {
+		report := adminapi.NodeReport{Node: n.ID, Unreachable: "is down"}
+		if n.Up && statuses[i].Err == nil {
+			report.Status = &statuses[i].Status
+		}
+		c.Nodes = append(c.Nodes, report)
+	}
+	return problem.Find(c)
 }
 
 // queueStats returns the queue statistics of the leader, cached for freshFor/2. If the request
@@ -102,7 +124,7 @@ func (w *liveCluster) resetCluster(ctx context.Context, ld load.Config) error {
 			errs = append(errs, w.cluster.Do(ctx, "start", p.Name))
 		}
 	}
-	return errors.Join(append(errs, w.cluster.StartAll(), w.cluster.RestartLoad(ld))...)
+	return errors.Join(append(errs, w.cluster.StartAll(), w.cluster.CompleteReplacement(ctx), w.cluster.RestartLoad(ld))...)
 }
 
 // sendPoisonAndWait sends a poison message and waits until a consumer has rejected it twice.
@@ -125,7 +147,28 @@ func (w *liveCluster) sendPoisonAndWait(ctx context.Context) error {
 
 // Do implements [lesson.Environment].
 func (w *liveCluster) Do(ctx context.Context, verb, target string) error {
+	if name, hidden := strings.CutPrefix(verb, lesson.HiddenPrefix); hidden {
+		return w.cluster.InjectHidden(ctx, name, target)
+	}
 	switch verb {
+	case lesson.VerbObserve:
+		return nil
+	case lesson.VerbConnectIdle:
+		l := w.cluster.Load()
+		if l == nil {
+			return cluster.ErrNoLoad
+		}
+		return errors.Join(l.AddIdleClient(lesson.ClientWithHeartbeats, true), l.AddIdleClient(lesson.ClientWithoutHeartbeats, false))
+	case lesson.VerbPauseHost:
+		return w.cluster.PauseHost(target)
+	case lesson.VerbDeleteQuarantine:
+		return w.cluster.DeleteQuarantinedLogs(target)
+	case lesson.VerbProvision:
+		return w.cluster.ProvisionReplacement()
+	case lesson.VerbReplaceMember:
+		return w.cluster.CompleteReplacement(ctx)
+	case lesson.VerbRepair:
+		return errors.Join(w.cluster.Heal(""), w.cluster.StartAll(), w.cluster.Do(ctx, "normal-load", ""))
 	case lesson.VerbPowerOn:
 		return errors.Join(w.cluster.Heal(""), w.cluster.StartAll())
 	case lesson.VerbPoisonAndKill:

@@ -1,0 +1,108 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
+	"baton/node/sleep"
+)
+
+// replacementName returns the ID of the node that can replace the given node, or "". Only the last
+// node can be replaced. In a cluster of three nodes, n4 replaces n3, and n3 later replaces n4.
+func (c *Cluster) replacementName(name string) string {
+	last, spare := fmt.Sprintf("n%d", c.cfg.Nodes), fmt.Sprintf("n%d", c.cfg.Nodes+1)
+	return map[string]string{last: spare, spare: last}[name]
+}
+
+// nodeName returns the ID of the node with index i. If an earlier run in the same data directory
+// replaced that node, it returns the ID of the replacement.
+func (c *Cluster) nodeName(i int) string {
+	exists := func(name string) bool { _, err := os.Stat(c.NodeDir(name)); return err == nil }
+	name := fmt.Sprintf("n%d", i+1)
+	if other := c.replacementName(name); other != "" && !exists(name) && exists(other) {
+		return other
+	}
+	return name
+}
+
+// Replacement returns the ID of the node that can be replaced, and the ID of its replacement.
+func (c *Cluster) Replacement() (old, replacement string) {
+	old = c.members()[c.cfg.Nodes-1].name
+	return old, c.replacementName(old)
+}
+
+// ProvisionReplacement deletes the data of the last node, which must be down. It then starts a node
+// with a new ID and an empty data directory at the same addresses. The new node is not a member
+// until [Cluster.CompleteReplacement] is called. It must not be called concurrently with itself.
+func (c *Cluster) ProvisionReplacement() error {
+	before := c.topology.Load()
+	old := before.members[c.cfg.Nodes-1]
+	if old.proc.Status().State.Alive() {
+		return fmt.Errorf("%s: %w; kill it before you replace it", old.name, supervisor.ErrRunning)
+	}
+	m := &member{name: c.replacementName(old.name), admin: old.admin, stomp: old.stomp, openwire: old.openwire, repl: old.repl,
+		api: old.api, zk: old.zk, clients: old.clients, changed: make(chan struct{}, 1)}
+	m.last.Node = m.name
+	rename := func(name string) string {
+		if name == old.name {
+			return m.name
+		}
+		return name
+	}
+	after := &topology{members: append(slices.Clone(before.members[:c.cfg.Nodes-1]), m), links: map[link]*supervisor.Proxy{}}
+	for l, p := range before.links {
+		after.links[link{rename(l.from), rename(l.to)}] = p
+	}
+	var err error
+	if m.proc, err = c.newProcess(m.name, c.nodeArgs(after, m), m); err != nil {
+		return err
+	}
+	if err := errors.Join(c.Heal(old.name), old.proc.Close(), os.RemoveAll(c.NodeDir(old.name))); err != nil {
+		return errors.Join(err, m.proc.Close())
+	}
+	old.mu.Lock()
+	old.stopWatching()
+	old.mu.Unlock()
+	c.topology.Store(after)
+	c.mu.Lock()
+	c.replaced = old.name
+	c.mu.Unlock()
+	return c.startMember(m)
+}
+
+// CompleteReplacement makes the node from [Cluster.ProvisionReplacement] a member in place of the
+// lost node, like baton member replace. It retries until the change is complete or ctx is
+// cancelled. It does nothing if no replacement is pending.
+func (c *Cluster) CompleteReplacement(ctx context.Context) error {
+	c.mu.Lock()
+	lost := c.replaced
+	c.mu.Unlock()
+	if lost == "" {
+		return nil
+	}
+	joining := c.replacementName(lost)
+	var err error
+	for {
+		if leader, notFound := c.findMember(c.Health(ctx).Leader); notFound == nil {
+			s := c.pollStatus(ctx, leader).Status
+			isVoter := func(f adminapi.Follower) bool { return f.Node == joining && f.Voter }
+			if !slices.Contains(s.Quorum.Missing, lost) && (s.Node == joining || slices.ContainsFunc(s.Followers, isVoter)) {
+				break
+			}
+			_, err = leader.api.ChangeMembers(ctx, []string{joining}, []string{lost})
+		}
+		if !sleep.For(ctx, 200*time.Millisecond) {
+			return fmt.Errorf("replace %s with %s: %w", lost, joining, errors.Join(ctx.Err(), err))
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.replaced = ""
+	return nil
+}
