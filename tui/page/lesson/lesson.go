@@ -137,7 +137,7 @@ func (p *Page) advanceLesson() tea.Cmd {
 		lessons.Next()
 		return nil
 	case step.Ask != "" && step.Guess < 0:
-		return status.Info("predict the result first: press the letter of your answer")
+		return status.Info("answer the question first: press the letter of your answer")
 	case step.Do == "":
 		return status.Info("waiting for the cluster to reach the expected state")
 	}

@@ -40,7 +40,7 @@ func TestKeysControlLesson(t *testing.T) {
 	d.Context.Lessons = fake
 	l := d.Context.Live.Lesson
 	d.Send("enter")
-	require.Contains(t, d.Context.Status.Text, "predict the result first")
+	require.Contains(t, d.Context.Status.Text, "answer the question first")
 	d.Send("b", "r")
 	l.Steps[l.Step].Guess = 1
 	d.Send("enter")

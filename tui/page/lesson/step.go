@@ -2,6 +2,7 @@ package lesson
 
 import (
 	"fmt"
+	"slices"
 
 	"baton/tui/component"
 	"baton/tui/data"
@@ -13,7 +14,11 @@ func (v view) renderStep(w, h int) []string {
 	n := len(v.l.Steps)
 	box := component.Box{Title: v.t.Paint(style.Strong, v.l.Title), Focus: true, Pad: true, Right: v.t.Paint(style.Dim, fmt.Sprintf("step %d of %d", min(v.l.Step+1, n), n)),
 		Footer: v.t.Paint(style.Dim, "t all lessons")}
-	return box.Render(v.t, v.stepLines(box.Inner(w), h), w, h)
+	lines := v.stepLines(box.Inner(w), h)
+	if len(lines) > h-2 { // give up the blank lines before any text
+		lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" })
+	}
+	return box.Render(v.t, lines, w, h)
 }
 
 // textBuilder collects lines that are wrapped to w cells.
@@ -141,7 +146,7 @@ func (p *textBuilder) addQuestion(s data.LessonStep) {
 	case s.Guess < 0 && p.l.Watched && !s.Open:
 		p.addParagraph(style.Dim, "Voting is closed.")
 	case s.Guess < 0:
-		p.addParagraph(style.Warn, "Predict the result: press the letter of your answer.")
+		p.addParagraph(style.Warn, "Press the letter of your answer.")
 	case p.l.Watched && s.Open:
 		p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Vote recorded. You can change it until the trainer reveals the votes.")
 	default:
@@ -159,7 +164,7 @@ func (p *textBuilder) addResult(s data.LessonStep) {
 	switch {
 	case s.Right < 0 || s.Right >= len(s.Choices):
 	case s.Guess == s.Right:
-		p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Your prediction was correct.")
+		p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Your answer is correct.")
 	case s.Guess >= 0:
 		p.addParagraph(style.Warn, fmt.Sprintf("Incorrect. The answer is %c: %s.", 'a'+s.Right, s.Choices[s.Right]))
 	default:

@@ -20,10 +20,10 @@ func (p *Page) render(f page.Frame) []string {
 	run, failed := v.lessonFailover()
 	if f.W < 110 || f.H < 24 {
 		nodes, chart := 3, 0
-		if f.H < 14 {
+		text := v.stepLines(component.Box{Pad: true}.Inner(f.W), f.H)
+		if f.H < 14 || l.Step < len(l.Steps) && l.Steps[l.Step].Ready && len(text)+2 > f.H-nodes { // a long explanation needs the rows
 			nodes = 0
 		}
-		text := v.stepLines(component.Box{Pad: true}.Inner(f.W), f.H)
 		if failed && f.H-nodes-len(text)-2 >= chartRows {
 			chart = chartRows
 		}
