@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 
 	"baton/demo/corruption"
 	"baton/demo/fault"
 	"baton/demo/supervisor"
-	"baton/store"
 )
 
 // NodeDir returns the data directory of a node.
@@ -86,9 +84,5 @@ func (c *Cluster) DeleteQuarantinedLogs(name string) error {
 	if _, err := c.findMember(name); err != nil {
 		return err
 	}
-	logs, err := store.QuarantinedLogs(store.Config{Dir: c.NodeDir(name)})
-	for _, log := range logs {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(c.NodeDir(name), log)))
-	}
-	return err
+	return corruption.DeleteQuarantinedLogs(c.NodeDir(name))
 }

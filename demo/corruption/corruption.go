@@ -138,3 +138,12 @@ func AddStrayFiles(dir string, rng *rand.Rand) (Damage, error) {
 		os.WriteFile(filepath.Join(dir, logDir, file), content, 0o600),
 		os.WriteFile(filepath.Join(dir, logDir, subdir, file), content, 0o600))
 }
+
+// DeleteQuarantinedLogs deletes the logs that a node has quarantined in the data directory dir.
+func DeleteQuarantinedLogs(dir string) error {
+	logs, err := store.QuarantinedLogs(store.Config{Dir: dir})
+	for _, log := range logs {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, log)))
+	}
+	return err
+}
