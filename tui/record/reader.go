@@ -307,7 +307,7 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	var c counts
 	for name, to := range map[string]any{"counts": &c, "tree": &s.Tree, "ledger": &s.Ledger, "processes": &s.Processes,
 		"failovers": &s.Failovers, "servers": &s.Servers, "links": &s.Links, "lesson": &s.Lesson, "chains": &s.Chains, "self": &s.Usage} {
-		if raw, ok := r.parts[name]; ok {
+		if raw, ok := r.parts[name]; ok && (ahead == 0 || name != "failovers") {
 			if err := json.Unmarshal(raw, to); err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}

@@ -268,3 +268,15 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+func TestRecordingKeepsClientImpact(t *testing.T) {
+	path, snaps := filepath.Join(t.TempDir(), "run.baton"), sampleSnapshots(6)
+	want := tuitest.ClientImpact().Failovers
+	snaps[4].Failovers, snaps[5].Failovers = want, want
+	write(t, path, snaps)
+	r, err := record.Read(path)
+	require.NoError(t, err)
+	last, err := r.Last()
+	require.NoError(t, err)
+	require.Equal(t, want[1].Clients, last.Failovers[1].Clients)
+}

@@ -9,11 +9,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
 	"baton/store/durable"
 	"baton/tui/data"
 )
@@ -43,6 +45,7 @@ type Writer struct {
 	logs        uint64          // sequence number of the last written log line
 	queues      time.Time       // time at which the queues were last written
 	rows        []data.QueueRow // queue rows that were last written
+	failovers   []failover.Run  // failovers that were last written
 
 	mu struct {
 		sync.Mutex
@@ -191,7 +194,7 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 	f := frameLine{T: s.At.Sub(w.cfg.Header.At).Nanoseconds(), Key: w.frames%keyFrameInterval == 0, Parts: map[string]json.RawMessage{}}
 	w.frames++
 	now := map[string]any{
-		"tree": s.Tree, "ledger": s.Ledger, "processes": s.Processes, "failovers": s.Failovers, "servers": s.Servers,
+		"tree": s.Tree, "ledger": s.Ledger, "processes": s.Processes, "servers": s.Servers,
 		"links": s.Links, "lesson": s.Lesson, "chains": s.Chains, "self": s.Usage,
 		"counts": counts{s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched},
 	}
@@ -201,6 +204,9 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 	if f.Key || s.At.Sub(w.queues) >= max(time.Second, time.Duration(len(s.Queues))*time.Second/queuesPerSecond) && !sameRows(s.Queues, w.rows) {
 		w.queues, w.rows = s.At, s.Queues
 		now["queues"] = storedQueues(s.Queues)
+	}
+	if f.Key || !reflect.DeepEqual(s.Failovers, w.failovers) { // comparing is cheap, because snapshots share the client lists
+		w.failovers, now["failovers"] = s.Failovers, s.Failovers
 	}
 	for name, v := range now {
 		b, err := json.Marshal(v)
@@ -212,7 +218,7 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 		}
 	}
 	for name := range w.last {
-		if _, ok := now[name]; !ok && name != "queues" {
+		if _, ok := now[name]; !ok && name != "queues" && name != "failovers" {
 			f.Parts[name] = json.RawMessage("null")
 			delete(w.last, name)
 		}
