@@ -152,9 +152,7 @@ func New(cfg Config) (*Source, error) {
 	}
 	s := &Source{cfg: cfg.withDefaults(), wake: make(chan struct{}, 1)}
 	s.mu.pollers = map[string]*poller{}
-	if cfg.Local != nil {
-		s.mu.clients.LoadPrefix = load.ClientNamePrefix
-	}
+	s.mu.clients.LoadPrefix = load.ClientNamePrefix // an attached cluster can also be a demo
 	s.mu.events.limit = s.cfg.EventsMax
 	s.mu.logs.seen, s.mu.logs.dropped = map[string]uint64{}, map[string]uint64{}
 	for _, a := range s.cfg.ZKServers {

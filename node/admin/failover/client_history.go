@@ -81,7 +81,7 @@ func (t *term) pruneClosed(closed []connKey) {
 // failover from them. Its memory is bounded. The zero value is ready to use. It is not safe for
 // concurrent use.
 type ClientHistory struct {
-	// LoadPrefix starts the names of the demo's load clients. It is empty for other clusters.
+	// LoadPrefix starts the names of the demo's load clients. It may be empty.
 	LoadPrefix string
 
 	terms      []*term              // in ascending order of epoch

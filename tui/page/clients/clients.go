@@ -85,7 +85,9 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case page.CloseMsg:
 		*m = model{ctx: m.ctx}
 	case page.SnapshotMsg:
-		if m.ctx.Screen == page.ClientsScreen && !m.loading && m.ctx.Live.At.Sub(m.requestedAt) >= refreshInterval {
+		if m.ctx.Screen != page.ClientsScreen { // the next visit starts in the first row of a new list
+			*m = model{ctx: m.ctx}
+		} else if !m.loading && m.ctx.Live.At.Sub(m.requestedAt) >= refreshInterval {
 			return m, m.loadClients()
 		}
 	case page.MoveMsg:

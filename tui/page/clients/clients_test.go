@@ -43,8 +43,12 @@ func TestListReloadsOnlyWhileVisible(t *testing.T) {
 	}
 	require.Empty(t, advance(time.Second), "too early")
 	require.Equal(t, []string{"clients "}, advance(time.Second))
+	d.Send(page.Bottom)
 	d.Context.Screen = "overview"
 	require.Empty(t, advance(time.Minute))
+	d.Context.Screen = Screen.Name
+	advance(0)
+	require.Contains(t, d.View(), "▸ billing-2", "a new visit selects the client with the most unacknowledged messages")
 }
 
 func TestFilterSelectsTheClientToDisconnect(t *testing.T) {
