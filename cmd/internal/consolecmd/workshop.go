@@ -94,7 +94,7 @@ has enough memory and CPUs before it starts.`,
 // the seats do not fit.
 func (f *workshopFlags) checkBudget(seats int, free int64, cpus int) (string, error) {
 	if seats < 1 || seats > maxSeats {
-		return "", cli.UsageError("cannot run %d seats: --seats must be between 1 and %d", seats, maxSeats)
+		return "", cli.UsageError("--seats is %d: it must be between 1 and %d", seats, maxSeats)
 	}
 	need, limit, of := int64(seats)*seatMemory, f.memory, "--memory"
 	if limit == 0 {
