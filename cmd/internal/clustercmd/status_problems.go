@@ -76,6 +76,9 @@ func addConnectionFlags(cmd *cobra.Command, list []problem.Problem) {
 			if values, ok := f.Value.(pflag.SliceValue); ok {
 				value = strings.Join(values.GetSlice(), ",")
 			}
+			if value == "" && !cli.OnCommandLine(cmd.Flags(), f.Name) { // a discarded setting from the environment
+				return
+			}
 			flags += " --" + f.Name + "=" + problem.Quote(value)
 		})
 		if verb := target.CommandPath(); strings.HasPrefix(p.Command, verb+" -- ") {
