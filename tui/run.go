@@ -303,11 +303,11 @@ func RunRemote(ctx context.Context, cfg Config, in io.Reader, out io.Writer, siz
 	c.program = terminal.NewProgram(newModel(ctx, cfg, screens), pacedReader{in}, tea.WithAltScreen(), tea.WithFPS(10), tea.WithoutSignalHandler(),
 		tea.WithOutput(out), tea.WithContext(ctx))
 	newest := newMailbox[tea.WindowSizeMsg]()
-	c.startGoroutine(func() {
+	go func() { // not waited for, because sizes stops only when the caller's context is done
 		for w, h := range sizes {
 			newest.put(tea.WindowSizeMsg{Width: min(w, maxRemoteWidth), Height: min(h, maxRemoteHeight)})
 		}
-	})
+	}()
 	c.startGoroutine(func() {
 		for {
 			select {

@@ -67,7 +67,7 @@ func readInput(ctx context.Context, sess io.Reader, cancel func()) <-chan []byte
 	chunks := make(chan []byte)
 	go func() { // exits when the session is closed
 		defer cancel()
-		for buf := make([]byte, 256); ; {
+		for buf := make([]byte, 32<<10); ; { // large, because the console limits the rate of its reads
 			n, err := sess.Read(buf)
 			if err != nil {
 				return
