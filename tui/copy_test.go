@@ -47,7 +47,7 @@ func TestCopySelectionToClipboard(t *testing.T) {
 	cfg := configFor(style.New(style.Mono, false, false), s)
 	cfg.Clipboard, cfg.Queues = clip, &pagetest.Queues{}
 	m := startModel(cfg, s, 140, 40)
-	press(m, "y")
+	press(m, "3", "y")
 	require.Zero(t, clip.got.Len())
 	require.Contains(t, ansi.Strip(m.View()), "nothing to copy on this screen")
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	tea "github.com/charmbracelet/bubbletea"
 
@@ -77,7 +78,7 @@ func (m *Model) searchKeys(state page.State) keymap.Map {
 		{Keys: []string{"N"}, Label: "previous match", Help: "go to the previous match", Disabled: noFilter, Run: find(-1)},
 		{Keys: []string{sortKey}, Label: "sort", Help: "sort queues by the next column", InFooter: true, Disabled: noSort, Run: m.sendAction(page.SortMsg{})},
 		{Keys: []string{"S"}, Label: "reverse", Help: "reverse the sort order", Disabled: noSort, Run: m.sendAction(page.SortMsg{Reverse: true})},
-		{Keys: []string{paletteKey}, Label: "command", Help: "search for an action and run it", InFooter: true,
+		{Keys: []string{paletteKey}, Label: "command", Help: "open a view, queue or node, or run an action", InFooter: true,
 			Run: func() tea.Cmd { return m.ctx.OpenDialog(dialog.NewPalette(m.paletteEntries, m.ctx.Run)) }},
 	}
 }
@@ -87,7 +88,7 @@ func (m *Model) exportKeys(state page.State) keymap.Map {
 	return keymap.Map{
 		m.menu.UndoBinding(),
 		{Keys: []string{"E"}, Label: "export", Help: "save a report of this session", InFooter: true, Disabled: noExport, Run: m.saveReport},
-		{Keys: []string{"y"}, Label: "copy", Help: "copy a message, log line or report", Disabled: m.ctx.NoSnapshotReason(),
+		{Keys: []string{"y"}, Label: "copy", Help: "copy the selected name, message or line", Disabled: m.ctx.NoSnapshotReason(),
 			Run: func() tea.Cmd { return copySelection(m.ctx, state) }},
 		{Keys: []string{"ctrl+s"}, Label: "screenshot", Help: "save this screen as SVG and text", Disabled: noExport, Run: m.saveScreenshot},
 	}
@@ -118,7 +119,7 @@ func (m *Model) sendAction(msg tea.Msg) func() tea.Cmd {
 }
 
 func (m *Model) openHelp() tea.Cmd {
-	return m.ctx.OpenDialog(&dialog.Help{Topics: m.activeKeys(m.router.localKeys()).Topics(), Forward: m.handleKey})
+	return m.ctx.OpenDialog(&dialog.Help{Topics: m.ctx.Offered(m.activeKeys(m.router.localKeys())).Topics(), Forward: m.handleKey})
 }
 
 func (m *Model) openExplanation() tea.Cmd {
@@ -127,19 +128,6 @@ func (m *Model) openExplanation() tea.Cmd {
 		e = dialog.Explanation{Title: s.Name, Text: s.Help}
 	}
 	return m.ctx.OpenDialog(&dialog.Explain{Explanation: e, Forward: m.handleKey})
-}
-
-// paletteKey opens the command palette.
-const paletteKey = ":"
-
-func (m *Model) paletteEntries() []dialog.Entry {
-	var entries []dialog.Entry
-	for _, b := range m.activeKeys(m.router.localKeys()) {
-		if b.Disabled = m.ctx.DisabledReason(b); b.Key() != paletteKey {
-			entries = append(entries, dialog.Entry{Binding: b, Name: b.Label})
-		}
-	}
-	return append(entries, m.menu.PaletteEntries()...)
 }
 
 // goBack handles the esc key. In order of priority, it ends a replay, navigates back, or unfreezes
@@ -170,9 +158,13 @@ var alternativeKeyHints = map[string]string{
 }
 
 // unboundKeyHint returns the status message for a key that has no binding.
-func unboundKeyHint(key string, screens int) string {
+func unboundKeyHint(key string, screens int, readOnly bool) string {
 	if key == "0" {
 		return fmt.Sprintf("press 1 to %d to switch screens", min(screens, 9))
 	}
-	return cmp.Or(alternativeKeyHints[key], keymap.KeyName(key)+" has no function here; press ? for help or : to search for an action")
+	hint := alternativeKeyHints[key]
+	if readOnly && (strings.HasPrefix(hint, "press x") || strings.HasPrefix(hint, "press U")) {
+		hint = ""
+	}
+	return cmp.Or(hint, keymap.KeyName(key)+" has no function here; press ? for help or : to search for an action")
 }

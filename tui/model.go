@@ -141,11 +141,11 @@ func (m *Model) setSize(w, h int) {
 }
 
 // handleInput handles each character of a KeyMsg as a key press.
-// Pasted text goes only to the filter bar or a prompt, and never runs a binding.
+// Pasted text goes only to a text field, and never runs a binding.
 func (m *Model) handleInput(msg tea.KeyMsg) tea.Cmd {
 	if msg.Paste && m.filter == nil {
-		if p, ok := m.ctx.Dialogs.Top().(*dialog.Prompt); ok {
-			p.Input.HandleKey(msg)
+		if top := m.ctx.Dialogs.Top(); dialog.AcceptsText(top) {
+			return top.HandleKey(&m.ctx.Dialogs, msg)
 		}
 		return nil
 	}
@@ -188,7 +188,7 @@ func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
 	if b, ok := slices.Concat(m.router.localKeys(), m.activeKeys(nil)).Find(key); ok {
 		return m.ctx.Run(b)
 	}
-	return m.ctx.Status.Info(unboundKeyHint(key, len(m.router.screens)))
+	return m.ctx.Status.Info(unboundKeyHint(key, len(m.router.screens), m.ctx.ReadOnly != ""))
 }
 
 func (m *Model) handleMouse(msg tea.MouseMsg) tea.Cmd {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/tui/data"
+	"baton/tui/dialog"
 	"baton/tui/keymap"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
@@ -125,8 +126,8 @@ func TestReadOnlyConsoleChangesNothing(t *testing.T) {
 				return // one writable screen shows that the test can detect changes
 			}
 			state := *m.ctx
-			for _, e := range m.paletteEntries() {
-				if e.Label == "suspend" || e.Topic == "screens" || e.Label == "back" {
+			for _, e := range m.paletteEntries("") {
+				if e.Label == "suspend" || e.Kind != dialog.ActionEntry || e.Label == "back" {
 					continue
 				}
 				m.filter, *m.ctx = nil, state

@@ -11,46 +11,122 @@ import (
 	"baton/tui/style"
 )
 
-// Entry is one action in the command palette.
+// EntryKind says what a palette entry does.
+type EntryKind uint8
+
+// Kinds of palette entries. Views and objects only navigate.
+const (
+	ActionEntry EntryKind = iota
+	ViewEntry
+	ObjectEntry // a node or a queue
+)
+
+// Entry is one row of the command palette.
 type Entry struct {
 	keymap.Binding
-	Name     string // displayed name, such as "kill n2"
-	Keywords string // additional search terms that are not displayed
+	Kind     EntryKind
+	Name     string   // displayed name, such as "kill n2"
+	Aliases  []string // other names that select the entry
+	Keywords string   // additional search terms that are not displayed
 }
 
-// Palette is the command palette. It searches all actions by name and runs the selected one.
+// Ranks of a match, best first.
+const (
+	exactView = iota
+	exactObject
+	foldedObject // the query differs from the name only in case
+	exactAction  // the first word of the query is the action's verb
+	partialView
+	partialObject
+	partialAction
+	describedView
+	describedAction // listed, but not selected, because the user did not name the action
+	noMatch
+)
+
+// rankMatch returns how well a query matches the entry. The words are the query's lowercase fields.
+func (e *Entry) rankMatch(query string, words []string) int {
+	name, phrase := strings.ToLower(e.Name), strings.Join(words, " ")
+	anyName := func(f func(string) bool) bool { return f(name) || slices.ContainsFunc(e.Aliases, f) }
+	switch e.Kind {
+	case ViewEntry:
+		if anyName(func(n string) bool { return IsNoun(phrase, n) }) {
+			return exactView
+		}
+		if anyName(func(n string) bool { return strings.HasPrefix(n+"s", phrase) }) {
+			return partialView
+		}
+	case ObjectEntry:
+		switch {
+		case e.Name == query:
+			return exactObject
+		case name == phrase:
+			return foldedObject
+		case phrase != "" && strings.Contains(name, phrase):
+			return partialObject
+		}
+		return noMatch
+	}
+	text := name + " " + strings.ToLower(e.Keywords+" "+e.Help)
+	switch verb, _, _ := strings.Cut(name, " "); {
+	case slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) }):
+		return noMatch
+	case e.Kind == ViewEntry:
+		return describedView
+	case len(words) > 0 && verb == words[0] || slices.Contains(e.Aliases, phrase):
+		return exactAction
+	case len(words) == 0 || strings.HasPrefix(verb, words[0]):
+		return partialAction
+	}
+	return describedAction
+}
+
+// IsNoun reports whether a word is the singular or the plural of a noun.
+func IsNoun(word, noun string) bool {
+	return word == noun || word == noun+"s" || word+"s" == noun || word == noun+"es"
+}
+
+// Palette is the command palette. It opens views and objects by name, and runs actions. Enter runs an
+// action only if the user has typed the start of its name or has moved the cursor to it.
 type Palette struct {
-	entries func() []Entry
+	entries func(query string) []Entry
 	run     func(keymap.Binding) tea.Cmd
 	input   *Input
-	cursor  int
+	matches []Entry
+	cursor  int // -1 if no entry is selected
 }
 
 // maxQueryLength limits the palette's search text, in characters.
-const maxQueryLength = 64
+const maxQueryLength = 1000
 
-// NewPalette returns a command palette. The palette calls entries to list the actions, and calls
-// run with the selected binding, even if that binding is disabled.
-func NewPalette(entries func() []Entry, run func(keymap.Binding) tea.Cmd) *Palette {
-	return &Palette{entries: entries, run: run, input: NewInput("", maxQueryLength)}
+// NewPalette returns a command palette. The palette calls entries whenever the query changes, and
+// calls run with the selected binding, even if that binding is disabled.
+func NewPalette(entries func(query string) []Entry, run func(keymap.Binding) tea.Cmd) *Palette {
+	p := &Palette{entries: entries, run: run, input: NewInput("", maxQueryLength)}
+	p.updateMatches()
+	return p
 }
 
-// matchingEntries returns the entries that contain every word of the query. Enabled entries whose
-// name contains the first word come first.
-func (p *Palette) matchingEntries() []Entry {
-	words := strings.Fields(strings.ToLower(p.input.Text()))
-	var first, rest []Entry
-	for _, e := range p.entries() {
-		text := strings.ToLower(e.Name + " " + e.Keywords + " " + e.Help)
-		switch {
-		case slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) }):
-		case e.Disabled == "" && (len(words) == 0 || strings.Contains(strings.ToLower(e.Name), words[0])):
-			first = append(first, e)
+// updateMatches lists the entries that match the query, by rank. Enabled entries come first in a rank.
+func (p *Palette) updateMatches() {
+	query := strings.TrimSpace(p.input.Text())
+	words := strings.Fields(strings.ToLower(query))
+	var enabled, disabled [noMatch][]Entry
+	for _, e := range p.entries(query) {
+		switch rank := e.rankMatch(query, words); {
+		case rank == noMatch:
+		case e.Disabled == "":
+			enabled[rank] = append(enabled[rank], e)
 		default:
-			rest = append(rest, e)
+			disabled[rank] = append(disabled[rank], e)
 		}
 	}
-	return append(first, rest...)
+	p.matches, p.cursor = nil, -1
+	for rank := range noMatch {
+		if p.matches = append(append(p.matches, enabled[rank]...), disabled[rank]...); rank < describedAction && len(p.matches) > 0 {
+			p.cursor = 0
+		}
+	}
 }
 
 // HandleKey implements [Dialog].
@@ -59,32 +135,39 @@ func (p *Palette) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 	case "esc":
 		s.Pop()
 	case "up", "shift+tab":
-		p.cursor--
+		p.cursor = min(max(p.cursor-1, 0), len(p.matches)-1)
 	case "down", "tab":
-		p.cursor++
+		p.cursor = min(p.cursor+1, len(p.matches)-1)
 	case "enter":
-		s.Pop()
-		if all := p.matchingEntries(); len(all) > 0 {
-			return p.run(all[min(p.cursor, len(all)-1)].Binding)
+		if p.cursor >= 0 {
+			s.Pop()
+			return p.run(p.matches[p.cursor].Binding)
+		}
+		if len(p.matches) == 0 {
+			s.Pop()
+			return p.run(keymap.Binding{Label: p.input.Text(), Disabled: "no view, queue, node or action has this name"})
 		}
 	default:
 		p.input.HandleKey(key)
-		p.cursor = 0
+		p.updateMatches()
 	}
-	p.cursor = max(0, min(p.cursor, len(p.matchingEntries())-1))
 	return nil
 }
 
 // View implements [Dialog].
 func (p *Palette) View(a Area) []string {
 	t, w, h := a.Theme, min(78, a.W), min(18, a.H)
-	all := p.matchingEntries()
+	all := p.matches
 	lines := []string{" " + t.Paint(style.Focus, ":") + p.input.View(t), ""}
 	rows := h - 4
 	from := component.Scroll(p.cursor, rows, len(all))
 	for i := from; i < len(all) && i < from+rows; i++ {
 		e := all[i]
-		mark, text := "  ", component.Pad(component.Pad(e.Name, 19)+" "+component.PadLeft(e.Key(), 6)+"  "+e.Help, w-5)
+		name := component.Pad(e.Name, 19) + " " + component.PadLeft(e.Key(), 6)
+		if e.Kind == ObjectEntry {
+			name = component.Fill(component.CutMiddle(e.Name, w-9-len(e.Help), t.Glyphs.Ellipsis), 26)
+		}
+		mark, text := "  ", component.Pad(name+"  "+e.Help, w-5)
 		switch {
 		case i == p.cursor:
 			mark, text = t.Paint(style.Focus, t.Glyphs.Cursor+" "), t.Paint(style.Strong, text)
@@ -96,6 +179,15 @@ func (p *Palette) View(a Area) []string {
 	if len(all) == 0 {
 		lines = append(lines, t.Paint(style.Dim, "  no matches"))
 	}
-	box := component.Box{Title: t.Paint(style.Strong, "command"), Focus: true, Footer: t.Paint(style.Dim, "enter run  ↑↓ select  esc close")}
+	keys := "↑↓ select  esc close"
+	switch {
+	case p.cursor >= 0 && all[p.cursor].Kind == ActionEntry:
+		keys = "enter run  " + keys
+	case p.cursor >= 0:
+		keys = "enter open  " + keys
+	case len(all) > 0:
+		lines[1] = t.Paint(style.Warn, "  no view has this name; press ↓ to select a related action")
+	}
+	box := component.Box{Title: t.Paint(style.Strong, "command"), Focus: true, Footer: t.Paint(style.Dim, keys)}
 	return box.Render(t, lines, w, h)
 }

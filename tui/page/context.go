@@ -3,6 +3,7 @@ package page
 import (
 	"context"
 	"io"
+	"slices"
 	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
@@ -74,6 +75,15 @@ func (c *Context) DisabledReason(b keymap.Binding) string {
 	return b.Disabled
 }
 
+// Offered removes the bindings that a read-only console refuses, so that they are not advertised. It
+// modifies keys.
+func (c *Context) Offered(keys keymap.Map) keymap.Map {
+	return slices.DeleteFunc(keys, func(b keymap.Binding) bool { return c.ReadOnly != "" && c.DisabledReason(b) == c.ReadOnly })
+}
+
+// IfWritable returns a hint for keys that change the cluster, or "" on a read-only console.
+func (c *Context) IfWritable(hint string) string { return keymap.Unless(c.ReadOnly != "", hint) }
+
 // NoSnapshotReason returns a reason for disabling a binding until the first snapshot arrives, and then
 // "".
 func (c *Context) NoSnapshotReason() string {
@@ -131,6 +141,10 @@ type Queues interface {
 	MoveMessages(ctx context.Context, queue string, m adminapi.Move) (adminapi.Progress, error)
 	Schedules(ctx context.Context, l adminapi.ListSchedules) (adminapi.SchedulePage, error)
 	RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter) (removed int, err error)
+	// Transactions returns the prepared transactions, oldest first.
+	Transactions(ctx context.Context) ([]adminapi.Transaction, error)
+	// ResolveTransaction commits a prepared transaction, or rolls it back if commit is false.
+	ResolveTransaction(ctx context.Context, id string, commit bool) error
 	// Trace sends a probe message through a dedicated queue and reports the time of each step.
 	Trace(ctx context.Context) (trace.Trace, error)
 }

@@ -13,6 +13,7 @@ import (
 
 // Screen is the registry entry of this screen.
 var Screen = page.Screen{Name: "election", Short: "elect", Help: "current leader and likely successor",
+	Nouns:     []string{"leader", "quorum", "epoch", "zookeeper", "zk", "znode", "session"},
 	New:       func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 	ShowFirst: func(s *data.Snapshot) bool { return s.Tree.Foreign },
 }

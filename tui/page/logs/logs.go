@@ -18,6 +18,7 @@ import (
 
 // Screen is the registry entry of this screen.
 var Screen = page.Screen{Name: page.LogsScreen, Help: "merged logs of all processes",
+	Nouns: []string{"event", "error"},
 	New: func(ctx *page.Context) page.Page {
 		return &Page{ctx: ctx, minLevel: slices.Index(levels, data.LevelInfo)}
 	},

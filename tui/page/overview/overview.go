@@ -25,9 +25,13 @@ const (
 	paneEvents
 )
 
+// problemsView is the noun that focuses the problem list.
+const problemsView = "problem"
+
 // Screen is the registry entry of this screen.
 var Screen = page.Screen{Name: "overview", Help: "nodes, lag, queues and events",
-	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx, queues: queuelist.New()} },
+	Nouns: []string{problemsView, "alert", "alarm", "warning", "health", "status", "node", "broker", "member", "follower", "process", "disk", "load", "cluster", "home"},
+	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx, queues: queuelist.New()} },
 }
 
 var explanations = []dialog.Explanation{
@@ -103,8 +107,9 @@ func (p *Page) State() page.State {
 			s.Node = nodes[p.node].ID
 		}
 		s.Link = page.NodeLink(s.Node)
+		s.Selection = func() (string, string) { return "the node ID", s.Node }
 	case paneQueues:
-		s.Link = p.queues.Link(p.ctx)
+		s.Link, s.Selection = p.queues.Link(p.ctx), p.queues.Selection(p.ctx.Snap)
 	default:
 		screen := [...]string{paneTree: "election", paneLag: "replication", paneFailovers: "failovers", paneEvents: page.LogsScreen}[p.focusedPane]
 		s.Link = page.Link{Screen: screen, Label: screen}

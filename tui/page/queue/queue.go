@@ -25,7 +25,8 @@ import (
 
 // Screen is the registry entry of this screen.
 var Screen = page.Screen{Name: page.QueueScreen, Help: "queue list and message browser",
-	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx, list: queuelist.New()} },
+	Nouns: []string{"message", "destination", "dlq", "dead-letter", "schedule", "scheduled-message", "transaction", "xa"},
+	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx, list: queuelist.New()} },
 }
 
 var explanation = dialog.Explanation{Title: "queue",
@@ -93,9 +94,7 @@ func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
 func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case page.OpenMsg:
-		if p.browser = (browser{name: msg.Item, pageStarts: []string{""}}); p.name != "" {
-			return p, p.loadMessages(true)
-		}
+		return p, p.openLink(page.Link(msg))
 	case page.CloseMsg:
 		p.browser = browser{}
 	case page.MoveMsg:
@@ -115,6 +114,28 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		return p, p.list.Update(p.ctx, msg)
 	}
 	return p, nil
+}
+
+// openLink shows the view or the queue that a link names. If the console cannot browse messages, it
+// selects the queue in the list.
+func (p *Page) openLink(l page.Link) tea.Cmd {
+	p.browser = browser{}
+	if l.Item == "" && (l.View == "dlq" || l.View == "dead-letter") {
+		l.Item = "DLQ"
+	}
+	switch {
+	case p.ctx.Queues == nil:
+		p.list.Select(l.Item)
+	case l.View == "schedule" || l.View == "scheduled-message":
+		return p.openSchedules()
+	case l.View == "transaction" || l.View == "xa":
+		return p.openTransactions(l.Item)
+	case l.Item != "":
+		p.list.Select(l.Item)
+		p.browser = browser{name: l.Item, pageStarts: []string{""}}
+		return p.loadMessages(true)
+	}
+	return nil
 }
 
 // KeyMap implements [page.Page].
@@ -141,7 +162,7 @@ func (p *Page) KeyMap() keymap.Map {
 func (p *Page) State() page.State {
 	if p.name == "" {
 		return page.State{Title: "queues", Link: p.list.Link(p.ctx), Explanation: queuelist.Explanation,
-			Sortable: true, Filterable: true, Filter: p.list.Filter(), Selection: p.selectedBody}
+			Sortable: true, Filterable: true, Filter: p.list.Filter(), Selection: p.list.Selection(p.ctx.Snap)}
 	}
 	return page.State{Title: "queue", Explanation: explanation, InDetail: true, Selection: p.selectedBody}
 }
@@ -295,7 +316,7 @@ func (p *Page) toggleMark() tea.Cmd {
 		p.marked[m.Ref] = true
 	}
 	p.cursor.At = min(p.cursor.At+1, len(p.result.Messages)-1)
-	return p.ctx.Status.Info(fmt.Sprintf("%d marked: M move, D delete, w save to a file", len(p.marked)))
+	return p.ctx.Status.Info(fmt.Sprintf("%d marked: %sw save to a file", len(p.marked), p.ctx.IfWritable("M move, D delete, ")))
 }
 
 func (p *Page) selectedMessage() (adminapi.Message, bool) {
@@ -320,7 +341,7 @@ func (p *Page) selectedRefs() []string {
 func (p *Page) selectedBody() (description, text string) {
 	m, ok := p.selectedMessage()
 	if !ok {
-		return "", ""
+		return "the queue name", p.name
 	}
 	description = "the body of " + m.ID
 	if m.Truncated {

@@ -78,7 +78,7 @@ func (d *schedulesDialog) confirmRemove(which adminapi.ScheduleFilter, title str
 // View implements [dialog.Dialog].
 func (d *schedulesDialog) View(a dialog.Area) []string {
 	t, w, now := a.Theme, min(110, a.W), d.owner.ctx.Live.At
-	box := component.Box{Title: t.Paint(style.Strong, "scheduled messages"), Focus: true, Footer: t.Paint(style.Dim, "d delete  D delete all  r refresh  esc close")}
+	box := component.Box{Title: t.Paint(style.Strong, "scheduled messages"), Focus: true, Footer: t.Paint(style.Dim, d.owner.ctx.IfWritable("d delete  D delete all  ")+"r refresh  esc close")}
 	if d.queue != "" {
 		box.Title += t.Paint(style.Dim, " for ") + component.Cut(d.queue, w/2, t.Glyphs.Ellipsis)
 	}

@@ -81,7 +81,7 @@ func (v view) pausedText(q *data.QueueRow) string {
 	if !q.Paused {
 		return ""
 	}
-	return v.t.Paint(style.Warn, "   "+v.t.Glyphs.Paused+" paused") + v.t.Paint(style.Dim, "  Z resume")
+	return v.t.Paint(style.Warn, "   "+v.t.Glyphs.Paused+" paused") + v.t.Paint(style.Dim, v.ctx.IfWritable("  Z resume"))
 }
 
 // scheduledText returns the queue's number of scheduled messages and the next delivery time.
@@ -108,7 +108,7 @@ func (v view) renderMessageList(w, h int) []string {
 	} else {
 		title += v.t.Paint(style.Dim, fmt.Sprintf("  page %d at %s; messages are not consumed", len(v.pageStarts), v.loadedAt.Format("15:04:05")))
 	}
-	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "n next  b back  C clients  Z pause  M move  D delete  P purge")}
+	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "n next  b back  C clients"+v.ctx.IfWritable("  Z pause  M move  D delete  P purge"))}
 	switch {
 	case v.err != "":
 		return box.Render(v.t, append([]string{""}, component.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)...), w, h)

@@ -70,6 +70,14 @@ func (l *List) Selected(s *data.Snapshot) string {
 	return l.queueAt(s, l.cursorRow(s))
 }
 
+// Select moves the cursor to the named queue.
+func (l *List) Select(name string) { l.queue = name }
+
+// Selection returns the value for [page.State.Selection], which copies the selected queue's name.
+func (l *List) Selection(s *data.Snapshot) func() (description, text string) {
+	return func() (string, string) { return "the queue name", l.Selected(s) }
+}
+
 // Move moves the cursor. The visible argument is the number of rows per page.
 func (l *List) Move(move page.MoveMsg, s *data.Snapshot, visible int) {
 	l.refreshRows(s)

@@ -12,7 +12,8 @@ import (
 
 // Screen is the registry entry of this screen.
 var Screen = page.Screen{Name: "replication", Short: "repl", Help: "log positions, lag and catch-up",
-	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
+	Nouns: []string{"replica", "lag", "partition", "link", "network"},
+	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 }
 
 var explanation = dialog.Explanation{Title: "replication",

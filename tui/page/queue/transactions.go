@@ -1,0 +1,100 @@
+package queue
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/node/admin/adminapi"
+	"baton/tui/component"
+	"baton/tui/dialog"
+	"baton/tui/page"
+	"baton/tui/style"
+)
+
+// transactionsDialog lists the prepared XA transactions, oldest first.
+type transactionsDialog struct {
+	owner   *Page
+	list    []adminapi.Transaction
+	err     error
+	loading bool
+	cursor  page.Cursor
+}
+
+// openTransactions opens the list and selects the transaction with the given ID, if it exists.
+func (p *Page) openTransactions(id string) tea.Cmd {
+	d := &transactionsDialog{owner: p}
+	p.ctx.Dialogs.Push(d)
+	return d.loadTransactions(id)
+}
+
+func (d *transactionsDialog) loadTransactions(selected string) tea.Cmd {
+	d.loading = true
+	return d.owner.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
+		list, err := q.Transactions(ctx)
+		return func() tea.Cmd {
+			d.loading, d.list, d.err = false, list, err
+			d.cursor.At = max(0, slices.IndexFunc(list, func(x adminapi.Transaction) bool { return x.ID == selected }))
+			return nil
+		}
+	})
+}
+
+// HandleKey implements [dialog.Dialog].
+func (d *transactionsDialog) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
+	k, ctx := key.String(), d.owner.ctx
+	switch move, isMove := page.ListKeys[k]; {
+	case isMove:
+		d.cursor.Move(move, len(d.list), s.H-4)
+	case k == "r":
+		return d.loadTransactions("")
+	case k != "c" && k != "b" && k != "y":
+		s.Pop()
+	case len(d.list) == 0:
+	case k == "y":
+		return ctx.Copy("the transaction ID", d.list[d.cursor.At].ID)
+	case ctx.ReadOnly != "":
+		s.Pop()
+		return ctx.Status.Error(ctx.ReadOnly)
+	default:
+		return d.confirmResolve(d.list[d.cursor.At], k == "c")
+	}
+	return nil
+}
+
+func (d *transactionsDialog) confirmResolve(x adminapi.Transaction, commit bool) tea.Cmd {
+	verb, done, effect := "roll back", "rolled back", "This discards %s and redelivers %s."
+	if commit {
+		verb, done, effect = "commit", "committed", "This delivers %s and removes %s."
+	}
+	text := []string{fmt.Sprintf(effect, component.Count(x.Sends, "sent message"), component.Count(x.Acks, "acknowledged message")),
+		"The decision is permanent. It must match the decision of the transaction manager."}
+	return d.owner.ctx.Confirm(verb+" transaction "+x.ID, text, x.ID, func() tea.Cmd {
+		return d.owner.startChange(func(ctx context.Context, q page.Queues) (string, error) {
+			return "transaction " + done, q.ResolveTransaction(ctx, x.ID, commit)
+		})
+	})
+}
+
+// View implements [dialog.Dialog].
+func (d *transactionsDialog) View(a dialog.Area) []string {
+	t, w, ctx := a.Theme, min(110, a.W), d.owner.ctx
+	box := component.Box{Title: t.Paint(style.Strong, "prepared transactions"), Focus: true,
+		Footer: t.Paint(style.Dim, ctx.IfWritable("c commit  b roll back  ")+"y copy ID  r refresh  esc close")}
+	if d.err != nil || len(d.list) == 0 {
+		return renderPlaceholder(a, box, w, d.loading, d.err, "no prepared transactions")
+	}
+	tb := component.Table{Columns: []component.Column{{Title: "ID"}, {Title: "AGE", Width: 8, Right: true}, {Title: "SENDS", Width: 6, Right: true},
+		{Title: "ACKS", Width: 6, Right: true}, {Title: "USER", Width: 12}}, Cursor: d.cursor.At, Focus: true}
+	idWidth := tb.Widths(w - 2)[0]
+	for _, x := range d.list {
+		tb.Rows = append(tb.Rows, []string{component.CutMiddle(x.ID, idWidth, t.Glyphs.Ellipsis),
+			component.Span(max(0, ctx.Live.At.Sub(time.UnixMilli(x.Prepared)))), strconv.Itoa(x.Sends), strconv.Itoa(x.Acks), x.Login})
+	}
+	h := min(a.H, 12, len(tb.Rows)+3)
+	return box.Render(t, tb.Render(t, w-2, h-2), w, h)
+}
