@@ -18,6 +18,7 @@ var ErrNoLeader = errors.New("the cluster has no leader")
 type Verb struct {
 	Name    string // name in the console menu, baton chaos, fault plans and lessons
 	Key     string // keyboard shortcut in the console; if empty, the menu omits the action
+	Group   Group  // section of the console menu
 	Help    string
 	Note    string // explanation that the console shows with the predicted effect
 	Confirm bool   // the console shows a forecast and asks for confirmation
@@ -38,6 +39,20 @@ type Verb struct {
 func (v Verb) Repairs() bool {
 	return slices.ContainsFunc(Verbs(), func(other Verb) bool { return other.Undo == v.Name })
 }
+
+// Group is a section of the console menu.
+type Group uint8
+
+// Groups, in menu order.
+const (
+	GroupProcess Group = iota
+	GroupNetwork
+	GroupDisk
+	GroupLoad
+)
+
+// String returns the heading of the section.
+func (g Group) String() string { return [...]string{"process", "network", "disk", "load"}[g] }
 
 // Scope is the kind of target to which a [Verb] applies.
 type Scope uint8
@@ -101,68 +116,68 @@ const (
 	ConsumerDelay  = 50 * time.Millisecond
 )
 
-// Verbs returns all actions in the order of the console menu.
+// Verbs returns all actions.
 func Verbs() []Verb {
 	return append([]Verb{
-		{Name: "kill", Key: "k", Help: "SIGKILL: crash; connections close at once", Confirm: true, Undo: "start",
+		{Name: "kill", Key: "k", Group: GroupProcess, Help: "SIGKILL: crash; connections close at once", Confirm: true, Undo: "start",
 			Effect: EffectCrash},
-		{Name: "stop", Key: "t", Help: "SIGTERM: transfer leadership and shut down", Confirm: true, Undo: "start",
+		{Name: "stop", Key: "t", Group: GroupProcess, Help: "SIGTERM: transfer leadership and shut down", Confirm: true, Undo: "start",
 			Needs: NeedsRunning, Effect: EffectShutdown,
 			Remote: Remote{[]string{"baton", "node", "stop", "TARGET"}, remoteStop}},
-		{Name: "start", Key: "s", Help: "start a stopped process", Needs: NeedsDown},
-		{Name: "restart", Key: "R", Help: "shut down cleanly, then start again", Confirm: true,
+		{Name: "start", Key: "s", Group: GroupProcess, Help: "start a stopped process", Needs: NeedsDown},
+		{Name: "restart", Key: "R", Group: GroupProcess, Help: "shut down cleanly, then start again", Confirm: true,
 			Needs: NeedsRunning, Effect: EffectShutdown},
-		{Name: "pause", Key: "p", Help: "SIGSTOP: freeze; connections stay open", Confirm: true, Undo: "resume",
+		{Name: "pause", Key: "p", Group: GroupProcess, Help: "SIGSTOP: freeze; connections stay open", Confirm: true, Undo: "resume",
 			Note:  "When a replaced leader resumes, the other nodes reject its writes.",
 			Needs: NeedsRunning, Effect: EffectUnresponsive},
-		{Name: "resume", Key: "c", Help: "SIGCONT: resume a paused process", Needs: NeedsPaused, TargetOptional: true},
-		{Name: "transfer", Key: "T", Help: "transfer leadership without losing messages", Scope: ScopeNode, Confirm: true,
+		{Name: "resume", Key: "c", Group: GroupProcess, Help: "SIGCONT: resume a paused process", Needs: NeedsPaused, TargetOptional: true},
+		{Name: "transfer", Key: "T", Group: GroupProcess, Help: "transfer leadership without losing messages", Scope: ScopeNode, Confirm: true,
 			Needs: NeedsInSync, Effect: EffectTransfer, TargetOptional: true,
 			Remote: Remote{[]string{"baton", "cluster", "transfer-leader", "--to", "TARGET"}, remoteTransfer}},
-		{Name: "cut", Key: "n", Help: "partition from the other nodes and ZooKeeper", Scope: ScopeNode, Confirm: true, Undo: "heal",
+		{Name: "cut", Key: "n", Group: GroupNetwork, Help: "partition from the other nodes and ZooKeeper", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Effect: EffectUnresponsive},
-		{Name: "cut-in", Key: "I", Help: "one-way partition: drop incoming traffic", Scope: ScopeNode, Confirm: true, Undo: "heal",
+		{Name: "cut-in", Key: "I", Group: GroupNetwork, Help: "one-way partition: drop incoming traffic", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Effect: EffectUnresponsive},
-		{Name: "cut-out", Key: "E", Help: "one-way partition: drop outgoing traffic", Scope: ScopeNode, Confirm: true, Undo: "heal",
+		{Name: "cut-out", Key: "E", Group: GroupNetwork, Help: "one-way partition: drop outgoing traffic", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Effect: EffectUnresponsive},
-		{Name: "cut-zookeeper", Key: "z", Help: "partition from ZooKeeper only", Scope: ScopeNode, Confirm: true, Undo: "heal",
+		{Name: "cut-zookeeper", Key: "z", Group: GroupNetwork, Help: "partition from ZooKeeper only", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "A leader keeps working without ZooKeeper as long as it has a quorum."},
-		{Name: "cut-clients", Key: "o", Help: "partition the node from its clients", Scope: ScopeNode, Confirm: true, Undo: "heal",
+		{Name: "cut-clients", Key: "o", Group: GroupNetwork, Help: "partition the node from its clients", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "The nodes can still reach each other, so no failover occurs. Clients wait or try another node."},
-		{Name: "delay", Key: "l", Help: "delay replication traffic by 200 ms", Scope: ScopeNode, Confirm: true, Undo: "heal",
+		{Name: "delay", Key: "l", Group: GroupNetwork, Help: "delay replication traffic by 200 ms", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "A send waits only for the fastest quorum. One slow follower has no effect, but a slow leader delays every send."},
-		{Name: "throttle", Key: "b", Help: "limit replication traffic to 64 KiB/s", Scope: ScopeNode, Confirm: true, Undo: "heal",
+		{Name: "throttle", Key: "b", Group: GroupNetwork, Help: "limit replication traffic to 64 KiB/s", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "A throttled follower falls out of sync. A throttled leader slows down every producer."},
-		{Name: "delay-zookeeper", Key: "Z", Help: "delay ZooKeeper traffic by 200 ms", Scope: ScopeNode, Confirm: true, Undo: "heal",
+		{Name: "delay-zookeeper", Key: "Z", Group: GroupNetwork, Help: "delay ZooKeeper traffic by 200 ms", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "Messages do not pass through ZooKeeper, so producers are not affected. Elections that involve this node take longer."},
-		{Name: "delay-clients", Key: "O", Help: "delay client traffic by 200 ms", Scope: ScopeNode, Confirm: true, Undo: "heal",
+		{Name: "delay-clients", Key: "O", Group: GroupNetwork, Help: "delay client traffic by 200 ms", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "No failover occurs. A synchronous producer slows to 2 or 3 sends per second. An asynchronous producer is barely affected."},
-		{Name: "throttle-clients", Key: "N", Help: "limit each client connection to 64 KiB/s", Scope: ScopeNode, Confirm: true, Undo: "heal",
+		{Name: "throttle-clients", Key: "N", Group: GroupNetwork, Help: "limit each client connection to 64 KiB/s", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "No failover occurs. Producers and consumers slow down to the bandwidth limit."},
-		{Name: "fill-disk", Key: "d", Help: "make writes fail with a disk-full error", Scope: ScopeNode, Confirm: true, Undo: "heal",
+		{Name: "fill-disk", Key: "d", Group: GroupDisk, Help: "make writes fail with a disk-full error", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "A leader with a full disk transfers leadership or waits for space. A follower with a full disk falls behind. Confirmed messages are not affected."},
-		{Name: "slow-disk", Key: "f", Help: "delay every fsync by 200 ms", Scope: ScopeNode, Confirm: true, Undo: "heal", TargetOptional: true,
+		{Name: "slow-disk", Key: "f", Group: GroupDisk, Help: "delay every fsync by 200 ms", Scope: ScopeNode, Confirm: true, Undo: "heal", TargetOptional: true,
 			Note: "A send waits only for the fastest quorum, so one slow disk out of three has little effect."},
-		{Name: "hang-disk", Key: "H", Help: "make writes block indefinitely", Scope: ScopeNode, Confirm: true, Undo: "heal",
+		{Name: "hang-disk", Key: "H", Group: GroupDisk, Help: "make writes block indefinitely", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "A leader with a hung disk disconnects its clients, and another node becomes the leader. A follower with a hung disk falls behind."},
-		{Name: "ignore-log", Key: "L", Help: "stop reading the node's log output", Scope: ScopeNode, Confirm: true, Undo: "heal",
+		{Name: "ignore-log", Key: "L", Group: GroupProcess, Help: "stop reading the node's log output", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "The node keeps running and drops log lines when its buffer is full."},
-		{Name: "power-loss", Key: "P", Help: "simulate a power loss; drop unsynced writes", Scope: ScopeNode, Confirm: true, Undo: "start",
+		{Name: "power-loss", Key: "P", Group: GroupDisk, Help: "simulate a power loss; drop unsynced writes", Scope: ScopeNode, Confirm: true, Undo: "start",
 			Note:  "Writes that the node has not synced are removed from its files.",
 			Needs: NeedsRunning, Effect: EffectCrash, LosesUnsynced: true},
-		{Name: "blackout", Key: "B", Help: "simulate a power loss on all nodes at once", Scope: ScopeCluster, Confirm: true, Undo: "start-all",
+		{Name: "blackout", Key: "B", Group: GroupDisk, Help: "simulate a power loss on all nodes at once", Scope: ScopeCluster, Confirm: true, Undo: "start-all",
 			Needs: NeedsRunning, Effect: EffectCrash, LosesUnsynced: true},
-		{Name: "start-all", Key: "A", Help: "start all stopped nodes", Scope: ScopeCluster, Needs: NeedsDown},
-		{Name: "heal", Key: "u", Help: "remove network and disk faults", Scope: ScopeNode, Needs: NeedsNothing, TargetOptional: true},
-		{Name: "wipe", Key: "w", Help: "kill, empty the data directory, and restart", Scope: ScopeNode, Confirm: true,
+		{Name: "start-all", Key: "A", Group: GroupProcess, Help: "start all stopped nodes", Scope: ScopeCluster, Needs: NeedsDown},
+		{Name: "heal", Key: "u", Group: GroupNetwork, Help: "remove network and disk faults", Scope: ScopeNode, Needs: NeedsNothing, TargetOptional: true},
+		{Name: "wipe", Key: "w", Group: GroupDisk, Help: "kill, empty the data directory, and restart", Scope: ScopeNode, Confirm: true,
 			Note: "The node rejoins as a learner. It cannot vote until it has copied the log from the leader.", Effect: EffectCrash, LosesSynced: true},
 
-		{Name: "stop-producers", Key: "S", Help: "stop sending; consumers drain the queues", Scope: ScopeCluster, Needs: NeedsNothing, Undo: "normal-load"},
-		{Name: "hold-consumers", Key: "h", Help: "stop consuming; messages stay in the queues", Scope: ScopeCluster, Needs: NeedsNothing, Undo: "normal-load"},
-		{Name: "slow-consumers", Key: "i", Help: "make consumers take 50 ms per message", Scope: ScopeCluster, Needs: NeedsNothing, Undo: "normal-load"},
-		{Name: "double-rate", Key: "m", Help: "double the current send rate", Scope: ScopeCluster, Needs: NeedsNothing, Undo: "normal-load"},
-		{Name: "poison", Key: "e", Help: "send a message that consumers always reject", Scope: ScopeCluster, Needs: NeedsNothing},
-		{Name: "normal-load", Key: "g", Help: "reset the send rate and the consumer speed", Scope: ScopeCluster, Needs: NeedsNothing},
+		{Name: "stop-producers", Key: "S", Group: GroupLoad, Help: "stop sending; consumers drain the queues", Scope: ScopeCluster, Needs: NeedsNothing, Undo: "normal-load"},
+		{Name: "hold-consumers", Key: "h", Group: GroupLoad, Help: "stop consuming; messages stay in the queues", Scope: ScopeCluster, Needs: NeedsNothing, Undo: "normal-load"},
+		{Name: "slow-consumers", Key: "i", Group: GroupLoad, Help: "make consumers take 50 ms per message", Scope: ScopeCluster, Needs: NeedsNothing, Undo: "normal-load"},
+		{Name: "double-rate", Key: "m", Group: GroupLoad, Help: "double the current send rate", Scope: ScopeCluster, Needs: NeedsNothing, Undo: "normal-load"},
+		{Name: "poison", Key: "e", Group: GroupLoad, Help: "send a message that consumers always reject", Scope: ScopeCluster, Needs: NeedsNothing},
+		{Name: "normal-load", Key: "g", Group: GroupLoad, Help: "reset the send rate and the consumer speed", Scope: ScopeCluster, Needs: NeedsNothing},
 		{Name: "fill-queue", Help: "add a producer for the queue " + SmallQueue, Scope: ScopeCluster, Needs: NeedsNothing},
 		{Name: "drain-queue", Help: "add a consumer for the queue " + SmallQueue, Scope: ScopeCluster, Needs: NeedsNothing},
 		{Name: "kill-all", Help: "kill all nodes at once with SIGKILL", Scope: ScopeCluster, Effect: EffectCrash},

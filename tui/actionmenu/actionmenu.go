@@ -1,5 +1,5 @@
 // Package actionmenu implements the console's action menu, which injects faults and runs operator
-// actions. It shows a forecast for each action, asks for confirmation, and can undo the last action.
+// actions. It shows a forecast for each action, asks for confirmation, and can undo actions.
 package actionmenu
 
 import (
@@ -10,7 +10,6 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/node/admin/adminapi"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"
@@ -45,8 +44,8 @@ type Menu struct {
 
 	target   string // selected node or process
 	cursor   int
-	undo     request   // request that reverses the last action; zero if there is none
-	lastSeen time.Time // time of the newest action event in a snapshot
+	undo     []undoStep // requests that reverse earlier actions, oldest first
+	lastSeen time.Time  // time of the newest action event in a snapshot
 }
 
 // request is an action and its target.
@@ -86,17 +85,6 @@ func (m *Menu) OpenBinding(node string) keymap.Binding {
 		}}
 }
 
-// UndoBinding returns the binding that reverses the last action.
-func (m *Menu) UndoBinding() keymap.Binding {
-	return keymap.Binding{Keys: []string{undoKey}, Label: "undo", Help: "undo the last action, such as a kill", Mutates: true,
-		Disabled: keymap.Unless(m.undo.action != "", "nothing to undo"),
-		Run: func() tea.Cmd {
-			r := m.undo
-			m.undo = request{}
-			return m.startAction(r)
-		}}
-}
-
 // PaletteEntries returns a command palette entry for every fault and target.
 func (m *Menu) PaletteEntries() []dialog.Entry {
 	live := m.ctx.Live
@@ -124,7 +112,7 @@ func (m *Menu) PaletteEntries() []dialog.Entry {
 // confirmation if the fault has a warning.
 func (m *Menu) faultBinding(v data.Verb, target string) keymap.Binding {
 	r := request{v.Name, v.EffectiveTarget(target)}
-	return keymap.Binding{Keys: []string{v.Key}, Label: v.Name, Help: v.Help, Mutates: true, Disabled: m.disabledReason(v, target),
+	return keymap.Binding{Keys: []string{v.Key}, Label: v.Name, Help: v.Help, Topic: v.Group.String(), Mutates: true, Disabled: m.disabledReason(v, target),
 		Run: func() tea.Cmd {
 			m.target = target
 			warning := v.Warning(m.ctx.Live, target)
@@ -163,34 +151,25 @@ func (m *Menu) startAction(r request) tea.Cmd {
 func (m *Menu) Update(msg tea.Msg) tea.Cmd {
 	switch msg := msg.(type) {
 	case page.SnapshotMsg:
-		m.trackLastAction(m.ctx.Live.Events)
+		m.trackActions(m.ctx.Live)
 	case doneMsg:
 		if msg.err != nil {
 			return m.ctx.Status.Error(msg.err.Error())
 		}
 		text := msg.String() + ": done in " + component.Span(msg.took)
-		m.undo = request{}
-		if v, ok := data.VerbByName(msg.action); ok && v.Undo != "" {
-			m.undo = request{v.Undo, msg.target}
-			text += "   " + undoKey + " undo (" + v.Undo + ")"
+		if v, ok := data.VerbByName(msg.action); ok {
+			m.recordAction(v, msg.target)
+		}
+		if n := len(m.undo); n > 0 {
+			next := m.undo[n-1].String()
+			if m.undo[n-1].target == msg.target {
+				next = m.undo[n-1].action
+			}
+			text += "   " + undoKey + " undo (" + next + ")"
 		}
 		return m.ctx.Status.Info(text)
 	}
 	return nil
-}
-
-// trackLastAction updates the undo request from the newest action event. Undo therefore also covers
-// actions from other terminals.
-func (m *Menu) trackLastAction(events []adminapi.Event) {
-	for _, e := range slices.Backward(events) {
-		if !e.At.After(m.lastSeen) {
-			return
-		}
-		if verb, target, ok := data.ParseActionEvent(e); ok {
-			m.lastSeen, m.undo = e.At, request{verb.Undo, target}
-			return
-		}
-	}
 }
 
 // listRows returns the menu rows, starting with one row per returned fault. On an attached cluster,
@@ -228,6 +207,10 @@ func (m *Menu) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 		m.cursor = max(0, m.cursor-1)
 	case "down":
 		m.cursor = min(m.cursor+1, len(rows)-1)
+	case "pgdown":
+		m.cursor = startOfGroup(rows, m.cursor, 1)
+	case "pgup":
+		m.cursor = startOfGroup(rows, m.cursor, -1)
 	case "enter":
 		return run(rows[m.cursor])
 	case "y":
@@ -247,6 +230,19 @@ func (m *Menu) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 	}
 	return nil
 }
+
+// startOfGroup returns the first row of the next (step 1) or previous (step -1) group, wrapping around
+// at the ends.
+func startOfGroup(rows keymap.Map, cursor, step int) int {
+	for range rows {
+		if cursor = page.Cycle(cursor, step, len(rows)); startsGroup(rows, cursor) {
+			break
+		}
+	}
+	return cursor
+}
+
+func startsGroup(rows keymap.Map, i int) bool { return i == 0 || rows[i].Topic != rows[i-1].Topic }
 
 func (m *Menu) cycleTarget(step int) {
 	if targets := m.ctx.Live.Targets(); len(targets) > 0 {

@@ -2,6 +2,7 @@ package actionmenu
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"baton/tui/component"
@@ -29,18 +30,47 @@ func (m *Menu) View(a dialog.Area) []string {
 	if height-len(extra)-1 < min(6, len(rows)) {
 		extra = extra[:max(0, min(len(extra), height-7))]
 	}
-	visible := max(1, min(len(rows), height-len(extra)))
-	from := component.Scroll(cursor, visible, len(rows))
-	for i := from; i < min(len(rows), from+visible); i++ {
-		lines = append(lines, rowLine(t, rows[i], i < len(verbs) && verbs[i].Confirm, i == cursor, inner))
+	var list []string
+	selected := 0
+	for i, r := range rows {
+		if startsGroup(rows, i) {
+			list = append(list, " "+t.Paint(style.Accent, r.Topic))
+		}
+		if i == cursor {
+			selected = len(list)
+		}
+		list = append(list, rowLine(t, r, i < len(verbs) && verbs[i].Confirm, i == cursor, inner))
 	}
+	visible := max(1, min(len(list), height-len(extra)))
+	from := component.Scroll(selected, visible, len(list))
+	if visible < len(list) { // start at the heading of the selected group if the selected row stays visible
+		lines[1] = groupsLine(t, rows, cursor)
+		heading := selected - 1 - (cursor - slices.IndexFunc(rows, func(r keymap.Binding) bool { return r.Topic == rows[cursor].Topic }))
+		from = min(max(from, heading), selected, len(list)-visible)
+	}
+	lines = append(lines, list[from:from+visible]...)
 	lines = append(lines, extra...)
 	box := component.Box{Title: t.Paint(style.Strong, "actions") + t.Paint(style.Dim, "  press a key to run an action"),
-		Footer: t.Paint(style.Dim, "↑↓ select  ←→ target  esc close"), Focus: true}
-	if visible < len(rows) {
+		Footer: t.Paint(style.Dim, "↑↓ select  pgdn next group  ←→ target  esc close"), Focus: true}
+	if visible < len(list) {
 		box.Right = t.Paint(style.Dim, fmt.Sprintf("%d of %d", cursor+1, len(rows)))
 	}
 	return box.Render(t, lines, w, min(len(lines)+2, a.H))
+}
+
+// groupsLine lists the groups and marks the group of the selected row.
+func groupsLine(t style.Theme, rows keymap.Map, cursor int) string {
+	line := t.Paint(style.Dim, " groups:")
+	for i, r := range rows {
+		switch {
+		case !startsGroup(rows, i):
+		case r.Topic == rows[cursor].Topic:
+			line += " " + t.Paint(style.Focus, "["+r.Topic+"]")
+		default:
+			line += "  " + t.Paint(style.Dim, r.Topic) + " "
+		}
+	}
+	return line
 }
 
 // forecastLines draws the expected effect of an action, followed by the equivalent shell command.

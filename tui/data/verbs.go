@@ -1,6 +1,8 @@
 package data
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
 	"baton/demo/fault"
@@ -24,6 +26,7 @@ func Verbs() []Verb {
 			out = append(out, Verb{v})
 		}
 	}
+	slices.SortStableFunc(out, func(a, b Verb) int { return cmp.Compare(a.Group, b.Group) })
 	return out
 }
 

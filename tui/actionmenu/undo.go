@@ -1,0 +1,71 @@
+package actionmenu
+
+import (
+	"slices"
+	"time"
+
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/tui/data"
+	"baton/tui/keymap"
+)
+
+// undoStep is a request that reverses an earlier action. The undo history holds each request at most
+// once, which bounds its length.
+type undoStep struct {
+	request
+	at time.Time // snapshot time at which the action was recorded
+}
+
+// effectDelay is the time after which snapshots are expected to show the effect of an action.
+const effectDelay = 2 * time.Second
+
+// UndoBinding returns the binding that reverses the newest action that is still in effect.
+func (m *Menu) UndoBinding() keymap.Binding {
+	return keymap.Binding{Keys: []string{undoKey}, Label: "undo", Help: "undo the last action; repeat for earlier ones", Mutates: true,
+		Disabled: keymap.Unless(len(m.undo) > 0, "nothing to undo"),
+		Run: func() tea.Cmd {
+			n := len(m.undo) - 1
+			if n < 0 { // the binding was created before the history changed
+				return m.ctx.Status.Info("nothing to undo")
+			}
+			r := m.undo[n].request
+			m.undo = m.undo[:n]
+			return m.startAction(r)
+		}}
+}
+
+// recordAction updates the undo history after an action. Recording an action twice is harmless.
+func (m *Menu) recordAction(v data.Verb, target string) {
+	done, undo := request{v.Name, target}, request{v.Undo, target}
+	m.undo = slices.DeleteFunc(m.undo, func(s undoStep) bool { return s.request == done || s.request == undo })
+	if ok, _ := m.cluster.Can(v.Undo); ok && v.Undo != "" {
+		m.undo = append(m.undo, undoStep{undo, m.ctx.Live.At})
+	}
+}
+
+// trackActions records new action events, so that undo also covers actions from other terminals. It
+// then drops the steps that no longer apply, such as starting a node that is running again.
+func (m *Menu) trackActions(live *data.Snapshot) {
+	first := len(live.Events)
+	for first > 0 && live.Events[first-1].At.After(m.lastSeen) {
+		first--
+	}
+	for _, e := range live.Events[first:] {
+		if e.Kind != data.KindConsole {
+			continue
+		}
+		if verb, target, ok := data.ParseActionEvent(e); ok {
+			m.lastSeen = e.At
+			m.recordAction(verb, target)
+		}
+	}
+	m.undo = slices.DeleteFunc(m.undo, func(s undoStep) bool {
+		if live.At.Sub(s.at) < effectDelay {
+			return false
+		}
+		v, _ := data.VerbByName(s.action)
+		applies, _ := v.Applicable(live, s.target)
+		return !applies
+	})
+}
