@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"baton/node/admin/problem"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -17,8 +18,8 @@ func (m *Model) renderHeader() string {
 	s, t := m.ctx.Snap, m.ctx.Theme
 	name := " " + component.Cut(s.Cluster, 20, t.Glyphs.Ellipsis) + "  " + m.modeBadge()
 	left := " " + t.Paint(style.Strong, "baton") + " " + name
-	g, role := page.HealthStyle(t, s.Health)
-	health := t.Paint(role, g) + " " + t.Paint(style.Strong, t.Paint(role, s.Health.Label()))
+	g, label, role := describeHealth(t, s)
+	health := t.Paint(role, g) + " " + t.Paint(style.Strong, t.Paint(role, label))
 	quorum := formatQuorum(s)
 	if !s.Quorum.OK {
 		quorum = t.Paint(style.Bad, quorum)
@@ -49,6 +50,16 @@ func (m *Model) renderHeader() string {
 		[2]string{" " + health + "  " + quorum, clock + end},
 		[2]string{" " + health + "  " + quorum, strings.TrimSpace(end)},
 		[2]string{" " + health, strings.TrimSpace(end)})
+}
+
+// describeHealth returns the symbol, text and color of the cluster's health. If replication is healthy
+// but there are problems, the text is their number.
+func describeHealth(t style.Theme, s *data.Snapshot) (glyph, label string, role style.Role) {
+	glyph, role = page.HealthStyle(t, s.Health)
+	if s.Health == data.HealthHealthy && len(s.Problems) > 0 {
+		return "!", strings.ToUpper(component.Count(problem.Total(s.Problems), "problem")), page.SeverityRole(s.Problems[0].Severity)
+	}
+	return glyph, s.Health.Label(), role
 }
 
 // formatQuorum returns the number of replicas that are in sync. Without a leader, it returns the
@@ -98,9 +109,9 @@ func (m *Model) modeBadge() string {
 // summaryLine returns the health, leader and quorum in one line, for very small terminals.
 func summaryLine(f page.Frame) string {
 	s, t := f.Snap, f.Theme
-	g, role := page.HealthStyle(t, s.Health)
+	g, label, role := describeHealth(t, s)
 	leader := cmp.Or(s.Leader, "no leader")
 	return component.Fit(f.W,
-		t.Paint(role, g+" "+s.Health.Label())+" "+leader+fmt.Sprintf(" %d/%d", s.Quorum.Have, s.Quorum.Replicas),
-		t.Paint(role, g+" "+s.Health.Label()), t.Paint(role, g))
+		t.Paint(role, g+" "+label)+" "+leader+fmt.Sprintf(" %d/%d", s.Quorum.Have, s.Quorum.Replicas),
+		t.Paint(role, g+" "+label), t.Paint(role, g))
 }

@@ -30,6 +30,7 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 			{Keys: []string{"q"}, Label: "quit", Help: "quit (a demo asks for confirmation)", InFooter: true, Run: m.requestQuit},
 		}.WithTopic("general"),
 		m.navigationKeys(state).WithTopic("navigation"),
+		m.router.problemKeys().WithTopic("navigation"),
 		m.searchKeys(state).WithTopic("search"),
 		local,
 		m.exportKeys(state).WithTopic("actions"),
@@ -46,7 +47,7 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 
 func (m *Model) navigationKeys(state page.State) keymap.Map {
 	return keymap.Map{
-		{Keys: []string{"enter", "d"}, Label: "open", Help: "open the selected node, queue or pane",
+		{Keys: []string{"enter", "d"}, Label: "open", Help: "open the selected problem, node, queue or pane",
 			InFooter: true, FooterLabel: component.Cut(state.Link.Label, 24, m.ctx.Theme.Glyphs.Ellipsis),
 			Disabled: keymap.Unless(state.Link.Screen != "", "nothing is selected; press tab or click an item"),
 			Run:      func() tea.Cmd { return m.ctx.Open(state.Link) }},

@@ -64,6 +64,7 @@ func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
 	ctx := &page.Context{
 		Frame: page.Frame{Theme: cfg.Theme, Hints: page.Hints{Filter: filterKey, Sort: sortKey}},
 		Base:  base, Queues: cfg.Queues, Lessons: cfg.Lesson, Launched: cfg.Launched, ExportDir: cfg.ExportDir, Clipboard: cfg.Clipboard,
+		CommandFlags: cfg.CLI.Flags,
 	}
 	if cfg.ReadOnly {
 		ctx.ReadOnly = cmp.Or(cfg.ReadOnlyReason, defaultReadOnlyReason)
@@ -115,6 +116,7 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	if m.filter != nil && m.filter.screen != m.ctx.Screen { // a click or a snapshot switched screens
 		m.filter = nil
 	}
+	m.ctx.H = bodyHeight(m.h) - len(m.router.renderRemedy(m.h))
 	if p, ok := m.cfg.Source.(presenter); ok {
 		p.presentReplay(m.playback.ReplayFrame())
 	}
@@ -130,13 +132,10 @@ func (m *Model) broadcast(msg tea.Msg) tea.Cmd {
 func (m *Model) setSize(w, h int) {
 	w, h = terminal.LimitSize(w, h)
 	m.w, m.h = w, h
-	m.ctx.W, m.ctx.H = w, max(0, h-2)
+	m.ctx.W, m.ctx.H = w, bodyHeight(h)
 	m.ctx.Dialogs.Area = dialog.Area{Theme: m.ctx.Theme, W: w, H: h}
 	if h > 12 { // leave the header and footer visible
 		m.ctx.Dialogs.H = h - 2
-	}
-	if h >= tabBarHeight {
-		m.ctx.H--
 	}
 }
 
@@ -243,6 +242,14 @@ const (
 // tabBarHeight is the minimum terminal height for showing the tab bar above the footer.
 const tabBarHeight = 13
 
+// bodyHeight returns the rows between the header and the tab bar in a terminal of h rows.
+func bodyHeight(h int) int {
+	if h >= tabBarHeight {
+		return h - 3
+	}
+	return max(0, h-2)
+}
+
 // View implements [tea.Model]. The result always fits the terminal.
 func (m *Model) View() string {
 	if m.w == 0 {
@@ -265,6 +272,7 @@ func (m *Model) renderLines() []string {
 	lines[0], lines[m.h-1] = m.renderHeader(), m.renderFooter()
 	copy(lines[1:m.h-1], strings.Split(m.router.currentPage().View(), "\n"))
 	if m.h >= tabBarHeight {
+		copy(lines[1+m.ctx.H:], m.router.renderRemedy(m.h))
 		lines[m.h-2] = joinButtons(tabButtons(m.router))
 	}
 	return m.ctx.Dialogs.Overlay(lines, m.w, m.h)

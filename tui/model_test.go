@@ -257,8 +257,8 @@ func TestOverviewShowsStatusWarnings(t *testing.T) {
 		}
 		n2 := &s.NodeByID("n2").Status
 		n2.Security.TLS, n2.Security.Expires = true, s.At.Add(48*time.Hour)
-		require.Contains(t, shown(), "the certificate of n2 expires in 2 days")
-		require.Contains(t, shown(), "HEALTHY")
+		require.Regexp(t, "CRIT n2 certificate expires in 2d", shown())
+		require.Contains(t, shown(), "! 1 PROBLEM")
 		n2.Settings = "users=2"
 		require.Contains(t, shown(), "n2 and n1 have different users")
 		require.Contains(t, shown(), "DEGRADED")

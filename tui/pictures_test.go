@@ -19,6 +19,8 @@ var pictures = []struct {
 	keys               []string
 }{
 	{name: "overview", title: "three nodes, one catching up", state: "catching-up", w: 140, h: 40},
+	{name: "problems", title: "problem list", state: "incident", w: 80, h: 24},
+	{name: "remedy", title: "cause and next action", state: "incident", w: 80, h: 24, keys: []string{"down", "enter"}},
 	{name: "election", title: "leader election", state: "two-failovers", w: 120, h: 34, keys: []string{"2"}},
 	{name: "replication", title: "replication lag and catch-up", state: "catching-up", w: 120, h: 30, keys: []string{"3"}},
 	{name: "logs", title: "merged logs", state: "two-failovers", w: 120, h: 18, keys: []string{"4"}},
@@ -38,7 +40,9 @@ func TestPictures(t *testing.T) {
 	for _, p := range pictures {
 		t.Run(p.name, func(t *testing.T) {
 			snap := manyQueues(0)
-			if p.state != "many" {
+			if p.state == "incident" {
+				snap = withSymptoms(stalledConsumer, deadLetters)
+			} else if p.state != "many" {
 				snap = tuitest.MustState(p.state)
 			}
 			cfg := configFor(style.New(style.Colour, false, false), snap)

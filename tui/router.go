@@ -6,6 +6,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/node/admin/problem"
 	"baton/tui/data"
 	"baton/tui/keymap"
 	"baton/tui/page"
@@ -18,9 +19,10 @@ type router struct {
 	pages   []page.Page // model of each screen, in the same order as screens
 
 	current      int
-	selected     bool  // a screen has been selected, so Screen.ShowFirst no longer applies
-	history      []int // navigation history; esc returns to the last entry
-	beforeReplay int   // screen to show again when the replay of a failover ends
+	selected     bool             // a screen has been selected, so Screen.ShowFirst no longer applies
+	history      []int            // navigation history; esc returns to the last entry
+	problem      *problem.Problem // problem whose cause the current screen shows; nil if none
+	beforeReplay int              // screen to show again when the replay of a failover ends
 }
 
 // maxHistory is the number of navigation steps that esc can undo.
@@ -41,7 +43,7 @@ func newRouter(ctx *page.Context, screens []page.Screen) *router {
 
 func (r *router) currentPage() page.Page { return r.pages[r.current] }
 
-func (r *router) setCurrent(i int) { r.current, r.ctx.Screen = i, r.screens[i].Name }
+func (r *router) setCurrent(i int) { r.current, r.ctx.Screen, r.problem = i, r.screens[i].Name, nil }
 
 // currentState returns the state of the current page, or the zero State before the first snapshot.
 func (r *router) currentState() page.State {
@@ -92,7 +94,7 @@ func (r *router) openLink(l page.Link) tea.Cmd {
 	if r.showScreen(l.Screen); r.ctx.Screen != l.Screen {
 		return nil
 	}
-	r.history = trail
+	r.history, r.problem = trail, l.Problem
 	return r.sendToCurrent(page.OpenMsg(l))
 }
 

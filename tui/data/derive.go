@@ -35,6 +35,7 @@ func (s *Snapshot) Derive() {
 	leader := s.LeaderNode()
 	s.QueuesStale = leader == nil || leader.Fresh != Fresh || s.QueuesFrom != s.Leader
 	s.Health = s.deriveHealth(leader)
+	s.Problems = s.findProblems()
 }
 
 func (s *Snapshot) linkNodeData() {

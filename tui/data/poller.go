@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/escape"
 	"baton/node/sleep"
 	"baton/tui/component"
 )
@@ -67,7 +68,7 @@ func (p *poller) pollOnce(ctx context.Context) {
 		p.recordError(err)
 		return
 	}
-	st = Sanitized(st)
+	st = Sanitized(convertSymptomNames(st, escape.Name))
 	if h := st.Halt; h != nil { // drop the raw error; Status.Reason describes it
 		st.Halt = &adminapi.Halt{Position: h.Position, Epoch: h.Epoch}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/node/admin/problem"
 	"baton/repl/election"
 )
 
@@ -54,10 +55,11 @@ type Snapshot struct {
 	Leader         string // ID of the leader of the newest epoch; "" if none
 	Epoch          uint64
 	Health         Health
-	DegradedReason string          // problems of a cluster that has a leader; "" if none
-	Quorum         adminapi.Quorum // quorum state from the leader, or estimated by the console
-	QuorumKnown    bool            // Quorum was reported by the leader
-	QueuesStale    bool            // Queues may be outdated, because no current leader has responded
+	Problems       []problem.Problem // most important first
+	DegradedReason string            // problems of a cluster that has a leader; "" if none
+	Quorum         adminapi.Quorum   // quorum state from the leader, or estimated by the console
+	QuorumKnown    bool              // Quorum was reported by the leader
+	QueuesStale    bool              // Queues may be outdated, because no current leader has responded
 }
 
 // SSHInfo describes how viewers connect to a console that is shared over SSH.

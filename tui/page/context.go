@@ -53,13 +53,14 @@ type Context struct {
 	Status  Status
 	Dialogs dialog.Stack
 
-	Base      context.Context // parent context of all commands
-	Queues    Queues          // queue operations; nil if queues cannot be accessed
-	Lessons   LessonRunner    // lesson control; nil if this console cannot run lessons
-	Launched  bool            // the console started the cluster
-	ReadOnly  string          // reason why changes to the cluster are refused; empty if they are allowed
-	ExportDir string          // directory for saved files; empty disables saving
-	Clipboard io.Writer       // terminal that receives OSC 52 sequences
+	Base         context.Context // parent context of all commands
+	Queues       Queues          // queue operations; nil if queues cannot be accessed
+	Lessons      LessonRunner    // lesson control; nil if this console cannot run lessons
+	Launched     bool            // the console started the cluster
+	ReadOnly     string          // reason why changes to the cluster are refused; empty if they are allowed
+	ExportDir    string          // directory for saved files; empty disables saving
+	CommandFlags string          // flags that select this cluster on the command line; may be empty
+	Clipboard    io.Writer       // terminal that receives OSC 52 sequences
 
 	// Open follows a link. The esc key then returns to the current screen.
 	Open func(Link) tea.Cmd

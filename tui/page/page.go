@@ -8,6 +8,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/node/admin/problem"
 	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
@@ -64,6 +65,10 @@ type Link struct {
 	Details  bool   // show the item's details as well
 	Label    string // name of the destination in the footer
 	Disabled string // reason why the link cannot be followed; empty if it can
+
+	// Problem, if not nil, is the problem whose cause the link opens. The root model shows its next
+	// action below the screen.
+	Problem *problem.Problem
 }
 
 // Names of the screens that several packages link to.

@@ -112,6 +112,19 @@ type Problem struct {
 	reason string // sentence for DegradedReasons; empty if adminapi.Health.Reason covers the problem
 }
 
+// Same reports whether two evaluations describe the same problem of the same object.
+func (p Problem) Same(other Problem) bool {
+	return p.Kind == other.Kind && p.Object == other.Object && p.Name == other.Name
+}
+
+// Total returns the number of problems that a list stands for.
+func Total(list []Problem) (n int) {
+	for _, p := range list {
+		n += p.Count
+	}
+	return n
+}
+
 // Cluster is the input of [Find]. Only Now and Nodes are required.
 type Cluster struct {
 	Now     time.Time

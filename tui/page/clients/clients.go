@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -166,7 +167,9 @@ func (m *model) selectWanted() tea.Cmd {
 		return nil
 	}
 	m.wanted = ""
-	i := slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return clientName(c) == name || c.Address == name })
+	i := slices.IndexFunc(m.rows, func(c adminapi.Connection) bool {
+		return clientName(c) == name || c.Address == name || strconv.FormatUint(c.ID, 10) == name
+	})
 	if i < 0 {
 		return m.ctx.Status.Info("client " + name + " is not connected")
 	}

@@ -20,8 +20,10 @@ func (p *Page) render(f page.Frame) []string {
 	run, ok := p.selectedFailover(f.Snap)
 	if !ok {
 		lines := []string{"", "  No failovers yet.", "",
-			"  Every failover is timed automatically, regardless of its cause.",
-			"  To cause a failover, press x and kill the leader, or press 7 for lessons.", ""}
+			"  Every failover is timed automatically, regardless of its cause.", ""}
+		if p.ctx.Launched && p.ctx.ReadOnly == "" {
+			lines = append(lines[:len(lines)-1], "  To cause a failover, press x and kill the leader, or press 7 for lessons.", "")
+		}
 		return component.Box{Title: t.Paint(style.Strong, "failovers"), Focus: true}.Render(t, lines, f.W, min(f.H, len(lines)+2))
 	}
 	v := view{Frame: f, t: t, s: f.Snap, scroll: p.scroll, r: run, rep: report.NewFailover(run, f.Snap.Events), n: len(actualFailovers(f.Snap))}

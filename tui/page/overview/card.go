@@ -99,12 +99,21 @@ func (v view) tallCard(n *data.Node, w int) []string {
 		v.positionLine(n, w),
 	}
 	switch {
+	case n.State.Leads() && (n.ID != v.s.Leader || n.State == data.StateHalted): // the traffic charts belong to the serving leader
+		why := v.reasonLines(n, w, 4)
+		if n.Status.Reason == "" && n.ID != v.s.Leader {
+			why = component.Paragraph(v.t, style.Warn, "", fmt.Sprintf("replaced in epoch %d; cannot confirm sends", v.s.Epoch), w)
+		}
+		lines = append(lines, append(why, make([]string, 4)...)[:4]...)
 	case n.State.Leads():
 		lines = append(lines,
 			component.Spread("in  "+v.paintSpark(v.s.InRate, w-14, style.Good), formatRate(n.InRate), w),
 			component.Spread("out "+v.paintSpark(v.s.OutRate, w-14, style.Follow), formatRate(n.OutRate), w),
 			component.FitSpread(w, [2]string{"stomp " + st.Addresses.Stomp, "repl " + st.Addresses.Repl}, [2]string{"stomp " + st.Addresses.Stomp, ""}),
 			component.Spread(fmt.Sprintf("connections %d", st.Clients.Connections), fmt.Sprintf("subscriptions %d", st.Clients.Subscriptions), w))
+	case n.State.Follows() && component.Width(n.Status.Reason) > w: // the reason replaces the charts
+		why := v.reasonLines(n, w, 3)
+		lines = append(append(lines, v.linkLine(n, w)), append(why, "", "")[:3]...)
 	case n.State.Follows():
 		lines = append(lines, v.syncBar(n, w), v.linkLine(n, w),
 			component.Spread("lag "+v.t.Paint(page.LagRole(n), strings.Join(component.Chart(v.t, lastValues(n.Lag, sparkSpan), max(0, w-14), 1, page.LagFloor), "")), component.Bytes(n.LagBytes), w),
@@ -137,7 +146,11 @@ func (v view) unreachableCard(n *data.Node, w int) []string {
 		}
 		lines = append(lines, component.Cut(what, w, v.t.Glyphs.Ellipsis))
 	case n.Error != "":
-		lines = append(lines, v.wrapLimited(data.CauseFirst(n.Error), w, 2)...)
+		rows := 2
+		if v.tall {
+			rows = 4
+		}
+		lines = append(lines, v.wrapLimited(data.CauseFirst(n.Error), w, rows)...)
 	default:
 		lines = append(lines, "address unknown")
 	}

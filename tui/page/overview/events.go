@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/style"
@@ -20,28 +19,18 @@ func (v view) eventsPane(w, h int) []string {
 		title += v.t.Paint(style.Warn, "  "+strconv.Itoa(back)+" newer events")
 	}
 	box := component.Box{Title: title, Focus: v.hasFocus(paneEvents), Footer: v.lastFailoverText(), Pad: v.tall}
-	if text := v.activeWarnings(); text != "" {
+	if text := v.plaintextWarnings(); text != "" {
 		box.Right = v.t.Paint(style.Warn, component.Cut(text, max(0, w-component.Width(title)-12), v.t.Glyphs.Ellipsis))
 	}
 	return box.Render(v.t, v.eventLines(box.Inner(w), h-2, back), w, h)
 }
 
-// activeWarnings returns the warnings that currently apply to the cluster, or "" if there are none.
-func (v view) activeWarnings() string {
+// plaintextWarnings returns the nodes' warnings about connections without TLS, or "".
+func (v view) plaintextWarnings() string {
 	var list []string
-	if v.s.Health == data.HealthDegraded && !v.tall { // the tall layout shows this warning in the ZooKeeper pane
-		list = append(list, v.s.DegradedReason)
-	}
 	for i := range v.s.Nodes {
-		if n := &v.s.Nodes[i]; n.Fresh == data.Fresh {
-			if text := n.Status.PlaintextWarning(); text != "" {
-				list = append(list, text)
-			}
-			for _, p := range problem.FindLocal(&n.Status) {
-				if !p.Degrades && (p.Kind == problem.CertificateExpiry || p.Kind == problem.Configuration) {
-					list = append(list, p.Cause)
-				}
-			}
+		if n := &v.s.Nodes[i]; n.Fresh == data.Fresh && n.Status.PlaintextWarning() != "" {
+			list = append(list, n.Status.PlaintextWarning())
 		}
 	}
 	return strings.Join(list, "; ")

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"baton/node/admin/problem"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -23,12 +24,14 @@ type layout struct {
 	singlePane bool // show one pane at a time because the terminal is small
 
 	cards, middle, ledger, queues, events int // pane heights, including borders
+	problems                              int // height of the problem pane
+	problemRows                           []problemRow
 	cardCols                              []int
 	treeWidth, queueWidth                 int
 	queueRows, eventRows                  int // visible rows in the queue and event panes
 }
 
-func layoutOf(f page.Frame) layout {
+func (p *Page) layoutOf(f page.Frame) layout {
 	l := layout{w: f.W, h: f.H}
 	l.singlePane = f.W < minWidth || f.H < minHeight
 	l.wide = f.W >= fullWidth
@@ -42,7 +45,17 @@ func layoutOf(f page.Frame) layout {
 		l.queueRows, l.eventRows = max(0, f.H-4), max(0, f.H-3)
 		return l
 	}
+	rows := shortProblemRows
+	if l.tall {
+		rows = tallProblemRows
+	}
+	if l.problemRows = p.problems.layoutRows(f, f.W-2, rows, p.focusedPane == paneProblems); len(l.problemRows) > 0 {
+		l.problems = len(l.problemRows) + 2
+	}
 	l.computeHeights(f.Snap, nodes)
+	if l.queues < minQueuesHeight {
+		p.hidePanes(&l, f)
+	}
 	l.treeWidth, l.queueWidth = max(38, f.W*46/100), f.W
 	if l.wide {
 		l.treeWidth, l.queueWidth = f.W/3, f.W-46
@@ -62,18 +75,48 @@ func (l *layout) computeHeights(s *data.Snapshot, nodes int) {
 	if s.Ledger.OK {
 		l.ledger = 1
 	}
-	rest := l.h - l.cards - l.middle - l.ledger
+	rest := l.h - l.problems - l.cards - l.middle - l.ledger
 	if !l.tall && rest > 13 { // use spare rows to list every ZooKeeper member
 		grow := min(rest-13, max(0, nodes+3-l.middle), 4)
 		l.middle, rest = l.middle+grow, rest-grow
 	}
 	// The events pane gets the rows that the queues do not need. Both panes have a minimum height.
 	want := len(s.Queues) + 3
-	l.queues = max(4, min(want, (rest*6+2)/10))
+	l.queues = max(minQueuesHeight, min(want, (rest*6+2)/10))
 	if l.wide && l.tall {
 		l.queues = max(l.queues, 9)
 	}
 	l.queues = min(l.queues, rest-3)
+	l.events = rest - l.queues
+}
+
+// Minimum heights of panes, including borders.
+const (
+	minQueuesHeight = 4
+	minEventsHeight = 3
+)
+
+// hidePanes hides the panes that matter least if the problem list leaves too few rows for all of
+// them. The queues take precedence if the first problem concerns messages. The stopwatch is always
+// shown.
+func (p *Page) hidePanes(l *layout, f page.Frame) {
+	rest := l.queues + l.events
+	wantQueues := p.focusedPane == paneQueues || p.queues.Filter() != ""
+	if list := visibleProblems(f); len(list) > 0 && p.focusedPane != paneEvents {
+		wantQueues = wantQueues || list[0].Object == problem.OnQueue || list[0].Object == problem.OnTopic
+	}
+	needsMiddle := displayedFailover(f) != nil || p.focusedPane == paneTree || p.focusedPane == paneLag
+	if !needsMiddle && (wantQueues || rest < minEventsHeight) || rest < 0 {
+		rest, l.middle = rest+l.middle, 0
+	}
+	switch {
+	case rest >= minQueuesHeight+minEventsHeight:
+		l.queues = max(minQueuesHeight, min(len(f.Snap.Queues)+3, rest-minEventsHeight))
+	case wantQueues && rest >= minQueuesHeight:
+		l.queues = rest
+	default:
+		l.queues = 0
+	}
 	l.events = rest - l.queues
 }
 
@@ -84,19 +127,22 @@ type rect struct{ kind, node, x, y, w, h int }
 // ZooKeeper and lag panes.
 func (l layout) paneRects(f page.Frame) []rect {
 	var out []rect
+	if l.problems > 0 {
+		out = append(out, rect{kind: paneProblems, w: l.w, h: l.problems})
+	}
 	x := 0
 	for i, w := range l.cardCols {
 		if i < len(f.Snap.Nodes) {
-			out = append(out, rect{kind: paneNode, node: i, x: x, w: w, h: l.cards})
+			out = append(out, rect{kind: paneNode, node: i, x: x, y: l.problems, w: w, h: l.cards})
 		}
 		x += w
 	}
 	for i := range f.Snap.Nodes {
 		if l.cardCols == nil {
-			out = append(out, rect{kind: paneNode, node: i, y: i + 2, w: l.w, h: 1})
+			out = append(out, rect{kind: paneNode, node: i, y: l.problems + i + 2, w: l.w, h: 1})
 		}
 	}
-	y := l.cards
+	y := l.problems + l.cards
 	if displayedFailover(f) != nil {
 		out = append(out, rect{kind: paneFailovers, y: y, w: l.w, h: l.middle})
 	} else {

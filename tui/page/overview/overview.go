@@ -7,6 +7,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/node/admin/problem"
 	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
@@ -23,13 +24,14 @@ const (
 	paneQueues
 	paneFailovers
 	paneEvents
+	paneProblems
 )
 
 // problemsView is the noun that focuses the problem list.
 const problemsView = "problem"
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: "overview", Help: "nodes, lag, queues and events",
+var Screen = page.Screen{Name: "overview", Help: "problems, nodes, lag, queues and events",
 	Nouns: []string{problemsView, "alert", "alarm", "warning", "health", "status", "node", "broker", "member", "follower", "process", "disk", "load", "cluster", "home"},
 	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx, queues: queuelist.New()} },
 }
@@ -44,6 +46,9 @@ var explanations = []dialog.Explanation{
 	paneLag: {Title: "lag",
 		Text:  "This pane shows each follower's replication lag over the last minute, in bytes and seconds. A lagging follower can become leader only if no other candidate has a newer log.",
 		Terms: []string{"lag", "in sync", "catching up", "commit"}},
+	paneProblems: {Title: "problems",
+		Text:  "This pane lists the conditions that need attention, most important first. It needs no configuration, and baton status shows the same list. Press enter to open the cause of a problem and to see the next action. Press y to copy the command for that action.",
+		Terms: []string{"quorum", "in sync", "unacked", "dead letter"}},
 	paneQueues:    queuelist.Explanation,
 	paneFailovers: failovers.Explanation,
 	paneEvents: {Title: "events",
@@ -60,6 +65,9 @@ type Page struct {
 	eventScroll int // number of events scrolled back from the newest
 	// focusSet is true after the user has selected a card or the first leader has been focused.
 	focusSet bool
+	// userFocused is true after the user has moved the focus.
+	userFocused bool
+	problems    problemList
 	forecastCache
 }
 
@@ -78,16 +86,22 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		if at := slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.ID == s.Leader }); at >= 0 && !p.focusSet {
 			p.node, p.focusSet = at, true
 		}
+		// On an attached cluster, the problems are the reason to look at the console.
+		if !p.userFocused && !s.Launched && len(s.Problems) > 0 {
+			p.focusedPane = paneProblems
+		}
+	case page.OpenMsg:
+		return p, p.openLink(page.Link(msg))
 	case page.MoveMsg:
 		p.moveFocus(msg, p.ctx.Frame)
 	case page.ClickMsg:
-		p.focusSet = true
+		p.focusSet, p.userFocused = true, true
 		before := p.State().Link
 		if p.focusAt(msg.X, msg.Y, p.ctx.Frame) && msg.Repeat && before == p.State().Link {
 			return p, p.ctx.Open(before)
 		}
 	case page.FindMsg:
-		p.focusedPane = paneQueues
+		p.focusedPane, p.userFocused = paneQueues, true
 		return p, p.queues.Update(p.ctx, msg)
 	default:
 		return p, p.queues.Update(p.ctx, msg)
@@ -95,13 +109,50 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	return p, nil
 }
 
+// openLink focuses the pane that a noun names.
+func (p *Page) openLink(l page.Link) tea.Cmd {
+	p.userFocused = true
+	switch l.View {
+	case problemsView, "alert", "alarm", "warning", "health", "status":
+		if len(p.ctx.Snap.Problems) == 0 {
+			return p.ctx.Status.Info("the cluster has no problems")
+		}
+		p.focusedPane = paneProblems
+	default:
+		p.focusedPane = paneNode
+		if i := slices.IndexFunc(p.ctx.Snap.Nodes, func(n data.Node) bool { return n.ID == l.Item }); i >= 0 {
+			p.node, p.focusSet = i, true
+		} else if l.Item != "" {
+			return p.ctx.Status.Info("there is no node " + l.Item)
+		}
+	}
+	return nil
+}
+
+// currentPane returns the focused pane. The node cards have the focus while the problem pane is hidden.
+func (p *Page) currentPane(f page.Frame) int {
+	if p.focusedPane == paneProblems && len(visibleProblems(f)) == 0 {
+		return paneNode
+	}
+	return p.focusedPane
+}
+
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map { return nil }
 
 // State implements [page.Page].
 func (p *Page) State() page.State {
-	s := page.State{Explanation: explanations[p.focusedPane], Sortable: true, Filterable: true, Filter: p.queues.Filter()}
-	switch p.focusedPane {
+	pane := p.currentPane(p.ctx.Frame)
+	s := page.State{Explanation: explanations[pane], Sortable: true, Filterable: true, Filter: p.queues.Filter()}
+	switch pane {
+	case paneProblems:
+		list := p.ctx.Snap.Problems
+		selected := &list[p.problems.cursorIn(list)]
+		s.Link = p.ctx.ProblemLink(selected)
+		s.Selection = func() (string, string) { return "the command", p.ctx.ProblemCommand(selected) }
+		if selected.Object == problem.OnNode {
+			s.Node = selected.Name
+		}
 	case paneNode:
 		if nodes := p.ctx.Snap.Nodes; p.node < len(nodes) {
 			s.Node = nodes[p.node].ID
@@ -119,10 +170,13 @@ func (p *Page) State() page.State {
 
 // listPanes returns the panes in tab order, starting with one card per node.
 func (p *Page) listPanes(f page.Frame) []rect {
-	if l := layoutOf(f); !l.singlePane {
+	if l := p.layoutOf(f); !l.singlePane {
 		return l.paneRects(f)
 	}
 	var out []rect
+	if len(visibleProblems(f)) > 0 {
+		out = append(out, rect{kind: paneProblems})
+	}
 	for i := range f.Snap.Nodes {
 		out = append(out, rect{kind: paneNode, node: i})
 	}
@@ -130,7 +184,7 @@ func (p *Page) listPanes(f page.Frame) []rect {
 }
 
 func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
-	p.focusSet = true
+	p.focusSet, p.userFocused, p.focusedPane = true, true, p.currentPane(f)
 	switch move {
 	case page.NextPane:
 		p.nextPane(f, 1)
@@ -145,8 +199,11 @@ func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
 			p.moveEvents(move, f)
 			return
 		}
+		if p.focusedPane == paneProblems && (p.problems.moveCursor(move, f.Snap.Problems) || move != page.Down) {
+			return
+		}
 		p.focusedPane = paneQueues // up and down scroll the queue list if the focused pane has no rows
-		p.queues.Move(move, f.Snap, max(1, layoutOf(f).queueRows))
+		p.queues.Move(move, f.Snap, max(1, p.layoutOf(f).queueRows))
 	}
 }
 
@@ -172,13 +229,13 @@ func (p *Page) cycleNode(s *data.Snapshot, step int) {
 func (p *Page) moveEvents(move page.MoveMsg, f page.Frame) {
 	newest := max(0, len(f.Snap.Events)-1)
 	cursor := page.Cursor{At: newest - p.eventScroll}
-	cursor.Move(move, len(f.Snap.Events), layoutOf(f).eventRows)
+	cursor.Move(move, len(f.Snap.Events), p.layoutOf(f).eventRows)
 	p.eventScroll = newest - cursor.At
 }
 
 // focusAt focuses the pane at (x, y). It reports whether the click hit an item that can be opened.
 func (p *Page) focusAt(x, y int, f page.Frame) bool {
-	l := layoutOf(f)
+	l := p.layoutOf(f)
 	if l.singlePane {
 		return false
 	}
@@ -190,6 +247,12 @@ func (p *Page) focusAt(x, y int, f page.Frame) bool {
 		switch r.kind {
 		case paneNode:
 			p.node = r.node
+		case paneProblems:
+			row := y - r.y - 1
+			if row < 0 || row >= len(l.problemRows) {
+				return false
+			}
+			p.problems.selected = f.Snap.Problems[l.problemRows[row].index]
 		case paneQueues:
 			return p.queues.Click(x-r.x, y-r.y, f, r.w, r.h, queuelist.Options{Pad: l.tall})
 		}

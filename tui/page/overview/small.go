@@ -25,7 +25,9 @@ func (p *Page) renderSmall(f page.Frame, l layout) []string {
 	if len(f.Replay) > 0 {
 		return append(out, v.replayPane(f.W, h)...)
 	}
-	switch p.focusedPane {
+	switch p.currentPane(f) {
+	case paneProblems:
+		out = append(out, v.problemsPane(p.problems.layoutRows(f, f.W-2, h-2, true), f.W)...)
 	case paneNode:
 		if len(f.Snap.Nodes) == 0 {
 			break

@@ -121,7 +121,14 @@ func (v view) renderStopwatch(r *failover.Run, w, h int) []string {
 		if v.s.Ledger.OK {
 			median = v.medianText()
 		}
-		lines = append(lines[:h-4], component.Spread("", median, inner))
+		advice := ""
+		if !r.Served() {
+			advice = v.recoveryAdvice(r)
+		}
+		if advice != "" {
+			advice = v.t.Paint(style.Warn, " to recover: "+advice)
+		}
+		lines = append(lines[:h-4], component.FitSpread(inner, [2]string{advice, median}, [2]string{advice, ""}))
 	} else {
 		lines = v.phaseRows(st, inner)
 		if !r.Served() {
@@ -226,8 +233,8 @@ func (v view) describePhase(r *failover.Run, s phase, i int) string {
 	case s.at >= 0:
 		return v.describeCompletedPhase(r, i)
 	case s.running:
-		if way := v.recoveryAdvice(r); way != "" {
-			return "to recover: " + way
+		if v.recoveryAdvice(r) != "" {
+			return "waiting for an operator"
 		}
 		return []string{"waiting for a follower to detect the failure", fmt.Sprintf("waiting for a quorum to seal epoch %d", max(r.Epoch, r.EpochBefore+1)),
 			"electing the node with the newest log", "waiting for the first record to commit", "waiting for the first confirmed send"}[i]

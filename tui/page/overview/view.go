@@ -11,13 +11,15 @@ import (
 )
 
 func (p *Page) render(f page.Frame) []string {
-	l := layoutOf(f)
+	l := p.layoutOf(f)
 	if l.singlePane {
 		return p.renderSmall(f, l)
 	}
 	v := view{Page: p, Frame: f, layout: l, t: f.Theme, s: f.Snap}
-	out := v.cardsRow()
-	out = append(out, v.middleRow()...)
+	out := append(v.problemsPane(l.problemRows, l.w), v.cardsRow()...)
+	if l.middle > 0 {
+		out = append(out, v.middleRow()...)
+	}
 	if l.ledger > 0 && (len(f.Replay) == 0 || f.H > minHeight) { // a replay needs the row for its explanations
 		out = append(out, v.messageCountsLine(l.w))
 	}
@@ -30,6 +32,9 @@ func (p *Page) render(f page.Frame) []string {
 		queues = component.JoinHorizontal([]int{l.queueWidth, side}, queues, v.failoverPane(side, l.queues))
 	}
 	out = append(out, queues...)
+	if l.events < minEventsHeight {
+		return out
+	}
 	return append(out, v.eventsPane(l.w, l.events)...)
 }
 
@@ -72,7 +77,7 @@ func (v view) middleRow() []string {
 
 func (v view) paintTitle(name string) string { return v.t.Paint(style.Strong, name) }
 
-func (v view) hasFocus(kind int) bool { return v.focusedPane == kind }
+func (v view) hasFocus(kind int) bool { return v.currentPane(v.Frame) == kind }
 
 // nodesTable draws the nodes as table rows, for clusters that have too many nodes for cards.
 func (v view) nodesTable(w, h int) []string {

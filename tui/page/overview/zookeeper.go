@@ -39,7 +39,9 @@ func (v view) treeLines(w, h int) []string {
 	t := v.s.Tree
 	lines := []string{v.clusterLine(w)}
 	if t.Error != "" && h > 5 {
-		lines = append(lines, v.t.Paint(style.Dim, component.Cut(t.Error, w, v.t.Glyphs.Ellipsis)))
+		for _, l := range v.wrapLimited(data.CauseFirst(t.Error), w, max(1, h-1-len(t.Members))) {
+			lines = append(lines, v.t.Paint(style.Dim, l))
+		}
 	}
 	room := h - len(lines)
 	shown := min(len(t.Members), room)
@@ -83,9 +85,6 @@ func (v view) forecastLines() []string {
 		return o.lines
 	}
 	*o = forecastCache{at: s.At, leader: s.Leader, health: s.Health, have: s.Quorum.Have}
-	if s.Health == data.HealthDegraded && s.DegradedReason != "" {
-		o.lines = append(o.lines, "Degraded: "+s.DegradedReason+".")
-	}
 	if next, _ := s.NextLeader(); next != "" {
 		o.lines = append(o.lines, next+".")
 	}

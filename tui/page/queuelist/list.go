@@ -9,6 +9,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/node/admin/problem"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"
@@ -30,13 +31,14 @@ type List struct {
 	queue    string // name of the selected queue
 
 	rows struct { // cached result of filtering and sorting
-		of       *data.QueueRow
-		all      int
-		order    int
-		reversed bool
-		filter   string
-		shown    []row
-		longest  int // length of the longest queue name in bytes
+		of            *data.QueueRow
+		all           int
+		order         int
+		reversed      bool
+		filter        string
+		shown         []row
+		longestStatus int
+		longest       int // length of the longest queue name in bytes
 	}
 }
 
@@ -152,7 +154,7 @@ func (l *List) refreshRows(s *data.Snapshot) {
 		before = r.shown
 	}
 	r.of, r.all, r.order, r.reversed, r.filter = of, len(s.Queues), l.order, l.reversed, l.Filter()
-	r.shown, r.longest = make([]row, 0, len(s.Queues)), 0
+	r.shown, r.longest, r.longestStatus = make([]row, 0, len(s.Queues)), 0, 0
 	key := columns[l.order].key
 	for i := range s.Queues {
 		if before != nil {
@@ -163,6 +165,7 @@ func (l *List) refreshRows(s *data.Snapshot) {
 			continue
 		}
 		r.longest = max(r.longest, len(q.Name))
+		r.longestStatus = max(r.longestStatus, len(problem.QueueStatus(q.Queue)))
 		x := row{key: float64(i), at: int32(i)} // Snapshot.Queues is sorted by name, so sorting by index sorts by name
 		if key != nil {
 			x.key = -key(q)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"baton/node/admin/problem"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -40,15 +41,51 @@ var columns = []column{
 	{title: "UNACKED", word: "unacked", orderWords: highestAndLowest, width: 8, key: func(q *data.QueueRow) float64 { return float64(q.Pending) }, text: func(q *data.QueueRow) string { return strconv.Itoa(q.Pending) }},
 	{title: "OLDEST", word: "oldest message", orderWords: [2]string{"oldest", "newest"}, width: 8, key: func(q *data.QueueRow) float64 { return float64(q.OldestMS) }, text: formatOldest},
 	{title: "BYTES", word: "bytes", orderWords: highestAndLowest, width: 8, showStale: true, key: func(q *data.QueueRow) float64 { return float64(q.Bytes) }, text: func(q *data.QueueRow) string { return component.Bytes(float64(q.Bytes)) }},
+	{title: "STATUS", word: "status", orderWords: [2]string{"problems", "healthy"}, key: statusRank},
+}
+
+// statusColumn is the index of the STATUS column. Its width depends on the longest status in the list.
+const statusColumn = 8
+
+// statusOrder lists the values of the STATUS column, least urgent first.
+var statusOrder = []string{problem.StatusOK, problem.StatusNoConsumers, problem.StatusPaused, problem.StatusDeadLettering, problem.StatusStalled, problem.StatusFull}
+
+func statusRank(q *data.QueueRow) float64 {
+	return float64(slices.Index(statusOrder, problem.QueueStatus(q.Queue)))
+}
+
+// paintStatus returns the colored status of a queue. A queue without consumers is highlighted only
+// while the leader reports it as a problem, because dead-letter queues usually have none.
+func paintStatus(t style.Theme, q *data.QueueRow) string {
+	status, role := problem.QueueStatus(q.Queue), style.Warn
+	switch {
+	case status == problem.StatusOK:
+		role = style.Good
+	case status == problem.StatusFull:
+		role = style.Bad
+	case status == problem.StatusNoConsumers && q.Symptom == "":
+		role = style.Dim
+	}
+	return t.Paint(role, status)
+}
+
+func (l *List) columnWidth(c int) int {
+	switch c {
+	case trend:
+		return trendWidth
+	case statusColumn:
+		return max(l.rows.longestStatus, len("STATUS")+1) // the sort marker takes one cell
+	}
+	return columns[c].width
 }
 
 // columnPriority lists the columns by importance. Narrow terminals omit the last ones.
-var columnPriority = []int{byDepth, 2, 3, 4, trend, 6, 5, 7}
+var columnPriority = []int{byDepth, statusColumn, 5, 4, 2, 3, 6, trend, 7}
 
 const (
 	trend        = -1
 	trendWidth   = 12
-	minNameWidth = 18
+	minNameWidth = 12
 )
 
 func formatDepth(n uint64) string {
@@ -71,10 +108,7 @@ func (l *List) visibleColumns(w int) []int {
 	room := w - 2 - max(minNameWidth, min(l.rows.longest, w*2/5))
 	var out []int
 	for _, c := range append([]int{l.order}, columnPriority...) {
-		need := trendWidth + 1
-		if c != trend {
-			need = columns[c].width + 1
-		}
+		need := l.columnWidth(c) + 1
 		if c == byName || slices.Contains(out, c) || need > room {
 			continue
 		}
@@ -107,7 +141,7 @@ func (l *List) newTable(t style.Theme, w int) (component.Table, []int) {
 			tb.Columns = append(tb.Columns, component.Column{Title: "TREND", Width: trendWidth})
 			continue
 		}
-		tb.Columns = append(tb.Columns, component.Column{Title: head(c), Width: columns[c].width, Right: true})
+		tb.Columns = append(tb.Columns, component.Column{Title: head(c), Width: l.columnWidth(c), Right: c != statusColumn})
 	}
 	return tb, shown
 }
@@ -148,6 +182,8 @@ func (l *List) rowCells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown
 		switch {
 		case c == trend:
 			out = append(out, component.DepthSpark(t, q.Trend, trendWidth))
+		case !s.QueuesStale && c == statusColumn:
+			out = append(out, paintStatus(t, q))
 		case !s.QueuesStale:
 			out = append(out, columns[c].text(q))
 		case columns[c].showStale:

@@ -1,0 +1,78 @@
+package data
+
+import (
+	"slices"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
+	"baton/node/escape"
+	"baton/repl/election"
+)
+
+// findProblems returns the cluster's problems. It returns nil while a demo starts, and until the
+// first request to each node has finished.
+func (s *Snapshot) findProblems() []problem.Problem {
+	zooKeeperFailed := !s.Tree.Derived && s.Tree.Error != ""
+	if s.Launched && (s.Epoch == 0 || s.Health == HealthStarting) || len(s.Nodes) == 0 && !zooKeeperFailed {
+		return nil
+	}
+	c := problem.Cluster{Now: s.At, Members: s.Tree.Registered, ZooKeeperUnreachable: zooKeeperFailed}
+	for i := range s.Nodes {
+		n := &s.Nodes[i]
+		if !s.Launched && n.Fresh == Never && n.Admin != "" && n.Error == "" {
+			return nil
+		}
+		c.Nodes = append(c.Nodes, s.reportOf(n))
+	}
+	if v := s.Tree.View; s.Tree.Up() && v.Exists && s.Health != HealthHealthy {
+		v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(m election.Member) bool {
+			n := s.NodeByID(m.Node)
+			return n == nil || !n.isResponding()
+		})
+		if outage := election.Diagnose(v); outage.Forcible {
+			c.Outage = outage.Reason
+		}
+	}
+	return problem.Find(c)
+}
+
+// isResponding reports whether the node's last status still applies. One slow response does not make
+// a node unreachable.
+func (n *Node) isResponding() bool {
+	return (n.Fresh == Fresh || n.Fresh == Stale && !n.Refused) && !n.Process.Stopped()
+}
+
+func (s *Snapshot) reportOf(n *Node) adminapi.NodeReport {
+	r := adminapi.NodeReport{Node: n.ID, Unreachable: s.downReason(n.ID)}
+	if n.State == StateStarting {
+		r.Unreachable = "is starting"
+	}
+	if n.Member != nil {
+		r.Trouble = n.Member.Trouble
+	}
+	if n.isResponding() {
+		st := convertSymptomNames(n.Status, escape.ParseName)
+		r.Status = &st
+		if !st.Now.IsZero() && !s.Launched {
+			r.ClockOffset = st.Now.Sub(n.SeenAt)
+		}
+	}
+	return r
+}
+
+// convertSymptomNames returns a copy of st with convert applied to the names in its symptoms.
+// Snapshots store these names in the reversible form of [escape.Name].
+func convertSymptomNames(st adminapi.Status, convert func(string) string) adminapi.Status {
+	if st.History == nil || len(st.History.Symptoms) == 0 {
+		return st
+	}
+	h := *st.History
+	h.Symptoms, st.History = slices.Clone(h.Symptoms), &h
+	for i := range h.Symptoms {
+		x := &h.Symptoms[i]
+		for _, name := range []*string{&x.Name, &x.Origin, &x.Client, &x.ClientID, &x.Subscription} {
+			*name = convert(*name)
+		}
+	}
+	return st
+}

@@ -1,0 +1,112 @@
+package overview
+
+import (
+	"fmt"
+	"slices"
+
+	"baton/node/admin/problem"
+	"baton/tui/component"
+	"baton/tui/page"
+	"baton/tui/style"
+)
+
+// problemList is the state of the problem pane. The cursor stays on its problem when the list changes.
+type problemList struct{ selected problem.Problem }
+
+// visibleProblems returns the problems that the overview lists. A replay needs the room for its
+// explanations.
+func visibleProblems(f page.Frame) []problem.Problem {
+	if len(f.Replay) > 0 {
+		return nil
+	}
+	return f.Snap.Problems
+}
+
+// cursorIn returns the index of the selected problem. It defaults to the most important problem.
+func (l *problemList) cursorIn(list []problem.Problem) int {
+	return max(0, slices.IndexFunc(list, l.selected.Same))
+}
+
+// moveCursor moves the cursor and reports whether it has moved. The list must not be empty.
+func (l *problemList) moveCursor(move page.MoveMsg, list []problem.Problem) bool {
+	from := l.cursorIn(list)
+	cursor := page.Cursor{At: from}
+	cursor.Move(move, len(list), shortProblemRows)
+	l.selected = list[cursor.At]
+	return cursor.At != from
+}
+
+// Maximum heights of the problem pane's content, and of one problem, in rows.
+const (
+	shortProblemRows = 6
+	tallProblemRows  = 8
+	maxCauseRows     = 3
+)
+
+// problemRow is one row of the problem pane, and the index of its problem.
+type problemRow struct {
+	text  string
+	index int
+}
+
+// layoutRows returns at most h rows of w cells, including the selected problem. Causes are wrapped,
+// so a problem can take several rows.
+func (l *problemList) layoutRows(f page.Frame, w, h int, focus bool) (rows []problemRow) {
+	t, list := f.Theme, visibleProblems(f)
+	if len(list) == 0 {
+		return nil
+	}
+	cursor, labelWidth := l.cursorIn(list), 0
+	for i := range list {
+		labelWidth = max(labelWidth, min(component.Width(list[i].Label), w/4))
+	}
+	render := func(i int) (out []problemRow) {
+		p := &list[i]
+		label := component.Fill(component.CutMiddle(p.Label, labelWidth, t.Glyphs.Ellipsis), labelWidth)
+		head := component.CursorMark(t, focus && i == cursor) + t.Paint(page.SeverityRole(p.Severity), p.Severity.Label()) + " " + t.Paint(style.Strong, label) + " "
+		lines := component.WrapHanging(head, p.Cause, w)
+		for _, line := range lines[:min(len(lines), maxCauseRows, h)] {
+			out = append(out, problemRow{line, i})
+		}
+		if len(out) < len(lines) {
+			out[len(out)-1].text += " " + t.Glyphs.Ellipsis
+		}
+		return out
+	}
+	for i := cursor; i >= 0; i-- {
+		above := render(i)
+		if len(above)+len(rows) > h {
+			break
+		}
+		rows = append(above, rows...)
+	}
+	for i := cursor + 1; i < len(list); i++ {
+		below := render(i)
+		if len(rows)+len(below) > h {
+			break
+		}
+		rows = append(rows, below...)
+	}
+	return rows
+}
+
+// problemsPane draws the given rows of the problem list.
+func (v view) problemsPane(rows []problemRow, w int) []string {
+	if len(rows) == 0 {
+		return nil
+	}
+	list := v.s.Problems
+	box := component.Box{Title: v.paintTitle("problems") + fmt.Sprintf(" %d", problem.Total(list)), Focus: v.hasFocus(paneProblems),
+		Alarm: page.SeverityRole(list[0].Severity), Footer: v.t.Paint(style.Dim, "! select")}
+	if box.Focus {
+		box.Footer = v.t.Paint(style.Dim, "enter cause and remedy")
+	}
+	if first, last := rows[0].index, rows[len(rows)-1].index; last-first+1 < len(list) {
+		box.Right = v.t.Paint(style.Warn, fmt.Sprintf("%d more  ↑↓ scroll", len(list)-(last-first+1)))
+	}
+	lines := make([]string, len(rows))
+	for i, r := range rows {
+		lines[i] = r.text
+	}
+	return box.Render(v.t, lines, w, len(lines)+2)
+}

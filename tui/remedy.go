@@ -1,0 +1,91 @@
+package tui
+
+import (
+	"slices"
+	"strings"
+
+	tea "github.com/charmbracelet/bubbletea"
+	"github.com/charmbracelet/x/ansi"
+
+	"baton/node/admin/problem"
+	"baton/tui/component"
+	"baton/tui/keymap"
+	"baton/tui/page"
+	"baton/tui/style"
+)
+
+// remedyKeys names, for each kind of problem, the screen's binding that applies the remedy.
+var remedyKeys = map[problem.Kind]struct{ key, effect string }{
+	problem.ConsumerStalled: {"d", "disconnect the client"},
+	problem.TopicBlocked:    {"d", "disconnect the subscriber"},
+	problem.QueuePaused:     {"Z", "resume delivery"},
+	problem.QueueFull:       {"M", "move messages"},
+}
+
+// openProblem returns the current state of the problem that the user has opened. It returns nil if no
+// problem is open or the problem has ended.
+func (r *router) openProblem() *problem.Problem {
+	if r.problem == nil || r.ctx.Snap == nil {
+		return nil
+	}
+	list := r.ctx.Snap.Problems
+	if i := slices.IndexFunc(list, r.problem.Same); i >= 0 {
+		return &list[i]
+	}
+	return nil
+}
+
+// renderRemedy draws the pane with the open problem's next action, for a terminal of h rows. It
+// returns nil if no problem is open or the terminal is too small.
+func (r *router) renderRemedy(h int) []string {
+	ctx := r.ctx
+	t, w := ctx.Theme, ctx.W-4
+	if r.problem == nil || h < tabBarHeight || ctx.W < minWidth {
+		return nil
+	}
+	label := component.CutMiddle(r.problem.Label, w/2, t.Glyphs.Ellipsis)
+	p := r.openProblem()
+	if p == nil {
+		return component.Box{Title: t.Paint(style.Good, t.Glyphs.OK+" "+label), Alarm: style.Good, Pad: true}.
+			Render(t, []string{"The problem is no longer reported. Press esc to go back."}, ctx.W, 3)
+	}
+	role := page.SeverityRole(p.Severity)
+	box := component.Box{Title: t.Paint(role, p.Severity.Label()) + " " + t.Paint(style.Strong, label), Alarm: role, Pad: true}
+	var lines []string
+	if title := box.Title + " " + p.Cause; component.Width(title) <= w-2 {
+		box.Title = title
+	} else {
+		lines = component.Wrap(p.Cause, w)
+		lines = lines[:min(len(lines), 3)]
+	}
+	lines = append(lines, component.WrapHanging(t.Paint(style.Accent, "Next: "), p.Action, w)...)
+	keys := "esc back"
+	if command := ctx.ProblemCommand(p); command != "" {
+		keys = copyCommandKey + " copy command  " + keys
+		for _, l := range strings.Split(ansi.Hardwrap("$ "+command, w, true), "\n") {
+			lines = append(lines, t.Paint(style.Strong, l))
+		}
+	}
+	remedy := remedyKeys[p.Kind]
+	if b, ok := r.localKeys().Find(remedy.key); ok && ctx.DisabledReason(b) == "" {
+		box.Footer = t.Paint(style.Focus, remedy.key+" "+remedy.effect) + "  "
+	} else if ctx.Launched && ctx.Hints.ActionMenu != "" {
+		box.Footer = t.Paint(style.Focus, ctx.Hints.ActionMenu+" actions") + "  "
+	}
+	box.Footer += t.Paint(style.Dim, keys)
+	return box.Render(t, lines, ctx.W, min(len(lines)+2, bodyHeight(h)/2))
+}
+
+// copyCommandKey copies the shell command of the open problem.
+const copyCommandKey = "Y"
+
+// problemKeys returns the global bindings for the problem list and for the open problem.
+func (r *router) problemKeys() keymap.Map {
+	keys := keymap.Map{{Keys: []string{"!"}, Label: "show problems", Help: "go to the problem list", Disabled: r.ctx.NoSnapshotReason(),
+		Run: func() tea.Cmd { return r.openLink(page.Link{Screen: r.screens[homeScreen].Name, View: "problem"}) }}}
+	if p := r.openProblem(); p != nil && p.Command != "" {
+		keys = append(keys, keymap.Binding{Keys: []string{copyCommandKey}, Label: "copy command", Help: "copy the command for the problem",
+			Run: func() tea.Cmd { return r.ctx.Copy("the command", r.ctx.ProblemCommand(p)) }})
+	}
+	return keys
+}

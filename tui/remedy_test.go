@@ -1,0 +1,110 @@
+package tui
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
+	"baton/tui/data"
+	"baton/tui/page/pagetest"
+	"baton/tui/tuitest"
+)
+
+// withSymptoms returns an attached cluster whose leader has reported the symptoms for two minutes.
+func withSymptoms(symptoms ...adminapi.Symptom) *data.Snapshot {
+	s := tuitest.MustState("attached")
+	leader := &s.LeaderNode().Status
+	leader.History = &adminapi.History{}
+	for _, x := range symptoms {
+		x.Since = leader.Now.Add(-2 * time.Minute)
+		leader.History.Symptoms = append(leader.History.Symptoms, x)
+		if q := s.QueueByName(x.Name); q != nil {
+			q.Symptom, q.Paused = x.Kind, x.Kind == string(problem.QueuePaused)
+		}
+	}
+	s.Derive()
+	return s
+}
+
+var (
+	stalledConsumer = adminapi.Symptom{Kind: string(problem.ConsumerStalled), Name: "orders", Client: "billing-7", Messages: 20, Prefetch: 20}
+	deadLetters     = adminapi.Symptom{Kind: string(problem.DeadLettering), Name: "DLQ", Origin: "payments", Detail: "NACK by pay-1", Messages: 276, Rate: 2.3}
+	pausedQueue     = adminapi.Symptom{Kind: string(problem.QueuePaused), Name: "payments", Messages: 88}
+)
+
+func TestEnterOpensCauseAndNextAction(t *testing.T) {
+	for _, c := range []struct {
+		snap                  *data.Snapshot
+		cause, screen, remedy string
+	}{
+		{withSymptoms(stalledConsumer), "orders stalled for 2m00s: billing-7", "clients", "$ baton client disconnect billing-7 --cluster prod"},
+		{withSymptoms(deadLetters), "from payments (NACK by pay-1)", "queue", "Inspect the dead letters."},
+		{withSymptoms(pausedQueue), "payments paused", "queue", "$ baton queue resume payments --cluster prod"},
+		{withSymptoms(adminapi.Symptom{Kind: string(problem.OldTransaction), Name: "1:bb:02"}), "transaction prepared", "queue", "prepared transactions"},
+		{tuitest.MustState("paused"), "n3 paused", "logs", "Start or reconnect n3."},
+		{tuitest.MustState("no-quorum"), "CRIT cluster no quorum", "election", "Start or reconnect n2 or n3."},
+		{tuitest.MustState("zk-down"), "CRIT zookeeper unreachable", "election", "Start or reconnect ZooKeeper"},
+	} {
+		cfg := configFor(plain(), c.snap)
+		cfg.Queues, cfg.CLI.Flags = &pagetest.Queues{}, "--cluster prod"
+		m := startModelWith(screens, cfg, c.snap, 80, 24)
+		require.Contains(t, m.View(), c.cause)
+		require.NotContains(t, m.View(), "HEALTHY")
+		if c.snap.Launched {
+			press(m, "!")
+		}
+		settle(t, m, "enter")
+		require.Equal(t, c.screen, m.ctx.Screen, c.cause)
+		require.Contains(t, m.View(), c.remedy)
+	}
+}
+
+func TestRemedyPaneFollowsTheProblem(t *testing.T) {
+	queues, clip := &pagetest.Queues{}, &clipboard{}
+	m := startModelWith(screens, Config{Theme: plain(), Queues: queues, Clipboard: clip}, withSymptoms(stalledConsumer, pausedQueue), 80, 24)
+	require.Regexp(t, `UNACKED.* STATUS[^$]*orders .* STALLED`, m.View())
+	settle(t, m, "down")
+	m.Update(snapshotMsg{snap: withSymptoms(stalledConsumer, deadLetters, pausedQueue)})
+	settle(t, m, "enter")
+	require.Contains(t, m.View(), "Z resume delivery", "the cursor stayed on the paused queue")
+	settle(t, m, "Y", "Z")
+	require.Equal(t, "baton queue resume payments", clip.text(t))
+	require.Equal(t, []string{"pause payments false"}, mutatingCalls(queues))
+
+	m.Update(snapshotMsg{snap: withSymptoms()})
+	require.Contains(t, m.View(), "no longer reported")
+	settle(t, m, "esc")
+	require.Contains(t, m.View(), "HEALTHY")
+	require.NotContains(t, m.View(), "no longer reported")
+	require.Equal(t, "n1", m.router.currentState().Node)
+}
+
+func TestProblemListScrolls(t *testing.T) {
+	var symptoms []adminapi.Symptom
+	for _, name := range strings.Fields("a b c d e f g h last") {
+		symptoms = append(symptoms, adminapi.Symptom{Kind: string(problem.QueuePaused), Name: name})
+	}
+	m := startModel(Config{Theme: plain()}, withSymptoms(symptoms...), 80, 24)
+	require.Contains(t, m.View(), "3 more")
+	press(m, "end")
+	require.Contains(t, m.View(), "▸ WARN last")
+}
+
+func TestProblemCommandKeepsEscapedName(t *testing.T) {
+	snap := withSymptoms(adminapi.Symptom{Kind: string(problem.QueuePaused), Name: "a\u200d\\u202eb"})
+	require.Equal(t, "baton queue resume 'a\u200d\\u202eb'", snap.Problems[0].Command)
+}
+
+func TestStaleLeaderCardHasNoTrafficChart(t *testing.T) {
+	snap := tuitest.MustState("healthy")
+	old := &snap.NodeByID("n2").Status
+	old.Role, old.Epoch = adminapi.RoleLeader, old.Epoch-1
+	snap.Derive()
+	view := startModel(Config{Theme: plain()}, snap, 140, 40).View()
+	require.Equal(t, 1, strings.Count(view, " out ▆"))
+	require.Contains(t, view, "replaced in epoch 7")
+}
