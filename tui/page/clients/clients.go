@@ -179,9 +179,9 @@ func (m *model) selectWanted() tea.Cmd {
 
 // updateRows applies the filter and keeps the cursor on the same client.
 func (m *model) updateRows() {
-	id, filter := m.selectedClient().ID, strings.ToLower(m.filter)
+	id, filter := m.selectedClient().ID, component.NewPattern(m.filter)
 	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(c adminapi.Connection) bool {
-		return m.view == consumerView && c.Subscriptions == 0 || m.view == producerView && c.Sent == 0 || filter != "" && !strings.Contains(searchText(c), filter)
+		return m.view == consumerView && c.Subscriptions == 0 || m.view == producerView && c.Sent == 0 || !slices.ContainsFunc(searchFields(c), filter.Match)
 	})
 	m.risky = 0
 	for _, c := range m.rows {
@@ -193,13 +193,13 @@ func (m *model) updateRows() {
 	m.cursor.At = max(0, min(m.cursor.At, len(m.rows)-1))
 }
 
-// searchText returns the lower-case text that the filter searches.
-func searchText(c adminapi.Connection) string {
+// searchFields returns the texts that the filter searches.
+func searchFields(c adminapi.Connection) []string {
 	fields := slices.Concat([]string{c.ClientID, c.Name, c.Login, c.Address, c.Protocol}, c.RiskCodes(), c.ActivityOrEstimate().SendsTo)
 	for _, x := range c.Consumers {
 		fields = append(fields, x.Destination)
 	}
-	return strings.ToLower(strings.Join(fields, " "))
+	return fields
 }
 
 // selectedClient returns the client under the cursor, or the zero value if the list is empty.
