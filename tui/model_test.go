@@ -79,7 +79,7 @@ func TestKeyBindings(t *testing.T) {
 		{name: "l opens the logs", state: "two-failovers", keys: []string{"l"}, see: "source n2", not: "sealed 8; leader"},
 		{name: "enter opens the election screen", state: "healthy", keys: []string{"tab", "tab", "tab", "enter"}, see: "why is n1 the leader?"},
 		{name: "enter opens the replication screen", state: "healthy", keys: []string{"tab", "tab", "tab", "tab", "enter"}, see: "log positions"},
-		{name: "key 6 opens the queue list", state: "healthy", keys: []string{"6"}, see: "OLDEST"},
+		{name: "key 6 opens the queue list", state: "healthy", keys: []string{"6"}, see: "UNACKED STATUS", not: "zookeeper"},
 		{name: "n goes to the next match", state: "healthy", keys: []string{"/", "m", "enter", "n"}, see: "▸ mail.out"},
 		{name: "n shows the newest log match in context", state: "two-failovers", keys: []string{"4", "/", "e", "l", "e", "c", "t", "e", "d", "enter", "n"}, see: "in sync with leader"},
 		{name: "n without a search shows a hint", state: "healthy", keys: []string{"n"}, see: "press / to search first"},
@@ -257,7 +257,7 @@ func TestOverviewShowsStatusWarnings(t *testing.T) {
 		}
 		n2 := &s.NodeByID("n2").Status
 		n2.Security.TLS, n2.Security.Expires = true, s.At.Add(48*time.Hour)
-		require.Regexp(t, "CRIT n2 certificate expires in 2d", shown())
+		require.Contains(t, shown(), "the certificate of n2 expires in 2 days")
 		require.Contains(t, shown(), "! 1 PROBLEM")
 		n2.Settings = "users=2"
 		require.Contains(t, shown(), "n2 and n1 have different users")
