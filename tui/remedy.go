@@ -16,8 +16,8 @@ import (
 
 // remedyKeys names, for each kind of problem, the screen's binding that applies the remedy.
 var remedyKeys = map[problem.Kind]struct{ key, effect string }{
-	problem.ConsumerStalled: {"d", "disconnect the client"},
-	problem.TopicBlocked:    {"d", "disconnect the subscriber"},
+	problem.ConsumerStalled: {"d", "disconnect the selected client"},
+	problem.TopicBlocked:    {"d", "disconnect the selected client"},
 	problem.QueuePaused:     {"Z", "resume delivery"},
 	problem.QueueFull:       {"M", "move messages"},
 }
@@ -62,7 +62,7 @@ func (r *router) renderRemedy(h int) []string {
 	keys := "esc back"
 	if command := ctx.ProblemCommand(p); command != "" {
 		keys = copyCommandKey + " copy command  " + keys
-		for _, l := range strings.Split(ansi.Hardwrap("$ "+command, w, true), "\n") {
+		for _, l := range strings.Split(ansi.Hardwrap(strings.Join(component.Wrap("$ "+command, w), "\n"), w, true), "\n") {
 			lines = append(lines, t.Paint(style.Strong, l))
 		}
 	}

@@ -206,7 +206,7 @@ func (s *Snapshot) deriveHealth(leader *Node) Health {
 	switch {
 	case answered == 0 && s.Launched:
 		return HealthStarting
-	case answered == 0:
+	case answered == 0 && (down == 0 || down < len(s.Nodes)):
 		return HealthUnknown
 	case down == len(s.Nodes): // every node is known to be down
 		return HealthNoQuorum

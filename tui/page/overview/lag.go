@@ -50,7 +50,7 @@ func (v view) lagRows(n *data.Node, w, rows int) []string {
 	arrow := page.LagTrend(v.t, n, recent)
 	figures := component.PadLeft(component.Bytes(n.LagBytes), 8) + component.PadLeft(component.Seconds(n.LagSeconds), 6) + " " + arrow
 	role := page.LagRole(n)
-	if math.IsNaN(n.LagBytes) {
+	if math.IsNaN(n.LagBytes) || n.State == data.StateDown {
 		figures = v.t.Paint(style.Warn, component.PadLeft(v.noLagReason(n), 16))
 	}
 	chart := w - component.Width(name) - component.Width(figures) - 2

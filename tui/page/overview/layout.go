@@ -110,10 +110,10 @@ func (p *Page) hidePanes(l *layout, f page.Frame) {
 		rest, l.middle = rest+l.middle, 0
 	}
 	switch {
+	case wantQueues && rest >= minQueuesHeight && rest < 2*minQueuesHeight+minEventsHeight:
+		l.queues = rest
 	case rest >= minQueuesHeight+minEventsHeight:
 		l.queues = max(minQueuesHeight, min(len(f.Snap.Queues)+3, rest-minEventsHeight))
-	case wantQueues && rest >= minQueuesHeight:
-		l.queues = rest
 	default:
 		l.queues = 0
 	}
