@@ -11,7 +11,9 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
 	"baton/node/broker"
+	"baton/node/broker/policy"
 	"baton/node/sleep"
+	"baton/store/record"
 )
 
 const (
@@ -20,6 +22,9 @@ const (
 	historyInterval     = time.Second
 	queueSampleBudget   = 2 * time.Millisecond
 	maxWorkloadInterval = 10 * time.Second
+	// minCachedQueues and maxQueueCacheAge limit the use of a queueCache.
+	minCachedQueues  = 500
+	maxQueueCacheAge = 2 * time.Minute
 	// maxAlarms is the maximum number of queues that Status.Alarms lists.
 	maxAlarms = 5
 )
@@ -51,16 +56,18 @@ func (h *historyRecorder) sampleNode(ctx context.Context) {
 // sampleWorkload tracks the symptoms of destinations and transactions until ctx ends.
 func (h *historyRecorder) sampleWorkload(ctx context.Context) {
 	var tracker problem.WorkloadTracker
+	var cache queueCache
 	for queues := 0; sleep.For(ctx, min(max(historyInterval, time.Duration(queues)*queueSampleBudget), maxWorkloadInterval)); {
 		_, b, server, err := (operator{h.n}).requireLeader()
 		if last := h.workload.Load(); last != nil && last.broker != b {
 			h.workload.Store(nil)
-			tracker, queues = problem.WorkloadTracker{}, 0
+			tracker, cache, queues = problem.WorkloadTracker{}, queueCache{}, 0
 		}
 		if err != nil {
 			continue
 		}
 		w := b.Admin().Workload()
+		w.Queues = cache.readQueues(h.n, b)
 		found := &workloadFindings{tracker.Observe(time.Now(), w), b, describeAlarms(w.Queues)}
 		if slices.ContainsFunc(found.Symptoms, func(x adminapi.Symptom) bool { return x.Remote != "" }) {
 			identifyClients(found.Symptoms, server.Connections(""))
@@ -68,6 +75,26 @@ func (h *historyRecorder) sampleWorkload(ctx context.Context) {
 		h.workload.Store(found)
 		queues = len(w.Queues)
 	}
+}
+
+// A queueCache avoids repeated snapshots of many idle queues.
+type queueCache struct {
+	queues        []adminapi.Queue
+	at            time.Time
+	applied       record.Position
+	subscriptions int
+}
+
+// readQueues returns the previous snapshot if it is large and recent, and neither the log nor the
+// number of subscriptions has changed. An age alarm depends on the time, so it disables the cache.
+func (c *queueCache) readQueues(n *Node, b *broker.Broker) []adminapi.Queue {
+	applied, _ := n.store.Applied()
+	subscriptions := b.Stats().Subscriptions
+	if len(c.queues) < minCachedQueues || time.Since(c.at) > maxQueueCacheAge || applied != c.applied || subscriptions != c.subscriptions ||
+		slices.ContainsFunc(n.cfg.Policies, func(r policy.Rule) bool { return r.Policy.Alarm.Oldest > 0 }) {
+		*c = queueCache{b.Admin().Snapshot(), time.Now(), applied, subscriptions}
+	}
+	return c.queues
 }
 
 // identifyClients names the client of each symptom so that baton client disconnect finds it.

@@ -19,11 +19,11 @@ type workloadRecord struct {
 	losses problem.LossLog
 }
 
-// Workload returns a sample for the problem list. Call it periodically, because it also removes
-// outdated records.
+// Workload returns a sample for the problem list. The caller adds the queues from [Admin.Snapshot].
+// Call it periodically, because it also removes outdated records.
 func (a *Admin) Workload() problem.Workload {
 	r := &a.b.workload
-	w := problem.Workload{Queues: a.Snapshot(), Prepared: a.Prepared()}
+	w := problem.Workload{Prepared: a.Prepared()}
 	if list := r.stalled.Load(); list != nil {
 		w.Stalled = *list
 	}

@@ -67,7 +67,7 @@ func TestWorkloadReportsFullQueueWithoutBlockedProducer(t *testing.T) {
 		for _, want := range []string{"", "2 messages (limit 2)"} {
 			c.publish(t, "q", 1, 1)
 			synctest.Wait()
-			require.Equal(t, want, b.Admin().Workload().Queues[0].Full)
+			require.Equal(t, want, b.Admin().Snapshot()[0].Full)
 		}
 	})
 }
