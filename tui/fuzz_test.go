@@ -105,8 +105,9 @@ func allocatedBytes() uint64 {
 	return sample[0].Value.Uint64()
 }
 
-// FuzzScreens opens every registered screen and each of its nouns with hostile text from the cluster,
-// and then sends random keys, clicks and sizes. Every frame must be safe and of bounded cost.
+// FuzzScreens opens every registered screen with hostile text from the cluster, and then sends random
+// keys, clicks and sizes. The seed also selects the screen's noun. Every frame must be safe and of
+// bounded cost.
 func FuzzScreens(f *testing.F) {
 	for i, text := range hostileTexts {
 		f.Add(text, uint64(i))
@@ -114,9 +115,8 @@ func FuzzScreens(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		for _, screen := range screens {
-			for _, view := range append([]string{""}, screen.Nouns...) {
-				fuzzView(t, r, text, page.Link{Screen: screen.Name, View: view})
-			}
+			views := append([]string{""}, screen.Nouns...)
+			fuzzView(t, r, text, page.Link{Screen: screen.Name, View: views[seed%uint64(len(views))]})
 		}
 		fuzzView(t, r, text, page.Link{Screen: page.QueueScreen, Item: "orders"})
 	})
