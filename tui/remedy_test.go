@@ -108,3 +108,21 @@ func TestStaleLeaderCardHasNoTrafficChart(t *testing.T) {
 	require.Equal(t, 1, strings.Count(view, " out ▆"))
 	require.Contains(t, view, "replaced in epoch 7")
 }
+
+func TestFirstScreenWhenNoNodeResponds(t *testing.T) {
+	snap := tuitest.MustState("attached")
+	for i, n := range snap.Nodes {
+		snap.Nodes[i] = data.Node{ID: n.ID, Admin: n.Admin, Error: "x509: unknown authority"}
+	}
+	snap.Derive()
+	require.Contains(t, snap.Problems[0].Cause, "n1 is connected to ZooKeeper: x509: unknown authority")
+
+	snap.Tree.Members = nil
+	for i := range snap.Nodes {
+		snap.Nodes[i].Refused = true
+	}
+	snap.Derive()
+	view := startModel(Config{Theme: plain()}, snap, 80, 24).View()
+	require.Contains(t, view, "NO QUORUM")
+	require.Contains(t, view, "0 of 3 nodes reachable")
+}

@@ -33,7 +33,24 @@ func (s *Snapshot) findProblems() []problem.Problem {
 			c.Outage = outage.Reason
 		}
 	}
-	return problem.Find(c)
+	list := problem.Find(c)
+	if n := s.findUnreachableMember(); n != nil && len(list) > 0 && list[0].Kind == problem.QuorumLost {
+		list[0].Cause = "no node responds to this console, but " + n.ID + " is connected to ZooKeeper: " + CauseFirst(n.Error)
+		list[0].Action = "Check this host's access to the admin ports, and the console's TLS flags. The cluster may still serve clients."
+	}
+	return list
+}
+
+// findUnreachableMember returns a node that has a ZooKeeper session although no node of an attached
+// cluster has ever responded. The fault is then probably on the console's side. It returns nil otherwise.
+func (s *Snapshot) findUnreachableMember() *Node {
+	if s.Launched || !s.Tree.Up() || slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Fresh != Never }) {
+		return nil
+	}
+	if i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.Member != nil && n.Error != "" }); i >= 0 {
+		return &s.Nodes[i]
+	}
+	return nil
 }
 
 // isResponding reports whether the node's last status still applies. One slow response does not make
