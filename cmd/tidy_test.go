@@ -116,6 +116,7 @@ var layers = []layer{
 	{dir: "node/protocol/stomp", may: []string{"node/protocol/stomp", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/protocol/stompserver"}},
 	{dir: "node/protocol/openwire", may: []string{"node/broker/jms/primitive", "node/protocol/openwire"}, maynot: []string{"node/protocol/openwireserver"}},
 	{dir: "node/admin/problem", may: []string{"node/admin/adminapi", "node/escape"}},
+	{dir: "node/admin/deadletter", may: []string{"node/admin/adminapi"}},
 	{dir: "node/admin/events", may: []string{"node/admin/adminapi"}},
 	{dir: "node/client/shovel", may: []string{"node/broker/jms/primitive", "node/admin/adminapi", "node/broker/destination", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp"}},
 	{dir: "node/client/openwireclient", may: []string{"node/broker/jms/primitive", "node/protocol/openwire", "node/sleep"}},
@@ -125,7 +126,7 @@ var layers = []layer{
 	{dir: "node/broker/brokertest", may: []string{"node/broker", "store"}},
 	{dir: "node/broker/storeindex", may: []string{"node/broker", "store/index", "store/record"}},
 	{dir: "node/broker/policy", may: []string{"node/broker/destination", "node/admin/adminapi", "store/bytesize", "store/strictyaml"}},
-	{dir: "node/broker", may: []string{"node/broker", "node/internal/panics", "node/admin/adminapi", "node/admin/problem", "node/sleep", "store/record"}}, // no wire protocol
+	{dir: "node/broker", may: []string{"node/broker", "node/internal/panics", "node/admin/adminapi", "node/admin/deadletter", "node/admin/problem", "node/sleep", "store/record"}}, // no wire protocol
 	{dir: "node/nodetest", may: []string{"node", "store", "repl", "zkclient", "demo"}},
 	{dir: "node", may: []string{"node", "store", "repl", "zkclient"}},
 	{dir: "demo/ensemble", may: []string{"demo/ensemble", "demo/supervisor", "node/sleep", "zkclient"}},
@@ -135,7 +136,7 @@ var layers = []layer{
 	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/admin/problem", "node/sleep"}}, // no process launcher
 	{dir: "demo", may: []string{"demo", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/durable", "store/vfs", "demo/ensemble"}},
 	{dir: "tui/local", may: []string{"tui", "demo", "node/admin/adminapi", "node/admin/failover"}},
-	{dir: "tui", may: []string{"tui", "node/escape", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/failover", "node/admin/problem", "node/client", "node/sleep"}, maynot: []string{"demo/cluster", "demo/ensemble", "demo/supervisor"}},
+	{dir: "tui", may: []string{"tui", "node/escape", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/deadletter", "node/broker/destination", "node/admin/failover", "node/admin/problem", "node/client", "node/sleep"}, maynot: []string{"demo/cluster", "demo/ensemble", "demo/supervisor"}},
 	{dir: "cmd", may: []string{""}},
 }
 

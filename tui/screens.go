@@ -10,6 +10,7 @@ import (
 	"baton/tui/page/overview"
 	"baton/tui/page/queue"
 	"baton/tui/page/replication"
+	"baton/tui/page/topics"
 )
 
 // screens is the registry of all screens, in the order of their number keys. The first is the home
@@ -23,4 +24,5 @@ var screens = []page.Screen{
 	queue.Screen,
 	lesson.Screen,
 	clients.Screen,
+	topics.Screen,
 }

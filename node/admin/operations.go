@@ -103,6 +103,9 @@ func queryPage(r *http.Request, defaultBody int) (limit, body int, err error) {
 	if err == nil && limit == 0 {
 		err = errors.New("the parameter limit must be at least 1")
 	}
+	if limit == 1 && r.URL.Query().Get("body") == strconv.Itoa(adminapi.BrowseWholeBody) {
+		return limit, adminapi.BrowseWholeBody, err
+	}
 	body, bodyErr := queryInt(r, "body", defaultBody, adminapi.BrowseBodyMax)
 	return limit, body, errors.Join(err, bodyErr)
 }

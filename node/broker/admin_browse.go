@@ -143,6 +143,9 @@ func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want bro
 		out.Headers = append(out.Headers, adminapi.Header{Name: h.Name, Value: h.Value})
 	}
 	setBodyPreview(&out, m.Body, body)
+	if out.Opaque = len(m.Body) == 0 && jms.Opaque(&got.Message); out.Opaque && body == adminapi.BrowseWholeBody {
+		out.Body, out.BodySize = bytes.Clone(got.Message.Body), len(got.Message.Body)
+	}
 	return out, true, nil
 }
 

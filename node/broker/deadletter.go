@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"baton/node/admin/deadletter"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/broker/policy"
@@ -13,15 +14,16 @@ import (
 
 // Headers that describe the origin of a dead letter.
 const (
-	HeaderOriginalDestination = "original-destination"
-	HeaderDeadLetterCause     = "dlqDeliveryFailureCause" // header name used by ActiveMQ
-	HeaderDeadLetterTime      = "dead-letter-time"        // time of dead-lettering in Unix milliseconds
+	HeaderOriginalDestination = deadletter.HeaderOrigin
+	HeaderDeadLetterCause     = deadletter.HeaderCause // header name used by ActiveMQ
+	HeaderDeadLetterTime      = deadletter.HeaderTime  // time of dead-lettering in Unix milliseconds
 	HeaderDeadLetterCount     = "dead-letter-redeliveries"
 	HeaderOriginalExpiration  = "originalExpiration" // header name used by ActiveMQ
 )
 
 var deadLetterHeaders = []string{
 	HeaderOriginalDestination, HeaderDeadLetterCause, HeaderDeadLetterTime, HeaderDeadLetterCount, HeaderOriginalExpiration,
+	deadletter.HeaderClient,
 }
 
 // A deadMessage is an expired or rejected message that is being removed from its queue.
@@ -114,6 +116,9 @@ func (mt *maintenance) addDead(p *proposal, x *deadMessage) {
 			from = h[0].Value // for a durable subscription, the original destination is the topic
 		}
 		letter := mt.b.deadLetter(policy, from, &e.Message, r.Redeliveries, x.Text)
+		if x.Client != "" {
+			letter.Message.Headers = append(letter.Message.Headers, record.HeaderField{Name: deadletter.HeaderClient, Value: x.Client})
+		}
 		before := p.savepoint()
 		p.addRecord(record.TypeEnqueue, letter.AppendTo, len(e.Message.Body)+1024)
 		if err := p.checkBatch(before); err != nil {

@@ -152,7 +152,7 @@ func TestNackDeadLettersInActiveMQMode(t *testing.T) {
 	sub = d.subscribe(t, "DLQ", broker.Individual, 1)
 	dead := d.next(t, 1)[0]
 	require.Equal(t, "kept", string(dead.Message.Body))
-	require.Equal(t, "rejected by the consumer", header(dead.Message, "dlqDeliveryFailureCause"))
+	require.Equal(t, "rejected by the consumer: NACK from the consumer", header(dead.Message, "dlqDeliveryFailureCause"))
 
 	// A message in the dead-letter queue is never dead-lettered again or dropped.
 	require.NoError(t, d.sess.Nack(sub, broker.Ref{Tag: dead.Tag}, "", ""))

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -137,7 +138,7 @@ type queueConsumer struct {
 func newQueueConsumer(sub *Subscription, of *composite, where queueBinding) *queueConsumer {
 	o := sub.options
 	p := &queueConsumer{sub: sub, of: of, binding: where}
-	p.c = queue.Consumer{Data: p, Options: queue.Options{Name: sub.clientName, Credit: p, SharedPrefetch: of != nil,
+	p.c = queue.Consumer{Data: p, Options: queue.Options{Name: cmp.Or(sub.clientName, sub.clientAddress), Credit: p, SharedPrefetch: of != nil,
 		Prefetch: int(sub.prefetch.Load()), AckWindow: sub.b.cfg.AckWindow,
 		Cumulative: sub.mode == Cumulative, Priority: o.Priority, Exclusive: o.Exclusive, Selective: o.Selector != nil && where.filters}}
 	return p

@@ -109,6 +109,14 @@ func Span(d time.Duration) string {
 	return fmt.Sprintf("%dd", int(d.Hours())/24)
 }
 
+// Age formats the time from t to now like [Span], but without fractions of a second.
+func Age(now, t time.Time) string {
+	if d := max(now.Sub(t), 0); d < time.Minute {
+		return fmt.Sprintf("%ds", int(d.Seconds()))
+	}
+	return Span(now.Sub(t))
+}
+
 // Seconds formats a number of seconds, such as "6.2s" or "3m07". Negative and unknown values become
 // a dash.
 func Seconds(s float64) string {

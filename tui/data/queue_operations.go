@@ -11,6 +11,7 @@ import (
 
 	"baton/demo/trace"
 	"baton/node/admin/adminapi"
+	"baton/node/admin/deadletter"
 	"baton/node/escape"
 	"baton/tui/component"
 )
@@ -28,21 +29,23 @@ func (s *Source) leaderClient() (*adminapi.Client, error) {
 	return s.clientOf(leader), nil
 }
 
-// Browse returns a page of messages from a queue without consuming them.
+// Browse returns a page of messages from a queue without consuming them. It does not escape their
+// texts, so that they can be exported.
 func (s *Source) Browse(ctx context.Context, queue string, b adminapi.Browse) (adminapi.Page, error) {
 	c, err := s.leaderClient()
 	if err != nil {
 		return adminapi.Page{}, err
 	}
-	p, err := c.Browse(ctx, escape.ParseName(queue), b)
-	for i := range p.Messages {
-		m := &p.Messages[i]
-		sanitizeStrings(&m.Ref, &m.ID)
-		for j := range m.Headers {
-			sanitizeStrings(&m.Headers[j].Name, &m.Headers[j].Value)
-		}
+	return c.Browse(ctx, escape.ParseName(queue), b)
+}
+
+// Topics returns the leader's topic statistics. It does not escape their texts.
+func (s *Source) Topics(ctx context.Context) ([]adminapi.Topic, error) {
+	c, err := s.leaderClient()
+	if err != nil {
+		return nil, err
 	}
-	return p, err
+	return c.Topics(ctx)
 }
 
 // Publish sends a text message to a queue and returns the message ID after the commit.
@@ -56,24 +59,28 @@ func (s *Source) Publish(ctx context.Context, queue, text string) (string, error
 	return component.Clean(id), err
 }
 
-// Browser reads pages of messages from a queue.
-type Browser interface {
-	Browse(ctx context.Context, queue string, b adminapi.Browse) (adminapi.Page, error)
-}
-
-// FetchMessage returns the message with the given reference. The body is truncated to
-// [adminapi.BrowseBodyMax] bytes. If the message has left the queue, found is false.
-func FetchMessage(ctx context.Context, from Browser, queue, ref string) (m adminapi.Message, found bool, err error) {
+// FetchMessage returns the message with the given reference, including its whole body. If the
+// message has left the queue, found is false.
+func FetchMessage(ctx context.Context, from deadletter.Browser, queue, ref string) (m adminapi.Message, found bool, err error) {
 	priority, number, _ := strings.Cut(ref, "-")
 	sequence, err := strconv.ParseUint(number, 10, 64)
 	if err != nil || sequence == 0 {
 		return m, false, fmt.Errorf("invalid message reference %q", ref)
 	}
-	p, err := from.Browse(ctx, queue, adminapi.Browse{After: fmt.Sprintf("%s-%d", priority, sequence-1), Limit: 1, Body: adminapi.BrowseBodyMax})
-	if err != nil || len(p.Messages) == 0 || p.Messages[0].Ref != ref {
-		return m, false, err
+	// Earlier releases reject BrowseWholeBody, so it is requested only if necessary.
+	for _, size := range []int{adminapi.BrowseBodyMax, adminapi.BrowseWholeBody} {
+		p, err := from.Browse(ctx, queue, adminapi.Browse{After: fmt.Sprintf("%s-%d", priority, sequence-1), Limit: 1, Body: size})
+		if err != nil && m.Truncated {
+			return m, false, fmt.Errorf("cannot read all %d bytes of message %s (older nodes return at most 64 KiB): %w", m.BodySize, ref, err)
+		}
+		if err != nil || len(p.Messages) == 0 || p.Messages[0].Ref != ref {
+			return m, false, err
+		}
+		if m = p.Messages[0]; !m.Truncated && !m.Opaque {
+			break
+		}
 	}
-	return p.Messages[0], true, nil
+	return m, true, nil
 }
 
 // Pause pauses or resumes delivery from a queue.

@@ -130,6 +130,7 @@ func (c *Context) OpenDialog(d dialog.Dialog) tea.Cmd {
 // Queues reads and changes queues, client connections and scheduled messages on the leader. Every
 // method may block until its context is done.
 type Queues interface {
+	// Browse returns the messages unchanged, so the caller must escape their texts.
 	Browse(ctx context.Context, queue string, b adminapi.Browse) (adminapi.Page, error)
 	Publish(ctx context.Context, queue, text string) (id string, err error)
 	// Purge removes the messages identified by refs, or all messages if refs is nil.
@@ -146,6 +147,8 @@ type Queues interface {
 	Transactions(ctx context.Context) ([]adminapi.Transaction, error)
 	// ResolveTransaction commits a prepared transaction, or rolls it back if commit is false.
 	ResolveTransaction(ctx context.Context, id string, commit bool) error
+	// Topics returns the topic statistics. The caller must escape their texts.
+	Topics(ctx context.Context) ([]adminapi.Topic, error)
 	// Trace sends a probe message through a dedicated queue and reports the time of each step.
 	Trace(ctx context.Context) (trace.Trace, error)
 }

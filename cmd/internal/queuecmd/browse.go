@@ -11,6 +11,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/admin/deadletter"
 	"baton/node/escape"
 	"baton/store/bytesize"
 )
@@ -19,6 +20,7 @@ func browseCommand() *cobra.Command {
 	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	var b adminapi.Browse
 	var count int
+	var filter deadletter.Filter
 	c := &cobra.Command{
 		Use:   "browse QUEUE",
 		Short: "Show the messages in a queue without consuming them",
@@ -27,13 +29,14 @@ Each message begins with a reference such as 4-17, which the --message flag of
 purge, move and retry accepts.`,
 		Example: "  baton queue browse orders\n" +
 			"  baton queue browse orders --selector \"customer = '4711' AND priority > 4\"\n" +
+			"  baton queue browse DLQ --origin payments\n" +
 			"  baton queue browse DLQ --text timeout --count 0 -o json",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 			if count < 0 {
 				return cli.UsageError("--count cannot be negative")
 			}
 			var list []adminapi.Message // -o json prints one array; the other formats print page by page
-			err := browse(cmd, admin, queueName(args[0]), b, count, func(out io.Writer, m adminapi.Message) error {
+			err := browse(cmd, admin, queueName(args[0]), b, filter, count, func(out io.Writer, m adminapi.Message) error {
 				switch {
 				case cli.WantsLegacyJSON(cmd):
 					return cli.PrintJSONLine(cmd, m)
@@ -49,6 +52,7 @@ purge, move and retry accepts.`,
 			return cli.PrintList(cmd, list, func(io.Writer, []adminapi.Message) error { return nil })
 		}),
 	}
+	addDeadLetterFlags(c, &filter)
 	o.AddFlags(c)
 	c.Flags().IntVar(&count, "count", 100, "maximum number of messages; 0 means all")
 	c.Flags().Var(bodyLimit{bytesize.Flag(&b.Body, adminapi.BrowseBody), &b.Body}, "body", fmt.Sprintf("`bytes` of each body to show, at most %d; -1 shows none", adminapi.BrowseBodyMax))
@@ -58,14 +62,17 @@ purge, move and retry accepts.`,
 	return c
 }
 
-func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, b adminapi.Browse, count int, show func(io.Writer, adminapi.Message) error) error {
+func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, b adminapi.Browse, filter deadletter.Filter, count int, show func(io.Writer, adminapi.Message) error) error {
 	for shown := 0; count == 0 || shown < count; {
 		if b.Limit = 200; count > 0 {
 			b.Limit = min(b.Limit, count-shown)
 		}
-		page, err := admin.Browse(cmd.Context(), queue, b)
+		page, err := deadletter.Browse(cmd.Context(), admin, queue, b, filter)
 		if err != nil {
 			return err
+		}
+		if filter != (deadletter.Filter{}) && b.After == "" && len(page.Messages) == 0 && b.Selector+b.Text == "" {
+			return noMatchError(queue)
 		}
 		for _, m := range page.Messages {
 			if err := show(cmd.OutOrStdout(), m); err != nil {
@@ -97,7 +104,13 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 	}
 	w := bufio.NewWriter(out)
 	fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", m.Ref, formatMillis(m.Timestamp), escape.Text(m.ID), strings.Join(notes, ", "))
+	if l := deadletter.Describe(&m); l.Kind != deadletter.Unknown {
+		fmt.Fprintf(w, "\tORIGIN %s  REASON %s\n", escape.Name(l.Origin), escape.Text(l.Reason))
+	}
 	for _, h := range m.Headers {
+		if t, ok := h.Time(); ok {
+			h.Value += " (" + t.Format(time.RFC3339) + ")"
+		}
 		fmt.Fprintf(w, "\t%s: %s\n", escape.Text(h.Name), escape.Text(h.Value))
 	}
 	body := m.Text

@@ -7,6 +7,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/admin/deadletter"
 )
 
 const moveHelp = `Each message is moved atomically, and unacknowledged messages are skipped. A
@@ -34,10 +35,11 @@ func moveCommand() *cobra.Command {
 
 func retryCommand() *cobra.Command {
 	return newMoveCommand(&adminapi.Move{}, &cobra.Command{
-		Use:     "retry QUEUE",
-		Short:   "Move dead letters back to their original queues",
-		Long:    "Move the messages of a dead-letter queue back to their original queues.\n\n" + moveHelp,
-		Example: "  baton queue retry DLQ\n  baton queue retry DLQ --message 4-17",
+		Use:   "retry QUEUE",
+		Short: "Move dead letters back to their original queues",
+		Long: "Move the messages of a dead-letter queue back to their original queues.\n" +
+			"To retry one group only, pass its ID from baton queue dead-letters to --group.\n\n" + moveHelp,
+		Example: "  baton queue retry DLQ\n  baton queue retry DLQ --group 5c1e09ab --dry-run\n  baton queue retry DLQ --message 4-17",
 	})
 }
 
@@ -45,12 +47,23 @@ func retryCommand() *cobra.Command {
 // is set, the messages return to their original queues.
 func newMoveCommand(m *adminapi.Move, c *cobra.Command) *cobra.Command {
 	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
+	var filter deadletter.Filter
 	c.RunE = o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 		r := bulkResult{Queue: queueName(args[0])}
+		var groups []*deadletter.Group // the operation moves exactly the messages that the user confirms
+		if filter != (deadletter.Filter{}) {
+			var err error
+			if groups, err = selectGroups(cmd.Context(), admin, r.Queue, m.To, filter); err != nil {
+				return err
+			}
+		}
 		ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 			target := "back to their original queues"
 			if m.To != "" {
 				target = fmt.Sprintf("to %q", m.To)
+			}
+			if groups != nil {
+				return describeGroups(r.Queue, target, groups), nil
 			}
 			n, err := countSelected(cmd.Context(), admin, r.Queue, m.Refs)
 			return cli.Effectf("This moves %s from %q %s.", cli.Plural(n, "message"), r.Queue, target).WithMessageCount(n), err
@@ -60,7 +73,12 @@ func newMoveCommand(m *adminapi.Move, c *cobra.Command) *cobra.Command {
 		}
 		m.All = len(m.Refs) == 0
 		r.Progress, err = runBulk(cmd, "moved", func(report func(adminapi.Progress)) (adminapi.Progress, error) {
-			return admin.MoveMessages(cmd.Context(), r.Queue, *m, report)
+			if groups == nil {
+				return admin.MoveMessages(cmd.Context(), r.Queue, *m, report)
+			}
+			return deadletter.Move(groups, func(refs []string) (adminapi.Progress, error) {
+				return admin.MoveMessages(cmd.Context(), r.Queue, adminapi.Move{To: m.To, Refs: refs}, nil)
+			}, report)
 		})
 		if err != nil {
 			return err
@@ -71,6 +89,7 @@ func newMoveCommand(m *adminapi.Move, c *cobra.Command) *cobra.Command {
 		return cli.Exit(cli.ExitFailure, nil) // the output already explains the failure
 	})
 	addMessageFlag(c, &m.Refs)
+	addDeadLetterFlags(c, &filter)
 	cli.AddConfirmFlags(c)
 	o.AddFlags(c)
 	return c

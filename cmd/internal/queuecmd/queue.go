@@ -17,7 +17,7 @@ import (
 
 // QueueCommands returns the subcommands of "queue".
 func QueueCommands() []*cobra.Command {
-	return []*cobra.Command{queueListCommand(), queueInfoCommand(), browseCommand(), pauseCommand(), resumeCommand(),
+	return []*cobra.Command{queueListCommand(), queueInfoCommand(), browseCommand(), deadLettersCommand(), pauseCommand(), resumeCommand(),
 		purgeCommand(), deleteCommand(), moveCommand(), retryCommand(), forwardCommand(), migrateCommand()}
 }
 

@@ -27,6 +27,7 @@ manual whose heading contains the term.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			target, unknown := findHelpTarget(cmd.Root(), args)
 			switch {
+			case slices.Equal(args, []string{"topics"}): // the list of pages, although it is also an alias of the command topic
 			case len(unknown) == 0:
 				return target.Help()
 			case target.HasParent():

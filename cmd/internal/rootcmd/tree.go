@@ -44,6 +44,7 @@ On a terminal, baton without a command runs the demo.`,
 	addGroup(root, "Start", demo, clustercmd.StatusCommand(), consolecmd.AttachCommand())
 	addGroup(root, "Messaging", queuecmd.SendCommand(), queuecmd.ReceiveCommand(), queuecmd.TraceCommand(),
 		newCommandGroup("queue", "Inspect and manage queues", queuecmd.QueueCommands()...),
+		newCommandGroup("topic", "List topics and their subscribers", queuecmd.TopicListCommand()),
 		newCommandGroup("subscription", "List and delete durable subscriptions", queuecmd.SubscriptionCommands()...),
 		newCommandGroup("schedule", "List and delete scheduled messages", queuecmd.ScheduleCommands()...),
 		newCommandGroup("transaction", "List and resolve prepared XA transactions", queuecmd.TransactionCommands()...),

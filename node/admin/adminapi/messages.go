@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Limits and defaults of message operations.
@@ -25,10 +26,22 @@ const (
 	MoveMax        = 4 << 20 // maximum size of a move or purge request, in bytes
 )
 
+// BrowseWholeBody is a value of [Browse.Body] that exceeds the size of every body. It requires a
+// Limit of 1.
+const BrowseWholeBody = 1 << 30
+
 // Header is one header of a message.
 type Header struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
+}
+
+// Time returns the time that the value represents if it looks like Unix milliseconds: a number
+// from the year 2010 to the year 2099.
+func (h Header) Time() (time.Time, bool) {
+	ms, err := strconv.ParseInt(h.Value, 10, 64)
+	t := time.UnixMilli(ms).UTC()
+	return t, err == nil && len(h.Value) == 13 && t.Year() >= 2010 && t.Year() < 2100
 }
 
 // Message describes a message in a queue.
@@ -53,6 +66,19 @@ type Message struct {
 	Body []byte `json:"body,omitempty"` // binary body; base64 in JSON
 	// Truncated is set if Text or Body holds only part of the body.
 	Truncated bool `json:"cut,omitempty"`
+	// Opaque is set for a JMS body that has no plain form, such as that of an ObjectMessage. Only a
+	// request for [BrowseWholeBody] returns such a body, in its OpenWire encoding.
+	Opaque bool `json:"opaque,omitempty"`
+}
+
+// Header returns the value of the first header with the given name, or "".
+func (m *Message) Header(name string) string {
+	for _, h := range m.Headers {
+		if h.Name == name {
+			return h.Value
+		}
+	}
+	return ""
 }
 
 // Page is a part of a queue, in delivery order. Next is the cursor of the next page, or empty on
@@ -152,6 +178,15 @@ func (c *Client) Browse(ctx context.Context, queue string, b Browse) (Page, erro
 	setString(q, "selector", b.Selector)
 	setString(q, "text", b.Text)
 	var p Page
+	if b.Body == BrowseWholeBody { // the response may exceed the size limit of callJSON
+		resp, err := c.doRequest(ctx, http.MethodGet, queuePath(queue, "/messages"), q, nil)
+		if err != nil {
+			return p, err
+		}
+		defer resp.Body.Close()
+		err = json.NewDecoder(io.LimitReader(resp.Body, BrowseWholeBody)).Decode(&p)
+		return p, err
+	}
 	return p, c.callJSON(ctx, http.MethodGet, queuePath(queue, "/messages"), q, &p)
 }
 

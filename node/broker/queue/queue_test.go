@@ -184,7 +184,7 @@ func TestDeadLetterCauses(t *testing.T) {
 			w.policy.Redelivery.Nack = policy.NackDeadLetter
 			w.run(nil)
 			require.NoError(w.t, w.refuse(c, 1))
-		}, "rejected by the consumer"},
+		}, "rejected by the consumer: NACK from the consumer"},
 		{"consumer rejects the message with a cause", func(w *harness, c *client) {
 			w.run(nil)
 			require.NoError(w.t, w.settleAs(c, 1, queue.Settlement{Requeue: true, Reject: "poison"}))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"baton/node/broker/policy"
@@ -39,6 +40,8 @@ type Cause struct {
 	// Brief is a short form of Text. It omits a reason that the client has supplied, because that
 	// reason may quote the message.
 	Brief string
+	// Client is the name of the consumer whose failure dead-lettered the message, if that is known.
+	Client string
 }
 
 // Dead is an expired or rejected message that must be removed from the queue. It is no longer
@@ -211,6 +214,7 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 // all of them would dead-letter every prefetched message after a few reconnects.
 func (q *Queue) requeueMessages(list []*Message, why Reason, reject string, now time.Time) {
 	var back []*Message
+	poison := reject != ""
 	for i, m := range list {
 		m.level.removeTracked(m)
 		from := m.consumer
@@ -225,11 +229,8 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, reject string, now 
 			reject = rejected
 		}
 		if cause, is := q.deadLetterCause(m, now.UnixMilli(), reject); is {
-			if counts && reject == "" && !cause.Expired {
-				cause.Text += "; last failure: " + describeFailure(why, from)
-			}
 			if counts && !cause.Expired {
-				cause.Brief = describeFailure(why, from)
+				cause.addFailure(why, from, reject, poison)
 			}
 			q.deadLetter(m, cause)
 			continue
@@ -251,6 +252,22 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, reject string, now 
 		back = append(back, m)
 	}
 	q.makeWaiting(back)
+}
+
+// addFailure adds the failed delivery that dead-lettered the message. It does not change the text
+// of a poison acknowledgement, because JMS applications expect their own exception there.
+func (c *Cause) addFailure(why Reason, from *Consumer, reject string, poison bool) {
+	if c.Brief = describeFailure(why, from); from != nil {
+		c.Client = from.Name
+	}
+	switch {
+	case poison:
+		c.Brief = strings.Replace(c.Brief, "NACK", "poison ACK", 1)
+	case reject != "":
+		c.Text += ": " + c.Brief
+	default:
+		c.Text += "; last failure: " + c.Brief
+	}
 }
 
 func describeFailure(why Reason, c *Consumer) string {

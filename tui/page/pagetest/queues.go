@@ -102,6 +102,18 @@ func (s *Queues) RemoveSchedules(_ context.Context, p adminapi.ScheduleFilter) (
 	return 2, s.Err
 }
 
+// Topics implements [page.Queues].
+func (s *Queues) Topics(context.Context) ([]adminapi.Topic, error) {
+	at := time.Date(2026, 5, 14, 12, 40, 0, 0, time.UTC)
+	return []adminapi.Topic{
+		{Name: "news", Published: 12},
+		{Name: "prices.>", Wildcard: true, Subscribers: 1, Backlog: 1000, Subscriptions: []adminapi.TopicSubscription{{Client: "ticker\x1b[2J", Connected: true, Backlog: 1000, Dropped: 4711}}},
+		{Name: "prices.eur", Subscribers: 1, Durable: 1, Backlog: 10_200, Published: 9200, Delivered: 3489, InRate: 50, OutRate: 12.5, Dropped: 4711,
+			LastDrop:      &adminapi.TopicDrop{At: at, Subscriber: "ticker\x1b[2J", Reason: "the subscriber's backlog is full"},
+			Subscriptions: []adminapi.TopicSubscription{{Client: "archive", Durable: "all", Selector: "price > 0", Backlog: 9200}}},
+	}, s.Err
+}
+
 // Trace implements [page.Queues].
 func (s *Queues) Trace(context.Context) (trace.Trace, error) {
 	s.Calls = append(s.Calls, "trace")

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -22,6 +23,9 @@ const (
 	maxPublishLength = 4096
 )
 
+// maxExportBytes is the size of an export at which no further message is added.
+const maxExportBytes = 256 << 20
+
 // resultMsg is a callback that applies a request's result. It runs on the Bubble Tea goroutine.
 type resultMsg func() tea.Cmd
 
@@ -35,15 +39,18 @@ func (p *Page) startRequest(f func(context.Context, page.Queues) resultMsg) tea.
 // result and reloads the open queue.
 func (p *Page) startChange(change func(context.Context, page.Queues) (string, error)) tea.Cmd {
 	p.ctx.Dialogs.Clear()
-	return tea.Batch(p.ctx.Status.Info("waiting for the leader"+p.ctx.Theme.Glyphs.Ellipsis), p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
-		text, err := change(ctx, q)
-		return func() tea.Cmd {
+	queues := p.ctx.Queues
+	return tea.Batch(p.ctx.Status.Info("waiting for the leader"+p.ctx.Theme.Glyphs.Ellipsis), p.ctx.Async(scanTimeout, func(ctx context.Context) tea.Msg {
+		text, err := change(ctx, queues)
+		return resultMsg(func() tea.Cmd {
 			cmd := p.ctx.Status.Report(text, err)
-			if p.name != "" {
+			if p.counting = nil; p.showGroups { // a pending count is outdated
+				cmd = tea.Batch(cmd, p.countGroups())
+			} else if p.name != "" {
 				cmd = tea.Batch(cmd, p.loadMessages(true))
 			}
 			return cmd
-		}
+		})
 	}))
 }
 
@@ -84,10 +91,17 @@ func (p *Page) promptMove() tea.Cmd {
 				move, text = adminapi.Move{All: true}, rest
 			}
 			move.To, p.marked = strings.TrimSpace(text), nil
-			return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
-				progress, err := q.MoveMessages(ctx, name, move)
-				return formatProgress("moved", progress), err
-			})
+			start := func() tea.Cmd {
+				return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
+					progress, err := q.MoveMessages(ctx, name, move)
+					return formatProgress("moved", progress), err
+				})
+			}
+			if move.All && !p.ctx.Launched {
+				return p.ctx.Confirm("move all messages from "+name, []string{"The messages move to " + cmp.Or(move.To, "their original queues") + ".",
+					"This includes the messages that a search or a group hides."}, name, start)
+			}
+			return start()
 		}})
 }
 
@@ -120,21 +134,28 @@ func (p *Page) purgeAction(verb string, refs []string) func() tea.Cmd {
 	}
 }
 
-// togglePause pauses or resumes deliveries from the open queue.
+// togglePause pauses or resumes deliveries from the open queue. On an attached cluster, pausing
+// requires confirmation.
 func (p *Page) togglePause() tea.Cmd {
 	name, row := p.name, p.ctx.Live.QueueByName(p.name)
 	paused := row != nil && row.Paused
-	return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
-		text := "queue " + name + " paused; press Z to resume delivery"
-		if paused {
-			text = "queue " + name + " resumed"
-		}
-		return text, q.Pause(ctx, name, !paused)
-	})
+	toggle := func() tea.Cmd {
+		return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
+			text := "queue " + name + " paused; press Z to resume delivery"
+			if paused {
+				text = "queue " + name + " resumed"
+			}
+			return text, q.Pause(ctx, name, !paused)
+		})
+	}
+	if paused || p.ctx.Launched {
+		return toggle()
+	}
+	return p.ctx.Confirm("pause "+name, []string{"Consumers receive no messages from this queue until you resume it.", "Producers can still send, so the queue grows."}, name, toggle)
 }
 
-// saveMessages fetches the selected messages and saves them as JSON lines. It skips messages that
-// have left the queue.
+// saveMessages fetches the selected messages and saves them as JSON lines. It saves nothing if a
+// message cannot be read completely.
 func (p *Page) saveMessages() tea.Cmd {
 	if reason := p.ctx.ExportDisabled(); reason != "" {
 		return p.ctx.Status.Info(reason)
@@ -142,20 +163,31 @@ func (p *Page) saveMessages() tea.Cmd {
 	name, refs := p.name, p.selectedRefs()
 	return p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
 		var lines bytes.Buffer
+		missing := 0
 		for _, ref := range refs {
 			m, found, err := data.FetchMessage(ctx, q, name, ref)
-			if err == nil && found {
+			switch {
+			case err != nil:
+			case !found:
+				missing++
+			case lines.Len() > maxExportBytes:
+				err = fmt.Errorf("the marked messages exceed %s; mark fewer messages", component.Bytes(maxExportBytes))
+			default:
 				err = json.NewEncoder(&lines).Encode(m)
 			}
 			if err != nil {
-				return func() tea.Cmd { return p.ctx.Status.Error(err.Error()) }
+				return func() tea.Cmd { return p.ctx.Status.Error("not saved: " + err.Error()) }
 			}
 		}
 		return func() tea.Cmd {
 			if lines.Len() == 0 {
 				return p.ctx.Status.Info("not saved: the messages are no longer in the queue")
 			}
-			return p.ctx.Save("messages-"+p.ctx.Live.At.Format("20060102-150405"), page.File{Ext: "json", Content: lines.Bytes()})
+			file := "messages-" + p.ctx.Live.At.Format("20060102-150405")
+			if missing > 0 { // the other messages have left the queue
+				file += fmt.Sprintf("-%d-of-%d", len(refs)-missing, len(refs))
+			}
+			return p.ctx.Save(file, page.File{Ext: "json", Content: lines.Bytes()})
 		}
 	})
 }

@@ -15,6 +15,8 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/node/admin/adminapi"
+	"baton/node/admin/deadletter"
+	"baton/node/escape"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"
@@ -58,7 +60,8 @@ type browser struct {
 	waiting  bool     // the title shows "loading" because the user started the request
 	counters counters // queue statistics at the time of the last request
 
-	result    adminapi.Page
+	result    adminapi.Page         // the IDs and headers are escaped
+	letters   []deadletter.Letter   // origin and reason of each message in result
 	schedules adminapi.SchedulePage // scheduled messages for this queue
 	err       string
 	loadedAt  time.Time // snapshot time at which the last result arrived
@@ -66,6 +69,8 @@ type browser struct {
 	cursor page.Cursor
 	marked map[string]bool // set of marked messages, keyed by message reference
 	scroll int             // first visible line of the selected message
+
+	triage
 }
 
 // counters holds the queue statistics that reveal whether the queue's contents have changed.
@@ -79,6 +84,7 @@ func countersOf(q *data.QueueRow) counters { return counters{q.Enqueued, q.Acked
 // browseMsg is the result of a browse request.
 type browseMsg struct {
 	queue     string
+	group     *deadletter.Group
 	result    adminapi.Page
 	schedules adminapi.SchedulePage
 	err       error
@@ -133,6 +139,10 @@ func (p *Page) openLink(l page.Link) tea.Cmd {
 	case l.Item != "":
 		p.list.Select(l.Item)
 		p.browser = browser{name: l.Item, pageStarts: []string{""}}
+		if l.Group != "" {
+			p.showGroups, p.wanted.Origin = true, escape.ParseName(strings.TrimPrefix(l.Group, "/queue/"))
+			return p.countGroups()
+		}
 		return p.loadMessages(true)
 	}
 	return nil
@@ -153,6 +163,9 @@ func (p *Page) KeyMap() keymap.Map {
 		p.menuRow(messageKeys, "M", "move messages", "move to another queue, or retry dead letters"),
 		p.menuRow(messageKeys, "P", "purge queue", "delete all ready messages"))
 	if p.name != "" {
+		keys = append(keys, p.deadLetterKeys()...)
+	}
+	if p.name != "" && !p.showGroups {
 		keys = append(keys, messageKeys...)
 	}
 	return keys
@@ -163,6 +176,9 @@ func (p *Page) State() page.State {
 	if p.name == "" {
 		return page.State{Title: "queues", Link: p.list.Link(p.ctx), Explanation: queuelist.Explanation,
 			Sortable: true, Filterable: true, Filter: p.list.Filter(), Selection: p.list.Selection(p.ctx.Snap)}
+	}
+	if p.showGroups {
+		return page.State{Title: "dead letters", Explanation: groupsExplanation, InDetail: true}
 	}
 	return page.State{Title: "queue", Explanation: explanation, InDetail: true, Selection: p.selectedBody}
 }
@@ -193,6 +209,9 @@ func (p *Page) messageKeys() keymap.Map {
 func (p *Page) menuRow(keys keymap.Map, key, label, help string) keymap.Binding {
 	b, _ := keys.Find(key)
 	b.Scope, b.Label, b.Help, b.Detail = keymap.Menu, label, help, b.Help
+	if p.showGroups && key == "M" {
+		b.Run = p.confirmRetry
+	}
 	if p.visibleQueue() == "" {
 		b.Run = func() tea.Cmd {
 			p.browser = browser{}
@@ -216,6 +235,9 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 	switch {
 	case p.name == "":
 		p.list.Move(move, p.ctx.Snap, max(1, p.ctx.H-3))
+	case p.showGroups:
+		p.groupCursor.Move(move, len(p.groups), p.ctx.H/2)
+		p.wanted = deadletter.Filter{}
 	case move == page.Left || move == page.PrevPane:
 		p.scroll = max(0, p.scroll-1)
 	case move == page.Right || move == page.NextPane:
@@ -239,29 +261,42 @@ func (p *Page) loadMessages(byUser bool) tea.Cmd {
 	} else {
 		request.Text = p.search
 	}
-	queues, name := p.ctx.Queues, p.name
-	return p.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
-		result, err := queues.Browse(ctx, name, request)
+	queues, name, group := p.ctx.Queues, p.name, p.group
+	var filter deadletter.Filter
+	timeout := requestTimeout
+	if group != nil { // the limit ends the scan at the last message of a small group
+		filter.Group, request.Limit, timeout = group.ID, min(request.Limit, group.Count), scanTimeout
+	}
+	return p.ctx.Async(timeout, func(ctx context.Context) tea.Msg {
+		result, err := deadletter.Browse(ctx, queues, name, request, filter)
 		schedules, _ := queues.Schedules(ctx, adminapi.ListSchedules{Queue: name}) // older leaders lack this endpoint
-		return browseMsg{name, result, schedules, err}
+		return browseMsg{name, group, result, schedules, err}
 	})
 }
 
 // reloadIfStale reloads the open queue after a change.
 func (p *Page) reloadIfStale() tea.Cmd {
 	live := p.ctx.Live
-	if p.visibleQueue() != "" && p.ctx.Snap == live && !p.loading && live.At.Sub(p.loadedAt) >= refreshInterval {
-		if q := live.QueueByName(p.name); q != nil && p.counters != countersOf(q) {
-			return p.loadMessages(false)
+	if p.visibleQueue() == "" || p.ctx.Snap != live {
+		return nil
+	}
+	switch q := live.QueueByName(p.name); {
+	case q == nil || p.counters == countersOf(q):
+	case (p.showGroups || p.group != nil) && q.Depth > autoCountMax:
+	case p.showGroups:
+		if !p.countedAt.IsZero() && live.At.Sub(p.countedAt) >= refreshInterval {
+			return p.countGroups()
 		}
+	case !p.loading && live.At.Sub(p.loadedAt) >= refreshInterval:
+		return p.loadMessages(false)
 	}
 	return nil
 }
 
 // applyResult shows the result of a browse request and keeps the cursor on the same message.
 func (p *Page) applyResult(msg browseMsg) {
-	if msg.queue != p.name {
-		return // the user has opened another queue
+	if msg.queue != p.name || msg.group != p.group {
+		return // the user has opened another queue or group
 	}
 	p.loading, p.waiting, p.loadedAt, p.err, p.schedules = false, false, p.ctx.Live.At, "", msg.schedules
 	if msg.err != nil {
@@ -269,7 +304,15 @@ func (p *Page) applyResult(msg browseMsg) {
 		return
 	}
 	selected, _ := p.selectedMessage()
-	p.result = msg.result
+	p.result, p.letters = msg.result, nil
+	for i := range p.result.Messages {
+		m := &p.result.Messages[i]
+		p.letters = append(p.letters, deadletter.Describe(m))
+		m.Ref, m.ID, m.Headers = escape.Text(m.Ref), escape.Text(m.ID), slices.Clone(m.Headers)
+		for j, h := range m.Headers {
+			m.Headers[j] = adminapi.Header{Name: escape.Text(h.Name), Value: escape.Text(h.Value)}
+		}
+	}
 	if i := slices.IndexFunc(p.result.Messages, func(m adminapi.Message) bool { return m.Ref == selected.Ref }); i >= 0 {
 		p.cursor.At = i
 	}

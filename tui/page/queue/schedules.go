@@ -57,17 +57,19 @@ func (d *schedulesDialog) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 		return ctx.Status.Error(ctx.ReadOnly)
 	case k == "d":
 		x := d.page.Schedules[d.cursor.At]
-		return d.confirmRemove(adminapi.ScheduleFilter{ID: x.ID}, "delete the scheduled message for "+x.Destination, "This cancels all remaining deliveries ("+x.Recurrence()+").", x.ID)
+		return d.confirmRemove(adminapi.ScheduleFilter{ID: x.ID}, x.ID, "delete the scheduled message for "+x.Destination, "This cancels all remaining deliveries ("+x.Recurrence()+").", x.ID)
 	case d.queue != "":
-		return d.confirmRemove(adminapi.ScheduleFilter{Queue: d.queue}, "delete all scheduled messages for "+d.queue, "Messages that also have other destinations are kept.")
+		return d.confirmRemove(adminapi.ScheduleFilter{Queue: d.queue}, d.queue, "delete all scheduled messages for "+d.queue, "Messages that also have other destinations are kept.")
 	default:
-		return d.confirmRemove(adminapi.ScheduleFilter{All: true}, "delete all scheduled messages", "This deletes the scheduled messages of every queue and topic.")
+		return d.confirmRemove(adminapi.ScheduleFilter{All: true}, "delete all", "delete all scheduled messages", "This deletes the scheduled messages of every queue and topic.")
 	}
 	return nil
 }
 
-func (d *schedulesDialog) confirmRemove(which adminapi.ScheduleFilter, title string, text ...string) tea.Cmd {
-	return d.owner.ctx.Confirm(title, text, "", func() tea.Cmd {
+// confirmRemove asks before it deletes scheduled messages. On an attached cluster, the user must
+// type the word.
+func (d *schedulesDialog) confirmRemove(which adminapi.ScheduleFilter, word, title string, text ...string) tea.Cmd {
+	return d.owner.ctx.Confirm(title, append(text, "Deletion is permanent."), word, func() tea.Cmd {
 		return d.owner.startChange(func(ctx context.Context, q page.Queues) (string, error) {
 			n, err := q.RemoveSchedules(ctx, which)
 			return fmt.Sprintf("scheduled messages deleted: %d", n), err

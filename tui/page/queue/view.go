@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/admin/deadletter"
 	"baton/node/escape"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -40,7 +41,10 @@ func (p *Page) render(f page.Frame) []string {
 	if rest < 4 {
 		return head
 	}
-	if f.W >= 110 {
+	if p.showGroups {
+		return append(head, v.renderGroups(f.W, rest)...)
+	}
+	if f.W >= 110 && !p.hasDeadLetters() { // reasons need the full width
 		right := f.W * 2 / 5
 		return append(head, component.JoinHorizontal([]int{f.W - right, right}, v.renderMessageList(f.W-right, rest), v.renderMessage(right, rest))...)
 	}
@@ -100,6 +104,9 @@ func (v view) scheduledText() string {
 
 func (v view) renderMessageList(w, h int) []string {
 	title := v.t.Paint(style.Strong, "messages")
+	if v.group != nil {
+		title += v.t.Paint(style.Accent, " of group "+v.group.ID)
+	}
 	if v.search != "" {
 		title += v.t.Paint(style.Accent, "  search "+v.search)
 	}
@@ -114,7 +121,7 @@ func (v view) renderMessageList(w, h int) []string {
 		return box.Render(v.t, append([]string{""}, component.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)...), w, h)
 	case len(v.result.Messages) == 0 && v.result.Next != "" && !v.waiting:
 		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  no matches on this page; press n to search the next page")}, w, h)
-	case len(v.result.Messages) == 0 && v.search != "" && !v.waiting:
+	case len(v.result.Messages) == 0 && (v.search != "" || v.group != nil) && !v.waiting:
 		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  no matching messages")}, w, h)
 	case len(v.result.Messages) == 0 && !v.waiting:
 		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  the queue is empty")}, w, h)
@@ -123,6 +130,13 @@ func (v view) renderMessageList(w, h int) []string {
 		Columns: []component.Column{{Title: "SEQUENCE", Width: 10, Right: true}, {Title: "SENT", Width: 12}, {Title: "BYTES", Width: 5, Right: true},
 			{Title: "STATE", Width: 13}, {Title: "BODY"}},
 		Cursor: v.cursor.At, Focus: true,
+	}
+	dead := v.hasDeadLetters()
+	if dead {
+		tb.Columns = []component.Column{tb.Columns[0], tb.Columns[1], {Title: "ORIGIN", Width: max(12, w/8)}, {Title: "REASON"}}
+		if w >= 110 {
+			tb.Columns = append(tb.Columns, component.Column{Title: "BODY", Width: w / 4})
+		}
 	}
 	for i := range v.result.Messages {
 		m := &v.result.Messages[i]
@@ -139,6 +153,9 @@ func (v view) renderMessageList(w, h int) []string {
 		}
 		tb.Rows = append(tb.Rows, []string{number, time.UnixMilli(m.Timestamp).In(v.s.At.Location()).Format("15:04:05.000"), component.Short(float64(m.BodySize)),
 			state, previewBody(m)})
+		if dead {
+			tb.Rows[i][2], tb.Rows[i][3] = v.originCell(v.letters[i], tb.Columns[2].Width), component.Clean(v.letters[i].Reason)
+		}
 	}
 	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
@@ -161,7 +178,12 @@ func (v view) renderMessage(w, h int) []string {
 		return box.Render(v.t, nil, w, max(0, h))
 	}
 	box.Title = v.t.Paint(style.Strong, "message ") + component.Cut(m.ID, w-24, v.t.Glyphs.Ellipsis)
-	lines := v.replicationLines(m)
+	var lines []string
+	letter := v.letters[max(0, min(v.cursor.At, len(v.letters)-1))]
+	if letter.Kind != deadletter.Unknown {
+		lines = v.failureLines(letter, m.Header(deadletter.HeaderCause), w-2)
+	}
+	lines = append(lines, v.replicationLines(m)...)
 	facts := fmt.Sprintf("priority %d", m.Priority)
 	if !m.Persistent {
 		facts += "   non-persistent"
@@ -177,6 +199,12 @@ func (v view) renderMessage(w, h int) []string {
 	}
 	lines = append(lines, facts)
 	for _, hd := range m.Headers {
+		if letter.Kind != deadletter.Unknown && (hd.Name == deadletter.HeaderCause || hd.Name == deadletter.HeaderOrigin) {
+			continue // failureLines shows these headers
+		}
+		if t, ok := hd.Time(); ok {
+			hd.Value = v.dateTime(t) + v.t.Paint(style.Dim, " ("+hd.Value+")")
+		}
 		lines = append(lines, v.t.Paint(style.Dim, hd.Name+": ")+hd.Value)
 	}
 	lines = append(lines, "")

@@ -1,0 +1,134 @@
+package queuecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/deadletter"
+	"baton/node/escape"
+	"baton/tui/component"
+)
+
+func deadLettersCommand() *cobra.Command {
+	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
+	var filter deadletter.Filter
+	c := &cobra.Command{
+		Use:     "dead-letters QUEUE",
+		Aliases: []string{"triage", "dlq"},
+		Short:   "Count the dead letters in a queue by origin and reason",
+		Long: `Read all messages of a dead-letter queue, and count them by origin and reason.
+The reason is a NACK, a redelivery limit, an expiry or a poison acknowledgement
+from a JMS client. Reasons that differ only in numbers or IDs form one group,
+and # replaces the parts that differ. LAST is the age of the newest dead letter.
+
+Pass an ID from the GROUP column to the --group flag of browse, retry or move.`,
+		Example: "  baton queue dead-letters DLQ\n  baton queue dead-letters DLQ --origin payments -o json",
+		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+			groups, err := deadletter.Summarize(cmd.Context(), admin, queueName(args[0]), filter)
+			if err != nil {
+				return err
+			}
+			return cli.PrintList(cmd, groups, func(w io.Writer, groups []*deadletter.Group) error {
+				return printGroups(w, queueName(args[0]), groups, time.Now())
+			})
+		}),
+	}
+	addDeadLetterFlags(c, &filter)
+	o.AddFlags(c)
+	return c
+}
+
+// outputWidth returns the width of the terminal, or 80 if w is not a terminal.
+func outputWidth(w io.Writer) int {
+	width, _ := cli.TerminalSize(w)
+	return cmp.Or(width, 80)
+}
+
+// printGroups prints the groups as a table. A long reason continues on the following lines.
+func printGroups(w io.Writer, queue string, groups []*deadletter.Group, now time.Time) error {
+	if len(groups) == 0 {
+		_, err := fmt.Fprintln(w, "no dead letters")
+		return err
+	}
+	total, originWidth := 0, len("ORIGIN")
+	for _, g := range groups {
+		total, originWidth = total+g.Count, max(originWidth, component.Width(escape.Name(g.Origin)))
+	}
+	const otherColumns = 31 // cells for GROUP, COUNT, LAST and the gaps
+	t := cli.NewTable(w)
+	fmt.Fprintln(t, "GROUP\tCOUNT\tORIGIN\tLAST\tREASON")
+	for _, g := range groups {
+		cells := cli.Row("%s\t%d\t%s\t%s", g.ID, g.Count, cmp.Or(escape.Name(g.Origin), "-"), component.Age(now, g.Last))
+		for _, line := range component.Wrap(escape.Text(g.Reason), max(24, outputWidth(w)-otherColumns-originWidth)) {
+			fmt.Fprintf(t, "%s\t%s\n", cells, line)
+			cells = "\t\t\t"
+		}
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(w, "\n%s in %s. To inspect or retry a group:\n  baton queue browse %[3]s --group %[4]s\n  baton queue retry %[3]s --group %[4]s\n",
+		cli.Plural(total, "message"), cli.Plural(len(groups), "group"), cli.ShellQuote(escape.Name(queue)), groups[0].ID)
+	return err
+}
+
+// addDeadLetterFlags adds --group and --origin. Call it after c.RunE is set.
+func addDeadLetterFlags(c *cobra.Command, f *deadletter.Filter) {
+	c.Flags().StringVar(&f.Group, "group", "", "select only the dead letters of the group with this `ID` from baton queue dead-letters")
+	c.Flags().StringVar(&f.Origin, "origin", "", "select only the dead letters from this `queue`")
+	run := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		f.Origin = queueName(f.Origin)
+		switch { // an empty value would select all messages
+		case cmd.Flags().Changed("group") && (len(f.Group) != 8 || strings.Trim(f.Group, "0123456789abcdef") != ""):
+			return cli.UsageError("--group %q is not a group ID: use the eight hexadecimal digits from baton queue dead-letters", f.Group)
+		case cmd.Flags().Changed("origin") && f.Origin == "":
+			return cli.UsageError("--origin is empty: specify the queue that the dead letters came from")
+		case *f != deadletter.Filter{} && cmd.Flags().Changed("message"):
+			return cli.UsageError("--message cannot be combined with --group or --origin")
+		}
+		return run(cmd, args)
+	}
+}
+
+func noMatchError(queue string) error {
+	return fmt.Errorf("no dead letter in %q matches --group or --origin (see: baton queue dead-letters %s)", queue, cli.ShellQuote(escape.Name(queue)))
+}
+
+// selectGroups returns the groups that a move selects with the filter. It fails if there are none,
+// or if a retry selects messages that have no original queue.
+func selectGroups(ctx context.Context, admin *adminapi.Client, queue, to string, f deadletter.Filter) ([]*deadletter.Group, error) {
+	groups, err := deadletter.Summarize(ctx, admin, queue, f)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(groups) == 0:
+		return nil, noMatchError(queue)
+	case to == "" && !slices.ContainsFunc(groups, func(g *deadletter.Group) bool { return g.CanRetry(queue) }):
+		return nil, fmt.Errorf("cannot retry these messages, because they did not come from another queue; use baton queue move with --to")
+	}
+	return groups, nil
+}
+
+// describeGroups returns the effect of moving the groups to the given target.
+func describeGroups(queue, target string, groups []*deadletter.Group) cli.Effect {
+	n := 0
+	for _, g := range groups {
+		n += g.Count
+	}
+	reason := cli.Plural(len(groups), "different reason")
+	if len(groups) == 1 {
+		reason = groups[0].Reason
+	}
+	e := cli.Effectf("This moves %s from %q %s. Origin: %s. Reason: %s.", cli.Plural(n, "message"), queue, target, cli.Quote(groups[0].Origin), escape.Text(reason))
+	return e.WithMessageCount(uint64(n))
+}

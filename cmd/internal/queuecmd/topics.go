@@ -1,0 +1,69 @@
+package queuecmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+	"baton/node/escape"
+	"baton/tui/component"
+)
+
+// TopicListCommand returns the command "topic list".
+func TopicListCommand() *cobra.Command {
+	var o cli.OperatorFlags
+	c := &cobra.Command{
+		Use:   "list",
+		Short: "List topics with their subscribers, rates and dropped messages",
+		Long: `List the topics that have a subscription, or that have received a message since
+the last election. Totals start at zero after each election.
+
+SUBS counts connected subscribers, and DURABLE counts durable subscriptions. Both
+include matching wildcard subscriptions. DROPPED counts the messages that a
+subscriber missed. The lines below the table name the subscriber. With -o json,
+each topic also lists its subscriptions.`,
+		Example: "  baton topic list\n  baton topic list --watch",
+		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
+			list, err := admin.Topics(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return cli.PrintList(cmd, list, func(w io.Writer, list []adminapi.Topic) error { return printTopics(w, list, time.Now()) })
+		}),
+	}
+	cli.AddWatchFlag(c)
+	o.AddFlags(c)
+	return c
+}
+
+func printTopics(w io.Writer, list []adminapi.Topic, now time.Time) error {
+	t := cli.NewTable(w)
+	t.Width, _ = cli.TerminalSize(w)
+	fmt.Fprintln(t, "TOPIC\tSUBS\tDURABLE\tPUBLISHED\tDELIVERED\tIN/S\tOUT/S\tDROPPED")
+	var drops []string
+	for _, x := range list {
+		name := escape.Name(x.Name)
+		if x.Wildcard { // messages are counted under their own topics
+			fmt.Fprintln(t, cli.Row("%s\t%d\t%d\t-\t-\t-\t-\t-", name, x.Subscribers, x.Durable))
+			continue
+		}
+		fmt.Fprintln(t, cli.Row("%s\t%d\t%d\t%d\t%d\t%.0f\t%.0f\t%d", name, x.Subscribers, x.Durable, x.Published, x.Delivered, x.InRate, x.OutRate, x.Dropped))
+		if d := x.LastDrop; d != nil {
+			text := fmt.Sprintf("%s: last drop %s ago, for %s: %s", name, component.Age(now, d.At), cmp.Or(d.Subscriber, "all subscribers"), d.Reason)
+			drops = append(drops, component.Wrap(escape.Text(text), outputWidth(w))...)
+		}
+	}
+	if err := t.Flush(); err != nil || len(drops) == 0 {
+		return err
+	}
+	fmt.Fprintln(w)
+	for _, line := range drops {
+		fmt.Fprintln(w, line)
+	}
+	return nil
+}

@@ -1,0 +1,148 @@
+// Package deadletter groups the messages of a dead-letter queue by origin and reason, and browses
+// or moves one group.
+//
+// The package runs in the command or console. It uses only the paginated browse and move requests
+// of the admin API, so a large queue never occupies the leader for more than one page. It also
+// works with the nodes and dead letters of earlier releases.
+package deadletter
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"baton/node/admin/adminapi"
+)
+
+// Headers that the broker adds to a dead letter.
+const (
+	HeaderOrigin = "original-destination"
+	HeaderCause  = "dlqDeliveryFailureCause"
+	HeaderClient = "dead-letter-client"
+	HeaderTime   = "dead-letter-time"
+)
+
+// Kind is the type of failure that dead-lettered a message.
+type Kind string
+
+// Kinds of failures.
+const (
+	Nack            Kind = "nack"             // a consumer rejected the message, and the policy allows no redelivery
+	RedeliveryLimit Kind = "redelivery-limit" // the message exceeded the broker's redelivery limit
+	Expired         Kind = "expired"
+	Poison          Kind = "poison-ack" // a JMS client sent a poison acknowledgement
+	Schedule        Kind = "schedule"   // a scheduled message could not be sent
+	Unknown         Kind = "unknown"    // the message has no failure cause
+)
+
+// A Letter holds the origin and the reason of one dead letter. Clients can influence both texts, so
+// callers must escape them.
+type Letter struct {
+	Origin string `json:"origin"` // queue name, or another destination with its prefix; empty if unknown
+	Kind   Kind   `json:"kind"`
+	Reason string `json:"reason"` // short form of the failure cause, which names the client if it is known
+}
+
+// CanRetry reports whether the message can return from the given queue to an original queue. A dead
+// letter from a topic cannot.
+func (l Letter) CanRetry(queue string) bool {
+	return l.Origin != "" && l.Origin != queue && l.Origin[0] != '/' && !strings.Contains(l.Origin, ",")
+}
+
+// Limits in bytes. They bound the time and memory that one dead letter costs.
+const (
+	causeMax   = 2048 // the part of a cause that is examined
+	patternMax = 512  // the part of a reason's pattern that distinguishes groups
+)
+
+var (
+	limitCause = regexp.MustCompile(`^(?:redelivery limit \((\d+)\) exceeded(?:; last failure(: .*))?|the message came back \d+ times; it is delivered again at most (\d+) times)$`)
+	// clientLimitCause matches the policy that ActiveMQ's client prints before the application's exception.
+	clientLimitCause = regexp.MustCompile(`^java\.lang\.Throwable: .*? exceeds [^{]*RedeliveryPolicy \{[^}]*\}(?:, cause:null|, cause(:))?`)
+)
+
+// Describe returns the origin and the reason of a message.
+func Describe(m *adminapi.Message) Letter {
+	l := Letter{Origin: strings.TrimPrefix(m.Header(HeaderOrigin), "/queue/")}
+	cause := m.Header(HeaderCause)
+	l.Kind, l.Reason = classifyCause(strings.ToValidUTF8(cause[:min(len(cause), causeMax)], ""), m.Header(HeaderClient))
+	return l
+}
+
+// classifyCause interprets the causes that this release and earlier releases store. Any other text
+// is the exception in a poison acknowledgement.
+func classifyCause(cause, client string) (Kind, string) {
+	if nack, ok := strings.CutPrefix(cause, "rejected by the consumer: "); ok {
+		return Nack, nack
+	}
+	if why, ok := strings.CutPrefix(cause, "the scheduled message could not be sent: "); ok {
+		return Schedule, "scheduled send failed: " + why
+	}
+	if m := limitCause.FindStringSubmatch(cause); m != nil {
+		return RedeliveryLimit, "redelivery limit (" + cmp.Or(m[1], m[3]) + ")" + m[2]
+	}
+	switch {
+	case cause == "":
+		return Unknown, "no failure cause"
+	case cause == "the message expired":
+		return Expired, "expired"
+	case client == "" && (cause == "a consumer refused the message" || cause == "rejected by the consumer"):
+		return Nack, "NACK or poison ACK (client not recorded)"
+	}
+	if m := clientLimitCause.FindStringSubmatch(cause); m != nil {
+		cause = strings.TrimSpace("client redelivery limit" + m[1] + " " + cause[len(m[0]):])
+	}
+	if client != "" {
+		client = fmt.Sprintf(" from %.64s", client)
+	}
+	return Poison, "poison ACK" + client + ": " + strings.Join(strings.Fields(cause), " ")
+}
+
+var (
+	// token matches a JMS ID, a UUID, an email address or a word.
+	token = regexp.MustCompile(`ID:[^\s,;'")\]]*\w|[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}|[\w.+-]+@[\w.-]*\w|[[:alnum:]]+`)
+	// numberedName matches a name such as worker7, unless its letters start like a hexadecimal number.
+	numberedName = regexp.MustCompile(`^([[:alpha:]]{0,3}[g-z][a-z]{3,})\d+$`)
+)
+
+// splitReason separates the constant text of a reason from its numbers and IDs. The result
+// alternates between the two, and starts and ends with constant text.
+func splitReason(reason string) []string {
+	var parts []string
+	end := 0
+	for _, at := range token.FindAllStringIndex(reason, -1) {
+		from, word := at[0], reason[at[0]:at[1]]
+		isHex := len(word) >= 6 && strings.Trim(word, "abcdefABCDEF") == ""
+		if !isHex && !strings.ContainsAny(word, "0123456789@:-") || strings.HasSuffix(word, "Exception") || strings.HasSuffix(word, "Error") {
+			continue
+		}
+		if m := numberedName.FindStringSubmatch(word); m != nil {
+			from += len(m[1])
+		}
+		if from >= 2 && reason[from-2:from] == " -" { // a negative number
+			from--
+		}
+		if between := reason[end:from]; len(parts) > 0 && len(between) == 1 && strings.Contains("-.,:_/+", between) {
+			parts[len(parts)-1] += reason[end:at[1]] // one value, such as 12.50 or an address
+		} else {
+			parts = append(parts, between, reason[from:at[1]])
+		}
+		end = at[1]
+	}
+	return append(parts, reason[end:])
+}
+
+// GroupID returns the ID of the letter's group: eight hexadecimal digits. Letters have the same ID
+// if they have the same origin, and their reasons differ only in numbers or IDs.
+func (l Letter) GroupID() string { return groupID(l.Origin, splitReason(l.Reason)) }
+
+func groupID(origin string, parts []string) string {
+	var pattern []byte
+	for i := 0; i < len(parts); i += 2 {
+		pattern = append(append(pattern, parts[i]...), 0)
+	}
+	sum := sha256.Sum256(append([]byte(origin+"\x00"), pattern[:min(len(pattern), patternMax)]...))
+	return fmt.Sprintf("%x", sum[:4])
+}

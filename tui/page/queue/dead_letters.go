@@ -1,0 +1,227 @@
+package queue
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/deadletter"
+	"baton/node/escape"
+	"baton/tui/component"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
+	"baton/tui/page"
+	"baton/tui/style"
+)
+
+const (
+	// scanTimeout is the timeout for counting or retrying the dead letters of a queue.
+	scanTimeout = 10 * time.Minute
+	// autoCountMax is the greatest depth at which a change to the queue updates the groups. Counting
+	// reads every message, so a deeper queue is counted only on request.
+	autoCountMax = 5000
+	// shownCauseMax is the number of bytes of a failure cause that the screen shows. The broker
+	// stores at most half as many.
+	shownCauseMax = 16 << 10
+)
+
+var groupsExplanation = dialog.Explanation{Title: "dead letters",
+	Text:  "This screen counts all messages of the queue by origin and reason. Reasons that differ only in numbers or IDs form one group, and # replaces the parts that differ.",
+	Terms: []string{"dead letter", "redelivered"}}
+
+// triage is the state of the dead-letter groups of the open queue.
+type triage struct {
+	showGroups bool              // the groups are shown instead of the messages
+	fromList   bool              // the user came from the message list, so esc returns to it
+	group      *deadletter.Group // the message list shows only this group; may be nil
+
+	groups      []*deadletter.Group
+	groupCursor page.Cursor
+	wanted      deadletter.Filter // the group to select when the next count arrives
+	countedAt   time.Time         // snapshot time at which the last count arrived; zero before the first
+	counting    *int              // identifies the pending count; nil if there is none
+	countErr    string
+}
+
+// deadLetterKeys returns the bindings for the list of groups, or the additional bindings for the
+// message list.
+func (p *Page) deadLetterKeys() keymap.Map {
+	retry := keymap.Binding{Keys: []string{"R"}, Label: "retry group", Help: "move the group to its original queue", InFooter: true, Mutates: true, Run: p.confirmRetry}
+	back := keymap.Binding{Keys: []string{"esc"}, Label: "back", Help: "return to the previous list", Run: p.openGroups}
+	groups := keymap.Binding{Keys: []string{"o"}, Label: "groups", Help: "count dead letters by origin and reason", InFooter: p.hasDeadLetters(), Run: p.openGroups}
+	switch {
+	case p.showGroups:
+		back.Run = func() tea.Cmd { return p.browseGroup(nil) }
+		keys := keymap.Map{
+			{Keys: []string{"enter"}, Label: "browse", Help: "list the messages of the group", InFooter: true, Run: func() tea.Cmd { return p.browseGroup(p.selectedGroup()) }},
+			retry,
+			{Keys: []string{"o"}, Label: "all messages", Help: "list the messages of all groups", InFooter: true, Run: back.Run},
+			{Keys: []string{"r"}, Label: "refresh", Help: "count the dead letters again", InFooter: true, Run: p.countGroups},
+		}
+		if p.fromList {
+			keys = append(keys, back)
+		}
+		return keys
+	case p.group != nil:
+		return keymap.Map{retry, groups, back}
+	}
+	return keymap.Map{groups}
+}
+
+// hasDeadLetters reports whether the current page has a dead letter from another destination. A
+// retried message keeps its failure cause, but does not count.
+func (p *Page) hasDeadLetters() bool {
+	return slices.ContainsFunc(p.letters, func(l deadletter.Letter) bool { return l.Kind != deadletter.Unknown && escape.Name(l.Origin) != p.name })
+}
+
+// openGroups shows the groups, with the cursor on the group of the selected message.
+func (p *Page) openGroups() tea.Cmd {
+	if len(p.letters) > 0 {
+		p.wanted = deadletter.Filter{Group: p.letters[max(0, min(p.cursor.At, len(p.letters)-1))].GroupID()}
+	}
+	p.fromList = p.fromList || p.group == nil
+	p.showGroups, p.group, p.marked = true, nil, nil
+	p.selectWantedGroup()
+	return p.countGroups()
+}
+
+// browseGroup lists the messages of a group, or all messages if the group is nil.
+func (p *Page) browseGroup(g *deadletter.Group) tea.Cmd {
+	if g != nil && g.ID == deadletter.OtherGroup {
+		return p.ctx.Status.Info("this row combines many groups; press o to list all messages")
+	}
+	p.showGroups, p.group, p.search, p.result, p.letters = false, g, "", adminapi.Page{}, nil
+	return p.loadPage([]string{""})
+}
+
+func (p *Page) selectedGroup() *deadletter.Group {
+	if p.group != nil || len(p.groups) == 0 {
+		return p.group
+	}
+	return p.groups[max(0, min(p.groupCursor.At, len(p.groups)-1))]
+}
+
+func (p *Page) selectWantedGroup() {
+	if i := slices.IndexFunc(p.groups, func(g *deadletter.Group) bool {
+		return g.ID == p.wanted.Group || p.wanted.Origin != "" && g.Origin == p.wanted.Origin
+	}); i >= 0 {
+		p.groupCursor.At, p.wanted = i, deadletter.Filter{}
+	}
+}
+
+// countGroups reads the whole queue in the background, unless a count is already pending.
+func (p *Page) countGroups() tea.Cmd {
+	if p.counting != nil {
+		return nil
+	}
+	request, queues, name := new(int), p.ctx.Queues, p.name
+	if q := p.ctx.Live.QueueByName(name); q != nil {
+		p.counters = countersOf(q)
+	}
+	p.counting = request
+	return p.ctx.Async(scanTimeout, func(ctx context.Context) tea.Msg {
+		groups, err := deadletter.Summarize(ctx, queues, name, deadletter.Filter{})
+		return resultMsg(func() tea.Cmd {
+			if p.counting == request {
+				p.applyGroups(groups, err)
+			}
+			return nil
+		})
+	})
+}
+
+// applyGroups shows the result of a count and keeps the cursor on the same group.
+func (p *Page) applyGroups(groups []*deadletter.Group, err error) {
+	if g := p.selectedGroup(); g != nil && p.wanted == (deadletter.Filter{}) {
+		p.wanted.Group = g.ID
+	}
+	p.groups, p.counting, p.countedAt, p.countErr = groups, nil, p.ctx.Live.At, ""
+	if err != nil {
+		p.countErr, p.counters = component.Clean(err.Error()), counters{} // the next snapshot repeats the count
+	}
+	p.selectWantedGroup()
+	p.wanted, p.groupCursor.At = deadletter.Filter{}, max(0, min(p.groupCursor.At, len(groups)-1))
+}
+
+// confirmRetry moves the messages that the last count found in the selected group. Dead letters
+// that arrived later stay in the queue.
+func (p *Page) confirmRetry() tea.Cmd {
+	g, name := p.selectedGroup(), p.name
+	switch {
+	case g == nil:
+		return p.ctx.Status.Info("no group is selected to retry")
+	case !g.CanRetry(escape.ParseName(name)):
+		return p.ctx.Status.Error("cannot retry: the messages did not come from another queue; browse them and press M")
+	}
+	origin := escape.Name(g.Origin)
+	text := []string{"Reason: " + component.Cut(component.Clean(g.Reason), 180, p.ctx.Theme.Glyphs.Ellipsis),
+		fmt.Sprintf("The messages move from %s to %s. Other groups are not affected.", name, origin),
+		"Fix the cause first, or the messages are dead-lettered again."}
+	return p.ctx.Confirm("retry "+component.Count(g.Count, "dead letter")+" from "+origin, text, name, func() tea.Cmd {
+		p.showGroups, p.group, p.groups, p.countedAt = true, nil, nil, time.Time{}
+		return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
+			progress, err := deadletter.Move([]*deadletter.Group{g}, func(refs []string) (adminapi.Progress, error) {
+				return q.MoveMessages(ctx, name, adminapi.Move{Refs: refs})
+			}, nil)
+			if err == nil && progress.Kept > 0 {
+				err = fmt.Errorf("%s", formatProgress("retried", progress))
+			}
+			return formatProgress("retried", progress), err
+		})
+	})
+}
+
+// renderGroups draws the table of groups, and the details of the selected group below it.
+func (v view) renderGroups(w, h int) []string {
+	t := v.t
+	box := component.Box{Title: t.Paint(style.Strong, "dead letters by origin and reason"), Focus: true}
+	if len(v.groups) == 0 {
+		text := "the queue is empty"
+		if v.counting != nil || v.countedAt.IsZero() {
+			text = "counting" + t.Glyphs.Ellipsis
+		} else if v.countErr != "" {
+			text = t.Glyphs.Down + " " + v.countErr
+		}
+		return box.Render(t, append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...), w, h)
+	}
+	box.Right = t.Paint(style.Dim, component.Count(len(v.groups), "group")+" at "+v.countedAt.Format(time.TimeOnly))
+	g := v.selectedGroup()
+	details := v.failureLines(g.Letter, g.Cause, w-2)
+	details = slices.Insert(details, 0, "", t.Paint(style.Dim, "group   ")+g.ID+t.Paint(style.Dim, "   first ")+v.dateTime(g.First)+t.Paint(style.Dim, "   last ")+v.dateTime(g.Last))
+	rows := min(len(v.groups)+1, max(2, (h-2)/2, h-2-len(details)))
+	first := component.Scroll(v.groupCursor.At, rows-1, len(v.groups))
+	tb := component.Table{Cursor: v.groupCursor.At - first, Focus: true,
+		Columns: []component.Column{{Title: "COUNT", Width: 9, Right: true}, {Title: "ORIGIN", Width: max(12, w/5)}, {Title: "REASON"}, {Title: "LAST", Width: 6, Right: true}}}
+	for _, g := range v.groups[first:min(len(v.groups), first+rows-1)] {
+		tb.Rows = append(tb.Rows, []string{component.Grouped(uint64(g.Count)), v.originCell(g.Letter, tb.Columns[1].Width), component.Clean(g.Reason), component.Age(v.s.At, g.Last)})
+	}
+	return box.Render(t, append(tb.Render(t, w-2, rows), details...), w, h)
+}
+
+func (v view) originCell(l deadletter.Letter, w int) string {
+	return component.CutMiddle(cmp.Or(escape.Name(component.Prefix(l.Origin, shownCauseMax)), "-"), w, v.t.Glyphs.Ellipsis)
+}
+
+func (v view) dateTime(t time.Time) string { return t.In(v.s.At.Location()).Format(time.DateTime) }
+
+// failureLines returns the origin, the reason and the full cause of a dead letter in w cells.
+func (v view) failureLines(l deadletter.Letter, cause string, w int) (lines []string) {
+	if l.Kind == deadletter.Poison { // the rest of the reason repeats the cause
+		l.Reason, _, _ = strings.Cut(l.Reason, ": ")
+	}
+	for _, field := range [][2]string{{"origin  ", escape.Name(l.Origin)}, {"reason  ", l.Reason}, {"cause   ", cause}} {
+		label := v.t.Paint(style.Dim, field[0])
+		for _, wrapped := range component.Wrap(component.Clean(component.Prefix(field[1], shownCauseMax)), max(8, w-8)) {
+			for _, line := range component.Break(wrapped, max(8, w-8)) {
+				lines, label = append(lines, label+line), "        "
+			}
+		}
+	}
+	return lines
+}

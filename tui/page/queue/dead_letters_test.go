@@ -1,0 +1,105 @@
+package queue
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/deadletter"
+	"baton/tui/page"
+	"baton/tui/page/pagetest"
+)
+
+// storedQueue is a fake leader whose queues all contain the same messages.
+type storedQueue struct {
+	pagetest.Queues
+	messages []adminapi.Message
+}
+
+func (s *storedQueue) Browse(_ context.Context, _ string, b adminapi.Browse) (p adminapi.Page, _ error) {
+	from := 0
+	fmt.Sscanf(b.After, "4-%d", &from)
+	for i := from; i < min(from+b.Limit, len(s.messages)); i++ {
+		m := s.messages[i]
+		m.Ref, m.ID, m.Sequence, m.BodySize, m.Persistent = fmt.Sprint("4-", i+1), fmt.Sprint("n1-1-", i+1), uint64(i+1), len(m.Text), true
+		m.Text, m.Truncated = m.Text[:max(0, min(b.Body, len(m.Text)))], b.Body < len(m.Text)
+		if p.Messages, p.Next = append(p.Messages, m), m.Ref; i == len(s.messages)-1 {
+			p.Next = ""
+		}
+	}
+	return p, nil
+}
+
+func deadLetters(t *testing.T, w, h int) (*pagetest.Driver, *storedQueue) {
+	s := &storedQueue{}
+	for _, x := range [][2]string{
+		{"/queue/payments", "rejected by the consumer: NACK from pay-1"},
+		{"/queue/orders", "java.lang.IllegalStateException: order 17 refers to a customer that the billing database does not contain"},
+		{"/queue/payments", "rejected by the consumer: NACK from pay-2"},
+		{"/topic/prices", "the message expired"},
+	} {
+		s.messages = append(s.messages, adminapi.Message{Text: "body", Timestamp: 1778762400000, Headers: []adminapi.Header{
+			{Name: deadletter.HeaderOrigin, Value: x[0]}, {Name: deadletter.HeaderCause, Value: x[1]}, {Name: deadletter.HeaderTime, Value: "1778762401000"}}})
+	}
+	d := pagetest.New(t, Screen, "healthy", w, h)
+	d.Context.Queues = s
+	return d, s
+}
+
+func TestDeadLetterGolden(t *testing.T) {
+	for _, size := range [][2]int{{80, 24}, {140, 40}} {
+		d, _ := deadLetters(t, size[0], size[1])
+		d.Send(page.OpenMsg{Item: "emails"}, page.Down).Golden("dead-letters")
+		d.Send("o").Golden("dead-letter-groups")
+	}
+}
+
+func TestRetryMovesOnlyTheSelectedGroup(t *testing.T) {
+	d, s := deadLetters(t, 80, 24)
+	d.Context.Launched = true
+	require.NotContains(t, d.Send(page.OpenMsg{Item: "emails", Group: "payments"}, "enter").View(), "n1-1-2")
+	require.Contains(t, d.Send("R").View(), "retry 2 dead letters from payments?")
+	require.Empty(t, s.Calls)
+	d.Send("y", page.Bottom, "R", "r")
+	require.Equal(t, []string{`move emails [4-1 4-3] all=false to=""`}, s.Calls, "dead letters from a topic cannot be retried")
+}
+
+func TestAttachedConsoleConfirmsByName(t *testing.T) {
+	for _, x := range []struct {
+		queue, word string
+		keys        []string
+	}{{"orders", "orders", []string{"Z"}}, {"orders", "orders", []string{"T", "D"}}, {"", "delete all", []string{"T", "D"}}, {"", "n1-1-3", []string{"T", "d"}}} {
+		d, s := deadLetters(t, 80, 24)
+		d.Context.Launched = false
+		d.Send(page.OpenMsg{Item: x.queue})
+		for _, key := range x.keys {
+			d.Send(key)
+		}
+		d.Send("y", "enter")
+		require.Empty(t, s.Calls)
+		d.Send(x.keys[len(x.keys)-1], x.word, "enter")
+		require.Len(t, s.Calls, 1)
+	}
+}
+
+func TestSaveExportsTheWholeMessage(t *testing.T) {
+	d, s := deadLetters(t, 80, 24)
+	want := adminapi.Message{Text: strings.Repeat("x", 3*adminapi.BrowseBodyMax), Headers: []adminapi.Header{{Name: "note", Value: "two\nlines"}}}
+	s.messages, d.Context.ExportDir = []adminapi.Message{want}, t.TempDir()
+	d.Send(page.OpenMsg{Item: "orders"}, "w")
+	files, _ := filepath.Glob(filepath.Join(d.Context.ExportDir, "*.json"))
+	require.Len(t, files, 1)
+	text, err := os.ReadFile(files[0])
+	require.NoError(t, err)
+	var got adminapi.Message
+	require.NoError(t, json.Unmarshal(text, &got))
+	require.Equal(t, len(want.Text), len(got.Text))
+	require.Equal(t, want.Headers, got.Headers)
+}

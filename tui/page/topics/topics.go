@@ -1,0 +1,134 @@
+// Package topics implements the topics screen. It lists the leader's topics with their subscribers,
+// rates and dropped messages, and the subscriptions of the selected topic.
+package topics
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/node/admin/adminapi"
+	"baton/node/escape"
+	"baton/tui/component"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
+	"baton/tui/page"
+)
+
+// Screen is the registry entry of this screen.
+var Screen = page.Screen{Name: page.TopicsScreen, Help: "topics, subscribers and dropped messages", Nouns: []string{"topic"},
+	New: func(ctx *page.Context) page.Page { return &model{ctx: ctx} },
+}
+
+var explanation = dialog.Explanation{Title: "topics",
+	Text: "A topic copies each message to all of its subscribers. A non-durable subscriber that reads too slowly may miss messages, which DROPPED counts. Totals start at zero after each election."}
+
+const (
+	// requestTimeout is the timeout for each request to the leader.
+	requestTimeout = 10 * time.Second
+	// refreshInterval is the minimum time between automatic reloads of the list.
+	refreshInterval = time.Second
+	// recentDrop is the time for which a dropped message highlights its topic.
+	recentDrop = time.Minute
+)
+
+type model struct {
+	ctx    *page.Context
+	filter string
+	wanted string // escaped name of the topic to select when it appears in the list
+
+	all         []adminapi.Topic // result of the last successful request; its texts are not escaped
+	rows        []adminapi.Topic // the topics that match the filter
+	err         error
+	loaded      bool      // a result has arrived
+	loading     bool      // a request is pending
+	requestedAt time.Time // snapshot time of the last request
+	cursor      page.Cursor
+}
+
+// listMsg is the result of a request for the topic list.
+type listMsg struct {
+	list []adminapi.Topic
+	err  error
+}
+
+// Init implements [tea.Model].
+func (m *model) Init() tea.Cmd { return nil }
+
+// Update implements [tea.Model].
+func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+	switch msg := msg.(type) {
+	case page.OpenMsg:
+		m.wanted, m.filter = strings.TrimPrefix(msg.Item, "/topic/"), ""
+		m.updateRows()
+		return m, m.loadTopics()
+	case page.SnapshotMsg:
+		if m.ctx.Screen == page.TopicsScreen && m.ctx.Live.At.Sub(m.requestedAt) >= refreshInterval {
+			return m, m.loadTopics()
+		}
+	case page.MoveMsg:
+		m.wanted = ""
+		m.cursor.Move(msg, len(m.rows), m.ctx.H/2)
+	case page.FindMsg:
+		m.cursor.At = page.Cycle(m.cursor.At, int(msg), max(1, len(m.rows)))
+	case page.FilterMsg:
+		m.filter = string(msg)
+		m.updateRows()
+	case listMsg:
+		if m.loaded, m.loading, m.err = true, false, msg.err; msg.err == nil {
+			m.all = msg.list
+			m.updateRows()
+		}
+	}
+	return m, nil
+}
+
+// KeyMap implements [page.Page].
+func (m *model) KeyMap() keymap.Map {
+	return keymap.Map{{Keys: []string{"r"}, Label: "refresh", Help: "reload the list", Run: m.loadTopics,
+		Disabled: keymap.Unless(m.ctx.Queues != nil, noAccess)}}
+}
+
+const noAccess = "this console cannot list topics"
+
+// State implements [page.Page].
+func (m *model) State() page.State {
+	return page.State{Title: "topics", Explanation: explanation, Filterable: true, Filter: m.filter,
+		Selection: func() (description, text string) { return "the topic name", escape.Name(m.selectedTopic().Name) }}
+}
+
+// loadTopics requests the topics from the leader. Topics with dropped messages come first.
+func (m *model) loadTopics() tea.Cmd {
+	queues := m.ctx.Queues
+	if queues == nil || m.loading {
+		return nil
+	}
+	m.loading, m.requestedAt = true, m.ctx.Live.At
+	return m.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
+		list, err := queues.Topics(ctx)
+		slices.SortStableFunc(list, func(x, y adminapi.Topic) int { return cmp.Compare(min(y.Dropped, 1), min(x.Dropped, 1)) })
+		return listMsg{list, err}
+	})
+}
+
+// updateRows applies the filter and keeps the cursor on the same topic.
+func (m *model) updateRows() {
+	name, filter := cmp.Or(escape.ParseName(m.wanted), m.selectedTopic().Name), component.NewPattern(m.filter)
+	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(t adminapi.Topic) bool { return !filter.Match(escape.Name(t.Name)) })
+	if i := slices.IndexFunc(m.rows, func(t adminapi.Topic) bool { return t.Name == name }); i >= 0 {
+		m.cursor.At, m.wanted = i, ""
+	}
+	m.cursor.At = max(0, min(m.cursor.At, len(m.rows)-1))
+}
+
+// selectedTopic returns the zero value if the list is empty.
+func (m *model) selectedTopic() adminapi.Topic {
+	if m.cursor.At >= len(m.rows) {
+		return adminapi.Topic{}
+	}
+	return m.rows[m.cursor.At]
+}

@@ -1,0 +1,35 @@
+package topics
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/tui/page"
+	"baton/tui/page/pagetest"
+)
+
+func start(t *testing.T, queues *pagetest.Queues, w, h int) *pagetest.Driver {
+	d := pagetest.New(t, Screen, "healthy", w, h)
+	d.Context.Queues = queues
+	return d
+}
+
+func TestGolden(t *testing.T) {
+	start(t, &pagetest.Queues{}, 80, 24).Send(page.SnapshotMsg{}).Golden("dropping")
+	start(t, &pagetest.Queues{}, 140, 40).Send(page.SnapshotMsg{}).Golden("dropping")
+}
+
+func TestLinkSelectsTopic(t *testing.T) {
+	d := start(t, &pagetest.Queues{}, 80, 24).Send(page.OpenMsg{Item: "news"})
+	require.Contains(t, d.View(), "subscriptions of news")
+}
+
+func TestFailedReloadKeepsStaleList(t *testing.T) {
+	queues := &pagetest.Queues{}
+	d := start(t, queues, 80, 24).Send(page.SnapshotMsg{})
+	queues.Err = errors.New("no leader")
+	require.Contains(t, d.Send("r").View(), "stale: no leader")
+	require.Contains(t, d.View(), "prices.eur")
+}

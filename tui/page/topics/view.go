@@ -1,0 +1,139 @@
+package topics
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"baton/node/admin/adminapi"
+	"baton/node/broker/destination"
+	"baton/node/escape"
+	"baton/tui/component"
+	"baton/tui/page"
+	"baton/tui/style"
+)
+
+// View implements [tea.Model].
+func (m *model) View() string {
+	t, w, h := m.ctx.Theme, m.ctx.W, m.ctx.H
+	box := component.Box{Title: t.Paint(style.Strong, "topics"), Focus: true}
+	if m.filter != "" {
+		box.Title += t.Paint(style.Accent, "  /"+m.filter)
+	}
+	if text := m.placeholder(); text != "" {
+		return page.JoinLines(box.Render(t, append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...), w, h))
+	}
+	if box.Right = component.Grouped(uint64(len(m.rows))); m.err != nil {
+		box.Right = t.Paint(style.Warn, "stale: "+component.Cut(component.Clean(m.err.Error()), max(8, w-30), t.Glyphs.Ellipsis))
+	}
+	if h < 12 {
+		return page.JoinLines(box.Render(t, m.renderTable(w-2, h-2), w, h))
+	}
+	top := min(len(m.rows)+3, h-max(7, h/3))
+	return page.JoinLines(append(box.Render(t, m.renderTable(w-2, top-2), w, top), m.renderDetails(w, h-top)...))
+}
+
+// placeholder returns the text that replaces an empty table, or "" if there are rows.
+func (m *model) placeholder() string {
+	switch glyphs := m.ctx.Theme.Glyphs; {
+	case len(m.rows) > 0:
+		return ""
+	case m.ctx.Queues == nil:
+		return noAccess
+	case m.err != nil:
+		return glyphs.Down + " " + component.Clean(m.err.Error())
+	case !m.loaded:
+		return "loading" + glyphs.Ellipsis
+	case len(m.all) > 0:
+		return "no matching topics"
+	}
+	return "No topics. A topic appears when a client subscribes or sends to a destination such as /topic/prices."
+}
+
+// renderTable draws the header and the visible rows in w by h cells.
+func (m *model) renderTable(w, h int) []string {
+	t, first := m.ctx.Theme, component.Scroll(m.cursor.At, h-1, len(m.rows))
+	number := func(title string) component.Column {
+		return component.Column{Title: title, Width: max(5, len(title)), Right: true}
+	}
+	tb := component.Table{Cursor: m.cursor.At - first, Focus: true, Dim: m.err != nil,
+		Columns: []component.Column{{Title: "TOPIC"}, number("SUBS"), number("DURABLE"), number("IN/s"), number("OUT/s"), number("DROPPED"), number("PUBLISHED"), number("DELIVERED")}}
+	nameWidth := tb.Widths(w)[0]
+	for _, x := range m.rows[first:max(first, min(len(m.rows), first+h-1))] {
+		row := []string{component.CutMiddle(escape.Name(x.Name), nameWidth, t.Glyphs.Ellipsis), fmt.Sprint(x.Subscribers), fmt.Sprint(x.Durable), "-", "-", "-", "-", "-"}
+		if !x.Wildcard { // messages are counted under their own topics
+			for i, n := range []float64{x.InRate, x.OutRate, float64(x.Dropped), float64(x.Published), float64(x.Delivered)} {
+				row[3+i] = component.Short(n)
+			}
+		}
+		if m.isDropping(x) {
+			row[0], row[5] = t.Paint(style.Warn, row[0]), t.Paint(style.Warn, row[5])
+		}
+		tb.Rows = append(tb.Rows, row)
+	}
+	return tb.Render(t, w, h)
+}
+
+func (m *model) isDropping(x adminapi.Topic) bool {
+	return x.LastDrop != nil && m.ctx.Live.At.Sub(x.LastDrop.At) < recentDrop
+}
+
+// renderDetails draws the last drop and the subscriptions of the selected topic. The subscriptions
+// with the most dropped messages and the largest backlog come first.
+func (m *model) renderDetails(w, h int) []string {
+	t, x := m.ctx.Theme, m.selectedTopic()
+	box := component.Box{Title: t.Paint(style.Strong, "subscriptions of ") + component.CutMiddle(escape.Name(x.Name), max(8, w-26), t.Glyphs.Ellipsis)}
+	var lines []string
+	if d := x.LastDrop; d != nil {
+		role := style.Dim
+		if m.isDropping(x) {
+			role = style.Warn
+		}
+		lines = component.Paragraph(t, role, "  ", component.Clean(fmt.Sprintf("Last drop %s ago, for %s: %s.",
+			component.Age(m.ctx.Live.At, d.At), cmp.Or(d.Subscriber, "all subscribers"), d.Reason)), w-6)
+	}
+	list := m.subscriptionsOf(x)
+	if len(list) == 0 {
+		return box.Render(t, append(lines, t.Paint(style.Dim, "  no subscriptions; messages sent to this topic are discarded")), w, h)
+	}
+	box.Right = component.Grouped(uint64(len(list)))
+	tb := component.Table{Cursor: -1, Columns: []component.Column{{Title: "CLIENT", Width: max(12, w/4)}, {Title: "STATE", Width: 9},
+		{Title: "BACKLOG", Width: 7, Right: true}, {Title: "DROPPED", Width: 7, Right: true}, {Title: "SUBSCRIPTION"}}}
+	for _, s := range list[:min(len(list), h)] {
+		state, text := "offline", s.topic
+		if s.Connected {
+			state = "connected"
+		}
+		if s.Durable != "" {
+			text = "durable " + s.Durable + ": " + text
+		}
+		if s.Selector != "" {
+			text += " where " + s.Selector
+		}
+		tb.Rows = append(tb.Rows, []string{component.Clean(cmp.Or(s.Client, "-")), state, component.Short(float64(s.Backlog)), component.Short(float64(s.Dropped)),
+			component.Clean(component.Prefix(text, 4*w))})
+	}
+	return box.Render(t, append(lines, tb.Render(t, w-2, h-2-len(lines))...), w, h)
+}
+
+// A subscription is a subscription with the topic or wildcard that it names.
+type subscription struct {
+	*adminapi.TopicSubscription
+	topic string
+}
+
+// subscriptionsOf returns the subscriptions that receive a topic's messages.
+func (m *model) subscriptionsOf(x adminapi.Topic) (list []subscription) {
+	_, err := destination.CheckName(x.Name) // wildcards do not match the combined entries
+	for _, other := range m.all {
+		if other.Name == x.Name || err == nil && !x.Wildcard && other.Wildcard && destination.Matches(other.Name, x.Name) {
+			for i := range other.Subscriptions {
+				list = append(list, subscription{&other.Subscriptions[i], other.Name})
+			}
+		}
+	}
+	slices.SortStableFunc(list, func(a, b subscription) int {
+		return cmp.Or(cmp.Compare(b.Dropped, a.Dropped), cmp.Compare(b.Backlog, a.Backlog))
+	})
+	return list
+}
