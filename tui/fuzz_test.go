@@ -70,7 +70,7 @@ func (in injector) inject(v reflect.Value) {
 }
 
 // hostileQueues is a fake whose results contain a hostile text. Like [data.Source], it escapes
-// everything except message bodies.
+// only the connections.
 type hostileQueues struct {
 	*pagetest.Queues
 	text string
@@ -79,12 +79,11 @@ type hostileQueues struct {
 
 func (q hostileQueues) Browse(ctx context.Context, queue string, b adminapi.Browse) (adminapi.Page, error) {
 	p, err := new(pagetest.Queues).Browse(ctx, queue, b)
-	escaped := escape.Text(q.text)
 	for i := range p.Messages {
 		m := &p.Messages[i]
-		m.ID, m.Text = escaped, q.text[:min(len(q.text), max(b.Body, 0))]
-		m.Headers = append(slices.Repeat([]adminapi.Header{{Name: "a", Value: "b"}}, 5000*(i%2)), adminapi.Header{Name: escaped, Value: escaped},
-			adminapi.Header{Name: "original-destination", Value: escaped}, adminapi.Header{Name: "dlqDeliveryFailureCause", Value: escaped})
+		m.ID, m.Text = q.text, q.text[:min(len(q.text), max(b.Body, 0))]
+		m.Headers = append(slices.Repeat([]adminapi.Header{{Name: "a", Value: "b"}}, 5000*(i%2)), adminapi.Header{Name: q.text, Value: q.text},
+			adminapi.Header{Name: "original-destination", Value: q.text}, adminapi.Header{Name: "dlqDeliveryFailureCause", Value: q.text})
 	}
 	return p, err
 }
@@ -92,6 +91,12 @@ func (q hostileQueues) Browse(ctx context.Context, queue string, b adminapi.Brow
 func (q hostileQueues) Connections(ctx context.Context, queue string) ([]adminapi.Connection, error) {
 	list, err := new(pagetest.Queues).Connections(ctx, queue)
 	injector{rand.New(rand.NewPCG(q.seed, 2)), data.Sanitized(q.text)}.inject(reflect.ValueOf(list))
+	return list, err
+}
+
+func (q hostileQueues) Topics(ctx context.Context) ([]adminapi.Topic, error) {
+	list, err := new(pagetest.Queues).Topics(ctx)
+	injector{rand.New(rand.NewPCG(q.seed, 3)), q.text}.inject(reflect.ValueOf(list))
 	return list, err
 }
 
@@ -119,6 +124,7 @@ func FuzzScreens(f *testing.F) {
 			fuzzView(t, r, text, page.Link{Screen: screen.Name, View: views[seed%uint64(len(views))]})
 		}
 		fuzzView(t, r, text, page.Link{Screen: page.QueueScreen, Item: "orders"})
+		fuzzView(t, r, text, page.Link{Screen: page.QueueScreen, Item: "DLQ"})
 	})
 }
 
