@@ -169,7 +169,7 @@ func TestIncidents(t *testing.T) {
 		"dead letters": {func(c *cluster, second int) {
 			c.setQueue(adminapi.Queue{Name: "DLQ", Depth: uint64(1 + second)})
 			c.losses.Add(c.now, problem.Loss{Kind: problem.DeadLettering, Name: "payments", Target: "DLQ", Reason: "NACK from pay-1"})
-		}, "WARN dead-lettering DLQ | dead letters from payments (NACK from pay-1) for 40s: 41 messages, 1.0/s | baton queue browse DLQ"},
+		}, "WARN dead-lettering DLQ | dead letters from payments (NACK from pay-1) for 40s: 41 messages, 1.0/s | baton queue dead-letters DLQ"},
 		"dropped topic messages": {func(c *cluster, _ int) {
 			c.losses.Add(c.now, problem.Loss{Kind: problem.TopicDropping, Name: "prices", Reason: "ui is too slow"})
 		}, "WARN topic-dropping prices | dropping messages for 40s (ui is too slow): 41 messages, 1.0/s | baton client list"},

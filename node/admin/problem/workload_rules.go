@@ -104,7 +104,7 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 			from += " and " + plural(x.Others, "other queue")
 		}
 		state, detail = "dead letters "+from+" ("+x.Detail+")", ": "+describeFlow(x)
-		p.Action, p.Command = "Inspect the dead letters. Fix the cause, then retry them.", command("queue browse", x.Name)
+		p.Action, p.Command = "Inspect the dead letters. Fix the cause, then retry them.", command("queue dead-letters", x.Name)
 		if x.Origin == "" {
 			state, p.Action, p.Command = "discarding messages ("+x.Detail+")", "Fix the consumer. The queue's policy keeps no dead letters.", command("client list")
 		}

@@ -7,6 +7,7 @@ import (
 
 	"baton/demo/trace"
 	"baton/node/admin/adminapi"
+	"baton/node/admin/deadletter"
 )
 
 // Queues is a fake [page.Queues] that returns fixed data, including text with escape sequences.
@@ -30,6 +31,10 @@ func (s *Queues) Browse(_ context.Context, queue string, b adminapi.Browse) (adm
 			Headers: []adminapi.Header{{Name: "content-type", Value: "application/json"}}}
 		if body == "" {
 			m.Body, m.BodySize, m.Truncated = []byte{0, 1, 2, 0xff, 0x1b}, 401, true
+		}
+		if queue == "DLQ" { // one page of dead letters
+			p.Next, m.Headers = "", append(m.Headers, adminapi.Header{Name: deadletter.HeaderOrigin, Value: "/queue/payments"},
+				adminapi.Header{Name: deadletter.HeaderCause, Value: "redelivery limit (6) exceeded; last failure: NACK from pay-1"})
 		}
 		p.Messages = append(p.Messages, m)
 	}
