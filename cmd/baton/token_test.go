@@ -64,6 +64,8 @@ func TestEveryCommandWithAToken(t *testing.T) {
 		{"queue list", "", 0, "a/b%"},
 		{"queue info", "a/b%", 0, "a/b%"},
 		{"queue browse", "a/b%", 0, "4-5"},
+		{"queue dead-letters", "a/b%", 0, "5 messages in 1 group"},
+		{"topic list", "", 0, "SUBS"},
 		{"queue pause", "a/b%", 0, "paused"},
 		{"queue resume", "a/b%", 0, "resumed"},
 		{"queue move", "a/b% --to c --message 4-1 --yes", 0, "1 moved"},
