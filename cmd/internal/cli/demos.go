@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/demo/control"
+	"baton/node/escape"
 )
 
 // findDemo returns the ZooKeeper location of the local demo. It returns a usage error unless
@@ -67,7 +68,7 @@ func RunningDemos(ctx context.Context) (all []RunningDemo, names []string) {
 			if st, err := (control.Client{Path: s}).State(ctx); err == nil && len(st.ZooKeeper) > 0 {
 				base, _ := strconv.Atoi(strings.TrimSuffix(strings.TrimPrefix(filepath.Base(s), "demo-"), ".sock"))
 				all = append(all, RunningDemo{st.ZKLocation, base})
-				names = append(names, "--zk "+strings.Join(st.ZooKeeper, ",")+" --zk-path "+ShellQuote(st.Path))
+				names = append(names, "--zk "+strings.Join(st.ZooKeeper, ",")+" --zk-path "+escape.ShellQuote(st.Path))
 			}
 		}
 	}

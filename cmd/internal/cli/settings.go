@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"baton/node/admin/adminapi"
+	"baton/node/escape"
 	"baton/store/strictyaml"
 )
 
@@ -214,7 +215,7 @@ func ReadSecret(flag, path string) (string, error) {
 		return "", UsageError("--%s: %w", flag, err)
 	}
 	if st.Mode().Perm()&0o007 != 0 {
-		return "", UsageError("--%s %s is accessible to other users (mode %#o): run chmod 600 %s", flag, path, st.Mode().Perm(), ShellQuote(path))
+		return "", UsageError("--%s %s is accessible to other users (mode %#o): run chmod 600 %s", flag, path, st.Mode().Perm(), escape.ShellQuote(path))
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"baton/node"
 	"baton/node/admin/adminapi"
 	"baton/node/auth/certs"
+	"baton/node/escape"
 	"baton/zkclient"
 )
 
@@ -62,12 +63,12 @@ func (p *Target) Args() string {
 	if len(p.Endpoints) > 0 {
 		return "--endpoints " + strings.Join(p.Endpoints, ",") + p.TLSFlags.formatArgs()
 	}
-	s := "--zk " + strings.Join(p.Servers, ",") + " --zk-path " + ShellQuote(p.Path)
+	s := "--zk " + strings.Join(p.Servers, ",") + " --zk-path " + escape.ShellQuote(p.Path)
 	if p.ZKPasswordFile != "" {
-		s += " --zk-password-file " + ShellQuote(p.ZKPasswordFile)
+		s += " --zk-password-file " + escape.ShellQuote(p.ZKPasswordFile)
 	}
 	if p.ZKTLSDir != "" {
-		s += " --zk-tls " + ShellQuote(p.ZKTLSDir)
+		s += " --zk-tls " + escape.ShellQuote(p.ZKTLSDir)
 	}
 	return s + p.TLSFlags.formatArgs()
 }

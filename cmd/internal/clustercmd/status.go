@@ -204,7 +204,7 @@ func (s clusterStatus) print(w io.Writer) error {
 	}
 	if s.Reason != "" {
 		headline += ": " + s.Reason
-	} else if n := countProblems(s.Problems); n > 0 {
+	} else if n := problem.Total(s.Problems); n > 0 {
 		headline += ", but with " + cli.Plural(n, "problem")
 	}
 	fmt.Fprintf(w, "%s\n\n", headline)

@@ -10,18 +10,12 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/problem"
+	"baton/node/escape"
 	"baton/tui/component"
 )
 
 // maxLabelColumn is the widest label to which the causes of other problems are aligned.
 const maxLabelColumn = 16
-
-func countProblems(list []problem.Problem) (n int) {
-	for _, p := range list {
-		n += p.Count
-	}
-	return n
-}
 
 // printProblems prints each problem with its action and command. On a terminal it wraps the text,
 // but never the command. It omits an action that equals the previous one.
@@ -79,7 +73,7 @@ func addConnectionFlags(cmd *cobra.Command, list []problem.Problem) {
 			if value == "" && !cli.OnCommandLine(cmd.Flags(), f.Name) { // a discarded setting from the environment
 				return
 			}
-			flags += " --" + f.Name + "=" + problem.Quote(value)
+			flags += " --" + f.Name + "=" + escape.ShellQuote(value)
 		})
 		if verb := target.CommandPath(); strings.HasPrefix(p.Command, verb+" -- ") {
 			p.Command = verb + flags + p.Command[len(verb):]

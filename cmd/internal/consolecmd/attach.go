@@ -13,6 +13,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/escape"
 	"baton/tui"
 	"baton/tui/data"
 	"baton/tui/record"
@@ -171,10 +172,10 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	logger := slog.New(slog.DiscardHandler)
 	command := data.CLI{Flags: f.Args()}
 	if f.tokenFile != "" {
-		command.Flags += " --token-file " + cli.ShellQuote(f.tokenFile)
+		command.Flags += " --token-file " + escape.ShellQuote(f.tokenFile)
 	}
 	if f.Login != "" {
-		command.Flags += " --login " + cli.ShellQuote(f.Login) + " --passcode-file " + cli.ShellQuote(f.PasscodeFile)
+		command.Flags += " --login " + escape.ShellQuote(f.Login) + " --passcode-file " + escape.ShellQuote(f.PasscodeFile)
 	}
 	clients, err := f.NodeTLS()
 	if err != nil {

@@ -23,6 +23,7 @@ import (
 	"baton/demo/lesson/runner"
 	"baton/demo/load"
 	"baton/demo/supervisor"
+	"baton/node/escape"
 	"baton/repl/quorum"
 	"baton/store/bytesize"
 	"baton/tui"
@@ -382,7 +383,7 @@ func (f *demoFlags) shutDown(w io.Writer, c *cluster.Cluster) {
 		}
 	}
 	if f.cluster.DataDir != "" {
-		fmt.Fprintf(w, "data kept in %s; open it again with: baton demo --data-dir %s\n", f.cluster.DataDir, cli.ShellQuote(f.cluster.DataDir))
+		fmt.Fprintf(w, "data kept in %s; open it again with: baton demo --data-dir %s\n", f.cluster.DataDir, escape.ShellQuote(f.cluster.DataDir))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/node/escape"
 	"baton/tui"
 	"baton/tui/record"
 	"baton/tui/report"
@@ -82,7 +83,7 @@ func finishRecording(w *record.Writer, began bool, to io.Writer) {
 	case err != nil:
 		fmt.Fprintln(to, "baton:", err)
 	default:
-		fmt.Fprintf(to, "recording saved; view it with:\n  baton recording report %s\n  baton recording play %[1]s\n", cli.ShellQuote(w.Path()))
+		fmt.Fprintf(to, "recording saved; view it with:\n  baton recording report %s\n  baton recording play %[1]s\n", escape.ShellQuote(w.Path()))
 	}
 }
 

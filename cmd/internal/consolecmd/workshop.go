@@ -22,6 +22,7 @@ import (
 	"baton/demo/fault"
 	"baton/demo/lesson/runner"
 	"baton/demo/load"
+	"baton/node/escape"
 	"baton/store/bytesize"
 	"baton/store/durable"
 	"baton/tui/component"
@@ -170,7 +171,7 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	seats, closeErr := room.Close()
 	printSeatSummaries(out, seats)
 	if len(seats) > 0 {
-		fmt.Fprintf(out, "the recordings and handouts are in %s\n", cli.ShellQuote(f.recordDir))
+		fmt.Fprintf(out, "the recordings and handouts are in %s\n", escape.ShellQuote(f.recordDir))
 	}
 	return consoleError(errors.Join(err, closeErr))
 }

@@ -3,7 +3,6 @@ package problem
 import (
 	"slices"
 	"strings"
-	"unicode"
 
 	"baton/node/escape"
 )
@@ -15,20 +14,9 @@ func command(verb string, args ...string) string {
 		line += " --"
 	}
 	for _, a := range args {
-		line += " " + Quote(escape.Name(a))
+		line += " " + escape.ShellQuote(escape.Name(a))
 	}
 	return line
-}
-
-// Quote returns the text as one word of a POSIX shell command.
-func Quote(text string) string {
-	special := func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_./:,@+", r)
-	}
-	if text != "" && !strings.ContainsFunc(text, special) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 func logsCommand(node string) string { return command("node logs --tail 50", node) }
