@@ -90,6 +90,9 @@ func Run(ctx context.Context, cfg Config) (Trace, error) {
 	if i := slices.IndexFunc(cfg.Stomp, broker.Exposes); i >= 0 {
 		return t, fmt.Errorf("refusing to send the password to the unverified address %q without TLS; pass the cluster's CA certificate with --ca", cfg.Stomp[i])
 	}
+	if err := t.checkPermission(ctx, cfg); err != nil {
+		return t, err
+	}
 	c, err := client.Dial(ctx, broker) // connect first, so that the trace excludes the connection setup
 	if err != nil {
 		return t, fmt.Errorf("trace a message: %w", err)
@@ -119,6 +122,20 @@ func Run(ctx context.Context, cfg Config) (Trace, error) {
 }
 
 func (t *Trace) queueDestination() string { return "/queue/" + t.Queue }
+
+// checkPermission fails if the caller may not delete the temporary queue, which requires the highest
+// role of all steps. It asks one node to delete the queue before the queue exists.
+func (t *Trace) checkPermission(ctx context.Context, cfg Config) error {
+	ids := slices.Sorted(maps.Keys(cfg.Nodes))
+	if len(ids) == 0 {
+		return errors.New("cannot trace a message: no node is reachable")
+	}
+	err := cfg.Nodes[ids[0]].DeleteQueue(ctx, t.Queue)
+	if errors.Is(err, adminapi.ErrDenied) || errors.Is(err, adminapi.ErrCredentialsWithheld) {
+		return fmt.Errorf("a trace needs permission to delete its temporary queue: %w", err)
+	}
+	return nil
+}
 
 // consumeMessage subscribes to the queue, receives the message and acknowledges it.
 func (t *Trace) consumeMessage(ctx context.Context, c *client.Client) error {

@@ -100,6 +100,21 @@ func TestRunWaitsForSlowFollower(t *testing.T) {
 	require.Greater(t, deleted.Load(), int64(2), "the queue is removed")
 }
 
+func TestRunSendsNothingWithoutPermission(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	broker, err := clienttest.New(clienttest.Config{Listener: ln}, nil)
+	require.NoError(t, err)
+	t.Cleanup(broker.Close)
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
+	t.Cleanup(s.Close)
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	_, err = Run(ctx, Config{Stomp: []string{broker.Addr()}, Nodes: map[string]*adminapi.Client{"n1": {Address: s.Listener.Addr().String()}}})
+	require.ErrorIs(t, err, adminapi.ErrDenied)
+	require.Zero(t, broker.Stats().Enqueued)
+}
+
 func TestRunRefusesPlaintextPasswordToRemoteHost(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // prevent any connection attempt

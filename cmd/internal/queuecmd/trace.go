@@ -19,8 +19,9 @@ func TraceCommand() *cobra.Command {
 		Long: `Send one message through the queue baton.trace.NUMBER, and show when it was
 written, synced, committed, delivered and acknowledged.
 
-With authentication, the user needs the "view" role and permission to send to and
-receive from /queue/baton.trace.>.`,
+The command deletes the queue afterwards, so it needs the admin API token or the
+"admin" role. A user also needs permission to send to and receive from
+/queue/baton.trace.>.`,
 		Example: "  baton trace",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := o.Discover(cmd.Context())
