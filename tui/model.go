@@ -64,7 +64,7 @@ func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
 	ctx := &page.Context{
 		Frame: page.Frame{Theme: cfg.Theme, Hints: page.Hints{Filter: filterKey, Sort: sortKey}},
 		Base:  base, Queues: cfg.Queues, Lessons: cfg.Lesson, Launched: cfg.Launched, ExportDir: cfg.ExportDir, Clipboard: cfg.Clipboard,
-		CommandFlags: cfg.CLI.Flags,
+		CommandFlags: cmp.Or(cfg.CLI.DemoFlags, cfg.CLI.Flags),
 	}
 	if cfg.ReadOnly {
 		ctx.ReadOnly = cmp.Or(cfg.ReadOnlyReason, defaultReadOnlyReason)

@@ -63,6 +63,14 @@ func TestEnterOpensCauseAndNextAction(t *testing.T) {
 	}
 }
 
+func TestProblemCommandSelectsTheDemo(t *testing.T) {
+	clip := &clipboard{}
+	cfg := Config{Theme: plain(), Queues: &pagetest.Queues{}, Clipboard: clip}
+	cfg.CLI.Flags, cfg.CLI.DemoFlags = "--base-port 7000", "--zk h:7000"
+	settle(t, startModelWith(screens, cfg, withSymptoms(pausedQueue), 80, 24), "enter", "Y")
+	require.Equal(t, "baton queue resume payments --zk h:7000", clip.text(t))
+}
+
 func TestRemedyPaneFollowsTheProblem(t *testing.T) {
 	queues, clip := &pagetest.Queues{}, &clipboard{}
 	m := startModelWith(screens, Config{Theme: plain(), Queues: queues, Clipboard: clip}, withSymptoms(stalledConsumer, pausedQueue), 80, 24)

@@ -48,6 +48,8 @@ func (v Verb) EffectiveTarget(target string) string {
 type CLI struct {
 	Launched bool   // the cluster is a demo and accepts baton chaos
 	Flags    string // flags that locate the cluster; "" if the defaults suffice
+	// DemoFlags select a demo in all commands except baton chaos, which takes Flags.
+	DemoFlags string
 }
 
 // Command returns the command line that runs the action on a target, or "" if there is none. The
