@@ -22,6 +22,12 @@ const (
 
 // checkCluster applies all rules.
 func (f *finder) checkCluster() {
+	if f.ZooKeeperUnreachable && len(f.Nodes) == 0 { // the state of the nodes is unknown
+		f.add(Problem{Kind: ZooKeeperLost, Severity: Critical, Object: OnZooKeeper, Degrades: true, Command: command("status"),
+			Action: "Restore ZooKeeper, or correct its address. To reach the nodes without it, use --endpoints HOST:PORT instead of --zk, or --config FILE on a node's host."},
+			unknownAge, "unreachable", "; the node addresses are unknown, but the cluster may still serve clients")
+		return
+	}
 	f.checkAvailability()
 	f.checkZooKeeper()
 	f.checkReplicas()
@@ -74,7 +80,7 @@ func (f *finder) addNoLeader(p Problem, cause, remedy string) {
 	case len(down) > replicas-required:
 		p.Kind, p.Command, state = QuorumLost, command("member list"), "no quorum"
 		cause = fmt.Sprintf("%d of %d nodes reachable, %d required", reachable, replicas, required)
-		action = "Start or reconnect " + strings.Join(down, " or ") + "."
+		action = "Start or reconnect " + cmp.Or(strings.Join(down, " or "), "the nodes") + "."
 	case cause != "":
 		p.Kind, state = QuorumLost, "no quorum"
 	case reachable > 0 && !connected && f.health.Leader == nil:
@@ -223,11 +229,8 @@ func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 	}
 	p.Kind, p.Action = FollowerLagging, "Check the disk of "+p.Name+" and its network link to the leader."
 	state, detail := "lagging", ": "+formatBytes(link.LagBytes)+" behind"
-	if c := link.CatchUp; c != nil {
-		detail += ", catching up"
-		if c.ETASecs > 0 {
-			detail += ", about " + formatDuration(time.Duration(c.ETASecs+1)*time.Second) + " left"
-		}
+	if c := link.CatchUp; c != nil && c.ETASecs > 0 { // without an estimate, the lag may be growing
+		detail += ", catching up, about " + formatDuration(time.Duration(c.ETASecs+1)*time.Second) + " left"
 	}
 	f.add(p, age, state, detail+f.describeMargin())
 }

@@ -110,12 +110,12 @@ func (f *finder) checkLogs(s *adminapi.Status) {
 	if len(names) == 0 {
 		return
 	}
-	advice := "Keep it until the cluster is healthy."
+	advice := "Keep the quarantined log until the cluster is healthy."
 	if f.health.Condition == adminapi.Healthy {
-		advice = "Delete it when you no longer need its messages."
+		advice = "Delete the quarantined log when you no longer need its messages."
 	}
 	f.addNode(Problem{Kind: QuarantinedLog, Action: advice + " Check the disk for errors."}, s.Node,
-		"", s.Node+" has a quarantined log: "+strings.Join(names, ", ")+" in its data directory")
+		"", "quarantined log: "+strings.Join(names, ", ")+" in the data directory")
 }
 
 func (f *finder) checkCertificate(s *adminapi.Status) {

@@ -131,7 +131,7 @@ func TestIncidents(t *testing.T) {
 		},
 			"WARN disk-slow n1 | disk slow for 40s: fsync takes 200 ms | baton trace"},
 		"quarantined log": {once(func(c *cluster) { c.n2.Storage = &adminapi.Storage{Logs: []adminapi.LogCopy{{Name: "damaged-1"}}} }),
-			"WARN quarantined-log n2 | n2 has a quarantined log: damaged-1 in its data directory (reported for 40s) | baton node logs --tail 50 n2"},
+			"WARN quarantined-log n2 | quarantined log: damaged-1 in the data directory (reported for 40s) | baton node logs --tail 50 n2"},
 		"expiring certificate": {once(func(c *cluster) { c.n2.Security = adminapi.Security{TLS: true, Expires: start.Add(240 * time.Hour)} }),
 			"WARN certificate-expiry n2 | the certificate of n2 expires in 10 days (reported for 40s) | baton cert issue DIR n2"},
 		"different settings": {once(func(c *cluster) { c.n1.Settings, c.n3.Settings = "users=1", "users=2" }),
@@ -179,7 +179,7 @@ func TestIncidents(t *testing.T) {
 		"old transaction": {once(func(c *cluster) {
 			c.workload.Prepared = []adminapi.Transaction{{ID: "1:2:3", Prepared: c.now.UnixMilli(), Sends: 2}}
 		}),
-			"WARN old-transaction xa:1:2:3 | transaction prepared for 40s: 2 messages held until it is committed or rolled back | baton transaction list"},
+			"WARN old-transaction xa:1:2:3 | transaction prepared for 40s: 2 messages waiting for commit or rollback | baton transaction list"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster()
@@ -266,6 +266,11 @@ func TestNodeWithoutHistory(t *testing.T) {
 	c.n1.History, c.n3.History = nil, nil
 	require.Equal(t, "WARN redundancy-lost n2 | down; one more failure loses quorum | baton member list\n"+
 		"WARN queue-alarm cluster | queue q has 2 messages | baton queue list", describe(problem.Find(c.input)))
+}
+
+func TestUnknownNodesAreNotReportedAsLostQuorum(t *testing.T) {
+	require.Equal(t, "CRIT zookeeper-unreachable zookeeper | unreachable; the node addresses are unknown, but the cluster may still serve clients | baton status",
+		describe(problem.Find(problem.Cluster{Now: start, ZooKeeperUnreachable: true})))
 }
 
 func TestFindLocal(t *testing.T) {

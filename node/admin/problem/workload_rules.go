@@ -125,9 +125,11 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 		detail = " (" + x.Detail + "): " + describeFlow(x)
 		p.Action, p.Command = "Speed up the subscriber, or use a durable subscription.", command("client list")
 	case OldTransaction:
-		p.Label = "xa:" + x.Name[max(len(x.Name)-12, 0):]
-		state, detail = "transaction prepared", ": "+plural(x.Messages, "message")+" held until it is committed or rolled back"
-		p.Action, p.Command = "Restart the transaction manager. If it is lost, commit or roll back the transaction manually.", command("transaction list")
+		if p.Label = "xa:" + x.Name; len(x.Name) > 12 {
+			p.Label = "xa:..." + x.Name[len(x.Name)-10:]
+		}
+		state, detail = "transaction prepared", ": "+plural(x.Messages, "message")+" waiting for commit or rollback"
+		p.Action, p.Command = "Restart the transaction manager. If its log is lost, commit or roll back the transaction manually.", command("transaction list")
 	}
 	f.add(p, age, state, detail)
 }
