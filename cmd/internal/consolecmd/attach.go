@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -144,10 +145,7 @@ func (f *attachFlags) run(cmd *cobra.Command) error {
 func (f *attachFlags) selectCluster(ctx context.Context) (nodes []data.Endpoint, err error) {
 	if len(f.Endpoints) > 0 {
 		f.Path = strings.Join(f.Endpoints, ",") // the console shows the path as the cluster's name
-		for _, address := range f.Endpoints {
-			nodes = append(nodes, data.Endpoint{Admin: address})
-		}
-		return nodes, nil
+		return expandEndpoints(ctx, f.Target), nil
 	}
 	if d, err := cli.FindNodes(ctx, f.Target); d.WithoutZooKeeper || errors.Is(err, cli.ErrZooKeeperUnreachable) {
 		for _, n := range d.Nodes {
@@ -163,6 +161,22 @@ func (f *attachFlags) selectCluster(ctx context.Context) (nodes []data.Endpoint,
 	}
 	f.Path, err = promptForCluster(all, f.Path, os.Stdin, os.Stdout)
 	return nil, err
+}
+
+// expandEndpoints returns the nodes in --endpoints, the leader, and all other peers that respond.
+// Without the peers, a console that is attached to one follower would report a missing leader.
+func expandEndpoints(ctx context.Context, at cli.Target) (nodes []data.Endpoint) {
+	for _, address := range at.Endpoints {
+		nodes = append(nodes, data.Endpoint{Admin: address})
+	}
+	at.FindPeers = true
+	d, _ := cli.FindNodes(ctx, at) // the console reports the nodes that do not respond
+	for _, n := range d.Nodes {
+		if m := n.Member.Data; !slices.Contains(at.Endpoints, m.Admin) && !errors.Is(n.Err, cli.ErrWrongNode) {
+			nodes = append(nodes, data.Endpoint{ID: m.Node, Admin: m.Admin})
+		}
+	}
+	return nodes
 }
 
 // openConsole runs the console on the selected cluster.
