@@ -77,7 +77,7 @@ func printGroups(w io.Writer, queue string, groups []*deadletter.Group, now time
 		return err
 	}
 	_, err := fmt.Fprintf(w, "\n%s in %s. To inspect or retry a group:\n  baton queue browse %[3]s --group %[4]s\n  baton queue retry %[3]s --group %[4]s\n",
-		cli.Plural(total, "message"), cli.Plural(len(groups), "group"), escape.ShellQuote(escape.Name(queue)), groups[0].ID)
+		cli.Plural(total, "message"), cli.Plural(len(groups), "group"), queueArgument(queue), groups[0].ID)
 	return err
 }
 
@@ -100,8 +100,16 @@ func addDeadLetterFlags(c *cobra.Command, f *deadletter.Filter) {
 	}
 }
 
+// queueArgument returns a queue name as an argument of a printed command. It reverses [queueName].
+func queueArgument(name string) string {
+	if strings.HasPrefix(name, "-") || strings.HasPrefix(name, "/queue/") { // the name would be read as a flag or lose its prefix
+		name = "/queue/" + name
+	}
+	return escape.ShellQuote(escape.Name(name))
+}
+
 func noMatchError(queue string) error {
-	return fmt.Errorf("no dead letter in %q matches --group or --origin (see: baton queue dead-letters %s)", queue, escape.ShellQuote(escape.Name(queue)))
+	return fmt.Errorf("no dead letter in %q matches --group or --origin (see: baton queue dead-letters %s)", queue, queueArgument(queue))
 }
 
 // selectGroups returns the groups that a move selects with the filter. It fails if there are none,
