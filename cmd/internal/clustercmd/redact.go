@@ -11,8 +11,8 @@ import (
 
 // This file removes the text from a support bundle that can quote a message or a secret. Nodes never
 // report bodies, headers or credentials as such. However, a consumer's rejection reason can quote a
-// body, a selector quotes header values, a parser error quotes its input, and a user can type a
-// password into the login field.
+// body, a selector or a search text quotes a message, a parser error quotes its input, and a user
+// can type a password into the login field.
 
 const redacted = "[redacted]"
 
@@ -26,6 +26,8 @@ var (
 	aboutFailedLogin = regexp.MustCompile(`authentication failed|login.*refused|refused.*login`)
 	// aboutListener matches the exceptions to aboutInput, which concern the client ports.
 	aboutListener = regexp.MustCompile(`accept`)
+	// safeParameter matches the query parameters of the admin API that cannot quote a message.
+	safeParameter = regexp.MustCompile(`(^|[ &])(after|all|body|force|from|id|join|keep-out-ms|leave|limit|node|queue|to|until)=`)
 )
 
 // redactLogLine replaces the values of a log line that can quote a message or a secret.
@@ -55,6 +57,8 @@ func isSensitiveField(message, key, value string) bool {
 		return aboutFailedLogin.MatchString(message)
 	case "outcome":
 		return value != adminapi.OutcomeDone
+	case "target", "what": // an audited request, including its query; older versions use the second key
+		return strings.Contains(safeParameter.ReplaceAllString(value, ""), "=")
 	}
 	return strings.Contains(value, "selector=")
 }

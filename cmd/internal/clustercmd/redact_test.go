@@ -22,6 +22,9 @@ func TestRedactLogLine(t *testing.T) {
 		log.Warn("authentication failed", "user", secret, "reason", "KEPT")
 		log.Warn("users file reload failed; keeping the previous users", "node", "KEPT", "error", secret)
 		log.Info("audit", "user", "KEPT", "target", "orders selector="+secret, "outcome", secret)
+		log.Info("audit", "user", "KEPT", "target", "orders limit=100&text="+secret)
+		log.Info("audit", "user", "KEPT", "target", "access_token="+secret)
+		log.Info("audit", "target", "join=KEPT&leave=n3&force=true")
 		log.Info("audit: browse", "user", "KEPT", "what", "selector="+secret) // format of older versions
 		log.Warn("messages were dropped", "last_of", "KEPT", "why", secret)
 		log.Warn("cannot accept client connection", "error", "KEPT")
