@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,7 +32,7 @@ func (a *Admin) Workload() problem.Workload {
 		if len(sub.d.waiters) == 0 || sub.d.dropped {
 			r.blocking.Delete(key)
 		} else {
-			w.Blocking = append(w.Blocking, adminapi.Symptom{Kind: string(problem.TopicBlocked), Name: strings.TrimPrefix(sub.d.name, topicPrefix), Remote: sub.session.address})
+			w.Blocking = append(w.Blocking, adminapi.Symptom{Kind: string(problem.TopicBlocked), Name: sub.listedName(), Remote: sub.session.address})
 		}
 		sub.d.mu.Unlock()
 	}

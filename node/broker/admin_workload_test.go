@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
+	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -57,6 +58,24 @@ func TestWorkloadReportsDeadLettersWithoutClientText(t *testing.T) {
 		require.Equal(t, []problem.Loss{{Kind: problem.DeadLettering, Name: "q", Target: "DLQ", Reason: "NACK from pay-1", Since: time.Now(), Messages: 1, Rate: 1}},
 			b.Admin().Workload().Losses)
 	})
+}
+
+// The name of a temporary topic lets any client publish to it, so the problem list must omit it.
+func TestWorkloadReportsBlockingSubscriber(t *testing.T) {
+	for topic, want := range map[string]string{"/topic/prices": "prices", "/temp-topic/replies": adminapi.TemporaryTopics} {
+		synctest.Test(t, func(t *testing.T) {
+			b := brokertest.NewLog().Broker(t, slowPolicy(policy.Block, 1))
+			c := attach(t, b)
+			c.subscribeTo(t, topic, 1)
+			for _, body := range sequence(5) {
+				c.post(t, topic, body, "")
+			}
+			synctest.Wait()
+			blocking := b.Admin().Workload().Blocking
+			require.Len(t, blocking, 1)
+			require.Equal(t, want, blocking[0].Name)
+		})
+	}
 }
 
 func TestWorkloadReportsFullQueueWithoutBlockedProducer(t *testing.T) {

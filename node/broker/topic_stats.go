@@ -71,6 +71,9 @@ func (s *topicStats) countersFor(topic string, limit int) *topicCounters {
 	case full:
 		return &s.other
 	}
+	if _, err := destination.CheckName(topic); err != nil { // the admin API can set the header that names the topic
+		return &s.other
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c = s.byName[topic]; c != nil {
@@ -186,11 +189,7 @@ func (a *Admin) Topics() []adminapi.Topic {
 		row.Published, row.Delivered, row.Dropped, row.LastDrop = c.published.Load(), c.delivered.Load(), c.dropped.Load(), c.lastDrop.Load()
 	})
 	for _, sub := range a.b.topics.listSubscribers() {
-		name := sub.topic.Name
-		if sub.topic.Temporary() {
-			name = adminapi.TemporaryTopics
-		}
-		rows.addSubscription(name, sub.describe())
+		rows.addSubscription(sub.listedName(), sub.describe())
 	}
 	for _, d := range a.DurableSubscriptions() {
 		rows.addSubscription(strings.TrimPrefix(d.Destination, topicPrefix),
@@ -229,6 +228,15 @@ func (t *topics) listSubscribers() []*topicSubscriber {
 		x.mu.Unlock()
 	}
 	return list
+}
+
+// listedName returns the name of the subscriber's topic in the admin API. It hides the name of a
+// temporary topic; see [adminapi.TemporaryTopics].
+func (t *topicSubscriber) listedName() string {
+	if t.topic.Temporary() {
+		return adminapi.TemporaryTopics
+	}
+	return t.topic.Name
 }
 
 func (t *topicSubscriber) describe() adminapi.TopicSubscription {

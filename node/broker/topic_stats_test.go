@@ -3,6 +3,7 @@ package broker_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
+	"baton/store/record"
 )
 
 func topicNamed(t *testing.T, b *broker.Broker, name string) adminapi.Topic {
@@ -52,6 +54,21 @@ func TestTopicStatistics(t *testing.T) {
 		temporary := topicNamed(t, b, adminapi.TemporaryTopics)
 		require.Equal(t, []uint64{1, 1, 1}, []uint64{uint64(temporary.Subscribers), temporary.Published, temporary.Delivered})
 		require.Len(t, b.Admin().Topics(), 4)
+	})
+}
+
+// The admin API can publish a message with any headers to a queue.
+func TestTopicStatisticsIgnoreInvalidNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t)
+		c := attach(t, b)
+		c.subscribeTo(t, "/queue/q", 10)
+		for _, name := range []string{"", strings.Repeat("x", 10_000), adminapi.OtherTopics} {
+			_, err := b.Admin().Publish(t.Context(), "q", record.Message{Headers: []record.HeaderField{{Name: "destination", Value: "/topic/" + name}}})
+			require.NoError(t, err)
+		}
+		require.EqualValues(t, 3, topicNamed(t, b, adminapi.OtherTopics).Delivered)
+		require.Len(t, b.Admin().Topics(), 1)
 	})
 }
 
