@@ -179,6 +179,26 @@ func TestRotationKeepsNewestFrames(t *testing.T) {
 	})
 }
 
+func TestRotationDoesNotReplaceAnotherFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "run.baton")
+		w, err := record.Create(record.Config{Path: path, BytesMax: 16 << 10, Header: record.Header{At: tuitest.At()}})
+		require.NoError(t, err)
+		require.NoError(t, os.Rename(path, path+".saved"))
+		require.NoError(t, os.WriteFile(path, []byte("another session"), 0o600))
+		for _, s := range sampleSnapshots(50) {
+			w.Record(s)
+			clocktest.Advance(250 * time.Millisecond)
+		}
+		require.ErrorContains(t, w.Close(), "another file")
+		text, err := os.ReadFile(path)
+		require.NoError(t, err)
+		require.Equal(t, "another session", string(text))
+		_, err = record.Read(path + ".saved")
+		require.NoError(t, err)
+	})
+}
+
 func TestHugeQueueListDoesNotStopRecording(t *testing.T) {
 	path, s := filepath.Join(t.TempDir(), "run.baton"), tuitest.Healthy()
 	s.Queues = make([]data.QueueRow, 17_000)

@@ -95,9 +95,21 @@ func (f *rotatingFile) startSegment() error {
 	return nil
 }
 
+// checkPath returns an error if the user has moved the recording, and another file now has its path.
+func (f *rotatingFile) checkPath() error {
+	own, err := f.file.Stat()
+	if found, pathErr := os.Lstat(f.path); err == nil && pathErr == nil && !os.SameFile(own, found) {
+		return errors.New("another file has replaced the recording")
+	}
+	return err
+}
+
 // rotate replaces the file with one that holds only the newest segments. After an error, the file is
 // unchanged.
 func (f *rotatingFile) rotate() error {
+	if err := f.checkPath(); err != nil {
+		return err
+	}
 	first, _ := slices.BinarySearch(f.segments, f.size-f.share(keepShare))
 	kept := f.segments[min(first, len(f.segments)-1):]
 	file, err := os.CreateTemp(filepath.Dir(f.path), "."+filepath.Base(f.path)+".*.tmp")
