@@ -82,7 +82,7 @@ func TestCommandsDuringAnIncident(t *testing.T) {
 
 	require.Zero(t, run("node stop --force "+up).code)
 	await(t, "the quorum is lost", func() bool { return run("status").code == 2 })
-	o = run("send orders --body x --timeout 3s")
+	o = run("send orders --body x --timeout 5s")
 	require.Equal(t, 3, o.code, o.stderr)
 	require.Equal(t, 1, strings.Count(o.stderr, "retrying: no quorum"), o.stderr)
 
