@@ -55,7 +55,7 @@ func TestWorkloadReportsDeadLettersWithoutClientText(t *testing.T) {
 		c.publish(t, "q", 1, 1)
 		require.NoError(t, c.sess.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "invalid card number 4111", ""))
 		synctest.Wait()
-		require.Equal(t, []problem.Loss{{Kind: problem.DeadLettering, Name: "q", Target: "DLQ", Reason: "NACK from pay-1", Since: time.Now(), Messages: 1, Rate: 1}},
+		require.Equal(t, []problem.Loss{{Kind: problem.DeadLettering, Name: "q", Target: "DLQ", Reason: "poison ACK from pay-1", Since: time.Now(), Messages: 1, Rate: 1}},
 			b.Admin().Workload().Losses)
 	})
 }
