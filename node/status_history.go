@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// historyInterval is the time between two samples. With many queues, the workload is sampled
-	// only once per queueSampleBudget and queue, but at least once per maxWorkloadInterval.
+	// historyInterval is the time between two samples. With many queues, the interval of the workload
+	// samples is queueSampleBudget times the number of queues, up to maxWorkloadInterval.
 	historyInterval     = time.Second
 	queueSampleBudget   = 2 * time.Millisecond
 	maxWorkloadInterval = 10 * time.Second

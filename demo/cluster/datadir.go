@@ -68,8 +68,8 @@ func (d dataDir) close() error {
 	return errors.Join(os.RemoveAll(d.path), d.marker.Close())
 }
 
-// unmarkTemporary protects a directory from removeAbandonedDirs. A user may name the directory of a
-// killed demo, or a subdirectory of it.
+// unmarkTemporary protects a directory and its parents from removeAbandonedDirs. A user may pass the
+// directory of a killed demo, or a subdirectory of it, to --data-dir.
 func unmarkTemporary(dir string) {
 	if abs, err := filepath.Abs(dir); err == nil {
 		dir = abs

@@ -9,10 +9,10 @@ import (
 	"baton/node/admin/problem"
 )
 
-// workloadRecord collects the evidence for the problem list that the queues' counters lack.
+// workloadRecord holds the inputs of the problem list that are not part of the queue statistics.
 type workloadRecord struct {
 	stalled  atomic.Pointer[[]adminapi.Symptom] // result of the last stall check
-	blocking sync.Map                           // set of each *topicSubscriber that has blocked a producer
+	blocking sync.Map                           // the keys are the *topicSubscriber values that have blocked a producer
 
 	mu     sync.Mutex
 	losses problem.LossLog

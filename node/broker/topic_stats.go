@@ -17,9 +17,9 @@ import (
 	"baton/store/record"
 )
 
-// A topic gets its own counters only while the table has fewer entries than the limit for its
-// kind. The limits increase with importance, so that topics without subscribers cannot displace a
-// topic that drops messages.
+// Limits on the size of the table of topic counters. A new topic is added only below the limit that
+// applies to it. Topics without subscribers have the lowest limit, and topics that drop messages
+// have the highest. Unimportant topics therefore cannot fill the table.
 const (
 	trackedUnsubscribed = 1000
 	trackedSubscribed   = 2000
@@ -28,7 +28,7 @@ const (
 	TopicsMax = 3000
 )
 
-// topicIdleTime is the minimum time without messages after which a full table forgets a topic.
+// topicIdleTime is the minimum time without messages after which a full table evicts a topic.
 const topicIdleTime = 5 * time.Minute
 
 type topicCounters struct {

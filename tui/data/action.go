@@ -83,7 +83,7 @@ func (s *Source) doRemote(ctx context.Context, action, node string) error {
 	return err
 }
 
-// checkQuorum returns an error if the action would cost an attached cluster its quorum.
+// checkQuorum returns an error if an attached cluster would lose quorum through the action.
 func (v Verb) checkQuorum(s *Snapshot, target string) error {
 	var reports []adminapi.NodeReport
 	for i := range s.Nodes {

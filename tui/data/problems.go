@@ -41,8 +41,9 @@ func (s *Snapshot) findProblems() []problem.Problem {
 	return list
 }
 
-// findUnreachableMember returns a node that has a ZooKeeper session although no node of an attached
-// cluster has ever responded. The fault is then probably on the console's side. It returns nil otherwise.
+// findUnreachableMember detects a console that cannot reach a running cluster. If no node has ever
+// responded to an attached console, it returns a node that has a ZooKeeper session. Otherwise it
+// returns nil.
 func (s *Snapshot) findUnreachableMember() *Node {
 	if s.Launched || !s.Tree.Up() || slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Fresh != Never }) {
 		return nil

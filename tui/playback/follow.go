@@ -9,7 +9,7 @@ import (
 // FollowMsg delivers a frame of the presenter's replay to a viewer. Frame is nil when the replay ends.
 type FollowMsg struct{ Frame *data.Snapshot }
 
-// following is the relation of a viewer to the presenter's replay.
+// following records whether a viewer follows the presenter's replay.
 type following struct {
 	started bool           // the presenter's replay has started and not yet ended
 	active  bool           // the viewer's screen shows the replay; false after the viewer has left it

@@ -299,8 +299,8 @@ const eventsMax = 2000
 // trendMax is the length of a queue's depth trend.
 const trendMax = 60
 
-// buildSnapshot returns the snapshot of frame r.at. If the caller wants a frame that is a number of
-// frames ahead, the snapshot contains only what the time series of that frame need.
+// buildSnapshot returns the snapshot of frame r.at. If `ahead` is positive, the caller is seeking to
+// frame r.at+ahead, and the snapshot contains only the inputs for the time series of that frame.
 func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	f := r.frames[r.at]
 	s := &data.Snapshot{At: r.Header.At.Add(f.t), Cluster: r.Header.Cluster}

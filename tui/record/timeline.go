@@ -211,7 +211,7 @@ func (t *timeline) setTree() {
 	}
 }
 
-// recentEvent is how long an event proves that its node is running.
+// recentEvent is how long a node counts as running after it has reported an event.
 const recentEvent = time.Second
 
 // setReachability decides whether a node responds. The age of its polled status is not sufficient,

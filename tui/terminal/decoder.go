@@ -249,8 +249,8 @@ func (d *decoder) stepPaste(b byte) {
 }
 
 // limit bounds the work that one read causes. If the read contains more characters than a person
-// can type, they become a paste, and so does the input that follows without a pause. Ctrl+c is
-// always delivered.
+// can type, limit converts them to a paste. Further input is also a paste until the next pause.
+// Ctrl+c is always delivered.
 func (d *decoder) limit(msgs []tea.Msg) []tea.Msg {
 	var typed []rune
 	for _, msg := range msgs {

@@ -78,9 +78,10 @@ func RunningDemos(ctx context.Context) (all []RunningDemo, names []string) {
 // selectorFlags lists the flags that select a cluster without a context.
 var selectorFlags = []string{"zk", "endpoints", "uri"}
 
-// isolateDemo keeps the environment's settings for another cluster away from a running demo. If the
-// command addresses a demo, it discards the inherited addresses and credentials. If the environment
-// selects another cluster, it prints a notice instead. Call it only if no context is used.
+// isolateDemo prevents BATON_* variables for another cluster from applying to a running demo. If the
+// command selects a demo, it clears the addresses and credentials that came from the environment. If
+// the environment selects another cluster, it prints a notice instead. Call it only if no context is
+// used.
 func isolateDemo(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	if fs.Lookup(ClusterFlag) == nil {

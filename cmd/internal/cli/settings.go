@@ -67,8 +67,8 @@ const inherited = "baton-inherited"
 // not join the existing cluster in BATON_ZK.
 const CommandLineOnly = "baton-command-line-only"
 
-// localClusterEnv lists the flags whose environment variables also apply to a local cluster. They
-// have no meaning for a node or a client of another cluster.
+// localClusterEnv lists the flags that [IgnoreClusterEnv] still reads from the environment. None of
+// them selects or configures another cluster.
 var localClusterEnv = []string{"theme", "color", "ascii", "no-mouse", "output", "json", "record", "record-dir", "serve", "serve-keys", "base-port", "headless", "fault", "seats", "seed", "timeout"}
 
 // IgnoreClusterEnv makes a command that starts a local cluster ignore the environment variables that

@@ -46,9 +46,9 @@ type stateDir struct {
 	shared bool // other users can create files in the parent directory
 }
 
-// stateDirs returns the possible state directories in order of preference. The names of the
-// temporary ones depend on the preferred one, so that separate home directories stay separate. /tmp
-// precedes $TMPDIR, because two terminals may have different values of TMPDIR.
+// stateDirs returns the possible state directories in order of preference. The name of a temporary
+// directory contains a hash of the preferred path, so that two home directories do not share state.
+// /tmp precedes $TMPDIR, because two terminals may have different values of TMPDIR.
 func stateDirs() (dirs []stateDir) {
 	base := os.Getenv("XDG_STATE_HOME")
 	if !filepath.IsAbs(base) {

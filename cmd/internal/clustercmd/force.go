@@ -30,8 +30,8 @@ func (f *forceFlag) addFlag(c *cobra.Command) {
 	}
 }
 
-// confirm is like [cli.Confirm], but returns `risk` instead unless it is nil or --force is set. A
-// dry run reports the refusal as part of the effect.
+// confirm is like [cli.Confirm], but fails with `risk` if that is not nil and --force is not set. A
+// dry run prints the refusal instead of failing.
 func (f *forceFlag) confirm(cmd *cobra.Command, risk error, describe func() (cli.Effect, error)) (bool, error) {
 	refused := risk != nil && !f.set
 	if refused && !cli.DryRun(cmd) {

@@ -155,8 +155,8 @@ func assessCluster(d cli.Cluster) clusterStatus {
 	return s
 }
 
-// disconnectedMembers returns the members that discovery without ZooKeeper has not found and that
-// the leader has lost. It returns nil if an unreachable endpoint could be one of them.
+// disconnectedMembers returns the members that the leader reports as down and that are missing from
+// d.Nodes. It returns nil if ZooKeeper was used, or if an unreachable endpoint could be one of them.
 func disconnectedMembers(d cli.Cluster) (list []nodeStatus) {
 	if !d.WithoutZooKeeper || slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Member.Data.Node == n.Member.Data.Admin }) {
 		return nil

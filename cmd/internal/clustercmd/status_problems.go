@@ -14,7 +14,7 @@ import (
 	"baton/tui/component"
 )
 
-// maxLabelColumn is the widest label to which the causes of other problems are aligned.
+// maxLabelColumn is the maximum width of the label column. A longer label indents only its own line.
 const maxLabelColumn = 16
 
 // printProblems prints each problem with its action and command. On a terminal it wraps the text,

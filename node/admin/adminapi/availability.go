@@ -38,8 +38,8 @@ type Membership struct {
 // Availability is the input of the rules that protect the quorum from operator commands. Commands,
 // the console and the leader apply the same rules, each to its own view of the cluster.
 type Availability struct {
-	// Memberships starts with the current members. During a membership change, it also has the other
-	// side of the change.
+	// Memberships[0] holds the current members. During a membership change, further entries hold the
+	// previous or the requested members. Each entry needs its own quorum.
 	Memberships []Membership
 	Leader      string            // "" if there is no leader
 	Unavailable map[string]string // why a node does not count toward a quorum, by node ID
@@ -162,8 +162,8 @@ func (a Availability) CheckChange(join, leave []string) error {
 }
 
 // ReserveStop asks the leader whether a node may stop. If so, the leader counts that node as
-// unavailable in its next checks. Two concurrent commands therefore cannot both take the last
-// spare member.
+// unavailable in its next checks. Two concurrent commands therefore cannot stop more nodes than the
+// quorum tolerates.
 func (c *Client) ReserveStop(ctx context.Context, node string) error {
 	return c.callJSON(ctx, http.MethodPost, "/v1/stop-reservations", c.withForce(url.Values{"node": {node}}), nil)
 }

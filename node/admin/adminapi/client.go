@@ -20,7 +20,7 @@ import (
 type Client struct {
 	Address string       // admin address as host:port
 	HTTP    *http.Client // from NewHTTPClient; nil means anonymous and without TLS
-	// Force disables the node's refusal of operations that would cost the quorum.
+	// Force disables the node's refusal of operations after which the cluster would lose quorum.
 	Force bool
 }
 

@@ -55,8 +55,8 @@ type Activity struct {
 
 	Unconfirmed    uint64 `json:"unconfirmed"`      // sends for which the client requested no confirmation
 	WithoutDedupID uint64 `json:"without_dedup_id"` // sends without a deduplication ID
-	// Deduplicated counts the sends that a queue had already stored. It is a lower bound for the
-	// client's resends, because a resend looks like a new message if its first attempt was not stored.
+	// Deduplicated counts the sends that a queue dropped as duplicates. It is a lower bound for the
+	// client's resends, because the broker recognizes a resend only if it stored the first attempt.
 	Deduplicated uint64 `json:"deduplicated"`
 	// PossiblyRedelivered counts the deliveries of messages that an earlier leader had stored. It is an
 	// upper bound for redeliveries after a failover, because deliveries are not replicated.

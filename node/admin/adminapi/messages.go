@@ -36,8 +36,8 @@ type Header struct {
 	Value string `json:"value"`
 }
 
-// Time returns the time that the value represents if it looks like Unix milliseconds: a number
-// from the year 2010 to the year 2099.
+// Time parses the value as Unix milliseconds. It reports false unless the result is in the years
+// 2010 to 2099.
 func (h Header) Time() (time.Time, bool) {
 	ms, err := strconv.ParseInt(h.Value, 10, 64)
 	t := time.UnixMilli(ms).UTC()

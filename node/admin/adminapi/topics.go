@@ -17,7 +17,7 @@ const (
 )
 
 // Topic holds the statistics of one topic or subscribed wildcard. Totals start at zero when a node
-// becomes leader, and when the leader has forgotten an idle topic to track another one.
+// becomes leader. They also restart if the leader has evicted an idle topic from its statistics.
 type Topic struct {
 	Name string `json:"name"` // name without the "/topic/" prefix
 	// Wildcard is true if Name is a pattern. Messages are counted under the topic that they were

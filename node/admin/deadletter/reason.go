@@ -2,7 +2,7 @@
 // or moves one group.
 //
 // The package runs in the command or console. It uses only the paginated browse and move requests
-// of the admin API, so a large queue never occupies the leader for more than one page. It also
+// of the admin API, so the leader reads only one page at a time, even in a large queue. It also
 // works with the nodes and dead letters of earlier releases.
 package deadletter
 
@@ -103,7 +103,8 @@ func classifyCause(cause, client string) (Kind, string) {
 var (
 	// token matches a JMS ID, a UUID, an email address or a word.
 	token = regexp.MustCompile(`ID:[^\s,;'")\]]*\w|[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}|[\w.+-]+@[\w.-]*\w|[[:alnum:]]+`)
-	// numberedName matches a name such as worker7, unless its letters start like a hexadecimal number.
+	// numberedName matches a word with a numeric suffix, such as worker7. It requires a letter from g
+	// to z, so that it does not match a hexadecimal ID.
 	numberedName = regexp.MustCompile(`^([[:alpha:]]{0,3}[g-z][a-z]{3,})\d+$`)
 )
 

@@ -12,8 +12,9 @@ import (
 // Limits on the memory of a ClientHistory.
 const (
 	termsMax = 8 // number of leaders whose connections are retained
-	// A term retains its most recently closed connections, which a failover may have affected. While
-	// clients can still return, it also retains the closed connections that opened first.
+	// A term retains its recentClosedMax most recently closed connections, because the next failover
+	// may have closed them. A new term also retains the earliestClosedMax closed connections that
+	// opened first, because they may belong to clients that reconnected after the previous failover.
 	recentClosedMax   = 1000
 	earliestClosedMax = 10000
 	// listedMax is the total length of Impact.Clients over all failovers. Older failovers keep only
@@ -88,7 +89,7 @@ type ClientHistory struct {
 	changed    bool                 // a term has changed since the impacts were computed
 	computedAt time.Time            // time of the last computation, on the leader's clock
 	impacts    map[uint64]*Impact   // by the epoch that the failover ended
-	faults     map[uint64]time.Time // fault times from which the impacts that are not final were computed
+	faults     map[uint64]time.Time // fault time used for each impact that is not final, by epoch
 }
 
 // Observe records the changes to a leader's connections. The time is on the leader's clock. Empty

@@ -99,7 +99,7 @@ type match struct {
 }
 
 // connectedAt returns an unmatched entry for each client that the fault affected. It omits clients
-// that had left before the fault, and those that came and went after it.
+// that disconnected before the fault, and those that both connected and disconnected after it.
 func connectedAt(t *term, fault time.Time) (matches []match) {
 	conns := slices.DeleteFunc(t.clients(), func(c *client) bool { return !c.isOpen() && c.Closed.Before(fault) })
 	for _, c := range mergeReconnects(conns) {
@@ -113,8 +113,9 @@ func connectedAt(t *term, fault time.Time) (matches []match) {
 // matchClients returns the matches of each failover. The runs and terms are in ascending order of
 // epoch, and each run's old epoch must have a term.
 //
-// Each connection matches at most one client. The newest failover has the first choice, so that a
-// client that survives two failovers does not stand in for an identical one that the first lost.
+// Each connection matches at most one client. The newest failover is matched first. Otherwise, a
+// client that survives two failovers could be mistaken for an identical client that never returned
+// after the first failover.
 func matchClients(runs []Run, terms []*term) [][]match {
 	matches := make([][]match, len(runs))
 	for _, t := range terms {
@@ -193,8 +194,8 @@ func sharesDestination(a, b *client) bool {
 	return overlaps(a.activity.SendsTo, b.activity.SendsTo) || overlaps(a.activity.ReceivesFrom, b.activity.ReceivesFrom)
 }
 
-// overlaps reports whether two lists of destinations may have a common element. Two full lists
-// always may, because they are incomplete.
+// overlaps reports whether two lists of destinations may have a common element. It returns true if
+// both lists have the maximum length, because they may be truncated.
 func overlaps(a, b []string) bool {
 	return min(len(a), len(b)) >= adminapi.DestinationsMax || slices.ContainsFunc(a, func(d string) bool { return slices.Contains(b, d) })
 }

@@ -68,7 +68,7 @@ const (
 // Label returns "CRIT" or "WARN".
 func (s Severity) Label() string { return strings.ToUpper(string(s[:min(len(s), 4)])) }
 
-// Object is the type of the thing that has a problem.
+// Object is the type of the affected object, such as a node or a queue.
 type Object string
 
 // Object types.
@@ -88,10 +88,10 @@ type Problem struct {
 	Severity Severity `json:"severity"`
 	Object   Object   `json:"object"`
 	// Name is the node ID, queue name, topic name or transaction ID. It is empty for the cluster,
-	// for ZooKeeper, and for an entry that stands for several problems.
+	// for ZooKeeper, and for a summary entry.
 	Name  string `json:"name,omitempty"`
 	Label string `json:"label"` // the object's name for display; never empty
-	// Count is 1, except in an entry that stands for problems that a node did not list individually.
+	// Count is 1, except in a summary entry, which counts the problems that a node has omitted.
 	Count int `json:"count"`
 
 	Since   time.Time `json:"since,omitzero"`   // start by the caller's clock; zero if unknown
@@ -117,7 +117,7 @@ func (p Problem) Same(other Problem) bool {
 	return p.Kind == other.Kind && p.Object == other.Object && p.Name == other.Name
 }
 
-// Total returns the number of problems that a list stands for.
+// Total returns the sum of the Count fields.
 func Total(list []Problem) (n int) {
 	for _, p := range list {
 		n += p.Count

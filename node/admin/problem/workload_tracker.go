@@ -9,16 +9,16 @@ import (
 )
 
 const (
-	// patience is how long a queue may lack consumers, a queue or subscriber may block producers,
-	// and a transaction may stay prepared.
-	patience = 30 * time.Second
-	// durablePatience replaces patience for a durable subscription without a consumer, because such
+	// gracePeriod is how long a condition must last before it is reported. It applies to a queue without
+	// consumers, a full queue, a subscriber that blocks producers, and a prepared transaction.
+	gracePeriod = 30 * time.Second
+	// durableGracePeriod replaces gracePeriod for a durable subscription without a consumer, because such
 	// a subscriber is expected to be offline at times.
-	durablePatience = 5 * time.Minute
-	// stuckFullPatience replaces patience for a full queue from which nothing is consumed.
-	stuckFullPatience = 10 * time.Second
-	// A queue without consumers is growing if it has grown over at least growthPeriod, and has last
-	// grown within growthQuietPeriod. A single burst does not qualify.
+	durableGracePeriod = 5 * time.Minute
+	// stuckFullGracePeriod replaces gracePeriod for a full queue from which nothing is consumed.
+	stuckFullGracePeriod = 10 * time.Second
+	// A queue without consumers is growing if its first and last increase are at least growthPeriod
+	// apart, and the last is at most growthQuietPeriod old. A single burst does not qualify.
 	growthPeriod      = 10 * time.Second
 	growthQuietPeriod = 2 * time.Minute
 	// maxPerKind is the maximum number of symptoms of one kind in a status.
@@ -57,12 +57,12 @@ type conditionKey struct {
 	name string
 }
 
-// A condition has held in every sample since its start.
+// A condition is a state, such as a full queue, that every sample has shown since its start.
 type condition struct {
 	since time.Time
 	round uint64 // last sample in which it held
 
-	// These fields follow one counter of the queue.
+	// These fields track the increases of one counter: the queue's depth or its acknowledgements.
 	value                   uint64
 	firstValue              uint64 // value at firstChange
 	firstChange, lastChange time.Time
@@ -107,12 +107,12 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 		all = t.appendQueueSymptoms(all, &w.Queues[i], targets[w.Queues[i].Name])
 	}
 	for _, x := range w.Blocking {
-		if x.Since = t.hold(TopicBlocked, x.Name+"\x00"+x.Remote, 0).since; now.Sub(x.Since) >= patience {
+		if x.Since = t.hold(TopicBlocked, x.Name+"\x00"+x.Remote, 0).since; now.Sub(x.Since) >= gracePeriod {
 			all = append(all, x)
 		}
 	}
 	for _, tx := range w.Prepared {
-		if since := time.UnixMilli(tx.Prepared); now.Sub(since) >= patience {
+		if since := time.UnixMilli(tx.Prepared); now.Sub(since) >= gracePeriod {
 			all = append(all, adminapi.Symptom{Kind: string(OldTransaction), Name: tx.ID, Since: since, Messages: uint64(tx.Sends + tx.Acks)})
 		}
 	}
@@ -138,7 +138,7 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 	}
 	if q.Full != "" {
 		c := t.hold(QueueFull, q.Name, q.Acked)
-		if age := t.now.Sub(c.since); age >= patience || min(age, t.now.Sub(c.lastChange)) >= stuckFullPatience {
+		if age := t.now.Sub(c.since); age >= gracePeriod || min(age, t.now.Sub(c.lastChange)) >= stuckFullGracePeriod {
 			detail := q.Full
 			if q.BlockedProducers > 0 {
 				detail += "; " + plural(q.BlockedProducers, "producer") + " blocked"
@@ -151,13 +151,13 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 	}
 	// Consumers that receive nothing, for example because of their selectors, count as absent.
 	if idle := q.Consumers == 0 || q.Pending == 0 && q.Waiting != ""; idle && q.Depth > 0 && !q.Paused && q.Full == "" {
-		c, limit := t.hold(NoConsumers, q.Name, q.Depth), patience
+		c, limit := t.hold(NoConsumers, q.Name, q.Depth), gracePeriod
 		if q.Acked != c.acked { // a consumer came and went between two samples
 			*c = condition{since: t.now, round: t.round, value: q.Depth, deadLetters: c.deadLetters}
 		}
 		c.acked, c.deadLetters = q.Acked, c.deadLetters || receivesDeadLetters
 		if q.Subscription != "" {
-			limit = durablePatience
+			limit = durableGracePeriod
 		}
 		grown := c.lastChange.Sub(c.firstChange)
 		if !c.deadLetters && t.now.Sub(c.since) >= limit && grown >= growthPeriod && t.now.Sub(c.lastChange) <= growthQuietPeriod && q.Depth > c.firstValue {

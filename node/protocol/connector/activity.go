@@ -99,7 +99,8 @@ func (c *Conn) RecordSubscription(o *broker.SubscribeOptions, optimizedAck bool)
 	a.changes.Add(1)
 }
 
-// recordClose records the end of the connection, unless the server has ended it by stopping.
+// recordClose records the end of the connection. It does nothing while the server stops, so that
+// the client still counts as connected at the failover.
 func (c *Conn) recordClose() {
 	if !c.s.isClosed() {
 		c.activity.closedAt.Store(new(time.Now()))
@@ -198,8 +199,8 @@ func (l *changeLog) retainClosed(c *Conn) {
 }
 
 // ConnectionChanges returns the connections that changed after the given revision. It returns a
-// complete list if it no longer has all those changes. It returns [ErrClosed] after the server has
-// stopped, because its list then no longer shows which clients were connected.
+// complete list if some of those changes are no longer retained. It returns [ErrClosed] after the
+// server has stopped, because an empty list would overwrite the caller's record of the clients.
 func (s *Server) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, error) {
 	l := &s.changes
 	l.mu.Lock()

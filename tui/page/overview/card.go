@@ -257,7 +257,7 @@ func (v view) reasonLines(n *data.Node, w, room int) (out []string) {
 var clauseEnd = regexp.MustCompile(`; |: | \(|, `)
 
 // fitReason wraps the reason that a node reports, and drops trailing clauses until it fits. It
-// returns nil if the default text for the node's state is more informative than a truncated reason.
+// returns nil if the caller should show the default text for the node's state instead.
 func (v view) fitReason(n *data.Node, w, room int) []string {
 	reason := n.Status.Reason
 	// Older nodes report the election result as a label, such as "n3 leads epoch 2: arrived first".

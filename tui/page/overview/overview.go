@@ -86,7 +86,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		if at := slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.ID == s.Leader }); at >= 0 && !p.focusSet {
 			p.node, p.focusSet = at, true
 		}
-		// On an attached cluster, the problems are the reason to look at the console.
+		// On an attached cluster, the problem list has the focus by default.
 		if !p.userFocused && !s.Launched && len(s.Problems) > 0 {
 			p.focusedPane = paneProblems
 		}

@@ -140,8 +140,8 @@ func (v view) renderStopwatch(r *failover.Run, w, h int) []string {
 	return box.Render(v.t, append(lines, v.outcomeLine(r, inner)), w, h)
 }
 
-// recoveryAdvice returns the repair that a running failover needs, or "". In a replay, it is known
-// whether and when the failover was repaired.
+// recoveryAdvice returns the repair that a running failover needs, or "". In a replay, it returns
+// advice only if the recorded failover had a repair that is still ahead.
 func (v view) recoveryAdvice(r *failover.Run) string {
 	if p := v.s.Playback; p != nil && p.Failover && !r.Repaired.After(v.s.At) {
 		return ""

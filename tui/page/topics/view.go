@@ -116,7 +116,7 @@ func (m *model) renderDetails(w, h int) []string {
 	return box.Render(t, append(lines, tb.Render(t, w-2, h-2-len(lines))...), w, h)
 }
 
-// A subscription is a subscription with the topic or wildcard that it names.
+// subscription pairs a topic subscription with its topic name or wildcard.
 type subscription struct {
 	*adminapi.TopicSubscription
 	topic string
