@@ -118,6 +118,9 @@ func (p *Page) confirmPurge() tea.Cmd {
 	if q := p.ctx.Live.QueueByName(p.name); q != nil {
 		text = []string{fmt.Sprintf("%s messages are in %s. The %d unacknowledged messages are kept.", component.Grouped(q.Depth), q.Name, q.Pending)}
 	}
+	if p.showGroups || p.group != nil || p.search != "" {
+		text = append(text, "The purge is not limited to the selected group or the search results.")
+	}
 	return p.ctx.Confirm("purge "+p.name, append(text, "Purged messages are deleted permanently."), p.name, p.purgeAction("purged", nil))
 }
 

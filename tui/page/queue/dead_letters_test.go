@@ -71,6 +71,14 @@ func TestRetryMovesOnlyTheSelectedGroup(t *testing.T) {
 	require.Equal(t, []string{`move emails [4-1 4-3] all=false to=""`}, s.Calls, "dead letters from a topic cannot be retried")
 }
 
+func TestPurgeWarnsAboutHiddenGroups(t *testing.T) {
+	const warning = "The purge is not limited"
+	d, _ := deadLetters(t, 80, 24)
+	require.Contains(t, d.Send(page.OpenMsg{Item: "emails", Group: "payments"}, "enter", "P").View(), warning)
+	d, _ = deadLetters(t, 80, 24)
+	require.NotContains(t, d.Send(page.OpenMsg{Item: "emails"}, "P").View(), warning)
+}
+
 func TestAttachedConsoleConfirmsByName(t *testing.T) {
 	for _, x := range []struct {
 		queue, word string
