@@ -1,8 +1,10 @@
 package data
 
 import (
+	"context"
 	"reflect"
 	"regexp"
+	"strings"
 
 	"baton/node/escape"
 	"baton/tui/component"
@@ -78,8 +80,10 @@ func sanitizeValue(v reflect.Value) {
 var netErrorPrefix = regexp.MustCompile(`(?:(?:Get|Post|Put|Delete) "[^"]*": |(?:dial|read|write|accept) (?:tcp|unix) ?[^ ]*(?:->[^ ]+)?: |(?:connect|read|write): )+`)
 
 // CauseFirst rewrites a network error message so that the cause precedes the operation: "connection
-// refused (dial tcp 127.0.0.1:1)". Other messages are returned unchanged.
+// refused (dial tcp 127.0.0.1:1)". It also rewords Go's text for a timeout. Other messages are
+// returned unchanged.
 func CauseFirst(text string) string {
+	text = strings.ReplaceAll(text, context.DeadlineExceeded.Error(), "timed out")
 	at := netErrorPrefix.FindStringIndex(text)
 	if at == nil || at[1] == len(text) {
 		return text

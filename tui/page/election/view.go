@@ -83,7 +83,10 @@ func (v view) paintTitle(s string) string { return v.t.Paint(style.Strong, s) }
 
 func (v view) renderMembers(all []row, w, h int) []string {
 	tr := v.s.Tree
-	phase := cmp.Or(tr.Phase, "no election yet")
+	phase, placeholder := cmp.Or(tr.Phase, "no election yet"), "no members are registered"
+	if tr.Derived || tr.Error != "" {
+		phase, placeholder = cmp.Or(tr.Phase, "phase unknown"), "the members are unknown without a connection to ZooKeeper"
+	}
 	title := v.paintTitle(cmp.Or(tr.Path, "–")) + v.t.Paint(style.Dim, fmt.Sprintf("  epoch %d, %s", tr.Epoch, phase))
 	if tr.Foreign {
 		title = v.paintTitle(cmp.Or(tr.Path, "–")) + v.t.Paint(style.WarnBadge, " ActiveMQ cluster, read-only ")
@@ -118,7 +121,7 @@ func (v view) renderMembers(all []row, w, h int) []string {
 	}
 	box := component.Box{Title: title, Right: right, Focus: true}
 	if len(all) == 0 {
-		return box.Render(v.t, []string{"", component.Center(v.t.Paint(style.Dim, "no members are registered"), w-2)}, w, h)
+		return box.Render(v.t, []string{"", component.Center(v.t.Paint(style.Dim, placeholder), w-2)}, w, h)
 	}
 	if !tr.Foreign {
 		box.Footer = v.t.Paint(style.Dim, fmt.Sprintf("%d of %d nodes required   session timeout %.1f s", v.s.Quorum.Size, v.s.Quorum.Replicas, float64(tr.SessionMS)/1000))
