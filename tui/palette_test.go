@@ -61,6 +61,9 @@ func TestPaletteOpensObjects(t *testing.T) {
 	for i, name := range names {
 		snap.Queues[i].Name = name
 	}
+	dlq := snap.Queues[0]
+	dlq.Name = "ActiveMQ.DLQ"
+	snap.Queues = append(snap.Queues, dlq)
 	clip := &clipboard{}
 	m := startModel(Config{Queues: &pagetest.Queues{}, Theme: plain(), Clipboard: clip}, snap, 80, 24)
 	for _, name := range names {
@@ -75,6 +78,7 @@ func TestPaletteOpensObjects(t *testing.T) {
 	require.Contains(t, m.View(), "source n3")
 	enterCommand(t, m, "dlq")
 	require.Equal(t, "queue", m.router.currentState().Title)
+	require.Contains(t, m.View(), "─ ActiveMQ.DLQ ─")
 	enterCommand(t, m, "nonsense")
 	require.Contains(t, m.View(), "nonsense: no view, queue, node or action has this name")
 }

@@ -14,6 +14,7 @@ type Confirm struct {
 	// Word is the text that the user must type to confirm. If it is empty, the y key confirms and any
 	// other key cancels.
 	Word       string
+	FullName   string // the name from which Word was shortened; typing it also confirms
 	OnAccept   func() tea.Cmd
 	OnMismatch func() tea.Cmd // called if the input differs from Word; required if Word is set
 
@@ -25,9 +26,13 @@ const maxWordLength = 64
 
 func (c *Confirm) wordInput() *Input {
 	if c.input == nil {
-		c.input = NewInput("", maxWordLength)
+		c.input = NewInput("", max(maxWordLength, len(c.FullName)))
 	}
 	return c.input
+}
+
+func (c *Confirm) isConfirmedBy(input string) bool {
+	return input == c.Word || input != "" && input == c.FullName
 }
 
 // HandleKey implements [Dialog].
@@ -43,7 +48,7 @@ func (c *Confirm) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 		return c.OnAccept()
 	case c.Word == "" || k == "esc":
 		return nil
-	case c.wordInput().Text() == c.Word:
+	case c.isConfirmedBy(c.wordInput().Text()):
 		return c.OnAccept()
 	}
 	return c.OnMismatch()

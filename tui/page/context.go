@@ -110,12 +110,12 @@ func (c *Context) Async(timeout time.Duration, f func(context.Context) tea.Msg) 
 }
 
 // Confirm opens a confirmation dialog and calls accept if the user agrees. On an attached cluster,
-// the user must type the name given in subject (at most its last 16 characters). On a demo cluster,
+// the user must type the name given in subject (or its last 16 characters). On a demo cluster,
 // or if subject is empty, the user presses y.
 func (c *Context) Confirm(title string, text []string, subject string, accept func() tea.Cmd) tea.Cmd {
 	d := &dialog.Confirm{Title: title, Text: text, OnAccept: accept}
 	if name := []rune(subject); !c.Launched {
-		d.Word = string(name[max(0, len(name)-16):])
+		d.Word, d.FullName = string(name[max(0, len(name)-16):]), subject
 		d.OnMismatch = func() tea.Cmd { return c.Status.Info("canceled: the name did not match") }
 	}
 	return c.OpenDialog(d)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -12,8 +13,10 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/deadletter"
+	"baton/node/admin/problem"
 	"baton/node/escape"
 	"baton/tui/component"
+	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
 	"baton/tui/page"
@@ -224,4 +227,27 @@ func (v view) failureLines(l deadletter.Letter, cause string, w int) (lines []st
 		}
 	}
 	return lines
+}
+
+// deadLetterName matches the conventional names of dead-letter queues, such as ActiveMQ.DLQ.
+var deadLetterName = regexp.MustCompile(`(?i)dlq|dead.?letter`)
+
+// findDeadLetterQueue returns a queue that is receiving dead letters, or else the deepest queue with
+// a conventional name. It returns "" if there is neither. The console does not know the policies.
+func findDeadLetterQueue(s *data.Snapshot) (name string) {
+	if s == nil {
+		return ""
+	}
+	for _, p := range s.Problems {
+		if p.Kind == problem.DeadLettering && p.Origin != "" {
+			return escape.Name(p.Name)
+		}
+	}
+	var depth uint64
+	for i := range s.Queues {
+		if q := &s.Queues[i]; (name == "" || q.Depth > depth) && deadLetterName.MatchString(q.Name) {
+			name, depth = q.Name, q.Depth
+		}
+	}
+	return name
 }

@@ -9,10 +9,13 @@ import (
 	"strings"
 	"testing"
 
+	tea "github.com/charmbracelet/bubbletea"
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/deadletter"
+	"baton/node/admin/problem"
+	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 )
@@ -110,4 +113,28 @@ func TestSaveExportsTheWholeMessage(t *testing.T) {
 	require.NoError(t, json.Unmarshal(text, &got))
 	require.Equal(t, len(want.Text), len(got.Text))
 	require.Equal(t, want.Headers, got.Headers)
+}
+
+func TestFindDeadLetterQueue(t *testing.T) {
+	s := &data.Snapshot{Queues: make([]data.QueueRow, 3)}
+	require.Empty(t, findDeadLetterQueue(s))
+	s.Queues[0].Name, s.Queues[1].Name, s.Queues[2].Name = "DLQ", "ActiveMQ.DLQ", "orders"
+	s.Queues[1].Depth, s.Queues[2].Depth = 1, 9
+	require.Equal(t, "ActiveMQ.DLQ", findDeadLetterQueue(s))
+	s.Problems = []problem.Problem{{Kind: problem.DeadLettering, Name: "failed", Origin: "orders"}}
+	require.Equal(t, "failed", findDeadLetterQueue(s))
+}
+
+func TestConfirmationAcceptsLongNameInFull(t *testing.T) {
+	for typed, want := range map[string]bool{"billing.invoices.europe": true, ".invoices.europe": true, "other.invoices.europe": false} {
+		d, _ := deadLetters(t, 80, 24)
+		d.Context.Launched = false
+		accepted := false
+		d.Context.Confirm("purge", nil, "billing.invoices.europe", func() tea.Cmd { accepted = true; return nil })
+		for _, r := range typed {
+			d.Send(string(r))
+		}
+		d.Send("enter")
+		require.Equal(t, want, accepted, typed)
+	}
 }

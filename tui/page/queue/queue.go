@@ -127,7 +127,9 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 func (p *Page) openLink(l page.Link) tea.Cmd {
 	p.browser = browser{}
 	if l.Item == "" && (l.View == "dlq" || l.View == "dead-letter") {
-		l.Item = "DLQ"
+		if l.Item = findDeadLetterQueue(p.ctx.Snap); l.Item == "" {
+			return p.ctx.Status.Info("no dead-letter queue found: open it from the list if it has a custom name")
+		}
 	}
 	switch {
 	case p.ctx.Queues == nil:
