@@ -128,9 +128,9 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 	return r, nil
 }
 
-// faultTimeout limits the time to inject one fault. Some faults, such as a leadership transfer,
-// must wait for an election.
-const faultTimeout = 15 * time.Second
+// faultTimeout limits the time to inject one fault. A leadership transfer waits for an election,
+// and starting a ZooKeeper ensemble waits for several Java processes.
+const faultTimeout = 45 * time.Second
 
 // injectPlan injects the faults and returns after cfg.For. Each fault runs in its own goroutine, so
 // a slow one does not delay the next. A failed injection is recorded in its result and does not
