@@ -26,6 +26,7 @@ type Session struct {
 		seen   Observation
 		opened bool
 		acting bool
+		final  bool // the explanation of the current step no longer changes
 		over   bool
 	}
 }
@@ -149,8 +150,13 @@ func firstFailedCheck(v StepView) string {
 }
 
 // completeStep marks a step as passed, and determines its explanation and the correct answer.
+// Both describe the result of the action, so they do not change while the learner reads them.
 func (s *Session) completeStep(step *Step, v *StepView) {
 	v.Ready, v.Do = true, ""
+	if s.mu.final {
+		return
+	}
+	s.mu.final = s.mu.seen.Acted && !s.mu.acting
 	if step.Explain != nil {
 		v.Explain = step.Explain(&s.mu.seen)
 	}
@@ -165,7 +171,7 @@ func (s *Session) completeStep(step *Step, v *StepView) {
 func (s *Session) advanceStep() {
 	m := &s.mu
 	m.view.Step++
-	m.opened = false
+	m.opened, m.final = false, false
 	m.over = m.view.Step == len(m.steps)
 }
 

@@ -135,3 +135,20 @@ func TestCatalogLessonsAreComplete(t *testing.T) {
 	require.ErrorIs(t, err, lesson.ErrUnknown)
 	require.ErrorContains(t, err, "failover")
 }
+
+func TestMeasuredTimeExcludesReadingTime(t *testing.T) {
+	w := &fakeEnvironment{facts: lesson.State{At: time.Now()}}
+	step := lesson.Step{Verb: "start", Checks: []lesson.Check{{Holds: func(s *lesson.Observation) bool { return s.Acted }}},
+		Explain: func(s *lesson.Observation) string { return s.Elapsed().Round(time.Hour).String() }}
+	s := lesson.NewSession(lesson.Lesson{Steps: func() []lesson.Step { return []lesson.Step{step, step} }}, w, false)
+	for i := range 2 {
+		s.Poll(t.Context())
+		require.NoError(t, s.Act(t.Context()))
+		for _, elapsed := range []time.Duration{time.Hour, 5 * time.Hour} {
+			w.facts.At = time.Now().Add(elapsed)
+			s.Poll(t.Context())
+			require.Equal(t, "1h0m0s", s.View().Steps[i].Explain)
+		}
+		s.Next()
+	}
+}
