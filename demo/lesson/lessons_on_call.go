@@ -25,7 +25,7 @@ var incidents = []incident{
 		"A partitioned node would still answer status requests, but this node's process had exited."},
 	{"cut", true, problem.ZooKeeperLost, "a node is isolated from the whole cluster", "repair all network links of the node",
 		"The node was running, but it had lost both its replication link and its ZooKeeper session."},
-	{"cut-zookeeper", true, problem.ZooKeeperLost, "a node is cut off from ZooKeeper only", "repair only the node's link to ZooKeeper",
+	{"cut-zookeeper", true, problem.ZooKeeperLost, "a node is isolated from ZooKeeper only", "repair only the node's link to ZooKeeper",
 		"The node had lost its ZooKeeper session, but it stayed in sync. Replication does not use ZooKeeper."},
 	{"fill-disk", true, problem.DiskFull, "a node's disk is full", "free space on the node's disk",
 		"The node was running and reachable, but its writes failed."},
@@ -33,6 +33,19 @@ var incidents = []incident{
 		"The node was running and had free disk space, but its writes never finished."},
 	{holdConsumers, false, problem.ConsumerStalled, "the consumers have stopped acknowledging", "restart the consumer applications",
 		"All nodes were in sync, but the queues grew while their consumers stayed connected."},
+}
+
+// noteReport stores the latest entries of the problem list that concern the incident.
+func (in incident) noteReport(s *Observation) {
+	var reports []string
+	for _, p := range s.Now.Problems {
+		if p.Kind == in.symptom || in.onNode && p.Name == s.Notes["target"] {
+			reports = append(reports, strconv.Quote(p.Label+" "+p.Cause))
+		}
+	}
+	if len(reports) > 0 {
+		s.Notes["report"] = strings.Join(reports, " and ")
+	}
 }
 
 // onCallChoices is the number of answers to each question. The lesson screen has four answer keys.
@@ -70,13 +83,7 @@ func onCallSteps(seed uint64) []Step {
 				return s.Notes["target"]
 			},
 			Checks: []Check{{"the cluster reports a problem", func(s *Observation) bool {
-				var reports []string
-				for _, p := range s.Now.Problems {
-					if p.Kind == in.symptom || in.onNode && p.Name == s.Notes["target"] {
-						reports = append(reports, strconv.Quote(p.Label+" "+p.Cause))
-					}
-				}
-				s.Notes["report"] = strings.Join(reports, " and ")
+				in.noteReport(s)
 				return s.Acted && symptom(s) != nil && s.Elapsed() > symptomTime
 			}}},
 			Timeout: 90 * time.Second,
@@ -84,12 +91,15 @@ func onCallSteps(seed uint64) []Step {
 		},
 		{
 			Title:    "Diagnose the fault",
-			Story:    "Press 1 and read the problem list at the top. Open a problem to see its cause. Then press 7 and give your diagnosis.",
+			Story:    "Press 1 and read the problem list at the top. To open a problem, press ! and then enter. Then press 7 and give your diagnosis.",
 			Question: "What is wrong?", Choices: causes,
 			CorrectChoice: func(*Observation) int { return answer },
 			Hint:          "Is every node running? Is every node in sync (screen 3) and connected to ZooKeeper (screen 2)? Are the queues growing?",
 			Verb:          VerbObserve, Label: "check the diagnosis",
-			Checks: []Check{{"the diagnosis is submitted", func(s *Observation) bool { return s.Acted }}},
+			Checks: []Check{{"the diagnosis is submitted", func(s *Observation) bool {
+				in.noteReport(s)
+				return s.Acted
+			}}},
 			Explain: func(s *Observation) string {
 				return fmt.Sprintf("The hidden fault was %q. The problem list reported %s. %s The seed was %d. To repeat this incident, run \"baton lesson start on-call --seed %d\".",
 					strings.TrimSpace(in.verb+" "+s.Notes["target"]), s.Notes["report"], in.evidence, seed, seed)
@@ -102,7 +112,7 @@ func onCallSteps(seed uint64) []Step {
 			CorrectChoice: func(*Observation) int { return remedyOrder[answer] },
 			Verb:          VerbRepair, Label: "apply the correct remedy",
 			Checks: []Check{
-				{"the problem has left the problem list", func(s *Observation) bool { return s.Acted && symptom(s) == nil }},
+				{"the problem list no longer reports the problem", func(s *Observation) bool { return s.Acted && symptom(s) == nil }},
 				allInSync(),
 			},
 			Forbidden: []Check{duplicateSeen()},

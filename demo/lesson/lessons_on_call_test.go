@@ -36,6 +36,10 @@ func diagnose(t *testing.T, seed uint64) (fault string, before *lesson.View, gra
 	s.Next()
 	s.Poll(t.Context())
 	before = s.View()
+	for i := range w.facts.Problems {
+		w.facts.Problems[i].Cause = "cause at the diagnosis"
+	}
+	s.Poll(t.Context())
 	s.Guess(0)
 	require.NoError(t, s.Act(t.Context()))
 	s.Poll(t.Context())
@@ -49,6 +53,7 @@ func TestOnCallRevealsFaultOnlyAfterDiagnosis(t *testing.T) {
 		again, _, _ := diagnose(t, seed)
 		require.Equal(t, fault, again, "a seed repeats its fault")
 		require.Contains(t, graded.Explain, strconv.Quote(fault))
+		require.Contains(t, graded.Explain, "cause at the diagnosis")
 		require.Contains(t, graded.Explain, "--seed "+strconv.FormatUint(seed, 10))
 
 		verb, _, _ := strings.Cut(fault, " ")

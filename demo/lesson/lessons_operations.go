@@ -57,7 +57,7 @@ func repairLogStep() Step {
 	return Step{
 		Title:    "Detect and repair",
 		Story:    "A node scans its log when it starts, and then at most once a minute. The follower restarts, so that you do not have to wait for the next scan.",
-		Question: "What does the node do when a checksum is wrong?", Choices: []string{"it skips the corrupt batch", "it stops until an operator restores a backup", "it sets its log aside and copies the leader's log"},
+		Question: "What does the node do when a checksum is wrong?", Choices: []string{"it skips the corrupt batch", "it stops until an operator restores a backup", "it quarantines its log and copies the leader's log"},
 		CorrectChoice: func(*Observation) int { return 2 },
 		Verb:          "restart", Target: chosenFollower,
 		Checks: []Check{
@@ -71,7 +71,7 @@ func repairLogStep() Step {
 			if p := quarantined(s); p != nil {
 				s.Notes["report"] = p.Label + " " + p.Cause
 			}
-			return fmt.Sprintf("%s moved its corrupt log to another directory, which is called quarantine. The node then copied the leader's log. No operator was needed, because two intact copies existed. The problem list reports: %s.", s.Notes["follower"], s.Notes["report"])
+			return fmt.Sprintf("%s quarantined its corrupt log: it moved the files to a separate directory. The node then copied the leader's log. No operator was needed, because two intact copies existed. The problem list reports %q.", s.Notes["follower"], s.Notes["report"])
 		},
 	}
 }
@@ -132,7 +132,7 @@ func provisionStep() Step {
 			return n.Responding && n.Status.ZooKeeper.Connected && n.Status.Role != adminapi.RoleStarting && s.Now.Node(s.Now.Leader).Status.Quorum.Have == 2
 		}}},
 		Explain: func(s *Observation) string {
-			return fmt.Sprintf("%s is running, but only 2 of 3 members are in sync. A node cannot add itself to a full cluster, because a node that was started by mistake could then change the quorum.", s.Notes["new"])
+			return fmt.Sprintf("%s is running, but only 2 of 3 members are in sync. A node cannot make itself a member. Otherwise, a node that was started by mistake could change the quorum.", s.Notes["new"])
 		},
 	}
 }
