@@ -216,7 +216,11 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) {
 		f.addLag(p, age, link)
 	case n.Status.Link != nil && !n.Status.Link.Connected || n.Status.Role == adminapi.RoleElecting && n.Status.ZooKeeper.Connected:
 		p.Action = "Check that " + id + " can reach the leader at " + l.Addresses.Repl + "."
-		f.add(p, age, "disconnected from leader "+l.Node, f.describeMargin()+prefixed("; ", n.Status.Reason))
+		detail := f.describeMargin()
+		if n.Status.ZooKeeper.Connected { // otherwise the reason is the lost session, which is a separate problem
+			detail += prefixed("; ", n.Status.Reason)
+		}
+		f.add(p, age, "disconnected from leader "+l.Node, detail)
 	default:
 		p.Action = "Find the reason in the logs of " + id + "."
 		f.add(p, age, "not replicating", f.describeMargin()+"; it "+n.ReplicaProblem(l))

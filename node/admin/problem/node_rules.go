@@ -85,7 +85,11 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 		f.addNode(space, s.Node, "disk nearly full", fmt.Sprintf(": %d%% used, %s free", disk.Percent(), formatBytes(p.DiskFree)))
 	case hasLimit && limit.Percent() >= fillingPercent && s == f.health.Leader:
 		space.Action = "Drain the largest queues, or raise --store-limit."
-		f.addNode(space, s.Node, "store nearly full", fmt.Sprintf(": %d%% of the %s limit used", limit.Percent(), formatBytes(uint64(limit.Limit))))
+		state, detail := "store nearly full", fmt.Sprintf(": %d%% of the %s limit used", limit.Percent(), formatBytes(uint64(limit.Limit)))
+		if limit.Used >= limit.Limit {
+			space.Severity, state, detail = Critical, "store full", detail+"; producers are blocked"
+		}
+		f.addNode(space, s.Node, state, detail)
 	}
 }
 

@@ -122,10 +122,19 @@ func TestIncidents(t *testing.T) {
 		}), "CRIT zookeeper-unreachable zookeeper | unreachable for 40s; failover unavailable | baton node logs --tail 50 n3"},
 		"one node without ZooKeeper": {once(func(c *cluster) { c.n2.ZooKeeper.Connected = false }),
 			"WARN zookeeper-unreachable n2 | disconnected from ZooKeeper for 40s; it cannot vote | baton node logs --tail 50 n2"},
+		"isolated follower": {once(func(c *cluster) {
+			c.n2.ZooKeeper.Connected, c.n2.Link.Connected, c.n2.Role, c.n2.Reason = false, false, adminapi.RoleElecting, "ZooKeeper is unreachable"
+			c.loseSync(0, adminapi.Follower{})
+		}), "WARN zookeeper-unreachable n2 | disconnected from ZooKeeper for 40s; it cannot vote | baton node logs --tail 50 n2\n" +
+			"WARN redundancy-lost n2 | disconnected from leader n1 for 40s; one more failure loses quorum | baton node logs --tail 50 n2"},
 		"full disk": {once(func(c *cluster) { c.n3.Reason = adminapi.DiskFullReason("n3") }),
 			"CRIT disk-full n3 | disk full for 40s; the node cannot store messages | baton queue list --sort bytes --top 10"},
 		"filling disk": {once(func(c *cluster) { c.n3.Process = adminapi.Process{DiskTotal: 10 << 30, DiskFree: 1 << 30} }),
 			"WARN disk-filling n3 | disk nearly full for 40s: 90% used, 1.0 GiB free | baton queue list --sort bytes --top 10"},
+		"filling store": {once(func(c *cluster) { c.n1.Usage.Store = adminapi.Utilization{Used: 9 << 20, Limit: 10 << 20} }),
+			"WARN disk-filling n1 | store nearly full for 40s: 90% of the 10 MiB limit used | baton queue list --sort bytes --top 10"},
+		"full store": {once(func(c *cluster) { c.n1.Usage.Store = adminapi.Utilization{Used: 10 << 20, Limit: 10 << 20} }),
+			"CRIT disk-filling n1 | store full for 40s: 100% of the 10 MiB limit used; producers are blocked | baton queue list --sort bytes --top 10"},
 		"slow disk": {func(c *cluster, _ int) {
 			c.syncs.Count, c.syncs.Total = c.syncs.Count+4, c.syncs.Total+800*time.Millisecond
 		},
