@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"baton/demo/cluster"
 	"baton/demo/fault"
 	"baton/demo/load"
@@ -103,7 +105,12 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 	began := time.Now()
 	cfg.Progress(fmt.Sprintf("cluster is up after %v; sending for %v", startup.Round(time.Millisecond), cfg.For))
 	r := Report{StartupMS: startup.Milliseconds()}
+	watch, stopWatch := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() { watchStoreLimit(watch, c.Statuses, cfg.Progress) })
 	r.Faults = injectPlan(ctx, cfg, c, began)
+	stopWatch()
+	watching.Wait()
 	if ctx.Err() != nil {
 		r.Interrupted = true
 		cfg.Progress("interrupted")
@@ -126,6 +133,19 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 	r.Failovers = FailoversOf(c.Tracker().Runs())
 	r.addNodes(c)
 	return r, nil
+}
+
+// watchStoreLimit prints one progress line when the store limit blocks the producers, because the
+// report shows only the resulting outage. It returns after that line, or when ctx is cancelled.
+func watchStoreLimit(ctx context.Context, statuses func() []cluster.NodeStatus, progress func(string)) {
+	for sleep.For(ctx, 250*time.Millisecond) {
+		for _, n := range statuses() {
+			if store := n.Status.Usage.Store; store.Limit > 0 && store.Used >= store.Limit {
+				progress(fmt.Sprintf("the store is full (%s); producers are blocked until consumers catch up (see --store-limit)", humanize.IBytes(uint64(store.Limit))))
+				return
+			}
+		}
+	}
 }
 
 // faultTimeout limits the time to inject one fault. A leadership transfer waits for an election,

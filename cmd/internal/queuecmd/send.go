@@ -303,7 +303,7 @@ func (f *clientFlags) explainStall(ctx context.Context) string {
 	if f.discovered {
 		outage = (&cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}).DescribeOutage(ctx)
 	}
-	return cmp.Or(outage, "the broker may be unreachable or lack a quorum, or the queue may be full")
+	return cmp.Or(outage, "the broker may be unreachable or lack a quorum, or the queue or the store may be full (see baton status)")
 }
 
 // printSummary prints the summary of a message transfer and returns err. Text goes to standard
