@@ -38,7 +38,7 @@ const (
 	stateCSI           // in a control sequence, after ESC [ or ESC O
 	stateMouse         // in the three bytes of an X10 mouse report
 	stateString        // in a control string (OSC, DCS, SOS, PM or APC)
-	stateDiscard       // before the last byte of a function key of the Linux console
+	stateLinuxFn       // before the last byte of a function key of the Linux console
 	statePaste         // in a bracketed paste
 )
 
@@ -142,7 +142,12 @@ func (d *decoder) step(b byte) {
 		if d.pending = append(d.pending, b); len(d.pending) == 3 {
 			d.emitMouse(int(d.pending[0])-32, int(d.pending[1])-32, int(d.pending[2])-32, false)
 		}
-	case d.state == stateDiscard, b == bel:
+	case d.state == stateLinuxFn:
+		d.enter(stateGround)
+		if key, ok := keys["["+string(rune(b))]; ok {
+			d.emit(tea.KeyMsg{Type: key})
+		}
+	case b == bel:
 		d.enter(stateGround)
 	}
 }
@@ -176,6 +181,11 @@ func (d *decoder) stepEscape(b byte) {
 		d.enter(stateString)
 	case b == '\\' || b >= utf8.RuneSelf: // ESC \ ends a control string
 		d.enter(stateGround)
+	case '0' <= b && b <= '9': // tmux and SSH can deliver esc and a screen's number in one read
+		d.emitEscape()
+		d.stepGround(b)
+	case b == '\t': // the Linux console
+		d.emit(tea.KeyMsg{Type: tea.KeyShiftTab})
 	case b < ' ' || b == 0x7f:
 		d.emit(tea.KeyMsg{Type: tea.KeyType(b), Alt: true})
 	default:
@@ -187,7 +197,9 @@ func (d *decoder) stepSequence(b byte) {
 	if len(d.pending) <= maxSequence {
 		d.pending = append(d.pending, b)
 	}
-	if b < '@' || b > '~' { // not a final byte
+	// rxvt ends a shifted key with $, as in ESC [ 7 $. In other sequences, $ is not a final byte.
+	shifted := b == '$' && len(d.pending) <= 3 && d.pending[0] != '?'
+	if (b < '@' || b > '~') && !shifted {
 		return
 	}
 	sequence := string(d.pending)
@@ -201,7 +213,7 @@ func (d *decoder) stepSequence(b byte) {
 	case sequence == "M":
 		d.enter(stateMouse)
 	case sequence == "[":
-		d.enter(stateDiscard)
+		d.enter(stateLinuxFn)
 	case len(sequence) <= maxSequence && (b == 'M' || b == 'm'):
 		if _, err := fmt.Sscanf(sequence, "<%d;%d;%d", &button, &x, &y); err == nil {
 			d.emitMouse(button, x, y, b == 'm')
@@ -216,7 +228,7 @@ var keys = map[string]tea.KeyType{
 	"1;5A": tea.KeyCtrlUp, "1;5B": tea.KeyCtrlDown, "1;5C": tea.KeyCtrlRight, "1;5D": tea.KeyCtrlLeft,
 	"H": tea.KeyHome, "1~": tea.KeyHome, "7~": tea.KeyHome, "F": tea.KeyEnd, "4~": tea.KeyEnd, "8~": tea.KeyEnd,
 	"2~": tea.KeyInsert, "3~": tea.KeyDelete, "5~": tea.KeyPgUp, "6~": tea.KeyPgDown,
-	"P": tea.KeyF1, "11~": tea.KeyF1, "15~": tea.KeyF5, "21~": tea.KeyF10,
+	"P": tea.KeyF1, "11~": tea.KeyF1, "[A": tea.KeyF1, "15~": tea.KeyF5, "[E": tea.KeyF5, "21~": tea.KeyF10,
 }
 
 // mouseButtons maps the button codes of mouse reports to buttons. Other codes, such as those for

@@ -58,9 +58,23 @@ const wheel = "\x1b[<64;72;15M"
 
 func TestSequencesCanBeSplitAtAnyByte(t *testing.T) {
 	const input = "a" + wheel + "\x1b[A日\x1b[200~xk\x03y\x1b[201~\x1bOB\x1b]11;rgb:0/0/0\x07\x1bP1$rq\x1b\\\x1b[M`!!\x1b[?1;2c\x1b[[A\r \x1b[6~\x1b[<0;1;1M\x1b[<0;1;1m"
-	want := []string{"a", "wheel up", "up", "日", "paste 4", "down", "wheel up", "enter", " ", "pgdown", "left press"}
+	want := []string{"a", "wheel up", "up", "日", "paste 4", "down", "wheel up", "f1", "enter", " ", "pgdown", "left press"}
 	for i := range len(input) {
 		require.Equal(t, want, decodeAll(t, input[:i], time.Millisecond, input[i:]), "split at %d", i)
+	}
+}
+
+func TestKeysOfCommonTerminals(t *testing.T) {
+	// Each sequence follows an ESC. The encodings are those of xterm, tmux, rxvt and the Linux console.
+	for name, sequences := range map[string][]string{
+		"up": {"[A", "OA"}, "left": {"[D", "OD"}, "home": {"[H", "OH", "[1~", "[7~"}, "end": {"[F", "OF", "[4~", "[8~"},
+		"pgup": {"[5~"}, "pgdown": {"[6~"}, "delete": {"[3~"}, "shift+tab": {"[Z", "\t"},
+		"f1": {"OP", "[11~", "[[A"}, "f5": {"[15~", "[[E"}, "f10": {"[21~"},
+		"": {"OQ", "[[B", "[24~", "[1;3A", "[1;2P", "[a", "Oa", "[7^", "[7@", "[3$", "[7$", "[23$", "[?1$y", "[4;2$y"}, // ignored
+	} {
+		for _, sequence := range sequences {
+			require.Equal(t, append(strings.Fields(name), "x"), decodeAll(t, "\x1b"+sequence, time.Second, "x"), "%q", sequence)
+		}
 	}
 }
 
@@ -76,6 +90,7 @@ func TestEscapeKey(t *testing.T) {
 	require.Equal(t, []string{"esc", "q"}, decodeAll(t, "\x1b", "q"))
 	require.Equal(t, []string{"esc", "["}, decodeAll(t, "\x1b", time.Second, "["))
 	require.Equal(t, []string{"esc", "esc", "wheel up"}, decodeAll(t, "\x1b\x1b"+wheel))
+	require.Equal(t, []string{"esc", "2"}, decodeAll(t, "\x1b2"))
 	require.Equal(t, []string{"alt+b"}, decodeAll(t, "\x1bb"))
 }
 
