@@ -57,7 +57,7 @@ func (c *Controller) Caption() string {
 	}
 	left := t.Paint(style.Accent, " "+t.Glyphs.Cursor+" ") + t.Paint(style.Strong, text)
 	right := t.Paint(style.Accent, since) + " "
-	keys := t.Paint(style.Dim, "space pause  - slower  + faster  ")
+	keys := t.Paint(style.Dim, "space pause/play  - slower  + faster  ")
 	if c.replay != nil {
 		keys += t.Paint(style.Dim, "esc live  ")
 	}

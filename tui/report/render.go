@@ -89,7 +89,7 @@ func (f Failover) Text() string {
 		fmt.Fprintf(&b, "  %-14s %10s %10s   %s\n", p.Name, msText("%+.1f", p.TookMS), msText("%.1f", p.AtMS), p.Why)
 	}
 	if f.RedundantMS != nil {
-		fmt.Fprintf(&b, "  redundancy restored after %.1f ms, when a follower was in sync with the new leader\n", *f.RedundantMS)
+		fmt.Fprintf(&b, "  the first follower was in sync with the new leader after %.1f ms\n", *f.RedundantMS)
 	}
 	if f.Clients != nil {
 		fmt.Fprintf(&b, "  clients: %s\n%s", f.Clients.Summary(), f.Clients.Text("    "))

@@ -132,7 +132,7 @@ func (v view) renderPhases(w, h int) []string {
 	}
 	redundant := ""
 	if v.rep.RedundantMS != nil {
-		redundant = fmt.Sprintf("redundancy restored after %.0f ms ", *v.rep.RedundantMS)
+		redundant = fmt.Sprintf("follower in sync after %.0f ms ", *v.rep.RedundantMS)
 	}
 	below := ""
 	if component.Width(title)+component.Width(right)+11 > w { // the outcome does not fit into the top border

@@ -19,7 +19,7 @@ func (v view) replayPanes(h int) []string {
 
 // replayPane lists the explanations of the phases so far, with the current phase last.
 func (v view) replayPane(w, h int) []string {
-	box := component.Box{Title: v.paintTitle("what happened"), Pad: v.tall, Footer: v.t.Paint(style.Dim, "space pause  - slower  + faster")}
+	box := component.Box{Title: v.paintTitle("what happened"), Pad: v.tall, Footer: v.t.Paint(style.Dim, "space pause/play  - slower  + faster")}
 	var lines []string
 	for i, s := range v.Replay {
 		role := style.Text
