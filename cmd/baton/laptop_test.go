@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
@@ -109,14 +110,17 @@ func TestDemoLimitsItsDiskUsage(t *testing.T) {
 	waitForCount("enqueued", 4*60)
 	run("chaos hold-consumers --base-port "+base, succeeded)
 	waitForCount("bytes", 12<<20)
-	var used int64
-	require.NoError(t, filepath.WalkDir(dir, func(_ string, d fs.DirEntry, _ error) error {
-		if info, err := d.Info(); err == nil { // a node may delete the file meanwhile
-			used += info.Size()
-		}
-		return nil
-	}))
-	require.Less(t, used, int64(120<<20))
+	// The two running nodes have written over 140 MiB. They delete old segments in the background.
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		var used int64
+		require.NoError(t, filepath.WalkDir(dir, func(_ string, d fs.DirEntry, _ error) error {
+			if info, err := d.Info(); err == nil { // a node may delete the file meanwhile
+				used += info.Size()
+			}
+			return nil
+		}))
+		require.Less(t, used, int64(120<<20))
+	}, patience, 100*time.Millisecond)
 
 	require.NoError(t, demo.cmd.Process.Signal(os.Interrupt))
 	require.Contains(t, demo.line(t), "PASSED: no confirmed message was lost")
