@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
@@ -252,17 +253,19 @@ func TestConnectionsPerAddress(t *testing.T) {
 	dial(t, address, "1.2")
 }
 
-// goroutines counts the goroutines of servers and brokers. It excludes the short-lived ones of the
-// test log's index.
-func goroutines() (n int) {
+// goroutines returns the stacks of the goroutines of servers and brokers. It excludes the
+// short-lived ones of the test log's index.
+func goroutines() (list []string) {
 	stacks := make([]byte, 4<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
 	for g := range strings.SplitSeq(string(stacks), "\n\n") {
-		if strings.Contains(g, "/node/protocol/connector.(*Conn)") || strings.Contains(g, "/node/broker.(*") {
-			n++
+		// The stack of a broker goroutine that has not run yet does not name the broker.
+		notStarted := strings.Contains(g, "[runnable]:\nsync.(*WaitGroup).Go.func1")
+		if notStarted || strings.Contains(g, "/node/protocol/connector.(*Conn)") || strings.Contains(g, "/node/broker.(*") {
+			list = append(list, g)
 		}
 	}
-	return n
+	return list
 }
 
 func TestFailedConnectionsLeakNothing(t *testing.T) {
@@ -282,7 +285,7 @@ func TestFailedConnectionsLeakNothing(t *testing.T) {
 		})
 	})
 	dial(t, address, "1.2").publish("q", "1")
-	base := goroutines()
+	base := len(goroutines())
 	hello := "CONNECT\naccept-version:1.2\n\n\x00"
 	for i := range 1000 {
 		nc, err := net.Dial("tcp", address)
@@ -306,7 +309,10 @@ func TestFailedConnectionsLeakNothing(t *testing.T) {
 		nc.Close()
 	}
 	eventually(t, "connections end", func() bool { return s.Stats().Connections == 1 })
-	eventually(t, "goroutines end", func() bool { return goroutines() <= base })
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		left := goroutines()
+		require.LessOrEqual(t, len(left), base, strings.Join(left, "\n\n"))
+	}, patience, time.Millisecond)
 	require.Zero(t, s.Stats().Panics)
 	c := dial(t, address, "1.2")
 	c.subscribe("q", "auto")
