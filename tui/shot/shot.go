@@ -206,12 +206,11 @@ func rowWidth(r []cell) int {
 func parseScreen(screen string) [][]cell {
 	var rows [][]cell
 	var s sgr
-	p := ansi.NewParser()
 	for line := range strings.SplitSeq(screen, "\n") {
 		var row []cell
 		state := byte(0)
 		for len(line) > 0 {
-			seq, w, n, next := ansi.DecodeSequence(line, state, p)
+			seq, w, n, next := ansi.DecodeSequence(line, state, nil) // a parser would panic on more than 32 parameters
 			switch {
 			case w > 0:
 				row = append(row, cell{seq, w, s})
