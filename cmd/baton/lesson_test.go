@@ -125,13 +125,15 @@ func (c *console) waitExit() int {
 	return c.cmd.ProcessState.ExitCode()
 }
 
-// TestLessonsInConsole completes lessons in the console with only the keys that a learner uses.
-// TestLessonsHeadless runs every lesson, so this test takes one of each kind: a plain lesson, a
-// lesson with its own sync policy, and a lesson with a seed.
+// TestLessonsInConsole completes every lesson in the console with only the keys that a learner uses.
 func TestLessonsInConsole(t *testing.T) {
 	longtest.Skip(t, "launches a cluster per lesson")
-	for _, args := range [][]string{{"failover"}, {"sync-quorum"}, {"on-call", "--seed", "1"}} {
-		t.Run(args[0], func(t *testing.T) {
+	for _, name := range lessons(t) {
+		t.Run(name, func(t *testing.T) {
+			args := []string{name}
+			if name == "on-call" {
+				args = append(args, "--seed", "1")
+			}
 			c := openConsole(t, append([]string{"lesson", "start", "--base-port", strconv.Itoa(clustertest.FreeBase(t))}, args...)...)
 			c.until("Lesson complete", "b", "\r", "")
 			require.NotContains(t, c.text(), "The lesson failed")
