@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -19,6 +20,8 @@ type Client struct {
 	cfg      Config
 	log      *slog.Logger
 	selector *serverSelector
+
+	passwords atomic.Pointer[Passwords] // never nil
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
@@ -42,7 +45,9 @@ func Connect(cfg Config) (*Client, error) {
 	}
 	cfg = cfg.withDefaults()
 	c := &Client{cfg: cfg, log: cfg.Logger, selector: newServerSelector(cfg.Servers, cfg.First)}
-	c.Ops = Ops{pick: c.Session, cfg: &c.cfg}
+	c.Ops = Ops{pick: c.Session, passwords: c.Passwords}
+	passwords, _ := ParsePasswords(cfg.Password) // Validate has checked the format
+	c.SetPasswords(passwords)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.mu.changed = make(chan struct{})
 	s, err := c.openSession()
@@ -164,7 +169,3 @@ func (c *Client) watchSession(s *Session) {
 
 // formatSessionID formats a session ID like ZooKeeper's own tools.
 func formatSessionID(id int64) string { return "0x" + strconv.FormatUint(uint64(id), 16) }
-
-// HasPassword reports whether sessions are authenticated. If so, only the same user can access the
-// znodes that this client creates.
-func (c *Client) HasPassword() bool { return c.cfg.Password != "" }

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/go-zookeeper/zk"
 )
 
 const (
@@ -22,7 +20,6 @@ const (
 	sessionTimeoutDefault = 4 * time.Second
 	sessionTimeoutMin     = 100 * time.Millisecond
 	sessionTimeoutMax     = 10 * time.Minute
-	userDefault           = "baton"
 )
 
 // Config configures a [Client]. Only Servers is required.
@@ -35,9 +32,8 @@ type Config struct {
 	// SessionTimeout is the requested session timeout. The server may grant a different one. The
 	// default is 4 s. Below 2 s, CPU load alone can expire sessions.
 	SessionTimeout time.Duration
-	// Password enables digest authentication and restricts new znodes to its user. The format is
-	// user:password. Without a colon, the user is "baton". The password is sent in plaintext unless
-	// Dial uses TLS.
+	// Password enables digest authentication and restricts new znodes to its users. [ParsePasswords]
+	// defines the format. Passwords are sent in plaintext unless Dial uses TLS.
 	Password string
 	// RefusedLimit is how long the client retries a session that the servers refuse, before it
 	// opens a new one. The default is max(2*SessionTimeout, 5 s).
@@ -83,29 +79,13 @@ func (c Config) Validate() error {
 	if c.SessionTimeout < sessionTimeoutMin || c.SessionTimeout > sessionTimeoutMax {
 		return fmt.Errorf("ZooKeeper session timeout %v is out of range: it must be between %v and %v", c.SessionTimeout, sessionTimeoutMin, sessionTimeoutMax)
 	}
-	if user, password, _ := strings.Cut(c.digestCredentials(), ":"); c.Password != "" && (user == "" || password == "") {
-		return errors.New("the ZooKeeper password must have the form user:password")
+	if _, err := ParsePasswords(c.Password); err != nil {
+		return err
 	}
 	if c.RefusedLimit < 0 {
 		return fmt.Errorf("the time limit for refused ZooKeeper sessions (%v) must not be negative", c.RefusedLimit)
 	}
 	return nil
-}
-
-// digestCredentials returns the credentials as user:password.
-func (c Config) digestCredentials() string {
-	if strings.Contains(c.Password, ":") {
-		return c.Password
-	}
-	return userDefault + ":" + c.Password
-}
-
-// newNodeACL returns the ACL for new znodes.
-func (c Config) newNodeACL() []zk.ACL {
-	if c.Password == "" {
-		return zk.WorldACL(zk.PermAll)
-	}
-	return zk.AuthACL(zk.PermAll)
 }
 
 // serverList formats the server addresses for error messages.

@@ -101,7 +101,7 @@ type link struct {
 	rest          []byte // bytes that go-zookeeper has not read yet
 	ended         error  // error that ended the stream of frames
 
-	authSent bool // the credentials were sent; only go-zookeeper's writer goroutine uses this field
+	authSent Passwords // passwords sent on this connection; only go-zookeeper's writer goroutine uses this field
 }
 
 // SetReadDeadline is ignored during the handshake, so that go-zookeeper cannot override the
@@ -113,14 +113,17 @@ func (l *link) SetReadDeadline(t time.Time) error {
 	return l.Conn.SetReadDeadline(t)
 }
 
-// Write sends the credentials before the library's first request. The library's own AddAuth can
+// Write sends each password before the library's next request. The library's own AddAuth can
 // block forever if the connection breaks during the call.
 func (l *link) Write(p []byte) (int, error) {
-	if cfg := &l.s.client.cfg; cfg.Password != "" && l.handshakeDone && !l.authSent {
-		if _, err := l.Conn.Write(authFrame("digest", cfg.digestCredentials())); err != nil {
+	for _, password := range l.s.client.Passwords() {
+		if !l.handshakeDone || slices.Contains(l.authSent, password) {
+			continue
+		}
+		if _, err := l.Conn.Write(authFrame("digest", password)); err != nil {
 			return 0, fmt.Errorf("authenticate: %w", err)
 		}
-		l.authSent = true
+		l.authSent = append(l.authSent, password)
 	}
 	if l.handshakeDone {
 		l.watches.observeRequest(p)

@@ -1,9 +1,11 @@
 package zkclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/go-zookeeper/zk"
@@ -36,8 +38,8 @@ const AnyVersion int32 = -1
 // A watch channel delivers one event, when the znode changes or when the connection or the session
 // is lost. Callers should read the znode again after any event.
 type Ops struct {
-	pick func(context.Context) (*Session, error)
-	cfg  *Config
+	pick      func(context.Context) (*Session, error)
+	passwords func() Passwords
 }
 
 // Get returns the data and metadata of a znode.
@@ -95,16 +97,37 @@ func (o Ops) ExistsW(ctx context.Context, path string) (exists bool, stat Stat, 
 }
 
 // Create creates a znode and returns its path, including the suffix of a sequential znode. The
-// parent must exist.
+// parent must exist. With a password, the znode is restricted to the client's passwords that the
+// parent's ACL names, so that a rotated password does not regain access.
 func (o Ops) Create(ctx context.Context, path string, data []byte, mode CreateMode) (created string, err error) {
 	if len(data) > DataMax {
 		return "", fmt.Errorf("create %s: %w: %d bytes", path, ErrTooLarge, len(data))
 	}
+	acl, err := o.newNodeACL(ctx, path)
+	if err != nil {
+		return "", err
+	}
 	r, err := runCall(ctx, o, "create", path, func(c *zk.Conn) (r result, err error) {
-		r.path, err = c.Create(path, data, int32(mode), o.cfg.newNodeACL())
+		r.path, err = c.Create(path, data, int32(mode), acl)
 		return r, err
 	})
 	return r.path, err
+}
+
+// newNodeACL returns the ACL for a new znode at path.
+func (o Ops) newNodeACL(ctx context.Context, path string) (ACL, error) {
+	passwords := o.passwords()
+	if len(passwords) == 0 {
+		return zk.WorldACL(zk.PermAll), nil
+	}
+	parent, _, err := o.GetACL(ctx, cmp.Or(path[:max(strings.LastIndexByte(path, '/'), 0)], "/"))
+	if err != nil && !errors.Is(err, ErrAuth) { // a parent can allow creation and deny reads
+		return nil, err
+	}
+	if acl := passwords.NamedIn(parent).ACLLike(parent); acl != nil {
+		return acl, nil
+	}
+	return CallerACL(), nil
 }
 
 // CreateAll creates an empty persistent znode and any missing parents. An existing znode is not an
@@ -149,16 +172,26 @@ func (o Ops) Delete(ctx context.Context, path string, version int32) error {
 // WorldWritable reports whether the znode's ACL lets unauthenticated clients modify the znode or
 // its children.
 func (o Ops) WorldWritable(ctx context.Context, path string) (bool, error) {
+	acl, _, err := o.GetACL(ctx, path)
+	return slices.ContainsFunc(acl, func(a zk.ACL) bool { return a.Scheme == "world" && a.Perms&^zk.PermRead != 0 }), err
+}
+
+// GetACL returns the ACL and the metadata of a znode.
+func (o Ops) GetACL(ctx context.Context, path string) (ACL, Stat, error) {
 	r, err := runCall(ctx, o, "read ACL of", path, func(c *zk.Conn) (r result, err error) {
-		acl, _, err := c.GetACL(path)
-		for _, a := range acl {
-			if a.Scheme == "world" && a.Perms&(zk.PermWrite|zk.PermCreate|zk.PermDelete|zk.PermAdmin) != 0 {
-				r.exists = true
-			}
-		}
+		r.acl, r.stat, err = c.GetACL(path)
 		return r, err
 	})
-	return r.exists, err
+	return r.acl, r.statValue(), err
+}
+
+// SetACL replaces the ACL of a znode. The change does not affect its children and fires no watch.
+func (o Ops) SetACL(ctx context.Context, path string, acl ACL) error {
+	_, err := runCall(ctx, o, "set ACL of", path, func(c *zk.Conn) (result, error) {
+		_, err := c.SetACL(path, acl, AnyVersion)
+		return result{}, err
+	})
+	return err
 }
 
 // result holds the return values of any go-zookeeper call.
@@ -167,6 +200,7 @@ type result struct {
 	names  []string
 	path   string
 	exists bool
+	acl    ACL
 	stat   *Stat
 	watch  <-chan Event
 }

@@ -66,7 +66,7 @@ func (c *Client) openSession() (*Session, error) {
 		done:    make(chan struct{}),
 		slots:   make(chan struct{}, callsMax),
 	}
-	s.Ops = Ops{pick: func(context.Context) (*Session, error) { return s, nil }, cfg: &c.cfg}
+	s.Ops = Ops{pick: func(context.Context) (*Session, error) { return s, nil }, passwords: c.Passwords}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.state.up, s.state.down = make(chan struct{}), make(chan struct{})
 	close(s.state.down)

@@ -79,6 +79,9 @@ var behaviours = []struct {
 	{"disconnected view keeps the last known state", testDisconnected},
 	{"observer reads ActiveMQ members and ignores malformed znodes", testForeign},
 	{"members of other groups are listed separately", testOtherGroupID},
+	{"password rotation leaves nothing to the old password", testRotation},
+	{"an interrupted ACL change is completed", testInterruptedRestriction},
+	{"ACL changes spare other clusters", testRestrictionScope},
 	{"Leave during znode creation", testLeaveRace},
 	{"Close leaks no goroutines", testClose},
 }

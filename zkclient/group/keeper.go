@@ -286,7 +286,7 @@ func (k *keeper) createZnode(data []byte) error {
 // warnIfWorldWritable logs one warning if a password is set but the group path is writable without
 // it.
 func (k *keeper) warnIfWorldWritable() {
-	if k.warned || !k.g.cfg.Client.HasPassword() {
+	if k.warned || len(k.g.cfg.Client.Passwords()) == 0 {
 		return
 	}
 	k.warned = true

@@ -1,0 +1,173 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"baton/zkclient"
+)
+
+// RootACL returns the ACL of the group's root znode.
+func (g *Group) RootACL(ctx context.Context) (zkclient.ACL, error) {
+	acl, _, err := g.cfg.Client.GetACL(ctx, g.cfg.Path)
+	return acl, err
+}
+
+// RestrictACLs gives the group's znodes an ACL that names only the client's passwords, and returns
+// these passwords. It adds the first password, but never restores another password that the group's
+// root znode has lost. It can be repeated after any error. Only one member should call it, because
+// members with different passwords would undo each other's changes.
+//
+// If an identity loses access, RestrictACLs also deletes the member znodes of all other sessions,
+// because that identity could have forged them. Members that still have access create their znodes
+// again.
+//
+// If the root znode names none of the passwords, it was created without a password or by an
+// administrator. RestrictACLs then returns nil and changes nothing, unless the client has several
+// passwords.
+func (g *Group) RestrictACLs(ctx context.Context) (zkclient.Passwords, error) {
+	s, err := g.cfg.Client.Session(ctx)
+	if err != nil {
+		return nil, err
+	}
+	own, root := g.cfg.Client.Passwords(), g.cfg.Path
+	before, _, err := s.GetACL(ctx, root)
+	current := before
+	if err == nil && own.NamedIn(before) == nil && len(own) > 1 {
+		if err = s.SetACL(ctx, root, zkclient.CallerACL()); err == nil {
+			current, _, err = s.GetACL(ctx, root)
+		}
+	}
+	granted := own.NamedIn(current)
+	if err != nil || granted == nil {
+		return nil, err
+	}
+	if granted[0] != own[0] {
+		granted = slices.Insert(granted, 0, own[0])
+	}
+	r := restriction{ctx, s, granted.ACLLike(current)}
+	if !sameACL(current, r.acl) {
+		if err := r.updateParents(root, current); err != nil {
+			return nil, err
+		}
+		if err := s.SetACL(ctx, root, r.acl); err != nil {
+			return nil, err
+		}
+	}
+	// The cluster znode changes last, so its ACL shows whether an earlier call was interrupted.
+	cluster := g.cfg.childPath(clusterName)
+	pending, _, err := s.GetACL(ctx, cluster)
+	if err != nil && !errors.Is(err, zkclient.ErrNoNode) {
+		return nil, err
+	}
+	if err := r.restrictChildren(root, !containsAll(r.acl, before) || !containsAll(r.acl, pending)); err != nil {
+		return nil, err
+	}
+	if err := r.restrictTree(cluster); err != nil {
+		return nil, err
+	}
+	return granted, nil
+}
+
+// restriction applies one ACL to a tree of znodes.
+type restriction struct {
+	ctx context.Context
+	s   *zkclient.Session
+	acl zkclient.ACL
+}
+
+// updateParents changes the parents that were created together with the root znode. Such a parent
+// has the root's ACL and no other child.
+func (r restriction) updateParents(root string, rootACL zkclient.ACL) error {
+	for p := path.Dir(root); p != "/"; p = path.Dir(p) {
+		acl, stat, err := r.s.GetACL(r.ctx, p)
+		switch {
+		case errors.Is(err, zkclient.ErrAuth):
+			return nil
+		case err != nil:
+			return err
+		case stat.NumChildren != 1 || !sameACL(acl, rootACL) && !sameACL(acl, r.acl):
+			return nil
+		}
+		if err := r.s.SetACL(r.ctx, p, r.acl); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restrictChildren restricts all children of the root znode except for the cluster znode and nested
+// groups. It deletes a child that denies access. With evict, it also deletes the member znodes of
+// other sessions. An error for one child does not stop the others.
+func (r restriction) restrictChildren(root string, evict bool) error {
+	names, _, err := r.s.Children(r.ctx, root)
+	slices.Sort(names)
+	for _, name := range names {
+		if name == clusterName {
+			continue
+		}
+		if failed := r.restrictChild(root+"/"+name, evict); err == nil && !errors.Is(failed, zkclient.ErrNoNode) {
+			err = failed
+		}
+	}
+	return err
+}
+
+func (r restriction) restrictChild(p string, evict bool) error {
+	_, _, isMember := ParseName(path.Base(p))
+	if name := path.Base(p); !isMember && name != progressName {
+		nested, _, err := r.s.Exists(r.ctx, p+"/"+clusterName)
+		if nested || errors.Is(err, zkclient.ErrAuth) {
+			return nil
+		}
+	}
+	err := r.restrictTree(p)
+	if err == nil && isMember && evict {
+		_, stat, err := r.s.Exists(r.ctx, p)
+		if err != nil || stat.EphemeralOwner == r.s.ID() {
+			return err
+		}
+	} else if !errors.Is(err, zkclient.ErrAuth) {
+		return err
+	}
+	if err = r.s.Delete(r.ctx, p, zkclient.AnyVersion); errors.Is(err, zkclient.ErrNotEmpty) {
+		return fmt.Errorf("%s belongs to another client and has children; delete it as the ZooKeeper superuser", p)
+	}
+	return err
+}
+
+// restrictTree sets the ACL of a znode and then of its descendants. A missing znode is not an error.
+func (r restriction) restrictTree(p string) error {
+	acl, stat, err := r.s.GetACL(r.ctx, p)
+	changed := err == nil && !sameACL(acl, r.acl)
+	if changed {
+		err = r.s.SetACL(r.ctx, p, r.acl)
+	}
+	var names []string
+	if err == nil && (changed || stat.NumChildren > 0) {
+		names, _, err = r.s.Children(r.ctx, p)
+	}
+	for _, name := range names {
+		if err := r.restrictTree(p + "/" + name); err != nil {
+			return err
+		}
+	}
+	if errors.Is(err, zkclient.ErrNoNode) {
+		return nil
+	}
+	return err
+}
+
+func containsAll(acl, entries zkclient.ACL) bool {
+	for _, e := range entries {
+		if !slices.Contains(acl, e) {
+			return false
+		}
+	}
+	return true
+}
+
+func sameACL(a, b zkclient.ACL) bool { return containsAll(a, b) && containsAll(b, a) }
