@@ -50,9 +50,12 @@ type Config struct {
 
 	ZK             []string      // ZooKeeper servers as host:port
 	ZKPath         string        // root znode of the cluster; default DefaultZKPath
-	ZKPassword     string        // user:password; empty disables authentication
+	ZKPassword     string        // one user:password per line, the current one first; empty disables authentication
 	ZKTLS          string        // certificate directory for ZooKeeper; empty disables TLS
 	SessionTimeout time.Duration // ZooKeeper session timeout; default 4 s; servers may adjust it
+	// ReadZKPassword, if set, returns the latest value of ZKPassword. The node calls it periodically.
+	// The result must not be empty.
+	ReadZKPassword func() (string, error)
 
 	ListenStomp string // STOMP address; open only while this node leads
 	// ListenOpenwire is the OpenWire address, which is open only while this node leads. If it is

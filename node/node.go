@@ -49,8 +49,9 @@ type Node struct {
 	mail     *mailbox
 	state    roleState
 
-	certs certificates
-	users userFile
+	certs  certificates
+	users  userFile
+	zkAuth zkPasswords
 
 	disk      *vfs.Watch // observes every file operation of the store
 	store     *store.Store
@@ -107,6 +108,7 @@ func Start(cfg Config) (*Node, error) {
 	n.events.Observer = cfg.OnEvent
 	n.certs = certificates{cfg: &n.cfg, events: n.events}
 	n.users = userFile{cfg: &n.cfg, events: n.events}
+	n.zkAuth.n, n.zkAuth.wake = n, make(chan struct{}, 1)
 	n.health.n, n.history.n, n.guard.n = n, n, n
 	n.state.setStatus(roleStatus{role: adminapi.RoleStarting})
 	if err := n.openComponents(); err != nil {
@@ -230,6 +232,7 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.history.sampleNode(ctx) })
 	loops.Go(func() { n.history.sampleWorkload(ctx) })
 	loops.Go(func() { n.runReload(ctx) })
+	loops.Go(func() { n.zkAuth.run(ctx) })
 	var err error
 	select {
 	case <-n.stop:

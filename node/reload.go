@@ -12,8 +12,12 @@ import (
 // would miss the symlink swaps with which Kubernetes updates a volume.
 const reloadInterval = 5 * time.Second
 
-// Reload asks the node to check its certificate and user files now. It does not wait for the result.
-func (n *Node) Reload() { sleep.Wake(n.reload) }
+// Reload asks the node to check its certificate, user and ZooKeeper password files now. It does not
+// wait for the result.
+func (n *Node) Reload() {
+	sleep.Wake(n.reload)
+	sleep.Wake(n.zkAuth.wake)
+}
 
 // runReload reloads changed certificate and user files until ctx ends.
 func (n *Node) runReload(ctx context.Context) {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"baton/repl/election"
 	"baton/repl/quorum"
 	"baton/store/record"
+	"baton/zkclient"
 	"baton/zkclient/group"
 )
 
@@ -49,6 +51,9 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 	}
 	if !r.View.Connected && !(r.snap.Connected && r.progress.reading) {
 		s.reason = "ZooKeeper is unreachable; failover is not possible until it returns"
+		if errors.Is(r.snap.Err, zkclient.ErrAuth) {
+			s.reason = r.Self.Node + " " + zkDeniedReason
+		}
 	}
 	return s
 }
@@ -176,7 +181,8 @@ func (n *Node) addPositions(s *adminapi.Status) {
 func (n *Node) zooKeeperStatus(rs roleStatus) adminapi.ZooKeeper {
 	st := n.zk.State()
 	return adminapi.ZooKeeper{Servers: n.cfg.ZK, Path: n.cfg.ZKPath, Connected: st.Connected, Server: st.Server,
-		SessionID: fmt.Sprintf("%x", uint64(st.SessionID)), TimeoutMS: int(st.SessionTimeout.Milliseconds()), Eid: rs.eid, Expiries: int(st.Expiries)}
+		SessionID: fmt.Sprintf("%x", uint64(st.SessionID)), TimeoutMS: int(st.SessionTimeout.Milliseconds()), Eid: rs.eid, Expiries: int(st.Expiries),
+		Auth: n.zkAuth.describe()}
 }
 
 // totals accumulates the counters of closed brokers or past epochs.

@@ -133,3 +133,12 @@ func settingsDir(fs *pflag.FlagSet) string {
 	}
 	return ""
 }
+
+// ZKSecretName is the name of the ZooKeeper password file in a node's directory.
+const ZKSecretName = "zk.secret"
+
+// IsNodeDir reports whether dir contains the configuration file of a node.
+func IsNodeDir(dir string) bool {
+	values, _ := (&nodeConfigFlag{path: filepath.Join(dir, SettingsName)}).readSettings()
+	return values["id"] != ""
+}

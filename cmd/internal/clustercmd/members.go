@@ -33,7 +33,10 @@ interrupted or the leader fails. To cancel a change that is waiting for new node
 run the reverse change, such as baton member remove after baton member add.`
 
 const removeHelp = `Without --force, the command fails if the remaining members would have no quorum.
-With --force, the change waits until they have one.`
+With --force, the change waits until they have one.
+
+A removed node still has the ZooKeeper password. Replace the password afterwards
+with baton cluster rotate-zk-password.`
 
 // MemberCommands returns the subcommands of "member".
 func MemberCommands() []*cobra.Command {
@@ -88,6 +91,7 @@ func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, lea
 				return err
 			}
 		}
+		ch.advice = rotationAdvice(d, ch.leave)
 		return ch.run(cmd)
 	}
 	cli.AddConfirmFlags(c)
@@ -102,6 +106,7 @@ type memberChange struct {
 	force       forceFlag
 	join, leave []string
 	target      []string // the new membership; nil until the leader has accepted the request
+	advice      string   // printed after the change is complete
 }
 
 func (ch *memberChange) describe(d cli.Cluster) (cli.Effect, error) {
@@ -126,8 +131,8 @@ func (ch *memberChange) run(cmd *cobra.Command) error {
 		waiting, err := ch.step(ctx)
 		switch n := len(ch.target); {
 		case err == nil && waiting == "":
-			return cli.Printf(cmd, map[string]any{"members": ch.target, "quorum": n/2 + 1},
-				"membership changed: the members are %s; a quorum is %d of %d\n", strings.Join(ch.target, ", "), n/2+1, n)
+			return cli.Printf(cmd, map[string]any{"members": ch.target, "quorum": n/2 + 1, "rotate_zk_password": ch.advice != ""},
+				"membership changed: the members are %s; a quorum is %d of %d\n%s", strings.Join(ch.target, ", "), n/2+1, n, ch.advice)
 		case ctx.Err() != nil:
 		case err != nil:
 			return err

@@ -51,7 +51,7 @@ On a terminal, baton without a command runs the demo.`,
 		newCommandGroup("client", "List and disconnect clients", queuecmd.ClientCommands()...))
 	addGroup(root, "Cluster",
 		newCommandGroup("cluster", "Create a cluster, transfer leadership, recover from failures",
-			setupcmd.InitCommand(), clustercmd.TransferCommand(), clustercmd.RecoverCommand(), clustercmd.SkipBatchCommand()),
+			setupcmd.InitCommand(), clustercmd.TransferCommand(), clustercmd.RecoverCommand(), clustercmd.SkipBatchCommand(), clustercmd.RotateZKPasswordCommand()),
 		newCommandGroup("member", "List and change the cluster membership", clustercmd.MemberCommands()...),
 		newCommandGroup("node", "Run or stop a broker node, and read its logs", servercmd.RunCommand(), clustercmd.StopCommand(), clustercmd.LogsCommand()),
 		newCommandGroup("config", "Validate a node's configuration", servercmd.ConfigCheckCommand()),

@@ -118,7 +118,8 @@ func (s *nodeSettings) config() (cfg node.Config, err error) {
 	if cfg.AdminToken, err = cli.ReadSecret("admin-token-file", s.adminTokenFile); err != nil {
 		return cfg, err
 	}
-	cfg.ZKPassword, err = cli.ReadSecret("zk-password-file", s.zk.ZKPasswordFile)
+	cfg.ReadZKPassword = func() (string, error) { return cli.ReadSecret("zk-password-file", s.zk.ZKPasswordFile) }
+	cfg.ZKPassword, err = cfg.ReadZKPassword()
 	return cfg, err
 }
 

@@ -27,6 +27,7 @@ const (
 	KindZKConnected  = "zk.connected"
 	KindZKLost       = "zk.disconnected"
 	KindZKExpired    = "zk.expired"
+	KindZKPassword   = "zk.password"   // the password file was reloaded, the ACLs changed, or either step failed
 	KindJoined       = "zk.joined"     // the member znode was created; field: eid
 	KindFormed       = "zk.formed"     // the cluster znode was created
 	KindRegistered   = "zk.registered" // the membership changed; fields: member, incarnation

@@ -232,6 +232,18 @@ type ZooKeeper struct {
 	TimeoutMS int      `json:"timeout_ms"`           // negotiated session timeout
 	Eid       string   `json:"eid,omitempty"`        // ten-digit election ID; the member znode is Path + "/0" + Eid
 	Expiries  int      `json:"expiries"`
+	// Auth is nil if the node has no ZooKeeper password, or if its version cannot rotate the password.
+	Auth *ZooKeeperAuth `json:"auth,omitempty"`
+}
+
+// ZooKeeperAuth describes a node's ZooKeeper passwords. It identifies each password by its user name.
+type ZooKeeperAuth struct {
+	Users []string `json:"users"` // loaded passwords, the current one first; two during a rotation
+	// ACL lists the only passwords that have access to the cluster's znodes. The leader sets it after
+	// it has checked every znode.
+	ACL     []string `json:"acl,omitempty"`
+	Denied  bool     `json:"denied,omitempty"`  // ZooKeeper accepts none of the node's passwords
+	Problem string   `json:"problem,omitempty"` // text to print after the node's name; empty if there is no problem
 }
 
 // Clients holds the statistics of client connections. They are all zero on a follower.

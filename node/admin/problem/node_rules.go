@@ -46,6 +46,7 @@ func (f *finder) checkNode(n adminapi.NodeReport) {
 	}
 	f.checkLogs(s)
 	f.checkCertificate(s)
+	f.checkZooKeeperPassword(s)
 	f.checkConfiguration(n)
 }
 
@@ -139,6 +140,23 @@ func (f *finder) checkCertificate(s *adminapi.Status) {
 			in = plural(int((left+12*time.Hour)/(24*time.Hour)), "day")
 		}
 		f.addNode(p, s.Node, "", "the certificate of "+s.Node+" expires in "+in+prefixed(": ", sec.File))
+	}
+}
+
+func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
+	p := Problem{Kind: Configuration, Degrades: true}
+	switch a := s.ZooKeeper.Auth; {
+	case a == nil:
+	case a.Denied:
+		p.Action, p.reason = "Copy the ZooKeeper password file from a healthy node. No restart is needed.", s.Node+" "+a.Problem
+		f.addNode(p, s.Node, "", s.Node+" is denied access to ZooKeeper and cannot vote: its password is wrong or was rotated")
+	case a.Problem != "":
+		p.Action, p.reason = "Correct the error. Do not restart the node before then.", s.Node+" "+a.Problem
+		f.addNode(p, s.Node, "", p.reason)
+	case len(a.Users) > 1:
+		p.Degrades, p.Command = false, command("cluster rotate-zk-password", "DIR")+" --finish"
+		p.Action = "Finish the rotation. DIR is the directory that baton cluster init created."
+		f.addNode(p, s.Node, "", "ZooKeeper password rotation in progress: "+s.Node+" still has the old password")
 	}
 }
 

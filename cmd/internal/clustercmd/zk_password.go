@@ -1,0 +1,250 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+	"baton/node/sleep"
+	"baton/store/durable"
+	"baton/zkclient"
+)
+
+const rotateZKPassword = "baton cluster rotate-zk-password"
+
+// RotateZKPasswordCommand returns the command "cluster rotate-zk-password".
+func RotateZKPasswordCommand() *cobra.Command {
+	r := passwordRotation{OperatorFlags: cli.OperatorFlags{Timeout: 30 * time.Second}}
+	var finish bool
+	c := &cobra.Command{
+		Use:   "rotate-zk-password DIR",
+		Short: "Replace the ZooKeeper password without downtime",
+		Long: `Replace the ZooKeeper password of a running cluster. DIR is the directory that
+baton cluster init created. The rotation has three steps, and each step prints
+the next one. You can repeat an interrupted step.
+
+1. Without --finish, the command adds a new password to zk.secret in the
+   directory of each member. Copy these files to the nodes.
+2. With --finish, it waits until the nodes have the new password, and removes
+   the old password from the files. Copy the files to the nodes again.
+3. With --finish again, it waits until only the new password has access.
+
+Nodes reload the file within 10 seconds, or at once on SIGHUP. The command deletes
+zk.secret from the directories of nodes that are not members.`,
+		Example: "  " + rotateZKPassword + " prod\n  " + rotateZKPassword + " prod --finish",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r.dir = args[0]
+			if err := r.load(cmd.Context()); err != nil {
+				return err
+			}
+			if finish {
+				return r.finish(cmd)
+			}
+			return r.start(cmd)
+		},
+	}
+	c.Flags().BoolVar(&finish, "finish", false, "remove the old password, or verify that it has no access")
+	_ = c.Flags().SetAnnotation("finish", cli.CommandLineOnly, nil) // fails only for an unknown flag
+	r.AddFlags(c)
+	return c
+}
+
+// passwordRotation is one step of a ZooKeeper password rotation. The password files hold all state.
+type passwordRotation struct {
+	cli.OperatorFlags
+	dir       string
+	cluster   cli.Cluster
+	files     []string           // password files of the members
+	exposed   bool               // an obsolete file contains the newest password
+	obsolete  []string           // password files of other nodes
+	passwords zkclient.Passwords // content of the members' files; the longest if a step was interrupted
+}
+
+// discover updates r.cluster. It fails without a leader, because only the leader changes ACLs.
+func (r *passwordRotation) discover(ctx context.Context) error {
+	d, err := r.Discover(ctx)
+	if err != nil {
+		return err
+	}
+	if _, ok := d.Leader(); !ok || d.Snapshot.Cluster == nil {
+		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot rotate the ZooKeeper password: %s; see baton status", cmp.Or(d.Outage(), "the membership is unknown")))
+	}
+	r.cluster = d
+	return nil
+}
+
+// load reads the membership and the password files.
+func (r *passwordRotation) load(ctx context.Context) error {
+	entries, err := os.ReadDir(r.dir)
+	if err != nil {
+		return cli.UsageError("cannot read the cluster directory: %w", err)
+	}
+	if err := r.discover(ctx); err != nil {
+		return err
+	}
+	members := listMembers(r.cluster)
+	var contents []zkclient.Passwords
+	for _, e := range entries {
+		file := filepath.Join(r.dir, e.Name(), cli.ZKSecretName)
+		if !slices.ContainsFunc(members, func(m member) bool { return m.Node == e.Name() }) {
+			if _, err := os.Stat(file); err == nil && cli.IsNodeDir(filepath.Dir(file)) {
+				r.obsolete = append(r.obsolete, file)
+			}
+			continue
+		}
+		r.files = append(r.files, file)
+		text, err := os.ReadFile(file)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		p, err := zkclient.ParsePasswords(string(text))
+		if err != nil {
+			return cli.UsageError("%s: %w", file, err)
+		}
+		if contents = append(contents, p); len(p) > len(r.passwords) {
+			r.passwords = p
+		}
+	}
+	if len(r.passwords) == 0 {
+		return cli.UsageError("%s contains no %s of a member: specify the directory that baton cluster init created", r.dir, cli.ZKSecretName)
+	}
+	for i, p := range contents {
+		if len(p) > 0 && !slices.Contains(r.passwords, p[0]) {
+			return cli.UsageError("%s differs from the files of the other members, and nothing was changed: replace it with the file of a healthy node", r.files[i])
+		}
+	}
+	r.exposed = slices.ContainsFunc(r.obsolete, func(file string) bool {
+		text, _ := os.ReadFile(file)
+		return strings.Contains(string(text), r.passwords[0])
+	})
+	return nil
+}
+
+// start adds a new password to the files, unless they already have one that only members know.
+func (r *passwordRotation) start(cmd *cobra.Command) error {
+	for _, m := range listMembers(r.cluster) {
+		if n, ok := r.cluster.Node(m.Node); ok && n.Err == nil && n.Status.ZooKeeper.Auth == nil {
+			return fmt.Errorf("%s has no ZooKeeper password, or its version cannot reload the password: upgrade all nodes and give them --zk-password-file first", m.Node)
+		}
+	}
+	leader, _ := r.cluster.Leader()
+	inUse := authOf(leader).Users
+	if !slices.ContainsFunc(r.passwords.Users(), func(user string) bool { return slices.Contains(inUse, user) }) {
+		return cli.UsageError("%s does not contain the password that the leader %s uses, and nothing was changed: select the right cluster, or copy the leader's password file to each node directory", r.dir, leader.Status.Node)
+	}
+	if len(r.passwords) == 1 || r.exposed { // a new user name identifies the password in the status and in the ACLs
+		r.passwords = slices.Insert(r.passwords, 0, "baton-"+strings.ToLower(rand.Text()[:6])+":"+rand.Text())
+	}
+	return r.writeFiles(cmd, "started", "Step 1 of 3: the files contain the new and the old password.")
+}
+
+// finish removes the old password from the files. If they have only one password, it verifies that
+// the rotation is complete.
+func (r *passwordRotation) finish(cmd *cobra.Command) error {
+	ctx, user, final := cmd.Context(), r.passwords.Users()[0], len(r.passwords) == 1
+	if r.exposed || final && !strings.HasPrefix(user, "baton-") {
+		return fmt.Errorf("the files contain no new password that only members have: run %s %s first", rotateZKPassword, r.dir)
+	}
+	reported := ""
+	for waiting := r.waitingFor(user, final); waiting != ""; waiting = r.waitingFor(user, final) {
+		if waiting != reported {
+			reported = waiting
+			fmt.Fprintln(cmd.ErrOrStderr(), "waiting", waiting)
+		}
+		if !sleep.For(ctx, pollInterval) {
+			return cli.Exit(cli.ExitInterrupted, fmt.Errorf("the rotation is not complete: stopped while waiting %s; run the command again to continue", waiting))
+		}
+		_ = r.discover(ctx) // during a failover, the previous view remains and the wait continues
+	}
+	if !final {
+		r.passwords = r.passwords[:1]
+		return r.writeFiles(cmd, "finishing", "Step 2 of 3: the files contain only the new password. The old password is still valid.")
+	}
+	down := r.unreachableMembers()
+	text := fmt.Sprintf("Step 3 of 3: the rotation is complete. Only the password of the ZooKeeper user %s has access.\n", user)
+	if len(down) > 0 {
+		text += fmt.Sprintf("Not checked: %s. An unreachable node needs the new %s to rejoin.\n", strings.Join(down, ", "), cli.ZKSecretName)
+	}
+	return cli.Printf(cmd, map[string]any{"state": "complete", "user": user, "unreachable": down}, "%s", text)
+}
+
+// waitingFor returns "" if the ACLs and all reachable members have the user's password. With only,
+// they must have no other password. Otherwise it describes what is missing.
+func (r *passwordRotation) waitingFor(user string, only bool) string {
+	has := func(users []string) bool { return len(users) > 0 && users[0] == user && (!only || len(users) == 1) }
+	var behind []string
+	for _, m := range listMembers(r.cluster) {
+		if n, _ := r.cluster.Node(m.Node); m.Reachable && !has(authOf(n).Users) {
+			behind = append(behind, m.Node)
+		}
+	}
+	leader, _ := r.cluster.Leader()
+	switch a := authOf(leader); {
+	case len(behind) > 0:
+		return fmt.Sprintf("for %s to load the new %s (copy it from %s)", strings.Join(behind, ", "), cli.ZKSecretName, filepath.Join(r.dir, behind[0]))
+	case !has(a.ACL) && a.Problem != "":
+		return "for " + leader.Status.Node + ", which " + a.Problem
+	case !has(a.ACL):
+		return "for the leader " + leader.Status.Node + " to update the ZooKeeper ACLs"
+	}
+	return ""
+}
+
+func authOf(n cli.Node) adminapi.ZooKeeperAuth {
+	return *cmp.Or(n.Status.ZooKeeper.Auth, new(adminapi.ZooKeeperAuth))
+}
+
+func (r *passwordRotation) unreachableMembers() []string {
+	down := []string{}
+	for _, m := range listMembers(r.cluster) {
+		if !m.Reachable {
+			down = append(down, m.Node)
+		}
+	}
+	return down
+}
+
+// writeFiles writes r.passwords to the members' files, deletes the obsolete files, and prints the
+// next step.
+func (r *passwordRotation) writeFiles(cmd *cobra.Command, state, summary string) error {
+	text := summary + "\n"
+	for _, file := range r.files {
+		if err := durable.WriteFile(file, []byte(strings.Join(r.passwords, "\n")+"\n")); err != nil {
+			return fmt.Errorf("cannot write %s: %w; correct the error and run the command again", file, err)
+		}
+	}
+	for _, file := range r.obsolete {
+		if err := os.Remove(file); err != nil {
+			return fmt.Errorf("cannot delete the old password: %w", err)
+		}
+		text += fmt.Sprintf("Deleted %s, because that node is not a member.\n", file)
+	}
+	down := r.unreachableMembers()
+	if len(down) > 0 {
+		text += fmt.Sprintf("Unreachable: %s. Such a node needs the new file to rejoin.\n", strings.Join(down, ", "))
+	}
+	result := map[string]any{"state": state, "user": r.passwords.Users()[0], "files": r.files, "deleted": append([]string{}, r.obsolete...), "unreachable": down}
+	return cli.Printf(cmd, result, "%s\nCopy each file to its node:\n\n  %s\n\nThen run:\n\n  %s %s --finish\n", text, strings.Join(r.files, "\n  "), rotateZKPassword, r.dir)
+}
+
+// rotationAdvice returns the advice to rotate the password after nodes are removed. It returns "" if
+// no node is removed, or if the cluster has no ZooKeeper password.
+func rotationAdvice(d cli.Cluster, removed []string) string {
+	if len(removed) == 0 || !slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Status.ZooKeeper.Auth != nil }) {
+		return ""
+	}
+	return fmt.Sprintf("The ZooKeeper password is still on the disk of %s, and allows changes to the membership.\n"+
+		"Rotate the password. DIR is the directory that baton cluster init created:\n\n  %s DIR\n", strings.Join(removed, ", "), rotateZKPassword)
+}
