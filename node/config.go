@@ -229,6 +229,7 @@ func (c Config) Validate() error {
 	if a, asked := c.openwireAddress(); asked {
 		listen["--listen-openwire"] = a
 	}
+	errs = append(errs, c.checkHosts()...)
 	for name, a := range listen {
 		if err := c.checkListen(name, a); err != nil {
 			errs = append(errs, err)

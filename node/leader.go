@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 	"baton/node/broker/storeindex"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/stompserver"
+	"baton/node/resolver"
 	"baton/node/sleep"
 	"baton/repl"
 	"baton/repl/election"
@@ -180,7 +180,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 		OnFailure: l.handleReadError,
 		OnChange:  func(c adminapi.AuditEntry) { n.audit.Add(c) },
 	}
-	ln, err := net.Listen("tcp", n.cfg.ListenStomp)
+	ln, err := resolver.Listen(l.ctx, n.cfg.ListenStomp)
 	if err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ func RunWatchdogProcess(args []string, stderr io.Writer) (exitCode int, ran bool
 }
 
 // runWatchdog keeps a watchdog process running while this node serves clients. It restarts the
-// watchdog when a new member appears.
+// watchdog when a member has a new address.
 func (l *leadership) runWatchdog() {
 	var cfg watchdog.Config
 	var ended chan error // nil while no watchdog runs
@@ -73,12 +73,16 @@ func (l *leadership) startWatchdog(cfg watchdog.Config) (ended chan error, stop 
 
 // withClientAddresses appends the STOMP addresses of the other members to the list, without
 // duplicates. It omits an address that this node also advertises, such as that of a shared load
-// balancer.
+// balancer. It resolves host names, because the watchdog process does not share the cache.
 func (l *leadership) withClientAddresses(list []string) []string {
 	n := l.n
 	for _, m := range n.group.Snapshot().Members {
-		if a := m.Data.Clients; a != "" && a != n.cfg.AdvertiseStomp && m.Data.Node != n.cfg.ID && !slices.Contains(list, a) {
-			list = append(list, a)
+		if a := m.Data.Clients; a != "" && a != n.cfg.AdvertiseStomp && m.Data.Node != n.cfg.ID {
+			for _, resolved := range resolveCached(a) {
+				if !slices.Contains(list, resolved) {
+					list = append(list, resolved)
+				}
+			}
 		}
 	}
 	return list

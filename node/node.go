@@ -25,6 +25,7 @@ import (
 	"baton/node/internal/rates"
 	"baton/node/internal/scrubber"
 	"baton/node/internal/snapshots"
+	"baton/node/resolver"
 	"baton/repl"
 	"baton/repl/quorum"
 	"baton/store"
@@ -92,7 +93,8 @@ const maxEvents = 4096
 
 // Start opens the store and the listeners, and begins to connect to ZooKeeper. It fails if the
 // configuration is invalid, the data directory is locked or corrupt, or a port is in use. An
-// unreachable ZooKeeper is not an error; the node keeps retrying.
+// unreachable ZooKeeper is not an error; the node keeps retrying. If the configuration contains
+// host names, call [WaitForNames] first.
 func Start(cfg Config) (*Node, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.Validate(); err != nil {
@@ -130,9 +132,6 @@ func (n *Node) openComponents() error {
 		return configError{fmt.Errorf("--zk-tls: %w", err)}
 	}
 	if err := n.fdLimit.Check(cfg.Limits.Server.MaxConnections, cfg.Logger); err != nil {
-		return err
-	}
-	if err := resolveZooKeeper(cfg); err != nil {
 		return err
 	}
 	n.host = host.Detect(cfg.ZK)
@@ -232,6 +231,9 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.history.sampleNode(ctx) })
 	loops.Go(func() { n.history.sampleWorkload(ctx) })
 	loops.Go(func() { n.runReload(ctx) })
+	loops.Go(func() {
+		runNameMonitor(ctx, &n.cfg, n.group, map[string]string{n.cfg.ListenRepl: n.replAddr, n.cfg.ListenAdmin: n.adminAddr}, n.fail)
+	})
 	loops.Go(func() { n.zkAuth.run(ctx) })
 	var err error
 	select {
@@ -315,7 +317,7 @@ func (n *Node) notLeaderError(leader string) error {
 }
 
 func listenOn(flag, addr string) (net.Listener, error) {
-	ln, err := net.Listen("tcp", addr)
+	ln, err := resolver.Listen(context.Background(), addr)
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen on %s (%s): %w; choose another address or stop the process that uses it", addr, flag, err)
 	}
@@ -355,22 +357,4 @@ func (n *Node) runApplier(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// resolveTimeout bounds the DNS lookup of the ZooKeeper servers at startup.
-const resolveTimeout = 5 * time.Second
-
-// resolveZooKeeper returns an error if no ZooKeeper host name resolves. The node does not retry,
-// because a typing error is more likely than an outage.
-func resolveZooKeeper(cfg Config) error {
-	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
-	defer cancel()
-	some, err := zkclient.Resolve(ctx, cfg.ZK)
-	if err != nil {
-		return fmt.Errorf("--zk: %w", err)
-	}
-	if some != "" {
-		cfg.Logger.Warn("cannot resolve some ZooKeeper host names", "error", some)
-	}
-	return nil
 }

@@ -1,12 +1,14 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"strconv"
 
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwireserver"
+	"baton/node/resolver"
 )
 
 // NoOpenwire is the value of Config.ListenOpenwire that disables OpenWire.
@@ -55,7 +57,7 @@ func (n *Node) openwireListener() (*connector.Listener, error) {
 	if address == "" {
 		return nil, nil
 	}
-	ln, err := net.Listen("tcp", address)
+	ln, err := resolver.Listen(context.Background(), address)
 	switch {
 	case err != nil && asked:
 		return nil, err

@@ -84,6 +84,11 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 	if s.Cluster != nil && s.Cluster.Prefer == r.n.cfg.ID {
 		r.transferEpoch = record.Epoch(s.Cluster.Epoch)
 	}
+	for _, m := range s.Members {
+		if r.newestZnodeOf(m.Data.Node).Sequence < m.Sequence {
+			prefetchMember(m.Data)
+		}
+	}
 	r.snap = s
 	r.failIfSuperseded()
 	r.passViewToLoop()

@@ -89,7 +89,7 @@ func (r *role) Publish(decision election.Decision) {
 		ID: cfg.Group, Position: -1, Weight: cfg.Weight,
 		Node: cfg.ID, Incarnation: r.Self.Incarnation, Epoch: uint64(r.Self.LastEpoch),
 		Sealed: uint64(r.Self.Sealed), Suspect: uint64(decision.Suspect),
-		State: r.roleName(), Clients: r.n.host.Advertise(cfg.AdvertiseStomp, cfg.ListenStomp), Admin: r.n.adminAddress(), Elected: r.electedEid,
+		State: r.roleName(), Clients: r.n.host.Advertise(cfg.AdvertiseStomp, cfg.ListenStomp), Admin: r.n.adminAddress(), Repl: r.n.replAddress(), Elected: r.electedEid,
 		Process: r.n.process, Machine: r.n.host.Machine, Trouble: r.n.health.unhealthyReason(), Replicas: cfg.Replicas,
 		Format: int(record.NewestType), Restored: r.restoredEnd(),
 	}

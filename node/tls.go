@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -13,7 +12,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
 	"baton/node/auth/certs"
-	"baton/repl"
+	"baton/node/resolver"
 	"baton/repl/wire"
 )
 
@@ -147,14 +146,16 @@ func (*certificates) verifyPeer(nc net.Conn, node string) error {
 func (c *certificates) dialLeader(leader string, secure bool) func(context.Context, string) (net.Conn, error) {
 	switch {
 	case c.keys == nil || !secure && c.cfg.allowsPlaintext(portRepl):
-		return repl.DialTCP
+		return func(ctx context.Context, address string) (net.Conn, error) { return resolver.Dial(ctx, "tcp", address) }
 	case !secure:
 		return func(context.Context, string) (net.Conn, error) {
 			return nil, errors.New("the leader does not use TLS, but this node requires it; start the leader with --tls, or start this node with --plain repl until all nodes have certificates")
 		}
 	}
-	d := tls.Dialer{Config: c.keys.NodeClientConfig(leader)}
-	return func(ctx context.Context, address string) (net.Conn, error) { return d.DialContext(ctx, "tcp", address) }
+	config := c.keys.NodeClientConfig(leader)
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		return resolver.DialTLS(ctx, "tcp", address, config)
+	}
 }
 
 // peerHTTP returns the HTTP client for the admin ports of other nodes, or nil if they are reached

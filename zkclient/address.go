@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/go-zookeeper/zk"
+
+	"baton/node/resolver"
 )
 
 // ParseServers parses a ZooKeeper connection string of the form "host:port,host:port/path". The
@@ -60,38 +62,37 @@ func FullAddress(s string) (string, error) {
 	if err != nil || host == "" || strings.ContainsAny(host, " \t/") {
 		return "", fmt.Errorf("%q must have the form host:port", s)
 	}
+	if err := resolver.CheckHost(host); err != nil {
+		return "", err
+	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return "", fmt.Errorf("%q must have a port between 1 and 65535", s)
 	}
 	return s, nil
 }
 
-// Resolve looks up the host names of the servers. It returns an error if no name resolves.
-// Otherwise it returns a description of the failed lookups, or "" if there were none. A failure is
-// not permanent, because every connection attempt repeats the lookup.
-func Resolve(ctx context.Context, servers []string) (some string, err error) {
-	errs := make([]error, len(servers))
-	var wg sync.WaitGroup
-	for i, s := range servers {
-		wg.Go(func() {
+// Resolve waits until the host name of one server has resolved. It returns an error if no name
+// resolves before ctx ends.
+func Resolve(ctx context.Context, servers []string) error {
+	results := make(chan error, len(servers))
+	for _, s := range servers {
+		go func() {
 			full, err := FullAddress(s)
 			if err == nil {
 				host, _, _ := net.SplitHostPort(full)
-				_, err = net.DefaultResolver.LookupHost(ctx, host)
+				_, err = resolver.Lookup(ctx, host)
 			}
-			errs[i] = err
-		})
+			results <- err
+		}()
 	}
-	wg.Wait()
 	var texts []string
-	for _, e := range errs {
-		if e != nil {
-			texts = append(texts, e.Error())
+	for range servers {
+		err := <-results
+		if err == nil {
+			return nil
 		}
+		texts = append(texts, err.Error())
 	}
-	some = strings.Join(texts, "; ")
-	if len(texts) < len(servers) {
-		return some, nil
-	}
-	return "", fmt.Errorf("cannot resolve any ZooKeeper server (%s); check the host names and the DNS configuration", some)
+	slices.Sort(texts)
+	return fmt.Errorf("cannot resolve any ZooKeeper server (%s); check the host names and the DNS configuration", strings.Join(texts, "; "))
 }

@@ -33,6 +33,9 @@ func TestParseServers(t *testing.T) {
 		":2181":             `":2181" must have the form host:port`,
 		"zk1:2181:3":        `must have the form host:port`,
 		"z k:2181":          `must have the form host:port`,
+		"10.0.0.256":        `"10.0.0.256" is not a valid host name or IP address`,
+		"zk1;zk2:2181":      `is not a valid host name`,
+		"zk1..example":      `is not a valid host name`,
 		"/brokers":          `contains no server address`,
 		"zk1/a,zk2/a":       `contains a comma`,
 		"zk1:2181//a":       `is not a valid ZooKeeper path`,
@@ -46,9 +49,7 @@ func TestParseServers(t *testing.T) {
 }
 
 func TestResolve(t *testing.T) {
-	some, err := zkclient.Resolve(t.Context(), []string{"127.0.0.1:2181", "[::1]", "name with spaces:1"})
-	require.NoError(t, err)
-	require.Contains(t, some, "name with spaces")
-	_, err = zkclient.Resolve(t.Context(), []string{"nowhere.invalid:2181"})
+	require.NoError(t, zkclient.Resolve(t.Context(), []string{"name with spaces:1", "[::1]"}))
+	err := zkclient.Resolve(t.Context(), []string{"nowhere.invalid:2181"})
 	require.ErrorContains(t, err, "cannot resolve any ZooKeeper server (lookup nowhere.invalid")
 }

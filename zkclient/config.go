@@ -24,8 +24,8 @@ const (
 
 // Config configures a [Client]. Only Servers is required.
 type Config struct {
-	// Servers lists the server addresses as host:port. The default port is 2181. Every connection
-	// attempt resolves the host name again.
+	// Servers lists the server addresses as host:port. The default port is 2181. Host names
+	// are resolved through the cache of package resolver.
 	Servers []string
 	// First is the server to try first. If it is empty, the client picks one at random.
 	First string

@@ -38,15 +38,15 @@ func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, e
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, min(limit, s.handshakeTimeout()))
 	defer cancel()
-	address, err := s.client.selector.resolveServer(ctx, server)
-	if err != nil {
-		s.recordDialError(err)
-		return nil, err
-	}
 	if s.client.selector.hasUntriedServers() {
 		var hurry context.CancelFunc
 		ctx, hurry = context.WithTimeout(ctx, connectFirst)
 		defer hurry()
+	}
+	address, err := s.client.selector.resolveServer(ctx, server)
+	if err != nil {
+		s.recordDialError(err)
+		return nil, err
 	}
 	conn, err := s.client.cfg.Dial(ctx, network, address)
 	if err != nil {

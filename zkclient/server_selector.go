@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"baton/node/resolver"
 )
 
 const (
@@ -29,14 +31,18 @@ type serverSelector struct {
 
 	mu struct {
 		sync.Mutex
-		next   int // index of the next server to try
-		tried  int // attempts since the last stable connection
-		lookup int // counter that selects one of a host name's IP addresses
+		next  int            // index of the next server to try
+		tried int            // attempts since the last stable connection
+		dials map[string]int // attempts per server, which select one of its IP addresses
 	}
 }
 
 func newServerSelector(servers []string, first string) *serverSelector {
 	r := &serverSelector{servers: servers}
+	r.mu.dials = map[string]int{}
+	for _, s := range servers {
+		resolver.Refresh(resolver.HostName(s)) // a later reconnect then needs no lookup
+	}
 	if r.mu.next = slices.Index(servers, first); r.mu.next < 0 {
 		r.mu.next = rand.IntN(len(servers)) // spread clients over the servers
 	}
@@ -97,14 +103,15 @@ func (r *serverSelector) resolveServer(ctx context.Context, server string) (stri
 	if err != nil {
 		return "", fmt.Errorf("resolve %s: %w", server, err)
 	}
-	hosts, err := net.DefaultResolver.LookupHost(ctx, host)
+	hosts, err := resolver.Lookup(ctx, host)
 	if err != nil {
 		return "", fmt.Errorf("resolve %s: %w", server, err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.lookup++
-	return net.JoinHostPort(hosts[r.mu.lookup%len(hosts)], port), nil
+	ip := hosts[r.mu.dials[server]%len(hosts)]
+	r.mu.dials[server]++
+	return net.JoinHostPort(ip.String(), port), nil
 }
 
 // hostProvider adapts a serverSelector to zk.HostProvider for one session.

@@ -80,11 +80,9 @@ func TestZooKeeperPasswordFileAppliesToAllCommands(t *testing.T) {
 	require.Equal(t, http.StatusOK, resp.StatusCode)
 }
 
-// An unresolvable host name is reported immediately. This includes the demo, whose nodes reach
+// A command reports an unresolvable host name immediately. This includes the demo, whose nodes reach
 // ZooKeeper through a proxy.
 func TestUnresolvableZooKeeperHostFailsFast(t *testing.T) {
-	args, _, _ := singleNodeArgs(t, "nowhere.invalid:2181")
-	baton(t, "", args...).refused(t, 1, "--zk: cannot resolve any ZooKeeper server (lookup nowhere.invalid", "check the host names")
 	baton(t, "", "status", "--zk", "nowhere.invalid").refused(t, 3, "lookup nowhere.invalid")
 	baton(t, "", "demo", "--headless", "--zk", "nowhere.invalid").refused(t, 3, "lookup nowhere.invalid")
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"baton/node/internal/host"
+	"baton/node/resolver"
 )
 
 var (
@@ -79,7 +80,7 @@ func (c Config) withDefaults() Config {
 	c.ProbeAfter = cmp.Or(c.ProbeAfter, 300*time.Millisecond)
 	c.HeartBeat = cmp.Or(c.HeartBeat, time.Second)
 	if c.Dial == nil {
-		c.Dial = (&net.Dialer{}).DialContext
+		c.Dial = resolver.Dial
 	}
 	if !c.Secure && c.Passcode != "" {
 		c.Dial = host.PinLocalhost(c.Dial)

@@ -5,9 +5,10 @@ package fourletter
 import (
 	"context"
 	"io"
-	"net"
 	"strings"
 	"time"
+
+	"baton/node/resolver"
 )
 
 // Mode is a server's role, as reported by the "srvr" command.
@@ -35,7 +36,7 @@ const (
 func Send(ctx context.Context, address, word string, timeout time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	conn, err := resolver.Dial(ctx, "tcp", address)
 	if err != nil {
 		return "", err
 	}

@@ -38,6 +38,7 @@ type MemberData struct {
 	State       string `json:"state"`              // human-readable state of the node
 	Clients     string `json:"clients"`            // client address as host:port
 	Admin       string `json:"admin"`              // admin API address as host:port
+	Repl        string `json:"repl,omitempty"`     // replication address as host:port, so that members can resolve it before an election
 	Process     string `json:"process,omitempty"`  // random ID of the process that owns this znode
 	Trouble     string `json:"trouble,omitempty"`  // reason why the node should not lead; empty if healthy
 	Replicas    int    `json:"replicas,omitempty"` // configured number of replicas; 0 if unknown

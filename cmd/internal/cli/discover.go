@@ -14,6 +14,7 @@ import (
 
 	"baton/node"
 	"baton/node/admin/adminapi"
+	"baton/node/resolver"
 	"baton/repl/election"
 	"baton/zkclient"
 	"baton/zkclient/group"
@@ -55,7 +56,7 @@ func withTimeShare(ctx context.Context, limit time.Duration) (context.Context, c
 // ConnectZooKeeper returns a client that has a session. The caller closes it.
 func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Client, error) {
 	servers := cfg.Servers
-	if _, err := zkclient.Resolve(ctx, servers); err != nil {
+	if err := zkclient.Resolve(ctx, servers); err != nil {
 		return nil, Exit(ExitUnreachable, fmt.Errorf("%w: --zk: %w", ErrZooKeeperUnreachable, err))
 	}
 	if why, all := probeServers(ctx, servers, true); all {
@@ -89,7 +90,9 @@ func probeServers(ctx context.Context, servers []string, stopAtFirst bool) (desc
 	var wg sync.WaitGroup
 	for i, s := range servers {
 		wg.Go(func() {
-			c, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", s)
+			dialing, stop := context.WithTimeout(ctx, time.Second)
+			defer stop()
+			c, err := resolver.Dial(dialing, "tcp", s)
 			refused[i] = errors.Is(err, syscall.ECONNREFUSED)
 			switch {
 			case err == nil:
@@ -100,6 +103,8 @@ func probeServers(ctx context.Context, servers []string, stopAtFirst bool) (desc
 				results[i] = s + ": connected, but it is not a ZooKeeper server, has no quorum or is frozen"
 			case refused[i]:
 				results[i] = s + ": connection refused"
+			case errors.As(err, new(*net.DNSError)):
+				results[i] = err.Error()
 			default:
 				results[i] = s + ": connection timed out"
 			}

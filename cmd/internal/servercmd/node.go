@@ -144,7 +144,15 @@ func runNode(ctx context.Context, cfg node.Config) error {
 			n.Reload()
 		}
 	})
-	n, err := node.Start(cfg)
+	var n *node.Node
+	err := node.WaitForNames(ctx, cfg)
+	if ctx.Err() != nil {
+		cfg.Logger.Info("node stopped during startup")
+		return nil
+	}
+	if err == nil {
+		n, err = node.Start(cfg)
+	}
 	if errors.Is(err, node.ErrConfig) {
 		return cli.Exit(cli.ExitUsage, err)
 	}

@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"baton/node/internal/host"
+	"baton/node/resolver"
 )
 
 // ErrDenied means that authentication failed, or that the caller lacks the required role.
@@ -48,20 +50,26 @@ type HTTPConfig struct {
 //
 // The client ignores proxy settings and does not follow redirects.
 func NewHTTPClient(cfg HTTPConfig) *http.Client {
-	dial := host.PinLocalhost(dialer.DialContext)
+	dial := host.PinLocalhost(resolver.Dial)
 	if cfg.TLS != nil {
-		dial = (&tls.Dialer{NetDialer: dialer, Config: cfg.TLS}).DialContext
+		dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			return resolver.DialTLS(ctx, network, address, cfg.TLS)
+		}
+	}
+	limited := func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		return dial(ctx, network, address)
 	}
 	return &http.Client{
-		Transport:     &authTransport{cfg, &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute}},
+		Transport:     &authTransport{cfg, &http.Transport{DialContext: limited, MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute}},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
 
-var (
-	dialer          = &net.Dialer{Timeout: 5 * time.Second}
-	anonymousClient = NewHTTPClient(HTTPConfig{})
-)
+const dialTimeout = 5 * time.Second // includes the TLS handshake
+
+var anonymousClient = NewHTTPClient(HTTPConfig{})
 
 // MaySendCredentials reports whether credentials may be sent to address, which is host:port. This
 // is true over verified TLS, for "localhost" and loopback IP addresses, and for c.Endpoints.

@@ -15,6 +15,7 @@ import (
 
 	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/openwire"
+	"baton/node/resolver"
 	"baton/node/sleep"
 )
 
@@ -62,7 +63,7 @@ type Client struct {
 // Dial connects, logs in and opens session number 1. The caller must close the client. Dial returns
 // [ErrRefused], [openwire.ErrVersion], a network error or the context's error.
 func Dial(ctx context.Context, cfg Config) (*Client, error) {
-	nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", cfg.Address)
+	nc, err := resolver.Dial(ctx, "tcp", cfg.Address)
 	if err != nil {
 		return nil, err
 	}
@@ -96,6 +97,9 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 // DialAny is like [Dial], but ignores cfg.Address and tries addresses in turn until one succeeds.
 // It returns [ErrRefused] immediately. When ctx ends, it returns the error of the last attempt.
 func DialAny(ctx context.Context, addresses []string, cfg Config) (*Client, error) {
+	for _, a := range addresses {
+		resolver.Refresh(resolver.HostName(a)) // a later failover then needs no lookup
+	}
 	var last error
 	for {
 		for _, cfg.Address = range addresses {

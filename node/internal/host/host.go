@@ -9,10 +9,15 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
+	"syscall"
 	"time"
+
+	"baton/node/resolver"
 )
 
 // Identity describes the local machine or container.
@@ -37,10 +42,15 @@ func machineID() string {
 	return hex.EncodeToString(sum[:8])
 }
 
+// lookupTimeout limits the wait for a host name that is not cached yet.
+const lookupTimeout = 300 * time.Millisecond
+
 // routeTo returns the local IP address that is used to reach a destination, or nil if there is no
 // route. It also reports whether the destination is this machine.
 func routeTo(to string) (own net.IP, here bool) {
-	c, err := net.DialTimeout("udp", to, time.Second) // dialing UDP sends no packet
+	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	defer cancel()
+	c, err := resolver.Dial(ctx, "udp", to) // dialing UDP sends no packet
 	if err != nil {
 		return nil, false
 	}
@@ -88,11 +98,26 @@ func (id Identity) Advertise(advertise, listen string) string {
 	if advertise != "" {
 		return advertise
 	}
-	host, port, err := net.SplitHostPort(listen)
-	if ip := net.ParseIP(host); err != nil || host != "" && (ip == nil || !ip.IsUnspecified()) {
+	if !IsWildcard(listen) {
 		return listen
 	}
+	_, port, _ := net.SplitHostPort(listen)
 	return net.JoinHostPort(id.IP, port)
+}
+
+// IsWildcard reports whether a listener at address, a host:port pair, uses all interfaces.
+func IsWildcard(address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	return err == nil && (host == "" || net.ParseIP(host).IsUnspecified())
+}
+
+// HasAddress reports whether this machine can listen on ip. It is true if the check itself fails.
+func HasAddress(ip netip.Addr) bool {
+	c, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
+	if err == nil {
+		c.Close()
+	}
+	return !errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
 // IsLoopback reports whether address, a host:port pair, has a loopback IP address. It is false for

@@ -20,7 +20,7 @@ import (
 // Config lists the addresses that a watchdog needs.
 type Config struct {
 	Own    []netip.AddrPort // the leader's client listeners
-	Others []string         // STOMP addresses of the other nodes, as host:port
+	Others []string         // STOMP addresses of the other nodes, as IP:port
 }
 
 // ErrUnavailable means that the operating system does not support or permit a watchdog.

@@ -1,0 +1,130 @@
+package resolver
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// attemptDelay is how long a connection attempt runs before the next address is also tried. It is
+// the minimum that RFC 8305 recommends, because most callers have a timeout of 1 s or less.
+const attemptDelay = 100 * time.Millisecond
+
+// Dial is like [net.Dialer.DialContext] for TCP and UDP, but uses the cache. It tries all addresses
+// of a name in overlapping attempts, and returns the first connection or the first error.
+//
+// Dial also refreshes the name, and tries any new address that arrives while an attempt is pending.
+// It never waits for the refresh, so a refused connection is reported at once.
+func Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return shared.dial(ctx, address, func(ctx context.Context, address string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, address)
+	})
+}
+
+// DialTLS is like [Dial], but also completes a TLS handshake. The default for config.ServerName is
+// the host in address.
+func DialTLS(ctx context.Context, network, address string, config *tls.Config) (net.Conn, error) {
+	raw, err := Dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	if config.ServerName == "" {
+		config = config.Clone()
+		config.ServerName, _, _ = net.SplitHostPort(address)
+	}
+	conn := tls.Client(raw, config)
+	if err := conn.HandshakeContext(ctx); err != nil {
+		raw.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+// Listen is like [net.Listen] for TCP, but uses the cache. It listens on one address of a name, and
+// prefers IPv4.
+func Listen(ctx context.Context, address string) (net.Listener, error) {
+	if host, port, ok := splitName(address); ok {
+		addrs, err := Lookup(ctx, host)
+		if err != nil {
+			return nil, &net.OpError{Op: "listen", Net: "tcp", Err: err}
+		}
+		address = net.JoinHostPort(addrs[max(0, slices.IndexFunc(addrs, netip.Addr.Is4))].String(), port)
+	}
+	return net.Listen("tcp", address)
+}
+
+// HostName returns the host name in a host:port address. It returns "" if the address is malformed,
+// or if its host is empty or an IP address.
+func HostName(address string) string {
+	if host, _, ok := splitName(address); ok {
+		return host
+	}
+	return ""
+}
+
+// splitName splits a host:port address, and reports whether its host is a name.
+func splitName(address string) (host, port string, ok bool) {
+	host, port, _ = net.SplitHostPort(address)
+	_, notIP := netip.ParseAddr(host)
+	return host, port, host != "" && notIP != nil
+}
+
+type dialResult struct {
+	conn net.Conn
+	err  error
+}
+
+// dial implements [Dial]. connect opens a connection to one IP address and port.
+func (c *cache) dial(ctx context.Context, address string, connect func(context.Context, string) (net.Conn, error)) (net.Conn, error) {
+	host, port, ok := splitName(address)
+	if !ok {
+		return connect(ctx, address)
+	}
+	addrs, refreshed, err := c.lookup(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	attempts, cancel := context.WithCancel(ctx)
+	defer cancel()
+	returned, results := make(chan struct{}), make(chan dialResult)
+	defer close(returned)
+	tried := map[netip.Addr]bool{}
+	for pending := 0; ; {
+		var next <-chan time.Time
+		if i := slices.IndexFunc(addrs, func(a netip.Addr) bool { return !tried[a] }); i >= 0 && ctx.Err() == nil {
+			to := net.JoinHostPort(addrs[i].String(), port)
+			tried[addrs[i]], next = true, time.After(attemptDelay)
+			pending++
+			go func() {
+				conn, err := connect(attempts, to)
+				select {
+				case results <- dialResult{conn, err}:
+				case <-returned:
+					if err == nil {
+						conn.Close()
+					}
+				}
+			}()
+		}
+		if pending == 0 {
+			c.get(host, minInterval) // the name may have a new address
+			return nil, cmp.Or(err, ctx.Err())
+		}
+		select {
+		case r := <-results:
+			if r.err == nil {
+				return r.conn, nil
+			}
+			pending--
+			err = cmp.Or(err, r.err)
+		case <-next:
+		case <-refreshed:
+			latest, _ := c.get(host, refreshInterval)
+			addrs, refreshed = latest.Addrs, nil
+		}
+	}
+}

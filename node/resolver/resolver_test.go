@@ -1,0 +1,218 @@
+package resolver
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/clocktest"
+)
+
+var (
+	errNotFound = &net.DNSError{Err: "no such host", IsNotFound: true}
+	errTimeout  = &net.DNSError{Err: "i/o timeout", IsTimeout: true}
+)
+
+// fakeDNS gives the same response for every name.
+type fakeDNS struct {
+	mu      sync.Mutex
+	delay   time.Duration
+	result  Result
+	queries int
+}
+
+func parseAddrs(ips ...string) (addrs []netip.Addr) {
+	for _, ip := range ips {
+		addrs = append(addrs, netip.MustParseAddr(ip))
+	}
+	return addrs
+}
+
+func (d *fakeDNS) set(delay time.Duration, err error, ips ...string) *fakeDNS {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.delay, d.result = delay, Result{parseAddrs(ips...), err}
+	return d
+}
+
+func (d *fakeDNS) lookup(ctx context.Context, _ string) ([]netip.Addr, error) {
+	d.mu.Lock()
+	delay, r := d.delay, d.result
+	d.queries++
+	d.mu.Unlock()
+	select {
+	case <-time.After(delay):
+		return r.Addrs, r.Err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+type fakeConn struct {
+	net.Conn
+	address string
+}
+
+func (fakeConn) Close() error { return nil }
+
+// connectFake accepts connections in 10.0.0.0/24, refuses them in 10.0.1.0/24, and drops all others.
+func connectFake(ctx context.Context, address string) (net.Conn, error) {
+	switch {
+	case strings.HasPrefix(address, "10.0.0."):
+		return fakeConn{address: address}, nil
+	case strings.HasPrefix(address, "10.0.1."):
+		return nil, syscall.ECONNREFUSED
+	}
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+// withCache runs a test with a fake clock. dial connects to "mq:1" with a timeout of 1 s. It returns
+// the address or the error, and the elapsed time.
+func withCache(t *testing.T, test func(t *testing.T, dns *fakeDNS, c *cache, dial func() string)) {
+	synctest.Test(t, func(t *testing.T) {
+		dns := new(fakeDNS)
+		c := newCache(dns.lookup)
+		test(t, dns, c, func() string {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			began := time.Now()
+			conn, err := c.dial(ctx, "mq:1", connectFake)
+			if err != nil {
+				return fmt.Sprintf("%v after %v", err, time.Since(began))
+			}
+			return fmt.Sprintf("%s after %v", conn.(fakeConn).address, time.Since(began))
+		})
+		c.mu.Lock()
+		clear(c.names) // ends the background lookups
+		c.mu.Unlock()
+		clocktest.Advance(lookupTimeout)
+	})
+}
+
+func TestSlowLookupOutlivesTheDial(t *testing.T) {
+	withCache(t, func(t *testing.T, dns *fakeDNS, _ *cache, dial func() string) {
+		dns.set(1500*time.Millisecond, nil, "10.0.0.1")
+		require.Equal(t, "lookup mq: no response from a name server after 1s", dial())
+		require.Equal(t, "10.0.0.1:1 after 500ms", dial())
+	})
+}
+
+func TestOutageKeepsLastKnownAddresses(t *testing.T) {
+	withCache(t, func(t *testing.T, dns *fakeDNS, c *cache, dial func() string) {
+		dns.set(0, nil, "10.0.0.1")
+		dial()
+		dns.set(0, errNotFound)
+		clocktest.Advance(notFoundRetention - time.Minute)
+		require.Equal(t, "10.0.0.1:1 after 0s", dial())
+		dns.set(10*time.Second, errTimeout)
+		clocktest.Advance(2 * notFoundRetention)
+		require.Equal(t, "10.0.0.1:1 after 0s", dial())
+		r, _ := c.get("mq", refreshInterval)
+		require.Equal(t, errTimeout, r.Err)
+
+		dns.set(0, errNotFound)
+		clocktest.Advance(time.Minute)
+		require.Contains(t, dial(), "no such host after 0s", "a deleted name eventually loses its addresses")
+	})
+}
+
+func TestAddressChange(t *testing.T) {
+	for old, want := range map[string]string{
+		"10.0.0.1": "10.0.0.1:1 after 0s", // another process accepts the connection
+		"10.0.1.1": "connection refused after 0s",
+		"10.0.2.1": "10.0.0.2:1 after 10ms", // the host is gone
+	} {
+		withCache(t, func(t *testing.T, dns *fakeDNS, _ *cache, dial func() string) {
+			dns.set(0, nil, old)
+			dial()
+			clocktest.Advance(minInterval)
+			dns.set(10*time.Millisecond, nil, "10.0.0.2")
+			require.Equal(t, want, dial())
+			clocktest.Advance(11 * time.Millisecond)
+			require.Equal(t, "10.0.0.2:1 after 0s", dial())
+
+			dns.set(0, nil, "10.0.0.3")
+			clocktest.Advance(refreshInterval + time.Second)
+			dns.set(time.Minute, errTimeout)
+			require.Equal(t, "10.0.0.3:1 after 0s", dial(), "an unused name is refreshed in the background")
+		})
+	}
+}
+
+func TestDialTriesEveryAddress(t *testing.T) {
+	for ips, want := range map[string]string{
+		"10.0.1.1 10.0.0.1":         "10.0.0.1:1 after 0s",
+		"fd00::1 10.0.2.1 10.0.0.1": "10.0.0.1:1 after 200ms",
+		"10.0.1.1 10.0.2.1":         "connection refused after 1s",
+	} {
+		withCache(t, func(t *testing.T, dns *fakeDNS, _ *cache, dial func() string) {
+			dns.set(0, nil, strings.Fields(ips)...)
+			require.Equal(t, want, dial())
+		})
+	}
+}
+
+func TestQueriesAndNamesAreBounded(t *testing.T) {
+	withCache(t, func(t *testing.T, dns *fakeDNS, c *cache, dial func() string) {
+		dns.set(0, errNotFound)
+		for range 1000 {
+			dial()
+			clocktest.Advance(minInterval / 100)
+		}
+		require.Equal(t, 10, dns.queries)
+
+		dns.set(0, nil, "10.0.0.1")
+		for i := range 2 * maxNames {
+			c.get(fmt.Sprint("host", i), minInterval)
+			clocktest.Advance(time.Millisecond)
+			dial()
+		}
+		require.Equal(t, "10.0.0.1:1 after 0s", dial())
+		synctest.Wait()
+		before := dns.queries
+		clocktest.Advance(refreshInterval)
+		require.Equal(t, maxNames, dns.queries-before, "evicted names are not refreshed")
+	})
+}
+
+func TestHedgedLookup(t *testing.T) {
+	down := new(fakeDNS).set(10*time.Second, errTimeout)
+	up := new(fakeDNS).set(time.Millisecond, nil, "10.0.0.2")
+	for want, servers := range map[string][2]*fakeDNS{
+		"[10.0.0.1] <nil> after 1ms":        {new(fakeDNS).set(time.Millisecond, nil, "10.0.0.1"), up},
+		"[10.0.0.2] <nil> after 101ms":      {down, up},
+		"[10.0.0.1] <nil> after 1s":         {new(fakeDNS).set(time.Second, nil, "10.0.0.1"), new(fakeDNS).set(0, errNotFound)},
+		"[] lookup : no such host after 0s": {new(fakeDNS).set(0, errNotFound), up},
+		"[] lookup : i/o timeout after 10s": {down, down},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			addrs, err := lookupHedged(t.Context(), "mq", servers[0].lookup, func() []lookupFunc { return []lookupFunc{servers[0].lookup, servers[1].lookup} })
+			require.Equal(t, want, fmt.Sprintf("%v %v after %v", addrs, err, time.Since(began)))
+		})
+	}
+}
+
+func TestParseNameServers(t *testing.T) {
+	require.Equal(t, []string{"10.0.0.1:53", "[fe80::1%eth0]:53", "10.0.0.3:53"}, parseNameServers(
+		"# nameserver 10.9.9.9\nsearch a b\nnameserver\nnameserver dns\nnameserver 10.0.0.1 # first\nnameserver\tfe80::1%eth0\nnameserver 10.0.0.3\nnameserver 10.0.0.4"))
+}
+
+func TestCheckHost(t *testing.T) {
+	for _, host := range []string{"mq1", "mq-0.mq.ns.svc.cluster.local.", "app_zk_1", "tasks.zk.1", "3f2a", "10.0.0.1", "fe80::1%eth0"} {
+		require.NoError(t, CheckHost(host))
+	}
+	for _, host := range []string{"", "10.0.0.256", "10.0.1", "a..b", "-a", "a b", "a;b", "$HOST", strings.Repeat("a", 64)} {
+		require.Error(t, CheckHost(host), host)
+	}
+}
