@@ -19,7 +19,7 @@ func (g *Group) RootACL(ctx context.Context) (zkclient.ACL, error) {
 // RestrictACLs gives the group's znodes an ACL that names only the client's passwords, and returns
 // these passwords. It adds the first password, but never restores another password that the group's
 // root znode has lost. It can be repeated after any error. Only one member should call it, because
-// members with different passwords would undo each other's changes.
+// members with different passwords would undo each other's changes. Calls must not overlap.
 //
 // If an identity loses access, RestrictACLs also deletes the member znodes of all other sessions,
 // because that identity could have forged them. Members that still have access create their znodes
@@ -63,12 +63,13 @@ func (g *Group) RestrictACLs(ctx context.Context) (zkclient.Passwords, error) {
 	if err != nil && !errors.Is(err, zkclient.ErrNoNode) {
 		return nil, err
 	}
-	if err := r.restrictChildren(root, !containsAll(r.acl, before) || !containsAll(r.acl, pending)); err != nil {
+	if err := r.restrictChildren(root, revokesAccess(slices.Concat(before, pending, g.appliedACL), r.acl)); err != nil {
 		return nil, err
 	}
 	if err := r.restrictTree(cluster); err != nil {
 		return nil, err
 	}
+	g.appliedACL = r.acl
 	return granted, nil
 }
 
@@ -159,6 +160,17 @@ func (r restriction) restrictTree(p string) error {
 		return nil
 	}
 	return err
+}
+
+// revokesAccess reports whether an entry of `before` is missing from `after`. It ignores certificate
+// subjects, which ZooKeeper adds by itself for the node that creates the root znode.
+func revokesAccess(before, after zkclient.ACL) bool {
+	for _, e := range before {
+		if e.Scheme != "x509" && !slices.Contains(after, e) {
+			return true
+		}
+	}
+	return false
 }
 
 func containsAll(acl, entries zkclient.ACL) bool {

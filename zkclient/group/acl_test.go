@@ -115,6 +115,17 @@ func testInterruptedRestriction(t *testing.T, addr string) {
 	e.requireACL(c, e.path, onlyNew)
 }
 
+// The old password can set the final ACLs itself, so that the tree shows no pending change.
+func testDisguisedRotation(t *testing.T, addr string) {
+	e := newPrivateEnv(t, addr)
+	leader, c := e.joinWith("n1", newPassword, oldPassword)
+	e.restrict(leader, newPassword, oldPassword)
+	_, attacker := e.joinWith("n2", oldPassword)
+	require.NoError(t, attacker.SetACL(e.within(), e.path, onlyNew))
+	e.restrict(leader, newPassword)
+	require.Len(t, e.membersSeenBy(c), 1)
+}
+
 func testRestrictionScope(t *testing.T, addr string) {
 	e := newPrivateEnv(t, addr)
 	ctx := e.within()

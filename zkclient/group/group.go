@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+
+	"baton/zkclient"
 )
 
 // Group observes a group and maintains this process's member znode in it.
@@ -14,6 +16,8 @@ type Group struct {
 	*Observer
 
 	wake chan struct{} // wakes the goroutine that maintains the member znode; capacity 1
+
+	appliedACL zkclient.ACL // result of the last complete RestrictACLs call
 
 	// want holds the desired state of the member znode and whether the znode exists.
 	want struct {

@@ -81,6 +81,7 @@ var behaviours = []struct {
 	{"members of other groups are listed separately", testOtherGroupID},
 	{"password rotation leaves nothing to the old password", testRotation},
 	{"an interrupted ACL change is completed", testInterruptedRestriction},
+	{"a forged member cannot hide behind the final ACL", testDisguisedRotation},
 	{"ACL changes spare other clusters", testRestrictionScope},
 	{"Leave during znode creation", testLeaveRace},
 	{"Close leaks no goroutines", testClose},
