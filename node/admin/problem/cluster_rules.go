@@ -32,6 +32,7 @@ func (f *finder) checkCluster() {
 	f.checkZooKeeper()
 	f.checkReplicas()
 	f.checkElections()
+	f.checkPasswordRotation()
 	for _, n := range f.Nodes {
 		if !n.ExpectedDown {
 			f.checkNode(n)
@@ -269,6 +270,21 @@ func (f *finder) checkElections() {
 	f.add(Problem{Kind: RepeatedElections, Object: OnCluster, Command: logsCommand(node),
 		Action: "Look for crashes, a stalled disk, an overloaded host or packet loss."},
 		recent[len(recent)-1], "repeated elections", fmt.Sprintf(": %d leader changes, the last %s ago", len(recent), formatDuration(recent[0])))
+}
+
+// checkPasswordRotation reports the nodes that have more than one ZooKeeper password.
+func (f *finder) checkPasswordRotation() {
+	var nodes []string
+	for s := range f.statuses {
+		if a := s.ZooKeeper.Auth; a != nil && len(a.Users) > 1 {
+			nodes = append(nodes, s.Node)
+		}
+	}
+	if slices.Sort(nodes); len(nodes) > 0 {
+		f.add(Problem{Kind: Configuration, Object: OnZooKeeper, Command: command("cluster rotate-zk-password", "DIR") + " --finish",
+			Action: "Finish the rotation. DIR is the directory that baton cluster init created."},
+			unknownAge, "password rotation in progress", ": the old password is still loaded on "+strings.Join(nodes, ", "))
+	}
 }
 
 // prefixed returns the text with a prefix, or "" if the text is empty.

@@ -153,10 +153,6 @@ func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
 	case a.Problem != "":
 		p.Action, p.reason = "Correct the error. Do not restart the node before then.", s.Node+" "+a.Problem
 		f.addNode(p, s.Node, "", p.reason)
-	case len(a.Users) > 1:
-		p.Degrades, p.Command = false, command("cluster rotate-zk-password", "DIR")+" --finish"
-		p.Action = "Finish the rotation. DIR is the directory that baton cluster init created."
-		f.addNode(p, s.Node, "", "ZooKeeper password rotation in progress: "+s.Node+" still has the old password")
 	}
 }
 
