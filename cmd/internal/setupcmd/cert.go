@@ -23,7 +23,7 @@ import (
 
 // CertIssueCommand returns the command "cert issue".
 func CertIssueCommand() *cobra.Command {
-	var address string
+	var names nameChanges
 	var life time.Duration
 	c := &cobra.Command{
 		Use:   "issue DIR NAME",
@@ -33,6 +33,10 @@ the directory that baton cluster init created. To rotate a node's certificate,
 copy tls.crt and tls.key to the node. The node reloads them within 10 seconds, or at
 once on SIGHUP. A node's directory also gets the current users.yaml.
 
+A renewed certificate keeps all names of the old one. --san adds a name, such as
+that of a load balancer, and does not change the node's addresses. --address moves
+the node. A new node gets the extra names that all other nodes have.
+
 A new NAME gets a user certificate, or a node certificate with --address. The credentials of a user
 with a role include the ZooKeeper password. Anyone with this password can disrupt
 elections.
@@ -40,6 +44,7 @@ elections.
 Certificates cannot be revoked. If one leaks, remove the user and choose another
 name.`,
 		Example: "  baton cert issue prod n1\n" +
+			"  baton cert issue prod n1 --san mq.example.com\n" +
 			"  baton cert issue prod n3 --address 10.0.0.9  # n3 has moved\n" +
 			"  baton cert issue prod n4 --address 10.0.0.4  # a new node\n" +
 			"  baton cert issue prod billing                # a user",
@@ -47,15 +52,25 @@ name.`,
 			if life <= 0 {
 				return cli.UsageError("--valid-for is %s: it must be positive", life)
 			}
-			return runCertIssue(cmd, args[0], args[1], address, life)
+			if len(names.address) > 1 {
+				return cli.UsageError("--address is repeated, but a node has one address: add other names with --san")
+			}
+			return runCertIssue(cmd, args[0], args[1], names, life)
 		},
 	}
-	c.Flags().StringVar(&address, "address", "", "new `host` name or IP address of the node")
+	c.Flags().StringArrayVar(&names.address, "address", nil, "new `host` name or IP address of the node")
+	c.Flags().Var(&names.add, "san", "extra host `name`, wildcard name or IP address for the certificate; repeatable")
+	c.Flags().Var(&names.add, "name", "alias of --san")
+	_ = c.Flags().MarkHidden("name")
+	c.Flags().Var(&names.remove, "remove-san", "extra `name` to remove from the certificate; repeatable")
+	for _, name := range []string{"address", "san", "name", "remove-san"} {
+		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil)
+	}
 	c.Flags().DurationVar(&life, "valid-for", certs.Lifetime, "validity period, limited by the expiry of the CA")
 	return cli.AddOutputFlag(c)
 }
 
-func runCertIssue(cmd *cobra.Command, dir, id, address string, life time.Duration) error {
+func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life time.Duration) error {
 	cert, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
 	key, err2 := os.ReadFile(filepath.Join(dir, authorityKey))
 	if err := cmp.Or(err, err2); err != nil {
@@ -66,25 +81,28 @@ func runCertIssue(cmd *cobra.Command, dir, id, address string, life time.Duratio
 		return fmt.Errorf("%s: %w", dir, err)
 	}
 	own := filepath.Join(dir, id)
-	kind, hosts, err := readCertificateIdentity(own)
+	h, err := readHolder(dir, id)
 	if err != nil {
 		return err
 	}
-	if address != "" {
-		hosts = []string{strings.Trim(address, "[]")}
-	}
+	kind, address := h.kind, strings.Trim(strings.Join(names.address, ""), "[]")
 	fresh := kind == ""
 	switch {
-	case address == "":
+	case len(names.address) == 0:
 		kind = cmp.Or(kind, certs.User)
-	case !isHost(hosts[0]):
-		return cli.UsageError("invalid --address %s: specify a host without a port, such as 10.0.0.4; ports are set in the node's %s", address, cli.SettingsName)
+	case !isHost(address):
+		return cli.UsageError("invalid --address %s: specify a host without a port, such as 10.0.0.4; ports are set in the node's %s, and --san adds other names", address, cli.SettingsName)
 	case fresh:
 		kind = certs.Node
 	case kind == certs.User && id != operatorName:
 		return cli.UsageError("--address applies only to nodes, but %s is a user: to make it a node, remove the directory %s and run the command again", id, own)
 	case kind != certs.Node:
 		return cli.UsageError("--address applies only to nodes, but %s is a %s", id, kind)
+	}
+	h.kind = kind
+	hosts, err := names.apply(dir, id, h)
+	if err != nil {
+		return err
 	}
 	if err := issueCertificate(own, a, kind, id, hosts, life); err != nil {
 		return err
@@ -99,16 +117,22 @@ func runCertIssue(cmd *cobra.Command, dir, id, address string, life time.Duratio
 		err = refreshUsers(dir, id)
 	}
 	if err == nil && address != "" {
-		err = setNodeAddress(own, hosts[0])
+		err = setNodeAddress(own, address)
 	}
 	if err != nil {
 		return err
+	}
+	if address != "" && !fresh {
+		note += fmt.Sprintf("%s now listens on and advertises %s: copy its %s too. To add a name without moving a node, use --san.\n", id, address, cli.SettingsName)
+	}
+	if len(hosts) > 0 {
+		note += "The certificate is valid for " + strings.Join(hosts, ", ") + ".\n"
 	}
 	ends := time.Now().Add(life)
 	if ends.After(a.Expiry()) {
 		ends, note = a.Expiry(), "The validity is shorter than --valid-for, because the CA expires on that date.\n"+note
 	}
-	result := map[string]any{"directory": own, "kind": kind, "name": id, "expires": ends.UTC().Truncate(time.Second), "note": strings.TrimSpace(note)}
+	result := map[string]any{"directory": own, "kind": kind, "name": id, "sans": append([]string{}, hosts...), "expires": ends.UTC().Truncate(time.Second), "note": strings.TrimSpace(note)}
 	return cli.Printf(cmd, result, "Issued a certificate for %s %s in %s, valid until %s.\n%s", kind, id, own, ends.Format(time.DateOnly), note)
 }
 

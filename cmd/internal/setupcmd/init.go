@@ -50,6 +50,7 @@ type clusterPlan struct {
 	zkPath  string
 	dataDir string
 	zkTLS   bool
+	sans    sanList // extra names in every node certificate
 
 	passcode string // generated password of firstUser
 }
@@ -67,7 +68,8 @@ start the nodes.
 
 NAME/ca.key can issue certificates for any node or user. Only baton cert issue
 needs it, so keep it off the cluster's machines.`,
-		Example: "  baton cluster init prod --nodes n1=mq1,n2=mq2,n3=mq3 --zk zk1,zk2,zk3",
+		Example: "  baton cluster init prod --nodes n1=mq1,n2=mq2,n3=mq3 --zk zk1,zk2,zk3\n" +
+			"  baton cluster init prod --nodes n1=mq1 --zk zk1 --san mq.example.com",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p.name = args[0]
 			return p.run(cmd)
@@ -78,7 +80,8 @@ needs it, so keep it off the cluster's machines.`,
 	c.Flags().StringVar(&p.zkPath, "zk-path", "/baton", "ZooKeeper `path` of the cluster")
 	c.Flags().BoolVar(&p.zkTLS, "zk-tls", false, "connect to ZooKeeper with TLS, and create its server certificates; --zk must list the secureClientPort")
 	c.Flags().StringVar(&p.dataDir, "data-dir", "/var/lib/baton", "data `directory` on each node")
-	for _, name := range []string{"nodes", "zk", "zk-path", "zk-tls", "data-dir"} {
+	c.Flags().Var(&p.sans, "san", "extra host `name`, wildcard name or IP address for every node certificate, such as that of a load balancer; repeatable")
+	for _, name := range []string{"san", "nodes", "zk", "zk-path", "zk-tls", "data-dir"} {
 		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil) // ignore the environment, which describes an existing cluster
 	}
 	return cli.AddOutputFlag(c)
@@ -178,7 +181,7 @@ func (p *clusterPlan) writeFiles(dir string, a *certs.Authority, members []membe
 	}
 	for _, m := range members {
 		own := filepath.Join(dir, m.id)
-		if err = errors.Join(err, issueCertificate(own, a, certs.Node, m.id, []string{m.address}, certs.Lifetime),
+		if err = errors.Join(err, issueCertificate(own, a, certs.Node, m.id, mergeNames([]string{m.address}, loopbackNames, p.sans), certs.Lifetime),
 			writePrivateFile(own, zkSecretName, secret), writePrivateFile(own, usersName, users), writePrivateFile(own, cli.SettingsName, []byte(p.nodeSettings(m, len(members)))),
 			book.Write(filepath.Join(own, cli.AddressBookName))); err != nil {
 			return err
@@ -186,7 +189,7 @@ func (p *clusterPlan) writeFiles(dir string, a *certs.Authority, members []membe
 	}
 	if p.zkTLS {
 		own := filepath.Join(dir, zooKeeperName)
-		err = errors.Join(err, issueCertificate(own, a, certs.Server, zooKeeperName, p.zkHosts(), certs.Lifetime), writePrivateFile(own, "tls.cfg", []byte(zooKeeperSettings)))
+		err = errors.Join(err, issueCertificate(own, a, certs.Server, zooKeeperName, mergeNames(p.zkHosts()), certs.Lifetime), writePrivateFile(own, "tls.cfg", []byte(zooKeeperSettings)))
 	}
 	own := filepath.Join(dir, operatorName)
 	return errors.Join(err, issueCertificate(own, a, certs.User, operatorName, nil, certs.Lifetime),
@@ -287,13 +290,6 @@ func (p *clusterPlan) printSteps(out io.Writer, members []member, contextDir str
 // issueCertificate writes a new certificate, its key and the CA certificate to dir. It creates dir
 // if necessary.
 func issueCertificate(dir string, a *certs.Authority, kind certs.Kind, id string, hosts []string, life time.Duration) error {
-	if kind == certs.Node {
-		for _, h := range []string{"localhost", "127.0.0.1", "::1"} {
-			if !slices.Contains(hosts, h) {
-				hosts = append(hosts, h)
-			}
-		}
-	}
 	cert, key, err := a.Issue(kind, id, hosts, time.Now(), life)
 	if err != nil {
 		return cli.UsageError("%w", err)

@@ -1,0 +1,172 @@
+package setupcmd
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"baton/cmd/internal/cli"
+	"baton/node/auth/certs"
+	"baton/zkclient"
+)
+
+// loopbackNames are in every node certificate, for clients on the node's host.
+var loopbackNames = []string{"localhost", "127.0.0.1", "::1"}
+
+// sanList is a repeatable flag that holds subject alternative names (SANs) in canonical form.
+type sanList []string
+
+func (l *sanList) String() string { return strings.Join(*l, ",") }
+
+func (l *sanList) Type() string { return "list" }
+
+// Set appends a comma-separated list of host names, wildcard names and IP addresses. It accepts
+// OpenSSL's prefixes "DNS:" and "IP:".
+func (l *sanList) Set(list string) error {
+	for text := range strings.SplitSeq(list, ",") {
+		name := strings.ToLower(strings.TrimSpace(text))
+		name = canonicalHost(strings.TrimPrefix(strings.TrimPrefix(name, "dns:"), "ip:"))
+		domain, wildcard := strings.CutPrefix(name, "*.")
+		if !isHost(domain) || wildcard && net.ParseIP(domain) != nil || len(name) > 253 {
+			return fmt.Errorf("%q is not a host name, a wildcard name or an IP address: specify a name without a port, such as mq.example.com, *.example.com or 10.0.0.9", text)
+		}
+		*l = append(*l, name)
+	}
+	return nil
+}
+
+// canonicalHost returns a host name or an IP address in the form that a certificate holds.
+func canonicalHost(host string) string {
+	if ip := net.ParseIP(strings.Trim(host, "[]")); ip != nil {
+		return ip.String()
+	}
+	return strings.TrimSuffix(strings.ToLower(host), ".")
+}
+
+// mergeNames returns the canonical form of all names in order, without duplicates and empty names.
+func mergeNames(lists ...[]string) (names []string) {
+	for _, name := range slices.Concat(lists...) {
+		if name = canonicalHost(name); name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func withoutNames(names, remove []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(remove, name) })
+}
+
+// holder is a node, a user or the ZooKeeper ensemble, as its subdirectory of the cluster directory
+// describes it.
+type holder struct {
+	kind      certs.Kind // empty if the holder is new
+	addresses []string   // hosts in the configuration, which the certificate must name
+	extra     []string   // other names in the certificate, except loopbackNames
+	certified bool       // true if the directory contains a certificate
+}
+
+// readHolder reads the configuration and the certificate in dir/id. The configuration identifies a
+// node or ZooKeeper even if the certificate was deleted.
+func readHolder(dir, id string) (h holder, err error) {
+	own := filepath.Join(dir, id)
+	kind, names, err := readCertificateIdentity(own)
+	if err != nil {
+		return h, err
+	}
+	h = holder{kind: kind, certified: kind != ""}
+	settings, err := readSettings(filepath.Join(own, cli.SettingsName))
+	if err != nil && !os.IsNotExist(err) {
+		return h, fmt.Errorf("cannot read the configuration in %s: %w", own, err)
+	}
+	if settings["id"] != "" {
+		h.kind = certs.Node
+		for _, port := range []string{"stomp", "repl", "admin"} {
+			if host := hostOf(cmp.Or(settings["advertise-"+port], settings["listen-"+port])); isHost(host) {
+				h.addresses = append(h.addresses, host)
+			}
+		}
+	} else if _, err := os.Stat(filepath.Join(own, "tls.cfg")); err == nil && id == zooKeeperName {
+		h.kind = certs.Server
+		h.addresses = readZooKeeperHosts(dir)
+	}
+	h.addresses = mergeNames(h.addresses)
+	h.extra = withoutNames(mergeNames(names), h.addresses)
+	if h.kind == certs.Node {
+		h.extra = withoutNames(h.extra, loopbackNames)
+	}
+	return h, nil
+}
+
+// readZooKeeperHosts returns the ZooKeeper hosts in all readable configuration files of the cluster
+// directory.
+func readZooKeeperHosts(dir string) (hosts []string) {
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		settings, _ := readSettings(filepath.Join(dir, e.Name(), cli.SettingsName))
+		servers, _, _ := zkclient.ParseServers(settings["zk"])
+		for _, s := range servers {
+			hosts = append(hosts, hostOf(s))
+		}
+	}
+	return hosts
+}
+
+// readSharedNames returns the extra names that the certificates of all nodes except id have in
+// common, such as the name of a load balancer. It skips unreadable directories.
+func readSharedNames(dir, id string) (shared []string) {
+	entries, _ := os.ReadDir(dir)
+	first := true
+	for _, e := range entries {
+		h, err := readHolder(dir, e.Name())
+		switch {
+		case err != nil, e.Name() == id, h.kind != certs.Node, !h.certified:
+		case first:
+			shared, first = h.extra, false
+		default:
+			shared = slices.DeleteFunc(shared, func(name string) bool { return !slices.Contains(h.extra, name) })
+		}
+	}
+	return shared
+}
+
+// nameChanges holds the flags of "cert issue" that change the names in a certificate.
+type nameChanges struct {
+	address     []string // at most one new address of the node
+	add, remove sanList
+}
+
+// apply returns the host names and IP addresses for the new certificate of dir/id. A node without a
+// certificate inherits the names that the other nodes share. Errors are usage errors.
+func (c nameChanges) apply(dir, id string, h holder) ([]string, error) {
+	if h.kind == certs.User && len(c.add)+len(c.remove) > 0 {
+		return nil, cli.UsageError("--san and --remove-san apply only to nodes and ZooKeeper, but %s is not a node in %s: check the name, or add --address to create a node", id, dir)
+	}
+	required := h.addresses
+	if h.kind == certs.Node {
+		shared := readSharedNames(dir, id)
+		if !h.certified {
+			h.extra = shared
+		}
+		if len(c.address) > 0 {
+			required = mergeNames(c.address)
+			if slices.Contains(shared, required[0]) && !slices.Contains(h.addresses, required[0]) {
+				return nil, cli.UsageError("--address would move %s to %s, which is an extra name of the other nodes: to add the name to the certificate, use --san %s", id, required[0], required[0])
+			}
+		}
+		required = mergeNames(required, loopbackNames)
+	}
+	for _, name := range c.remove {
+		switch {
+		case slices.Contains(required, name):
+			return nil, cli.UsageError("cannot remove %s, because it is an address of %s: to move a node, use --address", name, id)
+		case !slices.Contains(h.extra, name):
+			return nil, cli.UsageError("cannot remove %s, because the certificate of %s does not have that name; its extra names are: %s", name, id, cmp.Or(strings.Join(h.extra, ", "), "none"))
+		}
+	}
+	return mergeNames(required, withoutNames(h.extra, c.remove), c.add), nil
+}
