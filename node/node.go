@@ -71,6 +71,7 @@ type Node struct {
 
 	guard   quorumGuard
 	health  healthMonitor
+	ready   readinessMonitor
 	sampler *sampler
 	history historyRecorder
 	rates   rates.Tracker
@@ -111,7 +112,7 @@ func Start(cfg Config) (*Node, error) {
 	n.certs = certificates{cfg: &n.cfg, events: n.events}
 	n.users = userFile{cfg: &n.cfg, events: n.events}
 	n.zkAuth.n, n.zkAuth.wake = n, make(chan struct{}, 1)
-	n.health.n, n.history.n, n.guard.n = n, n, n
+	n.health.n, n.history.n, n.guard.n, n.ready.n = n, n, n, n
 	n.state.setStatus(roleStatus{role: adminapi.RoleStarting})
 	if err := n.openComponents(); err != nil {
 		n.close()
@@ -226,6 +227,7 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.progress.run(ctx, func() { n.mail.post((*role).recordOwnProgress) }) })
 	loops.Go(func() { n.runRole(ctx) })
 	loops.Go(func() { n.health.run(ctx) })
+	loops.Go(func() { n.ready.run(ctx) })
 	loops.Go(func() { n.sampler.run(ctx) })
 	loops.Go(func() { n.sampleRates(ctx) })
 	loops.Go(func() { n.history.sampleNode(ctx) })

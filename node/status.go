@@ -121,6 +121,7 @@ func (n *Node) basicStatus(v roleView) adminapi.Status {
 	}
 	s.Usage = n.computeUsage(&s)
 	n.addHalt(&s)
+	n.ready.addReadiness(&s)
 	return s
 }
 

@@ -153,6 +153,7 @@ type FollowerLink struct {
 	LeaderCommit    record.Position
 	LagBytes        uint64        // bytes of the leader's log that this node has not written
 	Lag             time.Duration // time since the follower last had the leader's whole log
+	QueueDelay      time.Duration // time that the last heartbeat spent queued between the leader and this node
 	Err             error         // why the last attempt failed or the follower ended
 	Ended           bool
 	// Snapshot is the progress of the snapshot being received, or nil.
@@ -238,13 +239,19 @@ func (f *Follower) recordContact(leaderEnd, own record.Position) {
 	}
 }
 
+func (f *Follower) setQueueDelay(d time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.status.QueueDelay = d
+}
+
 func (f *Follower) setLink(up bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s := &f.mu.status; s.Connected != up {
 		s.Connected, s.Since = up, time.Now()
 	}
-	f.mu.status.InSync = false
+	f.mu.status.InSync, f.mu.status.QueueDelay = false, 0
 	f.mu.status.Err = err
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"baton/repl/internal/accept"
 	"baton/repl/internal/transport"
+	"baton/repl/progress"
 	"baton/repl/wire"
 	"baton/store/record"
 )
@@ -36,6 +37,7 @@ type link struct {
 	target       record.Position // the leader's log end at connection time
 	ackWrites    bool
 	synced       bool
+	delay        progress.QueueDelay
 	unackedBytes int // bytes appended since runAck was last signalled
 
 	mu struct {
@@ -221,6 +223,7 @@ func (l *link) handleFrame(epoch record.Epoch, body wire.Body) error {
 		f.recordContact(l.end, l.end)
 		f.setCommit(b.Commit)
 	case wire.Heartbeat:
+		f.setQueueDelay(l.delay.Observe(time.Duration(b.Time), time.Now()))
 		f.recordContact(b.LeaderEnd, l.end)
 		f.setCommit(b.Commit)
 		l.mu.Lock()

@@ -185,10 +185,13 @@ func (s *Server) handleLeaderCheck(w http.ResponseWriter, _ *http.Request) {
 	writeHealth(w, st, isServing(st))
 }
 
-// handleReadyCheck responds with 200 on a serving leader and on a connected follower.
+// handleReadyCheck responds with 200 on a serving leader and on a follower that has caught up.
 func (s *Server) handleReadyCheck(w http.ResponseWriter, _ *http.Request) {
 	st := s.cfg.Node.Status()
-	writeHealth(w, st, isServing(st) || st.Halt == nil && st.Role == adminapi.RoleFollower && st.Link != nil && st.Link.Connected)
+	if !st.Ready {
+		st.Reason = "(not ready: " + st.NotReadyReason + ")"
+	}
+	writeHealth(w, st, st.Ready)
 }
 
 func writeHealth(w http.ResponseWriter, st adminapi.Status, ok bool) {

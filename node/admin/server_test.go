@@ -144,10 +144,12 @@ func TestReady(t *testing.T) {
 	}
 	require.Equal(t, http.StatusServiceUnavailable, get("/readyz"))
 	require.Equal(t, http.StatusServiceUnavailable, get("/leaderz"))
-	f.status.Role, f.status.State = adminapi.RoleLeader, adminapi.StateServing
+	f.status.Role, f.status.State, f.status.Ready = adminapi.RoleLeader, adminapi.StateServing, true
 	require.Equal(t, http.StatusOK, get("/readyz"))
 	require.Equal(t, http.StatusOK, get("/leaderz"))
 	f.status = adminapi.Status{Role: adminapi.RoleFollower, Link: &adminapi.Link{Connected: true}}
+	require.Equal(t, http.StatusServiceUnavailable, get("/readyz"), "a connection to the leader is not enough")
+	f.status.Ready = true
 	require.Equal(t, http.StatusOK, get("/readyz"))
 	require.Equal(t, http.StatusServiceUnavailable, get("/leaderz"), "clients are not for followers")
 }

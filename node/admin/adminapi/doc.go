@@ -18,7 +18,7 @@
 //	POST   /v1/shutdown          stop the node gracefully
 //	GET    /metrics              Prometheus text format
 //	GET    /healthz              200 while the process runs
-//	GET    /readyz               200 while the node serves clients or follows a leader
+//	GET    /readyz               200 while the node serves clients or has caught up with the leader
 //	GET    /leaderz              200 while the node serves clients; for load balancers
 //
 // A client authenticates with a bearer token, a password (HTTP basic authentication) or a

@@ -51,6 +51,10 @@ type Status struct {
 	Sealed uint64 `json:"sealed"`           // highest epoch sealed on disk
 	// Stopping is true during a graceful shutdown.
 	Stopping bool `json:"stopping,omitempty"`
+	// Ready is the result of GET /readyz, and NotReadyReason explains a false value. Both are unset if
+	// the node's version does not report them.
+	Ready          bool   `json:"ready"`
+	NotReadyReason string `json:"not_ready_reason,omitempty"`
 
 	Addresses Addresses  `json:"addresses"`
 	Positions Positions  `json:"positions"`

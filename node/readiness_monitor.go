@@ -1,0 +1,55 @@
+package node
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/internal/readiness"
+	"baton/node/sleep"
+)
+
+// readinessInterval is the time between two samples of the replication progress.
+const readinessInterval = 100 * time.Millisecond
+
+// readinessMonitor samples the replication progress for GET /readyz. Package readiness holds the
+// rules.
+type readinessMonitor struct {
+	n *Node
+
+	mu      sync.Mutex
+	tracker readiness.Tracker
+}
+
+// run takes samples until ctx ends, so that the result does not depend on how often it is requested.
+func (m *readinessMonitor) run(ctx context.Context) {
+	for sleep.For(ctx, readinessInterval) {
+		m.takeSample()
+	}
+}
+
+func (m *readinessMonitor) takeSample() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	n, now := m.n, time.Now()
+	s := readiness.Sample{ZooKeeper: n.zk.State().Connected}
+	if f := n.state.currentView().follower; f != nil {
+		if link := f.Status(); link.Connected && link.InSync {
+			applied, _ := n.store.Applied()
+			s.Connected, s.Local = link.Since, min(applied, n.store.Log().Positions().Flush)
+			s.LeaderCommit, s.LeaderTime = link.LeaderCommit, now.Add(-link.LastHeard-link.QueueDelay)
+		}
+	}
+	m.tracker.Slack = readinessInterval + n.cfg.ElectionTimeout/10 // the leader's heartbeat interval
+	m.tracker.Observe(now, s)
+}
+
+// addReadiness sets Status.Ready and Status.NotReadyReason from the other fields of the status.
+func (m *readinessMonitor) addReadiness(s *adminapi.Status) {
+	m.takeSample()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s.NotReadyReason = m.tracker.Check(s, m.n.health.unhealthyReason() != "")
+	s.Ready = s.NotReadyReason == ""
+}

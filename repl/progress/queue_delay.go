@@ -1,0 +1,27 @@
+package progress
+
+import "time"
+
+// maxClockDrift is the divisor of the largest tolerated rate difference between two clocks: 1%.
+const maxClockDrift = 100
+
+// QueueDelay estimates how long heartbeats wait in socket buffers and proxies. The clocks of sender
+// and receiver differ by an unknown offset, so the delay is measured relative to the fastest
+// heartbeat of the connection, as in LEDBAT (RFC 6817). The zero value is ready for use.
+type QueueDelay struct {
+	fastest time.Time // the sender's time zero by the receiver's clock, as implied by the fastest heartbeat
+	last    time.Time // arrival of the previous heartbeat
+}
+
+// Observe returns the queueing delay of a heartbeat. `sent` is its time by the sender's monotonic
+// clock, and `now` is its arrival by the receiver's clock.
+func (q *QueueDelay) Observe(sent time.Duration, now time.Time) time.Duration {
+	origin := now.Add(-sent)
+	if q.last.IsZero() {
+		q.fastest = origin
+	} else if q.fastest = q.fastest.Add(now.Sub(q.last) / maxClockDrift); origin.Before(q.fastest) {
+		q.fastest = origin
+	}
+	q.last = now
+	return origin.Sub(q.fastest)
+}
