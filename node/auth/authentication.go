@@ -8,10 +8,12 @@ import (
 	"crypto/sha256"
 	"errors"
 	"log/slog"
-	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"baton/node/sleep"
 )
 
 // Errors returned by [Authenticator.Login]. Their text is safe to send to the client.
@@ -23,11 +25,22 @@ var (
 // Credentials are the data that a client presents to log in.
 type Credentials struct {
 	Login, Passcode string
+	// UnescapedPasscode is a second interpretation of Passcode, for protocols in which only some
+	// clients escape it. The login succeeds if either matches. It may be empty.
+	UnescapedPasscode string
 	// Certified is the user name in a verified client certificate, or "" if there is none. A
 	// certified user needs no passcode.
 	Certified string
 	Address   string // IP address of the client
 }
+
+// passcodes returns the distinct interpretations of the passcode.
+func (c Credentials) passcodes() []string {
+	return slices.Compact([]string{c.Passcode, cmp.Or(c.UnescapedPasscode, c.Passcode)})
+}
+
+// maxTrackedAddresses bounds Authenticator.knownAddresses.
+const maxTrackedAddresses = 4096
 
 // Authenticator verifies logins against a users file. It is safe for concurrent use.
 type Authenticator struct {
@@ -35,8 +48,12 @@ type Authenticator struct {
 	log   *slog.Logger
 	users atomic.Pointer[Users]
 
-	hashSlots  chan struct{} // semaphore that limits concurrent PBKDF2 computations
-	throttle   loginThrottle
+	hashes     *hashScheduler
+	duplicates keyedMutex    // by network, user name and passcode
+	attempts   keyedMutex    // by network and user name
+	guesses    windowCounter // attempts by network and user name
+	failures   windowCounter // failed logins by network
+
 	failed     atomic.Uint64
 	refusedLog LogLimiter // limits log lines about refused logins
 	deniedLog  LogLimiter
@@ -56,7 +73,7 @@ type Authenticator struct {
 // Open returns an Authenticator for a users file. log may be nil. Errors include the file name and,
 // if known, the line number.
 func Open(path string, log *slog.Logger) (*Authenticator, error) {
-	g := &Authenticator{path: path, log: cmp.Or(log, slog.New(slog.DiscardHandler)), cacheKey: rand.Text(), hashSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+	g := &Authenticator{path: path, log: cmp.Or(log, slog.New(slog.DiscardHandler)), cacheKey: rand.Text(), hashes: newHashScheduler()}
 	g.cache.of = map[string]string{}
 	u, err := Load(path)
 	if err != nil {
@@ -96,8 +113,8 @@ func (g *Authenticator) Revalidate(u *User) *User {
 	return nil
 }
 
-// Login authenticates a client and returns its user, or [ErrRefused]. It can take seconds if the
-// client's address is throttled. It returns [ErrBusy] if ctx ends first.
+// Login authenticates a client and returns its user, or [ErrRefused]. It can take seconds if
+// logins of the same user from the same address are failing. It returns [ErrBusy] if ctx ends first.
 func (g *Authenticator) Login(ctx context.Context, c Credentials) (*User, error) {
 	u, err := g.authenticate(ctx, c)
 	if err == nil {
@@ -115,39 +132,69 @@ func (g *Authenticator) authenticate(ctx context.Context, c Credentials) (*User,
 		return nil, g.refuseLogin(c, "the certificate's user is not in the users file")
 	}
 	u := users.Find(c.Login)
-	// A user-chosen passcode bypasses the throttle only if the user has logged in from this address
-	// before. Otherwise an attacker could detect wrong guesses without waiting out the delay.
-	if g.verifyCached(u, c.Passcode) && (u.passcode.rounds == 0 || g.hasLoggedInFrom(u.Name, c.Address)) {
-		return u, nil
+	if err := g.verifyThrottled(ctx, users, u, c); err != nil {
+		return nil, err
 	}
-	leave, err := g.throttle.acquire(ctx, c.Address)
+	return u, nil
+}
+
+// verifyThrottled verifies the passcode of u, which is nil for an unknown user. A user name gets
+// one attempt at a time from each network, and a failure delays only that name's next attempt.
+func (g *Authenticator) verifyThrottled(ctx context.Context, users *Users, u *User, c Credentials) error {
+	network := networkOf(c.Address)
+	source := keyOf([2]string{network, c.Login})
+	if g.bypassesThrottle(u, c, source) {
+		return nil
+	}
+	// Clients that repeat one outdated passcode take a single place in the queue of attempts.
+	unlockDuplicates, err := g.duplicates.lock(ctx, keyOf([3]string{network, c.Login, c.Passcode}))
 	if err != nil {
-		return nil, ErrBusy
+		return err
 	}
-	defer leave()
-	if g.verifyCached(u, c.Passcode) {
-		return u, nil
+	defer unlockDuplicates()
+	if g.bypassesThrottle(u, c, source) {
+		return nil
 	}
-	if users.maxRounds > 0 {
-		select {
-		case g.hashSlots <- struct{}{}:
-		case <-ctx.Done():
-			return nil, ErrBusy
-		}
-		fits := g.verifyCached(u, c.Passcode) || users.verifySlow(u, c.Passcode) // a concurrent login may have filled the cache
-		<-g.hashSlots
-		if fits {
-			g.cachePasscode(u, c.Passcode)
-			return u, nil
-		}
+	g.guesses.add(source)
+	unlock, err := g.attempts.lock(ctx, source)
+	if err != nil {
+		return err
+	}
+	begin, delay := time.Now(), time.Duration(0)
+	switch {
+	case g.verifyCached(u, c):
+	case users.maxRounds > 0:
+		err, delay = g.verifySlow(ctx, users, u, c), slowFailureDelay
+	default:
+		err = ErrRefused
+	}
+	if err == nil {
+		g.recordLogin(u.Name, c.Address) // lets the waiting duplicates bypass the throttle
+	}
+	if !errors.Is(err, ErrRefused) {
+		unlock()
+		return err
+	}
+	if g.failures.add(keyOf(network)) > failuresBeforeThrottle {
+		delay = failureDelay
 	}
 	why := "wrong password"
 	if u == nil {
 		why = "unknown user"
 	}
 	err = g.refuseLogin(c, why)
-	g.throttle.recordFailure(ctx, c.Address)
-	return nil, err
+	delay -= time.Since(begin)
+	time.AfterFunc(delay, unlock) // a client cannot shorten the delay by disconnecting
+	sleep.For(ctx, delay)
+	return err
+}
+
+// bypassesThrottle reports whether a login succeeds immediately. A chosen passcode qualifies only
+// from a known address, and only while there are few guesses. Otherwise an attacker could detect
+// wrong guesses without waiting out the delay.
+func (g *Authenticator) bypassesThrottle(u *User, c Credentials, source throttleKey) bool {
+	return g.verifyCached(u, c) &&
+		(!u.hasChosenPasscode() || g.hasLoggedInFrom(u.Name, c.Address) && g.guesses.recent(source) < guessesBeforeBypassEnds)
 }
 
 // dummyUser replaces an unknown user, so that the login takes as long as for a known user.
@@ -155,15 +202,17 @@ var dummyUser = &User{passcode: passcodeHash{salt: "0123456789abcdef"}}
 
 // verifyCached is the fast path of a login. It verifies generated passcodes, and user-chosen
 // passcodes that are in the cache.
-func (g *Authenticator) verifyCached(u *User, passcode string) bool {
+func (g *Authenticator) verifyCached(u *User, c Credentials) bool {
 	u = cmp.Or(u, dummyUser)
 	if u.passcode.rounds == 0 {
-		return u.passcode.verify(passcode)
+		return slices.ContainsFunc(c.passcodes(), u.passcode.verify)
 	}
 	g.cache.Lock()
 	defer g.cache.Unlock()
 	proof, ok := g.cache.of[u.passcode.hash]
-	return ok && hmac.Equal([]byte(proof), []byte(g.cacheMAC(passcode)))
+	return ok && slices.ContainsFunc(c.passcodes(), func(passcode string) bool {
+		return hmac.Equal([]byte(proof), []byte(g.cacheMAC(passcode)))
+	})
 }
 
 // recordLogin remembers a user's address. It logs only the first login from each address, because
@@ -196,19 +245,6 @@ func (g *Authenticator) cachePasscode(u *User, passcode string) {
 	g.cache.Lock()
 	defer g.cache.Unlock()
 	g.cache.of[u.passcode.hash] = g.cacheMAC(passcode)
-}
-
-// verifySlow verifies a passcode with PBKDF2. It takes the same time for every user, including an
-// unknown (nil) one.
-func (u *Users) verifySlow(x *User, passcode string) (fits bool) {
-	done := 0
-	if x != nil && x.passcode.rounds > 0 {
-		fits, done = x.passcode.verify(passcode), x.passcode.rounds
-	}
-	if done < u.maxRounds {
-		deriveKey(passcode, dummyUser.passcode.salt, u.maxRounds-done)
-	}
-	return fits
 }
 
 // maxLoggedName limits the length, in bytes, of an untrusted user name in the logs.

@@ -51,7 +51,9 @@ func open(t testing.TB, entries ...auth.Entry) *auth.Authenticator {
 	return g
 }
 
-func TestLogin(t *testing.T) {
+func TestLogin(t *testing.T) { synctest.Test(t, testLogin) }
+
+func testLogin(t *testing.T) {
 	made, kept := auth.NewPasscode()
 	own := fastPBKDF2Hash(t, "correct horse battery")
 	g := open(t, auth.Entry{Name: "made", Passcode: kept}, auth.Entry{Name: "own", Passcode: own}, auth.Entry{Name: "certified"})
@@ -101,29 +103,6 @@ func TestPasswordVerificationIsCached(t *testing.T) {
 	}
 	all.Wait()
 	require.Less(t, time.Since(begin), 200*once, "of 1000 times as much, if each were checked")
-}
-
-// If the file contains a PBKDF2 hash, failed logins take the same time for unknown users and
-// generated passcodes.
-func TestFailedLoginsTakeConstantTime(t *testing.T) {
-	_, kept := auth.NewPasscode()
-	own := fastPBKDF2Hash(t, "correct horse battery")
-	g := open(t, auth.Entry{Name: "made", Passcode: kept}, auth.Entry{Name: "own", Passcode: own})
-	fastest := map[string]time.Duration{}
-	for range 3 {
-		for _, name := range []string{"made", "own", "unknown"} {
-			begin := time.Now()
-			_, err := g.Login(t.Context(), auth.Credentials{Login: name, Passcode: "wrong", Address: name})
-			require.ErrorIs(t, err, auth.ErrRefused)
-			if d := time.Since(begin); fastest[name] == 0 || d < fastest[name] {
-				fastest[name] = d
-			}
-		}
-	}
-	for name, d := range fastest {
-		require.Greater(t, 3*d, fastest["own"], name)
-		require.Less(t, d, 3*fastest["own"], name)
-	}
 }
 
 // An address that guesses passcodes gets one answer per second. Other addresses and valid logins

@@ -21,4 +21,12 @@
 //
 // To prevent timing attacks, every failed login takes as long as the slowest hash in the file, even
 // if the user name is unknown.
+//
+// # Throttling
+//
+// Many users can share the address of a proxy, so no login waits for the delay of another user
+// name. Each name gets one attempt at a time from each address. After 10 failures from an address
+// within a minute, each failure takes one second. Only existing users with a chosen passcode need
+// PBKDF2, and names without a recent failure go first. Known and unknown names pass through the
+// same queues and counters, which have a fixed maximum size.
 package auth

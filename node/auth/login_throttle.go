@@ -2,40 +2,36 @@ package auth
 
 import (
 	"context"
-	"maps"
+	"hash/maphash"
 	"net/netip"
 	"sync"
 	"time"
-
-	"baton/node/sleep"
 )
 
 const (
-	failuresBeforeThrottle = 10              // failed logins per address and minute before throttling starts
-	failureDelay           = time.Second     // delay after each further failed login
-	maxTrackedAddresses    = 4096            // maximum number of addresses tracked individually
-	sharedAddress          = "other address" // key shared by all addresses once maxTrackedAddresses is reached
+	throttleWindow         = time.Minute
+	failuresBeforeThrottle = 10          // failed logins per address and window before throttling starts
+	failureDelay           = time.Second // duration of each further failed login
+	// slowFailureDelay is the minimum duration of a failed login if the users file has a PBKDF2 hash.
+	// It hides the variation of the hashing time.
+	slowFailureDelay = 500 * time.Millisecond
+	// guessesBeforeBypassEnds is the number of attempts per user, address and window after which
+	// cached passcodes are throttled too.
+	guessesBeforeBypassEnds = 300
+	maxCounters             = 1 << 16 // keys per windowCounter; about 5 MiB
 )
 
-// loginThrottle slows down passcode guessing. An address with many recent failures gets one login
-// attempt at a time, and each further failure is delayed. Logins that succeed on the fast path
-// bypass the throttle.
-type loginThrottle struct {
-	mu        sync.Mutex
-	byAddress map[string]*failureCounter
-}
+// throttleKey is a keyed hash of a user name, an address or a passcode, or of several of them. Its
+// size does not depend on client input.
+type throttleKey uint64
 
-type failureCounter struct {
-	since   time.Time
-	n       int
-	attempt chan struct{} // semaphore of capacity 1, held during a login attempt
-}
+var throttleSeed = maphash.MakeSeed()
 
-func (f *failureCounter) isExpired(now time.Time) bool { return now.Sub(f.since) >= time.Minute }
+func keyOf[T comparable](v T) throttleKey { return throttleKey(maphash.Comparable(throttleSeed, v)) }
 
-// throttleKey returns the key under which failed logins from an address are counted. IPv6 addresses
+// networkOf returns the address under which a client's failed logins are counted. IPv6 addresses
 // are grouped by /64 prefix, because one host can use many of them.
-func throttleKey(address string) string {
+func networkOf(address string) string {
 	ip, err := netip.ParseAddr(address)
 	if err != nil || ip.Unmap().Is4() {
 		return address
@@ -44,54 +40,95 @@ func throttleKey(address string) string {
 	return p.String()
 }
 
-// acquire serializes the login attempts of a throttled address. It returns immediately if the
-// address is not throttled. The caller must call the returned function when the attempt ends.
-func (b *loginThrottle) acquire(ctx context.Context, address string) (leave func(), err error) {
-	b.mu.Lock()
-	f := b.byAddress[throttleKey(address)]
-	if f == nil && len(b.byAddress) >= maxTrackedAddresses {
-		f = b.byAddress[sharedAddress]
+// windowCounter counts events per key in windows of throttleWindow. It resets all counts when it
+// holds maxCounters keys. The zero value is ready to use, and is safe for concurrent use.
+type windowCounter struct {
+	mu     sync.Mutex
+	counts map[throttleKey]windowCount
+}
+
+type windowCount struct {
+	start, last time.Time // times of the first and the latest event of the window
+	n           int
+}
+
+// add counts an event and returns the number of events in the key's current window.
+func (w *windowCounter) add(key throttleKey) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	c, ok := w.counts[key]
+	if w.counts == nil || !ok && len(w.counts) >= maxCounters {
+		w.counts = map[throttleKey]windowCount{}
 	}
-	free := f == nil || f.isExpired(time.Now()) || f.n < failuresBeforeThrottle
-	b.mu.Unlock()
-	if free {
-		return func() {}, nil
+	if c.last = time.Now(); c.last.Sub(c.start) >= throttleWindow {
+		c.start, c.n = c.last, 0
 	}
+	c.n++
+	w.counts[key] = c
+	return c.n
+}
+
+// recent returns the number of events in the key's latest window. It returns 0 if the key had no
+// event for throttleWindow.
+func (w *windowCounter) recent(key throttleKey) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if c := w.counts[key]; time.Since(c.last) < throttleWindow {
+		return c.n
+	}
+	return 0
+}
+
+// semaphore is a counting semaphore that serves its waiters in FIFO order.
+type semaphore chan struct{}
+
+// acquire returns ErrBusy if ctx ends first.
+func (s semaphore) acquire(ctx context.Context) error {
 	select {
-	case f.attempt <- struct{}{}:
-		return func() { <-f.attempt }, nil
+	case s <- struct{}{}:
+		return nil
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return ErrBusy
 	}
 }
 
-// recordFailure counts a failed login, and sleeps if the address has exceeded its limit.
-func (b *loginThrottle) recordFailure(ctx context.Context, address string) {
-	if b.countFailure(throttleKey(address), time.Now()) {
-		sleep.For(ctx, failureDelay)
-	}
+func (s semaphore) release() { <-s }
+
+// keyedMutex provides one mutex per key. A key uses memory only while its mutex is held or awaited.
+// The zero value is ready to use.
+type keyedMutex struct {
+	mu    sync.Mutex
+	locks map[throttleKey]*keyLock
 }
 
-func (b *loginThrottle) countFailure(address string, now time.Time) (slow bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.byAddress == nil {
-		b.byAddress = map[string]*failureCounter{}
+type keyLock struct {
+	semaphore
+	references int // the holder and the waiters
+}
+
+// lock returns ErrBusy if ctx ends first. Any goroutine may call unlock, exactly once.
+func (m *keyedMutex) lock(ctx context.Context, key throttleKey) (unlock func(), err error) {
+	m.mu.Lock()
+	if m.locks == nil {
+		m.locks = map[throttleKey]*keyLock{}
 	}
-	if b.byAddress[address] == nil && len(b.byAddress) >= maxTrackedAddresses {
-		maps.DeleteFunc(b.byAddress, func(_ string, f *failureCounter) bool { return f.isExpired(now) })
-		if len(b.byAddress) >= maxTrackedAddresses {
-			address = sharedAddress
+	l := m.locks[key]
+	if l == nil {
+		l = &keyLock{semaphore: make(semaphore, 1)}
+		m.locks[key] = l
+	}
+	l.references++
+	m.mu.Unlock()
+	dereference := func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if l.references--; l.references == 0 {
+			delete(m.locks, key)
 		}
 	}
-	f := b.byAddress[address]
-	if f == nil {
-		f = &failureCounter{attempt: make(chan struct{}, 1)}
-		b.byAddress[address] = f
+	if err := l.acquire(ctx); err != nil {
+		dereference()
+		return nil, err
 	}
-	if f.isExpired(now) {
-		f.since, f.n = now, 0
-	}
-	f.n++
-	return f.n > failuresBeforeThrottle
+	return func() { l.release(); dereference() }, nil
 }

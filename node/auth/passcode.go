@@ -103,8 +103,8 @@ func (s passcodeHash) verify(passcode string) bool {
 	return subtle.ConstantTimeCompare([]byte(s.computeHash(passcode)), []byte(s.hash)) == 1 && passcode != ""
 }
 
-// deriveKey runs PBKDF2-SHA-256. It takes about 0.1 s with roundsNew iterations.
-func deriveKey(passcode, salt string, rounds int) string {
+// deriveKey runs PBKDF2-SHA-256. It takes about 0.1 s with roundsNew iterations. Tests replace it.
+var deriveKey = func(passcode, salt string, rounds int) string {
 	b, err := pbkdf2.Key(sha256.New, passcode, []byte(salt), rounds, sha256.Size)
 	if err != nil {
 		panic(err) // unreachable: the key and salt lengths satisfy FIPS 140

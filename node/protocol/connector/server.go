@@ -152,8 +152,12 @@ func (s *Server) admitConn(l *Listener, nc net.Conn) {
 	}
 	c := newConn(s, l, nc, host)
 	s.mu.Lock()
-	full := len(s.mu.conns) >= s.cfg.MaxConnections && !s.evictUnauthenticated() ||
-		s.cfg.MaxConnectionsPerAddress > 0 && s.mu.addresses[host] >= s.cfg.MaxConnectionsPerAddress
+	var full bool
+	if s.cfg.MaxConnectionsPerAddress > 0 && s.mu.addresses[host] >= s.cfg.MaxConnectionsPerAddress {
+		full = !s.evictUnauthenticated(host)
+	} else if len(s.mu.conns) >= s.cfg.MaxConnections {
+		full = !s.evictUnauthenticated("")
+	}
 	closed := s.mu.closed
 	if !full && !closed && refusal == nil {
 		s.mu.conns[c] = struct{}{}
@@ -175,17 +179,17 @@ func (s *Server) admitConn(l *Listener, nc net.Conn) {
 	}
 }
 
-// loginGrace is how long a connection that has not logged in is safe from eviction when the server
-// is full.
+// loginGrace is how long a connection that has not logged in is safe from eviction when a
+// connection limit is reached.
 const loginGrace = time.Second
 
 // evictUnauthenticated closes the oldest connection that has not logged in within loginGrace, and
 // reports whether there was one. Unauthenticated connections thus cannot lock out valid clients.
-// The caller holds s.mu.
-func (s *Server) evictUnauthenticated() bool {
+// If host is not empty, only its connections are candidates. The caller holds s.mu.
+func (s *Server) evictUnauthenticated(host string) bool {
 	var oldest *Conn
 	for c := range s.mu.conns {
-		if c.info.Load() == nil && !c.evicted.Load() && (oldest == nil || c.number < oldest.number) {
+		if (host == "" || c.Host == host) && c.info.Load() == nil && !c.evicted.Load() && (oldest == nil || c.number < oldest.number) {
 			oldest = c
 		}
 	}

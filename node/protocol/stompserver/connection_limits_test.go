@@ -229,18 +229,24 @@ func TestConnectionFlood(t *testing.T) {
 
 // Unauthenticated connections cannot lock out new clients or displace logged-in ones.
 func TestUnauthenticatedConnectionsAreEvicted(t *testing.T) {
-	_, address := startServer(t, brokertest.NewLog(), func(c *config) { c.MaxConnections = 5 })
-	member := dial(t, address, "1.2")
-	for range 10 {
-		dialRaw(t, address)
+	for name, limits := range map[string]connector.Limits{"node limit": {MaxConnections: 5}, "address limit": {MaxConnectionsPerAddress: 5}} {
+		t.Run(name, func(t *testing.T) {
+			_, address := startServer(t, brokertest.NewLog(), func(c *config) {
+				c.MaxConnections, c.MaxConnectionsPerAddress, c.ConnectTimeout = limits.MaxConnections, limits.MaxConnectionsPerAddress, time.Hour
+			})
+			member := dial(t, address, "1.2")
+			for range 10 {
+				dialRaw(t, address)
+			}
+			eventually(t, "a client that logs in is served", func() bool {
+				c := dialRaw(t, address)
+				c.frame("CONNECT", "accept-version:1.2", "host:x")
+				f, err := c.Next()
+				return err == nil && f.Command == "CONNECTED"
+			})
+			member.publish("q", "1")
+		})
 	}
-	eventually(t, "a client that logs in is served", func() bool {
-		c := dialRaw(t, address)
-		c.frame("CONNECT", "accept-version:1.2", "host:x")
-		f, err := c.Next()
-		return err == nil && f.Command == "CONNECTED"
-	})
-	member.publish("q", "1")
 }
 
 func TestConnectionsPerAddress(t *testing.T) {
