@@ -435,6 +435,7 @@ func TestParseURI(t *testing.T) {
 		{"a:1, b:2,a:1", client.Config{Addresses: []string{"a:1", "b:2"}}},
 		{"[::1]:61613", client.Config{Addresses: []string{"[::1]:61613"}}},
 		{"stomp://me:s%3Acret@a:1", client.Config{Addresses: []string{"a:1"}, Login: "me", Passcode: "s:cret"}},
+		{"stomp://me:s:c:r%5Cet@a:1", client.Config{Addresses: []string{"a:1"}, Login: "me", Passcode: `s:c:r\et`}},
 		{"tcp://a:1?timeout=5", client.Config{Addresses: []string{"a:1"}, Timeout: 5 * time.Millisecond}},
 		{"failover:(stomp://a:1,stomp://b:2)", client.Config{Addresses: []string{"a:1", "b:2"}}},
 		{"failover://(stomp://a:1)", client.Config{Addresses: []string{"a:1"}}},

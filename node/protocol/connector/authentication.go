@@ -13,6 +13,7 @@ import (
 // Name is only for display.
 type LoginRequest struct {
 	ID, Name, Login, Passcode string
+	UnescapedPasscode         string // see [auth.Credentials]
 	// ConnectionID names a logical connection that survives reconnects, or is empty if the protocol
 	// has none. A login with the same ConnectionID, host and user replaces the old socket
 	// immediately.
@@ -29,7 +30,7 @@ func (c *Conn) Login(req LoginRequest) error {
 	if c.leaving.Swap(false) {
 		c.deadline = time.Now().Add(c.s.cfg.ConnectTimeout)
 	}
-	if err := c.authenticate(req.Login, req.Passcode); err != nil {
+	if err := c.authenticate(auth.Credentials{Login: req.Login, Passcode: req.Passcode, UnescapedPasscode: req.UnescapedPasscode, Address: c.Host}); err != nil {
 		return err
 	}
 	p := &clientInfo{clientID: req.ID, login: req.Login, name: req.Name, host: c.Host,
@@ -54,7 +55,7 @@ func (c *Conn) Login(req LoginRequest) error {
 
 // authenticate verifies the client's password or certificate, and sets the permissions of the
 // session.
-func (c *Conn) authenticate(name, passcode string) error {
+func (c *Conn) authenticate(req auth.Credentials) error {
 	users, remote := c.s.cfg.Users, c.nc.RemoteAddr().String()
 	if users == nil {
 		c.Session.Authorize("", remote, nil)
@@ -62,8 +63,14 @@ func (c *Conn) authenticate(name, passcode string) error {
 	}
 	ctx, cancel := context.WithDeadline(c.s.ctx, c.deadline)
 	defer cancel()
-	req := auth.Credentials{Login: name, Passcode: passcode, Address: c.Host}
-	if name == "" {
+	go func() { // an evicted connection must not keep its place until the deadline
+		select {
+		case <-c.socketClosed:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	if req.Login == "" {
 		req.Certified = c.certificateUser()
 	}
 	u, err := users.Login(ctx, req)

@@ -50,6 +50,16 @@ func appendEscaped(dst []byte, v Version, s string) []byte {
 	return dst
 }
 
+// Unescape decodes the escape sequences of STOMP 1.2 in a header value. It returns "" if the value
+// has an undefined escape sequence.
+func Unescape(value string) string {
+	b, err := appendUnescaped(nil, V12, []byte(value))
+	if err != nil {
+		return ""
+	}
+	return string(b)
+}
+
 // appendUnescaped appends a header name or value with its escapes decoded. It fails on an escape
 // that version v does not define.
 func appendUnescaped(dst []byte, v Version, s []byte) ([]byte, error) {

@@ -360,3 +360,25 @@ func TestUsersFileReload(t *testing.T) {
 	clients["kept"].frame("SUBSCRIBE", "id:1", "destination:/queue/in", "receipt:s")
 	clients["kept"].wantReceipt("s")
 }
+
+// A client may send its password verbatim, as the specification requires, or with escape sequences.
+func TestPasswordWithColonOrBackslash(t *testing.T) {
+	const password = `a:long\\cpass:word\\`
+	u := newUsers(t, auth.Entry{Name: "ann"})
+	var err error
+	u.kept, err = auth.HashPassword(password)
+	require.NoError(t, err)
+	u.write(auth.Entry{Name: "ann"})
+	_, err = u.gate.Reload()
+	require.NoError(t, err)
+	_, address := startServer(t, brokertest.NewLog(), u.serve)
+	for _, sent := range []string{strings.NewReplacer(":", `\c`, `\`, `\\`).Replace(password), password} {
+		for _, command := range []string{"CONNECT", "STOMP"} {
+			for _, version := range []string{"1.0", "1.1", "1.2"} {
+				c := dialRaw(t, address)
+				c.raw(fmt.Sprintf("%s\naccept-version:%s\nlogin:ann\npasscode:%s\n\n\x00", command, version, sent))
+				c.want("CONNECTED")
+			}
+		}
+	}
+}

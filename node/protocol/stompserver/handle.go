@@ -117,7 +117,9 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 	c.HeartbeatInterval.Store(int64(answer.Offer))
 	c.ReadTimeout = time.Duration(float64(answer.Want) * c.cfg.HeartBeatGrace)
 	client := f.Get("client-id")
-	switch err := c.Login(connector.LoginRequest{ID: client, Name: f.Get("client-name"), Login: f.Get("login"), Passcode: f.Get("passcode"), SendsHeartbeats: answer.Want > 0}); {
+	passcode := f.Get("passcode") // some clients escape it, although the specification does not
+	switch err := c.Login(connector.LoginRequest{ID: client, Name: f.Get("client-name"), Login: f.Get("login"),
+		Passcode: passcode, UnescapedPasscode: stomp.Unescape(passcode), SendsHeartbeats: answer.Want > 0}); {
 	case errors.Is(err, connector.ErrDisconnected):
 		return err
 	case err != nil:
