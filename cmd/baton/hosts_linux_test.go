@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -30,6 +31,9 @@ type hosts struct {
 }
 
 const switchHost = "s"
+
+// networks counts the calls of newHosts, so that parallel tests use different namespaces.
+var networks atomic.Int32
 
 // address returns a host's address. Hosts 1 to 3 have those of the installation guide.
 func (h *hosts) address(i int) string { return fmt.Sprintf("10.0.0.%d", cmp.Or(i, 9)) }
@@ -57,7 +61,7 @@ func (h *hosts) run(cmd *exec.Cmd) string {
 
 // newHosts creates a switch, one client host and three server hosts.
 func newHosts(t *testing.T) *hosts {
-	h := &hosts{t: t, name: fmt.Sprintf("baton-%d-", os.Getpid()), dir: t.TempDir()}
+	h := &hosts{t: t, name: fmt.Sprintf("baton-%d-%d-", os.Getpid(), networks.Add(1)), dir: t.TempDir()}
 	for _, program := range []string{"ip", "nft", "java"} {
 		if _, err := exec.LookPath(program); err != nil {
 			missing(t, "%v", err)
@@ -237,15 +241,21 @@ type producer struct {
 	ended chan struct{}
 }
 
+// produce starts a producer that connects to the nodes directly.
 func (h *hosts) produce(login, passcode string) *producer {
-	if out, err := exec.Command(python, "-c", "import stomp").CombinedOutput(); err != nil {
-		missing(h.t, "%s has no module stomp (Debian: python3-stomp): %v %s", python, err, out)
-	}
 	at := make([]string, 3)
 	for i := range at {
 		at[i] = h.address(i+1) + ":61613"
 	}
-	cmd := h.in(0, python, filepath.Join("testdata", "hosts.py"), strings.Join(at, ","), "orders", login, passcode, filepath.Join(h.dir, "prod", "ca.crt"))
+	return h.produceAt(at, login, passcode, filepath.Join(h.dir, "prod", "ca.crt"))
+}
+
+// produceAt starts a producer that tries the addresses in turn, and trusts the CA file.
+func (h *hosts) produceAt(at []string, login, passcode, ca string) *producer {
+	if out, err := exec.Command(python, "-c", "import stomp").CombinedOutput(); err != nil {
+		missing(h.t, "%s has no module stomp (Debian: python3-stomp): %v %s", python, err, out)
+	}
+	cmd := h.in(0, python, filepath.Join("testdata", "hosts.py"), strings.Join(at, ","), "orders", login, passcode, ca)
 	in, err := cmd.StdinPipe()
 	require.NoError(h.t, err)
 	cmd.Stderr = os.Stderr
@@ -277,9 +287,11 @@ func (c *producer) outage(t *testing.T, least time.Duration, f func()) (lacked t
 	t.Helper()
 	c.mu.Lock()
 	c.mu.gap = 0
-	begun := c.mu.sent
 	c.mu.Unlock()
 	f()
+	c.mu.Lock()
+	begun := c.mu.sent
+	c.mu.Unlock()
 	const interval = 5 * time.Millisecond
 	tick := time.NewTicker(interval)
 	defer tick.Stop()

@@ -66,8 +66,8 @@ def connect(on_message=None):
 
 stop = threading.Event()
 threading.Thread(target=lambda: (sys.stdin.read(), stop.set()), daemon=True).start()
-link, n = connect(), 0
-while not stop.is_set():
+link, n, known = connect(), 0, True
+while not (known and stop.is_set()):  # an unconfirmed batch may be stored in part
     names = [str(n + i) for i in range(AT_ONCE)]
     try:
         for name in names:
