@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"baton/node/protocol/stomp"
+	"baton/node/resolver"
 	"baton/node/sleep"
 )
 
@@ -174,14 +175,7 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 }
 
 func (c *Client) handshakeTLS(ctx context.Context, raw net.Conn, address string) (net.Conn, error) {
-	cfg := &tls.Config{}
-	if c.cfg.TLS != nil {
-		cfg = c.cfg.TLS.Clone()
-	}
-	if cfg.ServerName == "" {
-		cfg.ServerName, _, _ = net.SplitHostPort(address)
-	}
-	t := tls.Client(raw, cfg)
+	t := resolver.TLSClient(raw, address, c.cfg.TLS)
 	err := t.HandshakeContext(ctx)
 	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
 		err = errors.New("the broker does not use TLS on this port; use a stomp:// address")

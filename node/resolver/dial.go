@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -32,16 +33,32 @@ func DialTLS(ctx context.Context, network, address string, config *tls.Config) (
 	if err != nil {
 		return nil, err
 	}
-	if config.ServerName == "" {
-		config = config.Clone()
-		config.ServerName, _, _ = net.SplitHostPort(address)
-	}
-	conn := tls.Client(raw, config)
+	conn := TLSClient(raw, address, config)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		raw.Close()
 		return nil, err
 	}
 	return conn, nil
+}
+
+// TLSClient is like [tls.Client], but verifies the host of address unless config has a ServerName.
+// config may be nil. Its VerifyConnection receives that host as ServerName. Package tls would pass
+// an empty name for an IP address, because the SNI extension cannot contain one.
+func TLSClient(raw net.Conn, address string, config *tls.Config) *tls.Conn {
+	if config = config.Clone(); config == nil {
+		config = new(tls.Config)
+	}
+	if config.ServerName == "" {
+		host, _, _ := net.SplitHostPort(address)
+		config.ServerName, _, _ = strings.Cut(host, "%") // certificates hold IPv6 addresses without a zone
+	}
+	if verify := config.VerifyConnection; verify != nil {
+		config.VerifyConnection = func(s tls.ConnectionState) error {
+			s.ServerName = config.ServerName
+			return verify(s)
+		}
+	}
+	return tls.Client(raw, config)
 }
 
 // Listen is like [net.Listen] for TCP, but uses the cache. It listens on one address of a name, and

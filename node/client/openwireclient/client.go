@@ -68,11 +68,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		return nil, err
 	}
 	if cfg.TLS != nil {
-		t := cfg.TLS.Clone()
-		if t.ServerName == "" {
-			t.ServerName, _, _ = net.SplitHostPort(cfg.Address)
-		}
-		nc = tls.Client(nc, t)
+		nc = resolver.TLSClient(nc, cfg.Address, cfg.TLS)
 	}
 	c := &Client{cfg: cfg, id: openwire.ConnectionID{Value: "ID:baton-" + rand.Text() + ":1"}, nc: nc, dec: openwire.NewDecoder(nc),
 		done: make(chan struct{}), announced: make(chan struct{}), waiting: map[int32]func(error){}}
