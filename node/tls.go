@@ -38,7 +38,7 @@ type certificates struct {
 	keys   *certs.Keys // nil if TLS is disabled
 
 	reloadErr    reloadError
-	expiryWarned string // file and expiry time of the last warning; owned by Node.runReload
+	expiryWarned string // text of the last warning; owned by Node.runReload
 }
 
 // load reads the certificates from Config.TLS, if that is set.
@@ -64,7 +64,7 @@ func (c *certificates) reload() {
 			Error("certificate reload failed; keeping the previous certificates", "error", err)
 	}
 	if changed {
-		_, at := c.keys.Expiry()
+		at := c.keys.Expiry().At
 		c.events.Add(adminapi.KindCertificates, 0, "reloaded the certificates; they expire on "+at.Format(time.DateOnly)).
 			Info("certificates reloaded", "expires", at)
 	}
@@ -75,12 +75,21 @@ func (c *certificates) warnOfExpiry() {
 	if c.keys == nil {
 		return
 	}
-	file, at := c.keys.Expiry()
-	if about := file + at.String(); time.Until(at) < adminapi.ExpiryWarning && c.expiryWarned != about {
-		c.expiryWarned = about
-		c.events.Add(adminapi.KindCertificates, 0, fmt.Sprintf("certificate %s expires on %s; renew it with baton cert issue", file, at.UTC().Format(time.RFC1123))).
-			Warn("certificate expires soon; renew it with baton cert issue", "file", file, "expires", at)
+	s := c.describe()
+	if text := describeExpiry(s, "expires"); time.Until(s.Expires) < adminapi.ExpiryWarning && c.expiryWarned != text {
+		c.expiryWarned = text
+		c.events.Add(adminapi.KindCertificates, 0, text).
+			Warn("certificate expires soon", "file", s.File, "position", s.Position, "subject", s.Subject, "expires", s.Expires)
 	}
+}
+
+// describeExpiry names the certificate that expires first, its expiry time and the remedy.
+func describeExpiry(s adminapi.Security, verb string) string {
+	at := s.Expires.UTC().Format(time.RFC1123)
+	if ca := s.ExpiringCA(); ca != "" {
+		return fmt.Sprintf("the %s in %s %s on %s; replace it with a renewed CA certificate", ca, s.File, verb, at)
+	}
+	return fmt.Sprintf("certificate %s %s on %s; renew it with baton cert issue", s.File, verb, at)
 }
 
 // allowsPlaintext reports whether a port accepts connections without TLS. The default OpenWire port
@@ -174,10 +183,11 @@ func (c *certificates) describe() adminapi.Security {
 		return s
 	}
 	s.Problem = c.reloadErr.get()
-	s.File, s.Expires = c.keys.Expiry()
+	e := c.keys.Expiry()
+	s.File, s.Subject, s.Position, s.Expires = e.File, e.Subject, e.Position, e.At
 	s.TLS = true
 	if s.Problem == "" && time.Now().After(s.Expires) {
-		s.Problem = fmt.Sprintf("certificate %s expired on %s; renew it with baton cert issue", s.File, s.Expires.UTC().Format(time.DateOnly))
+		s.Problem = describeExpiry(s, "expired")
 	}
 	return s
 }

@@ -182,7 +182,7 @@ func TestCertIssueWritesCompanionFiles(t *testing.T) {
 	require.Equal(t, read("n1/zk.secret"), read("n4/zk.secret"))
 	k, err := certs.Open(certs.FilesIn(filepath.Join(dir, "n4")), "n4", nil)
 	require.NoError(t, err)
-	_, ends := k.Expiry()
+	ends := k.Expiry().At
 	require.Contains(t, made.stdout, ends.Format(time.DateOnly)+".\nThe validity is shorter than --valid-for")
 
 	do("user remove app --users prod/users.yaml")

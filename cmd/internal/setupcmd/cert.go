@@ -2,12 +2,9 @@ package setupcmd
 
 import (
 	"cmp"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -71,14 +68,9 @@ name.`,
 }
 
 func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life time.Duration) error {
-	cert, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
-	key, err2 := os.ReadFile(filepath.Join(dir, authorityKey))
-	if err := cmp.Or(err, err2); err != nil {
-		return cli.UsageError("%s was not created by baton cluster init, or lacks its %s: %w", dir, authorityKey, err)
-	}
-	a, err := certs.ParseAuthority(cert, key)
+	a, err := openAuthority(dir)
 	if err != nil {
-		return fmt.Errorf("%s: %w", dir, err)
+		return err
 	}
 	own := filepath.Join(dir, id)
 	h, err := readHolder(dir, id)
@@ -125,7 +117,8 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	if address != "" && !fresh {
 		note += fmt.Sprintf("%s now listens on and advertises %s: copy its %s too. To add a name without moving a node, use --san.\n", id, address, cli.SettingsName)
 	}
-	if len(hosts) > 0 {
+	note += missingRootNote(a, dir)
+	if _, hosts, _ = readCertificateIdentity(own); len(hosts) > 0 {
 		note += "The certificate is valid for " + strings.Join(hosts, ", ") + ".\n"
 	}
 	ends := time.Now().Add(life)
@@ -212,31 +205,46 @@ func setNodeAddress(dir, address string) error {
 	return writePrivateFile(dir, cli.SettingsName, []byte(kept.String()+portSettings(address)))
 }
 
-// readCertificateIdentity returns the kind and the hosts of the certificate in dir. The kind is
-// empty if there is no certificate.
-func readCertificateIdentity(dir string) (kind certs.Kind, hosts []string, err error) {
-	text, err := os.ReadFile(filepath.Join(dir, "tls.crt"))
+// readCertificateIdentity returns the identity and the hosts of the certificate in dir. The name is
+// zero if there is no certificate.
+func readCertificateIdentity(dir string) (name certs.Name, hosts []string, err error) {
+	path := certs.FilesIn(dir).Cert
+	chain, err := certs.ReadCertificates(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil, nil
+		return name, nil, nil
 	}
 	if err != nil {
-		return "", nil, fmt.Errorf("cannot read the old certificate: %w", err)
+		return name, nil, fmt.Errorf("cannot read the old certificate; repair or remove it, and run the command again: %w", err)
 	}
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return "", nil, fmt.Errorf("%s is not a PEM certificate: remove the file and run the command again", filepath.Join(dir, "tls.crt"))
+	for _, c := range chain {
+		if name, ok := certs.NameOf(c); ok {
+			return name, certs.HostsOf(c), nil
+		}
 	}
-	c, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		return "", nil, fmt.Errorf("cannot read the old certificate: %w", err)
+	return name, nil, fmt.Errorf("%s is not the certificate of a Baton node or user: remove the file and run the command again", path)
+}
+
+// openAuthority loads the CA of a cluster directory. The existing certificates supply the cluster
+// name, because a company CA does not contain it.
+func openAuthority(dir string) (*certs.Authority, error) {
+	name, _, _ := readCertificateIdentity(filepath.Join(dir, operatorName))
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if name.Cluster == "" {
+			name, _, _ = readCertificateIdentity(filepath.Join(dir, e.Name()))
+		}
 	}
-	name, ok := certs.NameOf(c)
-	if !ok {
-		return "", nil, fmt.Errorf("%s is not the certificate of a Baton node or user: remove the file and run the command again", filepath.Join(dir, "tls.crt"))
+	a, err := certs.OpenAuthority(name.Cluster, certs.FilesIn(dir).CA, filepath.Join(dir, authorityKey), time.Now())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, cli.UsageError("%s was not created by baton cluster init, or lacks its %s: %w", dir, authorityKey, err)
 	}
-	hosts = c.DNSNames
-	for _, ip := range c.IPAddresses {
-		hosts = append(hosts, net.IP.String(ip))
+	return a, err
+}
+
+// missingRootNote returns a warning line if the CA file in dir lacks the root certificate, or "".
+func missingRootNote(a *certs.Authority, dir string) string {
+	if a.HasRoot() {
+		return ""
 	}
-	return name.Kind, hosts, nil
+	return fmt.Sprintf("Warning: %s lacks the root CA certificate. HAProxy and other OpenSSL clients need it, so append it to each ca.crt.\n", certs.FilesIn(dir).CA)
 }

@@ -43,7 +43,7 @@ func TestCertificateNames(t *testing.T) {
 		}
 		got, names, err := readCertificateIdentity("prod/" + id)
 		require.NoError(t, err)
-		require.Equal(t, kind, got)
+		require.Equal(t, kind, got.Kind)
 		require.ElementsMatch(t, strings.Fields(want), names)
 	}
 	mustRun(t, InitCommand(), "prod --nodes n1=mq1.test,n2=10.0.0.2 --zk zk1.test:2281 --zk-tls --san LB.test. --san lb.test")

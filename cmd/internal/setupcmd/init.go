@@ -44,13 +44,14 @@ ssl.trustStore.type=PEM
 
 // clusterPlan describes the cluster that baton cluster init creates.
 type clusterPlan struct {
-	name    string
-	nodes   cli.CommaList // entries of the form id=address
-	zk      string
-	zkPath  string
-	dataDir string
-	zkTLS   bool
-	sans    sanList // extra names in every node certificate
+	name          string
+	nodes         cli.CommaList // entries of the form id=address
+	zk            string
+	zkPath        string
+	dataDir       string
+	zkTLS         bool
+	caCert, caKey string  // files of an existing CA; empty to create a CA
+	sans          sanList // extra names in every node certificate
 
 	passcode string // generated password of firstUser
 }
@@ -67,7 +68,8 @@ operators. The command also creates the context NAME, and prints the steps to
 start the nodes.
 
 NAME/ca.key can issue certificates for any node or user. Only baton cert issue
-needs it, so keep it off the cluster's machines.`,
+needs it, so keep it off the cluster's machines. The command creates a new CA,
+unless --ca-cert and --ca-key name an existing one, such as an intermediate CA.`,
 		Example: "  baton cluster init prod --nodes n1=mq1,n2=mq2,n3=mq3 --zk zk1,zk2,zk3\n" +
 			"  baton cluster init prod --nodes n1=mq1 --zk zk1 --san mq.example.com",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -81,7 +83,9 @@ needs it, so keep it off the cluster's machines.`,
 	c.Flags().BoolVar(&p.zkTLS, "zk-tls", false, "connect to ZooKeeper with TLS, and create its server certificates; --zk must list the secureClientPort")
 	c.Flags().StringVar(&p.dataDir, "data-dir", "/var/lib/baton", "data `directory` on each node")
 	c.Flags().Var(&p.sans, "san", "extra host `name`, wildcard name or IP address for every node certificate, such as that of a load balancer; repeatable")
-	for _, name := range []string{"san", "nodes", "zk", "zk-path", "zk-tls", "data-dir"} {
+	c.Flags().StringVar(&p.caCert, "ca-cert", "", "PEM `file` with the certificates of an existing CA and its issuers, up to the root")
+	c.Flags().StringVar(&p.caKey, "ca-key", "", "PEM `file` with the private key of the CA in --ca-cert; it is copied to NAME/ca.key")
+	for _, name := range []string{"ca-cert", "ca-key", "san", "nodes", "zk", "zk-path", "zk-tls", "data-dir"} {
 		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil) // ignore the environment, which describes an existing cluster
 	}
 	return cli.AddOutputFlag(c)
@@ -138,7 +142,7 @@ func (p *clusterPlan) run(cmd *cobra.Command) (err error) {
 	if _, err := os.Lstat(p.name); err == nil {
 		return cli.UsageError("%s already exists, and nothing was changed: choose another name, or renew certificates with baton cert issue", p.name)
 	}
-	a, err := certs.NewAuthority(p.name, time.Now())
+	a, err := p.loadAuthority()
 	if err != nil {
 		return cli.UsageError("%w", err)
 	}
@@ -153,6 +157,7 @@ func (p *clusterPlan) run(cmd *cobra.Command) (err error) {
 	if err := durable.Rename(staging, p.name); err != nil {
 		return fmt.Errorf("cannot create the cluster directory: %w", err)
 	}
+	fmt.Fprint(cmd.ErrOrStderr(), missingRootNote(a, p.name))
 	contextDir, contextErr := saveContext(p.name, filepath.Join(p.name, operatorName))
 	dirs := map[string]string{}
 	for _, m := range members {
@@ -163,6 +168,17 @@ func (p *clusterPlan) run(cmd *cobra.Command) (err error) {
 		result["context"], result["context_error"] = nil, contextErr.Error()
 	}
 	return cli.Print(cmd, result, func(w io.Writer) error { return p.printSteps(w, members, contextDir, contextErr) })
+}
+
+// loadAuthority returns the CA that the flags name, or a new CA.
+func (p *clusterPlan) loadAuthority() (*certs.Authority, error) {
+	switch {
+	case p.caCert == "" && p.caKey == "":
+		return certs.NewAuthority(p.name, time.Now())
+	case p.caCert == "" || p.caKey == "":
+		return nil, errors.New("--ca-cert and --ca-key must be used together: name the CA's certificate chain and its private key")
+	}
+	return certs.OpenAuthority(p.name, p.caCert, p.caKey, time.Now())
 }
 
 // writeFiles writes the certificates, secrets and configuration of all nodes and the operator to
@@ -291,6 +307,9 @@ func (p *clusterPlan) printSteps(out io.Writer, members []member, contextDir str
 // if necessary.
 func issueCertificate(dir string, a *certs.Authority, kind certs.Kind, id string, hosts []string, life time.Duration) error {
 	cert, key, err := a.Issue(kind, id, hosts, time.Now(), life)
+	if err != nil && kind == certs.Node { // the name constraints of a company CA may exclude loopback
+		cert, key, err = a.Issue(kind, id, mergeNames(hosts[:1], withoutNames(hosts, loopbackNames)), time.Now(), life)
+	}
 	if err != nil {
 		return cli.UsageError("%w", err)
 	}

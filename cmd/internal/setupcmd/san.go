@@ -74,11 +74,11 @@ type holder struct {
 // node or ZooKeeper even if the certificate was deleted.
 func readHolder(dir, id string) (h holder, err error) {
 	own := filepath.Join(dir, id)
-	kind, names, err := readCertificateIdentity(own)
+	name, names, err := readCertificateIdentity(own)
 	if err != nil {
 		return h, err
 	}
-	h = holder{kind: kind, certified: kind != ""}
+	h = holder{kind: name.Kind, certified: name.Kind != ""}
 	settings, err := readSettings(filepath.Join(own, cli.SettingsName))
 	if err != nil && !os.IsNotExist(err) {
 		return h, fmt.Errorf("cannot read the configuration in %s: %w", own, err)

@@ -48,7 +48,7 @@ func nodeUsersFiles(path string) (copies []string) {
 	found, _ := fs.Glob(os.DirFS(dir), "*/"+usersName) // the pattern is constant and valid
 	for _, name := range found {
 		to := filepath.Join(dir, name)
-		if kind, _, _ := readCertificateIdentity(filepath.Dir(to)); kind == certs.Node {
+		if owner, _, _ := readCertificateIdentity(filepath.Dir(to)); owner.Kind == certs.Node {
 			copies = append(copies, to)
 		}
 	}

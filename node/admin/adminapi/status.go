@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"strconv"
 	"strings"
 	"time"
 
@@ -98,10 +99,23 @@ type Security struct {
 	TLS bool `json:"tls"`
 	// Plain lists the ports that are configured to accept plaintext: stomp, openwire, repl or
 	// admin.
-	Plain   []string  `json:"plain,omitempty"`
-	File    string    `json:"file,omitempty"` // certificate file that expires first
-	Expires time.Time `json:"ends,omitzero"`
-	Problem string    `json:"trouble,omitempty"` // why the certificates must be replaced; empty if they are valid
+	Plain []string `json:"plain,omitempty"`
+	// File, Subject and Position identify the certificate that expires first in the chain that the
+	// node uses. Position is leaf, intermediate or root. Older nodes report only File.
+	File     string    `json:"file,omitempty"`
+	Subject  string    `json:"subject,omitempty"`
+	Position string    `json:"position,omitempty"`
+	Expires  time.Time `json:"ends,omitzero"`
+	Problem  string    `json:"trouble,omitempty"` // why the certificates must be replaced; empty if they are valid
+}
+
+// ExpiringCA describes the certificate that expires first if it belongs to a CA, as in
+// `intermediate CA certificate "CN=Example"`. It returns "" for the node's own certificate.
+func (s Security) ExpiringCA() string {
+	if s.Position == "" || s.Position == "leaf" {
+		return ""
+	}
+	return s.Position + " CA certificate " + strconv.Quote(s.Subject)
 }
 
 // ExpiryWarning is the remaining validity at which a certificate causes warnings.

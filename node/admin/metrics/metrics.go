@@ -65,7 +65,7 @@ var (
 	commitTime          = newDesc("commit_seconds", "Recent commit latency in seconds, from proposal to commit, by quantile.", "quantile")
 	storeBytes          = newDesc("store_bytes", "Size of the data directory in bytes.")
 	logDropped          = newDesc("log_lines_dropped_total", "Total number of log lines dropped because the log output was too slow.")
-	certificate         = newDesc("certificate_expiry_seconds", "Expiry time of this node's earliest-expiring certificate, in Unix seconds.", "file")
+	certificate         = newDesc("certificate_expiry_seconds", "Expiry time of the certificate that expires first in this node's chain, in Unix seconds. The position is leaf, intermediate or root.", "file", "position", "subject")
 	diskSize            = newDesc("disk_size_bytes", "Size of the data directory's file system in bytes.")
 	buildInfo           = newDesc("build_info", "Always 1. The version label contains the Baton version of this node.", "version")
 	clock               = newDesc("time_seconds", "Current time on this node in Unix seconds. Message expiry and schedules use the leader's clock.")
@@ -129,7 +129,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	gauge(commitTime, s.Counters.CommitP99/1000, "0.99")
 	gauge(storeBytes, float64(s.Process.StoreBytes))
 	if s.Security.TLS {
-		gauge(certificate, float64(s.Security.Expires.Unix()), s.Security.File)
+		gauge(certificate, float64(s.Security.Expires.Unix()), s.Security.File, s.Security.Position, s.Security.Subject)
 	}
 	gauge(diskSize, float64(s.Process.DiskTotal))
 	gauge(buildInfo, 1, s.Version)

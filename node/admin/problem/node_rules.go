@@ -127,7 +127,11 @@ func (f *finder) checkCertificate(s *adminapi.Status) {
 	sec := s.Security
 	p := Problem{Kind: CertificateExpiry, Degrades: sec.Problem != "", reason: s.Node + ": " + sec.Problem, Command: command("cert issue", "DIR", s.Node),
 		Action: "Renew the certificate. DIR is the directory that baton cluster init created."}
-	left := sec.Expires.Sub(s.Now)
+	left, which := sec.Expires.Sub(s.Now), "certificate"
+	if ca := sec.ExpiringCA(); ca != "" && left < adminapi.ExpiryWarning {
+		which, p.Command = ca, command("help security")
+		p.Action = "Replace the CA certificate in that file with a renewed one, or rotate the CA. A new node certificate from the same chain does not help."
+	}
 	if sec.TLS && left < certificateCritical {
 		p.Severity = Critical
 	}
@@ -139,7 +143,7 @@ func (f *finder) checkCertificate(s *adminapi.Status) {
 		if left >= 36*time.Hour {
 			in = plural(int((left+12*time.Hour)/(24*time.Hour)), "day")
 		}
-		f.addNode(p, s.Node, "", "the certificate of "+s.Node+" expires in "+in+prefixed(": ", sec.File))
+		f.addNode(p, s.Node, "", "the "+which+" of "+s.Node+" expires in "+in+prefixed(": ", sec.File))
 	}
 }
 

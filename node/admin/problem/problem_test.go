@@ -143,6 +143,10 @@ func TestIncidents(t *testing.T) {
 			"WARN quarantined-log n2 | quarantined log: damaged-1 in the data directory (reported for 40s) | baton node logs --tail 50 n2"},
 		"expiring certificate": {once(func(c *cluster) { c.n2.Security = adminapi.Security{TLS: true, Expires: start.Add(240 * time.Hour)} }),
 			"WARN certificate-expiry n2 | the certificate of n2 expires in 10 days (reported for 40s) | baton cert issue DIR n2"},
+		"expiring intermediate CA": {once(func(c *cluster) {
+			c.n2.Security = adminapi.Security{TLS: true, Expires: start.Add(240 * time.Hour), File: "tls.crt", Subject: "CN=Issuing", Position: "intermediate"}
+		}),
+			`WARN certificate-expiry n2 | the intermediate CA certificate "CN=Issuing" of n2 expires in 10 days: tls.crt (reported for 40s) | baton help security`},
 		"different settings": {once(func(c *cluster) { c.n1.Settings, c.n3.Settings = "users=1", "users=2" }),
 			"WARN configuration n3 | n3 and n1 have different users | baton node logs --tail 50 n3"},
 		"elections that no single node has seen": {func(c *cluster, second int) {

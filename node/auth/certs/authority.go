@@ -1,18 +1,22 @@
 package certs
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
-	"errors"
 	"fmt"
 	"net"
 	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
 	"time"
+
+	"baton/node/escape"
 )
 
 const (
@@ -29,7 +33,8 @@ const (
 // impersonate any node or user.
 type Authority struct {
 	cluster string
-	cert    *x509.Certificate
+	chain   []*x509.Certificate // the CA's certificate, followed by its issuers
+	trust   trustStore
 	key     crypto.Signer
 }
 
@@ -51,48 +56,70 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Authority{cluster: cluster, cert: cert, key: key}, nil
+	chain := []*x509.Certificate{cert}
+	return &Authority{cluster: cluster, chain: chain, trust: newTrustStore("", chain), key: key}, nil
 }
 
-// ParseAuthority parses the certificate and key that [Authority.PEM] returned.
-func ParseAuthority(cert, key []byte) (*Authority, error) {
-	list, err := parseCertificates(cert)
-	if err != nil {
+// OpenAuthority loads a root or intermediate CA. keyPath holds its private key. certPath holds its
+// certificate and, in any order, its issuers and other trusted CAs. If cluster is empty, the name
+// comes from a certificate that [NewAuthority] created, or else from the directory of certPath.
+func OpenAuthority(cluster, certPath, keyPath string, now time.Time) (*Authority, error) {
+	certFile, err := readFile(certPath)
+	keyFile, keyErr := readFile(keyPath)
+	if err := cmp.Or(err, keyErr); err != nil {
 		return nil, err
 	}
-	block, _ := pem.Decode(key)
-	if block == nil {
-		return nil, errors.New("the private key is not in PEM format")
+	list, err := certFile.parseCertificates()
+	key, keyErr := keyFile.parseKey()
+	if err := cmp.Or(err, certFile.checkSyntax(), keyErr); err != nil {
+		return nil, err
 	}
-	k, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-	if err != nil {
-		return nil, fmt.Errorf("cannot parse the private key: %w", err)
+	// Roots come first, because keytool imports only the first certificate of a file.
+	slices.SortStableFunc(list, func(a, b *x509.Certificate) int { return strings.Compare(caPosition(b), caPosition(a)) })
+	a := &Authority{key: key, trust: newTrustStore(certPath, list)}
+	for _, c := range list { // a renewed or cross-signed CA has several certificates
+		if !matchesKey(c, key) {
+			continue
+		}
+		if chain := a.trust.findChain([]*x509.Certificate{c}, now); a.chain == nil || !now.Before(c.NotBefore) && firstToExpire(chain).NotAfter.After(a.Expiry()) {
+			a.chain = chain
+		}
 	}
-	a := &Authority{cert: list[0]}
-	own, ok := k.(*ecdsa.PrivateKey)
-	if !ok || !own.PublicKey.Equal(a.cert.PublicKey) {
-		return nil, errors.New("the private key does not match the certificate")
+	if a.chain == nil {
+		return nil, fmt.Errorf("the private key %s does not match any certificate in %s; if it is the key of an intermediate CA, add that CA's certificate with: cat intermediate.crt >> %s", keyPath, certPath, escape.ShellQuote(certPath))
 	}
-	a.key = own
-	if len(a.cert.URIs) != 1 || a.cert.URIs[0].Scheme != scheme || !a.cert.IsCA {
-		return nil, errors.New("the certificate is not a Baton cluster CA certificate")
+	own := a.chain[0]
+	if !own.IsCA || own.KeyUsage != 0 && own.KeyUsage&x509.KeyUsageCertSign == 0 {
+		return nil, fmt.Errorf("the certificate %q in %s cannot sign certificates; a CA needs basicConstraints=CA:TRUE and keyUsage=keyCertSign", subjectOf(own), certPath)
 	}
-	a.cluster = a.cert.URIs[0].Host
-	return a, nil
+	for _, c := range a.chain {
+		if err := checkValidity(c, now); err != nil {
+			return nil, fmt.Errorf("the %s CA certificate %q in %s %w; replace it with a valid certificate", caPosition(c), subjectOf(c), certPath, err)
+		}
+	}
+	if cluster == "" && len(own.URIs) == 1 && own.URIs[0].Scheme == scheme {
+		cluster = own.URIs[0].Host
+	}
+	dir, _ := filepath.Abs(filepath.Dir(certPath))
+	a.cluster = cmp.Or(cluster, filepath.Base(dir))
+	return a, Name{Cluster: a.cluster, ID: "ca"}.Validate()
 }
 
-// Expiry returns the time at which the CA certificate expires. No issued certificate is valid for
-// longer.
-func (a *Authority) Expiry() time.Time { return a.cert.NotAfter }
+// Expiry returns the first expiry time in the CA's chain. No issued certificate is valid for longer.
+func (a *Authority) Expiry() time.Time { return firstToExpire(a.chain).NotAfter }
 
-// PEM returns the CA certificate and its private key in PEM format.
+// HasRoot reports whether the CA's chain includes its root certificate.
+func (a *Authority) HasRoot() bool { return isRoot(a.chain[len(a.chain)-1]) }
+
+// PEM returns all trusted CA certificates and the CA's private key in PEM format.
 func (a *Authority) PEM() (cert, key []byte, err error) {
 	key, err = encodeKey(a.key)
-	return encodeCertificate(a.cert), key, err
+	return encodeCertificates(a.trust.anchors...), key, err
 }
 
 // Issue returns a new certificate with the given lifetime and its private key, both in PEM format.
-// hosts are the DNS names and IP addresses that third-party clients verify.
+// The intermediate CAs follow the certificate. hosts are the DNS names and IP addresses that
+// third-party clients verify. Issue fails if the constraints of a CA forbid the certificate.
 func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, life time.Duration) (cert, key []byte, err error) {
 	name := Name{Cluster: a.cluster, Kind: kind, ID: id}
 	if err := name.Validate(); err != nil {
@@ -107,8 +134,8 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(life),
 		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
-	if t.NotAfter.After(a.cert.NotAfter) {
-		t.NotAfter = a.cert.NotAfter
+	if t.NotAfter.After(a.Expiry()) {
+		t.NotAfter = a.Expiry()
 	}
 	if kind != User {
 		t.ExtKeyUsage = append(t.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
@@ -120,12 +147,24 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 			t.DNSNames = append(t.DNSNames, h)
 		}
 	}
-	c, err := signCertificate(t, a.cert, own.Public(), a.key)
+	c, err := signCertificate(t, a.chain[0], own.Public(), a.key)
 	if err != nil {
 		return nil, nil, err
 	}
+	chain := append([]*x509.Certificate{c}, a.chain...)
+	if a.trust.path != "" { // a CA from NewAuthority has no constraints
+		top := newTrustStore(a.trust.path, chain[len(chain)-1:])
+		for _, usage := range t.ExtKeyUsage {
+			if err := top.verifyChain(chain, now, usage); err != nil {
+				return nil, nil, fmt.Errorf("the CA in %s cannot issue this certificate: for %v, the certificate %w", a.trust.path, usage, err)
+			}
+		}
+	}
+	if a.HasRoot() {
+		chain = chain[:len(chain)-1]
+	}
 	key, err = encodeKey(own)
-	return encodeCertificate(c), key, err
+	return encodeCertificates(chain...), key, err
 }
 
 // signCertificate creates a certificate from the template t, with a random serial number.
@@ -135,36 +174,4 @@ func signCertificate(t, parent *x509.Certificate, public crypto.PublicKey, key c
 		return nil, fmt.Errorf("cannot create a certificate: %w", err)
 	}
 	return x509.ParseCertificate(der)
-}
-
-const pemCertificate = "CERTIFICATE"
-
-func encodeCertificate(c *x509.Certificate) []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: pemCertificate, Bytes: c.Raw})
-}
-
-func encodeKey(key crypto.Signer) ([]byte, error) {
-	der, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return nil, fmt.Errorf("cannot encode the private key: %w", err)
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
-}
-
-// parseCertificates parses the certificates in PEM data. It fails if there are none.
-func parseCertificates(b []byte) (list []*x509.Certificate, err error) {
-	for block, rest := pem.Decode(b); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type != pemCertificate {
-			continue
-		}
-		c, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, fmt.Errorf("cannot parse a certificate: %w", err)
-		}
-		list = append(list, c)
-	}
-	if len(list) == 0 {
-		return nil, errors.New("no PEM certificate found")
-	}
-	return list, nil
 }

@@ -90,7 +90,7 @@ func TestOpenRejectsInvalidFiles(t *testing.T) {
 		{"certificate of another node", nil, "n2", 0, "is for node n1, but this is node n2; use the files of n2, or issue new ones with: baton cert issue prod n2"},
 		{"user certificate on a node", take("tls.crt", issueCertDir(t, prod, certs.User, "ann", certs.Lifetime)), "n1", 0, "is for user ann, but this is node n1"},
 		{"key does not match the certificate", take("tls.key", issueCertDir(t, prod, certs.Node, "n1", certs.Lifetime)), "n1", 0, "tls.key does not match the certificate "},
-		{"CA of another cluster", take("ca.crt", issueCertDir(t, other, certs.Node, "n1", certs.Lifetime)), "n1", 0, `but by "baton prod"; copy the certificate and the CA certificate from the same directory`},
+		{"CA of another cluster", take("ca.crt", issueCertDir(t, other, certs.Node, "n1", certs.Lifetime)), "n1", 0, `but by "baton prod"; either the CA is wrong, or that intermediate CA is missing from the certificate file; copy the certificate and the CA certificate from the same directory`},
 		{"expired certificate", nil, "n1", certs.Lifetime + time.Second, "expired on 28 February 2031, 12:00:00 UTC; issue a new certificate with: baton cert issue prod n1"},
 		{"expired CA", nil, "n1", certs.AuthorityLifetime + time.Second, "the CA certificate expired on"},
 		{"expired CA next to a valid CA is ignored", put("ca.crt", string(ended)+string(current)), "n1", 0, ""},
@@ -100,7 +100,7 @@ func TestOpenRejectsInvalidFiles(t *testing.T) {
 		{"client needs only clientAuth", reissueWithUsage(prod, x509.ExtKeyUsageClientAuth), "", 0, ""},
 		{"unrestricted key usage is accepted", reissueWithUsage(prod), "n1", 0, ""},
 		{"no certificate in the file", put("tls.crt", "hello"), "n1", 0, "no PEM certificate found"},
-		{"truncated CA file", put("ca.crt", "-----BEGIN CERTIFICATE-----\nAA"), "n1", 0, "must contain the CA certificate"},
+		{"truncated CA file", put("ca.crt", "-----BEGIN CERTIFICATE-----\nAA"), "n1", 0, "ca.crt contains a truncated or damaged PEM block"},
 		{"missing key file", func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "tls.key"))) }, "n1", 0, "no such file or directory; a TLS directory must contain"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -134,17 +134,6 @@ func TestCertificateIdentities(t *testing.T) {
 	name, ok := k.Name()
 	require.True(t, ok)
 	require.Equal(t, certs.Name{Cluster: "prod", Kind: certs.User, ID: "ann@example.org"}, name)
-
-	cert, key, err := a.PEM()
-	require.NoError(t, err)
-	again, err := certs.ParseAuthority(cert, key)
-	require.NoError(t, err)
-	_, _, err = again.Issue(certs.User, "ann", nil, start, certs.Lifetime)
-	require.NoError(t, err, "the parsed authority has a valid cluster name")
-	_, foreign, err := newAuthority(t, "prod").PEM()
-	require.NoError(t, err)
-	_, err = certs.ParseAuthority(cert, foreign)
-	require.ErrorContains(t, err, "does not match")
 }
 
 // exchangeMessages connects a client to a port over loopback and sends one message in each
@@ -273,7 +262,7 @@ func TestReloadAppliesToNewConnections(t *testing.T) {
 	prod := newAuthority(t, "prod")
 	dir := issueCertDir(t, prod, certs.Node, "n1", 20*time.Second)
 	k := open(t, dir, "n1", at(0))
-	_, ends := k.Expiry()
+	ends := k.Expiry().At
 	require.Equal(t, start.Add(20*time.Second), ends)
 	changed, err := k.Reload()
 	require.NoError(t, err)
@@ -282,7 +271,7 @@ func TestReloadAppliesToNewConnections(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "tls.crt"), []byte("half"), 0o600))
 	_, err = k.Reload()
 	require.ErrorContains(t, err, "no PEM certificate found")
-	_, ends = k.Expiry()
+	ends = k.Expiry().At
 	require.Equal(t, start.Add(20*time.Second), ends, "the old one is in use")
 
 	server := k.ServerConfig(certs.OptionalCert) // created before the reload

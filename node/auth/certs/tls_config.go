@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -45,41 +44,18 @@ func (k *Keys) Reload() (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if h := k.current.Load(); h != nil && h.contents == t {
-		return false, nil
+	h := k.current.Load()
+	if changed = h == nil || h.contents != t; changed {
+		h, err = parseBundle(t, k.node, k.now())
 	}
-	h, err := parseBundle(k.files, t, k.node, k.now())
-	if err != nil {
+	if err == nil && k.files.Key != "" && k.files.Key != k.files.CA {
+		err = checkKeyMode(k.files.Key)
+	}
+	if err != nil || !changed {
 		return false, err
 	}
 	k.current.Store(h)
 	return true, nil
-}
-
-func (f Files) readContents() (t pemContents, err error) {
-	for _, x := range []struct {
-		path string
-		into *string
-	}{{f.CA, &t.ca}, {f.Cert, &t.cert}, {f.Key, &t.key}} {
-		if x.path == "" {
-			continue
-		}
-		b, err := os.ReadFile(x.path)
-		if err != nil {
-			return t, fmt.Errorf("%w; a TLS directory must contain tls.crt, tls.key and ca.crt (\"baton cluster init\" creates them)", err)
-		}
-		*x.into = string(b)
-	}
-	if f.Key != "" && f.Key != f.CA {
-		st, err := os.Stat(f.Key) // follows symbolic links, which Kubernetes uses for Secrets
-		if err != nil {
-			return t, err
-		}
-		if st.Mode().Perm()&0o007 != 0 {
-			return t, fmt.Errorf("the private key %s is world-readable (mode %#o); run: chmod o= %s", f.Key, st.Mode().Perm(), f.Key)
-		}
-	}
-	return t, nil
 }
 
 // Name returns the identity in the certificate. The result is false if there is no certificate or
@@ -89,12 +65,9 @@ func (k *Keys) Name() (Name, bool) {
 	return n, n != Name{}
 }
 
-// Expiry returns the file and expiry time of the certificate that expires first. The time is zero
-// if there are no certificates.
-func (k *Keys) Expiry() (file string, at time.Time) {
-	h := k.current.Load()
-	return h.expiringFile, h.expiry
-}
+// Expiry returns the certificate that expires first in the chain of the presented certificate. CAs
+// that are not part of that chain are ignored.
+func (k *Keys) Expiry() Expiry { return k.current.Load().expiry }
 
 // ClientAuth specifies the client certificate that a port requires.
 type ClientAuth int
@@ -165,13 +138,14 @@ func (k *Keys) NodeClientConfig(id string) *tls.Config {
 }
 
 // ClientConfig returns a client configuration that accepts a server whose certificate matches the
-// dialed host name. With a private CA, it also accepts any node certificate.
+// dialed host. With a private CA, it also accepts any node certificate. To verify an IP address, pass
+// the configuration to resolver.TLSClient.
 func (k *Keys) ClientConfig() *tls.Config {
 	return k.newClientConfig(func(h *bundle, s tls.ConnectionState) error {
 		if name, ok := NameOf(s.PeerCertificates[0]); ok && name.Kind == Node && h.roots != nil {
 			return nil // node identities are trusted only from a private CA
 		}
-		return s.PeerCertificates[0].VerifyHostname(s.ServerName)
+		return verifyHost(s.PeerCertificates[0], s.ServerName)
 	})
 }
 
@@ -179,7 +153,7 @@ func (k *Keys) ClientConfig() *tls.Config {
 // server certificate must match the dialed host name or one of hosts.
 func (k *Keys) HostsClientConfig(hosts ...string) *tls.Config {
 	return k.newClientConfig(func(_ *bundle, s tls.ConnectionState) error {
-		err := s.PeerCertificates[0].VerifyHostname(s.ServerName)
+		err := verifyHost(s.PeerCertificates[0], cmp.Or(s.ServerName, cmp.Or(hosts...)))
 		for _, h := range hosts {
 			if err != nil && s.PeerCertificates[0].VerifyHostname(h) == nil {
 				return nil

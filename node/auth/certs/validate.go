@@ -6,8 +6,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"time"
+
+	"baton/node/escape"
 )
 
 // Files holds the paths of a certificate, its private key and the CA certificate.
@@ -16,112 +20,163 @@ type Files struct {
 	CA        string // if empty, the system root CAs are used
 }
 
-// pemContents holds the contents of the certificate, private key and CA files.
-type pemContents struct{ cert, key, ca string }
+// contents holds the certificate, private key and CA files. A file that is not used is zero.
+type contents struct{ cert, key, ca file }
+
+func (f Files) readContents() (t contents, err error) {
+	var errs [3]error
+	t.ca, errs[0] = readFile(f.CA)
+	t.cert, errs[1] = readFile(f.Cert)
+	t.key, errs[2] = readFile(f.Key)
+	if err = cmp.Or(errs[:]...); !errors.Is(err, fs.ErrNotExist) {
+		return t, err
+	}
+	if err == errs[2] { // a keystore contains the key, so a missing key file is only a consequence
+		if _, err := t.cert.parseCertificates(); err != nil {
+			return t, err
+		}
+		if keystore := findKeystore(f.Cert); keystore.path != "" {
+			return t, fmt.Errorf("%w; %w", err, keystore.explainContents(true))
+		}
+	}
+	return t, fmt.Errorf("%w; a TLS directory must contain tls.crt, tls.key and ca.crt (\"baton cluster init\" creates them)", err)
+}
+
+// checkKeyMode returns an error if all users can access a private key file.
+func checkKeyMode(path string) error {
+	st, err := os.Stat(path) // follows symbolic links, which Kubernetes uses for Secrets
+	if err == nil && st.Mode().Perm()&0o007 != 0 {
+		return fmt.Errorf("the private key %s is world-readable (mode %#o); run: chmod o= %s", path, st.Mode().Perm(), escape.ShellQuote(path))
+	}
+	return err
+}
 
 // bundle is a parsed and validated set of certificate files.
 type bundle struct {
-	contents     pemContents
-	certificate  *tls.Certificate // certificate to present; nil if there is none
-	name         Name             // name in the presented certificate; zero if it has none
-	roots        *x509.CertPool   // trusted CAs; nil means the system root CAs
-	ca           string           // path of the CA file
-	expiry       time.Time        // earliest certificate expiry; zero without certificates
-	expiringFile string           // path of the certificate that expires first
+	trustStore
+	contents    contents
+	certificate *tls.Certificate // certificate to present; nil if there is none
+	name        Name             // name in the presented certificate; zero if it has none
+	expiry      Expiry           // first expiry in the chain of the presented certificate
 }
 
 // parseBundle parses certificate files, and checks that they match and are valid at now. node is
 // the ID of the node that uses them, or "" for a user. Errors explain how to fix the problem.
-func parseBundle(f Files, t pemContents, node string, now time.Time) (*bundle, error) {
-	h := &bundle{contents: t, ca: f.CA}
-	if f.CA != "" {
-		list, err := parseCertificates([]byte(t.ca))
+func parseBundle(t contents, node string, now time.Time) (*bundle, error) {
+	h := &bundle{contents: t}
+	if t.ca.path != "" {
+		list, err := t.ca.parseCertificates()
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w; this file must contain the CA certificate", f.CA, err)
+			return nil, fmt.Errorf("cannot load the CA certificate: %w", err)
 		}
-		// Ignore expired CA certificates if the file also contains a valid one.
-		if good := slices.DeleteFunc(slices.Clone(list), func(c *x509.Certificate) bool { return now.After(c.NotAfter) }); len(good) > 0 {
-			list = good
+		if !slices.ContainsFunc(list, func(c *x509.Certificate) bool { return !now.After(c.NotAfter) }) {
+			return nil, fmt.Errorf("%s: the CA certificate expired on %s, so all certificates that it signed are invalid; install the renewed CA certificate, or create a new CA with \"baton cluster init\"", t.ca.path, formatTime(list[0].NotAfter))
 		}
-		h.roots = x509.NewCertPool()
-		for _, c := range list {
-			h.roots.AddCert(c)
-			h.trackExpiry(f.CA, c)
-		}
-		if now.After(h.expiry) {
-			return nil, fmt.Errorf("%s: the CA certificate expired on %s, so all certificates that it signed are invalid; create a new CA with \"baton cluster init\"", f.CA, formatTime(h.expiry))
-		}
+		h.trustStore = newTrustStore(t.ca.path, list)
 	}
-	if f.Cert == "" {
+	if t.cert.path == "" {
 		return h, nil
 	}
-	list, err := parseCertificates([]byte(t.cert))
+	chain, pair, err := parseKeyPair(t.cert, t.key)
+	if chain != nil && node != "" {
+		err = cmp.Or(checkNodeName(t.cert.path, chain[0], node), err)
+	}
+	if err == nil {
+		err = h.checkCertificate(chain, node, now)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", f.Cert, err)
-	}
-	leaf := list[0]
-	name, named := NameOf(leaf)
-	renew := "issue a new certificate with: baton cert issue " + name.Cluster + " " + name.ID
-	switch {
-	case !named && node != "":
-		return nil, fmt.Errorf("%s is not a node certificate: it must contain the URI name baton://CLUSTER/node/%s (\"baton cluster init\" creates such certificates)", f.Cert, node)
-	case node != "" && (name.Kind != Node || name.ID != node):
-		return nil, fmt.Errorf("%s is for %s %s, but this is node %s; use the files of %s, or issue new ones with: baton cert issue %s %s",
-			f.Cert, name.Kind, name.ID, node, node, name.Cluster, node)
-	case !named:
-		renew = "request a new certificate from its issuer"
-	}
-	pair, err := tls.X509KeyPair([]byte(t.cert), []byte(t.key))
-	if err != nil {
-		return nil, fmt.Errorf("the private key %s does not match the certificate %s; copy both files from the same directory, or %s", f.Key, f.Cert, renew)
-	}
-	if now.Before(leaf.NotBefore) {
-		return nil, fmt.Errorf("%s is not valid until %s, but the current time is %s; check this host's clock", f.Cert, leaf.NotBefore.Format(time.RFC3339), now.Format(time.RFC3339))
-	}
-	if now.After(leaf.NotAfter) {
-		return nil, fmt.Errorf("%s expired on %s; %s", f.Cert, formatTime(leaf.NotAfter), renew)
-	}
-	if h.roots != nil {
-		if err := h.verifyChain(list, now, x509.ExtKeyUsageAny); err != nil {
-			return nil, fmt.Errorf("%s %w; copy the certificate and the CA certificate from the same directory, or %s", f.Cert, err, renew)
+		// A malformed PEM block is the cause if the skipped certificate was needed.
+		if t.cert.findBlock(pemCertificate) != nil {
+			err = cmp.Or(t.cert.checkSyntax(), t.ca.checkSyntax(), err)
 		}
+		return nil, err
 	}
-	// Require serverAuth and clientAuth at startup. Otherwise a missing key usage would go
-	// unnoticed until the node's role changes.
-	if node != "" && (h.verifyChain(list, now, x509.ExtKeyUsageServerAuth) != nil || h.verifyChain(list, now, x509.ExtKeyUsageClientAuth) != nil) {
-		return nil, fmt.Errorf("%s must allow both serverAuth and clientAuth, because a node is both a TLS server and a TLS client; add both to its extended key usage, or %s", f.Cert, renew)
-	}
-	pair.Leaf = leaf
-	h.certificate, h.name = &pair, name
-	h.trackExpiry(f.Cert, leaf)
+	h.certificate, h.expiry = pair, h.findExpiry(t.cert.path, chain, now)
+	h.name, _ = NameOf(chain[0])
 	return h, nil
 }
 
-func (h *bundle) trackExpiry(file string, c *x509.Certificate) {
-	if h.expiry.IsZero() || c.NotAfter.Before(h.expiry) {
-		h.expiry, h.expiringFile = c.NotAfter, file
+// parseKeyPair parses a certificate chain and the private key of its first certificate. If the key
+// matches no certificate, it returns the chain with the error.
+func parseKeyPair(cert, key file) ([]*x509.Certificate, *tls.Certificate, error) {
+	certPath, keyPath := escape.ShellQuote(cert.path), escape.ShellQuote(key.path)
+	if cert.findBlock(pemCertificate) == nil && cert.findBlock(pemPrivateKey) != nil && key.findBlock(pemCertificate) != nil {
+		return nil, nil, fmt.Errorf("%s contains the private key and %s contains the certificate, so the files are swapped; run: mv %[3]s %[3]s.new && mv %[4]s %[3]s && mv %[3]s.new %[4]s", cert.path, key.path, certPath, keyPath)
 	}
+	chain, err := cert.parseCertificates()
+	if err != nil {
+		return nil, nil, err
+	}
+	signer, err := key.parseKey()
+	if err != nil {
+		return nil, nil, err
+	}
+	switch i := slices.IndexFunc(chain, func(c *x509.Certificate) bool { return matchesKey(c, signer) }); {
+	case i > 0:
+		return nil, nil, cert.formatError(fmt.Sprintf("in the wrong order: the certificate %q must come first, followed by its intermediate CAs", subjectOf(chain[i])), ".pem",
+			"openssl pkcs12 -export -in IN -inkey KEY -passout pass: | openssl pkcs12 -nokeys -passin pass: -out OUT", "KEY", keyPath)
+	case i < 0:
+		return chain, nil, fmt.Errorf("the private key %s does not match the certificate %s (%q); copy both files from the same directory, or %s", key.path, cert.path, subjectOf(chain[0]), renewalAdvice(chain[0]))
+	}
+	pair := &tls.Certificate{PrivateKey: signer, Leaf: chain[0]}
+	for _, c := range chain {
+		pair.Certificate = append(pair.Certificate, c.Raw)
+	}
+	return chain, pair, nil
 }
 
-// verifyChain verifies a certificate chain, leaf first, against the trusted CAs. It does not check
-// names.
-func (h *bundle) verifyChain(chain []*x509.Certificate, now time.Time, usage x509.ExtKeyUsage) error {
-	if now.After(chain[0].NotAfter) {
-		return fmt.Errorf("expired on %s", formatTime(chain[0].NotAfter))
+func renewalAdvice(leaf *x509.Certificate) string {
+	if name, ok := NameOf(leaf); ok {
+		return "issue a new certificate with: baton cert issue " + name.Cluster + " " + name.ID
 	}
-	between := x509.NewCertPool()
-	for _, c := range chain[1:] {
-		between.AddCert(c)
-	}
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: h.roots, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}})
-	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-		from := cmp.Or(h.ca, "the system trust store")
-		return fmt.Errorf("was not signed by the CA in %s, but by %q", from, chain[0].Issuer.CommonName)
-	}
-	if err != nil {
-		return fmt.Errorf("is invalid: %w", err)
+	return "request a new certificate from its issuer"
+}
+
+// checkNodeName returns an error unless the certificate identifies the given node.
+func checkNodeName(path string, leaf *x509.Certificate, node string) error {
+	switch name, named := NameOf(leaf); {
+	case !named:
+		return fmt.Errorf("%s is not a node certificate: its subject alternative names must contain exactly one Baton URI, but its URIs are %q; "+
+			"request a certificate with subjectAltName=URI:baton://CLUSTER/node/%s, or create one with \"baton cluster init\"", path, leaf.URIs, node)
+	case name.Kind != Node || name.ID != node:
+		return fmt.Errorf("%s is for %s %s, but this is node %s; use the files of %[4]s, or issue new ones with: baton cert issue %[5]s %[4]s", path, name.Kind, name.ID, node, name.Cluster)
 	}
 	return nil
 }
 
-func formatTime(t time.Time) string { return t.UTC().Format("2 January 2006, 15:04:05 MST") }
+// checkCertificate checks the chain and the key usage of the presented certificate.
+func (h *bundle) checkCertificate(chain []*x509.Certificate, node string, now time.Time) error {
+	path, leaf, renew := h.contents.cert.path, chain[0], renewalAdvice(chain[0])
+	err := checkValidity(leaf, now)
+	if err == nil && h.roots != nil {
+		err = h.verifyChain(chain, now, x509.ExtKeyUsageAny)
+	}
+	if _, missing := errors.AsType[missingIssuerError](err); missing {
+		return fmt.Errorf("%s %w; copy the certificate and the CA certificate from the same directory, or append the intermediate with: cat intermediate.crt >> %s", path, err, escape.ShellQuote(path))
+	}
+	switch {
+	case err == nil:
+	case now.After(leaf.NotAfter):
+		return fmt.Errorf("%s %w; %s", path, err, renew)
+	case now.Before(leaf.NotBefore):
+		return fmt.Errorf("%s %w", path, err)
+	default:
+		return fmt.Errorf("%s %w; install a valid certificate chain from your CA", path, err)
+	}
+	// A node needs both usages at startup. Otherwise a missing usage would go unnoticed until the
+	// node's role changes.
+	rule, usages := "clientAuth", []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	if node != "" {
+		rule, usages = "both serverAuth and clientAuth, because a node is both a TLS server and a TLS client", append(usages, x509.ExtKeyUsageServerAuth)
+	}
+	for _, usage := range usages {
+		if h.roots != nil && h.verifyChain(chain, now, usage) != nil {
+			culprit := "its extended key usage (EKU)"
+			if len(leaf.ExtKeyUsage) == 0 || slices.Contains(leaf.ExtKeyUsage, usage) {
+				culprit = "the extended key usage (EKU) of its CA"
+			}
+			return fmt.Errorf("%s must allow %s, but %s lacks %v; add that usage, or %s", path, rule, culprit, usage, renew)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,261 @@
+package certs
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"baton/node/escape"
+)
+
+const (
+	pemCertificate = "CERTIFICATE"
+	pemPrivateKey  = "PRIVATE KEY"
+	pemBegin       = "-----BEGIN "
+	utf8BOM        = "\xef\xbb\xbf"
+)
+
+// file is a file that should contain certificates or a private key in PEM format (RFC 7468). Its
+// errors name the file, state what it contains instead, and end with a command that converts it.
+type file struct{ path, text string }
+
+// readFile reads a file. An empty path yields the zero file.
+func readFile(path string) (file, error) {
+	if path == "" {
+		return file{}, nil
+	}
+	b, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrPermission) {
+		err = fmt.Errorf("%w; user ID %d must be able to read the file and enter its directory; as root, run: chown %[2]d %[3]s && chmod u+r %[3]s", err, os.Geteuid(), escape.ShellQuote(path))
+	}
+	return file{path, string(b)}, err
+}
+
+var keystoreExtensions = []string{".p12", ".pfx", ".jks"}
+
+// findKeystore returns the keystore whose path differs from path only in its extension, or the zero
+// file.
+func findKeystore(path string) file {
+	for _, ext := range keystoreExtensions {
+		if f, err := readFile(strings.TrimSuffix(path, filepath.Ext(path)) + ext); err == nil {
+			return f
+		}
+	}
+	return file{}
+}
+
+// blocks returns the well-formed PEM blocks. Like OpenSSL, it ignores UTF-8 byte order marks.
+func (f file) blocks() (list []*pem.Block) {
+	for block, rest := pem.Decode([]byte(strings.ReplaceAll(f.text, utf8BOM, ""))); block != nil; block, rest = pem.Decode(rest) {
+		list = append(list, block)
+	}
+	return list
+}
+
+// findBlock returns the first PEM block whose type ends with suffix, or nil.
+func (f file) findBlock(suffix string) *pem.Block {
+	for _, block := range f.blocks() {
+		if strings.HasSuffix(block.Type, suffix) {
+			return block
+		}
+	}
+	return nil
+}
+
+// ReadCertificates returns the certificates in a PEM file, in order. It fails if there are none.
+func ReadCertificates(path string) ([]*x509.Certificate, error) {
+	f, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return f.parseCertificates()
+}
+
+// parseCertificates returns at least one certificate, or an error.
+func (f file) parseCertificates() (list []*x509.Certificate, err error) {
+	for _, block := range f.blocks() {
+		if block.Type != pemCertificate {
+			continue
+		}
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			if bytes.Contains(block.Bytes[:min(len(block.Bytes), 32)], []byte(oidPKCS7)) { // Microsoft CAs use this label for PKCS#7
+				return nil, f.formatError("a PKCS#7 bundle", ".pem", "openssl pkcs7 -print_certs -in IN -out OUT")
+			}
+			return nil, fmt.Errorf("%s: cannot parse certificate %d: %w; request a new certificate from its issuer", f.path, len(list)+1, err)
+		}
+		list = append(list, c)
+	}
+	switch {
+	case len(list) > 0:
+		return list, nil
+	case f.findBlock("CERTIFICATE REQUEST") != nil:
+		return nil, fmt.Errorf("%s is a certificate signing request (CSR), not a certificate; send it to your CA, and use the certificate that the CA returns", f.path)
+	case f.findBlock("PKCS7") != nil:
+		return nil, f.formatError("a PKCS#7 bundle", ".pem", "openssl pkcs7 -print_certs -in IN -out OUT")
+	case f.findBlock("TRUSTED CERTIFICATE") != nil:
+		return nil, f.formatError("in OpenSSL's TRUSTED CERTIFICATE format", ".pem", "openssl crl2pkcs7 -nocrl -certfile IN | openssl pkcs7 -print_certs -out OUT")
+	}
+	return nil, f.explainContents(false)
+}
+
+// parseKey returns the first private key, which may be in PKCS#8, PKCS#1 or SEC 1 format.
+func (f file) parseKey() (crypto.Signer, error) {
+	block := f.findBlock(pemPrivateKey)
+	switch {
+	case block == nil:
+		return nil, f.explainContents(true)
+	case block.Type == "ENCRYPTED "+pemPrivateKey, strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED"):
+		return nil, f.formatError("an encrypted private key, and Baton cannot ask for its passphrase", ".key", "openssl pkey -in IN -out OUT")
+	case block.Type == "OPENSSH "+pemPrivateKey && bytes.Contains(block.Bytes, []byte("ssh-ed25519")):
+		return nil, fmt.Errorf("%s is an OpenSSH private key, not a TLS key; use the key with which the certificate was requested", f.path)
+	case block.Type == "OPENSSH "+pemPrivateKey:
+		return nil, f.formatError("an OpenSSH private key", ".key", "install -m 600 IN OUT && ssh-keygen -p -N '' -m PKCS8 -f OUT")
+	}
+	key, err := parseDERKey(block.Bytes)
+	if err != nil {
+		return nil, fmt.Errorf("%s: the private key is damaged or has an unsupported type (%w); use an RSA, Ed25519 or ECDSA (P-256, P-384, P-521) key", f.path, err)
+	}
+	return key, nil
+}
+
+func parseDERKey(der []byte) (crypto.Signer, error) {
+	if key, err := x509.ParsePKCS1PrivateKey(der); err == nil {
+		return key, nil
+	}
+	if key, err := x509.ParseECPrivateKey(der); err == nil {
+		return key, nil
+	}
+	key, err := x509.ParsePKCS8PrivateKey(der)
+	if signer, ok := key.(crypto.Signer); ok && err == nil {
+		return signer, nil
+	}
+	if err == nil {
+		err = errors.New("it cannot sign")
+	}
+	return nil, err
+}
+
+func matchesKey(c *x509.Certificate, key crypto.Signer) bool {
+	public, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool })
+	return ok && public.Equal(c.PublicKey)
+}
+
+// DER encodings of the object identifiers, or their prefixes, that identify binary formats.
+const (
+	oidPKCS5     = "\x2a\x86\x48\x86\xf7\x0d\x01\x05"     // password-based encryption, RFC 8018
+	oidPKCS7     = "\x2a\x86\x48\x86\xf7\x0d\x01\x07"     // content types, RFC 2315
+	oidPKCS12PBE = "\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x01" // legacy encryption, RFC 7292
+	oidPKCS12RC2 = oidPKCS12PBE + "\x06"                  // OpenSSL 3 needs -legacy for this cipher
+)
+
+// explainContents returns the error for a file that has no PEM private key, if wantKey is true, or
+// no PEM certificate.
+func (f file) explainContents(wantKey bool) error {
+	want, ext, extract := "certificate", ".pem", "-nokeys"
+	if wantKey {
+		want, ext, extract = "private key", ".key", "-nocerts -nodes"
+	}
+	head := f.text[:min(len(f.text), 32)]
+	isDER := strings.HasPrefix(head, "\x30")
+	_, certErr := x509.ParseCertificate([]byte(f.text))
+	_, requestErr := x509.ParseCertificateRequest([]byte(f.text))
+	_, keyErr := parseDERKey([]byte(f.text))
+	decoded, _ := base64.StdEncoding.DecodeString(strings.TrimSpace(f.text))
+	found := ""
+	switch {
+	case strings.TrimSpace(f.text) == "":
+		return fmt.Errorf("%s is empty; copy the %s again", f.path, want)
+	case strings.HasPrefix(head, "\xfe\xed\xfe\xed"), strings.HasPrefix(head, "\xce\xce\xce\xce"):
+		return f.formatError("a Java keystore (JKS)", ext, "keytool -importkeystore -srckeystore IN -destkeystore OUT.p12 -deststoretype PKCS12 && openssl pkcs12 "+extract+" -in OUT.p12 -out OUT && rm OUT.p12")
+	case isDER && strings.Contains(head, "\x02\x01\x03\x30") && strings.Contains(head, oidPKCS7):
+		if strings.Contains(f.text, oidPKCS12RC2) {
+			extract += " -legacy"
+		}
+		return f.formatError("a PKCS#12 keystore", ext, "openssl pkcs12 "+extract+" -in IN -out OUT")
+	case strings.HasPrefix(head, "\xff\xfe"), strings.HasPrefix(head, "\xfe\xff"):
+		return f.formatError("UTF-16 text with a byte order mark (BOM)", ext, "(umask 077 && iconv -f UTF-16 -t UTF-8 IN > OUT)")
+	case bytes.Contains(decoded, []byte(pemBegin)):
+		return f.formatError("base64-encoded, like a value in a Kubernetes Secret", ext, "(umask 077 && base64 -d < IN > OUT)")
+	case isDER && strings.Contains(head, oidPKCS7):
+		if found = "a PKCS#7 bundle"; !wantKey {
+			return f.formatError(found+" in DER format", ext, "openssl pkcs7 -inform DER -print_certs -in IN -out OUT")
+		}
+	case certErr == nil:
+		if found = "a certificate"; !wantKey {
+			return f.formatError(found+" in DER format", ext, "openssl x509 -inform DER -in IN -out OUT")
+		}
+	case keyErr == nil:
+		if found = "a private key"; wantKey {
+			return f.formatError(found+" in DER format", ext, "openssl pkey -inform DER -in IN -out OUT")
+		}
+	case isDER && (strings.Contains(head, oidPKCS5) || strings.Contains(head, oidPKCS12PBE)):
+		if found = "an encrypted private key"; wantKey {
+			return f.formatError(found+" in DER format", ext, "openssl pkcs8 -inform DER -in IN -out OUT")
+		}
+	case requestErr == nil, f.findBlock("CERTIFICATE REQUEST") != nil:
+		found = "a certificate signing request (CSR)"
+	case strings.HasPrefix(head, "ssh-"), strings.HasPrefix(head, "ecdsa-sha2-"):
+		found = "an OpenSSH public key"
+	case f.checkSyntax() != nil:
+		return f.checkSyntax()
+	case len(f.blocks()) > 0:
+		found = fmt.Sprintf("a PEM block of type %q", f.blocks()[0].Type)
+	default:
+		return fmt.Errorf("%s: no PEM %s found; the file must contain a line that starts with %s", f.path, want, strings.TrimSpace(pemBegin))
+	}
+	return fmt.Errorf("%s contains %s, but no %s; replace it with the %[3]s file", f.path, found, want)
+}
+
+// checkSyntax returns an error if the file contains a malformed PEM block. The PEM decoder skips
+// such blocks silently.
+func (f file) checkSyntax() error {
+	switch {
+	case strings.Count(f.text, pemBegin) == len(f.blocks()):
+		return nil
+	case strings.Contains(f.text, "-----"+pemBegin):
+		return f.formatError("missing a line break between two PEM blocks", ".pem", `(umask 077 && awk '{gsub(/----------/, "-----\n-----")} 1' IN > OUT)`)
+	case strings.Contains(f.text, " "+pemBegin), strings.Contains(f.text, "\t"+pemBegin):
+		return f.formatError("indented, which PEM does not allow", ".pem", "(umask 077 && sed 's/^[[:blank:]]*//' IN > OUT)")
+	}
+	return fmt.Errorf("%s contains a truncated or damaged PEM block; copy the file again", f.path)
+}
+
+// formatError returns an error that says what the file is, and ends with a shell command that
+// converts it. In command, IN and OUT stand for the input and output files. The command keeps the
+// original. If the file's extension denotes another format, the output gets the extension ext.
+// Otherwise the output replaces the file. more lists further placeholders and their values.
+func (f file) formatError(is, ext, command string, more ...string) error {
+	in, out := escape.ShellQuote(f.path), escape.ShellQuote(f.path+".new")
+	action, replace := "convert it with", fmt.Sprintf(" && mv %[1]s %[1]s.orig && mv %[2]s %[1]s", in, out)
+	if old := filepath.Ext(f.path); slices.Contains(keystoreExtensions, old) || old == ".p7b" || old == ".der" {
+		base := strings.TrimSuffix(f.path, old)
+		out = escape.ShellQuote(base + ext)
+		action, replace = "use "+out+" instead, after you create it with", ""
+	}
+	return fmt.Errorf("%s is %s; %s: %s%s", f.path, is, action, strings.NewReplacer(append(more, "IN", in, "OUT", out)...).Replace(command), replace)
+}
+
+func encodeCertificates(list ...*x509.Certificate) (text []byte) {
+	for _, c := range list {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: pemCertificate, Bytes: c.Raw})...)
+	}
+	return text
+}
+
+func encodeKey(key crypto.Signer) ([]byte, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, fmt.Errorf("cannot encode the private key: %w", err)
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: pemPrivateKey, Bytes: der}), nil
+}
