@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"slices"
 
@@ -28,17 +27,22 @@ func backupCreateCommand() *cobra.Command {
 	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	c := &cobra.Command{
 		Use:   "create FILE",
-		Short: "Back up a running cluster to a file",
+		Short: "Back up a running cluster to a file or a pipe",
 		Long: `Copy all queues, messages, subscriptions and schedules from the leader into a new
 file, by convention named *.backup. The backup includes every message that was
 confirmed before the command started. It is verified as it is written, and FILE
 is created only if that succeeds.
 
+If FILE is -, the backup goes to standard output and the summary to standard
+error. FILE may also be a named pipe. After a failure, the reader of a pipe has
+an incomplete backup, so check the exit code (set -o pipefail).
+
 The backup is not encrypted. Store it where others cannot read it.`,
-		Example: "  baton backup create monday.backup",
+		Example: "  baton backup create monday.backup\n  baton backup create - | gzip >monday.backup.gz",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := os.Lstat(args[0]); !errors.Is(err, fs.ErrNotExist) {
-				return cli.UsageError("%s already exists: choose another file name", args[0])
+			stream, err := openBackupStream(cmd, args[0])
+			if err != nil {
+				return err
 			}
 			admin, err := o.Leader(cmd.Context())
 			if err != nil {
@@ -49,43 +53,55 @@ The backup is not encrypted. Store it where others cannot read it.`,
 				return err
 			}
 			defer from.Close()
-			m, err := writeBackup(args[0], from)
+			m, err := writeBackup(cmd.Context(), args[0], stream, from)
 			if err != nil {
-				return fmt.Errorf("cannot write the backup %s: %w", args[0], err)
+				return fmt.Errorf("cannot write the backup to %s: %w", describeFile(args[0], "standard output"), explainTruncation(err))
 			}
-			return printBackup(cmd, args[0], m)
+			return printBackup(cmd, args[0], "standard output", m)
 		},
 	}
 	o.AddFlags(c)
 	return c
 }
 
-// writeBackup verifies a backup while it writes it. The file appears only when it is complete.
-func writeBackup(name string, from io.Reader) (m snapshot.Manifest, err error) {
-	err = durable.Write(name, func(f *os.File) (err error) {
-		w := bufio.NewWriterSize(f, 1<<20)
-		if m, err = verifyBackup(io.TeeReader(from, w)); err != nil {
-			return err
+// writeBackup writes a backup to the stream or, if that is nil, to a new file. The file appears only
+// when it is complete.
+func writeBackup(ctx context.Context, name string, stream io.Writer, from io.Reader) (m snapshot.Manifest, err error) {
+	if stream != nil {
+		if m, err = interruptible(ctx, func() (snapshot.Manifest, error) { return copyBackup(stream, from) }); err != nil {
+			return m, err
 		}
-		return w.Flush()
+		return m, syncIfRegular(stream)
+	}
+	err = durable.Write(name, func(f *os.File) (err error) {
+		m, err = copyBackup(f, from)
+		return err
 	})
 	return m, err
+}
+
+// copyBackup verifies a backup while it copies it.
+func copyBackup(to io.Writer, from io.Reader) (snapshot.Manifest, error) {
+	w := bufio.NewWriterSize(to, backupBuffer)
+	m, err := verifyBackup(io.TeeReader(from, w))
+	if err != nil {
+		return m, err
+	}
+	return m, w.Flush()
 }
 
 func backupVerifyCommand() *cobra.Command {
 	return cli.AddOutputFlag(&cobra.Command{
 		Use:     "verify FILE",
 		Short:   "Check that a backup is complete and not corrupt",
-		Example: "  baton backup verify monday.backup",
+		Long:    "Check that a backup is complete and not corrupt. If FILE is -, the backup is read\nfrom standard input.",
+		Example: "  baton backup verify monday.backup\n  gunzip <monday.backup.gz | baton backup verify -",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cli.CheckInputFile(args[0]); err != nil {
-				return err
-			}
-			m, err := verifyFile(args[0])
+			m, err := verifyFile(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			return printBackup(cmd, args[0], m)
+			return printBackup(cmd, args[0], "standard input", m)
 		},
 	})
 }
@@ -95,32 +111,28 @@ func verifyBackup(from io.Reader) (m snapshot.Manifest, err error) {
 		m = x
 		return snapshot.NewVerifier(x), nil
 	})
-	return m, explainTruncation(err)
+	return m, err
 }
 
 func explainTruncation(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return errors.New("the backup is incomplete: the leader stopped sending, or the file is truncated")
+		return errors.New("the backup is incomplete: the leader stopped sending, or the file or stream is truncated")
 	}
 	return err
 }
 
-func verifyFile(name string) (snapshot.Manifest, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return snapshot.Manifest{}, err
-	}
-	defer f.Close()
-	m, err := verifyBackup(bufio.NewReaderSize(f, 1<<20))
-	if err != nil {
-		return m, fmt.Errorf("%s: %w", name, err)
-	}
-	return m, nil
+func verifyFile(cmd *cobra.Command, name string) (m snapshot.Manifest, err error) {
+	err = readBackup(cmd, name, func(from io.Reader) (err error) {
+		m, err = verifyBackup(from)
+		return err
+	})
+	return m, err
 }
 
-func printBackup(cmd *cobra.Command, name string, m snapshot.Manifest) error {
+// printBackup prints the summary of a backup. `stream` describes the file name "-".
+func printBackup(cmd *cobra.Command, name, stream string, m snapshot.Manifest) error {
 	result := map[string]any{"file": name, "verified": true, "cluster_id": m.ClusterID, "position": m.End, "epoch": m.Epoch, "log_bytes": m.End - m.Start}
-	return cli.Printf(cmd, result, "Backup verified: %s (cluster %s, up to position %d of epoch %d, %d bytes of log)\n", name, m.ClusterID, m.End, m.Epoch, m.End-m.Start)
+	return cli.Printf(cmd, result, "Backup verified: %s (cluster %s, up to position %d of epoch %d, %d bytes of log)\n", describeFile(name, stream), m.ClusterID, m.End, m.Epoch, m.End-m.Start)
 }
 
 func restoreCommand() *cobra.Command {
@@ -133,10 +145,13 @@ command never overwrites data. It prints the remaining steps: start that node
 under an unused --zk-path, start the other nodes with empty data directories, and
 add them with baton member add.
 
+If FILE is -, the backup is read from standard input. If the backup is truncated
+or corrupt, the command fails and leaves no files.
+
 The nodes may start in any order. If the empty nodes form a cluster first, that
 cluster adopts the backup, unless clients have already stored data in it.
 Nodes of the old cluster cannot join the new one.`,
-		Example: "  baton backup restore monday.backup --id n1 --data-dir /var/lib/baton",
+		Example: "  baton backup restore monday.backup --id n1 --data-dir /var/lib/baton\n  gunzip <monday.backup.gz | baton backup restore - --data-dir /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if dir == "" {
 				return cli.UsageError("--data-dir is missing: specify the data directory of the restored node")
@@ -144,24 +159,16 @@ Nodes of the old cluster cannot join the new one.`,
 			if err := node.CheckID(id); err != nil {
 				return cli.UsageError("%w", err)
 			}
-			if err := cli.CheckInputFile(args[0]); err != nil {
-				return err
-			}
 			if cli.DryRun(cmd) {
 				_, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-					m, err := verifyFile(args[0])
+					m, err := verifyFile(cmd, args[0])
 					return cli.Effectf("This restores %d bytes of log to %s as node %s. The directory must be empty.", m.End-m.Start, dir, id), err
 				})
 				return err
 			}
-			f, err := os.Open(args[0])
+			m, err := restoreFile(cmd, args[0], dir, id)
 			if err != nil {
 				return err
-			}
-			defer f.Close()
-			m, err := store.Restore(context.WithoutCancel(cmd.Context()), store.Config{Dir: dir}, id, bufio.NewReaderSize(f, 1<<20))
-			if err != nil {
-				return fmt.Errorf("cannot restore %s: %w", args[0], explainTruncation(err))
 			}
 			return cli.Printf(cmd, map[string]any{"node": id, "data_dir": dir, "cluster_id": m.ClusterID}, "%s", restoreSteps(dir, id, m.ClusterID))
 		},
@@ -171,6 +178,25 @@ Nodes of the old cluster cannot join the new one.`,
 	cli.AddConfirmFlags(c)
 	c.Flags().Lookup("yes").Hidden = true // this command never prompts for confirmation
 	return cli.AddOutputFlag(c)
+}
+
+// restoreFile restores a backup into dir. After a failure, it removes the directories that it created.
+func restoreFile(cmd *cobra.Command, name, dir, id string) (m store.Meta, err error) {
+	created := missingDirs(dir)
+	err = readBackup(cmd, name, func(from io.Reader) (err error) {
+		m, err = store.Restore(context.WithoutCancel(cmd.Context()), store.Config{Dir: dir}, id, from)
+		return err
+	})
+	if err == nil {
+		return m, nil
+	}
+	for _, d := range created {
+		_ = os.Remove(d) // removes only an empty directory
+	}
+	if _, isUsage := errors.AsType[cli.ExitError](err); isUsage {
+		return m, err
+	}
+	return m, fmt.Errorf("cannot restore %w", err)
 }
 
 // restoreSteps returns the procedure that turns a restored node into a cluster of three.

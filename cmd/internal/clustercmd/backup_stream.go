@@ -1,0 +1,162 @@
+package clustercmd
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+)
+
+// standardStream is the file name that selects standard input or standard output.
+const standardStream = "-"
+
+// backupBuffer is the size of the buffers for reading and writing a backup, in bytes.
+const backupBuffer = 1 << 20
+
+// namesStream reports whether name is "-" or an alias of the open stream, such as /dev/stdout. The
+// caller must not open an alias again: that fails for sockets and for the pipes of a container.
+func namesStream(name string, stream any) bool {
+	f, isFile := stream.(*os.File)
+	if link, err := os.Lstat(name); name == standardStream || !isFile || err != nil || link.Mode().IsRegular() {
+		return name == standardStream
+	}
+	named, err1 := os.Stat(name)
+	open, err2 := f.Stat()
+	return err1 == nil && err2 == nil && os.SameFile(named, open)
+}
+
+// isWritableStream reports whether name is a FIFO, a character device, or an inherited file
+// descriptor without content.
+func isWritableStream(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && (info.Mode()&(fs.ModeNamedPipe|fs.ModeCharDevice) != 0 || filepath.Dir(name) == "/dev/fd" && info.Size() == 0)
+}
+
+// interruptible runs f, but returns early if ctx ends. Opening, reading and writing a pipe can block
+// indefinitely. After an early return, f runs until the process exits.
+func interruptible[T any](ctx context.Context, f func() (T, error)) (T, error) {
+	type result struct {
+		value T
+		err   error
+	}
+	done := make(chan result, 1)
+	go func() {
+		value, err := f()
+		done <- result{value, err}
+	}()
+	select {
+	case r := <-done:
+		return r.value, r.err
+	case <-ctx.Done():
+		return *new(T), context.Cause(ctx)
+	}
+}
+
+// openBackupStream returns the stream to which a backup is written, or nil if name is a new file. If
+// the stream is standard output, the command's other output is redirected to standard error.
+func openBackupStream(cmd *cobra.Command, name string) (to io.Writer, err error) {
+	_, statErr := os.Lstat(name)
+	switch {
+	case namesStream(name, cmd.OutOrStdout()):
+		to = cmd.OutOrStdout()
+		cmd.SetOut(cmd.ErrOrStderr())
+	case errors.Is(statErr, fs.ErrNotExist):
+		return nil, nil
+	case isWritableStream(name):
+		if to, err = interruptible(cmd.Context(), func() (*os.File, error) { return os.OpenFile(name, os.O_WRONLY, 0) }); err != nil {
+			return nil, err
+		}
+	case statErr != nil:
+		return nil, statErr
+	default:
+		return nil, cli.UsageError("%s already exists: choose another file name", name)
+	}
+	if cli.IsTerminal(to) {
+		return nil, cli.UsageError("refusing to write a backup to a terminal: redirect the output to a file or a pipe, and run kubectl exec or docker exec without -t")
+	}
+	cli.IgnoreSIGPIPE()
+	return to, nil
+}
+
+// syncIfRegular flushes a stream to the disk if it was redirected to a file.
+func syncIfRegular(stream io.Writer) error {
+	if f, ok := stream.(*os.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			return f.Sync()
+		}
+	}
+	return nil
+}
+
+// interruptibleReader is a reader whose reads fail when ctx ends.
+type interruptibleReader struct {
+	ctx  context.Context
+	from io.Reader
+}
+
+func (r interruptibleReader) Read(b []byte) (int, error) {
+	if err := context.Cause(r.ctx); err != nil {
+		return 0, err // an earlier read may still be using its buffer
+	}
+	return interruptible(r.ctx, func() (int, error) { return r.from.Read(b) })
+}
+
+// readBackup calls `read` with the content of a backup file, a FIFO or standard input.
+func readBackup(cmd *cobra.Command, name string, read func(io.Reader) error) error {
+	ctx, from := cmd.Context(), cmd.InOrStdin()
+	if !namesStream(name, from) {
+		if err := cli.CheckInputFile(name); err != nil {
+			return err
+		}
+		f, err := interruptible(ctx, func() (*os.File, error) { return os.Open(name) })
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		from = f
+	}
+	if cli.IsTerminal(from) {
+		return cli.UsageError("refusing to read a backup from a terminal: redirect the input from a file or a pipe, and run kubectl exec or docker exec with -i but without -t")
+	}
+	buffered := bufio.NewReaderSize(interruptibleReader{ctx, from}, backupBuffer)
+	_, err := buffered.Peek(1)
+	switch {
+	case errors.Is(err, io.EOF) && name == standardStream:
+		err = errors.New("not a Baton backup: the input is empty; check the command that writes it, and run kubectl exec or docker exec with -i")
+	case errors.Is(err, io.EOF):
+		err = errors.New("not a Baton backup: the input is empty")
+	case err == nil:
+		err = explainTruncation(read(buffered))
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", describeFile(name, "standard input"), err)
+	}
+	return nil
+}
+
+// describeFile returns the name of a file for messages, or `stream` if the name is "-".
+func describeFile(name, stream string) string {
+	if name == standardStream {
+		return stream
+	}
+	return name
+}
+
+// missingDirs returns dir and those of its parents that do not exist, innermost first.
+func missingDirs(dir string) (missing []string) {
+	for dir = filepath.Clean(dir); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		missing = append(missing, dir)
+	}
+	return missing
+}
