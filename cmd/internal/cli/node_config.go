@@ -142,3 +142,12 @@ func IsNodeDir(dir string) bool {
 	values, _ := (&nodeConfigFlag{path: filepath.Join(dir, SettingsName)}).readSettings()
 	return values["id"] != ""
 }
+
+// LocalNode returns the ID and the admin address of the node that --config describes. Both are empty
+// if there is no such node.
+func (p *Target) LocalNode() (id, admin string) {
+	for id, admin := range p.config.localNode {
+		return id, admin
+	}
+	return "", ""
+}

@@ -1,0 +1,181 @@
+package main_test
+
+import (
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	mathrand "math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+
+	"baton/cmd/longtest"
+)
+
+// object is a decoded YAML mapping.
+type object = map[string]any
+
+// lookup returns the value at a path of keys, or the zero value if there is none.
+func lookup[T any](v any, path string) T {
+	for key := range strings.SplitSeq(path, ".") {
+		m, _ := v.(object)
+		v = m[key]
+	}
+	value, _ := v.(T)
+	return value
+}
+
+// deployObjects returns the output of baton deploy, and its documents by "kind/name".
+func deployObjects(t *testing.T, kind string) (string, map[string]object) {
+	o := baton(t, "", "deploy", kind)
+	require.Zero(t, o.code, o.stderr)
+	all := map[string]object{}
+	for d := yaml.NewDecoder(strings.NewReader(o.stdout)); ; {
+		var doc object
+		err := d.Decode(&doc)
+		if errors.Is(err, io.EOF) {
+			return o.stdout, all
+		}
+		require.NoError(t, err)
+		all[lookup[string](doc, "kind")+"/"+lookup[string](doc, "metadata.name")] = doc
+	}
+}
+
+// randomLoopback returns a loopback address on which the default ports are free.
+func randomLoopback(t *testing.T) string {
+	host := fmt.Sprintf("127.%d.%d.1", 1+mathrand.IntN(250), mathrand.IntN(250))
+	t.Log("address:", host)
+	return host
+}
+
+// skipWithout skips the test unless the programs are installed. CI does not install them.
+func skipWithout(t *testing.T, programs ...string) {
+	for _, p := range programs {
+		if _, err := exec.LookPath(p); err != nil {
+			t.Skipf("%s is not installed; see CONTRIBUTING.md", p)
+		}
+	}
+}
+
+func TestKubernetesManifestsProtectQuorumAndKeys(t *testing.T) {
+	_, all := deployObjects(t, "k8s")
+	for _, name := range []string{"baton", "zookeeper"} {
+		set := all["StatefulSet/"+name]
+		require.Equal(t, "Parallel", lookup[string](set, "spec.podManagementPolicy"), "a cold start needs a quorum")
+		require.True(t, lookup[bool](all["Service/"+name], "spec.publishNotReadyAddresses"))
+		require.NotEmpty(t, lookup[[]any](set, "spec.template.spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution"))
+		require.NotEmpty(t, lookup[[]any](all["NetworkPolicy/"+name], "spec.ingress"))
+		require.NotEmpty(t, lookup[object](lookup[[]any](set, "spec.template.spec.containers")[0], "startupProbe"))
+	}
+	pod := lookup[object](all["StatefulSet/baton"], "spec.template.spec")
+	isSecret := map[string]bool{}
+	for _, v := range lookup[[]any](pod, "volumes") {
+		isSecret[lookup[string](v, "name")] = lookup[object](v, "emptyDir") == nil
+	}
+	for i, c := range lookup[[]any](pod, "containers") {
+		for _, m := range lookup[[]any](c, "volumeMounts") {
+			require.False(t, i == 0 && isSecret[lookup[string](m, "name")], "the broker mounts a secret that all pods share")
+			require.Empty(t, lookup[string](m, "subPath")+lookup[string](m, "subPathExpr"), "Kubernetes does not update such a mount")
+		}
+	}
+}
+
+// The health check of the Compose file needs only the baton binary, and follows the node's readiness.
+func TestComposeHealthCheck(t *testing.T) {
+	host := randomLoopback(t)
+	dir := initCluster(t, host)
+	text, all := deployObjects(t, "compose")
+	for name, service := range lookup[object](all["/"], "services") {
+		require.Regexp(t, `^[1-9]\d*:[1-9]\d*$`, lookup[string](service, "user"), name)
+		require.NotEmpty(t, lookup[[]any](service, "healthcheck.test"), name)
+	}
+	test := lookup[[]any](all["/"], "services.n1.healthcheck.test")
+	require.Equal(t, []any{"CMD", "/usr/local/bin/baton"}, test[:2])
+	config := filepath.Join(t.TempDir(), "config")
+	require.Zero(t, baton(t, "", "config", "sync", filepath.Join(dir, "n1"), config).code)
+	var args []string
+	for _, a := range test[2:] {
+		args = append(args, strings.Replace(a.(string), "/etc/baton", config, 1))
+	}
+	baton(t, "", args...).refused(t, 3, "cannot reach")
+	run := []string{"node", "run", "--config", filepath.Join(config, "baton.yaml")}
+	t.Run("without ZooKeeper", func(t *testing.T) {
+		start(t, append(run, "--zk", host+":1")...)
+		await(t, "the node is not ready", func() bool { return baton(t, "", args...).code == 1 })
+		baton(t, "", args...).refused(t, 1, "not ready: the node has no leader")
+	})
+	start(t, run...)
+	await(t, "the node is ready", func() bool { return baton(t, "", args...).code == 0 })
+	require.Equal(t, "n1 is ready: leader, serving\n", baton(t, "", "node", "ready", "n1").stdout)
+
+	t.Run("docker compose config", func(t *testing.T) {
+		skipWithout(t, "docker-compose")
+		require.NoError(t, os.WriteFile("compose.yaml", []byte(text), 0o600))
+		check(t, "docker-compose", "config", "--quiet")
+	})
+}
+
+// startAPIServer starts etcd and kube-apiserver, and returns a function that runs kubectl.
+func startAPIServer(t *testing.T) func(stdin string, args ...string) (string, error) {
+	dir, host := t.TempDir(), randomLoopback(t)
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	require.NoError(t, err)
+	keyFile, tokenFile, token := filepath.Join(dir, "key"), filepath.Join(dir, "tokens"), rand.Text()
+	require.NoError(t, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}), 0o600))
+	require.NoError(t, os.WriteFile(tokenFile, []byte(token+",admin,admin,system:masters\n"), 0o600))
+	etcd := "http://" + host + ":2379"
+	startCommand(t, exec.Command("etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-client-urls", etcd, "--advertise-client-urls", etcd, "--listen-peer-urls", "http://"+host+":2380"))
+	startCommand(t, exec.Command("kube-apiserver", "--etcd-servers", etcd, "--bind-address", host, "--advertise-address", "192.0.2.1", "--cert-dir", dir,
+		"--token-auth-file", tokenFile, "--service-account-key-file", keyFile, "--service-account-signing-key-file", keyFile,
+		"--service-account-issuer", "test", "--service-cluster-ip-range", "10.96.0.0/24", "--disable-admission-plugins", "ServiceAccount"))
+	kubectl := func(stdin string, args ...string) (string, error) {
+		cmd := exec.Command("kubectl", append([]string{"--kubeconfig", os.DevNull, "--cache-dir", dir, "--server", "https://" + host + ":6443",
+			"--insecure-skip-tls-verify", "--token", token, "--namespace", "baton", "--warnings-as-errors"}, args...)...)
+		cmd.Stdin = strings.NewReader(stdin)
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	await(t, "kube-apiserver is ready", func() bool {
+		_, err := kubectl("", "get", "--raw", "/readyz")
+		return err == nil
+	})
+	return kubectl
+}
+
+// A real API server accepts the manifests with strict field validation, and admits their pods at the
+// restricted Pod Security level.
+func TestKubernetesAcceptsManifests(t *testing.T) {
+	longtest.Skip(t, "starts kube-apiserver")
+	skipWithout(t, "etcd", "kube-apiserver", "kubectl")
+	kubectl := startAPIServer(t)
+	apply := func(text string) (string, error) { return kubectl(text, "apply", "--validate=strict", "-f", "-") }
+	out, err := apply(`{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "baton",
+		"labels": {"pod-security.kubernetes.io/enforce": "restricted", "pod-security.kubernetes.io/warn": "restricted"}}}`)
+	require.NoError(t, err, out)
+	text, all := deployObjects(t, "k8s")
+	out, err = apply(text)
+	require.NoError(t, err, out)
+	out, _ = apply(strings.Replace(text, "startupProbe", "startProbe", 1))
+	require.Contains(t, out, "unknown field", "validation is strict")
+
+	for _, name := range []string{"baton", "zookeeper"} { // the API server validates a pod more fully than a template
+		spec := lookup[object](all["StatefulSet/"+name], "spec.template.spec")
+		spec["volumes"] = append(lookup[[]any](spec, "volumes"), object{"name": "data", "persistentVolumeClaim": object{"claimName": "data"}})
+		pod, err := json.Marshal(object{"apiVersion": "v1", "kind": "Pod", "metadata": object{"name": name}, "spec": spec})
+		require.NoError(t, err)
+		out, _ = apply(strings.ReplaceAll(string(pod), `"runAsNonRoot":true`, `"runAsNonRoot":false`))
+		require.Contains(t, out, "violates PodSecurity", "admission is enforced")
+		out, err = apply(string(pod))
+		require.NoError(t, err, out)
+	}
+}

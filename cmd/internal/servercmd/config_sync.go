@@ -1,0 +1,153 @@
+package servercmd
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/sleep"
+)
+
+// syncInterval is the time between two comparisons of the directories.
+const syncInterval = time.Second
+
+// dataLink is the symbolic link to the current version of the files. The layout is that of a
+// Kubernetes volume: each file is a link to dataLink/NAME, so one rename replaces all files.
+const dataLink = "..data"
+
+// ConfigSyncCommand returns the command "config sync".
+func ConfigSyncCommand() *cobra.Command {
+	var follow bool
+	c := &cobra.Command{
+		Use:   "sync SOURCE TARGET",
+		Short: "Copy a node's configuration directory, and keep the copy current",
+		Long: `Copy the files in the directory SOURCE to the directory TARGET. All files change
+in one step, so a node never reads a new certificate with an old key. Only the
+current user can read the copies.
+
+The Kubernetes manifests run this command in a sidecar, so that each broker
+container sees only the secret of its own node.`,
+		Example: "  baton config sync /secrets/baton-0 /etc/baton --follow",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			source, target := args[0], args[1]
+			if err := cli.CheckInputFile(source); err != nil {
+				return err
+			}
+			var lastWarning string
+			for first := true; first || follow && sleep.For(cmd.Context(), syncInterval); first = false {
+				changed, err := syncDir(source, target)
+				switch {
+				case err != nil && !follow:
+					return err
+				case err != nil: // the node keeps the previous files
+					if err.Error() != lastWarning {
+						fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err)
+					}
+					lastWarning = err.Error()
+				case changed || first || lastWarning != "":
+					lastWarning = ""
+					if err := cli.Printf(cmd, map[string]any{"source": source, "target": target, "changed": changed}, "%s is up to date with %s\n", target, source); err != nil {
+						return err
+					}
+				}
+			}
+			return nil
+		},
+	}
+	c.Flags().BoolVar(&follow, "follow", false, "keep running, and copy each change within a second")
+	return cli.AddOutputFlag(c)
+}
+
+// syncDir makes the files in target equal to those in source, and reports whether they differed.
+func syncDir(source, target string) (changed bool, err error) {
+	want, err := readConfigDir(source)
+	if err == nil && len(want) == 0 {
+		err = errors.New("the directory contains no files")
+	}
+	if err != nil {
+		return false, fmt.Errorf("cannot read %s: %w", source, err)
+	}
+	if have, err := readConfigDir(target); err == nil && maps.Equal(have, want) {
+		return false, nil
+	}
+	if err := writeConfigDir(target, want); err != nil {
+		return false, fmt.Errorf("cannot update %s: %w", target, err)
+	}
+	return true, nil
+}
+
+// readConfigDir returns the content of the regular files in dir, by name. If Kubernetes replaces the
+// files meanwhile, it reads them again.
+func readConfigDir(dir string) (map[string]string, error) {
+	for {
+		before, _ := os.Readlink(filepath.Join(dir, dataLink))
+		files, err := readFiles(dir)
+		if after, _ := os.Readlink(filepath.Join(dir, dataLink)); after == before {
+			return files, err
+		}
+	}
+}
+
+func readFiles(dir string) (map[string]string, error) {
+	entries, err := os.ReadDir(dir)
+	files := map[string]string{}
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name())
+		if info, err := os.Stat(path); strings.HasPrefix(e.Name(), "..") || err == nil && !info.Mode().IsRegular() {
+			continue
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return nil, err
+		}
+		files[e.Name()] = string(text)
+	}
+	return files, err
+}
+
+// writeConfigDir atomically replaces the files in dir. It fails if dir contains files that it has
+// not created.
+func writeConfigDir(dir string, files map[string]string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	old, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range old {
+		link, _ := os.Readlink(filepath.Join(dir, e.Name()))
+		if link != filepath.Join(dataLink, e.Name()) && !strings.HasPrefix(e.Name(), dataLink) {
+			return fmt.Errorf("it contains %s, which this command has not created: choose an empty directory", e.Name())
+		}
+	}
+	version, err := os.MkdirTemp(dir, dataLink+"-")
+	if err != nil {
+		return err
+	}
+	for name, text := range files {
+		err = errors.Join(err, os.WriteFile(filepath.Join(version, name), []byte(text), 0o600))
+		if linkErr := os.Symlink(filepath.Join(dataLink, name), filepath.Join(dir, name)); !errors.Is(linkErr, os.ErrExist) {
+			err = errors.Join(err, linkErr)
+		}
+	}
+	if err = errors.Join(err, os.Symlink(filepath.Base(version), version+".link")); err == nil {
+		err = os.Rename(version+".link", filepath.Join(dir, dataLink))
+	}
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(version), os.RemoveAll(version+".link"))
+	}
+	for _, e := range old {
+		if _, keep := files[e.Name()]; !keep && e.Name() != dataLink {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+		}
+	}
+	return err
+}

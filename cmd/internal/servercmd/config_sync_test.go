@@ -1,0 +1,37 @@
+package servercmd
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestSyncDirFollowsSecretUpdates(t *testing.T) {
+	source, target := t.TempDir(), t.TempDir()
+	_, err := syncDir(source, target)
+	require.ErrorContains(t, err, "no files")
+	for _, files := range []map[string]string{{"tls.key": "1", "old": "x"}, {"tls.key": "2", "new": "y"}} {
+		require.NoError(t, writeConfigDir(source, files)) // the layout of a Kubernetes volume
+		for _, want := range []bool{true, false} {
+			changed, err := syncDir(source, target)
+			require.NoError(t, err)
+			require.Equal(t, want, changed)
+		}
+		got, err := readFiles(target)
+		require.NoError(t, err)
+		require.Equal(t, files, got)
+		entries, err := os.ReadDir(target)
+		require.NoError(t, err)
+		require.Len(t, entries, len(files)+2, "old keys are deleted")
+	}
+	info, err := os.Stat(filepath.Join(target, "tls.key"))
+	require.NoError(t, err)
+	require.EqualValues(t, 0o600, info.Mode())
+
+	foreign := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(foreign, "tls.key"), []byte("mine"), 0o600))
+	_, err = syncDir(source, foreign)
+	require.ErrorContains(t, err, "choose an empty directory")
+}
