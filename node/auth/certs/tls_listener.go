@@ -28,6 +28,8 @@ type Port struct {
 	Cluster string
 	Plain   bool   // also accept plaintext connections
 	Hint    []byte // error sent to refused plaintext clients, in the port's protocol
+	// HTTPHint, if not nil, replaces Hint for a client that starts like an HTTP GET request.
+	HTTPHint []byte
 	// Refused, if not nil, is called for each rejected connection. It must not block.
 	Refused func(remote net.Addr, why error)
 
@@ -188,7 +190,11 @@ func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 	// Drain the input. Closing with unread data would reset the connection before the client reads
 	// the error message.
 	nc.SetDeadline(time.Now().Add(hintTimeout))
-	if _, err := nc.Write(p.Hint); err == nil && closeWrite(nc) == nil {
+	hint := p.Hint
+	if first[0] == 'G' && p.HTTPHint != nil {
+		hint = p.HTTPHint
+	}
+	if _, err := nc.Write(hint); err == nil && closeWrite(nc) == nil {
 		io.CopyN(io.Discard, nc, 64<<10)
 	}
 	return nil, errors.New("the client did not use TLS, which this port requires")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -227,9 +228,19 @@ func (c *Conn) Read(p []byte) (int, error) {
 			c.s.cfg.Logger.Warn("TLS client rejected because TLS is not enabled", "remote", c.Host, "hint", "start the node with --tls")
 			return 0, ErrDisconnected
 		}
+		if httpRequestLine.Match(p[:n]) {
+			_, _ = io.WriteString(c.nc, HTTPRefusal) // the connection closes in any case
+			return 0, ErrDisconnected
+		}
 	}
 	return n, err
 }
+
+// HTTPRefusal is the response to an HTTP or WebSocket client on a messaging port.
+const HTTPRefusal = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" +
+	"Baton does not support WebSocket or HTTP on this port; use STOMP or OpenWire over TCP or TLS, or the admin port for the HTTP API\n"
+
+var httpRequestLine = regexp.MustCompile(`^[A-Z]+ \S+ HTTP/1\.[01]\r\n`)
 
 // prepareRead proposes the buffered operations, and blocks while the client has too much unread
 // output.
