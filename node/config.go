@@ -226,7 +226,7 @@ func (c Config) Validate() error {
 		}
 	}
 	listen := map[string]string{"--listen-stomp": c.ListenStomp, "--listen-repl": c.ListenRepl, "--listen-admin": c.ListenAdmin}
-	if a, asked := c.openwireAddress(); asked {
+	if a, asked := c.openwireAddress(); asked || a != "" && c.allowsPlaintext(portOpenwire) {
 		listen["--listen-openwire"] = a
 	}
 	errs = append(errs, c.checkHosts()...)

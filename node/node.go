@@ -154,6 +154,10 @@ func (n *Node) openComponents() error {
 	n.events.Add(adminapi.KindStarted, 0, "node started", "version", cfg.Version).Info("node started", "data_dir", cfg.DataDir,
 		"listen_stomp", cfg.ListenStomp, "listen_openwire", cmp.Or(openwire, NoOpenwire), "listen_admin", n.adminAddr, "listen_repl", n.replAddr,
 		"zk", strings.Join(cfg.ZK, ","), "zk_path", cfg.ZKPath)
+	if cfg.withholdsOpenwire() {
+		n.events.Add(adminapi.KindCertificates, 0, "OpenWire is disabled because it would be unencrypted; use --tls, add openwire to --plain, or set --listen-openwire none").
+			Warn("OpenWire disabled because it would be unencrypted; use --tls, add openwire to --plain, or set --listen-openwire none")
+	}
 
 	if cfg.FS == nil {
 		cfg.FS = vfs.OS{}

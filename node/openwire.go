@@ -25,9 +25,19 @@ func (c Config) openwireAddress() (address string, asked bool) {
 	case NoOpenwire:
 		return "", false
 	case "":
+		if c.withholdsOpenwire() {
+			return "", false
+		}
 		return DefaultOpenwireAddress(c.ListenStomp), false
 	}
 	return c.ListenOpenwire, true
+}
+
+// withholdsOpenwire reports whether the default OpenWire port stays closed, because it would accept
+// plaintext from the network although --plain does not name it.
+func (c Config) withholdsOpenwire() bool {
+	address := DefaultOpenwireAddress(c.ListenStomp)
+	return c.ListenOpenwire == "" && address != "" && !c.allowsPlaintext(portOpenwire) && c.checkListen("--listen-openwire", address) != nil
 }
 
 // DefaultOpenwireAddress returns the default OpenWire address for a STOMP address. It returns "" if the

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
 	"baton/node/auth/certs"
+	"baton/node/protocol/connector"
 	"baton/node/resolver"
 	"baton/repl/wire"
 )
@@ -92,13 +94,17 @@ func describeExpiry(s adminapi.Security, verb string) string {
 	return fmt.Sprintf("certificate %s %s on %s; renew it with baton cert issue", s.File, verb, at)
 }
 
-// allowsPlaintext reports whether a port accepts connections without TLS. The default OpenWire port
-// follows the setting for STOMP.
-func (c Config) allowsPlaintext(port string) bool {
-	if port == portOpenwire && c.ListenOpenwire == "" {
-		port = portStomp
+// allowsPlaintext reports whether --plain names a port.
+func (c Config) allowsPlaintext(port string) bool { return slices.Contains(c.Plain, port) }
+
+// plaintextPorts returns the enabled ports that --plain names, once each.
+func (c Config) plaintextPorts() (ports []string) {
+	for _, port := range c.Plain {
+		if !slices.Contains(ports, port) && (port != portOpenwire || c.ListenOpenwire != NoOpenwire) {
+			ports = append(ports, port)
+		}
 	}
-	return slices.Contains(c.Plain, port)
+	return ports
 }
 
 // portConfig returns the TLS configuration of the named port, or nil if TLS is disabled.
@@ -107,12 +113,13 @@ func (c *certificates) portConfig(name string) *certs.Port {
 		return nil
 	}
 	ask := certs.OptionalCert
-	var hint []byte
+	var hint, httpHint []byte
 	switch name {
 	case portStomp, portOpenwire:
 		if !c.cfg.allowsPlaintext(name) && c.cfg.Users == "" {
 			ask = certs.RequireClusterCert // without a users file, the certificate is the only authentication
 		}
+		httpHint = []byte(connector.HTTPRefusal)
 		if name == portOpenwire {
 			break
 		}
@@ -125,7 +132,7 @@ func (c *certificates) portConfig(name string) *certs.Port {
 		hint = []byte("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" + adminapi.TLSRequiredMessage + "\n")
 	}
 	own, _ := c.keys.Name()
-	return &certs.Port{TLS: c.keys.ServerConfig(ask), Cluster: own.Cluster, Plain: c.cfg.allowsPlaintext(name), Hint: hint, Refused: func(remote net.Addr, why error) {
+	return &certs.Port{TLS: c.keys.ServerConfig(ask), Cluster: own.Cluster, Plain: c.cfg.allowsPlaintext(name), Hint: hint, HTTPHint: httpHint, Refused: func(remote net.Addr, why error) {
 		c.cfg.Logger.Info("TLS connection rejected", "port", name, "remote", remote, "error", why)
 	}}
 }
@@ -167,18 +174,39 @@ func (c *certificates) dialLeader(leader string, secure bool) func(context.Conte
 	}
 }
 
-// peerHTTP returns the HTTP client for the admin ports of other nodes, or nil if they are reached
-// without TLS.
+// peerHTTP returns the HTTP client for the admin ports of other nodes, or nil if TLS is disabled.
+// With --plain admin, the client also reaches nodes that have no certificates yet.
 func (c *certificates) peerHTTP() *http.Client {
-	if c.keys == nil || c.cfg.allowsPlaintext(portAdmin) {
+	if c.keys == nil {
 		return nil
 	}
-	return adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.NodeClientConfig("")})
+	client := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.NodeClientConfig("")})
+	if c.cfg.allowsPlaintext(portAdmin) {
+		client.Transport = plaintextFallback{client.Transport, adminapi.NewHTTPClient(adminapi.HTTPConfig{}).Transport}
+	}
+	return client
+}
+
+// plaintextFallback repeats a request in plaintext if the server does not support TLS.
+type plaintextFallback struct{ secure, plain http.RoundTripper }
+
+func (t plaintextFallback) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := t.secure.RoundTrip(r)
+	if _, noTLS := errors.AsType[tls.RecordHeaderError](err); !noTLS {
+		return resp, err
+	}
+	if r.GetBody != nil { // the first attempt closed the body
+		r = r.Clone(r.Context())
+		if r.Body, err = r.GetBody(); err != nil {
+			return nil, err
+		}
+	}
+	return t.plain.RoundTrip(r)
 }
 
 // describe summarizes the TLS configuration for Status.Security.
 func (c *certificates) describe() adminapi.Security {
-	s := adminapi.Security{Plain: c.cfg.Plain}
+	s := adminapi.Security{Plain: c.cfg.plaintextPorts()}
 	if c.keys == nil {
 		return s
 	}

@@ -1,0 +1,58 @@
+package node
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/auth/certs"
+	"baton/node/auth/certs/certstest"
+)
+
+func TestPlainAffectsOnlyNamedPorts(t *testing.T) {
+	keys := certstest.Keys(t, certstest.Authority(t, "prod", time.Now()), certs.Node, "n1")
+	for set := range 1 << len(Ports) {
+		cfg := Config{ID: "n1", DataDir: "data", ZK: []string{"zk:2181"}, TLS: "tls", ListenStomp: "10.0.0.1:61613"}.withDefaults()
+		for i, port := range Ports {
+			if set>>i&1 == 1 {
+				cfg.Plain = append(cfg.Plain, port)
+			}
+		}
+		c := &certificates{cfg: &cfg, keys: keys}
+		for _, port := range Ports {
+			require.Equal(t, slices.Contains(cfg.Plain, port), c.portConfig(port).Plain, "%s with --plain %v", port, cfg.Plain)
+		}
+		require.Equal(t, cfg.Plain, c.describe().Plain)
+		openwire := slices.Contains(cfg.Plain, portOpenwire)
+		if openwire {
+			require.ErrorContains(t, cfg.Validate(), "--listen-openwire 10.0.0.1:61616 accepts plaintext connections from the network without authentication")
+		}
+
+		cfg.TLS, cfg.Users = "", "users.yaml"
+		address, _ := cfg.openwireAddress()
+		require.Equal(t, openwire, address != "", "OpenWire without TLS, with --plain %v", cfg.Plain)
+	}
+}
+
+// During a migration to TLS, a node with --plain admin has peers with and without certificates.
+func TestPlainAdminReachesAllPeers(t *testing.T) {
+	keys := certstest.Keys(t, certstest.Authority(t, "prod", time.Now()), certs.Node, "n1")
+	c := &certificates{cfg: &Config{Plain: []string{portAdmin}}, keys: keys}
+	for _, secure := range []bool{true, false} {
+		peer := httptest.NewUnstartedServer(http.NotFoundHandler())
+		if secure {
+			peer.Listener = (&certs.Port{TLS: keys.ServerConfig(certs.RequireNodeCert)}).Listen(peer.Listener)
+		}
+		peer.Config.ReadHeaderTimeout = time.Second // a ClientHello may contain no line break
+		peer.Start()
+		require.Eventually(t, func() bool {
+			r, err := c.peerHTTP().Get(peer.URL)
+			return err == nil && r.Body.Close() == nil && r.StatusCode == http.StatusNotFound
+		}, 20*time.Second, time.Millisecond, "TLS: %v", secure)
+		peer.Close()
+	}
+}
