@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/store/record"
 )
 
 // Operator performs the operations on queues, messages and clients. Package adminapi defines the
@@ -146,6 +147,11 @@ func (s *Server) handlePublish(w http.ResponseWriter, r *http.Request) {
 		badRequest(w, "set either text or body, not both")
 		return
 	}
+	user := ""
+	if u := callerOf(r).user; u != nil {
+		user = u.Name
+	}
+	m.DedupID = record.ScopeDedupID(m.DedupID, user)
 	id, err := s.cfg.Operator.Publish(r.Context(), pathName(r, "queue"), m)
 	if err == nil {
 		auditCount(w, 1)

@@ -28,8 +28,8 @@ const (
 	verbReceive = "receive from"
 )
 
-// MaySend returns a [*Denial] if the user may not send to a destination. Every user may send to
-// temporary destinations, as in ActiveMQ, so that replies work.
+// MaySend returns a [*Denial] if the user may not send to a destination. Temporary destinations are
+// always allowed, because the broker checks their ownership; see [User.MayReply].
 func (u *User) MaySend(to destination.Destination) error { return u.checkPermission(verbSend, to) }
 
 // MayReceive returns a [*Denial] unless the user may receive from the destination. For a pattern,
@@ -37,6 +37,16 @@ func (u *User) MaySend(to destination.Destination) error { return u.checkPermiss
 // because the broker checks their ownership.
 func (u *User) MayReceive(from destination.Destination) error {
 	return u.checkPermission(verbReceive, from)
+}
+
+// MayReply returns a [*Denial] unless the user may send to a temporary destination of another user.
+// Any receive permission is enough. A request can reach any destination, because services forward
+// it, the broker dead-letters it, and operators move it.
+func (u *User) MayReply(to destination.Destination) error {
+	if len(u.Receive) > 0 {
+		return nil
+	}
+	return &Denial{User: u.Name, Verb: verbSend, Destination: to}
 }
 
 func (u *User) checkPermission(verb string, d destination.Destination) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -221,7 +222,7 @@ func originalQueue(m *record.Message) string {
 // DurableSubscriptions returns the durable subscriptions, sorted by client ID and name. An entry
 // without a client ID is a queue that consumes a virtual topic.
 func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
-	list := a.store.index.Subscriptions()
+	list := slices.DeleteFunc(a.store.index.Subscriptions(), func(d Durable) bool { return d.ClientID == claimClientID })
 	out := make([]adminapi.Subscription, len(list))
 	for i, d := range list {
 		queue := a.b.durables.newDurable(d).queue
@@ -285,7 +286,11 @@ func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error 
 // lost. It waits for the outcome. Errors: ErrTransaction, ErrClosed, and errors from the Proposer
 // and ctx.
 func (a *Admin) DecidePrepared(ctx context.Context, id string, commit bool) error {
-	p, err := a.b.xa.decisionProposal(ctx, a.b.xa.findPrepared(id), id, commit)
+	x, err := a.b.xa.findPrepared(id)
+	if err != nil {
+		return err
+	}
+	p, err := a.b.xa.decisionProposal(ctx, x, id, commit)
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, 
 	switch name {
 	case destination.Schedule:
 	case destination.Prepared:
-		b.xa.markIndexed(Entry{Sequence: seq, Position: at, Size: size}, e.Message.ID)
+		b.xa.markIndexed(Entry{Sequence: seq, Position: at, Size: size}, &e.Message)
 	default:
 		name, priority := destination.SplitLevel(name)
 		for !b.queues.findOrAdd(name).onEnqueued(priority, seq, at, size, e) {

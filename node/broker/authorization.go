@@ -15,10 +15,13 @@ import (
 // permission.
 type Permissions interface {
 	// MaySend and MayReceive return an error for the client if access is denied. Receiving from a
-	// pattern requires permission for every name that it can match. Temporary destinations need no
-	// permission; see Session.Temporary.
+	// pattern requires permission for every name that it can match. Both allow temporary
+	// destinations, whose ownership the broker checks.
 	MaySend(to destination.Destination) error
 	MayReceive(from destination.Destination) error
+	// MayReply returns an error for the client unless it may send to a temporary destination of
+	// another user. It may be called from any goroutine.
+	MayReply(to destination.Destination) error
 }
 
 // Authorize sets the client's login, address and permissions. Call it before any other method. If
@@ -26,6 +29,9 @@ type Permissions interface {
 func (s *Session) Authorize(login, address string, r Permissions) {
 	s.login, s.address, s.permissions = login, address, r
 }
+
+// User returns the client's user name, or "" if authentication is disabled.
+func (s *Session) User() string { return s.login }
 
 func (s *Session) auditChange(verb, what string, messages *uint64) {
 	s.b.cfg.OnChange(adminapi.AuditEntry{User: cmp.Or(s.login, adminapi.AnonymousUser), Remote: s.address, Verb: verb, What: what, Messages: messages, Outcome: adminapi.OutcomeDone})
@@ -63,12 +69,33 @@ func (s *Session) MayReplyTo(to []destination.Destination) error {
 		return nil
 	}
 	for _, d := range to {
+		if d.Temporary() {
+			if err := s.mayNameTemporary(d); err != nil {
+				return err
+			}
+		}
 		if s.permissions.MaySend(d) == nil {
 			continue
 		}
 		if err := s.permissions.MayReceive(d); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// mayNameTemporary returns an error if a reply address belongs to a user that the client may not
+// reply to. A name without an owner is allowed, because a shovel copies the reply addresses of
+// another broker.
+func (s *Session) mayNameTemporary(d destination.Destination) error {
+	if !d.Remote() {
+		return nil
+	}
+	if t := s.b.topics.findTemporary(d); t != nil {
+		return t.authorizeSender(s.login, s.permissions)
+	}
+	if owner := s.b.claims.findOwner(d.Name); owner != "" && owner != s.login {
+		return s.permissions.MayReply(d)
 	}
 	return nil
 }
@@ -93,15 +120,15 @@ func (s *Session) mayUnschedule(x *Scheduled) bool {
 	return s.MaySend(slices.DeleteFunc(to, func(d destination.Destination) bool { return !d.IsTopic() })) == nil
 }
 
-// ownerOf returns the user that owns a durable subscription, or the session's user if the
-// subscription is nil. Any user may use a subscription that has no owner. It returns ErrDestination
-// if the owner is another user.
-func (s *Session) ownerOf(id durableID, d *durable) (owner string, err error) {
-	if d == nil {
-		return s.login, nil
+// mayUseDurable returns an error unless the client may resume, replace or delete a durable
+// subscription, which may be nil. A subscription that was created without authentication has no
+// owner. It requires permission to receive from its topic.
+func (s *Session) mayUseDurable(d *durable) error {
+	switch {
+	case d == nil || s.permissions == nil || d.Owner == s.login:
+		return nil
+	case d.Owner == "":
+		return s.permissions.MayReceive(destination.Destination{Kind: destination.Topic, Name: d.Destination})
 	}
-	if s.permissions != nil && d.Owner != "" && d.Owner != s.login {
-		return "", fmt.Errorf("%w: the durable subscription %q of client %q belongs to another user", ErrDestination, id.name, id.client)
-	}
-	return d.Owner, nil
+	return fmt.Errorf("%w: the durable subscription %q of client %q belongs to another user", ErrDestination, d.Name, d.ClientID)
 }

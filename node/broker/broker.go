@@ -23,6 +23,7 @@ type Broker struct {
 	queues      *queueTable
 	topics      topics
 	durables    *durables
+	claims      *claimTable
 	scheduler   *scheduler
 	xa          *xaTable
 	maintenance *maintenance
@@ -71,7 +72,9 @@ func New(cfg Config) (*Broker, error) {
 	b.store = &storeReader{index: cfg.Index, messages: cfg.Messages}
 	b.queues = &queueTable{b: b, byName: map[string]*dispatcher{}}
 	b.topics.init(b.cfg.Now)
-	b.durables, b.scheduler, b.xa, b.maintenance = loadDurables(b), newScheduler(b), newXATable(b), newMaintenance(b)
+	subscriptions := b.cfg.Index.Subscriptions()
+	b.claims = loadClaims(b, subscriptions)
+	b.durables, b.scheduler, b.xa, b.maintenance = loadDurables(b, subscriptions), newScheduler(b), newXATable(b), newMaintenance(b)
 	b.admin = &Admin{b: b, store: b.store, queues: b.queues}
 	b.proposals.init(b.cfg.ProposalBytes)
 	b.cached.Max, b.inMemory.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes

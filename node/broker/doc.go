@@ -119,7 +119,8 @@
 //	blockedSends.runRetries      one per session that has blocked sends
 //	composite.runWake            short-lived; resumes a composite subscription
 //
-// Only the connection's reader calls the methods of a [Session], except Abort and Consumers.
+// Only the connection's reader calls the methods of a [Session], except Abort, Consumers and
+// RefreshWatchers.
 // Goroutines of the broker and the proposer call the methods of a [Client], which must not block.
 //
 // # Lock order
@@ -132,6 +133,8 @@
 //	dispatcher.flow -> dispatcher.mu, Session.blocked
 //	Session.mu -> topics, Client
 //
-// No lock is taken under a worklist, xaTable.mu, scheduler.deadlines or Broker.life.
-// scheduler.token is taken before all locks and is held during proposals.
+// One exception is storeReader.matchUnscopedID, which reads under Session.open.
+//
+// No lock is taken under a worklist, xaTable.mu, claimTable.mu, scheduler.deadlines or Broker.life.
+// scheduler.token and claimTable.writing are taken before all locks and are held during proposals.
 package broker

@@ -40,7 +40,7 @@ func (ds *durables) newDurable(d Durable) *durable {
 }
 
 func (d *durable) acceptsMessage(from *Session, m *record.Message) bool {
-	if d.NoLocal && from != nil && from.clientID == d.ClientID {
+	if d.NoLocal && from != nil && from.clientID == d.ClientID && (d.Owner == "" || d.Owner == from.login) {
 		return false
 	}
 	return d.selector == nil || d.selector.Matches(&jms.Properties{Message: m})
@@ -59,18 +59,21 @@ type durables struct {
 	applied map[durableID]chan struct{} // closed when the subscription's next record is applied
 }
 
-// loadDurables reads the durable subscriptions from the index. It must run before queues are
+// loadDurables builds the table from the stored subscriptions. It must run before queues are
 // loaded, because the policy of a subscription's queue depends on its topic.
-func loadDurables(b *Broker) *durables {
+func loadDurables(b *Broker, stored []Durable) *durables {
 	ds := &durables{b: b, purges: newWorklist[string](), byID: map[durableID]*durable{},
 		inUse: map[durableID]bool{}, applied: map[durableID]chan struct{}{}}
-	for _, d := range b.cfg.Index.Subscriptions() {
+	for _, d := range stored {
 		ds.putSubscription(d)
 	}
 	return ds
 }
 
 func (ds *durables) putSubscription(stored Durable) {
+	if stored.ClientID == claimClientID {
+		return
+	}
 	d := ds.newDurable(stored)
 	if old := ds.swapSubscription(durableID{d.ClientID, d.Name}, d); old != nil && old.queue != d.queue {
 		ds.schedulePurge(old.queue)
@@ -143,16 +146,28 @@ func (ds *durables) appendTargets(targets []target, from *Session, topic destina
 	return targets, nil
 }
 
-// tryAcquire locks a subscription for exclusive use. It returns false if the subscription is
-// already in use.
-func (ds *durables) tryAcquire(id durableID) bool {
+// acquire locks a subscription for a client and returns it, or nil if it does not exist yet. A
+// client that may not use the subscription never holds the lock, so it cannot block the owner.
+// Errors: ErrDestination and errors from [Permissions].
+func (ds *durables) acquire(s *Session, id durableID) (*durable, error) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
+	d := ds.byID[id]
+	if err := s.mayUseDurable(d); err != nil {
+		return nil, err
+	}
 	if ds.inUse[id] {
-		return false
+		return nil, fmt.Errorf("%w: the durable subscription %q of client %q is in use", ErrDestination, id.name, id.client)
 	}
 	ds.inUse[id] = true
-	return true
+	return d, nil
+}
+
+// tryAcquire locks a subscription for an operator. It returns false if the subscription is already
+// in use.
+func (ds *durables) tryAcquire(id durableID) bool {
+	_, err := ds.acquire(&Session{}, id) // a session without permissions may use every subscription
+	return err == nil
 }
 
 func (ds *durables) release(id durableID) {
@@ -178,15 +193,14 @@ func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (queueBinding, er
 		want.Selector = o.Selector.String()
 	}
 	id := durableID{s.clientID, o.Durable}
-	if !ds.tryAcquire(id) {
-		return queueBinding{}, fmt.Errorf("%w: the durable subscription %q of client %q is in use", ErrDestination, id.name, id.client)
+	was, err := ds.acquire(s, id)
+	if err != nil {
+		return queueBinding{}, err
 	}
-	was, name := ds.findByID(id), ""
-	owner, err := s.ownerOf(id, was)
-	if err == nil {
-		want.Owner = owner
-		name, err = ds.ensureSubscription(s, want)
+	if want.Owner = s.login; was != nil {
+		want.Owner = was.Owner
 	}
+	name, err := ds.ensureSubscription(s, want)
 	if err == nil && (was == nil || was.Subscribe != want) {
 		s.auditChange("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, o.From[0]), nil)
 	}
@@ -239,18 +253,15 @@ func (ds *durables) unsubscribe(s *Session, name string) error {
 		return err
 	}
 	id := durableID{s.clientID, name}
-	if !ds.tryAcquire(id) {
-		return fmt.Errorf("%w: the durable subscription %q of client %q is in use", ErrDestination, id.name, id.client)
+	d, err := ds.acquire(s, id)
+	if err != nil {
+		return err
 	}
 	defer ds.release(id)
-	d := ds.findByID(id)
 	if d == nil {
 		return fmt.Errorf("%w: client %q has no durable subscription %q", ErrDestination, id.client, id.name)
 	}
-	if _, err := s.ownerOf(id, d); err != nil {
-		return err
-	}
-	err := ds.proposeRecord(s, id, record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo)
+	err = ds.proposeRecord(s, id, record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo)
 	if err == nil {
 		s.auditChange("unsubscribe", id.client+" "+id.name, nil)
 	}

@@ -253,12 +253,13 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 			r.loseAck()
 			require.ErrorContains(r, r.prepare(), "no longer in their queues")
 		},
-		"prepare with a duplicate ID": func(r *reservationTest) {
+		"rollback of an ID that another user has also prepared": func(r *reservationTest) {
 			other := attach(r, r.b)
 			other.sess.Authorize("other", "", nil)
 			other.publish(r, "other", 1, 1)
 			other.prepare(r.T, "tx", "other")
-			require.ErrorContains(r, r.prepare(), "already exists")
+			require.NoError(r, r.prepare())
+			r.decide(false)
 			require.NoError(r, other.sess.Decide("tx", true, ""))
 		},
 		"log rejects the prepare": func(r *reservationTest) {

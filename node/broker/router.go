@@ -225,6 +225,7 @@ func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 		if t.queue != destination.Schedule {
 			r.message.Queue = r.b.levelFor(t.queue, m.Priority)
 		}
+		r.message.Message.DedupID = r.b.store.matchUnscopedID(&r.message)
 		p.ensureBatch(max(hint, len(m.Body)+1024)).Add(record.TypeEnqueue, r.encode)
 	}
 	if err := p.checkBatch(before); err != nil {

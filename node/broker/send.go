@@ -9,9 +9,9 @@ import (
 )
 
 // Send adds a message to the current batch or to the transaction tx. It atomically stores one copy
-// per queue and durable subscription. An empty m.ID is replaced by a generated ID. Send does not
-// retain m. Errors: ErrDestination, ErrMessageSize, ErrTransaction, ErrClosed, and errors from
-// [Permissions].
+// per queue and durable subscription. An empty m.ID is replaced by a generated ID. m.DedupID is
+// scoped to the session's user. Send does not retain m. Errors: ErrDestination, ErrMessageSize,
+// ErrTransaction, ErrClosed, and errors from [Permissions].
 func (s *Session) Send(to []destination.Destination, m record.Message, tx, receipt string) error {
 	if err := s.MaySend(to); err != nil {
 		return s.FailTransaction(tx, err)
@@ -46,6 +46,7 @@ func (s *Session) validateAndAssignID(m *record.Message) error {
 	if m.ID == "" {
 		m.ID = s.b.nextID(s.scratch[:])
 	}
+	m.DedupID = record.ScopeDedupID(m.DedupID, s.login)
 	if m.DedupID != "" && s.tracked < trackedSends {
 		s.tracked++
 		s.b.resends.trackMessage(m.ID, s.deduplicated)

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"slices"
@@ -8,34 +9,93 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/jms"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/store/record"
 )
 
-// A temporary is a temporary queue or topic. Any client may send to it, but only its owner may
-// receive. It is deleted when the owner's connection ends.
+// A temporary is a temporary queue or topic. Only the connection that owns it may receive from it.
+// See authorizeSender for who may send. It is deleted when the owner's connection ends.
 type temporary struct {
 	name  string
 	topic bool
 	owner *Session
+	user  string                // the owner's user name; empty if authentication is disabled
+	claim *claim                // nil if the broker generated the name or authentication is disabled
 	d     *dispatcher           // holds the messages of a temporary queue; nil for a topic
 	slow  policy.SlowSubscriber // slow-subscriber policy of a temporary topic
 
 	mu          sync.Mutex
 	subscribers []*topicSubscriber // subscribers of a temporary topic; guarded by mu
+
+	// invited is the set of users that received this destination as a reply address in one of their
+	// own temporary destinations.
+	invited sync.Map
+}
+
+// authorizeSender returns an error unless a user may send to t. That is allowed for the owner's
+// user, for invited users, and for users whose permissions let them receive requests.
+func (t *temporary) authorizeSender(user string, p Permissions) error {
+	if p == nil || user == t.user {
+		return nil
+	}
+	if _, ok := t.invited.Load(user); ok {
+		return nil
+	}
+	return p.MayReply(t.destination())
+}
+
+// inviteReceiver lets the owner of a temporary destination reply to a message that is sent there.
+// The owner needs no receive permission to get the message, so Permissions.MayReply may deny it.
+func (t *topics) inviteReceiver(from *Session, user string, m *record.Message) {
+	i := headerIndex(m.Headers, jms.HeaderReplyTo)
+	if user == "" || i < 0 {
+		return
+	}
+	replyTo, _ := destination.Parse(m.Headers[i].Value) // an invalid header names no destination
+	for _, d := range replyTo {
+		if x := t.findTemporary(d); x != nil && x.user != user && x.authorizeSender(from.login, from.permissions) == nil {
+			if _, known := x.invited.LoadOrStore(user, true); !known {
+				t.announceAgain(x, user)
+			}
+		}
+	}
+}
+
+// announceAgain reports x to the watchers of one user, unless x has been deleted.
+func (t *topics) announceAgain(x *temporary, user string) {
+	t.Lock()
+	defer t.Unlock()
+	for _, list := range t.watchers {
+		for _, w := range list {
+			if w.user == user && t.temporary[x.name] == x {
+				w.notify(x, false)
+			}
+		}
+	}
+}
+
+// findTemporary returns the temporary destination with a broker-wide name, or nil.
+func (t *topics) findTemporary(d destination.Destination) *temporary {
+	t.RLock()
+	defer t.RUnlock()
+	if x := t.temporary[d.Name]; x != nil && x.destination() == d {
+		return x
+	}
+	return nil
 }
 
 // Temporary resolves a session's alias to a broker-wide temporary destination, creating it on first
 // use. The name is random, so other clients can learn it only from a reply-to header. Error:
 // ErrDestination.
 func (s *Session) Temporary(d destination.Destination) (_ destination.Destination, err error) {
-	if d.Kind == destination.RemoteTempQueue || d.Kind == destination.RemoteTempTopic {
+	if d.Remote() {
 		return d, nil
 	}
 	t := s.aliases[d]
 	if t == nil {
-		if t, err = s.addTemporary(d, s.b.cfg.IDPrefix+rand.Text(), d.Kind == destination.TempTopic); err != nil {
+		if t, err = s.addTemporary(d, s.b.cfg.IDPrefix+rand.Text(), nil); err != nil {
 			return d, err
 		}
 	}
@@ -51,10 +111,8 @@ func (b *Broker) findTemporary(from *Session, d destination.Destination) (*tempo
 			return nil, err
 		}
 	}
-	b.topics.RLock()
-	defer b.topics.RUnlock()
-	t := b.topics.temporary[d.Name]
-	if t == nil || t.topic != d.IsTopic() {
+	t := b.topics.findTemporary(d)
+	if t == nil {
 		return nil, fmt.Errorf("%w: the temporary destination does not exist; the connection that created it may have closed", ErrDestination)
 	}
 	return t, nil
@@ -66,6 +124,12 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 	t, err := r.b.findTemporary(r.from, d)
 	if err != nil {
 		return err
+	}
+	if r.from != nil {
+		if err := t.authorizeSender(r.from.login, r.from.permissions); err != nil {
+			return err
+		}
+		r.b.topics.inviteReceiver(r.from, t.user, m)
 	}
 	p := publication{temp: t, to: d}
 	if t.topic {
@@ -121,13 +185,22 @@ func (s *Session) CloseTemporaries() {
 const announceGrace = 10 * time.Second
 
 // CreateTemporary creates a temporary destination with a client-chosen name. Its kind must be
-// RemoteTempQueue or RemoteTempTopic. Repeating the call in the same session has no effect. Error:
-// ErrDestination.
-func (s *Session) CreateTemporary(d destination.Destination) error {
+// RemoteTempQueue or RemoteTempTopic. Repeating the call in the same session has no effect. With
+// authentication, the first call for a connection ID waits for a commit; see claimTable. Errors:
+// ErrDestination, ErrClosed, and errors from the Proposer.
+func (s *Session) CreateTemporary(d destination.Destination) (err error) {
 	if s.aliases[d] != nil {
 		return nil
 	}
-	_, err := s.addTemporary(d, d.Name, d.Kind == destination.RemoteTempTopic)
+	var c *claim
+	if s.login != "" {
+		if c, err = s.b.claims.acquire(s.ctx, d.Name, s.login); err != nil {
+			return cmp.Or(s.ctx.Err(), err)
+		}
+	}
+	if _, err = s.addTemporary(d, d.Name, c); err != nil {
+		s.b.claims.release(c)
+	}
 	return err
 }
 
@@ -145,12 +218,12 @@ func (s *Session) DeleteTemporary(d destination.Destination) bool {
 	return true
 }
 
-func (s *Session) addTemporary(d destination.Destination, name string, topic bool) (*temporary, error) {
+func (s *Session) addTemporary(d destination.Destination, name string, c *claim) (*temporary, error) {
 	if len(s.aliases) >= s.b.cfg.Temporaries {
 		return nil, fmt.Errorf("%w: this connection already has the maximum of %d temporary destinations", ErrDestination, len(s.aliases))
 	}
-	t := &temporary{name: name, topic: topic, owner: s}
-	if topic {
+	t := &temporary{name: name, topic: d.IsTopic(), owner: s, user: s.login, claim: c}
+	if t.topic {
 		t.slow = s.b.cfg.Policies.Lookup(destination.Topic, name).SlowSubscriber
 	} else {
 		t.d = s.b.newMemoryQueue(t.name, s.b.cfg.Policies.Lookup(destination.Queue, t.name), &queue.Memory{})
@@ -175,6 +248,7 @@ func (s *Session) addTemporary(d destination.Destination, name string, topic boo
 // removeTemporary deletes a temporary destination and its messages. The caller holds t's lock.
 func (t *topics) removeTemporary(x *temporary) {
 	delete(t.temporary, x.name)
+	x.owner.b.claims.release(x.claim)
 	if x.d != nil {
 		x.d.discardQueue()
 	}
@@ -185,7 +259,7 @@ func (t *topics) removeTemporary(x *temporary) {
 func (t *topics) notifyWatchers(x *temporary, gone bool) {
 	for _, list := range t.watchers {
 		for _, w := range list {
-			w.notify(x.destination(), gone)
+			w.notify(x, gone)
 		}
 	}
 }
@@ -198,19 +272,41 @@ func (t *temporary) destination() destination.Destination {
 }
 
 type watcher struct {
-	notify func(d destination.Destination, gone bool)
+	user        string
+	permissions Permissions
+	callback    func(d destination.Destination, gone bool)
 }
 
-// WatchTemporaries calls f for every existing temporary destination of any session. It then calls f
-// for each creation and deletion, until stop is called or the session ends. A creation is reported
-// before any message can refer to it. f must not block.
+// notify reports the creation or deletion of t, if the watcher's user may send to it.
+func (w *watcher) notify(t *temporary, gone bool) {
+	if t.authorizeSender(w.user, w.permissions) == nil {
+		w.callback(t.destination(), gone)
+	}
+}
+
+// RefreshWatchers reports all existing temporary destinations to the session's watchers again. Call
+// it when the client gains the permission to reply. It may be called from any goroutine.
+func (s *Session) RefreshWatchers() {
+	all := &s.b.topics
+	all.Lock()
+	defer all.Unlock()
+	for _, w := range all.watchers[s] {
+		for _, t := range all.temporary {
+			w.notify(t, false)
+		}
+	}
+}
+
+// WatchTemporaries calls f for every existing temporary destination that the client may send to. It
+// then calls f for each creation and deletion, until stop is called or the session ends. A creation
+// is reported before any message can refer to it, and may be reported again. f must not block.
 func (s *Session) WatchTemporaries(f func(d destination.Destination, gone bool)) (stop func()) {
-	all, w := &s.b.topics, &watcher{f}
+	all, w := &s.b.topics, &watcher{s.login, s.permissions, f}
 	all.Lock()
 	defer all.Unlock()
 	all.watchers[s] = append(all.watchers[s], w)
 	for _, t := range all.temporary {
-		f(t.destination(), false)
+		w.notify(t, false)
 	}
 	return func() {
 		all.Lock()
@@ -220,10 +316,14 @@ func (s *Session) WatchTemporaries(f func(d destination.Destination, gone bool))
 }
 
 // AwaitTemporaries waits until the given temporary destinations exist. It waits only during the
-// first 10 seconds after a failover, while their owners are reconnecting.
+// first 10 seconds after a failover, while their owners are reconnecting. It does not wait for a
+// name that an earlier leader generated, because no client can recreate it.
 func (s *Session) AwaitTemporaries(to []destination.Destination) {
 	for _, d := range to {
-		for d.Kind == destination.RemoteTempQueue || d.Kind == destination.RemoteTempTopic {
+		for d.Remote() {
+			if _, recreatable := connectionOf(d.Name); !recreatable {
+				break
+			}
 			s.b.topics.RLock()
 			there, changed := s.b.topics.temporary[d.Name] != nil, s.b.topics.announced
 			s.b.topics.RUnlock()

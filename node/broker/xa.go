@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"baton/node/admin/adminapi"
@@ -30,10 +31,10 @@ type xaTable struct {
 	branches sync.Map // maps each open branch to the *openTransactions that holds it
 
 	mu   sync.Mutex
-	byID map[string]*preparedTx // prepared transactions that await a decision; guarded by mu
+	byID map[branch]*preparedTx // prepared transactions that await a decision; guarded by mu
 }
 
-func newXATable(b *Broker) *xaTable { return &xaTable{b: b, byID: map[string]*preparedTx{}} }
+func newXATable(b *Broker) *xaTable { return &xaTable{b: b, byID: map[branch]*preparedTx{}} }
 
 // A preparedTx is a prepared XA transaction. The messages that it acknowledges stay in their queues
 // and are not delivered until it is committed or rolled back.
@@ -75,21 +76,34 @@ func (xa *xaTable) removePrepared(x *preparedTx) {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()
 	x.finished = true
-	delete(xa.byID, x.id)
+	delete(xa.byID, branch{x.login, x.id})
 }
 
-func (xa *xaTable) findPrepared(id string) *preparedTx {
+// findPrepared returns the transaction that an operator names by its ID or its qualified ID, or
+// nil. It returns ErrTransaction if several users have prepared a transaction with that ID.
+func (xa *xaTable) findPrepared(id string) (found *preparedTx, err error) {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()
-	return xa.byID[id]
+	for _, x := range xa.byID {
+		if x.id != id && x.qualifiedID() != id {
+			continue
+		}
+		if found != nil {
+			return nil, fmt.Errorf("%w: several users have prepared a transaction with the ID %q; append @USER to the ID, as \"baton transaction list\" shows it", ErrTransaction, id)
+		}
+		found = x
+	}
+	return found, nil
 }
 
-// findOwned is like findPrepared, but ignores transactions that another user prepared.
+// qualifiedID returns an ID that is unique among the transactions of all users.
+func (x *preparedTx) qualifiedID() string { return x.id + "@" + x.login }
+
+// findOwned returns the transaction that a user has prepared, or nil.
 func (xa *xaTable) findOwned(login, id string) *preparedTx {
-	if x := xa.findPrepared(id); x != nil && x.login == login {
-		return x
-	}
-	return nil
+	xa.mu.Lock()
+	defer xa.mu.Unlock()
+	return xa.byID[branch{login, id}]
 }
 
 // IsPrepared reports whether the session's user has a prepared transaction with this ID. Servers
@@ -101,14 +115,14 @@ func (s *Session) IsPrepared(id string) bool { return s.b.xa.findOwned(s.login, 
 func (s *Session) Prepared() (ids []string) {
 	for _, t := range s.b.xa.listPrepared() {
 		if t.Login == s.login {
-			ids = append(ids, t.ID)
+			ids = append(ids, strings.TrimSuffix(t.ID, "@"+t.Login))
 		}
 	}
 	return ids
 }
 
 // Prepare stores an open transaction durably, so that another session can commit it, even after a
-// failover. The transaction ID must be unique in the broker. Repeating Prepare has no effect. If
+// failover. The transaction ID must be unique for the user. Repeating Prepare has no effect. If
 // the transaction is empty, Prepare closes it, sends no receipt and returns false. Unlike Commit,
 // Prepare does not wait for space in a full queue. It returns ErrTransaction after rolling the
 // transaction back, or ErrClosed.
@@ -227,19 +241,27 @@ func (xa *xaTable) addPrepared(x *preparedTx) error {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()
 	switch {
-	case xa.byID[x.id] != nil:
+	case xa.byID[branch{x.login, x.id}] != nil:
 		return fmt.Errorf("a prepared transaction with ID %q already exists", x.id)
 	case len(xa.byID) >= preparedMax && !x.recovered:
 		return fmt.Errorf("the cluster already has the maximum of %d prepared transactions; commit or roll back some of them (see \"baton transaction list\")", preparedMax)
 	}
-	xa.byID[x.id] = x
+	xa.byID[branch{x.login, x.id}] = x
 	return nil
 }
 
-func (xa *xaTable) markIndexed(entry Entry, id string) {
+// preparedBy returns the user that prepared a stored transaction.
+func preparedBy(m *record.Message) string {
+	if len(m.Headers) == 0 {
+		return ""
+	}
+	return m.Headers[0].Value
+}
+
+func (xa *xaTable) markIndexed(entry Entry, m *record.Message) {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()
-	if x := xa.byID[id]; x != nil && x.entry.Sequence == 0 {
+	if x := xa.byID[branch{preparedBy(m), m.ID}]; x != nil && x.entry.Sequence == 0 {
 		x.entry = entry
 		close(x.indexed)
 	}
@@ -321,12 +343,22 @@ func (xa *xaTable) addDecision(ctx context.Context, p *proposal, x *preparedTx, 
 	return p.checkBatch(record.Savepoint{})
 }
 
+// listPrepared returns the prepared transactions, oldest first. It qualifies an ID that several
+// users have chosen.
 func (xa *xaTable) listPrepared() []adminapi.Transaction {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()
 	list := make([]adminapi.Transaction, 0, len(xa.byID))
+	users := map[string]int{}
+	for b := range xa.byID {
+		users[b.name]++
+	}
 	for x := range maps.Values(xa.byID) {
-		list = append(list, adminapi.Transaction{ID: x.id, Login: x.login, Prepared: x.since, Sends: x.sends, Acks: x.acks})
+		id := x.id
+		if users[id] > 1 {
+			id = x.qualifiedID()
+		}
+		list = append(list, adminapi.Transaction{ID: id, Login: x.login, Prepared: x.since, Sends: x.sends, Acks: x.acks})
 	}
 	slices.SortFunc(list, func(x, y adminapi.Transaction) int {
 		return cmp.Or(cmp.Compare(x.Prepared, y.Prepared), cmp.Compare(x.ID, y.ID))
@@ -334,7 +366,7 @@ func (xa *xaTable) listPrepared() []adminapi.Transaction {
 	return list
 }
 
-// A branch identifies an open XA transaction. A coordinator may use and end it through any
+// A branch identifies an XA transaction. A coordinator may use and end it through any
 // connection of the same login. The transaction belongs to the session that began it, counts toward
 // that session's limits, and ends with that session.
 type branch struct{ login, name string }

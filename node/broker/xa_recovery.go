@@ -39,10 +39,7 @@ func (xa *xaTable) recoverAll() error {
 
 func (xa *xaTable) recoverPrepared(entry Entry, m *record.Message) error {
 	t := newTransaction(xa.b)
-	x := newPreparedTx(m.ID, "", m.Timestamp, t)
-	if len(m.Headers) > 0 {
-		x.login = m.Headers[0].Value
-	}
+	x := newPreparedTx(m.ID, preparedBy(m), m.Timestamp, t)
 	x.recovered, x.entry = true, entry
 	close(x.indexed)
 	x.token <- struct{}{}

@@ -93,17 +93,42 @@ func (c *changeSet) idPosition(key []byte) (record.Position, error) {
 	if at := c.idPositions[string(key)]; at > 0 && at >= c.forgotten {
 		return at, nil
 	}
-	if at := c.ix.mu.newIDs.at[string(key)]; at > 0 && at >= c.forgotten {
+	return c.ix.publishedID(key, c.forgotten)
+}
+
+// publishedID is like changeSet.idPosition, but ignores the batch that is being applied.
+func (ix *Index) publishedID(key []byte, forgotten record.Position) (record.Position, error) {
+	if at := ix.mu.newIDs.at[string(key)]; at > 0 && at >= forgotten {
 		return at, nil
 	}
-	if !c.ix.filter.mayContain(key) {
+	if !ix.filter.mayContain(key) {
 		return 0, nil
 	}
-	at, err := writtenID(c.ix.mu.db, key)
-	if at < c.forgotten {
+	at, err := writtenID(ix.mu.db, key)
+	if at < forgotten {
 		return 0, err
 	}
 	return at, err
+}
+
+// UnscopedDedupID returns the position of the record that introduced an unscoped deduplication ID
+// to a queue, or 0 if the ID is not retained. See [record.SplitDedupID]. It does no lookup once all
+// unscoped IDs have expired.
+func (ix *Index) UnscopedDedupID(queue, id string) (record.Position, error) {
+	ix.mu.RLock()
+	defer ix.mu.RUnlock()
+	if ix.lastUnscoped == 0 || ix.lastUnscoped < ix.mu.forgotten {
+		return 0, nil
+	}
+	return ix.publishedID(idKey(queue, id), ix.mu.forgotten)
+}
+
+// addToFilter adds a deduplication ID with the given database key to the filter.
+func (ix *Index) addToFilter(key []byte, r dedupEntry) {
+	ix.filter.add(key, r.at)
+	if _, user := record.SplitDedupID(r.id); user == "" {
+		ix.lastUnscoped = r.at
+	}
 }
 
 // writtenID returns the position that the database stores for a deduplication ID, or 0.
@@ -155,7 +180,7 @@ func (c *changeSet) applyForget(r record.Record) error {
 func (ix *Index) loadFilter() error {
 	ix.filter.seed = maphash.MakeSeed()
 	return ix.idsFrom(0, func(r dedupEntry) bool {
-		ix.filter.add(r.key(), r.at)
+		ix.addToFilter(r.key(), r)
 		return true
 	})
 }
@@ -178,7 +203,7 @@ func (c *changeSet) publishIDs() {
 	for _, r := range c.newIDs {
 		if r.at >= c.forgotten {
 			key := r.key()
-			c.ix.filter.add(key, r.at)
+			c.ix.addToFilter(key, r)
 			m.newIDs.list = append(m.newIDs.list, r)
 			m.newIDs.at[string(key)] = r.at
 		}

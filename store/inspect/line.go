@@ -147,7 +147,9 @@ func (l *Line) describeEnqueue(e record.Enqueue, parts ...string) {
 	if d := e.Message.Deadline; d != 0 {
 		parts = append(parts, fmt.Sprintf("deadline=%d", d))
 	}
-	if id := e.Message.DedupID; id != "" {
+	if id, user := record.SplitDedupID(e.Message.DedupID); user != "" {
+		parts = append(parts, fmt.Sprintf("dedup-id=%q dedup-user=%q", id, user))
+	} else if id != "" {
 		parts = append(parts, fmt.Sprintf("dedup-id=%q", id))
 	}
 	if n := e.Message.Redeliveries; n != 0 {

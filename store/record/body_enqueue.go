@@ -29,6 +29,7 @@ type Message struct {
 	// broker decides what it means.
 	Deadline int64
 	// DedupID is the producer's deduplication ID, or "". A queue accepts only one message per ID.
+	// It includes the producer's user name; see [ScopeDedupID].
 	DedupID string
 	// Redeliveries is the message's redelivery count when this record was written.
 	Redeliveries uint32

@@ -55,6 +55,9 @@ func (d Destination) String() string { return prefixes[d.Kind] + d.Name }
 // Temporary reports whether d is a temporary queue or topic.
 func (d Destination) Temporary() bool { return d.Kind >= TempQueue }
 
+// Remote reports whether d is the broker-wide name of a temporary queue or topic.
+func (d Destination) Remote() bool { return d.Kind >= RemoteTempQueue }
+
 // Parse is like [Append], but returns a new slice.
 func Parse(text string) ([]Destination, error) { return Append(nil, text) }
 

@@ -101,6 +101,8 @@ func (r permissions) MayReceive(from destination.Destination) error {
 	return r.c.user.Load().MayReceive(from)
 }
 
+func (r permissions) MayReply(to destination.Destination) error { return r.c.user.Load().MayReply(to) }
+
 // RefreshUsers applies a changed users file to open connections. New permissions take effect
 // immediately. A client is disconnected if its user has lost a permission or can no longer log in.
 func (s *Server) RefreshUsers() {
@@ -121,6 +123,9 @@ func (c *Conn) refreshUser() {
 			break
 		}
 		if c.user.CompareAndSwap(was, now) {
+			if len(was.Receive) == 0 && len(now.Receive) > 0 { // the user may now reply
+				c.Session.RefreshWatchers()
+			}
 			return
 		}
 		was = c.user.Load()

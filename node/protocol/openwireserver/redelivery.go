@@ -118,7 +118,10 @@ func (s *connectionSet) contains(hash uint64) bool {
 	return s.hashes[hash]
 }
 
-func (c *conn) hashID() uint64 { return maphash.String(c.p.seed, c.client.ConnectionID.Value) }
+// hashID identifies the client's connection across sockets. Connection IDs are scoped to the user.
+func (c *conn) hashID() uint64 {
+	return maphash.Comparable(c.p.seed, [2]string{c.Session.User(), c.client.ConnectionID.Value})
+}
 
 // startProbing selects the first delivery mode for a consumer of a reconnected client.
 func (co *consumer) startProbing() {

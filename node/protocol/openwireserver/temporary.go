@@ -16,9 +16,9 @@ const (
 	destinationRemove = 1
 )
 
-// handleDestinationInfo creates or deletes a temporary destination, whose name must start with the
-// client's connection ID. Other destinations are created on first use, and clients cannot delete
-// them.
+// handleDestinationInfo creates or deletes a temporary destination, whose name must be the client's
+// connection ID, a colon and a number. Other destinations are created on first use, and clients
+// cannot delete them.
 func (c *conn) handleDestinationInfo(x *openwire.DestinationInfo) error {
 	if x.Destination.Kind != openwire.ActiveMQTempQueue && x.Destination.Kind != openwire.ActiveMQTempTopic {
 		if x.OperationType == destinationRemove {
@@ -30,7 +30,8 @@ func (c *conn) handleDestinationInfo(x *openwire.DestinationInfo) error {
 	if err != nil {
 		return err
 	}
-	if name := x.Destination.PhysicalName; len(to) != 1 || to[0].Pattern || !strings.HasPrefix(name, c.client.ConnectionID.Value+":") {
+	number, own := strings.CutPrefix(x.Destination.PhysicalName, c.client.ConnectionID.Value+":")
+	if len(to) != 1 || to[0].Pattern || !own || strings.Contains(number, ":") {
 		return fmt.Errorf("%w: %s is not a temporary destination of this connection", broker.ErrDestination, x.Destination)
 	}
 	if x.OperationType == destinationRemove {

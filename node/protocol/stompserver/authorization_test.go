@@ -135,12 +135,12 @@ func TestAuthorization(t *testing.T) {
 		{"SUBSCRIBE;destination:/queue/secret;exclusive:true", receive + "/queue/secret"},
 		{"SUBSCRIBE;destination:/queue/in.a,/queue/in.>", receive + "/queue/in.>"},
 		{"SUBSCRIBE;destination:/remote-temp-topic/secret", "temporary destination does not exist"},
-		{"UNSUBSCRIBE;activemq.subscriptionName:d", "in use"},
+		{"UNSUBSCRIBE;activemq.subscriptionName:d", "belongs to another user"},
 		{"SUBSCRIBE;destination:/queue/secret;selector:a = 'b'", receive + "/queue/secret"},
 		{"SUBSCRIBE;destination:/queue/secret;browser:true", receive + "/queue/secret"},
 		{"SUBSCRIBE;destination:/topic/secret;activemq.subscriptionName:mine", receive + "/topic/secret"},
 		{"SUBSCRIBE;destination:/topic/t.mine;activemq.subscriptionName:mine", ""},
-		{"SUBSCRIBE;destination:/topic/t.durable;activemq.subscriptionName:d", "in use"},
+		{"SUBSCRIBE;destination:/topic/t.durable;activemq.subscriptionName:d", "belongs to another user"},
 		{"SUBSCRIBE;destination:" + temporary, "only the connection that created a temporary destination"},
 		{"SUBSCRIBE;destination:/queue/in.a," + temporary, "only the connection that created a temporary destination"},
 	} {
@@ -381,4 +381,38 @@ func TestPasswordWithColonOrBackslash(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestUsersAreIsolated(t *testing.T) {
+	orders := []string{"/queue/orders"}
+	u := newUsers(t, auth.Entry{Name: "shop", Send: orders}, auth.Entry{Name: "rival", Send: orders},
+		auth.Entry{Name: "service", Receive: orders}, auth.Entry{Name: "none"})
+	l := servePipes(t, u.serve)
+	login := func(name string) *client {
+		c := l.dial(t)
+		c.connect("1.2", u.login(name)...)
+		return c
+	}
+	shop, rival, service := login("shop"), login("rival"), login("service")
+	shop.frame("SUBSCRIBE", "id:r", "destination:/temp-queue/r", "receipt:r")
+	shop.wantReceipt("r")
+	rival.send("orders", "rival", "baton-dedup-id:1", "receipt:r")
+	rival.wantReceipt("r")
+	for _, id := range []string{"1", "1", "2"} {
+		shop.send("orders", "shop "+id, "baton-dedup-id:"+id, "reply-to:/temp-queue/r", "receipt:r")
+		shop.wantReceipt("r")
+	}
+	service.subscribe("orders", "auto")
+	request := service.wantBodies("rival", "shop 1", "shop 2")[1]
+	require.Equal(t, "1", request.Get("baton-dedup-id"))
+
+	replyTo := request.Get("reply-to")
+	for _, c := range []*client{rival, login("none")} {
+		c.frame("SEND", "destination:"+replyTo, "receipt:r")
+		c.wantError("permission denied")
+	}
+	rival.send("orders", "forged reply address", "reply-to:"+replyTo, "receipt:r")
+	rival.wantError("permission denied")
+	require.NoError(t, service.Write("SEND", "reply", "destination:"+replyTo))
+	shop.wantBodies("reply")
 }

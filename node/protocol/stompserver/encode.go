@@ -9,6 +9,7 @@ import (
 	"baton/node/broker/jms"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/stomp"
+	"baton/store/record"
 )
 
 // deliveryCount is the JMS header for the number of counted deliveries of a message, including the
@@ -82,8 +83,8 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) []byte {
 		b = stomp.AppendNumber(b, deliveryCount, int64(d.Redeliveries)+1)
 	}
 	b = stomp.AppendNumber(b, "expires", m.Deadline)
-	if m.DedupID != "" {
-		b = stomp.AppendHeader(b, v, DedupHeader, m.DedupID)
+	if id, _ := record.SplitDedupID(m.DedupID); id != "" {
+		b = stomp.AppendHeader(b, v, DedupHeader, id)
 	}
 	if d.First {
 		b = append(b, "JMSXGroupFirstForConsumer:true\n"...)

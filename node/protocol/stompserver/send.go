@@ -36,6 +36,7 @@ func (c *conn) handleSend(f *stomp.Frame) error {
 	if broker.ManagesSchedule(to) {
 		return c.manageSchedule(f, to)
 	}
+	c.Session.AwaitTemporaries(to)
 	m, err := c.parseMessage(f)
 	if err == nil && c.shovel {
 		err = c.restoreHistory(f, to, &m)
@@ -192,7 +193,7 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 }
 
 // DedupHeader carries the producer's deduplication ID. Within the deduplication window, a queue
-// stores only one message for each ID. A duplicate is confirmed but not stored.
+// stores only one message for each user and ID. A duplicate is confirmed but not stored.
 const DedupHeader = "baton-dedup-id"
 
 // dedupMax is the maximum length of a deduplication ID, in bytes.

@@ -32,8 +32,8 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 		out.Properties = nil
 	}
 	// A shoveled STOMP message gets a unique producer ID, because its message ID may not be unique.
-	if b.Kind == 0 && strings.HasPrefix(m.DedupID, openwire.ShovelKeyPrefix) {
-		out.MessageID = openwire.ShovelMessageID(m.DedupID, m.ID)
+	if key, _ := record.SplitDedupID(m.DedupID); b.Kind == 0 && strings.HasPrefix(key, openwire.ShovelKeyPrefix) {
+		out.MessageID = openwire.ShovelMessageID(key, m.ID)
 	}
 	out.ProducerID = out.MessageID.ProducerID
 	out.RemoteBlobURL, _ = b.Extra.Get(extraURL).(string)

@@ -1,0 +1,166 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+
+	"baton/store/record"
+)
+
+// claimClientID marks the subscription records that store claims. Clients cannot use this client
+// ID, and cannot send to a topic of this name. Earlier Baton versions therefore replicate a claim
+// as a durable subscription that never receives a message.
+const claimClientID = "\x03temporary"
+
+// claimsPerUser is the number of claims above which a user's unused claims are evicted.
+const claimsPerUser = 1000
+
+// A claimTable records which user owns the names of a connection's temporary destinations.
+//
+// An OpenWire client names a temporary destination "CONNECTION:NUMBER", and recreates it after a
+// reconnect. The first destination claims the connection ID for the user. The claim is in the log,
+// so that no other user can create these names on a new leader. It outlives the connection, because
+// requests with these reply addresses may still be queued.
+type claimTable struct {
+	b *Broker
+	// writing serializes the changes to stored claims, so that the log has them in the same order
+	// as the table. It is acquired before mu.
+	writing sync.Mutex
+
+	mu     sync.Mutex
+	byID   map[string]*claim            // by connection ID
+	byUser map[string]map[string]*claim // by owner and connection ID
+	clock  record.Position              // the highest claim.lastUsed
+}
+
+// A claim reserves a connection ID for a user. claimTable.mu guards all fields but id and owner.
+type claim struct {
+	id, owner string
+	stored    bool            // the claim is committed
+	refs      int             // number of existing temporary destinations
+	lastUsed  record.Position // eviction order; initially the position of the claim's record
+}
+
+// connectionOf returns the connection ID in a name of the form "CONNECTION:NUMBER". ok is false for
+// other names, including all names that the broker generates.
+func connectionOf(name string) (id string, ok bool) {
+	i := strings.LastIndexByte(name, ':')
+	if i <= 0 {
+		return "", false
+	}
+	_, err := strconv.ParseUint(name[i+1:], 10, 64)
+	return name[:i], err == nil
+}
+
+func loadClaims(b *Broker, stored []Durable) *claimTable {
+	t := &claimTable{b: b, byID: map[string]*claim{}, byUser: map[string]map[string]*claim{}}
+	for _, d := range stored {
+		if d.ClientID == claimClientID {
+			t.addLocked(&claim{id: d.Name, owner: d.Owner, stored: true, lastUsed: d.Position})
+			t.clock = max(t.clock, d.Position)
+		}
+	}
+	return t
+}
+
+func (t *claimTable) addLocked(c *claim) {
+	if t.byUser[c.owner] == nil {
+		t.byUser[c.owner] = map[string]*claim{}
+	}
+	t.byID[c.id], t.byUser[c.owner][c.id] = c, c
+}
+
+// findOwner returns the user that has claimed the name of a temporary destination, or "".
+func (t *claimTable) findOwner(name string) string {
+	id, ok := connectionOf(name)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if c := t.byID[id]; ok && c != nil {
+		return c.owner
+	}
+	return ""
+}
+
+// acquire claims the name of a temporary destination for a user, and waits until the claim is
+// committed. The caller must release the result. Errors: ErrDestination, and errors from the
+// Proposer and ctx.
+func (t *claimTable) acquire(ctx context.Context, name, user string) (*claim, error) {
+	id, ok := connectionOf(name)
+	if !ok {
+		return nil, fmt.Errorf("%w: the name of a temporary destination must be the connection ID, a colon and a number", ErrDestination)
+	}
+	t.mu.Lock()
+	c := t.byID[id]
+	if c == nil {
+		c = &claim{id: id, owner: user}
+		t.addLocked(c)
+	}
+	if c.owner != user {
+		t.mu.Unlock()
+		return nil, fmt.Errorf("%w: another connection owns the name %s, because another user has used its connection ID; open a new connection", ErrDestination, name)
+	}
+	c.refs++
+	stored := c.stored
+	t.mu.Unlock()
+	if !stored {
+		if err := t.store(ctx, c); err != nil {
+			t.release(c)
+			return nil, fmt.Errorf("cannot store the owner of the temporary destination: %w", err)
+		}
+	}
+	return c, nil
+}
+
+// release ends one use of a claim, which may be nil.
+func (t *claimTable) release(c *claim) {
+	if c == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.clock++
+	c.refs, c.lastUsed = c.refs-1, t.clock
+}
+
+// store commits a claim. The same batch evicts up to two claims of the same user, so that a user
+// above the limit returns to it.
+func (t *claimTable) store(ctx context.Context, c *claim) error {
+	t.writing.Lock()
+	defer t.writing.Unlock()
+	p := &proposal{}
+	p.addRecord(record.TypeSubscribe, record.Subscribe{ClientID: claimClientID, Name: c.id, Destination: claimClientID, Owner: c.owner}.AppendTo, 512)
+	for range 2 {
+		if old := t.evictOldest(c.owner); old != nil {
+			p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: claimClientID, Name: old.id}.AppendTo, 0)
+		}
+	}
+	err := t.b.proposeAndWait(ctx, p).Err()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c.stored = c.stored || err == nil
+	return err
+}
+
+// evictOldest removes and returns the least recently used claim of a user that is above the limit,
+// or nil. It keeps claims that are in use. It keeps all claims while clients reconnect after a
+// failover.
+func (t *claimTable) evictOldest(user string) (oldest *claim) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.byUser[user]) <= claimsPerUser || t.b.cfg.Now().Sub(t.b.began) < announceGrace {
+		return nil
+	}
+	for _, c := range t.byUser[user] {
+		if c.refs == 0 && (oldest == nil || c.lastUsed < oldest.lastUsed) {
+			oldest = c
+		}
+	}
+	if oldest != nil {
+		delete(t.byID, oldest.id)
+		delete(t.byUser[user], oldest.id)
+	}
+	return oldest
+}

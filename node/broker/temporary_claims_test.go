@@ -1,0 +1,61 @@
+package broker_test
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/destination"
+)
+
+type silentClient struct{ broker.Client }
+
+// Stored claims are bounded. A user evicts only its own unused claims, oldest first.
+func TestTemporaryClaimsAreBoundedPerUser(t *testing.T) {
+	log := brokertest.NewLog()
+	var elapsed atomic.Int64
+	b := log.Broker(t, func(c *broker.Config) {
+		c.Now = func() time.Time { return time.Now().Add(time.Duration(elapsed.Load())) }
+	})
+	elapsed.Store(int64(time.Minute)) // a new leader evicts nothing at first
+	create := func(user, connection string) (*broker.Session, error) {
+		s := b.NewSession(silentClient{})
+		s.Authorize(user, "", nil)
+		return s, s.CreateTemporary(destination.Destination{Kind: destination.RemoteTempQueue, Name: connection + ":1"})
+	}
+	use := func(user, connection string) error {
+		s, err := create(user, connection)
+		s.CloseTemporaries()
+		return err
+	}
+	require.NoError(t, use("shop", "shop"))
+	_, err := create("busy", "in-use")
+	require.NoError(t, err)
+	for i := range 1010 {
+		require.NoError(t, use("busy", fmt.Sprint("c", i)))
+	}
+	require.Len(t, log.Subscriptions(), 1001)
+
+	b = log.Broker(t)
+	for _, kept := range []string{"shop", "in-use", "c11", "c1009"} {
+		require.ErrorContains(t, use("other", kept), "another user has used", kept)
+	}
+	require.NoError(t, use("other", "c10"))
+}
+
+func TestTemporaryRequiresStoredClaim(t *testing.T) {
+	log := brokertest.NewLog()
+	s := log.Broker(t).NewSession(silentClient{})
+	s.Authorize("shop", "", nil)
+	d := destination.Destination{Kind: destination.RemoteTempQueue, Name: "ID:shop:1"}
+	log.FailProposals(broker.ErrBusy)
+	require.ErrorIs(t, s.CreateTemporary(d), broker.ErrBusy)
+	log.FailProposals(nil)
+	require.NoError(t, s.CreateTemporary(d))
+	require.Len(t, log.Subscriptions(), 1)
+}

@@ -1,0 +1,25 @@
+package record
+
+import "strings"
+
+// dedupSeparator separates a producer's deduplication ID from the user name in [Message.DedupID].
+// User names cannot contain it.
+const dedupSeparator = "\x1f"
+
+// ScopeDedupID returns the value of [Message.DedupID] for an ID that a user chose. Different users
+// never get the same value. user is "" if authentication is disabled. An empty ID stays empty.
+func ScopeDedupID(id, user string) string {
+	if id == "" || user == "" && !strings.Contains(id, dedupSeparator) {
+		return id
+	}
+	return id + dedupSeparator + user
+}
+
+// SplitDedupID reverses [ScopeDedupID]. user is "" for an unscoped ID, which was stored without
+// authentication or by an earlier Baton version.
+func SplitDedupID(stored string) (id, user string) {
+	if i := strings.LastIndex(stored, dedupSeparator); i >= 0 {
+		return stored[:i], stored[i+1:]
+	}
+	return stored, ""
+}
