@@ -468,6 +468,16 @@ func TestParseURI(t *testing.T) {
 	}
 }
 
+func TestParseURIErrorOmitsPassword(t *testing.T) {
+	for _, in := range []string{`stomp://me:sec:r\et@a:1`, "me:sec:ret@a:1", "stomp://me:sec:r/et@a:1", "stomp://me:sec:r,et@a:1",
+		"stomp://me:sec:r?et@a:1", "failover:(stomp://me:sec:r)et@a:1)", "stomp://me:sec:ret@a:1/path"} {
+		_, err := client.ParseURI(in)
+		require.ErrorIs(t, err, client.ErrURI, in)
+		require.NotContains(t, err.Error(), "sec")
+		require.Regexp(t, "percent-encode|only a host and a port", err)
+	}
+}
+
 func FuzzParseURI(f *testing.F) {
 	f.Add("failover:(stomp://me:pw@a:61613,stomp://b:61623)?maxReconnectDelay=500&randomize=false")
 	f.Add("stomp://[::1]:61613")

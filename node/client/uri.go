@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,7 +25,24 @@ const addressesMax = 64
 // initialReconnectDelay, maxReconnectDelay, maxReconnectAttempts, timeout and randomize. For
 // maxReconnectAttempts and timeout, -1 means no limit. The option randomize has no effect, because
 // all addresses are dialed concurrently. Any other option yields [ErrURI].
+//
+// A password may contain colons. Other reserved characters must be percent-encoded. Errors never
+// contain the password.
 func ParseURI(s string) (Config, error) {
+	c, err := parseURI(s)
+	if err == nil || !strings.Contains(s, "@") {
+		return c, err
+	}
+	if _, err := parseURI(userInfoPattern.ReplaceAllString(s, "$1")); err != nil {
+		return Config{}, err
+	}
+	return Config{}, fmt.Errorf("%w: cannot parse the credentials; write stomp://USER:PASSWORD@HOST:PORT, and percent-encode special characters, such as %%2F for a slash", ErrURI)
+}
+
+// userInfoPattern matches a URI up to its last "@", and captures the text before the credentials.
+var userInfoPattern = regexp.MustCompile(`(?s)^([^@]*?://)?.*@`)
+
+func parseURI(s string) (Config, error) {
 	list, failover := cutScheme(strings.TrimSpace(s), "failover:")
 	if failover {
 		list = strings.TrimPrefix(list, "//")
