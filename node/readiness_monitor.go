@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -16,7 +17,8 @@ const readinessInterval = 100 * time.Millisecond
 // readinessMonitor samples the replication progress for GET /readyz. Package readiness holds the
 // rules.
 type readinessMonitor struct {
-	n *Node
+	n        *Node
+	isMember atomic.Bool // the node's znode is in the election group
 
 	mu      sync.Mutex
 	tracker readiness.Tracker
@@ -33,7 +35,7 @@ func (m *readinessMonitor) takeSample() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n, now := m.n, time.Now()
-	s := readiness.Sample{ZooKeeper: n.zk.State().Connected}
+	s := readiness.Sample{ZooKeeper: n.zk.State().Connected && m.isMember.Load()}
 	if f := n.state.currentView().follower; f != nil {
 		if link := f.Status(); link.Connected && link.InSync {
 			applied, _ := n.store.Applied()

@@ -90,6 +90,7 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 		}
 	}
 	r.snap = s
+	r.n.ready.isMember.Store(s.Self != "")
 	r.failIfSuperseded()
 	r.passViewToLoop()
 }

@@ -262,9 +262,14 @@ func (n *productionNetwork) await(what string, condition func() bool) {
 	require.Eventually(n.t, condition, patience, 25*time.Millisecond, what)
 }
 
+// awaitReady waits until /readyz succeeds, and checks that the node can then vote in an election.
 func (n *productionNetwork) awaitReady(host int) {
 	n.t.Helper()
 	n.await(fmt.Sprintf("n%d is ready", host), func() bool { return n.probe(host, "/readyz") })
+	log, err := os.ReadFile(filepath.Join(n.dir, fmt.Sprint("n", host, ".log")))
+	require.NoError(n.t, err)
+	require.Greater(n.t, strings.LastIndex(string(log), "joined election group"), strings.LastIndex(string(log), "node started"),
+		"n%d is ready before it has joined the election group", host)
 }
 
 // probe reports whether a health check of a node succeeds.

@@ -32,7 +32,7 @@ type Sample struct {
 	LeaderCommit record.Position
 	LeaderTime   time.Time
 	Local        record.Position // the lower of the flushed and the applied position
-	ZooKeeper    bool            // the node is connected to ZooKeeper
+	ZooKeeper    bool            // the node is connected to ZooKeeper and has joined the election group
 }
 
 // Tracker measures a follower's lag from periodic samples. The lag is the age of the newest leader
@@ -96,6 +96,8 @@ func (t *Tracker) Check(s *adminapi.Status, diskProblem bool) string {
 		return "the log is being repaired"
 	case !t.caughtUp:
 		return "the follower is catching up with the leader"
+	case t.zooKeeper.IsZero():
+		return "the follower has not joined the election group yet"
 	case s.Now.Sub(t.zooKeeper) > zooKeeperGrace:
 		return "the follower cannot vote because ZooKeeper is unreachable"
 	}
