@@ -15,9 +15,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin"
+	"baton/node/admin/adminapi"
 	"baton/node/admin/audit"
 	"baton/node/admin/events"
 	"baton/node/auth"
+	"baton/store/record"
 )
 
 // needs is the minimum role for each route. Add every new route here.
@@ -91,6 +93,7 @@ type testServer struct {
 	log               *lockedLog
 	audit             *audit.Log
 	http              *http.Client
+	operator          *fakeOperator
 }
 
 func startWithUsers(t *testing.T) testServer {
@@ -113,11 +116,12 @@ func startWithUsers(t *testing.T) testServer {
 	t.Cleanup(changes.Close)
 	tr, ring := &http.Transport{}, events.New("n1", 16, nil)
 	ring.Add("a", 1, "for who streams events")
-	s := admin.Start(admin.Config{Listener: ln, Node: &fakeNode{shutdown: make(chan struct{})}, Operator: &fakeOperator{}, Events: ring,
+	operator := &fakeOperator{}
+	s := admin.Start(admin.Config{Listener: ln, Node: &fakeNode{shutdown: make(chan struct{})}, Operator: operator, Events: ring,
 		Users: users, Audit: changes, Token: "s3cret", Metrics: http.NotFoundHandler(), Logger: logger})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	t.Cleanup(tr.CloseIdleConnections)
-	return testServer{ln.Addr().String(), passcode, log, changes, &http.Client{Transport: tr}}
+	return testServer{ln.Addr().String(), passcode, log, changes, &http.Client{Transport: tr}, operator}
 }
 
 // requestStatus sends a request and returns the HTTP status.
@@ -216,4 +220,14 @@ func TestDeniedLogPollsAreNotAudited(t *testing.T) {
 	require.Eventually(t, func() bool { return audited() > 0 }, time.Minute, time.Millisecond)
 	require.Equal(t, 1, audited(), "only the wrong token is logged")
 	require.Empty(t, p.audit.List())
+}
+
+func TestPublishScopesDedupIDToUser(t *testing.T) {
+	s := startWithUsers(t)
+	for _, user := range []string{"operate", "admin"} {
+		c := adminapi.Client{Address: s.address, HTTP: newHTTPClient(t, adminapi.Credentials{Login: user, Password: s.passcode})}
+		_, err := c.Publish(t.Context(), "q", adminapi.Publish{Text: "x", DedupID: "1"})
+		require.NoError(t, err)
+		require.Equal(t, record.ScopeDedupID("1", user), s.operator.published.DedupID)
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -415,4 +416,19 @@ func TestUsersAreIsolated(t *testing.T) {
 	rival.wantError("permission denied")
 	require.NoError(t, service.Write("SEND", "reply", "destination:"+replyTo))
 	shop.wantBodies("reply")
+}
+
+// After a failover, a STOMP reply waits until the JMS client has recreated its temporary queue.
+func TestReplyWaitsForRecreatedTemporaryQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b *broker.Broker
+		c := servePipes(t, func(cfg *config) { b = cfg.Broker }).dial(t)
+		c.connect("1.2")
+		c.frame("SEND", "destination:/remote-temp-queue/ID:shop:1", "receipt:r")
+		synctest.Wait()
+		owner := b.NewSession(nil)
+		require.NoError(t, owner.CreateTemporary(destination.Destination{Kind: destination.RemoteTempQueue, Name: "ID:shop:1"}))
+		c.wantReceipt("r")
+		owner.CloseTemporaries()
+	})
 }
