@@ -222,7 +222,7 @@ func originalQueue(m *record.Message) string {
 // DurableSubscriptions returns the durable subscriptions, sorted by client ID and name. An entry
 // without a client ID is a queue that consumes a virtual topic.
 func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
-	list := slices.DeleteFunc(a.store.index.Subscriptions(), func(d Durable) bool { return d.ClientID == claimClientID })
+	list := slices.DeleteFunc(a.store.index.Subscriptions(), func(d Durable) bool { return d.ClientID == record.ClaimClientID })
 	out := make([]adminapi.Subscription, len(list))
 	for i, d := range list {
 		queue := a.b.durables.newDurable(d).queue

@@ -71,7 +71,7 @@ func loadDurables(b *Broker, stored []Durable) *durables {
 }
 
 func (ds *durables) putSubscription(stored Durable) {
-	if stored.ClientID == claimClientID {
+	if stored.ClientID == record.ClaimClientID {
 		return
 	}
 	d := ds.newDurable(stored)

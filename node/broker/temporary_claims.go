@@ -10,11 +10,6 @@ import (
 	"baton/store/record"
 )
 
-// claimClientID marks the subscription records that store claims. Clients cannot use this client
-// ID, and cannot send to a topic of this name. Earlier Baton versions therefore replicate a claim
-// as a durable subscription that never receives a message.
-const claimClientID = "\x03temporary"
-
 // claimsPerUser is the number of claims above which a user's unused claims are evicted.
 const claimsPerUser = 1000
 
@@ -58,7 +53,7 @@ func connectionOf(name string) (id string, ok bool) {
 func loadClaims(b *Broker, stored []Durable) *claimTable {
 	t := &claimTable{b: b, byID: map[string]*claim{}, byUser: map[string]map[string]*claim{}}
 	for _, d := range stored {
-		if d.ClientID == claimClientID {
+		if d.ClientID == record.ClaimClientID {
 			t.addLocked(&claim{id: d.Name, owner: d.Owner, stored: true, lastUsed: d.Position})
 			t.clock = max(t.clock, d.Position)
 		}
@@ -131,10 +126,10 @@ func (t *claimTable) store(ctx context.Context, c *claim) error {
 	t.writing.Lock()
 	defer t.writing.Unlock()
 	p := &proposal{}
-	p.addRecord(record.TypeSubscribe, record.Subscribe{ClientID: claimClientID, Name: c.id, Destination: claimClientID, Owner: c.owner}.AppendTo, 512)
+	p.addRecord(record.TypeSubscribe, record.Subscribe{ClientID: record.ClaimClientID, Name: c.id, Destination: record.ClaimClientID, Owner: c.owner}.AppendTo, 512)
 	for range 2 {
 		if old := t.evictOldest(c.owner); old != nil {
-			p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: claimClientID, Name: old.id}.AppendTo, 0)
+			p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: record.ClaimClientID, Name: old.id}.AppendTo, 0)
 		}
 	}
 	err := t.b.proposeAndWait(ctx, p).Err()

@@ -13,6 +13,12 @@ type Subscribe struct {
 	Owner       string // user that created the subscription; "" without authentication
 }
 
+// ClaimClientID marks a [Subscribe] record that is not a subscription. Such a record reserves the
+// temporary destinations of the connection ID in Name for the user in Owner. Clients cannot use this
+// client ID, and cannot send to a topic of this name. Earlier Baton versions therefore replicate the
+// record as a durable subscription that never receives a message.
+const ClaimClientID = "\x03temporary"
+
 // Subscription flags. The owner is encoded last and only if flagOwner is set, so older records
 // remain valid.
 const (
