@@ -94,6 +94,7 @@ func TestEveryCommandWithAToken(t *testing.T) {
 		{"member remove", "n1 --yes", 1, "member"},
 		{"member replace", "n1 --with n1 --yes", 1, "cannot replace itself"},
 		{"node logs", "n1", 0, "started"},
+		{"node ready", "n1", 0, "n1 is ready"},
 		{"node stop", "n1 --yes", 0, "stopping"},
 	} {
 		tested[x.command] = true

@@ -40,6 +40,7 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 		"Publish":         func() error { return errorOf(c.Publish(ctx, q, adminapi.Publish{Text: "x"})) },
 		"Purge":           func() error { return errorOf(c.Purge(ctx, q, nil)) },
 		"Queues":          func() error { return errorOf(c.Queues(ctx)) },
+		"Ready":           func() error { _, _, err := c.Ready(ctx); return err },
 		"Remove":          func() error { return errorOf(c.Remove(ctx, q, []string{"4-1"}, nil)) },
 		"RemoveSchedules": func() error { return errorOf(c.RemoveSchedules(ctx, adminapi.ScheduleFilter{Queue: q})) },
 		"ReserveStop":     func() error { return c.ReserveStop(ctx, "n2") },
