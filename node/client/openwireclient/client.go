@@ -9,6 +9,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"time"
@@ -28,6 +29,9 @@ const (
 
 // ErrRefused means that the broker responded with an exception. The connection remains usable.
 var ErrRefused = errors.New("rejected by the broker")
+
+// errUntrusted means that the client rejected the broker's certificate or protocol.
+var errUntrusted = errors.New("TLS handshake failed")
 
 // Config configures a connection. Address is required.
 type Config struct {
@@ -68,7 +72,15 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		return nil, err
 	}
 	if cfg.TLS != nil {
-		nc = resolver.TLSClient(nc, cfg.Address, cfg.TLS)
+		secure := resolver.TLSClient(nc, cfg.Address, cfg.TLS)
+		if err := secure.HandshakeContext(ctx); err != nil {
+			nc.Close()
+			if _, network := errors.AsType[net.Error](err); !network && ctx.Err() == nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+				err = fmt.Errorf("%w: %w", errUntrusted, err)
+			}
+			return nil, fmt.Errorf("%s: %w", cfg.Address, err)
+		}
+		nc = secure
 	}
 	c := &Client{cfg: cfg, id: openwire.ConnectionID{Value: "ID:baton-" + rand.Text() + ":1"}, nc: nc, dec: openwire.NewDecoder(nc),
 		done: make(chan struct{}), announced: make(chan struct{}), waiting: map[int32]func(error){}}
@@ -91,7 +103,8 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 }
 
 // DialAny is like [Dial], but ignores cfg.Address and tries addresses in turn until one succeeds.
-// It returns [ErrRefused] immediately. When ctx ends, it returns the error of the last attempt.
+// It returns [ErrRefused] and certificate errors immediately. When ctx ends, it returns the error of
+// the last attempt.
 func DialAny(ctx context.Context, addresses []string, cfg Config) (*Client, error) {
 	for _, a := range addresses {
 		resolver.Refresh(resolver.HostName(a)) // a later failover then needs no lookup
@@ -105,7 +118,7 @@ func DialAny(ctx context.Context, addresses []string, cfg Config) (*Client, erro
 			}
 			c, err := Dial(attempt, cfg)
 			cancel()
-			if err == nil || errors.Is(err, ErrRefused) {
+			if err == nil || errors.Is(err, ErrRefused) || errors.Is(err, errUntrusted) {
 				return c, err
 			}
 			end, ends := ctx.Deadline() // a dial can time out just before ctx.Err is set
