@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -38,6 +39,8 @@ type certificates struct {
 	cfg    *Config
 	events *events.Ring
 	keys   *certs.Keys // nil if TLS is disabled
+	// zkKeys monitors the files of --zk-tls. It is nil unless they differ from those of --tls.
+	zkKeys *certs.Keys
 
 	reloadErr    reloadError
 	expiryWarned string // text of the last warning; owned by Node.runReload
@@ -51,6 +54,11 @@ func (c *certificates) load() (err error) {
 	if c.keys, err = certs.Open(certs.FilesIn(c.cfg.TLS), c.cfg.ID, nil); err != nil {
 		return configError{fmt.Errorf("--tls: %w", err)}
 	}
+	if c.cfg.ZKTLS != "" && c.cfg.ZKTLS != c.cfg.TLS {
+		if k, err := certs.Open(certs.FilesIn(c.cfg.ZKTLS), "", nil); err == nil { // certs.DialZooKeeper reports the error
+			c.zkKeys = k
+		}
+	}
 	return nil
 }
 
@@ -61,6 +69,10 @@ func (c *certificates) reload() {
 		return
 	}
 	changed, err := c.keys.Reload()
+	if c.zkKeys != nil {
+		_, zkErr := c.zkKeys.Reload()
+		err = cmp.Or(err, zkErr)
+	}
 	if c.reloadErr.set(err) {
 		c.events.Add(adminapi.KindCertificates, 0, "cannot reload the certificates; the previous certificates remain in use: "+err.Error()).
 			Error("certificate reload failed; keeping the previous certificates", "error", err)
@@ -212,6 +224,9 @@ func (c *certificates) describe() adminapi.Security {
 	}
 	s.Problem = c.reloadErr.get()
 	e := c.keys.Expiry()
+	if c.zkKeys != nil && c.zkKeys.Expiry().At.Before(e.At) {
+		e = c.zkKeys.Expiry()
+	}
 	s.File, s.Subject, s.Position, s.Expires = e.File, e.Subject, e.Position, e.At
 	s.TLS = true
 	if s.Problem == "" && time.Now().After(s.Expires) {

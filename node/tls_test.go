@@ -56,3 +56,11 @@ func TestPlainAdminReachesAllPeers(t *testing.T) {
 		peer.Close()
 	}
 }
+
+func TestExpiryCoversZooKeeperCertificate(t *testing.T) {
+	a := certstest.Authority(t, "prod", time.Now())
+	cfg := Config{ID: "n1", TLS: certstest.TempDir(t, a, certs.Node, "n1", time.Now(), certs.Lifetime), ZKTLS: certstest.TempDir(t, a, certs.User, "zk", time.Now(), time.Hour)}
+	c := &certificates{cfg: &cfg}
+	require.NoError(t, c.load())
+	require.Equal(t, certs.FilesIn(cfg.ZKTLS).Cert, c.describe().File)
+}
