@@ -55,6 +55,9 @@ func (o *OperatorFlags) Authenticate() (err error) {
 	if err != nil {
 		return err
 	}
+	if err := o.CheckIdentity(); err != nil && c == (adminapi.Credentials{}) {
+		return err
+	}
 	if err := o.SetCredentials(c); err != nil {
 		return err
 	}

@@ -45,6 +45,17 @@ func (t *TLSFlags) NodeTLS() (*tls.Config, error) {
 	return k.NodeClientConfig(""), nil
 }
 
+// CheckIdentity returns a usage error if --cert contains no Baton identity. Call it if the
+// certificate is the only credential.
+func (t *TLSFlags) CheckIdentity() error {
+	if k, _ := t.Keys(); k != nil && t.Cert != "" { // the callers of Keys report its errors
+		if _, named := k.Name(); !named {
+			return UsageError("%s does not identify a user: request a certificate with subjectAltName=URI:baton://CLUSTER/user/NAME, or use --login", t.Cert)
+		}
+	}
+	return nil
+}
+
 // OmitUnacceptedCert configures TLS to send the client certificate only if the server trusts its
 // issuer. A server with another CA would otherwise abort the handshake instead of checking the
 // password.

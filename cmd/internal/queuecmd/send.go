@@ -144,6 +144,9 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 		case err != nil:
 			return nil, err
 		case f.discovered:
+			if err := f.CheckIdentity(); err != nil && cfg.Login == "" {
+				return nil, err
+			}
 			cfg.TLS = k.NodeClientConfig("")
 		case k != nil && flag == "to":
 			cfg.TLS = cli.OmitUnacceptedCert(k.ClientConfig())

@@ -3,12 +3,14 @@ package setupcmd
 import (
 	"bytes"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/internal/cli"
 	"baton/node/auth/certs"
 )
 
@@ -92,4 +94,28 @@ func TestCertificateNames(t *testing.T) {
 		}
 	}
 	requireNames("n3", certs.Node, "mq3.test lb.test mq.example.com")
+}
+
+// A company CA contains no cluster name, so "cert issue" takes it from the existing certificates.
+func TestCompanyCA(t *testing.T) {
+	if _, err := exec.LookPath("openssl"); err != nil {
+		t.Skip("openssl is not installed")
+	}
+	enterTempDir(t)
+	const request = "openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -addext basicConstraints=critical,CA:true "
+	out, err := exec.Command("sh", "-c", request+"-subj /CN=root -keyout root.key -out root.crt && "+
+		request+"-subj /CN=issuing -keyout ca.key -out ca.crt -CA root.crt -CAkey root.key -addext 'nameConstraints=permitted;DNS:corp.test' && cat ca.crt root.crt > chain.crt").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	const flags = " --nodes n1=mq1.corp.test --zk zk --ca-key ca.key --ca-cert "
+	require.Contains(t, mustRun(t, InitCommand(), "rootless"+flags+"ca.crt"), "lacks the root CA certificate")
+	require.NotContains(t, mustRun(t, InitCommand(), "prod"+flags+"chain.crt"), "Warning")
+	require.NoError(t, os.Rename("prod", "renamed"))
+	mustRun(t, CertIssueCommand(), "renamed n2 --address mq2.corp.test")
+	k, err := certs.Open(certs.Files{Cert: "renamed/n2/tls.crt", Key: "renamed/n2/tls.key", CA: "root.crt"}, "n2", nil)
+	require.NoError(t, err)
+	name, _ := k.Name()
+	require.Equal(t, "baton://prod/node/n2", name.String())
+
+	trust := cli.TLSFlags{CA: "root.crt", Cert: "ca.crt"}
+	require.ErrorContains(t, trust.CheckIdentity(), "does not identify a user")
 }

@@ -137,6 +137,9 @@ func (f *finder) checkCertificate(s *adminapi.Status) {
 	}
 	switch {
 	case sec.Problem != "":
+		if left > 0 { // the reload failed
+			p.Action, p.Command = "Correct the file. The node uses its previous certificate, so do not restart it before then.", logsCommand(s.Node)
+		}
 		f.addNode(p, s.Node, "certificate unusable", ": "+sec.Problem)
 	case sec.TLS && left < adminapi.ExpiryWarning:
 		in := formatDuration(max(left, 0))

@@ -64,7 +64,11 @@ func caPosition(c *x509.Certificate) string {
 
 func subjectOf(c *x509.Certificate) string { return strings.ToValidUTF8(c.Subject.String(), "?") }
 
+// firstToExpire prefers the issuer if two certificates expire together, because renewing the other
+// one would not help.
 func firstToExpire(chain []*x509.Certificate) *x509.Certificate {
+	chain = slices.Clone(chain)
+	slices.Reverse(chain)
 	return slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 }
 

@@ -72,6 +72,7 @@ func TestChainInUse(t *testing.T) {
 	for _, c := range []struct{ name, cert, ca, expiring, err string }{
 		{"leaf", leaf + inter, root, ownLeaf, ""},
 		{"intermediate in tls.crt", leaf + briefInter, root, "intermediate CN=issuing in tls.crt", ""},
+		{"leaf expires with its issuer", i.sign(t, n, 2, asNode) + briefInter, root, "intermediate CN=issuing in tls.crt", ""},
 		{"intermediate in ca.crt", leaf, root + briefInter, "intermediate CN=issuing in ca.crt", ""},
 		{"root", leaf + inter + briefRoot, briefRoot, "root CN=root in ca.crt", ""},
 		{"root above a trusted intermediate", leaf, inter + briefRoot, "root CN=root in ca.crt", ""},
