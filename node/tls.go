@@ -109,16 +109,6 @@ func describeExpiry(s adminapi.Security, verb string) string {
 // allowsPlaintext reports whether --plain names a port.
 func (c Config) allowsPlaintext(port string) bool { return slices.Contains(c.Plain, port) }
 
-// plaintextPorts returns the enabled ports that --plain names, once each.
-func (c Config) plaintextPorts() (ports []string) {
-	for _, port := range c.Plain {
-		if !slices.Contains(ports, port) && (port != portOpenwire || c.ListenOpenwire != NoOpenwire) {
-			ports = append(ports, port)
-		}
-	}
-	return ports
-}
-
 // portConfig returns the TLS configuration of the named port, or nil if TLS is disabled.
 func (c *certificates) portConfig(name string) *certs.Port {
 	if c.keys == nil {
@@ -218,7 +208,7 @@ func (t plaintextFallback) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // describe summarizes the TLS configuration for Status.Security.
 func (c *certificates) describe() adminapi.Security {
-	s := adminapi.Security{Plain: c.cfg.plaintextPorts()}
+	s := adminapi.Security{Plain: c.cfg.Plain}
 	if c.keys == nil {
 		return s
 	}
