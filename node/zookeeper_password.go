@@ -39,7 +39,7 @@ func (z *zkPasswords) run(ctx context.Context) {
 	}
 }
 
-// check reloads the file, restricts the ACLs if this node leads, and publishes the result. It
+// check reloads the file, publishes the admin addresses, and restricts the ACLs if this node leads. It
 // reports no problem for a ZooKeeper outage, which has its own alert.
 func (z *zkPasswords) check(ctx context.Context) {
 	n, old := z.n, z.describe()
@@ -53,6 +53,9 @@ func (z *zkPasswords) check(ctx context.Context) {
 	_, err := n.group.RootACL(ctx)
 	if s.Denied = errors.Is(err, zkclient.ErrAuth); s.Denied {
 		s.Problem = zkDeniedReason
+	}
+	if err == nil {
+		_ = n.group.PublishEndpoints(ctx) // the next check retries
 	}
 	if l, _ := n.state.currentLeadership(); l != nil && err == nil {
 		granted, err := n.group.RestrictACLs(ctx)

@@ -92,6 +92,9 @@ func (p Passwords) match(acl ACL) (named Passwords, entries ACL) {
 // these include the subject of the client certificate.
 func CallerACL() ACL { return zk.AuthACL(zk.PermAll) }
 
+// WithWorldRead returns a copy of acl that also lets every client read the znode.
+func WithWorldRead(acl ACL) ACL { return slices.Concat(acl, zk.WorldACL(zk.PermRead)) }
+
 // Passwords returns the client's passwords. The result is empty without authentication, and must not
 // be modified.
 func (c *Client) Passwords() Passwords { return *c.passwords.Load() }

@@ -17,9 +17,10 @@ func (g *Group) RootACL(ctx context.Context) (zkclient.ACL, error) {
 }
 
 // RestrictACLs gives the group's znodes an ACL that names only the client's passwords, and returns
-// these passwords. It adds the first password, but never restores another password that the group's
-// root znode has lost. It can be repeated after any error. Only one member should call it, because
-// members with different passwords would undo each other's changes. Calls must not overlap.
+// these passwords. The endpoints znode stays readable for all clients. RestrictACLs adds the first
+// password, but never restores another password that the group's root znode has lost. It can be
+// repeated after any error. Only one member should call it, because members with different passwords
+// would undo each other's changes. Calls must not overlap.
 //
 // If an identity loses access, RestrictACLs also deletes the member znodes of all other sessions,
 // because that identity could have forged them. Members that still have access create their znodes
@@ -118,8 +119,11 @@ func (r restriction) restrictChildren(root string, evict bool) error {
 }
 
 func (r restriction) restrictChild(p string, evict bool) error {
-	_, _, isMember := ParseName(path.Base(p))
-	if name := path.Base(p); !isMember && name != progressName {
+	name := path.Base(p)
+	_, _, isMember := ParseName(name)
+	if name == endpointsName {
+		r.acl = zkclient.WithWorldRead(r.acl)
+	} else if !isMember && name != progressName {
 		nested, _, err := r.s.Exists(r.ctx, p+"/"+clusterName)
 		if nested || errors.Is(err, zkclient.ErrAuth) {
 			return nil

@@ -126,6 +126,27 @@ func testDisguisedRotation(t *testing.T, addr string) {
 	require.Len(t, e.membersSeenBy(c), 1)
 }
 
+func testEndpoints(t *testing.T, addr string) {
+	e := newPrivateEnv(t, addr)
+	ctx := e.within()
+	leader, c := e.joinWith("n1", oldPassword)
+	leader.Publish(group.MemberData{Node: "n1", Admin: "host:1"})
+	e.until(leader, "address", func(s group.Snapshot) bool { return s.Members[0].Data.Admin != "" })
+	require.NoError(t, leader.PublishEndpoints(ctx))
+	for range 2 { // before and after a rotation
+		addresses, err := group.ReadEndpoints(ctx, group.Config{Client: e.admin, Path: e.path})
+		require.NoError(t, err)
+		require.Equal(t, map[string]string{"n1": "host:1"}, addresses)
+		_, err = e.admin.Set(ctx, e.path+"/endpoints", nil, zkclient.AnyVersion)
+		require.ErrorIs(t, err, zkclient.ErrAuth)
+		c.SetPasswords(zkclient.Passwords{newPassword, oldPassword})
+		e.restrict(leader, newPassword, oldPassword)
+	}
+	c.SetPasswords(zkclient.Passwords{newPassword})
+	e.restrict(leader, newPassword)
+	e.requireACL(c, e.path+"/endpoints", zkclient.WithWorldRead(onlyNew))
+}
+
 func testRestrictionScope(t *testing.T, addr string) {
 	e := newPrivateEnv(t, addr)
 	ctx := e.within()

@@ -4,6 +4,8 @@
 //	                 changed only by version-checked writes
 //	PATH/progress        persistent; ProgressData as JSON; read on request and
 //	                 not part of a Snapshot
+//	PATH/endpoints       persistent; admin address by node ID as JSON; exists only
+//	                 with a password, and is readable without it
 //	PATH/0NNNNNNNNNN     one per member, ephemeral and sequential; MemberData as
 //	                 JSON; the ten digits are the member's election ID (eid)
 //

@@ -82,6 +82,7 @@ var behaviours = []struct {
 	{"password rotation leaves nothing to the old password", testRotation},
 	{"an interrupted ACL change is completed", testInterruptedRestriction},
 	{"a forged member cannot hide behind the final ACL", testDisguisedRotation},
+	{"endpoints are readable without the password", testEndpoints},
 	{"ACL changes spare other clusters", testRestrictionScope},
 	{"Leave during znode creation", testLeaveRace},
 	{"Close leaks no goroutines", testClose},

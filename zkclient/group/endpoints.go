@@ -1,0 +1,58 @@
+package group
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+
+	"baton/zkclient"
+)
+
+// endpointsName is the only znode of a protected group that every client can read. It lets a client
+// without the password find the admin API.
+const endpointsName = "endpoints"
+
+// PublishEndpoints writes the admin addresses of the current members to the endpoints znode. Any
+// member may call it. It does nothing until this process has a member znode.
+func (g *Group) PublishEndpoints(ctx context.Context) error {
+	snap, addresses := g.Snapshot(), map[string]string{}
+	if !snap.Connected || snap.Self == "" {
+		return nil
+	}
+	for _, m := range snap.Members {
+		if m.Data.Admin != "" {
+			addresses[m.Data.Node] = m.Data.Admin
+		}
+	}
+	data, err := json.Marshal(addresses)
+	if err != nil {
+		return err
+	}
+	c, path := g.cfg.Client, g.cfg.childPath(endpointsName)
+	switch old, _, err := c.Get(ctx, path); {
+	case errors.Is(err, zkclient.ErrNoNode):
+		if _, err := c.Create(ctx, path, data, zkclient.Persistent); err != nil {
+			return err
+		}
+		acl, _, err := c.GetACL(ctx, path)
+		if err != nil {
+			return err
+		}
+		return c.SetACL(ctx, path, zkclient.WithWorldRead(acl))
+	case err != nil || bytes.Equal(old, data):
+		return err
+	}
+	_, err = c.Set(ctx, path, data, zkclient.AnyVersion)
+	return err
+}
+
+// ReadEndpoints returns the published admin addresses by node ID. It needs no password. The addresses
+// can be outdated.
+func ReadEndpoints(ctx context.Context, cfg Config) (addresses map[string]string, err error) {
+	data, _, err := cfg.Client.Get(ctx, cfg.withDefaults().childPath(endpointsName))
+	if err == nil {
+		err = decodeObject(data, clusterBytesMax, &addresses)
+	}
+	return addresses, err
+}
