@@ -19,6 +19,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node"
 	"baton/node/admin/adminapi"
+	"baton/node/resolver"
 	"baton/store/strictyaml"
 	"baton/zkclient"
 	"baton/zkclient/fourletter"
@@ -99,7 +100,7 @@ func (d *deployment) renderFile(kind string) ([]byte, error) {
 		return json.MarshalIndent(grafanaDashboard(d.Version), "", "  ")
 	}
 	name := kind + ".tmpl"
-	t, err := template.New(name).Delims("<%", "%>").Funcs(template.FuncMap{"host": hostOf, "port": portOf}).ParseFS(deployFiles, "deploy/"+name)
+	t, err := template.New(name).Delims("<%", "%>").Funcs(template.FuncMap{"host": hostOf, "port": portOf, "isName": isName}).ParseFS(deployFiles, "deploy/"+name)
 	if err != nil {
 		return nil, err
 	}
@@ -107,6 +108,19 @@ func (d *deployment) renderFile(kind string) ([]byte, error) {
 	err = t.Execute(&b, d)
 	return b.Bytes(), err
 }
+
+// HasNodeNames reports whether clients reach any node by a host name.
+func (d *deployment) HasNodeNames() bool {
+	return slices.ContainsFunc(d.Nodes, func(n deployedNode) bool { return isName(n.Stomp) })
+}
+
+// HasZooKeeperNames reports whether any ZooKeeper server is given by a host name.
+func (d *deployment) HasZooKeeperNames() bool {
+	return slices.ContainsFunc(d.ZooKeeper, func(s deployedServer) bool { return isName(net.JoinHostPort(s.Host, s.Port)) })
+}
+
+// isName reports whether a host:port address has a host name instead of an IP address.
+func isName(address string) bool { return resolver.HostName(address) != "" }
 
 func hostOf(address string) string {
 	host, _, _ := net.SplitHostPort(address)
