@@ -57,3 +57,22 @@ func TestAlertsLinkToTroubleshooting(t *testing.T) {
 	require.NotEmpty(t, alerts)
 	require.ElementsMatch(t, alerts, sections)
 }
+
+// A generated file must not keep the address that a host name has at startup.
+func TestFilesFollowHostNames(t *testing.T) {
+	for host, isName := range map[string]bool{"mq1.example.com": true, "10.0.0.1": false} {
+		d := deployment{Nodes: []deployedNode{{ID: "n1", Stomp: host + ":61613", OpenWire: host + ":61616", Admin: host + ":61611"}},
+			ZooKeeper: []deployedServer{{"zk1", 1, host, "2181"}}}
+		for kind, parts := range map[string][]string{
+			"haproxy":   {"\nresolvers dns\n", "port 61611 resolvers dns", "track baton/n1 resolvers dns", "track baton/n1-startup backup"},
+			"zookeeper": {"\nquorumListenOnAllIPs=true\n"},
+			"compose":   {"quorumListenOnAllIPs=true", ":3888;2181"},
+		} {
+			text, err := d.renderFile(kind)
+			require.NoError(t, err)
+			for _, part := range parts {
+				require.Equal(t, isName, strings.Contains(string(text), part), "%q in:\n%s", part, text)
+			}
+		}
+	}
+}
