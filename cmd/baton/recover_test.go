@@ -77,6 +77,7 @@ func (o outageTest) force(cause string) string {
 	require.Equal(o, 2, o.run("status").code, "the preview changes nothing")
 	out := o.run("cluster", "recover", "--yes")
 	require.Zero(o, out.code, out.stderr)
+	require.Contains(o, o.run("audit", "list").stdout, "from the log of", "a node carries out and audits the recovery")
 	return out.stdout
 }
 

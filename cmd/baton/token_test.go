@@ -131,5 +131,5 @@ func TestTokenGoesToARemoteAddressOnlyWithEndpoints(t *testing.T) {
 
 	run(viaZooKeeper, "cluster", "recover", "--endpoints", remote).refused(t, 1, "recovery is not needed")
 	run(viaZooKeeper, "cluster", "recover", "--endpoints", "127.0.0.1:1").refused(t, exitUsage, "--endpoints does not match any node of the cluster")
-	run(nil, "cluster", "recover", "--endpoints", remote).refused(t, exitUsage, "add --zk or --cluster")
+	run(nil, "cluster", "recover", "--endpoints", remote).refused(t, 1, "recovery is not needed")
 }

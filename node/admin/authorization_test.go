@@ -24,6 +24,7 @@ import (
 
 // needs is the minimum role for each route. Add every new route here.
 var needs = map[string]auth.Role{
+	"GET /v1/election": auth.View, "POST /v1/recovery/preview": auth.View, "POST /v1/recovery": auth.Admin,
 	"GET /healthz":                             auth.NoRole,
 	"GET /readyz":                              auth.NoRole,
 	"GET /leaderz":                             auth.NoRole,
@@ -117,7 +118,7 @@ func startWithUsers(t *testing.T) testServer {
 	tr, ring := &http.Transport{}, events.New("n1", 16, nil)
 	ring.Add("a", 1, "for who streams events")
 	operator := &fakeOperator{}
-	s := admin.Start(admin.Config{Listener: ln, Node: &fakeNode{shutdown: make(chan struct{})}, Operator: operator, Events: ring,
+	s := admin.Start(admin.Config{Listener: ln, Node: &fakeNode{shutdown: make(chan struct{})}, Operator: operator, Elections: fakeElections{}, Events: ring,
 		Users: users, Audit: changes, Token: "s3cret", Metrics: http.NotFoundHandler(), Logger: logger})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	t.Cleanup(tr.CloseIdleConnections)

@@ -19,7 +19,11 @@ func errorOf[T any](_ T, err error) error { return err }
 // clientCalls has a successful call for each method of adminapi.Client.
 func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() error {
 	const q = "a/b %?"
+	recovery := adminapi.RecoveryRequest{Nodes: []adminapi.RecoveryNode{{Node: "n1"}}}
 	return map[string]func() error{
+		"Election":          func() error { return errorOf(c.Election(ctx)) },
+		"PreviewRecovery":   func() error { return errorOf(c.PreviewRecovery(ctx, recovery)) },
+		"Recover":           func() error { return errorOf(c.Recover(ctx, recovery)) },
 		"Audit":             func() error { return errorOf(c.Audit(ctx)) },
 		"Browse":            func() error { return errorOf(c.Browse(ctx, q, adminapi.Browse{Selector: "a = 'b c'"})) },
 		"ChangeMembers":     func() error { return errorOf(c.ChangeMembers(ctx, []string{"n4"}, nil)) },
@@ -62,6 +66,14 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 			return errorOf(io.ReadAll(r))
 		},
 	}
+}
+
+type fakeElections struct{}
+
+func (fakeElections) State() adminapi.ElectionState { return adminapi.ElectionState{} }
+
+func (fakeElections) Recover(context.Context, adminapi.RecoveryRequest, bool) (adminapi.Recovery, error) {
+	return adminapi.Recovery{}, nil
 }
 
 // The commands and the console send every request through adminapi.Client.

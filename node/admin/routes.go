@@ -40,6 +40,8 @@ func (s *Server) routes() []route {
 		{"identity", "GET /v1/identity", auth.NoRole, s.handleIdentity}, // nodes use this route to detect duplicate IDs
 
 		{"status", "GET /v1/status", auth.View, s.handleStatus},
+		{"election", "GET /v1/election", auth.View, s.handleElection},
+		{"preview recovery", "POST /v1/recovery/preview", auth.View, s.recoveryHandler(false)},
 		{"queues", "GET /v1/queues", auth.View, s.handleQueues},
 		{"topics", "GET /v1/topics", auth.View, s.handleTopics},
 		{"passage", "GET /v1/passage", auth.View, s.handleRecordTimes},
@@ -78,6 +80,7 @@ func (s *Server) routes() []route {
 		{"delete queue", "DELETE /v1/queues/{queue}", auth.Admin, s.handleDeleteQueue},
 		{"unsubscribe", "DELETE /v1/subscriptions/{client}/{name}", auth.Admin, s.handleUnsubscribe},
 		{"skip", "POST /v1/skip", auth.Admin, s.handleSkip},
+		{"recover", "POST /v1/recovery", auth.Admin, s.recoveryHandler(true)},
 		{"members", "POST /v1/members", auth.Admin, s.handleChangeMembers},
 		{"reserve stop", "POST /v1/stop-reservations", auth.Admin, s.handleReserveStop},
 		{"shutdown", "POST /v1/shutdown", auth.Admin, s.handleShutdown},

@@ -46,18 +46,19 @@ type Node interface {
 
 // Config configures a [Server].
 type Config struct {
-	Listener net.Listener // Server.Close closes the listener
-	Node     Node
-	Operator Operator
-	Guard    QuorumGuard // nil disables the protection of the quorum
-	Events   *events.Ring
-	Log      *events.Lines       // source of GET /v1/log
-	Settings adminapi.Config     // response of GET /v1/config
-	Audit    *audit.Log          // nil disables the audit log
-	Metrics  http.Handler        // serves GET /metrics
-	Token    string              // bearer token that grants the admin role; empty disables it
-	Users    *auth.Authenticator // nil if there is no users file
-	Process  string              // random ID of this process
+	Listener  net.Listener // Server.Close closes the listener
+	Node      Node
+	Operator  Operator
+	Elections Elections
+	Guard     QuorumGuard // nil disables the protection of the quorum
+	Events    *events.Ring
+	Log       *events.Lines       // source of GET /v1/log
+	Settings  adminapi.Config     // response of GET /v1/config
+	Audit     *audit.Log          // nil disables the audit log
+	Metrics   http.Handler        // serves GET /metrics
+	Token     string              // bearer token that grants the admin role; empty disables it
+	Users     *auth.Authenticator // nil if there is no users file
+	Process   string              // random ID of this process
 	// Claimed, if not nil, is called with the admin address of a process that tries to join with
 	// this node's ID. It must not block.
 	Claimed func(by string)
@@ -160,7 +161,7 @@ func (s *Server) handleIdentity(w http.ResponseWriter, r *http.Request) {
 	}
 	st := s.cfg.Node.Status()
 	writeJSON(w, adminapi.Identity{Node: st.Node, Incarnation: st.Incarnation, PID: st.PID, Process: s.cfg.Process,
-		ClusterID: st.ClusterID, ZKPath: st.ZooKeeper.Path, Stomp: st.Addresses.Stomp})
+		ClusterID: st.ClusterID, ZKPath: st.ZooKeeper.Path, Stomp: st.Addresses.Stomp, Peers: st.Peers})
 }
 
 // maxAddressLen is the maximum length of a host:port pair, in bytes.

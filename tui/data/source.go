@@ -322,8 +322,21 @@ func (s *Source) readTree(ctx context.Context) {
 	s.mu.tree = t
 	s.mu.Unlock()
 	for _, m := range t.Members {
-		s.addNode(ctx, Endpoint{ID: m.Node, Admin: m.Admin})
+		if !s.hasConfiguredRoute(m.Node) {
+			s.addNode(ctx, Endpoint{ID: m.Node, Admin: m.Admin})
+		}
 	}
+}
+
+// hasConfiguredRoute reports whether a node is polled without errors at an address from Config.Nodes.
+// That address may differ from the published one, for example with port forwarding.
+func (s *Source) hasConfiguredRoute(id string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.cfg.Nodes, func(e Endpoint) bool {
+		p := s.mu.pollers[e.Admin]
+		return p != nil && p.id == id && p.err == ""
+	})
 }
 
 // AddEvent adds an event that originates in the console to the event list.

@@ -56,6 +56,9 @@ func (p *Target) cacheFile() string {
 	}
 	h := fnv.New64a()
 	fmt.Fprint(h, strings.Join(slices.Sorted(slices.Values(p.Servers)), ","), p.Path)
+	if len(p.Servers) == 0 {
+		fmt.Fprint(h, p.Endpoints)
+	}
 	return filepath.Join(dir, "clusters", fmt.Sprintf("%016x.json", h.Sum64()))
 }
 

@@ -126,7 +126,20 @@ func applyContext(fs *pflag.FlagSet, name string) error {
 			_ = fs.SetAnnotation(f.Name, inherited, nil) // fails only for an unknown flag
 		}
 	})
+	if f := fs.Lookup("endpoints"); f != nil {
+		if given["endpoints"] = given["endpoints"] || usesEndpoints(fs) || given["zk"]; !given["endpoints"] {
+			_ = fs.SetAnnotation("endpoints", fromContext, nil) // fails only for an unknown flag
+		}
+	}
 	return (&ConfigFile{path: path}).load(fs, given)
+}
+
+// fromContext is the annotation for a flag that only a context can have set.
+const fromContext = "baton-from-context"
+
+func isFromContext(fs *pflag.FlagSet, name string) bool {
+	_, is := fs.Lookup(name).Annotations[fromContext]
+	return is
 }
 
 // SettingsName is the name of the configuration file in the directory of a node or an operator.

@@ -189,7 +189,7 @@ func ZKAuthError(at Target) error {
 // addresses and prints a notice.
 func Discover(ctx context.Context, at Target) (Cluster, error) {
 	d, err := FindNodes(ctx, at)
-	if err != nil || d.WithoutZooKeeper {
+	if err != nil || len(d.Nodes) > 0 {
 		return d, err
 	}
 	return QueryNodes(ctx, at, d.Snapshot)

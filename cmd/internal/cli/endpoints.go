@@ -56,15 +56,15 @@ func usesEndpoints(fs *pflag.FlagSet) bool {
 	return fs.Changed("endpoints") && fs.Lookup("endpoints").Value.String() != ""
 }
 
-// NeedsZooKeeper marks a command that uses ZooKeeper even with --endpoints. For such a command,
-// --endpoints only lists the addresses that may receive credentials.
-const NeedsZooKeeper = "baton-needs-zookeeper"
+// CombinesEndpoints marks a command that accepts --endpoints together with --zk. It then discovers the
+// nodes in ZooKeeper, and --endpoints only lists the addresses that may receive credentials.
+const CombinesEndpoints = "baton-combines-endpoints"
 
 // checkEndpoints rejects --endpoints if another flag on the command line also selects a cluster.
 // Such a flag overrides BATON_ENDPOINTS.
 func checkEndpoints(cmd *cobra.Command) error {
 	fs := cmd.Flags()
-	_, combines := cmd.Annotations[NeedsZooKeeper]
+	_, combines := cmd.Annotations[CombinesEndpoints]
 	for _, name := range []string{"zk", "zk-path", "zk-tls", "zk-password-file", "uri", ClusterFlag} {
 		switch {
 		case !usesEndpoints(fs) || !OnCommandLine(fs, name) || name == ClusterFlag && cmd.Flag(name).Value.String() == "":
@@ -83,15 +83,21 @@ var errNoResponse = errors.New("no node responds")
 // queryEndpoints builds the view of a cluster from the nodes in --endpoints. An unresponsive node is
 // identified by its address.
 func queryEndpoints(ctx context.Context, at Target) (Cluster, error) {
-	var seeds []Node
-	for _, address := range at.Endpoints {
-		seeds = append(seeds, nodeAt(address, address))
+	d, err := queryDirectly(ctx, at, endpointNodes(at), nil)
+	if err == nil && at.FindPeers {
+		return d.withElection(ctx, at), nil
 	}
-	d, err := queryDirectly(ctx, at, seeds, nil)
 	if errors.Is(err, errNoResponse) {
 		err = Exit(ExitUnreachable, fmt.Errorf("no node at --endpoints responds: %s", d.describeErrors()))
 	}
 	return d, err
+}
+
+func endpointNodes(at Target) (list []Node) {
+	for _, address := range at.Endpoints {
+		list = append(list, nodeAt(address, address))
+	}
+	return list
 }
 
 func nodeAt(id, address string) Node {
@@ -107,6 +113,9 @@ func queryDirectly(ctx context.Context, at Target, seeds []Node, book *AddressBo
 		d.addEndpoint(n)
 	}
 	if err := d.accessError(); err != nil {
+		for _, n := range queryEach(ctx, at, d.referredNodes(at.FindPeers), book) { // a user without a role needs the client addresses
+			d.addEndpoint(n)
+		}
 		return d, err
 	}
 	i := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.Err == nil })
@@ -203,6 +212,7 @@ func (n *Node) queryEndpoint(ctx context.Context, at Target, book *AddressBook) 
 		if err != nil || id.Stomp == "" { // older versions report no addresses
 			return
 		}
+		n.Status.Peers = id.Peers
 		s = adminapi.Status{Node: id.Node, ClusterID: id.ClusterID, ZooKeeper: adminapi.ZooKeeper{Path: id.ZKPath}, Addresses: adminapi.Addresses{Stomp: id.Stomp}}
 	} else if n.Err != nil {
 		return

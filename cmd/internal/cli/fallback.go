@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"baton/node/admin/adminapi"
 	"baton/node/sleep"
 )
 
@@ -17,16 +18,32 @@ var ErrZooKeeperUnreachable = errors.New("ZooKeeper is unreachable")
 // fallbackDelay is how long a command waits for ZooKeeper before it also asks the known nodes.
 const fallbackDelay = 500 * time.Millisecond
 
-// FindNodes reads the cluster from --endpoints or ZooKeeper. If ZooKeeper is unreachable, it queries
-// the nodes at their last known addresses. Only a result without ZooKeeper includes node statuses.
+// FindNodes discovers the cluster from its context, --config, --endpoints or ZooKeeper. The result
+// includes the node statuses only if the discovery needed them.
 func FindNodes(ctx context.Context, at Target) (Cluster, error) {
-	if len(at.Endpoints) > 0 {
+	switch {
+	case at.hasSettings() && at.ZKPasswordFile == "":
+		return findFromSettings(ctx, at)
+	case len(at.Endpoints) > 0 && !at.hasSettings():
 		return queryEndpoints(ctx, at)
 	}
+	d, err := findInZooKeeper(ctx, at)
+	if e, ok := errors.AsType[ExitError](err); ok && e.Code == ExitUsage && at.hasSettings() && !OnCommandLine(at.command.Flags(), "zk-password-file") {
+		at.ZKPasswordFile = "" // the password of an older context may have been deleted or rotated
+		if d, err := findFromSettings(ctx, at); err == nil || errors.Is(err, adminapi.ErrDenied) {
+			return d, err
+		}
+	}
+	return d, err
+}
+
+// findInZooKeeper reads the cluster from ZooKeeper. If ZooKeeper is unreachable, it queries the nodes
+// at their last known addresses.
+func findInZooKeeper(ctx context.Context, at Target) (Cluster, error) {
 	book := at.knownAddresses()
-	if len(book.Admin) == 0 || at.needsZooKeeper() {
+	if len(book.Admin) == 0 {
 		snap, err := readZooKeeper(ctx, at)
-		if errors.Is(err, ErrZooKeeperUnreachable) && !at.needsZooKeeper() {
+		if errors.Is(err, ErrZooKeeperUnreachable) {
 			err = fmt.Errorf("%w; to reach the nodes without ZooKeeper, use --endpoints HOST:PORT,... or, on a node's host, --config FILE", err)
 		}
 		return Cluster{Snapshot: snap}, err
@@ -83,14 +100,6 @@ func queryAddressBook(ctx context.Context, at Target, book AddressBook) (Cluster
 	}
 	at.FindPeers = true
 	return queryDirectly(ctx, at, seeds, &book)
-}
-
-func (p *Target) needsZooKeeper() bool {
-	if p.command == nil {
-		return false
-	}
-	_, needs := p.command.Annotations[NeedsZooKeeper]
-	return needs
 }
 
 // reportFallback tells the user, once per command, that the cached addresses are in use.

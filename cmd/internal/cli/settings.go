@@ -28,7 +28,7 @@ func BindSettings(c *cobra.Command) {
 			return Exit(ExitUsage, err)
 		}
 		err = run(cmd, args)
-		if err != nil && context != "" && usesEndpoints(cmd.Flags()) && !OnCommandLine(cmd.Flags(), ClusterFlag) {
+		if err != nil && context != "" && usesEndpoints(cmd.Flags()) && !isFromContext(cmd.Flags(), "endpoints") && !OnCommandLine(cmd.Flags(), ClusterFlag) {
 			if e, ok := errors.AsType[ExitError](err); ok && e.Code == ExitUnreachable || errors.Is(err, adminapi.ErrDenied) {
 				return fmt.Errorf("%w (the credentials came from the context %q; --cluster= omits them)", err, context)
 			}

@@ -3,6 +3,7 @@ package clustercmd
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -45,7 +46,7 @@ is elected. Without --force, it fails if no quorum could elect a new leader.`,
 				return err
 			}
 			after, err := cli.ReadTree(ctx, o.Target)
-			for err == nil && d.WithoutZooKeeper && after.Cluster == nil && sleep.For(ctx, pollInterval) {
+			for began := time.Now(); err == nil && (d.WithoutZooKeeper && after.Cluster == nil || isBefore(after.Cluster, d) && time.Since(began) < propagationDelay) && sleep.For(ctx, pollInterval); {
 				after, err = cli.ReadTree(ctx, o.Target) // the nodes do not know the new leader yet
 			}
 			if err != nil {
@@ -62,6 +63,12 @@ is elected. Without --force, it fails if no quorum could elect a new leader.`,
 	force.addFlag(c)
 	o.AddFlags(c)
 	return c
+}
+
+// isBefore reports whether c does not show a successor of the leader of d yet.
+func isBefore(c *group.ClusterData, d cli.Cluster) bool {
+	l, _ := d.Leader()
+	return c == nil || c.Leader == "" || c.Epoch <= l.Status.Epoch
 }
 
 // checkSuccessor checks that the requested node became the leader, because another node can win the

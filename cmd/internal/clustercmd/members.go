@@ -23,6 +23,9 @@ import (
 // pollInterval is the time between two requests of a command that waits for the cluster.
 const pollInterval = 200 * time.Millisecond
 
+// propagationDelay is how long a node's copy of the election state may lag behind a change.
+const propagationDelay = time.Second
+
 const joinHelp = `Start each new node with an empty data directory, before or after this command.
 It becomes a member after it has copied the log.`
 
@@ -105,8 +108,9 @@ type memberChange struct {
 	cli.OperatorFlags
 	force       forceFlag
 	join, leave []string
-	target      []string // the new membership; nil until the leader has accepted the request
-	advice      string   // printed after the change is complete
+	target      []string  // the new membership; nil until the leader has accepted the request
+	accepted    time.Time // when the leader accepted the request
+	advice      string    // printed after the change is complete
 }
 
 func (ch *memberChange) describe(d cli.Cluster) (cli.Effect, error) {
@@ -155,9 +159,10 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 		} else if err != nil {
 			return "", err
 		}
+		ch.accepted = time.Now()
 	}
 	snap, err := cli.ReadTree(ctx, ch.Target)
-	direct := len(ch.Endpoints) > 0 || err == nil && !snap.Connected
+	direct := !snap.Connected && (len(ch.Endpoints) > 0 || err == nil)
 	switch {
 	case (err != nil || snap.Cluster == nil) && direct:
 		return "for a node that knows the leader", nil
@@ -175,6 +180,9 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 	}
 	if waiting, err = changeProgress(snap, ch.target); waiting == waitingForQuorums {
 		waiting = ch.withOutage(ctx, waiting)
+	}
+	if err != nil && time.Since(ch.accepted) < propagationDelay {
+		return "for the leader", nil
 	}
 	return waiting, err
 }
@@ -244,7 +252,7 @@ type member struct {
 }
 
 func memberListCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	o := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "List the members of the cluster",

@@ -82,6 +82,7 @@ type attachFlags struct {
 	tokenFile string
 	cli.LoginFlags
 	actions bool
+	served  data.TreeReader // reads the election state from the nodes; nil if they do not serve it
 }
 
 // AttachCommand returns the command "attach".
@@ -94,8 +95,9 @@ func AttachCommand() *cobra.Command {
 --allow-actions with credentials. Before an action takes a node out of service,
 you must type the node's name.
 
-The nodes are discovered in ZooKeeper. While ZooKeeper is down, the console uses
-their last known addresses. If --zk-path contains several clusters, you are asked to choose. The
+With a context or --endpoints, the nodes serve the election state, so the console
+needs no ZooKeeper credential. With --zk, the nodes are discovered in ZooKeeper.
+If --zk-path contains several clusters, you are asked to choose. The
 console can also show the ZooKeeper tree of an ActiveMQ replicated store.`,
 		Example: "  baton attach --zk zk1:2181\n" +
 			"  baton attach --cluster prod --allow-actions",
@@ -143,6 +145,9 @@ func (f *attachFlags) run(cmd *cobra.Command) error {
 // selectCluster sets f.Path to the cluster to show. It returns the nodes that the console cannot
 // discover in ZooKeeper.
 func (f *attachFlags) selectCluster(ctx context.Context) (nodes []data.Endpoint, err error) {
+	if nodes = f.findServingNodes(ctx); nodes != nil {
+		return nodes, nil
+	}
 	if len(f.Endpoints) > 0 {
 		f.Path = strings.Join(f.Endpoints, ",") // the console shows the path as the cluster's name
 		return expandEndpoints(ctx, f.Target), nil
@@ -161,6 +166,29 @@ func (f *attachFlags) selectCluster(ctx context.Context) (nodes []data.Endpoint,
 	}
 	f.Path, err = promptForCluster(all, f.Path, os.Stdin, os.Stdout)
 	return nil, err
+}
+
+// findServingNodes returns the cluster's nodes and sets f.served, if the console has no ZooKeeper
+// credential and the nodes serve the election state. Otherwise it returns nil.
+func (f *attachFlags) findServingNodes(ctx context.Context) (nodes []data.Endpoint) {
+	if !f.PrefersNodes() {
+		return nil
+	}
+	at := f.Target
+	at.FindPeers = true
+	d, _ := cli.Discover(ctx, at) // the console reports the nodes that do not respond
+	addresses := d.RespondingAddresses()
+	e, err := cli.ReadElection(ctx, at, addresses, "")
+	if err == nil && d.WithoutZooKeeper || err != nil && !errors.Is(err, cli.ErrZooKeeperUnreachable) {
+		return nil // some nodes are unreachable from this host, or all run an older version
+	}
+	for _, n := range d.Nodes {
+		if !errors.Is(n.Err, cli.ErrWrongNode) {
+			nodes = append(nodes, data.Endpoint{ID: n.Member.Data.Node, Admin: n.Member.Data.Admin})
+		}
+	}
+	f.served, f.Path = servedTree(at, addresses), cmp.Or(e.ZooKeeper.Path, f.Path)
+	return nodes
 }
 
 // expandEndpoints returns the nodes in --endpoints, the leader, and all other peers that respond.
@@ -197,7 +225,7 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	}
 	source := data.Config{HTTP: f.Nodes, TLS: clients, Login: f.Login, Passcode: passcode, Cluster: f.Path, CLI: command,
 		ZKServers: f.PlaintextServers(), Nodes: nodes}
-	if len(f.Endpoints) == 0 {
+	if source.Tree = f.served; f.served == nil && len(f.Endpoints) == 0 {
 		tree, err := watchTree(f.Target, logger)
 		if err != nil {
 			return err

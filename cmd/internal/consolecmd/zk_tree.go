@@ -60,10 +60,9 @@ func (t *treeWatch) runWatch(ctx context.Context) {
 	}
 }
 
-// readTree implements data.TreeReader. It uses cached state and sends no request to ZooKeeper.
-func (t *treeWatch) readTree(context.Context) (data.Tree, error) {
-	s, st := t.group.Snapshot(), t.zk.State()
-	tree := data.Tree{View: node.ViewOf(s), At: time.Now(), Path: t.at.Path, Server: st.Server, SessionMS: int(st.SessionTimeout.Milliseconds())}
+// treeOf converts a ZooKeeper snapshot for the console.
+func treeOf(s group.Snapshot, path, server string, sessionMS int) data.Tree {
+	tree := data.Tree{View: node.ViewOf(s), At: time.Now(), Path: path, Server: server, SessionMS: sessionMS}
 	if c := s.Cluster; c != nil {
 		tree.Replicas, tree.Epoch, tree.Phase, tree.Leader = c.Replicas, c.Epoch, c.Phase, c.Leader
 		tree.Registered = slices.Collect(maps.Keys(c.Members))
@@ -79,6 +78,30 @@ func (t *treeWatch) readTree(context.Context) (data.Tree, error) {
 			Position: d.Position, Epoch: d.Epoch, Weight: d.Weight, Sealed: d.Sealed, Suspect: d.Suspect, Trouble: d.Trouble, Elected: d.Elected,
 			State: d.State, Address: d.Address, Clients: d.Clients, Admin: d.Admin})
 	}
+	return tree
+}
+
+// servedTree returns a reader of the election state that the nodes serve. It needs no access to
+// ZooKeeper. The reader also asks the nodes that join later.
+func servedTree(at cli.Target, addresses []string) data.TreeReader {
+	var members []string
+	return func(ctx context.Context) (data.Tree, error) {
+		e, err := cli.ReadElection(ctx, at, slices.Compact(slices.Sorted(slices.Values(slices.Concat(addresses, members)))), "")
+		if err != nil {
+			return data.Tree{}, err
+		}
+		members = members[:0]
+		for _, m := range e.Members {
+			members = append(members, m.Data.Admin)
+		}
+		return treeOf(e.Snapshot(), e.ZooKeeper.Path, e.ZooKeeper.Server, e.ZooKeeper.TimeoutMS), nil
+	}
+}
+
+// readTree implements data.TreeReader. It uses cached state and sends no request to ZooKeeper.
+func (t *treeWatch) readTree(context.Context) (data.Tree, error) {
+	s, st := t.group.Snapshot(), t.zk.State()
+	tree := treeOf(s, t.at.Path, st.Server, int(st.SessionTimeout.Milliseconds()))
 	switch {
 	case !st.Connected:
 		return tree, fmt.Errorf("ZooKeeper at %s is unreachable", strings.Join(t.at.Servers, ","))

@@ -117,3 +117,24 @@ func TestMissingInputFileIsAUsageError(t *testing.T) {
 		expect(t, command, cli.ExitUsage, "none")
 	}
 }
+
+// The context lists one dead node and one follower. Only the follower knows the leader's address.
+func TestContextDiscoversNodesWithoutZooKeeper(t *testing.T) {
+	isolate(t)
+	leader := startFakeLeader(t, "ours")
+	follower := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/election" {
+			http.NotFound(w, r)
+			return
+		}
+		require.NoError(t, json.NewEncoder(w).Encode(adminapi.ElectionState{Node: "n2", Connected: true, Cluster: &group.ClusterData{ClusterID: "ours"},
+			Members: []group.Member{{Data: group.MemberData{Node: "n1", Admin: leader.address}}}}))
+	}))
+	dir, err := cli.ClustersDir()
+	require.NoError(t, err)
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "prod"), 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "prod", cli.SettingsName), fmt.Appendf(nil, "endpoints: 127.0.0.1:1,%s\n", follower.Listener.Addr()), 0o600))
+	expect(t, "queue list --cluster prod", cli.ExitOK, "orders")
+	follower.Close()
+	expect(t, "queue list --cluster prod", cli.ExitOK, "orders") // the leader's address is cached
+}

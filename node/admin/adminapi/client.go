@@ -70,6 +70,9 @@ func (c *Client) Transfer(ctx context.Context, to string) error {
 	return c.callJSON(ctx, http.MethodPost, "/v1/transfer", c.withForce(url.Values{"to": {to}}), nil)
 }
 
+// ErrUnsupported means that the node does not have the requested route.
+var ErrUnsupported = errors.New("this operation is not supported; upgrade the node if it runs an older version")
+
 // CodeRetryLater is the [Error] code of a temporary failure. The caller may retry with the current
 // leader.
 const CodeRetryLater = "not_now"
@@ -228,7 +231,7 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 	if json.Unmarshal(b, &e) != nil || e.Message == "" {
 		e.Message = cmp.Or(string(bytes.TrimSpace(b)), strings.ToLower(http.StatusText(resp.StatusCode)))
 		if resp.StatusCode == http.StatusNotFound {
-			e.Message = "this operation is not supported; upgrade the node if it runs an older version"
+			return nil, fmt.Errorf("node at %s: %w", c.Address, ErrUnsupported)
 		}
 	}
 	if e.Code == CodeQuorumRisk {

@@ -135,10 +135,11 @@ type Identity struct {
 	Incarnation string `json:"incarnation"`
 	PID         int    `json:"pid"`
 	Process     string `json:"process"` // random ID of the process
-	// The remaining fields let a client without a role find the cluster while ZooKeeper is down.
+	// The remaining fields let a client without a role find the cluster without ZooKeeper.
 	ClusterID string `json:"cluster_id,omitempty"`
 	ZKPath    string `json:"zk_path,omitempty"`
 	Stomp     string `json:"stomp,omitempty"` // published STOMP address
+	Peers     []Peer `json:"peers,omitempty"` // other nodes that this node last saw in ZooKeeper
 }
 
 // Peer is another node and its published admin address.

@@ -1,0 +1,46 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"baton/node/admin/adminapi"
+)
+
+// Elections gives access to the election state in ZooKeeper. Its methods work on every node, and
+// need neither a leader nor a quorum.
+type Elections interface {
+	State() adminapi.ElectionState
+	// Recover plans a forced recovery. It starts the recovery if `apply` is true.
+	Recover(ctx context.Context, r adminapi.RecoveryRequest, apply bool) (adminapi.Recovery, error)
+}
+
+func (s *Server) handleElection(w http.ResponseWriter, _ *http.Request) {
+	writeJSON(w, s.cfg.Elections.State())
+}
+
+// maxRecoveryBytes is the maximum size of a recovery request.
+const maxRecoveryBytes = 1 << 20
+
+func (s *Server) recoveryHandler(apply bool) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var request adminapi.RecoveryRequest
+		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRecoveryBytes)).Decode(&request)
+		if err != nil || len(request.Nodes) == 0 {
+			badRequest(w, "the body must be a JSON object whose key nodes lists the status of every running node")
+			return
+		}
+		switch result, err := s.cfg.Elections.Recover(r.Context(), request, apply); {
+		case errors.Is(err, adminapi.ErrRetryLater):
+			writeError(w, http.StatusServiceUnavailable, adminapi.CodeRetryLater, "it is not connected to ZooKeeper")
+		case err != nil:
+			writeError(w, http.StatusConflict, "recovery_refused", err.Error())
+		default:
+			auditDetail(w, fmt.Sprintf("from the log of %s, up to position %d of epoch %d", result.Source, result.End.Position, result.End.Epoch))
+			writeJSON(w, result)
+		}
+	}
+}

@@ -1,0 +1,239 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"baton/node/admin/adminapi"
+	"baton/repl/election"
+	"baton/store"
+	"baton/store/record"
+	"baton/zkclient/group"
+)
+
+// elections implements [admin.Elections].
+type elections struct{ n *Node }
+
+func (e elections) State() adminapi.ElectionState {
+	snap := e.n.group.Snapshot()
+	return adminapi.ElectionState{Node: e.n.cfg.ID, Connected: ViewOf(snap).Connected, ZooKeeper: e.n.zooKeeperStatus(roleStatus{eid: snap.Self}),
+		Cluster: snap.Cluster, Version: snap.ClusterVersion, Members: append([]group.Member{}, snap.Members...)}
+}
+
+// Recover plans a forced recovery. If `apply` is true and the plan matches the confirmed preview, it
+// replaces the cluster znode with a conditional write.
+func (e elections) Recover(ctx context.Context, request adminapi.RecoveryRequest, apply bool) (adminapi.Recovery, error) {
+	g := e.n.group
+	ctx, cancel := context.WithTimeout(ctx, e.n.cfg.SessionTimeout)
+	defer cancel()
+	progress, _, err := g.ReadProgress(ctx)
+	snap := g.Snapshot()
+	if err != nil || !ViewOf(snap).Connected {
+		return adminapi.Recovery{}, adminapi.ErrRetryLater
+	}
+	r, err := planRecovery(snap, progress, request.Nodes)
+	if err != nil {
+		return adminapi.Recovery{}, fmt.Errorf("%w; nothing was changed", err)
+	}
+	report := r.report()
+	switch {
+	case !apply:
+		return report, nil
+	case request.Source != report.Source || request.Version != report.Version:
+		return report, errors.New("the cluster changed after the preview: run the command again; nothing was changed")
+	case r.view.Exists:
+		err = g.WriteCluster(ctx, ClusterData(r.next), r.view.Version)
+	default:
+		err = g.CreateCluster(ctx, ClusterData(r.next))
+	}
+	report.Epoch = uint64(r.next.Epoch)
+	return report, err
+}
+
+type recovery struct {
+	view     election.View
+	running  map[string]adminapi.RecoveryNode // status by node ID
+	progress election.Progress
+	next     election.Cluster // cluster record to write to ZooKeeper
+	chosen   string           // ID of the node whose log the cluster recovers from
+	offers   map[string]election.Offer
+}
+
+// planRecovery chooses the log to recover from. It needs the status of every node in the snapshot.
+func planRecovery(snap group.Snapshot, progress group.ProgressData, nodes []adminapi.RecoveryNode) (r *recovery, err error) {
+	r = &recovery{running: map[string]adminapi.RecoveryNode{}, offers: map[string]election.Offer{}}
+	var running []group.Member
+	for _, m := range snap.Members {
+		i := slices.IndexFunc(nodes, func(s adminapi.RecoveryNode) bool { return s.Node == m.Data.Node })
+		if i < 0 && m.Data.Node != "" {
+			return nil, fmt.Errorf("%s is running, but the request lacks its status", m.Data.Node)
+		}
+		// The znode of a killed process remains until its session expires.
+		if slices.ContainsFunc(nodes, func(s adminapi.RecoveryNode) bool {
+			return s.Node == m.Data.Node && s.Incarnation == m.Data.Incarnation
+		}) {
+			running = append(running, m)
+		}
+	}
+	snap.Members = running
+	r.view = ViewOf(snap)
+	if err := checkRecoveryNeeded(nodes, r.view); err != nil {
+		return nil, err
+	}
+	clusterID := ""
+	for _, s := range nodes {
+		switch {
+		case s.Role == adminapi.RoleRefused:
+			continue
+		case s.Storage == nil:
+			return nil, fmt.Errorf("%s runs version %s, which cannot describe its logs: upgrade it first", s.Node, s.Version)
+		case !s.Storage.Surveyed:
+			return nil, fmt.Errorf("%s is still reading its logs: try again later", s.Node)
+		case s.ClusterID != "" && clusterID != "" && s.ClusterID != clusterID:
+			return nil, fmt.Errorf("the running nodes belong to different clusters (%s, %s): stop the nodes of the wrong cluster", clusterID, s.ClusterID)
+		}
+		r.running[s.Node], r.offers[s.Node] = s, newestUsableLog(s.Storage)
+		clusterID = cmp.Or(clusterID, s.ClusterID)
+	}
+	if r.next, r.chosen, err = election.Force(r.view, r.offers, cmp.Or(clusterID, rand.Text()), rand.Text()); err != nil {
+		return nil, err
+	}
+	if progress.ClusterID == r.next.ID || clusterID == "" {
+		r.progress = ProgressOf(progress)
+	}
+	return r, nil
+}
+
+// checkRecoveryNeeded refuses a forced recovery of a cluster that does not need one.
+func checkRecoveryNeeded(nodes []adminapi.RecoveryNode, v election.View) error {
+	outage := election.Diagnose(v)
+	var l adminapi.RecoveryNode
+	for _, s := range nodes {
+		if s.Role == adminapi.RoleLeader && s.Epoch >= l.Epoch {
+			l = s
+		}
+	}
+	registered := slices.ContainsFunc(v.Members, func(m election.Member) bool { return m.Node == l.Node })
+	switch {
+	case l.Node != "" && (!outage.Forcible || !registered):
+		return fmt.Errorf("recovery is not needed: %s is the leader in epoch %d and no data is lost", l.Node, l.Epoch)
+	case outage.Forcible || !v.Exists:
+		return nil
+	case outage.Reason != "":
+		return errors.New(outage.Reason)
+	}
+	return errors.New("recovery is not needed: the running nodes can elect a leader without losing data")
+}
+
+// newestUsableLog returns the most recent usable log of a node.
+func newestUsableLog(s *adminapi.Storage) (o election.Offer) {
+	if s.Corruption == "" {
+		o.End = parseLogEnd(s.End)
+	}
+	for _, c := range s.Logs {
+		if o.End.Before(parseLogEnd(c.Usable)) {
+			o = election.Offer{End: parseLogEnd(c.Usable), Salvage: true}
+		}
+	}
+	return o
+}
+
+func parseLogEnd(e adminapi.LogEnd) record.LogEnd {
+	return record.LogEnd{Epoch: record.Epoch(e.Epoch), Position: record.Position(e.Position)}
+}
+
+// report lists the logs of all members and describes the data loss.
+func (r *recovery) report() adminapi.Recovery {
+	var logs []adminapi.RecoveryLog
+	var newest record.LogEnd // highest known end of any log
+	var down []string
+	row := func(id, name, state, intact string, end record.LogEnd) {
+		logs = append(logs, adminapi.RecoveryLog{Node: id, Log: name, State: state, IntactUpTo: intact, HadReached: describeRecoveryEnd(end)})
+		newest = newest.Max(end)
+	}
+	for _, id := range r.memberIDs() {
+		status, runs := r.running[id]
+		if !runs {
+			logs = append(logs, adminapi.RecoveryLog{Node: id, Log: "?", State: "down", IntactUpTo: "?", HadReached: describeRecorded(r.progress[id].End)})
+			newest, down = newest.Max(r.progress[id].End), append(down, id)
+			continue
+		}
+		s := status.Storage
+		if had := parseLogEnd(s.End).Max(parseLogEnd(s.LostEnd)).Max(r.progress[id].End); s.Corruption == "" {
+			row(id, store.CurrentLog, r.diskState(status), describeRecoveryEnd(parseLogEnd(s.End)), had)
+		}
+		for _, c := range s.Logs {
+			state := "quarantined"
+			if c.Name == store.CurrentLog {
+				state = "corrupt"
+			}
+			row(id, c.Name, state, cmp.Or(c.Error, describeRecoveryEnd(parseLogEnd(c.Usable))), parseLogEnd(c.End))
+		}
+	}
+	end := r.offers[r.chosen].End
+	return adminapi.Recovery{Logs: logs, Source: r.chosen, Version: r.view.Version, End: recoveryLogEnd(end), Loss: r.describeLoss(end, newest, down)}
+}
+
+func recoveryLogEnd(e record.LogEnd) adminapi.LogEnd {
+	return adminapi.LogEnd{Epoch: uint64(e.Epoch), Position: uint64(e.Position)}
+}
+
+// memberIDs returns the sorted member IDs. If ZooKeeper has lost the cluster record, it includes
+// the members named in the progress record.
+func (r *recovery) memberIDs() []string {
+	ids := slices.Collect(maps.Keys(r.next.Members))
+	if !r.view.Exists {
+		ids = slices.AppendSeq(ids, maps.Keys(r.progress))
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+func (r *recovery) diskState(s adminapi.RecoveryNode) string {
+	switch {
+	case parseLogEnd(s.Storage.End).Before(parseLogEnd(s.Storage.LostEnd)):
+		return "incomplete"
+	case r.view.Exists && r.view.Cluster.Membership().AllNodes()[s.Node] != s.Incarnation,
+		!r.view.Exists && cmp.Or(r.progress[s.Node].Incarnation, s.Incarnation) != s.Incarnation:
+		return "new disk"
+	}
+	return "intact"
+}
+
+// describeLoss describes the data that is lost if the cluster recovers from a log with the given
+// end.
+func (r *recovery) describeLoss(end, newest record.LogEnd, down []string) string {
+	s := r.running[r.chosen]
+	switch {
+	case s.Role == adminapi.RoleLeader:
+		return "No confirmed message is lost: " + r.chosen + " is the current leader."
+	case end.Before(newest):
+		size := ""
+		if newest.Position > end.Position && newest.Position != record.UnknownPosition {
+			size = fmt.Sprintf(" (%d bytes of log)", newest.Position-end.Position)
+		}
+		return fmt.Sprintf("Messages stored after this position are LOST, up to at least %v%s.\nMessages acknowledged by consumers in that range are delivered again.", newest, size)
+	case len(down) > 0:
+		return "No loss is known. A node that is down may hold later messages, and those would be LOST."
+	}
+	return "No loss is known. Messages that were stored only on a replaced disk would be LOST."
+}
+
+func describeRecoveryEnd(e record.LogEnd) string {
+	if e == (record.LogEnd{}) {
+		return "nothing"
+	}
+	return e.String()
+}
+
+func describeRecorded(e record.LogEnd) string {
+	if e == (record.LogEnd{}) {
+		return "?"
+	}
+	return "at least " + e.String()
+}
