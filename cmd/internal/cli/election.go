@@ -115,8 +115,13 @@ func (d Cluster) withElection(ctx context.Context, at Target) Cluster {
 		n.Member = m
 		merged.Nodes = append(merged.Nodes, n)
 	}
+	// An unreachable endpoint is listed only if it cannot be the address of a member that is down.
+	complete := !slices.ContainsFunc(merged.NodeIDs(), func(id string) bool {
+		n, ok := d.Node(id)
+		return !ok || n.Err != nil
+	})
 	for _, n := range d.Nodes {
-		if _, listed := merged.Node(n.Member.Data.Node); !listed && n.Err == nil { // the node has no ZooKeeper session
+		if _, listed := merged.Node(n.Member.Data.Node); !listed && (n.Err == nil || complete) {
 			n.Member = group.Member{Data: n.Member.Data}
 			merged.Nodes = append(merged.Nodes, n)
 		}
