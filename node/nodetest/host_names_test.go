@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node"
+	"baton/node/admin/adminapi"
 	"baton/node/nodetest"
 )
 
@@ -108,4 +109,12 @@ func TestWaitForNames(t *testing.T) {
 	err := wait(t.Context(), "10.0.0.256:1", t.Fail)
 	require.ErrorIs(t, err, node.ErrConfig)
 	require.ErrorContains(t, err, `invalid --listen-repl: "10.0.0.256" is not a valid host name or IP address`)
+}
+
+func TestAdminTimeoutNamesUnresolvedHost(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	_, err := (&adminapi.Client{Address: "unknown.test:1"}).Status(ctx)
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	require.ErrorContains(t, err, "DNS lookup of unknown.test")
 }

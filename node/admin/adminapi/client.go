@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"baton/node/resolver"
 )
 
 // Client calls the admin API of one node. It does not need to be closed.
@@ -215,6 +217,9 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 	}
 	if errors.Is(err, ErrCredentialsWithheld) {
 		return nil, err
+	}
+	if name := resolver.HostName(c.Address); name != "" && err == context.DeadlineExceeded && len(resolver.Cached(name).Addrs) == 0 {
+		err = fmt.Errorf("DNS lookup of %s: %w", name, err)
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		err = errors.New("the node does not use TLS; use --zk instead of --cluster, and omit --ca")
