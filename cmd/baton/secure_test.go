@@ -170,7 +170,20 @@ func TestCertIssueWritesCompanionFiles(t *testing.T) {
 	require.NoFileExists(t, filepath.Join(dir, "billing", "zk.secret"), "an application must not get the ZooKeeper password")
 	do("user add ann --role operate --users prod/users.yaml")
 	do("cert issue prod ann")
-	require.Equal(t, read("n1/zk.secret"), read("ann/zk.secret"))
+	copies, err := filepath.Glob("*/*/zk.secret")
+	require.NoError(t, err)
+	require.Equal(t, []string{"prod/n1/zk.secret"}, copies, "only nodes get the ZooKeeper password")
+	require.NoFileExists(t, "config/baton/prod/zk.secret")
+	settings := read("operator/baton.yaml")
+	for _, name := range []string{"operator", "ann"} { // restore the files of an earlier version
+		require.NoError(t, os.WriteFile("prod/"+name+"/zk.secret", []byte(read("n1/zk.secret")), 0o600))
+		require.NoError(t, os.WriteFile("prod/"+name+"/baton.yaml", []byte(settings+"zk-password-file: zk.secret\n"), 0o600))
+	}
+	for _, name := range []string{"ann", "operator"} {
+		require.Contains(t, do("cert issue prod "+name).stdout, "baton cluster rotate-zk-password prod")
+		require.NoFileExists(t, "prod/"+name+"/zk.secret")
+		require.Equal(t, settings, read(name+"/baton.yaml"))
+	}
 
 	baton(t, "", "cert", "issue", "prod", "n4", "--address", "10.0.0.4:1").refused(t, exitUsage, "specify a host without a port")
 	require.Contains(t, do("cert issue prod n4").stdout, "To create a node instead")
@@ -180,6 +193,9 @@ func TestCertIssueWritesCompanionFiles(t *testing.T) {
 	require.Equal(t, strings.NewReplacer("id: n1", "id: n4", "10.0.0.1", "10.0.0.4").Replace(read("n1/baton.yaml")), read("n4/baton.yaml"))
 	require.Equal(t, read("users.yaml"), read("n4/users.yaml"))
 	require.Equal(t, read("n1/zk.secret"), read("n4/zk.secret"))
+	require.NoError(t, os.Remove("prod/n1/zk.secret"), "as a rotation does for a node that is not a member")
+	do("cert issue prod n1")
+	require.Equal(t, read("n4/zk.secret"), read("n1/zk.secret"))
 	k, err := certs.Open(certs.FilesIn(filepath.Join(dir, "n4")), "n4", nil)
 	require.NoError(t, err)
 	ends := k.Expiry().At

@@ -34,9 +34,9 @@ A renewed certificate keeps all names of the old one. --san adds a name, such as
 that of a load balancer, and does not change the node's addresses. --address moves
 the node. A new node gets the extra names that all other nodes have.
 
-A new NAME gets a user certificate, or a node certificate with --address. The credentials of a user
-with a role include the ZooKeeper password. Anyone with this password can disrupt
-elections.
+A new NAME gets a user certificate, or a node certificate with --address. Only nodes
+get the ZooKeeper password. The command deletes the copy that an earlier version
+wrote to a user's directory.
 
 Certificates cannot be revoked. If one leaks, remove the user and choose another
 name.`,
@@ -103,10 +103,12 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	switch {
 	case kind == certs.User:
 		note, err = writeUserSettings(dir, id)
+		deleted, removeErr := removeZKPassword(dir, id)
+		note, err = note+deleted, errors.Join(err, removeErr)
 	case fresh:
 		err = writeNodeSettings(dir, id)
 	case kind == certs.Node:
-		err = refreshUsers(dir, id)
+		err = errors.Join(refreshUsers(dir, id), restoreZKPassword(dir, id))
 	}
 	if err == nil && address != "" {
 		err = setNodeAddress(own, address)
@@ -129,9 +131,8 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	return cli.Printf(cmd, result, "Issued a certificate for %s %s in %s, valid until %s.\n%s", kind, id, own, ends.Format(time.DateOnly), note)
 }
 
-// writeUserSettings copies the cluster settings and the ZooKeeper password to an operator's
-// directory. Users without a role get neither, because the password can be used to stop the
-// cluster. The returned note describes the remaining manual steps.
+// writeUserSettings copies the cluster settings to the directory of a user who has a role. The
+// returned note describes the remaining manual steps.
 func writeUserSettings(dir, name string) (note string, err error) {
 	file := filepath.Join(dir, usersName)
 	users, err := auth.Load(file)
@@ -146,7 +147,43 @@ func writeUserSettings(dir, name string) (note string, err error) {
 		return "", nil
 	}
 	return "To run commands as this user, copy the directory to ~/.config/baton/NAME. It becomes the context NAME.\n",
-		errors.Join(copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.SettingsName, zkSecretName), copyAddressBook(dir, name))
+		errors.Join(copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.SettingsName), copyAddressBook(dir, name))
+}
+
+// zkPasswordSetting matches the line of a configuration file that names the ZooKeeper password.
+var zkPasswordSetting = regexp.MustCompile(`(?m)^zk-password-file\s*:.*\n?`)
+
+// removeZKPassword deletes the ZooKeeper password and its setting from a user's directory. Earlier
+// versions gave the password to every operator. The returned note is empty if there was no password.
+func removeZKPassword(dir, name string) (note string, err error) {
+	own := filepath.Join(dir, name)
+	if text, _ := os.ReadFile(filepath.Join(own, cli.SettingsName)); zkPasswordSetting.Match(text) {
+		if err := writePrivateFile(own, cli.SettingsName, zkPasswordSetting.ReplaceAll(text, nil)); err != nil {
+			return "", err
+		}
+	}
+	file := filepath.Join(own, zkSecretName)
+	if err := os.Remove(file); errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	} else if err != nil {
+		return "", fmt.Errorf("cannot delete the ZooKeeper password: %w", err)
+	}
+	return fmt.Sprintf("Deleted %s. Other copies stay valid until you run: baton cluster rotate-zk-password %s\n", file, dir), nil
+}
+
+// restoreZKPassword copies another node's ZooKeeper password to a node's directory that has none. A
+// rotation deletes the password of nodes that are not members.
+func restoreZKPassword(dir, id string) error {
+	own := filepath.Join(dir, id)
+	if _, err := os.Stat(filepath.Join(own, zkSecretName)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, file := range cli.MatchFiles(dir, "*/"+zkSecretName) {
+		if other := filepath.Dir(file); cli.IsNodeDir(other) {
+			return copyFiles(other, own, zkSecretName)
+		}
+	}
+	return nil
 }
 
 // writeNodeSettings copies the users file to a new node's directory, along with an existing node's
@@ -161,7 +198,7 @@ func writeNodeSettings(dir, id string) error {
 		other := filepath.Join(dir, f.Name())
 		if text, err := os.ReadFile(filepath.Join(other, cli.SettingsName)); err == nil && idLine.Match(text) {
 			return errors.Join(writePrivateFile(own, cli.SettingsName, idLine.ReplaceAllLiteral(text, []byte("id: "+id))),
-				copyFiles(other, own, zkSecretName), copyFiles(dir, own, usersName), copyAddressBook(dir, id))
+				restoreZKPassword(dir, id), copyFiles(dir, own, usersName), copyAddressBook(dir, id))
 		}
 	}
 	return fmt.Errorf("the certificate is in %s, but %s contains no other node configuration: copy %s, %s and %s from a running node", own, dir, cli.SettingsName, zkSecretName, usersName)

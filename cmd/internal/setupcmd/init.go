@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	zkSecretName = "zk.secret"
+	zkSecretName = cli.ZKSecretName
 	usersName    = "users.yaml"
 	authorityKey = "ca.key"
 	operatorName = "operator" // user with a client certificate and the admin role
@@ -209,7 +209,7 @@ func (p *clusterPlan) writeFiles(dir string, a *certs.Authority, members []membe
 	}
 	own := filepath.Join(dir, operatorName)
 	return errors.Join(err, issueCertificate(own, a, certs.User, operatorName, nil, certs.Lifetime),
-		writePrivateFile(own, zkSecretName, secret), writePrivateFile(own, cli.SettingsName, []byte(p.operatorSettings())), book.Write(filepath.Join(own, cli.AddressBookName)))
+		writePrivateFile(own, cli.SettingsName, []byte(p.operatorSettings())), book.Write(filepath.Join(own, cli.AddressBookName)))
 }
 
 // initialUsers returns a users file with two users who may use all destinations. The operator
@@ -249,8 +249,10 @@ func portSettings(address string) (text string) {
 	return text
 }
 
+// operatorSettings returns the content of an operator's baton.yaml. It has no ZooKeeper password,
+// because that password bypasses roles and the audit log.
 func (p *clusterPlan) operatorSettings() string {
-	return fmt.Sprintf("zk: %s\nzk-path: %s\nzk-password-file: %s\nca: ca.crt\ncert: tls.crt\n%s", p.zk, p.zkPath, zkSecretName, p.zkSettings())
+	return fmt.Sprintf("zk: %s\nzk-path: %s\nca: ca.crt\ncert: tls.crt\n%s", p.zk, p.zkPath, p.zkSettings())
 }
 
 func (p *clusterPlan) zkSettings() string {
