@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
@@ -111,4 +112,22 @@ func (b AddressBook) checkNode(id string, s adminapi.Status) error {
 		return fmt.Errorf("%w: the last known address of %s belongs to %s", ErrWrongNode, id, s.Node)
 	}
 	return nil
+}
+
+// readPublishedAddresses returns the admin addresses that the nodes publish in ZooKeeper for clients
+// without the password. It returns nil after any error.
+func readPublishedAddresses(ctx context.Context, at Target) map[string]string {
+	ctx, cancel := withTimeShare(ctx, nodeTimeout)
+	defer cancel()
+	cfg, err := at.ZKConfig()
+	if err != nil {
+		return nil
+	}
+	zk, err := ConnectZooKeeper(ctx, cfg)
+	if err != nil {
+		return nil
+	}
+	defer zk.Close()
+	addresses, _ := group.ReadEndpoints(ctx, group.Config{Client: zk, Path: at.Path})
+	return addresses
 }

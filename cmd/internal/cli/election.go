@@ -69,7 +69,15 @@ func findFromSettings(ctx context.Context, at Target) (Cluster, error) {
 	if len(at.Servers) > 0 {
 		if d, err := findInZooKeeper(ctx, at); err == nil || d.WithoutZooKeeper && len(at.Endpoints) == 0 {
 			return d, err
-		} else if len(addresses) == 0 || len(at.Endpoints) == 0 && errors.Is(err, ErrZooKeeperUnreachable) {
+		} else if len(at.Endpoints) == 0 && errors.Is(err, ErrZooKeeperUnreachable) {
+			return d, err
+		} else if published := readPublishedAddresses(ctx, at); len(published) > 0 { // the known addresses may be outdated
+			book.Admin, book.ClusterID = published, ""
+			if e, err := ReadElection(ctx, at, slices.Collect(maps.Values(published)), ""); err == nil && len(e.Members) > 0 {
+				at.CacheAddresses(e.Snapshot())
+				return Cluster{Snapshot: e.Snapshot()}, nil
+			}
+		} else if len(addresses) == 0 {
 			return d, err
 		}
 	}
