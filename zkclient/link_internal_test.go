@@ -43,6 +43,7 @@ func pipe(t *testing.T) (*link, net.Conn) {
 	t.Helper()
 	cfg := Config{Servers: []string{"s:1"}}.withDefaults()
 	c := &Client{cfg: cfg, log: cfg.Logger, selector: newServerSelector(cfg.Servers, "")}
+	c.passwords.Store(new(Passwords))
 	c.mu.changed = make(chan struct{})
 	s := &Session{client: c, done: make(chan struct{}), cancel: func() {}}
 	s.state.since = time.Now()
