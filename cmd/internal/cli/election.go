@@ -102,7 +102,10 @@ func findFromSettings(ctx context.Context, at Target) (Cluster, error) {
 // withElection adds the election state that the responding nodes serve. It returns d unchanged if no
 // node serves it, or if the leader has a follower that is unreachable from this host.
 func (d Cluster) withElection(ctx context.Context, at Target) Cluster {
-	l, _ := d.Leader()
+	l, leads := d.Leader()
+	if leads && len(l.Status.Quorum.Missing) == 0 && len(d.RespondingAddresses()) < len(d.Nodes) {
+		return d // the unreachable endpoint is not a member that is down, and must remain visible
+	}
 	for _, f := range l.Status.Followers {
 		if n, ok := d.Node(f.Node); f.Connected && (!ok || n.Err != nil) {
 			return d
@@ -123,13 +126,8 @@ func (d Cluster) withElection(ctx context.Context, at Target) Cluster {
 		n.Member = m
 		merged.Nodes = append(merged.Nodes, n)
 	}
-	// An unreachable endpoint is listed only if it cannot be the address of a member that is down.
-	complete := !slices.ContainsFunc(merged.NodeIDs(), func(id string) bool {
-		n, ok := d.Node(id)
-		return !ok || n.Err != nil
-	})
 	for _, n := range d.Nodes {
-		if _, listed := merged.Node(n.Member.Data.Node); !listed && (n.Err == nil || complete) {
+		if _, listed := merged.Node(n.Member.Data.Node); !listed && n.Err == nil { // the node has no ZooKeeper session
 			n.Member = group.Member{Data: n.Member.Data}
 			merged.Nodes = append(merged.Nodes, n)
 		}
