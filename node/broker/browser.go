@@ -87,6 +87,8 @@ func (w *browser) settleMessages(sets []*ackSet, ref Ref, _ queue.Settlement) ([
 	return sets, nil
 }
 
+func (w *browser) deliveryState(uint64) (is, isNew bool) { return false, false }
+
 func (w *browser) ackWritten(uint64) {}
 
 // A browser ignores prefetch and pull requests. SubscribeOptions.BrowseAhead limits its pace.

@@ -381,10 +381,18 @@ func (n *composite) findDelivery(ref Ref) (compositeDelivery, error) {
 			}
 		}
 	}
-	if held.part != nil && !ref.New {
+	if held.part != nil {
 		return held, nil
 	}
 	return compositeDelivery{}, ErrUnknownMessage
+}
+
+func (n *composite) deliveryState(tag uint64) (is, isNew bool) {
+	d, err := n.findDelivery(Ref{Tag: tag})
+	if err != nil {
+		return false, false
+	}
+	return d.part.deliveryState(d.tag)
 }
 
 // findByID returns the first delivery of a message with a tag in [from, to).

@@ -12,7 +12,13 @@ const lateMax = 2048
 // the commit. It searches the head of each subscribed queue with the match function. It does
 // nothing if several messages match, or if a consumer holds the message. It returns errors from the
 // index, the log and the proposer.
+//
+// AckLate also does nothing if authentication is enabled. The acknowledged message may be gone, and
+// the only match may be another user's message with the same ID.
 func (s *Session) AckLate(sub *Subscription, match func(queue string, m *record.Message) bool) error {
+	if s.login != "" {
+		return nil
+	}
 	s.b.cfg.CatchUp()
 	var found []storedMessage
 	for _, d := range sub.from.currentQueues() {

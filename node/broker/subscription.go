@@ -78,6 +78,12 @@ type Subscription struct {
 	}
 }
 
+// DeliveryState reports whether a delivery is unacknowledged. inFlight is false if an open
+// transaction has acked or nacked it. It must not be called from a [Client] method.
+func (s *Subscription) DeliveryState(tag uint64) (unsettled, inFlight bool) {
+	return s.from.deliveryState(tag)
+}
+
 // A source supplies the messages of a subscription. It is a queueConsumer, a composite or a
 // browser.
 type source interface {
@@ -94,6 +100,7 @@ type source interface {
 	// settleMessages acks or nacks the referenced messages and adds them to the given ack sets.
 	// Error: ErrUnknownMessage.
 	settleMessages(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error)
+	deliveryState(tag uint64) (is, isNew bool)
 	// deliveryStats returns the statistics for one queue, or for all queues if the name is empty.
 	// It returns false if the source does not consume from that queue.
 	deliveryStats(queue string) (consumerStats, bool)

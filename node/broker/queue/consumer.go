@@ -69,7 +69,6 @@ type slot struct {
 type Ref struct {
 	Tag uint64
 	ID  string
-	New bool // when matching by ID, skip messages that a transaction holds
 	// UpTo selects a range of in-flight messages. The range starts at delivery tag From and ends at
 	// the message that Tag or ID identifies. The message at Tag does not have to be in flight.
 	UpTo bool
@@ -158,9 +157,6 @@ func (c *Consumer) findSlot(ref Ref) int {
 	first := c.firstInFlight()
 	if i := slices.IndexFunc(c.unsettled[first:], func(s slot) bool { return is(s) && s.m.state == inFlight }); i >= 0 {
 		return first + i
-	}
-	if ref.New {
-		return -1
 	}
 	return slices.IndexFunc(c.unsettled, is)
 }

@@ -265,3 +265,21 @@ func TestNoLocalIgnoresClientIDOfAnotherUser(t *testing.T) {
 	c.login("shop", "ID:other").send(topic("news"), "last")
 	from.want("same client ID", "last")
 }
+
+// The acknowledged message is gone, and another user's message has the same ID.
+func TestLateAckKeepsMessageOfAnotherUser(t *testing.T) {
+	c := newTenants(t)
+	c.login("rival", "ID:same").send(queue("orders"), "rival")
+	slow := c.login("service", "ID:slow").consume(queue("orders"), nil).want("rival")[0]
+	c.failOver(c.users)
+	other := c.login("service", "ID:other").consume(queue("orders"), nil)
+	other.ack(standard, nil, other.want("rival")[0], nil)
+	other.closeConsumer(0)
+	c.login("shop", "ID:same").send(queue("orders"), "shop")
+
+	reconnected := dial(t, c.address, func(x *openwire.ConnectionInfo) {
+		x.UserName, x.Password, x.FaultTolerant, x.FailoverReconnect = "service", c.passcode, true, true
+	})
+	reconnected.consume(queue("orders"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 }).ack(standard, slow, slow, nil)
+	require.Equal(t, 1, c.log.Depth("orders"))
+}

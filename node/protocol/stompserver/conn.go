@@ -23,9 +23,10 @@ type conn struct {
 	connected bool
 	shovel    bool // the client uses the shovel extension
 
-	consumers []*consumer          // open consumers, sorted by consumer.number
-	byID      map[string]*consumer // consumers that have a subscription ID
-	lastSub   uint64
+	consumers  []*consumer          // open consumers, sorted by consumer.number
+	byID       map[string]*consumer // consumers that have a subscription ID
+	lastSub    uint64
+	deliveries deliveryTable // empty in STOMP 1.2
 	// transactedSends is the number of transactional sends since the last COMMIT or ABORT.
 	transactedSends uint64
 	aliases         tempAliases               // the client's names for its temporary destinations

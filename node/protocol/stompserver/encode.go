@@ -27,6 +27,9 @@ type consumer struct {
 	aliases            *tempAliases
 	shovel             bool // the connection uses the shovel extension
 	sub                *broker.Subscription
+	deliveries         *deliveryTable // nil unless the client acknowledges messages by ID
+	browser            bool
+	removed            bool // the consumer is closed; used only by the connection's reader
 	// durable is the name of the durable subscription, or "" for a non-durable one.
 	durable string
 }
@@ -65,7 +68,11 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) []byte {
 	default:
 		b = append(b, c.destinationHeader...)
 	}
-	b = stomp.AppendHeader(b, v, "message-id", m.ID)
+	messageID := m.ID
+	if c.deliveries != nil {
+		messageID = c.deliveries.add(c, d.Tag, d.Message)
+	}
+	b = stomp.AppendHeader(b, v, "message-id", messageID)
 	if v == stomp.V12 && d.Subscription.Mode() != broker.Auto {
 		b = append(b, "ack:"...)
 		b = strconv.AppendUint(b, c.number, 10)

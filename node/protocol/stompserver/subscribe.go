@@ -2,7 +2,6 @@ package stompserver
 
 import (
 	"cmp"
-	"errors"
 	"math"
 	"slices"
 	"strconv"
@@ -32,7 +31,10 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	}
 	receipt := f.Get("receipt")
 	co := c.newConsumer(id, o.From)
-	o.Data, co.durable = &co.Consumer, o.Durable
+	o.Data, co.durable, co.browser = &co.Consumer, o.Durable, o.Browse
+	if co.version != stomp.V12 && o.Mode != broker.Auto && !o.Browse {
+		co.deliveries = &c.deliveries
+	}
 	if co.sub, err = c.Session.Subscribe(o); err != nil {
 		return err
 	}
@@ -123,6 +125,8 @@ func (c *conn) removeConsumer(co *consumer) {
 	delete(c.byID, co.ID)
 	c.StopDelivery(&co.Consumer)
 	c.Session.Unsubscribe(co.sub)
+	co.removed = true
+	c.deliveries.sweep()
 }
 
 // CloseConsumers implements [connector.Handler].
@@ -152,22 +156,29 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 		}
 		return do(co.sub, broker.Ref{Tag: tag}, tx, receipt)
 	}
-	ref := broker.Ref{ID: f.Get("message-id")}
-	if ref.ID == "" {
+	key := deliveryKey{messageID: f.Get("message-id")}
+	if key.messageID == "" {
 		return newRefusal("%s requires a message-id header", f.Command)
 	}
+	var co *consumer
 	if id := f.Get("subscription"); id != "" || c.stompVersion() == stomp.V11 {
-		co := c.byID[id]
-		if co == nil {
+		if co = c.byID[id]; co == nil {
 			return newRefusal("this connection has no subscription with this ID")
 		}
-		return do(co.sub, ref, tx, receipt)
+		if co.deliveries == nil { // a browser ignores the frame, and ack mode auto rejects it
+			return do(co.sub, broker.Ref{}, tx, receipt)
+		}
+		key = co.deliveryKey(key.messageID)
 	}
-	for _, ref.New = range []bool{true, false} { // a STOMP 1.0 ACK has no subscription header, so try each consumer
-		for _, co := range c.consumers {
-			if err := do(co.sub, ref, tx, receipt); !errors.Is(err, broker.ErrUnknownMessage) {
-				return err
-			}
+	if d, ok := c.deliveries.find(key, co); ok {
+		err := do(d.consumer.sub, broker.Ref{Tag: d.tag}, tx, receipt)
+		c.deliveries.prune(key)
+		c.deliveries.sweep()
+		return err
+	}
+	for _, browser := range c.consumers {
+		if co == nil && browser.browser {
+			return do(browser.sub, broker.Ref{}, tx, receipt)
 		}
 	}
 	return newRefusal("%s", broker.ErrUnknownMessage)
