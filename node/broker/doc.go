@@ -136,5 +136,5 @@
 // One exception is storeReader.matchUnscopedID, which reads under Session.open.
 //
 // No lock is taken under a worklist, xaTable.mu, claimTable.mu, scheduler.deadlines or Broker.life.
-// scheduler.token and claimTable.writing are taken before all locks and are held during proposals.
+// scheduler.token and claimTable.writing are taken before all locks and are held during Propose.
 package broker

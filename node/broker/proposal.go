@@ -237,6 +237,11 @@ func (p *proposal) end(o Outcome) {
 // proposeAndWait proposes p outside any session and waits for the outcome. If ctx ends or the
 // broker closes first, p may still commit.
 func (b *Broker) proposeAndWait(ctx context.Context, p *proposal) Outcome {
+	return b.awaitOutcome(ctx, b.startProposal(p))
+}
+
+// startProposal submits a proposal and returns the channel that receives its outcome.
+func (b *Broker) startProposal(p *proposal) <-chan Outcome {
 	p.appendAcks()
 	ended := make(chan Outcome, 1)
 	p.attachResource(resourceFunc(func(o Outcome) { ended <- o }))
@@ -245,6 +250,10 @@ func (b *Broker) proposeAndWait(ctx context.Context, p *proposal) Outcome {
 	} else {
 		b.cfg.Proposer.Propose(p.batch, p.end)
 	}
+	return ended
+}
+
+func (b *Broker) awaitOutcome(ctx context.Context, ended <-chan Outcome) Outcome {
 	select {
 	case o := <-ended:
 		return o

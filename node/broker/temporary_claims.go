@@ -21,8 +21,8 @@ const claimsPerUser = 1000
 // requests with these reply addresses may still be queued.
 type claimTable struct {
 	b *Broker
-	// writing serializes the changes to stored claims, so that the log has them in the same order
-	// as the table. It is acquired before mu.
+	// writing serializes the proposals for claims, so that the log has them in the same order as the
+	// table. It is acquired before mu, and is not held while a proposal commits.
 	writing sync.Mutex
 
 	mu     sync.Mutex
@@ -124,7 +124,6 @@ func (t *claimTable) release(c *claim) {
 // above the limit returns to it.
 func (t *claimTable) store(ctx context.Context, c *claim) error {
 	t.writing.Lock()
-	defer t.writing.Unlock()
 	p := &proposal{}
 	p.addRecord(record.TypeSubscribe, record.Subscribe{ClientID: record.ClaimClientID, Name: c.id, Destination: record.ClaimClientID, Owner: c.owner}.AppendTo, 512)
 	for range 2 {
@@ -132,7 +131,9 @@ func (t *claimTable) store(ctx context.Context, c *claim) error {
 			p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: record.ClaimClientID, Name: old.id}.AppendTo, 0)
 		}
 	}
-	err := t.b.proposeAndWait(ctx, p).Err()
+	ended := t.b.startProposal(p)
+	t.writing.Unlock()
+	err := t.b.awaitOutcome(ctx, ended).Err()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c.stored = c.stored || err == nil

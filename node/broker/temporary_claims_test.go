@@ -59,3 +59,22 @@ func TestTemporaryRequiresStoredClaim(t *testing.T) {
 	require.NoError(t, s.CreateTemporary(d))
 	require.Len(t, log.Subscriptions(), 1)
 }
+
+// Applications that open a connection per request must not wait for each other's commits.
+func TestTemporaryClaimsCommitConcurrently(t *testing.T) {
+	log := brokertest.NewLog()
+	b := log.Broker(t)
+	log.Hold()
+	results := make(chan error, 2)
+	for _, user := range []string{"shop", "other"} {
+		s := b.NewSession(silentClient{})
+		s.Authorize(user, "", nil)
+		go func() {
+			results <- s.CreateTemporary(destination.Destination{Kind: destination.RemoteTempQueue, Name: user + ":1"})
+		}()
+	}
+	require.Eventually(t, func() bool { return log.Waiting() == 2 }, 10*time.Second, time.Millisecond)
+	log.Release()
+	require.NoError(t, <-results)
+	require.NoError(t, <-results)
+}
