@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -26,7 +25,7 @@ const rotateZKPassword = "baton cluster rotate-zk-password"
 
 // RotateZKPasswordCommand returns the command "cluster rotate-zk-password".
 func RotateZKPasswordCommand() *cobra.Command {
-	r := passwordRotation{OperatorFlags: cli.OperatorFlags{Timeout: 30 * time.Second}}
+	r := passwordRotation{OperatorFlags: cli.OperatorFlags{Target: cli.Target{FindPeers: true}}}
 	var finish bool
 	c := &cobra.Command{
 		Use:   "rotate-zk-password DIR",
