@@ -1,6 +1,7 @@
 package main_test
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
@@ -9,10 +10,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	mathrand "math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -67,6 +71,51 @@ func skipWithout(t *testing.T, programs ...string) {
 	}
 }
 
+// listFields returns one line for each value in v. List elements are identified by their name, or else
+// by their index. Image tags depend on the build, and are omitted.
+func listFields(path string, v any) (lines []string) {
+	switch v := v.(type) {
+	case object:
+		for _, key := range slices.Sorted(maps.Keys(v)) {
+			lines = append(lines, listFields(path+"."+key, v[key])...)
+		}
+	case []any:
+		for i, e := range v {
+			lines = append(lines, listFields(fmt.Sprintf("%s[%s]", path, cmp.Or(lookup[string](e, "name"), strconv.Itoa(i))), e)...)
+		}
+	case string:
+		if strings.HasSuffix(path, ".image") {
+			v, _, _ = strings.Cut(v, ":")
+		}
+		return []string{fmt.Sprintf("%s = %q", path, v)}
+	}
+	if lines == nil {
+		return []string{fmt.Sprintf("%s = %v", path, v)}
+	}
+	return lines
+}
+
+// acceptedManifests is the file with the fields that kube-apiserver accepted most recently. The path is
+// absolute because tests change the working directory.
+var acceptedManifests, _ = filepath.Abs("testdata/accepted_manifests.txt")
+
+func formatManifests(all map[string]object) string {
+	var lines []string
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		lines = append(lines, listFields(name, all[name])...)
+	}
+	return strings.ReplaceAll(strings.Join(lines, "\n"), ".spec.template.spec.", " pod.") + "\n"
+}
+
+// CI has no kube-apiserver. This test rejects any change to the manifests that an API server has not
+// validated, such as a misspelled or missing field.
+func TestKubernetesManifestsWereValidated(t *testing.T) {
+	_, all := deployObjects(t, "k8s")
+	accepted, err := os.ReadFile(acceptedManifests)
+	require.NoError(t, err)
+	require.Equal(t, string(accepted), formatManifests(all), "run TestKubernetesAcceptsManifests, which updates the file; see CONTRIBUTING.md")
+}
+
 func TestKubernetesManifestsProtectQuorumAndKeys(t *testing.T) {
 	_, all := deployObjects(t, "k8s")
 	for _, name := range []string{"baton", "zookeeper"} {
@@ -76,6 +125,16 @@ func TestKubernetesManifestsProtectQuorumAndKeys(t *testing.T) {
 		require.NotEmpty(t, lookup[[]any](set, "spec.template.spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution"))
 		require.NotEmpty(t, lookup[[]any](all["NetworkPolicy/"+name], "spec.ingress"))
 		require.NotEmpty(t, lookup[object](lookup[[]any](set, "spec.template.spec.containers")[0], "startupProbe"))
+		require.Equal(t, 1, lookup[int](all["PodDisruptionBudget/"+name], "spec.maxUnavailable"))
+	}
+	for _, field := range []string{
+		`containers[baton].readinessProbe.httpGet.path = "/readyz"`,
+		`containers[baton].livenessProbe.httpGet.path = "/healthz"`,
+		`containers[zookeeper].readinessProbe.exec.command`,
+		`containers[zookeeper].env[ZOO_AUTOPURGE_PURGEINTERVAL].value = "1"`,
+		`containers[config-sync].args[4] = "--follow"`,
+	} {
+		require.Contains(t, formatManifests(all), field)
 	}
 	pod := lookup[object](all["StatefulSet/baton"], "spec.template.spec")
 	isSecret := map[string]bool{}
@@ -153,7 +212,7 @@ func startAPIServer(t *testing.T) func(stdin string, args ...string) (string, er
 }
 
 // A real API server accepts the manifests with strict field validation, and admits their pods at the
-// restricted Pod Security level.
+// restricted Pod Security level. The test then records the manifests in acceptedManifests.
 func TestKubernetesAcceptsManifests(t *testing.T) {
 	longtest.Skip(t, "starts kube-apiserver")
 	skipWithout(t, "etcd", "kube-apiserver", "kubectl")
@@ -165,6 +224,7 @@ func TestKubernetesAcceptsManifests(t *testing.T) {
 	text, all := deployObjects(t, "k8s")
 	out, err = apply(text)
 	require.NoError(t, err, out)
+	fields := formatManifests(all)
 	out, _ = apply(strings.Replace(text, "startupProbe", "startProbe", 1))
 	require.Contains(t, out, "unknown field", "validation is strict")
 
@@ -178,4 +238,5 @@ func TestKubernetesAcceptsManifests(t *testing.T) {
 		out, err = apply(string(pod))
 		require.NoError(t, err, out)
 	}
+	require.NoError(t, os.WriteFile(acceptedManifests, []byte(fields), 0o644))
 }
