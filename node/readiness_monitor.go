@@ -40,7 +40,7 @@ func (m *readinessMonitor) takeSample() {
 		if link := f.Status(); link.Connected && link.InSync {
 			applied, _ := n.store.Applied()
 			s.Connected, s.Local = link.Since, min(applied, n.store.Log().Positions().Flush)
-			s.LeaderCommit, s.LeaderTime = link.LeaderCommit, now.Add(-link.LastHeard-link.QueueDelay)
+			s.LeaderCommit, s.LeaderTime = link.LeaderCommit, link.HeartbeatSent
 		}
 	}
 	m.tracker.Slack = readinessInterval + n.cfg.ElectionTimeout/10 // the leader's heartbeat interval

@@ -153,7 +153,7 @@ type FollowerLink struct {
 	LeaderCommit    record.Position
 	LagBytes        uint64        // bytes of the leader's log that this node has not written
 	Lag             time.Duration // time since the follower last had the leader's whole log
-	QueueDelay      time.Duration // time that the last heartbeat spent queued between the leader and this node
+	HeartbeatSent   time.Time     // when the leader sent the last heartbeat that arrived, by this node's clock
 	Err             error         // why the last attempt failed or the follower ended
 	Ended           bool
 	// Snapshot is the progress of the snapshot being received, or nil.
@@ -239,10 +239,10 @@ func (f *Follower) recordContact(leaderEnd, own record.Position) {
 	}
 }
 
-func (f *Follower) setQueueDelay(d time.Duration) {
+func (f *Follower) setHeartbeatSent(at time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.mu.status.QueueDelay = d
+	f.mu.status.HeartbeatSent = at
 }
 
 func (f *Follower) setLink(up bool, err error) {
@@ -251,7 +251,7 @@ func (f *Follower) setLink(up bool, err error) {
 	if s := &f.mu.status; s.Connected != up {
 		s.Connected, s.Since = up, time.Now()
 	}
-	f.mu.status.InSync, f.mu.status.QueueDelay = false, 0
+	f.mu.status.InSync, f.mu.status.HeartbeatSent = false, time.Time{}
 	f.mu.status.Err = err
 }
 

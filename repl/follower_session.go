@@ -223,7 +223,8 @@ func (l *link) handleFrame(epoch record.Epoch, body wire.Body) error {
 		f.recordContact(l.end, l.end)
 		f.setCommit(b.Commit)
 	case wire.Heartbeat:
-		f.setQueueDelay(l.delay.Observe(time.Duration(b.Time), time.Now()))
+		now := time.Now()
+		f.setHeartbeatSent(now.Add(-l.delay.Observe(time.Duration(b.Time), now)))
 		f.recordContact(b.LeaderEnd, l.end)
 		f.setCommit(b.Commit)
 		l.mu.Lock()

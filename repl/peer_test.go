@@ -99,6 +99,24 @@ func TestProtocolViolationsEndSession(t *testing.T) {
 	}
 }
 
+// Log data can wait in socket buffers for a long time, so only a heartbeat shows how current the
+// follower is.
+func TestAppendDoesNotAdvanceHeartbeatTime(t *testing.T) {
+	b := newNode(t, "n2")
+	fake := newFakeLeader(t, b, 1)
+	b.follow(&node{id: fake.id, server: fake.server}, 1, fake.at)
+	conn := fake.accept(wire.Position{})
+	defer conn.Close()
+	b.journal.wait(t, "link up")
+	require.NoError(t, conn.Send(1, wire.Heartbeat{}))
+	require.Eventually(t, func() bool { return !b.follower.Status().HeartbeatSent.IsZero() }, deadline, time.Millisecond)
+	sent := b.follower.Status().HeartbeatSent
+	m := message("x")
+	require.NoError(t, conn.Send(1, wire.Append{Commit: 1, Batches: m.Seal(1, 0, 0, time.Unix(0, 0), m.BodyChecksum())}))
+	require.Eventually(t, func() bool { return b.follower.Status().LeaderCommit == 1 }, deadline, time.Millisecond)
+	require.Equal(t, sent, b.follower.Status().HeartbeatSent)
+}
+
 // slowLog blocks reads until the test releases them.
 type slowLog struct {
 	repl.Log

@@ -12,12 +12,16 @@ import (
 )
 
 // A follower becomes ready at a lag of readyLag or less, and stays ready up to unreadyLag. The
-// difference prevents flapping under load. The measured lag is up to twice the true lag, so
-// unreadyLag corresponds to the 2 s at which a leader reports a follower as lagging.
+// difference prevents flapping under load. It does not apply to a follower that lacks more than
+// largeBacklog bytes, because a slow link can need much longer than the lag to transfer them.
 const (
-	readyLag   = time.Second
-	unreadyLag = 4 * time.Second
+	readyLag     = time.Second
+	unreadyLag   = 2 * time.Second
+	largeBacklog = 4 << 20
 )
+
+// lagResolution is the minimum time between two leader states that a Tracker stores.
+const lagResolution = 50 * time.Millisecond
 
 // zooKeeperGrace is how long a follower stays ready without ZooKeeper. It covers a reconnect to
 // another ZooKeeper server.
@@ -28,7 +32,7 @@ type Sample struct {
 	// Connected is the time at which the current connection to the leader was established. It is zero
 	// if there is none, or if the follower lacks records that the leader had at that time.
 	Connected time.Time
-	// LeaderCommit is the commit position that the leader had at LeaderTime, by the follower's clock.
+	// LeaderCommit is at least the commit position that the leader had at LeaderTime, by the follower's clock.
 	LeaderCommit record.Position
 	LeaderTime   time.Time
 	Local        record.Position // the lower of the flushed and the applied position
@@ -41,7 +45,8 @@ type Tracker struct {
 	// Slack is added to the lag limits. It must cover the heartbeat and the sampling interval.
 	Slack time.Duration
 
-	pending   Sample    // the leader state that the follower must reach next
+	connected time.Time // Sample.Connected of the last sample
+	pending   []Sample  // recent leader states that the follower has not reached, oldest first
 	reached   time.Time // LeaderTime of the newest state that the follower has reached
 	caughtUp  bool
 	zooKeeper time.Time // time of the last sample with a ZooKeeper connection
@@ -52,19 +57,24 @@ func (t *Tracker) Observe(now time.Time, s Sample) {
 	if s.ZooKeeper {
 		t.zooKeeper = now
 	}
-	if !s.Connected.Equal(t.pending.Connected) {
-		t.pending, t.reached, t.caughtUp = s, time.Time{}, false
+	if !s.Connected.Equal(t.connected) {
+		t.connected, t.pending, t.reached, t.caughtUp = s.Connected, nil, time.Time{}, false
 	}
-	switch {
-	case s.Connected.IsZero():
+	if s.Connected.IsZero() {
 		return
-	case s.Local >= s.LeaderCommit:
-		t.pending, t.reached = s, s.LeaderTime
-	case s.Local >= t.pending.LeaderCommit:
-		t.pending, t.reached = s, t.pending.LeaderTime
+	}
+	if n := len(t.pending); n == 0 || s.Local >= s.LeaderCommit || s.LeaderTime.Sub(t.pending[n-1].LeaderTime) >= lagResolution {
+		t.pending = append(t.pending, s)
+	}
+	for ; len(t.pending) > 0; t.pending = t.pending[1:] {
+		if oldest := t.pending[0]; s.Local >= oldest.LeaderCommit {
+			t.reached = oldest.LeaderTime
+		} else if now.Sub(oldest.LeaderTime) <= unreadyLag+t.Slack {
+			break // an older state is discarded, because reaching it cannot make the follower ready
+		}
 	}
 	limit := readyLag
-	if t.caughtUp {
+	if t.caughtUp && s.LeaderCommit <= s.Local+largeBacklog {
 		limit = unreadyLag
 	}
 	t.caughtUp = now.Sub(t.reached) <= limit+t.Slack

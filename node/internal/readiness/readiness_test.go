@@ -70,6 +70,37 @@ func TestFollowerReadinessHasHysteresis(t *testing.T) {
 	expect(0, false, 0, "not connected")
 }
 
+// The leader suddenly commits faster than the follower can receive.
+func TestOverloadedFollowerBecomesUnready(t *testing.T) {
+	for _, c := range []struct {
+		name             string
+		commits, flushes record.Position // bytes per tick
+		within           time.Duration
+	}{
+		{"large backlog", 2 << 20, 100 << 10, readyLag + 2*tick},
+		{"small backlog", 1000, 0, 2*time.Second + 2*tick},
+		{"half the rate", 1000, 500, 4*time.Second + 2*tick},
+	} {
+		var tracker Tracker
+		s := Sample{Connected: start, LeaderTime: start, ZooKeeper: true}
+		for tracker.Observe(start, s); tracker.Check(followerStatus(s.LeaderTime), false) == ""; tracker.Observe(s.LeaderTime, s) {
+			require.Less(t, s.LeaderTime.Sub(start), c.within, c.name)
+			s.LeaderTime, s.LeaderCommit, s.Local = s.LeaderTime.Add(tick), s.LeaderCommit+c.commits, s.Local+c.flushes
+		}
+		require.Greater(t, s.LeaderTime.Sub(start), readyLag, c.name)
+	}
+}
+
+func TestStalledFollowerUsesBoundedMemory(t *testing.T) {
+	var tracker Tracker
+	s := Sample{Connected: start, LeaderTime: start}
+	for range 100_000 { // each status request adds a sample
+		s.LeaderTime, s.LeaderCommit = s.LeaderTime.Add(time.Millisecond), s.LeaderCommit+1
+		tracker.Observe(s.LeaderTime, s)
+		require.Less(t, len(tracker.pending), 100)
+	}
+}
+
 func TestCheckNamesReason(t *testing.T) {
 	var caughtUp Tracker
 	caughtUp.Observe(start, Sample{Connected: start, LeaderTime: start, ZooKeeper: true})
