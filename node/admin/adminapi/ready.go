@@ -21,7 +21,7 @@ func (c *Client) Ready(ctx context.Context) (ready bool, detail string, err erro
 		return false, "", fmt.Errorf("cannot reach node at %s: %w", c.Address, err)
 	}
 	defer resp.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // the status code alone is the result
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // a read error only shortens the explanation
 	detail = strings.TrimSpace(string(body))
 	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusServiceUnavailable {
 		return false, "", fmt.Errorf("node at %s: %s: %s", c.Address, resp.Status, detail)

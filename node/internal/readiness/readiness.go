@@ -95,7 +95,7 @@ func (t *Tracker) Check(s *adminapi.Status, diskProblem bool) string {
 	case s.Role == adminapi.RoleLearner:
 		return "the node is a learner and does not count toward the quorum"
 	case s.Role == adminapi.RoleRefused:
-		return "the node may not join the cluster"
+		return "the node is not allowed to join the cluster"
 	case s.Role != adminapi.RoleFollower || s.Link == nil:
 		return "the node has no leader"
 	case !s.Link.Connected:

@@ -110,13 +110,13 @@ func TestCheckNamesReason(t *testing.T) {
 		"shutting down": func(s *adminapi.Status) {
 			s.Role, s.State, s.Stopping = adminapi.RoleLeader, adminapi.StateServing, true
 		},
-		"halted":       func(s *adminapi.Status) { s.Halt = &adminapi.Halt{} },
-		"no quorum":    func(s *adminapi.Status) { s.Role, s.State = adminapi.RoleLeader, adminapi.StateNoQuorum },
-		"learner":      func(s *adminapi.Status) { s.Role = adminapi.RoleLearner },
-		"may not join": func(s *adminapi.Status) { s.Role = adminapi.RoleRefused },
-		"no leader":    func(s *adminapi.Status) { s.Role = adminapi.RoleElecting },
-		"snapshot":     func(s *adminapi.Status) { s.Link.Connected = false },
-		"repaired":     func(s *adminapi.Status) { s.Storage.LostEnd.Position = 1 },
+		"halted":      func(s *adminapi.Status) { s.Halt = &adminapi.Halt{} },
+		"no quorum":   func(s *adminapi.Status) { s.Role, s.State = adminapi.RoleLeader, adminapi.StateNoQuorum },
+		"learner":     func(s *adminapi.Status) { s.Role = adminapi.RoleLearner },
+		"not allowed": func(s *adminapi.Status) { s.Role = adminapi.RoleRefused },
+		"no leader":   func(s *adminapi.Status) { s.Role = adminapi.RoleElecting },
+		"snapshot":    func(s *adminapi.Status) { s.Link.Connected = false },
+		"repaired":    func(s *adminapi.Status) { s.Storage.LostEnd.Position = 1 },
 	} {
 		s := followerStatus(start)
 		edit(s)
