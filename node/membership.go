@@ -35,6 +35,10 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 	if l == nil {
 		return nil, fmt.Errorf("%w (%w)", election.ErrChangeUnavailable, ErrNotLeader)
 	}
+	// The previous removal must be recorded first, because this change may add the same ID again.
+	if err := n.revocations.sync(ctx); err != nil {
+		return nil, fmt.Errorf("%w (%w)", election.ErrChangeUnavailable, err)
+	}
 	v := n.group.Snapshot()
 	for _, m := range v.Members {
 		if _, is := ViewOf(v).Cluster.Members[m.Data.Node]; m.Data.Format == 0 && (is || slices.Contains(join, m.Data.Node)) {

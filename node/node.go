@@ -50,9 +50,10 @@ type Node struct {
 	mail     *mailbox
 	state    roleState
 
-	certs  certificates
-	users  userFile
-	zkAuth zkPasswords
+	certs       certificates
+	users       userFile
+	revocations *revocations
+	zkAuth      zkPasswords
 
 	disk      *vfs.Watch // observes every file operation of the store
 	store     *store.Store
@@ -109,7 +110,8 @@ func Start(cfg Config) (*Node, error) {
 		events: events.New(cfg.ID, maxEvents, cfg.Logger), failed: make(chan error, 1), stop: make(chan struct{}),
 		replaced: make(chan struct{}, 1), reload: make(chan struct{}, 1)}
 	n.events.Observer = cfg.OnEvent
-	n.certs = certificates{cfg: &n.cfg, events: n.events}
+	n.revocations = newRevocations(n)
+	n.certs = certificates{revocations: n.revocations, cfg: &n.cfg, events: n.events}
 	n.users = userFile{cfg: &n.cfg, events: n.events}
 	n.zkAuth.n, n.zkAuth.wake = n, make(chan struct{}, 1)
 	n.health.n, n.history.n, n.guard.n, n.ready.n = n, n, n, n
@@ -171,6 +173,7 @@ func (n *Node) openComponents() error {
 	if err := n.openStore(cfg.Replicas > 1 || len(progress.read().Members) > 1); err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
+	n.revocations.load()
 	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.wrapListener(portRepl, replLn), VerifyPeer: n.certs.verifyPeer, Identity: n.replIdentity,
 		Sealed: n.sealedEpoch, DeadAfter: cfg.ElectionTimeout, Refused: n.reportRefusedPeer, Logger: cfg.Logger})
 	if err != nil {
@@ -185,7 +188,7 @@ func (n *Node) openComponents() error {
 	n.progress.load()
 	// The admin server starts last, because its handlers use all other components.
 	n.audit = audit.Open(filepath.Join(cfg.DataDir, "audit.jsonl"), cfg.ID, cfg.Logger)
-	n.admin = admin.Start(admin.Config{Listener: n.certs.wrapListener(portAdmin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Elections: elections{n}, Guard: &n.guard, Settings: cfg.describe(), Events: n.events,
+	n.admin = admin.Start(admin.Config{Listener: n.certs.wrapListener(portAdmin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Elections: elections{n}, Guard: &n.guard, Revoker: n.revocations, Settings: cfg.describe(), Events: n.events,
 		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, Users: n.users.auth, Audit: n.audit, Claimed: n.reportIDClaim, Logger: cfg.Logger})
 	return nil
 }
@@ -237,6 +240,8 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.history.sampleNode(ctx) })
 	loops.Go(func() { n.history.sampleWorkload(ctx) })
 	loops.Go(func() { n.runReload(ctx) })
+	loops.Go(func() { n.revocations.runSync(ctx) })
+	loops.Go(func() { n.revocations.runSave(ctx) })
 	loops.Go(func() {
 		runNameMonitor(ctx, &n.cfg, n.group, map[string]string{n.cfg.ListenRepl: n.replAddr, n.cfg.ListenAdmin: n.adminAddr}, n.fail)
 	})

@@ -32,13 +32,8 @@ func (n *Node) runReload(ctx context.Context) {
 		case <-tick.C:
 		}
 		n.certs.reload()
-		if !n.users.reload() {
-			continue
-		}
-		if l, _ := n.state.currentLeadership(); l != nil {
-			if _, s := l.currentService(); s != nil {
-				s.RefreshUsers() // applies the new permissions to connected clients
-			}
+		if n.users.reload() {
+			n.revocations.closeRejected() // also applies new permissions to connected clients
 		}
 	}
 }

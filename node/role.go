@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -91,6 +92,7 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 		}
 	}
 	r.snap = s
+	sleep.Wake(r.n.revocations.wake)
 	r.n.ready.isMember.Store(s.Self != "")
 	r.failIfSuperseded()
 	r.passViewToLoop()
@@ -108,7 +110,7 @@ func (r *role) runIteration() time.Duration {
 		r.n.state.setStatus(r.waitingStatus(why))
 		return claimInterval / 10
 	}
-	r.UnhealthyReason = r.n.health.unhealthyReason()
+	r.UnhealthyReason = cmp.Or(r.n.health.unhealthyReason(), r.n.revocations.ownProblem())
 	r.transferToRestored()
 	r.adoptCluster()
 	wake, idle := r.Advance()

@@ -94,9 +94,13 @@ func (r *role) probeDuplicate(m group.Member) {
 		case away || m.Data.Admin != n.adminAddress():
 			ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 			defer cancel()
-			id, err = (&adminapi.Client{Address: m.Data.Admin, HTTP: n.certs.peerHTTP()}).Claim(ctx, n.adminAddress())
+			holder := &adminapi.Client{Address: m.Data.Admin, HTTP: n.certs.peerHTTP()}
+			id, err = holder.Identity(ctx)
 			if err == nil && id.Process == n.process {
 				err = errNotProbeable
+			}
+			if err == nil && id.Node == n.cfg.ID {
+				_ = holder.Claim(ctx, n.adminAddress()) // this only informs the other process, which may deny the request
 			}
 		}
 		n.mail.post(func(r *role) { r.handleProbeResult(m, id.Node, err) })

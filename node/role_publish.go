@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"strings"
@@ -90,7 +91,7 @@ func (r *role) Publish(decision election.Decision) {
 		Node: cfg.ID, Incarnation: r.Self.Incarnation, Epoch: uint64(r.Self.LastEpoch),
 		Sealed: uint64(r.Self.Sealed), Suspect: uint64(decision.Suspect),
 		State: r.roleName(), Clients: r.n.host.Advertise(cfg.AdvertiseStomp, cfg.ListenStomp), Admin: r.n.adminAddress(), Repl: r.n.replAddress(), Elected: r.electedEid,
-		Process: r.n.process, Machine: r.n.host.Machine, Trouble: r.n.health.unhealthyReason(), Replicas: cfg.Replicas,
+		Process: r.n.process, Machine: r.n.host.Machine, Trouble: cmp.Or(r.n.health.unhealthyReason(), r.n.revocations.ownProblem()), Replicas: cfg.Replicas,
 		Format: int(record.NewestType), Restored: r.restoredEnd(),
 	}
 	if r.n.halt.current.Load() != nil { // a node that cannot apply its log must lose every tied election
@@ -99,6 +100,7 @@ func (r *role) Publish(decision election.Decision) {
 	if d.Trouble == "" {
 		d.Trouble = r.Self.Ineligible
 	}
+	r.n.revocations.publish(&d)
 	d.Position, d.Ballot = r.Self.Candidacy()
 	loss := r.Self.PublishedLoss()
 	d.Loss = group.Loss{Known: logEndData(loss.Known), Possible: logEndData(loss.Possible)}

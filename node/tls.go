@@ -36,9 +36,10 @@ const secureScheme = "tls://"
 
 // certificates holds the node's TLS keys, and applies them to listeners and outgoing connections.
 type certificates struct {
-	cfg    *Config
-	events *events.Ring
-	keys   *certs.Keys // nil if TLS is disabled
+	cfg         *Config
+	events      *events.Ring
+	keys        *certs.Keys // nil if TLS is disabled
+	revocations *revocations
 	// zkKeys monitors the files of --zk-tls. It is nil unless they differ from those of --tls.
 	zkKeys *certs.Keys
 
@@ -114,7 +115,7 @@ func (c *certificates) portConfig(name string) *certs.Port {
 	if c.keys == nil {
 		return nil
 	}
-	ask := certs.OptionalCert
+	ask, check := certs.OptionalCert, c.revocations.checkClient
 	var hint, httpHint []byte
 	switch name {
 	case portStomp, portOpenwire:
@@ -127,14 +128,14 @@ func (c *certificates) portConfig(name string) *certs.Port {
 		}
 		hint = []byte("ERROR\nmessage:this port requires TLS; connect with stomp+ssl://\n\n\x00")
 	case portRepl:
-		ask = certs.RequireNodeCert
+		ask, check = certs.RequireNodeCert, c.revocations.checkPeer
 		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeNotMember,
 			Text: fmt.Sprintf("node %s requires TLS for replication; start this node with --tls", c.cfg.ID)})
 	case portAdmin:
 		hint = []byte("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" + adminapi.TLSRequiredMessage + "\n")
 	}
 	own, _ := c.keys.Name()
-	return &certs.Port{TLS: c.keys.ServerConfig(ask), Cluster: own.Cluster, Plain: c.cfg.allowsPlaintext(name), Hint: hint, HTTPHint: httpHint, Refused: func(remote net.Addr, why error) {
+	return &certs.Port{TLS: c.keys.ServerConfig(ask), Cluster: own.Cluster, Plain: c.cfg.allowsPlaintext(name), Hint: hint, Check: check, HTTPHint: httpHint, Refused: func(remote net.Addr, why error) {
 		c.cfg.Logger.Info("TLS connection rejected", "port", name, "remote", remote, "error", why)
 	}}
 }
@@ -147,7 +148,8 @@ func (c *certificates) wrapListener(name string, ln net.Listener) net.Listener {
 	return ln
 }
 
-// verifyPeer checks that a follower's certificate matches the node ID in its handshake.
+// verifyPeer checks that a follower's certificate matches the node ID in its handshake, and is not
+// revoked.
 func (*certificates) verifyPeer(nc net.Conn, node string) error {
 	conn, ok := nc.(*certs.Conn)
 	if !ok || conn.State() == nil {
@@ -156,7 +158,7 @@ func (*certificates) verifyPeer(nc net.Conn, node string) error {
 	if name, _ := conn.Peer(); name.ID != node {
 		return fmt.Errorf("node %s presented the certificate of node %s; give each node its own certificate", node, name.ID)
 	}
-	return nil
+	return conn.CheckCertificate()
 }
 
 // dialLeader returns the function that connects to a leader. `secure` means that the leader accepts
@@ -172,7 +174,17 @@ func (c *certificates) dialLeader(leader string, secure bool) func(context.Conte
 	}
 	config := c.keys.NodeClientConfig(leader)
 	return func(ctx context.Context, address string) (net.Conn, error) {
-		return resolver.DialTLS(ctx, "tcp", address, config)
+		conn, err := resolver.DialTLS(ctx, "tcp", address, config)
+		if err != nil {
+			return nil, err
+		}
+		link := &peerLink{conn, certs.Describe(net.Conn(conn).(*tls.Conn).ConnectionState().PeerCertificates[0])}
+		c.revocations.leaderLink.Store(link)
+		if err := c.revocations.checkPeer(link.certificate); err != nil {
+			conn.Close()
+			return nil, fmt.Errorf("the leader is not trusted: %w", err)
+		}
+		return conn, nil
 	}
 }
 
@@ -212,7 +224,7 @@ func (c *certificates) describe() adminapi.Security {
 	if c.keys == nil {
 		return s
 	}
-	s.Problem = c.reloadErr.get()
+	s.Problem = cmp.Or(c.reloadErr.get(), c.revocations.ownProblem())
 	e := c.keys.Expiry()
 	if c.zkKeys != nil && c.zkKeys.Expiry().At.Before(e.At) {
 		e = c.zkKeys.Expiry()

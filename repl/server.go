@@ -102,6 +102,18 @@ func (s *Server) SetLeader(l *Leader) {
 	s.mu.leader = l
 }
 
+// CloseIf closes the open connections for which the function returns true. The function must not
+// block.
+func (s *Server) CloseIf(match func(net.Conn) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for nc := range s.mu.conns {
+		if match(nc) {
+			nc.Close()
+		}
+	}
+}
+
 // Close stops accepting, closes every connection and waits for their
 // goroutines. It does not stop the leader.
 func (s *Server) Close() error {

@@ -34,6 +34,9 @@ func callerOf(r *http.Request) caller { return r.Context().Value(callerKey{}).(c
 // request without valid credentials is anonymous. A failed login also returns an error.
 func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
 	anonymous := caller{name: adminapi.AnonymousUser}
+	if err := checkCertificate(r); err != nil {
+		return anonymous, auth.CertificateError{Reason: err}
+	}
 	name, certified, tls := peerCertificate(r)
 	switch {
 	case s.hasToken(r):
@@ -77,6 +80,7 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 			rt.handler(w, r)
 			return
 		}
+		defer s.trackRequest(rt, r)()
 		out := &auditWriter{ResponseWriter: w}
 		who, err := s.authenticateRequest(r)
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
@@ -88,7 +92,7 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 		case !s.checkRole(out, r, rt.role):
 		default:
 			rt.handler(out, r)
-			if rt.changesState() {
+			if rt.changesState() && !out.dryRun {
 				s.auditRequest(rt, r, out)
 			}
 			return
@@ -148,7 +152,7 @@ func (s *Server) writeUnauthorized(w http.ResponseWriter, why string) {
 // callers go only to the node's log, so that they cannot flood the audit log.
 func (s *Server) auditRequest(rt route, r *http.Request, o *auditWriter, more ...any) {
 	who := callerOf(r)
-	c := adminapi.AuditEntry{User: who.name, Remote: r.RemoteAddr, Verb: rt.verb, What: auditSubject(r) + o.detail, Messages: o.messages, Outcome: cmp.Or(o.failure, adminapi.OutcomeDone)}
+	c := adminapi.AuditEntry{User: who.name, Remote: r.RemoteAddr, Verb: rt.verb, What: strings.TrimSpace(auditSubject(r) + o.detail), Messages: o.messages, Outcome: cmp.Or(o.failure, adminapi.OutcomeDone)}
 	limit := textMax
 	if who.role < rt.role {
 		limit = refusedTextMax
@@ -195,6 +199,7 @@ type auditWriter struct {
 	failure  string  // error message; empty on success
 	messages *uint64 // number of affected messages; nil if not applicable
 	detail   string  // text that is appended to the target in the audit entry
+	dryRun   bool    // the request changed nothing, and needs no audit entry
 }
 
 // Unwrap supports [http.ResponseController].

@@ -64,6 +64,9 @@ var needs = map[string]auth.Role{
 	"GET /v1/backup":                           auth.Admin,
 	"DELETE /v1/queues/{queue}":                auth.Admin,
 	"DELETE /v1/subscriptions/{client}/{name}": auth.Admin,
+	"GET /v1/revocations":                      auth.View,
+	"POST /v1/revocations":                     auth.Admin,
+	"POST /v1/identity/claims":                 auth.Admin,
 	"POST /v1/skip":                            auth.Admin,
 	"POST /v1/members":                         auth.Admin,
 	"POST /v1/stop-reservations":               auth.Admin,
@@ -118,7 +121,7 @@ func startWithUsers(t *testing.T) testServer {
 	tr, ring := &http.Transport{}, events.New("n1", 16, nil)
 	ring.Add("a", 1, "for who streams events")
 	operator := &fakeOperator{}
-	s := admin.Start(admin.Config{Listener: ln, Node: &fakeNode{shutdown: make(chan struct{})}, Operator: operator, Elections: fakeElections{}, Events: ring,
+	s := admin.Start(admin.Config{Listener: ln, Revoker: fakeRevoker{}, Node: &fakeNode{shutdown: make(chan struct{})}, Operator: operator, Elections: fakeElections{}, Events: ring,
 		Users: users, Audit: changes, Token: "s3cret", Metrics: http.NotFoundHandler(), Logger: logger})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	t.Cleanup(tr.CloseIdleConnections)

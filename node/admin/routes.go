@@ -51,6 +51,7 @@ func (s *Server) routes() []route {
 		{"clients", "GET /v1/clients/changes", auth.View, s.handleClientChanges},
 		{"subscriptions", "GET /v1/subscriptions", auth.View, s.handleSubscriptions},
 		{"schedules", "GET /v1/schedules", auth.View, s.handleSchedules}, // message bodies require auth.Operate
+		{"revocations", "GET /v1/revocations", auth.View, s.handleRevocations},
 		{"transactions", "GET /v1/transactions", auth.View, s.handleTransactions},
 
 		{"queues", "GET /admin/xml/queues.jsp", auth.View, watch.QueuePage},
@@ -82,6 +83,8 @@ func (s *Server) routes() []route {
 		{"skip", "POST /v1/skip", auth.Admin, s.handleSkip},
 		{"recover", "POST /v1/recovery", auth.Admin, s.recoveryHandler(true)},
 		{"members", "POST /v1/members", auth.Admin, s.handleChangeMembers},
+		{"revoke", revokeRoute, auth.Admin, s.handleRevoke},
+		{"claim node ID", "POST /v1/identity/claims", auth.Admin, s.handleClaim},
 		{"reserve stop", "POST /v1/stop-reservations", auth.Admin, s.handleReserveStop},
 		{"shutdown", "POST /v1/shutdown", auth.Admin, s.handleShutdown},
 	}

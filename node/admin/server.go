@@ -51,6 +51,7 @@ type Config struct {
 	Operator  Operator
 	Elections Elections
 	Guard     QuorumGuard // nil disables the protection of the quorum
+	Revoker   Revoker
 	Events    *events.Ring
 	Log       *events.Lines       // source of GET /v1/log
 	Settings  adminapi.Config     // response of GET /v1/config
@@ -67,10 +68,11 @@ type Config struct {
 
 // Server is a running admin HTTP server.
 type Server struct {
-	cfg    Config
-	http   *http.Server
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	cfg     Config
+	http    *http.Server
+	cancel  context.CancelFunc
+	wg      sync.WaitGroup
+	running sync.Map // set of the *certs.Conn that have a running request
 
 	// Denied requests are logged under two separate rate limits, so that anonymous requests cannot
 	// crowd out those of known users.
@@ -154,14 +156,23 @@ func (s *Server) handleRecordTimes(w http.ResponseWriter, r *http.Request) {
 
 // handleIdentity returns the IDs of this node and process. Other processes use it to detect a
 // duplicate node ID.
-func (s *Server) handleIdentity(w http.ResponseWriter, r *http.Request) {
-	by := r.URL.Query().Get("claimed-by")
-	if _, _, err := net.SplitHostPort(by); err == nil && len(by) <= maxAddressLen && s.cfg.Claimed != nil {
-		s.cfg.Claimed(by)
-	}
+func (s *Server) handleIdentity(w http.ResponseWriter, _ *http.Request) {
 	st := s.cfg.Node.Status()
 	writeJSON(w, adminapi.Identity{Node: st.Node, Incarnation: st.Incarnation, PID: st.PID, Process: s.cfg.Process,
 		ClusterID: st.ClusterID, ZKPath: st.ZooKeeper.Path, Stomp: st.Addresses.Stomp, Peers: st.Peers})
+}
+
+// handleClaim reports that another process has tried to join with this node's ID.
+func (s *Server) handleClaim(w http.ResponseWriter, r *http.Request) {
+	by := r.URL.Query().Get("by")
+	if _, _, err := net.SplitHostPort(by); err != nil || len(by) > maxAddressLen {
+		badRequest(w, "the parameter by must be an admin address as host:port")
+		return
+	}
+	if s.cfg.Claimed != nil {
+		s.cfg.Claimed(by)
+	}
+	writeJSON(w, struct{}{})
 }
 
 // maxAddressLen is the maximum length of a host:port pair, in bytes.

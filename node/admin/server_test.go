@@ -14,6 +14,7 @@ import (
 	"baton/node/admin"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
+	"baton/node/auth/revocation"
 )
 
 type fakeNode struct {
@@ -35,6 +36,13 @@ func (f *fakeNode) RecordTimes(p uint64) adminapi.RecordTimes {
 }
 func (f *fakeNode) Shutdown() { close(f.shutdown) }
 
+type fakeRevoker struct{}
+
+func (fakeRevoker) Revocations() []revocation.Entry { return nil }
+func (fakeRevoker) Revoke(context.Context, adminapi.Revoke, bool) (adminapi.Revoked, error) {
+	return adminapi.Revoked{}, nil
+}
+
 func start(t *testing.T, f *fakeNode, token string) (*adminapi.Client, *events.Ring) {
 	return startWith(t, f, &fakeOperator{}, token)
 }
@@ -43,7 +51,7 @@ func startWith(t *testing.T, f admin.Node, o admin.Operator, token string) (*adm
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	ring := events.New("n1", 16, nil)
-	s := admin.Start(admin.Config{Listener: ln, Node: f, Operator: o, Elections: fakeElections{}, Events: ring, Token: token, Metrics: http.NotFoundHandler()})
+	s := admin.Start(admin.Config{Listener: ln, Revoker: fakeRevoker{}, Node: f, Operator: o, Elections: fakeElections{}, Events: ring, Token: token, Metrics: http.NotFoundHandler()})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	return &adminapi.Client{Address: ln.Addr().String(), HTTP: newHTTPClient(t, adminapi.Credentials{})}, ring
 }
@@ -160,4 +168,18 @@ func TestInvalidEventCursorIsRejected(t *testing.T) {
 	require.NoError(t, err)
 	resp.Body.Close()
 	require.Equal(t, http.StatusBadRequest, resp.StatusCode)
+}
+
+func TestUnauthenticatedClaimChangesNothing(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	s := admin.Start(admin.Config{Listener: ln, Node: &fakeNode{}, Token: "s3cret", Metrics: http.NotFoundHandler(),
+		Claimed: func(string) { t.Error("the claim was reported") }})
+	defer s.Close()
+	c := &adminapi.Client{Address: ln.Addr().String(), HTTP: newHTTPClient(t, adminapi.Credentials{})}
+	resp, err := c.HTTP.Get("http://" + c.Address + "/v1/identity?claimed-by=x:1")
+	require.NoError(t, err)
+	resp.Body.Close()
+	require.Equal(t, http.StatusOK, resp.StatusCode)
+	require.ErrorIs(t, c.Claim(t.Context(), "x:1"), adminapi.ErrDenied)
 }

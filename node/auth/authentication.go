@@ -22,6 +22,14 @@ var (
 	ErrBusy    = errors.New("authentication timed out because the node is busy; try again")
 )
 
+// CertificateError is the [ErrRefused] for a client certificate that is no longer accepted.
+type CertificateError struct{ Reason error }
+
+func (e CertificateError) Error() string { return "authentication failed: " + e.Reason.Error() }
+
+// Unwrap returns [ErrRefused].
+func (CertificateError) Unwrap() error { return ErrRefused }
+
 // Credentials are the data that a client presents to log in.
 type Credentials struct {
 	Login, Passcode string

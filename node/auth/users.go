@@ -8,6 +8,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"time"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
@@ -53,7 +54,8 @@ type Users struct {
 	List   []*User
 
 	byName    map[string]*User
-	maxRounds int // highest PBKDF2 iteration count of any user
+	removed   map[string]time.Time // latest removal time by user name
+	maxRounds int                  // highest PBKDF2 iteration count of any user
 }
 
 // maxFileSize is the maximum size of a users file in bytes.
@@ -110,7 +112,11 @@ func Parse(text []byte) (*Users, error) {
 	if file.Users == nil && isBlank(text) { // a truncated file must not remove all users
 		return nil, errors.New("line 1: the file is empty; create a user with \"baton user add\"")
 	}
-	u := &Users{Digest: fileDigest(text), byName: map[string]*User{}}
+	removed, err := parseRemovals(text)
+	if err != nil {
+		return nil, err
+	}
+	u := &Users{Digest: fileDigest(text), removed: removed, byName: map[string]*User{}}
 	for _, item := range file.Users {
 		x, err := parseUser(item.Fields)
 		switch {

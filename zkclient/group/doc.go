@@ -6,6 +6,8 @@
 //	                 not part of a Snapshot
 //	PATH/endpoints       persistent; admin address by node ID as JSON; exists only
 //	                 with a password, and is readable without it
+//	PATH/revocations     persistent; the certificate revocation list of a cluster
+//	                 with TLS; read on request and not part of a Snapshot
 //	PATH/0NNNNNNNNNN     one per member, ephemeral and sequential; MemberData as
 //	                 JSON; the ten digits are the member's election ID (eid)
 //

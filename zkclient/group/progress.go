@@ -66,10 +66,16 @@ func (g *Group) WriteProgress(ctx context.Context, p ProgressData, version int32
 	if err != nil {
 		return fmt.Errorf("encode progress: %w", err)
 	}
+	return g.writeChild(ctx, progressName, data, version)
+}
+
+// writeChild replaces a persistent znode that has the given version, or creates it if the version
+// is -1.
+func (g *Group) writeChild(ctx context.Context, name string, data []byte, version int32) (err error) {
 	if version >= 0 {
-		_, err = g.cfg.Client.Set(ctx, g.cfg.childPath(progressName), data, version)
+		_, err = g.cfg.Client.Set(ctx, g.cfg.childPath(name), data, version)
 	} else if err = g.cfg.Client.CreateAll(ctx, g.cfg.Path); err == nil {
-		_, err = g.cfg.Client.Create(ctx, g.cfg.childPath(progressName), data, zkclient.Persistent)
+		_, err = g.cfg.Client.Create(ctx, g.cfg.childPath(name), data, zkclient.Persistent)
 	}
 	return err
 }

@@ -62,7 +62,7 @@ func MemberCommands() []*cobra.Command {
 	remove := newMembershipCommand(&cobra.Command{
 		Use:     "remove NODE...",
 		Short:   "Remove members from the cluster",
-		Long:    "Remove members from the cluster. You can remove any member, including the leader or an unreachable node. Stop the removed nodes afterwards.\n\n" + changeHelp + "\n\n" + removeHelp,
+		Long:    "Remove members from the cluster. You can remove any member, including the leader or an unreachable node. The cluster revokes the certificates of the removed nodes. Stop the removed nodes afterwards.\n\n" + changeHelp + "\n\n" + removeHelp,
 		Example: "  baton member remove n4 n5\n  baton member remove n4 n5 --dry-run",
 	}, func(args []string) (join, leave []string) { return nil, args })
 	return []*cobra.Command{memberListCommand(), add, remove, replace}

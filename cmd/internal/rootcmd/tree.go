@@ -60,7 +60,7 @@ On a terminal, baton without a command runs the demo.`,
 		newCommandGroup("store", "Inspect or repair a data directory", clustercmd.StoreCommands()...),
 		clustercmd.SupportBundleCommand(), setupcmd.DeployCommand())
 	addGroup(root, "Security", setupcmd.UserCommand(),
-		newCommandGroup("cert", "Issue and renew TLS certificates", setupcmd.CertIssueCommand()),
+		newCommandGroup("cert", "Issue, renew and revoke TLS certificates", setupcmd.CertIssueCommand(), clustercmd.CertRevokeCommand(), clustercmd.CertRevocationsCommand()),
 		newCommandGroup("audit", "Read the audit log", clustercmd.AuditListCommand()))
 	addGroup(root, "Learn and test",
 		newCommandGroup("lesson", "Take guided lessons on a local cluster", consolecmd.LessonCommands()...),

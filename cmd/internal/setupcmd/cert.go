@@ -38,8 +38,7 @@ A new NAME gets a user certificate, or a node certificate with --address. Only n
 get the ZooKeeper password. The command deletes the copy that an earlier version
 wrote to a user's directory.
 
-Certificates cannot be revoked. If one leaks, remove the user and choose another
-name.`,
+Earlier certificates of NAME stay valid. If one leaks, use baton cert revoke.`,
 		Example: "  baton cert issue prod n1\n" +
 			"  baton cert issue prod n1 --san mq.example.com\n" +
 			"  baton cert issue prod n3 --address 10.0.0.9  # n3 has moved\n" +

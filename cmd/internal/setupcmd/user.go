@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/charmbracelet/x/term"
 	"github.com/spf13/cobra"
@@ -100,13 +101,19 @@ func userRemoveCommand(file *string) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "remove NAME",
 		Short:   "Remove a user",
-		Long:    "Remove a user. Nodes disconnect the user within 10 seconds after they get the new file.",
+		Long:    "Remove a user. Nodes disconnect the user within 10 seconds after they get the new file.\nThe user's certificates stay invalid even if you add the name again.",
 		Example: "  baton user remove billing",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cli.CheckInputFile(*file); err != nil {
 				return err
 			}
-			remove := func(text []byte) ([]byte, error) { return auth.Remove(text, args[0]) }
+			remove := func(text []byte) ([]byte, error) {
+				text, err := auth.Remove(text, args[0])
+				if err != nil {
+					return nil, err
+				}
+				return auth.RecordRemoval(text, args[0], time.Now())
+			}
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 				text, err := os.ReadFile(*file)
 				if err == nil {

@@ -43,9 +43,9 @@ func (c *Client) RecordTimes(ctx context.Context, position uint64) (RecordTimes,
 }
 
 // Claim tells the node that another process wants to join with its ID, and passes the admin address
-// of that process. It returns the node's identity, from which the caller can detect a duplicate ID.
-func (c *Client) Claim(ctx context.Context, by string) (id Identity, err error) {
-	return id, c.callJSON(ctx, http.MethodGet, "/v1/identity", url.Values{"claimed-by": {by}}, &id)
+// of that process. The node reports this as an event.
+func (c *Client) Claim(ctx context.Context, by string) error {
+	return c.callJSON(ctx, http.MethodPost, "/v1/identity/claims", url.Values{"by": {by}}, nil)
 }
 
 // Identity returns the node's identity. It requires no role.

@@ -130,7 +130,7 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 		return nil, nil, fmt.Errorf("cannot generate a private key: %w", err)
 	}
 	t := &x509.Certificate{
-		Subject: pkix.Name{CommonName: id}, URIs: []*url.URL{name.uri()},
+		Subject: pkix.Name{CommonName: id, SerialNumber: issuedPrefix + now.UTC().Format(time.RFC3339Nano)}, URIs: []*url.URL{name.uri()},
 		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(life),
 		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}

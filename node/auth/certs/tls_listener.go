@@ -9,7 +9,10 @@ import (
 	"net"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"baton/node/auth/revocation"
 )
 
 // FirstByte is the first byte of a TLS handshake. No STOMP, HTTP or replication stream starts with
@@ -32,6 +35,9 @@ type Port struct {
 	HTTPHint []byte
 	// Refused, if not nil, is called for each rejected connection. It must not block.
 	Refused func(remote net.Addr, why error)
+	// Check, if not nil, returns an error if a verified client certificate grants no access. Servers
+	// apply it through Conn.CheckCertificate, so that they can send the reason to the client.
+	Check func(revocation.Certificate) error
 
 	once  sync.Once
 	slots chan struct{} // semaphore with one handshake slot per CPU
@@ -86,6 +92,7 @@ type Conn struct {
 	once     sync.Once
 	stream   net.Conn // TLS or plaintext stream, set by the handshake
 	err      error
+	leaf     atomic.Pointer[revocation.Certificate] // client certificate, set by the handshake
 }
 
 // Conn wraps an accepted connection in the port's TLS configuration.
@@ -94,6 +101,11 @@ func (p *Port) Conn(nc net.Conn) *Conn { return &Conn{Conn: nc, port: p} }
 func (c *Conn) handshakeOnce() error {
 	c.once.Do(func() {
 		c.stream, c.err = c.port.handshake(c.Conn)
+		if t, ok := c.stream.(*tls.Conn); ok {
+			if chain := t.ConnectionState().PeerCertificates; len(chain) > 0 {
+				c.leaf.Store(new(Describe(chain[0])))
+			}
+		}
 		if c.err != nil && !errors.Is(c.err, io.EOF) && !errors.Is(c.err, net.ErrClosed) && c.port.Refused != nil {
 			c.port.Refused(c.Conn.RemoteAddr(), c.err)
 		}

@@ -30,6 +30,9 @@ func (c *Conn) Login(req LoginRequest) error {
 	if c.leaving.Swap(false) {
 		c.deadline = time.Now().Add(c.s.cfg.ConnectTimeout)
 	}
+	if err := c.checkCertificate(); err != nil {
+		return auth.CertificateError{Reason: err}
+	}
 	if err := c.authenticate(auth.Credentials{Login: req.Login, Passcode: req.Passcode, UnescapedPasscode: req.UnescapedPasscode, Address: c.Host}); err != nil {
 		return err
 	}
@@ -82,6 +85,14 @@ func (c *Conn) authenticate(req auth.Credentials) error {
 	return nil
 }
 
+// checkCertificate returns an error if the client's TLS certificate is no longer accepted.
+func (c *Conn) checkCertificate() error {
+	if t, ok := c.nc.(*certs.Conn); ok {
+		return t.CheckCertificate()
+	}
+	return nil
+}
+
 // certificateUser returns the user named in the client's TLS certificate, or "" if there is none.
 func (c *Conn) certificateUser() string {
 	if t, ok := c.nc.(*certs.Conn); ok {
@@ -103,8 +114,9 @@ func (r permissions) MayReceive(from destination.Destination) error {
 
 func (r permissions) MayReply(to destination.Destination) error { return r.c.user.Load().MayReply(to) }
 
-// RefreshUsers applies a changed users file to open connections. New permissions take effect
-// immediately. A client is disconnected if its user has lost a permission or can no longer log in.
+// RefreshUsers applies a changed users file or revocation list to open connections. New permissions
+// take effect immediately.
+// A client is disconnected if its user has lost a permission or can no longer log in.
 func (s *Server) RefreshUsers() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,6 +128,11 @@ func (s *Server) RefreshUsers() {
 }
 
 func (c *Conn) refreshUser() {
+	if err := c.checkCertificate(); err != nil {
+		c.s.cfg.Logger.Info("client disconnected because its certificate was revoked", "remote", c.Host, "reason", err)
+		c.evict(err.Error())
+		return
+	}
 	was := c.user.Load()
 	for was != nil {
 		now := c.s.cfg.Users.Revalidate(was)

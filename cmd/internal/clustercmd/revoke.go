@@ -1,0 +1,225 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+	"baton/node/auth/certs"
+	"baton/node/auth/revocation"
+)
+
+// CertRevokeCommand returns the command "cert revoke".
+func CertRevokeCommand() *cobra.Command {
+	var o cli.OperatorFlags
+	var force forceFlag
+	var serial, file string
+	c := &cobra.Command{
+		Use:   "revoke [DIR] [NAME]",
+		Short: "Revoke certificates on all nodes",
+		Long: `Revoke all certificates that were issued until now to the user or node NAME.
+Certificates that you issue afterwards are valid. If a name is ambiguous, write
+user/NAME or node/NAME, or name the directory DIR as for baton cert issue. To
+revoke a single certificate, use --file or --serial. A revocation is permanent,
+and does not change the user's password.
+
+Nodes close the connections that use a revoked certificate. The command needs no
+leader. It succeeds after all running members have confirmed the revocation. A
+member that is down applies the revocation when it connects to ZooKeeper.`,
+		Example: "  baton cert revoke billing\n" +
+			"  baton cert revoke --file old/tls.crt\n" +
+			"  baton cert revoke --serial 5F3A9C01",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			req, err := parseRevocation(args, serial, file)
+			if err != nil {
+				return err
+			}
+			d, err := o.Discover(cmd.Context())
+			if err != nil {
+				return err
+			}
+			send := func(ctx context.Context, dryRun bool) (adminapi.Revoked, error) {
+				req.DryRun, req.RevokedAt = dryRun, time.Now()
+				return revokeOnNodes(ctx, o.Target, d, req, force.set)
+			}
+			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+				r, err := send(cmd.Context(), true)
+				return cli.Effectf("This permanently revokes %s and closes the affected connections.%s", r.Entry, describeInUse(r, " ")), err
+			}); !ok {
+				return err
+			}
+			r, err := send(cmd.Context(), false)
+			if err != nil {
+				return err
+			}
+			note := describeInUse(r, "\n")
+			if len(r.Offline) > 0 {
+				note += "\nNot connected to ZooKeeper: " + strings.Join(r.Offline, ", ") + ". A node applies the revocation when it connects."
+			}
+			return cli.Printf(cmd, r, "Revoked %s on %s.%s\n", r.Entry, strings.Join(r.Enforced, ", "), note)
+		},
+	}
+	c.Flags().StringVar(&file, "file", "", "revoke only the certificate in this PEM `file`")
+	c.Flags().StringVar(&serial, "serial", "", "revoke only the certificate with this hexadecimal serial `number`")
+	for _, name := range []string{"file", "serial"} {
+		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil)
+	}
+	cli.Annotate(c, cli.Unattended)
+	cli.AddConfirmFlags(c)
+	force.addFlag(c)
+	o.AddFlags(c)
+	return c
+}
+
+func describeInUse(r adminapi.Revoked, separator string) string {
+	if len(r.InUse) == 0 {
+		return ""
+	}
+	return separator + strings.Join(r.InUse, ", ") + " cannot replicate until you install a new certificate from baton cert issue."
+}
+
+// parseRevocation converts the arguments of "cert revoke" to a request.
+func parseRevocation(args []string, serial, file string) (r adminapi.Revoke, err error) {
+	if len(args) == 1 && file == "" && slices.Contains([]string{".crt", ".pem"}, filepath.Ext(args[0])) {
+		args, file = nil, args[0]
+	}
+	if len(slices.DeleteFunc([]string{strings.Join(args, ""), serial, file}, func(s string) bool { return s == "" })) != 1 {
+		return r, cli.UsageError("specify exactly one of NAME, --file and --serial, as in: baton cert revoke billing")
+	}
+	switch {
+	case serial != "":
+		if r.Serial, err = revocation.ParseSerial(serial); err != nil {
+			return r, cli.UsageError("--serial: %w", err)
+		}
+	case file != "":
+		return readRevocation(file)
+	case len(args) == 2:
+		r, err = readRevocation(certs.FilesIn(filepath.Join(args...)).Cert)
+		r.Serial, r.Expires = "", time.Time{}
+	case strings.Contains(args[0], "/"):
+		if r.Kind, r.Name, _ = strings.Cut(args[0], "/"); r.Kind != revocation.Node && r.Kind != revocation.User {
+			return r, cli.UsageError("invalid name %q: use NAME, user/NAME or node/NAME, or pass a certificate with --file", args[0])
+		}
+	default:
+		r.Name = args[0]
+	}
+	return r, err
+}
+
+// readRevocation returns the request that revokes the certificate in a file.
+func readRevocation(file string) (r adminapi.Revoke, err error) {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return r, cli.UsageError("cannot read the certificate: %w", err)
+	}
+	leaf, err := certs.ParseLeaf(file, data)
+	if err != nil {
+		return r, cli.UsageError("cannot revoke %s: %w; specify the certificate of a node or a user", file, err)
+	}
+	name, _ := certs.NameOf(leaf)
+	c := certs.Describe(leaf)
+	return adminapi.Revoke{Cluster: name.Cluster, Entry: revocation.Entry{Kind: c.Kind, Name: c.Name, Serial: c.Serial, Expires: leaf.NotAfter}}, nil
+}
+
+// revokeOnNodes sends a revocation to one node, which distributes it through ZooKeeper. It then
+// sends the revocation to each reachable node that has not confirmed it. It fails unless all
+// running members enforce the revocation.
+func revokeOnNodes(ctx context.Context, at cli.Target, d cli.Cluster, req adminapi.Revoke, force bool) (result adminapi.Revoked, err error) {
+	var enforced, unconfirmed []string
+	var failure error
+	for _, n := range d.Nodes {
+		id := n.Member.Data.Node
+		if n.Err != nil || slices.Contains(enforced, id) {
+			failure = cmp.Or(failure, n.Err)
+			continue
+		}
+		r, err := (&adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes, Force: force}).Revoke(ctx, req)
+		if err != nil {
+			failure, unconfirmed = err, append(unconfirmed, id)
+			continue
+		}
+		if req.DryRun {
+			return r, nil
+		}
+		result, enforced, unconfirmed = r, append(enforced, r.Enforced...), append(unconfirmed, r.Pending...)
+	}
+	if len(enforced) == 0 {
+		return result, explainNoResponse(d, failure)
+	}
+	without := func(ids, omit []string) []string {
+		slices.Sort(ids)
+		return append([]string{}, slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return slices.Contains(omit, id) })...)
+	}
+	result.Enforced, result.Pending = without(enforced, nil), without(unconfirmed, enforced)
+	result.Offline, result.InUse = without(result.Offline, enforced), without(result.InUse, nil)
+	if len(result.Pending) > 0 {
+		return result, fmt.Errorf("the revocation of %s is in effect on %s, but not confirmed by %s; "+
+			"check that those nodes reach ZooKeeper and run this version of Baton, and run the command again",
+			result.Entry, strings.Join(result.Enforced, ", "), strings.Join(result.Pending, ", "))
+	}
+	return result, nil
+}
+
+// explainNoResponse returns the error for a request that no node has carried out.
+func explainNoResponse(d cli.Cluster, failure error) error {
+	if errors.Is(failure, adminapi.ErrDenied) || slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Err == nil }) {
+		if strings.Contains(failure.Error(), "404") {
+			return fmt.Errorf("%w; upgrade the nodes, because earlier versions do not support revocation", failure)
+		}
+		return failure
+	}
+	return cli.Exit(cli.ExitUnreachable, cmp.Or(failure, errors.New("no node is running: see baton status")))
+}
+
+// CertRevocationsCommand returns the command "cert revocations".
+func CertRevocationsCommand() *cobra.Command {
+	var o cli.OperatorFlags
+	c := &cobra.Command{
+		Use:   "revocations",
+		Short: "List the revoked certificates",
+		Long: `List the revocations of baton cert revoke and baton member remove. An entry
+without a serial number covers all certificates that were issued to the holder
+until the time of the revocation.`,
+		Example: "  baton cert revocations",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			d, err := o.Discover(cmd.Context())
+			if err != nil {
+				return err
+			}
+			var all revocation.List
+			var failure error
+			answered := false
+			for _, n := range d.Nodes {
+				var list revocation.List
+				if err = n.Err; err == nil {
+					list.Entries, err = (&adminapi.Client{Address: n.Member.Data.Admin, HTTP: o.Nodes}).Revocations(cmd.Context())
+				}
+				all, failure, answered = all.Merge(list), cmp.Or(err, failure), answered || err == nil
+			}
+			if !answered {
+				return explainNoResponse(d, failure)
+			}
+			return cli.PrintTable(cmd, all.Entries, "KIND\tNAME\tSERIAL\tREVOKED\tREASON", revocationRow)
+		},
+	}
+	o.AddFlags(c)
+	return c
+}
+
+func revocationRow(e revocation.Entry) string {
+	reason := "cert revoke"
+	if e.Removed {
+		reason = "member remove"
+	}
+	return cli.Row("%s\t%s\t%s\t%s\t%s", cmp.Or(e.Kind, "-"), cmp.Or(e.Name, "-"), cmp.Or(e.Serial, "all"), e.RevokedAt.Local().Format(time.DateTime), reason)
+}

@@ -1,0 +1,82 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+
+	"baton/node/admin/adminapi"
+	"baton/node/auth/certs"
+	"baton/node/auth/revocation"
+)
+
+// Revoker manages the cluster's certificate revocation list.
+type Revoker interface {
+	Revocations() []revocation.Entry
+	// Revoke adds an entry and waits for the other nodes. Unless force is set, it returns an
+	// [adminapi.QuorumRiskError] if the cluster would lose quorum.
+	Revoke(ctx context.Context, r adminapi.Revoke, force bool) (adminapi.Revoked, error)
+}
+
+// revokeRoute is exempt from [Server.CloseRevoked], so that operators can revoke their own
+// certificate and still receive the result.
+const revokeRoute = "POST /v1/revocations"
+
+func (s *Server) handleRevocations(w http.ResponseWriter, _ *http.Request) {
+	writeJSON(w, nonNil(s.cfg.Revoker.Revocations()))
+}
+
+func (s *Server) handleRevoke(w http.ResponseWriter, r *http.Request) {
+	var req adminapi.Revoke
+	if !decodeBody(w, r, 4<<10, &req) {
+		return
+	}
+	result, err := s.cfg.Revoker.Revoke(r.Context(), req, isForced(r))
+	if err != nil {
+		code := "revocation_refused"
+		if _, risky := errors.AsType[adminapi.QuorumRiskError](err); risky {
+			code = adminapi.CodeQuorumRisk
+		}
+		auditDetail(w, " "+strings.TrimSpace(req.Name+" "+req.Serial))
+		writeError(w, http.StatusConflict, code, err.Error())
+		return
+	}
+	auditDetail(w, " "+result.Entry.String())
+	if len(result.Pending) > 0 {
+		auditFailure(w, "not confirmed by "+strings.Join(result.Pending, ", "))
+	}
+	if o, ok := w.(*auditWriter); ok {
+		o.dryRun = req.DryRun
+	}
+	writeJSON(w, result)
+}
+
+// trackRequest registers a running request for [Server.CloseRevoked]. The caller calls the result
+// when the request ends.
+func (s *Server) trackRequest(rt route, r *http.Request) (done func()) {
+	c, ok := r.Context().Value(connKey{}).(*certs.Conn)
+	if !ok || rt.pattern == revokeRoute {
+		return func() {}
+	}
+	s.running.Store(c, nil)
+	return func() { s.running.Delete(c) }
+}
+
+// CloseRevoked aborts the running requests, such as event streams and backups, whose client
+// certificate is no longer accepted. Idle connections stay open, because each request is checked.
+func (s *Server) CloseRevoked() {
+	for key := range s.running.Range {
+		if c := key.(*certs.Conn); c.CheckCertificate() != nil {
+			c.Close()
+		}
+	}
+}
+
+// checkCertificate returns an error if the request's client certificate is no longer accepted.
+func checkCertificate(r *http.Request) error {
+	if c, ok := r.Context().Value(connKey{}).(*certs.Conn); ok {
+		return c.CheckCertificate()
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package nodetest_test
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node"
+	"baton/node/admin/adminapi"
+	"baton/node/auth/certs"
+	"baton/node/auth/certs/certstest"
+	"baton/node/auth/revocation"
+	"baton/node/nodetest"
+)
+
+func TestCertificateRevocation(t *testing.T) {
+	a, dirs := issueNodeCertificates(t)
+	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.TLS = dirs[cfg.ID] }})
+	leader := c.Healthy()
+	other := c.Followers(leader)[0]
+	ctx, cancel := context.WithTimeout(t.Context(), nodetest.WaitTimeout)
+	defer cancel()
+	api := func(k *certs.Keys, id string) *adminapi.Client {
+		return &adminapi.Client{Address: c.Status(id).Addresses.Admin, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: k.NodeClientConfig("")})}
+	}
+	requireRevoked := func(k *certs.Keys) {
+		for _, id := range c.Running() {
+			_, err := api(k, id).Status(ctx)
+			require.ErrorContains(t, err, "was revoked", id)
+		}
+	}
+	connect := func(k *certs.Keys) (conn *tls.Conn, reply string) {
+		conn, err := tls.Dial("tcp", c.Stomp(c.Leader()), k.NodeClientConfig(""))
+		require.NoError(t, err)
+		t.Cleanup(func() { conn.Close() })
+		conn.SetDeadline(time.Now().Add(nodetest.WaitTimeout))
+		fmt.Fprint(conn, "CONNECT\naccept-version:1.2\nhost:x\n\n\x00")
+		b := make([]byte, 1024)
+		n, _ := conn.Read(b)
+		return conn, string(b[:n])
+	}
+	root, ann, otherCert := certstest.Keys(t, a, certs.User, "root"), certstest.Keys(t, a, certs.User, "ann"), certstest.Keys(t, a, certs.Node, other)
+
+	// A revocation closes open connections, and reaches a node that was down.
+	conn, reply := connect(ann)
+	require.Contains(t, reply, "CONNECTED")
+	events, err := api(ann, leader).HTTP.Get("http://" + c.Status(leader).Addresses.Admin + "/v1/events")
+	require.NoError(t, err)
+	defer events.Body.Close()
+	c.Stop(other)
+	r, err := api(root, c.Followers(leader)[0]).Revoke(ctx, adminapi.Revoke{Entry: revocation.Entry{Name: "ann"}})
+	require.NoError(t, err)
+	require.Empty(t, r.Pending)
+	require.Equal(t, []string{other}, r.Offline)
+	rest, _ := io.ReadAll(conn)
+	require.Contains(t, string(rest), "was revoked")
+	_, err = io.ReadAll(events.Body)
+	require.Error(t, err)
+	_, reply = connect(ann)
+	require.Contains(t, reply, "was revoked")
+	_, err = api(root, leader).Revoke(ctx, adminapi.Revoke{Entry: revocation.Entry{Name: leader}})
+	require.ErrorContains(t, err, "would lose quorum")
+	c.StartNodes(other)
+	requireRevoked(ann)
+	c.Healthy()
+	_, reply = connect(certstest.Keys(t, a, certs.User, "ann"))
+	require.Contains(t, reply, "CONNECTED", "a later certificate is valid")
+
+	// A removed node can join again only with a new certificate.
+	c.ChangeMembers(nil, []string{other})
+	require.Eventually(t, func() bool { _, err := api(otherCert, c.Leader()).Status(ctx); return err != nil }, nodetest.WaitTimeout, 10*time.Millisecond)
+	c.Stop(other)
+	c.Wipe(other)
+	dirs[other] = certstest.TempDir(t, a, certs.Node, other, time.Now(), certs.Lifetime)
+	c.StartNodes(other)
+	c.ChangeMembers([]string{other}, nil)
+	c.Healthy()
+	requireRevoked(otherCert)
+
+	// The local copy applies without ZooKeeper.
+	c.StopZooKeeper()
+	c.StopAll()
+	c.StartNodes(leader)
+	requireRevoked(ann)
+}

@@ -1,0 +1,167 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/auth"
+	"baton/node/auth/revocation"
+	"baton/node/sleep"
+	"baton/repl/quorum"
+	"baton/zkclient/group"
+)
+
+const (
+	// maxClockLead is how far an operator's clock may be ahead of the node's clock.
+	maxClockLead = time.Hour
+	// confirmPollInterval is the time between two checks of the other nodes' digests.
+	confirmPollInterval = 10 * time.Millisecond
+)
+
+// Revocations implements [admin.Revoker].
+func (v *revocations) Revocations() []revocation.Entry { return v.list.Load().Entries }
+
+// Revoke implements [admin.Revoker]. Without ZooKeeper, it revokes on this node only and reports
+// the other members as pending.
+func (v *revocations) Revoke(ctx context.Context, r adminapi.Revoke, force bool) (result adminapi.Revoked, err error) {
+	if result.Entry, err = v.completeEntry(r); err != nil {
+		return result, err
+	}
+	if result.InUse, err = v.checkQuorum(result.Entry); err != nil && !force {
+		return result, err
+	}
+	l, err := v.list.Load().Add(result.Entry)
+	if err != nil || r.DryRun {
+		return result, err
+	}
+	v.apply(l)
+	if err := v.sync(ctx); err != nil {
+		if saveErr := v.save(); saveErr != nil {
+			return result, fmt.Errorf("cannot store the revocation in ZooKeeper (%w) or on disk (%w); run the command again", err, saveErr)
+		}
+		result.Enforced = []string{v.n.cfg.ID}
+		result.Pending = slices.DeleteFunc(slices.Clone(l.Membership.Nodes), func(id string) bool { return id == v.n.cfg.ID })
+		return result, nil
+	}
+	// The znode of a node that has just crashed expires within this time.
+	ctx, cancel := context.WithTimeout(ctx, 2*v.n.cfg.SessionTimeout)
+	defer cancel()
+	for {
+		result.Enforced, result.Pending, result.Offline = v.sortByConfirmation(v.n.group.Snapshot())
+		if len(result.Pending) == 0 || !sleep.For(ctx, confirmPollInterval) {
+			return result, nil
+		}
+	}
+}
+
+// completeEntry validates a request, and fills in the kind and the time of its entry.
+func (v *revocations) completeEntry(r adminapi.Revoke) (e revocation.Entry, err error) {
+	if v.n.certs.keys == nil {
+		return e, fmt.Errorf("node %s does not use TLS, so it accepts no certificates", v.n.cfg.ID)
+	}
+	if own, _ := v.n.certs.keys.Name(); r.Cluster != "" && r.Cluster != own.Cluster {
+		return e, fmt.Errorf("the certificate belongs to cluster %q, but this is cluster %q; select the cluster with --cluster", r.Cluster, own.Cluster)
+	}
+	// The operator's clock dates the certificates, so the later of the two clocks applies.
+	e = revocation.Entry{Kind: r.Kind, Name: r.Name, RevokedAt: time.Now().UTC()}
+	if lead := r.RevokedAt.Sub(e.RevokedAt); lead > maxClockLead {
+		return e, fmt.Errorf("the client's clock is %s ahead of the clock of %s; correct the clocks", lead.Round(time.Second), v.n.cfg.ID)
+	} else if lead > 0 {
+		e.RevokedAt = r.RevokedAt.UTC()
+	}
+	if r.Serial != "" {
+		e.Expires = r.Expires
+		if e.Serial, err = revocation.ParseSerial(r.Serial); err != nil || e.Name == "" && e.Kind == "" {
+			return e, err
+		}
+	}
+	switch e.Kind {
+	case "":
+		e.Kind, err = v.resolveKind(e.Name)
+	case revocation.Node, revocation.User:
+	default:
+		err = fmt.Errorf("cannot revoke a certificate of the kind %.20q: use node or user", e.Kind)
+	}
+	if err == nil && CheckID(e.Name) != nil {
+		err = auth.CheckName(e.Name)
+	}
+	return e, err
+}
+
+// resolveKind returns whether a name belongs to a node or a user. It rejects an unknown name, so
+// that a typing error is not reported as a success.
+func (v *revocations) resolveKind(name string) (string, error) {
+	l := v.list.Load()
+	listed := func(kind string) bool {
+		return slices.ContainsFunc(l.Entries, func(e revocation.Entry) bool { return e.Kind == kind && e.Name == name })
+	}
+	isNode := listed(revocation.Node) || slices.Contains(l.Membership.Nodes, name) ||
+		slices.ContainsFunc(v.n.group.Snapshot().Members, func(m group.Member) bool { return m.Data.Node == name })
+	isUser := listed(revocation.User) || v.n.users.auth != nil && v.n.users.auth.Users().Knows(name)
+	switch {
+	case name == "":
+		return "", errors.New("the request needs a name or a serial number")
+	case isNode && isUser:
+		return "", fmt.Errorf("%s is both a node and a user; specify node/%[1]s or user/%[1]s", name)
+	case isNode:
+		return revocation.Node, nil
+	case isUser || v.n.users.auth == nil: // without a users file, any name can be a user
+		return revocation.User, nil
+	}
+	return "", fmt.Errorf("unknown user or node %q; to revoke its certificates anyway, specify user/%[1]s or node/%[1]s", name)
+}
+
+// checkQuorum returns the running nodes whose certificate e revokes. It also returns an error if
+// the other running members would be too few for a quorum.
+func (v *revocations) checkQuorum(e revocation.Entry) (inUse []string, err error) {
+	snap, l, remaining := v.n.group.Snapshot(), v.list.Load(), map[string]bool{}
+	for _, m := range snap.Members {
+		c := revocation.Certificate{Kind: revocation.Node, Name: m.Data.Node, Serial: m.Data.Serial}
+		if e.Covers(c) {
+			inUse = append(inUse, c.Name)
+		} else if slices.Contains(l.Membership.Nodes, c.Name) && m.Data.Trouble == "" {
+			remaining[c.Name] = true
+		}
+	}
+	slices.Sort(inUse)
+	inUse = slices.Compact(inUse)
+	affectsMember := slices.ContainsFunc(inUse, func(id string) bool { return slices.Contains(l.Membership.Nodes, id) })
+	if snap.Cluster != nil && affectsMember && len(remaining) < quorum.Size(snap.Cluster.Replicas) {
+		err = adminapi.QuorumRiskError(fmt.Sprintf("refusing to revoke the certificate that %s uses: the cluster would lose quorum; "+
+			"install a new certificate first, and then revoke the old one with --file or --serial", strings.Join(inUse, ", ")))
+	}
+	return inUse, err
+}
+
+// sortByConfirmation groups the members by whether they enforce this node's list. Nodes of earlier
+// versions publish no digest, so they remain pending.
+func (v *revocations) sortByConfirmation(snap group.Snapshot) (enforced, pending, offline []string) {
+	l := v.list.Load()
+	digest, ids := l.Digest(), slices.Concat(l.Membership.Nodes, []string{v.n.cfg.ID})
+	if snap.Cluster != nil {
+		ids = append(ids, snap.Cluster.Target...)
+	}
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		var newest *group.MemberData
+		for _, m := range snap.Members {
+			if m.Data.Node == id && (newest == nil || m.Data.State != adminapi.RoleRefused) {
+				newest = &m.Data
+			}
+		}
+		switch {
+		case id == v.n.cfg.ID || newest != nil && (newest.Revocations == digest || newest.Revocations == digestWithoutTLS):
+			enforced = append(enforced, id)
+		case newest == nil && snap.Connected:
+			offline = append(offline, id)
+		default:
+			pending = append(pending, id)
+		}
+	}
+	return enforced, pending, offline
+}
