@@ -103,10 +103,11 @@ func (p *Target) knownAddresses() AddressBook {
 }
 
 // checkNode returns [ErrWrongNode] if a status does not come from the expected node of this cluster.
-// Another cluster may have taken over a cached address.
+// Another cluster may have taken over a cached address. A node with an empty data directory has no
+// cluster ID, and matches by its node ID and ZooKeeper path.
 func (b AddressBook) checkNode(id string, s adminapi.Status) error {
 	switch {
-	case b.ClusterID != "" && s.ClusterID != b.ClusterID, s.ZooKeeper.Path != b.Path:
+	case b.ClusterID != "" && s.ClusterID != "" && s.ClusterID != b.ClusterID, s.ZooKeeper.Path != b.Path:
 		return fmt.Errorf("%w: the last known address of %s belongs to a different cluster", ErrWrongNode, id)
 	case s.Node != id:
 		return fmt.Errorf("%w: the last known address of %s belongs to %s", ErrWrongNode, id, s.Node)

@@ -138,3 +138,23 @@ func TestContextDiscoversNodesWithoutZooKeeper(t *testing.T) {
 	follower.Close()
 	expect(t, "queue list --cluster prod", cli.ExitOK, "orders") // the leader's address is cached
 }
+
+// A node with an empty data directory has no cluster ID yet. A forced recovery needs its status.
+func TestEndpointsDiscoverPeerWithEmptyDisk(t *testing.T) {
+	isolate(t)
+	serve := func(s adminapi.Status) string {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/v1/status" {
+				http.NotFound(w, r)
+				return
+			}
+			require.NoError(t, json.NewEncoder(w).Encode(s))
+		}))
+		t.Cleanup(server.Close)
+		return server.Listener.Addr().String()
+	}
+	empty := serve(adminapi.Status{Node: "n2", Role: adminapi.RoleElecting})
+	survivor := serve(adminapi.Status{Node: "n1", ClusterID: "ours", Role: adminapi.RoleElecting, Peers: []adminapi.Peer{{Node: "n2", Admin: empty}}})
+	_, output := run(t, "status --endpoints "+survivor)
+	require.Regexp(t, `n2 +electing`, output)
+}
