@@ -148,7 +148,7 @@ func assessCluster(d cli.Cluster) clusterStatus {
 		s.Health = "degraded"
 	}
 	for _, trouble := range troubles {
-		if !strings.Contains(s.Reason, trouble) {
+		if cause, _, _ := strings.Cut(trouble, "; "); !strings.Contains(s.Reason, cause) { // the nodes may word the effect differently
 			s.Reason = strings.TrimPrefix(s.Reason+"; "+trouble, "; ")
 		}
 	}

@@ -45,7 +45,7 @@ func (f *finder) checkNode(n adminapi.NodeReport) {
 		f.addNode(p, s.Node, "halted", fmt.Sprintf(": cannot apply the batch at position %d: %s", h.Position, why))
 	}
 	f.checkLogs(s)
-	f.checkCertificate(s)
+	f.checkCertificate(n)
 	f.checkZooKeeperPassword(s)
 	f.checkConfiguration(n)
 }
@@ -123,8 +123,8 @@ func (f *finder) checkLogs(s *adminapi.Status) {
 		"", "quarantined log: "+strings.Join(names, ", ")+" in the data directory")
 }
 
-func (f *finder) checkCertificate(s *adminapi.Status) {
-	sec := s.Security
+func (f *finder) checkCertificate(n adminapi.NodeReport) {
+	s, sec := n.Status, n.Status.Security
 	p := Problem{Kind: CertificateExpiry, Degrades: sec.Problem != "", reason: s.Node + ": " + sec.Problem, Command: command("cert issue", "DIR", s.Node),
 		Action: "Renew the certificate. DIR is the directory that baton cluster init created."}
 	left, which := sec.Expires.Sub(s.Now), "certificate"
@@ -137,7 +137,9 @@ func (f *finder) checkCertificate(s *adminapi.Status) {
 	}
 	switch {
 	case sec.Problem != "":
-		if left > 0 { // the reload failed
+		if n.IsNonMember(f.Members) { // removing a member revokes its certificate
+			p.Severity, p.Degrades, p.Action = Warning, false, s.Node+" is not a member. Stop it, or install a valid certificate before you add it."
+		} else if left > 0 { // the reload failed
 			p.Action, p.Command = "Correct the file. The node uses its previous certificate, so do not restart it before then.", logsCommand(s.Node)
 		}
 		f.addNode(p, s.Node, "certificate unusable", ": "+sec.Problem)
