@@ -30,6 +30,7 @@ type poller struct {
 	seenAt  time.Time
 	err     string
 	refused bool
+	denied  bool     // the node rejected the credentials in the last request
 	samples []sample // recent samples for computing rates
 	lag     series
 }
@@ -105,7 +106,7 @@ func (p *poller) recordError(err error) {
 	p.source.mu.Lock()
 	defer p.source.mu.Unlock()
 	p.err = component.Clean(strings.TrimPrefix(err.Error(), "cannot reach node at "+p.client.Address+": ")) // the node's card shows the address
-	p.refused = errors.Is(err, syscall.ECONNREFUSED)
+	p.refused, p.denied = errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, adminapi.ErrDenied)
 }
 
 // rateWindow is the period over which rates are averaged.
@@ -131,7 +132,7 @@ func (p *poller) recordStatus(st adminapi.Status) {
 	for len(p.samples) > 2 && st.Now.Sub(p.samples[1].at) >= rateWindow || len(p.samples) > samplesMax {
 		p.samples = p.samples[1:]
 	}
-	p.status, p.seenAt, p.err, p.refused = st, now, "", false
+	p.status, p.seenAt, p.err, p.refused, p.denied = st, now, "", false, false
 	if st.Node != "" {
 		p.id = st.Node
 	}

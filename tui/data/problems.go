@@ -16,6 +16,10 @@ func (s *Snapshot) findProblems() []problem.Problem {
 	if s.Launched && (s.Epoch == 0 || s.Health == HealthStarting) || len(s.Nodes) == 0 && !zooKeeperFailed {
 		return nil
 	}
+	if n := s.findDenyingNode(); n != nil {
+		return []problem.Problem{{Kind: problem.Configuration, Severity: problem.Critical, Object: problem.OnCluster, Label: "console", Count: 1, Cause: n.Error,
+			Action: "Restart the console with valid credentials. The cluster may still serve clients.", Command: "baton help security"}}
+	}
 	c := problem.Cluster{Now: s.At, Members: s.Tree.Registered, ZooKeeperUnreachable: zooKeeperFailed}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
@@ -39,6 +43,16 @@ func (s *Snapshot) findProblems() []problem.Problem {
 		list[0].Action = "Check this host's access to the admin ports, and the console's TLS flags. The cluster may still serve clients."
 	}
 	return list
+}
+
+// findDenyingNode returns a node that rejects the console's credentials, if no node returns its status.
+// The state of the cluster is then unknown.
+func (s *Snapshot) findDenyingNode() *Node {
+	i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.Denied })
+	if i < 0 || slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Fresh != Never && n.Error == "" }) {
+		return nil
+	}
+	return &s.Nodes[i]
 }
 
 // findUnreachableMember detects a console that cannot reach a running cluster. If no node has ever

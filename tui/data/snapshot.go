@@ -90,6 +90,7 @@ type Node struct {
 	SeenAt   time.Time // time of the last response; zero if none
 	Error    string    // error of the last request; "" on success
 	Refused  bool      // the last request failed with "connection refused"
+	Denied   bool      // the node rejected the credentials in the last request
 	Status   adminapi.Status
 	CPU      float64 // CPU usage in percent of one core; -1 if unknown
 	InRate   float64 // enqueued messages per second; -1 if unknown

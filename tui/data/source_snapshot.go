@@ -67,7 +67,7 @@ func (s *Source) collectState(snap *Snapshot) {
 func (p *poller) nodeState(now time.Time) Node {
 	cfg := p.source.cfg
 	n := Node{
-		ID: p.id, Admin: p.client.Address, SeenAt: p.seenAt, Error: p.err, Refused: p.refused,
+		ID: p.id, Admin: p.client.Address, SeenAt: p.seenAt, Error: p.err, Refused: p.refused, Denied: p.denied,
 		Status: p.status, CPU: -1, InRate: -1, OutRate: -1, ByteRate: -1, Lag: p.lag.list(),
 	}
 	switch age := now.Sub(p.seenAt); {
