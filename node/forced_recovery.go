@@ -41,14 +41,15 @@ func (e elections) Recover(ctx context.Context, request adminapi.RecoveryRequest
 		return adminapi.Recovery{}, fmt.Errorf("%w; nothing was changed", err)
 	}
 	report := r.report()
-	switch {
-	case !apply:
+	if !apply {
 		return report, nil
-	case request.Source != report.Source || request.Version != report.Version:
-		return report, errors.New("the cluster changed after the preview: run the command again; nothing was changed")
-	case r.view.Exists:
+	}
+	if err := r.checkPreview(request); err != nil {
+		return report, err
+	}
+	if r.view.Exists {
 		err = g.WriteCluster(ctx, ClusterData(r.next), r.view.Version)
-	default:
+	} else {
 		err = g.CreateCluster(ctx, ClusterData(r.next))
 	}
 	report.Epoch = uint64(r.next.Epoch)
@@ -71,7 +72,7 @@ func planRecovery(snap group.Snapshot, progress group.ProgressData, nodes []admi
 	for _, m := range snap.Members {
 		i := slices.IndexFunc(nodes, func(s adminapi.RecoveryNode) bool { return s.Node == m.Data.Node })
 		if i < 0 && m.Data.Node != "" {
-			return nil, fmt.Errorf("%s is running, but the request lacks its status", m.Data.Node)
+			return nil, fmt.Errorf("%s is running, but the request lacks its status: check that its admin API is reachable", m.Data.Node)
 		}
 		// The znode of a killed process remains until its session expires.
 		if slices.ContainsFunc(nodes, func(s adminapi.RecoveryNode) bool {
@@ -107,6 +108,14 @@ func planRecovery(snap group.Snapshot, progress group.ProgressData, nodes []admi
 		r.progress = ProgressOf(progress)
 	}
 	return r, nil
+}
+
+// checkPreview returns an error unless the plan matches the preview that the operator confirmed.
+func (r *recovery) checkPreview(confirmed adminapi.RecoveryRequest) error {
+	if confirmed.Source != r.chosen || confirmed.Version != r.view.Version {
+		return errors.New("the cluster changed after the preview: run the command again; nothing was changed")
+	}
+	return nil
 }
 
 // checkRecoveryNeeded refuses a forced recovery of a cluster that does not need one.
