@@ -31,10 +31,11 @@ the possible data loss. After you confirm, the cluster continues from the newest
 intact log. A single flipped bit in a batch is corrected. Logs that diverge from
 the chosen log are quarantined, not deleted.
 
-A quorum of the members must be running. If a node that is down may still have
-the data, start that node instead.
+If a node that is down may still have the data, start that node instead. A
+majority of the member IDs must be running. For a lost host, start a node with the
+same ID and an empty data directory on any host.
 
-Any running node carries out the recovery, and records it in its audit log. The
+Any running node can perform the recovery, and records it in its audit log. The
 cluster needs no leader. The recovery needs the admin role, and --dry-run needs
 the view role.`,
 		Example: "  baton cluster recover --dry-run\n  baton cluster recover",
