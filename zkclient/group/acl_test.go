@@ -75,6 +75,7 @@ func testRotation(t *testing.T, addr string) {
 	require.NoError(t, forged.Close())
 	require.NoError(t, attacker.CreateAll(ctx, e.path+"/left/behind"))
 	require.NoError(t, attacker.CreateAll(ctx, e.path+"/hidden"))
+	require.NoError(t, attacker.CreateAll(ctx, e.path+"/revocations/cluster")) // imitates a nested group
 	require.NoError(t, attacker.SetACL(ctx, e.path+"/hidden", evil))
 	require.NoError(t, attacker.SetACL(ctx, e.path+"/cluster", append(zk.WorldACL(zk.PermAll), evil...)))
 
@@ -84,7 +85,7 @@ func testRotation(t *testing.T, addr string) {
 	e.until(leader, "only the follower returns", holds(data("n1", 0), data("n2", 0)))
 	require.Eventually(t, func() bool { return len(e.membersSeenBy(leaderClient)) == 2 }, waitMax, poll)
 	e.requireACL(leaderClient, path.Dir(e.path), onlyNew)
-	for _, p := range []string{path.Dir(e.path), e.path, e.path + "/cluster", e.path + "/progress"} {
+	for _, p := range []string{path.Dir(e.path), e.path, e.path + "/cluster", e.path + "/progress", e.path + "/revocations"} {
 		_, _, err := attacker.Get(ctx, p)
 		require.ErrorIs(t, err, zkclient.ErrAuth, p)
 		_, err = attacker.Set(ctx, p, nil, zkclient.AnyVersion)
