@@ -55,7 +55,7 @@ func TestStatusNamesZooKeeperOutageOnceWithoutLeader(t *testing.T) {
 func TestStatusIgnoresRevokedCertificateOfRemovedNode(t *testing.T) {
 	node := func(s adminapi.Status) cli.Node {
 		s.ZooKeeper.Connected = true
-		return cli.Node{Member: group.Member{Data: group.MemberData{Node: s.Node}}, Status: s}
+		return cli.Node{Member: group.Member{Data: group.MemberData{Node: s.Node, Trouble: s.Security.Problem}}, Status: s}
 	}
 	s := assessCluster(cli.Cluster{Snapshot: group.Snapshot{Cluster: &group.ClusterData{Members: map[string]group.Registration{"n1": {}}}}, Nodes: []cli.Node{
 		node(adminapi.Status{Node: "n1", Role: adminapi.RoleLeader, State: adminapi.StateServing, Quorum: adminapi.Quorum{Replicas: 1, Size: 1, Have: 1, OK: true}}),

@@ -67,7 +67,7 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 		slow.Severity, slow.Degrades, slow.Command, slow.reason = Critical, true, "", cmp.Or(n.Trouble, adminapi.DiskStalledReason(n.Node))
 		f.addNode(slow, n.Node, "disk unresponsive", "; the node cannot store messages")
 		return
-	case n.Trouble != "" && n.Status != nil && n.Status.Halt == nil:
+	case n.Trouble != "" && n.Status != nil && n.Status.Halt == nil && n.Trouble != n.Status.Security.Problem: // checkCertificate reports the latter
 		f.addNode(Problem{Kind: Configuration, Degrades: true, Action: "Find the reason in the logs of " + n.Node + ".", reason: n.Node + ": " + n.Trouble}, n.Node, "unable to lead", ": "+n.Trouble)
 	}
 	s := n.Status
