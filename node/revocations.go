@@ -127,7 +127,11 @@ func (v *revocations) runSync(ctx context.Context) {
 }
 
 // sync merges the lists in ZooKeeper and in memory, revokes removed members, and updates both lists.
-func (v *revocations) sync(ctx context.Context) error {
+func (v *revocations) sync(ctx context.Context) error { return v.syncWith(ctx, revocation.List{}) }
+
+// syncWith is like sync, and also stores the entries of `added`. It applies them only after ZooKeeper
+// has them, because the new digest makes the other nodes read the list.
+func (v *revocations) syncWith(ctx context.Context, added revocation.List) error {
 	if v.n.certs.keys == nil {
 		return nil
 	}
@@ -153,7 +157,7 @@ func (v *revocations) sync(ctx context.Context) error {
 			return nil
 		}
 		// A removal takes effect only after the conditional write, so all nodes use the same time.
-		merged = stored.Merge(merged).WithMembership(membershipOf(snap.Cluster), now).Prune(now)
+		merged = stored.Merge(merged).Merge(added).WithMembership(membershipOf(snap.Cluster), now).Prune(now)
 		if sameList(merged, stored.Prune(now)) {
 			return nil
 		}

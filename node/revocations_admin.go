@@ -39,8 +39,9 @@ func (v *revocations) Revoke(ctx context.Context, r adminapi.Revoke, force bool)
 	if err != nil || r.DryRun {
 		return result, err
 	}
-	v.apply(l)
-	if err := v.sync(ctx); err != nil {
+	err = v.syncWith(ctx, l)
+	v.apply(l) // also without ZooKeeper
+	if err != nil {
 		if saveErr := v.save(); saveErr != nil {
 			return result, fmt.Errorf("cannot store the revocation in ZooKeeper (%w) or on disk (%w); run the command again", err, saveErr)
 		}
