@@ -38,7 +38,7 @@ type Certificate struct {
 }
 
 // Entry revokes one certificate if Serial is set. Otherwise it revokes all certificates of a holder
-// that were issued until RevokedAt.
+// that were issued at or before RevokedAt.
 type Entry struct {
 	Kind      string    `json:"kind,omitempty"` // Node or User; optional with Serial
 	Name      string    `json:"name,omitempty"` // node ID or user name; optional with Serial
