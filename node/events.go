@@ -38,10 +38,18 @@ func (f *repeatFilter) allow(key string) bool {
 	return true
 }
 
-// reportRefusedPeer emits an event for a failed replication handshake, so that both nodes show the
-// reason. The replication server calls it.
+// reportRefusedPeer logs a failed replication handshake. It also emits an event if the peer is
+// authenticated. The replication server calls it.
 func (n *Node) reportRefusedPeer(p repl.Refusal) {
-	if !n.repeats.allow(p.Node + " " + p.Text) {
+	filter := &n.repeats
+	if !p.Authenticated {
+		filter = &n.unauthenticatedRepeats
+	}
+	if !filter.allow(p.Node + " " + p.Text) {
+		return
+	}
+	n.cfg.Logger.Warn("replication handshake failed", "peer", p.Node, "remote", p.Remote, "reason", p.Text)
+	if !p.Authenticated {
 		return
 	}
 	peer := cmp.Or(p.Node, "an unidentified peer")
@@ -50,7 +58,6 @@ func (n *Node) reportRefusedPeer(p repl.Refusal) {
 		text = fmt.Sprintf("%s at %s rejected this node: %s", peer, p.Remote, p.Text)
 	}
 	n.events.Add(adminapi.KindPeerRefused, uint64(n.sealedEpoch()), text, "peer", p.Node, "code", p.Code.String())
-	n.cfg.Logger.Warn("replication handshake failed", "peer", p.Node, "remote", p.Remote, "reason", p.Text)
 }
 
 // reportRecovery emits the events for the recovery of the store. It does not log problems, because

@@ -50,6 +50,9 @@ type Node struct {
 	mail     *mailbox
 	state    roleState
 
+	// unauthenticatedRepeats is separate from repeats, so that unauthenticated peers cannot suppress events.
+	unauthenticatedRepeats repeatFilter
+
 	certs       certificates
 	users       userFile
 	revocations *revocations

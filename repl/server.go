@@ -64,6 +64,9 @@ type Refusal struct {
 	Code   wire.Code
 	Text   string
 	ByPeer bool // true if the peer refused, false if this node did
+	// Authenticated is true if the peer has proved that it knows the replication token. Otherwise
+	// any host that reaches the port can have caused the refusal, and chosen Node and Text.
+	Authenticated bool
 }
 
 // Server accepts replication connections for the lifetime of the node. It authenticates them and
@@ -192,7 +195,7 @@ func (s *Server) runConn(nc net.Conn) {
 		if _, refused := errors.AsType[*transport.RefusedError](err); !refused && !errors.Is(err, io.EOF) {
 			s.cfg.Logger.Warn("replication handshake failed", "peer", peer.Node, keyRemote, remote, keyError, err)
 		}
-		s.reportRefusal(peer.Node, remote, err)
+		s.reportRefusal(peer.Node, remote, conn != nil, err)
 		return
 	}
 	l := s.currentLeader()
@@ -203,17 +206,19 @@ func (s *Server) runConn(nc net.Conn) {
 		s.cfg.Logger.Debug("follower rejected", keyRemote, remote, keyFollower, peer.Node, keyError, r)
 		return
 	}
-	s.reportRefusal(peer.Node, remote, l.serveFollower(conn, peer, attach))
+	s.reportRefusal(peer.Node, remote, true, l.serveFollower(conn, peer, attach))
 }
 
-func (s *Server) reportRefusal(node string, remote net.Addr, err error) {
+func (s *Server) reportRefusal(node string, remote net.Addr, authenticated bool, err error) {
 	var r *transport.RefusedError
 	if s.cfg.Refused == nil || !errors.As(err, &r) || r.Code == wire.CodeNotLeader {
 		return
 	}
-	s.cfg.Refused(Refusal{Node: node, Remote: remote.String(), Code: r.Code, Text: r.Text, ByPeer: r.ByPeer})
+	s.cfg.Refused(Refusal{Node: node, Remote: remote.String(), Code: r.Code, Text: r.Text, ByPeer: r.ByPeer, Authenticated: authenticated})
 }
 
+// handshake authenticates the peer and reads its attach frame. The Conn is not nil if the peer is
+// authenticated, even on error.
 func (s *Server) handshake(nc net.Conn) (*transport.Conn, transport.Peer, wire.Attach, error) {
 	epoch := s.cfg.Sealed()
 	if l := s.currentLeader(); l != nil {
@@ -229,15 +234,15 @@ func (s *Server) handshake(nc net.Conn) (*transport.Conn, transport.Peer, wire.A
 	}
 	_, body, err := conn.Next()
 	if err != nil {
-		return nil, peer, wire.Attach{}, fmt.Errorf("read attach: %w", err)
+		return conn, peer, wire.Attach{}, fmt.Errorf("read attach: %w", err)
 	}
 	switch b := body.(type) {
 	case wire.Attach:
 		return conn, peer, b, nil
 	case wire.Refuse:
-		return nil, peer, wire.Attach{}, &transport.RefusedError{Refuse: b, ByPeer: true}
+		return conn, peer, wire.Attach{}, &transport.RefusedError{Refuse: b, ByPeer: true}
 	}
-	return nil, peer, wire.Attach{}, conn.Refuse(epoch, wire.Refuse{Code: wire.CodeProtocol,
+	return conn, peer, wire.Attach{}, conn.Refuse(epoch, wire.Refuse{Code: wire.CodeProtocol,
 		Text: fmt.Sprintf("received a %s frame, expected an attach frame", body.Type())})
 }
 

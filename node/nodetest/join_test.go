@@ -250,10 +250,9 @@ func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 		heard := c.AwaitEvent("n3", adminapi.KindRefused, nil)
 		require.Contains(t, heard.Text, refusal)
 		require.Zero(t, c.Status("n3").Positions.Append, "nothing was given to it")
-		told := c.AwaitEvent(c.Leader(), adminapi.KindPeerRefused, nil)
-		require.Contains(t, told.Text, refusal, "on the leader's side too")
-		require.Equal(t, "n3", told.Fields["peer"])
+		leader := c.Leader()
 		served(t, c)
+		require.Empty(t, c.Events(leader, adminapi.KindPeerRefused), "an unauthenticated peer added an event")
 	})
 	t.Run("leader has the wrong token", func(t *testing.T) {
 		c := setup(t, 9)

@@ -22,7 +22,7 @@ const (
 	KindStopping     = "node.stopping"
 	KindFailed       = "node.failed"       // a fatal error stops the node
 	KindRefused      = "node.refused"      // the node may not join the cluster
-	KindPeerRefused  = "repl.refused"      // a replication handshake was rejected; fields: peer, code
+	KindPeerRefused  = "repl.refused"      // an authenticated peer was rejected; fields: peer, code
 	KindCertificates = "node.certificates" // certificates were reloaded, are invalid or expire soon
 	KindZKConnected  = "zk.connected"
 	KindZKLost       = "zk.disconnected"
