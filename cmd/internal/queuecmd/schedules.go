@@ -3,6 +3,7 @@ package queuecmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -44,6 +45,12 @@ delivered message carries the ID of its schedule in the header scheduledJobId.`,
 				return err
 			}
 			list, more, err := fetchSchedules(cmd.Context(), admin, l, count)
+			if errors.Is(err, adminapi.ErrDenied) { // the view role may list schedules without their bodies
+				l.Body = 0
+				if list, more, err = fetchSchedules(cmd.Context(), admin, l, count); err == nil && len(list) > 0 {
+					fmt.Fprintln(cmd.ErrOrStderr(), "message bodies are omitted because they need the operate role")
+				}
+			}
 			if err != nil {
 				return err
 			}

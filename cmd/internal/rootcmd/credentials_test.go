@@ -1,9 +1,13 @@
 package rootcmd
 
 import (
+	"bufio"
 	"context"
+	"crypto/tls"
+	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"os"
 	"regexp"
@@ -30,27 +34,28 @@ var adminCommands = map[string]struct {
 	role auth.Role
 }{
 	"status": {"", auth.View}, "queue list": {"", auth.View}, "queue info": {"q", auth.View}, "topic list": {"", auth.View},
-	"subscription list": {"", auth.View}, "schedule list": {"", auth.Operate}, "transaction list": {"", auth.View},
+	"subscription list": {"", auth.View}, "schedule list": {"", auth.View}, "transaction list": {"", auth.View},
 	"client list": {"", auth.View}, "member list": {"", auth.View}, "cert revocations": {"", auth.View},
+	"node ready": {"n1", auth.View}, "cluster rotate-zk-password": {"prod", auth.View}, // the rotation writes only local files
 
 	"queue browse": {"q", auth.Operate}, "queue dead-letters": {"q", auth.Operate}, "queue pause": {"q", auth.Operate},
 	"queue resume": {"q", auth.Operate}, "queue purge": {"q", auth.Operate}, "queue move": {"q --to r", auth.Operate},
 	"queue retry": {"q", auth.Operate}, "schedule delete": {"x", auth.Operate},
 	"transaction commit": {"1:2", auth.Operate}, "transaction rollback": {"1:2", auth.Operate},
 	"cluster transfer-leader": {"--force", auth.Operate}, "node logs": {"n1", auth.Operate}, "audit list": {"--match revoke.none", auth.Operate},
+	"client disconnect": {"target", auth.Operate}, "support-bundle": {"out", auth.Operate},
 
 	"queue delete": {"q", auth.Admin}, "subscription delete": {"c s", auth.Admin}, "backup create": {"out", auth.Admin},
 	"member add": {"n1", auth.Admin}, "member remove": {"n1 --force", auth.Admin}, "member replace": {"n1 --with n1 --force", auth.Admin},
-	"cert revoke": {"--serial 1", auth.Admin}, "node stop": {"n1 --force", auth.Admin},
+	"cert revoke": {"--serial 1", auth.Admin}, "node stop": {"n1 --force", auth.Admin}, "trace": {"", auth.Admin},
 
 	// On an idle, healthy cluster, these commands stop after they have read the status. The route table
 	// covers their other requests.
-	"client disconnect": {"99", auth.View}, "cluster recover": {"", auth.View}, "cluster skip-batch": {"", auth.View},
+	"cluster recover": {"", auth.View}, "cluster skip-batch": {"", auth.View},
 }
 
-// routeOnlyCommands do not report a denial through their exit code, or need more than the admin API.
-// The route table covers their requests.
-var routeOnlyCommands = []string{"", "attach", "trace", "support-bundle", "node ready", "cluster rotate-zk-password"}
+// routeOnlyCommands open the console, which needs a terminal. The route table covers their requests.
+var routeOnlyCommands = []string{"", "attach"}
 
 var deniedPattern = regexp.MustCompile(`authentication (failed|required)|requires the role`)
 
@@ -143,6 +148,22 @@ func TestCredentialsAndRoles(t *testing.T) {
 	memberKeys, err := certs.Open(certs.FilesIn("prod/n1"), "", nil)
 	require.NoError(t, err)
 	publisher := &adminapi.Client{Address: address, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: memberKeys.NodeClientConfig("")})}
+	clientKeys, err := certs.Open(certs.FilesIn("prod/view"), "", nil)
+	require.NoError(t, err)
+	var target net.Conn
+	connectTarget := func() {
+		status, err := publisher.Status(t.Context())
+		require.NoError(t, err)
+		if target != nil {
+			target.Close()
+		}
+		require.Eventually(t, func() bool { list, err := publisher.Connections(t.Context(), ""); return err == nil && len(list) == 0 }, time.Minute, time.Millisecond)
+		target, err = tls.Dial("tcp", status.Addresses.Stomp, clientKeys.NodeClientConfig(""))
+		require.NoError(t, err)
+		fmt.Fprint(target, "CONNECT\naccept-version:1.2\nhost:x\nclient-id:target\n\n\x00")
+		reply, _ := bufio.NewReader(target).ReadString(0)
+		require.Contains(t, reply, "CONNECTED")
+	}
 	for _, c := range credentials {
 		flags, files := connection, certs.Files{CA: "prod/ca.crt"}
 		switch {
@@ -159,8 +180,14 @@ func TestCredentialsAndRoles(t *testing.T) {
 				_, err := publisher.Publish(t.Context(), "q", adminapi.Publish{Text: "x"})
 				require.NoError(t, err)
 			}
+			if name == "client disconnect" {
+				connectTarget()
+			}
 			code, output := run(t, name+" "+command.args+flags+" --timeout 20s")
-			if c.role < command.role {
+			if name == "trace" && c.role >= command.role && strings.Contains(output, "trace a message: ") {
+				output = "" // the admin API accepted the credential, but tokens and node certificates are not STOMP logins
+			}
+			if partial := name == "support-bundle" && c.role == auth.View; c.role < command.role && !partial {
 				assert.NotZero(t, code, "%s with %s", name, c.name)
 			}
 			assert.Equal(t, c.role < command.role, deniedPattern.MatchString(output), "%s with %s: %s", name, c.name, output)
@@ -187,6 +214,7 @@ func TestCredentialsAndRoles(t *testing.T) {
 		}
 		client.CloseIdleConnections()
 	}
+	target.Close()
 }
 
 // requireAllCommandsListed fails if a command accepts the admin token, but is missing from the table.
