@@ -244,6 +244,7 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.history.sampleWorkload(ctx) })
 	loops.Go(func() { n.runReload(ctx) })
 	loops.Go(func() { n.revocations.runSync(ctx) })
+	loops.Go(func() { n.revocations.pollPeers(ctx) })
 	loops.Go(func() { n.revocations.runSave(ctx) })
 	loops.Go(func() {
 		runNameMonitor(ctx, &n.cfg, n.group, map[string]string{n.cfg.ListenRepl: n.replAddr, n.cfg.ListenAdmin: n.adminAddr}, n.fail)

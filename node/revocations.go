@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -30,7 +31,8 @@ import (
 const (
 	revocationsFileName = "REVOCATIONS"
 	// firstSyncTimeout is how long after its start a node delays clients with a certificate while it
-	// has not read the list from ZooKeeper. The node then relies on its local copy.
+	// has not read the list from ZooKeeper. The node then relies on its local copy and on the other
+	// members.
 	firstSyncTimeout = 3 * time.Second
 	// digestWithoutTLS is the digest of a node that accepts no certificates.
 	digestWithoutTLS = "none"
@@ -48,8 +50,17 @@ type revocations struct {
 	digest     atomic.Value             // string; digest of the list that has been applied to open connections
 	leaderLink atomic.Pointer[peerLink] // latest TLS connection to a leader
 
+	peers     atomic.Pointer[map[string]string] // last known admin addresses of the other members, by node ID
+	fromPeers atomic.Pointer[revocation.List]   // lists of the other members; applies only until the first sync
+
 	updating sync.Mutex // serializes changes of list
 	saving   sync.Mutex // serializes writes of the local file
+}
+
+// revocationsFile is the JSON content of the local copy.
+type revocationsFile struct {
+	revocation.List
+	Peers map[string]string `json:"peers,omitempty"` // see revocations.peers
 }
 
 // peerLink is an outgoing connection and the certificate of its server.
@@ -61,6 +72,7 @@ type peerLink struct {
 func newRevocations(n *Node) *revocations {
 	v := &revocations{n: n, wake: make(chan struct{}, 1), unsaved: make(chan struct{}, 1), synced: make(chan struct{})}
 	v.list.Store(&revocation.List{})
+	v.peers.Store(&map[string]string{})
 	v.digest.Store(digestWithoutTLS)
 	return v
 }
@@ -72,19 +84,23 @@ func (v *revocations) load() {
 	if v.n.certs.keys == nil {
 		return
 	}
-	data, readErr := vfs.ReadFile(v.n.disk, v.filePath(), 4<<20)
-	l, err := revocation.Decode(data)
-	if err = errors.Join(readErr, err); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	var f revocationsFile
+	data, err := vfs.ReadFile(v.n.disk, v.filePath(), 4<<20)
+	if err == nil {
+		err = json.Unmarshal(data, &f)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		v.n.cfg.Logger.Warn("cannot read the local revocation list; waiting for the list in ZooKeeper", "file", v.filePath(), "error", err)
 	}
-	v.list.Store(&l)
-	v.digest.Store(l.Digest())
+	v.list.Store(&f.List)
+	v.peers.Store(&f.Peers)
+	v.digest.Store(f.Digest())
 }
 
 func (v *revocations) save() error {
 	v.saving.Lock()
 	defer v.saving.Unlock()
-	data, err := v.list.Load().Encode()
+	data, err := json.Marshal(revocationsFile{*v.list.Load(), *v.peers.Load()})
 	if err != nil {
 		return err
 	}
@@ -153,6 +169,7 @@ func (v *revocations) syncWith(ctx context.Context, added revocation.List) error
 		now := time.Now().UTC()
 		merged := v.apply(stored)
 		v.syncedOnce.Do(func() { close(v.synced) })
+		v.rememberPeers(snap, merged.Membership.Nodes)
 		if snap.Cluster == nil {
 			return nil
 		}
@@ -239,6 +256,11 @@ func (v *revocations) checkClient(c revocation.Certificate) error {
 	l := v.list.Load()
 	if err := l.Check(c); err != nil {
 		return err
+	}
+	if other := v.fromPeers.Load(); other != nil {
+		if err := other.Check(c); err != nil {
+			return err
+		}
 	}
 	if c.Kind == revocation.User && v.n.users.auth != nil {
 		return v.n.users.auth.Users().CheckCertificate(c)

@@ -68,7 +68,7 @@ func (v *revocations) completeEntry(r adminapi.Revoke) (e revocation.Entry, err 
 	if own, _ := v.n.certs.keys.Name(); r.Cluster != "" && r.Cluster != own.Cluster {
 		return e, fmt.Errorf("the certificate belongs to cluster %q, but this is cluster %q; select the cluster with --cluster", r.Cluster, own.Cluster)
 	}
-	// The operator's clock dates the certificates, so the later of the two clocks applies.
+	// Certificates carry the time of the operator's clock, so the later of the two clocks applies.
 	e = revocation.Entry{Kind: r.Kind, Name: r.Name, RevokedAt: time.Now().UTC()}
 	if lead := r.RevokedAt.Sub(e.RevokedAt); lead > maxClockLead {
 		return e, fmt.Errorf("the client's clock is %s ahead of the clock of %s; correct the clocks", lead.Round(time.Second), v.n.cfg.ID)

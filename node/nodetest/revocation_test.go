@@ -3,6 +3,7 @@ package nodetest_test
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"testing"
@@ -23,7 +24,7 @@ func TestCertificateRevocation(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.TLS = dirs[cfg.ID] }})
 	leader := c.Healthy()
 	other := c.Followers(leader)[0]
-	ctx, cancel := context.WithTimeout(t.Context(), nodetest.WaitTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*nodetest.WaitTimeout)
 	defer cancel()
 	api := func(k *certs.Keys, id string) *adminapi.Client {
 		return &adminapi.Client{Address: c.Status(id).Addresses.Admin, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: k.NodeClientConfig("")})}
@@ -44,7 +45,7 @@ func TestCertificateRevocation(t *testing.T) {
 		n, _ := conn.Read(b)
 		return conn, string(b[:n])
 	}
-	root, ann, otherCert := certstest.Keys(t, a, certs.User, "root"), certstest.Keys(t, a, certs.User, "ann"), certstest.Keys(t, a, certs.Node, other)
+	root, ann := certstest.Keys(t, a, certs.User, "root"), certstest.Keys(t, a, certs.User, "ann")
 
 	// A revocation closes open connections, and reaches a node that was down.
 	conn, reply := connect(ann)
@@ -71,6 +72,18 @@ func TestCertificateRevocation(t *testing.T) {
 	_, reply = connect(certstest.Keys(t, a, certs.User, "ann"))
 	require.Contains(t, reply, "CONNECTED", "a later certificate is valid")
 
+	// The revocation of a node's certificate closes its replication link, and prevents a new link.
+	leader = c.Healthy()
+	other = c.Followers(leader)[0]
+	_, err = api(root, leader).Revoke(ctx, adminapi.Revoke{Entry: revocation.Entry{Name: other}})
+	require.NoError(t, err)
+	require.Contains(t, c.AwaitEvent(other, adminapi.KindRefused, nil).Text, "was revoked")
+	c.Stop(other)
+	dirs[other] = certstest.TempDir(t, a, certs.Node, other, time.Now(), certs.Lifetime)
+	c.StartNodes(other)
+	c.Healthy()
+	otherCert := certstest.Keys(t, a, certs.Node, other)
+
 	// A removed node can join again only with a new certificate.
 	c.ChangeMembers(nil, []string{other})
 	require.Eventually(t, func() bool { _, err := api(otherCert, c.Leader()).Status(ctx); return err != nil }, nodetest.WaitTimeout, 10*time.Millisecond)
@@ -82,8 +95,19 @@ func TestCertificateRevocation(t *testing.T) {
 	c.Healthy()
 	requireRevoked(otherCert)
 
-	// The local copy applies without ZooKeeper.
+	// Without ZooKeeper, a node that was down reads the list from the other nodes.
+	bob := certstest.Keys(t, a, certs.User, "bob")
+	c.Stop(other)
+	_, err = api(root, leader).Revoke(ctx, adminapi.Revoke{Entry: revocation.Entry{Name: "bob"}})
+	require.NoError(t, err)
 	c.StopZooKeeper()
+	c.StartNodes(other)
+	require.Eventually(t, func() bool {
+		_, err := api(bob, other).Status(ctx)
+		return errors.Is(err, adminapi.ErrDenied)
+	}, nodetest.WaitTimeout, 10*time.Millisecond)
+
+	// The local copy applies without ZooKeeper and without other nodes.
 	c.StopAll()
 	c.StartNodes(leader)
 	requireRevoked(ann)

@@ -170,7 +170,7 @@ func revokeOnNodes(ctx context.Context, at cli.Target, d cli.Cluster, req admina
 	return result, nil
 }
 
-// explainNoResponse returns the error for a request that no node has carried out.
+// explainNoResponse returns the error for a request that failed on all nodes.
 func explainNoResponse(d cli.Cluster, failure error) error {
 	if errors.Is(failure, adminapi.ErrDenied) || slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Err == nil }) {
 		if strings.Contains(failure.Error(), "404") {

@@ -1,0 +1,75 @@
+package node
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/auth/revocation"
+	"baton/node/sleep"
+	"baton/zkclient/group"
+)
+
+// peerPollInterval is the pause before each request for the other members' revocation lists, and
+// the timeout of that request. The first request therefore ends within firstSyncTimeout.
+const peerPollInterval = time.Second
+
+// rememberPeers stores the admin addresses of the other members for pollPeers.
+func (v *revocations) rememberPeers(snap group.Snapshot, members []string) {
+	old, peers := *v.peers.Load(), map[string]string{}
+	maps.Copy(peers, old)
+	for _, p := range peersOf(snap, v.n.cfg.ID) {
+		peers[p.Node] = p.Admin
+	}
+	maps.DeleteFunc(peers, func(id, _ string) bool { return !slices.Contains(members, id) })
+	if !maps.Equal(peers, old) {
+		v.peers.Store(&peers)
+		sleep.Wake(v.unsaved)
+	}
+}
+
+// pollPeers enforces the other members' lists until this node has read the list in ZooKeeper. The
+// local copy lacks the revocations that were made while the node was down. The entries are never
+// saved or published, because a peer may have been removed from the cluster in the meantime.
+func (v *revocations) pollPeers(ctx context.Context) {
+	client := v.n.certs.peerHTTP()
+	if client == nil {
+		return
+	}
+	defer client.CloseIdleConnections()
+	var mu sync.Mutex
+	lists := map[string][]revocation.Entry{}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-v.synced:
+			v.fromPeers.Store(nil)
+			return
+		case <-time.After(peerPollInterval):
+		}
+		var requests sync.WaitGroup
+		for id, address := range *v.peers.Load() {
+			requests.Go(func() {
+				ctx, cancel := context.WithTimeout(ctx, peerPollInterval)
+				defer cancel()
+				if entries, err := (&adminapi.Client{Address: address, HTTP: client}).Revocations(ctx); err == nil {
+					mu.Lock()
+					defer mu.Unlock()
+					lists[id] = entries
+				}
+			})
+		}
+		requests.Wait()
+		var all revocation.List
+		for _, entries := range lists {
+			all = all.Merge(revocation.List{Entries: entries})
+		}
+		if old := v.fromPeers.Swap(&all); old != nil && old.Digest() != all.Digest() { // requests wait for the first result
+			v.n.admin.CloseRevoked()
+		}
+	}
+}
