@@ -22,7 +22,7 @@ func TestPlainAffectsOnlyNamedPorts(t *testing.T) {
 				cfg.Plain = append(cfg.Plain, port)
 			}
 		}
-		c := &certificates{cfg: &cfg, keys: keys}
+		c := &certificates{cfg: &cfg, keys: keys, revocations: newRevocations(&Node{})}
 		for _, port := range Ports {
 			require.Equal(t, slices.Contains(cfg.Plain, port), c.portConfig(port).Plain, "%s with --plain %v", port, cfg.Plain)
 		}
@@ -60,7 +60,7 @@ func TestPlainAdminReachesAllPeers(t *testing.T) {
 func TestExpiryCoversZooKeeperCertificate(t *testing.T) {
 	a := certstest.Authority(t, "prod", time.Now())
 	cfg := Config{ID: "n1", TLS: certstest.TempDir(t, a, certs.Node, "n1", time.Now(), certs.Lifetime), ZKTLS: certstest.TempDir(t, a, certs.User, "zk", time.Now(), time.Hour)}
-	c := &certificates{cfg: &cfg}
+	c := &certificates{cfg: &cfg, revocations: newRevocations(&Node{})}
 	require.NoError(t, c.load())
 	require.Equal(t, certs.FilesIn(cfg.ZKTLS).Cert, c.describe().File)
 }

@@ -54,6 +54,8 @@ func TestEveryCommandWithAToken(t *testing.T) {
 
 	tested := map[string]bool{
 		"attach": true, // needs a terminal; TestEveryClientMethodWithEveryCredential in node/admin covers its requests
+
+		"cluster rotate-zk-password": true, // needs a cluster directory; see TestRotateZooKeeperPassword
 	}
 	for _, x := range []struct {
 		command, args string
