@@ -204,13 +204,14 @@ func (s *Store) LastEpochStart() (record.EpochStart, record.Epoch, bool) {
 	return ix.LastEpochStart()
 }
 
-// Enqueued reads the message in the enqueue or move record at a position.
+// Enqueued reads the message at a position. It resolves a reference to an ordinary message, whose
+// headers and body are read-only, because other readers may share them.
 func (s *Store) Enqueued(at record.Position) (record.Enqueue, error) {
 	r, err := s.Log().ReadRecord(at)
 	if err != nil {
 		return record.Enqueue{}, err
 	}
-	return messageOf(r, at)
+	return record.ResolveMessage(r, s.readSharedBody)
 }
 
 // ReadAhead reads the messages at the given positions with a single log read, so it may return only
@@ -218,8 +219,8 @@ func (s *Store) Enqueued(at record.Position) (record.Enqueue, error) {
 func (s *Store) ReadAhead(at []record.Position) []record.Enqueue {
 	records, _ := s.Log().ReadRecords(at)
 	list := make([]record.Enqueue, 0, len(records))
-	for i, r := range records {
-		e, err := messageOf(r, at[i])
+	for _, r := range records {
+		e, err := record.ResolveMessage(r, s.readSharedBody)
 		if err != nil {
 			break
 		}
@@ -228,11 +229,12 @@ func (s *Store) ReadAhead(at []record.Position) []record.Enqueue {
 	return list
 }
 
-func messageOf(r record.Record, at record.Position) (record.Enqueue, error) {
-	if r.Type != record.TypeEnqueue && r.Type != record.TypeMove {
-		return record.Enqueue{}, fmt.Errorf("read message at position %d: unexpected record type %s", at, r.Type)
+func (s *Store) readSharedBody(at record.Position) (record.SharedBody, error) {
+	r, err := s.Log().ReadRecord(at)
+	if err != nil {
+		return record.SharedBody{}, err
 	}
-	return record.ParseMessage(r)
+	return record.DecodeSharedBody(r)
 }
 
 // Truncate removes the end of the log, like [wal.Log.TruncateTo]. If the index depends on removed

@@ -13,8 +13,9 @@ import (
 // Sink receives the effects of Apply in log order, after they are visible in the index. Its methods
 // are called from the goroutine that calls Apply.
 type Sink interface {
-	// Enqueued reports that a message was added to a queue. at and size describe its record. e and
-	// its body are valid only during the call.
+	// Enqueued reports that a message was added to a queue. at and size are those of its
+	// [Entry]. e and its body are valid only during the call, and are read-only. A reference is
+	// reported as an ordinary message; all references to a shared body have the same body slice.
 	Enqueued(queue string, seq record.Sequence, at record.Position, size int, e *record.Enqueue)
 	// Acked reports that acknowledged messages were removed from a queue.
 	Acked(queue string, seqs []record.Sequence)
@@ -135,6 +136,9 @@ type changeSet struct {
 	spans   map[int]*span                    // modified copies of Index.mu.spans entries, by slice index
 	sink    Sink
 
+	body   record.SharedBody             // latest shared body of the current batch
+	bodies map[record.Position]bodyUsage // changed reference counts, by position of the shared body
+
 	forgotten   record.Position            // deduplication IDs below this position have expired
 	newIDs      []dedupEntry               // new deduplication IDs in ascending position order
 	idPositions map[string]record.Position // positions of the new deduplication IDs, by key
@@ -190,7 +194,7 @@ func clearForReuse[T any](list []T) []T {
 }
 
 func (c *changeSet) applyBatch(h record.Header, b []byte) error {
-	c.time = h.Time.UnixMilli()
+	c.time, c.body.Position = h.Time.UnixMilli(), 0
 	if !containsBatch(c.skips, record.SkipOf(h)) {
 		if err := c.applyRecords(h, b); err != nil {
 			return err
@@ -225,6 +229,10 @@ func (c *changeSet) applyRecord(h record.Header, r record.Record) error {
 		return c.applySkip(h, r)
 	case record.TypePause:
 		return c.applyPause(r)
+	case record.TypeSharedBody:
+		return c.applySharedBody(r)
+	case record.TypeReference, record.TypeMoveReference:
+		return c.applyReference(r)
 	}
 	return fmt.Errorf("%w: unknown record type", record.ErrVersion)
 }
@@ -238,8 +246,14 @@ func (c *changeSet) applyEnqueue(r record.Record) error {
 	if err != nil {
 		return err
 	}
+	return c.enqueueMessage(entryOf(r, &e.Message), &e)
+}
+
+// enqueueMessage assigns the next sequence number to an entry and adds it to e's queue, unless e is
+// a duplicate.
+func (c *changeSet) enqueueMessage(entry Entry, e *record.Enqueue) error {
 	if e.Message.DedupID != "" {
-		if known, err := c.checkDuplicate(r.Position, e); err != nil || known {
+		if known, err := c.checkDuplicate(entry.Position, *e); err != nil || known {
 			return err
 		}
 	}
@@ -247,7 +261,7 @@ func (c *changeSet) applyEnqueue(r record.Record) error {
 	if q == nil {
 		q = c.newQueue(e.Queue)
 	}
-	entry := entryOf(q.Next, r, &e.Message)
+	entry.Seq = q.Next
 	b, err := c.tailBlock(q)
 	if err != nil {
 		return err
@@ -260,7 +274,7 @@ func (c *changeSet) applyEnqueue(r record.Record) error {
 	q.Enqueued++
 	q.Bytes += uint64(entry.Size)
 	if c.sink != nil {
-		c.events, c.enqueued = append(c.events, nil), append(c.enqueued, enqueued{entry, e})
+		c.events, c.enqueued = append(c.events, nil), append(c.enqueued, enqueued{entry, *e})
 	}
 	return nil
 }
@@ -286,7 +300,7 @@ func (c *changeSet) applyAck(r record.Record) error {
 		}
 		c.editBlock(b).remove(messageID{q.ID, seq}.offset())
 		c.dropDeadline(q.ID, seq, was.deadline)
-		if err := c.countLive(-1, was.at, was.size); err != nil {
+		if err := c.countLive(-1, was); err != nil {
 			return err
 		}
 		q.Depth--
@@ -305,16 +319,17 @@ func (c *changeSet) applyAck(r record.Record) error {
 	return nil
 }
 
-func entryOf(seq record.Sequence, r record.Record, m *record.Message) Entry {
-	return Entry{Seq: seq, Position: r.Position, Size: record.RecordHeaderSize + len(r.Body),
+func entryOf(r record.Record, m *record.Message) Entry {
+	return Entry{Position: r.Position, Size: r.Size(),
 		Timestamp: m.Timestamp, Deadline: m.Deadline, Redeliveries: m.Redeliveries}
 }
 
 // putEntry stores an entry in its block and counts its record as live.
 func (c *changeSet) putEntry(b *block, e Entry) error {
 	c.putDeadline(b.queue, e)
-	c.editBlock(b).set(messageID{b.queue, e.Seq}.offset(), e.toSlot())
-	return c.countLive(+1, e.Position, uint32(e.Size))
+	p := e.toSlot()
+	c.editBlock(b).set(messageID{b.queue, e.Seq}.offset(), p)
+	return c.countLive(+1, p)
 }
 
 func (c *changeSet) applyEpochStart(epoch record.Epoch, r record.Record) error {
@@ -353,6 +368,7 @@ func (c *changeSet) publish() {
 	c.publishQueues()
 	c.publishBlocks()
 	c.publishIDs()
+	c.publishBodies()
 	c.publishSubscriptions()
 	if err := c.kv.Replay(ix.mu.pending); err != nil {
 		panic("index: cannot decode an in-memory batch: " + err.Error())

@@ -33,14 +33,15 @@ type slot struct {
 	deadline     int64
 	size         uint32
 	redeliveries uint32
+	bodyDistance uint32
 }
 
 func (e Entry) toSlot() slot {
-	return slot{at: e.Position, timestamp: e.Timestamp, deadline: e.Deadline, size: uint32(e.Size), redeliveries: e.Redeliveries}
+	return slot{at: e.Position, timestamp: e.Timestamp, deadline: e.Deadline, size: uint32(e.Size), redeliveries: e.Redeliveries, bodyDistance: e.BodyDistance}
 }
 
 func (p slot) toEntry(seq record.Sequence) Entry {
-	return Entry{Seq: seq, Position: p.at, Size: int(p.size), Timestamp: p.timestamp, Deadline: p.deadline, Redeliveries: p.redeliveries}
+	return Entry{Seq: seq, Position: p.at, Size: int(p.size), Timestamp: p.timestamp, Deadline: p.deadline, Redeliveries: p.redeliveries, BodyDistance: p.bodyDistance}
 }
 
 // slotSet holds the entries of one block.
@@ -82,11 +83,11 @@ func (s *slotSet) appendEntries(out []Entry, number uint64, from record.Sequence
 	return out
 }
 
-// extendedMask returns a bitmap of the entries that have a deadline or redeliveries.
+// extendedMask returns a bitmap of the entries that have a deadline, redeliveries or a shared body.
 func (s *slotSet) extendedMask() (set uint64) {
 	for left := s.present; left != 0; left &= left - 1 {
 		offset := bits.TrailingZeros64(left)
-		if p := &s.list[offset]; p.deadline != 0 || p.redeliveries != 0 {
+		if p := &s.list[offset]; p.deadline != 0 || p.redeliveries != 0 || p.bodyDistance != 0 {
 			set |= 1 << offset
 		}
 	}
@@ -108,14 +109,15 @@ func (s *slotSet) appendTo(b []byte) []byte {
 		b = binary.AppendVarint(b, p.timestamp-before.timestamp)
 		if special&(1<<offset) != 0 {
 			b = binary.AppendUvarint(b, uint64(p.deadline))
-			b = binary.AppendUvarint(b, uint64(p.redeliveries))
+			b = binary.AppendUvarint(b, uint64(p.bodyDistance)<<32|uint64(p.redeliveries))
 		}
 		before = *p
 	}
 	return b
 }
 
-// end returns the log position after the slot's record.
+// end returns the base for the delta encoding of the next position. Unless the slot is a reference,
+// that is the log position after its record.
 func (p slot) end() record.Position { return p.at + record.Position(p.size) }
 
 // decode parses an encoded block into s, reusing its memory.
@@ -132,15 +134,15 @@ func (s *slotSet) decode(value []byte) error {
 		p := slot{at: before.end() + record.Position(d.nextSigned())}
 		size := int64(before.size) + d.nextSigned()
 		p.timestamp = before.timestamp + d.nextSigned()
-		redeliveries := uint64(0)
 		if special&(1<<offset) != 0 {
 			p.deadline = int64(d.nextUvarint())
-			redeliveries = d.nextUvarint()
+			both := d.nextUvarint()
+			p.bodyDistance, p.redeliveries = uint32(both>>32), uint32(both)
 		}
-		if d.err == nil && (size <= 0 || size > math.MaxUint32 || redeliveries > math.MaxUint32) {
-			return fmt.Errorf("%w: invalid block entry (%d bytes, %d redeliveries)", ErrCorrupt, size, redeliveries)
+		if d.err == nil && (size <= 0 || size > math.MaxUint32 || p.bodyDistance > record.MaxBatchSize) {
+			return fmt.Errorf("%w: invalid block entry (%d bytes, body distance %d)", ErrCorrupt, size, p.bodyDistance)
 		}
-		p.size, p.redeliveries = uint32(size), uint32(redeliveries)
+		p.size = uint32(size)
 		s.set(offset, p)
 		before = p
 	}

@@ -14,6 +14,7 @@
 //	key                             value
 //	'e' queue ID (8) number (8)     block of messages with sequences from number*64
 //	's' position (8)                live records and bytes in the segment at position
+//	'b' position (8)                live references and size of the shared body at position
 //	'x' deadline (8) queue ID (8)   empty; orders messages by deadline
 //	    sequence (8)
 //	'u' queue name length,          position of the record that introduced the
@@ -35,11 +36,11 @@
 //	'm' "trim"                      the Trim that the index was initialized with
 //
 // A block starts with two little-endian 64-bit bitmaps. Bit i of the first is set if sequence
-// number*64+i is in the queue. Bit i of the second is set if that message has a deadline or
-// redeliveries. Each message then has three zigzag varints: its position minus the end of the
+// number*64+i is in the queue. Bit i of the second is set if that message has a deadline,
+// redeliveries or a shared body. Each message then has three zigzag varints: its position minus the end of the
 // previous record, and the differences of its size and timestamp from the previous message. If its
-// second bit is set, the deadline and the redelivery count follow as uvarints. Empty blocks are
-// deleted.
+// second bit is set, two uvarints follow: the deadline, and the redelivery count plus 2^32 times
+// the distance to the shared body. Empty blocks are deleted.
 //
 // # Trimmed logs
 //

@@ -41,7 +41,7 @@ type QueueInfo struct {
 	// Head is a lower bound for the sequence number of the oldest message in the queue.
 	Head     record.Sequence
 	Depth    uint64 // number of messages in the queue
-	Bytes    uint64 // total size of the queued messages' records
+	Bytes    uint64 // total size of the queued messages; see Entry.Size
 	Enqueued uint64 // total number of messages enqueued
 	Acked    uint64 // total number of messages acknowledged
 	// Duplicates is the number of messages dropped because their DedupID had already been seen.
@@ -52,10 +52,12 @@ type QueueInfo struct {
 type Entry struct {
 	Seq          record.Sequence
 	Position     record.Position
-	Size         int   // size of the message's record in bytes
+	Size         int   // size of the message's record in bytes, plus that of its shared body
 	Timestamp    int64 // message timestamp in Unix milliseconds
 	Deadline     int64 // message deadline in Unix milliseconds; 0 means none
 	Redeliveries uint32
+	// BodyDistance is Position minus the position of the shared body, or 0 for a plain record.
+	BodyDistance uint32
 }
 
 // Point is the running hash of the log (record.Chain) at a position.
@@ -74,6 +76,8 @@ type state struct {
 	floor   record.Sequence // first sequence number of a new queue; above those of all deleted queues
 	ids     uint64          // number of retained deduplication IDs
 	ignored uint64          // number of acknowledgements for messages that did not exist
+
+	sharedBodies bool // a shared body has been applied; see sharedStateFormat
 }
 
 type epochStart struct {
@@ -118,10 +122,11 @@ type Index struct {
 		spans  []span    // live data per segment, in ascending order
 		points hashSamples
 
-		unwritten map[uint64][]*block // unwritten blocks by queue ID, sorted by block number
-		pending   *pendingWrites      // unwritten keys; replaced after each database write
-		newIDs    unwrittenIDs        // unwritten deduplication IDs; replaced after each database write
-		forgotten record.Position     // deduplication IDs below this position have expired
+		unwritten map[uint64][]*block           // unwritten blocks by queue ID, sorted by block number
+		pending   *pendingWrites                // unwritten keys; replaced after each database write
+		newIDs    unwrittenIDs                  // unwritten deduplication IDs; replaced after each database write
+		bodies    map[record.Position]bodyUsage // unwritten reference counts of shared bodies
+		forgotten record.Position               // deduplication IDs below this position have expired
 	}
 }
 
@@ -279,8 +284,7 @@ func (ix *Index) loadState() error {
 	return ix.loadQueues()
 }
 
-// loadEach calls load for each database key with a prefix. It is used only while the index is being
-// opened.
+// loadEach calls load for each database key with a prefix. It ignores unwritten changes.
 func (ix *Index) loadEach(prefix byte, load func(key, value []byte) error) error {
 	it := ix.mu.db.NewIterator(util.BytesPrefix([]byte{prefix}), &opt.ReadOptions{DontFillCache: true})
 	defer it.Release()

@@ -45,7 +45,13 @@ func (ix *Index) StartSegment() {
 
 // countLive adds a live record to the counters of its segment, or removes it if `by` is -1. It
 // needs no lock, because only Apply modifies the counters.
-func (c *changeSet) countLive(by int, at record.Position, size uint32) error {
+func (c *changeSet) countLive(by int, p slot) (err error) {
+	at, size := p.at, p.size
+	if p.bodyDistance != 0 {
+		if size, err = c.countReference(by, p); err != nil {
+			return err
+		}
+	}
 	i := spanOf(c.ix.mu.spans, at)
 	if i < 0 {
 		return fmt.Errorf("%w: position %d is before the first tracked segment", ErrCorrupt, at)
@@ -119,6 +125,7 @@ func (ix *Index) OldestLive() (record.Position, bool) {
 }
 
 // LiveBytes returns the total size of the live records in the segments that start in [from, to).
+// A shared body counts once while any of its references is live.
 func (ix *Index) LiveBytes(from, to record.Position) (n uint64) {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()

@@ -21,26 +21,32 @@ func (c *changeSet) applyMove(r record.Record) error {
 	if err != nil {
 		return err
 	}
-	q := c.editQueue(m.Enqueue.Queue)
+	entry := entryOf(r, &m.Enqueue.Message)
+	entry.Seq = m.Sequence
+	return c.moveMessage(m.Enqueue.Queue, m.From, entry)
+}
+
+// moveMessage replaces the entry of the message whose record is at position `from`.
+func (c *changeSet) moveMessage(queue string, from record.Position, entry Entry) (err error) {
+	q := c.editQueue(queue)
 	var was slot
 	var b *block
-	if q != nil && m.Sequence < q.Next {
-		if b, was, err = c.findSlot(messageID{q.ID, m.Sequence}); err != nil {
+	if q != nil && entry.Seq < q.Next {
+		if b, was, err = c.findSlot(messageID{q.ID, entry.Seq}); err != nil {
 			return err
 		}
 	}
-	entry := entryOf(m.Sequence, r, &m.Enqueue.Message)
 	switch {
-	case was.size > 0 && was.at == m.From:
-		if err := c.countLive(-1, was.at, was.size); err != nil {
+	case was.size > 0 && was.at == from:
+		if err := c.countLive(-1, was); err != nil {
 			return err
 		}
-	case was.size == 0 && q != nil && m.Sequence < q.Next && c.ix.trim.restoresMessage(r.Position, m.From):
+	case was.size == 0 && q != nil && entry.Seq < q.Next && c.ix.trim.restoresMessage(entry.Position, from):
 		q.Depth++
 		q.Acked--
-		q.Head = min(q.Head, m.Sequence)
+		q.Head = min(q.Head, entry.Seq)
 	default:
-		c.markNoOp(r.Position, m.From)
+		c.markNoOp(entry.Position, from)
 		return nil
 	}
 	if was.deadline != entry.Deadline {
@@ -51,7 +57,7 @@ func (c *changeSet) applyMove(r record.Record) error {
 	}
 	q.Bytes += uint64(entry.Size) - uint64(was.size)
 	if c.sink != nil {
-		c.events = append(c.events, func(s Sink) { s.Moved(m.Enqueue.Queue, entry.Seq, entry.Position, entry.Size) })
+		c.events = append(c.events, func(s Sink) { s.Moved(queue, entry.Seq, entry.Position, entry.Size) })
 	}
 	return nil
 }

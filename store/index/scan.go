@@ -191,7 +191,10 @@ func (ix *Index) countNamedIDs() (n uint64, err error) {
 }
 
 // spanTotals recounts the live records of each segment, to verify the stored counters.
-type spanTotals []span
+type spanTotals struct {
+	spans      []span
+	references map[record.Position]uint32 // live references, by position of the shared body
+}
 
 func (ix *Index) emptySpanTotals() spanTotals {
 	ix.mu.RLock()
@@ -200,23 +203,40 @@ func (ix *Index) emptySpanTotals() spanTotals {
 	for i := range again {
 		again[i].records, again[i].bytes = 0, 0
 	}
-	return again
+	return spanTotals{again, map[record.Position]uint32{}}
 }
 
 func (r spanTotals) add(e Entry) {
-	if i := spanOf(r, e.Position); i >= 0 {
-		r[i].records++
-		r[i].bytes += uint64(e.Size)
+	if i := spanOf(r.spans, e.Position); i >= 0 {
+		r.spans[i].records++
+		r.spans[i].bytes += uint64(e.Size)
+	}
+	if e.BodyDistance != 0 {
+		r.references[e.Position-record.Position(e.BodyDistance)]++
 	}
 }
 
 func (r spanTotals) compare(ix *Index) error {
+	bodies, err := ix.liveBodies()
+	if err != nil {
+		return err
+	}
+	if len(bodies) != len(r.references) {
+		return fmt.Errorf("%w: messages refer to %d shared bodies, expected %d", ErrCorrupt, len(r.references), len(bodies))
+	}
+	for at, n := range r.references {
+		i := spanOf(r.spans, at)
+		if i < 0 || bodies[at].references != n {
+			return fmt.Errorf("%w: the shared body at position %d has %d live references, expected %d", ErrCorrupt, at, n, bodies[at].references)
+		}
+		r.spans[i].bytes -= uint64(n-1) * uint64(bodies[at].size) // add counted the body once per reference
+	}
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
 	for i, s := range ix.mu.spans {
-		if r[i] != s {
+		if r.spans[i] != s {
 			return fmt.Errorf("%w: the segment at position %d has %d live records and %d live bytes, expected %d and %d",
-				ErrCorrupt, s.start, r[i].records, r[i].bytes, s.records, s.bytes)
+				ErrCorrupt, s.start, r.spans[i].records, r.spans[i].bytes, s.records, s.bytes)
 		}
 	}
 	return nil

@@ -20,6 +20,7 @@ const (
 	queueLogBytes                 = 8 << 10  // log bytes per changed queue; used if the total exceeds writeLogBytes
 	writePending                  = 1 << 20  // bytes of pending keys and values
 	writeIDs                      = 1 << 14  // number of new deduplication IDs
+	writeBodies                   = 1 << 14  // number of shared bodies with a changed reference count
 	syncLogBytes  record.Position = 64 << 20 // bytes of log between database syncs
 )
 
@@ -27,7 +28,7 @@ func (ix *Index) writeIfDue() error {
 	logBytes := min(max(writeLogBytes, record.Position(len(ix.changed.queues))*queueLogBytes), syncLogBytes)
 	if ix.mu.applied-ix.written < logBytes && ix.unwritten-len(ix.mu.unwritten) < writeBlocks &&
 		len(ix.changed.queues) < writeQueues && ix.mu.pending.Size() < writePending &&
-		len(ix.mu.newIDs.at) < writeIDs {
+		len(ix.mu.newIDs.at) < writeIDs && len(ix.mu.bodies) < writeBodies {
 		return nil
 	}
 	return ix.writeChanges()
@@ -46,6 +47,7 @@ func (ix *Index) writeChanges() error {
 	kv := leveldb.MakeBatch(160*ix.unwritten + 64*len(ix.changed.queues)) // preallocate, because a leveldb.Batch grows in small steps
 	ix.mu.pending.addTo(kv)
 	ix.putIDs(kv)
+	ix.putBodies(kv)
 	ix.putBlocks(kv)
 	for _, name := range slices.Sorted(maps.Keys(ix.changed.queues)) { // goleveldb inserts sorted keys twice as fast
 		if q := ix.changed.queues[name]; q.ID != 0 {
@@ -106,6 +108,7 @@ func (ix *Index) markWritten() {
 	ix.unwritten = 0
 	ix.mu.unwritten = make(map[uint64][]*block, ix.blocks.busy)
 	ix.mu.pending = newPendingWrites()
+	ix.mu.bodies = map[record.Position]bodyUsage{}
 	ix.mu.newIDs = unwrittenIDs{at: map[string]record.Position{}}
 	ix.changed.queues, ix.changed.spans = make(map[string]*queue, ix.blocks.busy), map[record.Position]struct{}{}
 	ix.changed.ids.Reset()

@@ -38,6 +38,9 @@ type Record struct {
 	Body     []byte
 }
 
+// Size returns the size of the record in bytes, including its header.
+func (r Record) Size() int { return RecordHeaderSize + len(r.Body) }
+
 // Batch is a batch under construction. The zero value is empty and ready to use. It is not safe for
 // concurrent use.
 //
@@ -49,6 +52,7 @@ type Batch struct {
 	hasNonUrgent bool  // the batch has a record that may not use the disk reserve
 	requiredType Type  // highest record type above BaselineType, or 0
 	err          error // validation error of the first invalid record
+	shared       latestBody
 }
 
 // NewBatch returns an empty batch with capacity for size bytes of record bodies.
@@ -93,7 +97,13 @@ func (b *Batch) Add(t Type, encode func([]byte) []byte) {
 	}
 	binary.LittleEndian.PutUint32(rec[8:], recordCRC(rec))
 	b.count++
-	if err := checkBody(t, rec[RecordHeaderSize:]); err != nil && b.err == nil {
+	var err error
+	if t == TypeSharedBody || t.IsReference() {
+		err = b.checkShared(t, at, rec[RecordHeaderSize:])
+	} else {
+		err = checkBody(t, rec[RecordHeaderSize:])
+	}
+	if err != nil && b.err == nil {
 		b.err = err
 	}
 }
@@ -119,17 +129,19 @@ type Savepoint struct {
 	hasNonUrgent bool
 	requiredType Type
 	err          error
+	shared       latestBody
 }
 
 // Savepoint returns the current state of the batch.
 func (b *Batch) Savepoint() Savepoint {
-	return Savepoint{len(b.buf), b.count, b.hasNonUrgent, b.requiredType, b.err}
+	return Savepoint{len(b.buf), b.count, b.hasNonUrgent, b.requiredType, b.err, b.shared}
 }
 
 // RollbackTo removes the records added since a savepoint of this batch. The zero Savepoint empties
 // the batch.
 func (b *Batch) RollbackTo(s Savepoint) {
 	b.buf, b.count, b.hasNonUrgent, b.requiredType, b.err = b.buf[:max(s.size, min(HeaderSize, len(b.buf)))], s.count, s.hasNonUrgent, s.requiredType, s.err
+	b.shared = s.shared
 }
 
 // Len returns the size of the batch in bytes, including its header.

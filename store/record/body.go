@@ -148,6 +148,7 @@ type decoder struct {
 	// validateOnly avoids allocations. Decoded strings are "" or "?", and decoded lists are empty.
 	validateOnly bool
 	skim         bool // validate but omit the message ID and headers
+	headers      int  // number of message headers that were read
 }
 
 func (d *decoder) fail(err error) { d.b, d.err = nil, err }

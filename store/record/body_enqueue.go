@@ -91,7 +91,12 @@ func ParseEnqueue(b []byte) (Enqueue, error) { return (&decoder{b: b}).readEnque
 func SkimEnqueue(b []byte) (Enqueue, error) { return (&decoder{b: b, skim: true}).readEnqueue() }
 
 func (d *decoder) readEnqueue() (Enqueue, error) {
-	e := Enqueue{Queue: d.readString()}
+	e := d.readEnqueueFields()
+	return e, d.finishRecord("enqueue")
+}
+
+func (d *decoder) readEnqueueFields() (e Enqueue) {
+	e = Enqueue{Queue: d.readString()}
 	m := &e.Message
 	if d.skim {
 		d.readStringBytes()
@@ -119,13 +124,14 @@ func (d *decoder) readEnqueue() (Enqueue, error) {
 	}
 	m.Headers = d.readHeaders()
 	m.Body, d.b = d.b, nil
-	return e, d.finishRecord("enqueue")
+	return e
 }
 
 // readHeaders decodes message headers. All names and values share one string allocation.
 func (d *decoder) readHeaders() []HeaderField {
 	n := d.readUvarint(MaxHeaders)
 	from := d.b
+	d.headers = int(n)
 	for i := uint64(0); i < 2*n && d.err == nil; i++ {
 		d.readStringBytes()
 	}

@@ -56,6 +56,14 @@
 //	9 forget        position
 //	10 skip         position, epoch and checksum of an earlier batch
 //	11 pause        queue, flags (1 byte; 1 = paused)
+//	12 shared-body  an enqueue body without queue, deadline and redeliveries
+//	13 reference    distance to the shared body, then an enqueue body with only the
+//	                queue, deadline, deduplication ID, redeliveries and headers
+//	14 move-reference  sequence, position of the old record, a reference body
+//
+// A message for several queues is stored as one shared body, followed by one [Reference] per queue.
+// A reference always refers to the nearest preceding shared body of its own batch. Its distance in
+// bytes lets a reader find that body without reading the batch.
 //
 // # Validation and determinism
 //

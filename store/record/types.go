@@ -34,13 +34,20 @@ const (
 
 	TypeSkip  Type = 10 // the record makes all nodes ignore an earlier batch
 	TypePause Type = 11 // the record pauses or resumes delivery from a queue
+
+	TypeSharedBody    Type = 12 // the record holds a message for the references that follow it
+	TypeReference     Type = 13 // the record adds the preceding shared body to a queue
+	TypeMoveReference Type = 14 // the record rewrites a reference during log compaction
 )
+
+// IsReference reports whether records of this type refer to a shared body.
+func (t Type) IsReference() bool { return t == TypeReference || t == TypeMoveReference }
 
 // Each member advertises the newest record type that it supports, and the leader writes only types
 // that all members support. A released body format must never change; add a new type instead.
 const (
-	NewestType   = TypePause // newest record type that this version supports
-	BaselineType = TypeSkip  // newest record type assumed for old members that do not advertise one
+	NewestType   = TypeMoveReference // newest record type that this version supports
+	BaselineType = TypeSkip          // newest record type assumed for old members that do not advertise one
 )
 
 // Urgent reports whether records of this type must be accepted when the disk is full. Such records
@@ -53,6 +60,7 @@ var typeNames = map[Type]string{
 	TypeEpochStart: "epoch-start", TypeEnqueue: "enqueue", TypeAck: "ack", TypeMove: "move",
 	TypeRedeliver: "redeliver", TypeDeleteQueue: "delete-queue", TypeSubscribe: "subscribe",
 	TypeUnsubscribe: "unsubscribe", TypeForget: "forget", TypeSkip: "skip", TypePause: "pause",
+	TypeSharedBody: "shared-body", TypeReference: "reference", TypeMoveReference: "move-reference",
 }
 
 func (t Type) String() string {

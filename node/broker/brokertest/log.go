@@ -318,7 +318,7 @@ func (l *Log) writeBatch(batch *record.Batch) []byte {
 	l.end += record.Position(len(b))
 	l.raw = append(l.raw, b)
 	for r := range record.Records(b) {
-		if r.Type == record.TypeEnqueue || r.Type == record.TypeMove {
+		if r.Type == record.TypeEnqueue || r.Type == record.TypeMove || r.Type == record.TypeSharedBody || r.Type.IsReference() {
 			l.records[r.Position] = r
 		}
 	}
@@ -442,5 +442,9 @@ func (l *Log) readRecord(at record.Position) (record.Enqueue, error) {
 	if !ok {
 		return record.Enqueue{}, fmt.Errorf("%w: no record at %d", record.ErrCorrupt, at)
 	}
-	return record.ParseMessage(r)
+	return record.ResolveMessage(r, func(body record.Position) (record.SharedBody, error) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return record.DecodeSharedBody(l.records[body])
+	})
 }

@@ -1,0 +1,156 @@
+package index
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/syndtr/goleveldb/leveldb"
+
+	"baton/store/record"
+)
+
+// bodyUsage counts the live references to a shared body. The count only decides when the body stops
+// counting as live bytes. Retention does not depend on it, because a live reference is in the same
+// segment as its body.
+type bodyUsage struct {
+	references uint32
+	size       uint32 // size of the shared body's record in bytes
+	stored     bool   // the database may have a key for this body
+}
+
+func bodyKey(at record.Position) []byte {
+	return binary.BigEndian.AppendUint64([]byte{'b'}, uint64(at))
+}
+
+func decodeBodyUsage(value []byte) (bodyUsage, error) {
+	d := fieldReader{b: value}
+	references, size := d.nextUvarint(), d.nextUvarint()
+	if d.err == nil && (references == 0 || references > math.MaxUint32 || size > record.MaxBatchSize) {
+		return bodyUsage{}, fmt.Errorf("%w: invalid shared body (%d references, %d bytes)", ErrCorrupt, references, size)
+	}
+	return bodyUsage{uint32(references), uint32(size), true}, d.finishValue("shared body")
+}
+
+// applySharedBody decodes a shared body once for all references that follow it.
+func (c *changeSet) applySharedBody(r record.Record) (err error) {
+	if c.body, err = record.DecodeSharedBody(r); err != nil {
+		return err
+	}
+	if c.bodies == nil {
+		c.bodies = map[record.Position]bodyUsage{}
+	}
+	c.bodies[r.Position], c.sharedBodies = bodyUsage{size: uint32(c.body.Size)}, true
+	return nil
+}
+
+// applyReference applies a reference or a moved reference like the equivalent plain record.
+func (c *changeSet) applyReference(r record.Record) error {
+	m, err := c.body.DecodeReference(r)
+	if err != nil {
+		return err
+	}
+	if c.sink == nil || r.Type == record.TypeMoveReference {
+		m.Reference.Headers = nil // the headers are unused, so avoid merging them
+	}
+	e := m.Reference.Resolve(&c.body.Message)
+	entry := entryOf(r, &e.Message)
+	entry.Size, entry.BodyDistance = entry.Size+c.body.Size, m.Reference.Distance
+	if r.Type == record.TypeReference {
+		return c.enqueueMessage(entry, &e)
+	}
+	entry.Seq = m.Sequence
+	return c.moveMessage(e.Queue, m.From, entry)
+}
+
+// countReference adds a live reference to its shared body, or removes it if `by` is -1. It returns
+// the number of live bytes that this adds or removes, which includes the body only for the first or
+// last reference.
+func (c *changeSet) countReference(by int, p slot) (uint32, error) {
+	at := p.at - record.Position(p.bodyDistance)
+	u, err := c.findBodyUsage(at)
+	if err != nil {
+		return 0, err
+	}
+	if u.size == 0 || u.size >= p.size || by < 0 && u.references == 0 {
+		return 0, fmt.Errorf("%w: the reference at position %d does not match the shared body at position %d (%d references, %d bytes)",
+			ErrCorrupt, p.at, at, u.references, u.size)
+	}
+	before := u.references
+	u.references += uint32(by)
+	if c.bodies == nil {
+		c.bodies = map[record.Position]bodyUsage{}
+	}
+	c.bodies[at] = u
+	if before == 0 || u.references == 0 {
+		return p.size, nil
+	}
+	return p.size - u.size, nil
+}
+
+// findBodyUsage returns the usage of the shared body at a position, or the zero value.
+func (c *changeSet) findBodyUsage(at record.Position) (bodyUsage, error) {
+	if u, ok := c.bodies[at]; ok {
+		return u, nil
+	}
+	if u, ok := c.ix.mu.bodies[at]; ok {
+		return u, nil
+	}
+	value, err := c.ix.mu.db.Get(bodyKey(at), nil)
+	if errors.Is(err, leveldb.ErrNotFound) {
+		return bodyUsage{}, nil
+	}
+	if err != nil {
+		return bodyUsage{}, classifyError(err)
+	}
+	return decodeBodyUsage(value)
+}
+
+// publishBodies publishes the changed reference counts. A body that loses its last reference before
+// the next database write is never written. The caller holds Index.mu.
+func (c *changeSet) publishBodies() {
+	for at, u := range c.bodies {
+		if u.references == 0 && !u.stored {
+			delete(c.ix.mu.bodies, at)
+		} else {
+			c.ix.mu.bodies[at] = u
+		}
+	}
+}
+
+// putBodies adds the unwritten reference counts to a database batch.
+func (ix *Index) putBodies(kv *leveldb.Batch) {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	var value []byte
+	for _, at := range slices.Sorted(maps.Keys(ix.mu.bodies)) {
+		if u := ix.mu.bodies[at]; u.references == 0 {
+			kv.Delete(bodyKey(at))
+		} else {
+			u.stored = true // even a failed write may store the key
+			ix.mu.bodies[at] = u
+			value = appendUvarints(value[:0], uint64(u.references), uint64(u.size))
+			kv.Put(bodyKey(at), value)
+		}
+	}
+}
+
+// liveBodies returns the usage of all shared bodies that have live references, for Dump.
+func (ix *Index) liveBodies() (map[record.Position]bodyUsage, error) {
+	ix.mu.RLock()
+	defer ix.mu.RUnlock()
+	all := map[record.Position]bodyUsage{}
+	err := ix.loadEach('b', func(key, value []byte) (err error) {
+		if len(key) != 9 {
+			return fmt.Errorf("%w: invalid shared-body key of %d bytes", ErrCorrupt, len(key))
+		}
+		all[record.Position(binary.BigEndian.Uint64(key[1:]))], err = decodeBodyUsage(value)
+		return err
+	})
+	maps.Copy(all, ix.mu.bodies)
+	maps.DeleteFunc(all, func(_ record.Position, u bodyUsage) bool { return u.references == 0 })
+	return all, err
+}

@@ -1,0 +1,210 @@
+package record
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+)
+
+// Reference appends a message to a queue without repeating its content. The content is in the
+// nearest preceding TypeSharedBody record of the same batch. A reference has the effect of the
+// [Enqueue] that [Reference.Resolve] returns.
+type Reference struct {
+	// Distance is the position of this record minus the position of the shared body. It stays valid
+	// when a shared body and all of its references are copied to another batch in order.
+	Distance uint32
+
+	Queue        string
+	Deadline     int64         // see Message.Deadline
+	Redeliveries uint32        // see Message.Redeliveries
+	DedupID      string        // replaces the shared body's DedupID, unless it is ""
+	Headers      []HeaderField // precede the shared body's headers; at most MaxHeaders together
+}
+
+// MoveReference is the [Move] of a reference. It follows a new copy of the shared body.
+type MoveReference struct {
+	Sequence  Sequence
+	From      Position // position of the message's previous record
+	Reference Reference
+}
+
+// AddSharedBody appends a TypeSharedBody record for the references that follow. It omits m's
+// Deadline and Redeliveries, which belong to each reference.
+func (b *Batch) AddSharedBody(m Message) {
+	m.Deadline, m.Redeliveries = 0, 0
+	b.Add(TypeSharedBody, Enqueue{Message: m}.AppendTo)
+}
+
+// AddReference appends a reference to the batch's latest shared body. It ignores r.Distance.
+func (b *Batch) AddReference(r Reference) {
+	r.Distance = b.bodyDistance()
+	b.Add(TypeReference, r.AppendTo)
+}
+
+// AddMoveReference is like [Batch.AddReference] for a moved reference.
+func (b *Batch) AddMoveReference(m MoveReference) {
+	m.Reference.Distance = b.bodyDistance()
+	b.Add(TypeMoveReference, m.AppendTo)
+}
+
+func (b *Batch) bodyDistance() uint32 { return uint32(len(b.buf) - b.shared.offset) }
+
+// latestBody describes the latest shared body of a batch under construction.
+type latestBody struct {
+	offset  int // offset in the batch; 0 if the batch has no shared body
+	headers int // number of message headers
+}
+
+// checkShared validates a shared body or a reference at an offset in the batch.
+func (b *Batch) checkShared(t Type, offset int, body []byte) (err error) {
+	d := decoder{b: body, validateOnly: true}
+	if t == TypeSharedBody {
+		_, err = d.readSharedBody()
+		b.shared = latestBody{offset, d.headers}
+		return err
+	}
+	m, err := d.readReference(t)
+	if err != nil {
+		return err
+	}
+	return checkReference(m.Reference.Distance, Position(offset), Position(b.shared.offset), b.shared.headers+d.headers)
+}
+
+// checkReference validates the reference at position `at` against the shared body at position
+// `body`, which is 0 if there is none.
+func checkReference(distance uint32, at, body Position, headers int) error {
+	switch {
+	case body == 0:
+		return fmt.Errorf("%w: a reference has no preceding shared body in its batch", ErrCorrupt)
+	case at-body != Position(distance):
+		return fmt.Errorf("%w: a reference has distance %d, but its shared body is %d bytes before it", ErrCorrupt, distance, at-body)
+	case headers > MaxHeaders:
+		return fmt.Errorf("%w: a reference and its shared body have %d headers (limit: %d)", ErrTooLarge, headers, MaxHeaders)
+	}
+	return nil
+}
+
+// AppendTo appends the encoded body: the distance, and an enqueue body in which the fields that a
+// reference lacks are zero.
+func (r Reference) AppendTo(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(r.Distance))
+	return Enqueue{r.Queue, Message{Deadline: r.Deadline, Redeliveries: r.Redeliveries, DedupID: r.DedupID, Headers: r.Headers}}.AppendTo(b)
+}
+
+// AppendTo appends the encoded body: the sequence, the previous position, and a reference body.
+func (m MoveReference) AppendTo(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(m.Sequence))
+	b = binary.AppendUvarint(b, uint64(m.From))
+	return m.Reference.AppendTo(b)
+}
+
+// ParseSharedBody decodes a body of TypeSharedBody. The message body aliases b.
+func ParseSharedBody(b []byte) (Message, error) { return (&decoder{b: b}).readSharedBody() }
+
+// ParseReference decodes a body of TypeReference.
+func ParseReference(b []byte) (Reference, error) {
+	m, err := (&decoder{b: b}).readReference(TypeReference)
+	return m.Reference, err
+}
+
+// ParseMoveReference decodes a body of TypeMoveReference.
+func ParseMoveReference(b []byte) (MoveReference, error) {
+	return (&decoder{b: b}).readReference(TypeMoveReference)
+}
+
+func (d *decoder) readSharedBody() (Message, error) {
+	e := d.readEnqueueFields()
+	if d.err == nil && (e.Queue != "" || e.Message.Deadline != 0 || e.Message.Redeliveries != 0) {
+		d.fail(fmt.Errorf("%w: a shared body has a queue, a deadline or a redelivery count", ErrCorrupt))
+	}
+	return e.Message, d.finishRecord("shared-body")
+}
+
+// readReference decodes either type of reference. Sequence and From are 0 for TypeReference.
+func (d *decoder) readReference(t Type) (m MoveReference, err error) {
+	if t == TypeMoveReference {
+		m.Sequence, m.From = Sequence(d.readUvarint(1<<63)), Position(d.readUvarint(1<<64-1))
+	}
+	distance := uint32(d.readUvarint(MaxBatchSize))
+	e := d.readEnqueueFields()
+	own := &e.Message
+	if d.err == nil && (own.ID != "" || own.Timestamp != 0 || own.Priority != 0 || own.Transient || len(own.Body) > 0) {
+		d.fail(fmt.Errorf("%w: a reference has fields that belong to its shared body", ErrCorrupt))
+	}
+	m.Reference = Reference{distance, e.Queue, own.Deadline, own.Redeliveries, own.DedupID, own.Headers}
+	if d.err == nil && len(d.b) == 0 {
+		return m, nil
+	}
+	return m, d.finishRecord(t.String())
+}
+
+// Resolve returns the message that r adds to its queue. The result shares memory with both
+// arguments.
+func (r *Reference) Resolve(body *Message) Enqueue {
+	e := Enqueue{r.Queue, *body}
+	m := &e.Message
+	m.Deadline, m.Redeliveries = r.Deadline, r.Redeliveries
+	if r.DedupID != "" {
+		m.DedupID = r.DedupID
+	}
+	if len(r.Headers) > 0 {
+		m.Headers = slices.Clip(slices.Concat(r.Headers, body.Headers))
+	}
+	return e
+}
+
+// SharedBody is a decoded TypeSharedBody record. The zero value means that there is none.
+type SharedBody struct {
+	Position Position
+	Size     int // size of the record in bytes
+	Message  Message
+}
+
+// DecodeSharedBody decodes a record that must be of TypeSharedBody. The message body aliases r.
+func DecodeSharedBody(r Record) (SharedBody, error) {
+	if r.Type != TypeSharedBody {
+		return SharedBody{}, fmt.Errorf("%w: the record at position %d has type %s, expected %s", ErrCorrupt, r.Position, r.Type, TypeSharedBody)
+	}
+	m, err := ParseSharedBody(r.Body)
+	if err != nil {
+		return SharedBody{}, err
+	}
+	return SharedBody{r.Position, r.Size(), m}, nil
+}
+
+// DecodeReference decodes a TypeReference or TypeMoveReference record, and returns ErrCorrupt unless
+// it refers to s. Sequence and From are 0 for TypeReference.
+//
+// To read a batch in order, keep its latest shared body, and start each batch with the zero
+// SharedBody. The body is then decoded once for all of its references.
+func (s *SharedBody) DecodeReference(r Record) (MoveReference, error) {
+	m, err := (&decoder{b: r.Body}).readReference(r.Type)
+	if err != nil {
+		return m, err
+	}
+	return m, checkReference(m.Reference.Distance, r.Position, s.Position, len(m.Reference.Headers)+len(s.Message.Headers))
+}
+
+// ResolveMessage decodes the message in an enqueue, move, reference or move-reference record. For a
+// reference, it calls readBody with the position of the shared body, and returns its error.
+func ResolveMessage(r Record, readBody func(Position) (SharedBody, error)) (Enqueue, error) {
+	if r.Type == TypeEnqueue || r.Type == TypeMove {
+		return ParseMessage(r)
+	}
+	if !r.Type.IsReference() {
+		return Enqueue{}, fmt.Errorf("read message at position %d: unexpected record type %s", r.Position, r.Type)
+	}
+	m, err := (&decoder{b: r.Body}).readReference(r.Type)
+	if err != nil {
+		return Enqueue{}, err
+	}
+	distance := Position(m.Reference.Distance)
+	if distance == 0 || distance > r.Position {
+		return Enqueue{}, fmt.Errorf("%w: the reference at position %d has invalid distance %d", ErrCorrupt, r.Position, distance)
+	}
+	body, err := readBody(r.Position - distance)
+	if err != nil {
+		return Enqueue{}, fmt.Errorf("read the shared body of the message at position %d: %w", r.Position, err)
+	}
+	return m.Reference.Resolve(&body.Message), nil
+}
