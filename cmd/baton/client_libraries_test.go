@@ -2,9 +2,9 @@ package main_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
+	"baton/demo/activemq"
 	"baton/demo/cluster/clustertest"
 )
 
@@ -156,47 +157,16 @@ func TestClientLibraryFeaturesOnActiveMQ(t *testing.T) {
 func activeMQ(t *testing.T) (stomp, openwire string) {
 	t.Helper()
 	const home = "/usr/share/activemq"
-	jar := filepath.Join(home, "bin", "activemq.jar")
-	if _, err := os.Stat(jar); err != nil {
-		missing(t, "ActiveMQ is not installed (Debian: activemq): %v", err)
-	}
-	if _, err := exec.LookPath("java"); err != nil {
-		missing(t, "java is not installed: %v", err)
+	if err := activemq.CheckInstallation(home); err != nil {
+		missing(t, "%v", err)
 	}
 	base := clustertest.FreeBase(t)
 	stomp, openwire = fmt.Sprintf("127.0.0.1:%d", base), fmt.Sprintf("127.0.0.1:%d", base+1)
-	dir := t.TempDir()
-	config := filepath.Join(dir, "activemq.xml")
-	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, `<beans xmlns="http://www.springframework.org/schema/beans"
-  xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
-  xsi:schemaLocation="http://www.springframework.org/schema/beans http://www.springframework.org/schema/beans/spring-beans-2.0.xsd
-  http://activemq.apache.org/schema/core http://activemq.apache.org/schema/core/activemq-core.xsd">
-  <broker xmlns="http://activemq.apache.org/schema/core" useJmx="false" brokerName="peer" dataDirectory="%[1]s" schedulerSupport="true">
-    <persistenceAdapter><kahaDB directory="%[1]s/kahadb"/></persistenceAdapter>
-    <transportConnectors>
-      <transportConnector name="openwire" uri="tcp://%[3]s"/>
-      <transportConnector name="stomp" uri="stomp://%[2]s"/>
-    </transportConnectors>
-  </broker>
-</beans>
-`, dir, stomp, openwire), 0o600))
-	cmd := exec.Command("java", briefJVM, "-XX:+UseSerialGC", "-Xms128m", "-Xmx512m", "-Dactivemq.home="+home, "-Dactivemq.base="+dir, "-Dactivemq.conf="+dir,
-		"-Dactivemq.data="+dir, "-Djava.io.tmpdir="+dir, "-jar", jar, "start", "xbean:file:"+config)
-	var said bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &said, &said
-	require.NoError(t, cmd.Start())
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		<-ended
-	})
-	require.Eventually(t, func() bool {
-		nc, err := net.Dial("tcp", stomp) // ActiveMQ opens the STOMP port last
-		if err == nil {
-			nc.Close()
-		}
-		return err == nil
-	}, 3*patience, 50*time.Millisecond, "ActiveMQ does not come up")
+	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	defer cancel()
+	b, err := activemq.Start(ctx, activemq.Config{Home: home, Dir: t.TempDir(), STOMP: stomp, OpenWire: openwire,
+		JVMArgs: []string{briefJVM, "-XX:+UseSerialGC", "-Xms128m", "-Xmx512m"}})
+	require.NoError(t, err)
+	t.Cleanup(b.Close)
 	return stomp, openwire
 }
