@@ -257,7 +257,7 @@ func TestDeliveryListIsBounded(t *testing.T) {
 		require.NoError(t, c.sess.Flush())
 		require.Less(t, sub.UnsettledSlots(), 100)
 	}
-	require.NoError(t, c.sess.Ack(sub, broker.Ref{ID: old.Message.ID}, "", ""))
+	require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: old.Tag}, "", ""))
 	require.Zero(t, sub.UnsettledSlots())
 }
 

@@ -34,9 +34,8 @@ type composite struct {
 	last    uint64              // most recently assigned delivery tag
 	order   []compositeDelivery // possibly unacknowledged deliveries, sorted by tag
 	tidyAt  int                 // list length at which settled deliveries are pruned
-	// near is the delivery tag at which a search by message ID starts. In Cumulative mode, all
-	// lower tags are already acknowledged.
-	near uint64
+	// settledBelow is a delivery tag. In Cumulative mode, all lower tags are already acknowledged.
+	settledBelow uint64
 }
 
 type compositeSource struct {
@@ -172,7 +171,7 @@ func (n *composite) reduceInFlight(less int) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.near = 0
+	n.settledBelow = 0
 }
 
 func (n *composite) freePrefetch() int {
@@ -304,11 +303,9 @@ func (n *composite) ackWritten(tag uint64) {
 func (n *composite) settleMessages(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error) {
 	if ref.UpTo {
 		if ref.ID != "" {
-			last, err := n.findDelivery(Ref{Tag: ref.Tag, ID: ref.ID})
-			if err != nil {
+			if _, err := n.findDelivery(ref); err != nil {
 				return sets, err
 			}
-			ref.Tag = last.number
 		}
 		return n.settleRange(sets, ref, how), nil
 	}
@@ -358,31 +355,10 @@ func (n *composite) searchTag(number uint64) (int, bool) {
 }
 
 func (n *composite) findDelivery(ref Ref) (compositeDelivery, error) {
-	if ref.Tag != 0 {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		if i, found := n.searchTag(ref.Tag); found && (ref.ID == "" || n.order[i].id == ref.ID) {
-			return n.order[i], nil
-		}
-		return compositeDelivery{}, ErrUnknownMessage
-	}
 	n.mu.Lock()
-	near := n.near
-	n.mu.Unlock()
-	var held compositeDelivery // a match that an open transaction holds, used if no other delivery matches
-	for _, span := range [][2]uint64{{near, math.MaxUint64}, {0, near}} {
-		s, found := n.findByID(ref.ID, span[0], span[1])
-		for ; found; s, found = n.findByID(ref.ID, s.number+1, span[1]) {
-			switch is, isNew := s.part.deliveryState(s.tag); { // skip entries for earlier deliveries of the message
-			case isNew:
-				return s, nil
-			case is && held.part == nil:
-				held = s
-			}
-		}
-	}
-	if held.part != nil {
-		return held, nil
+	defer n.mu.Unlock()
+	if i, found := n.searchTag(ref.Tag); found && (ref.ID == "" || n.order[i].id == ref.ID) {
+		return n.order[i], nil
 	}
 	return compositeDelivery{}, ErrUnknownMessage
 }
@@ -395,25 +371,13 @@ func (n *composite) deliveryState(tag uint64) (is, isNew bool) {
 	return d.part.deliveryState(d.tag)
 }
 
-// findByID returns the first delivery of a message with a tag in [from, to).
-func (n *composite) findByID(id string, from, to uint64) (compositeDelivery, bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for i, _ := n.searchTag(from); i < len(n.order) && n.order[i].number < to; i++ {
-		if n.order[i].id == id {
-			return n.order[i], true
-		}
-	}
-	return compositeDelivery{}, false
-}
-
 // tagsBefore returns the last tag that each other queue delivered before the given delivery.
 func (n *composite) tagsBefore(named compositeDelivery, how queue.Settlement) map[*queueConsumer]uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	from := 0
 	if how.Tx != 0 { // skip settled messages, so that many acks in a transaction stay cheap
-		from, _ = n.searchTag(n.near)
+		from, _ = n.searchTag(n.settledBelow)
 	}
 	last := map[*queueConsumer]uint64{}
 	to, _ := n.searchTag(named.number)
@@ -451,7 +415,5 @@ func (n *composite) pruneDeliveries(named compositeDelivery, how queue.Settlemen
 	if n.order = n.order[from:]; to > 0 {
 		n.tidyAt = 2*len(n.order) + 64
 	}
-	if n.near = max(n.near, named.number+1); n.sub.mode != Cumulative {
-		n.near = named.number + 1
-	}
+	n.settledBelow = max(n.settledBelow, named.number+1)
 }

@@ -132,7 +132,7 @@ func (r *randomRun) step(rng *rand.Rand, c *consumer, sub *broker.Subscription, 
 		case n == 0:
 			r.settled(c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		case n < 9:
-			if r.settled(c.sess.Ack(sub, broker.Ref{ID: d.Message.ID}, "", "")) {
+			if r.settled(c.sess.Ack(sub, broker.Ref{Tag: d.Tag, ID: d.Message.ID}, "", "")) {
 				r.mu.Lock()
 				r.acked[body] = true
 				r.mu.Unlock()

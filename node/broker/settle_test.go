@@ -70,10 +70,10 @@ type settler struct {
 
 // seen is a delivery. tx is the transaction that has settled it, if any.
 type seen struct {
-	queue, id, body string
-	tag             uint64
-	tx              int
-	nacked, over    bool
+	queue, body  string
+	tag          uint64
+	tx           int
+	nacked, over bool
 }
 
 func (s *settler) step() {
@@ -109,17 +109,13 @@ func (s *settler) step() {
 func (s *settler) look() {
 	synctest.Wait()
 	for _, d := range s.c.next(s.t, s.c.count()) {
-		s.seen = append(s.seen, seen{queue: d.Destination, id: d.Message.ID, body: string(d.Message.Body), tag: d.Tag})
+		s.seen = append(s.seen, seen{queue: d.Destination, body: string(d.Message.Body), tag: d.Tag})
 	}
 }
 
 func (s *settler) settle(i, tx int, nack bool) string {
 	x := &s.seen[i]
-	latest := !slices.ContainsFunc(s.seen[i+1:], func(y seen) bool { return y.id == x.id })
 	ref := broker.Ref{Tag: x.tag}
-	if latest && s.rng.IntN(2) == 0 {
-		ref = broker.Ref{ID: x.id}
-	}
 	name, do := "", s.c.sess.Ack
 	if tx > 0 {
 		name = strconv.Itoa(tx)
@@ -207,7 +203,7 @@ func TestAcksInATransactionInAnyOrder(t *testing.T) {
 				got := c.next(t, 5)
 				require.NoError(t, c.sess.Begin("t", ""))
 				for _, i := range []int{4, 2, 0, 1, 3, 3} {
-					require.NoError(t, c.sess.Ack(sub, broker.Ref{ID: got[i].Message.ID}, "t", ""))
+					require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: got[i].Tag}, "t", ""))
 				}
 				if commit {
 					require.NoError(t, c.sess.Commit("t", ""))

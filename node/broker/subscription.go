@@ -53,8 +53,7 @@ type Delivery struct {
 	Reserved     int             // bytes reserved with Client.Reserve
 }
 
-// Ref identifies a delivered message by tag or, if the tag is 0, by message ID. Deliveries that
-// share an ID are matched oldest first.
+// Ref identifies a delivered message by its tag.
 type Ref = queue.Ref
 
 // A Subscription is a consumer that belongs to a Session.

@@ -64,13 +64,12 @@ type slot struct {
 	m   *Message
 }
 
-// Ref identifies a delivery by tag or, if Tag is 0, by message ID. If both are set, both must
-// match.
+// Ref identifies a delivery by its tag.
 type Ref struct {
 	Tag uint64
-	ID  string
+	ID  string // if not empty, the delivery must be unacknowledged and have this message ID
 	// UpTo selects a range of in-flight messages. The range starts at delivery tag From and ends at
-	// the message that Tag or ID identifies. The message at Tag does not have to be in flight.
+	// Tag. If ID is empty, the message at Tag does not have to be in flight.
 	UpTo bool
 	From uint64
 }
@@ -146,19 +145,12 @@ func (c *Consumer) firstInFlight() int {
 	return i
 }
 
+// findSlot returns the index of the unsettled delivery that ref identifies, or -1.
 func (c *Consumer) findSlot(ref Ref) int {
-	if ref.Tag != 0 {
-		if i, found := c.searchTag(ref.Tag); found && c.unsettled[i].m != nil && (ref.ID == "" || c.unsettled[i].m.ID == ref.ID) {
-			return i
-		}
-		return -1
+	if i, found := c.searchTag(ref.Tag); found && c.unsettled[i].m != nil && (ref.ID == "" || c.unsettled[i].m.ID == ref.ID) {
+		return i
 	}
-	is := func(s slot) bool { return s.m != nil && s.m.ID == ref.ID }
-	first := c.firstInFlight()
-	if i := slices.IndexFunc(c.unsettled[first:], func(s slot) bool { return is(s) && s.m.state == inFlight }); i >= 0 {
-		return first + i
-	}
-	return slices.IndexFunc(c.unsettled, is)
+	return -1
 }
 
 // slotRange returns the range [from, to) of the slots that ref covers. Error: ErrUnknown.
@@ -166,7 +158,7 @@ func (c *Consumer) slotRange(ref Ref, how Settlement) (from, to int, err error) 
 	if ref.UpTo {
 		i, found := c.searchTag(ref.Tag)
 		if ref.ID != "" {
-			i, found = c.findSlot(Ref{Tag: ref.Tag, ID: ref.ID}), true
+			i, found = c.findSlot(ref), true
 		}
 		first, _ := c.searchTag(ref.From)
 		if i < 0 {

@@ -250,7 +250,7 @@ func TestTransactions(t *testing.T) {
 	require.NoError(t, w.settle(c, 2))
 	require.NotContains(t, w.live, key{4, 1})
 
-	list = hold(queue.Ref{ID: "4-3"}, 2)
+	list = hold(queue.Ref{Tag: 3, ID: "4-3"}, 2)
 	w.q.Remove(c.Consumer, queue.Left, queue.All, w.now)
 	w.q.Restore(2, list, true, w.now)
 	c = w.consumer(10)
@@ -269,7 +269,7 @@ func TestTransactions(t *testing.T) {
 	require.Empty(t, acked)
 	require.Zero(t, lost, "it is gone, as the transaction wants it")
 
-	list = hold(queue.Ref{ID: "4-5"}, 4)
+	list = hold(queue.Ref{Tag: 3, ID: "4-5"}, 4)
 	w.commit(slices.Clone(list)) // by somebody else
 	_, lost = w.q.AckHeld(4, list)
 	require.Equal(t, 1, lost)
