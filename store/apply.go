@@ -207,34 +207,29 @@ func (s *Store) LastEpochStart() (record.EpochStart, record.Epoch, bool) {
 // Enqueued reads the message at a position. It resolves a reference to an ordinary message, whose
 // headers and body are read-only, because other readers may share them.
 func (s *Store) Enqueued(at record.Position) (record.Enqueue, error) {
-	r, err := s.Log().ReadRecord(at)
+	bodies := s.bodies.Load()
+	r, err := bodies.log.ReadRecord(at)
 	if err != nil {
 		return record.Enqueue{}, err
 	}
-	return record.ResolveMessage(r, s.readSharedBody)
+	return record.ResolveMessage(r, bodies.readBody)
 }
 
-// ReadAhead reads the messages at the given positions with a single log read, so it may return only
-// the first few. It stops at an unreadable message; [Store.Enqueued] returns the error.
+// ReadAhead reads the messages at the given positions with a single log read, plus one for each
+// uncached shared body. It may therefore return only the first few. It stops at an unreadable
+// message; [Store.Enqueued] returns the error.
 func (s *Store) ReadAhead(at []record.Position) []record.Enqueue {
-	records, _ := s.Log().ReadRecords(at)
+	bodies := s.bodies.Load()
+	records, _ := bodies.log.ReadRecords(at)
 	list := make([]record.Enqueue, 0, len(records))
 	for _, r := range records {
-		e, err := record.ResolveMessage(r, s.readSharedBody)
+		e, err := record.ResolveMessage(r, bodies.readBody)
 		if err != nil {
 			break
 		}
 		list = append(list, e)
 	}
 	return list
-}
-
-func (s *Store) readSharedBody(at record.Position) (record.SharedBody, error) {
-	r, err := s.Log().ReadRecord(at)
-	if err != nil {
-		return record.SharedBody{}, err
-	}
-	return record.DecodeSharedBody(r)
 }
 
 // Truncate removes the end of the log, like [wal.Log.TruncateTo]. If the index depends on removed
@@ -262,5 +257,6 @@ func (s *Store) Truncate(to record.Position) error {
 	if err := s.removeBaseFiles(func(base record.Position) bool { return base > to }); err != nil {
 		return err
 	}
+	defer s.bodies.Store(&bodyCache{log: s.log}) // later batches reuse the removed positions
 	return s.log.TruncateTo(to)
 }

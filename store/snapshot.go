@@ -134,6 +134,7 @@ func (s *Store) replaceLog(ix *index.Index, replace func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.log, s.mu.index = log, ix
+	s.bodies.Store(&bodyCache{log: log})
 	return nil
 }
 

@@ -139,7 +139,8 @@ type Store struct {
 
 	applyBuf reuse.Buffer // read buffer of Apply
 
-	checkpoint atomic.Uint64 // position of the newest durable base file
+	bodies     atomic.Pointer[bodyCache] // replaced when the log is truncated or replaced
+	checkpoint atomic.Uint64             // position of the newest durable base file
 
 	reserves struct {
 		sync.Mutex  // held during reserve file I/O; only mu may be acquired after it
@@ -222,6 +223,7 @@ func (s *Store) openFiles() error {
 		return err
 	}
 	s.mu.log = s.log
+	s.bodies.Store(&bodyCache{log: s.log})
 	s.suspendLogAllocation()
 	if !s.meta.HasLog {
 		if err := s.updateMeta(func(m *Meta) { m.HasLog = true }); err != nil {

@@ -1,0 +1,72 @@
+package store
+
+import (
+	"runtime"
+	"sync"
+	"unsafe"
+	"weak"
+
+	"baton/store/record"
+	"baton/store/wal"
+)
+
+// bodyCache lets all readers of a shared body use one copy of it, which is read and verified once.
+// The cache holds only weak pointers to the bodies. It needs no size limit, because the garbage
+// collector frees each body that no reader uses.
+//
+// A cache is valid until its log is truncated or replaced.
+type bodyCache struct {
+	log     *wal.Log
+	entries sync.Map // record.Position to *cachedBody
+}
+
+type cachedBody struct {
+	sync.Mutex                    // held during the read, so that concurrent readers wait for its result
+	shared     record.SharedBody  // without Message.Body
+	data       weak.Pointer[byte] // first byte of the record's body
+	from, to   int                // range of Message.Body in the record's body
+}
+
+// readBody returns the shared body at a position. The result is read-only.
+func (c *bodyCache) readBody(at record.Position) (record.SharedBody, error) {
+	found, ok := c.entries.Load(at)
+	if !ok {
+		found, _ = c.entries.LoadOrStore(at, new(cachedBody))
+	}
+	e := found.(*cachedBody)
+	e.Lock()
+	defer e.Unlock()
+	if data := e.data.Value(); data != nil {
+		shared := e.shared
+		shared.Message.Body = unsafe.Slice(data, e.to)[e.from:]
+		return shared, nil
+	}
+	var shared record.SharedBody
+	r, err := c.log.ReadRecord(at)
+	if err == nil {
+		shared, err = record.DecodeSharedBody(r)
+	}
+	if err != nil {
+		c.entries.CompareAndDelete(at, e)
+		return shared, err
+	}
+	e.shared, e.data = shared, weak.Make(&r.Body[0])
+	e.shared.Message.Body, e.from, e.to = nil, len(r.Body)-len(shared.Message.Body), len(r.Body)
+	runtime.AddCleanup(&r.Body[0], c.removeIfFreed, at)
+	return shared, nil
+}
+
+// removeIfFreed removes the entry of a freed body, unless a reader has loaded the body again.
+func (c *bodyCache) removeIfFreed(at record.Position) {
+	found, ok := c.entries.Load(at)
+	if !ok {
+		return
+	}
+	// If the lock is held, the reader either removes the entry or has a body with a pending cleanup.
+	if e := found.(*cachedBody); e.TryLock() {
+		defer e.Unlock()
+		if e.data.Value() == nil {
+			c.entries.CompareAndDelete(at, e)
+		}
+	}
+}
