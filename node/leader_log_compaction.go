@@ -1,20 +1,14 @@
 package node
 
 import (
-	"errors"
 	"time"
 
 	"baton/node/sleep"
 	"baton/store"
-	"baton/store/index"
 	"baton/store/record"
-	"baton/store/wal"
 )
 
 const (
-	// Compaction copies messages in batches. These constants limit the size of a batch.
-	moveBatchBytes   = 256 << 10
-	moveBatchRecords = 512
 	// moveRate is the maximum compaction rate, in bytes per second. Only one batch is in flight, so
 	// that producers keep priority.
 	moveRate = 16 << 20
@@ -74,7 +68,7 @@ func (l *leadership) segmentToCompact() (store.Segment, bool, error) {
 		return seg, false, nil
 	}
 	ix := n.store.Index()
-	if span > uint64(n.cfg.CompactBytes)+sparseRatio*ix.LiveBytes(0, ^record.Position(0)) {
+	if span > uint64(n.cfg.CompactBytes)+sparseRatio*ix.TotalLiveBytes() {
 		return seg, true, nil
 	}
 	return seg, ix.LiveBytes(seg.From, seg.To) < uint64(seg.To-seg.From)/sparseRatio, nil
@@ -83,28 +77,10 @@ func (l *leadership) segmentToCompact() (store.Segment, bool, error) {
 // compactSegment copies the live messages of a segment to the end of the log. It returns the number
 // of bytes proposed.
 func (l *leadership) compactSegment(seg store.Segment) (moved int, err error) {
-	b := record.NewBatch(moveBatchBytes)
-	send := func() error {
+	err = l.n.store.BuildMoves(seg, func(b *record.Batch) error {
 		moved += b.Len()
-		full := b
-		b = record.NewBatch(moveBatchBytes)
-		return l.proposeMoves(full)
-	}
-	err = l.n.store.ScanLive(seg.From, seg.To, func(m index.Live, e record.Enqueue) error {
-		if b.Count() == moveBatchRecords || b.Count() > 0 && b.Len()+m.Size > moveBatchBytes {
-			if err := send(); err != nil {
-				return err
-			}
-		}
-		b.Add(record.TypeMove, record.Move{Sequence: m.Seq, From: m.Position, Enqueue: e}.AppendTo)
-		return nil
+		return l.proposeMoves(b)
 	})
-	if errors.Is(err, wal.ErrBelowStart) {
-		err = nil // the remaining messages were acknowledged and their segment deleted
-	}
-	if err == nil && b.Count() > 0 {
-		err = send()
-	}
 	return moved, err
 }
 

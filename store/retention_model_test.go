@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,9 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -35,6 +38,7 @@ type op struct {
 	seq     record.Sequence // sequence of an enqueue, or 0 for other records
 	id      string
 	message string // message ID of an enqueue
+	shared  bool   // the enqueue is a reference; adjacent references share one body
 	acks    []record.Sequence
 	counts  []record.Redelivered
 	move    *record.Move
@@ -135,6 +139,8 @@ type retentionDriver struct {
 	stale   []record.Move // earlier moves, to be repeated as no-op moves
 	trims   int
 
+	movedBodies int // number of shared bodies that compaction has copied
+
 	messages int // counter for unique message IDs
 }
 
@@ -153,9 +159,75 @@ func (k *retentionDriver) add(s *store.Store, ops []op, moves []record.Move) err
 	}
 	for i := range ops {
 		o := &ops[i]
+		if o.shared && (i == 0 || !ops[i-1].shared) {
+			k.messages++
+			b.AddSharedBody(sharedMessage(fmt.Sprint("shared-", k.messages)))
+		}
 		o.at = begin + record.Position(b.Len())
 		k.encode(b, o)
 	}
+	return k.appendBatch(s, b, ops)
+}
+
+func sharedMessage(id string) record.Message {
+	return record.Message{ID: id, Timestamp: 1, Headers: []record.HeaderField{{Name: "id", Value: id}}, Body: bytes.Repeat([]byte(id), 30)}
+}
+
+// fanOut returns references to one shared body.
+func fanOut(id string, queues ...string) (ops []op) {
+	for _, name := range queues {
+		ops = append(ops, op{queue: name, seq: 1, id: id, shared: true})
+	}
+	return ops
+}
+
+// compact moves the live messages of a segment with BuildMoves. It appends the operations in
+// `between` after it has built the moves, and before it appends them.
+func (k *retentionDriver) compact(s *store.Store, seg store.Segment, between []op) error {
+	var batches []*record.Batch
+	err := s.BuildMoves(seg, func(b *record.Batch) error {
+		batches = append(batches, b)
+		return nil
+	})
+	if err == nil && len(between) > 0 {
+		err = k.add(s, between, nil)
+	}
+	for _, b := range batches {
+		if err == nil {
+			err = k.appendBatch(s, b, k.movesIn(b, s.Log().Positions().Append))
+		}
+	}
+	return err
+}
+
+// movesIn decodes a batch of moves that will be appended at a position.
+func (k *retentionDriver) movesIn(b *record.Batch, at record.Position) (ops []op) {
+	var body record.SharedBody
+	for r := range record.Records(b.Seal(1, at, 0, time.Time{}, 0)) {
+		var m record.Move
+		var err error
+		switch r.Type {
+		case record.TypeSharedBody:
+			body, err = record.DecodeSharedBody(r)
+			require.NoError(k.t, err, k.where)
+			k.movedBodies++
+			continue
+		case record.TypeMoveReference:
+			var ref record.MoveReference
+			ref, err = body.DecodeReference(r)
+			m = record.Move{Sequence: ref.Sequence, From: ref.From, Enqueue: ref.Reference.Resolve(&body.Message)}
+		default:
+			m, err = record.ParseMove(r.Body)
+		}
+		require.NoError(k.t, err, k.where)
+		m.Enqueue.Message.Body = nil // the log takes over the batch's memory
+		ops = append(ops, op{at: r.Position, queue: m.Enqueue.Queue, move: &m})
+	}
+	return ops
+}
+
+// appendBatch appends a batch and adds its operations to the history.
+func (k *retentionDriver) appendBatch(s *store.Store, b *record.Batch, ops []op) error {
 	end, err := s.Log().Append(1, s.Log().Positions().Flush, b)
 	if err != nil {
 		return err
@@ -170,6 +242,9 @@ func (k *retentionDriver) add(s *store.Store, ops []op, moves []record.Move) err
 
 func (k *retentionDriver) encode(b *record.Batch, o *op) {
 	switch {
+	case o.shared:
+		o.message = fmt.Sprint("shared-", k.messages)
+		b.AddReference(record.Reference{Queue: o.queue, DedupID: o.id, Deadline: k.rng.Int64N(3), Headers: []record.HeaderField{{Name: "to", Value: o.queue}}})
 	case o.seq > 0:
 		k.messages++
 		o.message = fmt.Sprintf("%s-%d", o.queue, k.messages)
@@ -209,6 +284,10 @@ func (k *retentionDriver) randomOps() (ops []op) {
 			for range 1 + k.rng.IntN(6) {
 				o.acks = append(o.acks, recent())
 			}
+		case n == 17:
+			id := []string{"", fmt.Sprint("id", k.rng.IntN(20))}[k.rng.IntN(2)]
+			ops = append(ops, fanOut(id, []string{"q0", "q1", "q2", "q3", name}[k.rng.IntN(4):]...)...)
+			continue
 		case n == 18:
 			o.counts = []record.Redelivered{{Sequence: recent(), Count: k.rng.Uint32N(9)}, {Sequence: recent(), Count: 1}}
 		case n == 19:
@@ -271,6 +350,12 @@ func (k *retentionDriver) runSteps(s *store.Store, steps int) error {
 			if ops := k.ackOld(); len(ops) > 0 {
 				err = k.add(s, ops, nil)
 			}
+		case n < 58:
+			var seg store.Segment
+			var ok bool
+			if seg, ok, err = s.OldestLiveSegment(); ok {
+				err = k.compact(s, seg, k.randomOps())
+			}
 		case n < 65:
 			var moves []record.Move
 			if moves, err = k.someMoves(s); err == nil && len(moves) > 0 {
@@ -319,6 +404,33 @@ func (k *retentionDriver) check(fs vfs.FS, s *store.Store) *store.Store {
 	return s
 }
 
+// checkSpaceIsFreed acknowledges every message, and checks that the log up to then can be trimmed.
+func (k *retentionDriver) checkSpaceIsFreed(s *store.Store) {
+	end := s.Log().Positions().Append
+	ops := []op{{below: end + 1}}
+	for name, live := range k.h.now.live {
+		ops = append(ops, op{queue: name, acks: slices.Collect(maps.Keys(live))})
+	}
+	require.NoError(k.t, k.add(s, ops, nil), k.where)
+	for slices.Max(s.Log().Bases()) < end {
+		require.NoError(k.t, k.add(s, []op{{queue: "none", acks: sequences(1, 1000)}}, nil), k.where)
+		flushAndApply(k.t, s)
+	}
+	flushAndApply(k.t, s)
+	_, err := s.Trim(context.Background(), noTrimLimit)
+	require.NoError(k.t, err, k.where)
+	require.GreaterOrEqual(k.t, s.Log().Positions().Start, end, k.where)
+	require.Zero(k.t, s.Index().TotalLiveBytes(), k.where)
+	dump(k.t, s) // checks that no reference count remains
+}
+
+func flushAndApply(t *testing.T, s *store.Store) {
+	t.Helper()
+	end := s.Log().Positions().Append
+	require.NoError(t, s.Log().WaitFlushed(context.Background(), end))
+	require.NoError(t, s.Apply(end, nil))
+}
+
 // compare checks the applied state against the history.
 func (k *retentionDriver) compare(s *store.Store) {
 	at, _ := s.Applied()
@@ -340,6 +452,11 @@ func (k *retentionDriver) compare(s *store.Store) {
 			m, err := s.Enqueued(e.Position)
 			require.NoError(k.t, err, "%s: %s %d", k.where, name, e.Seq)
 			require.Equal(k.t, m.Message.Deadline, e.Deadline, k.where)
+			if strings.HasPrefix(m.Message.ID, "shared-") {
+				want := sharedMessage(m.Message.ID)
+				require.Equal(k.t, want.Body, m.Message.Body, k.where)
+				require.Equal(k.t, append([]record.HeaderField{{Name: "to", Value: name}}, want.Headers...), m.Message.Headers, k.where)
+			}
 			got[e.Seq] = queuedMessage{m.Message.ID, e.Position, e.Redeliveries}
 		}
 		require.Equal(k.t, live, got, "%s: queue %s at position %d", k.where, name, at)

@@ -71,7 +71,8 @@ func TestRetentionModel(t *testing.T) {
 	}
 }
 
-// TestRetentionCrashPoints crashes a small workload with three trims at each mutating disk call.
+// TestRetentionCrashPoints crashes a small workload with shared bodies, a compaction and three trims
+// at each mutating disk call.
 func TestRetentionCrashPoints(t *testing.T) {
 	seed := seedOf(t)
 	script := func(k *retentionDriver, s *store.Store) error {
@@ -87,6 +88,10 @@ func TestRetentionCrashPoints(t *testing.T) {
 		// delete one that has a message.
 		for at, ops := range map[int][]op{
 			2:  {{queue: "q2", seq: 1, id: "a"}, {queue: "q0", counts: []record.Redelivered{{Sequence: 1, Count: 3}}}},
+			4:  fanOut("", "q0", "q3", "q4", "q5"),
+			8:  fanOut("s", "q3", "q4"),
+			20: append(fanOut("s", "q4", "q5", "q6"), op{queue: "q3", acks: []record.Sequence{2}}), // a duplicate for q4
+			24: {{queue: "q4", counts: []record.Redelivered{{Sequence: 1, Count: 2}}}, {queue: "q5", acks: []record.Sequence{1}}},
 			12: {{queue: "q2", seq: 1, id: "a"}, {queue: "q2", seq: 1, id: "b"}, {queue: "q0", deletes: true}},
 			38: {{queue: "q2", acks: []record.Sequence{1, 2}}, {queue: "q2", deletes: true}, {queue: "q2", seq: 1, id: "b"}},
 			44: {{queue: "q2", seq: 1, id: "c"}, {queue: "q2", seq: 1, id: "a"}},
@@ -113,18 +118,10 @@ func TestRetentionCrashPoints(t *testing.T) {
 			return err
 		}
 		moveAll := func() error {
-			var moves []record.Move
-			err := s.ScanLive(0, noTrimLimit, func(l index.Live, e record.Enqueue) error {
-				moves = append(moves, record.Move{Sequence: l.Seq, From: l.Position, Enqueue: e})
-				return nil
-			})
-			if err == nil && len(moves) > 0 { // acknowledge one message before its move
-				err = k.add(s, []op{{queue: "q1", acks: []record.Sequence{25}}}, nil)
-			}
-			if err == nil && len(moves) > 0 {
-				err = k.add(s, nil, moves)
-			}
-			return err
+			// Acknowledge a message, one of three references, and both references to another body
+			// before their moves.
+			return k.compact(s, store.Segment{To: noTrimLimit}, []op{{queue: "q1", acks: []record.Sequence{25}},
+				{queue: "q3", acks: []record.Sequence{1}}, {queue: "q5", acks: []record.Sequence{2}}, {queue: "q6", acks: []record.Sequence{1}}})
 		}
 		forget := func() error {
 			return k.add(s, []op{{below: s.Log().Positions().Append - 700}}, nil)
@@ -170,8 +167,10 @@ func TestRetentionCrashPoints(t *testing.T) {
 		s, err = store.Open(crashConfig(disk))
 		require.NoError(t, err, k.where)
 		s = k.check(disk, s)
+		k.checkSpaceIsFreed(s)
 		require.NoError(t, s.Close())
 		if finished {
+			require.Equal(t, 2, k.movedBodies, "the third body has one reference and becomes a plain move")
 			break
 		}
 		points++

@@ -137,12 +137,21 @@ func (ix *Index) LiveBytes(from, to record.Position) (n uint64) {
 	return n
 }
 
+// TotalLiveBytes returns the [Index.LiveBytes] of the whole log. Without shared bodies, that is the
+// total size of all queues.
+func (ix *Index) TotalLiveBytes() uint64 { return ix.LiveBytes(0, ^record.Position(0)) }
+
 // Live identifies a log record that holds a queued message.
 type Live struct {
 	Position record.Position
 	Queue    string
 	Seq      record.Sequence
-	Size     int // size of the record in bytes
+	Size     int // see Entry.Size
+
+	// If the record is a reference, Body is its shared body, and Reference is the record with its
+	// current redelivery count. All references to one body have the same pointer.
+	Body      *record.SharedBody
+	Reference record.Reference
 }
 
 // LiveFinder determines which log records hold queued messages. It recomputes sequence numbers,
@@ -152,11 +161,12 @@ type LiveFinder struct {
 	ix    *Index
 	next  map[string]record.Sequence
 	floor record.Sequence
+	body  *record.SharedBody // latest shared body
 }
 
 // NewLiveFinder returns a LiveFinder for the log from b.Position onwards.
 func (ix *Index) NewLiveFinder(b Base) *LiveFinder {
-	f := &LiveFinder{ix: ix, next: make(map[string]record.Sequence, len(b.Queues)), floor: max(1, b.Floor)}
+	f := &LiveFinder{ix: ix, next: make(map[string]record.Sequence, len(b.Queues)), floor: max(1, b.Floor), body: new(record.SharedBody)}
 	for _, q := range b.Queues {
 		f.next[q.Name] = q.Next
 	}
@@ -170,13 +180,16 @@ func (f *LiveFinder) Skip(r record.Record) error {
 }
 
 // Find reports whether a record holds a queued message, and returns that message with its current
-// redelivery count. The returned message shares memory with the record.
+// redelivery count. The returned message shares memory with the record or its shared body.
 func (f *LiveFinder) Find(r record.Record) (l Live, e record.Enqueue, live bool, err error) {
 	l, e, holds, err := f.identifyMessage(r)
 	if err == nil && holds {
 		var is Entry
 		is, live, err = f.lookupEntry(l)
 		e.Message.Redeliveries = is.Redeliveries
+		if l.Body != nil {
+			l.Reference.Redeliveries = is.Redeliveries
+		}
 	}
 	return l, e, live, err
 }
@@ -195,32 +208,29 @@ func (f *LiveFinder) lookupEntry(l Live) (e Entry, live bool, err error) {
 // identifyMessage returns the queue and sequence number of the message in a record. The boolean
 // result is false if the record added no message.
 func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue, holds bool, err error) {
-	l = Live{Position: r.Position, Size: record.RecordHeaderSize + len(r.Body)}
+	l = Live{Position: r.Position, Size: r.Size()}
 	switch r.Type {
 	case record.TypeEnqueue:
-		if e, err = record.ParseEnqueue(r.Body); err != nil {
-			break
+		e, err = record.ParseEnqueue(r.Body)
+	case record.TypeMove:
+		var m record.Move
+		m, err = record.ParseMove(r.Body)
+		e, l.Seq = m.Enqueue, m.Sequence
+	case record.TypeReference, record.TypeMoveReference:
+		var m record.MoveReference
+		m, err = f.body.DecodeReference(r)
+		e, l.Seq = m.Reference.Resolve(&f.body.Message), m.Sequence
+		l.Body, l.Reference, l.Size = f.body, m.Reference, l.Size+f.body.Size
+	case record.TypeSharedBody:
+		var body record.SharedBody
+		if body, err = record.DecodeSharedBody(r); err == nil {
+			f.body = &body
+			return l, e, false, nil
 		}
-		if e.Message.DedupID != "" {
-			if noOp, err := f.ix.isNoOp(r.Position); err != nil || noOp {
-				return l, e, false, err
-			}
-		}
-		l.Queue, l.Seq = e.Queue, f.floor
-		if next, ok := f.next[e.Queue]; ok {
-			l.Seq = next
-		}
-		f.next[e.Queue] = l.Seq + 1
 	case record.TypeDeleteQueue:
 		var d record.DeleteQueue
 		if d, err = record.ParseDeleteQueue(r.Body); err == nil {
-			err = f.trackDeletion(r.Position, d.Queue)
-			return l, e, false, err
-		}
-	case record.TypeMove:
-		var m record.Move
-		if m, err = record.ParseMove(r.Body); err == nil {
-			e, l.Queue, l.Seq = m.Enqueue, m.Enqueue.Queue, m.Sequence
+			return l, e, false, f.trackDeletion(r.Position, d.Queue)
 		}
 	default:
 		return l, e, false, nil
@@ -228,6 +238,20 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 	if err != nil {
 		return l, e, false, fmt.Errorf("%w: %s at position %d: %w", ErrRecord, r.Type, r.Position, err)
 	}
+	l.Queue = e.Queue
+	if r.Type == record.TypeMove || r.Type == record.TypeMoveReference {
+		return l, e, true, nil
+	}
+	if e.Message.DedupID != "" {
+		if noOp, err := f.ix.isNoOp(r.Position); err != nil || noOp {
+			return l, e, false, err
+		}
+	}
+	l.Seq = f.floor
+	if next, ok := f.next[e.Queue]; ok {
+		l.Seq = next
+	}
+	f.next[e.Queue] = l.Seq + 1
 	return l, e, true, nil
 }
 

@@ -40,13 +40,21 @@ type modelMessage struct {
 	size  int
 	count uint32
 	e     record.Enqueue
+	body  modelBody
+}
+
+// modelBody is the shared body of a reference, or the zero value for a plain record.
+type modelBody struct {
+	at   record.Position
+	size int
 }
 
 func newModel() *model {
 	return &model{queues: map[string]*modelQueue{}, ids: map[[2]string]record.Position{}, subs: map[[2]string]index.Subscription{}, paused: map[string]bool{}, floor: 1}
 }
 
-func (m *model) enqueue(at record.Position, e record.Enqueue) {
+func (m *model) enqueue(msg modelMessage) {
+	at, e := msg.at, msg.e
 	q := m.queues[e.Queue]
 	if id := [2]string{e.Queue, e.Message.DedupID}; id[1] != "" {
 		if m.ids[id] != 0 {
@@ -63,9 +71,8 @@ func (m *model) enqueue(at record.Position, e record.Enqueue) {
 		q = &modelQueue{id: m.created, next: m.floor, messages: map[record.Sequence]*modelMessage{}}
 		m.queues[e.Queue] = q
 	}
-	size := record.RecordHeaderSize + len(e.AppendTo(nil))
-	q.messages[q.next] = &modelMessage{at, size, e.Message.Redeliveries, e}
-	m.events.Enqueued(e.Queue, q.next, at, size, &e)
+	q.messages[q.next] = &msg
+	m.events.Enqueued(e.Queue, q.next, at, msg.size, &e)
 	q.next++
 	q.enqueued++
 }
@@ -97,14 +104,13 @@ func (m *model) redeliver(r record.Redeliver) {
 	}
 }
 
-func (m *model) move(at record.Position, mv record.Move) {
+func (m *model) move(mv record.Move, msg modelMessage) {
 	q := m.queues[mv.Enqueue.Queue]
 	if q == nil || q.messages[mv.Sequence] == nil || q.messages[mv.Sequence].at != mv.From {
 		return
 	}
-	size := record.RecordHeaderSize + len(mv.AppendTo(nil))
-	q.messages[mv.Sequence] = &modelMessage{at, size, mv.Enqueue.Message.Redeliveries, mv.Enqueue}
-	m.events.Moved(mv.Enqueue.Queue, mv.Sequence, at, size)
+	q.messages[mv.Sequence] = &msg
+	m.events.Moved(mv.Enqueue.Queue, mv.Sequence, msg.at, msg.size)
 }
 
 func (m *model) deleteQueue(name string) {
@@ -160,6 +166,7 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 	t.Helper()
 	var due []index.Due
 	var live []record.Position
+	liveBytes, bodies := 0, map[modelBody]bool{}
 	require.Len(t, ix.Queues(), len(m.queues), where)
 	for name, q := range m.queues {
 		info, ok := ix.Queue(name)
@@ -171,6 +178,12 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 			bytes += msg.size
 			e := index.Entry{Seq: seq, Position: msg.at, Size: msg.size, Timestamp: msg.e.Message.Timestamp,
 				Deadline: msg.e.Message.Deadline, Redeliveries: msg.count}
+			if liveBytes += msg.size; bodies[msg.body] {
+				liveBytes -= msg.body.size
+			}
+			if bodies[msg.body] = true; msg.body.at != 0 {
+				e.BodyDistance = uint32(msg.at - msg.body.at)
+			}
 			want = append(want, e)
 			live = append(live, msg.at)
 			if e.Deadline != 0 {
@@ -184,6 +197,7 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 		require.NoError(t, err)
 		require.Equal(t, want, append([]index.Entry{}, got...), "%s: %s", where, name)
 	}
+	require.EqualValues(t, liveBytes, ix.TotalLiveBytes(), where)
 	m.compareDue(t, ix, due, where)
 	slices.Sort(live)
 	oldest, any := ix.OldestLive()
@@ -251,6 +265,11 @@ func (w *logGenerator) compareFound(t *testing.T, ix *index.Index, base index.Ba
 			if live {
 				require.Equal(t, l.Queue, e.Queue)
 				require.Equal(t, w.queues[l.Queue].messages[l.Seq].count, e.Message.Redeliveries, "a move carries it on")
+				if msg := w.queues[l.Queue].messages[l.Seq]; msg.body.at != 0 {
+					require.Equal(t, msg.body, modelBody{l.Body.Position, l.Body.Size}, where)
+					require.Equal(t, e, l.Reference.Resolve(&l.Body.Message), where)
+					l.Body, l.Reference = nil, record.Reference{}
+				}
 				got = append(got, l)
 			}
 		}
@@ -300,8 +319,11 @@ func (w *logGenerator) record(b *record.Batch) {
 		if w.rng.IntN(4) == 0 {
 			e.Message.Redeliveries = w.rng.Uint32N(3)
 		}
-		b.Add(record.TypeEnqueue, e.AppendTo)
-		w.enqueue(at, e)
+		if n < 35 {
+			w.enqueue(w.addMessage(b, e, modelBody{}, func() { b.Add(record.TypeEnqueue, e.AppendTo) }))
+		} else {
+			w.fanOut(b, e.Message)
+		}
 	case n < 65:
 		a := record.Ack{Queue: queue, Sequences: w.sequences(queue, 6)}
 		b.Add(record.TypeAck, a.AppendTo)
@@ -359,9 +381,58 @@ func (w *logGenerator) someMoves(b *record.Batch, queue string, n int) {
 		made = append(made, w.moves[len(w.moves)-1-w.rng.IntN(min(len(w.moves), 20))])
 	}
 	for _, m := range made {
-		at := w.end + record.Position(b.Len())
-		b.Add(record.TypeMove, m.AppendTo)
-		w.move(at, m)
+		w.addMoves(b, m)
+	}
+}
+
+// addMessage calls add to append the record of a message, and returns the message for the model.
+func (w *logGenerator) addMessage(b *record.Batch, e record.Enqueue, body modelBody, add func()) modelMessage {
+	before := b.Len()
+	add()
+	return modelMessage{w.end + record.Position(before), b.Len() - before + body.size, e.Message.Redeliveries, e, body}
+}
+
+func (w *logGenerator) addBody(b *record.Batch, m record.Message) modelBody {
+	before := b.Len()
+	b.AddSharedBody(m)
+	return modelBody{w.end + record.Position(before), b.Len() - before}
+}
+
+// fanOut adds a shared body with up to five references. A queue may get several of them, and
+// acknowledgements may come between them.
+func (w *logGenerator) fanOut(b *record.Batch, m record.Message) {
+	body := w.addBody(b, m)
+	for range w.rng.IntN(6) {
+		r := record.Reference{Queue: w.queueName(), Deadline: w.rng.Int64N(3), Redeliveries: w.rng.Uint32N(2)}
+		e := record.Enqueue{Queue: r.Queue, Message: m}
+		e.Message.Deadline, e.Message.Redeliveries = r.Deadline, r.Redeliveries
+		if w.rng.IntN(6) == 0 {
+			r.DedupID, e.Message.DedupID = "own", "own"
+		}
+		w.enqueue(w.addMessage(b, e, body, func() { b.AddReference(r) }))
+		if w.rng.IntN(6) == 0 {
+			a := record.Ack{Queue: r.Queue, Sequences: w.sequences(r.Queue, 3)}
+			b.Add(record.TypeAck, a.AppendTo)
+			w.ack(a.Queue, a.Sequences)
+		}
+	}
+}
+
+// addMoves adds either plain moves, or moved references to one new shared body.
+func (w *logGenerator) addMoves(b *record.Batch, moves ...record.Move) {
+	if len(moves) == 0 || w.rng.IntN(3) == 0 {
+		for _, m := range moves {
+			w.move(m, w.addMessage(b, m.Enqueue, modelBody{}, func() { b.Add(record.TypeMove, m.AppendTo) }))
+		}
+		return
+	}
+	body := w.addBody(b, moves[0].Enqueue.Message)
+	for _, m := range moves {
+		own := m.Enqueue.Message
+		r := record.Reference{Queue: m.Enqueue.Queue, Deadline: own.Deadline, Redeliveries: own.Redeliveries, DedupID: own.DedupID}
+		w.move(m, w.addMessage(b, m.Enqueue, body, func() {
+			b.AddMoveReference(record.MoveReference{Sequence: m.Sequence, From: m.From, Reference: r})
+		}))
 	}
 }
 
@@ -370,6 +441,7 @@ func (w *logGenerator) someMoves(b *record.Batch, queue string, n int) {
 func (w *logGenerator) finishOld(b *record.Batch) {
 	b.Add(record.TypeForget, record.Forget{Below: w.end}.AppendTo)
 	w.forget(w.end)
+	moves := map[record.Position][]record.Move{} // by position of the shared body or the plain record
 	for _, name := range slices.Sorted(maps.Keys(w.queues)) {
 		for _, seq := range slices.Sorted(maps.Keys(w.queues[name].messages)) {
 			msg := w.queues[name].messages[seq]
@@ -380,11 +452,12 @@ func (w *logGenerator) finishOld(b *record.Batch) {
 			}
 			e := msg.e
 			e.Message.Redeliveries = msg.count
-			m := record.Move{Sequence: seq, From: msg.at, Enqueue: e}
-			at := w.end + record.Position(b.Len())
-			b.Add(record.TypeMove, m.AppendTo)
-			w.move(at, m)
+			at := cmp.Or(msg.body.at, msg.at)
+			moves[at] = append(moves[at], record.Move{Sequence: seq, From: msg.at, Enqueue: e})
 		}
+	}
+	for _, at := range slices.Sorted(maps.Keys(moves)) {
+		w.addMoves(b, moves[at]...)
 	}
 }
 

@@ -40,6 +40,14 @@ func parse(typ record.Type, b []byte) (v appender, again []byte, err error) {
 		v, err = record.ParseSkip(b)
 	case record.TypePause:
 		v, err = record.ParsePause(b)
+	case record.TypeSharedBody:
+		var m record.Message
+		m, err = record.ParseSharedBody(b)
+		v = record.Enqueue{Message: m}
+	case record.TypeReference:
+		v, err = record.ParseReference(b)
+	case record.TypeMoveReference:
+		v, err = record.ParseMoveReference(b)
 	default:
 		err = errNoBody
 	}
@@ -105,7 +113,9 @@ func TestEncodings(t *testing.T) {
 		"026331" + "06707269636573":  bodies[record.TypeUnsubscribe],
 		"808080808020":               bodies[record.TypeForget],
 		"ac02" + "07" + "ffffffff0f": bodies[record.TypeSkip],
-		"066f7264657273" + "01":      bodies[record.TypePause],
+		"28" + "0171" + "00" + "0e" + "0000" + "06" + "0164" + "07" + "01" + "0161" + "0162": sampleReference(),
+		"09" + "ac02" + "28" + "0171" + "00" + "00" + "0000" + "00":                          record.MoveReference{Sequence: 9, From: 300, Reference: record.Reference{Distance: 40, Queue: "q"}},
+		"066f7264657273" + "01": bodies[record.TypePause],
 	} {
 		require.Equal(t, want, hex.EncodeToString(v.AppendTo(nil)), "%#v", v)
 	}

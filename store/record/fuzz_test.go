@@ -36,6 +36,11 @@ func samples() map[string][]byte {
 				b.Add(typ, func(to []byte) []byte { return append(to, body...) })
 			}
 		}),
+		"shared body": sealed(func(b *record.Batch) {
+			b.AddSharedBody(full.Message)
+			b.AddReference(sampleReference())
+			b.AddMoveReference(record.MoveReference{Sequence: 9, From: 300, Reference: sampleReference()})
+		}),
 		"three record types": sealed(func(b *record.Batch) {
 			b.Add(record.TypeEpochStart, s.AppendTo)
 			b.Add(record.TypeEnqueue, e.AppendTo)
@@ -121,6 +126,10 @@ func FuzzBatch(f *testing.F) {
 			one, err := record.ParseRecord(b[at:], r.Position)
 			require.NoError(t, err)
 			require.Equal(t, r.Body, one.Body)
+			_, _ = record.ResolveMessage(r, func(body record.Position) (record.SharedBody, error) {
+				require.Less(t, body, r.Position)
+				return record.SharedBody{}, nil
+			})
 		}
 		require.Equal(t, h.Count, n)
 		again, err := record.ParseHeader(b)

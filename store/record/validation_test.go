@@ -80,6 +80,8 @@ func FuzzValidation(f *testing.F) {
 	for typ, body := range brokerBodies() {
 		f.Add(uint8(typ), body)
 	}
+	f.Add(uint8(record.TypeReference), sampleReference().AppendTo(nil))
+	f.Add(uint8(record.TypeSharedBody), record.Enqueue{Message: record.Message{ID: "i"}}.AppendTo(nil))
 	f.Add(uint8(record.TypeMove), sampleMove().AppendTo(nil))
 	f.Add(uint8(record.TypeEnqueue), sampleMove().Enqueue.AppendTo(nil))
 	f.Add(uint8(record.TypeAck), record.Ack{Queue: "q", Sequences: []record.Sequence{1, 1 << 62}}.AppendTo(nil))
@@ -88,6 +90,10 @@ func FuzzValidation(f *testing.F) {
 		_, _, err := parse(record.Type(typ), body)
 		var b record.Batch
 		b.Add(record.Type(typ), raw(body))
+		if record.Type(typ).IsReference() {
+			require.Error(t, b.Err(), "the batch has no shared body")
+			return
+		}
 		require.Equal(t, err == nil, b.Err() == nil, "decoded: %v, added: %v", err, b.Err())
 	})
 }

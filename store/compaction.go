@@ -1,0 +1,118 @@
+package store
+
+import (
+	"errors"
+
+	"baton/store/index"
+	"baton/store/record"
+	"baton/store/wal"
+)
+
+// Usual limits of a batch of moves. A large message or a shared body with its references may exceed
+// them.
+const (
+	moveBatchBytes   = 256 << 10
+	moveBatchRecords = 512
+)
+
+// BuildMoves passes batches to `commit` that copy the live messages of a segment to the end of the
+// log. The callback owns each batch. BuildMoves stops at the callback's first error and returns it.
+//
+// A shared body is copied once, in one batch with all of its live references. A batch is safe to
+// commit at any later time, or twice, because the move of a message that was acknowledged or moved
+// in the meantime is a no-op.
+func (s *Store) BuildMoves(seg Segment, commit func(*record.Batch) error) error {
+	m := moveBuilder{commit: commit}
+	err := s.ScanLive(seg.From, seg.To, m.addMessage)
+	if errors.Is(err, wal.ErrBelowStart) {
+		return nil // all messages were acknowledged or moved, and the segment was deleted
+	}
+	if err == nil {
+		err = m.addPending()
+	}
+	if err == nil {
+		err = m.commitBatch()
+	}
+	return err
+}
+
+// moveBuilder groups moves into batches.
+type moveBuilder struct {
+	commit  func(*record.Batch) error
+	batch   *record.Batch          // nil if empty
+	body    *record.SharedBody     // shared body of the pending references
+	pending []record.MoveReference // live references that are not yet in a batch
+	size    int                    // size of the old records of the body and the pending references
+}
+
+func (m *moveBuilder) addMessage(l index.Live, e record.Enqueue) error {
+	if l.Body == nil {
+		return m.addMove(record.Move{Sequence: l.Seq, From: l.Position, Enqueue: e}, l.Size)
+	}
+	if l.Body != m.body {
+		if err := m.addPending(); err != nil {
+			return err
+		}
+		m.body, m.size = l.Body, l.Body.Size
+	}
+	m.pending = append(m.pending, record.MoveReference{Sequence: l.Seq, From: l.Position, Reference: l.Reference})
+	m.size += l.Size - l.Body.Size
+	return nil
+}
+
+func (m *moveBuilder) addMove(move record.Move, size int) error {
+	if err := m.makeRoom(1, size); err != nil {
+		return err
+	}
+	m.batch.Add(record.TypeMove, move.AppendTo)
+	return nil
+}
+
+// addPending adds the pending references and their body to the batch. A single reference becomes a
+// plain move, which is smaller and cheaper to read.
+func (m *moveBuilder) addPending() error {
+	refs := m.pending
+	m.pending = refs[:0]
+	if len(refs) == 1 {
+		r := &refs[0]
+		return m.addMove(record.Move{Sequence: r.Sequence, From: r.From, Enqueue: r.Reference.Resolve(&m.body.Message)}, m.size)
+	}
+	for len(refs) > 0 {
+		if err := m.makeRoom(1+len(refs), m.size); err != nil {
+			return err
+		}
+		m.batch.AddSharedBody(m.body.Message)
+		// A moved reference is a few bytes larger than the original. If the original batch was nearly
+		// MaxBatchSize, the last references therefore need another batch and another copy of the body.
+		for n := 0; len(refs) > 0; n++ {
+			before := m.batch.Savepoint()
+			m.batch.AddMoveReference(refs[0])
+			if n > 0 && m.batch.Len() > record.MaxBatchSize {
+				m.batch.RollbackTo(before)
+				break
+			}
+			refs = refs[1:]
+		}
+	}
+	return nil
+}
+
+// makeRoom starts a new batch unless the current one stays within the usual limits with more
+// records of the given total size.
+func (m *moveBuilder) makeRoom(records, size int) error {
+	if b := m.batch; b != nil && b.Count()+records <= moveBatchRecords && b.Len()+size <= moveBatchBytes {
+		return nil
+	}
+	err := m.commitBatch()
+	const growth = 24 // upper bound for the bytes that a move adds to a record
+	m.batch = record.NewBatch(max(moveBatchBytes, size+growth*records))
+	return err
+}
+
+func (m *moveBuilder) commitBatch() error {
+	b := m.batch
+	if m.batch = nil; b == nil {
+		return nil
+	}
+	return m.commit(b)
+}
