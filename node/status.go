@@ -150,9 +150,7 @@ func (n *Node) computeUsage(s *adminapi.Status) (u adminapi.Usage) {
 		u.Store = adminapi.Utilization{Used: int64(s.Process.StoreBytes), Limit: int64(s.Process.StoreBytes + s.Process.DiskFree)}
 		return u
 	}
-	for _, q := range n.store.Index().Queues() {
-		u.Store.Used += int64(q.Bytes)
-	}
+	u.Store.Used = int64(n.store.Index().TotalLiveBytes())
 	return u
 }
 

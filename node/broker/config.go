@@ -56,6 +56,8 @@ type Durable struct {
 type Index interface {
 	// Queues returns all queues in any order.
 	Queues() []QueueInfo
+	// StoredBytes returns the total size of all queues. A shared body counts once.
+	StoredBytes() uint64
 	// Queue returns the named queue, or false if the index does not have it.
 	Queue(name string) (QueueInfo, bool)
 	// Scan returns up to limit live messages in ascending order, starting at the given sequence

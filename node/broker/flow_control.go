@@ -290,10 +290,7 @@ func (st *storeUsage) checkLimit(b *Broker) error {
 	st.Lock()
 	defer st.Unlock()
 	if now := b.cfg.Now(); now.Sub(st.at) >= storageInterval {
-		st.at, st.bytes = now, 0
-		for _, info := range b.cfg.Index.Queues() {
-			st.bytes += int64(info.Bytes)
-		}
+		st.at, st.bytes = now, int64(b.cfg.Index.StoredBytes())
 	}
 	if st.bytes < b.cfg.StoreBytes {
 		st.why = ""

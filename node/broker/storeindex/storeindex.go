@@ -26,6 +26,9 @@ func mapSlice[A, B any](list []A, to func(A) B) []B {
 	return out
 }
 
+// StoredBytes implements [broker.Index].
+func (current Adapter) StoredBytes() uint64 { return current().TotalLiveBytes() }
+
 // Queue implements [broker.Index].
 func (current Adapter) Queue(name string) (broker.QueueInfo, bool) {
 	q, ok := current().Queue(name)
