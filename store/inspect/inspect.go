@@ -34,6 +34,7 @@ func (f Finding) String() string {
 const (
 	hintRepair  = wal.HintRepair
 	hintUpgrade = wal.HintUpgrade
+	hintSkip    = "no node can apply this batch; baton status shows how to skip it"
 	readSize    = 1 << 20
 )
 
@@ -57,6 +58,9 @@ type Walker struct {
 	Range   Range
 	Finding func(Finding)                             // called for each problem; may be nil
 	Batch   func(h record.Header, batch []byte) error // called for each valid batch in order; may be nil
+	// SkipEarlier omits the segments that end at or before Range.From. By default, Walk verifies
+	// them.
+	SkipEarlier bool
 
 	// Walk sets the following fields.
 	Segments   int
@@ -95,6 +99,10 @@ func (w *Walker) Walk() error {
 		return err
 	}
 	for i := 0; i < len(bases); i++ {
+		if w.SkipEarlier && i+1 < len(bases) && bases[i+1] <= w.Range.From {
+			w.Start, w.End = bases[0], bases[i+1]
+			continue
+		}
 		sealed, err := w.scanSegment(bases, i)
 		if errors.Is(err, fs.ErrNotExist) {
 			if again, _ := w.listSegments(); len(again) > 0 && again[0] > bases[i] { // a running node trimmed the segment meanwhile

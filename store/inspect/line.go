@@ -2,38 +2,47 @@ package inspect
 
 import (
 	"fmt"
+	"iter"
 	"path/filepath"
 	"strings"
 
 	"baton/store/record"
 )
 
-func newLine(h record.Header, r record.Record) Line {
-	l := Line{Position: r.Position, Epoch: h.Epoch, Time: h.Time, Type: r.Type.String(), Size: record.RecordHeaderSize + len(r.Body)}
-	if err := l.describeBody(r); err != nil {
-		l.Error = err.Error()
+// describeBatch iterates over the records of a verified batch. An undecodable record, or a
+// reference that does not match its shared body, has its Error field set.
+func describeBatch(h record.Header, batch []byte) iter.Seq[Line] {
+	return func(yield func(Line) bool) {
+		var shared record.SharedBody
+		for r := range record.Records(batch) {
+			l := Line{Position: r.Position, Epoch: h.Epoch, Time: h.Time, Type: r.Type.String(), Size: r.Size()}
+			if err := l.describeBody(r, &shared); err != nil {
+				l.Error = err.Error()
+			}
+			if !yield(l) {
+				return
+			}
+		}
 	}
-	return l
 }
 
 // Lines describes the first limit records of a verified batch. An undecodable record has its Error
 // field set.
 func Lines(h record.Header, batch []byte, limit int) (out []Line) {
-	for r := range record.Records(batch) {
+	for l := range describeBatch(h, batch) {
 		if len(out) == limit {
 			break
 		}
-		out = append(out, newLine(h, r))
+		out = append(out, l)
 	}
 	return out
 }
 
-// CheckBodies decodes every record in a batch and reports undecodable ones as findings, unless the
-// batch is skipped. Use it as [Walker.Batch].
+// CheckBodies decodes every record in a batch and reports undecodable records and dangling
+// references as findings, unless the batch is skipped. Use it as [Walker.Batch].
 func (w *Walker) CheckBodies(h record.Header, batch []byte) error {
-	for r := range record.Records(batch) {
-		err := new(Line).describeBody(r)
-		if err == nil {
+	for l := range describeBatch(h, batch) {
+		if l.Error == "" {
 			continue
 		}
 		passed, serr := w.isSkipped(h)
@@ -44,8 +53,11 @@ func (w *Walker) CheckBodies(h record.Header, batch []byte) error {
 			w.SkippedBatches = append(w.SkippedBatches, h)
 			return nil
 		}
-		found := fmt.Sprintf("%s: %v", r.Type, err)
-		w.reportFinding(Finding{filepath.Join(w.Dir, "log"), r.Position, "a valid record", found, hintUpgrade})
+		f := Finding{filepath.Join(w.Dir, "log"), l.Position, "a valid record", l.Type + ": " + l.Error, hintUpgrade}
+		if l.dangling {
+			f.Expected, f.Hint = "a reference to a shared body in the same batch", hintSkip
+		}
+		w.reportFinding(f)
 	}
 	return nil
 }
@@ -83,8 +95,14 @@ func findSkips(dir string) (map[record.Skip]record.Position, error) {
 	return skips, w.Walk()
 }
 
-func (l *Line) describeBody(r record.Record) (err error) {
+// describeBody decodes a record. It reads and updates the latest shared body of the record's batch.
+func (l *Line) describeBody(r record.Record, shared *record.SharedBody) (err error) {
 	switch r.Type {
+	case record.TypeSharedBody:
+		*shared, err = record.DecodeSharedBody(r)
+		l.describeEnqueue(record.Enqueue{Message: shared.Message})
+	case record.TypeReference, record.TypeMoveReference:
+		err = l.describeReference(r, shared)
 	case record.TypeEnqueue:
 		var e record.Enqueue
 		e, err = record.ParseEnqueue(r.Body)
@@ -140,6 +158,22 @@ func (l *Line) describeBody(r record.Record) (err error) {
 		err = fmt.Errorf("%w: unknown record type", record.ErrVersion)
 	}
 	return err
+}
+
+func (l *Line) describeReference(r record.Record, shared *record.SharedBody) error {
+	m, err := shared.DecodeReference(r)
+	if err != nil {
+		l.Queue, l.dangling = m.Reference.Queue, true
+		return err
+	}
+	l.SharedBody = shared.Position
+	parts := []string{fmt.Sprintf("shared-body=%d", shared.Position)}
+	if r.Type == record.TypeMoveReference {
+		l.Sequences = []record.Sequence{m.Sequence}
+		parts = append(parts, fmt.Sprintf("sequence=%d from=%d", m.Sequence, m.From))
+	}
+	l.describeEnqueue(m.Reference.Resolve(&shared.Message), parts...)
+	return nil
 }
 
 func (l *Line) describeEnqueue(e record.Enqueue, parts ...string) {

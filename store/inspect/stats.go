@@ -25,7 +25,8 @@ type Stats struct {
 	Epochs        []record.EpochBoundary `json:"epochs"`
 	Batches       uint64                 `json:"batches"`
 	Records       map[string]uint64      `json:"records"` // record counts by type
-	Queues        []QueueStats           `json:"queues"`  // queues sorted by name
+	SharedBodies  SharedBodies           `json:"shared_bodies"`
+	Queues        []QueueStats           `json:"queues"` // queues sorted by name
 	Subscriptions []Subscription         `json:"subscriptions,omitempty"`
 	IDs           uint64                 `json:"ids"` // number of retained deduplication IDs
 	DiskBytes     int64                  `json:"disk_bytes"`
@@ -83,6 +84,7 @@ func summarizeWithSkips(dir string, finding func(Finding), skips map[record.Skip
 		for r := range record.Records(b) {
 			s.Records[r.Type.String()]++
 		}
+		s.SharedBodies.AddBatch(b)
 		count.addBatch(h, b)
 		return w.CheckBodies(h, b)
 	}
@@ -119,9 +121,13 @@ type Line struct {
 	Sequences []record.Sequence `json:"sequences,omitempty"`
 	Leader    string            `json:"leader,omitempty"`
 	Members   map[string]string `json:"members,omitempty"`
+	// SharedBody is the position of the shared body that a reference refers to.
+	SharedBody record.Position `json:"shared_body,omitempty"`
 	// Detail holds type-specific fields as name=value pairs.
 	Detail string `json:"detail,omitempty"`
 	Error  string `json:"error,omitempty"`
+
+	dangling bool // the record is a reference that cannot be resolved
 }
 
 func (l Line) String() string {
@@ -133,7 +139,10 @@ func (l Line) String() string {
 		out += fmt.Sprintf("\tleader %s\tmembers %v", l.Leader, l.Members)
 	case l.ID != "":
 		id := strconv.Quote(l.ID) // a client can choose the ID
-		out += fmt.Sprintf("\t%q\t%s", l.Queue, id[1:len(id)-1])
+		if l.Queue != "" {        // a shared body has no queue
+			out += fmt.Sprintf("\t%q", l.Queue)
+		}
+		out += "\t" + id[1:len(id)-1]
 	case l.Queue != "":
 		out += fmt.Sprintf("\t%q\t%v", l.Queue, l.Sequences)
 	}
@@ -148,8 +157,7 @@ func Dump(dir string, o DumpOptions, out io.Writer, finding func(Finding)) error
 	enc := json.NewEncoder(out)
 	w := Walker{Dir: dir, Range: o.Range, Finding: finding}
 	w.Batch = func(h record.Header, b []byte) error {
-		for r := range record.Records(b) {
-			l := newLine(h, r)
+		for l := range describeBatch(h, b) {
 			if l.Error != "" {
 				passed, err := w.isSkipped(h)
 				if err != nil {
@@ -159,7 +167,7 @@ func Dump(dir string, o DumpOptions, out io.Writer, finding func(Finding)) error
 					l.Error = "skipped: " + l.Error
 				}
 			}
-			if o.Queue != "" && l.Queue != o.Queue || r.Position < o.Range.From || o.Range.To != 0 && r.Position >= o.Range.To {
+			if o.Queue != "" && l.Queue != o.Queue || l.Position < o.Range.From || o.Range.To != 0 && l.Position >= o.Range.To {
 				continue
 			}
 			var err error

@@ -54,7 +54,7 @@ func storeVerifyCommand() *cobra.Command {
 	return cli.AddOutputFlag(&cobra.Command{
 		Use:     "verify DIR",
 		Short:   "Check a data directory for corruption",
-		Long:    "Check the metadata and every segment, batch and record of a data directory.\n\n" + inspectHelp,
+		Long:    "Check the metadata and every segment, batch and record of a data directory.\nEvery reference must have its shared message body.\n\n" + inspectHelp,
 		Example: "  baton store verify /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f, list := &findings{out: cmd.OutOrStdout()}, []inspect.Finding{}
@@ -126,6 +126,9 @@ func printStats(w io.Writer, s inspect.Stats) {
 		fmt.Fprintf(w, "epoch %d starts at position %d\n", e.Epoch, e.Start)
 	}
 	fmt.Fprintf(w, "%d batches, records by type: %v\n", s.Batches, s.Records)
+	if s.SharedBodies != (inspect.SharedBodies{}) {
+		fmt.Fprintf(w, "shared bodies: %v\n", s.SharedBodies)
+	}
 	for _, q := range s.Queues {
 		fmt.Fprintf(w, "queue %q: %d enqueued, %d acknowledged, %d remaining, %d duplicates rejected\n", q.Name, q.Enqueued, q.Acked, q.Depth, q.Duplicates)
 	}
@@ -145,7 +148,7 @@ func storeDumpCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "dump DIR",
 		Short:   "Print one line for each log record",
-		Long:    "Print one line for each record in the write-ahead log.\n\n" + inspectHelp,
+		Long:    "Print one line for each record in the write-ahead log. A message for several queues\nhas one shared-body record, followed by one reference record for each queue.\n\n" + inspectHelp,
 		Example: "  baton store dump /var/lib/baton --queue orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f := &findings{out: cmd.ErrOrStderr()}
