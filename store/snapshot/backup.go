@@ -16,6 +16,9 @@ import (
 // ErrNoBackup means that a file does not start with a snapshot manifest.
 var ErrNoBackup = errors.New("not a Baton backup")
 
+// ErrReference means that a reference in a backup does not match a shared body.
+var ErrReference = errors.New("invalid reference to a shared message body")
+
 // backupChunk is the number of bytes of a backup that are buffered at a time, unless a single batch
 // is larger.
 const backupChunk = 1 << 20
@@ -55,14 +58,23 @@ type ChunkWriter interface {
 }
 
 // Verifier is a [ChunkWriter] that verifies a snapshot without storing it.
-type Verifier struct{ progress }
+type Verifier struct {
+	progress
+	dangling []danglingReference // one for each affected batch that has not been skipped so far
+}
+
+type danglingReference struct {
+	batch record.Skip
+	err   error
+}
 
 // NewVerifier returns a Verifier for the snapshot that m describes.
 func NewVerifier(m Manifest) *Verifier {
-	return &Verifier{progress{m: m, end: m.Start, chain: m.StartChain}}
+	return &Verifier{progress: progress{m: m, end: m.Start, chain: m.StartChain}}
 }
 
-// Write verifies the chunk that Next requested. Errors: ErrChunk, ErrDiffers.
+// Write verifies the chunk that Next requested. Errors: ErrChunk, ErrDiffers. The last chunk
+// returns ErrReference if any reference lacks its shared body, unless its batch is skipped.
 func (c *Verifier) Write(part Part, at record.Position, b []byte, sum [sha256.Size]byte) error {
 	if err := c.checkChunk(part, at, b, sum); err != nil {
 		return err
@@ -71,7 +83,36 @@ func (c *Verifier) Write(part Part, at record.Position, b []byte, sum [sha256.Si
 		_, err := c.addTrimChunk(b)
 		return err
 	}
-	return c.hashBatches(b)
+	if err := c.hashBatches(b); err != nil {
+		return err
+	}
+	for h, batch := range record.Batches(b) {
+		c.checkReferences(h, batch)
+	}
+	if c.Complete() && len(c.dangling) > 0 {
+		return c.dangling[0].err
+	}
+	return nil
+}
+
+// checkReferences records the first dangling reference of a batch, and applies its Skip records.
+func (c *Verifier) checkReferences(h record.Header, batch []byte) {
+	var shared record.SharedBody
+	for r := range record.Records(batch) {
+		switch {
+		case r.Type == record.TypeSharedBody:
+			shared, _ = record.DecodeSharedBody(r) // the references to an invalid body fail
+		case r.Type.IsReference():
+			if _, err := shared.DecodeReference(r); err != nil {
+				c.dangling = append(c.dangling, danglingReference{record.SkipOf(h), fmt.Errorf("%w at position %d: %w", ErrReference, r.Position, err)})
+				return
+			}
+		case r.Type == record.TypeSkip:
+			if s, err := record.ParseSkip(r.Body); err == nil {
+				c.dangling = slices.DeleteFunc(c.dangling, func(d danglingReference) bool { return d.batch == s })
+			}
+		}
+	}
 }
 
 // ReadBackup reads a backup from r, which must contain nothing else. It calls the begin callback
