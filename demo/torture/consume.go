@@ -18,9 +18,12 @@ type consumer struct {
 	rng            *rand.Rand
 	from           string // destination to subscribe to
 	sub            *history.Subscription
-	auto           bool // use auto-acknowledge mode
-	nackPercent    int  // percentage of messages to reject with a NACK
-	forwardPercent int  // percentage of messages to acknowledge and forward in one transaction
+	clientID       string        // client ID and name of a durable subscription; empty for other consumers
+	offline        bool          // create the subscription, and then stay disconnected until the drain
+	delay          time.Duration // processing time per message, except in the drain
+	auto           bool          // use auto-acknowledge mode
+	nackPercent    int           // percentage of messages to reject with a NACK
+	forwardPercent int           // percentage of messages to acknowledge and forward in one transaction
 }
 
 // unacked is a delivery that the consumer has not yet acknowledged.
@@ -41,7 +44,12 @@ func (c *consumer) placeName() string {
 
 // runConsume connects and disconnects at random intervals until the context is cancelled.
 func (c *consumer) runConsume(load context.Context) {
-	for load.Err() == nil {
+	for c.offline && c.sub.Made.Outcome != history.Done && load.Err() == nil {
+		life, cancel := context.WithCancel(load)
+		cancel()
+		c.runConnection(load, life, false)
+	}
+	for !c.offline && load.Err() == nil {
 		life, cancel := context.WithTimeout(load, time.Duration(100+c.rng.IntN(8000))*time.Millisecond)
 		c.runConnection(load, life, false)
 		cancel()
@@ -62,11 +70,7 @@ func (c *consumer) runDrain(ctx context.Context) {
 // attempt, and the second limits consumption. In drain mode, the consumer acknowledges every
 // message.
 func (c *consumer) runConnection(dialCtx, life context.Context, draining bool) {
-	clientID := ""
-	if c.sub != nil && c.sub.Durable {
-		clientID = c.sub.Name
-	}
-	cn, err := c.w.dial(dialCtx, clientID)
+	cn, err := c.w.dial(dialCtx, c.clientID)
 	if err != nil {
 		return
 	}
@@ -101,6 +105,9 @@ func (c *consumer) runConnection(dialCtx, life context.Context, draining bool) {
 		select {
 		case u := <-in:
 			settling = c.auto || c.handleDelivery(cn, u, in, mode, draining)
+			if settling && !draining && c.delay > 0 {
+				settling = sleep.For(life, c.delay)
+			}
 		case <-cn.Done():
 			settling = false
 		case <-life.Done():
@@ -121,8 +128,8 @@ func (c *consumer) subscribe(cn *conn, mode string, draining bool) bool {
 	prefetch := 1 + c.rng.IntN(prefetchMax)
 	headers := []header{{Name: "id", Value: "s"}, {Name: "destination", Value: c.from}, {Name: "ack", Value: mode},
 		{Name: "activemq.prefetchSize", Value: strconv.Itoa(prefetch)}}
-	if c.sub != nil && c.sub.Durable {
-		headers = append(headers, header{Name: "activemq.subscriptionName", Value: c.sub.Name})
+	if c.clientID != "" {
+		headers = append(headers, header{Name: "activemq.subscriptionName", Value: c.clientID})
 	}
 	made := c.w.rec.beginOperation(cn)
 	outcome, err := cn.request(stomp.CmdSubscribe, nil, headers...)
@@ -180,7 +187,7 @@ func (c *consumer) forwardInTransaction(cn *conn, u unacked) bool {
 	p := producer{w: c.w, rng: c.rng}
 	t := c.w.beginTransaction(cn)
 	for range 1 + c.rng.IntN(3) {
-		d := draft{m: &history.Message{To: []string{[]string{p.randomQueue(), backlogQueue, topic}[c.rng.IntN(3)]}}}
+		d := draft{m: &history.Message{To: []string{[]string{p.randomQueue(), backlogQueue, topic, fanOutTopic}[c.rng.IntN(4)]}}}
 		p.addPayload(&d)
 		c.w.sendInTransaction(t, d)
 	}
@@ -203,7 +210,7 @@ func (c *consumer) disconnect(cn *conn) (disconnectOp history.Operation) {
 	disconnectOp = c.w.rec.beginOperation(cn)
 	cn.disconnecting.Store(true)
 	way := c.rng.IntN(4)
-	if way == 1 && (c.sub == nil || !c.sub.Durable) { // UNSUBSCRIBE would delete a durable subscription
+	if way == 1 && c.clientID == "" { // UNSUBSCRIBE would delete a durable subscription
 		_, _ = cn.request(stomp.CmdUnsubscribe, nil, header{Name: "id", Value: "s"})
 	}
 	if way > 0 { // otherwise, close the socket without DISCONNECT

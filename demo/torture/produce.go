@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -91,20 +92,35 @@ func (p *producer) randomDraft() draft {
 	case n < 47:
 		d.m.To, d.dedup = []string{p.randomQueue(), topic}, false
 	case n < 57:
-		life := time.Duration(50+p.rng.IntN(3000)) * time.Millisecond
 		if p.rng.IntN(2) == 0 {
 			d.m.To = []string{backlogQueue}
 		}
-		d.m.Expires = p.w.rec.now() + life
-		d.headers = append(d.headers, header{Name: "expires", Value: strconv.FormatInt(p.w.rec.began.Add(d.m.Expires).UnixMilli(), 10)})
+		p.addExpiry(&d)
 	case n < 60:
 		p.addExtremeHeaders(&d)
+	case n < 80:
+		p.addFanOut(&d)
 	}
 	p.addPayload(&d)
 	return d
 }
 
 func (p *producer) randomQueue() string { return queues[p.rng.IntN(len(queues))] }
+
+// addFanOut addresses the message to several destinations, of which at least one has no consumer
+// until the drain.
+func (p *producer) addFanOut(d *draft) {
+	d.m.To = [][]string{{fanOutTopic}, {virtualTopic}, {p.randomQueue(), backlogQueue}, {fanOutTopic, virtualTopic, p.randomQueue()}}[p.rng.IntN(4)]
+	if !slices.Contains(d.m.To, fanOutTopic) && p.rng.IntN(5) == 0 { // only queues dead-letter their expired messages
+		p.addExpiry(d)
+	}
+}
+
+// addExpiry makes the message expire within a few seconds.
+func (p *producer) addExpiry(d *draft) {
+	d.m.Expires = p.w.rec.now() + time.Duration(50+p.rng.IntN(3000))*time.Millisecond
+	d.headers = append(d.headers, header{Name: "expires", Value: strconv.FormatInt(p.w.rec.began.Add(d.m.Expires).UnixMilli(), 10)})
+}
 
 // addSchedule adds headers that delay the delivery by up to a few seconds. The delays are random,
 // so scheduled messages become due in a different order than they were sent.
@@ -145,7 +161,11 @@ func (p *producer) addExtremeHeaders(d *draft) {
 func (p *producer) addPayload(d *draft) {
 	size := p.rng.IntN(400)
 	if p.rng.IntN(200) == 0 {
-		size = p.rng.IntN([]int{1 << 20, 3 << 20, 16 << 20}[p.rng.IntN(3)])
+		limit := []int{1 << 20, 3 << 20, 16 << 20}[p.rng.IntN(3)]
+		if slices.ContainsFunc(d.m.To, func(to string) bool { return fanOutSubscribers[to] != nil }) {
+			limit = 3 * segmentSize // compaction starts only if most of the log is obsolete
+		}
+		size = p.rng.IntN(limit)
 		d.m.About = fmt.Sprintf("%d bytes", size)
 	}
 	d.body = make([]byte, size)
@@ -166,7 +186,8 @@ func (p *producer) send(hard context.Context, d draft) {
 	p.w.rec.addMessage(d.m)
 	headers := append(p.w.rec.identityHeaders(d.m, d.body), d.headers...)
 	headers = append(headers, header{Name: "destination", Value: strings.Join(d.m.To, ",")})
-	if d.dedup {
+	if d.dedup = d.dedup && p.w.dedup.reserve(d.m); d.dedup {
+		defer p.w.dedup.release(d.m)
 		headers = append(headers, p.dedupID())
 	}
 	for {
@@ -193,7 +214,8 @@ func (p *producer) sendTransaction() {
 		d := p.randomDraft()
 		d.dedup = d.dedup && p.rng.IntN(2) == 0 // the ID is optional here, because transactional sends are never retried
 		var more []header
-		if d.dedup {
+		if d.dedup && p.w.dedup.reserve(d.m) {
+			p.w.dedup.release(d.m)
 			more = append(more, p.dedupID())
 		}
 		p.w.sendInTransaction(t, d, more...)

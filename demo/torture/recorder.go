@@ -85,6 +85,9 @@ func (r *recorder) addSubscription(s *history.Subscription) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.Subscriptions = append(r.h.Subscriptions, s)
+	if s.Topic == virtualTopic {
+		r.h.Redeliveries[s.Name] = redeliveriesMax
+	}
 }
 
 // addDelivery records a MESSAGE frame that was received from a queue or subscription.

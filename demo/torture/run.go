@@ -9,6 +9,9 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
 	"time"
 
 	"baton/demo/cluster"
@@ -16,6 +19,7 @@ import (
 	"baton/demo/history"
 	"baton/node/admin/adminapi"
 	"baton/node/sleep"
+	"baton/store/inspect"
 )
 
 // Config configures a torture run.
@@ -63,18 +67,19 @@ func (c Config) Validate() error {
 
 // Report holds the results of a torture run.
 type Report struct {
-	Seed       uint64              `json:"seed"`
-	Rounds     int                 `json:"rounds"`
-	ElapsedMS  int64               `json:"elapsed_ms"`
-	Faults     map[string]int      `json:"faults"`
-	Skipped    map[string]int      `json:"skipped,omitempty"` // counts of faults skipped because the cluster need not tolerate them
-	Repairs    int                 `json:"repairs"`           // number of times that a node recovered from a storage fault or a wiped disk
-	Counts     history.Counts      `json:"counts"`
-	OutageMS   int64               `json:"outage_ms"` // longest period in which no send was confirmed
-	Refusals   map[string]int      `json:"refusals"`  // number of ERROR frames by message text
-	Problems   []string            `json:"problems,omitempty"`
-	Violations []history.Violation `json:"violations,omitempty"`
-	Again      string              `json:"again,omitempty"` // command-line flags that reproduce the failed round
+	Seed       uint64               `json:"seed"`
+	Rounds     int                  `json:"rounds"`
+	ElapsedMS  int64                `json:"elapsed_ms"`
+	Faults     map[string]int       `json:"faults"`
+	Skipped    map[string]int       `json:"skipped,omitempty"` // counts of faults skipped because the cluster need not tolerate them
+	Repairs    int                  `json:"repairs"`           // number of times that a node recovered from a storage fault or a wiped disk
+	Shared     inspect.SharedBodies `json:"shared_bodies"`     // lower bounds, counted in the committed log
+	Counts     history.Counts       `json:"counts"`
+	OutageMS   int64                `json:"outage_ms"` // longest period in which no send was confirmed
+	Refusals   map[string]int       `json:"refusals"`  // number of ERROR frames by message text
+	Problems   []string             `json:"problems,omitempty"`
+	Violations []history.Violation  `json:"violations,omitempty"`
+	Again      string               `json:"again,omitempty"` // command-line flags that reproduce the failed round
 }
 
 // ErrFailed is wrapped by [Report.Err] if a round failed.
@@ -108,24 +113,23 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	}
 	// These node flags make rare events frequent:
 	//
-	//   - Small segments and short retention cause compaction and snapshot transfers within
-	//     minutes.
+	//   - Small segments and a low compaction threshold cause compaction within seconds.
 	//   - --retain-bytes fits several of the largest messages. A leader aborts a snapshot transfer
 	//     that needs more log than this limit.
 	//   - Frequent scrubbing finds a flipped bit within the round.
-	//   - The deduplication window is longer than any retry.
+	//   - The deduplication window is longer than any retry, but holds few IDs. See dedupBudget.
 	//   - The watchdog is off, so clients stay connected to a paused leader until it resumes.
-	cfg.Cluster.NodeArgs = append([]string{"--config", file, "--segment-size", "1048576", "--retain-bytes", "67108864",
-		"--scrub-rate", "67108864", "--scrub-pause", "5s",
+	cfg.Cluster.NodeArgs = append([]string{"--config", file, "--segment-size", strconv.Itoa(segmentSize), "--compact-bytes", strconv.Itoa(2 * segmentSize),
+		"--retain-bytes", "67108864", "--dedup-count", strconv.Itoa(dedupCount(cfg.Rate)), "--scrub-rate", "67108864", "--scrub-pause", "5s",
 		"--dedup-window", (2 * recoveryTimeout).String(), "--dedup-bytes", "1073741824", "--watchdog=false"}, cfg.Cluster.NodeArgs...)
 	cfg.Progress("starting the cluster")
 	c, err := cluster.Launch(ctx, cfg.Cluster)
 	if err != nil {
 		return r, err
 	}
-	began := time.Now()
+	began, scanner := time.Now(), &logScanner{}
 	for r.Rounds == 0 || time.Since(began) < cfg.For && ctx.Err() == nil && r.Err() == nil {
-		one := round{cfg: cfg, c: c, number: r.Rounds + 1, seed: cfg.Seed + uint64(r.Rounds), report: &r, budget: newFaultBudget(cfg.Cluster.Nodes)}
+		one := round{cfg: cfg, c: c, number: r.Rounds + 1, seed: cfg.Seed + uint64(r.Rounds), report: &r, scanner: scanner, budget: newFaultBudget(cfg.Cluster.Nodes)}
 		one.run(ctx)
 		r.Rounds++
 	}
@@ -138,14 +142,15 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 
 // round holds the state of one round of load, faults and checks.
 type round struct {
-	cfg    Config
-	c      *cluster.Cluster
-	number int
-	seed   uint64
-	report *Report
-	budget *faultBudget
-	w      *workers
-	began  time.Time
+	cfg     Config
+	c       *cluster.Cluster
+	number  int
+	seed    uint64
+	report  *Report
+	budget  *faultBudget
+	scanner *logScanner // shared by all rounds
+	w       *workers
+	began   time.Time
 }
 
 const (
@@ -164,25 +169,49 @@ func (r *round) run(ctx context.Context) {
 	r.c.SeedStorageFaults(r.seed)
 	r.began = time.Now()
 	r.logf("round %d, seed %d", r.number, r.seed)
-	r.w = &workers{rec: newRecorder(r.number), addresses: r.c.StompAddresses(), rng: rng, refusals: map[string]int{}}
+	r.w = &workers{rec: newRecorder(r.number), addresses: r.c.StompAddresses(), rng: rng, dedup: newDedupBudget(dedupCount(r.cfg.Rate)), refusals: map[string]int{}}
 	load, stopLoad := context.WithTimeout(ctx, r.cfg.Round)
 	defer stopLoad()
 	// A started round is always drained and checked, even if ctx is cancelled.
 	hard, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.cfg.Round+2*recoveryTimeout)
 	defer cancel()
 	r.w.start(load, hard, r.cfg.Rate)
+	var scanning sync.WaitGroup
+	scanning.Go(func() { r.runScanner(load) })
 	r.injectPlan(load, plan)
-	<-load.Done()
+	scanning.Wait()
 	r.recoverCluster(hard)
 	r.w.load.Wait()
+	if r.report.Err() == nil {
+		r.forceCompaction(hard, r.report.Shared)
+		r.verifyLogs()
+	}
 	r.drainQueues()
 	r.reportExits()
-	r.checkHistory(plan)
-	if err := r.w.deleteDurables(hard); err != nil && r.report.Err() == nil {
-		r.addProblem("cannot remove the durable subscriptions: %v", err)
+	r.checkHistory()
+	if r.report.Err() == nil {
+		r.deleteSubscriptions()
+		r.checkSpaceFreed()
 	}
+	r.finishReport(plan)
 	if r.report.Err() == nil {
 		r.removeUnusedFiles()
+	}
+}
+
+// deleteSubscriptions deletes the durable subscriptions and the virtual topic queues. Their
+// consumers must have exited.
+func (r *round) deleteSubscriptions() {
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
+	defer cancel()
+	err := r.w.deleteDurables(ctx)
+	for _, c := range r.w.consumers {
+		if c.sub != nil && c.sub.Topic == virtualTopic {
+			err = errors.Join(err, r.deleteQueue(ctx, strings.TrimPrefix(c.from, "/queue/")))
+		}
+	}
+	if err != nil {
+		r.addProblem("cannot remove the durable subscriptions: %v", err)
 	}
 }
 
@@ -237,7 +266,7 @@ func (r *round) describeBacklog(ctx context.Context) string {
 	return text
 }
 
-func (r *round) checkHistory(plan []fault.Fault) {
+func (r *round) checkHistory() {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	if err := r.c.WaitLogsEqual(ctx); err != nil {
@@ -252,6 +281,17 @@ func (r *round) checkHistory(plan []fault.Fault) {
 	outage := r.w.rec.h.Outage().Milliseconds()
 	r.report.OutageMS = max(r.report.OutageMS, outage)
 	r.logf("%d messages, %d violations, longest outage %d ms", counts.Messages, len(violations), outage)
+}
+
+// finishReport adds the results of the log scan to the report. After a failure, it also adds the
+// flags that repeat the round.
+func (r *round) finishReport(plan []fault.Fault) {
+	for _, text := range r.scanner.invalid {
+		r.addProblem("%s", text)
+	}
+	before, now := r.report.Shared, r.scanner.shared
+	r.logf("%d shared bodies written, %d moved by compaction", now.Written-before.Written, now.Moved-before.Moved)
+	r.report.Shared = now
 	if r.report.Err() != nil {
 		faults := "none"
 		if len(plan) > 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
@@ -13,18 +14,28 @@ import (
 )
 
 // Destinations of the test messages. The redelivery limit applies only to the queues torture.a,
-// torture.b and torture.c.
+// torture.b and torture.c, and to the queues of the virtual topic.
 const (
 	topic        = "/topic/torture"
+	fanOutTopic  = "/topic/torture.fan-out" // this topic has only durable subscriptions
+	virtualTopic = "/topic/VirtualTopic.torture"
 	orderedQueue = "/queue/torture.ordered"
 	autoQueue    = "/queue/torture.auto"
 	backlogQueue = "/queue/torture.attic" // this queue has no consumer until the final drain
 	deadLetters  = "/queue/torture.dead"
+	fillerQueue  = "torture.filler" // see fillLog; the history omits these messages
 
 	redeliveriesMax = 3
 )
 
 var queues = []string{"/queue/torture.a", "/queue/torture.b", "/queue/torture.c"}
+
+// fanOutSubscribers lists the subscribers of each fan-out topic. They consume at different speeds,
+// so the references to one body are acknowledged before and after compaction moves the body.
+var fanOutSubscribers = map[string][]consumer{
+	fanOutTopic:  {{}, {delay: 200 * time.Millisecond}, {offline: true}, {offline: true}},
+	virtualTopic: {{nackPercent: 50, forwardPercent: 5}, {delay: 200 * time.Millisecond}, {offline: true}},
+}
 
 // policies is the destination configuration of the nodes, in YAML.
 const policies = `destinations:
@@ -48,6 +59,7 @@ const policies = `destinations:
 type workers struct {
 	rec       *recorder
 	addresses []string
+	dedup     *dedupBudget
 	rng       *rand.Rand // seeds the generators of the individual workers
 
 	mu       sync.Mutex // mu guards the fields below
@@ -82,15 +94,20 @@ func (w *workers) start(load, hard context.Context, rate float64) {
 	w.startConsumer(load, &consumer{from: orderedQueue})
 	w.startConsumer(load, &consumer{from: deadLetters})
 	w.startConsumer(load, &consumer{from: autoQueue, auto: true})
-	w.addSubscriber(load, false)
+	for _, to := range []string{fanOutTopic, virtualTopic} {
+		for _, c := range fanOutSubscribers[to] {
+			w.addSubscriber(load, to, true, c)
+		}
+	}
+	w.addSubscriber(load, topic, false, consumer{})
 	for range 1 + w.rng.IntN(3) {
-		w.addSubscriber(load, true)
+		w.addSubscriber(load, topic, true, consumer{})
 	}
 	w.load.Go(func() { // add two subscribers later in the round
 		rng := rand.New(rand.NewPCG(uint64(w.rec.round), 1))
 		for range 2 {
 			if sleep.For(load, time.Duration(rng.IntN(10000))*time.Millisecond) {
-				w.addSubscriber(load, true)
+				w.addSubscriber(load, topic, true, consumer{})
 			}
 		}
 	})
@@ -116,14 +133,22 @@ func (w *workers) startConsumer(load context.Context, c *consumer) {
 	w.load.Go(func() { c.runConsume(load) })
 }
 
-// addSubscriber starts a consumer with a new subscription to the topic.
-func (w *workers) addSubscriber(load context.Context, durable bool) {
+// addSubscriber starts a consumer with a new subscription to a topic. The subscription to the
+// virtual topic is a consumer queue.
+func (w *workers) addSubscriber(load context.Context, to string, durable bool, c consumer) {
 	w.mu.Lock()
 	name := fmt.Sprintf("round-%d-%d", w.rec.round, len(w.consumers))
 	w.mu.Unlock()
-	s := &history.Subscription{Name: name, Topic: topic, Durable: durable}
-	w.rec.addSubscription(s)
-	w.startConsumer(load, &consumer{from: topic, sub: s})
+	c.from = to
+	if to == virtualTopic {
+		name = "/queue/Consumer." + name + "." + strings.TrimPrefix(to, "/topic/")
+		c.from = name
+	} else if durable {
+		c.clientID = name
+	}
+	c.sub = &history.Subscription{Name: name, Topic: to, Durable: durable}
+	w.rec.addSubscription(c.sub)
+	w.startConsumer(load, &c)
 }
 
 // startDrain makes the consumers acknowledge every message until ctx is cancelled. The producers
@@ -138,13 +163,13 @@ func (w *workers) startDrain(ctx context.Context) {
 // deleteDurables deletes the durable subscriptions. Their consumers must have exited.
 func (w *workers) deleteDurables(ctx context.Context) error {
 	for _, c := range w.consumers {
-		for removed := c.sub == nil || !c.sub.Durable; !removed; {
-			cn, err := w.dial(ctx, c.sub.Name)
+		for removed := c.clientID == ""; !removed; {
+			cn, err := w.dial(ctx, c.clientID)
 			if err != nil {
 				return err
 			}
 			cn.Start(func(*stomp.Frame) {})
-			outcome, err := cn.request(stomp.CmdUnsubscribe, nil, header{Name: "id", Value: "s"}, header{Name: "activemq.subscriptionName", Value: c.sub.Name})
+			outcome, err := cn.request(stomp.CmdUnsubscribe, nil, header{Name: "id", Value: "s"}, header{Name: "activemq.subscriptionName", Value: c.clientID})
 			cn.Close()
 			if outcome == history.Refused {
 				return err

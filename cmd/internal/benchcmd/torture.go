@@ -27,10 +27,12 @@ func TortureCommand() *cobra.Command {
 		Use:   "torture",
 		Short: "Inject random faults into a local cluster and check every message",
 		Long: `Start a local three-node cluster and test it in rounds. Clients use plain and
-deduplicated sends, transactions, schedules, durable subscriptions, NACKs, expiry
-and composite destinations. Meanwhile nodes are killed, paused, partitioned and
-wiped, disks and power fail, and ZooKeeper stops. After each round, the faults
-are repaired, the queues are drained, and the history of every message is checked.
+deduplicated sends, transactions, schedules, durable subscriptions, NACKs, expiry,
+virtual topics and composite destinations. Some subscribers are slow or offline,
+so that compaction moves their messages. Meanwhile nodes are killed, paused,
+partitioned and wiped, disks and power fail, and ZooKeeper stops. After each round,
+the faults are repaired, the queues are drained, and the history of every copy of
+every message is checked.
 
 Storage faults change the files of a node. In --fault they are written as in
 flip-tail:n2@5s:
@@ -44,8 +46,12 @@ end of a round.
 
 The run also fails if a message is lost, duplicated, corrupted or delivered after
 its confirmed acknowledgement. Schedules must not fire too early or too often, and
-all nodes must hold the same log. After a failure, the command prints the affected
-message's history, the flags that repeat the round, and the data directory.`,
+all nodes must hold the same log. Every reference in a log must have its shared
+body, and every node must free the disk space of the round after the drain. The
+report shows how many shared bodies were written, and how many compaction moved.
+
+After a failure, the command prints the affected message's history, the flags that
+repeat the round, and the data directory.`,
 		Example: "  baton dev torture --for 10m\n" +
 			"  baton dev torture --seed 17 --round 30s --for 1s",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
@@ -132,6 +138,7 @@ func printTorture(w io.Writer, r torture.Report) {
 	fmt.Fprintf(w, "messages: %d (%d confirmed, %d in doubt, %d rejected or aborted); %d scheduled; %d transactions\n",
 		c.Messages, c.Confirmed, c.InDoubt, c.Refused, c.Scheduled, c.Transactions)
 	fmt.Fprintf(w, "deliveries: %d (%d redelivered, %d dead-lettered, %d expired)\n", c.Deliveries, c.Redelivered, c.DeadLetters, c.Expired)
+	fmt.Fprintf(w, "shared bodies: %v\n", r.Shared)
 	fmt.Fprintf(w, "longest time without a confirmed send: %d ms\n", r.OutageMS)
 	printCounts(w, "faults", r.Faults)
 	printCounts(w, "faults skipped to stay within the fault model", r.Skipped)

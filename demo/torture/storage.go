@@ -1,0 +1,177 @@
+package torture
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"baton/demo/cluster"
+	"baton/node/admin/adminapi"
+	"baton/node/protocol/stomp"
+	"baton/node/sleep"
+	"baton/store/inspect"
+	"baton/store/record"
+)
+
+const (
+	segmentSize = 256 << 10
+	// scanEvery is the interval at which a round reads the new part of the log. It is shorter than
+	// the deduplication window, which retains that part.
+	scanEvery = time.Second
+	// fillInterval is the time that retention and compaction get after each call to fillLog.
+	fillInterval = 1500 * time.Millisecond
+	// fillsMax is the number of calls to fillLog after which a round stops waiting for compaction.
+	fillsMax = 10
+)
+
+// logScanner reads each committed batch once, from the data directory of the current leader. It
+// misses the batches that are deleted or corrupt when it reaches them, so its counts are lower
+// bounds. It is not safe for concurrent use.
+type logScanner struct {
+	next      record.Position // start of the next batch to read
+	shared    inspect.SharedBodies
+	sharedEnd record.Position // end of the last batch that holds a shared body
+	invalid   []string        // undecodable records and dangling references
+}
+
+// scanLog reads the batches that were committed since the last call. It does nothing while the
+// cluster has no leader.
+func (r *round) scanLog(ctx context.Context) {
+	leader, err := r.c.Leader(ctx)
+	if err != nil {
+		return
+	}
+	status, err := r.c.Status(ctx, r.c.AdminAddresses()[leader])
+	s, commit := r.scanner, record.Position(status.Positions.Commit)
+	if err != nil || commit <= s.next {
+		return
+	}
+	w := inspect.Walker{Dir: r.c.NodeDir(leader), Range: inspect.Range{From: s.next, To: commit}, SkipEarlier: true}
+	w.Batch = func(h record.Header, batch []byte) error {
+		if h.Position < s.next { // the walk restarts if the node deletes a segment
+			return nil
+		}
+		if s.next = h.End(); s.shared.AddBatch(batch) {
+			s.sharedEnd = h.End()
+		}
+		for _, l := range inspect.Lines(h, batch, int(h.Count)) {
+			if l.Error != "" {
+				s.invalid = append(s.invalid, fmt.Sprintf("%s committed an invalid %s record at position %d: %s", leader, l.Type, l.Position, l.Error))
+			}
+		}
+		return nil
+	}
+	_ = w.Walk() // a fault may have removed the directory; the next call continues at s.next
+}
+
+// runScanner calls scanLog periodically until ctx is cancelled.
+func (r *round) runScanner(ctx context.Context) {
+	for sleep.For(ctx, scanEvery) {
+		r.scanLog(ctx)
+	}
+}
+
+// forceCompaction makes the leader move shared bodies, unless it has already done so since the
+// given count. The drain then reads moved bodies even in a short round.
+func (r *round) forceCompaction(ctx context.Context, before inspect.SharedBodies) {
+	now := &r.scanner.shared
+	r.scanLog(ctx)
+	for fills := 0; now.Written > before.Written && now.Moved == before.Moved && fills < fillsMax; fills++ {
+		if err := r.fillLog(ctx); err != nil {
+			r.logf("cannot force a compaction: %v", err)
+		}
+		sleep.For(ctx, fillInterval)
+		r.scanLog(ctx)
+	}
+}
+
+// verifyLogs runs the checks of "baton store verify" on every node. They include that each
+// reference has its body.
+func (r *round) verifyLogs() {
+	for _, node := range r.c.NodeNames() {
+		w := inspect.Walker{Dir: r.c.NodeDir(node), Finding: func(f inspect.Finding) { r.addProblem("the log of %s is corrupt: %v", node, f) }}
+		w.Batch = w.CheckBodies
+		if err := w.Walk(); err != nil {
+			r.addProblem("cannot verify the log of %s: %v", node, err)
+		}
+	}
+}
+
+// checkSpaceFreed checks that every node deletes all segments of the round. The queues must be
+// empty. A body that is never released fails the check, whether or not compaction moves it.
+func (r *round) checkSpaceFreed() {
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
+	defer cancel()
+	r.scanLog(ctx)
+	end, problem := r.scanner.next, ""
+	for filled := (time.Time{}); ctx.Err() == nil; sleep.For(ctx, 100*time.Millisecond) {
+		if time.Since(filled) > 2*fillInterval {
+			if err := r.fillLog(ctx); err != nil {
+				problem = err.Error()
+				continue
+			}
+			filled = time.Now()
+		}
+		statuses := r.c.Poll(ctx)
+		r.scanLog(ctx)
+		end = max(end, r.scanner.sharedEnd)
+		i := slices.IndexFunc(statuses, func(s cluster.NodeStatus) bool { return s.Status.Positions.Start < uint64(end) })
+		if i < 0 {
+			r.logf("every node has deleted its log up to position %d", end)
+			return
+		}
+		problem = fmt.Sprintf("the log of %s starts at position %d, but no message below position %d is left", statuses[i].Node, statuses[i].Status.Positions.Start, end)
+	}
+	r.addProblem("the disk space was not freed within %v: %s", recoveryTimeout, problem)
+}
+
+// fillLog writes and deletes messages, so that only live messages retain the earlier log. The
+// messages fill the active segment, the spare segments of a follower and the deduplication window.
+func (r *round) fillLog(ctx context.Context) error {
+	cn, err := r.w.dial(ctx, "")
+	if err != nil {
+		return err
+	}
+	defer cn.Close()
+	cn.Start(func(*stomp.Frame) {})
+	to := header{Name: "destination", Value: "/queue/" + fillerQueue}
+	for range 8 {
+		cn.sendAsync(stomp.CmdSend, make([]byte, segmentSize), to)
+	}
+	p := producer{name: fmt.Sprintf("%d-filler", time.Now().UnixNano())}
+	for range r.w.dedup.window {
+		cn.sendAsync(stomp.CmdSend, nil, to, p.dedupID())
+	}
+	_, err = cn.request(stomp.CmdSend, nil, to)
+	return errors.Join(err, r.deleteQueue(ctx, fillerQueue))
+}
+
+// deleteQueue deletes a queue with its messages, if the queue exists. It retries until ctx is
+// cancelled, because the leader may change or may not have noticed that a consumer disconnected.
+func (r *round) deleteQueue(ctx context.Context, name string) error {
+	for {
+		leader, err := r.c.Leader(ctx)
+		if err == nil {
+			err = deleteIfListed(ctx, &adminapi.Client{Address: r.c.AdminAddresses()[leader]}, name)
+		}
+		if err == nil {
+			return nil
+		}
+		if !sleep.For(ctx, dialEvery) {
+			return fmt.Errorf("delete %s: %w", name, err)
+		}
+	}
+}
+
+func deleteIfListed(ctx context.Context, leader *adminapi.Client, name string) error {
+	all, err := leader.Queues(ctx)
+	if err != nil || !slices.ContainsFunc(all, func(q adminapi.Queue) bool { return q.Name == name }) {
+		return err
+	}
+	if _, err := leader.Purge(ctx, name, func(adminapi.Progress) {}); err != nil {
+		return err
+	}
+	return leader.DeleteQueue(ctx, name)
+}
