@@ -217,10 +217,8 @@ func (n *Node) addCounters(s *adminapi.Status, t totals, l *leadership) {
 	w := n.store.Log().Metrics()
 	c := &s.Counters
 	c.Batches, c.Flushes, c.Delivered, c.Receipts, c.Commits = w.Batches, w.Flushes, t.delivered, t.receipts, t.commits
-	for _, q := range n.store.Index().Queues() {
-		s.Counters.Enqueued += q.Enqueued
-		s.Counters.Acked += q.Acked
-	}
+	stored := n.store.Index().Totals()
+	c.Enqueued, c.Acked = stored.Enqueued, stored.Acked
 }
 
 // Queues returns all queues for GET /v1/queues. A follower reports only stored statistics, such as

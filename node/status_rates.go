@@ -8,19 +8,14 @@ import (
 	"baton/node/internal/rates"
 	"baton/node/sleep"
 	"baton/store/index"
-	"baton/store/record"
 )
 
-// sampleRates records the message counters at a fixed interval until ctx ends. It reads the queues
-// only if the index has changed, so that idle queues cost nothing.
+// sampleRates records the message counters at a fixed interval until ctx ends. It reads only the
+// queues that have changed, so that idle queues cost nothing.
 func (n *Node) sampleRates(ctx context.Context) {
-	var sample rates.Sample
-	var sampled record.Position
 	for {
-		sample.At, sample.Connections, sample.Topics = time.Now(), nil, nil
-		if applied, _ := n.store.Applied(); applied != sampled {
-			sampled, sample.Queues = applied, queueCounts(n.store.Index().Queues())
-		}
+		changes, first := n.store.Index().TakeQueueChanges()
+		sample := rates.Sample{At: time.Now(), QueueChanges: sumLevels(changes), ResetQueues: first}
 		if _, b, server, err := (operator{n}).requireLeader(); err == nil {
 			sample.Connections = server.MessageCounts()
 			sample.Topics = map[string]rates.Counts{}
@@ -33,8 +28,8 @@ func (n *Node) sampleRates(ctx context.Context) {
 	}
 }
 
-// queueCounts returns the totals of each queue, summed over its priority levels.
-func queueCounts(levels []index.QueueInfo) map[string]rates.Counts {
+// sumLevels returns the change of each queue, summed over its priority levels.
+func sumLevels(levels []index.QueueChange) map[string]rates.Counts {
 	counts := make(map[string]rates.Counts, len(levels))
 	for _, level := range levels {
 		name, _ := destination.SplitLevel(level.Name)

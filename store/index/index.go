@@ -115,7 +115,8 @@ type Index struct {
 		state
 		queues map[string]*queue
 		names  map[uint64]string // queue names by ID
-		start  *epochStart       // last applied epoch-start record, or nil
+		totals queueTotals
+		start  *epochStart // last applied epoch-start record, or nil
 		subs   map[subscriptionID]Subscription
 		skips  []Skipped // skipped batches; copy-on-write
 		paused []string  // sorted names of paused queues; copy-on-write

@@ -168,6 +168,7 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 	var live []record.Position
 	liveBytes, bodies := 0, map[modelBody]bool{}
 	require.Len(t, ix.Queues(), len(m.queues), where)
+	compareTotals(t, ix, where)
 	for name, q := range m.queues {
 		info, ok := ix.Queue(name)
 		require.True(t, ok, "%s: %s", where, name)

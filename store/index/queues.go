@@ -9,6 +9,7 @@ type queue struct {
 	edited    bool       // the current change set has modified this queue
 	unwritten bool       // the queue is listed in Index.changed
 	draft     queueDraft // modified copy that readers cannot see yet
+	tally     queueTally // guarded by Index.mu
 }
 
 type queueDraft struct {
@@ -90,6 +91,7 @@ func (c *changeSet) publishQueues() {
 				ix.addQueue(q)
 			}
 		}
+		ix.mu.totals.update(q)
 		if !q.unwritten {
 			q.unwritten, ix.changed.queues[q.Name] = true, q
 		}
@@ -97,7 +99,10 @@ func (c *changeSet) publishQueues() {
 }
 
 // addQueue registers a queue by name and ID. The caller holds ix.mu or is opening the index.
-func (ix *Index) addQueue(q *queue) { ix.mu.queues[q.Name], ix.mu.names[q.ID] = q, q.Name }
+func (ix *Index) addQueue(q *queue) {
+	ix.mu.queues[q.Name], ix.mu.names[q.ID] = q, q.Name
+	ix.mu.totals.update(q)
+}
 
 // applyRedeliver sets the redelivery counts of messages that are still queued.
 func (c *changeSet) applyRedeliver(r record.Record) error {

@@ -25,26 +25,50 @@ type Counts struct{ In, Out uint64 }
 // Sample holds all counters at one time. An object that is missing did not exist at that time.
 type Sample struct {
 	At          time.Time
-	Queues      map[string]Counts // enqueued and acknowledged messages by queue name
 	Topics      map[string]Counts // published and delivered messages by topic name
 	Connections map[uint64]Counts // sent and delivered messages by connection ID
+
+	// QueueChanges holds the change in enqueued and acknowledged messages since the previous sample,
+	// by queue name and modulo 2^64. It omits idle queues. A deletion changes the counts to zero.
+	QueueChanges map[string]Counts
+	// ResetQueues means that QueueChanges is relative to zero, and lists all queues.
+	ResetQueues bool
 }
 
 // Tracker keeps the samples of the last [Window]. The zero value is ready to use, and it is safe
 // for concurrent use.
 type Tracker struct {
 	mu      sync.Mutex
-	samples []Sample // oldest first; only the first sample is older than Window
+	samples []Sample          // oldest first; only the first sample is older than Window
+	queues  map[string]Counts // totals by queue name as of the first sample
 }
 
-// Record adds a sample. Its maps must not change afterwards, but several samples may share them.
+// Record adds a sample. Its maps must not change afterwards.
 func (t *Tracker) Record(s Sample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.samples = append(t.samples, s)
+	if t.samples = append(t.samples, s); len(t.samples) == 1 {
+		t.applyQueueChanges(s)
+	}
 	for len(t.samples) > 1 && s.At.Sub(t.samples[1].At) >= Window {
 		t.samples[0] = Sample{} // release the maps
 		t.samples = t.samples[1:]
+		t.applyQueueChanges(t.samples[0])
+	}
+}
+
+// applyQueueChanges advances t.queues to a sample that has become the first one.
+func (t *Tracker) applyQueueChanges(s Sample) {
+	if s.ResetQueues || t.queues == nil {
+		t.queues = make(map[string]Counts, len(s.QueueChanges))
+	}
+	for name, change := range s.QueueChanges {
+		c := t.queues[name]
+		if c = (Counts{c.In + change.In, c.Out + change.Out}); c == (Counts{}) {
+			delete(t.queues, name)
+		} else {
+			t.queues[name] = c
+		}
 	}
 }
 
@@ -69,10 +93,11 @@ func (c Counts) ratesSince(earlier Counts, elapsed time.Duration) (in, out float
 
 // FillQueues sets InRate and OutRate of each queue.
 func (t *Tracker) FillQueues(queues []adminapi.Queue, now time.Time) {
-	base, ok := t.baseline()
-	for i := 0; ok && i < len(queues); i++ {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i := 0; len(t.samples) > 0 && i < len(queues); i++ {
 		q := &queues[i]
-		q.InRate, q.OutRate = Counts{q.Enqueued, q.Acked}.ratesSince(base.Queues[q.Name], now.Sub(base.At))
+		q.InRate, q.OutRate = Counts{q.Enqueued, q.Acked}.ratesSince(t.queues[q.Name], now.Sub(t.samples[0].At))
 	}
 }
 

@@ -26,7 +26,11 @@ func TestQueueRatesCoverOnlyTheWindow(t *testing.T) {
 	run := func(from, to int, perSecond Counts) Counts {
 		for s := from; s <= to; s++ {
 			total = Counts{total.In + perSecond.In, total.Out + perSecond.Out}
-			r.Record(Sample{At: second(s), Queues: map[string]Counts{"q": total}})
+			change := perSecond
+			if s == 0 {
+				change = total
+			}
+			r.Record(Sample{At: second(s), QueueChanges: map[string]Counts{"q": change}, ResetQueues: s == 0})
 		}
 		return queueRates(&r, to, adminapi.Queue{Name: "q", Enqueued: total.In, Acked: total.Out})
 	}
@@ -38,6 +42,17 @@ func TestQueueRatesCoverOnlyTheWindow(t *testing.T) {
 	require.Len(t, r.samples, 6)
 	require.Equal(t, Counts{2, 1}, queueRates(&r, 65, adminapi.Queue{Name: "new", Enqueued: 10, Acked: 5}))
 	require.Equal(t, Counts{2, 0}, queueRates(&r, 65, adminapi.Queue{Name: "q", Enqueued: 10}), "the queue was created again")
+}
+
+func TestQueueTotalsFollowDeletionsAndResets(t *testing.T) {
+	var r Tracker
+	seven := uint64(7)
+	r.Record(Sample{At: second(0), QueueChanges: map[string]Counts{"idle": {5, 1}, "deleted": {seven, seven}}, ResetQueues: true})
+	r.Record(Sample{At: second(10), QueueChanges: map[string]Counts{"deleted": {-seven, -seven}}})
+	r.Record(Sample{At: second(20), QueueChanges: map[string]Counts{"restored": {3, 0}}, ResetQueues: true})
+	require.Equal(t, map[string]Counts{"idle": {5, 1}}, r.queues)
+	r.Record(Sample{At: second(30)})
+	require.Equal(t, map[string]Counts{"restored": {3, 0}}, r.queues)
 }
 
 func TestConnectionRatesIgnoreAReusedID(t *testing.T) {
