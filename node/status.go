@@ -232,7 +232,7 @@ func (n *Node) Queues() []adminapi.Queue {
 			list[i].Symptom = string(symptoms[list[i].Name])
 		}
 	} else {
-		list = broker.SortQueues(broker.QueueRows(storeindex.Adapter(n.store.Index)))
+		list = broker.QueueRows(storeindex.Adapter(n.store.Index))
 	}
 	n.rates.FillQueues(list, time.Now())
 	return list

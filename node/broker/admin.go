@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -223,6 +224,9 @@ func originalQueue(m *record.Message) string {
 // without a client ID is a queue that consumes a virtual topic.
 func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 	list := slices.DeleteFunc(a.store.index.Subscriptions(), func(d Durable) bool { return d.ClientID == record.ClaimClientID })
+	slices.SortFunc(list, func(x, y Durable) int {
+		return cmp.Or(cmp.Compare(x.ClientID, y.ClientID), cmp.Compare(x.Name, y.Name))
+	})
 	out := make([]adminapi.Subscription, len(list))
 	for i, d := range list {
 		queue := a.b.durables.newDurable(d).queue

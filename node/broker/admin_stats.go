@@ -1,7 +1,7 @@
 package broker
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -10,55 +10,69 @@ import (
 	"baton/node/broker/destination"
 )
 
-// QueueRows returns the index's counters for each queue, keyed by name. The priority levels of a
+// QueueRows returns the index's counters for each queue, sorted by name. The priority levels of a
 // queue are summed. Internal queues are omitted, except those of durable subscriptions.
-func QueueRows(index Index) map[string]adminapi.Queue {
-	rows := map[string]adminapi.Queue{}
-	for _, i := range index.Queues() {
-		name, _ := destination.SplitLevel(i.Name)
-		if !destination.Consumable(name) {
-			continue
-		}
-		row := rows[name]
-		row.Name = name
-		row.ClientID, row.Subscription, _, _ = destination.SplitDurable(name)
-		row.Depth += i.Depth
-		row.Bytes += i.Bytes
-		row.Enqueued += i.Enqueued
-		row.Acked += i.Acked
-		row.Duplicates += i.Duplicates
-		rows[name] = row
+func QueueRows(index Index) []adminapi.Queue { return buildQueueRows(index, nil, nil) }
+
+// buildQueueRows returns the rows of [QueueRows] and one for each dispatcher. It calls fill for each
+// row that has a dispatcher. It sorts references instead of rows, because a row is large.
+func buildQueueRows(index Index, dispatchers []*dispatcher, fill func(*dispatcher, *adminapi.Queue)) []adminapi.Queue {
+	type source struct {
+		name   string
+		level  *QueueInfo
+		d      *dispatcher
+		paused bool
 	}
-	for _, name := range index.Paused() {
-		row := rows[name]
-		row.Name, row.Paused = name, true
-		rows[name] = row
+	levels, paused := index.Queues(), index.Paused()
+	sources := make([]source, 0, len(levels)+len(paused)+len(dispatchers))
+	for i := range levels {
+		if name, _ := destination.SplitLevel(levels[i].Name); destination.Consumable(name) {
+			sources = append(sources, source{name: name, level: &levels[i]})
+		}
+	}
+	for _, name := range paused {
+		sources = append(sources, source{name: name, paused: true})
+	}
+	rows := make([]adminapi.Queue, 0, max(len(sources), len(dispatchers)))
+	for _, d := range dispatchers {
+		sources = append(sources, source{name: d.name, d: d})
+	}
+	slices.SortFunc(sources, func(x, y source) int { return strings.Compare(x.name, y.name) })
+	for len(sources) > 0 {
+		rows = append(rows, adminapi.Queue{Name: sources[0].name})
+		row := &rows[len(rows)-1]
+		var d *dispatcher
+		for ; len(sources) > 0 && sources[0].name == row.Name; sources = sources[1:] {
+			row.Paused, d = row.Paused || sources[0].paused, cmp.Or(d, sources[0].d)
+			if l := sources[0].level; l != nil {
+				row.ClientID, row.Subscription, _, _ = destination.SplitDurable(row.Name)
+				row.Depth += l.Depth
+				row.Bytes += l.Bytes
+				row.Enqueued += l.Enqueued
+				row.Acked += l.Acked
+				row.Duplicates += l.Duplicates
+			}
+		}
+		if d != nil {
+			fill(d, row)
+		}
 	}
 	return rows
-}
-
-// SortQueues returns the rows sorted by queue name.
-func SortQueues(rows map[string]adminapi.Queue) []adminapi.Queue {
-	return slices.SortedFunc(maps.Values(rows), func(x, y adminapi.Queue) int { return strings.Compare(x.Name, y.Name) })
 }
 
 // Snapshot returns the state of all queues, sorted by name. For an idle queue it may read one index
 // entry per priority to find the oldest message.
 func (a *Admin) Snapshot() []adminapi.Queue {
-	rows := QueueRows(a.store.index)
+	a.queues.loadAll()
 	now := a.b.cfg.Now().UnixMilli()
-	for _, d := range a.queues.sortedQueues() {
-		row := rows[d.name]
-		row.Name = d.name
+	return buildQueueRows(a.store.index, a.queues.loadedQueues(), func(d *dispatcher, row *adminapi.Queue) {
 		row.BlockedProducers, row.Blocked = d.blockedProducers()
-		row.Full = d.describeFull(&row)
-		if oldest := d.fillSummary(&row); oldest > 0 && row.Depth > 0 {
+		row.Full = d.describeFull(row)
+		if oldest := d.fillSummary(row); oldest > 0 && row.Depth > 0 {
 			row.OldestMS = max(now-oldest, 0)
 		}
 		row.Alarms = d.policy.Alarm.Evaluate(row.Depth, time.Duration(row.OldestMS)*time.Millisecond, row.Consumers)
-		rows[d.name] = row
-	}
-	return SortQueues(rows)
+	})
 }
 
 // fillSummary adds the queue's in-memory state to row. It returns the timestamp of the oldest

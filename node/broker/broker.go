@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 )
@@ -70,7 +69,8 @@ func New(cfg Config) (*Broker, error) {
 	b.dropLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Warn("messages dropped", fields...) }}
 	b.deadLetterLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Warn("messages dead-lettered", fields...) }}
 	b.store = &storeReader{index: cfg.Index, messages: cfg.Messages}
-	b.queues = &queueTable{b: b, byName: map[string]*dispatcher{}}
+	stored := b.cfg.Index.Queues()
+	b.queues = newQueueTable(b, stored)
 	b.topics.init(b.cfg.Now)
 	subscriptions := b.cfg.Index.Subscriptions()
 	b.claims = loadClaims(b, subscriptions)
@@ -78,18 +78,12 @@ func New(cfg Config) (*Broker, error) {
 	b.admin = &Admin{b: b, store: b.store, queues: b.queues}
 	b.proposals.init(b.cfg.ProposalBytes)
 	b.cached.Max, b.inMemory.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes
-	for _, info := range b.cfg.Index.Queues() {
-		if !destination.Consumable(info.Name) {
-			continue
-		}
-		name, priority := destination.SplitLevel(info.Name)
-		b.queues.findOrAdd(name).queue.Load(priority, info.FirstSequence, info.NextSequence, info.Depth == 0)
-	}
 	if err := b.xa.recoverAll(); err != nil {
 		return nil, fmt.Errorf("cannot load the prepared transactions: %w", err)
 	}
 	b.startGoroutine(b.maintenance.runAutoAcks)
 	b.startGoroutine(b.maintenance.runQueueUpkeep)
+	b.startGoroutine(func() { b.durables.purgeAbandoned(stored) })
 	b.startGoroutine(b.durables.runPurges)
 	b.startGoroutine(b.scheduler.run)
 	b.startGoroutine(b.runStallChecks)
@@ -103,7 +97,7 @@ func (b *Broker) Close() {
 	b.cancel()
 	b.life.Unlock()
 	b.life.wg.Wait()
-	for _, d := range b.queues.sortedQueues() {
+	for _, d := range b.queues.loadedQueues() {
 		d.stopTimer()
 	}
 	b.dropLog.flush()

@@ -68,8 +68,8 @@ type Index interface {
 	// Unix milliseconds. They are ordered by Deadline, QueueID and Sequence. To continue a scan,
 	// pass its last result. To start from the beginning, pass the zero Due.
 	DueBefore(t int64, after Due, limit int) ([]Due, error)
-	// Subscriptions returns the durable subscriptions, sorted by client ID and name. They include
-	// the claims on temporary destinations.
+	// Subscriptions returns the durable subscriptions in any order. They include the claims on
+	// temporary destinations.
 	Subscriptions() []Durable
 	// UnscopedDedupID returns the position of the record that introduced a deduplication ID without
 	// a user name to a queue, or 0 if the ID is not retained.

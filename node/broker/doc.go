@@ -39,6 +39,9 @@
 // Each priority of a queue is stored as a separate queue in the log, called a level. The default
 // priority uses the plain queue name.
 //
+// A new broker only lists the stored queues. It creates a queue's dispatcher on first use, or for
+// the first [Admin.Snapshot].
+//
 // # Destinations
 //
 // The router routes a message once, when it is sent. Each persistent queue gets its own copy, and

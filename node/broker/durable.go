@@ -62,7 +62,7 @@ type durables struct {
 // loadDurables builds the table from the stored subscriptions. It must run before queues are
 // loaded, because the policy of a subscription's queue depends on its topic.
 func loadDurables(b *Broker, stored []Durable) *durables {
-	ds := &durables{b: b, purges: newWorklist[string](), byID: map[durableID]*durable{},
+	ds := &durables{b: b, purges: newWorklist[string](), byID: make(map[durableID]*durable, len(stored)),
 		inUse: map[durableID]bool{}, applied: map[durableID]chan struct{}{}}
 	for _, d := range stored {
 		ds.putSubscription(d)
@@ -306,6 +306,16 @@ const purgeStep = 1024
 
 // schedulePurge schedules deleteQueue for a queue. It does not block.
 func (ds *durables) schedulePurge(queue string) { ds.purges.add(queue) }
+
+// purgeAbandoned schedules the purges that earlier leaders did not finish.
+func (ds *durables) purgeAbandoned(stored []QueueInfo) {
+	for i := range stored {
+		name, _ := destination.SplitLevel(stored[i].Name)
+		if _, abandoned := ds.findByQueue(name); abandoned {
+			ds.schedulePurge(name)
+		}
+	}
+}
 
 // runPurges deletes the queues of removed durable subscriptions, one at a time.
 func (ds *durables) runPurges() {

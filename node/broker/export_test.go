@@ -13,6 +13,9 @@ func GroupBucket(id string) int32 {
 	return bucket
 }
 
+// LoadedQueues returns the number of persistent queues that have a dispatcher.
+func LoadedQueues(b *Broker) int { return len(b.queues.loadedQueues()) }
+
 // Dispatching reports whether a queue's dispatch goroutine is running.
 func Dispatching(b *Broker, name string) bool {
 	d := b.queues.find(name)
@@ -32,7 +35,7 @@ func (c *Subscription) UnsettledSlots() int {
 // Reservations names the queues in which room is reserved. It checks all persistent queues, and
 // the in-memory queues of subs, which must have no undelivered messages.
 func Reservations(b *Broker, subs ...*Subscription) (names []string) {
-	for _, d := range b.queues.sortedQueues() {
+	for _, d := range b.queues.loadedQueues() {
 		d.flow.Lock()
 		if d.flow.messages != 0 || d.flow.bytes != 0 || d.flow.pending.Load() != 0 || len(d.flow.reserved) > 0 {
 			names = append(names, d.name)

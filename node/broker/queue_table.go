@@ -4,14 +4,18 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/queue"
 )
 
 // A queueTable holds the dispatchers of all persistent queues.
+//
+// A queue from an earlier leadership term gets its dispatcher on first use, so that a failover does
+// not wait for idle queues. The dispatcher starts from the index state at the broker's creation.
+// That state is still valid, because the broker looks up a queue for every change that is applied.
 type queueTable struct {
 	b *Broker
 
@@ -19,12 +23,76 @@ type queueTable struct {
 	byName   map[string]*dispatcher
 	names    destination.Tree[*dispatcher] // queues by name for wildcard matching, without internal queues
 	patterns destination.Tree[*composite]  // wildcard subscriptions, which are attached to matching new queues
+
+	unloaded     map[string][]QueueInfo // priority levels of the stored queues that have no dispatcher yet
+	patternScans atomic.Int64           // number of searches of unloaded for a wildcard
+	loadAllOnce  sync.Once
 }
 
+// newQueueTable returns a table of the stored queues. It retains the slice.
+func newQueueTable(b *Broker, stored []QueueInfo) *queueTable {
+	t := &queueTable{b: b, byName: map[string]*dispatcher{}, unloaded: make(map[string][]QueueInfo, len(stored))}
+	for i := range stored {
+		if name, _ := destination.SplitLevel(stored[i].Name); destination.Consumable(name) {
+			t.unloaded[name] = append(stored[i:i+1:i+1], t.unloaded[name]...) // allocates only for a second level
+		}
+	}
+	return t
+}
+
+// find returns the named queue, or nil if it does not exist. It loads the queue if necessary.
 func (t *queueTable) find(name string) *dispatcher {
 	t.RLock()
-	defer t.RUnlock()
-	return t.byName[name]
+	d := t.byName[name]
+	load := d == nil && t.unloaded[name] != nil
+	t.RUnlock()
+	if !load {
+		return d
+	}
+	t.Lock()
+	defer t.Unlock()
+	if t.unloaded[name] == nil { // another goroutine has loaded the queue, and may have dropped it
+		return t.byName[name]
+	}
+	return t.addLocked(name)
+}
+
+// loadQueues loads the stored queues whose names satisfy a condition. It holds the write lock for
+// only one queue at a time.
+func (t *queueTable) loadQueues(wanted func(name string) bool) {
+	var names []string
+	t.RLock()
+	for name := range t.unloaded {
+		if wanted(name) {
+			names = append(names, name)
+		}
+	}
+	t.RUnlock()
+	for _, name := range names {
+		t.find(name)
+	}
+}
+
+func (t *queueTable) loadAll() {
+	t.loadAllOnce.Do(func() { t.loadQueues(func(string) bool { return true }) })
+}
+
+// patternScansMax is the number of searches for a wildcard that cost about as much as loading all
+// queues.
+const patternScansMax = 16
+
+// loadMatching loads the stored queues that match the wildcards in a list of destinations. After
+// patternScansMax searches it loads all queues, so that the total cost stays linear.
+func (t *queueTable) loadMatching(from []destination.Destination) {
+	for _, d := range from {
+		switch {
+		case d.Kind != destination.Queue || !d.Pattern:
+		case t.patternScans.Add(1) > patternScansMax:
+			t.loadAll()
+		default:
+			t.loadQueues(func(name string) bool { return destination.Matches(d.Name, name) })
+		}
+	}
 }
 
 func (t *queueTable) findOrAdd(name string) *dispatcher {
@@ -53,6 +121,15 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 		return d
 	}
 	d = newDispatcher(t.b, name, t.b.policyOf(name), nil)
+	if levels := t.unloaded[name]; levels != nil {
+		for _, l := range levels {
+			_, priority := destination.SplitLevel(l.Name)
+			d.queue.Load(priority, l.FirstSequence, l.NextSequence, l.Depth == 0)
+		}
+		if delete(t.unloaded, name); len(t.unloaded) == 0 {
+			t.unloaded = nil // a map does not release its memory
+		}
+	}
 	t.byName[name] = d
 	if _, abandoned := t.b.durables.findByQueue(name); abandoned {
 		t.b.durables.schedulePurge(name)
@@ -97,10 +174,11 @@ func (t *queueTable) dropQueue(d *dispatcher) {
 	t.names.Remove(d.name, d)
 }
 
-func (t *queueTable) sortedQueues() []*dispatcher {
+// loadedQueues returns the queues that have a dispatcher, in any order.
+func (t *queueTable) loadedQueues() []*dispatcher {
 	t.RLock()
 	defer t.RUnlock()
-	return slices.SortedFunc(maps.Values(t.byName), func(x, y *dispatcher) int { return strings.Compare(x.name, y.name) })
+	return slices.AppendSeq(make([]*dispatcher, 0, len(t.byName)), maps.Values(t.byName))
 }
 
 // checkConsumerLimit returns ErrDestination if a new subscription would exceed Config.Consumers. It

@@ -80,7 +80,9 @@ func (b *Broker) runStallChecks() {
 func (b *Broker) checkStalledConsumers() (anyUnacked bool) {
 	var symptoms []adminapi.Symptom
 	now, left := b.cfg.Now(), stallLinesMax
-	for _, d := range b.queues.sortedQueues() {
+	consumed := slices.DeleteFunc(b.queues.loadedQueues(), func(d *dispatcher) bool { return d.countConsumers() == 0 })
+	slices.SortFunc(consumed, func(x, y *dispatcher) int { return cmp.Compare(x.name, y.name) })
+	for _, d := range consumed {
 		list, unacked := d.findStalled(now, left)
 		if anyUnacked = anyUnacked || unacked; len(list) == 0 {
 			continue

@@ -58,6 +58,7 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	if o.Prefetch < 0 {
 		return nil, fmt.Errorf("the prefetch is %d, but must not be negative", o.Prefetch)
 	}
+	s.b.queues.loadMatching(o.From)
 	if err := s.b.queues.checkConsumerLimit(o.From); err != nil {
 		return nil, err
 	}

@@ -360,13 +360,19 @@ func (ix *Index) LastEpochStart() (record.EpochStart, record.Epoch, bool) {
 
 // Queues returns all queues, sorted by name.
 func (ix *Index) Queues() []QueueInfo {
+	out := ix.UnsortedQueues()
+	slices.SortFunc(out, func(a, b QueueInfo) int { return cmp.Compare(a.Name, b.Name) })
+	return out
+}
+
+// UnsortedQueues returns all queues in any order. It is much faster than [Index.Queues].
+func (ix *Index) UnsortedQueues() []QueueInfo {
 	ix.mu.RLock()
+	defer ix.mu.RUnlock()
 	out := make([]QueueInfo, 0, len(ix.mu.queues))
 	for _, q := range ix.mu.queues {
 		out = append(out, q.QueueInfo)
 	}
-	ix.mu.RUnlock()
-	slices.SortFunc(out, func(a, b QueueInfo) int { return cmp.Compare(a.Name, b.Name) })
 	return out
 }
 

@@ -103,13 +103,18 @@ func (c *changeSet) publishSubscriptions() {
 
 // Subscriptions returns the durable subscriptions, sorted by client ID and name.
 func (ix *Index) Subscriptions() []Subscription {
-	ix.mu.RLock()
-	out := slices.AppendSeq(make([]Subscription, 0, len(ix.mu.subs)), maps.Values(ix.mu.subs))
-	ix.mu.RUnlock()
+	out := ix.UnsortedSubscriptions()
 	slices.SortFunc(out, func(a, b Subscription) int {
 		return cmp.Or(cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Name, b.Name))
 	})
 	return out
+}
+
+// UnsortedSubscriptions returns the durable subscriptions in any order.
+func (ix *Index) UnsortedSubscriptions() []Subscription {
+	ix.mu.RLock()
+	defer ix.mu.RUnlock()
+	return slices.AppendSeq(make([]Subscription, 0, len(ix.mu.subs)), maps.Values(ix.mu.subs))
 }
 
 func (ix *Index) loadSubscriptions() error {

@@ -3,6 +3,7 @@
 package brokertest
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -62,6 +63,13 @@ type proposal struct {
 func NewLog() *Log {
 	ix := <-opened
 	return &Log{Adapter: func() *index.Index { return ix }, clusterID: rand.Text(), index: ix, records: map[record.Position]record.Record{}}
+}
+
+// Queues returns all queues, sorted by name.
+func (l *Log) Queues() []broker.QueueInfo {
+	list := l.Adapter.Queues()
+	slices.SortFunc(list, func(x, y broker.QueueInfo) int { return cmp.Compare(x.Name, y.Name) })
+	return list
 }
 
 // Policies returns a table that applies one policy to all queues and topics. The callback receives

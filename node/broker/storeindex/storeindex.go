@@ -15,7 +15,7 @@ type Adapter func() *index.Index
 
 // Queues implements [broker.Index].
 func (current Adapter) Queues() []broker.QueueInfo {
-	return mapSlice(current().Queues(), queueInfo)
+	return mapSlice(current().UnsortedQueues(), queueInfo)
 }
 
 func mapSlice[A, B any](list []A, to func(A) B) []B {
@@ -68,7 +68,7 @@ func (current Adapter) Paused() []string { return current().Paused() }
 
 // Subscriptions implements [broker.Index].
 func (current Adapter) Subscriptions() []broker.Durable {
-	return mapSlice(current().Subscriptions(), func(s index.Subscription) broker.Durable { return broker.Durable(s) })
+	return mapSlice(current().UnsortedSubscriptions(), func(s index.Subscription) broker.Durable { return broker.Durable(s) })
 }
 
 // UnscopedDedupID implements [broker.Index].
