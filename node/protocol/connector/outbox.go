@@ -24,6 +24,7 @@ type outbox struct {
 	writing         frameBuffer
 	writeOffset     int   // number of bytes already written from the current write buffer
 	partEnd         int   // end offset of the write in progress
+	writingBody     bool  // the write in progress is part of a detached body
 	writtenMessages int   // number of messages completely written from the current write buffer
 	reserved        int   // bytes reserved for deliveries in progress
 	charged         int64 // bytes charged to the shared budget
@@ -38,14 +39,28 @@ type outbox struct {
 type Consumer struct {
 	ID string // subscription ID for display; may be empty
 	// Append appends the frame for a delivery. It is called in delivery order and must not block.
-	Append func([]byte, *broker.Delivery) []byte
+	// It may detach a body of at least DetachMin bytes instead of appending it.
+	Append func([]byte, *broker.Delivery) ([]byte, DetachedBody)
 	ended  bool // the subscription has ended; guarded by outbox.mu
 }
+
+// A DetachedBody is a message body that is written to the socket without being copied into the
+// output buffer. All connections that receive the message then share one body in memory. The zero
+// value means that the frame is complete.
+type DetachedBody struct {
+	At    int    // offset in the output buffer at which the body belongs; strictly inside its frame
+	Bytes []byte // must never be modified
+}
+
+// DetachMin is the size in bytes of the smallest body to detach. A smaller body is cheaper to copy
+// than to write with a separate system call.
+const DetachMin = 32 << 10
 
 // frameBuffer holds encoded frames and the positions of the messages among them.
 type frameBuffer struct {
 	bytes    []byte
 	messages []messageSpan
+	detached int // unwritten bytes of the messages' detached bodies
 }
 
 // messageSpan locates a message frame at the offsets [from, to) of a frameBuffer.
@@ -53,6 +68,7 @@ type messageSpan struct {
 	sub      *broker.Subscription
 	tag      uint64
 	from, to int
+	body     DetachedBody // the part of the detached body that is not written yet
 }
 
 const spareMax = 256 << 10 // a connection discards buffers larger than this many bytes instead of reusing them
@@ -64,7 +80,7 @@ func newOutbox(high int, shared *outputBudget) *outbox {
 }
 
 func (o *outbox) unwrittenBytes() int {
-	return len(o.queued.bytes) + len(o.writing.bytes) - o.writeOffset
+	return len(o.queued.bytes) + len(o.writing.bytes) - o.writeOffset + o.queued.detached + o.writing.detached
 }
 
 func (o *outbox) totalBytes() int { return o.unwrittenBytes() + o.reserved }
@@ -127,16 +143,18 @@ func (o *outbox) Deliver(d broker.Delivery) {
 	}
 	from := len(o.queued.bytes)
 	// Double the buffer; append would copy a large backlog many times.
-	if old := o.queued.bytes; from+2*d.Reserved > cap(old) && from > spareMax/8 {
+	if old := o.queued.bytes; d.Reserved < DetachMin && from+2*d.Reserved > cap(old) && from > spareMax/8 {
 		o.queued.bytes = append(reuse.Get(2*from+d.Reserved), old...)
 		reuse.Put(old)
 	}
-	o.queued.bytes = c.Append(o.queued.bytes, &d)
+	var body DetachedBody
+	o.queued.bytes, body = c.Append(o.queued.bytes, &d)
+	o.queued.detached += len(body.Bytes)
 	o.messages++
 	if d.Inherited {
 		o.inherited.Add(1)
 	}
-	o.queued.messages = append(o.queued.messages, messageSpan{d.Subscription, d.Tag, from, len(o.queued.bytes)})
+	o.queued.messages = append(o.queued.messages, messageSpan{d.Subscription, d.Tag, from, len(o.queued.bytes), body})
 	o.updateBudget()
 	o.mu.Unlock()
 	o.wakeWriter()
@@ -173,9 +191,10 @@ func (s *frameBuffer) removeMessages(c *Consumer, offset int) {
 				to += copy(s.bytes[to:], s.bytes[to+removed:x.from])
 			}
 			removed += x.to - x.from
+			s.detached -= len(x.body.Bytes)
 			continue
 		}
-		x.from, x.to = x.from-removed, x.to-removed
+		x.from, x.to, x.body.At = x.from-removed, x.to-removed, x.body.At-removed
 		kept = append(kept, x)
 	}
 	if removed > 0 {
@@ -230,13 +249,29 @@ func (o *outbox) nextPart() (part []byte, begins, last bool) {
 		o.writtenMessages++
 	}
 	o.partEnd = min(o.writeOffset+partMax, len(o.writing.bytes))
+	if body := o.nextDetachedBody(); body != nil {
+		o.partEnd = min(o.partEnd, body.At)
+		if o.writingBody = body.At == o.writeOffset; o.writingBody {
+			return body.Bytes[:min(len(body.Bytes), partMax)], false, false
+		}
+	}
 	return o.writing.bytes[o.writeOffset:o.partEnd], begins, o.draining && o.partEnd == 0
+}
+
+// nextDetachedBody returns the first detached body that is not completely written, or nil.
+func (o *outbox) nextDetachedBody() *DetachedBody {
+	for i := o.writtenMessages; o.writing.detached > 0; i++ {
+		if body := &o.writing.messages[i].body; len(body.Bytes) > 0 {
+			return body
+		}
+	}
+	return nil
 }
 
 // swapBuffers passes the queued output to the writer, and reuses the written buffer for new output.
 func (o *outbox) swapBuffers() {
 	clear(o.writing.messages) // release the references to subscriptions
-	spare := frameBuffer{o.writing.bytes[:0], o.writing.messages[:0]}
+	spare := frameBuffer{bytes: o.writing.bytes[:0], messages: o.writing.messages[:0]}
 	if cap(spare.bytes) > spareMax {
 		reuse.Put(spare.bytes)
 		spare = frameBuffer{}
@@ -252,7 +287,16 @@ func (o *outbox) swapBuffers() {
 // messages that are now completely written.
 func (o *outbox) markWritten(n int) {
 	o.mu.Lock()
-	o.writeOffset += n
+	if o.writingBody {
+		body := o.nextDetachedBody()
+		if body.Bytes = body.Bytes[n:]; len(body.Bytes) == 0 {
+			body.Bytes = nil // release the message
+		}
+		o.writing.detached -= n
+		o.writingBody = false
+	} else {
+		o.writeOffset += n
+	}
 	o.updateBudget()
 	o.drained.Broadcast()
 	var done []messageSpan

@@ -1,6 +1,7 @@
 package openwire
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -67,18 +68,32 @@ func Decode(frame []byte) (Command, error) {
 // Append appends the frame for cmd, including the size prefix. It does not modify cmd. Strings are
 // truncated to 65535 bytes and arrays to 32767 elements.
 func Append(dst []byte, cmd Command) []byte {
+	dst, _ = AppendExcept(dst, cmd, nil)
+	return dst
+}
+
+// AppendExcept is like [Append], but omits body from the first byte array of cmd that ends with it.
+// The caller must insert body at the returned offset of the result. The offset is 0 if nothing was
+// omitted.
+func AppendExcept(dst []byte, cmd Command, body []byte) (_ []byte, offset int) {
 	at := len(dst)
-	c := codec{Cursor: primitive.Cursor{Buf: append(dst, 0, 0, 0, 0, byte(cmd.Type()))}, writing: true}
+	c := codec{Cursor: primitive.Cursor{Buf: append(dst, 0, 0, 0, 0, byte(cmd.Type()))}, writing: true, omit: body}
 	cmd.visitFields(&c)
-	binary.BigEndian.PutUint32(c.Buf[at:], uint32(len(c.Buf)-at-4))
-	return c.Buf
+	size := len(c.Buf) - at - 4
+	if c.omittedAt > 0 {
+		size += len(body)
+	}
+	binary.BigEndian.PutUint32(c.Buf[at:], uint32(size))
+	return c.Buf, c.omittedAt
 }
 
 // A codec reads or writes the fields of a structure, so that one list of fields serves both
 // directions. Each method takes the address of a field. When writing, Buf is the output.
 type codec struct {
 	primitive.Cursor
-	writing bool
+	writing   bool
+	omit      []byte // see AppendExcept
+	omittedAt int
 }
 
 func (c *codec) visitMagic() {
@@ -165,9 +180,13 @@ func (c *codec) visitBytes(v *[]byte) {
 	}
 	n := int32(len(*v))
 	c.visitInt32(&n)
-	if c.writing {
+	switch {
+	case len(c.omit) > 0 && bytes.HasSuffix(*v, c.omit):
+		c.Buf = append(c.Buf, (*v)[:len(*v)-len(c.omit)]...)
+		c.omit, c.omittedAt = nil, len(c.Buf)
+	case c.writing:
 		c.Buf = append(c.Buf, *v...)
-	} else if c.Err == nil {
+	case c.Err == nil:
 		*v = c.Next(int(n))
 	}
 }

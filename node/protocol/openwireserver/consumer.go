@@ -119,10 +119,10 @@ func (c *conn) removeConsumer(co *consumer, last int64) {
 
 // appendDelivery appends a MessageDispatch. A dispatch without a message marks the end of a browse
 // or an empty pull.
-func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) []byte {
+func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connector.DetachedBody) {
 	out := openwire.MessageDispatch{ConsumerID: co.id}
 	if d.End {
-		return openwire.Append(b, &out)
+		return openwire.Append(b, &out), connector.DetachedBody{}
 	}
 	m := convert.OpenWire(d.Message, co.conn.usesModifiedUTF8())
 	switch {
@@ -141,7 +141,15 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) []byte {
 		m.SetShovelInfo(openwire.ShovelInfo{CopyID: d.CopyID(), Inherited: d.Inherited, Padded: int(m.RedeliveryCounter) > d.Redeliveries})
 	}
 	out.Destination, out.Message = m.Destination, m
-	return openwire.Append(b, &out)
+	body := d.Message.Body
+	if len(body) < connector.DetachMin {
+		return openwire.Append(b, &out), connector.DetachedBody{}
+	}
+	b, at := openwire.AppendExcept(b, &out, body)
+	if at == 0 { // the conversion has changed the body
+		body = nil
+	}
+	return b, connector.DetachedBody{At: at, Bytes: body}
 }
 
 func (c *conn) handleConsumerControl(x *openwire.ConsumerControl) error {

@@ -1,6 +1,7 @@
 package openwireserver_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -214,4 +215,13 @@ func TestPullConsumerGetsNoPrefetchExtension(t *testing.T) {
 			c.wantNoFrames()
 		}
 	})
+}
+
+// A body that is written to the socket without a copy arrives intact, between other messages.
+func TestLargeBodiesArriveIntact(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	texts := []string{"first", strings.Repeat("ab", connector.DetachMin), strings.Repeat("cde", 200_000), "last"}
+	c.send(queue("q"), texts...)
+	c.consume(queue("q"), nil).want(texts...)
 }

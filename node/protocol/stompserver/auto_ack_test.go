@@ -12,6 +12,7 @@ import (
 
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
+	"baton/node/protocol/connector"
 )
 
 // lateListener accepts connections whose writes, while hold is set, deliver the data but return
@@ -88,15 +89,19 @@ func TestAutoAckDoesNotRedeliverWrittenMessages(t *testing.T) {
 // message is duplicated, and other subscriptions on the connection are unaffected.
 func TestUnsubscribeRequeuesBufferedMessages(t *testing.T) {
 	const messages = 60
-	for _, mode := range []string{"auto", "client"} {
-		t.Run(mode, func(t *testing.T) {
+	for _, x := range []struct {
+		mode string
+		size int
+	}{{"auto", 10_000}, {"client", 10_000}, {"auto", connector.DetachMin}, {"client", connector.DetachMin}} {
+		mode, size := x.mode, x.size
+		t.Run(fmt.Sprint(mode, size), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := servePipes(t)
+				_, l := serveOnPipes(t, func(cfg *config) { cfg.Limits.Body = 2 * size })
 				p, c, next := l.dial(t), l.dial(t), l.dial(t)
 				for _, x := range []*client{p, c, next} {
 					x.connect("1.2")
 				}
-				fill := strings.Repeat("x", 10_000)
+				fill := strings.Repeat("x", size)
 				for i := range messages {
 					p.publish("a", fmt.Sprintf("%02d", i)+fill)
 					p.publish("b", fmt.Sprintf("%02d", i)+fill)

@@ -53,12 +53,12 @@ func (c *conn) newConsumer(id string, destinations []destination.Destination) *c
 // appendMessage appends a MESSAGE frame. The broker's headers precede the producer's, so they take
 // precedence. For a message that was published to a topic, the first stored header is the
 // destination.
-func (c *consumer) appendMessage(b []byte, d *broker.Delivery) []byte {
+func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connector.DetachedBody) {
 	v := c.version
 	b = append(b, c.prefix...)
 	if d.End {
 		b = append(b, c.destinationHeader...)
-		return stomp.AppendBody(append(b, "message-id:0\nbrowser:end\n"...), nil)
+		return stomp.AppendBody(append(b, "message-id:0\nbrowser:end\n"...), nil), connector.DetachedBody{}
 	}
 	m := jms.Plain(d.Message)
 	switch {
@@ -117,7 +117,10 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) []byte {
 	if sized || bytes.IndexByte(m.Body, 0) >= 0 {
 		b = stomp.AppendNumber(b, contentLength, int64(len(m.Body)))
 	}
-	return stomp.AppendBody(b, m.Body)
+	if len(m.Body) >= connector.DetachMin { // the body follows the newline that ends the headers
+		return stomp.AppendBody(b, nil), connector.DetachedBody{At: len(b) + 1, Bytes: m.Body}
+	}
+	return stomp.AppendBody(b, m.Body), connector.DetachedBody{}
 }
 
 func appendReceipt(b []byte, v stomp.Version, id string) []byte {

@@ -165,3 +165,28 @@ func TestStalledConsumersAreEvictedUnderMemoryPressure(t *testing.T) {
 		require.NoError(t, err)
 	})
 }
+
+// Connections that wait to write the same large message share its body in memory.
+func TestPendingOutputSharesLargeBody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := servePipes(t)
+		var all []*client
+		for range 30 {
+			c := l.dial(t)
+			c.connect("1.2")
+			c.frame("SUBSCRIBE", "id:1", "destination:/topic/t", "receipt:r")
+			c.wantReceipt("r")
+			all = append(all, c)
+		}
+		p, body := l.dial(t), strings.Repeat("0123456789", 100_000)
+		p.connect("1.2")
+		before := heap()
+		p.raw("SEND\ndestination:/topic/t\nreceipt:r\n\n" + body + "\x00")
+		p.wantReceipt("r")
+		synctest.Wait()
+		require.Less(t, heap()-before, int64(10*len(body)))
+		for _, c := range all {
+			require.True(t, string(c.want("MESSAGE").Body) == body)
+		}
+	})
+}
