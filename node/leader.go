@@ -133,6 +133,7 @@ func (l *leadership) runServe() {
 		return
 	}
 	l.n.applier.Commit(l.leader.Commit())
+	l.n.formats.load(l.ctx)
 	for upTo := l.leader.Commit(); ; upTo = l.n.store.Log().Positions().Append {
 		// Proposals from before a suspension may still commit. Wait until they are applied, so that
 		// the new broker does not redeliver acknowledged messages.
@@ -177,8 +178,8 @@ func (l *leadership) openService() (*connector.Server, error) {
 		CronZone:  n.cfg.CronTimeZone,
 		ClusterID: n.store.Meta().ClusterID,
 		CatchUp:   func() { _ = l.awaitApplied() }, // awaitApplied fails only if the leadership is ending
-		OnFailure: l.handleReadError,
-		OnChange:  func(c adminapi.AuditEntry) { n.audit.Add(c) },
+		OnFailure: l.handleReadError, CheckSharing: n.formats.checkSharing,
+		OnChange: func(c adminapi.AuditEntry) { n.audit.Add(c) },
 	}
 	ln, err := resolver.Listen(l.ctx, n.cfg.ListenStomp)
 	if err != nil {

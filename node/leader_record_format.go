@@ -12,8 +12,11 @@ import (
 var errOlderMember = errors.New("a member runs an older version of Baton")
 
 // checkRecordFormat returns an error if the version of a running member cannot decode the batch.
+//
+// It accepts shared bodies. The broker applies the stricter rule of memberFormats to new ones, and
+// compaction only moves those that every member must already read.
 func (l *leadership) checkRecordFormat(b *record.Batch) error {
-	if b.RequiredType() == 0 {
+	if t := b.RequiredType(); t == 0 || t.IsReference() {
 		return nil
 	}
 	if m := memberTooOldFor(l.n.group.Snapshot(), b.RequiredType()); m != "" {

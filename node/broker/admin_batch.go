@@ -20,6 +20,7 @@ type bulkOperation struct {
 	p     *proposal
 	acks  map[uint8][]record.Sequence
 	count int
+	group copyGroup // moved copies of one message that are not in p yet
 	adminapi.Progress
 }
 
@@ -62,9 +63,27 @@ func (w *bulkOperation) skipMessage(why string) {
 	w.Why = why
 }
 
+// movedSharedMax is the largest size of a moved message that waits for further copies. The next
+// message may be a different one of the maximum size, and both must fit into one batch.
+const movedSharedMax = 17 << 20
+
+// addEnqueue adds a moved message. Consecutive copies of one message, such as the dead letters of
+// several subscriptions, share their body.
 func (w *bulkOperation) addEnqueue(to string, m record.Message) {
 	w.b.forceReserve(w.p, to, &m)
-	w.p.addRecord(record.TypeEnqueue, record.Enqueue{Queue: w.b.levelFor(to, m.Priority), Message: m}.AppendTo, len(m.Body)+1024)
+	if !w.group.accepts(w.b, &m) {
+		w.flushGroup()
+	}
+	w.group.add(record.Enqueue{Queue: w.b.levelFor(to, m.Priority), Message: m})
+	if recordSize(&m) > movedSharedMax {
+		w.flushGroup()
+	}
+}
+
+func (w *bulkOperation) flushGroup() {
+	if copies := w.group.take(); len(copies) > 0 {
+		w.p.addCopies(copies, 0)
+	}
 }
 
 func (w *bulkOperation) isFull() bool { return w.count >= bulkRecords || w.p.size() >= bulkBytes }
@@ -73,6 +92,7 @@ func (w *bulkOperation) commitBatch(ctx context.Context) error {
 	if w.count == 0 {
 		return nil
 	}
+	w.flushGroup()
 	for priority, seqs := range w.acks {
 		w.p.addRecord(record.TypeAck, record.Ack{Queue: w.levelName(priority), Sequences: seqs}.AppendTo, 64+6*w.count)
 	}

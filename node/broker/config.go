@@ -173,7 +173,7 @@ type Config struct {
 	BatchRecords  int   // frame count at which a session flushes; default 256
 	InFlightBytes int   // uncommitted bytes per session; default 8 MiB
 	InFlight      int   // uncommitted frames per session; default 2048
-	StoreBytes    int64 // total queue size at which producers block; 0 means no limit
+	StoreBytes    int64 // value of Index.StoredBytes at which producers block; 0 means no limit
 	Limits
 
 	Temporaries int // temporary destinations per session; default 1000
@@ -181,6 +181,10 @@ type Config struct {
 	Durables  int // durable subscriptions and virtual topic groups; default 10000
 	Consumers int // total consumers, counted once per queue; default 1000000
 
+	// CheckSharing returns nil if all members can read shared bodies, and otherwise the reason. The
+	// broker then stores a plain copy per queue. CheckSharing must not block. If it is nil, shared
+	// bodies are always enabled.
+	CheckSharing func() error
 	// CatchUp blocks until the index reflects all earlier commits, or the leadership ends. It is
 	// needed because a client receives its receipt before the message is indexed. CatchUp may be
 	// nil.
@@ -198,6 +202,9 @@ type Config struct {
 
 // WithDefaults returns c with defaults in place of zero values.
 func (c Config) WithDefaults() Config {
+	if c.CheckSharing == nil {
+		c.CheckSharing = func() error { return nil }
+	}
 	c.Window, c.PrefetchMax, c.AckWindow = cmp.Or(c.Window, 1024), cmp.Or(c.PrefetchMax, 32768), cmp.Or(c.AckWindow, 1024)
 	c.CacheBytes, c.CacheQueue = cmp.Or(c.CacheBytes, 16<<20), cmp.Or(c.CacheQueue, 8<<20)
 	c.BatchBytes, c.BatchRecords = cmp.Or(c.BatchBytes, 1<<20), cmp.Or(c.BatchRecords, 256)

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -75,62 +76,121 @@ func (c *deadCounters) count(x *deadMessage) {
 }
 
 // removeDead removes dead messages from their queues. The same batch adds them to their dead-letter
-// queues if the policy keeps them. It returns false if the leadership has ended.
+// queues if the policy keeps them. Copies of one message share their body there. removeDead returns
+// false if the leadership has ended.
 func (mt *maintenance) removeDead(dead []deadMessage) bool {
-	for len(dead) > 0 {
-		p := &proposal{}
-		for len(dead) > 0 && (p.batch == nil || p.batch.Len() < maintenanceBatchBytes) {
-			mt.addDead(p, &dead[0])
-			dead = dead[1:]
+	p := &proposal{}
+	var group copyGroup // dead letters of one message that are not in p yet
+	var sources []*deadMessage
+	for _, x := range sortByPosition(dead) {
+		letter, ok := mt.readDead(x)
+		if !ok {
+			continue
 		}
-		if len(p.resources) > 0 && mt.b.proposeMaintenance(p).End == Deposed {
-			return false
+		if x.discarded {
+			x.addRemoval(p)
+			continue
 		}
+		if !group.accepts(mt.b, &letter.Message) {
+			mt.addDeadLetters(p, group.take(), sources)
+			if sources = sources[:0]; p.size() >= maintenanceBatchBytes {
+				if mt.b.proposeMaintenance(p).End == Deposed {
+					return false
+				}
+				p = &proposal{}
+			}
+		}
+		group.add(letter)
+		sources = append(sources, x)
 	}
-	return true
+	if len(sources) > 0 {
+		mt.addDeadLetters(p, group.take(), sources)
+	}
+	return len(p.resources) == 0 || mt.b.proposeMaintenance(p).End != Deposed
 }
 
-// addDead adds the records that remove and dead-letter a message to the proposal. It adds nothing
-// if a late ack has already removed the message. It reports an unreadable message through
-// Config.OnFailure.
-func (mt *maintenance) addDead(p *proposal, x *deadMessage) {
+// sortByPosition interleaves the messages of different queues in log order, which makes the
+// references to a shared body adjacent. The messages of one queue keep their order.
+func sortByPosition(dead []deadMessage) []*deadMessage {
+	type turn struct {
+		d  *dispatcher
+		at record.Position
+	}
+	turns, byQueue := make([]turn, len(dead)), map[*dispatcher][]*deadMessage{}
+	for i := range dead {
+		x := &dead[i]
+		x.d.mu.Lock()
+		turns[i] = turn{x.d, x.Message.Position}
+		x.d.mu.Unlock()
+		byQueue[x.d] = append(byQueue[x.d], x)
+	}
+	slices.SortFunc(turns, func(x, y turn) int { return cmp.Compare(x.at, y.at) })
+	sorted := make([]*deadMessage, len(dead))
+	for i, t := range turns {
+		sorted[i], byQueue[t.d] = byQueue[t.d][0], byQueue[t.d][1:]
+	}
+	return sorted
+}
+
+// readDead reads a dead message and sets x.discarded. It returns the dead letter, unless the message
+// is discarded. ok is false if a late ack has already removed the message. readDead reports an
+// unreadable message through Config.OnFailure.
+func (mt *maintenance) readDead(x *deadMessage) (letter record.Enqueue, ok bool) {
 	d := x.d
 	d.mu.Lock()
 	r, there := d.queue.ReadDead(x.Dead)
 	d.mu.Unlock()
 	if !there {
-		return
+		return letter, false
 	}
 	e, gone, err := d.readMessage(&r)
 	if err != nil {
 		d.stopWithError(err)
 	}
 	if gone || err != nil {
-		return
+		return letter, false
 	}
 	policy := &d.policy.DeadLetter
-	x.discarded = !policy.Accepts(x.Expired, !e.Message.Transient) || d.name == policy.Queue
-	if !x.discarded {
-		from := destination.Destination{Kind: destination.Queue, Name: d.name}.String()
-		if h := e.Message.Headers; len(h) > 0 && h[0].Name == headerDestination {
-			from = h[0].Value // for a durable subscription, the original destination is the topic
-		}
-		letter := mt.b.deadLetter(policy, from, &e.Message, r.Redeliveries, x.Text)
-		if x.Client != "" {
-			letter.Message.Headers = append(letter.Message.Headers, record.HeaderField{Name: deadletter.HeaderClient, Value: x.Client})
-		}
-		before := p.savepoint()
-		p.addRecord(record.TypeEnqueue, letter.AppendTo, len(e.Message.Body)+1024)
-		if err := p.checkBatch(before); err != nil {
-			mt.b.cfg.Logger.Error("cannot dead-letter a message; it remains in its queue and is not delivered",
-				"queue", d.name, "message", e.Message.ID, "error", err)
-			return
-		}
-		mt.b.forceReserve(p, policy.Queue, &letter.Message)
+	if x.discarded = !policy.Accepts(x.Expired, !e.Message.Transient) || d.name == policy.Queue; x.discarded {
+		return letter, true
 	}
-	// Do not use p.acks: a refusal would requeue the dead message.
-	name := destination.Level(d.name, r.Priority)
-	p.addRecord(record.TypeAck, record.Ack{Queue: name, Sequences: []record.Sequence{r.Sequence}}.AppendTo, 64+len(name))
+	from := destination.Destination{Kind: destination.Queue, Name: d.name}.String()
+	if h := e.Message.Headers; len(h) > 0 && h[0].Name == headerDestination {
+		from = h[0].Value // for a durable subscription, the original destination is the topic
+	}
+	letter = mt.b.deadLetter(policy, from, &e.Message, r.Redeliveries, x.Text)
+	if x.Client != "" {
+		letter.Message.Headers = append(letter.Message.Headers, record.HeaderField{Name: deadletter.HeaderClient, Value: x.Client})
+	}
+	return letter, true
+}
+
+// addDeadLetters adds the dead letters of one message, and the removal of their sources.
+func (mt *maintenance) addDeadLetters(p *proposal, copies []record.Enqueue, sources []*deadMessage) {
+	for i := 0; i < len(copies) && len(copies) > 1; i++ { // only trailing headers can be shared
+		h := copies[i].Message.Headers
+		own := slices.IndexFunc(h, func(f record.HeaderField) bool { return slices.Contains(deadLetterHeaders, f.Name) })
+		copies[i].Message.Headers = slices.Concat(h[own:], h[:own])
+	}
+	before := p.savepoint()
+	p.addCopies(copies, 0)
+	err := p.checkBatch(before)
+	for i, x := range sources {
+		if err != nil {
+			mt.b.cfg.Logger.Error("cannot dead-letter a message; it remains in its queue and is not delivered",
+				"queue", x.d.name, "message", copies[i].Message.ID, "error", err)
+			continue
+		}
+		mt.b.forceReserve(p, x.d.policy.DeadLetter.Queue, &copies[i].Message)
+		x.addRemoval(p)
+	}
+}
+
+// addRemoval adds the record that removes the message. It does not use p.acks, because a refusal
+// would then requeue the message.
+func (x *deadMessage) addRemoval(p *proposal) {
+	name := destination.Level(x.d.name, x.Message.Priority)
+	p.addRecord(record.TypeAck, record.Ack{Queue: name, Sequences: []record.Sequence{x.Message.Sequence}}.AppendTo, 64+len(name))
 	p.attachResource(x)
 }
 

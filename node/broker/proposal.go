@@ -248,7 +248,7 @@ func (b *Broker) startProposal(p *proposal) <-chan Outcome {
 	if p.batch == nil {
 		p.end(Outcome{})
 	} else {
-		b.cfg.Proposer.Propose(p.batch, p.end)
+		b.propose(p)
 	}
 	return ended
 }

@@ -97,7 +97,7 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 		}
 	}
 	r.applyQueuePolicies(m)
-	return checkCopiesSize(m, len(r.targets))
+	return r.b.checkCopies(m, len(r.targets))
 }
 
 // unknownDeadline marks a target whose expiry depends on its queue's policy. That policy cannot be
@@ -179,7 +179,7 @@ func compositeText(to []destination.Destination) string {
 	return b.String()
 }
 
-// checkCopiesSize returns ErrMessageSize if the copies of a message do not fit into one batch.
+// checkCopiesSize returns ErrMessageSize if plain copies of a message do not fit into one batch.
 func checkCopiesSize(m *record.Message, copies int) error {
 	if size := copies * recordSize(m); copies > 1 && size > BodyMax {
 		return fmt.Errorf("%w (its %d copies total %d bytes, limit %d)", ErrMessageSize, copies, size, BodyMax)
@@ -213,20 +213,18 @@ func (b *Broker) levelFor(name string, priority uint8) string {
 // returns ErrMessageSize.
 func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 	before := p.savepoint()
-	headers := m.Headers
-	for i := range r.targets {
-		t := &r.targets[i]
-		m.Headers, m.Deadline = headers, t.deadline
-		if t.topic != "" || t.original != "" {
-			r.fields = appendWithOrigin(r.fields[:0], t.topic, t.original, headers)
-			m.Headers = r.fields
+	if len(r.targets) > 1 && r.b.sharesBody(&m) {
+		p.addCopies(r.makeCopies(&m), hint)
+	} else {
+		for i := range r.targets {
+			t, headers := &r.targets[i], m.Headers
+			if t.topic != "" || t.original != "" {
+				r.fields = appendWithOrigin(r.fields[:0], t.topic, t.original, m.Headers)
+				headers = r.fields
+			}
+			r.fillCopy(&r.message, t, &m, headers)
+			p.ensureBatch(max(hint, len(m.Body)+1024)).Add(record.TypeEnqueue, r.encode)
 		}
-		r.message = record.Enqueue{Queue: t.queue, Message: m}
-		if t.queue != destination.Schedule {
-			r.message.Queue = r.b.levelFor(t.queue, m.Priority)
-		}
-		r.message.Message.DedupID = r.b.store.matchUnscopedID(&r.message)
-		p.ensureBatch(max(hint, len(m.Body)+1024)).Add(record.TypeEnqueue, r.encode)
 	}
 	if err := p.checkBatch(before); err != nil {
 		return err
@@ -234,6 +232,32 @@ func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 	p.takeResources(&r.staged)
 	r.message = record.Enqueue{}
 	return nil
+}
+
+// makeCopies returns the copy of m for each target. Targets with the same origin share their headers.
+func (r *router) makeCopies(m *record.Message) []record.Enqueue {
+	copies, byOrigin := make([]record.Enqueue, len(r.targets)), map[[2]string][]record.HeaderField{}
+	for i := range r.targets {
+		t := &r.targets[i]
+		origin := [2]string{t.topic, t.original}
+		headers, ok := byOrigin[origin]
+		if !ok {
+			headers = appendWithOrigin(nil, t.topic, t.original, m.Headers)
+			byOrigin[origin] = headers
+		}
+		r.fillCopy(&copies[i], t, m, headers)
+	}
+	return copies
+}
+
+// fillCopy sets e to a target's copy of m, with the given headers.
+func (r *router) fillCopy(e *record.Enqueue, t *target, m *record.Message, headers []record.HeaderField) {
+	e.Queue, e.Message = t.queue, *m
+	e.Message.Headers, e.Message.Deadline = headers, t.deadline
+	if t.queue != destination.Schedule {
+		e.Queue = r.b.levelFor(t.queue, m.Priority)
+	}
+	e.Message.DedupID = r.b.store.matchUnscopedID(e)
 }
 
 // headerDestination names the topic that a copy was published to. The broker puts it first, and

@@ -16,6 +16,9 @@ import (
 
 const (
 	dueBatch = 256
+	// expiryBatch replaces dueBatch for messages that expire at the same time. The index lists them
+	// by queue, so only a long list has many references to each shared body.
+	expiryBatch = 1 << 14
 	// dueWaitMax limits the scheduler's sleep, because the system clock may be changed.
 	dueWaitMax = time.Minute
 )
@@ -144,6 +147,9 @@ func (sc *scheduler) processNextDue(after *Due) (more, leading bool, err error) 
 	}
 	now := sc.b.cfg.Now()
 	list, err := sc.b.cfg.Index.DueBefore(now.UnixMilli(), *after, dueBatch)
+	if last := dueBatch - 1; len(list) == dueBatch && list[0].Deadline == list[last].Deadline && list[last].Queue != destination.Schedule {
+		list, err = sc.b.cfg.Index.DueBefore(list[last].Deadline, *after, expiryBatch)
+	}
 	if err != nil || len(list) == 0 {
 		return false, true, err
 	}

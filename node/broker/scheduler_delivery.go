@@ -66,9 +66,12 @@ func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Me
 		}
 	}
 	if p.Repeats() { // the next occurrence is stored in the same batch
+		if err := checkCopiesSize(m, 2); err != nil { // it has another ID, so it cannot share the body
+			return err
+		}
 		copies = max(copies, 1) + 1
 	}
-	if err := checkCopiesSize(m, copies); err != nil {
+	if err := sc.b.checkCopies(m, copies); err != nil {
 		return err
 	}
 	p.Zone = sc.b.cfg.CronZone

@@ -110,6 +110,7 @@ func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
 					x.before(t, log)
 				}
 				b = log.Broker(t, failOnFailure(t), func(c *broker.Config) {
+					c.CheckSharing = func() error { return errOldMember }
 					p := policy.Default()
 					p.Limits.MessageSize = 1000
 					c.Policies = policy.Table{{Match: destination.Destination{Kind: destination.Queue, Name: "small"}, Policy: p}}
@@ -136,7 +137,8 @@ func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
 // A scheduled message that could not be delivered now is rejected when it is sent.
 func TestScheduleRejectsUndeliverableMessage(t *testing.T) {
 	log := brokertest.NewLog()
-	b := log.Broker(t, with(func(p *policy.Policy) { p.Limits.MessageSize = 60 << 20 }))
+	var old oldMember
+	b := log.Broker(t, old.configure, with(func(p *policy.Policy) { p.Limits.MessageSize = 60 << 20 }))
 	c := attach(t, b)
 	later := func(to string, size int, p schedule.Plan) error {
 		list, err := destination.Append(nil, to)
@@ -145,7 +147,10 @@ func TestScheduleRejectsUndeliverableMessage(t *testing.T) {
 	}
 	once, often := schedule.Plan{Delay: 1e6}, schedule.Plan{Period: 1e6, Repeat: 1}
 	require.ErrorIs(t, later("/queue/a", 61<<20, once), broker.ErrMessageSize)
+	require.NoError(t, later("/queue/a,/queue/b,/queue/c", 40<<20, once))
+	old.Store(true)
 	require.ErrorIs(t, later("/queue/a,/queue/b,/queue/c", 40<<20, once), broker.ErrMessageSize)
+	old.Store(false)
 	require.ErrorIs(t, later("/queue/a", 55<<20, often), broker.ErrMessageSize)
 	require.ErrorIs(t, later("/topic/a", 55<<20, schedule.Plan{Cron: "* * * * *"}), broker.ErrMessageSize)
 	require.NoError(t, later("/queue/a", 55<<20, once))

@@ -8,8 +8,8 @@ import (
 	"baton/store/record"
 )
 
-// Send adds a message to the current batch or to the transaction tx. It atomically stores one copy
-// per queue and durable subscription. An empty m.ID is replaced by a generated ID. m.DedupID is
+// Send adds a message to the current batch or to the transaction tx. It atomically stores the
+// message for each queue and durable subscription. An empty m.ID is replaced by a generated ID. m.DedupID is
 // scoped to the session's user. Send does not retain m. Errors: ErrDestination, ErrMessageSize,
 // ErrTransaction, ErrClosed, and errors from [Permissions].
 func (s *Session) Send(to []destination.Destination, m record.Message, tx, receipt string) error {

@@ -164,6 +164,11 @@ func (xa *xaTable) prepareProposal(login, id string, t *transaction) (*proposal,
 	x := newPreparedTx(id, login, xa.b.cfg.Now().UnixMilli(), t)
 	m := record.Message{ID: id, Timestamp: x.since, Priority: destination.PriorityNormal, Headers: []record.HeaderField{{Name: headerLogin, Value: login}}}
 	if t.addAckRecords(t.heldAcks); t.batch != nil {
+		if xa.b.mustUnshare(t.batch) { // a leader with an older version may have to commit the transaction
+			if err := xa.b.unshare(t.proposal); err != nil {
+				return nil, err
+			}
+		}
 		m.Body = t.batch.Seal(0, 0, 0, xa.b.cfg.Now(), t.batch.BodyChecksum())
 		if err := x.countRecords(m.Body); err != nil {
 			return nil, err
@@ -209,7 +214,7 @@ func (x *preparedTx) countRecords(batch []byte) error {
 }
 
 // recordsOf iterates over the batch stored in a prepared transaction. It yields record.Enqueue and
-// record.Ack values.
+// record.Ack values. It yields a reference as the equivalent record.Enqueue.
 func recordsOf(batch []byte) func(yield func(any, error) bool) {
 	return func(yield func(any, error) bool) {
 		if len(batch) == 0 { // the transaction affects only in-memory queues
@@ -219,12 +224,19 @@ func recordsOf(batch []byte) func(yield func(any, error) bool) {
 			yield(nil, err)
 			return
 		}
+		var shared record.SharedBody
 		for r := range record.Records(batch) {
 			var body any
 			var err error
 			switch r.Type {
 			case record.TypeEnqueue:
 				body, err = record.ParseEnqueue(r.Body)
+			case record.TypeSharedBody:
+				if shared, err = record.DecodeSharedBody(r); err == nil {
+					continue
+				}
+			case record.TypeReference:
+				body, err = resolveReference(&shared, r)
 			case record.TypeAck:
 				body, err = record.ParseAck(r.Body)
 			default:
@@ -329,15 +341,16 @@ func (xa *xaTable) addDecision(ctx context.Context, p *proposal, x *preparedTx, 
 		if err != nil {
 			return fmt.Errorf("%w: prepared transaction %q is unreadable and can only be rolled back: %w", ErrTransaction, x.id, err)
 		}
-		switch r := r.(type) {
-		case record.Enqueue:
-			// A transaction recovered after a failover has not reserved queue capacity yet.
-			if name, _ := destination.SplitLevel(r.Queue); x.recovered && destination.Consumable(name) {
+		// A transaction recovered after a failover has not reserved queue capacity yet.
+		if r, is := r.(record.Enqueue); is && x.recovered {
+			if name, _ := destination.SplitLevel(r.Queue); destination.Consumable(name) {
 				xa.b.forceReserve(p, name, &r.Message)
 			}
-			p.addRecord(record.TypeEnqueue, r.AppendTo, 0)
-		case record.Ack:
-			p.addRecord(record.TypeAck, r.AppendTo, 0)
+		}
+	}
+	if len(e.Message.Body) > 0 {
+		for r := range record.Records(e.Message.Body) {
+			copyRecord(p.batch, r)
 		}
 	}
 	return p.checkBatch(record.Savepoint{})

@@ -18,6 +18,8 @@ type Config struct {
 	Cache       *Budget // budget for cached contents, shared by all queues
 	CacheMax    int64   // maximum bytes of cached contents in this queue
 	Memory      *Memory // settings of an in-memory queue; nil for a persistent queue
+	// CloneBody returns a read-only copy of a body for the cache. The default is bytes.Clone.
+	CloneBody func([]byte) []byte
 }
 
 // A Queue holds the in-memory state of one queue. Create it with [New].
@@ -52,7 +54,12 @@ type Queue struct {
 }
 
 // New returns an empty queue. Use [Queue.Load] to add existing messages.
-func New(cfg Config) *Queue { return &Queue{cfg: cfg} }
+func New(cfg Config) *Queue {
+	if cfg.CloneBody == nil {
+		cfg.CloneBody = bytes.Clone
+	}
+	return &Queue{cfg: cfg}
+}
 
 // Load initializes a priority level from the index, given its first live sequence number and the
 // next number to be assigned. The first number is ignored if the level is empty.
@@ -112,7 +119,7 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	l.waiting = append(l.waiting, m)
 	if soon {
 		own := *content
-		own.Body = bytes.Clone(own.Body)
+		own.Body = q.cfg.CloneBody(own.Body)
 		q.cacheContent(m, &own)
 	}
 }

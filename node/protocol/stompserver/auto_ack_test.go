@@ -96,7 +96,7 @@ func TestUnsubscribeRequeuesBufferedMessages(t *testing.T) {
 		mode, size := x.mode, x.size
 		t.Run(fmt.Sprint(mode, size), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				_, l := serveOnPipes(t, func(cfg *config) { cfg.Limits.Body = 2 * size })
+				l := servePipes(t, func(cfg *config) { cfg.Limits.Body = 2 * size })
 				p, c, next := l.dial(t), l.dial(t), l.dial(t)
 				for _, x := range []*client{p, c, next} {
 					x.connect("1.2")

@@ -1,0 +1,168 @@
+package broker
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"baton/store/record"
+)
+
+// sharedMin is the smallest recordSize of a message that is stored as a shared body. A reference to
+// a smaller message would save little space, and costs a second read.
+const sharedMin = 256
+
+// sharesBody reports whether copies of m are stored as one shared body with references.
+func (b *Broker) sharesBody(m *record.Message) bool {
+	return recordSize(m) >= sharedMin && b.cfg.CheckSharing() == nil
+}
+
+// A copyGroup collects consecutive copies of one message that were read from the log, so that they
+// can share a body in their new queues. The zero value is empty.
+type copyGroup struct {
+	copies      []record.Enqueue
+	headerBytes int
+}
+
+// groupHeadersMax bounds the total size of a copyGroup's headers. In the worst case they all
+// differ, and are stored in the references.
+const groupHeadersMax = 8 << 20
+
+// accepts reports whether m may join the group. Its copies differ only in what a reference holds.
+func (g *copyGroup) accepts(b *Broker, m *record.Message) bool {
+	if len(g.copies) == 0 {
+		return true
+	}
+	x := &g.copies[0].Message
+	return x.ID == m.ID && x.Timestamp == m.Timestamp && x.Priority == m.Priority && x.Transient == m.Transient && x.DedupID == m.DedupID &&
+		g.headerBytes+recordSize(m)-len(m.Body) <= groupHeadersMax && b.sharesBody(m) && bytes.Equal(x.Body, m.Body)
+}
+
+// add adds a copy that the group accepts. The group keeps only one body in memory.
+func (g *copyGroup) add(e record.Enqueue) {
+	if len(g.copies) > 0 {
+		e.Message.Body = g.copies[0].Message.Body
+	}
+	g.copies, g.headerBytes = append(g.copies, e), g.headerBytes+recordSize(&e.Message)-len(e.Message.Body)
+}
+
+// take empties the group and returns its copies.
+func (g *copyGroup) take() []record.Enqueue {
+	copies := g.copies
+	*g = copyGroup{}
+	return copies
+}
+
+// addCopies adds copies of one message, which differ only in what a reference holds. It stores
+// several copies as one shared body and a reference each. The shared body holds the trailing
+// headers that all copies have in common. The hint is the expected batch size in bytes.
+func (p *proposal) addCopies(copies []record.Enqueue, hint int) {
+	body := copies[0].Message
+	batch := p.ensureBatch(max(hint, len(body.Body)+1024+64*len(copies)))
+	if len(copies) == 1 {
+		batch.Add(record.TypeEnqueue, copies[0].AppendTo)
+		return
+	}
+	for i := range copies {
+		body.Headers = commonSuffix(body.Headers, copies[i].Message.Headers)
+	}
+	batch.AddSharedBody(body)
+	for i := range copies {
+		m := &copies[i].Message
+		r := record.Reference{Queue: copies[i].Queue, Deadline: m.Deadline, Redeliveries: m.Redeliveries, Headers: m.Headers[:len(m.Headers)-len(body.Headers)]}
+		if m.DedupID != body.DedupID {
+			r.DedupID = m.DedupID
+		}
+		batch.AddReference(r)
+	}
+}
+
+func commonSuffix(x, y []record.HeaderField) []record.HeaderField {
+	n := 0
+	for n < min(len(x), len(y)) && x[len(x)-1-n] == y[len(y)-1-n] {
+		n++
+	}
+	return x[len(x)-n:]
+}
+
+// checkCopies returns ErrMessageSize if m cannot be stored for n queues in one batch. That is only
+// possible while shared bodies are disabled.
+func (b *Broker) checkCopies(m *record.Message, n int) error {
+	err := checkCopiesSize(m, n)
+	if err == nil {
+		return nil
+	}
+	if why := b.cfg.CheckSharing(); why != nil {
+		return fmt.Errorf("%w; the copies cannot share one body, because %w", err, why)
+	}
+	return nil
+}
+
+// propose passes p to the Proposer. If shared bodies were disabled after p's batch was built, it
+// proposes plain copies instead.
+func (b *Broker) propose(p *proposal) {
+	if b.mustUnshare(p.batch) {
+		b.unsharing.Lock()
+		defer b.unsharing.Unlock()
+		if err := b.unshare(p); err != nil {
+			p.end(Outcome{End: Refused, Why: err})
+			return
+		}
+	}
+	b.cfg.Proposer.Propose(p.batch, p.end)
+}
+
+// mustUnshare reports whether a batch has shared bodies that a member may be unable to read.
+func (b *Broker) mustUnshare(batch *record.Batch) bool {
+	return batch.RequiredType() == record.TypeReference && batch.Err() == nil && b.cfg.CheckSharing() != nil
+}
+
+// unshare replaces the references in p's batch by plain copies. It returns ErrMessageSize if the
+// copies do not fit into one batch. After an error, the caller must end p.
+func (b *Broker) unshare(p *proposal) (err error) {
+	plain := record.NewBatch(p.batch.Len())
+	var body record.SharedBody
+	for r := range record.Records(p.batch.Seal(0, 0, 0, time.Time{}, 0)) {
+		switch r.Type {
+		case record.TypeSharedBody:
+			body, err = record.DecodeSharedBody(r)
+		case record.TypeReference:
+			var e record.Enqueue
+			if e, err = resolveReference(&body, r); err == nil {
+				plain.Add(record.TypeEnqueue, e.AppendTo)
+			}
+		default:
+			copyRecord(plain, r)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := plain.Err(); err != nil {
+		return fmt.Errorf("%w (%w); the copies cannot share one body, because %v", ErrMessageSize, err, b.cfg.CheckSharing())
+	}
+	p.batch = plain
+	return nil
+}
+
+func resolveReference(body *record.SharedBody, r record.Record) (record.Enqueue, error) {
+	m, err := body.DecodeReference(r)
+	return m.Reference.Resolve(&body.Message), err
+}
+
+// copyRecord adds a record of another batch. References stay valid if all records are copied in
+// order.
+func copyRecord(to *record.Batch, r record.Record) {
+	to.Add(r.Type, func(b []byte) []byte { return append(b, r.Body...) })
+}
+
+// A bodyCloner copies bodies for the queues' caches. Consecutive equal bodies get the same copy, so
+// the references to a shared body also share it in memory. Only the applier uses it.
+type bodyCloner struct{ last []byte }
+
+func (c *bodyCloner) cloneBody(body []byte) []byte {
+	if len(body) == 0 || !bytes.Equal(c.last, body) {
+		c.last = bytes.Clone(body)
+	}
+	return c.last
+}
