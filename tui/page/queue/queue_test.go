@@ -1,11 +1,14 @@
 package queue
 
 import (
+	"context"
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/admin/adminapi"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 )
@@ -25,6 +28,26 @@ func TestGolden(t *testing.T) {
 	start(80, 24).Send(open, "t").Golden("trace")
 	start(80, 24).Send(open, "T").Golden("schedules-queue")
 	start(80, 24).Send("T").Golden("schedules")
+}
+
+// viewRole denies requests for message bodies, as a node does for the view role.
+type viewRole struct{ *pagetest.Queues }
+
+func (v viewRole) Schedules(ctx context.Context, l adminapi.ListSchedules) (adminapi.SchedulePage, error) {
+	if l.Body > 0 {
+		return adminapi.SchedulePage{}, fmt.Errorf("%w by node at n1: requires the role operate", adminapi.ErrDenied)
+	}
+	p, err := v.Queues.Schedules(ctx, l)
+	for i := range p.Schedules {
+		p.Schedules[i].Text, p.Schedules[i].Body = "", nil
+	}
+	return p, err
+}
+
+func TestSchedulesWithViewRole(t *testing.T) {
+	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	d.Context.Queues = viewRole{&pagetest.Queues{}}
+	d.Send("T").Golden("schedules-view-role")
 }
 
 func TestVisibleQueueReloadsWhenStale(t *testing.T) {

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -16,12 +17,13 @@ import (
 
 // schedulesDialog lists scheduled messages in order of their next delivery.
 type schedulesDialog struct {
-	owner   *Page
-	queue   string // lists only the messages scheduled for this queue; empty means all destinations
-	page    adminapi.SchedulePage
-	err     error
-	loading bool
-	cursor  page.Cursor
+	owner        *Page
+	queue        string // lists only the messages scheduled for this queue; empty means all destinations
+	page         adminapi.SchedulePage
+	err          error
+	loading      bool
+	bodiesDenied bool // the user's role does not allow reading bodies
+	cursor       page.Cursor
 }
 
 func (p *Page) openSchedules() tea.Cmd {
@@ -32,9 +34,18 @@ func (p *Page) openSchedules() tea.Cmd {
 
 func (d *schedulesDialog) loadSchedules() tea.Cmd {
 	d.loading = true
+	l := adminapi.ListSchedules{Queue: d.queue, Limit: adminapi.BrowseLimitMax, Body: 100}
+	if d.bodiesDenied {
+		l.Body = 0
+	}
 	return d.owner.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
-		result, err := q.Schedules(ctx, adminapi.ListSchedules{Queue: d.queue, Limit: adminapi.BrowseLimitMax, Body: 100})
+		result, err := q.Schedules(ctx, l)
+		if l.Body > 0 && errors.Is(err, adminapi.ErrDenied) { // the view role may list schedules without their bodies
+			l.Body = 0
+			result, err = q.Schedules(ctx, l)
+		}
 		return func() tea.Cmd {
+			d.bodiesDenied = l.Body == 0 && err == nil
 			d.loading, d.page, d.err, d.cursor.At = false, result, err, max(0, min(d.cursor.At, len(result.Schedules)-1))
 			return nil
 		}
@@ -95,7 +106,9 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 	for i := range d.page.Schedules {
 		x := &d.page.Schedules[i]
 		body := component.Clean(x.Text)
-		if x.Body != nil {
+		if d.bodiesDenied {
+			body = "<needs operate role>"
+		} else if x.Body != nil {
 			body = fmt.Sprintf("<binary, %d bytes>", x.BodySize)
 		}
 		tb.Rows = append(tb.Rows, []string{component.FormatTime(now, time.UnixMilli(x.Next).In(now.Location())), x.Recurrence(), x.Destination, body})
