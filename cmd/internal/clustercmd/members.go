@@ -161,7 +161,8 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 		}
 		ch.accepted = time.Now()
 	}
-	snap, err := cli.ReadTree(ctx, ch.Target)
+	d, err := cli.FindNodes(ctx, ch.Target)
+	snap := d.Snapshot
 	direct := !snap.Connected && (len(ch.Endpoints) > 0 || err == nil)
 	switch {
 	case (err != nil || snap.Cluster == nil) && direct:
@@ -176,7 +177,11 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 				return "", nil
 			}
 		}
-		return ch.withOutage(ctx, "for the members to become "+strings.Join(ch.target, ", ")), nil
+		waiting = ch.withOutage(ctx, "for the members to become "+strings.Join(ch.target, ", "))
+		if e, err := cli.ReadElection(ctx, ch.Target, d.RespondingAddresses(), ""); err == nil {
+			waiting += describeTrouble(e.Snapshot(), ch.join)
+		}
+		return waiting, nil
 	}
 	if waiting, err = changeProgress(snap, ch.target); waiting == waitingForQuorums {
 		waiting = ch.withOutage(ctx, waiting)
@@ -184,7 +189,21 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 	if err != nil && time.Since(ch.accepted) < propagationDelay {
 		return "for the leader", nil
 	}
+	if waiting != "" {
+		waiting += describeTrouble(snap, ch.join)
+	}
 	return waiting, err
+}
+
+// describeTrouble returns a suffix for a progress message. It lists the problems that the joining
+// nodes have published, such as a revoked certificate or a full disk.
+func describeTrouble(snap group.Snapshot, joining []string) (suffix string) {
+	for _, m := range snap.Members {
+		if d := m.Data; d.Trouble != "" && slices.Contains(joining, d.Node) {
+			suffix += fmt.Sprintf("; %s reports: %s", d.Node, d.Trouble)
+		}
+	}
+	return suffix
 }
 
 const waitingForQuorums = "for quorums of both the old and the new members"
