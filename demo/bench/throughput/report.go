@@ -38,7 +38,7 @@ func (s Series) Rate() (low, median, high float64) {
 		return 0, 0, 0
 	}
 	sorted := s.sortedSamples()
-	return sorted[0].Rate, sorted[len(sorted)/2].Rate, sorted[len(sorted)-1].Rate
+	return sorted[0].Rate, s.medianSample().Rate, sorted[len(sorted)-1].Rate
 }
 
 // sortedSamples returns the samples in order of increasing rate.
@@ -46,12 +46,16 @@ func (s Series) sortedSamples() []Sample {
 	return slices.SortedFunc(slices.Values(s.Samples), func(a, b Sample) int { return cmp.Compare(a.Rate, b.Rate) })
 }
 
-// medianSample returns the sample with the median rate.
+// medianSample returns the sample with the median rate, or the mean of the two middle samples if the
+// number of rounds is even. It leaves Max unset; see maxLatency.
 func (s Series) medianSample() Sample {
-	if len(s.Samples) == 0 {
+	n := len(s.Samples)
+	if n == 0 {
 		return Sample{}
 	}
-	return s.sortedSamples()[len(s.Samples)/2]
+	sorted := s.sortedSamples()
+	a, b := sorted[(n-1)/2], sorted[n/2]
+	return Sample{Rate: (a.Rate + b.Rate) / 2, P50: (a.P50 + b.P50) / 2, P99: (a.P99 + b.P99) / 2, P999: (a.P999 + b.P999) / 2, PerMsg: (a.PerMsg + b.PerMsg) / 2}
 }
 
 // maxLatency returns the highest latency of all rounds.

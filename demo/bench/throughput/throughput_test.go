@@ -109,3 +109,12 @@ func TestConfigValidation(t *testing.T) {
 		t.Run(name, func(t *testing.T) { require.Error(t, cfg.Validate()) })
 	}
 }
+
+func TestMedianRate(t *testing.T) {
+	var s throughput.Series
+	for _, round := range []struct{ rate, median float64 }{{400, 400}, {100, 250}, {200, 200}, {900, 300}} {
+		s.Samples = append(s.Samples, throughput.Sample{Rate: round.rate})
+		_, median, _ := s.Rate()
+		require.Equal(t, round.median, median, "%d rounds", len(s.Samples))
+	}
+}
