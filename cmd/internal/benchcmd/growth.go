@@ -25,7 +25,7 @@ exits with 1 if a workload fails or times out.
 
 Workloads (default: all): ` + strings.Join(growth.Names(), ", ") + `.`,
 		Example: "  baton bench growth fanout reply\n" +
-			"  baton bench growth --activemq /usr/share/activemq --warm-up 20s -o json",
+			"  baton bench growth --activemq /usr/share/activemq -o json",
 		Args:      cobra.ArbitraryArgs,
 		ValidArgs: growth.Names(),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -45,6 +45,7 @@ Workloads (default: all): ` + strings.Join(growth.Names(), ", ") + `.`,
 	f.StringVar(&cfg.ActiveMQ, "activemq", "", "also measure the ActiveMQ that is installed in this `directory`")
 	f.StringVar(&cfg.Cluster.Binary, "binary", "", "baton executable `file` for the nodes, to measure another release (default: this one)")
 	f.DurationVar(&cfg.WarmUp, "warm-up", 2*time.Second, "duration of the warm-up before each measurement")
+	f.DurationVar(&cfg.JVMWarmUp, "activemq-warm-up", time.Minute, "duration of the warm-up for ActiveMQ")
 	f.DurationVar(&cfg.For, "for", 3*time.Second, "duration of one measurement")
 	f.DurationVar(&cfg.Timeout, "timeout", 10*time.Minute, "time limit for one workload at one size")
 	addClusterFlags(f, &cfg.Cluster)

@@ -19,6 +19,7 @@ type Config struct {
 	Cluster   cluster.Config // DataDir is the parent of each broker's temporary directory
 	ActiveMQ  string         // installation directory of ActiveMQ; if empty, only Baton is measured
 	WarmUp    time.Duration  // time for which an operation is repeated before the measurement
+	JVMWarmUp time.Duration  // replaces WarmUp for ActiveMQ, whose JVM must compile the code first
 	For       time.Duration  // time for which an operation is repeated during the measurement
 	Timeout   time.Duration  // limit for one workload at one size, including the setup
 
@@ -32,16 +33,18 @@ func (c Config) Validate() error {
 			return fmt.Errorf("unknown workload %q (workloads: %s)", name, strings.Join(Names(), ", "))
 		}
 	}
-	if c.WarmUp < 0 || c.For <= 0 {
+	if c.WarmUp < 0 || c.JVMWarmUp < 0 || c.For <= 0 {
 		return errors.New("the measured time must be positive, and the warm-up time must not be negative")
 	}
-	if c.Timeout <= c.WarmUp+c.For {
-		return fmt.Errorf("the timeout of %v must exceed the warm-up time plus the measured time, %v", c.Timeout, c.WarmUp+c.For)
-	}
+	warmUp := c.WarmUp
 	if c.ActiveMQ != "" {
 		if err := activemq.CheckInstallation(c.ActiveMQ); err != nil {
 			return err
 		}
+		warmUp = max(warmUp, c.JVMWarmUp)
+	}
+	if c.Timeout <= warmUp+c.For {
+		return fmt.Errorf("the timeout of %v must exceed the warm-up time plus the measured time, %v", c.Timeout, warmUp+c.For)
 	}
 	return c.Cluster.Validate()
 }
@@ -146,6 +149,6 @@ func launchActiveMQ(t *trial, dir string) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	t.address, t.pid = address(0), b.PID()
+	t.address, t.pid, t.cfg.WarmUp = address(0), b.PID(), t.cfg.JVMWarmUp
 	return b.Close, nil
 }
