@@ -6,14 +6,27 @@ import (
 	"strings"
 )
 
-// A Tree is a trie that maps names or patterns to values. The cost of a search depends on its
-// matches, not on the size of the tree. The zero value is an empty tree.
+// A Tree is a trie that maps names or patterns to values. The zero value is an empty tree.
+//
+// An inverted index lists the nodes by depth and label. At a "*", a search visits either the
+// children of the current node or the nodes that have a later label of the pattern, whichever are
+// fewer. A search for "app.*.out" therefore does not visit every "app.N.in".
 type Tree[V comparable] struct {
-	root node[V]
-	size int
+	root    node[V]
+	byLabel map[labelKey][]*node[V]
+	size    int
+}
+
+// A labelKey identifies one level of a name. The first level has depth 1.
+type labelKey struct {
+	depth int
+	label string
 }
 
 type node[V comparable] struct {
+	labelKey
+	parent   *node[V]
+	index    int // position in Tree.byLabel[labelKey]
 	children map[string]*node[V]
 	values   []V
 }
@@ -27,11 +40,7 @@ func (t *Tree[V]) Add(name string, v V) {
 	for level := range strings.SplitSeq(name, ".") {
 		next := n.children[level]
 		if next == nil {
-			next = &node[V]{}
-			if n.children == nil {
-				n.children = map[string]*node[V]{}
-			}
-			n.children[level] = next
+			next = t.addChild(n, level)
 		}
 		n = next
 	}
@@ -39,60 +48,124 @@ func (t *Tree[V]) Add(name string, v V) {
 	t.size++
 }
 
+func (t *Tree[V]) addChild(parent *node[V], label string) *node[V] {
+	if parent.children == nil {
+		parent.children = map[string]*node[V]{}
+	}
+	if t.byLabel == nil {
+		t.byLabel = map[labelKey][]*node[V]{}
+	}
+	key := labelKey{parent.depth + 1, label}
+	peers := t.byLabel[key]
+	n := &node[V]{labelKey: key, parent: parent, index: len(peers)}
+	parent.children[label], t.byLabel[key] = n, append(peers, n)
+	return n
+}
+
 // Remove removes v from a name and reports whether it was present.
 func (t *Tree[V]) Remove(name string, v V) bool {
-	if !t.root.removeValue(name, true, v) {
+	n := &t.root
+	for level := range strings.SplitSeq(name, ".") {
+		if n = n.children[level]; n == nil {
+			return false
+		}
+	}
+	i := slices.Index(n.values, v)
+	if i < 0 {
 		return false
 	}
+	n.values = slices.Delete(n.values, i, i+1)
 	t.size--
+	for ; n.parent != nil && len(n.children)+len(n.values) == 0; n = n.parent {
+		t.removeLeaf(n)
+	}
 	return true
 }
 
-func (n *node[V]) removeValue(name string, more bool, v V) bool {
-	if !more {
-		i := slices.Index(n.values, v)
-		if i >= 0 {
-			n.values = slices.Delete(n.values, i, i+1)
-		}
-		return i >= 0
+func (t *Tree[V]) removeLeaf(n *node[V]) {
+	delete(n.parent.children, n.label)
+	peers := t.byLabel[n.labelKey]
+	last := len(peers) - 1
+	if last == 0 {
+		delete(t.byLabel, n.labelKey)
+		return
 	}
-	level, rest, more := strings.Cut(name, ".")
-	next := n.children[level]
-	if next == nil || !next.removeValue(rest, more, v) {
-		return false
-	}
-	if len(next.children) == 0 && len(next.values) == 0 {
-		delete(n.children, level)
-	}
-	return true
+	peers[last].index, peers[n.index] = n.index, peers[last]
+	t.byLabel[n.labelKey] = slices.Delete(peers, last, last+1)
 }
 
 // Matching returns the values whose names match pattern. The tree must not be modified during the
 // iteration.
 func (t *Tree[V]) Matching(pattern string) iter.Seq[V] {
-	return func(yield func(V) bool) { t.root.yieldMatches(pattern, true, yield) }
+	return func(yield func(V) bool) { t.newSearch(pattern, yield).visit(&t.root) }
 }
 
-func (n *node[V]) yieldMatches(pattern string, more bool, yield func(V) bool) bool {
-	if !more {
-		return n.yieldValues(yield)
+// A search yields the values whose names match a pattern.
+type search[V comparable] struct {
+	levels  []string // the pattern's levels, without a final ">"
+	subtree bool     // the pattern ends with ">"
+	// labeled[i] lists the nodes that have levels[i] as their label at that depth.
+	labeled [][]*node[V]
+	yield   func(V) bool
+	visited int // number of nodes examined, excluding those below ">"
+}
+
+func (t *Tree[V]) newSearch(pattern string, yield func(V) bool) *search[V] {
+	s := &search[V]{levels: strings.Split(pattern, "."), yield: yield}
+	if last := len(s.levels) - 1; s.levels[last] == ">" {
+		s.levels, s.subtree = s.levels[:last], true
 	}
-	level, rest, more := strings.Cut(pattern, ".")
+	for i, level := range s.levels {
+		s.labeled = append(s.labeled, t.byLabel[labelKey{i + 1, level}])
+	}
+	return s
+}
+
+// visit yields the matches at and below n, whose own path matches the pattern so far. It returns
+// false if the iteration was stopped.
+func (s *search[V]) visit(n *node[V]) bool {
+	s.visited++
 	switch {
-	case level == ">" && !more:
-		return n.yieldSubtree(yield)
-	case level == "*":
-		for _, next := range n.children {
-			if !next.yieldMatches(rest, more, yield) {
-				return false
-			}
-		}
-		return true
+	case n.depth == len(s.levels) && s.subtree:
+		return n.yieldSubtree(s.yield)
+	case n.depth == len(s.levels):
+		return n.yieldValues(s.yield)
+	case s.levels[n.depth] != "*":
+		next := n.children[s.levels[n.depth]]
+		return next == nil || s.visit(next)
 	}
-	if next := n.children[level]; next != nil {
-		return next.yieldMatches(rest, more, yield)
+	if candidates, ok := s.fewerCandidates(n); ok {
+		return !slices.ContainsFunc(candidates, func(c *node[V]) bool { return s.leadsTo(n, c) && !s.visit(c) })
+	}
+	for _, next := range n.children {
+		if !s.visit(next) {
+			return false
+		}
 	}
 	return true
+}
+
+// fewerCandidates returns the shortest list of nodes for a literal level below n. ok is false if n
+// has fewer children.
+func (s *search[V]) fewerCandidates(n *node[V]) (candidates []*node[V], ok bool) {
+	fewest := len(n.children)
+	for i := n.depth; i < len(s.levels); i++ {
+		if s.levels[i] != "*" && len(s.labeled[i]) < fewest {
+			candidates, fewest, ok = s.labeled[i], len(s.labeled[i]), true
+		}
+	}
+	return candidates, ok
+}
+
+// leadsTo reports whether there is a path from n down to candidate that matches the pattern.
+func (s *search[V]) leadsTo(n, candidate *node[V]) bool {
+	s.visited++
+	for ; candidate.depth > n.depth; candidate = candidate.parent {
+		if level := s.levels[candidate.depth-1]; level != "*" && level != candidate.label {
+			return false
+		}
+	}
+	return candidate == n
 }
 
 func (n *node[V]) yieldValues(yield func(V) bool) bool {
