@@ -30,6 +30,8 @@ func (b *Broker) Redelivered(name string, messages []record.Redelivered) {}
 func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, size int, e *record.Enqueue) {
 	switch name {
 	case destination.Schedule:
+		b.scheduler.deliveries.noteDeadline(e.Message.Deadline)
+		return
 	case destination.Prepared:
 		b.xa.markIndexed(Entry{Sequence: seq, Position: at, Size: size}, &e.Message)
 	default:
@@ -38,7 +40,7 @@ func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, 
 		}
 	}
 	if e.Message.Deadline != 0 { // add the message to the queue before waking the scheduler
-		b.scheduler.noteDeadline(e.Message.Deadline)
+		b.scheduler.expiries.noteDeadline(e.Message.Deadline)
 	}
 }
 

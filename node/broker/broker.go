@@ -87,7 +87,8 @@ func New(cfg Config) (*Broker, error) {
 	b.startGoroutine(b.maintenance.runQueueUpkeep)
 	b.startGoroutine(func() { b.durables.purgeAbandoned(stored) })
 	b.startGoroutine(b.durables.runPurges)
-	b.startGoroutine(b.scheduler.run)
+	b.startGoroutine(b.scheduler.runExpiries)
+	b.startGoroutine(b.scheduler.runDeliveries)
 	b.startGoroutine(b.runStallChecks)
 	return b, nil
 }

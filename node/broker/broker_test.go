@@ -183,9 +183,11 @@ func (*emptyStore) StoredBytes() uint64                                       { 
 func (*emptyStore) Queues() []broker.QueueInfo                                { return nil }
 func (*emptyStore) Queue(string) (broker.QueueInfo, bool)                     { return broker.QueueInfo{}, false }
 func (*emptyStore) Scan(string, record.Sequence, int) ([]broker.Entry, error) { return nil, nil }
-func (*emptyStore) DueBefore(int64, broker.Due, int) ([]broker.Due, error)    { return nil, nil }
-func (*emptyStore) Subscriptions() []broker.Durable                           { return nil }
-func (*emptyStore) Paused() []string                                          { return nil }
+func (*emptyStore) DueBefore(int64, broker.Due, int, func(string) bool) ([]broker.Due, error) {
+	return nil, nil
+}
+func (*emptyStore) Subscriptions() []broker.Durable { return nil }
+func (*emptyStore) Paused() []string                { return nil }
 func (*emptyStore) Enqueued(record.Position) (record.Enqueue, error) {
 	return record.Enqueue{}, errors.New("no content")
 }

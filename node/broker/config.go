@@ -64,10 +64,10 @@ type Index interface {
 	// number. It returns fewer only at the end of the queue. A queue that does not exist has no
 	// messages.
 	Scan(queue string, from record.Sequence, limit int) ([]Entry, error)
-	// DueBefore returns up to limit messages from all queues whose deadline is at or before t, in
-	// Unix milliseconds. They are ordered by Deadline, QueueID and Sequence. To continue a scan,
-	// pass its last result. To start from the beginning, pass the zero Due.
-	DueBefore(t int64, after Due, limit int) ([]Due, error)
+	// DueBefore returns up to limit messages whose deadline is at or before t, in Unix milliseconds,
+	// from the queues that match accepts. They are ordered by Deadline, QueueID and Sequence. To
+	// continue a scan, pass its last result. To start from the beginning, pass the zero Due.
+	DueBefore(t int64, after Due, limit int, match func(queue string) bool) ([]Due, error)
 	// Subscriptions returns the durable subscriptions in any order. They include the claims on
 	// temporary destinations.
 	Subscriptions() []Durable

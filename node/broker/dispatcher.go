@@ -90,7 +90,7 @@ func (d *dispatcher) forwardEvents() {
 		d.b.maintenance.upkeep.add(d)
 	}
 	if t := d.queue.TakeDeadline(); t != 0 {
-		d.b.scheduler.noteDeadline(t)
+		d.b.scheduler.expiries.noteDeadline(t)
 	}
 	if due := d.queue.Due(); !due.Equal(d.due) {
 		d.due = due

@@ -66,9 +66,10 @@
 //
 // # Scheduled delivery and expiry
 //
-// The index orders the messages of all queues by deadline. The scheduler follows that order. It
-// removes expired messages and sends scheduled messages to their destinations. The send and the
-// removal share one batch, so each happens once, even across a failover.
+// The index orders the messages of all queues by deadline. Two independent scans follow that order;
+// see deadlineScan. One removes expired messages. The other sends scheduled messages to their
+// destinations. The send and the removal share one batch, so each happens once, even across a
+// failover.
 //
 // A destination may change after a message was scheduled, and then reject it. The message goes to
 // the dead-letter queue with the cause, and its schedule continues. A bad message never ends the
@@ -115,7 +116,8 @@
 //
 //	maintenance.runAutoAcks      proposes acks in Auto mode, one batch at a time
 //	maintenance.runQueueUpkeep   proposes redelivery counts and dead letters
-//	scheduler.run                expires messages and sends scheduled messages
+//	scheduler.runExpiries        removes expired messages
+//	scheduler.runDeliveries      sends scheduled messages
 //	durables.runPurges           deletes the queues of removed subscriptions
 //	dispatcher.runDispatch       one per queue that has messages to deliver
 //	browser.runBrowse            one per browser
@@ -138,6 +140,6 @@
 //
 // One exception is storeReader.matchUnscopedID, which reads under Session.open.
 //
-// No lock is taken under a worklist, xaTable.mu, claimTable.mu, scheduler.deadlines or Broker.life.
+// No lock is taken under a worklist, xaTable.mu, claimTable.mu, deadlineScan.mu or Broker.life.
 // scheduler.token and claimTable.writing are taken before all locks and are held during Propose.
 package broker

@@ -4,31 +4,21 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sync"
 	"time"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/queue"
 	"baton/node/broker/schedule"
-	"baton/node/sleep"
 	"baton/store/record"
 )
 
-const (
-	dueBatch = 256
-	// expiryBatch replaces dueBatch for messages that expire at the same time. The index lists them
-	// by queue, so only a long list has many references to each shared body.
-	expiryBatch = 1 << 14
-	// dueWaitMax limits the scheduler's sleep, because the system clock may be changed.
-	dueWaitMax = time.Minute
-)
-
 // A scheduler acts on message deadlines. It delivers scheduled messages and removes expired ones.
+// Each task has its own scan and goroutine, so that mass expiry does not delay scheduled messages.
 // Scheduled messages are stored in the internal queue destination.Schedule.
 type scheduler struct {
-	b         *Broker
-	deadlines deadlines
-	postponed postponements // messages that wait for a slow subscriber; used only by scheduler.run
+	b                    *Broker
+	expiries, deliveries *deadlineScan
+	postponed            postponements // messages that wait for a slow subscriber; used only by runDeliveries
 	// token is a semaphore that serializes the delivery and removal of scheduled messages. It is
 	// held until the index reflects the change, so that no message is sent twice or after its
 	// removal.
@@ -36,140 +26,28 @@ type scheduler struct {
 }
 
 func newScheduler(b *Broker) *scheduler {
-	sc := &scheduler{b: b, postponed: postponements{}, token: make(chan struct{}, 1)}
-	sc.deadlines.wake, sc.deadlines.until = make(chan struct{}, 1), math.MaxInt64
+	sc := &scheduler{b: b, postponed: postponements{}, token: make(chan struct{}, 1),
+		expiries:   newDeadlineScan(b, func(queue string) bool { return !isSchedule(queue) }),
+		deliveries: newDeadlineScan(b, isSchedule)}
 	sc.token <- struct{}{}
 	return sc
 }
 
-// deadlines tracks the deadlines that were added since the scheduler last scanned the index.
-type deadlines struct {
-	mu       sync.Mutex
-	earliest int64 // earliest new deadline that needs a scan; 0 if none
-	until    int64 // end of the scheduler's sleep in Unix milliseconds
-	done     int64 // the scheduler has processed deadlines up to this time
-	wake     chan struct{}
+func isSchedule(queue string) bool { return queue == destination.Schedule }
+
+// runExpiries removes messages when they expire, until the leadership ends.
+func (sc *scheduler) runExpiries() {
+	s := sc.expiries
+	s.run(func() (time.Duration, bool) {
+		return s.processAllDue(func() (more, leading bool, err error) { return s.processBatch(sc.expireMessages) })
+	})
 }
 
-// noteDeadline wakes the scheduler if it would otherwise miss a new deadline, given in Unix
-// milliseconds.
-func (sc *scheduler) noteDeadline(deadline int64) {
-	d := &sc.deadlines
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if deadline >= d.until && deadline > d.done || d.earliest != 0 && deadline >= d.earliest {
-		return
-	}
-	d.earliest = deadline
-	sleep.Wake(d.wake)
-}
-
-// takeEarliest returns and clears the earliest new deadline. Until the next call to setSleep, every
-// added deadline is recorded.
-func (d *deadlines) takeEarliest() int64 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	t := d.earliest
-	d.earliest, d.until = 0, math.MaxInt64
-	return t
-}
-
-// setSleep records the scheduler's next wakeup time and the last deadline that it processed. No
-// wakeup is lost, because any deadline added since takeEarliest has already signaled the scheduler.
-func (d *deadlines) setSleep(until, done int64) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.until, d.done = until, done
-}
-
-// run expires messages and sends scheduled messages at their deadlines, until the leadership ends.
-func (sc *scheduler) run() {
-	var after Due // scan position; a skipped message triggers a new scan when it is requeued
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-sc.b.ctx.Done():
-			return
-		case <-timer.C:
-		case <-sc.deadlines.wake:
-		}
-		for _, t := range [...]int64{sc.deadlines.takeEarliest(), sc.postponed.resumeReady()} {
-			if t != 0 && t <= after.Deadline {
-				// Rewind the scan to the new deadline.
-				after = Due{QueueID: math.MaxUint64, Entry: Entry{Deadline: t - 1}}
-			}
-		}
-		wait, leading := sc.processAllDue(&after)
-		if !leading {
-			return
-		}
-		if sc.postponed.pruneEmpty(); len(sc.postponed) > 0 {
-			wait = min(wait, backlogPollInterval)
-		}
-		sc.deadlines.setSleep(sc.b.cfg.Now().Add(wait).UnixMilli(), after.Deadline)
-		timer.Reset(wait)
-	}
-}
-
-// processAllDue processes all due messages beyond the given scan position, and advances that
-// position. It returns the time until the next deadline, and whether this node is still the leader.
-func (sc *scheduler) processAllDue(after *Due) (next time.Duration, leading bool) {
-	var err error
-	for more := true; more; {
-		if more, leading, err = sc.processNextDue(after); !leading {
-			return 0, false
-		}
-	}
-	var list []Due
-	if err == nil {
-		list, err = sc.b.cfg.Index.DueBefore(math.MaxInt64, *after, 1)
-	}
-	if err != nil {
-		sc.b.reportFailure(fmt.Errorf("cannot read the messages that are due for expiry or scheduled delivery: %w", err))
-		return dueWaitMax, true
-	}
-	if len(list) == 0 {
-		return dueWaitMax, true
-	}
-	return min(max(time.UnixMilli(list[0].Deadline).Sub(sc.b.cfg.Now()), time.Millisecond), dueWaitMax), true
-}
-
-// processNextDue processes up to dueBatch due messages and advances the scan position. It reports
-// whether more messages may be due and whether this node is still the leader. Errors come from the
-// index.
-func (sc *scheduler) processNextDue(after *Due) (more, leading bool, err error) {
-	select {
-	case <-sc.token:
-		defer func() { sc.token <- struct{}{} }()
-	case <-sc.b.ctx.Done():
-		return false, false, nil
-	}
-	now := sc.b.cfg.Now()
-	list, err := sc.b.cfg.Index.DueBefore(now.UnixMilli(), *after, dueBatch)
-	if last := dueBatch - 1; len(list) == dueBatch && list[0].Deadline == list[last].Deadline && list[last].Queue != destination.Schedule {
-		list, err = sc.b.cfg.Index.DueBefore(list[last].Deadline, *after, expiryBatch)
-	}
-	if err != nil || len(list) == 0 {
-		return false, true, err
-	}
-	stored, leading := sc.expireOrDeliver(list, now)
-	if stored {
-		*after = list[len(list)-1]
-	}
-	return true, leading, nil
-}
-
-// expireOrDeliver expires or sends the due messages. If the changes were not stored, the caller
-// must retry.
-func (sc *scheduler) expireOrDeliver(list []Due, now time.Time) (stored, leading bool) {
+// expireMessages removes expired messages. It skips a message that is in use. Such a message
+// rewinds the scan when it is requeued.
+func (sc *scheduler) expireMessages(list []Due, now time.Time) (stored, leading bool) {
 	var dead []deadMessage
-	var scheduled []Due
 	for _, d := range list {
-		if d.Queue == destination.Schedule {
-			scheduled = append(scheduled, d)
-			continue
-		}
 		name, priority := destination.SplitLevel(d.Queue)
 		if at := sc.b.queues.find(name); at != nil {
 			var x queue.Dead
@@ -183,17 +61,42 @@ func (sc *scheduler) expireOrDeliver(list []Due, now time.Time) (stored, leading
 			}
 		}
 	}
-	if !sc.b.maintenance.removeDead(dead) {
-		return false, false
-	}
-	for len(scheduled) > 0 {
-		n, stored, leading := sc.deliverDue(scheduled, now)
-		if !stored || !leading {
-			return stored, leading
+	leading = sc.b.maintenance.removeDead(dead)
+	return leading, leading
+}
+
+// runDeliveries sends scheduled messages when they are due, until the leadership ends.
+func (sc *scheduler) runDeliveries() {
+	s := sc.deliveries
+	s.run(func() (wait time.Duration, leading bool) {
+		s.rewindTo(sc.postponed.resumeReady())
+		wait, leading = s.processAllDue(sc.deliverNext)
+		if sc.postponed.pruneEmpty(); len(sc.postponed) > 0 {
+			wait = min(wait, backlogPollInterval)
 		}
-		scheduled = scheduled[n:]
+		return wait, leading
+	})
+}
+
+// deliverNext sends one batch of due messages while it holds the token. The results are those of
+// deadlineScan.processBatch.
+func (sc *scheduler) deliverNext() (more, leading bool, err error) {
+	select {
+	case <-sc.token:
+		defer func() { sc.token <- struct{}{} }()
+	case <-sc.b.ctx.Done():
+		return false, false, nil
 	}
-	return true, true
+	return sc.deliveries.processBatch(func(list []Due, now time.Time) (stored, leading bool) {
+		for len(list) > 0 {
+			n, stored, leading := sc.deliverDue(list, now)
+			if !stored || !leading {
+				return stored, leading
+			}
+			list = list[n:]
+		}
+		return true, true
+	})
 }
 
 // Scheduled describes a scheduled message.
@@ -222,7 +125,7 @@ func (s *Scheduled) sendsTo(queue string) (is, alone bool) {
 func (sc *scheduler) forEach(after Due, f func(Due, Scheduled) bool) error {
 	sc.b.cfg.CatchUp()
 	for {
-		list, err := sc.b.cfg.Index.DueBefore(math.MaxInt64, after, dueBatch)
+		list, err := sc.b.cfg.Index.DueBefore(math.MaxInt64, after, dueBatch, isSchedule)
 		if err != nil {
 			return fmt.Errorf("cannot read the scheduled messages: %w", err)
 		}
@@ -231,9 +134,6 @@ func (sc *scheduler) forEach(after Due, f func(Due, Scheduled) bool) error {
 		}
 		for _, d := range list {
 			after = d
-			if d.Queue != destination.Schedule {
-				continue
-			}
 			e, gone, err := sc.b.store.readMessage(d.Queue, d.Sequence, d.Position)
 			if err != nil {
 				return err

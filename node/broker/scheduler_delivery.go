@@ -341,7 +341,7 @@ func (sc *scheduler) reserveOrPostpone(f *dueMessage, published []publication) e
 		return nil
 	}
 	if x == nil {
-		x = &postponement{waiter: sc.b.newWaiter(sc.deadlines.wake)}
+		x = &postponement{waiter: sc.b.newWaiter(sc.deliveries.wake)}
 		sc.postponed[f.plan.To] = x
 	}
 	err := sc.b.reserveBacklogs(published, x.waiter)

@@ -348,9 +348,9 @@ type lateIndex struct {
 	again atomic.Int32
 }
 
-func (x *lateIndex) DueBefore(t int64, after broker.Due, limit int) ([]broker.Due, error) {
-	found, err := x.Index.DueBefore(t, after, limit)
-	if limit == 1 { // when the next one is due
+func (x *lateIndex) DueBefore(t int64, after broker.Due, limit int, match func(string) bool) ([]broker.Due, error) {
+	found, err := x.Index.DueBefore(t, after, limit, match)
+	if limit == 1 || !match("q") { // a search for the next deadline, or for scheduled messages
 		return found, err
 	}
 	if len(found) == 0 && len(x.last) > 0 {

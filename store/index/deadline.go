@@ -41,12 +41,19 @@ func (c *changeSet) dropDeadline(queue uint64, seq record.Sequence, deadline int
 	}
 }
 
-// DueBefore returns up to limit messages whose deadline is at or before t, in Unix milliseconds.
-// They are ordered by deadline, queue ID and sequence. For the next page, pass the last result as
-// `after`; pass the zero Due for the first page. The first message of a new queue may be omitted
-// until the Sink has been notified of it.
-func (ix *Index) DueBefore(t int64, after Due, limit int) ([]Due, error) {
-	it := ix.newCursor(appendDeadlineKey(nil, after.Deadline, messageID{after.QueueID, after.Seq + 1}), prefixEnd('x'))
+// DueBefore returns up to limit messages whose deadline is at or before t, in Unix milliseconds,
+// from the queues that match accepts. They are ordered by deadline, queue ID and sequence. For the
+// next page, pass the last result as `after`; pass the zero Due for the first page. The first
+// message of a new queue may be omitted until the Sink has been notified of it.
+//
+// The cost includes one key per message of another queue in the range, and one per removed message
+// that LevelDB has not compacted yet. Keys after t are not read.
+func (ix *Index) DueBefore(t int64, after Due, limit int, match func(queue string) bool) ([]Due, error) {
+	if t < after.Deadline {
+		return nil, nil
+	}
+	end := binary.BigEndian.AppendUint64([]byte{'x'}, uint64(t)+1)
+	it := ix.newCursor(appendDeadlineKey(nil, after.Deadline, messageID{after.QueueID, after.Seq + 1}), end)
 	defer it.Release()
 	var out []Due
 	for len(out) < limit && it.Next() {
@@ -54,14 +61,11 @@ func (ix *Index) DueBefore(t int64, after Due, limit int) ([]Due, error) {
 		if err != nil {
 			return out, err
 		}
-		if deadline > t {
-			break
-		}
 		ix.mu.RLock()
 		name, known := ix.mu.names[m.queue]
 		ix.mu.RUnlock()
-		if !known {
-			continue // the queue is being created or was just deleted
+		if !known || !match(name) { // an unknown queue is being created or was just deleted
+			continue
 		}
 		e, ok, err := ix.lookupEntry(m)
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -225,9 +226,10 @@ func (m *model) compareDue(t *testing.T, ix *index.Index, due []index.Due, where
 	slices.SortFunc(due, func(a, b index.Due) int {
 		return cmp.Or(cmp.Compare(a.Deadline, b.Deadline), cmp.Compare(a.QueueID, b.QueueID), cmp.Compare(a.Seq, b.Seq))
 	})
+	anyQueue := func(string) bool { return true }
 	var got []index.Due
 	for after := (index.Due{}); ; after = got[len(got)-1] {
-		page, err := ix.DueBefore(1<<62, after, 3)
+		page, err := ix.DueBefore(1<<62, after, 3, anyQueue)
 		require.NoError(t, err)
 		got = append(got, page...)
 		if len(page) < 3 {
@@ -236,13 +238,18 @@ func (m *model) compareDue(t *testing.T, ix *index.Index, due []index.Due, where
 	}
 	require.Equal(t, due, got, where)
 	if n := len(due); n > 1 {
-		got, err := ix.DueBefore(due[n/2].Deadline, index.Due{}, n)
+		got, err := ix.DueBefore(due[n/2].Deadline, index.Due{}, n, anyQueue)
 		require.NoError(t, err)
 		last := n / 2
 		for last+1 < n && due[last+1].Deadline == due[n/2].Deadline {
 			last++
 		}
 		require.Equal(t, due[:last+1], got, where)
+
+		name := due[n/2].Queue
+		got, err = ix.DueBefore(math.MaxInt64, index.Due{}, n, func(queue string) bool { return queue == name })
+		require.NoError(t, err)
+		require.Equal(t, slices.DeleteFunc(due, func(d index.Due) bool { return d.Queue != name }), got, where)
 	}
 }
 

@@ -406,11 +406,11 @@ func (l *Log) Scan(name string, from record.Sequence, limit int) ([]broker.Entry
 }
 
 // DueBefore implements broker.Index.
-func (l *Log) DueBefore(t int64, after broker.Due, limit int) ([]broker.Due, error) {
+func (l *Log) DueBefore(t int64, after broker.Due, limit int, match func(string) bool) ([]broker.Due, error) {
 	if err := l.scanFault(); err != nil {
 		return nil, err
 	}
-	return l.Adapter.DueBefore(t, after, limit)
+	return l.Adapter.DueBefore(t, after, limit, match)
 }
 
 func (l *Log) scanFault() error {

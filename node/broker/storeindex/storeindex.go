@@ -55,9 +55,9 @@ func brokerEntry(e index.Entry) broker.Entry {
 }
 
 // DueBefore implements [broker.Index].
-func (current Adapter) DueBefore(t int64, after broker.Due, limit int) ([]broker.Due, error) {
+func (current Adapter) DueBefore(t int64, after broker.Due, limit int, match func(string) bool) ([]broker.Due, error) {
 	from := index.Due{QueueID: after.QueueID, Entry: index.Entry{Seq: after.Sequence, Deadline: after.Deadline}}
-	list, err := current().DueBefore(t, from, limit)
+	list, err := current().DueBefore(t, from, limit, match)
 	return mapSlice(list, func(d index.Due) broker.Due {
 		return broker.Due{Queue: d.Queue, QueueID: d.QueueID, Entry: brokerEntry(d.Entry)}
 	}), err

@@ -1,0 +1,73 @@
+package broker_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/clocktest"
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/schedule"
+	"baton/store/record"
+)
+
+// slowReads delays each read from the log by one millisecond.
+type slowReads struct{ broker.Messages }
+
+func (s slowReads) Enqueued(at record.Position) (record.Enqueue, error) {
+	clocktest.Advance(time.Millisecond)
+	return s.Messages.Enqueued(at)
+}
+
+func TestMassExpiryDoesNotDelayScheduledMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		c := attach(t, log.Broker(t, func(c *broker.Config) { c.Messages = slowReads{log} }))
+		for range 600 {
+			c.publishFor(t, "expiring", "", time.Second, false)
+		}
+		c.scheduleMessage(t, "q", "on time", schedule.Plan{Delay: 1010})
+		clocktest.Advance(1020 * time.Millisecond)
+		require.Equal(t, 1, log.Depth("q"))
+		require.Positive(t, log.Depth("expiring"))
+		clocktest.Advance(time.Second)
+		require.Equal(t, 600, log.Depth("DLQ"))
+	})
+}
+
+// rangeCounter counts the searches whose range includes a deadline. Each of them has to skip the
+// keys of the removed messages with that deadline.
+type rangeCounter struct {
+	broker.Index
+	deadline int64
+	searches atomic.Int32
+}
+
+func (x *rangeCounter) DueBefore(t int64, after broker.Due, limit int, match func(string) bool) ([]broker.Due, error) {
+	if after.Deadline < x.deadline && x.deadline <= t {
+		x.searches.Add(1)
+	}
+	return x.Index.DueBefore(t, after, limit, match)
+}
+
+func TestShortDeadlinesDoNotRescanLaterOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		counter := &rangeCounter{Index: log, deadline: time.Now().Add(30 * time.Second).UnixMilli()}
+		c := attach(t, log.Broker(t, func(c *broker.Config) { c.Index = counter }))
+		synctest.Wait()
+		for i := range 100 {
+			c.scheduleMessage(t, "q", "", schedule.Plan{Delay: 5})
+			c.publishFor(t, "expiring", "", 5*time.Millisecond, false)
+			clocktest.Advance(5 * time.Millisecond)
+			synctest.Wait()
+			require.Equal(t, []int{i + 1, i + 1}, []int{log.Depth("q"), log.Depth("DLQ")})
+			clocktest.Advance(100 * time.Millisecond)
+		}
+		require.LessOrEqual(t, counter.searches.Load(), int32(2), "one search per scan at the start")
+	})
+}
