@@ -42,7 +42,8 @@ func followerStatus(f repl.FollowerStatus) adminapi.Follower {
 		Received: uint64(f.Received), Flushed: uint64(f.Flushed), Next: uint64(f.Next),
 		LagBytes: f.LagBytes, LagSeconds: f.Lag.Seconds(), RTTMillis: toMillis(f.RTT)}
 	if c := f.CatchUp; c != nil {
-		out.CatchUp = &adminapi.CatchUp{From: uint64(c.From), To: uint64(c.To), Done: uint64(c.Done), Rate: c.Rate, ETASecs: c.ETA.Seconds()}
+		out.CatchUp = &adminapi.CatchUp{From: uint64(c.From), To: uint64(c.To), Done: uint64(c.Done), Rate: c.Rate, ETASecs: c.ETA.Seconds(),
+			Growth: c.Growth, Stalled: c.Stalled, Throttling: c.Throttling}
 	}
 	return out
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"baton/repl/internal/groupcommit"
+	"baton/repl/internal/pace"
 	"baton/repl/progress"
 	"baton/repl/quorum"
 	"baton/repl/wire"
@@ -162,6 +163,8 @@ type Leader struct {
 		groupDue      *time.Timer       // timer that ends the group commit delay; nil if there is no delay
 		outstanding   int               // total bytes of the pending proposals
 		admission     chan struct{}     // closed to wake proposals blocked in reserveBytes; nil if there are none
+		pacer         pace.Pacer        // divides the capacity between producers and catch-ups
+		throttling    bool              // admission control is on
 		transferring  bool
 		fencedBy      record.Epoch
 		quorum        quorumState

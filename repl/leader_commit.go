@@ -105,6 +105,7 @@ func (l *Leader) advanceCommit(p record.Positions, ticked bool, fin []proposalRe
 	}
 	events := l.updateQuorum(p.Append, now)
 	if ticked {
+		l.observeCatchUps(p.Append, now)
 		fin = l.expireProposals(now, fin)
 	}
 	freed := 0

@@ -3,6 +3,7 @@ package repl
 import (
 	"time"
 
+	"baton/repl/internal/pace"
 	"baton/repl/internal/tally"
 	"baton/repl/progress"
 	"baton/store/record"
@@ -18,6 +19,9 @@ type peer struct {
 	applied  record.Position
 	rtt      time.Duration  // latest round-trip time from an append to its ack
 	state    progress.State // state at the last call of updatePeer
+
+	trend     pace.Trend      // progress of the current catch-up
+	trendFrom record.Position // position at which that catch-up began
 }
 
 // addPeer returns the node's peer, creating it if necessary. The leader's own node is not added to

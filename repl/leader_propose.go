@@ -53,6 +53,8 @@ func (q *proposalQueue) pop() pendingProposal {
 // batch is committed, in log order. done must not block. It runs on a goroutine of the leader, or
 // on the caller's goroutine if Propose itself fails.
 //
+// Propose may delay a batch while a follower catches up; see package pace.
+//
 // Propose blocks for at most QuorumTimeout while more than OutstandingBytes are uncommitted or
 // leadership is being transferred. These errors mean that the batch was not appended:
 //
@@ -151,6 +153,9 @@ func (l *Leader) reserveBytes(size int) error {
 	var timeout <-chan time.Time
 	for {
 		l.mu.Lock()
+		if timeout == nil { // first attempt
+			l.awaitAdmission(size)
+		}
 		full := l.mu.outstanding > 0 && l.mu.outstanding+size > l.cfg.OutstandingBytes
 		transferring, ended := l.mu.transferring, l.mu.ended
 		if ended == nil && !full && !transferring {

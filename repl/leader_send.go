@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/repl/progress"
+	"baton/repl/internal/pace"
 	"baton/repl/wire"
 	"baton/store/record"
 	"baton/store/record/reuse"
@@ -117,18 +117,17 @@ func (s *session) sendAppend() (more bool, err error) {
 	l := s.l
 	written := l.cfg.Log.Positions().Written
 	l.mu.Lock()
-	next, room, state := s.pe.prog.Next(), s.pe.prog.FreeWindow(), s.pe.prog.State()
-	busy := l.mu.outstanding > 0
+	next, room := s.pe.prog.Next(), s.pe.prog.FreeWindow()
+	action := s.nextPacedAction(int(next - s.pe.prog.Match()))
 	manySmall := l.mu.waiting.len() > 2 && l.mu.outstanding < smallBytes
-	s.blocked = room == 0
+	s.blocked = room == 0 || action == pace.Drain
 	current := s.pe.session == s
-	flight := int(next - s.pe.prog.Match())
 	l.mu.Unlock()
+	if action != pace.Send {
+		return s.awaitPacer(action), nil
+	}
 	if room == 0 || next >= written || !current {
 		return false, nil
-	}
-	if state == progress.CatchingUp && busy && !s.mayContinueCatchUp(flight) {
-		return true, nil
 	}
 	read := l.cfg.Log.ReadInto
 	if written-next > chunkSize { // the next batch may be large and slow to read
@@ -234,23 +233,10 @@ func (s *session) markSent(to record.Position) bool {
 	if s.pe.session != s {
 		return false
 	}
+	s.stream.Sent(int(to - s.pe.prog.Next()))
 	s.pe.prog.Sent(to)
 	if s.rttEnd == 0 {
 		s.rttEnd, s.rttAt = to, s.l.cfg.Now()
 	}
 	return true
-}
-
-// mayContinueCatchUp reports whether the pacer allows the next chunk. If it does not, the call
-// sleeps briefly before it returns.
-func (s *session) mayContinueCatchUp(inFlight int) bool {
-	send, wait := s.pace.Next(s.l.cfg.Now(), s.l.Commit(), inFlight)
-	if send {
-		return true
-	}
-	select {
-	case <-time.After(min(wait, maxPaceSleep)):
-	case <-s.stop:
-	}
-	return false
 }

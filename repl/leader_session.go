@@ -32,8 +32,6 @@ const (
 	// outstanding. That workload is limited by fsync calls, so larger batches help.
 	longBatchDelay = 6 * time.Millisecond
 	smallBytes     = 32 << 10
-	// maxPaceSleep limits one sleep of a throttled catch-up, so that heartbeats continue.
-	maxPaceSleep = 50 * time.Millisecond
 )
 
 // errReplaced ends a session whose follower has opened a newer one.
@@ -50,7 +48,7 @@ type session struct {
 	stop chan struct{} // closed when the reader has stopped
 	done chan struct{} // closed when serveFollower has returned
 
-	blocked        bool        // the flow control window was full; guarded by Leader.mu
+	blocked        bool        // the sender is waiting for an ack; guarded by Leader.mu
 	commitTimerSet atomic.Bool // runSend has set a timer to send the commit position
 
 	counted      record.Position // last acknowledged position under the sync policy; owned by the reader
@@ -65,7 +63,7 @@ type session struct {
 	stalledAt    record.Position // follower's position at the last heartbeat; owned by runSend
 	stalledBeats int             // heartbeats for which the follower has not advanced; owned by runSend
 	buf          reuse.Buffer    // log read buffer; owned by runSend
-	pace         pace.Pacer      // throttles a catch-up or a snapshot; owned by the sending goroutine
+	stream       pace.Stream     // bytes sent in the pacer's current round; owned by the sending goroutine
 
 	outgoing *snapshotSender // set before runSendSnapshot starts; nil if the session sends no snapshot
 }

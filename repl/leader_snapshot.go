@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"baton/repl/internal/pace"
 	"baton/repl/internal/transport"
 	"baton/repl/progress"
 	"baton/repl/wire"
@@ -165,13 +166,13 @@ func (s *session) sendChunk() (more bool, err error) {
 	next, inFlight := g.next, g.flight.bytes
 	room := l.cfg.Progress.Window - inFlight
 	idle := !g.started || room <= 0
-	busy := l.mu.outstanding > 0
+	action := s.nextPacedAction(inFlight)
 	l.mu.Unlock()
+	if action != pace.Send {
+		return s.awaitPacer(action), nil
+	}
 	if idle {
 		return false, nil
-	}
-	if busy && !s.mayContinueCatchUp(inFlight) {
-		return true, nil
 	}
 	chunk, after, err := g.snapshot.Next(next, min(room, chunkSize))
 	if err != nil {
@@ -182,6 +183,7 @@ func (s *session) sendChunk() (more bool, err error) {
 	}
 	l.mu.Lock()
 	g.next = after
+	s.stream.Sent(len(chunk.Data))
 	g.flight.addChunk(after, len(chunk.Data))
 	l.mu.Unlock()
 	if err := s.conn.SendChunk(l.cfg.Epoch, chunk); err != nil {

@@ -43,8 +43,8 @@ type FollowerStatus struct {
 	LagBytes                  uint64
 	Lag                       time.Duration // time since the follower last had the leader's whole log
 	RTT                       time.Duration // latest round-trip time from an append to its ack
-	CatchUp                   *progress.CatchUp
-	Snapshot                  bool // the catch-up is a snapshot transfer
+	CatchUp                   *CatchUp      // nil unless the follower is connected and behind
+	Snapshot                  bool          // the catch-up is a snapshot transfer
 }
 
 func (l *Leader) Status() LeaderStatus {
@@ -70,13 +70,13 @@ func (l *Leader) Status() LeaderStatus {
 		if f.Connected {
 			f.Remote = pe.remote
 		}
-		if c, ok := pe.prog.CatchUp(end, now); ok {
-			f.CatchUp = &c
+		if from, done, ok := pe.catchUpRange(); ok {
+			f.CatchUp = &CatchUp{From: from, To: max(end, done), Done: done, Estimate: pe.trend.Estimate(),
+				Throttling: l.mu.throttling && pe.trend.Throttle()}
 		}
 		if g := pe.outgoing; g != nil {
 			f.State, f.Connected, f.Remote = progress.CatchingUp, true, pe.remote
-			c := progress.NewCatchUp(g.from, g.End, g.at, now.Sub(g.began))
-			f.Received, f.CatchUp, f.Snapshot = g.at, &c, true
+			f.Received, f.Snapshot, f.LagBytes = g.at, true, uint64(f.CatchUp.To-f.CatchUp.Done)
 		}
 		s.Followers = append(s.Followers, f)
 	}

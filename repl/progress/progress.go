@@ -69,8 +69,7 @@ type Follower struct {
 	received record.Position
 	flushed  record.Position
 
-	from, to record.Position // log range that the follower lacked when the session started
-	began    time.Time       // start time of the session
+	from record.Position // position at which the session started or the follower last fell behind
 
 	// caughtUp is the time of the newest leader state that the follower has reached. To measure it,
 	// the leader's log end is sampled in `mark`, with the time in markAt.
@@ -88,7 +87,7 @@ func New(cfg Config, now time.Time) Follower {
 func (f *Follower) Attached(next, leaderEnd record.Position, now time.Time) {
 	f.attached, f.state = true, Probing
 	f.next, f.received, f.flushed = next, 0, 0
-	f.from, f.to, f.began = next, leaderEnd, now
+	f.from = next
 	f.mark, f.markAt = leaderEnd, now
 }
 
@@ -146,7 +145,7 @@ func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 		}
 	case InSync:
 		if lag > f.cfg.LagBytes || lag > 0 && age > f.cfg.LagTime {
-			f.state = Lagging
+			f.state, f.from = Lagging, f.received
 		}
 	}
 }
@@ -198,31 +197,8 @@ func (f *Follower) LagTime(leaderEnd record.Position, now time.Time) time.Durati
 	return now.Sub(f.caughtUp)
 }
 
-// CatchUp is the progress of a follower that is behind.
-type CatchUp struct {
-	From, To, Done record.Position
-	Rate           float64 // bytes per second since the session began
-	ETA            time.Duration
-}
-
-// CatchUp returns the progress of the catch-up, or false if the follower is not catching up. To is
-// the current end of the leader's log.
-func (f *Follower) CatchUp(leaderEnd record.Position, now time.Time) (CatchUp, bool) {
-	if f.state != CatchingUp {
-		return CatchUp{}, false
-	}
-	return NewCatchUp(f.from, max(f.to, leaderEnd), f.received, now.Sub(f.began)), true
-}
-
-// NewCatchUp computes the rate and ETA of a transfer from its range, its current position and the
-// elapsed time.
-func NewCatchUp(from, to, done record.Position, elapsed time.Duration) CatchUp {
-	c := CatchUp{From: from, To: to, Done: max(done, from)}
-	if elapsed > 0 {
-		c.Rate = float64(c.Done-c.From) / elapsed.Seconds()
-	}
-	if c.Rate > 0 && c.To > c.Done {
-		c.ETA = time.Duration(float64(c.To-c.Done) / c.Rate * float64(time.Second))
-	}
-	return c
+// Behind reports whether the follower is catching up or lagging. It also returns the follower's
+// position when it connected or fell behind.
+func (f *Follower) Behind() (from record.Position, behind bool) {
+	return f.from, f.state == CatchingUp || f.state == Lagging
 }

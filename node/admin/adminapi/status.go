@@ -225,16 +225,19 @@ type Follower struct {
 	LagBytes   uint64   `json:"lag_bytes"`
 	LagSeconds float64  `json:"lag_seconds"`        // time since the follower last had the leader's whole log
 	RTTMillis  float64  `json:"rtt_ms"`             // time from the last append to its flush acknowledgement
-	CatchUp    *CatchUp `json:"catch_up,omitempty"` // nil unless the follower is catching up
+	CatchUp    *CatchUp `json:"catch_up,omitempty"` // nil unless the follower is catching up or lagging
 }
 
 // CatchUp is the progress of a follower that is catching up.
 type CatchUp struct {
-	From    uint64  `json:"from"`
-	To      uint64  `json:"to"`
-	Done    uint64  `json:"done"`
-	Rate    float64 `json:"rate"` // catch-up rate in bytes per second
-	ETASecs float64 `json:"eta_seconds"`
+	From       uint64  `json:"from"`
+	To         uint64  `json:"to"`
+	Done       uint64  `json:"done"`
+	Rate       float64 `json:"rate"`            // catch-up rate in bytes per second
+	ETASecs    float64 `json:"eta_seconds"`     // estimated time until the lag is zero; 0 if the lag is not shrinking
+	Growth     float64 `json:"log_growth_rate"` // growth of the leader's log in bytes per second
+	Stalled    bool    `json:"stalled"`         // the follower cannot catch up at the current load
+	Throttling bool    `json:"throttling"`      // the leader limits producers that would outrun this follower
 }
 
 // Link describes a follower's replication link.

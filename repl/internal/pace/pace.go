@@ -1,112 +1,142 @@
-// Package pace throttles a follower's catch-up, so that producers keep most of their throughput. It
-// has no clock and starts no goroutines. The caller supplies the time and the commit position.
+// Package pace divides a leader's capacity between producers and followers that are catching up. It
+// has no clock and starts no goroutines. The caller supplies the time and the byte counts.
 //
-// The cost of a catch-up depends on the shared disks, CPUs and network, so it is measured
-// continuously. A [Pacer] sends for a while, waits for the data in flight to arrive, and then
-// rests. It compares the commit rates of the two phases and adjusts the share of time spent
-// sending.
+// The rule has three parts, in order of priority:
+//
+//  1. Producers keep 60% of the rate that they reach without the catch-up.
+//  2. The follower receives three bytes for every two that producers append, so its lag shrinks.
+//  3. Producers keep up to 85% of their rate. The follower gets the remaining capacity.
+//
+// A [Pacer] applies the rule in rounds. In a round, the leader copies 16 MiB to the follower at full
+// speed, waits for the acknowledgement, and then pauses the copy. The pause measures the producers'
+// baseline rate, and lasts until they have had their share of the round. If the follower's link or
+// disk limits the copy, shorter pauses are not enough. The Pacer then also delays appends
+// (admission control), but only while a [Trend] shows that the delay lets the follower catch up.
 package pace
 
 import (
+	"math"
 	"time"
-
-	"baton/store/record"
 )
 
 const (
-	// targetShare is the fraction of their normal commit rate that producers should keep during a
-	// catch-up. It includes a margin for measurement error.
-	targetShare = 0.85
+	// minShare is the fraction of their baseline rate that producers always keep. The documented
+	// guarantee is one half; the rest is a margin for measurement error.
+	minShare = 0.6
+	maxShare = 0.85 // fraction that producers keep if the follower catches up quickly anyway
+	ratio    = 1.5  // bytes to copy for each byte appended
 
-	sendFor   = 50 * time.Millisecond
-	restMin   = 15 * time.Millisecond  // shortest pause in which a commit rate can be measured
-	restMax   = 500 * time.Millisecond // longest pause, so that the catch-up makes progress
-	drainMax  = 250 * time.Millisecond // longest wait for acks, in case the follower hangs
-	drainPoll = 2 * time.Millisecond   // polling interval while data is in flight
-	weight    = 0.3                    // weight of a new sample in the moving average
+	roundBytes = 16 << 20
+	minPause   = 20 * time.Millisecond  // shortest pause in which a rate can be measured
+	halfLife   = 100 * time.Millisecond // pause time after which a measurement has half its weight
+
+	// Admission control never delays a batch of up to exemptBytes, or a load of up to exemptRate
+	// bytes per second. That exempts synchronous producers, acknowledgements and light loads.
+	exemptBytes = 8 << 10
+	exemptRate  = 8 << 20
 )
 
-// Pacer throttles one catch-up. The zero value is ready to use and starts in the sending phase.
+// Pacer paces all catch-ups of one leader. They share the rounds, so that the producers' share does
+// not depend on the number of followers. The fastest follower ends each round. The zero value is
+// ready to use. A Pacer is not safe for concurrent use.
 type Pacer struct {
-	phase phase
-	since time.Time       // start of the phase; draining counts as part of sending
-	from  record.Position // commit position at the start of the phase
+	round    int
+	began    time.Time // start of the round; zero before the first chunk
+	appended float64   // bytes appended in the round
+	acked    float64   // bytes that the fastest follower has acknowledged in the round
 
-	resting, sending float64 // commit rate in each phase, in bytes per second
-	rest             time.Duration
+	paused      time.Time // start of the pause; zero while the round is copying
+	beforePause float64   // value of appended at the start of the pause
+	pauses      sample    // appends during earlier pauses, with exponential decay
 }
 
-type phase uint8
+type sample struct{ bytes, seconds float64 }
+
+func (s sample) rate() float64 {
+	if s.seconds <= 0 {
+		return 0
+	}
+	return s.bytes / s.seconds
+}
+
+// Stream is the Pacer's state for one follower's connection. The zero value is ready to use.
+type Stream struct {
+	round int
+	sent  int // bytes sent in the round
+}
+
+// Sent records that n bytes were sent to the follower.
+func (s *Stream) Sent(n int) { s.sent += n }
+
+// Action tells a sender what to do next.
+type Action uint8
 
 const (
-	phaseInitial phase = iota
-	phaseSending
-	phaseDraining
-	phaseResting
+	Send  Action = iota // send a chunk if the flow control window allows it
+	Drain               // call Next again after the next acknowledgement
+	Pause               // call Next again after a few milliseconds
 )
 
-// Next reports whether the next chunk may be sent now. If not, it returns the delay until the next
-// call. inFlight is the number of bytes sent but not yet acknowledged.
-func (p *Pacer) Next(now time.Time, commit record.Position, inFlight int) (send bool, wait time.Duration) {
-	switch p.phase {
-	case phaseInitial:
-		p.enterPhase(phaseSending, now, commit)
-	case phaseSending:
-		if now.Sub(p.since) < sendFor {
-			return true, 0
-		}
-		p.phase = phaseDraining
-		return p.Next(now, commit, inFlight)
-	case phaseDraining:
-		if inFlight > 0 && now.Sub(p.since) < sendFor+drainMax {
-			return false, drainPoll
-		}
-		took := now.Sub(p.since)
-		p.sending = p.smoothedRate(p.sending, now, commit)
-		p.rest = p.restAfter(took)
-		p.enterPhase(phaseResting, now, commit)
-		return false, p.rest
-	case phaseResting:
-		if left := p.rest - now.Sub(p.since); left > 0 {
-			return false, left
-		}
-		if commit == p.from {
-			p.resting, p.sending = 0, 0 // no producer is active
-		} else {
-			p.resting = p.smoothedRate(p.resting, now, commit)
-		}
-		p.enterPhase(phaseSending, now, commit)
+// Reset forgets all measurements. Call it when no follower is catching up.
+func (p *Pacer) Reset() { *p = Pacer{round: p.round + 1} }
+
+// Appended records that producers appended n bytes.
+func (p *Pacer) Appended(n int) { p.appended += float64(n) }
+
+// Next returns the next action for a stream with inFlight unacknowledged bytes. The argument busy
+// reports whether a producer is waiting for a commit.
+func (p *Pacer) Next(s *Stream, inFlight int, busy bool, now time.Time) Action {
+	if p.began.IsZero() || !p.paused.IsZero() && p.endPause(now) {
+		*p = Pacer{round: p.round + 1, began: now, pauses: p.pauses}
 	}
-	return true, 0
+	if !p.paused.IsZero() {
+		return Pause
+	}
+	if s.round != p.round {
+		*s = Stream{round: p.round}
+	}
+	p.acked = max(p.acked, float64(s.sent-inFlight))
+	switch {
+	case s.sent < roundBytes:
+		return Send
+	case p.appended == 0 && !busy: // no producer is active
+		p.Reset()
+		return p.Next(s, inFlight, busy, now)
+	case inFlight > 0:
+		return Drain
+	}
+	p.paused, p.beforePause = now, p.appended
+	return Pause
 }
 
-func (p *Pacer) enterPhase(ph phase, now time.Time, commit record.Position) {
-	p.phase, p.since, p.from = ph, now, commit
+// endPause reports whether producers have had their share of the round. If so, it adds the pause to
+// the baseline.
+func (p *Pacer) endPause(now time.Time) bool {
+	pause, round := now.Sub(p.paused), now.Sub(p.began).Seconds()
+	if pause < minPause {
+		return false
+	}
+	decay := math.Exp2(-pause.Seconds() / halfLife.Seconds())
+	baseline := sample{decay*p.pauses.bytes + p.appended - p.beforePause, decay*p.pauses.seconds + pause.Seconds()}
+	share := maxShare
+	if ratio*p.appended >= p.acked {
+		share = minShare
+	}
+	// The second condition ends the pause if the load has dropped below the baseline.
+	if p.appended < share*baseline.rate()*round && pause.Seconds() < share*round {
+		return false
+	}
+	p.pauses = baseline
+	return true
 }
 
-// smoothedRate returns the moving average updated with the commit rate of the current phase.
-func (p *Pacer) smoothedRate(was float64, now time.Time, commit record.Position) float64 {
-	took := now.Sub(p.since).Seconds()
-	if took <= 0 || commit < p.from {
-		return was
-	}
-	rate := float64(commit-p.from) / took
-	if was == 0 {
-		return rate
-	}
-	return was + weight*(rate-was)
-}
+// Floor returns the rate, in bytes per second, below which admission control never limits
+// producers.
+func (p *Pacer) Floor() float64 { return max(minShare*p.pauses.rate(), exemptRate) }
 
-// restAfter returns how long to pause after a sending phase of the given duration, so that the
-// average commit rate is targetShare of the rate during pauses.
-func (p *Pacer) restAfter(took time.Duration) time.Duration {
-	if p.resting == 0 {
-		return restMin
-	}
-	loss := 1 - p.sending/p.resting
-	if loss <= 1-targetShare {
-		return restMin
-	}
-	share := (1 - targetShare) / loss // fraction of the time that may be spent sending
-	return min(max(time.Duration(float64(took)*(1-share)/share), restMin), restMax)
+// Admit reports whether a batch of the given size may be appended now. The caller applies it only
+// while [Trend.Throttle] is true for a follower, and retries after a few milliseconds.
+func (p *Pacer) Admit(size int, now time.Time) bool {
+	measuring := p.pauses.seconds == 0 || !p.paused.IsZero()
+	return measuring || size <= exemptBytes || ratio*p.appended <= p.acked || p.appended <= p.Floor()*now.Sub(p.began).Seconds()
 }

@@ -1,7 +1,6 @@
 package pace_test
 
 import (
-	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -11,112 +10,172 @@ import (
 	"baton/store/record"
 )
 
-// world simulates a leader. Its commit rate depends on whether a catch-up is sending.
-type world struct {
-	alone, beside float64 // bytes committed per second
-	drain         time.Duration
-	noise         float64
+const (
+	mb     = 1e6
+	step   = time.Millisecond
+	window = 8 << 20
+	chunk  = 512 << 10
+)
 
-	now       time.Time
-	committed float64
-	sent      time.Duration // time spent sending
-	busyUntil time.Time
-	rng       *rand.Rand
+// follower is a simulated follower. Rates are in bytes per second.
+type follower struct {
+	link        float64 // highest copy rate
+	sent, acked float64
+	stream      pace.Stream
+	trend       pace.Trend
+	inSyncAfter time.Duration
 }
 
-// run paces a catch-up for the given time, in the same steps as a sender.
-func (w *world) run(p *pace.Pacer, d time.Duration) (rate, share float64) {
-	began, before := w.now, w.committed
-	w.sent = 0
-	for w.now.Sub(began) < d {
-		flight := 0
-		if w.now.Before(w.busyUntil) {
-			flight = 1
-		}
-		send, wait := p.Next(w.now, record.Position(w.committed), flight)
-		step := wait
-		if send {
-			step = 4 * time.Millisecond
-			w.sent += step
-			w.busyUntil = w.now.Add(step + w.drain)
-		}
-		w.pass(step)
+// cluster simulates a leader in steps of one millisecond.
+type cluster struct {
+	alone     float64 // producers' rate without a copy in flight
+	beside    float64 // producers' rate while a copy is in flight
+	displaces float64 // bytes of copy capacity that each appended byte takes, as on a shared disk
+	batch     int
+	followers []*follower
+
+	pacer   pace.Pacer
+	elapsed time.Duration
+	end     float64
+	delayed int // steps in which admission control delayed the producers
+}
+
+// newCluster returns a cluster with one follower per link. Each follower is 1 GB behind.
+func newCluster(alone, beside float64, links ...float64) *cluster {
+	c := &cluster{alone: alone, beside: beside, batch: 64 << 10, end: 1000 * mb}
+	for _, link := range links {
+		c.followers = append(c.followers, &follower{link: link})
 	}
-	took := w.now.Sub(began).Seconds()
-	return (w.committed - before) / took, w.sent.Seconds() / took
+	return c
 }
 
-func (w *world) pass(d time.Duration) {
-	for end := w.now.Add(d); w.now.Before(end); {
-		lap := min(time.Millisecond, end.Sub(w.now))
-		rate := w.alone
-		if w.now.Before(w.busyUntil) {
-			rate = w.beside
-		}
-		w.committed += rate * lap.Seconds() * (1 + w.noise*(2*w.rng.Float64()-1))
-		w.now = w.now.Add(lap)
+// run simulates until all followers are in sync, for at most d. It returns the producers' rate as a
+// fraction of their rate without a catch-up.
+func (c *cluster) run(d time.Duration) (share float64) {
+	began, before := c.elapsed, c.end
+	for c.delayed = 0; c.elapsed-began < d && c.step(); {
 	}
+	return (c.end - before) / (c.elapsed - began).Seconds() / c.alone
 }
 
-func TestProducersKeepMostOfTheirRate(t *testing.T) {
-	for name, c := range map[string]struct {
-		alone, beside  float64
-		drain          time.Duration
-		shareAtLeast   float64
-		producersBelow float64 // upper bound, as a fraction of the undisturbed commit rate
-	}{
-		"the catch-up does not slow producers":  {5e6, 5e6, 10 * time.Millisecond, 0.60, 1.01},
-		"the catch-up slows producers slightly": {5e6, 4.5e6, 10 * time.Millisecond, 0.60, 0.97},
-		"the catch-up slows producers by 75%":   {5e6, 1.25e6, 10 * time.Millisecond, 0.10, 0.92},
-		"a catch-up that stops producers":       {5e6, 0, 10 * time.Millisecond, 0.08, 0.92},
-		"a catch-up with slow acks":             {5e6, 1e6, 100 * time.Millisecond, 0.04, 0.95},
-		"almost idle producers":                 {100, 50, 10 * time.Millisecond, 0.08, 0.98},
+// step advances the time and reports whether a follower is behind.
+func (c *cluster) step() (behind bool) {
+	c.elapsed += step
+	now, rate, throttle := time.Unix(0, 0).Add(c.elapsed), c.alone, false
+	for _, f := range c.followers {
+		if f.inSyncAfter != 0 {
+			continue
+		}
+		for c.pacer.Next(&f.stream, int(f.sent-f.acked), c.alone > 0, now) == pace.Send && f.sent-f.acked < window && f.sent+chunk <= c.end {
+			f.stream.Sent(chunk)
+			f.sent += chunk
+		}
+		if f.sent > f.acked {
+			rate = c.beside
+		}
+		f.trend.Observe(record.Position(f.acked), record.Position(c.end), c.pacer.Floor(), now)
+		behind, throttle = true, throttle || f.trend.Throttle()
+	}
+	if throttle && !c.pacer.Admit(c.batch, now) {
+		rate = 0
+		c.delayed++
+	}
+	c.end += rate * step.Seconds()
+	c.pacer.Appended(int(rate * step.Seconds()))
+	for _, f := range c.followers {
+		f.acked = min(f.sent, f.acked+max(0, f.link-c.displaces*rate)*step.Seconds())
+		if f.inSyncAfter == 0 && c.end-f.acked < window {
+			f.inSyncAfter = c.elapsed
+		}
+	}
+	return behind
+}
+
+func TestFollowersCatchUpUnderFullLoad(t *testing.T) {
+	sharedDisk := newCluster(100*mb, 100*mb, 250*mb)
+	sharedDisk.displaces = 2
+	for name, c := range map[string]*cluster{
+		"the copy does not slow producers":      newCluster(100*mb, 100*mb, 250*mb),
+		"the copy slows producers":              newCluster(100*mb, 40*mb, 200*mb),
+		"the copy stops producers":              newCluster(100*mb, 0, 250*mb),
+		"the link is slower than the producers": newCluster(100*mb, 100*mb, 95*mb),
+		"producers slow the copy":               sharedDisk,
+		"two followers":                         newCluster(100*mb, 20*mb, 200*mb, 200*mb),
 	} {
 		t.Run(name, func(t *testing.T) {
-			seed := rand.Uint64()
-			t.Logf("seed %d", seed)
-			w := &world{alone: c.alone, beside: c.beside, drain: c.drain, noise: 0.5, now: time.Unix(0, 0), rng: rand.New(rand.NewPCG(seed, 1))}
-			var p pace.Pacer
-			w.run(&p, 2*time.Second) // the pacer must measure the rates first
-			rate, share := w.run(&p, 20*time.Second)
-			require.Greater(t, rate, 0.8*c.alone, "producers have %.0f %% of their rate", 100*rate/c.alone)
-			require.Less(t, rate, c.producersBelow*c.alone)
-			require.Greater(t, share, c.shareAtLeast, "of the time is spent sending")
+			require.Greater(t, c.run(90*time.Second), 0.55, "producers' share")
+			for _, f := range c.followers {
+				require.NotZero(t, f.inSyncAfter, "%.0f MB behind", (c.end-f.acked)/mb)
+			}
 		})
 	}
 }
 
-func TestPacerAdaptsToProducerLoad(t *testing.T) {
-	w := &world{alone: 5e6, beside: 5e6, drain: 10 * time.Millisecond, now: time.Unix(0, 0), rng: rand.New(rand.NewPCG(1, 1))}
-	var p pace.Pacer
-	w.run(&p, 5*time.Second)
-	w.beside = 1e6 // the disk has become slow
-	w.run(&p, 2*time.Second)
-	rate, _ := w.run(&p, 10*time.Second)
-	require.Greater(t, rate, 0.8*5e6)
-	w.alone, w.beside = 0, 0 // the producers have stopped
-	w.run(&p, 5*time.Second)
-	_, share := w.run(&p, 5*time.Second)
-	require.Greater(t, share, 0.6)
-}
-
-// A follower that hangs must not end the cycle.
-func TestDrainTimesOutOnHungFollower(t *testing.T) {
-	var p pace.Pacer
-	now, sends := time.Unix(0, 0), 0
-	for range 10000 {
-		send, wait := p.Next(now, 0, 1)
-		if send {
-			sends++
-			wait = 10 * time.Millisecond
-		}
-		now = now.Add(max(wait, time.Millisecond))
+func TestAdmissionControlExemptsLightLoads(t *testing.T) {
+	synchronous := newCluster(15*mb, 15*mb, 14*mb)
+	synchronous.batch = 1100
+	for name, c := range map[string]*cluster{
+		"synchronous producers":      synchronous,
+		"light load on a slow link":  newCluster(6*mb, 6*mb, 5*mb),
+		"half load on a faster link": newCluster(50*mb, 50*mb, 150*mb),
+	} {
+		t.Run(name, func(t *testing.T) {
+			require.InDelta(t, 1, c.run(time.Minute), 0.01)
+		})
 	}
-	require.Greater(t, sends, 10)
 }
 
-func TestPacerStartsBySending(t *testing.T) {
-	var p pace.Pacer
-	send, _ := p.Next(time.Unix(0, 0), 7, 0)
-	require.True(t, send)
+func TestCopyYieldsToLightLoad(t *testing.T) {
+	c := newCluster(2*mb, 0.2*mb, 250*mb)
+	require.Greater(t, c.run(time.Minute), 0.83)
+	require.NotZero(t, c.followers[0].inSyncAfter)
+}
+
+func TestCopyDoesNotPauseWithoutProducers(t *testing.T) {
+	c := newCluster(0, 0, 250*mb)
+	c.run(time.Minute)
+	require.InDelta(t, 4, c.followers[0].inSyncAfter.Seconds(), 0.05)
+}
+
+func TestSlowFollowerIsReportedAndDoesNotThrottle(t *testing.T) {
+	for name, link := range map[string]float64{"stopped": 0, "slow link": 1 * mb, "link just too slow": 50 * mb} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(100*mb, 100*mb, 95*mb)
+			f := c.followers[0]
+			c.run(5 * time.Second)
+			require.Positive(t, c.delayed)
+
+			f.link = link
+			c.run(10 * time.Second)
+			require.True(t, f.trend.Estimate().Stalled)
+			require.Zero(t, f.trend.Estimate().ETA)
+			require.Greater(t, c.run(time.Minute), 0.95, "producers' share")
+
+			f.link = 100 * mb // sufficient only with admission control
+			require.Greater(t, c.run(10*time.Minute), 0.55, "producers' share")
+			require.NotZero(t, f.inSyncAfter)
+		})
+	}
+}
+
+func TestSlowFollowerDoesNotDelayFastFollower(t *testing.T) {
+	c := newCluster(100*mb, 100*mb, 1*mb, 250*mb)
+	c.run(30 * time.Second)
+	require.NotZero(t, c.followers[1].inSyncAfter)
+}
+
+func TestPauseEndsAfterLoadDrops(t *testing.T) {
+	c := newCluster(100*mb, 20*mb, 200*mb)
+	c.run(5 * time.Second)
+	c.alone, c.beside = 1*mb, 1*mb
+	c.run(10 * time.Second)
+	require.NotZero(t, c.followers[0].inSyncAfter)
+}
+
+func TestEstimateAccountsForLogGrowth(t *testing.T) {
+	c := newCluster(100*mb, 40*mb, 200*mb)
+	c.run(7 * time.Second)
+	predicted := c.elapsed + c.followers[0].trend.Estimate().ETA
+	c.run(90 * time.Second)
+	require.InEpsilon(t, c.followers[0].inSyncAfter.Seconds(), predicted.Seconds(), 0.1)
 }

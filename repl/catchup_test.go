@@ -1,0 +1,45 @@
+package repl_test
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/repl"
+)
+
+func TestStalledCatchUpIsReportedAndResumes(t *testing.T) {
+	checkGoroutines(t)
+	var skew atomic.Int64
+	a, b, c := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
+	a.lead(1, []*node{b, c}, func(cfg *repl.LeaderConfig) {
+		cfg.Now = func() time.Time { return time.Now().Add(time.Duration(skew.Load())) }
+	})
+	b.follow(a, 1)
+	body := strings.Repeat("x", 1<<20)
+	for range 20 { // more than one round of the pacer
+		a.mustCommit(body)
+	}
+	c.log.HoldWrites(true)
+	c.follow(a, 1)
+	var got *repl.CatchUp
+	eventually(t, func() bool {
+		skew.Add(int64(100 * time.Millisecond))
+		got = a.leader.Status().Followers[1].CatchUp
+		return got != nil && got.Stalled
+	}, "the catch-up is reported as stalled")
+	require.False(t, got.Throttling)
+	require.Zero(t, got.ETA)
+	a.mustCommit(body)
+
+	c.log.HoldWrites(false)
+	eventually(t, func() bool {
+		a.mustCommit("m")
+		return a.leader.Status().Quorum.Have == 3
+	}, "the follower is in sync under load")
+	require.Nil(t, a.leader.Status().Followers[1].CatchUp)
+	sameLogs(t, a, b, c)
+}

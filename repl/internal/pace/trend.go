@@ -1,0 +1,91 @@
+package pace
+
+import (
+	"time"
+
+	"baton/store/record"
+)
+
+const (
+	// A Trend decides about admission control once per interval. Its estimates cover the last
+	// `history` intervals.
+	interval = 2 * time.Second
+	history  = 3
+
+	// A follower that copies faster than sufficientRate times the producers' floor catches up under
+	// admission control. A slower follower may be competing with the producers for a disk or a CPU.
+	// If it reaches trialRate times the floor, admission control is tried once in retryAfter.
+	sufficientRate = 1.2
+	trialRate      = 0.4
+	retryAfter     = 15 * interval
+)
+
+// Trend measures whether a follower's lag shrinks, and decides whether admission control helps. The
+// zero value is ready to use.
+type Trend struct {
+	points   []point // one per interval, oldest first
+	latest   point
+	throttle bool
+	retryAt  time.Time // earliest time for the next trial of admission control
+}
+
+type point struct {
+	at        time.Time
+	done, end record.Position
+}
+
+// ratesSince returns the follower's copy rate and the log's growth rate in bytes per second.
+func (p point) ratesSince(old point) (copied, grown float64) {
+	seconds := p.at.Sub(old.at).Seconds()
+	return sample{float64(p.done) - float64(old.done), seconds}.rate(), sample{float64(p.end) - float64(old.end), seconds}.rate()
+}
+
+// Observe records that the follower has the log up to done, and that the leader's log ends at end.
+// The argument floor is the result of [Pacer.Floor].
+func (t *Trend) Observe(done, end record.Position, floor float64, now time.Time) {
+	t.latest = point{now, done, end}
+	if len(t.points) == 0 {
+		t.points = append(t.points, t.latest)
+	}
+	last := t.points[len(t.points)-1]
+	if now.Sub(last.at) < interval {
+		return
+	}
+	t.points = append(t.points[max(0, len(t.points)-history):], t.latest)
+	switch copied, grown := t.latest.ratesSince(last); {
+	case copied >= sufficientRate*floor:
+		t.throttle = true
+	case !t.throttle:
+		t.throttle = copied >= trialRate*floor && !now.Before(t.retryAt)
+	case copied <= grown || copied < trialRate*floor:
+		t.throttle, t.retryAt = false, now.Add(retryAfter)
+	}
+}
+
+// Throttle reports whether the leader should apply admission control for this follower.
+func (t *Trend) Throttle() bool { return t.throttle }
+
+// Estimate describes the recent progress of a catch-up.
+type Estimate struct {
+	Rate   float64       // bytes copied per second
+	Growth float64       // bytes appended to the leader's log per second
+	ETA    time.Duration // time until the lag is zero; 0 if the lag is not shrinking
+	// Stalled means that the lag has not shrunk for six seconds, and that the leader is not slowing
+	// producers for this follower.
+	Stalled bool
+}
+
+// Estimate returns the estimate as of the last call of Observe.
+func (t *Trend) Estimate() (e Estimate) {
+	if len(t.points) == 0 {
+		return e
+	}
+	e.Rate, e.Growth = t.latest.ratesSince(t.points[0])
+	if lag := float64(t.latest.end) - float64(t.latest.done); e.Rate > e.Growth {
+		const longest = 1000 * time.Hour // keeps the result within the range of a Duration
+		e.ETA = time.Duration(min(max(lag, 0)/(e.Rate-e.Growth), longest.Seconds()) * float64(time.Second))
+	} else {
+		e.Stalled = len(t.points) > history && !t.throttle
+	}
+	return e
+}

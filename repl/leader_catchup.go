@@ -1,0 +1,80 @@
+package repl
+
+import (
+	"time"
+
+	"baton/repl/internal/pace"
+	"baton/store/record"
+)
+
+// paceRetry is the time after which a paused sender or a delayed proposal asks the pacer again.
+const paceRetry = 2 * time.Millisecond
+
+// CatchUp is the progress of a follower that is connected but not in sync.
+type CatchUp struct {
+	// The catch-up began at From and has reached Done. To is the current end of the leader's log.
+	From, To, Done record.Position
+	pace.Estimate
+	Throttling bool // the leader applies admission control for this follower
+}
+
+// catchUpRange returns the position at which the follower's catch-up began and the position that it
+// has reached. The result ok is false if the follower is in sync or disconnected. The caller must
+// hold Leader.mu.
+func (pe *peer) catchUpRange() (from, done record.Position, ok bool) {
+	if g := pe.outgoing; g != nil {
+		return g.from, max(g.from, g.at), true
+	}
+	from, ok = pe.prog.Behind()
+	return from, max(from, pe.prog.Received()), ok
+}
+
+// observeCatchUps updates the trend of each follower that is behind, and turns admission control on
+// or off. The caller must hold mu.
+func (l *Leader) observeCatchUps(end record.Position, now time.Time) {
+	active, throttle := false, false
+	for _, pe := range l.mu.peers {
+		from, done, ok := pe.catchUpRange()
+		if !ok || from != pe.trendFrom {
+			pe.trend, pe.trendFrom = pace.Trend{}, from
+		}
+		if ok {
+			pe.trend.Observe(done, end, l.mu.pacer.Floor(), now)
+			active, throttle = true, throttle || pe.trend.Throttle()
+		}
+	}
+	l.mu.throttling = throttle && l.mu.quorum.ok
+	if !active || !l.mu.quorum.ok {
+		l.mu.pacer.Reset()
+	}
+}
+
+// awaitAdmission delays a proposal while producers exceed their share during a catch-up. The caller
+// must hold mu, which is released during the delay.
+func (l *Leader) awaitAdmission(size int) {
+	for l.mu.throttling && l.mu.ended == nil && !l.mu.pacer.Admit(size, l.cfg.Now()) {
+		l.mu.Unlock()
+		time.Sleep(paceRetry)
+		l.mu.Lock()
+	}
+	l.mu.pacer.Appended(size)
+}
+
+// nextPacedAction returns the sender's next action. Only a follower that is behind is paced, and only
+// while the quorum does not need it. The caller must hold Leader.mu.
+func (s *session) nextPacedAction(inFlight int) pace.Action {
+	l := s.l
+	if _, _, behind := s.pe.catchUpRange(); !behind || !l.mu.quorum.ok {
+		return pace.Send
+	}
+	return l.mu.pacer.Next(&s.stream, inFlight, l.mu.outstanding > 0, l.cfg.Now())
+}
+
+// awaitPacer waits as an action other than pace.Send requires. It returns true if the sender should
+// retry now, and false if it should wait for an ack.
+func (s *session) awaitPacer(a pace.Action) (retry bool) {
+	if a == pace.Pause {
+		time.Sleep(paceRetry)
+	}
+	return a == pace.Pause
+}
