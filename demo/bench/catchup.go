@@ -24,9 +24,13 @@ import (
 type CatchUpConfig struct {
 	Cluster cluster.Config
 	Load    load.Config   // load settings; the benchmark overrides Addresses and Rate
-	Bytes   int64         // bytes written to the log while the follower is down; default 2 GiB
+	Bytes   int64         // bytes written to the log while the follower is down; default 1 GiB
 	Measure time.Duration // duration of each baseline measurement; default 5 s
 	Settle  time.Duration // timeout for filling the log, and for the catch-up; default 2 min
+
+	// Consume runs the consumer during the measurements. Otherwise it runs only afterwards, to verify
+	// that no message was lost.
+	Consume bool
 
 	Progress func(string)
 }
@@ -36,11 +40,12 @@ const (
 	fillBody        = 256 << 10
 	fillQueue       = "/queue/bench.fill"
 	fillSenders     = 16
+	windowMax       = 4096
 	fullRate        = 1e9 // messages per second; effectively unlimited
 )
 
 func (c CatchUpConfig) withDefaults() CatchUpConfig {
-	c.Bytes = cmp.Or(c.Bytes, 2<<30)
+	c.Bytes = cmp.Or(c.Bytes, 1<<30)
 	if c.Measure <= 0 {
 		c.Measure = 5 * time.Second
 	}
@@ -50,7 +55,9 @@ func (c CatchUpConfig) withDefaults() CatchUpConfig {
 	if c.Progress == nil {
 		c.Progress = func(string) {}
 	}
-	c.Load.Producers = cmp.Or(c.Load.Producers, 16)
+	c.Load.Producers = cmp.Or(c.Load.Producers, 4)
+	c.Load.Window = cmp.Or(c.Load.Window, 256)
+	c.Load.Prefetch = cmp.Or(c.Load.Prefetch, 2000)
 	c.Load.BodySize = cmp.Or(c.Load.BodySize, 1024)
 	c.Load.Rate = fullRate
 	c.Cluster.Direct = true
@@ -62,6 +69,9 @@ func (c CatchUpConfig) Validate() error {
 	c = c.withDefaults()
 	if c.Bytes < catchUpBytesMin || c.Bytes > 1<<40 {
 		return fmt.Errorf("invalid catch-up size of %d bytes: must be between %d and %d", c.Bytes, int64(catchUpBytesMin), int64(1<<40))
+	}
+	if c.Load.Window < 1 || c.Load.Window > windowMax {
+		return fmt.Errorf("invalid window %d: must be between 1 and %d", c.Load.Window, windowMax)
 	}
 	if c.Cluster.Nodes != 0 && c.Cluster.Nodes < 3 {
 		return errors.New("the catch-up benchmark requires at least 3 nodes, so that a quorum remains while one follower is down")
@@ -146,6 +156,9 @@ func (b *catchUpBench) run(ctx context.Context) error {
 	var err error
 	if b.l, err = b.c.StartLoad(b.cfg.Load); err != nil {
 		return err
+	}
+	if !b.cfg.Consume {
+		b.l.PauseConsumers(true)
 	}
 	for _, step := range []func(context.Context) error{b.measureBefore, b.buildBacklog, b.measureCatchUp, b.measureAfter} {
 		if err := step(ctx); err != nil {
@@ -273,8 +286,8 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 		case f.CatchUp != nil:
 			b.r.Samples++
 			if b.r.Samples%20 == 0 {
-				b.cfg.Progress(fmt.Sprintf("%.0f of %.0f MB, %.0f MB/s, %.0f s remaining", toMB(float64(f.CatchUp.Done-from)),
-					toMB(float64(f.CatchUp.To-from)), toMB(f.CatchUp.Rate), f.CatchUp.ETASecs))
+				b.cfg.Progress(fmt.Sprintf("%.0f MB behind; copying %.0f MB/s while the log grows by %.0f MB/s",
+					toMB(float64(f.LagBytes)), toMB(f.CatchUp.Rate), toMB(f.CatchUp.Growth)))
 			}
 		}
 		if !sleep.For(ctx, 50*time.Millisecond) {
@@ -289,6 +302,7 @@ func (b *catchUpBench) measureAfter(ctx context.Context) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
 	defer cancel()
+	b.cfg.Progress("consuming all messages to verify that none was lost")
 	if err := b.l.Drain(ctx); err != nil {
 		b.r.Problems = append(b.r.Problems, err.Error())
 	}

@@ -29,6 +29,7 @@ type Config struct {
 
 	Rate      float64  // total messages per second; 0 pauses the producers
 	Producers int      // number of producers; default 4
+	Window    int      // maximum number of unconfirmed sends per producer; default 1
 	Consumers int      // number of consumers, assigned to the queues round-robin; default 1 per queue
 	Queues    []string // queue names, assigned to the producers round-robin; default demo.orders
 	BodySize  int      // body size in bytes; default 256
@@ -49,6 +50,7 @@ func (c Config) withDefaults() Config {
 	if c.Producers <= 0 {
 		c.Producers = 4
 	}
+	c.Window = max(c.Window, 1)
 	if len(c.Queues) == 0 {
 		c.Queues = []string{"demo.orders"}
 	}

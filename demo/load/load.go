@@ -108,8 +108,10 @@ func (l *Load) startProducer(ctx context.Context, queue string, ordered bool) er
 	l.mu.Lock()
 	l.producers = append(l.producers, c)
 	l.mu.Unlock()
-	account := l.ledger.AddProducer(ordered)
-	l.prodWG.Go(func() { l.runProducer(ctx, c, account, "/queue/"+queue) })
+	for range l.cfg.Window { // each sender has one unconfirmed send on the shared connection
+		account := l.ledger.AddProducer(ordered)
+		l.prodWG.Go(func() { l.runProducer(ctx, c, account, "/queue/"+queue) })
+	}
 	return nil
 }
 
@@ -234,7 +236,7 @@ func (l *Load) sendInterval() time.Duration {
 	if r <= 0 {
 		return 0
 	}
-	return time.Duration(float64(l.cfg.Producers) / r * float64(time.Second))
+	return time.Duration(float64(l.cfg.Producers*l.cfg.Window) / r * float64(time.Second))
 }
 
 // waitForRate blocks a paused producer until the rate changes, for at most 50 ms. The timeout is

@@ -78,12 +78,13 @@ duration of each failover phase.`,
 func benchCatchUpCommand() *cobra.Command {
 	var cfg bench.CatchUpConfig
 	c := &cobra.Command{
-		Use:   "catchup",
-		Short: "Measure how fast a follower catches up under load",
+		Use:     "catchup",
+		Aliases: []string{"catch-up"},
+		Short:   "Measure how fast a follower catches up under load",
 		Long: `Start a local cluster under full load, kill a follower, let the log grow, and
 restart the follower. Report its catch-up speed, and the producers' throughput
-before, during and after the outage.`,
-		Example: "  baton bench catchup --bytes 500MiB",
+before, during and after the outage. The default run writes about 5 GB per node.`,
+		Example: "  baton bench catchup --bytes 500MiB\n  baton bench catchup --producers 16 --window 1 --consume",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := cfg.Validate(); err != nil {
 				return cli.Exit(cli.ExitUsage, err)
@@ -100,10 +101,12 @@ before, during and after the outage.`,
 		},
 	}
 	f := c.Flags()
-	f.Var(bytesize.Flag(&cfg.Bytes, 2<<30), "bytes", "amount of log that the follower misses")
+	f.Var(bytesize.Flag(&cfg.Bytes, 1<<30), "bytes", "amount of log that the follower misses")
 	f.DurationVar(&cfg.Measure, "measure", 0, "duration of each throughput measurement (default 5s)")
 	f.DurationVar(&cfg.Settle, "timeout", 0, "time limit for growing the log, and for catching up (default 2m)")
-	f.IntVar(&cfg.Load.Producers, "producers", 16, "number of producers; each waits for its confirmations")
+	f.IntVar(&cfg.Load.Producers, "producers", 4, "number of producers")
+	f.IntVar(&cfg.Load.Window, "window", 256, "maximum number of unconfirmed sends per producer")
+	f.BoolVar(&cfg.Consume, "consume", false, "run a consumer during the measurements")
 	f.Var(bytesize.Flag(&cfg.Load.BodySize, 1024), "size", "size of a message body")
 	addClusterFlags(f, &cfg.Cluster)
 	f.StringVar(&cfg.Cluster.DataDir, "data-dir", "", "keep the nodes' data in this `directory` (default: a temporary one)")
