@@ -88,3 +88,16 @@ func LagTrend(t style.Theme, n *data.Node, recent []float64) string {
 	}
 	return t.Paint(style.Dim, t.Glyphs.Flat)
 }
+
+// TimeLeft returns the estimated time until a follower is in sync, such as "~12s". It returns
+// "stalled" if the follower cannot catch up, and "" if there is no estimate.
+func TimeLeft(n *data.Node) string {
+	switch f := n.Follower; {
+	case f == nil || f.CatchUp == nil:
+	case f.CatchUp.Stalled:
+		return "stalled"
+	case f.CatchUp.ETASecs > 0:
+		return "~" + component.Seconds(f.CatchUp.ETASecs)
+	}
+	return ""
+}

@@ -224,6 +224,7 @@ func (s clusterStatus) print(w io.Writer) error {
 		if st.Link != nil {
 			lag = fmt.Sprintf("%d B", st.Link.LagBytes)
 		}
+		lag += s.catchUpEstimate(st.Node)
 		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t%s\n", st.Node, st.Role, st.State, st.Epoch,
 			st.Positions.Append, st.Positions.Commit, lag, st.Addresses.Stomp, st.Addresses.Admin)
 	}
@@ -234,6 +235,22 @@ func (s clusterStatus) print(w io.Writer) error {
 		}
 	}
 	return err
+}
+
+// catchUpEstimate returns the leader's estimate of the time until a node is in sync, as a suffix for
+// the node's lag. It returns "" if there is no estimate.
+func (s clusterStatus) catchUpEstimate(node string) string {
+	for _, n := range s.Nodes {
+		if n.Node != s.Leader || n.Status == nil {
+			continue
+		}
+		for _, f := range n.Status.Followers {
+			if f.Node == node && f.CatchUp != nil && f.CatchUp.ETASecs > 0 {
+				return fmt.Sprintf(" (~%s left)", time.Duration(f.CatchUp.ETASecs+1)*time.Second)
+			}
+		}
+	}
+	return ""
 }
 
 // membershipNote describes a pending membership change. It returns "" if there is none.

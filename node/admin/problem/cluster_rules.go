@@ -234,10 +234,31 @@ func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 	}
 	p.Kind, p.Action = FollowerLagging, "Check the disk of "+p.Name+" and its network link to the leader."
 	state, detail := "lagging", ": "+formatBytes(link.LagBytes)+" behind"
-	if c := link.CatchUp; c != nil && c.ETASecs > 0 { // without an estimate, the lag may be growing
+	switch c := link.CatchUp; {
+	case c == nil:
+	case c.Stalled:
+		var cause string
+		cause, p.Action = diagnoseCatchUp(link)
+		detail += " and cannot catch up: " + cause
+	case c.ETASecs > 0: // without an estimate, the lag may be growing
 		detail += ", catching up, about " + formatDuration(time.Duration(c.ETASecs+1)*time.Second) + " left"
+		p.Action, p.Command = "Wait until "+p.Name+" is in sync. Do not restart another node until then.", command("status --watch")
 	}
 	f.add(p, age, state, detail+f.describeMargin())
+}
+
+// diagnoseCatchUp returns the probable cause and the remedy for a follower that cannot catch up. It
+// compares the data that waits for the follower's fsync with the data that has not been written.
+func diagnoseCatchUp(link adminapi.Follower) (cause, remedy string) {
+	c, id := link.CatchUp, link.Node
+	if c.Rate < 1 {
+		return "it accepts no data", "Check whether the disk of " + id + " is full or stalled, and whether its process is running."
+	}
+	rates := fmt.Sprintf("it copies %s/s while the log grows by %s/s", formatBytes(uint64(c.Rate)), formatBytes(uint64(c.Growth)))
+	if link.Flushed > 0 && link.Received-link.Flushed > link.Next-min(link.Next, link.Received) {
+		return rates + " (slow disk)", "Give " + id + " a faster disk, or reduce the producers' load."
+	}
+	return rates + " (slow link or disk)", "Check the bandwidth from the leader to " + id + " and the disk of " + id + ", or reduce the producers' load."
 }
 
 // describeMargin states how many more failures the quorum tolerates, as a clause with a leading

@@ -208,7 +208,7 @@ func (v view) syncBar(n *data.Node, w int) string {
 	if f := n.Follower; f != nil && f.CatchUp != nil && f.CatchUp.To > f.CatchUp.From {
 		c := f.CatchUp
 		share := min(1, float64(c.Done-min(c.Done, c.From))/float64(c.To-c.From))
-		text := fmt.Sprintf(" %2.0f%% ~%s", math.Floor(share*100), component.Seconds(c.ETASecs))
+		text := strings.TrimRight(fmt.Sprintf(" %2.0f%% %s", math.Floor(share*100), page.TimeLeft(n)), " ")
 		if w > 40 && c.Rate > 0 {
 			text += "  " + component.Bytes(c.Rate) + "/s"
 		}

@@ -51,3 +51,12 @@ func TestOlderEventIsShownWholeOrNotAtAll(t *testing.T) {
 	events[len(events)-1].Text = strings.Repeat("newest ", 200)
 	require.Contains(t, d.View(), "newest newest", "the newest event is truncated instead")
 }
+
+func TestStalledCatchUpHasNoEstimate(t *testing.T) {
+	d := pagetest.New(t, Screen, "catching-up", 80, 24)
+	require.Contains(t, d.View(), "~3.0s")
+	c := d.Context.Snap.Nodes[2].Follower.CatchUp
+	c.ETASecs, c.Stalled = 0, true
+	require.NotContains(t, d.View(), "~")
+	require.Contains(t, d.View(), "stalled")
+}

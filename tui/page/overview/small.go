@@ -1,6 +1,8 @@
 package overview
 
 import (
+	"strings"
+
 	"baton/tui/component"
 	"baton/tui/page"
 	"baton/tui/page/queuelist"
@@ -63,7 +65,7 @@ func (v view) nodesLine(w int) string {
 		g, role := page.StateStyle(v.t, n.State)
 		word := " " + n.State.Label()
 		if n.State.Follows() {
-			word = " " + component.Bytes(n.LagBytes)
+			word = strings.TrimRight(" "+component.Bytes(n.LagBytes)+" "+page.TimeLeft(n), " ")
 		}
 		long += v.t.Paint(role, g) + " " + n.ID + word + "  "
 		short += v.t.Paint(role, g) + n.ID + " "

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -151,6 +152,7 @@ func (v view) renderLagChart(n *data.Node, w, h int, shared float64) []string {
 	lagRole := page.LagRole(n)
 	bar := max(1, w-8-22)
 	if h == 1 {
+		now = cmp.Or(page.TimeLeft(n), now) // the table shows the lag
 		return []string{head + " " + v.t.Paint(lagRole, strings.Join(component.Chart(v.t, n.Lag, bar, 1, floor), "")) + " " + component.PadLeft(now, 9)}
 	}
 	body := component.Chart(v.t, n.Lag, bar, h-1, floor)
@@ -180,8 +182,14 @@ func (v view) catchUpLine(n *data.Node, w int) string {
 	if c.To > c.From {
 		share = float64(c.Done-min(c.Done, c.From)) / float64(c.To-c.From)
 	}
-	text := fmt.Sprintf(" %3.0f%%  %s of %s at %s/s, about %s left", 100*share, component.Bytes(float64(c.Done-min(c.Done, c.From))),
-		component.Bytes(float64(c.To-min(c.To, c.From))), component.Bytes(c.Rate), component.Seconds(c.ETASecs))
+	text := fmt.Sprintf(" %3.0f%%  %s of %s at %s/s", 100*share, component.Bytes(float64(c.Done-min(c.Done, c.From))),
+		component.Bytes(float64(c.To-min(c.To, c.From))), component.Bytes(c.Rate))
+	switch {
+	case c.Stalled:
+		text += ", cannot catch up"
+	case c.ETASecs > 0:
+		text += ", about " + component.Seconds(c.ETASecs) + " left"
+	}
 	bar := min(30, w-component.Width(text))
 	return component.Bar(v.t, style.Warn, share, max(0, bar)) + text
 }
