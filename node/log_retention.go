@@ -134,14 +134,14 @@ func (t *trimmer) reportTrim(did store.TrimResult, err error) {
 	r.segments, r.at = 0, time.Now()
 }
 
-// cancelSlowSnapshots cancels all snapshot transfers if they keep too much obsolete log on disk.
-// Otherwise a slow transfer could fill the leader's disk.
+// cancelSlowSnapshots limits the obsolete log that snapshots keep on disk. Otherwise a slow transfer
+// could fill the leader's disk. A transfer that stays ahead of the consumers is not canceled.
 func (t *trimmer) cancelSlowSnapshots(free record.Position) {
-	start := t.store.Log().Positions().Start
-	if free < start || int64(free-start) <= 2*(t.cfg.RetainBytes+t.cfg.SegmentSize) {
+	start, limit := t.store.Log().Positions().Start, subtractClamped(free, 2*(t.cfg.RetainBytes+t.cfg.SegmentSize))
+	if start >= limit {
 		return
 	}
-	if released := t.snapshots.UnpinAll(); released > 0 {
+	if released := t.snapshots.UnpinBefore(limit); released > 0 {
 		t.cfg.Logger.Warn("slow snapshot transfers canceled to free disk space; increase --retain-bytes or the follower's bandwidth",
 			"snapshots", released, "bytes", free-start)
 	}

@@ -18,7 +18,7 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	check, chain := s.Applied()
 	s.trimming.Lock() // a concurrent Trim either sees the pin or has already finished
 	log := s.Log()
-	release := s.pinLog(0) // pin the whole log, because its start is not yet known
+	pin := s.pinLog() // pin the whole log, because its start is not yet known
 	s.trimming.Unlock()
 	p := log.Positions()
 	m := snapshot.Manifest{ClusterID: s.Meta().ClusterID, Start: p.Start, End: p.Append, Epoch: p.Epoch, Check: check, Chain: chain}
@@ -42,10 +42,10 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	}
 	var snap *snapshot.Snapshot
 	if err == nil {
-		snap, err = snapshot.New(m, log, trimFiles, release)
+		snap, err = snapshot.New(m, log, trimFiles, pin)
 	}
 	if err != nil {
-		release()
+		pin.Release()
 		return nil, fmt.Errorf("create snapshot from position %d: %w", p.Start, err)
 	}
 	return snap, nil
@@ -143,21 +143,34 @@ func baseChain(base []byte) (uint64, error) {
 	return b.Chain, err
 }
 
-// pinLog prevents trimming at or above a position until release is called.
-func (s *Store) pinLog(from record.Position) (release func()) {
+// logPin implements [snapshot.Pin].
+type logPin struct {
+	s  *Store
+	id uint64
+}
+
+// pinLog prevents all trimming until the pin is advanced or released.
+func (s *Store) pinLog() logPin {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.pinID++
-	id := s.mu.pinID
 	if s.mu.pins == nil {
 		s.mu.pins = map[uint64]record.Position{}
 	}
-	s.mu.pins[id] = from
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.mu.pins, id)
-	}
+	s.mu.pins[s.mu.pinID] = 0
+	return logPin{s, s.mu.pinID}
+}
+
+func (p logPin) Advance(to record.Position) {
+	p.s.mu.Lock()
+	defer p.s.mu.Unlock()
+	p.s.mu.pins[p.id] = to
+}
+
+func (p logPin) Release() {
+	p.s.mu.Lock()
+	defer p.s.mu.Unlock()
+	delete(p.s.mu.pins, p.id)
 }
 
 // lowestPinned returns the lowest position that a snapshot still needs, capped at `limit`. The log

@@ -11,6 +11,7 @@ import (
 
 	"baton/store/index"
 	"baton/store/record"
+	"baton/store/snapshot"
 	"baton/store/vfs/vfstest"
 )
 
@@ -62,6 +63,33 @@ func TestInstallTrimmedLog(t *testing.T) {
 		require.NoError(t, s.Close())
 		require.NoError(t, from.Close())
 	}
+}
+
+// Consumers may empty the log during a transfer. The transfer must not retain what it has sent.
+func TestSnapshotContinuesAfterItsStartIsTrimmed(t *testing.T) {
+	ctx, k := context.Background(), newRetentionDriver(t, seedOf(t), 0)
+	from := openStore(t, crashConfig(vfstest.NewMem()))
+	require.NoError(t, from.SetIdentity("c1", "n1"))
+	for seq := range record.Sequence(400) {
+		require.NoError(t, k.add(from, []op{{queue: "q0", seq: seq + 1}}, nil))
+	}
+	require.NoError(t, k.add(from, []op{{queue: "q0", acks: sequences(1, 400)}}, nil))
+	end := from.Log().Positions().Append
+	require.NoError(t, from.Log().WaitFlushed(ctx, end))
+	require.NoError(t, from.Apply(end, nil))
+	want, snap := logBytes(t, from), makeSnapshot(t, from)
+
+	var got []byte
+	for len(got) < len(want) {
+		b, _, err := snap.Chunk(snapshot.PartLog, record.Position(len(got)), 4000)
+		require.NoError(t, err)
+		require.EqualValues(t, len(got), snap.UnpinRead())
+		got = append(got, b...)
+		_, err = from.Trim(ctx, noTrimLimit)
+		require.NoError(t, err)
+	}
+	require.Equal(t, want, got)
+	require.Greater(t, from.Log().Positions().Start, end/2)
 }
 
 func sequences(from, to record.Sequence) (out []record.Sequence) {

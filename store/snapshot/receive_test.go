@@ -37,7 +37,7 @@ func TestReceiveTrimmedLog(t *testing.T) {
 	}
 	trimFiles := snapshot.TrimFiles{Start: []byte("why it begins there"), Base: make([]byte, 5000)}
 	m := snapshot.Manifest{ClusterID: "c", Start: p.Start, End: p.Append, Epoch: 3, StartChain: 77, Check: p.Append, Chain: chain, Boundaries: before}
-	snap, err := snapshot.New(m, log, trimFiles, func() {})
+	snap, err := snapshot.New(m, log, trimFiles, noPin{})
 	require.NoError(t, err)
 
 	disk := vfstest.NewMem()
@@ -71,3 +71,8 @@ func TestReceiveTrimmedLog(t *testing.T) {
 	require.Equal(t, log.EpochBoundaries(), installedLog.EpochBoundaries())
 	require.Equal(t, log.Positions(), installedLog.Positions())
 }
+
+type noPin struct{}
+
+func (noPin) Advance(record.Position) {}
+func (noPin) Release()                {}

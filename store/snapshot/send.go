@@ -32,13 +32,22 @@ type Snapshot struct {
 	trimData []byte
 	mu       struct {
 		sync.Mutex
-		release func() // unpins the log segments; Release sets it to nil
+		pin  Pin             // Release sets it to nil
+		read record.Position // start of the last log chunk that was read
 	}
 }
 
+// Pin prevents the deletion of the log segments that a snapshot needs.
+type Pin interface {
+	// Advance allows the deletion of the log before a position.
+	Advance(to record.Position)
+	// Release removes the pin. It is called once, and Advance is not called afterwards.
+	Release()
+}
+
 // New returns a snapshot of a log. It keeps the trim metadata in memory and adds its size and
-// checksum to the manifest. [Snapshot.Release] calls the release callback once.
-func New(m Manifest, log Log, trimData TrimFiles, release func()) (*Snapshot, error) {
+// checksum to the manifest. On success, the snapshot owns the pin.
+func New(m Manifest, log Log, trimData TrimFiles, pin Pin) (*Snapshot, error) {
 	blob := trimData.encode()
 	m.TrimSize = int64(len(blob))
 	if len(blob) > 0 {
@@ -48,7 +57,7 @@ func New(m Manifest, log Log, trimData TrimFiles, release func()) (*Snapshot, er
 		return nil, fmt.Errorf("%w: %s", ErrManifest, why)
 	}
 	s := &Snapshot{manifest: m, log: log, trimData: blob}
-	s.mu.release = release
+	s.mu.pin, s.mu.read = pin, m.Start
 	return s, nil
 }
 
@@ -65,9 +74,12 @@ func (s *Snapshot) Chunk(part Part, at record.Position, max int) ([]byte, [sha25
 	return b, sha256.Sum256(b), nil
 }
 
-func (s *Snapshot) readPart(part Part, at record.Position, max int) ([]byte, error) {
+func (s *Snapshot) readPart(part Part, at record.Position, limit int) ([]byte, error) {
 	s.mu.Lock()
-	released := s.mu.release == nil
+	released := s.mu.pin == nil
+	if part == PartLog && at <= s.manifest.End {
+		s.mu.read = max(s.mu.read, at)
+	}
 	s.mu.Unlock()
 	if released {
 		return nil, ErrReleased
@@ -75,12 +87,12 @@ func (s *Snapshot) readPart(part Part, at record.Position, max int) ([]byte, err
 	switch {
 	case part == PartTrim && at <= record.Position(len(s.trimData)):
 		b := s.trimData[at:]
-		return b[:min(len(b), max)], nil
+		return b[:min(len(b), limit)], nil
 	case part == PartLog && at >= s.manifest.Start && at <= s.manifest.End:
 		if at == s.manifest.End {
 			return nil, nil
 		}
-		b, err := s.log.Read(at, max)
+		b, err := s.log.Read(at, limit)
 		if err != nil {
 			return nil, err
 		}
@@ -95,10 +107,20 @@ func (s *Snapshot) readPart(part Part, at record.Position, max int) ([]byte, err
 // Release unpins the log's segments. It is safe to call more than once.
 func (s *Snapshot) Release() {
 	s.mu.Lock()
-	release := s.mu.release
-	s.mu.release = nil
-	s.mu.Unlock()
-	if release != nil {
-		release()
+	defer s.mu.Unlock()
+	if s.mu.pin != nil {
+		s.mu.pin.Release()
+		s.mu.pin = nil
 	}
+}
+
+// UnpinRead allows the deletion of the log that has already been read, and returns the first position
+// that the snapshot still needs. The reader can continue, but cannot start again.
+func (s *Snapshot) UnpinRead() record.Position {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.pin != nil {
+		s.mu.pin.Advance(s.mu.read)
+	}
+	return s.mu.read
 }

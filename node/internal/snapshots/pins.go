@@ -29,7 +29,7 @@ func (p *pinSet) add(s *snapshot.Snapshot) {
 func (p *pinSet) startGrace(s *snapshot.Snapshot) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.releaseLocked(false)
+	p.releaseFinished()
 	p.timers[s] = time.AfterFunc(gracePeriod, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -48,18 +48,13 @@ func (p *pinSet) remove(s *snapshot.Snapshot) {
 	s.Release()
 }
 
-// releaseLocked releases either all snapshots or only those in their grace period, and returns
-// their number. A snapshot that is being sent stays in the set until the transfer ends.
-func (p *pinSet) releaseLocked(all bool) (n int) {
+// releaseFinished releases the snapshots that are in their grace period. The caller must hold mu.
+func (p *pinSet) releaseFinished() {
 	for s, grace := range p.timers {
 		if grace != nil {
 			grace.Stop()
 			delete(p.timers, s)
-		}
-		if grace != nil || all {
 			s.Release()
-			n++
 		}
 	}
-	return n
 }

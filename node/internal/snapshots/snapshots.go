@@ -40,19 +40,29 @@ func (s *Service) Backup(ctx context.Context) (backup io.WriterTo, release func(
 	return snap, func() { s.pins.remove(snap) }, nil
 }
 
-// UnpinAll releases all snapshots, so that their log segments can be deleted, and returns their
-// number. Transfers in progress fail, and their followers request a new snapshot.
-func (s *Service) UnpinAll() int {
+// UnpinBefore allows the deletion of the log before a position. A transfer that has passed that
+// position continues. Slower transfers fail, and their followers request a new snapshot. It returns
+// the number of failed transfers.
+func (s *Service) UnpinBefore(limit record.Position) (canceled int) {
 	s.pins.mu.Lock()
 	defer s.pins.mu.Unlock()
-	return s.pins.releaseLocked(true)
+	for snap, grace := range s.pins.timers {
+		if snap.UnpinRead() >= limit {
+			continue
+		}
+		snap.Release()
+		if grace == nil {
+			canceled++
+		}
+	}
+	return canceled
 }
 
 // Close releases the snapshots of finished transfers.
 func (s *Service) Close() {
 	s.pins.mu.Lock()
 	defer s.pins.mu.Unlock()
-	s.pins.releaseLocked(false)
+	s.pins.releaseFinished()
 }
 
 // Snapshot implements [repl.SnapshotSource].
