@@ -52,7 +52,12 @@ func (l *skipLog) addBadBatch(t *testing.T, readable bool) record.Skip {
 	t.Helper()
 	fill := unreadable
 	if readable {
-		fill = func(b *record.Batch) { enqueue(b, "q0", "lost", []byte("x")) }
+		fill = func(b *record.Batch) {
+			enqueue(b, "q0", "lost", []byte("x"))
+			b.AddSharedBody(record.Message{ID: "lost"})
+			b.AddReference(record.Reference{Queue: "q1"})
+			b.AddReference(record.Reference{Queue: "q2"})
+		}
 	}
 	skip := record.SkipOf(l.add(t, fill))
 	l.open = append(l.open, skip)
