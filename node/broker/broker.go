@@ -71,8 +71,7 @@ func New(cfg Config) (*Broker, error) {
 	b.dropLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Warn("messages dropped", fields...) }}
 	b.deadLetterLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Warn("messages dead-lettered", fields...) }}
 	b.store = &storeReader{index: cfg.Index, messages: cfg.Messages}
-	stored := b.cfg.Index.Queues()
-	b.queues = newQueueTable(b, stored)
+	b.queues = &queueTable{b: b, byName: map[string]*dispatcher{}, stored: b.cfg.Index.SnapshotQueues(), loaded: map[string]bool{}}
 	b.topics.init(b.cfg.Now)
 	subscriptions := b.cfg.Index.Subscriptions()
 	b.claims = loadClaims(b, subscriptions)
@@ -81,11 +80,12 @@ func New(cfg Config) (*Broker, error) {
 	b.proposals.init(b.cfg.ProposalBytes)
 	b.cached.Max, b.inMemory.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes
 	if err := b.xa.recoverAll(); err != nil {
+		b.queues.releaseSnapshot()
 		return nil, fmt.Errorf("cannot load the prepared transactions: %w", err)
 	}
 	b.startGoroutine(b.maintenance.runAutoAcks)
 	b.startGoroutine(b.maintenance.runQueueUpkeep)
-	b.startGoroutine(func() { b.durables.purgeAbandoned(stored) })
+	b.startGoroutine(b.durables.purgeAbandoned)
 	b.startGoroutine(b.durables.runPurges)
 	b.startGoroutine(b.scheduler.runExpiries)
 	b.startGoroutine(b.scheduler.runDeliveries)
@@ -100,6 +100,7 @@ func (b *Broker) Close() {
 	b.cancel()
 	b.life.Unlock()
 	b.life.wg.Wait()
+	b.queues.releaseSnapshot()
 	for _, d := range b.queues.loadedQueues() {
 		d.stopTimer()
 	}

@@ -186,8 +186,11 @@ func (*emptyStore) Scan(string, record.Sequence, int) ([]broker.Entry, error) { 
 func (*emptyStore) DueBefore(int64, broker.Due, int, func(string) bool) ([]broker.Due, error) {
 	return nil, nil
 }
-func (*emptyStore) Subscriptions() []broker.Durable { return nil }
-func (*emptyStore) Paused() []string                { return nil }
+func (*emptyStore) Subscriptions() []broker.Durable        { return nil }
+func (s *emptyStore) SnapshotQueues() broker.QueueSnapshot { return s }
+func (*emptyStore) FindNames(func(string) bool) []string   { return nil }
+func (*emptyStore) Release()                               {}
+func (*emptyStore) Paused() []string                       { return nil }
 func (*emptyStore) Enqueued(record.Position) (record.Enqueue, error) {
 	return record.Enqueue{}, errors.New("no content")
 }

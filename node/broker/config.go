@@ -58,6 +58,8 @@ type Index interface {
 	Queues() []QueueInfo
 	// StoredBytes returns the total size of all queues. A shared body counts once.
 	StoredBytes() uint64
+	// SnapshotQueues returns a snapshot in constant time. The caller must release it.
+	SnapshotQueues() QueueSnapshot
 	// Queue returns the named queue, or false if the index does not have it.
 	Queue(name string) (QueueInfo, bool)
 	// Scan returns up to limit live messages in ascending order, starting at the given sequence
@@ -76,6 +78,17 @@ type Index interface {
 	UnscopedDedupID(queue, id string) (record.Position, error)
 	// Paused returns the sorted names of the paused queues. The caller must not modify the slice.
 	Paused() []string
+}
+
+// A QueueSnapshot is a view of the index's queues that ignores later changes.
+type QueueSnapshot interface {
+	// Queue returns the named queue, or false if it did not exist.
+	Queue(name string) (QueueInfo, bool)
+	// FindNames returns the names that satisfy a condition, in any order. The result may also
+	// contain duplicates and the names of newer queues. The callback must not take locks.
+	FindNames(wanted func(name string) bool) []string
+	// Release ends the snapshot. It is idempotent.
+	Release()
 }
 
 // Messages reads messages from the log.

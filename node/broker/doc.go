@@ -39,8 +39,8 @@
 // Each priority of a queue is stored as a separate queue in the log, called a level. The default
 // priority uses the plain queue name.
 //
-// A new broker only lists the stored queues. It creates a queue's dispatcher on first use, or for
-// the first [Admin.Snapshot].
+// A new broker only takes a copy-on-write snapshot of the stored queues. It creates a queue's
+// dispatcher on first use, or for the first [Admin.Snapshot].
 //
 // # Destinations
 //

@@ -308,9 +308,8 @@ const purgeStep = 1024
 func (ds *durables) schedulePurge(queue string) { ds.purges.add(queue) }
 
 // purgeAbandoned schedules the purges that earlier leaders did not finish.
-func (ds *durables) purgeAbandoned(stored []QueueInfo) {
-	for i := range stored {
-		name, _ := destination.SplitLevel(stored[i].Name)
+func (ds *durables) purgeAbandoned() {
+	for _, name := range ds.b.queues.findStored(destination.Internal) {
 		if _, abandoned := ds.findByQueue(name); abandoned {
 			ds.schedulePurge(name)
 		}

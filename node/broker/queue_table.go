@@ -24,57 +24,77 @@ type queueTable struct {
 	names    destination.Tree[*dispatcher] // queues by name for wildcard matching, without internal queues
 	patterns destination.Tree[*composite]  // wildcard subscriptions, which are attached to matching new queues
 
-	unloaded     map[string][]QueueInfo // priority levels of the stored queues that have no dispatcher yet
-	patternScans atomic.Int64           // number of searches of unloaded for a wildcard
-	loadAllOnce  sync.Once
-}
+	stored QueueSnapshot   // the queues at the broker's creation
+	loaded map[string]bool // stored queues that have been loaded; nil after the snapshot is released
 
-// newQueueTable returns a table of the stored queues. It retains the slice.
-func newQueueTable(b *Broker, stored []QueueInfo) *queueTable {
-	t := &queueTable{b: b, byName: map[string]*dispatcher{}, unloaded: make(map[string][]QueueInfo, len(stored))}
-	for i := range stored {
-		if name, _ := destination.SplitLevel(stored[i].Name); destination.Consumable(name) {
-			t.unloaded[name] = append(stored[i:i+1:i+1], t.unloaded[name]...) // allocates only for a second level
-		}
-	}
-	return t
+	patternScans atomic.Int64 // number of searches of the snapshot for a wildcard
+	loadAllOnce  sync.Once
 }
 
 // find returns the named queue, or nil if it does not exist. It loads the queue if necessary.
 func (t *queueTable) find(name string) *dispatcher {
 	t.RLock()
 	d := t.byName[name]
-	load := d == nil && t.unloaded[name] != nil
+	load := d == nil && len(t.unloadedLevels(name)) > 0
 	t.RUnlock()
 	if !load {
 		return d
 	}
 	t.Lock()
 	defer t.Unlock()
-	if t.unloaded[name] == nil { // another goroutine has loaded the queue, and may have dropped it
+	if t.loaded == nil || t.loaded[name] { // another goroutine has loaded the queue, and may have dropped it
 		return t.byName[name]
 	}
 	return t.addLocked(name)
 }
 
-// loadQueues loads the stored queues whose names satisfy a condition. It holds the write lock for
-// only one queue at a time.
-func (t *queueTable) loadQueues(wanted func(name string) bool) {
-	var names []string
-	t.RLock()
-	for name := range t.unloaded {
-		if wanted(name) {
-			names = append(names, name)
-		}
+// unloadedLevels returns the priority levels of a stored queue that has not been loaded. The caller
+// holds the table's lock.
+func (t *queueTable) unloadedLevels(name string) []indexLevel {
+	if t.loaded == nil || t.loaded[name] {
+		return nil
 	}
+	levels, _ := findLevels(t.stored.Queue, name) // the only error is ErrNoQueue
+	return levels
+}
+
+// findStored returns the names of the stored queues that satisfy a condition. The result may also
+// contain duplicates and newer queues. It is empty once all queues are loaded.
+func (t *queueTable) findStored(wanted func(name string) bool) []string {
+	t.RLock()
+	released := t.loaded == nil
 	t.RUnlock()
-	for _, name := range names {
+	if released {
+		return nil
+	}
+	names := t.stored.FindNames(func(level string) bool {
+		name, _ := destination.SplitLevel(level)
+		return wanted(name)
+	})
+	for i := range names {
+		names[i], _ = destination.SplitLevel(names[i])
+	}
+	return names
+}
+
+func (t *queueTable) loadQueues(wanted func(name string) bool) {
+	for _, name := range t.findStored(wanted) {
 		t.find(name)
 	}
 }
 
 func (t *queueTable) loadAll() {
-	t.loadAllOnce.Do(func() { t.loadQueues(func(string) bool { return true }) })
+	t.loadAllOnce.Do(func() {
+		t.loadQueues(func(string) bool { return true })
+		t.releaseSnapshot()
+	})
+}
+
+func (t *queueTable) releaseSnapshot() {
+	t.Lock()
+	defer t.Unlock()
+	t.loaded = nil
+	t.stored.Release()
 }
 
 // patternScansMax is the number of searches for a wildcard that cost about as much as loading all
@@ -121,14 +141,9 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 		return d
 	}
 	d = newDispatcher(t.b, name, t.b.policyOf(name), nil)
-	if levels := t.unloaded[name]; levels != nil {
-		for _, l := range levels {
-			_, priority := destination.SplitLevel(l.Name)
-			d.queue.Load(priority, l.FirstSequence, l.NextSequence, l.Depth == 0)
-		}
-		if delete(t.unloaded, name); len(t.unloaded) == 0 {
-			t.unloaded = nil // a map does not release its memory
-		}
+	for _, l := range t.unloadedLevels(name) {
+		d.queue.Load(l.priority, l.FirstSequence, l.NextSequence, l.Depth == 0)
+		t.loaded[name] = true
 	}
 	t.byName[name] = d
 	if _, abandoned := t.b.durables.findByQueue(name); abandoned {

@@ -13,7 +13,7 @@ import (
 
 // failOverWithQueues returns a new broker for the queues q.0.x to q.99.x, which hold one message
 // each.
-func failOverWithQueues(t *testing.T) *broker.Broker {
+func failOverWithQueues(t *testing.T, change ...func(*broker.Config)) *broker.Broker {
 	log := brokertest.NewLog()
 	old := log.Broker(t)
 	p := attach(t, old)
@@ -21,7 +21,7 @@ func failOverWithQueues(t *testing.T) *broker.Broker {
 		p.send(t, fmt.Sprintf("q.%d.x", i), "old")
 	}
 	old.Close()
-	return log.Broker(t)
+	return log.Broker(t, change...)
 }
 
 func TestFailoverLoadsOnlyUsedQueues(t *testing.T) {
@@ -41,8 +41,19 @@ func TestFailoverLoadsOnlyUsedQueues(t *testing.T) {
 	require.Equal(t, 100, broker.LoadedQueues(b))
 }
 
+// unlistedIndex fails the test if the broker lists all queues.
+type unlistedIndex struct {
+	broker.Index
+	t *testing.T
+}
+
+func (x unlistedIndex) Queues() []broker.QueueInfo {
+	x.t.Error("the broker listed all queues")
+	return x.Index.Queues()
+}
+
 func TestWildcardsAfterFailoverLoadTheirQueues(t *testing.T) {
-	b := failOverWithQueues(t)
+	b := failOverWithQueues(t, func(c *broker.Config) { c.Index = unlistedIndex{c.Index, t} })
 	for i := range 100 {
 		c := attach(t, b)
 		from, err := destination.Append(nil, fmt.Sprintf("/queue/q.%d.*", i))

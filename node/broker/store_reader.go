@@ -69,7 +69,12 @@ func (st *storeReader) matchUnscopedID(e *record.Enqueue) string {
 
 // indexLevels returns the priority levels of a queue, highest first. It returns ErrNoQueue if there
 // are none.
-func (st *storeReader) indexLevels(name string) (levels []indexLevel, err error) {
+func (st *storeReader) indexLevels(name string) ([]indexLevel, error) {
+	return findLevels(st.index.Queue, name)
+}
+
+// findLevels implements indexLevels for any view of the index.
+func findLevels(lookup func(level string) (QueueInfo, bool), name string) (levels []indexLevel, err error) {
 	if base, _ := destination.SplitLevel(name); base != name {
 		return nil, fmt.Errorf("%w: %q is an internal priority level of a queue", ErrNoQueue, name)
 	}
@@ -77,7 +82,7 @@ func (st *storeReader) indexLevels(name string) (levels []indexLevel, err error)
 		return nil, fmt.Errorf("%w: %q is an internal queue", ErrNoQueue, name)
 	}
 	for p := 9; p >= 0; p-- {
-		if info, ok := st.index.Queue(destination.Level(name, uint8(p))); ok {
+		if info, ok := lookup(destination.Level(name, uint8(p))); ok {
 			levels = append(levels, indexLevel{info, uint8(p)})
 		}
 	}

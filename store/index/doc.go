@@ -61,6 +61,9 @@
 // message that is enqueued and acknowledged between two database writes is never written. A deep
 // queue costs one key per 64 messages.
 //
+// The cost of [Index.Totals], [Index.TakeQueueChanges] and [Index.SnapshotQueues] does not depend
+// on the number of idle queues.
+//
 // # Storage
 //
 // goleveldb runs on package vfs. Each write reaches the operating system, so it survives a process

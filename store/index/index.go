@@ -123,6 +123,8 @@ type Index struct {
 		spans  []span    // live data per segment, in ascending order
 		points hashSamples
 
+		snapshots []*QueueSnapshot // snapshots that have not been released
+
 		unwritten map[uint64][]*block           // unwritten blocks by queue ID, sorted by block number
 		pending   *pendingWrites                // unwritten keys; replaced after each database write
 		newIDs    unwrittenIDs                  // unwritten deduplication IDs; replaced after each database write

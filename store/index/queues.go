@@ -82,6 +82,9 @@ func (c *changeSet) applyDeleteQueue(r record.Record) error {
 func (c *changeSet) publishQueues() {
 	ix := c.ix
 	for _, q := range c.editedQueues {
+		for _, s := range ix.mu.snapshots {
+			s.saveOriginal(&q.QueueInfo)
+		}
 		was := q.ID
 		q.QueueInfo = q.draft.QueueInfo
 		if q.ID != was {

@@ -35,6 +35,18 @@ func (current Adapter) Queue(name string) (broker.QueueInfo, bool) {
 	return queueInfo(q), ok
 }
 
+// SnapshotQueues implements [broker.Index].
+func (current Adapter) SnapshotQueues() broker.QueueSnapshot {
+	return queueSnapshot{current().SnapshotQueues()}
+}
+
+type queueSnapshot struct{ *index.QueueSnapshot }
+
+func (s queueSnapshot) Queue(name string) (broker.QueueInfo, bool) {
+	q, ok := s.QueueSnapshot.Queue(name)
+	return queueInfo(q), ok
+}
+
 func queueInfo(q index.QueueInfo) broker.QueueInfo {
 	return broker.QueueInfo{Name: q.Name, Depth: q.Depth, Bytes: q.Bytes, Enqueued: q.Enqueued, Acked: q.Acked,
 		Duplicates: q.Duplicates, NextSequence: q.Next, FirstSequence: q.Head}
