@@ -56,15 +56,20 @@ func (l *level) hasUndeliveredFrom(s record.Sequence) bool {
 	return l.next <= l.last || n > 0 && l.waiting[n-1].Sequence >= s
 }
 
-func (l *level) removeWaiting(i int) {
-	if i > 0 {
-		l.waiting = slices.Delete(l.waiting, i, i+1)
-		return
+func (l *level) removeWaiting(i int) { l.waiting = removeAt(l.waiting, i) }
+
+// removeAt removes list[i] by moving the elements on its shorter side. It returns nil if the list
+// becomes empty, to free its memory.
+func removeAt(list []*Message, i int) []*Message {
+	switch {
+	case len(list) == 1:
+		return nil
+	case i > len(list)/2:
+		return slices.Delete(list, i, i+1)
 	}
-	l.waiting[0] = nil
-	if l.waiting = l.waiting[1:]; len(l.waiting) == 0 {
-		l.waiting = nil
-	}
+	copy(list[1:], list[:i])
+	list[0] = nil
+	return list[1:]
 }
 
 // resolveCandidate returns the tracked Message for a selector candidate. The level may have loaded
@@ -93,17 +98,14 @@ func (l *level) findMessage(s record.Sequence) *Message {
 	return nil
 }
 
+// insertWaiting adds messages in any order. It sorts only the part of l.waiting that they overlap,
+// because l.waiting is long after consumers have returned their prefetched messages.
 func (l *level) insertWaiting(list []*Message) {
-	if len(list) == 1 {
-		i, _ := l.searchWaiting(list[0].Sequence)
-		l.waiting = slices.Insert(l.waiting, i, list[0])
-		return
-	}
-	l.waiting = append(l.waiting, list...)
 	order := func(x, y *Message) int { return cmp.Compare(x.Sequence, y.Sequence) }
-	if !slices.IsSortedFunc(l.waiting, order) {
-		slices.SortFunc(l.waiting, order)
-	}
+	from, _ := l.searchWaiting(slices.MinFunc(list, order).Sequence)
+	to, _ := l.searchWaiting(slices.MaxFunc(list, order).Sequence)
+	l.waiting = slices.Insert(l.waiting, to, list...)
+	slices.SortFunc(l.waiting[from:to+len(list)], order)
 }
 
 // A Scan requests up to Limit live index entries of one priority level, in ascending order starting

@@ -395,21 +395,26 @@ func (q *Queue) NeedsMaintenance() bool { return len(q.dead) > 0 || len(q.counts
 func (q *Queue) deferUntil(m *Message, until time.Time) {
 	m.state, m.until = deferred, until
 	m.level.addTracked(m)
-	i, _ := slices.BinarySearchFunc(q.deferred, m, func(x, y *Message) int {
-		return cmp.Or(x.until.Compare(y.until), cmp.Compare(x.Sequence, y.Sequence))
-	})
+	i, _ := slices.BinarySearchFunc(q.deferred, m, byDueTime)
 	q.deferred = slices.Insert(q.deferred, i, m)
 }
 
+// byDueTime is the total order of Queue.deferred.
+func byDueTime(x, y *Message) int {
+	return cmp.Or(x.until.Compare(y.until), cmp.Compare(x.Sequence, y.Sequence), cmp.Compare(x.Priority, y.Priority))
+}
+
 func (q *Queue) removeDeferred(m *Message) {
-	q.deferred = slices.DeleteFunc(q.deferred, func(x *Message) bool { return x == m })
+	if i, found := slices.BinarySearchFunc(q.deferred, m, byDueTime); found {
+		q.deferred = removeAt(q.deferred, i)
+	}
 }
 
 // Tick makes deferred messages ready if their redelivery delay has elapsed.
 func (q *Queue) Tick(now time.Time) {
-	n := 0
-	for ; n < len(q.deferred) && !q.deferred[n].until.After(now); n++ {
-		m := q.deferred[n]
+	for len(q.deferred) > 0 && !q.deferred[0].until.After(now) {
+		m := q.deferred[0]
+		q.deferred = removeAt(q.deferred, 0)
 		m.level.removeTracked(m)
 		m.state = waiting
 		if cause, is := q.deadLetterCause(m, now.UnixMilli(), ""); is {
@@ -418,7 +423,6 @@ func (q *Queue) Tick(now time.Time) {
 			q.makeWaiting([]*Message{m})
 		}
 	}
-	q.deferred = slices.Delete(q.deferred, 0, n)
 }
 
 // Withdraw excludes a message from delivery because it is about to be purged, moved or expired. It
