@@ -27,13 +27,17 @@ type composite struct {
 	started bool // delivery has begun, so a queue that is added later delivers immediately
 	closed  bool
 	parts   map[*dispatcher]*queueConsumer
-	waiting []*queueConsumer    // per-queue consumers blocked by the prefetch limit
-	stalled []*queueConsumer    // per-queue consumers blocked by the client's full output buffer
-	waking  bool                // runWake is running
-	again   bool                // runWake must recompute the free prefetch
-	last    uint64              // most recently assigned delivery tag
-	order   []compositeDelivery // possibly unacknowledged deliveries, sorted by tag
-	tidyAt  int                 // list length at which settled deliveries are pruned
+	waiting []*queueConsumer // per-queue consumers blocked by the prefetch limit
+	stalled []*queueConsumer // per-queue consumers blocked by the client's full output buffer
+	pulled  bool             // the client has made a pull request
+	// served lists the per-queue consumers that may have used up their pull request. All others
+	// still have theirs, so the next request does not have to visit idle queues.
+	served []*queueConsumer
+	waking bool                // runWake is running
+	again  bool                // runWake must recompute the free prefetch
+	last   uint64              // most recently assigned delivery tag
+	order  []compositeDelivery // possibly unacknowledged deliveries, sorted by tag
+	tidyAt int                 // list length at which settled deliveries are pruned
 	// settledBelow is a delivery tag. In Cumulative mode, all lower tags are already acknowledged.
 	settledBelow uint64
 }
@@ -87,12 +91,12 @@ func (n *composite) addPart(d *dispatcher, x compositeSource) {
 	p := newQueueConsumer(n.sub, n, x.queueBinding)
 	p.d, p.wildcard, p.origin = d, x.Pattern && x.Kind == destination.Queue, originOf(x.Destination, d)
 	n.parts[d] = p
-	started := n.started
+	started, pulled := n.started, n.pulled
 	n.mu.Unlock()
-	if p.tryAttach(); started {
-		if n.pulling.Load() {
-			p.requestPull()
-		}
+	if p.tryAttach(); pulled {
+		p.requestPull()
+	}
+	if started {
 		p.unblockConsumer()
 	}
 }
@@ -118,7 +122,7 @@ func (n *composite) detachQueues(why queue.Reason, upTo uint64) {
 	parts := n.parts
 	seen, _ := n.searchTag(min(upTo, math.MaxUint64-1) + 1)
 	last := lastTags(n.order[:seen])
-	n.parts, n.waiting, n.stalled, n.order = nil, nil, nil, nil
+	n.parts, n.waiting, n.stalled, n.served, n.order = nil, nil, nil, nil, nil
 	for _, x := range n.from {
 		if x.Kind == destination.Queue && x.Pattern {
 			b.queues.patterns.Remove(x.Name, n)
@@ -197,7 +201,13 @@ func (n *composite) setPrefetch(most int) {
 
 func (n *composite) requestPull() {
 	n.pulling.Store(true)
-	for _, p := range n.allParts() {
+	n.mu.Lock()
+	list := n.served
+	if n.served = nil; !n.pulled {
+		n.pulled, list = true, slices.Collect(maps.Values(n.parts))
+	}
+	n.mu.Unlock()
+	for _, p := range list {
 		p.requestPull()
 	}
 	n.wakeParts()
@@ -254,6 +264,12 @@ func (n *composite) runWake() {
 
 // reserveCredit implements queue.Credit.Reserve for one queue of the subscription.
 func (n *composite) reserveCredit(p *queueConsumer, size int) bool {
+	if p.pullRequested { // must precede the use of n.pulling, or the next request could miss p
+		p.pullRequested = false
+		n.mu.Lock()
+		n.served = append(n.served, p)
+		n.mu.Unlock()
+	}
 	beyond := n.inFlight.Add(1) > n.sub.prefetch.Load()
 	if beyond && !n.pulling.Swap(false) {
 		n.mu.Lock()

@@ -52,3 +52,10 @@ func Reservations(b *Broker, subs ...*Subscription) (names []string) {
 	}
 	return names
 }
+
+// LockQueue blocks all access to a queue until unlock is called.
+func LockQueue(b *Broker, name string) (unlock func()) {
+	d := b.queues.find(name)
+	d.mu.Lock()
+	return d.mu.Unlock
+}

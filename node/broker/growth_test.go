@@ -11,6 +11,7 @@ import (
 	"baton/cmd/clocktest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
+	"baton/node/broker/destination"
 	"baton/node/broker/schedule"
 	"baton/store/record"
 )
@@ -70,4 +71,23 @@ func TestShortDeadlinesDoNotRescanLaterOnes(t *testing.T) {
 		}
 		require.LessOrEqual(t, counter.searches.Load(), int32(2), "one search per scan at the start")
 	})
+}
+
+// A pull request must not lock the queues that have delivered nothing since the last one.
+func TestWildcardPullSkipsIdleQueues(t *testing.T) {
+	b := brokertest.NewLog().Broker(t)
+	p, c := attach(t, b), attach(t, b)
+	p.subscribe(t, "idle", broker.Individual, 1)
+	p.publish(t, "busy", 1, 4)
+	sub, err := c.sess.Subscribe(broker.SubscribeOptions{From: []destination.Destination{{Kind: destination.Queue, Name: "*", Pattern: true}}, Mode: broker.Individual})
+	require.NoError(t, err)
+	c.sess.Start(sub)
+	sub.Resume()
+	sub.Pull()
+	require.Equal(t, []string{"1"}, bodies(c.next(t, 1)))
+	defer broker.LockQueue(b, "idle")()
+	for _, want := range []string{"2", "3", "4"} {
+		go sub.Pull()
+		require.Equal(t, []string{want}, bodies(c.next(t, 1)))
+	}
 }

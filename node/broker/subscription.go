@@ -139,6 +139,9 @@ type queueConsumer struct {
 	d        *dispatcher
 	c        queue.Consumer
 	stall    stallDetector // guarded by d.mu
+	// pullRequested is true from a pull request until the next delivery attempt; see
+	// composite.served. It is guarded by d.mu.
+	pullRequested bool
 }
 
 func newQueueConsumer(sub *Subscription, of *composite, where queueBinding) *queueConsumer {
@@ -200,7 +203,12 @@ func (p *queueConsumer) setPrefetch(n int) {
 	p.d.updateQueue(func(q *queue.Queue) { q.SetPrefetch(&p.c, n) })
 }
 
-func (p *queueConsumer) requestPull() { p.d.updateQueue(func(q *queue.Queue) { q.Pull(&p.c) }) }
+func (p *queueConsumer) requestPull() {
+	p.d.updateQueue(func(q *queue.Queue) {
+		p.pullRequested = true
+		q.Pull(&p.c)
+	})
+}
 
 func (p *queueConsumer) cancelPull() (asked bool) {
 	p.d.updateQueue(func(q *queue.Queue) { asked = q.CancelPull(&p.c) })
