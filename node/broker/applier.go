@@ -40,7 +40,7 @@ func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, 
 		}
 	}
 	if e.Message.Deadline != 0 { // add the message to the queue before waking the scheduler
-		b.scheduler.expiries.noteDeadline(e.Message.Deadline)
+		b.scheduler.noteExpiry(messageKey{name, seq}, e.Message.Deadline)
 	}
 }
 

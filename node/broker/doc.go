@@ -140,6 +140,7 @@
 //
 // One exception is storeReader.matchUnscopedID, which reads under Session.open.
 //
-// No lock is taken under a worklist, xaTable.mu, claimTable.mu, deadlineScan.mu or Broker.life.
+// No lock is taken under a worklist, xaTable.mu, claimTable.mu, deadlineScan.mu,
+// scheduler.overdue or Broker.life.
 // scheduler.token and claimTable.writing are taken before all locks and are held during Propose.
 package broker

@@ -59,3 +59,6 @@ func LockQueue(b *Broker, name string) (unlock func()) {
 	d.mu.Lock()
 	return d.mu.Unlock
 }
+
+// OverdueMax is the capacity of the list of messages that arrived expired.
+const OverdueMax = overdueMax

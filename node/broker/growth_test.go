@@ -91,3 +91,29 @@ func TestWildcardPullSkipsIdleQueues(t *testing.T) {
 		require.Equal(t, []string{want}, bodies(c.next(t, 1)))
 	}
 }
+
+func TestMessagesThatArriveExpiredDoNotRewindTheScan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		counter := &rangeCounter{Index: log, deadline: time.Now().Add(-time.Minute).UnixMilli()}
+		c := attach(t, log.Broker(t, func(c *broker.Config) { c.Index = counter }))
+		synctest.Wait()
+		counter.searches.Store(0)
+		for i := range 100 {
+			c.publishFor(t, "q", "", -time.Minute, false)
+			synctest.Wait()
+			require.Equal(t, i+1, log.Depth("DLQ"))
+		}
+		require.Zero(t, counter.searches.Load())
+
+		const burst = broker.OverdueMax + 10 // the scan finds the messages that exceed the list
+		require.NoError(t, c.sess.Begin("tx", ""))
+		for range burst {
+			require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{Priority: 4, Timestamp: 1, Deadline: counter.deadline}, "tx", ""))
+		}
+		require.NoError(t, c.sess.Commit("tx", ""))
+		require.NoError(t, c.sess.Drain())
+		synctest.Wait()
+		require.Equal(t, 100+burst, log.Depth("DLQ"))
+	})
+}

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/queue"
 	"baton/node/broker/schedule"
+	"baton/node/sleep"
 	"baton/store/record"
 )
 
@@ -23,6 +25,17 @@ type scheduler struct {
 	// held until the index reflects the change, so that no message is sent twice or after its
 	// removal.
 	token chan struct{}
+
+	overdue struct {
+		sync.Mutex
+		list []messageKey // messages that had already expired when they were indexed
+	}
+}
+
+// A messageKey identifies a message in the index.
+type messageKey struct {
+	queue string // name of the priority level
+	seq   record.Sequence
 }
 
 func newScheduler(b *Broker) *scheduler {
@@ -39,8 +52,56 @@ func isSchedule(queue string) bool { return queue == destination.Schedule }
 func (sc *scheduler) runExpiries() {
 	s := sc.expiries
 	s.run(func() (time.Duration, bool) {
+		if !sc.expireOverdue() {
+			return 0, false
+		}
 		return s.processAllDue(func() (more, leading bool, err error) { return s.processBatch(sc.expireMessages) })
 	})
+}
+
+// overdueMax limits the length of scheduler.overdue. Further messages rewind the scan.
+const overdueMax = 4096
+
+// noteExpiry reports the deadline of a newly indexed message, in Unix milliseconds. A message that
+// has already expired bypasses the scan, which would have to skip the keys of all messages that
+// have expired since its deadline.
+func (sc *scheduler) noteExpiry(key messageKey, deadline int64) {
+	listed := false
+	if deadline <= sc.b.cfg.Now().UnixMilli() {
+		sc.overdue.Lock()
+		if listed = len(sc.overdue.list) < overdueMax; listed {
+			sc.overdue.list = append(sc.overdue.list, key)
+		}
+		sc.overdue.Unlock()
+	}
+	if listed {
+		sleep.Wake(sc.expiries.wake)
+	} else {
+		sc.expiries.noteDeadline(deadline)
+	}
+}
+
+// expireOverdue removes the messages in scheduler.overdue. It looks them up again, because they may
+// have been removed meanwhile. It returns false if the leadership has ended.
+func (sc *scheduler) expireOverdue() (leading bool) {
+	sc.overdue.Lock()
+	keys := sc.overdue.list
+	sc.overdue.list = nil
+	sc.overdue.Unlock()
+	var list []Due
+	for _, key := range keys {
+		found, err := sc.b.cfg.Index.Scan(key.queue, key.seq, 1)
+		if err != nil {
+			sc.b.reportFailure(fmt.Errorf("cannot read the expired messages of queue %q: %w", key.queue, err))
+			sc.expiries.rewindTo(1) // the scan finds the remaining messages
+			break
+		}
+		if len(found) > 0 && found[0].Sequence == key.seq && found[0].Deadline != 0 {
+			list = append(list, Due{Queue: key.queue, Entry: found[0]})
+		}
+	}
+	_, leading = sc.expireMessages(list, sc.b.cfg.Now())
+	return leading
 }
 
 // expireMessages removes expired messages. It skips a message that is in use. Such a message
