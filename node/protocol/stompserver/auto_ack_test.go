@@ -96,15 +96,17 @@ func TestUnsubscribeRequeuesBufferedMessages(t *testing.T) {
 		mode, size := x.mode, x.size
 		t.Run(fmt.Sprint(mode, size), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := servePipes(t, func(cfg *config) { cfg.Limits.Body = 2 * size })
+				l := servePipes(t)
 				p, c, next := l.dial(t), l.dial(t), l.dial(t)
 				for _, x := range []*client{p, c, next} {
 					x.connect("1.2")
 				}
 				fill := strings.Repeat("x", size)
 				for i := range messages {
-					p.publish("a", fmt.Sprintf("%02d", i)+fill)
-					p.publish("b", fmt.Sprintf("%02d", i)+fill)
+					for _, queue := range []string{"a", "b"} {
+						p.send(queue, fmt.Sprintf("%02d", i)+fill, "receipt:r")
+						p.wantReceipt("r")
+					}
 				}
 				c.frame("SUBSCRIBE", "id:a", "destination:/queue/a", "ack:"+mode)
 				c.frame("SUBSCRIBE", "id:b", "destination:/queue/b", "ack:"+mode)
