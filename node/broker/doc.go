@@ -45,8 +45,9 @@
 // # Destinations
 //
 // The router routes a message once, when it is sent. Each persistent queue gets its own copy, and
-// all copies are in one batch. In-memory queues get the message when that batch commits, in session
-// order.
+// all copies are in one batch. The copies are references to one shared body, unless the message is
+// tiny or Config.CheckSharing forbids it (shared_body.go). In-memory queues get the message when
+// that batch commits, in session order.
 //
 //	/queue/a       the persistent queue a
 //	/topic/t       the persistent queue of each durable subscription and virtual
@@ -143,4 +144,5 @@
 // No lock is taken under a worklist, xaTable.mu, claimTable.mu, deadlineScan.mu,
 // scheduler.overdue or Broker.life.
 // scheduler.token and claimTable.writing are taken before all locks and are held during Propose.
+// Broker.unsharing follows those two, and is also held during Propose.
 package broker
