@@ -30,7 +30,8 @@ const (
 )
 
 // Within scales the memory limits down to fit a node's memory size, given in bytes. A size of zero
-// changes nothing. No limit falls below 32 MiB, which is twice the default maximum body size.
+// changes nothing. No limit for messages falls below 32 MiB, which is twice the default maximum
+// body size.
 func (l Limits) Within(memory int64) Limits {
 	if memory <= 0 || memory >= referenceMemory {
 		return l
@@ -39,6 +40,7 @@ func (l Limits) Within(memory int64) Limits {
 		&l.Broker.MemoryBytes, &l.Broker.ProposalBytes, &l.Broker.WaitingBytes} {
 		*budget = max(*budget>>20*(memory>>20)/(referenceMemory>>20)<<20, budgetMin)
 	}
+	l.Broker.SelectorBytes = min(l.Broker.SelectorBytes, max(memory>>25, 1)<<20) // 1/32 of the memory
 	l.Broker.TransactionBytes = min(l.Broker.TransactionBytes, l.Broker.TransactionMemory)
 	return l
 }
@@ -86,6 +88,7 @@ func (l Limits) validate() (errs []error) {
 		{"topic-memory", size, b.MemoryBytes, 0},
 		{"proposal-memory", size, b.ProposalBytes, 0},
 		{"waiting-memory", size, b.WaitingBytes, 0},
+		{"selector-memory", size, b.SelectorBytes, 0},
 	} {
 		switch {
 		case x.value < 0:

@@ -86,6 +86,9 @@ func (d *dispatcher) fillSummary(row *adminapi.Queue) (oldest int64) {
 	if d.broken {
 		row.Waiting = "delivery stopped: cannot read the index or the write-ahead log"
 	}
+	if x := d.queue.IndexStats(); len(x.Properties)+x.Scanning+x.Limited > 0 {
+		row.Selectors = (*adminapi.QueueSelectors)(&x)
+	}
 	c := d.counters
 	row.Redelivered, row.Expired, row.DeadLettered, row.Discarded = d.queue.Redelivered, c.expired, c.deadLettered, c.discarded
 	return s.Oldest

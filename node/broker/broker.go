@@ -46,7 +46,9 @@ type Broker struct {
 	lastTransaction atomic.Uint64
 	cached          queue.Budget // cached bodies of undelivered messages
 	inMemory        queue.Budget // bytes held by in-memory queues
+	indexed         queue.Budget // bytes of selector indexes
 
+	evaluations   atomic.Uint64 // selector evaluations
 	inTransaction atomic.Int64  // bytes held by open transactions
 	waiting       atomic.Int64  // bytes held by blocked sends
 	dropped       atomic.Uint64 // messages dropped from in-memory queues
@@ -78,7 +80,7 @@ func New(cfg Config) (*Broker, error) {
 	b.durables, b.scheduler, b.xa, b.maintenance = loadDurables(b, subscriptions), newScheduler(b), newXATable(b), newMaintenance(b)
 	b.admin = &Admin{b: b, store: b.store, queues: b.queues}
 	b.proposals.init(b.cfg.ProposalBytes)
-	b.cached.Max, b.inMemory.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes
+	b.cached.Max, b.inMemory.Max, b.indexed.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes, b.cfg.SelectorBytes
 	if err := b.xa.recoverAll(); err != nil {
 		b.queues.releaseSnapshot()
 		return nil, fmt.Errorf("cannot load the prepared transactions: %w", err)
@@ -137,6 +139,9 @@ type Stats struct {
 	MemoryBytes   int64  // bytes held for non-durable subscribers and temporary queues
 	Dropped       uint64 // non-persistent messages that were dropped undelivered
 
+	SelectorBytes       int64  // memory held by selector indexes
+	SelectorEvaluations uint64 // evaluations of a subscription's selector on a message
+
 	BlockedBySubscribers int    // senders that wait for a slow topic subscriber
 	EvictedSubscribers   uint64 // slow topic subscribers that were disconnected
 
@@ -160,6 +165,8 @@ func (b *Broker) Stats() Stats {
 		CachedBytes:   b.cached.Used(),
 		MemoryBytes:   b.inMemory.Used(),
 		Dropped:       b.dropped.Load(),
+
+		SelectorBytes: b.indexed.Used(), SelectorEvaluations: b.evaluations.Load(),
 
 		BlockedBySubscribers: int(b.slow.blocked.Load()),
 		EvictedSubscribers:   b.slow.evicted.Load(),

@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"sync"
 	"sync/atomic"
 
@@ -135,7 +136,7 @@ func (w *browser) browsePersistentQueue() bool {
 		return false
 	}
 	for _, l := range levels {
-		for e, err := range b.store.scanRange(l.Name, l.FirstSequence, l.NextSequence, browsePage) {
+		for e, err := range w.listCandidates(l) {
 			if err != nil {
 				b.browseFailed(w.queue, err)
 				return false
@@ -151,6 +152,34 @@ func (w *browser) browsePersistentQueue() bool {
 		}
 	}
 	return true
+}
+
+// listCandidates returns the entries of a priority level that the selector may match. It uses the
+// queue's selector index as far as one exists, and then scans.
+func (w *browser) listCandidates(l indexLevel) iter.Seq2[Entry, error] {
+	return func(yield func(Entry, error) bool) {
+		b, from := w.sub.b, l.FirstSequence
+		for d, f := b.queues.find(w.queue), w.sub.options.Selector.Filter(); d != nil && f != nil && from < l.NextSequence; {
+			d.mu.Lock()
+			seqs, next := d.queue.FindIndexed(f, l.priority, from, browsePage)
+			d.mu.Unlock()
+			if next == from {
+				break
+			}
+			found, err := b.store.lookupEntries(l.Name, seqs)
+			if err != nil {
+				yield(Entry{}, err)
+				return
+			}
+			for _, e := range found {
+				if e.Sequence >= l.NextSequence || !yield(e, nil) {
+					return
+				}
+			}
+			from = next
+		}
+		b.store.scanRange(l.Name, from, l.NextSequence, browsePage)(yield)
+	}
 }
 
 // endSize is the approximate size of the end marker's frame in bytes.

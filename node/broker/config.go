@@ -157,6 +157,7 @@ type Limits struct {
 	MemoryBytes   int64 // total size of in-memory queues; default 256 MiB
 	ProposalBytes int64 // total size of uncommitted proposals; default 256 MiB
 	WaitingBytes  int64 // total size of blocked sends; default 256 MiB
+	SelectorBytes int64 // total size of selector indexes; default 64 MiB
 }
 
 // Config configures a broker. Proposer, Index, Messages and IDPrefix are required.
@@ -228,6 +229,7 @@ func (c Config) WithDefaults() Config {
 	c.TransactionMemory = cmp.Or(c.TransactionMemory, 256<<20)
 	c.TransactionTimeout = cmp.Or(c.TransactionTimeout, 10*time.Minute)
 	c.MemoryBytes, c.ProposalBytes, c.WaitingBytes = cmp.Or(c.MemoryBytes, 256<<20), cmp.Or(c.ProposalBytes, 256<<20), cmp.Or(c.WaitingBytes, 256<<20)
+	c.SelectorBytes = cmp.Or(c.SelectorBytes, 64<<20)
 	c.CronZone = cmp.Or(c.CronZone, "UTC")
 	if c.CatchUp == nil {
 		c.CatchUp = func() {}

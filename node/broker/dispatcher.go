@@ -43,7 +43,7 @@ type dispatcher struct {
 // persistent queue.
 func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory) *dispatcher {
 	d := &dispatcher{b: b, name: name, policy: p, inMemory: memory != nil}
-	d.queue = queue.New(queue.Config{Policy: &d.policy, DeadLetters: name == p.DeadLetter.Queue,
+	d.queue = queue.New(queue.Config{Name: name, IndexBudget: &b.indexed, Policy: &d.policy, DeadLetters: name == p.DeadLetter.Queue,
 		Window: b.cfg.Window, CloneBody: b.cloner.cloneBody, Cache: &b.cached, CacheMax: b.cfg.CacheQueue, Memory: memory})
 	d.queue.Pause(memory == nil && b.store.isPaused(name))
 	return d
@@ -98,7 +98,7 @@ func (d *dispatcher) forwardEvents() {
 	}
 }
 
-// setTimer sets the timer for the next delayed redelivery.
+// setTimer sets the timer for the next call of Tick.
 func (d *dispatcher) setTimer() {
 	switch {
 	case d.due.IsZero():
@@ -175,10 +175,8 @@ func (d *dispatcher) runDispatch() {
 // wakeComposites wakes the composite subscriptions that consume from this queue, so that their
 // other queues can use the remaining prefetch.
 func (d *dispatcher) wakeComposites() {
-	for _, c := range d.queue.Consumers() {
-		if n := c.Data.(*queueConsumer).of; n != nil {
-			n.wakeParts()
-		}
+	for _, c := range d.queue.SharingConsumers() {
+		c.Data.(*queueConsumer).of.wakeParts()
 	}
 }
 
@@ -249,22 +247,32 @@ func (d *dispatcher) loadMessages(reads []queue.Read) (err error) {
 	return nil
 }
 
-// runSelectorScan evaluates a consumer's selector on candidate messages and delivers the matches.
-func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
-	if k.Scan.Limit > 0 {
-		found, err := d.scanIndex(k.Scan)
-		if err != nil {
-			return err
-		}
-		k.AddCandidates(found)
+// readCandidates reads the index entries that a selector scan needs.
+func (d *dispatcher) readCandidates(k *queue.SelectorScan) (err error) {
+	var found []queue.Entry
+	switch {
+	case k.Scan.Limit > 0:
+		found, err = d.scanIndex(k.Scan)
+	case len(k.Lookup) > 0:
+		found, err = d.b.store.lookupEntries(destination.Level(d.name, k.Scan.Priority), k.Lookup)
+	default:
+		return nil
 	}
-	selector, wanted := k.Consumer.Data.(*queueConsumer).sub.options.Selector, 0
-	for i := range k.List {
+	k.AddCandidates(found)
+	return err
+}
+
+// runSelectorScan evaluates a consumer's selector on candidate messages and delivers the matches.
+// For an index build, it computes their keys instead.
+func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
+	if err := d.readCandidates(k); err != nil {
+		return err
+	}
+	selector, matches, bytes := k.Consumer.Data.(*queueConsumer).sub.options.Selector, 0, 0
+	var p jms.Properties
+	for i := 0; i < len(k.List) && !k.ShouldStop(matches, bytes); i++ {
 		x := &k.List[i]
-		if k.ShouldStop(wanted) {
-			break
-		}
-		x.Seen = true
+		x.Seen, bytes = true, bytes+x.Size
 		if x.Content == nil {
 			e, gone, err := d.readMessage(&x.Read)
 			if err != nil {
@@ -275,8 +283,14 @@ func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
 			}
 			x.Content = &e.Message
 		}
-		if x.Wanted = selector.Matches(&jms.Properties{Message: x.Content, Redeliveries: x.Redeliveries, Queue: d.name}); x.Wanted {
-			wanted += x.Size
+		p = jms.Properties{Message: x.Content, Redeliveries: x.Redeliveries, Queue: d.name}
+		if k.Shape != nil {
+			x.Key, x.HasKey = k.Shape.KeyOf(&p)
+			continue
+		}
+		d.b.evaluations.Add(1)
+		if x.Wanted = selector.Matches(&p); x.Wanted {
+			matches++
 		}
 	}
 	var w queue.Work

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"baton/node/broker/destination"
-	"baton/node/broker/jms"
 	"baton/node/broker/selector"
 	"baton/store/record"
 )
@@ -39,11 +38,11 @@ func (ds *durables) newDurable(d Durable) *durable {
 	return x
 }
 
-func (d *durable) acceptsMessage(from *Session, m *record.Message) bool {
+func (d *durable) acceptsMessage(from *Session, m *selection) bool {
 	if d.NoLocal && from != nil && from.clientID == d.ClientID && (d.Owner == "" || d.Owner == from.login) {
 		return false
 	}
-	return d.selector == nil || d.selector.Matches(&jms.Properties{Message: m})
+	return m.matches(d.selector)
 }
 
 // durables is the table of committed durable subscriptions. It also deletes the queues of
@@ -54,7 +53,7 @@ type durables struct {
 
 	mu      sync.RWMutex // guards the fields below
 	byID    map[durableID]*durable
-	byTopic destination.Tree[*durable]
+	byTopic subscriberTable[*durable]
 	inUse   map[durableID]bool          // true while a subscription is consumed or changed
 	applied map[durableID]chan struct{} // closed when the subscription's next record is applied
 }
@@ -94,12 +93,12 @@ func (ds *durables) swapSubscription(id durableID, d *durable) (old *durable) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if old = ds.byID[id]; old != nil {
-		ds.byTopic.Remove(old.Destination, old)
+		ds.byTopic.remove(old.Destination, old, old.selector)
 		delete(ds.byID, id)
 	}
 	if d != nil {
 		ds.byID[id] = d
-		ds.byTopic.Add(d.Destination, d)
+		ds.byTopic.add(d.Destination, d, d.selector)
 	}
 	if c := ds.applied[id]; c != nil {
 		close(c)
@@ -132,9 +131,10 @@ func (ds *durables) findByQueue(queue string) (d *durable, abandoned bool) {
 func (ds *durables) appendTargets(targets []target, from *Session, topic destination.Destination, m *record.Message, original string) (_ []target, err error) {
 	ds.mu.RLock()
 	defer ds.mu.RUnlock()
-	for x := range ds.byTopic.PatternsMatching(topic.Name) {
+	selected := &selection{b: ds.b, message: m}
+	for x := range ds.byTopic.candidates(topic.Name, selected) {
 		switch {
-		case !x.acceptsMessage(from, m):
+		case !x.acceptsMessage(from, selected):
 		case x.ClientID == "":
 			if targets, err = ds.appendGroupTarget(targets, x, topic); err != nil {
 				return targets, err

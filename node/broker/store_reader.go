@@ -113,11 +113,19 @@ func (st *storeReader) scanRange(name string, from, to record.Sequence, page int
 	}
 }
 
+// lookupGapMax is the distance between two sequence numbers up to which reading the entries between
+// them is cheaper than a new index scan.
+const lookupGapMax = 8
+
 // lookupEntries returns the index entries for the given sequence numbers, skipping removed
 // messages. The numbers must be in ascending order.
 func (st *storeReader) lookupEntries(name string, seqs []record.Sequence) (found []Entry, err error) {
 	for len(seqs) > 0 {
-		list, err := st.index.Scan(name, seqs[0], min(len(seqs), bulkRecords))
+		n := 1 // one scan reads a run of nearby entries
+		for n < len(seqs) && seqs[n]-seqs[n-1] <= lookupGapMax && seqs[n]-seqs[0] < bulkRecords {
+			n++
+		}
+		list, err := st.index.Scan(name, seqs[0], int(seqs[n-1]-seqs[0])+1)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the index of %q: %w", name, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"baton/node/broker/jms"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
+	"baton/node/broker/selector"
 	"baton/store/record"
 )
 
@@ -27,7 +28,7 @@ type temporary struct {
 	slow  policy.SlowSubscriber // slow-subscriber policy of a temporary topic
 
 	mu          sync.Mutex
-	subscribers []*topicSubscriber // subscribers of a temporary topic; guarded by mu
+	subscribers selector.Set[*topicSubscriber] // subscribers of a temporary topic; guarded by mu
 
 	// invited is the set of users that received this destination as a reply address in one of their
 	// own temporary destinations.
@@ -162,10 +163,8 @@ func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOpti
 	if !t.topic {
 		return queueBinding{open: func() *dispatcher { return t.d }, filters: true}, nil
 	}
-	return s.newTopicBinding(t.name, t.destination(), o, &t.mu, func(x *topicSubscriber) { t.subscribers = append(t.subscribers, x) },
-		func(x *topicSubscriber) {
-			t.subscribers = slices.DeleteFunc(t.subscribers, func(y *topicSubscriber) bool { return y == x })
-		}), nil
+	return s.newTopicBinding(t.name, t.destination(), o, &t.mu, func(x *topicSubscriber) { t.subscribers.Add(x, o.Selector) },
+		func(x *topicSubscriber) { t.subscribers.Remove(x, o.Selector) }), nil
 }
 
 // CloseTemporaries deletes the session's temporary destinations and stops its WatchTemporaries

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
-	"baton/node/broker/jms"
 	"baton/node/broker/queue"
 	"baton/store/record"
 )
@@ -16,7 +15,7 @@ import (
 // topics holds the non-durable topic subscribers and the temporary destinations.
 type topics struct {
 	sync.RWMutex
-	subscribers destination.Tree[*topicSubscriber]
+	subscribers subscriberTable[*topicSubscriber]
 	temporary   map[string]*temporary // temporary destinations by broker-wide name
 	announced   chan struct{}         // closed and replaced when a temporary destination is created
 	watchers    map[*Session][]*watcher
@@ -41,12 +40,11 @@ type topicSubscriber struct {
 	dropped atomic.Uint64
 }
 
-func (t *topicSubscriber) acceptsMessage(p *publication) bool {
+func (t *topicSubscriber) acceptsMessage(p *publication, m *selection) bool {
 	if t.options.NoLocal && t.session == p.from {
 		return false
 	}
-	s := t.options.Selector
-	return s == nil || s.Matches(&jms.Properties{Message: p.Content})
+	return m.matches(t.options.Selector)
 }
 
 func (r *router) routeToTopic(d destination.Destination, m *record.Message, original string) (err error) {
@@ -61,7 +59,7 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 	}
 	t.RLock()
 	defer t.RUnlock()
-	for range t.subscribers.PatternsMatching(d.Name) {
+	for range t.subscribers.tree.PatternsMatching(d.Name) {
 		r.addPublication(publication{to: d, slow: r.b.policyFor(d).SlowSubscriber}, m, original)
 		limit = trackedSubscribed
 		break
@@ -73,11 +71,12 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 // eachSubscriber calls f for each subscriber that accepts p. It holds the lock of the subscriber
 // list during the calls.
 func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
+	m := &selection{b: b, message: p.Content}
 	if t := p.temp; t != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		for _, sub := range t.subscribers {
-			if sub.acceptsMessage(p) {
+		for sub := range t.subscribers.Candidates(m.properties) {
+			if sub.acceptsMessage(p, m) {
 				f(sub)
 			}
 		}
@@ -85,8 +84,8 @@ func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
 	}
 	b.topics.RLock()
 	defer b.topics.RUnlock()
-	for sub := range b.topics.subscribers.PatternsMatching(p.to.Name) {
-		if sub.acceptsMessage(p) {
+	for sub := range b.topics.subscribers.candidates(p.to.Name, m) {
+		if sub.acceptsMessage(p, m) {
 			f(sub)
 		}
 	}
@@ -94,8 +93,8 @@ func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
 
 func (s *Session) subscribeTopic(d destination.Destination, o *SubscribeOptions) queueBinding {
 	t := &s.b.topics
-	return s.newTopicBinding(d.String(), d, o, t, func(x *topicSubscriber) { t.subscribers.Add(d.Name, x) },
-		func(x *topicSubscriber) { t.subscribers.Remove(d.Name, x) })
+	return s.newTopicBinding(d.String(), d, o, t, func(x *topicSubscriber) { t.subscribers.add(d.Name, x, o.Selector) },
+		func(x *topicSubscriber) { t.subscribers.remove(d.Name, x, o.Selector) })
 }
 
 // newTopicBinding creates a subscriber's in-memory queue. The join and leave callbacks run when the

@@ -220,11 +220,15 @@ func (a *Admin) Topics() []adminapi.Topic {
 // listSubscribers returns the non-durable subscribers of all regular and temporary topics.
 func (t *topics) listSubscribers() []*topicSubscriber {
 	t.RLock()
-	list, temporaries := slices.Collect(t.subscribers.Matching(">")), slices.Collect(maps.Values(t.temporary))
+	var list []*topicSubscriber
+	for set := range t.subscribers.tree.Matching(">") {
+		list = append(list, set.All()...)
+	}
+	temporaries := slices.Collect(maps.Values(t.temporary))
 	t.RUnlock()
 	for _, x := range temporaries {
 		x.mu.Lock()
-		list = append(list, x.subscribers...)
+		list = append(list, x.subscribers.All()...)
 		x.mu.Unlock()
 	}
 	return list

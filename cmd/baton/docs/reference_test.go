@@ -133,6 +133,7 @@ func resetMemoryDefaults(flags *pflag.FlagSet) {
 		"body-memory": l.Server.BodyMemory, "output-memory": l.Server.OutputMemory,
 		"transaction-memory": l.Broker.TransactionMemory, "topic-memory": l.Broker.MemoryBytes,
 		"proposal-memory": l.Broker.ProposalBytes, "waiting-memory": l.Broker.WaitingBytes,
+		"selector-memory":      l.Broker.SelectorBytes,
 		"max-transaction-size": l.Broker.TransactionBytes,
 	} {
 		if f := flags.Lookup(name); f != nil {
@@ -204,7 +205,7 @@ func (sampleNode) Topics() ([]adminapi.Topic, error) {
 	return []adminapi.Topic{{Name: "prices"}}, nil
 }
 func (sampleNode) Queues() []adminapi.Queue {
-	return []adminapi.Queue{{Name: "orders", Alarms: []adminapi.Alarm{{Kind: "messages"}}}}
+	return []adminapi.Queue{{Name: "orders", Selectors: &adminapi.QueueSelectors{}, Alarms: []adminapi.Alarm{{Kind: "messages"}}}}
 }
 
 type metric struct {

@@ -82,6 +82,7 @@ func (q queueInfo) print(w io.Writer) error {
 	if q.Paused {
 		state = "paused"
 	}
+	selectors, indexes := describeSelectors(q.Selectors)
 	t := cli.NewTable(w)
 	for _, row := range [][2]any{
 		{"Queue", q.Label()},
@@ -99,6 +100,8 @@ func (q queueInfo) print(w io.Writer) error {
 		{"Duplicates rejected", q.Duplicates},
 		{"Since last election", fmt.Sprintf("%d redelivered, %d expired, %d dead-lettered", q.Redelivered, q.Expired, q.DeadLettered)},
 		{"Consumers", q.Consumers},
+		{"Selectors", selectors},
+		{"Selector indexes", indexes},
 		{"Not delivering", q.Waiting},
 		{"Producers blocked", q.Blocked},
 		{"Alarms", q.AlarmText()},
@@ -112,6 +115,25 @@ func (q queueInfo) print(w io.Writer) error {
 	}
 	fmt.Fprintln(w)
 	return printClients(w, q.Clients)
+}
+
+// describeSelectors returns the selector rows of baton queue info. An empty row is omitted.
+func describeSelectors(s *adminapi.QueueSelectors) (consumers, indexes string) {
+	if s == nil {
+		return "", ""
+	}
+	consumers = fmt.Sprintf("%d indexed, %d scanning", s.Indexed, s.Scanning+s.Limited)
+	if s.Limited > 0 {
+		consumers += fmt.Sprintf(" (%d at --selector-memory or the index limit)", s.Limited)
+	}
+	var names []string
+	for _, properties := range s.Properties {
+		names = append(names, strings.Join(properties, "+"))
+	}
+	if len(names) > 0 {
+		indexes = fmt.Sprintf("%s (%d bytes)", strings.Join(names, ", "), s.Bytes)
+	}
+	return consumers, indexes
 }
 
 func pauseCommand() *cobra.Command {

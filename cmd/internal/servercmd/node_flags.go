@@ -104,4 +104,5 @@ func addLimitFlags(c *cobra.Command, l *node.Limits) {
 	size(&b.MemoryBytes, "topic-memory", "memory for messages in topics and temporary queues; at the limit, the slow-subscriber policy applies")
 	size(&b.ProposalBytes, "proposal-memory", "memory for uncommitted writes; at the limit, producers wait")
 	size(&b.WaitingBytes, "waiting-memory", "memory for sends that wait for space in a full queue; at the limit, producers get an error")
+	size(&b.SelectorBytes, "selector-memory", "memory for the selector indexes of all queues; at the limit, consumers with selectors scan")
 }

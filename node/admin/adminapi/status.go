@@ -294,6 +294,9 @@ type Clients struct {
 	// EvictedSubscribers is the number of slow topic subscribers that were disconnected since this
 	// node became leader.
 	EvictedSubscribers uint64 `json:"evicted_subscribers,omitempty"`
+	// SelectorEvaluations counts the evaluations of a selector on a message since this node became
+	// leader. It excludes browsers.
+	SelectorEvaluations uint64 `json:"selector_evaluations,omitempty"`
 
 	Memory ClientMemory `json:"memory"`
 }
@@ -305,7 +308,8 @@ type ClientMemory struct {
 	Outputs      int64 `json:"outputs"` // buffered output in excess of 16 KiB per client
 	Topics       int64 `json:"topics"`
 	Proposals    int64 `json:"proposals"`
-	Waiting      int64 `json:"waiting"` // sends blocked by flow control
+	Waiting      int64 `json:"waiting"`   // sends blocked by flow control
+	Selectors    int64 `json:"selectors"` // selector indexes
 }
 
 // Counters holds a node's totals. Enqueued and Acked come from the index and survive restarts. The
@@ -395,6 +399,17 @@ type Queue struct {
 	// Symptom is the kind of the queue's most important symptom, if it has one. See
 	// problem.QueueStatus.
 	Symptom string `json:"symptom,omitempty"`
+
+	Selectors *QueueSelectors `json:"selectors,omitempty"` // nil without selector consumers and indexes
+}
+
+// QueueSelectors describes the selector indexes of a queue and the consumers that have selectors.
+type QueueSelectors struct {
+	Bytes      int64      `json:"index_bytes"`
+	Properties [][]string `json:"indexes,omitempty"` // the properties of each index
+	Indexed    int        `json:"indexed_consumers"`
+	Scanning   int        `json:"scanning_consumers"` // consumers whose selectors cannot be indexed
+	Limited    int        `json:"limited_consumers"`  // consumers that scan because an index limit was reached
 }
 
 // Alarm is an exceeded threshold of a queue's policy.

@@ -59,7 +59,8 @@ var (
 	rejectedConnections = newDesc("stomp_connections_refused_total", "Total number of client connections rejected by a connection limit since this node became leader.")
 	slowBlocked         = newDesc("topic_blocked_producers", "Number of producers blocked by a slow topic subscriber.")
 	slowEvicted         = newDesc("topic_subscribers_disconnected_total", "Total number of slow topic subscribers disconnected by policy since this node became leader.")
-	clientBytes         = newDesc("client_memory_bytes", "Memory used for clients in bytes, by use: bodies, transactions, outputs, topics, proposals or waiting.", "use")
+	clientBytes         = newDesc("client_memory_bytes", "Memory used for clients in bytes, by use: bodies, transactions, outputs, topics, proposals, waiting or selectors.", "use")
+	evaluations         = newDesc("selector_evaluations_total", "Total number of times that a subscription's selector was evaluated on a message since this node became leader.")
 	counter             = newDesc("messages_total", "Total number of messages, by event: enqueued, delivered, acked, receipts or dropped.", "event")
 	commits             = newDesc("store_events_total", "Total number of write-ahead log operations, by event: batch, flush or commit.", "event")
 	commitTime          = newDesc("commit_seconds", "Recent commit latency in seconds, from proposal to commit, by quantile.", "quantile")
@@ -114,8 +115,9 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	count(rejectedConnections, s.Clients.Refused)
 	gauge(slowBlocked, float64(s.Clients.BlockedBySubscribers))
 	count(slowEvicted, s.Clients.EvictedSubscribers)
+	count(evaluations, s.Clients.SelectorEvaluations)
 	m := s.Clients.Memory
-	for use, v := range map[string]int64{"bodies": m.Bodies, "transactions": m.Transactions, "outputs": m.Outputs, "topics": m.Topics, "proposals": m.Proposals, "waiting": m.Waiting} {
+	for use, v := range map[string]int64{"bodies": m.Bodies, "transactions": m.Transactions, "outputs": m.Outputs, "topics": m.Topics, "proposals": m.Proposals, "waiting": m.Waiting, "selectors": m.Selectors} {
 		gauge(clientBytes, float64(v), use)
 	}
 	for event, v := range map[string]uint64{"enqueued": s.Counters.Enqueued, "acked": s.Counters.Acked,

@@ -29,6 +29,9 @@ var (
 	waiting      = newDesc("queue_waiting", "Whether delivery from the queue is stalled (1) or not (0). GET /v1/queues shows the reason.", "queue")
 	blocked      = newDesc("queue_blocked", "Whether flow control blocks the queue's producers (1) or not (0). GET /v1/queues shows the reason.", "queue")
 
+	indexBytes = newDesc("queue_selector_index_bytes", "Memory used by the queue's selector indexes in bytes. Reported only for queues with selectors.", "queue")
+	selectors  = newDesc("queue_selector_consumers", "Number of consumers with selectors, by mode: indexed, scanning (the selector cannot be indexed) or limited (an index limit was reached).", "queue", "mode")
+
 	alarmed = newDesc("queue_alarm", "Set to 1 while the queue exceeds an alarm threshold, by alarm: messages, oldest or no-consumer.", "queue", "alarm")
 
 	queueCount    = newDesc("queues", "Number of queues.")
@@ -99,6 +102,12 @@ func (c collector) collectQueues(gauge func(*description, float64, ...string), c
 		count(expired, q.Expired, label)
 		count(deadLettered, q.DeadLettered, label)
 		count(discarded, q.Discarded, label)
+		if s := q.Selectors; s != nil {
+			gauge(indexBytes, float64(s.Bytes), label)
+			gauge(selectors, float64(s.Indexed), label, "indexed")
+			gauge(selectors, float64(s.Scanning), label, "scanning")
+			gauge(selectors, float64(s.Limited), label, "limited")
+		}
 	}
 	c.collectAlarms(gauge, all)
 	var restDepth, restBytes uint64

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 )
 
 type assignResult uint8
@@ -62,17 +63,17 @@ func (c *Consumer) reserveCredit(size int) bool {
 // nextConsumer returns the next consumer that can take size bytes, or nil. It goes round-robin
 // within each priority, starting with the highest.
 func (q *Queue) nextConsumer(size int) *Consumer {
-	for from := 0; from < len(q.consumers); {
+	for from := 0; from < len(q.plain); {
 		to := from + 1
-		for to < len(q.consumers) && q.consumers[to].Priority == q.consumers[from].Priority {
+		for to < len(q.plain) && q.plain[to].Priority == q.plain[from].Priority {
 			to++
 		}
-		equals := q.consumers[from:to]
+		equals := q.plain[from:to]
 		turn := &equals[0].turn // each consumer priority has its own round-robin position
 		for range equals {
 			c := equals[*turn%len(equals)]
 			*turn++
-			if c.hasCredit && !c.Selective && c.reserveCredit(size) {
+			if c.hasCredit && c.reserveCredit(size) {
 				return c
 			}
 		}
@@ -84,16 +85,24 @@ func (q *Queue) nextConsumer(size int) *Consumer {
 // Add attaches a consumer to the queue. It receives nothing until Unblock.
 func (q *Queue) Add(c *Consumer) {
 	c.q, c.attached = q, true
-	i, _ := slices.BinarySearchFunc(q.consumers, c, func(x, c *Consumer) int {
-		return cmp.Or(cmp.Compare(c.Priority, x.Priority), -1)
-	})
-	q.consumers = slices.Insert(q.consumers, i, c)
+	q.consumers = insertByPriority(q.consumers, c)
 	if c.Selective {
-		q.selective = append(q.selective, c)
-		c.cursor.reset()
+		q.addSelective(c)
+	} else {
+		q.plain = insertByPriority(q.plain, c)
+	}
+	if c.SharedPrefetch {
+		q.sharing = append(q.sharing, c)
 	}
 	q.chooseExclusive()
 	c.updateCredit()
+}
+
+func insertByPriority(list []*Consumer, c *Consumer) []*Consumer {
+	i, _ := slices.BinarySearchFunc(list, c, func(x, c *Consumer) int {
+		return cmp.Or(cmp.Compare(c.Priority, x.Priority), -1)
+	})
+	return slices.Insert(list, i, c)
 }
 
 // Pause stops or resumes delivery. Messages in flight are not recalled.
@@ -104,10 +113,17 @@ func (q *Queue) Pause(paused bool) {
 	}
 }
 
-func (q *Queue) detachConsumer(c *Consumer) {
+func (q *Queue) detachConsumer(c *Consumer, now time.Time) {
 	is := func(x *Consumer) bool { return x == c }
 	q.consumers = slices.DeleteFunc(q.consumers, is)
-	q.selective = slices.DeleteFunc(q.selective, is)
+	if c.Selective {
+		q.removeSelective(c, now)
+	} else {
+		q.plain = slices.DeleteFunc(q.plain, is)
+	}
+	if c.SharedPrefetch {
+		q.sharing = slices.DeleteFunc(q.sharing, is)
+	}
 	maps.DeleteFunc(q.groups, func(_ int32, owner *Consumer) bool { return owner == c })
 	c.attached = false
 	q.chooseExclusive()

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+
+	"baton/node/broker/selector"
 )
 
 // ErrUnknown means that a reference does not match an unacknowledged message of the consumer.
@@ -24,12 +26,13 @@ type Credit interface {
 type Options struct {
 	Name       string // client name for dead-letter causes; may be empty
 	Credit     Credit
-	Prefetch   int  // maximum number of messages in flight
-	AckWindow  int  // maximum number of uncommitted acks
-	Cumulative bool // an ack or nack also covers all earlier deliveries
-	Priority   int  // consumers with higher values are served first
-	Exclusive  bool // the consumer requests exclusive delivery
-	Selective  bool // the consumer has a selector; see SelectorScan
+	Prefetch   int              // maximum number of messages in flight
+	AckWindow  int              // maximum number of uncommitted acks
+	Cumulative bool             // an ack or nack also covers all earlier deliveries
+	Priority   int              // consumers with higher values are served first
+	Exclusive  bool             // the consumer requests exclusive delivery
+	Selective  bool             // the consumer has a selector; see SelectorScan
+	Filter     *selector.Filter // indexable part of that selector; may be nil
 
 	SharedPrefetch bool // Credit also enforces a prefetch that other queues share
 }
@@ -263,6 +266,7 @@ func (c *Consumer) updateCredit() {
 	c.hasCredit = has
 	switch {
 	case c.Selective:
+		c.wake()
 	case has:
 		c.q.withCredit++
 	default:

@@ -49,7 +49,7 @@ func newRead(m *Message) Read { return Read{m, m.Priority, m.Entry} }
 // Ready reports whether Next may return work. Once the queue is idle, only a change to the queue
 // can create more work.
 func (q *Queue) Ready() bool {
-	return q.withCredit > 0 && q.hasWork() || len(q.selective) > 0 && q.nextSelective() != nil
+	return q.withCredit > 0 && q.hasWork() || hasRunnable(&q.cheap) || hasRunnable(&q.costly)
 }
 
 func (q *Queue) hasWork() bool { return slices.ContainsFunc(q.levels, (*level).hasWork) }
@@ -59,8 +59,9 @@ func (q *Queue) hasWork() bool { return slices.ContainsFunc(q.levels, (*level).h
 func (q *Queue) Next(now int64, w *Work) {
 	clear(w.Deliveries)
 	*w = Work{Deliveries: w.Deliveries[:0]}
+	q.yieldTurns = max(q.yieldTurns-1, 0)
 	if q.selectorFirst = !q.selectorFirst; q.selectorFirst { // consumers with and without selectors take turns
-		if c := q.nextSelective(); c != nil {
+		if c := q.nextSelective(false); c != nil {
 			w.SelectorScan = q.beginSelectorScan(c)
 			return
 		}
@@ -68,7 +69,7 @@ func (q *Queue) Next(now int64, w *Work) {
 	if q.assignMessages(now, w); !w.Idle() {
 		return
 	}
-	if c := q.nextSelective(); c != nil {
+	if c := q.nextSelective(true); c != nil {
 		w.SelectorScan = q.beginSelectorScan(c)
 	}
 }
@@ -170,7 +171,7 @@ func (r *rateCounter) count(now int64) int {
 // the consumers' free prefetch limit their number.
 func (q *Queue) pendingReads(l *level, i int) []Read {
 	room := 0
-	for _, c := range q.consumers {
+	for _, c := range q.plain {
 		if c.hasCredit {
 			room += c.freePrefetch()
 		}
@@ -201,10 +202,13 @@ func (q *Queue) Loaded(r Read, content *record.Message) bool {
 // commits after its proposal timed out.
 func (q *Queue) MarkMissing(r Read) { q.Acked(r.Priority, []record.Sequence{r.Sequence}) }
 
-// Due returns the time at which to call Tick, or the zero time if no redelivery is delayed.
-func (q *Queue) Due() time.Time {
-	if len(q.deferred) == 0 {
-		return time.Time{}
+// Due returns the time at which to call Tick, or the zero time if no call is needed.
+func (q *Queue) Due() (due time.Time) {
+	if x := q.oldestUnusedIndex(); x != nil {
+		due = x.expires
 	}
-	return q.deferred[0].until
+	if len(q.deferred) > 0 && (due.IsZero() || q.deferred[0].until.Before(due)) {
+		due = q.deferred[0].until
+	}
+	return due
 }

@@ -40,4 +40,16 @@
 // message until that consumer leaves or the group ends. Messages for a busy group are skipped,
 // within the window. A consumer with a selector scans the queue independently of the window and
 // examines each message once.
+//
+// # Selector indexes
+//
+// Consumers whose selectors have a [selector.Filter] of the same shape share an index. It maps the
+// key of a message to its sequence number, and to the consumers that select that key. The index
+// only excludes messages: the caller still evaluates the selector on each candidate. Indexed and
+// scanning consumers use the same cursor, so they receive the same messages in the same order.
+//
+// An index covers a prefix of each priority level. Its consumers extend the prefix in short steps,
+// and Enqueued keeps a complete index current. If Config.IndexBudget is exhausted, the prefix stops
+// growing and the consumers scan the remainder. An index is not stored; a new leader builds it
+// again on first use.
 package queue

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/broker/jms"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/store/record"
@@ -141,6 +142,16 @@ func (w *harness) look(k *queue.SelectorScan, between func()) {
 		between()
 		k.AddCandidates(found)
 	}
+	if len(k.Lookup) > 0 {
+		var found []queue.Entry
+		for _, s := range k.Lookup {
+			if at := (key{k.Scan.Priority, s}); w.live[at] != nil {
+				found = append(found, w.entry(at))
+			}
+		}
+		between()
+		k.AddCandidates(found)
+	}
 	for i := range k.List {
 		x := &k.List[i]
 		between()
@@ -148,6 +159,10 @@ func (w *harness) look(k *queue.SelectorScan, between func()) {
 			x.Content = w.live[key{x.Priority, x.Sequence}]
 		}
 		x.Seen = true
+		if k.Shape != nil && x.Content != nil {
+			x.Key, x.HasKey = k.Shape.KeyOf(&jms.Properties{Message: x.Content})
+			continue
+		}
 		x.Wanted = x.Content != nil && k.Consumer.Data.(*client).wants(x.Content)
 	}
 }

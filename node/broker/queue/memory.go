@@ -21,6 +21,19 @@ type Budget struct {
 // Used returns the number of bytes in use.
 func (b *Budget) Used() int64 { return b.used.Load() }
 
+// reserve adds n bytes to the usage, unless that would exceed the limit.
+func (b *Budget) reserve(n int64) bool {
+	for {
+		used := b.Used()
+		if used+n > b.Max {
+			return false
+		}
+		if b.used.CompareAndSwap(used, used+n) {
+			return true
+		}
+	}
+}
+
 // exceedsShare reports whether an in-memory queue of this size uses too much of the budget. A queue
 // may be as large as half the budget minus the total usage of all queues. The other half is
 // reserved so that each queue can keep its newest message.
@@ -61,7 +74,7 @@ type Payload struct {
 // Fits reports whether an in-memory queue has the requested capacity. An empty queue accepts even a
 // request that exceeds its limits, because waiting would not help.
 func (q *Queue) Fits(d Demand) bool {
-	if n := q.countUndelivered() + q.reserved.messages; n > 0 && n+d.Messages-q.freePrefetch() > d.Limit {
+	if n := q.countUndelivered() + q.reserved.messages; n > 0 && n+d.Messages > d.Limit && n+d.Messages-q.freePrefetch() > d.Limit {
 		return false
 	}
 	b, has := q.cfg.Memory.Budget, q.used+q.reserved.bytes
@@ -123,6 +136,7 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 		priority = destination.PriorityNormal
 	}
 	l := q.ensureLevel(priority, 1)
+	q.indexMessage(l, l.last+1, m)
 	l.last++
 	l.next = l.last + 1
 	x := newMessage(l, Entry{Sequence: l.last, Size: p.Size, Timestamp: m.Timestamp, Deadline: m.Deadline})
@@ -202,6 +216,7 @@ func (q *Queue) freePayload(m *Message) {
 	if m.payload == nil {
 		return
 	}
+	q.unindexMessage(m.level, m.Sequence)
 	q.used -= m.Size
 	if m.payload.users.Add(-1) == 0 {
 		q.cfg.Memory.Budget.used.Add(int64(-m.Size))
@@ -266,6 +281,9 @@ func (q *Queue) Discard() {
 		for _, m := range l.notWaiting {
 			q.freePayload(m)
 		}
+	}
+	for len(q.indexes) > 0 {
+		q.dropIndex(q.indexes[0])
 	}
 	q.levels, q.deferred = nil, nil
 }

@@ -78,7 +78,10 @@ func (m *model) step() {
 		if !m.strict && rng.IntN(3) == 0 {
 			x = grouped(strconv.Itoa(rng.IntN(4)))
 		}
+		x.Headers = append(x.Headers, record.HeaderField{Name: "k", Value: strconv.Itoa(rng.IntN(3))})
 		w.enqueue([]uint8{4, 4, 4, 0, 9}[rng.IntN(5)], x)
+	case n < 32 && len(m.clients) < 6 && !m.strict:
+		m.clients = append(m.clients, w.selectText(fmt.Sprint("k = ", rng.IntN(3)), 1+rng.IntN(12)))
 	case n < 35 && len(m.clients) < 6:
 		c := w.consumer(1+rng.IntN(12), func(o *queue.Options) {
 			o.Priority, o.AckWindow = rng.IntN(2), 1+rng.IntN(20)
@@ -240,7 +243,9 @@ func TestQueueMatchesModel(t *testing.T) {
 	for run := range runs {
 		name := fmt.Sprintf("BATON_SEED=%d", seed+uint64(run))
 		m := &model{rng: rand.New(rand.NewPCG(seed+uint64(run), 0)), with: map[string]*client{}, acked: map[string]bool{}, later: map[string]bool{}, strict: run%2 == 0}
-		m.w = newHarness(t, func(c *queue.Config) { c.Window = 1 + m.rng.IntN(20) })
+		m.w = newHarness(t, func(c *queue.Config) {
+			c.Window, c.IndexBudget = 1+m.rng.IntN(20), &queue.Budget{Max: 1 << (12 + run%3)}
+		})
 		m.w.policy.Redelivery.Max = -1
 		m.w.policy.Redelivery.Delay = time.Duration(m.rng.IntN(2)) * time.Second
 		m.w.delivered = m.delivered
@@ -281,6 +286,10 @@ func (m *model) history() {
 		m.outcome()
 	}
 	c := m.w.consumer(1 << 20)
+	if !m.strict && m.rng.IntN(2) == 0 { // the index must still contain every message
+		m.w.q.Remove(c.Consumer, queue.Left, queue.All, m.w.now)
+		c = m.w.selectText("k = 0 OR k = 1 OR k = 2", 1<<20)
+	}
 	m.w.now = m.w.now.Add(time.Hour)
 	m.w.q.Tick(m.w.now)
 	m.w.run(nil)

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"slices"
 
+	"baton/node/broker/jms"
 	"baton/node/broker/policy"
 	"baton/store/record"
 )
 
 // Config configures a Queue.
 type Config struct {
+	Name   string // queue name, as selectors see it in JMSDestination
 	Policy *policy.Policy
 	// DeadLetters is true if the queue is its own dead-letter queue. Its messages are then removed
 	// only by acknowledgement or expiry.
@@ -18,6 +20,7 @@ type Config struct {
 	Cache       *Budget // budget for cached contents, shared by all queues
 	CacheMax    int64   // maximum bytes of cached contents in this queue
 	Memory      *Memory // settings of an in-memory queue; nil for a persistent queue
+	IndexBudget *Budget // budget for selector indexes, shared by all queues; nil disables them
 	// CloneBody returns a read-only copy of a body for the cache. The default is bytes.Clone.
 	CloneBody func([]byte) []byte
 }
@@ -27,14 +30,23 @@ type Queue struct {
 	cfg    Config
 	levels []*level // sorted by descending priority
 
-	consumers     []*Consumer // sorted by descending priority, then by arrival
+	consumers  []*Consumer // sorted by descending priority, then by arrival
+	plain      []*Consumer // consumers without a selector, in the same order
+	sharing    []*Consumer // consumers with Options.SharedPrefetch
+	exclusive  *Consumer   // the active exclusive consumer, or nil
+	groups     map[int32]*Consumer
+	withCredit int // number of consumers without selectors that can take a message
+	paused     bool
+
 	selective     []*Consumer // consumers that have a selector
-	exclusive     *Consumer   // the active exclusive consumer, or nil
-	groups        map[int32]*Consumer
-	selectorTurn  int
-	selectorFirst bool // alternates selector scans with ordinary assignment
-	withCredit    int  // number of consumers without selectors that can take a message
-	paused        bool
+	unindexed     rotation    // selector consumers that have no index
+	indexes       []*selectorIndex
+	properties    jms.Properties // scratch space of indexMessage
+	cheap, costly []*Consumer    // selector consumers that may have work; see selectorCursor.costly
+	examining     *Consumer      // consumer of the running SelectorScan, or nil
+	selectorFirst bool           // alternates selector scans with ordinary assignment
+	costlyFirst   bool           // alternates costly consumers with cheap ones
+	yieldTurns    int            // calls of Next in which costly consumers yield to other work
 
 	deferred  []*Message // delayed redeliveries, sorted by Message.until
 	deadline  int64      // earliest expiry among recently requeued messages; see TakeDeadline
@@ -99,6 +111,7 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	if e.Sequence <= l.last {
 		return // the message was already in the index when Load ran
 	}
+	q.indexMessage(l, e.Sequence, content)
 	l.last = e.Sequence
 	if l.findMessage(e.Sequence) != nil { // a scan found the message before the applier reported it
 		if e.Sequence == l.next && l.removed == nil {
@@ -131,6 +144,7 @@ func (q *Queue) Acked(priority uint8, seqs []record.Sequence) {
 		return
 	}
 	for _, s := range seqs {
+		q.unindexMessage(l, s)
 		if l.removed != nil && s >= l.next {
 			l.removed[s] = struct{}{}
 		}
@@ -183,6 +197,12 @@ func (q *Queue) Moved(priority uint8, s record.Sequence, at record.Position) {
 func (q *Queue) DropLevel(priority uint8) {
 	if l := q.findLevel(priority); l != nil && l.removed == nil && len(l.waiting)+len(l.notWaiting) == 0 {
 		q.levels = slices.DeleteFunc(q.levels, func(x *level) bool { return x == l })
+		for _, x := range q.indexes {
+			q.dropPostings(x, l)
+		}
+		for _, c := range q.selective {
+			delete(c.cursor.levels, l)
+		}
 	}
 }
 

@@ -1,168 +1,385 @@
 package queue
 
 import (
+	"cmp"
 	"slices"
 
+	"baton/node/broker/selector"
 	"baton/store/record"
 )
 
 const (
 	selectorScanMax      = 128     // maximum messages per selector scan
-	selectorScanBytesMax = 1 << 20 // bytes of matching messages at which a selector scan stops
+	selectorScanBytesMax = 1 << 20 // bytes of examined messages at which a selector scan stops
+	lookupMin            = 16      // minimum messages per lookup in a selector index
+	// missesPerTurn converts the cost of a selector scan into turns of Next. After a scan, costly
+	// consumers yield one turn to other work for each missesPerTurn messages that did not match.
+	missesPerTurn = 8
 )
 
-// A selectorCursor records how far a consumer with a selector has scanned the queue. The consumer
+// A selectorCursor records how far a consumer with a selector has examined the queue. The consumer
 // examines each message once, in queue order, and is not limited by Config.Window. Skipped messages
 // do not affect other consumers.
 type selectorCursor struct {
-	next     map[*level]record.Sequence // first unexamined sequence number of each priority level
-	requeued []*Message                 // requeued messages that the cursor has already passed
-	passed   bool                       // a match was skipped because another consumer owns its group
-	resets   int                        // number of resets, to detect stale scans
+	index  *selectorIndex // nil if the consumer scans
+	keys   []shortKey     // keys that the consumer selects in index; sorted and unique
+	levels map[*level]*levelCursor
+	passed bool // a match was skipped because another consumer owns its group
+	resets int  // number of resets, to detect stale scans
+	listed bool // the consumer is in Queue.cheap or Queue.costly
+	costly bool // the consumer's last scan examined many messages that did not match
 }
 
-func (v *selectorCursor) reset() {
-	*v = selectorCursor{next: map[*level]record.Sequence{}, resets: v.resets + 1}
+type levelCursor struct {
+	next     record.Sequence   // first unexamined sequence number
+	requeued []record.Sequence // sorted messages that were requeued after the cursor passed them
+}
+
+func (v *selectorCursor) at(l *level) *levelCursor {
+	if v.levels[l] == nil {
+		v.levels[l] = &levelCursor{next: 1}
+	}
+	return v.levels[l]
+}
+
+func (c *Consumer) resetCursor() {
+	c.cursor.levels, c.cursor.passed = map[*level]*levelCursor{}, false
+	c.cursor.resets++
+	c.wake()
+}
+
+// wake lists a selector consumer that may have work. Next considers only listed consumers.
+func (c *Consumer) wake() {
+	if c.cursor.listed || !c.hasCredit || !c.attached {
+		return
+	}
+	list := &c.q.cheap
+	if c.cursor.costly {
+		list = &c.q.costly
+	}
+	*list, c.cursor.listed = append(*list, c), true
 }
 
 // rescanGroups resets the cursors that skipped a message because of its group.
 func (q *Queue) rescanGroups() {
 	for _, c := range q.selective {
 		if c.cursor.passed {
-			c.cursor.reset()
+			c.resetCursor()
 		}
 	}
 }
 
-// offerRequeued offers a requeued message to the selector consumers whose cursors have passed it.
+// eachCandidate calls f for the selector consumers that may select a message.
+func (q *Queue) eachCandidate(m *Message, f func(*Consumer)) {
+	q.unindexed.each(f)
+	q.eachIndexedCandidate(m.level, m.Sequence, f)
+}
+
+// offerRequeued offers a requeued message to the selector consumers.
 func (q *Queue) offerRequeued(m *Message) {
-	for _, c := range q.selective {
-		if m.Sequence >= c.cursor.next[m.level] {
-			continue
+	l := m.level
+	q.eachCandidate(m, func(c *Consumer) {
+		c.wake()
+		v := c.cursor.at(l)
+		if m.Sequence >= v.next && c != q.examining { // a running scan may be about to pass the message
+			return
 		}
-		if len(c.cursor.requeued) > 2*len(m.level.waiting)+selectorScanMax {
-			c.cursor.requeued = slices.DeleteFunc(c.cursor.requeued, func(x *Message) bool { return x.state != waiting })
+		if len(v.requeued) > 2*len(l.waiting)+selectorScanMax {
+			v.requeued = slices.DeleteFunc(v.requeued, func(s record.Sequence) bool { _, is := l.searchWaiting(s); return !is })
 		}
-		c.cursor.requeued = append(c.cursor.requeued, m)
+		v.addRequeued(m.Sequence)
+	})
+}
+
+func (v *levelCursor) addRequeued(s record.Sequence) {
+	if i, found := slices.BinarySearch(v.requeued, s); !found {
+		v.requeued = slices.Insert(v.requeued, i, s)
 	}
 }
 
-// nextSelective returns a selector consumer that has credit and unexamined messages, or nil.
-func (q *Queue) nextSelective() *Consumer {
-	for range q.selective {
-		q.selectorTurn++
-		if c := q.selective[q.selectorTurn%len(q.selective)]; c.hasCredit && c.hasUnexamined() {
-			return c
+// rewindCursors makes the selector consumers examine a message again that the queue does not track.
+func (q *Queue) rewindCursors(m *Message) {
+	q.eachCandidate(m, func(c *Consumer) {
+		v := c.cursor.at(m.level)
+		v.next = min(v.next, m.Sequence)
+		c.cursor.resets++ // a running scan may have skipped the message
+		c.wake()
+	})
+}
+
+// hasRunnable removes consumers without work from the head of a list, and reports whether a
+// consumer remains.
+func hasRunnable(list *[]*Consumer) bool {
+	for len(*list) > 0 {
+		if c := (*list)[0]; c.hasCredit && c.hasUnexamined() {
+			return true
+		}
+		popConsumer(list)
+	}
+	return false
+}
+
+func popConsumer(list *[]*Consumer) *Consumer {
+	c := (*list)[0]
+	(*list)[0], *list = nil, (*list)[1:]
+	c.cursor.listed = false
+	return c
+}
+
+// nextSelective returns a selector consumer that has credit and unexamined messages, or nil. Cheap
+// and costly consumers take turns, unless the costly ones must yield. idle is true if the queue has
+// no work for consumers without selectors.
+func (q *Queue) nextSelective(idle bool) *Consumer {
+	cheap := hasRunnable(&q.cheap)
+	if (q.yieldTurns == 0 && (q.costlyFirst || !cheap) || idle && !cheap) && hasRunnable(&q.costly) {
+		q.costlyFirst = false
+		return popConsumer(&q.costly)
+	}
+	if !cheap {
+		return nil
+	}
+	q.costlyFirst = true
+	return popConsumer(&q.cheap)
+}
+
+func (c *Consumer) hasUnexamined() bool { return c.unexaminedLevel() != nil }
+
+// unexaminedLevel returns the highest priority level that may have a message for c, or nil. It
+// moves the cursor past the messages that the consumer's index excludes.
+func (c *Consumer) unexaminedLevel() *level {
+	for _, l := range c.q.levels {
+		v, x := c.cursor.at(l), c.cursor.index
+		if len(v.requeued) > 0 {
+			return l
+		}
+		if x != nil && c != c.q.examining {
+			if p := x.postingsOf(l); v.next < p.next {
+				if found := p.find(c.cursor.keys, v.next, 1, l.notWaiting); len(found) > 0 {
+					v.next = found[0]
+					return l
+				}
+				v.next = p.next
+			}
+		}
+		if v.next <= l.last && l.hasUndeliveredFrom(v.next) {
+			return l
 		}
 	}
 	return nil
 }
 
-func (c *Consumer) hasUnexamined() bool {
-	return len(c.cursor.requeued) > 0 || slices.ContainsFunc(c.q.levels, func(l *level) bool {
-		from := c.cursor.next[l]
-		return l.last > 0 && from <= l.last && l.hasUndeliveredFrom(from)
-	})
-}
-
 // A SelectorScan lists candidate messages for a consumer with a selector. The caller processes it
 // in three steps:
-//   - If the Scan field is set, read the index and pass the result to AddCandidates.
-//   - Set Seen and Wanted for the candidates in List. Stop early if ShouldStop returns true.
+//   - If Scan or Lookup is set, read those index entries and pass them to AddCandidates.
+//   - Examine the candidates in List, in order. Stop early if ShouldStop returns true.
 //   - Call [Queue.DeliverMatches].
 type SelectorScan struct {
 	Consumer *Consumer
-	Scan     Scan // Limit is 0 if no index scan is needed
-	List     []Candidate
+	Scan     Scan              // Limit is 0 if no index scan is needed
+	Lookup   []record.Sequence // sorted messages of Scan.Priority whose index entries are needed
+	// Shape is set if the scan builds a selector index. The caller then computes the key of each
+	// candidate instead of evaluating the selector.
+	Shape *selector.Shape
+	List  []Candidate
 
-	level  *level // priority level being scanned; nil if List holds requeued messages
-	next   record.Sequence
-	resets int // the cursor's reset count when the scan began
+	level    *level
+	next     record.Sequence // first sequence number after the candidates
+	requeued bool            // the candidates come from levelCursor.requeued
+	room     int             // number of messages that the consumer can take
+	resets   int             // the cursor's reset count when the scan began
 }
 
-// A Candidate is a message on which the caller evaluates a selector.
+// A Candidate is a message that the caller examines. The caller sets Seen, and either Wanted or the
+// key.
 type Candidate struct {
 	Read
 	Content *record.Message // the message, or nil if the caller must read it from the log
 	Seen    bool            // the message was examined or no longer exists
-	Wanted  bool
+	Wanted  bool            // the selector matches; Content must be set
+	Key     selector.Key
+	HasKey  bool
 }
 
 func newCandidate(m *Message) Candidate { return Candidate{Read: newRead(m), Content: m.content} }
 
+// beginSelectorScan returns the next step for a consumer that has unexamined messages. In order of
+// preference, the step examines requeued messages, uses the index, extends the index, or scans.
 func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
-	k := &SelectorScan{Consumer: c, resets: c.cursor.resets}
-	if n := min(len(c.cursor.requeued), selectorScanMax); n > 0 {
-		for _, m := range c.cursor.requeued[:n] {
-			if m.state == waiting {
-				k.List = append(k.List, newCandidate(m))
-			}
-		}
-		c.cursor.requeued = c.cursor.requeued[n:]
-		return k
-	}
-	for _, l := range q.levels {
-		from := c.cursor.next[l]
-		if from > l.last || l.last == 0 {
-			continue
-		}
-		k.level = l
-		if from < l.next {
-			first, _ := l.searchWaiting(from)
-			rest := l.waiting[first:l.countDeliverable()]
-			for _, m := range rest[:min(len(rest), selectorScanMax)] {
-				k.List = append(k.List, newCandidate(m))
-			}
-			if k.next = l.next; len(rest) > selectorScanMax {
-				k.next = rest[selectorScanMax].Sequence
-			}
-			if len(k.List) > 0 || k.next > l.last {
-				return k
-			}
-			from = l.next
-		}
-		k.Scan = l.beginScan(from, selectorScanMax)
-		return k
+	l := c.unexaminedLevel()
+	v, x := c.cursor.at(l), c.cursor.index
+	k := &SelectorScan{Consumer: c, Scan: Scan{Priority: l.priority}, level: l, room: c.freePrefetch(), resets: c.cursor.resets}
+	q.examining = c
+	limit := min(max(k.room, lookupMin), selectorScanMax)
+	switch {
+	case len(v.requeued) > 0:
+		k.listRequeued(v, limit)
+	case x != nil && v.next < x.postingsOf(l).next:
+		k.listIndexed(x.postingsOf(l), v.next, limit)
+	case x != nil && x.postingsOf(l).canExtend(q.cfg.IndexBudget, l.last):
+		k.Shape = x.shape
+		k.listRange(x.postingsOf(l).next)
+	default:
+		k.listRange(v.next)
 	}
 	return k
 }
 
-// AddCandidates adds the result of k.Scan to the candidates.
-func (k *SelectorScan) AddCandidates(found []Entry) {
-	k.next = k.Scan.last + 1
-	if len(found) == k.Scan.Limit {
-		k.next = found[len(found)-1].Sequence + 1
+func (k *SelectorScan) listRequeued(v *levelCursor, limit int) {
+	k.requeued = true
+	n := min(len(v.requeued), limit)
+	for _, s := range v.requeued[:n] {
+		if i, found := k.level.searchWaiting(s); found && s < v.next { // the cursor reaches the later ones
+			k.List = append(k.List, newCandidate(k.level.waiting[i]))
+		}
 	}
-	for _, e := range found {
-		k.List = append(k.List, newCandidate(newMessage(k.level, e)))
+	v.requeued = v.requeued[n:]
+}
+
+func (k *SelectorScan) listIndexed(p *postings, from record.Sequence, limit int) {
+	l := k.level
+	found := p.find(k.Consumer.cursor.keys, from, limit, l.notWaiting)
+	if k.next = p.next; len(found) == limit {
+		k.next = found[limit-1] + 1
+	}
+	for _, s := range found {
+		if i, is := l.searchWaiting(s); is {
+			k.List = append(k.List, newCandidate(l.waiting[i]))
+		} else {
+			k.Lookup = append(k.Lookup, s)
+		}
+	}
+	if len(k.Lookup) > 0 {
+		l.removed = map[record.Sequence]struct{}{}
 	}
 }
 
-// ShouldStop reports whether the scan should stop, given the total size in bytes of the matches so far.
-func (k *SelectorScan) ShouldStop(bytes int) bool { return bytes >= selectorScanBytesMax }
+// listRange lists the next messages at or after from. An index build includes the messages that are
+// not ready for delivery, because they may be requeued.
+func (k *SelectorScan) listRange(from record.Sequence) {
+	l := k.level
+	if from < l.next {
+		first, _ := l.searchWaiting(from)
+		rest := l.waiting[first:l.countDeliverable()]
+		rest = rest[:min(len(rest), selectorScanMax+1)]
+		if k.Shape != nil {
+			rest = l.mergeNotWaiting(slices.Clone(rest), from)
+		}
+		if k.next = l.next; len(rest) > selectorScanMax {
+			k.next, rest = rest[selectorScanMax].Sequence, rest[:selectorScanMax]
+		}
+		for _, m := range rest {
+			k.List = append(k.List, newCandidate(m))
+		}
+		if len(k.List) > 0 || k.next > l.last {
+			return
+		}
+		from = l.next
+	}
+	k.Scan = l.beginScan(from, selectorScanMax)
+}
 
-// DeliverMatches delivers the matching candidates that are still waiting. Candidates that the consumer
-// cannot take now are examined again later.
+// mergeNotWaiting merges the messages of l.notWaiting in [from, l.next) into a sorted list. Only
+// the first selectorScanMax+1 messages of the result are complete.
+func (l *level) mergeNotWaiting(list []*Message, from record.Sequence) []*Message {
+	for s, m := range l.notWaiting {
+		if s < from || s >= l.next || len(list) > selectorScanMax && s > list[selectorScanMax].Sequence {
+			continue
+		}
+		i, _ := slices.BinarySearchFunc(list, s, bySequence)
+		list = slices.Insert(list[:min(len(list), selectorScanMax+1)], i, m)
+	}
+	return list
+}
+
+// AddCandidates adds the result of k.Scan or k.Lookup to the candidates.
+func (k *SelectorScan) AddCandidates(found []Entry) {
+	for _, e := range found {
+		k.List = append(k.List, newCandidate(newMessage(k.level, e)))
+	}
+	switch {
+	case len(k.Lookup) > 0:
+		slices.SortFunc(k.List, func(x, y Candidate) int { return cmp.Compare(x.Sequence, y.Sequence) })
+	case len(found) == k.Scan.Limit:
+		k.next = found[len(found)-1].Sequence + 1
+	case len(found) > 0: // the scan may return messages that Enqueued has not reported yet
+		k.next = max(k.Scan.last, found[len(found)-1].Sequence) + 1
+	default:
+		k.next = k.Scan.last + 1
+	}
+}
+
+// ShouldStop reports whether the scan should stop, given the number of matches so far and the total
+// size in bytes of the examined messages.
+func (k *SelectorScan) ShouldStop(matches, bytes int) bool {
+	return matches >= k.room || bytes >= selectorScanBytesMax
+}
+
+// DeliverMatches completes a SelectorScan. It delivers the matching candidates that are still
+// waiting. Candidates that the consumer cannot take now are examined again later.
 func (q *Queue) DeliverMatches(k *SelectorScan, now int64, w *Work) {
 	c := k.Consumer
-	if k.level != nil && k.resets == c.cursor.resets {
-		c.cursor.next[k.level] = k.next
+	switch v := c.cursor.at(k.level); {
+	case !c.attached || q.findLevel(k.level.priority) != k.level:
+	case k.Shape != nil:
+		q.addKeys(k)
+	case k.resets == c.cursor.resets: // otherwise, an earlier message is available again
+		k.advanceCursor(v, q.deliverCandidates(k, now, w))
+	default:
+		k.advanceCursor(v, k.List)
 	}
-	if k.Scan.Limit > 0 {
-		defer func() { k.level.removed = nil }()
+	if k.Scan.Limit > 0 || len(k.Lookup) > 0 {
+		k.level.removed = nil
 	}
-	full := false
+	misses := 0
+	for i := range k.List {
+		if k.List[i].Seen && !k.List[i].Wanted {
+			misses++
+		}
+	}
+	q.examining, c.cursor.costly = nil, misses >= missesPerTurn
+	q.yieldTurns = max(q.yieldTurns, misses/missesPerTurn)
+	c.wake()
+}
+
+// advanceCursor moves the cursor past the candidates of a scan, except for the remaining ones.
+func (k *SelectorScan) advanceCursor(v *levelCursor, remaining []Candidate) {
+	switch {
+	case k.requeued:
+		for i := range remaining {
+			v.addRequeued(remaining[i].Sequence)
+		}
+	case k.resets != k.Consumer.cursor.resets:
+	case len(remaining) > 0:
+		v.next = remaining[0].Sequence
+	default:
+		v.next = max(v.next, k.next)
+	}
+}
+
+// addKeys extends the consumer's index with the keys of the candidates.
+func (q *Queue) addKeys(k *SelectorScan) {
+	l, x := k.level, k.Consumer.cursor.index
+	p := x.postingsOf(l)
+	for i := range k.List {
+		e := &k.List[i]
+		live := l.notWaiting[e.Sequence] != nil || l.resolveCandidate(e.Message) != nil
+		if !e.Seen || e.Sequence >= p.next && !q.extendIndex(p, e.Sequence, e.Key, e.HasKey && live) {
+			return
+		}
+	}
+	p.next = max(p.next, k.next)
+}
+
+// deliverCandidates delivers the matches in order, and returns the candidates that remain.
+func (q *Queue) deliverCandidates(k *SelectorScan, now int64, w *Work) []Candidate {
+	c := k.Consumer
 	for i := range k.List {
 		x := &k.List[i]
-		if x.Seen && !x.Wanted {
-			continue
+		if !x.Seen {
+			return k.List[i:]
 		}
-		m := x.Message.level.resolveCandidate(x.Message)
-		if m == nil {
-			continue
-		}
-		if full || !x.Seen {
-			c.revisitMessage(m)
+		m := k.level.resolveCandidate(x.Message)
+		if m == nil || !x.Wanted {
 			continue
 		}
 		m.readHeaders(x.Content)
@@ -177,9 +394,8 @@ func (q *Queue) DeliverMatches(k *SelectorScan, now int64, w *Work) {
 			}
 			continue
 		}
-		if full = !c.hasCredit || !c.reserveCredit(m.Size); full {
-			c.revisitMessage(m)
-			continue
+		if !c.hasCredit || !c.reserveCredit(m.Size) {
+			return k.List[i:]
 		}
 		q.removeIfWaiting(m)
 		first := m.group != 0 && q.groups[m.group] == nil
@@ -188,15 +404,7 @@ func (q *Queue) DeliverMatches(k *SelectorScan, now int64, w *Work) {
 		}
 		w.Deliveries = append(w.Deliveries, q.recordDelivery(m, c, x.Content, first, now))
 	}
-}
-
-func (c *Consumer) revisitMessage(m *Message) {
-	l := m.level
-	if i, found := l.searchWaiting(m.Sequence); found {
-		c.cursor.requeued = append(c.cursor.requeued, l.waiting[i])
-	} else {
-		c.cursor.next[l] = min(c.cursor.next[l], m.Sequence)
-	}
+	return nil
 }
 
 func (q *Queue) removeIfWaiting(m *Message) {

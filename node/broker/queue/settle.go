@@ -196,7 +196,7 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 	}
 	list := c.settleSlots(0, len(c.unsettled), Settlement{Requeue: true})
 	c.unsettled, c.held = nil, 0
-	q.detachConsumer(c)
+	q.detachConsumer(c, now)
 	seen, _ := slices.BinarySearchFunc(list, upTo, func(m *Message, tag uint64) int {
 		if m.tag <= tag {
 			return -1
@@ -410,8 +410,10 @@ func (q *Queue) removeDeferred(m *Message) {
 	}
 }
 
-// Tick makes deferred messages ready if their redelivery delay has elapsed.
+// Tick makes deferred messages ready if their redelivery delay has elapsed. It also releases
+// unused selector indexes.
 func (q *Queue) Tick(now time.Time) {
+	q.expireIndexes(now)
 	for len(q.deferred) > 0 && !q.deferred[0].until.After(now) {
 		m := q.deferred[0]
 		q.deferred = removeAt(q.deferred, 0)
@@ -467,11 +469,7 @@ func (q *Queue) Return(m *Message) {
 		q.makeWaiting([]*Message{m})
 		return
 	}
-	for _, c := range q.selective { // rewind the selector cursors that are already past this message
-		if m.Sequence < c.cursor.next[m.level] {
-			c.cursor.reset()
-		}
-	}
+	q.rewindCursors(m)
 }
 
 // Expire withdraws an expired message, which the caller then removes. It returns false if there is

@@ -45,7 +45,7 @@ func (q *Queue) Summary() Summary {
 
 func (q *Queue) blockedReason() string {
 	can := func(c *Consumer) bool { return c.hasCredit }
-	looks := func(c *Consumer) bool { return c.hasCredit && c.hasUnexamined() }
+	looks := func(c *Consumer) bool { return c == q.examining || c.hasCredit && c.hasUnexamined() }
 	switch {
 	case q.paused:
 		return "the queue is paused"
@@ -102,6 +102,10 @@ func (q *Queue) OldestEntryScan() (Scan, bool) {
 
 // Consumers returns the attached consumers. The caller must not modify the slice.
 func (q *Queue) Consumers() []*Consumer { return q.consumers }
+
+// SharingConsumers returns the attached consumers that have Options.SharedPrefetch. The caller must
+// not modify the slice.
+func (q *Queue) SharingConsumers() []*Consumer { return q.sharing }
 
 // InUse reports whether a message is delivered and its ack is not yet committed.
 func (q *Queue) InUse(priority uint8, s record.Sequence) bool {

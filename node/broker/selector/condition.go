@@ -11,12 +11,13 @@ func (p *parser) parsePredicate() typedExpr {
 	}
 	not := p.acceptKeyword("NOT")
 	var e expression
+	var terms []term
 	switch {
 	case p.next.class != classKeyword:
 	case p.next.word == "BETWEEN":
 		e = p.parseBetween(left)
 	case p.next.word == "IN":
-		e = p.parseIn(left)
+		e, terms = p.parseIn(left)
 	case p.next.word == "LIKE":
 		e = p.parseLikeTest(left)
 	}
@@ -27,9 +28,9 @@ func (p *parser) parsePredicate() typedExpr {
 		return left
 	case not:
 		f := e
-		e = func(m Properties) Value { return f(m).logicalNot() }
+		e, terms = func(m Properties) Value { return f(m).logicalNot() }, nil
 	}
-	return typedExpr{expression: e, kind: boolean, at: left.at}
+	return typedExpr{expression: e, kind: boolean, at: left.at, terms: terms}
 }
 
 // comparators maps each comparison operator to its test on the result of compareValues.
@@ -53,9 +54,13 @@ func (p *parser) parseComparison(left typedExpr) typedExpr {
 	if op != "=" && op != "<>" {
 		p.requireNumeric(left, right)
 	}
+	var terms []term
+	if op == "=" && p.err == nil {
+		terms = equalityTerms(left, right)
+	}
 	unequal := op == "<>"
 	a, b := left.expression, right.expression
-	return typedExpr{kind: boolean, at: left.at, expression: func(m Properties) Value {
+	return typedExpr{kind: boolean, at: left.at, terms: terms, expression: func(m Properties) Value {
 		return evalComparison(a(m), b(m), accepts, unequal)
 	}}
 }
@@ -102,7 +107,7 @@ func (p *parser) parseBetween(left typedExpr) expression {
 	)
 }
 
-func (p *parser) parseIn(left typedExpr) expression {
+func (p *parser) parseIn(left typedExpr) (expression, []term) {
 	p.requireIdentifier(left, "IN")
 	p.nextToken()
 	p.expectToken(classOperator, "(")
@@ -111,7 +116,11 @@ func (p *parser) parseIn(left typedExpr) expression {
 		set[p.parseString()] = true
 	}
 	p.expectToken(classOperator, ")")
-	return stringCondition(left.expression, func(s string) bool { return set[s] })
+	var keys []Key
+	for s := range set {
+		keys = append(keys, hashKey(s))
+	}
+	return stringCondition(left.expression, func(s string) bool { return set[s] }), newTerms(left.name, true, keys...)
 }
 
 // stringCondition applies test to a string operand. The result is Null for a null operand, and

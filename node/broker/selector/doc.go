@@ -28,6 +28,12 @@
 // conversion fails, the values are unequal. OpenWire properties have types and are never converted.
 // As in JMS, a typed string never equals a number.
 //
+// # Indexing
+//
+// [Selector.Filter] returns the equality and IN conditions that every matching message satisfies,
+// as hashes. A filter never excludes a match, but it may include other messages. [Set] uses filters
+// to find the selectors that may match a message.
+//
 // # Differences from ActiveMQ
 //
 // The + operator never concatenates strings. A string converts to either an integer or a

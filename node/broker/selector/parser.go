@@ -27,12 +27,16 @@ type typedExpr struct {
 	kind kind
 	name string // property name if the expression is a bare identifier
 	at   int
+
+	constant bool   // the expression uses no property
+	terms    []term // necessary conditions for the expression to be true
 }
 
 // A Selector is a compiled message selector. It is safe for concurrent use.
 type Selector struct {
-	text string
-	root expression
+	text   string
+	root   expression
+	filter *Filter
 }
 
 // Parse compiles a selector. Errors wrap ErrInvalid and give the position.
@@ -53,7 +57,8 @@ func Parse(text string) (*Selector, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
-	return &Selector{text, root}, nil
+	// The length of the text bounds the number of keys, so that a short selector needs little memory.
+	return &Selector{text, root, newFilter(conditionTerms(e), max(len(text), 64))}, nil
 }
 
 // String returns the source text of the selector.
@@ -121,10 +126,16 @@ func (p *parser) parseLogical(word string, operand func() typedExpr, decisive bo
 		return first
 	}
 	all := []expression{p.asCondition(first)}
+	terms := conditionTerms(first)
 	for p.acceptKeyword(word) {
-		all = append(all, p.asCondition(operand()))
+		e := operand()
+		if all = append(all, p.asCondition(e)); decisive {
+			terms = unionTerms(terms, conditionTerms(e))
+		} else {
+			terms = append(terms, conditionTerms(e)...)
+		}
 	}
-	return typedExpr{expression: joinConditions(decisive, all...), kind: boolean, at: first.at}
+	return typedExpr{expression: joinConditions(decisive, all...), kind: boolean, at: first.at, terms: terms}
 }
 
 // joinConditions combines conditions with three-valued logic. The first argument is the value that
@@ -165,7 +176,8 @@ func (p *parser) parseArithmetic(operators string, operand func() typedExpr) typ
 		right := operand()
 		p.requireNumeric(left, right)
 		a, b := left.expression, right.expression
-		left = typedExpr{expression: func(m Properties) Value { return evalArithmetic(op, a(m), b(m)) }, kind: floating, at: left.at}
+		left = typedExpr{expression: func(m Properties) Value { return evalArithmetic(op, a(m), b(m)) }, kind: floating, at: left.at,
+			constant: left.constant && right.constant}
 	}
 	return left
 }
@@ -189,7 +201,7 @@ func (p *parser) parseUnary() typedExpr {
 	e := p.parseNested(p.parseUnary)
 	p.requireNumeric(e)
 	f := e.expression
-	return typedExpr{kind: floating, at: at, expression: func(m Properties) Value {
+	return typedExpr{kind: floating, at: at, constant: e.constant, expression: func(m Properties) Value {
 		if minus {
 			return evalArithmetic('-', Int(0), f(m))
 		}
@@ -207,11 +219,11 @@ func (p *parser) parsePrimary() typedExpr {
 		name := t.word
 		return typedExpr{expression: func(m Properties) Value { return m.Property(name) }, name: name, at: t.at}
 	case t.class == classString:
-		return typedExpr{expression: constantExpr(String(t.word)), kind: text, at: t.at}
+		return typedExpr{expression: constantExpr(String(t.word)), kind: text, at: t.at, constant: true}
 	case t.class == classNumber:
-		return typedExpr{expression: constantExpr(t.value), kind: floating, at: t.at}
+		return typedExpr{expression: constantExpr(t.value), kind: floating, at: t.at, constant: true}
 	case t.class == classKeyword && (t.word == "TRUE" || t.word == "FALSE"):
-		return typedExpr{expression: constantExpr(Bool(t.word == "TRUE")), kind: boolean, at: t.at}
+		return typedExpr{expression: constantExpr(Bool(t.word == "TRUE")), kind: boolean, at: t.at, constant: true}
 	case t.class == classOperator && t.word == "(":
 		e := p.parseNested(p.parseOr)
 		p.expectToken(classOperator, ")")

@@ -1,0 +1,129 @@
+package queue
+
+import (
+	"slices"
+
+	"baton/node/broker/selector"
+	"baton/store/record"
+)
+
+// A posting packs a shortened key and a sequence offset into 64 bits. Two keys that collide only
+// cause an additional evaluation of a selector.
+const (
+	keyBits    = 24
+	offsetBits = 64 - keyBits
+	keyMask    = 1<<keyBits - 1
+	offsetMask = 1<<offsetBits - 1
+)
+
+type shortKey uint32
+
+func shorten(k selector.Key) shortKey { return shortKey(k & keyMask) }
+
+// shortenAll returns the sorted, unique short forms of keys.
+func shortenAll(keys []selector.Key) []shortKey {
+	short := make([]shortKey, len(keys))
+	for i, k := range keys {
+		short[i] = shorten(k)
+	}
+	slices.Sort(short)
+	return slices.Compact(short)
+}
+
+// postings is the part of a selector index for one priority level. It has the key of every live
+// message before next, whatever the state of that message. Messages without a key are left out. It
+// stores no log positions, so compaction does not affect it.
+type postings struct {
+	next  record.Sequence // first sequence number that is not covered
+	base  record.Sequence // sequence number of offset 0
+	byKey sortedSet       // key<<offsetBits | offset
+	bySeq sortedSet       // offset<<keyBits | key
+}
+
+func (p *postings) bytes() int64 { return int64(p.byKey.bytes + p.bySeq.bytes) }
+
+// postingBytesMax is an upper bound for the memory that one more posting needs.
+const postingBytesMax = 2 * insertBytesMax
+
+// canExtend reports whether the offsets and the budget suffice for a full step of an index build.
+func (p *postings) canExtend(b *Budget, last record.Sequence) bool {
+	return b.Used()+postingBytesMax+selectorScanMax*32 <= b.Max && (p.bytes() == 0 || last-p.base <= offsetMask/2)
+}
+
+// add stores the key of a message after all stored ones. It returns false if there is no room.
+func (p *postings) add(b *Budget, s record.Sequence, key shortKey) bool {
+	before := p.bytes()
+	if before == 0 {
+		p.base = s
+	}
+	offset := uint64(s - p.base)
+	if offset > offsetMask || !b.reserve(postingBytesMax) {
+		return false
+	}
+	p.byKey.insert(uint64(key)<<offsetBits | offset)
+	p.bySeq.insert(offset<<keyBits | uint64(key))
+	b.used.Add(p.bytes() - before - postingBytesMax)
+	return true
+}
+
+// keyOf returns the stored key of a message, or false if there is none.
+func (p *postings) keyOf(s record.Sequence) (shortKey, bool) {
+	if s >= p.base {
+		for v := range p.bySeq.from(uint64(s-p.base) << keyBits) {
+			return shortKey(v & keyMask), v>>keyBits == uint64(s-p.base)
+		}
+	}
+	return 0, false
+}
+
+func (p *postings) remove(b *Budget, s record.Sequence) {
+	if key, ok := p.keyOf(s); ok {
+		before, offset := p.bytes(), uint64(s-p.base)
+		p.byKey.remove(uint64(key)<<offsetBits | offset)
+		p.bySeq.remove(offset<<keyBits | uint64(key))
+		b.used.Add(p.bytes() - before)
+	}
+}
+
+// find returns the first limit sequence numbers at or after from that have one of the sorted keys
+// and are not in skip. The result is in ascending order.
+func (p *postings) find(keys []shortKey, from record.Sequence, limit int, skip map[record.Sequence]*Message) (found []record.Sequence) {
+	offset := uint64(max(from, p.base) - p.base)
+	if offset > offsetMask {
+		return nil
+	}
+	// A long IN list needs many searches. Testing the next few postings is often enough.
+	tests, exhausted := len(keys), true
+	for v := range p.bySeq.from(offset << keyBits) {
+		if offset = v >> keyBits; tests == 0 || len(found) == limit {
+			exhausted = false
+			break
+		}
+		tests--
+		if _, is := slices.BinarySearch(keys, shortKey(v&keyMask)); is && skip[p.base+record.Sequence(offset)] == nil {
+			found = append(found, p.base+record.Sequence(offset))
+		}
+	}
+	if exhausted || len(found) == limit {
+		return found
+	}
+	end := p.next
+	for _, key := range keys {
+		n := 0
+		for v := range p.byKey.from(uint64(key)<<offsetBits | offset) {
+			s := p.base + record.Sequence(v&offsetMask)
+			if shortKey(v>>offsetBits) != key || s >= end || n == limit {
+				break
+			}
+			if skip[s] == nil {
+				found, n = append(found, s), n+1
+			}
+		}
+		if len(found) >= 2*limit {
+			slices.Sort(found)
+			found, end = found[:limit], found[limit-1]
+		}
+	}
+	slices.Sort(found)
+	return found[:min(len(found), limit)]
+}

@@ -1,0 +1,258 @@
+package queue
+
+import (
+	"slices"
+	"time"
+
+	"baton/node/broker/jms"
+	"baton/node/broker/selector"
+	"baton/store/record"
+)
+
+const (
+	// IndexesMax is the maximum number of selector indexes per queue. It bounds the cost of an
+	// enqueue. Consumers that would need another index scan.
+	IndexesMax = 16
+	// IndexRetention is how long a selector index outlives its last consumer.
+	IndexRetention = 2 * time.Minute
+)
+
+// A selectorIndex serves the selectors of one [selector.Shape]. It maps a key to the messages that
+// have it, and to the consumers that select it.
+type selectorIndex struct {
+	shape     *selector.Shape
+	levels    map[*level]*postings
+	consumers rotation               // all consumers that use the index
+	byKey     map[shortKey]*rotation // consumers by selected key
+	expires   time.Time              // time at which the index is released if it has no consumers
+}
+
+// A rotation is a list of consumers that compete for the same messages.
+type rotation struct {
+	list []*Consumer
+	turn int
+}
+
+// each calls f for all consumers. Each call starts at the next consumer, so that they take turns.
+func (r *rotation) each(f func(*Consumer)) {
+	if r == nil {
+		return
+	}
+	for i := range r.list {
+		f(r.list[(r.turn+i)%len(r.list)])
+	}
+	r.turn++
+}
+
+func (r *rotation) remove(c *Consumer) {
+	r.list = slices.DeleteFunc(r.list, func(x *Consumer) bool { return x == c })
+}
+
+// findIndex returns the index for a shape, or nil.
+func (q *Queue) findIndex(shape *selector.Shape) *selectorIndex {
+	for _, x := range q.indexes {
+		if x.shape.ID() == shape.ID() {
+			return x
+		}
+	}
+	return nil
+}
+
+// ensureIndex returns the index for a filter, and creates it if necessary. It returns nil if f is
+// nil or the queue already has IndexesMax indexes in use.
+func (q *Queue) ensureIndex(f *selector.Filter) *selectorIndex {
+	if f == nil || q.cfg.IndexBudget == nil {
+		return nil
+	}
+	if x := q.findIndex(f.Shape); x != nil {
+		return x
+	}
+	if len(q.indexes) == IndexesMax {
+		oldest := q.oldestUnusedIndex()
+		if oldest == nil {
+			return nil
+		}
+		q.dropIndex(oldest)
+	}
+	x := &selectorIndex{shape: f.Shape, levels: map[*level]*postings{}, byKey: map[shortKey]*rotation{}}
+	q.indexes = append(q.indexes, x)
+	return x
+}
+
+func (q *Queue) oldestUnusedIndex() (oldest *selectorIndex) {
+	for _, x := range q.indexes {
+		if len(x.consumers.list) == 0 && (oldest == nil || x.expires.Before(oldest.expires)) {
+			oldest = x
+		}
+	}
+	return oldest
+}
+
+// expireIndexes releases the indexes that have been unused for IndexRetention.
+func (q *Queue) expireIndexes(now time.Time) {
+	for x := q.oldestUnusedIndex(); x != nil && !x.expires.After(now); x = q.oldestUnusedIndex() {
+		q.dropIndex(x)
+	}
+}
+
+func (q *Queue) dropIndex(x *selectorIndex) {
+	for l := range x.levels {
+		q.dropPostings(x, l)
+	}
+	q.indexes = slices.DeleteFunc(q.indexes, func(y *selectorIndex) bool { return y == x })
+}
+
+func (q *Queue) dropPostings(x *selectorIndex, l *level) {
+	if p := x.levels[l]; p != nil {
+		q.cfg.IndexBudget.used.Add(-p.bytes())
+		delete(x.levels, l)
+	}
+}
+
+// postingsOf returns the postings of a level. New postings cover the level only if it is empty.
+func (x *selectorIndex) postingsOf(l *level) *postings {
+	p := x.levels[l]
+	if p == nil {
+		p = &postings{next: 1}
+		if !l.hasWork() && len(l.notWaiting) == 0 {
+			p.next = l.last + 1
+		}
+		x.levels[l] = p
+	}
+	return p
+}
+
+// addSelective registers a consumer that has a selector.
+func (q *Queue) addSelective(c *Consumer) {
+	q.selective = append(q.selective, c)
+	x := q.ensureIndex(c.Filter)
+	if c.cursor.costly = x == nil; x == nil {
+		q.unindexed.list = append(q.unindexed.list, c)
+	} else {
+		x.consumers.list = append(x.consumers.list, c)
+		c.cursor.index, c.cursor.keys = x, shortenAll(c.Filter.Keys)
+	}
+	for _, k := range c.cursor.keys {
+		if x.byKey[k] == nil {
+			x.byKey[k] = &rotation{}
+		}
+		x.byKey[k].list = append(x.byKey[k].list, c)
+	}
+	c.resetCursor()
+}
+
+func (q *Queue) removeSelective(c *Consumer, now time.Time) {
+	is := func(x *Consumer) bool { return x == c }
+	q.selective = slices.DeleteFunc(q.selective, is)
+	if c.cursor.listed {
+		q.cheap, q.costly = slices.DeleteFunc(q.cheap, is), slices.DeleteFunc(q.costly, is)
+	}
+	x := c.cursor.index
+	if x == nil {
+		q.unindexed.remove(c)
+		return
+	}
+	x.consumers.remove(c)
+	for _, k := range c.cursor.keys {
+		if x.byKey[k].remove(c); len(x.byKey[k].list) == 0 {
+			delete(x.byKey, k)
+		}
+	}
+	if x.expires = now.Add(IndexRetention); len(x.consumers.list) == 0 && q.Empty() {
+		q.dropIndex(x) // the caller may be about to drop the queue
+	}
+}
+
+// indexMessage adds a new message to the selector indexes, and wakes the consumers that may select
+// it. It must run before l.last includes the message.
+func (q *Queue) indexMessage(l *level, s record.Sequence, content *record.Message) {
+	q.unindexed.each((*Consumer).wake)
+	if len(q.indexes) == 0 {
+		return
+	}
+	q.properties = jms.Properties{Message: content, Queue: q.cfg.Name}
+	for _, x := range q.indexes {
+		if p := x.postingsOf(l); s >= p.next && p.next > l.last {
+			key, ok := x.shape.KeyOf(&q.properties)
+			q.extendIndex(p, s, key, ok)
+		}
+	}
+	q.properties = jms.Properties{}
+	q.eachIndexedCandidate(l, s, (*Consumer).wake)
+}
+
+// extendIndex makes p cover the next live message. It returns false if the budget is exhausted.
+func (q *Queue) extendIndex(p *postings, s record.Sequence, key selector.Key, hasKey bool) bool {
+	if hasKey && !p.add(q.cfg.IndexBudget, s, shorten(key)) {
+		return false
+	}
+	p.next = s + 1
+	return true
+}
+
+// eachIndexedCandidate calls f for the indexed consumers that may select a message. Those are all
+// consumers of an index that does not cover the message.
+func (q *Queue) eachIndexedCandidate(l *level, s record.Sequence, f func(*Consumer)) {
+	for _, x := range q.indexes {
+		if p := x.postingsOf(l); s >= p.next {
+			x.consumers.each(f)
+		} else if key, ok := p.keyOf(s); ok {
+			x.byKey[key].each(f)
+		}
+	}
+}
+
+// unindexMessage removes a message that has left the queue from the selector indexes.
+func (q *Queue) unindexMessage(l *level, s record.Sequence) {
+	for _, x := range q.indexes {
+		if p := x.levels[l]; p != nil {
+			p.remove(q.cfg.IndexBudget, s)
+		}
+	}
+}
+
+// FindIndexed serves a browser. It returns up to limit sequence numbers at or after from whose
+// messages may match, including unacknowledged messages. No other message before next matches. If
+// next equals from, the index does not cover that position and the caller must scan.
+func (q *Queue) FindIndexed(f *selector.Filter, priority uint8, from record.Sequence, limit int) (found []record.Sequence, next record.Sequence) {
+	l, x := q.findLevel(priority), q.findIndex(f.Shape)
+	if l == nil || x == nil {
+		return nil, from
+	}
+	p := x.postingsOf(l)
+	if found = p.find(shortenAll(f.Keys), from, limit, nil); len(found) == limit {
+		return found, found[limit-1] + 1
+	}
+	return found, max(from, p.next)
+}
+
+// IndexStats describes the selector indexes of a queue.
+type IndexStats struct {
+	Bytes      int64
+	Properties [][]string // the properties of each index
+	Indexed    int        // consumers whose selector is served by an index
+	Scanning   int        // consumers that scan because their selector has no index
+	Limited    int        // consumers that scan because the memory limit or IndexesMax was reached
+}
+
+// IndexStats returns the current state of the selector indexes.
+func (q *Queue) IndexStats() (s IndexStats) {
+	for _, c := range q.unindexed.list {
+		if c.Filter == nil {
+			s.Scanning++
+		} else {
+			s.Limited++
+		}
+	}
+	for _, x := range q.indexes {
+		count := &s.Indexed
+		for l, p := range x.levels {
+			if s.Bytes += p.bytes(); p.next <= l.last && !p.canExtend(q.cfg.IndexBudget, l.last) {
+				count = &s.Limited
+			}
+		}
+		*count += len(x.consumers.list)
+		s.Properties = append(s.Properties, x.shape.Properties())
+	}
+	return s
+}

@@ -1,0 +1,92 @@
+package queue
+
+import (
+	"iter"
+	"slices"
+	"sort"
+)
+
+const (
+	chunkMax      = 128 // maximum number of values in a chunk
+	chunkOverhead = 64  // bytes charged per chunk for its slot in sortedSet.chunks, including spare slots
+	// insertBytesMax is an upper bound for the bytes that one insertion adds to a sortedSet.
+	insertBytesMax = 8*chunkMax + chunkOverhead
+)
+
+// A sortedSet is an ordered set of integers, stored as a B+ tree of height two. It needs about 12
+// bytes per value. Unlike a map, it frees memory when values are removed.
+type sortedSet struct {
+	chunks [][]uint64 // ascending and never empty
+	bytes  int        // allocated memory
+}
+
+// search returns the position of the first value that is at least v. The chunk is len(s.chunks) if
+// there is no such value.
+func (s *sortedSet) search(v uint64) (chunk, i int) {
+	chunk = sort.Search(len(s.chunks), func(j int) bool { return s.chunks[j][len(s.chunks[j])-1] >= v })
+	if chunk < len(s.chunks) {
+		i, _ = slices.BinarySearch(s.chunks[chunk], v)
+	}
+	return chunk, i
+}
+
+// from returns the values that are at least v, in ascending order.
+func (s *sortedSet) from(v uint64) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		for j, i := s.search(v); j < len(s.chunks); j, i = j+1, 0 {
+			for _, x := range s.chunks[j][i:] {
+				if !yield(x) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// insert adds a value that is not in the set.
+func (s *sortedSet) insert(v uint64) {
+	j, i := s.search(v)
+	if j == len(s.chunks) {
+		if j == 0 || len(s.chunks[j-1]) == chunkMax {
+			s.insertChunk(j, []uint64{v})
+			return
+		}
+		j, i = j-1, len(s.chunks[j-1])
+	}
+	if c := s.chunks[j]; len(c) == chunkMax {
+		s.insertChunk(j+1, c[chunkMax/2:])
+		if s.chunks[j] = c[:chunkMax/2]; i > chunkMax/2 {
+			j, i = j+1, i-chunkMax/2
+		}
+	}
+	if c := s.chunks[j]; len(c) == cap(c) {
+		s.resizeChunk(j, 2*cap(c))
+	}
+	s.chunks[j] = slices.Insert(s.chunks[j], i, v)
+}
+
+// remove removes a value that is in the set.
+func (s *sortedSet) remove(v uint64) {
+	j, i := s.search(v)
+	c := slices.Delete(s.chunks[j], i, i+1)
+	switch s.chunks[j] = c; {
+	case len(c) == 0:
+		s.bytes -= 8*cap(c) + chunkOverhead
+		if s.chunks = slices.Delete(s.chunks, j, j+1); len(s.chunks) < cap(s.chunks)/2-1 {
+			s.chunks = slices.Clone(s.chunks)
+		}
+	case len(c) <= cap(c)/4:
+		s.resizeChunk(j, cap(c)/2)
+	}
+}
+
+// insertChunk inserts a copy of values as chunk j.
+func (s *sortedSet) insertChunk(j int, values []uint64) {
+	s.chunks = slices.Insert(s.chunks, j, append(make([]uint64, 0, len(values)), values...))
+	s.bytes += 8*len(values) + chunkOverhead
+}
+
+func (s *sortedSet) resizeChunk(j, capacity int) {
+	s.bytes += 8 * (capacity - cap(s.chunks[j]))
+	s.chunks[j] = append(make([]uint64, 0, capacity), s.chunks[j]...)
+}

@@ -1,0 +1,202 @@
+package selector
+
+import (
+	"cmp"
+	"hash/maphash"
+	"math"
+	"slices"
+	"strconv"
+)
+
+// A Key is a hash of property values. It is valid only within one process.
+type Key uint64
+
+var keySeed = maphash.MakeSeed()
+
+func hashKey[T comparable](v T) Key { return Key(maphash.Comparable(keySeed, v)) }
+
+// A field is a property that a selector compares with constants. A comparison with a string and a
+// comparison with a number need different keys: the header "1.0" equals 1, but not '1'.
+type field struct {
+	name   string
+	asText bool // the constants are strings
+}
+
+// Keys of the values that need no hash. A collision with a hash only adds a candidate.
+const (
+	keyFalse Key = iota
+	keyTrue
+	keyConverted // a number or boolean that may equal a string after conversion
+)
+
+// exactFloatMax is the magnitude from which several integers convert to the same float64.
+const exactFloatMax = 1 << 53
+
+// keyOf returns the key of a property value. It returns false if the value equals no constant.
+func (f field) keyOf(v Value) (Key, bool) {
+	if f.asText {
+		if v.kind == text {
+			return hashKey(v.s), true
+		}
+		return keyConverted, v.kind != null && !v.typed
+	}
+	if b := v.toBool(); b.kind == boolean {
+		return Key(b.n), true
+	}
+	switch v = v.toNumber(); {
+	case v.kind == whole:
+		return hashKey(v.n), true
+	case v.kind == null || math.IsNaN(v.f):
+		return 0, false
+	case math.Abs(v.f) < exactFloatMax && v.f == math.Trunc(v.f):
+		return hashKey(int64(v.f)), true
+	}
+	return hashKey(v.f), true
+}
+
+// A term is a necessary condition for an expression: the key of the field is one of keys.
+type term struct {
+	field
+	keys []Key
+}
+
+// newTerms returns the term for a property and its keys. It returns none for an operand that is not
+// a property, or whose value changes when the message is redelivered.
+func newTerms(name string, asText bool, keys ...Key) []term {
+	if name == "" || name == "JMSRedelivered" || name == "JMSXDeliveryCount" {
+		return nil
+	}
+	return []term{{field{name, asText}, keys}}
+}
+
+// equalityTerms returns the terms of the condition a = b.
+func equalityTerms(a, b typedExpr) []term {
+	if a.constant {
+		a, b = b, a
+	}
+	if !b.constant {
+		return nil
+	}
+	v := b.expression(nil)
+	f := field{a.name, v.kind == text}
+	key, ok := f.keyOf(v)
+	switch {
+	case !ok, v.kind == floating && math.Abs(v.f) >= exactFloatMax:
+		return nil
+	case v.kind == text && (v.toNumber().kind != null || v.toBool().kind != null):
+		return newTerms(f.name, true, key, keyConverted)
+	case v.kind == whole && math.Abs(v.toFloat()) >= exactFloatMax:
+		return newTerms(f.name, false, key, hashKey(v.toFloat()))
+	}
+	return newTerms(f.name, f.asText, key)
+}
+
+// conditionTerms returns the terms of an expression that is used as a condition.
+func conditionTerms(e typedExpr) []term {
+	if e.name != "" {
+		return newTerms(e.name, false, keyTrue)
+	}
+	return e.terms
+}
+
+// unionTerms returns the terms of a OR b. A field is constrained only if both operands constrain
+// it. The result reuses a.
+func unionTerms(a, b []term) []term {
+	both := a[:0]
+	for _, x := range a {
+		if i := slices.IndexFunc(b, func(y term) bool { return y.field == x.field }); i >= 0 {
+			both = append(both, term{x.field, append(x.keys, b[i].keys...)})
+			b = slices.Delete(b, i, i+1) // each term is used once, which bounds the number of keys
+		}
+	}
+	return both
+}
+
+// A Shape is the list of properties that a [Filter] tests. Selectors that differ only in their
+// constants have the same shape, so they can share an index.
+type Shape struct {
+	fields []field
+	id     string
+}
+
+// ID returns a string that is equal for equal shapes.
+func (s *Shape) ID() string { return s.id }
+
+// Properties returns the sorted names of the properties.
+func (s *Shape) Properties() (names []string) {
+	for _, f := range s.fields {
+		names = append(names, f.name)
+	}
+	return slices.Compact(names)
+}
+
+// KeyOf returns the key of a message. It returns false if no selector of this shape can match the
+// message, for example because a property is missing.
+func (s *Shape) KeyOf(p Properties) (key Key, ok bool) {
+	for _, f := range s.fields {
+		k, ok := f.keyOf(p.Property(f.name))
+		if !ok {
+			return 0, false
+		}
+		key = hashKey([2]Key{key, k})
+	}
+	return key, true
+}
+
+// A Filter is the indexable part of a selector. The selector can match a message only if
+// Shape.KeyOf returns one of Keys. The converse does not hold, so the caller must still evaluate
+// the selector.
+type Filter struct {
+	Shape *Shape
+	Keys  []Key // sorted and unique
+}
+
+// Filter returns the indexable part of the selector, or nil if there is none or s is nil. The
+// caller must not modify it.
+func (s *Selector) Filter() *Filter {
+	if s == nil {
+		return nil
+	}
+	return s.filter
+}
+
+// newFilter combines the terms of a conjunction into composite keys. The filter is therefore at
+// least as selective as each term, and needs no statistics. The number of keys is the product over
+// the terms. A term is left out if it would raise that product above keysMax. Long lists are kept
+// first, because they indicate a property with many values.
+func newFilter(terms []term, keysMax int) *Filter {
+	for i := range terms {
+		slices.Sort(terms[i].keys)
+		terms[i].keys = slices.Compact(terms[i].keys)
+	}
+	slices.SortStableFunc(terms, func(a, b term) int { return cmp.Compare(len(b.keys), len(a.keys)) })
+	var kept []term
+	product := 1
+	for _, t := range terms {
+		if product*len(t.keys) <= keysMax && len(kept) < fieldsMax {
+			kept, product = append(kept, t), product*len(t.keys)
+		}
+	}
+	if len(kept) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(kept, func(a, b term) int { return cmp.Compare(a.name, b.name) })
+	f := &Filter{Shape: &Shape{}, Keys: []Key{0}}
+	for _, t := range kept {
+		f.Shape.fields = append(f.Shape.fields, t.field)
+		f.Shape.id += strconv.Quote(t.name) + strconv.FormatBool(t.asText)
+		keys := make([]Key, 0, len(f.Keys)*len(t.keys))
+		for _, prefix := range f.Keys {
+			for _, k := range t.keys {
+				keys = append(keys, hashKey([2]Key{prefix, k}))
+			}
+		}
+		f.Keys = keys
+	}
+	slices.Sort(f.Keys)
+	f.Keys = slices.Compact(f.Keys)
+	return f
+}
+
+// fieldsMax is the maximum number of properties in a shape. It bounds the cost of one key.
+const fieldsMax = 16

@@ -1,0 +1,76 @@
+package broker_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/destination"
+	"baton/node/broker/selector"
+	"baton/store/record"
+)
+
+func (c *consumer) subscribeSelecting(t *testing.T, o broker.SubscribeOptions, text string) {
+	var err error
+	o.Mode, o.Prefetch = broker.Individual, 10
+	o.Selector, err = selector.Parse(text)
+	require.NoError(t, err)
+	sub, err := c.sess.Subscribe(o)
+	require.NoError(t, err)
+	c.sess.Start(sub)
+	sub.Resume()
+}
+
+func (c *consumer) sendReplies(t *testing.T, to []destination.Destination, from, n int) {
+	for i := from; i < from+n; i++ {
+		m := record.Message{Priority: 4, Headers: []record.HeaderField{{Name: "type", Value: "reply"}, {Name: "correlation-id", Value: fmt.Sprint("c", i)}}}
+		require.NoError(t, c.sess.Send(to, m, "", ""))
+	}
+	require.NoError(t, c.sess.Drain())
+}
+
+func replySelector(i int) string {
+	return fmt.Sprintf("type = 'reply' AND JMSCorrelationID = 'c%d'", i)
+}
+
+func TestReplyConsumersDoNotRescanBacklog(t *testing.T) {
+	log := brokertest.NewLog()
+	b := log.Broker(t, func(c *broker.Config) { c.Window, c.CacheQueue = 16, 1 })
+	attach(t, b).sendReplies(t, queueNamed("q"), 0, 2000)
+	require.Zero(t, b.Stats().SelectorBytes)
+	fetch := func(i int, browse bool) {
+		c := attach(t, b)
+		c.subscribeSelecting(t, broker.SubscribeOptions{From: queueNamed("q"), Browse: browse}, replySelector(i))
+		require.Contains(t, c.next(t, 1)[0].Message.Headers, record.HeaderField{Name: "correlation-id", Value: fmt.Sprint("c", i)})
+		c.sess.Close(false)
+	}
+	fetch(1999, false)
+	log.Move("q", 1901, true)
+	reads := log.Reads()
+	for i := range 20 {
+		fetch(1900+i, i%2 == 1)
+	}
+	require.Less(t, log.Reads()-reads, 40)
+	require.Positive(t, b.Stats().SelectorBytes)
+}
+
+func TestMessageIsEvaluatedOnlyForItsConsumers(t *testing.T) {
+	topic := []destination.Destination{{Kind: destination.Topic, Name: "t"}}
+	for name, o := range map[string]broker.SubscribeOptions{"queue": {From: queueNamed("q")}, "topic": {From: topic}, "durable": {From: topic, Durable: "d"}} {
+		b := brokertest.NewLog().Broker(t)
+		c := attach(t, b)
+		c.sess.SetClientID("client")
+		for i := range 100 {
+			if o.Durable != "" {
+				o.Durable = fmt.Sprint("d", i)
+			}
+			c.subscribeSelecting(t, o, replySelector(i))
+		}
+		c.sendReplies(t, o.From, 0, 100)
+		c.next(t, 100)
+		require.InDelta(t, 200, b.Stats().SelectorEvaluations, 100, name)
+	}
+}
