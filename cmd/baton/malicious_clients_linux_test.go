@@ -21,18 +21,21 @@ import (
 )
 
 // residentKiB returns the resident memory of a process.
-func residentKiB(t *testing.T, pid int) int {
+func residentKiB(t *testing.T, pid int) int { return memoryKiB(t, pid, "VmRSS") }
+
+// memoryKiB returns a field of /proc/PID/status.
+func memoryKiB(t *testing.T, pid int, field string) int {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	require.NoError(t, err)
 	for line := range strings.Lines(string(b)) {
-		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
+		if rest, ok := strings.CutPrefix(line, field+":"); ok {
 			n, err := strconv.Atoi(strings.Fields(rest)[0])
 			require.NoError(t, err)
 			return n
 		}
 	}
-	t.Fatal("no VmRSS")
+	t.Fatal("no " + field)
 	return 0
 }
 

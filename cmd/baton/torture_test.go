@@ -26,6 +26,7 @@ func TestTorture(t *testing.T) {
 		Seed, Rounds int
 		Faults       map[string]int
 		Counts       struct{ Confirmed, Scheduled, Transactions int }
+		Shared       struct{ Written, Moved int } `json:"shared_bodies"`
 	}
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
 	require.Equal(t, []int{1, 1}, []int{got.Seed, got.Rounds})
@@ -33,6 +34,8 @@ func TestTorture(t *testing.T) {
 	require.NotZero(t, got.Counts.Confirmed)
 	require.NotZero(t, got.Counts.Scheduled)
 	require.NotZero(t, got.Counts.Transactions)
+	require.NotZero(t, got.Shared.Written)
+	require.NotZero(t, got.Shared.Moved)
 	kept, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	require.NotEmpty(t, kept, "an explicit --data-dir is kept")
