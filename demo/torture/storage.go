@@ -30,10 +30,10 @@ const (
 // misses the batches that are deleted or corrupt when it reaches them, so its counts are lower
 // bounds. It is not safe for concurrent use.
 type logScanner struct {
-	next      record.Position // start of the next batch to read
-	shared    inspect.SharedBodies
-	sharedEnd record.Position // end of the last batch that holds a shared body
-	invalid   []string        // undecodable records and dangling references
+	next       record.Position // start of the next batch to read
+	shared     inspect.SharedBodies
+	releaseEnd record.Position // end of the last batch that holds a shared body or a moved message
+	invalid    []string        // undecodable records and dangling references
 }
 
 // scanLog reads the batches that were committed since the last call. It does nothing while the
@@ -54,9 +54,12 @@ func (r *round) scanLog(ctx context.Context) {
 			return nil
 		}
 		if s.next = h.End(); s.shared.AddBatch(batch) {
-			s.sharedEnd = h.End()
+			s.releaseEnd = h.End()
 		}
 		for _, l := range inspect.Lines(h, batch, int(h.Count)) {
+			if l.Type == record.TypeMove.String() { // this may be the last reference of a shared body
+				s.releaseEnd = h.End()
+			}
 			if l.Error != "" {
 				s.invalid = append(s.invalid, fmt.Sprintf("%s committed an invalid %s record at position %d: %s", leader, l.Type, l.Position, l.Error))
 			}
@@ -116,7 +119,7 @@ func (r *round) checkSpaceFreed() {
 		}
 		statuses := r.c.Poll(ctx)
 		r.scanLog(ctx)
-		end = max(end, r.scanner.sharedEnd)
+		end = max(end, r.scanner.releaseEnd)
 		i := slices.IndexFunc(statuses, func(s cluster.NodeStatus) bool { return s.Status.Positions.Start < uint64(end) })
 		if i < 0 {
 			r.logf("every node has deleted its log up to position %d", end)
