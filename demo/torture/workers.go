@@ -118,9 +118,12 @@ func (w *workers) start(load, hard context.Context, rate float64) {
 		w.load.Go(func() { p.runProduce(load, hard, every, nil) })
 	}
 	p := &producer{w: w, rng: w.newRand(), name: fmt.Sprintf("%d-ordered", w.rec.began.UnixNano())}
+	// The ordered messages fill about two segments per second and are consumed soon. The log is
+	// therefore sparse, and compaction runs throughout the round.
+	body := make([]byte, min(segmentSize, int(2*segmentSize*every.Seconds())))
 	w.load.Go(func() {
 		p.runProduce(load, hard, every, func() draft {
-			return draft{m: &history.Message{To: []string{orderedQueue}}, body: []byte("in order"), dedup: true}
+			return draft{m: &history.Message{To: []string{orderedQueue}}, body: body, dedup: true}
 		})
 	})
 }
