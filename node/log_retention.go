@@ -68,6 +68,11 @@ func (t *trimmer) trim(ctx context.Context) (store.TrimResult, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, trimTimeout)
 	defer cancel()
+	// A finished transfer pins the log for its follower. The pin is obsolete once every follower has
+	// flushed the log that could be deleted. A follower that still installs a snapshot is at 0.
+	if need, leading := t.minFollowerPosition(); !leading || need > 0 && need >= free {
+		t.snapshots.ReleaseFinished()
+	}
 	t.cancelSlowSnapshots(free)
 	to := t.retainFrom(free)
 	for limit := t.store.Log().Positions().Start + trimStep; limit < to; limit += trimStep {

@@ -57,7 +57,7 @@ func (n *Node) close() {
 	n.closeNetwork()
 	n.audit.Close()
 	if n.store != nil {
-		n.snapshots.Close()
+		n.snapshots.ReleaseFinished()
 		n.logClosed("store", n.store.Close())
 	}
 }

@@ -247,6 +247,10 @@ func TestSharedBodiesSurviveSnapshotRebuildAndRestore(t *testing.T) {
 
 	file, dir := filepath.Join(t.TempDir(), "shared.backup"), t.TempDir()
 	succeeds(t, "backup", "create", file, "--zk", c.ZooKeeper()[0], "--zk-path", c.ZKPath())
+	// A finished snapshot transfer retains no log, on the current leader or on a former one.
+	require.NoError(t, c.Do(t.Context(), "wipe", followers[0]))
+	require.NoError(t, c.WaitHealthy(within(t)))
+	deleteLogSoFar(t, c)
 	require.NoError(t, c.Close())
 	succeeds(t, "backup", "verify", file)
 	succeeds(t, "backup", "restore", file, "--id", "n1", "--data-dir", filepath.Join(dir, "n1"))

@@ -24,7 +24,7 @@ type Service struct {
 	pins  pinSet
 }
 
-// New returns a service for a store. Close the service before the store.
+// New returns a service for a store. Call ReleaseFinished before closing the store.
 func New(s *store.Store) *Service {
 	return &Service{store: s, pins: pinSet{timers: map[*snapshot.Snapshot]*time.Timer{}}}
 }
@@ -58,8 +58,8 @@ func (s *Service) UnpinBefore(limit record.Position) (canceled int) {
 	return canceled
 }
 
-// Close releases the snapshots of finished transfers.
-func (s *Service) Close() {
+// ReleaseFinished releases the snapshots of finished transfers, before their grace period ends.
+func (s *Service) ReleaseFinished() {
 	s.pins.mu.Lock()
 	defer s.pins.mu.Unlock()
 	s.pins.releaseFinished()
