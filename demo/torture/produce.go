@@ -162,7 +162,7 @@ func (p *producer) addPayload(d *draft) {
 	size := p.rng.IntN(400)
 	if p.rng.IntN(200) == 0 {
 		limit := []int{1 << 20, 3 << 20, 16 << 20}[p.rng.IntN(3)]
-		if slices.ContainsFunc(d.m.To, func(to string) bool { return fanOutSubscribers[to] != nil }) {
+		if slices.ContainsFunc(d.m.To, func(to string) bool { return to == backlogQueue || fanOutSubscribers[to] != nil }) {
 			limit = 3 * segmentSize // compaction starts only if most of the log is obsolete
 		}
 		size = p.rng.IntN(limit)
