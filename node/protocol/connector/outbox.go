@@ -69,6 +69,7 @@ type messageSpan struct {
 	tag      uint64
 	from, to int
 	body     DetachedBody // the part of the detached body that is not written yet
+	retained bodyKey      // the detached body, until it is written or discarded
 }
 
 const spareMax = 256 << 10 // a connection discards buffers larger than this many bytes instead of reusing them
@@ -80,14 +81,17 @@ func newOutbox(high int, shared *outputBudget) *outbox {
 }
 
 func (o *outbox) unwrittenBytes() int {
-	return len(o.queued.bytes) + len(o.writing.bytes) - o.writeOffset + o.queued.detached + o.writing.detached
+	return len(o.queued.bytes) + len(o.writing.bytes) - o.writeOffset + o.detachedBytes()
 }
+
+func (o *outbox) detachedBytes() int { return o.queued.detached + o.writing.detached }
 
 func (o *outbox) totalBytes() int { return o.unwrittenBytes() + o.reserved }
 
-// updateBudget charges the current size of the outbox to the shared budget. The caller holds o.mu.
+// updateBudget charges the current size of the outbox to the shared budget, except for detached
+// bodies; see outputBudget.retainBody. The caller holds o.mu.
 func (o *outbox) updateBudget() {
-	now := chargedBytes(o.totalBytes())
+	now := chargedBytes(o.totalBytes() - o.detachedBytes())
 	if o.closed {
 		now = 0
 	}
@@ -117,7 +121,7 @@ func (o *outbox) Reserve(sub *broker.Subscription, n int) bool {
 	if o.closed || o.draining {
 		return false
 	}
-	need := chargedBytes(o.totalBytes() + n)
+	need := chargedBytes(o.totalBytes() - o.detachedBytes() + n)
 	if o.totalBytes() >= o.highWater || !o.budget.tryReserve(o, o.charged, need) {
 		o.stalled = append(o.stalled, sub)
 		return false
@@ -154,7 +158,7 @@ func (o *outbox) Deliver(d broker.Delivery) {
 	if d.Inherited {
 		o.inherited.Add(1)
 	}
-	o.queued.messages = append(o.queued.messages, messageSpan{d.Subscription, d.Tag, from, len(o.queued.bytes), body})
+	o.queued.messages = append(o.queued.messages, messageSpan{d.Subscription, d.Tag, from, len(o.queued.bytes), body, o.budget.retainBody(body.Bytes, o.unwrittenBytes())})
 	o.updateBudget()
 	o.mu.Unlock()
 	o.wakeWriter()
@@ -172,8 +176,8 @@ func (o *outbox) StopDelivery(c *Consumer) {
 			begun = x.appendIfAutoAck(begun)
 		}
 	}
-	o.writing.removeMessages(c, o.partEnd)
-	o.queued.removeMessages(c, 0)
+	o.writing.removeMessages(c, o.partEnd, o.budget)
+	o.queued.removeMessages(c, 0, o.budget)
 	o.updateBudget()
 	o.mu.Unlock()
 	o.wakeWriter()
@@ -181,7 +185,7 @@ func (o *outbox) StopDelivery(c *Consumer) {
 }
 
 // removeMessages removes the consumer's messages that start at or after offset.
-func (s *frameBuffer) removeMessages(c *Consumer, offset int) {
+func (s *frameBuffer) removeMessages(c *Consumer, offset int, budget *outputBudget) {
 	kept, to, removed := s.messages[:0], 0, 0 // `to` is the write offset for the bytes that are kept
 	for _, x := range s.messages {
 		if x.from >= offset && x.sub.Data == c {
@@ -192,6 +196,7 @@ func (s *frameBuffer) removeMessages(c *Consumer, offset int) {
 			}
 			removed += x.to - x.from
 			s.detached -= len(x.body.Bytes)
+			budget.releaseBody(&x.retained)
 			continue
 		}
 		x.from, x.to, x.body.At = x.from-removed, x.to-removed, x.body.At-removed
@@ -288,9 +293,10 @@ func (o *outbox) swapBuffers() {
 func (o *outbox) markWritten(n int) {
 	o.mu.Lock()
 	if o.writingBody {
-		body := o.nextDetachedBody()
-		if body.Bytes = body.Bytes[n:]; len(body.Bytes) == 0 {
-			body.Bytes = nil // release the message
+		x := &o.writing.messages[o.writtenMessages]
+		if x.body.Bytes = x.body.Bytes[n:]; len(x.body.Bytes) == 0 {
+			x.body.Bytes = nil // release the message
+			o.budget.releaseBody(&x.retained)
 		}
 		o.writing.detached -= n
 		o.writingBody = false
@@ -327,7 +333,7 @@ func (o *outbox) takeStalled() []*broker.Subscription {
 func (o *outbox) usesBudget() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.charged > 0
+	return o.charged > 0 || o.detachedBytes() > 0
 }
 
 // waitForDrain blocks while the unwritten output is at least twice the high-water mark.
@@ -351,6 +357,11 @@ func (o *outbox) closeAfterFlush() {
 func (o *outbox) close() {
 	o.mu.Lock()
 	o.closed = true
+	for _, list := range [][]messageSpan{o.queued.messages, o.writing.messages} {
+		for i := range list {
+			o.budget.releaseBody(&list[i].retained)
+		}
+	}
 	o.queued, o.stalled = frameBuffer{}, nil
 	o.updateBudget()
 	o.budget.removeWaiter(o)

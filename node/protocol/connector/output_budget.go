@@ -22,7 +22,58 @@ type outputBudget struct {
 
 	used    atomic.Int64 // bytes of the budget in use; written only with mu held
 	mu      sync.Mutex
-	waiters []*outbox // outboxes that wait for budget, oldest first
+	waiters []*outbox           // outboxes that wait for budget, oldest first
+	bodies  map[bodyKey]bodyUse // detached bodies with pending deliveries
+}
+
+type bodyUse struct {
+	deliveries int
+	charged    int64 // bytes of the budget
+}
+
+// A bodyKey identifies the memory of a detached body. The zero value means no body.
+type bodyKey struct {
+	first *byte
+	size  int
+}
+
+// retainBody registers a pending delivery of a detached body. A body uses the budget once, for any
+// number of deliveries. pending is the outbox's size including the body, for unchargedOutput.
+func (b *outputBudget) retainBody(body []byte, pending int) bodyKey {
+	if len(body) == 0 {
+		return bodyKey{}
+	}
+	key := bodyKey{&body[0], len(body)}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.bodies == nil {
+		b.bodies = map[bodyKey]bodyUse{}
+	}
+	use := b.bodies[key]
+	if use.deliveries++; use.deliveries == 1 {
+		use.charged = min(int64(len(body)), chargedBytes(pending))
+		b.used.Add(use.charged)
+	}
+	b.bodies[key] = use
+	return key
+}
+
+// releaseBody undoes retainBody and clears the key. It ignores the zero key.
+func (b *outputBudget) releaseBody(key *bodyKey) {
+	if key.first == nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	use := b.bodies[*key]
+	if use.deliveries--; use.deliveries > 0 {
+		b.bodies[*key] = use
+	} else {
+		delete(b.bodies, *key)
+		b.used.Add(-use.charged)
+		b.wakeWaiters()
+	}
+	*key = bodyKey{}
 }
 
 // OutputBodies is the number of maximum-size bodies that [Limits.OutputMemory] must hold.
@@ -35,22 +86,23 @@ const unchargedOutput = 16 << 10
 func chargedBytes(size int) int64 { return max(int64(size)-unchargedOutput, 0) }
 
 // tryReserve raises an outbox's reservation to the given size and reports whether the budget
-// allowed it. On failure, an outbox without a reservation is woken when memory is freed.
+// allowed it. On failure, an outbox without a reservation is woken when memory is freed. The caller
+// holds o.mu.
 func (b *outputBudget) tryReserve(o *outbox, from, to int64) bool {
 	if from == to {
 		return true
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	most := b.max / 2
-	if from == 0 {
+	most, idle := b.max/2, from == 0 && o.detachedBytes() == 0
+	if idle {
 		most = max(b.max, to) // an unused budget admits a message of any size
 	}
 	if b.used.Load()-from+to <= most {
 		b.used.Add(to - from)
 		return true
 	}
-	if from == 0 && o.needed == 0 {
+	if idle && o.needed == 0 {
 		b.waiters = append(b.waiters, o)
 		o.needed = to
 	}

@@ -166,10 +166,11 @@ func TestStalledConsumersAreEvictedUnderMemoryPressure(t *testing.T) {
 	})
 }
 
-// Connections that wait to write the same large message share its body in memory.
+// Connections that wait to write the same large message share its body in memory, and use the
+// output budget once.
 func TestPendingOutputSharesLargeBody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := servePipes(t)
+		s, l := serveOnPipes(t)
 		var all []*client
 		for range 30 {
 			c := l.dial(t)
@@ -185,6 +186,7 @@ func TestPendingOutputSharesLargeBody(t *testing.T) {
 		p.wantReceipt("r")
 		synctest.Wait()
 		require.Less(t, heap()-before, int64(10*len(body)))
+		require.InDelta(t, len(body), s.Stats().OutputBytes, 16<<10)
 		for _, c := range all {
 			require.True(t, string(c.want("MESSAGE").Body) == body)
 		}
