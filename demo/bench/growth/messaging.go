@@ -115,21 +115,32 @@ func runGroups(t *trial, n int) (float64, error) {
 	return t.measureDelivery(consumer, queue, func(i int) headers { return headers{"JMSXGroupID", "g" + strconv.Itoa(i%n)} })
 }
 
-// runScheduled sends messages with a delay of 5 ms while n messages are scheduled for the next day.
-func runScheduled(t *trial, n int) (float64, error) {
-	const queue, delay = "/queue/scheduled", "AMQ_SCHEDULED_DELAY"
-	consumer, err := t.dial()
+const delayHeader = "AMQ_SCHEDULED_DELAY"
+
+// createScheduled schedules n messages for the next day.
+func createScheduled(t *trial, n int) error {
+	producer, err := t.dial()
 	if err != nil {
-		return 0, err
+		return err
 	}
 	day := int((24 * time.Hour).Milliseconds())
-	if err := consumer.send("/queue/tomorrow", n, []byte("x"), func(i int) headers { return headers{delay, strconv.Itoa(day + i)} }); err != nil {
+	return producer.send("/queue/tomorrow", n, []byte("x"), func(i int) headers { return headers{delayHeader, strconv.Itoa(day + i)} })
+}
+
+// runScheduled sends messages with a delay of 5 ms while n messages are scheduled for the next day.
+func runScheduled(t *trial, n int) (float64, error) {
+	const queue = "/queue/scheduled"
+	if err := createScheduled(t, n); err != nil {
+		return 0, err
+	}
+	consumer, err := t.dial()
+	if err != nil {
 		return 0, err
 	}
 	if err := consumer.subscribe("1", queue); err != nil {
 		return 0, err
 	}
-	return t.measureDelivery(consumer, queue, func(int) headers { return headers{delay, "5"} })
+	return t.measureDelivery(consumer, queue, func(int) headers { return headers{delayHeader, "5"} })
 }
 
 // measureDelivery returns the cost of sending a 1 KiB message to a destination and delivering it

@@ -20,6 +20,10 @@ var workloads = []workload{
 	{name: "selectors", operation: "message", state: "consumers with selectors", small: 5, large: 500, meter: cpuTime, run: runSelectors},
 	{name: "groups", operation: "message", state: "message groups", small: 10, large: 10_000, meter: cpuTime, run: runGroups},
 	{name: "scheduled", operation: "delayed message", state: "scheduled messages", small: 100, large: 200_000, meter: cpuTime, run: runScheduled},
+	{name: "queues", operation: "message", state: "idle queues", small: 1000, large: 100_000, meter: cpuTime, batonOnly: true, run: runIdleQueues},
+	{name: "failover-queues", operation: "failover", state: "queues", small: 1000, large: 100_000, meter: elapsedTime, batonOnly: true, run: failoverAfter(createQueues)},
+	{name: "failover-durables", operation: "failover", state: "durable subscriptions", small: 100, large: 10_000, meter: elapsedTime, batonOnly: true, run: failoverAfter(createDurables)},
+	{name: "failover-scheduled", operation: "failover", state: "scheduled messages", small: 2000, large: 200_000, meter: elapsedTime, batonOnly: true, run: failoverAfter(createScheduled)},
 }
 
 // activeMQPolicies changes the defaults with which ActiveMQ cannot run a workload. Its selectors
