@@ -3,7 +3,6 @@ package benchcmd
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,14 +11,6 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/demo/bench/growth"
 )
-
-// workloadList formats the workload names as indented lines for the help text.
-func workloadList() (text string) {
-	for names := range slices.Chunk(growth.Names(), 4) {
-		text += "\n  " + strings.Join(names, " ")
-	}
-	return text
-}
 
 func benchGrowthCommand() *cobra.Command {
 	var cfg growth.Config
@@ -32,7 +23,7 @@ A ratio near 1 means that the cost does not depend on the size. With --activemq,
 the workloads also run on a new ActiveMQ broker. The command requires Linux. It
 exits with 1 if a workload fails or times out.
 
-Workloads (default: all):` + workloadList(),
+Workloads (default: all): ` + strings.Join(growth.Names(), ", ") + `.`,
 		Example: "  baton bench growth fanout reply\n" +
 			"  baton bench growth --activemq /usr/share/activemq -o json",
 		Args:      cobra.ArbitraryArgs,
