@@ -30,6 +30,9 @@ func (t *trial) dial(h ...string) (*conn, error) {
 	}
 	context.AfterFunc(t.ctx, func() { socket.Close() })
 	c := &conn{socket: socket, out: bufio.NewWriter(socket), in: stomp.NewDecoder(socket, stomp.Limits{})}
+	if t.login != "" {
+		h = append(h, "login", t.login, "passcode", t.passcode)
+	}
 	c.write(stomp.CmdConnect, nil, append(h, "accept-version", "1.2", "host", "bench")...)
 	if _, err := c.await(stomp.CmdConnected); err != nil {
 		return nil, err

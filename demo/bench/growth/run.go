@@ -111,6 +111,11 @@ func runTrial(ctx context.Context, cfg Config, w workload, n int, launch launche
 	limited, cancel := context.WithTimeout(ctx, cfg.Timeout)
 	defer cancel()
 	t := &trial{ctx: limited, cfg: cfg, meter: w.meter}
+	if w.login {
+		if err := t.addUser(dir); err != nil {
+			return 0, nil, fmt.Errorf("cannot create the users file: %w", err)
+		}
+	}
 	stop, err := launch(t, dir)
 	if err != nil {
 		return 0, nil, err

@@ -1,8 +1,16 @@
 package growth
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -18,6 +26,38 @@ type trial struct {
 	cluster *cluster.Cluster // nil if the broker is ActiveMQ
 	address string           // STOMP address of the leader or of ActiveMQ
 	pid     int              // process ID of the leader or of ActiveMQ
+
+	login, passcode string // credentials of all clients; empty without authentication
+}
+
+// addUser creates a users file in dir with one user for the trial's clients, and passes the file to
+// the nodes.
+func (t *trial) addUser(dir string) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(dir, "users.yaml")
+	t.login, t.passcode = "bench", rand.Text()
+	add := exec.CommandContext(t.ctx, cmp.Or(t.cfg.Cluster.Binary, self), "user", "add", t.login, "--users", path,
+		"--own-passcode", "--role", "view", "--send", "/queue/>", "--receive", "/queue/>")
+	add.Stdin = strings.NewReader(t.passcode + "\n")
+	if out, err := add.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	t.cfg.Cluster.NodeArgs = slices.Concat(t.cfg.Cluster.NodeArgs, []string{"--users", path})
+	t.cfg.Cluster.Admin = &http.Client{Transport: basicAuth{t.login, t.passcode}, Timeout: 2 * time.Second}
+	return nil
+}
+
+// basicAuth adds credentials to requests to the admin API.
+type basicAuth struct{ login, passcode string }
+
+// RoundTrip implements [http.RoundTripper].
+func (a basicAuth) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.SetBasicAuth(a.login, a.passcode)
+	return http.DefaultTransport.RoundTrip(r)
 }
 
 // A meter reads a cumulative cost of a process.

@@ -7,7 +7,8 @@ type workload struct {
 	state        string // what the size counts
 	small, large int
 	meter        meter
-	batonOnly    bool // the workload uses trial.cluster
+	batonOnly    bool // the workload needs trial.cluster or other properties of Baton
+	login        bool // the cluster requires authentication
 
 	// run builds state of size n on a new broker, and returns the cost of one operation. It
 	// usually ends with trial.measure or trial.measureRepeated.
@@ -24,6 +25,33 @@ var workloads = []workload{
 	{name: "failover-queues", operation: "failover", state: "queues", small: 1000, large: 100_000, meter: elapsedTime, batonOnly: true, run: failoverAfter(createQueues)},
 	{name: "failover-durables", operation: "failover", state: "durable subscriptions", small: 100, large: 10_000, meter: elapsedTime, batonOnly: true, run: failoverAfter(createDurables)},
 	{name: "failover-scheduled", operation: "failover", state: "scheduled messages", small: 2000, large: 200_000, meter: elapsedTime, batonOnly: true, run: failoverAfter(createScheduled)},
+
+	{name: "wildcard-topics", operation: "message", state: "other wildcard subscriptions", small: 100, large: 10_000, meter: cpuTime, run: runWildcards("/topic/", false)},
+	{name: "wildcard-durables", operation: "message", state: "other durable wildcard subscriptions", small: 100, large: 10_000, meter: cpuTime, run: runWildcards("/topic/", true)},
+	{name: "wildcard-queues", operation: "message", state: "other wildcard consumers", small: 100, large: 10_000, meter: cpuTime, run: runWildcards("/queue/", false)},
+	{name: "wildcard-subscribe", operation: "subscription", state: "other queues", small: 100, large: 10_000, meter: cpuTime, run: runWildcardSubscribe},
+	{name: "wildcard-idle", operation: "message", state: "idle queues of the consumer", small: 100, large: 10_000, meter: cpuTime, run: runWildcardIdle},
+	{name: "wildcard-pull", operation: "pulled message", state: "idle queues of the consumer", small: 100, large: 10_000, meter: cpuTime, batonOnly: true, run: runWildcardPull},
+
+	{name: "expiry", operation: "expired message", state: "expiring messages", small: 2000, large: 200_000, meter: cpuTime, batonOnly: true, run: runExpiry},
+	{name: "expiry-backlog", operation: "expired message", state: "other messages", small: 1000, large: 100_000, meter: cpuTime, batonOnly: true, run: runExpiryBacklog},
+	{name: "expiry-send-delay", operation: "message to another queue", state: "expiring messages", small: 1000, large: 100_000, meter: elapsedTime, batonOnly: true, run: runExpiryDelay(false)},
+	{name: "expiry-schedule-delay", operation: "scheduled message", state: "expiring messages", small: 1000, large: 100_000, meter: elapsedTime, batonOnly: true, run: runExpiryDelay(true)},
+	{name: "expiry-consumed", operation: "delayed message", state: "consumed messages with an expiry", small: 1000, large: 100_000, meter: cpuTime, batonOnly: true, run: runConsumedExpiry},
+	{name: "expiry-overdue", operation: "message that arrives expired", state: "earlier expired messages", small: 1000, large: 100_000, meter: cpuTime, batonOnly: true, run: runOverdue},
+
+	shortLivedWorkload("backlog", "queued messages", 100_000, shortLived{setUp: (*trial).addBacklog}),
+	shortLivedWorkload("prefetch", "queued messages", 1000, shortLived{setUp: (*trial).addBacklog, prefetch: defaultPrefetch}),
+	shortLivedWorkload("prefetch-deep", "queued messages", 100_000, shortLived{setUp: (*trial).addBacklog, prefetch: defaultPrefetch}),
+	shortLivedWorkload("requeued", "requeued messages", 100_000, shortLived{setUp: (*trial).addRequeuedBacklog, prefetch: 10}),
+	shortLivedWorkload("queues", "other queues", 10_000, shortLived{setUp: (*trial).addQueues}),
+	shortLivedWorkload("consumers", "consumers of other queues", 10_000, shortLived{setUp: (*trial).addOtherConsumers}),
+	shortLivedWorkload("busy", "busy consumers of the queue", 10_000, shortLived{setUp: (*trial).addBusyConsumers}),
+	shortLivedWorkload("connections", "other connections", 5000, shortLived{setUp: (*trial).addConnections}),
+	shortLivedWorkload("login", "other connections", 5000, shortLived{setUp: (*trial).addConnections, login: true}),
+	shortLivedWorkload("openwire-login", "other connections", 5000, shortLived{setUp: (*trial).addOpenWireConnections, openWire: true, login: true}),
+	shortLivedWorkload("openwire-backlog", "queued messages", 100_000, shortLived{setUp: (*trial).addBacklog, openWire: true, prefetch: defaultPrefetch}),
+	shortLivedWorkload("openwire-temporary", "temporary queues", 1000, shortLived{setUp: (*trial).addTemporaryQueues, openWire: true}),
 }
 
 // activeMQPolicies changes the defaults with which ActiveMQ cannot run a workload. Its selectors
