@@ -49,15 +49,18 @@ func (l *Leader) observeCatchUps(end record.Position, now time.Time) {
 	}
 }
 
-// awaitAdmission delays a proposal while producers exceed their share during a catch-up. The caller
-// must hold mu, which is released during the delay.
-func (l *Leader) awaitAdmission(size int) {
-	for l.mu.throttling && l.mu.ended == nil && !l.mu.pacer.Admit(size, l.cfg.Now()) {
+// awaitAdmission delays a proposal while producers exceed their share during a catch-up, and returns
+// the time at which the delay ended. Urgent batches, such as acknowledgements, are never delayed. The
+// caller must hold mu, which is released during the delay.
+func (l *Leader) awaitAdmission(b *record.Batch, now time.Time) time.Time {
+	for l.mu.throttling && l.mu.ended == nil && !b.Urgent() && !l.mu.pacer.Admit(b.Len(), now) {
 		l.mu.Unlock()
 		time.Sleep(paceRetry)
 		l.mu.Lock()
+		now = l.cfg.Now()
 	}
-	l.mu.pacer.Appended(size)
+	l.mu.pacer.Appended(b.Len())
+	return now
 }
 
 // nextPacedAction returns the sender's next action. Only a follower that is behind is paced, and only
@@ -70,8 +73,8 @@ func (s *session) nextPacedAction(inFlight int) pace.Action {
 	return l.mu.pacer.Next(&s.stream, inFlight, l.mu.outstanding > 0, l.cfg.Now())
 }
 
-// awaitPacer waits as an action other than pace.Send requires. It returns true if the sender should
-// retry now, and false if it should wait for an ack.
+// awaitPacer sleeps briefly for pace.Pause and returns true, so that the sender retries. For
+// pace.Drain it returns false, so that the sender waits for an ack.
 func (s *session) awaitPacer(a pace.Action) (retry bool) {
 	if a == pace.Pause {
 		time.Sleep(paceRetry)

@@ -53,7 +53,8 @@ func (q *proposalQueue) pop() pendingProposal {
 // batch is committed, in log order. done must not block. It runs on a goroutine of the leader, or
 // on the caller's goroutine if Propose itself fails.
 //
-// Propose may delay a batch while a follower catches up; see package pace.
+// Propose may delay a batch that is not urgent while a follower catches up; see package pace. That
+// delay does not count towards QuorumTimeout.
 //
 // Propose blocks for at most QuorumTimeout while more than OutstandingBytes are uncommitted or
 // leadership is being transferred. These errors mean that the batch was not appended:
@@ -67,13 +68,13 @@ func (q *proposalQueue) pop() pendingProposal {
 // [ErrFenced] or [ErrLog] when leadership ends. These errors also wrap [ErrInDoubt].
 func (l *Leader) Propose(b *record.Batch, done func(error)) {
 	size := b.Len()
-	at := l.cfg.Now()
-	if err := l.reserveBytes(size); err != nil {
+	at, err := l.reserveBytes(b)
+	if err != nil {
 		done(err)
 		return
 	}
 	w := pendingProposal{size: size, at: at, done: done}
-	err := l.appendBatch(b, &w)
+	err = l.appendBatch(b, &w)
 	if err == nil {
 		return
 	}
@@ -148,20 +149,22 @@ func (l *Leader) uncork() {
 }
 
 // reserveBytes adds a proposal's size to the outstanding bytes. It blocks while OutstandingBytes
-// would be exceeded or a leadership transfer is in progress.
-func (l *Leader) reserveBytes(size int) error {
+// would be exceeded or a leadership transfer is in progress. It returns the time at which
+// admission control accepted the batch. QuorumTimeout is measured from that time.
+func (l *Leader) reserveBytes(b *record.Batch) (admitted time.Time, err error) {
+	size, admitted := b.Len(), l.cfg.Now()
 	var timeout <-chan time.Time
 	for {
 		l.mu.Lock()
 		if timeout == nil { // first attempt
-			l.awaitAdmission(size)
+			admitted = l.awaitAdmission(b, admitted)
 		}
 		full := l.mu.outstanding > 0 && l.mu.outstanding+size > l.cfg.OutstandingBytes
 		transferring, ended := l.mu.transferring, l.mu.ended
 		if ended == nil && !full && !transferring {
 			l.mu.outstanding += size
 			l.mu.Unlock()
-			return nil
+			return admitted, nil
 		}
 		if l.mu.admission == nil {
 			l.mu.admission = make(chan struct{})
@@ -169,7 +172,7 @@ func (l *Leader) reserveBytes(size int) error {
 		room := l.mu.admission
 		l.mu.Unlock()
 		if ended != nil {
-			return ended
+			return admitted, ended
 		}
 		if timeout == nil {
 			t := time.NewTimer(l.cfg.QuorumTimeout)
@@ -180,9 +183,9 @@ func (l *Leader) reserveBytes(size int) error {
 		case <-room:
 		case <-timeout:
 			if transferring {
-				return fmt.Errorf("%w: timed out after %s", ErrTransferring, l.cfg.QuorumTimeout)
+				return admitted, fmt.Errorf("%w: timed out after %s", ErrTransferring, l.cfg.QuorumTimeout)
 			}
-			return fmt.Errorf("%w: timed out after %s", ErrOverloaded, l.cfg.QuorumTimeout)
+			return admitted, fmt.Errorf("%w: timed out after %s", ErrOverloaded, l.cfg.QuorumTimeout)
 		}
 	}
 }

@@ -30,8 +30,12 @@ const (
 	minPause   = 20 * time.Millisecond  // shortest pause in which a rate can be measured
 	halfLife   = 100 * time.Millisecond // pause time after which a measurement has half its weight
 
+	// maxPause limits the pause after a long round, such as one in which the follower was stalled.
+	// A copy that slow takes little capacity from producers.
+	maxPause = 3 * time.Second
+
 	// Admission control never delays a batch of up to exemptBytes, or a load of up to exemptRate
-	// bytes per second. That exempts synchronous producers, acknowledgements and light loads.
+	// bytes per second. That exempts synchronous producers and light loads.
 	exemptBytes = 8 << 10
 	exemptRate  = 8 << 20
 )
@@ -68,7 +72,7 @@ type Stream struct {
 // Sent records that n bytes were sent to the follower.
 func (s *Stream) Sent(n int) { s.sent += n }
 
-// Action tells a sender what to do next.
+// Action is the next step of a sender.
 type Action uint8
 
 const (
@@ -109,8 +113,8 @@ func (p *Pacer) Next(s *Stream, inFlight int, busy bool, now time.Time) Action {
 	return Pause
 }
 
-// endPause reports whether producers have had their share of the round. If so, it adds the pause to
-// the baseline.
+// endPause reports whether producers have had their share of the round, or the pause has reached
+// maxPause. If so, it adds the pause to the baseline.
 func (p *Pacer) endPause(now time.Time) bool {
 	pause, round := now.Sub(p.paused), now.Sub(p.began).Seconds()
 	if pause < minPause {
@@ -123,7 +127,7 @@ func (p *Pacer) endPause(now time.Time) bool {
 		share = minShare
 	}
 	// The second condition ends the pause if the load has dropped below the baseline.
-	if p.appended < share*baseline.rate()*round && pause.Seconds() < share*round {
+	if p.appended < share*baseline.rate()*round && pause.Seconds() < share*round && pause < maxPause {
 		return false
 	}
 	p.pauses = baseline

@@ -158,6 +158,13 @@ func TestSlowFollowerIsReportedAndDoesNotThrottle(t *testing.T) {
 	}
 }
 
+func TestFollowerOutrunByExemptProducersIsReported(t *testing.T) {
+	c := newCluster(50*mb, 50*mb, 45*mb)
+	c.batch = 4 << 10
+	c.run(15 * time.Second)
+	require.True(t, c.followers[0].trend.Estimate().Stalled)
+}
+
 func TestSlowFollowerDoesNotDelayFastFollower(t *testing.T) {
 	c := newCluster(100*mb, 100*mb, 1*mb, 250*mb)
 	c.run(30 * time.Second)
@@ -178,4 +185,12 @@ func TestEstimateAccountsForLogGrowth(t *testing.T) {
 	predicted := c.elapsed + c.followers[0].trend.Estimate().ETA
 	c.run(90 * time.Second)
 	require.InEpsilon(t, c.followers[0].inSyncAfter.Seconds(), predicted.Seconds(), 0.1)
+}
+
+func TestCopyResumesAfterLongStallAndLoadIncrease(t *testing.T) {
+	c := newCluster(0.1*mb, 0.1*mb, 0) // for example, the follower's disk is full
+	c.run(5 * time.Minute)
+	c.alone, c.beside, c.followers[0].link = 20*mb, 20*mb, 250*mb
+	c.run(15 * time.Second)
+	require.NotZero(t, c.followers[0].inSyncAfter)
 }

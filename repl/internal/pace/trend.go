@@ -26,7 +26,9 @@ type Trend struct {
 	points   []point // one per interval, oldest first
 	latest   point
 	throttle bool
-	retryAt  time.Time // earliest time for the next trial of admission control
+	// throttled is the number of consecutive intervals that were spent under admission control.
+	throttled int
+	retryAt   time.Time // earliest time for the next trial of admission control
 }
 
 type point struct {
@@ -52,6 +54,9 @@ func (t *Trend) Observe(done, end record.Position, floor float64, now time.Time)
 		return
 	}
 	t.points = append(t.points[max(0, len(t.points)-history):], t.latest)
+	if t.throttled++; !t.throttle {
+		t.throttled = 0
+	}
 	switch copied, grown := t.latest.ratesSince(last); {
 	case copied >= sufficientRate*floor:
 		t.throttle = true
@@ -70,8 +75,8 @@ type Estimate struct {
 	Rate   float64       // bytes copied per second
 	Growth float64       // bytes appended to the leader's log per second
 	ETA    time.Duration // time until the lag is zero; 0 if the lag is not shrinking
-	// Stalled means that the lag has not shrunk for six seconds, and that the leader is not slowing
-	// producers for this follower.
+	// Stalled means that the lag has not shrunk for six seconds, and that admission control is either
+	// off or was on for all of that time.
 	Stalled bool
 }
 
@@ -85,7 +90,7 @@ func (t *Trend) Estimate() (e Estimate) {
 		const longest = 1000 * time.Hour // keeps the result within the range of a Duration
 		e.ETA = time.Duration(min(max(lag, 0)/(e.Rate-e.Growth), longest.Seconds()) * float64(time.Second))
 	} else {
-		e.Stalled = len(t.points) > history && !t.throttle
+		e.Stalled = len(t.points) > history && (!t.throttle || t.throttled >= history)
 	}
 	return e
 }
