@@ -162,9 +162,9 @@ func (s *Selector) Filter() *Filter {
 
 // newFilter combines the terms of a conjunction into composite keys. The filter is therefore at
 // least as selective as each term, and needs no statistics. The number of keys is the product over
-// the terms. A term is left out if it would raise that product above keysMax. Long lists are kept
-// first, because they indicate a property with many values.
-func newFilter(terms []term, keysMax int) *Filter {
+// the terms. A term is left out if it would multiply that product beyond combinationsMax. Long
+// lists are kept first, because they indicate a property with many values.
+func newFilter(terms []term) *Filter {
 	for i := range terms {
 		slices.Sort(terms[i].keys)
 		terms[i].keys = slices.Compact(terms[i].keys)
@@ -173,7 +173,7 @@ func newFilter(terms []term, keysMax int) *Filter {
 	var kept []term
 	product := 1
 	for _, t := range terms {
-		if product*len(t.keys) <= keysMax && len(kept) < fieldsMax {
+		if product*len(t.keys) <= max(combinationsMax, len(terms[0].keys)) && len(kept) < fieldsMax {
 			kept, product = append(kept, t), product*len(t.keys)
 		}
 	}
@@ -197,6 +197,10 @@ func newFilter(terms []term, keysMax int) *Filter {
 	f.Keys = slices.Compact(f.Keys)
 	return f
 }
+
+// combinationsMax is the maximum number of keys of a filter, unless a single list is longer. It
+// bounds the memory that a subscription needs in an index.
+const combinationsMax = 256
 
 // fieldsMax is the maximum number of properties in a shape. It bounds the cost of one key.
 const fieldsMax = 16

@@ -1,8 +1,10 @@
 package selector
 
 import (
+	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -52,4 +54,15 @@ func TestSelectorsWithoutFilter(t *testing.T) {
 		require.NoError(t, err)
 		require.Nil(t, s.Filter(), text)
 	}
+}
+
+// Keys need memory for as long as the subscription exists, so padding must not buy more of them.
+func TestCombinationsOfListsAreBounded(t *testing.T) {
+	text := "z = 1"
+	for i := range 13 {
+		text += fmt.Sprintf(" AND p%d IN ('a', 'b')", i)
+	}
+	s, err := Parse(text + strings.Repeat(" ", TextMax-len(text)))
+	require.NoError(t, err)
+	require.LessOrEqual(t, len(s.Filter().Keys), 256)
 }

@@ -57,8 +57,7 @@ func Parse(text string) (*Selector, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
-	// The length of the text bounds the number of keys, so that a short selector needs little memory.
-	return &Selector{text, root, newFilter(conditionTerms(e), max(len(text), 64))}, nil
+	return &Selector{text, root, newFilter(conditionTerms(e))}, nil
 }
 
 // String returns the source text of the selector.
