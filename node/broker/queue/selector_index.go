@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -10,9 +11,12 @@ import (
 )
 
 const (
-	// IndexesMax is the maximum number of selector indexes per queue. It bounds the cost of an
+	// indexesMax is the maximum number of selector indexes per queue. It bounds the cost of an
 	// enqueue. Consumers that would need another index scan.
-	IndexesMax = 16
+	indexesMax = 20
+	// compositeIndexesMax is the number of indexes in use at which a queue stops creating indexes
+	// on several properties. Further consumers share indexes on a single property.
+	compositeIndexesMax = 16
 	// IndexRetention is how long a selector index outlives its last consumer.
 	IndexRetention = 2 * time.Minute
 )
@@ -58,23 +62,49 @@ func (q *Queue) findIndex(shape *selector.Shape) *selectorIndex {
 	return nil
 }
 
-// ensureIndex returns the index for a filter, and creates it if necessary. It returns nil if f is
-// nil or the queue already has IndexesMax indexes in use.
-func (q *Queue) ensureIndex(f *selector.Filter) *selectorIndex {
+// chooseIndex returns an index for a filter, and the keys to look up in it. It returns nil if f is
+// nil or the queue already has indexesMax indexes in use.
+func (q *Queue) chooseIndex(f *selector.Filter) (*selectorIndex, []selector.Key) {
 	if f == nil || q.cfg.IndexBudget == nil {
-		return nil
+		return nil, nil
 	}
-	if x := q.findIndex(f.Shape); x != nil {
+	if x := q.ensureIndex(f.Shape, compositeIndexesMax); x != nil {
+		return x, f.Keys
+	}
+	part := slices.MaxFunc(f.Split(), func(a, b *selector.Filter) int {
+		return cmp.Compare(q.countSelectedKeys(a.Shape.Properties()[0]), q.countSelectedKeys(b.Shape.Properties()[0]))
+	})
+	return q.ensureIndex(part.Shape, indexesMax), part.Keys
+}
+
+// countSelectedKeys returns the number of keys that consumers select in the indexes that include a
+// property. It estimates how many consumers an index on that property alone can separate.
+func (q *Queue) countSelectedKeys(property string) (n int) {
+	for _, x := range q.indexes {
+		if slices.Contains(x.shape.Properties(), property) {
+			n += len(x.byKey)
+		}
+	}
+	return n
+}
+
+// ensureIndex returns the index for a shape, and creates it if necessary. It returns nil if the
+// queue already has limit indexes in use.
+func (q *Queue) ensureIndex(shape *selector.Shape, limit int) *selectorIndex {
+	if x := q.findIndex(shape); x != nil {
 		return x
 	}
-	if len(q.indexes) == IndexesMax {
-		oldest := q.oldestUnusedIndex()
-		if oldest == nil {
-			return nil
-		}
-		q.dropIndex(oldest)
+	inUse := 0
+	for _, x := range q.indexes {
+		inUse += min(len(x.consumers.list), 1)
 	}
-	x := &selectorIndex{shape: f.Shape, levels: map[*level]*postings{}, byKey: map[shortKey]*rotation{}}
+	if inUse >= limit {
+		return nil
+	}
+	if len(q.indexes) == indexesMax {
+		q.dropIndex(q.oldestUnusedIndex())
+	}
+	x := &selectorIndex{shape: shape, levels: map[*level]*postings{}, byKey: map[shortKey]*rotation{}}
 	q.indexes = append(q.indexes, x)
 	return x
 }
@@ -125,12 +155,12 @@ func (x *selectorIndex) postingsOf(l *level) *postings {
 // addSelective registers a consumer that has a selector.
 func (q *Queue) addSelective(c *Consumer) {
 	q.selective = append(q.selective, c)
-	x := q.ensureIndex(c.Filter)
+	x, keys := q.chooseIndex(c.Filter)
 	if c.cursor.costly = x == nil; x == nil {
 		q.unindexed.list = append(q.unindexed.list, c)
 	} else {
 		x.consumers.list = append(x.consumers.list, c)
-		c.cursor.index, c.cursor.keys = x, shortenAll(c.Filter.Keys)
+		c.cursor.index, c.cursor.keys = x, shortenAll(keys)
 	}
 	for _, k := range c.cursor.keys {
 		if x.byKey[k] == nil {
@@ -232,7 +262,7 @@ type IndexStats struct {
 	Properties [][]string // the properties of each index
 	Indexed    int        // consumers whose selector is served by an index
 	Scanning   int        // consumers that scan because their selector has no index
-	Limited    int        // consumers that scan because the memory limit or IndexesMax was reached
+	Limited    int        // consumers that scan because the memory limit or indexesMax was reached
 }
 
 // IndexStats returns the current state of the selector indexes.

@@ -152,3 +152,32 @@ func TestScansYieldToOtherConsumers(t *testing.T) {
 	require.Len(t, w.run(nil), 1000)
 	require.LessOrEqual(t, before, 3*128)
 }
+
+// Selectors that combine one common property with many others are still indexed on that property.
+func TestConsumersBeyondIndexLimitShareOneProperty(t *testing.T) {
+	w := newHarness(t, func(c *queue.Config) { c.IndexBudget = &queue.Budget{Max: 1 << 20} })
+	const n = 100
+	var clients []*client
+	evaluations := 0
+	for i := range n {
+		c := w.selectText(fmt.Sprintf("a%d = 'x' AND tenant = 't%d'", i, i), 10)
+		wants := c.wants
+		c.wants = func(m *record.Message) bool { evaluations++; return wants(m) }
+		clients = append(clients, c)
+	}
+	for i := range n {
+		w.enqueue(4, withHeaders("tenant", fmt.Sprint("t", i), fmt.Sprint("a", i), "x"))
+		w.enqueue(4, withHeaders("tenant", fmt.Sprint("t", i)))
+		w.run(nil)
+	}
+	for _, c := range clients {
+		require.Len(t, c.got, 1)
+	}
+	require.Equal(t, n, w.q.IndexStats().Indexed)
+	require.LessOrEqual(t, evaluations, 4*n)
+
+	for i := range n {
+		w.selectText(fmt.Sprintf("b%d = 'x'", i), 1)
+	}
+	require.Len(t, w.q.IndexStats().Properties, 20)
+}

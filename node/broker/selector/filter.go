@@ -149,6 +149,17 @@ func (s *Shape) KeyOf(p Properties) (key Key, ok bool) {
 type Filter struct {
 	Shape *Shape
 	Keys  []Key // sorted and unique
+
+	terms []term // one for each field of Shape
+}
+
+// Split returns one filter for each property test of f. Each filter accepts at least the messages
+// that f accepts.
+func (f *Filter) Split() (parts []*Filter) {
+	for _, t := range f.terms {
+		parts = append(parts, newFilter([]term{{t.field, slices.Clone(t.keys)}}))
+	}
+	return parts
 }
 
 // Filter returns the indexable part of the selector, or nil if there is none or s is nil. The
@@ -181,7 +192,7 @@ func newFilter(terms []term) *Filter {
 		return nil
 	}
 	slices.SortStableFunc(kept, func(a, b term) int { return cmp.Compare(a.name, b.name) })
-	f := &Filter{Shape: &Shape{}, Keys: []Key{0}}
+	f := &Filter{Shape: &Shape{}, Keys: []Key{0}, terms: kept}
 	for _, t := range kept {
 		f.Shape.fields = append(f.Shape.fields, t.field)
 		f.Shape.id += strconv.Quote(t.name) + strconv.FormatBool(t.asText)
