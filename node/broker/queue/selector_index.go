@@ -220,8 +220,8 @@ func (q *Queue) extendIndex(p *postings, s record.Sequence, key selector.Key, ha
 	return true
 }
 
-// eachIndexedCandidate calls f for the indexed consumers that may select a message. Those are all
-// consumers of an index that does not cover the message.
+// eachIndexedCandidate calls f for the indexed consumers that may select a message. If an index does
+// not cover the message, it calls f for all consumers of that index.
 func (q *Queue) eachIndexedCandidate(l *level, s record.Sequence, f func(*Consumer)) {
 	for _, x := range q.indexes {
 		if p := x.postingsOf(l); s >= p.next {

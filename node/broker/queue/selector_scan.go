@@ -48,7 +48,8 @@ func (c *Consumer) resetCursor() {
 	c.wake()
 }
 
-// wake lists a selector consumer that may have work. Next considers only listed consumers.
+// wake adds a selector consumer to Queue.cheap or Queue.costly. Next considers only the consumers
+// in these lists.
 func (c *Consumer) wake() {
 	if c.cursor.listed || !c.hasCredit || !c.attached {
 		return
@@ -97,7 +98,7 @@ func (v *levelCursor) addRequeued(s record.Sequence) {
 	}
 }
 
-// rewindCursors makes the selector consumers examine a message again that the queue does not track.
+// rewindCursors moves the selector cursors back to a message that is outside the window.
 func (q *Queue) rewindCursors(m *Message) {
 	q.eachCandidate(m, func(c *Consumer) {
 		v := c.cursor.at(m.level)

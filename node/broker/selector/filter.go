@@ -171,9 +171,9 @@ func (s *Selector) Filter() *Filter {
 	return s.filter
 }
 
-// newFilter combines the terms of a conjunction into composite keys. The filter is therefore at
-// least as selective as each term, and needs no statistics. The number of keys is the product over
-// the terms. A term is left out if it would multiply that product beyond combinationsMax. Long
+// newFilter combines the terms of a conjunction into composite keys. The filter is at least as
+// selective as each included term, so it needs no statistics. The number of keys is the product
+// over the terms. A term is left out if it would multiply that product beyond combinationsMax. Long
 // lists are kept first, because they indicate a property with many values.
 func newFilter(terms []term) *Filter {
 	for i := range terms {
