@@ -39,8 +39,12 @@ func (t *haltTracker) update(e *store.HaltError) {
 	h := t.describeBatch(e)
 	t.current.Store(h)
 	why := t.cfg.ID + " " + h.String()
+	attrs := []any{"upgrade_required", h.Newer, "error", h.Error}
+	if !h.Newer { // an upgrade applies a newer batch without loss
+		attrs = append(attrs, "command", h.Command)
+	}
 	t.events.Add(adminapi.KindHalted, h.Epoch, why, "position", fmt.Sprint(h.Position)).
-		Error("node halted: cannot apply a committed batch", "upgrade_required", h.Newer, "error", h.Error, "command", h.Command)
+		Error("node halted: cannot apply a committed batch", attrs...)
 	t.mail.post(func(r *role) {
 		if r.leadership != nil && r.leadership.isServing() {
 			r.Resign(why)

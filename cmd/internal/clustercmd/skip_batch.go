@@ -79,6 +79,9 @@ func printHalt(w io.Writer, st adminapi.Status) error {
 	h := st.Halt
 	fmt.Fprintf(w, "%s cannot apply the batch at position %d of epoch %d, written at %s: %d records, %d bytes\n\n",
 		st.Node, h.Position, h.Epoch, h.At.UTC().Format(time.RFC3339), h.Records, h.Bytes)
+	if h.Newer {
+		fmt.Fprintf(w, "A newer version of Baton wrote this batch, and it may hold confirmed messages.\nUpgrade %s instead of skipping the batch. An upgrade loses no data.\n\n", st.Node)
+	}
 	t := cli.NewTable(w)
 	fmt.Fprintln(t, "RECORD\tQUEUE\tMESSAGE\tBYTES\tDETAILS")
 	for _, r := range h.Contents {

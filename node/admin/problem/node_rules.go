@@ -37,7 +37,8 @@ func (f *finder) checkNode(n adminapi.NodeReport) {
 		p := Problem{Kind: Halted, Degrades: true, Action: "Inspect the batch, and skip it if necessary.", Command: h.Command}
 		why := h.Error
 		if h.Newer {
-			p.Action, why = "Upgrade "+s.Node+". If you cannot upgrade, inspect and skip the batch.", "a newer version wrote it"
+			p.Action, p.Command = "Upgrade "+s.Node+". Do not skip the batch, because it may hold confirmed messages.", ""
+			why = "a newer version wrote it"
 		}
 		if !f.health.Condition.Serves() {
 			p.Severity = Critical
