@@ -13,8 +13,8 @@ var errOlderMember = errors.New("a member runs an older version of Baton")
 
 // checkRecordFormat returns an error if the version of a running member cannot decode the batch.
 //
-// It accepts shared bodies. The broker applies the stricter rule of memberFormats to new ones, and
-// compaction only moves those that every member must already read.
+// It does not check shared bodies. The broker checks new shared bodies against the stricter rule of
+// memberFormats. Compaction writes a shared body only if the log already contains one.
 func (l *leadership) checkRecordFormat(b *record.Batch) error {
 	if t := b.RequiredType(); t == 0 || t.IsReference() {
 		return nil

@@ -28,7 +28,8 @@ type copyGroup struct {
 // differ, and are stored in the references.
 const groupHeadersMax = 8 << 20
 
-// accepts reports whether m may join the group. Its copies differ only in what a reference holds.
+// accepts reports whether m may join the group. The copies in a group may differ only in their queue,
+// deadline, redelivery count and headers.
 func (g *copyGroup) accepts(b *Broker, m *record.Message) bool {
 	if len(g.copies) == 0 {
 		return true
@@ -53,9 +54,9 @@ func (g *copyGroup) take() []record.Enqueue {
 	return copies
 }
 
-// addCopies adds copies of one message, which differ only in what a reference holds. It stores
-// several copies as one shared body and a reference each. The shared body holds the trailing
-// headers that all copies have in common. The hint is the expected batch size in bytes.
+// addCopies adds copies of one message. They may differ only in the fields of a [record.Reference].
+// Two or more copies become one shared body and one reference per copy. The shared body holds the
+// trailing headers that all copies have in common. The hint is the expected batch size in bytes.
 func (p *proposal) addCopies(copies []record.Enqueue, hint int) {
 	body := copies[0].Message
 	batch := p.ensureBatch(max(hint, len(body.Body)+1024+64*len(copies)))

@@ -87,7 +87,7 @@ type Status struct {
 }
 
 // SharedBodies reports whether a message for several queues is stored once. Otherwise each queue
-// stores a copy. The leader's view decides.
+// stores a copy. Only the leader's value determines how messages are stored.
 type SharedBodies struct {
 	Enabled bool `json:"enabled"`
 	// Reason names the members that prevent sharing. It is empty if Enabled is true.
