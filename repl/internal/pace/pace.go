@@ -20,11 +20,12 @@ import (
 )
 
 const (
-	// minShare is the fraction of their baseline rate that producers always keep. The documented
-	// guarantee is one half; the rest is a margin for measurement error.
-	minShare = 0.6
-	maxShare = 0.85 // fraction that producers keep if the follower catches up quickly anyway
-	ratio    = 1.5  // bytes to copy for each byte appended
+	// minShare is the fraction of their baseline rate that producers always keep. It exceeds the
+	// documented guaranteedShare by a margin for measurement error.
+	minShare        = 0.6
+	guaranteedShare = 0.5
+	maxShare        = 0.85 // fraction that producers keep if the follower catches up quickly anyway
+	ratio           = 1.5  // bytes to copy for each byte appended
 
 	roundBytes = 16 << 20
 	minPause   = 20 * time.Millisecond  // shortest pause in which a rate can be measured
@@ -33,6 +34,12 @@ const (
 	// maxPause limits the pause after a long round, such as one in which the follower was stalled.
 	// A copy that slow takes little capacity from producers.
 	maxPause = 3 * time.Second
+
+	// Producers that were delayed refill their windows in a burst, so a pause after a delay would
+	// overestimate the baseline. A round with a delay therefore ends without a pause, unless producers
+	// had less than guaranteedShare. When the baseline is older than maxBaselineAge, one round runs
+	// without admission control and ends with a pause of at least halfLife.
+	maxBaselineAge = 2 * time.Second
 
 	// Admission control never delays a batch of up to exemptBytes, or a load of up to exemptRate
 	// bytes per second. That exempts synchronous producers and light loads.
@@ -44,11 +51,14 @@ const (
 // not depend on the number of followers. The fastest follower ends each round. The zero value is
 // ready to use. A Pacer is not safe for concurrent use.
 type Pacer struct {
-	round    int
-	began    time.Time // start of the round; zero before the first chunk
-	appended float64   // bytes appended in the round
-	acked    float64   // bytes that the fastest follower has acknowledged in the round
+	round     int
+	began     time.Time // start of the round; zero before the first chunk
+	appended  float64   // bytes appended in the round
+	acked     float64   // bytes that the fastest follower has acknowledged in the round
+	delayed   bool      // admission control delayed a batch in the round
+	remeasure bool      // the round runs without admission control, to measure the baseline
 
+	measured    time.Time // end of the last pause
 	paused      time.Time // start of the pause; zero while the round is copying
 	beforePause float64   // value of appended at the start of the pause
 	pauses      sample    // appends during earlier pauses, with exponential decay
@@ -91,7 +101,7 @@ func (p *Pacer) Appended(n int) { p.appended += float64(n) }
 // reports whether a producer is waiting for a commit.
 func (p *Pacer) Next(s *Stream, inFlight int, busy bool, now time.Time) Action {
 	if p.began.IsZero() || !p.paused.IsZero() && p.endPause(now) {
-		*p = Pacer{round: p.round + 1, began: now, pauses: p.pauses}
+		p.startRound(now)
 	}
 	if !p.paused.IsZero() {
 		return Pause
@@ -108,16 +118,25 @@ func (p *Pacer) Next(s *Stream, inFlight int, busy bool, now time.Time) Action {
 		return p.Next(s, inFlight, busy, now)
 	case inFlight > 0:
 		return Drain
+	case p.delayed && p.appended >= guaranteedShare*p.pauses.rate()*now.Sub(p.began).Seconds():
+		p.startRound(now)
+		return p.Next(s, inFlight, busy, now)
 	}
 	p.paused, p.beforePause = now, p.appended
 	return Pause
+}
+
+// startRound starts the next round and keeps the baseline.
+func (p *Pacer) startRound(now time.Time) {
+	*p = Pacer{round: p.round + 1, began: now, pauses: p.pauses, measured: p.measured,
+		remeasure: p.delayed && now.Sub(p.measured) >= maxBaselineAge}
 }
 
 // endPause reports whether producers have had their share of the round, or the pause has reached
 // maxPause. If so, it adds the pause to the baseline.
 func (p *Pacer) endPause(now time.Time) bool {
 	pause, round := now.Sub(p.paused), now.Sub(p.began).Seconds()
-	if pause < minPause {
+	if pause < minPause || p.remeasure && pause < halfLife {
 		return false
 	}
 	decay := math.Exp2(-pause.Seconds() / halfLife.Seconds())
@@ -130,7 +149,7 @@ func (p *Pacer) endPause(now time.Time) bool {
 	if p.appended < share*baseline.rate()*round && pause.Seconds() < share*round && pause < maxPause {
 		return false
 	}
-	p.pauses = baseline
+	p.pauses, p.measured = baseline, now
 	return true
 }
 
@@ -138,9 +157,12 @@ func (p *Pacer) endPause(now time.Time) bool {
 // producers.
 func (p *Pacer) Floor() float64 { return max(minShare*p.pauses.rate(), exemptRate) }
 
-// Admit reports whether a batch of the given size may be appended now. The caller applies it only
-// while [Trend.Throttle] is true for a follower, and retries after a few milliseconds.
+// Admit reports whether a batch of the given size may be appended now, and records a refusal. The
+// caller applies it only while [Trend.Throttle] is true for a follower, and retries after a few
+// milliseconds.
 func (p *Pacer) Admit(size int, now time.Time) bool {
-	measuring := p.pauses.seconds == 0 || !p.paused.IsZero()
-	return measuring || size <= exemptBytes || ratio*p.appended <= p.acked || p.appended <= p.Floor()*now.Sub(p.began).Seconds()
+	measuring := p.pauses.seconds == 0 || p.remeasure || !p.paused.IsZero()
+	admit := measuring || size <= exemptBytes || ratio*p.appended <= p.acked || p.appended <= p.Floor()*now.Sub(p.began).Seconds()
+	p.delayed = p.delayed || !admit
+	return admit
 }

@@ -32,12 +32,14 @@ type cluster struct {
 	beside    float64 // producers' rate while a copy is in flight
 	displaces float64 // bytes of copy capacity that each appended byte takes, as on a shared disk
 	batch     int
+	burst     float64 // producers' window: bytes that they append at once after a delay
 	followers []*follower
 
 	pacer   pace.Pacer
 	elapsed time.Duration
 	end     float64
-	delayed int // steps in which admission control delayed the producers
+	queued  float64 // part of the window that waits for admission
+	delayed int     // steps in which admission control delayed the producers
 }
 
 // newCluster returns a cluster with one follower per link. Each follower is 1 GB behind.
@@ -77,8 +79,13 @@ func (c *cluster) step() (behind bool) {
 		behind, throttle = true, throttle || f.trend.Throttle()
 	}
 	if throttle && !c.pacer.Admit(c.batch, now) {
+		c.queued = min(c.burst, c.queued+rate*step.Seconds())
 		rate = 0
 		c.delayed++
+	} else {
+		extra := min(c.queued, 512<<10)
+		c.queued -= extra
+		rate += extra / step.Seconds()
 	}
 	c.end += rate * step.Seconds()
 	c.pacer.Appended(int(rate * step.Seconds()))
@@ -109,6 +116,24 @@ func TestFollowersCatchUpUnderFullLoad(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBurstsAfterDelaysDoNotInflateBaseline(t *testing.T) {
+	for _, burst := range []float64{1 * mb, 4 * mb, 16 * mb} {
+		c := newCluster(100*mb, 100*mb, 100*mb)
+		c.burst = burst
+		require.Greater(t, c.run(90*time.Second), 0.55, "producers' share")
+		require.NotZero(t, c.followers[0].inSyncAfter, "window of %.0f MB", burst/mb)
+	}
+}
+
+func TestAdmissionControlEndsAfterLoadIncrease(t *testing.T) {
+	c := newCluster(20*mb, 20*mb, 19*mb)
+	c.burst = 4 * mb
+	c.run(10 * time.Second)
+	require.Positive(t, c.delayed)
+	c.alone, c.beside = 100*mb, 100*mb
+	require.Greater(t, c.run(10*time.Second), 0.55, "producers' share")
 }
 
 func TestAdmissionControlExemptsLightLoads(t *testing.T) {
