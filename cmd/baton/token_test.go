@@ -85,6 +85,8 @@ func TestEveryCommandWithAToken(t *testing.T) {
 		{"transaction commit", "1:2:3 --yes", 1, "no prepared transaction"},
 		{"transaction rollback", "1:2:3 --yes", 1, "no prepared transaction"},
 		{"trace", "", 0, ""},
+		{"cert revocations", "", 0, "SERIAL"},
+		{"cert revoke", "billing --yes", 1, "TLS"},
 		{"audit list", "", 0, "purge"},
 		{"backup create", filepath.Join(dir, "backup"), 0, "backup"},
 		{"support-bundle", filepath.Join(dir, "bundle"), 0, "Wrote the support bundle"},
