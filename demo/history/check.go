@@ -335,9 +335,10 @@ func (ch *checker) checkFencing(m *Message, o Operation) {
 
 // checkDeliveries checks the deliveries of one copy of a message, which must be sorted by time.
 func (ch *checker) checkDeliveries(m *Message, k copyKey, chain []*Delivery) {
+	inMemory := slices.ContainsFunc(ch.h.Subscriptions, func(s *Subscription) bool { return s.Name == k.place && !s.Durable })
 	for _, d := range chain {
 		for _, s := range d.Settled {
-			if !s.Nack { // a stale leader may confirm a NACK
+			if !s.Nack && !inMemory { // a stale leader may confirm an operation that is not replicated
 				ch.checkFencing(m, s.Operation)
 			}
 		}

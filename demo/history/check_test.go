@@ -238,6 +238,21 @@ func TestCheckSubscriptions(t *testing.T) {
 	}
 }
 
+// The ACK of a non-durable subscriber is not replicated, so a stale leader can confirm it.
+func TestCheckStaleLeaderAckOfSubscriber(t *testing.T) {
+	for durable, want := range map[bool]map[string]int{false: {}, true: {history.TwoLeaders: 1}} {
+		m := sent(10, history.Done, from("s", delivery(20, "x", 1, ack(21, history.Done))))
+		m.To, m.Deliveries[0].Settled[0].Connection = []string{topic}, 1
+		h := history.History{
+			Connections:   []history.Connection{{Epoch: 1, Opened: ms(1)}, {Epoch: 2, Opened: ms(15)}},
+			Subscriptions: []*history.Subscription{{Name: "s", Topic: topic, Made: op(2, history.Done), Durable: durable}},
+			Messages:      []*history.Message{m},
+		}
+		_, got := h.Check()
+		require.Equal(t, want, kinds(got), "durable: %t", durable)
+	}
+}
+
 // A stale leader may deliver acknowledged messages, but must not confirm operations.
 func TestCheckStaleLeader(t *testing.T) {
 	by := func(connection int, s *history.Settlement) *history.Settlement {

@@ -21,7 +21,8 @@
 //
 // An operation that received neither a receipt nor an ERROR frame is in doubt. It may or may not
 // have taken effect, but it must be atomic. A stale leader may still deliver acknowledged messages,
-// but it must not confirm any operation.
+// but it must not confirm a replicated operation. NACKs and the ACKs of non-durable subscribers are
+// not replicated.
 package history
 
 import (
