@@ -114,7 +114,8 @@ func TestConsumerReadDetectsCorruption(t *testing.T) {
 		require.NoError(t, c.Transfer(old, id)) // a new leader has no messages in memory
 		require.Equal(t, id, c.Healthy())
 		corruptOldestSegment(t, c.NodeConfig(id).DataDir)
-		orders.ExactlyOnce()
+		// Three messages precede the corruption. The leader can resign before it commits their ACKs.
+		orders.AtLeastOnce(3)
 		c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed a snapshot from") })
 	})
 	t.Run("no intact copy exists", func(t *testing.T) {

@@ -182,8 +182,15 @@ func (t *Traffic) Drain() {
 // once and every other message at most once. A redelivery counts as a duplicate.
 func (t *Traffic) ExactlyOnce() {
 	t.c.t.Helper()
+	t.AtLeastOnce(0)
+}
+
+// AtLeastOnce is like ExactlyOnce, but accepts up to the given number of redeliveries.
+func (t *Traffic) AtLeastOnce(redeliveries uint64) {
+	t.c.t.Helper()
 	t.Drain()
 	sum := t.ledger.Summary()
+	sum.Duplicates -= min(sum.Duplicates, redeliveries)
 	if violations := sum.Violations(true); len(violations) > 0 {
 		t.c.t.Errorf("%s: %s", t.queue, strings.Join(violations, ", "))
 	}
