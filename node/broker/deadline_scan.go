@@ -89,15 +89,11 @@ func (s *deadlineScan) rewindTo(deadline int64) {
 // run calls step after each wakeup, until step returns false or the broker closes. step returns the
 // time until the next call.
 func (s *deadlineScan) run(step func() (wait time.Duration, leading bool)) {
-	timer := time.NewTimer(0)
+	// The timer must not start expired. The race detector of Go 1.26 crashes if two goroutines in a
+	// synctest bubble select on expired timers at the same time.
+	timer := time.NewTimer(dueWaitMax)
 	defer timer.Stop()
-	for {
-		select {
-		case <-s.b.ctx.Done():
-			return
-		case <-timer.C:
-		case <-s.wake:
-		}
+	for s.b.ctx.Err() == nil {
 		s.rewindTo(s.takeEarliest())
 		wait, leading := step()
 		if !leading {
@@ -105,6 +101,11 @@ func (s *deadlineScan) run(step func() (wait time.Duration, leading bool)) {
 		}
 		s.setSleep(s.b.cfg.Now().Add(wait))
 		timer.Reset(wait)
+		select {
+		case <-s.b.ctx.Done():
+		case <-timer.C:
+		case <-s.wake:
+		}
 	}
 }
 
