@@ -44,6 +44,14 @@ func (d *fakeDNS) set(delay time.Duration, err error, ips ...string) *fakeDNS {
 	return d
 }
 
+// queryCount waits until the running lookups block, and returns the number of queries so far.
+func (d *fakeDNS) queryCount() int {
+	synctest.Wait()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.queries
+}
+
 func (d *fakeDNS) lookup(ctx context.Context, _ string) ([]netip.Addr, error) {
 	d.mu.Lock()
 	delay, r := d.delay, d.result
@@ -169,7 +177,7 @@ func TestQueriesAndNamesAreBounded(t *testing.T) {
 			dial()
 			clocktest.Advance(minInterval / 100)
 		}
-		require.Equal(t, 10, dns.queries)
+		require.Equal(t, 10, dns.queryCount())
 
 		dns.set(0, nil, "10.0.0.1")
 		for i := range 2 * maxNames {
@@ -178,10 +186,9 @@ func TestQueriesAndNamesAreBounded(t *testing.T) {
 			dial()
 		}
 		require.Equal(t, "10.0.0.1:1 after 0s", dial())
-		synctest.Wait()
-		before := dns.queries
+		before := dns.queryCount()
 		clocktest.Advance(refreshInterval)
-		require.Equal(t, maxNames, dns.queries-before, "evicted names are not refreshed")
+		require.Equal(t, maxNames, dns.queryCount()-before, "evicted names are not refreshed")
 	})
 }
 

@@ -24,15 +24,17 @@ func TestConnectionsReportUnacknowledgedMessages(t *testing.T) {
 	other.publish("q", numbers(1, 5)...)
 	got := holder.wantBodies("1", "2", "3")
 	holder.ack(got[0], "receipt:a")
-	var frames []string // the next message can overtake the receipt
-	for range 2 {
-		f, err := holder.Next()
-		require.NoError(t, err)
-		frames = append(frames, f.Command+" "+f.Get("receipt-id")+string(f.Body))
+	nextTwo := func(c *client) (frames []string) { // a message can overtake a receipt
+		for range 2 {
+			f, err := c.Next()
+			require.NoError(t, err)
+			frames = append(frames, f.Command+" "+f.Get("receipt-id")+string(f.Body))
+		}
+		return frames
 	}
-	require.ElementsMatch(t, []string{"RECEIPT a", "MESSAGE 4"}, frames)
-	other.publish("r", "x")
-	other.wantBodies("x")
+	require.ElementsMatch(t, []string{"RECEIPT a", "MESSAGE 4"}, nextTwo(holder))
+	other.send("r", "x", "receipt:b")
+	require.ElementsMatch(t, []string{"RECEIPT b", "MESSAGE x"}, nextTwo(other))
 
 	list := s.Connections("")
 	require.Len(t, list, 2)
