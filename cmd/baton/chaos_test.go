@@ -118,8 +118,13 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 		"isolated leader":             {"cut leader", `no leader can be elected: (n\d) is isolated`},
 		"isolated follower":           {"cut follower", `no leader can be elected: (n\d) is isolated`},
 		"wiped follower is a learner": {"throttle follower, wipe follower", `no leader can be elected: (n\d) has a new disk and cannot vote yet`},
-		"healthy cluster":             {"", `Forecast: .*becomes leader`},
+		// This text appears once the demo's producers are sending. The forecast for an idle cluster
+		// would be outdated as soon as they start.
+		"healthy cluster": {"", `Forecast: the node with the longest log becomes leader`},
 	} {
+		if t.Failed() {
+			return // the cluster still has the faults of the failed case
+		}
 		t.Run(name, func(t *testing.T) {
 			until(t, "healthy", "--json", func(o outcome) bool { return state(o).Health == "HEALTHY" })
 			target := ""
