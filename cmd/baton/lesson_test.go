@@ -130,6 +130,7 @@ func TestLessonsInConsole(t *testing.T) {
 	longtest.Skip(t, "launches a cluster per lesson")
 	for _, name := range lessons(t) {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			args := []string{name}
 			if name == "on-call" {
 				args = append(args, "--seed", "1")
@@ -148,6 +149,7 @@ func TestLessonsHeadless(t *testing.T) {
 	longtest.Skip(t, "launches a cluster per lesson")
 	for _, name := range lessons(t) {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			o := baton(t, "", "lesson", "start", name, "--headless", "--json", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 			require.Zero(t, o.code, "%s\n%s", o.stdout, o.stderr)
 			var got struct {
