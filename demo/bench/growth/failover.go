@@ -114,16 +114,8 @@ func (t *trial) timeFailover(queue string) (time.Duration, error) {
 
 // runIdleQueues sends messages through one queue while n other queues are idle.
 func runIdleQueues(t *trial, n int) (float64, error) {
-	const queue = "/queue/busy"
 	if err := createQueues(t, n); err != nil {
 		return 0, err
 	}
-	consumer, err := t.dial()
-	if err != nil {
-		return 0, err
-	}
-	if err := consumer.subscribe("1", queue); err != nil {
-		return 0, err
-	}
-	return t.measureDelivery(consumer, queue, nil)
+	return t.measureQueue("/queue/busy", nil)
 }

@@ -129,10 +129,14 @@ func createScheduled(t *trial, n int) error {
 
 // runScheduled sends messages with a delay of 5 ms while n messages are scheduled for the next day.
 func runScheduled(t *trial, n int) (float64, error) {
-	const queue = "/queue/scheduled"
 	if err := createScheduled(t, n); err != nil {
 		return 0, err
 	}
+	return t.measureQueue("/queue/scheduled", func(int) headers { return headers{delayHeader, "5"} })
+}
+
+// measureQueue calls measureDelivery with a new consumer of the queue.
+func (t *trial) measureQueue(queue string, extra func(i int) headers) (float64, error) {
 	consumer, err := t.dial()
 	if err != nil {
 		return 0, err
@@ -140,7 +144,7 @@ func runScheduled(t *trial, n int) (float64, error) {
 	if err := consumer.subscribe("1", queue); err != nil {
 		return 0, err
 	}
-	return t.measureDelivery(consumer, queue, func(int) headers { return headers{delayHeader, "5"} })
+	return t.measureDelivery(consumer, queue, extra)
 }
 
 // measureDelivery returns the cost of sending a 1 KiB message to a destination and delivering it
