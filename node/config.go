@@ -14,6 +14,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
 	"baton/node/auth/certs"
+	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 	"baton/node/broker/schedule"
 	"baton/repl/election"
@@ -116,6 +117,8 @@ type Config struct {
 	// ActiveMQ; see [policy.Like]. Both should be equal on all nodes.
 	Policies policy.Table
 	Like     string
+	// Declared lists the queues and topics that exist from the start. It should be equal on all nodes.
+	Declared []destination.Destination
 	// CronTimeZone is the time zone of cron schedules that are created while this node leads. The
 	// default is UTC. It should be equal on all nodes.
 	CronTimeZone string

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 
 	"baton/node/admin/adminapi"
@@ -20,21 +21,34 @@ func (c Config) settingsDigest() string {
 	}
 	l := c.Limits
 	rules, slow := splitRules(c.destinationPolicies())
-	return fmt.Sprintf("sync-settings=%s destinations=%s limits=%s slow-subscriber-policies=%s cron-time-zones=%s", c.Sync, digest(rules),
+	declared := "declared-destinations=" + digest(slices.Sorted(slices.Values(c.declaredNames()))) + " "
+	return declared + fmt.Sprintf("sync-settings=%s destinations=%s limits=%s slow-subscriber-policies=%s cron-time-zones=%s", c.Sync, digest(rules),
 		digest(l.Body, l.HeaderLine, l.Headers, l.Broker.Transactions, l.Broker.TransactionBytes, l.Broker.TransactionTimeout,
 			l.Server.MaxSubscriptions, c.StoreLimit, c.DedupWindow, c.DedupCount), digest(slow), cmp.Or(c.CronTimeZone, "UTC"))
 }
+
+// unsetFields removes the policy fields that earlier versions lack, if they have their zero values.
+// A file that does not use these fields therefore keeps its digest.
+var unsetFields = strings.NewReplacer(" TTL:0s Shared:}", "}", " IdleTimeout:0s}", "}")
 
 // splitRules formats the destination rules and their slow-subscriber policies separately. Earlier
 // versions have no slow-subscriber policies. Including these in the digest of the rules would cause
 // a false settings mismatch during a rolling upgrade.
 func splitRules(t policy.Table) (rules string, slow []policy.SlowSubscriber) {
-	rules = fmt.Sprintf("%+v", t)
+	rules = unsetFields.Replace(fmt.Sprintf("%+v", t))
 	for _, r := range t {
+		rules = strings.Replace(rules, fmt.Sprintf("} Line:%d}", r.Line), "}}", 1)
 		rules = strings.Replace(rules, fmt.Sprintf(" SlowSubscriber:%+v", r.Policy.SlowSubscriber), "", 1)
 		slow = append(slow, r.Policy.SlowSubscriber)
 	}
 	return rules, slow
+}
+
+func (c Config) declaredNames() (names []string) {
+	for _, d := range c.Declared {
+		names = append(names, d.String())
+	}
+	return names
 }
 
 // describe returns the response of GET /v1/config.

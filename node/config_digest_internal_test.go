@@ -23,3 +23,19 @@ func TestDifferentSlowSubscriberPoliciesAreReported(t *testing.T) {
 	}
 	require.Equal(t, []string{"slow subscriber policies"}, adminapi.DiffSettings(settings(policy.Block), settings(policy.Disconnect)))
 }
+
+func TestDigestCoversPoliciesButNotLineNumbers(t *testing.T) {
+	settings := func(text string) string {
+		rules, err := policy.Parse([]byte(text), policy.Default())
+		require.NoError(t, err)
+		declared, err := policy.ParseDeclared([]byte(text))
+		require.NoError(t, err)
+		return Config{Policies: rules, Declared: declared}.settingsDigest()
+	}
+	plain := settings("declare: [/queue/a, /topic/b]\ndestinations: [{match: /queue/a}]")
+	require.Equal(t, plain, settings("\n\ndestinations: [{match: /queue/a}]\ndeclare: [/topic/b, /queue/a]"))
+	require.Equal(t, []string{"declared destinations"}, adminapi.DiffSettings(plain, settings("destinations: [{match: /queue/a}]")))
+	for _, setting := range []string{"inactive-timeout: 1m", "dead-letter: {expiry: 1m}"} {
+		require.Contains(t, adminapi.DiffSettings(plain, settings("destinations: [{match: /queue/a, "+setting+"}]")), "destinations")
+	}
+}

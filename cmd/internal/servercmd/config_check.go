@@ -1,6 +1,7 @@
 package servercmd
 
 import (
+	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -19,7 +20,8 @@ func ConfigCheckCommand() *cobra.Command {
 		Long: `Validate the configuration that baton node run would use with the same file,
 flags and environment. The check covers values, destination policies, secrets,
 certificates and the users file. It does not open ports, contact ZooKeeper or
-touch the data directory. The exit code is 64 if the configuration is invalid.`,
+touch the data directory. The exit code is 64 if the configuration is invalid.
+A destination rule that can never match produces a warning, with exit code 0.`,
 		Example: "  baton config check /etc/baton/baton.yaml\n  baton config check --config baton.yaml --id n2",
 		PreRunE: func(cmd *cobra.Command, args []string) error { // FILE must set --config before the settings are applied
 			if len(args) == 0 {
@@ -43,7 +45,11 @@ touch the data directory. The exit code is 64 if the configuration is invalid.`,
 			if err := node.CheckConfig(cfg); err != nil {
 				return cli.Exit(cli.ExitUsage, err)
 			}
-			return cli.Printf(cmd, map[string]any{"valid": true, "node": cfg.ID}, "the configuration of node %q is valid\n", cfg.ID)
+			warnings := append([]string{}, cfg.Policies.Warnings()...)
+			for _, w := range warnings {
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s, %s\n", cmd.Flag("config").Value, w)
+			}
+			return cli.Printf(cmd, map[string]any{"valid": true, "node": cfg.ID, "warnings": warnings}, "the configuration of node %q is valid\n", cfg.ID)
 		},
 	}
 	s.addFlags(c)

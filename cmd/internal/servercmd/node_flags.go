@@ -16,6 +16,10 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 	f, cfg := c.Flags(), &s.cfg
 	cli.FlagSection(c, "Node flags", func() {
 		f.Var(&cli.ConfigFile{Sections: map[string]func([]byte) error{
+			"declare": func(file []byte) (err error) {
+				cfg.Declared, err = policy.ParseDeclared(file)
+				return err
+			},
 			"destinations": func(file []byte) error {
 				base, err := policy.Like(cfg.Like)
 				if err != nil {

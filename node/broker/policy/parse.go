@@ -20,13 +20,15 @@ import (
 type ruleYAML struct {
 	Match, Prefetch strictyaml.Scalar
 	IgnorePriority  strictyaml.Scalar `yaml:"ignore-priority"`
+	InactiveTimeout strictyaml.Scalar `yaml:"inactive-timeout"`
+	OfflineTimeout  strictyaml.Scalar `yaml:"offline-timeout"`
 	Redelivery      struct {
 		Max, Delay, Multiplier, Nack strictyaml.Scalar
 		MaxDelay                     strictyaml.Scalar `yaml:"max-delay"`
 	}
 	DeadLetter struct {
-		Queue, Expired, Discard strictyaml.Scalar
-		NonPersistent           strictyaml.Scalar `yaml:"non-persistent"`
+		Queue, Expired, Discard, Expiry strictyaml.Scalar
+		NonPersistent                   strictyaml.Scalar `yaml:"non-persistent"`
 	} `yaml:"dead-letter"`
 	Expiry struct{ Default, Max strictyaml.Scalar }
 	Limits struct {
@@ -53,23 +55,45 @@ func Parse(text []byte, base Policy) (Table, error) {
 	}
 	var t Table
 	for _, item := range file.Destinations {
-		r, slowLine := Rule{Policy: base}, item.Fields.SlowSubscriber.Line
-		err := item.Fields.applyTo(&r)
-		switch slow := r.Policy.SlowSubscriber; {
+		r := Rule{Policy: base, Line: item.Line}
+		switch err := item.Fields.applyTo(&r); {
 		case err != nil:
 			return nil, err
 		case item.Fields.Match.Line == 0:
 			return nil, strictyaml.Errorf(item.Line, "the rule has no \"match\" key: add one, such as match: /queue/orders.>")
 		case slices.ContainsFunc(t, func(earlier Rule) bool { return earlier.Match == r.Match }):
 			return nil, strictyaml.Errorf(item.Line, "duplicate rule for %s: only the first matching rule applies", r.Match)
-		case slowLine > 0 && r.Match.Kind != destination.Topic:
-			return nil, strictyaml.Errorf(slowLine, "slow-subscriber applies to topics, but the rule matches %s: use limits for queues", r.Match)
-		case slowLine > 0 && slow.Timeout > 0 && slow.Action != Block:
-			return nil, strictyaml.Errorf(slowLine, "timeout has no effect with action %s: remove the timeout, or use action %s", slow.Action, Block)
+		}
+		if err := item.Fields.checkEffect(&r); err != nil {
+			return nil, err
+		}
+		if _, _, isTemplate := splitTemplate(r.Policy.DeadLetter.Queue); isTemplate {
+			if err := checkTemplate(r.Policy.DeadLetter.Queue, r.Match.Kind); err != nil {
+				return nil, strictyaml.Errorf(item.Fields.DeadLetter.Queue.Line, "%w", err)
+			}
+			r.Policy.DeadLetter.Shared = base.DeadLetter.Queue
 		}
 		t = append(t, r)
 	}
 	return t, nil
+}
+
+// checkEffect returns an error for a setting that would have no effect in the rule.
+func (y *ruleYAML) checkEffect(r *Rule) error {
+	slow, slowLine, topic := r.Policy.SlowSubscriber, y.SlowSubscriber.Line, r.Match.Kind == destination.Topic
+	switch {
+	case slowLine > 0 && !topic:
+		return strictyaml.Errorf(slowLine, "slow-subscriber applies to topics, but the rule matches %s: use limits for queues", r.Match)
+	case slowLine > 0 && slow.Timeout > 0 && slow.Action != Block:
+		return strictyaml.Errorf(slowLine, "timeout has no effect with action %s: remove the timeout, or use action %s", slow.Action, Block)
+	case y.InactiveTimeout.Line > 0 && topic:
+		return strictyaml.Errorf(y.InactiveTimeout.Line, "inactive-timeout applies to queues, but the rule matches %s: use offline-timeout for durable subscriptions", r.Match)
+	case y.OfflineTimeout.Line > 0 && !topic:
+		return strictyaml.Errorf(y.OfflineTimeout.Line, "offline-timeout applies to topics, but the rule matches %s: use inactive-timeout for queues", r.Match)
+	case r.Policy.DeadLetter.TTL > 0 && r.Policy.DeadLetter.Discard:
+		return strictyaml.Errorf(y.DeadLetter.Expiry.Line, "expiry has no effect with discard: remove one of them")
+	}
+	return nil
 }
 
 // applyTo copies the settings that are present in the YAML item to the rule. It returns the first
@@ -80,6 +104,8 @@ func (y *ruleYAML) applyTo(r *Rule) error {
 		strictyaml.Set(&r.Match, y.Match, ParseMatch),
 		strictyaml.Set(&p.Prefetch, y.Prefetch, intParser("prefetch", 1)),
 		strictyaml.Set(&p.IgnorePriority, y.IgnorePriority, parseBool),
+		strictyaml.Set(&p.IdleTimeout, y.InactiveTimeout, parseDuration),
+		strictyaml.Set(&p.IdleTimeout, y.OfflineTimeout, parseDuration),
 		strictyaml.Set(&p.Redelivery.Max, y.Redelivery.Max, intParser("max", -1)),
 		strictyaml.Set(&p.Redelivery.Delay, y.Redelivery.Delay, parseDuration),
 		strictyaml.Set(&p.Redelivery.Multiplier, y.Redelivery.Multiplier, parseMultiplier),
@@ -89,6 +115,7 @@ func (y *ruleYAML) applyTo(r *Rule) error {
 		strictyaml.Set(&p.DeadLetter.Expired, y.DeadLetter.Expired, parseBool),
 		strictyaml.Set(&p.DeadLetter.NonPersistent, y.DeadLetter.NonPersistent, parseBool),
 		strictyaml.Set(&p.DeadLetter.Discard, y.DeadLetter.Discard, parseBool),
+		strictyaml.Set(&p.DeadLetter.TTL, y.DeadLetter.Expiry, parseDuration),
 		strictyaml.Set(&p.Expiry.Default, y.Expiry.Default, parseDuration),
 		strictyaml.Set(&p.Expiry.Max, y.Expiry.Max, parseDuration),
 		strictyaml.Set(&p.Limits.Messages, y.Limits.Messages, parseCount),

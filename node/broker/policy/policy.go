@@ -30,6 +30,9 @@ type Policy struct {
 	// IgnorePriority delivers messages in send order, regardless of their priority.
 	IgnorePriority bool
 	SlowSubscriber SlowSubscriber
+	// IdleTimeout is the time after which the broker removes an inactive queue, or an offline
+	// durable subscription of a topic. 0 is no limit.
+	IdleTimeout time.Duration
 }
 
 // Action is the broker's response to a topic subscriber whose backlog is full.
@@ -57,14 +60,6 @@ type Redelivery struct {
 	Multiplier float64       // backoff factor for each further NACK, at least 1
 	MaxDelay   time.Duration // upper bound of the backoff delay
 	Nack       string        // NackRedeliver or NackDeadLetter
-}
-
-// DeadLetter controls which undeliverable messages are kept, and in which queue.
-type DeadLetter struct {
-	Queue         string
-	Expired       bool // also keep expired messages
-	NonPersistent bool // also keep non-persistent messages
-	Discard       bool // drop all dead letters
 }
 
 // Expiry controls the time to live of messages. Zero durations mean no limit.
@@ -152,12 +147,6 @@ func (r Redelivery) DelayOf(n uint32) time.Duration {
 // Exhausted reports whether an n-th redelivery would exceed the limit.
 func (r Redelivery) Exhausted(n uint32) bool { return r.Max >= 0 && int64(n) > int64(r.Max) }
 
-// Accepts reports whether an undeliverable message goes to the dead-letter queue instead of being
-// dropped.
-func (d DeadLetter) Accepts(expired, persistent bool) bool {
-	return !d.Discard && (d.Expired || !expired) && (d.NonPersistent || persistent)
-}
-
 // Deadline returns a message's expiry time, given its send time and the expiry that the producer
 // requested. All values are Unix milliseconds, and 0 means no expiry.
 func (e Expiry) Deadline(now, requested int64) int64 {
@@ -179,6 +168,7 @@ func (l Limits) Bounded() bool { return l.Messages > 0 || l.Bytes > 0 }
 type Rule struct {
 	Match  destination.Destination // queue, topic or wildcard pattern
 	Policy Policy
+	Line   int // line in the configuration file; 0 if the rule is not from a file
 }
 
 // Table is an ordered list of rules. A nil Table applies [Default] to every destination.
@@ -195,12 +185,26 @@ func (t Table) WithFallback(p Policy) Table {
 	return append(slices.Clip(t), rest(destination.Queue), rest(destination.Topic))
 }
 
-// Lookup returns the policy of the first rule that matches a destination, or [Default].
+// Lookup returns the policy of the first rule that matches a destination, or [Default]. The policy
+// of a dead-letter queue never has a template.
 func (t Table) Lookup(kind destination.Kind, name string) Policy {
+	i := t.findRule(kind, name)
+	if i < 0 {
+		return Default()
+	}
+	p := t[i].Policy
+	if kind == destination.Queue {
+		p.DeadLetter = t.preventChain(name, p.DeadLetter)
+	}
+	return p
+}
+
+// findRule returns the index of the first rule that matches a destination, or -1.
+func (t Table) findRule(kind destination.Kind, name string) int {
 	for i := range t {
 		if m := &t[i].Match; m.Kind == kind && (m.Name == name || m.Pattern && destination.Matches(m.Name, name)) {
-			return t[i].Policy
+			return i
 		}
 	}
-	return Default()
+	return -1
 }

@@ -1,0 +1,109 @@
+package policy
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/node/broker/destination"
+)
+
+// Placeholders in DeadLetter.Queue.
+const (
+	placeholderName         = "{name}"         // name of the source queue or topic
+	placeholderSubscription = "{subscription}" // durable subscription, as CLIENT-ID:NAME
+)
+
+// DeadLetter controls which undeliverable messages are kept, and in which queue.
+type DeadLetter struct {
+	// Queue is the name of the dead-letter queue. With a placeholder, it is a template that gives
+	// each source an individual dead-letter queue; see [DeadLetter.Resolve].
+	Queue         string
+	Expired       bool // also keep expired messages
+	NonPersistent bool // also keep non-persistent messages
+	Discard       bool // drop all dead letters
+
+	TTL time.Duration // time to live of a dead letter; 0 is no expiry
+	// Shared is the queue for the dead letters that cannot have an individual dead-letter queue. It
+	// is set if and only if Queue is a template.
+	Shared string
+}
+
+// Accepts reports whether an undeliverable message goes to the dead-letter queue instead of being
+// dropped.
+func (d DeadLetter) Accepts(expired, persistent bool) bool {
+	return !d.Discard && (d.Expired || !expired) && (d.NonPersistent || persistent)
+}
+
+// Resolve returns d with Queue set to the dead-letter queue of one source. The source is the name of
+// a queue or topic, and subscription is "" or a durable subscription as CLIENT-ID:NAME. If the
+// template yields no valid queue name, Resolve selects the shared queue.
+func (d DeadLetter) Resolve(source, subscription string) DeadLetter {
+	if d.Shared == "" {
+		return d
+	}
+	name := strings.NewReplacer(placeholderName, source, placeholderSubscription, subscription).Replace(d.Queue)
+	pattern, err := destination.CheckName(name)
+	if err != nil || pattern || strings.HasSuffix(name, " ") || subscription == "" && strings.Contains(d.Queue, placeholderSubscription) {
+		return d.useShared()
+	}
+	d.Queue, d.Shared = name, ""
+	return d
+}
+
+// useShared replaces a template by the shared queue. Dead letters get no expiry there, because the
+// shared queue would discard them.
+func (d DeadLetter) useShared() DeadLetter {
+	d.Queue, d.Shared, d.TTL = d.Shared, "", 0
+	return d
+}
+
+// fitsTemplate reports whether d.Queue is a template, and a name has its prefix and suffix.
+func (d DeadLetter) fitsTemplate(name string) bool {
+	if d.Shared == "" {
+		return false
+	}
+	prefix, suffix, _ := splitTemplate(d.Queue)
+	return len(name) > len(prefix)+len(suffix) && strings.HasPrefix(name, prefix) && strings.HasSuffix(name, suffix)
+}
+
+// splitTemplate returns the text before the first placeholder and after the last one. ok is false
+// if the text has no placeholder.
+func splitTemplate(text string) (prefix, suffix string, ok bool) {
+	text = strings.ReplaceAll(text, placeholderSubscription, placeholderName)
+	parts := strings.Split(text, placeholderName)
+	return parts[0], parts[len(parts)-1], len(parts) > 1
+}
+
+// IsIndividualDeadLetterQueue reports whether a queue name fits the template of any rule.
+func (t Table) IsIndividualDeadLetterQueue(name string) bool {
+	return slices.ContainsFunc(t, func(r Rule) bool { return r.Policy.DeadLetter.fitsTemplate(name) })
+}
+
+// IsDeadLetterQueue reports whether the rules send dead letters to a queue.
+func (t Table) IsDeadLetterQueue(name string) bool {
+	return t.Lookup(destination.Queue, name).DeadLetter.Queue == name || t.IsIndividualDeadLetterQueue(name) ||
+		slices.ContainsFunc(t, func(r Rule) bool { return r.Policy.DeadLetter.Queue == name })
+}
+
+// preventChain keeps a dead-letter queue from getting an individual dead-letter queue of its own,
+// such as DLQ.DLQ.orders. It uses the shared queue instead.
+func (t Table) preventChain(queue string, d DeadLetter) DeadLetter {
+	if d.Shared != "" && (queue == d.Shared || t.IsIndividualDeadLetterQueue(queue)) {
+		return d.useShared()
+	}
+	return d
+}
+
+// checkTemplate validates the placeholders of a rule for the given kind of destination.
+func checkTemplate(template string, kind destination.Kind) error {
+	if prefix, suffix, _ := splitTemplate(template); strings.Trim(prefix+suffix, ".") == "" {
+		return fmt.Errorf("the dead-letter queue %q has no fixed prefix or suffix: use a name such as DLQ.{name} or {name}.DLQ", template)
+	}
+	if kind != destination.Topic && strings.Contains(template, placeholderSubscription) {
+		return errors.New("{subscription} applies to topics, but the rule matches queues: use {name}")
+	}
+	return nil
+}

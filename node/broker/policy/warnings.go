@@ -1,0 +1,71 @@
+package policy
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"baton/node/broker/destination"
+)
+
+var placeholderPattern = regexp.MustCompile(`\{[^{}]*\}`)
+
+// Warnings describes the rules that are valid but probably mistakes. Each warning starts with the
+// rule's line number.
+func (t Table) Warnings() (list []string) {
+	for i, r := range t {
+		if lines := t[:i].findCover(r.Match); len(lines) > 0 {
+			earlier := "the rule on line " + lines[0] + " matches"
+			if len(lines) > 1 {
+				earlier = "the rules on lines " + strings.Join(lines, ", ") + " match"
+			}
+			list = append(list, fmt.Sprintf("line %d: the rule for %s never applies, because %s first: move it above line %s, or remove it",
+				r.Line, r.Match, earlier, lines[0]))
+		}
+		for _, p := range placeholderPattern.FindAllString(r.Policy.DeadLetter.Queue, -1) {
+			if p != placeholderName && p != placeholderSubscription {
+				list = append(list, fmt.Sprintf("line %d: %s is not a placeholder, so it is part of the dead-letter queue's name: use %s or %s",
+					r.Line, p, placeholderName, placeholderSubscription))
+			}
+		}
+	}
+	return list
+}
+
+// findCover returns the ascending line numbers of the rules that together match every destination
+// of a pattern. It returns nil if any such destination matches no rule.
+func (t Table) findCover(pattern destination.Destination) (lines []string) {
+	depth := 0
+	for i := range t {
+		depth = max(depth, strings.Count(t[i].Match.Name, ".")+1)
+	}
+	var cover []int
+	for _, name := range expandTail(pattern.Name, depth+1) {
+		i := t.findRule(pattern.Kind, name)
+		if i < 0 {
+			return nil
+		}
+		cover = append(cover, t[i].Line)
+	}
+	slices.Sort(cover)
+	for _, line := range slices.Compact(cover) {
+		lines = append(lines, strconv.Itoa(line))
+	}
+	return lines
+}
+
+// expandTail replaces a trailing ">" by zero to n segments "*". A pattern of fixed length is covered
+// by several rules only if one of them covers it alone, because "*" has unlimited values.
+func expandTail(pattern string, n int) []string {
+	if pattern == ">" {
+		pattern = "*.>"
+	}
+	head, ok := strings.CutSuffix(pattern, ".>")
+	list := []string{head}
+	for i := 1; ok && i <= n; i++ {
+		list = append(list, head+strings.Repeat(".*", i))
+	}
+	return list
+}
