@@ -59,5 +59,6 @@ func (f *userFile) describe() *adminapi.Users {
 		return nil
 	}
 	u := f.auth.Users()
-	return &adminapi.Users{Digest: u.Digest, Count: len(u.List), Refused: f.auth.RefusedLogins(), Problem: f.reloadErr.get()}
+	return &adminapi.Users{Digest: u.Digest, Count: len(u.List), Refused: f.auth.RefusedLogins(), Problem: f.reloadErr.get(),
+		Anonymous: u.AnonymousAccess()}
 }

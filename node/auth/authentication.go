@@ -61,6 +61,8 @@ type Authenticator struct {
 	attempts   keyedMutex    // by network and user name
 	guesses    windowCounter // attempts by network and user name
 	failures   windowCounter // failed logins by network
+	// wrongGuesses holds the wrong passcodes of clients that were then admitted as anonymous.
+	wrongGuesses keySet
 
 	failed     atomic.Uint64
 	refusedLog LogLimiter // limits log lines about refused logins
@@ -113,9 +115,14 @@ func (g *Authenticator) Reload() (changed bool, err error) {
 func (g *Authenticator) RefusedLogins() uint64 { return g.failed.Load() }
 
 // Revalidate returns the current definition of a logged-in user. It returns nil if the user was
-// removed, has a new passcode or has lost a permission. The client must then log in again.
+// removed, has a new passcode or has lost a permission, or if an anonymous client is no longer
+// admitted. The client must then log in again.
 func (g *Authenticator) Revalidate(u *User) *User {
-	if now := g.Users().Find(u.Name); now != nil && now.RetainsAccessOf(u) {
+	now := g.Users().findLogin(u.Name)
+	if u.Anonymous {
+		now = g.Users().admitAnonymous(u.client)
+	}
+	if now != nil && now.Name == u.Name && now.RetainsAccessOf(u) {
 		return now
 	}
 	return nil
@@ -123,6 +130,7 @@ func (g *Authenticator) Revalidate(u *User) *User {
 
 // Login authenticates a client and returns its user, or [ErrRefused]. It can take seconds if
 // logins of the same user from the same address are failing. It returns [ErrBusy] if ctx ends first.
+// Login never returns the anonymous user; see [Authenticator.LoginClient].
 func (g *Authenticator) Login(ctx context.Context, c Credentials) (*User, error) {
 	u, err := g.authenticate(ctx, c)
 	if err == nil {
@@ -134,12 +142,12 @@ func (g *Authenticator) Login(ctx context.Context, c Credentials) (*User, error)
 func (g *Authenticator) authenticate(ctx context.Context, c Credentials) (*User, error) {
 	users := g.Users()
 	if c.Certified != "" {
-		if u := users.Find(c.Certified); u != nil {
+		if u := users.findLogin(c.Certified); u != nil {
 			return u, nil
 		}
-		return nil, g.refuseLogin(c, "the certificate's user is not in the users file")
+		return nil, g.refuseLogin(c, "the certificate's user is anonymous or is not in the users file")
 	}
-	u := users.Find(c.Login)
+	u := users.findLogin(c.Login)
 	if err := g.verifyThrottled(ctx, users, u, c); err != nil {
 		return nil, err
 	}
@@ -187,7 +195,10 @@ func (g *Authenticator) verifyThrottled(ctx context.Context, users *Users, u *Us
 		delay = failureDelay
 	}
 	why := "wrong password"
-	if u == nil {
+	switch {
+	case c.Login == "" && c.Passcode == "":
+		why = "no credentials, and no anonymous user for this address"
+	case u == nil:
 		why = "unknown user"
 	}
 	err = g.refuseLogin(c, why)

@@ -12,6 +12,11 @@
 // in destination policies. A wildcard subscription requires one rule that covers every destination
 // that the pattern can match.
 //
+// # Anonymous clients
+//
+// One user can have "anonymous: true". Messaging clients without credentials act as that user. Only
+// [Authenticator.LoginClient] returns the anonymous user, and the admin API does not call it.
+//
 // # Passcodes
 //
 // Generated passcodes have 130 random bits and cannot be guessed, so they are stored as one round

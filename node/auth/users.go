@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"regexp"
 	"slices"
@@ -45,7 +46,14 @@ type User struct {
 	Send    []destination.Destination // queues, topics and patterns that the user may send to
 	Receive []destination.Destination
 
+	// Anonymous marks the user of messaging clients that send no credentials. It has no role and no
+	// passcode. Only this user can have AcceptAnyLogin and Addresses.
+	Anonymous      bool
+	AcceptAnyLogin bool           // clients with an unknown name or a wrong passcode are anonymous too
+	Addresses      []netip.Prefix // addresses of anonymous clients; nil allows all
+
 	passcode passcodeHash
+	client   anonymousClient // set only in the copies that admitAnonymous returns
 }
 
 // Users is the parsed content of a users file. It is immutable.
@@ -54,6 +62,7 @@ type Users struct {
 	List   []*User
 
 	byName    map[string]*User
+	anonymous *User                // nil if anonymous access is off
 	removed   map[string]time.Time // latest removal time by user name
 	maxRounds int                  // highest PBKDF2 iteration count of any user
 }
@@ -99,6 +108,9 @@ func fileDigest(text []byte) string {
 type userYAML struct {
 	Name, Passcode, Role strictyaml.Scalar
 	Send, Receive        []strictyaml.Scalar
+	Anonymous            strictyaml.Scalar
+	AcceptAnyLogin       strictyaml.Scalar `yaml:"accept-any-login"`
+	Addresses            []strictyaml.Scalar
 }
 
 // Parse parses the content of a users file. Errors start with the line number.
@@ -126,6 +138,13 @@ func Parse(text []byte) (*Users, error) {
 			return nil, strictyaml.Errorf(item.Line, "the user has no name")
 		case u.byName[x.Name] != nil:
 			return nil, strictyaml.Errorf(item.Line, "duplicate user %s", x.Name)
+		case x.Anonymous && u.anonymous != nil:
+			return nil, strictyaml.Errorf(item.Line, "users %s and %s are both anonymous; only one user can be anonymous", u.anonymous.Name, x.Name)
+		case x.Anonymous:
+			u.anonymous = x
+		}
+		if err := x.checkAnonymous(); err != nil {
+			return nil, strictyaml.Errorf(item.Line, "%v", err)
 		}
 		u.byName[x.Name] = x
 		u.List = append(u.List, x)
@@ -157,21 +176,35 @@ func parseUser(y userYAML) (*User, error) {
 		strictyaml.Set(&x.Name, y.Name, func(name string) (string, error) { return name, CheckName(name) }),
 		strictyaml.Set(&x.passcode, y.Passcode, parsePasscodeHash),
 		strictyaml.Set(&x.Role, y.Role, ParseRole),
-		parseRules(&x.Send, y.Send),
-		parseRules(&x.Receive, y.Receive),
+		parseList(&x.Send, y.Send, policy.ParseMatch),
+		parseList(&x.Receive, y.Receive, policy.ParseMatch),
+		strictyaml.Set(&x.Anonymous, y.Anonymous, strictyaml.ParseBool),
+		strictyaml.Set(&x.AcceptAnyLogin, y.AcceptAnyLogin, strictyaml.ParseBool),
+		parseList(&x.Addresses, y.Addresses, ParseAddressRange),
 	)
 }
 
-func parseRules(dst *[]destination.Destination, items []strictyaml.Scalar) error {
-	for _, item := range items {
-		var d destination.Destination
-		if err := strictyaml.Set(&d, item, policy.ParseMatch); err != nil {
+// parseList parses each item into dst. It leaves dst nil if the key is absent.
+func parseList[T any](dst *[]T, items []strictyaml.Scalar, parse func(string) (T, error)) error {
+	if items != nil {
+		*dst = make([]T, len(items))
+	}
+	for i, item := range items {
+		if err := strictyaml.Set(&(*dst)[i], item, parse); err != nil {
 			return err
 		}
-		*dst = append(*dst, d)
 	}
 	return nil
 }
 
 // Find returns the user with the given name, or nil.
 func (u *Users) Find(name string) *User { return u.byName[name] }
+
+// findLogin returns the user that may log in with the given name, or nil. The name of the anonymous
+// user is not a login.
+func (u *Users) findLogin(name string) *User {
+	if x := u.Find(name); x != u.anonymous {
+		return x
+	}
+	return nil
+}

@@ -15,11 +15,14 @@ import (
 
 // Entry is a user to add to a users file.
 type Entry struct {
-	Name     string   `yaml:"name"`
-	Passcode string   `yaml:"passcode,omitempty"` // hash returned by NewPasscode or HashPassword
-	Role     string   `yaml:"role,omitempty"`
-	Send     []string `yaml:"send,omitempty,flow"`
-	Receive  []string `yaml:"receive,omitempty,flow"`
+	Name           string   `yaml:"name"`
+	Passcode       string   `yaml:"passcode,omitempty"` // hash returned by NewPasscode or HashPassword
+	Role           string   `yaml:"role,omitempty"`
+	Anonymous      bool     `yaml:"anonymous,omitempty"`
+	AcceptAnyLogin bool     `yaml:"accept-any-login,omitempty"`
+	Addresses      []string `yaml:"addresses,omitempty,flow"`
+	Send           []string `yaml:"send,omitempty,flow"`
+	Receive        []string `yaml:"receive,omitempty,flow"`
 }
 
 // ErrNoUser is returned when the users file has no user with the given name.

@@ -30,6 +30,10 @@ func (s *Session) Authorize(login, address string, r Permissions) {
 	s.login, s.address, s.permissions = login, address, r
 }
 
+// SetAnonymous records whether the client acts as the anonymous user. Durable subscriptions of that
+// user have no owner, so that an application keeps them when it gets its own login.
+func (s *Session) SetAnonymous(anonymous bool) { s.anonymous = anonymous }
+
 // User returns the client's user name, or "" if authentication is disabled.
 func (s *Session) User() string { return s.login }
 
@@ -121,8 +125,8 @@ func (s *Session) mayUnschedule(x *Scheduled) bool {
 }
 
 // mayUseDurable returns an error unless the client may resume, replace or delete a durable
-// subscription, which may be nil. A subscription that was created without authentication has no
-// owner. It requires permission to receive from its topic.
+// subscription, which may be nil. A subscription that was created anonymously or without
+// authentication has no owner. It requires permission to receive from its topic.
 func (s *Session) mayUseDurable(d *durable) error {
 	switch {
 	case d == nil || s.permissions == nil || d.Owner == s.login:

@@ -197,8 +197,10 @@ func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (queueBinding, er
 	if err != nil {
 		return queueBinding{}, err
 	}
-	if want.Owner = s.login; was != nil {
+	if was != nil {
 		want.Owner = was.Owner
+	} else if !s.anonymous {
+		want.Owner = s.login
 	}
 	name, err := ds.ensureSubscription(s, want)
 	if err == nil && (was == nil || was.Subscribe != want) {

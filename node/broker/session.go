@@ -60,6 +60,7 @@ type Session struct {
 	login       string      // user name; empty if authentication is disabled
 	address     string      // client address for the audit log
 	permissions Permissions // the client's permissions; nil allows every operation
+	anonymous   bool        // see SetAnonymous
 
 	mandatory bool // a send fails if the message has no receiver; see RequireReceiver
 

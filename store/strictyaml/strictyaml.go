@@ -153,6 +153,14 @@ func Set[T any](dst *T, s Scalar, parse func(string) (T, error)) (err error) {
 	return nil
 }
 
+// ParseBool accepts only "true" and "false".
+func ParseBool(text string) (bool, error) {
+	if text != "true" && text != "false" {
+		return false, fmt.Errorf("invalid value %q: use true or false", text)
+	}
+	return text == "true", nil
+}
+
 // Mapping is a decoded struct together with its position in the file.
 type Mapping[T any] struct {
 	Fields T

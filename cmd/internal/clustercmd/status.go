@@ -34,6 +34,8 @@ type clusterStatus struct {
 	// Advice describes ZooKeeper timing settings that would slow the next failover. It is empty if
 	// none are known.
 	Advice string `json:"advice,omitempty"`
+	// Anonymous describes the anonymous user. It is nil if no reachable node has one.
+	Anonymous *adminapi.AnonymousAccess `json:"anonymous,omitempty"`
 }
 
 type nodeStatus struct {
@@ -70,6 +72,7 @@ reports the cluster as degraded.`,
 				return errors.Join(err, cli.Printf(cmd, unknown, ""))
 			}
 			s := assessCluster(d)
+			s.Anonymous = s.findAnonymousAccess()
 			addConnectionFlags(cmd, s.Problems)
 			if !d.WithoutZooKeeper {
 				if pace, ok := fourletter.QueryTiming(cmd.Context(), o.PlaintextServers()); ok {
@@ -229,7 +232,7 @@ func (s clusterStatus) print(w io.Writer) error {
 			st.Positions.Append, st.Positions.Commit, lag, st.Addresses.Stomp, st.Addresses.Admin)
 	}
 	err := errors.Join(t.Flush(), printProblems(w, s.Problems))
-	for _, note := range append(s.plaintextNotes(), s.membershipNote(), s.versionNote(), s.Advice) {
+	for _, note := range append(s.plaintextNotes(), s.anonymousNote(), s.membershipNote(), s.versionNote(), s.Advice) {
 		if note != "" && err == nil {
 			_, err = fmt.Fprintf(w, "\n%s\n", note)
 		}
@@ -285,6 +288,24 @@ func (s clusterStatus) versionNote() string {
 		list = append(list, v+" on "+strings.Join(nodes[v], " and "))
 	}
 	return "the nodes run different versions: " + strings.Join(list, ", ")
+}
+
+// findAnonymousAccess returns the anonymous user of the leader. If the leader has none, it returns
+// that of another node, because a failover would enable it.
+func (s clusterStatus) findAnonymousAccess() (found *adminapi.AnonymousAccess) {
+	for _, n := range s.Nodes {
+		if st := n.Status; st != nil && st.Users != nil && st.Users.Anonymous != nil && (found == nil || n.Node == s.Leader) {
+			found = st.Users.Anonymous
+		}
+	}
+	return found
+}
+
+func (s clusterStatus) anonymousNote() string {
+	if s.Anonymous == nil {
+		return ""
+	}
+	return s.Anonymous.String()
 }
 
 // plaintextNotes lists the nodes that have TLS but also accept connections without it.

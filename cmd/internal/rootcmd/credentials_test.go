@@ -92,7 +92,10 @@ func TestCredentialsAndRoles(t *testing.T) {
 		{name: "removed node", certDir: "prod/n2"},
 		{name: "node that never joined", certDir: "prod/n9"},
 		{name: "reused user name", certDir: "prod/reused"},
+		{name: "anonymous user's certificate", certDir: "prod/guest"},
 	}
+	must("user add guest --anonymous --accept-any-login --users prod/users.yaml")
+	must("cert issue prod guest")
 	addUser := func(name string, role auth.Role) string {
 		password, _, _ := strings.Cut(must("user add --users prod/users.yaml --role "+role.String()+" "+name), "\n")
 		require.NoError(t, os.WriteFile(name+".pass", []byte(password), 0o600))

@@ -9,6 +9,8 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node"
+	"baton/node/admin/adminapi"
+	"baton/node/auth"
 )
 
 // ConfigCheckCommand returns the command "config check".
@@ -49,10 +51,25 @@ A destination rule that can never match produces a warning, with exit code 0.`,
 			for _, w := range warnings {
 				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s, %s\n", cmd.Flag("config").Value, w)
 			}
-			return cli.Printf(cmd, map[string]any{"valid": true, "node": cfg.ID, "warnings": warnings}, "the configuration of node %q is valid\n", cfg.ID)
+			result := map[string]any{"valid": true, "node": cfg.ID, "warnings": warnings}
+			notice := ""
+			if a := findAnonymousAccess(cfg.Users); a != nil {
+				result["anonymous"], notice = a, a.String()+"\n"
+			}
+			return cli.Printf(cmd, result, "the configuration of node %q is valid\n%s", cfg.ID, notice)
 		},
 	}
 	s.addFlags(c)
 	c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = f.Name != "config" }) // "baton node run --help" already lists these flags
 	return cli.AddOutputFlag(c)
+}
+
+// findAnonymousAccess returns the anonymous user of a users file that was already validated. It
+// returns nil if there is no such user, or if path is empty.
+func findAnonymousAccess(path string) *adminapi.AnonymousAccess {
+	users, err := auth.Load(path)
+	if err != nil {
+		return nil
+	}
+	return users.AnonymousAccess()
 }

@@ -142,6 +142,8 @@ func writeUserSettings(dir, name string) (note string, err error) {
 	case u == nil:
 		return fmt.Sprintf("Nodes reject this certificate until you add the user: baton user add %s --users %s\n"+
 			"To create a node instead, remove %s and run the command again with --address.\n", name, file, filepath.Join(dir, name)), nil
+	case u.Anonymous:
+		return fmt.Sprintf("Nodes reject this certificate, because %s is the anonymous user. Anonymous clients need only ca.crt.\n", name), nil
 	case u.Role == auth.NoRole:
 		return "", nil
 	}

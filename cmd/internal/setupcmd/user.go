@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,6 +25,8 @@ password hash, destination permissions and operator role. Any access that the
 file does not grant is denied. A destination is a queue, a topic, or a pattern such as
 /queue/orders.>. Permission to receive from /queue/Consumer.X.> covers every
 virtual topic.
+
+Clients without a login are refused unless you add a user with --anonymous.
 
 Give all nodes the same file. They reload it within 10 seconds, or on SIGHUP, and
 disconnect users that were removed or lost a permission. If baton cluster init
@@ -48,13 +51,17 @@ func userAddCommand(file *string) *cobra.Command {
 		Use:   "add NAME",
 		Short: "Add a user and print the generated password",
 		Example: "  baton user add billing --send '/queue/invoices.>' --receive orders\n" +
-			"  baton user add ann --role operate --own-passcode",
+			"  baton user add ann --role operate --own-passcode\n" +
+			"  baton user add anonymous --anonymous --addresses 10.0.0.0/8 --send orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if e.Name = args[0]; auth.CheckName(e.Name) != nil {
 				return cli.UsageError("%w", auth.CheckName(e.Name))
 			}
 			if other := findClusterUsersFile(*file); other != "" && !cmd.Flags().Changed("users") {
 				return cli.UsageError("%s does not exist in this directory: use --users %s for the cluster's users file, or --users %[1]s to create a new file", *file, other)
+			}
+			if err := checkAnonymousFlags(cmd, e, own); err != nil {
+				return err
 			}
 			if e.Role != "" {
 				if _, err := auth.ParseRole(e.Role); err != nil {
@@ -70,6 +77,9 @@ func userAddCommand(file *string) *cobra.Command {
 					list[i] = parsed[0].String() // a name without a prefix is a queue
 				}
 			}
+			if e.Anonymous {
+				return addAnonymousUser(cmd, *file, e)
+			}
 			return changeUsers(cmd, *file, args[0], own, func(text []byte, hash string) ([]byte, error) {
 				e.Passcode = hash
 				return auth.Add(text, e)
@@ -79,6 +89,7 @@ func userAddCommand(file *string) *cobra.Command {
 	c.Flags().StringSliceVar(&e.Send, "send", nil, "`destinations` that the user may send to")
 	c.Flags().StringSliceVar(&e.Receive, "receive", nil, "`destinations` that the user may receive from")
 	c.Flags().StringVar(&e.Role, "role", "", "operator `role`: view (cannot read messages), operate or admin")
+	addAnonymousFlags(c, &e)
 	addOwnPasscodeFlag(c, &own)
 	return c
 }
@@ -167,9 +178,13 @@ func userListCommand(file *string) *cobra.Command {
 			}
 			var list []userInfo
 			for _, u := range users.List {
-				list = append(list, userInfo{u.Name, u.Role.String(), destinationNames(u.Send), destinationNames(u.Receive)})
+				list = append(list, userInfo{u.Name, u.Role.String(), destinationNames(u.Send), destinationNames(u.Receive), u.Anonymous, u.AcceptAnyLogin, u.Addresses})
 			}
-			return cli.PrintTable(cmd, list, "USER\tROLE\tMAY SEND TO\tMAY RECEIVE FROM", userRow)
+			err = cli.PrintTable(cmd, list, "USER\tROLE\tMAY SEND TO\tMAY RECEIVE FROM", userRow)
+			if a := users.AnonymousAccess(); a != nil && err == nil && !cli.WantsJSON(cmd) {
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", a)
+			}
+			return err
 		},
 	}
 }
@@ -180,6 +195,10 @@ type userInfo struct {
 	Role    string   `json:"role"`
 	Send    []string `json:"send"`
 	Receive []string `json:"receive"`
+
+	Anonymous      bool           `json:"anonymous,omitempty"`
+	AcceptAnyLogin bool           `json:"accept_any_login,omitempty"`
+	Addresses      []netip.Prefix `json:"addresses,omitempty"`
 }
 
 func userRow(u userInfo) string {

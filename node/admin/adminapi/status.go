@@ -137,6 +137,8 @@ type Users struct {
 	Count   int    `json:"count"`
 	Refused uint64 `json:"refused"`           // failed logins since the process started
 	Problem string `json:"trouble,omitempty"` // error from the last reload of the file; empty on success
+	// Anonymous is nil if the file has no anonymous user.
+	Anonymous *AnonymousAccess `json:"anonymous,omitempty"`
 }
 
 // Identity identifies a node process.

@@ -76,12 +76,13 @@ func (c *Conn) authenticate(req auth.Credentials) error {
 	if req.Login == "" {
 		req.Certified = c.certificateUser()
 	}
-	u, err := users.Login(ctx, req)
+	u, err := users.LoginClient(ctx, req)
 	if err != nil {
 		return err
 	}
 	c.user.Store(u)
 	c.Session.Authorize(u.Name, remote, permissions{c})
+	c.Session.SetAnonymous(u.Anonymous)
 	return nil
 }
 

@@ -1,0 +1,52 @@
+package setupcmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+	"baton/node/auth"
+)
+
+func addAnonymousFlags(c *cobra.Command, e *auth.Entry) {
+	c.Flags().BoolVar(&e.Anonymous, "anonymous", false, "let clients without a login act as this user, which has no password and no role")
+	c.Flags().BoolVar(&e.AcceptAnyLogin, "accept-any-login", false, "with --anonymous, also admit clients with an unknown user name or a wrong password")
+	c.Flags().StringSliceVar(&e.Addresses, "addresses", nil, "with --anonymous, admit only clients from these IP `ranges`, such as 10.0.0.0/8")
+	for _, name := range []string{"anonymous", "accept-any-login", "addresses"} {
+		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil)
+	}
+}
+
+// checkAnonymousFlags rejects flags that conflict with the value of --anonymous. The name
+// "anonymous" alone does not enable anonymous access, because earlier versions gave that user a
+// password.
+func checkAnonymousFlags(cmd *cobra.Command, e auth.Entry, ownPasscode bool) error {
+	hasAddresses := cmd.Flags().Changed("addresses")
+	switch {
+	case e.Name == adminapi.AnonymousUser && !cmd.Flags().Changed("anonymous"):
+		return cli.UsageError("to admit clients without a login, repeat the command with --anonymous; to create a user with this name and a password, add --anonymous=false")
+	case !e.Anonymous && (e.AcceptAnyLogin || hasAddresses):
+		return cli.UsageError("--accept-any-login and --addresses apply only to the anonymous user: add --anonymous")
+	case e.Anonymous && (e.Role != "" || ownPasscode):
+		return cli.UsageError("the anonymous user cannot have a role or a password: remove --role and --own-passcode")
+	case hasAddresses && len(e.Addresses) == 0:
+		return cli.UsageError("--addresses is empty: list a range, or omit the flag to allow all addresses")
+	}
+	for _, text := range e.Addresses {
+		if _, err := auth.ParseAddressRange(text); err != nil {
+			return cli.UsageError("--addresses: %w", err)
+		}
+	}
+	return nil
+}
+
+func addAnonymousUser(cmd *cobra.Command, file string, e auth.Entry) error {
+	if err := updateUsersFile(file, func(text []byte) ([]byte, error) { return auth.Add(text, e) }); err != nil {
+		return err
+	}
+	users, err := auth.Load(file)
+	if err != nil {
+		return err
+	}
+	return cli.Printf(cmd, users.AnonymousAccess(), "user %q saved\n%s\n", e.Name, users.AnonymousAccess())
+}

@@ -1,0 +1,124 @@
+package auth
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"baton/node/admin/adminapi"
+)
+
+// anonymousClient holds the properties of a client that decide whether it may be anonymous.
+type anonymousClient struct {
+	address        netip.Addr
+	hasCredentials bool
+}
+
+// LoginClient authenticates a messaging client. It is like [Authenticator.Login], but returns the
+// anonymous user if the users file admits the client as that user. A client that authenticates with
+// a certificate is never anonymous.
+func (g *Authenticator) LoginClient(ctx context.Context, c Credentials) (*User, error) {
+	users := g.Users()
+	address, _ := netip.ParseAddr(c.Address) // an invalid address is in no range
+	anonymous := users.admitAnonymous(anonymousClient{address.Unmap().WithZone(""), c.Login != "" || c.Passcode != ""})
+	if anonymous == nil || c.Certified != "" {
+		return g.Login(ctx, c)
+	}
+	u := users.findLogin(c.Login)
+	switch err := g.verifyOptionalLogin(ctx, users, u, c); {
+	case errors.Is(err, ErrRefused):
+		u = anonymous
+	case err != nil:
+		return nil, err
+	}
+	g.recordLogin(u.Name, c.Address)
+	return u, nil
+}
+
+// verifyOptionalLogin verifies the passcode of a client that is anonymous if the passcode is wrong.
+// u is nil for an unknown user.
+//
+// The client can observe the result through its permissions, so each new guess at a chosen passcode
+// is throttled. A repeated guess reveals nothing, and other passcodes cannot be guessed.
+func (g *Authenticator) verifyOptionalLogin(ctx context.Context, users *Users, u *User, c Credentials) error {
+	if !u.hasChosenPasscode() {
+		if g.verifyCached(u, c) {
+			return nil
+		}
+		return ErrRefused
+	}
+	guess := keyOf([4]string{networkOf(c.Address), u.passcode.hash, c.Passcode, c.UnescapedPasscode})
+	unlock, err := g.duplicates.lock(ctx, guess)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if g.wrongGuesses.contains(guess) {
+		return ErrRefused
+	}
+	err = g.verifyThrottled(ctx, users, u, c)
+	if errors.Is(err, ErrRefused) && ctx.Err() == nil { // if ctx has ended, the delay was cut short
+		g.wrongGuesses.add(guess)
+	}
+	return err
+}
+
+// admitAnonymous returns a copy of the anonymous user for one client. It returns nil if there is no
+// anonymous user, or if that user's settings exclude the client.
+func (u *Users) admitAnonymous(c anonymousClient) *User {
+	if u.anonymous == nil || c.hasCredentials && !u.anonymous.AcceptAnyLogin {
+		return nil
+	}
+	ranges := u.anonymous.Addresses
+	if ranges != nil && !slices.ContainsFunc(ranges, func(p netip.Prefix) bool { return p.Contains(c.address) }) {
+		return nil
+	}
+	admitted := *u.anonymous
+	admitted.client = c
+	return &admitted
+}
+
+// AnonymousAccess describes the anonymous user. It returns nil if anonymous access is off.
+func (u *Users) AnonymousAccess() *adminapi.AnonymousAccess {
+	if u.anonymous == nil {
+		return nil
+	}
+	return &adminapi.AnonymousAccess{User: u.anonymous.Name, AcceptAnyLogin: u.anonymous.AcceptAnyLogin, Addresses: u.anonymous.Addresses}
+}
+
+// ParseAddressRange parses an IP address or a range in CIDR notation. It converts an IPv4-mapped
+// IPv6 range to IPv4.
+func ParseAddressRange(text string) (netip.Prefix, error) {
+	p, err := netip.ParsePrefix(text)
+	if ip, ipErr := netip.ParseAddr(text); ipErr == nil && ip.Zone() == "" {
+		p, err = ip.Prefix(ip.BitLen())
+	}
+	if err != nil {
+		return p, fmt.Errorf("invalid address range %q: use an IP address or a range such as 10.0.0.0/8 or fd00::/8", text)
+	}
+	const mappedPrefixBits = 96
+	if p.Addr().Is4In6() {
+		if p.Bits() < mappedPrefixBits {
+			return p, fmt.Errorf("invalid address range %q: write an IPv4 range such as 10.0.0.0/8", text)
+		}
+		p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-mappedPrefixBits)
+	}
+	return p.Masked(), nil
+}
+
+// checkAnonymous rejects settings that conflict with the value of u.Anonymous.
+func (u *User) checkAnonymous() error {
+	switch {
+	case u.Anonymous && u.Role != NoRole:
+		return fmt.Errorf("user %s is anonymous and cannot have a role; give the role to a user with a password or a certificate", u.Name)
+	case u.Anonymous && u.passcode != passcodeHash{}:
+		return fmt.Errorf("user %s is anonymous and cannot have a passcode; add another user for clients with a password", u.Name)
+	case !u.Anonymous && (u.AcceptAnyLogin || u.Addresses != nil):
+		return fmt.Errorf("accept-any-login and addresses apply only to the anonymous user, but user %s does not have \"anonymous: true\"", u.Name)
+	case u.Addresses != nil && len(u.Addresses) == 0:
+		return fmt.Errorf("user %s has an empty list of addresses; list a range, or remove the key to allow all addresses", u.Name)
+	}
+	return nil
+}
