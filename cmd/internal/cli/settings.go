@@ -131,6 +131,21 @@ func applySettings(fs *pflag.FlagSet) error {
 	return nil
 }
 
+// ApplyConfigFile sets the flags from the file of --config, and ignores the environment. The flag
+// --config must be a [ConfigFile].
+func ApplyConfigFile(fs *pflag.FlagSet, path string) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	file := fs.Lookup("config").Value.(*ConfigFile)
+	file.path = path
+	if err := file.apply(fs, text, nil); err != nil {
+		return fmt.Errorf("%s, %w", path, err)
+	}
+	return nil
+}
+
 // ConfigFile is the value of --config. Sections holds a parser for each nested YAML section,
 // because such sections have no flag.
 type ConfigFile struct {

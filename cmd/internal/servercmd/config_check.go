@@ -73,3 +73,16 @@ func findAnonymousAccess(path string) *adminapi.AnonymousAccess {
 	}
 	return users.AnonymousAccess()
 }
+
+// ReadConfigFile returns the node configuration in a file, with the secrets that the file names. It
+// ignores the environment. It rejects unknown keys and malformed values, but does not call
+// [node.CheckConfig].
+func ReadConfigFile(path string) (node.Config, error) {
+	var s nodeSettings
+	c := new(cobra.Command)
+	s.addFlags(c)
+	if err := cli.ApplyConfigFile(c.Flags(), path); err != nil {
+		return node.Config{}, err
+	}
+	return s.config()
+}

@@ -95,7 +95,7 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	if err != nil {
 		return err
 	}
-	if err := issueCertificate(own, a, kind, id, hosts, life); err != nil {
+	if err := issueCertificate(own, a, kind, cmp.Or(h.operator, id), hosts, life); err != nil {
 		return err
 	}
 	note := ""
@@ -194,15 +194,31 @@ func writeNodeSettings(dir, id string) error {
 	if err != nil {
 		return fmt.Errorf("cannot search for the configuration of another node: %w", err)
 	}
-	own, idLine := filepath.Join(dir, id), regexp.MustCompile(`(?m)^id:.*$`)
-	for _, f := range entries {
-		other := filepath.Join(dir, f.Name())
-		if text, err := os.ReadFile(filepath.Join(other, cli.SettingsName)); err == nil && idLine.Match(text) {
-			return errors.Join(writePrivateFile(own, cli.SettingsName, idLine.ReplaceAllLiteral(text, []byte("id: "+id))),
-				restoreZKPassword(dir, id), copyFiles(dir, own, usersName), copyAddressBook(dir, id))
+	own := filepath.Join(dir, id)
+	for _, e := range entries {
+		if other := filepath.Join(dir, e.Name()); cli.IsNodeDir(other) {
+			return errors.Join(copyNodeFile(other, own, id), restoreZKPassword(dir, id), copyFiles(dir, own, usersName), copyAddressBook(dir, id))
 		}
 	}
 	return fmt.Errorf("the certificate is in %s, but %s contains no other node configuration: copy %s, %s and %s from a running node", own, dir, cli.SettingsName, zkSecretName, usersName)
+}
+
+// copyNodeFile copies a node's configuration file and its token files to the directory of the node id.
+func copyNodeFile(from, to, id string) error {
+	f, settings, err := readNodeFile(from)
+	if err != nil {
+		return err
+	}
+	for key, name := range secretFiles {
+		if settings[key] == name && name != zkSecretName {
+			err = errors.Join(err, copyFiles(from, to, name))
+		}
+	}
+	f.set("id", id, 0)
+	if dataDir := settings["data-dir"]; filepath.Base(dataDir) == settings["id"] { // the nodes may share a machine
+		f.set("data-dir", filepath.Join(filepath.Dir(dataDir), id), 0)
+	}
+	return errors.Join(err, f.write(to))
 }
 
 // copyAddressBook copies the operator's address book to the directory of a node or user. Clusters
@@ -228,19 +244,15 @@ func copyFiles(from, to string, names ...string) error {
 	return nil
 }
 
-// setNodeAddress replaces the listen and advertise addresses in a node's configuration file.
+// setNodeAddress replaces the host of the listen and advertise addresses in a node's configuration
+// file. It keeps the listen ports.
 func setNodeAddress(dir, address string) error {
-	text, err := os.ReadFile(filepath.Join(dir, cli.SettingsName))
+	f, settings, err := readNodeFile(dir)
 	if err != nil {
-		return fmt.Errorf("cannot read the node's configuration: %w", err)
+		return err
 	}
-	var kept strings.Builder
-	for line := range strings.Lines(string(text)) {
-		if !strings.HasPrefix(line, "listen-") && !strings.HasPrefix(line, "advertise-") {
-			kept.WriteString(line)
-		}
-	}
-	return writePrivateFile(dir, cli.SettingsName, []byte(kept.String()+portSettings(address)))
+	f.setAddresses(address, readPorts(settings))
+	return f.write(dir)
 }
 
 // readCertificateIdentity returns the identity and the hosts of the certificate in dir. The name is

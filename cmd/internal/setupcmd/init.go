@@ -5,15 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"baton/cmd/internal/cli"
 	"baton/node"
@@ -52,8 +55,15 @@ type clusterPlan struct {
 	zkTLS         bool
 	caCert, caKey string  // files of an existing CA; empty to create a CA
 	sans          sanList // extra names in every node certificate
+	from          string  // directory of an imported configuration; may be empty
+	portOffset    int
 
-	passcode string // generated password of firstUser
+	members  []member
+	base     baseConfig
+	ports    ports
+	operator string   // user name in the operator's certificate
+	passcode string   // generated password of firstUser; empty if that user was imported
+	notes    []string // imported settings that the cluster overrides
 }
 
 // InitCommand returns the command "cluster init".
@@ -69,23 +79,35 @@ start the nodes.
 
 NAME/ca.key can issue certificates for any node or user. Only baton cert issue
 needs it, so keep it off the cluster's machines. The command creates a new CA,
-unless --ca-cert and --ca-key name an existing one, such as an intermediate CA.`,
+unless --ca-cert and --ca-key name an existing one, such as an intermediate CA.
+
+With --from, every node gets the settings and users that baton config import
+wrote. Flags override imported settings, and the command lists each override.
+Imported users keep their passwords and permissions, and gain no role. Imported
+plaintext ports accept both plaintext and TLS.
+
+To try a cluster on one machine, give the nodes the addresses 127.0.0.1, 127.0.0.2
+and 127.0.0.3. Each node then gets its own subdirectory of --data-dir. If another
+broker uses the ports, add --port-offset.`,
 		Example: "  baton cluster init prod --nodes n1=mq1,n2=mq2,n3=mq3 --zk zk1,zk2,zk3\n" +
-			"  baton cluster init prod --nodes n1=mq1 --zk zk1 --san mq.example.com",
+			"  baton cluster init prod --nodes n1=mq1 --zk zk1 --san mq.example.com\n" +
+			"  baton cluster init prod --from imported --nodes n1=mq1,n2=mq2,n3=mq3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p.name = args[0]
 			return p.run(cmd)
 		},
 	}
 	c.Flags().Var(&p.nodes, "nodes", "`nodes` as id=host,..., where host is the name or IP address that clients and other nodes use (required)")
-	c.Flags().StringVar(&p.zk, "zk", "", "ZooKeeper `servers` as host:port,... (required)")
+	c.Flags().StringVar(&p.zk, "zk", "", "ZooKeeper `servers` as host:port,... (required, unless --from supplies them)")
+	c.Flags().StringVar(&p.from, "from", "", "`directory` from baton config import, with the settings and users for every node")
+	c.Flags().IntVar(&p.portOffset, "port-offset", 0, "`number` to add to every port of the nodes, so that they can share a host with another broker")
 	c.Flags().StringVar(&p.zkPath, "zk-path", "/baton", "ZooKeeper `path` of the cluster")
 	c.Flags().BoolVar(&p.zkTLS, "zk-tls", false, "connect to ZooKeeper with TLS, and create its server certificates; --zk must list the secureClientPort")
 	c.Flags().StringVar(&p.dataDir, "data-dir", "/var/lib/baton", "data `directory` on each node")
 	c.Flags().Var(&p.sans, "san", "extra host `name`, wildcard name or IP address for every node certificate, such as that of a load balancer; repeatable")
 	c.Flags().StringVar(&p.caCert, "ca-cert", "", "PEM `file` with the certificates of an existing CA and its issuers, up to the root")
 	c.Flags().StringVar(&p.caKey, "ca-key", "", "PEM `file` with the private key of the CA in --ca-cert; it is copied to NAME/ca.key")
-	for _, name := range []string{"ca-cert", "ca-key", "san", "nodes", "zk", "zk-path", "zk-tls", "data-dir"} {
+	for _, name := range []string{"ca-cert", "ca-key", "san", "nodes", "zk", "zk-path", "zk-tls", "data-dir", "from", "port-offset"} {
 		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil) // ignore the environment, which describes an existing cluster
 	}
 	return cli.AddOutputFlag(c)
@@ -126,11 +148,19 @@ func isHost(address string) bool {
 	return hostPattern.MatchString(address)
 }
 
-// run creates the cluster directory atomically, saves the context and prints the next steps.
-func (p *clusterPlan) run(cmd *cobra.Command) (err error) {
-	members, err := p.parseMembers()
-	if err != nil {
+// resolveSettings validates the flags and combines them with the configuration of --from.
+func (p *clusterPlan) resolveSettings(flags *pflag.FlagSet) (err error) {
+	if p.members, err = p.parseMembers(); err != nil {
 		return err
+	}
+	if flags.Changed("from") {
+		if err := p.applyBase(flags); err != nil {
+			return err
+		}
+	}
+	p.ports = readPorts(p.base.settings)
+	if err := p.ports.addOffset(p.portOffset); err != nil {
+		return cli.UsageError("%w", err)
 	}
 	servers, _, err := zkclient.ParseServers(p.zk)
 	if err != nil {
@@ -138,6 +168,14 @@ func (p *clusterPlan) run(cmd *cobra.Command) (err error) {
 	}
 	if len(servers) == 0 {
 		return cli.UsageError("--zk is missing: list the ZooKeeper servers, as in --zk 10.0.0.1,10.0.0.2,10.0.0.3")
+	}
+	return nil
+}
+
+// run creates the cluster directory atomically, saves the context and prints the next steps.
+func (p *clusterPlan) run(cmd *cobra.Command) error {
+	if err := p.resolveSettings(cmd.Flags()); err != nil {
+		return err
 	}
 	if _, err := os.Lstat(p.name); err == nil {
 		return cli.UsageError("%s already exists, and nothing was changed: choose another name, or renew certificates with baton cert issue", p.name)
@@ -151,23 +189,37 @@ func (p *clusterPlan) run(cmd *cobra.Command) (err error) {
 		return fmt.Errorf("cannot create the cluster directory: %w", err)
 	}
 	defer os.RemoveAll(staging) // does nothing after a successful rename
-	if err := p.writeFiles(staging, a, members); err != nil {
+	if err := p.writeFiles(staging, a); err != nil {
 		return err
+	}
+	if p.from != "" {
+		if err := p.checkNodeConfig(filepath.Join(staging, p.members[0].id)); err != nil {
+			return err
+		}
 	}
 	if err := durable.Rename(staging, p.name); err != nil {
 		return fmt.Errorf("cannot create the cluster directory: %w", err)
 	}
 	fmt.Fprint(cmd.ErrOrStderr(), missingRootNote(a, p.name))
+	for _, text := range p.listWarnings() {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", text)
+	}
 	contextDir, contextErr := saveContext(p.name, filepath.Join(p.name, operatorName))
 	dirs := map[string]string{}
-	for _, m := range members {
+	for _, m := range p.members {
 		dirs[m.id] = filepath.Join(p.name, m.id)
 	}
 	result := map[string]any{"directory": p.name, "nodes": dirs, "user": firstUser, "password": p.passcode}
+	if p.passcode == "" {
+		result["user"], result["password"] = nil, nil
+	}
+	if p.from != "" {
+		result["notes"] = append([]string{}, p.notes...)
+	}
 	if result["context"] = contextDir; contextErr != nil {
 		result["context"], result["context_error"] = nil, contextErr.Error()
 	}
-	return cli.Print(cmd, result, func(w io.Writer) error { return p.printSteps(w, members, contextDir, contextErr) })
+	return cli.Print(cmd, result, func(w io.Writer) error { return p.printSteps(w, contextDir, contextErr) })
 }
 
 // loadAuthority returns the CA that the flags name, or a new CA.
@@ -183,23 +235,26 @@ func (p *clusterPlan) loadAuthority() (*certs.Authority, error) {
 
 // writeFiles writes the certificates, secrets and configuration of all nodes and the operator to
 // dir.
-func (p *clusterPlan) writeFiles(dir string, a *certs.Authority, members []member) error {
+func (p *clusterPlan) writeFiles(dir string, a *certs.Authority) error {
 	cert, key, err := a.PEM()
 	if err != nil {
 		return err
 	}
-	secret := []byte("baton:" + rand.Text() + "\n")
+	secrets := map[string][]byte{"zk-password-file": []byte("baton:" + rand.Text() + "\n")}
+	maps.Copy(secrets, p.base.secrets)
 	users, err := p.initialUsers()
 	err = errors.Join(err, writePrivateFile(dir, "ca.crt", cert), writePrivateFile(dir, authorityKey, key), writePrivateFile(dir, usersName, users))
 	book := cli.AddressBook{Admin: map[string]string{}}
-	for _, m := range members {
-		book.Admin[m.id] = net.JoinHostPort(m.address, cli.DefaultAdminPort)
+	for _, m := range p.members {
+		book.Admin[m.id] = net.JoinHostPort(m.address, p.ports[portAdmin])
 	}
-	for _, m := range members {
+	for _, m := range p.members {
 		own := filepath.Join(dir, m.id)
+		for key, secret := range secrets {
+			err = errors.Join(err, writePrivateFile(own, secretFiles[key], secret))
+		}
 		if err = errors.Join(err, issueCertificate(own, a, certs.Node, m.id, mergeNames([]string{m.address}, loopbackNames, p.sans), certs.Lifetime),
-			writePrivateFile(own, zkSecretName, secret), writePrivateFile(own, usersName, users), writePrivateFile(own, cli.SettingsName, []byte(p.nodeSettings(m, len(members)))),
-			book.Write(filepath.Join(own, cli.AddressBookName))); err != nil {
+			writePrivateFile(own, usersName, users), p.writeNodeFile(own, m), book.Write(filepath.Join(own, cli.AddressBookName))); err != nil {
 			return err
 		}
 	}
@@ -208,45 +263,63 @@ func (p *clusterPlan) writeFiles(dir string, a *certs.Authority, members []membe
 		err = errors.Join(err, issueCertificate(own, a, certs.Server, zooKeeperName, mergeNames(p.zkHosts()), certs.Lifetime), writePrivateFile(own, "tls.cfg", []byte(zooKeeperSettings)))
 	}
 	own := filepath.Join(dir, operatorName)
-	return errors.Join(err, issueCertificate(own, a, certs.User, operatorName, nil, certs.Lifetime),
+	return errors.Join(err, issueCertificate(own, a, certs.User, p.operator, nil, certs.Lifetime),
 		writePrivateFile(own, cli.SettingsName, []byte(p.operatorSettings())), book.Write(filepath.Join(own, cli.AddressBookName)))
 }
 
-// initialUsers returns a users file with two users who may use all destinations. The operator
-// authenticates by certificate. The other user's generated password is stored in p.passcode.
+// initialUsers returns the imported users file with two more users, who may use all destinations.
+// The operator authenticates by certificate. The other user's generated password is stored in
+// p.passcode. Imported users are never changed.
 func (p *clusterPlan) initialUsers() (text []byte, err error) {
-	all := []string{"/queue/>", "/topic/>"}
-	text, err = auth.Add(nil, auth.Entry{Name: operatorName, Role: auth.Admin.String(), Send: all, Receive: all})
-	if err == nil {
-		var hash string
-		p.passcode, hash = auth.NewPasscode()
-		text, err = auth.Add(text, auth.Entry{Name: firstUser, Passcode: hash, Send: all, Receive: all})
-	}
-	return text, err
-}
-
-// nodeSettings returns the content of a node's baton.yaml. Relative paths in it refer to the file's
-// directory.
-func (p *clusterPlan) nodeSettings(m member, replicas int) string {
-	return fmt.Sprintf("id: %s\nreplicas: %d\ndata-dir: %s\nzk: %s\nzk-path: %s\nzk-password-file: %s\ntls: .\nusers: %s\n%s",
-		m.id, replicas, p.dataDir, p.zk, p.zkPath, zkSecretName, usersName, p.zkSettings()) + portSettings(m.address)
-}
-
-// portSettings returns the listen and advertise settings for a node at address. A host name may
-// resolve to loopback on its own machine, so the node advertises the name and listens on all
-// interfaces.
-func portSettings(address string) (text string) {
-	listen := address
-	if net.ParseIP(address) == nil {
-		listen = "0.0.0.0"
-	}
-	for _, port := range []struct{ name, number string }{{"stomp", "61613"}, {"repl", "61619"}, {"admin", cli.DefaultAdminPort}} {
-		text += fmt.Sprintf("listen-%s: %q\n", port.name, net.JoinHostPort(listen, port.number))
-		if listen != address {
-			text += fmt.Sprintf("advertise-%s: %q\n", port.name, net.JoinHostPort(address, port.number))
+	imported := new(auth.Users)
+	if p.base.users != nil {
+		if imported, err = auth.Parse(p.base.users); err != nil {
+			return nil, err
 		}
 	}
-	return text
+	for p.operator = operatorName; imported.Find(p.operator) != nil; {
+		p.operator = "baton-" + p.operator
+	}
+	if p.operator != operatorName {
+		p.notef("The imported user %s is unchanged. The operator's certificate belongs to the new user %s.", operatorName, p.operator)
+	}
+	all := []string{"/queue/>", "/topic/>"}
+	text, err = auth.Add(p.base.users, auth.Entry{Name: p.operator, Role: auth.Admin.String(), Send: all, Receive: all})
+	if err != nil || imported.Find(firstUser) != nil {
+		return text, err
+	}
+	var hash string
+	p.passcode, hash = auth.NewPasscode()
+	return auth.Add(text, auth.Entry{Name: firstUser, Passcode: hash, Send: all, Receive: all})
+}
+
+// writeNodeFile writes a node's baton.yaml to dir. Relative paths in the file refer to dir.
+func (p *clusterPlan) writeNodeFile(dir string, m member) error {
+	f, err := parseNodeFile(p.base.text)
+	if err != nil {
+		return err
+	}
+	dataDir := p.dataDir
+	if p.sharesMachine() {
+		dataDir = filepath.Join(dataDir, m.id)
+	}
+	for _, x := range [][2]string{{"id", m.id}, {"replicas", strconv.Itoa(len(p.members))}, {"data-dir", dataDir},
+		{"zk", p.zk}, {"zk-path", p.zkPath}, {"zk-password-file", zkSecretName}, {"tls", "."}, {"users", usersName}} {
+		f.set(x[0], x[1], 0)
+	}
+	for key := range p.base.secrets {
+		f.set(key, secretFiles[key], 0)
+	}
+	if p.zkTLS {
+		f.set("zk-tls", ".", 0)
+	}
+	f.setAddresses(m.address, p.ports)
+	return f.write(dir)
+}
+
+// sharesMachine reports whether the cluster has several nodes, all with loopback addresses.
+func (p *clusterPlan) sharesMachine() bool {
+	return len(p.members) > 1 && !slices.ContainsFunc(p.members, func(m member) bool { return !isLoopback(m.address) })
 }
 
 // operatorSettings returns the content of an operator's baton.yaml. It has no ZooKeeper password,
@@ -272,27 +345,16 @@ func (p *clusterPlan) zkHosts() (hosts []string) {
 }
 
 // printSteps prints how to start the cluster, and whether its context was saved.
-func (p *clusterPlan) printSteps(out io.Writer, members []member, contextDir string, err error) error {
-	fmt.Fprintf(out, "Created the cluster directory %s. Keep %s secret: it signs the certificates of nodes and users.\n\nCopy each node's directory to its host, and start the node:\n\n",
-		p.name, filepath.Join(p.name, authorityKey))
-	for _, m := range members {
-		host := m.address
-		if strings.Contains(host, ":") {
-			host = "[" + host + "]"
+func (p *clusterPlan) printSteps(out io.Writer, contextDir string, err error) error {
+	fmt.Fprintf(out, "Created the cluster directory %s. Keep %s secret: it signs the certificates of nodes and users.\n", p.name, filepath.Join(p.name, authorityKey))
+	if p.from != "" {
+		fmt.Fprintf(out, "\nEvery node has the settings and users of %s.\n", p.from)
+		for _, note := range p.notes {
+			fmt.Fprintln(out, " ", note)
 		}
-		fmt.Fprintf(out, "  scp -r %s %s:/etc/baton        # on that host: baton node run --config /etc/baton/%s\n", filepath.Join(p.name, m.id), host, cli.SettingsName)
 	}
-	fmt.Fprintf(out, "\nSTOMP clients connect to stomp+ssl://%s and the other nodes, and must trust %s.\n"+
-		"They log in as the user %s with this password, which is shown only once:\n\n  %s\n\n"+
-		"To add a user, run baton user add NAME --users %s, and copy that file to all nodes.\n",
-		net.JoinHostPort(members[0].address, "61613"), filepath.Join(p.name, "ca.crt"), firstUser, p.passcode, filepath.Join(p.name, usersName))
-	var uris []string
-	for _, m := range members {
-		uris = append(uris, "ssl://"+net.JoinHostPort(m.address, "61616"))
-	}
-	fmt.Fprintf(out, "\nJMS clients connect to failover:(%s).\nCreate a Java trust store:\n\n"+
-		"  keytool -importcert -noprompt -file %s -keystore trust.p12 -storepass changeit\n\n"+
-		"Then start Java with -Djavax.net.ssl.trustStore=trust.p12 -Djavax.net.ssl.trustStorePassword=changeit.\n", strings.Join(uris, ","), filepath.Join(p.name, "ca.crt"))
+	p.printStartCommands(out)
+	p.printClientSettings(out)
 	if p.zkTLS {
 		fmt.Fprintf(out, "\nCopy %s to /etc/zookeeper/tls on each ZooKeeper server, and append its tls.cfg to zoo.cfg.\n", filepath.Join(p.name, zooKeeperName))
 	}
@@ -303,6 +365,59 @@ func (p *clusterPlan) printSteps(out io.Writer, members []member, contextDir str
 	_, err = fmt.Fprintf(out, "\nThe context is saved in %s. To use it on another machine, copy %s to the same place there.\n"+
 		"Check the cluster:\n\n  baton status --cluster %s\n", contextDir, filepath.Join(p.name, operatorName), p.name)
 	return err
+}
+
+func (p *clusterPlan) printStartCommands(out io.Writer) {
+	if p.sharesMachine() {
+		fmt.Fprint(out, "\nStart each node on this machine:\n\n")
+		for _, m := range p.members {
+			fmt.Fprintf(out, "  baton node run --config %s\n", filepath.Join(p.name, m.id, cli.SettingsName))
+		}
+		return
+	}
+	fmt.Fprint(out, "\nCopy each node's directory to its host, and start the node:\n\n")
+	for _, m := range p.members {
+		host := m.address
+		if strings.Contains(host, ":") {
+			host = "[" + host + "]"
+		}
+		fmt.Fprintf(out, "  scp -r %s %s:/etc/baton        # on that host: baton node run --config /etc/baton/%s\n", filepath.Join(p.name, m.id), host, cli.SettingsName)
+	}
+}
+
+// printClientSettings prints the addresses and the credentials for applications.
+func (p *clusterPlan) printClientSettings(out io.Writer) {
+	ca, stomp := filepath.Join(p.name, "ca.crt"), net.JoinHostPort(p.members[0].address, p.ports[portStomp])
+	if p.base.allowsPlaintext(portStomp) {
+		fmt.Fprintf(out, "\nSTOMP clients connect to stomp://%s and the other nodes.\n", stomp)
+	} else {
+		fmt.Fprintf(out, "\nSTOMP clients connect to stomp+ssl://%s and the other nodes, and must trust %s.\n", stomp, ca)
+	}
+	switch {
+	case p.passcode == "":
+	case p.base.users == nil:
+		fmt.Fprintf(out, "They log in as the user %s with this password, which is shown only once:\n\n  %s\n\n", firstUser, p.passcode)
+	default:
+		fmt.Fprintf(out, "Existing clients keep their logins. New clients can log in as the user %s with this password, which is shown only once:\n\n  %s\n\n", firstUser, p.passcode)
+	}
+	fmt.Fprintf(out, "To add a user, run baton user add NAME --users %s, and copy that file to all nodes.\n", filepath.Join(p.name, usersName))
+	if p.ports[portOpenwire] == "" {
+		fmt.Fprint(out, "\nOpenWire is disabled. JMS clients and baton queue migrate need the key listen-openwire on every node.\n")
+		return
+	}
+	scheme := "ssl://"
+	if p.base.allowsPlaintext(portOpenwire) {
+		scheme = "tcp://"
+	}
+	var uris []string
+	for _, m := range p.members {
+		uris = append(uris, scheme+net.JoinHostPort(m.address, p.ports[portOpenwire]))
+	}
+	fmt.Fprintf(out, "\nJMS clients connect to failover:(%s).\n", strings.Join(uris, ","))
+	if scheme == "ssl://" {
+		fmt.Fprintf(out, "Create a Java trust store:\n\n  keytool -importcert -noprompt -file %s -keystore trust.p12 -storepass changeit\n\n"+
+			"Then start Java with -Djavax.net.ssl.trustStore=trust.p12 -Djavax.net.ssl.trustStorePassword=changeit.\n", ca)
+	}
 }
 
 // issueCertificate writes a new certificate, its key and the CA certificate to dir. It creates dir

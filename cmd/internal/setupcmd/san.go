@@ -68,6 +68,7 @@ type holder struct {
 	addresses []string   // hosts in the configuration, which the certificate must name
 	extra     []string   // other names in the certificate, except loopbackNames
 	certified bool       // true if the directory contains a certificate
+	operator  string     // user name in the operator's certificate, which can differ from the directory's name; empty for other holders
 }
 
 // readHolder reads the configuration and the certificate in dir/id. The configuration identifies a
@@ -79,6 +80,9 @@ func readHolder(dir, id string) (h holder, err error) {
 		return h, err
 	}
 	h = holder{kind: name.Kind, certified: name.Kind != ""}
+	if id == operatorName {
+		h.operator = name.ID
+	}
 	settings, err := readSettings(filepath.Join(own, cli.SettingsName))
 	if err != nil && !os.IsNotExist(err) {
 		return h, fmt.Errorf("cannot read the configuration in %s: %w", own, err)

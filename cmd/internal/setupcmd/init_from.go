@@ -1,0 +1,196 @@
+package setupcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/pflag"
+
+	"baton/cmd/internal/cli"
+	"baton/cmd/internal/servercmd"
+	"baton/node"
+	"baton/node/auth"
+	"baton/node/escape"
+)
+
+// secretFiles maps each key that names a secret to the name of that file in a node's directory.
+var secretFiles = map[string]string{"zk-password-file": zkSecretName, "repl-token-file": "repl.secret", "admin-token-file": "admin.secret"}
+
+// baseConfig is the configuration in the directory of --from, which every node starts from. The zero
+// value is an empty configuration.
+type baseConfig struct {
+	path     string            // of the configuration file
+	text     []byte            // content of the configuration file
+	settings map[string]string // top-level values of the configuration file
+	users    []byte            // content of the users file
+	secrets  map[string][]byte // content of the secret files, by their key in secretFiles
+}
+
+// readBaseConfig reads and parses the configuration in dir, and the files that it names.
+func readBaseConfig(dir string) (b baseConfig, err error) {
+	if err := checkImportDir(dir); err != nil {
+		return b, err
+	}
+	b = baseConfig{path: filepath.Join(dir, cli.SettingsName), secrets: map[string][]byte{}}
+	cfg, err := servercmd.ReadConfigFile(b.path)
+	if err != nil {
+		return b, err
+	}
+	if b.text, err = os.ReadFile(b.path); err != nil {
+		return b, err
+	}
+	if b.settings, err = readSettings(b.path); err != nil {
+		return b, err
+	}
+	for _, name := range node.Ports {
+		if address := b.settings["listen-"+name]; address != "" && portOf(address) == "" && (name != portOpenwire || address != node.NoOpenwire) {
+			return b, fmt.Errorf("%s: invalid listen-%s %q: expected host:port", b.path, name, address)
+		}
+	}
+	for key, secret := range map[string]string{"zk-password-file": cfg.ZKPassword, "repl-token-file": cfg.Token, "admin-token-file": cfg.AdminToken} {
+		if secret != "" {
+			b.secrets[key] = []byte(secret + "\n")
+		}
+	}
+	users := cmp.Or(cfg.Users, filepath.Join(dir, usersName))
+	if _, err := os.Stat(users); os.IsNotExist(err) && cfg.Users == "" {
+		return b, nil
+	}
+	if _, err := auth.Load(users); err != nil {
+		return b, err
+	}
+	b.users, err = os.ReadFile(users)
+	return b, err
+}
+
+// checkImportDir returns an error unless dir is a directory with a configuration file.
+func checkImportDir(dir string) error {
+	isFile := func(path string) bool {
+		st, err := os.Stat(path)
+		return err == nil && !st.IsDir()
+	}
+	xml := filepath.Join(dir, "activemq.xml")
+	switch {
+	case isFile(filepath.Join(dir, cli.SettingsName)):
+		return nil
+	case isFile(dir) && filepath.Base(dir) == cli.SettingsName:
+		return fmt.Errorf("%s is a file: pass its directory, %s", dir, filepath.Dir(dir))
+	case isFile(dir):
+		xml = dir
+	case !isFile(xml):
+		return fmt.Errorf("%s does not exist: pass the directory that baton config import wrote", filepath.Join(dir, cli.SettingsName))
+	}
+	return fmt.Errorf("%s is not an imported configuration: run baton config import %s --out imported, read the report, and then pass --from imported", dir, escape.ShellQuote(xml))
+}
+
+// applyBase reads the directory of --from. It takes the values of the flags that are not set from
+// there, and records a note for each setting that the cluster overrides.
+func (p *clusterPlan) applyBase(flags *pflag.FlagSet) (err error) {
+	if p.base, err = readBaseConfig(p.from); err != nil {
+		return cli.UsageError("--from: %w", err)
+	}
+	settings := p.base.settings
+	if n, err := strconv.Atoi(settings["replicas"]); err == nil && n != len(p.members) {
+		return cli.UsageError("%s has replicas: %d, but --nodes lists %s: list %s, or change that key",
+			p.base.path, n, cli.Plural(len(p.members), "node"), cli.Plural(n, "node"))
+	}
+	if settings["zk-tls"] != "" && !p.zkTLS {
+		return cli.UsageError("%s sets zk-tls, but the certificates of the new nodes cannot be used with that directory: add --zk-tls to create certificates for ZooKeeper", p.base.path)
+	}
+	for _, x := range []struct {
+		key   string
+		value *string
+	}{{"zk", &p.zk}, {"zk-path", &p.zkPath}, {"data-dir", &p.dataDir}} {
+		switch imported := settings[x.key]; {
+		case imported == "":
+		case !flags.Changed(x.key):
+			*x.value = imported
+		case imported != *x.value:
+			p.notef("--%s %s overrides %q.", x.key, *x.value, x.key+": "+imported)
+		}
+	}
+	for _, x := range []struct{ key, reason string }{
+		{"id", "--nodes"}, {"advertise-stomp", "--nodes"}, {"advertise-repl", "--nodes"}, {"advertise-admin", "--nodes"},
+		{"tls", "The certificate of each node"}, {"zk-tls", "--zk-tls"},
+	} {
+		if value := settings[x.key]; value != "" {
+			p.notef("%s overrides %q.", x.reason, x.key+": "+value)
+		}
+	}
+	p.noteListenAddresses()
+	return nil
+}
+
+func (p *clusterPlan) notef(format string, args ...any) {
+	p.notes = append(p.notes, fmt.Sprintf(format, args...))
+}
+
+// noteListenAddresses records a note for each imported listen address that a node does not keep.
+func (p *clusterPlan) noteListenAddresses() {
+	for _, name := range node.Ports {
+		address := p.base.settings["listen-"+name]
+		if address == "" || address == node.NoOpenwire {
+			continue
+		}
+		if slices.ContainsFunc(p.members, func(m member) bool { return listenHost(m.address) != hostOf(address) }) {
+			p.notef("--nodes overrides the host in %q.", "listen-"+name+": "+address)
+		}
+		if p.portOffset != 0 {
+			p.notef("--port-offset %d overrides the port in %q.", p.portOffset, "listen-"+name+": "+address)
+		}
+	}
+}
+
+// allowsPlaintext reports whether the named port also accepts connections without TLS.
+func (b *baseConfig) allowsPlaintext(port string) bool {
+	return slices.Contains(strings.Split(b.settings["plain"], ","), port)
+}
+
+// checkNodeConfig validates the generated configuration in a node's directory.
+func (p *clusterPlan) checkNodeConfig(dir string) error {
+	cfg, err := servercmd.ReadConfigFile(filepath.Join(dir, cli.SettingsName))
+	if err == nil {
+		err = node.CheckConfig(cfg)
+	}
+	if err != nil {
+		return cli.UsageError("the nodes could not start with the settings in %s: %w", p.base.path, err)
+	}
+	return nil
+}
+
+// listWarnings describes the imported settings that weaken security or prevent a node's start.
+func (p *clusterPlan) listWarnings() (warnings []string) {
+	for _, name := range node.Ports {
+		if p.base.allowsPlaintext(name) && p.ports[name] != "" {
+			warnings = append(warnings, fmt.Sprintf("Port %s (%s) also accepts plaintext connections, which expose passwords and messages. "+
+				"When its clients use TLS, remove %s from the key plain of each node.", p.ports[name], name, name))
+		}
+	}
+	if m := p.members[0]; p.from != "" && isLoopback(m.address) {
+		for _, name := range node.Ports {
+			if address := net.JoinHostPort(m.address, p.ports[name]); p.ports[name] != "" && isInUse(address) {
+				warnings = append(warnings, fmt.Sprintf("%s is in use, so %s cannot start now. To run the nodes next to ActiveMQ, create the cluster with --port-offset 1000.", address, m.id))
+			}
+		}
+	}
+	return warnings
+}
+
+func isLoopback(host string) bool { return net.ParseIP(host).IsLoopback() }
+
+// isInUse reports whether another process listens on a local address.
+func isInUse(address string) bool {
+	ln, err := net.Listen("tcp", address)
+	if err == nil {
+		ln.Close()
+	}
+	return errors.Is(err, syscall.EADDRINUSE)
+}

@@ -1,0 +1,192 @@
+package setupcmd
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"go.yaml.in/yaml/v3"
+
+	"baton/cmd/internal/cli"
+	"baton/node"
+	"baton/store/strictyaml"
+)
+
+// nodeFile edits the top-level keys of a node's configuration file. It keeps the other keys and
+// their comments.
+type nodeFile struct {
+	doc, top *yaml.Node
+	next     int // index in top.Content at which set inserts a new key
+}
+
+// parseNodeFile parses a configuration file, which may be empty.
+func parseNodeFile(text []byte) (*nodeFile, error) {
+	doc, err := strictyaml.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	if doc == nil {
+		doc = &yaml.Node{Kind: yaml.DocumentNode, Content: []*yaml.Node{{Kind: yaml.MappingNode}}}
+	}
+	top := doc.Content[0]
+	if top.Kind != yaml.MappingNode {
+		return nil, strictyaml.Errorf(top.Line, "expected a mapping (key: value)")
+	}
+	top.Style = 0 // one key per line
+	return &nodeFile{doc: doc, top: top}, nil
+}
+
+// readNodeFile returns the configuration file in a node's directory, and its top-level values.
+func readNodeFile(dir string) (f *nodeFile, settings map[string]string, err error) {
+	path := filepath.Join(dir, cli.SettingsName)
+	text, err := os.ReadFile(path)
+	if err == nil {
+		settings, err = readSettings(path)
+	}
+	if err == nil {
+		f, err = parseNodeFile(text)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot read the node's configuration %s: %w", path, err)
+	}
+	return f, settings, nil
+}
+
+// findKey returns the index of a key in top.Content, or -1.
+func (f *nodeFile) findKey(key string) int {
+	for i := 0; i < len(f.top.Content); i += 2 {
+		if f.top.Content[i].Value == key {
+			return i
+		}
+	}
+	return -1
+}
+
+// set replaces the value of a key. A new key follows the key of the previous call, or begins the file.
+func (f *nodeFile) set(key, value string, style yaml.Style) {
+	v := &yaml.Node{Kind: yaml.ScalarNode, Value: value, Style: style}
+	if i := f.findKey(key); i >= 0 {
+		v.LineComment = f.top.Content[i+1].LineComment
+		f.top.Content[i+1] = v
+		f.next = i + 2
+		return
+	}
+	f.top.Content = slices.Insert(f.top.Content, f.next, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, v)
+	f.next += 2
+}
+
+func (f *nodeFile) remove(key string) {
+	if i := f.findKey(key); i >= 0 {
+		f.top.Content = slices.Delete(f.top.Content, i, i+2)
+		if i < f.next {
+			f.next -= 2
+		}
+	}
+}
+
+// setAddresses sets the listen and advertise keys for a node at host.
+func (f *nodeFile) setAddresses(host string, p ports) {
+	listen := listenHost(host)
+	for _, name := range node.Ports {
+		port := p[name]
+		switch {
+		case name != portOpenwire:
+		case port == "":
+			f.set("listen-"+name, node.NoOpenwire, 0)
+			continue
+		case port == defaultOpenwirePort(p[portStomp]) && f.findKey("listen-"+name) < 0:
+			continue
+		}
+		f.set("listen-"+name, net.JoinHostPort(listen, port), yaml.DoubleQuotedStyle)
+		if listen != host && name != portOpenwire {
+			f.set("advertise-"+name, net.JoinHostPort(host, port), yaml.DoubleQuotedStyle)
+		} else {
+			f.remove("advertise-" + name)
+		}
+	}
+}
+
+// listenHost returns the address on which a node at host listens. A host name may resolve to
+// loopback on its own machine, so such a node listens on all interfaces.
+func listenHost(host string) string {
+	if net.ParseIP(host) == nil {
+		return "0.0.0.0"
+	}
+	return host
+}
+
+// write stores the file in a node's directory.
+func (f *nodeFile) write(dir string) error {
+	var out bytes.Buffer
+	e := yaml.NewEncoder(&out)
+	e.SetIndent(2)
+	clearMergeTags(f.doc)
+	if err := errors.Join(e.Encode(f.doc), e.Close()); err != nil {
+		return fmt.Errorf("cannot write %s: %w", cli.SettingsName, err)
+	}
+	return writePrivateFile(dir, cli.SettingsName, out.Bytes())
+}
+
+// clearMergeTags prevents yaml/v3 from writing a merge key as "!!merge <<".
+func clearMergeTags(n *yaml.Node) {
+	if n.Tag == "!!merge" {
+		n.Tag = ""
+	}
+	for _, child := range n.Content {
+		clearMergeTags(child)
+	}
+}
+
+// Entries of [node.Ports].
+const (
+	portStomp    = "stomp"
+	portOpenwire = "openwire"
+	portRepl     = "repl"
+	portAdmin    = "admin"
+)
+
+// ports maps each entry of [node.Ports] to its number. The OpenWire port is "" if it is disabled.
+type ports map[string]string
+
+// readPorts returns the ports of the listen keys in settings. A missing key has its default port.
+func readPorts(settings map[string]string) ports {
+	p := ports{portStomp: "61613", portRepl: "61619", portAdmin: cli.DefaultAdminPort}
+	for name, otherwise := range p {
+		p[name] = cmp.Or(portOf(settings["listen-"+name]), otherwise)
+	}
+	if address := settings["listen-"+portOpenwire]; address != node.NoOpenwire {
+		p[portOpenwire] = cmp.Or(portOf(address), defaultOpenwirePort(p[portStomp]))
+	}
+	return p
+}
+
+func defaultOpenwirePort(stomp string) string {
+	return portOf(node.DefaultOpenwireAddress(":" + stomp))
+}
+
+// addOffset adds offset to each port. It fails unless the results are valid and distinct.
+func (p ports) addOffset(offset int) error {
+	owners := map[int]string{}
+	for _, name := range node.Ports {
+		if p[name] == "" {
+			continue
+		}
+		n, err := strconv.Atoi(p[name])
+		switch n += offset; {
+		case err != nil || n == offset:
+			return fmt.Errorf("listen-%s has the port %s: set a fixed port number", name, p[name])
+		case n < 1 || n > 65535:
+			return fmt.Errorf("listen-%s would have the port %d: choose a port and a --port-offset with a sum from 1 to 65535", name, n)
+		case owners[n] != "":
+			return fmt.Errorf("listen-%s and listen-%s would both have the port %d: set another port for one of these keys", owners[n], name, n)
+		}
+		p[name], owners[n] = strconv.Itoa(n), name
+	}
+	return nil
+}
