@@ -90,7 +90,8 @@ func (r *role) Publish(decision election.Decision) {
 		ID: cfg.Group, Position: -1, Weight: cfg.Weight,
 		Node: cfg.ID, Incarnation: r.Self.Incarnation, Epoch: uint64(r.Self.LastEpoch),
 		Sealed: uint64(r.Self.Sealed), Suspect: uint64(decision.Suspect),
-		State: r.roleName(), Clients: r.n.host.Advertise(cfg.AdvertiseStomp, cfg.ListenStomp), Admin: r.n.adminAddress(), Repl: r.n.replAddress(), Elected: r.electedEid,
+		State: r.roleName(), Clients: r.n.host.Advertise(cfg.AdvertiseStomp, cfg.ListenStomp), OpenWire: cfg.ListenOpenwire,
+		Admin: r.n.adminAddress(), Repl: r.n.replAddress(), Elected: r.electedEid,
 		Process: r.n.process, Machine: r.n.host.Machine, Trouble: cmp.Or(r.n.health.unhealthyReason(), r.n.revocations.ownProblem()), Replicas: cfg.Replicas,
 		Format: int(record.NewestType), Restored: r.restoredEnd(),
 	}

@@ -37,6 +37,7 @@ type MemberData struct {
 	Suspect     uint64 `json:"suspect"`               // epoch whose leader is suspected to have failed; 0 if none
 	State       string `json:"state"`                 // human-readable state of the node
 	Clients     string `json:"clients"`               // client address as host:port
+	OpenWire    string `json:"openwire,omitempty"`    // configured OpenWire listen address; "none" if disabled, empty for the default
 	Admin       string `json:"admin"`                 // admin API address as host:port
 	Repl        string `json:"repl,omitempty"`        // replication address as host:port, so that members can resolve it before an election
 	Process     string `json:"process,omitempty"`     // random ID of the process that owns this znode

@@ -34,6 +34,7 @@ type deployment struct {
 	Version, Tag string
 	Name         string // cluster name
 	Secure       bool   // true if the nodes use TLS
+	Ports        ports  // listen ports of the first node in the cluster directory, or the defaults
 	Nodes        []deployedNode
 	ZooKeeper    []deployedServer
 	Pace         []string // recommended settings for zoo.cfg
@@ -75,7 +76,7 @@ func DeployCommand() *cobra.Command {
 	for _, k := range deployKinds {
 		var at cli.Target
 		sub := &cobra.Command{Use: k.name, Short: k.short, Example: "  baton deploy " + k.name + " >" + k.file, RunE: func(cmd *cobra.Command, _ []string) error {
-			d := deployment{Version: cli.Version(), Tag: cli.ImageTag(), Pace: fourletter.RecommendedConfig()}
+			d := deployment{Version: cli.Version(), Tag: cli.ImageTag(), Ports: readPorts(nil), Pace: fourletter.RecommendedConfig()}
 			if err := d.loadAddresses(cmd, at); err != nil && k.needsCluster {
 				return err
 			} else if err != nil && k.name == "alerts" {
@@ -112,6 +113,16 @@ func (d *deployment) renderFile(kind string) ([]byte, error) {
 // HasNodeNames reports whether clients reach any node by a host name.
 func (d *deployment) HasNodeNames() bool {
 	return slices.ContainsFunc(d.Nodes, func(n deployedNode) bool { return isName(n.Stomp) })
+}
+
+// OpenWirePort returns the port of the first node that accepts OpenWire clients, or "".
+func (d *deployment) OpenWirePort() string {
+	for _, n := range d.Nodes {
+		if n.OpenWire != "" {
+			return portOf(n.OpenWire)
+		}
+	}
+	return ""
 }
 
 // HasZooKeeperNames reports whether any ZooKeeper server is given by a host name.
@@ -187,9 +198,21 @@ func deployedNodes(snap group.Snapshot) (all []deployedNode, err error) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(running)) {
 		m := running[id]
-		all = append(all, deployedNode{id, m.Clients, node.DefaultOpenwireAddress(m.Clients), m.Admin})
+		all = append(all, deployedNode{id, m.Clients, openwireAddress(m.Clients, m.OpenWire), m.Admin})
 	}
 	return all, nil
+}
+
+// openwireAddress returns the OpenWire address for clients, or "" if OpenWire is disabled. It takes
+// the node's advertised STOMP address and its value of listen-openwire.
+func openwireAddress(stomp, listen string) string {
+	switch listen {
+	case "":
+		return node.DefaultOpenwireAddress(stomp)
+	case node.NoOpenwire:
+		return ""
+	}
+	return net.JoinHostPort(hostOf(stomp), portOf(listen))
 }
 
 // readSettings returns the flag values in a node configuration file.
@@ -223,15 +246,10 @@ func (d *deployment) readClusterDir() (servers []string, err error) {
 		address := func(port string) string {
 			return cmp.Or(settings["advertise-"+port], settings["listen-"+port])
 		}
-		openwire := node.DefaultOpenwireAddress(address("stomp"))
-		switch own := settings["listen-openwire"]; own {
-		case "":
-		case node.NoOpenwire:
-			openwire = ""
-		default:
-			openwire = net.JoinHostPort(hostOf(address("stomp")), portOf(own))
+		if len(d.Nodes) == 0 {
+			d.Ports = readPorts(settings)
 		}
-		d.Nodes = append(d.Nodes, deployedNode{settings["id"], address("stomp"), openwire, address("admin")})
+		d.Nodes = append(d.Nodes, deployedNode{settings["id"], address("stomp"), openwireAddress(address("stomp"), settings["listen-openwire"]), address("admin")})
 		d.Secure = settings["tls"] != ""
 		if servers, _, err = zkclient.ParseServers(settings["zk"]); err != nil {
 			return nil, fmt.Errorf("%s: %w", f, err)

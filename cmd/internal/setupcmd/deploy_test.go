@@ -24,6 +24,12 @@ func TestDeployedNodes(t *testing.T) {
 	all, err := deployedNodes(snap)
 	require.NoError(t, err)
 	require.Equal(t, []deployedNode{{ID: "n1", Admin: "a:1"}, {ID: "n2", Admin: "b:1"}}, all)
+
+	for listen, want := range map[string]string{"": "mq1:7004", "0.0.0.0:7002": "mq1:7002", "none": ""} {
+		all, err = deployedNodes(group.Snapshot{Members: []group.Member{{Data: group.MemberData{Node: "n1", Clients: "mq1:7001", OpenWire: listen}}}})
+		require.NoError(t, err)
+		require.Equal(t, want, all[0].OpenWire)
+	}
 }
 
 // Each alert links to its own section of the troubleshooting page, and each such section has an alert.
