@@ -11,6 +11,7 @@ import (
 	"baton/cmd/internal/servercmd"
 	"baton/node"
 	"baton/node/auth"
+	"baton/node/broker/destination"
 )
 
 const importedSettings = `zk: zk1:2181,zk2:2181 # zkAddress
@@ -73,8 +74,8 @@ func TestInitFromKeepsImportedSettings(t *testing.T) {
 
 	for id, host := range map[string]string{"n1": "10.0.0.1", "n2": "10.0.0.2", "n4": "0.0.0.0"} {
 		got := readValidConfig(t, id)
-		require.Equal(t, []any{want.ZK, want.Sync, want.Like, want.Plain, want.Limits, want.Policies, want.Token},
-			[]any{got.ZK, got.Sync, got.Like, got.Plain, got.Limits, got.Policies, got.Token})
+		require.Equal(t, []any{want.ZK, want.Sync, want.Like, want.Plain, want.Limits, want.Policies.Lookup(destination.Queue, "billing"), want.Token},
+			[]any{got.ZK, got.Sync, got.Like, got.Plain, got.Limits, got.Policies.Lookup(destination.Queue, "billing"), got.Token})
 		require.Equal(t, []string{host + ":7001", host + ":7002"}, []string{got.ListenStomp, got.ListenOpenwire})
 		text, err := os.ReadFile("prod/" + id + "/baton.yaml")
 		require.NoError(t, err)
