@@ -1,0 +1,145 @@
+package route
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"baton/node/broker/destination"
+	"baton/store/strictyaml"
+)
+
+// Limits on the search for cycles.
+const (
+	// repeatsMax is the number of hops by which a path may exceed the number of routes. A finite path
+	// can use a route more than once, because the placeholder changes the name at each hop.
+	repeatsMax = 64
+	statesMax  = 200_000
+)
+
+// A cycleSearch follows the routes for sets of names, depth first. A set is a list of segments, in
+// which "*" is any segment. The search assumes that all selectors match and that all consumer
+// groups exist.
+//
+// No source pattern can distinguish two names that agree in their first width segments. Names are
+// therefore truncated to that width, and a final ">" becomes a finite number of sets.
+type cycleSearch struct {
+	rules   []*rule
+	sources [][]string // segments of each rule's source
+	width   int
+	acyclic map[destination.Destination]bool // sets from which all paths end
+	path    []*Target
+}
+
+// checkCycles returns an error if a message could be routed forever.
+func checkCycles(rules []*rule) error {
+	s := &cycleSearch{rules: rules, acyclic: map[destination.Destination]bool{}}
+	for _, r := range rules {
+		segments := strings.Split(r.from.Name, ".")
+		s.sources, s.width = append(s.sources, segments), max(s.width, len(segments)+1)
+	}
+	for i, r := range rules {
+		name, open := s.sources[i], false
+		if last := len(name) - 1; name[last] == ">" {
+			name, open = slices.Clone(name[:last]), true
+		}
+		for {
+			if err := s.visit(r.from.Kind, name); err != nil {
+				return err
+			}
+			if !open || len(name) == s.width {
+				break
+			}
+			name = append(name, "*")
+		}
+	}
+	return nil
+}
+
+func (s *cycleSearch) visit(kind destination.Kind, name []string) error {
+	name = name[:min(len(name), s.width)]
+	key := destination.Destination{Kind: kind, Name: strings.Join(name, ".")}
+	switch {
+	case len(name) == 0 || s.acyclic[key]:
+		return nil
+	case len(s.path) > len(s.rules)+repeatsMax:
+		return cycleError(s.path)
+	case len(s.acyclic) > statesMax:
+		return strictyaml.Errorf(s.rules[len(s.rules)-1].line, "the routes are too complex to check for cycles: use fewer chained routes with %s", placeholder)
+	}
+	for i, r := range s.rules {
+		if r.from.Kind != kind {
+			continue
+		}
+		source, ok := intersect(name, s.sources[i])
+		if !ok {
+			continue
+		}
+		for _, t := range r.targets {
+			s.path = append(s.path, t)
+			if err := s.visit(t.template.Kind, t.expandSet(source)); err != nil {
+				return err
+			}
+			s.path = s.path[:len(s.path)-1]
+		}
+	}
+	s.acyclic[key] = true
+	return nil
+}
+
+// intersect returns the names of a set that match a pattern, or false if there are none.
+func intersect(name, pattern []string) ([]string, bool) {
+	if last := len(pattern) - 1; pattern[last] == ">" && len(name) >= last {
+		pattern = pattern[:last]
+	} else if len(name) != len(pattern) {
+		return nil, false
+	}
+	for i, p := range pattern {
+		if p != "*" && name[i] != "*" && name[i] != p {
+			return nil, false
+		}
+	}
+	name = slices.Clone(name)
+	for i, p := range pattern {
+		if p != "*" {
+			name[i] = p
+		}
+	}
+	return name, true
+}
+
+// expandSet is expandName for a set of names. An unknown segment remains unknown if the target adds
+// text to it.
+func (t *Target) expandSet(source []string) []string {
+	name := strings.Split(t.expandName(strings.Join(source, ".")), ".")
+	for i := range name {
+		if strings.Contains(name[i], "*") {
+			name[i] = "*"
+		}
+	}
+	return name
+}
+
+// cycleError describes the cycle at the end of a path that uses a route more than once. The
+// description starts with the first of these routes in the file.
+func cycleError(path []*Target) error {
+	var cycle []*Target
+	for end := len(path) - 1; cycle == nil; end-- {
+		for start := end - 1; start >= 0 && cycle == nil; start-- {
+			if path[start].rule == path[end].rule {
+				cycle = path[start:end]
+			}
+		}
+	}
+	first := 0
+	for i, t := range cycle {
+		if cycle[first].rule.isDefault() || !t.rule.isDefault() && t.rule.line < cycle[first].rule.line {
+			first = i
+		}
+	}
+	var hops []string
+	for _, t := range slices.Concat(cycle[first:], cycle[:first]) {
+		hops = append(hops, fmt.Sprintf("%s -> %s (%s)", t.rule.from, t.template, t.rule.location()))
+	}
+	return strictyaml.Errorf(cycle[first].rule.line, "routing cycle: %s: a message would be forwarded forever; remove a target or narrow a source", strings.Join(hops, ", "))
+}

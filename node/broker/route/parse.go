@@ -1,0 +1,160 @@
+package route
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/selector"
+	"baton/store/strictyaml"
+)
+
+// ruleYAML is one item of the "routes" list. The package comment describes its keys.
+type ruleYAML struct {
+	From          strictyaml.Scalar
+	To            []targetYAML
+	ForwardOnly   strictyaml.Scalar `yaml:"forward-only"`
+	SelectorAware strictyaml.Scalar `yaml:"selector-aware"`
+}
+
+// targetYAML is one item of a "to" list: a destination, or a mapping with a destination and a
+// selector.
+type targetYAML strictyaml.Mapping[targetFields]
+
+type targetFields struct{ Destination, Selector strictyaml.Scalar }
+
+func (y *targetYAML) UnmarshalYAML(decode func(any) error) error {
+	if decode(&y.Fields.Destination) == nil {
+		y.Line = y.Fields.Destination.Line
+		return nil
+	}
+	return (*strictyaml.Mapping[targetFields])(y).UnmarshalYAML(decode)
+}
+
+// Parse returns the table for the keys "routes" and "default-virtual-topics" of a node configuration
+// file. The caller checks the other top-level keys. Parse rejects routing cycles. Errors start with
+// the line number.
+func Parse(text []byte) (*Table, error) {
+	var file struct {
+		Routes  []strictyaml.Mapping[ruleYAML]
+		Default strictyaml.Scalar    `yaml:"default-virtual-topics"`
+		Other   map[string]yaml.Node `yaml:",inline"`
+	}
+	withDefault := true
+	if err := strictyaml.Unmarshal(text, &file); err != nil {
+		return nil, err
+	}
+	if err := strictyaml.Set(&withDefault, file.Default, strictyaml.ParseBool); err != nil {
+		return nil, err
+	}
+	var rules []*rule
+	if withDefault {
+		rules = append(rules, defaultRule)
+	}
+	for _, item := range file.Routes {
+		r, err := parseRule(&item.Fields, item.Line)
+		if err != nil {
+			return nil, err
+		}
+		rules = append(rules, r)
+	}
+	if err := checkCycles(rules); err != nil {
+		return nil, err
+	}
+	return newTable(rules), nil
+}
+
+func parseRule(y *ruleYAML, line int) (*rule, error) {
+	r := &rule{line: line}
+	switch err := cmp.Or(
+		strictyaml.Set(&r.from, y.From, parseSource),
+		strictyaml.Set(&r.forwardOnly, y.ForwardOnly, strictyaml.ParseBool),
+		strictyaml.Set(&r.selectorAware, y.SelectorAware, strictyaml.ParseBool),
+	); {
+	case err != nil:
+		return nil, err
+	case y.From.Line == 0:
+		return nil, strictyaml.Errorf(line, `the route has no "from" key: add one, such as from: /queue/orders`)
+	case len(y.To) == 0:
+		return nil, strictyaml.Errorf(line, "the route has no targets: add a list, such as to: [/queue/billing, /queue/audit]")
+	}
+	for i := range y.To {
+		t, err := parseTarget(r, &y.To[i])
+		if err != nil {
+			return nil, err
+		}
+		r.targets = append(r.targets, t)
+	}
+	if r.selectorAware && !slices.ContainsFunc(r.targets, func(t *Target) bool { return t.group != nil }) {
+		return nil, strictyaml.Errorf(y.SelectorAware.Line, "selector-aware applies only to a route from a topic to queues: remove it, or give each target a selector")
+	}
+	return r, nil
+}
+
+func parseTarget(r *rule, y *targetYAML) (*Target, error) {
+	t := &Target{rule: r, line: y.Line}
+	if y.Fields.Destination.Line == 0 {
+		return nil, strictyaml.Errorf(y.Line, `the target has no "destination" key: add one, such as destination: /queue/audit`)
+	}
+	if err := cmp.Or(
+		strictyaml.Set(&t.template, y.Fields.Destination, parseTemplate),
+		strictyaml.Set(&t.selector, y.Fields.Selector, parseSelector),
+	); err != nil {
+		return nil, err
+	}
+	switch topicToQueue := r.from.Kind == destination.Topic && t.template.Kind == destination.Queue; {
+	case topicToQueue && (t.template.Pattern || r.selectorAware):
+		t.compileGroup()
+	case t.template.Pattern:
+		return nil, strictyaml.Errorf(y.Line, "invalid target %s: a * names a consumer group, which requires a route from a topic to a queue", t.template)
+	}
+	return t, nil
+}
+
+func parseDestination(text string) (destination.Destination, error) {
+	list, err := destination.Parse(text)
+	switch {
+	case err != nil:
+		return destination.Destination{}, fmt.Errorf("%q: %w", text, err)
+	case text[0] != '/' || len(list) != 1 || list[0].Temporary():
+		return destination.Destination{}, fmt.Errorf("invalid destination %q: use a single name that starts with /queue/ or /topic/", text)
+	}
+	return list[0], nil
+}
+
+func parseSource(text string) (destination.Destination, error) {
+	if strings.Contains(text, placeholder) {
+		return destination.Destination{}, fmt.Errorf("invalid source %q: only a target can contain %s; use the wildcards * and >", text, placeholder)
+	}
+	return parseDestination(text)
+}
+
+var anyPlaceholder = regexp.MustCompile(`\{[^{}]*\}`)
+
+func parseTemplate(text string) (destination.Destination, error) {
+	d, err := parseDestination(text)
+	if err != nil {
+		return d, err
+	}
+	if found := anyPlaceholder.FindAllString(d.Name, -1); len(found) > 1 || len(found) == 1 && found[0] != placeholder {
+		return d, fmt.Errorf("invalid target %q: the only placeholder is %s, and it can occur once", text, placeholder)
+	}
+	for segment := range strings.SplitSeq(d.Name, ".") {
+		if literal := strings.Replace(segment, placeholder, "", 1); segment == ">" || literal != segment && strings.ContainsAny(literal, "*>") {
+			return d, fmt.Errorf("invalid target %q: the only wildcard in a target is a * that is a whole segment, as in /queue/Consumer.*.%s", text, placeholder)
+		}
+	}
+	return d, nil
+}
+
+func parseSelector(text string) (*selector.Selector, error) {
+	if strings.TrimSpace(text) == "" {
+		return nil, fmt.Errorf("the selector is empty: remove it, or write a condition such as %q", "amount > 100")
+	}
+	return selector.Parse(text)
+}

@@ -1,0 +1,91 @@
+package route
+
+import (
+	"fmt"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/selector"
+)
+
+// Environment answers the questions that depend on the message and on the broker's state.
+type Environment interface {
+	// Selects reports whether a selector, which is not nil, matches the message.
+	Selects(s *selector.Selector) bool
+	// GroupQueues returns the queues of a group target that receive the message from a topic.
+	GroupQueues(t *Target, topic string) []string
+}
+
+// A Hop is a destination that a message reaches.
+type Hop struct {
+	To destination.Destination
+	// From is the source of the route that led to this destination. Its name is empty if the producer
+	// named the destination.
+	From      destination.Destination
+	Deliver   bool // the destination itself gets the message
+	Forwarded bool // a route has copied the message from here to another destination
+}
+
+// Dropped reports whether a forward-only route has found no target for the message.
+func (h Hop) Dropped() bool { return !h.Deliver && !h.Forwarded }
+
+// A Resolver follows the routes for one message at a time, and reuses its memory. The zero value is
+// ready to use.
+type Resolver struct {
+	hops    []Hop
+	reached map[destination.Destination]bool
+}
+
+// Resolve returns each destination that a message reaches, once. The destinations that the producer
+// named come first, and the others follow in breadth-first order. The result is valid until the
+// next call. The error wraps destination.ErrInvalid if the name of a target would be too long.
+func (r *Resolver) Resolve(t *Table, to []destination.Destination, env Environment) ([]Hop, error) {
+	if r.reached == nil {
+		r.reached = map[destination.Destination]bool{}
+	}
+	clear(r.reached)
+	r.hops = r.hops[:0]
+	for _, d := range to {
+		r.addHop(Hop{To: d})
+	}
+	for i := 0; i < len(r.hops); i++ {
+		d := r.hops[i].To
+		if _, err := destination.CheckName(d.Name); err != nil {
+			return nil, fmt.Errorf("cannot route the message from %s: %w", r.hops[i].From, err)
+		}
+		deliver, forwarded := true, false
+		if t.Matches(d) {
+			deliver, forwarded = r.applyRules(t, d, env)
+		}
+		r.hops[i].Deliver, r.hops[i].Forwarded = deliver, forwarded
+	}
+	return r.hops, nil
+}
+
+func (r *Resolver) addHop(h Hop) {
+	if !r.reached[h.To] {
+		r.reached[h.To], r.hops = true, append(r.hops, h)
+	}
+}
+
+// applyRules adds the targets of all routes that match a source.
+func (r *Resolver) applyRules(t *Table, from destination.Destination, env Environment) (deliver, forwarded bool) {
+	forward := func(kind destination.Kind, name string) {
+		r.addHop(Hop{To: destination.Destination{Kind: kind, Name: name}, From: from})
+		forwarded = true
+	}
+	for rule := range t.bySource[from.Kind].PatternsMatching(from.Name) {
+		deliver = deliver || !rule.forwardOnly
+		for _, target := range rule.targets {
+			switch {
+			case target.selector != nil && !env.Selects(target.selector):
+			case target.group == nil:
+				forward(target.template.Kind, target.expandName(from.Name))
+			default:
+				for _, queue := range env.GroupQueues(target, from.Name) {
+					forward(destination.Queue, queue)
+				}
+			}
+		}
+	}
+	return deliver, forwarded
+}

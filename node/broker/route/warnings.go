@@ -1,0 +1,77 @@
+package route
+
+import (
+	"fmt"
+	"slices"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/selector"
+)
+
+// systemTopics matches the topics whose messages the broker produces or consumes itself. These
+// messages are not routed.
+var systemTopics = []string{"ActiveMQ.Advisory.>", "ActiveMQ.Scheduler.Management"}
+
+// Warnings describes the routes and options that have no effect. Each warning starts with the line
+// number.
+func (t *Table) Warnings() (warnings []string) {
+	warn := func(line int, format string, args ...any) {
+		warnings = append(warnings, fmt.Sprintf("line %d: ", line)+fmt.Sprintf(format, args...))
+	}
+	for _, r := range t.rules {
+		if r.isDefault() {
+			continue
+		}
+		if r.from.Kind == destination.Topic && slices.ContainsFunc(systemTopics, func(p string) bool { return destination.Matches(p, r.from.Name) }) {
+			warn(r.line, "the route from %s can never match, because the messages of system topics are not routed", r.from)
+		}
+		if i := slices.IndexFunc(t.rules, func(o *rule) bool { return !o.forwardOnly && o.covers(r) }); r.forwardOnly && i >= 0 {
+			warn(r.line, "forward-only has no effect, because the route from %s (%s) also matches and is not forward-only", t.rules[i].from, t.rules[i].location())
+		}
+		for _, target := range r.targets {
+			if neverMatches(target.selector) {
+				warn(target.line, "the target %s can never match, because its selector is never true", target.template)
+			} else if o := t.findCovering(target); o != nil {
+				warn(target.line, "the target %s has no effect, because the route from %s (%s) already sends every message there", target.template, o.from, o.location())
+			}
+		}
+	}
+	return warnings
+}
+
+// covers reports whether r matches every source of another route.
+func (r *rule) covers(other *rule) bool {
+	return r.from.Kind == other.from.Kind && destination.Matches(r.from.Name, other.from.Name)
+}
+
+// findCovering returns a route that sends all of a target's messages to the same destination, or
+// nil. Of two equivalent targets, the earlier one covers the later one.
+func (t *Table) findCovering(target *Target) *rule {
+	earlier := true
+	for _, r := range t.rules {
+		for _, o := range r.targets {
+			earlier = earlier && o != target
+			if o != target && o.covers(target) && (earlier || !target.covers(o)) {
+				return r
+			}
+		}
+	}
+	return nil
+}
+
+func (t *Target) covers(other *Target) bool {
+	return t.template == other.template && t.selector == nil && !t.rule.selectorAware && t.rule.covers(other.rule)
+}
+
+// neverMatches reports whether a selector rejects a message without reading a property.
+func neverMatches(s *selector.Selector) bool {
+	var p propertyProbe
+	return s != nil && !s.Matches(&p) && !p.read
+}
+
+type propertyProbe struct{ read bool }
+
+func (p *propertyProbe) Property(string) selector.Value {
+	p.read = true
+	return selector.Null
+}
