@@ -1,0 +1,177 @@
+package setupcmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/charmbracelet/x/ansi"
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/cmd/internal/xmlimport"
+	"baton/node/escape"
+	"baton/store/durable"
+)
+
+// configImport holds the flags of baton config import.
+type configImport struct {
+	options          xmlimport.Options
+	definitions      []string // values of --set
+	out              string
+	force            bool
+	allowUnsupported bool
+}
+
+// ConfigImportCommand returns the command "config import".
+func ConfigImportCommand() *cobra.Command {
+	var p configImport
+	c := &cobra.Command{
+		Use:   "import FILE",
+		Short: "Convert ActiveMQ's activemq.xml to a Baton configuration",
+		Long: `Convert the activemq.xml of ActiveMQ Classic. The command writes baton.yaml,
+users.yaml and report.txt to the --out directory. baton cluster init --from
+creates a cluster from that directory.
+
+The report lists every element and attribute with its line number, as converted,
+not needed or unsupported. If anything is unsupported, the command writes the
+files and exits with code 1, unless --allow-unsupported is set.
+
+Placeholders such as ${name} are resolved from --set, --properties, the
+properties files that FILE names, and the environment. If FILE is malformed or a
+placeholder has no value, the command writes nothing and exits with code 64.`,
+		Example: "  baton config import /opt/activemq/conf/activemq.xml\n" +
+			"  baton config import activemq.xml --out imported --set zk.hosts=zk1:2181",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p.options.Path = args[0]
+			return p.run(cmd)
+		},
+	}
+	f := c.Flags()
+	f.StringVar(&p.out, "out", "imported", "output `directory`")
+	f.BoolVar(&p.force, "force", false, "replace the files of an earlier import")
+	f.BoolVar(&p.allowUnsupported, "allow-unsupported", false, "exit with code 0 even if settings are unsupported")
+	f.StringArrayVar(&p.definitions, "set", nil, "define a placeholder as `name=value`; repeatable")
+	f.StringArrayVar(&p.options.PropertyFiles, "properties", nil, "Java properties `file` that defines placeholders; repeatable")
+	f.StringVar(&p.options.Broker, "broker", "", "`name` of the broker to import, if FILE defines several")
+	for _, name := range []string{"out", "force", "set", "properties", "broker"} {
+		_ = f.SetAnnotation(name, cli.CommandLineOnly, nil) // fails only for an unknown flag
+	}
+	return cli.AddOutputFlag(c)
+}
+
+func (p *configImport) run(cmd *cobra.Command) error {
+	if p.out == "" {
+		return cli.UsageError("--out is empty: name the output directory")
+	}
+	p.options.ReadFile, p.options.LookupEnv, p.options.Properties = readImportInput, os.LookupEnv, map[string]string{}
+	for _, definition := range p.definitions {
+		name, value, ok := strings.Cut(definition, "=")
+		if !ok || name == "" {
+			return cli.UsageError("--set needs a name and a value, as in --set zk.hosts=zk1:2181")
+		}
+		p.options.Properties[name] = value
+	}
+	result, err := xmlimport.Import(p.options)
+	if err != nil {
+		return cli.UsageError("%w\nnothing was written", err)
+	}
+	paths, err := p.writeFiles(result.Files)
+	if err != nil {
+		return err
+	}
+	r := result.Report
+	unsupported := r.Count(xmlimport.Unsupported)
+	err = cli.Print(cmd, map[string]any{
+		"directory": p.out, "files": paths, "items": r.Items, "warnings": r.Warnings,
+		"converted": r.Count(xmlimport.Converted), "not_needed": r.Count(xmlimport.NotNeeded), "unsupported": unsupported,
+	}, func(w io.Writer) error { return p.printSummary(w, r, paths) })
+	if err == nil && unsupported > 0 && !p.allowUnsupported {
+		return errors.New("some settings are unsupported, and the written configuration omits them; --allow-unsupported accepts this")
+	}
+	return err
+}
+
+// readImportInput reads a file of at most [xmlimport.FileSizeMax] bytes.
+func readImportInput(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, xmlimport.FileSizeMax+1))
+	if len(data) > xmlimport.FileSizeMax {
+		return nil, fmt.Errorf("the file is larger than %d MiB", xmlimport.FileSizeMax>>20)
+	}
+	return data, err
+}
+
+// writeFiles writes the output and returns its paths. A new directory appears atomically. In an
+// existing directory, each file does.
+func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err error) {
+	for _, f := range files {
+		path := filepath.Join(p.out, f.Name)
+		if _, err := os.Lstat(path); err == nil && !p.force {
+			return nil, cli.UsageError("%s already exists, and nothing was written: choose another directory with --out, or replace the files with --force", path)
+		}
+		paths = append(paths, path)
+	}
+	out := filepath.Clean(p.out)
+	dir := out
+	if _, err := os.Stat(out); errors.Is(err, os.ErrNotExist) {
+		if err = durable.MkdirAll(filepath.Dir(out)); err == nil {
+			dir, err = os.MkdirTemp(filepath.Dir(out), ".import-")
+		}
+		if err != nil {
+			return nil, fmt.Errorf("cannot create %s: %w", p.out, err)
+		}
+		defer os.RemoveAll(dir) // does nothing after a successful rename
+	}
+	for _, f := range files {
+		if err := writePrivateFile(dir, f.Name, f.Content); err != nil {
+			return nil, err
+		}
+	}
+	if dir != out {
+		if err := durable.Rename(dir, out); err != nil {
+			return nil, fmt.Errorf("cannot create %s: %w", p.out, err)
+		}
+	}
+	return paths, nil
+}
+
+// printSummary prints the unsupported items, the warnings and the next step.
+func (p *configImport) printSummary(w io.Writer, r xmlimport.Report, paths []string) error {
+	fmt.Fprintf(w, "Imported %s: %s.\n", p.options.Path, r.Summary())
+	heading := "\nUnsupported:\n"
+	for _, item := range r.Items {
+		if item.Status == xmlimport.Unsupported && !item.Derived {
+			fmt.Fprintf(w, "%s  %s: %s\n%s\n", heading, p.position(item.File, item.Line), item.Label(), indentParagraph(item.Explanation))
+			heading = ""
+		}
+	}
+	heading = "\nWarnings:\n"
+	for _, warning := range r.Warnings {
+		fmt.Fprintf(w, "%s  %s:\n%s\n", heading, p.position(warning.File, warning.Line), indentParagraph(warning.Text))
+		heading = ""
+	}
+	_, err := fmt.Fprintf(w, "\nWrote %s.\nReview the report, and then create the cluster:\n\n  baton cluster init prod --from %s --nodes n1=HOST1,n2=HOST2,n3=HOST3\n",
+		strings.Join(paths, ", "), escape.ShellQuote(p.out))
+	return err
+}
+
+// position formats a line number. It includes the file name for files that activemq.xml imports.
+func (p *configImport) position(file string, line int) string {
+	if file == p.options.Path {
+		return fmt.Sprintf("line %d", line)
+	}
+	return fmt.Sprintf("%s, line %d", file, line)
+}
+
+// indentParagraph wraps text to 80 columns, including an indent of four spaces.
+func indentParagraph(text string) string {
+	return "    " + strings.ReplaceAll(ansi.Wordwrap(text, 76, ""), "\n", "\n    ")
+}

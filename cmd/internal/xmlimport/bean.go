@@ -1,0 +1,247 @@
+package xmlimport
+
+import (
+	"cmp"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// role is the meaning of a node in Spring's object model. These two fragments define the same bean:
+//
+//	<policyEntry queue="a"/>
+//	<bean class="org.apache.activemq.broker.region.policy.PolicyEntry"><property name="queue" value="a"/></bean>
+type role int
+
+const (
+	roleNone      role = iota // not valid in its position
+	roleBean                  // an object
+	roleProperty              // a named value or a list of beans
+	roleSyntax                // part of its parent's notation, such as class="..." or <list>
+	roleNamespace             // a namespace declaration or schema location
+)
+
+// Namespace URIs.
+const (
+	schemaInstanceSpace = "http://www.w3.org/2001/XMLSchema-instance"
+	propertySpace       = "http://www.springframework.org/schema/p"
+)
+
+// lifecycleAttributes are the attributes that Spring itself interprets on every bean.
+var lifecycleAttributes = strings.Fields("id class init-method destroy-method depends-on lazy-init scope singleton")
+
+// syntaxAttributes lists the attributes that belong to the notation of Spring's own elements.
+var syntaxAttributes = map[string]string{
+	"bean": "name", "property": "name value ref", "constructor-arg": "name value ref index type",
+	"value": "type", "ref": "bean local", "prop": "key",
+}
+
+// assignRoles sets the roles of the descendants of n, whose own role is already set.
+func (n *node) assignRoles() {
+	for _, child := range n.children {
+		child.role = child.findRole()
+		child.assignRoles()
+	}
+}
+
+func (n *node) findRole() role {
+	parent := n.parent
+	switch {
+	case n.kind == Attribute && (n.prefix == "xmlns" || n.qualifiedName() == "xmlns" || n.space == schemaInstanceSpace):
+		return roleNamespace
+	case n.kind == Attribute && n.prefix == "" && slices.Contains(strings.Fields(syntaxAttributes[parent.name]), n.name):
+		return roleSyntax
+	case n.kind == Attribute && parent.role == roleBean && slices.Contains(lifecycleAttributes, n.qualifiedName()):
+		return roleSyntax
+	case n.kind == Attribute && parent.role == roleBean && (n.prefix == "" || n.space == propertySpace):
+		return roleProperty
+	case n.kind == Text && parent.valueNode() == n:
+		return roleSyntax
+	case n.kind != Element:
+		return roleNone
+	case parent.kind == "" || parent.isBeanList():
+		return roleBean
+	case parent.role == roleBean:
+		return roleProperty
+	case slices.Contains([]string{"list", "set", "array", "value", "ref", "props", "prop", "null"}, n.name):
+		return roleSyntax
+	}
+	return roleBean
+}
+
+// isBeanList reports whether n is an element whose children are top-level beans.
+func (n *node) isBeanList() bool {
+	return n.role == roleBean && (n.name == "beans" || n.name == "blueprint")
+}
+
+// classTypes maps the Java classes whose XBean element name differs from the class name.
+var classTypes = map[string]string{
+	"BrokerService": "broker", "ActiveMQQueue": "queue", "ActiveMQTopic": "topic",
+	"KahaDBPersistenceAdapter": "kahaDB", "MultiKahaDBPersistenceAdapter": "mKahaDB", "FilteredKahaDBPersistenceAdapter": "filteredKahaDB",
+	"JDBCPersistenceAdapter": "jdbcPersistenceAdapter", "ElectingLevelDBStore": "replicatedLevelDB", "LevelDBPersistenceAdapter": "levelDB",
+	"DiscardingDeadLetterStrategy": "discarding", "SpringSslContext": "sslContext", "DefaultAuthorizationMap": "authorizationMap",
+	"DiscoveryNetworkConnector": "networkConnector",
+}
+
+// beanType returns the XBean element name of a bean, such as "policyEntry". For a class that is not
+// part of ActiveMQ, it returns the full class name.
+func (n *node) beanType() string {
+	if n == nil {
+		return ""
+	}
+	class := strings.TrimSpace(n.attribute("class").rawText())
+	if class == "" {
+		return n.name
+	}
+	name := strings.TrimPrefix(class[strings.LastIndex(class, ".")+1:], "XBean")
+	if !strings.HasPrefix(class, "org.apache.activemq.") || name == "" {
+		return class
+	}
+	return cmp.Or(classTypes[name], strings.ToLower(name[:1])+name[1:])
+}
+
+// propertyName returns the name of a property.
+func (n *node) propertyName() string {
+	switch {
+	case n.kind == Element && n.name == "property":
+		return n.attribute("name").rawText()
+	case n.space == propertySpace:
+		return strings.TrimSuffix(n.name, "-ref")
+	}
+	return n.name
+}
+
+// property returns the property of a bean that has one of the given names, or nil. If there are
+// several, it returns the last one, as Spring does.
+func (n *node) property(names ...string) *node {
+	if n != nil {
+		for _, p := range slices.Backward(n.children) {
+			if p.role == roleProperty && slices.Contains(names, p.propertyName()) {
+				return p
+			}
+		}
+	}
+	return nil
+}
+
+// beans returns the beans that a property contains or refers to. Unless the caller sets the status
+// of the property, it follows from the status of these beans.
+func (n *node) beans() (list []*node) {
+	if n == nil {
+		return nil
+	}
+	if n.target != nil {
+		list = append(list, n.target)
+	}
+	for _, child := range n.children {
+		switch child.role {
+		case roleBean:
+			list = append(list, child)
+		case roleSyntax:
+			list = append(list, child.beans()...)
+		}
+	}
+	if n.role == roleProperty {
+		if n.container = true; len(list) == 0 && (n.valueNode() != nil || n.attribute("ref") != nil || n.child(Element, "ref") != nil) {
+			n.unsupported("The value does not name a bean of the imported files. Define the bean inside this element.")
+		}
+	}
+	return list
+}
+
+// bean returns the first bean of a property if it has the given type, and nil otherwise.
+func (n *node) bean(beanType string) *node {
+	if list := n.beans(); len(list) > 0 && list[0].beanType() == beanType {
+		return list[0]
+	}
+	return nil
+}
+
+// reference returns the ID of the bean to which an attribute refers, or "".
+func (n *node) reference() string {
+	switch {
+	case n.kind != Attribute:
+		return ""
+	case n.role == roleSyntax && (n.name == "ref" || n.parent.name == "ref"), n.space == propertySpace && strings.HasSuffix(n.name, "-ref"):
+		return n.value
+	case n.role == roleProperty && strings.HasPrefix(n.value, "#"):
+		return n.value[1:]
+	}
+	return ""
+}
+
+// valueNode returns the attribute, option or text that holds the value of a property, or nil.
+func (n *node) valueNode() *node {
+	switch {
+	case n == nil || n.kind != Element:
+		return n
+	case n.role != roleProperty && n.role != roleSyntax:
+		return nil
+	}
+	return cmp.Or(n.attribute("value"), n.child(Element, "value").child(Text, ""), n.child(Text, ""))
+}
+
+var encryptedValue = regexp.MustCompile(`\bENC\(.*\)`)
+
+// text returns the value of a property, without surrounding spaces. ok is false if the property is
+// missing or if only ActiveMQ can compute the value. The property is then reported as unsupported.
+func (n *node) text() (value string, ok bool) {
+	if n == nil {
+		return "", false
+	}
+	switch v := n.valueNode(); {
+	case v == nil:
+		n.unsupported("This property needs a literal value. Write it as an attribute.")
+	case encryptedValue.MatchString(v.value):
+		n.unsupported("The value is encrypted with Jasypt, ENC(...). Decrypt it with \"activemq decrypt\", and put the result in the file or in a file for --properties.")
+	case strings.Contains(v.value, "#{"):
+		n.unsupported("The value is a Spring expression, #{...}. Replace it with its result or with a ${...} placeholder.")
+	default:
+		return strings.TrimSpace(v.value), true
+	}
+	return "", false
+}
+
+// textOr is like text, but returns a default for a missing or unusable value.
+func (n *node) textOr(otherwise string) string {
+	if value, ok := n.text(); ok {
+		return value
+	}
+	return otherwise
+}
+
+// boolOr returns the value of a boolean property, in any of Spring's spellings. It returns the
+// default if the property is missing or invalid. An invalid property is reported as unsupported.
+func (n *node) boolOr(otherwise bool) bool {
+	if value, ok := n.text(); ok {
+		switch strings.ToLower(value) {
+		case "true", "on", "yes", "1":
+			return true
+		case "false", "off", "no", "0":
+			return false
+		}
+		n.unsupported("The value is not a boolean. Use true or false.")
+	}
+	return otherwise
+}
+
+// intOr is like boolOr for an integer property.
+func (n *node) intOr(otherwise int64) int64 {
+	if value, ok := n.text(); ok {
+		if i, err := strconv.ParseInt(value, 10, 64); err == nil {
+			return i
+		}
+		n.unsupported("The value is not an integer. Correct it.")
+	}
+	return otherwise
+}
+
+// millisOr is like boolOr for a number of milliseconds. A negative number becomes 0, and a number
+// that is too large for a Duration becomes the longest whole number of hours.
+func (n *node) millisOr(otherwise time.Duration) time.Duration {
+	const longest = math.MaxInt64 / time.Hour * time.Hour
+	return time.Duration(min(max(n.intOr(otherwise.Milliseconds()), 0), longest.Milliseconds())) * time.Millisecond
+}

@@ -1,0 +1,113 @@
+package xmlimport
+
+import (
+	"path"
+	"slices"
+	"strings"
+)
+
+// Entry describes how the importer treats some beans, properties or URI options. The report and the
+// manual both use these descriptions.
+//
+// A converted entry is only documentation: a converter must handle the node, or else it is
+// unsupported.
+type Entry struct {
+	Names       []string // patterns in the syntax of [path.Match]
+	Status      Status   // empty for a property whose status follows from the beans in it
+	Explanation string
+	// Harmless lists values that make an unsupported property not needed, such as "false".
+	Harmless []string
+	// Properties describes the properties of a bean. If it is empty, the status of the bean applies
+	// to all its content.
+	Properties []Entry
+}
+
+// Section is a group of related beans.
+type Section struct {
+	Title string
+	Beans []Entry
+}
+
+// Catalog returns the descriptions of all beans that the importer knows. The caller must not modify
+// the result.
+func Catalog() []Section { return catalog }
+
+func converted(names, explanation string) Entry {
+	return Entry{Names: strings.Fields(names), Status: Converted, Explanation: explanation}
+}
+
+func notNeeded(names, explanation string) Entry {
+	return Entry{Names: strings.Fields(names), Status: NotNeeded, Explanation: explanation}
+}
+
+func unsupported(names, explanation string) Entry {
+	return Entry{Names: strings.Fields(names), Status: Unsupported, Explanation: explanation}
+}
+
+// containers describes properties whose status follows from the beans in them.
+func containers(names string) Entry { return Entry{Names: strings.Fields(names)} }
+
+func (e Entry) unless(values ...string) Entry {
+	e.Harmless = values
+	return e
+}
+
+func (e Entry) with(properties ...Entry) Entry {
+	e.Properties = properties
+	return e
+}
+
+// findEntry returns the first entry that matches a name, or nil.
+func findEntry(entries []Entry, name string) *Entry {
+	for i, e := range entries {
+		if slices.ContainsFunc(e.Names, func(pattern string) bool {
+			ok, _ := path.Match(pattern, name) // the patterns are valid
+			return ok
+		}) {
+			return &entries[i]
+		}
+	}
+	return nil
+}
+
+// catalogEntry returns the description of a node, or nil.
+func (n *node) catalogEntry() *Entry {
+	switch n.role {
+	case roleBean:
+		for _, section := range catalog {
+			if e := findEntry(section.Beans, n.beanType()); e != nil {
+				return e
+			}
+		}
+	case roleProperty:
+		if bean := n.parent.catalogEntry(); bean != nil {
+			return findEntry(bean.Properties, n.propertyName())
+		}
+	}
+	return nil
+}
+
+// applyCatalog sets the status of a node that no converter has handled. It reports whether the
+// status is derived from nested beans.
+func (n *node) applyCatalog() (derived bool) {
+	switch e := n.catalogEntry(); {
+	case e == nil && n.kind == Text:
+		n.unsupported("Text is not expected here. Remove it, or make it a comment.")
+	case e == nil && n.role == roleBean && n.attribute("class") != nil:
+		n.unsupported("Baton cannot run Java classes. If clients depend on this bean, move its function into an application.")
+	case e == nil:
+		n.unsupported("The importer does not know this %s. Check its spelling, and whether clients depend on it.", n.kind)
+	case e.Status == Converted:
+		n.unsupported("This %s has no effect in this position, or a later one replaces it. Move or remove it.", n.kind)
+	case e.Status == "":
+		if n.beans(); n.status == "" {
+			n.summarizeBeans()
+			return true
+		}
+	case n.valueNode() != nil && slices.Contains(e.Harmless, strings.ToLower(strings.TrimSpace(n.valueNode().value))):
+		n.notNeeded("With this value, ActiveMQ behaves like Baton.")
+	default:
+		n.setStatus(e.Status, e.Status == Unsupported || len(e.Properties) == 0, "%s", e.Explanation)
+	}
+	return false
+}

@@ -1,0 +1,56 @@
+package xmlimport
+
+import (
+	"errors"
+	"html"
+	"regexp"
+	"strings"
+)
+
+// Limits on internal entities.
+const (
+	entitiesMax  = 256
+	expansionMax = 1 << 20 // total size of all entity values and their uses, in bytes
+)
+
+var (
+	internalEntity = regexp.MustCompile(`<!ENTITY\s+([\w.-]+)\s+(?:"([^"<]*)"|'([^'<]*)')\s*>`)
+	nestedEntity   = regexp.MustCompile(`&#?[\w.-]+;`)
+	errExpansion   = errors.New("the entities expand to too much text: replace them with their values")
+)
+
+// parseDoctype returns the internal text entities of a DOCTYPE declaration, and gives its node a
+// status. It ignores external entities and entities with markup, so a reference to one is a syntax
+// error. document is the complete text of the file.
+func parseDoctype(n *node, declaration, document string) (map[string]string, error) {
+	definitions := internalEntity.FindAllStringSubmatch(declaration, entitiesMax+1)
+	if len(definitions) > entitiesMax {
+		return nil, errExpansion
+	}
+	entities, size := map[string]string{}, 0
+	for _, m := range definitions {
+		name, complete := m[1], true
+		value := nestedEntity.ReplaceAllStringFunc(m[2]+m[3], func(reference string) string {
+			text, ok := entities[reference[1:len(reference)-1]]
+			if !ok {
+				text = html.UnescapeString(reference)
+			}
+			if size += len(text); size > expansionMax || text == reference {
+				complete = false
+				return ""
+			}
+			return text
+		})
+		if size += len(value) * strings.Count(document, "&"+name+";"); size > expansionMax {
+			return nil, errExpansion
+		}
+		if _, defined := entities[name]; complete && !defined {
+			entities[name] = value
+		}
+	}
+	if strings.Contains(internalEntity.ReplaceAllString(declaration, ""), "<!") {
+		n.unsupported("External entities, entities with markup and DTD declarations are never loaded. Insert their content into the file.")
+	}
+	n.notNeeded("Internal entities were expanded. External DTDs are never loaded.")
+	return entities, nil
+}

@@ -1,0 +1,111 @@
+// Package xmlimport converts ActiveMQ's activemq.xml into Baton's configuration files. It performs
+// no I/O itself: [Options] supplies the files and the environment.
+//
+// [Import] works in four steps:
+//
+//  1. It parses the XML into nodes with line numbers (xml.go), and interprets them as Spring beans
+//     and properties (bean.go). Converters therefore handle XBean and plain Spring syntax alike.
+//  2. It resolves the property placeholders (placeholders.go).
+//  3. Converters read the beans, add to the output (output.go), and give each node that they have
+//     handled a status.
+//  4. It reports every node (report.go). A node that no converter has handled takes its status from
+//     the catalog (catalog.go). A node that the catalog does not list is unsupported.
+//
+// Reports and errors never quote a value from the input unless a converter knows that the value is
+// not a secret.
+package xmlimport
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Options describes the input of [Import]. Path and ReadFile are required.
+type Options struct {
+	Path string // path of activemq.xml
+	// Broker is the brokerName or bean ID of the broker to import. It is optional if the file
+	// defines one broker.
+	Broker string
+	// Properties and PropertyFiles define placeholders. Properties overrides PropertyFiles, and
+	// both override the definitions in the input.
+	Properties    map[string]string
+	PropertyFiles []string
+
+	ReadFile  func(path string) ([]byte, error)
+	LookupEnv func(name string) (string, bool) // nil means an empty environment
+}
+
+// Result is the output of [Import].
+type Result struct {
+	Files  []File // including the report as text
+	Report Report
+}
+
+// converter holds the state of one import.
+type converter struct {
+	Options
+	documents    []*node // activemq.xml, followed by the files that it imports
+	beans        []*node // top-level beans of all documents
+	broker       *node
+	placeholders placeholders
+	output       output
+	warnings     []Warning
+}
+
+// Import converts the file at o.Path. Unsupported settings are not errors; see [Report]. Import
+// fails if the file is unreadable or malformed, has an unresolved placeholder, or defines no broker.
+func Import(o Options) (*Result, error) {
+	c := &converter{Options: o}
+	if err := c.load(); err != nil {
+		return nil, err
+	}
+	if err := c.selectBroker(); err != nil {
+		return nil, err
+	}
+	c.convertBroker()
+	report := c.report()
+	files, err := c.output.encode(report)
+	if err != nil {
+		return nil, err
+	}
+	return &Result{Files: files, Report: report}, nil
+}
+
+// selectBroker sets c.broker, and gives the other brokers a status.
+func (c *converter) selectBroker() error {
+	brokers := slices.DeleteFunc(slices.Clone(c.beans), func(b *node) bool { return b.beanType() != "broker" })
+	if len(brokers) == 0 {
+		return errors.New(c.Path + " has no <broker> element: name the activemq.xml of ActiveMQ Classic (Artemis is not supported)")
+	}
+	var names []string
+	for _, b := range brokers {
+		name := b.property("brokerName").textOr("localhost")
+		names = append(names, name)
+		if c.broker == nil && (c.Broker == "" || c.Broker == name || c.Broker == b.attribute("id").rawText()) {
+			c.broker = b
+		}
+	}
+	if c.broker == nil {
+		return fmt.Errorf("%s has no broker %q: set --broker to one of %s", c.Path, c.Broker, strings.Join(names, ", "))
+	}
+	for i, b := range brokers {
+		switch {
+		case b == c.broker:
+		case c.Broker != "":
+			b.notNeeded("--broker selects another broker.")
+		default:
+			b.unsupported("A Baton cluster replaces one broker, and only the first broker was imported. Import this one separately with --broker %s.", names[i])
+		}
+	}
+	return nil
+}
+
+// warn adds a warning about a node to the report. A warning does not affect the exit code.
+func (c *converter) warn(n *node, format string, args ...any) {
+	w := Warning{File: n.file, Line: n.line, Text: fmt.Sprintf(format, args...)}
+	if !slices.Contains(c.warnings, w) {
+		c.warnings = append(c.warnings, w)
+	}
+}

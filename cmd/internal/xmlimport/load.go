@@ -1,0 +1,141 @@
+package xmlimport
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// documentsMax is the maximum number of XML files in one import.
+const documentsMax = 64
+
+// load parses activemq.xml and the files that it imports, and resolves placeholders and references.
+func (c *converter) load() error {
+	if err := c.definePlaceholders(); err != nil {
+		return err
+	}
+	data, err := c.ReadFile(c.Path)
+	if err != nil {
+		return describeReadError(c.Path, err)
+	}
+	if err := c.addDocument(c.Path, data); err != nil {
+		return err
+	}
+	if err := c.resolvePlaceholders(); err != nil {
+		return err
+	}
+	c.resolveReferences()
+	return nil
+}
+
+func describeReadError(path string, err error) error {
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		err = e.Err
+	}
+	return fmt.Errorf("cannot read %s: %w", path, err)
+}
+
+func (c *converter) addDocument(path string, data []byte) error {
+	document, err := parseXML(path, data)
+	if err != nil {
+		return err
+	}
+	document.assignRoles()
+	c.documents = append(c.documents, document)
+	return c.addBeans(document)
+}
+
+// addBeans adds the top-level beans below a node, and loads the files that they name.
+func (c *converter) addBeans(parent *node) (err error) {
+	for _, b := range parent.children {
+		switch {
+		case b.role != roleBean:
+		case b.attribute("profile") != nil:
+			b.unsupported("Spring profiles are not evaluated. Remove the profile attribute if the profile is active.")
+		case b.isBeanList():
+			b.convert("Contains the configuration.")
+			err = c.addBeans(b)
+		case b.name == "import":
+			err = c.loadImport(b)
+		case isPlaceholderConfigurer(b):
+			err = c.loadConfigurer(b)
+		default:
+			c.beans = append(c.beans, b)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// loadImport handles an <import> element.
+func (c *converter) loadImport(b *node) error {
+	resource := b.property("resource")
+	location, err := c.placeholders.expand(resource.textOr(""))
+	if err != nil {
+		return nil // resolvePlaceholders reports the error
+	}
+	if strings.HasPrefix(filepath.Base(strings.TrimPrefix(location, "classpath:")), "jetty") {
+		b.notNeeded("This file configures the web console, and is not read. Use baton attach instead. The admin port serves Jolokia and the XML pages, but not the REST message API (/api/message).")
+		return nil
+	}
+	path, data, err := c.readResource(location, b.file)
+	switch {
+	case err != nil:
+		b.unsupported("The file was not imported: %v. Copy it next to activemq.xml, or remove this element if the file does not configure the broker.", err)
+	case slices.ContainsFunc(c.documents, func(d *node) bool { return filepath.Clean(d.file) == path }):
+		b.notNeeded("The file is already imported.")
+	case len(c.documents) == documentsMax:
+		b.unsupported("At most %d files are imported. Merge some of them.", documentsMax)
+	default:
+		b.convert("The report lists the content of %s separately.", path)
+		resource.convert("Names the imported file.")
+		return c.addDocument(path, data)
+	}
+	return nil
+}
+
+// readResource reads a Spring resource location, such as file:/etc/a or classpath:a, that appears
+// in the given file. Configurations are often copied from another machine, so readResource also
+// looks for the base name next to that file. It never uses the network.
+func (c *converter) readResource(location, from string) (path string, data []byte, err error) {
+	location = strings.ReplaceAll(strings.TrimSpace(location), `\`, "/")
+	for _, scheme := range []string{"file://", "file:", "classpath:/", "classpath:", "classpath*:"} {
+		location = strings.TrimPrefix(location, scheme)
+	}
+	if strings.Contains(location, "://") {
+		return "", nil, errors.New("remote locations are never loaded")
+	}
+	dir := filepath.Dir(from)
+	candidates := []string{filepath.Clean(location), filepath.Join(dir, filepath.Base(location))}
+	if !filepath.IsAbs(location) {
+		candidates = slices.Insert(candidates, 0, filepath.Join(dir, location))
+	}
+	for _, path = range candidates {
+		if data, err = c.ReadFile(path); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	if err != nil {
+		return "", nil, describeReadError(path, err)
+	}
+	return path, data, nil
+}
+
+// resolveReferences links each reference to the top-level bean that it names.
+func (c *converter) resolveReferences() {
+	byID := map[string]*node{}
+	for _, b := range c.beans {
+		byID[b.attribute("name").rawText()], byID[b.attribute("id").rawText()] = b, b
+	}
+	delete(byID, "")
+	for _, document := range c.documents {
+		for n := range document.all() {
+			n.target = byID[n.reference()]
+		}
+	}
+}

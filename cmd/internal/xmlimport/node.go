@@ -1,0 +1,121 @@
+package xmlimport
+
+import (
+	"fmt"
+	"iter"
+)
+
+// Kind is the syntactic category of a reported item.
+type Kind string
+
+// Values of Item.Kind.
+const (
+	Element   Kind = "element"
+	Attribute Kind = "attribute"
+	Text      Kind = "text"
+	Option    Kind = "option" // a query parameter of a connector URI
+	Doctype   Kind = "doctype"
+)
+
+// A node is one reportable part of an XML file. A document is a node without a kind.
+//
+// Lookups return nil for a missing node. The methods that read values or set the status accept a
+// nil receiver, so converters need no checks for optional properties.
+type node struct {
+	kind     Kind
+	name     string // local name
+	prefix   string // namespace prefix as written
+	space    string // namespace URI
+	value    string // value of an attribute, text or option
+	file     string
+	line     int
+	parent   *node
+	children []*node // attributes, text and elements, in source order
+
+	role   role
+	target *node // the bean to which an attribute refers
+
+	status      Status // empty until a converter or the report sets it
+	explanation string
+	coversAll   bool // descendants without a status inherit this one
+	container   bool // the status follows from the beans in this property
+}
+
+// add appends a child, and returns it.
+func (n *node) add(child *node) *node {
+	child.parent, child.file = n, n.file
+	n.children = append(n.children, child)
+	return child
+}
+
+// all yields n and its descendants in source order.
+func (n *node) all() iter.Seq[*node] {
+	return func(yield func(*node) bool) { n.walk(yield) }
+}
+
+func (n *node) walk(yield func(*node) bool) bool {
+	if !yield(n) {
+		return false
+	}
+	for _, child := range n.children {
+		if !child.walk(yield) {
+			return false
+		}
+	}
+	return true
+}
+
+// child returns the first child of a kind with the given local name, or nil.
+func (n *node) child(kind Kind, name string) *node {
+	if n != nil {
+		for _, child := range n.children {
+			if child.kind == kind && child.name == name && (kind != Attribute || child.prefix == "") {
+				return child
+			}
+		}
+	}
+	return nil
+}
+
+// attribute returns the XML attribute with the given name, or nil. Converters use [node.property].
+func (n *node) attribute(name string) *node { return n.child(Attribute, name) }
+
+// rawText returns the value of an attribute or text node, or "" for nil.
+func (n *node) rawText() string {
+	if n == nil {
+		return ""
+	}
+	return n.value
+}
+
+// qualifiedName returns the name as written, with its namespace prefix.
+func (n *node) qualifiedName() string {
+	if n.prefix == "" {
+		return n.name
+	}
+	return n.prefix + ":" + n.name
+}
+
+// errorf returns an error that starts with the position of the node.
+func (n *node) errorf(format string, args ...any) error {
+	return fmt.Errorf("%s:%d: %s", n.file, n.line, fmt.Sprintf(format, args...))
+}
+
+// convert reports the node as converted. Its properties and nested beans need their own status.
+func (n *node) convert(format string, args ...any) { n.setStatus(Converted, false, format, args...) }
+
+// notNeeded reports the node, and all descendants without a status, as not needed.
+func (n *node) notNeeded(format string, args ...any) { n.setStatus(NotNeeded, true, format, args...) }
+
+// unsupported reports the node, and all descendants without a status, as unsupported. The
+// explanation must say what to do instead.
+func (n *node) unsupported(format string, args ...any) {
+	n.setStatus(Unsupported, true, format, args...)
+}
+
+// setStatus sets the status, unless the node is nil or already unsupported.
+func (n *node) setStatus(status Status, coversAll bool, format string, args ...any) {
+	if n != nil && n.status != Unsupported {
+		n.status, n.coversAll, n.explanation = status, coversAll, fmt.Sprintf(format, args...)
+	}
+}

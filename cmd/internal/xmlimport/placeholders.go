@@ -1,0 +1,292 @@
+package xmlimport
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/magiconair/properties"
+)
+
+// Limits on placeholders.
+const (
+	nestingMax    = 32
+	expansionsMax = 100_000  // placeholders in one import
+	expandedMax   = 16 << 20 // total size of their values in bytes
+)
+
+// placeholders resolves Spring's ${name} and ${name:default} syntax. Names, defaults and values may
+// contain further placeholders.
+type placeholders struct {
+	sources     []propertySource // the first source that defines a name wins
+	environment propertySource
+	builtIn     map[string]string // system properties that ActiveMQ's start script sets
+	unreadable  []error           // properties files that could not be read
+
+	fromEnvironment []string // names that were resolved by the environment
+	count, size     int
+}
+
+type propertySource func(name string) (value string, ok bool)
+
+func mapSource(m map[string]string) propertySource {
+	return func(name string) (string, bool) {
+		value, ok := m[name]
+		return value, ok
+	}
+}
+
+// definePlaceholders adds the definitions that do not come from activemq.xml.
+func (c *converter) definePlaceholders() error {
+	p, values := &c.placeholders, map[string]string{}
+	for _, path := range c.PropertyFiles {
+		data, err := c.ReadFile(path)
+		if err != nil {
+			return describeReadError(path, err)
+		}
+		file, err := parseProperties(path, data, properties.UTF8)
+		if err != nil {
+			return err
+		}
+		maps.Copy(values, file)
+	}
+	maps.Copy(values, c.Properties)
+	p.sources = []propertySource{mapSource(values)}
+	p.environment = func(name string) (value string, ok bool) {
+		if c.LookupEnv != nil {
+			if value, ok = c.LookupEnv(name); ok {
+				p.fromEnvironment = append(p.fromEnvironment, name)
+			}
+		}
+		return value, ok
+	}
+	conf := filepath.Dir(c.Path)
+	p.builtIn = map[string]string{
+		"activemq.conf": conf, "activemq.base": filepath.Join(conf, ".."), "activemq.home": filepath.Join(conf, ".."),
+		"activemq.data": filepath.Join(conf, "..", "data"), "java.io.tmpdir": "/tmp",
+	}
+	return nil
+}
+
+// parseProperties parses a file in the format of java.util.Properties.
+func parseProperties(path string, data []byte, encoding properties.Encoding) (map[string]string, error) {
+	loader := properties.Loader{Encoding: encoding, DisableExpansion: true}
+	file, err := loader.LoadBytes(data)
+	if err != nil { // the error text may quote a secret
+		return nil, fmt.Errorf(`%s is not a valid properties file: check its \u escapes and line continuations`, path)
+	}
+	return file.Map(), nil
+}
+
+var configurerType = regexp.MustCompile(`^property-placeholder$|Placeholder(Configurer)?$`)
+
+func isPlaceholderConfigurer(b *node) bool { return configurerType.MatchString(b.beanType()) }
+
+// loadConfigurer adds the definitions of a PropertyPlaceholderConfigurer or a
+// context:property-placeholder. As in Spring, files override inline properties, a later file
+// overrides an earlier one, and an earlier configurer overrides a later one.
+func (c *converter) loadConfigurer(b *node) error {
+	b.convert("The placeholders were replaced with their values.")
+	inline, files := map[string]string{}, map[string]string{}
+	encoding, declared := properties.ISO_8859_1, b.property("fileEncoding", "file-encoding")
+	if strings.EqualFold(declared.textOr(""), "UTF-8") {
+		encoding = properties.UTF8
+		declared.convert("The properties files were read as UTF-8.")
+	}
+	if p := b.property("location", "locations"); p != nil {
+		if err := c.loadLocations(p, encoding, files); err != nil {
+			return err
+		}
+	}
+	if p := b.property("properties"); p != nil {
+		loadInlineProperties(p, inline)
+	}
+	sources := []propertySource{mapSource(files), mapSource(inline)}
+	override := b.property("localOverride", "local-override")
+	if override.boolOr(false) {
+		slices.Reverse(sources)
+	}
+	mode := b.property("systemPropertiesModeName", "system-properties-mode")
+	usesEnvironment := b.name == "property-placeholder" || strings.Contains(b.beanType(), "PropertySources")
+	if name := mode.textOr(""); strings.HasSuffix(name, "OVERRIDE") || usesEnvironment && !override.boolOr(false) && (name == "" || name == "ENVIRONMENT") {
+		sources = slices.Insert(sources, 0, c.placeholders.environment)
+	}
+	override.convert("Sets the precedence of the inline properties.")
+	mode.convert("Sets the precedence of the environment variables.")
+	c.placeholders.sources = append(c.placeholders.sources, sources...)
+	for _, p := range b.children {
+		if p.role == roleProperty && configurerOptions.MatchString(p.propertyName()) {
+			p.notNeeded("Every placeholder must have a value, and ENC(...) values are never decrypted.")
+		}
+	}
+	return nil
+}
+
+var configurerOptions = regexp.MustCompile(`^(ignore.*|order|searchSystemEnvironment|constructor-arg)$`)
+
+// loadLocations adds the content of the files that a property names to values. A missing file is
+// only an error if a placeholder remains unresolved.
+func (c *converter) loadLocations(p *node, encoding properties.Encoding, values map[string]string) error {
+	var read []string
+	for n := range p.all() {
+		if n.kind == Element || n != p && n.parent.valueNode() != n {
+			continue
+		}
+		locations, err := c.placeholders.expand(n.value)
+		if err != nil {
+			continue // resolvePlaceholders reports the error
+		}
+		for location := range strings.SplitSeq(locations, ",") {
+			path, data, err := c.readResource(location, p.file)
+			if err != nil {
+				c.placeholders.unreadable = append(c.placeholders.unreadable, n.errorf("%v", err))
+				c.warn(n, "A properties file was skipped: %v. All placeholders have a value or a default without it.", err)
+				continue
+			}
+			file, err := parseProperties(path, data, encoding)
+			if err != nil {
+				return err
+			}
+			maps.Copy(values, file)
+			read = append(read, path)
+		}
+	}
+	if p.notNeeded("No file could be read, and no placeholder needs one."); len(read) > 0 {
+		p.convert("Placeholders were read from %s.", strings.Join(read, ", "))
+	}
+	return nil
+}
+
+// loadInlineProperties adds the <prop> elements or the text of a property to values.
+func loadInlineProperties(p *node, values map[string]string) {
+	if text := p.valueNode(); text != nil {
+		inline, err := parseProperties("The text", []byte(text.value), properties.UTF8)
+		if maps.Copy(values, inline); err != nil {
+			p.unsupported("%v.", err)
+		}
+	}
+	for n := range p.all() {
+		if n.kind == Element && n.name == "prop" {
+			values[n.attribute("key").rawText()] = strings.TrimSpace(n.child(Text, "").rawText())
+		}
+	}
+	p.convert("Defines placeholders.")
+}
+
+// resolvePlaceholders replaces the placeholders in all values. The error lists every failure.
+func (c *converter) resolvePlaceholders() error {
+	var errs []error
+	p := &c.placeholders
+	for _, document := range c.documents {
+		for n := range document.all() {
+			if n.role == roleNamespace || n.isInCamelContext() {
+				continue
+			}
+			p.fromEnvironment = nil
+			value, err := p.expand(n.value)
+			if n.value = value; err != nil {
+				errs = append(errs, n.errorf("%v", err))
+			}
+			for _, name := range p.fromEnvironment {
+				c.warn(n, "${%s} was taken from the environment of this command. Check that ActiveMQ runs with the same value.", name)
+			}
+		}
+	}
+	if errs == nil {
+		return nil
+	}
+	advice := errors.New("define placeholders with --set NAME=VALUE, --properties FILE or environment variables")
+	return errors.Join(slices.Concat(errs, p.unreadable, []error{advice})...)
+}
+
+// isInCamelContext reports whether a node is part of a Camel route, where ${...} is an expression.
+func (n *node) isInCamelContext() bool {
+	return n != nil && (n.kind == Element && strings.Contains(n.space, "camel.apache.org") || n.parent.isInCamelContext())
+}
+
+// systemLookup matches the Spring expressions that only read a system property or an environment
+// variable, with an optional default.
+var systemLookup = regexp.MustCompile(`#\{\s*(?:systemProperties|systemEnvironment|environment)\['([^':{}]+)'\]\s*(?:\?(:)\s*'?([^'{}]*?)'?\s*)?\}`)
+
+// expand replaces the placeholders in text. Errors name the placeholder, but never a value.
+func (p *placeholders) expand(text string) (string, error) {
+	return p.expandNested(systemLookup.ReplaceAllString(text, "$${$1$2$3}"), nil)
+}
+
+// expandNested is like expand. active lists the placeholders that are being expanded.
+func (p *placeholders) expandNested(text string, active []string) (string, error) {
+	var out strings.Builder
+	for {
+		before, rest, found := strings.Cut(text, "${")
+		end := findClosingBrace(rest)
+		if !found || end < 0 { // Spring keeps an unterminated placeholder as text
+			return out.String() + text, nil
+		}
+		value, err := p.resolve(rest[:end], active)
+		if p.size += len(value); p.size > expandedMax {
+			err = cmp.Or(err, errTooComplex)
+		}
+		if err != nil {
+			return "", err
+		}
+		out.WriteString(before + value)
+		text = rest[end+1:]
+	}
+}
+
+var errTooComplex = errors.New("the placeholders are nested too deeply or expand to too much text")
+
+// resolve returns the value of one placeholder, given the text between its braces.
+func (p *placeholders) resolve(content string, active []string) (string, error) {
+	if p.count++; p.count > expansionsMax || len(active) > nestingMax {
+		return "", errTooComplex
+	}
+	name, otherwise, hasDefault := cutDefault(content)
+	name, err := p.expandNested(name, append(active, ""))
+	if err != nil {
+		return "", err
+	}
+	if name != "" && slices.Contains(active, name) {
+		return "", fmt.Errorf("the placeholder ${%s} refers to itself", name)
+	}
+	for _, source := range append(slices.Clip(p.sources), p.environment, mapSource(p.builtIn)) {
+		if value, ok := source(name); ok {
+			return p.expandNested(value, append(active, name))
+		}
+	}
+	if !hasDefault {
+		return "", fmt.Errorf("unresolved placeholder ${%s}", name)
+	}
+	return p.expandNested(otherwise, append(active, ""))
+}
+
+// findClosingBrace returns the index of the first unmatched closing brace, or -1.
+func findClosingBrace(text string) int { return indexOutsideBraces(text, '}') }
+
+// cutDefault splits name:default at the first colon that is not part of a nested placeholder.
+func cutDefault(content string) (name, otherwise string, found bool) {
+	if i := indexOutsideBraces(content, ':'); i >= 0 {
+		return content[:i], content[i+1:], true
+	}
+	return content, "", false
+}
+
+func indexOutsideBraces(text string, c byte) int {
+	depth := 0
+	for i := range len(text) {
+		switch {
+		case text[i] == c && depth == 0:
+			return i
+		case text[i] == '{':
+			depth++
+		case text[i] == '}':
+			depth--
+		}
+	}
+	return -1
+}

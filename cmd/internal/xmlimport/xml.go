@@ -1,0 +1,184 @@
+package xmlimport
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/htmlindex"
+	"golang.org/x/text/encoding/unicode"
+)
+
+// Limits on the input.
+const (
+	FileSizeMax = 4 << 20 // maximum size of an input file in bytes
+	depthMax    = 100     // maximum nesting of elements
+)
+
+var (
+	encodingDeclaration = regexp.MustCompile(`^\s*<\?xml[^>]*\sencoding\s*=\s*["']([\w.:-]+)["']`)
+	attributeSyntax     = regexp.MustCompile(`([^\s=<>"']+)\s*=\s*(?:"[^"]*"|'[^']*')`)
+	entityReference     = regexp.MustCompile(` &.*`)
+	lineBreaks          = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+	attributeSpaces     = strings.NewReplacer("\n", " ", "\t", " ")
+)
+
+// decodeText converts an XML file to UTF-8 with Unix line breaks. It detects the encoding as
+// described in appendix F of the XML specification.
+func decodeText(data []byte) (string, error) {
+	var enc encoding.Encoding = encoding.Nop
+	switch declared := encodingDeclaration.FindSubmatch(data); {
+	case bytes.HasPrefix(data, []byte("\xff\xfe")), bytes.HasPrefix(data, []byte("<\x00")):
+		enc = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)
+	case bytes.HasPrefix(data, []byte("\xfe\xff")), bytes.HasPrefix(data, []byte("\x00<")):
+		enc = unicode.UTF16(unicode.BigEndian, unicode.UseBOM)
+	case declared != nil && !strings.HasPrefix(strings.ToLower(string(declared[1])), "utf"):
+		var err error
+		if enc, err = htmlindex.Get(string(declared[1])); err != nil {
+			return "", fmt.Errorf("unknown encoding %q: convert the file to UTF-8", declared[1])
+		}
+	}
+	data, err := enc.NewDecoder().Bytes(data)
+	return lineBreaks.Replace(strings.TrimPrefix(string(data), "\ufeff")), err
+}
+
+// xmlParser builds the nodes of one document. Package xml never loads DTDs or external entities.
+type xmlParser struct {
+	decoder  *xml.Decoder
+	text     string
+	document *node
+	current  *node // innermost open element, or the document
+	depth    int
+}
+
+// parseXML returns the document node of a file. Errors start with the file name and line number.
+func parseXML(file string, data []byte) (*node, error) {
+	document := &node{file: file, line: 1}
+	if len(data) > FileSizeMax {
+		return nil, fmt.Errorf("%s is larger than %d MiB: check that it is an ActiveMQ configuration", file, FileSizeMax>>20)
+	}
+	text, err := decodeText(data)
+	if err != nil {
+		return nil, document.errorf("%v", err)
+	}
+	p := xmlParser{decoder: xml.NewDecoder(strings.NewReader(text)), text: text, document: document, current: document}
+	p.decoder.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // already decoded
+	for err == nil {
+		err = p.readToken()
+	}
+	if err == io.EOF && document.root() == nil {
+		err = errors.New("the file has no root element")
+	}
+	if err != io.EOF {
+		line, _ := p.decoder.InputPos()
+		return nil, fmt.Errorf("%s:%d: malformed XML: %s", file, line, p.describeError(err))
+	}
+	return document, nil
+}
+
+// describeError returns the reason for a syntax error, without any part of an attribute value.
+func (p *xmlParser) describeError(err error) string {
+	syntax, ok := errors.AsType[*xml.SyntaxError](err)
+	switch {
+	case !ok:
+		return err.Error()
+	case strings.HasPrefix(syntax.Msg, "invalid character entity"):
+		return entityReference.ReplaceAllString(syntax.Msg, "") + ": write & as &amp; (external entities are never loaded, so insert their text instead)"
+	case strings.HasPrefix(syntax.Msg, "invalid XML name"):
+		return "invalid element or attribute name"
+	case p.current != p.document:
+		return fmt.Sprintf("%s (inside <%s> from line %d)", syntax.Msg, p.current.qualifiedName(), p.current.line)
+	}
+	return syntax.Msg
+}
+
+// readToken adds the next token to the document. It returns io.EOF at the end.
+func (p *xmlParser) readToken() error {
+	start := p.decoder.InputOffset()
+	line, _ := p.decoder.InputPos()
+	token, err := p.decoder.Token()
+	if err != nil {
+		return err
+	}
+	source := p.text[start:p.decoder.InputOffset()]
+	switch t := token.(type) {
+	case xml.StartElement:
+		return p.openElement(t, source, line)
+	case xml.EndElement:
+		p.current, p.depth = p.current.parent, p.depth-1
+	case xml.CharData:
+		return p.addText(string(t), line+strings.Count(strings.TrimSuffix(source, strings.TrimLeft(source, " \t\n")), "\n"))
+	case xml.Directive:
+		if !bytes.HasPrefix(t, []byte("DOCTYPE")) || len(p.document.children) > 0 {
+			return errors.New("unexpected <! declaration: a comment starts with <!--")
+		}
+		p.decoder.Entity, err = parseDoctype(p.document.add(&node{kind: Doctype, name: "DOCTYPE", line: line}), string(t), p.text)
+	}
+	return err
+}
+
+// openElement adds an element and its attributes. source is the start tag, which begins on line.
+func (p *xmlParser) openElement(t xml.StartElement, source string, line int) error {
+	if p.depth == 0 && p.document.root() != nil {
+		return errors.New("the file has a second root element")
+	}
+	if p.depth++; p.depth > depthMax {
+		return fmt.Errorf("elements are nested more than %d levels deep", depthMax)
+	}
+	nameEnd := strings.IndexAny(source, " \t\n/>")
+	p.current = p.current.add(newNamedNode(Element, t.Name, source[1:nameEnd], line))
+	source = source[nameEnd:]
+	positions := attributeSyntax.FindAllStringSubmatchIndex(source, -1)
+	if len(positions) != len(t.Attr) {
+		return errors.New("invalid attribute syntax")
+	}
+	seen, offset := map[string]bool{}, 0
+	for i, a := range t.Attr {
+		from, to := positions[i][2], positions[i][3]
+		line, offset = line+strings.Count(source[offset:from], "\n"), from
+		if seen[source[from:to]] {
+			return fmt.Errorf("<%s> has the attribute %s twice", p.current.qualifiedName(), source[from:to])
+		}
+		seen[source[from:to]] = true
+		p.current.add(newNamedNode(Attribute, a.Name, source[from:to], line)).value = attributeSpaces.Replace(a.Value)
+	}
+	return nil
+}
+
+// newNamedNode returns an element or attribute. written is its name in the source.
+func newNamedNode(kind Kind, name xml.Name, written string, line int) *node {
+	prefix := strings.TrimSuffix(strings.TrimSuffix(written, name.Local), ":")
+	return &node{kind: kind, name: name.Local, prefix: prefix, space: name.Space, line: line}
+}
+
+// addText adds character data to the current element. An element has at most one text node.
+func (p *xmlParser) addText(text string, line int) error {
+	if strings.TrimSpace(text) == "" {
+		return nil
+	}
+	if p.depth == 0 {
+		return errors.New("there is text outside the root element")
+	}
+	n := p.current.child(Text, "")
+	if n == nil {
+		n = p.current.add(&node{kind: Text, line: line})
+	}
+	n.value += text
+	return nil
+}
+
+// root returns the root element of a document, or nil.
+func (n *node) root() (root *node) {
+	for _, child := range n.children {
+		if child.kind == Element {
+			root = cmp.Or(root, child)
+		}
+	}
+	return root
+}
