@@ -203,6 +203,9 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) erro
 		}
 	}
 	addRedeliveryFlags(&m, removed.redelivered, removed.inherited)
+	if isDeadLetter(&m) && a.b.cfg.Policies.IsDeadLetterQueue(w.name) {
+		m.Deadline = 0 // dead-letter.expiry applies only in the dead-letter queue
+	}
 	// Reset the redelivery count, so that the message gets all delivery attempts of the target
 	// queue.
 	m.Deadline, m.Redeliveries, m.DedupID = a.b.expiryFor(a.b.policyFor(queueOf(to)), &m), 0, ""

@@ -54,7 +54,7 @@ func (r *workloadRecord) addLoss(now time.Time, x problem.Loss) {
 func (x *deadMessage) recordLoss() {
 	loss := problem.Loss{Kind: problem.DeadLettering, Name: x.d.name, Reason: x.Brief}
 	if !x.discarded {
-		loss.Target = x.d.policy.DeadLetter.Queue
+		loss.Target = x.target
 	} else if x.Expired {
 		return // dropping expired messages is routine
 	}

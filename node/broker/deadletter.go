@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"baton/node/admin/deadletter"
 	"baton/node/broker/destination"
@@ -31,7 +32,8 @@ var deadLetterHeaders = []string{
 type deadMessage struct {
 	d *dispatcher
 	queue.Dead
-	discarded bool // the message is dropped instead of dead-lettered
+	discarded bool   // the message is dropped instead of dead-lettered
+	target    string // name of the dead-letter queue
 }
 
 // end counts and logs the message if its removal was stored. After a temporary refusal it schedules
@@ -132,7 +134,7 @@ func sortByPosition(dead []deadMessage) []*deadMessage {
 	return sorted
 }
 
-// readDead reads a dead message and sets x.discarded. It returns the dead letter, unless the message
+// readDead reads a dead message and sets x.discarded and x.target. It returns the dead letter, unless the message
 // is discarded. ok is false if a late ack has already removed the message. readDead reports an
 // unreadable message through Config.OnFailure.
 func (mt *maintenance) readDead(x *deadMessage) (letter record.Enqueue, ok bool) {
@@ -150,20 +152,35 @@ func (mt *maintenance) readDead(x *deadMessage) (letter record.Enqueue, ok bool)
 	if gone || err != nil {
 		return letter, false
 	}
-	policy := &d.policy.DeadLetter
+	from, policy := d.resolveDeadLetter(&e.Message)
 	if x.discarded = !policy.Accepts(x.Expired, !e.Message.Transient) || d.name == policy.Queue; x.discarded {
 		return letter, true
 	}
-	from := destination.Destination{Kind: destination.Queue, Name: d.name}.String()
-	if h := e.Message.Headers; len(h) > 0 && h[0].Name == headerDestination {
-		from = h[0].Value // for a durable subscription, the original destination is the topic
-	}
-	letter = mt.b.deadLetter(policy, from, &e.Message, r.Redeliveries, x.Text)
+	x.target = policy.Queue
+	letter = mt.b.deadLetter(&policy, from, &e.Message, r.Redeliveries, x.Text)
 	if x.Client != "" {
 		letter.Message.Headers = append(letter.Message.Headers, record.HeaderField{Name: deadletter.HeaderClient, Value: x.Client})
 	}
 	return letter, true
 }
+
+// resolveDeadLetter returns the original destination and the dead-letter policy of a message in the
+// queue. A dead letter that leaves an individual dead-letter queue keeps its original destination.
+func (d *dispatcher) resolveDeadLetter(m *record.Message) (from string, p policy.DeadLetter) {
+	from, source, subscription := queueOf(d.name).String(), d.name, ""
+	if h := m.Headers; len(h) > 0 && h[0].Name == headerDestination {
+		from = h[0].Value // for a durable subscription, the original destination is the topic
+	}
+	if client, name, _, ok := destination.SplitDurable(d.name); ok {
+		source, subscription = strings.TrimPrefix(from, topicPrefix), client+":"+name
+	}
+	if i := headerIndex(m.Headers, HeaderOriginalDestination); i >= 0 && isDeadLetter(m) && d.b.cfg.Policies.IsIndividualDeadLetterQueue(d.name) {
+		from = m.Headers[i].Value
+	}
+	return from, d.policy.DeadLetter.Resolve(source, subscription)
+}
+
+func isDeadLetter(m *record.Message) bool { return headerIndex(m.Headers, HeaderDeadLetterCause) >= 0 }
 
 // addDeadLetters adds the dead letters of one message, and the removal of their sources.
 func (mt *maintenance) addDeadLetters(p *proposal, copies []record.Enqueue, sources []*deadMessage) {
@@ -181,7 +198,7 @@ func (mt *maintenance) addDeadLetters(p *proposal, copies []record.Enqueue, sour
 				"queue", x.d.name, "message", copies[i].Message.ID, "error", err)
 			continue
 		}
-		mt.b.forceReserve(p, x.d.policy.DeadLetter.Queue, &copies[i].Message)
+		mt.b.forceReserve(p, x.target, &copies[i].Message)
 		x.addRemoval(p)
 	}
 }
@@ -195,10 +212,14 @@ func (x *deadMessage) addRemoval(p *proposal) {
 }
 
 // deadLetter returns the record that stores a message in the dead-letter queue. The record keeps
-// the message ID, and notes the original destination, redelivery count and cause.
+// the message ID, and notes the original destination, redelivery count and cause. The policy must be
+// resolved.
 func (b *Broker) deadLetter(p *policy.DeadLetter, from string, m *record.Message, count uint32, cause string) record.Enqueue {
 	dead := *m
 	dead.Deadline, dead.Redeliveries, dead.DedupID = 0, 0, ""
+	if p.TTL > 0 {
+		dead.Deadline = b.cfg.Now().Add(p.TTL).UnixMilli()
+	}
 	dead.Headers = slices.DeleteFunc(slices.Clone(m.Headers), func(h record.HeaderField) bool {
 		return h.Name == headerDestination || h.Name == jms.HeaderRedelivered || slices.Contains(deadLetterHeaders, h.Name)
 	})

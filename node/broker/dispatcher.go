@@ -20,7 +20,9 @@ type dispatcher struct {
 	name     string
 	policy   policy.Policy
 	inMemory bool // the queue's messages are not stored in the log
-	flow     flowControl
+	// deadLetters is true if the policies send dead letters to the queue.
+	deadLetters bool
+	flow        flowControl
 	// subscriber is nil unless the queue is the backlog of a non-durable topic subscriber.
 	subscriber *topicSubscriber
 

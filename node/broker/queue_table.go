@@ -141,6 +141,7 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 		return d
 	}
 	d = newDispatcher(t.b, name, t.b.policyOf(name), nil)
+	d.deadLetters = !destination.Internal(name) && t.b.cfg.Policies.IsDeadLetterQueue(name)
 	for _, l := range t.unloadedLevels(name) {
 		d.queue.Load(l.priority, l.FirstSequence, l.NextSequence, l.Depth == 0)
 		t.loaded[name] = true

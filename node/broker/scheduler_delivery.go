@@ -277,14 +277,14 @@ func (sc *scheduler) appendDelivery(p *proposal, f *dueMessage) error {
 // destination. Its next occurrences are kept if they fit into the same batch. If nothing can be
 // stored, the message stays in the schedule.
 func (sc *scheduler) appendDeadLetter(p *proposal, f *dueMessage, cause error) {
-	dead, policy := f.outgoingMessage(sc.b), &sc.b.defaultPolicy
+	dead, policy := f.outgoingMessage(sc.b), sc.b.defaultPolicy.DeadLetter
 	to, _ := destination.Append(nil, f.plan.To)
 	if len(to) > 0 {
-		policy = sc.b.policyFor(to[0])
+		policy = sc.b.policyFor(to[0]).DeadLetter.Resolve(to[0].Name, "")
 	}
 	dead.Deadline = 0
-	kept := policy.DeadLetter.Accepts(false, !dead.Transient)
-	e := sc.b.deadLetter(&policy.DeadLetter, f.plan.To, &dead, 0, "the scheduled message could not be sent: "+cause.Error())
+	kept := policy.Accepts(false, !dead.Transient)
+	e := sc.b.deadLetter(&policy, f.plan.To, &dead, 0, "the scheduled message could not be sent: "+cause.Error())
 	add := func(again []schedule.Occurrence) error {
 		before := p.savepoint()
 		if f.appendReschedule(p, again); kept {
@@ -302,9 +302,9 @@ func (sc *scheduler) appendDeadLetter(p *proposal, f *dueMessage, cause error) {
 		return
 	}
 	if kept {
-		sc.b.forceReserve(p, policy.DeadLetter.Queue, &e.Message)
+		sc.b.forceReserve(p, policy.Queue, &e.Message)
 	}
-	log.Warn("cannot send a scheduled message", "dead_letter_queue", policy.DeadLetter.Queue, "dead_lettered", kept)
+	log.Warn("cannot send a scheduled message", "dead_letter_queue", policy.Queue, "dead_lettered", kept)
 }
 
 // firstDue validates a client's plan, including its cron expression, and returns its first due time.

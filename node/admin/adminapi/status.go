@@ -376,6 +376,8 @@ type Queue struct {
 	ClientID     string `json:"client_id,omitempty"`
 	Subscription string `json:"subscription,omitempty"`
 
+	DeadLetterQueue bool `json:"dead_letter_queue,omitempty"` // the policies send dead letters to the queue
+
 	InRate     float64 `json:"in_rate"`    // enqueued messages per second, over the last 5 seconds
 	OutRate    float64 `json:"out_rate"`   // acknowledged messages per second, over the last 5 seconds
 	Duplicates uint64  `json:"duplicates"` // total of messages suppressed by deduplication

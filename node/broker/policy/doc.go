@@ -1,5 +1,5 @@
 // Package policy defines per-destination policies: redelivery, dead-lettering, expiry, limits,
-// alarms and slow subscribers. It performs no I/O.
+// alarms, slow subscribers and idle timeouts. It performs no I/O.
 //
 // A [Table] is a list of rules. The first rule that matches a destination applies, and settings
 // that it omits keep their defaults. In the node configuration file, rules look like this:
@@ -13,7 +13,8 @@
 //	      max-delay: 1m
 //	      nack: redeliver    # or dead-letter, as in ActiveMQ
 //	    dead-letter:
-//	      queue: DLQ.orders
+//	      queue: DLQ.orders  # or a template, such as "DLQ.{name}"
+//	      expiry: 0s         # time to live of a dead letter; 0 is no expiry
 //	      expired: true      # also dead-letter expired messages
 //	      non-persistent: false
 //	      discard: false     # true drops messages instead of dead-lettering them
@@ -31,7 +32,9 @@
 //	      no-consumer: true  # warn if the queue has messages but no consumer
 //	    prefetch: 100        # used if the consumer sets none
 //	    ignore-priority: false # true delivers messages in send order
+//	    inactive-timeout: 0s # remove a queue without messages and consumers; 0 is never
 //	  - match: /topic/prices.>
+//	    offline-timeout: 72h # remove a durable subscription without a consumer; 0 is never
 //	    slow-subscriber:
 //	      action: block      # or drop-oldest, or disconnect
 //	      messages: 10000    # backlog of one subscriber; 0 is no limit but topic-memory

@@ -232,8 +232,9 @@ func (v view) failureLines(l deadletter.Letter, cause string, w int) (lines []st
 // deadLetterName matches the conventional names of dead-letter queues, such as ActiveMQ.DLQ.
 var deadLetterName = regexp.MustCompile(`(?i)dlq|dead.?letter`)
 
-// findDeadLetterQueue returns a queue that is receiving dead letters, or else the deepest queue with
-// a conventional name. It returns "" if there is neither. The console does not know the policies.
+// findDeadLetterQueue returns a queue that is receiving dead letters, or else the deepest
+// dead-letter queue. It returns "" if there is neither. It also accepts conventional names, because
+// earlier versions do not mark dead-letter queues.
 func findDeadLetterQueue(s *data.Snapshot) (name string) {
 	if s == nil {
 		return ""
@@ -245,7 +246,7 @@ func findDeadLetterQueue(s *data.Snapshot) (name string) {
 	}
 	var depth uint64
 	for i := range s.Queues {
-		if q := &s.Queues[i]; (name == "" || q.Depth > depth) && deadLetterName.MatchString(q.Name) {
+		if q := &s.Queues[i]; (name == "" || q.Depth > depth) && (q.DeadLetterQueue || deadLetterName.MatchString(q.Name)) {
 			name, depth = q.Name, q.Depth
 		}
 	}

@@ -1,0 +1,128 @@
+package broker_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/clocktest"
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/destination"
+	"baton/node/broker/policy"
+)
+
+// withRules configures the destination rules, given as YAML, with ActiveMQ's defaults.
+func withRules(t *testing.T, rules ...string) func(*broker.Config) {
+	base, err := policy.Like("activemq")
+	require.NoError(t, err)
+	table, err := policy.Parse([]byte("destinations:\n- "+strings.Join(rules, "\n- ")), base)
+	require.NoError(t, err)
+	return func(c *broker.Config) { c.Policies = table.WithFallback(base) }
+}
+
+// rejectNext receives one message from a subscription, rejects it and returns it.
+func (c *consumer) rejectNext(t *testing.T) broker.Delivery {
+	t.Helper()
+	d := c.next(t, 1)[0]
+	require.NoError(t, c.sess.Nack(d.Subscription, broker.Ref{Tag: d.Tag}, "", ""))
+	require.NoError(t, c.sess.Flush())
+	synctest.Wait()
+	return d
+}
+
+// depths returns the depth of each queue that has messages.
+func depths(b *broker.Broker) map[string]uint64 {
+	synctest.Wait()
+	all := map[string]uint64{}
+	for _, q := range b.Admin().Snapshot() {
+		if q.Depth > 0 {
+			all[q.Name] = q.Depth
+		}
+	}
+	return all
+}
+
+func TestRejectedDeadLetterFormsNoChain(t *testing.T) {
+	for template, individual := range map[string]string{"DLQ.{name}": "DLQ.q", "{name}.failed": "q.failed"} {
+		synctest.Test(t, func(t *testing.T) {
+			b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/>, dead-letter: {queue: "`+template+`"}}`))
+			c := attach(t, b)
+			c.send(t, "q", "poison")
+			c.subscribe(t, "q", broker.Individual, 1)
+			id := c.rejectNext(t).Message.ID
+			require.Equal(t, map[string]uint64{individual: 1}, depths(b))
+			require.True(t, row(b, individual).DeadLetterQueue)
+			require.False(t, row(b, "q").DeadLetterQueue)
+			require.Equal(t, individual, b.Admin().Workload().Losses[0].Target)
+
+			for _, queue := range []string{individual, "ActiveMQ.DLQ"} {
+				c.subscribe(t, queue, broker.Individual, 1)
+				m := c.rejectNext(t).Message
+				require.Equal(t, id, m.ID)
+				require.Equal(t, "/queue/q", header(m, broker.HeaderOriginalDestination))
+				require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 1}, depths(b))
+			}
+		})
+	}
+}
+
+func TestDeadLetterExpiry(t *testing.T) {
+	const individual = `{match: /queue/>, dead-letter: {queue: "DLQ.{name}", expiry: 1h}}`
+	for name, c := range map[string]struct {
+		rules  []string
+		first  string
+		remain map[string]uint64
+	}{
+		"moves to the shared queue": {[]string{individual}, "DLQ.q", map[string]uint64{"ActiveMQ.DLQ": 1}},
+		"deleted by a rule":         {[]string{`{match: /queue/DLQ.>, dead-letter: {expired: false}}`, individual}, "DLQ.q", map[string]uint64{}},
+		"deleted in a shared queue": {[]string{`{match: /queue/>, dead-letter: {expiry: 1h}}`}, "ActiveMQ.DLQ", map[string]uint64{}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := brokertest.NewLog().Broker(t, withRules(t, c.rules...))
+			attach(t, b).publishFor(t, "q", "late", time.Minute, false)
+			clocktest.Advance(time.Hour)
+			require.Equal(t, map[string]uint64{c.first: 1}, depths(b), name)
+			clocktest.Advance(3 * time.Hour)
+			require.Equal(t, c.remain, depths(b), name)
+		})
+	}
+}
+
+func TestRetryRemovesDeadLetterExpiry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/q, dead-letter: {queue: "DLQ.{name}", expiry: 1h}}`))
+		attach(t, b).publishFor(t, "q", "late", time.Minute, false)
+		clocktest.Advance(2 * time.Minute)
+		_, err := b.Admin().Move(t.Context(), "DLQ.q", "", nil, nil)
+		require.NoError(t, err)
+		clocktest.Advance(3 * time.Hour)
+		require.Equal(t, map[string]uint64{"q": 1}, depths(b))
+	})
+}
+
+func TestOverlongDeadLetterQueueNameKeepsMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/>, dead-letter: {queue: "DLQ.{name}", expiry: 1h}}`))
+		attach(t, b).publishFor(t, strings.Repeat("q", destination.NameMax), "late", time.Minute, false)
+		clocktest.Advance(3 * time.Hour)
+		require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 1}, depths(b))
+	})
+}
+
+func TestDeadLetterQueueOfDurableSubscription(t *testing.T) {
+	for template, want := range map[string]string{"DLQ.{name}": "DLQ.t.eu", "DLQ.{name}.{subscription}": "DLQ.t.eu.app:s"} {
+		synctest.Test(t, func(t *testing.T) {
+			b := brokertest.NewLog().Broker(t, withRules(t, `{match: /topic/t.>, dead-letter: {queue: "`+template+`"}}`))
+			c := attach(t, b)
+			c.sess.SetClientID("app")
+			c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/t.*"), Durable: "s", Mode: broker.Individual, Prefetch: 1})
+			c.post(t, "/topic/t.eu", "poison", "")
+			c.rejectNext(t)
+			require.Equal(t, map[string]uint64{want: 1}, depths(b))
+		})
+	}
+}
