@@ -176,6 +176,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 		Proposer: l, Index: storeindex.Adapter(n.store.Index), Messages: n.store,
 		IDPrefix: "ID-" + name + "-", Policies: n.cfg.destinationPolicies(), StoreBytes: n.cfg.StoreLimit, Limits: n.cfg.Limits.Broker, Logger: n.cfg.Logger,
 		CronZone:  n.cfg.CronTimeZone,
+		Declared:  n.cfg.Declared,
 		ClusterID: n.store.Meta().ClusterID,
 		CatchUp:   func() { _ = l.awaitApplied() }, // awaitApplied fails only if the leadership is ending
 		OnFailure: l.handleReadError, CheckSharing: n.formats.checkSharing,
@@ -207,6 +208,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 		closeListeners()
 		return nil, err
 	}
+	b.SubscribeDeclared(l.ctx)
 	epoch := uint64(l.epoch)
 	sc := connector.Config{
 		Broker: b, Limits: n.cfg.Limits.Server, BodyMax: n.cfg.Limits.Body,

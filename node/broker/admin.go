@@ -86,10 +86,13 @@ func checkQueue(name string) error {
 	return nil
 }
 
-// DeleteQueue deletes an empty, unused queue and waits for the commit. The queue survives if a
-// message arrives before the deletion is applied. Errors: ErrNoQueue, ErrInUse, ErrClosed, and
-// errors from the Proposer and ctx.
+// DeleteQueue deletes an empty, unused, undeclared queue and waits for the commit. The queue
+// survives if a message arrives before the deletion is applied. Errors: ErrNoQueue, ErrInUse,
+// ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
+	if err := a.checkUndeclared(name); err != nil {
+		return err
+	}
 	a.b.cfg.CatchUp()
 	levels, err := a.store.indexLevels(name)
 	if err != nil {
@@ -257,6 +260,9 @@ func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
 	}
 	if client == "" || a.b.durables.findByID(id) == nil {
 		return fmt.Errorf("%w: %q of client %q", ErrNoSubscription, name, client)
+	}
+	if err := a.checkUndeclared(name); err != nil && id.client == "" {
+		return err
 	}
 	if !a.b.durables.tryAcquire(id) {
 		return fmt.Errorf("%w: subscription %q of client %q has an active consumer", ErrInUse, name, client)

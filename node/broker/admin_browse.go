@@ -26,7 +26,7 @@ const (
 func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	page := adminapi.Page{Messages: []adminapi.Message{}}
 	a.b.cfg.CatchUp()
-	levels, err := a.store.indexLevels(name)
+	levels, err := a.indexLevels(name)
 	if err != nil {
 		return page, err
 	}

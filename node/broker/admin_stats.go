@@ -67,7 +67,7 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 	now := a.b.cfg.Now().UnixMilli()
 	return buildQueueRows(a.store.index, a.queues.loadedQueues(), func(d *dispatcher, row *adminapi.Queue) {
 		row.BlockedProducers, row.Blocked = d.blockedProducers()
-		row.Full, row.DeadLetterQueue = d.describeFull(row), d.deadLetters
+		row.Full, row.DeadLetterQueue, row.Declared = d.describeFull(row), d.deadLetters, a.queues.declared[d.name]
 		if oldest := d.fillSummary(row); oldest > 0 && row.Depth > 0 {
 			row.OldestMS = max(now-oldest, 0)
 		}

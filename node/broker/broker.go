@@ -73,7 +73,7 @@ func New(cfg Config) (*Broker, error) {
 	b.dropLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Warn("messages dropped", fields...) }}
 	b.deadLetterLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Warn("messages dead-lettered", fields...) }}
 	b.store = &storeReader{index: cfg.Index, messages: cfg.Messages}
-	b.queues = &queueTable{b: b, byName: map[string]*dispatcher{}, stored: b.cfg.Index.SnapshotQueues(), loaded: map[string]bool{}}
+	b.queues = newQueueTable(b)
 	b.topics.init(b.cfg.Now)
 	subscriptions := b.cfg.Index.Subscriptions()
 	b.claims = loadClaims(b, subscriptions)
@@ -85,6 +85,7 @@ func New(cfg Config) (*Broker, error) {
 		b.queues.releaseSnapshot()
 		return nil, fmt.Errorf("cannot load the prepared transactions: %w", err)
 	}
+	b.createDeclaredQueues()
 	b.startGoroutine(b.maintenance.runAutoAcks)
 	b.startGoroutine(b.maintenance.runQueueUpkeep)
 	b.startGoroutine(b.durables.purgeAbandoned)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/store/record"
@@ -174,6 +175,9 @@ type Config struct {
 	// Policies holds the destination policies. If it is nil, all destinations use the default
 	// policy.
 	Policies policy.Table
+	// Declared lists the queues and topics that exist from the start and are never removed. It must
+	// not contain wildcards. See also [Broker.SubscribeDeclared].
+	Declared []destination.Destination
 	// CronZone is the time zone that is stored with new cron schedules; see
 	// schedule.LoadZone. The default is UTC.
 	CronZone string

@@ -364,9 +364,9 @@ func (d *dispatcher) onAcked(priority uint8, seqs []record.Sequence) {
 }
 
 // isUnused reports whether the queue has no past or present messages, no reservations, and no
-// consumers other than wildcard consumers. The caller holds d.mu.
+// consumers other than wildcard consumers. A declared queue is never unused. The caller holds d.mu.
 func (d *dispatcher) isUnused() bool {
-	if d.flow.pending.Load() != 0 || d.running || !d.queue.Empty() {
+	if d.flow.pending.Load() != 0 || d.running || !d.queue.Empty() || d.b.queues.declared[d.name] {
 		return false
 	}
 	for _, c := range d.queue.Consumers() {

@@ -17,7 +17,8 @@ import (
 // not wait for idle queues. The dispatcher starts from the index state at the broker's creation.
 // That state is still valid, because the broker looks up a queue for every change that is applied.
 type queueTable struct {
-	b *Broker
+	b        *Broker
+	declared map[string]bool // names of the declared queues; read-only
 
 	sync.RWMutex
 	byName   map[string]*dispatcher
@@ -29,6 +30,16 @@ type queueTable struct {
 
 	patternScans atomic.Int64 // number of searches of the snapshot for a wildcard
 	loadAllOnce  sync.Once
+}
+
+func newQueueTable(b *Broker) *queueTable {
+	t := &queueTable{b: b, declared: map[string]bool{}, byName: map[string]*dispatcher{}, stored: b.cfg.Index.SnapshotQueues(), loaded: map[string]bool{}}
+	for _, d := range b.cfg.Declared {
+		if d.Kind == destination.Queue {
+			t.declared[d.Name] = true
+		}
+	}
+	return t
 }
 
 // find returns the named queue, or nil if it does not exist. It loads the queue if necessary.

@@ -180,10 +180,15 @@ func (rows topicRows) addSubscription(name string, s adminapi.TopicSubscription)
 	}
 }
 
-// Topics returns the statistics of each topic that has messages in this leadership term or has a
-// subscription, sorted by name. It leaves the rates at zero.
+// Topics returns the statistics of each topic that has messages in this leadership term, has a
+// subscription or is declared, sorted by name. It leaves the rates at zero.
 func (a *Admin) Topics() []adminapi.Topic {
 	rows := topicRows{}
+	for _, d := range a.b.cfg.Declared {
+		if d.Kind == destination.Topic {
+			rows.findOrAdd(d.Name)
+		}
+	}
 	a.b.topics.stats.forEach(func(name string, c *topicCounters) {
 		row := rows.findOrAdd(name)
 		row.Published, row.Delivered, row.Dropped, row.LastDrop = c.published.Load(), c.delivered.Load(), c.dropped.Load(), c.lastDrop.Load()

@@ -57,10 +57,14 @@ func deleteCommand() *cobra.Command {
 		Short: "Delete a queue and its messages",
 		Long: `Permanently delete a queue, its messages, and the scheduled messages that have no
 other destination. If the queue has consumers or receives new messages, it is
-purged but not deleted, and the command fails.`,
+purged but not deleted, and the command fails. A queue that the configuration
+declares cannot be deleted.`,
 		Example: "  baton queue delete orders.old\n  baton queue delete orders.old --dry-run",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 			r := bulkResult{Queue: queueName(args[0])}
+			if q, err := findQueue(cmd.Context(), admin, r.Queue); err == nil && q.Declared { // fail before the purge
+				return fmt.Errorf("cannot delete queue %q, because the configuration declares it: remove it from \"declare\" on all nodes first, or empty it with baton queue purge", r.Queue)
+			}
 			filter := adminapi.ScheduleFilter{Queue: r.Queue}
 			ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 				n, err := countSelected(cmd.Context(), admin, r.Queue, nil)

@@ -377,6 +377,7 @@ type Queue struct {
 	Subscription string `json:"subscription,omitempty"`
 
 	DeadLetterQueue bool `json:"dead_letter_queue,omitempty"` // the policies send dead letters to the queue
+	Declared        bool `json:"declared,omitempty"`          // the configuration declares the queue, so it cannot be deleted
 
 	InRate     float64 `json:"in_rate"`    // enqueued messages per second, over the last 5 seconds
 	OutRate    float64 `json:"out_rate"`   // acknowledged messages per second, over the last 5 seconds

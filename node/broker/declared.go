@@ -1,0 +1,79 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"baton/node/sleep"
+)
+
+// createDeclaredQueues adds the declared queues to the queue table. Like a queue that only has a
+// consumer, a declared queue needs no log record. Every leader creates it again.
+func (b *Broker) createDeclaredQueues() {
+	for name := range b.queues.declared {
+		b.queues.findOrAdd(name)
+	}
+}
+
+// SubscribeDeclared subscribes the declared queues to their virtual topics, as their first consumers
+// would. Call it before clients connect, so that the queues miss no message. It waits for the
+// commits or until ctx ends. After a failure, it logs the error and retries in the background,
+// because a full disk must not keep consumers from connecting.
+func (b *Broker) SubscribeDeclared(ctx context.Context) {
+	err := b.joinDeclared(ctx)
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	b.cfg.Logger.Error("a declared queue does not collect the messages of its virtual topic yet; retrying", "error", err)
+	b.startGoroutine(func() {
+		for sleep.For(b.ctx, retryInterval) {
+			if b.joinDeclared(b.ctx) == nil {
+				b.cfg.Logger.Info("all declared queues collect the messages of their virtual topics")
+				return
+			}
+		}
+	})
+}
+
+func (b *Broker) joinDeclared(ctx context.Context) (errs error) {
+	s := b.NewSession(internalClient{})
+	defer s.Abort()
+	defer context.AfterFunc(ctx, s.Abort)()
+	for _, d := range b.cfg.Declared {
+		err := b.durables.joinVirtual(s, d)
+		if err != nil {
+			errs = errors.Join(errs, fmt.Errorf("%s: %w", d, err))
+		}
+		if err != nil && !errors.Is(err, ErrDestination) {
+			break // the other proposals would fail too
+		}
+	}
+	return errs
+}
+
+// internalClient is the Client of a session that has no connection and no subscriptions.
+type internalClient struct{}
+
+func (internalClient) Reserve(*Subscription, int) bool { return false }
+func (internalClient) Deliver(Delivery)                {}
+func (internalClient) Answer([]Op, Outcome)            {}
+func (internalClient) Evict(string)                    {}
+
+// checkUndeclared returns ErrInUse if a queue is declared.
+func (a *Admin) checkUndeclared(name string) error {
+	if a.queues.declared[name] {
+		return fmt.Errorf("%w: queue %q is declared; remove it from \"declare\" in the configuration of all nodes first", ErrInUse, name)
+	}
+	return nil
+}
+
+// indexLevels is like storeReader.indexLevels, but also accepts a declared queue that has never had
+// a message.
+func (a *Admin) indexLevels(name string) ([]indexLevel, error) {
+	levels, err := a.store.indexLevels(name)
+	if a.queues.declared[name] {
+		return levels, nil // the only error is ErrNoQueue
+	}
+	return levels, err
+}
