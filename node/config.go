@@ -72,6 +72,10 @@ type Config struct {
 	// ReplVia overrides the published replication addresses of other nodes, by node ID. It is used
 	// for address translation and in tests.
 	ReplVia map[string]string
+	// WebSocket makes the STOMP port also accept STOMP over WebSocket. WebSocketOrigins lists the web
+	// pages that may connect; see stompws.ParseOrigins. Both should be equal on all nodes.
+	WebSocket        bool
+	WebSocketOrigins []string
 
 	// TLS is the directory with the node's certificates; empty disables TLS. Plain lists the
 	// [Ports] that accept plaintext connections.
@@ -220,6 +224,9 @@ func (c Config) Validate() error {
 		bad("--dedup-window (%s), --dedup-count (%d) and --dedup-bytes (%d) must not be negative", c.DedupWindow, c.DedupCount, c.DedupBytes)
 	}
 	errs = append(errs, c.Limits.validate()...)
+	if _, err := c.webSocketOrigins(); err != nil {
+		errs = append(errs, err)
+	}
 	if _, err := quorum.Parse(c.Sync); err != nil {
 		bad("--sync: %w", err)
 	}

@@ -30,6 +30,8 @@ func TestConfigValidation(t *testing.T) {
 		"empty segment in ZooKeeper path":     {func(c *node.Config) { c.ZKPath = "/a//b" }, `invalid --zk-path "/a//b"`},
 		"negative replica count":              {func(c *node.Config) { c.Replicas = -1 }, "invalid --replicas -1"},
 		"too many replicas":                   {func(c *node.Config) { c.Replicas = 100 }, "invalid --replicas 100"},
+		"WebSocket origins without WebSocket": {func(c *node.Config) { c.WebSocketOrigins = []string{"*"} }, "set --websocket, or remove the origins"},
+		"malformed WebSocket origin":          {func(c *node.Config) { c.WebSocket, c.WebSocketOrigins = true, []string{"a.test"} }, `--websocket-origins: invalid origin "a.test"`},
 		"unknown sync policy":                 {func(c *node.Config) { c.Sync = "quorum_tape" }, "quorum_tape"},
 		"listen address without port":         {func(c *node.Config) { c.ListenRepl = "127.0.0.1" }, `invalid --listen-repl "127.0.0.1": expected host:port`},
 		"public STOMP port without TLS":       {func(c *node.Config) { c.ListenStomp = "0.0.0.0:1" }, "--listen-stomp 0.0.0.0:1 is reachable from the network"},

@@ -182,14 +182,14 @@ func (l *leadership) openService() (*connector.Server, error) {
 		OnFailure: l.handleReadError, CheckSharing: n.formats.checkSharing,
 		OnChange: func(c adminapi.AuditEntry) { n.audit.Add(c) },
 	}
-	ln, err := resolver.Listen(l.ctx, n.cfg.ListenStomp)
+	stomp, err := n.stompListener(l.ctx)
 	if err != nil {
 		return nil, err
 	}
-	listeners := []*connector.Listener{{Listener: ln, Protocol: stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frameLimits(), BrokerID: n.brokerID()}), Port: n.certs.portConfig(portStomp)}}
+	listeners := []*connector.Listener{stomp}
 	switch openwire, err := n.openwireListener(); {
 	case err != nil:
-		ln.Close()
+		stomp.Close()
 		return nil, err
 	case openwire != nil:
 		listeners = append(listeners, openwire)
@@ -396,4 +396,18 @@ func (l *leadership) runPeriodically(task string, round func() error) {
 			l.n.cfg.Logger.Warn("background task failed; retrying", "task", task, "error", err)
 		}
 	}
+}
+
+// stompListener opens the STOMP port.
+func (n *Node) stompListener(ctx context.Context) (*connector.Listener, error) {
+	origins, err := n.cfg.webSocketOrigins()
+	if err != nil {
+		return nil, err
+	}
+	ln, err := resolver.Listen(ctx, n.cfg.ListenStomp)
+	if err != nil {
+		return nil, err
+	}
+	p := stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frameLimits(), BrokerID: n.brokerID()})
+	return &connector.Listener{Listener: ln, Protocol: p, Port: n.certs.portConfig(portStomp), WebSocket: origins}, nil
 }

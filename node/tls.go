@@ -14,7 +14,6 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
 	"baton/node/auth/certs"
-	"baton/node/protocol/connector"
 	"baton/node/resolver"
 	"baton/repl/wire"
 )
@@ -122,7 +121,7 @@ func (c *certificates) portConfig(name string) *certs.Port {
 		if !c.cfg.allowsPlaintext(name) && c.cfg.Users == "" {
 			ask = certs.RequireClusterCert // without a users file, the certificate is the only authentication
 		}
-		httpHint = []byte(connector.HTTPRefusal)
+		httpHint = c.cfg.plaintextHTTPRefusal(name)
 		if name == portOpenwire {
 			break
 		}

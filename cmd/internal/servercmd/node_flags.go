@@ -47,6 +47,8 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 	})
 	cli.FlagSection(c, "Network flags", func() {
 		f.StringVar(&cfg.ListenStomp, "listen-stomp", "127.0.0.1:61613", "`address` for STOMP clients; open only on the leader")
+		f.BoolVar(&cfg.WebSocket, "websocket", false, "also accept STOMP over WebSocket on the STOMP port")
+		f.StringSliceVar(&cfg.WebSocketOrigins, "websocket-origins", nil, "`origins` of the web pages that may use WebSocket, such as https://shop.example.com or https://*.example.org, or * for all (default: no web page)")
 		f.StringVar(&cfg.ListenOpenwire, "listen-openwire", "", "`address` for OpenWire clients, or none; open only on the leader (default: three ports above --listen-stomp, if that port is free)")
 		f.StringVar(&cfg.ListenRepl, "listen-repl", "127.0.0.1:61619", "`address` for replication to followers")
 		f.StringVar(&cfg.ListenAdmin, "listen-admin", cli.DefaultAdminAddress, "`address` for the admin API and metrics")

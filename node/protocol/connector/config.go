@@ -12,6 +12,7 @@ import (
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/broker"
+	"baton/node/protocol/stompws"
 )
 
 // Limits are the resource limits for clients that an operator can configure. Sizes are in bytes.
@@ -39,6 +40,8 @@ type Listener struct {
 	net.Listener
 	Protocol
 	Port *certs.Port // TLS settings; nil disables TLS and rejects TLS clients
+	// WebSocket, if not nil, makes a STOMP listener also accept WebSocket clients with these origins.
+	WebSocket *stompws.Origins
 }
 
 // Config configures a [Server]. Broker is required. The zero value of any other field selects its

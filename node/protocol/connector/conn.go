@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -119,6 +118,9 @@ func (c *Conn) runConn() {
 	c.nc.SetReadDeadline(c.deadline)
 	go c.runWriter()
 	graceful := c.runHandler()
+	if c.webSocket != nil {
+		c.webSocket.Release()
+	}
 	c.leaving.Store(true)
 	c.recordClose()
 	if graceful {
@@ -212,6 +214,34 @@ func (c *Conn) CloseSocket() {
 // Read implements [io.Reader] for the protocol's decoder. It proposes the buffered operations
 // before it waits for more input.
 func (c *Conn) Read(p []byte) (int, error) {
+	switch {
+	case c.webSocket != nil:
+		return c.readWebSocket(p)
+	case c.receivedData:
+		return c.readSocket(p)
+	}
+	return c.detectTransport(p)
+}
+
+// detectTransport performs the first Read, and switches to WebSocket if the client requests it.
+func (c *Conn) detectTransport(p []byte) (int, error) {
+	n, err := readFirstBytes(rawStream{c}, p)
+	c.receivedData = n > 0
+	switch {
+	case n > 0 && c.listener.Port == nil && p[0] == certs.FirstByte:
+		c.s.cfg.Logger.Warn("TLS client rejected because TLS is not enabled", "remote", c.Host, "hint", "start the node with --tls")
+		return 0, ErrDisconnected
+	case !isHTTP(p[:n]):
+		return n, err
+	}
+	if err := c.upgradeToWebSocket(p[:n]); err != nil {
+		return 0, err
+	}
+	return c.readWebSocket(p)
+}
+
+// readSocket reads from the TCP or TLS stream, subject to backpressure and the read timeouts.
+func (c *Conn) readSocket(p []byte) (int, error) {
 	if err := c.prepareRead(); err != nil {
 		return 0, err
 	}
@@ -221,26 +251,8 @@ func (c *Conn) Read(p []byte) (int, error) {
 	if c.ReadTimeout > 0 {
 		c.nc.SetReadDeadline(time.Now().Add(c.ReadTimeout))
 	}
-	n, err := c.nc.Read(p)
-	if !c.receivedData && n > 0 {
-		c.receivedData = true
-		if c.listener.Port == nil && p[0] == certs.FirstByte {
-			c.s.cfg.Logger.Warn("TLS client rejected because TLS is not enabled", "remote", c.Host, "hint", "start the node with --tls")
-			return 0, ErrDisconnected
-		}
-		if httpRequestLine.Match(p[:n]) {
-			_, _ = io.WriteString(c.nc, HTTPRefusal) // the connection closes in any case
-			return 0, ErrDisconnected
-		}
-	}
-	return n, err
+	return c.nc.Read(p)
 }
-
-// HTTPRefusal is the response to an HTTP or WebSocket client on a messaging port.
-const HTTPRefusal = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" +
-	"Baton does not support WebSocket or HTTP on this port; use STOMP or OpenWire over TCP or TLS, or the admin port for the HTTP API\n"
-
-var httpRequestLine = regexp.MustCompile(`^[A-Z]+ \S+ HTTP/1\.[01]\r\n`)
 
 // prepareRead proposes the buffered operations, and blocks while the client has too much unread
 // output.

@@ -97,6 +97,9 @@ func (s *Server) Disconnect(number uint64, blockFor time.Duration) error {
 func (c *Conn) evict(reason string) {
 	if !c.evicted.Swap(true) {
 		c.Write(func(b []byte) []byte { return c.handler.AppendDisconnectError(b, reason) })
+		if c.webSocket != nil {
+			c.closeAfterFlush() // sends the close frame
+		}
 		time.AfterFunc(evictGrace, c.Abort)
 	}
 }

@@ -12,6 +12,12 @@
 // The reader flushes its operations before each read that could block. The frames of one network
 // read thus form one log batch, and no operation waits for further input.
 //
+// # WebSocket
+//
+// A connection that starts with an HTTP request can switch to WebSocket. The WebSocket parser sits
+// between the socket and the decoder, and the outbox wraps each frame when it is appended. All
+// timeouts and memory limits apply below that layer, so they are the same for both transports.
+//
 // # Automatic acknowledgement
 //
 // In auto mode, a message is acknowledged when it has been written to the socket. The kernel's

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"baton/node/broker"
+	"baton/node/protocol/stompws"
 	"baton/node/sleep"
 	"baton/store/record/reuse"
 )
@@ -17,6 +18,8 @@ type outbox struct {
 	needed    int64         // bytes that this outbox is waiting to reserve, or 0; guarded by budget.mu
 	wake      chan struct{} // wakes the writer; capacity 1
 	inherited atomic.Uint64 // number of deliveries that an earlier leader may also have made
+	// webSocket is nil unless the client uses WebSocket. The reader sets it under mu before the login.
+	webSocket *stompws.Conn
 
 	mu              sync.Mutex
 	drained         *sync.Cond  // signalled when output was written or the outbox was closed
@@ -101,12 +104,24 @@ func (o *outbox) updateBudget() {
 
 func (o *outbox) wakeWriter() { sleep.Wake(o.wake) }
 
-// Write appends output for the client by calling the encode function, which must not block. Write
-// is safe for concurrent use.
-func (o *outbox) Write(encode func([]byte) []byte) {
+// Write appends complete frames or a heartbeat by calling the encode function, which must not block.
+// The frames must not contain binary data if the listener accepts WebSocket. Write is safe for
+// concurrent use.
+func (o *outbox) Write(encode func([]byte) []byte) { o.appendOutput(encode, true) }
+
+// writeRaw appends bytes that are not part of the handler's protocol, such as an HTTP response.
+func (o *outbox) writeRaw(raw []byte) {
+	o.appendOutput(func(b []byte) []byte { return append(b, raw...) }, false)
+}
+
+func (o *outbox) appendOutput(encode func([]byte) []byte, isFrames bool) {
 	o.mu.Lock()
 	if !o.closed && !o.draining {
+		from := len(o.queued.bytes)
 		o.queued.bytes = encode(o.queued.bytes)
+		if o.webSocket != nil && isFrames {
+			o.queued.bytes = stompws.WrapFrames(o.queued.bytes, from)
+		}
 		o.updateBudget()
 	}
 	o.mu.Unlock()
@@ -153,6 +168,11 @@ func (o *outbox) Deliver(d broker.Delivery) {
 	}
 	var body DetachedBody
 	o.queued.bytes, body = c.Append(o.queued.bytes, &d)
+	if o.webSocket != nil {
+		var headerSize int
+		o.queued.bytes, headerSize = stompws.WrapFrame(o.queued.bytes, from, body.Bytes)
+		body.At += headerSize
+	}
 	o.queued.detached += len(body.Bytes)
 	o.messages++
 	if d.Inherited {
@@ -345,9 +365,13 @@ func (o *outbox) waitForDrain() {
 	}
 }
 
-// closeAfterFlush makes the writer exit after it has written the buffered output.
+// closeAfterFlush makes the writer exit after it has written the buffered output. For a WebSocket
+// client, it ends that output with a close frame.
 func (o *outbox) closeAfterFlush() {
 	o.mu.Lock()
+	if o.webSocket != nil && !o.closed && !o.draining {
+		o.queued.bytes = append(o.queued.bytes, o.webSocket.CloseFrame()...)
+	}
 	o.draining = true
 	o.mu.Unlock()
 	o.wakeWriter()

@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"net/http"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"baton/node/protocol/stompws"
 	"baton/node/sleep"
 )
 
@@ -44,7 +46,7 @@ type Server struct {
 	receipts     atomic.Uint64
 	errorsSent   atomic.Uint64
 	refused      atomic.Uint64
-	rejecting    atomic.Int64 // number of TLS rejections in progress
+	rejecting    atomic.Int64 // number of calls of rejectAfterHandshake in progress
 	panics       atomic.Uint64
 	firstReceipt sync.Once
 }
@@ -201,36 +203,51 @@ func (s *Server) evictUnauthenticated(host string) bool {
 	return true
 }
 
-// rejectConn sends the reason for a rejection and closes the connection. Without TLS it does not
-// block the accept loop, because the send buffer of a new socket has space for the frame.
+// rejectConn sends the reason for a rejection and closes the connection. It does not block the
+// accept loop, because the send buffer of a new socket has space for the frame.
 //
-// With TLS, the handshake runs on a new goroutine and must finish within one second. Beyond
-// maxRejecting concurrent handshakes, connections are closed without a reason.
+// With TLS or WebSocket, the response depends on the client's first bytes, so a new goroutine sends
+// it. Beyond maxRejecting such goroutines, TLS connections are closed without a reason.
 func (s *Server) rejectConn(l *Listener, nc net.Conn, reason string) {
-	text := l.RejectionFrame(reason)
+	if l.Port != nil || l.WebSocket != nil {
+		if s.rejecting.Add(1) <= maxRejecting {
+			go func() {
+				defer s.rejecting.Add(-1)
+				rejectAfterHandshake(l, nc, reason)
+			}()
+			return
+		}
+		s.rejecting.Add(-1)
+	}
 	if l.Port == nil {
 		nc.SetWriteDeadline(time.Now().Add(time.Second))
-		nc.Write(text)
-		nc.Close()
-		return
+		nc.Write(l.RejectionFrame(reason))
 	}
-	if s.rejecting.Add(1) > maxRejecting {
-		s.rejecting.Add(-1)
-		nc.Close()
-		return
-	}
-	go func() { // the socket deadline ends this goroutine
-		defer s.rejecting.Add(-1)
-		defer nc.Close()
-		nc.SetDeadline(time.Now().Add(time.Second))
-		c := l.Port.Conn(nc)
-		if _, err := c.Write(text); err == nil && c.CloseWrite() == nil {
-			io.CopyN(io.Discard, c, 4<<10)
-		}
-	}()
+	nc.Close()
 }
 
-// maxRejecting bounds the concurrent TLS handshakes with rejected clients.
+// rejectAfterHandshake sends the reason in the client's protocol, and closes the connection within
+// two seconds.
+func rejectAfterHandshake(l *Listener, nc net.Conn, reason string) {
+	defer nc.Close()
+	nc.SetDeadline(time.Now().Add(time.Second))
+	stream, response := nc, l.RejectionFrame(reason)
+	if l.Port != nil {
+		stream = l.Port.Conn(nc)
+	}
+	if l.WebSocket != nil {
+		first := make([]byte, len(handshakePrefix))
+		if n, _ := readFirstBytes(stream, first); isHTTP(first[:n]) { // a silent client gets the frame
+			response = (&stompws.Refusal{Status: http.StatusServiceUnavailable, Reason: reason}).Response()
+		}
+		nc.SetDeadline(time.Now().Add(time.Second))
+	}
+	if _, err := stream.Write(response); err == nil && closeWrite(stream) == nil {
+		io.CopyN(io.Discard, stream, 4<<10)
+	}
+}
+
+// maxRejecting bounds the concurrent handshakes with rejected clients.
 const maxRejecting = 64
 
 func (s *Server) isClosed() bool {

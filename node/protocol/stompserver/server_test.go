@@ -7,14 +7,16 @@ import (
 	"baton/node/protocol/connector"
 	"baton/node/protocol/stomp"
 	"baton/node/protocol/stompserver"
+	"baton/node/protocol/stompws"
 )
 
 // config holds the settings that tests can change.
 type config struct {
 	connector.Config
-	Listener net.Listener
-	Port     *certs.Port
-	Limits   stomp.Limits
+	Listener  net.Listener
+	Port      *certs.Port
+	Limits    stomp.Limits
+	WebSocket *stompws.Origins
 
 	HeartBeatGrace float64
 }
@@ -22,5 +24,5 @@ type config struct {
 func newServer(c config) (*connector.Server, error) {
 	p := stompserver.New(stompserver.Config{Limits: c.Limits, HeartBeatGrace: c.HeartBeatGrace})
 	c.BodyMax = int64(c.Limits.Body)
-	return connector.New(c.Config, &connector.Listener{Listener: c.Listener, Protocol: p, Port: c.Port})
+	return connector.New(c.Config, &connector.Listener{Listener: c.Listener, Protocol: p, Port: c.Port, WebSocket: c.WebSocket})
 }

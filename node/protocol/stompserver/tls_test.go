@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -201,15 +200,4 @@ func TestMutualTLSAuthentication(t *testing.T) {
 
 	require.Contains(t, try(certstest.Keys(t, prod, certs.User, "eve")).want("ERROR").Get("message"), "authentication failed")
 	require.Contains(t, try(certstest.Keys(t, prod, certs.Node, "n2")).want("ERROR").Get("message"), "authentication failed", "a node is no user")
-}
-
-func TestWebSocketClientGetsHTTPError(t *testing.T) {
-	_, address := startServer(t, brokertest.NewLog())
-	r, err := http.Get("http://" + address + "/stomp")
-	require.NoError(t, err)
-	defer r.Body.Close()
-	body, err := io.ReadAll(r.Body)
-	require.NoError(t, err)
-	require.Equal(t, http.StatusBadRequest, r.StatusCode)
-	require.Contains(t, string(body), "does not support WebSocket")
 }

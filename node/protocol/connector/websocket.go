@@ -1,0 +1,89 @@
+package connector
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"baton/node/protocol/stompws"
+)
+
+// NoWebSocketReason is the error for an HTTP client of a listener that does not accept WebSocket.
+const NoWebSocketReason = "WebSocket is not enabled on this port; to use STOMP over WebSocket, set websocket: true (or --websocket) " +
+	"on every node and connect to the STOMP port; the admin port serves the HTTP API"
+
+// handshakePrefix starts every WebSocket handshake, and no STOMP or OpenWire connection.
+const handshakePrefix = "GET "
+
+var httpRequestLine = regexp.MustCompile(`^[A-Z]+ \S+ HTTP/1\.[01]\r\n`)
+
+func isHTTP(first []byte) bool {
+	return bytes.HasPrefix(first, []byte(handshakePrefix)) || httpRequestLine.Match(first)
+}
+
+// readFirstBytes reads enough of a new connection to decide [isHTTP].
+func readFirstBytes(r io.Reader, p []byte) (n int, err error) {
+	for err == nil && n < min(len(p), len(handshakePrefix)) && strings.HasPrefix(handshakePrefix, string(p[:n])) {
+		var more int
+		more, err = r.Read(p[n:])
+		n += more
+	}
+	return n, err
+}
+
+// upgradeToWebSocket performs the WebSocket handshake that starts with the given bytes. If it
+// rejects the request, it queues an HTTP error and returns ErrDisconnected.
+func (c *Conn) upgradeToWebSocket(first []byte) error {
+	var ws *stompws.Conn
+	var err error = &stompws.Refusal{Status: http.StatusBadRequest, Reason: NoWebSocketReason}
+	if origins := c.listener.WebSocket; origins != nil {
+		ws, err = stompws.Accept(io.MultiReader(bytes.NewReader(slices.Clone(first)), rawStream{c}), rawStream{c}, *origins)
+	}
+	if no, ok := errors.AsType[*stompws.Refusal](err); ok {
+		c.s.cfg.Logger.Warn("HTTP or WebSocket request rejected", "remote", c.Host, "reason", no.Reason)
+		c.writeRaw(no.Response())
+		return ErrDisconnected
+	}
+	c.outbox.mu.Lock()
+	defer c.outbox.mu.Unlock()
+	c.webSocket = ws
+	return err
+}
+
+// readWebSocket reads the payload of WebSocket messages. As in ActiveMQ, a close frame ends the
+// connection gracefully.
+func (c *Conn) readWebSocket(p []byte) (int, error) {
+	n, err := c.webSocket.Read(p)
+	if errors.Is(err, stompws.ErrClosed) {
+		err = ErrDisconnected
+	}
+	return n, err
+}
+
+// rawStream is the connection below the WebSocket layer. Only the connection's reader uses it.
+type rawStream struct{ c *Conn }
+
+func (s rawStream) Read(p []byte) (int, error) { return s.c.readSocket(p) }
+
+// Write queues the handshake response or a pong. A client that has not logged in cannot use the
+// shared output memory by sending pings and not reading the pongs.
+func (s rawStream) Write(b []byte) (int, error) {
+	defer s.c.exitOnPanic()
+	if _, unread := s.c.outputStats(); s.c.info.Load() == nil && unread+len(b) > unchargedOutput {
+		return 0, errSlow
+	}
+	s.c.writeRaw(b)
+	return len(b), nil
+}
+
+// describeProtocol returns the protocol and, for a WebSocket client, the transport.
+func (c *Conn) describeProtocol() string {
+	if c.webSocket != nil {
+		return c.handler.Protocol() + " over WebSocket"
+	}
+	return c.handler.Protocol()
+}

@@ -1,0 +1,286 @@
+package stompserver_test
+
+import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coder/websocket"
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/clocktest"
+	"baton/node/auth"
+	"baton/node/auth/certs"
+	"baton/node/auth/certs/certstest"
+	"baton/node/broker/brokertest"
+	"baton/node/protocol/stompws"
+)
+
+func TestWebSocketIsDisabledByDefault(t *testing.T) {
+	_, address := startServer(t, brokertest.NewLog())
+	c := dialRaw(t, address)
+	c.raw(handshake())
+	response, body := c.readHTTP(false)
+	require.Equal(t, http.StatusBadRequest, response.StatusCode)
+	require.Contains(t, body, "set websocket: true")
+}
+
+func TestWebSocketHandshake(t *testing.T) {
+	var log lockedBuffer
+	origins, err := stompws.ParseOrigins([]string{"https://shop.example.com"})
+	require.NoError(t, err)
+	_, address := startServer(t, brokertest.NewLog(), func(c *config) {
+		c.WebSocket, c.Logger = &origins, slog.New(slog.NewTextHandler(&log, nil))
+	})
+	const offer = "Sec-WebSocket-Protocol: "
+	for name, x := range map[string]struct {
+		request           string
+		status            int
+		subprotocol, body string
+	}{
+		"no subprotocol":      {handshake(), 101, "", ""},
+		"all subprotocols":    {handshake(offer + "v10.stomp, v12.stomp, v11.stomp, stomp"), 101, "v12.stomp", ""},
+		"old subprotocols":    {handshake(offer + "v10.stomp,v11.stomp"), 101, "v11.stomp", ""},
+		"generic subprotocol": {handshake(offer + "stomp"), 101, "stomp", ""},
+		"allowed origin":      {handshake("Origin: https://shop.example.com"), 101, "", ""},
+		"other origin":        {handshake("Origin: https://evil.test"), 403, "", `"https://evil.test" is not allowed; to allow it, add it to the setting websocket-origins`},
+		"DNS rebinding":       {handshake("Origin: http://broker"), 403, "", "websocket-origins"},
+		"two origins":         {handshake("Origin: https://shop.example.com", "Origin: https://evil.test"), 403, "", "websocket-origins"},
+		"no upgrade":          {"GET / HTTP/1.1\r\nHost: broker\r\n\r\n", 400, "", "no Upgrade header"},
+		"POST":                {strings.Replace(handshake(), "GET", "POST", 1), 405, "", "not GET"},
+		"old version":         {strings.Replace(handshake(), ": 13", ": 8", 1), 400, "", "only 13"},
+		"malformed":           {"GET \x00\r\n\r\n", 400, "", "not a valid HTTP request"},
+		"too large":           {handshake("Cookie: " + strings.Repeat("x", 100<<10)), 431, "", "larger than"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := dialRaw(t, address)
+			c.raw(x.request)
+			response, body := c.readHTTP(false)
+			require.Equal(t, x.status, response.StatusCode)
+			require.Equal(t, x.subprotocol, response.Header.Get("Sec-WebSocket-Protocol"))
+			require.Contains(t, body, x.body)
+		})
+	}
+	require.Regexp(t, `evil\.test.*websocket-origins`, log.String())
+}
+
+func TestWebSocketSendsOneFramePerMessage(t *testing.T) {
+	s, address := startServer(t, brokertest.NewLog(), enableWebSocket)
+	tcp, c := dial(t, address, "1.2"), upgrade(dialRaw(t, address))
+	c.connect("1.2")
+	list := s.Connections("")
+	require.Equal(t, []string{"STOMP 1.2", "STOMP 1.2 over WebSocket"}, []string{list[0].Protocol, list[1].Protocol})
+
+	c.raw(strings.Repeat("SEND\ndestination:/queue/other\nreceipt:r\n\nx\x00", 20))
+	for range 20 {
+		require.Equal(t, "RECEIPT\nreceipt-id:r\n\n\x00", c.wantMessage(websocket.MessageText))
+	}
+
+	large := strings.Repeat("é", 1<<20)
+	bodies := []string{"", "a\x00\nb\x00\n", "\xff", large, large + "\xff", large[:20<<10], large[:40<<10]}
+	for _, body := range bodies {
+		tcp.send("q", body, fmt.Sprint("content-length:", len(body)), "receipt:r")
+		tcp.wantReceipt("r")
+	}
+	c.frame("SUBSCRIBE", "destination:/queue/q", "id:1")
+	for _, body := range bodies {
+		kind := websocket.MessageText
+		if strings.HasSuffix(body, "\xff") {
+			kind = websocket.MessageBinary
+		}
+		head, rest, _ := strings.Cut(c.wantMessage(kind), "\n\n")
+		require.True(t, strings.HasPrefix(head, "MESSAGE\n"), head)
+		require.True(t, rest == body+"\x00", "body of %d bytes", len(body))
+	}
+}
+
+func TestWebSocketAcceptsSplitInput(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, l := serveOnPipes(t, enableWebSocket)
+		c := l.dial(t)
+		input := handshake() + clientFrame(0x01, "CONN") + clientFrame(0x89, "ping") + clientFrame(0x80, "ECT\n") + clientFrame(0x81, "") +
+			clientFrame(0x82, "\n\x00DISCONNECT\nrec") + clientFrame(0x81, "eipt:bye\n\n\x00")
+		for i := range len(input) {
+			c.raw(input[i : i+1])
+		}
+		_, output := c.readHTTP(true)
+		require.True(t, strings.HasPrefix(output, "\x8a\x04ping\x81"), "%q", output)
+		require.True(t, strings.HasSuffix(output, "RECEIPT\nreceipt-id:bye\n\n\x00\x88\x02\x03\xe8"), "%q", output)
+	})
+}
+
+func TestWebSocketProtocolErrors(t *testing.T) {
+	s, address := startServer(t, brokertest.NewLog(), enableWebSocket)
+	for name, frame := range map[string]string{
+		"unmasked":           "\x81\x01x",
+		"reserved bit":       clientFrame(0xc1, "x"),
+		"unknown opcode":     clientFrame(0x83, "x"),
+		"stray continuation": clientFrame(0x80, "x"),
+		"fragmented ping":    clientFrame(0x09, "x"),
+		"negative length":    "\x82\xff\xff\xff\xff\xff\xff\xff\xff\xffmask",
+	} {
+		c := dialRaw(t, address)
+		c.raw(handshake() + frame)
+		_, output := c.readHTTP(true)
+		require.Equal(t, "\x88\x03\xea", output[:1]+output[2:4], "%s: want a close frame with status 1002", name)
+	}
+	require.Zero(t, s.Stats().Panics)
+}
+
+func TestWebSocketClose(t *testing.T) {
+	s, address := startServer(t, brokertest.NewLog(), enableWebSocket, func(c *config) { c.Limits.Body = 1 << 20 })
+	connect := func(t *testing.T) webSocketClient {
+		c := upgrade(dialRaw(t, address))
+		c.connect("1.2")
+		return c
+	}
+	t.Run("by an operator", func(t *testing.T) {
+		c := connect(t)
+		require.NoError(t, s.Disconnect(s.Connections("")[0].ID, 0))
+		c.wantError("disconnected by an operator")
+		c.wantCloseStatus(websocket.StatusNormalClosure)
+	})
+	t.Run("after a message that is too large", func(t *testing.T) {
+		c := connect(t)
+		c.send("q", strings.Repeat("x", 2<<20))
+		c.wantError("maximum body size")
+		c.wantCloseStatus(websocket.StatusNormalClosure)
+		require.Zero(t, s.Stats().BodyBytes)
+	})
+	t.Run("by the client", func(t *testing.T) {
+		c := connect(t)
+		c.publish("q", "unacknowledged")
+		c.frame("SUBSCRIBE", "destination:/queue/q", "id:1", "ack:client")
+		c.wantBodies("unacknowledged")
+		c.send("q", "last")
+		require.NoError(t, c.ws.Close(websocket.StatusGoingAway, ""))
+		next := connect(t)
+		next.frame("SUBSCRIBE", "destination:/queue/q", "id:1")
+		require.ElementsMatch(t, []string{"unacknowledged", "last"}, []string{string(next.want("MESSAGE").Body), string(next.want("MESSAGE").Body)})
+	})
+	t.Run("at the end of the leadership", func(t *testing.T) {
+		c := connect(t)
+		s.Abort("test")
+		c.wantCloseStatus(-1)
+	})
+}
+
+func TestWebSocketAuthentication(t *testing.T) {
+	prod := certstest.Authority(t, "prod", time.Now())
+	n1, ann := certstest.Keys(t, prod, certs.Node, "n1"), certstest.Keys(t, prod, certs.User, "ann")
+	u := newUsers(t, auth.Entry{Name: "ann", Send: []string{"/queue/q"}}, auth.Entry{Name: "bob"})
+	_, address := startServer(t, brokertest.NewLog(), u.serve, enableWebSocket, func(c *config) {
+		c.Port = &certs.Port{TLS: n1.ServerConfig(certs.OptionalCert), Cluster: "prod"}
+	})
+	open := func() webSocketClient { return upgrade(dialTLS(t, address, ann.NodeClientConfig("n1"))) }
+
+	byCertificate := open()
+	byCertificate.connect("1.2")
+	byCertificate.publish("q", "hello")
+
+	byPassword := open()
+	byPassword.connect("1.2", "login:bob", "passcode:"+u.passcode)
+	byPassword.send("q", "x")
+	byPassword.wantError("bob may not send")
+
+	rejected := open()
+	rejected.frame("CONNECT", "login:bob", "passcode:wrong")
+	rejected.wantError("authentication failed")
+	rejected.wantCloseStatus(websocket.StatusNormalClosure)
+}
+
+func TestWebSocketConnectionLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, l := serveOnPipes(t, enableWebSocket, func(c *config) { c.MaxConnections = 1 })
+		upgrade(l.dial(t)).connect("1.2")
+		c := l.dial(t)
+		c.raw("GET ")
+		response, body := c.readHTTP(false)
+		require.Equal(t, http.StatusServiceUnavailable, response.StatusCode)
+		require.Contains(t, body, "too many connections")
+		l.dial(t).wantError("too many connections")
+	})
+}
+
+func TestWebSocketConnectTimeout(t *testing.T) {
+	for name, x := range map[string]struct{ first, repeated string }{
+		"slow handshake": {"GET / HTTP/1.1\r\n", "X: y\r\n"},
+		"only pongs":     {handshake(), clientFrame(0x8a, "")},
+		"only fragments": {handshake() + clientFrame(0x01, ""), clientFrame(0x00, "")},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, l := serveOnPipes(t, enableWebSocket, func(c *config) { c.ConnectTimeout = 5500 * time.Millisecond })
+			c := l.dial(t)
+			c.raw(x.first)
+			for range 5 {
+				clocktest.Advance(time.Second)
+				c.raw(x.repeated)
+			}
+			clocktest.Advance(time.Second)
+			require.Zero(t, s.Stats().Connections, name)
+		})
+	}
+}
+
+func TestWebSocketPingsBeforeLoginUseNoOutputMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, l := serveOnPipes(t, enableWebSocket)
+		c := l.dial(t)
+		require.Error(t, c.WriteRaw(handshake()+strings.Repeat(clientFrame(0x89, strings.Repeat("x", 125)), 1000)))
+		synctest.Wait()
+		require.Zero(t, s.Stats().Connections)
+	})
+}
+
+func TestWebSocketHeartbeats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, l := serveOnPipes(t, enableWebSocket)
+		c := upgrade(l.dial(t))
+		c.connect("1.2", "heart-beat:1000,1000")
+		for range 10 {
+			require.Equal(t, "\n", c.wantMessage(websocket.MessageText))
+			c.raw("\n")
+		}
+		clocktest.Advance(3 * time.Second)
+		require.Zero(t, s.Stats().Connections)
+	})
+}
+
+// The server polls the socket once a second while it reads a large body. That must not interrupt
+// the WebSocket parser.
+func TestWebSocketSlowLargeMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, l := serveOnPipes(t, enableWebSocket)
+		c := upgrade(l.dial(t))
+		c.connect("1.2")
+		half := strings.Repeat("x", 100<<10)
+		c.raw(fmt.Sprintf("SEND\ndestination:/queue/q\nreceipt:r\ncontent-length:%d\n\n%s", 2*len(half), half))
+		clocktest.Advance(10 * time.Second)
+		require.Positive(t, s.Stats().BodyBytes)
+		c.raw(half + "\x00")
+		c.wantReceipt("r")
+	})
+}
+
+func TestWebSocketSlowReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, l := serveOnPipes(t, enableWebSocket, func(c *config) { c.WriteTimeout = 30 * time.Second })
+		c := upgrade(l.dial(t))
+		c.connect("1.2")
+		c.publish("q", "unread")
+		c.frame("SUBSCRIBE", "destination:/queue/q", "id:1")
+		clocktest.Advance(29 * time.Second)
+		require.Equal(t, 1, s.Stats().Connections)
+		clocktest.Advance(3 * time.Second)
+		require.Zero(t, s.Stats().Connections)
+
+		next := upgrade(l.dial(t))
+		next.connect("1.2")
+		next.frame("SUBSCRIBE", "destination:/queue/q", "id:1")
+		next.wantBodies("unread")
+	})
+}
