@@ -65,7 +65,7 @@ type clientRow struct {
 // printClients prints a table of connections and explains their risks. It quotes client-supplied text.
 func printClients(out io.Writer, list []adminapi.Connection) error {
 	w := cli.NewTable(out)
-	fmt.Fprintln(w, "ID\tADDRESS\tCLIENT\tUNACKED\tOLDEST\tRECEIVES/S\tSENDS/S\tCONNECTED\tCONSUMES\tRISKS")
+	fmt.Fprintln(w, "ID\tADDRESS\tCLIENT\tPROTOCOL\tUNACKED\tOLDEST\tRECEIVES/S\tSENDS/S\tCONNECTED\tCONSUMES\tRISKS")
 	quoted := func(s string) string {
 		if s == "" {
 			return "-"
@@ -83,7 +83,7 @@ func printClients(out io.Writer, list []adminapi.Connection) error {
 		if c.Unacked > 0 {
 			oldest = (time.Duration(c.UnackedMS) * time.Millisecond).Round(time.Second).String()
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%s\t%.0f\t%.0f\t%s\t%s\t%s\n", c.ID, c.Address, quoted(c.DisplayName()), c.Unacked, oldest,
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%d\t%s\t%.0f\t%.0f\t%s\t%s\t%s\n", c.ID, c.Address, quoted(c.DisplayName()), c.Protocol, c.Unacked, oldest,
 			c.OutRate, c.InRate, time.Since(c.Since).Round(time.Second), consumes, cmp.Or(strings.Join(c.RiskCodes(), ","), "-"))
 	}
 	if err := w.Flush(); err != nil {
