@@ -154,6 +154,9 @@ func Open(cfg Config) (*Cluster, error) {
 		c.Close()
 		return nil, err
 	}
+	if cfg.BrowserExample != nil {
+		go c.serveBrowserExample()
+	}
 	return c, nil
 }
 
@@ -253,6 +256,9 @@ func (c *Cluster) nodeArgs(t *topology, m *member) []string {
 	}
 	if !c.cfg.Direct {
 		args = append(args, "--disk-drill", c.diskFaultFile(m.name))
+	}
+	if c.cfg.BrowserExample != nil {
+		args = append(args, "--websocket", "--websocket-origins", localOrigins)
 	}
 	if len(via) > 0 {
 		args = append(args, "--repl-via", strings.Join(via, ","))

@@ -58,6 +58,7 @@ type Config struct {
 	ElectionTimeout  time.Duration // election timeout of the nodes; 0 uses their default
 	ZKSessionTimeout time.Duration // ZooKeeper session timeout of the nodes; 0 uses their default
 	ClientProxies    bool          // proxy each STOMP listener, to allow client network faults
+	BrowserExample   []byte        // web page to serve at BasePort+2; if not nil, the nodes accept WebSocket from local pages
 	NodeArgs         []string      // extra node arguments; {node} expands to the node name
 	Admin            *http.Client  // HTTP client for the admin API, if that requires authentication
 	Policies         string        // destination policies in YAML, passed to each node with --config

@@ -12,6 +12,11 @@ import (
 //go:embed *.md */*.md
 var files embed.FS
 
+// BrowserExample is the web page that the demo serves. It must not be modified.
+//
+//go:embed examples/browser/index.html
+var BrowserExample []byte
+
 // Page is one page of the manual.
 type Page struct {
 	Topic string // file name without ".md"; a README uses its directory name, and the top one is "manual"

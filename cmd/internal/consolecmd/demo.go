@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"baton/cmd/baton/docs"
 	"baton/cmd/internal/cli"
 	"baton/demo"
 	"baton/demo/cluster"
@@ -57,6 +58,9 @@ func DemoCommand() *cobra.Command {
 		Long: `Start ZooKeeper, three nodes, and producers and consumers that track every
 message. The console shows the cluster and lets you kill, pause, isolate and
 restart nodes.
+
+The STOMP ports also accept WebSocket connections from pages on localhost. Open
+http://127.0.0.1:61612/ (--base-port plus 2) for an example that runs in a browser.
 
 With --headless, the demo needs no terminal. It injects the faults in --fault and
 prints a report. The exit code is 0 only if no confirmed message was lost.
@@ -172,7 +176,7 @@ func (f *demoFlags) validate(fs *pflag.FlagSet) error {
 	if _, err := quorum.Parse(f.cluster.Sync); err != nil {
 		return cli.UsageError("--sync: %w", err)
 	}
-	f.cluster.Policies = fault.SmallPolicy
+	f.cluster.Policies, f.cluster.BrowserExample = fault.SmallPolicy, docs.BrowserExample
 	f.cluster.NodeArgs, f.cluster.LogFileMax = storageArgs(f.storeLimit), demoLogFileMax
 	f.cluster.NextPorts = !fs.Changed("base-port")
 	if f.headless {
@@ -186,6 +190,10 @@ func (f *demoFlags) warnPortChange(w io.Writer, c *cluster.Cluster) {
 	if base := c.BasePort(); base != f.cluster.BasePort {
 		fmt.Fprintf(w, "the ports from %d are in use; this demo starts at port %d (use --base-port %d with baton chaos)\n", f.cluster.BasePort, base, base)
 	}
+}
+
+func browserExampleHint(c *cluster.Cluster) string {
+	return "browser example: open " + c.BrowserExampleURL()
 }
 
 // prepareLesson finds the lesson, if one was named, and configures the cluster and the workload for
@@ -228,6 +236,7 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 	cfg.Watch = func(c *cluster.Cluster) (func(), error) {
 		launched = true
 		f.warnPortChange(cmd.ErrOrStderr(), c)
+		cfg.Progress(browserExampleHint(c))
 		return watchHeadless(c, rec, nil, printWarning(cmd), &failovers)
 	}
 	r, err := demo.Headless(cmd.Context(), cfg)
@@ -323,6 +332,10 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	if err == nil {
 		notices := tui.NewNotices()
 		warn := consoleWarning(src, notices)
+		if f.lesson == "" {
+			src.AddEvent(data.KindConsole, "", browserExampleHint(c))
+			notices.Post(tui.Notice{Text: browserExampleHint(c)})
+		}
 		if rec, err = f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, warn); err == nil {
 			stopControl := serveControl(c, src, logger, warn)
 			cfg := tui.Config{Source: withRecording(src, rec), Cluster: "demo", Launched: true, CLI: demoCLISettings(c), Theme: theme, NoMouse: f.console.noMouse,
