@@ -63,7 +63,7 @@ func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error
 		}
 	}
 	for _, name := range selected {
-		if !isPattern(name) || isWildcardQueue(name) {
+		if first, _, _ := strings.Cut(name, "."); !isPattern(first) { // such a pattern can be the name of a wildcard queue
 			c.queues = append(c.queues, name)
 		}
 	}
@@ -75,7 +75,8 @@ func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error
 	return c, err
 }
 
-// isWildcardQueue reports whether name is a pattern for the virtual topics of one consumer group.
+// isWildcardQueue reports whether name is a pattern for the default virtual topics of one consumer
+// group.
 func isWildcardQueue(name string) bool {
 	topic := destination.VirtualTopic(name)
 	return isPattern(topic) && !isPattern(strings.TrimSuffix(name, topic))
@@ -145,7 +146,7 @@ func (s *OpenWireSource) findWildcardQueues(ctx context.Context) []string {
 	}
 	defer in.client.Close()
 	c, _ := in.listDestinations(ctx)
-	return slices.DeleteFunc(c.queues, func(name string) bool { return !isWildcardQueue(name) })
+	return slices.DeleteFunc(c.queues, func(name string) bool { return !isPattern(name) })
 }
 
 // activeMQBacklog counts the remaining messages by browsing each queue. If no pattern is selected,
@@ -173,11 +174,15 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 // uncountableBacklogs lists the durable subscriptions and wildcard queues that may hold messages to
 // migrate, but whose backlog ActiveMQ does not report.
 func uncountableBacklogs(c catalog, selected []string) (left []adminapi.Backlog) {
-	if len(c.topics) > 0 && slices.Contains(selected, ">") {
+	all := slices.Contains(selected, ">")
+	if len(c.topics) > 0 && all {
 		left = append(left, adminapi.Backlog{Place: "durable subscriptions to " + summarizeNames(c.topics), Unknown: true,
-			Reason: "ActiveMQ does not report their backlog; let the subscribers consume it, or name the queues to migrate"})
+			Reason: "ActiveMQ does not report their backlog; let the subscribers consume it"})
 	}
-	virtual := slices.DeleteFunc(slices.Clone(c.topics), func(name string) bool { return !strings.HasPrefix(name, "VirtualTopic.") })
+	virtual := slices.DeleteFunc(slices.Clone(c.topics), func(topic string) bool {
+		isConsumerQueue := func(queue string) bool { return strings.HasSuffix(queue, "."+topic) }
+		return !strings.HasPrefix(topic, "VirtualTopic.") && !(all && slices.ContainsFunc(c.queues, isConsumerQueue))
+	})
 	if !c.complete && len(virtual) > 0 && slices.ContainsFunc(selected, coversConsumerGroups) {
 		left = append(left, adminapi.Backlog{Place: "queues of wildcard consumers of " + summarizeNames(virtual), Unknown: true,
 			Reason: "ActiveMQ lists them only with its statisticsBrokerPlugin; pass the exact pattern that each consumer subscribes to, such as 'Consumer.A.VirtualTopic.>'"})

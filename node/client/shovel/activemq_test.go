@@ -17,6 +17,9 @@ func TestTargetQueue(t *testing.T) {
 		{"Consumer.A.VirtualTopic.orders.>", "VirtualTopic.other", ""},
 		{"Consumer.A.VirtualTopic.orders.>", "", ""},
 		{"Consumer.*.VirtualTopic.>", "VirtualTopic.orders", ""},
+		{"P.g.vt.>", "vt.a.b", "P.g.vt.a.b"},
+		{"P.vt.vt.*", "vt.a", "P.vt.vt.a"},
+		{"P.g.>", "vt.a", "P.g.vt.a"},
 	} {
 		queue, ok := targetQueue(&openwire.MessageDispatch{Destination: queueNamed(x.queue), Message: &openwire.Message{OriginalDestination: topicNamed(x.topic)}})
 		if require.Equal(t, x.want != "", ok, x); ok {
@@ -39,6 +42,8 @@ func TestUncountableBacklogs(t *testing.T) {
 		{catalog{topics: virtual}, "Consumer.>", 1},
 		{catalog{topics: virtual}, "Consumer.A.VirtualTopic.>", 0},
 		{catalog{topics: virtual}, "orders.>", 0},
+		{catalog{topics: []string{"vt.a"}, queues: []string{"P.g.vt.a"}}, ">", 2},
+		{catalog{topics: []string{"new"}, queues: []string{"orders.new"}}, "orders.>", 0},
 	} {
 		require.Len(t, uncountableBacklogs(x.catalog, []string{x.selected}), x.places, x)
 	}

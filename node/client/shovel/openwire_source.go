@@ -149,10 +149,27 @@ func isPattern(name string) bool {
 // receives it. The result is false if there is no such queue.
 func targetQueue(d *openwire.MessageDispatch) (string, bool) {
 	queue, origin := d.Destination.PhysicalName, d.Message.OriginalDestination
-	if topic := destination.VirtualTopic(queue); isPattern(topic) && origin.Kind == openwire.ActiveMQTopic && destination.Matches(topic, origin.PhysicalName) {
-		queue = strings.TrimSuffix(queue, topic) + origin.PhysicalName
+	if isPattern(queue) && origin.Kind == openwire.ActiveMQTopic && origin.PhysicalName != "" {
+		queue = substituteTopic(queue, origin.PhysicalName)
 	}
 	return queue, !isPattern(queue)
+}
+
+// substituteTopic replaces the topic pattern at the end of a wildcard queue's name with the topic.
+// The consumer prefix is configurable and unknown, so the topic pattern is the longest suffix that
+// matches the topic. The name is returned unchanged if there is no such suffix.
+func substituteTopic(queue, topic string) string {
+	levels := strings.Split(queue, ".")
+	root, _, _ := strings.Cut(topic, ".")
+	for i := 1; i < len(levels); i++ {
+		if isPattern(levels[i]) && slices.Contains(levels[:i], root) { // the name selects other topics below root
+			break
+		}
+		if destination.Matches(strings.Join(levels[i:], "."), topic) {
+			return strings.Join(levels[:i], ".") + "." + topic
+		}
+	}
+	return queue
 }
 
 func (c *sourceConn) newCopy(d *openwire.MessageDispatch, queue string) OpenWireCopy {
