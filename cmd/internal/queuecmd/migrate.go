@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/client"
 	"baton/node/client/shovel"
@@ -32,12 +33,15 @@ failure, and you can run it again after it was stopped or killed. Baton discards
 its --dedup-window. ActiveMQ detects a duplicate only while the first copy is still in the queue.
 
 At the end, the command reports the messages that are left at the source and exits with 1 if there are any.
-Examples are scheduled messages, messages in a paused queue, and messages that another consumer holds.`
+Examples are scheduled messages, messages in a paused queue, and messages that another consumer holds.
+ActiveMQ does not report the backlog of durable subscriptions and wildcard consumers. If it has topics, the
+command therefore exits with 1, unless you name the queues or pass --allow-uncounted.`
 
 func migrateCommand() *cobra.Command {
 	var from, to migrateEndpoint
 	var t cli.TLSFlags
 	var timeout time.Duration
+	var allowUncounted bool
 	opts := shovel.Options{CheckOnCancel: true}
 	c := &cobra.Command{
 		Use:   "migrate [QUEUE...]",
@@ -81,10 +85,17 @@ func migrateCommand() *cobra.Command {
 			if err == nil {
 				result, err = runShovel(cmd, source, target, opts, "moved", nil)
 			}
+			if allowUncounted {
+				result.Backlog = excludeUncounted(result.Backlog)
+			}
 			if err == nil && len(result.Backlog.Left) == 0 {
 				warnOfEmptyQueues(newWarningPrinter(cmd), queues, result)
 			}
-			return printMigration(cmd, result, shovelOutcome(cmd, result.Backlog, err))
+			outcome := shovelOutcome(cmd, result.Backlog, err)
+			if err == nil && slices.ContainsFunc(result.Backlog.Left, isUncounted) {
+				outcome = fmt.Errorf("%w\nIf the broker's console shows no such backlog, pass --allow-uncounted", outcome)
+			}
+			return printMigration(cmd, result, outcome)
 		},
 	}
 	from.addFlags(c, "from", "source")
@@ -95,7 +106,21 @@ func migrateCommand() *cobra.Command {
 	cli.AddConfirmFlags(c)
 	c.Flags().DurationVar(&opts.Idle, "idle", 5*time.Second, "stop when no message arrives for this long; 0 means never")
 	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to wait for a broker to accept the connection")
+	c.Flags().BoolVar(&allowUncounted, "allow-uncounted", false, "only warn of backlogs that ActiveMQ does not report, such as those of durable subscriptions")
 	return c
+}
+
+func isUncounted(b adminapi.Backlog) bool { return b.Unknown }
+
+// excludeUncounted turns the backlogs of unknown size into warnings.
+func excludeUncounted(backlog shovel.Backlog) shovel.Backlog {
+	for _, b := range backlog.Left {
+		if isUncounted(b) {
+			backlog.Unchecked = append(backlog.Unchecked, "The "+b.Place+" were not checked.")
+		}
+	}
+	backlog.Left = slices.DeleteFunc(backlog.Left, isUncounted)
+	return backlog
 }
 
 // migrateEndpoint holds the flags and the connection settings of a migration's source or target
