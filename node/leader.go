@@ -175,11 +175,12 @@ func (l *leadership) openService() (*connector.Server, error) {
 	bc := broker.Config{
 		Proposer: l, Index: storeindex.Adapter(n.store.Index), Messages: n.store,
 		IDPrefix: "ID-" + name + "-", Policies: n.cfg.destinationPolicies(), StoreBytes: n.cfg.StoreLimit, Limits: n.cfg.Limits.Broker, Logger: n.cfg.Logger,
-		CronZone:  n.cfg.CronTimeZone,
-		Declared:  n.cfg.Declared,
-		ClusterID: n.store.Meta().ClusterID,
-		CatchUp:   func() { _ = l.awaitApplied() }, // awaitApplied fails only if the leadership is ending
-		OnFailure: l.handleReadError, CheckSharing: n.formats.checkSharing,
+		CronZone:              n.cfg.CronTimeZone,
+		OnSubscriptionExpired: l.reportExpiredSubscription,
+		Declared:              n.cfg.Declared,
+		ClusterID:             n.store.Meta().ClusterID,
+		CatchUp:               func() { _ = l.awaitApplied() }, // awaitApplied fails only if the leadership is ending
+		OnFailure:             l.handleReadError, CheckSharing: n.formats.checkSharing,
 		OnChange: func(c adminapi.AuditEntry) { n.audit.Add(c) },
 	}
 	stomp, err := n.stompListener(l.ctx)

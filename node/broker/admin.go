@@ -112,6 +112,9 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 		if consumers := d.countConsumers(); consumers > 0 {
 			return fmt.Errorf("%w: the queue has %d consumers", ErrInUse, consumers)
 		}
+		d.mu.Lock()
+		d.leavesGroup = true
+		d.mu.Unlock()
 	}
 	scheduled := "" // ID of a scheduled message that would recreate the queue
 	if err := a.b.scheduler.forEach(Due{}, func(_ Due, s Scheduled) bool {

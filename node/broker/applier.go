@@ -68,6 +68,7 @@ func (b *Broker) Moved(name string, seq record.Sequence, at record.Position, siz
 // Paused reports that a pause or resume of a queue is committed and indexed.
 func (b *Broker) Paused(name string, paused bool) {
 	if d := b.queues.find(name); d != nil {
+		d.idleTimer.restart()
 		d.updateQueue(func(q *queue.Queue) { q.Pause(paused) })
 	}
 }
@@ -83,13 +84,13 @@ func (b *Broker) QueueDeleted(name string) {
 	if !d.running {
 		d.queue.DropLevel(priority)
 	}
-	unused := d.isUnused()
+	unused, leavesGroup := d.isUnused(), d.leavesGroup
 	d.mu.Unlock()
 	if !unused {
 		return
 	}
 	b.queues.dropQueue(d)
-	if b.durables.findByID(durableID{name: name}) != nil { // the deleted queue was subscribed to a virtual topic
+	if leavesGroup && b.durables.findByID(durableID{name: name}) != nil { // the deleted queue was subscribed to a virtual topic
 		b.durables.schedulePurge(name)
 	}
 }

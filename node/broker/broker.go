@@ -27,6 +27,7 @@ type Broker struct {
 	xa          *xaTable
 	maintenance *maintenance
 	admin       *Admin
+	idle        worklist[*idleTimer] // timers whose owners runIdleRemovals must check
 
 	life struct { // prevents startGoroutine from running after Close
 		sync.Mutex
@@ -57,6 +58,7 @@ type Broker struct {
 	subscriptions atomic.Int64
 
 	dropLog, deadLetterLog logSummary
+	removalLog             logSummary
 	dispatched             chan struct{} // wakes runStallChecks
 	workload               workloadRecord
 }
@@ -72,6 +74,8 @@ func New(cfg Config) (*Broker, error) {
 	b.began = b.cfg.Now()
 	b.dropLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Warn("messages dropped", fields...) }}
 	b.deadLetterLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Warn("messages dead-lettered", fields...) }}
+	b.removalLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Info("inactive queues removed", fields...) }}
+	b.idle = newWorklist[*idleTimer]()
 	b.store = &storeReader{index: cfg.Index, messages: cfg.Messages}
 	b.queues = newQueueTable(b)
 	b.topics.init(b.cfg.Now)
@@ -82,7 +86,7 @@ func New(cfg Config) (*Broker, error) {
 	b.proposals.init(b.cfg.ProposalBytes)
 	b.cached.Max, b.inMemory.Max, b.indexed.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes, b.cfg.SelectorBytes
 	if err := b.xa.recoverAll(); err != nil {
-		b.queues.releaseSnapshot()
+		b.Close()
 		return nil, fmt.Errorf("cannot load the prepared transactions: %w", err)
 	}
 	b.createDeclaredQueues()
@@ -93,6 +97,7 @@ func New(cfg Config) (*Broker, error) {
 	b.startGoroutine(b.scheduler.runExpiries)
 	b.startGoroutine(b.scheduler.runDeliveries)
 	b.startGoroutine(b.runStallChecks)
+	b.startGoroutine(b.runIdleRemovals)
 	return b, nil
 }
 
@@ -106,7 +111,10 @@ func (b *Broker) Close() {
 	b.queues.releaseSnapshot()
 	for _, d := range b.queues.loadedQueues() {
 		d.stopTimer()
+		d.idleTimer.stop()
 	}
+	b.durables.stopTimers()
+	b.removalLog.flush()
 	b.dropLog.flush()
 	b.deadLetterLog.flush()
 }

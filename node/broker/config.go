@@ -214,8 +214,11 @@ type Config struct {
 	// OnChange is called when a client changes a durable subscription or removes scheduled
 	// messages. It may be nil and must not block.
 	OnChange func(adminapi.AuditEntry)
-	Now      func() time.Time // defaults to time.Now
-	Logger   *slog.Logger     // nil discards all log output
+	// OnSubscriptionExpired is called when the removal of an offline durable subscription is applied.
+	// It may be nil and must not block.
+	OnSubscriptionExpired func(ExpiredSubscription)
+	Now                   func() time.Time // defaults to time.Now
+	Logger                *slog.Logger     // nil discards all log output
 }
 
 // WithDefaults returns c with defaults in place of zero values.
@@ -243,6 +246,9 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.OnChange == nil {
 		c.OnChange = func(adminapi.AuditEntry) {}
+	}
+	if c.OnSubscriptionExpired == nil {
+		c.OnSubscriptionExpired = func(ExpiredSubscription) {}
 	}
 	if c.Now == nil {
 		c.Now = time.Now

@@ -25,20 +25,22 @@ type dispatcher struct {
 	flow        flowControl
 	// subscriber is nil unless the queue is the backlog of a non-durable topic subscriber.
 	subscriber *topicSubscriber
+	idleTimer  *idleTimer // nil unless the queue has an inactive timeout
 
-	mu        sync.Mutex // guards the fields below
-	queue     *queue.Queue
-	dropped   bool // the queue was removed from the queue table or discarded
-	broken    bool // delivery stopped after a read error or a discard
-	abandoned bool // the queue's durable subscription was removed
-	running   bool // runDispatch is running
-	listed    bool // the queue is in the maintenance worklist
-	timer     *time.Timer
-	due       time.Time // time at which the timer fires
-	idle      []func()  // callbacks to run under mu when the queue becomes idle
-	counters  deadCounters
-	waiters   []queuedWaiter // senders blocked by this subscriber's full backlog, oldest first
-	warned    time.Time      // time of the last warning about blocked senders
+	mu          sync.Mutex // guards the fields below
+	queue       *queue.Queue
+	dropped     bool // the queue was removed from the queue table or discarded
+	broken      bool // delivery stopped after a read error or a discard
+	abandoned   bool // the queue's durable subscription was removed
+	leavesGroup bool // an operator is deleting the queue, which also ends its virtual topic subscription
+	running     bool // runDispatch is running
+	listed      bool // the queue is in the maintenance worklist
+	timer       *time.Timer
+	due         time.Time // time at which the timer fires
+	idle        []func()  // callbacks to run under mu when the queue becomes idle
+	counters    deadCounters
+	waiters     []queuedWaiter // senders blocked by this subscriber's full backlog, oldest first
+	warned      time.Time      // time of the last warning about blocked senders
 }
 
 // newDispatcher returns a dispatcher without adding it to the queue table. memory is nil for a
@@ -355,6 +357,7 @@ func (d *dispatcher) beginEnqueue(id string) func() {
 
 // onAcked removes messages whose acknowledgement is committed, and wakes blocked producers.
 func (d *dispatcher) onAcked(priority uint8, seqs []record.Sequence) {
+	d.idleTimer.restart()
 	d.updateQueue(func(q *queue.Queue) { q.Acked(priority, seqs) })
 	if d.policy.Limits.Bounded() {
 		d.flow.Lock()

@@ -18,8 +18,9 @@ type durableID struct{ client, name string }
 // virtual topic. It is named after the group's queue.
 type durable struct {
 	record.Subscribe
-	queue    string
-	selector *selector.Selector
+	queue     string
+	selector  *selector.Selector
+	idleTimer *idleTimer // nil unless the subscription has an offline timeout; set under durables.mu
 }
 
 func (ds *durables) newDurable(d Durable) *durable {
@@ -51,18 +52,19 @@ type durables struct {
 	b      *Broker
 	purges worklist[string] // names of queues for runPurges
 
-	mu      sync.RWMutex // guards the fields below
-	byID    map[durableID]*durable
-	byTopic subscriberTable[*durable]
-	inUse   map[durableID]bool          // true while a subscription is consumed or changed
-	applied map[durableID]chan struct{} // closed when the subscription's next record is applied
+	mu       sync.RWMutex // guards the fields below
+	byID     map[durableID]*durable
+	byTopic  subscriberTable[*durable]
+	inUse    map[durableID]bool          // true while a subscription is consumed or changed
+	applied  map[durableID]chan struct{} // closed when the subscription's next record is applied
+	expiring map[durableID]chan struct{} // closed when the removal after an offline timeout is applied or refused
 }
 
 // loadDurables builds the table from the stored subscriptions. It must run before queues are
 // loaded, because the policy of a subscription's queue depends on its topic.
 func loadDurables(b *Broker, stored []Durable) *durables {
 	ds := &durables{b: b, purges: newWorklist[string](), byID: make(map[durableID]*durable, len(stored)),
-		inUse: map[durableID]bool{}, applied: map[durableID]chan struct{}{}}
+		inUse: map[durableID]bool{}, applied: map[durableID]chan struct{}{}, expiring: map[durableID]chan struct{}{}}
 	for _, d := range stored {
 		ds.putSubscription(d)
 	}
@@ -82,7 +84,11 @@ func (ds *durables) putSubscription(stored Durable) {
 // removeSubscription drops a subscription whose deletion is committed. A virtual topic's queue is
 // kept.
 func (ds *durables) removeSubscription(id durableID) {
-	if old := ds.swapSubscription(id, nil); old != nil && destination.Internal(old.queue) {
+	old := ds.swapSubscription(id, nil)
+	if ds.endExpiry(id) && old != nil && old.idleTimer != nil {
+		ds.reportExpiry(old)
+	}
+	if old != nil && destination.Internal(old.queue) {
 		ds.schedulePurge(old.queue)
 	}
 }
@@ -95,9 +101,10 @@ func (ds *durables) swapSubscription(id durableID, d *durable) (old *durable) {
 	if old = ds.byID[id]; old != nil {
 		ds.byTopic.remove(old.Destination, old, old.selector)
 		delete(ds.byID, id)
+		old.idleTimer.stop()
 	}
 	if d != nil {
-		ds.byID[id] = d
+		ds.byID[id], d.idleTimer = d, ds.newOfflineTimer(d)
 		ds.byTopic.add(d.Destination, d, d.selector)
 	}
 	if c := ds.applied[id]; c != nil {
@@ -105,6 +112,14 @@ func (ds *durables) swapSubscription(id durableID, d *durable) (old *durable) {
 		delete(ds.applied, id)
 	}
 	return old
+}
+
+func (ds *durables) stopTimers() {
+	ds.mu.RLock()
+	defer ds.mu.RUnlock()
+	for _, d := range ds.byID {
+		d.idleTimer.stop()
+	}
 }
 
 func (ds *durables) findByID(id durableID) *durable {
@@ -148,32 +163,54 @@ func (ds *durables) appendTargets(targets []target, from *Session, topic destina
 
 // acquire locks a subscription for a client and returns it, or nil if it does not exist yet. A
 // client that may not use the subscription never holds the lock, so it cannot block the owner.
-// Errors: ErrDestination and errors from [Permissions].
+// acquire waits for a removal that an offline timeout has started. Errors: ErrDestination, ErrClosed,
+// and errors from [Permissions].
 func (ds *durables) acquire(s *Session, id durableID) (*durable, error) {
+	for {
+		d, expiring, err := ds.acquireUnlessExpiring(s, id)
+		if expiring == nil {
+			return d, err
+		}
+		select {
+		case <-expiring:
+		case <-s.ctx.Done():
+			return nil, ErrClosed
+		}
+	}
+}
+
+// acquireUnlessExpiring is like acquire, but returns a channel instead of waiting for it.
+func (ds *durables) acquireUnlessExpiring(s *Session, id durableID) (d *durable, expiring <-chan struct{}, err error) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
-	d := ds.byID[id]
+	if done := ds.expiring[id]; done != nil {
+		return nil, done, nil
+	}
+	d = ds.byID[id]
 	if err := s.mayUseDurable(d); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if ds.inUse[id] {
-		return nil, fmt.Errorf("%w: the durable subscription %q of client %q is in use", ErrDestination, id.name, id.client)
+		return nil, nil, fmt.Errorf("%w: the durable subscription %q of client %q is in use", ErrDestination, id.name, id.client)
 	}
 	ds.inUse[id] = true
-	return d, nil
+	return d, nil, nil
 }
 
 // tryAcquire locks a subscription for an operator. It returns false if the subscription is already
 // in use.
 func (ds *durables) tryAcquire(id durableID) bool {
-	_, err := ds.acquire(&Session{}, id) // a session without permissions may use every subscription
-	return err == nil
+	_, expiring, err := ds.acquireUnlessExpiring(&Session{}, id) // a session without permissions may use every subscription
+	return expiring == nil && err == nil
 }
 
 func (ds *durables) release(id durableID) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	delete(ds.inUse, id)
+	if d := ds.byID[id]; d != nil {
+		d.idleTimer.restart()
+	}
 }
 
 // SetClientID sets the client ID under which the session's durable subscriptions are stored.

@@ -16,11 +16,11 @@ const (
 	loggedReasonMax = 200
 )
 
-// A logSummary logs a frequent event as a rate-limited warning. It logs the first event
+// A logSummary logs a frequent event with a rate limit. It logs the first event
 // immediately. It then logs one line per destination and interval, with the number of events and
 // the most recent reason.
 type logSummary struct {
-	log func(fields ...any) // writes one warning with a constant message
+	log func(fields ...any) // writes one line with a constant message
 
 	mu      sync.Mutex
 	pending []eventCount // events that are not logged yet; at most summaryLinesMax+1 entries

@@ -157,6 +157,11 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 		d.queue.Load(l.priority, l.FirstSequence, l.NextSequence, l.Depth == 0)
 		t.loaded[name] = true
 	}
+	if !destination.Internal(name) && !t.declared[name] {
+		d.mu.Lock() // the timer's goroutine reads the field under this lock
+		d.idleTimer = t.b.newIdleTimer(d, d.policy.IdleTimeout)
+		d.mu.Unlock()
+	}
 	t.byName[name] = d
 	if _, abandoned := t.b.durables.findByQueue(name); abandoned {
 		t.b.durables.schedulePurge(name)
@@ -192,6 +197,7 @@ func (t *queueTable) dropQueue(d *dispatcher) {
 		return
 	}
 	d.dropped = true
+	d.idleTimer.stop()
 	for _, c := range slices.Clone(d.queue.Consumers()) { // only wildcard consumers remain
 		d.queue.Remove(c, queue.Left, queue.All, t.b.cfg.Now())
 		t.b.subscriptions.Add(-1)

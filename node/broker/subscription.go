@@ -186,6 +186,7 @@ func (p *queueConsumer) detachQueues(why queue.Reason, upTo uint64) {
 		why = queue.Undelivered
 	}
 	here := false
+	p.d.idleTimer.restart()
 	p.d.updateQueue(func(q *queue.Queue) { here = q.Remove(&p.c, why, upTo, p.sub.b.cfg.Now()) })
 	if !here {
 		return

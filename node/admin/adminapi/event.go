@@ -61,6 +61,10 @@ const (
 	KindNoQuorum     = "quorum.lost"
 	KindQuorumBack   = "quorum.back"
 	KindUsers        = "node.users" // the users file was reloaded or is invalid; field: digest
+
+	// KindSubscriptionExpired reports a durable subscription that its offline timeout removed. Its
+	// fields are client, subscription, topic and messages.
+	KindSubscriptionExpired = "subscription.expired"
 )
 
 // LogLine is one line of the log output of a process. A node sends only Seq and Text.

@@ -113,6 +113,10 @@ func (q *Queue) InUse(priority uint8, s record.Sequence) bool {
 	return l != nil && l.notWaiting[s] != nil && l.notWaiting[s].consumer != nil
 }
 
+// HasUnsettled reports whether the removal of any message is in progress: it is delivered, held by
+// a transaction, or on its way to the dead-letter queue.
+func (q *Queue) HasUnsettled() bool { return q.deadCount > 0 || q.Summary().InFlight > 0 }
+
 // Level describes one priority level of a queue.
 type Level struct {
 	Priority uint8

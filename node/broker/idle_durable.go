@@ -1,0 +1,81 @@
+package broker
+
+import (
+	"time"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/queue"
+	"baton/store/record"
+)
+
+// An ExpiredSubscription is a durable subscription that was removed after its offline timeout.
+type ExpiredSubscription struct {
+	ClientID, Name string
+	Topic          string // in STOMP notation
+	Timeout        time.Duration
+	Messages       uint64 // size of the discarded backlog
+}
+
+// A durableRemover removes one durable subscription after its offline timeout.
+type durableRemover struct {
+	ds *durables
+	d  *durable
+}
+
+// newOfflineTimer returns the timer of a durable subscription, or nil if it has no offline timeout.
+// The consumer groups of virtual topics have none.
+func (ds *durables) newOfflineTimer(d *durable) *idleTimer {
+	if d.ClientID == "" {
+		return nil
+	}
+	return ds.b.newIdleTimer(durableRemover{ds, d}, ds.b.cfg.Policies.Lookup(destination.Topic, d.Destination).IdleTimeout)
+}
+
+// addRemovalIfIdle implements removable. The subscription stays locked until the removal is applied
+// or refused. A client that attached while the removal is in doubt could otherwise lose its
+// subscription and the messages that are sent to it.
+func (r durableRemover) addRemovalIfIdle(p *proposal) {
+	ds, id := r.ds, durableID{r.d.ClientID, r.d.Name}
+	unsettled := false // a prepared transaction, an ack or a dead letter is in progress
+	if d := ds.b.queues.find(r.d.queue); d != nil {
+		d.updateQueue(func(q *queue.Queue) { unsettled = q.HasUnsettled() })
+	}
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	if ds.inUse[id] {
+		r.d.idleTimer.restart()
+	}
+	if unsettled || ds.byID[id] != r.d || ds.expiring[id] != nil || !r.d.idleTimer.hasExpired() {
+		return
+	}
+	ds.expiring[id] = make(chan struct{})
+	p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, 1024)
+	p.attachResource(resourceFunc(func(o Outcome) {
+		if o.End == Refused {
+			ds.endExpiry(id)
+		}
+	}))
+}
+
+// endExpiry wakes the clients that wait for the removal of a subscription. It returns false if no
+// removal was in progress.
+func (ds *durables) endExpiry(id durableID) bool {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	done := ds.expiring[id]
+	if done != nil {
+		close(done)
+		delete(ds.expiring, id)
+	}
+	return done != nil
+}
+
+// reportExpiry reports a removed subscription with its backlog. It must run before the purge.
+func (ds *durables) reportExpiry(d *durable) {
+	x := ExpiredSubscription{ClientID: d.ClientID, Name: d.Name, Topic: topicPrefix + d.Destination, Timeout: d.idleTimer.timeout}
+	levels, _ := ds.b.store.indexLevels(d.queue) // the queue does not exist before its first message
+	for _, l := range levels {
+		x.Messages += l.Depth
+	}
+	ds.b.cfg.OnSubscriptionExpired(x)
+}

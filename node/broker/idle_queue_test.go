@@ -1,0 +1,218 @@
+package broker_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/clocktest"
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/schedule"
+	"baton/store/record"
+)
+
+const inactiveRule = `{match: /queue/>, inactive-timeout: 1m}`
+
+// useQueue leaves an empty queue without consumers behind.
+func (c *consumer) useQueue(t *testing.T, name string) {
+	t.Helper()
+	c.send(t, name, "used")
+	sub := c.subscribe(t, name, broker.Individual, 1)
+	c.ackNext(t)
+	c.sess.Unsubscribe(sub)
+}
+
+func TestOnlyInactiveQueuesAreRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t, withRules(t, `{match: /queue/no-rule}`, inactiveRule), withDeclared(t, "/queue/declared"))
+		c := attach(t, b)
+		kept := []string{groupQueue, "consumer", "declared", "message", "no-rule", "paused", "prepared", "wild.card"}
+		for _, name := range append(kept, "idle") {
+			c.useQueue(t, name)
+		}
+		c.subscribe(t, "consumer", broker.Individual, 1)
+		c.listen(t, broker.SubscribeOptions{From: pattern("wild.*"), Prefetch: 1})
+		c.send(t, "message", "x")
+		require.NoError(t, b.Admin().PauseQueue(t.Context(), "paused", true))
+		xa := attach(t, b)
+		xa.send(t, "prepared", "x")
+		xa.prepare(t, "tx", "prepared")
+		require.NoError(t, xa.sess.Close(false))
+
+		clocktest.Advance(59 * time.Second)
+		require.Contains(t, queueNames(b), "idle")
+		clocktest.Advance(time.Second)
+		require.Equal(t, kept, queueNames(b))
+		clocktest.Advance(time.Hour)
+		require.Equal(t, kept, queueNames(b))
+		c.post(t, "/topic/VirtualTopic.x", "collected", "")
+		require.Equal(t, 1, log.Depth(groupQueue))
+	})
+}
+
+func TestUseAndFailoverRestartInactiveTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, rules := brokertest.NewLog(), withRules(t, inactiveRule)
+		b := log.Broker(t, rules)
+		c := attach(t, b)
+		for _, use := range []func(){
+			func() { c.useQueue(t, "q") },
+			func() { c.sess.Unsubscribe(c.subscribe(t, "q", broker.Individual, 1)) },
+			func() {
+				c.send(t, "q", "purged")
+				_, err := b.Admin().Remove(t.Context(), "q", nil, nil)
+				require.NoError(t, err)
+			},
+			func() { b.Close(); b = log.Broker(t, rules) },
+		} {
+			use()
+			clocktest.Advance(59 * time.Second)
+			require.Len(t, log.Queues(), 1)
+		}
+		clocktest.Advance(2 * time.Second)
+		require.Empty(t, log.Queues())
+	})
+}
+
+func TestAbandonedQueuesAreFreed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t, withRules(t, `{match: /queue/>, inactive-timeout: 1m, ignore-priority: false, dead-letter: {discard: true}}`))
+		c := attach(t, b)
+		for i := range 10_000 {
+			m := record.Message{Priority: uint8(i % 10), Deadline: time.Now().Add(time.Second).UnixMilli()}
+			require.NoError(t, c.sess.Send(queueNamed(fmt.Sprint("session-", i)), m, "", ""))
+		}
+		require.NoError(t, c.sess.Flush())
+		clocktest.Advance(30 * time.Second)
+		require.Len(t, log.Queues(), 10_000)
+		clocktest.Advance(time.Minute)
+		require.Empty(t, log.Queues())
+		require.Zero(t, broker.LoadedQueues(b))
+	})
+}
+
+func TestRemovalKeepsPendingSends(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t, withRules(t, inactiveRule))
+		c := attach(t, b)
+		c.useQueue(t, "out")
+		require.NoError(t, c.sess.Send(queueNamed("out"), record.Message{Priority: 4, DedupID: "once"}, "", ""))
+		sub := c.subscribe(t, "out", broker.Individual, 1)
+		require.NoError(t, c.sess.Flush())
+		c.ackNext(t)
+		c.sess.Unsubscribe(sub)
+		require.NoError(t, c.sess.Begin("open", ""))
+		c.post(t, "out", "open", "open")
+		c.scheduleMessage(t, "out", "scheduled", schedule.Plan{Delay: time.Hour.Milliseconds()})
+		c.send(t, "in", "prepared")
+		c.prepare(t, "xa", "in")
+
+		clocktest.Advance(2 * time.Minute)
+		require.NotContains(t, queueNames(b), "out")
+		require.NoError(t, c.sess.Send(queueNamed("out"), record.Message{Priority: 4, DedupID: "once"}, "", ""))
+		require.NoError(t, c.sess.Commit("open", ""))
+		require.NoError(t, c.sess.Drain())
+		require.NoError(t, b.Admin().DecidePrepared(t.Context(), "xa", true))
+		clocktest.Advance(2 * time.Hour)
+		c.subscribe(t, "out", broker.Individual, 1)
+		require.Equal(t, []string{"open", "prepared", "scheduled"}, c.drain(t))
+	})
+}
+
+// A group that joins while the removal of its queue is in the log must keep its subscription.
+func TestRemovalKeepsNewConsumerGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t, withRules(t, inactiveRule))
+		attach(t, b).useQueue(t, groupQueue)
+		require.NoError(t, b.Admin().RemoveDurable(t.Context(), "-", groupQueue))
+		log.Hold()
+		joining := attach(t, b)
+		go joining.sess.Subscribe(broker.SubscribeOptions{From: queueNamed(groupQueue)})
+		clocktest.Advance(2 * time.Minute)
+		require.Equal(t, 2, log.Waiting(), "the subscription and the removal")
+		log.Release()
+		synctest.Wait()
+		require.Len(t, b.Admin().DurableSubscriptions(), 1)
+	})
+}
+
+// Producers and consumers act at the instants at which removals are due, while commits lag. Every
+// message must be delivered exactly once, and every queue must be removed in the end.
+func TestSendsRaceWithRemoval(t *testing.T) {
+	seed, err := strconv.ParseUint(os.Getenv("BATON_SEED"), 10, 64)
+	if err != nil {
+		seed = rand.Uint64()
+	}
+	t.Logf("BATON_SEED=%d", seed)
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t, withRules(t, `{match: /queue/bounded.*, inactive-timeout: 1s, limits: {messages: 3}}`,
+			`{match: /queue/>, inactive-timeout: 1s, ignore-priority: false}`))
+		log.Hold()
+		var clients sync.WaitGroup
+		for i, name := range []string{"a", "b", "c", "d", "bounded.a", "bounded.b"} {
+			clients.Go(func() { raceWithRemoval(t, b, name, rand.New(rand.NewPCG(seed, uint64(i)))) })
+		}
+		done := make(chan struct{})
+		go func() { clients.Wait(); close(done) }()
+		for rng, running := rand.New(rand.NewPCG(seed, 99)), true; running; {
+			select {
+			case <-done:
+				running = false
+			case <-time.After(500 * time.Millisecond):
+				b.Admin().Snapshot()
+				log.Commit(rng.IntN(12))
+			}
+		}
+		log.Release()
+		clocktest.Advance(time.Minute)
+		require.Empty(t, log.Queues())
+		require.Zero(t, broker.LoadedQueues(b))
+		deletions := 0
+		for _, batch := range log.Raw() {
+			for r := range record.Records(batch) {
+				if r.Type == record.TypeDeleteQueue {
+					deletions++
+				}
+			}
+		}
+		require.Greater(t, deletions, 100, "the removals must overlap with the sends")
+	})
+}
+
+func raceWithRemoval(t *testing.T, b *broker.Broker, queue string, rng *rand.Rand) {
+	c := attach(t, b)
+	pause := func() { clocktest.Advance(time.Duration(rng.IntN(6)) * 500 * time.Millisecond) }
+	for round := range 150 {
+		var sub *broker.Subscription
+		if pause(); rng.IntN(3) == 0 {
+			sub = c.subscribe(t, queue, broker.Individual, 1)
+		}
+		want, got := make([]string, 1+rng.IntN(3)), []string{}
+		for i := range want {
+			want[i] = fmt.Sprint(round, "-", i)
+			c.publishAs(t, queue, uint8(3+rng.IntN(3)), want[i])
+		}
+		if pause(); sub == nil {
+			sub = c.subscribe(t, queue, broker.Individual, 1)
+		}
+		for range want {
+			got = append(got, c.ackNext(t))
+		}
+		require.ElementsMatch(t, want, got)
+		require.NoError(t, c.sess.Drain())
+		c.sess.Unsubscribe(sub)
+	}
+}
