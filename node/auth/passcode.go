@@ -45,9 +45,15 @@ func HashPassword(passcode string) (hash string, err error) {
 	if n := utf8.RuneCountInString(passcode); n < MinPasswordLength {
 		return "", fmt.Errorf("the password is too short (%d characters, minimum %d)", n, MinPasswordLength)
 	}
+	return HashImportedPassword(passcode), nil
+}
+
+// HashImportedPassword is like [HashPassword], but accepts a password of any length, because
+// existing clients already use it. The hash of an empty password matches no login.
+func HashImportedPassword(passcode string) (hash string) {
 	s := passcodeHash{rounds: roundsNew, salt: newSalt()}
 	s.hash = s.computeHash(passcode)
-	return s.String(), nil
+	return s.String()
 }
 
 func newSalt() string {

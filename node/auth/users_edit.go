@@ -30,6 +30,23 @@ var ErrNoUser = errors.New("no such user")
 
 var errSideEffect = errors.New("the change would affect other users through YAML aliases: edit the file by hand")
 
+// Format returns the content of a new users file. It fails if [Parse] would reject the result.
+func Format(entries []Entry) ([]byte, error) {
+	text, err := encodeYAML(map[string][]Entry{"users": entries})
+	if err == nil {
+		_, err = Parse(text)
+	}
+	return text, err
+}
+
+func encodeYAML(v any) ([]byte, error) {
+	var out bytes.Buffer
+	e := yaml.NewEncoder(&out)
+	e.SetIndent(2)
+	err := errors.Join(e.Encode(v), e.Close())
+	return out.Bytes(), err
+}
+
 // Add returns the content of a users file with e appended. If text is blank, Add starts a new
 // file. It keeps comments, and fails if [Parse] would reject the result.
 func Add(text []byte, e Entry) ([]byte, error) {
@@ -141,13 +158,11 @@ func editUser(text []byte, name string, change func(key, list *yaml.Node, i int)
 		return nil, err
 	}
 	repairAliases(doc, map[*yaml.Node]bool{})
-	var out bytes.Buffer
-	e := yaml.NewEncoder(&out)
-	e.SetIndent(2)
-	if err := errors.Join(e.Encode(doc), e.Close()); err != nil {
+	out, err := encodeYAML(doc)
+	if err != nil {
 		return nil, err
 	}
-	after, err := Parse(out.Bytes())
+	after, err := Parse(out)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +170,7 @@ func editUser(text []byte, name string, change func(key, list *yaml.Node, i int)
 	if !slices.EqualFunc(slices.DeleteFunc(before.List, isNamed), slices.DeleteFunc(after.List, isNamed), equal) {
 		return nil, errSideEffect
 	}
-	return appendRemovals(out.Bytes(), before.removed), nil
+	return appendRemovals(out, before.removed), nil
 }
 
 // repairAliases fixes YAML aliases whose anchor an edit has removed. It moves the anchored value to

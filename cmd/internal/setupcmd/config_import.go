@@ -56,8 +56,9 @@ placeholder has no value, the command writes nothing and exits with code 64.`,
 	f.BoolVar(&p.allowUnsupported, "allow-unsupported", false, "exit with code 0 even if settings are unsupported")
 	f.StringArrayVar(&p.definitions, "set", nil, "define a placeholder as `name=value`; repeatable")
 	f.StringArrayVar(&p.options.PropertyFiles, "properties", nil, "Java properties `file` that defines placeholders; repeatable")
+	f.StringVar(&p.options.LoginConfig, "login-config", "", "JAAS login `file`; the default is login.config next to FILE")
 	f.StringVar(&p.options.Broker, "broker", "", "`name` of the broker to import, if FILE defines several")
-	for _, name := range []string{"out", "force", "set", "properties", "broker"} {
+	for _, name := range []string{"out", "force", "set", "properties", "login-config", "broker"} {
 		_ = f.SetAnnotation(name, cli.CommandLineOnly, nil) // fails only for an unknown flag
 	}
 	return cli.AddOutputFlag(c)

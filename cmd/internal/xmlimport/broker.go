@@ -8,6 +8,7 @@ var catalog = []Section{
 			unsupported("useMirroredQueues", "Baton has no mirrored queues.").unless("false"),
 		),
 	}},
+	securitySection,
 }
 
 // convertBroker converts the selected broker.

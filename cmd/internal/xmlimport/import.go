@@ -32,6 +32,8 @@ type Options struct {
 	// both override the definitions in the input.
 	Properties    map[string]string
 	PropertyFiles []string
+	// LoginConfig is the JAAS login configuration. The default is login.config next to Path.
+	LoginConfig string
 
 	ReadFile  func(path string) ([]byte, error)
 	LookupEnv func(name string) (string, bool) // nil means an empty environment
@@ -65,6 +67,9 @@ func Import(o Options) (*Result, error) {
 		return nil, err
 	}
 	c.convertBroker()
+	if err := c.convertSecurity(); err != nil {
+		return nil, err
+	}
 	report := c.report()
 	files, err := c.output.encode(report)
 	if err != nil {

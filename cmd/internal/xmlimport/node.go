@@ -15,6 +15,8 @@ const (
 	Text      Kind = "text"
 	Option    Kind = "option" // a query parameter of a connector URI
 	Doctype   Kind = "doctype"
+	Setting   Kind = "setting"  // a domain, module or option in login.config
+	Property  Kind = "property" // an entry of a users or groups file
 )
 
 // A node is one reportable part of an XML file. A document is a node without a kind.

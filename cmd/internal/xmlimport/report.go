@@ -54,6 +54,8 @@ func (i Item) Label() string {
 		return "<" + i.Element + "> URI option " + i.Name
 	case Text:
 		return "<" + i.Element + "> text"
+	case Setting, Property:
+		return i.Element
 	}
 	return "<" + i.Element + ">"
 }
@@ -165,6 +167,10 @@ func (n *node) elementLabel() string {
 	switch {
 	case n.kind == Doctype:
 		return "!DOCTYPE"
+	case n.kind == Setting:
+		return strings.TrimPrefix(n.name, jaasPackage)
+	case n.kind == Property: // a malformed line may contain a password
+		return "entry"
 	case n.kind != Element:
 		return n.parent.elementLabel()
 	case n.name == "bean":

@@ -1,0 +1,211 @@
+package xmlimport
+
+import (
+	"slices"
+	"strings"
+
+	"baton/node/broker/destination"
+)
+
+// An accessRule is an authorization entry. ActiveMQ allows an operation if any matching entry lists
+// one of the user's groups, so a specific entry never restricts a general one.
+type accessRule struct {
+	source             *node
+	patterns           []destination.Destination
+	read, write, admin []string // groups
+	unrestricted       bool     // the rule applies to every account
+}
+
+var allDestinations = []destination.Destination{{Kind: destination.Queue, Name: ">"}, {Kind: destination.Topic, Name: ">"}}
+
+// convertAuthorization returns the rules of the broker's authorization plugins.
+func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (rules []accessRule) {
+	if len(plugins) == 0 {
+		return []accessRule{{patterns: allDestinations, unrestricted: true}}
+	}
+	plugin := plugins[0]
+	for _, other := range plugins[1:] {
+		other.unsupported("Several authorization plugins cannot be combined, so no user has any permission. Merge them into one.")
+	}
+	authorizationMap := plugin.argument("map", 0).bean("authorizationMap")
+	if authorizationMap == nil {
+		plugin.setStatus(Unsupported, false, "Only an <authorizationMap> can be converted, so no user has any permission. Grant permissions in %s.", UsersName)
+		return nil
+	}
+	if plugin.status == Unsupported {
+		return nil
+	}
+	plugin.convert("Becomes the permissions in %s.", UsersName)
+	authorizationMap.convert("Each user gets the permissions of all entries that list one of its groups.")
+	mapHasGroups := checkGroupClass(authorizationMap)
+	for _, entry := range authorizationMap.argument("authorizationEntries", 0).beans() {
+		if entry.beanType() == "authorizationEntry" {
+			rules = append(rules, convertAccessRule(entry, entryPatterns(entry)))
+		}
+	}
+	if entry := authorizationMap.property("defaultEntry").bean("authorizationEntry"); entry != nil {
+		for _, name := range []string{"queue", "topic"} {
+			entry.property(name).notNeeded("The default entry applies to all destinations.")
+		}
+		rules = append(rules, convertAccessRule(entry, allDestinations))
+	}
+	if entry := authorizationMap.property("tempDestinationAuthorizationEntry").bean("tempDestinationAuthorizationEntry"); entry != nil {
+		convertTemporaryEntry(entry, accounts)
+	}
+	if !mapHasGroups || len(plugins) > 1 {
+		return nil
+	}
+	c.warnAboutCreation(rules, accounts)
+	return rules
+}
+
+// checkGroupClass reports whether the names in a map or entry are ordinary groups.
+func checkGroupClass(bean *node) bool {
+	class := bean.property("groupClass")
+	if class == nil || class.textOr("") == "org.apache.activemq.jaas.GroupPrincipal" {
+		class.notNeeded("This is the default class.")
+		return true
+	}
+	class.unsupported("Only GroupPrincipal is supported, so this element grants nothing. Grant the permissions in %s.", UsersName)
+	return false
+}
+
+// readAccessRule returns the groups of an entry.
+func readAccessRule(entry *node) accessRule {
+	groups := func(name string) []string { return splitGroups(entry.property(name).textOr("")) }
+	return accessRule{source: entry, read: groups("read"), write: groups("write"), admin: groups("admin")}
+}
+
+func convertAccessRule(entry *node, patterns []destination.Destination) accessRule {
+	if len(patterns) == 0 || !checkGroupClass(entry) {
+		return accessRule{}
+	}
+	rule := readAccessRule(entry)
+	rule.patterns = patterns
+	entry.convert("Becomes permissions of the users in the listed groups.")
+	entry.property("read").convert("Becomes receive permissions.")
+	entry.property("write").convert("Becomes send permissions.")
+	entry.property("admin").notNeeded("Baton creates a destination on first use, and only operators can delete one.")
+	return rule
+}
+
+// entryPatterns returns the destinations of an authorization entry. If there are none, it sets the
+// status of the entry.
+func entryPatterns(entry *node) (patterns []destination.Destination) {
+	if entry.property("tempQueue", "tempTopic") != nil {
+		entry.notNeeded("ActiveMQ checks temporary destinations only against tempDestinationAuthorizationEntry.")
+		return nil
+	}
+	queue, topic := entry.property("queue"), entry.property("topic")
+	p, kind := queue, destination.Queue
+	if topic != nil {
+		p, kind = topic, destination.Topic
+		queue.unsupported("An entry has one destination, and ActiveMQ uses the topic. Write a separate entry for the queue.")
+	}
+	list, ok := p.text()
+	if !ok {
+		entry.unsupported("The entry has no usable queue or topic attribute, and grants nothing. Add one.")
+		return nil
+	}
+	for name := range strings.SplitSeq(list, ",") {
+		d := parseAccessPattern(strings.TrimSpace(name), kind, strings.Contains(list, ","))
+		if _, err := destination.CheckName(d.Name); err != nil {
+			p.unsupported("One destination grants nothing: %v. Correct its name.", err)
+		} else if d.Kind != destination.Topic || !strings.HasPrefix(d.Name, "ActiveMQ.Advisory.") {
+			patterns = append(patterns, d)
+		}
+	}
+	if len(patterns) > 0 {
+		p.convert("Becomes the destinations of the permissions.")
+	} else if p.status == Unsupported {
+		entry.unsupported("The entry has no valid destination, and grants nothing. Correct it.")
+	} else {
+		entry.notNeeded("Advisory topics need no permission. Each user gets the advisories of the destinations that it may use.")
+	}
+	return patterns
+}
+
+// parseAccessPattern converts one name of an entry. In a list, a name can override the kind. ActiveMQ
+// ignores the segments after an inner ">", which then matches at least one segment.
+func parseAccessPattern(name string, kind destination.Kind, inList bool) destination.Destination {
+	if rest, ok := strings.CutPrefix(name, "queue://"); ok && inList {
+		name, kind = rest, destination.Queue
+	} else if rest, ok := strings.CutPrefix(name, "topic://"); ok && inList {
+		name, kind = rest, destination.Topic
+	}
+	segments := strings.Split(name, ".")
+	if i := slices.Index(segments, ">"); i >= 0 && i < len(segments)-1 {
+		name = strings.Join(append(segments[:i], "*", ">"), ".")
+	}
+	return destination.Destination{Kind: kind, Name: name}
+}
+
+// convertTemporaryEntry handles a tempDestinationAuthorizationEntry, which Baton cannot enforce.
+func convertTemporaryEntry(entry *node, accounts []*account) {
+	rule := readAccessRule(entry)
+	var excluded []string
+	for _, a := range accounts {
+		if !a.isInOneOf(rule.read) || !a.isInOneOf(rule.write) || !a.isInOneOf(rule.admin) {
+			excluded = append(excluded, a.name)
+		}
+	}
+	if excluded == nil {
+		entry.notNeeded("The entry restricts no user. In Baton, every user may create temporary destinations.")
+		return
+	}
+	entry.unsupported("In Baton, every user may create temporary destinations, and every user with a receive permission may reply to them. These users gain that access: %s. Remove the entry to accept this.", strings.Join(excluded, ", "))
+}
+
+// warnAboutCreation reports the users that may use a destination but could not create it in ActiveMQ.
+func (c *converter) warnAboutCreation(rules []accessRule, accounts []*account) {
+	gaining := map[*node][]string{}
+	for _, a := range accounts {
+		creatable := collectPatterns(a, rules, func(r accessRule) []string { return r.admin })
+		for _, r := range rules {
+			isNew := func(d destination.Destination) bool { return !isCovered(creatable, d) }
+			if (a.isInOneOf(r.read) || a.isInOneOf(r.write)) && slices.ContainsFunc(r.patterns, isNew) {
+				gaining[r.source] = append(gaining[r.source], a.name)
+			}
+		}
+	}
+	for _, r := range rules {
+		if names := gaining[r.source]; names != nil {
+			c.warn(r.source, "Baton creates a permitted destination on first use. In ActiveMQ, these users lack the admin permission and can use only existing destinations: %s.", strings.Join(names, ", "))
+		}
+	}
+}
+
+// grantedPatterns returns the send and receive permissions of an account.
+func grantedPatterns(a *account, rules []accessRule) (send, receive []string) {
+	for _, d := range collectPatterns(a, rules, func(r accessRule) []string { return r.write }) {
+		send = append(send, d.String())
+	}
+	for _, d := range collectPatterns(a, rules, func(r accessRule) []string { return r.read }) {
+		receive = append(receive, d.String())
+	}
+	return send, receive
+}
+
+// collectPatterns returns the patterns of all rules whose selected groups include the account. It
+// omits patterns that another one covers.
+func collectPatterns(a *account, rules []accessRule, groups func(accessRule) []string) (list []destination.Destination) {
+	for _, r := range rules {
+		if !r.unrestricted && !a.isInOneOf(groups(r)) {
+			continue
+		}
+		for _, d := range r.patterns {
+			if !isCovered(list, d) {
+				list = append(slices.DeleteFunc(list, func(old destination.Destination) bool { return covers(d, old) }), d)
+			}
+		}
+	}
+	return list
+}
+
+func covers(pattern, d destination.Destination) bool {
+	return pattern.Kind == d.Kind && destination.Matches(pattern.Name, d.Name)
+}
+
+func isCovered(patterns []destination.Destination, d destination.Destination) bool {
+	return slices.ContainsFunc(patterns, func(pattern destination.Destination) bool { return covers(pattern, d) })
+}

@@ -1,0 +1,275 @@
+package xmlimport
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/magiconair/properties"
+)
+
+// jaasPackage is the prefix of ActiveMQ's login modules and of their options.
+const jaasPackage = "org.apache.activemq.jaas."
+
+// A loginModule models a PropertiesLoginModule or a GuestLoginModule. The zero value rejects all
+// logins, which models an unsupported module.
+type loginModule struct {
+	flag  string              // JAAS control flag
+	users []*node             // entries of the users file
+	group map[string][]string // groups by user name
+
+	guest                 *account // nil unless this is a GuestLoginModule
+	credentialsInvalidate bool     // the guest module ignores logins with a password
+}
+
+// convertJAAS returns the accounts of a JAAS plugin that authenticates by password.
+func (c *converter) convertJAAS(plugin *node) []*account {
+	domain := c.loadLoginDomain(plugin)
+	if domain == nil {
+		return nil
+	}
+	var modules []loginModule
+	complete := true
+	for _, n := range domain.children {
+		if n.name == jaasPackage+"AuditLoginModule" {
+			n.notNeeded("Baton logs failed logins itself.")
+			continue
+		}
+		modules = append(modules, c.convertLoginModule(n))
+		complete = complete && n.status != Unsupported
+	}
+	accounts := passwordAccounts(modules)
+	if guest := guestAccount(modules); guest != nil && complete {
+		accounts = append(accounts, guest)
+	} else if guest != nil {
+		guest.source.unsupported("Another login module was not converted, so anonymous access is off. Resolve that module and import again.")
+	}
+	plugin.convert("Becomes the users in %s. The report lists %s separately.", UsersName, domain.file)
+	plugin.property("configuration").convert("Selects the login modules.")
+	plugin.property("discoverLoginConfig").notNeeded("Baton does not use JAAS.")
+	if plugin.beanType() == "jaasDualAuthenticationPlugin" {
+		cmp.Or(plugin.property("sslConfiguration"), plugin).unsupported("Only the users of connections without TLS were imported. %s", certificateAdvice)
+	}
+	return accounts
+}
+
+func usesLoginConfig(plugin *node) bool {
+	return plugin.beanType() == "jaasAuthenticationPlugin" || plugin.beanType() == "jaasDualAuthenticationPlugin"
+}
+
+// checkLoginConfigOption rejects an Options.LoginConfig that is unreadable or malformed, or that no
+// plugin uses.
+func (c *converter) checkLoginConfigOption(plugins []*node) error {
+	if c.LoginConfig == "" {
+		return nil
+	}
+	if !slices.ContainsFunc(plugins, usesLoginConfig) {
+		return fmt.Errorf("--login-config has no effect, because the broker in %s has no jaasAuthenticationPlugin: remove the flag", c.Path)
+	}
+	_, err := c.readLoginConfig()
+	return err
+}
+
+// readLoginConfig reads the file that Options.LoginConfig names, or else login.config next to
+// activemq.xml.
+func (c *converter) readLoginConfig() (*node, error) {
+	path := cmp.Or(c.LoginConfig, filepath.Join(filepath.Dir(c.Path), "login.config"))
+	data, err := c.ReadFile(path)
+	if err != nil {
+		return nil, describeReadError(path, err)
+	}
+	document, err := parseLoginConfig(path, data)
+	if err != nil {
+		return nil, fmt.Errorf("%s, %w", path, err)
+	}
+	return document, nil
+}
+
+// loadLoginDomain returns the entry of login.config that a plugin selects. If there is none, it
+// reports the plugin as unsupported and returns nil.
+func (c *converter) loadLoginDomain(plugin *node) *node {
+	document, err := c.readLoginConfig()
+	if err != nil {
+		plugin.unsupported("No user was imported: %v. Put a valid login.config next to activemq.xml, or name it with --login-config.", err)
+		return nil
+	}
+	name := "activemq-domain"
+	if p := plugin.property("configuration"); p != nil {
+		name = p.textOr("")
+	}
+	domain := cmp.Or(document.child(Setting, name), document.child(Setting, "other")) // JAAS falls back to "other"
+	if domain == nil {
+		plugin.unsupported("No user was imported: %s has no entry %q. Correct the configuration attribute, or name another file with --login-config.", document.file, name)
+		return nil
+	}
+	for _, other := range document.children {
+		other.notNeeded("The broker does not use this entry for password logins.")
+	}
+	domain.convert("Authenticates the clients of the broker.")
+	c.documents = append(c.documents, document)
+	return domain
+}
+
+func (c *converter) convertLoginModule(n *node) loginModule {
+	m := loginModule{flag: n.value}
+	option := func(name, otherwise string) string {
+		o := n.child(Setting, name)
+		if o == nil {
+			return otherwise
+		}
+		o.convert("Configures the login module.")
+		value, err := c.placeholders.expand(strings.ReplaceAll(o.value, "${/}", "/"))
+		if err != nil {
+			n.unsupported("The option %s has an %v. Define it with --set.", name, err)
+		}
+		return value
+	}
+	switch {
+	case n.name == jaasPackage+"PropertiesLoginModule":
+		n.convert("Becomes users with a password.")
+		dir := option("baseDir", "")
+		m.users = c.loadLoginFile(n, filepath.Join(dir, option(jaasPackage+"properties.user", "user")))
+		m.group = invertGroups(c.loadLoginFile(n, filepath.Join(dir, option(jaasPackage+"properties.group", "group"))))
+	case n.name == jaasPackage+"GuestLoginModule":
+		n.convert("Becomes the anonymous user, if the control flags let clients reach this module.")
+		m.guest = &account{source: n, name: option(jaasPackage+"guest.user", "guest"), groups: []string{option(jaasPackage+"guest.group", "guests")}}
+		m.credentialsInvalidate = strings.EqualFold(option("credentialsInvalidate", ""), "true")
+	case strings.Contains(strings.ToUpper(n.name), "LDAP"):
+		n.unsupported("Baton cannot authenticate against LDAP, so these users were not imported. Create them with baton user add.")
+		return m
+	case strings.Contains(n.name, "Certificate"):
+		n.unsupported("These users were not imported. %s", certificateAdvice)
+		return m
+	default:
+		n.unsupported("Baton cannot run this login module, so its users were not imported. Create them with baton user add.")
+		return m
+	}
+	for _, o := range n.children {
+		if o.status == "" {
+			o.notNeeded("The option does not affect the imported users.")
+		}
+	}
+	return m
+}
+
+// loadLoginFile returns the effective entries of a properties file that a login module names. If the
+// file is unusable, it reports the module as unsupported.
+func (c *converter) loadLoginFile(module *node, location string) []*node {
+	path, data, err := c.readResource(location, module.file)
+	var document *node
+	if err == nil {
+		document, err = parsePropertyEntries(path, data)
+	}
+	if err != nil {
+		module.unsupported("The module is incomplete: %v. Put a valid file next to %s.", err, filepath.Base(module.file))
+		return nil
+	}
+	c.documents = append(c.documents, document)
+	last := map[string]*node{}
+	for _, entry := range document.children {
+		last[entry.name].notNeeded("A later entry has the same name.")
+		last[entry.name] = entry
+	}
+	return slices.DeleteFunc(slices.Clone(document.children), func(entry *node) bool { return last[entry.name] != entry })
+}
+
+// propertyLine matches a comment or a logical line of a properties file.
+var propertyLine = regexp.MustCompile(`(?s)[ \t\f]*(?:[#!][^\r\n]*|(?:\\\r\n|\\.|[^\\\r\n])+)`)
+
+// parsePropertyEntries is like parseProperties, but returns a document with a node for each entry.
+func parsePropertyEntries(path string, data []byte) (*node, error) {
+	document, text, line, end := &node{file: path}, string(data), 1, 0
+	for _, at := range propertyLine.FindAllStringIndex(text, -1) {
+		line, end = line+strings.Count(text[end:at[0]], "\n"), at[0]
+		entry := strings.ReplaceAll(text[at[0]:at[1]], "\r\n", "\n") + "\n"
+		values, err := parseProperties(path, []byte(entry), properties.ISO_8859_1)
+		if err != nil {
+			return nil, err
+		}
+		for key, value := range values {
+			document.add(&node{kind: Property, name: key, value: value, line: line})
+		}
+	}
+	return document, nil
+}
+
+// invertGroups returns the groups of each user, given the entries of a groups file. Like ActiveMQ,
+// it does not trim the user names.
+func invertGroups(entries []*node) map[string][]string {
+	groups := map[string][]string{}
+	for _, entry := range entries {
+		entry.convert("The group %s selects the permissions of its members.", entry.name)
+		for user := range strings.SplitSeq(entry.value, ",") {
+			if user != strings.TrimSpace(user) && strings.TrimSpace(user) != "" {
+				entry.convert("The group %s selects the permissions of its members. As in ActiveMQ, a name next to a space matches no user.", entry.name)
+			}
+			groups[user] = append(groups[user], entry.name)
+		}
+	}
+	return groups
+}
+
+// passwordAccounts returns the users of all modules that can log in with their password.
+func passwordAccounts(modules []loginModule) (accounts []*account) {
+	passwords := map[string]string{}
+	for _, m := range modules {
+		for _, user := range m.users {
+			groups, ok := simulateLogin(modules, user)
+			earlier, exists := passwords[user.name]
+			switch {
+			case !ok:
+				user.unsupported("The user was not imported, because another required login module does not accept it. Create the user with baton user add.")
+			case exists && earlier == user.value:
+				user.notNeeded("An earlier login module defines the same user.")
+			case exists:
+				user.unsupported("An earlier login module defines this user with another password, and a Baton user has one password. Rename one of the users.")
+			default:
+				passwords[user.name] = user.value
+				user.convert("Becomes the user %s, without an operator role. The password is stored as a hash.", user.name)
+				accounts = append(accounts, &account{source: user, name: user.name, password: checkPassword(user, user.value), groups: groups, matchesAnyGroup: true})
+			}
+		}
+	}
+	return accounts
+}
+
+// guestAccount returns the account of clients without credentials, or nil if JAAS refuses them.
+func guestAccount(modules []loginModule) *account {
+	groups, ok := simulateLogin(modules, nil)
+	if !ok {
+		return nil
+	}
+	guest := modules[slices.IndexFunc(modules, func(m loginModule) bool { return m.guest != nil })].guest
+	groupsAfterFailure, acceptsFailure := simulateLogin(modules, &node{})
+	return &account{source: guest.source, name: guest.name, groups: groups, anonymous: true, acceptAnyLogin: acceptsFailure && slices.Equal(groups, groupsAfterFailure)}
+}
+
+// simulateLogin applies the JAAS control flags to a login, and returns the resulting groups. The
+// name and value of credentials are the user name and password. It is nil for a client that sends
+// no credentials, and has no kind for an unknown user.
+func simulateLogin(modules []loginModule, credentials *node) (groups []string, ok bool) {
+	isUser := func(user *node) bool {
+		return credentials != nil && credentials.kind != "" && user.name == credentials.name && user.value == credentials.value
+	}
+	for _, m := range modules {
+		switch {
+		case m.guest != nil && m.credentialsInvalidate && credentials != nil:
+			continue // JAAS ignores the module, even if it is required
+		case m.guest != nil:
+			groups = append(groups, m.guest.groups...)
+		case slices.ContainsFunc(m.users, isUser):
+			groups = append(groups, m.group[credentials.name]...)
+		case m.flag == "required" || m.flag == "requisite":
+			return nil, false
+		default:
+			continue
+		}
+		if ok = true; m.flag == "sufficient" {
+			break
+		}
+	}
+	return groups, ok
+}

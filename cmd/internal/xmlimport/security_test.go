@@ -1,0 +1,235 @@
+package xmlimport
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+
+	"baton/node/auth"
+)
+
+// All tests of this package, including the fuzz tests, avoid the cost of PBKDF2.
+func init() { hashPassword = fastHash }
+
+// fastHash returns a valid hash in the s1 format with a fixed salt.
+func fastHash(password string) string {
+	const salt = "sixteen bytes..."
+	sum := sha256.Sum256([]byte(salt + password))
+	return "s1:" + base64.RawURLEncoding.EncodeToString([]byte(salt)) + ":" + base64.RawURLEncoding.EncodeToString(sum[:])
+}
+
+// Every password in these tests contains "pw-". No report may contain that text.
+var testPasswords = []string{"pw-1", "pw-2", " pw-3 ", "pw-long-enough", "pw-é:\\"}
+
+// importSecurity imports a broker with the given content. beans are further top-level beans.
+func importSecurity(t *testing.T, content, beans string, files map[string]string) (users []string, report string) {
+	t.Helper()
+	all := map[string]string{"conf/activemq.xml": "<beans><broker>\n" + content + "</broker>" + beans + "</beans>"}
+	maps.Copy(all, files)
+	result, err := Import(Options{Path: "conf/activemq.xml", ReadFile: func(path string) ([]byte, error) {
+		if text, ok := all[path]; ok {
+			return []byte(text), nil
+		}
+		return nil, fs.ErrNotExist
+	}})
+	require.NoError(t, err)
+	var file struct{ Users []auth.Entry }
+	for _, f := range result.Files {
+		if f.Name == UsersName {
+			require.NoError(t, yaml.Unmarshal(f.Content, &file))
+		}
+	}
+	for _, e := range file.Users {
+		require.Empty(t, e.Role)
+		users = append(users, describeUser(e))
+	}
+	return users, result.Report.String()
+}
+
+// describeUser formats a user as NAME(LOGIN) SEND RECEIVE.
+func describeUser(e auth.Entry) string {
+	login := e.Passcode
+	switch i := slices.IndexFunc(testPasswords, func(p string) bool { return fastHash(p) == e.Passcode }); {
+	case i >= 0:
+		login = testPasswords[i]
+	case e.AcceptAnyLogin:
+		login = "any login"
+	case e.Anonymous:
+		login = "no login"
+	}
+	return strings.ReplaceAll(fmt.Sprintf("%s(%s) %v %v", e.Name, login, e.Send, e.Receive), "[/queue/> /topic/>]", "all")
+}
+
+func simplePlugin(attributes, users string) string {
+	return "<simpleAuthenticationPlugin " + attributes + "><users>" + users + "</users></simpleAuthenticationPlugin>"
+}
+
+func authorizationPlugin(entries, rest string) string {
+	return "<authorizationPlugin><map><authorizationMap><authorizationEntries>" + entries + "</authorizationEntries>" + rest + "</authorizationMap></map></authorizationPlugin>"
+}
+
+const (
+	userAnn = `<authenticationUser username="ann" password="pw-1" groups="a, b"/>`
+	userBen = `<authenticationUser username="ben" password="pw-long-enough" groups=""/>`
+)
+
+type securityCase struct {
+	name, plugins, beans string
+	users                []string
+	report               string // pattern that the report must match
+	unsupported          bool
+}
+
+func (c securityCase) run(t *testing.T, files map[string]string) {
+	t.Run(c.name, func(t *testing.T) {
+		users, report := importSecurity(t, "<plugins>"+c.plugins+"</plugins>", c.beans, files)
+		require.Equal(t, c.users, users, report)
+		require.Regexp(t, c.report, report)
+		require.NotContains(t, report, "pw-")
+		require.Equal(t, c.unsupported, !strings.Contains(report, ", 0 unsupported"), report)
+	})
+}
+
+func TestSimpleAuthentication(t *testing.T) {
+	const security = `class="org.apache.activemq.security.`
+	for _, c := range []securityCase{
+		{name: "no plugin", users: []string{"anonymous(any login) all all"}, report: "ANONYMOUS ACCESS IS ON"},
+		{name: "users", plugins: simplePlugin("", userAnn+userBen), users: []string{"ann(pw-1) all all", "ben(pw-long-enough) all all"},
+			report: "Warnings\n.*:2: The password of user ann is shorter than 12 characters.*\n\n"},
+		{name: "later user wins, and spaces count", plugins: simplePlugin("", userAnn+`<authenticationUser username="ann" password=" pw-3 "/>`), users: []string{"ann( pw-3 ) all all"}},
+		{name: "anonymous name in use", plugins: simplePlugin(`anonymousAccessAllowed="true" anonymousUser="ann"`, userAnn),
+			users: []string{"ann(pw-1) all all", "anonymous(no login) all all"}, report: "ANONYMOUS ACCESS IS ON"},
+		{name: "anonymous off", plugins: simplePlugin(`anonymousAccessAllowed="false" anonymousGroup="a"`, ""), report: "refuses all clients"},
+		{name: "invalid name", plugins: simplePlugin("", `<authenticationUser username="a b" password="pw-1"/>`), report: "unsupported .*1 to 63 letters", unsupported: true},
+		{name: "empty password", plugins: simplePlugin("", `<authenticationUser username="a" password=""/>`), users: []string{"a() all all"}, report: "password is empty", unsupported: true},
+		{name: "encrypted password", plugins: simplePlugin("", `<authenticationUser username="a" password="ENC(pw-1)"/>`), users: []string{"a() all all"}, report: "Jasypt", unsupported: true},
+		{name: "expression", plugins: simplePlugin("", `<authenticationUser username="a" password="#{pw-1}"/>`), users: []string{"a() all all"}, report: "Spring expression", unsupported: true},
+		{name: "last plugin wins", plugins: simplePlugin(`anonymousAccessAllowed="true"`, userAnn) + simplePlugin("", userBen), users: []string{"ben(pw-long-enough) all all"}},
+		{name: "bean references", plugins: `<ref bean="p"/>`, users: []string{"ann(pw-2) all all"},
+			beans: `<bean id="p" ` + security + `SimpleAuthenticationPlugin"><property name="users"><list><ref bean="u"/></list></property></bean>
+				<bean id="u" ` + security + `AuthenticationUser"><constructor-arg index="1" value="pw-2"/><constructor-arg index="0" value="ann"/><constructor-arg index="2" value="a"/></bean>`},
+		{name: "maps", users: []string{"ann(pw-1) [/queue/q] []", "ben(pw-2) [] []"},
+			plugins: `<simpleAuthenticationPlugin><userPasswords><map><entry key="ann" value="pw-1"/><entry key="ben"><value>pw-2</value></entry></map></userPasswords>
+				<userGroups><map><entry key="ann"><set><bean class="org.apache.activemq.jaas.GroupPrincipal"><constructor-arg value="a"/></bean></set></entry></map></userGroups>
+				</simpleAuthenticationPlugin>` + authorizationPlugin(`<authorizationEntry queue="q" write="a"/>`, "")},
+	} {
+		c.run(t, nil)
+	}
+}
+
+// The expected permissions were observed on ActiveMQ 5.17.
+func TestAuthorizationMap(t *testing.T) {
+	users := simplePlugin(`anonymousAccessAllowed="true" anonymousGroup="guests"`, userAnn+userBen)
+	for _, c := range []struct {
+		name, entries, rest, ann, anonymous, report string
+		unsupported                                 bool
+	}{
+		{name: "union", entries: `<authorizationEntry queue="x.y" read="c" write="b"/><authorizationEntry queue="x.>" read="c, a" write="a" admin="a"/>`,
+			ann: "[/queue/x.>] [/queue/x.>]", anonymous: "[] []"},
+		{name: "any group", entries: `<authorizationEntry topic="t" read="*" write="guests" admin="guests"/>`, ann: "[] [/topic/t]", anonymous: "[/topic/t] [/topic/t]",
+			report: "lack the admin permission .*: ann\\."},
+		{name: "user names are not groups", entries: `<authorizationEntry queue=">" read="ann,anonymous" admin="a"/>`, ann: "[] []", anonymous: "[] []"},
+		{name: "lists", entries: `<authorizationEntry queue="a, topic://b,c.>.d" write="a"/>`, ann: "[/queue/a /topic/b /queue/c.*.>] []", anonymous: "[] []"},
+		{name: "default entry", entries: `<authorizationEntry queue="q" read="guests"/>`, rest: `<defaultEntry><authorizationEntry queue="z" read="b"/></defaultEntry>`,
+			ann: "[] all", anonymous: "[] [/queue/q]"},
+		{name: "advisories", entries: `<authorizationEntry topic="ActiveMQ.Advisory.>" read="*" write="*" admin="*"/>`, ann: "[] []", anonymous: "[] []", report: "not needed .*Advisory topics"},
+		{name: "temporary destinations", rest: `<tempDestinationAuthorizationEntry><tempDestinationAuthorizationEntry read="a" write="*" admin="a"/></tempDestinationAuthorizationEntry>`,
+			ann: "[] []", anonymous: "[] []", report: "gain that access: ben, anonymous", unsupported: true},
+		{name: "other principal class", entries: `<authorizationEntry queue=">" read="a" groupClass="com.example.Role"/>`, ann: "[] []", anonymous: "[] []", unsupported: true},
+		{name: "no destination", entries: `<authorizationEntry read="a"/><authorizationEntry queue="" read="a"/>`, ann: "[] []", anonymous: "[] []", unsupported: true},
+	} {
+		securityCase{name: c.name, plugins: users + authorizationPlugin(c.entries, c.rest), report: c.report, unsupported: c.unsupported,
+			users: []string{"ann(pw-1) " + c.ann, "ben(pw-long-enough) [] []", "anonymous(no login) " + c.anonymous}}.run(t, nil)
+	}
+}
+
+func TestUnsupportedSecurityFailsClosed(t *testing.T) {
+	ann, noPermissions := simplePlugin("", userAnn), []string{"ann(pw-1) [] []"}
+	everything := authorizationPlugin(`<authorizationEntry queue=">" read="*" write="*" admin="*"/>`, "")
+	for _, c := range []securityCase{
+		{name: "certificates", plugins: `<jaasCertificateAuthenticationPlugin configuration="c"/>`, report: "baton cert issue"},
+		{name: "shiro", plugins: `<bean class="org.apache.activemq.shiro.ShiroPlugin"/>`, report: "Apache Shiro"},
+		{name: "unknown plugin", plugins: `<bean class="com.example.Gate"/>`, report: "may authenticate clients"},
+		{name: "unresolved reference", plugins: `<ref bean="gate"/>`, report: "may authenticate clients"},
+		{name: "no login.config", plugins: `<jaasAuthenticationPlugin/>`, report: "cannot read conf/login.config.*--login-config"},
+		{name: "authorization alone", plugins: everything, report: "No authentication plugin"},
+		{name: "misplaced plugin", plugins: "</plugins>" + ann + "<plugins>"},
+		{name: "LDAP permissions", plugins: ann + `<authorizationPlugin><map><cachedLDAPAuthorizationMap/></map></authorizationPlugin>`, users: noPermissions, report: "from LDAP"},
+		{name: "unresolved map", plugins: ann + `<authorizationPlugin map="#m"/>`, users: noPermissions},
+		{name: "two maps", plugins: ann + everything + everything, users: noPermissions},
+		{name: "custom authorization", plugins: ann + `<bean class="com.example.AclPlugin"/>`, users: noPermissions},
+		{name: "message policy", plugins: ann + `</plugins><messageAuthorizationPolicy><bean class="com.example.P"/></messageAuthorizationPolicy><plugins>` + ann, users: noPermissions},
+	} {
+		c.unsupported = true
+		c.run(t, nil)
+	}
+	users, report := importSecurity(t, `<transportConnectors><transportConnector uri="ssl://0.0.0.0:61617?needClientAuth=true"/></transportConnectors>`, "", nil)
+	require.Empty(t, users)
+	require.Contains(t, report, "requires a client certificate, so anonymous access is off")
+}
+
+const (
+	propertiesModule = jaasPackage + `PropertiesLoginModule %s reload=true // comment
+		org.apache.activemq.jaas.properties.user="users.properties" org.apache.activemq.jaas.properties.group = "/etc/activemq/groups.properties";`
+	guestModule = jaasPackage + "GuestLoginModule "
+)
+
+func jaasFiles(modules string) map[string]string {
+	return map[string]string{
+		"conf/login.config":      "/* comment */\nunused { a.B required; };\n\"activemq-domain\" {\n" + modules + "\n};",
+		"conf/users.properties":  "# comment \\\nann = old\r\nann : pw\\\r\n   -1\r\n\n  ben pw-\\u00e9\\:\\\\",
+		"conf/groups.properties": "a=ann, ben\n",
+	}
+}
+
+func TestJAAS(t *testing.T) {
+	required, sufficient := fmt.Sprintf(propertiesModule, "required"), fmt.Sprintf(propertiesModule, "Sufficient")
+	const (
+		ann, ben = "ann(pw-1) [/queue/a] [/queue/a]", "ben(pw-é:\\) [] [/queue/a]"
+		ldap     = jaasPackage + `LDAPLoginModule %s connectionPassword="pw-1";`
+	)
+	for _, c := range []struct {
+		name, modules string
+		users         []string
+		report        string
+		unsupported   bool
+	}{
+		{"properties", required, []string{ann, ben}, "users.properties:6: The password of user ben is shorter", false},
+		{"guest after properties", sufficient + guestModule + "sufficient;", []string{ann, ben, "guest(any login) [/queue/g] [/queue/a]"}, "ANONYMOUS", false},
+		{"guest without credentials", guestModule + "sufficient credentialsInvalidate=true org.apache.activemq.jaas.guest.group=a;" + required,
+			[]string{ann, ben, "guest(no login) [/queue/a] [/queue/a]"}, "", false},
+		{"unreachable guest", required + guestModule + "sufficient;", []string{"ann(pw-1) [/queue/a /queue/g] [/queue/a]", "ben(pw-é:\\) [/queue/g] [/queue/a]"}, "", false},
+		{"sufficient LDAP", fmt.Sprintf(ldap, "sufficient") + sufficient + guestModule + "sufficient;", []string{ann, ben}, "line 4 +unsupported +LDAPLoginModule: .*LDAP", true},
+		{"required LDAP", fmt.Sprintf(ldap, "required") + sufficient, nil, "another required login module", true},
+		{"missing file", strings.Replace(sufficient, "users.", "none.", 1) + guestModule + "sufficient;", nil, "cannot read conf/none.properties", true},
+		{"syntax error", guestModule + "sufficient pw-1;", nil, `login.config, line 4: expected "="`, true},
+	} {
+		securityCase{name: c.name, users: c.users, report: c.report, unsupported: c.unsupported, plugins: "<jaasAuthenticationPlugin/>" +
+			authorizationPlugin(`<authorizationEntry queue="a" read="*" write="a"/><authorizationEntry queue="g" write="guests"/>`, "")}.run(t, jaasFiles(c.modules))
+	}
+	for _, c := range []securityCase{
+		{name: "dual", plugins: `<jaasDualAuthenticationPlugin sslConfiguration="unused"/>`, users: []string{"ann(pw-1) all all", "ben(pw-é:\\) all all"}, report: "unsupported .*sslConfiguration"},
+		{name: "unknown domain", plugins: `<jaasAuthenticationPlugin configuration="x"/>`, report: `has no entry "x"`},
+	} {
+		c.unsupported = true
+		c.run(t, jaasFiles(required))
+	}
+}
+
+// Any content of the JAAS files results in a valid users file without roles.
+func FuzzJAASFiles(f *testing.F) {
+	seed := jaasFiles(fmt.Sprintf(propertiesModule, "sufficient") + guestModule + "optional;")
+	f.Add(seed["conf/login.config"], seed["conf/users.properties"], seed["conf/groups.properties"])
+	f.Fuzz(func(t *testing.T, config, users, groups string) {
+		importSecurity(t, "<plugins><jaasAuthenticationPlugin/></plugins>", "",
+			map[string]string{"conf/login.config": config, "conf/users.properties": users, "conf/groups.properties": groups})
+	})
+}
