@@ -31,6 +31,7 @@ const (
 	defaultMinElectionTimeout = 400 * time.Millisecond // long enough for one heartbeat and one TCP retransmission
 	DefaultQuorumTimeout      = 10 * time.Second
 	DefaultZKPath             = "/baton"
+	DefaultBrokerName         = "localhost" // as in ActiveMQ
 	DefaultSegmentSize        = wal.DefaultSegmentSize
 	DefaultRetainBytes        = 1 << 30
 	DefaultDedupWindow        = 10 * time.Minute
@@ -126,6 +127,9 @@ type Config struct {
 	// CronTimeZone is the time zone of cron schedules that are created while this node leads. The
 	// default is UTC. It should be equal on all nodes.
 	CronTimeZone string
+	// BrokerName is the broker's name in advisories and in the results of Jolokia queries. The
+	// default is DefaultBrokerName.
+	BrokerName string
 
 	// Watchdog makes a leader start a copy of this program as a watchdog child process. The
 	// program's main function must call [RunWatchdogProcess].
@@ -150,6 +154,7 @@ var idPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
 func (c Config) withDefaults() Config {
 	c.Group, c.Sync, c.ZKPath = cmp.Or(c.Group, "baton"), cmp.Or(c.Sync, "quorum_disk"), cmp.Or(c.ZKPath, DefaultZKPath)
+	c.BrokerName = cmp.Or(c.BrokerName, DefaultBrokerName)
 	c.ListenStomp = cmp.Or(c.ListenStomp, "127.0.0.1:61613")
 	c.ListenRepl = cmp.Or(c.ListenRepl, "127.0.0.1:61619")
 	c.ListenAdmin = cmp.Or(c.ListenAdmin, "127.0.0.1:61611")

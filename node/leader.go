@@ -10,6 +10,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
+	"baton/node/broker/advisory"
 	"baton/node/broker/storeindex"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/stompserver"
@@ -181,6 +182,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 		ClusterID:             n.store.Meta().ClusterID,
 		CatchUp:               func() { _ = l.awaitApplied() }, // awaitApplied fails only if the leadership is ending
 		OnFailure:             l.handleReadError, CheckSharing: n.formats.checkSharing,
+		Origin:   advisory.Origin{Name: n.cfg.BrokerName, ID: n.brokerID(), URL: "stomp://" + n.stompAddress()},
 		OnChange: func(c adminapi.AuditEntry) { n.audit.Add(c) },
 	}
 	stomp, err := n.stompListener(l.ctx)

@@ -103,7 +103,7 @@ func (n *Node) basicStatus(v roleView) adminapi.Status {
 		Node: n.cfg.ID, ClusterID: meta.ClusterID, Incarnation: meta.Incarnation, Version: n.cfg.Version,
 		PID: os.Getpid(), StartedAt: n.started, Now: time.Now(),
 		Role: rs.role, State: rs.state, Reason: rs.reason, Leader: rs.leader, Epoch: rs.epoch, Sealed: uint64(meta.Sealed),
-		Addresses: adminapi.Addresses{Stomp: n.host.Advertise(n.cfg.AdvertiseStomp, n.cfg.ListenStomp), Repl: n.replAddress(), Admin: n.adminAddress()},
+		Addresses: adminapi.Addresses{Stomp: n.stompAddress(), Repl: n.replAddress(), Admin: n.adminAddress()},
 		Sync:      n.policy.String(), Settings: n.settings + " users=" + n.users.digest(),
 		Quorum:    adminapi.Quorum{Replicas: n.clusterSize(), Size: quorum.Size(n.clusterSize())},
 		ZooKeeper: n.zooKeeperStatus(rs), Security: n.certs.describe(),
@@ -246,6 +246,9 @@ func (n *Node) Topics() ([]adminapi.Topic, error) {
 	return list, err
 }
 
+func (n *Node) stompAddress() string {
+	return n.host.Advertise(n.cfg.AdvertiseStomp, n.cfg.ListenStomp)
+}
 func (n *Node) replAddress() string  { return n.host.Advertise(n.cfg.AdvertiseRepl, n.replAddr) }
 func (n *Node) adminAddress() string { return n.host.Advertise(n.cfg.AdvertiseAdmin, n.adminAddr) }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"baton/node/admin/adminapi"
+	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
 )
 
@@ -28,6 +29,9 @@ type Permissions interface {
 // authentication is disabled, pass an empty login and nil permissions, which allow every operation.
 func (s *Session) Authorize(login, address string, r Permissions) {
 	s.login, s.address, s.permissions = login, address, r
+	s.b.directory.mu.Lock()
+	defer s.b.directory.mu.Unlock()
+	s.viewer = viewer{login, r}
 }
 
 // SetAnonymous records whether the client acts as the anonymous user. Durable subscriptions of that
@@ -41,10 +45,11 @@ func (s *Session) auditChange(verb, what string, messages *uint64) {
 	s.b.cfg.OnChange(adminapi.AuditEntry{User: cmp.Or(s.login, adminapi.AnonymousUser), Remote: s.address, Verb: verb, What: what, Messages: messages, Outcome: adminapi.OutcomeDone})
 }
 
-// MaySend returns an error unless the client may send to all of the destinations.
+// MaySend returns an error unless the client may send to all of the destinations. No client
+// may send to an advisory topic.
 func (s *Session) MaySend(to []destination.Destination) error {
-	if s.permissions == nil {
-		return nil
+	if err := checkNotAdvisory(to); err != nil || s.permissions == nil {
+		return err
 	}
 	for _, d := range to {
 		if err := s.permissions.MaySend(d); err != nil {
@@ -59,6 +64,9 @@ func (s *Session) mayReceive(from []destination.Destination) error {
 		return nil
 	}
 	for _, d := range from {
+		if advisory.IsTopic(d) {
+			continue // the directory checks the permissions for each advisory
+		}
 		if err := s.permissions.MayReceive(d); err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/broker/advisory"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 )
@@ -21,6 +22,7 @@ type Broker struct {
 	store       *storeReader
 	queues      *queueTable
 	topics      topics
+	directory   directory
 	durables    *durables
 	claims      *claimTable
 	scheduler   *scheduler
@@ -57,6 +59,8 @@ type Broker struct {
 	delivered     atomic.Uint64
 	subscriptions atomic.Int64
 
+	unsupportedAdvisories advisoryFamilies // the families that were logged
+
 	dropLog, deadLetterLog logSummary
 	removalLog             logSummary
 	dispatched             chan struct{} // wakes runStallChecks
@@ -78,7 +82,8 @@ func New(cfg Config) (*Broker, error) {
 	b.idle = newWorklist[*idleTimer]()
 	b.store = &storeReader{index: cfg.Index, messages: cfg.Messages}
 	b.queues = newQueueTable(b)
-	b.topics.init(b.cfg.Now)
+	b.directory.init()
+	b.topics.init(b.cfg.Now, &b.directory)
 	subscriptions := b.cfg.Index.Subscriptions()
 	b.claims = loadClaims(b, subscriptions)
 	b.durables, b.scheduler, b.xa, b.maintenance = loadDurables(b, subscriptions), newScheduler(b), newXATable(b), newMaintenance(b)
@@ -89,7 +94,7 @@ func New(cfg Config) (*Broker, error) {
 		b.Close()
 		return nil, fmt.Errorf("cannot load the prepared transactions: %w", err)
 	}
-	b.createDeclaredQueues()
+	b.createDeclared()
 	b.startGoroutine(b.maintenance.runAutoAcks)
 	b.startGoroutine(b.maintenance.runQueueUpkeep)
 	b.startGoroutine(b.durables.purgeAbandoned)
@@ -130,6 +135,9 @@ func (b *Broker) startGoroutine(f func()) bool {
 	b.life.wg.Go(f)
 	return true
 }
+
+// Origin returns the broker's identity in advisory messages.
+func (b *Broker) Origin() advisory.Origin { return b.cfg.Origin }
 
 func (b *Broker) isClosed() bool { return b.ctx.Err() != nil }
 

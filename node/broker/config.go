@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
@@ -172,6 +173,8 @@ type Config struct {
 	IDPrefix string
 	// ClusterID distinguishes this log from those of other clusters. It is part of [Delivery.CopyID].
 	ClusterID string
+	// Origin identifies the broker in advisory messages.
+	Origin advisory.Origin
 	// Policies holds the destination policies. If it is nil, all destinations use the default
 	// policy.
 	Policies policy.Table

@@ -5,14 +5,19 @@ import (
 	"errors"
 	"fmt"
 
+	"baton/node/broker/destination"
 	"baton/node/sleep"
 )
 
-// createDeclaredQueues adds the declared queues to the queue table. Like a queue that only has a
-// consumer, a declared queue needs no log record. Every leader creates it again.
-func (b *Broker) createDeclaredQueues() {
-	for name := range b.queues.declared {
-		b.queues.findOrAdd(name)
+// createDeclared creates the declared queues and topics. Like a queue that only has a consumer, a
+// declared destination needs no log record. Every leader creates it again.
+func (b *Broker) createDeclared() {
+	for _, d := range b.cfg.Declared {
+		if d.Kind == destination.Queue {
+			b.queues.findOrAdd(d.Name)
+		} else {
+			b.directory.addReference(d, nil)
+		}
 	}
 }
 

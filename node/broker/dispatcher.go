@@ -26,6 +26,8 @@ type dispatcher struct {
 	// subscriber is nil unless the queue is the backlog of a non-durable topic subscriber.
 	subscriber *topicSubscriber
 	idleTimer  *idleTimer // nil unless the queue has an inactive timeout
+	// advisories is nil unless the queue belongs to a subscription to advisory topics.
+	advisories *advisoryFeed
 
 	mu          sync.Mutex // guards the fields below
 	queue       *queue.Queue
@@ -70,6 +72,7 @@ func (d *dispatcher) updateQueue(f func(q *queue.Queue)) {
 
 // afterChange starts the work that a change to the queue requires. The caller holds d.mu.
 func (d *dispatcher) afterChange() {
+	d.advisories.refillQueue()
 	d.forwardEvents()
 	if !d.running && !d.broken && d.queue.Ready() {
 		d.running = d.b.startGoroutine(d.runDispatch)
@@ -138,6 +141,7 @@ func (d *dispatcher) runDispatch() {
 	var w queue.Work
 	for {
 		d.mu.Lock()
+		d.advisories.refillQueue()
 		if d.queue.Next(d.b.cfg.Now().UnixMilli(), &w); w.Idle() || d.broken {
 			d.running = false
 			d.forwardEvents() // calling afterChange here would spin while a message group blocks the queue

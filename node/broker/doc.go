@@ -14,6 +14,7 @@
 //	Admin        operator requests (admin*.go)
 //	queueTable   the dispatchers of all persistent queues (queue_table.go)
 //	durables     durable subscriptions and virtual topics (durable.go, virtual_topic.go)
+//	directory    the names of all destinations, and their advisories (directory.go)
 //	scheduler    scheduled delivery and expiry (scheduler*.go)
 //	xaTable      XA transactions and their recovery (xa*.go)
 //	maintenance  automatic acks, redelivery counts and dead letters (maintenance.go)
@@ -64,6 +65,13 @@
 // A subscription has one queueConsumer per queue. A composite combines several of them under one
 // prefetch limit and one delivery order. A wildcard subscription adds consumers as queues are
 // created.
+//
+// # Advisories
+//
+// The directory reports each creation and removal of a destination to its watchers. A new watcher
+// first gets the existing destinations under the same lock, so it sees no gap and no duplicate. A
+// subscription to advisory topics is a watcher with an in-memory queue; see advisoryFeed.
+// Advisories are never written to the log.
 //
 // # Scheduled delivery and expiry
 //
@@ -135,6 +143,7 @@
 //
 //	queueTable -> topics -> temporary.mu -> dispatcher.mu -> composite.mu -> Client
 //	queueTable -> durables.mu
+//	dispatcher.mu, topics, durables.mu, topicStats.mu -> directory.mu -> an advisoryFeed's dispatcher.mu
 //	Session.open -> dispatcher.mu
 //	dispatcher.flow -> dispatcher.mu, Session.blocked
 //	Session.mu -> topics, Client

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
 	"baton/node/broker/selector"
 	"baton/store/record"
@@ -106,6 +107,10 @@ func (ds *durables) swapSubscription(id durableID, d *durable) (old *durable) {
 	if d != nil {
 		ds.byID[id], d.idleTimer = d, ds.newOfflineTimer(d)
 		ds.byTopic.add(d.Destination, d, d.selector)
+		ds.b.directory.addReference(topicNamed(d.Destination), nil)
+	}
+	if old != nil { // must follow addReference, so that a replacement does not remove the topic
+		ds.b.directory.removeReference(topicNamed(old.Destination))
 	}
 	if c := ds.applied[id]; c != nil {
 		close(c)
@@ -224,6 +229,9 @@ func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (queueBinding, er
 	}
 	if len(o.From) != 1 || o.From[0].Kind != destination.Topic {
 		return queueBinding{}, fmt.Errorf("%w: a durable subscription requires a single topic", ErrDestination)
+	}
+	if advisory.IsTopic(o.From[0]) {
+		return queueBinding{}, fmt.Errorf("%w: a subscription to an advisory topic cannot be durable", ErrDestination)
 	}
 	want := record.Subscribe{ClientID: s.clientID, Name: o.Durable, Destination: o.From[0].Name, NoLocal: o.NoLocal}
 	if o.Selector != nil {

@@ -168,6 +168,7 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 	}
 	if !destination.Internal(name) {
 		t.names.Add(name, d)
+		t.b.directory.addReference(queueOf(name), nil)
 		for n := range t.patterns.PatternsMatching(name) {
 			n.addPart(d, compositeSource{destination.Destination{Kind: destination.Queue, Pattern: true}, queueBinding{filters: true}})
 		}
@@ -205,6 +206,7 @@ func (t *queueTable) dropQueue(d *dispatcher) {
 	}
 	delete(t.byName, d.name)
 	t.names.Remove(d.name, d)
+	t.b.directory.removeReference(queueOf(d.name))
 }
 
 // loadedQueues returns the queues that have a dispatcher, in any order.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
 	"baton/node/broker/schedule"
 	"baton/node/internal/panics"
@@ -123,7 +124,7 @@ func (s *Session) browseSchedule(replyTo string, pick adminapi.ScheduleFilter) e
 // header holds the remaining count.
 func advisoryHeaders(s Scheduled) []record.HeaderField {
 	out := []record.HeaderField{
-		{Name: HeaderJob, Value: s.Message.ID}, {Name: "type", Value: "Advisory"},
+		{Name: HeaderJob, Value: s.Message.ID}, {Name: "type", Value: advisory.Type},
 		{Name: HeaderOriginalDestination, Value: s.Plan.To},
 	}
 	for _, h := range []struct {

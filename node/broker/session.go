@@ -64,6 +64,8 @@ type Session struct {
 
 	mandatory bool // a send fails if the message has no receiver; see RequireReceiver
 
+	viewer viewer // guarded by directory.mu
+
 	open     openTransactions
 	onExpiry func() // transaction timeout callback; may be nil
 	blocked  blockedSends

@@ -3,7 +3,9 @@ package broker
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
+	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
 	"baton/node/broker/selector"
 )
@@ -49,7 +51,7 @@ type SubscribeOptions struct {
 }
 
 // Subscribe creates a subscription. Call Start to attach it and [Subscription.Resume] to begin
-// delivery. Errors: ErrDestination and errors from [Permissions]. Storing a durable subscription
+// delivery. Errors: ErrDestination, ErrFull and errors from [Permissions]. Storing a durable subscription
 // may also return ErrClosed and errors from the Proposer.
 func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	if err := s.mayReceive(o.From); err != nil {
@@ -84,13 +86,9 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 		sub.from = newQueueConsumer(sub, nil, p)
 		return sub, nil
 	}
-	parts := make([]compositeSource, len(o.From))
-	for i, d := range o.From {
-		p, err := s.bindingFor(d, &o)
-		if err != nil {
-			return nil, err
-		}
-		parts[i] = compositeSource{d, p}
+	parts, err := s.bindSources(&o)
+	if err != nil {
+		return nil, err
 	}
 	if len(parts) == 1 && (parts[0].Kind != destination.Queue || !parts[0].Pattern) {
 		sub.from = newQueueConsumer(sub, nil, parts[0].queueBinding)
@@ -100,11 +98,31 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	return sub, nil
 }
 
+// bindSources returns one source for each destination of a subscription. All advisory topics share
+// one source.
+func (s *Session) bindSources(o *SubscribeOptions) (parts []compositeSource, err error) {
+	firstAdvisory := slices.IndexFunc(o.From, advisory.IsTopic)
+	for i, d := range o.From {
+		if advisory.IsTopic(d) && i != firstAdvisory {
+			continue
+		}
+		p, err := s.bindingFor(d, o)
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, compositeSource{d, p})
+	}
+	return parts, nil
+}
+
 func (s *Session) bindingFor(d destination.Destination, o *SubscribeOptions) (queueBinding, error) {
 	switch d.Kind {
 	case destination.Queue:
 		return queueBinding{open: func() *dispatcher { return s.b.queues.findOrAdd(d.Name) }, filters: true}, s.b.durables.joinVirtual(s, d)
 	case destination.Topic:
+		if advisory.IsTopic(d) {
+			return s.subscribeAdvisories(o)
+		}
 		return s.subscribeTopic(d, o), nil
 	}
 	return s.subscribeTemporary(d, o)

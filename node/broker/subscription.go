@@ -49,6 +49,7 @@ type Delivery struct {
 	First        bool            // first message of its group for this consumer
 	Redelivered  bool            // the message was delivered before
 	Inherited    bool            // an earlier leader may have delivered the message
+	Advisory     bool            // the broker created the message; see advisory.EventOf
 	Redeliveries int             // number of failed deliveries
 	Reserved     int             // bytes reserved with Client.Reserve
 }
@@ -273,7 +274,7 @@ func (p *queueConsumer) deliverMessage(x *queue.Delivery) {
 	p.sub.b.delivered.Add(1)
 	p.sub.b.topics.stats.countDelivery(p.d, x.Content)
 	redelivered, inherited := redeliveryFlags(x.Content)
-	d := Delivery{Subscription: p.sub, Message: x.Content, Position: x.Position, Destination: p.origin, Tag: x.Tag,
+	d := Delivery{Subscription: p.sub, Message: x.Content, Position: x.Position, Destination: p.origin, Tag: x.Tag, Advisory: p.d.advisories != nil,
 		First: x.First, Redelivered: x.Redelivered || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size}
 	if p.of != nil {
 		p.of.deliverMessage(p, d)

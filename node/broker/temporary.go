@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -57,22 +56,7 @@ func (t *topics) inviteReceiver(from *Session, user string, m *record.Message) {
 	replyTo, _ := destination.Parse(m.Headers[i].Value) // an invalid header names no destination
 	for _, d := range replyTo {
 		if x := t.findTemporary(d); x != nil && x.user != user && x.authorizeSender(from.login, from.permissions) == nil {
-			if _, known := x.invited.LoadOrStore(user, true); !known {
-				t.announceAgain(x, user)
-			}
-		}
-	}
-}
-
-// announceAgain reports x to the watchers of one user, unless x has been deleted.
-func (t *topics) announceAgain(x *temporary, user string) {
-	t.Lock()
-	defer t.Unlock()
-	for _, list := range t.watchers {
-		for _, w := range list {
-			if w.user == user && t.temporary[x.name] == x {
-				w.notify(x, false)
-			}
+			t.directory.inviteUser(x, user)
 		}
 	}
 }
@@ -167,12 +151,12 @@ func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOpti
 		func(x *topicSubscriber) { t.subscribers.Remove(x, o.Selector) }), nil
 }
 
-// CloseTemporaries deletes the session's temporary destinations and stops its WatchTemporaries
+// CloseTemporaries deletes the session's temporary destinations and stops its WatchDestinations
 // callbacks.
 func (s *Session) CloseTemporaries() {
+	s.b.directory.removeWatchers(s, func(*watcher) bool { return true })
 	s.b.topics.Lock()
 	defer s.b.topics.Unlock()
-	delete(s.b.topics.watchers, s)
 	for _, t := range s.aliases {
 		s.b.topics.removeTemporary(t)
 	}
@@ -240,7 +224,7 @@ func (s *Session) addTemporary(d destination.Destination, name string, c *claim)
 		s.aliases = map[destination.Destination]*temporary{}
 	}
 	s.aliases[d] = t
-	all.notifyWatchers(t, false)
+	all.directory.addReference(t.destination(), t)
 	return t, nil
 }
 
@@ -251,16 +235,7 @@ func (t *topics) removeTemporary(x *temporary) {
 	if x.d != nil {
 		x.d.discardQueue()
 	}
-	t.notifyWatchers(x, true)
-}
-
-// notifyWatchers reports the creation or deletion of x to all watchers. The caller holds t's lock.
-func (t *topics) notifyWatchers(x *temporary, gone bool) {
-	for _, list := range t.watchers {
-		for _, w := range list {
-			w.notify(x, gone)
-		}
-	}
+	t.directory.removeReference(x.destination())
 }
 
 func (t *temporary) destination() destination.Destination {
@@ -268,50 +243,6 @@ func (t *temporary) destination() destination.Destination {
 		return destination.Destination{Kind: destination.RemoteTempTopic, Name: t.name}
 	}
 	return destination.Destination{Kind: destination.RemoteTempQueue, Name: t.name}
-}
-
-type watcher struct {
-	user        string
-	permissions Permissions
-	callback    func(d destination.Destination, gone bool)
-}
-
-// notify reports the creation or deletion of t, if the watcher's user may send to it.
-func (w *watcher) notify(t *temporary, gone bool) {
-	if t.authorizeSender(w.user, w.permissions) == nil {
-		w.callback(t.destination(), gone)
-	}
-}
-
-// RefreshWatchers reports all existing temporary destinations to the session's watchers again. Call
-// it when the client gains the permission to reply. It may be called from any goroutine.
-func (s *Session) RefreshWatchers() {
-	all := &s.b.topics
-	all.Lock()
-	defer all.Unlock()
-	for _, w := range all.watchers[s] {
-		for _, t := range all.temporary {
-			w.notify(t, false)
-		}
-	}
-}
-
-// WatchTemporaries calls f for every existing temporary destination that the client may send to. It
-// then calls f for each creation and deletion, until stop is called or the session ends. A creation
-// is reported before any message can refer to it, and may be reported again. f must not block.
-func (s *Session) WatchTemporaries(f func(d destination.Destination, gone bool)) (stop func()) {
-	all, w := &s.b.topics, &watcher{s.login, s.permissions, f}
-	all.Lock()
-	defer all.Unlock()
-	all.watchers[s] = append(all.watchers[s], w)
-	for _, t := range all.temporary {
-		w.notify(t, false)
-	}
-	return func() {
-		all.Lock()
-		defer all.Unlock()
-		all.watchers[s] = slices.DeleteFunc(all.watchers[s], func(x *watcher) bool { return x == w })
-	}
 }
 
 // AwaitTemporaries waits until the given temporary destinations exist. It waits only during the

@@ -18,15 +18,15 @@ type topics struct {
 	subscribers subscriberTable[*topicSubscriber]
 	temporary   map[string]*temporary // temporary destinations by broker-wide name
 	announced   chan struct{}         // closed and replaced when a temporary destination is created
-	watchers    map[*Session][]*watcher
+	directory   *directory
 
 	stats topicStats // has its own lock
 }
 
-func (t *topics) init(now func() time.Time) {
+func (t *topics) init(now func() time.Time, dir *directory) {
+	t.directory, t.stats.directory = dir, dir
 	t.stats.now, t.stats.byName = now, map[string]*topicCounters{}
 	t.temporary, t.announced = map[string]*temporary{}, make(chan struct{})
-	t.watchers = map[*Session][]*watcher{}
 }
 
 // A topicSubscriber is a non-durable subscriber. It receives messages only while connected, through
@@ -93,8 +93,15 @@ func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
 
 func (s *Session) subscribeTopic(d destination.Destination, o *SubscribeOptions) queueBinding {
 	t := &s.b.topics
-	return s.newTopicBinding(d.String(), d, o, t, func(x *topicSubscriber) { t.subscribers.add(d.Name, x, o.Selector) },
-		func(x *topicSubscriber) { t.subscribers.remove(d.Name, x, o.Selector) })
+	join := func(x *topicSubscriber) {
+		t.subscribers.add(d.Name, x, o.Selector)
+		t.directory.addReference(d, nil)
+	}
+	leave := func(x *topicSubscriber) {
+		t.subscribers.remove(d.Name, x, o.Selector)
+		t.directory.removeReference(d)
+	}
+	return s.newTopicBinding(d.String(), d, o, t, join, leave)
 }
 
 // newTopicBinding creates a subscriber's in-memory queue. The join and leave callbacks run when the
@@ -117,4 +124,8 @@ func (s *Session) newTopicBinding(queueName string, topic destination.Destinatio
 			q.discardQueue()
 		},
 	}
+}
+
+func topicNamed(name string) destination.Destination {
+	return destination.Destination{Kind: destination.Topic, Name: name}
 }

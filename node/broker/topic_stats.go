@@ -48,9 +48,11 @@ func (c *topicCounters) sum() uint64 {
 	return c.published.Load() + c.delivered.Load() + c.dropped.Load()
 }
 
-// topicStats holds the counters of at most TopicsMax topics. No other lock is acquired under mu.
+// topicStats holds the counters of at most TopicsMax topics. Each entry is a reference in the
+// directory.
 type topicStats struct {
 	now              func() time.Time
+	directory        *directory
 	temporary, other topicCounters
 
 	mu        sync.RWMutex
@@ -81,17 +83,21 @@ func (s *topicStats) countersFor(topic string, limit int) *topicCounters {
 	}
 	if now := s.now(); len(s.byName) >= limit && !now.Before(s.nextSweep) {
 		s.nextSweep = now.Add(topicIdleTime)
-		maps.DeleteFunc(s.byName, func(_ string, c *topicCounters) bool {
+		maps.DeleteFunc(s.byName, func(name string, c *topicCounters) bool {
 			before := c.swept
 			c.swept = c.sum() + 1 // never 0, so that a new topic survives its first sweep
+			if c.swept == before {
+				s.directory.removeReference(topicNamed(name))
+			}
 			return c.swept == before
 		})
 	}
 	if len(s.byName) >= limit {
 		return &s.other
 	}
-	c = &topicCounters{}
-	s.byName[strings.Clone(topic)] = c
+	c, topic = &topicCounters{}, strings.Clone(topic)
+	s.byName[topic] = c
+	s.directory.addReference(topicNamed(topic), nil)
 	return c
 }
 
@@ -105,7 +111,7 @@ func topicOf(m *record.Message) (topic string, ok bool) {
 
 // countDelivery counts a delivery from d if the message was published to a topic.
 func (s *topicStats) countDelivery(d *dispatcher, m *record.Message) {
-	if topic, ok := topicOf(m); ok {
+	if topic, ok := topicOf(m); ok && d.advisories == nil {
 		s.countersFor(topic, trackedSubscribed).delivered.Add(1)
 	} else if d.subscriber != nil {
 		s.temporary.delivered.Add(1)
@@ -180,14 +186,12 @@ func (rows topicRows) addSubscription(name string, s adminapi.TopicSubscription)
 	}
 }
 
-// Topics returns the statistics of each topic that has messages in this leadership term, has a
-// subscription or is declared, sorted by name. It leaves the rates at zero.
+// Topics returns the statistics of each existing topic and each subscribed wildcard, sorted by name.
+// It leaves the rates at zero.
 func (a *Admin) Topics() []adminapi.Topic {
 	rows := topicRows{}
-	for _, d := range a.b.cfg.Declared {
-		if d.Kind == destination.Topic {
-			rows.findOrAdd(d.Name)
-		}
+	for _, name := range a.b.directory.listNames(destination.Topic) {
+		rows.findOrAdd(name)
 	}
 	a.b.topics.stats.forEach(func(name string, c *topicCounters) {
 		row := rows.findOrAdd(name)

@@ -141,9 +141,7 @@ func (c *Conn) refreshUser() {
 			break
 		}
 		if c.user.CompareAndSwap(was, now) {
-			if len(was.Receive) == 0 && len(now.Receive) > 0 { // the user may now reply
-				c.Session.RefreshWatchers()
-			}
+			c.Session.RefreshWatchers(now)
 			return
 		}
 		was = c.user.Load()

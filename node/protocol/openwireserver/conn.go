@@ -28,11 +28,11 @@ type conn struct {
 	connected     time.Time   // when the client sent its ConnectionInfo
 	transactional atomic.Bool // the client has used a transaction on this socket; read by dispatcher goroutines
 
-	consumers         map[openwire.ConsumerID]*consumer
-	advisoryConsumers map[openwire.ConsumerID]func() // advisory consumers and their cancel functions
-	windows           map[openwire.ProducerID]bool   // producers that require a ProducerAck for flow control
-	branches          xaBranches
-	replay            replayTracker
+	consumers map[openwire.ConsumerID]*consumer
+	trackers  map[openwire.ConsumerID]func() // cancel functions; see addTemporaryTracker
+	windows   map[openwire.ProducerID]bool   // producers that require a ProducerAck for flow control
+	branches  xaBranches
+	replay    replayTracker
 
 	to      []destination.Destination // buffer reused by parseDestinations
 	headers []record.HeaderField      // buffer reused by parseMessage
@@ -169,7 +169,7 @@ func New(c Config) *Protocol {
 // NewHandler implements [connector.Protocol].
 func (p *Protocol) NewHandler(shared *connector.Conn) connector.Handler {
 	c := &conn{Conn: shared, p: p, consumers: map[openwire.ConsumerID]*consumer{}, windows: map[openwire.ProducerID]bool{},
-		advisoryConsumers: map[openwire.ConsumerID]func(){}, tagOffset: time.Now().UnixMicro()}
+		trackers: map[openwire.ConsumerID]func(){}, tagOffset: time.Now().UnixMicro()}
 	c.dec = openwire.NewDecoder(c)
 	c.dec.SetLimiter(c.BodyMemory())
 	return c

@@ -97,7 +97,7 @@ const lastUnknown = -2
 func (c *conn) handleRemove(x *openwire.RemoveInfo) error {
 	switch id := x.ObjectID.(type) {
 	case *openwire.ConsumerID:
-		c.removeAdvisoryConsumer(*id)
+		c.removeTemporaryTracker(*id)
 		if co := c.consumers[*id]; co != nil {
 			c.removeConsumer(co, x.LastDeliveredSequenceID)
 		}
@@ -105,11 +105,6 @@ func (c *conn) handleRemove(x *openwire.RemoveInfo) error {
 		for _, co := range c.consumers {
 			if co.id.ConnectionID == id.ConnectionID && co.id.SessionID == id.Value {
 				c.removeConsumer(co, x.LastDeliveredSequenceID)
-			}
-		}
-		for w := range c.advisoryConsumers {
-			if w.ConnectionID == id.ConnectionID && w.SessionID == id.Value {
-				c.removeAdvisoryConsumer(w)
 			}
 		}
 	case *openwire.ProducerID:
@@ -135,7 +130,7 @@ func (c *conn) logOut(last int64) error {
 	}
 	c.Session.CloseTemporaries()
 	clear(c.windows)
-	clear(c.advisoryConsumers)
+	clear(c.trackers)
 	c.client, c.loggedOut = nil, true
 	return nil
 }

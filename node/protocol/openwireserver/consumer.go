@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/broker"
+	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
 	"baton/node/broker/selector"
 	"baton/node/internal/panics"
@@ -44,21 +45,21 @@ type consumer struct {
 // handleConsumerInfo creates a consumer. It accepts a duplicate ID, because failover clients replay
 // the command.
 func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
-	if c.consumers[x.ConsumerID] != nil || c.advisoryConsumers[x.ConsumerID] != nil {
+	if c.consumers[x.ConsumerID] != nil || c.trackers[x.ConsumerID] != nil {
 		return c.sendResponse(&x.BaseCommand)
 	}
 	if err := checkID("consumer", x.ConsumerID.ConnectionID); err != nil {
 		return err
 	}
-	if isAdvisory(x.Destination) {
-		return c.addAdvisoryConsumer(x)
-	}
-	if len(c.consumers) >= c.Config().MaxSubscriptions {
-		return fmt.Errorf("%w: this connection already has the maximum of %d consumers", broker.ErrFull, len(c.consumers))
-	}
 	from, err := c.parseDestinations(x.Destination)
 	if err != nil {
 		return err
+	}
+	if isTemporaryTracker(x, from) {
+		return c.addTemporaryTracker(x, from)
+	}
+	if len(c.consumers) >= c.Config().MaxSubscriptions {
+		return fmt.Errorf("%w: this connection already has the maximum of %d consumers", broker.ErrFull, len(c.consumers))
 	}
 	co := &consumer{conn: c, id: x.ConsumerID, from: x.Destination, browser: x.Browser, prefetch: max(int(x.PrefetchSize), 0)}
 	co.Consumer = connector.Consumer{ID: x.ConsumerID.String(), Append: co.appendDelivery}
@@ -124,7 +125,7 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connec
 	if d.End {
 		return openwire.Append(b, &out), connector.DetachedBody{}
 	}
-	m := convert.OpenWire(d.Message, co.conn.usesModifiedUTF8())
+	m := co.conn.convertDelivery(d)
 	switch {
 	case m.Destination.Kind != 0:
 	case d.Destination != "":
@@ -150,6 +151,13 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connec
 		body = nil
 	}
 	return b, connector.DetachedBody{At: at, Bytes: body}
+}
+
+func (c *conn) convertDelivery(d *broker.Delivery) *openwire.Message {
+	if d.Advisory {
+		return convert.Advisory(advisory.EventOf(d.Message), d.Message.ID, c.Config().Broker.Origin(), c.usesModifiedUTF8())
+	}
+	return convert.OpenWire(d.Message, c.usesModifiedUTF8())
 }
 
 func (c *conn) handleConsumerControl(x *openwire.ConsumerControl) error {

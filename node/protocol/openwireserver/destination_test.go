@@ -123,3 +123,20 @@ func TestSchedulerManagement(t *testing.T) {
 	manage("BROWSE")
 	list.want("second")
 }
+
+// An application's advisory consumer is subject to its prefetch, and gets a DestinationInfo.
+func TestQueueAdvisories(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	c.consume(queue("a"), nil)
+	c.consume(queue("b"), nil)
+	co := c.consume(topic("ActiveMQ.Advisory.>"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 1 })
+	for _, name := range []string{"a", "b"} {
+		d := co.dispatched()
+		require.Equal(t, topic("ActiveMQ.Advisory.Queue"), d.Destination)
+		require.Equal(t, openwire.ActiveMQMessage, d.Message.Kind)
+		require.Equal(t, &openwire.DestinationInfo{Destination: queue(name)}, d.Message.DataStructure)
+		c.wantNoAdvisory()
+		c.mustRequest(&openwire.MessageAck{ConsumerID: co.info.ConsumerID, AckType: 2, MessageCount: 1, LastMessageID: d.Message.MessageID})
+	}
+}

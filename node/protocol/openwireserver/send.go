@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"baton/node/broker"
 	"baton/node/broker/destination"
@@ -28,9 +27,6 @@ func (c *conn) parseDestinations(d openwire.Destination) (_ []destination.Destin
 func parseDestination(d openwire.Destination) ([]destination.Destination, error) {
 	return destination.Parse(convert.Text(d))
 }
-
-// advisoryPrefix starts the names of ActiveMQ's advisory topics.
-const advisoryPrefix = "ActiveMQ.Advisory."
 
 // handleProducerInfo authorizes a new producer and registers its flow control window.
 func (c *conn) handleProducerInfo(x *openwire.ProducerInfo) error {
@@ -93,11 +89,6 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 		return err
 	}
 	c.Session.AwaitTemporaries(to)
-	if slices.ContainsFunc(to, func(d destination.Destination) bool {
-		return d.Kind == destination.Topic && strings.HasPrefix(d.Name, advisoryPrefix)
-	}) {
-		return fmt.Errorf("%w: clients cannot send to %s", broker.ErrDestination, x.Destination)
-	}
 	if x.ReplyTo.Kind != 0 {
 		reply, err := panics.Parse(parseDestination, x.ReplyTo)
 		if err == nil {

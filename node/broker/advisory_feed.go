@@ -1,0 +1,131 @@
+package broker
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+
+	"baton/node/broker/advisory"
+	"baton/node/broker/destination"
+	"baton/node/broker/policy"
+	"baton/node/broker/queue"
+)
+
+const (
+	// advisoryPage is the number of advisory messages that are prepared beyond the free prefetch.
+	advisoryPage = 64
+	// advisoryLagMax is the number of events, in addition to one per destination, by which a
+	// subscriber may fall behind before it is disconnected.
+	advisoryLagMax = 1 << 16
+)
+
+// An advisoryFeed supplies the in-memory queue of one subscription to advisory topics. It holds
+// compact events, and converts them to messages only as the queue drains. No advisory is therefore
+// dropped, and the slow-subscriber policy does not apply. The dispatcher's lock guards the feed.
+type advisoryFeed struct {
+	d       *dispatcher
+	session *Session
+	options *SubscribeOptions
+	pending []advisory.Event
+	evicted bool
+}
+
+// subscribeAdvisories returns one binding for all advisory topics of a subscription, so that
+// overlapping patterns cause no duplicates. Error: ErrFull.
+func (s *Session) subscribeAdvisories(o *SubscribeOptions) (queueBinding, error) {
+	b, kinds := s.b, advisory.Kinds(o.From...)
+	if err := b.directory.checkWatcherLimit(s); err != nil {
+		return queueBinding{}, err
+	}
+	for _, d := range o.From {
+		if advisory.IsTopic(d) && len(advisory.Kinds(d)) == 0 && b.unsupportedAdvisories.addTopic(d.Name) {
+			b.cfg.Logger.Warn("subscription to an unsupported advisory topic receives no messages", "topic", d.Name, "user", s.login, "remote", s.address)
+		}
+	}
+	b.loadDirectory(kinds) // must precede open, which may run under the lock of the queue table
+	d := b.newMemoryQueue(advisory.Prefix+">", b.defaultPolicy, &queue.Memory{ReleaseDelivered: o.ClientRedelivers})
+	d.advisories = &advisoryFeed{d: d, session: s, options: o}
+	var stop func()
+	return queueBinding{
+		open: func() *dispatcher {
+			stop = b.directory.addWatcher(&watcher{s, kinds, d.advisories.addEvent})
+			return d
+		},
+		close: func() {
+			stop()
+			d.discardQueue()
+		},
+	}, nil
+}
+
+// addEvent appends an event, or disconnects a subscriber that has fallen too far behind. The caller
+// holds directory.mu.
+func (f *advisoryFeed) addEvent(e advisory.Event) {
+	limit := f.d.b.directory.countEntries() + advisoryLagMax
+	f.d.updateQueue(func(*queue.Queue) {
+		switch {
+		case f.evicted:
+		case len(f.pending) < limit:
+			f.pending = append(f.pending, e)
+		default:
+			f.evicted, f.pending = true, nil
+			f.d.b.slow.evicted.Add(1)
+			f.d.b.cfg.Logger.Warn("slow subscriber disconnected", "subscription", compositeText(f.options.From), "client", f.session.clientID, "remote", f.session.address)
+			f.session.client.Evict(fmt.Sprintf("slow subscriber: %d advisories are unread; subscribe again to receive the current destinations", limit))
+		}
+	})
+}
+
+// refillQueue converts pending events to messages while the queue has space. An empty queue always
+// gets one message, so that the feed advances even if the topic memory is full. It does nothing if f
+// is nil. The caller holds the dispatcher's lock.
+func (f *advisoryFeed) refillQueue() {
+	if f == nil || f.d.dropped {
+		return
+	}
+	b, q := f.d.b, f.d.queue
+	for len(f.pending) > 0 && (q.InMemoryCount() == 0 || q.Fits(queue.Demand{Messages: 1, Limit: advisoryPage})) {
+		m := f.pending[0].Message(b.nextID(nil), b.cfg.Origin)
+		if f.pending = f.pending[1:]; len(f.pending) == 0 {
+			f.pending = nil // release the initial list
+		}
+		if (&selection{b: b, message: m}).matches(f.options.Selector) {
+			q.Put(&queue.Payload{Content: m, Size: messageSize(m)}, queue.Limit{Action: policy.Block})
+		}
+	}
+}
+
+// advisoryFamilies is a bounded set of families of advisory topics. A family is the first segment
+// after advisory.Prefix, such as Consumer.
+type advisoryFamilies struct {
+	mu   sync.Mutex
+	seen map[string]bool
+}
+
+// advisoryFamiliesMax exceeds the number of families that ActiveMQ has.
+const advisoryFamiliesMax = 64
+
+// addTopic adds the family of a topic and reports whether it is new.
+func (s *advisoryFamilies) addTopic(name string) bool {
+	family, _, _ := strings.Cut(strings.TrimPrefix(name, advisory.Prefix), ".")
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.seen[family] || len(s.seen) == advisoryFamiliesMax {
+		return false
+	}
+	if s.seen == nil {
+		s.seen = map[string]bool{}
+	}
+	s.seen[strings.Clone(family)] = true
+	return true
+}
+
+// checkNotAdvisory returns ErrDestination if a client tries to send to an advisory topic.
+func checkNotAdvisory(to []destination.Destination) error {
+	for _, d := range to {
+		if advisory.IsTopic(d) {
+			return fmt.Errorf("%w: only the broker can send to the advisory topic %s", ErrDestination, d.Name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,222 @@
+package broker_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker"
+	"baton/node/broker/advisory"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/destination"
+	"baton/node/broker/policy"
+	"baton/node/broker/schedule"
+	"baton/node/broker/selector"
+	"baton/store/record"
+)
+
+const allAdvisories = "/topic/ActiveMQ.Advisory.>"
+
+// describeAdvisory formats a delivery as "+/queue/a" for a creation, or "-/queue/a" for a removal.
+func describeAdvisory(d broker.Delivery) string {
+	if !d.Advisory {
+		return "message " + string(d.Message.Body)
+	}
+	e := advisory.EventOf(d.Message)
+	if e.Removed {
+		return "-" + e.Destination.String()
+	}
+	return "+" + e.Destination.String()
+}
+
+// takeAdvisories acknowledges deliveries until the broker is idle. It must run inside synctest.
+func (c *consumer) takeAdvisories(t *testing.T) (list []string) {
+	t.Helper()
+	for synctest.Wait(); c.count() > 0; synctest.Wait() {
+		for _, d := range c.next(t, c.count()) {
+			list = append(list, describeAdvisory(d))
+			require.NoError(t, c.sess.Ack(d.Subscription, broker.Ref{Tag: d.Tag}, "", ""))
+		}
+		require.NoError(t, c.sess.Flush())
+	}
+	return list
+}
+
+func TestAdvisoriesListAndFollowDestinations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		old := attach(t, log.Broker(t))
+		old.sess.SetClientID("archive")
+		old.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/news"), Durable: "all", Mode: broker.Individual})
+		old.post(t, "/topic/news", "x", "")
+		old.publishAs(t, "orders", 4, "x")
+		old.publishAs(t, "orders", 9, "x")
+		old.scheduleMessage(t, "later", "x", schedule.Plan{Delay: time.Hour.Milliseconds()})
+		synctest.Wait()
+
+		b := log.Broker(t)
+		watcher, c := attach(t, b), attach(t, b)
+		watcher.subscribeTo(t, allAdvisories+",/topic/ActiveMQ.Advisory.Queue", 1)
+		require.Equal(t, []string{"+/queue/orders", "+/topic/news"}, watcher.takeAdvisories(t), "after a failover, without internal names")
+
+		c.post(t, "/queue/orders,/queue/billing,/topic/news,/topic/prices", "x", "")
+		require.ElementsMatch(t, []string{"+/queue/billing", "+/topic/prices"}, watcher.takeAdvisories(t))
+
+		for _, name := range []string{"/queue/idle", "/topic/idle"} {
+			first, second := c.subscribeTo(t, name, 1), c.subscribeTo(t, name, 1)
+			c.sess.Unsubscribe(first)
+			require.Equal(t, []string{"+" + name}, watcher.takeAdvisories(t))
+			c.sess.Unsubscribe(second)
+			require.Equal(t, []string{"-" + name}, watcher.takeAdvisories(t))
+		}
+		c.subscribeTo(t, "/topic/wild.*,/queue/wild.>", 1)
+		_, err := b.Admin().Remove(t.Context(), "orders", nil, nil)
+		require.NoError(t, err)
+		require.NoError(t, b.Admin().DeleteQueue(t.Context(), "orders"))
+		require.Equal(t, []string{"-/queue/orders"}, watcher.takeAdvisories(t))
+
+		reply := destination.Destination{Kind: destination.RemoteTempQueue, Name: "ID:c:1"}
+		require.NoError(t, c.sess.CreateTemporary(reply))
+		c.sess.DeleteTemporary(reply)
+		require.Equal(t, []string{"+" + reply.String(), "-" + reply.String()}, watcher.takeAdvisories(t))
+		for _, topic := range b.Admin().Topics() {
+			require.NotContains(t, topic.Name, advisory.Prefix)
+		}
+	})
+}
+
+// The list is complete although it exceeds the prefetch, the backlog limit and the topic memory, and
+// although queues are created while the subscription starts.
+func TestAdvisoriesAreNeverDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const queues = 3000
+		b := brokertest.NewLog().Broker(t, slowPolicy(policy.DropOldest, 2), func(c *broker.Config) { c.MemoryBytes = 16 << 10 })
+		watcher, producer := attach(t, b), attach(t, b)
+		var want []string
+		create := func(n int) {
+			for range n {
+				name := fmt.Sprint("q", len(want))
+				producer.publish(t, name, 1, 1)
+				want = append(want, "+/queue/"+name)
+			}
+		}
+		create(queues / 2)
+		var wg sync.WaitGroup
+		wg.Go(func() { create(queues / 2) })
+		watcher.subscribeTo(t, "/topic/ActiveMQ.Advisory.Queue", 1000)
+		wg.Wait()
+		synctest.Wait()
+		require.LessOrEqual(t, b.Stats().MemoryBytes, int64(16<<10))
+		slices.Sort(want)
+		require.Equal(t, want, slices.Sorted(slices.Values(watcher.takeAdvisories(t))))
+		require.Zero(t, b.Stats().MemoryBytes)
+	})
+}
+
+func TestDeclaredDestinationsAreAnnounced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Declared = destinations(t, "/queue/q,/topic/t") })
+		watcher := attach(t, b)
+		watcher.subscribeTo(t, allAdvisories, 10)
+		watcher.sess.Unsubscribe(watcher.subscribeTo(t, "/queue/q,/topic/t", 1))
+		require.Equal(t, []string{"+/queue/q", "+/topic/t"}, watcher.takeAdvisories(t))
+	})
+}
+
+func TestStalledAdvisorySubscriberIsDisconnected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t)
+		watcher, c := attach(t, b), attach(t, b)
+		watcher.subscribeTo(t, allAdvisories, 0)
+		topic := destination.Destination{Kind: destination.RemoteTempTopic, Name: "ID:c:1"}
+		for range 40_000 {
+			_ = c.sess.CreateTemporary(topic)
+			c.sess.DeleteTemporary(topic)
+		}
+		require.Len(t, watcher.evicted, 1)
+		require.Contains(t, watcher.evicted[0], "advisories are unread")
+	})
+}
+
+// prefixPermissions allows sending to and receiving from the names that start with a prefix.
+type prefixPermissions struct{ send, receive string }
+
+func checkPrefix(d destination.Destination, prefix string) error {
+	if !strings.HasPrefix(d.Name, prefix) {
+		return fmt.Errorf("%s is denied", d)
+	}
+	return nil
+}
+
+func (p prefixPermissions) MaySend(d destination.Destination) error { return checkPrefix(d, p.send) }
+func (p prefixPermissions) MayReply(destination.Destination) error  { return nil }
+func (p prefixPermissions) MayReceive(d destination.Destination) error {
+	return checkPrefix(d, p.receive)
+}
+
+func TestAdvisoriesFollowPermissions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t)
+		watcher, c := attach(t, b), attach(t, b)
+		watcher.sess.Authorize("shop", "", prefixPermissions{send: "out.", receive: "in.a"})
+		c.post(t, "/queue/in.a,/queue/in.b,/queue/secret,/topic/out.a,/topic/secret", "x", "")
+		watcher.subscribeTo(t, allAdvisories, 10)
+		require.ElementsMatch(t, []string{"+/queue/in.a", "+/topic/out.a"}, watcher.takeAdvisories(t))
+
+		c.sess.Unsubscribe(c.subscribeTo(t, "/queue/hidden,/queue/out.b", 1))
+		require.Equal(t, []string{"+/queue/out.b", "-/queue/out.b"}, watcher.takeAdvisories(t))
+
+		watcher.sess.RefreshWatchers(prefixPermissions{send: "out.", receive: "in."})
+		require.Equal(t, []string{"+/queue/in.b"}, watcher.takeAdvisories(t))
+
+		_, err := watcher.sess.Subscribe(broker.SubscribeOptions{From: destinations(t, allAdvisories+",/topic/secret")})
+		require.ErrorContains(t, err, "/topic/secret is denied")
+	})
+}
+
+func TestAdvisoriesInCompositesAndSelectors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t)
+		mixed, selective, everything := attach(t, b), attach(t, b), attach(t, b)
+		mixed.subscribeTo(t, "/topic/ActiveMQ.Advisory.Topic,/topic/news", 1)
+		everything.subscribeTo(t, "/topic/>", 10)
+		onlyQueues, err := selector.Parse("JMSDestination = 'topic://ActiveMQ.Advisory.Queue'")
+		require.NoError(t, err)
+		selective.listen(t, broker.SubscribeOptions{From: destinations(t, allAdvisories), Mode: broker.Individual, Prefetch: 1, Selector: onlyQueues})
+
+		mixed.post(t, "/topic/news,/queue/q", "hello", "")
+		require.ElementsMatch(t, []string{"+/topic/news", "message hello"}, mixed.takeAdvisories(t))
+		require.Equal(t, []string{"+/queue/q"}, selective.takeAdvisories(t))
+		require.Equal(t, []string{"message hello"}, everything.takeAdvisories(t))
+	})
+}
+
+func TestAdvisoriesCannotBeForgedOrStored(t *testing.T) {
+	c := attach(t, brokertest.NewLog().Broker(t))
+	to := destinations(t, "/queue/q,/topic/ActiveMQ.Advisory.Queue")
+	require.ErrorIs(t, c.sess.Send(to, record.Message{}, "", ""), broker.ErrDestination)
+	require.ErrorIs(t, c.sess.Schedule(to, record.Message{}, schedule.Plan{Delay: time.Hour.Milliseconds()}, "", ""), broker.ErrDestination)
+	c.sess.SetClientID("c")
+	_, err := c.sess.Subscribe(broker.SubscribeOptions{From: to[1:], Durable: "d"})
+	require.ErrorIs(t, err, broker.ErrDestination)
+}
+
+func TestUnsupportedAdvisoryTopicIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var warnings warningLog
+		b := brokertest.NewLog().Broker(t, warnings.configure)
+		for _, name := range []string{"Queue", ">", "Connection", "Consumer.Queue.a", "Consumer.Queue.b", "Connection"} {
+			attach(t, b).subscribeTo(t, "/topic/"+advisory.Prefix+name, 1)
+		}
+		lines := warnings.after(time.Second)
+		require.Len(t, lines, 2)
+		require.Contains(t, lines[0], "topic=ActiveMQ.Advisory.Connection")
+		require.Contains(t, lines[1], "topic=ActiveMQ.Advisory.Consumer.Queue.a")
+	})
+}
