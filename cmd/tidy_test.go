@@ -120,7 +120,7 @@ var layers = []layer{
 	{dir: "node/admin/problem", may: []string{"node/admin/adminapi", "node/escape"}},
 	{dir: "node/admin/deadletter", may: []string{"node/admin/adminapi"}},
 	{dir: "node/admin/events", may: []string{"node/admin/adminapi"}},
-	{dir: "node/client/shovel", may: []string{"node/broker/jms/primitive", "node/admin/adminapi", "node/broker/destination", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp"}},
+	{dir: "node/client/shovel", may: []string{"node/broker/jms/primitive", "node/admin/adminapi", "node/broker/destination", "node/broker/route", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp"}},
 	{dir: "node/client/openwireclient", may: []string{"node/broker/jms/primitive", "node/protocol/openwire", "node/resolver", "node/sleep"}},
 	{dir: "node/client", may: []string{"node/client", "node/internal/host", "node/resolver", "node/sleep", "node/protocol/stomp"}},
 	{dir: "demo/supervisor", may: []string{"node/admin/adminapi", "node/sleep", "demo/supervisor"}},

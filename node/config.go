@@ -16,6 +16,7 @@ import (
 	"baton/node/auth/certs"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
+	"baton/node/broker/route"
 	"baton/node/broker/schedule"
 	"baton/repl/election"
 	"baton/repl/quorum"
@@ -124,6 +125,9 @@ type Config struct {
 	Like     string
 	// Declared lists the queues and topics that exist from the start. It should be equal on all nodes.
 	Declared []destination.Destination
+	// Routes copies messages to other destinations. The default is [route.Default]. It should be equal
+	// on all nodes.
+	Routes *route.Table
 	// CronTimeZone is the time zone of cron schedules that are created while this node leads. The
 	// default is UTC. It should be equal on all nodes.
 	CronTimeZone string
@@ -185,6 +189,14 @@ func (c Config) destinationPolicies() policy.Table {
 		panic(err) // unreachable: Validate rejects an unknown Config.Like
 	}
 	return c.Policies.WithFallback(otherwise)
+}
+
+func (c Config) routeTable() *route.Table { return cmp.Or(c.Routes, route.Default()) }
+
+// Warnings describes the destination rules and routes that are valid but probably mistakes. Each
+// warning starts with a line number of the configuration file.
+func (c Config) Warnings() []string {
+	return append(c.Policies.Warnings(), c.routeTable().Warnings()...)
 }
 
 // Validate returns an error that describes each invalid option. The error matches [ErrConfig].

@@ -21,6 +21,9 @@ func (c Config) settingsDigest() string {
 	}
 	l := c.Limits
 	rules, slow := splitRules(c.destinationPolicies())
+	if routes := c.routeTable(); !routes.IsDefault() { // a file without routes keeps the digest of earlier versions
+		rules += fmt.Sprintf(" %q", routes.Describe())
+	}
 	declared := "declared-destinations=" + digest(slices.Sorted(slices.Values(c.declaredNames()))) + " "
 	return declared + fmt.Sprintf("sync-settings=%s destinations=%s limits=%s slow-subscriber-policies=%s cron-time-zones=%s", c.Sync, digest(rules),
 		digest(l.Body, l.HeaderLine, l.Headers, l.Broker.Transactions, l.Broker.TransactionBytes, l.Broker.TransactionTimeout,
@@ -53,7 +56,7 @@ func (c Config) declaredNames() (names []string) {
 
 // describe returns the response of GET /v1/config.
 func (c Config) describe() adminapi.Config {
-	out := adminapi.Config{Settings: c.Flags, Destinations: []string{}}
+	out := adminapi.Config{Settings: c.Flags, Destinations: []string{}, Routes: c.routeTable().Describe()}
 	for _, r := range c.destinationPolicies() {
 		out.Destinations = append(out.Destinations, fmt.Sprintf("%s %+v", r.Match, r.Policy))
 	}

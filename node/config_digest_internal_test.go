@@ -8,6 +8,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
+	"baton/node/broker/route"
 )
 
 // The digest was recorded from a version without the slow-subscriber policy.
@@ -37,5 +38,20 @@ func TestDigestCoversPoliciesButNotLineNumbers(t *testing.T) {
 	require.Equal(t, []string{"declared destinations"}, adminapi.DiffSettings(plain, settings("destinations: [{match: /queue/a}]")))
 	for _, setting := range []string{"inactive-timeout: 1m", "dead-letter: {expiry: 1m}"} {
 		require.Contains(t, adminapi.DiffSettings(plain, settings("destinations: [{match: /queue/a, "+setting+"}]")), "destinations")
+	}
+}
+
+func TestDigestCoversRoutesOnlyIfConfigured(t *testing.T) {
+	settings := func(text string) string {
+		routes, err := route.Parse([]byte(text))
+		require.NoError(t, err)
+		return Config{Routes: routes}.settingsDigest()
+	}
+	require.Equal(t, Config{}.settingsDigest(), settings("default-virtual-topics: true"))
+	const one = "routes: [{from: /queue/a, to: [/queue/b]}]"
+	require.Equal(t, settings(one), settings("\n\n"+one))
+	for _, other := range []string{"", one + "\ndefault-virtual-topics: false", "routes: [{from: /queue/a, to: [/queue/b], forward-only: true}]",
+		"routes: [{from: /queue/a, to: [{destination: /queue/b, selector: x = 1}]}]"} {
+		require.Equal(t, []string{"destinations"}, adminapi.DiffSettings(settings(one), settings(other)), other)
 	}
 }

@@ -178,6 +178,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 		IDPrefix: "ID-" + name + "-", Policies: n.cfg.destinationPolicies(), StoreBytes: n.cfg.StoreLimit, Limits: n.cfg.Limits.Broker, Logger: n.cfg.Logger,
 		CronZone:              n.cfg.CronTimeZone,
 		OnSubscriptionExpired: l.reportExpiredSubscription,
+		Routes:                n.cfg.Routes,
 		Declared:              n.cfg.Declared,
 		ClusterID:             n.store.Meta().ClusterID,
 		CatchUp:               func() { _ = l.awaitApplied() }, // awaitApplied fails only if the leadership is ending

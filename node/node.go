@@ -113,8 +113,8 @@ func Start(cfg Config) (*Node, error) {
 	n := &Node{cfg: cfg, policy: policy, process: rand.Text(), started: time.Now(), mail: newMailbox(), settings: cfg.settingsDigest(), fdLimit: fdlimit.Current(),
 		events: events.New(cfg.ID, maxEvents, cfg.Logger), failed: make(chan error, 1), stop: make(chan struct{}),
 		replaced: make(chan struct{}, 1), reload: make(chan struct{}, 1)}
-	for _, warning := range cfg.Policies.Warnings() {
-		cfg.Logger.Warn("suspicious destination rule", "warning", warning)
+	for _, warning := range cfg.Warnings() {
+		cfg.Logger.Warn("suspicious destination rule or route", "warning", warning)
 	}
 	n.events.Observer = cfg.OnEvent
 	n.revocations = newRevocations(n)

@@ -132,7 +132,7 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 }
 
 // Publish sends a message to a queue and returns its ID after the commit. Unlike [Session.Send], it
-// fails immediately if the queue is full. Errors: ErrDestination, ErrMessageSize, ErrFull,
+// fails immediately if the queue or a target of its routes is full. Errors: ErrDestination, ErrMessageSize, ErrFull,
 // ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (string, error) {
 	if err := checkQueue(queue); err != nil {
@@ -146,16 +146,19 @@ func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (st
 		m.Timestamp = a.b.cfg.Now().UnixMilli()
 	}
 	r, p := newRouter(a.b, nil), &proposal{}
+	defer r.reset()
 	err := r.resolveTargets([]destination.Destination{queueOf(queue)}, &m)
 	if err == nil {
 		err = r.addTo(p, m, 0)
 	}
 	if err == nil {
-		err = a.b.reserveCapacity(p, r.rooms, true, nil, nil)
+		err = a.b.reserveCapacity(p, r.rooms, len(r.targets) > 0, nil, nil)
 	}
 	if err != nil {
+		p.end(canceled)
 		return "", err
 	}
+	p.attachResource(resourceFunc(func(Outcome) { a.b.publishInMemory(p.published) })) // a route may lead to a topic
 	return m.ID, a.b.proposeAndWait(ctx, p).Err()
 }
 
@@ -173,7 +176,7 @@ func (a *Admin) Remove(ctx context.Context, name string, refs []string, progress
 // Move moves messages to a target queue. If the target is "", each dead letter returns to its
 // original queue. If refs is nil, it moves all messages present at the start of the call. Each
 // message moves atomically and ignores the target's limits. It keeps its ID, original destination,
-// failure cause and redelivered flag. Move returns the errors of Remove or ErrDestination.
+// failure cause and redelivered flag. It is not routed. Move returns the errors of Remove or ErrDestination.
 func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
 	if to != "" {
 		if err := checkQueue(to); err != nil {
@@ -232,7 +235,7 @@ func originalQueue(m *record.Message) string {
 // DurableSubscriptions returns the durable subscriptions, sorted by client ID and name. An entry
 // without a client ID is a queue that consumes a virtual topic.
 func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
-	list := slices.DeleteFunc(a.store.index.Subscriptions(), func(d Durable) bool { return d.ClientID == record.ClaimClientID })
+	list := slices.DeleteFunc(a.store.index.Subscriptions(), Durable.Internal)
 	slices.SortFunc(list, func(x, y Durable) int {
 		return cmp.Or(cmp.Compare(x.ClientID, y.ClientID), cmp.Compare(x.Name, y.Name))
 	})

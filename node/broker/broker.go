@@ -25,6 +25,7 @@ type Broker struct {
 	directory   directory
 	durables    *durables
 	claims      *claimTable
+	selectors   *selectorTable
 	scheduler   *scheduler
 	xa          *xaTable
 	maintenance *maintenance
@@ -55,6 +56,7 @@ type Broker struct {
 	inTransaction atomic.Int64  // bytes held by open transactions
 	waiting       atomic.Int64  // bytes held by blocked sends
 	dropped       atomic.Uint64 // messages dropped from in-memory queues
+	unrouted      atomic.Uint64 // messages dropped by forward-only routes
 	slow          slowSubscribers
 	delivered     atomic.Uint64
 	subscriptions atomic.Int64
@@ -85,7 +87,7 @@ func New(cfg Config) (*Broker, error) {
 	b.directory.init()
 	b.topics.init(b.cfg.Now, &b.directory)
 	subscriptions := b.cfg.Index.Subscriptions()
-	b.claims = loadClaims(b, subscriptions)
+	b.claims, b.selectors = loadClaims(b, subscriptions), loadSelectors(b, subscriptions)
 	b.durables, b.scheduler, b.xa, b.maintenance = loadDurables(b, subscriptions), newScheduler(b), newXATable(b), newMaintenance(b)
 	b.admin = &Admin{b: b, store: b.store, queues: b.queues}
 	b.proposals.init(b.cfg.ProposalBytes)
@@ -99,6 +101,8 @@ func New(cfg Config) (*Broker, error) {
 	b.startGoroutine(b.maintenance.runQueueUpkeep)
 	b.startGoroutine(b.durables.purgeAbandoned)
 	b.startGoroutine(b.durables.runPurges)
+	b.startGoroutine(b.selectors.runWrites)
+	b.startGoroutine(b.selectors.expireInherited)
 	b.startGoroutine(b.scheduler.runExpiries)
 	b.startGoroutine(b.scheduler.runDeliveries)
 	b.startGoroutine(b.runStallChecks)
@@ -155,6 +159,7 @@ type Stats struct {
 	CachedBytes   int64  // cached bodies of undelivered messages
 	MemoryBytes   int64  // bytes held for non-durable subscribers and temporary queues
 	Dropped       uint64 // non-persistent messages that were dropped undelivered
+	Unrouted      uint64 // messages that matched no target of a forward-only route
 
 	SelectorBytes       int64  // memory held by selector indexes
 	SelectorEvaluations uint64 // evaluations of a subscription's selector on a message
@@ -182,6 +187,7 @@ func (b *Broker) Stats() Stats {
 		CachedBytes:   b.cached.Used(),
 		MemoryBytes:   b.inMemory.Used(),
 		Dropped:       b.dropped.Load(),
+		Unrouted:      b.unrouted.Load(),
 
 		SelectorBytes: b.indexed.Used(), SelectorEvaluations: b.evaluations.Load(),
 

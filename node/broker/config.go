@@ -13,6 +13,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
+	"baton/node/broker/route"
 	"baton/store/record"
 )
 
@@ -178,6 +179,8 @@ type Config struct {
 	// Policies holds the destination policies. If it is nil, all destinations use the default
 	// policy.
 	Policies policy.Table
+	// Routes copies messages to other destinations. The default is route.Default.
+	Routes *route.Table
 	// Declared lists the queues and topics that exist from the start and are never removed. It must
 	// not contain wildcards. See also [Broker.SubscribeDeclared].
 	Declared []destination.Destination
@@ -240,6 +243,7 @@ func (c Config) WithDefaults() Config {
 	c.TransactionTimeout = cmp.Or(c.TransactionTimeout, 10*time.Minute)
 	c.MemoryBytes, c.ProposalBytes, c.WaitingBytes = cmp.Or(c.MemoryBytes, 256<<20), cmp.Or(c.ProposalBytes, 256<<20), cmp.Or(c.WaitingBytes, 256<<20)
 	c.SelectorBytes = cmp.Or(c.SelectorBytes, 64<<20)
+	c.Routes = cmp.Or(c.Routes, route.Default())
 	c.CronZone = cmp.Or(c.CronZone, "UTC")
 	if c.CatchUp == nil {
 		c.CatchUp = func() {}

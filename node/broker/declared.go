@@ -46,7 +46,7 @@ func (b *Broker) joinDeclared(ctx context.Context) (errs error) {
 	defer s.Abort()
 	defer context.AfterFunc(ctx, s.Abort)()
 	for _, d := range b.cfg.Declared {
-		err := b.durables.joinVirtual(s, d)
+		err := b.durables.joinGroup(s, d)
 		if err != nil {
 			errs = errors.Join(errs, fmt.Errorf("%s: %w", d, err))
 		}

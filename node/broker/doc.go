@@ -13,7 +13,8 @@
 //	Session      one client connection (session.go, send.go, transaction.go)
 //	Admin        operator requests (admin*.go)
 //	queueTable   the dispatchers of all persistent queues (queue_table.go)
-//	durables     durable subscriptions and virtual topics (durable.go, virtual_topic.go)
+//	durables     durable subscriptions and consumer groups (durable.go, routes.go)
+//	selectorTable  selectors of selector-aware consumer groups (consumer_selectors.go)
 //	directory    the names of all destinations, and their advisories (directory.go)
 //	scheduler    scheduled delivery and expiry (scheduler*.go)
 //	xaTable      XA transactions and their recovery (xa*.go)
@@ -51,10 +52,14 @@
 // that batch commits, in session order.
 //
 //	/queue/a       the persistent queue a
-//	/topic/t       the persistent queue of each durable subscription and virtual
-//	           topic group, and the in-memory queue of each other subscriber
+//	/topic/t       the persistent queue of each durable subscription, and the
+//	               in-memory queue of each other subscriber
 //	/temp-queue/x  an in-memory queue
 //	/temp-topic/x  the in-memory queue of each subscriber
+//
+// The routes of package route add further destinations before that, or replace the named one. A
+// virtual topic is a route to the queues of consumer groups. Dead letters and messages that an
+// operator moves are not routed.
 //
 // An in-memory queue supports all consumer features, but its acknowledgements are not logged. A
 // full temporary queue rejects new messages.
@@ -128,6 +133,7 @@
 //	scheduler.runExpiries        removes expired messages
 //	scheduler.runDeliveries      sends scheduled messages
 //	durables.runPurges           deletes the queues of removed subscriptions
+//	selectorTable.runWrites      stores and removes the selectors of consumer groups
 //	dispatcher.runDispatch       one per queue that has messages to deliver
 //	browser.runBrowse            one per browser
 //	blockedSends.runRetries      one per session that has blocked sends
@@ -142,7 +148,7 @@
 // Proposer.Propose, Index.Scan and Messages.Enqueued run without these locks:
 //
 //	queueTable -> topics -> temporary.mu -> dispatcher.mu -> composite.mu -> Client
-//	queueTable -> durables.mu
+//	queueTable -> durables.mu -> selectorTable.mu
 //	dispatcher.mu, topics, durables.mu, topicStats.mu -> directory.mu -> an advisoryFeed's dispatcher.mu
 //	Session.open -> dispatcher.mu
 //	dispatcher.flow -> dispatcher.mu, Session.blocked

@@ -8,6 +8,7 @@ import (
 
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
+	"baton/node/broker/route"
 	"baton/node/broker/selector"
 	"baton/store/record"
 )
@@ -21,13 +22,16 @@ type durable struct {
 	record.Subscribe
 	queue     string
 	selector  *selector.Selector
-	idleTimer *idleTimer // nil unless the subscription has an offline timeout; set under durables.mu
+	groups    []route.Group // what a consumer group receives under the current routes
+	idleTimer *idleTimer    // nil unless the subscription has an offline timeout; set under durables.mu
 }
 
 func (ds *durables) newDurable(d Durable) *durable {
 	x := &durable{Subscribe: d.Subscribe, queue: d.Name}
 	if d.ClientID != "" {
 		x.queue = destination.Durable(d.ClientID, d.Name, uint64(d.Position))
+	} else {
+		x.groups = ds.b.cfg.Routes.Groups(d.Name)
 	}
 	if d.Selector != "" {
 		var err error
@@ -55,25 +59,31 @@ type durables struct {
 
 	mu       sync.RWMutex // guards the fields below
 	byID     map[durableID]*durable
-	byTopic  subscriberTable[*durable]
-	inUse    map[durableID]bool          // true while a subscription is consumed or changed
-	applied  map[durableID]chan struct{} // closed when the subscription's next record is applied
-	expiring map[durableID]chan struct{} // closed when the removal after an offline timeout is applied or refused
+	byTopic  subscriberTable[*durable]                        // excludes consumer groups
+	groups   map[*route.Target]*destination.Tree[route.Group] // consumer groups by topic
+	inUse    map[durableID]bool                               // true while a subscription is consumed or changed
+	applied  map[durableID]chan struct{}                      // closed when the subscription's next record is applied
+	expiring map[durableID]chan struct{}                      // closed when the removal after an offline timeout is applied or refused
 }
 
 // loadDurables builds the table from the stored subscriptions. It must run before queues are
 // loaded, because the policy of a subscription's queue depends on its topic.
 func loadDurables(b *Broker, stored []Durable) *durables {
 	ds := &durables{b: b, purges: newWorklist[string](), byID: make(map[durableID]*durable, len(stored)),
-		inUse: map[durableID]bool{}, applied: map[durableID]chan struct{}{}, expiring: map[durableID]chan struct{}{}}
+		inUse: map[durableID]bool{}, applied: map[durableID]chan struct{}{}, expiring: map[durableID]chan struct{}{},
+		groups: map[*route.Target]*destination.Tree[route.Group]{}}
+	for _, t := range b.cfg.Routes.GroupTargets() {
+		ds.groups[t] = &destination.Tree[route.Group]{}
+	}
 	for _, d := range stored {
 		ds.putSubscription(d)
 	}
+	ds.warnUnroutedGroups()
 	return ds
 }
 
 func (ds *durables) putSubscription(stored Durable) {
-	if stored.ClientID == record.ClaimClientID {
+	if stored.Internal() {
 		return
 	}
 	d := ds.newDurable(stored)
@@ -100,13 +110,13 @@ func (ds *durables) swapSubscription(id durableID, d *durable) (old *durable) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if old = ds.byID[id]; old != nil {
-		ds.byTopic.remove(old.Destination, old, old.selector)
+		ds.unindexSubscription(old)
 		delete(ds.byID, id)
 		old.idleTimer.stop()
 	}
 	if d != nil {
 		ds.byID[id], d.idleTimer = d, ds.newOfflineTimer(d)
-		ds.byTopic.add(d.Destination, d, d.selector)
+		ds.indexSubscription(d)
 		ds.b.directory.addReference(topicNamed(d.Destination), nil)
 	}
 	if old != nil { // must follow addReference, so that a replacement does not remove the topic
@@ -146,24 +156,17 @@ func (ds *durables) findByQueue(queue string) (d *durable, abandoned bool) {
 	return nil, true
 }
 
-// appendTargets appends the queue of each subscription that receives m from a topic.
-// Error: ErrDestination.
-func (ds *durables) appendTargets(targets []target, from *Session, topic destination.Destination, m *record.Message, original string) (_ []target, err error) {
+// appendTargets appends the queue of each durable subscription that receives m from a topic.
+func (ds *durables) appendTargets(targets []target, from *Session, topic destination.Destination, m *record.Message, original string) []target {
 	ds.mu.RLock()
 	defer ds.mu.RUnlock()
 	selected := &selection{b: ds.b, message: m}
 	for x := range ds.byTopic.candidates(topic.Name, selected) {
-		switch {
-		case !x.acceptsMessage(from, selected):
-		case x.ClientID == "":
-			if targets, err = ds.appendGroupTarget(targets, x, topic); err != nil {
-				return targets, err
-			}
-		default:
+		if x.acceptsMessage(from, selected) {
 			targets = append(targets, target{queue: x.queue, topic: topic.String(), original: original, deadline: ds.b.expiryFor(ds.b.policyFor(topic), m)})
 		}
 	}
-	return targets, nil
+	return targets
 }
 
 // acquire locks a subscription for a client and returns it, or nil if it does not exist yet. A

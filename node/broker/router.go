@@ -10,6 +10,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
+	"baton/node/broker/route"
 	"baton/store/record"
 )
 
@@ -17,8 +18,8 @@ import (
 type target struct {
 	queue string
 	// These fields become headers of the copy. For a durable subscription, topic is the source
-	// topic. If the producer sent to a composite destination or a virtual topic, original is that
-	// destination.
+	// topic. original is the source of the route that made the copy, or the composite destination
+	// that the producer sent to.
 	topic, original string
 	deadline        int64 // expiry of the copy in Unix milliseconds
 }
@@ -44,6 +45,10 @@ type publication struct {
 type router struct {
 	b    *Broker
 	from *Session // the sending session; nil if the broker itself sends
+
+	bypassRoutes bool // see Session.BypassRoutes
+	resolver     route.Resolver
+	env          routeEnvironment
 
 	// The following fields describe the message that is being routed.
 	targets []target
@@ -77,49 +82,49 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 	if len(to) > 1 {
 		original = compositeText(to)
 	}
+	routed := false
 	for _, d := range to {
-		p := r.b.policyFor(d)
-		if err = checkBodyLimit(d, p, m); err != nil {
-			return err
+		if d.Pattern {
+			return fmt.Errorf("%w: wildcards are not allowed when sending", ErrDestination)
 		}
-		switch {
-		case d.Pattern:
-			err = fmt.Errorf("%w: wildcards are not allowed when sending", ErrDestination)
-		case d.Kind == destination.Queue:
-			r.targets = append(r.targets, target{queue: d.Name, original: original, deadline: r.b.expiryFor(p, m)})
-		case d.Kind == destination.Topic:
-			err = r.routeToTopic(d, m, original)
-		default:
-			err = r.routeToTemporary(d, m)
+		routed = routed || r.b.cfg.Routes.Matches(d)
+	}
+	if routed && !r.bypassRoutes {
+		err = r.followRoutes(to, m, original)
+	} else {
+		for i := 0; i < len(to) && err == nil; i++ {
+			err = r.addDestination(to[i], m, original)
 		}
-		if err != nil {
-			return err
-		}
+	}
+	if err != nil {
+		return err
 	}
 	r.applyQueuePolicies(m)
 	return r.b.checkCopies(m, len(r.targets))
 }
 
-// unknownDeadline marks a target whose expiry depends on its queue's policy. That policy cannot be
-// looked up while durables.mu is held.
-const unknownDeadline = -1
+// addDestination adds the queue or the subscribers of one destination, without following routes.
+func (r *router) addDestination(d destination.Destination, m *record.Message, original string) error {
+	p := r.b.policyFor(d)
+	if err := checkBodyLimit(d, p, m); err != nil {
+		return err
+	}
+	switch d.Kind {
+	case destination.Queue:
+		r.targets = append(r.targets, target{queue: d.Name, original: original, deadline: r.b.expiryFor(p, m)})
+	case destination.Topic:
+		r.routeToTopic(d, m, original)
+	default:
+		return r.routeToTemporary(d, m)
+	}
+	return nil
+}
 
-// applyQueuePolicies computes each copy's expiry, the capacity needed in bounded queues, and the
-// flow control timeout.
+// applyQueuePolicies computes the capacity needed in bounded queues, and the flow control timeout.
 func (r *router) applyQueuePolicies(m *record.Message) {
 	wait := time.Duration(-1)
-	for i := range r.targets {
-		t := &r.targets[i]
-		if r.b.cfg.Policies == nil {
-			if t.deadline == unknownDeadline {
-				t.deadline = m.Deadline
-			}
-			continue
-		}
-		q := r.b.queues.findOrPlaceholder(t.queue)
-		if t.deadline == unknownDeadline {
-			t.deadline = r.b.expiryFor(&q.policy, m)
-		}
+	for i := 0; i < len(r.targets) && r.b.cfg.Policies != nil; i++ {
+		q := r.b.queues.findOrPlaceholder(r.targets[i].queue)
 		if q.policy.Limits.Bounded() {
 			r.rooms = append(r.rooms, reservationFor(q, m))
 			wait = max(wait, q.policy.Limits.Wait)

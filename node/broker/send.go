@@ -20,7 +20,7 @@ func (s *Session) Send(to []destination.Destination, m record.Message, tx, recei
 		if d.Pattern {
 			continue // the router rejects wildcards
 		}
-		if err := s.b.durables.joinVirtual(s, d); err != nil {
+		if err := s.b.durables.joinGroup(s, d); err != nil {
 			return s.FailTransaction(tx, err)
 		}
 	}

@@ -62,7 +62,8 @@ type Session struct {
 	permissions Permissions // the client's permissions; nil allows every operation
 	anonymous   bool        // see SetAnonymous
 
-	mandatory bool // a send fails if the message has no receiver; see RequireReceiver
+	mandatory     bool // a send fails if the message has no receiver; see RequireReceiver
+	keepSelectors bool // see KeepSelectors
 
 	viewer viewer // guarded by directory.mu
 
@@ -293,6 +294,7 @@ func (s *Session) UnsubscribeAt(sub *Subscription, last uint64) { s.unsubscribe(
 
 func (s *Session) unsubscribe(sub *Subscription, why queue.Reason, last uint64) {
 	sub.from.detachQueues(why, last)
+	s.releaseSelectors(sub)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.subs = slices.DeleteFunc(s.mu.subs, func(x *Subscription) bool { return x == sub })
@@ -327,6 +329,7 @@ func (s *Session) Leave(broken bool) error {
 		sub.from.detachQueues(why, queue.All)
 	}
 	s.open.abandonAll() // must follow the removal of the consumers, so that the messages are requeued
+	s.releaseSelectors(subs...)
 	return err
 }
 

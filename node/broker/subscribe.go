@@ -51,8 +51,8 @@ type SubscribeOptions struct {
 }
 
 // Subscribe creates a subscription. Call Start to attach it and [Subscription.Resume] to begin
-// delivery. Errors: ErrDestination, ErrFull and errors from [Permissions]. Storing a durable subscription
-// may also return ErrClosed and errors from the Proposer.
+// delivery. Errors: ErrDestination, ErrFull and errors from [Permissions]. Storing a durable
+// subscription, a consumer group or its selector may also return ErrClosed and errors from the Proposer.
 func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	if err := s.mayReceive(o.From); err != nil {
 		return nil, err
@@ -90,6 +90,9 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	if err != nil {
 		return nil, err
 	}
+	if sub.selectors, err = s.b.selectors.register(s, &o); err != nil {
+		return nil, err
+	}
 	if len(parts) == 1 && (parts[0].Kind != destination.Queue || !parts[0].Pattern) {
 		sub.from = newQueueConsumer(sub, nil, parts[0].queueBinding)
 	} else {
@@ -118,7 +121,7 @@ func (s *Session) bindSources(o *SubscribeOptions) (parts []compositeSource, err
 func (s *Session) bindingFor(d destination.Destination, o *SubscribeOptions) (queueBinding, error) {
 	switch d.Kind {
 	case destination.Queue:
-		return queueBinding{open: func() *dispatcher { return s.b.queues.findOrAdd(d.Name) }, filters: true}, s.b.durables.joinVirtual(s, d)
+		return queueBinding{open: func() *dispatcher { return s.b.queues.findOrAdd(d.Name) }, filters: true}, s.b.durables.joinGroup(s, d)
 	case destination.Topic:
 		if advisory.IsTopic(d) {
 			return s.subscribeAdvisories(o)

@@ -65,14 +65,15 @@ type Subscription struct {
 	// Data is the value of SubscribeOptions.Data.
 	Data any
 
-	b        *Broker
-	client   Client
-	session  *Session
-	mode     Mode
-	prefetch atomic.Int64
-	options  *SubscribeOptions
-	from     source
-	pulls    struct {
+	b         *Broker
+	client    Client
+	session   *Session
+	mode      Mode
+	prefetch  atomic.Int64
+	options   *SubscribeOptions
+	from      source
+	selectors []*consumerSelector // entries in the selectorTable
+	pulls     struct {
 		sync.Mutex
 		last uint64 // number of the latest pull request
 	}

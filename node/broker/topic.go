@@ -47,11 +47,9 @@ func (t *topicSubscriber) acceptsMessage(p *publication, m *selection) bool {
 	return m.matches(t.options.Selector)
 }
 
-func (r *router) routeToTopic(d destination.Destination, m *record.Message, original string) (err error) {
+func (r *router) routeToTopic(d destination.Destination, m *record.Message, original string) {
 	before := len(r.targets)
-	if r.targets, err = r.b.durables.appendTargets(r.targets, r.from, d, m, original); err != nil {
-		return err
-	}
+	r.targets = r.b.durables.appendTargets(r.targets, r.from, d, m, original)
 	t := &r.b.topics
 	limit := trackedUnsubscribed
 	if len(r.targets) > before {
@@ -65,7 +63,6 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 		break
 	}
 	r.staged.attachResource(t.stats.countersFor(d.Name, limit))
-	return nil
 }
 
 // eachSubscriber calls f for each subscriber that accepts p. It holds the lock of the subscriber

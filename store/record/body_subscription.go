@@ -19,6 +19,18 @@ type Subscribe struct {
 // record as a durable subscription that never receives a message.
 const ClaimClientID = "\x03temporary"
 
+// SelectorClientID marks a [Subscribe] record that holds the selector of one consumer of a
+// selector-aware consumer group. Its Name is a unique ID, a space and the consumer's queue name.
+// Earlier Baton versions treat it like a record with [ClaimClientID].
+//
+// The same value is the Owner of a consumer group whose consumers have such records.
+const SelectorClientID = "\x03selector"
+
+// Internal reports whether the record stores the broker's own state instead of a subscription.
+func (s Subscribe) Internal() bool {
+	return s.ClientID == ClaimClientID || s.ClientID == SelectorClientID
+}
+
 // Subscription flags. The owner is encoded last and only if flagOwner is set, so older records
 // remain valid.
 const (

@@ -23,7 +23,8 @@ func ConfigCheckCommand() *cobra.Command {
 flags and environment. The check covers values, destination policies, secrets,
 certificates and the users file. It does not open ports, contact ZooKeeper or
 touch the data directory. The exit code is 64 if the configuration is invalid.
-A destination rule that can never match produces a warning, with exit code 0.`,
+A destination rule or route that can never match produces a warning, with exit
+code 0. A routing cycle is an error.`,
 		Example: "  baton config check /etc/baton/baton.yaml\n  baton config check --config baton.yaml --id n2",
 		PreRunE: func(cmd *cobra.Command, args []string) error { // FILE must set --config before the settings are applied
 			if len(args) == 0 {
@@ -47,7 +48,7 @@ A destination rule that can never match produces a warning, with exit code 0.`,
 			if err := node.CheckConfig(cfg); err != nil {
 				return cli.Exit(cli.ExitUsage, err)
 			}
-			warnings := append([]string{}, cfg.Policies.Warnings()...)
+			warnings := append([]string{}, cfg.Warnings()...)
 			for _, w := range warnings {
 				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s, %s\n", cmd.Flag("config").Value, w)
 			}

@@ -9,13 +9,20 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node"
 	"baton/node/broker/policy"
+	"baton/node/broker/route"
 	"baton/store/bytesize"
 )
 
 func (s *nodeSettings) addFlags(c *cobra.Command) {
 	f, cfg := c.Flags(), &s.cfg
+	parseRoutes := func(file []byte) (err error) {
+		cfg.Routes, err = route.Parse(file)
+		return err
+	}
 	cli.FlagSection(c, "Node flags", func() {
 		f.Var(&cli.ConfigFile{Sections: map[string]func([]byte) error{
+			"routes":                 parseRoutes,
+			"default-virtual-topics": parseRoutes,
 			"declare": func(file []byte) (err error) {
 				cfg.Declared, err = policy.ParseDeclared(file)
 				return err

@@ -13,6 +13,8 @@ type Config struct {
 	// Destinations describes the destination rules in order, with their defaults applied. The format
 	// is for humans and may change.
 	Destinations []string `json:"destinations"`
+	// Routes describes the routes, including the default route. The format is for humans.
+	Routes []string `json:"routes"`
 }
 
 // Config returns the node's effective configuration.

@@ -291,6 +291,9 @@ type Clients struct {
 	// Dropped counts the messages dropped from topics and temporary destinations since this node
 	// became leader.
 	Dropped uint64 `json:"dropped"`
+	// Unrouted counts the messages that matched no target of a forward-only route since this node
+	// became leader. These messages were dropped.
+	Unrouted uint64 `json:"unrouted,omitempty"`
 	// BlockedBySubscribers is the number of senders that wait for a slow topic subscriber.
 	BlockedBySubscribers int `json:"blocked_by_subscribers,omitempty"`
 	// EvictedSubscribers is the number of slow topic subscribers that were disconnected since this

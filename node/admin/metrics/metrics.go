@@ -61,7 +61,7 @@ var (
 	slowEvicted         = newDesc("topic_subscribers_disconnected_total", "Total number of slow topic subscribers disconnected by policy since this node became leader.")
 	clientBytes         = newDesc("client_memory_bytes", "Memory used for clients in bytes, by use: bodies, transactions, outputs, topics, proposals, waiting or selectors.", "use")
 	evaluations         = newDesc("selector_evaluations_total", "Total number of times that a subscription's selector was evaluated on a message since this node became leader.")
-	counter             = newDesc("messages_total", "Total number of messages, by event: enqueued, delivered, acked, receipts or dropped.", "event")
+	counter             = newDesc("messages_total", "Total number of messages, by event: enqueued, delivered, acked, receipts, dropped, or unrouted (dropped by a forward-only route).", "event")
 	commits             = newDesc("store_events_total", "Total number of write-ahead log operations, by event: batch, flush or commit.", "event")
 	commitTime          = newDesc("commit_seconds", "Recent commit latency in seconds, from proposal to commit, by quantile.", "quantile")
 	storeBytes          = newDesc("store_bytes", "Size of the data directory in bytes.")
@@ -121,7 +121,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		gauge(clientBytes, float64(v), use)
 	}
 	for event, v := range map[string]uint64{"enqueued": s.Counters.Enqueued, "acked": s.Counters.Acked,
-		"delivered": s.Counters.Delivered, "receipts": s.Counters.Receipts, "dropped": s.Clients.Dropped} {
+		"delivered": s.Counters.Delivered, "receipts": s.Counters.Receipts, "dropped": s.Clients.Dropped, "unrouted": s.Clients.Unrouted} {
 		count(counter, v, event)
 	}
 	for event, v := range map[string]uint64{"batch": s.Counters.Batches, "flush": s.Counters.Flushes, "commit": s.Counters.Commits} {

@@ -154,13 +154,6 @@ func TestInternalQueueNames(t *testing.T) {
 	require.NoError(t, destination.CheckIdentity("client id", "ID:host-1.2 ü"))
 }
 
-func TestVirtualTopics(t *testing.T) {
-	require.Equal(t, "VirtualTopic.Orders.EU", destination.VirtualTopic("Consumer.A.VirtualTopic.Orders.EU"))
-	for _, q := range []string{"Consumer.A", "Consumer.A.Orders", "Consumer.A.B.VirtualTopic.X", "X.Consumer.A.VirtualTopic.X", "Consumer.A.VirtualTopic."} {
-		require.Empty(t, destination.VirtualTopic(q), q)
-	}
-}
-
 // A pattern matches another pattern if and only if it matches all of that pattern's names.
 func TestMatchesPatterns(t *testing.T) {
 	var paths func(depth int, levels ...string) []string

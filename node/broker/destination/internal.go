@@ -86,22 +86,3 @@ const IdentityMax = 512
 
 // Internal reports whether name is an internal queue name, which clients cannot use.
 func Internal(name string) bool { return name != "" && name[0] < ' ' }
-
-// Messages sent to the topic VirtualTopic.X also go to every queue named Consumer.C.VirtualTopic.X.
-const (
-	virtualTopic  = "VirtualTopic."
-	virtualPrefix = "Consumer."
-)
-
-// VirtualTopic returns the virtual topic that a queue name subscribes to, or "".
-func VirtualTopic(queue string) string {
-	rest, ok := strings.CutPrefix(queue, virtualPrefix)
-	if !ok {
-		return ""
-	}
-	_, topic, ok := strings.Cut(rest, ".")
-	if !ok || !strings.HasPrefix(topic, virtualTopic) || topic == virtualTopic {
-		return ""
-	}
-	return topic
-}

@@ -43,6 +43,9 @@ func (t *Target) compileGroup() {
 	t.prefix, _, _ = strings.Cut(t.prefix, "*")
 }
 
+// GroupTargets returns all group targets. The caller must not modify the slice.
+func (t *Table) GroupTargets() []*Target { return t.groups }
+
 // Groups returns the subscriptions that a queue name stands for, or nil for an ordinary queue. The
 // name may have wildcards in the topic, but not in the name of the group.
 func (t *Table) Groups(queue string) (groups []Group) {
@@ -72,7 +75,8 @@ func (t *Target) parseGroup(queue string) (g Group, ok bool) {
 	case t.rule.isDefault():
 		// Earlier Baton versions treat a consumer of Consumer.A.> as a plain wildcard consumer. An
 		// upgrade must not subscribe it to every virtual topic.
-		return g, destination.Matches(from, g.Topic)
+		rest, ok := strings.CutPrefix(g.Topic, strings.TrimSuffix(from, ">"))
+		return g, ok && rest != ""
 	}
 	return g, overlaps(from, g.Topic)
 }

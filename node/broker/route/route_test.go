@@ -154,7 +154,7 @@ func TestGroups(t *testing.T) {
 		require.Len(t, groups, 1, queue)
 		require.Equal(t, want, groups[0].Topic+" "+groups[0].Queue("T"))
 	}
-	for _, queue := range []string{"Consumer.A", "Consumer.A.Orders", "Consumer.A.B.VirtualTopic.X", "X.Consumer.A.VirtualTopic.X", "Consumer.A.>",
+	for _, queue := range []string{"Consumer.A", "Consumer.A.Orders", "Consumer.A.B.VirtualTopic.X", "X.Consumer.A.VirtualTopic.X", "Consumer.A.>", "Consumer.A.VirtualTopic.",
 		"Consumer.*.VirtualTopic.X", "P.a.vt.x.end", "P.a.b.vt.x", "Q.a.vt.x.y", "Q.a.other.>", "R.*", "R.>", "R.a.b"} {
 		require.Empty(t, table.Groups(queue), queue)
 	}

@@ -11,6 +11,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms/primitive"
+	"baton/node/broker/route"
 	"baton/node/client/openwireclient"
 	"baton/node/protocol/openwire"
 )
@@ -77,10 +78,7 @@ func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error
 
 // isWildcardQueue reports whether name is a pattern for the default virtual topics of one consumer
 // group.
-func isWildcardQueue(name string) bool {
-	topic := destination.VirtualTopic(name)
-	return isPattern(topic) && !isPattern(strings.TrimSuffix(name, topic))
-}
+func isWildcardQueue(name string) bool { return isPattern(defaultGroupTopic(name)) }
 
 // listByStatistics queries ActiveMQ's statistics plugin. Without the plugin, the catalog is empty.
 func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error) {
@@ -181,7 +179,8 @@ func uncountableBacklogs(c catalog, selected []string) (left []adminapi.Backlog)
 	}
 	virtual := slices.DeleteFunc(slices.Clone(c.topics), func(topic string) bool {
 		isConsumerQueue := func(queue string) bool { return strings.HasSuffix(queue, "."+topic) }
-		return !strings.HasPrefix(topic, "VirtualTopic.") && !(all && slices.ContainsFunc(c.queues, isConsumerQueue))
+		isDefault := route.Default().Matches(destination.Destination{Kind: destination.Topic, Name: topic})
+		return !isDefault && !(all && slices.ContainsFunc(c.queues, isConsumerQueue))
 	})
 	if !c.complete && len(virtual) > 0 && slices.ContainsFunc(selected, coversConsumerGroups) {
 		left = append(left, adminapi.Backlog{Place: "queues of wildcard consumers of " + summarizeNames(virtual), Unknown: true,

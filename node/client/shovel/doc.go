@@ -27,6 +27,7 @@
 //   - Each delivery has a copy ID, made of the cluster ID and the log position of the message.
 //   - A send keeps its message ID, original destination, redelivered flag and redelivery count.
 //   - A send is refused if no queue, durable subscription or connected subscriber would receive it.
+//   - An OpenWire send bypasses the broker's routes, because migrated messages were already routed.
 //   - Messages that a relay leaves unacknowledged are not marked as redelivered. A relay is any
 //     OpenWire consumer, or a STOMP subscription with [stomp.HeaderRelay].
 //   - A slow topic subscriber is disconnected instead of losing messages without notice.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/route"
 	"baton/node/client"
 )
 
@@ -14,7 +15,8 @@ import (
 const brokerIDWait = 5 * time.Second
 
 // Reaches reports whether a message sent to the first STOMP destination can reach a consumer of the
-// second on the same broker. It considers composites, patterns and virtual topics.
+// second on the same broker. It considers composites, patterns and the default virtual topics.
+// The broker's other routes are unknown.
 func Reaches(to, from string) bool {
 	targets, _ := destination.Append(nil, to) // ignore the error; the broker will reject an invalid destination
 	sources, _ := destination.Append(nil, from)
@@ -31,9 +33,18 @@ func canReach(target, source destination.Destination) bool {
 			group = levels[1]
 		}
 		name = "Consumer." + group + "." + name
-		return destination.VirtualTopic(name) != "" && destination.Matches(source.Name, name)
+		return defaultGroupTopic(name) != "" && destination.Matches(source.Name, name)
 	}
 	return target.Kind == source.Kind && destination.Matches(source.Name, name)
+}
+
+// defaultGroupTopic returns the topic or pattern that a queue subscribes to under ActiveMQ's default
+// virtual topic, or "".
+func defaultGroupTopic(queue string) string {
+	if groups := route.Default().Groups(queue); len(groups) > 0 {
+		return groups[0].Topic
+	}
+	return ""
 }
 
 // SameSTOMPBroker reports whether two peers have the same broker ID or, without IDs, the same

@@ -123,6 +123,9 @@ func (c *Conn) runConn() {
 	}
 	c.leaving.Store(true)
 	c.recordClose()
+	if c.s.isClosed() {
+		c.Session.KeepSelectors()
+	}
 	if graceful {
 		c.handler.CloseConsumers()
 		c.closeAfterFlush()

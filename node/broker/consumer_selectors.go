@@ -1,0 +1,234 @@
+package broker
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/route"
+	"baton/node/broker/selector"
+	"baton/node/sleep"
+	"baton/store/record"
+)
+
+// selectorGrace is how long a new leader honours the selectors of consumers that were connected to
+// an earlier leader. It is ten times the longest default reconnect delay of ActiveMQ's clients.
+const selectorGrace = 5 * time.Minute
+
+// selectorBatchMax is the maximum number of selector records in one batch.
+const selectorBatchMax = 256
+
+// A selectorTable holds the selectors of the consumers of selector-aware groups. Such a group gets a
+// message only if one of these selectors matches.
+//
+// Each consumer has a record in the log, so that a new leader keeps the messages for consumers that
+// have not reconnected yet. A consumer that reconnects takes over a record with the same queue and
+// selector. A selector applies before its record is committed, and until its removal is committed. A
+// deposed leader therefore cannot confirm and skip a message after the consumer has left for the new
+// leader.
+type selectorTable struct {
+	b      *Broker
+	writes worklist[*consumerSelector] // selectors whose records are out of date
+
+	mu        sync.RWMutex
+	byQueue   subscriberTable[*consumerSelector]
+	inherited map[selectorKey][]*consumerSelector // selectors whose consumers have not reconnected
+}
+
+type selectorKey struct {
+	queue string // name or pattern that the consumer has subscribed to
+	text  string // "" if the consumer has no selector
+}
+
+// A consumerSelector is the selector of one consumer for one queue name or pattern.
+type consumerSelector struct {
+	selectorKey
+	id       string             // unique; "" if the selector has no record
+	selector *selector.Selector // nil selects all messages
+
+	// selectorTable.mu guards these fields.
+	released bool         // the record is to be removed
+	written  chan Outcome // receives the outcome of the next write; may be nil
+}
+
+// loadSelectors builds the table from the stored subscriptions.
+func loadSelectors(b *Broker, stored []Durable) *selectorTable {
+	t := &selectorTable{b: b, writes: newWorklist[*consumerSelector](), inherited: map[selectorKey][]*consumerSelector{}}
+	for _, d := range stored {
+		x := &consumerSelector{}
+		switch {
+		case d.ClientID == record.SelectorClientID:
+			x.id, x.queue, _ = strings.Cut(d.Name, " ")
+			if x.text = d.Selector; x.text != "" {
+				x.selector, _ = selector.Parse(x.text) // it was valid when stored; after an error it selects all messages
+			}
+		case d.ClientID == "" && d.Owner != record.SelectorClientID && slices.ContainsFunc(b.cfg.Routes.Groups(d.Name), route.Group.SelectorAware):
+			x.queue = d.Name // the route has just become selector-aware, so the group's selectors are unknown
+		default:
+			continue
+		}
+		t.byQueue.add(x.queue, x, x.selector)
+		t.inherited[x.selectorKey] = append(t.inherited[x.selectorKey], x)
+	}
+	return t
+}
+
+// selects reports whether a consumer of the queue selects the message.
+func (t *selectorTable) selects(queue string, m *selection) bool {
+	m.properties()
+	m.decoded.Queue = queue // the value of JMSDestination at delivery
+	defer func() { m.decoded.Queue = "" }()
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for x := range t.byQueue.candidates(queue, m) {
+		if m.matches(x.selector) {
+			return true
+		}
+	}
+	return false
+}
+
+// register adds the selectors that routes need from a new consumer, and waits until they are
+// committed. The caller must release the result. Errors: ErrClosed and errors from the Proposer.
+func (t *selectorTable) register(s *Session, o *SubscribeOptions) (list []*consumerSelector, err error) {
+	for _, d := range o.From {
+		if !t.b.cfg.Routes.UsesSelectorOf(d) {
+			continue
+		}
+		x, written := t.add(d, o.Selector)
+		if list = append(list, x); written == nil {
+			continue
+		}
+		// Only consumers can free a full disk, so they subscribe anyway. The write is retried.
+		if err := t.b.awaitOutcome(s.ctx, written).Err(); err != nil && !errors.Is(err, ErrDiskFull) {
+			t.release(list)
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// add takes over an inherited selector, or adds a new one. For a new selector it also returns the
+// channel that receives the outcome of its write.
+func (t *selectorTable) add(d destination.Destination, s *selector.Selector) (*consumerSelector, <-chan Outcome) {
+	key := selectorKey{queue: d.Name}
+	if s != nil {
+		key.text = s.String()
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var x *consumerSelector
+	if list := t.inherited[key]; len(list) > 0 {
+		if x, t.inherited[key] = list[0], list[1:]; x.id != "" {
+			return x, nil
+		}
+	} else {
+		x = &consumerSelector{selectorKey: key, selector: s}
+		t.byQueue.add(x.queue, x, s)
+	}
+	x.id = t.b.nextID(nil)
+	return x, t.scheduleWrite(x)
+}
+
+// release starts the removal of selectors. It returns the channels that receive the outcomes of the
+// first attempts.
+func (t *selectorTable) release(list []*consumerSelector) (written []<-chan Outcome) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, x := range list {
+		x.released = true
+		written = append(written, t.scheduleWrite(x))
+	}
+	return written
+}
+
+// scheduleWrite makes runWrites store or remove the selector's record. The caller holds t.mu.
+func (t *selectorTable) scheduleWrite(x *consumerSelector) <-chan Outcome {
+	x.written = make(chan Outcome, 1)
+	t.writes.add(x)
+	return x.written
+}
+
+// runWrites brings the records up to date, one batch at a time. It retries failed writes.
+func (t *selectorTable) runWrites() {
+	t.writes.runWorker(t.b, selectorBatchMax, func(list []*consumerSelector) bool {
+		p, waiting, removed := t.prepareWrites(list)
+		o := t.b.proposeAndWait(t.b.ctx, p)
+		if o.End == Committed {
+			t.mu.Lock()
+			for _, x := range removed {
+				t.byQueue.remove(x.queue, x, x.selector)
+			}
+			t.mu.Unlock()
+		}
+		for _, c := range waiting {
+			c <- o
+		}
+		if o.End == Committed || o.Permanent {
+			return true
+		}
+		t.writes.add(list...)
+		return o.End != Deposed && sleep.For(t.b.ctx, retryInterval)
+	})
+}
+
+// prepareWrites returns the proposal for the current state of the selectors, the channels that wait
+// for its outcome, and the selectors that it removes.
+func (t *selectorTable) prepareWrites(list []*consumerSelector) (p *proposal, waiting []chan Outcome, removed []*consumerSelector) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p = &proposal{}
+	for _, x := range list {
+		if x.written != nil {
+			waiting, x.written = append(waiting, x.written), nil
+		}
+		name := x.id + " " + x.queue
+		if x.released {
+			removed = append(removed, x)
+			p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: record.SelectorClientID, Name: name}.AppendTo, 512)
+		} else {
+			p.addRecord(record.TypeSubscribe, record.Subscribe{ClientID: record.SelectorClientID, Name: name, Destination: record.SelectorClientID, Selector: x.text}.AppendTo, 512)
+		}
+	}
+	return p, waiting, removed
+}
+
+// expireInherited removes the selectors whose consumers do not reconnect within selectorGrace.
+func (t *selectorTable) expireInherited() {
+	t.mu.RLock()
+	none := len(t.inherited) == 0
+	t.mu.RUnlock()
+	if none || !sleep.For(t.b.ctx, selectorGrace) {
+		return
+	}
+	t.mu.Lock()
+	inherited := t.inherited
+	t.inherited = nil
+	t.mu.Unlock()
+	for _, list := range inherited {
+		t.release(list)
+	}
+}
+
+// KeepSelectors makes the selectors of the session's consumers outlive the session. Call it before
+// the consumers are closed if the leadership is ending, because they will reconnect to the next
+// leader.
+func (s *Session) KeepSelectors() { s.keepSelectors = true }
+
+// releaseSelectors removes the selectors of closed subscriptions. It waits for the first attempt,
+// so that the removal normally applies to all messages that are sent afterwards.
+func (s *Session) releaseSelectors(subs ...*Subscription) {
+	var list []*consumerSelector
+	for _, sub := range subs {
+		list, sub.selectors = append(list, sub.selectors...), nil
+	}
+	if len(list) == 0 || s.keepSelectors {
+		return
+	}
+	for _, written := range s.b.selectors.release(list) {
+		s.b.awaitOutcome(s.ctx, written)
+	}
+}

@@ -1,0 +1,144 @@
+package broker
+
+import (
+	"fmt"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/route"
+	"baton/node/broker/selector"
+	"baton/store/record"
+)
+
+// This file applies the routes of Config.Routes. Package route has the rules.
+
+// followRoutes adds each destination that a message reaches through routes. original is the
+// original destination header for the destinations that the producer named.
+func (r *router) followRoutes(to []destination.Destination, m *record.Message, original string) error {
+	r.env.selection = selection{b: r.b, message: m}
+	hops, err := r.resolver.Resolve(r.b.cfg.Routes, to, &r.env)
+	r.env.selection = selection{}
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrDestination, err)
+	}
+	var from destination.Destination
+	for _, h := range hops {
+		if h.From != from { // the hops without a source come first
+			from, original = h.From, h.From.String()
+		}
+		if h.To.Kind == destination.Topic && (h.Forwarded || !h.Deliver) {
+			counters := r.b.topics.stats.countersFor(h.To.Name, trackedSubscribed)
+			if !h.Deliver { // otherwise routeToTopic counts the message
+				r.staged.attachResource(counters)
+			}
+		}
+		switch {
+		case h.Deliver:
+			err = r.addDestination(h.To, m, original)
+		case h.Dropped():
+			r.staged.attachResource(resourceFunc(func(o Outcome) { r.b.countUnrouted(h.To, o) }))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// countUnrouted counts and logs a message that a forward-only route has dropped, unless its send
+// failed or was rolled back.
+func (b *Broker) countUnrouted(from destination.Destination, o Outcome) {
+	if o.Stored() {
+		b.unrouted.Add(1)
+		b.dropLog.addEvent(from.String(), "the route is forward-only, and none of its targets selects the message")
+	}
+}
+
+// routeEnvironment implements route.Environment for one message.
+type routeEnvironment struct {
+	selection
+	queues []string // result of GroupQueues; reused
+}
+
+func (e *routeEnvironment) Selects(s *selector.Selector) bool { return e.matches(s) }
+
+func (e *routeEnvironment) GroupQueues(t *route.Target, topic string) []string {
+	ds := e.b.durables
+	ds.mu.RLock()
+	defer ds.mu.RUnlock()
+	e.queues = e.queues[:0]
+	for g := range ds.groups[t].PatternsMatching(topic) {
+		if queue := g.Queue(topic); !g.SelectorAware() || e.b.selectors.selects(queue, &e.selection) {
+			e.queues = append(e.queues, queue)
+		}
+	}
+	return e.queues
+}
+
+// groupRecord returns the record that subscribes a consumer group, or false if the queue name does
+// not name a group.
+//
+// The record only states that the group exists. Each leader derives the group's topics from the
+// queue name and its own routes, so a changed route needs no migration.
+func (b *Broker) groupRecord(queue string) (record.Subscribe, bool) {
+	groups := b.cfg.Routes.Groups(queue)
+	if len(groups) == 0 {
+		return record.Subscribe{}, false
+	}
+	s := record.Subscribe{Name: queue, Destination: groups[0].Topic}
+	for _, g := range groups {
+		if g.SelectorAware() {
+			s.Owner = record.SelectorClientID
+		}
+	}
+	return s, true
+}
+
+// joinGroup subscribes the queue of a consumer group to its topics, and ignores other destinations.
+// As in ActiveMQ, the subscription starts when a client first consumes from or sends to the queue.
+// It returns the errors of ensureSubscription.
+func (ds *durables) joinGroup(s *Session, d destination.Destination) (err error) {
+	if d.Kind != destination.Queue {
+		return nil
+	}
+	if want, ok := ds.b.groupRecord(d.Name); ok {
+		_, err = ds.ensureSubscription(s, want)
+	}
+	return err
+}
+
+// indexSubscription makes a subscription receive messages. The caller holds ds.mu.
+func (ds *durables) indexSubscription(d *durable) {
+	if d.ClientID != "" {
+		ds.byTopic.add(d.Destination, d, d.selector)
+	}
+	for _, g := range d.groups {
+		ds.groups[g.Target].Add(g.Topic, g)
+	}
+}
+
+// unindexSubscription reverses indexSubscription.
+func (ds *durables) unindexSubscription(d *durable) {
+	if d.ClientID != "" {
+		ds.byTopic.remove(d.Destination, d, d.selector)
+	}
+	for _, g := range d.groups {
+		ds.groups[g.Target].Remove(g.Topic, g)
+	}
+}
+
+// warnUnroutedGroups logs the stored consumer groups that no route serves any longer.
+func (ds *durables) warnUnroutedGroups() {
+	count, example := 0, ""
+	for _, d := range ds.byID {
+		if d.ClientID == "" && len(d.groups) == 0 {
+			count, example = count+1, d.Name
+		}
+	}
+	if count > 0 {
+		ds.b.cfg.Logger.Warn("consumer groups match no route; their queues are kept but get no new messages", "count", count, "example", example)
+	}
+}
+
+// BypassRoutes makes the session's sends go only to the destinations that they name. It is for a
+// client that migrates queues, because the source broker has already routed their messages.
+func (s *Session) BypassRoutes() { s.router.bypassRoutes = true }
