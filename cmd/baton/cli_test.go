@@ -165,6 +165,7 @@ func TestConfigFile(t *testing.T) {
 		"a size with a comma":        {"store-limit: 1,5GB\n", "commas are not allowed"},
 		"duplicate destinations key": {"destinations: []\ndestinations: []\n", `line 2: duplicate key "destinations"`},
 		"invalid value in a policy":  {"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: soon\n", `line 4: invalid duration "soon"`},
+		"routing cycle":              {"id: n1\nroutes:\n  - {from: /queue/a.>, to: [/queue/a.b]}\n", "line 3: routing cycle: /queue/a.> -> /queue/a.b (line 3)"},
 		"nested value for a flag":    {"id: {a: {b: c}}\n", "line 1: expected a single value"},
 	} {
 		t.Run(name, func(t *testing.T) { run(t, c.text, nil).refused(t, exitUsage, c.says) })

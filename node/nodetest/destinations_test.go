@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node"
+	"baton/node/broker/route"
 	"baton/node/nodetest"
 	"baton/node/protocol/stompserver/stomptest"
 )
@@ -150,4 +152,22 @@ func testGroups(t *testing.T, consumers ...*stomptest.Conn) {
 		next[d.group]++
 	}
 	require.Len(t, owner, 3)
+}
+
+// A stopping leader closes its consumers while it can still commit. It must not remove their
+// selectors.
+func TestSelectorAwareGroupSurvivesFailover(t *testing.T) {
+	routes, err := route.Parse([]byte(`routes: [{from: /topic/vt.>, to: ["/queue/P.*.{name}"], selector-aware: true}]`))
+	require.NoError(t, err)
+	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.Routes = routes }})
+	group := []string{"id:g", "destination:/queue/P.g.vt.a", "ack:client-individual"}
+	require.NoError(t, dialLeader(t, c).Request("SUBSCRIBE", "", append(group, "selector:color = 'red'")...))
+
+	c.Stop(c.Healthy())
+	p := dialLeader(t, c)
+	send(t, p, "/topic/vt.a", "blue", "color:blue")
+	send(t, p, "/topic/vt.a", "red", "color:red")
+	send(t, p, "/queue/P.g.vt.a", "end")
+	require.NoError(t, p.Request("SUBSCRIBE", "", group...))
+	require.Equal(t, []string{"red", "end"}, receiveBodies(t, p, 2))
 }
