@@ -55,6 +55,9 @@ This changes the default policies. Dead letters go to ActiveMQ.DLQ. A NACK
 dead-letters a message at once, but a consumer disconnection never does. Queues ignore
 priorities, and a slow topic subscriber blocks producers.
 
+The file can also set routes, which provide virtual topics and composite queues.
+Run "baton help routes" for details.
+
 The defaults of the resource limits are lower if the process has less than 2GiB
 of memory. The node also rejects clients while fewer than 256 file descriptors
 are free (ulimit -n).`
