@@ -115,7 +115,7 @@ var layers = []layer{
 	{dir: "node/escape", may: []string{}},
 	{dir: "node/auth/revocation", may: []string{}},
 	{dir: "node/admin/adminapi", may: []string{"node/auth/revocation", "zkclient/group", "node/escape", "node/internal/host", "node/resolver"}},
-	{dir: "node/protocol/stomp", may: []string{"node/protocol/stomp", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/protocol/stompserver"}},
+	{dir: "node/protocol/stomp", may: []string{"node/protocol/stomp", "node/broker/limit", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/protocol/stompserver"}},
 	{dir: "node/protocol/openwire", may: []string{"node/broker/jms/primitive", "node/protocol/openwire"}, maynot: []string{"node/protocol/openwireserver"}},
 	{dir: "node/admin/problem", may: []string{"node/admin/adminapi", "node/escape"}},
 	{dir: "node/admin/deadletter", may: []string{"node/admin/adminapi"}},

@@ -176,7 +176,7 @@ func (c Config) withDefaults() Config {
 	c.RetentionInterval = cmp.Or(max(c.RetentionInterval, 0), time.Second)
 	c.ScrubRate = cmp.Or(c.ScrubRate, DefaultScrubRate)
 	c.ScrubInterval = cmp.Or(max(c.ScrubInterval, 0), time.Minute)
-	c.Limits = c.Limits.withDefaults()
+	c.Limits = c.Limits.Like(c.Like)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }

@@ -19,14 +19,17 @@ func (c Config) settingsDigest() string {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%+v", v))
 		return hex.EncodeToString(sum[:4])
 	}
+	// Earlier versions publish "limits" and have other defaults in the ActiveMQ mode. The different
+	// name prevents a false settings mismatch during a rolling upgrade.
 	l := c.Limits
 	rules, slow := splitRules(c.destinationPolicies())
 	if routes := c.routeTable(); !routes.IsDefault() { // a file without routes keeps the digest of earlier versions
 		rules += fmt.Sprintf(" %q", routes.Describe())
 	}
 	declared := "declared-destinations=" + digest(slices.Sorted(slices.Values(c.declaredNames()))) + " "
-	return declared + fmt.Sprintf("sync-settings=%s destinations=%s limits=%s slow-subscriber-policies=%s cron-time-zones=%s", c.Sync, digest(rules),
+	return declared + fmt.Sprintf("sync-settings=%s destinations=%s resource-limits=%s slow-subscriber-policies=%s cron-time-zones=%s", c.Sync, digest(rules),
 		digest(l.Body, l.HeaderLine, l.Headers, l.Broker.Transactions, l.Broker.TransactionBytes, l.Broker.TransactionTimeout,
+			l.HeaderSize, l.Server.MaxProperties, l.Server.MaxPropertiesSize, l.Broker.Temporaries, l.Broker.Durables, l.Broker.Consumers, l.Broker.PrefetchMax, l.Broker.Prepared,
 			l.Server.MaxSubscriptions, c.StoreLimit, c.DedupWindow, c.DedupCount), digest(slow), cmp.Or(c.CronTimeZone, "UTC"))
 }
 

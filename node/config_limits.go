@@ -15,7 +15,8 @@ import (
 type Limits struct {
 	Body       int64 // maximum size of a message body
 	HeaderLine int64
-	Headers    int // maximum number of headers in a frame
+	HeaderSize int64 // maximum total size of the headers in a STOMP frame
+	Headers    int   // maximum number of headers in a frame
 
 	Server connector.Limits
 	Broker broker.Limits
@@ -45,12 +46,35 @@ func (l Limits) Within(memory int64) Limits {
 	return l
 }
 
+// Like returns l with defaults in place of zero fields. With the compatibility mode "activemq", the
+// defaults accept what ActiveMQ accepts. The default sizes of a message and of a transaction then
+// depend on the memory budgets of l, so that a node with little memory stays protected.
+func (l Limits) Like(mode string) Limits {
+	d := l.withDefaults()
+	if mode != "activemq" {
+		return d
+	}
+	// Rounding gives the same limits to nodes whose memory sizes differ slightly.
+	fit := func(budget, most int64) int64 { return min(max(budget&^(16<<20-1), 16<<20), most) }
+	s, b := &l.Server, &l.Broker
+	l.Body = cmp.Or(l.Body, fit(min(d.Server.BodyMemory/connector.BodyCopies, d.Server.OutputMemory/connector.OutputBodies), broker.BodyMax))
+	b.TransactionBytes = cmp.Or(b.TransactionBytes, fit(d.Broker.TransactionMemory, broker.TransactionMax))
+	b.TransactionTimeout = cmp.Or(b.TransactionTimeout, broker.NoTimeout)
+	b.Transactions, b.Prepared = cmp.Or(b.Transactions, 10_000), cmp.Or(b.Prepared, 10_000)
+	b.Temporaries, b.Durables = cmp.Or(b.Temporaries, 100_000), cmp.Or(b.Durables, 100_000)
+	s.MaxSubscriptions = cmp.Or(s.MaxSubscriptions, 100_000)
+	s.MaxProperties = cmp.Or(s.MaxProperties, connector.PropertiesMax)
+	s.MaxPropertiesSize = cmp.Or(s.MaxPropertiesSize, connector.PropertiesSizeMax)
+	return l.withDefaults()
+}
+
 func (l Limits) withDefaults() Limits {
 	s := connector.Config{Limits: l.Server, BodyMax: l.Body}.WithDefaults()
 	frames := l.frameLimits().WithDefaults()
 	return Limits{
 		Body:       s.BodyMax,
 		HeaderLine: cmp.Or(l.HeaderLine, int64(frames.HeaderLine)),
+		HeaderSize: cmp.Or(l.HeaderSize, int64(frames.HeaderBytes)),
 		Headers:    cmp.Or(l.Headers, frames.Headers),
 		Server:     s.Limits,
 		Broker:     broker.Config{Limits: l.Broker}.WithDefaults().Limits,
@@ -59,7 +83,7 @@ func (l Limits) withDefaults() Limits {
 
 // frameLimits returns the limits for the STOMP decoder.
 func (l *Limits) frameLimits() stomp.Limits {
-	return stomp.Limits{Body: int(l.Body), HeaderLine: int(l.HeaderLine), Headers: l.Headers}
+	return stomp.Limits{Body: int(l.Body), HeaderLine: int(l.HeaderLine), HeaderBytes: int(l.HeaderSize), Headers: l.Headers}
 }
 
 func (l Limits) validate() (errs []error) {
@@ -76,6 +100,14 @@ func (l Limits) validate() (errs []error) {
 		{"max-subscriptions", count, int64(s.MaxSubscriptions), 0},
 		{"max-body", size, l.Body, broker.BodyMax},
 		{"max-header-line", size, l.HeaderLine, record.MaxStringSize},
+		{"max-header-size", size, l.HeaderSize, connector.PropertiesSizeMax},
+		{"max-properties", count, int64(s.MaxProperties), connector.PropertiesMax},
+		{"max-properties-size", size, s.MaxPropertiesSize, connector.PropertiesSizeMax},
+		{"max-temporary-destinations", count, int64(b.Temporaries), 0},
+		{"max-durable-subscriptions", count, int64(b.Durables), 0},
+		{"max-consumers", count, int64(b.Consumers), 0},
+		{"max-prefetch", count, int64(b.PrefetchMax), 0},
+		{"max-prepared-transactions", count, int64(b.Prepared), 0},
 		{"max-headers", count, int64(l.Headers), record.MaxHeaders},
 		{"body-memory", size, s.BodyMemory, 0},
 		{"connect-timeout", duration, int64(s.ConnectTimeout), 0},
@@ -84,7 +116,6 @@ func (l Limits) validate() (errs []error) {
 		{"max-transactions", count, int64(b.Transactions), 0},
 		{"max-transaction-size", size, b.TransactionBytes, broker.TransactionMax},
 		{"transaction-memory", size, b.TransactionMemory, 0},
-		{"transaction-timeout", duration, int64(b.TransactionTimeout), 0},
 		{"topic-memory", size, b.MemoryBytes, 0},
 		{"proposal-memory", size, b.ProposalBytes, 0},
 		{"waiting-memory", size, b.WaitingBytes, 0},
@@ -96,6 +127,9 @@ func (l Limits) validate() (errs []error) {
 		case x.most > 0 && x.value > x.most:
 			bad("--%s is %d, but the log format allows at most %d", x.flag, x.value, x.most)
 		}
+	}
+	if b.TransactionTimeout < 0 {
+		bad("--transaction-timeout must not be negative: specify a duration, or 0 for no limit")
 	}
 	l = l.withDefaults()
 	if least := connector.BodyCopies * l.Body; s.BodyMemory < least {

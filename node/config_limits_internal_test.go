@@ -49,6 +49,9 @@ func TestLimitsScaleDownForSmallMemory(t *testing.T) {
 	for _, mib := range []int64{1, 64, 256, 300, 512, 1000, 1024, 2047} {
 		l := DefaultLimits().Within(mib << 20)
 		require.Empty(t, l.validate(), "%d MiB", mib)
+		like := l
+		like.Body, like.Broker.TransactionBytes = 0, 0
+		require.Empty(t, like.Like("activemq").validate(), "%d MiB", mib)
 		total := l.Server.BodyMemory + l.Server.OutputMemory + l.Broker.TransactionMemory + l.Broker.MemoryBytes + l.Broker.ProposalBytes + l.Broker.WaitingBytes
 		require.LessOrEqual(t, total, max(mib*3/4, 6*32)<<20, "%d MiB", mib)
 	}

@@ -33,7 +33,7 @@ func TestLimitsAreConfigurable(t *testing.T) {
 	require.NoError(t, a.Request("SEND", kib, "destination:/queue/1", "transaction:t"))
 	require.ErrorContains(t, a.Request("SEND", kib, "destination:/queue/1", "transaction:t"), "bytes, limit 2048)")
 	require.NoError(t, b.Request("SEND", kib, "destination:/queue/3"))
-	require.ErrorContains(t, b.Request("SEND", kib+"x", "destination:/queue/3"), "frame exceeds a limit")
+	require.ErrorContains(t, b.Request("SEND", kib+"x", "destination:/queue/3"), "frame exceeds a limit (the maximum body size in bytes is 1024); the limit is set by --max-body")
 	await(t, "no more than three are served", func() bool { // the connection with the oversized frame may still be closing
 		conn, err := stomptest.Dial([]string{stompOf(t, c, leaderOf(t, c))})
 		if err == nil {

@@ -2,13 +2,13 @@ package broker
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 	"baton/node/sleep"
 )
 
@@ -80,7 +80,7 @@ func (p *blockedSends) addSend(x *blockedSend) error {
 		if !acksTopic && !(acks && (x.needsStore || slices.ContainsFunc(p.items, needsStore))) {
 			p.changed.Wait()
 		} else if !p.waitWithinGrace() {
-			p.refuseUnlocked(x, fmt.Errorf("%w: this connection already has %d messages (%d bytes) blocked by flow control; send synchronously, or use a connection without consumers", ErrFull, len(p.items), p.bytes))
+			p.refuseUnlocked(x, limit.Errorf(limit.Fixed, "%w: this connection already has %d messages (%d bytes) blocked by flow control; send synchronously, or use a connection without consumers", ErrFull, len(p.items), p.bytes))
 			return nil
 		}
 	}
@@ -90,7 +90,7 @@ func (p *blockedSends) addSend(x *blockedSend) error {
 	}
 	if all := p.s.b.waiting.Add(int64(x.bytesHeld)); all > p.s.b.cfg.WaitingBytes {
 		p.s.b.waiting.Add(int64(-x.bytesHeld))
-		p.refuseUnlocked(x, fmt.Errorf("%w: %d bytes of messages from all connections are already blocked by flow control; try again later", ErrFull, all-int64(x.bytesHeld)))
+		p.refuseUnlocked(x, limit.Errorf("--waiting-memory", "%w: %d bytes of messages from all connections are already blocked by flow control; try again later", ErrFull, all-int64(x.bytesHeld)))
 		return nil
 	}
 	p.items = append(p.items, x)

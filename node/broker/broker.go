@@ -65,6 +65,7 @@ type Broker struct {
 
 	dropLog, deadLetterLog logSummary
 	removalLog             logSummary
+	limitLog               logSummary
 	dispatched             chan struct{} // wakes runStallChecks
 	workload               workloadRecord
 }
@@ -78,10 +79,11 @@ func New(cfg Config) (*Broker, error) {
 	b := &Broker{cfg: cfg.WithDefaults(), defaultPolicy: policy.Default(), dispatched: make(chan struct{}, 1)}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.began = b.cfg.Now()
-	b.dropLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Warn("messages dropped", fields...) }}
-	b.deadLetterLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Warn("messages dead-lettered", fields...) }}
-	b.removalLog = logSummary{log: func(fields ...any) { b.cfg.Logger.Info("inactive queues removed", fields...) }}
+	b.dropLog = logSummary{field: "destination", log: func(fields ...any) { b.cfg.Logger.Warn("messages dropped", fields...) }}
+	b.deadLetterLog = logSummary{field: "destination", log: func(fields ...any) { b.cfg.Logger.Warn("messages dead-lettered", fields...) }}
+	b.removalLog = logSummary{field: "destination", log: func(fields ...any) { b.cfg.Logger.Info("inactive queues removed", fields...) }}
 	b.idle = newWorklist[*idleTimer]()
+	b.limitLog = logSummary{field: "setting", log: func(fields ...any) { b.cfg.Logger.Warn("client exceeded a limit", fields...) }}
 	b.store = &storeReader{index: cfg.Index, messages: cfg.Messages}
 	b.queues = newQueueTable(b)
 	b.directory.init()
@@ -125,6 +127,7 @@ func (b *Broker) Close() {
 	b.durables.stopTimers()
 	b.removalLog.flush()
 	b.dropLog.flush()
+	b.limitLog.flush()
 	b.deadLetterLog.flush()
 }
 
@@ -195,3 +198,6 @@ func (b *Broker) Stats() Stats {
 		EvictedSubscribers:   b.slow.evicted.Load(),
 	}
 }
+
+// Limits returns the broker's limits, with their defaults applied.
+func (b *Broker) Limits() Limits { return b.cfg.Limits }

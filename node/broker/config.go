@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"reflect"
 	"time"
 
@@ -149,13 +150,23 @@ const TransactionMax = record.MaxBatchSize - batchSlack
 // batchSlack is the number of bytes reserved for the overhead of a log batch.
 const batchSlack = 64 << 10
 
+// NoTimeout is the value of Limits.TransactionTimeout that lets a transaction stay open as long as
+// its session.
+const NoTimeout time.Duration = math.MaxInt64
+
 // Limits are the resource limits that operators configure. Sizes are in bytes.
 type Limits struct {
 	// An operation that exceeds a transaction limit fails and rolls its transaction back.
 	Transactions       int           // open transactions per session; default 1000
 	TransactionBytes   int64         // size per transaction, up to TransactionMax; default 64 MiB
 	TransactionMemory  int64         // total size of open transactions; default 256 MiB
-	TransactionTimeout time.Duration // maximum time that a transaction is open; default 10 minutes
+	TransactionTimeout time.Duration // maximum time that a transaction is open, or NoTimeout; default 10 minutes
+
+	Prepared    int // prepared XA transactions that await a decision; default 1000
+	Temporaries int // temporary destinations per session; default 1000
+	Durables    int // durable subscriptions; default 10000
+	Consumers   int // total consumers, counted once per queue; default 1000000
+	PrefetchMax int // largest prefetch; a larger request is lowered; default 32768
 
 	MemoryBytes   int64 // total size of in-memory queues; default 256 MiB
 	ProposalBytes int64 // total size of uncommitted proposals; default 256 MiB
@@ -191,7 +202,6 @@ type Config struct {
 	Window        int   // index entries cached per queue; default 1024
 	CacheBytes    int64 // total size of cached message bodies; default 16 MiB
 	CacheQueue    int64 // bytes of cached bodies per queue; default 8 MiB
-	PrefetchMax   int   // largest allowed prefetch; default 32768
 	AckWindow     int   // uncommitted acks per consumer; default 1024
 	BatchBytes    int   // batch size at which a session flushes; default 1 MiB
 	BatchRecords  int   // frame count at which a session flushes; default 256
@@ -199,11 +209,6 @@ type Config struct {
 	InFlight      int   // uncommitted frames per session; default 2048
 	StoreBytes    int64 // value of Index.StoredBytes at which producers block; 0 means no limit
 	Limits
-
-	Temporaries int // temporary destinations per session; default 1000
-
-	Durables  int // durable subscriptions and virtual topic groups; default 10000
-	Consumers int // total consumers, counted once per queue; default 1000000
 
 	// CheckSharing returns nil if all members can read shared bodies, and otherwise the reason. The
 	// broker then stores a plain copy per queue. CheckSharing must not block. If it is nil, shared
@@ -236,7 +241,7 @@ func (c Config) WithDefaults() Config {
 	c.CacheBytes, c.CacheQueue = cmp.Or(c.CacheBytes, 16<<20), cmp.Or(c.CacheQueue, 8<<20)
 	c.BatchBytes, c.BatchRecords = cmp.Or(c.BatchBytes, 1<<20), cmp.Or(c.BatchRecords, 256)
 	c.InFlightBytes, c.InFlight = cmp.Or(c.InFlightBytes, 8<<20), cmp.Or(c.InFlight, 2048)
-	c.Temporaries = cmp.Or(c.Temporaries, 1000)
+	c.Temporaries, c.Prepared = cmp.Or(c.Temporaries, 1000), cmp.Or(c.Prepared, 1000)
 	c.Durables, c.Consumers = cmp.Or(c.Durables, 10000), cmp.Or(c.Consumers, 1_000_000)
 	c.Transactions, c.TransactionBytes = cmp.Or(c.Transactions, 1000), cmp.Or(c.TransactionBytes, 64<<20)
 	c.TransactionMemory = cmp.Or(c.TransactionMemory, 256<<20)

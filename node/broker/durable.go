@@ -8,6 +8,7 @@ import (
 
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 	"baton/node/broker/route"
 	"baton/node/broker/selector"
 	"baton/store/record"
@@ -286,7 +287,7 @@ func (ds *durables) ensureSubscription(s *Session, want record.Subscribe) (queue
 			return d.queue, nil
 		}
 		if d == nil && n >= s.b.cfg.Durables {
-			return "", fmt.Errorf("%w: the cluster already has the maximum of %d durable subscriptions; remove unused ones with \"baton subscription delete\"", ErrDestination, n)
+			return "", limit.Errorf("--max-durable-subscriptions", "%w: the cluster already has the maximum of %d durable subscriptions; remove unused ones with \"baton subscription delete\"", ErrDestination, n)
 		}
 		if err := ds.proposeRecord(s, id, record.TypeSubscribe, want.AppendTo); err != nil {
 			return "", err

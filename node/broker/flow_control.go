@@ -9,6 +9,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 	"baton/node/sleep"
 	"baton/store/record"
 )
@@ -68,13 +69,13 @@ func (x *reservation) tryReserve(p *proposal, s *Session) error {
 	most := &d.policy.Limits
 	messages, bytes := d.indexedUsage()
 	messages, bytes = messages+d.flow.messages, bytes+d.flow.bytes
-	why := ""
+	why, setting := "", ""
 	switch {
 	case messages == 0: // an empty queue admits any size, or an oversized send could never succeed
 	case most.Messages > 0 && messages+x.messages > most.Messages:
-		why = fmt.Sprintf("queue %q is full (%d messages, limit %d)", d.name, messages, most.Messages)
+		why, setting = fmt.Sprintf("queue %q is full (%d messages, limit %d)", d.name, messages, most.Messages), "limits.messages"
 	case most.Bytes > 0 && bytes+x.bytes > most.Bytes:
-		why = fmt.Sprintf("queue %q is full (%d bytes, limit %d)", d.name, bytes, most.Bytes)
+		why, setting = fmt.Sprintf("queue %q is full (%d bytes, limit %d)", d.name, bytes, most.Bytes), "limits.bytes"
 	}
 	if why != "" {
 		d.flow.pending.Add(-x.messages)
@@ -85,7 +86,7 @@ func (x *reservation) tryReserve(p *proposal, s *Session) error {
 			}
 			d.flow.waiting[s], d.flow.why = struct{}{}, why
 		}
-		return fmt.Errorf("%w: %s; consume messages or raise the limit", ErrFull, why)
+		return limit.Errorf(setting, "%w: %s; consume messages or raise the limit", ErrFull, why)
 	}
 	delete(d.flow.waiting, s)
 	d.flow.refusedAt = 0
@@ -297,5 +298,5 @@ func (st *storeUsage) checkLimit(b *Broker) error {
 		return nil
 	}
 	st.why = fmt.Sprintf("the store is full (%d bytes in all queues, limit %d)", st.bytes, b.cfg.StoreBytes)
-	return fmt.Errorf("%w: %s; consume messages or raise --store-limit", ErrFull, st.why)
+	return limit.Errorf("--store-limit", "%w: %s; consume messages or raise the limit", ErrFull, st.why)
 }

@@ -1,15 +1,18 @@
 package broker
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"time"
+
+	"baton/node/broker/limit"
 )
 
 const (
-	// summaryInterval is the minimum time between two log lines about one destination.
+	// summaryInterval is the minimum time between two log lines about one key, such as a destination.
 	summaryInterval = 10 * time.Second
-	// summaryLinesMax is the maximum number of destinations that are logged individually per
+	// summaryLinesMax is the maximum number of keys that are logged individually per
 	// interval.
 	summaryLinesMax = 10
 	// loggedReasonMax limits the bytes of a logged reason, which a client may have supplied.
@@ -17,10 +20,11 @@ const (
 )
 
 // A logSummary logs a frequent event with a rate limit. It logs the first event
-// immediately. It then logs one line per destination and interval, with the number of events and
+// immediately. It then logs one line per key and interval, with the number of events and
 // the most recent reason.
 type logSummary struct {
-	log func(fields ...any) // writes one line with a constant message
+	field string              // name of the log field that holds the key
+	log   func(fields ...any) // writes one line with a constant message
 
 	mu      sync.Mutex
 	pending []eventCount // events that are not logged yet; at most summaryLinesMax+1 entries
@@ -28,20 +32,28 @@ type logSummary struct {
 }
 
 type eventCount struct {
-	destination, reason string
-	count               int
+	key, reason string
+	count       int
 }
 
-func (l *logSummary) addEvent(destination, reason string) {
+// LogLimit logs err as a rate-limited warning if it wraps a [*limit.Error], and ignores it otherwise.
+// client identifies the client in the log. LogLimit is safe for concurrent use.
+func (b *Broker) LogLimit(client string, err error) {
+	if e, ok := errors.AsType[*limit.Error](err); ok {
+		b.limitLog.addEvent(e.Setting, client+": "+e.Err.Error())
+	}
+}
+
+func (l *logSummary) addEvent(key, reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	i := slices.IndexFunc(l.pending, func(e eventCount) bool { return e.destination == destination })
+	i := slices.IndexFunc(l.pending, func(e eventCount) bool { return e.key == key })
 	switch {
 	case i >= 0:
 	case len(l.pending) < summaryLinesMax:
-		i, l.pending = len(l.pending), append(l.pending, eventCount{destination: destination})
+		i, l.pending = len(l.pending), append(l.pending, eventCount{key: key})
 	case len(l.pending) == summaryLinesMax:
-		l.pending = append(l.pending, eventCount{destination: "(other destinations)"})
+		l.pending = append(l.pending, eventCount{key: "(other " + l.field + "s)"})
 		fallthrough
 	default:
 		i = summaryLinesMax
@@ -68,7 +80,7 @@ func (l *logSummary) onTimer() {
 // logPending logs and clears the pending events. The caller holds l.mu.
 func (l *logSummary) logPending() {
 	for _, e := range l.pending {
-		l.log("destination", e.destination, "count", e.count, "reason", e.reason[:min(len(e.reason), loggedReasonMax)])
+		l.log(l.field, e.key, "count", e.count, "reason", e.reason[:min(len(e.reason), loggedReasonMax)])
 	}
 	l.pending = l.pending[:0]
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 	"baton/node/broker/queue"
 	"baton/node/sleep"
 	"baton/store/record"
@@ -142,7 +143,7 @@ func (p *proposal) checkBatch(since record.Savepoint) error {
 		return nil
 	}
 	p.rollBackTo(since)
-	return fmt.Errorf("%w (%w)", ErrMessageSize, err)
+	return limit.Errorf(limit.Fixed, "%w (%w)", ErrMessageSize, err)
 }
 
 func (p *proposal) rollBackTo(s record.Savepoint) {

@@ -1,13 +1,13 @@
 package broker
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 	"baton/node/broker/queue"
 )
 
@@ -234,7 +234,7 @@ func (t *queueTable) checkConsumerLimit(from []destination.Destination) error {
 		}
 	}
 	if n > most {
-		return fmt.Errorf("%w: too many consumers (%d, limit %d)", ErrDestination, n, most)
+		return limit.Errorf("--max-consumers", "%w: too many consumers (%d, limit %d)", ErrDestination, n, most)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/node/broker/route"
@@ -137,7 +138,7 @@ func (r *router) applyQueuePolicies(m *record.Message) {
 
 func checkBodyLimit(d destination.Destination, p *policy.Policy, m *record.Message) error {
 	if most := p.Limits.MessageSize; most > 0 && int64(len(m.Body)) > most {
-		return fmt.Errorf("%w (the body has %d bytes; the limit for %s is %d)", ErrMessageSize, len(m.Body), d, most)
+		return limit.Errorf("limits.message-size", "%w (the body has %d bytes; the limit for %s is %d)", ErrMessageSize, len(m.Body), d, most)
 	}
 	return nil
 }
@@ -187,7 +188,7 @@ func compositeText(to []destination.Destination) string {
 // checkCopiesSize returns ErrMessageSize if plain copies of a message do not fit into one batch.
 func checkCopiesSize(m *record.Message, copies int) error {
 	if size := copies * recordSize(m); copies > 1 && size > BodyMax {
-		return fmt.Errorf("%w (its %d copies total %d bytes, limit %d)", ErrMessageSize, copies, size, BodyMax)
+		return limit.Errorf(limit.Fixed, "%w (its %d copies total %d bytes, limit %d)", ErrMessageSize, copies, size, BodyMax)
 	}
 	return nil
 }
@@ -331,15 +332,15 @@ func (p *publication) releaseReservations() {
 
 func checkSize(m *record.Message) error {
 	if len(m.Headers) > HeadersMax {
-		return fmt.Errorf("%w (%d headers, limit %d)", ErrMessageSize, len(m.Headers), HeadersMax)
+		return limit.Errorf(limit.Fixed, "%w (%d headers, limit %d)", ErrMessageSize, len(m.Headers), HeadersMax)
 	}
 	for i := range m.Headers {
 		if n := max(len(m.Headers[i].Name), len(m.Headers[i].Value)); n > record.MaxStringSize {
-			return fmt.Errorf("%w (a header has %d bytes, limit %d)", ErrMessageSize, n, record.MaxStringSize)
+			return limit.Errorf(limit.Fixed, "%w (a header has %d bytes, limit %d)", ErrMessageSize, n, record.MaxStringSize)
 		}
 	}
 	if len(m.Body) > BodyMax {
-		return fmt.Errorf("%w (the body has %d bytes, limit %d)", ErrMessageSize, len(m.Body), BodyMax)
+		return limit.Errorf(limit.Fixed, "%w (the body has %d bytes, limit %d)", ErrMessageSize, len(m.Body), BodyMax)
 	}
 	return nil
 }

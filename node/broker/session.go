@@ -68,7 +68,7 @@ type Session struct {
 	viewer viewer // guarded by directory.mu
 
 	open     openTransactions
-	onExpiry func() // transaction timeout callback; may be nil
+	onExpiry func(why error) // transaction timeout callback; may be nil
 	blocked  blockedSends
 	ctx      context.Context // canceled by Abort or Broker.Close
 	cancel   context.CancelFunc

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/broker/limit"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/node/sleep"
@@ -73,11 +74,11 @@ type backlogFullError struct {
 	timeout      time.Duration // wait limit from policy.SlowSubscriber
 }
 
-func (e *backlogFullError) Error() string {
-	return fmt.Sprintf("%v: the backlog of a subscriber of %s is full", ErrFull, e.subscription)
-}
+func (e *backlogFullError) Error() string { return e.Unwrap().Error() }
 
-func (e *backlogFullError) Unwrap() error { return ErrFull }
+func (e *backlogFullError) Unwrap() error {
+	return limit.Errorf("slow-subscriber.messages and --topic-memory", "%w: the backlog of a subscriber of %s is full", ErrFull, e.subscription)
+}
 
 // A backlogClaim is the capacity that one send or transaction needs in one subscriber's backlog.
 type backlogClaim struct {

@@ -9,6 +9,7 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
+	"baton/node/broker/limit"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/node/broker/selector"
@@ -126,7 +127,7 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 			has = q.Reserve(queue.Demand{Messages: 1, Bytes: messageSize(m), Limit: queue.Unlimited})
 		})
 		if !has {
-			return fmt.Errorf("%w: the temporary queue is full; its owner must consume messages first", ErrDestination)
+			return limit.Errorf("--topic-memory", "%w: the temporary queue is full; its owner must consume messages first", ErrDestination)
 		}
 		p.reserved = []*dispatcher{t.d}
 	}
@@ -203,7 +204,7 @@ func (s *Session) DeleteTemporary(d destination.Destination) bool {
 
 func (s *Session) addTemporary(d destination.Destination, name string, c *claim) (*temporary, error) {
 	if len(s.aliases) >= s.b.cfg.Temporaries {
-		return nil, fmt.Errorf("%w: this connection already has the maximum of %d temporary destinations", ErrDestination, len(s.aliases))
+		return nil, limit.Errorf("--max-temporary-destinations", "%w: this connection already has the maximum of %d temporary destinations", ErrDestination, len(s.aliases))
 	}
 	t := &temporary{name: name, topic: d.IsTopic(), owner: s, user: s.login, claim: c}
 	if t.topic {

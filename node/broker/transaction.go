@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"baton/node/broker/limit"
 	"baton/node/broker/queue"
 	"baton/store/record"
 )
@@ -43,8 +44,8 @@ type transaction struct {
 	// refused is the error that rolled the transaction back. The empty transaction stays in its
 	// table until the client ends it.
 	refused  error
-	reported bool // the client has received the rollback error
-	timer    *time.Timer
+	reported bool        // the client has received the rollback error
+	timer    *time.Timer // nil if transactions have no timeout
 }
 
 // newTransaction returns an empty transaction. Its resources are released when its proposal
@@ -118,7 +119,7 @@ func (o *openTransactions) beginTransaction(name string, shared bool) error {
 	case o.byName[name] != nil:
 		return fmt.Errorf("%w: %q is already open", ErrTransaction, name)
 	case len(o.byName) >= o.s.b.cfg.Transactions:
-		return fmt.Errorf("%w: this connection already has the maximum of %d open transactions", ErrTransaction, len(o.byName))
+		return limit.Errorf("--max-transactions", "%w: this connection already has the maximum of %d open transactions", ErrTransaction, len(o.byName))
 	}
 	t := newTransaction(o.s.b)
 	t.branch = branch{o.s.login, name}
@@ -128,7 +129,9 @@ func (o *openTransactions) beginTransaction(name string, shared bool) error {
 			return nil
 		}
 	}
-	t.timer = time.AfterFunc(o.s.b.cfg.TransactionTimeout, func() { o.expireTransaction(t) })
+	if timeout := o.s.b.cfg.TransactionTimeout; timeout != NoTimeout {
+		t.timer = time.AfterFunc(timeout, func() { o.expireTransaction(t) })
+	}
 	if o.byName == nil {
 		o.byName = map[string]*transaction{}
 	}
@@ -301,11 +304,11 @@ func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, n
 func (t *transaction) reserveMemory(n int) error {
 	b := t.b
 	if int64(t.memory+n) > b.cfg.TransactionBytes {
-		return fmt.Errorf("the transaction is too large (%d bytes, limit %d)", t.memory+n, b.cfg.TransactionBytes)
+		return limit.Errorf("--max-transaction-size", "the transaction is too large (%d bytes, limit %d)", t.memory+n, b.cfg.TransactionBytes)
 	}
 	if b.inTransaction.Add(int64(n)) > b.cfg.TransactionMemory {
 		b.inTransaction.Add(int64(-n))
-		return fmt.Errorf("the open transactions of all clients reached the memory limit of %d bytes; try again later", b.cfg.TransactionMemory)
+		return limit.Errorf("--transaction-memory", "the open transactions of all clients reached the memory limit of %d bytes; try again later", b.cfg.TransactionMemory)
 	}
 	t.memory += n
 	return nil
@@ -321,21 +324,36 @@ func (t *transaction) markFailed(why error, o Outcome) {
 	}
 }
 
-// OnExpiry registers f to be called when a transaction times out. Its messages may then go to other
-// consumers. f must not block. Call OnExpiry before using the session.
-func (s *Session) OnExpiry(f func()) { s.onExpiry = f }
+// OnExpiry registers f to be called when a timed-out transaction requires the client to give up its
+// messages. That is at once if the transaction has acknowledged messages, because they go to other
+// consumers. It is after expiryGrace if the session has consumers and has not ended the transaction.
+// f receives the error for the client and must not block. Call OnExpiry before using the session.
+func (s *Session) OnExpiry(f func(why error)) { s.onExpiry = f }
 
-// expireTransaction rolls back a transaction that has timed out and requeues its messages.
+// expiryGrace is the time in which a client can end a timed-out transaction, and thus learn the
+// reason, before it counts as hung.
+const expiryGrace = time.Minute
+
+// expireTransaction rolls back a transaction that has timed out and requeues its messages. It runs
+// again after expiryGrace.
 func (o *openTransactions) expireTransaction(t *transaction) {
+	cfg := &o.s.b.cfg
+	consumes, _ := o.s.hasAckingConsumers()
 	o.Lock()
 	defer o.Unlock()
-	for _, x := range o.byName {
-		if x == t {
-			t.markFailed(fmt.Errorf("the transaction timed out after %s", o.s.b.cfg.TransactionTimeout), abandoned)
-			if o.s.onExpiry != nil {
-				o.s.onExpiry()
-			}
-		}
+	if o.byName[t.branch.name] != t {
+		return
+	}
+	notify := consumes
+	if t.refused == nil {
+		notify = len(t.heldAcks)+len(t.nacks) > 0
+		cfg.Logger.Warn("transaction timed out and was rolled back", "transaction", t.branch.name[:min(len(t.branch.name), loggedReasonMax)],
+			"user", t.branch.login, "setting", "--transaction-timeout", "timeout", cfg.TransactionTimeout)
+		t.markFailed(limit.Errorf("--transaction-timeout", "the transaction timed out after %s", cfg.TransactionTimeout), abandoned)
+		t.timer.Reset(expiryGrace)
+	}
+	if notify && o.s.onExpiry != nil {
+		o.s.onExpiry(t.refused)
 	}
 }
 

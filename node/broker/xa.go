@@ -11,12 +11,10 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 	"baton/node/broker/queue"
 	"baton/store/record"
 )
-
-// preparedMax is the maximum number of prepared, undecided transactions.
-const preparedMax = 1000
 
 // headerLogin is the header that stores which user prepared a transaction.
 const headerLogin = "login"
@@ -255,8 +253,8 @@ func (xa *xaTable) addPrepared(x *preparedTx) error {
 	switch {
 	case xa.byID[branch{x.login, x.id}] != nil:
 		return fmt.Errorf("a prepared transaction with ID %q already exists", x.id)
-	case len(xa.byID) >= preparedMax && !x.recovered:
-		return fmt.Errorf("the cluster already has the maximum of %d prepared transactions; commit or roll back some of them (see \"baton transaction list\")", preparedMax)
+	case len(xa.byID) >= xa.b.cfg.Prepared && !x.recovered:
+		return limit.Errorf("--max-prepared-transactions", "the cluster already has the maximum of %d prepared transactions; commit or roll back some of them (see \"baton transaction list\")", xa.b.cfg.Prepared)
 	}
 	xa.byID[branch{x.login, x.id}] = x
 	return nil
@@ -420,5 +418,7 @@ func (o *openTransactions) lockOwner(name string) (*openTransactions, *transacti
 func (o *openTransactions) removeLocked(t *transaction) {
 	delete(o.byName, t.branch.name)
 	o.s.b.xa.branches.CompareAndDelete(t.branch, o)
-	t.timer.Stop()
+	if t.timer != nil {
+		t.timer.Stop()
+	}
 }

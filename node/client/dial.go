@@ -20,7 +20,7 @@ import (
 
 // frameLimits are large enough for any message that a broker may deliver. The decoder allocates
 // memory only for bytes that have arrived.
-var frameLimits = stomp.Limits{HeaderLine: 1 << 20, Headers: 1 << 16, HeaderBytes: 16 << 20, Body: 1 << 30}
+var frameLimits = stomp.Limits{HeaderLine: 64 << 20, Headers: 1 << 16, HeaderBytes: 64 << 20, Body: 1 << 30}
 
 // activityConn records the time of the last successful read. The client thus sees activity even in
 // the middle of a long frame.

@@ -140,6 +140,13 @@ func resetMemoryDefaults(flags *pflag.FlagSet) {
 			f.DefValue = bytesize.Format(size)
 		}
 	}
+	like := node.Limits{}.Like("activemq")
+	for name, size := range map[string]int64{"max-body": like.Body, "max-transaction-size": like.Broker.TransactionBytes} {
+		if f := flags.Lookup(name); f != nil {
+			usage, _, _ := strings.Cut(f.Usage, "; ")
+			f.Usage = usage + "; " + bytesize.Format(size) + " with --like activemq"
+		}
+	}
 }
 
 type setting struct{ Key, Env, Default, Description string }

@@ -16,6 +16,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/broker"
 	"baton/node/client"
 	"baton/node/escape"
 	"baton/zkclient/group"
@@ -25,7 +26,7 @@ import (
 const windowMax = 10000
 
 // lineMax bounds one line of standard input, which becomes one message.
-const lineMax = 16 << 20
+const lineMax = broker.BodyMax + len("\r\n")
 
 // clientFlags holds the connection flags of the STOMP commands. They select a cluster through
 // discovery, or any broker by its URI.

@@ -24,7 +24,10 @@ flags and environment. The check covers values, destination policies, secrets,
 certificates and the users file. It does not open ports, contact ZooKeeper or
 touch the data directory. The exit code is 64 if the configuration is invalid.
 A destination rule or route that can never match produces a warning, with exit
-code 0. A routing cycle is an error.`,
+code 0. A routing cycle is an error.
+
+The command lists the effective resource limits that differ from the standard
+defaults because of a setting, --like or little memory. --json lists all limits.`,
 		Example: "  baton config check /etc/baton/baton.yaml\n  baton config check --config baton.yaml --id n2",
 		PreRunE: func(cmd *cobra.Command, args []string) error { // FILE must set --config before the settings are applied
 			if len(args) == 0 {
@@ -52,12 +55,12 @@ code 0. A routing cycle is an error.`,
 			for _, w := range warnings {
 				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s, %s\n", cmd.Flag("config").Value, w)
 			}
-			result := map[string]any{"valid": true, "node": cfg.ID, "warnings": warnings}
+			result := map[string]any{"valid": true, "node": cfg.ID, "warnings": warnings, "limits": flagValues(s.limits.FlagSet)}
 			notice := ""
 			if a := findAnonymousAccess(cfg.Users); a != nil {
 				result["anonymous"], notice = a, a.String()+"\n"
 			}
-			return cli.Printf(cmd, result, "the configuration of node %q is valid\n%s", cfg.ID, notice)
+			return cli.Printf(cmd, result, "the configuration of node %q is valid\n%s%s", cfg.ID, notice, s.limits.describeChanges())
 		},
 	}
 	s.addFlags(c)

@@ -53,7 +53,9 @@ For applications that were written for ActiveMQ, set:
 
 This changes the default policies. Dead letters go to ActiveMQ.DLQ. A NACK
 dead-letters a message at once, but a consumer disconnection never does. Queues ignore
-priorities, and a slow topic subscriber blocks producers.
+priorities, and a slow topic subscriber blocks producers. It also raises
+several limits, and transactions have no timeout. A limit that you set keeps its
+value. baton config check shows the effective limits.
 
 The file can also set routes, which provide virtual topics and composite queues.
 Run "baton help routes" for details.
@@ -65,6 +67,7 @@ are free (ulimit -n).`
 type nodeSettings struct {
 	cfg                           node.Config
 	log                           logFlags
+	limits                        limitFlags
 	zk                            cli.Target
 	replTokenFile, adminTokenFile string
 	drillFile                     string
@@ -113,6 +116,7 @@ func RunCommand() *cobra.Command {
 
 // config returns the node's configuration, with the secrets read from their files.
 func (s *nodeSettings) config() (cfg node.Config, err error) {
+	s.limits.applyDefaults(s.cfg.Like)
 	cfg = s.cfg
 	cfg.ZK, cfg.ZKPath, cfg.ZKTLS, cfg.Version = s.zk.Servers, s.zk.Path, s.zk.ZKTLSDir, cli.Version()
 	if cfg.Token, err = cli.ReadSecret("repl-token-file", s.replTokenFile); err != nil {

@@ -72,7 +72,7 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 		f.StringVar(&s.adminTokenFile, "admin-token-file", "", "`file` containing the admin API token")
 	})
 	cli.FlagSection(c, "Messaging flags", func() {
-		f.StringVar(&cfg.Like, "like", "", "use the default policies of another `broker`: activemq")
+		f.StringVar(&cfg.Like, "like", "", "use the default policies and limits of another `broker`: activemq")
 		f.StringVar(&cfg.BrokerName, "broker-name", node.DefaultBrokerName, "`name` of the broker in advisories and Jolokia, like ActiveMQ's brokerName")
 		f.StringVar(&cfg.CronTimeZone, "cron-time-zone", "", "time `zone` of new cron schedules, such as Europe/Berlin; must be the same on all nodes (default UTC)")
 		f.DurationVar(&cfg.DedupWindow, "dedup-window", node.DefaultDedupWindow, "how long message IDs are kept for deduplication")
@@ -87,36 +87,11 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 		f.Var(bytesize.Flag(&cfg.ScrubRate, node.DefaultScrubRate), "scrub-rate", "bytes per second at which the log is scanned for corruption")
 		f.DurationVar(&cfg.ScrubInterval, "scrub-pause", time.Minute, "minimum time between the starts of two scans for corruption")
 	})
-	cli.FlagSection(c, "Resource limit flags", func() { addLimitFlags(c, &cfg.Limits) })
+	cli.FlagSection(c, "Resource limit flags", func() { s.limits = addLimitFlags(f, &cfg.Limits) })
 	cli.FlagSection(c, "Logging and testing flags", func() {
 		s.log.addFlags(c)
 		f.StringVar(&s.drillFile, "disk-drill", "", "`file` that injects disk faults while it contains "+
 			`{"full":true}, {"hangs":true} or {"sync_delay_ms":200}; a new value of {"power_loss":"TEXT"} kills the node and discards unsynced writes`)
 	})
 	addParentFlag(c, &s.parentFD)
-}
-
-// addLimitFlags adds the resource limit flags. Their defaults depend on the available memory.
-func addLimitFlags(c *cobra.Command, l *node.Limits) {
-	*l = node.DefaultLimits().Within(memoryLimit("/"))
-	f, s, b := c.Flags(), &l.Server, &l.Broker
-	size := func(p *int64, name, usage string) { f.Var(bytesize.Flag(p, *p), name, usage) }
-	f.IntVar(&s.MaxConnections, "max-connections", s.MaxConnections, "maximum number of client connections")
-	f.IntVar(&s.MaxConnectionsPerAddress, "max-connections-per-address", 0, "maximum number of connections from one IP address; 0 means no separate limit")
-	f.IntVar(&s.MaxSubscriptions, "max-subscriptions", s.MaxSubscriptions, "maximum number of subscriptions per connection")
-	size(&l.Body, "max-body", "maximum size of a message body, up to 100MiB")
-	size(&l.HeaderLine, "max-header-line", "maximum size of a header line, up to 64KiB")
-	f.IntVar(&l.Headers, "max-headers", l.Headers, "maximum number of headers per frame, up to 1000")
-	size(&s.BodyMemory, "body-memory", "memory for receiving bodies larger than 64KiB; each body counts twice; at the limit, producers wait")
-	f.DurationVar(&s.ConnectTimeout, "connect-timeout", s.ConnectTimeout, "time limit for a new connection to send CONNECT")
-	f.DurationVar(&s.WriteTimeout, "write-timeout", s.WriteTimeout, "time after which a client that does not read is disconnected")
-	f.IntVar(&b.Transactions, "max-transactions", b.Transactions, "maximum number of open transactions per connection")
-	size(&b.TransactionBytes, "max-transaction-size", "maximum size of one transaction")
-	size(&b.TransactionMemory, "transaction-memory", "memory for all open transactions")
-	f.DurationVar(&b.TransactionTimeout, "transaction-timeout", b.TransactionTimeout, "time after which an open transaction is rolled back")
-	size(&s.OutputMemory, "output-memory", "memory for output buffers beyond 16KiB per client; at the limit, delivery to slow clients pauses")
-	size(&b.MemoryBytes, "topic-memory", "memory for messages in topics and temporary queues; at the limit, the slow-subscriber policy applies")
-	size(&b.ProposalBytes, "proposal-memory", "memory for uncommitted writes; at the limit, producers wait")
-	size(&b.WaitingBytes, "waiting-memory", "memory for sends that wait for space in a full queue; at the limit, producers get an error")
-	size(&b.SelectorBytes, "selector-memory", "memory for the selector indexes of all queues; at the limit, consumers with selectors scan")
 }

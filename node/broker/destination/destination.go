@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"baton/node/broker/limit"
 )
 
 // Kind distinguishes queues, topics and temporary destinations.
@@ -40,6 +42,10 @@ var ErrInvalid = errors.New("invalid destination")
 
 func invalidf(format string, args ...any) error {
 	return fmt.Errorf("%w (%s)", ErrInvalid, fmt.Sprintf(format, args...))
+}
+
+func tooLargef(format string, args ...any) error {
+	return &limit.Error{Setting: limit.Fixed, Err: invalidf(format, args...)}
 }
 
 // A Destination is a single queue or topic, or a wildcard pattern.
@@ -77,7 +83,7 @@ func Append(dst []Destination, text string) ([]Destination, error) {
 			continue
 		}
 		if len(dst)-first == PartsMax {
-			return dst[:first], invalidf("a composite destination can have at most %d parts", PartsMax)
+			return dst[:first], tooLargef("a composite destination can have at most %d parts", PartsMax)
 		}
 		dst = append(dst, d)
 	}
@@ -122,7 +128,7 @@ func CheckName(name string) (pattern bool, err error) {
 		return false, invalidf("the name is empty")
 	}
 	if len(name) > NameMax {
-		return false, invalidf("the name is too long (%d bytes, limit %d)", len(name), NameMax)
+		return false, tooLargef("the name is too long (%d bytes, limit %d)", len(name), NameMax)
 	}
 	ascii, start := true, 0
 	for i := range len(name) {

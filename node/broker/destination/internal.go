@@ -74,7 +74,7 @@ func CheckIdentity(what, value string) error {
 	case value == "":
 		return invalidf("the %s is empty", what)
 	case len(value) > IdentityMax:
-		return invalidf("the %s is too long (%d bytes, limit %d)", what, len(value), IdentityMax)
+		return tooLargef("the %s is too long (%d bytes, limit %d)", what, len(value), IdentityMax)
 	case !isPrintable(value):
 		return invalidf("the %s is not valid UTF-8 or contains a control character", what)
 	}

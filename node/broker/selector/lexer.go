@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"baton/node/broker/limit"
 )
 
 // ErrInvalid means that a selector is malformed. The text of the wrapping error is suitable for the
@@ -43,6 +45,14 @@ func (p *parser) failAt(at int, format string, args ...any) {
 		p.err = fmt.Errorf("%w (at character %d: %s)", ErrInvalid, utf8.RuneCountInString(p.text[:at])+1, fmt.Sprintf(format, args...))
 	}
 	p.at, p.next = len(p.text), token{at: len(p.text)}
+}
+
+// failLimit is like failAt for a selector that exceeds TextMax or DepthMax.
+func (p *parser) failLimit(at int, format string, args ...any) {
+	first := p.err == nil
+	if p.failAt(at, format, args...); first {
+		p.err = &limit.Error{Setting: limit.Fixed, Err: p.err}
+	}
 }
 
 func (p *parser) nextToken() {

@@ -43,7 +43,7 @@ type Selector struct {
 func Parse(text string) (*Selector, error) {
 	p := &parser{text: text}
 	if len(text) > TextMax {
-		p.failAt(0, "the selector is too long: %d bytes, limit %d", len(text), TextMax)
+		p.failLimit(0, "the selector is too long: %d bytes, limit %d", len(text), TextMax)
 	}
 	if !utf8.ValidString(text) {
 		p.failAt(0, "the selector is not valid UTF-8")
@@ -95,7 +95,7 @@ func (p *parser) expectToken(c class, word string) {
 // parseNested calls parse one nesting level deeper. It fails beyond DepthMax.
 func (p *parser) parseNested(parse func() typedExpr) typedExpr {
 	if p.depth++; p.depth > DepthMax {
-		p.failAt(p.next.at, "the expression is nested more than %d levels deep", DepthMax)
+		p.failLimit(p.next.at, "the expression is nested more than %d levels deep", DepthMax)
 	}
 	defer func() { p.depth-- }()
 	return parse()

@@ -6,11 +6,12 @@
 package fdlimit
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"syscall"
+
+	"baton/node/broker/limit"
 )
 
 const (
@@ -42,7 +43,7 @@ func (l Limit) AdmitClient(nc net.Conn) error {
 	if l.keepsReserve(nc, clientReserve) {
 		return nil
 	}
-	return errors.New("too many connections: the server is close to its open file limit; try again later")
+	return limit.Errorf("ulimit -n", "too many connections: the server is close to its open file limit; try again later")
 }
 
 // keepsReserve reports whether the reserved number of descriptors is still free after a new

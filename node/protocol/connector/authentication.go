@@ -131,7 +131,7 @@ func (s *Server) RefreshUsers() {
 func (c *Conn) refreshUser() {
 	if err := c.checkCertificate(); err != nil {
 		c.s.cfg.Logger.Info("client disconnected because its certificate was revoked", "remote", c.Host, "reason", err)
-		c.evict(err.Error())
+		c.Evict(err.Error())
 		return
 	}
 	was := c.user.Load()
@@ -150,5 +150,5 @@ func (c *Conn) refreshUser() {
 		return
 	}
 	c.s.cfg.Logger.Info("client disconnected because its credentials or permissions changed", "user", was.Name, "remote", c.Host)
-	c.evict("the user's credentials or permissions changed; reconnect to continue")
+	c.Evict("the user's credentials or permissions changed; reconnect to continue")
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"baton/node/broker/limit"
 	"baton/store/record/reuse"
 )
 
@@ -105,7 +106,8 @@ type bodyReader struct {
 // because two partly received bodies could then wait for each other.
 func (in *bodyReader) Reserve(n, held int) error {
 	defer in.exitOnPanic()
-	need, timeout := BodyCopies*int64(n), bodyMemoryTimeout
+	// An OpenWire frame with a body of the maximum size can need more than the whole budget.
+	need, timeout := min(BodyCopies*int64(n), in.s.bodies.max), bodyMemoryTimeout
 	if held > 0 {
 		timeout = 0
 	}
@@ -113,7 +115,7 @@ func (in *bodyReader) Reserve(n, held int) error {
 		return err
 	}
 	if !in.s.bodies.acquire(need, timeout, in.socketClosed) {
-		return newRefusedError("message rejected: other large messages are using all of --body-memory; send it again later")
+		return limit.Errorf("--body-memory", "message rejected: other large messages are using all of --body-memory; send it again later")
 	}
 	in.reservedBytes += need
 	in.since, in.received = time.Now(), 0
@@ -136,7 +138,7 @@ func (in *bodyReader) readPart(p []byte) (int, error) {
 		n, err := in.nc.Read(p)
 		in.received += n
 		if in.isTooSlow() {
-			return 0, newRefusedError("message rejected: its body arrived at less than %d bytes per second while other clients waited for memory; send it again later", slowRate)
+			return 0, limit.Errorf("--body-memory", "message rejected: its body arrived at less than %d bytes per second while other clients waited for memory; send it again later", slowRate)
 		}
 		late := errors.Is(err, os.ErrDeadlineExceeded) && (in.ReadTimeout == 0 || time.Since(began) < in.ReadTimeout)
 		if n > 0 || !late {

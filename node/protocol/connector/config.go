@@ -20,11 +20,20 @@ type Limits struct {
 	MaxConnections           int           // open connections per node; default 10000
 	MaxConnectionsPerAddress int           // open connections per IP address; 0 means no limit
 	MaxSubscriptions         int           // subscriptions per connection; default 1000
+	MaxProperties            int           // properties of a JMS message, up to PropertiesMax; default 1000
+	MaxPropertiesSize        int64         // encoded size of a JMS message's properties, up to PropertiesSizeMax; default 1 MiB
 	ConnectTimeout           time.Duration // time allowed from accept to login; default 30 s
 	WriteTimeout             time.Duration // time after which a client that does not read is disconnected; default 30 s
 	BodyMemory               int64         // memory for receiving bodies above 64 KiB, which count at twice their size; default 256 MiB
 	OutputMemory             int64         // total output buffer size, excluding the first 16 KiB of each connection; default 256 MiB
 }
+
+// Upper bounds of the limits for JMS properties. A body of the maximum size must fit into one log
+// batch together with its properties.
+const (
+	PropertiesMax     = 10000
+	PropertiesSizeMax = 8 << 20
+)
 
 // Protocol creates the connection handlers for one wire protocol.
 type Protocol interface {
@@ -73,6 +82,7 @@ func (c Config) WithDefaults() Config {
 	c.ConnectTimeout, c.WriteTimeout = cmp.Or(c.ConnectTimeout, 30*time.Second), cmp.Or(c.WriteTimeout, 30*time.Second)
 	c.HolderTimeout = cmp.Or(c.HolderTimeout, 2*time.Second)
 	c.MaxConnections, c.MaxSubscriptions = cmp.Or(c.MaxConnections, 10000), cmp.Or(c.MaxSubscriptions, 1000)
+	c.MaxProperties, c.MaxPropertiesSize = cmp.Or(c.MaxProperties, 1000), cmp.Or(c.MaxPropertiesSize, 1<<20)
 	c.MaxOutput, c.BodyMax = cmp.Or(c.MaxOutput, 1<<20), cmp.Or(c.BodyMax, 16<<20)
 	c.BodyMemory, c.OutputMemory = cmp.Or(c.BodyMemory, 256<<20), cmp.Or(c.OutputMemory, 256<<20)
 	c.ServerName = cmp.Or(c.ServerName, "baton")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/broker"
+	"baton/node/broker/limit"
 	"baton/node/internal/panics"
 )
 
@@ -100,7 +102,7 @@ type brokerClient struct {
 }
 
 // Evict implements [broker.Client].
-func (c brokerClient) Evict(reason string) { c.conn.evict(reason) }
+func (c brokerClient) Evict(reason string) { c.conn.Evict(reason) }
 
 // Config returns the configuration of the server.
 func (c *Conn) Config() *Config { return &c.s.cfg }
@@ -156,6 +158,9 @@ func (c *Conn) runHandler() (graceful bool) {
 		c.s.panics.Add(1)
 		c.s.cfg.Logger.Error("client connection closed after a parser panic", "remote", c.Host, "panic", p.Value, "stack", p.Stack)
 	}
+	if errors.Is(err, os.ErrDeadlineExceeded) && c.receivedData && c.info.Load() == nil {
+		c.logLimit(limit.Errorf("--connect-timeout", "the client did not log in within %s", c.s.cfg.ConnectTimeout))
+	}
 	return err == nil
 }
 
@@ -167,14 +172,17 @@ func (c *Conn) exitOnPanic() {
 	}
 }
 
-// RecordError counts an error response. If denial is not nil, it also logs the authorization
-// failure.
-func (c *Conn) RecordError(denial *auth.Denial) {
+// RecordError counts an error response. It also logs err if that is an authorization failure or an
+// exceeded limit. It is safe for concurrent use.
+func (c *Conn) RecordError(err error) {
 	c.s.errorsSent.Add(1)
-	if denial != nil {
+	if denial, ok := errors.AsType[*auth.Denial](err); ok {
 		c.s.cfg.Users.LogDenial(denial, c.Host)
 	}
+	c.logLimit(err)
 }
+
+func (c *Conn) logLimit(err error) { c.s.cfg.Broker.LogLimit(c.Host, err) }
 
 // RecordReceipts counts n receipts. The `stored` flag indicates that at least one confirms a
 // committed message. It is safe for concurrent use.
@@ -187,14 +195,21 @@ func (c *Conn) RecordReceipts(n int, stored bool) {
 	}
 }
 
-// lingerClose waits up to one second for the client to close its side. Closing a socket with
-// unread input resets the connection, and the client could miss the last frame.
+// lingerClose waits one second for the client to close its side. Closing a socket with unread input
+// resets the connection, and the client could miss the last frame. A client that has logged in may
+// still be writing an oversized frame, so the wait continues for up to WriteTimeout while its input
+// arrives at slowRate.
 func (c *Conn) lingerClose() {
 	if closeWrite(c.nc) != nil {
 		return
 	}
-	c.nc.SetReadDeadline(time.Now().Add(time.Second))
-	io.CopyN(io.Discard, c.nc, 4<<20)
+	for began := time.Now(); ; {
+		c.nc.SetReadDeadline(time.Now().Add(time.Second))
+		n, _ := io.CopyN(io.Discard, c.nc, 4<<20) // the count shows whether the client is still writing
+		if n < slowRate || c.info.Load() == nil || time.Since(began) > c.s.cfg.WriteTimeout {
+			return
+		}
+	}
 }
 
 // Abort closes the socket without sending a frame, and aborts the broker session. It is safe for

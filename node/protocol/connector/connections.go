@@ -89,12 +89,12 @@ func (s *Server) Disconnect(number uint64, blockFor time.Duration) error {
 	info := *c.info.Load()
 	s.bans.add(&info, time.Now().Add(blockFor))
 	s.cfg.Logger.Info("client disconnected by an operator", "remote", c.nc.RemoteAddr(), "client", info.clientID, "login", info.login, "blocked_for", blockFor)
-	c.evict("disconnected by an operator")
+	c.Evict("disconnected by an operator")
 	return nil
 }
 
-// evict sends the reason to the client and aborts the connection after evictGrace.
-func (c *Conn) evict(reason string) {
+// Evict sends the reason to the client and aborts the connection after evictGrace.
+func (c *Conn) Evict(reason string) {
 	if !c.evicted.Swap(true) {
 		c.Write(func(b []byte) []byte { return c.handler.AppendDisconnectError(b, reason) })
 		if c.webSocket != nil {

@@ -1,6 +1,7 @@
 package connector
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"baton/node/broker/limit"
 	"baton/node/protocol/stompws"
 	"baton/node/sleep"
 )
@@ -154,14 +156,17 @@ func (s *Server) admitConn(l *Listener, nc net.Conn) {
 	}
 	c := newConn(s, l, nc, host)
 	s.mu.Lock()
-	var full bool
+	var exceeded error
 	if s.cfg.MaxConnectionsPerAddress > 0 && s.mu.addresses[host] >= s.cfg.MaxConnectionsPerAddress {
-		full = !s.evictUnauthenticated(host)
-	} else if len(s.mu.conns) >= s.cfg.MaxConnections {
-		full = !s.evictUnauthenticated("")
+		if !s.evictUnauthenticated(host) {
+			exceeded = limit.Errorf("--max-connections-per-address", "too many connections from this address (limit %d)", s.cfg.MaxConnectionsPerAddress)
+		}
+	} else if len(s.mu.conns) >= s.cfg.MaxConnections && !s.evictUnauthenticated("") {
+		exceeded = limit.Errorf("--max-connections", "too many connections (limit %d)", s.cfg.MaxConnections)
 	}
+	refusal = cmp.Or(refusal, exceeded)
 	closed := s.mu.closed
-	if !full && !closed && refusal == nil {
+	if !closed && refusal == nil {
 		s.mu.conns[c] = struct{}{}
 		s.mu.addresses[host]++
 		s.wg.Add(1)
@@ -172,10 +177,8 @@ func (s *Server) admitConn(l *Listener, nc net.Conn) {
 		nc.Close()
 	case refusal != nil:
 		s.refused.Add(1)
+		c.logLimit(refusal)
 		s.rejectConn(l, nc, refusal.Error())
-	case full:
-		s.refused.Add(1)
-		s.rejectConn(l, nc, "too many connections")
 	default:
 		go c.runConn()
 	}

@@ -5,6 +5,8 @@ import (
 	"net"
 	"os"
 	"time"
+
+	"baton/node/broker/limit"
 )
 
 // writeProgress counts the bytes written since the write timeout last restarted.
@@ -52,9 +54,10 @@ func (c *Conn) writeSome(b []byte) (n int, err error) {
 	case !errors.Is(err, os.ErrDeadlineExceeded):
 		return n, err
 	case held >= c.s.cfg.WriteTimeout:
+		c.logLimit(&limit.Error{Setting: "--write-timeout", Err: errSlow})
 		return n, errSlow
 	case held >= slowGrace && c.usesBudget() && c.s.outputs.waiterCount() > 0:
-		c.s.cfg.Logger.Warn("slow client disconnected to free output memory", "remote", c.Host)
+		c.s.cfg.Logger.Warn("slow client disconnected to free output memory", "remote", c.Host, "setting", "--output-memory")
 		return n, errSlow
 	}
 	return n, nil

@@ -1,6 +1,7 @@
 package openwire
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -26,14 +27,14 @@ const (
 // reserves the memory before it reads such a frame.
 type MemoryLimiter interface {
 	// Reserve reserves n more bytes for a frame. `held` is the number of bytes already reserved.
-	// Reserve may block only if that is 0. [Decoder.Next] passes an error on to its caller.
+	// Reserve may block only if that is 0. After an error, [Decoder.Next] skips the frame.
 	Reserve(n, held int) error
 	// Release frees n reserved bytes.
 	Release(n int)
 }
 
-// TooLargeError describes a frame that exceeds the size limit. The decoder reads only the start of
-// the frame, skips the rest and remains usable.
+// TooLargeError describes a frame that exceeds the size limit or the free memory. The decoder reads
+// only the start of the frame, skips the rest and remains usable.
 type TooLargeError struct {
 	Type             Type
 	CommandID        int32
@@ -43,9 +44,16 @@ type TooLargeError struct {
 	// LoginMax.
 	Producer    ProducerID
 	Transaction TransactionID
+	// NoMemory is the error of the [MemoryLimiter] if it rejected a frame within the size limit.
+	NoMemory error
 }
 
+func (e *TooLargeError) Unwrap() error { return e.NoMemory }
+
 func (e *TooLargeError) Error() string {
+	if e.NoMemory != nil {
+		return e.NoMemory.Error()
+	}
 	return fmt.Sprintf("the OpenWire command is too large (%d bytes, limit %d)", e.Size, e.Limit)
 }
 
@@ -93,7 +101,7 @@ func (d *Decoder) Release() {
 // the next call. Its strings remain valid.
 //
 // Next returns [io.EOF] between frames, [io.ErrUnexpectedEOF] within a frame, or an error of
-// [Decode], the stream or the [MemoryLimiter]. The decoder cannot be used after these errors. It
+// [Decode] or the stream. The decoder cannot be used after these errors. It
 // remains usable after a [*TooLargeError].
 func (d *Decoder) Next() (Command, error) {
 	for {
@@ -126,11 +134,11 @@ func (d *Decoder) readFrame(n int) ([]byte, error) {
 		return nil, fmt.Errorf("%w: invalid frame size of %d bytes", ErrMalformed, n)
 	}
 	if n > d.limit {
-		return nil, d.rejectOversized(n)
+		return nil, d.rejectOversized(n, nil)
 	}
 	if d.limiter != nil && n > bufferMax {
 		if err := d.limiter.Reserve(n, 0); err != nil {
-			return nil, err
+			return nil, d.rejectOversized(n, err)
 		}
 		d.reserved = n
 	}
@@ -142,7 +150,7 @@ func (d *Decoder) readFrame(n int) ([]byte, error) {
 	return b, nil
 }
 
-func (d *Decoder) rejectOversized(n int) error {
+func (d *Decoder) rejectOversized(n int, noMemory error) error {
 	if n < headerLength-sizeLength {
 		return fmt.Errorf("%w: invalid frame size of %d bytes", ErrMalformed, n)
 	}
@@ -150,7 +158,7 @@ func (d *Decoder) rejectOversized(n int) error {
 		return err
 	}
 	b := d.buf[d.begin+sizeLength:]
-	e := &TooLargeError{Type: Type(b[0]), CommandID: int32(binary.BigEndian.Uint32(b[1:])), ResponseRequired: b[5] != 0, Size: n, Limit: d.limit}
+	e := &TooLargeError{Type: Type(b[0]), CommandID: int32(binary.BigEndian.Uint32(b[1:])), ResponseRequired: b[5] != 0, Size: n, Limit: d.limit, NoMemory: noMemory}
 	if m, is := newStructure(e.Type).(*Message); is && d.limit > LoginMax {
 		if err := d.fillBuffer(LoginMax); err != nil {
 			return err
@@ -160,7 +168,7 @@ func (d *Decoder) rejectOversized(n int) error {
 		// The message ID follows the transaction ID on the wire, so its presence shows that the
 		// producer and transaction were decoded.
 		if m.MessageID == (MessageID{}) {
-			return fmt.Errorf("%w: a message of %d bytes does not start with a message ID", ErrMalformed, n)
+			return cmp.Or(noMemory, fmt.Errorf("%w: a message of %d bytes does not start with a message ID", ErrMalformed, n))
 		}
 		e.Producer, e.Transaction = m.ProducerID, m.TransactionID
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 	"baton/node/internal/panics"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
@@ -33,6 +34,8 @@ type conn struct {
 	windows   map[openwire.ProducerID]bool   // producers that require a ProducerAck for flow control
 	branches  xaBranches
 	replay    replayTracker
+
+	beginError error // the latest limit error that prevented a transaction from beginning
 
 	to      []destination.Destination // buffer reused by parseDestinations
 	headers []record.HeaderField      // buffer reused by parseMessage
@@ -68,9 +71,12 @@ func (c *conn) ServeClient() error {
 		cmd, err := panics.Parse((*openwire.Decoder).Next, c.dec)
 		var large *openwire.TooLargeError
 		switch {
-		case errors.As(err, &large) && c.client != nil:
+		case errors.As(err, &large) && c.client != nil && !closesConnection(err):
 			c.refuseOversized(large)
 			continue
+		case errors.As(err, new(*limit.Error)): // the rest of the frame cannot be skipped
+			c.sendError(&openwire.BaseCommand{}, err)
+			return nil
 		case err != nil && c.loggedOut && !panics.InParser(err):
 			return nil
 		case err != nil:

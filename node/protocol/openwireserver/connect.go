@@ -34,7 +34,7 @@ func (c *conn) handleBeforeLogin(cmd openwire.Command) error {
 	return errUnexpected
 }
 
-// frameOverhead is the number of bytes that a message frame may have in addition to its body.
+// frameOverhead is the minimum number of bytes that a message frame may have in addition to its body.
 const frameOverhead = 1 << 20
 
 // keepAlives is the number of keep-alives sent per inactivity timeout.
@@ -76,11 +76,11 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 	x.Password = ""
 	c.client, c.connected, c.replay, c.branches = x, time.Now(), replayTracker{}, xaBranches{}
 	if x.FailoverReconnect {
-		c.replay = replayTracker{remaining: replayMax, open: map[openwire.TransactionID]*replayedTx{}, numbers: map[int32]bool{}}
+		c.replay = replayTracker{remaining: c.Config().Broker.Limits().Transactions, open: map[openwire.TransactionID]*replayedTx{}, numbers: map[int32]bool{}}
 	}
-	c.Session.OnExpiry(c.CloseSocket) // disconnect on expiry, or the client would suppress the requeued messages as duplicates
+	c.Session.OnExpiry(func(why error) { c.Evict(why.Error()) }) // disconnect on expiry, or the client would suppress the requeued messages as duplicates
 	c.ReadTimeout = 2 * c.format.Inactivity
-	c.dec.Limit(int(c.Config().BodyMax) + frameOverhead)
+	c.dec.Limit(int(c.Config().BodyMax + max(c.Config().MaxPropertiesSize+openwire.LoginMax, frameOverhead)))
 	return c.sendResponse(&x.BaseCommand)
 }
 

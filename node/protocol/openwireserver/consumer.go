@@ -1,7 +1,6 @@
 package openwireserver
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -11,6 +10,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 	"baton/node/broker/selector"
 	"baton/node/internal/panics"
 	"baton/node/protocol/connector"
@@ -59,7 +59,7 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 		return c.addTemporaryTracker(x, from)
 	}
 	if len(c.consumers) >= c.Config().MaxSubscriptions {
-		return fmt.Errorf("%w: this connection already has the maximum of %d consumers", broker.ErrFull, len(c.consumers))
+		return limit.Errorf("--max-subscriptions", "%w: this connection already has the maximum of %d consumers", broker.ErrFull, len(c.consumers))
 	}
 	co := &consumer{conn: c, id: x.ConsumerID, from: x.Destination, browser: x.Browser, prefetch: max(int(x.PrefetchSize), 0)}
 	co.Consumer = connector.Consumer{ID: x.ConsumerID.String(), Append: co.appendDelivery}

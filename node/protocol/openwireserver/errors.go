@@ -2,11 +2,11 @@ package openwireserver
 
 import (
 	"errors"
-	"fmt"
 
 	"baton/node/auth"
 	"baton/node/broker"
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 	"baton/node/broker/selector"
 	"baton/node/internal/panics"
 	"baton/node/protocol/connector"
@@ -53,7 +53,7 @@ func (c *conn) toException(err error) openwire.Throwable {
 		return openwire.Throwable{Class: "javax.transaction.xa.XAException", Message: err.Error()}
 	case errors.As(err, &taken):
 		class = "InvalidClientIDException"
-	case errors.As(err, &large):
+	case errors.As(err, &large) && !errors.Is(err, broker.ErrTransaction):
 		class = "ResourceAllocationException"
 	case errors.As(err, &denied), errors.Is(err, auth.ErrRefused):
 		return openwire.Throwable{Class: "java.lang.SecurityException", Message: err.Error()}
@@ -67,8 +67,7 @@ func (c *conn) toException(err error) openwire.Throwable {
 // sendError reports a failed command. It sends an ExceptionResponse if the command requires a
 // response, and a ConnectionError otherwise.
 func (c *conn) sendError(cmd *openwire.BaseCommand, err error) {
-	denied, _ := errors.AsType[*auth.Denial](err)
-	c.RecordError(denied)
+	c.RecordError(err)
 	if cmd.ResponseRequired {
 		c.writeCommand(&openwire.ExceptionResponse{CorrelationID: cmd.CommandID, Exception: c.toException(err)})
 		return
@@ -85,7 +84,7 @@ const idMax = 1024
 
 func checkID(of, id string) error {
 	if len(id) > idMax {
-		return fmt.Errorf("the %s ID is too long (%d bytes, limit %d)", of, len(id), idMax)
+		return limit.Errorf(limit.Fixed, "the %s ID is too long (%d bytes, limit %d)", of, len(id), idMax)
 	}
 	return nil
 }

@@ -21,10 +21,6 @@ type replayTracker struct {
 	highest int32
 }
 
-// replayMax is the maximum number of tracked transactions. It equals the default limit on a
-// connection's open transactions.
-const replayMax = 1000
-
 const numbersMax = 1 << 14
 
 // isNew records a command ID and reports whether this is certainly its first use on this socket.

@@ -43,9 +43,9 @@ func receiptType(receipt string) openwire.Type {
 func operationError(op *broker.Op, why error) error {
 	switch {
 	case op.Kind == broker.OpDecide:
-		return &xaException{xaRetry, why.Error()}
+		return &xaException{xaRetry, why}
 	case receiptType(op.Receipt) == (&openwire.IntegerResponse{}).Type():
-		return &xaException{xaRolledBack, why.Error()}
+		return &xaException{xaRolledBack, why}
 	case op.Kind == broker.OpCommit:
 		return fmt.Errorf("%w: the transaction was rolled back: %w", broker.ErrTransaction, why)
 	}

@@ -1,14 +1,14 @@
 package openwireserver
 
 import (
-	"errors"
-	"fmt"
+	"encoding/binary"
 	"math"
 	"slices"
 
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
+	"baton/node/broker/limit"
 	"baton/node/broker/schedule"
 	"baton/node/internal/panics"
 	"baton/node/protocol/openwire"
@@ -44,7 +44,7 @@ func (c *conn) handleProducerInfo(x *openwire.ProducerInfo) error {
 			return err
 		}
 		if len(c.windows) >= c.Config().MaxSubscriptions {
-			return fmt.Errorf("%w: this connection already has the maximum of %d producers that set producerWindowSize", broker.ErrFull, len(c.windows))
+			return limit.Errorf("--max-subscriptions", "%w: this connection already has the maximum of %d producers that set producerWindowSize", broker.ErrFull, len(c.windows))
 		}
 		c.windows[x.ProducerID] = true
 	}
@@ -76,13 +76,20 @@ func (c *conn) refuseOversized(x *openwire.TooLargeError) {
 	if c.windows[x.Producer] && !x.ResponseRequired {
 		c.writeCommand(&openwire.ProducerAck{ProducerID: x.Producer, Size: int32(min(messageOverhead+x.Size, math.MaxInt32))})
 	}
-	_ = c.Session.FailTransaction(transactionName(x.Transaction), errors.New(x.Error())) // mark the transaction as failed, so that a later commit rolls back
-	c.sendError(&openwire.BaseCommand{CommandID: x.CommandID, ResponseRequired: x.ResponseRequired}, x)
+	var err error = x
+	if x.NoMemory == nil {
+		err = &limit.Error{Setting: "--max-body", Err: x}
+	}
+	_ = c.Session.FailTransaction(transactionName(x.Transaction), err) // mark the transaction as failed, so that a later commit rolls back
+	c.sendError(&openwire.BaseCommand{CommandID: x.CommandID, ResponseRequired: x.ResponseRequired}, err)
 }
 
 func (c *conn) submitMessage(x *openwire.Message) error {
 	if most := c.Config().BodyMax; int64(len(x.Content)) > most {
-		return fmt.Errorf("%w (the body has %d bytes, limit %d)", broker.ErrMessageSize, len(x.Content), most)
+		return limit.Errorf("--max-body", "%w (the body has %d bytes, limit %d)", broker.ErrMessageSize, len(x.Content), most)
+	}
+	if err := c.checkProperties(x.Properties); err != nil {
+		return err
 	}
 	to, err := c.parseDestinations(x.Destination)
 	if err != nil {
@@ -121,6 +128,22 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 		return c.Session.Schedule(to, m, plan, tx, c.messageReceipt(x))
 	}
 	return c.Session.Send(to, m, tx, c.messageReceipt(x))
+}
+
+// checkProperties enforces the limits on encoded properties, which start with their count. The
+// limits bound the cost of evaluating selectors.
+func (c *conn) checkProperties(b []byte) error {
+	cfg := c.Config()
+	if int64(len(b)) > cfg.MaxPropertiesSize {
+		return limit.Errorf("--max-properties-size", "the message properties are too large (%d bytes, limit %d)", len(b), cfg.MaxPropertiesSize)
+	}
+	if len(b) < 4 {
+		return nil
+	}
+	if n := int(int32(binary.BigEndian.Uint32(b))); n > cfg.MaxProperties {
+		return limit.Errorf("--max-properties", "the message has too many properties (%d, limit %d)", n, cfg.MaxProperties)
+	}
+	return nil
 }
 
 // parseMessage converts x to its stored form and extracts its schedule. The headers of the result

@@ -1,9 +1,11 @@
 package openwireserver
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 
+	"baton/node/broker/limit"
 	"baton/node/protocol/openwire"
 )
 
@@ -30,6 +32,23 @@ func transactionName(id openwire.TransactionID) string {
 	return fmt.Sprintf("%d:%x:%x", id.FormatID, id.GlobalTransactionID, id.BranchQualifier)
 }
 
+// recordBegin remembers the error of a begin if it is a limit error, and returns it. The client does
+// not wait for the response to a begin, so the error must be repeated when the transaction ends.
+func (c *conn) recordBegin(err error) error {
+	if exceeded, ok := errors.AsType[*limit.Error](err); ok {
+		c.beginError = exceeded
+	}
+	return err
+}
+
+// withBeginError adds the probable cause to the error for a transaction that is not open.
+func (c *conn) withBeginError(err error) error {
+	if c.beginError == nil {
+		return err
+	}
+	return fmt.Errorf("%w; the latest rejected begin failed with: %w", err, c.beginError)
+}
+
 func (c *conn) handleTransaction(x *openwire.TransactionInfo) error {
 	id, name := x.TransactionID, transactionName(x.TransactionID)
 	if err := checkID("transaction", name); err != nil {
@@ -44,11 +63,11 @@ func (c *conn) handleTransaction(x *openwire.TransactionInfo) error {
 		if c.Session.IsOpen(name) { // a failover client can send the begin twice
 			return c.sendResponse(&x.BaseCommand)
 		}
-		return c.Session.Begin(name, responseTo(&x.BaseCommand))
+		return c.recordBegin(c.Session.Begin(name, responseTo(&x.BaseCommand)))
 	case txCommitOnePhase, txCommit, txRollback, txForget:
 		c.replay.endTransaction(id)
 		if !c.Session.IsOpen(name) {
-			return fmt.Errorf("transaction %s has not been started", name)
+			return c.withBeginError(fmt.Errorf("transaction %s has not been started", name))
 		}
 		if x.Operation == txRollback || x.Operation == txForget {
 			return c.Session.Rollback(name, responseTo(&x.BaseCommand))

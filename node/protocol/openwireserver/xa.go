@@ -61,7 +61,7 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 		return c.endBranch(x, name)
 	case txPrepare:
 		if !open && !prepared {
-			return &xaException{xaUnknown, "unknown XA transaction"}
+			return &xaException{xaUnknown, errors.New("unknown XA transaction")}
 		}
 		work, err := c.Session.Prepare(name, receipt)
 		if err == nil && !work && receipt != "" {
@@ -78,16 +78,16 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 			c.writeReceipt(receipt)
 			return nil
 		case !open:
-			return &xaException{xaUnknown, "unknown XA transaction"}
+			return &xaException{xaUnknown, errors.New("unknown XA transaction")}
 		case x.Operation == txCommit:
-			return &xaException{xaProtocol, "the transaction is not prepared"}
+			return &xaException{xaProtocol, errors.New("the transaction is not prepared")}
 		}
 		if commit {
 			return c.Session.Commit(name, receipt)
 		}
 		return c.Session.Rollback(name, receipt)
 	}
-	return &xaException{xaInvalid, fmt.Sprintf("unknown XA operation %d", x.Operation)}
+	return &xaException{xaInvalid, fmt.Errorf("unknown XA operation %d", x.Operation)}
 }
 
 // completePrepared commits or rolls back a prepared transaction. It never reports a failure as a
@@ -97,9 +97,9 @@ func (c *conn) completePrepared(name string, commit bool, receipt string) error 
 	case err == nil, closesConnection(err):
 		return err
 	case c.Session.IsPrepared(name):
-		return &xaException{xaRetry, err.Error()}
+		return &xaException{xaRetry, err}
 	default:
-		return &xaException{xaUnknown, err.Error()}
+		return &xaException{xaUnknown, err}
 	}
 }
 
@@ -116,10 +116,11 @@ const (
 // xaException is an XA error. The client parses the error code from its text.
 type xaException struct {
 	code int
-	text string
+	err  error
 }
 
-func (x *xaException) Error() string { return fmt.Sprintf("%s xaErrorCode:%d", x.text, x.code) }
+func (x *xaException) Error() string { return fmt.Sprintf("%s xaErrorCode:%d", x.err, x.code) }
+func (x *xaException) Unwrap() error { return x.err }
 
 // xaError converts err to an *xaException, unless it is nil or must close the connection.
 func xaError(err error) error {
@@ -128,9 +129,9 @@ func xaError(err error) error {
 	case err == nil, closesConnection(err), errors.As(err, &x):
 		return err
 	case errors.Is(err, broker.ErrTransaction):
-		return &xaException{xaRolledBack, err.Error()}
+		return &xaException{xaRolledBack, err}
 	}
-	return &xaException{xaFailed, err.Error()}
+	return &xaException{xaFailed, err}
 }
 
 // xaBranches tracks a connection's participation in XA transactions, by transaction name. Other
@@ -146,13 +147,13 @@ type xaBranches struct {
 	done []string
 }
 
-// branchesMax is the maximum length of each list in xaBranches.
-const branchesMax = 2 * replayMax
+// branchesMax returns the maximum length of each list in xaBranches.
+func (c *conn) branchesMax() int { return 2 * max(c.Config().Broker.Limits().Transactions, 1000) }
 
 func (c *conn) startBranch(x *openwire.TransactionInfo, name string) error {
-	err := c.joinTransaction(name, responseTo(&x.BaseCommand))
+	err := c.recordBegin(c.joinTransaction(name, responseTo(&x.BaseCommand)))
 	if err != nil && !x.ResponseRequired {
-		if len(c.branches.refused) >= branchesMax {
+		if len(c.branches.refused) >= c.branchesMax() {
 			return errUnexpected
 		}
 		c.branches.refused = append(c.branches.refused, name)
@@ -178,12 +179,12 @@ func (c *conn) endBranch(x *openwire.TransactionInfo, name string) error {
 		// Open the transaction so that the client's rollback succeeds. After a failed rollback, the
 		// client would acknowledge the consumed messages in its next transaction.
 		_ = c.joinTransaction(name, "")
-		return c.Session.FailTransaction(name, &xaException{xaRolledBack, "this connection could not join the XA transaction, so its sends and acknowledgements are not part of it"})
+		return c.Session.FailTransaction(name, &xaException{xaRolledBack, c.withBeginError(errors.New("this connection could not join the XA transaction, so its sends and acknowledgements are not part of it"))})
 	}
-	if len(w.done) >= branchesMax {
+	if len(w.done) >= c.branchesMax() {
 		w.done = slices.DeleteFunc(w.done, func(n string) bool { return !c.Session.IsOpen(n) })
 	}
-	if c.client.FailoverReconnect && len(w.done) < branchesMax {
+	if c.client.FailoverReconnect && len(w.done) < c.branchesMax() {
 		w.done = append(w.done, name)
 	}
 	return c.sendResponse(&x.BaseCommand)

@@ -7,6 +7,8 @@ import (
 	"io"
 	"strconv"
 	"strings"
+
+	"baton/node/broker/limit"
 )
 
 const (
@@ -107,7 +109,7 @@ func (d *Decoder) reserveBody(n int) error {
 // an error.
 func (d *Decoder) Next() (*Frame, error) {
 	d.Release()
-	d.used = 0
+	d.used, d.frame.Headers = 0, d.frame.Headers[:0]
 	if err := d.skipHeartbeats(); err != nil {
 		return nil, err
 	}
@@ -119,6 +121,10 @@ func (d *Decoder) Next() (*Frame, error) {
 	}
 	return &d.frame, nil
 }
+
+// RejectedHeader returns a header of the frame for which [Decoder.Next] has failed. It returns "" if
+// the failure occurred before the body.
+func (d *Decoder) RejectedHeader(name string) string { return d.frame.Get(name) }
 
 // skipHeartbeats skips line ends between frames. It also skips NUL bytes, because some clients send
 // more than one after a frame.
@@ -137,7 +143,7 @@ func (d *Decoder) skipHeartbeats() error {
 }
 
 func (d *Decoder) readFrame() error {
-	line, err := d.readLine("command line", d.limits.Command)
+	line, err := d.readLine(limit.Fixed, "command line", d.limits.Command)
 	if err != nil {
 		return err
 	}
@@ -160,7 +166,7 @@ func (d *Decoder) readHeaders() error {
 		version = V10
 	}
 	for total := 0; ; {
-		line, err := d.readLine("header line", d.limits.HeaderLine)
+		line, err := d.readLine("--max-header-line", "header line", d.limits.HeaderLine)
 		if err != nil {
 			return err
 		}
@@ -168,17 +174,16 @@ func (d *Decoder) readHeaders() error {
 			break
 		}
 		if total += len(line) + 1; total > d.limits.HeaderBytes {
-			return tooLargeError("total header size in bytes", d.limits.HeaderBytes)
+			return tooLargeError("--max-header-size", "total header size in bytes", d.limits.HeaderBytes)
 		}
 		if len(d.spans) == d.limits.Headers {
-			return tooLargeError("number of headers", d.limits.Headers)
+			return tooLargeError("--max-headers", "number of headers", d.limits.Headers)
 		}
 		if err := d.addHeader(version, line); err != nil {
 			return err
 		}
 	}
 	text := string(d.head)
-	d.frame.Headers = d.frame.Headers[:0]
 	for _, s := range d.spans {
 		d.frame.Headers = append(d.frame.Headers, Header{text[s.name:s.value], text[s.value:s.end]})
 	}
@@ -208,15 +213,15 @@ func (d *Decoder) addHeader(v Version, line []byte) error {
 }
 
 // readLine returns the next line without its terminator. The result aliases the read buffer.
-func (d *Decoder) readLine(what string, limit int) ([]byte, error) {
+func (d *Decoder) readLine(setting, what string, most int) ([]byte, error) {
 	for seen := 0; ; {
 		i := bytes.IndexByte(d.buf[d.begin+seen:d.end], '\n')
 		seen += max(i, 0)
 		if i < 0 {
 			seen = d.end - d.begin
 		}
-		if seen > limit+1 { // allow one extra byte for a carriage return
-			return nil, tooLargeError(what+" length in bytes", limit)
+		if seen > most+1 { // allow one extra byte for a carriage return
+			return nil, tooLargeError(setting, what+" length in bytes", most)
 		}
 		if i < 0 {
 			if err := d.fillBuffer(); err != nil {
@@ -232,8 +237,8 @@ func (d *Decoder) readLine(what string, limit int) ([]byte, error) {
 		if n := len(line); n > 0 && line[n-1] == '\r' && d.version != V11 {
 			line = line[:n-1]
 		}
-		if len(line) > limit {
-			return nil, tooLargeError(what+" length in bytes", limit)
+		if len(line) > most {
+			return nil, tooLargeError(setting, what+" length in bytes", most)
 		}
 		if bytes.IndexByte(line, 0) >= 0 {
 			return nil, malformedError("the %s contains a NUL byte", what)
@@ -260,7 +265,7 @@ func (d *Decoder) readSizedBody(length string) error {
 		return malformedError("content-length is not a number")
 	}
 	if claimed > uint64(d.limits.Body) {
-		return tooLargeError("body size in bytes", d.limits.Body)
+		return tooLargeError("--max-body", "body size in bytes", d.limits.Body)
 	}
 	n := int(claimed)
 	if err := d.countBytes(n + 1); err != nil {
@@ -324,7 +329,7 @@ func (d *Decoder) readUnsizedBody() error {
 			chunk = chunk[:i]
 		}
 		if len(d.body)+len(chunk) > d.limits.Body {
-			return tooLargeError("body size in bytes", d.limits.Body)
+			return tooLargeError("--max-body", "body size in bytes", d.limits.Body)
 		}
 		if err := d.countBytes(len(chunk)); err != nil {
 			return err
@@ -348,7 +353,7 @@ func (d *Decoder) readUnsizedBody() error {
 
 func (d *Decoder) countBytes(n int) error {
 	if d.used += n; d.used > d.limits.Frame {
-		return tooLargeError("frame size in bytes", d.limits.Frame)
+		return tooLargeError(limit.Fixed, "frame size in bytes", d.limits.Frame)
 	}
 	return nil
 }
@@ -395,8 +400,8 @@ func malformedError(format string, args ...any) error {
 	return fmt.Errorf("%w (%s)", ErrMalformed, fmt.Sprintf(format, args...))
 }
 
-func tooLargeError(what string, limit int) error {
-	return fmt.Errorf("%w (the maximum %s is %d)", ErrTooLarge, what, limit)
+func tooLargeError(setting, what string, most int) error {
+	return limit.Errorf(setting, "%w (the maximum %s is %d)", ErrTooLarge, what, most)
 }
 
 // Limits bound the frames that a [Decoder] accepts. Sizes are in bytes. The zero value of a field

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
+	"baton/node/broker/brokertest"
 	"baton/node/protocol/connector"
 )
 
@@ -192,4 +193,16 @@ func TestBodyMemoryWaitTimesOut(t *testing.T) {
 		clocktest.Advance(time.Second) // let the slow senders notice the closed sockets
 		require.Equal(t, connector.Stats{}, connector.Stats{BodyBytes: s.Stats().BodyBytes, BodyWaiting: s.Stats().BodyWaiting})
 	})
+}
+
+// The client reads only after it has written the whole frame, so the server must not reset the
+// connection earlier.
+func TestOversizedFrameIsRejectedWithItsReceiptID(t *testing.T) {
+	_, address := startServer(t, brokertest.NewLog())
+	c := dial(t, address, "1.2")
+	_, err := c.Socket.Write([]byte("SEND\ndestination:/queue/q\nreceipt:r\ncontent-length:40000000\n\n" + strings.Repeat("x", 40_000_000) + "\x00"))
+	require.NoError(t, err)
+	f := c.want("ERROR")
+	require.Equal(t, "r", f.Get("receipt-id"))
+	require.Contains(t, f.Get("message"), "the limit is set by --max-body")
 }

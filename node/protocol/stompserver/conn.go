@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 	"baton/node/broker/schedule"
 	"baton/node/internal/panics"
 	"baton/node/protocol/connector"
@@ -68,8 +69,8 @@ func (c *conn) ServeClient() error {
 		f, err := panics.Parse((*stomp.Decoder).Next, c.dec)
 		if err == nil {
 			err = c.handleFrame(f)
-		} else if errors.Is(err, stomp.ErrMalformed) || errors.Is(err, stomp.ErrTooLarge) {
-			f, err = nil, newFatalRefusal("%s", err)
+		} else if _, exceeded := errors.AsType[*limit.Error](err); exceeded || errors.Is(err, stomp.ErrMalformed) {
+			f, err = nil, &refusal{text: err.Error(), cause: err, fatal: true}
 		}
 		switch {
 		case err == nil:
@@ -87,6 +88,8 @@ func (c *conn) ServeClient() error {
 		receipt := ""
 		if f != nil {
 			receipt = f.Get("receipt")
+		} else if errors.Is(no.cause, stomp.ErrTooLarge) { // without the receipt ID, the client would resend the frame
+			receipt = c.dec.RejectedHeader("receipt")
 		}
 		c.sendRefusal(no, receipt)
 		if no.fatal {
@@ -97,7 +100,7 @@ func (c *conn) ServeClient() error {
 }
 
 func (c *conn) sendRefusal(no *refusal, receipt string) {
-	c.RecordError(no.denial)
+	c.RecordError(no.cause)
 	c.Write(func(b []byte) []byte { return appendRefusal(b, c.stompVersion(), no, receipt) })
 }
 

@@ -1,10 +1,6 @@
 package stompserver
 
-import (
-	"fmt"
-
-	"baton/node/auth"
-)
+import "fmt"
 
 // An ERROR frame with OutcomeHeader set to OutcomeInDoubt means that the operation may still be
 // committed. A message that is resent with the same [DedupHeader] is stored only once.
@@ -18,9 +14,9 @@ const (
 type refusal struct {
 	text     string
 	fatal    bool
-	versions string       // supported versions; set only if version negotiation failed
-	inDoubt  bool         // the operation may still be committed
-	denial   *auth.Denial // authorization failure to log; nil for other errors
+	versions string // supported versions; set only if version negotiation failed
+	inDoubt  bool   // the operation may still be committed
+	cause    error  // the error that text describes; may be nil
 }
 
 func (r *refusal) Error() string { return r.text }
@@ -28,6 +24,9 @@ func (r *refusal) Error() string { return r.text }
 func newRefusal(format string, args ...any) error {
 	return &refusal{text: fmt.Sprintf(format, args...)}
 }
+
+// refusalFor returns a refusal with the text of err.
+func refusalFor(err error) *refusal { return &refusal{text: err.Error(), cause: err} }
 
 func newFatalRefusal(format string, args ...any) error {
 	return &refusal{text: fmt.Sprintf(format, args...), fatal: true}

@@ -67,10 +67,10 @@ func clientError(err error) error {
 		return err
 	}
 	if broker.Retryable(err) || slices.ContainsFunc(clientErrors, func(known error) bool { return errors.Is(err, known) }) {
-		return newRefusal("%s", err)
+		return refusalFor(err)
 	}
 	if no, ok := errors.AsType[*auth.Denial](err); ok {
-		return &refusal{text: no.Error(), denial: no}
+		return refusalFor(no)
 	}
 	return err
 }

@@ -35,7 +35,7 @@ func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 // refuseOps sends an ERROR for each operation that requested a receipt, and a single ERROR for all
 // others. Operations that need no replication still get their receipts.
 func (c *conn) refuseOps(ops []broker.Op, o broker.Outcome) {
-	no, silent := &refusal{text: o.Why.Error(), inDoubt: o.End == broker.InDoubt}, false
+	no, silent := &refusal{text: o.Why.Error(), cause: o.Why, inDoubt: o.End == broker.InDoubt}, false
 	for _, op := range ops {
 		switch {
 		case op.Local:

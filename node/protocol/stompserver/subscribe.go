@@ -9,6 +9,7 @@ import (
 
 	"baton/node/broker"
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 	"baton/node/broker/selector"
 	"baton/node/internal/panics"
 	"baton/node/protocol/stomp"
@@ -27,7 +28,7 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	case c.byID[id] != nil:
 		return newRefusal("a subscription with this ID already exists")
 	case len(c.consumers) >= c.Config().MaxSubscriptions:
-		return newRefusal("too many subscriptions on this connection (limit %d)", c.Config().MaxSubscriptions)
+		return refusalFor(limit.Errorf("--max-subscriptions", "too many subscriptions on this connection (limit %d)", c.Config().MaxSubscriptions))
 	}
 	receipt := f.Get("receipt")
 	co := c.newConsumer(id, o.From)

@@ -2,7 +2,6 @@ package convert
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"strconv"
@@ -65,24 +64,9 @@ func ExtractSchedule(m *openwire.Message, modified bool) (plan schedule.Plan, er
 	return plan, nil
 }
 
-// Limits on the number and size of message properties. They bound the cost of evaluating selectors.
-const (
-	propertiesMax     = 1000
-	propertiesSizeMax = 1 << 20 // maximum encoded size of all properties, in bytes
-)
-
 func checkProperties(b []byte) error {
-	if len(b) > propertiesSizeMax {
-		return fmt.Errorf("%w: the message properties are too large (%d bytes, limit %d)", openwire.ErrMalformed, len(b), propertiesSizeMax)
-	}
 	if err := primitive.CheckMap(b); err != nil {
 		return fmt.Errorf("cannot decode the message properties: %w", err)
-	}
-	if len(b) == 0 {
-		return nil
-	}
-	if n := int32(binary.BigEndian.Uint32(b)); n > propertiesMax {
-		return fmt.Errorf("%w: the message has too many properties (%d, limit %d)", openwire.ErrMalformed, n, propertiesMax)
 	}
 	return nil
 }

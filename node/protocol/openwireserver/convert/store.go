@@ -23,7 +23,7 @@ const (
 
 // Store converts an OpenWire message to its stored form and keeps the client's message ID. The
 // headers are appended to dst, and the body aliases m.Content. Store returns
-// [openwire.ErrMalformed] if the properties are invalid, number more than 1000 or exceed 1 MiB.
+// [openwire.ErrMalformed] if the properties are invalid.
 func Store(m *openwire.Message, dst []record.HeaderField) (record.Message, error) {
 	if err := checkProperties(m.Properties); err != nil {
 		return record.Message{}, err

@@ -1,0 +1,113 @@
+package servercmd
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"baton/node"
+	"baton/node/broker"
+	"baton/store/bytesize"
+)
+
+// limitFlags are the resource limit flags. Their defaults depend on the available memory and on
+// --like.
+type limitFlags struct {
+	*pflag.FlagSet
+	limits *node.Limits // the variables of the flags
+}
+
+// addLimitFlags adds the resource limit flags to fs, and binds them to l.
+func addLimitFlags(fs *pflag.FlagSet, l *node.Limits) limitFlags {
+	*l = node.DefaultLimits().Within(memoryLimit("/"))
+	f, like := newLimitFlags(l), newLimitFlags(new(*l))
+	like.applyDefaults("activemq")
+	f.VisitAll(func(x *pflag.Flag) {
+		if value := like.Lookup(x.Name).Value.String(); value != x.DefValue {
+			x.Usage += "; " + value + " with --like activemq"
+		}
+	})
+	fs.AddFlagSet(f.FlagSet)
+	return f
+}
+
+// applyDefaults gives the defaults of a compatibility mode to the limits that the user has not set.
+func (f limitFlags) applyDefaults(mode string) {
+	if mode != "" {
+		standard, like := newLimitFlags(new(node.DefaultLimits())), newLimitFlags(new(node.Limits{}.Like(mode)))
+		f.VisitAll(func(x *pflag.Flag) {
+			if !x.Changed && like.Lookup(x.Name).DefValue != standard.Lookup(x.Name).DefValue {
+				_ = x.Value.Set("0") // valid for every limit
+			}
+		})
+	}
+	*f.limits = f.limits.Like(mode)
+}
+
+// describeChanges lists the limits that differ from [node.DefaultLimits], or returns "" if none does.
+func (f limitFlags) describeChanges() (text string) {
+	newLimitFlags(new(node.DefaultLimits())).VisitAll(func(standard *pflag.Flag) {
+		if value := f.Lookup(standard.Name).Value.String(); value != standard.DefValue {
+			if value == "0" {
+				value = "0 (no limit)"
+			}
+			text = cmp.Or(text, "limits that differ from the standard defaults:\n") + "  " + standard.Name + ": " + value + "\n"
+		}
+	})
+	return text
+}
+
+// newLimitFlags returns flags that are bound to l. The current values of l are their defaults.
+func newLimitFlags(l *node.Limits) limitFlags {
+	f, s, b := pflag.NewFlagSet("limits", pflag.ContinueOnError), &l.Server, &l.Broker
+	f.SortFlags = false
+	size := func(p *int64, name, usage string) { f.Var(bytesize.Flag(p, *p), name, usage) }
+	f.IntVar(&s.MaxConnections, "max-connections", s.MaxConnections, "maximum number of client connections")
+	f.IntVar(&s.MaxConnectionsPerAddress, "max-connections-per-address", 0, "maximum number of connections from one IP address; 0 means no separate limit")
+	f.IntVar(&s.MaxSubscriptions, "max-subscriptions", s.MaxSubscriptions, "maximum number of subscriptions (JMS consumers) per connection")
+	f.IntVar(&b.Temporaries, "max-temporary-destinations", b.Temporaries, "maximum number of temporary queues and topics per connection")
+	f.IntVar(&b.Durables, "max-durable-subscriptions", b.Durables, "maximum number of durable subscriptions")
+	f.IntVar(&b.Consumers, "max-consumers", b.Consumers, "maximum number of consumers of all connections; a wildcard consumer counts once per queue")
+	f.IntVar(&b.PrefetchMax, "max-prefetch", b.PrefetchMax, "maximum prefetch of a consumer; a larger prefetch is lowered to this value")
+	size(&l.Body, "max-body", "maximum size of a message body, up to 100MiB")
+	size(&l.HeaderLine, "max-header-line", "maximum size of a STOMP header line, up to 64KiB")
+	f.IntVar(&l.Headers, "max-headers", l.Headers, "maximum number of headers per STOMP frame, up to 1000")
+	size(&l.HeaderSize, "max-header-size", "maximum total size of the headers of a STOMP frame, up to 8MiB")
+	f.IntVar(&s.MaxProperties, "max-properties", s.MaxProperties, "maximum number of properties of a JMS message, up to 10000")
+	size(&s.MaxPropertiesSize, "max-properties-size", "maximum total size of the properties of a JMS message, up to 8MiB")
+	size(&s.BodyMemory, "body-memory", "memory for receiving bodies larger than 64KiB; each body counts twice; at the limit, producers wait")
+	f.DurationVar(&s.ConnectTimeout, "connect-timeout", s.ConnectTimeout, "time limit for a new connection to send CONNECT")
+	f.DurationVar(&s.WriteTimeout, "write-timeout", s.WriteTimeout, "time after which a client that does not read is disconnected")
+	f.IntVar(&b.Transactions, "max-transactions", b.Transactions, "maximum number of open transactions per connection")
+	size(&b.TransactionBytes, "max-transaction-size", "maximum size of one transaction")
+	size(&b.TransactionMemory, "transaction-memory", "memory for all open transactions")
+	f.Var((*timeoutFlag)(&b.TransactionTimeout), "transaction-timeout", "time after which an open transaction is rolled back; 0 means no limit")
+	f.IntVar(&b.Prepared, "max-prepared-transactions", b.Prepared, "maximum number of prepared XA transactions that await a decision")
+	size(&s.OutputMemory, "output-memory", "memory for output buffers beyond 16KiB per client; at the limit, delivery to slow clients pauses")
+	size(&b.MemoryBytes, "topic-memory", "memory for messages in topics and temporary queues; at the limit, the slow-subscriber policy applies")
+	size(&b.ProposalBytes, "proposal-memory", "memory for uncommitted writes; at the limit, producers wait")
+	size(&b.WaitingBytes, "waiting-memory", "memory for sends that wait for space in a full queue; at the limit, producers get an error")
+	size(&b.SelectorBytes, "selector-memory", "memory for the selector indexes of all queues; at the limit, consumers with selectors scan")
+	return limitFlags{f, l}
+}
+
+// timeoutFlag is a duration flag for which 0 means [broker.NoTimeout].
+type timeoutFlag time.Duration
+
+func (t *timeoutFlag) Type() string { return "duration" }
+
+func (t *timeoutFlag) String() string {
+	if time.Duration(*t) == broker.NoTimeout {
+		return "0"
+	}
+	return time.Duration(*t).String()
+}
+
+func (t *timeoutFlag) Set(text string) error {
+	d, err := time.ParseDuration(text)
+	if err == nil {
+		*t = timeoutFlag(cmp.Or(d, broker.NoTimeout))
+	}
+	return err
+}

@@ -1,0 +1,28 @@
+// Package limit defines the error for a client that exceeds a resource limit. The error names the
+// setting that raises the limit, and the servers log it.
+package limit
+
+import "fmt"
+
+// Fixed is the setting of a limit that is not configurable.
+const Fixed = "(fixed)"
+
+// An Error means that a client has exceeded a limit. Its text can be sent to that client.
+type Error struct {
+	Setting string // flag or policy key, such as "--max-body" or "limits.messages"; or Fixed
+	Err     error
+}
+
+// Errorf returns an [*Error] for a setting. It formats the cause like [fmt.Errorf].
+func Errorf(setting, format string, args ...any) error {
+	return &Error{setting, fmt.Errorf(format, args...)}
+}
+
+func (e *Error) Error() string {
+	if e.Setting == Fixed {
+		return e.Err.Error() + "; this limit is not configurable"
+	}
+	return e.Err.Error() + "; the limit is set by " + e.Setting
+}
+
+func (e *Error) Unwrap() error { return e.Err }

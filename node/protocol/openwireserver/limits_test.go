@@ -1,0 +1,132 @@
+package openwireserver_test
+
+import (
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/jms/primitive"
+	"baton/node/protocol/connector"
+	"baton/node/protocol/openwire"
+)
+
+// dialWithLimits starts a server in the current synctest bubble. It returns a connected client
+// and the broker's log output.
+func dialWithLimits(t *testing.T, server connector.Limits, limits broker.Limits) (*client, *logBuffer) {
+	l, logs, log := &pipeListener{make(chan net.Conn), make(chan struct{})}, &logBuffer{}, brokertest.NewLog()
+	serve(t, log, func(c *connector.Config, x *connector.Listener) {
+		x.Listener.Close()
+		x.Listener, c.Limits, c.BodyMax = l, server, 1<<20
+		c.Broker = log.Broker(t, func(c *broker.Config) { c.Limits, c.Logger = limits, slog.New(slog.NewTextHandler(logs, nil)) })
+	})
+	own, other := net.Pipe()
+	l.conns <- other
+	c := newClient(t, own)
+	c.negotiateWireFormat("5.17.2")
+	c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id})
+	return c, logs
+}
+
+func requireException(t *testing.T, response openwire.Command, text string) {
+	t.Helper()
+	require.IsType(t, &openwire.ExceptionResponse{}, response)
+	require.Contains(t, response.(*openwire.ExceptionResponse).Exception.Message, text)
+}
+
+func TestLimitErrorsNameTheSettingAndAreLogged(t *testing.T) {
+	send := func(c *client, size int, properties primitive.Map) openwire.Command {
+		m := c.message(queue("q"), strings.Repeat("x", size))
+		m.Properties = primitive.AppendMap(nil, properties, false)
+		return c.request(m)
+	}
+	for name, exceed := range map[string]func(c *client) openwire.Command{
+		"--max-body":       func(c *client) openwire.Command { return send(c, 1<<20, nil) },
+		"--max-body frame": func(c *client) openwire.Command { return send(c, 3<<20, nil) },
+		"--max-properties": func(c *client) openwire.Command {
+			return send(c, 1, primitive.Map{{Name: "a", Value: true}, {Name: "b", Value: true}})
+		},
+		"--max-properties-size": func(c *client) openwire.Command {
+			return send(c, 1, primitive.Map{{Name: "a", Value: strings.Repeat("x", 100)}})
+		},
+		"--max-subscriptions": func(c *client) openwire.Command {
+			c.consume(queue("q"), nil)
+			return c.request(&openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{ConnectionID: "other"}, Destination: queue("q")})
+		},
+		"--max-temporary-destinations": func(c *client) openwire.Command {
+			c.createTemporary()
+			return c.request(&openwire.DestinationInfo{Destination: temporary(c, 2)})
+		},
+		"--max-transactions": func(c *client) openwire.Command {
+			begin(c, 1)
+			second := openwire.TransactionID{Kind: openwire.LocalTransactionID, ConnectionID: c.id, Value: 2}
+			c.write(&openwire.TransactionInfo{TransactionID: second})
+			return finish(c, second, 2)
+		},
+		"--max-transaction-size": func(c *client) openwire.Command {
+			m := c.message(queue("q"), strings.Repeat("x", 2000))
+			m.TransactionID = begin(c, 1)
+			c.write(m) // the client sends asynchronously in a transaction, so the commit must repeat the error
+			return finish(c, m.TransactionID, 2)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, logs := dialWithLimits(t, connector.Limits{MaxSubscriptions: 1, MaxProperties: 1, MaxPropertiesSize: 100},
+					broker.Limits{Temporaries: 1, Transactions: 1, TransactionBytes: 1000})
+				setting := strings.Fields(name)[0]
+				requireException(t, exceed(c), "the limit is set by "+setting)
+				require.Contains(t, logs.String(), fmt.Sprintf(`msg="client exceeded a limit" setting=%s `, setting))
+			})
+		})
+	}
+}
+
+// The frame is larger than its body, so it needs more than the smallest valid --body-memory.
+func TestLargestBodyFitsSmallestBodyMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := dialWithLimits(t, connector.Limits{BodyMemory: 2 << 20}, broker.Limits{})
+		c.send(queue("q"), strings.Repeat("x", 1<<20-4))
+	})
+}
+
+func TestTransactionTimeoutReachesTheClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const text = "timed out after 1s; the limit is set by --transaction-timeout"
+		c, logs := dialWithLimits(t, connector.Limits{}, broker.Limits{TransactionTimeout: time.Second})
+		c.consume(queue("q"), nil)
+		tx := begin(c, 1)
+		c.stayIdle(time.Second)
+		require.Contains(t, logs.String(), "transaction timed out and was rolled back")
+		requireException(t, finish(c, tx, 2), text)
+
+		begin(c, 2) // a consumer that never ends its transaction is disconnected
+		c.stayIdle(time.Second + time.Minute)
+		require.Contains(t, c.next().(*openwire.ConnectionError).Exception.Message, text)
+		c.wantClosed()
+	})
+}
+
+// stayIdle advances the clock, and keeps the connection alive with a request every second.
+func (c *client) stayIdle(d time.Duration) {
+	for range d / time.Second {
+		c.mustRequest(&openwire.SessionInfo{})
+		advanceClock(time.Second)
+	}
+}
+
+func TestTransactionWithoutTimeoutStaysOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := dialWithLimits(t, connector.Limits{}, broker.Limits{TransactionTimeout: broker.NoTimeout})
+		tx := begin(c, 1)
+		c.stayIdle(11 * time.Minute)
+		require.IsType(t, &openwire.Response{}, finish(c, tx, 2))
+	})
+}
