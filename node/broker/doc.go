@@ -18,6 +18,7 @@
 //	directory    the names of all destinations, and their advisories (directory.go)
 //	scheduler    scheduled delivery and expiry (scheduler*.go)
 //	xaTable      XA transactions and their recovery (xa*.go)
+//	idleTimer    removal of inactive queues and offline subscriptions (idle_*.go)
 //	maintenance  automatic acks, redelivery counts and dead letters (maintenance.go)
 //
 // # Proposals
@@ -132,6 +133,7 @@
 //	maintenance.runQueueUpkeep   proposes redelivery counts and dead letters
 //	scheduler.runExpiries        removes expired messages
 //	scheduler.runDeliveries      sends scheduled messages
+//	Broker.runIdleRemovals       removes inactive queues and offline subscriptions
 //	durables.runPurges           deletes the queues of removed subscriptions
 //	selectorTable.runWrites      stores and removes the selectors of consumer groups
 //	dispatcher.runDispatch       one per queue that has messages to deliver
@@ -157,7 +159,7 @@
 // One exception is storeReader.matchUnscopedID, which reads under Session.open.
 //
 // No lock is taken under a worklist, xaTable.mu, claimTable.mu, deadlineScan.mu,
-// scheduler.overdue or Broker.life.
+// scheduler.overdue, idleTimer.mu or Broker.life.
 // scheduler.token and claimTable.writing are taken before all locks and are held during Propose.
 // Broker.unsharing follows those two, and is also held during Propose.
 package broker

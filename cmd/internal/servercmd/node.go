@@ -34,12 +34,19 @@ unit as in 64MiB. The file can also set policies for queues and topics:
       alarm: {messages: 10000, oldest: 5m, no-consumer: true}
       prefetch: 100
       ignore-priority: false
+    - match: /queue/sessions.>
+      dead-letter: {queue: "DLQ.{name}", expiry: 24h}
+      inactive-timeout: 10m
     - match: /topic/prices.>
       slow-subscriber: {action: block, messages: 10000, timeout: 30s}
+      offline-timeout: 72h
+  declare: [/queue/orders.eu, /topic/prices.eu]
 
-The first matching rule applies. Give all nodes the same rules. An alarm appears
-in baton status, the console and the metrics while a queue exceeds its depth or
-age threshold, or has messages but no consumer.
+The first matching rule applies. A rule that earlier rules cover produces a
+warning. Give all nodes the same rules. An alarm appears in baton status, the
+console and the metrics while a queue exceeds its depth or age threshold, or has
+messages but no consumer. The queues and topics under "declare" exist from the
+start.
 
 The slow-subscriber policy applies when a non-durable subscriber's backlog reaches
 the "messages" limit (default 10000, 0 means no limit) or its share of
