@@ -134,7 +134,11 @@ func (c *certificates) portConfig(name string) *certs.Port {
 		hint = []byte("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" + adminapi.TLSRequiredMessage + "\n")
 	}
 	own, _ := c.keys.Name()
-	return &certs.Port{TLS: c.keys.ServerConfig(ask), Cluster: own.Cluster, Plain: c.cfg.allowsPlaintext(name), Hint: hint, Check: check, HTTPHint: httpHint, Refused: func(remote net.Addr, why error) {
+	server := c.keys.ServerConfig(ask)
+	if name == portStomp && ask == certs.OptionalCert {
+		omitCertificateRequestForBrowsers(server)
+	}
+	return &certs.Port{TLS: server, Cluster: own.Cluster, Plain: c.cfg.allowsPlaintext(name), Hint: hint, Check: check, HTTPHint: httpHint, Refused: func(remote net.Addr, why error) {
 		c.cfg.Logger.Info("TLS connection rejected", "port", name, "remote", remote, "error", why)
 	}}
 }

@@ -17,6 +17,8 @@ import (
 	"baton/cmd/baton/docs"
 	"baton/cmd/longtest"
 	"baton/demo/cluster"
+	"baton/node/admin/adminapi"
+	"baton/node/auth/certs"
 )
 
 // browser controls one tab of headless Chromium with the DevTools protocol.
@@ -30,7 +32,7 @@ type browser struct {
 }
 
 // startBrowser runs Chromium until the test ends.
-func startBrowser(t *testing.T) *browser {
+func startBrowser(t *testing.T, flags ...string) *browser {
 	if _, err := exec.LookPath("chromium"); err != nil {
 		missing(t, "chromium is not installed: %v", err)
 	}
@@ -38,6 +40,7 @@ func startBrowser(t *testing.T) *browser {
 	cmd := exec.Command("chromium", "--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
 		"--disable-component-update", "--disable-sync", "--user-data-dir="+filepath.Join(dir, "profile"), "--remote-debugging-pipe",
 		"--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
+	cmd.Args = append(cmd.Args, flags...)
 	if os.Getuid() == 0 {
 		cmd.Args = append(cmd.Args, "--no-sandbox") // the sandbox refuses to run as root
 	}
@@ -129,4 +132,25 @@ func TestBrowserExampleSurvivesFailover(t *testing.T) {
 	await(t, "every message is confirmed and received", func() bool { return page.counter("confirmed") == sent && page.counter("received") == sent })
 	queue := page.evaluate("queue.replace('/queue/', '')")
 	await(t, "every message is acknowledged", func() bool { return depthNow(c, queue) == 0 })
+}
+
+// Chromium cancels a WebSocket connection if the server requests a client certificate.
+func TestBrowserLogsInOverTLS(t *testing.T) {
+	longtest.Skip(t, "starts Chromium and a cluster")
+	page := startBrowser(t, "--ignore-certificate-errors")
+	dir := initCluster(t, "127.0.0.1", "127.0.0.2", "127.0.0.3")
+	users := filepath.Join(dir, "users.yaml")
+	added := baton(t, "a long password\n", "user", "add", "web", "--users", users, "--own-passcode", "--send", "browser.>", "--receive", "browser.>")
+	require.Zero(t, added.code, added.stderr)
+	operator, err := certs.Open(certs.FilesIn(filepath.Join(dir, "operator")), "", nil)
+	require.NoError(t, err)
+	c := launch(t, func(cfg *cluster.Config) {
+		cfg.Nodes, cfg.BrowserExample = 1, docs.BrowserExample
+		cfg.NodeArgs = []string{"--tls", filepath.Join(dir, "{node}"), "--users", users}
+		cfg.Admin = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: operator.NodeClientConfig("")})
+	})
+	page.call("Page.navigate", map[string]any{"url": c.BrowserExampleURL() + "?nodes=wss://" + c.StompAddresses()[0]})
+	await(t, "the page has loaded", func() bool { return page.counter("sent") > 0 })
+	page.evaluate("$('login').value = 'web'; $('passcode').value = 'a long password'; $('settings').requestSubmit()")
+	await(t, "the page receives messages", func() bool { return page.counter("received") > 0 })
 }
