@@ -30,7 +30,8 @@ func (c Config) settingsDigest() string {
 	return declared + fmt.Sprintf("sync-settings=%s destinations=%s resource-limits=%s slow-subscriber-policies=%s cron-time-zones=%s", c.Sync, digest(rules),
 		digest(l.Body, l.HeaderLine, l.Headers, l.Broker.Transactions, l.Broker.TransactionBytes, l.Broker.TransactionTimeout,
 			l.HeaderSize, l.Server.MaxProperties, l.Server.MaxPropertiesSize, l.Broker.Temporaries, l.Broker.Durables, l.Broker.Consumers, l.Broker.PrefetchMax, l.Broker.Prepared,
-			l.Server.MaxSubscriptions, c.StoreLimit, c.DedupWindow, c.DedupCount), digest(slow), cmp.Or(c.CronTimeZone, "UTC"))
+			l.Server.MaxSubscriptions, c.StoreLimit, c.DedupWindow, c.DedupCount), digest(slow), cmp.Or(c.CronTimeZone, "UTC")) +
+		" WebSocket-settings=" + digest(c.WebSocket, slices.Sorted(slices.Values(c.WebSocketOrigins)))
 }
 
 // unsetFields removes the policy fields that earlier versions lack, if they have their zero values.

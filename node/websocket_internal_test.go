@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"baton/node/admin/adminapi"
 )
 
 func TestOnlyBrowsersGetNoCertificateRequest(t *testing.T) {
@@ -21,4 +23,14 @@ func TestOnlyBrowsersGetNoCertificateRequest(t *testing.T) {
 	require.Equal(t, tls.NoClientCert, clientAuth("http/1.1", grease))
 	require.Equal(t, tls.RequestClientCert, clientAuth("http/1.1", tls.TLS_AES_128_GCM_SHA256))
 	require.Equal(t, tls.RequestClientCert, clientAuth("stomp", grease))
+}
+
+func TestDifferentWebSocketSettingsAreReported(t *testing.T) {
+	settings := func(enabled bool, origins ...string) string {
+		return Config{WebSocket: enabled, WebSocketOrigins: origins}.settingsDigest()
+	}
+	const a, b = "https://a.test", "https://b.test"
+	require.Equal(t, []string{"WebSocket settings"}, adminapi.DiffSettings(settings(true), settings(false)))
+	require.Equal(t, []string{"WebSocket settings"}, adminapi.DiffSettings(settings(true, a), settings(true, b)))
+	require.Empty(t, adminapi.DiffSettings(settings(true, a, b), settings(true, b, a)))
 }
