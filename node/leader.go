@@ -170,10 +170,10 @@ func (l *leadership) closeService() {
 	l.mu.broker, l.mu.server = nil, nil
 }
 
-// openService creates a broker, opens the client ports and returns the client server.
-func (l *leadership) openService() (*connector.Server, error) {
-	n, name := l.n, l.brokerName()
-	bc := broker.Config{
+// brokerConfig returns the configuration of a new broker with the given name.
+func (l *leadership) brokerConfig(name string) broker.Config {
+	n := l.n
+	return broker.Config{
 		Proposer: l, Index: storeindex.Adapter(n.store.Index), Messages: n.store,
 		IDPrefix: "ID-" + name + "-", Policies: n.cfg.destinationPolicies(), StoreBytes: n.cfg.StoreLimit, Limits: n.cfg.Limits.Broker, Logger: n.cfg.Logger,
 		CronZone:              n.cfg.CronTimeZone,
@@ -186,6 +186,11 @@ func (l *leadership) openService() (*connector.Server, error) {
 		Origin:   advisory.Origin{Name: n.cfg.BrokerName, ID: n.brokerID(), URL: "stomp://" + n.stompAddress()},
 		OnChange: func(c adminapi.AuditEntry) { n.audit.Add(c) },
 	}
+}
+
+// openService creates a broker, opens the client ports and returns the client server.
+func (l *leadership) openService() (*connector.Server, error) {
+	n, name := l.n, l.brokerName()
 	stomp, err := n.stompListener(l.ctx)
 	if err != nil {
 		return nil, err
@@ -204,6 +209,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 		}
 	}
 	var b *broker.Broker
+	bc := l.brokerConfig(name)
 	if err := n.applier.BuildSink(func() (index.Sink, error) {
 		var err error
 		b, err = broker.New(bc)

@@ -15,27 +15,8 @@ import (
 
 func (s *nodeSettings) addFlags(c *cobra.Command) {
 	f, cfg := c.Flags(), &s.cfg
-	parseRoutes := func(file []byte) (err error) {
-		cfg.Routes, err = route.Parse(file)
-		return err
-	}
 	cli.FlagSection(c, "Node flags", func() {
-		f.Var(&cli.ConfigFile{Sections: map[string]func([]byte) error{
-			"routes":                 parseRoutes,
-			"default-virtual-topics": parseRoutes,
-			"declare": func(file []byte) (err error) {
-				cfg.Declared, err = policy.ParseDeclared(file)
-				return err
-			},
-			"destinations": func(file []byte) error {
-				base, err := policy.Like(cfg.Like)
-				if err != nil {
-					return fmt.Errorf("like: %w", err)
-				}
-				cfg.Policies, err = policy.Parse(file, base)
-				return err
-			},
-		}}, "config", "YAML `file` with flags as keys, and with destination policies")
+		f.Var(&cli.ConfigFile{Sections: sectionParsers(cfg)}, "config", "YAML `file` with flags as keys, and with destination policies")
 		f.StringVar(&cfg.ID, "id", "", "node `ID`; unique in the cluster, and the same at every start (required)")
 		f.StringVar(&cfg.DataDir, "data-dir", "", "data `directory` of this node (required)")
 	})
@@ -94,4 +75,28 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 			`{"full":true}, {"hangs":true} or {"sync_delay_ms":200}; a new value of {"power_loss":"TEXT"} kills the node and discards unsynced writes`)
 	})
 	addParentFlag(c, &s.parentFD)
+}
+
+// sectionParsers returns the parsers of the configuration keys that have no flag.
+func sectionParsers(cfg *node.Config) map[string]func([]byte) error {
+	parseRoutes := func(file []byte) (err error) {
+		cfg.Routes, err = route.Parse(file)
+		return err
+	}
+	return map[string]func([]byte) error{
+		"routes":                 parseRoutes,
+		"default-virtual-topics": parseRoutes,
+		"declare": func(file []byte) (err error) {
+			cfg.Declared, err = policy.ParseDeclared(file)
+			return err
+		},
+		"destinations": func(file []byte) error {
+			base, err := policy.Like(cfg.Like)
+			if err != nil {
+				return fmt.Errorf("like: %w", err)
+			}
+			cfg.Policies, err = policy.Parse(file, base)
+			return err
+		},
+	}
 }
