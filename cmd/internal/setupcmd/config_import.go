@@ -1,6 +1,7 @@
 package setupcmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -89,7 +90,7 @@ func (p *configImport) run(cmd *cobra.Command) error {
 	err = cli.Print(cmd, map[string]any{
 		"directory": p.out, "files": paths, "items": r.Items, "warnings": r.Warnings,
 		"converted": r.Count(xmlimport.Converted), "not_needed": r.Count(xmlimport.NotNeeded), "unsupported": unsupported,
-	}, func(w io.Writer) error { return p.printSummary(w, r, paths) })
+	}, func(w io.Writer) error { return p.printSummary(w, result, paths) })
 	if err == nil && unsupported > 0 && !p.allowUnsupported {
 		return errors.New("some settings are unsupported, and the written configuration omits them; --allow-unsupported accepts this")
 	}
@@ -145,7 +146,8 @@ func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err e
 }
 
 // printSummary prints the unsupported items, the warnings and the next step.
-func (p *configImport) printSummary(w io.Writer, r xmlimport.Report, paths []string) error {
+func (p *configImport) printSummary(w io.Writer, result *xmlimport.Result, paths []string) error {
+	r := result.Report
 	fmt.Fprintf(w, "Imported %s: %s.\n", p.options.Path, r.Summary())
 	heading := "\nUnsupported:\n"
 	for _, item := range r.Items {
@@ -159,9 +161,21 @@ func (p *configImport) printSummary(w io.Writer, r xmlimport.Report, paths []str
 		fmt.Fprintf(w, "%s  %s:\n%s\n", heading, p.position(warning.File, warning.Line), indentParagraph(warning.Text))
 		heading = ""
 	}
-	_, err := fmt.Fprintf(w, "\nWrote %s.\nReview the report, and then create the cluster:\n\n  baton cluster init prod --from %s --nodes n1=HOST1,n2=HOST2,n3=HOST3\n",
-		strings.Join(paths, ", "), escape.ShellQuote(p.out))
+	_, err := fmt.Fprintf(w, "\nWrote:\n  %s\n\nRead the report, and then create the cluster:\n  %s\n", strings.Join(paths, "\n  "), p.nextCommand(result))
 	return err
+}
+
+// nextCommand returns the command that creates a cluster from the output.
+func (p *configImport) nextCommand(result *xmlimport.Result) string {
+	var nodes []string
+	for i := range cmp.Or(result.Replicas, 3) {
+		nodes = append(nodes, fmt.Sprintf("n%d=HOST%[1]d", i+1))
+	}
+	command := fmt.Sprintf("baton cluster init prod --from %s --nodes %s", escape.ShellQuote(p.out), strings.Join(nodes, ","))
+	if !result.HasZooKeeper {
+		command += " --zk ZK1,ZK2,ZK3"
+	}
+	return command
 }
 
 // position formats a line number. It includes the file name for files that activemq.xml imports.

@@ -184,6 +184,18 @@ func (n *node) valueNode() *node {
 	return cmp.Or(n.attribute("value"), n.child(Element, "value").child(Text, ""), n.child(Text, ""))
 }
 
+// values returns the nodes that hold the values of a property, which may be a list.
+func (n *node) values() (list []*node) {
+	if n != nil {
+		for v := range n.all() {
+			if v.kind != Element && (v == n || v.parent.valueNode() == v) {
+				list = append(list, v)
+			}
+		}
+	}
+	return list
+}
+
 var encryptedValue = regexp.MustCompile(`\bENC\(.*\)`)
 
 // text returns the value of a property, without surrounding spaces. ok is false if the property is

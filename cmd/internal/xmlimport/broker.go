@@ -1,19 +1,107 @@
 package xmlimport
 
 var catalog = []Section{
-	{"Broker", []Entry{
-		converted("broker", "Becomes the configuration of a cluster, with `like: activemq`.").with(
-			containers("plugins"),
-			notNeeded("brokerName brokerId useLocalHostBrokerName", "Baton identifies a cluster by its ZooKeeper path, and a node by its ID."),
-			unsupported("useMirroredQueues", "Baton has no mirrored queues.").unless("false"),
-		),
-	}},
+	{"Broker", brokerBeans},
+	{"Message stores", storeBeans},
+	{"Connectors", connectorBeans},
+	{"Destination policies", policyBeans},
+	{"Virtual and declared destinations", routeBeans},
+	{"Plugins", pluginBeans},
 	securitySection,
+	{"Spring and other beans", springBeans},
 }
 
 // convertBroker converts the selected broker.
 func (c *converter) convertBroker() {
 	c.broker.convert("like: activemq")
 	c.output.config.set("like", "activemq")
-	c.broker.property("plugins").beans()
+	c.convertStore()
+	c.convertConnectors()
+	c.convertUsage()
+	c.convertDeclared()
+	c.convertRoutes()
+	c.convertPolicies()
+}
+
+// Explanations that several entries share.
+const (
+	tuningOnly   = "Tunes ActiveMQ's implementation. Clients do not depend on it."
+	noNetworks   = "Baton has no networks of brokers. Connect all clients to one cluster, or move the messages of a queue with baton queue forward."
+	networksOnly = "Applies only to networks of brokers."
+)
+
+var brokerBeans = []Entry{
+	converted("broker brokerService", "Becomes the configuration of a cluster, with like: activemq.").with(
+		containers("persistenceAdapter persistenceFactory tempDataStore jobSchedulerStore ioExceptionHandler transportConnectors networkConnectors "+
+			"proxyConnectors jmsBridgeConnectors sslContext destinationPolicy destinationInterceptors destinations plugins systemUsage "+
+			"managementContext shutdownHooks services taskRunnerFactory persistenceTaskRunnerFactory"),
+		converted("useVirtualTopics", "false becomes default-virtual-topics: false."),
+		converted("schedulePeriodForDestinationPurge", "Enables the inactive-timeout of the policy entries that set gcInactiveDestinations."),
+		converted("offlineDurableSubscriberTimeout", "offline-timeout of all topics."),
+		converted("transportConnectorURIs", "Treated like transportConnector elements."),
+		notNeeded("brokerName brokerId useLocalHostBrokerName brokerObjectName", "Baton identifies a cluster by its ZooKeeper path, and a node by its ID."),
+		notNeeded("dataDirectory dataDirectoryFile tmpDataDirectory schedulerDirectory schedulerDirectoryFile", ownDirectory),
+		notNeeded("persistent", "Baton always stores and replicates persistent messages."),
+		notNeeded("schedulerSupport", "Baton's scheduler is always enabled."),
+		notNeeded("advisorySupport anonymousProducerAdvisorySupport", "Baton always offers advisories for destinations. See the JMS reference for the list."),
+		notNeeded("useJmx enableStatistics populateUserNameInMBeans mbeanInvocationTimeout", noJMX),
+		notNeeded("start startAsync useShutdownHook useLoggingForShutdownErrors systemExitOnShutdown systemExitOnShutdownExitCode restartAllowed destroyApplicationContextOn*",
+			"A service manager starts and restarts a Baton node. baton deploy writes the files for it."),
+		notNeeded("waitForSlave waitForSlaveTimeout passiveSlave shutdownOnMasterFailure shutdownOnSlaveFailure masterConnectorURI", "Baton's nodes replicate the messages and elect a leader."),
+		notNeeded("offlineDurableSubscriberTaskSchedule maxPurgedDestinationsPerSweep", "Baton checks the timeouts of destinations and subscriptions continuously."),
+		notNeeded("networkConnectorStartAsync monitorConnectionSplits useVirtualDestSubs useVirtualDestSubsOnCreation", networksOnly),
+		notNeeded("useAuthenticatedPrincipalForJMSXUserID", "Has no effect without populateJMSXUserID."),
+		notNeeded("dedicatedTaskRunner taskRunnerPriority persistenceThreadPriority cacheTempDestinations timeBeforePurgeTempDestinations keepDurableSubsActive "+
+			"enableMessageExpirationOnActiveDurableSubs splitSystemUsageForProducersConsumers producerSystemUsagePortion consumerSystemUsagePortion "+
+			"producerSystemUsage consumerSystemUsage adjustUsageLimits schedulePeriodForDiskUsageCheck diskUsageCheckRegrowThreshold storeOpenWireVersion "+
+			"rollbackOnlyOnAsyncException maxSchedulerRepeatAllowed supportFailOver vmConnectorURI", tuningOnly),
+		unsupported("populateJMSXUserID", "Baton does not set JMSXUserID. If consumers need the sender, give each sender its own destination and restrict it with permissions.").unless("false"),
+		unsupported("deleteAllMessagesOnStartup", "Baton never deletes messages at startup. Use baton queue purge.").unless("false"),
+		unsupported("useMirroredQueues useTempMirroredQueues", noMirrors).unless("false"),
+		unsupported("rejectDurableConsumers", "Baton always accepts durable subscriptions. Remove unused ones with offline-timeout.").unless("false"),
+		unsupported("allowTempAutoCreationOnSend", "Baton never creates a temporary destination for a send. Use a regular queue for replies that must outlive a connection.").unless("false"),
+		unsupported("maxUncommittedCount", "Baton limits a transaction by size. Set max-transaction-size.").unless("0"),
+		unsupported("messageAuthorizationPolicy", noMessagePolicy),
+		unsupported("networkConnectorURIs", noNetworks),
+	),
+	converted("systemUsage", "See its properties.").with(
+		containers("memoryUsage storeUsage tempUsage jobSchedulerUsage"),
+		converted("sendFailIfNoSpace sendFailIfNoSpaceAfterTimeout", "slow-subscriber.timeout of all topics."),
+		notNeeded("name checkLimitsLogLevel", tuningOnly),
+	),
+	converted("storeUsage", "See its properties.").with(
+		converted("limit", "store-limit"),
+		unsupported("percentLimit total", "Baton's limit is a size. Set store-limit.").unless("0"),
+		notNeeded("name store percentUsageMinDelta pollingTime", tuningOnly),
+	),
+	notNeeded("memoryUsage tempUsage jobSchedulerUsage", "Baton keeps queues and schedules on disk, and sizes its memory limits for the machine.").with(
+		notNeeded("limit percentOfJvmHeap percentLimit total name store percentUsageMinDelta pollingTime usagePortion", "Baton has separate limits, such as topic-memory."),
+	),
+	notNeeded("managementContext", noJMX).with(
+		notNeeded("createConnector createMBeanServer useMBeanServer findTigerMbeanServer connectorHost connectorPort connectorPath rmiServerPort jmxDomainName "+
+			"environment allowRemoteAddressInMBeanNames suppressMBean brokerName MBeanServer", "Configures JMX."),
+	),
+	notNeeded("*IOExceptionHandler", "A Baton leader with a failed disk steps down, and another node takes over."),
+	notNeeded("taskRunnerFactory pListStoreImpl", tuningOnly),
+	unsupported("commandAgent", "Baton accepts no administrative commands as messages. Use the baton commands or the HTTP API."),
+}
+
+const (
+	ownDirectory    = "Baton needs its own data directory, which baton cluster init sets with --data-dir. Move the stored messages with baton queue migrate."
+	noJMX           = "Baton has no JMX connector. Its admin port serves Jolokia, the XML pages and Prometheus metrics."
+	noMessagePolicy = "Baton cannot run Java classes, and grants permissions per destination. Send restricted messages to separate destinations."
+)
+
+var springBeans = []Entry{
+	converted("beans", "Contains the configuration. A Spring profile is unsupported."),
+	converted("import", "The file is imported too. A file whose name starts with jetty configures the web console, and is not needed."),
+	converted("*PlaceholderConfigurer property-placeholder", "Defines placeholders."),
+	notNeeded("description", "Documentation."),
+	notNeeded("springContextHook", "Stops the Java process together with the broker."),
+	notNeeded("*LogQuery", "Shows ActiveMQ's log in the hawtio console. Use baton node logs."),
+	notNeeded("*DataSource *DataSource[FI]* *.HikariConfig", "Baton needs no database. Its nodes replicate the messages."),
+	notNeeded("org.jasypt.*", "Decrypts ENC(...) values. The report lists each encrypted value that Baton needs."),
+	notNeeded("*ConnectionFactory connectionFactory", "Configures a JMS client inside ActiveMQ's process."),
+	notNeeded("jetty org.eclipse.jetty.*", "Configures the web console. Use baton attach."),
+	unsupported("camelContext routeContext *.ActiveMQComponent activeMQComponent *.JmsComponent", "Baton does not embed Camel. Run the routes in a separate process, and connect it to Baton over OpenWire."),
 }

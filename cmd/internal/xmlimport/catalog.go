@@ -72,14 +72,16 @@ func findEntry(entries []Entry, name string) *Entry {
 
 // catalogEntry returns the description of a node, or nil.
 func (n *node) catalogEntry() *Entry {
-	switch n.role {
-	case roleBean:
+	switch {
+	case n.kind == Option:
+		return findEntry(connectorOptions, optionPrefix.ReplaceAllString(n.name, ""))
+	case n.role == roleBean:
 		for _, section := range catalog {
 			if e := findEntry(section.Beans, n.beanType()); e != nil {
 				return e
 			}
 		}
-	case roleProperty:
+	case n.role == roleProperty:
 		if bean := n.parent.catalogEntry(); bean != nil {
 			return findEntry(bean.Properties, n.propertyName())
 		}

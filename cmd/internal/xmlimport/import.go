@@ -43,6 +43,10 @@ type Options struct {
 type Result struct {
 	Files  []File // including the report as text
 	Report Report
+	// Replicas is the imported cluster size, or 0. HasZooKeeper is true if the configuration names
+	// ZooKeeper servers.
+	Replicas     int
+	HasZooKeeper bool
 }
 
 // converter holds the state of one import.
@@ -75,7 +79,8 @@ func Import(o Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Result{Files: files, Report: report}, nil
+	replicas, _ := c.output.config.get("replicas").(int64)
+	return &Result{Files: files, Report: report, Replicas: int(replicas), HasZooKeeper: c.output.config.get("zk") != nil}, nil
 }
 
 // selectBroker sets c.broker, and gives the other brokers a status.

@@ -115,6 +115,9 @@ func (n *node) unsupported(format string, args ...any) {
 	n.setStatus(Unsupported, true, format, args...)
 }
 
+// isUsable reports whether the node is missing or has not been reported as unsupported.
+func (n *node) isUsable() bool { return n == nil || n.status != Unsupported }
+
 // setStatus sets the status, unless the node is nil or already unsupported.
 func (n *node) setStatus(status Status, coversAll bool, format string, args ...any) {
 	if n != nil && n.status != Unsupported {

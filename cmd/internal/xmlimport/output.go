@@ -2,7 +2,9 @@ package xmlimport
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
@@ -62,6 +64,29 @@ func (m *mapping) set(key string, value any) {
 		return
 	}
 	*m = append(*m, pair{key, value})
+}
+
+// get returns the value of a key, or nil.
+func (m mapping) get(key string) any {
+	if i := slices.IndexFunc(m, func(p pair) bool { return p.key == key }); i >= 0 {
+		return m[i].value
+	}
+	return nil
+}
+
+var lineReference = regexp.MustCompile(`^line \d+: | \(line \d+\)`)
+
+// checkSection passes a part of the configuration to one of Baton's parsers. The error has no line
+// numbers, because the operator never sees this text.
+func checkSection(section mapping, parse func(text []byte) error) error {
+	text, err := yaml.Marshal(section)
+	if err == nil {
+		err = parse(text)
+	}
+	if err != nil {
+		return errors.New(lineReference.ReplaceAllString(err.Error(), ""))
+	}
+	return nil
 }
 
 // MarshalYAML implements [yaml.Marshaler].

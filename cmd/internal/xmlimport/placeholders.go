@@ -133,10 +133,7 @@ var configurerOptions = regexp.MustCompile(`^(ignore.*|order|searchSystemEnviron
 // only an error if a placeholder remains unresolved.
 func (c *converter) loadLocations(p *node, encoding properties.Encoding, values map[string]string) error {
 	var read []string
-	for n := range p.all() {
-		if n.kind == Element || n != p && n.parent.valueNode() != n {
-			continue
-		}
+	for _, n := range p.values() {
 		locations, err := c.placeholders.expand(n.value)
 		if err != nil {
 			continue // resolvePlaceholders reports the error

@@ -1,0 +1,331 @@
+package xmlimport
+
+import (
+	"cmp"
+	"math"
+	"net"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"baton/node/broker"
+	"baton/node/resolver"
+	"baton/store/bytesize"
+)
+
+// Baton's client ports, as named in the key "plain".
+const (
+	portOpenwire = "openwire"
+	portStomp    = "stomp"
+)
+
+// defaultPorts holds the default numbers of Baton's ports.
+var defaultPorts = map[string]int{portOpenwire: 61616, portStomp: 61613, "replication": 61619, "admin": 61611}
+
+// unlimitedConnections is the share of max-connections for a connector that has no limit. It is
+// Baton's default for that key.
+const unlimitedConnections = 10_000
+
+// transports maps the supported URI schemes, without "+nio" and "+ssl", to Baton's ports.
+var transports = map[string]string{
+	"tcp": portOpenwire, "nio": portOpenwire, "ssl": portOpenwire, "auto": portOpenwire,
+	"stomp": portStomp, "ws": portStomp, "wss": portStomp,
+}
+
+var connectorSchemes = []Entry{
+	converted("tcp nio ssl nio+ssl", "listen-openwire. A connector without TLS adds openwire to plain."),
+	converted("stomp stomp+nio stomp+ssl stomp+nio+ssl", "listen-stomp. A connector without TLS adds stomp to plain."),
+	converted("auto auto+nio auto+ssl auto+nio+ssl", "listen-openwire. STOMP clients must use the STOMP port."),
+	converted("ws wss", "websocket: true. Baton serves WebSocket on the STOMP port."),
+	unsupported("amqp*", "Baton does not support AMQP. Remove the connector if no client uses it. Otherwise move these clients to OpenWire or STOMP."),
+	unsupported("mqtt*", "Baton does not support MQTT. Remove the connector if no client uses it. Otherwise move these clients to STOMP."),
+	unsupported("http https", "Baton does not tunnel OpenWire over HTTP. Connect these clients with tcp:// or ssl://, or use STOMP over WebSocket."),
+	unsupported("vm", "Baton does not run inside a Java process. Connect these clients with tcp:// or ssl://."),
+	unsupported("*", "Baton does not support this transport. Connect these clients with OpenWire or STOMP over TCP."),
+}
+
+// connectorOptions describes the options of a connector URI, without the prefixes in optionPrefix.
+var connectorOptions = []Entry{
+	converted("maximumConnections", "max-connections is the sum for all connectors."),
+	converted("maxFrameSize maxDataLength", "max-body is the largest value of all connectors. More than 100 MiB is unsupported."),
+	notNeeded("maxInactivityDuration maxInactivityDurationInitalDelay useInactivityMonitor useKeepAlive keepAlive defaultHeartBeat hbGracePeriodMultiplier websocket.maxIdleTime",
+		"Baton negotiates heartbeats with each client."),
+	notNeeded("connectionTimeout connectAttemptTimeout connectionAttemptTimeout soTimeout soWriteTimeout", "Baton has connect-timeout and write-timeout, which default to 30 seconds."),
+	notNeeded("enabledProtocols enabledCipherSuites verifyHostName", "Baton accepts TLS 1.2 and 1.3 with secure cipher suites."),
+	notNeeded("wantClientAuth", "Baton accepts either a client certificate or a login."),
+	notNeeded("trace logWriterName startLogging dynamicManagement jmxPort", "Use log-level: debug and baton trace."),
+	notNeeded("protocols", "Baton has one port for OpenWire and one for STOMP."),
+	notNeeded("backlog socketBufferSize ioBufferSize tcpNoDelay tcpNoDelayEnabled soLinger closeAsync daemon threadName stackSize useQueueForAccept reuseAddress "+
+		"cacheEnabled cacheSize tightEncodingEnabled sizePrefixDisabled stackTraceEnabled maxFrameSizeEnabled minmumWireFormatVersion version includePlatformDetails "+
+		"maxConnectionThreadPoolSize protocolDetectionTimeOut trafficClass diffServ typeOfService websocket.max*Size websocket.bufferSize", tuningOnly),
+	unsupported("needClientAuth", "Baton cannot require a certificate on one connector: it also accepts the logins in users.yaml. Remove any anonymous user from that file, "+
+		"and issue a certificate for each client with baton cert issue.").unless("false"),
+	unsupported("allowLinkStealing", noLinkStealing).unless("false"),
+}
+
+// optionPrefix matches the prefixes that select the Java object which receives an option.
+var optionPrefix = regexp.MustCompile(`^(transport|auto|wireFormat(\.(default|stomp))?)\.`)
+
+const noLinkStealing = "Baton rejects a client ID that is in use. Give each client its own ID."
+
+var connectorBeans = []Entry{
+	converted("transportConnector", "Depends on the URI scheme.").with(
+		converted("uri", "See the tables of URI schemes and options."),
+		converted("maximumConsumersAllowedPerConnection", "max-subscriptions is the largest value of all connectors."),
+		notNeeded("name", "Baton names its ports by protocol."),
+		notNeeded("updateClusterClients updateClusterClientsOnRemove rebalanceClusterClients updateClusterFilter publishedAddressPolicy", "Only the leader accepts clients. List all nodes in each client's failover URI."),
+		notNeeded("enableStatusMonitor disableAsyncDispatch auditNetworkProducers warnOnRemoteClose displayStackTrace taskRunnerFactory autoStart", tuningOnly),
+		unsupported("discoveryUri discoveryAgent", "Baton does not announce itself by multicast. List all nodes in each client's failover URI."),
+		unsupported("maximumProducersAllowedPerConnection", "Baton does not limit the producers of a connection. Remove the attribute."),
+		unsupported("allowLinkStealing", noLinkStealing).unless("false"),
+		unsupported("messageAuthorizationPolicy", noMessagePolicy),
+	),
+	notNeeded("sslContext", "Baton uses PEM files instead of Java key stores, and baton cluster init issues them. To keep the present CA, export it with "+
+		`"keytool -importkeystore -srckeystore STORE -destkeystore ca.p12 -deststoretype PKCS12" and "openssl pkcs12 -in ca.p12 -nodes -out ca.pem". `+
+		"Then pass its certificate and key to baton cluster init with --ca-cert and --ca-key.").with(
+		notNeeded("keyStore keyStore[APKT]* trustStore trustStore[APT]* secureRandomAlgorithm protocol provider", "Describes a Java key store."),
+		unsupported("crlPath", "Baton does not read revocation lists. Revoke certificates with baton cert revoke."),
+	),
+	unsupported("networkConnector multicastNetworkConnector ldapNetworkConnector", noNetworks),
+	unsupported("jmsQueueConnector jmsTopicConnector", "Baton has no JMS bridge. Run the bridge in a separate process, or use baton queue forward."),
+	unsupported("proxyConnector", "Baton does not proxy connections. Use a TCP proxy such as HAProxy."),
+}
+
+// A connector is a transport connector that Baton can replace.
+type connector struct {
+	bean, uri *node
+	scheme    string
+	host      string
+	number    int // port number; 0 lets the operating system choose
+}
+
+func (t connector) transport() string {
+	return strings.TrimSuffix(strings.TrimSuffix(t.scheme, "+ssl"), "+nio")
+}
+func (t connector) isWebSocket() bool { return strings.HasPrefix(t.scheme, "ws") }
+func (t connector) isSecure() bool    { return strings.HasSuffix(t.scheme, "ssl") || t.scheme == "wss" }
+func (t connector) isLocal() bool     { return t.host == "localhost" || net.ParseIP(t.host).IsLoopback() }
+
+// serves reports whether the connector accepts the protocol of one of Baton's ports.
+func (t connector) serves(port string) bool {
+	return transports[t.transport()] == port || t.transport() == "auto"
+}
+
+// option returns the last URI option that has one of the given names, or nil.
+func (t connector) option(names ...string) *node {
+	for _, n := range slices.Backward(t.uri.children) {
+		if n.kind == Option && slices.Contains(names, optionPrefix.ReplaceAllString(n.name, "")) {
+			return n
+		}
+	}
+	return nil
+}
+
+// convertConnectors maps the transport connectors to Baton's two client ports.
+func (c *converter) convertConnectors() {
+	list := c.parseConnectors()
+	used := map[int]bool{defaultPorts["replication"]: true, defaultPorts["admin"]: true}
+	var plain []string
+	for _, port := range []string{portOpenwire, portStomp} {
+		if c.convertPort(port, slices.DeleteFunc(slices.Clone(list), func(t connector) bool { return !t.serves(port) }), used) {
+			plain = append(plain, port)
+		}
+	}
+	if plain != nil {
+		c.output.config.set("plain", plain)
+	}
+	list = slices.DeleteFunc(list, func(t connector) bool { return t.bean.status == Unsupported })
+	if i := slices.IndexFunc(list, connector.isWebSocket); i >= 0 {
+		c.output.config.set("websocket", true)
+		c.output.config.set("websocket-origins", "*")
+		c.warn(list[i].bean, "As in ActiveMQ, every web page may connect with WebSocket. List your own sites in websocket-origins. Baton supports only STOMP over WebSocket, not MQTT.")
+	}
+	if i := slices.IndexFunc(list, connector.isSecure); i >= 0 {
+		c.warn(list[i].bean, "baton cluster init issues new certificates. TLS clients must trust its ca.crt, unless you pass a CA that they already trust with --ca-cert and --ca-key.")
+	}
+	c.convertConnectionLimit(list)
+	c.convertFrameLimit(list)
+	c.convertConsumerLimit(list)
+}
+
+// parseConnectors returns the supported connectors, and reports the others.
+func (c *converter) parseConnectors() (list []connector) {
+	add := func(bean, uri *node) {
+		if t, ok := parseConnector(bean, uri); ok {
+			list = append(list, t)
+		}
+	}
+	for _, b := range c.broker.property("transportConnectors").beans() {
+		if b.beanType() == "transportConnector" && b.status == "" {
+			b.convert("See its URI.")
+			add(b, b.property("uri"))
+		}
+	}
+	uris := c.broker.property("transportConnectorURIs")
+	for _, value := range uris.values() {
+		add(value, value)
+		uris.convert("See its URIs.")
+	}
+	return list
+}
+
+// parseConnector parses the URI of a connector, and adds a node for each of its options.
+func parseConnector(bean, uri *node) (t connector, ok bool) {
+	text, ok := uri.text()
+	address, query, _ := strings.Cut(text, "?")
+	scheme, _, _ := strings.Cut(address, ":")
+	t = connector{bean: bean, uri: uri, scheme: strings.ToLower(scheme)}
+	for option := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' }) {
+		name, value, _ := strings.Cut(option, "=")
+		uri.add(&node{kind: Option, name: strings.TrimSpace(name), value: value, line: uri.line})
+	}
+	entry := findEntry(connectorSchemes, url.PathEscape(t.scheme))
+	u, err := url.Parse(address)
+	if err == nil {
+		t.host = cmp.Or(u.Hostname(), "0.0.0.0")
+		t.number, err = strconv.Atoi(u.Port())
+	}
+	switch {
+	case !ok:
+		bean.unsupported("The connector has no usable uri. Set listen-openwire or listen-stomp in %s.", ConfigName)
+	case entry.Status == Unsupported:
+		bean.unsupported("%s", entry.Explanation)
+	case err != nil || t.number > math.MaxUint16 || net.ParseIP(t.host) == nil && resolver.CheckHost(t.host) != nil:
+		bean.unsupported("The uri has no valid host and port. Use a value such as tcp://0.0.0.0:61616.")
+	default:
+		return t, true
+	}
+	return t, false
+}
+
+// convertPort sets the address of one of Baton's ports, and reports whether it must accept
+// plaintext. list holds the connectors whose clients move to that port. used holds the port numbers
+// that are taken.
+func (c *converter) convertPort(port string, list []connector, used map[int]bool) (plain bool) {
+	if len(list) == 0 {
+		return false
+	}
+	// Prefer a connector that is reachable from the network, and then one for this protocol alone.
+	rank := func(t connector) (n int) {
+		for _, worse := range []bool{t.isLocal(), transports[t.transport()] != port, t.isWebSocket()} {
+			if n *= 2; worse {
+				n++
+			}
+		}
+		return n
+	}
+	first := slices.MinFunc(list, func(a, b connector) int { return rank(a) - rank(b) })
+	number := first.number
+	if number == 0 || used[number] || port == portOpenwire && number == defaultPorts[portStomp] {
+		for number = defaultPorts[port]; used[number]; {
+			number++
+		}
+	}
+	used[number] = true
+	address := net.JoinHostPort(first.host, strconv.Itoa(number))
+	c.output.config.set("listen-"+port, address)
+	if first.isLocal() {
+		c.warn(first.bean, "This connector accepts only local clients. baton cluster init opens the port on the address of each node, because clients must reach every node.")
+	}
+	plain = slices.ContainsFunc(list, func(t connector) bool { return !t.isSecure() && t.isLocal() == first.isLocal() })
+	for _, t := range list {
+		c.reportConnector(t, port, address, number, plain)
+	}
+	return plain
+}
+
+// reportConnector describes where the clients of a connector connect to Baton.
+func (c *converter) reportConnector(t connector, port, address string, number int, plain bool) {
+	protocol := map[string]string{portOpenwire: "OpenWire", portStomp: "STOMP"}[port]
+	switch {
+	case !t.isSecure() && !plain:
+		t.bean.unsupported("Baton has one %s port, so it cannot accept plaintext from local clients only. Connect these clients to port %d with TLS.", protocol, number)
+		return
+	case transports[t.transport()] != port:
+		c.warn(t.bean, "Baton does not detect the protocol. STOMP clients of this connector must use port %d. AMQP and MQTT are not supported.", number)
+		return
+	case t.number != number && t.isWebSocket():
+		c.warn(t.bean, "Baton serves WebSocket on its STOMP port. Clients of port %d must use port %d.", t.number, number)
+	case t.number != number:
+		c.warn(t.bean, "Baton has one %s port, for both TLS and plaintext. Clients of port %d must use port %d.", protocol, t.number, number)
+	}
+	settings := "listen-" + port + ": " + address
+	if t.isWebSocket() {
+		settings = "websocket: true, served on the STOMP port (" + settings + ")"
+	}
+	if !t.isSecure() {
+		settings += ", with " + port + " in plain"
+	}
+	t.bean.convert("%s", settings)
+	t.uri.convert("%s", settings)
+}
+
+// convertConnectionLimit sets max-connections, which applies to all ports together.
+func (c *converter) convertConnectionLimit(list []connector) {
+	var sum int64
+	for _, t := range list {
+		n := t.option("maximumConnections").intOr(0)
+		if n <= 0 || n >= math.MaxInt32 {
+			n = unlimitedConnections
+		}
+		sum = min(sum+n, math.MaxInt32)
+	}
+	for _, t := range list {
+		if p := t.option("maximumConnections"); p != nil && p.status != Unsupported {
+			c.output.config.set("max-connections", sum)
+			p.convert("max-connections: %d, the sum for all connectors. A connector without a limit counts as %d.", sum, unlimitedConnections)
+		}
+	}
+}
+
+// convertFrameLimit sets max-body, which applies to all ports.
+func (c *converter) convertFrameLimit(list []connector) {
+	var largest int64
+	var options []*node
+	for _, t := range list {
+		size := int64(broker.BodyMax)
+		for _, p := range []*node{t.option("maxFrameSize"), t.option("maxDataLength")} {
+			n, ok := parseSize(p.textOr("0"))
+			switch {
+			case !ok:
+				p.unsupported("The value is not a number of bytes. Correct it.")
+			case n > broker.BodyMax:
+				p.unsupported("Baton accepts messages of at most %s. Split larger messages, or send a reference to external storage.", bytesize.Format(broker.BodyMax))
+			case n > 0:
+				size = min(size, n)
+			}
+			options = append(options, p)
+		}
+		largest = max(largest, size)
+	}
+	for _, p := range options {
+		switch size, _ := parseSize(p.rawText()); {
+		case p == nil:
+		case largest < broker.BodyMax:
+			c.setKey(p, "max-body", bytesize.Format(largest))
+		case size < broker.BodyMax:
+			p.notNeeded("max-body applies to all ports, and another connector accepts larger messages.")
+			c.warn(p, "Baton has one size limit for all ports, so it accepts larger messages than this connector. Set max-body to lower the limit.")
+		default: // an explicit max-body of this size would prevent the start of a node with little memory
+			p.convert("With like: activemq, max-body defaults to %s, or less on a node with little memory.", bytesize.Format(broker.BodyMax))
+		}
+	}
+}
+
+// convertConsumerLimit sets max-subscriptions, which applies to all ports.
+func (c *converter) convertConsumerLimit(list []connector) {
+	const name = "maximumConsumersAllowedPerConnection"
+	var largest int64
+	for _, t := range list {
+		largest = max(largest, t.bean.property(name).intOr(math.MaxInt32))
+	}
+	for _, t := range list {
+		if p := t.bean.property(name); largest > 0 && largest < math.MaxInt32 {
+			c.setKey(p, "max-subscriptions", largest)
+		} else {
+			p.unsupported("max-subscriptions applies to all ports, and another connector has no limit. Set it in %s if all clients can observe it.", ConfigName)
+		}
+	}
+}

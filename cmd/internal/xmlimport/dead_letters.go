@@ -1,0 +1,84 @@
+package xmlimport
+
+import (
+	"baton/node/broker/destination"
+)
+
+// sharedDeadLetterQueue is the default dead-letter queue of ActiveMQ, and of like: activemq.
+const sharedDeadLetterQueue = "ActiveMQ.DLQ"
+
+// parseDeadLetterStrategy returns the dead-letter section of a rule for one kind of destination.
+func parseDeadLetterStrategy(strategies *node, kind destination.Kind) (section mapping) {
+	list := strategies.beans()
+	if len(list) == 0 {
+		return nil
+	}
+	b, queue := list[0], ""
+	switch b.beanType() {
+	case "discarding":
+		b.convert("dead-letter.discard: true")
+		ignore("All dead letters are discarded.", b.property("processExpired"), b.property("processNonPersistent"), b.property("expiration"), b.property("enableAudit"))
+		return mapping{{"discard", true}}
+	case "individualDeadLetterStrategy":
+		queue = parseIndividualQueue(b, kind)
+	case "sharedDeadLetterStrategy":
+		queue = parseSharedQueue(b.property("deadLetterQueue"))
+	default:
+		return nil
+	}
+	if queue != sharedDeadLetterQueue {
+		section.set("queue", queue)
+		if err := checkRule(kind, mapping{{"dead-letter", section}}); err != nil {
+			b.unsupported("Dead letters go to %s, because Baton rejects this queue: %v.", sharedDeadLetterQueue, err)
+			return nil
+		}
+	}
+	if explanation := "dead-letter.queue: " + queue; b.status == Converted && b.explanation != explanation {
+		b.convert("%s for topics; %s", explanation, b.explanation)
+	} else {
+		b.convert("%s", explanation)
+	}
+	expired, nonPersistent, expiration := b.property("processExpired"), b.property("processNonPersistent"), b.property("expiration")
+	setRuleKey(expired, &section, "dead-letter.", "expired", expired.boolOr(true))
+	setRuleKey(nonPersistent, &section, "dead-letter.", "non-persistent", nonPersistent.boolOr(false))
+	if d := expiration.millisOr(0); d > 0 {
+		setRuleKey(expiration, &section, "dead-letter.", "expiry", formatDuration(d))
+	}
+	ignore("Dead letters do not expire, which is Baton's default.", expiration)
+	return section
+}
+
+// parseIndividualQueue returns the template for the names of individual dead-letter queues.
+func parseIndividualQueue(b *node, kind destination.Kind) string {
+	queue := []*node{b.property("queuePrefix"), b.property("queueSuffix"), b.property("useQueueForQueueMessages")}
+	topic := []*node{b.property("topicPrefix"), b.property("topicSuffix"), b.property("useQueueForTopicMessages"), b.property("destinationPerDurableSubscriber")}
+	own, other, defaultPrefix, source := queue, topic, "ActiveMQ.DLQ.Queue.", "{name}"
+	if kind == destination.Topic {
+		own, other, defaultPrefix = topic, queue, "ActiveMQ.DLQ.Topic."
+		if b.property("destinationPerDurableSubscriber").boolOr(false) {
+			source += ".{subscription}"
+		}
+	}
+	prefix, suffix, useQueue := own[0], own[1], own[2]
+	template := prefix.textOr(defaultPrefix) + source + suffix.textOr("")
+	if !useQueue.boolOr(true) {
+		useQueue.unsupported("Baton never sends dead letters to a topic. They go to the queue %s, so consume them from there.", template)
+	}
+	for _, p := range own {
+		p.convert("dead-letter.queue: %s", template)
+	}
+	ignore("Applies to the other kind of destination.", other...)
+	return template
+}
+
+// parseSharedQueue returns the queue that the property deadLetterQueue names.
+func parseSharedQueue(p *node) string {
+	list := p.destinations(destination.Queue)
+	if len(list) == 1 && list[0].Kind == destination.Queue {
+		return list[0].Name
+	}
+	if list != nil {
+		p.unsupported("Baton sends dead letters to a single queue, so they go to %s. Name one queue.", sharedDeadLetterQueue)
+	}
+	return sharedDeadLetterQueue
+}

@@ -1,0 +1,202 @@
+package xmlimport
+
+import (
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"baton/node/broker/destination"
+)
+
+var pluginBeans = []Entry{
+	converted("redeliveryPlugin", "redelivery, with nack: redeliver. It applies to STOMP clients; JMS clients use their own RedeliveryPolicy.").with(
+		containers("redeliveryPolicyMap"),
+		unsupported("sendToDlqIfMaxRetriesExceeded fallbackToDeadLetter", "Baton keeps these messages in the dead-letter queue. To drop all dead letters of a destination, set dead-letter.discard.").unless("true"),
+	),
+	converted("redeliveryPolicyMap", "Combined with the rules of the policy map.").with(containers("redeliveryPolicyEntries defaultEntry")),
+	converted("redeliveryPolicy", "The redelivery section of a rule.").with(
+		converted("queue topic destination", "match"),
+		converted("maximumRedeliveries", "redelivery.max"),
+		converted("initialRedeliveryDelay", "redelivery.delay"),
+		converted("redeliveryDelay useExponentialBackOff backOffMultiplier maximumRedeliveryDelay", "redelivery.multiplier and redelivery.max-delay"),
+		notNeeded("useCollisionAvoidance collisionAvoidancePercent preDispatchCheck", "Baton uses the exact delays."),
+	),
+	converted("timeStampingBrokerPlugin", "expiry of all destinations except dead-letter queues. Baton does not change timestamps.").with(
+		converted("zeroExpirationOverride", "expiry.default"),
+		converted("ttlCeiling", "expiry.max. It is unsupported without zeroExpirationOverride."),
+		notNeeded("futureOnly", "Baton does not change timestamps."),
+		notNeeded("processNetworkMessages", networksOnly),
+	),
+	converted("discardingDLQBrokerPlugin", "dead-letter.discard").with(
+		converted("dropAll dropOnly", "The destinations that discard dead letters. In dropOnly, only names and the suffix \\..* are supported."),
+		notNeeded("dropTemporaryQueues dropTemporaryTopics", "Baton never dead-letters the messages of a temporary destination."),
+		notNeeded("reportInterval", "Baton logs discarded messages itself."),
+	),
+	notNeeded("loggingBrokerPlugin", "Only writes to ActiveMQ's log. Use baton trace, baton client list and the audit log."),
+	notNeeded("connectionDotFilePlugin destinationDotFilePlugin", "Only draws a diagram. Use baton attach."),
+	notNeeded("runtimeConfigurationPlugin", "Baton reloads users and certificates on SIGHUP. Other changes need a rolling restart."),
+	notNeeded("destinationsPlugin", "Baton's store keeps the queues. List other destinations in declare."),
+	notNeeded("traceBrokerPathPlugin", networksOnly),
+	unsupported("statisticsBrokerPlugin", "Baton does not answer requests to ActiveMQ.Statistics.*. Read the statistics from Jolokia, the metrics or baton queue list."),
+	unsupported("forcePersistencyModeBrokerPlugin forcePersistencyModeBroker", "Baton keeps the delivery mode that the producer chose. Set it in each producer."),
+	unsupported("virtualSelectorCacheBrokerPlugin", "Baton does not remember the selectors of disconnected consumers, so a selector-aware group misses messages while it has no consumer. "+
+		"Remove selector-aware, or use a route whose target has a selector."),
+	unsupported("destinationPathSeparatorPlugin", "Baton separates the segments of a name only with dots. Use dots in the clients."),
+	unsupported("multicastTraceBrokerPlugin udpTraceBrokerPlugin", "Baton does not send traces over UDP. Use baton trace."),
+	unsupported("partitionBrokerPlugin", "Baton does not assign clients to brokers. Give each client the addresses of its cluster."),
+}
+
+// lastPlugin returns the last plugin of a type, or nil.
+func (c *converter) lastPlugin(beanType string) (last *node) {
+	for _, b := range c.broker.property("plugins").beans() {
+		if b.beanType() == beanType {
+			last = b
+		}
+	}
+	return last
+}
+
+// parseRedeliveryPlugin returns rules with only the section "redelivery".
+func (c *converter) parseRedeliveryPlugin() []rule {
+	b := c.lastPlugin("redeliveryPlugin")
+	if b == nil {
+		return nil
+	}
+	b.convert("redelivery, with nack: redeliver")
+	c.warn(b, "Baton applies these redelivery settings after a STOMP NACK, and counts a consumer's disconnection as a redelivery. "+
+		"A message that a JMS client rejects is dead-lettered at once, so set jms.redeliveryPolicy.* in the URI of JMS clients.")
+	policies := b.property("redeliveryPolicyMap").bean("redeliveryPolicyMap")
+	if policies.property("defaultEntry") != nil {
+		b.property("fallbackToDeadLetter").notNeeded("Has no effect, because the default entry matches every destination.")
+	}
+	return c.parseDestinationMap(policies, "redeliveryPolicyEntries", "redeliveryPolicy", c.parseRedeliveryPolicy)
+}
+
+// parseRedeliveryPolicy converts a RedeliveryPolicy. In ActiveMQ, the first delay is
+// initialRedeliveryDelay. Each further delay is either redeliveryDelay or a multiple of the last.
+func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
+	const multiplierMax, noLimit = 1000, 365 * 24 * time.Hour
+	count, initial, further := b.property("maximumRedeliveries"), b.property("initialRedeliveryDelay"), b.property("redeliveryDelay")
+	backoff, factor, ceiling := b.property("useExponentialBackOff"), b.property("backOffMultiplier"), b.property("maximumRedeliveryDelay")
+	limit, delay, longest := min(max(count.intOr(6), -1), math.MaxInt32), initial.millisOr(time.Second), further.millisOr(time.Second)
+	multiplier, err := strconv.ParseFloat(factor.textOr("5"), 64)
+	if err != nil || math.IsNaN(multiplier) || multiplier > multiplierMax {
+		factor.unsupported("Baton needs a number of at most %d. Correct it.", multiplierMax)
+		multiplier = 1
+	}
+	if backoff.boolOr(false) && multiplier > 1 {
+		if longest = max(longest, ceiling.millisOr(0)); ceiling.millisOr(0) == 0 {
+			longest = noLimit
+		}
+	} else {
+		ignore("Has no effect without exponential backoff.", factor, ceiling)
+		if multiplier = 1; longest > delay { // the second delay reaches max-delay
+			multiplier = min(math.Ceil(float64(longest)/float64(delay)), multiplierMax)
+		} else if longest < delay {
+			c.warn(b, "Baton never shortens the redelivery delay, so every redelivery waits for %s.", formatDuration(delay))
+		}
+	}
+	longest = max(longest, delay)
+	count.convert("redelivery.max: %d", limit)
+	initial.convert("redelivery.delay: %s", formatDuration(delay))
+	for _, p := range []*node{further, backoff, factor, ceiling} {
+		if p != nil && p.status == "" {
+			p.convert("redelivery.multiplier: %v, redelivery.max-delay: %s", multiplier, formatDuration(longest))
+		}
+	}
+	return mapping{{"redelivery", mapping{
+		{"nack", "redeliver"}, {"max", limit}, {"delay", formatDuration(delay)}, {"multiplier", multiplier}, {"max-delay", formatDuration(longest)},
+	}}}
+}
+
+// parseTimeStampingPlugin returns rules with only the section "expiry". As in ActiveMQ, the
+// dead-letter queues of the given rules are exempt.
+func (c *converter) parseTimeStampingPlugin(policies []rule) (rules []rule) {
+	b := c.lastPlugin("timeStampingBrokerPlugin")
+	if b == nil {
+		return nil
+	}
+	c.warn(b, "Baton does not replace the timestamp of a message, and computes no new expiry from it. Synchronize the clocks of the producers and the nodes.")
+	override, ceiling := b.property("zeroExpirationOverride"), b.property("ttlCeiling")
+	var expiry mapping
+	if d := override.millisOr(0); d > 0 {
+		setRuleKey(override, &expiry, "expiry.", "default", formatDuration(d))
+	}
+	if d := ceiling.millisOr(0); d > 0 {
+		if expiry == nil {
+			ceiling.unsupported("ActiveMQ applies the ceiling only to messages that have an expiry. Baton's expiry.max also expires all other messages, so set it only if that is acceptable.")
+		}
+		setRuleKey(ceiling, &expiry, "expiry.", "max", formatDuration(d))
+	}
+	ignore("0 disables this setting.", override, ceiling)
+	if expiry == nil {
+		b.setStatus(NotNeeded, false, "Baton keeps the timestamp that the producer set.")
+		return nil
+	}
+	b.convert("expiry of all destinations except dead-letter queues")
+	for _, queue := range listDeadLetterQueues(policies) {
+		rules = append(rules, rule{match: queue})
+	}
+	for _, kind := range bothKinds {
+		rules = append(rules, rule{match: matchAll(kind), settings: mapping{{"expiry", expiry}}})
+	}
+	return rules
+}
+
+var trailingPlaceholders = regexp.MustCompile(`\.\{name\}(\.\{subscription\})?$`)
+
+// listDeadLetterQueues returns the dead-letter queues of some rules. It omits templates that no
+// pattern can describe, such as {name}.DLQ.
+func listDeadLetterQueues(rules []rule) []destination.Destination {
+	list := []destination.Destination{{Kind: destination.Queue, Name: sharedDeadLetterQueue}}
+	for _, r := range rules {
+		section, _ := r.settings.get("dead-letter").(mapping)
+		template, _ := section.get("queue").(string)
+		name := trailingPlaceholders.ReplaceAllString(template, ".*.>")
+		if queues, err := parseDestinations(name, destination.Queue); err == nil && !strings.Contains(name, "{") {
+			list = append(list, queues...)
+		}
+	}
+	return list
+}
+
+// namePattern matches the regular expressions in dropOnly that a destination pattern can express.
+var namePattern = regexp.MustCompile(`^([\w-]+(?:\\?\.[\w-]+)*)(\\?\.\.[*+])?$`)
+
+// parseDiscardingPlugin returns rules that discard dead letters.
+func (c *converter) parseDiscardingPlugin() (rules []rule) {
+	b := c.lastPlugin("discardingDLQBrokerPlugin")
+	if b == nil {
+		return nil
+	}
+	b.convert("dead-letter.discard: true")
+	all, only := b.property("dropAll"), b.property("dropOnly")
+	var names []string
+	if all.boolOr(true) && all.isUsable() {
+		names = []string{">"}
+		all.convert("All destinations discard dead letters.")
+		only.notNeeded("Has no effect unless dropAll is false.")
+	} else {
+		all.convert("Only the destinations in dropOnly discard dead letters.")
+		for _, expression := range strings.Fields(only.textOr("")) {
+			switch m := namePattern.FindStringSubmatch(expression); {
+			case m == nil:
+				only.unsupported("Baton matches destinations with wildcards, not with regular expressions such as %s. It keeps their dead letters. Add rules with dead-letter.discard.", expression)
+			case m[2] == "":
+				names = append(names, strings.ReplaceAll(m[1], `\`, ""))
+			default:
+				names = append(names, strings.ReplaceAll(m[1], `\`, "")+".*.>")
+			}
+		}
+		only.convert("Discards the dead letters of: %s", strings.Join(names, ", "))
+	}
+	for _, name := range names {
+		for _, kind := range bothKinds {
+			match := destination.Destination{Kind: kind, Pattern: strings.HasSuffix(name, ">"), Name: name}
+			rules = append(rules, rule{match: match, settings: mapping{{"dead-letter", mapping{{"discard", true}}}}})
+		}
+	}
+	return rules
+}

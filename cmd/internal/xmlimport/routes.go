@@ -1,0 +1,198 @@
+package xmlimport
+
+import (
+	"slices"
+	"strings"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/route"
+	"baton/node/broker/selector"
+)
+
+const noMirrors = "Baton has no mirrored queues. Add a route from each queue to its mirror topic."
+
+var routeBeans = []Entry{
+	converted("queue topic", "In destinations, becomes an item of declare. Wildcards and destination options are unsupported.").with(
+		converted("physicalName name", "The name, or a comma-separated list of names."),
+	),
+	converted("virtualDestinationInterceptor", "Becomes routes. As in ActiveMQ, a list of interceptors disables the default virtual topic unless it repeats it.").with(
+		containers("virtualDestinations"),
+	),
+	converted("virtualTopic", "A route from the topic to the queues of its consumer groups.").with(
+		converted("name", "from"),
+		converted("prefix postfix", "to"),
+		converted("selectorAware", "selector-aware"),
+		notNeeded("concurrentSend transactedSend", atomicCopies),
+		notNeeded("local", networksOnly),
+		unsupported("dropOnResourceLimit", "Baton makes the producer wait if the queue of a consumer group is full. Set no limits for these queues, or expire their messages.").unless("false"),
+		unsupported("setOriginalDestination", "Baton always sets original-destination. Check that consumers do not depend on its absence.").unless("true"),
+	),
+	converted("compositeQueue compositeTopic", "A route. A routing cycle is unsupported.").with(
+		converted("name", "from"),
+		containers("forwardTo"),
+		converted("forwardOnly", "forward-only. If a target is unsupported, the source keeps the messages."),
+		notNeeded("concurrentSend copyMessage", atomicCopies),
+		unsupported("sendWhenNotMatched", "Baton has no fallback target, so the source keeps a copy of every message. Add a target whose selector matches the remaining messages, and set forward-only.").unless("false"),
+	),
+	converted("filteredDestination", "A target with a selector. XPath selectors are unsupported.").with(
+		converted("queue topic destination", "destination"),
+		converted("selector", "selector"),
+	),
+	unsupported("mirroredQueue", noMirrors),
+	unsupported("tempQueue tempTopic", "Temporary destinations cannot be configured. Use a regular destination."),
+}
+
+const atomicCopies = "Baton stores all copies of a message atomically."
+
+// importedRoute is one item of the key "routes".
+type importedRoute struct {
+	From          string `yaml:"from"`
+	To            []any  `yaml:"to"` // destinations, or mappings with a destination and a selector
+	ForwardOnly   bool   `yaml:"forward-only,omitempty"`
+	SelectorAware bool   `yaml:"selector-aware,omitempty"`
+
+	bean *node
+}
+
+// isDefault reports whether r equals the built-in route for virtual topics.
+func (r importedRoute) isDefault() bool {
+	return r.From == "/topic/VirtualTopic.>" && len(r.To) == 1 && r.To[0] == "/queue/Consumer.*.{name}" && !r.SelectorAware
+}
+
+// convertRoutes converts the virtual destinations.
+func (c *converter) convertRoutes() {
+	interceptors, enabled := c.broker.property("destinationInterceptors"), c.broker.property("useVirtualTopics")
+	var routes []importedRoute
+	for _, interceptor := range interceptors.beans() {
+		if interceptor.beanType() != "virtualDestinationInterceptor" {
+			continue
+		}
+		interceptor.convert("See its content.")
+		for _, b := range interceptor.property("virtualDestinations").beans() {
+			routes = append(routes, c.parseRoutes(b)...)
+		}
+	}
+	withDefault := slices.ContainsFunc(routes, importedRoute.isDefault)
+	if interceptors == nil {
+		withDefault = enabled.boolOr(true)
+		enabled.convert("default-virtual-topics: %t", withDefault)
+	} else {
+		enabled.notNeeded("ActiveMQ ignores it, because the broker has its own destinationInterceptors.")
+	}
+	if !withDefault {
+		c.output.config.set("default-virtual-topics", false)
+	}
+	if routes = keepValidRoutes(slices.DeleteFunc(routes, importedRoute.isDefault), withDefault); len(routes) > 0 {
+		c.output.config.set("routes", routes)
+	}
+}
+
+// keepValidRoutes returns the routes that Baton accepts together, and reports the others.
+func keepValidRoutes(routes []importedRoute, withDefault bool) (valid []importedRoute) {
+	check := func(list []importedRoute) error {
+		return checkSection(mapping{{"default-virtual-topics", withDefault}, {"routes", list}}, func(text []byte) error {
+			_, err := route.Parse(text)
+			return err
+		})
+	}
+	if len(routes) == 0 || check(routes) == nil {
+		return routes
+	}
+	for _, r := range routes {
+		if err := check(append(valid, r)); err != nil {
+			r.bean.unsupported("The route was omitted, because Baton rejects it: %v.", err)
+		} else {
+			valid = append(valid, r)
+		}
+	}
+	return valid
+}
+
+// parseRoutes returns the routes of one virtual destination.
+func (c *converter) parseRoutes(b *node) (routes []importedRoute) {
+	var r importedRoute
+	var sources []destination.Destination
+	name := b.property("name")
+	switch b.beanType() {
+	case "virtualTopic":
+		if r, sources = parseVirtualTopic(b), name.destinations(destination.Topic); name == nil {
+			sources = []destination.Destination{{Kind: destination.Topic, Pattern: true, Name: ">"}}
+		}
+	case "compositeQueue":
+		r, sources = c.parseComposite(b), name.destinations(destination.Queue)
+	case "compositeTopic":
+		r, sources = c.parseComposite(b), name.destinations(destination.Topic)
+	default:
+		return nil
+	}
+	if len(sources) == 0 || len(r.To) == 0 {
+		b.unsupported("The route was omitted, because it has no usable name or target. Messages stay in the source destination.")
+		return nil
+	}
+	b.convert("routes: from %s", formatDestinations(sources))
+	for _, source := range sources {
+		r.From, r.bean = source.String(), b
+		if routes = append(routes, r); r.isDefault() {
+			b.convert("This is Baton's default virtual topic.")
+		}
+	}
+	return routes
+}
+
+func parseVirtualTopic(b *node) importedRoute {
+	prefix, postfix, aware := b.property("prefix"), b.property("postfix"), b.property("selectorAware")
+	target := "/queue/" + prefix.textOr("Consumer.*.") + "{name}" + postfix.textOr("")
+	r := importedRoute{To: []any{target}, SelectorAware: aware.boolOr(false)}
+	prefix.convert("to: %s", target)
+	postfix.convert("to: %s", target)
+	aware.convert("selector-aware: %t", r.SelectorAware)
+	return r
+}
+
+// parseComposite returns the targets of a composite destination. If a target is unsupported, the
+// source keeps its messages, so that none is lost.
+func (c *converter) parseComposite(b *node) (r importedRoute) {
+	complete := !b.property("sendWhenNotMatched").boolOr(false)
+	for _, target := range b.property("forwardTo").beans() {
+		list := c.parseTarget(target)
+		r.To, complete = append(r.To, list...), complete && len(list) > 0
+	}
+	forwardOnly := b.property("forwardOnly")
+	if r.ForwardOnly = forwardOnly.boolOr(true) && forwardOnly.isUsable(); r.ForwardOnly && !complete {
+		r.ForwardOnly = false
+		c.warn(b, "A part of this route is unsupported. The source destination therefore keeps a copy of each message, although ActiveMQ only forwards it.")
+	}
+	forwardOnly.convert("forward-only: %t", r.ForwardOnly)
+	return r
+}
+
+// parseTarget returns the items of "to" for one bean in forwardTo, or nil if it is unsupported.
+func (c *converter) parseTarget(b *node) (targets []any) {
+	list, condition := b.destinationsOfBean(), ""
+	if b.beanType() == "filteredDestination" {
+		p := b.property("selector")
+		list, _ = c.selectedDestinations(b)
+		condition = p.textOr("")
+		if _, err := selector.Parse(condition); condition != "" && err != nil {
+			p.unsupported("Baton cannot use this selector: %v. Rewrite it with message properties.", err)
+		}
+		if condition == "" || list == nil || !p.isUsable() {
+			b.unsupported("The target was omitted, because it has no usable selector or destination.")
+			return nil
+		}
+		p.convert("selector")
+		b.convert("to: %s, with a selector", formatDestinations(list))
+	}
+	for _, d := range list {
+		switch {
+		case strings.Contains(d.Name, "{name}"):
+			b.unsupported("Baton reserves {name} in a target. Rename the destination.")
+			return nil
+		case condition == "":
+			targets = append(targets, d.String())
+		default:
+			targets = append(targets, mapping{{"destination", d.String()}, {"selector", condition}})
+		}
+	}
+	return targets
+}

@@ -1,0 +1,231 @@
+package xmlimport
+
+import (
+	"slices"
+	"strings"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/policy"
+)
+
+// A rule is one item of the key "destinations". The first rule that matches a destination applies.
+type rule struct {
+	match    destination.Destination
+	settings mapping
+
+	// entry is the bean that defines the rule, and name is its complete destination name, which may
+	// be a list. ActiveMQ's order of entries depends on that name.
+	entry *node
+	name  string
+}
+
+var bothKinds = []destination.Kind{destination.Queue, destination.Topic}
+
+func matchAll(kind destination.Kind) destination.Destination {
+	return destination.Destination{Kind: kind, Pattern: true, Name: ">"}
+}
+
+// parseDestinationMap returns the rules of a policyMap or a redeliveryPolicyMap, in the order in
+// which ActiveMQ prefers them. entries is the property with the list of entries. settings converts
+// an entry for one kind of destination.
+func (c *converter) parseDestinationMap(b *node, entries, entryType string, settings func(*node, destination.Kind) mapping) (rules []rule) {
+	b.convert("Becomes rules in destinations. The most specific rule comes first.")
+	for _, entry := range b.property(entries).beans() {
+		if entry.beanType() != entryType {
+			continue
+		}
+		if p := entry.property("tempQueue", "tempTopic"); p != nil {
+			reportTemporaryEntry(entry, p, settings)
+			continue
+		}
+		list, p := c.selectedDestinations(entry)
+		if list == nil {
+			entry.unsupported("The entry was omitted, because it has no usable queue or topic.")
+		}
+		entry.convert("Applies to %s.", formatDestinations(list))
+		for _, d := range list {
+			r := rule{match: d, settings: settings(entry, d.Kind), entry: entry, name: d.Name}
+			if len(list) > 1 && p.valueNode() != nil {
+				r.name = p.textOr("")
+			}
+			rules = append(rules, r)
+		}
+	}
+	rules = sortBySpecificity(rules)
+	for i, r := range rules {
+		if j := findCovering(rules[:i], r.match); j >= 0 && rules[j].entry != r.entry {
+			c.warn(r.entry, "This entry never applies to %s, because the entry on line %d takes precedence. Entries do not inherit settings from each other.", r.match, rules[j].entry.line)
+		}
+	}
+	if entry := b.property("defaultEntry").bean(entryType); entry != nil {
+		entry.convert("Applies to the queues and topics that match no other entry.")
+		entry.property("queue").notNeeded("ActiveMQ ignores the destination of a default entry.")
+		entry.property("topic").notNeeded("ActiveMQ ignores the destination of a default entry.")
+		for _, kind := range bothKinds {
+			rules = append(rules, rule{match: matchAll(kind), settings: settings(entry, kind)})
+		}
+	}
+	return rules
+}
+
+// reportTemporaryEntry reports an entry for temporary destinations, which Baton's rules cannot match.
+func reportTemporaryEntry(entry, flag *node, settings func(*node, destination.Kind) mapping) {
+	kind := destination.Queue
+	if flag.propertyName() == "tempTopic" {
+		kind = destination.Topic
+	}
+	if len(settings(entry, kind)) == 0 {
+		flag.notNeeded("Selects temporary destinations.")
+		entry.setStatus(NotNeeded, false, "The entry changes nothing that Baton needs.")
+		return
+	}
+	for n := range entry.all() {
+		if n.status == Converted {
+			n.status = ""
+		}
+	}
+	entry.unsupported("Baton has no separate policies for temporary destinations. The rule for /queue/> or /topic/> applies to them. Use a regular destination if you need this policy.")
+}
+
+// sortBySpecificity orders rules so that the first match is the entry that ActiveMQ chooses.
+//
+// ActiveMQ compares only the entries that match one destination, and its comparison is not
+// transitive in general. This function therefore sorts topologically, by the pairs of rules that
+// overlap. Otherwise it keeps the order of the file. If the pairs form a cycle, ActiveMQ's own choice
+// depends on hash codes.
+func sortBySpecificity(rules []rule) (sorted []rule) {
+	visited := make([]bool, len(rules))
+	var visit func(i int)
+	visit = func(i int) {
+		if visited[i] {
+			return
+		}
+		visited[i] = true
+		for j := range rules {
+			if !visited[j] && overlaps(rules[j].match, rules[i].match) && precedes(rules[j], rules[i]) {
+				visit(j)
+			}
+		}
+		sorted = append(sorted, rules[i])
+	}
+	for i := range rules {
+		visit(i)
+	}
+	return sorted
+}
+
+// precedes reports whether ActiveMQ prefers a to b for a destination that both match. It follows
+// DestinationMap.chooseValue and ActiveMQDestination.compare of ActiveMQ 5.17: an exact name comes
+// first, a pattern comes after the names that it matches, and other names are in lexical order.
+func precedes(a, b rule) bool {
+	isExact := func(r rule) bool { return !r.match.Pattern && r.name == r.match.Name }
+	covers := func(r rule, name string) bool { return r.name == r.match.Name && filterMatches(r.name, name) }
+	switch {
+	case a.name == b.name || isExact(b):
+		return false
+	case isExact(a):
+		return true
+	case covers(a, b.name) != covers(b, a.name):
+		return covers(b, a.name)
+	case covers(a, b.name): // ActiveMQ's choice is arbitrary
+		return destination.Matches(b.name, a.name)
+	}
+	return a.name < b.name
+}
+
+// filterMatches reports whether ActiveMQ's DestinationFilter for a pattern matches a name, which may
+// itself be a pattern or a list. In contrast to [destination.Matches], a wildcard in the name can
+// match a literal in the pattern.
+func filterMatches(pattern, name string) bool {
+	want, have := strings.Split(pattern, "."), strings.Split(name, ".")
+	if want[len(want)-1] != ">" {
+		return slices.EqualFunc(want, have, func(w, h string) bool { return w == "*" || w == h })
+	}
+	for want = want[:len(want)-1]; len(want) > 0 && want[len(want)-1] == "*"; {
+		want = want[:len(want)-1]
+	}
+	return len(have) >= len(want) && slices.EqualFunc(want, have[:len(want)], func(w, h string) bool { return w == "*" || h == "*" || w == h })
+}
+
+// intersect returns the pattern for the destinations that match both a and b, if there are any.
+func intersect(a, b destination.Destination) (both destination.Destination, ok bool) {
+	if a.Kind != b.Kind {
+		return both, false
+	}
+	x, y := strings.Split(a.Name, "."), strings.Split(b.Name, ".")
+	var segments []string
+	for len(x) > 0 || len(y) > 0 {
+		switch {
+		case len(x) > 0 && x[0] == ">":
+			segments, x, y = append(segments, y...), nil, nil
+		case len(y) > 0 && y[0] == ">":
+			segments, x, y = append(segments, x...), nil, nil
+		case len(x) == 0 || len(y) == 0 || x[0] != y[0] && x[0] != "*" && y[0] != "*":
+			return both, false
+		case x[0] == "*":
+			segments, x, y = append(segments, y[0]), x[1:], y[1:]
+		default:
+			segments, x, y = append(segments, x[0]), x[1:], y[1:]
+		}
+	}
+	both = destination.Destination{Kind: a.Kind, Name: strings.Join(segments, ".")}
+	var err error
+	both.Pattern, err = destination.CheckName(both.Name)
+	return both, err == nil
+}
+
+func overlaps(a, b destination.Destination) bool {
+	if !a.Pattern && !b.Pattern {
+		return a == b
+	}
+	_, ok := intersect(a, b)
+	return ok
+}
+
+// findCovering returns the index of the first rule that matches everything that d matches, or -1.
+func findCovering(rules []rule, d destination.Destination) int {
+	return slices.IndexFunc(rules, func(r rule) bool { return r.match.Kind == d.Kind && destination.Matches(r.match.Name, d.Name) })
+}
+
+// overlay combines two independent lists of rules into one. A destination gets the settings of its
+// rule in base, and then those of its rule in top. A key of top replaces the same key of base.
+func overlay(base, top []rule) (rules []rule) {
+	rest := []rule{{match: matchAll(destination.Queue)}, {match: matchAll(destination.Topic)}}
+	top = slices.Concat(top, rest)
+	for _, b := range slices.Concat(base, rest) {
+		for _, t := range top {
+			if match, ok := intersect(b.match, t.match); ok && findCovering(rules, match) < 0 {
+				settings := slices.Clone(b.settings)
+				for _, p := range t.settings {
+					settings.set(p.key, p.value)
+				}
+				rules = append(rules, rule{match: match, settings: settings})
+			}
+		}
+	}
+	return rules
+}
+
+// removeRedundant removes each rule that sets nothing and hides no later rule.
+func removeRedundant(rules []rule) (kept []rule) {
+	for _, r := range slices.Backward(rules) {
+		if len(r.settings) > 0 || slices.ContainsFunc(kept, func(later rule) bool { return overlaps(r.match, later.match) }) {
+			kept = append(kept, r)
+		}
+	}
+	slices.Reverse(kept)
+	return kept
+}
+
+// MarshalYAML implements yaml.Marshaler.
+func (r rule) MarshalYAML() (any, error) {
+	return append(mapping{{"match", r.match.String()}}, r.settings...), nil
+}
+
+// checkRule returns an error if Baton rejects the settings for a kind of destination.
+func checkRule(kind destination.Kind, settings mapping) error {
+	return checkSection(mapping{{"destinations", []rule{{match: matchAll(kind), settings: settings}}}}, func(text []byte) error {
+		_, err := policy.Parse(text, policy.Default())
+		return err
+	})
+}

@@ -1,0 +1,204 @@
+package xmlimport
+
+import (
+	"math"
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"baton/repl/election"
+	"baton/repl/quorum"
+	"baton/store/bytesize"
+	"baton/zkclient"
+)
+
+const (
+	replacedStore = "Baton has its own replicated store. Move the stored messages with baton queue migrate."
+	noLocks       = "Baton elects its leader with ZooKeeper, and needs no lock."
+	alwaysSyncs   = "Baton confirms a send after a majority of nodes has written it to disk. The key sync changes this."
+)
+
+var (
+	lockProperties    = notNeeded("locker useLock useDatabaseLock lockKeepAlivePeriod lockAcquireSleepInterval lockDataSource databaseLocker databaseLockedWaitDelay", noLocks)
+	levelDBProperties = notNeeded("logSize logWriteBufferSize logCompression verifyChecksums paranoidChecks index* asyncBufferSize autoCompactionRatio flushDelay monitorStats failIfLocked", tuningOnly)
+)
+
+var storeBeans = []Entry{
+	converted("replicatedLevelDB", "Becomes the replication settings of the cluster.").with(
+		converted("zkAddress", "zk"),
+		converted("zkPath", "zk-path, with the suffix -baton. ActiveMQ and Baton must not share a path."),
+		converted("zkPassword", "zk-password-file"),
+		converted("zkSessionTimeout zkSessionTmeout", "zk-session-timeout"),
+		converted("replicas", "replicas"),
+		converted("sync", "sync. Without this attribute, Baton uses quorum_disk instead of ActiveMQ's quorum_mem."),
+		converted("weight", "weight"),
+		converted("securityToken", "repl-token-file"),
+		notNeeded("bind hostname", "Describes one node. baton cluster init sets the replication address of each node from --nodes, with port 61619."),
+		notNeeded("directory logDirectory", ownDirectory),
+		notNeeded("container brokerName", "Baton identifies a node by its ID."),
+		levelDBProperties, lockProperties,
+	),
+	notNeeded("kahaDB mKahaDB filteredKahaDB", replacedStore).with(
+		containers("filteredPersistenceAdapters persistenceAdapter"),
+		notNeeded("directory directoryArchive indexDirectory", ownDirectory),
+		notNeeded("enableJournalDiskSyncs journalDiskSyncStrategy journalDiskSyncInterval", alwaysSyncs),
+		notNeeded("queue topic destination perDestination", "Baton stores all destinations in one log."),
+		unsupported("archiveDataLogs", "Baton does not archive its log. Use baton backup create.").unless("false"),
+		unsupported("usage", "Baton has no limit for a group of queues. Set limits.bytes for each queue, or store-limit."),
+		unsupported("purgeRecoveredXATransactionStrategy", "Baton keeps prepared transactions. Resolve them with baton transaction commit or rollback.").unless("never"),
+		notNeeded("journalMaxFileLength journalMaxWriteBatchSize journalWriteBatchSize indexCacheSize indexWriteBatchSize indexLFUEvictionFactor useIndexLFRUEviction enableIndex* "+
+			"checkpointInterval cleanupInterval cleanupOnStop ignoreMissingJournalfiles checksumJournalFiles checkForCorruptJournalFiles archiveCorruptedIndex forceRecoverIndex "+
+			"concurrentStoreAndDispatch* maxAsyncJobs preallocation* compactAcks* enableAckCompaction enableSubscriptionStatistics maxFailoverProducersToTrack failoverProducersAuditDepth brokerName", tuningOnly),
+		lockProperties,
+	),
+	notNeeded("levelDB", replacedStore).with(
+		notNeeded("directory logDirectory", ownDirectory), notNeeded("sync", alwaysSyncs), levelDBProperties, lockProperties,
+	),
+	notNeeded("jdbcPersistenceAdapter", replacedStore).with(
+		notNeeded("dataSource dataDirectory dataDirectoryFile directory adapter statements createTablesOnStartup cleanupPeriod transactionIsolation maxRows "+
+			"useExternalMessageReferences changeAutoCommitAllowed enableAudit maxAuditDepth maxProducersToAudit auditRecoveryDepth brokerName brokerService", "Baton needs no database."),
+		lockProperties,
+	),
+	notNeeded("memoryPersistenceAdapter amqPersistenceAdapter amqPersistenceAdapterFactory kahaPersistenceAdapter journaledJDBC journalPersistenceAdapter* *JobSchedulerStore* jobSchedulerStore*", replacedStore),
+	notNeeded("*-locker *Locker *JDBCAdapter *-jdbc-adapter", "Belongs to ActiveMQ's store, which Baton replaces."),
+}
+
+// convertStore converts replicatedLevelDB. Baton needs no setting of any other store.
+func (c *converter) convertStore() {
+	b := c.broker.property("persistenceAdapter").bean("replicatedLevelDB")
+	if b == nil {
+		return
+	}
+	b.convert("Baton replicates its own store in the same way. Move the stored messages with baton queue migrate.")
+	c.convertZooKeeper(b)
+	c.convertCount(b.property("replicas"), "replicas", election.MaxReplicas)
+	c.convertSync(b)
+	if p := b.property("weight"); c.convertCount(p, "weight", math.MaxInt32) {
+		c.warn(p, "Every node gets the same weight. To prefer one node as the leader, raise weight in its baton.yaml.")
+	}
+	c.convertSecret(b.property("securityToken"), "repl-token-file", "repl.secret", "")
+}
+
+// setKey sets a top-level key of the configuration, and reports the property as converted.
+func (c *converter) setKey(p *node, key string, value any) {
+	c.output.config.set(key, value)
+	p.convert("%s: %v", key, value)
+}
+
+// convertCount converts a positive integer, and reports whether it did.
+func (c *converter) convertCount(p *node, key string, highest int64) bool {
+	n := p.intOr(0)
+	if n < 1 || n > highest {
+		p.unsupported("Baton needs a number from 1 to %d. Set %s in %s.", highest, key, ConfigName)
+		return false
+	}
+	c.setKey(p, key, n)
+	return true
+}
+
+// convertSecret writes a secret to a file of its own.
+func (c *converter) convertSecret(p *node, key, file, prefix string) {
+	switch secret, ok := p.text(); {
+	case !ok:
+	case secret == "":
+		p.notNeeded("The value is empty.")
+	case strings.ContainsFunc(secret, unicode.IsControl):
+		p.unsupported("The secret contains a control character. Choose another secret.")
+	default:
+		c.output.addFile(key, file, []byte(prefix+secret+"\n"))
+		p.convert("%s: %s", key, file)
+	}
+}
+
+func (c *converter) convertZooKeeper(b *node) {
+	address := b.property("zkAddress")
+	if servers, root, err := zkclient.ParseServers(address.textOr("")); err != nil || len(servers) == 0 {
+		address.unsupported("The value is not a list of host:port pairs. Pass the servers to baton cluster init with --zk.")
+	} else {
+		c.setKey(address, "zk", strings.Join(servers, ",")+root)
+	}
+	if p := b.property("zkPath"); p.textOr("") != "" {
+		own := path.Clean("/"+p.textOr("")) + "-baton"
+		c.setKey(p, "zk-path", strings.Replace(own, "/-baton", "/baton", 1))
+		c.warn(p, "Baton gets its own ZooKeeper path, with the suffix -baton. ActiveMQ keeps running during the migration, and the two brokers must not share an election.")
+	} else {
+		p.notNeeded("The value is empty.")
+	}
+	// ActiveMQ authenticates to ZooKeeper as the user "fabric".
+	c.convertSecret(b.property("zkPassword"), "zk-password-file", "zk.secret", "fabric:")
+	p := b.property("zkSessionTimeout", "zkSessionTmeout")
+	text := p.textOr("")
+	if _, err := strconv.Atoi(text); err == nil {
+		text += "ms"
+	}
+	if d, err := time.ParseDuration(strings.ReplaceAll(text, " ", "")); err == nil && d > 0 {
+		c.setKey(p, "zk-session-timeout", formatDuration(d))
+	} else {
+		p.unsupported("The value is not a duration. Use a value such as 4s.")
+	}
+}
+
+// convertSync keeps an explicit sync mode, and warns if it is weaker than Baton's default.
+func (c *converter) convertSync(b *node) {
+	p := b.property("sync")
+	if p == nil {
+		c.warn(b, "ActiveMQ's default sync mode is quorum_mem. Baton keeps its own default, quorum_disk, which is slower but survives a power loss of all nodes.")
+		return
+	}
+	mode, err := quorum.Parse(strings.ToLower(p.textOr("")))
+	if err != nil {
+		p.unsupported("The value is not a sync mode, so Baton uses quorum_disk. The modes are local_mem, local_disk, remote_mem, remote_disk, quorum_mem and quorum_disk.")
+		return
+	}
+	c.setKey(p, "sync", mode.String())
+	if !mode.Durable() {
+		event := "any failover"
+		if mode.RequiresQuorum() {
+			event = "a power loss of a majority of the nodes"
+		}
+		c.warn(p, "With sync: %s, %s can lose confirmed messages, as in ActiveMQ. Remove sync from %s to get quorum_disk, which loses none.", mode, event, ConfigName)
+	}
+}
+
+// convertUsage converts the limit of the message store.
+func (c *converter) convertUsage() {
+	usage := c.systemUsage()
+	usage.convert("See its content.")
+	store := usage.property("storeUsage").bean("storeUsage")
+	store.convert("Limits the total size of all queues.")
+	limit := store.property("limit")
+	size, ok := parseSize(limit.textOr("0"))
+	switch {
+	case !ok:
+		limit.unsupported(`The value is not a size. Use a value such as "100 gb".`)
+	case size == 0:
+		limit.notNeeded("0 means no limit, which is Baton's default.")
+	default:
+		c.output.config.set("store-limit", bytesize.Format(size))
+		limit.convert("store-limit: %s. At the limit, a send waits for 30 seconds and then fails.", bytesize.Format(size))
+	}
+}
+
+func (c *converter) systemUsage() *node { return c.broker.property("systemUsage").bean("systemUsage") }
+
+var sizeSyntax = regexp.MustCompile(`^(\d+)\s*([kmg]?)b?$`)
+
+// parseSize parses a size as ActiveMQ's MemoryPropertyEditor does. Units are powers of 1024.
+func parseSize(text string) (int64, bool) {
+	m := sizeSyntax.FindStringSubmatch(strings.ToLower(text))
+	if m == nil {
+		return 0, false
+	}
+	n, err := strconv.ParseInt(m[1], 10, 64)
+	shift := map[string]int{"k": 10, "m": 20, "g": 30}[m[2]]
+	return n << shift, err == nil && n <= math.MaxInt64>>shift
+}
+
+// formatDuration is like [time.Duration.String], but omits trailing zero units.
+func formatDuration(d time.Duration) string {
+	text := strings.Replace(d.String(), "m0s", "m", 1)
+	return strings.Replace(text, "h0m", "h", 1)
+}
