@@ -47,9 +47,9 @@ type router struct {
 	b    *Broker
 	from *Session // the sending session; nil if the broker itself sends
 
-	bypassRoutes bool // see Session.BypassRoutes
-	resolver     route.Resolver
-	env          routeEnvironment
+	migrating bool // see Session.EnableMigration
+	resolver  route.Resolver
+	env       routeEnvironment
 
 	// The following fields describe the message that is being routed.
 	targets []target
@@ -90,7 +90,7 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 		}
 		routed = routed || r.b.cfg.Routes.Matches(d)
 	}
-	if routed && !r.bypassRoutes {
+	if routed && !r.migrating {
 		err = r.followRoutes(to, m, original)
 	} else {
 		for i := 0; i < len(to) && err == nil; i++ {

@@ -138,7 +138,3 @@ func (ds *durables) warnUnroutedGroups() {
 		ds.b.cfg.Logger.Warn("consumer groups match no route; their queues are kept but get no new messages", "count", count, "example", example)
 	}
 }
-
-// BypassRoutes makes the session's sends go only to the destinations that they name. It is for a
-// client that migrates queues, because the source broker has already routed their messages.
-func (s *Session) BypassRoutes() { s.router.bypassRoutes = true }

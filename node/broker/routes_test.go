@@ -178,7 +178,7 @@ func TestDeadLettersMovesAndMigrationsAreNotRouted(t *testing.T) {
 		require.Equal(t, 1, log.Depth("DLQ"))
 		_, err := b.Admin().Move(t.Context(), "DLQ", "", nil, nil)
 		require.NoError(t, err)
-		c.sess.BypassRoutes()
+		c.sess.EnableMigration()
 		c.sendColors(t, "in", "red")
 		require.Equal(t, []int{2, 1}, []int{log.Depth("in"), log.Depth("copy")})
 	})

@@ -28,6 +28,10 @@ func (d *Delivery) CopyID() string {
 // connected subscriber would receive the message.
 func (s *Session) RequireReceiver() { s.mandatory = true }
 
+// EnableMigration makes the session's sends go only to the destinations that they name. It is for a
+// client that migrates queues, because the source broker has already routed their messages.
+func (s *Session) EnableMigration() { s.router.migrating = true }
+
 func (r *router) hasReceiver() bool {
 	found := len(r.targets) > 0
 	for i := 0; i < len(r.staged.published) && !found; i++ {
