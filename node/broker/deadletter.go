@@ -174,13 +174,17 @@ func (d *dispatcher) resolveDeadLetter(m *record.Message) (from string, p policy
 	if client, name, _, ok := destination.SplitDurable(d.name); ok {
 		source, subscription = strings.TrimPrefix(from, topicPrefix), client+":"+name
 	}
-	if i := headerIndex(m.Headers, HeaderOriginalDestination); i >= 0 && isDeadLetter(m) && d.b.cfg.Policies.IsIndividualDeadLetterQueue(d.name) {
+	if i := headerIndex(m.Headers, HeaderOriginalDestination); i >= 0 && d.b.cfg.Policies.IsIndividualDeadLetterQueue(d.name) {
 		from = m.Headers[i].Value
 	}
 	return from, d.policy.DeadLetter.Resolve(source, subscription)
 }
 
-func isDeadLetter(m *record.Message) bool { return headerIndex(m.Headers, HeaderDeadLetterCause) >= 0 }
+// isDeadLetter reports whether a message in a dead-letter queue came from another destination. It
+// does not test the failure cause, which a dead letter migrated from ActiveMQ can lack.
+func isDeadLetter(m *record.Message) bool {
+	return headerIndex(m.Headers, HeaderOriginalDestination) >= 0
+}
 
 // addDeadLetters adds the dead letters of one message, and the removal of their sources.
 func (mt *maintenance) addDeadLetters(p *proposal, copies []record.Enqueue, sources []*deadMessage) {

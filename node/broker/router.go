@@ -112,7 +112,11 @@ func (r *router) addDestination(d destination.Destination, m *record.Message, or
 	}
 	switch d.Kind {
 	case destination.Queue:
-		r.targets = append(r.targets, target{queue: d.Name, original: original, deadline: r.b.expiryFor(p, m)})
+		t := target{queue: d.Name, original: original, deadline: m.Deadline}
+		if !r.migrating {
+			t.deadline = r.b.expiryFor(p, m)
+		}
+		r.targets = append(r.targets, t)
 	case destination.Topic:
 		r.routeToTopic(d, m, original)
 	default:

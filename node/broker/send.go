@@ -16,6 +16,11 @@ func (s *Session) Send(to []destination.Destination, m record.Message, tx, recei
 	if err := s.MaySend(to); err != nil {
 		return s.FailTransaction(tx, err)
 	}
+	if s.router.migrating {
+		if err := s.mayMigrate(to); err != nil {
+			return s.FailTransaction(tx, err)
+		}
+	}
 	for _, d := range to {
 		if d.Pattern {
 			continue // the router rejects wildcards

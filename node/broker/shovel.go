@@ -9,6 +9,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
+	"baton/node/broker/policy"
 	"baton/store/record"
 )
 
@@ -28,9 +29,24 @@ func (d *Delivery) CopyID() string {
 // connected subscriber would receive the message.
 func (s *Session) RequireReceiver() { s.mandatory = true }
 
-// EnableMigration makes the session's sends go only to the destinations that they name. It is for a
-// client that migrates queues, because the source broker has already routed their messages.
+// EnableMigration makes the session's sends bypass routes and the expiry policies of queues, because
+// the source broker of a migration has already applied them. See [Session.mayMigrate].
 func (s *Session) EnableMigration() { s.router.migrating = true }
+
+// mayMigrate returns an error if a send would bypass a route or an expiry policy of a destination
+// from which the client may not receive. Any client can request a migration, so send permission
+// alone must not be enough.
+func (s *Session) mayMigrate(to []destination.Destination) error {
+	for i, d := range to {
+		if !s.b.cfg.Routes.Matches(d) && s.b.policyFor(d).Expiry == (policy.Expiry{}) {
+			continue
+		}
+		if err := s.mayReceive(to[i : i+1]); err != nil {
+			return fmt.Errorf("a migration bypasses the routes and the expiry policy of %s, and therefore needs permission to receive from it: %w", d, err)
+		}
+	}
+	return nil
+}
 
 func (r *router) hasReceiver() bool {
 	found := len(r.targets) > 0

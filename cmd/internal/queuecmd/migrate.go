@@ -26,7 +26,7 @@ var errSameBroker = cli.UsageError("--from and --to are the same broker")
 const migrateHelp = `Move queued messages from one broker to another, keeping the queue names. The command prints the message
 count for each queue. QUEUE is a name or a pattern such as orders.>. Without QUEUE, all queues are moved.
 The command uses OpenWire, so a message keeps its ID, type, properties, original destination, failure cause
-and redelivered flag.
+and redelivered flag. A Baton target does not apply its routes and expiry policies to migrated messages.
 
 A message is acknowledged at the source after the target has stored it. The command reconnects after a
 failure, and you can run it again after it was stopped or killed. Baton discards duplicate messages within

@@ -26,6 +26,8 @@
 //   - The broker announces its ID also over STOMP, so that the commands can refuse a loop.
 //   - Each delivery has a copy ID, made of the cluster ID and the log position of the message.
 //   - A send keeps its message ID, original destination, redelivered flag and redelivery count.
+//   - Over OpenWire, a send bypasses routes and expiry policies. If the queue has either, the user
+//     needs permission to receive from it.
 //   - A send is refused if no queue, durable subscription or connected subscriber would receive it.
 //   - An OpenWire send bypasses the broker's routes, because migrated messages were already routed.
 //   - Messages that a relay leaves unacknowledged are not marked as redelivered. A relay is any
