@@ -103,7 +103,7 @@ func (y *ruleYAML) applyTo(r *Rule) error {
 	return cmp.Or(
 		strictyaml.Set(&r.Match, y.Match, ParseMatch),
 		strictyaml.Set(&p.Prefetch, y.Prefetch, intParser("prefetch", 1)),
-		strictyaml.Set(&p.IgnorePriority, y.IgnorePriority, parseBool),
+		strictyaml.Set(&p.IgnorePriority, y.IgnorePriority, strictyaml.ParseBool),
 		strictyaml.Set(&p.IdleTimeout, y.InactiveTimeout, parseDuration),
 		strictyaml.Set(&p.IdleTimeout, y.OfflineTimeout, parseDuration),
 		strictyaml.Set(&p.Redelivery.Max, y.Redelivery.Max, intParser("max", -1)),
@@ -112,9 +112,9 @@ func (y *ruleYAML) applyTo(r *Rule) error {
 		strictyaml.Set(&p.Redelivery.MaxDelay, y.Redelivery.MaxDelay, parseDuration),
 		strictyaml.Set(&p.Redelivery.Nack, y.Redelivery.Nack, enumParser("nack", NackRedeliver, NackDeadLetter)),
 		strictyaml.Set(&p.DeadLetter.Queue, y.DeadLetter.Queue, parseQueueName),
-		strictyaml.Set(&p.DeadLetter.Expired, y.DeadLetter.Expired, parseBool),
-		strictyaml.Set(&p.DeadLetter.NonPersistent, y.DeadLetter.NonPersistent, parseBool),
-		strictyaml.Set(&p.DeadLetter.Discard, y.DeadLetter.Discard, parseBool),
+		strictyaml.Set(&p.DeadLetter.Expired, y.DeadLetter.Expired, strictyaml.ParseBool),
+		strictyaml.Set(&p.DeadLetter.NonPersistent, y.DeadLetter.NonPersistent, strictyaml.ParseBool),
+		strictyaml.Set(&p.DeadLetter.Discard, y.DeadLetter.Discard, strictyaml.ParseBool),
 		strictyaml.Set(&p.DeadLetter.TTL, y.DeadLetter.Expiry, parseDuration),
 		strictyaml.Set(&p.Expiry.Default, y.Expiry.Default, parseDuration),
 		strictyaml.Set(&p.Expiry.Max, y.Expiry.Max, parseDuration),
@@ -124,7 +124,7 @@ func (y *ruleYAML) applyTo(r *Rule) error {
 		strictyaml.Set(&p.Limits.Wait, y.Limits.Wait, parseDuration),
 		strictyaml.Set(&p.Alarm.Messages, y.Alarm.Messages, parseCount),
 		strictyaml.Set(&p.Alarm.Oldest, y.Alarm.Oldest, parseDuration),
-		strictyaml.Set(&p.Alarm.NoConsumer, y.Alarm.NoConsumer, parseBool),
+		strictyaml.Set(&p.Alarm.NoConsumer, y.Alarm.NoConsumer, strictyaml.ParseBool),
 		strictyaml.Set(&p.SlowSubscriber.Action, slow.Action, enumParser("action", DropOldest, Block, Disconnect)),
 		strictyaml.Set(&p.SlowSubscriber.Messages, slow.Messages, parseCount),
 		strictyaml.Set(&p.SlowSubscriber.Timeout, slow.Timeout, parseDuration),
@@ -162,13 +162,6 @@ func parseDuration(text string) (time.Duration, error) {
 		return d, nil
 	}
 	return 0, fmt.Errorf("invalid duration %q: use a value such as 500ms, 10s, 5m or 24h", text)
-}
-
-func parseBool(text string) (bool, error) {
-	if text != "true" && text != "false" {
-		return false, fmt.Errorf("invalid value %q: use true or false", text)
-	}
-	return text == "true", nil
 }
 
 func parseCount(text string) (int64, error) {
