@@ -72,7 +72,6 @@ reports the cluster as degraded.`,
 				return errors.Join(err, cli.Printf(cmd, unknown, ""))
 			}
 			s := assessCluster(d)
-			s.Anonymous = s.findAnonymousAccess()
 			addConnectionFlags(cmd, s.Problems)
 			if !d.WithoutZooKeeper {
 				if pace, ok := fourletter.QueryTiming(cmd.Context(), o.PlaintextServers()); ok {
@@ -135,6 +134,7 @@ func assessCluster(d cli.Cluster) clusterStatus {
 	if h.Leader != nil {
 		s.Leader, s.Epoch = h.Leader.Node, h.Leader.Epoch
 	}
+	s.Anonymous = s.findAnonymousAccess()
 	state := problem.Cluster{Now: time.Now(), Members: members, Nodes: answers, ZooKeeperUnreachable: d.ZooKeeperErr != nil}
 	if outage := election.Diagnose(d.RunningView()); !d.WithoutZooKeeper && (outage.Forcible || outage.Reason != "" && !h.Condition.Serves()) {
 		s.Reason, state.Outage = withOutage(h, answers, outage.Reason), outage.Reason

@@ -22,6 +22,21 @@ func TestStatusShowsMixedVersions(t *testing.T) {
 	require.Equal(t, "the nodes run different versions: v1 on n3, v2 on n1 and n2", s.versionNote())
 }
 
+// The status reports anonymous access even if only a follower has loaded the anonymous user.
+func TestStatusShowsAnonymousAccess(t *testing.T) {
+	leader, follower := &adminapi.Users{}, &adminapi.Users{}
+	nodes := []cli.Node{{Status: adminapi.Status{Node: "n1", Users: leader}}, {Status: adminapi.Status{Node: "n2", Users: follower}}}
+	nodes[0].Member.Data.Node, nodes[1].Member.Data.Node = "n1", "n2"
+	printStatus := func() string {
+		var out strings.Builder
+		require.NoError(t, assessCluster(cli.Cluster{Nodes: nodes}).print(&out))
+		return out.String()
+	}
+	require.NotContains(t, printStatus(), "anonymous")
+	follower.Anonymous = &adminapi.AnonymousAccess{User: "guest"}
+	require.Contains(t, printStatus(), "anonymous access is on: clients without a login from any address act as the user guest")
+}
+
 // The status lists a restarted node once, and reports a pending membership change.
 func TestStatusShowsMembershipChange(t *testing.T) {
 	n1 := cli.Node{Member: group.Member{Data: group.MemberData{Node: "n1", Admin: "a:1"}}}
