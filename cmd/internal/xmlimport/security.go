@@ -52,7 +52,8 @@ type securityPlugins struct {
 	unknown []*node
 }
 
-var restrictingType = regexp.MustCompile(`(?i:authent|authoriz|secur|shiro|ldap|jaas|login|permission|oauth|jwt|whitelist|allowlist)|Auth([^a-z]|$)|Access|A(cl|CL)`)
+// restrictingType matches the class names of beans that probably restrict access.
+var restrictingType = regexp.MustCompile(`(?i:authent|authoriz|secur|shiro|ldap|jaas|permission|oauth|jwt|whitelist|allowlist)|Auth([^a-z]|$)|Login|Access[^L]|A(cl|CL)`)
 
 func (c *converter) findSecurityPlugins() (found securityPlugins) {
 	list := c.broker.property("plugins")

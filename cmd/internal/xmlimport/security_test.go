@@ -113,6 +113,7 @@ func TestSimpleAuthentication(t *testing.T) {
 		{name: "encrypted password", plugins: simplePlugin("", `<authenticationUser username="a" password="ENC(pw-1)"/>`), users: []string{"a() all all"}, report: "Jasypt", unsupported: true},
 		{name: "expression", plugins: simplePlugin("", `<authenticationUser username="a" password="#{pw-1}"/>`), users: []string{"a() all all"}, report: "Spring expression", unsupported: true},
 		{name: "last plugin wins", plugins: simplePlugin(`anonymousAccessAllowed="true"`, userAnn) + simplePlugin("", userBen), users: []string{"ben(pw-long-enough) all all"}},
+		{name: "logging plugin", plugins: simplePlugin("", userAnn) + `<bean class="com.example.AccessLogInterceptor"/>`, users: []string{"ann(pw-1) all all"}, unsupported: true},
 		{name: "bean references", plugins: `<ref bean="p"/>`, users: []string{"ann(pw-2) all all"},
 			beans: `<bean id="p" ` + security + `SimpleAuthenticationPlugin"><property name="users"><list><ref bean="u"/></list></property></bean>
 				<bean id="u" ` + security + `AuthenticationUser"><constructor-arg index="1" value="pw-2"/><constructor-arg index="0" value="ann"/><constructor-arg index="2" value="a"/></bean>`},
@@ -138,6 +139,7 @@ func TestAuthorizationMap(t *testing.T) {
 			report: "lack the admin permission .*: ann\\."},
 		{name: "user names are not groups", entries: `<authorizationEntry queue=">" read="ann,anonymous" admin="a"/>`, ann: "[] []", anonymous: "[] []"},
 		{name: "lists", entries: `<authorizationEntry queue="a, topic://b,c.>.d" write="a"/>`, ann: "[/queue/a /topic/b /queue/c.*.>] []", anonymous: "[] []"},
+		{name: "queue and topic", entries: `<authorizationEntry topic="t" queue="q" read="a"/>`, ann: "[] [/topic/t]", anonymous: "[] []", unsupported: true},
 		{name: "default entry", entries: `<authorizationEntry queue="q" read="guests"/>`, rest: `<defaultEntry><authorizationEntry queue="z" read="b"/></defaultEntry>`,
 			ann: "[] all", anonymous: "[] [/queue/q]"},
 		{name: "advisories", entries: `<authorizationEntry topic="ActiveMQ.Advisory.>" read="*" write="*" admin="*"/>`, ann: "[] []", anonymous: "[] []", report: "not needed .*Advisory topics"},
