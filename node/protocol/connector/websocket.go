@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
-	"strings"
 
 	"baton/node/protocol/stompws"
 )
@@ -21,13 +20,19 @@ const handshakePrefix = "GET "
 
 var httpRequestLine = regexp.MustCompile(`^[A-Z]+ \S+ HTTP/1\.[01]\r\n`)
 
+// isHTTP reports whether a connection starts with an HTTP request line, or with part of a long one.
 func isHTTP(first []byte) bool {
-	return bytes.HasPrefix(first, []byte(handshakePrefix)) || httpRequestLine.Match(first)
+	return httpRequestLine.Match(first) || len(first) >= len(handshakePrefix) && mayBePartialRequestLine(first)
+}
+
+func mayBePartialRequestLine(first []byte) bool {
+	n := min(len(first), len(handshakePrefix))
+	return string(first[:n]) == handshakePrefix[:n] && bytes.IndexByte(first, '\n') < 0
 }
 
 // readFirstBytes reads enough of a new connection to decide [isHTTP].
 func readFirstBytes(r io.Reader, p []byte) (n int, err error) {
-	for err == nil && n < min(len(p), len(handshakePrefix)) && strings.HasPrefix(handshakePrefix, string(p[:n])) {
+	for err == nil && n < len(p) && mayBePartialRequestLine(p[:n]) {
 		var more int
 		more, err = r.Read(p[n:])
 		n += more

@@ -46,6 +46,7 @@ func TestWebSocketHandshake(t *testing.T) {
 		"all subprotocols":    {handshake(offer + "v10.stomp, v12.stomp, v11.stomp, stomp"), 101, "v12.stomp", ""},
 		"old subprotocols":    {handshake(offer + "v10.stomp,v11.stomp"), 101, "v11.stomp", ""},
 		"generic subprotocol": {handshake(offer + "stomp"), 101, "stomp", ""},
+		"long path":           {strings.Replace(handshake(), "/stomp", "/?"+strings.Repeat("x", 8<<10), 1), 101, "", ""},
 		"allowed origin":      {handshake("Origin: https://shop.example.com"), 101, "", ""},
 		"other origin":        {handshake("Origin: https://evil.test"), 403, "", `"https://evil.test" is not allowed; to allow it, add it to the setting websocket-origins`},
 		"DNS rebinding":       {handshake("Origin: http://broker"), 403, "", "websocket-origins"},
@@ -53,7 +54,7 @@ func TestWebSocketHandshake(t *testing.T) {
 		"no upgrade":          {"GET / HTTP/1.1\r\nHost: broker\r\n\r\n", 400, "", "no Upgrade header"},
 		"POST":                {strings.Replace(handshake(), "GET", "POST", 1), 405, "", "not GET"},
 		"old version":         {strings.Replace(handshake(), ": 13", ": 8", 1), 400, "", "only 13"},
-		"malformed":           {"GET \x00\r\n\r\n", 400, "", "not a valid HTTP request"},
+		"malformed":           {handshake("no colon"), 400, "", "not a valid HTTP request"},
 		"too large":           {handshake("Cookie: " + strings.Repeat("x", 100<<10)), 431, "", "larger than"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -208,9 +209,10 @@ func TestWebSocketConnectionLimit(t *testing.T) {
 
 func TestWebSocketConnectTimeout(t *testing.T) {
 	for name, x := range map[string]struct{ first, repeated string }{
-		"slow handshake": {"GET / HTTP/1.1\r\n", "X: y\r\n"},
-		"only pongs":     {handshake(), clientFrame(0x8a, "")},
-		"only fragments": {handshake() + clientFrame(0x01, ""), clientFrame(0x00, "")},
+		"slow request line": {"GET /", "x"},
+		"slow handshake":    {"GET / HTTP/1.1\r\n", "X: y\r\n"},
+		"only pongs":        {handshake(), clientFrame(0x8a, "")},
+		"only fragments":    {handshake() + clientFrame(0x01, ""), clientFrame(0x00, "")},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, l := serveOnPipes(t, enableWebSocket, func(c *config) { c.ConnectTimeout = 5500 * time.Millisecond })
