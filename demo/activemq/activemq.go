@@ -2,6 +2,7 @@ package activemq
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"html"
@@ -20,6 +21,10 @@ type Config struct {
 	OpenWire string   // OpenWire address, as host:port
 	Policies string   // policyEntry elements of the destination policy; may be empty
 	JVMArgs  []string // additional arguments for java
+
+	// File, if not empty, is an activemq.xml to use instead of the generated file. Its last
+	// connector must listen on STOMP. ${activemq.conf} and ${activemq.data} expand to Dir.
+	File string
 }
 
 const brokerXML = `<beans xmlns="http://www.springframework.org/schema/beans"
@@ -62,10 +67,11 @@ func Start(ctx context.Context, cfg Config) (*Broker, error) {
 	if isListening(cfg.STOMP) {
 		return nil, fmt.Errorf("cannot start ActiveMQ: %s is in use", cfg.STOMP)
 	}
-	path := filepath.Join(cfg.Dir, "activemq.xml")
+	path := filepath.Join(cfg.Dir, "generated.xml")
 	if err := os.WriteFile(path, fmt.Appendf(nil, brokerXML, html.EscapeString(cfg.Dir), cfg.STOMP, cfg.OpenWire, cfg.Policies), 0o600); err != nil {
 		return nil, fmt.Errorf("cannot configure ActiveMQ: %w", err)
 	}
+	path = cmp.Or(cfg.File, path)
 	cmd := exec.Command("java", cfg.JVMArgs...)
 	cmd.Args = append(cmd.Args, "-Dactivemq.home="+cfg.Home, "-Dactivemq.base="+cfg.Dir, "-Dactivemq.conf="+cfg.Dir,
 		"-Dactivemq.data="+cfg.Dir, "-Djava.io.tmpdir="+cfg.Dir, "-jar", jarPath(cfg.Home), "start", "xbean:file:"+path)
