@@ -156,17 +156,21 @@ func TestClientLibraryFeaturesOnActiveMQ(t *testing.T) {
 // activeMQ runs Debian's ActiveMQ until the test ends, and returns its address for each protocol.
 func activeMQ(t *testing.T) (stomp, openwire string) {
 	t.Helper()
-	const home = "/usr/share/activemq"
-	if err := activemq.CheckInstallation(home); err != nil {
+	if err := activemq.CheckInstallation(activeMQHome); err != nil {
 		missing(t, "%v", err)
 	}
 	base := clustertest.FreeBase(t)
 	stomp, openwire = fmt.Sprintf("127.0.0.1:%d", base), fmt.Sprintf("127.0.0.1:%d", base+1)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
-	b, err := activemq.Start(ctx, activemq.Config{Home: home, Dir: t.TempDir(), STOMP: stomp, OpenWire: openwire,
-		JVMArgs: []string{briefJVM, "-XX:+UseSerialGC", "-Xms128m", "-Xmx512m"}})
+	b, err := activemq.Start(ctx, activemq.Config{Home: activeMQHome, Dir: t.TempDir(), STOMP: stomp, OpenWire: openwire,
+		JVMArgs: activeMQJVM})
 	require.NoError(t, err)
 	t.Cleanup(b.Close)
 	return stomp, openwire
 }
+
+// activeMQHome is where Debian installs ActiveMQ.
+const activeMQHome = "/usr/share/activemq"
+
+var activeMQJVM = []string{briefJVM, "-XX:+UseSerialGC", "-Xms128m", "-Xmx512m"}
