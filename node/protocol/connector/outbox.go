@@ -402,7 +402,7 @@ func (o *outbox) outputStats() (messages uint64, unread int) {
 }
 
 // Backlogged reports whether the unwritten output is at least twice the high-water mark. A source
-// of output without flow control must then disconnect the client.
+// of output without flow control must then bound its output.
 func (o *outbox) Backlogged() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -119,6 +119,7 @@ func (c *client) stayIdle(d time.Duration) {
 	for range d / time.Second {
 		c.mustRequest(&openwire.SessionInfo{})
 		advanceClock(time.Second)
+		synctest.Wait()
 	}
 }
 
@@ -129,4 +130,20 @@ func TestTransactionWithoutTimeoutStaysOpen(t *testing.T) {
 		c.stayIdle(11 * time.Minute)
 		require.IsType(t, &openwire.Response{}, finish(c, tx, 2))
 	})
+}
+
+// The advisories for the existing destinations exceed the output buffer. A failover client that was
+// disconnected for that reason would reconnect forever.
+func TestManyTemporaryDestinationsAreAnnounced(t *testing.T) {
+	const count = 900
+	_, address := serve(t, brokertest.NewLog(), func(c *connector.Config, _ *connector.Listener) { c.MaxOutput = 1 })
+	owner := dial(t, address, nil)
+	for i := range count {
+		owner.mustRequest(&openwire.DestinationInfo{Destination: openwire.Destination{
+			Kind: openwire.ActiveMQTempQueue, PhysicalName: fmt.Sprintf("%s:%d", owner.id.Value, i)}})
+	}
+	tracker := dial(t, address, nil).listen()
+	for range count {
+		tracker.dispatched()
+	}
 }

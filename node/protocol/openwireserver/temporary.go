@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"baton/node/broker"
 	"baton/node/broker/advisory"
@@ -46,14 +47,23 @@ func isTemporaryTracker(x *openwire.ConsumerInfo, from []destination.Destination
 	return x.ConsumerID.SessionID == connectionSession && len(kinds) == len(from) && kinds[0] >= destination.RemoteTempQueue
 }
 
+// unreadAdvisoriesMax is the number of advisories that a tracker adds to a backlogged connection
+// before it disconnects the client. Trackers have no flow control. A backlog alone is normal while
+// the client reads a large message or the list of existing destinations.
+const unreadAdvisoriesMax = 10_000
+
 // addTemporaryTracker writes advisories directly to the connection. The Java client refuses to send
 // to a temporary destination that was not announced, so a request must not overtake the advisory
 // for its reply address.
 func (c *conn) addTemporaryTracker(x *openwire.ConsumerInfo, from []destination.Destination) error {
 	id, number, origin, modified := x.ConsumerID, c.tagOffset, c.Config().Broker.Origin(), c.usesModifiedUTF8()
+	var listed atomic.Bool // the existing destinations were announced
+	unread := 0
 	stop, err := c.Session.WatchDestinations(advisory.Kinds(from...), func(e advisory.Event) {
-		if c.Backlogged() { // there is no flow control, so disconnect a client that does not read
-			c.CloseSocket()
+		if !listed.Load() || !c.Backlogged() {
+			unread = 0
+		} else if unread++; unread > unreadAdvisoriesMax {
+			c.Evict("the client does not read the advisories for temporary destinations")
 			return
 		}
 		number++
@@ -64,6 +74,7 @@ func (c *conn) addTemporaryTracker(x *openwire.ConsumerInfo, from []destination.
 	if err != nil {
 		return err
 	}
+	listed.Store(true)
 	c.trackers[id] = stop
 	return c.sendResponse(&x.BaseCommand)
 }
