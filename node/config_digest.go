@@ -29,7 +29,7 @@ func (c Config) settingsDigest() string {
 	declared := "declared-destinations=" + digest(slices.Sorted(slices.Values(c.declaredNames()))) + " "
 	return declared + fmt.Sprintf("sync-settings=%s destinations=%s resource-limits=%s slow-subscriber-policies=%s cron-time-zones=%s", c.Sync, digest(rules),
 		digest(l.Body, l.HeaderLine, l.Headers, l.Broker.Transactions, l.Broker.TransactionBytes, l.Broker.TransactionTimeout,
-			l.HeaderSize, l.Server.MaxProperties, l.Server.MaxPropertiesSize, l.Broker.Temporaries, l.Broker.Durables, l.Broker.Consumers, l.Broker.PrefetchMax, l.Broker.Prepared,
+			l.HeaderSize, l.Server.MaxProperties, l.Server.MaxPropertiesSize, l.Broker.Temporaries, l.Broker.Durables, l.Broker.Consumers, l.Broker.PrefetchMax, l.Broker.Prepared, l.Broker.Watchers,
 			l.Server.MaxSubscriptions, c.StoreLimit, c.DedupWindow, c.DedupCount), digest(slow), cmp.Or(c.CronTimeZone, "UTC")) +
 		" WebSocket-settings=" + digest(c.WebSocket, slices.Sorted(slices.Values(c.WebSocketOrigins)))
 }

@@ -164,6 +164,7 @@ type Limits struct {
 
 	Prepared    int // prepared XA transactions that await a decision; default 1000
 	Temporaries int // temporary destinations per session; default 1000
+	Watchers    int // advisory subscriptions per session; default 16
 	Durables    int // durable subscriptions; default 10000
 	Consumers   int // total consumers, counted once per queue; default 1000000
 	PrefetchMax int // largest prefetch; a larger request is lowered; default 32768
@@ -241,6 +242,7 @@ func (c Config) WithDefaults() Config {
 	c.CacheBytes, c.CacheQueue = cmp.Or(c.CacheBytes, 16<<20), cmp.Or(c.CacheQueue, 8<<20)
 	c.BatchBytes, c.BatchRecords = cmp.Or(c.BatchBytes, 1<<20), cmp.Or(c.BatchRecords, 256)
 	c.InFlightBytes, c.InFlight = cmp.Or(c.InFlightBytes, 8<<20), cmp.Or(c.InFlight, 2048)
+	c.Watchers = cmp.Or(c.Watchers, 16)
 	c.Temporaries, c.Prepared = cmp.Or(c.Temporaries, 1000), cmp.Or(c.Prepared, 1000)
 	c.Durables, c.Consumers = cmp.Or(c.Durables, 10000), cmp.Or(c.Consumers, 1_000_000)
 	c.Transactions, c.TransactionBytes = cmp.Or(c.Transactions, 1000), cmp.Or(c.TransactionBytes, 64<<20)

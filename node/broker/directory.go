@@ -1,13 +1,13 @@
 package broker
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
 
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 )
 
 // A directory lists the destinations that exist, and reports their creation and removal to
@@ -175,17 +175,14 @@ func (dir *directory) removeWatchers(s *Session, match func(*watcher) bool) {
 	}
 }
 
-// watchersMax limits the advisory subscriptions of one session, because each one holds a list of
-// all destinations until the client has read it. A Java client needs one, and a DestinationSource
-// four more.
-const watchersMax = 16
-
-// checkWatcherLimit returns ErrFull if the session cannot have another watcher.
+// checkWatcherLimit returns ErrFull if the session cannot have another watcher. Each watcher
+// holds a list of all destinations until the client has read it. A Java client needs one, and a
+// DestinationSource four more.
 func (dir *directory) checkWatcherLimit(s *Session) error {
 	dir.mu.Lock()
 	defer dir.mu.Unlock()
-	if len(dir.bySession[s]) >= watchersMax {
-		return fmt.Errorf("%w: this connection already has the maximum of %d advisory consumers", ErrFull, watchersMax)
+	if len(dir.bySession[s]) >= s.b.cfg.Watchers {
+		return limit.Errorf("--max-advisory-consumers", "%w: this connection already has the maximum of %d advisory consumers", ErrFull, s.b.cfg.Watchers)
 	}
 	return nil
 }
