@@ -1,9 +1,12 @@
 package xmlimport
 
 import (
+	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
+	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
 )
 
@@ -40,7 +43,7 @@ func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (
 	mapHasGroups := checkGroupClass(authorizationMap)
 	for _, entry := range authorizationMap.argument("authorizationEntries", 0).beans() {
 		if entry.beanType() == "authorizationEntry" {
-			rules = append(rules, convertAccessRule(entry, entryPatterns(entry)))
+			rules = append(rules, convertAccessRule(entry, c.entryPatterns(entry)))
 		}
 	}
 	if entry := authorizationMap.property("defaultEntry").bean("authorizationEntry"); entry != nil {
@@ -89,55 +92,31 @@ func convertAccessRule(entry *node, patterns []destination.Destination) accessRu
 	return rule
 }
 
+// misleadingName matches names for which [parseDestinations] would grant more than ActiveMQ. ActiveMQ
+// takes a prefix such as topic:// literally outside a list, and a.>.> does not match a.
+var misleadingName = regexp.MustCompile(`^[^,]*://[^,]*$|>\.>`)
+
 // entryPatterns returns the destinations of an authorization entry. If there are none, it sets the
 // status of the entry.
-func entryPatterns(entry *node) (patterns []destination.Destination) {
+func (c *converter) entryPatterns(entry *node) []destination.Destination {
 	if entry.property("tempQueue", "tempTopic") != nil {
 		entry.notNeeded("ActiveMQ checks temporary destinations only against tempDestinationAuthorizationEntry.")
 		return nil
 	}
-	queue, topic := entry.property("queue"), entry.property("topic")
-	p, kind := queue, destination.Queue
-	if topic != nil {
-		p, kind = topic, destination.Topic
-		queue.unsupported("An entry has one destination, and ActiveMQ uses the topic. Write a separate entry for the queue.")
-	}
-	list, ok := p.text()
-	if !ok {
-		entry.unsupported("The entry has no usable queue or topic attribute, and grants nothing. Add one.")
+	if p := cmp.Or(entry.property("topic"), entry.property("queue")); misleadingName.MatchString(p.valueNode().rawText()) {
+		entry.unsupported("The name has a prefix such as queue://, or a repeated > wildcard, so the entry grants nothing. Write the plain name.")
 		return nil
 	}
-	for name := range strings.SplitSeq(list, ",") {
-		d := parseAccessPattern(strings.TrimSpace(name), kind, strings.Contains(list, ","))
-		if _, err := destination.CheckName(d.Name); err != nil {
-			p.unsupported("One destination grants nothing: %v. Correct its name.", err)
-		} else if d.Kind != destination.Topic || !strings.HasPrefix(d.Name, "ActiveMQ.Advisory.") {
-			patterns = append(patterns, d)
-		}
+	list, p := c.selectedDestinations(entry)
+	if list == nil {
+		entry.unsupported("The entry has no usable queue or topic, and grants nothing. Correct it.")
+		return nil
 	}
-	if len(patterns) > 0 {
-		p.convert("Becomes the destinations of the permissions.")
-	} else if p.status == Unsupported {
-		entry.unsupported("The entry has no valid destination, and grants nothing. Correct it.")
-	} else {
+	if list = slices.DeleteFunc(list, advisory.IsTopic); len(list) == 0 {
+		p.notNeeded("Advisory topics need no permission.")
 		entry.notNeeded("Advisory topics need no permission. Each user gets the advisories of the destinations that it may use.")
 	}
-	return patterns
-}
-
-// parseAccessPattern converts one name of an entry. In a list, a name can override the kind. ActiveMQ
-// ignores the segments after an inner ">", which then matches at least one segment.
-func parseAccessPattern(name string, kind destination.Kind, inList bool) destination.Destination {
-	if rest, ok := strings.CutPrefix(name, "queue://"); ok && inList {
-		name, kind = rest, destination.Queue
-	} else if rest, ok := strings.CutPrefix(name, "topic://"); ok && inList {
-		name, kind = rest, destination.Topic
-	}
-	segments := strings.Split(name, ".")
-	if i := slices.Index(segments, ">"); i >= 0 && i < len(segments)-1 {
-		name = strings.Join(append(segments[:i], "*", ">"), ".")
-	}
-	return destination.Destination{Kind: kind, Name: name}
+	return list
 }
 
 // convertTemporaryEntry handles a tempDestinationAuthorizationEntry, which Baton cannot enforce.
