@@ -239,6 +239,17 @@ func (n *Node) Queues() []adminapi.Queue {
 	return list
 }
 
+// Details returns the statistics for the ActiveMQ-compatible endpoints.
+func (n *Node) Details() adminapi.Details {
+	_, b, server, err := (operator{n}).requireLeader()
+	if err != nil {
+		return adminapi.Details{}
+	}
+	d := b.Admin().Details()
+	d.Connections = server.Accepted()
+	return d
+}
+
 // Topics returns the topic statistics for GET /v1/topics. It fails unless this node is the leader.
 func (n *Node) Topics() ([]adminapi.Topic, error) {
 	list, err := callBroker(operator{n}, false, func(a *broker.Admin) ([]adminapi.Topic, error) { return a.Topics(), nil })

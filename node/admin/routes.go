@@ -29,6 +29,8 @@ const logRoute = "GET /v1/log"
 
 func (s *Server) routes() []route {
 	watch := activemq.Source{
+		BrokerName:    s.cfg.BrokerName,
+		Details:       func() adminapi.Details { return s.cfg.Node.Details() },
 		Status:        func() adminapi.Status { return s.cfg.Node.Status() },
 		Queues:        func() []adminapi.Queue { return s.cfg.Node.Queues() },
 		Subscriptions: func() ([]adminapi.Subscription, error) { return s.cfg.Operator.Subscriptions() },

@@ -30,9 +30,10 @@ import (
 
 // Node is the node that the server reports on and controls.
 type Node interface {
-	// Status, Queues and Topics return snapshots. They must not wait for other nodes.
+	// Status, Queues, Details and Topics return snapshots. They must not wait for other nodes.
 	Status() adminapi.Status
 	Queues() []adminapi.Queue
+	Details() adminapi.Details
 	Topics() ([]adminapi.Topic, error) // fails unless the node is the leader
 	RecordTimes(position uint64) adminapi.RecordTimes
 	// Transfer transfers leadership to the named follower, or to any follower if the name is empty.
@@ -60,6 +61,8 @@ type Config struct {
 	Token     string              // bearer token that grants the admin role; empty disables it
 	Users     *auth.Authenticator // nil if there is no users file
 	Process   string              // random ID of this process
+	// BrokerName is the default brokerName in the names of MBeans.
+	BrokerName string
 	// Claimed, if not nil, is called with the admin address of a process that tries to join with
 	// this node's ID. It must not block.
 	Claimed func(by string)

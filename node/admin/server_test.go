@@ -26,6 +26,7 @@ type fakeNode struct {
 
 func (f *fakeNode) Status() adminapi.Status                     { return f.status }
 func (f *fakeNode) Topics() ([]adminapi.Topic, error)           { return nil, nil }
+func (f *fakeNode) Details() adminapi.Details                   { return adminapi.Details{} }
 func (f *fakeNode) Queues() []adminapi.Queue                    { return nil }
 func (f *fakeNode) Transfer(_ context.Context, to string) error { f.to = to; return f.err }
 func (f *fakeNode) ChangeMembers(_ context.Context, join, _ []string) ([]string, error) {

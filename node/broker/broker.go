@@ -23,6 +23,7 @@ type Broker struct {
 	queues      *queueTable
 	topics      topics
 	directory   directory
+	producers   producerTable
 	durables    *durables
 	claims      *claimTable
 	selectors   *selectorTable
@@ -46,11 +47,12 @@ type Broker struct {
 	cloner    bodyCloner
 	unsharing sync.Mutex // lets one proposal at a time grow into plain copies, to bound memory
 
-	lastID          atomic.Uint64
-	lastTransaction atomic.Uint64
-	cached          queue.Budget // cached bodies of undelivered messages
-	inMemory        queue.Budget // bytes held by in-memory queues
-	indexed         queue.Budget // bytes of selector indexes
+	lastID           atomic.Uint64
+	lastTransaction  atomic.Uint64
+	lastSubscription atomic.Uint64
+	cached           queue.Budget // cached bodies of undelivered messages
+	inMemory         queue.Budget // bytes held by in-memory queues
+	indexed          queue.Budget // bytes of selector indexes
 
 	evaluations   atomic.Uint64 // selector evaluations
 	inTransaction atomic.Int64  // bytes held by open transactions

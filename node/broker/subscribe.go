@@ -68,6 +68,7 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 		Data: o.Data, b: s.b, client: s.client, session: s,
 		mode: o.Mode, options: &o,
 		clientName: fmt.Sprintf("%.64s", cmp.Or(s.clientID, s.clientName)), clientAddress: s.address,
+		user: s.login, number: s.b.lastSubscription.Add(1),
 	}
 	sub.prefetch.Store(int64(min(o.Prefetch, s.b.cfg.PrefetchMax)))
 	if o.Browse {

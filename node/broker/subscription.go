@@ -61,6 +61,8 @@ type Ref = queue.Ref
 type Subscription struct {
 	clientName    string // client ID or client name for logs; may be empty
 	clientAddress string
+	user          string
+	number        uint64 // unique within the broker
 
 	// Data is the value of SubscribeOptions.Data.
 	Data any
@@ -273,7 +275,7 @@ func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
 
 func (p *queueConsumer) deliverMessage(x *queue.Delivery) {
 	p.sub.b.delivered.Add(1)
-	p.sub.b.topics.stats.countDelivery(p.d, x.Content)
+	p.sub.b.topics.stats.countDelivery(p.d, x)
 	redelivered, inherited := redeliveryFlags(x.Content)
 	d := Delivery{Subscription: p.sub, Message: x.Content, Position: x.Position, Destination: p.origin, Tag: x.Tag, Advisory: p.d.advisories != nil,
 		First: x.First, Redelivered: x.Redelivered || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size}

@@ -34,13 +34,30 @@ const topicIdleTime = 5 * time.Minute
 type topicCounters struct {
 	published, delivered, dropped atomic.Uint64
 	lastDrop                      atomic.Pointer[adminapi.TopicDrop]
-	swept                         uint64 // sum of the counters at the last sweep; guarded by topicStats.mu
+	swept                         uint64        // sum of the counters at the last sweep; guarded by topicStats.mu
+	expired                       atomic.Uint64 // the dropped messages that had expired
+
+	mu         sync.Mutex // guards the fields below
+	nonDurable uint64     // first deliveries to non-durable subscribers
+	bytes      uint64     // total size of all deliveries
+	waits      adminapi.Waits
 }
 
 // end counts one published message when its proposal completes.
 func (c *topicCounters) end(o Outcome) {
 	if o.Stored() {
 		c.published.Add(1)
+	}
+}
+
+func (c *topicCounters) countDelivery(d *dispatcher, x *queue.Delivery) {
+	c.delivered.Add(1)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.waits.Add(x.Waited)
+	c.bytes += uint64(x.Size)
+	if d.subscriber != nil && !x.Redelivered {
+		c.nonDurable++
 	}
 }
 
@@ -110,9 +127,9 @@ func topicOf(m *record.Message) (topic string, ok bool) {
 }
 
 // countDelivery counts a delivery from d if the message was published to a topic.
-func (s *topicStats) countDelivery(d *dispatcher, m *record.Message) {
-	if topic, ok := topicOf(m); ok && d.advisories == nil {
-		s.countersFor(topic, trackedSubscribed).delivered.Add(1)
+func (s *topicStats) countDelivery(d *dispatcher, x *queue.Delivery) {
+	if topic, ok := topicOf(x.Content); ok && d.advisories == nil {
+		s.countersFor(topic, trackedSubscribed).countDelivery(d, x)
 	} else if d.subscriber != nil {
 		s.temporary.delivered.Add(1)
 	}
@@ -126,6 +143,9 @@ func (s *topicStats) countDrop(topic destination.Destination, subscriber, reason
 	}
 	c.lastDrop.Store(&adminapi.TopicDrop{At: s.now(), Subscriber: subscriber, Reason: fmt.Sprintf("%.*s", loggedReasonMax, reason)})
 	c.dropped.Add(1)
+	if reason == queue.Expired {
+		c.expired.Add(1)
+	}
 }
 
 // countDrop counts a message that was dropped from the subscriber's backlog, and reports an overflow

@@ -27,6 +27,8 @@ var queues = []adminapi.Queue{
 func source() activemq.Source {
 	now := time.Now()
 	return activemq.Source{
+		BrokerName: "localhost",
+		Details:    func() adminapi.Details { return adminapi.Details{} },
 		Status: func() adminapi.Status {
 			return adminapi.Status{Version: "1", Role: adminapi.RoleLeader, StartedAt: now, Now: now.Add(time.Minute), Usage: adminapi.Usage{Store: adminapi.Utilization{Used: 1, Limit: 4}}}
 		},
@@ -169,7 +171,7 @@ func TestPages(t *testing.T) {
 	require.Contains(t, page(s.TopicPage), `<topic name="news">
 
   <stats size="0"
-         consumerCount="0"
+         consumerCount="1"
          enqueueCount="5"
          dequeueCount="1"/>
 

@@ -27,6 +27,8 @@ const (
 
 // Source supplies the node's statistics. All fields are required.
 type Source struct {
+	BrokerName    string
+	Details       func() adminapi.Details
 	Status        func() adminapi.Status
 	Queues        func() []adminapi.Queue
 	Subscriptions func() ([]adminapi.Subscription, error) // returns the durable subscriptions

@@ -2,17 +2,17 @@ package activemq
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"time"
+	"strconv"
+	"strings"
 
 	"baton/node/admin/adminapi"
+	"baton/node/broker/destination"
 )
 
 const (
-	domain        = "org.apache.activemq"
-	brokerKey     = "brokerName"
-	brokerDefault = "localhost"
+	domain    = "org.apache.activemq"
+	brokerKey = "brokerName"
 )
 
 // mbean is a JMX MBean. Its attributes are computed on demand.
@@ -22,22 +22,55 @@ type mbean struct {
 	attributes func() map[string]any
 }
 
-// asReference returns the MBean's name in the format of an attribute that refers to an MBean.
-func (o *mbean) asReference() any { return map[string]any{"objectName": o.name.String()} }
+// references returns the MBeans' names in the format of an attribute that refers to MBeans.
+func references(list []*mbean) []any {
+	out := make([]any, len(list))
+	for i, o := range list {
+		out[i] = map[string]any{"objectName": o.name.String()}
+	}
+	return out
+}
+
+// An mbeanBuilder creates the MBeans of one broker.
+type mbeanBuilder struct {
+	broker string
+	all    []*mbean
+	lists  map[string][]*mbean // by the broker attribute that lists them
+	// subscriptions holds the subscriptions by destination type and subscribed name or wildcard.
+	subscriptions map[string]*destination.Tree[*mbean]
+}
 
 // buildMBeans returns all MBeans of the node, using the given broker name.
 func (s Source) buildMBeans(broker string) []*mbean {
-	st, every := s.Status(), s.Queues()
-	queues, durables := ordinaryQueues(every), s.listSubscribers(every)
-	name := func(more ...string) objectName {
-		n := objectName{domain: domain, keys: map[string]string{"type": "Broker", brokerKey: broker}}
-		for i := 0; i < len(more); i += 2 {
-			n.keys[more[i]] = more[i+1]
-		}
-		return n
+	st, x := s.Status(), s.takeSnapshot()
+	b := &mbeanBuilder{broker: broker, all: runtimeMBeans(st), subscriptions: map[string]*destination.Tree[*mbean]{"Queue": {}, "Topic": {}},
+		lists: map[string][]*mbean{"Queues": nil, "Topics": nil, "QueueSubscribers": nil, "TopicSubscribers": nil, "DurableTopicSubscribers": nil, "InactiveDurableTopicSubscribers": nil}}
+	b.addMBean("HealthView", func() map[string]any { return map[string]any{"CurrentStatus": cmp.Or(st.Reason, "Good")} }, "service", "Health")
+	for i := range x.queues {
+		b.addDestination("Queue", &x.queues[i])
 	}
-	all := []*mbean{
-		{name("service", "Health"), domain + ".broker.jmx.HealthView", func() map[string]any { return map[string]any{"CurrentStatus": cmp.Or(st.Reason, "Good")} }},
+	for i := range x.topics {
+		b.addDestination("Topic", &x.topics[i])
+	}
+	for i := range x.durables {
+		b.addDurable(&x.durables[i])
+	}
+	for i := range x.details.Consumers {
+		b.addConsumer(&x.details.Consumers[i])
+	}
+	b.addMBean("BrokerView", func() map[string]any {
+		a := brokerAttributes(st, x)
+		a["BrokerName"] = broker
+		for name, list := range b.lists {
+			a[name] = references(list)
+		}
+		return a
+	})
+	return b.all
+}
+
+func runtimeMBeans(st adminapi.Status) []*mbean {
+	return []*mbean{
 		{objectName{domain: "java.lang", keys: map[string]string{"type": "Memory"}}, "sun.management.MemoryImpl", func() map[string]any {
 			used := st.Process.RSSBytes // the resident set size is reported as the Java heap
 			return map[string]any{"HeapMemoryUsage": map[string]any{"init": 0, "used": used, "committed": used, "max": -1}}
@@ -46,82 +79,53 @@ func (s Source) buildMBeans(broker string) []*mbean {
 			return map[string]any{"Uptime": uptime(st).Milliseconds(), "StartTime": st.StartedAt.UnixMilli()}
 		}},
 	}
-	refs := map[string][]any{"Queues": {}, "Topics": {}, "DurableTopicSubscribers": {}, "InactiveDurableTopicSubscribers": {}}
-	add := func(list string, o *mbean) {
-		all, refs[list] = append(all, o), append(refs[list], o.asReference())
+}
+
+// addMBean adds an MBean of the broker. The keys are pairs of a name and an unescaped value.
+func (b *mbeanBuilder) addMBean(class string, attributes func() map[string]any, keys ...string) *mbean {
+	o := &mbean{objectName{domain: domain, keys: map[string]string{"type": "Broker", brokerKey: encodeNamePart(b.broker)}}, domain + ".broker.jmx." + class, attributes}
+	for pair := range slices.Chunk(keys, 2) {
+		o.name.keys[pair[0]] = encodeNamePart(pair[1])
 	}
-	for i := range queues {
-		add("Queues", &mbean{name("destinationType", "Queue", "destinationName", encodeNamePart(queues[i].Name)), domain + ".broker.jmx.QueueView",
-			func() map[string]any { return queueAttributes(&queues[i]) }})
-	}
-	subscriptions := map[string][]any{} // subscription references, keyed by topic
-	for i := range durables {
-		d, list := &durables[i], "DurableTopicSubscribers"
-		if d.Consumers == 0 {
-			list = "InactiveDurableTopicSubscribers"
-		}
-		o := &mbean{name("destinationType", "Topic", "destinationName", encodeNamePart(d.Destination), "endpoint", "Consumer", "clientId", encodeNamePart(d.ClientID),
-			"consumerId", "Durable("+encodeNamePart(d.ClientID+":"+d.Name)+")"), domain + ".broker.jmx.DurableSubscriptionView", func() map[string]any { return subscriberAttributes(d) }}
-		add(list, o)
-		subscriptions[d.Destination] = append(subscriptions[d.Destination], o.asReference())
-	}
-	for _, t := range aggregateTopics(durables) {
-		add("Topics", &mbean{name("destinationType", "Topic", "destinationName", encodeNamePart(t.Name)), domain + ".broker.jmx.TopicView", func() map[string]any {
-			a := queueAttributes(&t)
-			a["Subscriptions"] = subscriptions[t.Name]
-			return a
-		}})
-	}
-	return append(all, &mbean{name(), domain + ".broker.jmx.BrokerView", func() map[string]any {
-		a := brokerAttributes(st, queues)
-		a["BrokerName"] = broker
-		for list, names := range refs {
-			a[list] = names
-		}
+	b.all = append(b.all, o)
+	return o
+}
+
+// addDestination adds the MBean of a destination, whose kind is "Queue" or "Topic".
+func (b *mbeanBuilder) addDestination(kind string, d *destinationRow) {
+	o := b.addMBean(kind+"View", func() map[string]any {
+		a := destinationAttributes(d)
+		a["Subscriptions"] = references(slices.Collect(b.subscriptions[kind].PatternsMatching(d.Name)))
 		return a
-	}})
+	}, "destinationType", kind, "destinationName", d.Name)
+	b.lists[kind+"s"] = append(b.lists[kind+"s"], o)
 }
 
-// ordinaryQueues returns the queues that do not belong to a durable subscription.
-func ordinaryQueues(all []adminapi.Queue) []adminapi.Queue {
-	return slices.DeleteFunc(slices.Clone(all), func(q adminapi.Queue) bool { return q.Subscription != "" })
-}
-
-func uptime(st adminapi.Status) time.Duration { return max(st.Now.Sub(st.StartedAt), 0) }
-
-func averageSize(bytes, n uint64) uint64 {
-	if n == 0 {
-		return 0
+func (b *mbeanBuilder) addDurable(d *durableRow) {
+	o := b.addMBean("DurableSubscriptionView", func() map[string]any { return durableAttributes(d) },
+		"destinationType", "Topic", "destinationName", d.Destination, "endpoint", "Consumer", "clientId", d.ClientID, "consumerId", "Durable("+d.ClientID+":"+d.Name+")")
+	list := "DurableTopicSubscribers"
+	if d.Consumers == 0 {
+		list = "InactiveDurableTopicSubscribers"
 	}
-	return bytes / n
+	b.lists[list] = append(b.lists[list], o)
+	b.subscriptions["Topic"].Add(d.Destination, o)
 }
 
-// dispatchCount returns the number of deliveries from a queue, including redeliveries.
-func dispatchCount(q adminapi.Queue) uint64 { return q.Acked + uint64(q.Pending) + q.Redelivered }
-
-func queueAttributes(q *adminapi.Queue) map[string]any {
-	return map[string]any{
-		"Name": q.Name, "QueueSize": q.Depth, "ConsumerCount": q.Consumers, "EnqueueCount": q.Enqueued, "DequeueCount": q.Acked,
-		"DispatchCount": dispatchCount(*q), "InFlightCount": q.Pending, "ExpiredCount": q.Expired, "Paused": q.Paused,
-		"MemoryPercentUsage": 0, // Baton keeps queued messages on disk
-		"ProducerCount":      0, // ActiveMQ also reports 0 for STOMP producers
-		"BlockedSends":       q.BlockedProducers, "StoreMessageSize": q.Bytes, "AverageMessageSize": averageSize(q.Bytes, q.Depth), "DuplicateFromStoreCount": q.Duplicates,
+// addConsumer adds the MBean of a non-durable subscription. A subscription to both queues and topics
+// is named after its queues.
+func (b *mbeanBuilder) addConsumer(c *adminapi.ConsumerDetails) {
+	kind, class, name := "Queue", "SubscriptionView", strings.Join(c.Queues, ",")
+	if name == "" {
+		kind, class, name = "Topic", "TopicSubscriptionView", strings.Join(c.Topics, ",")
 	}
-}
-
-func brokerAttributes(st adminapi.Status, queues []adminapi.Queue) map[string]any {
-	var depth, bytes, enqueued, acked uint64
-	for _, q := range queues {
-		depth, bytes, enqueued, acked = depth+q.Depth, bytes+q.Bytes, enqueued+q.Enqueued, acked+q.Acked
+	o := b.addMBean(class, func() map[string]any { return consumerAttributes(c, name) },
+		"destinationType", kind, "destinationName", name, "endpoint", "Consumer", "clientId", c.Client, "consumerId", strconv.FormatUint(c.ID, 10))
+	b.lists[kind+"Subscribers"] = append(b.lists[kind+"Subscribers"], o)
+	for _, name := range c.Queues {
+		b.subscriptions["Queue"].Add(name, o)
 	}
-	return map[string]any{
-		"BrokerId": st.ClusterID, "BrokerVersion": st.Version, "Slave": st.Role != adminapi.RoleLeader, "Persistent": true, "StatisticsEnabled": true,
-		"Uptime": fmt.Sprint(uptime(st).Round(time.Second)), "UptimeMillis": uptime(st).Milliseconds(),
-		"MemoryPercentUsage": st.Usage.Memory.Percent(), "MemoryLimit": st.Usage.Memory.Limit,
-		// The Temp attributes are zero, because Baton has no temporary store.
-		"StorePercentUsage": st.Usage.Store.Percent(), "StoreLimit": st.Usage.Store.Limit, "TempPercentUsage": 0, "TempLimit": 0,
-		"TotalMessageCount": depth, "TotalEnqueueCount": enqueued, "TotalDequeueCount": acked, "AverageMessageSize": averageSize(bytes, depth),
-		"TotalConsumerCount": st.Clients.Subscriptions, "TotalProducerCount": 0, "CurrentConnectionsCount": st.Clients.Connections,
-		"TotalConnectionsCount": st.Clients.Connections, "TransportConnectors": map[string]any{"stomp": "stomp://" + st.Addresses.Stomp},
+	for _, name := range c.Topics {
+		b.subscriptions["Topic"].Add(name, o)
 	}
 }

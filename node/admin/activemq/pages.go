@@ -36,11 +36,11 @@ var pages = template.Must(template.New("queues").Funcs(template.FuncMap{"xml": e
             destinationName="{{xml .Destination}}"
             selector="{{xml .Selector}}"
             active="{{if .Consumers}}yes{{else}}no{{end}}" >
-  <stats pendingQueueSize="{{.Depth}}"
-         dispatchedQueueSize="{{.Figures.Pending}}"
-         dispatchedCounter="{{dispatched .Figures}}"
-         enqueueCounter="{{.Figures.Enqueued}}"
-         dequeueCounter="{{.Figures.Acked}}"/>
+  <stats pendingQueueSize="{{.Undelivered}}"
+         dispatchedQueueSize="{{.Counters.Pending}}"
+         dispatchedCounter="{{dispatched .Counters}}"
+         enqueueCounter="{{.Counters.Enqueued}}"
+         dequeueCounter="{{.Counters.Acked}}"/>
 
 </subscriber>
 {{end}}
@@ -55,19 +55,18 @@ func escapeXML(s string) (string, error) {
 
 // QueuePage serves /admin/xml/queues.jsp.
 func (s Source) QueuePage(w http.ResponseWriter, _ *http.Request) {
-	writePage(w, "queues", ordinaryQueues(s.Queues()))
+	writePage(w, "queues", s.takeSnapshot().queues)
 }
 
-// TopicPage serves /admin/xml/topics.jsp. It lists only topics with durable subscriptions, because
-// other topics have no stored statistics.
+// TopicPage serves /admin/xml/topics.jsp. The list is empty on a follower.
 func (s Source) TopicPage(w http.ResponseWriter, _ *http.Request) {
-	writePage(w, "topics", aggregateTopics(s.listSubscribers(s.Queues())))
+	writePage(w, "topics", s.takeSnapshot().topics)
 }
 
 // SubscriberPage serves /admin/xml/subscribers.jsp, which lists the durable subscriptions. The list
 // is empty on a follower.
 func (s Source) SubscriberPage(w http.ResponseWriter, _ *http.Request) {
-	writePage(w, "subscribers", s.listSubscribers(s.Queues()))
+	writePage(w, "subscribers", s.takeSnapshot().durables)
 }
 
 func writePage(w http.ResponseWriter, page string, of any) {

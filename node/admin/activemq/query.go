@@ -19,8 +19,8 @@ type view struct {
 // loadMBeans builds the MBeans for the requested broker name, unless they are already loaded.
 func (v *view) loadMBeans(asked objectName) {
 	broker := asked.keys[brokerKey]
-	if broker == "" || strings.ContainsAny(broker, "*?") {
-		broker = brokerDefault
+	if broker == "" || strings.ContainsAny(broker, "*?") || broker == encodeNamePart(v.source.BrokerName) {
+		broker = v.source.BrokerName
 	}
 	if v.byName != nil && v.broker == broker {
 		return
@@ -229,6 +229,8 @@ func javaType(v any) string {
 		return "int"
 	case int64, uint64:
 		return "long"
+	case float64:
+		return "double"
 	case []any:
 		return "[Ljavax.management.ObjectName;"
 	case map[string]any:

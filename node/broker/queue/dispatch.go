@@ -30,6 +30,7 @@ type Delivery struct {
 	Content      *record.Message // the message; callers must not modify it
 	Position     record.Position // log position; 0 in an in-memory queue
 	Size         int             // bytes reserved from the consumer's Credit
+	Waited       int64           // milliseconds since the message's timestamp; -1 if it has none
 	Redeliveries uint32          // number of failed deliveries
 	Redelivered  bool            // the message was delivered before
 	Inherited    bool            // an earlier leader may have delivered the message
@@ -133,9 +134,14 @@ func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message,
 	}
 	c.addDelivery(m, now)
 	q.recent.add(now)
+	waited := int64(-1)
+	if m.Timestamp > 0 {
+		waited = max(now-m.Timestamp, 0)
+	}
+	q.Waits.Add(waited)
 	again, inherited := m.Delivered()
 	return Delivery{Consumer: c, Tag: m.tag, Content: content, Position: m.Position, Size: m.Size, Redeliveries: m.Redeliveries,
-		Redelivered: again, Inherited: inherited, First: first}
+		Redelivered: again, Inherited: inherited, First: first, Waited: waited}
 }
 
 // A queue reads ahead as many index entries as it has recently delivered, up to Config.Window. Slow

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"baton/node/admin/adminapi"
 	"baton/node/broker/jms"
 	"baton/node/broker/policy"
 	"baton/store/record"
@@ -62,7 +63,8 @@ type Queue struct {
 	cached int64       // bytes of cached contents
 	recent rateCounter // recent delivery rate; only tunes read-ahead
 
-	Redelivered uint64 // total number of failed deliveries
+	Redelivered uint64         // total number of failed deliveries
+	Waits       adminapi.Waits // Delivery.Waited of all deliveries
 }
 
 // New returns an empty queue. Use [Queue.Load] to add existing messages.

@@ -100,6 +100,15 @@ func (q *Queue) OldestEntryScan() (Scan, bool) {
 	return Scan{}, false
 }
 
+// MemoryUsage returns the bytes of the messages that the queue holds in memory, and the budget that
+// they count against.
+func (q *Queue) MemoryUsage() (int64, *Budget) {
+	if m := q.cfg.Memory; m != nil {
+		return int64(q.used), m.Budget
+	}
+	return q.cached, q.cfg.Cache
+}
+
 // Consumers returns the attached consumers. The caller must not modify the slice.
 func (q *Queue) Consumers() []*Consumer { return q.consumers }
 

@@ -32,6 +32,7 @@ type conn struct {
 	consumers map[openwire.ConsumerID]*consumer
 	trackers  map[openwire.ConsumerID]func() // cancel functions; see addTemporaryTracker
 	windows   map[openwire.ProducerID]bool   // producers that require a ProducerAck for flow control
+	producers map[openwire.ProducerID]func() // counted producers and the functions that remove them
 	branches  xaBranches
 	replay    replayTracker
 
@@ -67,6 +68,7 @@ func (c *conn) writeCommand(cmd openwire.Command) {
 // ServeClient implements [connector.Handler].
 func (c *conn) ServeClient() error {
 	defer c.dec.Release()
+	defer c.removeProducers(anyProducer)
 	for {
 		cmd, err := panics.Parse((*openwire.Decoder).Next, c.dec)
 		var large *openwire.TooLargeError
@@ -175,7 +177,7 @@ func New(c Config) *Protocol {
 // NewHandler implements [connector.Protocol].
 func (p *Protocol) NewHandler(shared *connector.Conn) connector.Handler {
 	c := &conn{Conn: shared, p: p, consumers: map[openwire.ConsumerID]*consumer{}, windows: map[openwire.ProducerID]bool{},
-		trackers: map[openwire.ConsumerID]func(){}, tagOffset: time.Now().UnixMicro()}
+		trackers: map[openwire.ConsumerID]func(){}, producers: map[openwire.ProducerID]func(){}, tagOffset: time.Now().UnixMicro()}
 	c.dec = openwire.NewDecoder(c)
 	c.dec.SetLimiter(c.BodyMemory())
 	return c

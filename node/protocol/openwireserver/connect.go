@@ -108,8 +108,9 @@ func (c *conn) handleRemove(x *openwire.RemoveInfo) error {
 				c.removeConsumer(co, x.LastDeliveredSequenceID)
 			}
 		}
+		c.removeProducers(func(p openwire.ProducerID) bool { return p.ConnectionID == id.ConnectionID && p.SessionID == id.Value })
 	case *openwire.ProducerID:
-		delete(c.windows, *id)
+		c.removeProducer(*id)
 	case *openwire.ConnectionID:
 		if err := c.logOut(x.LastDeliveredSequenceID); err != nil {
 			return err
@@ -130,6 +131,7 @@ func (c *conn) logOut(last int64) error {
 		return err
 	}
 	c.Session.CloseTemporaries()
+	c.removeProducers(anyProducer)
 	clear(c.windows)
 	clear(c.trackers)
 	c.client, c.loggedOut = nil, true

@@ -2,11 +2,13 @@ package openwireserver_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/node/broker/brokertest"
 	"baton/node/broker/jms/primitive"
+	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
 )
 
@@ -139,4 +141,23 @@ func TestQueueAdvisories(t *testing.T) {
 		c.wantNoAdvisory()
 		c.mustRequest(&openwire.MessageAck{ConsumerID: co.info.ConsumerID, AckType: 2, MessageCount: 1, LastMessageID: d.Message.MessageID})
 	}
+}
+
+func TestProducersAreCounted(t *testing.T) {
+	log := brokertest.NewLog()
+	b := log.Broker(t)
+	_, address := serve(t, log, func(c *connector.Config, _ *connector.Listener) { c.Broker = b })
+	c := dial(t, address, nil)
+	producer := func(session, number int64) openwire.ProducerID {
+		return openwire.ProducerID{ConnectionID: c.id.Value, SessionID: session, Value: number}
+	}
+	for _, id := range []openwire.ProducerID{producer(1, 1), producer(1, 1), producer(1, 2), producer(2, 1), producer(3, 1)} {
+		c.mustRequest(&openwire.ProducerInfo{ProducerID: id, Destination: topic("t")})
+	}
+	require.Equal(t, 4, b.Admin().Details().Topics["t"].Producers)
+	c.mustRequest(&openwire.RemoveInfo{ObjectID: &openwire.SessionID{ConnectionID: c.id.Value, Value: 1}})
+	c.mustRequest(&openwire.RemoveInfo{ObjectID: new(producer(2, 1))})
+	require.Equal(t, 1, b.Admin().Details().Producers)
+	c.nc.Close()
+	require.Eventually(t, func() bool { return len(b.Admin().Details().Topics) == 0 }, time.Minute, time.Millisecond)
 }

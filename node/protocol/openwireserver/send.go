@@ -28,28 +28,52 @@ func parseDestination(d openwire.Destination) ([]destination.Destination, error)
 	return destination.Parse(convert.Text(d))
 }
 
-// handleProducerInfo authorizes a new producer and registers its flow control window.
-func (c *conn) handleProducerInfo(x *openwire.ProducerInfo) error {
+// handleProducerInfo authorizes a new producer, counts it, and registers its flow control window.
+func (c *conn) handleProducerInfo(x *openwire.ProducerInfo) (err error) {
+	var to []destination.Destination
 	if x.Destination.Kind != 0 {
-		to, err := c.parseDestinations(x.Destination)
-		if err == nil {
+		if to, err = c.parseDestinations(x.Destination); err == nil {
 			err = c.Session.MaySend(to)
 		}
 		if err != nil {
 			return err
 		}
 	}
+	if err := checkID("producer", x.ProducerID.ConnectionID); err != nil {
+		return err
+	}
+	most := c.Config().MaxSubscriptions
 	if x.WindowSize > 0 {
-		if err := checkID("producer", x.ProducerID.ConnectionID); err != nil {
-			return err
-		}
-		if len(c.windows) >= c.Config().MaxSubscriptions {
+		if len(c.windows) >= most {
 			return limit.Errorf("--max-subscriptions", "%w: this connection already has the maximum of %d producers that set producerWindowSize", broker.ErrFull, len(c.windows))
 		}
 		c.windows[x.ProducerID] = true
 	}
+	// A client may have any number of producers. Only counting them is limited, to bound memory.
+	if c.producers[x.ProducerID] == nil && len(c.producers) < most {
+		c.producers[x.ProducerID] = c.Config().Broker.AddProducer(to)
+	}
 	return c.sendResponse(&x.BaseCommand)
 }
+
+func (c *conn) removeProducer(id openwire.ProducerID) {
+	if remove := c.producers[id]; remove != nil {
+		remove()
+	}
+	delete(c.producers, id)
+	delete(c.windows, id)
+}
+
+// removeProducers removes the counted producers that satisfy a condition.
+func (c *conn) removeProducers(match func(openwire.ProducerID) bool) {
+	for id := range c.producers {
+		if match(id) {
+			c.removeProducer(id)
+		}
+	}
+}
+
+func anyProducer(openwire.ProducerID) bool { return true }
 
 // handleMessage handles a send. The message's bytes are copied only once, into the log batch.
 func (c *conn) handleMessage(x *openwire.Message) error {

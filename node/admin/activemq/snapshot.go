@@ -1,0 +1,101 @@
+package activemq
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"baton/node/admin/adminapi"
+	"baton/node/broker/destination"
+)
+
+// A snapshot holds the node's destinations and subscriptions in ActiveMQ's terms.
+type snapshot struct {
+	details        adminapi.Details
+	queues, topics []destinationRow // sorted by name
+	durables       []durableRow     // sorted by topic
+}
+
+// A destinationRow is a queue, or a topic with the combined counters of its subscriptions.
+type destinationRow struct {
+	adminapi.Queue
+	Details adminapi.DestinationDetails
+}
+
+// A durableRow is a durable subscription with the counters of its queue.
+type durableRow struct {
+	adminapi.Subscription // Destination has no "/topic/" prefix
+	Counters              adminapi.Queue
+}
+
+// Undelivered returns the number of messages that are not in flight.
+func (d durableRow) Undelivered() uint64 { return d.Depth - min(uint64(d.Counters.Pending), d.Depth) }
+
+func (s Source) takeSnapshot() *snapshot {
+	x := &snapshot{details: s.Details()}
+	counters := map[[2]string]adminapi.Queue{}
+	for _, q := range s.Queues() {
+		if q.Subscription != "" {
+			counters[[2]string{q.ClientID, q.Subscription}] = q
+		} else {
+			x.queues = append(x.queues, destinationRow{q, x.details.Queues[q.Name]})
+		}
+	}
+	list, _ := s.Subscriptions() // Subscriptions fails only if this node is not the leader
+	for _, d := range list {
+		if d.ClientID != "" { // ActiveMQ lists the queue of a virtual topic only as a queue
+			d.Destination = strings.TrimPrefix(d.Destination, "/topic/")
+			x.durables = append(x.durables, durableRow{d, counters[[2]string{d.ClientID, d.Name}]})
+		}
+	}
+	slices.SortStableFunc(x.durables, func(a, b durableRow) int { return strings.Compare(a.Destination, b.Destination) })
+	x.topics = x.aggregateTopics()
+	return x
+}
+
+// aggregateTopics combines the counters of each topic with those of its subscriptions. As in
+// ActiveMQ, the size of a topic is 0, and its consumers include offline durable subscribers and
+// matching wildcard subscribers.
+func (x *snapshot) aggregateTopics() (list []destinationRow) {
+	topics := map[string]*destinationRow{}
+	findOrAdd := func(name string) *destinationRow {
+		if topics[name] == nil {
+			d := x.details.Topics[name]
+			topics[name] = &destinationRow{adminapi.Queue{Name: name, Enqueued: d.Published, Acked: d.Delivered, Expired: d.Expired, BlockedProducers: d.Blocked}, d}
+		}
+		return topics[name]
+	}
+	for name := range x.details.Topics {
+		findOrAdd(name)
+	}
+	var subscribed destination.Tree[struct{}]
+	for _, c := range x.details.Consumers {
+		for _, name := range c.Topics {
+			subscribed.Add(name, struct{}{})
+		}
+		// The unacknowledged messages of a composite or wildcard subscription have no single topic.
+		if len(c.Topics) == 1 && len(c.Queues) == 0 {
+			t := findOrAdd(c.Topics[0])
+			unacked := min(uint64(c.Unacked), t.Acked)
+			t.Pending, t.Acked = t.Pending+int(unacked), t.Acked-unacked
+		}
+	}
+	for _, d := range x.durables {
+		subscribed.Add(d.Destination, struct{}{})
+		t, c := findOrAdd(d.Destination), d.Counters
+		t.Enqueued = max(t.Enqueued, c.Enqueued) // the stored counter includes earlier leadership terms
+		t.Bytes = max(t.Bytes, c.Bytes)
+		t.Acked += c.Acked
+		t.Pending += c.Pending
+		t.Redelivered += c.Redelivered
+		t.Expired += c.Expired
+	}
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		t := topics[name]
+		for range subscribed.PatternsMatching(name) {
+			t.Consumers++
+		}
+		list = append(list, *t)
+	}
+	return list
+}
