@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/broker"
 	"baton/node/broker/advisory"
 	"baton/node/broker/brokertest"
@@ -218,5 +219,18 @@ func TestUnsupportedAdvisoryTopicIsLoggedOnce(t *testing.T) {
 		require.Len(t, lines, 2)
 		require.Contains(t, lines[0], "topic=ActiveMQ.Advisory.Connection")
 		require.Contains(t, lines[1], "topic=ActiveMQ.Advisory.Consumer.Queue.a")
+	})
+}
+
+func TestRemovalOfInactiveQueueIsAnnounced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t, withRules(t, inactiveRule))
+		watcher := attach(t, b)
+		watcher.subscribeTo(t, allAdvisories, 10)
+		attach(t, b).useQueue(t, "q")
+		require.Equal(t, []string{"+/queue/q"}, watcher.takeAdvisories(t))
+		clocktest.Advance(time.Hour)
+		require.Equal(t, []string{"-/queue/q"}, watcher.takeAdvisories(t))
+		require.Empty(t, b.Admin().Details().Queues)
 	})
 }
