@@ -15,12 +15,22 @@ var catalog = []Section{
 func (c *converter) convertBroker() {
 	c.broker.convert("like: activemq")
 	c.output.config.set("like", "activemq")
+	c.convertName()
 	c.convertStore()
 	c.convertConnectors()
 	c.convertUsage()
 	c.convertDeclared()
 	c.convertRoutes()
 	c.convertPolicies()
+}
+
+// convertName keeps the broker's name, by which monitoring tools label their measurements.
+func (c *converter) convertName() {
+	p := c.broker.property("brokerName")
+	if name, ok := p.text(); ok {
+		p.convert("broker-name: %s", name)
+		c.output.config.set("broker-name", name)
+	}
 }
 
 // Explanations that several entries share.
@@ -39,7 +49,8 @@ var brokerBeans = []Entry{
 		converted("schedulePeriodForDestinationPurge", "Enables the inactive-timeout of the policy entries that set gcInactiveDestinations."),
 		converted("offlineDurableSubscriberTimeout", "offline-timeout of all topics."),
 		converted("transportConnectorURIs", "Treated like transportConnector elements."),
-		notNeeded("brokerName brokerId useLocalHostBrokerName brokerObjectName", "Baton identifies a cluster by its ZooKeeper path, and a node by its ID."),
+		converted("brokerName", "broker-name, which appears in advisories and Jolokia."),
+		notNeeded("brokerId useLocalHostBrokerName brokerObjectName", "Baton identifies a cluster by its ZooKeeper path, and a node by its ID."),
 		notNeeded("dataDirectory dataDirectoryFile tmpDataDirectory schedulerDirectory schedulerDirectoryFile", ownDirectory),
 		notNeeded("persistent", "Baton always stores and replicates persistent messages."),
 		notNeeded("schedulerSupport", "Baton's scheduler is always enabled."),

@@ -99,13 +99,13 @@ func TestCompleteFile(t *testing.T) {
 func TestSeveralBrokers(t *testing.T) {
 	o := testOptions(`<beans><broker brokerName="a" useVirtualTopics="false"/><broker brokerName="b"/></beans>`)
 	result, _ := mustImport(t, o)
-	require.Equal(t, "default-virtual-topics: false", flowConfig(t, result))
+	require.Equal(t, "broker-name: a, default-virtual-topics: false", flowConfig(t, result))
 	require.Equal(t, "<broker>", listUnsupported(result.Report))
 	require.Contains(t, result.Report.String(), "--broker b")
 
 	o.Broker = "b"
 	result, _ = mustImport(t, o)
-	require.Empty(t, flowConfig(t, result))
+	require.Equal(t, "broker-name: b", flowConfig(t, result))
 	require.Zero(t, result.Report.Count(Unsupported))
 
 	o.Broker = "c"
