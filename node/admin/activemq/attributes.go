@@ -29,6 +29,7 @@ func destinationAttributes(d *destinationRow) map[string]any {
 		"AverageEnqueueTime": waits.Average(), "MinEnqueueTime": waits.Min, "MaxEnqueueTime": waits.Max,
 		"MemoryPercentUsage": memory.Percent(), "MemoryUsageByteCount": memory.Used, "MemoryLimit": memory.Limit,
 		"BlockedSends": d.BlockedProducers, "StoreMessageSize": d.Bytes, "AverageMessageSize": size, "DuplicateFromStoreCount": d.Duplicates,
+		"DLQ":          d.DeadLetterQueue,
 		"ForwardCount": 0, // Baton has no network of brokers
 	}
 }

@@ -95,3 +95,12 @@ func TestPatternsFindTheConfiguredBrokerName(t *testing.T) {
 	}
 	require.Equal(t, "localhost", readValue[string](t, s, "/read/org.apache.activemq:type=Broker,brokerName=localhost/BrokerName"))
 }
+
+func TestDeadLetterQueueAttribute(t *testing.T) {
+	s, queue := busySource(), "/read/"+brokerMBean+",destinationType=Queue,destinationName="
+	s.Queues = func() []adminapi.Queue {
+		return []adminapi.Queue{{Name: "q"}, {Name: "q.failed", DeadLetterQueue: true}}
+	}
+	require.False(t, readValue[bool](t, s, queue+"q/DLQ"))
+	require.True(t, readValue[bool](t, s, queue+"q.failed/DLQ"))
+}
