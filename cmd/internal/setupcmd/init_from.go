@@ -174,6 +174,9 @@ func (p *clusterPlan) listWarnings() (warnings []string) {
 				"When its clients use TLS, remove %s from the key plain of each node.", p.ports[name], name, name))
 		}
 	}
+	if users, err := auth.Parse(p.base.users); err == nil && users.AnonymousAccess() != nil { // readBaseConfig has validated the users
+		warnings = append(warnings, users.AnonymousAccess().String())
+	}
 	if m := p.members[0]; p.from != "" && isLoopback(m.address) {
 		for _, name := range node.Ports {
 			if address := net.JoinHostPort(m.address, p.ports[name]); p.ports[name] != "" && isInUse(address) {

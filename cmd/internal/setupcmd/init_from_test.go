@@ -117,6 +117,16 @@ func TestInitFromDoesNotChangeImportedUsers(t *testing.T) {
 	}
 }
 
+// A broker that listened only on loopback becomes reachable from the network.
+func TestInitFromWarnsOfAnonymousAccess(t *testing.T) {
+	enterTempDir(t)
+	writeImport(t, "listen-stomp: 127.0.0.1:61613\nplain: stomp\n")
+	require.NoError(t, writePrivateFile("imported", usersName, []byte("users: [{name: anonymous, anonymous: true}]")))
+	out := mustRun(t, InitCommand(), "prod --from imported --zk zk"+threeNodes)
+	require.Contains(t, out, "warning: anonymous access is on")
+	require.Contains(t, out, `--nodes overrides the host in "listen-stomp: 127.0.0.1:61613"`)
+}
+
 func TestInitFromOnOneMachine(t *testing.T) {
 	enterTempDir(t)
 	writeImport(t, importedSettings+"id: old\n")
