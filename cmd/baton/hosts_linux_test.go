@@ -105,7 +105,13 @@ func (h *hosts) heal() { h.run(h.in(switchHost, "nft", "flush chain bridge f cut
 // installBlock returns the first code block of the installation guide that starts with prefix.
 func installBlock(t *testing.T, prefix string) string {
 	t.Helper()
-	text, err := os.ReadFile("docs/operations/install.md")
+	return manualBlock(t, "operations/install.md", prefix)
+}
+
+// manualBlock returns the first code block of a manual page that starts with prefix.
+func manualBlock(t *testing.T, page, prefix string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("docs", page))
 	require.NoError(t, err)
 	for i, part := range strings.Split(string(text), "```") {
 		_, block, _ := strings.Cut(part, "\n") // skip the language tag
@@ -113,7 +119,7 @@ func installBlock(t *testing.T, prefix string) string {
 			return block
 		}
 	}
-	t.Fatalf("install.md has no code block that starts with %q", prefix)
+	t.Fatalf("%s has no code block that starts with %q", page, prefix)
 	return ""
 }
 
