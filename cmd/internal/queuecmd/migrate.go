@@ -88,14 +88,7 @@ func migrateCommand() *cobra.Command {
 			if allowUncounted {
 				result.Backlog = excludeUncounted(result.Backlog)
 			}
-			if err == nil && len(result.Backlog.Left) == 0 {
-				warnOfEmptyQueues(newWarningPrinter(cmd), queues, result)
-			}
-			outcome := shovelOutcome(cmd, result.Backlog, err)
-			if err == nil && slices.ContainsFunc(result.Backlog.Left, isUncounted) {
-				outcome = fmt.Errorf("%w\nIf the broker's console shows no such backlog, pass --allow-uncounted", outcome)
-			}
-			return printMigration(cmd, result, outcome)
+			return reportMigration(cmd, queues, result, err)
 		},
 	}
 	from.addFlags(c, "from", "source")
@@ -108,6 +101,19 @@ func migrateCommand() *cobra.Command {
 	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to wait for a broker to accept the connection")
 	c.Flags().BoolVar(&allowUncounted, "allow-uncounted", false, "only warn of backlogs that ActiveMQ does not report, such as those of durable subscriptions")
 	return c
+}
+
+// reportMigration prints the result of a migration that ended with err, and returns the command's
+// error.
+func reportMigration(cmd *cobra.Command, queues []string, result shovel.Result, err error) error {
+	if err == nil && len(result.Backlog.Left) == 0 {
+		warnOfEmptyQueues(newWarningPrinter(cmd), queues, result)
+	}
+	outcome := shovelOutcome(cmd, result.Backlog, err)
+	if err == nil && slices.ContainsFunc(result.Backlog.Left, isUncounted) {
+		outcome = fmt.Errorf("%w\nIf the broker's console shows no such backlog, pass --allow-uncounted", outcome)
+	}
+	return printMigration(cmd, result, outcome)
 }
 
 func isUncounted(b adminapi.Backlog) bool { return b.Unknown }
