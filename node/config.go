@@ -196,7 +196,12 @@ func (c Config) routeTable() *route.Table { return cmp.Or(c.Routes, route.Defaul
 // Warnings describes the destination rules and routes that are valid but probably mistakes. Each
 // warning starts with a line number of the configuration file.
 func (c Config) Warnings() []string {
-	return append(c.Policies.Warnings(), c.routeTable().Warnings()...)
+	var deadLetterQueues []string
+	fallback, _ := policy.Like(c.Like) // Validate reports the error
+	for _, r := range c.Policies {
+		deadLetterQueues = append(deadLetterQueues, r.Policy.DeadLetter.Queue)
+	}
+	return append(c.Policies.Warnings(), c.routeTable().Warnings(append(deadLetterQueues, fallback.DeadLetter.Queue)...)...)
 }
 
 // Validate returns an error that describes each invalid option. The error matches [ErrConfig].

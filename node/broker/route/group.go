@@ -13,7 +13,8 @@ type Group struct {
 	Target *Target
 	Topic  string // the topic that the group receives; may be a pattern
 
-	before, after string // the parts of the queue name around the topic
+	name          string // the queue name or pattern that the group has subscribed with
+	before, after string // the parts of that name around the topic
 }
 
 // SelectorAware reports whether the group gets only the messages that its consumers select.
@@ -22,8 +23,8 @@ func (g Group) SelectorAware() bool { return g.Target.rule.selectorAware }
 // Queue returns the name of the group's queue for the messages of a topic that matches g.Topic. A
 // group that has subscribed to a pattern has one queue per topic.
 func (g Group) Queue(topic string) string {
-	if !strings.Contains(g.Target.template.Name, placeholder) {
-		return g.before
+	if topic == g.Topic || !strings.Contains(g.Target.template.Name, placeholder) {
+		return g.name
 	}
 	return g.before + topic + g.after
 }
@@ -65,13 +66,14 @@ func (t *Target) parseGroup(queue string) (g Group, ok bool) {
 	if at == nil {
 		return g, false
 	}
-	g = Group{Target: t, Topic: from, before: queue}
+	g, topicWildcards := Group{Target: t, Topic: from, name: queue}, 0
 	if len(at) > 2 {
 		g.before, g.Topic, g.after = queue[:at[2]], queue[at[2]:at[3]], queue[at[3]:]
+		topicWildcards = countWildcards(g.Topic)
 	}
 	switch {
-	case slices.ContainsFunc(strings.Split(g.Queue("topic"), "."), isWildcard):
-		return g, false
+	case countWildcards(g.before+"topic"+g.after) > 0 || countWildcards(queue) != topicWildcards:
+		return g, false // the wildcards of the name and of the topic must be the same
 	case t.rule.isDefault():
 		// Earlier Baton versions treat a consumer of Consumer.A.> as a plain wildcard consumer. An
 		// upgrade must not subscribe it to every virtual topic.
@@ -104,7 +106,14 @@ func (t *Target) queuePattern() string {
 	return strings.Join(segments, ".")
 }
 
-func isWildcard(segment string) bool { return segment == "*" || segment == ">" }
+func countWildcards(name string) (n int) {
+	for segment := range strings.SplitSeq(name, ".") {
+		if segment == "*" || segment == ">" {
+			n++
+		}
+	}
+	return n
+}
 
 // overlaps reports whether some name matches both patterns.
 func overlaps(a, b string) bool {

@@ -139,6 +139,12 @@ func TestWarnings(t *testing.T) {
 	}
 }
 
+func TestRouteFromDeadLetterQueueIsReported(t *testing.T) {
+	table := parse(t, "from: /queue/DLQ.>, to: [/topic/a]", "from: /queue/>, to: [/topic/b]", "from: /queue/other, to: [/topic/c]")
+	require.Equal(t, []string{"line 2: the route from /queue/DLQ.> never matches the dead letters in DLQ.{name}, because dead letters are not routed"},
+		table.Warnings("DLQ.{name}", "DLQ"))
+}
+
 func TestGroups(t *testing.T) {
 	table := parse(t, "from: /topic/vt.*, to: ['/queue/P.*.*.{name}.end', '/queue/Q.*.{name}', /queue/R.*]",
 		"from: /topic/sa.>, to: ['/queue/S_{name}'], selector-aware: true")
@@ -155,7 +161,7 @@ func TestGroups(t *testing.T) {
 		require.Equal(t, want, groups[0].Topic+" "+groups[0].Queue("T"))
 	}
 	for _, queue := range []string{"Consumer.A", "Consumer.A.Orders", "Consumer.A.B.VirtualTopic.X", "X.Consumer.A.VirtualTopic.X", "Consumer.A.>", "Consumer.A.VirtualTopic.",
-		"Consumer.*.VirtualTopic.X", "P.a.vt.x.end", "P.a.b.vt.x", "Q.a.vt.x.y", "Q.a.other.>", "R.*", "R.>", "R.a.b"} {
+		"Consumer.*.VirtualTopic.X", "P.a.vt.x.end", "P.a.b.vt.x", "Q.a.vt.x.y", "Q.a.other.>", "S_*", "S_>", "R.*", "R.>", "R.a.b"} {
 		require.Empty(t, table.Groups(queue), queue)
 	}
 }

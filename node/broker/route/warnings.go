@@ -3,6 +3,7 @@ package route
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/selector"
@@ -13,8 +14,8 @@ import (
 var systemTopics = []string{"ActiveMQ.Advisory.>", "ActiveMQ.Scheduler.Management"}
 
 // Warnings describes the routes and options that have no effect. Each warning starts with the line
-// number.
-func (t *Table) Warnings() (warnings []string) {
+// number. The arguments are the names or templates of the dead-letter queues.
+func (t *Table) Warnings(deadLetterQueues ...string) (warnings []string) {
 	warn := func(line int, format string, args ...any) {
 		warnings = append(warnings, fmt.Sprintf("line %d: ", line)+fmt.Sprintf(format, args...))
 	}
@@ -24,6 +25,9 @@ func (t *Table) Warnings() (warnings []string) {
 		}
 		if r.from.Kind == destination.Topic && slices.ContainsFunc(systemTopics, func(p string) bool { return destination.Matches(p, r.from.Name) }) {
 			warn(r.line, "the route from %s can never match, because the messages of system topics are not routed", r.from)
+		}
+		if i := slices.IndexFunc(deadLetterQueues, r.namesQueue); i >= 0 {
+			warn(r.line, "the route from %s never matches the dead letters in %s, because dead letters are not routed", r.from, deadLetterQueues[i])
 		}
 		if i := slices.IndexFunc(t.rules, func(o *rule) bool { return !o.forwardOnly && o.covers(r) }); r.forwardOnly && i >= 0 {
 			warn(r.line, "forward-only has no effect, because the route from %s (%s) also matches and is not forward-only", t.rules[i].from, t.rules[i].location())
@@ -37,6 +41,11 @@ func (t *Table) Warnings() (warnings []string) {
 		}
 	}
 	return warnings
+}
+
+// namesQueue reports whether the source matches a queue by more than wildcards.
+func (r *rule) namesQueue(name string) bool {
+	return r.from.Kind == destination.Queue && strings.Trim(r.from.Name, "*>.") != "" && destination.Matches(r.from.Name, name)
 }
 
 // covers reports whether r matches every source of another route.
