@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node"
+	"baton/node/admin/adminapi"
 	"baton/node/broker/route"
 	"baton/node/nodetest"
 	"baton/node/protocol/stompserver/stomptest"
@@ -154,16 +155,35 @@ func testGroups(t *testing.T, consumers ...*stomptest.Conn) {
 	require.Len(t, owner, 3)
 }
 
-// A stopping leader closes its consumers while it can still commit. It must not remove their
-// selectors.
 func TestSelectorAwareGroupSurvivesFailover(t *testing.T) {
+	checkSelectorAwareGroup(t, func(c *nodetest.Cluster) { c.Stop(c.Healthy()) })
+}
+
+// An isolated leader disconnects its consumers, and its proposals commit when it has a quorum again.
+// It must not propose the removal of their selectors.
+func TestSelectorAwareGroupSurvivesSuspension(t *testing.T) {
+	skipUnlessLong(t)
+	checkSelectorAwareGroup(t, func(c *nodetest.Cluster) {
+		leader := c.Healthy()
+		followers := c.Followers(leader)
+		c.StopZooKeeper()
+		c.Stop(followers...)
+		c.AwaitEvent(leader, adminapi.KindNoQuorum, func(e nodetest.Event) bool { return contains(e.Text, "is isolated") })
+		c.StartZooKeeper()
+		c.StartNodes(followers...)
+	})
+}
+
+// checkSelectorAwareGroup checks that a group keeps the messages for a consumer that an outage has
+// disconnected.
+func checkSelectorAwareGroup(t *testing.T, outage func(*nodetest.Cluster)) {
 	routes, err := route.Parse([]byte(`routes: [{from: /topic/vt.>, to: ["/queue/P.*.{name}"], selector-aware: true}]`))
 	require.NoError(t, err)
 	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.Routes = routes }})
 	group := []string{"id:g", "destination:/queue/P.g.vt.a", "ack:client-individual"}
 	require.NoError(t, dialLeader(t, c).Request("SUBSCRIBE", "", append(group, "selector:color = 'red'")...))
 
-	c.Stop(c.Healthy())
+	outage(c)
 	p := dialLeader(t, c)
 	send(t, p, "/topic/vt.a", "blue", "color:blue")
 	send(t, p, "/topic/vt.a", "red", "color:red")
