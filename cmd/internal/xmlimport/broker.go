@@ -104,8 +104,8 @@ const (
 )
 
 var springBeans = []Entry{
-	converted("beans", "Contains the configuration. A Spring profile is unsupported."),
-	converted("import", "The file is imported too. A file whose name starts with jetty configures the web console, and is not needed."),
+	converted("beans", "Contains the configuration. A Spring profile is unsupported.").with(notNeeded("default-*", "Controls how Spring creates beans.")),
+	converted("import", "The file is imported too. jetty.xml is unsupported, unless it can be read and does not enable the REST API."),
 	converted("*PlaceholderConfigurer property-placeholder", "Defines placeholders."),
 	notNeeded("description", "Documentation."),
 	notNeeded("springContextHook", "Stops the Java process together with the broker."),
@@ -113,6 +113,7 @@ var springBeans = []Entry{
 	notNeeded("*DataSource *DataSource[FI]* *.HikariConfig", "Baton needs no database. Its nodes replicate the messages."),
 	notNeeded("org.jasypt.*", "Decrypts ENC(...) values. The report lists each encrypted value that Baton needs."),
 	notNeeded("*ConnectionFactory connectionFactory", "Configures a JMS client inside ActiveMQ's process."),
-	notNeeded("jetty org.eclipse.jetty.*", "Configures the web console. Use baton attach."),
+	notNeeded("*.ConfigurationProperties", "Reads placeholders from an OSGi container. Define them with --set or --properties."),
+	unsupported("jetty org.eclipse.jetty.*", noRESTAPI),
 	unsupported("camelContext routeContext *.ActiveMQComponent activeMQComponent *.JmsComponent", "Baton does not embed Camel. Run the routes in a separate process, and connect it to Baton over OpenWire."),
 }

@@ -53,9 +53,10 @@ var connectorOptions = []Entry{
 	notNeeded("maxInactivityDuration maxInactivityDurationInitalDelay useInactivityMonitor useKeepAlive keepAlive defaultHeartBeat hbGracePeriodMultiplier websocket.maxIdleTime",
 		"Baton negotiates heartbeats with each client."),
 	notNeeded("connectionTimeout connectAttemptTimeout connectionAttemptTimeout soTimeout soWriteTimeout", "Baton has connect-timeout and write-timeout, which default to 30 seconds."),
-	notNeeded("enabledProtocols enabledCipherSuites verifyHostName", "Baton accepts TLS 1.2 and 1.3 with secure cipher suites."),
+	notNeeded("enabledProtocols enabledCipherSuites namedGroups verifyHostName", "Baton accepts TLS 1.2 and 1.3 with secure cipher suites."),
 	notNeeded("wantClientAuth", "Baton accepts either a client certificate or a login."),
 	notNeeded("trace logWriterName startLogging dynamicManagement jmxPort", "Use log-level: debug and baton trace."),
+	notNeeded("wireformat.*", "ActiveMQ ignores this misspelling of wireFormat."),
 	notNeeded("protocols", "Baton has one port for OpenWire and one for STOMP."),
 	notNeeded("backlog socketBufferSize ioBufferSize tcpNoDelay tcpNoDelayEnabled soLinger closeAsync daemon threadName stackSize useQueueForAccept reuseAddress "+
 		"cacheEnabled cacheSize tightEncodingEnabled sizePrefixDisabled stackTraceEnabled maxFrameSizeEnabled minmumWireFormatVersion version includePlatformDetails "+

@@ -16,6 +16,7 @@
 package xmlimport
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -91,7 +92,7 @@ func (c *converter) selectBroker() error {
 	}
 	var names []string
 	for _, b := range brokers {
-		name := b.property("brokerName").textOr("localhost")
+		name := cmp.Or(b.property("brokerName").valueNode().rawText(), "localhost")
 		names = append(names, name)
 		if c.broker == nil && (c.Broker == "" || c.Broker == name || c.Broker == b.attribute("id").rawText()) {
 			c.broker = b

@@ -123,6 +123,19 @@ func TestImportedFiles(t *testing.T) {
 	require.Equal(t, "conf/more.xml:2", fmt.Sprintf("%s:%d", last.File, last.Line))
 }
 
+func TestRESTAPIIsUnsupported(t *testing.T) {
+	const text = `<beans><broker/><import resource="jetty.xml"/></beans>`
+	for want, files := range map[string][][]string{
+		"<import>": {nil, {"conf/jetty.xml", `<c path="/admin"/><c path="/api"/>`}},
+		"":         {{"conf/jetty.xml", `<c path="/admin"/>`}},
+	} {
+		for _, file := range files {
+			result, _ := mustImport(t, testOptions(text, file...))
+			require.Equal(t, want, listUnsupported(result.Report))
+		}
+	}
+}
+
 func TestSpringSyntax(t *testing.T) {
 	result, _ := mustImport(t, testOptions(`<beans xmlns:p="http://www.springframework.org/schema/p" xmlns:amq="urn:amq">
 		<bean id="dlq" class="org.apache.activemq.command.ActiveMQQueue"><constructor-arg value="dead"/></bean>

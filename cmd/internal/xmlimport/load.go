@@ -1,6 +1,7 @@
 package xmlimport
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -72,6 +73,9 @@ func (c *converter) addBeans(parent *node) (err error) {
 	return nil
 }
 
+const noRESTAPI = "Jetty serves ActiveMQ's web console and REST API. Baton does not support the REST API (/api/message), so move its clients to STOMP. " +
+	"If it has no clients, nothing is missing: baton attach replaces the console, and the admin port serves Jolokia and the XML pages."
+
 // loadImport handles an <import> element.
 func (c *converter) loadImport(b *node) error {
 	resource := b.property("resource")
@@ -79,12 +83,13 @@ func (c *converter) loadImport(b *node) error {
 	if err != nil {
 		return nil // resolvePlaceholders reports the error
 	}
-	if strings.HasPrefix(filepath.Base(strings.TrimPrefix(location, "classpath:")), "jetty") {
-		b.notNeeded("This file configures the web console, and is not read. Use baton attach instead. The admin port serves Jolokia and the XML pages, but not the REST message API (/api/message).")
-		return nil
-	}
 	path, data, err := c.readResource(location, b.file)
+	isConsole := strings.HasPrefix(filepath.Base(strings.TrimPrefix(location, "classpath:")), "jetty")
 	switch {
+	case isConsole && bytes.Contains(data, []byte("/admin")) && !bytes.Contains(data, []byte("/api")):
+		b.notNeeded("The file configures only the web console. Use baton attach.")
+	case isConsole:
+		b.unsupported("%s", noRESTAPI)
 	case err != nil:
 		b.unsupported("The file was not imported: %v. Copy it next to activemq.xml, or remove this element if the file does not configure the broker.", err)
 	case slices.ContainsFunc(c.documents, func(d *node) bool { return filepath.Clean(d.file) == path }):

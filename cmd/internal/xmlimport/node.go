@@ -115,6 +115,15 @@ func (n *node) unsupported(format string, args ...any) {
 	n.setStatus(Unsupported, true, format, args...)
 }
 
+// undoConversion removes the status of all converted nodes in the subtree of n.
+func (n *node) undoConversion() {
+	for d := range n.all() {
+		if d.status == Converted {
+			d.status = ""
+		}
+	}
+}
+
 // isUsable reports whether the node is missing or has not been reported as unsupported.
 func (n *node) isUsable() bool { return n == nil || n.status != Unsupported }
 

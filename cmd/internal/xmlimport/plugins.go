@@ -45,6 +45,7 @@ var pluginBeans = []Entry{
 		"Remove selector-aware, or use a route whose target has a selector."),
 	unsupported("destinationPathSeparatorPlugin", "Baton separates the segments of a name only with dots. Use dots in the clients."),
 	unsupported("multicastTraceBrokerPlugin udpTraceBrokerPlugin", "Baton does not send traces over UDP. Use baton trace."),
+	unsupported("openTelemetryPlugin", "Baton emits no OpenTelemetry spans. Instrument the clients; Baton delivers their trace headers unchanged."),
 	unsupported("partitionBrokerPlugin", "Baton does not assign clients to brokers. Give each client the addresses of its cluster."),
 }
 

@@ -9,7 +9,7 @@ import (
 	"baton/node/broker/selector"
 )
 
-const noMirrors = "Baton has no mirrored queues. Add a route from each queue to its mirror topic."
+const noMirrors = "Baton has no mirrored queues. Add a route from the queues to their mirror topics, such as from: /queue/orders.> and to: [\"/topic/Mirror.{name}\"]."
 
 var routeBeans = []Entry{
 	converted("queue topic", "In destinations, becomes an item of declare. Wildcards and destination options are unsupported.").with(

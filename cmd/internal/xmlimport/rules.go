@@ -52,11 +52,7 @@ func (c *converter) parseDestinationMap(b *node, entries, entryType string, sett
 		}
 	}
 	rules = sortBySpecificity(rules)
-	for i, r := range rules {
-		if j := findCovering(rules[:i], r.match); j >= 0 && rules[j].entry != r.entry {
-			c.warn(r.entry, "This entry never applies to %s, because the entry on line %d takes precedence. Entries do not inherit settings from each other.", r.match, rules[j].entry.line)
-		}
-	}
+	c.reportHiddenRules(rules)
 	if entry := b.property("defaultEntry").bean(entryType); entry != nil {
 		entry.convert("Applies to the queues and topics that match no other entry.")
 		entry.property("queue").notNeeded("ActiveMQ ignores the destination of a default entry.")
@@ -66,6 +62,26 @@ func (c *converter) parseDestinationMap(b *node, entries, entryType string, sett
 		}
 	}
 	return rules
+}
+
+// reportHiddenRules reports the rules that can never apply.
+func (c *converter) reportHiddenRules(rules []rule) {
+	for i, r := range rules {
+		j := findCovering(rules[:i], r.match)
+		if j < 0 || rules[j].entry == r.entry {
+			continue
+		}
+		winner := rules[j].entry.line
+		if rules[j].name == r.name {
+			c.warn(r.entry, "The entry on line %d has the same destination. ActiveMQ applies only one of them, and Baton applies that one. Merge the entries if you need both.", winner)
+		} else {
+			c.warn(r.entry, "As in ActiveMQ, this entry never applies to %s, because the entry on line %d takes precedence.", r.match, winner)
+		}
+		if r.name == r.match.Name {
+			r.entry.undoConversion()
+			r.entry.notNeeded("The entry on line %d takes precedence.", winner)
+		}
+	}
 }
 
 // reportTemporaryEntry reports an entry for temporary destinations, which Baton's rules cannot match.
@@ -79,11 +95,7 @@ func reportTemporaryEntry(entry, flag *node, settings func(*node, destination.Ki
 		entry.setStatus(NotNeeded, false, "The entry changes nothing that Baton needs.")
 		return
 	}
-	for n := range entry.all() {
-		if n.status == Converted {
-			n.status = ""
-		}
-	}
+	entry.undoConversion()
 	entry.unsupported("Baton has no separate policies for temporary destinations. The rule for /queue/> or /topic/> applies to them. Use a regular destination if you need this policy.")
 }
 

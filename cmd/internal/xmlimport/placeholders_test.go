@@ -1,0 +1,63 @@
+package xmlimport
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// placeholderOptions returns the options for a broker that declares the named queue on line 2.
+func placeholderOptions(configurers, name string) Options {
+	var doubling strings.Builder
+	for i := range 30 {
+		fmt.Fprintf(&doubling, "double%d=${double%d}${double%[2]d}\n", i, i+1)
+	}
+	o := testOptions("<beans>"+configurers+"\n"+`<broker><destinations><queue physicalName="`+name+`"/></destinations></broker></beans>`,
+		"conf/first.properties", "# comment\nfile = first\nall: first\nlatin=caf\xe9\nlong=a\\\n  b\nindirect=${file}\nloop=${back}\nback=x${loop}\npassword=secret\n"+doubling.String()+"double30=",
+		"conf/second.properties", "all=second",
+		"extra.properties", "extra=file\nset=file")
+	o.PropertyFiles, o.Properties = []string{"extra.properties"}, map[string]string{"set": "flag", "key": "file"}
+	o.LookupEnv = mapSource(map[string]string{"all": "environment", "ONLY": "environment"})
+	return o
+}
+
+func configurer(properties string) string {
+	return `<bean class="org.springframework.beans.factory.config.PropertyPlaceholderConfigurer">` + properties +
+		`<property name="locations"><list><value>file:${activemq.conf}/first.properties</value><value>file:/opt/other/second.properties</value></list></property>` +
+		`<property name="properties"><props><prop key="all">inline</prop><prop key="own">inline</prop></props></property></bean>`
+}
+
+func TestPlaceholders(t *testing.T) {
+	standard := configurer("")
+	for _, c := range []struct{ configurers, name, want string }{
+		{standard, "${file}.${own}.${latin}.${long}", "first.inline.café.ab"},
+		{standard, "${all}.${ONLY}.${extra}.${set}", "second.environment.file.flag"},
+		{standard, "${none:a:b}.${none:${none:${file}}}.${file:unused}${none:}", "a:b.first.first"},
+		{standard, "${${key}}.${indirect}.${open", "first.first.${open"},
+		{standard, "#{systemEnvironment['ONLY']}.#{ systemProperties['none'] ?: 'x' }", "environment.x"},
+		{configurer(`<property name="localOverride" value="true"/>`), "${all}", "inline"},
+		{configurer(`<property name="systemPropertiesModeName" value="SYSTEM_PROPERTIES_MODE_OVERRIDE"/>`), "${all}", "environment"},
+		{`<c:property-placeholder xmlns:c="urn:c" location="classpath:first.properties, missing" ignore-unresolvable="true"/>`, "${all}.${file}", "environment.first"},
+	} {
+		result, _ := mustImport(t, placeholderOptions(c.configurers, c.name))
+		require.Equal(t, "declare: [/queue/"+c.want+"]", flowConfig(t, result))
+		require.Zero(t, result.Report.Count(Unsupported), "%s", result.Report)
+	}
+}
+
+func TestPlaceholderErrors(t *testing.T) {
+	for name, want := range map[string]string{
+		"${password}${none}": "activemq.xml:2: unresolved placeholder ${none}",
+		"${loop}":            "activemq.xml:2: the placeholder ${loop} refers to itself",
+		"${double0}":         "expand to too much text",
+		strings.Repeat("${", 100) + strings.Repeat("}", 100): "nested too deeply",
+	} {
+		_, err := Import(placeholderOptions(configurer(""), name))
+		require.ErrorContains(t, err, want)
+		require.NotContains(t, err.Error(), "secret")
+	}
+	_, err := Import(placeholderOptions(`<property-placeholder location="missing.properties"/>`, "${none}"))
+	require.ErrorContains(t, err, "cannot read conf/missing.properties")
+}
