@@ -17,7 +17,6 @@ func parseDeadLetterStrategy(strategies *node, kind destination.Kind) (section m
 	switch b.beanType() {
 	case "discarding":
 		b.convert("dead-letter.discard: true")
-		ignore("All dead letters are discarded.", b.property("processExpired"), b.property("processNonPersistent"), b.property("expiration"), b.property("enableAudit"))
 		return mapping{{"discard", true}}
 	case "individualDeadLetterStrategy":
 		queue = parseIndividualQueue(b, kind)

@@ -86,7 +86,7 @@ func Import(o Options) (*Result, error) {
 
 // selectBroker sets c.broker, and gives the other brokers a status.
 func (c *converter) selectBroker() error {
-	brokers := slices.DeleteFunc(slices.Clone(c.beans), func(b *node) bool { return b.beanType() != "broker" })
+	brokers := slices.DeleteFunc(slices.Clone(c.beans), func(b *node) bool { return b.beanType() != "broker" && b.name != "brokerService" })
 	if len(brokers) == 0 {
 		return errors.New(c.Path + " has no <broker> element: name the activemq.xml of ActiveMQ Classic (Artemis is not supported)")
 	}

@@ -56,7 +56,9 @@ var policyBeans = []Entry{
 		converted("useQueueForQueueMessages useQueueForTopicMessages", "false is unsupported, because dead letters always go to a queue."),
 	}, deadLetterProperties...)...),
 	converted("sharedDeadLetterStrategy", "One dead-letter queue.").with(append([]Entry{converted("deadLetterQueue", "dead-letter.queue")}, deadLetterProperties...)...),
-	converted("discarding", "dead-letter.discard"),
+	converted("discarding", "dead-letter.discard").with(
+		notNeeded("processExpired processNonPersistent expiration deadLetterQueue enableAudit maxAuditDepth maxProducersToAudit", "All dead letters are discarded."),
+	),
 	converted("constantPendingMessageLimitStrategy prefetchRatePendingMessageLimitStrategy", "slow-subscriber with the action drop-oldest.").with(
 		converted("limit multiplier", "slow-subscriber.messages"),
 	),

@@ -45,8 +45,8 @@ func (c *converter) parseDestinationMap(b *node, entries, entryType string, sett
 		entry.convert("Applies to %s.", formatDestinations(list))
 		for _, d := range list {
 			r := rule{match: d, settings: settings(entry, d.Kind), entry: entry, name: d.Name}
-			if len(list) > 1 && p.valueNode() != nil {
-				r.name = p.textOr("")
+			if name := p.valueNode().rawText(); strings.Contains(name, ",") {
+				r.name = strings.TrimSpace(name)
 			}
 			rules = append(rules, r)
 		}
@@ -153,9 +153,7 @@ func filterMatches(pattern, name string) bool {
 	if want[len(want)-1] != ">" {
 		return slices.EqualFunc(want, have, func(w, h string) bool { return w == "*" || w == h })
 	}
-	for want = want[:len(want)-1]; len(want) > 0 && want[len(want)-1] == "*"; {
-		want = want[:len(want)-1]
-	}
+	want = want[:len(want)-1]
 	return len(have) >= len(want) && slices.EqualFunc(want, have[:len(want)], func(w, h string) bool { return w == "*" || h == "*" || w == h })
 }
 

@@ -22,7 +22,7 @@ const (
 )
 
 var (
-	lockProperties    = notNeeded("locker useLock useDatabaseLock lockKeepAlivePeriod lockAcquireSleepInterval lockDataSource databaseLocker databaseLockedWaitDelay", noLocks)
+	lockProperties    = notNeeded("locker useLock useDatabaseLock lockKeepAlivePeriod lockAcquireSleepInterval lockDataSource databaseLocker databaseLockedWaitDelay stopOnError", noLocks)
 	levelDBProperties = notNeeded("logSize logWriteBufferSize logCompression verifyChecksums paranoidChecks index* asyncBufferSize autoCompactionRatio flushDelay monitorStats failIfLocked", tuningOnly)
 )
 
@@ -50,7 +50,7 @@ var storeBeans = []Entry{
 		unsupported("usage", "Baton has no limit for a group of queues. Set limits.bytes for each queue, or store-limit."),
 		unsupported("purgeRecoveredXATransactionStrategy", "Baton keeps prepared transactions. Resolve them with baton transaction commit or rollback.").unless("never"),
 		notNeeded("journalMaxFileLength journalMaxWriteBatchSize journalWriteBatchSize indexCacheSize indexWriteBatchSize indexLFUEvictionFactor useIndexLFRUEviction enableIndex* "+
-			"checkpointInterval cleanupInterval cleanupOnStop ignoreMissingJournalfiles checksumJournalFiles checkForCorruptJournalFiles archiveCorruptedIndex forceRecoverIndex "+
+			"checkpointInterval cleanupInterval journalCleanupInterval checkForCorruption cleanupOnStop ignoreMissingJournalfiles checksumJournalFiles checkForCorruptJournalFiles archiveCorruptedIndex forceRecoverIndex "+
 			"concurrentStoreAndDispatch* maxAsyncJobs preallocation* compactAcks* enableAckCompaction enableSubscriptionStatistics maxFailoverProducersToTrack failoverProducersAuditDepth brokerName", tuningOnly),
 		lockProperties,
 	),
@@ -58,7 +58,7 @@ var storeBeans = []Entry{
 		notNeeded("directory logDirectory", ownDirectory), notNeeded("sync", alwaysSyncs), levelDBProperties, lockProperties,
 	),
 	notNeeded("jdbcPersistenceAdapter", replacedStore).with(
-		notNeeded("dataSource dataDirectory dataDirectoryFile directory adapter statements createTablesOnStartup cleanupPeriod transactionIsolation maxRows "+
+		notNeeded("dataSource dataDirectory dataDirectoryFile directory adapter statements createTablesOnStartup cleanupPeriod transactionIsolation maxRows networkTimeout queryTimeout "+
 			"useExternalMessageReferences changeAutoCommitAllowed enableAudit maxAuditDepth maxProducersToAudit auditRecoveryDepth brokerName brokerService", "Baton needs no database."),
 		lockProperties,
 	),
