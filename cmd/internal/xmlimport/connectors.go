@@ -208,9 +208,9 @@ func (c *converter) convertPort(port string, list []connector, used map[int]bool
 	if len(list) == 0 {
 		return false
 	}
-	// Prefer a connector that is reachable from the network, and then one for this protocol alone.
+	// Keep the port of the connector that is likely to have the most clients.
 	rank := func(t connector) (n int) {
-		for _, worse := range []bool{t.isLocal(), transports[t.transport()] != port, t.isWebSocket()} {
+		for _, worse := range []bool{t.isLocal(), transports[t.transport()] != port, t.isWebSocket(), t.isSecure()} {
 			if n *= 2; worse {
 				n++
 			}
@@ -247,10 +247,12 @@ func (c *converter) reportConnector(t connector, port, address string, number in
 	case transports[t.transport()] != port:
 		c.warn(t.bean, "Baton does not detect the protocol. STOMP clients of this connector must use port %d. AMQP and MQTT are not supported.", number)
 		return
+	case t.number == 0:
+		c.warn(t.bean, "ActiveMQ chooses a random port, but Baton needs a fixed port. Clients must use port %d.", number)
 	case t.number != number && t.isWebSocket():
 		c.warn(t.bean, "Baton serves WebSocket on its STOMP port. Clients of port %d must use port %d.", t.number, number)
 	case t.number != number:
-		c.warn(t.bean, "Baton has one %s port, for both TLS and plaintext. Clients of port %d must use port %d.", protocol, t.number, number)
+		c.warn(t.bean, "Baton has a single %s port, which must differ from its other ports. Clients of port %d must use port %d.", protocol, t.number, number)
 	}
 	settings := "listen-" + port + ": " + address
 	if t.isWebSocket() {

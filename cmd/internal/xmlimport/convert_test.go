@@ -71,7 +71,7 @@ var conversions = []conversion{
 
 	{name: "TLS only", content: transportConnectors("nio+ssl://0.0.0.0:61617?transport.enabledProtocols=TLSv1.2", "stomp+nio+ssl://[::]:61612"),
 		config: "listen-openwire: 0.0.0.0:61617, listen-stomp: [::]:61612", mentions: "must trust its ca.crt"},
-	{name: "two connectors of one protocol", content: transportConnectors("tcp://0.0.0.0:1?maximumConnections=5", "ssl://0.0.0.0:2"),
+	{name: "two connectors of one protocol", content: transportConnectors("ssl://0.0.0.0:2", "tcp://0.0.0.0:1?maximumConnections=5"),
 		config: "listen-openwire: 0.0.0.0:1, plain: [openwire], max-connections: 10005", mentions: "Clients of port 2 must use port 1"},
 	{name: "local plaintext is not exposed", content: transportConnectors("tcp://localhost:61616", "ssl://0.0.0.0:61617"),
 		config: "listen-openwire: 0.0.0.0:61617", unsupported: "<transportConnector>"},
@@ -79,6 +79,7 @@ var conversions = []conversion{
 	{name: "protocol detection", content: transportConnectors("auto+nio://0.0.0.0:5671"),
 		config: "listen-openwire: 0.0.0.0:5671, listen-stomp: 0.0.0.0:61613, plain: [openwire, stomp]", mentions: "must use port 61613"},
 	{name: "reserved port", content: transportConnectors("ssl://0.0.0.0:61619"), config: "listen-openwire: 0.0.0.0:61616", mentions: "must use port 61616"},
+	{name: "random port", content: transportConnectors("ssl://0.0.0.0:0"), config: "listen-openwire: 0.0.0.0:61616", mentions: "Baton needs a fixed port"},
 	{name: "frame size", content: transportConnectors("ssl://h:1?wireFormat.maxFrameSize=1048576", "stomp+ssl://h:2?wireFormat.maxFrameSize=2097152"),
 		config: "listen-openwire: h:1, listen-stomp: h:2, max-body: 2MiB"},
 	{name: "unsupported options", content: transportConnectors("ssl://h:1?wireFormat.maxFrameSize=1073741824&amp;needClientAuth=true&amp;typo=secret"), config: "listen-openwire: h:1",

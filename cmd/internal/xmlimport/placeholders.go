@@ -29,6 +29,7 @@ type placeholders struct {
 	unreadable  []error           // properties files that could not be read
 
 	fromEnvironment []string // names that were resolved by the environment
+	unresolved      []string // placeholders without a value in the text that is being expanded
 	count, size     int
 }
 
@@ -212,7 +213,12 @@ var systemLookup = regexp.MustCompile(`#\{\s*(?:systemProperties|systemEnvironme
 
 // expand replaces the placeholders in text. Errors name the placeholder, but never a value.
 func (p *placeholders) expand(text string) (string, error) {
-	return p.expandNested(systemLookup.ReplaceAllString(text, "$${$1$2$3}"), nil)
+	p.unresolved = nil
+	text, err := p.expandNested(systemLookup.ReplaceAllString(text, "$${$1$2$3}"), nil)
+	if err == nil && p.unresolved != nil {
+		return "", fmt.Errorf("unresolved placeholder %s", strings.Join(p.unresolved, ", "))
+	}
+	return text, err
 }
 
 // expandNested is like expand. active lists the placeholders that are being expanded.
@@ -220,7 +226,7 @@ func (p *placeholders) expandNested(text string, active []string) (string, error
 	var out strings.Builder
 	for {
 		before, rest, found := strings.Cut(text, "${")
-		end := findClosingBrace(rest)
+		end := indexOutsideBraces(rest, '}')
 		if !found || end < 0 { // Spring keeps an unterminated placeholder as text
 			return out.String() + text, nil
 		}
@@ -244,6 +250,7 @@ func (p *placeholders) resolve(content string, active []string) (string, error) 
 		return "", errTooComplex
 	}
 	name, otherwise, hasDefault := cutDefault(content)
+	before := len(p.unresolved)
 	name, err := p.expandNested(name, append(active, ""))
 	if err != nil {
 		return "", err
@@ -256,14 +263,12 @@ func (p *placeholders) resolve(content string, active []string) (string, error) 
 			return p.expandNested(value, append(active, name))
 		}
 	}
-	if !hasDefault {
-		return "", fmt.Errorf("unresolved placeholder ${%s}", name)
+	// A name that contains an unresolved placeholder is incomplete, so it is not listed.
+	if text := "${" + name + "}"; !hasDefault && len(p.unresolved) == before && !slices.Contains(p.unresolved, text) {
+		p.unresolved = append(p.unresolved, text)
 	}
 	return p.expandNested(otherwise, append(active, ""))
 }
-
-// findClosingBrace returns the index of the first unmatched closing brace, or -1.
-func findClosingBrace(text string) int { return indexOutsideBraces(text, '}') }
 
 // cutDefault splits name:default at the first colon that is not part of a nested placeholder.
 func cutDefault(content string) (name, otherwise string, found bool) {
@@ -273,6 +278,7 @@ func cutDefault(content string) (name, otherwise string, found bool) {
 	return content, "", false
 }
 
+// indexOutsideBraces returns the index of the first c that is not inside a pair of braces, or -1.
 func indexOutsideBraces(text string, c byte) int {
 	depth := 0
 	for i := range len(text) {

@@ -49,9 +49,10 @@ func TestPlaceholders(t *testing.T) {
 
 func TestPlaceholderErrors(t *testing.T) {
 	for name, want := range map[string]string{
-		"${password}${none}": "activemq.xml:2: unresolved placeholder ${none}",
-		"${loop}":            "activemq.xml:2: the placeholder ${loop} refers to itself",
-		"${double0}":         "expand to too much text",
+		"${password}${none}":    "activemq.xml:2: unresolved placeholder ${none}",
+		"${one}${${two}}${one}": "activemq.xml:2: unresolved placeholder ${one}, ${two}\n",
+		"${loop}":               "activemq.xml:2: the placeholder ${loop} refers to itself",
+		"${double0}":            "expand to too much text",
 		strings.Repeat("${", 100) + strings.Repeat("}", 100): "nested too deeply",
 	} {
 		_, err := Import(placeholderOptions(configurer(""), name))

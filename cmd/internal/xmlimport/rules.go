@@ -44,15 +44,17 @@ func (c *converter) parseDestinationMap(b *node, entries, entryType string, sett
 		}
 		entry.convert("Applies to %s.", formatDestinations(list))
 		for _, d := range list {
-			r := rule{match: d, settings: settings(entry, d.Kind), entry: entry, name: d.Name}
+			r := rule{match: d, entry: entry, name: d.Name}
 			if name := p.valueNode().rawText(); strings.Contains(name, ",") {
 				r.name = strings.TrimSpace(name)
 			}
 			rules = append(rules, r)
 		}
 	}
-	rules = sortBySpecificity(rules)
-	c.reportHiddenRules(rules)
+	rules = c.removeHiddenRules(sortBySpecificity(rules))
+	for i, r := range rules {
+		rules[i].settings = settings(r.entry, r.match.Kind)
+	}
 	if entry := b.property("defaultEntry").bean(entryType); entry != nil {
 		entry.convert("Applies to the queues and topics that match no other entry.")
 		entry.property("queue").notNeeded("ActiveMQ ignores the destination of a default entry.")
@@ -64,24 +66,31 @@ func (c *converter) parseDestinationMap(b *node, entries, entryType string, sett
 	return rules
 }
 
-// reportHiddenRules reports the rules that can never apply.
-func (c *converter) reportHiddenRules(rules []rule) {
-	for i, r := range rules {
-		j := findCovering(rules[:i], r.match)
-		if j < 0 || rules[j].entry == r.entry {
+// removeHiddenRules removes and reports the rules that can never apply.
+func (c *converter) removeHiddenRules(rules []rule) (kept []rule) {
+	winners := map[*node]int{} // line of an entry that takes precedence, by hidden entry
+	for _, r := range rules {
+		i := findCovering(kept, r.match)
+		if i < 0 {
+			kept = append(kept, r)
 			continue
 		}
-		winner := rules[j].entry.line
-		if rules[j].name == r.name {
-			c.warn(r.entry, "The entry on line %d has the same destination. ActiveMQ applies only one of them, and Baton applies that one. Merge the entries if you need both.", winner)
-		} else {
-			c.warn(r.entry, "As in ActiveMQ, this entry never applies to %s, because the entry on line %d takes precedence.", r.match, winner)
-		}
-		if r.name == r.match.Name {
-			r.entry.undoConversion()
-			r.entry.notNeeded("The entry on line %d takes precedence.", winner)
+		switch winners[r.entry] = kept[i].entry.line; {
+		case kept[i].entry == r.entry:
+		case kept[i].name == r.name:
+			c.warn(r.entry, "The entry on line %d has the same destination. ActiveMQ applies either of them, and Baton applies the first. Merge the entries if you need both.", winners[r.entry])
+		default:
+			c.warn(r.entry, "As in ActiveMQ, this entry never applies to %s, because the entry on line %d takes precedence.", r.match, winners[r.entry])
 		}
 	}
+	for _, r := range kept {
+		delete(winners, r.entry)
+	}
+	for entry, line := range winners {
+		entry.undoConversion()
+		entry.notNeeded("The entry on line %d takes precedence.", line)
+	}
+	return kept
 }
 
 // reportTemporaryEntry reports an entry for temporary destinations, which Baton's rules cannot match.

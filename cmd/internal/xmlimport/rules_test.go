@@ -3,7 +3,9 @@ package xmlimport
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -56,11 +58,37 @@ func choose(patterns []string, name string) (index int, ok bool) {
 	return index, len(wins) == len(matching)
 }
 
+// TestRulesMatchRecordedChoices compares the order of rules with PolicyMap.getEntryFor of ActiveMQ
+// 5.17.
+func TestRulesMatchRecordedChoices(t *testing.T) {
+	for _, c := range []struct{ entries, queue, want string }{
+		{"> a.> a.b", "a.b", "a.b"},
+		{"> a.> a.b", "a", "a.>"},
+		{"a.> a.*", "a.b", "a.*"}, // ActiveMQ chooses either entry
+		{"a.* *.b", "a.b", "*.b"},
+		{"a.> *.b", "a.b", "*.b"},
+		{"a.> *.b.>", "a.b.c", "*.b.>"},
+		{"> c,a.b", "a.b", "c,a.b"},
+		{"c,a.b a.>", "a.b", "a.>"},
+		{"b,> *.*.>", "a.a", "*.*.>"},
+	} {
+		entries, text := strings.Fields(c.entries), ""
+		for i, name := range entries {
+			text += fmt.Sprintf(`<policyEntry queue="%s" queuePrefetch="%d"/>`, name, i+1)
+		}
+		_, cfg := mustImport(t, testOptions("<broker>"+policyEntries(text)+"</broker>"))
+		require.Equal(t, c.want, entries[cfg.Policies.Lookup(destination.Queue, c.queue).Prefetch-1], "%+v", c)
+	}
+}
+
 // TestRulesSelectActiveMQsEntries checks that the first matching rule combines the policy entry and
 // the redelivery policy that ActiveMQ looks up independently.
 func TestRulesSelectActiveMQsEntries(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed, err := strconv.ParseUint(os.Getenv("BATON_SEED"), 10, 64)
+	if err != nil {
+		seed = rand.Uint64()
+	}
+	t.Logf("BATON_SEED=%d", seed)
 	r, names, checked := rand.New(rand.NewPCG(seed, 0)), allNames(), 0
 	base, err := policy.Like("activemq")
 	require.NoError(t, err)
