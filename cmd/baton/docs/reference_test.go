@@ -19,6 +19,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/cmd/internal/rootcmd"
+	"baton/cmd/internal/xmlimport"
 	"baton/node"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/metrics"
@@ -45,7 +46,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 	data := map[string]any{
 		"Commands": commands, "ExitCodes": cli.ExitCodes, "JSON": cli.JSONConvention,
 		"Sections": settingSections(run), "PolicyHelp": policyHelp(t, run), "Policy": policy.Default(),
-		"Metrics": describeMetrics(t), "Routes": describeRoutes(t),
+		"Metrics": describeMetrics(t), "Routes": describeRoutes(t), "Import": describeImport(),
 		"Max": map[string]int64{
 			"Body": broker.BodyMax, "Headers": broker.HeadersMax, "Transaction": broker.TransactionMax,
 			"Name": destination.NameMax, "Parts": destination.PartsMax, "Identity": destination.IdentityMax,
@@ -72,7 +73,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 		},
 	}).ParseFiles("testdata/reference.tmpl")
 	require.NoError(t, err)
-	for _, name := range []string{"cli", "configuration", "ports", "limits", "metrics", "http-api"} {
+	for _, name := range []string{"cli", "configuration", "ports", "limits", "metrics", "http-api", "activemq-import"} {
 		t.Run(name, func(t *testing.T) {
 			var page strings.Builder
 			require.NoError(t, pages.ExecuteTemplate(&page, name, data))
@@ -265,6 +266,40 @@ func describeRoutes(t *testing.T) (list []route) {
 		delete(descriptions, pattern)
 	}
 	require.Empty(t, descriptions, "testdata/routes.txt describes routes that do not exist")
+	return list
+}
+
+type importSection struct {
+	Title string
+	Rows  []string // Markdown table rows
+}
+
+// describeImport returns the importer's catalog. The properties of an element follow that element.
+func describeImport() (list []importSection) {
+	text := strings.NewReplacer("<", "&lt;", "*", `\*`, `\`, `\\`, "_", `\_`)
+	row := func(format string, e xmlimport.Entry) string {
+		status := string(e.Status)
+		if len(e.Harmless) > 0 {
+			status += " unless `" + strings.Join(e.Harmless, "` or `") + "`"
+		}
+		parts := strings.Split(e.Explanation, "`")
+		for i := 0; i < len(parts); i += 2 { // the other parts are code
+			parts[i] = text.Replace(parts[i])
+		}
+		return fmt.Sprintf("| "+format+" | %s | %s |", "`"+strings.Join(e.Names, "`, `")+"`", status, strings.Join(parts, "`"))
+	}
+	for _, s := range xmlimport.Catalog() {
+		section := importSection{Title: s.Title}
+		for _, bean := range s.Beans {
+			section.Rows = append(section.Rows, row("**%s**", bean))
+			for _, p := range bean.Properties {
+				if p.Status != "" {
+					section.Rows = append(section.Rows, row("%s", p))
+				}
+			}
+		}
+		list = append(list, section)
+	}
 	return list
 }
 

@@ -43,7 +43,9 @@ files and exits with code 1, unless --allow-unsupported is set.
 
 Placeholders such as ${name} are resolved from --set, --properties, the
 properties files that FILE names, and the environment. If FILE is malformed or a
-placeholder has no value, the command writes nothing and exits with code 64.`,
+placeholder has no value, the command writes nothing and exits with code 64.
+
+baton help activemq-import describes how each setting is converted.`,
 		Example: "  baton config import /opt/activemq/conf/activemq.xml\n" +
 			"  baton config import activemq.xml --out imported --set zk.hosts=zk1:2181",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -149,7 +151,7 @@ func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err e
 func (p *configImport) printSummary(w io.Writer, result *xmlimport.Result, paths []string) error {
 	r := result.Report
 	fmt.Fprintf(w, "Imported %s: %s.\n", p.options.Path, r.Summary())
-	heading := "\nUnsupported:\n"
+	heading := "\nUnsupported, with everything that they contain:\n"
 	for _, item := range r.Items {
 		if item.Status == xmlimport.Unsupported && !item.Derived {
 			fmt.Fprintf(w, "%s  %s: %s\n%s\n", heading, p.position(item.File, item.Line), item.Label(), indentParagraph(item.Explanation))

@@ -28,9 +28,11 @@ type Section struct {
 	Beans []Entry
 }
 
-// Catalog returns the descriptions of all beans that the importer knows. The caller must not modify
-// the result.
-func Catalog() []Section { return catalog }
+// Catalog returns the descriptions of all beans, URI schemes and URI options that the importer
+// knows. The caller must not modify the result.
+func Catalog() []Section {
+	return append(slices.Clip(catalog), Section{"Connector URI schemes", connectorSchemes}, Section{"Connector URI options", connectorOptions})
+}
 
 func converted(names, explanation string) Entry {
 	return Entry{Names: strings.Fields(names), Status: Converted, Explanation: explanation}
