@@ -79,6 +79,8 @@ func checkImportDir(dir string) error {
 	}
 	xml := filepath.Join(dir, "activemq.xml")
 	switch {
+	case dir == "":
+		return errors.New("the value is empty: pass the directory that baton config import wrote")
 	case isFile(filepath.Join(dir, cli.SettingsName)):
 		return nil
 	case isFile(dir) && filepath.Base(dir) == cli.SettingsName:
