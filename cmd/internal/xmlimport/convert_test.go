@@ -54,7 +54,7 @@ var conversions = []conversion{
 	{name: "unknown parts", attributes: `useJmx="true" useJMX="true"`, content: `text<persistenceAdapter><kahaDB directory="d" typo="1"><typo a="1"/></kahaDB></persistenceAdapter>`,
 		unsupported: "<broker> useJMX, <broker> text, <kahaDB> typo, <typo>"},
 	{name: "disabled features", attributes: `useMirroredQueues="false" populateJMSXUserID="FALSE" deleteAllMessagesOnStartup="true"`, unsupported: "<broker> deleteAllMessagesOnStartup"},
-	{name: "expression in an unused value", attributes: `brokerName="#{env.host}" dataDirectory="#{env.dir}"`},
+	{name: "expression in an unused value", attributes: `brokerId="#{env.host}" dataDirectory="#{env.dir}"`},
 	{name: "misplaced bean", content: `<plugins><policyEntry queue="a"/></plugins>`, unsupported: "<policyEntry>"},
 	{name: "repeated property", content: `<destinations><queue physicalName="a"/></destinations><destinations><queue physicalName="b"/></destinations>`,
 		config: "declare: [/queue/b]", unsupported: "<queue>"},
