@@ -88,7 +88,7 @@ func Import(o Options) (*Result, error) {
 func (c *converter) selectBroker() error {
 	brokers := slices.DeleteFunc(slices.Clone(c.beans), func(b *node) bool { return b.beanType() != "broker" && b.name != "brokerService" })
 	if len(brokers) == 0 {
-		return errors.New(c.Path + " has no <broker> element: name the activemq.xml of ActiveMQ Classic (Artemis is not supported)")
+		return errors.New(c.Path + " has no <broker> element directly in <beans> or in a readable import: name the activemq.xml of ActiveMQ Classic (Artemis is not supported)")
 	}
 	var names []string
 	for _, b := range brokers {

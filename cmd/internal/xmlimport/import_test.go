@@ -116,7 +116,7 @@ func TestSeveralBrokers(t *testing.T) {
 func TestImportedFiles(t *testing.T) {
 	result, _ := mustImport(t, testOptions(`<beans><import resource="classpath:more.xml"/><import resource="missing.xml"/>
 		<import resource="http://127.0.0.1/remote.xml"/><broker destinations="#q"/></beans>`,
-		"conf/more.xml", "<beans>\n<import resource='activemq.xml'/><queue id='q' physicalName='a'/><camelContext/></beans>"))
+		"conf/more.xml", "<beans>\n<import resource='activemq.xml'/><queue id='q' physicalName='a'/><camelContext xmlns='http://activemq.apache.org/camel/schema/spring' a='${body}'/></beans>"))
 	require.Equal(t, "declare: [/queue/a]", flowConfig(t, result))
 	require.Equal(t, "<import>, <import>, <camelContext>", listUnsupported(result.Report))
 	last := result.Report.Items[len(result.Report.Items)-1]

@@ -204,7 +204,7 @@ func (c *converter) resolvePlaceholders() error {
 
 // isInCamelContext reports whether a node is part of a Camel route, where ${...} is an expression.
 func (n *node) isInCamelContext() bool {
-	return n != nil && (n.kind == Element && strings.Contains(n.space, "camel.apache.org") || n.parent.isInCamelContext())
+	return n != nil && (n.kind == Element && strings.Contains(n.space, "camel") || n.parent.isInCamelContext())
 }
 
 // systemLookup matches the Spring expressions that only read a system property or an environment
