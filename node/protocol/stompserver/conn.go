@@ -101,7 +101,11 @@ func (c *conn) ServeClient() error {
 
 func (c *conn) sendRefusal(no *refusal, receipt string) {
 	c.RecordError(no.cause)
-	c.Write(func(b []byte) []byte { return appendRefusal(b, c.stompVersion(), no, receipt) })
+	version := c.stompVersion()
+	if !c.connected {
+		version = stomp.V10 // the client learns the version, and thus the escapes, from CONNECTED
+	}
+	c.Write(func(b []byte) []byte { return appendRefusal(b, version, no, receipt) })
 }
 
 func (c *conn) sendReceipt(id string) {

@@ -201,3 +201,13 @@ func TestLineEndFollowsEachFrame(t *testing.T) {
 	}
 	require.ElementsMatch(t, []string{"CONNECTED", "RECEIPT", "MESSAGE", "MESSAGE", "ERROR", "RECEIPT"}, commands)
 }
+
+// A client learns the version from CONNECTED, so it cannot decode escapes in an earlier frame.
+func TestErrorBeforeConnectedIsNotEscaped(t *testing.T) {
+	_, address := startServer(t, brokertest.NewLog())
+	dial(t, address, "1.2", "client-id:a:b")
+	c := dialRaw(t, address)
+	c.frame("CONNECT", "accept-version:1.2", "client-id:a:b")
+	c.Decoder.Configure(stomp.V10, stomp.Limits{})
+	c.wantError("client ID a:b is already connected")
+}
