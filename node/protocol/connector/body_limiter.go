@@ -98,7 +98,7 @@ func (r *bodyLimiter) currentUsage() (used int64, waiting int) {
 type bodyReader struct {
 	*Conn
 	since         time.Time // when memory was last reserved for the current body
-	received      int       // bytes read since the reservation
+	received      int       // bytes that Conn.Read has returned since the reservation
 	reservedBytes int64
 }
 
@@ -136,8 +136,7 @@ func (in *bodyReader) readPart(p []byte) (int, error) {
 	for began := time.Now(); ; {
 		in.nc.SetReadDeadline(time.Now().Add(slowInterval))
 		n, err := in.nc.Read(p)
-		in.received += n
-		if in.isTooSlow() {
+		if in.isTooSlow(n) {
 			return 0, limit.Errorf("--body-memory", "message rejected: its body arrived at less than %d bytes per second while other clients waited for memory; send it again later", slowRate)
 		}
 		late := errors.Is(err, os.ErrDeadlineExceeded) && (in.ReadTimeout == 0 || time.Since(began) < in.ReadTimeout)
@@ -147,9 +146,10 @@ func (in *bodyReader) readPart(p []byte) (int, error) {
 	}
 }
 
-func (in *bodyReader) isTooSlow() bool {
+// isTooSlow reports whether the upload must end. n is the size of the current read from the socket.
+func (in *bodyReader) isTooSlow(n int) bool {
 	allowed := time.Since(in.since) - slowGrace
-	if allowed <= 0 || float64(in.received) >= allowed.Seconds()*slowRate {
+	if allowed <= 0 || float64(in.received+n) >= allowed.Seconds()*slowRate {
 		return false
 	}
 	_, waiting := in.s.bodies.currentUsage()

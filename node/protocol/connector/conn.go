@@ -231,14 +231,17 @@ func (c *Conn) CloseSocket() {
 
 // Read implements [io.Reader] for the protocol's decoder. It proposes the buffered operations
 // before it waits for more input.
-func (c *Conn) Read(p []byte) (int, error) {
+func (c *Conn) Read(p []byte) (n int, err error) {
 	switch {
 	case c.webSocket != nil:
-		return c.readWebSocket(p)
+		n, err = c.readWebSocket(p)
 	case c.receivedData:
-		return c.readSocket(p)
+		n, err = c.readSocket(p)
+	default:
+		n, err = c.detectTransport(p)
 	}
-	return c.detectTransport(p)
+	c.body.received += n
+	return n, err
 }
 
 // detectTransport performs the first Read, and switches to WebSocket if the client requests it.

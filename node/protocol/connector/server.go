@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"baton/node/auth"
 	"baton/node/broker/limit"
 	"baton/node/protocol/stompws"
 	"baton/node/sleep"
@@ -32,6 +33,8 @@ type Server struct {
 	clientIDs clientIDTable
 	bans      banList
 	changes   changeLog
+
+	httpRejectionLog auth.LogLimiter
 
 	mu struct {
 		sync.Mutex

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"time"
 
 	"baton/node/protocol/stompws"
 )
@@ -49,7 +50,9 @@ func (c *Conn) upgradeToWebSocket(first []byte) error {
 		ws, err = stompws.Accept(io.MultiReader(bytes.NewReader(slices.Clone(first)), rawStream{c}), rawStream{c}, *origins)
 	}
 	if no, ok := errors.AsType[*stompws.Refusal](err); ok {
-		c.s.cfg.Logger.Warn("HTTP or WebSocket request rejected", "remote", c.Host, "reason", no.Reason)
+		if more, ok := c.s.httpRejectionLog.Allow(time.Now()); ok {
+			c.s.cfg.Logger.Warn("HTTP or WebSocket request rejected", append(more, "remote", c.Host, "reason", no.Reason)...)
+		}
 		c.writeRaw(no.Response())
 		return ErrDisconnected
 	}
@@ -62,7 +65,9 @@ func (c *Conn) upgradeToWebSocket(first []byte) error {
 // readWebSocket reads the payload of WebSocket messages. As in ActiveMQ, a close frame ends the
 // connection gracefully.
 func (c *Conn) readWebSocket(p []byte) (int, error) {
-	n, err := c.webSocket.Read(p)
+	// The library blocks until the buffer is full. A large buffer would hide the progress of an
+	// upload from bodyReader.isTooSlow.
+	n, err := c.webSocket.Read(p[:min(len(p), slowRate)])
 	if errors.Is(err, stompws.ErrClosed) {
 		err = ErrDisconnected
 	}

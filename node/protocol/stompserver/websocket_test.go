@@ -268,6 +268,51 @@ func TestWebSocketSlowLargeMessage(t *testing.T) {
 	})
 }
 
+// The minimum upload rate of a large body applies to the payload, and not to WebSocket overhead.
+func TestWebSocketMinimumUploadRate(t *testing.T) {
+	for name, x := range map[string]struct {
+		first, repeated string
+		evicted         bool
+	}{
+		"pongs":           {"", clientFrame(0x8a, strings.Repeat("x", 122)), true},
+		"empty fragments": {clientFrame(0x02, ""), strings.Repeat(clientFrame(0x00, ""), 21), true},
+		"one long frame":  {"\x82\xff\x00\x00\x00\x00\x00\x30\x00\x00mask", strings.Repeat("x", 128), false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, l := serveOnPipes(t, enableWebSocket, func(c *config) { c.BodyMemory, c.Limits.Body = 2*largeBody, largeBody })
+			socket, waiter := l.dial(t), l.dial(t)
+			uploader := upgrade(socket)
+			uploader.connect("1.2")
+			uploader.raw(largeHead("r", true))
+			socket.raw(x.first + x.repeated)
+			waiter.connect("1.2")
+			waiter.raw(largeHead("r", true))
+			synctest.Wait()
+			for i := 0; i < 20 && s.Stats().BodyWaiting > 0; i++ {
+				_ = socket.WriteRaw(strings.Repeat(x.repeated, 600)) // 75 KiB; fails after the eviction
+				clocktest.Advance(time.Second)
+			}
+			require.Equal(t, x.evicted, s.Stats().BodyWaiting == 0, name)
+		})
+	}
+}
+
+// Any web page can make a visitor's browser repeat a rejected handshake.
+func TestWebSocketRejectionsDoNotFloodTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log lockedBuffer
+		_, l := serveOnPipes(t, enableWebSocket, func(c *config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		const attempts = 200
+		for range attempts {
+			c := l.dial(t)
+			c.raw(handshake("Origin: https://evil.test"))
+			response, _ := c.readHTTP(false)
+			require.Equal(t, http.StatusForbidden, response.StatusCode)
+		}
+		require.Less(t, strings.Count(log.String(), "request rejected"), attempts/2)
+	})
+}
+
 func TestWebSocketSlowReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := serveOnPipes(t, enableWebSocket, func(c *config) { c.WriteTimeout = 30 * time.Second })
