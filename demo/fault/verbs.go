@@ -97,16 +97,16 @@ type Remote struct {
 	Do func(ctx context.Context, at func(node string) *adminapi.Client, leader, target string) error
 }
 
-// SmallQueue is the bounded queue that demonstrates backpressure. [SmallPolicy] limits it to
+// SmallQueue is the bounded queue that demonstrates backpressure. [DemoPolicies] limits it to
 // SmallQueueMax messages.
 const (
 	SmallQueue    = "small"
 	SmallQueueMax = 100
 )
 
-// SmallPolicy is the YAML destination policy for [SmallQueue]. Producers block for up to 24 hours
+// DemoPolicies is the YAML destination policy for [SmallQueue]. Producers block for up to 24 hours
 // while the queue is full.
-var SmallPolicy = fmt.Sprintf("destinations:\n  - match: /queue/%s\n    limits: {messages: %d, wait: 24h}\n", SmallQueue, SmallQueueMax)
+var DemoPolicies = fmt.Sprintf("destinations:\n  - match: /queue/%s\n    limits: {messages: %d, wait: 24h}\n", SmallQueue, SmallQueueMax)
 
 // Settings of the faults that slow down the network, the disk or the consumers.
 const (

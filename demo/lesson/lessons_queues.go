@@ -133,7 +133,7 @@ func slowConsumerLesson() Lesson {
 
 func fullQueueLesson() Lesson {
 	small := func(f *State) adminapi.Queue { return f.Queue(fault.SmallQueue) }
-	return Lesson{Name: "full-queue", Title: "Backpressure", About: "Fill a queue to its limit and see that only its own producer is blocked", Policies: fault.SmallPolicy,
+	return Lesson{Name: "full-queue", Title: "Backpressure", About: "Fill a queue to its limit and see that only its own producer is blocked", Policies: fault.DemoPolicies,
 		Steps: func() []Step {
 			return []Step{
 				introStep(fmt.Sprintf("A queue without consumers could fill the disk of every node. A queue limit prevents this. In this lesson, the queue %q is limited to %d messages.", fault.SmallQueue, fault.SmallQueueMax)),

@@ -176,7 +176,7 @@ func (f *demoFlags) validate(fs *pflag.FlagSet) error {
 	if _, err := quorum.Parse(f.cluster.Sync); err != nil {
 		return cli.UsageError("--sync: %w", err)
 	}
-	f.cluster.Policies, f.cluster.BrowserExample = fault.SmallPolicy, docs.BrowserExample
+	f.cluster.Policies, f.cluster.BrowserExample = fault.DemoPolicies, docs.BrowserExample
 	f.cluster.NodeArgs, f.cluster.LogFileMax = storageArgs(f.storeLimit), demoLogFileMax
 	f.cluster.NextPorts = !fs.Changed("base-port")
 	if f.headless {

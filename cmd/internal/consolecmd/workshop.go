@@ -221,7 +221,7 @@ func seatConfig(n int, zk string) cluster.Config {
 	return cluster.Config{
 		ZooKeeper: []string{zk}, ZKPath: "/workshop/cluster-" + strconv.Itoa(n), NextPorts: true,
 		Env:             []string{"GOMEMLIMIT=" + strconv.Itoa(nodeMemory), "GOGC=50", "GOMAXPROCS=2"},
-		ElectionTimeout: seatElectionTimeout, ZKSessionTimeout: 5 * seatElectionTimeout, ClientProxies: true, Policies: fault.SmallPolicy,
+		ElectionTimeout: seatElectionTimeout, ZKSessionTimeout: 5 * seatElectionTimeout, ClientProxies: true, Policies: fault.DemoPolicies,
 		NodeArgs: storageArgs(defaultStoreLimit), LogFileMax: demoLogFileMax,
 		StartTimeout: seatStartTimeout,
 	}
