@@ -104,9 +104,15 @@ const (
 	SmallQueueMax = 100
 )
 
-// DemoPolicies is the YAML destination policy for [SmallQueue]. Producers block for up to 24 hours
-// while the queue is full.
-var DemoPolicies = fmt.Sprintf("destinations:\n  - match: /queue/%s\n    limits: {messages: %d, wait: 24h}\n", SmallQueue, SmallQueueMax)
+// DemoPolicies holds the destination policies of the demo, in YAML. Producers block for up to 24
+// hours while [SmallQueue] is full. The inactive queues of the browser example are removed, because
+// each page load creates one.
+var DemoPolicies = fmt.Sprintf(`destinations:
+  - match: /queue/%s
+    limits: {messages: %d, wait: 24h}
+  - match: /queue/browser.>
+    inactive-timeout: 30s
+`, SmallQueue, SmallQueueMax)
 
 // Settings of the faults that slow down the network, the disk or the consumers.
 const (
