@@ -51,7 +51,8 @@ func omitCertificateRequestForBrowsers(server *tls.Config) {
 }
 
 // isBrowser reports whether a client offers HTTP and a GREASE cipher suite (RFC 8701), as Chromium
-// does. OpenSSL, Java and Go send no GREASE values, so their clients can still use certificates.
+// does. ALPN alone is not enough, because WebSocket libraries with client certificates also offer
+// HTTP. OpenSSL, Java and Go send no GREASE values. Firefox sends none and accepts the request.
 func isBrowser(hello *tls.ClientHelloInfo) bool {
 	isGREASE := func(suite uint16) bool { return suite&0x0f0f == 0x0a0a }
 	return slices.Contains(hello.SupportedProtos, "http/1.1") && slices.ContainsFunc(hello.CipherSuites, isGREASE)

@@ -41,7 +41,7 @@ func (g *Authenticator) LoginClient(ctx context.Context, c Credentials) (*User, 
 // u is nil for an unknown user.
 //
 // The client can observe the result through its permissions, so each new guess at a chosen passcode
-// is throttled. A repeated guess reveals nothing, and other passcodes cannot be guessed.
+// is throttled. A repeated guess reveals nothing, and generated passcodes cannot be guessed.
 func (g *Authenticator) verifyOptionalLogin(ctx context.Context, users *Users, u *User, c Credentials) error {
 	if !u.hasChosenPasscode() {
 		if g.verifyCached(u, c) {

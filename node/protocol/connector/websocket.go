@@ -31,7 +31,7 @@ func mayBePartialRequestLine(first []byte) bool {
 	return string(first[:n]) == handshakePrefix[:n] && bytes.IndexByte(first, '\n') < 0
 }
 
-// readFirstBytes reads enough of a new connection to decide [isHTTP].
+// readFirstBytes reads until [isHTTP] can tell whether a new connection uses HTTP.
 func readFirstBytes(r io.Reader, p []byte) (n int, err error) {
 	for err == nil && n < len(p) && mayBePartialRequestLine(p[:n]) {
 		var more int
@@ -79,8 +79,8 @@ type rawStream struct{ c *Conn }
 
 func (s rawStream) Read(p []byte) (int, error) { return s.c.readSocket(p) }
 
-// Write queues the handshake response or a pong. A client that has not logged in cannot use the
-// shared output memory by sending pings and not reading the pongs.
+// Write queues the handshake response or a pong. Before the login, it fails if unread pongs would
+// use the shared output memory.
 func (s rawStream) Write(b []byte) (int, error) {
 	defer s.c.exitOnPanic()
 	if _, unread := s.c.outputStats(); s.c.info.Load() == nil && unread+len(b) > unchargedOutput {

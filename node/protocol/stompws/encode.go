@@ -29,8 +29,8 @@ var frameEnd = []byte{0, '\n'}
 // WrapFrame converts the STOMP frame or heartbeat in b[from:] to one WebSocket message. The message
 // ends with the frame's NUL. It is a text message if it is valid UTF-8, and otherwise binary.
 //
-// If the caller sends the frame's body separately, it passes that body as detached, and inserts it
-// headerSize bytes later than in the original frame.
+// detached is the frame's body if b does not contain it, and otherwise nil. The WebSocket header
+// moves the position of that body by headerSize bytes.
 func WrapFrame(b []byte, from int, detached []byte) (wrapped []byte, headerSize int) {
 	if bytes.HasSuffix(b[from:], frameEnd) {
 		b = b[:len(b)-1]
