@@ -31,14 +31,19 @@ func (t *producerTable) adjustCounts(to []destination.Destination, delta int) {
 	}
 }
 
-// AddProducer counts a producer for monitoring, and keeps its topics in existence. The list is
-// empty for a producer without a fixed destination, and is not retained. The caller must call
-// remove exactly once.
+// AddProducer counts a producer for monitoring. As in ActiveMQ, the producer creates its queues and
+// topics, and keeps them in existence. The list is empty for a producer without a fixed destination,
+// and is not retained. The caller must call remove exactly once.
 func (b *Broker) AddProducer(to []destination.Destination) (remove func()) {
 	to = slices.Clone(to)
+	var queues []*dispatcher
 	for i := range to {
-		if to[i].Name = strings.Clone(to[i].Name); to[i].Kind == destination.Topic {
-			b.directory.addReference(to[i], nil)
+		to[i].Name = strings.Clone(to[i].Name)
+		switch d := to[i]; {
+		case d.Kind == destination.Topic:
+			b.directory.addReference(d, nil)
+		case d.Kind == destination.Queue && !d.Pattern:
+			queues = append(queues, b.queues.attachProducer(d.Name))
 		}
 	}
 	b.producers.adjustCounts(to, 1)
@@ -48,6 +53,9 @@ func (b *Broker) AddProducer(to []destination.Destination) (remove func()) {
 			if d.Kind == destination.Topic {
 				b.directory.removeReference(d)
 			}
+		}
+		for _, d := range queues {
+			b.queues.detachProducer(d)
 		}
 	}
 }

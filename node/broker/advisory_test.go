@@ -234,3 +234,34 @@ func TestRemovalOfInactiveQueueIsAnnounced(t *testing.T) {
 		require.Empty(t, b.Admin().Details().Queues)
 	})
 }
+
+func TestProducerKeepsQueueInExistence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t, withRules(t, inactiveRule))
+		watcher, c := attach(t, b), attach(t, b)
+		watcher.subscribeTo(t, allAdvisories, 10)
+		q := destinations(t, "/queue/q,/queue/wild.>")
+
+		first, second := b.AddProducer(q), b.AddProducer(q)
+		first()
+		require.Equal(t, []string{"+/queue/q"}, watcher.takeAdvisories(t))
+		require.Equal(t, []string{"q"}, queueNames(b))
+		second()
+		require.Equal(t, []string{"-/queue/q"}, watcher.takeAdvisories(t), "the queue never had a message")
+
+		closeProducer := b.AddProducer(q)
+		c.useQueue(t, "q")
+		clocktest.Advance(time.Hour + 30*time.Second)
+		closeProducer()
+		clocktest.Advance(59 * time.Second)
+		require.Equal(t, []string{"+/queue/q"}, watcher.takeAdvisories(t), "the inactive timeout starts when the producer closes")
+		clocktest.Advance(time.Second)
+		require.Equal(t, []string{"-/queue/q"}, watcher.takeAdvisories(t))
+
+		defer b.AddProducer(q)()
+		c.useQueue(t, "q")
+		require.Equal(t, []string{"+/queue/q"}, watcher.takeAdvisories(t))
+		require.NoError(t, b.Admin().DeleteQueue(t.Context(), "q"))
+		require.Equal(t, []string{"-/queue/q"}, watcher.takeAdvisories(t), "a producer does not prevent a deletion")
+	})
+}

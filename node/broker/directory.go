@@ -15,7 +15,7 @@ import (
 //
 // A destination exists while it has a reference. A queue is referenced by its dispatcher, and a
 // temporary destination by its owner. A topic is referenced by its declaration, its counters, and
-// each subscription and producer. Messages do not touch the directory.
+// each subscription and producer. Only the first message to a destination changes the directory.
 type directory struct {
 	mu        sync.Mutex
 	entries   [destinationKinds]map[string]directoryEntry

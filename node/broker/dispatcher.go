@@ -37,6 +37,7 @@ type dispatcher struct {
 	leavesGroup bool // an operator is deleting the queue, which also ends its virtual topic subscription
 	running     bool // runDispatch is running
 	listed      bool // the queue is in the maintenance worklist
+	producers   int  // open JMS producers
 	timer       *time.Timer
 	due         time.Time // time at which the timer fires
 	idle        []func()  // callbacks to run under mu when the queue becomes idle
@@ -370,9 +371,13 @@ func (d *dispatcher) onAcked(priority uint8, seqs []record.Sequence) {
 	}
 }
 
-// isUnused reports whether the queue has no past or present messages, no reservations, and no
-// consumers other than wildcard consumers. A declared queue is never unused. The caller holds d.mu.
+// isUnused reports whether the queue has no past or present messages, no reservations, no
+// producers, and no consumers other than wildcard consumers. A declared queue is never unused. The
+// caller holds d.mu.
 func (d *dispatcher) isUnused() bool {
+	if d.producers > 0 && !d.leavesGroup { // a producer does not prevent an operator's deletion
+		return false
+	}
 	if d.flow.pending.Load() != 0 || d.running || !d.queue.Empty() || d.b.queues.declared[d.name] {
 		return false
 	}

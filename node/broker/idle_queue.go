@@ -31,7 +31,7 @@ func (d *dispatcher) addRemovalIfIdle(p *proposal) {
 	exempt := b.store.isPaused(d.name) || b.durables.findByID(durableID{name: d.name}) != nil
 	d.mu.Lock()
 	levels, _ := b.store.indexLevels(d.name) // the only error is ErrNoQueue
-	if exempt || len(d.queue.Consumers()) > 0 || slices.ContainsFunc(levels, func(l indexLevel) bool { return l.Depth > 0 }) {
+	if exempt || d.producers > 0 || len(d.queue.Consumers()) > 0 || slices.ContainsFunc(levels, func(l indexLevel) bool { return l.Depth > 0 }) {
 		d.idleTimer.restart()
 	}
 	idle := d.idleTimer.hasExpired() && !d.running && d.flow.pending.Load() == 0

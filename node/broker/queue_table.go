@@ -135,6 +135,29 @@ func (t *queueTable) findOrAdd(name string) *dispatcher {
 	return t.addLocked(name)
 }
 
+// attachProducer returns the named queue, which stays in the table until detachProducer is called or
+// an operator deletes the queue.
+func (t *queueTable) attachProducer(name string) *dispatcher {
+	for {
+		d := t.findOrAdd(name)
+		d.mu.Lock()
+		d.producers++
+		dropped := d.dropped
+		d.mu.Unlock()
+		if !dropped {
+			return d
+		}
+	}
+}
+
+func (t *queueTable) detachProducer(d *dispatcher) {
+	d.idleTimer.restart()
+	d.mu.Lock()
+	d.producers--
+	d.mu.Unlock()
+	t.dropIfUnused(d)
+}
+
 // findOrPlaceholder returns the named queue, or a placeholder if it does not exist. The placeholder
 // is marked as dropped and is not added to the table, so a rejected send creates no queue.
 func (t *queueTable) findOrPlaceholder(name string) *dispatcher {
@@ -187,8 +210,7 @@ func (t *queueTable) dropIfUnused(d *dispatcher) {
 	}
 }
 
-// dropQueue removes a queue from the table if it never had a message and has only wildcard
-// consumers.
+// dropQueue removes a queue from the table if it is unused; see dispatcher.isUnused.
 func (t *queueTable) dropQueue(d *dispatcher) {
 	t.Lock()
 	defer t.Unlock()
