@@ -34,7 +34,7 @@ type advisoryFeed struct {
 // overlapping patterns cause no duplicates. Error: ErrFull.
 func (s *Session) subscribeAdvisories(o *SubscribeOptions) (queueBinding, error) {
 	b, kinds := s.b, advisory.Kinds(o.From...)
-	if err := b.directory.checkWatcherLimit(s); err != nil {
+	if err := b.directory.checkWatcherLimit(s, kinds); err != nil {
 		return queueBinding{}, err
 	}
 	for _, d := range o.From {

@@ -265,3 +265,12 @@ func TestProducerKeepsQueueInExistence(t *testing.T) {
 		require.Equal(t, []string{"-/queue/q"}, watcher.takeAdvisories(t), "a producer does not prevent a deletion")
 	})
 }
+
+func TestAdvisoryLimitIgnoresUnsupportedTopics(t *testing.T) {
+	c := attach(t, brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Watchers = 1 }))
+	c.subscribeTo(t, "/topic/ActiveMQ.Advisory.Consumer.Queue.a", 1)
+	c.subscribeTo(t, allAdvisories, 1)
+	c.subscribeTo(t, "/topic/ActiveMQ.Advisory.Consumer.Queue.b", 1)
+	_, err := c.sess.Subscribe(broker.SubscribeOptions{From: destinations(t, allAdvisories)})
+	require.ErrorIs(t, err, broker.ErrFull)
+}
