@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -273,4 +274,56 @@ func TestAdvisoryLimitIgnoresUnsupportedTopics(t *testing.T) {
 	c.subscribeTo(t, "/topic/ActiveMQ.Advisory.Consumer.Queue.b", 1)
 	_, err := c.sess.Subscribe(broker.SubscribeOptions{From: destinations(t, allAdvisories)})
 	require.ErrorIs(t, err, broker.ErrFull)
+}
+
+// Clients create and remove destinations concurrently. The advisories for each destination must
+// alternate between creation and removal, and must end with the destinations that exist.
+func TestAdvisoriesDuringConcurrentChanges(t *testing.T) {
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t)
+		watcher := attach(t, b)
+		watcher.subscribeTo(t, allAdvisories, 10)
+		var wg sync.WaitGroup
+		for i := range uint64(4) {
+			c, random := attach(t, b), rand.New(rand.NewPCG(seed, i))
+			wg.Go(func() {
+				for range 200 {
+					name := fmt.Sprint("d", random.IntN(8))
+					both := "/queue/" + name + ",/topic/" + name
+					switch random.IntN(6) {
+					case 0:
+						c.post(t, both, "x", "")
+					case 1:
+						c.sess.Unsubscribe(c.subscribeTo(t, both, 1))
+					case 2:
+						c.sess.Unsubscribe(c.subscribeTo(t, "/queue/>,"+allAdvisories+",/topic/"+name, 1))
+					case 3:
+						b.AddProducer(destinations(t, both))()
+					case 4: // both calls fail if the queue is missing or in use
+						_, _ = b.Admin().Remove(t.Context(), name, nil, nil)
+						_ = b.Admin().DeleteQueue(t.Context(), name)
+					case 5:
+						b.Admin().Details()
+					}
+				}
+			})
+		}
+		wg.Wait()
+		announced, existing := map[string]bool{}, map[string]bool{}
+		for _, a := range watcher.takeAdvisories(t) {
+			require.Equal(t, a[0] == '-', announced[a[1:]], a)
+			if announced[a[1:]] = true; a[0] == '-' {
+				delete(announced, a[1:])
+			}
+		}
+		for _, name := range queueNames(b) {
+			existing["/queue/"+name] = true
+		}
+		for _, topic := range b.Admin().Topics() {
+			existing["/topic/"+topic.Name] = true
+		}
+		require.Equal(t, existing, announced)
+	})
 }
