@@ -2,6 +2,7 @@ package connector
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"baton/node/auth"
@@ -82,6 +83,7 @@ func (c *Conn) authenticate(req auth.Credentials) error {
 	}
 	c.user.Store(u)
 	c.Session.Authorize(u.Name, remote, permissions{c})
+	c.Session.RefreshWatchers(u) // the next refresh compares with these permissions
 	c.Session.SetAnonymous(u.Anonymous)
 	return nil
 }
@@ -141,7 +143,9 @@ func (c *Conn) refreshUser() {
 			break
 		}
 		if c.user.CompareAndSwap(was, now) {
-			c.Session.RefreshWatchers(now)
+			if !slices.Equal(was.Send, now.Send) || !slices.Equal(was.Receive, now.Receive) {
+				c.Session.RefreshWatchers(now) // scans all watched destinations
+			}
 			return
 		}
 		was = c.user.Load()
