@@ -77,13 +77,15 @@ func (a *Admin) Details() adminapi.Details {
 		}
 	}
 	for _, sub := range b.topics.listSubscribers() {
-		if !sub.topic.Temporary() {
-			topic := out.Topics[sub.topic.Name]
+		if sub.topic.Temporary() {
+			continue
+		}
+		consumers.addQueue(sub.d)
+		if topic, exists := out.Topics[sub.topic.Name]; exists { // a wildcard is not a topic
 			used := sub.d.measureMemory()
 			topic.Memory = adminapi.Utilization{Used: topic.Memory.Used + used.Used, Limit: used.Limit}
 			topic.Blocked += sub.d.countWaiters()
 			out.Topics[sub.topic.Name] = topic
-			consumers.addQueue(sub.d)
 		}
 	}
 	for _, c := range consumers {

@@ -34,10 +34,18 @@ func destinationAttributes(d *destinationRow) map[string]any {
 	}
 }
 
+// selectorAttribute returns nil for a subscription without a selector, as ActiveMQ does.
+func selectorAttribute(selector string) any {
+	if selector == "" {
+		return nil
+	}
+	return selector
+}
+
 func durableAttributes(d *durableRow) map[string]any {
 	c := d.Counters
 	return map[string]any{
-		"ClientId": d.ClientID, "SubscriptionName": d.Name, "DestinationName": d.Destination, "Selector": d.Selector, "NoLocal": d.NoLocal,
+		"ClientId": d.ClientID, "SubscriptionName": d.Name, "DestinationName": d.Destination, "Selector": selectorAttribute(d.Selector), "NoLocal": d.NoLocal,
 		"Active": d.Consumers > 0, "Durable": true, "DestinationTopic": true, "DestinationQueue": false, "DestinationTemporary": false,
 		"PendingQueueSize": d.Undelivered(), "MessageCountAwaitingAcknowledge": c.Pending, "DispatchedQueueSize": c.Pending,
 		"DispatchedCounter": dispatchCount(c), "EnqueueCounter": c.Enqueued, "DequeueCounter": c.Acked,
@@ -48,7 +56,7 @@ func durableAttributes(d *durableRow) map[string]any {
 // dequeued when the consumer has acknowledged or returned it.
 func consumerAttributes(c *adminapi.ConsumerDetails, destinationName string) map[string]any {
 	return map[string]any{
-		"ClientId": c.Client, "UserName": c.User, "SubscriptionId": c.ID, "DestinationName": destinationName, "Selector": c.Selector,
+		"ClientId": c.Client, "UserName": c.User, "SubscriptionId": c.ID, "DestinationName": destinationName, "Selector": selectorAttribute(c.Selector),
 		"NoLocal": c.NoLocal, "Exclusive": c.Exclusive, "PrefetchSize": c.Prefetch,
 		"Active": true, "Durable": false, "DestinationTopic": len(c.Queues) == 0, "DestinationQueue": len(c.Queues) > 0, "DestinationTemporary": false,
 		"PendingQueueSize": c.Backlog, "MessageCountAwaitingAcknowledge": c.Unacked, "DispatchedQueueSize": c.Unacked, "DiscardedCount": c.Dropped,

@@ -72,13 +72,18 @@ func (s Source) buildMBeans(broker string) []*mbean {
 func runtimeMBeans(st adminapi.Status) []*mbean {
 	return []*mbean{
 		{objectName{domain: "java.lang", keys: map[string]string{"type": "Memory"}}, "sun.management.MemoryImpl", func() map[string]any {
-			used := st.Process.RSSBytes // the resident set size is reported as the Java heap
-			return map[string]any{"HeapMemoryUsage": map[string]any{"init": 0, "used": used, "committed": used, "max": -1}}
+			// The whole resident set is reported as the Java heap.
+			return map[string]any{"HeapMemoryUsage": memoryUsage(st.Process.RSSBytes), "NonHeapMemoryUsage": memoryUsage(0), "ObjectPendingFinalizationCount": 0}
 		}},
 		{objectName{domain: "java.lang", keys: map[string]string{"type": "Runtime"}}, "sun.management.RuntimeImpl", func() map[string]any {
 			return map[string]any{"Uptime": uptime(st).Milliseconds(), "StartTime": st.StartedAt.UnixMilli()}
 		}},
 	}
+}
+
+// memoryUsage returns a java.lang.management.MemoryUsage without a maximum.
+func memoryUsage(bytes uint64) map[string]any {
+	return map[string]any{"init": 0, "used": bytes, "committed": bytes, "max": -1}
 }
 
 // addMBean adds an MBean of the broker. The keys are pairs of a name and an unescaped value.

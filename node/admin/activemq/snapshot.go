@@ -74,8 +74,8 @@ func (x *snapshot) aggregateTopics() (list []destinationRow) {
 			subscribed.Add(name, struct{}{})
 		}
 		// The unacknowledged messages of a composite or wildcard subscription have no single topic.
-		if len(c.Topics) == 1 && len(c.Queues) == 0 {
-			t := findOrAdd(c.Topics[0])
+		if len(c.Topics) == 1 && len(c.Queues) == 0 && topics[c.Topics[0]] != nil {
+			t := topics[c.Topics[0]]
 			unacked := min(uint64(c.Unacked), t.Acked)
 			t.Pending, t.Acked = t.Pending+int(unacked), t.Acked-unacked
 		}

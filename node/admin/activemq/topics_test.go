@@ -25,7 +25,7 @@ func busySource() activemq.Source {
 			Queues: map[string]adminapi.DestinationDetails{
 				"orders": {Producers: 2, Waits: adminapi.Waits{Count: 2, Sum: 15, Min: 5, Max: 10}, Memory: adminapi.Utilization{Used: 30, Limit: 100}},
 			},
-			Topics: map[string]adminapi.DestinationDetails{"prices.eur": {Published: 7, Delivered: 10}, "prices.>": {}, "unheard": {Producers: 1}, "VirtualTopic.x": {}},
+			Topics: map[string]adminapi.DestinationDetails{"prices.eur": {Published: 7, Delivered: 10}, "unheard": {Producers: 1}, "VirtualTopic.x": {}},
 			Consumers: []adminapi.ConsumerDetails{
 				{ID: 1, Client: "app", Topics: []string{"prices.eur"}, Delivered: 3, Unacked: 2, Backlog: 4},
 				{ID: 2, Client: "ticker", Topics: []string{"prices.>"}, Delivered: 7},
@@ -103,4 +103,18 @@ func TestDeadLetterQueueAttribute(t *testing.T) {
 	}
 	require.False(t, readValue[bool](t, s, queue+"q/DLQ"))
 	require.True(t, readValue[bool](t, s, queue+"q.failed/DLQ"))
+}
+
+func TestWildcardOfNonDurableSubscriberIsNotATopic(t *testing.T) {
+	require.NotContains(t, page(busySource().TopicPage), "prices.&gt;")
+	require.Len(t, readValue[[]any](t, busySource(), "/read/"+brokerMBean+"/Topics"), 3)
+}
+
+func TestMissingSelectorIsNull(t *testing.T) {
+	require.Nil(t, readValue[any](t, busySource(), "/read/"+brokerMBean+",destinationType=Queue,destinationName=orders,endpoint=Consumer,clientId=127.0.0.1_5,consumerId=3/Selector"))
+}
+
+// Telegraf's example for ActiveMQ reads these attributes in one request.
+func TestMemoryAttributesOfTelegraf(t *testing.T) {
+	require.Len(t, readValue[map[string]any](t, source(), "/read/java.lang:type=Memory/HeapMemoryUsage,NonHeapMemoryUsage,ObjectPendingFinalizationCount"), 3)
 }

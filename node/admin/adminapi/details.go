@@ -5,7 +5,7 @@ package adminapi
 // the zero value.
 type Details struct {
 	Queues map[string]DestinationDetails // by name; without the queues of durable subscriptions
-	Topics map[string]DestinationDetails // by name or subscribed wildcard; without temporary topics
+	Topics map[string]DestinationDetails // by name; without temporary topics
 	// Consumers lists the non-durable subscriptions to queues and topics, sorted by ID.
 	Consumers   []ConsumerDetails
 	Producers   int    // open JMS producers
