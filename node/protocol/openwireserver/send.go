@@ -49,7 +49,7 @@ func (c *conn) handleProducerInfo(x *openwire.ProducerInfo) (err error) {
 		}
 		c.windows[x.ProducerID] = true
 	}
-	// A client may have any number of producers. Only counting them is limited, to bound memory.
+	// Producers beyond the limit can send, but are not tracked. This bounds the memory per connection.
 	if c.producers[x.ProducerID] == nil && len(c.producers) < most {
 		c.producers[x.ProducerID] = c.Config().Broker.AddProducer(to)
 	}
