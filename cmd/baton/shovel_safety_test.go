@@ -16,6 +16,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
+	"baton/node/broker/route"
 	"baton/node/client"
 	"baton/node/client/shovel"
 	"baton/node/protocol/stomp"
@@ -199,6 +200,18 @@ func TestShovelRefusesLoops(t *testing.T) {
 	succeeds(t, forward("/topic/o.>", "o.all")...)
 	succeeds(t, forward("o.>", "p.all")...)
 	require.Equal(t, 3, b.log.Depth("p.all"))
+}
+
+func TestForwardStopsWhenARouteReturnsMessages(t *testing.T) {
+	t.Parallel()
+	routes, err := route.Parse([]byte("routes: [{from: /queue/b, to: [/queue/a], forward-only: true}]"))
+	require.NoError(t, err)
+	b := startBroker(t, func(c *broker.Config) { c.Routes = routes })
+	b.send(t, "/queue/a", 3)
+	o := baton(t, "", append(shovelCommands["forward"]("a", b, b), "--to-queue", "b", "--count", "100")...)
+	require.Equal(t, 1, o.code)
+	require.Contains(t, o.stderr, "in a loop")
+	require.Equal(t, 3, b.log.Depth("a"))
 }
 
 func TestForwardReportsAnUnreachableTargetWhileIdle(t *testing.T) {

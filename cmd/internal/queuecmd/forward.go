@@ -28,6 +28,7 @@ strings, and map and stream messages become JSON. To keep JMS types, use baton q
 --to-queue can be a topic, such as /topic/news. A Baton target refuses a message that no queue or subscriber
 would receive, so the message stays at the source and the command fails. Another broker or an older Baton
 confirms and discards such a message. No broker stores messages for a non-durable subscriber.
+The command also fails if a route returns a forwarded message to a Baton source.
 
 The command ends after --count messages, when no message arrives for --idle, or with ctrl+c. In the last two
 cases, it reports any messages that remain in the queue and exits with 1 if there are any.`

@@ -16,7 +16,7 @@ const brokerIDWait = 5 * time.Second
 
 // Reaches reports whether a message sent to the first STOMP destination can reach a consumer of the
 // second on the same broker. It considers composites, patterns and the default virtual topics.
-// The broker's other routes are unknown.
+// The broker's other routes are unknown, so [Run] detects their loops with [Copy.SentWith].
 func Reaches(to, from string) bool {
 	targets, _ := destination.Append(nil, to) // ignore the error; the broker will reject an invalid destination
 	sources, _ := destination.Append(nil, from)

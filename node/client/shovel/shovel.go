@@ -29,6 +29,9 @@ type Copy[M any] struct {
 	Key     string // deduplication key; never equal for different copies of a message
 	Queue   string // queue name, used for Result.ByQueue
 	Message M
+	// SentWith is the deduplication key with which the message was sent to the source, or "" if
+	// unknown. Run stops at a copy that it has sent itself, because the target returns its messages.
+	SentWith string
 	// Err is set if the delivery does not contain the whole message. Run stops at such a copy
 	// and leaves it at the source.
 	Err error
@@ -202,6 +205,8 @@ func (s *shovel[M]) selectUnstored(batch []Copy[M]) (fresh []Copy[M], err error)
 			return fresh, nil
 		case c.Err != nil:
 			return fresh, c.Err
+		case s.stored.has(c.SentWith):
+			return fresh, fmt.Errorf("a forwarded message returned to %s, so messages would be forwarded in a loop; it %s: choose a target that has no route to the source", c.Queue, c.describeFate())
 		default:
 			selected[c.Key] = true
 			fresh = append(fresh, c)

@@ -172,7 +172,7 @@ func (s *STOMPSource) Receive(ctx context.Context, wait time.Duration) ([]STOMPC
 func stompCopy(m *client.Message) STOMPCopy {
 	c, copyID := STOMPCopy{Queue: m.Destination, Message: m}, ""
 	if m.Peer().Shovel { // without the shovel extension, a producer could have forged these headers
-		copyID = m.Get(stomp.HeaderCopyID)
+		copyID, c.SentWith = m.Get(stomp.HeaderCopyID), m.Get(client.DedupHeader)
 		if m.Get(stomp.HeaderOpaque) == "true" {
 			c.Err = fmt.Errorf("message %s of %s %s: STOMP cannot carry the body of a JMS object or blob message; use \"baton queue migrate\" or \"baton queue move\"",
 				m.ID, m.Destination, c.describeFate())
