@@ -126,17 +126,28 @@ func TestMigrateActiveMQEdgeCases(t *testing.T) {
 	require.NoError(t, sub.Close())
 	_, err = c.Subscribe(within(t), "/queue/held", client.AckIndividual, 1, func(*client.Message) {})
 	require.NoError(t, err)
-	for destination, headers := range map[string]map[string]string{"/topic/VirtualTopic.orders.new": nil, "/queue/held": nil, "/queue/later": {"AMQ_SCHEDULED_DELAY": "3600000"}} {
+	durable := dialSTOMP(t, client.Config{Addresses: []string{stomp}, ClientID: "app"})
+	_, err = durable.Subscribe(within(t), "/topic/news", client.AckIndividual, 1, func(*client.Message) {}, client.WithHeader("activemq.subscriptionName", "d"))
+	require.NoError(t, err)
+	durable.Close()
+	for destination, headers := range map[string]map[string]string{"/topic/VirtualTopic.orders.new": nil, "/topic/plain": nil, "/queue/held": nil, "/queue/later": {"AMQ_SCHEDULED_DELAY": "3600000"}} {
 		_, err := c.Send(within(t), destination, "", []byte("x"), headers)
 		require.NoError(t, err)
 	}
-	o := migrate(there, here.openwire)
+	o := migrate(there, here.openwire, "Consumer.>")
 	require.Equal(t, 1, o.code)
-	for _, want := range []string{"1 in queue held", "1 in the schedule for queue://later", "wildcard consumers of VirtualTopic.orders.new"} {
-		require.Contains(t, o.stderr, want)
-	}
+	require.Contains(t, o.stderr, "wildcard consumers of VirtualTopic.orders.new")
 	require.Zero(t, migrate(there, here.openwire, wildcard).code)
 	require.Equal(t, 1, here.log.Depth("Consumer.A.VirtualTopic.orders.new"))
+
+	_, err = c.Send(within(t), "/topic/VirtualTopic.orders.new", "", []byte("x"), nil)
+	require.NoError(t, err)
+	o = migrate(there, here.openwire)
+	require.Equal(t, 1, o.code)
+	for _, want := range []string{"1 in queue held", "1 in the schedule for queue://later", "durable subscriptions to news (", "for the topics news, plain."} {
+		require.Contains(t, o.stderr, want)
+	}
+	require.Equal(t, 2, here.log.Depth("Consumer.A.VirtualTopic.orders.new"), "a migration of all queues finds the wildcard queue")
 }
 
 func TestMigrateReportsErrors(t *testing.T) {

@@ -34,8 +34,11 @@ its --dedup-window. ActiveMQ detects a duplicate only while the first copy is st
 
 At the end, the command reports the messages that are left at the source and exits with 1 if there are any.
 Examples are scheduled messages, messages in a paused queue, and messages that another consumer holds.
-ActiveMQ does not report the backlog of durable subscriptions and wildcard consumers. If it has topics, the
-command therefore exits with 1, unless you name the queues or pass --allow-uncounted.`
+
+Without QUEUE, the command also checks ActiveMQ's topics. To find the queues of wildcard consumers, it sends
+an expired, empty message to each topic. No consumer receives that message. ActiveMQ does not report the
+backlog of durable subscriptions, and can hide the wildcard queues of selector-aware virtual topics. If it
+finds such a subscription or topic, the command exits with 1, unless you pass --allow-uncounted.`
 
 func migrateCommand() *cobra.Command {
 	var from, to migrateEndpoint
@@ -111,7 +114,7 @@ func reportMigration(cmd *cobra.Command, queues []string, result shovel.Result, 
 	}
 	outcome := shovelOutcome(cmd, result.Backlog, err)
 	if err == nil && slices.ContainsFunc(result.Backlog.Left, isUncounted) {
-		outcome = fmt.Errorf("%w\nIf the broker's console shows no such backlog, pass --allow-uncounted", outcome)
+		outcome = fmt.Errorf("%w\nAfter you have verified that each backlog of unknown size is empty, pass --allow-uncounted", outcome)
 	}
 	return printMigration(cmd, result, outcome)
 }

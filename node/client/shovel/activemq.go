@@ -20,8 +20,8 @@ import (
 //
 // When a consumer subscribes to a pattern such as Consumer.A.VirtualTopic.orders.>, ActiveMQ
 // creates a queue with that literal name, called a wildcard queue here. A consumer must use exactly
-// that name to receive from it. Advisories omit wildcard queues; only the statistics plugin lists
-// them.
+// that name to receive from it. The statistics plugin lists wildcard queues. The destination
+// advisories list only those that ActiveMQ loaded from its store at startup. Probes find the others.
 
 // ActiveMQ's system topics.
 const (
@@ -52,6 +52,9 @@ type catalog struct {
 	// complete is true if the statistics plugin supplied the list, which then includes wildcard
 	// queues.
 	complete bool
+
+	probes       map[string]probeResult // by topic; nil if no probes were sent
+	unsubscribed []string               // elements of topics that have no subscriber
 }
 
 // listDestinations returns the catalog of the source broker. It returns errNoQueueList if the
@@ -63,17 +66,30 @@ func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error
 			c, err = in.listByAdvisories(ctx)
 		}
 	}
+	c.topics = slices.DeleteFunc(c.topics, func(name string) bool { return strings.HasPrefix(name, systemPrefix) })
+	// Only a source that consumes all queues is sure to remove its dead-lettered probes.
+	if err == nil && !c.complete && slices.Contains(selected, ">") && !in.client.Baton() {
+		err = in.probeTopics(ctx, &c)
+	}
 	for _, name := range selected {
 		if first, _, _ := strings.Cut(name, "."); !isPattern(first) { // such a pattern can be the name of a wildcard queue
 			c.queues = append(c.queues, name)
 		}
 	}
 	c.queues = slices.DeleteFunc(c.queues, func(name string) bool { return !in.source.selectsQueue(name) })
-	c.topics = slices.DeleteFunc(c.topics, func(name string) bool { return strings.HasPrefix(name, systemPrefix) })
 	slices.Sort(c.queues)
 	slices.Sort(c.topics)
 	c.queues = slices.Compact(c.queues)
 	return c, err
+}
+
+// topicsWithoutQueues returns the topics whose probe reached no queue. Each is an ordinary topic, a
+// virtual topic without consumer queues, or a selector-aware virtual topic.
+func (c catalog) topicsWithoutQueues() []string {
+	return slices.DeleteFunc(slices.Clone(c.topics), func(topic string) bool {
+		probe, sent := c.probes[topic]
+		return !sent || probe.refused || len(probe.queues) > 0
+	})
 }
 
 // isWildcardQueue reports whether name is a pattern for the default virtual topics of one consumer
@@ -154,6 +170,11 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 	if err != nil {
 		return backlog, err
 	}
+	if c.probes != nil {
+		if c.unsubscribed, err = in.findUnsubscribedTopics(ctx, c.topics); err != nil {
+			return backlog, err
+		}
+	}
 	for _, queue := range c.queues {
 		count, err := in.countQueue(ctx, queue)
 		if err != nil {
@@ -163,28 +184,47 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 	}
 	scheduled, err := in.countScheduled(ctx)
 	if errors.Is(err, openwireclient.ErrRefused) {
-		backlog.Unchecked, err = []string{fmt.Sprintf("Scheduled messages were not checked: %v.", err)}, nil
+		backlog.addRefusedSchedule(in.source.Queues, err)
+		err = nil
 	}
 	backlog.Left = slices.Concat(backlog.Left, scheduled, uncountableBacklogs(c, in.source.Queues))
+	if topics := c.topicsWithoutQueues(); len(topics) > 0 {
+		backlog.Unchecked = append(backlog.Unchecked, fmt.Sprintf("No consumer queue was found for the topics %s. "+
+			"If one is a selector-aware virtual topic, ActiveMQ lists the queues of its wildcard consumers only after a restart.", summarizeNames(topics)))
+	}
 	return backlog, err
+}
+
+// addRefusedSchedule records that the broker refused to list its scheduled messages. This fails a
+// migration of all queues, because the source is usually shut down afterwards.
+func (b *Backlog) addRefusedSchedule(selected []string, refusal error) {
+	if slices.Contains(selected, ">") {
+		b.Left = append(b.Left, adminapi.Backlog{Place: "schedules", Unknown: true, Reason: refusal.Error()})
+	} else {
+		b.Unchecked = append(b.Unchecked, fmt.Sprintf("Scheduled messages were not checked: %v.", refusal))
+	}
 }
 
 // uncountableBacklogs lists the durable subscriptions and wildcard queues that may hold messages to
 // migrate, but whose backlog ActiveMQ does not report.
 func uncountableBacklogs(c catalog, selected []string) (left []adminapi.Backlog) {
 	all := slices.Contains(selected, ">")
-	if len(c.topics) > 0 && all {
-		left = append(left, adminapi.Backlog{Place: "durable subscriptions to " + summarizeNames(c.topics), Unknown: true,
+	subscribed := slices.DeleteFunc(slices.Clone(c.topics), func(topic string) bool { return slices.Contains(c.unsubscribed, topic) })
+	if len(subscribed) > 0 && all {
+		left = append(left, adminapi.Backlog{Place: "durable subscriptions to " + summarizeNames(subscribed), Unknown: true,
 			Reason: "ActiveMQ does not report their backlog; let the subscribers consume it"})
 	}
 	virtual := slices.DeleteFunc(slices.Clone(c.topics), func(topic string) bool {
+		if probe := c.probes[topic]; probe.refused || len(probe.queues) > 0 {
+			return !probe.refused
+		}
 		isConsumerQueue := func(queue string) bool { return strings.HasSuffix(queue, "."+topic) }
 		isDefault := route.Default().Matches(destination.Destination{Kind: destination.Topic, Name: topic})
 		return !isDefault && !(all && slices.ContainsFunc(c.queues, isConsumerQueue))
 	})
 	if !c.complete && len(virtual) > 0 && slices.ContainsFunc(selected, coversConsumerGroups) {
 		left = append(left, adminapi.Backlog{Place: "queues of wildcard consumers of " + summarizeNames(virtual), Unknown: true,
-			Reason: "ActiveMQ lists them only with its statisticsBrokerPlugin; pass the exact pattern that each consumer subscribes to, such as 'Consumer.A.VirtualTopic.>'"})
+			Reason: "ActiveMQ lists all of them only after a restart or with its statisticsBrokerPlugin; you can also pass the exact pattern of each consumer, such as 'Consumer.A.VirtualTopic.>'"})
 	}
 	return left
 }
@@ -212,7 +252,7 @@ func (in *inspector) countQueue(ctx context.Context, queue string) (count int, e
 		if d.Message == nil {
 			return true
 		}
-		if d.Destination.PhysicalName == queue { // the name of a wildcard queue also matches other queues
+		if d.Destination.PhysicalName == queue && !isProbe(d.Message) { // the name of a wildcard queue also matches other queues
 			count++
 		}
 		seen++

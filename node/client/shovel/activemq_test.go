@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/client/openwireclient"
 	"baton/node/protocol/openwire"
 )
 
@@ -28,6 +29,14 @@ func TestTargetQueue(t *testing.T) {
 	}
 }
 
+func TestTargetQueueForDeadLettersOfAWildcardQueue(t *testing.T) {
+	for from, want := range map[string]string{"DLQ.P.g.vt.>": "DLQ.P.g.vt._", "P.g.vt.*.a.DLQ": "P.g.vt._.a.DLQ", "ActiveMQ.DLQ": "ActiveMQ.DLQ"} {
+		queue, ok := targetQueue(&openwire.MessageDispatch{Destination: queueNamed(from), Message: &openwire.Message{OriginalDestination: queueNamed("P.g.vt.>")}})
+		require.True(t, ok, from)
+		require.Equal(t, want, queue)
+	}
+}
+
 func TestUncountableBacklogs(t *testing.T) {
 	virtual := []string{"VirtualTopic.orders"}
 	for _, x := range []struct {
@@ -44,9 +53,22 @@ func TestUncountableBacklogs(t *testing.T) {
 		{catalog{topics: virtual}, "orders.>", 0},
 		{catalog{topics: []string{"vt.a"}, queues: []string{"P.g.vt.a"}}, ">", 2},
 		{catalog{topics: []string{"new"}, queues: []string{"orders.new"}}, "orders.>", 0},
+		{catalog{topics: []string{"news"}, unsubscribed: []string{"news"}}, ">", 0},
+		{catalog{topics: virtual, unsubscribed: virtual}, ">", 1},
+		{catalog{topics: virtual, unsubscribed: virtual, probes: map[string]probeResult{virtual[0]: {queues: []string{"Consumer.A.VirtualTopic.>"}}}}, ">", 0},
+		{catalog{topics: []string{"vt.a"}, probes: map[string]probeResult{"vt.a": {refused: true}}}, ">", 2},
 	} {
 		require.Len(t, uncountableBacklogs(x.catalog, []string{x.selected}), x.places, x)
 	}
+}
+
+func TestRefusedScheduleFailsAMigrationOfAllQueues(t *testing.T) {
+	var all, named Backlog
+	all.addRefusedSchedule([]string{">"}, openwireclient.ErrRefused)
+	require.Len(t, all.Left, 1)
+	named.addRefusedSchedule([]string{"orders"}, openwireclient.ErrRefused)
+	require.Empty(t, named.Left)
+	require.Len(t, named.Unchecked, 1)
 }
 
 func TestQueueListAdviceMatchesBroker(t *testing.T) {

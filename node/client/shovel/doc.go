@@ -29,7 +29,6 @@
 //   - Over OpenWire, a send bypasses routes and expiry policies. If the queue has either, the user
 //     needs permission to receive from it.
 //   - A send is refused if no queue, durable subscription or connected subscriber would receive it.
-//   - An OpenWire send bypasses the broker's routes, because migrated messages were already routed.
 //   - Messages that a relay leaves unacknowledged are not marked as redelivered. A relay is any
 //     OpenWire consumer, or a STOMP subscription with [stomp.HeaderRelay].
 //   - A slow topic subscriber is disconnected instead of losing messages without notice.

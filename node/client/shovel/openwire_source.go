@@ -29,6 +29,8 @@ type OpenWireSource struct {
 
 	conn     *sourceConn // current connection; nil while disconnected
 	failures int         // number of consecutive connections that lasted less than stableConnection
+
+	probes map[string]probeResult // results of the probes sent to ActiveMQ, by topic
 }
 
 type sourceConn struct {
@@ -115,7 +117,9 @@ func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (ba
 		select {
 		case d := <-c.deliveries:
 			for _, d := range collectBatch(d, c.deliveries, openwireBatch, size) {
-				if queue, ok := targetQueue(d); ok { // messages that are skipped here stay at the source and are reported as backlog
+				if isProbe(d.Message) {
+					_ = c.SendAsync(openwireclient.AckOf(d), nil) // after a failure, the probe is redelivered
+				} else if queue, ok := targetQueue(d); ok { // messages that are skipped here stay at the source and are reported as backlog
 					batch = append(batch, c.newCopy(d, queue))
 				}
 			}
@@ -146,11 +150,16 @@ func isPattern(name string) bool {
 // targetQueue returns the queue in which the target stores a delivery. No broker accepts a send
 // to a pattern. A message from the wildcard queue Consumer.A.VirtualTopic.orders.> therefore goes
 // to the queue for its topic, such as Consumer.A.VirtualTopic.orders.new, where the same consumer
-// receives it. The result is false if there is no such queue.
+// receives it. The individual dead-letter queue of a wildcard queue also has wildcards in its name,
+// and each becomes "_". The result is false if there is no target queue.
 func targetQueue(d *openwire.MessageDispatch) (string, bool) {
 	queue, origin := d.Destination.PhysicalName, d.Message.OriginalDestination
-	if isPattern(queue) && origin.Kind == openwire.ActiveMQTopic && origin.PhysicalName != "" {
+	switch {
+	case !isPattern(queue):
+	case origin.Kind == openwire.ActiveMQTopic && origin.PhysicalName != "":
 		queue = substituteTopic(queue, origin.PhysicalName)
+	case origin.Kind == openwire.ActiveMQQueue && isPattern(origin.PhysicalName):
+		queue = strings.NewReplacer("*", "_", ">", "_").Replace(queue)
 	}
 	return queue, !isPattern(queue)
 }
