@@ -24,7 +24,7 @@ const guideBrokerXML = `<beans xmlns="http://www.springframework.org/schema/bean
   http://activemq.apache.org/schema/core http://activemq.apache.org/schema/core/activemq-core.xsd">
   <broker xmlns="http://activemq.apache.org/schema/core" useJmx="false" dataDirectory="%[2]s">
     <destinationPolicy><policyMap><policyEntries>
-      <policyEntry queue=">"><deadLetterStrategy><individualDeadLetterStrategy queuePrefix="DLQ."/></deadLetterStrategy></policyEntry>
+      <policyEntry queue=">"><deadLetterStrategy><individualDeadLetterStrategy queuePrefix="DLQ." processNonPersistent="true"/></deadLetterStrategy></policyEntry>
     </policyEntries></policyMap></destinationPolicy>
     <destinationInterceptors><virtualDestinationInterceptor><virtualDestinations>
       <compositeQueue name="orders" forwardOnly="false"><forwardTo><queue physicalName="audit"/></forwardTo></compositeQueue>
@@ -134,12 +134,14 @@ func TestMigrationGuide(t *testing.T) {
 	s.startActiveMQ()
 
 	c := dialSTOMP(t, client.Config{Addresses: []string{s.network + "1:61613"}, Login: "admin", Passcode: "admin"})
-	group, err := c.Subscribe(within(t), "/queue/P.g.vt.a", client.AckIndividual, 1, func(*client.Message) {})
-	require.NoError(t, err)
-	require.NoError(t, group.Close())
+	for _, queue := range []string{"/queue/P.g.vt.a", "/queue/P.w.vt.>"} {
+		group, err := c.Subscribe(within(t), queue, client.AckIndividual, 1, func(*client.Message) {})
+		require.NoError(t, err)
+		require.NoError(t, group.Close())
+	}
 	sendOrdersAndEvents(t, c)
 	deliveries := make(chan *client.Message, 10)
-	_, err = c.Subscribe(within(t), "/queue/orders", client.AckIndividual, 1, func(m *client.Message) { deliveries <- m })
+	_, err := c.Subscribe(within(t), "/queue/orders", client.AckIndividual, 1, func(m *client.Message) { deliveries <- m })
 	require.NoError(t, err)
 	for range 3 {
 		await(t, "a delivery", func() bool { return len(deliveries) > 0 })
@@ -155,17 +157,17 @@ func TestMigrationGuide(t *testing.T) {
 		return err == nil
 	})
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "activemq.password"), []byte("admin\n"), 0o644))
-	require.Equal(t, "DLQ.orders  3\nP.g.vt.a    10\naudit       10\norders      7\nmoved       30\n", s.mustRun("chmod 600 "))
-	requireDepths(t, map[string]uint64{"DLQ.orders": 3, "P.g.vt.a": 10, "audit": 10, "orders": 7})
+	require.Equal(t, "DLQ.orders  3\nP.g.vt.a    10\nP.w.vt.a    10\naudit       10\norders      7\nmoved       40\n", s.mustRun("chmod 600 "))
+	requireDepths(t, map[string]uint64{"DLQ.orders": 3, "P.g.vt.a": 10, "P.w.vt.a": 10, "audit": 10, "orders": 7})
 	require.Equal(t, "moved  0\n", s.mustRun(`baton queue migrate --from "$OLD"`))
 	s.mustRun("baton queue dead-letters ")
-	requireDepths(t, map[string]uint64{"P.g.vt.a": 10, "audit": 10, "orders": 10})
+	requireDepths(t, map[string]uint64{"P.g.vt.a": 10, "P.w.vt.a": 10, "audit": 10, "orders": 10})
 
 	nodes := []string{s.network + "1:62613", s.network + "2:62613", s.network + "3:62613"}
 	sendOrdersAndEvents(t, dialSTOMP(t, client.Config{Addresses: nodes, Login: "admin", Passcode: "admin"}))
 	sendOrdersAndEvents(t, dialSTOMP(t, client.Config{Addresses: nodes}))
-	requireDepths(t, map[string]uint64{"P.g.vt.a": 30, "audit": 30, "orders": 30})
+	requireDepths(t, map[string]uint64{"P.g.vt.a": 30, "P.w.vt.a": 30, "audit": 30, "orders": 30})
 
-	require.Contains(t, s.mustRun(`baton queue migrate --from "$NEW"`), "moved     90\n")
+	require.Contains(t, s.mustRun(`baton queue migrate --from "$NEW"`), "moved     120\n")
 	requireDepths(t, map[string]uint64{})
 }
