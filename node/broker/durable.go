@@ -23,8 +23,9 @@ type durable struct {
 	record.Subscribe
 	queue     string
 	selector  *selector.Selector
-	groups    []route.Group // what a consumer group receives under the current routes
-	idleTimer *idleTimer    // nil unless the subscription has an offline timeout; set under durables.mu
+	groups    []route.Group   // the topics and route targets of a consumer group
+	idleTimer *idleTimer      // nil unless the subscription has an offline timeout; set under durables.mu
+	removal   *pendingRemoval // nil unless a removal or replacement is in progress; guarded by durables.mu
 }
 
 func (ds *durables) newDurable(d Durable) *durable {
@@ -58,20 +59,19 @@ type durables struct {
 	b      *Broker
 	purges worklist[string] // names of queues for runPurges
 
-	mu       sync.RWMutex // guards the fields below
-	byID     map[durableID]*durable
-	byTopic  subscriberTable[*durable]                        // excludes consumer groups
-	groups   map[*route.Target]*destination.Tree[route.Group] // consumer groups by topic
-	inUse    map[durableID]bool                               // true while a subscription is consumed or changed
-	applied  map[durableID]chan struct{}                      // closed when the subscription's next record is applied
-	expiring map[durableID]chan struct{}                      // closed when the removal after an offline timeout is applied or refused
+	mu      sync.RWMutex // guards the fields below
+	byID    map[durableID]*durable
+	byTopic subscriberTable[*durable]                        // excludes consumer groups
+	groups  map[*route.Target]*destination.Tree[route.Group] // consumer groups by topic
+	inUse   map[durableID]bool                               // true while a subscription is consumed or changed
+	applied map[durableID]chan struct{}                      // closed when the subscription's next record is applied
 }
 
 // loadDurables builds the table from the stored subscriptions. It must run before queues are
 // loaded, because the policy of a subscription's queue depends on its topic.
 func loadDurables(b *Broker, stored []Durable) *durables {
 	ds := &durables{b: b, purges: newWorklist[string](), byID: make(map[durableID]*durable, len(stored)),
-		inUse: map[durableID]bool{}, applied: map[durableID]chan struct{}{}, expiring: map[durableID]chan struct{}{},
+		inUse: map[durableID]bool{}, applied: map[durableID]chan struct{}{},
 		groups: map[*route.Target]*destination.Tree[route.Group]{}}
 	for _, t := range b.cfg.Routes.GroupTargets() {
 		ds.groups[t] = &destination.Tree[route.Group]{}
@@ -88,8 +88,11 @@ func (ds *durables) putSubscription(stored Durable) {
 		return
 	}
 	d := ds.newDurable(stored)
-	if old := ds.swapSubscription(durableID{d.ClientID, d.Name}, d); old != nil && old.queue != d.queue {
-		ds.schedulePurge(old.queue)
+	if old := ds.swapSubscription(durableID{d.ClientID, d.Name}, d); old != nil {
+		ds.endRemoval(old)
+		if old.queue != d.queue {
+			ds.schedulePurge(old.queue)
+		}
 	}
 }
 
@@ -97,10 +100,13 @@ func (ds *durables) putSubscription(stored Durable) {
 // kept.
 func (ds *durables) removeSubscription(id durableID) {
 	old := ds.swapSubscription(id, nil)
-	if ds.endExpiry(id) && old != nil && old.idleTimer != nil {
+	if old == nil {
+		return
+	}
+	if ds.endRemoval(old) == byTimeout {
 		ds.reportExpiry(old)
 	}
-	if old != nil && destination.Internal(old.queue) {
+	if destination.Internal(old.queue) {
 		ds.schedulePurge(old.queue)
 	}
 }
@@ -172,45 +178,39 @@ func (ds *durables) appendTargets(targets []target, from *Session, topic destina
 
 // acquire locks a subscription for a client and returns it, or nil if it does not exist yet. A
 // client that may not use the subscription never holds the lock, so it cannot block the owner.
-// acquire waits for a removal that an offline timeout has started. Errors: ErrDestination, ErrClosed,
-// and errors from [Permissions].
+// acquire waits for a removal that is in progress. Errors: ErrDestination, ErrClosed, and errors
+// from [Permissions].
 func (ds *durables) acquire(s *Session, id durableID) (*durable, error) {
 	for {
-		d, expiring, err := ds.acquireUnlessExpiring(s, id)
-		if expiring == nil {
+		d, removing, err := ds.tryAcquire(s, id)
+		if removing == nil {
 			return d, err
 		}
 		select {
-		case <-expiring:
+		case <-removing:
 		case <-s.ctx.Done():
 			return nil, ErrClosed
 		}
 	}
 }
 
-// acquireUnlessExpiring is like acquire, but returns a channel instead of waiting for it.
-func (ds *durables) acquireUnlessExpiring(s *Session, id durableID) (d *durable, expiring <-chan struct{}, err error) {
+// tryAcquire is like acquire, but does not wait. During a removal, it takes no lock and returns a
+// channel that is closed when the removal ends.
+func (ds *durables) tryAcquire(s *Session, id durableID) (d *durable, removing <-chan struct{}, err error) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
-	if done := ds.expiring[id]; done != nil {
-		return nil, done, nil
-	}
 	d = ds.byID[id]
 	if err := s.mayUseDurable(d); err != nil {
 		return nil, nil, err
+	}
+	if d != nil && d.removal != nil {
+		return nil, d.removal.done, nil
 	}
 	if ds.inUse[id] {
 		return nil, nil, fmt.Errorf("%w: the durable subscription %q of client %q is in use", ErrDestination, id.name, id.client)
 	}
 	ds.inUse[id] = true
 	return d, nil, nil
-}
-
-// tryAcquire locks a subscription for an operator. It returns false if the subscription is already
-// in use.
-func (ds *durables) tryAcquire(id durableID) bool {
-	_, expiring, err := ds.acquireUnlessExpiring(&Session{}, id) // a session without permissions may use every subscription
-	return expiring == nil && err == nil
 }
 
 func (ds *durables) release(id durableID) {
@@ -334,6 +334,7 @@ func (ds *durables) proposeRecord(s *Session, id durableID, typ record.Type, enc
 	}
 	p, got := &proposal{}, Outcome{}
 	p.addRecord(typ, encode, 256)
+	ds.beginRemoval(p, id)
 	p.attachResource(resourceFunc(func(o Outcome) { got = o }))
 	if err := s.submitProposal(p, nil); err != nil {
 		return err

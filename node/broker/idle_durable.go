@@ -31,9 +31,7 @@ func (ds *durables) newOfflineTimer(d *durable) *idleTimer {
 	return ds.b.newIdleTimer(durableRemover{ds, d}, ds.b.cfg.Policies.Lookup(destination.Topic, d.Destination).IdleTimeout)
 }
 
-// addRemovalIfIdle implements removable. The subscription stays locked until the removal is applied
-// or refused. A client that attached while the removal is in doubt could otherwise lose its
-// subscription and the messages that are sent to it.
+// addRemovalIfIdle implements removable.
 func (r durableRemover) addRemovalIfIdle(p *proposal) {
 	ds, id := r.ds, durableID{r.d.ClientID, r.d.Name}
 	unsettled := false // a prepared transaction, an ack or a dead letter is in progress
@@ -45,29 +43,11 @@ func (r durableRemover) addRemovalIfIdle(p *proposal) {
 	if ds.inUse[id] {
 		r.d.idleTimer.restart()
 	}
-	if unsettled || ds.byID[id] != r.d || ds.expiring[id] != nil || !r.d.idleTimer.hasExpired() {
+	if unsettled || ds.byID[id] != r.d || r.d.removal != nil || !r.d.idleTimer.hasExpired() {
 		return
 	}
-	ds.expiring[id] = make(chan struct{})
 	p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, 1024)
-	p.attachResource(resourceFunc(func(o Outcome) {
-		if o.End == Refused {
-			ds.endExpiry(id)
-		}
-	}))
-}
-
-// endExpiry wakes the clients that wait for the removal of a subscription. It returns false if no
-// removal was in progress.
-func (ds *durables) endExpiry(id durableID) bool {
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	done := ds.expiring[id]
-	if done != nil {
-		close(done)
-		delete(ds.expiring, id)
-	}
-	return done != nil
+	ds.beginRemovalLocked(p, r.d, byTimeout)
 }
 
 // reportExpiry reports a removed subscription with its backlog. It must run before the purge.

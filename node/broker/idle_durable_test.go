@@ -126,3 +126,18 @@ func TestRefusedRemovalKeepsSubscriptionUsable(t *testing.T) {
 		require.Empty(x, x.expired)
 	})
 }
+
+func TestOfflineTimeoutMustCoverWildcardSubscription(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /topic/t.*, offline-timeout: 1h}`))
+		c := attach(t, b)
+		c.sess.SetClientID("app")
+		for _, topic := range []string{"t.*", "t.>"} {
+			c.sess.Unsubscribe(c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/"+topic), Durable: topic}))
+		}
+		clocktest.Advance(2 * time.Hour)
+		left := b.Admin().DurableSubscriptions()
+		require.Len(t, left, 1)
+		require.Equal(t, "t.>", left[0].Name)
+	})
+}

@@ -1,0 +1,61 @@
+package broker_test
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker"
+)
+
+// removals lists the operations that end the subscription of an offlineTest.
+var removals = map[string]func(*offlineTest) error{
+	"operator": func(x *offlineTest) error { return x.b.Admin().RemoveDurable(x.Context(), "app", "s") },
+	"client": func(x *offlineTest) error {
+		c := attach(x, x.b)
+		c.sess.SetClientID("app")
+		return c.sess.DeleteDurable("s")
+	},
+	"replacement": func(x *offlineTest) error {
+		c := attach(x, x.b)
+		c.sess.SetClientID("app")
+		_, err := c.sess.Subscribe(broker.SubscribeOptions{From: destinations(x, "/topic/other"), Durable: "s"})
+		return err
+	},
+}
+
+// A client that attached to the old subscription would receive nothing after the removal.
+func TestClientWaitsForRequestedRemovalInDoubt(t *testing.T) {
+	for name, remove := range removals {
+		t.Run(name, func(t *testing.T) {
+			runOfflineTest(t, func(x *offlineTest) {
+				x.log.DelayApply(broker.ErrNoQuorum)
+				require.ErrorIs(x, remove(x), broker.ErrNoQuorum)
+				connected := make(chan *consumer, 1)
+				go func() { connected <- x.connect() }()
+				synctest.Wait()
+				retried := removals["operator"](x)
+				x.log.CatchUp()
+				c := <-connected
+				attach(x, x.b).post(x, "/topic/t", "new", "")
+				require.Equal(x, []string{"new"}, c.drain(x))
+				require.ErrorContains(x, retried, "is already being removed")
+				require.Empty(x, x.expired)
+			})
+		})
+	}
+}
+
+func TestRefusedRequestKeepsSubscriptionUsable(t *testing.T) {
+	for name, remove := range removals {
+		t.Run(name, func(t *testing.T) {
+			runOfflineTest(t, func(x *offlineTest) {
+				x.log.FailProposals(broker.ErrBusy)
+				require.ErrorIs(x, remove(x), broker.ErrBusy)
+				x.log.FailProposals(nil)
+				require.Equal(x, []string{"1", "2"}, x.connect().drain(x))
+			})
+		})
+	}
+}
