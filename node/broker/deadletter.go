@@ -134,9 +134,9 @@ func sortByPosition(dead []deadMessage) []*deadMessage {
 	return sorted
 }
 
-// readDead reads a dead message and sets x.discarded and x.target. It returns the dead letter, unless the message
-// is discarded. ok is false if a late ack has already removed the message. readDead reports an
-// unreadable message through Config.OnFailure.
+// readDead reads a dead message and sets x.discarded and x.target. It returns the dead letter, unless
+// the message is discarded. ok is false if a late ack has already removed the message. readDead
+// reports an unreadable message through Config.OnFailure.
 func (mt *maintenance) readDead(x *deadMessage) (letter record.Enqueue, ok bool) {
 	d := x.d
 	d.mu.Lock()
@@ -153,7 +153,9 @@ func (mt *maintenance) readDead(x *deadMessage) (letter record.Enqueue, ok bool)
 		return letter, false
 	}
 	from, policy := d.resolveDeadLetter(&e.Message)
-	if x.discarded = !policy.Accepts(x.Expired, !e.Message.Transient) || d.name == policy.Queue; x.discarded {
+	x.discarded = !policy.Accepts(x.Expired, !e.Message.Transient) || d.name == policy.Queue ||
+		x.Expired && isDeadLetter(&e.Message) && mt.b.cfg.Policies.DeletesExpiredDeadLetters(d.name)
+	if x.discarded {
 		return letter, true
 	}
 	x.target = policy.Queue

@@ -77,7 +77,9 @@ func TestDeadLetterExpiry(t *testing.T) {
 		first  string
 		remain map[string]uint64
 	}{
-		"moves to the shared queue": {[]string{individual}, "DLQ.q", map[string]uint64{"ActiveMQ.DLQ": 1}},
+		"deleted by the same rule":  {[]string{individual}, "DLQ.q", map[string]uint64{}},
+		"moves to the shared queue": {[]string{`{match: /queue/q, dead-letter: {queue: "DLQ.{name}", expiry: 1h}}`}, "DLQ.q", map[string]uint64{"ActiveMQ.DLQ": 1}},
+		"moves to a named queue":    {[]string{`{match: /queue/DLQ.>, dead-letter: {queue: old, expiry: 9h}}`, individual}, "DLQ.q", map[string]uint64{"old": 1}},
 		"deleted by a rule":         {[]string{`{match: /queue/DLQ.>, dead-letter: {expired: false}}`, individual}, "DLQ.q", map[string]uint64{}},
 		"deleted in a shared queue": {[]string{`{match: /queue/>, dead-letter: {expiry: 1h}}`}, "ActiveMQ.DLQ", map[string]uint64{}},
 	} {
@@ -90,6 +92,24 @@ func TestDeadLetterExpiry(t *testing.T) {
 			require.Equal(t, c.remain, depths(b), name)
 		})
 	}
+}
+
+func TestDeadLettersExpireInSharedQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/>, dead-letter: {queue: "DLQ.{name}", expiry: 1h}}`))
+		c := attach(t, b)
+		c.publishFor(t, "DLQ.direct", "not a dead letter yet", time.Minute, false)
+		c.publishFor(t, strings.Repeat("q", destination.NameMax), "has no valid dead-letter queue", time.Minute, false)
+		c.send(t, "q", "rejected twice")
+		for _, queue := range []string{"q", "DLQ.q"} {
+			c.subscribe(t, queue, broker.Individual, 1)
+			c.rejectNext(t)
+		}
+		clocktest.Advance(59 * time.Minute)
+		require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 3}, depths(b))
+		clocktest.Advance(3 * time.Minute)
+		require.Empty(t, depths(b))
+	})
 }
 
 func TestRetryRemovesDeadLetterExpiry(t *testing.T) {
@@ -106,7 +126,7 @@ func TestRetryRemovesDeadLetterExpiry(t *testing.T) {
 
 func TestOverlongDeadLetterQueueNameKeepsMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/>, dead-letter: {queue: "DLQ.{name}", expiry: 1h}}`))
+		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/>, dead-letter: {queue: "DLQ.{name}"}}`))
 		attach(t, b).publishFor(t, strings.Repeat("q", destination.NameMax), "late", time.Minute, false)
 		clocktest.Advance(3 * time.Hour)
 		require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 1}, depths(b))

@@ -53,10 +53,9 @@ func (d DeadLetter) Resolve(source, subscription string) DeadLetter {
 	return d
 }
 
-// useShared replaces a template by the shared queue. Dead letters get no expiry there, because the
-// shared queue would discard them.
+// useShared replaces a template by the shared queue.
 func (d DeadLetter) useShared() DeadLetter {
-	d.Queue, d.Shared, d.TTL = d.Shared, "", 0
+	d.Queue, d.Shared = d.Shared, ""
 	return d
 }
 
@@ -86,6 +85,14 @@ func (t Table) IsIndividualDeadLetterQueue(name string) bool {
 func (t Table) IsDeadLetterQueue(name string) bool {
 	return t.Lookup(destination.Queue, name).DeadLetter.Queue == name || t.IsIndividualDeadLetterQueue(name) ||
 		slices.ContainsFunc(t, func(r Rule) bool { return r.Policy.DeadLetter.Queue == name })
+}
+
+// DeletesExpiredDeadLetters reports whether a queue is an individual dead-letter queue whose own rule
+// has a template and an expiry, as with one rule for all queues. Expired dead letters are deleted
+// there instead of getting a second time to live in the shared queue. ActiveMQ also deletes them.
+func (t Table) DeletesExpiredDeadLetters(queue string) bool {
+	i := t.findRule(destination.Queue, queue)
+	return i >= 0 && t[i].Policy.DeadLetter.Shared != "" && t[i].Policy.DeadLetter.TTL > 0 && t.IsIndividualDeadLetterQueue(queue)
 }
 
 // preventChain keeps a dead-letter queue from getting an individual dead-letter queue of its own,

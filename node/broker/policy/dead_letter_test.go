@@ -29,15 +29,15 @@ destinations:
 		{destination.Queue, "fixed", "", "parked", 0},
 		{destination.Topic, "t", "c:s", "T.t.c:s", time.Hour},
 		// Dead-letter queues get no individual dead-letter queue, also not from another rule.
-		{destination.Queue, "DLQ.b", "", "DLQ", 0},
+		{destination.Queue, "DLQ.b", "", "DLQ", time.Hour},
 		{destination.Queue, "a.b.failed", "", "DLQ", 0},
-		{destination.Queue, "T.t.c:s", "", "DLQ", 0},
-		{destination.Queue, "DLQ", "", "DLQ", 0},
+		{destination.Queue, "T.t.c:s", "", "DLQ", time.Hour},
+		{destination.Queue, "DLQ", "", "DLQ", time.Hour},
 		// The template yields no valid name.
-		{destination.Queue, strings.Repeat("x", destination.NameMax), "", "DLQ", 0},
-		{destination.Topic, "t", "c:x,y", "DLQ", 0},
-		{destination.Topic, "t", "c:x.*", "DLQ", 0},
-		{destination.Topic, "t", "", "DLQ", 0},
+		{destination.Queue, strings.Repeat("x", destination.NameMax), "", "DLQ", time.Hour},
+		{destination.Topic, "t", "c:x,y", "DLQ", time.Hour},
+		{destination.Topic, "t", "c:x.*", "DLQ", time.Hour},
+		{destination.Topic, "t", "", "DLQ", time.Hour},
 	} {
 		got := table.Lookup(c.kind, c.source).DeadLetter.Resolve(c.source, c.subscription)
 		require.Equal(t, c.want, got.Queue, "%+v", c)
