@@ -62,3 +62,15 @@ func LockQueue(b *Broker, name string) (unlock func()) {
 
 // OverdueMax is the capacity of the list of messages that arrived expired.
 const OverdueMax = overdueMax
+
+// StallEnqueue creates a queue that has limits, and blocks the applier after it has looked up the
+// queue's dispatcher. dropAndResume drops that dispatcher, reports its success, and resumes the applier.
+func StallEnqueue(b *Broker, name string) (dropAndResume func() bool) {
+	d := b.queues.findOrAdd(name)
+	d.flow.Lock()
+	return func() bool {
+		defer d.flow.Unlock()
+		b.queues.dropIfUnused(d)
+		return b.queues.find(name) == nil
+	}
+}

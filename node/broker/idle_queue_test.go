@@ -1,9 +1,11 @@
 package broker_test
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"strconv"
 	"sync"
 	"testing"
@@ -215,4 +217,24 @@ func raceWithRemoval(t *testing.T, b *broker.Broker, queue string, rng *rand.Ran
 		require.NoError(t, c.sess.Drain())
 		c.sess.Unsubscribe(sub)
 	}
+}
+
+// The applier looks up a dispatcher before it locks it. A message must not be lost if the dispatcher
+// is dropped in between. That window is too short for TestSendsRaceWithRemoval.
+func TestEnqueueToDroppedQueue(t *testing.T) {
+	log := brokertest.NewLog()
+	b := log.Broker(t, withRules(t, `{match: /queue/q, limits: {messages: 10}}`))
+	dropAndResume := broker.StallEnqueue(b, "q")
+	batch, applied := record.NewBatch(256), make(chan broker.Outcome)
+	batch.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{ID: "1", Priority: 4, Body: []byte("kept")}}.AppendTo)
+	go log.Propose(batch, func(o broker.Outcome) { applied <- o })
+	stacks := make([]byte, 1<<20)
+	require.Eventually(t, func() bool {
+		return bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("(*dispatcher).beginEnqueue"))
+	}, waitTimeout, time.Millisecond)
+	require.True(t, dropAndResume())
+	require.NoError(t, (<-applied).Err())
+	c := attach(t, b)
+	c.subscribe(t, "q", broker.Individual, 1)
+	require.Equal(t, "kept", c.ackNext(t))
 }
