@@ -24,6 +24,9 @@ func (t Table) Warnings() (list []string) {
 			list = append(list, fmt.Sprintf("line %d: the rule for %s never applies, because %s first: move it above line %s, or remove it",
 				r.Line, r.Match, earlier, lines[0]))
 		}
+		if name, ok := strings.CutPrefix(r.Policy.DeadLetter.Queue, "/queue/"); ok {
+			list = append(list, fmt.Sprintf("line %d: /queue/ is part of the dead-letter queue's name: use %q", r.Line, name))
+		}
 		for _, p := range placeholderPattern.FindAllString(r.Policy.DeadLetter.Queue, -1) {
 			if p != placeholderName && p != placeholderSubscription {
 				list = append(list, fmt.Sprintf("line %d: %s is not a placeholder, so it is part of the dead-letter queue's name: use %s or %s",
@@ -56,8 +59,9 @@ func (t Table) findCover(pattern destination.Destination) (lines []string) {
 	return lines
 }
 
-// expandTail replaces a trailing ">" by zero to n segments "*". A pattern of fixed length is covered
-// by several rules only if one of them covers it alone, because "*" has unlimited values.
+// expandTail returns the fixed-length patterns that result from replacing a trailing ">" by zero to n
+// segments "*". Each can be checked against single rules: "*" matches infinitely many names, so
+// several narrower rules never cover it together.
 func expandTail(pattern string, n int) []string {
 	if pattern == ">" {
 		pattern = "*.>"

@@ -37,3 +37,9 @@ func TestUnknownPlaceholderProducesWarning(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, table.Warnings()[0], "line 1: {queue} is not a placeholder")
 }
+
+func TestDeadLetterQueueWithPrefixProducesWarning(t *testing.T) {
+	table, err := parse(t, `destinations: [{match: /queue/a, dead-letter: {queue: "/queue/DLQ.{name}"}}]`)
+	require.NoError(t, err)
+	require.Equal(t, []string{`line 1: /queue/ is part of the dead-letter queue's name: use "DLQ.{name}"`}, table.Warnings())
+}
