@@ -10,13 +10,13 @@ const idleCheckInterval = time.Second
 
 // A removable is a queue or a durable subscription that has an idle timeout.
 type removable interface {
-	// addRemovalIfIdle adds the records that remove it to p, if it is still unused and its timer
-	// has expired.
+	// addRemovalIfIdle adds the removal records to p, if the queue or subscription is still unused
+	// and its timer has expired.
 	addRemovalIfIdle(p *proposal)
 }
 
-// An idleTimer measures how long a queue or a durable subscription has been unused. When the timeout
-// has passed, it hands its owner to runIdleRemovals, and repeats that until it is restarted or stopped.
+// An idleTimer measures how long a queue or a durable subscription has been unused. After the
+// timeout, runIdleRemovals checks its owner periodically, until the timer is restarted or stopped.
 //
 // The time is not replicated. Each broker starts all timers from zero, so a failover can extend a
 // timeout but never shortens it. A nil *idleTimer means no timeout, and restart and stop do nothing.
