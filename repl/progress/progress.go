@@ -76,7 +76,17 @@ type Follower struct {
 	caughtUp time.Time
 	mark     record.Position
 	markAt   time.Time
+
+	leaderEnd  record.Position // end of the leader's log at the last Tick
+	graceUntil time.Time       // end of the grace period for the latest large write
 }
+
+// A follower cannot acknowledge part of a batch, and one batch can exceed Config.LagBytes. After a
+// large write, an in-sync follower therefore gets a grace period to receive and flush it.
+const (
+	largeWrite = 8 << 20  // growth of the leader's log between two ticks, in bytes, that starts a grace period
+	graceRate  = 16 << 20 // bytes of a large write per second of grace, in addition to Config.LagTime
+)
 
 // New returns the progress of a follower that has not connected yet. Its lag is measured from now.
 func New(cfg Config, now time.Time) Follower {
@@ -89,6 +99,7 @@ func (f *Follower) Attached(next, leaderEnd record.Position, now time.Time) {
 	f.next, f.received, f.flushed = next, 0, 0
 	f.from = next
 	f.mark, f.markAt = leaderEnd, now
+	f.leaderEnd, f.graceUntil = leaderEnd, time.Time{}
 }
 
 // Lost ends the session. The acknowledged positions are kept, because the data remains in the
@@ -126,6 +137,7 @@ func (f *Follower) Acked(received, flushed, leaderEnd record.Position, now time.
 
 // Tick updates the state for the current time and the current end of the leader's log.
 func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
+	f.observeWrite(leaderEnd, now)
 	if f.Match() >= leaderEnd {
 		f.caughtUp = now
 	} else if f.Match() >= f.mark && f.markAt.After(f.caughtUp) {
@@ -144,10 +156,22 @@ func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 			f.state = InSync
 		}
 	case InSync:
-		if lag > f.cfg.LagBytes || lag > 0 && age > f.cfg.LagTime {
+		inGrace := now.Before(f.graceUntil) && lag <= f.cfg.LagBytes+record.MaxBatchSize
+		if !inGrace && (lag > f.cfg.LagBytes || lag > 0 && age > f.cfg.LagTime) {
 			f.state, f.from = Lagging, f.received
 		}
 	}
+}
+
+// observeWrite starts or extends the grace period if the leader's log has grown by a large write.
+func (f *Follower) observeWrite(leaderEnd record.Position, now time.Time) {
+	if leaderEnd > f.leaderEnd+largeWrite {
+		transfer := time.Duration(min(leaderEnd-f.leaderEnd, record.MaxBatchSize)) * time.Second / graceRate
+		if until := now.Add(f.cfg.LagTime + transfer); until.After(f.graceUntil) {
+			f.graceUntil = until
+		}
+	}
+	f.leaderEnd = max(f.leaderEnd, leaderEnd)
 }
 
 func (f *Follower) State() State { return f.state }

@@ -115,6 +115,36 @@ func TestStates(t *testing.T) {
 	})
 }
 
+// A follower cannot acknowledge part of a batch, so a large batch is not evidence of a slow follower.
+func TestLargeBatch(t *testing.T) {
+	const batch = 80 << 20
+	afterBatch := func(t *testing.T) *progress.Follower {
+		f := progress.New(progress.Config{Disk: true}, t0)
+		f.Attached(0, 0, t0)
+		ack(t, &f, 0, 0, 0, 0)
+		f.Tick(batch, at(1))
+		f.Sent(batch)
+		return &f
+	}
+	t.Run("the follower stays in sync during the transfer", func(t *testing.T) {
+		f := afterBatch(t)
+		require.Equal(t, progress.InSync, f.State())
+		ack(t, f, batch, 0, batch+(2<<20), 4000)
+		ack(t, f, batch, batch, batch+(2<<20), 5000)
+		require.Equal(t, progress.InSync, f.State())
+	})
+	t.Run("a stalled follower is lagging after the grace period", func(t *testing.T) {
+		f := afterBatch(t)
+		f.Tick(batch, at(7001))
+		require.Equal(t, progress.Lagging, f.State())
+	})
+	t.Run("further batches do not hide a stalled follower", func(t *testing.T) {
+		f := afterBatch(t)
+		f.Tick(3*batch, at(2))
+		require.Equal(t, progress.Lagging, f.State())
+	})
+}
+
 func TestSessions(t *testing.T) {
 	t.Run("acks are kept on disconnect and discarded on reconnect", func(t *testing.T) {
 		f := follower(0, 50)
