@@ -8,6 +8,7 @@ import (
 	"baton/node/auth"
 	"baton/node/broker"
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 	"baton/node/broker/schedule"
 	"baton/node/broker/selector"
 	"baton/node/internal/panics"
@@ -66,7 +67,8 @@ func clientError(err error) error {
 	if panics.InParser(err) {
 		return err
 	}
-	if broker.Retryable(err) || slices.ContainsFunc(clientErrors, func(known error) bool { return errors.Is(err, known) }) {
+	_, exceeded := errors.AsType[*limit.Error](err)
+	if exceeded || broker.Retryable(err) || slices.ContainsFunc(clientErrors, func(known error) bool { return errors.Is(err, known) }) {
 		return refusalFor(err)
 	}
 	if no, ok := errors.AsType[*auth.Denial](err); ok {
