@@ -57,7 +57,9 @@ func TestImportedClusterBehavesLikeActiveMQ(t *testing.T) {
 		for _, host := range hosts {
 			addresses = append(addresses, fmt.Sprintf("%s:%d", host, port))
 		}
-		observe(t, addresses, killLeader)
+		kills := 0
+		observe(t, addresses, func() { killLeader(); kills++ })
+		require.Equal(t, 1, kills, "the program must request one leader kill")
 	})
 }
 
