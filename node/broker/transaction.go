@@ -45,7 +45,7 @@ type transaction struct {
 	// table until the client ends it.
 	refused  error
 	reported bool        // the client has received the rollback error
-	timer    *time.Timer // nil if transactions have no timeout
+	timer    *time.Timer // nil if the transaction has no timeout
 }
 
 // newTransaction returns an empty transaction. Its resources are released when its proposal
@@ -268,7 +268,9 @@ func (s *Session) sendInTransaction(name string, m record.Message) error {
 	return s.open.withTransaction(name, func(t *transaction) error {
 		before, resources := t.size(), len(s.router.staged.resources)
 		t.orderKeys = s.router.appendOrderKeys(t.orderKeys)
-		if err := s.router.addTo(t.proposal, m, 0); err != nil {
+		if err := s.router.addTo(t.proposal, m, 0); before > 0 && errors.Is(err, record.ErrTooLarge) { // the log batch is full
+			return limit.Errorf("--max-transaction-size", "the transaction is too large (limit %d bytes)", s.b.cfg.TransactionBytes)
+		} else if err != nil {
 			return err
 		}
 		if err := t.reserveMemory(t.size() - before + resources*resourceBytes); err != nil {
@@ -324,14 +326,15 @@ func (t *transaction) markFailed(why error, o Outcome) {
 	}
 }
 
-// OnExpiry registers f to be called when a timed-out transaction requires the client to give up its
-// messages. That is at once if the transaction has acknowledged messages, because they go to other
-// consumers. It is after expiryGrace if the session has consumers and has not ended the transaction.
-// f receives the error for the client and must not block. Call OnExpiry before using the session.
+// OnExpiry registers f to disconnect the client of a timed-out transaction. The broker calls f
+// immediately if the transaction has acknowledged messages, because they go to other consumers.
+// Otherwise it calls f after expiryGrace, if the session has consumers and has not ended the
+// transaction. f receives the error for the client and must not block. Call OnExpiry before using
+// the session.
 func (s *Session) OnExpiry(f func(why error)) { s.onExpiry = f }
 
-// expiryGrace is the time in which a client can end a timed-out transaction, and thus learn the
-// reason, before it counts as hung.
+// expiryGrace is how long a client stays connected after a transaction timeout, so that its commit
+// can return the timeout error.
 const expiryGrace = time.Minute
 
 // expireTransaction rolls back a transaction that has timed out and requeues its messages. It runs

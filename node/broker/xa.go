@@ -172,6 +172,9 @@ func (xa *xaTable) prepareProposal(login, id string, t *transaction) (*proposal,
 			return nil, err
 		}
 	}
+	if len(m.Body) > BodyMax {
+		return nil, limit.Errorf(limit.Fixed, "the XA transaction is too large to prepare (%d bytes, limit %d)", len(m.Body), BodyMax)
+	}
 	if err := checkSize(&m); err != nil {
 		return nil, err
 	}
