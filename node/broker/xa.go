@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
@@ -394,6 +395,28 @@ func (s *Session) Join(name, receipt string) error {
 		}
 	}
 	return s.addOp(Op{OpBegin, receipt, true})
+}
+
+// LimitReplayedBranch rolls back an open XA transaction after the timeout, unless it has ended by
+// then. It is for a branch that a reconnected client may have replayed although the transaction is
+// already complete. It has no effect if the transaction already has a timeout. A transaction with
+// acknowledgements is not rolled back, because clients do not replay acknowledgements.
+func (s *Session) LimitReplayedBranch(name string, timeout time.Duration) {
+	table, t := s.open.lockOwner(name)
+	defer table.Unlock()
+	if t == nil || t.timer != nil {
+		return
+	}
+	t.timer = time.AfterFunc(timeout, func() {
+		table.Lock()
+		defer table.Unlock()
+		if table.byName[name] != t || t.refused != nil || len(t.heldAcks)+len(t.nacks) > 0 {
+			return
+		}
+		err := limit.Errorf(limit.Fixed, "the XA branch ended around a failover and was not prepared within %s", timeout)
+		s.b.LogLimit(name, err)
+		t.markFailed(err, canceled)
+	})
 }
 
 // IsOpen reports whether the named transaction is open and available to the session.

@@ -132,6 +132,29 @@ func TestTransactionWithoutTimeoutStaysOpen(t *testing.T) {
 	})
 }
 
+// A reconnected client replays XA branches that another connection has already committed. The
+// transaction manager never completes them.
+func TestReplayedBranchReleasesItsMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := dialWithLimits(t, connector.Limits{}, broker.Limits{TransactionTimeout: broker.NoTimeout, TransactionMemory: 3000})
+		c.mustRequest(&openwire.RemoveInfo{ObjectID: &c.id})
+		c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id, FaultTolerant: true, FailoverReconnect: true})
+		body := strings.Repeat("x", 2000)
+		c.sendInXA(queue("q"), body)
+		c.stayIdle(10 * time.Minute)
+
+		m := c.message(queue("q"), body)
+		m.TransactionID = begin(c, 1)
+		c.mustRequest(m)
+		require.IsType(t, &openwire.Response{}, finish(c, m.TransactionID, onePhase))
+		requireException(t, finish(c, branch, prepare), "xaErrorCode:100")
+
+		c.sendInXA(queue("q"), body) // a branch that ends long after the reconnection has no timeout
+		c.stayIdle(11 * time.Minute)
+		require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, onePhase))
+	})
+}
+
 // The advisories for the existing destinations exceed the output buffer. A failover client that was
 // disconnected for that reason would reconnect forever.
 func TestManyTemporaryDestinationsAreAnnounced(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"baton/node/broker"
 	"baton/node/protocol/openwire"
@@ -147,6 +148,14 @@ type xaBranches struct {
 	done []string
 }
 
+// A branch that ends within replayWindow of a reconnection may be a replay that the transaction
+// manager never completes. It is rolled back after replayTimeout, so that it does not occupy
+// --transaction-memory for as long as the connection lives.
+const (
+	replayWindow  = time.Minute
+	replayTimeout = 10 * time.Minute
+)
+
 // branchesMax returns the maximum length of each list in xaBranches.
 func (c *conn) branchesMax() int { return 2 * max(c.Config().Broker.Limits().Transactions, 1000) }
 
@@ -186,6 +195,9 @@ func (c *conn) endBranch(x *openwire.TransactionInfo, name string) error {
 	}
 	if c.client.FailoverReconnect && len(w.done) < c.branchesMax() {
 		w.done = append(w.done, name)
+	}
+	if c.client.FailoverReconnect && time.Since(c.connected) < replayWindow {
+		c.Session.LimitReplayedBranch(name, replayTimeout)
 	}
 	return c.sendResponse(&x.BaseCommand)
 }
