@@ -23,6 +23,10 @@ type composite struct {
 	inFlight atomic.Int64 // unacknowledged messages of all parts
 	pulling  atomic.Bool  // a pull request allows one message beyond the prefetch
 
+	// acking serializes ackWritten, so that a call cannot return while an earlier call still settles
+	// its messages. It is acquired before dispatcher.mu.
+	acking sync.Mutex
+
 	mu      sync.Mutex
 	started bool // delivery has begun, so a queue that is added later delivers immediately
 	closed  bool
@@ -303,6 +307,8 @@ func (n *composite) deliverMessage(p *queueConsumer, d Delivery) {
 }
 
 func (n *composite) ackWritten(tag uint64) {
+	n.acking.Lock()
+	defer n.acking.Unlock()
 	n.mu.Lock()
 	to, _ := n.searchTag(tag + 1)
 	last := lastTags(n.order[:to])

@@ -152,7 +152,7 @@
 //	queueTable -> topics -> temporary.mu -> dispatcher.mu -> composite.mu -> Client
 //	queueTable -> durables.mu -> selectorTable.mu
 //	dispatcher.mu, topics, durables.mu, topicStats.mu -> directory.mu -> an advisoryFeed's dispatcher.mu
-//	Session.open -> dispatcher.mu
+//	Session.open, composite.acking -> dispatcher.mu
 //	dispatcher.flow -> dispatcher.mu, Session.blocked
 //	Session.mu -> topics, Client
 //

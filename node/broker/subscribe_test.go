@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"fmt"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -160,4 +161,30 @@ func TestSelectorMatchesLargeMessages(t *testing.T) {
 		require.Len(t, seen, count-first)
 		require.NoError(t, c.sess.Close(false))
 	}
+}
+
+// A connection's writer and its reader both report a written message when the client disconnects.
+// The reader must not requeue the message while the writer's report is in progress.
+func TestWrittenMessageOfWildcardConsumerIsNotRequeued(t *testing.T) {
+	b := brokertest.NewLog().Broker(t)
+	c := attach(t, b)
+	sub, err := c.sess.Subscribe(broker.SubscribeOptions{From: destinations(t, "q.>"), Mode: broker.Auto, Prefetch: 1})
+	require.NoError(t, err)
+	c.sess.Start(sub)
+	sub.Resume()
+	c.sendColors(t, "q.a", "red")
+	tag := c.next(t, 1)[0].Tag
+
+	unlock, returned := broker.LockQueue(b, "q.a"), make(chan bool, 2)
+	for range 2 {
+		go func() { sub.Written(tag); returned <- true }()
+	}
+	for range 1000 {
+		runtime.Gosched()
+	}
+	early := len(returned)
+	unlock()
+	<-returned
+	<-returned
+	require.Zero(t, early, "Written returned before the message was acknowledged")
 }

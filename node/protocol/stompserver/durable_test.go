@@ -277,7 +277,6 @@ func TestVirtualTopicWildcards(t *testing.T) {
 	c.listen("1", "/queue/Consumer.A.VirtualTopic.x.>")
 	p.post("/topic/VirtualTopic.x.first", "0")
 	c.wantBodies("0")
-	eventually(t, "ack", func() bool { return log.Depth("Consumer.A.VirtualTopic.x.first") == 0 })
 	c.leave()
 	c = dial(t, address, "1.2")
 	c.listen("1", "/queue/Consumer.A.VirtualTopic.x.*,/queue/Consumer.A.VirtualTopic.x.y,/queue/Consumer.*.VirtualTopic.x.y")
