@@ -20,8 +20,8 @@ func (c *converter) convertBroker() {
 	c.convertConnectors()
 	c.convertUsage()
 	c.convertDeclared()
-	c.convertRoutes()
-	c.convertPolicies()
+	routes := c.convertRoutes()
+	c.reportIneffectiveRoutes(routes, c.convertPolicies())
 }
 
 // convertName keeps the broker's name, by which monitoring tools label their measurements.

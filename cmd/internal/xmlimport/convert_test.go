@@ -136,6 +136,13 @@ var conversions = []conversion{
 	{name: "routing cycle", content: virtualDestinations(`<compositeQueue name="a"><forwardTo><topic physicalName="b"/></forwardTo></compositeQueue>
 		<compositeTopic name="b" forwardOnly="false"><forwardTo><queue physicalName="a"/></forwardTo></compositeTopic>`),
 		config: "default-virtual-topics: false, routes: [{from: /queue/a, to: [/topic/b], forward-only: true}]", unsupported: "<compositeTopic>", mentions: "routing cycle"},
+	{name: "route from a dead-letter queue", content: virtualDestinations(`<compositeQueue name="ActiveMQ.DLQ"><forwardTo><queue physicalName="b"/></forwardTo></compositeQueue>`),
+		config:      "default-virtual-topics: false, routes: [{from: /queue/ActiveMQ.DLQ, to: [/queue/b], forward-only: true}]",
+		unsupported: "<compositeQueue>", mentions: "never matches the dead letters in ActiveMQ.DLQ"},
+	{name: "route from individual dead-letter queues", content: virtualDestinations(`<compositeQueue name="dead.*"><forwardTo><topic physicalName="b"/></forwardTo></compositeQueue>`) +
+		`<destinationPolicy><policyMap><policyEntries><policyEntry queue="a"><deadLetterStrategy><individualDeadLetterStrategy queuePrefix="dead."/></deadLetterStrategy></policyEntry></policyEntries></policyMap></destinationPolicy>`,
+		config:      "default-virtual-topics: false, routes: [{from: /queue/dead.*, to: [/topic/b], forward-only: true}], destinations: [{match: /queue/a, dead-letter: {queue: dead.{name}}}]",
+		unsupported: "<compositeQueue>", mentions: "never matches the dead letters in dead.{name}"},
 }
 
 func TestConversions(t *testing.T) {

@@ -148,13 +148,23 @@ func (c *converter) parseTimeStampingPlugin(policies []rule) (rules []rule) {
 
 var trailingPlaceholders = regexp.MustCompile(`\.\{name\}(\.\{subscription\})?$`)
 
-// listDeadLetterQueues returns the dead-letter queues of some rules. It omits templates that no
-// pattern can describe, such as {name}.DLQ.
-func listDeadLetterQueues(rules []rule) []destination.Destination {
-	list := []destination.Destination{{Kind: destination.Queue, Name: sharedDeadLetterQueue}}
+// listDeadLetterTemplates returns the default dead-letter queue, and the values of dead-letter.queue
+// in some rules.
+func listDeadLetterTemplates(rules []rule) []string {
+	templates := []string{sharedDeadLetterQueue}
 	for _, r := range rules {
 		section, _ := r.settings.get("dead-letter").(mapping)
-		template, _ := section.get("queue").(string)
+		if template, ok := section.get("queue").(string); ok {
+			templates = append(templates, template)
+		}
+	}
+	return templates
+}
+
+// listDeadLetterQueues returns the dead-letter queues of some rules. It omits templates that no
+// pattern can describe, such as {name}.DLQ.
+func listDeadLetterQueues(rules []rule) (list []destination.Destination) {
+	for _, template := range listDeadLetterTemplates(rules) {
 		name := trailingPlaceholders.ReplaceAllString(template, ".*.>")
 		if queues, err := parseDestinations(name, destination.Queue); err == nil && !strings.Contains(name, "{") {
 			list = append(list, queues...)

@@ -75,8 +75,9 @@ var policyBeans = []Entry{
 }
 
 // convertPolicies converts everything that becomes a rule in "destinations". ActiveMQ looks up the
-// policy map and each plugin independently, so each of them yields a separate list of rules.
-func (c *converter) convertPolicies() {
+// policy map and each plugin independently, so each of them yields a separate list of rules. It
+// returns the merged rules.
+func (c *converter) convertPolicies() []rule {
 	topics := rule{match: matchAll(destination.Topic)}
 	convertSendTimeout(c.systemUsage(), &topics.settings)
 	if p := c.broker.property("offlineDurableSubscriberTimeout"); p.millisOr(0) > 0 {
@@ -93,6 +94,7 @@ func (c *converter) convertPolicies() {
 	if rules = removeRedundant(rules); len(rules) > 0 {
 		c.output.config.set("destinations", rules)
 	}
+	return rules
 }
 
 // setRuleKey sets a key in one section of a rule, and reports the property as converted. It does

@@ -27,7 +27,7 @@ var routeBeans = []Entry{
 		unsupported("dropOnResourceLimit", "Baton makes the producer wait if the queue of a consumer group is full. Set no limits for these queues, or expire their messages.").unless("false"),
 		unsupported("setOriginalDestination", "Baton always sets original-destination. Check that consumers do not depend on its absence.").unless("true"),
 	),
-	converted("compositeQueue compositeTopic", "A route. A routing cycle is unsupported.").with(
+	converted("compositeQueue compositeTopic", "A route. A routing cycle is unsupported, and so is a route from a dead-letter queue.").with(
 		converted("name", "from"),
 		containers("forwardTo"),
 		converted("forwardOnly", "forward-only. If a target is unsupported, the source keeps the messages."),
@@ -59,8 +59,8 @@ func (r importedRoute) isDefault() bool {
 	return r.From == "/topic/VirtualTopic.>" && len(r.To) == 1 && r.To[0] == "/queue/Consumer.*.{name}" && !r.SelectorAware
 }
 
-// convertRoutes converts the virtual destinations.
-func (c *converter) convertRoutes() {
+// convertRoutes converts the virtual destinations, and returns their routes.
+func (c *converter) convertRoutes() []importedRoute {
 	interceptors, enabled := c.broker.property("destinationInterceptors"), c.broker.property("useVirtualTopics")
 	var routes []importedRoute
 	for _, interceptor := range interceptors.beans() {
@@ -84,6 +84,30 @@ func (c *converter) convertRoutes() {
 	}
 	if routes = keepValidRoutes(slices.DeleteFunc(routes, importedRoute.isDefault), withDefault); len(routes) > 0 {
 		c.output.config.set("routes", routes)
+	}
+	return routes
+}
+
+// reportIneffectiveRoutes reports the warnings of each route. A route from a dead-letter queue is
+// unsupported, because ActiveMQ routes dead letters and Baton does not.
+func (c *converter) reportIneffectiveRoutes(routes []importedRoute, rules []rule) {
+	deadLetterQueues := listDeadLetterTemplates(rules)
+	for _, r := range routes {
+		_ = checkSection(mapping{{"default-virtual-topics", false}, {"routes", []importedRoute{r}}}, func(text []byte) error {
+			table, err := route.Parse(text)
+			if err != nil {
+				return err // keepValidRoutes has accepted the route
+			}
+			harmless := table.Warnings()
+			for _, warning := range table.Warnings(deadLetterQueues...) {
+				if reason := lineReference.ReplaceAllString(warning, ""); slices.Contains(harmless, warning) {
+					c.warn(r.bean, "Check this route: %s.", reason)
+				} else {
+					r.bean.unsupported("In Baton, %s. Consume from the dead-letter queue, or set dead-letter.queue to the target.", reason)
+				}
+			}
+			return nil
+		})
 	}
 }
 
