@@ -27,8 +27,8 @@ const selectorBatchMax = 256
 // Each consumer has a record in the log, so that a new leader keeps the messages for consumers that
 // have not reconnected yet. A consumer that reconnects takes over a record with the same queue and
 // selector. A selector applies before its record is committed, and until its removal is committed. A
-// deposed leader therefore cannot confirm and skip a message after the consumer has left for the new
-// leader.
+// deposed leader cannot commit the removal. It therefore never confirms a message without storing it
+// for a consumer that has moved to the new leader.
 type selectorTable struct {
 	b      *Broker
 	writes worklist[*consumerSelector] // selectors whose records are out of date
@@ -78,9 +78,7 @@ func loadSelectors(b *Broker, stored []Durable) *selectorTable {
 
 // selects reports whether a consumer of the queue selects the message.
 func (t *selectorTable) selects(queue string, m *selection) bool {
-	m.properties()
-	m.decoded.Queue = queue // the value of JMSDestination at delivery
-	defer func() { m.decoded.Queue = "" }()
+	m.setDestination(queueOf(queue))
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for x := range t.byQueue.candidates(queue, m) {

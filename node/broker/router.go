@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,7 +23,8 @@ type target struct {
 	// topic. original is the source of the route that made the copy, or the composite destination
 	// that the producer sent to.
 	topic, original string
-	deadline        int64 // expiry of the copy in Unix milliseconds
+	deadline        int64  // expiry of the copy in Unix milliseconds
+	dedupID         string // replaces the message's deduplication ID, unless it is ""
 }
 
 // A publication is a message for in-memory queues. It is delivered when its proposal commits. A
@@ -112,17 +114,21 @@ func (r *router) addDestination(d destination.Destination, m *record.Message, or
 	}
 	switch d.Kind {
 	case destination.Queue:
-		t := target{queue: d.Name, original: original, deadline: m.Deadline}
-		if !r.migrating {
-			t.deadline = r.b.expiryFor(p, m)
-		}
-		r.targets = append(r.targets, t)
+		r.addQueue(d.Name, p, m, original)
 	case destination.Topic:
 		r.routeToTopic(d, m, original)
 	default:
 		return r.routeToTemporary(d, m)
 	}
 	return nil
+}
+
+func (r *router) addQueue(name string, p *policy.Policy, m *record.Message, original string) {
+	t := target{queue: name, original: original, deadline: m.Deadline}
+	if !r.migrating {
+		t.deadline = r.b.expiryFor(p, m)
+	}
+	r.targets = append(r.targets, t)
 }
 
 // applyQueuePolicies computes the capacity needed in bounded queues, and the flow control timeout.
@@ -263,7 +269,7 @@ func (r *router) makeCopies(m *record.Message) []record.Enqueue {
 // fillCopy sets e to a target's copy of m, with the given headers.
 func (r *router) fillCopy(e *record.Enqueue, t *target, m *record.Message, headers []record.HeaderField) {
 	e.Queue, e.Message = t.queue, *m
-	e.Message.Headers, e.Message.Deadline = headers, t.deadline
+	e.Message.Headers, e.Message.Deadline, e.Message.DedupID = headers, t.deadline, cmp.Or(t.dedupID, m.DedupID)
 	if t.queue != destination.Schedule {
 		e.Queue = r.b.levelFor(t.queue, m.Priority)
 	}

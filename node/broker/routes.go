@@ -21,6 +21,7 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 		return fmt.Errorf("%w: %w", ErrDestination, err)
 	}
 	var from destination.Destination
+	dedupID := "" // for the copies of configured routes
 	for _, h := range hops {
 		if h.From != from { // the hops without a source come first
 			from, original = h.From, h.From.String()
@@ -31,15 +32,31 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 				r.staged.attachResource(counters)
 			}
 		}
-		switch {
-		case h.Deliver:
-			err = r.addDestination(h.To, m, original)
-		case h.Dropped():
-			r.staged.attachResource(resourceFunc(func(o Outcome) { r.b.countUnrouted(h.To, o) }))
-		}
-		if err != nil {
+		added := len(r.targets)
+		if err := r.addHop(h, m, original); err != nil {
 			return err
 		}
+		for i := added; i < len(r.targets) && h.Configured && m.DedupID != ""; i++ {
+			if dedupID == "" {
+				dedupID = record.RouteDedupID(m.DedupID, dedupScope(compositeText(to)))
+			}
+			r.targets[i].dedupID = dedupID
+		}
+	}
+	return nil
+}
+
+// addHop adds the queue or the subscribers of one destination that a message reaches.
+func (r *router) addHop(h route.Hop, m *record.Message, original string) error {
+	switch {
+	case h.Dropped():
+		r.staged.attachResource(resourceFunc(func(o Outcome) { r.b.countUnrouted(h.To, o) }))
+	case !h.Deliver:
+	case h.From.Name != "" && !h.Configured:
+		// Existing configurations rely on the default route ignoring the queue's limits.message-size.
+		r.addQueue(h.To.Name, r.b.policyFor(h.To), m, original)
+	default:
+		return r.addDestination(h.To, m, original)
 	}
 	return nil
 }
@@ -59,7 +76,18 @@ type routeEnvironment struct {
 	queues []string // result of GroupQueues; reused
 }
 
-func (e *routeEnvironment) Selects(s *selector.Selector) bool { return e.matches(s) }
+func (e *routeEnvironment) Selects(s *selector.Selector, source destination.Destination) bool {
+	e.setDestination(source)
+	return e.matches(s)
+}
+
+// setDestination sets the value of JMSDestination for a message that is not stored yet.
+func (m *selection) setDestination(d destination.Destination) {
+	m.properties()
+	if m.decoded.Queue, m.decoded.Topic = d.Name, ""; d.Kind == destination.Topic {
+		m.decoded.Queue, m.decoded.Topic = "", d.Name
+	}
+}
 
 func (e *routeEnvironment) GroupQueues(t *route.Target, topic string) []string {
 	ds := e.b.durables

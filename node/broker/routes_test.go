@@ -311,3 +311,75 @@ func TestSelectorAwareConsumerCanDrainAFullDisk(t *testing.T) {
 		require.Len(t, log.Subscriptions(), 2, "the group and the selector")
 	})
 }
+
+// A producer must keep its deduplication IDs unique only per destination. It does not know the routes.
+func TestCopiesFromDifferentSourcesAreNotDuplicates(t *testing.T) {
+	log := brokertest.NewLog()
+	routes := withRoutes(t, "from: /queue/in.*, to: [/queue/all, /topic/VirtualTopic.all], forward-only: true")
+	c, m := attach(t, log.Broker(t, routes)), coloredMessage("red")
+	c.sess.Unsubscribe(c.consumeWhere(t, "Consumer.g.VirtualTopic.all", ""))
+	m.DedupID = "order-1"
+	for range 2 { // the second leader gets the resends
+		c = attach(t, log.Broker(t, routes))
+		for _, to := range []string{"in.a", "in.b", "all"} {
+			require.NoError(t, c.sess.Send(queueNamed(to), m, "", ""))
+		}
+		require.NoError(t, c.sess.Drain())
+		require.Equal(t, []int{3, 2}, []int{log.Depth("all"), log.Depth("Consumer.g.VirtualTopic.all")})
+	}
+	c.consumeWhere(t, "all", "")
+	for _, d := range c.next(t, 3) {
+		id, _ := record.SplitDedupID(d.Message.DedupID)
+		require.Equal(t, "order-1", id, "the consumer sees the producer's ID")
+	}
+}
+
+func TestDefaultVirtualTopicBehavesAsInEarlierVersions(t *testing.T) {
+	const group = "Consumer.g.VirtualTopic.a"
+	c, m := attach(t, brokertest.NewLog().Broker(t, withRules(t, "{match: /queue/>, limits: {message-size: 10}}"))), coloredMessage("red")
+	c.consumeWhere(t, group, "")
+	m.DedupID = "order-1"
+	require.ErrorIs(t, c.sess.Send(queueNamed(group), m, "", ""), broker.ErrMessageSize)
+	require.NoError(t, c.sess.Send(destinations(t, "/topic/VirtualTopic.a"), m, "", ""), "only the topic's size limit applies")
+	require.NoError(t, c.sess.Drain())
+	require.Equal(t, "order-1", c.next(t, 1)[0].Message.DedupID, "a resend must match the ID that an earlier version has stored")
+}
+
+func TestRouteSelectorSeesSourceAsJMSDestination(t *testing.T) {
+	log := brokertest.NewLog()
+	const targets = `forward-only: true, to: [{destination: /queue/out, selector: "JMSDestination IN ('queue://in.a', 'topic://in.b')"}]`
+	p := attach(t, log.Broker(t, withRoutes(t, "from: /queue/in.*, "+targets, "from: /topic/in.*, "+targets)))
+	for to, want := range map[string]int{"in.a": 1, "in.b": 0, "/topic/in.a": 0, "/topic/in.b": 1} {
+		before := log.Depth("out")
+		p.sendColors(t, to, "red")
+		require.Equal(t, want, log.Depth("out")-before, to)
+	}
+}
+
+func TestRetriedCopyReturnsToItsTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t, withRoutes(t, splitRoute))
+		c := attach(t, b)
+		sub := c.consumeWhere(t, "red", "")
+		c.sendColors(t, "in", "red")
+		require.NoError(t, c.sess.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "test", ""))
+		synctest.Wait()
+		require.Zero(t, log.Depth("red"))
+		_, err := b.Admin().Move(t.Context(), "DLQ", "", nil, nil)
+		require.NoError(t, err)
+		require.Equal(t, []int{0, 1, 1}, []int{log.Depth("in"), log.Depth("a"), log.Depth("red")})
+	})
+}
+
+func TestEveryOccurrenceOfRecurringMessageIsRouted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, m := brokertest.NewLog(), coloredMessage("red")
+		p := attach(t, log.Broker(t, withRoutes(t, splitRoute), withRules(t, "{match: /queue/>, inactive-timeout: 1s}")))
+		m.DedupID = "job"
+		require.NoError(t, p.sess.Schedule(queueNamed("in"), m, schedule.Plan{Delay: 5000, Period: 5000, Repeat: 2}, "", ""))
+		require.NoError(t, p.sess.Drain())
+		clocktest.Advance(time.Minute)
+		require.Equal(t, []int{0, 3, 3}, []int{log.Depth("in"), log.Depth("a"), log.Depth("red")})
+	})
+}

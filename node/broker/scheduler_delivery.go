@@ -122,8 +122,8 @@ func (sc *scheduler) splitPlan(m *record.Message) (p schedule.Plan, headers []re
 	return p, headers, nil
 }
 
-// dedupScope returns the prefix for the DedupID of a scheduled message. All scheduled messages
-// share one queue, so the prefix keeps IDs for different destinations apart.
+// dedupScope returns a digest that keeps the deduplication IDs of different destinations apart in a
+// shared queue: the queue of all scheduled messages, or the target of a route.
 func dedupScope(to string) string {
 	sum := sha256.Sum256([]byte(to))
 	return fmt.Sprintf("%x:", sum[:16])

@@ -21,7 +21,7 @@ const ClaimClientID = "\x03temporary"
 
 // SelectorClientID marks a [Subscribe] record that holds the selector of one consumer of a
 // selector-aware consumer group. Its Name is a unique ID, a space and the consumer's queue name.
-// Earlier Baton versions treat it like a record with [ClaimClientID].
+// Earlier Baton versions replicate it as a durable subscription that never receives a message.
 //
 // The same value is the Owner of a consumer group whose consumers have such records.
 const SelectorClientID = "\x03selector"

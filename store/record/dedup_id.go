@@ -15,7 +15,19 @@ func ScopeDedupID(id, user string) string {
 	return id + dedupSeparator + user
 }
 
-// SplitDedupID reverses [ScopeDedupID]. user is "" for an unscoped ID, which was stored without
+// routeSeparator separates the user name from the source in the ID of a routed copy. User names
+// cannot contain it.
+const routeSeparator = "\x1e"
+
+// RouteDedupID returns the value of [Message.DedupID] for a copy that a route has made. stored is the
+// result of [ScopeDedupID], and must not be empty. source identifies the destination that the producer
+// named, and must not contain control characters. Different sources never get the same value.
+func RouteDedupID(stored, source string) string {
+	id, user := SplitDedupID(stored)
+	return ScopeDedupID(id, user+routeSeparator+source)
+}
+
+// SplitDedupID reverses [ScopeDedupID]. For a routed copy, user also includes the source. user is "" for an unscoped ID, which was stored without
 // authentication or by an earlier Baton version.
 func SplitDedupID(stored string) (id, user string) {
 	if i := strings.LastIndex(stored, dedupSeparator); i >= 0 {

@@ -14,6 +14,7 @@ type Properties struct {
 	Message      *record.Message
 	Redeliveries uint32
 	Queue        string // queue that holds the message, or ""
+	Topic        string // topic from which the message is being routed, or ""
 
 	read     bool
 	envelope Envelope
@@ -62,6 +63,9 @@ func (p *Properties) Property(name string) selector.Value {
 	}
 	if name == "JMSDestination" && p.Queue != "" {
 		return selector.String("queue://" + p.Queue)
+	}
+	if name == "JMSDestination" && p.Topic != "" {
+		return selector.String("topic://" + p.Topic)
 	}
 	return selectorValue(p.typedProperties().Get(name))
 }

@@ -7,10 +7,14 @@ import (
 	"baton/node/broker/selector"
 )
 
+// hopsMax limits the number of destinations that one message reaches. Chained routes with the
+// placeholder can double that number at each hop without forming a cycle.
+const hopsMax = 100_000
+
 // Environment answers the questions that depend on the message and on the broker's state.
 type Environment interface {
-	// Selects reports whether a selector, which is not nil, matches the message.
-	Selects(s *selector.Selector) bool
+	// Selects reports whether a selector, which is not nil, matches the message at a route's source.
+	Selects(s *selector.Selector, source destination.Destination) bool
 	// GroupQueues returns the queues of a group target that receive the message from a topic.
 	GroupQueues(t *Target, topic string) []string
 }
@@ -23,6 +27,8 @@ type Hop struct {
 	From      destination.Destination
 	Deliver   bool // the destination itself gets the message
 	Forwarded bool // a route has copied the message from here to another destination
+	// Configured is true if the path to this destination includes a route other than the default one.
+	Configured bool
 }
 
 // Dropped reports whether a forward-only route has found no target for the message.
@@ -37,7 +43,8 @@ type Resolver struct {
 
 // Resolve returns each destination that a message reaches, once. The destinations that the producer
 // named come first, and the others follow in breadth-first order. The result is valid until the
-// next call. The error wraps destination.ErrInvalid if the name of a target would be too long.
+// next call. The error wraps destination.ErrInvalid if the name of a target would be too long, or if
+// the message would reach too many destinations.
 func (r *Resolver) Resolve(t *Table, to []destination.Destination, env Environment) ([]Hop, error) {
 	if r.reached == nil {
 		r.reached = map[destination.Destination]bool{}
@@ -54,7 +61,10 @@ func (r *Resolver) Resolve(t *Table, to []destination.Destination, env Environme
 		}
 		deliver, forwarded := true, false
 		if t.Matches(d) {
-			deliver, forwarded = r.applyRules(t, d, env)
+			deliver, forwarded = r.applyRules(t, r.hops[i], env)
+		}
+		if len(r.hops) > hopsMax {
+			return nil, fmt.Errorf("%w: the routes would copy the message from %s to more than %d destinations; remove chained routes", destination.ErrInvalid, to[0], hopsMax)
 		}
 		r.hops[i].Deliver, r.hops[i].Forwarded = deliver, forwarded
 	}
@@ -68,21 +78,23 @@ func (r *Resolver) addHop(h Hop) {
 }
 
 // applyRules adds the targets of all routes that match a source.
-func (r *Resolver) applyRules(t *Table, from destination.Destination, env Environment) (deliver, forwarded bool) {
-	forward := func(kind destination.Kind, name string) {
-		r.addHop(Hop{To: destination.Destination{Kind: kind, Name: name}, From: from})
+func (r *Resolver) applyRules(t *Table, source Hop, env Environment) (deliver, forwarded bool) {
+	from := source.To
+	forward := func(target *Target, name string) {
+		to := destination.Destination{Kind: target.template.Kind, Name: name}
+		r.addHop(Hop{To: to, From: from, Configured: source.Configured || !target.rule.isDefault()})
 		forwarded = true
 	}
 	for rule := range t.bySource[from.Kind].PatternsMatching(from.Name) {
 		deliver = deliver || !rule.forwardOnly
 		for _, target := range rule.targets {
 			switch {
-			case target.selector != nil && !env.Selects(target.selector):
+			case target.selector != nil && !env.Selects(target.selector, from):
 			case target.group == nil:
-				forward(target.template.Kind, target.expandName(from.Name))
+				forward(target, target.expandName(from.Name))
 			default:
 				for _, queue := range env.GroupQueues(target, from.Name) {
-					forward(destination.Queue, queue)
+					forward(target, queue)
 				}
 			}
 		}

@@ -182,7 +182,9 @@ type environment struct {
 	queues []string
 }
 
-func (e environment) Selects(s *selector.Selector) bool { return s.String() == "color = 'red'" }
+func (e environment) Selects(s *selector.Selector, _ destination.Destination) bool {
+	return s.String() == "color = 'red'"
+}
 
 func (e environment) GroupQueues(t *route.Target, topic string) (queues []string) {
 	for _, queue := range e.queues {
