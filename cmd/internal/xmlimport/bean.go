@@ -36,7 +36,7 @@ var lifecycleAttributes = strings.Fields("id class init-method destroy-method de
 // syntaxAttributes lists the attributes that belong to the notation of Spring's own elements.
 var syntaxAttributes = map[string]string{
 	"bean": "name", "property": "name value ref", "constructor-arg": "name value ref index type",
-	"value": "type", "ref": "bean local", "prop": "key",
+	"value": "type", "ref": "bean local", "prop": "key", "list": "value-type list-class", "set": "value-type set-class",
 }
 
 // assignRoles sets the roles of the descendants of n, whose own role is already set.
@@ -58,13 +58,13 @@ func (n *node) findRole() role {
 		return roleSyntax
 	case n.kind == Attribute && parent.role == roleBean && (n.prefix == "" || n.space == propertySpace):
 		return roleProperty
-	case n.kind == Text && parent.valueNode() == n:
+	case n.kind == Text && parent.valueNode() == n && parent.root() == nil:
 		return roleSyntax
 	case n.kind != Element:
 		return roleNone
 	case parent.kind == "" || parent.isBeanList():
 		return roleBean
-	case parent.role == roleBean:
+	case parent.role == roleBean && !parent.isCollection():
 		return roleProperty
 	case slices.Contains([]string{"list", "set", "array", "value", "ref", "props", "prop", "null"}, n.name):
 		return roleSyntax
@@ -75,6 +75,11 @@ func (n *node) findRole() role {
 // isBeanList reports whether n is an element whose children are top-level beans.
 func (n *node) isBeanList() bool {
 	return n.role == roleBean && (n.name == "beans" || n.name == "blueprint")
+}
+
+// isCollection reports whether n is a top-level util:list or util:set.
+func (n *node) isCollection() bool {
+	return n.role == roleBean && (n.name == "list" || n.name == "set")
 }
 
 // classTypes maps the Java classes whose XBean element name differs from the class name.
@@ -133,20 +138,32 @@ func (n *node) beans() (list []*node) {
 	if n == nil {
 		return nil
 	}
-	if n.target != nil {
-		list = append(list, n.target)
+	list = n.appendBeans(nil, map[*node]bool{})
+	if n.role == roleProperty {
+		if n.container = true; len(list) == 0 && (n.valueNode() != nil || n.attribute("ref") != nil || n.child(Element, "ref") != nil) {
+			n.unsupported("The value does not name a bean of the imported files. Define the bean inside this element.")
+		}
+	}
+	return list
+}
+
+// appendBeans appends the beans that n contains or refers to. It replaces a reference to a
+// collection with the collection's beans. expanded holds the collections that were already replaced.
+func (n *node) appendBeans(list []*node, expanded map[*node]bool) []*node {
+	switch t := n.target; {
+	case t == nil || expanded[t]:
+	case t.isCollection():
+		expanded[t], t.container = true, true
+		list = t.appendBeans(list, expanded)
+	default:
+		list = append(list, t)
 	}
 	for _, child := range n.children {
 		switch child.role {
 		case roleBean:
 			list = append(list, child)
 		case roleSyntax:
-			list = append(list, child.beans()...)
-		}
-	}
-	if n.role == roleProperty {
-		if n.container = true; len(list) == 0 && (n.valueNode() != nil || n.attribute("ref") != nil || n.child(Element, "ref") != nil) {
-			n.unsupported("The value does not name a bean of the imported files. Define the bean inside this element.")
+			list = child.appendBeans(list, expanded)
 		}
 	}
 	return list

@@ -117,6 +117,11 @@ func TestSimpleAuthentication(t *testing.T) {
 		{name: "bean references", plugins: `<ref bean="p"/>`, users: []string{"ann(pw-2) all all"},
 			beans: `<bean id="p" ` + security + `SimpleAuthenticationPlugin"><property name="users"><list><ref bean="u"/></list></property></bean>
 				<bean id="u" ` + security + `AuthenticationUser"><constructor-arg index="1" value="pw-2"/><constructor-arg index="0" value="ann"/><constructor-arg index="2" value="a"/></bean>`},
+		{name: "top-level lists", plugins: `<ref bean="plugins"/>`, users: []string{"ann(pw-1) [/queue/q] []"},
+			beans: `<util:list id="plugins"><simpleAuthenticationPlugin users="#users"/>
+				<authorizationPlugin><map><authorizationMap authorizationEntries="#entries"/></map></authorizationPlugin></util:list>
+				<util:list id="users" value-type="java.lang.Object"><ref bean="ann"/><ref bean="users"/></util:list>
+				<util:set id="entries"><authorizationEntry queue="q" write="a"/></util:set>` + strings.Replace(userAnn, " ", ` id="ann" `, 1)},
 		{name: "maps", users: []string{"ann(pw-1) [/queue/q] []", "ben(pw-2) [] []"},
 			plugins: `<simpleAuthenticationPlugin><userPasswords><map><entry key="ann" value="pw-1"/><entry key="ben"><value>pw-2</value></entry></map></userPasswords>
 				<userGroups><map><entry key="ann"><set><bean class="org.apache.activemq.jaas.GroupPrincipal"><constructor-arg value="a"/></bean></set></entry></map></userGroups>
