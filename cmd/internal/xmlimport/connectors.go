@@ -109,6 +109,10 @@ func (t connector) isWebSocket() bool { return strings.HasPrefix(t.scheme, "ws")
 func (t connector) isSecure() bool    { return strings.HasSuffix(t.scheme, "ssl") || t.scheme == "wss" }
 func (t connector) isLocal() bool     { return t.host == "localhost" || net.ParseIP(t.host).IsLoopback() }
 
+func (t connector) requiresCertificate() bool {
+	return strings.EqualFold(t.option("needClientAuth").rawText(), "true")
+}
+
 // serves reports whether the connector accepts the protocol of one of Baton's ports.
 func (t connector) serves(port string) bool {
 	return transports[t.transport()] == port || t.transport() == "auto"
@@ -126,7 +130,8 @@ func (t connector) option(names ...string) *node {
 
 // convertConnectors maps the transport connectors to Baton's two client ports.
 func (c *converter) convertConnectors() {
-	list := c.parseConnectors()
+	c.connectors = c.parseConnectors()
+	list := slices.Clone(c.connectors)
 	used := map[int]bool{defaultPorts["replication"]: true, defaultPorts["admin"]: true}
 	var plain []string
 	for _, port := range []string{portOpenwire, portStomp} {

@@ -56,6 +56,7 @@ type converter struct {
 	documents    []*node // activemq.xml, followed by the files that it imports
 	beans        []*node // top-level beans of all documents
 	broker       *node
+	connectors   []connector // the broker's connectors that have a supported URI
 	placeholders placeholders
 	output       output
 	warnings     []Warning
@@ -84,9 +85,11 @@ func Import(o Options) (*Result, error) {
 	return &Result{Files: files, Report: report, Replicas: int(replicas), HasZooKeeper: c.output.config.get("zk") != nil}, nil
 }
 
+func (n *node) isBroker() bool { return n.beanType() == "broker" || n.name == "brokerService" }
+
 // selectBroker sets c.broker, and gives the other brokers a status.
 func (c *converter) selectBroker() error {
-	brokers := slices.DeleteFunc(slices.Clone(c.beans), func(b *node) bool { return b.beanType() != "broker" && b.name != "brokerService" })
+	brokers := slices.DeleteFunc(slices.Clone(c.beans), func(b *node) bool { return !b.isBroker() })
 	if len(brokers) == 0 {
 		return errors.New(c.Path + " has no <broker> element directly in <beans> or in a readable import: name the activemq.xml of ActiveMQ Classic (Artemis is not supported)")
 	}

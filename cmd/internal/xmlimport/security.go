@@ -2,7 +2,6 @@ package xmlimport
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -27,6 +26,7 @@ type account struct {
 	matchesAnyGroup bool
 
 	anonymous, acceptAnyLogin bool
+	addresses                 []string // address ranges of anonymous clients; nil allows all
 }
 
 // isInOneOf reports whether an access control list applies to the account.
@@ -41,61 +41,6 @@ func (a *account) resetDetails() {
 	for _, child := range a.source.children {
 		child.status = ""
 	}
-}
-
-// securityPlugins holds the broker's plugins by function, in source order.
-type securityPlugins struct {
-	authentication, authorization []*node
-	// restricting holds other beans whose name suggests that they restrict access.
-	restricting []*node
-	// unknown holds the remaining plugins that are not part of ActiveMQ, and unresolved references.
-	unknown []*node
-}
-
-// restrictingType matches the class names of beans that probably restrict access.
-var restrictingType = regexp.MustCompile(`(?i:authent|authoriz|secur|shiro|ldap|jaas|permission|oauth|jwt|whitelist|allowlist)|Auth([^a-z]|$)|Login|Access[^L]|A(cl|CL)`)
-
-func (c *converter) findSecurityPlugins() (found securityPlugins) {
-	list := c.broker.property("plugins")
-	plugins := list.beans()
-	for _, p := range plugins {
-		switch kind := p.beanType(); {
-		case slices.Contains(authenticationPlugins, kind):
-			found.authentication = append(found.authentication, p)
-		case kind == "authorizationPlugin":
-			found.authorization = append(found.authorization, p)
-		case restrictingType.MatchString(kind):
-			found.restricting = append(found.restricting, p)
-		case p.catalogEntry() == nil:
-			found.unknown = append(found.unknown, p)
-		}
-	}
-	var search func(n *node)
-	search = func(n *node) { // finds message authorization policies and misplaced plugins
-		switch {
-		case slices.Contains(plugins, n):
-		case n.isInside(list) && n.reference() != "" && n.target == nil:
-			n.unsupported("The imported files define no bean with this ID. Define the plugin inside <plugins>.")
-			found.unknown = append(found.unknown, n)
-		case n.role == roleProperty && n.propertyName() == "messageAuthorizationPolicy",
-			n.kind == Element && strings.HasSuffix(n.name, "Plugin") && restrictingType.MatchString(n.name):
-			found.restricting = append(found.restricting, n)
-		default:
-			for _, child := range n.children {
-				search(child)
-			}
-		}
-	}
-	search(c.broker)
-	if len(plugins) == 0 && list.valueNode() != nil {
-		found.unknown = append(found.unknown, list)
-	}
-	return found
-}
-
-// isInside reports whether n is ancestor or one of its descendants.
-func (n *node) isInside(ancestor *node) bool {
-	return n != nil && (n == ancestor || n.parent.isInside(ancestor))
 }
 
 // convertSecurity writes the users file. If it cannot convert a restriction, it denies the access
@@ -144,7 +89,7 @@ func (c *converter) convertAuthentication(plugins securityPlugins) (accounts []*
 	}
 	accounts = slices.DeleteFunc(accounts, func(a *account) bool {
 		if a.anonymous {
-			return c.requiresClientCertificates()
+			return !c.restrictAnonymous(a, plugins)
 		}
 		return !checkUserName(a)
 	})
@@ -161,33 +106,32 @@ func (c *converter) admitAllClients(plugins securityPlugins) []*account {
 	for _, p := range plugins.authorization {
 		p.unsupported("No authentication plugin defines the users and their groups, so no user was imported. If a hosting service manages the users, list them in a <simpleAuthenticationPlugin> and import again.")
 	}
-	for _, n := range slices.Concat(plugins.restricting, plugins.unknown) {
-		c.warn(n, "This setting may authenticate clients, so anonymous access is off and Baton refuses all clients. Add users with baton user add, or remove the setting and import again.")
-	}
-	if len(plugins.authorization)+len(plugins.restricting)+len(plugins.unknown) > 0 || c.requiresClientCertificates() {
+	a := &account{source: c.broker, name: "anonymous", anonymous: true, acceptAnyLogin: true}
+	if !c.restrictAnonymous(a, plugins) || len(plugins.authorization) > 0 {
 		return nil
 	}
-	return []*account{{source: c.broker, name: "anonymous", anonymous: true, acceptAnyLogin: true}}
+	return []*account{a}
 }
 
-var needClientAuth = regexp.MustCompile(`(?i)needClientAuth=true`)
-
-// requiresClientCertificates reports whether every network connector requires a client certificate.
-// In that case, it warns that anonymous access is off.
-func (c *converter) requiresClientCertificates() bool {
-	var requiring *node
-	for _, connector := range c.broker.property("transportConnectors").beans() {
-		switch uri := connector.property("uri").valueNode().rawText(); {
-		case needClientAuth.MatchString(uri):
-			requiring = connector
-		case !strings.HasPrefix(uri, "vm:"):
-			return false
+// restrictAnonymous applies the restrictions of plugins and connectors to an anonymous account. It
+// reports whether any anonymous client may connect.
+func (c *converter) restrictAnonymous(a *account, plugins securityPlugins) bool {
+	if unconverted := slices.Concat(plugins.restricting, plugins.unknown); len(unconverted) > 0 {
+		for _, n := range unconverted {
+			c.warn(n, "This setting may authenticate clients, so anonymous access is off. Add users with baton user add, or remove the setting and import again.")
 		}
+		return false
 	}
-	if requiring != nil {
-		c.warn(requiring, "Every connector requires a client certificate, so anonymous access is off. Create a user and a certificate for each client with baton user add and baton cert issue.")
+	open := slices.DeleteFunc(slices.Clone(c.connectors), connector.requiresCertificate)
+	switch {
+	case len(c.connectors) == 0:
+	case len(open) == 0:
+		c.warn(c.connectors[0].bean, "Every imported connector requires a client certificate, so anonymous access is off. Create a user and a certificate for each client with baton user add and baton cert issue.")
+		return false
+	case !slices.ContainsFunc(open, func(t connector) bool { return !t.isLocal() }):
+		a.addresses = []string{"127.0.0.0/8", "::1"}
 	}
-	return requiring != nil
+	return true
 }
 
 // checkUserName reports whether Baton accepts the name of an account. The report does not quote a
@@ -229,7 +173,7 @@ func checkPassword(source *node, password string) string {
 
 // newUser returns the entry of the users file for an account, and warns about weak authentication.
 func (c *converter) newUser(a *account, rules []accessRule) auth.Entry {
-	e := auth.Entry{Name: a.name, Anonymous: a.anonymous, AcceptAnyLogin: a.acceptAnyLogin}
+	e := auth.Entry{Name: a.name, Anonymous: a.anonymous, AcceptAnyLogin: a.acceptAnyLogin, Addresses: a.addresses}
 	e.Send, e.Receive = grantedPatterns(a, rules)
 	if a.password != "" {
 		e.Passcode = hashPassword(a.password)
@@ -240,6 +184,8 @@ func (c *converter) newUser(a *account, rules []accessRule) auth.Entry {
 	switch {
 	case len(e.Send)+len(e.Receive) == 0:
 		c.warn(a.source, "User %s has no permissions. Grant them in %s if the user needs any.", a.name, UsersName)
+	case a.addresses != nil:
+		c.warn(a.source, "ANONYMOUS ACCESS IS ON, but only for loopback addresses, because ActiveMQ admits only local clients without credentials. Add the addresses of the clients to the user %s in %s.", a.name, UsersName)
 	case a.source == c.broker:
 		c.warn(a.source, "ANONYMOUS ACCESS IS ON, because this broker has no authentication plugin. Any client that reaches Baton can use every queue and topic, with any login or none. Limit the user %s in %s with \"addresses\", or replace it with real users.", a.name, UsersName)
 	case a.anonymous:

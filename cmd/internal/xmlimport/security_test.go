@@ -65,6 +65,9 @@ func describeUser(e auth.Entry) string {
 	case e.Anonymous:
 		login = "no login"
 	}
+	if e.Addresses != nil {
+		login += fmt.Sprintf(" from %v", e.Addresses)
+	}
 	return strings.ReplaceAll(fmt.Sprintf("%s(%s) %v %v", e.Name, login, e.Send, e.Receive), "[/queue/> /topic/>]", "all")
 }
 
@@ -173,6 +176,15 @@ func TestUnsupportedSecurityFailsClosed(t *testing.T) {
 		{name: "LDAP permissions", plugins: ann + `<authorizationPlugin><map><cachedLDAPAuthorizationMap/></map></authorizationPlugin>`, users: noPermissions, report: "from LDAP"},
 		{name: "unresolved map", plugins: ann + `<authorizationPlugin map="#m"/>`, users: noPermissions},
 		{name: "two maps", plugins: ann + everything + everything, users: noPermissions},
+		{name: "unresolved authorization", plugins: ann + `<ref bean="rules"/>`, users: noPermissions},
+		{name: "misspelled authorization", plugins: ann + strings.ReplaceAll(everything, "authorizationPlugin", "autorizationPlugin"), users: noPermissions},
+		{name: "authorization outside the broker", plugins: ann, beans: everything, users: noPermissions},
+		{name: "authentication outside the broker", beans: "<plugins>" + ann + "</plugins>"},
+		{name: "misspelled list", plugins: `</plugins><plugin><bean class="com.example.Gate"/></plugin><plugins>`},
+		{name: "replaced list", plugins: `<bean class="com.example.Gate"/></plugins><plugins>`},
+		{name: "XInclude", plugins: `</plugins><xi:include href="rest.xml"/><plugins>`},
+		{name: "template variable", plugins: `<loggingBrokerPlugin/>@MORE@`},
+		{name: "unknown plugin and anonymous user", plugins: simplePlugin(`anonymousAccessAllowed="true"`, userAnn) + `<bean class="com.example.Gate"/>`, users: []string{"ann(pw-1) all all"}},
 		{name: "custom authorization", plugins: ann + `<bean class="com.example.AclPlugin"/>`, users: noPermissions},
 		{name: "message policy", plugins: ann + `</plugins><messageAuthorizationPolicy><bean class="com.example.P"/></messageAuthorizationPolicy><plugins>` + ann, users: noPermissions},
 	} {
@@ -182,6 +194,39 @@ func TestUnsupportedSecurityFailsClosed(t *testing.T) {
 	users, report := importSecurity(t, `<transportConnectors><transportConnector uri="ssl://0.0.0.0:61617?needClientAuth=true"/></transportConnectors>`, "", nil)
 	require.Empty(t, users)
 	require.Contains(t, report, "requires a client certificate, so anonymous access is off")
+}
+
+func TestInheritedPluginsFailClosed(t *testing.T) {
+	users, _ := importSecurity(t, "", "", map[string]string{"conf/activemq.xml": `<beans><bean class="org.apache.activemq.broker.BrokerService" parent="base"/></beans>`})
+	require.Empty(t, users)
+}
+
+func TestPluginsOfAnotherBrokerAreIgnored(t *testing.T) {
+	users, _ := importSecurity(t, "", `<broker><plugins><ref bean="p"/>`+authorizationPlugin("", "")+`</plugins></broker>`+simplePlugin(`id="p"`, userAnn), nil)
+	require.Equal(t, []string{"anonymous(any login) all all"}, users)
+}
+
+func TestAnonymousAccessFollowsConnectors(t *testing.T) {
+	const (
+		certificate, local, remote = "ssl://0.0.0.0:61617?transport.needClientAuth=true", "tcp://localhost:61616", "stomp://0.0.0.0:61613"
+		everywhere, loopback       = "anonymous(any login) all all", "anonymous(any login from [127.0.0.0/8 ::1]) all all"
+	)
+	for uris, want := range map[string]string{
+		remote:                               everywhere,
+		local + " " + remote:                 everywhere,
+		certificate + " " + remote:           everywhere,
+		local:                                loopback,
+		certificate + " " + local:            loopback,
+		certificate + " amqp://0.0.0.0:5672": "",
+	} {
+		for _, content := range []string{
+			`<transportConnectors><transportConnector uri="` + strings.ReplaceAll(uris, " ", `"/><transportConnector uri="`) + `"/></transportConnectors>`,
+			"<transportConnectorURIs><value>" + strings.ReplaceAll(uris, " ", "</value><value>") + "</value></transportConnectorURIs>",
+		} {
+			users, report := importSecurity(t, content, "", nil)
+			require.Equal(t, want, strings.Join(users, ""), "%s\n%s", uris, report)
+		}
+	}
 }
 
 const (

@@ -1,0 +1,97 @@
+package xmlimport
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// securityPlugins holds the broker's plugins by function, in source order.
+type securityPlugins struct {
+	authentication, authorization []*node
+	// restricting holds other settings that probably restrict access, and unresolved references.
+	restricting []*node
+	// unknown holds the plugins that are not part of ActiveMQ, and settings that may add plugins.
+	unknown []*node
+}
+
+// restrictingType matches the class names of beans that probably restrict access.
+var restrictingType = regexp.MustCompile(`(?i:authent|authoriz|secur|shiro|ldap|jaas|permission|oauth|jwt|whitelist|allowlist)|Auth([^a-z]|$)|Login|Access[^L]|A(cl|CL)`)
+
+func (c *converter) findSecurityPlugins() (found securityPlugins) {
+	list := c.broker.property("plugins")
+	search := restrictionSearch{pluginList: list, visited: map[*node]bool{}}
+	for _, p := range list.beans() {
+		switch kind := p.beanType(); {
+		case slices.Contains(authenticationPlugins, kind):
+			found.authentication = append(found.authentication, p)
+		case kind == "authorizationPlugin":
+			found.authorization = append(found.authorization, p)
+		case restrictingType.MatchString(kind):
+			found.restricting = append(found.restricting, p)
+		case p.catalogEntry() == nil:
+			found.unknown = append(found.unknown, p)
+			continue // a misspelled authorization plugin still contains its map
+		}
+		search.visited[p] = true
+	}
+	for _, n := range c.broker.children {
+		if n != list && mayAddPlugins(n) {
+			found.unknown = append(found.unknown, n)
+		}
+	}
+	for _, b := range append([]*node{c.broker}, c.listUnusedBeans()...) {
+		search.visit(b, false)
+	}
+	found.restricting = append(found.restricting, search.found...)
+	return found
+}
+
+// mayAddPlugins reports whether a child of the broker is a misspelled or repeated list of plugins, an
+// XInclude, or a reference to a parent bean.
+func mayAddPlugins(n *node) bool {
+	name := strings.ToLower(n.propertyName())
+	return name == "include" || name == "parent" || strings.Contains(name, "plugin") && len(n.children) > 0
+}
+
+// listUnusedBeans returns the top-level beans that are neither a broker nor the target of a reference.
+func (c *converter) listUnusedBeans() []*node {
+	referenced := map[*node]bool{}
+	for _, document := range c.documents {
+		for n := range document.all() {
+			referenced[n.target] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(c.beans), func(b *node) bool { return referenced[b] || b.isBroker() })
+}
+
+// A restrictionSearch finds the restrictions that no converter reads: message authorization
+// policies, misplaced security plugins, and unresolved items of the plugin list.
+type restrictionSearch struct {
+	pluginList *node
+	visited    map[*node]bool
+	found      []*node
+}
+
+// visit searches n, its descendants and the beans that they refer to. isListed is true if n is an
+// item of the plugin list, or part of the list's notation.
+func (s *restrictionSearch) visit(n *node, isListed bool) {
+	if n == nil || s.visited[n] {
+		return
+	}
+	s.visited[n] = true
+	isListed = n == s.pluginList || isListed && (n.role != roleBean || n.isCollection())
+	switch kind := n.beanType(); {
+	case isListed && n.target == nil && (n.reference() != "" || n.kind == Text || n == s.pluginList.valueNode()):
+		n.unsupported("The value does not name a bean of the imported files. Define the plugin inside <plugins>.")
+		s.found = append(s.found, n)
+	case n.role == roleProperty && n.propertyName() == "messageAuthorizationPolicy", kind == "authorizationMap",
+		n.kind == Element && strings.HasSuffix(kind, "Plugin") && restrictingType.MatchString(kind):
+		s.found = append(s.found, n)
+	default:
+		s.visit(n.target, isListed)
+		for _, child := range n.children {
+			s.visit(child, isListed)
+		}
+	}
+}
