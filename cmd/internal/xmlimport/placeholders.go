@@ -9,8 +9,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf16"
 
 	"github.com/magiconair/properties"
+	"golang.org/x/text/encoding/charmap"
 )
 
 // Limits on placeholders.
@@ -76,12 +78,28 @@ func (c *converter) definePlaceholders() error {
 
 // parseProperties parses a file in the format of java.util.Properties.
 func parseProperties(path string, data []byte, encoding properties.Encoding) (map[string]string, error) {
-	loader := properties.Loader{Encoding: encoding, DisableExpansion: true}
-	file, err := loader.LoadBytes(data)
+	if encoding == properties.ISO_8859_1 {
+		data, _ = charmap.ISO8859_1.NewDecoder().Bytes(data) // every byte is valid
+	}
+	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
+	file, err := loader.LoadBytes(propertyEscape.ReplaceAllFunc(data, decodeSurrogatePair))
 	if err != nil { // the error text may quote a secret
 		return nil, fmt.Errorf(`%s is not a valid properties file: check its \u escapes and line continuations`, path)
 	}
 	return file.Map(), nil
+}
+
+// propertyEscape matches an escaped backslash or an escaped UTF-16 surrogate pair.
+var propertyEscape = regexp.MustCompile(`\\\\|\\u(?i:d[89ab][0-9a-f]{2})\\u(?i:d[c-f][0-9a-f]{2})`)
+
+// decodeSurrogatePair converts a match of propertyEscape to UTF-8 if it is a surrogate pair. Package
+// properties would replace both halves with U+FFFD.
+func decodeSurrogatePair(match []byte) []byte {
+	var high, low rune
+	if _, err := fmt.Sscanf(string(match), `\u%4x\u%4x`, &high, &low); err != nil {
+		return match
+	}
+	return []byte(string(utf16.DecodeRune(high, low)))
 }
 
 var configurerType = regexp.MustCompile(`^property-placeholder$|Placeholder(Configurer)?$`)

@@ -177,6 +177,9 @@ func (c *converter) newUser(a *account, rules []accessRule) auth.Entry {
 	e.Send, e.Receive = grantedPatterns(a, rules)
 	if a.password != "" {
 		e.Passcode = hashPassword(a.password)
+		if a.source.kind == Property && strings.Contains(a.password, "${") {
+			c.warn(a.source, "The password of user %s looks like a placeholder. As in ActiveMQ, that text is the password. If a script replaces the text at startup, import the script's output instead.", a.name)
+		}
 		if utf8.RuneCountInString(a.password) < auth.MinPasswordLength {
 			c.warn(a.source, "The password of user %s is shorter than %d characters. It was imported and works. Replace it with baton user passwd.", a.name, auth.MinPasswordLength)
 		}

@@ -27,7 +27,7 @@ func fastHash(password string) string {
 }
 
 // Every password in these tests contains "pw-". No report may contain that text.
-var testPasswords = []string{"pw-1", "pw-2", " pw-3 ", "pw-long-enough", "pw-é:\\"}
+var testPasswords = []string{"pw-1", "pw-2", " pw-3 ", "pw-long-enough", "pw-é:\\", "pw-${x}", "pw-é😀\\ud83d"}
 
 // importSecurity imports a broker with the given content. beans are further top-level beans.
 func importSecurity(t *testing.T, content, beans string, files map[string]string) (users []string, report string) {
@@ -275,6 +275,13 @@ func TestJAAS(t *testing.T) {
 		c.unsupported = true
 		c.run(t, jaasFiles(required))
 	}
+}
+
+func TestJAASPasswordsAreLiteral(t *testing.T) {
+	files := jaasFiles(fmt.Sprintf(propertiesModule, "required"))
+	files["conf/users.properties"] = "ann=pw-${x}\nben=pw-\xe9" + `\uD83D\ude00\\ud83d`
+	securityCase{name: "placeholder and surrogate pair", plugins: "<jaasAuthenticationPlugin/>", report: "user ann looks like a placeholder",
+		users: []string{"ann(pw-${x}) all all", `ben(pw-é😀\ud83d) all all`}}.run(t, files)
 }
 
 // Any content of the JAAS files results in a valid users file without roles.
