@@ -39,7 +39,7 @@ func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (
 		return nil
 	}
 	plugin.convert("Becomes the permissions in %s.", UsersName)
-	authorizationMap.convert("Each user gets the permissions of all entries that list one of its groups.")
+	authorizationMap.convert("Each user gets the permissions of all entries that list one of its groups. Unlike ActiveMQ, Baton requires a permission for the reply address of a message, and for the whole pattern of a wildcard subscription.")
 	mapHasGroups := checkGroupClass(authorizationMap)
 	for _, entry := range authorizationMap.argument("authorizationEntries", 0).beans() {
 		if entry.beanType() == "authorizationEntry" {
