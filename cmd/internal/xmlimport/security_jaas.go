@@ -123,7 +123,7 @@ func (c *converter) convertLoginModule(n *node) loginModule {
 		o.convert("Configures the login module.")
 		value, err := c.placeholders.expand(strings.ReplaceAll(o.value, "${/}", "/"))
 		if err != nil {
-			n.unsupported("The option %s has an %v. Define it with --set.", name, err)
+			n.unsupported("Cannot expand the option %s: %v. Define the placeholder with --set.", name, err)
 		}
 		return value
 	}
@@ -204,7 +204,7 @@ func invertGroups(entries []*node) map[string][]string {
 		entry.convert("The group %s selects the permissions of its members.", entry.name)
 		for user := range strings.SplitSeq(entry.value, ",") {
 			if user != strings.TrimSpace(user) && strings.TrimSpace(user) != "" {
-				entry.convert("The group %s selects the permissions of its members. As in ActiveMQ, a name next to a space matches no user.", entry.name)
+				entry.convert("The group %s selects the permissions of its members. As in ActiveMQ, spaces are part of a name, so a member with a leading or trailing space matches no user.", entry.name)
 			}
 			groups[user] = append(groups[user], entry.name)
 		}
