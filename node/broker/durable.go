@@ -23,9 +23,8 @@ type durable struct {
 	record.Subscribe
 	queue     string
 	selector  *selector.Selector
-	groups    []route.Group   // the topics and route targets of a consumer group
-	idleTimer *idleTimer      // nil unless the subscription has an offline timeout; set under durables.mu
-	removal   *pendingRemoval // nil unless a removal or replacement is in progress; guarded by durables.mu
+	groups    []route.Group // the topics and route targets of a consumer group
+	idleTimer *idleTimer    // nil unless the subscription has an offline timeout; set under durables.mu
 }
 
 func (ds *durables) newDurable(d Durable) *durable {
@@ -64,14 +63,14 @@ type durables struct {
 	byTopic subscriberTable[*durable]                        // excludes consumer groups
 	groups  map[*route.Target]*destination.Tree[route.Group] // consumer groups by topic
 	inUse   map[durableID]bool                               // true while a subscription is consumed or changed
-	applied map[durableID]chan struct{}                      // closed when the subscription's next record is applied
+	changes map[durableID]*pendingChange                     // records that are proposed but not applied
 }
 
 // loadDurables builds the table from the stored subscriptions. It must run before queues are
 // loaded, because the policy of a subscription's queue depends on its topic.
 func loadDurables(b *Broker, stored []Durable) *durables {
 	ds := &durables{b: b, purges: newWorklist[string](), byID: make(map[durableID]*durable, len(stored)),
-		inUse: map[durableID]bool{}, applied: map[durableID]chan struct{}{},
+		inUse: map[durableID]bool{}, changes: map[durableID]*pendingChange{},
 		groups: map[*route.Target]*destination.Tree[route.Group]{}}
 	for _, t := range b.cfg.Routes.GroupTargets() {
 		ds.groups[t] = &destination.Tree[route.Group]{}
@@ -88,22 +87,19 @@ func (ds *durables) putSubscription(stored Durable) {
 		return
 	}
 	d := ds.newDurable(stored)
-	if old := ds.swapSubscription(durableID{d.ClientID, d.Name}, d); old != nil {
-		ds.endRemoval(old)
-		if old.queue != d.queue {
-			ds.schedulePurge(old.queue)
-		}
+	if old, _ := ds.swapSubscription(durableID{d.ClientID, d.Name}, d); old != nil && old.queue != d.queue {
+		ds.schedulePurge(old.queue)
 	}
 }
 
 // removeSubscription drops a subscription whose deletion is committed. A virtual topic's queue is
 // kept.
 func (ds *durables) removeSubscription(id durableID) {
-	old := ds.swapSubscription(id, nil)
+	old, cause := ds.swapSubscription(id, nil)
 	if old == nil {
 		return
 	}
-	if ds.endRemoval(old) == byTimeout {
+	if cause == byTimeout {
 		ds.reportExpiry(old)
 	}
 	if destination.Internal(old.queue) {
@@ -112,8 +108,8 @@ func (ds *durables) removeSubscription(id durableID) {
 }
 
 // swapSubscription replaces a subscription and returns the previous one. Either may be nil. It
-// wakes the sessions that wait in proposeRecord.
-func (ds *durables) swapSubscription(id durableID, d *durable) (old *durable) {
+// ends the subscription's pending change and returns its cause.
+func (ds *durables) swapSubscription(id durableID, d *durable) (old *durable, cause changeCause) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if old = ds.byID[id]; old != nil {
@@ -129,11 +125,7 @@ func (ds *durables) swapSubscription(id durableID, d *durable) (old *durable) {
 	if old != nil { // must follow addReference, so that a replacement does not remove the topic
 		ds.b.directory.removeReference(topicNamed(old.Destination))
 	}
-	if c := ds.applied[id]; c != nil {
-		close(c)
-		delete(ds.applied, id)
-	}
-	return old
+	return old, ds.endChangeLocked(id)
 }
 
 func (ds *durables) stopTimers() {
@@ -178,33 +170,33 @@ func (ds *durables) appendTargets(targets []target, from *Session, topic destina
 
 // acquire locks a subscription for a client and returns it, or nil if it does not exist yet. A
 // client that may not use the subscription never holds the lock, so it cannot block the owner.
-// acquire waits for a removal that is in progress. Errors: ErrDestination, ErrClosed, and errors
+// acquire waits for a change that is in progress. Errors: ErrDestination, ErrClosed, and errors
 // from [Permissions].
 func (ds *durables) acquire(s *Session, id durableID) (*durable, error) {
 	for {
-		d, removing, err := ds.tryAcquire(s, id)
-		if removing == nil {
+		d, changing, err := ds.tryAcquire(s, id)
+		if changing == nil {
 			return d, err
 		}
 		select {
-		case <-removing:
+		case <-changing:
 		case <-s.ctx.Done():
 			return nil, ErrClosed
 		}
 	}
 }
 
-// tryAcquire is like acquire, but does not wait. During a removal, it takes no lock and returns a
-// channel that is closed when the removal ends.
-func (ds *durables) tryAcquire(s *Session, id durableID) (d *durable, removing <-chan struct{}, err error) {
+// tryAcquire is like acquire, but does not wait. During a change, it takes no lock and returns a
+// channel that is closed when the change ends.
+func (ds *durables) tryAcquire(s *Session, id durableID) (d *durable, changing <-chan struct{}, err error) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	d = ds.byID[id]
 	if err := s.mayUseDurable(d); err != nil {
 		return nil, nil, err
 	}
-	if d != nil && d.removal != nil {
-		return nil, d.removal.done, nil
+	if change := ds.changes[id]; change != nil {
+		return nil, change.done, nil
 	}
 	if ds.inUse[id] {
 		return nil, nil, fmt.Errorf("%w: the durable subscription %q of client %q is in use", ErrDestination, id.name, id.client)
@@ -322,19 +314,12 @@ func (ds *durables) unsubscribe(s *Session, name string) error {
 // proposeRecord proposes a subscribe or unsubscribe record after the session's earlier operations,
 // and waits until it is applied.
 func (ds *durables) proposeRecord(s *Session, id durableID, typ record.Type, encode func([]byte) []byte) error {
-	ds.mu.Lock()
-	applied := ds.applied[id]
-	if applied == nil {
-		applied = make(chan struct{})
-		ds.applied[id] = applied
-	}
-	ds.mu.Unlock()
 	if err := s.Flush(); err != nil {
 		return err
 	}
 	p, got := &proposal{}, Outcome{}
 	p.addRecord(typ, encode, 256)
-	ds.beginRemoval(p, id)
+	applied := ds.beginChange(p, id)
 	p.attachResource(resourceFunc(func(o Outcome) { got = o }))
 	if err := s.submitProposal(p, nil); err != nil {
 		return err

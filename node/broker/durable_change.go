@@ -1,46 +1,55 @@
 package broker
 
-// A pendingRemoval is a proposed record that deletes or replaces a durable subscription. Clients wait
-// until the record is applied or refused, because it can commit after its proposer has stopped waiting.
-// A client that attached in the meantime would consume from a deleted queue, and miss all messages.
-type pendingRemoval struct {
-	cause removalCause
-	done  chan struct{} // closed by endRemoval
+// A pendingChange is a proposed record that creates, replaces or deletes a durable subscription.
+// Clients wait until the record is applied or refused, because it can commit after its proposer has
+// stopped waiting. A client that attached in the meantime would consume from a deleted queue, and miss
+// all messages.
+type pendingChange struct {
+	cause changeCause
+	done  chan struct{} // closed when the record is applied or refused
 }
 
-type removalCause uint8
+type changeCause uint8
 
 const (
-	onRequest removalCause = iota // a client or an operator requested the removal
-	byTimeout                     // the offline timeout has expired
+	onRequest changeCause = iota // a client or an operator requested the change
+	byTimeout                    // the offline timeout has expired
 )
 
-// beginRemoval records that p deletes or replaces a subscription on request. It does nothing if the
-// subscription does not exist or is already being removed.
-func (ds *durables) beginRemoval(p *proposal, id durableID) {
+// beginChange records that p changes a subscription on request. It returns a channel that is closed
+// when the change ends. Clients can join a consumer group concurrently, and then share one change.
+func (ds *durables) beginChange(p *proposal, id durableID) <-chan struct{} {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
-	if d := ds.byID[id]; d != nil && d.removal == nil {
-		ds.beginRemovalLocked(p, d, onRequest)
+	if ds.changes[id] == nil {
+		ds.beginChangeLocked(p, id, onRequest)
 	}
+	return ds.changes[id].done
 }
 
-func (ds *durables) beginRemovalLocked(p *proposal, d *durable, cause removalCause) {
-	d.removal = &pendingRemoval{cause: cause, done: make(chan struct{})}
+func (ds *durables) beginChangeLocked(p *proposal, id durableID, cause changeCause) {
+	change := &pendingChange{cause: cause, done: make(chan struct{})}
+	ds.changes[id] = change
 	p.attachResource(resourceFunc(func(o Outcome) {
-		if o.End == Refused { // otherwise the applier ends the removal, or the broker closes
-			ds.endRemoval(d)
+		if o.End != Refused { // the applier ends the change, or the broker closes
+			return
+		}
+		ds.mu.Lock()
+		defer ds.mu.Unlock()
+		if ds.changes[id] == change {
+			ds.endChangeLocked(id)
 		}
 	}))
 }
 
-// endRemoval wakes the clients that wait for the removal of d, and returns the cause of the removal.
-func (ds *durables) endRemoval(d *durable) (cause removalCause) {
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	if r := d.removal; r != nil {
-		close(r.done)
-		d.removal, cause = nil, r.cause
+// endChangeLocked wakes the clients that wait for the change of a subscription, and returns its
+// cause. The caller holds ds.mu.
+func (ds *durables) endChangeLocked(id durableID) changeCause {
+	change := ds.changes[id]
+	if change == nil {
+		return onRequest
 	}
-	return cause
+	close(change.done)
+	delete(ds.changes, id)
+	return change.cause
 }

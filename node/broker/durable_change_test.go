@@ -59,3 +59,32 @@ func TestRefusedRequestKeepsSubscriptionUsable(t *testing.T) {
 		})
 	}
 }
+
+// A second record would replace the subscription, and delete the messages that it has collected.
+func TestClientWaitsForCreationInDoubt(t *testing.T) {
+	runOfflineTest(t, func(x *offlineTest) {
+		require.NoError(x, removals["operator"](x))
+		synctest.Wait() // for the purge of its queue
+		x.log.DelayApply(broker.ErrNoQuorum)
+		c := attach(x, x.b)
+		c.sess.SetClientID("app")
+		_, err := c.sess.Subscribe(broker.SubscribeOptions{From: destinations(x, "/topic/t"), Durable: "s"})
+		require.ErrorIs(x, err, broker.ErrNoQuorum)
+
+		retried := make(chan error, 1)
+		go func() {
+			sub, err := c.sess.Subscribe(broker.SubscribeOptions{From: destinations(x, "/topic/t"), Durable: "s"})
+			if err == nil {
+				c.sess.Start(sub)
+				c.sess.Unsubscribe(sub)
+			}
+			retried <- err
+		}()
+		synctest.Wait()
+		require.Empty(x, retried, "the retry did not wait for the first record")
+		x.log.CatchUp()
+		require.NoError(x, <-retried)
+		attach(x, x.b).post(x, "/topic/t", "new", "")
+		require.Equal(x, []string{"new"}, x.connect().drain(x))
+	})
+}

@@ -43,11 +43,11 @@ func (r durableRemover) addRemovalIfIdle(p *proposal) {
 	if ds.inUse[id] {
 		r.d.idleTimer.restart()
 	}
-	if unsettled || ds.byID[id] != r.d || r.d.removal != nil || !r.d.idleTimer.hasExpired() {
+	if unsettled || ds.byID[id] != r.d || ds.changes[id] != nil || !r.d.idleTimer.hasExpired() {
 		return
 	}
 	p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, 1024)
-	ds.beginRemovalLocked(p, r.d, byTimeout)
+	ds.beginChangeLocked(p, id, byTimeout)
 }
 
 // reportExpiry reports a removed subscription with its backlog. It must run before the purge.
