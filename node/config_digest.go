@@ -36,7 +36,7 @@ func (c Config) settingsDigest() string {
 
 // unsetFields removes the policy fields that earlier versions lack, if they have their zero values.
 // A file that does not use these fields therefore keeps its digest.
-var unsetFields = strings.NewReplacer(" TTL:0s Shared:}", "}", " IdleTimeout:0s}", "}")
+var unsetFields = strings.NewReplacer(" TTL:0s Shared:}", "}", " IdleTimeout:0s}", "}", " RedeliverPoison:false}", "}", " JMSPrefetch:0 ", " ")
 
 // splitRules formats the destination rules and their slow-subscriber policies separately. Earlier
 // versions have no slow-subscriber policies. Including these in the digest of the rules would cause

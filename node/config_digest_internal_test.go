@@ -36,7 +36,7 @@ func TestDigestCoversPoliciesButNotLineNumbers(t *testing.T) {
 	plain := settings("declare: [/queue/a, /topic/b]\ndestinations: [{match: /queue/a}]")
 	require.Equal(t, plain, settings("\n\ndestinations: [{match: /queue/a}]\ndeclare: [/topic/b, /queue/a]"))
 	require.Equal(t, []string{"declared destinations"}, adminapi.DiffSettings(plain, settings("destinations: [{match: /queue/a}]")))
-	for _, setting := range []string{"inactive-timeout: 1m", "dead-letter: {expiry: 1m}"} {
+	for _, setting := range []string{"inactive-timeout: 1m", "dead-letter: {expiry: 1m}", "jms-prefetch: 1", "redelivery: {poison-ack: redeliver}"} {
 		require.Contains(t, adminapi.DiffSettings(plain, settings("destinations: [{match: /queue/a, "+setting+"}]")), "destinations")
 	}
 }

@@ -174,14 +174,14 @@ func (b *Broker) policyFor(d destination.Destination) *policy.Policy {
 	return &p
 }
 
-// Prefetch returns the default prefetch of the first destination whose policy sets one, or 0.
-func (b *Broker) Prefetch(from []destination.Destination) int {
+// Prefetch returns the default prefetch for STOMP and for JMS consumers. Each is the value of the
+// first destination whose policy sets one, or 0.
+func (b *Broker) Prefetch(from []destination.Destination) (stomp, jms int) {
 	for _, d := range from {
-		if n := b.policyFor(d).Prefetch; n > 0 {
-			return n
-		}
+		p := b.policyFor(d)
+		stomp, jms = cmp.Or(stomp, p.Prefetch), cmp.Or(jms, p.JMSPrefetch)
 	}
-	return 0
+	return stomp, jms
 }
 
 func compositeText(to []destination.Destination) string {

@@ -159,7 +159,8 @@ func (s *Session) Release(sub *Subscription, ref Ref, failures uint32, receipt s
 const Expired = queue.Expired
 
 // Reject dead-letters a message or a range of messages. cause is a human-readable sentence. The
-// cause [Expired] selects the policy for expired messages. Errors: ErrUnknownMessage, ErrClosed.
+// cause [Expired] selects the policy for expired messages. With any other cause, a policy that
+// redelivers poison messages applies its redelivery limit first. Errors: ErrUnknownMessage, ErrClosed.
 func (s *Session) Reject(sub *Subscription, ref Ref, cause, receipt string) error {
 	if _, err := sub.from.settleMessages(nil, ref, queue.Settlement{Requeue: true, Reject: cause}); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/store/record"
 )
@@ -52,6 +53,8 @@ type Delivery struct {
 	Advisory     bool            // the broker created the message; see advisory.EventOf
 	Redeliveries int             // number of failed deliveries
 	Reserved     int             // bytes reserved with Client.Reserve
+	// Redelivery is the read-only redelivery policy of the source. It is nil for browsers and if End is set.
+	Redelivery *policy.Redelivery
 }
 
 // Ref identifies a delivered message by its tag.
@@ -278,7 +281,8 @@ func (p *queueConsumer) deliverMessage(x *queue.Delivery) {
 	p.sub.b.topics.stats.countDelivery(p.d, x)
 	redelivered, inherited := redeliveryFlags(x.Content)
 	d := Delivery{Subscription: p.sub, Message: x.Content, Position: x.Position, Destination: p.origin, Tag: x.Tag, Advisory: p.d.advisories != nil,
-		First: x.First, Redelivered: x.Redelivered || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size}
+		First: x.First, Redelivered: x.Redelivered || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size,
+		Redelivery: &p.d.policy.Redelivery}
 	if p.of != nil {
 		p.of.deliverMessage(p, d)
 		return

@@ -12,6 +12,7 @@
 //	      multiplier: 2      # factor applied to the delay after each further NACK
 //	      max-delay: 1m
 //	      nack: redeliver    # or dead-letter, as in ActiveMQ
+//	      poison-ack: dead-letter # or redeliver, as with ActiveMQ's redeliveryPlugin
 //	    dead-letter:
 //	      queue: DLQ.orders  # or a template, such as "DLQ.{name}"
 //	      expiry: 0s         # time to live of a dead letter; 0 is no expiry
@@ -30,7 +31,8 @@
 //	      messages: 10000
 //	      oldest: 5m
 //	      no-consumer: true  # warn if the queue has messages but no consumer
-//	    prefetch: 100        # used if the consumer sets none
+//	    prefetch: 100        # used if a STOMP consumer sets none
+//	    jms-prefetch: 100    # replaces the default prefetch of the Java client
 //	    ignore-priority: false # true delivers messages in send order
 //	    inactive-timeout: 0s # remove a queue without messages and consumers; 0 is never
 //	  - match: /topic/prices.>

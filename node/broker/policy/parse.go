@@ -19,12 +19,14 @@ import (
 // ruleYAML is one item of the "destinations" list. The package comment describes its keys.
 type ruleYAML struct {
 	Match, Prefetch strictyaml.Scalar
+	JMSPrefetch     strictyaml.Scalar `yaml:"jms-prefetch"`
 	IgnorePriority  strictyaml.Scalar `yaml:"ignore-priority"`
 	InactiveTimeout strictyaml.Scalar `yaml:"inactive-timeout"`
 	OfflineTimeout  strictyaml.Scalar `yaml:"offline-timeout"`
 	Redelivery      struct {
 		Max, Delay, Multiplier, Nack strictyaml.Scalar
 		MaxDelay                     strictyaml.Scalar `yaml:"max-delay"`
+		PoisonAck                    strictyaml.Scalar `yaml:"poison-ack"`
 	}
 	DeadLetter struct {
 		Queue, Expired, Discard, Expiry strictyaml.Scalar
@@ -103,6 +105,7 @@ func (y *ruleYAML) applyTo(r *Rule) error {
 	return cmp.Or(
 		strictyaml.Set(&r.Match, y.Match, ParseMatch),
 		strictyaml.Set(&p.Prefetch, y.Prefetch, intParser("prefetch", 1)),
+		strictyaml.Set(&p.JMSPrefetch, y.JMSPrefetch, intParser("jms-prefetch", 1)),
 		strictyaml.Set(&p.IgnorePriority, y.IgnorePriority, strictyaml.ParseBool),
 		strictyaml.Set(&p.IdleTimeout, y.InactiveTimeout, parseDuration),
 		strictyaml.Set(&p.IdleTimeout, y.OfflineTimeout, parseDuration),
@@ -111,6 +114,7 @@ func (y *ruleYAML) applyTo(r *Rule) error {
 		strictyaml.Set(&p.Redelivery.Multiplier, y.Redelivery.Multiplier, parseMultiplier),
 		strictyaml.Set(&p.Redelivery.MaxDelay, y.Redelivery.MaxDelay, parseDuration),
 		strictyaml.Set(&p.Redelivery.Nack, y.Redelivery.Nack, enumParser("nack", NackRedeliver, NackDeadLetter)),
+		strictyaml.Set(&p.Redelivery.RedeliverPoison, y.Redelivery.PoisonAck, parsePoisonAck),
 		strictyaml.Set(&p.DeadLetter.Queue, y.DeadLetter.Queue, parseQueueName),
 		strictyaml.Set(&p.DeadLetter.Expired, y.DeadLetter.Expired, strictyaml.ParseBool),
 		strictyaml.Set(&p.DeadLetter.NonPersistent, y.DeadLetter.NonPersistent, strictyaml.ParseBool),
@@ -148,6 +152,12 @@ func parseQueueName(text string) (string, error) {
 		return "", fmt.Errorf("invalid queue %q: use the name of a single queue", text)
 	}
 	return text, nil
+}
+
+// parsePoisonAck reports whether the value of poison-ack selects redelivery.
+func parsePoisonAck(text string) (bool, error) {
+	action, err := enumParser("poison-ack", NackRedeliver, NackDeadLetter)(text)
+	return action == NackRedeliver, err
 }
 
 func parseMultiplier(text string) (float64, error) {

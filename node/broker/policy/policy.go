@@ -27,6 +27,8 @@ type Policy struct {
 	Limits     Limits
 	Alarm      Alarm
 	Prefetch   int // prefetch for consumers that set none; 0 uses the server default
+	// JMSPrefetch replaces the default prefetch of ActiveMQ's Java client. 0 keeps that default.
+	JMSPrefetch int
 	// IgnorePriority delivers messages in send order, regardless of their priority.
 	IgnorePriority bool
 	SlowSubscriber SlowSubscriber
@@ -60,6 +62,9 @@ type Redelivery struct {
 	Multiplier float64       // backoff factor for each further NACK, at least 1
 	MaxDelay   time.Duration // upper bound of the backoff delay
 	Nack       string        // NackRedeliver or NackDeadLetter
+	// RedeliverPoison applies Max and the delays to a message that a JMS client rejects with a
+	// poison acknowledgement. Otherwise such a message is dead-lettered at once.
+	RedeliverPoison bool
 }
 
 // Expiry controls the time to live of messages. Zero durations mean no limit.

@@ -34,7 +34,7 @@ func TestPackageDocExampleParses(t *testing.T) {
 		Expiry:     policy.Expiry{Default: 24 * time.Hour, Max: 48 * time.Hour},
 		Limits:     policy.Limits{Messages: 1000000, Bytes: 10 << 30, MessageSize: 1 << 20, Wait: 30 * time.Second},
 		Alarm:      policy.Alarm{Messages: 10000, Oldest: 5 * time.Minute, NoConsumer: true},
-		Prefetch:   100,
+		Prefetch:   100, JMSPrefetch: 100,
 
 		SlowSubscriber: policy.Default().SlowSubscriber,
 	}, table.Lookup(destination.Queue, "orders.eu"))

@@ -80,8 +80,8 @@ type Ref struct {
 // A Settlement describes an ack or nack. The zero value is an ack outside a transaction.
 type Settlement struct {
 	Requeue bool // the settlement is a nack, not an ack
-	// Reject is the reason for dead-lettering nacked messages. If it is empty, the redelivery
-	// policy applies.
+	// Reject is the reason for dead-lettering nacked messages. If it is empty, or if the policy
+	// redelivers poison messages, the redelivery policy applies.
 	Reject string
 	// Release marks a non-transactional nack that does not count as a failed delivery. Failures is
 	// then the minimum redelivery count of the requeued messages.

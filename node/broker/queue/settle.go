@@ -211,10 +211,10 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 // requeueMessages returns messages to their original queue positions. They must be in delivery
 // order. A message that was nacked or reached the application counts as a failed delivery. After a
 // lost connection only the first message counts, because it may have crashed the consumer. Counting
-// all of them would dead-letter every prefetched message after a few reconnects.
-func (q *Queue) requeueMessages(list []*Message, why Reason, reject string, now time.Time) {
+// all of them would dead-letter every prefetched message after a few reconnects. poison is
+// [Settlement.Reject].
+func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now time.Time) {
 	var back []*Message
-	poison := reject != ""
 	for i, m := range list {
 		m.level.removeTracked(m)
 		from := m.consumer
@@ -225,12 +225,10 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, reject string, now 
 			m.Redeliveries++
 			q.Redelivered++
 		}
-		if reject == "" && why == Refused && q.cfg.Policy.Redelivery.Nack == policy.NackDeadLetter {
-			reject = rejected
-		}
+		reject := q.rejectionCause(m, why, poison)
 		if cause, is := q.deadLetterCause(m, now.UnixMilli(), reject); is {
 			if counts && !cause.Expired {
-				cause.addFailure(why, from, reject, poison)
+				cause.addFailure(why, from, reject, poison != "")
 			}
 			q.deadLetter(m, cause)
 			continue
@@ -252,6 +250,18 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, reject string, now 
 		back = append(back, m)
 	}
 	q.makeWaiting(back)
+}
+
+// rejectionCause returns the cause for dead-lettering m at once, or "" if the policy redelivers it.
+// m.Redeliveries must already include the failed delivery.
+func (q *Queue) rejectionCause(m *Message, why Reason, poison string) string {
+	switch r := &q.cfg.Policy.Redelivery; {
+	case poison == "" && why == Refused && r.Nack == policy.NackDeadLetter:
+		return rejected
+	case poison != Expired && r.RedeliverPoison && !r.Exhausted(m.Redeliveries):
+		return ""
+	}
+	return poison
 }
 
 // addFailure adds the failed delivery that dead-lettered the message. It does not change the text

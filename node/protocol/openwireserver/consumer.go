@@ -1,6 +1,7 @@
 package openwireserver
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sync"
@@ -29,7 +30,7 @@ type consumer struct {
 	sub     *broker.Subscription
 
 	credit   sync.Mutex // guards the fields prefetch, extended and dropped, which expireProbe reads on a timer
-	prefetch int        // prefetch requested by the client
+	prefetch int        // prefetch requested by the client or set by the policy
 	extended int        // messages that the client reported as delivered but has not acknowledged
 	dropped  bool
 
@@ -61,7 +62,7 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 	if len(c.consumers) >= c.Config().MaxSubscriptions {
 		return limit.Errorf("--max-subscriptions", "%w: this connection already has the maximum of %d consumers", broker.ErrFull, len(c.consumers))
 	}
-	co := &consumer{conn: c, id: x.ConsumerID, from: x.Destination, browser: x.Browser, prefetch: max(int(x.PrefetchSize), 0)}
+	co := &consumer{conn: c, id: x.ConsumerID, from: x.Destination, browser: x.Browser, prefetch: c.choosePrefetch(x, from)}
 	co.Consumer = connector.Consumer{ID: x.ConsumerID.String(), Append: co.appendDelivery}
 	if c.client.FailoverReconnect && !x.Browser {
 		co.startProbing()
@@ -102,6 +103,27 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 	return nil
 }
 
+// Default prefetch values of ActiveMQ's Java client, from ActiveMQPrefetchPolicy.
+const (
+	defaultQueuePrefetch = 1000
+	defaultTopicPrefetch = math.MaxInt16
+)
+
+// choosePrefetch returns the prefetch of a new consumer. As in ActiveMQ, the policy replaces only
+// the client's default. A consumer with optimizeAcknowledge keeps its prefetch, because it sizes its
+// acknowledgement batches by that value and would stall with a smaller one.
+func (c *conn) choosePrefetch(x *openwire.ConsumerInfo, from []destination.Destination) int {
+	requested, clientDefault := max(int(x.PrefetchSize), 0), defaultQueuePrefetch
+	if slices.ContainsFunc(from, destination.Destination.IsTopic) {
+		clientDefault = defaultTopicPrefetch
+	}
+	if requested != clientDefault || x.Browser || x.OptimizedAcknowledge || c.format.Shovel {
+		return requested
+	}
+	_, configured := c.Config().Broker.Prefetch(from)
+	return cmp.Or(configured, requested)
+}
+
 // removeConsumer ends a consumer. `last` is the broker sequence number of the last message that the
 // application received.
 func (c *conn) removeConsumer(co *consumer, last int64) {
@@ -140,6 +162,8 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connec
 	out.RedeliveryCounter = m.RedeliveryCounter
 	if co.conn.format.Shovel {
 		m.SetShovelInfo(openwire.ShovelInfo{CopyID: d.CopyID(), Inherited: d.Inherited, Padded: int(m.RedeliveryCounter) > d.Redeliveries})
+	} else if r := d.Redelivery; d.Redeliveries > 0 && r != nil && r.RedeliverPoison {
+		convert.SetRedeliveryDelay(m, r.DelayOf(uint32(d.Redeliveries)), co.conn.usesModifiedUTF8())
 	}
 	out.Destination, out.Message = m.Destination, m
 	body := d.Message.Body

@@ -220,7 +220,7 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 	if onTopics && durable == "" {
 		o.Prefetch = topicPrefetch
 	}
-	if n := c.Config().Broker.Prefetch(from); n > 0 {
+	if n, _ := c.Config().Broker.Prefetch(from); n > 0 {
 		o.Prefetch = n
 	}
 	first := firstOccurrences(f.Headers)

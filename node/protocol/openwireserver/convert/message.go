@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"baton/node/broker/jms"
@@ -75,6 +76,13 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 		out.Kind, out.Content = stompContent(m.Body, sized)
 	}
 	return out
+}
+
+// SetRedeliveryDelay sets the property redeliveryDelay in milliseconds, as ActiveMQ's
+// redeliveryPlugin does. Without it, a transacted Java consumer rejects a message that exceeds the
+// client's own redelivery limit before the application receives it.
+func SetRedeliveryDelay(m *openwire.Message, delay time.Duration, modified bool) {
+	m.Properties = mergeProperties(m.Properties, primitive.Map{{Name: "redeliveryDelay", Value: delay.Milliseconds()}}, modified)
 }
 
 // mergeProperties adds entries to an encoded map and replaces entries with the same names.

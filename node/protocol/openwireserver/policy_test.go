@@ -1,0 +1,71 @@
+package openwireserver_test
+
+import (
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/jms/primitive"
+	"baton/node/broker/policy"
+	"baton/node/protocol/connector"
+	"baton/node/protocol/openwire"
+)
+
+// dialWithRules starts a server with a "destinations" list, and connects to it.
+func dialWithRules(t *testing.T, list string) *client {
+	rules, err := policy.Parse([]byte("destinations: "+list), policy.Default())
+	require.NoError(t, err)
+	log := brokertest.NewLog()
+	_, address := serve(t, log, func(c *connector.Config, _ *connector.Listener) {
+		c.Broker = log.Broker(t, func(c *broker.Config) { c.Policies = rules })
+	})
+	return dial(t, address, nil)
+}
+
+func TestPoisonAckRedeliversUpToTheLimit(t *testing.T) {
+	c := dialWithRules(t, "[{match: /queue/q, redelivery: {poison-ack: redeliver, nack: dead-letter, max: 2, delay: 1ms, multiplier: 3}}]")
+	property := func(d *openwire.MessageDispatch, name string) any {
+		properties, _ := primitive.ParseMap(d.Message.Properties) // nil if the message has no properties
+		return properties.Get(name)
+	}
+	c.send(queue("q"), "1")
+	co := c.consume(queue("q,DLQ"), nil)
+	for n, delay := range []any{nil, int64(1), int64(3)} {
+		d := co.want("1")[0]
+		require.Equal(t, []any{queue("q"), int32(n), delay}, []any{d.Destination, d.RedeliveryCounter, property(d, "redeliveryDelay")})
+		co.ack(poison, nil, d, func(a *openwire.MessageAck) { a.PoisonCause.Message = "failed" })
+	}
+	d := co.want("1")[0]
+	require.Equal(t, []any{queue("q"), "failed"}, []any{d.Message.OriginalDestination, property(d, "dlqDeliveryFailureCause")})
+}
+
+func TestJMSPrefetchReplacesOnlyTheClientDefault(t *testing.T) {
+	for name, test := range map[string]struct {
+		from    openwire.Destination
+		change  func(*openwire.ConsumerInfo)
+		limited bool
+	}{
+		"queue default":  {queue("a"), nil, true},
+		"topic default":  {topic("a"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = math.MaxInt16 }, true},
+		"chosen value":   {queue("a"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 5 }, false},
+		"batched acks":   {queue("a"), func(x *openwire.ConsumerInfo) { x.OptimizedAcknowledge = true }, false},
+		"STOMP prefetch": {queue("b"), nil, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := dialWithRules(t, "[{match: /queue/a, jms-prefetch: 1}, {match: /topic/a, jms-prefetch: 1}, {match: /queue/b, prefetch: 1}]")
+			co := c.consume(test.from, test.change)
+			c.send(test.from, "1", "2")
+			if co.want("1"); !test.limited {
+				co.want("2")
+				return
+			}
+			// A dispatch of "2" would precede the dispatch of a later message.
+			c.send(queue("marker"), "x")
+			c.consume(queue("marker"), nil).want("x")
+			require.Empty(t, c.early)
+		})
+	}
+}
