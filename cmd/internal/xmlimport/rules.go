@@ -112,10 +112,10 @@ func reportTemporaryEntry(entry, flag *node, settings func(*node, destination.Ki
 //
 // ActiveMQ compares only the entries that match one destination, and its comparison is not
 // transitive in general. This function therefore sorts topologically, by the pairs of rules that
-// overlap. Otherwise it keeps the order of the file. If the pairs form a cycle, ActiveMQ's own choice
-// depends on hash codes.
+// overlap. Otherwise it keeps the order of the file. If the pairs form a cycle, it adds rules for
+// the overlapping parts.
 func sortBySpecificity(rules []rule) (sorted []rule) {
-	visited := make([]bool, len(rules))
+	visited, added := make([]bool, len(rules)), make([]bool, len(rules))
 	var visit func(i int)
 	visit = func(i int) {
 		if visited[i] {
@@ -123,14 +123,40 @@ func sortBySpecificity(rules []rule) (sorted []rule) {
 		}
 		visited[i] = true
 		for j := range rules {
-			if !visited[j] && overlaps(rules[j].match, rules[i].match) && precedes(rules[j], rules[i]) {
-				visit(j)
+			if added[j] || !overlaps(rules[j].match, rules[i].match) || !precedes(rules[j], rules[i]) {
+				continue
+			}
+			if visit(j); !added[j] { // j waits for i, so only their overlap can come first
+				sorted = appendOverlap(sorted, rules, rules[i].match, []int{i, j})
 			}
 		}
-		sorted = append(sorted, rules[i])
+		sorted, added[i] = append(sorted, rules[i]), true
 	}
 	for i := range rules {
 		visit(i)
+	}
+	return sorted
+}
+
+// overlapsMax bounds the number of rules that cycles add, which hostile input could make exponential.
+const overlapsMax = 1000
+
+// appendOverlap appends rules for the destinations that match both part and the last rule in path.
+// path holds indexes of rules, and ActiveMQ prefers each of these rules to the one before it. If all
+// rules of a cycle match a destination, ActiveMQ's own choice depends on hash codes.
+func appendOverlap(sorted, rules []rule, part destination.Destination, path []int) []rule {
+	r := rules[path[len(path)-1]]
+	part, ok := intersect(part, r.match)
+	if !ok || findCovering(sorted, part) >= 0 || len(sorted) > len(rules)+overlapsMax {
+		return sorted
+	}
+	for j := range rules {
+		if precedes(rules[j], r) && !slices.Contains(path, j) {
+			sorted = appendOverlap(sorted, rules, part, append(path, j))
+		}
+	}
+	if r.match = part; findCovering(sorted, part) < 0 {
+		sorted = append(sorted, r)
 	}
 	return sorted
 }

@@ -119,3 +119,20 @@ func TestRulesSelectActiveMQsEntries(t *testing.T) {
 	}
 	require.Greater(t, checked, 150*len(names))
 }
+
+// ActiveMQ prefers a.*.b to *.*.b, *.*.b to *.a.*, and *.a.* to a.*.b. No order of the three entries
+// is right for all queues.
+func TestRulesResolvePreferenceCycles(t *testing.T) {
+	entries := []string{"a.*.b", "*.*.b", "*.a.*"}
+	for range entries {
+		entries = append(entries[1:], entries[0])
+		text := ""
+		for i, name := range entries {
+			text += fmt.Sprintf(`<policyEntry queue="%s" queuePrefetch="%d"/>`, name, i+1)
+		}
+		_, cfg := mustImport(t, testOptions("<broker>"+policyEntries(text)+"</broker>"))
+		for queue, want := range map[string]string{"a.c.b": "a.*.b", "c.a.b": "*.*.b", "c.a.c": "*.a.*"} {
+			require.Equal(t, want, entries[cfg.Policies.Lookup(destination.Queue, queue).Prefetch-1], "%s in %q", queue, entries)
+		}
+	}
+}
