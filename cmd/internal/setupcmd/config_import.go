@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/charmbracelet/x/ansi"
@@ -71,7 +72,7 @@ func (p *configImport) run(cmd *cobra.Command) error {
 	if p.out == "" {
 		return cli.UsageError("--out is empty: name the output directory")
 	}
-	p.options.ReadFile, p.options.LookupEnv, p.options.Properties = readImportInput, os.LookupEnv, map[string]string{}
+	p.options.ReadFile, p.options.LookupEnv, p.options.Properties = p.readInput, os.LookupEnv, map[string]string{}
 	for _, definition := range p.definitions {
 		name, value, ok := strings.Cut(definition, "=")
 		if !ok || name == "" {
@@ -99,8 +100,14 @@ func (p *configImport) run(cmd *cobra.Command) error {
 	return err
 }
 
-// readImportInput reads a file of at most [xmlimport.FileSizeMax] bytes.
-func readImportInput(path string) ([]byte, error) {
+// readInput reads a file of at most [xmlimport.FileSizeMax] bytes. Only the command line may name a
+// pipe or a device, because reading one can block forever.
+func (p *configImport) readInput(path string) ([]byte, error) {
+	o := &p.options
+	isArgument := path == o.Path || path == o.LoginConfig || slices.Contains(o.PropertyFiles, path)
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() && !isArgument {
+		return nil, errors.New("not a regular file")
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -151,7 +158,7 @@ func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err e
 func (p *configImport) printSummary(w io.Writer, result *xmlimport.Result, paths []string) error {
 	r := result.Report
 	fmt.Fprintf(w, "Imported %s: %s.\n", p.options.Path, r.Summary())
-	heading := "\nUnsupported, with everything that they contain:\n"
+	heading := "\nUnsupported items, including their content:\n"
 	for _, item := range r.Items {
 		if item.Status == xmlimport.Unsupported && !item.Derived {
 			fmt.Fprintf(w, "%s  %s: %s\n%s\n", heading, p.position(item.File, item.Line), item.Label(), indentParagraph(item.Explanation))

@@ -71,6 +71,9 @@ func (n *node) walk(yield func(*node) bool) bool {
 func (n *node) child(kind Kind, name string) *node {
 	if n != nil {
 		for _, child := range n.children {
+			if kind == Attribute && child.kind != Attribute {
+				break // attributes come first
+			}
 			if child.kind == kind && child.name == name && (kind != Attribute || child.prefix == "") {
 				return child
 			}

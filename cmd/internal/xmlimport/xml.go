@@ -17,8 +17,9 @@ import (
 
 // Limits on the input.
 const (
-	FileSizeMax = 4 << 20 // maximum size of an input file in bytes
-	depthMax    = 100     // maximum nesting of elements
+	FileSizeMax   = 4 << 20 // maximum size of an input file in bytes
+	depthMax      = 100     // maximum nesting of elements
+	attributesMax = 1000    // maximum number of attributes of an element
 )
 
 var (
@@ -55,6 +56,13 @@ type xmlParser struct {
 	document *node
 	current  *node // innermost open element, or the document
 	depth    int
+	texts    map[*node]*pendingText // by element
+}
+
+// pendingText collects the character data of an element, which comments and children may interrupt.
+type pendingText struct {
+	node  *node
+	value strings.Builder
 }
 
 // parseXML returns the document node of a file. Errors start with the file name and line number.
@@ -67,7 +75,7 @@ func parseXML(file string, data []byte) (*node, error) {
 	if err != nil {
 		return nil, document.errorf("%v", err)
 	}
-	p := xmlParser{decoder: xml.NewDecoder(strings.NewReader(text)), text: text, document: document, current: document}
+	p := xmlParser{decoder: xml.NewDecoder(strings.NewReader(text)), text: text, document: document, current: document, texts: map[*node]*pendingText{}}
 	p.decoder.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // already decoded
 	for err == nil {
 		err = p.readToken()
@@ -131,6 +139,9 @@ func (p *xmlParser) openElement(t xml.StartElement, source string, line int) err
 	if p.depth++; p.depth > depthMax {
 		return fmt.Errorf("elements are nested more than %d levels deep", depthMax)
 	}
+	if len(t.Attr) > attributesMax {
+		return fmt.Errorf("<%s> has more than %d attributes", t.Name.Local, attributesMax)
+	}
 	nameEnd := strings.IndexAny(source, " \t\n/>")
 	p.current = p.current.add(newNamedNode(Element, t.Name, source[1:nameEnd], line))
 	source = source[nameEnd:]
@@ -142,6 +153,9 @@ func (p *xmlParser) openElement(t xml.StartElement, source string, line int) err
 	for i, a := range t.Attr {
 		from, to := positions[i][2], positions[i][3]
 		line, offset = line+strings.Count(source[offset:from], "\n"), from
+		if !strings.ContainsAny(source[max(from-1, 0):from], " \t\n") {
+			return fmt.Errorf("<%s> needs a space before the attribute %s", p.current.qualifiedName(), source[from:to])
+		}
 		if seen[source[from:to]] {
 			return fmt.Errorf("<%s> has the attribute %s twice", p.current.qualifiedName(), source[from:to])
 		}
@@ -165,11 +179,13 @@ func (p *xmlParser) addText(text string, line int) error {
 	if p.depth == 0 {
 		return errors.New("there is text outside the root element")
 	}
-	n := p.current.child(Text, "")
-	if n == nil {
-		n = p.current.add(&node{kind: Text, line: line})
+	t := p.texts[p.current]
+	if t == nil {
+		t = &pendingText{node: p.current.add(&node{kind: Text, line: line})}
+		p.texts[p.current] = t
 	}
-	n.value += text
+	t.value.WriteString(text)
+	t.node.value = t.value.String()
 	return nil
 }
 

@@ -51,10 +51,12 @@ func nestedEntities() string {
 
 func TestMalformedInput(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                            "activemq.xml:1: malformed XML: the file has no root element",
-		"<beans>\n<broker>\n</beans>":                 "activemq.xml:3: malformed XML: element <broker> closed by </beans> (inside <broker> from line 2)",
-		"<broker>\n":                                  "activemq.xml:2: malformed XML: unexpected EOF",
-		"<broker/>\n<broker/>":                        "activemq.xml:2: malformed XML: the file has a second root element",
+		"":                            "activemq.xml:1: malformed XML: the file has no root element",
+		"<beans>\n<broker>\n</beans>": "activemq.xml:3: malformed XML: element <broker> closed by </beans> (inside <broker> from line 2)",
+		"<broker>\n":                  "activemq.xml:2: malformed XML: unexpected EOF",
+		"<broker/>\n<broker/>":        "activemq.xml:2: malformed XML: the file has a second root element",
+		"<broker a='1'b='2'/>":        "needs a space before the attribute b",
+		"<broker" + strings.Repeat(" a=''", 1001) + "/>": "more than 1000 attributes",
 		"<broker/>x":                                  "text outside the root element",
 		"<broker a='1' a='2'/>":                       "the attribute a twice",
 		"<broker\npassword='a&secret'/>":              "activemq.xml:2: malformed XML: invalid character entity: write & as &amp;",
