@@ -101,6 +101,8 @@ func (n *node) applyCatalog() (derived bool) {
 		n.unsupported("Baton cannot run Java classes. If clients depend on this bean, move its function into an application.")
 	case e == nil:
 		n.unsupported("The importer does not know this %s. Check its spelling, and whether clients depend on it.", n.kind)
+	case e.Status == Converted && n.parent.isBeanList() && (n.beanType() == "queue" || n.beanType() == "topic"):
+		n.notNeeded("Names a destination for other beans. The broker does not declare it.")
 	case e.Status == Converted:
 		n.unsupported("This %s has no effect in this position, or a later one replaces it. Move or remove it.", n.kind)
 	case e.Status == "":

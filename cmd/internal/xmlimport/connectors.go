@@ -143,6 +143,10 @@ func (c *converter) convertConnectors() {
 		c.output.config.set("plain", plain)
 	}
 	list = slices.DeleteFunc(list, func(t connector) bool { return t.bean.status == Unsupported })
+	if len(list) == 0 {
+		c.warn(c.broker, "The file has no connector that Baton supports. Baton uses its default ports with TLS: %d for OpenWire and %d for STOMP. To change them, set listen-openwire and listen-stomp in %s.",
+			defaultPorts[portOpenwire], defaultPorts[portStomp], ConfigName)
+	}
 	if i := slices.IndexFunc(list, connector.isWebSocket); i >= 0 {
 		c.output.config.set("websocket", true)
 		c.output.config.set("websocket-origins", "*")

@@ -62,6 +62,9 @@ var conversions = []conversion{
 
 	{name: "default sync stays durable", content: replicatedStore(`zkAddress="a, b:2182/root" zkPath="/" replicas="5" zkSessionTimeout="2000" weight="2"`),
 		config: "zk: a:2181,b:2182/root, zk-path: /baton, zk-session-timeout: 2s, replicas: 5, weight: 2", mentions: "keeps its own default, quorum_disk"},
+	{name: "replication address", content: replicatedStore(`bind="tcp://0.0.0.0:62222" hostname="mq1"`), mentions: ":1: bind and hostname were not copied"},
+	{name: "no connector", mentions: ":1: The file has no connector that Baton supports"},
+	{name: "send timeout of a queue", content: policyEntries(`<policyEntry queue="a" sendFailIfNoSpace="true"/>`), mentions: ":1: Baton applies this timeout only to topics"},
 	{name: "weak sync", content: replicatedStore(`sync="local_mem, remote_mem"`), config: "sync: local_mem,remote_mem", mentions: "any failover can lose confirmed messages"},
 	{name: "invalid store", content: replicatedStore(`zkAddress="a:b:c" replicas="0" sync="fast" zkPassword="ENC(secret)"`),
 		unsupported: "<replicatedLevelDB> zkAddress, <replicatedLevelDB> replicas, <replicatedLevelDB> sync, <replicatedLevelDB> zkPassword", mentions: "Jasypt"},
@@ -100,8 +103,8 @@ var conversions = []conversion{
 		config: "destinations: [{match: /queue/a, dead-letter: {discard: true}}, {match: /queue/b, dead-letter: {discard: true}}, {match: /queue/c, dead-letter: {queue: dead, expired: false}}]"},
 	{name: "entries do not inherit", content: policyEntries(`<policyEntry queue="a.>" prioritizedMessages="true"/><policyEntry queue="a.b" memoryLimit="1mb"/><policyEntry queue="c" memoryLimit="1mb"/>`),
 		config: "destinations: [{match: /queue/a.b}, {match: /queue/a.>, ignore-priority: false}]"},
-	{name: "duplicate entry", content: policyEntries(`<policyEntry queue="a" queuePrefetch="0"/><policyEntry queue="a" queuePrefetch="2"/>`),
-		config: "destinations: [{match: /queue/a, prefetch: 1}]", mentions: "not needed   <policyEntry> queuePrefetch"},
+	{name: "duplicate entry", content: policyEntries(`<policyEntry queue="a" queuePrefetch="1"/><policyEntry queue="a" queuePrefetch="2"/>`),
+		config: "destinations: [{match: /queue/a, prefetch: 1, jms-prefetch: 1}]", mentions: "not needed   <policyEntry> queuePrefetch"},
 	{name: "removal needs a period", content: policyEntries(`<policyEntry queue=">" gcInactiveDestinations="true"/>`), mentions: "does not set schedulePeriodForDestinationPurge"},
 	{name: "removal", attributes: `schedulePeriodForDestinationPurge="500"`,
 		content: policyEntries(`<policyEntry queue="a" gcInactiveDestinations="true"/><policyEntry queue="b" gcInactiveDestinations="true" inactiveTimeoutBeforeGC="1500"/><policyEntry topic=">" gcInactiveDestinations="true"/>`),
@@ -110,15 +113,16 @@ var conversions = []conversion{
 		unsupported: "<policyEntry> gcInactiveDestinations, <policyEntry> inactiveTimeoutBeforeGC"},
 	{name: "pending limits", content: policyEntries(pendingLimitEntry(`topic="a" topicPrefetch="10"`, `<prefetchRatePendingMessageLimitStrategy multiplier="2.5"/>`) +
 		pendingLimitEntry(`topic="b"`, `<constantPendingMessageLimitStrategy limit="-1"/>`) + pendingLimitEntry(`queue="c"`, `<constantPendingMessageLimitStrategy limit="5"/>`)),
-		config: "destinations: [{match: /topic/a, prefetch: 10, slow-subscriber: {action: drop-oldest, messages: 25}}]"},
+		config: "destinations: [{match: /topic/a, prefetch: 10, jms-prefetch: 10, slow-subscriber: {action: drop-oldest, messages: 25}}]"},
+	{name: "zero prefetch", content: policyEntries(`<policyEntry queue="a" queuePrefetch="0"/>`), unsupported: "<policyEntry> queuePrefetch"},
 	{name: "temporary destinations", content: policyEntries(`<policyEntry tempQueue="true" memoryLimit="1mb"/><policyEntry tempTopic="true" prioritizedMessages="true"/>`), unsupported: "<policyEntry>"},
 
 	{name: "redelivery is combined with policies", content: policyEntries(`<policyEntry queue="a.*" prioritizedMessages="true"/>`) +
 		redeliveryPlugin("", `<redeliveryPolicy queue="*.b" maximumRedeliveries="2" useExponentialBackOff="true" maximumRedeliveryDelay="60000"/>`),
-		config: "destinations: [{match: /queue/a.b, ignore-priority: false, redelivery: {nack: redeliver, max: 2, delay: 1s, multiplier: 5, max-delay: 1m}}, " +
-			"{match: /queue/a.*, ignore-priority: false}, {match: /queue/*.b, redelivery: {nack: redeliver, max: 2, delay: 1s, multiplier: 5, max-delay: 1m}}]"},
+		config: "destinations: [{match: /queue/a.b, ignore-priority: false, redelivery: {nack: redeliver, poison-ack: redeliver, max: 2, delay: 1s, multiplier: 5, max-delay: 1m}}, " +
+			"{match: /queue/a.*, ignore-priority: false}, {match: /queue/*.b, redelivery: {nack: redeliver, poison-ack: redeliver, max: 2, delay: 1s, multiplier: 5, max-delay: 1m}}]"},
 	{name: "two redelivery delays", content: redeliveryPlugin(`sendToDlqIfMaxRetriesExceeded="false"`, `<redeliveryPolicy queue="a" initialRedeliveryDelay="2000" redeliveryDelay="5000"/>`),
-		config:      "destinations: [{match: /queue/a, redelivery: {nack: redeliver, max: 6, delay: 2s, multiplier: 3, max-delay: 5s}}]",
+		config:      "destinations: [{match: /queue/a, redelivery: {nack: redeliver, poison-ack: redeliver, max: 6, delay: 2s, multiplier: 3, max-delay: 5s}}]",
 		unsupported: "<redeliveryPlugin> sendToDlqIfMaxRetriesExceeded"},
 	{name: "dead letters get no default expiry", content: policyEntries(deadLetterEntry(`queue="a"`, `<individualDeadLetterStrategy queuePrefix="D."/>`)) + `<plugins><timeStampingBrokerPlugin zeroExpirationOverride="1000"/></plugins>`,
 		config: "destinations: [{match: /queue/a, dead-letter: {queue: D.{name}}, expiry: {default: 1s}}, {match: /queue/ActiveMQ.DLQ}, {match: /queue/D.*.>}, {match: /queue/>, expiry: {default: 1s}}, {match: /topic/>, expiry: {default: 1s}}]"},

@@ -154,3 +154,19 @@ func TestSpringSyntax(t *testing.T) {
 	require.Equal(t, "listen-stomp: 0.0.0.0:7000, plain: [stomp], destinations: [{match: /queue/a, dead-letter: {queue: dead}, ignore-priority: false}]", flowConfig(t, result))
 	require.Equal(t, "<property unknown>", listUnsupported(result.Report))
 }
+
+func TestBlueprintDefaults(t *testing.T) {
+	result, _ := mustImport(t, testOptions(`<blueprint xmlns:cm="urn:cm">
+		<cm:property-placeholder persistent-id="broker" update-strategy="reload">
+		  <cm:default-properties><cm:property name="name" value="a"/></cm:default-properties>
+		</cm:property-placeholder>
+		<broker brokerName="${name}"/></blueprint>`))
+	require.Equal(t, "broker-name: a", flowConfig(t, result))
+	require.Empty(t, listUnsupported(result.Report))
+	require.Contains(t, result.Report.String(), "--properties")
+}
+
+func TestBeansWithoutEffectAreNotNeeded(t *testing.T) {
+	result, _ := mustImport(t, testOptions(`<beans><description>Set ${name}.</description><queue id="q" physicalName="a"/><broker/></beans>`))
+	require.Empty(t, listUnsupported(result.Report))
+}

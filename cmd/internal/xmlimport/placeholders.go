@@ -122,8 +122,12 @@ func (c *converter) loadConfigurer(b *node) error {
 			return err
 		}
 	}
-	if p := b.property("properties"); p != nil {
+	if p := b.property("properties", "default-properties"); p != nil {
 		loadInlineProperties(p, inline)
+	}
+	if p := b.property("persistent-id"); p != nil {
+		p.notNeeded("Names a configuration in an OSGi container.")
+		c.warn(p, "The container's configuration can override these placeholders, and was not read. If it exists, pass its .cfg file with --properties.")
 	}
 	sources := []propertySource{mapSource(files), mapSource(inline)}
 	override := b.property("localOverride", "local-override")
@@ -146,7 +150,7 @@ func (c *converter) loadConfigurer(b *node) error {
 	return nil
 }
 
-var configurerOptions = regexp.MustCompile(`^(ignore.*|order|searchSystemEnvironment|constructor-arg)$`)
+var configurerOptions = regexp.MustCompile(`^(ignore.*|order|searchSystemEnvironment|constructor-arg|update-strategy)$`)
 
 // loadLocations adds the content of the files that a property names to values. A missing file is
 // only an error if a placeholder remains unresolved.
@@ -178,7 +182,7 @@ func (c *converter) loadLocations(p *node, encoding properties.Encoding, values 
 	return nil
 }
 
-// loadInlineProperties adds the <prop> elements or the text of a property to values.
+// loadInlineProperties adds the entries or the text of a property to values.
 func loadInlineProperties(p *node, values map[string]string) {
 	if text := p.valueNode(); text != nil {
 		inline, err := parseProperties("The text", []byte(text.value), properties.UTF8)
@@ -189,6 +193,9 @@ func loadInlineProperties(p *node, values map[string]string) {
 	for n := range p.all() {
 		if n.kind == Element && n.name == "prop" {
 			values[n.attribute("key").rawText()] = strings.TrimSpace(n.child(Text, "").rawText())
+		} else if n.kind == Element && n.name == "property" && n.parent.name == "default-properties" { // OSGi Blueprint
+			values[n.attribute("name").rawText()] = n.attribute("value").rawText()
+			n.convert("Defines a placeholder.")
 		}
 	}
 	p.convert("Defines placeholders.")
@@ -200,7 +207,7 @@ func (c *converter) resolvePlaceholders() error {
 	p := &c.placeholders
 	for _, document := range c.documents {
 		for n := range document.all() {
-			if n.role == roleNamespace || n.isInCamelContext() {
+			if n.role == roleNamespace || n.kind == Text && n.parent.name == "description" || n.isInCamelContext() {
 				continue
 			}
 			p.fromEnvironment = nil

@@ -11,7 +11,7 @@ import (
 )
 
 var pluginBeans = []Entry{
-	converted("redeliveryPlugin", "redelivery, with nack: redeliver. It applies to STOMP clients; JMS clients use their own RedeliveryPolicy.").with(
+	converted("redeliveryPlugin", "redelivery, with nack: redeliver and poison-ack: redeliver.").with(
 		containers("redeliveryPolicyMap"),
 		unsupported("sendToDlqIfMaxRetriesExceeded fallbackToDeadLetter", "Baton keeps these messages in the dead-letter queue. To drop all dead letters of a destination, set dead-letter.discard.").unless("true"),
 	),
@@ -65,9 +65,8 @@ func (c *converter) parseRedeliveryPlugin() []rule {
 	if b == nil {
 		return nil
 	}
-	b.convert("redelivery, with nack: redeliver")
-	c.warn(b, "Baton applies these redelivery settings after a STOMP NACK, and counts a consumer's disconnection as a redelivery. "+
-		"A message that a JMS client rejects is dead-lettered at once, so set jms.redeliveryPolicy.* in the URI of JMS clients.")
+	b.convert("redelivery, with nack: redeliver and poison-ack: redeliver")
+	c.warn(b, "Baton also applies maximumRedeliveries if a consumer disconnects without acknowledging a message. ActiveMQ redelivers such a message without limit.")
 	policies := b.property("redeliveryPolicyMap").bean("redeliveryPolicyMap")
 	if policies.property("defaultEntry") != nil {
 		b.property("fallbackToDeadLetter").notNeeded("Has no effect, because the default entry matches every destination.")
@@ -108,7 +107,8 @@ func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
 		}
 	}
 	return mapping{{"redelivery", mapping{
-		{"nack", "redeliver"}, {"max", limit}, {"delay", formatDuration(delay)}, {"multiplier", multiplier}, {"max-delay", formatDuration(longest)},
+		{"nack", "redeliver"}, {"poison-ack", "redeliver"},
+		{"max", limit}, {"delay", formatDuration(delay)}, {"multiplier", multiplier}, {"max-delay", formatDuration(longest)},
 	}}}
 }
 

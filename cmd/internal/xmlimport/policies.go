@@ -9,10 +9,11 @@ import (
 )
 
 const (
-	queuesOnDisk  = "Baton keeps queues on disk, and limits the memory of all topics with topic-memory."
-	someAdvisory  = "Baton does not send this advisory. Use an alarm in the destination's rule, or the metrics."
-	fairDispatch  = "Baton delivers a queue's messages in turn to the consumers that have space, and a topic's messages in one order."
-	auditingLimit = "Baton deduplicates messages for all destinations; see dedup-window."
+	queuesOnDisk   = "Baton keeps queues on disk, and limits the memory of all topics with topic-memory."
+	someAdvisory   = "Baton does not send this advisory. Use an alarm in the destination's rule, or the metrics."
+	fairDispatch   = "Baton delivers a queue's messages in turn to the consumers that have space, and a topic's messages in one order."
+	storeLimitWait = "At store-limit, a persistent send waits for 30 seconds and then fails."
+	auditingLimit  = "Baton deduplicates messages for all destinations; see dedup-window."
 )
 
 var deadLetterProperties = []Entry{
@@ -29,7 +30,7 @@ var policyBeans = []Entry{
 		containers("deadLetterStrategy pendingMessageLimitStrategy slowConsumerStrategy dispatchPolicy subscriptionRecoveryPolicy messageEvictionStrategy "+
 			"pendingQueuePolicy pendingSubscriberPolicy pendingDurableSubscriberPolicy messageGroupMapFactory"),
 		converted("prioritizedMessages", "ignore-priority"),
-		converted("queuePrefetch topicPrefetch", "prefetch, which applies to STOMP consumers. JMS clients set their own prefetch."),
+		converted("queuePrefetch topicPrefetch", "prefetch and jms-prefetch. 0 is unsupported."),
 		converted("gcInactiveDestinations inactiveTimeoutBeforeGC inactiveTimoutBeforeGC", "inactive-timeout, if the broker sets schedulePeriodForDestinationPurge."),
 		converted("producerFlowControl", "A slow topic subscriber blocks producers, unless the entry has a pending message limit. Queues need no flow control."),
 		converted("sendFailIfNoSpace sendFailIfNoSpaceAfterTimeout", "slow-subscriber.timeout of a topic."),
@@ -79,7 +80,7 @@ var policyBeans = []Entry{
 // returns the merged rules.
 func (c *converter) convertPolicies() []rule {
 	topics := rule{match: matchAll(destination.Topic)}
-	convertSendTimeout(c.systemUsage(), &topics.settings)
+	c.convertSendTimeout(c.systemUsage(), &topics.settings)
 	if p := c.broker.property("offlineDurableSubscriberTimeout"); p.millisOr(0) > 0 {
 		setRuleKey(p, &topics.settings, "", "offline-timeout", formatDuration(p.millisOr(0)))
 	} else {
@@ -125,31 +126,32 @@ func (c *converter) parsePolicyEntry(b *node, kind destination.Kind) (settings m
 	} else {
 		ignore("With like: activemq, Baton ignores priorities by default.", p)
 	}
-	c.convertPrefetch(b, kind, &settings)
+	convertPrefetch(b, kind, &settings)
 	c.convertInactivity(b, kind, &settings)
 	if kind == destination.Topic {
 		c.convertSlowSubscriber(b, &settings)
 		return settings
 	}
-	ignore("Baton keeps queues on disk. At store-limit, a send waits for 30 seconds and then fails.",
-		b.property("producerFlowControl"), b.property("sendFailIfNoSpace"), b.property("sendFailIfNoSpaceAfterTimeout"))
+	ignore("Baton keeps queues on disk. "+storeLimitWait, b.property("producerFlowControl"), b.property("sendFailIfNoSpace"), b.property("sendFailIfNoSpaceAfterTimeout"))
+	c.parseSendTimeout(b)
 	ignore("Applies only to topics.", b.property("pendingMessageLimitStrategy").beans()...)
 	return settings
 }
 
-func (c *converter) convertPrefetch(b *node, kind destination.Kind, settings *mapping) {
+func convertPrefetch(b *node, kind destination.Kind, settings *mapping) {
 	name, other := "queuePrefetch", "topicPrefetch"
 	if kind == destination.Topic {
 		name, other = other, name
 	}
 	ignore("Applies to the other kind of destination.", b.property(other))
-	if p := b.property(name); p != nil {
-		n := p.intOr(0)
-		setRuleKey(p, settings, "", "prefetch", min(max(n, 1), math.MaxInt32))
-		if p.isUsable() {
-			c.warn(p, "Baton applies this prefetch only to STOMP consumers. Add jms.prefetchPolicy.%s=%d to the URI of JMS clients.", name, n)
-		}
+	p := b.property(name)
+	n := min(p.intOr(0), math.MaxInt32)
+	if n < 1 {
+		p.unsupported("Baton needs a prefetch of at least 1. For a prefetch of 0, add jms.prefetchPolicy.%s=0 to the URI of JMS clients.", name)
 	}
+	setRuleKey(p, settings, "", "prefetch", n)
+	setRuleKey(p, settings, "", "jms-prefetch", n)
+	p.convert("prefetch: %d, jms-prefetch: %[1]d", n)
 }
 
 func (c *converter) convertInactivity(b *node, kind destination.Kind, settings *mapping) {
@@ -182,7 +184,7 @@ func (c *converter) convertSlowSubscriber(b *node, settings *mapping) {
 		ignore("The pending message limit drops messages instead of blocking producers.", flowControl, b.property("sendFailIfNoSpace"), b.property("sendFailIfNoSpaceAfterTimeout"))
 		return
 	}
-	convertSendTimeout(b, settings)
+	c.convertSendTimeout(b, settings)
 	if flowControl.boolOr(true) {
 		flowControl.convert("With like: activemq, a slow subscriber blocks producers.")
 	} else {
@@ -221,15 +223,24 @@ func parsePendingLimit(entry *node) int64 {
 }
 
 // convertSendTimeout converts sendFailIfNoSpace and sendFailIfNoSpaceAfterTimeout for topics.
-func convertSendTimeout(b *node, settings *mapping) {
+func (c *converter) convertSendTimeout(b *node, settings *mapping) {
+	if p, timeout := c.parseSendTimeout(b); timeout > 0 {
+		settings.set("slow-subscriber", mapping{{"action", "block"}, {"timeout", formatDuration(timeout)}})
+		p.convert("slow-subscriber.timeout: %s for topics. %s", formatDuration(timeout), storeLimitWait)
+	}
+}
+
+// parseSendTimeout returns the time after which a blocked send fails, or 0, and the property that
+// sets it. It warns that Baton does not apply this time to queues.
+func (c *converter) parseSendTimeout(b *node) (p *node, timeout time.Duration) {
 	immediate, delayed := b.property("sendFailIfNoSpace"), b.property("sendFailIfNoSpaceAfterTimeout")
-	p, timeout := delayed, delayed.millisOr(0)
+	p, timeout = delayed, delayed.millisOr(0)
 	if immediate.boolOr(false) {
 		p, timeout = immediate, time.Millisecond // Baton's 0 means no limit
 	}
 	if timeout > 0 {
-		settings.set("slow-subscriber", mapping{{"action", "block"}, {"timeout", formatDuration(timeout)}})
-		p.convert("slow-subscriber.timeout: %s for topics. At store-limit, a send to a queue always fails after 30 seconds.", formatDuration(timeout))
+		c.warn(p, "Baton applies this timeout only to topics with a slow subscriber. %s", storeLimitWait)
 	}
 	ignore("This value has no effect.", immediate, delayed)
+	return p, timeout
 }

@@ -32,6 +32,9 @@ var testPasswords = []string{"pw-1", "pw-2", " pw-3 ", "pw-long-enough", "pw-é:
 // importSecurity imports a broker with the given content. beans are further top-level beans.
 func importSecurity(t *testing.T, content, beans string, files map[string]string) (users []string, report string) {
 	t.Helper()
+	if !strings.Contains(content, "<transportConnector") { // avoid the warning about missing connectors
+		content += transportConnectors("tcp://0.0.0.0:61616")
+	}
 	all := map[string]string{"conf/activemq.xml": "<beans><broker>\n" + content + "</broker>" + beans + "</beans>"}
 	maps.Copy(all, files)
 	result, err := Import(Options{Path: "conf/activemq.xml", ReadFile: func(path string) ([]byte, error) {

@@ -1,6 +1,7 @@
 package xmlimport
 
 import (
+	"cmp"
 	"math"
 	"path"
 	"regexp"
@@ -76,6 +77,10 @@ func (c *converter) convertStore() {
 	c.convertZooKeeper(b)
 	c.convertCount(b.property("replicas"), "replicas", election.MaxReplicas)
 	c.convertSync(b)
+	if p := cmp.Or(b.property("bind"), b.property("hostname")); p != nil {
+		c.warn(p, "bind and hostname were not copied, because they describe one node. Baton replicates on port %d of the hosts that you pass to baton cluster init with --nodes. "+
+			"Open that port between the nodes.", defaultPorts["replication"])
+	}
 	if p := b.property("weight"); c.convertCount(p, "weight", math.MaxInt32) {
 		c.warn(p, "Every node gets the same weight. To prefer one node as the leader, raise weight in its baton.yaml.")
 	}
@@ -121,9 +126,10 @@ func (c *converter) convertZooKeeper(b *node) {
 		c.setKey(address, "zk", strings.Join(servers, ",")+root)
 	}
 	if p := b.property("zkPath"); p.textOr("") != "" {
-		own := path.Clean("/"+p.textOr("")) + "-baton"
-		c.setKey(p, "zk-path", strings.Replace(own, "/-baton", "/baton", 1))
-		c.warn(p, "Baton gets its own ZooKeeper path, with the suffix -baton. ActiveMQ keeps running during the migration, and the two brokers must not share an election.")
+		original := path.Clean("/" + p.textOr(""))
+		own := strings.Replace(original+"-baton", "/-baton", "/baton", 1)
+		c.setKey(p, "zk-path", own)
+		c.warn(p, "Baton uses the ZooKeeper path %s instead of %s. ActiveMQ keeps running during the migration, and the two brokers must not share an election.", own, original)
 	} else {
 		p.notNeeded("The value is empty.")
 	}
@@ -178,7 +184,7 @@ func (c *converter) convertUsage() {
 		limit.notNeeded("0 means no limit, which is Baton's default.")
 	default:
 		c.output.config.set("store-limit", bytesize.Format(size))
-		limit.convert("store-limit: %s. At the limit, a send waits for 30 seconds and then fails.", bytesize.Format(size))
+		limit.convert("store-limit: %s. %s", bytesize.Format(size), storeLimitWait)
 	}
 }
 
