@@ -4,10 +4,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/store"
 	"baton/store/index"
 	"baton/store/record"
@@ -220,6 +222,34 @@ func TestOpenOnAFullDisk(t *testing.T) {
 	require.NoError(t, s.Apply(end, nil))
 	q, _ := s.Index().Queue("q1")
 	require.EqualValues(t, 1, q.Depth)
+}
+
+// TestOpenLeavesReleasedReserveToIndex restarts a store that has released its index reserve. The log
+// must not allocate the remaining space, however long the rest of Open takes.
+func TestOpenLeavesReleasedReserveToIndex(t *testing.T) {
+	disk := vfstest.NewDisk(vfstest.NewMem(), 1<<30)
+	faults := vfstest.NewFaults(disk)
+	synctest.Test(t, func(t *testing.T) {
+		cfg := store.Config{Dir: "/data", FS: faults}
+		s := openStore(t, cfg)
+		synctest.Wait()
+		disk.SetFree(0)
+		b := record.NewBatch(1 << 20)
+		enqueue(b, "q1", "m", make([]byte, 900<<10)) // uses most of the preallocated space
+		end, err := s.Log().Append(1, 0, b)
+		require.NoError(t, err)
+		require.NoError(t, s.Log().WaitFlushed(t.Context(), end))
+		require.NoError(t, s.Close())
+
+		require.NoError(t, disk.Remove("/data/reserve-index"))
+		disk.SetFree(512 << 10)
+		listsLog := func(op vfs.Op) bool { return op.Kind == vfs.OpList && op.Name == "/data/log" }
+		faults.Set(vfstest.Rule{Match: listsLog, Times: -1, Before: func(vfs.Op) { synctest.Wait() }})
+		s = openStore(t, cfg)
+		require.True(t, s.Log().Full())
+		require.NoError(t, s.Close())
+		clocktest.Advance(time.Minute) // a goroutine of goleveldb outlives Close
+	})
 }
 
 // TestBaseFileLeavesSpaceToSealEpoch checks that base files use only part of the META reserve, so that

@@ -131,13 +131,12 @@ func (s *Store) openReserves() error {
 	return err
 }
 
-// suspendLogAllocation stops a newly opened log from allocating space until the reserve files are refilled.
-func (s *Store) suspendLogAllocation() {
+// startLogAllocation lets a newly opened log allocate space, unless the reserve files must be refilled
+// first. Store.Log must already return that log, so that a later refill reaches it.
+func (s *Store) startLogAllocation() {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
-	if s.reserves.held {
-		s.log.HoldSpace(true)
-	}
+	s.log.HoldSpace(s.reserves.held)
 }
 
 func (s *Store) fillReserves() error {

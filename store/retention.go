@@ -42,6 +42,7 @@ func (s *Store) openLog() (rec wal.Recovery, err error) {
 func (s *Store) mainLogConfig() wal.Config {
 	cfg := s.cfg.walConfig()
 	cfg.Start, cfg.Flushed = s.start.Base, s.start.Applied
+	cfg.StartHeld = true // until startLogAllocation
 	cfg.MarkFile, cfg.BeforeSuspectCut = filepath.Join(s.cfg.Dir, MarkFile), s.recordSuspectTail
 	return cfg
 }

@@ -132,9 +132,10 @@ func (s *Store) replaceLog(ix *index.Index, replace func() error) error {
 		return fmt.Errorf("open new index: %w", err)
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.mu.log, s.mu.index = log, ix
 	s.bodies.Store(&bodyCache{log: log})
+	s.mu.Unlock()
+	s.startLogAllocation()
 	return nil
 }
 

@@ -222,9 +222,11 @@ func (s *Store) openFiles() error {
 	if s.recovered.Log, err = s.openLog(); err != nil {
 		return err
 	}
+	s.mu.Lock() // the refill goroutine may be running
 	s.mu.log = s.log
+	s.mu.Unlock()
 	s.bodies.Store(&bodyCache{log: s.log})
-	s.suspendLogAllocation()
+	s.startLogAllocation()
 	if !s.meta.HasLog {
 		if err := s.updateMeta(func(m *Meta) { m.HasLog = true }); err != nil {
 			return err

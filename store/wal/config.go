@@ -104,6 +104,8 @@ type Config struct {
 	// ReserveBytes is the preallocated space that is kept for urgent batches on a full disk; see
 	// [Log.Append]. The default is 4 MiB. It is capped at a quarter of SegmentSize.
 	ReserveBytes int64
+	// StartHeld makes the log allocate no space until the caller calls [Log.HoldSpace] with false.
+	StartHeld bool
 	// Start is the expected start position of the log. If the oldest segment starts above it,
 	// segments have been lost.
 	Start record.Position

@@ -102,6 +102,7 @@ func Open(cfg Config) (*Log, Recovery, error) {
 		cfg.Logger.Warn("incomplete write removed from the end of the log", "file", r.TornFile, "position", r.Append, "bytes", r.TornBytes, "copy", r.TornCopy)
 	}
 	l.mu.space.tail = fileOffset{0, l.mu.segments[len(l.mu.segments)-1].offset(end)}
+	l.mu.space.held = cfg.StartHeld
 	l.wg.Go(l.runWriter)
 	l.wg.Go(l.runFlusher)
 	l.wg.Go(l.runPreallocator)
