@@ -39,7 +39,11 @@ func runInMountNamespace(t *testing.T) bool {
 	return false
 }
 
-// fillUp uses all free space of a file system, and returns a function that frees it.
+// fullDiskSegmentSize is twice the size of the index reserve.
+const fullDiskSegmentSize = 4 << 20
+
+// fillUp uses the free space of a node's file system, and returns a function that frees it. If the
+// node has already released its index reserve, fillUp leaves that space. No node can start without it.
 func fillUp(t *testing.T, dir string) (free func()) {
 	t.Helper()
 	path := filepath.Join(dir, "somebody-else's")
@@ -47,10 +51,14 @@ func fillUp(t *testing.T, dir string) (free func()) {
 	require.NoError(t, err)
 	defer f.Close()
 	block := make([]byte, 4096)
-	for err == nil {
+	size := 0
+	for ; err == nil; size += len(block) {
 		_, err = f.Write(block)
 	}
 	require.True(t, vfs.IsFull(err), "%v", err)
+	if _, err := os.Stat(filepath.Join(dir, "reserve-index")); err != nil {
+		require.NoError(t, f.Truncate(int64(max(size-len(block)-fullDiskSegmentSize/2, 0))))
+	}
 	return func() { require.NoError(t, os.Remove(path)) }
 }
 
@@ -60,7 +68,7 @@ func TestFullDisk(t *testing.T) {
 	if !runInMountNamespace(t) {
 		return
 	}
-	c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.SegmentSize = 4 << 20 }})
+	c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.SegmentSize = fullDiskSegmentSize }})
 	for _, id := range c.IDs() {
 		dir := c.NodeConfig(id).DataDir
 		require.NoError(t, os.MkdirAll(dir, 0o750))
