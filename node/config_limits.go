@@ -48,7 +48,7 @@ func (l Limits) Within(memory int64) Limits {
 
 // Like returns l with defaults in place of zero fields. With the compatibility mode "activemq", the
 // defaults accept what ActiveMQ accepts. The default sizes of a message and of a transaction then
-// depend on the memory budgets of l, so that a node with little memory stays protected.
+// depend on the memory budgets of l, so that they cannot exhaust the memory of a small node.
 func (l Limits) Like(mode string) Limits {
 	d := l.withDefaults()
 	if mode != "activemq" {

@@ -37,8 +37,8 @@ func (g *Authenticator) LoginClient(ctx context.Context, c Credentials) (*User, 
 	return u, nil
 }
 
-// verifyOptionalLogin verifies the passcode of a client that is anonymous if the passcode is wrong.
-// u is nil for an unknown user.
+// verifyOptionalLogin verifies the passcode of a client that falls back to the anonymous user if the
+// passcode is wrong. u is nil for an unknown user.
 //
 // The client can observe the result through its permissions, so each new guess at a chosen passcode
 // is throttled. A repeated guess reveals nothing, and generated passcodes cannot be guessed.

@@ -132,8 +132,8 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 }
 
 // Publish sends a message to a queue and returns its ID after the commit. Unlike [Session.Send], it
-// fails immediately if the queue or a target of its routes is full. Errors: ErrDestination, ErrMessageSize, ErrFull,
-// ErrClosed, and errors from the Proposer and ctx.
+// fails immediately if the queue or a target of its routes is full. Errors: ErrDestination,
+// ErrMessageSize, ErrFull, ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (string, error) {
 	if err := checkQueue(queue); err != nil {
 		return "", err
@@ -176,7 +176,8 @@ func (a *Admin) Remove(ctx context.Context, name string, refs []string, progress
 // Move moves messages to a target queue. If the target is "", each dead letter returns to its
 // original queue. If refs is nil, it moves all messages present at the start of the call. Each
 // message moves atomically and ignores the target's limits. It keeps its ID, original destination,
-// failure cause and redelivered flag. It is not routed. Move returns the errors of Remove or ErrDestination.
+// failure cause and redelivered flag. It is not routed. Move returns the errors of Remove or
+// ErrDestination.
 func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
 	if to != "" {
 		if err := checkQueue(to); err != nil {

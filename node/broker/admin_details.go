@@ -32,8 +32,9 @@ func (t *producerTable) adjustCounts(to []destination.Destination, delta int) {
 }
 
 // AddProducer counts a producer for monitoring. As in ActiveMQ, the producer creates its queues and
-// topics, and keeps them in existence. The list is empty for a producer without a fixed destination,
-// and is not retained. The caller must call remove exactly once.
+// topics, and prevents their automatic removal. The list of destinations is empty for a producer
+// without a fixed destination. AddProducer does not retain the list. The caller must call remove
+// exactly once.
 func (b *Broker) AddProducer(to []destination.Destination) (remove func()) {
 	to = slices.Clone(to)
 	var queues []*dispatcher

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// advisoryPage is the number of advisory messages that are prepared beyond the free prefetch.
+	// advisoryPage is the number of messages that a feed queues beyond the consumer's free prefetch.
 	advisoryPage = 64
 	// advisoryLagMax is the number of events, in addition to one per destination, by which a
 	// subscriber may fall behind before it is disconnected.
@@ -20,8 +20,8 @@ const (
 )
 
 // An advisoryFeed supplies the in-memory queue of one subscription to advisory topics. It holds
-// compact events, and converts them to messages only as the queue drains. No advisory is therefore
-// dropped, and the slow-subscriber policy does not apply. The dispatcher's lock guards the feed.
+// compact events, and converts them to messages only as the queue drains. It therefore drops no
+// advisory, and the slow-subscriber policy does not apply. The dispatcher's lock guards the feed.
 type advisoryFeed struct {
 	d       *dispatcher
 	session *Session

@@ -23,8 +23,8 @@ type composite struct {
 	inFlight atomic.Int64 // unacknowledged messages of all parts
 	pulling  atomic.Bool  // a pull request allows one message beyond the prefetch
 
-	// acking serializes ackWritten, so that a call cannot return while an earlier call still settles
-	// its messages. It is acquired before dispatcher.mu.
+	// acking serializes ackWritten, so that a call cannot return while an earlier call is still
+	// settling its messages. It is acquired before dispatcher.mu.
 	acking sync.Mutex
 
 	mu      sync.Mutex

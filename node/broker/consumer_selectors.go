@@ -14,7 +14,7 @@ import (
 	"baton/store/record"
 )
 
-// selectorGrace is how long a new leader honours the selectors of consumers that were connected to
+// selectorGrace is how long a new leader applies the selectors of consumers that were connected to
 // an earlier leader. It is ten times the longest default reconnect delay of ActiveMQ's clients.
 const selectorGrace = 5 * time.Minute
 
@@ -100,7 +100,8 @@ func (t *selectorTable) register(s *Session, o *SubscribeOptions) (list []*consu
 		if list = append(list, x); written == nil {
 			continue
 		}
-		// Only consumers can free a full disk, so they subscribe anyway. The write is retried.
+		// Accept the consumer even if the disk is full, because only consumers can free space.
+		// runWrites retries the write.
 		if err := t.b.awaitOutcome(s.ctx, written).Err(); err != nil && !errors.Is(err, ErrDiskFull) {
 			t.release(list)
 			return nil, err
@@ -150,7 +151,7 @@ func (t *selectorTable) scheduleWrite(x *consumerSelector) <-chan Outcome {
 	return x.written
 }
 
-// runWrites brings the records up to date, one batch at a time. It retries failed writes.
+// runWrites stores and removes selector records, one batch at a time. It retries failed writes.
 func (t *selectorTable) runWrites() {
 	t.writes.runWorker(t.b, selectorBatchMax, func(list []*consumerSelector) bool {
 		p, waiting, removed := t.prepareWrites(list)

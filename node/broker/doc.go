@@ -10,16 +10,16 @@
 //
 // # Components
 //
-//	Session      one client connection (session.go, send.go, transaction.go)
-//	Admin        operator requests (admin*.go)
-//	queueTable   the dispatchers of all persistent queues (queue_table.go)
-//	durables     durable subscriptions and consumer groups (durable.go, routes.go)
+//	Session        one client connection (session.go, send.go, transaction.go)
+//	Admin          operator requests (admin*.go)
+//	queueTable     the dispatchers of all persistent queues (queue_table.go)
+//	durables       durable subscriptions and consumer groups (durable.go, routes.go)
 //	selectorTable  selectors of selector-aware consumer groups (consumer_selectors.go)
-//	directory    the names of all destinations, and their advisories (directory.go)
-//	scheduler    scheduled delivery and expiry (scheduler*.go)
-//	xaTable      XA transactions and their recovery (xa*.go)
-//	idleTimer    removal of inactive queues and offline subscriptions (idle_*.go)
-//	maintenance  automatic acks, redelivery counts and dead letters (maintenance.go)
+//	directory      the names of all destinations, and their advisories (directory.go)
+//	scheduler      scheduled delivery and expiry (scheduler*.go)
+//	xaTable        XA transactions and their recovery (xa*.go)
+//	idleTimer      removal of inactive queues and offline subscriptions (idle_*.go)
+//	maintenance    automatic acks, redelivery counts and dead letters (maintenance.go)
 //
 // # Proposals
 //
@@ -58,9 +58,9 @@
 //	/temp-queue/x  an in-memory queue
 //	/temp-topic/x  the in-memory queue of each subscriber
 //
-// The routes of package route add further destinations before that, or replace the named one. A
-// virtual topic is a route to the queues of consumer groups. Dead letters and messages that an
-// operator moves are not routed.
+// The router first applies the routes of package route, which add destinations or replace the one
+// that the producer named. A virtual topic is a route to the queues of consumer groups. Routes do
+// not apply to dead letters, or to messages that an operator moves.
 //
 // An in-memory queue supports all consumer features, but its acknowledgements are not logged. A
 // full temporary queue rejects new messages.

@@ -186,8 +186,8 @@ func (ds *durables) acquire(s *Session, id durableID) (*durable, error) {
 	}
 }
 
-// tryAcquire is like acquire, but does not wait. During a change, it takes no lock and returns a
-// channel that is closed when the change ends.
+// tryAcquire is like acquire, but does not wait. During a change, it does not acquire the
+// subscription, and returns a channel that is closed when the change ends.
 func (ds *durables) tryAcquire(s *Session, id durableID) (d *durable, changing <-chan struct{}, err error) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()

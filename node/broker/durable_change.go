@@ -16,8 +16,9 @@ const (
 	byTimeout                    // the offline timeout has expired
 )
 
-// beginChange records that p changes a subscription on request. It returns a channel that is closed
-// when the change ends. Clients can join a consumer group concurrently, and then share one change.
+// beginChange records that p is a change that a client or an operator has requested. It returns a
+// channel that is closed when the change ends. Clients that join a consumer group concurrently
+// share one change.
 func (ds *durables) beginChange(p *proposal, id durableID) <-chan struct{} {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()

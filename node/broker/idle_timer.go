@@ -42,7 +42,7 @@ func (b *Broker) newIdleTimer(owner removable, timeout time.Duration) *idleTimer
 	return t
 }
 
-// restart records a use. It leaves the runtime timer alone, so it is cheap enough for every ack.
+// restart records a use. It does not reset the runtime timer, so it is cheap enough for every ack.
 func (t *idleTimer) restart() {
 	if t == nil {
 		return

@@ -12,16 +12,14 @@ import (
 const (
 	// summaryInterval is the minimum time between two log lines about one key, such as a destination.
 	summaryInterval = 10 * time.Second
-	// summaryLinesMax is the maximum number of keys that are logged individually per
-	// interval.
+	// summaryLinesMax is the maximum number of keys that are logged individually per interval.
 	summaryLinesMax = 10
 	// loggedReasonMax limits the bytes of a logged reason, which a client may have supplied.
 	loggedReasonMax = 200
 )
 
-// A logSummary logs a frequent event with a rate limit. It logs the first event
-// immediately. It then logs one line per key and interval, with the number of events and
-// the most recent reason.
+// A logSummary logs a frequent event with a rate limit. It logs the first event immediately. It
+// then logs one line per key and interval, with the number of events and the most recent reason.
 type logSummary struct {
 	field string              // name of the log field that holds the key
 	log   func(fields ...any) // writes one line with a constant message

@@ -52,7 +52,8 @@ type SubscribeOptions struct {
 
 // Subscribe creates a subscription. Call Start to attach it and [Subscription.Resume] to begin
 // delivery. Errors: ErrDestination, ErrFull and errors from [Permissions]. Storing a durable
-// subscription, a consumer group or its selector may also return ErrClosed and errors from the Proposer.
+// subscription, a consumer group or its selector may also return ErrClosed and errors from the
+// Proposer.
 func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	if err := s.mayReceive(o.From); err != nil {
 		return nil, err

@@ -53,7 +53,8 @@ type Delivery struct {
 	Advisory     bool            // the broker created the message; see advisory.EventOf
 	Redeliveries int             // number of failed deliveries
 	Reserved     int             // bytes reserved with Client.Reserve
-	// Redelivery is the read-only redelivery policy of the source. It is nil for browsers and if End is set.
+	// Redelivery is the read-only redelivery policy of the source. It is nil for browsers and if
+	// End is set.
 	Redelivery *policy.Redelivery
 }
 

@@ -27,8 +27,8 @@ func RouteDedupID(stored, source string) string {
 	return ScopeDedupID(id, user+routeSeparator+source)
 }
 
-// SplitDedupID reverses [ScopeDedupID]. For a routed copy, user also includes the source. user is "" for an unscoped ID, which was stored without
-// authentication or by an earlier Baton version.
+// SplitDedupID reverses [ScopeDedupID]. For a routed copy, user also includes the source. user is
+// "" for an unscoped ID, which was stored without authentication or by an earlier Baton version.
 func SplitDedupID(stored string) (id, user string) {
 	if i := strings.LastIndex(stored, dedupSeparator); i >= 0 {
 		return stored[:i], stored[i+1:]

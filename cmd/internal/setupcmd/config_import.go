@@ -121,7 +121,7 @@ func (p *configImport) readInput(path string) ([]byte, error) {
 }
 
 // writeFiles writes the output and returns its paths. A new directory appears atomically. In an
-// existing directory, each file does.
+// existing directory, each file is replaced atomically.
 func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err error) {
 	for _, f := range files {
 		path := filepath.Join(p.out, f.Name)

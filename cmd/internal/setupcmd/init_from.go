@@ -93,8 +93,8 @@ func checkImportDir(dir string) error {
 	return fmt.Errorf("%s is not an imported configuration: run baton config import %s --out imported, read the report, and then pass --from imported", dir, escape.ShellQuote(xml))
 }
 
-// applyBase reads the directory of --from. It takes the values of the flags that are not set from
-// there, and records a note for each setting that the cluster overrides.
+// applyBase reads the directory of --from. Imported settings supply the values of unset flags.
+// It records a note for each imported setting that the cluster overrides.
 func (p *clusterPlan) applyBase(flags *pflag.FlagSet) (err error) {
 	if p.base, err = readBaseConfig(p.from); err != nil {
 		return cli.UsageError("--from: %w", err)

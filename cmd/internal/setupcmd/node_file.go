@@ -68,7 +68,8 @@ func (f *nodeFile) findKey(key string) int {
 	return -1
 }
 
-// set replaces the value of a key. A new key follows the key of the previous call, or begins the file.
+// set replaces the value of a key. It inserts a new key after the key of the previous call, or at
+// the start of the file.
 func (f *nodeFile) set(key, value string, style yaml.Style) {
 	v := &yaml.Node{Kind: yaml.ScalarNode, Value: value, Style: style}
 	if i := f.findKey(key); i >= 0 {
@@ -143,7 +144,7 @@ func clearMergeTags(n *yaml.Node) {
 	}
 }
 
-// Entries of [node.Ports].
+// These constants name the entries of [node.Ports].
 const (
 	portStomp    = "stomp"
 	portOpenwire = "openwire"

@@ -1,7 +1,7 @@
 // Package activemq emulates ActiveMQ's read-only monitoring interfaces, so that existing tools keep
 // working. It serves the XML pages of the web console. It also serves MBeans for the broker and its
-// queues, topics and subscriptions, over Jolokia protocol 7.2 (read, search,
-// list and version, by GET and POST).
+// queues, topics and subscriptions, over Jolokia protocol 7.2 (read, search, list and version, by
+// GET and POST).
 //
 // Any brokerName is accepted and echoed; a pattern is matched against Source.BrokerName. Attributes
 // have ActiveMQ's names and the closest Baton values. An attribute without an equivalent does not

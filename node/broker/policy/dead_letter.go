@@ -59,7 +59,7 @@ func (d DeadLetter) useShared() DeadLetter {
 	return d
 }
 
-// fitsTemplate reports whether d.Queue is a template, and a name has its prefix and suffix.
+// fitsTemplate reports whether d.Queue is a template whose prefix and suffix match a name.
 func (d DeadLetter) fitsTemplate(name string) bool {
 	if d.Shared == "" {
 		return false
@@ -95,8 +95,8 @@ func (t Table) DeletesExpiredDeadLetters(queue string) bool {
 	return i >= 0 && t[i].Policy.DeadLetter.Shared != "" && t[i].Policy.DeadLetter.TTL > 0 && t.IsIndividualDeadLetterQueue(queue)
 }
 
-// preventChain keeps a dead-letter queue from getting an individual dead-letter queue of its own,
-// such as DLQ.DLQ.orders. It uses the shared queue instead.
+// preventChain selects the shared queue if the source is itself a dead-letter queue. This prevents
+// names such as DLQ.DLQ.orders.
 func (t Table) preventChain(queue string, d DeadLetter) DeadLetter {
 	if d.Shared != "" && (queue == d.Shared || t.IsIndividualDeadLetterQueue(queue)) {
 		return d.useShared()

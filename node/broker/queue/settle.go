@@ -211,8 +211,8 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 // requeueMessages returns messages to their original queue positions. They must be in delivery
 // order. A message that was nacked or reached the application counts as a failed delivery. After a
 // lost connection only the first message counts, because it may have crashed the consumer. Counting
-// all of them would dead-letter every prefetched message after a few reconnects. poison is
-// [Settlement.Reject].
+// all of them would dead-letter every prefetched message after a few reconnects. poison is the
+// value of [Settlement.Reject].
 func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now time.Time) {
 	var back []*Message
 	for i, m := range list {

@@ -47,7 +47,7 @@ func (t *Target) compileGroup() {
 // GroupTargets returns all group targets. The caller must not modify the slice.
 func (t *Table) GroupTargets() []*Target { return t.groups }
 
-// Groups returns the subscriptions that a queue name stands for, or nil for an ordinary queue. The
+// Groups returns the group subscriptions that a queue name denotes, or nil for an ordinary queue. The
 // name may have wildcards in the topic, but not in the name of the group.
 func (t *Table) Groups(queue string) (groups []Group) {
 	for _, target := range t.groups {

@@ -11,7 +11,7 @@ import (
 // placeholder can double that number at each hop without forming a cycle.
 const hopsMax = 100_000
 
-// Environment answers the questions that depend on the message and on the broker's state.
+// Environment supplies the routing decisions that depend on the message and on the broker's state.
 type Environment interface {
 	// Selects reports whether a selector, which is not nil, matches the message at a route's source.
 	Selects(s *selector.Selector, source destination.Destination) bool

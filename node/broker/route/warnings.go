@@ -43,7 +43,7 @@ func (t *Table) Warnings(deadLetterQueues ...string) (warnings []string) {
 	return warnings
 }
 
-// namesQueue reports whether the source matches a queue by more than wildcards.
+// namesQueue reports whether the source matches a queue and does not consist only of wildcards.
 func (r *rule) namesQueue(name string) bool {
 	return r.from.Kind == destination.Queue && strings.Trim(r.from.Name, "*>.") != "" && destination.Matches(r.from.Name, name)
 }

@@ -67,7 +67,7 @@ func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error
 		}
 	}
 	c.topics = slices.DeleteFunc(c.topics, func(name string) bool { return strings.HasPrefix(name, systemPrefix) })
-	// Only a source that consumes all queues is sure to remove its dead-lettered probes.
+	// Probes can be dead-lettered, and only a source that consumes all queues always removes them.
 	if err == nil && !c.complete && slices.Contains(selected, ">") && !in.client.Baton() {
 		err = in.probeTopics(ctx, &c)
 	}

@@ -30,7 +30,7 @@ type Copy[M any] struct {
 	Queue   string // queue name, used for Result.ByQueue
 	Message M
 	// SentWith is the deduplication key with which the message was sent to the source, or "" if
-	// unknown. Run stops at a copy that it has sent itself, because the target returns its messages.
+	// unknown. Run fails if it receives a copy that it has sent, which indicates a routing loop.
 	SentWith string
 	// Err is set if the delivery does not contain the whole message. Run stops at such a copy
 	// and leaves it at the source.

@@ -83,7 +83,7 @@ func (c *Conn) authenticate(req auth.Credentials) error {
 	}
 	c.user.Store(u)
 	c.Session.Authorize(u.Name, remote, permissions{c})
-	c.Session.RefreshWatchers(u) // the next refresh compares with these permissions
+	c.Session.RefreshWatchers(u) // sets the baseline for the next change of permissions
 	c.Session.SetAnonymous(u.Anonymous)
 	return nil
 }

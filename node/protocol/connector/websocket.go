@@ -16,7 +16,7 @@ import (
 const NoWebSocketReason = "WebSocket is not enabled on this port; to use STOMP over WebSocket, set websocket: true (or --websocket) " +
 	"on every node and connect to the STOMP port; the admin port serves the HTTP API"
 
-// handshakePrefix starts every WebSocket handshake, and no STOMP or OpenWire connection.
+// handshakePrefix starts every WebSocket handshake. No STOMP or OpenWire connection starts with it.
 const handshakePrefix = "GET "
 
 var httpRequestLine = regexp.MustCompile(`^[A-Z]+ \S+ HTTP/1\.[01]\r\n`)

@@ -27,7 +27,7 @@ const (
 // reserves the memory before it reads such a frame.
 type MemoryLimiter interface {
 	// Reserve reserves n more bytes for a frame. `held` is the number of bytes already reserved.
-	// Reserve may block only if that is 0. After an error, [Decoder.Next] skips the frame.
+	// Reserve may block only if `held` is 0. After an error, [Decoder.Next] skips the frame.
 	Reserve(n, held int) error
 	// Release frees n reserved bytes.
 	Release(n int)
@@ -101,8 +101,8 @@ func (d *Decoder) Release() {
 // the next call. Its strings remain valid.
 //
 // Next returns [io.EOF] between frames, [io.ErrUnexpectedEOF] within a frame, or an error of
-// [Decode] or the stream. The decoder cannot be used after these errors. It
-// remains usable after a [*TooLargeError].
+// [Decode] or the stream. The decoder cannot be used after these errors. It remains usable after a
+// [*TooLargeError].
 func (d *Decoder) Next() (Command, error) {
 	for {
 		d.Release()

@@ -71,7 +71,7 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 	}
 	if c.format.Shovel {
 		c.Session.RequireReceiver()
-		c.Session.EnableMigration() // the client is "baton migrate"
+		c.Session.EnableMigration() // the client is "baton queue migrate"
 	}
 	x.Password = ""
 	c.client, c.connected, c.replay, c.branches = x, time.Now(), replayTracker{}, xaBranches{}

@@ -32,8 +32,8 @@ func transactionName(id openwire.TransactionID) string {
 	return fmt.Sprintf("%d:%x:%x", id.FormatID, id.GlobalTransactionID, id.BranchQualifier)
 }
 
-// recordBegin remembers the error of a begin if it is a limit error, and returns it. The client does
-// not wait for the response to a begin, so the error must be repeated when the transaction ends.
+// recordBegin returns the error of a begin command, and stores it if it is a limit error. The client
+// does not wait for the response to that command, so the error is repeated when the transaction ends.
 func (c *conn) recordBegin(err error) error {
 	if exceeded, ok := errors.AsType[*limit.Error](err); ok {
 		c.beginError = exceeded

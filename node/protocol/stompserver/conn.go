@@ -103,7 +103,7 @@ func (c *conn) sendRefusal(no *refusal, receipt string) {
 	c.RecordError(no.cause)
 	version := c.stompVersion()
 	if !c.connected {
-		version = stomp.V10 // the client learns the version, and thus the escapes, from CONNECTED
+		version = stomp.V10 // the client cannot unescape headers before CONNECTED tells it the version
 	}
 	c.Write(func(b []byte) []byte { return appendRefusal(b, version, no, receipt) })
 }
