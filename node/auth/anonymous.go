@@ -55,12 +55,12 @@ func (g *Authenticator) verifyOptionalLogin(ctx context.Context, users *Users, u
 		return err
 	}
 	defer unlock()
-	if g.wrongGuesses.contains(guess) {
+	if g.wrongGuesses.Contains(guess) {
 		return ErrRefused
 	}
 	err = g.verifyThrottled(ctx, users, u, c)
 	if errors.Is(err, ErrRefused) && ctx.Err() == nil { // if ctx has ended, the delay was cut short
-		g.wrongGuesses.add(guess)
+		g.wrongGuesses.Add(guess)
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/internal/boundedset"
 	"baton/node/sleep"
 )
 
@@ -62,7 +63,7 @@ type Authenticator struct {
 	guesses    windowCounter // attempts by network and user name
 	failures   windowCounter // failed logins by network
 	// wrongGuesses holds the wrong passcodes of clients that were then admitted as anonymous.
-	wrongGuesses keySet
+	wrongGuesses boundedset.Set[throttleKey]
 
 	failed     atomic.Uint64
 	refusedLog LogLimiter // limits log lines about refused logins

@@ -79,28 +79,6 @@ func (w *windowCounter) recent(key throttleKey) int {
 	return 0
 }
 
-// keySet is a set that is cleared when it holds maxCounters keys. The zero value is ready to use,
-// and is safe for concurrent use.
-type keySet struct {
-	mu   sync.Mutex
-	keys map[throttleKey]bool
-}
-
-func (s *keySet) add(key throttleKey) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.keys == nil || len(s.keys) >= maxCounters {
-		s.keys = map[throttleKey]bool{}
-	}
-	s.keys[key] = true
-}
-
-func (s *keySet) contains(key throttleKey) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.keys[key]
-}
-
 // semaphore is a counting semaphore that serves its waiters in FIFO order.
 type semaphore chan struct{}
 

@@ -55,7 +55,7 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 		return c.Session.Ack(co.sub, broker.Ref{Tag: c.deliveryTag(x.LastMessageID.BrokerSequenceID)}, "", responseTo(&x.BaseCommand))
 	}
 	if co.mayHaveWithheld(x) {
-		c.p.transacted.add(c.hashID())
+		c.p.transacted.Add(c.hashID())
 		return c.resyncClient()
 	}
 	co.updateMode(x)

@@ -10,6 +10,7 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
+	"baton/node/internal/boundedset"
 	"baton/node/internal/panics"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
@@ -165,7 +166,9 @@ type Protocol struct {
 	cfg  Config
 	seed maphash.Seed
 
-	transacted connectionSet // connections known to use transactions; their consumers reconnect in aliasing mode
+	// transacted holds the hashID of each connection that is known to use transactions. Their
+	// consumers reconnect in aliasing mode.
+	transacted boundedset.Set[uint64]
 }
 
 // New returns the protocol for a [connector.Listener].

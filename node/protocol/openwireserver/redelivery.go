@@ -95,29 +95,6 @@ func (s tagSet) contains(tag uint64) bool {
 	return slices.ContainsFunc(s, func(r tagRange) bool { return r.first <= tag && tag <= r.last })
 }
 
-// connectionSet holds hashes of connection IDs. It is cleared when it is full.
-type connectionSet struct {
-	mu     sync.Mutex
-	hashes map[uint64]bool
-}
-
-const connectionSetMax = 1 << 16
-
-func (s *connectionSet) add(hash uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.hashes == nil || len(s.hashes) >= connectionSetMax {
-		s.hashes = map[uint64]bool{}
-	}
-	s.hashes[hash] = true
-}
-
-func (s *connectionSet) contains(hash uint64) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.hashes[hash]
-}
-
 // hashID identifies the client's connection across sockets. Connection IDs are scoped to the user.
 func (c *conn) hashID() uint64 {
 	return maphash.Comparable(c.p.seed, [2]string{c.Session.User(), c.client.ConnectionID.Value})
@@ -129,7 +106,7 @@ func (co *consumer) startProbing() {
 	r.reconnected, r.nonce, r.periodEnd = true, rand.Uint32(), c.connected.Add(probePeriod)
 	switch {
 	case time.Now().After(r.periodEnd):
-	case c.p.transacted.contains(c.hashID()):
+	case c.p.transacted.Contains(c.hashID()):
 		r.mode = aliasing
 		c.transactional.Store(true)
 	default:
