@@ -13,6 +13,7 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"sort"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -31,6 +32,33 @@ func Unmarshal(text []byte, v any) error {
 
 // Parse returns the document node of a file, or nil if the file has only comments and blank lines.
 func Parse(text []byte) (*yaml.Node, error) {
+	doc, err := parseDocument(text)
+	if err != nil {
+		return nil, cmp.Or(checkPlaceholderQuotes(text), err)
+	}
+	return doc, nil
+}
+
+// placeholder matches the placeholders in the names of route targets and dead-letter queues.
+var placeholder = regexp.MustCompile(`\{(name|subscription)\}`)
+
+// checkPlaceholderQuotes returns an error for the first placeholder that needs quotes, given an
+// invalid file. It returns nil if the file is also invalid without its placeholders.
+func checkPlaceholderQuotes(text []byte) error {
+	matches := placeholder.FindAllIndex(text, -1)
+	failsWithPrefix := func(end int) bool { // keeps the placeholders before the offset end
+		_, err := parseDocument(slices.Concat(text[:end], placeholder.ReplaceAll(text[end:], []byte("$1"))))
+		return err != nil
+	}
+	i := sort.Search(len(matches), func(i int) bool { return failsWithPrefix(matches[i][1]) })
+	if i == len(matches) || failsWithPrefix(0) {
+		return nil
+	}
+	start, end := matches[i][0], matches[i][1]
+	return Errorf(1+bytes.Count(text[:start], []byte("\n")), "YAML reads the braces of %s as a mapping: put the whole value in quotes", text[start:end])
+}
+
+func parseDocument(text []byte) (*yaml.Node, error) {
 	var first *yaml.Node
 	for d, count := yaml.NewDecoder(bytes.NewReader(text)), 0; ; count++ {
 		doc := new(yaml.Node)

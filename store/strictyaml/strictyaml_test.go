@@ -63,6 +63,15 @@ func TestUnmarshalErrors(t *testing.T) {
 	}
 }
 
+func TestUnquotedPlaceholder(t *testing.T) {
+	for _, item := range []string{"a: {name}", "a: {name}.DLQ", "{a: DLQ.{name}}", "a: [x.{subscription}]"} {
+		_, err := strictyaml.Parse([]byte("items:\n- a: x.{name}\n- " + item + "\n- a: '{name}'\n"))
+		require.ErrorContains(t, err, "line 3: YAML reads the braces of {", item)
+	}
+	_, err := strictyaml.Parse([]byte("items:\n- a: x.{name}\n- a:\n"))
+	require.EqualError(t, err, `line 3: "a" has no value`)
+}
+
 func TestSettings(t *testing.T) {
 	settings, err := strictyaml.Settings([]byte(`<<: {merged: 1, name: overridden}
 name: &name n1
