@@ -122,8 +122,9 @@ func TestFinitePathsAreAccepted(t *testing.T) {
 
 func TestWarnings(t *testing.T) {
 	for want, routes := range map[string][]string{
-		"line 2: the route from /topic/ActiveMQ.Advisory.Queue can never match": {"from: /topic/ActiveMQ.Advisory.Queue, to: [/queue/a]"},
-		"line 2: the target /queue/b can never match":                           {"from: /queue/a, to: [{destination: /queue/b, selector: 1 = 2}]"},
+		"line 2: the route from /topic/ActiveMQ.Advisory.Queue can never match":  {"from: /topic/ActiveMQ.Advisory.Queue, to: [/queue/a]"},
+		"line 2: the target /topic/ActiveMQ.Advisory.Queue is an advisory topic": {"from: /queue/a, to: [/topic/ActiveMQ.Advisory.Queue]"},
+		"line 2: the target /queue/b can never match":                            {"from: /queue/a, to: [{destination: /queue/b, selector: 1 = 2}]"},
 		"line 3: the target /queue/b has no effect, because the route from /queue/a (line 2)": {
 			"from: /queue/a, to: [/queue/b]", "from: /queue/a, to: [/queue/b]"},
 		"line 2: the target /queue/b has no effect, because the route from /queue/a.> (line 3)": {

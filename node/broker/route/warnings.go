@@ -9,9 +9,11 @@ import (
 	"baton/node/broker/selector"
 )
 
+const advisoryTopics = "ActiveMQ.Advisory.>"
+
 // systemTopics matches the topics whose messages the broker produces or consumes itself. These
 // messages are not routed.
-var systemTopics = []string{"ActiveMQ.Advisory.>", "ActiveMQ.Scheduler.Management"}
+var systemTopics = []string{advisoryTopics, "ActiveMQ.Scheduler.Management"}
 
 // Warnings describes the routes and options that have no effect. Each warning starts with the line
 // number. The arguments are the names or templates of the dead-letter queues.
@@ -33,7 +35,9 @@ func (t *Table) Warnings(deadLetterQueues ...string) (warnings []string) {
 			warn(r.line, "forward-only has no effect, because the route from %s (%s) also matches and is not forward-only", t.rules[i].from, t.rules[i].location())
 		}
 		for _, target := range r.targets {
-			if neverMatches(target.selector) {
+			if target.template.Kind == destination.Topic && destination.Matches(advisoryTopics, target.template.Name) {
+				warn(target.line, "the target %s is an advisory topic, and advisory consumers do not receive routed messages", target.template)
+			} else if neverMatches(target.selector) {
 				warn(target.line, "the target %s can never match, because its selector is never true", target.template)
 			} else if o := t.findCovering(target); o != nil {
 				warn(target.line, "the target %s has no effect, because the route from %s (%s) already sends every message there", target.template, o.from, o.location())
