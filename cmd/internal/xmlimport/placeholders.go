@@ -32,6 +32,7 @@ type placeholders struct {
 
 	fromEnvironment []string // names that were resolved by the environment
 	unresolved      []string // placeholders without a value in the text that is being expanded
+	embedded        bool     // one of the unresolved placeholders is part of a longer text
 	count, size     int
 }
 
@@ -134,9 +135,10 @@ func (c *converter) loadConfigurer(b *node) error {
 	if override.boolOr(false) {
 		slices.Reverse(sources)
 	}
-	mode := b.property("systemPropertiesModeName", "system-properties-mode")
+	mode := b.property("systemPropertiesModeName", "systemPropertiesMode", "system-properties-mode")
 	usesEnvironment := b.name == "property-placeholder" || strings.Contains(b.beanType(), "PropertySources")
-	if name := mode.textOr(""); strings.HasSuffix(name, "OVERRIDE") || usesEnvironment && !override.boolOr(false) && (name == "" || name == "ENVIRONMENT") {
+	const overrideMode = "2" // value of SYSTEM_PROPERTIES_MODE_OVERRIDE
+	if name := mode.textOr(""); strings.HasSuffix(name, "OVERRIDE") || name == overrideMode || usesEnvironment && !override.boolOr(false) && (name == "" || name == "ENVIRONMENT") {
 		sources = slices.Insert(sources, 0, c.placeholders.environment)
 	}
 	override.convert("Sets the precedence of the inline properties.")
@@ -212,6 +214,9 @@ func (c *converter) resolvePlaceholders() error {
 			}
 			p.fromEnvironment = nil
 			value, err := p.expand(n.value)
+			if err != nil && p.embedded && n.isSecret() {
+				err = errPlaceholderInSecret
+			}
 			if n.value = value; err != nil {
 				errs = append(errs, n.errorf("%v", err))
 			}
@@ -227,6 +232,15 @@ func (c *converter) resolvePlaceholders() error {
 	return errors.Join(slices.Concat(errs, p.unreadable, []error{advice})...)
 }
 
+var errPlaceholderInSecret = errors.New("unresolved placeholder inside a password: its name is not shown, because it may be part of the password")
+
+var secretName = regexp.MustCompile(`(?i)password|secret|token`)
+
+// isSecret reports whether a node is part of a property that holds a password or a token.
+func (n *node) isSecret() bool {
+	return n != nil && (secretName.MatchString(n.propertyName()+" "+n.attribute("key").rawText()) || n.parent.isSecret())
+}
+
 // isInCamelContext reports whether a node is part of a Camel route, where ${...} is an expression.
 func (n *node) isInCamelContext() bool {
 	return n != nil && (n.kind == Element && strings.Contains(n.space, "camel") || n.parent.isInCamelContext())
@@ -238,7 +252,7 @@ var systemLookup = regexp.MustCompile(`#\{\s*(?:systemProperties|systemEnvironme
 
 // expand replaces the placeholders in text. Errors name the placeholder, but never a value.
 func (p *placeholders) expand(text string) (string, error) {
-	p.unresolved = nil
+	p.unresolved, p.embedded = nil, false
 	text, err := p.expandNested(systemLookup.ReplaceAllString(text, "$${$1$2$3}"), nil)
 	if err == nil && p.unresolved != nil {
 		return "", fmt.Errorf("unresolved placeholder %s", strings.Join(p.unresolved, ", "))
@@ -255,7 +269,11 @@ func (p *placeholders) expandNested(text string, active []string) (string, error
 		if !found || end < 0 { // Spring keeps an unterminated placeholder as text
 			return out.String() + text, nil
 		}
+		known := len(p.unresolved)
 		value, err := p.resolve(rest[:end], active)
+		if len(p.unresolved) > known && (out.Len() > 0 || before != "" || rest[end+1:] != "") {
+			p.embedded = true
+		}
 		if p.size += len(value); p.size > expandedMax {
 			err = cmp.Or(err, errTooComplex)
 		}

@@ -39,6 +39,7 @@ func TestPlaceholders(t *testing.T) {
 		{standard, "#{systemEnvironment['ONLY']}.#{ systemProperties['none'] ?: 'x' }", "environment.x"},
 		{configurer(`<property name="localOverride" value="true"/>`), "${all}", "inline"},
 		{configurer(`<property name="systemPropertiesModeName" value="SYSTEM_PROPERTIES_MODE_OVERRIDE"/>`), "${all}", "environment"},
+		{configurer(`<property name="systemPropertiesMode" value="2"/>`), "${all}", "environment"},
 		{`<c:property-placeholder xmlns:c="urn:c" location="classpath:first.properties, missing" ignore-unresolvable="true"/>`, "${all}.${file}", "environment.first"},
 	} {
 		result, _ := mustImport(t, placeholderOptions(c.configurers, c.name))
@@ -61,4 +62,23 @@ func TestPlaceholderErrors(t *testing.T) {
 	}
 	_, err := Import(placeholderOptions(`<property-placeholder location="missing.properties"/>`, "${none}"))
 	require.ErrorContains(t, err, "cannot read conf/missing.properties")
+}
+
+func TestPlaceholderErrorsDoNotQuotePasswords(t *testing.T) {
+	const hidden = "activemq.xml:1: unresolved placeholder inside a password"
+	for element, want := range map[string]string{
+		`<authenticationUser password="a${secret}b"/>`:                                hidden,
+		`<authenticationUser password="${defined}"/>`:                                 hidden,
+		`<bean><property name="password"><value>${secret}b</value></property></bean>`: hidden,
+		`<replicatedLevelDB securityToken="a${secret}"/>`:                             hidden,
+		`<authenticationUser password="${name}"/>`:                                    "unresolved placeholder ${name}",
+		`<authenticationUser password="${indirect}"/>`:                                "unresolved placeholder ${name}",
+		`<authenticationUser username="a${name}"/>`:                                   "unresolved placeholder ${name}",
+	} {
+		o := testOptions("<beans><broker/>" + element + "</beans>")
+		o.Properties = map[string]string{"defined": "a${secret}b", "indirect": "${name}"}
+		_, err := Import(o)
+		require.ErrorContains(t, err, want, element)
+		require.NotContains(t, err.Error(), "secret")
+	}
 }
