@@ -26,6 +26,7 @@ const (
 
 // Namespace URIs.
 const (
+	activeMQSpace       = "http://activemq.apache.org/schema/core"
 	schemaInstanceSpace = "http://www.w3.org/2001/XMLSchema-instance"
 	propertySpace       = "http://www.springframework.org/schema/p"
 )

@@ -1,5 +1,7 @@
 package xmlimport
 
+import "slices"
+
 var catalog = []Section{
 	{"Broker", brokerBeans},
 	{"Message stores", storeBeans},
@@ -31,6 +33,15 @@ func (c *converter) convertName() {
 		p.convert("broker-name: %s", name)
 		c.output.config.set("broker-name", name)
 	}
+}
+
+// isAmazonMQ reports whether the input has the form of an Amazon MQ configuration. Its root element
+// is the broker, and the service supplies the broker's name and the URIs of the connectors.
+func (c *converter) isAmazonMQ() bool {
+	b := c.broker
+	hasURI := func(connector *node) bool { return connector.property("uri") != nil }
+	return b.parent == c.documents[0] && b.space == activeMQSpace && b.property("brokerName", "transportConnectorURIs") == nil &&
+		!slices.ContainsFunc(b.property("transportConnectors").beans(), hasURI)
 }
 
 // Explanations that several entries share.
@@ -100,6 +111,7 @@ var brokerBeans = []Entry{
 const (
 	ownDirectory    = "Baton needs its own data directory, which baton cluster init sets with --data-dir. Move the stored messages with baton queue migrate."
 	noJMX           = "Baton has no JMX connector. Its admin port serves Jolokia, the XML pages and Prometheus metrics."
+	noJavaClasses   = "Baton cannot run Java classes. If clients depend on this bean, move its function into an application."
 	noMessagePolicy = "Baton cannot run Java classes, and grants permissions per destination. Send restricted messages to separate destinations."
 )
 
@@ -107,10 +119,11 @@ var springBeans = []Entry{
 	converted("beans", "Contains the configuration. A Spring profile is unsupported.").with(notNeeded("default-*", "Controls how Spring creates beans.")),
 	converted("import", "The file is imported too. jetty.xml is unsupported, unless it can be read and does not enable the REST API."),
 	converted("*PlaceholderConfigurer property-placeholder", "Defines placeholders."),
+	notNeeded("annotation-config", "Controls how Spring creates beans."),
 	notNeeded("description", "Documentation."),
 	notNeeded("springContextHook", "Stops the Java process together with the broker."),
 	notNeeded("*LogQuery", "Shows ActiveMQ's log in the hawtio console. Use baton node logs."),
-	notNeeded("*DataSource *DataSource[FI]* *.HikariConfig", "Baton needs no database. Its nodes replicate the messages."),
+	notNeeded("*DataSource *DataSource[FI]* *.HikariConfig", noDatabase),
 	notNeeded("org.jasypt.*", "Decrypts ENC(...) values. The report lists each encrypted value that Baton needs."),
 	notNeeded("*ConnectionFactory connectionFactory", "Configures a JMS client inside ActiveMQ's process."),
 	notNeeded("*.ConfigurationProperties", "Reads placeholders from an OSGi container. Define them with --set or --properties."),

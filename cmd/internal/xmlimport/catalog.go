@@ -98,7 +98,7 @@ func (n *node) applyCatalog() (derived bool) {
 	case e == nil && n.kind == Text:
 		n.unsupported("Text is not expected here. Remove it, or make it a comment.")
 	case e == nil && n.role == roleBean && n.attribute("class") != nil:
-		n.unsupported("Baton cannot run Java classes. If clients depend on this bean, move its function into an application.")
+		n.unsupported(noJavaClasses)
 	case e == nil:
 		n.unsupported("The importer does not know this %s. Check its spelling, and whether clients depend on it.", n.kind)
 	case e.Status == Converted && n.parent.isBeanList() && (n.beanType() == "queue" || n.beanType() == "topic"):

@@ -50,15 +50,18 @@ var connectorSchemes = []Entry{
 var connectorOptions = []Entry{
 	converted("maximumConnections", "max-connections is the sum for all connectors."),
 	converted("maxFrameSize maxDataLength", "max-body is the largest value of all connectors. More than 100 MiB is unsupported."),
-	notNeeded("maxInactivityDuration maxInactivityDurationInitalDelay useInactivityMonitor useKeepAlive keepAlive defaultHeartBeat hbGracePeriodMultiplier websocket.maxIdleTime",
+	notNeeded("maxInactivityDuration maxInactivityDurationInit*Delay keepAliveResponseRequired readCheckTime writeCheckTime useInactivityMonitor useKeepAlive keepAlive defaultHeartBeat hbGracePeriodMultiplier websocket.maxIdleTime",
 		"Baton negotiates heartbeats with each client."),
 	notNeeded("connectionTimeout connectAttemptTimeout connectionAttemptTimeout soTimeout soWriteTimeout", "Baton has connect-timeout and write-timeout, which default to 30 seconds."),
 	notNeeded("enabledProtocols enabledCipherSuites namedGroups verifyHostName", "Baton accepts TLS 1.2 and 1.3 with secure cipher suites."),
 	notNeeded("wantClientAuth", "Baton accepts either a client certificate or a login."),
 	notNeeded("trace logWriterName startLogging dynamicManagement jmxPort", "Use log-level: debug and baton trace."),
 	notNeeded("wireformat.*", "ActiveMQ ignores this misspelling of wireFormat."),
+	notNeeded("jms.*", "ActiveMQ ignores client options in the URI of a connector."),
+	notNeeded("org.apache.activemq.*", "ActiveMQ ignores Java system properties in the URI of a connector."),
+	notNeeded("amqp.* mqtt.*", "Applies only to AMQP or MQTT clients, which Baton does not support."),
 	notNeeded("protocols", "Baton has one port for OpenWire and one for STOMP."),
-	notNeeded("backlog socketBufferSize ioBufferSize tcpNoDelay tcpNoDelayEnabled soLinger closeAsync daemon threadName stackSize useQueueForAccept reuseAddress "+
+	notNeeded("backlog socketBufferSize ioBufferSize tcpNoDelay tcpNoDelayEnabled soLinger closeAsync daemon threadName stackSize useQueueForAccept reuseAddress useLocalHost ignoreRemoteWireFormat "+
 		"cacheEnabled cacheSize tightEncodingEnabled sizePrefixDisabled stackTraceEnabled maxFrameSizeEnabled minmumWireFormatVersion version includePlatformDetails "+
 		"maxConnectionThreadPoolSize protocolDetectionTimeOut trafficClass diffServ typeOfService websocket.max*Size websocket.bufferSize", tuningOnly),
 	unsupported("needClientAuth", "Baton cannot require a certificate on one connector: it also accepts the logins in users.yaml. Remove any anonymous user from that file, "+
@@ -67,7 +70,7 @@ var connectorOptions = []Entry{
 }
 
 // optionPrefix matches the prefixes that select the Java object which receives an option.
-var optionPrefix = regexp.MustCompile(`^(transport|auto|wireFormat(\.(default|stomp))?)\.`)
+var optionPrefix = regexp.MustCompile(`^(transport|socket|auto|wireFormat(\.(default|stomp))?)\.`)
 
 const noLinkStealing = "Baton rejects a client ID that is in use. Give each client its own ID."
 
@@ -167,8 +170,13 @@ func (c *converter) parseConnectors() (list []connector) {
 			list = append(list, t)
 		}
 	}
+	isAmazonMQ := c.isAmazonMQ()
 	for _, b := range c.broker.property("transportConnectors").beans() {
-		if b.beanType() == "transportConnector" && b.status == "" {
+		switch {
+		case b.beanType() != "transportConnector" || b.status != "":
+		case isAmazonMQ:
+			b.setStatus(NotNeeded, false, "Sets options of a connector that Amazon MQ provides. Baton uses its default ports.")
+		default:
 			b.convert("See its URI.")
 			add(b, b.property("uri"))
 		}

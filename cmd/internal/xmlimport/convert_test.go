@@ -87,6 +87,9 @@ var conversions = []conversion{
 		config: "listen-openwire: h:1, listen-stomp: h:2, max-body: 2MiB"},
 	{name: "unsupported options", content: transportConnectors("ssl://h:1?wireFormat.maxFrameSize=1073741824&amp;needClientAuth=true&amp;typo=secret"), config: "listen-openwire: h:1",
 		unsupported: "<transportConnector> URI option wireFormat.maxFrameSize, <transportConnector> URI option needClientAuth, <transportConnector> URI option typo"},
+	{name: "options without effect on clients", config: "listen-openwire: h:1", mentions: "ActiveMQ ignores client options",
+		content: transportConnectors("ssl://h:1?jms.useCompression=true&amp;org.apache.activemq.transport.nio.SelectorManager.corePoolSize=20&amp;useLocalHost=false" +
+			"&amp;transport.keepAliveResponseRequired=true&amp;wireFormat.maxInactivityDurationInitialDelay=1&amp;socket.enabledCipherSuites=a&amp;wireFormat.amqp.maxFrameSize=1")},
 	{name: "unsupported transports", content: transportConnectors("mqtt+nio://h:1", "http://user:secret@h:2", "tcp://h", "tcp://h:#{1+1}"),
 		unsupported: "<transportConnector>, <transportConnector>, <transportConnector>, <transportConnector>, <transportConnector> uri"},
 
@@ -114,6 +117,8 @@ var conversions = []conversion{
 	{name: "pending limits", content: policyEntries(pendingLimitEntry(`topic="a" topicPrefetch="10"`, `<prefetchRatePendingMessageLimitStrategy multiplier="2.5"/>`) +
 		pendingLimitEntry(`topic="b"`, `<constantPendingMessageLimitStrategy limit="-1"/>`) + pendingLimitEntry(`queue="c"`, `<constantPendingMessageLimitStrategy limit="5"/>`)),
 		config: "destinations: [{match: /topic/a, prefetch: 10, jms-prefetch: 10, slow-subscriber: {action: drop-oldest, messages: 25}}]"},
+	{name: "consumer priority", content: policyEntries(`<policyEntry queue="a" useConsumerPriority="false"/><policyEntry queue="b" useConsumerPriority="true"/>`),
+		unsupported: "<policyEntry> useConsumerPriority"},
 	{name: "zero prefetch", content: policyEntries(`<policyEntry queue="a" queuePrefetch="0"/>`), unsupported: "<policyEntry> queuePrefetch"},
 	{name: "temporary destinations", content: policyEntries(`<policyEntry tempQueue="true" memoryLimit="1mb"/><policyEntry tempTopic="true" prioritizedMessages="true"/>`), unsupported: "<policyEntry>"},
 
@@ -133,6 +138,7 @@ var conversions = []conversion{
 	{name: "declared", content: `<destinations><queue physicalName="a,topic://b" name="x"/><queue name="a"/><queue physicalName="c.>"/></destinations>`,
 		config: "declare: [/queue/a, /topic/b]", unsupported: "<queue>"},
 	{name: "repeated default virtual topic", content: virtualDestinations(`<virtualTopic name="VirtualTopic.>"/>`)},
+	{name: "no interceptors", content: "<destinationInterceptors/>", config: "default-virtual-topics: false", mentions: "converted    <destinationInterceptors>: default-virtual-topics: false"},
 	{name: "virtual topic defaults", attributes: `useVirtualTopics="true"`, content: virtualDestinations(`<virtualTopic postfix=".x"/>`),
 		config: "default-virtual-topics: false, routes: [{from: /topic/>, to: [/queue/Consumer.*.{name}.x]}]"},
 	{name: "unsupported target keeps messages", content: virtualDestinations(`<compositeQueue name="a"><forwardTo><topic physicalName="b"/><filteredDestination queue="c" selector="XPATH '/a'"/></forwardTo></compositeQueue>`),
@@ -159,4 +165,12 @@ func TestConversions(t *testing.T) {
 			require.NotContains(t, result.Report.String(), "secret")
 		})
 	}
+}
+
+func TestBeansOfJDBCStoreAreNotNeeded(t *testing.T) {
+	result, _ := mustImport(t, testOptions(`<beans><context:annotation-config/>
+		<bean id="db" class="org.springframework.jndi.JndiObjectFactoryBean"><property name="jndiName" value="jdbc/a"/></bean>
+		<bean id="sql" class="org.apache.activemq.store.jdbc.Statements"/><bean id="other" class="com.example.Other"/>
+		<broker><persistenceAdapter><jdbcPersistenceAdapter dataSource="#db"><property name="statements" ref="sql"/></jdbcPersistenceAdapter></persistenceAdapter></broker></beans>`))
+	require.Equal(t, "<bean Other>", listUnsupported(result.Report))
 }

@@ -44,10 +44,11 @@ var policyBeans = []Entry{
 		notNeeded("persistJMSRedelivered", "Baton stores the redelivery count of a message."),
 		notNeeded("maxPageSize maxBrowsePageSize useCache lazyDispatch optimizedDispatch minimumMessageSize cursorMemoryHighWaterMark storeUsageHighWaterMark "+
 			"blockedProducerWarningInterval reduceMemoryFootprint doOptimzeMessageStorage optimizeMessageStoreInFlightLimit messageGroupMapFactoryType "+
-			"useTopicSubscriptionInflightStats useConsumerPriority advancedNetworkStatisticsEnabled advancedMessageStatisticsEnabled", tuningOnly),
+			"useTopicSubscriptionInflightStats advancedNetworkStatisticsEnabled advancedMessageStatisticsEnabled", tuningOnly),
 		unsupported("advisoryFor* advisoryWhenFull advisdoryForFastProducers sendAdvisoryIfNoConsumers", someAdvisory).unless("false"),
 		unsupported("allConsumersExclusiveByDefault", "Baton has no such default. Add ?consumer.exclusive=true to the queue name in JMS clients, or the header activemq.exclusive in STOMP clients.").unless("false"),
 		unsupported("strictOrderDispatch", "Baton delivers to the consumers of a queue in turn. To keep the order, use an exclusive consumer or message groups.").unless("false"),
+		unsupported("useConsumerPriority", "Baton always prefers the consumers with the highest priority. Remove consumer.priority and activemq.priority from the clients.").unless("true"),
 		unsupported("timeBeforeDispatchStarts consumersBeforeDispatchStarts", "Baton delivers as soon as a queue has a consumer. To delay delivery, use baton queue pause.").unless("0"),
 		unsupported("maxDestinations", "Baton does not limit the number of destinations. Restrict the names with permissions, and remove unused queues with inactive-timeout.").unless("-1"),
 		unsupported("messageInterceptorStrategy", "Baton cannot run Java classes. Set expiry in the destination's rule, or change the messages in the producer."),

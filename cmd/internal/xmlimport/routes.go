@@ -80,6 +80,7 @@ func (c *converter) convertRoutes() []importedRoute {
 		enabled.notNeeded("ActiveMQ ignores it, because the broker has its own destinationInterceptors.")
 	}
 	if !withDefault {
+		interceptors.convert("default-virtual-topics: false. As in ActiveMQ, this element disables the default virtual topic unless it defines that topic.")
 		c.output.config.set("default-virtual-topics", false)
 	}
 	if routes = keepValidRoutes(slices.DeleteFunc(routes, importedRoute.isDefault), withDefault); len(routes) > 0 {

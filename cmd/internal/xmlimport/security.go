@@ -106,6 +106,11 @@ func (c *converter) admitAllClients(plugins securityPlugins) []*account {
 	for _, p := range plugins.authorization {
 		p.unsupported("No authentication plugin defines the users and their groups, so no user was imported. If a hosting service manages the users, list them in a <simpleAuthenticationPlugin> and import again.")
 	}
+	if c.isAmazonMQ() {
+		c.warn(c.broker, "This file looks like an Amazon MQ configuration. Amazon MQ requires a login and stores its users outside the file, so Baton has no users and refuses all clients. "+
+			`List the users with "aws mq list-users", add them with their passwords and groups to a <simpleAuthenticationPlugin>, and import again.`)
+		return nil
+	}
 	a := &account{source: c.broker, name: "anonymous", anonymous: true, acceptAnyLogin: true}
 	if !c.restrictAnonymous(a, plugins) || len(plugins.authorization) > 0 {
 		return nil

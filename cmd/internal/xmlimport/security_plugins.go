@@ -22,6 +22,11 @@ func (c *converter) findSecurityPlugins() (found securityPlugins) {
 	list := c.broker.property("plugins")
 	search := restrictionSearch{pluginList: list, visited: map[*node]bool{}}
 	for _, p := range list.beans() {
+		entry := p.catalogEntry()
+		if entry != nil && entry.Status == NotNeeded && findEntry(pluginBeans, p.beanType()) == nil {
+			entry = nil // the name only resembles that of a harmless bean
+			p.unsupported(noJavaClasses)
+		}
 		switch kind := p.beanType(); {
 		case slices.Contains(authenticationPlugins, kind):
 			found.authentication = append(found.authentication, p)
@@ -29,7 +34,7 @@ func (c *converter) findSecurityPlugins() (found securityPlugins) {
 			found.authorization = append(found.authorization, p)
 		case restrictingType.MatchString(kind):
 			found.restricting = append(found.restricting, p)
-		case p.catalogEntry() == nil:
+		case entry == nil:
 			found.unknown = append(found.unknown, p)
 			continue // a misspelled authorization plugin still contains its map
 		}

@@ -172,6 +172,8 @@ func TestUnsupportedSecurityFailsClosed(t *testing.T) {
 		{name: "certificates", plugins: `<jaasCertificateAuthenticationPlugin configuration="c"/>`, report: "baton cert issue"},
 		{name: "shiro", plugins: `<bean class="org.apache.activemq.shiro.ShiroPlugin"/>`, report: "Apache Shiro"},
 		{name: "unknown plugin", plugins: `<bean class="com.example.Gate"/>`, report: "may authenticate clients"},
+		{name: "plugin named like a harmless bean", plugins: `<bean class="com.example.GateLogQuery"/>`, report: "may authenticate clients"},
+		{name: "authorization named like a harmless bean", plugins: ann + `<ref bean="p"/>`, beans: `<bean id="p" class="com.example.AclLocker"/>`, users: noPermissions},
 		{name: "unresolved reference", plugins: `<ref bean="gate"/>`, report: "may authenticate clients"},
 		{name: "no login.config", plugins: `<jaasAuthenticationPlugin/>`, report: "cannot read conf/login.config.*--login-config"},
 		{name: "authorization alone", plugins: everything, report: "No authentication plugin"},
@@ -202,6 +204,23 @@ func TestUnsupportedSecurityFailsClosed(t *testing.T) {
 func TestInheritedPluginsFailClosed(t *testing.T) {
 	users, _ := importSecurity(t, "", "", map[string]string{"conf/activemq.xml": `<beans><bean class="org.apache.activemq.broker.BrokerService" parent="base"/></beans>`})
 	require.Empty(t, users)
+}
+
+func TestAmazonMQHasNoAnonymousUser(t *testing.T) {
+	const start = `<broker xmlns="http://activemq.apache.org/schema/core"`
+	connector := `<transportConnectors><transportConnector name="openwire" updateClusterClients="true"/></transportConnectors>`
+	for text, want := range map[string][]string{
+		start + "/>":                          nil,
+		start + ">" + connector + "</broker>": nil,
+		start + ">" + connector + "<plugins>" + simplePlugin("", userAnn) + "</plugins></broker>": {"ann(pw-1) all all"},
+		start + ">" + transportConnectors("tcp://0.0.0.0:61616") + "</broker>":                    {"anonymous(any login) all all"},
+		start + ` brokerName="embedded"/>`:                                                        {"anonymous(any login) all all"},
+	} {
+		users, report := importSecurity(t, "", "", map[string]string{"conf/activemq.xml": text})
+		require.Equal(t, want, users, text)
+		require.Equal(t, want == nil, strings.Contains(report, "aws mq list-users"), report)
+		require.Contains(t, report, ", 0 unsupported")
+	}
 }
 
 func TestPluginsOfAnotherBrokerAreIgnored(t *testing.T) {

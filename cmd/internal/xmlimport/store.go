@@ -18,6 +18,7 @@ import (
 
 const (
 	replacedStore = "Baton has its own replicated store. Move the stored messages with baton queue migrate."
+	noDatabase    = "Baton needs no database. Its nodes replicate the messages."
 	noLocks       = "Baton elects its leader with ZooKeeper, and needs no lock."
 	alwaysSyncs   = "Baton confirms a send after a majority of nodes has written it to disk. The key sync changes this."
 )
@@ -69,7 +70,9 @@ var storeBeans = []Entry{
 
 // convertStore converts replicatedLevelDB. Baton needs no setting of any other store.
 func (c *converter) convertStore() {
-	b := c.broker.property("persistenceAdapter").bean("replicatedLevelDB")
+	adapter := c.broker.property("persistenceAdapter")
+	reportDatabaseBeans(adapter.bean("jdbcPersistenceAdapter"))
+	b := adapter.bean("replicatedLevelDB")
 	if b == nil {
 		return
 	}
@@ -85,6 +88,18 @@ func (c *converter) convertStore() {
 		c.warn(p, "Every node gets the same weight. To prefer one node as the leader, raise weight in its baton.yaml.")
 	}
 	c.convertSecret(b.property("securityToken"), "repl-token-file", "repl.secret", "")
+}
+
+// reportDatabaseBeans reports the top-level beans that a JDBC store refers to as not needed,
+// whatever their class. The store may be nil.
+func reportDatabaseBeans(store *node) {
+	for _, name := range []string{"dataSource", "lockDataSource", "adapter", "statements"} {
+		if p := store.property(name); p != nil {
+			for n := range p.all() {
+				ignore(noDatabase, n.target)
+			}
+		}
+	}
 }
 
 // setKey sets a top-level key of the configuration, and reports the property as converted.
