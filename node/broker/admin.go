@@ -271,16 +271,10 @@ func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
 	if err := a.checkUndeclared(name); err != nil && id.client == "" {
 		return err
 	}
-	switch _, changing, err := a.b.durables.tryAcquire(&Session{}, id); { // a session without permissions may use every subscription
-	case changing != nil:
-		return fmt.Errorf("%w: subscription %q of client %q is already being removed or changed", ErrInUse, name, client)
-	case err != nil:
-		return fmt.Errorf("%w: subscription %q of client %q has an active consumer", ErrInUse, name, client)
+	p, err := a.b.durables.beginRemoval(id)
+	if err != nil {
+		return err
 	}
-	defer a.b.durables.release(id)
-	p := &proposal{}
-	p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: name}.AppendTo, 256)
-	a.b.durables.beginChange(p, id)
 	return a.b.proposeAndWait(ctx, p).Err()
 }
 

@@ -64,13 +64,14 @@ type durables struct {
 	groups  map[*route.Target]*destination.Tree[route.Group] // consumer groups by topic
 	inUse   map[durableID]bool                               // true while a subscription is consumed or changed
 	changes map[durableID]*pendingChange                     // records that are proposed but not applied
+	members map[string]int                                   // number of consumers by consumer group
 }
 
 // loadDurables builds the table from the stored subscriptions. It must run before queues are
 // loaded, because the policy of a subscription's queue depends on its topic.
 func loadDurables(b *Broker, stored []Durable) *durables {
 	ds := &durables{b: b, purges: newWorklist[string](), byID: make(map[durableID]*durable, len(stored)),
-		inUse: map[durableID]bool{}, changes: map[durableID]*pendingChange{},
+		inUse: map[durableID]bool{}, changes: map[durableID]*pendingChange{}, members: map[string]int{},
 		groups: map[*route.Target]*destination.Tree[route.Group]{}}
 	for _, t := range b.cfg.Routes.GroupTargets() {
 		ds.groups[t] = &destination.Tree[route.Group]{}
@@ -178,10 +179,8 @@ func (ds *durables) acquire(s *Session, id durableID) (*durable, error) {
 		if changing == nil {
 			return d, err
 		}
-		select {
-		case <-changing:
-		case <-s.ctx.Done():
-			return nil, ErrClosed
+		if err := awaitChange(s, changing); err != nil {
+			return nil, err
 		}
 	}
 }
@@ -273,8 +272,14 @@ func (ds *durables) ensureSubscription(s *Session, want record.Subscribe) (queue
 	id := durableID{want.ClientID, want.Name}
 	for {
 		ds.mu.RLock()
-		d, n := ds.byID[id], len(ds.byID)
+		d, change, n := ds.byID[id], ds.changes[id], len(ds.byID)
 		ds.mu.RUnlock()
+		if d != nil && change != nil { // the change may remove d
+			if err := awaitChange(s, change.done); err != nil {
+				return "", err
+			}
+			continue
+		}
 		if d != nil && d.Subscribe == want {
 			return d.queue, nil
 		}
@@ -330,12 +335,7 @@ func (ds *durables) proposeRecord(s *Session, id durableID, typ record.Type, enc
 	if got.End != Committed {
 		return got.Err()
 	}
-	select {
-	case <-applied:
-		return nil
-	case <-s.ctx.Done():
-		return ErrClosed
-	}
+	return awaitChange(s, applied)
 }
 
 // purgeStep is the maximum number of messages that one purge batch removes.
@@ -362,13 +362,12 @@ func (ds *durables) runPurges() {
 }
 
 // deleteQueue empties and deletes all priority levels of a removed subscription's queue. For a
-// deleted virtual topic queue, it removes the subscription instead. It returns false if the
-// leadership has ended.
+// deleted virtual topic queue, it removes the subscription instead, unless a consumer has joined.
+// It returns false if the leadership has ended.
 func (ds *durables) deleteQueue(queue string) bool {
 	if !destination.Internal(queue) {
-		p := &proposal{}
-		p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{Name: queue}.AppendTo, 256)
-		return ds.b.proposeMaintenance(p).End != Deposed
+		p, err := ds.beginRemoval(durableID{name: queue})
+		return err != nil || ds.b.proposeMaintenance(p).End != Deposed
 	}
 	if d := ds.b.queues.find(queue); d != nil { // a message that is still in flight must trigger another purge
 		d.mu.Lock()

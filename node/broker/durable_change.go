@@ -1,5 +1,12 @@
 package broker
 
+import (
+	"cmp"
+	"fmt"
+
+	"baton/store/record"
+)
+
 // A pendingChange is a proposed record that creates, replaces or deletes a durable subscription.
 // Clients wait until the record is applied or refused, because it can commit after its proposer has
 // stopped waiting. A client that attached in the meantime would consume from a deleted queue, and miss
@@ -28,6 +35,26 @@ func (ds *durables) beginChange(p *proposal, id durableID) <-chan struct{} {
 	return ds.changes[id].done
 }
 
+// beginRemoval returns the proposal that deletes a subscription on an operator's request. The caller
+// must propose it. Errors: ErrNoSubscription and ErrInUse.
+func (ds *durables) beginRemoval(id durableID) (*proposal, error) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	name := fmt.Sprintf("%q of client %q", id.name, cmp.Or(id.client, "-"))
+	switch {
+	case ds.byID[id] == nil:
+		return nil, fmt.Errorf("%w: %s", ErrNoSubscription, name)
+	case ds.changes[id] != nil:
+		return nil, fmt.Errorf("%w: subscription %s is already being removed or changed", ErrInUse, name)
+	case ds.inUse[id] || id.client == "" && ds.members[id.name] > 0:
+		return nil, fmt.Errorf("%w: subscription %s has an active consumer", ErrInUse, name)
+	}
+	p := &proposal{}
+	p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, 256)
+	ds.beginChangeLocked(p, id, onRequest)
+	return p, nil
+}
+
 func (ds *durables) beginChangeLocked(p *proposal, id durableID, cause changeCause) {
 	change := &pendingChange{cause: cause, done: make(chan struct{})}
 	ds.changes[id] = change
@@ -53,4 +80,14 @@ func (ds *durables) endChangeLocked(id durableID) changeCause {
 	close(change.done)
 	delete(ds.changes, id)
 	return change.cause
+}
+
+// awaitChange waits for the end of a change. It returns ErrClosed if the session ends first.
+func awaitChange(s *Session, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-s.ctx.Done():
+		return ErrClosed
+	}
 }

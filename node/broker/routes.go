@@ -134,6 +134,31 @@ func (ds *durables) joinGroup(s *Session, d destination.Destination) (err error)
 	return err
 }
 
+// addMember prevents the removal of the consumer groups that a new consumer names, until
+// removeMember is called. It must precede joinGroup.
+func (ds *durables) addMember(sub *Subscription) {
+	for _, d := range sub.options.From {
+		if d.Kind == destination.Queue && len(ds.b.cfg.Routes.Groups(d.Name)) > 0 {
+			sub.groups = append(sub.groups, d.Name)
+			ds.mu.Lock()
+			ds.members[d.Name]++
+			ds.mu.Unlock()
+		}
+	}
+}
+
+// removeMember reverses addMember. It is idempotent.
+func (ds *durables) removeMember(sub *Subscription) {
+	for _, name := range sub.groups {
+		ds.mu.Lock()
+		if ds.members[name]--; ds.members[name] == 0 {
+			delete(ds.members, name)
+		}
+		ds.mu.Unlock()
+	}
+	sub.groups = nil
+}
+
 // indexSubscription makes a subscription receive messages. The caller holds ds.mu.
 func (ds *durables) indexSubscription(d *durable) {
 	if d.ClientID != "" {

@@ -295,6 +295,7 @@ func (s *Session) UnsubscribeAt(sub *Subscription, last uint64) { s.unsubscribe(
 
 func (s *Session) unsubscribe(sub *Subscription, why queue.Reason, last uint64) {
 	sub.from.detachQueues(why, last)
+	s.b.durables.removeMember(sub)
 	s.releaseSelectors(sub)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -328,6 +329,7 @@ func (s *Session) Leave(broken bool) error {
 	s.mu.Unlock()
 	for _, sub := range subs {
 		sub.from.detachQueues(why, queue.All)
+		s.b.durables.removeMember(sub)
 	}
 	s.open.abandonAll() // must follow the removal of the consumers, so that the messages are requeued
 	s.releaseSelectors(subs...)

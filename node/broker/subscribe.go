@@ -88,11 +88,13 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 		sub.from = newQueueConsumer(sub, nil, p)
 		return sub, nil
 	}
+	s.b.durables.addMember(sub)
 	parts, err := s.bindSources(&o)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		sub.selectors, err = s.b.selectors.register(s, &o)
 	}
-	if sub.selectors, err = s.b.selectors.register(s, &o); err != nil {
+	if err != nil {
+		s.b.durables.removeMember(sub)
 		return nil, err
 	}
 	if len(parts) == 1 && (parts[0].Kind != destination.Queue || !parts[0].Pattern) {

@@ -79,6 +79,7 @@ type Subscription struct {
 	options   *SubscribeOptions
 	from      source
 	selectors []*consumerSelector // entries in the selectorTable
+	groups    []string            // consumer groups that count the subscription as a member
 	pulls     struct {
 		sync.Mutex
 		last uint64 // number of the latest pull request
