@@ -119,5 +119,6 @@ func (d *dispatcher) loadOldest() {
 			d.queue.Scanned(ask, found)
 		}
 		d.afterChange()
+		d.runIdleCallbacks()
 	}
 }

@@ -74,24 +74,39 @@ func (b *Broker) Paused(name string, paused bool) {
 }
 
 // QueueDeleted reports that an empty queue was removed from the index.
-func (b *Broker) QueueDeleted(name string) {
-	name, priority := destination.SplitLevel(name)
+func (b *Broker) QueueDeleted(level string) {
+	name, priority := destination.SplitLevel(level)
 	d := b.queues.find(name)
 	if d == nil {
 		return
 	}
 	d.mu.Lock()
-	if !d.running {
+	if d.running { // the running dispatch may refer to the level
+		d.idle = append(d.idle, func() {
+			if _, recreated := b.cfg.Index.Queue(level); !recreated {
+				d.queue.DropLevel(priority)
+				b.startGoroutine(func() { b.dropDeletedQueue(d) })
+			}
+		})
+	} else {
 		d.queue.DropLevel(priority)
 	}
+	d.mu.Unlock()
+	b.dropDeletedQueue(d)
+}
+
+// dropDeletedQueue removes a deleted queue from the table if it is unused. After an operator's
+// deletion, it also ends the queue's subscription to a virtual topic.
+func (b *Broker) dropDeletedQueue(d *dispatcher) {
+	d.mu.Lock()
 	unused, leavesGroup := d.isUnused(), d.leavesGroup
 	d.mu.Unlock()
 	if !unused {
 		return
 	}
 	b.queues.dropQueue(d)
-	if leavesGroup && b.durables.findByID(durableID{name: name}) != nil { // the deleted queue was subscribed to a virtual topic
-		b.durables.schedulePurge(name)
+	if leavesGroup && b.durables.findByID(durableID{name: d.name}) != nil {
+		b.durables.schedulePurge(d.name)
 	}
 }
 

@@ -147,10 +147,7 @@ func (d *dispatcher) runDispatch() {
 			d.running = false
 			d.forwardEvents() // calling afterChange here would spin while a message group blocks the queue
 			d.wakeComposites()
-			for _, f := range d.idle {
-				f()
-			}
-			d.idle = nil
+			d.runIdleCallbacks()
 			d.mu.Unlock()
 			return
 		}
@@ -179,6 +176,18 @@ func (d *dispatcher) runDispatch() {
 			d.stopWithError(err)
 		}
 	}
+}
+
+// runIdleCallbacks runs and removes the callbacks in d.idle, unless a dispatch is running. The caller
+// holds d.mu.
+func (d *dispatcher) runIdleCallbacks() {
+	if d.running {
+		return
+	}
+	for _, f := range d.idle {
+		f()
+	}
+	d.idle = nil
 }
 
 // wakeComposites wakes the composite subscriptions that consume from this queue, so that their

@@ -74,3 +74,12 @@ func StallEnqueue(b *Broker, name string) (dropAndResume func() bool) {
 		return b.queues.find(name) == nil
 	}
 }
+
+// StallDispatch starts a dispatch of an idle queue that makes no progress until resume is called.
+func StallDispatch(b *Broker, name string) (resume func()) {
+	d := b.queues.find(name)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.running = true
+	return d.runDispatch
+}

@@ -38,7 +38,7 @@ func (d *dispatcher) addRemovalIfIdle(p *proposal) {
 	if idle {
 		d.leavesGroup = false
 	}
-	if idle && len(levels) == 0 { // QueueDeleted does not drop the levels of a busy dispatcher
+	if idle && len(levels) == 0 { // QueueDeleted keeps a level that is still in use
 		for _, l := range d.queue.Levels() {
 			d.queue.DropLevel(l.Priority)
 		}

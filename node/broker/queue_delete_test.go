@@ -67,3 +67,27 @@ func TestGroupWithConsumerCannotBeRemoved(t *testing.T) {
 		require.NoError(t, b.Admin().RemoveDurable(t.Context(), "-", groupQueue))
 	})
 }
+
+func TestQueueDeletedDuringDispatchIsDropped(t *testing.T) {
+	runGroupTest(t, func(t *testing.T, _ *brokertest.Log, b *broker.Broker) {
+		resume := broker.StallDispatch(b, groupQueue)
+		require.NoError(t, b.Admin().DeleteQueue(t.Context(), groupQueue))
+		resume()
+		synctest.Wait()
+		require.Empty(t, queueNames(b))
+		require.Empty(t, b.Admin().DurableSubscriptions())
+	})
+}
+
+func TestQueueRecreatedDuringDispatchIsKept(t *testing.T) {
+	runGroupTest(t, func(t *testing.T, _ *brokertest.Log, b *broker.Broker) {
+		resume := broker.StallDispatch(b, groupQueue)
+		require.NoError(t, b.Admin().DeleteQueue(t.Context(), groupQueue))
+		c := attach(t, b)
+		c.send(t, groupQueue, "new")
+		resume()
+		synctest.Wait()
+		c.subscribe(t, groupQueue, broker.Individual, 1)
+		require.Equal(t, []string{"new"}, c.drain(t))
+	})
+}
