@@ -187,7 +187,7 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 	}
 	if other := adminapi.DiffSettings(l.Settings, s.Settings); len(other) > 0 {
 		add(Problem{Degrades: true, Action: "Give all nodes the same configuration and users file."},
-			fmt.Sprintf("%s and %s have different %s", s.Node, l.Node, strings.Join(other, " and ")))
+			fmt.Sprintf("%s and %s have different %s", s.Node, l.Node, joinList(other)))
 	}
 	for _, leader := range f.Nodes {
 		if off := (n.ClockOffset - leader.ClockOffset).Abs(); leader.Status == l && off > maxClockSkew {
@@ -195,4 +195,13 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 				fmt.Sprintf("the clocks of %s and %s differ by %s", s.Node, l.Node, off.Round(time.Second)))
 		}
 	}
+}
+
+// joinList joins one or more items as in "a, b and c".
+func joinList(items []string) string {
+	last := len(items) - 1
+	if last == 0 {
+		return items[0]
+	}
+	return strings.Join(items[:last], ", ") + " and " + items[last]
 }

@@ -163,6 +163,10 @@ func TestIncidents(t *testing.T) {
 			`WARN certificate-expiry n2 | the intermediate CA certificate "CN=Issuing" of n2 expires in 10 days: tls.crt (reported for 40s) | baton help security`},
 		"different settings": {once(func(c *cluster) { c.n1.Settings, c.n3.Settings = "users=1", "users=2" }),
 			"WARN configuration n3 | n3 and n1 have different users | baton node logs --tail 50 n3"},
+		"three different settings": {once(func(c *cluster) {
+			c.n1.Settings, c.n3.Settings = "limits=1 routes=1 users=1", "limits=2 routes=2 users=2"
+		}),
+			"WARN configuration n3 | n3 and n1 have different limits, routes and users | baton node logs --tail 50 n3"},
 		"elections that no single node has seen": {func(c *cluster, second int) {
 			for i := range c.elections {
 				if epoch := second / 10; epoch == 0 || epoch <= 3 && epoch != i+1 && second%10 == 0 {
