@@ -326,6 +326,22 @@ func TestStatsAndDumpCoverAllRecordTypes(t *testing.T) {
 	}
 }
 
+func TestDumpSeparatesUserAndRouteOfDedupID(t *testing.T) {
+	dir, s := sampleDirectory(t)
+	b := record.NewBatch(300)
+	for _, user := range []string{"", "shop"} {
+		id := record.RouteDedupID(record.ScopeDedupID("k", user), "1f0c")
+		b.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{ID: "m", DedupID: id}}.AppendTo)
+	}
+	end, err := s.Log().Append(9, 0, b)
+	require.NoError(t, err)
+	require.NoError(t, s.Log().WaitFlushed(t.Context(), end))
+	var out bytes.Buffer
+	require.NoError(t, inspect.Dump(dir, inspect.DumpOptions{}, &out, nil))
+	require.Contains(t, out.String(), `dedup-id="k" dedup-route="1f0c"`)
+	require.Contains(t, out.String(), `dedup-id="k" dedup-user="shop" dedup-route="1f0c"`)
+}
+
 // TestRecycledSegmentIsNotReported checks that stale data in a recycled segment is reported neither
 // as corruption nor as a torn tail.
 func TestRecycledSegmentIsNotReported(t *testing.T) {

@@ -181,10 +181,16 @@ func (l *Line) describeEnqueue(e record.Enqueue, parts ...string) {
 	if d := e.Message.Deadline; d != 0 {
 		parts = append(parts, fmt.Sprintf("deadline=%d", d))
 	}
-	if id, user := record.SplitDedupID(e.Message.DedupID); user != "" {
-		parts = append(parts, fmt.Sprintf("dedup-id=%q dedup-user=%q", id, user))
-	} else if id != "" {
+	id, scope := record.SplitDedupID(e.Message.DedupID)
+	user, source := record.SplitDedupScope(scope)
+	if id != "" {
 		parts = append(parts, fmt.Sprintf("dedup-id=%q", id))
+	}
+	if user != "" {
+		parts = append(parts, fmt.Sprintf("dedup-user=%q", user))
+	}
+	if source != "" {
+		parts = append(parts, fmt.Sprintf("dedup-route=%q", source))
 	}
 	if n := e.Message.Redeliveries; n != 0 {
 		parts = append(parts, fmt.Sprintf("redeliveries=%d", n))

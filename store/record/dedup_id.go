@@ -35,3 +35,10 @@ func SplitDedupID(stored string) (id, user string) {
 	}
 	return stored, ""
 }
+
+// SplitDedupScope splits the second result of [SplitDedupID] into the user name and the source that
+// was passed to [RouteDedupID]. Either may be "".
+func SplitDedupScope(scope string) (user, source string) {
+	user, source, _ = strings.Cut(scope, routeSeparator)
+	return user, source
+}
