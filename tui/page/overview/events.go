@@ -19,19 +19,28 @@ func (v view) eventsPane(w, h int) []string {
 		title += v.t.Paint(style.Warn, "  "+strconv.Itoa(back)+" newer events")
 	}
 	box := component.Box{Title: title, Focus: v.hasFocus(paneEvents), Footer: v.lastFailoverText(), Pad: v.tall}
-	if text := v.plaintextWarnings(); text != "" {
+	if text := v.securityWarnings(); text != "" {
 		box.Right = v.t.Paint(style.Warn, component.Cut(text, max(0, w-component.Width(title)-12), v.t.Glyphs.Ellipsis))
 	}
 	return box.Render(v.t, v.eventLines(box.Inner(w), h-2, back), w, h)
 }
 
-// plaintextWarnings returns the nodes' warnings about connections without TLS, or "".
-func (v view) plaintextWarnings() string {
+// securityWarnings returns the warnings about anonymous access and connections without TLS, or "".
+func (v view) securityWarnings() string {
 	var list []string
+	anonymous := false
 	for i := range v.s.Nodes {
-		if n := &v.s.Nodes[i]; n.Fresh == data.Fresh && n.Status.PlaintextWarning() != "" {
-			list = append(list, n.Status.PlaintextWarning())
+		n := &v.s.Nodes[i]
+		if n.Fresh != data.Fresh {
+			continue
 		}
+		anonymous = anonymous || n.Status.Users != nil && n.Status.Users.Anonymous != nil
+		if text := n.Status.PlaintextWarning(); text != "" {
+			list = append(list, text)
+		}
+	}
+	if anonymous {
+		list = slices.Insert(list, 0, "anonymous access is on")
 	}
 	return strings.Join(list, "; ")
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"baton/node/admin/adminapi"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 	"baton/tui/style"
@@ -59,4 +60,13 @@ func TestStalledCatchUpHasNoEstimate(t *testing.T) {
 	c.ETASecs, c.Stalled = 0, true
 	require.NotContains(t, d.View(), "~")
 	require.Contains(t, d.View(), "stalled")
+}
+
+// The notice must fit beside the plaintext warnings, which an imported cluster also has.
+func TestAnonymousAccessIsShown(t *testing.T) {
+	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	require.NotContains(t, d.View(), "anonymous")
+	d.Context.Snap.Nodes[0].Status.Security.Plain = []string{"openwire", "stomp"}
+	d.Context.Snap.Nodes[2].Status.Users = &adminapi.Users{Anonymous: &adminapi.AnonymousAccess{User: "guest"}}
+	require.Contains(t, d.View(), "anonymous access is on; n1 accepts connections without TLS")
 }
