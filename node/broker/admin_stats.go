@@ -41,11 +41,11 @@ func buildQueueRows(index Index, dispatchers []*dispatcher, fill func(*dispatche
 	for len(sources) > 0 {
 		rows = append(rows, adminapi.Queue{Name: sources[0].name})
 		row := &rows[len(rows)-1]
+		row.ClientID, row.Subscription, _, _ = destination.SplitDurable(row.Name)
 		var d *dispatcher
 		for ; len(sources) > 0 && sources[0].name == row.Name; sources = sources[1:] {
 			row.Paused, d = row.Paused || sources[0].paused, cmp.Or(d, sources[0].d)
 			if l := sources[0].level; l != nil {
-				row.ClientID, row.Subscription, _, _ = destination.SplitDurable(row.Name)
 				row.Depth += l.Depth
 				row.Bytes += l.Bytes
 				row.Enqueued += l.Enqueued

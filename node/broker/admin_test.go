@@ -438,3 +438,13 @@ func TestScheduleQueueCannotBePurged(t *testing.T) {
 	_, err = b.Admin().Browse(destination.Schedule, adminapi.Browse{Limit: 1})
 	require.ErrorIs(t, err, broker.ErrNoQueue)
 }
+
+func TestSnapshotNamesDurableSubscriptionWithoutMessages(t *testing.T) {
+	b := brokertest.NewLog().Broker(t)
+	c := attach(t, b)
+	c.sess.SetClientID("app")
+	c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/t"), Durable: "s"})
+	rows := b.Admin().Snapshot()
+	require.Len(t, rows, 1)
+	require.Equal(t, "durable:app:s", rows[0].Label())
+}

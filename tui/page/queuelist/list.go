@@ -161,10 +161,11 @@ func (l *List) refreshRows(s *data.Snapshot) {
 			i = int(before[i].at)
 		}
 		q := &s.Queues[i]
-		if !l.filter.Match(q.Name) {
+		label := q.Label()
+		if !l.filter.Match(label) {
 			continue
 		}
-		r.longest = max(r.longest, len(q.Name))
+		r.longest = max(r.longest, len(label))
 		r.longestStatus = max(r.longestStatus, len(problem.QueueStatus(q.Queue)))
 		x := row{key: float64(i), at: int32(i)} // Snapshot.Queues is sorted by name, so sorting by index sorts by name
 		if key != nil {

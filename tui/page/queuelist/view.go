@@ -177,7 +177,7 @@ func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 }
 
 func (l *List) rowCells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown []int, name int) []string {
-	out := []string{l.filter.Highlight(t, l.filter.Cut(q.Name, name, t.Glyphs.Ellipsis))}
+	out := []string{l.filter.Highlight(t, l.filter.Cut(q.Label(), name, t.Glyphs.Ellipsis))}
 	for _, c := range shown {
 		switch {
 		case c == trend:
