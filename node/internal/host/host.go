@@ -56,7 +56,8 @@ func routeTo(to string) (own net.IP, here bool) {
 	}
 	defer c.Close()
 	own = c.LocalAddr().(*net.UDPAddr).IP
-	return own, own.Equal(c.RemoteAddr().(*net.UDPAddr).IP)
+	remote := c.RemoteAddr().(*net.UDPAddr).IP
+	return own, remote.IsLoopback() || remote.Equal(own)
 }
 
 // LocalServer returns the ZooKeeper server that runs on this machine, or "" unless there is exactly

@@ -15,3 +15,9 @@ func TestAdvertiseReplacesWildcardAddress(t *testing.T) {
 	require.Equal(t, "127.0.0.1:7", id.Advertise("", "127.0.0.1:7"))
 	require.Equal(t, "baton.example:7", id.Advertise("baton.example:7", "0.0.0.0:7"))
 }
+
+// Debian maps a machine's own name to 127.0.1.1. The route to it has the source address 127.0.0.1.
+func TestLocalServerAcceptsAnyLoopbackAddress(t *testing.T) {
+	require.Equal(t, "127.0.1.1:2181", host.LocalServer([]string{"192.0.2.1:2181", "127.0.1.1:2181"}))
+	require.Empty(t, host.LocalServer([]string{"127.0.0.1:2181", "127.0.1.1:2181"}), "both servers are local")
+}
