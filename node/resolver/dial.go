@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -61,17 +63,31 @@ func TLSClient(raw net.Conn, address string, config *tls.Config) *tls.Conn {
 	return tls.Client(raw, config)
 }
 
-// Listen is like [net.Listen] for TCP, but uses the cache. It listens on one address of a name, and
-// prefers IPv4.
+// Listen is like [net.Listen] for TCP, but uses the cache. It listens on the first address of a name
+// that belongs to this host, and prefers IPv4.
 func Listen(ctx context.Context, address string) (net.Listener, error) {
-	if host, port, ok := splitName(address); ok {
-		addrs, err := Lookup(ctx, host)
-		if err != nil {
-			return nil, &net.OpError{Op: "listen", Net: "tcp", Err: err}
-		}
-		address = net.JoinHostPort(addrs[max(0, slices.IndexFunc(addrs, netip.Addr.Is4))].String(), port)
+	host, port, ok := splitName(address)
+	if !ok {
+		return net.Listen("tcp", address)
 	}
-	return net.Listen("tcp", address)
+	addrs, err := Lookup(ctx, host)
+	if err != nil {
+		return nil, &net.OpError{Op: "listen", Net: "tcp", Err: err}
+	}
+	return listenOnFirstLocal(addrs, port)
+}
+
+// listenOnFirstLocal implements [Listen]. If no address is local, it returns the first error.
+func listenOnFirstLocal(addrs []netip.Addr, port string) (net.Listener, error) {
+	var first error
+	for _, ip := range slices.SortedStableFunc(slices.Values(addrs), func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() }) {
+		ln, err := net.Listen("tcp", net.JoinHostPort(ip.String(), port))
+		if !errors.Is(err, syscall.EADDRNOTAVAIL) {
+			return ln, err
+		}
+		first = cmp.Or(first, err)
+	}
+	return nil, first
 }
 
 // HostName returns the host name in a host:port address. It returns "" if the address is malformed,

@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -87,6 +88,7 @@ type entry struct {
 	used     time.Time     // last use by a caller
 	checked  time.Time     // end of the latest lookup
 	resolved time.Time     // end of the latest successful lookup
+	complete time.Time     // end of the latest lookup that returned every cached address family
 	running  chan struct{} // closed when the running lookup ends; nil if none is running
 	timer    *time.Timer   // starts the next background lookup
 }
@@ -173,7 +175,7 @@ func (c *cache) storeResult(host string, e *entry, addrs []netip.Addr, err error
 	defer c.mu.Unlock()
 	e.Err, e.checked = err, time.Now()
 	if err == nil {
-		e.Addrs, e.resolved = addrs, e.checked
+		e.updateAddrs(addrs)
 	} else if isNotFound(err) && time.Since(e.resolved) > notFoundRetention {
 		e.Addrs = nil
 	}
@@ -186,4 +188,17 @@ func (c *cache) storeResult(host string, e *entry, addrs []netip.Addr, err error
 			c.startLookupLocked(host, e)
 		})
 	}
+}
+
+// updateAddrs records the addresses from a successful lookup. The system resolver also reports
+// success if one of the A and AAAA queries has failed. The cached addresses of a missing family
+// therefore remain, with the lowest preference, for notFoundRetention.
+func (e *entry) updateAddrs(addrs []netip.Addr) {
+	missing := slices.DeleteFunc(slices.Clone(e.Addrs), func(old netip.Addr) bool {
+		return slices.ContainsFunc(addrs, func(a netip.Addr) bool { return a.Is4() == old.Is4() })
+	})
+	if len(missing) == 0 || time.Since(e.complete) > notFoundRetention {
+		missing, e.complete = nil, e.checked
+	}
+	e.Addrs, e.resolved = slices.Concat(addrs, missing), e.checked
 }

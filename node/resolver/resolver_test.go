@@ -3,10 +3,12 @@ package resolver
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -222,4 +224,72 @@ func TestCheckHost(t *testing.T) {
 	for _, host := range []string{"", "10.0.0.256", "10.0.1", "a..b", "-a", "a b", "a;b", "$HOST", strings.Repeat("a", 64)} {
 		require.Error(t, CheckHost(host), host)
 	}
+}
+
+// The system resolver reports success if only one of the A and AAAA queries fails.
+func TestPartialResponseKeepsOtherAddressFamily(t *testing.T) {
+	for _, family := range [][2]string{{"10.0.0.1", "fd00::1"}, {"fd00::1", "10.0.0.1"}} {
+		withCache(t, func(t *testing.T, dns *fakeDNS, c *cache, dial func() string) {
+			missing, answered := family[0], family[1]
+			cachedAfter := func(d time.Duration) []netip.Addr {
+				clocktest.Advance(d)
+				r, _ := c.get("mq", time.Hour)
+				return r.Addrs
+			}
+			dns.set(0, nil, missing, answered)
+			dial()
+			clocktest.Advance(2 * notFoundRetention)
+			dns.set(0, nil, answered)
+			require.Equal(t, parseAddrs(answered, missing), cachedAfter(notFoundRetention-time.Minute))
+			require.Equal(t, parseAddrs(answered), cachedAfter(2*time.Minute), "a deleted record eventually expires")
+		})
+	}
+}
+
+func TestListenSkipsAddressesOfOtherHosts(t *testing.T) {
+	ln, err := listenOnFirstLocal(parseAddrs("::1", "192.0.2.1", "127.0.0.1"), "0")
+	require.NoError(t, err)
+	defer ln.Close()
+	host, port, _ := net.SplitHostPort(ln.Addr().String())
+	require.Equal(t, "127.0.0.1", host)
+
+	_, err = listenOnFirstLocal(parseAddrs("127.0.0.1", "::1"), port)
+	require.ErrorIs(t, err, syscall.EADDRINUSE, "another address must not hide a port conflict")
+	_, err = listenOnFirstLocal(parseAddrs("192.0.2.1", "192.0.2.2"), "0")
+	require.ErrorIs(t, err, syscall.EADDRNOTAVAIL)
+}
+
+// answerOnlyA reads one DNS query in TCP framing. It answers an A query with 10.0.0.1, and counts
+// all other queries as dropped.
+func answerOnlyA(conn net.Conn, dropped *atomic.Int32) {
+	defer conn.Close()
+	query := make([]byte, 512)
+	if _, err := conn.Read(query); err != nil {
+		return
+	}
+	question, rest, _ := strings.Cut(string(query[14:]), "\x00")
+	if typeA := "\x00\x01\x00\x01"; strings.HasPrefix(rest, typeA) {
+		header := string(query[2:4]) + "\x85\x80\x00\x01\x00\x01\x00\x00\x00\x00"
+		response := header + question + "\x00" + typeA + "\xc0\x0c" + typeA + "\x00\x00\x00\x01\x00\x04\x0a\x00\x00\x01"
+		conn.Write(append([]byte{0, byte(len(response))}, response...))
+	} else {
+		dropped.Add(1)
+	}
+	io.Copy(io.Discard, conn)
+}
+
+func TestLookupSucceedsIfAAAAQueriesAreDropped(t *testing.T) {
+	var dropped atomic.Int32
+	system := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		go answerOnlyA(server, &dropped)
+		return client, nil
+	}}
+	timesOut := new(fakeDNS).set(lookupTimeout, errTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), lookupTimeout)
+	defer cancel()
+	addrs, err := lookupHedged(ctx, "mq.test.", timesOut.lookup, func() []lookupFunc { return newHedges(system, nil) })
+	require.NoError(t, err)
+	require.Equal(t, parseAddrs("10.0.0.1"), addrs)
+	require.Zero(t, dropped.Load(), "the lookup must not wait for an AAAA query to time out")
 }

@@ -13,21 +13,36 @@ import (
 const (
 	// hedgeDelay is how long the system resolver runs alone. It waits 5 s for each query to a failed
 	// name server before it tries the next server.
-	hedgeDelay     = 100 * time.Millisecond
+	hedgeDelay = 100 * time.Millisecond
+	// ipv4Delay lets the lookups of both address families finish before the IPv4 lookup.
+	ipv4Delay      = 400 * time.Millisecond
 	maxNameServers = 3 // MAXNS in resolv.conf(5)
 )
 
 // lookupSystem resolves host with the system's configuration. If there is no prompt response, it
-// also queries each configured name server directly.
+// also runs the lookups from newHedges.
 func lookupSystem(ctx context.Context, host string) ([]netip.Addr, error) {
-	return lookupHedged(ctx, host, lookupWith(net.DefaultResolver), func() (hedges []lookupFunc) {
+	return lookupHedged(ctx, host, lookupWith(net.DefaultResolver, "ip"), func() []lookupFunc {
 		conf, _ := os.ReadFile("/etc/resolv.conf") // without this file, only the system resolver is used
-		for _, server := range parseNameServers(string(conf)) {
-			hedges = append(hedges, lookupWith(&net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-				return new(net.Dialer).DialContext(ctx, network, server)
-			}}))
+		return newHedges(net.DefaultResolver, parseNameServers(string(conf)))
+	})
+}
+
+// newHedges returns a lookup for each name server, and a delayed IPv4 lookup with the system
+// resolver. The IPv4 lookup succeeds behind a firewall that drops AAAA queries (RFC 4074).
+func newHedges(system *net.Resolver, servers []string) (hedges []lookupFunc) {
+	for _, server := range servers {
+		hedges = append(hedges, lookupWith(&net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, server)
+		}}, "ip"))
+	}
+	return append(hedges, func(ctx context.Context, host string) ([]netip.Addr, error) {
+		select {
+		case <-time.After(ipv4Delay):
+			return lookupWith(system, "ip4")(ctx, host)
+		case <-ctx.Done():
+			return nil, ctx.Err()
 		}
-		return hedges
 	})
 }
 
@@ -55,9 +70,9 @@ func lookupHedged(ctx context.Context, host string, primary lookupFunc, hedges f
 	return r.Addrs, r.Err
 }
 
-func lookupWith(r *net.Resolver) lookupFunc {
+func lookupWith(r *net.Resolver, network string) lookupFunc {
 	return func(ctx context.Context, host string) ([]netip.Addr, error) {
-		addrs, err := r.LookupNetIP(ctx, "ip", host)
+		addrs, err := r.LookupNetIP(ctx, network, host)
 		for i, a := range addrs {
 			addrs[i] = a.Unmap()
 		}
