@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/creack/pty"
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -54,8 +55,9 @@ var adminCommands = map[string]struct {
 	"cluster recover": {"", auth.View}, "cluster skip-batch": {"", auth.View},
 }
 
-// routeOnlyCommands open the console, which needs a terminal. The route table covers their requests.
-var routeOnlyCommands = []string{"", "attach"}
+// consoleCommands need a terminal. The test runs attach, and the route table covers the actions of
+// the console.
+var consoleCommands = []string{"", "attach"}
 
 var deniedPattern = regexp.MustCompile(`authentication (failed|required)|requires the role`)
 
@@ -198,6 +200,9 @@ func TestCredentialsAndRoles(t *testing.T) {
 				restart()
 			}
 		}
+		_, err := publisher.Publish(t.Context(), "q", adminapi.Publish{Text: "x"})
+		require.NoError(t, err)
+		assert.Equal(t, c.role >= auth.View, attachListsQueue(t, strings.Replace(flags, " --yes", "", 1)), "attach with %s", c.name)
 		keys, err := certs.Open(files, "", nil)
 		require.NoError(t, err)
 		client := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: keys.NodeClientConfig(""), Credentials: c.Credentials})
@@ -220,11 +225,48 @@ func TestCredentialsAndRoles(t *testing.T) {
 	target.Close()
 }
 
+// attachListsQueue runs attach on a pseudo-terminal until the console lists an idle queue or shows
+// an authentication error. It reports whether the console listed the queue.
+func attachListsQueue(t *testing.T, flags string) bool {
+	const idleQueue = "NO CONSUMERS"
+	control, tty, err := pty.Open()
+	require.NoError(t, err)
+	defer control.Close()
+	require.NoError(t, pty.Setsize(control, &pty.Winsize{Rows: 40, Cols: 200}))
+	screen, err := os.OpenFile(tty.Name(), os.O_RDWR, 0)
+	require.NoError(t, err)
+	defer func(in, out *os.File) { os.Stdin, os.Stdout = in, out }(os.Stdin, os.Stdout)
+	os.Stdin, os.Stdout = tty, screen
+
+	shown := make(chan string, 1)
+	go func() {
+		var output strings.Builder
+		for !strings.Contains(output.String(), idleQueue) && !deniedPattern.MatchString(output.String()) {
+			chunk := make([]byte, 4096)
+			n, err := control.Read(chunk)
+			if output.Write(chunk[:n]); err != nil {
+				break
+			}
+		}
+		shown <- output.String()
+		control.WriteString("q")
+		io.Copy(io.Discard, control)
+	}()
+	defer time.AfterFunc(30*time.Second, func() { control.WriteString("q") }).Stop()
+	_, output := run(t, "attach --theme mono"+flags)
+	tty.Close()
+	screen.Close()
+	output += <-shown
+	listed := strings.Contains(output, idleQueue)
+	require.NotEqual(t, listed, deniedPattern.MatchString(output), output)
+	return listed
+}
+
 // requireAllCommandsListed fails if a command accepts the admin token, but is missing from the table.
 func requireAllCommandsListed(t *testing.T, c *cobra.Command) {
 	name := strings.TrimSpace(strings.TrimPrefix(c.CommandPath(), "baton"))
 	if _, listed := adminCommands[name]; !listed && c.Flag("token-file") != nil && c.Flag("endpoints") != nil {
-		assert.Contains(t, routeOnlyCommands, name, "add the command to adminCommands")
+		assert.Contains(t, consoleCommands, name, "add the command to adminCommands")
 	}
 	for _, sub := range c.Commands() {
 		requireAllCommandsListed(t, sub)
