@@ -246,8 +246,23 @@ func TestPartialResponseKeepsOtherAddressFamily(t *testing.T) {
 	}
 }
 
+// findRemoteAddress returns an IPv4 address on which this host cannot listen. Some hosts use the
+// documentation ranges of RFC 5737, so it tries one address from each.
+func findRemoteAddress(t *testing.T) string {
+	for _, ip := range []string{"203.0.113.77", "198.51.100.77", "192.0.2.77"} {
+		ln, err := net.Listen("tcp", ip+":0")
+		if err != nil {
+			return ip
+		}
+		ln.Close()
+	}
+	t.Skip("this host can listen on any address")
+	return ""
+}
+
 func TestListenSkipsAddressesOfOtherHosts(t *testing.T) {
-	ln, err := listenOnFirstLocal(parseAddrs("::1", "192.0.2.1", "127.0.0.1"), "0")
+	remote := findRemoteAddress(t)
+	ln, err := listenOnFirstLocal(parseAddrs("::1", remote, "127.0.0.1"), "0")
 	require.NoError(t, err)
 	defer ln.Close()
 	host, port, _ := net.SplitHostPort(ln.Addr().String())
@@ -255,7 +270,7 @@ func TestListenSkipsAddressesOfOtherHosts(t *testing.T) {
 
 	_, err = listenOnFirstLocal(parseAddrs("127.0.0.1", "::1"), port)
 	require.ErrorIs(t, err, syscall.EADDRINUSE, "another address must not hide a port conflict")
-	_, err = listenOnFirstLocal(parseAddrs("192.0.2.1", "192.0.2.2"), "0")
+	_, err = listenOnFirstLocal(parseAddrs(remote), "0")
 	require.ErrorIs(t, err, syscall.EADDRNOTAVAIL)
 }
 
