@@ -11,6 +11,7 @@ import (
 	"baton/node/sleep"
 	"baton/repl/election"
 	"baton/repl/quorum"
+	"baton/zkclient"
 )
 
 // ErrNotLeader means that a leader-only operation was sent to another node.
@@ -45,15 +46,22 @@ func (n *Node) Transfer(ctx context.Context, to string) error {
 
 // writeTransfer starts a new election in ZooKeeper, in which the chosen follower wins a tie. It
 // must not run in the role loop, because that loop has to process the resulting change.
+//
+// The local view can lag behind a recent write, such as a membership change. After a version
+// conflict, writeTransfer therefore checks the new view and tries again until ctx ends.
 func (l *leadership) writeTransfer(ctx context.Context, chosen string) error {
 	n := l.n
-	snap := n.group.Snapshot()
-	view := ViewOf(snap)
-	c := view.Cluster
-	if !view.Connected || c.Epoch != l.epoch || c.Phase != election.PhaseElected || c.Leader != n.cfg.ID {
-		return errors.New("ZooKeeper is unreachable or does not list this node as the leader")
+	for {
+		view := ViewOf(n.group.Snapshot())
+		c := view.Cluster
+		if !view.Connected || c.Epoch != l.epoch || c.Phase != election.PhaseElected || c.Leader != n.cfg.ID {
+			return errors.New("ZooKeeper is unreachable or does not list this node as the leader")
+		}
+		err := n.group.WriteClusterNow(ctx, ClusterData(election.NextElection(c, c.Epoch, chosen, rand.Text())), view.Version, view.Reads)
+		if !errors.Is(err, zkclient.ErrVersion) || !sleep.For(ctx, 5*time.Millisecond) {
+			return err
+		}
 	}
-	return n.group.WriteClusterNow(ctx, ClusterData(election.NextElection(c, c.Epoch, chosen, rand.Text())), view.Version, view.Reads)
 }
 
 // awaitSuccessor waits until the leader of a later epoch has published its address.
