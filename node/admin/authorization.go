@@ -35,7 +35,7 @@ func callerOf(r *http.Request) caller { return r.Context().Value(callerKey{}).(c
 func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
 	anonymous := caller{name: adminapi.AnonymousUser}
 	if err := checkCertificate(r); err != nil {
-		return anonymous, auth.CertificateError{Reason: err}
+		return anonymous, err
 	}
 	name, certified, tls := peerCertificate(r)
 	switch {
@@ -80,9 +80,12 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 			rt.handler(w, r)
 			return
 		}
-		defer s.trackRequest(rt, r)()
 		out := &auditWriter{ResponseWriter: w}
 		who, err := s.authenticateRequest(r)
+		if err == nil {
+			defer s.trackRequest(rt, r)()
+			err = checkCertificate(r) // CloseRevoked may have run during the authentication
+		}
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
 		switch {
 		case rt.role > auth.View && (r.Header.Get("Origin") != "" || who.isAnonymous() && who.role == auth.Admin && !isLiteralHost(r.Host)):

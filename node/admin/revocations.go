@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"baton/node/admin/adminapi"
+	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/auth/revocation"
 )
@@ -52,8 +53,9 @@ func (s *Server) handleRevoke(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, result)
 }
 
-// trackRequest registers a running request for [Server.CloseRevoked]. The caller calls the result
-// when the request ends.
+// trackRequest registers an authenticated request for [Server.CloseRevoked]. The caller calls the
+// result when the request ends. A request is not registered during its authentication, so that a
+// rejected client receives the reason.
 func (s *Server) trackRequest(rt route, r *http.Request) (done func()) {
 	c, ok := r.Context().Value(connKey{}).(*certs.Conn)
 	if !ok || rt.pattern == revokeRoute {
@@ -73,10 +75,13 @@ func (s *Server) CloseRevoked() {
 	}
 }
 
-// checkCertificate returns an error if the request's client certificate is no longer accepted.
+// checkCertificate returns an [auth.CertificateError] if the request's client certificate is no
+// longer accepted.
 func checkCertificate(r *http.Request) error {
 	if c, ok := r.Context().Value(connKey{}).(*certs.Conn); ok {
-		return c.CheckCertificate()
+		if err := c.CheckCertificate(); err != nil {
+			return auth.CertificateError{Reason: err}
+		}
 	}
 	return nil
 }
