@@ -3,14 +3,13 @@ package repl_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/repl"
 	"baton/store/record"
 )
@@ -51,13 +50,7 @@ type report struct {
 }
 
 func newHistory(t *testing.T) *history {
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv("BATON_SEED"); s != "" {
-		v, err := strconv.ParseUint(s, 10, 64)
-		require.NoError(t, err)
-		seed = v
-	}
-	t.Logf("BATON_SEED=%d", seed)
+	seed := seedtest.Seed(t)
 	h := &history{t: t, r: rand.New(rand.NewPCG(seed, 1))}
 	for i := range 3 {
 		h.nodes = append(h.nodes, newNode(t, fmt.Sprintf("n%d", i+1)))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
+	"baton/cmd/seedtest"
 	"baton/store"
 	"baton/store/record"
 	"baton/store/vfs"
@@ -57,21 +57,10 @@ func (m *model) cutTo(p record.Position) {
 	m.flushed, m.commit = min(m.flushed, p), min(m.commit, p)
 }
 
-func seedOf(t *testing.T) uint64 {
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv("BATON_SEED"); s != "" {
-		v, err := strconv.ParseUint(s, 10, 64)
-		require.NoError(t, err)
-		seed = v
-	}
-	t.Logf("BATON_SEED=%d", seed)
-	return seed
-}
-
 // TestRandomCrashes runs a random workload until a simulated crash at a random disk call. It then
 // reopens the store and compares it with the model, repeatedly on the same directory.
 func TestRandomCrashes(t *testing.T) {
-	seed := seedOf(t)
+	seed := seedtest.Seed(t)
 	lives := 40
 	if !longtest.Wanted() {
 		lives = 15

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/store"
 	"baton/store/record"
 	"baton/store/vfs"
@@ -78,7 +79,7 @@ func (f *fullScript) run(s *store.Store) error {
 // TestFullDiskCrashPoints crashes at each mutating call on a full disk, and checks that seals and
 // flushed data survive.
 func TestFullDiskCrashPoints(t *testing.T) {
-	seed := seedOf(t)
+	seed := seedtest.Seed(t)
 	points := 0
 	for dieAt := int64(0); ; dieAt++ {
 		where := fmt.Sprintf("seed %d, dies before call %d", seed, dieAt)

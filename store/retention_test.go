@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
+	"baton/cmd/seedtest"
 	"baton/store"
 	"baton/store/index"
 	"baton/store/record"
@@ -23,7 +24,7 @@ import (
 // TestRetentionModel runs random workloads with acknowledgements, moves, trims, crashes and
 // rebuilds.
 func TestRetentionModel(t *testing.T) {
-	seed := seedOf(t)
+	seed := seedtest.Seed(t)
 	lives := 25
 	if !longtest.Wanted() {
 		lives = 10
@@ -74,7 +75,7 @@ func TestRetentionModel(t *testing.T) {
 // TestRetentionCrashPoints crashes a small workload with shared bodies, a compaction and three trims
 // at each mutating disk call.
 func TestRetentionCrashPoints(t *testing.T) {
-	seed := seedOf(t)
+	seed := seedtest.Seed(t)
 	script := func(k *retentionDriver, s *store.Store) error {
 		steps := []func() error{
 			func() error { return k.add(s, []op{{queue: "q0", seq: 1}, {queue: "q1", seq: 1}}, nil) },

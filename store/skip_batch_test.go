@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
+	"baton/cmd/seedtest"
 	"baton/store"
 	"baton/store/index"
 	"baton/store/record"
@@ -240,7 +241,7 @@ func (l *skipLog) addRandomBatch(t *testing.T, rng *rand.Rand) {
 // TestSkipConvergesOnAllNodes lets nodes apply, trim, reopen and rebuild in different orders, and
 // learn of Skip records early or late. All nodes must end with the same index.
 func TestSkipConvergesOnAllNodes(t *testing.T) {
-	seed := seedOf(t)
+	seed := seedtest.Seed(t)
 	decided, copies, freed := 0, 0, record.Position(0)
 	runs := uint64(10)
 	if !longtest.Wanted() {

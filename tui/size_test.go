@@ -9,11 +9,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/tui/component"
 	"baton/tui/page/pagetest"
 	"baton/tui/style"
@@ -48,19 +48,10 @@ func requirePartsFit(t *testing.T, what string, m *Model) {
 	requireFits(t, "header and footer of "+what, []string{m.renderHeader(), m.renderFooter()}, m.w, 2)
 }
 
-func testSeed(t *testing.T) uint64 {
-	n := uint64(time.Now().UnixNano())
-	if s := os.Getenv("BATON_SEED"); s != "" {
-		n, _ = strconv.ParseUint(s, 10, 64)
-	}
-	t.Logf("BATON_SEED=%d", n)
-	return n
-}
-
 // TestSizes draws every registered screen and every dialog in every state, at sizes from 1x1 to
-// 300x100. Each run uses a random sample of sizes. BATON_SIZES sets the number of sizes per view.
+// 300x100. It uses a random sample of sizes. BATON_SIZES sets the number of sizes per view.
 func TestSizes(t *testing.T) {
-	r := rand.New(rand.NewPCG(testSeed(t), 1))
+	r := rand.New(rand.NewPCG(seedtest.Seed(t), 1))
 	samples, _ := strconv.Atoi(cmp.Or(os.Getenv("BATON_SIZES"), "12"))
 	if raceEnabled {
 		samples = 2
@@ -121,7 +112,7 @@ func TestScrolledViewsFitAfterShrinking(t *testing.T) {
 
 // TestRandomInput sends random keys, clicks, sizes and snapshots, and checks that every frame fits.
 func TestRandomInput(t *testing.T) {
-	r := rand.New(rand.NewPCG(testSeed(t), 1))
+	r := rand.New(rand.NewPCG(seedtest.Seed(t), 1))
 	states := tuitest.States()
 	src, queues := &fakeSource{}, &pagetest.Queues{}
 	m := startModelWith(screens, Config{Source: src, Queues: queues, ReadOnly: true, Launched: true, Theme: plain()}, states[0].Snap, 80, 24)

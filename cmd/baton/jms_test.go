@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
+	"baton/cmd/seedtest"
 	"baton/demo/cluster"
 )
 
@@ -110,16 +110,11 @@ var jmsKills = flag.Int("jms-kills", 4, "number of leader kills in TestRandomJMS
 func TestRandomJMSWorkload(t *testing.T) {
 	longtest.Skip(t, "kills leaders under a JMS workload")
 	t.Parallel()
-	seed := time.Now().UnixNano()
-	if s := os.Getenv("BATON_SEED"); s != "" {
-		var err error
-		seed, err = strconv.ParseInt(s, 10, 64)
-		require.NoError(t, err, "BATON_SEED")
-	}
+	seed := seedtest.Seed(t)
 	client := []string{"javax", "jakarta"}[seed&1]
-	t.Logf("BATON_SEED=%d (%s client), %d kills", seed, client, *jmsKills)
+	t.Logf("%s client, %d kills", client, *jmsKills)
 	java := javac(t, filepath.Join("testdata", "jms"), client)
 	c := launch(t, func(cfg *cluster.Config) { cfg.NodeArgs = []string{"--like", "activemq"} })
-	cmd := java("Workload", openWire(c), uri(c), strconv.FormatInt(seed, 10), strconv.Itoa(*jmsKills))
+	cmd := java("Workload", openWire(c), uri(c), strconv.FormatInt(int64(seed), 10), strconv.Itoa(*jmsKills))
 	t.Log("\n" + strings.Join(walk(t, cmd, func() { failOver(t, c) }), "\n"))
 }

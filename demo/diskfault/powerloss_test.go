@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/store/vfs"
 	"baton/store/vfs/vfstest"
 )
@@ -18,13 +18,7 @@ import (
 // After a random sequence of writes, truncations, syncs and renames, a power loss leaves the contents
 // of the last sync, shortened by any later truncation.
 func TestPowerOffRevertsUnsyncedWrites(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv("BATON_SEED"); s != "" {
-		var err error
-		seed, err = strconv.ParseUint(s, 10, 64)
-		require.NoError(t, err)
-	}
-	t.Logf("BATON_SEED=%d", seed)
+	seed := seedtest.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 300 {
 		inner := vfstest.NewMem()

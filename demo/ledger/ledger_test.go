@@ -3,14 +3,13 @@ package ledger_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/demo/ledger"
 )
 
@@ -128,13 +127,7 @@ func TestRecordingSecondSendOutcomePanics(t *testing.T) {
 // A random valid history has no violation; with one receipted delivery taken
 // out it has exactly one message lost.
 func TestRandomHistories(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv("BATON_SEED"); s != "" {
-		var err error
-		seed, err = strconv.ParseUint(s, 10, 64)
-		require.NoError(t, err)
-	}
-	t.Logf("BATON_SEED=%d", seed)
+	seed := seedtest.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 200 {
 		l, n := &ledger.Ledger{}, 1+r.IntN(200)

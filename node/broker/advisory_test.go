@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
+	"baton/cmd/seedtest"
 	"baton/node/broker"
 	"baton/node/broker/advisory"
 	"baton/node/broker/brokertest"
@@ -279,8 +280,7 @@ func TestAdvisoryLimitIgnoresUnsupportedTopics(t *testing.T) {
 // Clients create and remove destinations concurrently. The advisories for each destination must
 // alternate between creation and removal, and must end with the destinations that exist.
 func TestAdvisoriesDuringConcurrentChanges(t *testing.T) {
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := seedtest.Seed(t)
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t)
 		watcher := attach(t, b)

@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"runtime"
-	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -15,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
+	"baton/cmd/seedtest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/schedule"
@@ -153,11 +152,7 @@ func TestRemovalKeepsNewConsumerGroup(t *testing.T) {
 // Producers and consumers act at the instants at which removals are due, while commits lag. Every
 // message must be delivered exactly once, and every queue must be removed in the end.
 func TestSendsRaceWithRemoval(t *testing.T) {
-	seed, err := strconv.ParseUint(os.Getenv("BATON_SEED"), 10, 64)
-	if err != nil {
-		seed = rand.Uint64()
-	}
-	t.Logf("BATON_SEED=%d", seed)
+	seed := seedtest.Seed(t)
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, withRules(t, `{match: /queue/bounded.*, inactive-timeout: 1s, limits: {messages: 3}}`,

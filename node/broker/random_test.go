@@ -3,7 +3,6 @@ package broker_test
 import (
 	"errors"
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"sync"
 	"testing"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 )
@@ -18,13 +18,7 @@ import (
 // Clients connect, ack, nack and disconnect at random while commits are slow or time out. Every
 // message is consumed. An acknowledged message is redelivered only if its ack was in doubt.
 func TestRandomClients(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	if v := os.Getenv("BATON_SEED"); v != "" {
-		n, err := strconv.ParseUint(v, 10, 64)
-		require.NoError(t, err)
-		seed = n
-	}
-	t.Logf("BATON_SEED=%d", seed)
+	seed := seedtest.Seed(t)
 	for _, faulty := range []bool{false, true} {
 		t.Run("fault injection="+strconv.FormatBool(faulty), func(t *testing.T) {
 			r := &randomRun{t: t, log: brokertest.NewLog(), faulty: faulty, acked: map[string]bool{}}

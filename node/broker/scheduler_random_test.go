@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -15,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
+	"baton/cmd/seedtest"
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -29,12 +29,7 @@ import (
 // deadlines arrive during deliveries. Some are removed just as they become due, and must then have
 // been sent already or never be sent.
 func TestRandomDeadlines(t *testing.T) {
-	seed, runs := uint64(time.Now().UnixNano()), 10
-	if v := os.Getenv("BATON_SEED"); v != "" {
-		n, err := strconv.ParseUint(v, 10, 64)
-		require.NoError(t, err)
-		seed, runs = n, 1
-	}
+	seed, runs := seedtest.Seed(t), 10
 	for i := range runs {
 		seed := seed + uint64(i)
 		if !t.Run(fmt.Sprintf("BATON_SEED=%d", seed), func(t *testing.T) {

@@ -3,7 +3,6 @@ package broker_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"sync"
 	"testing"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -22,13 +22,7 @@ import (
 // Consumers with wildcards, selectors, priorities and exclusivity come and go while commits are
 // slow. Every message is consumed, selectors are respected, and a group never has two consumers.
 func TestRandomConsumerOptions(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	if v := os.Getenv("BATON_SEED"); v != "" {
-		n, err := strconv.ParseUint(v, 10, 64)
-		require.NoError(t, err)
-		seed = n
-	}
-	t.Logf("BATON_SEED=%d", seed)
+	seed := seedtest.Seed(t)
 	for _, faulty := range []bool{false, true} {
 		t.Run("fault injection="+strconv.FormatBool(faulty), func(t *testing.T) {
 			r := &consumerRun{t: t, log: brokertest.NewLog(), holder: map[string]*consumer{}, held: map[string]int{}}

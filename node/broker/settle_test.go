@@ -4,15 +4,14 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -22,13 +21,7 @@ import (
 // A consumer acks and nacks in random order, directly and in overlapping transactions. The results
 // match a model, and the next consumer gets the remaining messages in order.
 func TestAcksAndNacksInRandomOrder(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	if v := os.Getenv("BATON_SEED"); v != "" {
-		n, err := strconv.ParseUint(v, 10, 64)
-		require.NoError(t, err)
-		seed = n
-	}
-	t.Logf("BATON_SEED=%d", seed)
+	seed := seedtest.Seed(t)
 	composite, err := destination.Append(nil, "/queue/x.a,/queue/x.b")
 	require.NoError(t, err)
 	for name, from := range map[string][]destination.Destination{

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
+	"baton/cmd/seedtest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -337,8 +338,7 @@ func TestTopicMemoryIsFreedOnce(t *testing.T) {
 // Several producers send to overlapping topics while subscribers consume at random.
 // Every subscriber must get every message, in order per producer and topic.
 func TestBlockPolicyUnderRandomLoad(t *testing.T) {
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := seedtest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, with(func(p *policy.Policy) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -25,13 +25,7 @@ const transferMessages = 1500
 // commits and failovers. Each message ends up exactly once in the target queue or the dead-letter
 // queue.
 func TestRandomTransactionalTransfers(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	if v := os.Getenv("BATON_SEED"); v != "" {
-		n, err := strconv.ParseUint(v, 10, 64)
-		require.NoError(t, err)
-		seed = n
-	}
-	t.Logf("BATON_SEED=%d", seed)
+	seed := seedtest.Seed(t)
 	r := &transfers{t: t, log: brokertest.NewLog(), rng: rand.New(rand.NewPCG(seed, 99)), stored: map[int]bool{}}
 	late := time.Now().Add(3 * waitTimeout)
 	for epoch := uint64(1); !r.finished(); epoch++ {

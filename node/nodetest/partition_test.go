@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
 	"baton/node/nodetest"
@@ -137,8 +138,7 @@ func TestFollowerPartitionedFromLeader(t *testing.T) {
 // Links are cut in one order and healed in another.
 func TestPartitionsHealInAnyOrder(t *testing.T) {
 	skipUnlessLong(t)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seedtest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	c := startPartitionable(t)
 	orders := c.Traffic("orders")

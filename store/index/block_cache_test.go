@@ -4,10 +4,10 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/store/index"
 	"baton/store/record"
 	"baton/store/vfs/vfstest"
@@ -16,8 +16,7 @@ import (
 // TestUncachedBlocksMatchCachedBlocks compares an index that must read every block from the
 // database with one that has all blocks in memory, under random acknowledgements.
 func TestUncachedBlocksMatchCachedBlocks(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := seedtest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	queues := []string{"a", "b"}
 	const depth = 3000

@@ -3,10 +3,10 @@ package index
 import (
 	"math/rand/v2"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/store/record"
 )
 
@@ -29,8 +29,7 @@ func randomSlots(rng *rand.Rand) *slotSet {
 // TestBlockEncoding checks that a block round-trips, and that truncated or extended encodings are
 // rejected.
 func TestBlockEncoding(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := seedtest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	got := randomSlots(rng) // decode must overwrite the existing content
 	for range 100 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/store/index"
 	"baton/store/record"
 	"baton/store/vfs"
@@ -198,8 +199,7 @@ func TestApplyStopsAtUnknownRecord(t *testing.T) {
 // TestApplyIsIndependentOfChunking applies a random log in random pieces, with restarts, and always
 // expects the same index.
 func TestApplyIsIndependentOfChunking(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := seedtest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	var l logBuilder
 	ends := []record.Position{0}

@@ -8,11 +8,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
+	"baton/cmd/seedtest"
 	"baton/store/index"
 	"baton/store/record"
 	"baton/store/vfs/vfstest"
@@ -472,8 +472,7 @@ func (w *logGenerator) finishOld(b *record.Batch) {
 // TestIndexMatchesModel applies random logs with all record types and compares the index with the
 // model. It also rebuilds the index from trimmed logs and continues with the result.
 func TestIndexMatchesModel(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := seedtest.Seed(t)
 	for run := range uint64(4 / longtest.Stride(4)) {
 		rng := rand.New(rand.NewPCG(seed, run))
 		w := &logGenerator{model: newModel(), rng: rng}

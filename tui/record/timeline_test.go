@@ -3,15 +3,14 @@ package record_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
 	"baton/tui/data"
@@ -189,11 +188,7 @@ func (m *simulation) snapshot(at time.Time) *data.Snapshot {
 }
 
 func TestReplayOfSimulatedFailoversIsConsistent(t *testing.T) {
-	seed, err := strconv.ParseUint(os.Getenv("BATON_SEED"), 10, 64)
-	if err != nil {
-		seed = rand.Uint64()
-	}
-	t.Logf("BATON_SEED=%d", seed)
+	seed := seedtest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for range 100 {
 		m := newSimulation(rng)

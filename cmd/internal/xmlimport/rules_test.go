@@ -3,14 +3,13 @@ package xmlimport
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 )
@@ -84,11 +83,7 @@ func TestRulesMatchRecordedChoices(t *testing.T) {
 // TestRulesSelectActiveMQsEntries checks that the first matching rule combines the policy entry and
 // the redelivery policy that ActiveMQ looks up independently.
 func TestRulesSelectActiveMQsEntries(t *testing.T) {
-	seed, err := strconv.ParseUint(os.Getenv("BATON_SEED"), 10, 64)
-	if err != nil {
-		seed = rand.Uint64()
-	}
-	t.Logf("BATON_SEED=%d", seed)
+	seed := seedtest.Seed(t)
 	r, names, checked := rand.New(rand.NewPCG(seed, 0)), allNames(), 0
 	base, err := policy.Like("activemq")
 	require.NoError(t, err)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"baton/cmd/seedtest"
 )
 
 var t0 = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
@@ -41,8 +43,7 @@ func TestParseSerial(t *testing.T) {
 
 // Nodes merge their lists in any order, and must reach the same digest without restoring access.
 func TestMergeConverges(t *testing.T) {
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := seedtest.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	random := func() (l List) {
 		for range r.IntN(6) {

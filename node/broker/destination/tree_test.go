@@ -3,27 +3,19 @@ package destination_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/node/broker/destination"
 )
 
 // A tree of names and a tree of patterns agree with Matches while values are added and removed.
 func TestTreesAgreeWithMatches(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	if v := os.Getenv("BATON_SEED"); v != "" {
-		n, err := strconv.ParseUint(v, 10, 64)
-		require.NoError(t, err)
-		seed = n
-	}
-	t.Logf("BATON_SEED=%d", seed)
+	seed := seedtest.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	path := func(last string, levels ...string) string {
 		var p []string

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
+	"baton/cmd/seedtest"
 	"baton/node/broker/queue"
 	"baton/store/record"
 )
@@ -230,18 +230,13 @@ func (m *model) endTransaction() {
 // In random histories, no message has two consumers or is delivered after its ack. Order is
 // preserved, and all messages are eventually consumed.
 func TestQueueMatchesModel(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	if v := os.Getenv("BATON_SEED"); v != "" {
-		n, err := strconv.ParseUint(v, 10, 64)
-		require.NoError(t, err)
-		seed = n
-	}
+	seed := seedtest.Seed(t)
 	runs := 300
 	if !longtest.Wanted() {
 		runs = 30
 	}
 	for run := range runs {
-		name := fmt.Sprintf("BATON_SEED=%d", seed+uint64(run))
+		name := fmt.Sprintf("history %d", run)
 		m := &model{rng: rand.New(rand.NewPCG(seed+uint64(run), 0)), with: map[string]*client{}, acked: map[string]bool{}, later: map[string]bool{}, strict: run%2 == 0}
 		m.w = newHarness(t, func(c *queue.Config) {
 			c.Window, c.IndexBudget = 1+m.rng.IntN(20), &queue.Budget{Max: 1 << (12 + run%3)}
@@ -258,7 +253,6 @@ func TestQueueMatchesModel(t *testing.T) {
 			m.history()
 		}()
 	}
-	t.Logf("%d histories from BATON_SEED=%d", runs, seed)
 }
 
 func (m *model) history() {

@@ -3,7 +3,6 @@ package queue_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"testing"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/node/broker/jms"
 	"baton/node/broker/queue"
 	"baton/node/broker/selector"
@@ -106,17 +106,13 @@ func selectorHistory(t *testing.T, seed uint64, budget *queue.Budget) (got [3][]
 }
 
 func TestIndexedSelectorsDeliverLikeScans(t *testing.T) {
-	seed, err := strconv.ParseUint(os.Getenv("BATON_SEED"), 10, 64)
-	if err != nil {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := seedtest.Seed(t)
 	for run := range uint64(10) {
 		want := selectorHistory(t, seed+run, nil)
 		for _, limit := range []int64{1, 4 << 10, 8 << 10, 1 << 20} {
 			require.Equal(t, want, selectorHistory(t, seed+run, &queue.Budget{Max: limit}), "BATON_SEED=%d, limit %d", seed+run, limit)
 		}
 	}
-	t.Logf("BATON_SEED=%d", seed)
 }
 
 func TestUnusedIndexIsReleased(t *testing.T) {

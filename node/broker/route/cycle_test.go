@@ -3,14 +3,13 @@ package route_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/node/broker/destination"
 	"baton/node/broker/route"
 )
@@ -63,11 +62,7 @@ func findLoop(routes []modelRoute, path ...destination.Destination) []destinatio
 }
 
 func TestAcceptedRandomRoutesTerminate(t *testing.T) {
-	seed, err := strconv.ParseUint(os.Getenv("BATON_SEED"), 10, 64)
-	if err != nil {
-		seed = rand.Uint64()
-	}
-	t.Logf("BATON_SEED=%d", seed)
+	seed := seedtest.Seed(t)
 	r, names := rand.New(rand.NewPCG(seed, 0)), []string{"a", "b", "ab"}
 	for i := 0; strings.Count(names[i], ".") < 3; i++ {
 		names = append(names, names[i]+".a", names[i]+".b", names[i]+".ab")

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"math"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
+	"baton/cmd/seedtest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -38,12 +38,7 @@ import (
 // node then applies the log and must reach the same index, also after a restart.
 func TestRandomFramesKeepReplicasConsistent(t *testing.T) {
 	t.Parallel()
-	seed, runs := uint64(time.Now().UnixNano()), 5
-	if v := os.Getenv("BATON_SEED"); v != "" {
-		n, err := strconv.ParseUint(v, 10, 64)
-		require.NoError(t, err)
-		seed, runs = n, 1
-	}
+	seed, runs := seedtest.Seed(t), 5
 	frames, records := 0, 0
 	for i := range runs {
 		seed := seed + uint64(i)

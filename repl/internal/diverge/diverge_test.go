@@ -2,13 +2,11 @@ package diverge_test
 
 import (
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/repl/internal/diverge"
 	"baton/store/record"
 )
@@ -90,7 +88,7 @@ func boundaries(log []entry) diverge.Log {
 // TestDecideOnRandomHistories generates logs by random elections, and checks that Decide returns
 // exactly their common prefix.
 func TestDecideOnRandomHistories(t *testing.T) {
-	seed := seedOf(t)
+	seed := seedtest.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 20_000 {
 		logs := make([][]entry, 3)
@@ -121,15 +119,4 @@ func TestDecideOnRandomHistories(t *testing.T) {
 			}
 		}
 	}
-}
-
-func seedOf(t *testing.T) uint64 {
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv("BATON_SEED"); s != "" {
-		v, err := strconv.ParseUint(s, 10, 64)
-		require.NoError(t, err)
-		seed = v
-	}
-	t.Logf("BATON_SEED=%d", seed)
-	return seed
 }

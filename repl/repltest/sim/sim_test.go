@@ -31,16 +31,6 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// seed returns the seed to reproduce, or 0 if none was requested.
-func seed(t *testing.T) uint64 {
-	if v := os.Getenv("BATON_SEED"); v != "" {
-		n, err := strconv.ParseUint(v, 10, 64)
-		require.NoError(t, err)
-		return n
-	}
-	return *seedFlag
-}
-
 // reproduceCommand returns the command that reproduces a run.
 func reproduceCommand(r sim.Result) string {
 	text := fmt.Sprintf("go test ./repl/repltest/sim -run 'TestSim$' -v -seed %d -bug %d", r.Seed, int(r.Bug))
@@ -59,7 +49,7 @@ func reproduceCommand(r sim.Result) string {
 // TestSim runs a fixed range of seeds. If BATON_SIM_SECONDS is set, it then runs random seeds for
 // that long.
 func TestSim(t *testing.T) {
-	if n := seed(t); n != 0 {
+	if n := *seedFlag; n != 0 {
 		cfg := sim.Config{Seed: n, Changes: *changesFlag, Storage: *storageFlag, Bug: sim.Bug(*bugFlag), Trace: func(line string) { fmt.Println(line) }}
 		if cfg.Blackouts = *blackoutsFlag != ""; cfg.Blackouts {
 			var err error

@@ -3,14 +3,12 @@ package tree_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/seedtest"
 	"baton/zkclient/devserver/tree"
 	"baton/zkclient/devserver/wire"
 )
@@ -34,13 +32,7 @@ func walk(t *tree.Tree, path string, see func(string, *tree.Node)) {
 }
 
 func seed(t *testing.T) *rand.Rand {
-	n := uint64(time.Now().UnixNano())
-	if text := os.Getenv("BATON_SEED"); text != "" {
-		var err error
-		n, err = strconv.ParseUint(text, 10, 64)
-		require.NoError(t, err)
-	}
-	t.Logf("BATON_SEED=%d", n)
+	n := seedtest.Seed(t)
 	return rand.New(rand.NewPCG(n, 0))
 }
 
