@@ -47,8 +47,7 @@ type Elector struct {
 	suspect             record.Epoch
 	suspectReason       string
 	decided             decision
-	sawMembershipChange bool         // a completed or pending membership change was observed
-	legacyGrowthEpoch   record.Epoch // newest epoch in which an older Baton release may have added members
+	sawMembershipChange bool // a completed or pending membership change was observed
 
 	hasView        bool   // at least one view was observed
 	reads          uint64 // identifies the current ZooKeeper connection
@@ -96,7 +95,6 @@ func (e *Elector) nextStep(v View, s Self) Step {
 		}
 		return wait("ZooKeeper is unreachable")
 	}
-	e.observeLegacyGrowth(v, s)
 	e.observeBallot(v)
 	e.sawMembershipChange = e.sawMembershipChange || v.Cluster.MembershipVersion > 0 || len(v.Cluster.Target) > 0
 	if !v.Exists {
@@ -140,14 +138,10 @@ func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 	inc, known := c.Members[s.Node]
 	_, leaves := c.Outgoing.Members[s.Node]
 	switch {
-	case s.Leading != 0 && (max(s.MembershipVersion, c.MembershipVersion) > 0 || s.Size > c.Replicas):
+	case s.Leading != 0 && max(s.MembershipVersion, c.MembershipVersion) > 0:
 		return Step{}, true
 	case s.HasNewerMembership(c):
 		return e.restoreMembership(v, s), false
-	case e.mayHaveMissedLegacyGrowth(v, s):
-		return waitForOperator("%s was started with --replicas %d, but the cluster size is %d; start all members, or, "+
-			"if the cluster never had %[2]d members, restart %[1]s with --replicas %[3]d and add nodes with: baton member add NODE",
-			s.Node, s.Replicas, c.Replicas), false
 	case !known && (c.isTarget(s.Node) || leaves):
 		return Step{}, true
 	case c.MembershipVersion == 0 && s.Replicas < c.Replicas:
@@ -218,7 +212,7 @@ func recreateAsLeader(v View, s Self) Step {
 // --replicas. That applies after a membership change, and to a joining learner.
 func (s Self) sizeComesFromLog() bool {
 	h := s.LoggedMembership
-	return h.Version > 0 || h.Outgoing.Replicas > 0 || len(h.Members) > 0 && h.Members[s.Node] != s.Incarnation && (s.Replicas != h.Replicas || s.Replicas == 1)
+	return h.Version > 0 || len(h.Members) > 0 && h.Members[s.Node] != s.Incarnation && (s.Replicas != h.Replicas || s.Replicas == 1)
 }
 
 // stepBootstrap returns the next step when the cluster znode does not exist, because the cluster is
@@ -276,9 +270,6 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	c := Cluster{ID: s.ClusterID, Replicas: s.Replicas, Members: maps.Clone(s.LoggedMembership.Members), Epoch: sealed, Phase: PhaseElected,
 		Restored: sealed > 0 || top > 0}
 	oversized := 0 < s.LoggedMembership.Replicas && s.LoggedMembership.Replicas < s.Replicas
-	if id := legacyJoiner(order, s); oversized && !s.sizeComesFromLog() && id != "" {
-		return wait("waiting for %s to bootstrap the cluster", id)
-	}
 	if s.sizeComesFromLog() || oversized {
 		return Step{Kind: CreateCluster, Cluster: c.WithMembership(s.LoggedMembership), Reason: s.Node + " bootstrapped the cluster"}
 	}

@@ -210,7 +210,7 @@ func (s *Self) setLeaderMembership(r Membership) {
 // HasNewerMembership reports whether the node's log has a newer membership than the cluster znode.
 // If so, the node must not vote under the outdated membership.
 func (s Self) HasNewerMembership(c Cluster) bool {
-	return s.LoggedMembership.Version > c.MembershipVersion || s.knowsLegacyGrowth(c)
+	return s.LoggedMembership.Version > c.MembershipVersion
 }
 
 // isVoter reports whether this node's incarnation is registered in c.
