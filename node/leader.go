@@ -134,7 +134,6 @@ func (l *leadership) runServe() {
 		return
 	}
 	l.n.applier.Commit(l.leader.Commit())
-	l.n.formats.load(l.ctx)
 	for upTo := l.leader.Commit(); ; upTo = l.n.store.Log().Positions().Append {
 		// Proposals from before a suspension may still commit. Wait until they are applied, so that
 		// the new broker does not redeliver acknowledged messages.
@@ -182,9 +181,9 @@ func (l *leadership) brokerConfig(name string) broker.Config {
 		Declared:              n.cfg.Declared,
 		ClusterID:             n.store.Meta().ClusterID,
 		CatchUp:               func() { _ = l.awaitApplied() }, // awaitApplied fails only if the leadership is ending
-		OnFailure:             l.handleReadError, CheckSharing: n.formats.checkSharing,
-		Origin:   advisory.Origin{Name: n.cfg.BrokerName, ID: n.brokerID(), URL: "stomp://" + n.stompAddress()},
-		OnChange: func(c adminapi.AuditEntry) { n.audit.Add(c) },
+		OnFailure:             l.handleReadError,
+		Origin:                advisory.Origin{Name: n.cfg.BrokerName, ID: n.brokerID(), URL: "stomp://" + n.stompAddress()},
+		OnChange:              func(c adminapi.AuditEntry) { n.audit.Add(c) },
 	}
 }
 

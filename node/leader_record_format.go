@@ -12,11 +12,8 @@ import (
 var errOlderMember = errors.New("a member runs an older version of Baton")
 
 // checkRecordFormat returns an error if the version of a running member cannot decode the batch.
-//
-// It does not check shared bodies. The broker checks new shared bodies against the stricter rule of
-// memberFormats. Compaction writes a shared body only if the log already contains one.
 func (l *leadership) checkRecordFormat(b *record.Batch) error {
-	if t := b.RequiredType(); t == 0 || t.IsReference() {
+	if b.RequiredType() == 0 {
 		return nil
 	}
 	if m := memberTooOldFor(l.n.group.Snapshot(), b.RequiredType()); m != "" {
@@ -27,7 +24,7 @@ func (l *leadership) checkRecordFormat(b *record.Batch) error {
 
 // memberTooOldFor returns the ID of a running member that cannot decode the record type, or "". It
 // ignores members that are down, so that they cannot block new features. If such a member restarts
-// with its old version, it stores the new records but cannot apply them.
+// without an upgrade, it stores the new records but cannot apply them.
 func memberTooOldFor(s group.Snapshot, t record.Type) string {
 	if s.Cluster == nil {
 		return ""

@@ -72,7 +72,6 @@ type Node struct {
 	zk       *zkclient.Client
 	group    *group.Group
 	progress *progressRecord
-	formats  *memberFormats
 
 	guard   quorumGuard
 	health  healthMonitor
@@ -193,7 +192,6 @@ func (n *Node) openComponents() error {
 	n.group = group.New(group.Config{Client: n.zk, Path: cfg.ZKPath, GroupID: cfg.Group, Logger: cfg.Logger})
 	n.progress = &progressRecord{cfg: &n.cfg, file: progress, store: n.store, group: n.group}
 	n.progress.load()
-	n.formats = newMemberFormats(&n.cfg, n.group)
 	// The admin server starts last, because its handlers use all other components.
 	n.audit = audit.Open(filepath.Join(cfg.DataDir, "audit.jsonl"), cfg.ID, cfg.Logger)
 	n.admin = admin.Start(admin.Config{Listener: n.certs.wrapListener(portAdmin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Elections: elections{n}, Guard: &n.guard, Revoker: n.revocations, Settings: cfg.describe(), Events: n.events,
@@ -240,7 +238,6 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { scrub.Run(ctx) })
 	loops.Go(func() { n.logs.run(ctx) })
 	loops.Go(func() { n.progress.run(ctx, func() { n.mail.post((*role).recordOwnProgress) }) })
-	loops.Go(func() { n.formats.run(ctx) })
 	loops.Go(func() { n.runRole(ctx) })
 	loops.Go(func() { n.health.run(ctx) })
 	loops.Go(func() { n.ready.run(ctx) })

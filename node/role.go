@@ -93,7 +93,6 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 	}
 	r.snap = s
 	sleep.Wake(r.n.revocations.wake)
-	r.n.formats.observe(s)
 	r.n.ready.isMember.Store(s.Self != "")
 	r.failIfSuperseded()
 	r.passViewToLoop()

@@ -109,7 +109,6 @@ func (n *Node) basicStatus(v roleView) adminapi.Status {
 		ZooKeeper: n.zooKeeperStatus(rs), Security: n.certs.describe(),
 	}
 	s.Users, s.Storage, s.SizeMismatch = n.users.describe(), n.logs.describe(), rs.sizeMismatch
-	s.SharedBodies = n.formats.describe()
 	s.Process = n.sampler.latestSample()
 	s.Peers, s.Stopping = peersOf(n.group.Snapshot(), n.cfg.ID), n.isStopping()
 	n.addPositions(&s)

@@ -2,7 +2,6 @@ package main_test
 
 import (
 	"bufio"
-	"context"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -19,7 +18,6 @@ import (
 	"baton/cmd/longtest"
 	"baton/demo/cluster"
 	"baton/node/admin/adminapi"
-	"baton/node/client"
 	"baton/node/protocol/stompserver/stomptest"
 	"baton/store/inspect"
 	"baton/store/record"
@@ -256,53 +254,4 @@ func TestSharedBodiesSurviveSnapshotRebuildAndRestore(t *testing.T) {
 	succeeds(t, "backup", "restore", file, "--id", "n1", "--data-dir", filepath.Join(dir, "n1"))
 	c = launch(t, func(cfg *cluster.Config) { cfg.DataDir = dir })
 	check("n2")
-}
-
-// During a rolling upgrade, the leader writes no shared body while a member has the earlier
-// version, even if that member is down. BATON_EARLIER names the binary to upgrade from.
-func TestRollingUpgradeWithFanOut(t *testing.T) {
-	longtest.Skip(t, "restarts three nodes")
-	this, earlier := os.Getenv(builtAs), os.Getenv("BATON_EARLIER")
-	if earlier == "" {
-		t.Skip("BATON_EARLIER is not set")
-	}
-	l := newLifecycle(t)
-	var addresses, bodies []string
-	for _, id := range []string{"n1", "n2", "n3"} {
-		l.start(id, earlier)
-		addresses = append(addresses, l.address(id, "61613"))
-	}
-	ids := l.leaderLast()
-	api := func(id string) *adminapi.Client { return &adminapi.Client{Address: l.address(id, "61611")} }
-	status, err := api(ids[0]).Status(t.Context())
-	require.NoError(t, err)
-	if status.SharedBodies != nil {
-		t.Skip("the earlier version supports shared bodies")
-	}
-	expectFanOut(t, addresses, nil, nil, nil)
-	producer, err := client.New(client.Config{Addresses: addresses, Resend: true})
-	require.NoError(t, err)
-	defer producer.Close()
-	sendAndCount := func() (shared uint64) {
-		bodies = append(bodies, randomText(4<<10))
-		_, err := producer.Send(within(t), fanOutTargets, "", []byte(bodies[len(bodies)-1]), nil)
-		require.NoError(t, err)
-		for _, id := range ids {
-			shared += countSharedBodies(t, filepath.Join(l.dir, id)).Written
-		}
-		return shared
-	}
-	for i, id := range ids {
-		require.Zero(t, sendAndCount(), "%s has the earlier version", id)
-		l.stop(id)
-		require.Zero(t, sendAndCount(), "%s is down and has the earlier version", id)
-		l.start(id, this)
-		if l.leaderLast(); i == 0 { // from now on, an upgraded node decides
-			require.NoError(t, api(ids[2]).Transfer(context.Background(), id))
-			await(t, id+" is the leader", func() bool { return l.leaderLast()[2] == id })
-		}
-	}
-	await(t, "the leader writes shared bodies", func() bool { return sendAndCount() > 0 })
-	l.stop(l.leaderLast()[2])
-	expectFanOut(t, addresses, bodies, bodies, bodies)
 }

@@ -71,7 +71,7 @@ const movedSharedMax = 17 << 20
 // several subscriptions, share their body.
 func (w *bulkOperation) addEnqueue(to string, m record.Message) {
 	w.b.forceReserve(w.p, to, &m)
-	if !w.group.accepts(w.b, &m) {
+	if !w.group.accepts(&m) {
 		w.flushGroup()
 	}
 	w.group.add(record.Enqueue{Queue: w.b.levelFor(to, m.Priority), Message: m})

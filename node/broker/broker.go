@@ -45,7 +45,6 @@ type Broker struct {
 	resends   resendTable
 	storage   storeUsage
 	cloner    bodyCloner
-	unsharing sync.Mutex // lets one proposal at a time grow into plain copies, to bound memory
 
 	lastID           atomic.Uint64
 	lastTransaction  atomic.Uint64

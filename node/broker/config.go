@@ -211,10 +211,6 @@ type Config struct {
 	StoreBytes    int64 // value of Index.StoredBytes at which producers block; 0 means no limit
 	Limits
 
-	// CheckSharing returns nil if all members can read shared bodies, and otherwise the reason. The
-	// broker then stores a plain copy per queue. CheckSharing must not block. If it is nil, shared
-	// bodies are always enabled.
-	CheckSharing func() error
 	// CatchUp blocks until the index reflects all earlier commits, or the leadership ends. It is
 	// needed because a client receives its receipt before the message is indexed. CatchUp may be
 	// nil.
@@ -235,9 +231,6 @@ type Config struct {
 
 // WithDefaults returns c with defaults in place of zero values.
 func (c Config) WithDefaults() Config {
-	if c.CheckSharing == nil {
-		c.CheckSharing = func() error { return nil }
-	}
 	c.Window, c.PrefetchMax, c.AckWindow = cmp.Or(c.Window, 1024), cmp.Or(c.PrefetchMax, 32768), cmp.Or(c.AckWindow, 1024)
 	c.CacheBytes, c.CacheQueue = cmp.Or(c.CacheBytes, 16<<20), cmp.Or(c.CacheQueue, 8<<20)
 	c.BatchBytes, c.BatchRecords = cmp.Or(c.BatchBytes, 1<<20), cmp.Or(c.BatchRecords, 256)

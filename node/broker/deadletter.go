@@ -93,7 +93,7 @@ func (mt *maintenance) removeDead(dead []deadMessage) bool {
 			x.addRemoval(p)
 			continue
 		}
-		if !group.accepts(mt.b, &letter.Message) {
+		if !group.accepts(&letter.Message) {
 			mt.addDeadLetters(p, group.take(), sources)
 			if sources = sources[:0]; p.size() >= maintenanceBatchBytes {
 				if mt.b.proposeMaintenance(p).End == Deposed {

@@ -49,8 +49,8 @@
 //
 // The router routes a message once, when it is sent. Each persistent queue gets its own copy, and
 // all copies are in one batch. The copies are references to one shared body, unless the message is
-// tiny or Config.CheckSharing forbids it (shared_body.go). In-memory queues get the message when
-// that batch commits, in session order.
+// tiny (shared_body.go). In-memory queues get the message when that batch commits, in session
+// order.
 //
 //	/queue/a       the persistent queue a
 //	/topic/t       the persistent queue of each durable subscription, and the
@@ -161,5 +161,4 @@
 // No lock is taken under a worklist, xaTable.mu, claimTable.mu, deadlineScan.mu,
 // scheduler.overdue, idleTimer.mu or Broker.life.
 // scheduler.token and claimTable.writing are taken before all locks and are held during Propose.
-// Broker.unsharing follows those two, and is also held during Propose.
 package broker

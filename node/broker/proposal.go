@@ -249,7 +249,7 @@ func (b *Broker) startProposal(p *proposal) <-chan Outcome {
 	if p.batch == nil {
 		p.end(Outcome{})
 	} else {
-		b.propose(p)
+		b.cfg.Proposer.Propose(p.batch, p.end)
 	}
 	return ended
 }

@@ -103,7 +103,7 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 		return err
 	}
 	r.applyQueuePolicies(m)
-	return r.b.checkCopies(m, len(r.targets))
+	return nil
 }
 
 // addDestination adds the queue or the subscribers of one destination, without following routes.
@@ -195,14 +195,6 @@ func compositeText(to []destination.Destination) string {
 	return b.String()
 }
 
-// checkCopiesSize returns ErrMessageSize if plain copies of a message do not fit into one batch.
-func checkCopiesSize(m *record.Message, copies int) error {
-	if size := copies * recordSize(m); copies > 1 && size > BodyMax {
-		return limit.Errorf(limit.Fixed, "%w (its %d copies total %d bytes, limit %d)", ErrMessageSize, copies, size, BodyMax)
-	}
-	return nil
-}
-
 // recordSize returns an upper bound for the size of m's log record, excluding the queue name.
 func recordSize(m *record.Message) int {
 	size := record.RecordHeaderSize + 64 + len(m.ID) + len(m.DedupID) + len(m.Body)
@@ -229,7 +221,7 @@ func (b *Broker) levelFor(name string, priority uint8) string {
 // returns ErrMessageSize.
 func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 	before := p.savepoint()
-	if len(r.targets) > 1 && r.b.sharesBody(&m) {
+	if len(r.targets) > 1 && sharesBody(&m) {
 		p.addCopies(r.makeCopies(&m), hint)
 	} else {
 		for i := range r.targets {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/limit"
 	"baton/node/broker/schedule"
 	"baton/node/internal/panics"
 	"baton/node/sleep"
@@ -51,28 +52,20 @@ func (s *Session) Schedule(to []destination.Destination, m record.Message, p sch
 // prepareScheduled adds the plan and the first due time to the message. It rejects a message that
 // is already known to be undeliverable. Errors: schedule.ErrPlan, ErrDestination, ErrMessageSize.
 func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Message, p schedule.Plan) error {
-	copies := 0
 	for _, d := range to {
 		if err := checkBodyLimit(d, sc.b.policyFor(d), m); err != nil {
 			return err
 		}
 		switch {
-		case d.Kind == destination.Queue && !d.Pattern:
-			copies++
 		case d.Pattern:
 			return fmt.Errorf("%w: wildcards are not allowed when sending", ErrDestination)
 		case d.Temporary():
 			return fmt.Errorf("%w: messages to a temporary destination cannot be scheduled", ErrDestination)
 		}
 	}
-	if p.Repeats() { // the next occurrence is stored in the same batch
-		if err := checkCopiesSize(m, 2); err != nil { // it has another ID, so it cannot share the body
-			return err
-		}
-		copies = max(copies, 1) + 1
-	}
-	if err := sc.b.checkCopies(m, copies); err != nil {
-		return err
+	// The next occurrence is stored in the same batch. It has another ID, so it cannot share the body.
+	if size := 2 * recordSize(m); p.Repeats() && size > BodyMax {
+		return limit.Errorf(limit.Fixed, "%w (its 2 copies total %d bytes, limit %d)", ErrMessageSize, size, BodyMax)
 	}
 	p.Zone = sc.b.cfg.CronZone
 	due, err := firstDue(p, sc.b.cfg.Now())

@@ -58,7 +58,6 @@ func appendRecord(t *testing.T, log *brokertest.Log, typ record.Type, encode fun
 // An undeliverable scheduled message is dead-lettered with its cause. Other messages and the
 // leadership are not affected.
 func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
-	large := make([]byte, 4<<20)
 	plan := func(p schedule.Plan) []record.HeaderField {
 		return []record.HeaderField{{Name: "\x03plan", Value: p.Encode()}, {Name: "mine", Value: "yes"}}
 	}
@@ -71,12 +70,6 @@ func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
 		stays  int // in the schedule
 	}{
 		"message size limit was lowered": {to: "/queue/small,/queue/q", body: make([]byte, 2000), cause: "the limit for /queue/small is 1000", dead: 3, stays: 1},
-		"copies for new durable subscriptions exceed the batch size": {to: "/topic/t", body: large, cause: "30 copies", dead: 3, stays: 1,
-			before: func(t *testing.T, log *brokertest.Log) {
-				for i := range 30 {
-					appendRecord(t, log, record.TypeSubscribe, record.Subscribe{ClientID: "c", Name: fmt.Sprint(i), Destination: "t"}.AppendTo)
-				}
-			}},
 		"missing schedule header": {cause: "no schedule", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
 			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: record.Message{ID: "x", Deadline: 1, Priority: 4}}.AppendTo)
 		}},
@@ -110,7 +103,6 @@ func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
 					x.before(t, log)
 				}
 				b = log.Broker(t, failOnFailure(t), func(c *broker.Config) {
-					c.CheckSharing = func() error { return errOldMember }
 					p := policy.Default()
 					p.Limits.MessageSize = 1000
 					c.Policies = policy.Table{{Match: destination.Destination{Kind: destination.Queue, Name: "small"}, Policy: p}}
@@ -137,8 +129,7 @@ func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
 // A scheduled message that could not be delivered now is rejected when it is sent.
 func TestScheduleRejectsUndeliverableMessage(t *testing.T) {
 	log := brokertest.NewLog()
-	var old oldMember
-	b := log.Broker(t, old.configure, with(func(p *policy.Policy) { p.Limits.MessageSize = 60 << 20 }))
+	b := log.Broker(t, with(func(p *policy.Policy) { p.Limits.MessageSize = 60 << 20 }))
 	c := attach(t, b)
 	later := func(to string, size int, p schedule.Plan) error {
 		list, err := destination.Append(nil, to)
@@ -148,9 +139,6 @@ func TestScheduleRejectsUndeliverableMessage(t *testing.T) {
 	once, often := schedule.Plan{Delay: 1e6}, schedule.Plan{Period: 1e6, Repeat: 1}
 	require.ErrorIs(t, later("/queue/a", 61<<20, once), broker.ErrMessageSize)
 	require.NoError(t, later("/queue/a,/queue/b,/queue/c", 40<<20, once))
-	old.Store(true)
-	require.ErrorIs(t, later("/queue/a,/queue/b,/queue/c", 40<<20, once), broker.ErrMessageSize)
-	old.Store(false)
 	require.ErrorIs(t, later("/queue/a", 55<<20, often), broker.ErrMessageSize)
 	require.ErrorIs(t, later("/topic/a", 55<<20, schedule.Plan{Cron: "* * * * *"}), broker.ErrMessageSize)
 	require.NoError(t, later("/queue/a", 55<<20, once))

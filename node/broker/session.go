@@ -204,7 +204,7 @@ func (s *Session) submitProposal(p *proposal, ops []Op) error {
 	if p.batch == nil { // there is nothing to write to the log
 		p.end(Outcome{})
 	} else {
-		s.b.propose(p)
+		s.b.cfg.Proposer.Propose(p.batch, p.end)
 	}
 	return nil
 }

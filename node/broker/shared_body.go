@@ -2,8 +2,6 @@ package broker
 
 import (
 	"bytes"
-	"fmt"
-	"time"
 
 	"baton/store/record"
 )
@@ -13,9 +11,7 @@ import (
 const sharedMin = 256
 
 // sharesBody reports whether copies of m are stored as one shared body with references.
-func (b *Broker) sharesBody(m *record.Message) bool {
-	return recordSize(m) >= sharedMin && b.cfg.CheckSharing() == nil
-}
+func sharesBody(m *record.Message) bool { return recordSize(m) >= sharedMin }
 
 // A copyGroup collects consecutive copies of one message that were read from the log, so that they
 // can share a body in their new queues. The zero value is empty.
@@ -30,13 +26,13 @@ const groupHeadersMax = 8 << 20
 
 // accepts reports whether m may join the group. The copies in a group may differ only in their queue,
 // deadline, redelivery count and headers.
-func (g *copyGroup) accepts(b *Broker, m *record.Message) bool {
+func (g *copyGroup) accepts(m *record.Message) bool {
 	if len(g.copies) == 0 {
 		return true
 	}
 	x := &g.copies[0].Message
 	return x.ID == m.ID && x.Timestamp == m.Timestamp && x.Priority == m.Priority && x.Transient == m.Transient && x.DedupID == m.DedupID &&
-		g.headerBytes+recordSize(m)-len(m.Body) <= groupHeadersMax && b.sharesBody(m) && bytes.Equal(x.Body, m.Body)
+		g.headerBytes+recordSize(m)-len(m.Body) <= groupHeadersMax && sharesBody(m) && bytes.Equal(x.Body, m.Body)
 }
 
 // add adds a copy that the group accepts. The group keeps only one body in memory.
@@ -84,66 +80,6 @@ func commonSuffix(x, y []record.HeaderField) []record.HeaderField {
 		n++
 	}
 	return x[len(x)-n:]
-}
-
-// checkCopies returns ErrMessageSize if m cannot be stored for n queues in one batch. That is only
-// possible while shared bodies are disabled.
-func (b *Broker) checkCopies(m *record.Message, n int) error {
-	err := checkCopiesSize(m, n)
-	if err == nil {
-		return nil
-	}
-	if why := b.cfg.CheckSharing(); why != nil {
-		return fmt.Errorf("%w; the copies cannot share one body, because %w", err, why)
-	}
-	return nil
-}
-
-// propose passes p to the Proposer. If shared bodies were disabled after p's batch was built, it
-// proposes plain copies instead.
-func (b *Broker) propose(p *proposal) {
-	if b.mustUnshare(p.batch) {
-		b.unsharing.Lock()
-		defer b.unsharing.Unlock()
-		if err := b.unshare(p); err != nil {
-			p.end(Outcome{End: Refused, Why: err})
-			return
-		}
-	}
-	b.cfg.Proposer.Propose(p.batch, p.end)
-}
-
-// mustUnshare reports whether a batch has shared bodies that a member may be unable to read.
-func (b *Broker) mustUnshare(batch *record.Batch) bool {
-	return batch.RequiredType() == record.TypeReference && batch.Err() == nil && b.cfg.CheckSharing() != nil
-}
-
-// unshare replaces the references in p's batch by plain copies. It returns ErrMessageSize if the
-// copies do not fit into one batch. After an error, the caller must end p.
-func (b *Broker) unshare(p *proposal) (err error) {
-	plain := record.NewBatch(p.batch.Len())
-	var body record.SharedBody
-	for r := range record.Records(p.batch.Seal(0, 0, 0, time.Time{}, 0)) {
-		switch r.Type {
-		case record.TypeSharedBody:
-			body, err = record.DecodeSharedBody(r)
-		case record.TypeReference:
-			var e record.Enqueue
-			if e, err = resolveReference(&body, r); err == nil {
-				plain.Add(record.TypeEnqueue, e.AppendTo)
-			}
-		default:
-			copyRecord(plain, r)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if err := plain.Err(); err != nil {
-		return fmt.Errorf("%w (%w); the copies cannot share one body, because %v", ErrMessageSize, err, b.cfg.CheckSharing())
-	}
-	p.batch = plain
-	return nil
 }
 
 func resolveReference(body *record.SharedBody, r record.Record) (record.Enqueue, error) {

@@ -20,20 +20,6 @@ import (
 	"baton/store/record"
 )
 
-var errOldMember = errors.New("n3 is too old")
-
-// oldMember disables shared bodies while it is true.
-type oldMember struct{ atomic.Bool }
-
-func (o *oldMember) configure(c *broker.Config) {
-	c.CheckSharing = func() error {
-		if o.Load() {
-			return errOldMember
-		}
-		return nil
-	}
-}
-
 var sharedBody = bytes.Repeat([]byte("shared body "), 100)
 
 func sharedMessage() record.Message {
@@ -45,118 +31,91 @@ func storedBodies(log *brokertest.Log) int {
 	return bytes.Count(bytes.Join(log.Raw(), nil), sharedBody)
 }
 
-func requireBaselineRecords(t *testing.T, log *brokertest.Log) {
-	for _, batch := range log.Raw() {
-		for r := range record.Records(batch) {
-			require.LessOrEqual(t, r.Type, record.BaselineType)
-		}
-	}
-}
-
 func addDurables(t *testing.T, log *brokertest.Log, n int) {
 	for i := range n {
 		appendRecord(t, log, record.TypeSubscribe, record.Subscribe{ClientID: "c", Name: fmt.Sprint(i), Destination: "t"}.AppendTo)
 	}
 }
 
-// Every way to send a message to several queues stores its body once. Consumers see the same
-// messages as with plain copies, which are stored if an old member appears at any step.
+// Every way to send a message to several queues stores its body once. Consumers see ordinary
+// messages.
 func TestFanOutStoresOneBody(t *testing.T) {
 	const to = "/queue/a,/topic/t,/topic/VirtualTopic.v"
 	type run struct {
 		*consumer
 		failOver func()
-		step     func() // an old member may appear here
 	}
 	send := func(t *testing.T, r *run, tx string) {
 		require.NoError(t, r.sess.Send(destinations(t, to), sharedMessage(), tx, "send"))
-		r.step()
 	}
 	paths := map[string]struct {
-		steps, staged int // staged is 1 if the log also holds the body before it reaches the queues
-		send          func(*testing.T, *run)
+		staged int // 1 if the log also holds the body before it reaches the queues
+		send   func(*testing.T, *run)
 	}{
-		"send": {1, 0, func(t *testing.T, r *run) { send(t, r, "") }},
-		"transaction": {1, 0, func(t *testing.T, r *run) {
+		"send": {0, func(t *testing.T, r *run) { send(t, r, "") }},
+		"transaction": {0, func(t *testing.T, r *run) {
 			require.NoError(t, r.sess.Begin("tx", ""))
 			send(t, r, "tx")
 			require.NoError(t, r.sess.Commit("tx", "commit"))
 		}},
-		"scheduled": {1, 1, func(t *testing.T, r *run) {
+		"scheduled": {1, func(t *testing.T, r *run) {
 			require.NoError(t, r.sess.Schedule(destinations(t, to), sharedMessage(), schedule.Plan{Delay: 1000}, "", ""))
-			r.step()
 		}},
-		"prepared": {2, 1, func(t *testing.T, r *run) {
+		"prepared": {1, func(t *testing.T, r *run) {
 			require.NoError(t, r.sess.Begin("tx", ""))
 			send(t, r, "tx")
 			_, err := r.sess.Prepare("tx", "prepare")
 			require.NoError(t, err)
-			r.step()
 			r.failOver()
 			require.NoError(t, r.sess.Decide("tx", true, "decide"))
 		}},
 	}
 	for name, path := range paths {
-		for oldAt := -1; oldAt <= path.steps; oldAt++ {
-			t.Run(fmt.Sprint(name, "/old member at step ", oldAt), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					var old oldMember
-					log, steps := brokertest.NewLog(), 0
-					old.Store(oldAt == 0)
-					addDurables(t, log, 2)
-					appendRecord(t, log, record.TypeSubscribe, record.Subscribe{Name: "Consumer.g.VirtualTopic.v", Destination: "VirtualTopic.v"}.AppendTo)
-					b := log.Broker(t, old.configure)
-					r := &run{consumer: attach(t, b), step: func() { steps++; old.Store(old.Load() || steps == oldAt) }}
-					r.failOver = func() {
-						b.Close()
-						b = log.Broker(t, old.configure)
-						r.consumer = attach(t, b)
-						require.Equal(t, 4, b.Admin().Prepared()[0].Sends)
-					}
-					path.send(t, r)
-					require.NoError(t, r.sess.Finish())
-					require.NoError(t, errors.Join(r.errs...))
-					clocktest.Advance(2 * time.Second)
-					switch {
-					case oldAt < 0:
-						require.Equal(t, 1+path.staged, storedBodies(log))
-					case name == "prepared" && oldAt < 2: // an old leader must be able to commit the transaction
-						require.Equal(t, 8, storedBodies(log))
-					default:
-						require.Equal(t, 4+path.staged, storedBodies(log))
-					}
-					if oldAt >= 0 {
-						requireBaselineRecords(t, log)
-					}
-
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				log := brokertest.NewLog()
+				addDurables(t, log, 2)
+				appendRecord(t, log, record.TypeSubscribe, record.Subscribe{Name: "Consumer.g.VirtualTopic.v", Destination: "VirtualTopic.v"}.AppendTo)
+				b := log.Broker(t)
+				r := &run{consumer: attach(t, b)}
+				r.failOver = func() {
 					b.Close()
 					b = log.Broker(t)
-					origins := map[string]int{}
-					for _, q := range b.Admin().Snapshot() {
-						found, err := log.Scan(q.Name, 1, 2)
-						require.NoError(t, err)
-						require.Len(t, found, 1)
-						e, err := log.Enqueued(found[0].Position)
-						require.NoError(t, err)
-						require.Equal(t, sharedBody, e.Message.Body)
-						require.Equal(t, "yes", header(&e.Message, "mine"))
-						require.Greater(t, q.Bytes, uint64(len(sharedBody)), "each queue counts the body")
-						origins[header(&e.Message, "destination")+" "+header(&e.Message, broker.HeaderOriginalDestination)]++
-					}
-					require.Equal(t, map[string]int{" " + to: 1, "/topic/t " + to: 2, " /topic/VirtualTopic.v": 1}, origins)
-				})
+					r.consumer = attach(t, b)
+					require.Equal(t, 4, b.Admin().Prepared()[0].Sends)
+				}
+				path.send(t, r)
+				require.NoError(t, r.sess.Finish())
+				require.NoError(t, errors.Join(r.errs...))
+				clocktest.Advance(2 * time.Second)
+				require.Equal(t, 1+path.staged, storedBodies(log))
+
+				b.Close()
+				b = log.Broker(t)
+				origins := map[string]int{}
+				for _, q := range b.Admin().Snapshot() {
+					found, err := log.Scan(q.Name, 1, 2)
+					require.NoError(t, err)
+					require.Len(t, found, 1)
+					e, err := log.Enqueued(found[0].Position)
+					require.NoError(t, err)
+					require.Equal(t, sharedBody, e.Message.Body)
+					require.Equal(t, "yes", header(&e.Message, "mine"))
+					require.Greater(t, q.Bytes, uint64(len(sharedBody)), "each queue counts the body")
+					origins[header(&e.Message, "destination")+" "+header(&e.Message, broker.HeaderOriginalDestination)]++
+				}
+				require.Equal(t, map[string]int{" " + to: 1, "/topic/t " + to: 2, " /topic/VirtualTopic.v": 1}, origins)
 			})
-		}
+		})
 	}
 }
 
-// The size of a message times the number of its queues is limited only while an old member exists.
-// Transaction and store limits count the body once.
+// The size of a message times the number of its queues is not limited. Transaction and store limits
+// count the body once.
 func TestLargeFanOut(t *testing.T) {
-	var old oldMember
 	log := brokertest.NewLog()
 	addDurables(t, log, 1000)
-	c := attach(t, log.Broker(t, old.configure, func(c *broker.Config) {
+	c := attach(t, log.Broker(t, func(c *broker.Config) {
 		var calls atomic.Int64 // the clock advances, so that the store size is never cached
 		c.Now = func() time.Time { return time.Now().Add(time.Duration(calls.Add(1)) * time.Second) }
 		c.TransactionBytes, c.StoreBytes = 2<<20, 4<<20
@@ -170,11 +129,6 @@ func TestLargeFanOut(t *testing.T) {
 	require.Less(t, len(raw[len(raw)-1]), 1<<20+64*1000)
 	c.send(t, "q", "the store is not full")
 	require.Equal(t, 1, log.Depth("q"))
-
-	old.Store(true)
-	err := c.sess.Send(destinations(t, "/topic/t"), m, "", "")
-	require.ErrorIs(t, err, broker.ErrMessageSize)
-	require.ErrorIs(t, err, errOldMember)
 }
 
 // Online queues hold one body in memory. Each reference is acknowledged, redelivered and purged

@@ -163,11 +163,6 @@ func (xa *xaTable) prepareProposal(login, id string, t *transaction) (*proposal,
 	x := newPreparedTx(id, login, xa.b.cfg.Now().UnixMilli(), t)
 	m := record.Message{ID: id, Timestamp: x.since, Priority: destination.PriorityNormal, Headers: []record.HeaderField{{Name: headerLogin, Value: login}}}
 	if t.addAckRecords(t.heldAcks); t.batch != nil {
-		if xa.b.mustUnshare(t.batch) { // a leader with an older version may have to commit the transaction
-			if err := xa.b.unshare(t.proposal); err != nil {
-				return nil, err
-			}
-		}
 		m.Body = t.batch.Seal(0, 0, 0, xa.b.cfg.Now(), t.batch.BodyChecksum())
 		if err := x.countRecords(m.Body); err != nil {
 			return nil, err

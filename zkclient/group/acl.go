@@ -123,7 +123,7 @@ func (r restriction) restrictChild(p string, evict bool) error {
 	_, _, isMember := ParseName(name)
 	if name == endpointsName {
 		r.acl = zkclient.WithWorldRead(r.acl)
-	} else if !isMember && name != progressName && name != revocationsName && name != formatsName {
+	} else if !isMember && name != progressName && name != revocationsName {
 		nested, _, err := r.s.Exists(r.ctx, p+"/"+clusterName)
 		if nested || errors.Is(err, zkclient.ErrAuth) {
 			return nil

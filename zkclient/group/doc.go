@@ -4,8 +4,6 @@
 //	                 changed only by version-checked writes
 //	PATH/progress        persistent; ProgressData as JSON; read on request and
 //	                 not part of a Snapshot
-//	PATH/formats         persistent; Formats as JSON; read on request and not part
-//	                 of a Snapshot
 //	PATH/endpoints       persistent; admin address by node ID as JSON; exists only
 //	                 with a password, and is readable without it
 //	PATH/revocations     persistent; the certificate revocation list of a cluster

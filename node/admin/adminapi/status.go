@@ -80,18 +80,8 @@ type Status struct {
 	Alarms []string `json:"alarms,omitempty"`
 	// SizeMismatch is nil unless the node is a member whose --replicas exceeds the cluster size.
 	SizeMismatch *SizeMismatch `json:"size_mismatch,omitempty"`
-	// SharedBodies is nil if the node's version does not support shared bodies.
-	SharedBodies *SharedBodies `json:"shared_bodies,omitempty"`
 	// History is nil if the node's version does not report it.
 	History *History `json:"history,omitempty"`
-}
-
-// SharedBodies reports whether a message for several queues is stored once. Otherwise each queue
-// stores a copy. Only the leader's value determines how messages are stored.
-type SharedBodies struct {
-	Enabled bool `json:"enabled"`
-	// Reason names the members that prevent sharing. It is empty if Enabled is true.
-	Reason string `json:"reason,omitempty"`
 }
 
 // SizeMismatch reports that a member was started with a higher --replicas than the cluster has.
