@@ -178,7 +178,6 @@ func TestQueueDepthUsesNoMemory(t *testing.T) {
 type emptyStore struct{}
 
 func (*emptyStore) Propose(*record.Batch, func(broker.Outcome))               {}
-func (*emptyStore) UnscopedDedupID(string, string) (record.Position, error)   { return 0, nil }
 func (*emptyStore) StoredBytes() uint64                                       { return 0 }
 func (*emptyStore) Queues() []broker.QueueInfo                                { return nil }
 func (*emptyStore) Queue(string) (broker.QueueInfo, bool)                     { return broker.QueueInfo{}, false }

@@ -77,9 +77,6 @@ type Index interface {
 	// Subscriptions returns the durable subscriptions in any order. They include the claims on
 	// temporary destinations.
 	Subscriptions() []Durable
-	// UnscopedDedupID returns the position of the record that introduced a deduplication ID without
-	// a user name to a queue, or 0 if the ID is not retained.
-	UnscopedDedupID(queue, id string) (record.Position, error)
 	// Paused returns the sorted names of the paused queues. The caller must not modify the slice.
 	Paused() []string
 }

@@ -156,8 +156,6 @@
 //	dispatcher.flow -> dispatcher.mu, Session.blocked
 //	Session.mu -> topics, Client
 //
-// One exception is storeReader.matchUnscopedID, which reads under Session.open.
-//
 // No lock is taken under a worklist, xaTable.mu, claimTable.mu, deadlineScan.mu,
 // scheduler.overdue, idleTimer.mu or Broker.life.
 // scheduler.token and claimTable.writing are taken before all locks and are held during Propose.

@@ -265,7 +265,6 @@ func (r *router) fillCopy(e *record.Enqueue, t *target, m *record.Message, heade
 	if t.queue != destination.Schedule {
 		e.Queue = r.b.levelFor(t.queue, m.Priority)
 	}
-	e.Message.DedupID = r.b.store.matchUnscopedID(e)
 }
 
 // headerDestination names the topic that a copy was published to. The broker puts it first, and

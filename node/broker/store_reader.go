@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"iter"
@@ -46,25 +45,6 @@ func (st *storeReader) readMessage(name string, seq record.Sequence, at record.P
 		}
 		at = found[0].Position
 	}
-}
-
-// matchUnscopedID returns the deduplication ID to store for a message. That is normally the
-// message's own, scoped ID.
-//
-// An earlier Baton version stored IDs without the user name. If the queue retains such an ID for a
-// message with the same headers and body, this message is a resend, and the result is that ID. Any
-// difference or read error keeps the scoped ID, which can at worst store a duplicate.
-func (st *storeReader) matchUnscopedID(e *record.Enqueue) string {
-	m := &e.Message
-	if id, user := record.SplitDedupID(m.DedupID); user != "" {
-		if at, err := st.index.UnscopedDedupID(e.Queue, id); err == nil && at != 0 {
-			first, err := st.messages.Enqueued(at)
-			if err == nil && bytes.Equal(first.Message.Body, m.Body) && slices.Equal(first.Message.Headers, m.Headers) {
-				return id
-			}
-		}
-	}
-	return m.DedupID
 }
 
 // indexLevels returns the priority levels of a queue, highest first. It returns ErrNoQueue if there

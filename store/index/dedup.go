@@ -111,26 +111,6 @@ func (ix *Index) publishedID(key []byte, forgotten record.Position) (record.Posi
 	return at, err
 }
 
-// UnscopedDedupID returns the position of the record that introduced an unscoped deduplication ID
-// to a queue, or 0 if the ID is not retained. See [record.SplitDedupID]. It does no lookup once all
-// unscoped IDs have expired.
-func (ix *Index) UnscopedDedupID(queue, id string) (record.Position, error) {
-	ix.mu.RLock()
-	defer ix.mu.RUnlock()
-	if ix.lastUnscoped == 0 || ix.lastUnscoped < ix.mu.forgotten {
-		return 0, nil
-	}
-	return ix.publishedID(idKey(queue, id), ix.mu.forgotten)
-}
-
-// addToFilter adds a deduplication ID with the given database key to the filter.
-func (ix *Index) addToFilter(key []byte, r dedupEntry) {
-	ix.filter.add(key, r.at)
-	if _, user := record.SplitDedupID(r.id); user == "" {
-		ix.lastUnscoped = r.at
-	}
-}
-
 // writtenID returns the position that the database stores for a deduplication ID, or 0.
 func writtenID(db *leveldb.DB, key []byte) (record.Position, error) {
 	value, err := db.Get(key, nil)
@@ -180,7 +160,7 @@ func (c *changeSet) applyForget(r record.Record) error {
 func (ix *Index) loadFilter() error {
 	ix.filter.seed = maphash.MakeSeed()
 	return ix.idsFrom(0, func(r dedupEntry) bool {
-		ix.addToFilter(r.key(), r)
+		ix.filter.add(r.key(), r.at)
 		return true
 	})
 }
@@ -203,7 +183,7 @@ func (c *changeSet) publishIDs() {
 	for _, r := range c.newIDs {
 		if r.at >= c.forgotten {
 			key := r.key()
-			c.ix.addToFilter(key, r)
+			c.ix.filter.add(key, r.at)
 			m.newIDs.list = append(m.newIDs.list, r)
 			m.newIDs.at[string(key)] = r.at
 		}

@@ -107,8 +107,6 @@ type Index struct {
 	}
 	failed error // write error; the database is unusable until Reopen
 
-	lastUnscoped record.Position // position of the newest unscoped deduplication ID; guarded by mu
-
 	mu struct {
 		sync.RWMutex
 		db *leveldb.DB // Reopen replaces the database handle

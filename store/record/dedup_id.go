@@ -28,7 +28,7 @@ func RouteDedupID(stored, source string) string {
 }
 
 // SplitDedupID reverses [ScopeDedupID]. For a routed copy, user also includes the source. user is
-// "" for an unscoped ID, which was stored without authentication or by an earlier Baton version.
+// "" for an ID that was stored without authentication.
 func SplitDedupID(stored string) (id, user string) {
 	if i := strings.LastIndex(stored, dedupSeparator); i >= 0 {
 		return stored[:i], stored[i+1:]

@@ -82,8 +82,3 @@ func (current Adapter) Paused() []string { return current().Paused() }
 func (current Adapter) Subscriptions() []broker.Durable {
 	return mapSlice(current().UnsortedSubscriptions(), func(s index.Subscription) broker.Durable { return broker.Durable(s) })
 }
-
-// UnscopedDedupID implements [broker.Index].
-func (current Adapter) UnscopedDedupID(queue, id string) (record.Position, error) {
-	return current().UnscopedDedupID(queue, id)
-}

@@ -54,8 +54,7 @@ func (c *tenants) writeUsers(receive []string) {
 	require.NoError(c.t, os.WriteFile(c.path, text, 0o600))
 }
 
-// failOver starts a new leader. A leader without users stores what the previous release stored:
-// unscoped deduplication IDs and subscriptions without an owner.
+// failOver starts a new leader. A leader without users stores subscriptions without an owner.
 func (c *tenants) failOver(users *auth.Authenticator) {
 	if c.server != nil {
 		c.server.Close("failover")
@@ -205,26 +204,7 @@ func TestDeduplicationIsPerUser(t *testing.T) {
 			x.send(c.login("shop", "ID:same"))
 			require.Equal(t, 2, c.log.Depth(x.queue), "a resend is deduplicated")
 		})
-		t.Run(name+" resend after an upgrade", func(t *testing.T) {
-			c := newTenants(t)
-			c.failOver(nil)
-			x.send(c.login("shop", "ID:same"))
-			c.failOver(c.users)
-			x.send(c.login("shop", "ID:same"))
-			require.Equal(t, 1, c.log.Depth(x.queue))
-		})
 	}
-}
-
-func TestUnscopedIDDoesNotSuppressDifferentMessage(t *testing.T) {
-	c := newTenants(t)
-	c.failOver(nil)
-	c.login("rival", "ID:same").send(queue("orders"), "rival", "request")
-	c.failOver(c.users)
-	shop := c.login("shop", "ID:same")
-	shop.send(queue("orders"), "different body")
-	shop.mustRequest(shop.messageWithReplyTo(queue("orders"), queue("orders"))) // different headers
-	require.Equal(t, 4, c.log.Depth("orders"))
 }
 
 func TestXATransactionIDsArePerUser(t *testing.T) {
