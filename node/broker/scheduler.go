@@ -171,7 +171,7 @@ type Scheduled struct {
 // unreadable plan yields the zero Plan.
 func (sc *scheduler) newScheduled(m *record.Message) Scheduled {
 	s := Scheduled{Message: m, Next: m.Deadline}
-	s.Plan, m.Headers, _ = sc.splitPlan(m)
+	s.Plan, m.Headers, _ = splitPlan(m)
 	return s
 }
 

@@ -21,9 +21,6 @@ const (
 	// headerPlan is the first header of a scheduled message and holds its encoded plan. Clients
 	// cannot send this header.
 	headerPlan = "\x03plan"
-	// headerZone follows headerPlan in a cron message and holds Plan.Zone. It is a separate header
-	// because earlier Baton versions preserve unknown headers but drop unknown plan fields.
-	headerZone = "baton-time-zone"
 	// HeaderJob holds the ID of the scheduled message that produced a delivery. The name is
 	// ActiveMQ's.
 	HeaderJob = "scheduledJobId"
@@ -67,7 +64,9 @@ func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Me
 	if size := 2 * recordSize(m); p.Repeats() && size > BodyMax {
 		return limit.Errorf(limit.Fixed, "%w (its 2 copies total %d bytes, limit %d)", ErrMessageSize, size, BodyMax)
 	}
-	p.Zone = sc.b.cfg.CronZone
+	if p.Cron != "" {
+		p.Zone = sc.b.cfg.CronZone
+	}
 	due, err := firstDue(p, sc.b.cfg.Now())
 	if err != nil {
 		return err
@@ -88,29 +87,18 @@ func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Me
 }
 
 func withPlan(p schedule.Plan, headers []record.HeaderField) []record.HeaderField {
-	all := []record.HeaderField{{Name: headerPlan, Value: p.Encode()}}
-	if p.Cron != "" {
-		all = append(all, record.HeaderField{Name: headerZone, Value: p.Zone})
-	}
-	return append(all, headers...)
+	return append([]record.HeaderField{{Name: headerPlan, Value: p.Encode()}}, headers...)
 }
 
 // splitPlan reverses withPlan. If the plan cannot be read, it returns the zero
 // Plan and the remaining headers with the error.
-func (sc *scheduler) splitPlan(m *record.Message) (p schedule.Plan, headers []record.HeaderField, err error) {
+func splitPlan(m *record.Message) (p schedule.Plan, headers []record.HeaderField, err error) {
 	if len(m.Headers) == 0 || m.Headers[0].Name != headerPlan {
 		return p, m.Headers, errors.New("the message has no schedule")
 	}
 	headers = m.Headers[1:]
 	if p, err = schedule.Decode(m.Headers[0].Value); err != nil {
 		return schedule.Plan{}, headers, err
-	}
-	switch {
-	case p.Cron == "":
-	case len(headers) > 0 && headers[0].Name == headerZone:
-		p.Zone, headers = headers[0].Value, headers[1:]
-	default:
-		p.Zone = p.InferZone(time.UnixMilli(m.Deadline), sc.b.cfg.CronZone)
 	}
 	return p, headers, nil
 }
@@ -195,7 +183,7 @@ type dueMessage struct {
 
 func (sc *scheduler) newDueMessage(d Due, job *record.Message, now time.Time) *dueMessage {
 	f := &dueMessage{Due: d, now: now, job: job}
-	if f.plan, f.headers, f.err = sc.splitPlan(job); f.err == nil {
+	if f.plan, f.headers, f.err = splitPlan(job); f.err == nil {
 		f.next = f.plan.Fire(time.UnixMilli(d.Deadline), now)
 	}
 	return f

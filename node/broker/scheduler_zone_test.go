@@ -11,9 +11,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
-	"baton/node/broker/destination"
 	"baton/node/broker/schedule"
-	"baton/store/record"
 )
 
 // leaderIn configures a broker whose machine has a local zone, and whose
@@ -54,24 +52,6 @@ func TestCronZoneDoesNotDependOnTheLeader(t *testing.T) {
 			attach(t, b).scheduleMessage(t, "q", "daily", schedule.Plan{Cron: "0 3 * * *"})
 			b.Close()
 			requireDaily(t, log, want[0], want[1], leaderIn(t, "America/New_York", ""), leaderIn(t, "UTC", "Europe/Berlin"), leaderIn(t, "Asia/Tokyo", ""))
-		})
-	}
-}
-
-// An earlier version stored no zone. Its leader was in Tokyo.
-func TestCronWithoutStoredZoneKeepsItsTimeOfDay(t *testing.T) {
-	for configured, want := range map[string]string{"": "UTC+09:00", "Europe/Berlin": "UTC+09:00", "Asia/Tokyo": "Asia/Tokyo"} {
-		synctest.Test(t, func(t *testing.T) {
-			log := brokertest.NewLog()
-			b := log.Broker(t)
-			batch := &record.Batch{}
-			batch.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: record.Message{
-				ID: "job", Priority: 4, Deadline: time.Now().Truncate(24 * time.Hour).Add(18 * time.Hour).UnixMilli(),
-				Headers: []record.HeaderField{{Name: "\x03plan", Value: `{"to":"/queue/q","cron":"0 3 * * *"}`}},
-			}}.AppendTo)
-			log.Propose(batch, func(broker.Outcome) {})
-			b.Close()
-			requireDaily(t, log, want, "18:00", leaderIn(t, "America/New_York", configured), leaderIn(t, "UTC", ""), leaderIn(t, "Europe/Berlin", ""))
 		})
 	}
 }

@@ -117,17 +117,3 @@ func TestLoadZoneRejectsMachineDependentNames(t *testing.T) {
 		require.ErrorContains(t, err, "unknown time zone", name)
 	}
 }
-
-func TestInferZone(t *testing.T) {
-	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	for name, want := range map[string]string{"UTC": "UTC", "Asia/Kathmandu": "UTC+05:45", "America/St_Johns": "UTC-03:30", "Pacific/Kiritimati": "UTC+14:00"} {
-		p := schedule.Plan{Cron: "0 3 * * MON", Delay: 90_000, Zone: name}
-		due, err := p.First(now)
-		require.NoError(t, err)
-		p.Zone = p.InferZone(due, "UTC")
-		require.Equal(t, want, p.Zone)
-		again, err := p.First(now)
-		require.NoError(t, err)
-		require.True(t, due.Equal(again), name)
-	}
-}

@@ -31,9 +31,8 @@ type Plan struct {
 	Period int64  `json:"period,omitempty"`
 	Repeat int64  `json:"repeat,omitempty"` // remaining repetitions, or Forever
 	Cron   string `json:"cron,omitempty"`
-	// Zone is the time zone of the cron expression; see LoadZone. Encode omits it, because an
-	// earlier Baton version would drop the field when rewriting the plan.
-	Zone string `json:"-"`
+	// Zone is the time zone of the cron expression; see LoadZone. It is empty without Cron.
+	Zone string `json:"zone,omitempty"`
 	// TTL is the time to live of each delivered message. 0 means that it never expires.
 	TTL int64 `json:"life,omitempty"`
 	// Sent is true if the plan has fired before.

@@ -38,34 +38,3 @@ func (p *Plan) timeZone() *time.Location {
 	}
 	return time.UTC
 }
-
-// InferZone guesses the time zone of a cron plan that an earlier Baton version stored without one.
-// That version computed due times in the leader's local zone. InferZone returns the preferred zone
-// if the due time matches the expression in that zone. Otherwise it returns the smallest fixed
-// offset that matches, so that a daily message keeps its time of day. If no offset matches, it
-// returns the preferred zone.
-func (p *Plan) InferZone(due time.Time, preferred string) string {
-	c, err := ParseCron(p.Cron)
-	if err != nil {
-		return preferred
-	}
-	if !p.Sent && p.Repeat == 0 {
-		due = due.Add(-ms(p.initialDelay())) // remove the delay that First added
-	}
-	matches := func(loc *time.Location) bool {
-		next, err := c.Next(due.Add(-time.Second).In(loc))
-		return err == nil && next.Equal(due)
-	}
-	if loc, err := LoadZone(preferred); err == nil && matches(loc) {
-		return preferred
-	}
-	const step, most = 15 * 60, 14 * 3600 // granularity and maximum of real UTC offsets, in seconds
-	for seconds := 0; seconds <= most; seconds += step {
-		for _, offset := range [...]int{seconds, -seconds} {
-			if loc := time.FixedZone("", offset); matches(loc) {
-				return due.In(loc).Format(fixedZoneLayout)
-			}
-		}
-	}
-	return preferred
-}
