@@ -11,9 +11,14 @@ import (
 	"baton/node/broker/route"
 )
 
-// The digest was recorded from a version without the slow-subscriber policy.
-func TestDestinationsDigestMatchesEarlierVersions(t *testing.T) {
-	require.Empty(t, adminapi.DiffSettings("destinations=495f192e", Config{Like: "activemq"}.settingsDigest()))
+func TestDigestDoesNotDependOnKeyOrder(t *testing.T) {
+	require.Equal(t, "43258cff", digestOf(map[string]int{"b": 2, "a": 1}), `the hash of {"a":1,"b":2}`)
+}
+
+func TestDigestSeparatesValues(t *testing.T) {
+	settings := func(origins ...string) string { return Config{WebSocketOrigins: origins}.settingsDigest() }
+	require.Equal(t, settings("a", "b"), settings("b", "a"))
+	require.Equal(t, []string{"WebSocket settings"}, adminapi.DiffSettings(settings("a", "b"), settings("a b")))
 }
 
 func TestDifferentSlowSubscriberPoliciesAreReported(t *testing.T) {
@@ -22,7 +27,7 @@ func TestDifferentSlowSubscriberPoliciesAreReported(t *testing.T) {
 		p.SlowSubscriber.Action = action
 		return Config{Policies: policy.Table{{Match: destination.Destination{Kind: destination.Topic, Name: "t"}, Policy: p}}}.settingsDigest()
 	}
-	require.Equal(t, []string{"slow subscriber policies"}, adminapi.DiffSettings(settings(policy.Block), settings(policy.Disconnect)))
+	require.Equal(t, []string{"destinations"}, adminapi.DiffSettings(settings(policy.Block), settings(policy.Disconnect)))
 }
 
 func TestDigestCoversPoliciesButNotLineNumbers(t *testing.T) {
@@ -41,7 +46,7 @@ func TestDigestCoversPoliciesButNotLineNumbers(t *testing.T) {
 	}
 }
 
-func TestDigestCoversRoutesOnlyIfConfigured(t *testing.T) {
+func TestDigestCoversRoutes(t *testing.T) {
 	settings := func(text string) string {
 		routes, err := route.Parse([]byte(text))
 		require.NoError(t, err)

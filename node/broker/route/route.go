@@ -3,7 +3,6 @@ package route
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"baton/node/broker/destination"
@@ -85,9 +84,6 @@ var defaultTable = newTable([]*rule{defaultRule})
 // Default returns the table of a node that configures no routes. Its only route leads from
 // /topic/VirtualTopic.> to /queue/Consumer.*.{name}.
 func Default() *Table { return defaultTable }
-
-// IsDefault reports whether t has only the route of [Default].
-func (t *Table) IsDefault() bool { return slices.Equal(t.rules, defaultTable.rules) }
 
 // Matches reports whether a route applies to messages that are sent to d.
 func (t *Table) Matches(d destination.Destination) bool {

@@ -2,6 +2,7 @@ package route_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -45,7 +46,7 @@ default-virtual-topics: false
 	for text, want := range map[string]bool{"id: n1": true, "routes: []\ndefault-virtual-topics: true": true, "default-virtual-topics: false": false} {
 		table, err := route.Parse([]byte(text))
 		require.NoError(t, err)
-		require.Equal(t, want, table.IsDefault(), text)
+		require.Equal(t, want, slices.Equal(table.Describe(), route.Default().Describe()), text)
 	}
 }
 
