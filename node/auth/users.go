@@ -116,15 +116,16 @@ type userYAML struct {
 // Parse parses the content of a users file. Errors start with the line number.
 func Parse(text []byte) (*Users, error) {
 	var file struct {
-		Users []strictyaml.Mapping[userYAML]
+		Users   []strictyaml.Mapping[userYAML]
+		Removed map[string]strictyaml.Scalar
 	}
-	if err := strictyaml.Unmarshal(text, &file); err != nil {
+	if err := cmp.Or(checkRemovalComments(text), strictyaml.Unmarshal(text, &file)); err != nil {
 		return nil, err
 	}
 	if file.Users == nil && isBlank(text) { // a truncated file must not remove all users
 		return nil, errors.New("line 1: the file is empty; create a user with \"baton user add\"")
 	}
-	removed, err := parseRemovals(text)
+	removed, err := parseRemovals(file.Removed)
 	if err != nil {
 		return nil, err
 	}

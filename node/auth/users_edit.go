@@ -148,7 +148,7 @@ func editUser(text []byte, name string, change func(key, list *yaml.Node, i int)
 	if err != nil {
 		return nil, err
 	}
-	doc, _ := strictyaml.Parse(removalPattern.ReplaceAll(text, nil)) // Parse has already validated the text
+	doc, _ := strictyaml.Parse(text) // Parse has already validated the text
 	top, isNamed := doc.Content[0], func(u *User) bool { return u.Name == name }
 	k := keyIndex(top, "users")
 	if k < 0 || top.Content[k+1].Kind == yaml.AliasNode {
@@ -170,7 +170,7 @@ func editUser(text []byte, name string, change func(key, list *yaml.Node, i int)
 	if !slices.EqualFunc(slices.DeleteFunc(before.List, isNamed), slices.DeleteFunc(after.List, isNamed), equal) {
 		return nil, errSideEffect
 	}
-	return appendRemovals(out, before.removed), nil
+	return out, nil
 }
 
 // repairAliases fixes YAML aliases whose anchor an edit has removed. It moves the anchored value to

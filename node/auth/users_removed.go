@@ -8,51 +8,80 @@ import (
 	"slices"
 	"time"
 
+	"go.yaml.in/yaml/v3"
+
 	"baton/node/auth/revocation"
 	"baton/store/strictyaml"
 )
 
-// removalPattern matches the line that records the removal of a user. The line is a YAML comment,
-// because nodes of earlier versions reject a users file with an unknown key.
-var removalPattern = regexp.MustCompile(`(?m)^[ \t]*# baton:removed (\S+) (\S+).*\n?`)
+// removalComment matches a removal that is written as a YAML comment.
+var removalComment = regexp.MustCompile(`#[ \t]*baton:removed\b`)
 
-// parseRemovals returns the latest removal time of each user name.
-func parseRemovals(text []byte) (map[string]time.Time, error) {
+// checkRemovalComments rejects a removal that is written as a comment. Ignoring the comment would
+// make the certificates of the removed user valid again.
+func checkRemovalComments(text []byte) error {
+	at := removalComment.FindIndex(text)
+	if at == nil {
+		return nil
+	}
+	return strictyaml.Errorf(1+bytes.Count(text[:at[0]], []byte("\n")), `the comment "# baton:removed NAME TIME" is not supported, `+
+		`and ignoring it would make the removed user's certificates valid again; replace it with the entry "NAME: TIME" under the top-level key "removed"`)
+}
+
+// parseRemovals parses the value of the key "removed", which maps user names to removal times.
+func parseRemovals(entries map[string]strictyaml.Scalar) (map[string]time.Time, error) {
 	removed := map[string]time.Time{}
-	for _, m := range removalPattern.FindAllSubmatchIndex(text, -1) {
-		name := string(text[m[2]:m[3]])
-		at, err := time.Parse(time.RFC3339Nano, string(text[m[4]:m[5]]))
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		value := entries[name]
+		if err := CheckName(name); err != nil {
+			return nil, strictyaml.Errorf(value.Line, "%w", err)
+		}
+		at, err := time.Parse(time.RFC3339Nano, value.Text)
 		if err != nil {
-			return nil, strictyaml.Errorf(1+bytes.Count(text[:m[0]], []byte("\n")), "invalid removal time of user %s: use a time such as 2026-01-31T12:00:00Z", name)
+			return nil, strictyaml.Errorf(value.Line, "invalid removal time of user %s: use a time such as 2026-01-31T12:00:00Z", name)
 		}
-		if at.After(removed[name]) {
-			removed[name] = at
-		}
+		removed[name] = at
 	}
 	return removed, nil
 }
 
 // RecordRemoval returns the content of a users file with the time at which a user was removed. If
-// the name is added again, its earlier certificates stay invalid. The file keeps one line per name.
+// the name is added again, its earlier certificates stay invalid. The file keeps the latest time of
+// each name. Comments are kept. RecordRemoval fails if [Parse] would reject the input or the result.
 func RecordRemoval(text []byte, name string, at time.Time) ([]byte, error) {
-	removed, err := parseRemovals(text)
+	before, err := Parse(text)
 	if err != nil {
 		return nil, err
 	}
-	if at.After(removed[name]) {
-		removed[name] = at
+	if !at.After(before.removed[name]) {
+		return text, nil
 	}
-	return appendRemovals(removalPattern.ReplaceAll(text, nil), removed), nil
+	before.removed[name] = at
+	doc, _ := strictyaml.Parse(text) // Parse has already validated the text
+	entries := ensureValue(doc.Content[0], "removed")
+	if entries.Kind != yaml.MappingNode { // the value is new, empty or an alias
+		*entries = yaml.Node{Kind: yaml.MappingNode}
+	}
+	for _, name := range slices.Sorted(maps.Keys(before.removed)) {
+		v := ensureValue(entries, name)
+		v.Kind, v.Tag, v.Alias, v.Value = yaml.ScalarNode, "", nil, before.removed[name].UTC().Format(time.RFC3339Nano)
+	}
+	repairAliases(doc, map[*yaml.Node]bool{})
+	out, err := encodeYAML(doc)
+	if err == nil {
+		_, err = Parse(out)
+	}
+	return out, err
 }
 
-func appendRemovals(text []byte, removed map[string]time.Time) []byte {
-	for _, name := range slices.Sorted(maps.Keys(removed)) {
-		if !bytes.HasSuffix(text, []byte("\n")) {
-			text = append(text, '\n')
-		}
-		text = fmt.Appendf(text, "# baton:removed %s %s (keep this line: it invalidates older certificates)\n", name, removed[name].UTC().Format(time.RFC3339Nano))
+// ensureValue returns the value of a key in a YAML mapping. It appends the key if it is missing.
+func ensureValue(mapping *yaml.Node, key string) *yaml.Node {
+	k := keyIndex(mapping, key)
+	if k < 0 {
+		k = len(mapping.Content)
+		mapping.Content = append(mapping.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: key}, &yaml.Node{})
 	}
-	return text
+	return mapping.Content[k+1]
 }
 
 // Knows reports whether the file contains the user or records the user's removal.
