@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/syndtr/goleveldb/leveldb"
 
 	"baton/store"
 	"baton/store/index"
@@ -225,13 +226,16 @@ func TestIndexIsRebuilt(t *testing.T) {
 		{"corrupt index", "corrupt", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {
 			require.NoError(t, vfs.WriteFile(mem, "/data/index/CURRENT", []byte("what?")))
 		}},
-		{"index in an older format", "format 4", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {
-			const old = "testdata/index-format-4" // written by a version that used index format 4
+		{"index in another format", "format 99", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {
+			dir := t.TempDir()
+			db, err := leveldb.OpenFile(dir, nil)
+			require.NoError(t, err)
+			require.NoError(t, errors.Join(db.Put([]byte("mstate"), []byte{99}, nil), db.Close()))
 			require.NoError(t, index.Wipe(mem, "/data/index"))
-			infos, err := vfs.OS{}.List(old)
+			infos, err := vfs.OS{}.List(dir)
 			require.NoError(t, err)
 			for _, info := range infos {
-				b, err := vfs.ReadFile(vfs.OS{}, filepath.Join(old, info.Name), 1<<20)
+				b, err := vfs.ReadFile(vfs.OS{}, filepath.Join(dir, info.Name), 1<<20)
 				require.NoError(t, err)
 				require.NoError(t, vfs.WriteFile(mem, "/data/index/"+info.Name, b))
 			}

@@ -236,7 +236,7 @@ func originalQueue(m *record.Message) string {
 // DurableSubscriptions returns the durable subscriptions, sorted by client ID and name. An entry
 // without a client ID is a queue that consumes a virtual topic.
 func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
-	list := slices.DeleteFunc(a.store.index.Subscriptions(), Durable.Internal)
+	list := a.store.index.Subscriptions()
 	slices.SortFunc(list, func(x, y Durable) int {
 		return cmp.Or(cmp.Compare(x.ClientID, y.ClientID), cmp.Compare(x.Name, y.Name))
 	})

@@ -16,6 +16,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -189,6 +190,8 @@ func (*emptyStore) Subscriptions() []broker.Durable        { return nil }
 func (s *emptyStore) SnapshotQueues() broker.QueueSnapshot { return s }
 func (*emptyStore) FindNames(func(string) bool) []string   { return nil }
 func (*emptyStore) Release()                               {}
+func (*emptyStore) Claims() []index.Claim                  { return nil }
+func (*emptyStore) GroupSelectors() []record.GroupSelector { return nil }
 func (*emptyStore) Paused() []string                       { return nil }
 func (*emptyStore) Enqueued(record.Position) (record.Enqueue, error) {
 	return record.Enqueue{}, errors.New("no content")

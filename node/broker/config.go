@@ -15,6 +15,7 @@ import (
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/node/broker/route"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -74,9 +75,12 @@ type Index interface {
 	// from the queues that match accepts. They are ordered by Deadline, QueueID and Sequence. To
 	// continue a scan, pass its last result. To start from the beginning, pass the zero Due.
 	DueBefore(t int64, after Due, limit int, match func(queue string) bool) ([]Due, error)
-	// Subscriptions returns the durable subscriptions in any order. They include the claims on
-	// temporary destinations.
+	// Subscriptions returns the durable subscriptions in any order.
 	Subscriptions() []Durable
+	// Claims returns the claims on the names of temporary destinations.
+	Claims() []index.Claim
+	// GroupSelectors returns the selectors of the consumers of selector-aware groups.
+	GroupSelectors() []record.GroupSelector
 	// Paused returns the sorted names of the paused queues. The caller must not modify the slice.
 	Paused() []string
 }

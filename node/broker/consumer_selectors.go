@@ -3,7 +3,6 @@ package broker
 import (
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -54,24 +53,25 @@ type consumerSelector struct {
 	written  chan Outcome // receives the outcome of the next write; may be nil
 }
 
-// loadSelectors builds the table from the stored subscriptions.
+// loadSelectors builds the table from the stored selectors and subscriptions.
 func loadSelectors(b *Broker, stored []Durable) *selectorTable {
 	t := &selectorTable{b: b, writes: newWorklist[*consumerSelector](), inherited: map[selectorKey][]*consumerSelector{}}
-	for _, d := range stored {
-		x := &consumerSelector{}
-		switch {
-		case d.ClientID == record.SelectorClientID:
-			x.id, x.queue, _ = strings.Cut(d.Name, " ")
-			if x.text = d.Selector; x.text != "" {
-				x.selector, _ = selector.Parse(x.text) // it was valid when stored; after an error it selects all messages
-			}
-		case d.ClientID == "" && d.Owner != record.SelectorClientID && slices.ContainsFunc(b.cfg.Routes.Groups(d.Name), route.Group.SelectorAware):
-			x.queue = d.Name // the route has just become selector-aware, so the group's selectors are unknown
-		default:
-			continue
-		}
+	inherit := func(x *consumerSelector) {
 		t.byQueue.add(x.queue, x, x.selector)
 		t.inherited[x.selectorKey] = append(t.inherited[x.selectorKey], x)
+	}
+	for _, s := range b.cfg.Index.GroupSelectors() {
+		x := &consumerSelector{selectorKey: selectorKey{s.Queue, s.Selector}, id: s.ID}
+		if x.text != "" {
+			x.selector, _ = selector.Parse(x.text) // it was valid when stored; after an error it selects all messages
+		}
+		inherit(x)
+	}
+	for _, d := range stored {
+		if d.ClientID == "" && !d.SelectorAware && slices.ContainsFunc(b.cfg.Routes.Groups(d.Name), route.Group.SelectorAware) {
+			// The route has just become selector-aware, so the group's selectors are unknown.
+			inherit(&consumerSelector{selectorKey: selectorKey{queue: d.Name}})
+		}
 	}
 	return t
 }
@@ -184,13 +184,10 @@ func (t *selectorTable) prepareWrites(list []*consumerSelector) (p *proposal, wa
 		if x.written != nil {
 			waiting, x.written = append(waiting, x.written), nil
 		}
-		name := x.id + " " + x.queue
 		if x.released {
 			removed = append(removed, x)
-			p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: record.SelectorClientID, Name: name}.AppendTo, 512)
-		} else {
-			p.addRecord(record.TypeSubscribe, record.Subscribe{ClientID: record.SelectorClientID, Name: name, Destination: record.SelectorClientID, Selector: x.text}.AppendTo, 512)
 		}
+		p.addRecord(record.TypeGroupSelector, record.GroupSelector{ID: x.id, Queue: x.queue, Selector: x.text, Released: x.released}.AppendTo, 512)
 	}
 	return p, waiting, removed
 }

@@ -84,9 +84,6 @@ func loadDurables(b *Broker, stored []Durable) *durables {
 }
 
 func (ds *durables) putSubscription(stored Durable) {
-	if stored.Internal() {
-		return
-	}
 	d := ds.newDurable(stored)
 	if old, _ := ds.swapSubscription(durableID{d.ClientID, d.Name}, d); old != nil && old.queue != d.queue {
 		ds.schedulePurge(old.queue)

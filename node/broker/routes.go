@@ -115,7 +115,7 @@ func (b *Broker) groupRecord(queue string) (record.Subscribe, bool) {
 	s := record.Subscribe{Name: queue, Destination: groups[0].Topic}
 	for _, g := range groups {
 		if g.SelectorAware() {
-			s.Owner = record.SelectorClientID
+			s.SelectorAware = true
 		}
 	}
 	return s, true

@@ -265,7 +265,8 @@ func TestSelectorAwareGroupKeepsMessagesAfterFailover(t *testing.T) {
 		clocktest.Advance(2 * time.Minute)
 		require.Equal(t, []string{"red"}, storedColors(t, log, b))
 		c.sess.Unsubscribe(red)
-		require.Len(t, log.Subscriptions(), 1, "only the group remains")
+		require.Len(t, log.Subscriptions(), 1, "the group remains")
+		require.Empty(t, log.GroupSelectors())
 	})
 }
 
@@ -308,7 +309,8 @@ func TestSelectorAwareConsumerCanDrainAFullDisk(t *testing.T) {
 		c.next(t, 1)
 		log.FailProposals(nil)
 		clocktest.Advance(2 * time.Second)
-		require.Len(t, log.Subscriptions(), 2, "the group and the selector")
+		require.Len(t, log.Subscriptions(), 1)
+		require.Len(t, log.GroupSelectors(), 1)
 	})
 }
 

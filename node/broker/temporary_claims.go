@@ -50,13 +50,11 @@ func connectionOf(name string) (id string, ok bool) {
 	return name[:i], err == nil
 }
 
-func loadClaims(b *Broker, stored []Durable) *claimTable {
+func loadClaims(b *Broker) *claimTable {
 	t := &claimTable{b: b, byID: map[string]*claim{}, byUser: map[string]map[string]*claim{}}
-	for _, d := range stored {
-		if d.ClientID == record.ClaimClientID {
-			t.addLocked(&claim{id: d.Name, owner: d.Owner, stored: true, lastUsed: d.Position})
-			t.clock = max(t.clock, d.Position)
-		}
+	for _, c := range b.cfg.Index.Claims() {
+		t.addLocked(&claim{id: c.Connection, owner: c.Owner, stored: true, lastUsed: c.Position})
+		t.clock = max(t.clock, c.Position)
 	}
 	return t
 }
@@ -125,10 +123,10 @@ func (t *claimTable) release(c *claim) {
 func (t *claimTable) store(ctx context.Context, c *claim) error {
 	t.writing.Lock()
 	p := &proposal{}
-	p.addRecord(record.TypeSubscribe, record.Subscribe{ClientID: record.ClaimClientID, Name: c.id, Destination: record.ClaimClientID, Owner: c.owner}.AppendTo, 512)
+	p.addRecord(record.TypeClaim, record.Claim{Connection: c.id, Owner: c.owner}.AppendTo, 512)
 	for range 2 {
 		if old := t.evictOldest(c.owner); old != nil {
-			p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: record.ClaimClientID, Name: old.id}.AppendTo, 0)
+			p.addRecord(record.TypeClaim, record.Claim{Connection: old.id, Owner: old.owner, Released: true}.AppendTo, 0)
 		}
 	}
 	ended := t.b.startProposal(p)

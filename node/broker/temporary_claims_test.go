@@ -39,7 +39,7 @@ func TestTemporaryClaimsAreBoundedPerUser(t *testing.T) {
 	for i := range 1010 {
 		require.NoError(t, use("busy", fmt.Sprint("c", i)))
 	}
-	require.Len(t, log.Subscriptions(), 1001)
+	require.Len(t, log.Claims(), 1001)
 
 	b = log.Broker(t)
 	for _, kept := range []string{"shop", "in-use", "c11", "c1009"} {
@@ -57,7 +57,7 @@ func TestTemporaryRequiresStoredClaim(t *testing.T) {
 	require.ErrorIs(t, s.CreateTemporary(d), broker.ErrBusy)
 	log.FailProposals(nil)
 	require.NoError(t, s.CreateTemporary(d))
-	require.Len(t, log.Subscriptions(), 1)
+	require.Len(t, log.Claims(), 1)
 }
 
 // Applications that open a connection per request must not wait for each other's commits.

@@ -143,6 +143,8 @@ type changeSet struct {
 	newIDs      []dedupEntry               // new deduplication IDs in ascending position order
 	idPositions map[string]record.Position // positions of the new deduplication IDs, by key
 	expiredIDs  leveldb.Batch              // deletions of expired deduplication IDs from the database
+
+	registrations map[string]*record.Record // changed registrations by database key; nil marks a release
 }
 
 // scratchLists holds the slices of a changeSet that are reused by the next one.
@@ -229,6 +231,8 @@ func (c *changeSet) applyRecord(h record.Header, r record.Record) error {
 		return c.applySkip(h, r)
 	case record.TypePause:
 		return c.applyPause(r)
+	case record.TypeClaim, record.TypeGroupSelector:
+		return c.applyRegistration(r)
 	case record.TypeSharedBody:
 		return c.applySharedBody(r)
 	case record.TypeReference, record.TypeMoveReference:
@@ -370,6 +374,7 @@ func (c *changeSet) publish() {
 	c.publishIDs()
 	c.publishBodies()
 	c.publishSubscriptions()
+	c.publishRegistrations()
 	if err := c.kv.Replay(ix.mu.pending); err != nil {
 		panic("index: cannot decode an in-memory batch: " + err.Error())
 	}

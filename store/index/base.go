@@ -33,6 +33,8 @@ type Base struct {
 	Skips []Skipped
 	// Paused lists the names of the paused queues in sorted order.
 	Paused []string
+	// Registrations lists the claim and group-selector records that are in effect, in log order.
+	Registrations []record.Record
 }
 
 // BaseQueue is the state of one queue in a [Base].
@@ -62,7 +64,7 @@ type Trim struct {
 const (
 	baseMagic   = "BTNBASE1"
 	trimMagic   = "BTNTRIM1"
-	baseVersion = 4
+	baseVersion = 5
 	trimVersion = 1
 	frameSize   = 16 // total size of the magic number, version and CRC in bytes
 )
@@ -87,6 +89,7 @@ func (ix *Index) Base() Base {
 	ix.mu.RUnlock()
 	slices.SortFunc(b.Queues, func(x, y BaseQueue) int { return cmp.Compare(x.ID, y.ID) })
 	b.Subscriptions, b.Skips, b.Paused = ix.Subscriptions(), ix.Skips(), ix.Paused()
+	b.Registrations = ix.listRegistrations()
 	b.Start, b.StartEpoch, _ = ix.LastEpochStart()
 	return b
 }
@@ -100,24 +103,16 @@ func (ix *Index) Base() Base {
 //	  per queue: ID, next sequence, enqueued, duplicates, name
 //	subscription count
 //	  per subscription: position, record body
-//	skipped batch count (version 3 and later)
+//	skipped batch count
 //	  per batch: position, epoch, checksum, end of the batch with the Skip record
-//	paused queue count (version 4)
+//	paused queue count
 //	  per queue: name
+//	registration count
+//	  per registration: length of the rest, record type, position, record body without a length
 //	CRC-32C of all preceding bytes (4 bytes)
-//
-// Encode writes the lowest of versions 2 to 4 that can represent b. Version 1 is only read. It
-// lacks the assigned IDs, the floor, the duplicate counts and the subscriptions.
 func (b Base) Encode() []byte {
 	out := make([]byte, 0, 256+32*len(b.Queues))
-	version := uint32(baseVersion)
-	if len(b.Paused) == 0 {
-		version = 3
-		if len(b.Skips) == 0 {
-			version = 2
-		}
-	}
-	out = binary.LittleEndian.AppendUint32(append(out, baseMagic...), version)
+	out = binary.LittleEndian.AppendUint32(append(out, baseMagic...), baseVersion)
 	out = appendUvarints(out, uint64(b.Position), uint64(b.Epoch), b.Chain, uint64(b.StartEpoch))
 	var start []byte
 	if b.StartEpoch != 0 {
@@ -135,24 +130,25 @@ func (b Base) Encode() []byte {
 		out = binary.AppendUvarint(binary.AppendUvarint(out, uint64(s.Position)), uint64(len(body)))
 		out = append(out, body...)
 	}
-	if version > 2 {
-		out = binary.AppendUvarint(out, uint64(len(b.Skips)))
-	}
+	out = binary.AppendUvarint(out, uint64(len(b.Skips)))
 	for _, s := range b.Skips {
 		out = appendUvarints(out, uint64(s.Position), uint64(s.Epoch), uint64(s.BodyCRC), uint64(s.Decided))
 	}
-	if version > 3 {
-		out = binary.AppendUvarint(out, uint64(len(b.Paused)))
-	}
+	out = binary.AppendUvarint(out, uint64(len(b.Paused)))
 	for _, name := range b.Paused {
 		out = append(binary.AppendUvarint(out, uint64(len(name))), name...)
+	}
+	out = binary.AppendUvarint(out, uint64(len(b.Registrations)))
+	for _, r := range b.Registrations {
+		value := encodeRegistration(r)
+		out = append(binary.AppendUvarint(out, uint64(len(value))), value...)
 	}
 	return binary.LittleEndian.AppendUint32(out, crc32.Checksum(out, castagnoli))
 }
 
-// DecodeBase verifies and decodes a base file of any supported version. Errors wrap [ErrBase].
+// DecodeBase verifies and decodes a base file. Errors wrap [ErrBase].
 func DecodeBase(data []byte) (Base, error) {
-	body, version, err := parseFrame(data, baseMagic, baseVersion)
+	body, err := parseFrame(data, baseMagic, baseVersion)
 	if err != nil {
 		return Base{}, err
 	}
@@ -165,30 +161,29 @@ func DecodeBase(data []byte) (Base, error) {
 	} else if len(start) > 0 {
 		return b, fmt.Errorf("%w: an epoch-start record has no epoch", ErrBase)
 	}
-	if version > 1 {
-		b.IDs, b.Floor = d.nextUvarint(), record.Sequence(d.nextUvarint())
-	}
-	if err := b.decodeQueues(&d, version); err != nil {
+	b.IDs, b.Floor = d.nextUvarint(), record.Sequence(d.nextUvarint())
+	if err := b.decodeQueues(&d); err != nil {
 		return b, err
 	}
-	if version == 1 {
-		b.IDs = uint64(len(b.Queues))
-	} else if err := b.decodeSubscriptions(&d); err != nil {
+	if err := b.decodeSubscriptions(&d); err != nil {
 		return b, err
 	}
-	if version > 2 {
-		for n := d.nextUvarint(); n > 0 && d.err == nil; n-- {
-			s := record.Skip{Position: record.Position(d.nextUvarint()), Epoch: record.Epoch(d.nextUvarint()), BodyCRC: uint32(d.nextUvarint())}
-			b.Skips = append(b.Skips, Skipped{s, record.Position(d.nextUvarint())})
-		}
+	for n := d.nextUvarint(); n > 0 && d.err == nil; n-- {
+		s := record.Skip{Position: record.Position(d.nextUvarint()), Epoch: record.Epoch(d.nextUvarint()), BodyCRC: uint32(d.nextUvarint())}
+		b.Skips = append(b.Skips, Skipped{s, record.Position(d.nextUvarint())})
 	}
-	if version > 3 {
-		for n := d.nextUvarint(); n > 0 && d.err == nil; n-- {
-			b.Paused = append(b.Paused, string(d.nextBytes(d.nextUvarint())))
+	for n := d.nextUvarint(); n > 0 && d.err == nil; n-- {
+		b.Paused = append(b.Paused, string(d.nextBytes(d.nextUvarint())))
+	}
+	if !slices.IsSorted(b.Paused) {
+		return b, fmt.Errorf("%w: paused queues are out of order", ErrBase)
+	}
+	for n := d.nextUvarint(); n > 0 && d.err == nil; n-- {
+		_, r, err := decodeRegistration(d.nextBytes(d.nextUvarint()))
+		if err != nil {
+			return b, fmt.Errorf("%w: %w", ErrBase, err)
 		}
-		if !slices.IsSorted(b.Paused) {
-			return b, fmt.Errorf("%w: paused queues are out of order", ErrBase)
-		}
+		b.Registrations = append(b.Registrations, r)
 	}
 	if err := d.finishValue("base"); err != nil {
 		return b, fmt.Errorf("%w: %w", ErrBase, err)
@@ -196,7 +191,7 @@ func DecodeBase(data []byte) (Base, error) {
 	return b, nil
 }
 
-func (b *Base) decodeQueues(d *fieldReader, version uint32) error {
+func (b *Base) decodeQueues(d *fieldReader) error {
 	n := d.nextUvarint()
 	if n > uint64(len(d.b))/4 {
 		return fmt.Errorf("%w: %d queues cannot fit in %d bytes", ErrBase, n, len(d.b))
@@ -204,19 +199,13 @@ func (b *Base) decodeQueues(d *fieldReader, version uint32) error {
 	b.Queues = make([]BaseQueue, 0, n)
 	last := uint64(0)
 	for range n {
-		q := BaseQueue{ID: d.nextUvarint(), Next: record.Sequence(d.nextUvarint()), Enqueued: d.nextUvarint()}
-		if version > 1 {
-			q.Duplicates = d.nextUvarint()
-		}
+		q := BaseQueue{ID: d.nextUvarint(), Next: record.Sequence(d.nextUvarint()), Enqueued: d.nextUvarint(), Duplicates: d.nextUvarint()}
 		q.Name = string(d.nextBytes(d.nextUvarint()))
-		if d.err == nil && (q.ID <= last || version > 1 && q.ID > b.IDs || q.Next == 0) {
+		if d.err == nil && (q.ID <= last || q.ID > b.IDs || q.Next == 0) {
 			return fmt.Errorf("%w: invalid entry for queue %q (ID %d, highest ID %d, previous ID %d, next sequence %d)", ErrBase, q.Name, q.ID, b.IDs, last, q.Next)
 		}
 		last = q.ID
 		b.Queues = append(b.Queues, q)
-	}
-	if version == 1 && d.err == nil && last != n {
-		return fmt.Errorf("%w: the number of queues (%d) does not match the highest queue ID (%d)", ErrBase, n, last)
 	}
 	return nil
 }
@@ -250,7 +239,7 @@ func (t Trim) Encode() []byte {
 
 // DecodeTrim verifies and decodes a START file. Errors wrap [ErrBase].
 func DecodeTrim(data []byte) (Trim, error) {
-	body, _, err := parseFrame(data, trimMagic, trimVersion)
+	body, err := parseFrame(data, trimMagic, trimVersion)
 	if err != nil {
 		return Trim{}, err
 	}
@@ -274,18 +263,18 @@ func DecodeTrim(data []byte) (Trim, error) {
 
 // parseFrame verifies the magic, checksum and version of an encoded Base or Trim, and returns its
 // body.
-func parseFrame(data []byte, magic string, newest uint32) (body []byte, version uint32, err error) {
+func parseFrame(data []byte, magic string, version uint32) (body []byte, err error) {
 	if len(data) < frameSize || string(data[:8]) != magic {
-		return nil, 0, fmt.Errorf("%w: the file (%d bytes) does not start with %s", ErrBase, len(data), magic)
+		return nil, fmt.Errorf("%w: the file (%d bytes) does not start with %s", ErrBase, len(data), magic)
 	}
 	body = data[:len(data)-4]
 	if want, got := binary.LittleEndian.Uint32(data[len(body):]), crc32.Checksum(body, castagnoli); want != got {
-		return nil, 0, fmt.Errorf("%w: checksum is %#x, expected %#x", ErrBase, got, want)
+		return nil, fmt.Errorf("%w: checksum is %#x, expected %#x", ErrBase, got, want)
 	}
-	if version = binary.LittleEndian.Uint32(body[8:]); version == 0 || version > newest {
-		return nil, 0, fmt.Errorf("%w: unsupported version %d (supported: up to %d)", ErrBase, version, newest)
+	if v := binary.LittleEndian.Uint32(body[8:]); v != version {
+		return nil, fmt.Errorf("%w: unsupported version %d (supported: %d)", ErrBase, v, version)
 	}
-	return body[12:], version, nil
+	return body[12:], nil
 }
 
 // InitFromBase initializes an empty index from the state saved at the start of a trimmed log. The
@@ -319,6 +308,12 @@ func (ix *Index) InitFromBase(b Base, t Trim) error {
 	for _, name := range b.Paused {
 		kv.Put(pausedKey(name), nil)
 	}
+	registrations := map[string]record.Record{}
+	for _, r := range b.Registrations {
+		key, _, _ := registrationKey(r) // DecodeBase has validated the record
+		registrations[key] = r
+		kv.Put([]byte(key), encodeRegistration(r))
+	}
 	kv.Put(trimKey, t.Encode())
 	kv.Put(stateKey, s.encode())
 	err := ix.mu.db.Write(&kv, nil)
@@ -333,6 +328,7 @@ func (ix *Index) InitFromBase(b Base, t Trim) error {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
 	ix.mu.state, ix.mu.start, ix.mu.skips, ix.mu.paused = s, start, b.Skips, b.Paused
+	ix.mu.registrations = registrations
 	for _, q := range queues {
 		ix.addQueue(&queue{QueueInfo: *q})
 	}

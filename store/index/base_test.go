@@ -1,9 +1,7 @@
 package index_test
 
 import (
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -25,6 +23,7 @@ func sampleBase() index.Base {
 			{Subscribe: record.Subscribe{ClientID: "c1", Name: "prices", Destination: "stocks.>", Selector: "a > 1", NoLocal: true}, Position: 1 << 33},
 			{Subscribe: record.Subscribe{ClientID: "c1", Destination: "stocks"}, Position: 5},
 		},
+		Registrations: []record.Record{{Type: record.TypeClaim, Position: 7, Body: record.Claim{Connection: "ID:1", Owner: "u"}.AppendTo(nil)}},
 	}
 }
 
@@ -62,36 +61,12 @@ func requireRejectsCorruption(t *testing.T, b []byte, decode func([]byte) error)
 	require.ErrorIs(t, decode(append(append([]byte{}, b...), 0)), index.ErrBase)
 }
 
-// TestDecodeBaseVersion1 checks that base files of an earlier version remain readable.
-func TestDecodeBaseVersion1(t *testing.T) {
-	want := sampleBase()
-	want.IDs, want.Floor, want.Subscriptions = 3, 0, nil
-	want.Queues[0].Duplicates, want.Queues[2].ID = 0, 3
-	b := []byte("BTNBASE1\x01\x00\x00\x00")
-	start := want.Start.AppendTo(nil)
-	for _, v := range []uint64{uint64(want.Position), uint64(want.Epoch), want.Chain, uint64(want.StartEpoch), uint64(len(start))} {
-		b = binary.AppendUvarint(b, v)
-	}
-	b = binary.AppendUvarint(append(b, start...), 3)
-	for _, q := range want.Queues {
-		for _, v := range []uint64{q.ID, uint64(q.Next), q.Enqueued, uint64(len(q.Name))} {
-			b = binary.AppendUvarint(b, v)
-		}
-		b = append(b, q.Name...)
-	}
-	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
-	got, err := index.DecodeBase(b)
-	require.NoError(t, err)
-	require.Equal(t, want, got)
-	requireRejectsCorruption(t, b, func(b []byte) error { _, err := index.DecodeBase(b); return err })
-}
-
 func FuzzDecodeBase(f *testing.F) {
 	f.Add(sampleBase().Encode())
 	f.Add(index.Base{}.Encode())
 	f.Add([]byte("BTNBASE1"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, b := range [][]byte{data, withFrame("BTNBASE1", 1, data), withFrame("BTNBASE1", 2, data)} {
+		for _, b := range [][]byte{data, withFrame("BTNBASE1", 5, data)} {
 			got, err := index.DecodeBase(b)
 			if err != nil {
 				require.ErrorIs(t, err, index.ErrBase)

@@ -8,13 +8,9 @@ import (
 	"baton/store/record"
 )
 
-// Versions of the index format. An index of any other version is rebuilt from the log.
-const (
-	stateFormat = 5
-	// sharedStateFormat replaces stateFormat when the first shared body is applied. A version of Baton
-	// without shared bodies then rebuilds the index, and halts at the first such record in the log.
-	sharedStateFormat = 6
-)
+// stateFormat is the version of the index format. An index of any other version is rebuilt from the
+// log.
+const stateFormat = 7
 
 var (
 	stateKey      = []byte("mstate")
@@ -46,11 +42,7 @@ func decodeQueue(name string, value []byte) (*QueueInfo, error) {
 
 func (s state) encode() []byte {
 	b := make([]byte, 0, 48)
-	format := uint64(stateFormat)
-	if s.sharedBodies {
-		format = sharedStateFormat
-	}
-	return appendUvarints(b, format, uint64(s.applied), uint64(s.epoch), s.chain, s.queues, s.deleted, uint64(s.floor), s.ids, s.ignored)
+	return appendUvarints(b, stateFormat, uint64(s.applied), uint64(s.epoch), s.chain, s.queues, s.deleted, uint64(s.floor), s.ids, s.ignored)
 }
 
 // decodeState decodes the index state. It reports an unknown format as ErrCorrupt, so that the
@@ -58,12 +50,11 @@ func (s state) encode() []byte {
 func decodeState(value []byte) (state, error) {
 	d := fieldReader{b: value}
 	f := d.nextUvarint()
-	if d.err == nil && f != stateFormat && f != sharedStateFormat {
-		return state{}, fmt.Errorf("%w: unsupported format %d (supported: %d and %d)", ErrCorrupt, f, stateFormat, sharedStateFormat)
+	if d.err == nil && f != stateFormat {
+		return state{}, fmt.Errorf("%w: unsupported format %d (supported: %d)", ErrCorrupt, f, stateFormat)
 	}
 	s := state{applied: record.Position(d.nextUvarint()), epoch: record.Epoch(d.nextUvarint()), chain: d.nextUvarint(),
-		queues: d.nextUvarint(), deleted: d.nextUvarint(), floor: record.Sequence(d.nextUvarint()), ids: d.nextUvarint(), ignored: d.nextUvarint(),
-		sharedBodies: f == sharedStateFormat}
+		queues: d.nextUvarint(), deleted: d.nextUvarint(), floor: record.Sequence(d.nextUvarint()), ids: d.nextUvarint(), ignored: d.nextUvarint()}
 	return s, d.finishValue("state")
 }
 

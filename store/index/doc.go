@@ -23,6 +23,8 @@
 //	                                orders deduplication IDs by age
 //	'c' client ID length,           position and record body of a durable subscription
 //	    client ID, name
+//	'r' record type (1) ID          record type, position and record body of a claim or
+//	                                a group selector
 //	'v' position (8)                position of the record that made this record a no-op
 //	'k' position (8) epoch (8)      end of the batch with the Skip record for this
 //	    checksum (4)                skipped batch
@@ -45,8 +47,8 @@
 // # Trimmed logs
 //
 // Retention removes leading segments that hold no live message and no retained deduplication ID.
-// The index can still be rebuilt from the remaining log and a [Base], which holds the queues and
-// durable subscriptions at the new start.
+// The index can still be rebuilt from the remaining log and a [Base], which holds the queues,
+// durable subscriptions, claims and group selectors at the new start.
 //
 // A no-op record is one that had no effect. Moves, enqueues with a deduplication ID, and queue
 // deletions can be no-ops because of data that is later trimmed. The index lists such records under

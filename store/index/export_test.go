@@ -9,6 +9,3 @@ func (ix *Index) IgnoredAcks() uint64 {
 	defer ix.mu.RUnlock()
 	return ix.mu.ignored
 }
-
-// Format returns the format version that the next database write stores.
-func (ix *Index) Format() byte { return ix.mu.state.encode()[0] }

@@ -77,7 +77,6 @@ type state struct {
 	ids     uint64          // number of retained deduplication IDs
 	ignored uint64          // number of acknowledgements for messages that did not exist
 
-	sharedBodies bool // a shared body has been applied; see sharedStateFormat
 }
 
 type epochStart struct {
@@ -120,6 +119,8 @@ type Index struct {
 		paused []string  // sorted names of paused queues; copy-on-write
 		spans  []span    // live data per segment, in ascending order
 		points hashSamples
+
+		registrations map[string]record.Record // by database key; see registration.go
 
 		snapshots []*QueueSnapshot // snapshots that have not been released
 
@@ -259,6 +260,7 @@ func classifyError(err error) error {
 func (ix *Index) loadState() error {
 	m := &ix.mu
 	m.queues, m.names, m.subs = map[string]*queue{}, map[uint64]string{}, map[subscriptionID]Subscription{}
+	m.registrations = map[string]record.Record{}
 	value, err := ix.mu.db.Get(stateKey, nil)
 	if errors.Is(err, leveldb.ErrNotFound) {
 		return nil
@@ -277,7 +279,7 @@ func (ix *Index) loadState() error {
 	if err != nil && !errors.Is(err, leveldb.ErrNotFound) {
 		return classifyError(err)
 	}
-	for _, load := range []func() error{ix.loadTrim, ix.loadSubscriptions, ix.loadSpans, ix.loadSkips, ix.loadPaused} {
+	for _, load := range []func() error{ix.loadTrim, ix.loadSubscriptions, ix.loadRegistrations, ix.loadSpans, ix.loadSkips, ix.loadPaused} {
 		if err := load(); err != nil {
 			return err
 		}

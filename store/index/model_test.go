@@ -20,13 +20,15 @@ import (
 
 // model is a simple reference implementation of the index.
 type model struct {
-	queues  map[string]*modelQueue
-	ids     map[[2]string]record.Position // keyed by queue and deduplication ID
-	subs    map[[2]string]index.Subscription
-	paused  map[string]bool
-	floor   record.Sequence
-	created uint64
-	events  recordingSink
+	queues    map[string]*modelQueue
+	ids       map[[2]string]record.Position // keyed by queue and deduplication ID
+	subs      map[[2]string]index.Subscription
+	claims    []index.Claim          // in log order
+	selectors []record.GroupSelector // in log order
+	paused    map[string]bool
+	floor     record.Sequence
+	created   uint64
+	events    recordingSink
 }
 
 type modelQueue struct {
@@ -136,6 +138,20 @@ func (m *model) unsubscribe(u record.Unsubscribe) {
 	}
 }
 
+func (m *model) claim(at record.Position, c record.Claim) {
+	m.claims = slices.DeleteFunc(m.claims, func(x index.Claim) bool { return x.Connection == c.Connection })
+	if !c.Released {
+		m.claims = append(m.claims, index.Claim{Claim: c, Position: at})
+	}
+}
+
+func (m *model) groupSelector(s record.GroupSelector) {
+	m.selectors = slices.DeleteFunc(m.selectors, func(x record.GroupSelector) bool { return x.ID == s.ID })
+	if !s.Released {
+		m.selectors = append(m.selectors, s)
+	}
+}
+
 func (m *model) pause(p record.Pause) {
 	if m.paused[p.Queue] != p.Paused {
 		m.events.Paused(p.Queue, p.Paused)
@@ -219,6 +235,8 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 	})
 	require.Equal(t, append([]index.Subscription{}, subs...), ix.Subscriptions(), where)
 	require.Equal(t, slices.Sorted(maps.Keys(m.paused)), ix.Paused(), where)
+	require.Equal(t, append([]index.Claim(nil), m.claims...), ix.Claims(), where)
+	require.Equal(t, append([]record.GroupSelector(nil), m.selectors...), ix.GroupSelectors(), where)
 }
 
 func (m *model) compareDue(t *testing.T, ix *index.Index, due []index.Due, where string) {
@@ -348,6 +366,14 @@ func (w *logGenerator) record(b *record.Batch) {
 	case n < 86:
 		b.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: queue}.AppendTo)
 		w.deleteQueue(queue)
+	case n < 87:
+		c := record.Claim{Connection: fmt.Sprint(w.rng.IntN(3)), Owner: queue, Released: w.rng.IntN(3) == 0}
+		b.Add(record.TypeClaim, c.AppendTo)
+		w.claim(at, c)
+	case n < 88:
+		s := record.GroupSelector{ID: fmt.Sprint(w.rng.IntN(3)), Queue: queue, Released: w.rng.IntN(3) == 0}
+		b.Add(record.TypeGroupSelector, s.AppendTo)
+		w.groupSelector(s)
 	case n < 91:
 		s := record.Subscribe{ClientID: fmt.Sprint("c", w.rng.IntN(3)), Name: fmt.Sprint("s", w.rng.IntN(2)), Destination: queue, NoLocal: n%2 == 0}
 		b.Add(record.TypeSubscribe, s.AppendTo)

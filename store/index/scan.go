@@ -134,6 +134,9 @@ func (ix *Index) Dump() (string, error) {
 	for _, sub := range ix.Subscriptions() {
 		fmt.Fprintf(&b, "subscription at %d %+v\n", sub.Position, sub.Subscribe)
 	}
+	for _, r := range ix.listRegistrations() {
+		fmt.Fprintf(&b, "%s at %d %q\n", r.Type, r.Position, r.Body)
+	}
 	if err := ix.dumpIDs(&b, s.ids); err != nil {
 		return "", err
 	}

@@ -43,7 +43,7 @@ func (c *changeSet) applySharedBody(r record.Record) (err error) {
 	if c.bodies == nil {
 		c.bodies = map[record.Position]bodyUsage{}
 	}
-	c.bodies[r.Position], c.sharedBodies = bodyUsage{size: uint32(c.body.Size)}, true
+	c.bodies[r.Position] = bodyUsage{size: uint32(c.body.Size)}
 	return nil
 }
 

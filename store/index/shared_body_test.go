@@ -65,16 +65,3 @@ func TestApplyDecodesSharedBodyOnce(t *testing.T) {
 	q, _ := ix.Queue("q7")
 	require.Greater(t, q.Bytes, uint64(size))
 }
-
-// The index format changes only with the first shared body, so that an earlier version can open an
-// index without shared bodies, and rebuilds any other.
-func TestFormatChangesWithFirstSharedBody(t *testing.T) {
-	var l logBuilder
-	mem := vfstest.NewMem()
-	ix := open(t, mem)
-	require.NoError(t, ix.Apply(l.add(1, func(b *record.Batch) { put(b, "q", "x") }), nil))
-	require.EqualValues(t, 5, ix.Format())
-	require.NoError(t, ix.Apply(l.add(1, func(b *record.Batch) { b.AddSharedBody(record.Message{}) }), nil))
-	require.NoError(t, ix.Close())
-	require.EqualValues(t, 6, open(t, mem).Format())
-}

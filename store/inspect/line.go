@@ -133,7 +133,8 @@ func (l *Line) describeBody(r record.Record, shared *record.SharedBody) (err err
 	case record.TypeSubscribe:
 		var s record.Subscribe
 		s, err = record.ParseSubscribe(r.Body)
-		l.Detail = fmt.Sprintf("client=%q name=%q destination=%q selector=%q no-local=%v owner=%q", s.ClientID, s.Name, s.Destination, s.Selector, s.NoLocal, s.Owner)
+		l.Detail = fmt.Sprintf("client=%q name=%q destination=%q selector=%q no-local=%v owner=%q selector-aware=%v",
+			s.ClientID, s.Name, s.Destination, s.Selector, s.NoLocal, s.Owner, s.SelectorAware)
 	case record.TypeUnsubscribe:
 		var u record.Unsubscribe
 		u, err = record.ParseUnsubscribe(r.Body)
@@ -154,6 +155,14 @@ func (l *Line) describeBody(r record.Record, shared *record.SharedBody) (err err
 		var p record.Pause
 		p, err = record.ParsePause(r.Body)
 		l.Queue, l.Detail = p.Queue, fmt.Sprintf("paused=%v", p.Paused)
+	case record.TypeClaim:
+		var c record.Claim
+		c, err = record.ParseClaim(r.Body)
+		l.Detail = fmt.Sprintf("connection=%q owner=%q released=%v", c.Connection, c.Owner, c.Released)
+	case record.TypeGroupSelector:
+		var s record.GroupSelector
+		s, err = record.ParseGroupSelector(r.Body)
+		l.Queue, l.Detail = s.Queue, fmt.Sprintf("id=%q selector=%q released=%v", s.ID, s.Selector, s.Released)
 	default:
 		err = fmt.Errorf("%w: unknown record type", record.ErrVersion)
 	}

@@ -121,9 +121,6 @@ func (r *replay) fillStats(s *Stats) {
 		s.Queues = append(s.Queues, QueueStats{q.Name, q.Enqueued, q.Acked, q.Depth, q.Duplicates})
 	}
 	for _, x := range r.ix.Subscriptions() {
-		if x.Internal() {
-			continue
-		}
 		s.Subscriptions = append(s.Subscriptions, Subscription{x.ClientID, x.Name, x.Destination, x.Selector, x.NoLocal, x.Position})
 	}
 	s.IDs = r.ix.DedupIDs()

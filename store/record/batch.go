@@ -150,8 +150,8 @@ func (b *Batch) Len() int { return len(b.buf) }
 // Count returns the number of records in the batch.
 func (b *Batch) Count() int { return int(b.count) }
 
-// RequiredType returns the highest record type in the batch that older versions may not support, or
-// 0 if all versions support the batch.
+// RequiredType returns the highest record type in the batch if it is above [BaselineType], and
+// otherwise 0.
 func (b *Batch) RequiredType() Type { return b.requiredType }
 
 // Urgent reports whether all records in the batch are urgent. The log accepts an urgent batch even

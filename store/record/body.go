@@ -108,6 +108,14 @@ func appendString(b []byte, s string) []byte {
 	return append(b, s...)
 }
 
+// appendFlag appends a flags byte that has only one flag, the lowest bit.
+func appendFlag(b []byte, set bool) []byte {
+	if set {
+		return append(b, 1)
+	}
+	return append(b, 0)
+}
+
 // checkBody returns an error if a record body cannot be decoded. It runs for every appended record,
 // so it uses the decoder in a mode that avoids allocations.
 func checkBody(t Type, b []byte) (err error) {
@@ -135,6 +143,10 @@ func checkBody(t Type, b []byte) (err error) {
 		_, err = d.readSkip()
 	case TypePause:
 		_, err = d.readPause()
+	case TypeClaim:
+		_, err = d.readClaim()
+	case TypeGroupSelector:
+		_, err = d.readGroupSelector()
 	default:
 		err = fmt.Errorf("%w: record %s", ErrVersion, t)
 	}
@@ -163,6 +175,15 @@ func (d *decoder) readByte() byte {
 	c := d.b[0]
 	d.b = d.b[1:]
 	return c
+}
+
+// readFlag reverses appendFlag.
+func (d *decoder) readFlag() bool {
+	flags := d.readByte()
+	if flags > 1 {
+		d.fail(fmt.Errorf("%w: unknown flags %#x", ErrVersion, flags))
+	}
+	return flags == 1
 }
 
 func (d *decoder) readUvarint(limit uint64) uint64 {

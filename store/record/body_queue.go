@@ -1,9 +1,6 @@
 package record
 
-import (
-	"encoding/binary"
-	"fmt"
-)
+import "encoding/binary"
 
 // Redeliver sets the redelivery counts of messages in a queue. Messages that have left the queue
 // are ignored.
@@ -68,26 +65,13 @@ type Pause struct {
 	Paused bool
 }
 
-const flagPaused = 1
-
-func (p Pause) AppendTo(b []byte) []byte {
-	b = appendString(b, p.Queue)
-	if p.Paused {
-		return append(b, flagPaused)
-	}
-	return append(b, 0)
-}
+func (p Pause) AppendTo(b []byte) []byte { return appendFlag(appendString(b, p.Queue), p.Paused) }
 
 // ParsePause decodes a body of TypePause.
 func ParsePause(b []byte) (Pause, error) { return (&decoder{b: b}).readPause() }
 
 func (d *decoder) readPause() (Pause, error) {
-	p := Pause{Queue: d.readString()}
-	flags := d.readByte()
-	if flags&^flagPaused != 0 && d.err == nil {
-		d.fail(fmt.Errorf("%w: unknown pause flags %#x", ErrVersion, flags))
-	}
-	p.Paused = flags&flagPaused != 0
+	p := Pause{Queue: d.readString(), Paused: d.readFlag()}
 	return p, d.finishRecord("pause")
 }
 

@@ -19,7 +19,6 @@ func TestReferenceResolvesAfterCopy(t *testing.T) {
 		b.AddSharedBody(m)
 		b.AddReference(record.Reference{Queue: "plain"})
 		b.AddReference(sampleReference())
-		require.Equal(t, record.TypeReference, b.RequiredType())
 	})
 	copied := sealed(func(b *record.Batch) {
 		b.Add(record.TypeAck, record.Ack{Queue: "q"}.AppendTo)

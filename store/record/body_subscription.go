@@ -11,31 +11,15 @@ type Subscribe struct {
 	Selector    string // message selector; "" matches all messages
 	NoLocal     bool   // exclude messages published by the subscriber's own connection
 	Owner       string // user that created the subscription; "" without authentication
+	// SelectorAware is true for a consumer group whose consumers have [GroupSelector] records.
+	SelectorAware bool
 }
 
-// ClaimClientID marks a [Subscribe] record that is not a subscription. Such a record reserves the
-// temporary destinations of the connection ID in Name for the user in Owner. Clients cannot use this
-// client ID, and cannot send to a topic of this name. Earlier Baton versions therefore replicate the
-// record as a durable subscription that never receives a message.
-const ClaimClientID = "\x03temporary"
-
-// SelectorClientID marks a [Subscribe] record that holds the selector of one consumer of a
-// selector-aware consumer group. Its Name is a unique ID, a space and the consumer's queue name.
-// Earlier Baton versions replicate it as a durable subscription that never receives a message.
-//
-// The same value is the Owner of a consumer group whose consumers have such records.
-const SelectorClientID = "\x03selector"
-
-// Internal reports whether the record stores the broker's own state instead of a subscription.
-func (s Subscribe) Internal() bool {
-	return s.ClientID == ClaimClientID || s.ClientID == SelectorClientID
-}
-
-// Subscription flags. The owner is encoded last and only if flagOwner is set, so older records
-// remain valid.
+// Subscription flags. The owner is encoded last and only if flagOwner is set.
 const (
-	flagNoLocal = 1
-	flagOwner   = 2
+	flagNoLocal       = 1
+	flagOwner         = 2
+	flagSelectorAware = 4
 )
 
 func (s Subscribe) AppendTo(b []byte) []byte {
@@ -47,6 +31,9 @@ func (s Subscribe) AppendTo(b []byte) []byte {
 	}
 	if s.Owner != "" {
 		flags |= flagOwner
+	}
+	if s.SelectorAware {
+		flags |= flagSelectorAware
 	}
 	b = append(b, flags)
 	b = appendString(appendString(b, s.Destination), s.Selector)
@@ -62,10 +49,10 @@ func ParseSubscribe(b []byte) (Subscribe, error) { return (&decoder{b: b}).readS
 func (d *decoder) readSubscribe() (Subscribe, error) {
 	s := Subscribe{ClientID: d.readString(), Name: d.readString()}
 	flags := d.readByte()
-	if flags&^(flagNoLocal|flagOwner) != 0 && d.err == nil {
+	if flags&^(flagNoLocal|flagOwner|flagSelectorAware) != 0 && d.err == nil {
 		d.fail(fmt.Errorf("%w: unknown subscription flags %#x", ErrVersion, flags))
 	}
-	s.NoLocal = flags&flagNoLocal != 0
+	s.NoLocal, s.SelectorAware = flags&flagNoLocal != 0, flags&flagSelectorAware != 0
 	s.Destination, s.Selector = d.readString(), d.readString()
 	if flags&flagOwner != 0 {
 		if s.Owner = d.readString(); s.Owner == "" && d.err == nil {

@@ -40,6 +40,10 @@ func parse(typ record.Type, b []byte) (v appender, again []byte, err error) {
 		v, err = record.ParseSkip(b)
 	case record.TypePause:
 		v, err = record.ParsePause(b)
+	case record.TypeClaim:
+		v, err = record.ParseClaim(b)
+	case record.TypeGroupSelector:
+		v, err = record.ParseGroupSelector(b)
 	case record.TypeSharedBody:
 		var m record.Message
 		m, err = record.ParseSharedBody(b)
@@ -67,6 +71,9 @@ func sampleBodies() map[record.Type]appender {
 		record.TypeForget:      record.Forget{Below: 1 << 40},
 		record.TypeSkip:        record.Skip{Position: 300, Epoch: 7, BodyCRC: 1<<32 - 1},
 		record.TypePause:       record.Pause{Queue: "orders", Paused: true},
+		record.TypeClaim:       record.Claim{Connection: "c", Owner: "u"},
+
+		record.TypeGroupSelector: record.GroupSelector{ID: "i", Queue: "q", Selector: "s", Released: true},
 	}
 }
 
@@ -115,7 +122,10 @@ func TestEncodings(t *testing.T) {
 		"ac02" + "07" + "ffffffff0f": bodies[record.TypeSkip],
 		"28" + "0171" + "00" + "0e" + "0000" + "06" + "0164" + "07" + "01" + "0161" + "0162": sampleReference(),
 		"09" + "ac02" + "28" + "0171" + "00" + "00" + "0000" + "00":                          record.MoveReference{Sequence: 9, From: 300, Reference: record.Reference{Distance: 40, Queue: "q"}},
-		"066f7264657273" + "01": bodies[record.TypePause],
+		"066f7264657273" + "01":              bodies[record.TypePause],
+		"0163" + "0175" + "00":               bodies[record.TypeClaim],
+		"0169" + "0171" + "0173" + "01":      bodies[record.TypeGroupSelector],
+		"00" + "0171" + "04" + "0174" + "00": record.Subscribe{Name: "q", Destination: "t", SelectorAware: true},
 	} {
 		require.Equal(t, want, hex.EncodeToString(v.AppendTo(nil)), "%#v", v)
 	}
@@ -159,7 +169,7 @@ func TestFlags(t *testing.T) {
 			require.ErrorIs(t, err, c.want)
 		})
 	}
-	_, err := record.ParseSubscribe([]byte{1, 'c', 1, 'n', 4, 0, 0})
+	_, err := record.ParseSubscribe([]byte{1, 'c', 1, 'n', 8, 0, 0})
 	require.ErrorIs(t, err, record.ErrVersion)
 	_, err = record.ParseSubscribe([]byte{1, 'c', 1, 'n', 2, 0, 0, 0})
 	require.ErrorIs(t, err, record.ErrCorrupt)

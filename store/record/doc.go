@@ -50,8 +50,8 @@
 //	4 move          sequence, position of the old record, an enqueue body
 //	5 redeliver     queue, message count, then each sequence and redelivery count
 //	6 delete-queue  queue
-//	7 subscribe     client ID, name, flags (1 byte; 1 = no local, 2 = has owner),
-//	                destination, selector, optional owner
+//	7 subscribe     client ID, name, flags (1 byte; 1 = no local, 2 = has owner,
+//	                4 = selector-aware), destination, selector, optional owner
 //	8 unsubscribe   client ID, name
 //	9 forget        position
 //	10 skip         position, epoch and checksum of an earlier batch
@@ -60,6 +60,8 @@
 //	13 reference    distance to the shared body, then an enqueue body with only the
 //	                queue, deadline, deduplication ID, redeliveries and headers
 //	14 move-reference  sequence, position of the old record, a reference body
+//	15 claim        connection ID, owner, flags (1 byte; 1 = released)
+//	16 group-selector  ID, queue, selector, flags (1 byte; 1 = released)
 //
 // A message for several queues is stored as one shared body, followed by one [Reference] per queue.
 // A reference always refers to the nearest preceding shared body of its own batch. Its distance in

@@ -38,6 +38,9 @@ const (
 	TypeSharedBody    Type = 12 // the record holds a message for the references that follow it
 	TypeReference     Type = 13 // the record adds the preceding shared body to a queue
 	TypeMoveReference Type = 14 // the record rewrites a reference during log compaction
+
+	TypeClaim         Type = 15 // the record reserves or releases the names of a connection's temporary destinations
+	TypeGroupSelector Type = 16 // the record adds or removes the selector of one consumer of a consumer group
 )
 
 // IsReference reports whether records of this type refer to a shared body.
@@ -46,8 +49,8 @@ func (t Type) IsReference() bool { return t == TypeReference || t == TypeMoveRef
 // Each member advertises the newest record type that it supports, and the leader writes only types
 // that all members support. A released body format must never change; add a new type instead.
 const (
-	NewestType   = TypeMoveReference // newest record type that this version supports
-	BaselineType = TypeSkip          // newest record type assumed for old members that do not advertise one
+	NewestType   = TypeGroupSelector // newest record type that this version supports
+	BaselineType = TypeGroupSelector // newest record type that every version supports; it never changes
 )
 
 // Urgent reports whether records of this type must be accepted when the disk is full. Such records
@@ -61,6 +64,7 @@ var typeNames = map[Type]string{
 	TypeRedeliver: "redeliver", TypeDeleteQueue: "delete-queue", TypeSubscribe: "subscribe",
 	TypeUnsubscribe: "unsubscribe", TypeForget: "forget", TypeSkip: "skip", TypePause: "pause",
 	TypeSharedBody: "shared-body", TypeReference: "reference", TypeMoveReference: "move-reference",
+	TypeClaim: "claim", TypeGroupSelector: "group-selector",
 }
 
 func (t Type) String() string {

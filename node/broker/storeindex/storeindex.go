@@ -82,3 +82,9 @@ func (current Adapter) Paused() []string { return current().Paused() }
 func (current Adapter) Subscriptions() []broker.Durable {
 	return mapSlice(current().UnsortedSubscriptions(), func(s index.Subscription) broker.Durable { return broker.Durable(s) })
 }
+
+// Claims implements [broker.Index].
+func (current Adapter) Claims() []index.Claim { return current().Claims() }
+
+// GroupSelectors implements [broker.Index].
+func (current Adapter) GroupSelectors() []record.GroupSelector { return current().GroupSelectors() }

@@ -1,0 +1,121 @@
+package index
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"baton/store/record"
+)
+
+// A registration is a claim or group-selector record that no later record has replaced or released.
+// The index only keeps these records for the next leader, and does not report them to the Sink.
+
+// Claim is a claim on the names of temporary destinations, with the position of its record.
+type Claim struct {
+	record.Claim
+	Position record.Position
+}
+
+// registrationKey returns the database key of a claim or group-selector record. It also reports
+// whether the record releases the registration.
+func registrationKey(r record.Record) (key string, released bool, err error) {
+	prefix := string([]byte{'r', byte(r.Type)})
+	switch r.Type {
+	case record.TypeClaim:
+		c, err := record.ParseClaim(r.Body)
+		return prefix + c.Connection, c.Released, err
+	case record.TypeGroupSelector:
+		s, err := record.ParseGroupSelector(r.Body)
+		return prefix + s.ID, s.Released, err
+	}
+	return "", false, fmt.Errorf("a %s record is not a registration", r.Type)
+}
+
+func encodeRegistration(r record.Record) []byte {
+	return append(appendUvarints(nil, uint64(r.Type), uint64(r.Position)), r.Body...)
+}
+
+// decodeRegistration reverses encodeRegistration, and also returns the database key. The result
+// does not alias value.
+func decodeRegistration(value []byte) (key string, r record.Record, err error) {
+	d := fieldReader{b: value}
+	r = record.Record{Type: record.Type(d.nextUvarint()), Position: record.Position(d.nextUvarint())}
+	r.Body = slices.Clone(d.b)
+	if key, _, err = registrationKey(r); err != nil {
+		return "", r, fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	return key, r, nil
+}
+
+func (c *changeSet) applyRegistration(r record.Record) error {
+	key, released, err := registrationKey(r)
+	if err != nil {
+		return err
+	}
+	if c.registrations == nil {
+		c.registrations = map[string]*record.Record{}
+	}
+	if released {
+		c.kv.Delete([]byte(key))
+		c.registrations[key] = nil
+		return nil
+	}
+	r.Body = slices.Clone(r.Body)
+	c.kv.Put([]byte(key), encodeRegistration(r))
+	c.registrations[key] = &r
+	return nil
+}
+
+// publishRegistrations publishes the changed registrations. The caller holds Index.mu.
+func (c *changeSet) publishRegistrations() {
+	for key, r := range c.registrations {
+		if r == nil {
+			delete(c.ix.mu.registrations, key)
+		} else {
+			c.ix.mu.registrations[key] = *r
+		}
+	}
+}
+
+// listRegistrations returns the registrations in log order.
+func (ix *Index) listRegistrations() []record.Record {
+	ix.mu.RLock()
+	list := slices.Collect(maps.Values(ix.mu.registrations))
+	ix.mu.RUnlock()
+	slices.SortFunc(list, func(a, b record.Record) int { return cmp.Compare(a.Position, b.Position) })
+	return list
+}
+
+// Claims returns the claims on the names of temporary destinations, in log order.
+func (ix *Index) Claims() (list []Claim) {
+	for _, r := range ix.listRegistrations() {
+		if r.Type == record.TypeClaim {
+			c, _ := record.ParseClaim(r.Body) // registrationKey has validated the body
+			list = append(list, Claim{c, r.Position})
+		}
+	}
+	return list
+}
+
+// GroupSelectors returns the selectors of the consumers of selector-aware groups, in log order.
+func (ix *Index) GroupSelectors() (list []record.GroupSelector) {
+	for _, r := range ix.listRegistrations() {
+		if r.Type == record.TypeGroupSelector {
+			s, _ := record.ParseGroupSelector(r.Body) // registrationKey has validated the body
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+func (ix *Index) loadRegistrations() error {
+	return ix.loadEach('r', func(_, value []byte) error {
+		key, r, err := decodeRegistration(value)
+		if err == nil {
+			ix.mu.registrations[key] = r
+		}
+		return err
+	})
+}
