@@ -47,7 +47,7 @@ type moveBuilder struct {
 
 func (m *moveBuilder) addMessage(l index.Live, e record.Enqueue) error {
 	if l.Body == nil {
-		return m.addMove(record.Move{Sequence: l.Seq, From: l.Position, Enqueue: e}, l.Size)
+		return m.addMove(record.Move{Sequence: l.Sequence, From: l.Position, Enqueue: e}, l.Size)
 	}
 	if l.Body != m.body {
 		if err := m.addPending(); err != nil {
@@ -55,7 +55,7 @@ func (m *moveBuilder) addMessage(l index.Live, e record.Enqueue) error {
 		}
 		m.body, m.size = l.Body, l.Body.Size
 	}
-	m.pending = append(m.pending, record.MoveReference{Sequence: l.Seq, From: l.Position, Reference: l.Reference})
+	m.pending = append(m.pending, record.MoveReference{Sequence: l.Sequence, From: l.Position, Reference: l.Reference})
 	m.size += l.Size - l.Body.Size
 	return nil
 }

@@ -325,7 +325,7 @@ func (k *retentionDriver) someMoves(s *store.Store) (moves []record.Move, err er
 	errEnough, n := errors.New("enough"), 0
 	err = s.ScanLive(0, noTrimLimit, func(l index.Live, e record.Enqueue) error {
 		if k.rng.IntN(4) > 0 {
-			moves = append(moves, record.Move{Sequence: l.Seq, From: l.Position, Enqueue: e})
+			moves = append(moves, record.Move{Sequence: l.Sequence, From: l.Position, Enqueue: e})
 		}
 		if n++; n == 12 {
 			return errEnough
@@ -448,21 +448,21 @@ func (k *retentionDriver) compare(s *store.Store) {
 		entries, err := s.Index().Scan(name, 0, 1<<20)
 		require.NoError(k.t, err, k.where)
 		for _, e := range entries {
-			entered = append(entered, place{name, e.Seq, e.Position})
+			entered = append(entered, place{name, e.Sequence, e.Position})
 			m, err := s.Enqueued(e.Position)
-			require.NoError(k.t, err, "%s: %s %d", k.where, name, e.Seq)
+			require.NoError(k.t, err, "%s: %s %d", k.where, name, e.Sequence)
 			require.Equal(k.t, m.Message.Deadline, e.Deadline, k.where)
 			if strings.HasPrefix(m.Message.ID, "shared-") {
 				want := sharedMessage(m.Message.ID)
 				require.Equal(k.t, want.Body, m.Message.Body, k.where)
 				require.Equal(k.t, append([]record.HeaderField{{Name: "to", Value: name}}, want.Headers...), m.Message.Headers, k.where)
 			}
-			got[e.Seq] = queuedMessage{m.Message.ID, e.Position, e.Redeliveries}
+			got[e.Sequence] = queuedMessage{m.Message.ID, e.Position, e.Redeliveries}
 		}
 		require.Equal(k.t, live, got, "%s: queue %s at position %d", k.where, name, at)
 	}
 	require.NoError(k.t, s.ScanLive(0, noTrimLimit, func(l index.Live, _ record.Enqueue) error {
-		found = append(found, place{l.Queue, l.Seq, l.Position})
+		found = append(found, place{l.Queue, l.Sequence, l.Position})
 		return nil
 	}), k.where)
 	require.ElementsMatch(k.t, entered, found, k.where)

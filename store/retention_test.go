@@ -347,7 +347,7 @@ func TestCompactionMovesOldLiveMessage(t *testing.T) {
 			require.NoError(t, err)
 			add(func(b *record.Batch) {
 				require.NoError(t, s.ScanLive(front.From, front.To, func(l index.Live, e record.Enqueue) error {
-					b.Add(record.TypeMove, record.Move{Sequence: l.Seq, From: l.Position, Enqueue: e}.AppendTo)
+					b.Add(record.TypeMove, record.Move{Sequence: l.Sequence, From: l.Position, Enqueue: e}.AppendTo)
 					return nil
 				}))
 			})

@@ -115,9 +115,9 @@ func (d *deepQueue) scan(tb testing.TB) {
 		require.NoError(tb, err)
 		require.Len(tb, entries, 100)
 		if from == 0 {
-			require.Equal(tb, d.head, entries[0].Seq, "the head")
+			require.Equal(tb, d.head, entries[0].Sequence, "the head")
 		}
-		from = entries[99].Seq + 1
+		from = entries[99].Sequence + 1
 	}
 }
 

@@ -170,7 +170,7 @@ func (c *changeSet) notifySink() {
 		}
 		e := &next[0]
 		next = next[1:]
-		c.sink.Enqueued(e.Queue, e.Seq, e.Position, e.Size, &e.Enqueue)
+		c.sink.Enqueued(e.Queue, e.Sequence, e.Position, e.Size, &e.Enqueue)
 	}
 }
 
@@ -265,7 +265,7 @@ func (c *changeSet) enqueueMessage(entry Entry, e *record.Enqueue) error {
 	if q == nil {
 		q = c.newQueue(e.Queue)
 	}
-	entry.Seq = q.Next
+	entry.Sequence = q.Next
 	b, err := c.tailBlock(q)
 	if err != nil {
 		return err
@@ -332,7 +332,7 @@ func entryOf(r record.Record, m *record.Message) Entry {
 func (c *changeSet) putEntry(b *block, e Entry) error {
 	c.putDeadline(b.queue, e)
 	p := e.toSlot()
-	c.editBlock(b).set(messageID{b.queue, e.Seq}.offset(), p)
+	c.editBlock(b).set(messageID{b.queue, e.Sequence}.offset(), p)
 	return c.countLive(+1, p)
 }
 
@@ -395,11 +395,11 @@ func (c *changeSet) refreshHeads() error {
 			return err
 		}
 		// The head cannot advance past an unacknowledged message.
-		if len(entries) == 0 || entries[0].Seq == q.Head {
+		if len(entries) == 0 || entries[0].Sequence == q.Head {
 			continue
 		}
 		c.ix.mu.Lock()
-		q.Head = entries[0].Seq
+		q.Head = entries[0].Sequence
 		c.ix.mu.Unlock()
 	}
 	return nil

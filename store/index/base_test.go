@@ -114,7 +114,7 @@ func positions(t *testing.T, ix *index.Index, queue string) map[record.Sequence]
 	require.NoError(t, err)
 	out := map[record.Sequence]record.Position{}
 	for _, e := range entries {
-		out[e.Seq] = e.Position
+		out[e.Sequence] = e.Position
 	}
 	return out
 }

@@ -41,7 +41,7 @@ func (e Entry) toSlot() slot {
 }
 
 func (p slot) toEntry(seq record.Sequence) Entry {
-	return Entry{Seq: seq, Position: p.at, Size: int(p.size), Timestamp: p.timestamp, Deadline: p.deadline, Redeliveries: p.redeliveries, BodyDistance: p.bodyDistance}
+	return Entry{Sequence: seq, Position: p.at, Size: int(p.size), Timestamp: p.timestamp, Deadline: p.deadline, Redeliveries: p.redeliveries, BodyDistance: p.bodyDistance}
 }
 
 // slotSet holds the entries of one block.

@@ -31,7 +31,7 @@ func decodeDeadlineKey(key []byte) (deadline int64, m messageID, err error) {
 
 func (c *changeSet) putDeadline(queue uint64, e Entry) {
 	if e.Deadline != 0 {
-		c.kv.Put(appendDeadlineKey(c.key[:0], e.Deadline, messageID{queue, e.Seq}), nil)
+		c.kv.Put(appendDeadlineKey(c.key[:0], e.Deadline, messageID{queue, e.Sequence}), nil)
 	}
 }
 
@@ -53,7 +53,7 @@ func (ix *Index) DueBefore(t int64, after Due, limit int, match func(queue strin
 		return nil, nil
 	}
 	end := binary.BigEndian.AppendUint64([]byte{'x'}, uint64(t)+1)
-	it := ix.newCursor(appendDeadlineKey(nil, after.Deadline, messageID{after.QueueID, after.Seq + 1}), end)
+	it := ix.newCursor(appendDeadlineKey(nil, after.Deadline, messageID{after.QueueID, after.Sequence + 1}), end)
 	defer it.Release()
 	var out []Due
 	for len(out) < limit && it.Next() {
@@ -96,8 +96,8 @@ func (ix *Index) checkDeadline(queue uint64, e Entry) error {
 	if e.Deadline == 0 {
 		return nil
 	}
-	if _, ok, err := ix.getValue(appendDeadlineKey(nil, e.Deadline, messageID{queue, e.Seq})); !ok {
-		return fmt.Errorf("%w: message %d of queue ID %d is not indexed by its deadline %d: %w", ErrCorrupt, e.Seq, queue, e.Deadline, err)
+	if _, ok, err := ix.getValue(appendDeadlineKey(nil, e.Deadline, messageID{queue, e.Sequence})); !ok {
+		return fmt.Errorf("%w: message %d of queue ID %d is not indexed by its deadline %d: %w", ErrCorrupt, e.Sequence, queue, e.Deadline, err)
 	}
 	return nil
 }

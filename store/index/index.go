@@ -50,7 +50,7 @@ type QueueInfo struct {
 
 // Entry describes a queued message and the location of its log record.
 type Entry struct {
-	Seq          record.Sequence
+	Sequence     record.Sequence
 	Position     record.Position
 	Size         int   // size of the message's record in bytes, plus that of its shared body
 	Timestamp    int64 // message timestamp in Unix milliseconds

@@ -145,7 +145,7 @@ func (ix *Index) TotalLiveBytes() uint64 { return ix.LiveBytes(0, ^record.Positi
 type Live struct {
 	Position record.Position
 	Queue    string
-	Seq      record.Sequence
+	Sequence record.Sequence
 	Size     int // see Entry.Size
 
 	// If the record is a reference, Body is its shared body, and Reference is the record with its
@@ -198,10 +198,10 @@ func (f *LiveFinder) Find(r record.Record) (l Live, e record.Enqueue, live bool,
 // moved.
 func (f *LiveFinder) lookupEntry(l Live) (e Entry, live bool, err error) {
 	q, ok := f.ix.Queue(l.Queue)
-	if !ok || l.Seq < q.Head || l.Seq >= q.Next {
+	if !ok || l.Sequence < q.Head || l.Sequence >= q.Next {
 		return e, false, nil
 	}
-	e, live, err = f.ix.lookupEntry(messageID{q.ID, l.Seq})
+	e, live, err = f.ix.lookupEntry(messageID{q.ID, l.Sequence})
 	return e, live && e.Position == l.Position, err
 }
 
@@ -215,11 +215,11 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 	case record.TypeMove:
 		var m record.Move
 		m, err = record.ParseMove(r.Body)
-		e, l.Seq = m.Enqueue, m.Sequence
+		e, l.Sequence = m.Enqueue, m.Sequence
 	case record.TypeReference, record.TypeMoveReference:
 		var m record.MoveReference
 		m, err = f.body.DecodeReference(r)
-		e, l.Seq = m.Reference.Resolve(&f.body.Message), m.Sequence
+		e, l.Sequence = m.Reference.Resolve(&f.body.Message), m.Sequence
 		l.Body, l.Reference, l.Size = f.body, m.Reference, l.Size+f.body.Size
 	case record.TypeSharedBody:
 		var body record.SharedBody
@@ -247,11 +247,11 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 			return l, e, false, err
 		}
 	}
-	l.Seq = f.floor
+	l.Sequence = f.floor
 	if next, ok := f.next[e.Queue]; ok {
-		l.Seq = next
+		l.Sequence = next
 	}
-	f.next[e.Queue] = l.Seq + 1
+	f.next[e.Queue] = l.Sequence + 1
 	return l, e, true, nil
 }
 

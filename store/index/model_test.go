@@ -194,7 +194,7 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 		for _, seq := range slices.Sorted(maps.Keys(q.messages)) {
 			msg := q.messages[seq]
 			bytes += msg.size
-			e := index.Entry{Seq: seq, Position: msg.at, Size: msg.size, Timestamp: msg.e.Message.Timestamp,
+			e := index.Entry{Sequence: seq, Position: msg.at, Size: msg.size, Timestamp: msg.e.Message.Timestamp,
 				Deadline: msg.e.Message.Deadline, Redeliveries: msg.count}
 			if liveBytes += msg.size; bodies[msg.body] {
 				liveBytes -= msg.body.size
@@ -242,7 +242,7 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 func (m *model) compareDue(t *testing.T, ix *index.Index, due []index.Due, where string) {
 	t.Helper()
 	slices.SortFunc(due, func(a, b index.Due) int {
-		return cmp.Or(cmp.Compare(a.Deadline, b.Deadline), cmp.Compare(a.QueueID, b.QueueID), cmp.Compare(a.Seq, b.Seq))
+		return cmp.Or(cmp.Compare(a.Deadline, b.Deadline), cmp.Compare(a.QueueID, b.QueueID), cmp.Compare(a.Sequence, b.Sequence))
 	})
 	anyQueue := func(string) bool { return true }
 	var got []index.Due
@@ -278,7 +278,7 @@ func (w *logGenerator) compareFound(t *testing.T, ix *index.Index, base index.Ba
 	for name, q := range w.queues {
 		for seq, msg := range q.messages {
 			if msg.at >= base.Position {
-				want = append(want, index.Live{Position: msg.at, Queue: name, Seq: seq, Size: msg.size})
+				want = append(want, index.Live{Position: msg.at, Queue: name, Sequence: seq, Size: msg.size})
 			}
 		}
 	}
@@ -290,8 +290,8 @@ func (w *logGenerator) compareFound(t *testing.T, ix *index.Index, base index.Ba
 			require.NoError(t, err)
 			if live {
 				require.Equal(t, l.Queue, e.Queue)
-				require.Equal(t, w.queues[l.Queue].messages[l.Seq].count, e.Message.Redeliveries, "a move carries it on")
-				if msg := w.queues[l.Queue].messages[l.Seq]; msg.body.at != 0 {
+				require.Equal(t, w.queues[l.Queue].messages[l.Sequence].count, e.Message.Redeliveries, "a move carries it on")
+				if msg := w.queues[l.Queue].messages[l.Sequence]; msg.body.at != 0 {
 					require.Equal(t, msg.body, modelBody{l.Body.Position, l.Body.Size}, where)
 					require.Equal(t, e, l.Reference.Resolve(&l.Body.Message), where)
 					l.Body, l.Reference = nil, record.Reference{}

@@ -22,7 +22,7 @@ func (c *changeSet) applyMove(r record.Record) error {
 		return err
 	}
 	entry := entryOf(r, &m.Enqueue.Message)
-	entry.Seq = m.Sequence
+	entry.Sequence = m.Sequence
 	return c.moveMessage(m.Enqueue.Queue, m.From, entry)
 }
 
@@ -31,8 +31,8 @@ func (c *changeSet) moveMessage(queue string, from record.Position, entry Entry)
 	q := c.editQueue(queue)
 	var was slot
 	var b *block
-	if q != nil && entry.Seq < q.Next {
-		if b, was, err = c.findSlot(messageID{q.ID, entry.Seq}); err != nil {
+	if q != nil && entry.Sequence < q.Next {
+		if b, was, err = c.findSlot(messageID{q.ID, entry.Sequence}); err != nil {
 			return err
 		}
 	}
@@ -41,23 +41,23 @@ func (c *changeSet) moveMessage(queue string, from record.Position, entry Entry)
 		if err := c.countLive(-1, was); err != nil {
 			return err
 		}
-	case was.size == 0 && q != nil && entry.Seq < q.Next && c.ix.trim.restoresMessage(entry.Position, from):
+	case was.size == 0 && q != nil && entry.Sequence < q.Next && c.ix.trim.restoresMessage(entry.Position, from):
 		q.Depth++
 		q.Acked--
-		q.Head = min(q.Head, entry.Seq)
+		q.Head = min(q.Head, entry.Sequence)
 	default:
 		c.markNoOp(entry.Position, from)
 		return nil
 	}
 	if was.deadline != entry.Deadline {
-		c.dropDeadline(q.ID, entry.Seq, was.deadline)
+		c.dropDeadline(q.ID, entry.Sequence, was.deadline)
 	}
 	if err := c.putEntry(b, entry); err != nil {
 		return err
 	}
 	q.Bytes += uint64(entry.Size) - uint64(was.size)
 	if c.sink != nil {
-		c.events = append(c.events, func(s Sink) { s.Moved(queue, entry.Seq, entry.Position, entry.Size) })
+		c.events = append(c.events, func(s Sink) { s.Moved(queue, entry.Sequence, entry.Position, entry.Size) })
 	}
 	return nil
 }

@@ -107,14 +107,14 @@ func (ix *Index) Dump() (string, error) {
 			}
 			for _, e := range entries {
 				fmt.Fprintf(&b, "  %d at %d size %d time %d deadline %d redeliveries %d\n",
-					e.Seq, e.Position, e.Size, e.Timestamp, e.Deadline, e.Redeliveries)
+					e.Sequence, e.Position, e.Size, e.Timestamp, e.Deadline, e.Redeliveries)
 				if e.Deadline != 0 {
 					timed++
 				}
 				if err := ix.checkDeadline(q.ID, e); err != nil {
 					return "", err
 				}
-				n, bytes, from = n+1, bytes+uint64(e.Size), e.Seq+1
+				n, bytes, from = n+1, bytes+uint64(e.Size), e.Sequence+1
 				counted.add(e)
 			}
 		}

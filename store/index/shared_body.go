@@ -62,7 +62,7 @@ func (c *changeSet) applyReference(r record.Record) error {
 	if r.Type == record.TypeReference {
 		return c.enqueueMessage(entry, &e)
 	}
-	entry.Seq = m.Sequence
+	entry.Sequence = m.Sequence
 	return c.moveMessage(e.Queue, m.From, entry)
 }
 

@@ -57,8 +57,8 @@ func TestConcurrentScanSeesNoGaps(t *testing.T) {
 		for seen := 0; ; seen++ {
 			entries, err := ix.Scan("q", 0, 1000)
 			for i, e := range entries {
-				if e.Seq != entries[0].Seq+record.Sequence(i) {
-					err = fmt.Errorf("message %d comes after %d", e.Seq, entries[i-1].Seq)
+				if e.Sequence != entries[0].Sequence+record.Sequence(i) {
+					err = fmt.Errorf("message %d comes after %d", e.Sequence, entries[i-1].Sequence)
 				}
 			}
 			if err == nil && len(entries) == 0 {

@@ -62,13 +62,13 @@ func (current Adapter) Scan(queue string, from record.Sequence, limit int) ([]br
 }
 
 func brokerEntry(e index.Entry) broker.Entry {
-	return broker.Entry{Sequence: e.Seq, Position: e.Position, Size: e.Size, Timestamp: e.Timestamp,
+	return broker.Entry{Sequence: e.Sequence, Position: e.Position, Size: e.Size, Timestamp: e.Timestamp,
 		Deadline: e.Deadline, Redeliveries: e.Redeliveries}
 }
 
 // DueBefore implements [broker.Index].
 func (current Adapter) DueBefore(t int64, after broker.Due, limit int, match func(string) bool) ([]broker.Due, error) {
-	from := index.Due{QueueID: after.QueueID, Entry: index.Entry{Seq: after.Sequence, Deadline: after.Deadline}}
+	from := index.Due{QueueID: after.QueueID, Entry: index.Entry{Sequence: after.Sequence, Deadline: after.Deadline}}
 	list, err := current().DueBefore(t, from, limit, match)
 	return mapSlice(list, func(d index.Due) broker.Due {
 		return broker.Due{Queue: d.Queue, QueueID: d.QueueID, Entry: brokerEntry(d.Entry)}
