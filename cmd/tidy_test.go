@@ -126,7 +126,6 @@ var layers = []layer{
 	{dir: "demo/supervisor", may: []string{"node/admin/adminapi", "node/sleep", "demo/supervisor"}},
 	{dir: "node/broker/jms/primitive", may: []string{}},
 	{dir: "node/broker/brokertest", may: []string{"node/broker", "store"}},
-	{dir: "node/broker/storeindex", may: []string{"node/broker", "store/index", "store/record"}},
 	{dir: "node/broker/policy", may: []string{"node/broker/destination", "node/admin/adminapi", "store/bytesize", "store/strictyaml"}},
 	{dir: "node/broker/route", may: []string{"node/broker/route", "node/broker/destination", "node/broker/selector", "store/strictyaml"}},
 	{dir: "node/broker", may: []string{"node/broker", "node/internal/panics", "node/admin/adminapi", "node/admin/deadletter", "node/admin/problem", "node/sleep", "store/index", "store/record"}}, // no wire protocol

@@ -11,7 +11,6 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/advisory"
-	"baton/node/broker/storeindex"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/stompserver"
 	"baton/node/resolver"
@@ -173,7 +172,7 @@ func (l *leadership) closeService() {
 func (l *leadership) brokerConfig(name string) broker.Config {
 	n := l.n
 	return broker.Config{
-		Proposer: l, Index: storeindex.Adapter(n.store.Index), Messages: n.store,
+		Proposer: l, Index: func() broker.Index { return n.store.Index() }, Messages: n.store,
 		IDPrefix: "ID-" + name + "-", Policies: n.cfg.destinationPolicies(), StoreBytes: n.cfg.StoreLimit, Limits: n.cfg.Limits.Broker, Logger: n.cfg.Logger,
 		CronZone:              n.cfg.CronTimeZone,
 		OnSubscriptionExpired: l.reportExpiredSubscription,

@@ -10,7 +10,6 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
-	"baton/node/broker/storeindex"
 	"baton/repl/election"
 	"baton/repl/quorum"
 	"baton/store/record"
@@ -232,7 +231,7 @@ func (n *Node) Queues() []adminapi.Queue {
 			list[i].Symptom = string(symptoms[list[i].Name])
 		}
 	} else {
-		list = broker.QueueRows(storeindex.Adapter(n.store.Index))
+		list = broker.QueueRows(n.store.Index())
 	}
 	n.rates.FillQueues(list, time.Now())
 	return list

@@ -11,6 +11,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -117,7 +118,7 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 		d.mu.Unlock()
 	}
 	scheduled := "" // ID of a scheduled message that would recreate the queue
-	if err := a.b.scheduler.forEach(Due{}, func(_ Due, s Scheduled) bool {
+	if err := a.b.scheduler.forEach(index.Due{}, func(_ index.Due, s Scheduled) bool {
 		if is, _ := s.sendsTo(name); is {
 			scheduled = s.Message.ID
 		}
@@ -236,8 +237,8 @@ func originalQueue(m *record.Message) string {
 // DurableSubscriptions returns the durable subscriptions, sorted by client ID and name. An entry
 // without a client ID is a queue that consumes a virtual topic.
 func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
-	list := a.store.index.Subscriptions()
-	slices.SortFunc(list, func(x, y Durable) int {
+	list := a.store.index().UnsortedSubscriptions()
+	slices.SortFunc(list, func(x, y index.Subscription) int {
 		return cmp.Or(cmp.Compare(x.ClientID, y.ClientID), cmp.Compare(x.Name, y.Name))
 	})
 	out := make([]adminapi.Subscription, len(list))

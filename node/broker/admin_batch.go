@@ -149,7 +149,7 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 // operation started.
 func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(messageRef, Entry) error) error {
 	for _, l := range levels {
-		for e, err := range a.store.scanRange(l.Name, l.FirstSequence, l.NextSequence, bulkRecords) {
+		for e, err := range a.store.scanRange(l.Name, l.Head, l.Next, bulkRecords) {
 			if err != nil {
 				return fmt.Errorf("cannot read queue %q: %w", l.Name, err)
 			}
@@ -170,7 +170,7 @@ func (a *Admin) visitRefs(w *bulkOperation, refs []messageRef, visit func(messag
 		return cmp.Or(cmp.Compare(y.priority, x.priority), cmp.Compare(x.seq, y.seq))
 	})
 	for _, r := range slices.Compact(refs) {
-		found, err := a.store.index.Scan(w.levelName(r.priority), r.seq, 1)
+		found, err := a.store.index().Scan(w.levelName(r.priority), r.seq, 1)
 		if err != nil {
 			return fmt.Errorf("cannot read queue %q: %w", w.name, err)
 		}

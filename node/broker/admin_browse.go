@@ -45,12 +45,12 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 		if l.priority > after.priority {
 			continue
 		}
-		from := l.FirstSequence
+		from := l.Head
 		if l.priority == after.priority {
 			from = max(from, after.seq+1)
 		}
 		for {
-			list, err := a.store.index.Scan(l.Name, from, want.scanSize(o.Limit-len(page.Messages)+1))
+			list, err := a.store.index().Scan(l.Name, from, want.scanSize(o.Limit-len(page.Messages)+1))
 			if err != nil {
 				return page, fmt.Errorf("cannot read queue %q: %w", name, err)
 			}

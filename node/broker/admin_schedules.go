@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"baton/node/admin/adminapi"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -22,7 +23,7 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 		return page, err
 	}
 	last, bytes := after, 0
-	err = a.b.scheduler.forEach(after, func(d Due, s Scheduled) bool {
+	err = a.b.scheduler.forEach(after, func(d index.Due, s Scheduled) bool {
 		if is, _ := s.sendsTo(o.Queue); o.Queue != "" && !is {
 			return true
 		}
@@ -42,7 +43,7 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 	return page, err
 }
 
-func parsePageToken(text string) (d Due, err error) {
+func parsePageToken(text string) (d index.Due, err error) {
 	if text == "" {
 		return d, nil
 	}
@@ -56,7 +57,7 @@ func parsePageToken(text string) (d Due, err error) {
 			return d, fmt.Errorf("%q is %w", text, ErrPage)
 		}
 	}
-	return Due{QueueID: n[1], Entry: Entry{Deadline: int64(n[0]), Sequence: record.Sequence(n[2])}}, nil
+	return index.Due{QueueID: n[1], Entry: Entry{Deadline: int64(n[0]), Sequence: record.Sequence(n[2])}}, nil
 }
 
 // RemoveSchedules removes the selected scheduled messages, waits until the removal is applied, and

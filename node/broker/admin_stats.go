@@ -8,22 +8,23 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
+	"baton/store/index"
 )
 
 // QueueRows returns the index's counters for each queue, sorted by name. The priority levels of a
 // queue are summed. Internal queues are omitted, except those of durable subscriptions.
-func QueueRows(index Index) []adminapi.Queue { return buildQueueRows(index, nil, nil) }
+func QueueRows(ix Index) []adminapi.Queue { return buildQueueRows(ix, nil, nil) }
 
 // buildQueueRows returns the rows of [QueueRows] and one for each dispatcher. It calls fill for each
 // row that has a dispatcher. It sorts references instead of rows, because a row is large.
-func buildQueueRows(index Index, dispatchers []*dispatcher, fill func(*dispatcher, *adminapi.Queue)) []adminapi.Queue {
+func buildQueueRows(ix Index, dispatchers []*dispatcher, fill func(*dispatcher, *adminapi.Queue)) []adminapi.Queue {
 	type source struct {
 		name   string
-		level  *QueueInfo
+		level  *index.QueueInfo
 		d      *dispatcher
 		paused bool
 	}
-	levels, paused := index.Queues(), index.Paused()
+	levels, paused := ix.UnsortedQueues(), ix.Paused()
 	sources := make([]source, 0, len(levels)+len(paused)+len(dispatchers))
 	for i := range levels {
 		if name, _ := destination.SplitLevel(levels[i].Name); destination.Consumable(name) {
@@ -65,7 +66,7 @@ func buildQueueRows(index Index, dispatchers []*dispatcher, fill func(*dispatche
 func (a *Admin) Snapshot() []adminapi.Queue {
 	a.queues.loadAll()
 	now := a.b.cfg.Now().UnixMilli()
-	return buildQueueRows(a.store.index, a.queues.loadedQueues(), func(d *dispatcher, row *adminapi.Queue) {
+	return buildQueueRows(a.store.index(), a.queues.loadedQueues(), func(d *dispatcher, row *adminapi.Queue) {
 		row.BlockedProducers, row.Blocked = d.blockedProducers()
 		row.Full, row.DeadLetterQueue, row.Declared = d.describeFull(row), d.deadLetters, a.queues.declared[d.name]
 		if oldest := d.fillSummary(row); oldest > 0 && row.Depth > 0 {

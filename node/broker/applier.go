@@ -3,6 +3,7 @@ package broker
 import (
 	"baton/node/broker/destination"
 	"baton/node/broker/queue"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -83,7 +84,7 @@ func (b *Broker) QueueDeleted(level string) {
 	d.mu.Lock()
 	if d.running { // the running dispatch may refer to the level
 		d.idle = append(d.idle, func() {
-			if _, recreated := b.cfg.Index.Queue(level); !recreated {
+			if _, recreated := b.cfg.Index().Queue(level); !recreated {
 				d.queue.DropLevel(priority)
 				b.startGoroutine(func() { b.dropDeletedQueue(d) })
 			}
@@ -113,7 +114,7 @@ func (b *Broker) dropDeletedQueue(d *dispatcher) {
 // Subscribed reports a committed durable subscription and the log position of its record. It
 // replaces any subscription with the same client ID and name.
 func (b *Broker) Subscribed(at record.Position, s *record.Subscribe) {
-	b.durables.putSubscription(Durable{Subscribe: *s, Position: at})
+	b.durables.putSubscription(index.Subscription{Subscribe: *s, Position: at})
 }
 
 // Unsubscribed reports that the deletion of a durable subscription is committed.

@@ -89,7 +89,7 @@ func New(cfg Config) (*Broker, error) {
 	b.queues = newQueueTable(b)
 	b.directory.init()
 	b.topics.init(b.cfg.Now, &b.directory)
-	subscriptions := b.cfg.Index.Subscriptions()
+	subscriptions := b.cfg.Index().UnsortedSubscriptions()
 	b.claims, b.selectors = loadClaims(b), loadSelectors(b, subscriptions)
 	b.durables, b.scheduler, b.xa, b.maintenance = loadDurables(b, subscriptions), newScheduler(b), newXATable(b), newMaintenance(b)
 	b.admin = &Admin{b: b, store: b.store, queues: b.queues}

@@ -16,7 +16,6 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
-	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -160,10 +159,7 @@ func TestDeepQueue(t *testing.T) {
 
 // The broker's memory does not grow with the depth of a queue.
 func TestQueueDepthUsesNoMemory(t *testing.T) {
-	log := &emptyStore{}
-	b, err := broker.New(broker.Config{Proposer: log, Index: log, Messages: log, IDPrefix: "x-"})
-	require.NoError(t, err)
-	defer b.Close()
+	b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Proposer, c.Messages = &emptyStore{}, &emptyStore{} })
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
@@ -175,24 +171,11 @@ func TestQueueDepthUsesNoMemory(t *testing.T) {
 	require.Less(t, int64(after.HeapAlloc)-int64(before.HeapAlloc), int64(1<<20))
 }
 
-// emptyStore is an index and a log without content.
+// emptyStore is a log without content that ignores proposals.
 type emptyStore struct{}
 
-func (*emptyStore) Propose(*record.Batch, func(broker.Outcome))               {}
-func (*emptyStore) StoredBytes() uint64                                       { return 0 }
-func (*emptyStore) Queues() []broker.QueueInfo                                { return nil }
-func (*emptyStore) Queue(string) (broker.QueueInfo, bool)                     { return broker.QueueInfo{}, false }
-func (*emptyStore) Scan(string, record.Sequence, int) ([]broker.Entry, error) { return nil, nil }
-func (*emptyStore) DueBefore(int64, broker.Due, int, func(string) bool) ([]broker.Due, error) {
-	return nil, nil
-}
-func (*emptyStore) Subscriptions() []broker.Durable        { return nil }
-func (s *emptyStore) SnapshotQueues() broker.QueueSnapshot { return s }
-func (*emptyStore) FindNames(func(string) bool) []string   { return nil }
-func (*emptyStore) Release()                               {}
-func (*emptyStore) Claims() []index.Claim                  { return nil }
-func (*emptyStore) GroupSelectors() []record.GroupSelector { return nil }
-func (*emptyStore) Paused() []string                       { return nil }
+func (*emptyStore) Propose(*record.Batch, func(broker.Outcome)) {}
+
 func (*emptyStore) Enqueued(record.Position) (record.Enqueue, error) {
 	return record.Enqueue{}, errors.New("no content")
 }
@@ -378,13 +361,14 @@ func TestAckWindow(t *testing.T) {
 }
 
 func TestConfig(t *testing.T) {
+	noIndex := func() broker.Index { return nil }
 	_, err := broker.New(broker.Config{})
 	require.Error(t, err)
 	for _, prefix := range []string{"ID:x", "a b", "a\n"} {
-		_, err = broker.New(broker.Config{Proposer: &emptyStore{}, Index: &emptyStore{}, Messages: &emptyStore{}, IDPrefix: prefix})
+		_, err = broker.New(broker.Config{Proposer: &emptyStore{}, Index: noIndex, Messages: &emptyStore{}, IDPrefix: prefix})
 		require.Error(t, err, prefix)
 	}
-	_, err = broker.New(broker.Config{Proposer: &emptyStore{}, Index: &emptyStore{}, Messages: &emptyStore{}, IDPrefix: "x", Window: -1})
+	_, err = broker.New(broker.Config{Proposer: &emptyStore{}, Index: noIndex, Messages: &emptyStore{}, IDPrefix: "x", Window: -1})
 	require.Error(t, err)
 }
 

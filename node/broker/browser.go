@@ -158,8 +158,8 @@ func (w *browser) browsePersistentQueue() bool {
 // queue's selector index as far as one exists, and then scans.
 func (w *browser) listCandidates(l indexLevel) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		b, from := w.sub.b, l.FirstSequence
-		for d, f := b.queues.find(w.queue), w.sub.options.Selector.Filter(); d != nil && f != nil && from < l.NextSequence; {
+		b, from := w.sub.b, l.Head
+		for d, f := b.queues.find(w.queue), w.sub.options.Selector.Filter(); d != nil && f != nil && from < l.Next; {
 			d.mu.Lock()
 			seqs, next := d.queue.FindIndexed(f, l.priority, from, browsePage)
 			d.mu.Unlock()
@@ -172,13 +172,13 @@ func (w *browser) listCandidates(l indexLevel) iter.Seq2[Entry, error] {
 				return
 			}
 			for _, e := range found {
-				if e.Sequence >= l.NextSequence || !yield(e, nil) {
+				if e.Sequence >= l.Next || !yield(e, nil) {
 					return
 				}
 			}
 			from = next
 		}
-		b.store.scanRange(l.Name, from, l.NextSequence, browsePage)(yield)
+		b.store.scanRange(l.Name, from, l.Next, browsePage)(yield)
 	}
 }
 

@@ -27,73 +27,22 @@ type Proposer interface {
 	Propose(b *record.Batch, done func(Outcome))
 }
 
-// QueueInfo holds the index's counters for one queue.
-type QueueInfo struct {
-	Name          string
-	Depth         uint64 // number of stored, unacknowledged messages
-	Bytes         uint64
-	Enqueued      uint64 // total number of messages enqueued since the queue was created
-	Acked         uint64 // total number of acknowledged messages
-	Duplicates    uint64 // total number of messages dropped by deduplication
-	NextSequence  record.Sequence
-	FirstSequence record.Sequence // lower bound for the sequence numbers of live messages; 0 if unknown
-}
-
 // Entry is the index entry of a message.
-type Entry = queue.Entry
+type Entry = index.Entry
 
-// Due is the index entry of a message that has a deadline.
-type Due struct {
-	Queue   string
-	QueueID uint64 // the index's ID for the queue, starting at 1
-	Entry
-}
-
-// Durable is a stored durable subscription. Position is the log position of the record that created
-// or last replaced it.
-type Durable struct {
-	record.Subscribe
-	Position record.Position
-}
-
-// Index is the broker's view of the store's index. It reflects all earlier leadership terms and
-// every change that was reported through Enqueued and Acked.
+// Index is the part of [index.Index] that the broker reads. It reflects all earlier leadership terms
+// and every change that was reported through Enqueued and Acked.
 type Index interface {
-	// Queues returns all queues in any order.
-	Queues() []QueueInfo
-	// StoredBytes returns the total size of all queues. A shared body counts once.
-	StoredBytes() uint64
-	// SnapshotQueues returns a snapshot in constant time. The caller must release it.
-	SnapshotQueues() QueueSnapshot
-	// Queue returns the named queue, or false if the index does not have it.
-	Queue(name string) (QueueInfo, bool)
-	// Scan returns up to limit live messages in ascending order, starting at the given sequence
-	// number. It returns fewer only at the end of the queue. A queue that does not exist has no
-	// messages.
+	Queue(name string) (index.QueueInfo, bool)
+	UnsortedQueues() []index.QueueInfo
+	SnapshotQueues() *index.QueueSnapshot
+	TotalLiveBytes() uint64
 	Scan(queue string, from record.Sequence, limit int) ([]Entry, error)
-	// DueBefore returns up to limit messages whose deadline is at or before t, in Unix milliseconds,
-	// from the queues that match accepts. They are ordered by Deadline, QueueID and Sequence. To
-	// continue a scan, pass its last result. To start from the beginning, pass the zero Due.
-	DueBefore(t int64, after Due, limit int, match func(queue string) bool) ([]Due, error)
-	// Subscriptions returns the durable subscriptions in any order.
-	Subscriptions() []Durable
-	// Claims returns the claims on the names of temporary destinations.
+	DueBefore(t int64, after index.Due, limit int, match func(queue string) bool) ([]index.Due, error)
+	UnsortedSubscriptions() []index.Subscription
 	Claims() []index.Claim
-	// GroupSelectors returns the selectors of the consumers of selector-aware groups.
 	GroupSelectors() []record.GroupSelector
-	// Paused returns the sorted names of the paused queues. The caller must not modify the slice.
 	Paused() []string
-}
-
-// A QueueSnapshot is a view of the index's queues that ignores later changes.
-type QueueSnapshot interface {
-	// Queue returns the named queue, or false if it did not exist.
-	Queue(name string) (QueueInfo, bool)
-	// FindNames returns the names that satisfy a condition, in any order. The result may also
-	// contain duplicates and the names of newer queues. The callback must not take locks.
-	FindNames(wanted func(name string) bool) []string
-	// Release ends the snapshot. It is idempotent.
-	Release()
 }
 
 // Messages reads messages from the log.
@@ -179,7 +128,8 @@ type Limits struct {
 // Config configures a broker. Proposer, Index, Messages and IDPrefix are required.
 type Config struct {
 	Proposer Proposer
-	Index    Index
+	// Index returns the current index. It is a function, because the store replaces a corrupt index.
+	Index    func() Index
 	Messages Messages
 	// IDPrefix starts every message ID that this broker generates. It must be unique to the
 	// leadership term, so it should contain the node ID and the epoch. Only letters, digits and
@@ -209,7 +159,7 @@ type Config struct {
 	BatchRecords  int   // frame count at which a session flushes; default 256
 	InFlightBytes int   // uncommitted bytes per session; default 8 MiB
 	InFlight      int   // uncommitted frames per session; default 2048
-	StoreBytes    int64 // value of Index.StoredBytes at which producers block; 0 means no limit
+	StoreBytes    int64 // value of Index.TotalLiveBytes at which producers block; 0 means no limit
 	Limits
 
 	// CatchUp blocks until the index reflects all earlier commits, or the leadership ends. It is

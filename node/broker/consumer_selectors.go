@@ -10,6 +10,7 @@ import (
 	"baton/node/broker/route"
 	"baton/node/broker/selector"
 	"baton/node/sleep"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -54,13 +55,13 @@ type consumerSelector struct {
 }
 
 // loadSelectors builds the table from the stored selectors and subscriptions.
-func loadSelectors(b *Broker, stored []Durable) *selectorTable {
+func loadSelectors(b *Broker, stored []index.Subscription) *selectorTable {
 	t := &selectorTable{b: b, writes: newWorklist[*consumerSelector](), inherited: map[selectorKey][]*consumerSelector{}}
 	inherit := func(x *consumerSelector) {
 		t.byQueue.add(x.queue, x, x.selector)
 		t.inherited[x.selectorKey] = append(t.inherited[x.selectorKey], x)
 	}
-	for _, s := range b.cfg.Index.GroupSelectors() {
+	for _, s := range b.cfg.Index().GroupSelectors() {
 		x := &consumerSelector{selectorKey: selectorKey{s.Queue, s.Selector}, id: s.ID}
 		if x.text != "" {
 			x.selector, _ = selector.Parse(x.text) // it was valid when stored; after an error it selects all messages

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"baton/node/sleep"
+	"baton/store/index"
 )
 
 const (
@@ -34,7 +35,7 @@ type deadlineScan struct {
 	wake  chan struct{}
 
 	// Only the scan's goroutine uses these fields.
-	position Due       // all messages up to this position are processed or skipped
+	position index.Due // all messages up to this position are processed or skipped
 	rewound  time.Time // time of the last rewind
 
 	mu       sync.Mutex // guards the fields below, which are in Unix milliseconds
@@ -75,8 +76,8 @@ func (s *deadlineScan) setSleep(until time.Time) {
 }
 
 // positionAfter returns the position that follows all messages with the given deadline.
-func positionAfter(deadline int64) Due {
-	return Due{QueueID: math.MaxUint64, Entry: Entry{Deadline: deadline}}
+func positionAfter(deadline int64) index.Due {
+	return index.Due{QueueID: math.MaxUint64, Entry: Entry{Deadline: deadline}}
 }
 
 // rewindTo moves the position before a deadline. It ignores 0.
@@ -131,11 +132,11 @@ func (s *deadlineScan) processAllDue(processNext func() (more, leading bool, err
 // processBatch passes one batch of due messages to process. It advances the position if process
 // has stored its changes. It reports whether more messages may be due and whether this node is
 // still the leader. Errors come from the index.
-func (s *deadlineScan) processBatch(process func(list []Due, now time.Time) (stored, leading bool)) (more, leading bool, err error) {
+func (s *deadlineScan) processBatch(process func(list []index.Due, now time.Time) (stored, leading bool)) (more, leading bool, err error) {
 	now := s.b.cfg.Now()
-	list, err := s.b.cfg.Index.DueBefore(now.UnixMilli(), s.position, dueBatch, s.match)
+	list, err := s.b.cfg.Index().DueBefore(now.UnixMilli(), s.position, dueBatch, s.match)
 	if last := dueBatch - 1; len(list) == dueBatch && list[0].Deadline == list[last].Deadline && !isSchedule(list[last].Queue) {
-		list, err = s.b.cfg.Index.DueBefore(list[last].Deadline, s.position, expiryBatch, s.match)
+		list, err = s.b.cfg.Index().DueBefore(list[last].Deadline, s.position, expiryBatch, s.match)
 	}
 	if err != nil || len(list) == 0 {
 		return false, true, err
@@ -152,7 +153,7 @@ func (s *deadlineScan) processBatch(process func(list []Due, now time.Time) (sto
 func (s *deadlineScan) advanceToNext() (time.Duration, error) {
 	now := s.b.cfg.Now()
 	empty := now.Add(min(max(now.Sub(s.rewound), lookaheadMin), dueWaitMax)).UnixMilli() // end of the range without messages
-	list, err := s.b.cfg.Index.DueBefore(empty, s.position, 1, s.match)
+	list, err := s.b.cfg.Index().DueBefore(empty, s.position, 1, s.match)
 	if err != nil {
 		return 0, err
 	}

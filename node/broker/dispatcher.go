@@ -321,7 +321,7 @@ func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
 }
 
 func (d *dispatcher) scanIndex(s queue.Scan) ([]queue.Entry, error) {
-	found, err := d.b.cfg.Index.Scan(destination.Level(d.name, s.Priority), s.From, s.Limit)
+	found, err := d.b.cfg.Index().Scan(destination.Level(d.name, s.Priority), s.From, s.Limit)
 	if err != nil {
 		return nil, fmt.Errorf("cannot scan the index from sequence %d: %w", s.From, err)
 	}

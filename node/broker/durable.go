@@ -11,6 +11,7 @@ import (
 	"baton/node/broker/limit"
 	"baton/node/broker/route"
 	"baton/node/broker/selector"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -27,7 +28,7 @@ type durable struct {
 	idleTimer *idleTimer    // nil unless the subscription has an offline timeout; set under durables.mu
 }
 
-func (ds *durables) newDurable(d Durable) *durable {
+func (ds *durables) newDurable(d index.Subscription) *durable {
 	x := &durable{Subscribe: d.Subscribe, queue: d.Name}
 	if d.ClientID != "" {
 		x.queue = destination.Durable(d.ClientID, d.Name, uint64(d.Position))
@@ -69,7 +70,7 @@ type durables struct {
 
 // loadDurables builds the table from the stored subscriptions. It must run before queues are
 // loaded, because the policy of a subscription's queue depends on its topic.
-func loadDurables(b *Broker, stored []Durable) *durables {
+func loadDurables(b *Broker, stored []index.Subscription) *durables {
 	ds := &durables{b: b, purges: newWorklist[string](), byID: make(map[durableID]*durable, len(stored)),
 		inUse: map[durableID]bool{}, changes: map[durableID]*pendingChange{}, members: map[string]int{},
 		groups: map[*route.Target]*destination.Tree[route.Group]{}}
@@ -83,7 +84,7 @@ func loadDurables(b *Broker, stored []Durable) *durables {
 	return ds
 }
 
-func (ds *durables) putSubscription(stored Durable) {
+func (ds *durables) putSubscription(stored index.Subscription) {
 	d := ds.newDurable(stored)
 	if old, _ := ds.swapSubscription(durableID{d.ClientID, d.Name}, d); old != nil && old.queue != d.queue {
 		ds.schedulePurge(old.queue)
@@ -373,11 +374,11 @@ func (ds *durables) deleteQueue(queue string) bool {
 	}
 	for priority := range uint8(10) {
 		name := destination.Level(queue, priority)
-		if _, ok := ds.b.cfg.Index.Queue(name); !ok {
+		if _, ok := ds.b.cfg.Index().Queue(name); !ok {
 			continue
 		}
 		for {
-			found, err := ds.b.cfg.Index.Scan(name, 1, purgeStep)
+			found, err := ds.b.cfg.Index().Scan(name, 1, purgeStep)
 			if err != nil {
 				ds.b.reportFailure(fmt.Errorf("cannot purge queue %q: %w", name, err))
 				return true // the next leader retries the purge

@@ -160,12 +160,12 @@ func (d *dispatcher) indexedUsage() (messages, bytes int64) {
 	known := d.queue.Levels()
 	d.mu.Unlock()
 	for _, l := range known {
-		info, ok := d.b.cfg.Index.Queue(destination.Level(d.name, l.Priority))
+		info, ok := d.b.cfg.Index().Queue(destination.Level(d.name, l.Priority))
 		if !ok {
 			continue
 		}
 		depth := int64(info.Depth)
-		untold := max(int64(info.NextSequence)-1-int64(l.Last), 0)
+		untold := max(int64(info.Next)-1-int64(l.Last), 0)
 		messages += max(depth-untold, 0)
 		bytes += int64(info.Bytes)
 	}
@@ -291,7 +291,7 @@ func (st *storeUsage) checkLimit(b *Broker) error {
 	st.Lock()
 	defer st.Unlock()
 	if now := b.cfg.Now(); now.Sub(st.at) >= storageInterval {
-		st.at, st.bytes = now, int64(b.cfg.Index.StoredBytes())
+		st.at, st.bytes = now, int64(b.cfg.Index().TotalLiveBytes())
 	}
 	if st.bytes < b.cfg.StoreBytes {
 		st.why = ""

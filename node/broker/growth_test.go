@@ -13,6 +13,7 @@ import (
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
 	"baton/node/broker/schedule"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -48,7 +49,7 @@ type rangeCounter struct {
 	searches atomic.Int32
 }
 
-func (x *rangeCounter) DueBefore(t int64, after broker.Due, limit int, match func(string) bool) ([]broker.Due, error) {
+func (x *rangeCounter) DueBefore(t int64, after index.Due, limit int, match func(string) bool) ([]index.Due, error) {
 	if after.Deadline < x.deadline && x.deadline <= t {
 		x.searches.Add(1)
 	}
@@ -59,7 +60,7 @@ func TestShortDeadlinesDoNotRescanLaterOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		counter := &rangeCounter{Index: log, deadline: time.Now().Add(30 * time.Second).UnixMilli()}
-		c := attach(t, log.Broker(t, func(c *broker.Config) { c.Index = counter }))
+		c := attach(t, log.Broker(t, func(c *broker.Config) { c.Index = func() broker.Index { return counter } }))
 		synctest.Wait()
 		for i := range 100 {
 			c.scheduleMessage(t, "q", "", schedule.Plan{Delay: 5})
@@ -96,7 +97,7 @@ func TestMessagesThatArriveExpiredDoNotRewindTheScan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		counter := &rangeCounter{Index: log, deadline: time.Now().Add(-time.Minute).UnixMilli()}
-		c := attach(t, log.Broker(t, func(c *broker.Config) { c.Index = counter }))
+		c := attach(t, log.Broker(t, func(c *broker.Config) { c.Index = func() broker.Index { return counter } }))
 		synctest.Wait()
 		counter.searches.Store(0)
 		for i := range 100 {

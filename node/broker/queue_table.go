@@ -9,6 +9,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
 	"baton/node/broker/queue"
+	"baton/store/index"
 )
 
 // A queueTable holds the dispatchers of all persistent queues.
@@ -25,15 +26,15 @@ type queueTable struct {
 	names    destination.Tree[*dispatcher] // queues by name for wildcard matching, without internal queues
 	patterns destination.Tree[*composite]  // wildcard subscriptions, which are attached to matching new queues
 
-	stored QueueSnapshot   // the queues at the broker's creation
-	loaded map[string]bool // stored queues that have been loaded; nil after the snapshot is released
+	stored *index.QueueSnapshot // the queues at the broker's creation
+	loaded map[string]bool      // stored queues that have been loaded; nil after the snapshot is released
 
 	patternScans atomic.Int64 // number of searches of the snapshot for a wildcard
 	loadAllOnce  sync.Once
 }
 
 func newQueueTable(b *Broker) *queueTable {
-	t := &queueTable{b: b, declared: map[string]bool{}, byName: map[string]*dispatcher{}, stored: b.cfg.Index.SnapshotQueues(), loaded: map[string]bool{}}
+	t := &queueTable{b: b, declared: map[string]bool{}, byName: map[string]*dispatcher{}, stored: b.cfg.Index().SnapshotQueues(), loaded: map[string]bool{}}
 	for _, d := range b.cfg.Declared {
 		if d.Kind == destination.Queue {
 			t.declared[d.Name] = true
@@ -177,7 +178,7 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 	d = newDispatcher(t.b, name, t.b.policyOf(name), nil)
 	d.deadLetters = !destination.Internal(name) && t.b.cfg.Policies.IsDeadLetterQueue(name)
 	for _, l := range t.unloadedLevels(name) {
-		d.queue.Load(l.priority, l.FirstSequence, l.NextSequence, l.Depth == 0)
+		d.queue.Load(l.priority, l.Head, l.Next, l.Depth == 0)
 		t.loaded[name] = true
 	}
 	if !destination.Internal(name) && !t.declared[name] {

@@ -9,6 +9,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
+	"baton/store/index"
 )
 
 // failOverWithQueues returns a new broker for the queues q.0.x to q.99.x, which hold one message
@@ -47,13 +48,16 @@ type unlistedIndex struct {
 	t *testing.T
 }
 
-func (x unlistedIndex) Queues() []broker.QueueInfo {
+func (x unlistedIndex) UnsortedQueues() []index.QueueInfo {
 	x.t.Error("the broker listed all queues")
-	return x.Index.Queues()
+	return x.Index.UnsortedQueues()
 }
 
 func TestWildcardsAfterFailoverLoadTheirQueues(t *testing.T) {
-	b := failOverWithQueues(t, func(c *broker.Config) { c.Index = unlistedIndex{c.Index, t} })
+	b := failOverWithQueues(t, func(c *broker.Config) {
+		unlisted := unlistedIndex{c.Index(), t}
+		c.Index = func() broker.Index { return unlisted }
+	})
 	for i := range 100 {
 		c := attach(t, b)
 		from, err := destination.Append(nil, fmt.Sprintf("/queue/q.%d.*", i))

@@ -11,6 +11,7 @@ import (
 	"baton/node/broker/queue"
 	"baton/node/broker/schedule"
 	"baton/node/sleep"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -88,16 +89,16 @@ func (sc *scheduler) expireOverdue() (leading bool) {
 	keys := sc.overdue.list
 	sc.overdue.list = nil
 	sc.overdue.Unlock()
-	var list []Due
+	var list []index.Due
 	for _, key := range keys {
-		found, err := sc.b.cfg.Index.Scan(key.queue, key.seq, 1)
+		found, err := sc.b.cfg.Index().Scan(key.queue, key.seq, 1)
 		if err != nil {
 			sc.b.reportFailure(fmt.Errorf("cannot read the expired messages of queue %q: %w", key.queue, err))
 			sc.expiries.rewindTo(1) // the scan finds the remaining messages
 			break
 		}
 		if len(found) > 0 && found[0].Sequence == key.seq && found[0].Deadline != 0 {
-			list = append(list, Due{Queue: key.queue, Entry: found[0]})
+			list = append(list, index.Due{Queue: key.queue, Entry: found[0]})
 		}
 	}
 	_, leading = sc.expireMessages(list, sc.b.cfg.Now())
@@ -106,7 +107,7 @@ func (sc *scheduler) expireOverdue() (leading bool) {
 
 // expireMessages removes expired messages. It skips a message that is in use. Such a message
 // rewinds the scan when it is requeued.
-func (sc *scheduler) expireMessages(list []Due, now time.Time) (stored, leading bool) {
+func (sc *scheduler) expireMessages(list []index.Due, now time.Time) (stored, leading bool) {
 	var dead []deadMessage
 	for _, d := range list {
 		name, priority := destination.SplitLevel(d.Queue)
@@ -148,7 +149,7 @@ func (sc *scheduler) deliverNext() (more, leading bool, err error) {
 	case <-sc.b.ctx.Done():
 		return false, false, nil
 	}
-	return sc.deliveries.processBatch(func(list []Due, now time.Time) (stored, leading bool) {
+	return sc.deliveries.processBatch(func(list []index.Due, now time.Time) (stored, leading bool) {
 		for len(list) > 0 {
 			n, stored, leading := sc.deliverDue(list, now)
 			if !stored || !leading {
@@ -183,10 +184,10 @@ func (s *Scheduled) sendsTo(queue string) (is, alone bool) {
 
 // forEach calls f for each scheduled message beyond the given scan position, in due order, until f
 // returns false. It returns errors from the index and the log.
-func (sc *scheduler) forEach(after Due, f func(Due, Scheduled) bool) error {
+func (sc *scheduler) forEach(after index.Due, f func(index.Due, Scheduled) bool) error {
 	sc.b.cfg.CatchUp()
 	for {
-		list, err := sc.b.cfg.Index.DueBefore(math.MaxInt64, after, dueBatch, isSchedule)
+		list, err := sc.b.cfg.Index().DueBefore(math.MaxInt64, after, dueBatch, isSchedule)
 		if err != nil {
 			return fmt.Errorf("cannot read the scheduled messages: %w", err)
 		}

@@ -14,6 +14,7 @@ import (
 	"baton/node/broker/schedule"
 	"baton/node/internal/panics"
 	"baton/node/sleep"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -113,7 +114,7 @@ func dedupScope(to string) string {
 // deliverDue proposes one batch that sends due messages, removes them from the schedule, and stores
 // their next occurrences. It returns the number of entries processed, whether the batch was stored,
 // and whether this node is still the leader. The caller must retry a batch that was not stored.
-func (sc *scheduler) deliverDue(list []Due, now time.Time) (n int, stored, leading bool) {
+func (sc *scheduler) deliverDue(list []index.Due, now time.Time) (n int, stored, leading bool) {
 	p, last := &proposal{publishInDoubt: true}, record.Sequence(0) // sequence number of the last message that the batch removes
 	for ; n < len(list) && (p.batch == nil || p.batch.Len() < maintenanceBatchBytes); n++ {
 		e, gone, err := sc.b.store.readMessage(destination.Schedule, list[n].Sequence, list[n].Position)
@@ -159,7 +160,7 @@ func (sc *scheduler) deliverDue(list []Due, now time.Time) (n int, stored, leadi
 // the scheduler's token meanwhile. It returns false if the leadership ends.
 func (sc *scheduler) awaitRemoval(seq record.Sequence) bool {
 	for sc.b.cfg.CatchUp(); ; {
-		found, err := sc.b.cfg.Index.Scan(destination.Schedule, seq, 1)
+		found, err := sc.b.cfg.Index().Scan(destination.Schedule, seq, 1)
 		if err != nil {
 			sc.b.reportFailure(fmt.Errorf("cannot read the scheduled messages: %w", err))
 		} else if len(found) == 0 || found[0].Sequence != seq {
@@ -172,7 +173,7 @@ func (sc *scheduler) awaitRemoval(seq record.Sequence) bool {
 }
 
 type dueMessage struct {
-	Due
+	index.Due
 	now     time.Time
 	job     *record.Message
 	headers []record.HeaderField // the producer's headers, without the plan
@@ -181,7 +182,7 @@ type dueMessage struct {
 	err     error // error from decoding the plan
 }
 
-func (sc *scheduler) newDueMessage(d Due, job *record.Message, now time.Time) *dueMessage {
+func (sc *scheduler) newDueMessage(d index.Due, job *record.Message, now time.Time) *dueMessage {
 	f := &dueMessage{Due: d, now: now, job: job}
 	if f.plan, f.headers, f.err = splitPlan(job); f.err == nil {
 		f.next = f.plan.Fire(time.UnixMilli(d.Deadline), now)

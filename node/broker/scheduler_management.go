@@ -13,6 +13,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/schedule"
 	"baton/node/internal/panics"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -101,7 +102,7 @@ func (s *Session) browseSchedule(replyTo string, pick adminapi.ScheduleFilter) e
 		return fmt.Errorf("%w: BROWSE requires a valid reply-to header: %w", schedule.ErrPlan, err)
 	}
 	var failed error
-	err = s.b.scheduler.forEach(Due{}, func(_ Due, x Scheduled) bool {
+	err = s.b.scheduler.forEach(index.Due{}, func(_ index.Due, x Scheduled) bool {
 		if x.Next < pick.From || !s.mayViewScheduled(&x) {
 			return true
 		}

@@ -70,8 +70,8 @@ func (sc *scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (
 // findScheduled returns the scheduled messages that match the filter, starting at the given
 // sequence number. It also returns the number at which a later search should continue.
 func (sc *scheduler) findScheduled(pick scheduleFilter, from record.Sequence) (found []record.Sequence, next record.Sequence, err error) {
-	info, _ := sc.b.cfg.Index.Queue(destination.Schedule)
-	next = info.NextSequence
+	info, _ := sc.b.cfg.Index().Queue(destination.Schedule)
+	next = info.Next
 	for e, err := range sc.b.store.scanRange(destination.Schedule, from, next, bulkRecords) {
 		if err != nil {
 			return nil, next, fmt.Errorf("cannot read the scheduled messages: %w", err)

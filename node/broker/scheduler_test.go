@@ -16,6 +16,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 	"baton/node/broker/schedule"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -344,11 +345,11 @@ func TestScheduleAfterClockIsSetBack(t *testing.T) {
 // lateIndex simulates a stale read by returning due messages again after their removal.
 type lateIndex struct {
 	broker.Index
-	last  []broker.Due
+	last  []index.Due
 	again atomic.Int32
 }
 
-func (x *lateIndex) DueBefore(t int64, after broker.Due, limit int, match func(string) bool) ([]broker.Due, error) {
+func (x *lateIndex) DueBefore(t int64, after index.Due, limit int, match func(string) bool) ([]index.Due, error) {
 	found, err := x.Index.DueBefore(t, after, limit, match)
 	if limit == 1 || !match("q") { // a search for the next deadline, or for scheduled messages
 		return found, err
@@ -367,7 +368,7 @@ func TestExpiryHappensOnceWithStaleIndex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		late := &lateIndex{Index: log}
-		b := log.Broker(t, func(c *broker.Config) { c.Window, c.Index = 1, late })
+		b := log.Broker(t, func(c *broker.Config) { c.Window, c.Index = 1, func() broker.Index { return late } })
 		c := attach(t, b)
 		for range 5 {
 			c.publishFor(t, "q", "", time.Second, false)

@@ -10,6 +10,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/broker/policy"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -120,7 +121,7 @@ func (a *Admin) countBacklog(s *Session, o *SubscribeOptions) ([]adminapi.Backlo
 	}
 	s.b.cfg.CatchUp()
 	var backlog []adminapi.Backlog
-	for _, q := range QueueRows(s.b.cfg.Index) {
+	for _, q := range QueueRows(s.b.cfg.Index()) {
 		if q.Depth > 0 && !destination.Internal(q.Name) && selected(queueOf(q.Name)) {
 			backlog = append(backlog, adminapi.Backlog{Place: "queue " + q.Name, Messages: q.Depth, Reason: a.backlogReason(q)})
 		}
@@ -130,7 +131,7 @@ func (a *Admin) countBacklog(s *Session, o *SubscribeOptions) ([]adminapi.Backlo
 	}
 	all := slices.ContainsFunc(o.From, func(d destination.Destination) bool { return d.Kind == destination.Queue && d.Name == ">" })
 	scheduled := map[string]uint64{}
-	err := s.b.scheduler.forEach(Due{}, func(_ Due, x Scheduled) bool {
+	err := s.b.scheduler.forEach(index.Due{}, func(_ index.Due, x Scheduled) bool {
 		if to, _ := destination.Append(nil, x.Plan.To); (all || slices.ContainsFunc(to, selected)) && s.mayViewScheduled(&x) {
 			scheduled[x.Plan.To]++
 		}

@@ -7,17 +7,18 @@ import (
 	"slices"
 
 	"baton/node/broker/destination"
+	"baton/store/index"
 	"baton/store/record"
 )
 
 // A storeReader reads queues from the index and messages from the log.
 type storeReader struct {
-	index    Index
+	index    func() Index
 	messages Messages
 }
 
 type indexLevel struct {
-	QueueInfo
+	index.QueueInfo
 	priority uint8
 }
 
@@ -33,7 +34,7 @@ func (st *storeReader) readMessage(name string, seq record.Sequence, at record.P
 			return e, false, nil
 		}
 		err = fmt.Errorf("cannot read message %d at log position %d: %w", seq, at, err)
-		found, errScan := st.index.Scan(name, seq, 1)
+		found, errScan := st.index().Scan(name, seq, 1)
 		if errScan != nil {
 			return e, false, errors.Join(err, errScan)
 		}
@@ -50,11 +51,11 @@ func (st *storeReader) readMessage(name string, seq record.Sequence, at record.P
 // indexLevels returns the priority levels of a queue, highest first. It returns ErrNoQueue if there
 // are none.
 func (st *storeReader) indexLevels(name string) ([]indexLevel, error) {
-	return findLevels(st.index.Queue, name)
+	return findLevels(st.index().Queue, name)
 }
 
 // findLevels implements indexLevels for any view of the index.
-func findLevels(lookup func(level string) (QueueInfo, bool), name string) (levels []indexLevel, err error) {
+func findLevels(lookup func(level string) (index.QueueInfo, bool), name string) (levels []indexLevel, err error) {
 	if base, _ := destination.SplitLevel(name); base != name {
 		return nil, fmt.Errorf("%w: %q is an internal priority level of a queue", ErrNoQueue, name)
 	}
@@ -77,7 +78,7 @@ func findLevels(lookup func(level string) (QueueInfo, bool), name string) (level
 func (st *storeReader) scanRange(name string, from, to record.Sequence, page int) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		for from < to {
-			list, err := st.index.Scan(name, from, page)
+			list, err := st.index().Scan(name, from, page)
 			if err != nil {
 				yield(Entry{}, err)
 			}
@@ -105,7 +106,7 @@ func (st *storeReader) lookupEntries(name string, seqs []record.Sequence) (found
 		for n < len(seqs) && seqs[n]-seqs[n-1] <= lookupGapMax && seqs[n]-seqs[0] < bulkRecords {
 			n++
 		}
-		list, err := st.index.Scan(name, seqs[0], int(seqs[n-1]-seqs[0])+1)
+		list, err := st.index().Scan(name, seqs[0], int(seqs[n-1]-seqs[0])+1)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the index of %q: %w", name, err)
 		}
@@ -125,14 +126,14 @@ func (st *storeReader) lookupEntries(name string, seqs []record.Sequence) (found
 }
 
 func (st *storeReader) isPaused(name string) bool {
-	_, is := slices.BinarySearch(st.index.Paused(), name)
+	_, is := slices.BinarySearch(st.index().Paused(), name)
 	return is
 }
 
 // appendMatches searches the first lateMax messages of a priority level and appends those that
 // match.
 func (st *storeReader) appendMatches(found []storedMessage, queue string, l indexLevel, match func(string, *record.Message) bool) ([]storedMessage, error) {
-	list, err := st.index.Scan(destination.Level(queue, l.priority), l.FirstSequence, lateMax)
+	list, err := st.index().Scan(destination.Level(queue, l.priority), l.Head, lateMax)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read queue %q: %w", queue, err)
 	}

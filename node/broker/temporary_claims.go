@@ -52,7 +52,7 @@ func connectionOf(name string) (id string, ok bool) {
 
 func loadClaims(b *Broker) *claimTable {
 	t := &claimTable{b: b, byID: map[string]*claim{}, byUser: map[string]map[string]*claim{}}
-	for _, c := range b.cfg.Index.Claims() {
+	for _, c := range b.cfg.Index().Claims() {
 		t.addLocked(&claim{id: c.Connection, owner: c.Owner, stored: true, lastUsed: c.Position})
 		t.clock = max(t.clock, c.Position)
 	}

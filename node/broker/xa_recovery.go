@@ -12,12 +12,12 @@ import (
 // queues are loaded and before clients connect. An unreadable transaction is still listed, so that
 // an operator can roll it back. The messages that it acknowledged are redelivered.
 func (xa *xaTable) recoverAll() error {
-	info, _ := xa.b.cfg.Index.Queue(destination.Prepared)
+	info, _ := xa.b.cfg.Index().Queue(destination.Prepared)
 	if info.Depth == 0 {
 		return nil
 	}
-	for from := info.FirstSequence; ; {
-		list, err := xa.b.cfg.Index.Scan(destination.Prepared, from, bulkRecords)
+	for from := info.Head; ; {
+		list, err := xa.b.cfg.Index().Scan(destination.Prepared, from, bulkRecords)
 		if err != nil || len(list) == 0 {
 			return err
 		}

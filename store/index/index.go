@@ -29,8 +29,6 @@ var (
 	ErrGap = errors.New("cannot apply a non-contiguous batch")
 	// ErrRecord means that a record cannot be decoded or applied. No later record may be applied.
 	ErrRecord = errors.New("cannot apply record")
-	// ErrNoQueue means that the queue does not exist.
-	ErrNoQueue = errors.New("no such queue")
 )
 
 // QueueInfo describes a queue as of the applied position.

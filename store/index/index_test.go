@@ -124,8 +124,9 @@ func TestApply(t *testing.T) {
 	require.Len(t, r.Body, entries[0].Size-record.RecordHeaderSize)
 	require.Equal(t, uint64(4), ix.IgnoredAcks(), "twice acked, not yet given, no such queue, long gone")
 	require.Len(t, ix.Queues(), 2)
-	_, err = ix.Scan("none", 0, 1)
-	require.ErrorIs(t, err, index.ErrNoQueue)
+	entries, err = ix.Scan("none", 0, 1)
+	require.NoError(t, err)
+	require.Empty(t, entries)
 
 	pos, chain := ix.Applied()
 	require.Equal(t, l.end, pos)

@@ -20,13 +20,14 @@ type blockEntries struct {
 
 // snapshotQueue returns a database snapshot and the queue's unwritten blocks. The blocks start at
 // sequence number `from` and hold about `limit` entries at most. Both are taken under one lock, so
-// that a scan has no gaps. The caller must release the snapshot.
+// that a scan has no gaps. The caller must release the snapshot, which is nil if the queue does
+// not exist.
 func (ix *Index) snapshotQueue(queue string, from record.Sequence, limit int) (QueueInfo, []blockEntries, *leveldb.Snapshot, error) {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
 	q := ix.mu.queues[queue]
 	if q == nil {
-		return QueueInfo{}, nil, nil, fmt.Errorf("%w: %q", ErrNoQueue, queue)
+		return QueueInfo{}, nil, nil, nil
 	}
 	from = max(from, q.Head)
 	var runs []blockEntries
@@ -42,10 +43,10 @@ func (ix *Index) snapshotQueue(queue string, from record.Sequence, limit int) (Q
 }
 
 // Scan returns up to limit messages of a queue in ascending order, starting at sequence number
-// `from`. It returns [ErrNoQueue] if the queue does not exist.
+// `from`. It returns fewer only at the end of the queue. A queue that does not exist has no messages.
 func (ix *Index) Scan(queue string, from record.Sequence, limit int) ([]Entry, error) {
 	q, runs, snap, err := ix.snapshotQueue(queue, from, limit)
-	if err != nil {
+	if snap == nil {
 		return nil, err
 	}
 	defer snap.Release()

@@ -3,7 +3,6 @@
 package brokertest
 
 import (
-	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -16,7 +15,6 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
-	"baton/node/broker/storeindex"
 	"baton/store/index"
 	"baton/store/record"
 	"baton/store/vfs/vfstest"
@@ -26,10 +24,8 @@ import (
 // broker.Index and broker.Messages. By default a proposal commits immediately, on the caller's
 // goroutine.
 type Log struct {
-	storeindex.Adapter
+	*index.Index
 	clusterID string
-
-	index *index.Index
 
 	mu         sync.Mutex
 	apply      sync.Mutex // serializes the application of batches
@@ -61,15 +57,7 @@ type proposal struct {
 
 // NewLog returns an empty log. It is closed when the tests of all its brokers have ended.
 func NewLog() *Log {
-	ix := <-opened
-	return &Log{Adapter: func() *index.Index { return ix }, clusterID: rand.Text(), index: ix, records: map[record.Position]record.Record{}}
-}
-
-// Queues returns all queues, sorted by name.
-func (l *Log) Queues() []broker.QueueInfo {
-	list := l.Adapter.Queues()
-	slices.SortFunc(list, func(x, y broker.QueueInfo) int { return cmp.Compare(x.Name, y.Name) })
-	return list
+	return &Log{Index: <-opened, clusterID: rand.Text(), records: map[record.Position]record.Record{}}
 }
 
 // Policies returns a table that applies one policy to all queues and topics. The callback receives
@@ -89,7 +77,7 @@ func Policies(change func(*policy.Policy)) policy.Table {
 func (l *Log) Broker(t testing.TB, change ...func(*broker.Config)) *broker.Broker {
 	l.apply.Lock()
 	defer l.apply.Unlock()
-	cfg := broker.Config{Proposer: l, Index: l, Messages: l, IDPrefix: fmt.Sprintf("ID-test-%019d-", epochs.Add(1)), ClusterID: l.clusterID}
+	cfg := broker.Config{Proposer: l, Index: func() broker.Index { return l }, Messages: l, IDPrefix: fmt.Sprintf("ID-test-%019d-", epochs.Add(1)), ClusterID: l.clusterID}
 	cfg.Policies = Policies(func(p *policy.Policy) { p.Redelivery.Delay = 0 })
 	for _, f := range change {
 		f(&cfg)
@@ -111,7 +99,7 @@ func (l *Log) Broker(t testing.TB, change ...func(*broker.Config)) *broker.Broke
 		if last {
 			l.apply.Lock()
 			defer l.apply.Unlock()
-			l.index.Close()
+			l.Index.Close()
 		}
 	})
 	return b
@@ -190,7 +178,7 @@ func (l *Log) Raw() [][]byte {
 func (l *Log) Dump() (string, error) {
 	l.apply.Lock()
 	defer l.apply.Unlock()
-	return l.index.Dump()
+	return l.Index.Dump()
 }
 
 // Reads returns the number of message reads from the log.
@@ -334,7 +322,7 @@ func (l *Log) writeBatch(batch *record.Batch) []byte {
 }
 
 func (l *Log) applyBatch(b []byte, to index.Sink) {
-	if err := l.index.Apply(b, to); err != nil {
+	if err := l.Index.Apply(b, to); err != nil {
 		panic(err)
 	}
 }
@@ -344,8 +332,8 @@ func (l *Log) applyBatch(b []byte, to index.Sink) {
 func (l *Log) Move(name string, seq record.Sequence, notify bool) {
 	l.apply.Lock()
 	defer l.apply.Unlock()
-	found, err := l.index.Scan(name, seq, 1)
-	if err != nil || len(found) == 0 || found[0].Seq != seq {
+	found, err := l.Index.Scan(name, seq, 1)
+	if err != nil || len(found) == 0 || found[0].Sequence != seq {
 		panic(fmt.Sprintf("brokertest: move of message %d of %q, which is not in the index: %v", seq, name, err))
 	}
 	from := found[0].Position
@@ -402,15 +390,15 @@ func (l *Log) Scan(name string, from record.Sequence, limit int) ([]broker.Entry
 	if err := l.scanFault(); err != nil {
 		return nil, err
 	}
-	return l.Adapter.Scan(name, from, limit)
+	return l.Index.Scan(name, from, limit)
 }
 
 // DueBefore implements broker.Index.
-func (l *Log) DueBefore(t int64, after broker.Due, limit int, match func(string) bool) ([]broker.Due, error) {
+func (l *Log) DueBefore(t int64, after index.Due, limit int, match func(string) bool) ([]index.Due, error) {
 	if err := l.scanFault(); err != nil {
 		return nil, err
 	}
-	return l.Adapter.DueBefore(t, after, limit, match)
+	return l.Index.DueBefore(t, after, limit, match)
 }
 
 func (l *Log) scanFault() error {

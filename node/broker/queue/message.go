@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -24,14 +25,7 @@ const (
 )
 
 // Entry is the index entry of a message.
-type Entry struct {
-	Sequence     record.Sequence
-	Position     record.Position // log position of the message's record
-	Size         int             // size of the record in bytes
-	Timestamp    int64           // send time in Unix milliseconds
-	Deadline     int64           // expiry in Unix milliseconds; 0 means never
-	Redeliveries uint32          // number of failed deliveries
-}
+type Entry = index.Entry
 
 // A Message is a message that the queue tracks in memory. Callers may read its fields while holding
 // the lock that serializes calls to the queue.
