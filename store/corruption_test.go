@@ -95,7 +95,7 @@ func TestBitFlipAfterCrashIsRecordedAsLoss(t *testing.T) {
 	}
 }
 
-// An earlier version writes no mark file, and a power loss may leave a stale one.
+// The mark file may be lost, and a power loss may leave a stale one.
 func TestBitFlipWithoutMarkFileIsRecordedAsLoss(t *testing.T) {
 	killed, at := killedStore(t, 3, 30)
 	require.NoError(t, killed.Remove("/data/"+store.MarkFile))
@@ -304,20 +304,6 @@ func TestUnusableMetaIsRebuiltWithNewIncarnation(t *testing.T) {
 			require.Equal(t, m, openStore(t, memberConfig(disk.Drop())).Meta())
 		})
 	}
-}
-
-func TestMetaWithLossIsRefusedByVersion1(t *testing.T) {
-	disk, _ := killedStore(t, 1, 30)
-	version := func() string {
-		b, err := vfs.ReadFile(disk, "/data/META", 1<<20)
-		require.NoError(t, err)
-		return string(b[:bytes.IndexByte(b, ',')])
-	}
-	flipBit(t, disk, 60)
-	s := openStore(t, memberConfig(disk))
-	require.Equal(t, `{"version":2`, version())
-	require.NoError(t, s.ClearLoss())
-	require.Equal(t, `{"version":1`, version(), "a downgrade is possible again")
 }
 
 func TestSalvageKeepsTheIntactPrefix(t *testing.T) {

@@ -13,6 +13,6 @@
 //	DIR/damaged-N/  quarantined log that was corrupt, rolled back or abandoned
 //	DIR/diverged/   copies of diverged batches and torn writes removed from the log
 //
-// META is a JSON object with the keys "version", "crc32c" and "meta". The version is 1, or 2 while
-// Meta.Loss is set. The checksum covers the bytes of "meta". The file is replaced atomically.
+// META is a JSON object with the keys "version", "crc32c" and "meta". The version is 3. The checksum
+// covers the bytes of "meta". The file is replaced atomically.
 package store

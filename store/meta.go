@@ -16,10 +16,8 @@ import (
 )
 
 const (
-	metaFile = "META"
-	// metaVersion is the newest META version, which adds Loss. It is written only while a loss is
-	// recorded, so that older versions refuse to start instead of ignoring the loss.
-	metaVersion = 2
+	metaFile    = "META"
+	metaVersion = 3
 	metaLimit   = 64 << 10
 )
 
@@ -56,16 +54,12 @@ func encodeMeta(m Meta) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	version := 1
-	if m.Loss != (record.Loss{}) {
-		version = metaVersion
-	}
-	b, err := json.Marshal(metaEnvelope{version, crc32.Checksum(body, castagnoli), body})
+	b, err := json.Marshal(metaEnvelope{metaVersion, crc32.Checksum(body, castagnoli), body})
 	return append(b, '\n'), err
 }
 
 // ParseMeta decodes a META file. It returns [ErrMeta] if the file is corrupt, and [ErrVersion] if
-// a newer version wrote it.
+// it has another format version.
 func ParseMeta(b []byte) (Meta, error) {
 	if len(b) > metaLimit {
 		return Meta{}, fmt.Errorf("%w: size of %d bytes exceeds the limit of %d", ErrMeta, len(b), metaLimit)
@@ -75,9 +69,8 @@ func ParseMeta(b []byte) (Meta, error) {
 	if err := json.Unmarshal(b, &e); err != nil {
 		return m, fmt.Errorf("%w: %w", ErrMeta, err)
 	}
-	if e.Version > metaVersion {
-		return m, fmt.Errorf("%w %d (supported: %d); run the Baton version that wrote the file. If no newer version has run here, "+
-			"the file is corrupt: delete it. The node then keeps its log and rejoins as a new disk", ErrVersion, e.Version, metaVersion)
+	if e.Version > 0 && e.Version != metaVersion {
+		return m, fmt.Errorf("%w: META has version %d, but this version of Baton reads only version %d", ErrVersion, e.Version, metaVersion)
 	}
 	if crc := crc32.Checksum(e.Meta, castagnoli); e.Version < 1 || crc != e.CRC {
 		return m, fmt.Errorf("%w: version %d, checksum is %#x, expected %#x", ErrMeta, e.Version, crc, e.CRC)

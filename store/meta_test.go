@@ -24,8 +24,9 @@ func TestDecodeMeta(t *testing.T) {
 		want           error
 	}{
 		{"another sealed epoch", `"sealed":7`, `"sealed":8`, ErrMeta},
-		{"newer version", `"version":1`, `"version":3`, ErrVersion},
-		{"no version", `"version":1`, `"version":0`, ErrMeta},
+		{"higher version", `"version":3`, `"version":4`, ErrVersion},
+		{"lower version", `"version":3`, `"version":2`, ErrVersion},
+		{"no version", `"version":3`, `"version":0`, ErrMeta},
 		{"no meta", `"meta"`, `"mta"`, ErrMeta},
 	} {
 		_, err := ParseMeta([]byte(strings.Replace(text, c.from, c.to, 1)))
@@ -37,7 +38,7 @@ func FuzzDecodeMeta(f *testing.F) {
 	b, err := encodeMeta(Meta{Incarnation: "abc", Sealed: 7})
 	require.NoError(f, err)
 	f.Add(b)
-	f.Add([]byte(`{"version":1,"crc32c":0,"meta":null}`))
+	f.Add([]byte(`{"version":3,"crc32c":0,"meta":null}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := ParseMeta(b)
 		if err != nil {

@@ -42,8 +42,8 @@ var (
 	ErrLocked = errors.New("data directory is in use")
 	// ErrMeta means that the META file is corrupt.
 	ErrMeta = errors.New("corrupt META file")
-	// ErrVersion means that a newer version of Baton wrote META.
-	ErrVersion = errors.New("unsupported META version")
+	// ErrVersion means that the data directory has a format version that this version cannot read.
+	ErrVersion = errors.New("another version of Baton wrote the data directory")
 	// ErrForeign means that the directory belongs to another cluster or node.
 	ErrForeign = errors.New("data directory belongs to another")
 	// ErrSealed means that a higher epoch was sealed.
@@ -168,7 +168,8 @@ type Store struct {
 
 // Open opens or creates a data directory. It takes the lock and then opens META, the log and the
 // index. It applies the log up to the highest commit position found in batch headers. The caller
-// must close the Store.
+// must close the Store. Open returns [ErrVersion] for a directory in another format, and leaves
+// that directory unchanged.
 func Open(cfg Config) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -196,6 +197,9 @@ func newStore(cfg Config) *Store {
 }
 
 func (s *Store) openFiles() error {
+	if err := CheckVersion(s.cfg.FS, s.cfg.Dir); err != nil {
+		return err
+	}
 	if err := vfs.MkdirAll(s.cfg.FS, s.cfg.Dir); err != nil {
 		return err
 	}

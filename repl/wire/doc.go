@@ -8,14 +8,15 @@
 //	offset size  field
 //	     0    4  length of the whole frame, including the header
 //	     4    1  type
-//	     5    1  protocol version (1)
+//	     5    1  protocol version (2)
 //	     6    2  reserved (0)
 //	     8    8  sender's epoch: the leader's epoch, or the follower's sealed epoch
 //	    16    4  CRC of bytes 0..16 and of the body
 //	    20       body
 //
-// Every protocol version checks the length and the version first, so that a newer peer gets a
-// version error instead of a checksum error. The length is checked before any memory is allocated.
+// Every protocol version checks the length and the version first, so that a peer with another
+// version gets a version error instead of a checksum error. The length is checked before any memory
+// is allocated.
 // The limit is MaxHandshake until both sides are authenticated, and MaxFrame afterwards.
 //
 // # Bodies

@@ -11,7 +11,7 @@ import (
 )
 
 // Version is the protocol version that this package implements.
-const Version = 1
+const Version = 2
 
 // Size limits, in bytes unless noted.
 const (
@@ -40,7 +40,7 @@ var (
 type VersionError struct{ Theirs uint8 }
 
 func (e *VersionError) Error() string {
-	return fmt.Sprintf("the peer uses replication protocol version %d, but this node uses version %d; upgrade the older node", e.Theirs, Version)
+	return fmt.Sprintf("the peer uses replication protocol version %d, but this node uses version %d; run the same version of Baton on both nodes", e.Theirs, Version)
 }
 
 type Type uint8

@@ -119,7 +119,7 @@ func TestHeaderChecks(t *testing.T) {
 		var v *wire.VersionError
 		require.ErrorAs(t, err, &v)
 		require.EqualValues(t, 9, v.Theirs)
-		require.Contains(t, err.Error(), "upgrade")
+		require.Contains(t, err.Error(), "run the same version")
 	})
 	t.Run("reserved bytes", func(t *testing.T) {
 		require.ErrorIs(t, frame(func(b []byte) { b[6] = 1 }), wire.ErrCorrupt)

@@ -33,14 +33,14 @@ func (f Finding) String() string {
 
 const (
 	hintRepair  = wal.HintRepair
-	hintUpgrade = wal.HintUpgrade
+	hintVersion = wal.HintVersion
 	hintSkip    = "no node can apply this batch; baton status shows how to skip it"
 	readSize    = 1 << 20
 )
 
 func hintFor(err error) string {
 	if errors.Is(err, wal.ErrVersion) || errors.Is(err, record.ErrVersion) {
-		return hintUpgrade
+		return hintVersion
 	}
 	return hintRepair
 }
@@ -84,12 +84,15 @@ func (w *Walker) reportFinding(f Finding) {
 }
 
 // Walk reads META and the whole log. It reports problems with their content as findings. It returns
-// only I/O errors and errors from Batch.
+// only [store.ErrVersion], I/O errors and errors from Batch.
 func (w *Walker) Walk() error {
 	if info, err := os.Stat(w.Dir); err != nil {
 		return err
 	} else if !info.IsDir() {
 		return fmt.Errorf("%s is not a directory", w.Dir)
+	}
+	if err := store.CheckVersion(vfs.OS{}, w.Dir); err != nil {
+		return err
 	}
 	w.checkMeta()
 	mark, _ := os.ReadFile(filepath.Join(w.Dir, store.MarkFile)) // the mark file is optional
@@ -151,11 +154,7 @@ func (w *Walker) checkMeta() {
 		w.meta, err = store.ParseMeta(b)
 	}
 	if err != nil {
-		hint := "start the node, which keeps its log and rejoins as a new disk"
-		if errors.Is(err, store.ErrVersion) {
-			hint = hintUpgrade
-		}
-		w.reportFinding(Finding{path, 0, "a valid META file", err.Error(), hint})
+		w.reportFinding(Finding{path, 0, "a valid META file", err.Error(), "start the node, which keeps its log and rejoins as a new disk"})
 	}
 }
 

@@ -309,7 +309,7 @@ func TestStatsAndDumpCoverAllRecordTypes(t *testing.T) {
 	require.Len(t, found, 1, "of the type that is not known")
 	require.Contains(t, partly.Uncounted, "unknown record type")
 	require.Empty(t, partly.Queues)
-	require.Contains(t, found[0].String(), "newer")
+	require.Equal(t, wal.HintVersion, found[0].Hint)
 	w := inspect.Walker{Dir: dir, Finding: func(f inspect.Finding) { found = append(found, f) }}
 	w.Batch = w.CheckBodies
 	require.NoError(t, w.Walk())

@@ -53,7 +53,7 @@ func (w *Walker) CheckBodies(h record.Header, batch []byte) error {
 			w.SkippedBatches = append(w.SkippedBatches, h)
 			return nil
 		}
-		f := Finding{filepath.Join(w.Dir, "log"), l.Position, "a valid record", l.Type + ": " + l.Error, hintUpgrade}
+		f := Finding{filepath.Join(w.Dir, "log"), l.Position, "a valid record", l.Type + ": " + l.Error, hintVersion}
 		if l.dangling {
 			f.Expected, f.Hint = "a reference to a shared body in the same batch", hintSkip
 		}

@@ -20,7 +20,7 @@ const (
 
 const (
 	magic       = "BTNSNAP\n"
-	version     = 1
+	version     = 2
 	fixedSize   = 112
 	maxPosition = 1 << 62 // low enough that position arithmetic cannot overflow
 )
@@ -29,8 +29,8 @@ const (
 var (
 	// ErrManifest means that a manifest is corrupt or inconsistent.
 	ErrManifest = errors.New("snapshot manifest is corrupt")
-	// ErrVersion means that a newer version of Baton wrote the manifest.
-	ErrVersion = errors.New("unsupported snapshot version")
+	// ErrVersion means that the manifest has a format version that this version cannot read.
+	ErrVersion = errors.New("another version of Baton wrote the backup or snapshot")
 	// ErrChunk means that a chunk is corrupt or is not the requested one.
 	ErrChunk = errors.New("invalid snapshot data")
 	// ErrDiffers means that the received data does not match the hashes in the manifest.
@@ -100,7 +100,7 @@ func Decode(b []byte) (Manifest, error) {
 	case string(b[:8]) != magic:
 		return bad("invalid magic number %q", b[:8])
 	case u32(b[8:]) != version:
-		return Manifest{}, fmt.Errorf("%w %d (supported: %d); use the same Baton version to write and read the snapshot", ErrVersion, u32(b[8:]), version)
+		return Manifest{}, fmt.Errorf("%w: it has format version %d, but this version reads only version %d; use the version of Baton that wrote it", ErrVersion, u32(b[8:]), version)
 	case int(u32(b[12:])) != len(b):
 		return bad("size is %d bytes, expected %d", len(b), u32(b[12:]))
 	}

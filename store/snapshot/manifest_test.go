@@ -32,11 +32,13 @@ func TestManifest(t *testing.T) {
 		_, err := snapshot.Decode(b)
 		require.Error(t, err, "bit %d", bit)
 	}
-	newer := append([]byte(nil), whole...)
-	newer[8] = 2
-	_, err = snapshot.Decode(newer)
-	require.ErrorIs(t, err, snapshot.ErrVersion)
-	require.ErrorContains(t, err, "use the same Baton version")
+	for _, version := range []byte{1, 3} {
+		other := append([]byte(nil), whole...)
+		other[8] = version
+		_, err = snapshot.Decode(other)
+		require.ErrorIs(t, err, snapshot.ErrVersion)
+		require.ErrorContains(t, err, "use the version of Baton that wrote it")
+	}
 }
 
 func TestDecodeRejectsInconsistentManifest(t *testing.T) {

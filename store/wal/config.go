@@ -55,7 +55,7 @@ var (
 	// ErrTruncated means that the log was truncated below the position that WaitFlushed was waiting
 	// for.
 	ErrTruncated = errors.New("the log was truncated")
-	// ErrVersion means that a newer version of Baton wrote the segment.
+	// ErrVersion means that a segment has a format version that this version cannot read.
 	ErrVersion = errors.New("unsupported segment version")
 )
 
@@ -82,8 +82,8 @@ func (e *CorruptionError) Unwrap() error { return e.Err }
 const HintRepair = "a running cluster member repairs its log from the leader automatically; " +
 	"for a single node, restore a backup into a new directory (baton backup restore) or keep the intact part (baton store repair DIR)"
 
-// HintUpgrade is the recovery advice for a file with an unsupported format version.
-const HintUpgrade = "use the Baton version that wrote this file, or a newer version"
+// HintVersion is the recovery advice for a file with an unsupported format version.
+const HintVersion = "use the version of Baton that wrote the file"
 
 // Config configures a Log. Dir is required.
 type Config struct {

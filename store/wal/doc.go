@@ -22,13 +22,14 @@
 //
 //	offset size field
 //	     0    8 magic "BTNSEG1\n"
-//	     8    4 version: 1, or 2 for a recycled file
+//	     8    4 version (3)
 //	    12    4 number of epoch boundaries (at most 180)
 //	    16    8 base position
 //	    24    8 commit position when the segment was created, at most the base
 //	    32   16 per boundary: epoch and start position, ascending, for the
 //	            most recent epochs that began before the base
 //	        ... reserved (0)
+//	  3064    4 flags: 1 = recycled file
 //	  3068    4 CRC of bytes 0..3068
 //	  3072   16 flush mark A
 //	  3584   16 flush mark B

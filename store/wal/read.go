@@ -172,7 +172,7 @@ func corruptBatchError(v segmentView, at record.Position, h record.Header, cause
 	}
 	hint := HintRepair
 	if errors.Is(cause, record.ErrVersion) {
-		hint = HintUpgrade
+		hint = HintVersion
 	}
 	return &CorruptionError{
 		File: v.path, Position: at, Expected: "a valid batch", Found: cause.Error(), Hint: hint, Err: cause,

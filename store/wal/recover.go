@@ -187,7 +187,7 @@ func readHeader(cfg Config, s *segment) (flushMark, error) {
 		err = fmt.Errorf("base position %d", h.Base)
 	}
 	if errors.Is(err, ErrVersion) {
-		return flushMark{}, fmt.Errorf("open segment %s: %w; %s", s.path, err, HintUpgrade)
+		return flushMark{}, fmt.Errorf("open segment %s: %w; %s", s.path, err, HintVersion)
 	}
 	if err != nil {
 		return flushMark{}, &CorruptionError{

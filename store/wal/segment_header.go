@@ -10,19 +10,21 @@ import (
 
 const (
 	headerBlock    = 4096
-	segmentVersion = 1
-	// recycledVersion marks a segment that reuses the file of a trimmed segment. Bytes after its
-	// last batch are stale data, not a torn write.
-	recycledVersion = 2
-	segmentMagic    = "BTNSEG1\n"
+	segmentVersion = 3
+	segmentMagic   = "BTNSEG1\n"
 
 	headerFixed   = 32
+	headerFlags   = 3064
 	headerCRC     = 3068
 	maxBoundaries = 180
 	markA, markB  = 3072, 3584
 	markSize      = 16
 
 	markSealed = 1
+
+	// flagRecycled marks a segment that reuses the file of a trimmed segment. Bytes after its last
+	// batch are stale data, not a torn write.
+	flagRecycled = 1
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -43,11 +45,7 @@ func (h segmentHeader) encode() []byte {
 		boundaries = boundaries[extra:]
 	}
 	copy(b, segmentMagic)
-	version := uint32(segmentVersion)
-	if h.Recycled {
-		version = recycledVersion
-	}
-	binary.LittleEndian.PutUint32(b[8:], version)
+	binary.LittleEndian.PutUint32(b[8:], segmentVersion)
 	binary.LittleEndian.PutUint32(b[12:], uint32(len(boundaries)))
 	binary.LittleEndian.PutUint64(b[16:], uint64(h.Base))
 	binary.LittleEndian.PutUint64(b[24:], uint64(h.Commit))
@@ -55,11 +53,14 @@ func (h segmentHeader) encode() []byte {
 		binary.LittleEndian.PutUint64(b[headerFixed+16*i:], uint64(e.Epoch))
 		binary.LittleEndian.PutUint64(b[headerFixed+16*i+8:], uint64(e.Start))
 	}
+	if h.Recycled {
+		b[headerFlags] = flagRecycled
+	}
 	binary.LittleEndian.PutUint32(b[headerCRC:], crc32.Checksum(b[:headerCRC], castagnoli))
 	return b
 }
 
-// decodeHeader verifies and decodes a header block. It returns ErrVersion for a newer format. Any
+// decodeHeader verifies and decodes a header block. It returns ErrVersion for another format. Any
 // other error means corruption.
 func decodeHeader(b []byte) (segmentHeader, error) {
 	if len(b) < headerBlock {
@@ -72,14 +73,13 @@ func decodeHeader(b []byte) (segmentHeader, error) {
 	if got := crc32.Checksum(b[:headerCRC], castagnoli); got != want {
 		return segmentHeader{}, fmt.Errorf("checksum %#x instead of %#x", got, want)
 	}
-	v := binary.LittleEndian.Uint32(b[8:])
-	if v != segmentVersion && v != recycledVersion {
-		return segmentHeader{}, fmt.Errorf("%w %d (supported: up to %d)", ErrVersion, v, recycledVersion)
+	if v := binary.LittleEndian.Uint32(b[8:]); v != segmentVersion {
+		return segmentHeader{}, fmt.Errorf("%w %d (supported: %d)", ErrVersion, v, segmentVersion)
 	}
 	h := segmentHeader{
 		Base:     record.Position(binary.LittleEndian.Uint64(b[16:])),
 		Commit:   record.Position(binary.LittleEndian.Uint64(b[24:])),
-		Recycled: v == recycledVersion,
+		Recycled: b[headerFlags] == flagRecycled,
 	}
 	n := int(binary.LittleEndian.Uint32(b[12:]))
 	if n > maxBoundaries {
@@ -96,7 +96,7 @@ func decodeHeader(b []byte) (segmentHeader, error) {
 		h.Boundaries = append(h.Boundaries, e)
 	}
 	for i := headerFixed + 16*n; i < headerCRC; i++ {
-		if b[i] != 0 {
+		if b[i] != 0 && (i != headerFlags || !h.Recycled) {
 			return segmentHeader{}, fmt.Errorf("%w: reserved byte %d is %#x", ErrVersion, i, b[i])
 		}
 	}

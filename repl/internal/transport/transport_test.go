@@ -270,7 +270,7 @@ func TestOtherProtocolVersion(t *testing.T) {
 		var r *transport.RefusedError
 		require.ErrorAs(t, err, &r)
 		require.Equal(t, wire.CodeVersion, r.Code)
-		require.Contains(t, r.Text, "upgrade the older")
+		require.Contains(t, r.Text, "run the same version")
 		f, err := wire.NewReader(client).Next()
 		require.NoError(t, err)
 		require.Equal(t, wire.TypeRefuse, f.Type)
