@@ -22,7 +22,7 @@ type elections struct{ n *Node }
 func (e elections) State() adminapi.ElectionState {
 	snap := e.n.group.Snapshot()
 	return adminapi.ElectionState{Node: e.n.cfg.ID, Connected: ViewOf(snap).Connected, ZooKeeper: e.n.zooKeeperStatus(roleStatus{eid: snap.Self}),
-		Cluster: snap.Cluster, Version: snap.ClusterVersion, Members: append([]group.Member{}, snap.Members...)}
+		Cluster: snap.Cluster, Version: snap.ClusterVersion, Members: append([]group.Member{}, snap.Members...), Incompatible: snap.Incompatible}
 }
 
 // Recover plans a forced recovery. If `apply` is true and the plan matches the confirmed preview, it

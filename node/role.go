@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -72,6 +73,9 @@ func (n *Node) runRole(ctx context.Context) {
 }
 
 func (r *role) observeZooKeeper(s group.Snapshot) {
+	if errors.Is(s.Err, group.ErrVersion) {
+		r.n.fail(fmt.Errorf("cannot join the cluster: %w", s.Err))
+	}
 	if s.Connected != r.snap.Connected { // package zkclient logs connection changes
 		if s.Connected {
 			r.n.events.Add(adminapi.KindZKConnected, uint64(r.Self.Sealed), "connected to ZooKeeper", "path", r.n.cfg.ZKPath)

@@ -3,7 +3,6 @@ package group
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -126,15 +125,4 @@ func (g *Group) retryConditionalWrite(ctx context.Context, data []byte, conflict
 			return err
 		}
 	}
-}
-
-func encodeCluster(c ClusterData) ([]byte, error) {
-	data, err := json.Marshal(c)
-	if err != nil {
-		return nil, fmt.Errorf("encode cluster data: %w", err)
-	}
-	if len(data) > clusterBytesMax {
-		return nil, fmt.Errorf("encode cluster data: %w: %d bytes", zkclient.ErrTooLarge, len(data))
-	}
-	return data, nil
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"baton/zkclient"
 )
 
 const (
@@ -19,6 +21,10 @@ const (
 	clusterName     = "cluster"
 )
 
+// formatVersion is the version of the cluster znode and the member znodes. Nodes with different
+// versions never take part in the same election.
+const formatVersion = 2
+
 // MemberData is the state that a member publishes in its znode. The first six fields have the same
 // order and meaning as in ActiveMQ. The other fields are specific to Baton.
 type MemberData struct {
@@ -29,7 +35,7 @@ type MemberData struct {
 	Weight    int    `json:"weight"`    // tie-breaker in elections
 	Elected   string `json:"elected"`   // election ID of the member that this member elected; encoded as null if empty
 
-	Node        string `json:"node"`                  // node ID, such as "n1"; empty for ActiveMQ members
+	Node        string `json:"node_id"`               // node ID, such as "n1"; empty for ActiveMQ members
 	Incarnation string `json:"incarnation"`           // random ID of the data directory
 	Epoch       uint64 `json:"epoch"`                 // epoch of the last durable record
 	Sealed      uint64 `json:"sealed"`                // sealed epoch; the member rejects frames from earlier epochs
@@ -42,9 +48,9 @@ type MemberData struct {
 	Repl        string `json:"repl,omitempty"`        // replication address as host:port, so that members can resolve it before an election
 	Process     string `json:"process,omitempty"`     // random ID of the process that owns this znode
 	Trouble     string `json:"trouble,omitempty"`     // reason why the node should not lead; empty if healthy
-	Replicas    int    `json:"replicas,omitempty"`    // configured number of replicas; 0 if unknown
+	Replicas    int    `json:"replicas,omitempty"`    // configured number of replicas
 	Machine     string `json:"machine,omitempty"`     // ID of the host that runs the member; empty if unknown
-	Format      int    `json:"format,omitempty"`      // newest record format that the node can read; 0 if unknown
+	Format      int    `json:"format,omitempty"`      // newest record format that the node can read
 	Loss        Loss   `json:"loss,omitzero"`         // set while the node's log may lack data that the node acknowledged
 	Restored    LogEnd `json:"restored,omitzero"`     // log end of a restored backup; set while the node waits to join
 	Revocations string `json:"revocations,omitempty"` // digest of the revocation list that the node enforces
@@ -57,8 +63,8 @@ type Loss struct {
 	Possible LogEnd `json:"possible"` // upper bound of the previous log end
 }
 
-// MarshalJSON encodes ActiveMQ's fields in ActiveMQ's order, followed by Baton's fields. It writes
-// null for an empty Container, Address or Elected, as ActiveMQ does.
+// MarshalJSON encodes ActiveMQ's fields in ActiveMQ's order, followed by the format version and
+// Baton's fields. It writes null for an empty Container, Address or Elected, as ActiveMQ does.
 func (d MemberData) MarshalJSON() ([]byte, error) {
 	type fields MemberData // has no MarshalJSON method
 	// The outer fields take precedence over the embedded fields with the same JSON key.
@@ -69,8 +75,9 @@ func (d MemberData) MarshalJSON() ([]byte, error) {
 		Position  int64   `json:"position"`
 		Weight    int     `json:"weight"`
 		Elected   *string `json:"elected"`
+		Version   int     `json:"version"`
 		fields
-	}{d.ID, orNull(d.Container), orNull(d.Address), d.Position, d.Weight, orNull(d.Elected), fields(d)})
+	}{d.ID, orNull(d.Container), orNull(d.Address), d.Position, d.Weight, orNull(d.Elected), formatVersion, fields(d)})
 }
 
 func orNull(s string) *string {
@@ -151,16 +158,61 @@ func (c *Configuration) equal(o *Configuration) bool {
 	return c.Replicas == o.Replicas && maps.Equal(c.Members, o.Members)
 }
 
-// DecodeMember decodes the data of a member znode. Invalid data yields [ErrMalformed].
+// DecodeMember decodes the data of a member znode. Invalid data yields [ErrMalformed], and a Baton
+// node with another format version yields [ErrVersion].
 func DecodeMember(b []byte) (MemberData, error) {
+	var head struct {
+		Version     int    `json:"version"`
+		Incarnation string `json:"incarnation"`
+	}
 	var d MemberData
+	if err := decodeObject(b, memberBytesMax, &head); err != nil {
+		return d, err
+	}
+	if isActiveMQ := head.Version == 0 && head.Incarnation == ""; !isActiveMQ && head.Version != formatVersion {
+		return d, fmt.Errorf("%w: the member has format version %d, but this version reads only version %d; stop that node, or run the same version of Baton on all nodes",
+			ErrVersion, max(head.Version, 1), formatVersion)
+	}
 	return d, decodeObject(b, memberBytesMax, &d)
 }
 
-// DecodeCluster decodes the data of the cluster znode. Invalid data yields [ErrMalformed].
+// clusterEnvelope is the content of the cluster znode. Version and ClusterID have the same keys in
+// every format version. The state is nested, so that no other version can read it by accident.
+type clusterEnvelope struct {
+	Version   int             `json:"version"` // a missing version means 1
+	ClusterID string          `json:"clusterId"`
+	State     json.RawMessage `json:"state"` // ClusterData
+}
+
+// encodeCluster returns the data of the cluster znode. It returns [zkclient.ErrTooLarge] if the
+// data exceeds 256 KiB.
+func encodeCluster(c ClusterData) ([]byte, error) {
+	data, err := json.Marshal(c)
+	if err == nil {
+		data, err = json.Marshal(clusterEnvelope{formatVersion, c.ClusterID, data})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("encode cluster data: %w", err)
+	}
+	if len(data) > clusterBytesMax {
+		return nil, fmt.Errorf("encode cluster data: %w: %d bytes", zkclient.ErrTooLarge, len(data))
+	}
+	return data, nil
+}
+
+// DecodeCluster decodes the data of the cluster znode. Invalid data yields [ErrMalformed], and
+// another format version yields [ErrVersion].
 func DecodeCluster(b []byte) (ClusterData, error) {
+	var e clusterEnvelope
 	var d ClusterData
-	return d, decodeObject(b, clusterBytesMax, &d)
+	if err := decodeObject(b, clusterBytesMax, &e); err != nil {
+		return d, err
+	}
+	if e.ClusterID != "" && e.Version != formatVersion {
+		return d, fmt.Errorf("%w: cluster %s has format version %d, but this version reads only version %d; use the version of Baton that created the cluster, "+
+			"or create a new cluster with another --zk-path", ErrVersion, e.ClusterID, max(e.Version, 1), formatVersion)
+	}
+	return d, decodeObject(e.State, clusterBytesMax, &d)
 }
 
 func decodeObject(b []byte, limit int, into any) error {

@@ -15,7 +15,7 @@ func TestMemberJSON(t *testing.T) {
 	b, err := json.Marshal(d)
 	require.NoError(t, err)
 	require.Equal(t, `{"id":"c","container":null,"address":null,"position":42,"weight":1,"elected":null,`+
-		`"node":"n1","incarnation":"x","epoch":3,"sealed":4,"suspect":3,"state":"follower","clients":"h:1","admin":"h:2"}`, string(b))
+		`"version":2,"node_id":"n1","incarnation":"x","epoch":3,"sealed":4,"suspect":3,"state":"follower","clients":"h:1","admin":"h:2"}`, string(b))
 	got, err := group.DecodeMember(b)
 	require.NoError(t, err)
 	require.Equal(t, d, got)
@@ -31,11 +31,13 @@ func TestMemberJSON(t *testing.T) {
 	require.ErrorIs(t, err, group.ErrMalformed)
 }
 
+const clusterZnode = `{"version":2,"clusterId":"k","state":{"clusterId":"k","replicas":3,"members":{"n1":{"incarnation":"i1"}},"epoch":7,"phase":"elected","leader":"n1"}}`
+
 func TestClusterJSON(t *testing.T) {
 	c := clusterOf(7, "n1")
-	b, err := json.Marshal(c)
+	b, err := group.EncodeCluster(c)
 	require.NoError(t, err)
-	require.Equal(t, `{"clusterId":"k","replicas":3,"members":{"n1":{"incarnation":"i1"}},"epoch":7,"phase":"elected","leader":"n1"}`, string(b))
+	require.Equal(t, clusterZnode, string(b))
 	got, err := group.DecodeCluster(b)
 	require.NoError(t, err)
 	require.True(t, c.Equal(got))
@@ -46,6 +48,15 @@ func TestClusterJSON(t *testing.T) {
 	clone := got.Clone()
 	clone.Members["n2"] = group.Registration{}
 	require.False(t, clone.Equal(got))
+}
+
+func TestOtherFormatVersionIsRejected(t *testing.T) {
+	for _, version := range []string{``, `"version":3,`} {
+		_, err := group.DecodeCluster([]byte(`{` + version + `"clusterId":"k","replicas":3}`))
+		require.ErrorIs(t, err, group.ErrVersion)
+		_, err = group.DecodeMember([]byte(`{` + version + `"id":"c","incarnation":"x"}`))
+		require.ErrorIs(t, err, group.ErrVersion)
+	}
 }
 
 func TestParseName(t *testing.T) {
@@ -77,7 +88,7 @@ func TestParseName(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte(activemqMaster))
 	f.Add([]byte(activemqSlave))
-	f.Add([]byte(`{"clusterId":"k","replicas":3,"members":{"n1":{"incarnation":"i1"}},"epoch":7,"phase":"elected","leader":"n1"}`))
+	f.Add([]byte(clusterZnode))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if d, err := group.DecodeMember(b); err == nil {
 			again, err := json.Marshal(d)
@@ -88,8 +99,7 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 		if c, err := group.DecodeCluster(b); err == nil {
-			again, err := json.Marshal(c)
-			require.NoError(t, err)
+			again, _ := group.EncodeCluster(c)
 			got, err := group.DecodeCluster(again)
 			if err == nil {
 				require.True(t, c.Equal(got))

@@ -1,7 +1,7 @@
 // Package group stores a cluster's membership under one ZooKeeper path.
 //
-//	PATH/cluster         persistent; ClusterData as JSON; created once, then
-//	                 changed only by version-checked writes
+//	PATH/cluster         persistent; format version and ClusterData as JSON; created once,
+//	                 then changed only by version-checked writes
 //	PATH/progress        persistent; ProgressData as JSON; read on request and
 //	                 not part of a Snapshot
 //	PATH/endpoints       persistent; admin address by node ID as JSON; exists only

@@ -120,6 +120,8 @@ func (g *Group) desiredState() (data []byte, member MemberData, joined bool) {
 var (
 	// ErrMalformed means that a znode holds invalid data.
 	ErrMalformed = errors.New("malformed znode data")
+	// ErrVersion means that a znode has a format version that this version cannot read.
+	ErrVersion = errors.New("another version of Baton wrote the znode")
 	// ErrClosed means that the group was closed.
 	ErrClosed = errors.New("the ZooKeeper group is closed")
 

@@ -22,17 +22,20 @@ type Snapshot struct {
 	// value, the observer stayed connected between them.
 	Reads uint64
 	// Cluster is nil and ClusterVersion is -1 if the cluster znode does not exist. If its data is
-	// malformed, Cluster is nil and Err is set.
+	// malformed, Cluster is nil and Err is set. If it has another format version, the snapshot is
+	// empty and not connected, and Err wraps [ErrVersion].
 	Cluster        *ClusterData
 	ClusterVersion int32
 	// Members lists the members in join order. OtherMembers lists the members with a different
 	// group ID.
 	Members, OtherMembers []Member
+	// Incompatible counts the member znodes that have another format version. They are in neither list.
+	Incompatible int
 	// Self is the election ID of this process's member znode. It is empty for an observer, before
 	// Join, and until the znode appears in the view.
 	Self string
-	// Err describes a current problem with the view or with this process's member znode. It is for
-	// display only, and is cleared when the problem ends.
+	// Err describes a current problem with the view or with this process's member znode. It is
+	// cleared when the problem ends.
 	Err error
 }
 
@@ -56,7 +59,7 @@ func (s Snapshot) clone() Snapshot {
 }
 
 func (s Snapshot) equal(o Snapshot) bool {
-	if s.Connected != o.Connected || s.Reads != o.Reads || s.Self != o.Self || s.ClusterVersion != o.ClusterVersion ||
+	if s.Connected != o.Connected || s.Reads != o.Reads || s.Self != o.Self || s.Incompatible != o.Incompatible || s.ClusterVersion != o.ClusterVersion ||
 		(s.Cluster == nil) != (o.Cluster == nil) || (s.Cluster != nil && !s.Cluster.Equal(*o.Cluster)) {
 		return false
 	}

@@ -47,6 +47,8 @@ type memberView struct {
 	cancel context.CancelFunc
 	read   bool // the znode's data has been read
 	member *Member
+	// incompatible is true if the znode has another format version. The member is then nil.
+	incompatible bool
 }
 
 func newTracker(o *Observer, s *zkclient.Session, reads uint64) *tracker {
@@ -99,6 +101,11 @@ func (t *tracker) applyPending() {
 }
 
 func (t *tracker) publishView() {
+	// The tree of another version yields no connected view, so that callers do not write to it.
+	if err := t.malformed[t.o.cfg.childPath(clusterName)]; errors.Is(err, ErrVersion) {
+		t.o.publishSnapshot(Snapshot{ClusterVersion: -1, Err: err})
+		return
+	}
 	if !t.complete {
 		if !t.membersRead || !t.clusterRead {
 			t.publishError()
@@ -115,6 +122,8 @@ func (t *tracker) publishView() {
 	s := Snapshot{Connected: true, Reads: t.reads, Cluster: t.cluster, ClusterVersion: t.clusterVersion, Err: t.firstError()}
 	for _, v := range t.members {
 		switch {
+		case v.incompatible:
+			s.Incompatible++
 		case v.member == nil: // the znode is unread or malformed
 		case t.o.cfg.GroupID == "" || v.member.Data.ID == t.o.cfg.GroupID:
 			s.Members = append(s.Members, *v.member)
@@ -338,7 +347,14 @@ func (t *tracker) setMember(name string, v *memberView, m *Member, malformed err
 	if t.members[name] != v {
 		return
 	}
-	v.read, v.member = true, m
+	incompatible := errors.Is(malformed, ErrVersion)
+	if incompatible {
+		if !v.incompatible {
+			t.o.log.Warn("ignoring a node with an incompatible version", "znode", t.o.cfg.childPath(name), "error", malformed)
+		}
+		malformed = nil // the view is complete without this member
+	}
+	v.read, v.member, v.incompatible = true, m, incompatible
 	t.setDecodeError(t.o.cfg.childPath(name), malformed)
 }
 
@@ -355,7 +371,7 @@ func (t *tracker) setDecodeError(path string, malformed error) {
 		return
 	}
 	if old := t.malformed[path]; old == nil || old.Error() != malformed.Error() {
-		t.o.log.Warn("ignoring a malformed znode", "error", malformed)
+		t.o.log.Warn("cannot decode a znode", "error", malformed)
 	}
 	t.malformed[path] = malformed
 }

@@ -160,6 +160,8 @@ func readZooKeeper(ctx context.Context, at Target) (group.Snapshot, error) {
 				return s, noClusterError(at)
 			case errors.Is(s.Err, zkclient.ErrAuth):
 				return s, ZKAuthError(at)
+			case errors.Is(s.Err, group.ErrVersion):
+				return s, s.Err
 			case s.Connected:
 				at.CacheAddresses(s)
 				return s, s.Err

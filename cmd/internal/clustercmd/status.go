@@ -36,6 +36,8 @@ type clusterStatus struct {
 	Advice string `json:"advice,omitempty"`
 	// Anonymous describes the anonymous user. It is nil if no reachable node has one.
 	Anonymous *adminapi.AnonymousAccess `json:"anonymous,omitempty"`
+	// Incompatible counts the nodes that cannot join, because they have another format version.
+	Incompatible int `json:"incompatible_nodes,omitempty"`
 }
 
 type nodeStatus struct {
@@ -72,6 +74,7 @@ reports the cluster as degraded.`,
 				return errors.Join(err, cli.Printf(cmd, unknown, ""))
 			}
 			s := assessCluster(d)
+			s.Incompatible = d.Snapshot.Incompatible
 			addConnectionFlags(cmd, s.Problems)
 			if !d.WithoutZooKeeper {
 				if pace, ok := fourletter.QueryTiming(cmd.Context(), o.PlaintextServers()); ok {
@@ -272,8 +275,11 @@ func (s clusterStatus) membershipNote() string {
 }
 
 // versionNote lists the nodes by version, for example during a rolling upgrade. It returns "" if
-// all nodes run the same version.
+// all nodes run the same version. Incompatible nodes take precedence.
 func (s clusterStatus) versionNote() string {
+	if s.Incompatible > 0 {
+		return fmt.Sprintf("nodes that cannot join, because they run an incompatible version of Baton: %d; stop them, or run the cluster's version with an empty data directory", s.Incompatible)
+	}
 	nodes := map[string][]string{}
 	for _, n := range s.Nodes {
 		if n.Status != nil {

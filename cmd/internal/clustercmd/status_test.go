@@ -20,6 +20,8 @@ func TestStatusShowsMixedVersions(t *testing.T) {
 	require.Empty(t, s.versionNote())
 	s.Nodes[2] = is("n3", "v1")
 	require.Equal(t, "the nodes run different versions: v1 on n3, v2 on n1 and n2", s.versionNote())
+	s.Incompatible = 1
+	require.Contains(t, s.versionNote(), "incompatible version of Baton: 1")
 }
 
 // The status reports anonymous access even if only a follower has loaded the anonymous user.

@@ -22,11 +22,13 @@ type ElectionState struct {
 	Cluster   *group.ClusterData `json:"cluster"` // nil if the cluster znode does not exist
 	Version   int32              `json:"version"` // version of the cluster znode; -1 if it does not exist
 	Members   []group.Member     `json:"members"` // member znodes in join order
+	// Incompatible counts the member znodes that have another format version.
+	Incompatible int `json:"incompatible,omitempty"`
 }
 
 // Snapshot returns the state in the form that a ZooKeeper observer provides.
 func (e ElectionState) Snapshot() group.Snapshot {
-	return group.Snapshot{Connected: e.Connected, Cluster: e.Cluster, ClusterVersion: e.Version, Members: e.Members}
+	return group.Snapshot{Connected: e.Connected, Cluster: e.Cluster, ClusterVersion: e.Version, Members: e.Members, Incompatible: e.Incompatible}
 }
 
 // Election returns the node's copy of the election state.

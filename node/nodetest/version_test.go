@@ -1,0 +1,53 @@
+package nodetest_test
+
+import (
+	"cmp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node"
+	"baton/node/nodetest"
+	"baton/zkclient"
+	"baton/zkclient/group"
+)
+
+// createZnode creates a child of the cluster's path, and returns the client and that path.
+func createZnode(t *testing.T, c *nodetest.Cluster, name, data string, mode zkclient.CreateMode) (*zkclient.Client, string) {
+	cfg := c.NodeConfig("n1")
+	zk, err := zkclient.Connect(zkclient.Config{Servers: cfg.ZK})
+	require.NoError(t, err)
+	t.Cleanup(func() { zk.Close() })
+	path := cmp.Or(cfg.ZKPath, node.DefaultZKPath)
+	require.NoError(t, zk.CreateAll(t.Context(), path))
+	_, err = zk.Create(t.Context(), path+"/"+name, []byte(data), mode)
+	require.NoError(t, err)
+	return zk, path
+}
+
+func TestNodeRefusesClusterOfAnotherVersion(t *testing.T) {
+	const data = `{"version":3,"clusterId":"c","replicas":3,"members":{"n2":{"incarnation":"i"}}}`
+	c := nodetest.New(t, nodetest.Config{})
+	zk, path := createZnode(t, c, "cluster", data, zkclient.Persistent)
+	c.StartNodes("n1")
+	err := c.Ended("n1")
+	require.ErrorIs(t, err, group.ErrVersion)
+	require.ErrorContains(t, err, "another --zk-path")
+
+	children, stat, err := zk.Children(t.Context(), path)
+	require.NoError(t, err)
+	require.Equal(t, []string{"cluster"}, children)
+	require.EqualValues(t, 1, stat.Cversion, "the node must not create any znode")
+	after, _, err := zk.Get(t.Context(), path+"/cluster")
+	require.NoError(t, err)
+	require.Equal(t, data, string(after))
+}
+
+// The other node claims the ID of a member, and claims to be the leader.
+func TestMemberOfAnotherVersionIsIgnored(t *testing.T) {
+	c := nodetest.New(t, nodetest.Config{})
+	createZnode(t, c, "0", `{"id":"baton","version":3,"node_id":"n1","incarnation":"i","address":"tcp://127.0.0.1:1","epoch":50,"sealed":50}`,
+		zkclient.Ephemeral|zkclient.Sequential)
+	c.StartNodes(c.IDs()...)
+	require.Less(t, c.Status(c.Healthy()).Epoch, uint64(50))
+}

@@ -1,0 +1,4 @@
+package group
+
+// EncodeCluster returns the data of the cluster znode.
+var EncodeCluster = encodeCluster
