@@ -92,7 +92,7 @@ func planRecovery(snap group.Snapshot, progress group.ProgressData, nodes []admi
 		case s.Role == adminapi.RoleRefused:
 			continue
 		case s.Storage == nil:
-			return nil, fmt.Errorf("%s runs version %s, which cannot describe its logs: upgrade it first", s.Node, s.Version)
+			return nil, fmt.Errorf("the status of %s does not describe its logs: send the complete status of each node", s.Node)
 		case !s.Storage.Surveyed:
 			return nil, fmt.Errorf("%s is still reading its logs: try again later", s.Node)
 		case s.ClusterID != "" && clusterID != "" && s.ClusterID != clusterID:

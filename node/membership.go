@@ -39,12 +39,6 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 	if err := n.revocations.sync(ctx); err != nil {
 		return nil, fmt.Errorf("%w (%w)", election.ErrChangeUnavailable, err)
 	}
-	v := n.group.Snapshot()
-	for _, m := range v.Members {
-		if _, is := ViewOf(v).Cluster.Members[m.Data.Node]; m.Data.Format == 0 && (is || slices.Contains(join, m.Data.Node)) {
-			return nil, fmt.Errorf("%w: %s does not support membership changes; upgrade it first", errOlderMember, m.Data.Node)
-		}
-	}
 	var wanted []string
 	done := make(chan error, 1)
 	l.postToLoop(func(r *role) {

@@ -237,7 +237,7 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.trimmer.run(ctx) })
 	loops.Go(func() { scrub.Run(ctx) })
 	loops.Go(func() { n.logs.run(ctx) })
-	loops.Go(func() { n.progress.run(ctx, func() { n.mail.post((*role).recordOwnProgress) }) })
+	loops.Go(func() { n.progress.run(ctx) })
 	loops.Go(func() { n.runRole(ctx) })
 	loops.Go(func() { n.health.run(ctx) })
 	loops.Go(func() { n.ready.run(ctx) })

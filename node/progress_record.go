@@ -73,11 +73,10 @@ func (r *progressRecord) load() {
 	}
 }
 
-// run saves the record periodically until ctx ends, and calls afterSave each time.
-func (r *progressRecord) run(ctx context.Context, afterSave func()) {
+// run saves the record periodically until ctx ends.
+func (r *progressRecord) run(ctx context.Context) {
 	for sleep.For(ctx, progressCopyInterval) {
 		r.save(ctx)
-		afterSave()
 	}
 }
 

@@ -139,8 +139,7 @@ func (v *revocations) checkQuorum(e revocation.Entry) (inUse []string, err error
 	return inUse, err
 }
 
-// sortByConfirmation groups the members by whether they enforce this node's list. Nodes of earlier
-// versions publish no digest, so they remain pending.
+// sortByConfirmation groups the members by whether they enforce this node's list.
 func (v *revocations) sortByConfirmation(snap group.Snapshot) (enforced, pending, offline []string) {
 	l := v.list.Load()
 	digest, ids := l.Digest(), slices.Concat(l.Membership.Nodes, []string{v.n.cfg.ID})

@@ -58,11 +58,3 @@ func (r *role) passViewToLoop() {
 		})
 	})
 }
-
-// recordOwnProgress adds this follower's flushed position to the progress record, because a leader
-// with an older version does not do so.
-func (r *role) recordOwnProgress() {
-	if r.Self.LinkUp {
-		r.n.progress.merge(election.Progress{r.Self.Node: {Incarnation: r.Self.Incarnation, End: r.n.store.Log().FlushedEnd()}})
-	}
-}

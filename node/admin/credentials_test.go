@@ -108,8 +108,7 @@ func TestEveryClientMethodWithEveryCredential(t *testing.T) {
 	}
 }
 
-// Commands of earlier versions, and some proxies, send an empty body in chunked
-// encoding. Any other body must name the messages.
+// Some proxies send an empty body in chunked encoding. Any other body must name the messages.
 func TestPurgeWithAChunkedBody(t *testing.T) {
 	c, _ := start(t, &fakeNode{}, "")
 	for body, want := range map[string]int{"": http.StatusOK, " ": http.StatusBadRequest, "{}": http.StatusBadRequest, `{"refs":["4-1"]}`: http.StatusOK} {

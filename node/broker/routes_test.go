@@ -336,7 +336,7 @@ func TestCopiesFromDifferentSourcesAreNotDuplicates(t *testing.T) {
 	}
 }
 
-func TestDefaultVirtualTopicBehavesAsInEarlierVersions(t *testing.T) {
+func TestDefaultVirtualTopicKeepsTopicLimitAndDedupID(t *testing.T) {
 	const group = "Consumer.g.VirtualTopic.a"
 	c, m := attach(t, brokertest.NewLog().Broker(t, withRules(t, "{match: /queue/>, limits: {message-size: 10}}"))), coloredMessage("red")
 	c.consumeWhere(t, group, "")
@@ -344,7 +344,7 @@ func TestDefaultVirtualTopicBehavesAsInEarlierVersions(t *testing.T) {
 	require.ErrorIs(t, c.sess.Send(queueNamed(group), m, "", ""), broker.ErrMessageSize)
 	require.NoError(t, c.sess.Send(destinations(t, "/topic/VirtualTopic.a"), m, "", ""), "only the topic's size limit applies")
 	require.NoError(t, c.sess.Drain())
-	require.Equal(t, "order-1", c.next(t, 1)[0].Message.DedupID, "a resend must match the ID that an earlier version has stored")
+	require.Equal(t, "order-1", c.next(t, 1)[0].Message.DedupID, "the default route does not add its source to the ID")
 }
 
 func TestRouteSelectorSeesSourceAsJMSDestination(t *testing.T) {

@@ -225,7 +225,7 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 		return wait("waiting for the leader to restore the cluster state in ZooKeeper")
 	}
 	nodes := v.nodes()
-	alike := slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.Replicas != 0 && m.Replicas != s.Replicas })
+	alike := slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.Replicas != s.Replicas })
 	size := s.Replicas
 	if s.sizeComesFromLog() {
 		alike, size = nodes, s.LoggedMembership.Replicas

@@ -18,7 +18,7 @@ func threeMemberView(change ...func(*election.View)) election.View {
 		ID: "c", Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"},
 		Epoch: 5, Phase: election.PhaseElected, Leader: "n1"}}
 	for i, n := range []string{"n1", "n2", "n3"} {
-		v.Members = append(v.Members, election.Member{Node: n, Incarnation: "i" + n[1:], Sequence: uint64(10 + i),
+		v.Members = append(v.Members, election.Member{Node: n, Incarnation: "i" + n[1:], Replicas: 3, Sequence: uint64(10 + i),
 			LastEpoch: 5, Position: -1, Sealed: 5, Weight: 1})
 	}
 	v.Members[0].Address = "n1:1"
@@ -362,9 +362,9 @@ func TestCanPromoteLearner(t *testing.T) {
 func TestFirstStart(t *testing.T) {
 	e := election.New(election.Config{})
 	s := election.Self{Node: "n1", Incarnation: "i1", Replicas: 3}
-	v := election.View{Connected: true, Members: []election.Member{{Node: "n1", Incarnation: "i1", Position: -1}}}
+	v := election.View{Connected: true, Members: []election.Member{{Node: "n1", Incarnation: "i1", Replicas: 3, Position: -1}}}
 	require.Equal(t, election.Wait, e.Decide(t0, v, s).Kind, "alone it does not begin")
-	v.Members = append(v.Members, election.Member{Node: "n2", Incarnation: "i2", Sequence: 1, Position: -1})
+	v.Members = append(v.Members, election.Member{Node: "n2", Incarnation: "i2", Replicas: 3, Sequence: 1, Position: -1})
 	d := e.Decide(t0, v, s)
 	require.Equal(t, election.Wait, d.Kind)
 	require.Equal(t, 5*time.Second, d.Wake, "the third node may hold a restored backup")
@@ -434,7 +434,7 @@ func TestFailedElectionIsRetriedAfterDelay(t *testing.T) {
 }
 
 func TestStandaloneNodeIgnoresLargerMembership(t *testing.T) {
-	v := election.View{Connected: true, Members: []election.Member{{Node: "n3", Incarnation: "i3", LastEpoch: 5, Position: -1}}}
+	v := election.View{Connected: true, Members: []election.Member{{Node: "n3", Incarnation: "i3", Replicas: 1, LastEpoch: 5, Position: -1}}}
 	s := election.Self{Node: "n3", Incarnation: "i3", ClusterID: "c", Replicas: 1, LastEpoch: 5, Sealed: 5,
 		LoggedMembership: election.Membership{Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"}}}
 	d := election.New(election.Config{}).Decide(t0, v, s)

@@ -61,7 +61,7 @@ func TestRollbackIsDetectedAfterLaterSeal(t *testing.T) {
 }
 
 func TestClusterThatHadDataIsNotBootstrappedAgain(t *testing.T) {
-	v := election.View{Connected: true, Members: []election.Member{{Node: "n1", Incarnation: "new", Sealed: 5, Position: -1}},
+	v := election.View{Connected: true, Members: []election.Member{{Node: "n1", Incarnation: "new", Replicas: 1, Sealed: 5, Position: -1}},
 		Progress: election.Progress{"n1": {Incarnation: "old", End: end5(900)}}}
 	d := election.New(election.Config{}).Decide(t0, v, election.Self{Node: "n1", Incarnation: "new", Replicas: 1, Sealed: 5})
 	require.Equal(t, election.Wait, d.Kind)

@@ -85,7 +85,7 @@ func (c Cluster) clone() Cluster {
 type Member struct {
 	Node        string
 	Incarnation string
-	Replicas    int          // the node's --replicas; 0 if not published
+	Replicas    int          // the node's --replicas
 	Sequence    uint64       // sequence number of the znode, which gives the join order
 	LastEpoch   record.Epoch // epoch of the last log record
 	Position    int64        // durable log end after sealing; -1 if the node is not a candidate

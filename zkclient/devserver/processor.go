@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"path/filepath"
 	"time"
 
 	"baton/zkclient/devserver/watch"
@@ -77,9 +76,6 @@ func newProcessor(cfg Config, now time.Time) (*processor, error) {
 	}
 	if err := p.db.open(cfg.DataDir, now); err != nil {
 		return nil, fmt.Errorf("open data directory %s: %w", cfg.DataDir, err)
-	}
-	if old, _ := filepath.Glob(filepath.Join(cfg.DataDir, "snapshot.*")); len(old) > 0 && p.db.zxid == 0 {
-		cfg.Logger.Warn("ignoring data in an older format; starting with an empty tree", "data_dir", cfg.DataDir)
 	}
 	p.db.beginEpoch(now)
 	if err := p.db.writeChanges(true); err != nil { // persist the new epoch before using it

@@ -73,7 +73,7 @@ func (c *Client) Transfer(ctx context.Context, to string) error {
 }
 
 // ErrUnsupported means that the node does not have the requested route.
-var ErrUnsupported = errors.New("this operation is not supported; upgrade the node if it runs an older version")
+var ErrUnsupported = errors.New("this operation is not supported; check that the address is the admin port of a node, and that the node and this command have the same version")
 
 // CodeRetryLater is the [Error] code of a temporary failure. The caller may retry with the current
 // leader.

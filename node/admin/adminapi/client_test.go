@@ -10,9 +10,9 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-func TestUnknownEndpointSuggestsUpgrade(t *testing.T) {
+func TestUnknownEndpointIsUnsupported(t *testing.T) {
 	older := httptest.NewServer(http.NotFoundHandler())
 	defer older.Close()
 	_, err := (&adminapi.Client{Address: older.Listener.Addr().String()}).Backup(t.Context())
-	require.ErrorContains(t, err, "upgrade the node")
+	require.ErrorContains(t, err, "the same version")
 }

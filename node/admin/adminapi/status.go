@@ -52,8 +52,7 @@ type Status struct {
 	Sealed uint64 `json:"sealed"`           // highest epoch sealed on disk
 	// Stopping is true during a graceful shutdown.
 	Stopping bool `json:"stopping,omitempty"`
-	// Ready is the result of GET /readyz, and NotReadyReason explains a false value. Both are unset if
-	// the node's version does not report them.
+	// Ready is the result of GET /readyz, and NotReadyReason explains a false value.
 	Ready          bool   `json:"ready"`
 	NotReadyReason string `json:"not_ready_reason,omitempty"`
 
@@ -67,7 +66,7 @@ type Status struct {
 	Link      *Link      `json:"link,omitempty"`      // replication link; nil unless the node is a follower
 	Peers     []Peer     `json:"peers,omitempty"`     // other nodes that this node last saw in ZooKeeper
 	Halt      *Halt      `json:"halt,omitempty"`      // nil unless the node cannot apply its log
-	Storage   *Storage   `json:"storage,omitempty"`   // nil if the node's version does not report it
+	Storage   *Storage   `json:"storage,omitempty"`   // the logs in the data directory
 	Users     *Users     `json:"users,omitempty"`     // nil if authentication is disabled
 	ZooKeeper ZooKeeper  `json:"zookeeper"`
 	Clients   Clients    `json:"clients"`
@@ -80,7 +79,7 @@ type Status struct {
 	Alarms []string `json:"alarms,omitempty"`
 	// SizeMismatch is nil unless the node is a member whose --replicas exceeds the cluster size.
 	SizeMismatch *SizeMismatch `json:"size_mismatch,omitempty"`
-	// History is nil if the node's version does not report it.
+	// History holds the symptoms and elections that the node has observed over time.
 	History *History `json:"history,omitempty"`
 }
 
@@ -101,7 +100,7 @@ type Security struct {
 	// admin.
 	Plain []string `json:"plain,omitempty"`
 	// File, Subject and Position identify the certificate that expires first in the chain that the
-	// node uses. Position is leaf, intermediate or root. Older nodes report only File.
+	// node uses. Position is leaf, intermediate or root.
 	File     string    `json:"file,omitempty"`
 	Subject  string    `json:"subject,omitempty"`
 	Position string    `json:"position,omitempty"`
@@ -256,7 +255,7 @@ type ZooKeeper struct {
 	TimeoutMS int      `json:"timeout_ms"`           // negotiated session timeout
 	Eid       string   `json:"eid,omitempty"`        // ten-digit election ID; the member znode is Path + "/0" + Eid
 	Expiries  int      `json:"expiries"`
-	// Auth is nil if the node has no ZooKeeper password, or if its version cannot rotate the password.
+	// Auth is nil if the node has no ZooKeeper password.
 	Auth *ZooKeeperAuth `json:"auth,omitempty"`
 }
 
@@ -276,7 +275,7 @@ type Clients struct {
 	Subscriptions int    `json:"subscriptions"`
 	Refused       uint64 `json:"refused"` // connections rejected since this node became leader
 	// Revision increases when a connection changes; see [ConnectionChanges]. It is 0 if the node does
-	// not serve clients, or if its version does not report changes.
+	// not serve clients.
 	Revision uint64 `json:"revision,omitempty"`
 	// Dropped counts the messages dropped from topics and temporary destinations since this node
 	// became leader.

@@ -14,9 +14,9 @@ import (
 // exact time of issue. NotBefore cannot serve this purpose: it is backdated and has whole seconds.
 const issuedPrefix = "issued "
 
-// Describe returns the fields of c that revocation depends on. For a certificate from another CA or
-// from an earlier version, the time of issue is NotBefore. A backdated certificate thus counts as
-// older than it is, so it cannot escape a revocation.
+// Describe returns the fields of c that revocation depends on. For a certificate from another CA,
+// the time of issue is NotBefore. A backdated certificate thus counts as older than it is, so it
+// cannot escape a revocation.
 func Describe(c *x509.Certificate) revocation.Certificate {
 	name, _ := NameOf(c)
 	d := revocation.Certificate{Kind: string(name.Kind), Name: name.ID, Serial: fmt.Sprintf("%X", c.SerialNumber), Issued: c.NotBefore}

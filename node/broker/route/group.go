@@ -75,8 +75,8 @@ func (t *Target) parseGroup(queue string) (g Group, ok bool) {
 	case countWildcards(g.before+"topic"+g.after) > 0 || countWildcards(queue) != topicWildcards:
 		return g, false // the wildcards of the name and of the topic must be the same
 	case t.rule.isDefault():
-		// Earlier Baton versions treat a consumer of Consumer.A.> as a plain wildcard consumer. An
-		// upgrade must not subscribe it to every virtual topic.
+		// A consumer of Consumer.A.> is a plain wildcard consumer. A configuration without routes must
+		// not subscribe it to every virtual topic.
 		rest, ok := strings.CutPrefix(g.Topic, strings.TrimSuffix(from, ">"))
 		return g, ok && rest != ""
 	}

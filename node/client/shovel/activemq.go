@@ -35,15 +35,7 @@ const (
 	topicStatistics      = "ActiveMQ.Statistics.Destinationtopic://>"
 )
 
-var errNoQueueList = errors.New("the source does not list its queues")
-
-// noQueueListError wraps errNoQueueList with advice for either Baton or ActiveMQ.
-func noQueueListError(baton bool) error {
-	if baton {
-		return fmt.Errorf("%w because it runs an older Baton version; find the queues with \"baton queue list\" and name each queue", errNoQueueList)
-	}
-	return fmt.Errorf("%w; enable ActiveMQ's advisories or its statisticsBrokerPlugin, or name each queue", errNoQueueList)
-}
+var errNoQueueList = errors.New("the source does not list its queues; enable ActiveMQ's advisories or its statisticsBrokerPlugin, or name each queue")
 
 // catalog holds the names of a broker's queues and topics.
 type catalog struct {
@@ -136,14 +128,14 @@ func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error
 			return false
 		}})
 		if errors.Is(err, openwireclient.ErrRefused) {
-			return c, fmt.Errorf("%w (%w)", noQueueListError(in.client.Baton()), err)
+			return c, fmt.Errorf("%w (%w)", errNoQueueList, err)
 		}
 		if err != nil {
 			return c, err
 		}
 	}
 	if !enabled {
-		return c, noQueueListError(in.client.Baton())
+		return c, errNoQueueList
 	}
 	return c, nil
 }

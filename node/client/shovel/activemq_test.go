@@ -70,9 +70,3 @@ func TestRefusedScheduleFailsAMigrationOfAllQueues(t *testing.T) {
 	require.Empty(t, named.Left)
 	require.Len(t, named.Unchecked, 1)
 }
-
-func TestQueueListAdviceMatchesBroker(t *testing.T) {
-	require.ErrorContains(t, noQueueListError(false), "statisticsBrokerPlugin")
-	require.ErrorIs(t, noQueueListError(true), errNoQueueList)
-	require.NotContains(t, noQueueListError(true).Error(), "ActiveMQ")
-}

@@ -187,14 +187,8 @@ func (c *sourceConn) newCopy(d *openwire.MessageDispatch, queue string) OpenWire
 		return OpenWireCopy{Key: batonKey(m.ShovelInfo().CopyID, id.String()), Queue: queue, Message: d}
 	}
 	m.SetShovelInfo(openwire.ShovelInfo{})
-	// ActiveMQ stores a broker sequence number and an arrival time with each copy. An older Baton
-	// without the shovel extension only numbers the deliveries of each consumer. The key must then
-	// include the consumer ID, so a redelivery produces a duplicate.
-	var consumer openwire.ConsumerID
-	if c.Baton() {
-		consumer = d.ConsumerID
-	}
-	key := keyOf(d.Destination, id.TextView, id.ProducerID, id.ProducerSequenceID, id.BrokerSequenceID, m.BrokerInTime, consumer)
+	// ActiveMQ stores a broker sequence number and an arrival time with each copy.
+	key := keyOf(d.Destination, id.TextView, id.ProducerID, id.ProducerSequenceID, id.BrokerSequenceID, m.BrokerInTime)
 	return OpenWireCopy{Key: key, Queue: queue, Message: d}
 }
 

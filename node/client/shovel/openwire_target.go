@@ -33,9 +33,6 @@ func (t *OpenWireTarget) Connect(ctx context.Context) (err error) {
 	if t.client, err = t.dial(ctx, nil); err != nil {
 		return err
 	}
-	if t.client.Baton() && !t.client.Shovel() {
-		t.warnf("%s runs an older Baton version, which does not keep the original destination and the redelivered flag of a message", t)
-	}
 	err = t.withDeadline(ctx, t.client, func(ctx context.Context) error {
 		return t.client.Request(ctx, &openwire.ProducerInfo{ProducerID: t.client.ProducerID(1)})
 	})
