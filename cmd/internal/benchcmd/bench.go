@@ -17,7 +17,7 @@ import (
 
 // BenchCommands returns the subcommands of "bench".
 func BenchCommands() []*cobra.Command {
-	return []*cobra.Command{benchMessagesCommand(), benchFailoverCommand(), benchCatchUpCommand(), benchGrowthCommand(), rawProcessCommand()}
+	return []*cobra.Command{benchMessagesCommand(), benchFailoverCommand(), benchCatchUpCommand(), benchGrowthCommand()}
 }
 
 // addClusterFlags adds the flags that configure the local cluster of a benchmark.

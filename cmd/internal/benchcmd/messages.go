@@ -27,7 +27,6 @@ type benchMessages struct {
 	pids    []int
 	vs      []string
 	vsPIDs  []int
-	raw     bool
 	tls     bool
 	trust   cli.TLSFlags
 
@@ -41,11 +40,10 @@ func benchMessagesCommand() *cobra.Command {
 		Short: "Measure message throughput and latency",
 		Long: `Run workloads against a new local cluster, or against the broker at --uri. With
 --vs, the brokers are measured alternately, so that background load affects them
-equally. --raw also measures the disk's maximum throughput without a broker: it
-syncs one batch at a time to two of three files.
+equally.
 
 Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
-		Example: "  baton bench messages --workload publish-window-256,consume-1 --raw\n" +
+		Example: "  baton bench messages --workload publish-window-256,consume-1\n" +
 			"  baton bench messages --uri stomp://127.0.0.1:61613 --vs activemq=stomp://127.0.0.1:61713 --vs-pid 4711\n" +
 			"  baton bench messages --openwire --base-port 62610 --vs activemq=tcp://127.0.0.1:61616",
 		RunE: func(cmd *cobra.Command, _ []string) error { return b.run(cmd) },
@@ -63,41 +61,12 @@ Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 	f.StringArrayVar(&b.vs, "vs", nil, "another broker to compare, as `NAME=URI`; can be repeated")
 	f.IntSliceVar(&b.vsPIDs, "vs-pid", nil, "process `IDs` of the first --vs broker")
 	f.BoolVar(&b.openwire, "openwire", false, "use OpenWire instead of STOMP; addresses are tcp:// or ssl://")
-	f.BoolVar(&b.raw, "raw", false, "also measure the disk's maximum throughput")
 	f.BoolVar(&b.tls, "tls", false, "also measure a second cluster that uses TLS")
 	_ = f.SetAnnotation("tls", cli.CommandLineOnly, nil) // ignore BATON_TLS, which holds a node's certificate directory
 	b.trust.AddFlags(c)
 	addClusterFlags(f, &b.cluster)
-	f.StringVar(&b.cluster.DataDir, "data-dir", "", "`directory` for the nodes' data and for --raw")
+	f.StringVar(&b.cluster.DataDir, "data-dir", "", "`directory` for the nodes' data")
 	return cli.AddOutputFlag(c)
-}
-
-// RawProcess is the subcommand of the processes that --raw starts.
-const RawProcess = "raw-process"
-
-func rawProcessCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:    RawProcess + " DIR ADDRESS FOLLOWERS",
-		Short:  "Run one helper process for bench messages --raw",
-		Hidden: true,
-		Args:   cobra.ExactArgs(3),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			command, err := rawCommand()
-			if err != nil {
-				return err
-			}
-			return throughput.ServeRaw(cmd.Context(), command, args)
-		},
-	}
-}
-
-// rawCommand returns the command line that starts a [RawProcess].
-func rawCommand() ([]string, error) {
-	exe, err := os.Executable()
-	if err != nil {
-		return nil, fmt.Errorf("cannot locate the baton executable: %w", err)
-	}
-	return []string{exe, "bench", RawProcess}, nil
 }
 
 func (b *benchMessages) run(cmd *cobra.Command) error {
@@ -110,12 +79,6 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 		return fmt.Errorf("cannot create a directory for the measurement: %w", err)
 	}
 	defer os.RemoveAll(dir)
-	if b.raw {
-		if b.plan.RawCommand, err = rawCommand(); err != nil {
-			return err
-		}
-		b.plan.RawDir = dir
-	}
 	if b.uri == "" {
 		b.cluster.Direct = true
 		c, err := cluster.Launch(cmd.Context(), b.cluster)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"baton/cmd/internal/benchcmd"
 	"baton/cmd/internal/cli"
 	"baton/cmd/internal/servercmd"
 )
@@ -19,7 +18,7 @@ func Run(args []string) int {
 	root := NewTree()
 	target, args := resolve(root, args)
 	isNode := target.CommandPath() == "baton node run"
-	if isNode || target.Name() == benchcmd.RawProcess { // the baseline benchmark needs the same timer slack as a node
+	if isNode {
 		servercmd.RelaxTimers()
 	}
 	runtime.UnlockOSThread()

@@ -17,13 +17,11 @@ type Report struct {
 	Rows   []Row
 }
 
-// Row holds the results of one workload at one message size. Raw has no samples if the raw baseline
-// was not measured.
+// Row holds the results of one workload at one message size.
 type Row struct {
 	Workload string
 	Size     int
 	Targets  []Series
-	Raw      Series
 }
 
 // Series holds the measurements of one broker, one per round.
@@ -86,25 +84,20 @@ func (r Row) progressLine() string {
 	return b.String()
 }
 
-// Text formats the report as a table. Its ratio columns compare each median rate with the raw I/O
-// baseline and with the first broker.
+// Text formats the report as a table. Its last column compares each median rate with that of the
+// first broker.
 func (r Report) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "messages per second (%d rounds of %v, alternating between brokers)\n\n", r.Rounds, r.For)
 	w := tabwriter.NewWriter(&b, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "workload\tbytes\tbroker\tlow\tmedian\thigh\tp50\tp99\tp99.9\tmax\tcpu/message\tvs raw\tvs first")
+	fmt.Fprintln(w, "workload\tbytes\tbroker\tlow\tmedian\thigh\tp50\tp99\tp99.9\tmax\tcpu/message\tvs first")
 	for _, row := range r.Rows {
 		for i, t := range row.Targets {
 			low, median, high := t.Rate()
 			m := t.medianSample()
-			fmt.Fprintf(w, "%s\t%d\t%s\t%.0f\t%.0f\t%.0f\t%v\t%v\t%v\t%v\t%s\t%s\t%s\n", row.Workload, row.Size, t.Name, low, median, high,
+			fmt.Fprintf(w, "%s\t%d\t%s\t%.0f\t%.0f\t%.0f\t%v\t%v\t%v\t%v\t%s\t%s\n", row.Workload, row.Size, t.Name, low, median, high,
 				m.P50, m.P99, m.P999, t.maxLatency(), valueOrDash(m.PerMsg.Round(time.Microsecond).String(), m.PerMsg > 0),
-				valueOrDash(fmt.Sprintf("%.0f %%", 100*t.ratioTo(row.Raw)), len(row.Raw.Samples) > 0),
 				valueOrDash(fmt.Sprintf("x %.2f", t.ratioTo(row.Targets[0])), i > 0))
-		}
-		if len(row.Raw.Samples) > 0 {
-			low, median, high := row.Raw.Rate()
-			fmt.Fprintf(w, "%s\t%d\traw baseline\t%.0f\t%.0f\t%.0f\t\t\t\t\t\t\t\n", row.Workload, row.Size, low, median, high)
 		}
 	}
 	w.Flush() // writing to a strings.Builder cannot fail
@@ -131,18 +124,16 @@ func (r Report) MarshalJSON() ([]byte, error) {
 	type series struct {
 		Name   string   `json:"name"`
 		Median float64  `json:"median_per_second"`
-		OfRaw  float64  `json:"of_raw,omitempty"`
 		Rounds []sample `json:"rounds"`
 	}
 	type row struct {
 		Workload string   `json:"workload"`
 		Size     int      `json:"size"`
 		Brokers  []series `json:"brokers"`
-		Raw      *series  `json:"raw,omitempty"`
 	}
-	convert := func(s Series, raw Series) series {
+	convert := func(s Series) series {
 		_, m, _ := s.Rate()
-		out := series{Name: s.Name, Median: m, OfRaw: s.ratioTo(raw)}
+		out := series{Name: s.Name, Median: m}
 		for _, x := range s.Samples {
 			out.Rounds = append(out.Rounds, sample{x.Rate, x.P50.Microseconds(), x.P99.Microseconds(), x.P999.Microseconds(), x.Max.Microseconds(),
 				float64(x.PerMsg) / float64(time.Microsecond)})
@@ -153,11 +144,7 @@ func (r Report) MarshalJSON() ([]byte, error) {
 	for _, x := range r.Rows {
 		out := row{Workload: x.Workload, Size: x.Size}
 		for _, t := range x.Targets {
-			out.Brokers = append(out.Brokers, convert(t, x.Raw))
-		}
-		if len(x.Raw.Samples) > 0 {
-			raw := convert(x.Raw, Series{})
-			out.Raw = &raw
+			out.Brokers = append(out.Brokers, convert(t))
 		}
 		rows = append(rows, out)
 	}

@@ -51,8 +51,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	return r, nil
 }
 
-// measureRound measures each broker once. For publish workloads, it also measures the raw I/O
-// baseline.
+// measureRound measures each broker once.
 func measureRound(ctx context.Context, cfg Config, w Workload, size, round int, row *Row) error {
 	for i, t := range cfg.Targets {
 		queue := fmt.Sprintf("bench.%s.%d.%d.%d", w.Name, size, os.Getpid(), round)
@@ -65,15 +64,6 @@ func measureRound(ctx context.Context, cfg Config, w Workload, size, round int, 
 		}
 		row.Targets[i].Samples = append(row.Targets[i].Samples, s)
 	}
-	if cfg.RawDir == "" || w.Producers == 0 || w.Consumers > 0 {
-		return nil
-	}
-	rate, err := Raw(ctx, cfg.RawCommand, cfg.RawDir, size, w.Producers*w.Window, cfg.For)
-	if err != nil {
-		return err
-	}
-	row.Raw.Name = "raw"
-	row.Raw.Samples = append(row.Raw.Samples, Sample{Rate: rate})
 	return nil
 }
 

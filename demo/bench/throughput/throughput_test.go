@@ -3,10 +3,8 @@ package throughput_test
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -16,19 +14,6 @@ import (
 	"baton/node/client/clienttest"
 	"baton/zkclient/porttest"
 )
-
-// rawEnv makes the test binary act as a helper process of Raw.
-const rawEnv = "BATON_TEST_RAW"
-
-func TestMain(m *testing.M) {
-	if os.Getenv(rawEnv) == "" {
-		os.Exit(m.Run())
-	}
-	if err := throughput.ServeRaw(context.Background(), os.Args[:1], os.Args[1:]); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-}
 
 // startBroker starts a fake STOMP broker and returns its URI.
 func startBroker(t *testing.T) string {
@@ -41,12 +26,11 @@ func startBroker(t *testing.T) string {
 	return "stomp://" + s.Addr()
 }
 
-func TestRunMeasuresWorkloadsAndCleansUp(t *testing.T) {
-	uri, dir := startBroker(t), t.TempDir()
-	t.Setenv(rawEnv, "1")
+func TestRunMeasuresWorkloads(t *testing.T) {
+	uri := startBroker(t)
 	cfg := throughput.Config{
 		Targets: []throughput.Target{{Name: "a", URI: uri, PIDs: []int{os.Getpid()}}, {Name: "b", URI: uri}},
-		For:     100 * time.Millisecond, Rounds: 1, Backlog: 50, RawDir: dir, RawCommand: os.Args[:1],
+		For:     100 * time.Millisecond, Rounds: 1, Backlog: 50,
 	}
 	cfg.Workloads = []string{"publish-sync-1", "publish-4x64", "consume-4", "both-sync-16-4"}
 	r, err := throughput.Run(t.Context(), cfg)
@@ -61,10 +45,7 @@ func TestRunMeasuresWorkloadsAndCleansUp(t *testing.T) {
 		spent += row.Targets[0].Samples[0].PerMsg
 	}
 	require.Positive(t, spent, "processor time of this process")
-	require.Contains(t, r.Text(), "raw baseline")
-	left, err := filepath.Glob(filepath.Join(dir, "*"))
-	require.NoError(t, err)
-	require.Empty(t, left, "files of the raw baseline stay behind")
+	require.Regexp(t, `(?m)^consume-4 +1024 +b .* x \d`, r.Text())
 
 	b, err := json.Marshal(r)
 	require.NoError(t, err)
@@ -80,12 +61,6 @@ func TestRunMeasuresWorkloadsAndCleansUp(t *testing.T) {
 	require.Positive(t, out.Workloads[0].Brokers[1].Median)
 }
 
-func TestRawReportsHelperFailure(t *testing.T) {
-	t.Setenv(rawEnv, "1")
-	_, err := throughput.Raw(t.Context(), os.Args[:1], filepath.Join(t.TempDir(), "gone"), 1024, 1, time.Second)
-	require.ErrorContains(t, err, "create the raw baseline file", "what the process said")
-}
-
 func TestRunFailsOnUnreachableBroker(t *testing.T) {
 	addr := porttest.Address(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
@@ -99,12 +74,11 @@ func TestRunFailsOnUnreachableBroker(t *testing.T) {
 func TestConfigValidation(t *testing.T) {
 	a := []throughput.Target{{Name: "a", URI: "127.0.0.1:1"}}
 	for name, cfg := range map[string]throughput.Config{
-		"no broker configured":           {},
-		"unknown workload":               {Targets: a, Workloads: []string{"publish-sideways"}},
-		"zero message size":              {Targets: a, Sizes: []int{0}},
-		"duration below the minimum":     {Targets: a, For: time.Microsecond},
-		"raw baseline without a command": {Targets: a, RawDir: "."},
-		"negative number of rounds":      {Targets: a, Rounds: -1},
+		"no broker configured":       {},
+		"unknown workload":           {Targets: a, Workloads: []string{"publish-sideways"}},
+		"zero message size":          {Targets: a, Sizes: []int{0}},
+		"duration below the minimum": {Targets: a, For: time.Microsecond},
+		"negative number of rounds":  {Targets: a, Rounds: -1},
 	} {
 		t.Run(name, func(t *testing.T) { require.Error(t, cfg.Validate()) })
 	}

@@ -84,12 +84,7 @@ type Config struct {
 	Rounds    int           // measurements per workload and target; default 3
 	Backlog   int           // messages queued before a consume workload; default 20,000
 	Prefetch  int           // prefetch limit of each consumer; default 1000
-	RawDir    string        // directory for the files of the raw I/O baseline; if empty, it is not measured
-
-	// RawCommand starts a helper process that calls [ServeRaw]. It is required if RawDir is set.
-	RawCommand []string
-
-	Progress func(string)
+	Progress  func(string)
 }
 
 const (
@@ -133,9 +128,6 @@ func (c Config) Validate() error {
 		if s < 1 || s > sizeMax {
 			return fmt.Errorf("invalid message size %d: must be between 1 and %d bytes", s, sizeMax)
 		}
-	}
-	if c.RawDir != "" && len(c.RawCommand) == 0 {
-		return errors.New("the raw baseline requires a command to start its processes")
 	}
 	if c.For < 100*time.Millisecond || c.Rounds < 1 || c.Rounds > roundsMax || c.Backlog < 1 || c.Prefetch < 1 {
 		return fmt.Errorf("the duration must be at least 100ms, the number of rounds between 1 and %d, and the backlog and prefetch greater than 0", roundsMax)
