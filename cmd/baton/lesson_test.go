@@ -247,7 +247,6 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 	require.Contains(t, got.Actions[0].Fault, "--fault kill:n")
 	require.Contains(t, baton(t, "", "recording", "report", file, "--markdown").stdout, "| phase | duration ms |")
 	require.Contains(t, baton(t, "", "recording", "report", file).stdout, "Failover 1: kill n")
-	require.Regexp(t, `(?m)^ *0s +\d+ +\d+ `, baton(t, "", "recording", "report", file, "--use").stdout, "goroutines and memory of the console at the start")
 
 	c := openConsole(t, "recording", "play", file)
 	c.until("[recording]")

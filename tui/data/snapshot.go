@@ -44,7 +44,6 @@ type Snapshot struct {
 	Lesson    *Lesson         // lesson state; nil unless a lesson is running
 	SSH       *SSHInfo        // connection details; nil unless the console is shared over SSH
 	Chains    Chains
-	Usage     ConsoleUsage // resource usage of the console process
 
 	InRate  []float64 // enqueued messages per second, newest last; NaN if unknown
 	OutRate []float64

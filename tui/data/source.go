@@ -139,8 +139,6 @@ type Source struct {
 		seq     uint64
 		rates   struct{ in, out series }
 		sampled time.Time
-		usage   ConsoleUsage
-		usageAt time.Time // time at which usage was sampled
 	}
 	running sync.WaitGroup
 }

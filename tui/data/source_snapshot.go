@@ -24,7 +24,6 @@ func (s *Source) Snapshot() *Snapshot {
 	}
 	snap.Failovers = sanitizeRuns(snap.Failovers)
 	snap.CompareChains()
-	snap.Usage = s.consoleUsage(snap.At)
 	snap.addUnseenNodes()
 	snap.alignLeaderPositions()
 	snap.forecasts = &s.forecasts

@@ -306,7 +306,7 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	s := &data.Snapshot{At: r.Header.At.Add(f.t), Cluster: r.Header.Cluster}
 	var c counts
 	for name, to := range map[string]any{"counts": &c, "tree": &s.Tree, "ledger": &s.Ledger, "processes": &s.Processes,
-		"failovers": &s.Failovers, "servers": &s.Servers, "links": &s.Links, "lesson": &s.Lesson, "chains": &s.Chains, "self": &s.Usage} {
+		"failovers": &s.Failovers, "servers": &s.Servers, "links": &s.Links, "lesson": &s.Lesson, "chains": &s.Chains} {
 		if raw, ok := r.parts[name]; ok && (ahead == 0 || name != "failovers") {
 			if err := json.Unmarshal(raw, to); err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)

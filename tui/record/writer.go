@@ -195,7 +195,7 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 	w.frames++
 	now := map[string]any{
 		"tree": s.Tree, "ledger": s.Ledger, "processes": s.Processes, "servers": s.Servers,
-		"links": s.Links, "lesson": s.Lesson, "chains": s.Chains, "self": s.Usage,
+		"links": s.Links, "lesson": s.Lesson, "chains": s.Chains,
 		"counts": counts{s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched},
 	}
 	for i := range s.Nodes {

@@ -162,22 +162,19 @@ and baton attach record every session and print the file name when they end.`,
 
 // ReportCommand returns the command "recording report".
 func ReportCommand() *cobra.Command {
-	var markdown, use bool
+	var markdown bool
 	c := &cobra.Command{
 		Use:   "report FILE",
 		Short: "Summarize the failovers and actions in a recording",
 		Example: "  baton recording report run.recording\n" +
 			"  baton recording report run.recording --markdown",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if markdown && (cli.WantsJSON(cmd) || use) {
-				return cli.UsageError("--markdown cannot be combined with JSON output or --use")
+			if markdown && cli.WantsJSON(cmd) {
+				return cli.UsageError("--markdown cannot be combined with JSON output")
 			}
 			rec, err := readRecording(args[0])
 			if err != nil {
 				return err
-			}
-			if use {
-				return printResourceUsage(cmd, rec)
 			}
 			last, err := rec.Last()
 			if err != nil {
@@ -201,16 +198,5 @@ func ReportCommand() *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&markdown, "markdown", false, "print Markdown")
-	c.Flags().BoolVar(&use, "use", false, "report the memory and goroutine usage of each process, at one-minute intervals")
 	return cli.AddOutputFlag(c)
-}
-
-// printResourceUsage prints the resource usage of the recorded processes at one-minute intervals.
-func printResourceUsage(cmd *cobra.Command, rec *record.Recording) error {
-	samples, err := rec.Usage(time.Minute)
-	if err != nil {
-		return err
-	}
-	u := report.NewUsage(samples)
-	return cli.Printf(cmd, u, "%s", u.Text())
 }
