@@ -135,10 +135,6 @@ type Config struct {
 	// default is DefaultBrokerName.
 	BrokerName string
 
-	// Watchdog makes a leader start a copy of this program as a watchdog child process. The
-	// program's main function must call [RunWatchdogProcess].
-	Watchdog bool
-
 	// Flags holds the command-line settings by flag name, for GET /v1/config. It must not contain secrets.
 	Flags   map[string]string
 	Version string // program version, reported in the status

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -122,20 +121,11 @@ func checkListenAddress(name, local string, addrs []netip.Addr) error {
 // prefetchMember resolves the names of a member that has just started. Its addresses may have
 // changed, and it may soon become the leader.
 func prefetchMember(d group.MemberData) {
-	for _, address := range []string{d.Repl, d.Admin, d.Clients} {
+	for _, address := range []string{d.Repl, d.Admin} {
 		if name := resolver.HostName(address); name != "" {
 			resolver.Refresh(name)
 		}
 	}
-}
-
-// resolveCached returns a host:port address for each cached IP address of a host. It never blocks.
-func resolveCached(address string) (resolved []string) {
-	name, port, _ := net.SplitHostPort(address)
-	for _, ip := range resolver.Cached(name).Addrs {
-		resolved = append(resolved, net.JoinHostPort(ip.String(), port))
-	}
-	return resolved
 }
 
 // nameMonitor logs the changes in the resolution of a set of host names.

@@ -89,9 +89,6 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 	l.wg.Go(l.runLeaderPlacement)
 	l.wg.Go(l.runCompaction)
 	l.wg.Go(l.runDedupExpiry)
-	if n.cfg.Watchdog {
-		l.wg.Go(l.runWatchdog)
-	}
 	return nil
 }
 

@@ -206,10 +206,7 @@ func shortElectionTimeout(cfg *cluster.Config) { cfg.ElectionTimeout = 2 * time.
 // failover.
 func TestPausedLeaderConfirmsNothingAfterFailover(t *testing.T) {
 	longtest.Skip(t, "freezes a leader for seconds")
-	c := launch(t, func(cfg *cluster.Config) {
-		shortElectionTimeout(cfg)
-		cfg.NodeArgs = []string{"--watchdog=false"} // clients stay connected, as when the whole machine freezes
-	})
+	c := launch(t, shortElectionTimeout)
 	old := leaderOf(t, c)
 	stomp := map[string]string{}
 	for i, name := range c.NodeNames() {

@@ -8,12 +8,8 @@ import (
 	"os"
 
 	"baton/cmd/internal/rootcmd"
-	"baton/node"
 )
 
 func main() {
-	if code, ok := node.RunWatchdogProcess(os.Args, os.Stderr); ok {
-		os.Exit(code)
-	}
 	os.Exit(rootcmd.Run(os.Args[1:]))
 }

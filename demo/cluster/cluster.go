@@ -252,7 +252,6 @@ func (c *Cluster) nodeArgs(t *topology, m *member) []string {
 		"--replicas", strconv.Itoa(c.cfg.Nodes), "--sync", c.cfg.Sync,
 		"--listen-stomp", m.stomp, "--listen-openwire", m.openwire, "--listen-repl", m.repl, "--listen-admin", m.admin,
 		"--log-format", "json", "--parent-fd", strconv.Itoa(supervisor.ParentFD),
-		"--watchdog", // the watchdog closes the client connections of a paused leader
 	}
 	if !c.cfg.Direct {
 		args = append(args, "--disk-drill", c.diskFaultFile(m.name))

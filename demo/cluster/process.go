@@ -95,16 +95,6 @@ func onProcess(do func(*supervisor.Process) error) action {
 	}
 }
 
-// PauseHost pauses a node together with its watchdog, as if the node's host were frozen.
-func (c *Cluster) PauseHost(name string) error {
-	m, err := c.findMember(name)
-	if err != nil {
-		return err
-	}
-	m.proc.PauseChildren()
-	return c.Do(c.ctx, "pause", name)
-}
-
 // Resume resumes the named paused process, or all paused processes if name is empty.
 func (c *Cluster) Resume(name string) error { return c.Do(c.ctx, "resume", name) }
 

@@ -16,10 +16,10 @@ func fencingLesson() Lesson {
 				connectIdleClientsStep(),
 				{
 					Title:    "Pause the leader",
-					Story:    "SIGSTOP freezes the leader and its watchdog process, as if the whole host were frozen. The leader's connections stay open, but it stops sending heartbeats.",
+					Story:    "SIGSTOP freezes the leader, as if its host were frozen. The leader's connections stay open, but it stops sending heartbeats.",
 					Question: "When will the followers start an election?", Choices: []string{"immediately, as they do after a crash", "after the election timeout (0.4 to 1 s)", "never, because the connections are still open"},
 					CorrectChoice: func(s *Observation) int { return choiceIndex(outageDuration(s) >= 250*time.Millisecond) },
-					Verb:          VerbPauseHost, Target: rememberLeader,
+					Verb:          "pause", Target: rememberLeader,
 					Checks:    []Check{leaderChanged(), failoverComplete()},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
@@ -93,8 +93,7 @@ func compareIdleClientsStep() Step {
 		},
 		Explain: func(s *Observation) string {
 			return fmt.Sprintf("The client with heartbeats noticed the silence and moved to %s. The other client hangs: after %.0f s it is still connected to %s, and it reports no error. "+
-				"Enable heartbeats in every client, for example with the STOMP header heart-beat:1000,1000. "+
-				"The demo runs nodes with --watchdog, which disconnects clients if only the process is paused. The watchdog is off by default, and cannot help if the host freezes.",
+				"Enable heartbeats in every client, for example with the STOMP header heart-beat:1000,1000.",
 				s.Now.Leader, pausedFor(s).Seconds(), s.Notes["leader"])
 		},
 	}

@@ -54,7 +54,6 @@ const (
 
 	VerbObserve          = "observe"           // do nothing; the step only waits for the learner's answer
 	VerbConnectIdle      = "connect-idle"      // connect ClientWithHeartbeats and ClientWithoutHeartbeats
-	VerbPauseHost        = "pause-host"        // pause the target and its watchdog
 	VerbDeleteQuarantine = "delete-quarantine" // delete the quarantined logs of the target
 	VerbProvision        = "provision"         // start State.Replacement with an empty data directory
 	VerbReplaceMember    = "replace-member"    // make the provisioned node a member in place of the lost node
@@ -76,7 +75,7 @@ func describeVerb(verb string) string {
 		"cut": "isolate", VerbIsolateAndSend: "isolate", "heal": "reconnect", "transfer": "transfer leadership to", poison: "send a poison message", VerbPoisonAndKill: "send a poison message, then kill",
 		fillQueue: "send to the queue " + fault.SmallQueue, drainQueue: "consume from the queue " + fault.SmallQueue,
 		slowAll: "slow down every disk", blackout: "power off all nodes", VerbPowerOn: "restore the disks and start all nodes",
-		VerbPauseHost: "pause", VerbDeleteQuarantine: "delete the quarantined log of", "flip-log": "flip one bit in the log of",
+		VerbDeleteQuarantine: "delete the quarantined log of", "flip-log": "flip one bit in the log of",
 		VerbProvision: "start the new node", VerbReplaceMember: "run: baton member replace",
 		"start-all": "start all stopped nodes", "stop-zookeeper": "stop ZooKeeper", "start-zookeeper": "start ZooKeeper",
 	}[verb]

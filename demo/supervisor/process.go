@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -60,8 +59,6 @@ const killWait = 5 * time.Second
 // Process is a restartable child process. It is safe for concurrent use. Operations that start or
 // signal the process are serialized.
 type Process struct {
-	childrenPaused atomic.Bool // set by PauseChildren
-
 	cfg Config
 	log *logRing
 	op  chan struct{} // semaphore that serializes starting and signalling

@@ -1,14 +1,9 @@
 package supervisor
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 )
@@ -95,29 +90,6 @@ func (p *Process) Pause() error {
 	return nil
 }
 
-// PauseChildren freezes the children of the process, such as a node's watchdog. Together with
-// [Process.Pause], it simulates a frozen host. [Process.Resume] resumes the children.
-func (p *Process) PauseChildren() {
-	if s := p.Status(); s.State.Alive() {
-		p.childrenPaused.Store(true)
-		signalChildren(s.PID, syscall.SIGSTOP)
-	}
-}
-
-// signalChildren sends a signal to the direct children of a process. It reads /proc, and does
-// nothing on a system without /proc.
-func signalChildren(parent int, sig syscall.Signal) {
-	files, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is valid
-	for _, file := range files {
-		stat, _ := os.ReadFile(file) // the process may have exited
-		// The format is "pid (name) state ppid ..."; see proc(5).
-		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-		if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(file))); err == nil && len(fields) > 1 && fields[1] == strconv.Itoa(parent) {
-			_ = syscall.Kill(pid, sig) // the child may have exited
-		}
-	}
-}
-
 // Resume sends SIGCONT to a paused process. It returns [ErrNotPaused] in any other state.
 func (p *Process) Resume() error {
 	p.op <- struct{}{}
@@ -129,9 +101,6 @@ func (p *Process) Resume() error {
 		return err
 	}
 	p.setStateIfAlive(StatePaused, StateRunning)
-	if p.childrenPaused.Swap(false) {
-		signalChildren(p.Status().PID, syscall.SIGCONT)
-	}
 	return nil
 }
 

@@ -118,10 +118,9 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	//     that needs more log than this limit.
 	//   - Frequent scrubbing finds a flipped bit within the round.
 	//   - The deduplication window is longer than any retry, but holds few IDs. See dedupBudget.
-	//   - The watchdog is off, so clients stay connected to a paused leader until it resumes.
 	cfg.Cluster.NodeArgs = append([]string{"--config", file, "--segment-size", strconv.Itoa(segmentSize), "--compact-bytes", strconv.Itoa(2 * segmentSize),
 		"--retain-bytes", "67108864", "--dedup-count", strconv.Itoa(dedupCount(cfg.Rate)), "--scrub-rate", "67108864", "--scrub-pause", "5s",
-		"--dedup-window", (2 * recoveryTimeout).String(), "--dedup-bytes", "1073741824", "--watchdog=false"}, cfg.Cluster.NodeArgs...)
+		"--dedup-window", (2 * recoveryTimeout).String(), "--dedup-bytes", "1073741824"}, cfg.Cluster.NodeArgs...)
 	cfg.Progress("starting the cluster")
 	c, err := cluster.Launch(ctx, cfg.Cluster)
 	if err != nil {

@@ -141,7 +141,6 @@ func TestOlderSpellingsResolve(t *testing.T) {
 		"shrink n4":                              "member remove n4",
 		"replace n3 --with n4":                   "member replace n3 --with=n4",
 		"node --id run --token-file f":           "node run --id=run --repl-token-file=f",
-		"node --watchdog --tls stop":             "node run --tls=stop --watchdog=true",
 		"shutdown n1":                            "node stop n1",
 		"backup --zk a:1 file":                   "backup create file --zk=a:1",
 		"restore file --data-dir d":              "backup restore file --data-dir=d",

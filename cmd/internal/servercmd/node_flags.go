@@ -31,7 +31,6 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 		f.DurationVar(&cfg.QuorumTimeout, "quorum-timeout", node.DefaultQuorumTimeout, "how long a producer waits for a quorum before it gets an error")
 		f.DurationVar(&cfg.ElectionTimeout, "election-timeout", 0, "time without contact after which followers suspect the leader; 0 selects an adaptive timeout between 400ms and 1s")
 		f.IntVar(&cfg.Weight, "weight", 1, "election priority; among equally up-to-date nodes, the highest weight wins")
-		f.BoolVar(&cfg.Watchdog, "watchdog", false, "start a child process that disconnects clients if the leader process is stopped (Linux, needs ptrace rights); prefer client heartbeats in production")
 	})
 	cli.FlagSection(c, "Network flags", func() {
 		f.StringVar(&cfg.ListenStomp, "listen-stomp", "127.0.0.1:61613", "`address` for STOMP clients; open only on the leader")

@@ -171,7 +171,6 @@ func runNode(args []string) error {
 	fs.StringVar(&n.repl, "listen-repl", "", "")
 	fs.StringVar(&n.http, "listen-admin", "", "")
 	fs.String("log-format", "", "")
-	fs.Bool("watchdog", false, "")
 	drill := fs.String("disk-drill", "", "")
 	fs.String("zk-session-timeout", "", "")
 	fs.String("election-timeout", "", "")

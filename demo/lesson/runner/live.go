@@ -159,8 +159,6 @@ func (w *liveCluster) Do(ctx context.Context, verb, target string) error {
 			return cluster.ErrNoLoad
 		}
 		return errors.Join(l.AddIdleClient(lesson.ClientWithHeartbeats, true), l.AddIdleClient(lesson.ClientWithoutHeartbeats, false))
-	case lesson.VerbPauseHost:
-		return w.cluster.PauseHost(target)
 	case lesson.VerbDeleteQuarantine:
 		return w.cluster.DeleteQuarantinedLogs(target)
 	case lesson.VerbProvision:

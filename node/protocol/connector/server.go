@@ -9,12 +9,10 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"baton/node/auth"
@@ -99,16 +97,6 @@ func (s *Server) Stats() Stats {
 	}
 }
 
-// Addresses returns the TCP addresses of the listeners.
-func (s *Server) Addresses() (list []netip.AddrPort) {
-	for _, l := range s.listeners {
-		if a, is := l.Addr().(*net.TCPAddr); is {
-			list = append(list, a.AddrPort())
-		}
-	}
-	return list
-}
-
 // Serve accepts connections until the server is closed, and then returns [ErrClosed]. If a listener
 // fails permanently, Serve returns that error.
 func (s *Server) Serve() error {
@@ -133,10 +121,6 @@ func (s *Server) runAccept(l *Listener) error {
 		}
 		if errors.Is(err, net.ErrClosed) {
 			return fmt.Errorf("cannot accept client connections: %w", err)
-		}
-		if errors.Is(err, syscall.EINVAL) { // the socket was shut down by another process
-			s.Abort("the watchdog closed the port while this process was stopped")
-			return ErrClosed
 		}
 		// The error is temporary, such as a lack of file descriptors or an aborted connection.
 		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
