@@ -19,7 +19,6 @@ type Config struct {
 	Dir      string   // existing directory for the configuration and the data
 	STOMP    string   // STOMP address, as host:port
 	OpenWire string   // OpenWire address, as host:port
-	Policies string   // policyEntry elements of the destination policy; may be empty
 	JVMArgs  []string // additional arguments for java
 
 	// File, if not empty, is an activemq.xml to use instead of the generated file. Its last
@@ -32,7 +31,6 @@ const brokerXML = `<beans xmlns="http://www.springframework.org/schema/beans"
   xsi:schemaLocation="http://www.springframework.org/schema/beans http://www.springframework.org/schema/beans/spring-beans-2.0.xsd
   http://activemq.apache.org/schema/core http://activemq.apache.org/schema/core/activemq-core.xsd">
   <broker xmlns="http://activemq.apache.org/schema/core" useJmx="false" brokerName="peer" dataDirectory="%[1]s" schedulerSupport="true">
-    <destinationPolicy><policyMap><policyEntries>%[4]s</policyEntries></policyMap></destinationPolicy>
     <persistenceAdapter><kahaDB directory="%[1]s/kahadb"/></persistenceAdapter>
     <transportConnectors>
       <transportConnector name="openwire" uri="tcp://%[3]s"/>
@@ -68,7 +66,7 @@ func Start(ctx context.Context, cfg Config) (*Broker, error) {
 		return nil, fmt.Errorf("cannot start ActiveMQ: %s is in use", cfg.STOMP)
 	}
 	path := filepath.Join(cfg.Dir, "generated.xml")
-	if err := os.WriteFile(path, fmt.Appendf(nil, brokerXML, html.EscapeString(cfg.Dir), cfg.STOMP, cfg.OpenWire, cfg.Policies), 0o600); err != nil {
+	if err := os.WriteFile(path, fmt.Appendf(nil, brokerXML, html.EscapeString(cfg.Dir), cfg.STOMP, cfg.OpenWire), 0o600); err != nil {
 		return nil, fmt.Errorf("cannot configure ActiveMQ: %w", err)
 	}
 	path = cmp.Or(cfg.File, path)
@@ -105,9 +103,6 @@ func isListening(address string) bool {
 	}
 	return err == nil
 }
-
-// PID returns the process ID of the JVM.
-func (b *Broker) PID() int { return b.process.Pid }
 
 // Close kills the broker and waits until it has exited.
 func (b *Broker) Close() {

@@ -1,3 +1,3 @@
-// Package activemq runs an installed ActiveMQ 5 broker as a child process. Benchmarks and tests use
-// it to compare Baton with ActiveMQ.
+// Package activemq runs an installed ActiveMQ 5 broker as a child process. Tests use it to
+// compare Baton with ActiveMQ.
 package activemq

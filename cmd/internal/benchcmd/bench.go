@@ -17,7 +17,7 @@ import (
 
 // BenchCommands returns the subcommands of "bench".
 func BenchCommands() []*cobra.Command {
-	return []*cobra.Command{benchMessagesCommand(), benchFailoverCommand(), benchCatchUpCommand(), benchGrowthCommand()}
+	return []*cobra.Command{benchMessagesCommand(), benchFailoverCommand(), benchCatchUpCommand()}
 }
 
 // addClusterFlags adds the flags that configure the local cluster of a benchmark.
