@@ -112,6 +112,7 @@ var layers = []layer{
 	{dir: "repl", may: []string{"repl", "store/record"}, tests: []string{"store/wal"}},
 	{dir: "zkclient", may: []string{"zkclient", "node/resolver"}},
 	{dir: "node/resolver", may: []string{}},
+	{dir: "node/tcpproxy", may: []string{"node/sleep"}},
 	{dir: "node/escape", may: []string{}},
 	{dir: "node/auth/revocation", may: []string{}},
 	{dir: "node/admin/adminapi", may: []string{"node/auth/revocation", "zkclient/group", "node/escape", "node/internal/host", "node/resolver"}},
@@ -137,7 +138,7 @@ var layers = []layer{
 	{dir: "demo/fault", may: []string{"node/admin/adminapi"}},
 	{dir: "demo/lesson/runner", may: []string{"demo", "node/admin/adminapi", "node/admin/problem", "node/sleep"}},
 	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/admin/problem", "node/sleep"}}, // no process launcher
-	{dir: "demo", may: []string{"demo", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/durable", "store/vfs", "demo/ensemble"}},
+	{dir: "demo", may: []string{"demo", "node/tcpproxy", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/durable", "store/vfs", "demo/ensemble"}},
 	{dir: "tui/local", may: []string{"tui", "demo", "node/admin/adminapi", "node/admin/failover"}},
 	{dir: "tui", may: []string{"tui", "node/escape", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/deadletter", "node/broker/destination", "node/admin/failover", "node/admin/problem", "node/client", "node/sleep"}, maynot: []string{"demo/cluster", "demo/ensemble", "demo/supervisor"}},
 	{dir: "cmd", may: []string{""}},

@@ -12,12 +12,13 @@ import (
 	"baton/demo/load"
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
+	"baton/node/tcpproxy"
 )
 
 // actions returns the implementation of every [fault.Verb], by name.
 func actions() map[string]action {
-	slow, narrow := func(p *supervisor.Proxy) { p.Delay(fault.DelayAmount) }, func(p *supervisor.Proxy) { p.Throttle(fault.ThrottleAmount) }
-	silent := func(p *supervisor.Proxy) { p.Partition(supervisor.PartitionSilent) }
+	slow, narrow := func(p *tcpproxy.Proxy) { p.Delay(fault.DelayAmount) }, func(p *tcpproxy.Proxy) { p.Throttle(fault.ThrottleAmount) }
+	silent := func(p *tcpproxy.Proxy) { p.Partition(tcpproxy.PartitionSilent) }
 	return map[string]action{
 		"kill":             onProcess((*supervisor.Process).Kill),
 		"stop":             onProcess((*supervisor.Process).Stop),
@@ -26,9 +27,9 @@ func actions() map[string]action {
 		"pause":            onProcess((*supervisor.Process).Pause),
 		"resume":           resumeProcess,
 		"transfer":         transferLeadership,
-		"cut":              isolate(supervisor.PartitionSilent, supervisor.PartitionSilent),
-		"cut-in":           isolate(supervisor.PartitionToDialler, supervisor.PartitionToTarget),
-		"cut-out":          isolate(supervisor.PartitionToTarget, supervisor.PartitionToDialler),
+		"cut":              isolate(tcpproxy.PartitionSilent, tcpproxy.PartitionSilent),
+		"cut-in":           isolate(tcpproxy.PartitionToDialler, tcpproxy.PartitionToTarget),
+		"cut-out":          isolate(tcpproxy.PartitionToTarget, tcpproxy.PartitionToDialler),
 		"cut-zookeeper":    onLinks(zooKeeperProxies, silent),
 		"cut-clients":      onLinks(clientProxies, silent),
 		"delay":            onLinks(peerProxies, slow),

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"baton/node/sleep"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +20,8 @@ import (
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/node/sleep"
+	"baton/node/tcpproxy"
 )
 
 // member holds the process, addresses and proxies of one node.
@@ -29,9 +30,9 @@ type member struct {
 	admin, stomp, openwire, repl string
 	proc                         *supervisor.Process
 	api                          *adminapi.Client
-	zk                           []*supervisor.Proxy // one proxy per ZooKeeper server
-	clients                      *supervisor.Proxy   // proxy for STOMP clients; nil unless Config.ClientProxies is set
-	changed                      chan struct{}       // signals a restart or state change of the process
+	zk                           []*tcpproxy.Proxy // one proxy per ZooKeeper server
+	clients                      *tcpproxy.Proxy   // proxy for STOMP clients; nil unless Config.ClientProxies is set
+	changed                      chan struct{}     // signals a restart or state change of the process
 
 	mu           sync.Mutex // mu guards the fields below
 	last         NodeStatus
@@ -46,11 +47,11 @@ type link struct{ from, to string }
 // [Cluster.ProvisionReplacement] stores a new one.
 type topology struct {
 	members []*member
-	links   map[link]*supervisor.Proxy
+	links   map[link]*tcpproxy.Proxy
 }
 
-func (c *Cluster) members() []*member                { return c.topology.Load().members }
-func (c *Cluster) links() map[link]*supervisor.Proxy { return c.topology.Load().links }
+func (c *Cluster) members() []*member              { return c.topology.Load().members }
+func (c *Cluster) links() map[link]*tcpproxy.Proxy { return c.topology.Load().links }
 
 // Cluster is a local cluster of child processes. The caller must close it.
 type Cluster struct {
@@ -143,7 +144,7 @@ func Open(cfg Config) (*Cluster, error) {
 	}
 	cfg.BasePort = base
 	c := &Cluster{cfg: cfg, reservation: claim, cut: map[string]bool{}}
-	c.topology.Store(&topology{links: map[link]*supervisor.Proxy{}})
+	c.topology.Store(&topology{links: map[link]*tcpproxy.Proxy{}})
 	c.SeedStorageFaults(rand.Uint64())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if c.dir, err = openDataDir(cfg.DataDir); err != nil {
@@ -204,14 +205,14 @@ func (c *Cluster) openProxies(m *member, zk []string) error {
 		return nil
 	}
 	for i, server := range zk {
-		p, err := supervisor.NewProxy(supervisor.ProxyConfig{Name: fmt.Sprintf("%s->zookeeper%d", m.name, i+1), Target: server, Logger: c.cfg.Logger})
+		p, err := tcpproxy.New(tcpproxy.Config{Name: fmt.Sprintf("%s->zookeeper%d", m.name, i+1), Target: server, Logger: c.cfg.Logger})
 		if err != nil {
 			return err
 		}
 		m.zk = append(m.zk, p)
 	}
 	if c.cfg.ClientProxies {
-		p, err := supervisor.NewProxy(supervisor.ProxyConfig{Name: "clients->" + m.name, Target: m.stomp, Logger: c.cfg.Logger})
+		p, err := tcpproxy.New(tcpproxy.Config{Name: "clients->" + m.name, Target: m.stomp, Logger: c.cfg.Logger})
 		if err != nil {
 			return err
 		}
@@ -221,7 +222,7 @@ func (c *Cluster) openProxies(m *member, zk []string) error {
 		if to == m {
 			continue
 		}
-		p, err := supervisor.NewProxy(supervisor.ProxyConfig{Name: m.name + "->" + to.name, Target: to.repl, Logger: c.cfg.Logger})
+		p, err := tcpproxy.New(tcpproxy.Config{Name: m.name + "->" + to.name, Target: to.repl, Logger: c.cfg.Logger})
 		if err != nil {
 			return err
 		}

@@ -18,6 +18,7 @@ import (
 	"baton/demo/fault"
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
+	"baton/node/tcpproxy"
 )
 
 func TestMain(m *testing.M) {
@@ -437,7 +438,7 @@ func TestCheckFault(t *testing.T) {
 func TestHiddenFaultLeavesNoRecord(t *testing.T) {
 	c := launch(t, config(t, ""))
 	partitioned := func() bool {
-		return slices.ContainsFunc(c.Links(), func(l supervisor.ProxyState) bool { return l.Partitioned })
+		return slices.ContainsFunc(c.Links(), func(l tcpproxy.State) bool { return l.Partitioned })
 	}
 	require.NoError(t, c.InjectHidden(testContext(t), "cut", leader(t, c)))
 	events, _ := c.Events(0)

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"baton/demo/fault"
-	"baton/demo/supervisor"
+	"baton/node/tcpproxy"
 )
 
 // ErrNoClientProxy is returned for a client network fault if the cluster has no client proxies.
@@ -19,7 +19,7 @@ var ErrNoClientProxy = errors.New("client network faults are unavailable because
 func (c *Cluster) ProxiesClients() bool { return c.cfg.ClientProxies && !c.cfg.Direct }
 
 // onLinks returns an action that applies a function to the selected proxies of the target node.
-func onLinks(selectProxies func(*Cluster, *member) ([]*supervisor.Proxy, error), do func(*supervisor.Proxy)) action {
+func onLinks(selectProxies func(*Cluster, *member) ([]*tcpproxy.Proxy, error), do func(*tcpproxy.Proxy)) action {
 	return onMember(func(_ context.Context, c *Cluster, v fault.Verb, m *member) error {
 		links, err := selectProxies(c, m)
 		if err != nil {
@@ -34,7 +34,7 @@ func onLinks(selectProxies func(*Cluster, *member) ([]*supervisor.Proxy, error),
 }
 
 // peerProxies returns the proxies for the incoming and outgoing replication connections of a node.
-func peerProxies(c *Cluster, m *member) (out []*supervisor.Proxy, err error) {
+func peerProxies(c *Cluster, m *member) (out []*tcpproxy.Proxy, err error) {
 	if c.cfg.Direct {
 		return nil, ErrDirect
 	}
@@ -46,18 +46,18 @@ func peerProxies(c *Cluster, m *member) (out []*supervisor.Proxy, err error) {
 	return out, nil
 }
 
-func zooKeeperProxies(c *Cluster, m *member) ([]*supervisor.Proxy, error) {
+func zooKeeperProxies(c *Cluster, m *member) ([]*tcpproxy.Proxy, error) {
 	if c.cfg.Direct {
 		return nil, ErrDirect
 	}
 	return m.zk, nil
 }
 
-func clientProxies(_ *Cluster, m *member) ([]*supervisor.Proxy, error) {
+func clientProxies(_ *Cluster, m *member) ([]*tcpproxy.Proxy, error) {
 	if m.clients == nil {
 		return nil, ErrNoClientProxy
 	}
-	return []*supervisor.Proxy{m.clients}, nil
+	return []*tcpproxy.Proxy{m.clients}, nil
 }
 
 // ClientAddresses returns the STOMP addresses to which the load generator connects. If client
@@ -73,7 +73,7 @@ func (c *Cluster) ClientAddresses() []string {
 
 // isolate returns an action that partitions a node from its peers and from ZooKeeper. The arguments
 // are the partition modes for outgoing and incoming connections.
-func isolate(dials, dialled supervisor.PartitionMode) action {
+func isolate(dials, dialled tcpproxy.PartitionMode) action {
 	return onMember(func(_ context.Context, c *Cluster, v fault.Verb, m *member) error {
 		if c.cfg.Direct {
 			return ErrDirect
@@ -135,7 +135,7 @@ func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 }
 
 // proxies returns the ZooKeeper proxies of the node, followed by its client proxy if it has one.
-func (m *member) proxies() []*supervisor.Proxy {
+func (m *member) proxies() []*tcpproxy.Proxy {
 	if m.clients == nil {
 		return m.zk
 	}
@@ -153,9 +153,9 @@ func (m *member) healLinks() {
 
 // Links returns the state of every proxy, with the replication proxies first. While a hidden fault
 // is active, no link appears partitioned.
-func (c *Cluster) Links() []supervisor.ProxyState {
-	var out []supervisor.ProxyState
-	add := func(p *supervisor.Proxy, from, to string) {
+func (c *Cluster) Links() []tcpproxy.State {
+	var out []tcpproxy.State
+	add := func(p *tcpproxy.Proxy, from, to string) {
 		if p != nil {
 			s := p.State()
 			s.Name, s.Partitioned = from+"->"+to, s.Partitioned && !c.hidden.Load() // a replacement node inherits its proxies

@@ -11,6 +11,7 @@ import (
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
 	"baton/node/sleep"
+	"baton/node/tcpproxy"
 )
 
 // replacementName returns the ID of the node that can replace the given node, or "". Only the last
@@ -55,7 +56,7 @@ func (c *Cluster) ProvisionReplacement() error {
 		}
 		return name
 	}
-	after := &topology{members: append(slices.Clone(before.members[:c.cfg.Nodes-1]), m), links: map[link]*supervisor.Proxy{}}
+	after := &topology{members: append(slices.Clone(before.members[:c.cfg.Nodes-1]), m), links: map[link]*tcpproxy.Proxy{}}
 	for l, p := range before.links {
 		after.links[link{rename(l.from), rename(l.to)}] = p
 	}

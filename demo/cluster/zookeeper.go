@@ -15,6 +15,7 @@ import (
 	"baton/demo/fault"
 	"baton/demo/supervisor"
 	"baton/node/sleep"
+	"baton/node/tcpproxy"
 	"baton/zkclient/fourletter"
 )
 
@@ -224,5 +225,5 @@ func (c *Cluster) ReachesZooKeeper(name string) bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(m.zk, func(p *supervisor.Proxy) bool { return p.State().Partitioned })
+	return !slices.ContainsFunc(m.zk, func(p *tcpproxy.Proxy) bool { return p.State().Partitioned })
 }

@@ -1,5 +1,5 @@
-// Package supervisor runs child processes and injects process and network faults. A [Process] can
-// be killed, paused, stopped and restarted. A [Proxy] can partition, delay or throttle a TCP link.
+// Package supervisor runs child processes and injects process faults. A [Process] can be killed,
+// paused, stopped and restarted.
 //
 // A child never outlives its parent. On Linux, the kernel kills the child when the thread that
 // started it exits, so that thread stays locked while the child runs. On all systems, the child
@@ -7,7 +7,6 @@
 // [WatchParent]. Each child has its own process group, so Ctrl-C reaches only the parent, which
 // then stops the children in order.
 //
-// Each running child has one runChild goroutine and the two output copiers of os/exec. Each proxy
-// has one runAccept goroutine, and a reader and a writer for each direction of a connection. Close
-// stops all of them.
+// Each running child has one runChild goroutine and the two output copiers of os/exec. Close stops
+// all of them.
 package supervisor

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"baton/demo/supervisor"
 	"baton/node"
 	"baton/node/admin/adminapi"
+	"baton/node/tcpproxy"
 	"baton/zkclient/devserver"
 	"baton/zkclient/porttest"
 	"baton/zkclient/zktest"
@@ -49,7 +49,7 @@ type Cluster struct {
 	zkAt  string
 	log   *recorder
 	nodes map[string]*member
-	links map[[2]string]*supervisor.Proxy // keyed by dialing node and target node
+	links map[[2]string]*tcpproxy.Proxy // keyed by dialing node and target node
 
 	basePort, ports int // first reserved port, and the number of ports in use
 }
@@ -89,13 +89,13 @@ func (c *Cluster) createLinks() {
 	for _, m := range c.nodes {
 		m.repl = loopbackAddress(c.allocatePort())
 	}
-	c.links = map[[2]string]*supervisor.Proxy{}
+	c.links = map[[2]string]*tcpproxy.Proxy{}
 	for _, from := range c.IDs() {
 		for _, to := range c.IDs() {
 			if from == to {
 				continue
 			}
-			p, err := supervisor.NewProxy(supervisor.ProxyConfig{Name: from + "->" + to, Target: c.nodes[to].repl})
+			p, err := tcpproxy.New(tcpproxy.Config{Name: from + "->" + to, Target: c.nodes[to].repl})
 			if err != nil {
 				c.t.Fatal(err)
 			}
@@ -105,7 +105,7 @@ func (c *Cluster) createLinks() {
 }
 
 // Link returns the proxy through which the node from dials the leader to. It requires Config.Links.
-func (c *Cluster) Link(from, to string) *supervisor.Proxy {
+func (c *Cluster) Link(from, to string) *tcpproxy.Proxy {
 	c.t.Helper()
 	p := c.links[[2]string{from, to}]
 	if p == nil {

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/seedtest"
-	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
 	"baton/node/nodetest"
+	"baton/node/tcpproxy"
 )
 
 // startPartitionable starts a cluster whose replication links can be cut. ZooKeeper stays
@@ -32,11 +32,11 @@ func awaitNewLeader(c *nodetest.Cluster, old string) (leader string) {
 
 func TestLeaderPartitionedFromFollowers(t *testing.T) {
 	skipUnlessLong(t)
-	for name, mode := range map[string]supervisor.PartitionMode{
-		"both directions are dropped":        supervisor.PartitionSilent,
-		"traffic to the leader is dropped":   supervisor.PartitionToTarget,
-		"traffic from the leader is dropped": supervisor.PartitionToDialler,
-		"connections are reset":              supervisor.PartitionReset,
+	for name, mode := range map[string]tcpproxy.PartitionMode{
+		"both directions are dropped":        tcpproxy.PartitionSilent,
+		"traffic to the leader is dropped":   tcpproxy.PartitionToTarget,
+		"traffic from the leader is dropped": tcpproxy.PartitionToDialler,
+		"connections are reset":              tcpproxy.PartitionReset,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // every step waits for a timeout
@@ -80,7 +80,7 @@ func TestLeaderPartitionedFromFollowersAndZooKeeper(t *testing.T) {
 	orders.AwaitReceipts(20)
 	for range 2 {
 		for _, f := range c.Followers(leader) {
-			c.Link(f, leader).Partition(supervisor.PartitionSilent)
+			c.Link(f, leader).Partition(tcpproxy.PartitionSilent)
 		}
 		c.Until("its clients are let go", func() string {
 			if nc, err := net.Dial("tcp", c.Stomp(leader)); err == nil {
@@ -106,10 +106,10 @@ func TestLeaderPartitionedFromFollowersAndZooKeeper(t *testing.T) {
 // A leader with a quorum keeps leading, even though the partitioned follower suspects it.
 func TestFollowerPartitionedFromLeader(t *testing.T) {
 	skipUnlessLong(t)
-	for name, mode := range map[string]supervisor.PartitionMode{
-		"both directions are dropped":          supervisor.PartitionSilent,
-		"traffic from the follower is dropped": supervisor.PartitionToTarget,
-		"traffic to the follower is dropped":   supervisor.PartitionToDialler,
+	for name, mode := range map[string]tcpproxy.PartitionMode{
+		"both directions are dropped":          tcpproxy.PartitionSilent,
+		"traffic from the follower is dropped": tcpproxy.PartitionToTarget,
+		"traffic to the follower is dropped":   tcpproxy.PartitionToDialler,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // every step waits for a timeout
@@ -152,7 +152,7 @@ func TestPartitionsHealInAnyOrder(t *testing.T) {
 			}
 		}
 	}
-	modes := []supervisor.PartitionMode{supervisor.PartitionSilent, supervisor.PartitionReset, supervisor.PartitionToTarget, supervisor.PartitionToDialler}
+	modes := []tcpproxy.PartitionMode{tcpproxy.PartitionSilent, tcpproxy.PartitionReset, tcpproxy.PartitionToTarget, tcpproxy.PartitionToDialler}
 	for range 3 {
 		rng.Shuffle(len(pairs), func(i, j int) { pairs[i], pairs[j] = pairs[j], pairs[i] })
 		for _, p := range pairs {

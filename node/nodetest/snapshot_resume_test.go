@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/demo/supervisor"
 	"baton/node"
 	"baton/node/admin/adminapi"
 	"baton/node/nodetest"
+	"baton/node/tcpproxy"
 )
 
 // The link is cut and the follower is stopped during a snapshot transfer, while the log grows and
@@ -45,7 +45,7 @@ func TestSnapshotTransferResumes(t *testing.T) {
 		}
 		return fmt.Sprintf("%d bytes are", done)
 	})
-	link.Partition(supervisor.PartitionReset)
+	link.Partition(tcpproxy.PartitionReset)
 	c.AwaitEvent(leader, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "will be retried") })
 	c.Stop(away)
 	fillAndConsume(t, c, "kept", segment) // now all of it could go but 60 segments

@@ -1,4 +1,9 @@
-package supervisor
+// Package tcpproxy is a TCP proxy that partitions, delays or throttles a link. The demo and the tests
+// use it to inject network faults.
+//
+// Each proxy has one runAccept goroutine, and a reader and a writer for each direction of a
+// connection. [Proxy.Close] stops all of them.
+package tcpproxy
 
 import (
 	"cmp"
@@ -40,8 +45,8 @@ func (m PartitionMode) blocks(d direction) bool {
 	return !(m == PartitionToTarget && d == toDialler || m == PartitionToDialler && d == toTarget)
 }
 
-// ProxyConfig configures a [Proxy].
-type ProxyConfig struct {
+// Config configures a [Proxy].
+type Config struct {
 	Name   string // display name, such as "n2->n1"
 	Listen string // listen address; default 127.0.0.1:0
 	Target string // address to which connections are forwarded; required
@@ -54,7 +59,7 @@ type ProxyConfig struct {
 // accepted connection and copies data in both directions. If the target refuses, the proxy resets
 // the accepted connection.
 type Proxy struct {
-	cfg    ProxyConfig
+	cfg    Config
 	ln     net.Listener
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -70,8 +75,8 @@ type Proxy struct {
 	forwarded        uint64
 }
 
-// ProxyState is a snapshot of the faults and counters of a proxy.
-type ProxyState struct {
+// State is a snapshot of the faults and counters of a proxy.
+type State struct {
 	Name, Addr, Target string
 	Partitioned        bool
 	Delay              time.Duration
@@ -80,8 +85,8 @@ type ProxyState struct {
 	Bytes              uint64 // total bytes forwarded in both directions
 }
 
-// NewProxy starts a proxy. The caller must close it.
-func NewProxy(cfg ProxyConfig) (*Proxy, error) {
+// New starts a proxy. The caller must close it.
+func New(cfg Config) (*Proxy, error) {
 	if cfg.Target == "" {
 		return nil, fmt.Errorf("proxy %s has no target", cfg.Name)
 	}
@@ -102,10 +107,10 @@ func NewProxy(cfg ProxyConfig) (*Proxy, error) {
 func (p *Proxy) Addr() string { return p.ln.Addr().String() }
 
 // State returns the current state of the proxy.
-func (p *Proxy) State() ProxyState {
+func (p *Proxy) State() State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return ProxyState{
+	return State{
 		Name: p.cfg.Name, Addr: p.Addr(), Target: p.cfg.Target, Partitioned: p.partitioned,
 		Delay: p.delay, Rate: p.rate, Connections: len(p.conns), Bytes: p.forwarded,
 	}

@@ -1,4 +1,4 @@
-package supervisor_test
+package tcpproxy_test
 
 import (
 	"io"
@@ -9,8 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/demo/supervisor"
+	"baton/node/tcpproxy"
 )
+
+const waitTimeout = time.Minute
 
 // startEchoServer starts a TCP server that echoes its input.
 func startEchoServer(t *testing.T) net.Listener {
@@ -29,8 +31,8 @@ func startEchoServer(t *testing.T) net.Listener {
 	return ln
 }
 
-func proxy(t *testing.T, target string) *supervisor.Proxy {
-	p, err := supervisor.NewProxy(supervisor.ProxyConfig{Name: "a->b", Target: target})
+func proxy(t *testing.T, target string) *tcpproxy.Proxy {
+	p, err := tcpproxy.New(tcpproxy.Config{Name: "a->b", Target: target})
 	require.NoError(t, err)
 	t.Cleanup(func() { p.Close() })
 	return p
@@ -86,7 +88,7 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		c := dial(t, p.Addr())
 		writeString(t, c, "a")
 		require.NoError(t, expectString(t, c, "a", long))
-		p.Partition(supervisor.PartitionSilent)
+		p.Partition(tcpproxy.PartitionSilent)
 		require.True(t, p.State().Partitioned)
 		writeString(t, c, "b")
 		fresh := dial(t, p.Addr())
@@ -105,7 +107,7 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		c := dial(t, p.Addr())
 		peer, err := ln.Accept()
 		require.NoError(t, err)
-		p.Partition(supervisor.PartitionSilent)
+		p.Partition(tcpproxy.PartitionSilent)
 		peer.Close()
 		require.ErrorIs(t, expectString(t, c, "x", short), os.ErrDeadlineExceeded)
 		p.Heal()
@@ -116,7 +118,7 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		c := dial(t, p.Addr())
 		writeString(t, c, "a")
 		require.NoError(t, expectString(t, c, "a", long))
-		p.Partition(supervisor.PartitionReset)
+		p.Partition(tcpproxy.PartitionReset)
 		require.Error(t, expectString(t, c, "b", long))
 		requireRefused(t, p.Addr())
 		p.Heal()
@@ -146,7 +148,7 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		require.GreaterOrEqual(t, time.Since(began), 90*time.Millisecond)
 	})
 	t.Run("refuses connections above the limit", func(t *testing.T) {
-		p, err := supervisor.NewProxy(supervisor.ProxyConfig{Target: startEchoServer(t).Addr().String(), ConnectionsMax: 1})
+		p, err := tcpproxy.New(tcpproxy.Config{Target: startEchoServer(t).Addr().String(), ConnectionsMax: 1})
 		require.NoError(t, err)
 		defer p.Close()
 		c := dial(t, p.Addr())
@@ -157,18 +159,18 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 	t.Run("Close succeeds during a partition with buffered data", func(t *testing.T) {
 		p := proxy(t, startEchoServer(t).Addr().String())
 		c := dial(t, p.Addr())
-		p.Partition(supervisor.PartitionSilent)
+		p.Partition(tcpproxy.PartitionSilent)
 		c.SetWriteDeadline(time.Now().Add(50 * time.Millisecond))
 		c.Write(make([]byte, 8<<20)) // exceeds the buffer of the proxy
 		require.NoError(t, p.Close())
 		_, err := net.Dial("tcp", p.Addr())
 		require.Error(t, err)
 	})
-	t.Run("NewProxy requires a target and a free port", func(t *testing.T) {
-		_, err := supervisor.NewProxy(supervisor.ProxyConfig{})
+	t.Run("New requires a target and a free port", func(t *testing.T) {
+		_, err := tcpproxy.New(tcpproxy.Config{})
 		require.Error(t, err)
 		ln := startEchoServer(t)
-		_, err = supervisor.NewProxy(supervisor.ProxyConfig{Name: "x", Listen: ln.Addr().String(), Target: "127.0.0.1:1"})
+		_, err = tcpproxy.New(tcpproxy.Config{Name: "x", Listen: ln.Addr().String(), Target: "127.0.0.1:1"})
 		require.ErrorContains(t, err, "open proxy x")
 	})
 }
