@@ -110,7 +110,7 @@ type layer struct {
 var layers = []layer{
 	{dir: "store", may: []string{"store"}},
 	{dir: "repl", may: []string{"repl", "store/record"}, tests: []string{"store/wal"}},
-	{dir: "zkclient", may: []string{"zkclient", "node/resolver"}},
+	{dir: "zkclient", may: []string{"zkclient", "node/resolver"}, tests: []string{"node/tcpproxy"}},
 	{dir: "node/resolver", may: []string{}},
 	{dir: "node/tcpproxy", may: []string{"node/sleep"}},
 	{dir: "node/escape", may: []string{}},

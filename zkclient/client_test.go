@@ -15,9 +15,9 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/ensemble/ensembletest"
+	"baton/node/tcpproxy"
 	"baton/zkclient"
 	"baton/zkclient/fourletter"
-	"baton/zkclient/internal/faultproxy"
 	"baton/zkclient/porttest"
 	"baton/zkclient/zktest"
 )
@@ -87,11 +87,17 @@ func connect(t *testing.T, cfg zkclient.Config) *zkclient.Client {
 	return c
 }
 
-func proxy(t *testing.T, addr string) *faultproxy.Proxy {
+func proxy(t *testing.T, target string) *tcpproxy.Proxy {
 	t.Helper()
-	p, err := faultproxy.Start(porttest.Address(t), addr)
+	return proxyAt(t, porttest.Address(t), target)
+}
+
+// proxyAt starts a proxy on a reserved address, such as that of a closed proxy.
+func proxyAt(t *testing.T, listen, target string) *tcpproxy.Proxy {
+	t.Helper()
+	p, err := tcpproxy.New(tcpproxy.Config{Listen: listen, Target: target})
 	require.NoError(t, err)
-	t.Cleanup(p.Close)
+	t.Cleanup(func() { p.Close() })
 	return p
 }
 
@@ -226,7 +232,7 @@ func testWatch(t *testing.T, addr string) {
 		s, err := c.Session(ctx)
 		require.NoError(t, err)
 		detached := s.Detached()
-		p.CloseConnections()
+		p.ResetConnections()
 		fired(watches)
 		<-detached
 		require.Equal(t, session, connected(t, c).SessionID)
@@ -253,7 +259,7 @@ func testCut(t *testing.T, addr string) {
 		require.NoError(t, err)
 		detached := s.Detached()
 		start := time.Now()
-		p.CloseConnections()
+		p.ResetConnections()
 		<-detached
 		_, _, err = c.Exists(within(t, waitMax), "/")
 		require.NoError(t, err)
@@ -278,7 +284,7 @@ func testExpiry(t *testing.T, addr string) {
 	require.NoError(t, err)
 	first, err := c.Session(ctx)
 	require.NoError(t, err)
-	p.BlackHole()
+	p.Partition(tcpproxy.PartitionSilent)
 	const writes = 40 // more than go-zookeeper's queue holds
 	errs := make(chan error, writes)
 	for range writes {
@@ -293,8 +299,8 @@ func testExpiry(t *testing.T, addr string) {
 	}, waitMax, poll, "ephemeral node outlives the session")
 	// The proxy must not forward the bytes that it held, because they belong to a closed
 	// connection.
-	p.CloseConnections()
-	require.NoError(t, p.Heal())
+	p.ResetConnections()
+	p.Heal()
 	for range writes {
 		require.Error(t, <-errs)
 	}
@@ -324,7 +330,7 @@ func testVerify(t *testing.T, addr string) {
 	if st.Server == b.Addr() {
 		current = b
 	}
-	current.BlackHole()
+	current.Partition(tcpproxy.PartitionSilent)
 	began := time.Now()
 	c.Verify(within(t, 50*time.Millisecond))
 	require.Eventually(t, func() bool { s := c.State(); return s.Connected && s.Server != st.Server }, waitMax, poll)
@@ -342,8 +348,8 @@ func testHungServer(t *testing.T, addr string) {
 	if st.Server == b.Addr() {
 		current, hung = b, a
 	}
-	hung.BlackHole()
-	current.CloseConnections() // the next server in turn is the hung one
+	hung.Partition(tcpproxy.PartitionSilent)
+	current.ResetConnections() // the next server in turn is the hung one
 	require.Eventually(t, func() bool { return !c.State().Connected }, waitMax, poll)
 	after := connected(t, c)
 	require.Equal(t, st.SessionID, after.SessionID)
@@ -360,8 +366,8 @@ func testWiped(t *testing.T, addr, wiped, kind string) {
 	before := connected(t, c)
 	s, err := c.Session(within(t, waitMax))
 	require.NoError(t, err)
-	p.SetTarget(wiped)
-	p.CloseConnections()
+	p.Close()
+	proxyAt(t, p.Addr(), wiped)
 	<-s.Done()
 	_, _, err = s.Get(within(t, waitMax), "/")
 	require.ErrorIs(t, err, zkclient.ErrSessionExpired)
@@ -393,7 +399,7 @@ func testPassword(t *testing.T, addr string) {
 		s, err := owner.Session(ctx)
 		require.NoError(t, err)
 		detached := s.Detached()
-		p.CloseConnections()
+		p.ResetConnections()
 		<-detached
 		_, err = owner.Set(ctx, r, []byte("mine"), zkclient.AnyVersion)
 		require.NoError(t, err)
@@ -429,7 +435,7 @@ func testClose(t *testing.T, addr string) {
 	before := runtime.NumGoroutine()
 	refused := porttest.Address(t)
 	hung := proxy(t, addr)
-	hung.BlackHole()
+	hung.Partition(tcpproxy.PartitionSilent)
 	var clients []*zkclient.Client
 	for _, server := range []string{addr, addr, refused, hung.Addr()} {
 		c, err := zkclient.Connect(zkclient.Config{Servers: []string{server}, SessionTimeout: 30 * time.Second})
@@ -463,9 +469,9 @@ func testStates(t *testing.T, addr string) {
 	p := proxy(t, addr)
 	c := connect(t, zkclient.Config{Servers: []string{p.Addr()}})
 	require.Eventually(t, func() bool { return c.State().Connected }, waitMax, poll)
-	p.Refuse()
+	p.Close()
 	require.Eventually(t, func() bool { return !c.State().Connected && c.State().Err != nil }, waitMax, poll)
-	require.NoError(t, p.Heal())
+	proxyAt(t, p.Addr(), addr)
 	require.Eventually(t, func() bool { return c.State().Connected }, waitMax, poll)
 }
 
@@ -487,7 +493,7 @@ func testBlocked(t *testing.T, addr string) {
 		s, err := c.Session(ctx)
 		require.NoError(t, err)
 		detached := s.Detached()
-		p.CloseConnections()
+		p.ResetConnections()
 		<-detached
 		_, _, err = c.Get(ctx, r)
 		require.NoError(t, err)

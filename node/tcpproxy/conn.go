@@ -56,6 +56,9 @@ func (pc *proxyConn) run() {
 	if err != nil {
 		return // the deferred reset notifies the client
 	}
+	if wrap := pc.p.cfg.WrapTarget; wrap != nil {
+		server = wrap(server)
+	}
 	pc.mu.Lock()
 	pc.server = server
 	dead := pc.dead

@@ -53,6 +53,10 @@ type Config struct {
 	Logger *slog.Logger
 
 	ConnectionsMax int // connections above this limit are reset; default 256
+
+	// WrapTarget, if not nil, wraps each connection to the target. The wrapper can inspect the traffic,
+	// and can end the connection by returning an error. A wrapped connection has no half-close.
+	WrapTarget func(net.Conn) net.Conn
 }
 
 // Proxy is a TCP proxy that can inject network faults. It connects to the target once for each
@@ -122,12 +126,18 @@ func (p *Proxy) Partition(mode PartitionMode) {
 	p.mu.Lock()
 	p.partitioned, p.mode = true, mode
 	p.notifyPartitionChanged()
-	var reset []*proxyConn
-	if mode == PartitionReset {
-		reset = slices.Collect(maps.Keys(p.conns))
-	}
 	p.mu.Unlock()
-	for _, l := range reset {
+	if mode == PartitionReset {
+		p.ResetConnections()
+	}
+}
+
+// ResetConnections resets all open connections and discards their buffered data.
+func (p *Proxy) ResetConnections() {
+	p.mu.Lock()
+	all := slices.Collect(maps.Keys(p.conns))
+	p.mu.Unlock()
+	for _, l := range all {
 		l.reset()
 	}
 }
@@ -165,12 +175,7 @@ func (p *Proxy) Throttle(bytesPerSecond float64) {
 func (p *Proxy) Close() error {
 	p.cancel()
 	err := p.ln.Close()
-	p.mu.Lock()
-	all := slices.Collect(maps.Keys(p.conns))
-	p.mu.Unlock()
-	for _, l := range all {
-		l.reset()
-	}
+	p.ResetConnections()
 	p.wg.Wait()
 	return err
 }

@@ -13,6 +13,7 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/ensemble/ensembletest"
+	"baton/node/tcpproxy"
 	"baton/zkclient"
 	"baton/zkclient/group"
 	"baton/zkclient/internal/faultproxy"
@@ -93,10 +94,11 @@ type env struct {
 	*testing.T
 	addr, path string
 	admin      *zkclient.Client
+	filter     *faultproxy.Filter // applies to all proxies
 }
 
 func newEnv(t *testing.T, addr string) *env {
-	e := &env{T: t, addr: addr, path: fmt.Sprintf("/t/%d/group", time.Now().UnixNano())}
+	e := &env{T: t, addr: addr, path: fmt.Sprintf("/t/%d/group", time.Now().UnixNano()), filter: new(faultproxy.Filter)}
 	e.admin = e.client(addr)
 	return e
 }
@@ -110,10 +112,13 @@ func (e *env) clientFor(addr string, session time.Duration) *zkclient.Client {
 	return c
 }
 
-func (e *env) proxy() *faultproxy.Proxy {
-	p, err := faultproxy.Start(porttest.Address(e), e.addr)
+func (e *env) proxy() *tcpproxy.Proxy { return e.proxyAt(porttest.Address(e), e.addr) }
+
+// proxyAt starts a proxy on a reserved address, such as that of a closed proxy.
+func (e *env) proxyAt(listen, target string) *tcpproxy.Proxy {
+	p, err := tcpproxy.New(tcpproxy.Config{Listen: listen, Target: target, WrapTarget: e.filter.Wrap})
 	require.NoError(e, err)
-	e.Cleanup(p.Close)
+	e.Cleanup(func() { p.Close() })
 	return p
 }
 
@@ -273,10 +278,10 @@ func testExpiry(t *testing.T, addr string) {
 	s := e.until(b, "both", holds(data("a", 1), data("b", 1)))
 	e.until(a, "both", holds(data("a", 1), data("b", 1)))
 	old := s.Members[slices.IndexFunc(s.Members, func(m group.Member) bool { return m.Data.Node == "a" })]
-	p.BlackHole()
+	p.Partition(tcpproxy.PartitionSilent)
 	e.until(a, "disconnect", func(s group.Snapshot) bool { return !s.Connected })
 	e.until(b, "a expired", holds(data("b", 1)))
-	require.NoError(t, p.Heal())
+	p.Heal()
 	s = e.until(b, "a is back", holds(data("a", 1), data("b", 1)))
 	require.Greater(t, s.Members[1].Sequence, old.Sequence)
 	require.NotEqual(t, old.Session, s.Members[1].Session)
@@ -291,7 +296,7 @@ func testLostCreate(t *testing.T, addr string) {
 	p := e.proxy()
 	a, b := e.group(p.Addr()), e.group(addr)
 	for round := range int64(5) {
-		lost := p.DropReply(faultproxy.OpCreate)
+		lost := e.filter.DropReply(faultproxy.OpCreate)
 		a.Join(data("a", round))
 		<-lost
 		s := e.until(a, "a sees itself", func(s group.Snapshot) bool { return s.Self != "" && holds(data("a", round))(s) })
@@ -314,7 +319,7 @@ func testLostSet(t *testing.T, addr string) {
 	a.Join(data("a", 0))
 	e.until(b, "a", holds(data("a", 0)))
 	for round := int64(1); round <= 5; round++ {
-		lost := p.DropReply(faultproxy.OpSet)
+		lost := e.filter.DropReply(faultproxy.OpSet)
 		a.Publish(data("a", 10*round))
 		<-lost
 		a.Publish(data("a", 10*round+1))
@@ -365,13 +370,13 @@ func testPublishOffline(t *testing.T, addr string) {
 		versions[m.Eid] = m.Version
 	}
 	e.until(a, "both", holds(data("a", 1), data("b", 1)))
-	p.BlackHole()
+	p.Partition(tcpproxy.PartitionSilent)
 	a.Publish(data("a", 2)) // the proxy holds this write
 	e.until(a, "disconnect", func(s group.Snapshot) bool { return !s.Connected })
 	a.Publish(data("a", 3))
 	e.until(b, "a expired", holds(data("b", 1)))
 	a.Publish(data("a", 4))
-	require.NoError(t, p.Heal())
+	p.Heal()
 	s = e.until(b, "a with the newest", holds(data("a", 4), data("b", 1)))
 	for _, m := range s.Members {
 		if m.Data.Node == "b" {
@@ -392,7 +397,7 @@ func testLeftover(t *testing.T, addr string) {
 	b.Join(data("b", 1))
 	s := e.until(b, "both", holds(data("a", 1), data("b", 1)))
 	last := s.Members[1].Sequence
-	p.Refuse()
+	p.Close()
 	begun := time.Now()
 	a := e.group(addr)
 	a.Join(data("a", 2))
@@ -451,7 +456,7 @@ func testClose(t *testing.T, addr string) {
 	e.until(groups[0], "both", holds(data("0", 1), data("1", 1)))
 	for i, g := range groups {
 		if i == 1 {
-			p.BlackHole()
+			p.Partition(tcpproxy.PartitionSilent)
 			g.Publish(data("1", 2))
 		}
 		start := time.Now()
@@ -459,7 +464,7 @@ func testClose(t *testing.T, addr string) {
 		require.NoError(t, g.Close(), "again")
 		require.Less(t, time.Since(start), sessionT*2/3, "Close waits for no session to expire")
 	}
-	require.NoError(t, p.Heal())
+	p.Heal()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		stacks := make([]byte, 1<<20)
 		assert.NotContains(c, string(stacks[:runtime.Stack(stacks, true)]), "/zkclient/group.")

@@ -117,25 +117,25 @@ func testLostCluster(t *testing.T, addr string) {
 	p := e.proxy()
 	a, b := e.group(p.Addr()), e.group(addr)
 	ctx := e.within()
-	lost := p.DropReply(faultproxy.OpCreate)
+	lost := e.filter.DropReply(faultproxy.OpCreate)
 	require.NoError(t, a.CreateCluster(ctx, clusterOf(1, "")), "the first attempt was executed: it is ours")
 	<-lost
 	for version := range int32(5) {
-		lost = p.DropReply(faultproxy.OpSet)
+		lost = e.filter.DropReply(faultproxy.OpSet)
 		require.NoError(t, a.WriteCluster(ctx, clusterOf(uint64(version)+2, ""), version))
 		<-lost
 		s := e.until(b, "written once", hasCluster(clusterOf(uint64(version)+2, "")))
 		require.Equal(t, version+1, s.ClusterVersion)
 	}
 	// If the reply is lost and another client wrote first, the result is still a conflict.
-	lost = p.DropReply(faultproxy.OpSet)
+	lost = e.filter.DropReply(faultproxy.OpSet)
 	require.ErrorIs(t, a.WriteCluster(ctx, clusterOf(50, ""), 3), zkclient.ErrVersion)
 	<-lost
 
 	// WriteClusterNow neither retries nor writes on another connection.
 	s := e.until(a, "all of it, on the connection of now", hasCluster(clusterOf(6, "")))
 	require.ErrorIs(t, a.WriteClusterNow(ctx, clusterOf(60, ""), 5, s.Reads+1), zkclient.ErrDisconnected)
-	lost = p.DropReply(faultproxy.OpSet)
+	lost = e.filter.DropReply(faultproxy.OpSet)
 	require.ErrorIs(t, a.WriteClusterNow(ctx, clusterOf(60, ""), 5, s.Reads), zkclient.ErrDisconnected)
 	<-lost
 	e.until(b, "executed all the same", hasCluster(clusterOf(60, "")))
@@ -153,8 +153,8 @@ func testWiped(t *testing.T, addr, wiped string) {
 	require.NoError(t, a.CreateCluster(e.within(), clusterOf(1, "a")))
 	e.until(a, "both", holds(data("a", 1), data("b", 1)))
 	e.until(b, "cluster", hasCluster(clusterOf(1, "a")))
-	p.SetTarget(wiped)
-	p.CloseConnections()
+	p.Close()
+	e.proxyAt(p.Addr(), wiped)
 	for _, g := range []*group.Group{a, b} {
 		s := e.until(g, "both in the empty tree", func(s group.Snapshot) bool {
 			return holds(data("a", 1), data("b", 1))(s) && s.Cluster == nil && s.Self != ""
@@ -176,14 +176,14 @@ func testDisconnected(t *testing.T, addr string) {
 		return holds(data("a", 1), data("b", 1))(s) && s.Cluster != nil && s.Self != ""
 	})
 	session := a.Snapshot().Members[0].Session
-	p.Refuse()
+	p.Close()
 	s := e.until(a, "disconnect", func(s group.Snapshot) bool { return !s.Connected })
 	require.Len(t, s.Members, 2)
 	require.NotNil(t, s.Cluster)
 	b.Publish(data("b", 2))
 	require.NoError(t, b.WriteCluster(e.within(), clusterOf(2, ""), 0))
 	e.until(b, "own change", holds(data("a", 1), data("b", 2)))
-	require.NoError(t, p.Heal())
+	e.proxyAt(p.Addr(), addr)
 	s = e.until(a, "what was missed", func(s group.Snapshot) bool { return s.Connected })
 	require.True(t, holds(data("a", 1), data("b", 2))(s), "connected, but the view is old: %+v", s)
 	require.True(t, hasCluster(clusterOf(2, ""))(s))

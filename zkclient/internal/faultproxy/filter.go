@@ -1,0 +1,125 @@
+// Package faultproxy filters the ZooKeeper frames that pass through a TCP proxy in tests. It drops
+// the reply to one request, so that the client cannot know the outcome.
+package faultproxy
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+)
+
+// A frame starts with its length. After the handshake, the xid follows. A request then has its
+// opcode. Each of these fields is a big-endian 32-bit integer.
+const (
+	xidOffset    = 4
+	opcodeOffset = 8
+	headerSize   = 12
+	frameMax     = 16 << 20
+)
+
+// Opcodes that [Filter.DropReply] accepts.
+const (
+	OpCreate uint32 = 1
+	OpSet    uint32 = 5
+)
+
+// Filter watches the connections to a ZooKeeper server. The zero value forwards all frames. It is
+// safe for concurrent use.
+type Filter struct {
+	mu      sync.Mutex
+	opcode  uint32 // opcode of the awaited request; 0 for none
+	conn    *conn  // connection of the reply to drop; nil until the request is seen
+	xid     uint32 // xid of the reply to drop
+	dropped chan struct{}
+}
+
+// DropReply forwards the next request with the given opcode, drops its reply, and fails the
+// connection. The returned channel is closed when the reply is dropped.
+func (f *Filter) DropReply(opcode uint32) <-chan struct{} {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.opcode, f.conn, f.dropped = opcode, nil, make(chan struct{})
+	return f.dropped
+}
+
+// Wrap applies the filter to a new connection to the server. The result allows one reader and one
+// writer at a time.
+func (f *Filter) Wrap(server net.Conn) net.Conn { return &conn{Conn: server, filter: f} }
+
+// observeRequest records the xid of a request if its opcode is the one passed to DropReply.
+func (f *Filter) observeRequest(c *conn, frame []byte) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.opcode != 0 && len(frame) >= headerSize && binary.BigEndian.Uint32(frame[opcodeOffset:]) == f.opcode {
+		f.opcode, f.conn, f.xid = 0, c, binary.BigEndian.Uint32(frame[xidOffset:])
+	}
+}
+
+// dropsReply reports whether the frame is the reply to drop, and if so notifies the test.
+func (f *Filter) dropsReply(c *conn, frame []byte) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.conn != c || binary.BigEndian.Uint32(frame[xidOffset:]) != f.xid {
+		return false
+	}
+	f.conn = nil
+	close(f.dropped)
+	return true
+}
+
+// conn is a filtered connection to the server.
+type conn struct {
+	net.Conn
+	filter *Filter
+
+	requests  []byte       // written bytes that do not form a complete frame yet
+	handshake bool         // the connect request, which has no xid and no opcode, was written
+	reply     bytes.Reader // unread part of the current reply
+}
+
+func (c *conn) Write(p []byte) (int, error) {
+	c.requests = append(c.requests, p...)
+	for {
+		frame, err := readFrame(bytes.NewReader(c.requests))
+		if err != nil {
+			return c.Conn.Write(p) // the next frame is incomplete
+		}
+		if c.handshake {
+			c.filter.observeRequest(c, frame)
+		}
+		c.requests, c.handshake = c.requests[len(frame):], true
+	}
+}
+
+func (c *conn) Read(p []byte) (int, error) {
+	if c.reply.Len() == 0 {
+		frame, err := readFrame(c.Conn)
+		if err != nil {
+			return 0, err
+		}
+		if c.filter.dropsReply(c, frame) {
+			return 0, errors.New("the reply was dropped")
+		}
+		c.reply.Reset(frame)
+	}
+	return c.reply.Read(p)
+}
+
+// readFrame returns one frame, including its length prefix.
+func readFrame(r io.Reader) ([]byte, error) {
+	head := make([]byte, xidOffset)
+	if _, err := io.ReadFull(r, head); err != nil {
+		return nil, err
+	}
+	n := binary.BigEndian.Uint32(head)
+	if n < 4 || n > frameMax {
+		return nil, fmt.Errorf("invalid frame length of %d bytes", n)
+	}
+	frame := append(head, make([]byte, n)...)
+	_, err := io.ReadFull(r, frame[xidOffset:])
+	return frame, err
+}
