@@ -113,12 +113,13 @@ var layers = []layer{
 	{dir: "zkclient", may: []string{"zkclient", "node/resolver"}, tests: []string{"node/tcpproxy"}},
 	{dir: "node/resolver", may: []string{}},
 	{dir: "node/tcpproxy", may: []string{"node/sleep"}},
+	{dir: "node/textfmt", may: []string{"node/escape"}},
 	{dir: "node/escape", may: []string{}},
 	{dir: "node/auth/revocation", may: []string{}},
 	{dir: "node/admin/adminapi", may: []string{"node/auth/revocation", "zkclient/group", "node/escape", "node/internal/host", "node/resolver"}},
 	{dir: "node/protocol/stomp", may: []string{"node/protocol/stomp", "node/broker/limit", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/protocol/stompserver"}},
 	{dir: "node/protocol/openwire", may: []string{"node/broker/jms/primitive", "node/protocol/openwire"}, maynot: []string{"node/protocol/openwireserver"}},
-	{dir: "node/admin/problem", may: []string{"node/admin/adminapi", "node/escape"}},
+	{dir: "node/admin/problem", may: []string{"node/textfmt", "node/admin/adminapi", "node/escape"}},
 	{dir: "node/admin/deadletter", may: []string{"node/admin/adminapi"}},
 	{dir: "node/admin/events", may: []string{"node/admin/adminapi"}},
 	{dir: "node/client/shovel", may: []string{"node/broker/jms/primitive", "node/admin/adminapi", "node/broker/destination", "node/broker/route", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp"}},
@@ -138,9 +139,9 @@ var layers = []layer{
 	{dir: "demo/fault", may: []string{"node/admin/adminapi"}},
 	{dir: "demo/lesson/runner", may: []string{"demo", "node/admin/adminapi", "node/admin/problem", "node/sleep"}},
 	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/admin/problem", "node/sleep"}}, // no process launcher
-	{dir: "demo", may: []string{"demo", "node/tcpproxy", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/durable", "store/vfs", "demo/ensemble"}},
+	{dir: "demo", may: []string{"demo", "node/textfmt", "node/tcpproxy", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/durable", "store/vfs", "demo/ensemble"}},
 	{dir: "tui/local", may: []string{"tui", "demo", "node/admin/adminapi", "node/admin/failover"}},
-	{dir: "tui", may: []string{"tui", "node/escape", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/deadletter", "node/broker/destination", "node/admin/failover", "node/admin/problem", "node/client", "node/sleep"}, maynot: []string{"demo/cluster", "demo/ensemble", "demo/supervisor"}},
+	{dir: "tui", may: []string{"tui", "node/textfmt", "node/escape", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/deadletter", "node/broker/destination", "node/admin/failover", "node/admin/problem", "node/client", "node/sleep"}, maynot: []string{"demo/cluster", "demo/ensemble", "demo/supervisor"}},
 	{dir: "cmd", may: []string{""}},
 }
 

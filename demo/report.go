@@ -2,14 +2,13 @@ package demo
 
 import (
 	"fmt"
-	"math"
 	"strings"
-	"time"
 
 	"baton/demo/cluster"
 	"baton/demo/ledger"
 	"baton/demo/load"
 	"baton/node/admin/failover"
+	"baton/node/textfmt"
 )
 
 // Report holds the results of a headless run. Its JSON form is the output of baton demo -o json.
@@ -77,17 +76,12 @@ type FaultResult struct {
 	Error     string `json:"error,omitempty"`
 }
 
-// Millis converts d to milliseconds, rounded to two decimal places.
-func Millis(d time.Duration) float64 {
-	return math.Round(float64(d)/float64(time.Millisecond)*100) / 100
-}
-
 const missingMax = 20
 
 func (r *Report) addMessageCounts(l *load.Load) {
 	s, rates := l.Summary(), l.Rates()
 	r.Summary, r.Lost = s, s.Outstanding
-	r.LongestGapMS, r.SendP50MS, r.SendP99MS = Millis(rates.GapMax), Millis(rates.SendP50), Millis(rates.SendP99)
+	r.LongestGapMS, r.SendP50MS, r.SendP99MS = textfmt.Millis(rates.GapMax), textfmt.Millis(rates.SendP50), textfmt.Millis(rates.SendP99)
 	for _, k := range l.Missing(missingMax) {
 		r.Missing = append(r.Missing, k.String())
 	}
@@ -111,7 +105,7 @@ func FailoverOf(run failover.Run) Failover {
 	f := Failover{Cause: run.Cause, LeaderBefore: run.LeaderBefore, LeaderAfter: run.LeaderAfter, Epoch: run.Epoch, Clients: run.Clients}
 	for i, p := range run.Phases() {
 		if p.At >= 0 {
-			ms := Millis(p.At)
+			ms := textfmt.Millis(p.At)
 			*[]**float64{&f.DetectedMS, &f.SealedMS, &f.ElectedMS, &f.PromotedMS, &f.FirstReceiptMS}[i] = &ms
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/protocol/connector"
+	"baton/node/textfmt"
 	"baton/repl"
 )
 
@@ -16,7 +17,7 @@ func (l *leadership) addLeaderStatus(s *adminapi.Status) {
 	s.Positions.LeaderCommit = uint64(st.Commit)
 	s.Quorum = adminapi.Quorum{Replicas: st.Quorum.Replicas, Size: st.Quorum.Size, Have: st.Quorum.Have,
 		OK: st.Quorum.OK, Missing: st.Quorum.Missing}
-	s.Counters.CommitP50, s.Counters.CommitP99 = toMillis(st.CommitP50), toMillis(st.CommitP99)
+	s.Counters.CommitP50, s.Counters.CommitP99 = textfmt.Millis(st.CommitP50), textfmt.Millis(st.CommitP99)
 	if !st.Quorum.LostSince.IsZero() {
 		s.Counters.NoQuorumMS = s.Now.Sub(st.Quorum.LostSince).Milliseconds()
 	}
@@ -40,7 +41,7 @@ func clientStatus(s connector.Stats, b broker.Stats) adminapi.Clients {
 func followerStatus(f repl.FollowerStatus) adminapi.Follower {
 	out := adminapi.Follower{Node: f.Node, State: f.State.String(), Voter: f.Voter, Connected: f.Connected, Remote: f.Remote,
 		Received: uint64(f.Received), Flushed: uint64(f.Flushed), Next: uint64(f.Next),
-		LagBytes: f.LagBytes, LagSeconds: f.Lag.Seconds(), RTTMillis: toMillis(f.RTT)}
+		LagBytes: f.LagBytes, LagSeconds: f.Lag.Seconds(), RTTMillis: textfmt.Millis(f.RTT)}
 	if c := f.CatchUp; c != nil {
 		out.CatchUp = &adminapi.CatchUp{From: uint64(c.From), To: uint64(c.To), Done: uint64(c.Done), Rate: c.Rate, ETASecs: c.ETA.Seconds(),
 			Growth: c.Growth, Stalled: c.Stalled, Throttling: c.Throttling}
@@ -75,5 +76,3 @@ func linkState(st repl.FollowerLink) string {
 	}
 	return adminapi.StateCatchingUp
 }
-
-func toMillis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

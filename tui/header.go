@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"baton/node/admin/problem"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -79,7 +80,7 @@ func formatQuorum(s *data.Snapshot) string {
 func formatRates(f page.Frame) (long, short string) {
 	s, t := f.Snap, f.Theme
 	if r := s.ActiveFailover(); r != nil {
-		text := t.Paint(style.Bad, "failover "+component.Span(max(0, f.Now.Sub(r.Fault))))
+		text := t.Paint(style.Bad, "failover "+textfmt.Duration(max(0, f.Now.Sub(r.Fault))))
 		return text, text
 	}
 	l := s.LeaderNode()

@@ -10,13 +10,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/demo"
 	"baton/demo/cluster"
 	"baton/demo/fault"
 	"baton/demo/load"
 	"baton/node/admin/adminapi"
 	"baton/node/client"
 	"baton/node/sleep"
+	"baton/node/textfmt"
 )
 
 // CatchUpConfig configures the catch-up benchmark. The benchmark kills one follower, writes to the
@@ -280,7 +280,7 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 			b.cfg.Progress(fmt.Sprintf("caught up at %.0f MB/s; send rate during catch-up: %.0f messages/s", toMB(b.r.Rate), b.r.During))
 			return nil
 		case f.CatchUp != nil && !seen:
-			seen, b.r.StartMS = true, demo.Millis(time.Since(m.at))
+			seen, b.r.StartMS = true, textfmt.Millis(time.Since(m.at))
 			m, from = b.newRateCheckpoint(), f.CatchUp.From
 			b.r.Behind = end - from
 		case f.CatchUp != nil:

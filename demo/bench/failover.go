@@ -18,6 +18,7 @@ import (
 	"baton/node/admin/failover"
 	"baton/node/client"
 	"baton/node/sleep"
+	"baton/node/textfmt"
 )
 
 // FailoverConfig configures a benchmark of consecutive failovers.
@@ -147,14 +148,14 @@ func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluste
 		}
 		for _, p := range run.Phases() {
 			if p.At >= 0 {
-				figures[p.Name] = append(figures[p.Name], demo.Millis(p.At))
+				figures[p.Name] = append(figures[p.Name], textfmt.Millis(p.At))
 			}
 		}
 		if len(others) > 0 {
-			figures[phaseAllClients] = append(figures[phaseAllClients], demo.Millis(back))
+			figures[phaseAllClients] = append(figures[phaseAllClients], textfmt.Millis(back))
 		}
 		cfg.Progress(fmt.Sprintf("run %d of %d: %s to %s in %.0f ms", i+1, cfg.Runs, run.LeaderBefore, run.LeaderAfter,
-			demo.Millis(run.FirstReceipt.Sub(run.Fault))))
+			textfmt.Millis(run.FirstReceipt.Sub(run.Fault))))
 		r.Failovers = append(r.Failovers, demo.FailoverOf(run))
 	}
 	for name, v := range figures {

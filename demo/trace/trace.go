@@ -19,6 +19,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/client"
 	"baton/node/sleep"
+	"baton/node/textfmt"
 )
 
 // ErrTimeout is returned if the trace times out while waiting for the message.
@@ -66,14 +67,13 @@ func (t Trace) Text() string {
 
 // FormatTime formats the time of the step, such as "+5.0 ms ±1.0".
 func (s Step) FormatTime() string {
-	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 	switch {
 	case s.At < 0:
 		return "not observed"
 	case s.Within > 0:
-		return fmt.Sprintf("+%.1f ms ±%.1f", ms(s.At), ms(s.Within))
+		return fmt.Sprintf("+%.1f ms ±%.1f", textfmt.Millis(s.At), textfmt.Millis(s.Within))
 	}
-	return fmt.Sprintf("+%.1f ms", ms(s.At))
+	return fmt.Sprintf("+%.1f ms", textfmt.Millis(s.At))
 }
 
 const (

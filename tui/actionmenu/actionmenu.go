@@ -10,7 +10,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/tui/component"
+	"baton/node/textfmt"
 	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
@@ -156,7 +156,7 @@ func (m *Menu) Update(msg tea.Msg) tea.Cmd {
 		if msg.err != nil {
 			return m.ctx.Status.Error(msg.err.Error())
 		}
-		text := msg.String() + ": done in " + component.Span(msg.took)
+		text := msg.String() + ": done in " + textfmt.Duration(msg.took)
 		if v, ok := data.VerbByName(msg.action); ok {
 			m.recordAction(v, msg.target)
 		}

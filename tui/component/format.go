@@ -87,50 +87,6 @@ func FormatTime(now, t time.Time) string {
 	return t.Format("15:04:05")
 }
 
-// Span formats a duration with two or three significant digits, such as "1.4 ms", "2.14 s" or
-// "3m07". A negative duration becomes a dash.
-func Span(d time.Duration) string {
-	switch {
-	case d < 0:
-		return "–"
-	case d < 10*time.Millisecond:
-		return fmt.Sprintf("%.1f ms", float64(d)/float64(time.Millisecond))
-	case d < time.Second:
-		return fmt.Sprintf("%d ms", d.Milliseconds())
-	case d < 10*time.Second:
-		return fmt.Sprintf("%.2f s", d.Seconds())
-	case d < time.Minute:
-		return fmt.Sprintf("%.1f s", d.Seconds())
-	case d < time.Hour:
-		return fmt.Sprintf("%dm%02d", int(d.Minutes()), int(d.Seconds())%60)
-	case d < 100*time.Hour:
-		return fmt.Sprintf("%dh%02d", int(d.Hours()), int(d.Minutes())%60)
-	}
-	return fmt.Sprintf("%dd", int(d.Hours())/24)
-}
-
-// Age formats the time from t to now like [Span], but without fractions of a second.
-func Age(now, t time.Time) string {
-	if d := max(now.Sub(t), 0); d < time.Minute {
-		return fmt.Sprintf("%ds", int(d.Seconds()))
-	}
-	return Span(now.Sub(t))
-}
-
-// Seconds formats a number of seconds, such as "6.2s" or "3m07". Negative and unknown values become
-// a dash.
-func Seconds(s float64) string {
-	switch {
-	case math.IsNaN(s) || s < 0 || s > 1e9:
-		return "–"
-	case s < 9.95:
-		return fmt.Sprintf("%.1fs", s)
-	case s < 60:
-		return fmt.Sprintf("%.0fs", s)
-	}
-	return Span(time.Duration(s * float64(time.Second)))
-}
-
 // Count formats n with a noun that has a regular plural, such as "1 run" or "3 runs".
 func Count(n int, noun string) string {
 	if n != 1 {

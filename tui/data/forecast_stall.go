@@ -8,6 +8,7 @@ import (
 
 	"baton/demo/fault"
 	"baton/node/admin/failover"
+	"baton/node/textfmt"
 	"baton/tui/component"
 )
 
@@ -32,7 +33,7 @@ func (s *Snapshot) forecastStall(f *Forecast, action string) {
 	if stalls := s.measuredStalls(action); len(stalls) > 0 {
 		f.Stall, f.Runs = failover.Median(stalls), len(stalls)
 		runs := component.Count(f.Runs, "run")
-		f.StallText = fmt.Sprintf("producers typically wait %s (%s, range %s to %s)", component.Span(f.Stall), runs, component.Span(stalls[0]), component.Span(stalls[len(stalls)-1]))
+		f.StallText = fmt.Sprintf("producers typically wait %s (%s, range %s to %s)", textfmt.Duration(f.Stall), runs, textfmt.Duration(stalls[0]), textfmt.Duration(stalls[len(stalls)-1]))
 		return
 	}
 	switch effectOf(action) {

@@ -1,10 +1,12 @@
 package page
 
 import (
+	"math"
+
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/style"
-	"math"
 )
 
 // StateStyle returns the symbol and color role for a node state.
@@ -97,7 +99,7 @@ func TimeLeft(n *data.Node) string {
 	case f.CatchUp.Stalled:
 		return "stalled"
 	case f.CatchUp.ETASecs > 0:
-		return "~" + component.Seconds(f.CatchUp.ETASecs)
+		return "~" + textfmt.Seconds(f.CatchUp.ETASecs)
 	}
 	return ""
 }

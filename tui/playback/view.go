@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -23,14 +24,14 @@ func (c *Controller) Badge() string {
 		if c.Replaying() {
 			return "  " + t.Paint(style.WarnBadge, " replay "+word+" ") + " "
 		}
-		return "  " + t.Paint(style.WarnBadge, fmt.Sprintf(" %s/%s %s ", component.Span(p.At), component.Span(p.Length), word)) + " "
+		return "  " + t.Paint(style.WarnBadge, fmt.Sprintf(" %s/%s %s ", textfmt.Duration(p.At), textfmt.Duration(p.Length), word)) + " "
 	}
 	if c.frozen == nil {
 		return " "
 	}
 	label := "FROZEN"
 	if ago := c.ctx.Live.At.Sub(c.frozen.At); ago > time.Second {
-		label = component.Span(ago) + " ago"
+		label = textfmt.Duration(ago) + " ago"
 	}
 	text := fmt.Sprintf(" %s +%d ", label, c.ctx.Live.EventsTotal-min(c.ctx.Live.EventsTotal, c.frozen.EventsTotal))
 	return "  " + t.Paint(style.WarnBadge, text) + " "
@@ -53,7 +54,7 @@ func (c *Controller) Caption() string {
 	}
 	text, since := steps[len(steps)-1].Text, ""
 	if len(steps) > 1 {
-		since = "+" + component.Span(s.At.Sub(s.LastFailover().Fault))
+		since = "+" + textfmt.Duration(s.At.Sub(s.LastFailover().Fault))
 	}
 	left := t.Paint(style.Accent, " "+t.Glyphs.Cursor+" ") + t.Paint(style.Strong, text)
 	right := t.Paint(style.Accent, since) + " "
@@ -84,7 +85,7 @@ func explainReplay(s *data.Snapshot) []page.ReplayStep {
 	steps := serving(old, r.EpochBefore)
 	add := func(at time.Time, text string) {
 		if !at.IsZero() {
-			steps = append(steps, page.ReplayStep{Since: "+" + component.Span(max(0, at.Sub(r.Fault))), Text: text})
+			steps = append(steps, page.ReplayStep{Since: "+" + textfmt.Duration(max(0, at.Sub(r.Fault))), Text: text})
 		}
 	}
 	switch {

@@ -3,13 +3,13 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 	"time"
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 )
@@ -41,7 +41,7 @@ func NewFailover(run failover.Run, events []adminapi.Event) Failover {
 
 // Outcome describes how long the outage lasted and how it ended.
 func Outcome(run failover.Run) string {
-	span := component.Span(run.Outage())
+	span := textfmt.Duration(run.Outage())
 	switch {
 	case !run.Served():
 		return "not finished"
@@ -111,7 +111,7 @@ func explainPhase(run failover.Run, phase int, events []adminapi.Event, f Failov
 	}
 	if !run.Heard {
 		return fmt.Sprintf("The first send was confirmed %s after %s was ready. The producer may have been idle during that time.",
-			component.Span(max(0, run.FirstReceipt.Sub(run.Promoted))), after)
+			textfmt.Duration(max(0, run.FirstReceipt.Sub(run.Promoted))), after)
 	}
 	return "A producer reconnected and its send was confirmed. This ends the outage for clients."
 }
@@ -161,11 +161,7 @@ func explainDetection(run failover.Run, events []adminapi.Event) string {
 	return "A follower lost its connection to the leader and could not reconnect." + detector
 }
 
-func millisPtr(d time.Duration) *float64 { v := millis(d); return &v }
-
-func millis(d time.Duration) float64 {
-	return math.Round(float64(d)/float64(time.Millisecond)*10) / 10
-}
+func millisPtr(d time.Duration) *float64 { v := textfmt.Millis(d); return &v }
 
 func plural(n uint64, one, many string) string {
 	if n == 1 {

@@ -14,6 +14,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/node/textfmt"
 	"baton/tui/data"
 )
 
@@ -166,7 +167,7 @@ func Compare(runs []failover.Run) []ActionStats {
 	out := []ActionStats{}
 	for verb, d := range byVerb {
 		slices.Sort(d)
-		out = append(out, ActionStats{verb, len(d), millis(d[0]), millis(failover.Median(d)), millis(d[len(d)-1])})
+		out = append(out, ActionStats{verb, len(d), textfmt.Millis(d[0]), textfmt.Millis(failover.Median(d)), textfmt.Millis(d[len(d)-1])})
 	}
 	slices.SortFunc(out, func(a, b ActionStats) int {
 		return cmp.Or(cmp.Compare(b.Runs, a.Runs), cmp.Compare(a.Action, b.Action))

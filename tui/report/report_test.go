@@ -83,7 +83,7 @@ func TestReportListsClientImpact(t *testing.T) {
 	s := tuitest.MustState("client-impact")
 	s.Failovers[1].Clients.Clients[2].Name = "a|b"
 	r := report.New(s, s.Events, s.At)
-	require.Contains(t, r.Text(), "clients: 4 of 5 returned, slowest after 1.2 s")
+	require.Contains(t, r.Text(), "clients: 4 of 5 returned, slowest after 1.24 s")
 	require.Regexp(t, `STOMP 127.0.0.1 +to tasks +not returned \? +- +-\n`, r.Text())
 	require.Contains(t, r.Text(), failover.Legend)
 	require.Contains(t, r.Markdown(), `| a\|b | from tasks | 160 ms | - | up to 12 |`)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/page"
 	"baton/tui/style"
@@ -111,7 +112,7 @@ func (m *Model) clusterCells(s Seat) []string {
 		count++
 		last = "ongoing"
 		if r.Done() {
-			last = component.Span(r.FirstReceipt.Sub(r.Fault))
+			last = textfmt.Duration(r.FirstReceipt.Sub(r.Fault))
 		}
 	}
 	lost := t.Paint(style.Good, "0")

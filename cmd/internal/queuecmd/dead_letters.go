@@ -15,6 +15,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/deadletter"
 	"baton/node/escape"
+	"baton/node/textfmt"
 	"baton/tui/component"
 )
 
@@ -67,7 +68,7 @@ func printGroups(w io.Writer, queue string, groups []*deadletter.Group, now time
 	t := cli.NewTable(w)
 	fmt.Fprintln(t, "GROUP\tCOUNT\tORIGIN\tLAST\tREASON")
 	for _, g := range groups {
-		cells := cli.Row("%s\t%d\t%s\t%s", g.ID, g.Count, cmp.Or(escape.Name(g.Origin), "-"), component.Age(now, g.Last))
+		cells := cli.Row("%s\t%d\t%s\t%s", g.ID, g.Count, cmp.Or(escape.Name(g.Origin), "-"), textfmt.Age(now, g.Last))
 		for _, line := range component.Wrap(escape.Text(g.Reason), max(24, outputWidth(w)-otherColumns-originWidth)) {
 			fmt.Fprintf(t, "%s\t%s\n", cells, line)
 			cells = "\t\t\t"

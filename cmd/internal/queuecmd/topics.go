@@ -11,6 +11,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
 	"baton/node/escape"
+	"baton/node/textfmt"
 	"baton/tui/component"
 )
 
@@ -54,7 +55,7 @@ func printTopics(w io.Writer, list []adminapi.Topic, now time.Time) error {
 		}
 		fmt.Fprintln(t, cli.Row("%s\t%d\t%d\t%d\t%d\t%.0f\t%.0f\t%d", name, x.Subscribers, x.Durable, x.Published, x.Delivered, x.InRate, x.OutRate, x.Dropped))
 		if d := x.LastDrop; d != nil {
-			text := fmt.Sprintf("%s: last drop %s ago, for %s: %s", name, component.Age(now, d.At), cmp.Or(d.Subscriber, "all subscribers"), d.Reason)
+			text := fmt.Sprintf("%s: last drop %s ago, for %s: %s", name, textfmt.Age(now, d.At), cmp.Or(d.Subscriber, "all subscribers"), d.Reason)
 			drops = append(drops, component.Wrap(escape.Text(text), outputWidth(w))...)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 )
 
 // Limits on the memory of a ClientHistory.
@@ -166,7 +167,7 @@ func (h *ClientHistory) updateImpacts(runs []Run) {
 		r := tracked[i]
 		old, _ := h.findTerm(r.EpochBefore)
 		impact := summarizeMatches(r, matches, h.LoadPrefix)
-		impact.ListAgeMS = millis(max(0, r.Fault.Sub(h.terms[old].until)))
+		impact.ListAgeMS = textfmt.Millis(max(0, r.Fault.Sub(h.terms[old].until)))
 		h.impacts[r.EpochBefore] = impact
 	}
 }

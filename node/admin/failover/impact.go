@@ -6,6 +6,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"baton/node/textfmt"
 )
 
 // Impact describes what a failover did to the clients that were connected before it.
@@ -109,19 +111,12 @@ func (c ClientImpact) Destinations() string {
 func (c ClientImpact) Reconnect() string {
 	text := "not returned"
 	if c.ReconnectMS != nil {
-		text = formatMillis(*c.ReconnectMS)
+		text = textfmt.DurationMillis(*c.ReconnectMS)
 	}
 	if c.Uncertain {
 		text += " ?"
 	}
 	return text
-}
-
-func formatMillis(ms float64) string {
-	if ms < 1000 {
-		return fmt.Sprintf("%.0f ms", ms)
-	}
-	return fmt.Sprintf("%.1f s", ms/1000)
 }
 
 // Summary returns the totals in one line, such as "2 of 3 returned, slowest after 120 ms".
@@ -131,7 +126,7 @@ func (i *Impact) Summary() string {
 	}
 	text := fmt.Sprintf("%d of %d returned", i.Returned, i.Connected)
 	if i.Returned > 0 {
-		text += ", slowest after " + formatMillis(i.SlowestMS)
+		text += ", slowest after " + textfmt.DurationMillis(i.SlowestMS)
 	}
 	return text
 }
@@ -141,8 +136,8 @@ const staleListAge = 2 * time.Second
 
 // Caveats returns one sentence for each way in which the list of clients is incomplete.
 func (i *Impact) Caveats() (notes []string) {
-	if i.ListAgeMS > millis(staleListAge) {
-		notes = append(notes, fmt.Sprintf("The client list was %s old at the fault, so later changes are missing.", formatMillis(i.ListAgeMS)))
+	if i.ListAgeMS > textfmt.Millis(staleListAge) {
+		notes = append(notes, fmt.Sprintf("The client list was %s old at the fault, so later changes are missing.", textfmt.DurationMillis(i.ListAgeMS)))
 	}
 	if n := i.Connected - len(i.Clients); n > 0 {
 		notes = append(notes, fmt.Sprintf("%d of the %d clients are counted but not listed.", n, i.Connected))
@@ -174,9 +169,4 @@ func (i *Impact) Text(indent string) string {
 		fmt.Fprintln(&b, indent+note)
 	}
 	return b.String()
-}
-
-// millis converts d to milliseconds, rounded to one decimal place.
-func millis(d time.Duration) float64 {
-	return float64(d.Round(100*time.Microsecond).Microseconds()) / 1000
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 )
 
 // ReturnWindow is how long after the new leader's promotion a client can still count as returned.
@@ -214,7 +215,7 @@ func summarizeMatches(r Run, matches []match, loadPrefix string) *Impact {
 		identical[m.before.identity]++
 		if m.after != nil {
 			out.Returned++
-			out.SlowestMS = max(out.SlowestMS, millis(reconnect(m)))
+			out.SlowestMS = max(out.SlowestMS, textfmt.Millis(reconnect(m)))
 		}
 	}
 	slices.SortStableFunc(matches, func(a, b match) int {
@@ -230,7 +231,7 @@ func summarizeMatches(r Run, matches []match, loadPrefix string) *Impact {
 			c.Identical = n
 		}
 		if m.after != nil {
-			c.Returned, c.ReconnectMS, c.Epoch = true, new(millis(reconnect(m))), m.epoch
+			c.Returned, c.ReconnectMS, c.Epoch = true, new(textfmt.Millis(reconnect(m))), m.epoch
 			c.Resent, c.Redelivered = m.countResent(), m.countRedelivered()
 		}
 		out.Clients = append(out.Clients, c)

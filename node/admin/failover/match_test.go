@@ -83,22 +83,22 @@ func TestMatchClients(t *testing.T) {
 	}{
 		"a client ID matches from any host, but only for the same login": {
 			[]list{{c(1, "id=a to=q"), c(2, "id=b login=x from=q")}, {c(101, "id=a host=other to=q duplicates=2"), c(101, "id=b login=y from=q")}},
-			[][]string{{"b|from q|not returned|-|-", "a|to q|1.0 s|at least 2|-"}}},
+			[][]string{{"b|from q|not returned|-|-", "a|to q|1.00 s|at least 2|-"}}},
 		"a failover transport matches only its own IDs": {
 			[]list{{c(1, "jms=1 failover from=q"), c(2, "jms=2 failover from=q")}, {c(100.1, "jms=3 failover from=q"), c(100.2, "jms=2 failover from=q inherited=7")}},
 			[][]string{{"OpenWire|from q|not returned|-|-", "OpenWire|from q|200 ms|-|up to 7"}}},
 		"a JMS application that connects again by itself is an uncertain match": {
 			[]list{{c(1, "jms=1 from=q")}, {c(103, "jms=2 from=q")}},
-			[][]string{{"OpenWire|from q|3.0 s ?|-|0"}}},
+			[][]string{{"OpenWire|from q|3.00 s ?|-|0"}}},
 		"resends without a deduplication ID are unknown": {
 			[]list{{c(1, "to=a nodedup"), c(1, "to=b")}, {c(102, "to=a nodedup"), c(101, "to=b")}},
-			[][]string{{"STOMP|to a|2.0 s ?|unknown|-", "STOMP|to b|1.0 s ?|none seen|-"}}},
+			[][]string{{"STOMP|to a|2.00 s ?|unknown|-", "STOMP|to b|1.00 s ?|none seen|-"}}},
 		"two of three identical clients return": {
 			[]list{{c(1, "from=q"), c(2, "from=q"), c(3, "from=q")}, {c(101, "from=q"), c(102, "from=q")}},
-			[][]string{{"STOMP|from q|not returned ?|-|-", "STOMP|from q|2.0 s ?|-|0", "STOMP|from q|1.0 s ?|-|0"}}},
+			[][]string{{"STOMP|from q|not returned ?|-|-", "STOMP|from q|2.00 s ?|-|0", "STOMP|from q|1.00 s ?|-|0"}}},
 		"one client that connects twice does not count as two": {
 			[]list{{c(1, "from=q"), c(2, "from=q")}, {c(101, "from=q closed=102 inherited=1"), c(103, "from=q inherited=2")}},
-			[][]string{{"STOMP|from q|not returned ?|-|-", "STOMP|from q|1.0 s ?|-|up to 3"}}},
+			[][]string{{"STOMP|from q|not returned ?|-|-", "STOMP|from q|1.00 s ?|-|up to 3"}}},
 		"new clients do not stand in for a missing one": {
 			[]list{{c(1, "to=q")}, {c(101, "to=other"), c(101, "from=q"), c(101, "to=q host=other"), c(101, "to=q login=x"), c(101, "to=q noheartbeat"), c(101, "to=q id=a"), c(101, "closed=102")}},
 			[][]string{{"STOMP|to q|not returned ?|-|-"}}},
@@ -107,22 +107,22 @@ func TestMatchClients(t *testing.T) {
 			[][]string{{"late|-|not returned|-|-"}}},
 		"a client that retried the isolated leader is listed once": {
 			[]list{{c(1, "to=q closed=100.5"), c(100.6, "to=q")}, {c(102, "to=q")}},
-			[][]string{{"STOMP|to q|2.0 s ?|none seen|-"}}},
+			[][]string{{"STOMP|to q|2.00 s ?|none seen|-"}}},
 		"a shared destination is preferred to an idle connection": {
 			[]list{{c(1, ""), c(2, "to=a to=b"), c(3, "to=c")}, {c(101, "to=b"), c(102, ""), c(103, "")}},
-			[][]string{{"STOMP|to c|3.0 s ?|none seen|-", "STOMP|-|2.0 s ?|-|-", "STOMP|to a +1|1.0 s ?|none seen|-"}}},
+			[][]string{{"STOMP|to c|3.00 s ?|none seen|-", "STOMP|-|2.00 s ?|-|-", "STOMP|to a +1|1.00 s ?|none seen|-"}}},
 		"a client that survives two failovers does not stand in for an identical one": {
 			[]list{{c(1, "from=q"), c(2, "from=q")}, {c(101, "from=q")}, {c(202, "from=q")}},
-			[][]string{{"STOMP|from q|not returned ?|-|-", "STOMP|from q|1.0 s ?|-|0"}, {"STOMP|from q|2.0 s ?|-|0"}}},
+			[][]string{{"STOMP|from q|not returned ?|-|-", "STOMP|from q|1.00 s ?|-|0"}, {"STOMP|from q|2.00 s ?|-|0"}}},
 		"a client that misses one leader returns to the next": {
 			[]list{{c(1, "id=slow")}, {c(150, "id=new")}, {c(201, "id=slow")}},
-			[][]string{{"slow|-|101.0 s|-|-"}, {"new|-|not returned|-|-"}}},
+			[][]string{{"slow|-|1m41|-|-"}, {"new|-|not returned|-|-"}}},
 		"counts from a node of an older version are unknown": {
 			[]list{{c(1, "from=q")}, {c(101, "oldnode=q")}, {c(201, "from=q")}},
-			[][]string{{"STOMP|from q|1.0 s ?|unknown|unknown"}, {"STOMP|from q|1.0 s ?|-|0"}}},
+			[][]string{{"STOMP|from q|1.00 s ?|unknown|unknown"}, {"STOMP|from q|1.00 s ?|-|0"}}},
 		"load clients come last": {
 			[]list{{c(1, "name=load-1"), c(2, "id=app")}, {c(101, "id=app")}},
-			[][]string{{"app|-|1.0 s|-|-", "load-1|-|not returned ?|-|-"}}},
+			[][]string{{"app|-|1.00 s|-|-", "load-1|-|not returned ?|-|-"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got [][]string
@@ -145,7 +145,7 @@ func TestImpactNeedsTheListsOfBothLeaders(t *testing.T) {
 	runs = h.Annotate(runs)
 	require.Nil(t, runs[0].Clients)
 	require.Zero(t, runs[1].Clients.Connected, "connections that a complete list omits have closed")
-	require.Equal(t, []string{"The client list was 5.0 s old at the fault, so later changes are missing."}, runs[1].Clients.Caveats())
+	require.Equal(t, []string{"The client list was 5.00 s old at the fault, so later changes are missing."}, runs[1].Clients.Caveats())
 }
 
 func TestImpactIsFinalAfterTheReturnWindow(t *testing.T) {
@@ -159,7 +159,7 @@ func TestImpactIsFinalAfterTheReturnWindow(t *testing.T) {
 		runs = h.Annotate(runs)
 	}
 	require.True(t, runs[0].Clients.Final)
-	require.Equal(t, []string{"b|-|not returned|-|-", "a|-|500.0 s|-|-"}, impactRows(runs[0]))
+	require.Equal(t, []string{"b|-|not returned|-|-", "a|-|8m20|-|-"}, impactRows(runs[0]))
 }
 
 // identicalTerms returns the lists of several leaders. Each failover loses one of the clients.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 )
 
 const (
@@ -241,7 +242,7 @@ func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 		cause, p.Action = diagnoseCatchUp(link)
 		detail += " and cannot catch up: " + cause
 	case c.ETASecs > 0: // without an estimate, the lag may be growing
-		detail += ", catching up, about " + formatDuration(time.Duration(c.ETASecs+1)*time.Second) + " left"
+		detail += ", catching up, about " + textfmt.CoarseDuration(time.Duration(c.ETASecs+1)*time.Second) + " left"
 		p.Action, p.Command = "Wait until "+p.Name+" is in sync. Do not restart another node until then.", command("status --watch")
 	}
 	f.add(p, age, state, detail+f.describeMargin())
@@ -290,7 +291,7 @@ func (f *finder) checkElections() {
 	recent := slices.Sorted(maps.Values(ages))
 	f.add(Problem{Kind: RepeatedElections, Object: OnCluster, Command: logsCommand(node),
 		Action: "Look for crashes, a stalled disk, an overloaded host or packet loss."},
-		recent[len(recent)-1], "repeated elections", fmt.Sprintf(": %d leader changes, the last %s ago", len(recent), formatDuration(recent[0])))
+		recent[len(recent)-1], "repeated elections", fmt.Sprintf(": %d leader changes, the last %s ago", len(recent), textfmt.CoarseDuration(recent[0])))
 }
 
 // checkPasswordRotation reports the nodes that have more than one ZooKeeper password.

@@ -9,6 +9,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 )
 
 const (
@@ -145,7 +146,7 @@ func (f *finder) checkCertificate(n adminapi.NodeReport) {
 		}
 		f.addNode(p, s.Node, "certificate unusable", ": "+sec.Problem)
 	case sec.TLS && left < adminapi.ExpiryWarning:
-		in := formatDuration(max(left, 0))
+		in := textfmt.CoarseDuration(max(left, 0))
 		if left >= 36*time.Hour {
 			in = plural(int((left+12*time.Hour)/(24*time.Hour)), "day")
 		}

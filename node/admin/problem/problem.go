@@ -17,6 +17,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/escape"
+	"baton/node/textfmt"
 )
 
 // Kind identifies the rule that found a problem. The values appear in JSON output and in metrics.
@@ -185,9 +186,9 @@ func (f *finder) add(p Problem, age time.Duration, state, detail string) {
 	if age >= 0 {
 		p.Since, p.Seconds = f.Now.Add(-age), int64(age/time.Second)
 		if state != "" {
-			state += " for " + formatDuration(age)
+			state += " for " + textfmt.CoarseDuration(age)
 		} else {
-			detail += " (reported for " + formatDuration(age) + ")"
+			detail += " (reported for " + textfmt.CoarseDuration(age) + ")"
 		}
 	}
 	p.Severity, p.Count = cmp.Or(p.Severity, Warning), max(p.Count, 1)
@@ -225,20 +226,6 @@ func historyOf(s *adminapi.Status) adminapi.History {
 		return adminapi.History{}
 	}
 	return *s.History
-}
-
-// formatDuration returns a duration in at most two units, such as "18s", "1m58s" or "3d4h".
-func formatDuration(d time.Duration) string {
-	switch s := int64(d / time.Second); {
-	case s < 60:
-		return fmt.Sprintf("%ds", s)
-	case s < 3600:
-		return fmt.Sprintf("%dm%02ds", s/60, s%60)
-	case s < 86400:
-		return fmt.Sprintf("%dh%02dm", s/3600, s/60%60)
-	default:
-		return fmt.Sprintf("%dd%dh", s/86400, s/3600%24)
-	}
 }
 
 // plural returns a count and a noun, such as "1 message" or "2 messages".

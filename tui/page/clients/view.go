@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/page"
 	"baton/tui/style"
@@ -82,7 +83,7 @@ func tableRow(t style.Theme, c adminapi.Connection) []string {
 		risks = t.Paint(style.Warn, fmt.Sprintf("%s +%d", codes[0], len(codes)-1))
 	}
 	if c.Unacked > 0 {
-		oldest = component.Span(time.Duration(c.UnackedMS) * time.Millisecond)
+		oldest = textfmt.Duration(time.Duration(c.UnackedMS) * time.Millisecond)
 	}
 	if len(c.Consumers) > 0 {
 		subscriptions = component.Clean(c.Consumers[0].Destination)

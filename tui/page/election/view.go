@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"baton/node/textfmt"
 	rules "baton/repl/election"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -313,7 +314,7 @@ func (v view) renderEpochs(w, h int) []string {
 			to = e.To.Format("15:04:05")
 		}
 		if e.Gap >= 0 {
-			gap = component.Span(e.Gap)
+			gap = textfmt.Duration(e.Gap)
 		}
 		tb.Rows = append(tb.Rows, []string{strconv.FormatUint(e.Number, 10), e.Leader, e.From.Format("15:04:05"), to, e.EndedBy, gap})
 	}
@@ -360,7 +361,7 @@ func (v view) renderServers(w, h int) []string {
 		}
 		cells := []string{strings.TrimPrefix(z.Address, host), v.t.Paint(role, mode), "", "", ""}
 		if z.Error == "" && !z.At.IsZero() {
-			cells[2], cells[3], cells[4] = strconv.Itoa(z.Connections), strconv.Itoa(z.NodeCount), component.Span(z.Took)
+			cells[2], cells[3], cells[4] = strconv.Itoa(z.Connections), strconv.Itoa(z.NodeCount), textfmt.Duration(z.Took)
 		}
 		for len(tb.Columns) > 2 && tb.Widths(w - 2)[0] < component.Width(cells[0]) { // drop columns until the address fits
 			tb.Columns = tb.Columns[:len(tb.Columns)-1]

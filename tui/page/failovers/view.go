@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"baton/node/admin/failover"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -158,9 +159,9 @@ func (v view) waterfallRows(w int) []string {
 		stamp := ""
 		switch {
 		case p.AtMS != nil:
-			at, length, stamp = *p.AtMS, "+"+formatMillis(*p.TookMS), formatMillis(*p.AtMS)
+			at, length, stamp = *p.AtMS, "+"+textfmt.DurationMillis(*p.TookMS), textfmt.DurationMillis(*p.AtMS)
 		case i == running:
-			at, length, mark, fill = total, formatMillis(total-before)+v.t.Glyphs.Ellipsis, v.t.Glyphs.Timer, "."
+			at, length, mark, fill = total, textfmt.DurationMillis(total-before)+v.t.Glyphs.Ellipsis, v.t.Glyphs.Timer, "."
 			if !v.t.ASCII {
 				fill = "▒"
 			}
@@ -177,10 +178,6 @@ func (v view) waterfallRows(w int) []string {
 		lines = append(lines, line)
 	}
 	return lines
-}
-
-func formatMillis(ms float64) string {
-	return component.Span(time.Duration(ms * float64(time.Millisecond)))
 }
 
 // chartMillis returns the duration that the waterfall chart covers, in milliseconds.
@@ -257,7 +254,7 @@ func (v view) renderComparison(w, h int) []string {
 	for _, c := range report.Compare(v.s.Failovers) {
 		figures := fmt.Sprintf("%.0f / %.0f / %.0f ms", c.BestMS, c.MedianMS, c.WorstMS)
 		if c.Runs == 1 {
-			figures = formatMillis(c.MedianMS)
+			figures = textfmt.DurationMillis(c.MedianMS)
 		}
 		lines = append(lines, component.Spread(fmt.Sprintf("%s n=%d", component.Pad(c.Action, 9), c.Runs), figures, w-4))
 	}
@@ -311,7 +308,7 @@ func (v view) renderTimeline(w, h int) []string {
 		if d < 0 {
 			sign, d = "-", -d
 		}
-		head := v.t.Paint(style.Dim, component.PadLeft(fmt.Sprintf("%s%.1f ms", sign, float64(d.Microseconds())/1000), 12)) + "  " + component.Pad(e.Node, 9) + " "
+		head := v.t.Paint(style.Dim, component.PadLeft(fmt.Sprintf("%s%.1f ms", sign, textfmt.Millis(d)), 12)) + "  " + component.Pad(e.Node, 9) + " "
 		lines = append(lines, component.WrapHanging(head, data.CauseFirst(e.Text), w-2)...)
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "timeline since the fault")}.Render(v.t, lines, w, h)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
-	"baton/tui/component"
+	"baton/node/textfmt"
 	"baton/tui/data"
 )
 
@@ -64,7 +64,7 @@ func mergeLines(s *data.Snapshot) []line {
 	}
 	for _, r := range s.Failovers {
 		if r.Served() {
-			out = append(out, line{at: r.Fault.Add(r.Outage()), separator: true, text: fmt.Sprintf("failover #%d (%s) complete, %s", r.ID, r.Cause, component.Span(r.Outage()))})
+			out = append(out, line{at: r.Fault.Add(r.Outage()), separator: true, text: fmt.Sprintf("failover #%d (%s) complete, %s", r.ID, r.Cause, textfmt.Duration(r.Outage()))})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b line) int { return a.at.Compare(b.at) })

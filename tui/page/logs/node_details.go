@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -35,7 +36,7 @@ func nodeFields(f page.Frame, n *data.Node) [][2]string {
 		return [][2]string{{"admin", n.Admin + " (no response yet)"}}
 	}
 	p, pr, z := st.Positions, st.Process, st.ZooKeeper
-	session := fmt.Sprintf("session %s, timeout %s, server %s, znode %s", z.SessionID, component.Span(time.Duration(z.TimeoutMS)*time.Millisecond), z.Server, z.Eid)
+	session := fmt.Sprintf("session %s, timeout %s, server %s, znode %s", z.SessionID, textfmt.Duration(time.Duration(z.TimeoutMS)*time.Millisecond), z.Server, z.Eid)
 	if !z.Connected {
 		session = "not connected"
 	}

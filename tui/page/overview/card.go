@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -52,7 +53,7 @@ func (v view) stateLine(n *data.Node, right string, w int) string {
 		detail = v.t.Glyphs.Arrow + " taking over"
 	}
 	if n.State == data.StateUnknown && !n.SeenAt.IsZero() {
-		detail = component.Span(v.s.At.Sub(n.SeenAt).Round(100 * time.Millisecond))
+		detail = textfmt.Duration(v.s.At.Sub(n.SeenAt).Round(100 * time.Millisecond))
 	}
 	if detail != "" {
 		if n.NoSession {
@@ -69,7 +70,7 @@ func (v view) staleMark(n *data.Node) string {
 	if n.Fresh != data.Stale || n.State == data.StateDown || n.State == data.StatePaused {
 		return ""
 	}
-	return v.t.Paint(style.Warn, " stale "+component.Seconds(v.s.At.Sub(n.SeenAt).Seconds()))
+	return v.t.Paint(style.Warn, " stale "+textfmt.Seconds(v.s.At.Sub(n.SeenAt).Seconds()))
 }
 
 func (v view) shortCard(n *data.Node, w int) []string {
@@ -135,7 +136,7 @@ func (v view) unreachableCard(n *data.Node, w int) []string {
 	old := func(s string) string { return v.t.Paint(style.Dim, s) }
 	ago := ""
 	if p != nil {
-		ago = component.Span(v.Now.Sub(p.Since).Truncate(10*time.Millisecond)) + " ago"
+		ago = textfmt.Duration(v.Now.Sub(p.Since).Truncate(10*time.Millisecond)) + " ago"
 	}
 	lines := []string{v.stateLine(n, ago, w)}
 	switch {
@@ -235,7 +236,7 @@ func (v view) linkLine(n *data.Node, w int) string {
 	case !l.Connected:
 		return component.FitSpread(w, [2]string{v.t.Paint(style.Bad, "link to "+l.Leader+" down"), l.Error}, [2]string{v.t.Paint(style.Bad, "link to "+l.Leader+" down"), ""})
 	}
-	rtt := "last contact " + component.Span(time.Duration(l.LastHeardMS)*time.Millisecond) + " ago"
+	rtt := "last contact " + textfmt.Duration(time.Duration(l.LastHeardMS)*time.Millisecond) + " ago"
 	if n.Follower != nil {
 		rtt = fmt.Sprintf("ack in %.1f ms", n.Follower.RTTMillis)
 	}
@@ -338,9 +339,9 @@ func formatUptime(n *data.Node, now time.Time) string {
 	}
 	up := now.Sub(n.Status.StartedAt)
 	if up < time.Minute {
-		return "up " + component.Seconds(max(0, up.Truncate(time.Second).Seconds()))
+		return "up " + textfmt.Seconds(max(0, up.Truncate(time.Second).Seconds()))
 	}
-	return "up " + component.Span(up)
+	return "up " + textfmt.Duration(up)
 }
 
 func pidOf(n *data.Node) int {

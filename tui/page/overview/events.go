@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/style"
@@ -104,7 +105,7 @@ func eventRole(kind string) style.Role {
 func (v view) lastFailoverText() string {
 	for i := len(v.s.Failovers) - 1; i >= 0; i-- {
 		if r := &v.s.Failovers[i]; r.Served() {
-			return v.t.Paint(style.Dim, "last failover #"+strconv.Itoa(r.ID)+" ") + v.t.Paint(style.Strong, component.Span(r.Outage()))
+			return v.t.Paint(style.Dim, "last failover #"+strconv.Itoa(r.ID)+" ") + v.t.Paint(style.Strong, textfmt.Duration(r.Outage()))
 		}
 	}
 	return ""

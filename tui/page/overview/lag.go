@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -48,7 +49,7 @@ func (v view) lagRows(n *data.Node, w, rows int) []string {
 	name := component.Pad(n.ID, max(2, min(10, v.longestNode())))
 	recent := lastValues(n.Lag, sparkSpan)
 	arrow := page.LagTrend(v.t, n, recent)
-	figures := component.PadLeft(component.Bytes(n.LagBytes), 8) + component.PadLeft(component.Seconds(n.LagSeconds), 6) + " " + arrow
+	figures := component.PadLeft(component.Bytes(n.LagBytes), 8) + component.PadLeft(textfmt.Seconds(n.LagSeconds), 6) + " " + arrow
 	role := page.LagRole(n)
 	if math.IsNaN(n.LagBytes) || n.State == data.StateDown {
 		figures = v.t.Paint(style.Warn, component.PadLeft(v.noLagReason(n), 16))
@@ -94,7 +95,7 @@ func (v view) commitLines(w int, both bool) []string {
 	c := l.Status.Counters
 	left := fmt.Sprintf("commit p50 %.1f ms  p99 %.1f ms", c.CommitP50, c.CommitP99)
 	if q := l.Status.Quorum; l.State == data.StateNoQuorum || !q.OK {
-		left = v.t.Paint(style.Bad, "sends blocked: no quorum for "+component.Span(time.Duration(c.NoQuorumMS)*time.Millisecond))
+		left = v.t.Paint(style.Bad, "sends blocked: no quorum for "+textfmt.Duration(time.Duration(c.NoQuorumMS)*time.Millisecond))
 	}
 	lines := []string{component.FitSpread(w, [2]string{left, l.Status.Sync}, [2]string{left, ""})}
 	if both {

@@ -1,7 +1,6 @@
 package overview
 
 import (
-	"baton/tui/page/failovers"
 	"cmp"
 	"fmt"
 	"slices"
@@ -9,8 +8,10 @@ import (
 	"time"
 
 	"baton/node/admin/failover"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/page"
+	"baton/tui/page/failovers"
 	"baton/tui/style"
 )
 
@@ -83,13 +84,13 @@ func (v view) timeAxis(st []phase, left, cells int) string {
 	}
 	line := component.Fill("", left)
 	for i := range 4 {
-		label := component.Span(sum * time.Duration(i) / 4)
+		label := textfmt.Duration(sum * time.Duration(i) / 4)
 		if i == 0 {
 			label = "0"
 		}
 		line += component.Pad(label, cells/4)
 	}
-	return v.t.Paint(style.Dim, line+component.Span(sum))
+	return v.t.Paint(style.Dim, line+textfmt.Duration(sum))
 }
 
 // renderStopwatch draws the phases of a failover with their durations.
@@ -105,7 +106,7 @@ func (v view) renderStopwatch(r *failover.Run, w, h int) []string {
 	}
 	title := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d", r.ID)) + "  " + r.Cause +
 		v.t.Paint(style.Dim, " at "+r.Fault.Format("15:04:05.000"))
-	right := v.t.Paint(role, state+" "+component.Span(elapsed))
+	right := v.t.Paint(role, state+" "+textfmt.Duration(elapsed))
 	box := component.Box{Title: title, Right: right, Alarm: role, Pad: v.tall, Focus: v.hasFocus(paneFailovers)}
 	if r.Served() && v.Hints.Replay != "" {
 		box.Footer = v.t.Paint(style.Strong, v.Hints.Replay) + v.t.Paint(style.Dim, " replay slowly")
@@ -153,9 +154,9 @@ func (v view) recoveryAdvice(r *failover.Run) string {
 func (v view) phaseStatus(s phase, i int) (mark string, role style.Role, text string) {
 	switch {
 	case s.at >= 0:
-		return v.t.Glyphs.OK, failovers.PhaseRoles[i], "+" + component.Span(s.took)
+		return v.t.Glyphs.OK, failovers.PhaseRoles[i], "+" + textfmt.Duration(s.took)
 	case s.running:
-		return v.t.Glyphs.Timer, failovers.PhaseRoles[i], component.Span(s.took) + v.t.Glyphs.Ellipsis
+		return v.t.Glyphs.Timer, failovers.PhaseRoles[i], textfmt.Duration(s.took) + v.t.Glyphs.Ellipsis
 	}
 	return v.t.Glyphs.Pending, style.Dim, v.t.Glyphs.Missing
 }
@@ -284,7 +285,7 @@ func (v view) medianText() string {
 	if len(all) < 2 {
 		return ""
 	}
-	return v.t.Paint(style.Dim, fmt.Sprintf("median of %d runs: %s", len(all), component.Span(failover.Median(all))))
+	return v.t.Paint(style.Dim, fmt.Sprintf("median of %d runs: %s", len(all), textfmt.Duration(failover.Median(all))))
 }
 
 // sortedOutages returns the durations of the automatic failovers, shortest first.
@@ -325,14 +326,14 @@ func (v view) failoverPane(w, h int) []string {
 	for i, s := range st {
 		text := v.t.Glyphs.Missing
 		if s.at >= 0 || s.running {
-			text = component.Span(s.took)
+			text = textfmt.Duration(s.took)
 		}
 		n := int(int64(s.took) * int64(max(0, inner-25)) / int64(longest))
 		lines = append(lines, component.Pad(s.name, 14)+component.PadLeft(text, 9)+"  "+v.t.Paint(failovers.PhaseRoles[i], strings.Repeat(v.phaseFill(i), n)))
 	}
 	if all := v.sortedOutages(); len(all) > 1 && h-2 > len(lines) {
 		lines = append(lines, v.t.Paint(style.Dim, component.Cut(fmt.Sprintf("best %s  median %s  count %d",
-			component.Span(all[0]), component.Span(failover.Median(all)), len(all)), inner, v.t.Glyphs.Ellipsis)))
+			textfmt.Duration(all[0]), textfmt.Duration(failover.Median(all)), len(all)), inner, v.t.Glyphs.Ellipsis)))
 	}
 	return box.Render(v.t, lines, w, h)
 }
@@ -344,9 +345,9 @@ func (v view) failoverLine(r *failover.Run, w int) string {
 	case now != nil && now.ID == r.ID:
 		sum = v.t.Paint(style.Warn, "running")
 	case r.WaitedForOperator():
-		sum = v.t.Paint(style.Warn, "outage "+component.Span(r.Outage()))
+		sum = v.t.Paint(style.Warn, "outage "+textfmt.Duration(r.Outage()))
 	case r.Served():
-		sum = v.t.Paint(style.Good, component.Span(r.Outage()))
+		sum = v.t.Paint(style.Good, textfmt.Duration(r.Outage()))
 	case r.FalseAlarm():
 		sum = v.t.Paint(style.Dim, "false alarm")
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/style"
@@ -20,7 +21,7 @@ func (v view) treePane(w, h int) []string {
 	}
 	box := component.Box{Title: v.paintTitle("zookeeper") + " " + mark, Right: v.t.Paint(style.Dim, v.s.Tree.Path), Focus: v.hasFocus(paneTree)}
 	if t := v.s.Tree; t.SessionMS > 0 {
-		box.Footer = v.t.Paint(style.Dim, "session "+component.Seconds(float64(t.SessionMS)/1000))
+		box.Footer = v.t.Paint(style.Dim, "session "+textfmt.Seconds(float64(t.SessionMS)/1000))
 	}
 	switch {
 	case v.s.Tree.At.IsZero() && !v.s.Tree.Derived && v.s.Tree.Error == "":
@@ -114,7 +115,7 @@ func (v view) clusterLine(w int) string {
 	}
 	old := ""
 	if age := v.s.At.Sub(t.At); age > 2*time.Second || !v.s.ZooKeeperUp() {
-		old = v.t.Paint(style.Warn, "read "+component.Seconds(math.Max(0, age.Seconds()))+" ago")
+		old = v.t.Paint(style.Warn, "read "+textfmt.Seconds(math.Max(0, age.Seconds()))+" ago")
 	}
 	return component.FitSpread(w, [2]string{"cluster  " + epoch + " " + phase + " " + leader, old}, [2]string{epoch + " " + phase + " " + leader, old}, [2]string{epoch + " " + phase, old})
 }

@@ -15,6 +15,7 @@ import (
 	"baton/node/admin/deadletter"
 	"baton/node/admin/problem"
 	"baton/node/escape"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"
@@ -202,7 +203,7 @@ func (v view) renderGroups(w, h int) []string {
 	tb := component.Table{Cursor: v.groupCursor.At - first, Focus: true,
 		Columns: []component.Column{{Title: "COUNT", Width: 9, Right: true}, {Title: "ORIGIN", Width: max(12, w/5)}, {Title: "REASON"}, {Title: "LAST", Width: 6, Right: true}}}
 	for _, g := range v.groups[first:min(len(v.groups), first+rows-1)] {
-		tb.Rows = append(tb.Rows, []string{component.Grouped(uint64(g.Count)), v.originCell(g.Letter, tb.Columns[1].Width), component.Clean(g.Reason), component.Age(v.s.At, g.Last)})
+		tb.Rows = append(tb.Rows, []string{component.Grouped(uint64(g.Count)), v.originCell(g.Letter, tb.Columns[1].Width), component.Clean(g.Reason), textfmt.Age(v.s.At, g.Last)})
 	}
 	return box.Render(t, append(tb.Render(t, w-2, rows), details...), w, h)
 }

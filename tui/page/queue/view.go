@@ -11,6 +11,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/deadletter"
 	"baton/node/escape"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -72,7 +73,7 @@ func (v view) renderStats(w, h int) []string {
 	if q != nil {
 		oldest := "–"
 		if q.OldestMS > 0 {
-			oldest = component.Span(time.Duration(q.OldestMS) * time.Millisecond)
+			oldest = textfmt.Duration(time.Duration(q.OldestMS) * time.Millisecond)
 		}
 		return box.Render(v.t, []string{
 			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), component.DepthSpark(v.t, q.Trend, min(30, max(0, w-70))),

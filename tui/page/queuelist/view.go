@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"baton/node/admin/problem"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -99,7 +100,7 @@ func formatOldest(q *data.QueueRow) string {
 	if q.OldestMS == 0 {
 		return "–"
 	}
-	return component.Span(time.Duration(q.OldestMS) * time.Millisecond)
+	return textfmt.Duration(time.Duration(q.OldestMS) * time.Millisecond)
 }
 
 // visibleColumns returns the columns that fit beside the queue name in w cells, in display order.
@@ -203,7 +204,7 @@ func (l *List) titleText(f page.Frame, title string, shown int) string {
 	}
 	out += t.Paint(style.Dim, "  sort "+columns[l.order].word)
 	if s.QueuesStale && !s.QueuesAt.IsZero() {
-		out += t.Paint(style.Warn, "  stale "+component.Seconds(f.Now.Sub(s.QueuesAt).Seconds())+": no leader")
+		out += t.Paint(style.Warn, "  stale "+textfmt.Seconds(f.Now.Sub(s.QueuesAt).Seconds())+": no leader")
 	}
 	return out
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -90,7 +91,7 @@ func (v view) nodeRow(n *data.Node) []string {
 	if m := v.s.MessagesBehind(n.LagBytes); m >= 0 {
 		cells[7] = component.Short(math.Ceil(m))
 	}
-	cells[8] = component.Seconds(n.LagSeconds)
+	cells[8] = textfmt.Seconds(n.LagSeconds)
 	cells[9] = page.LagTrend(v.t, n, n.Lag)
 	return cells
 }
@@ -146,7 +147,7 @@ func (v view) renderLagChart(n *data.Node, w, h int, shared float64) []string {
 	head := v.t.Paint(role, g) + " " + component.Pad(n.ID, 4)
 	now := component.Bytes(n.LagBytes)
 	if n.LagBytes > 0 && n.LagSeconds > 0 {
-		now += ", " + component.Seconds(n.LagSeconds)
+		now += ", " + textfmt.Seconds(n.LagSeconds)
 	}
 	top := "max " + component.Bytes(component.Peak(n.Lag))
 	lagRole := page.LagRole(n)
@@ -188,7 +189,7 @@ func (v view) catchUpLine(n *data.Node, w int) string {
 	case c.Stalled:
 		text += ", cannot catch up"
 	case c.ETASecs > 0:
-		text += ", about " + component.Seconds(c.ETASecs) + " left"
+		text += ", about " + textfmt.Seconds(c.ETASecs) + " left"
 	}
 	bar := min(30, w-component.Width(text))
 	return component.Bar(v.t, style.Warn, share, max(0, bar)) + text
@@ -216,7 +217,7 @@ func (v view) renderQuorum(w, h int) []string {
 		c := l.Status.Counters
 		lines = append(lines, fmt.Sprintf("commit p50 %.1f ms  p99 %.1f ms", c.CommitP50, c.CommitP99))
 		if c.NoQuorumMS > 0 {
-			lines = append(lines, v.t.Paint(style.Bad, "no quorum for "+component.Seconds(float64(c.NoQuorumMS)/1000)))
+			lines = append(lines, v.t.Paint(style.Bad, "no quorum for "+textfmt.Seconds(float64(c.NoQuorumMS)/1000)))
 		}
 		for _, f := range l.Status.Followers {
 			mark, role := v.t.Glyphs.OK, style.Good

@@ -8,6 +8,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/escape"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/page"
 	"baton/tui/style"
@@ -90,7 +91,7 @@ func (m *model) renderDetails(w, h int) []string {
 			role = style.Warn
 		}
 		lines = component.Paragraph(t, role, "  ", component.Clean(fmt.Sprintf("Last drop %s ago, for %s: %s.",
-			component.Age(m.ctx.Live.At, d.At), cmp.Or(d.Subscriber, "all subscribers"), d.Reason)), w-6)
+			textfmt.Age(m.ctx.Live.At, d.At), cmp.Or(d.Subscriber, "all subscribers"), d.Reason)), w-6)
 	}
 	list := m.subscriptionsOf(x)
 	if len(list) == 0 {
