@@ -58,7 +58,7 @@ func (m *Model) renderHeader() string {
 func describeHealth(t style.Theme, s *data.Snapshot) (glyph, label string, role style.Role) {
 	glyph, role = page.HealthStyle(t, s.Health)
 	if s.Health == data.HealthHealthy && len(s.Problems) > 0 {
-		return "!", strings.ToUpper(component.Count(problem.Total(s.Problems), "problem")), page.SeverityRole(s.Problems[0].Severity)
+		return "!", strings.ToUpper(textfmt.Count(problem.Total(s.Problems), "problem")), page.SeverityRole(s.Problems[0].Severity)
 	}
 	return glyph, s.Health.Label(), role
 }

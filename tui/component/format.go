@@ -86,11 +86,3 @@ func FormatTime(now, t time.Time) string {
 	}
 	return t.Format("15:04:05")
 }
-
-// Count formats n with a noun that has a regular plural, such as "1 run" or "3 runs".
-func Count(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return strconv.Itoa(n) + " " + noun
-}

@@ -1,7 +1,6 @@
 package data
 
 import (
-	"baton/tui/component"
 	"cmp"
 	"fmt"
 	"maps"
@@ -9,6 +8,7 @@ import (
 	"strings"
 
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 )
 
 // CheckState is the progress of one step of the election checklist.
@@ -129,7 +129,7 @@ func describeTolerance(n int) string {
 	if n <= 0 {
 		return "no failure can be tolerated"
 	}
-	return "tolerates " + component.Count(n, "failure")
+	return "tolerates " + textfmt.Count(n, "failure")
 }
 
 // electionRule explains why an epoch's leader won. It returns "" if the election was not observed.
@@ -206,7 +206,7 @@ func (s *Snapshot) checkSuspicion(size int) Check {
 		return Check{"suspicion", CheckDone, "the old leader is suspected"}
 	}
 	n, missing := s.countVoters(func(m Member) bool { return m.Suspect >= s.Tree.Epoch })
-	return quorumCheck("suspicion", fmt.Sprintf("the leader of epoch %d is suspected by %s, %d required", s.Tree.Epoch, component.Count(n, "node"), size), n >= size, missing)
+	return quorumCheck("suspicion", fmt.Sprintf("the leader of epoch %d is suspected by %s, %d required", s.Tree.Epoch, textfmt.Count(n, "node"), size), n >= size, missing)
 }
 
 // hasNewLeader reports whether ZooKeeper names a newly elected leader that no node follows yet.
@@ -228,7 +228,7 @@ func (s *Snapshot) checkSealed(size int) Check {
 		return Check{"sealed", CheckWaiting, fmt.Sprintf("the election for epoch %d has not started", epoch+1)}
 	}
 	n, missing := s.countVoters(func(m Member) bool { return m.Sealed >= epoch })
-	return quorumCheck("sealed", fmt.Sprintf("%s sealed epoch %d, %d required", component.Count(n, "node"), epoch, size), n >= size, missing)
+	return quorumCheck("sealed", fmt.Sprintf("%s sealed epoch %d, %d required", textfmt.Count(n, "node"), epoch, size), n >= size, missing)
 }
 
 func (s *Snapshot) checkElected() Check {

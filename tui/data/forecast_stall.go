@@ -9,7 +9,6 @@ import (
 	"baton/demo/fault"
 	"baton/node/admin/failover"
 	"baton/node/textfmt"
-	"baton/tui/component"
 )
 
 // measuredStalls returns how long producers waited in each automatic failover caused by only this
@@ -32,7 +31,7 @@ func (s *Snapshot) measuredStalls(action string) []time.Duration {
 func (s *Snapshot) forecastStall(f *Forecast, action string) {
 	if stalls := s.measuredStalls(action); len(stalls) > 0 {
 		f.Stall, f.Runs = failover.Median(stalls), len(stalls)
-		runs := component.Count(f.Runs, "run")
+		runs := textfmt.Count(f.Runs, "run")
 		f.StallText = fmt.Sprintf("producers typically wait %s (%s, range %s to %s)", textfmt.Duration(f.Stall), runs, textfmt.Duration(stalls[0]), textfmt.Duration(stalls[len(stalls)-1]))
 		return
 	}

@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -162,10 +161,3 @@ func explainDetection(run failover.Run, events []adminapi.Event) string {
 }
 
 func millisPtr(d time.Duration) *float64 { v := textfmt.Millis(d); return &v }
-
-func plural(n uint64, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return strconv.FormatUint(n, 10) + " " + many
-}

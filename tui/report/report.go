@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
 	"baton/node/textfmt"
@@ -108,10 +110,10 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) Report {
 	if l := s.Ledger; l.OK {
 		r.Messages = &Messages{l.Sent, l.Receipted, l.Received, l.Lost, l.Duplicates, l.OutOfOrder, l.InDoubt, l.Resent}
 		if l.Lost > 0 {
-			r.Problems = append(r.Problems, plural(l.Lost, "confirmed message was lost", "confirmed messages were lost"))
+			r.Problems = append(r.Problems, english.Plural(int(l.Lost), "confirmed message was lost", "confirmed messages were lost"))
 		}
 		if l.Duplicates > 0 {
-			r.Problems = append(r.Problems, plural(l.Duplicates, "message was delivered twice", "messages were delivered twice"))
+			r.Problems = append(r.Problems, english.Plural(int(l.Duplicates), "message was delivered twice", "messages were delivered twice"))
 		}
 	}
 	for _, run := range s.Failovers {

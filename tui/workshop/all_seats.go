@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"baton/demo/control"
+	"baton/node/textfmt"
 	"baton/tui"
-	"baton/tui/component"
 	"baton/tui/local"
 	"baton/tui/page"
 )
@@ -47,7 +47,7 @@ func (r *Room) applyToAll(action string, notice tui.Notice, apply func(*Cluster)
 			r.notify(all[i], notice)
 		}
 	}
-	summary := fmt.Sprintf("%s: applied to %d of %s", action, len(all)-len(failures), component.Count(len(all), "seat"))
+	summary := fmt.Sprintf("%s: applied to %d of %s", action, len(all)-len(failures), textfmt.Count(len(all), "seat"))
 	if len(failures) > 0 {
 		return "", errors.New(summary + strings.Join(failures, ""))
 	}

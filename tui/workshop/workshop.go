@@ -15,8 +15,8 @@ import (
 
 	"baton/demo/control"
 	"baton/demo/lesson"
+	"baton/node/textfmt"
 	"baton/tui"
-	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
@@ -268,7 +268,7 @@ func (m *Model) fitForecast(paragraphs []string) []string {
 	unlimited.H++
 	text := paragraphs
 	for n := len(paragraphs) - 1; n > 0 && len((&dialog.Confirm{Text: text}).View(unlimited)) > m.dialogs.H; n-- {
-		text = append(paragraphs[:n:n], "Enlarge the terminal to see "+component.Count(len(paragraphs)-n, "more forecast")+".")
+		text = append(paragraphs[:n:n], "Enlarge the terminal to see "+textfmt.Count(len(paragraphs)-n, "more forecast")+".")
 	}
 	return text
 }

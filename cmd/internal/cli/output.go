@@ -144,14 +144,6 @@ func PrintFailure(cmd *cobra.Command, err error, code int) {
 	}
 }
 
-// Plural returns a count with its noun, as in "1 message" or "2 messages".
-func Plural[N int | uint64](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
 // FlushTimeout is how long an exiting process waits for a blocked output stream.
 const FlushTimeout = time.Second
 

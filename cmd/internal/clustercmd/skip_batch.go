@@ -11,6 +11,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 )
 
 // SkipBatchCommand returns the command "cluster skip-batch".
@@ -52,7 +53,7 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 				return cli.Printf(cmd, result, "\nNothing was changed. To skip this batch and lose its records, run: %s\n", st.Halt.Command)
 			}
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-				return cli.Effectf("This permanently discards %s at position %d on all nodes.", cli.Plural(st.Halt.Records, "record"), position), nil
+				return cli.Effectf("This permanently discards %s at position %d on all nodes.", textfmt.Count(st.Halt.Records, "record"), position), nil
 			}); !ok {
 				return err
 			}

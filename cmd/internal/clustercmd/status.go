@@ -14,6 +14,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
+	"baton/node/textfmt"
 	"baton/repl/election"
 	"baton/tui/data"
 	"baton/zkclient/fourletter"
@@ -211,7 +212,7 @@ func (s clusterStatus) print(w io.Writer) error {
 	if s.Reason != "" {
 		headline += ": " + s.Reason
 	} else if n := problem.Total(s.Problems); n > 0 {
-		headline += ", but with " + cli.Plural(n, "problem")
+		headline += ", but with " + textfmt.Count(n, "problem")
 	}
 	fmt.Fprintf(w, "%s\n\n", headline)
 	t := cli.NewTable(w)

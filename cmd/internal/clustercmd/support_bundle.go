@@ -24,6 +24,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 	"baton/store/durable"
 	"baton/zkclient/fourletter"
 )
@@ -98,7 +99,7 @@ type missingItem struct {
 }
 
 func (m manifest) print(w io.Writer) error {
-	fmt.Fprintf(w, "Wrote the support bundle %s (%s).\n", m.File, cli.Plural(len(m.Collected), "file"))
+	fmt.Fprintf(w, "Wrote the support bundle %s (%s).\n", m.File, textfmt.Count(len(m.Collected), "file"))
 	for _, x := range m.Missing {
 		fmt.Fprintf(w, "Not collected: %s: %s\n", x.Item, x.Error)
 	}

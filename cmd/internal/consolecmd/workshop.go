@@ -23,9 +23,9 @@ import (
 	"baton/demo/lesson/runner"
 	"baton/demo/load"
 	"baton/node/escape"
+	"baton/node/textfmt"
 	"baton/store/bytesize"
 	"baton/store/durable"
-	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/local"
 	"baton/tui/record"
@@ -207,7 +207,7 @@ func (f *workshopFlags) seatFileBase(seat workshop.Seat) string {
 func printSeatSummaries(w io.Writer, seats []workshop.Seat) {
 	for _, s := range seats {
 		if s.Snapshot != nil {
-			fmt.Fprintf(w, "seat %d  %s: %s, epoch %d, lost %d\n", s.Number, s.Login, component.Count(len(s.Snapshot.Failovers), "failover"), s.Snapshot.Epoch, s.Snapshot.Ledger.Lost)
+			fmt.Fprintf(w, "seat %d  %s: %s, epoch %d, lost %d\n", s.Number, s.Login, textfmt.Count(len(s.Snapshot.Failovers), "failover"), s.Snapshot.Epoch, s.Snapshot.Ledger.Lost)
 		}
 		if s.Problem != "" {
 			fmt.Fprintf(w, "seat %d  %s: %s\n", s.Number, s.Login, s.Problem)

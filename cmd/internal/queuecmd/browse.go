@@ -13,6 +13,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/deadletter"
 	"baton/node/escape"
+	"baton/node/textfmt"
 	"baton/store/bytesize"
 )
 
@@ -97,7 +98,7 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 		notes = append(notes, "unacknowledged")
 	}
 	if m.Redeliveries > 0 {
-		notes = append(notes, "redelivered "+cli.Plural(int(m.Redeliveries), "time"))
+		notes = append(notes, "redelivered "+textfmt.Count(int(m.Redeliveries), "time"))
 	}
 	if m.Expires > 0 {
 		notes = append(notes, "expires "+formatMillis(m.Expires))

@@ -14,6 +14,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
 	"baton/node/escape"
+	"baton/node/textfmt"
 )
 
 // ClientCommands returns the subcommands of "client".
@@ -142,7 +143,7 @@ A failover ends the block.`,
 				name = fmt.Sprintf("client %q (%s)", conn.DisplayName(), name)
 			}
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-				return cli.Effectf("This disconnects %s and redelivers %s.", name, cli.Plural(conn.Unacked, "unacknowledged message")).WithMessageCount(uint64(conn.Unacked)), nil
+				return cli.Effectf("This disconnects %s and redelivers %s.", name, textfmt.Count(conn.Unacked, "unacknowledged message")).WithMessageCount(uint64(conn.Unacked)), nil
 			}); !ok {
 				return err
 			}

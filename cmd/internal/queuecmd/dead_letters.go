@@ -78,7 +78,7 @@ func printGroups(w io.Writer, queue string, groups []*deadletter.Group, now time
 		return err
 	}
 	_, err := fmt.Fprintf(w, "\n%s in %s. To inspect or retry a group:\n  baton queue browse %[3]s --group %[4]s\n  baton queue retry %[3]s --group %[4]s\n",
-		cli.Plural(total, "message"), cli.Plural(len(groups), "group"), queueArgument(queue), groups[0].ID)
+		textfmt.Count(total, "message"), textfmt.Count(len(groups), "group"), queueArgument(queue), groups[0].ID)
 	return err
 }
 
@@ -134,10 +134,10 @@ func describeGroups(queue, target string, groups []*deadletter.Group) cli.Effect
 	for _, g := range groups {
 		n += g.Count
 	}
-	reason := cli.Plural(len(groups), "different reason")
+	reason := textfmt.Count(len(groups), "different reason")
 	if len(groups) == 1 {
 		reason = groups[0].Reason
 	}
-	e := cli.Effectf("This moves %s from %q %s. Origin: %s. Reason: %s.", cli.Plural(n, "message"), queue, target, cli.Quote(groups[0].Origin), escape.Text(reason))
+	e := cli.Effectf("This moves %s from %q %s. Origin: %s. Reason: %s.", textfmt.Count(n, "message"), queue, target, cli.Quote(groups[0].Origin), escape.Text(reason))
 	return e.WithMessageCount(uint64(n))
 }

@@ -12,6 +12,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/client"
 	"baton/node/client/shovel"
+	"baton/node/textfmt"
 )
 
 const forwardHelp = `Send the messages of a queue to every --to broker over STOMP. A message is acknowledged at the source after all
@@ -82,7 +83,7 @@ func forwardCommand() *cobra.Command {
 			result, err := runShovel(cmd, source, target, opts, "forwarded", nil)
 			summary := map[string]any{"forwarded": result.Stored, "source": source.Destination, "target": target.Destination, "left": remainingBacklog(result)}
 			return printSummary(cmd, summary, errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss()),
-				fmt.Sprintf("%d forwarded from %s to %s on %s", result.Stored, source.Destination, target.Destination, cli.Plural(len(uris), "broker")))
+				fmt.Sprintf("%d forwarded from %s to %s on %s", result.Stored, source.Destination, target.Destination, textfmt.Count(len(uris), "broker")))
 		},
 	}
 	from.addFlags(c)

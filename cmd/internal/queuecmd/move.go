@@ -8,6 +8,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/deadletter"
+	"baton/node/textfmt"
 )
 
 const moveHelp = `Each message is moved atomically, and unacknowledged messages are skipped. A
@@ -66,7 +67,7 @@ func newMoveCommand(m *adminapi.Move, c *cobra.Command) *cobra.Command {
 				return describeGroups(r.Queue, target, groups), nil
 			}
 			n, err := countSelected(cmd.Context(), admin, r.Queue, m.Refs)
-			return cli.Effectf("This moves %s from %q %s.", cli.Plural(n, "message"), r.Queue, target).WithMessageCount(n), err
+			return cli.Effectf("This moves %s from %q %s.", textfmt.Count(n, "message"), r.Queue, target).WithMessageCount(n), err
 		})
 		if !ok {
 			return err

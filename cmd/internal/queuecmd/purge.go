@@ -9,6 +9,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 )
 
 func purgeCommand() *cobra.Command {
@@ -24,7 +25,7 @@ those named with --message. Unacknowledged messages are kept.`,
 			r := bulkResult{Queue: queueName(args[0])}
 			ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 				n, err := countSelected(cmd.Context(), admin, r.Queue, refs)
-				return cli.Effectf("This permanently deletes %s from %q.", cli.Plural(n, "message"), r.Queue).WithMessageCount(n), err
+				return cli.Effectf("This permanently deletes %s from %q.", textfmt.Count(n, "message"), r.Queue).WithMessageCount(n), err
 			})
 			if !ok {
 				return err
@@ -70,7 +71,7 @@ declares cannot be deleted.`,
 				n, err := countSelected(cmd.Context(), admin, r.Queue, nil)
 				scheduled, scheduleErr := countSchedules(cmd.Context(), admin, filter)
 				return cli.Effectf("This permanently deletes the queue %q with %s and %s.", r.Queue,
-					cli.Plural(n, "message"), cli.Plural(scheduled, "scheduled message")).WithMessageCount(n), cmp.Or(err, scheduleErr)
+					textfmt.Count(n, "message"), textfmt.Count(scheduled, "scheduled message")).WithMessageCount(n), cmp.Or(err, scheduleErr)
 			})
 			if !ok {
 				return err
@@ -80,7 +81,7 @@ declares cannot be deleted.`,
 				return err
 			}
 			if r.SchedulesDeleted > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "%s deleted\n", cli.Plural(r.SchedulesDeleted, "scheduled message"))
+				fmt.Fprintf(cmd.ErrOrStderr(), "%s deleted\n", textfmt.Count(r.SchedulesDeleted, "scheduled message"))
 			}
 			if r.Progress, err = purge(cmd, admin, r.Queue, nil); err != nil {
 				return err

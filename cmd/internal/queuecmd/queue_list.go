@@ -14,6 +14,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
 	"baton/node/escape"
+	"baton/node/textfmt"
 )
 
 // queueOrders maps each numeric --sort column to its sort key. Queues sort in descending order by
@@ -123,7 +124,7 @@ func (l *queueList) print(cmd *cobra.Command) error {
 		return err
 	}
 	if others > 0 && l.match == "" && !cli.WantsJSON(cmd) {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%s for topics or for queues that do not exist yet (see: baton schedule list)\n", cli.Plural(others, "scheduled message"))
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s for topics or for queues that do not exist yet (see: baton schedule list)\n", textfmt.Count(others, "scheduled message"))
 	}
 	return cli.PrintList(cmd, list, func(out io.Writer, list []scheduledQueue) error {
 		width, _ := cli.TerminalSize(out)

@@ -13,6 +13,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
+	"baton/node/textfmt"
 )
 
 // scheduleBody is the number of body bytes requested for each scheduled message.
@@ -129,7 +130,7 @@ schedules. After the command returns, no deleted schedule fires again.`,
 				if err == nil && n == 0 && p.ID != "" {
 					err = notFound
 				}
-				return cli.Effectf("This permanently deletes %s.", cli.Plural(n, "scheduled message")).WithMessageCount(n), err
+				return cli.Effectf("This permanently deletes %s.", textfmt.Count(n, "scheduled message")).WithMessageCount(n), err
 			}); !ok {
 				return err
 			}
@@ -140,7 +141,7 @@ schedules. After the command returns, no deleted schedule fires again.`,
 			if n == 0 && p.ID != "" {
 				return notFound
 			}
-			return cli.Printf(cmd, adminapi.Removed{Removed: n}, "%s deleted\n", cli.Plural(n, "scheduled message"))
+			return cli.Printf(cmd, adminapi.Removed{Removed: n}, "%s deleted\n", textfmt.Count(n, "scheduled message"))
 		}),
 	}
 	c.Flags().StringVar(&p.Queue, "queue", "", "delete the schedules whose only destination is this `queue`")

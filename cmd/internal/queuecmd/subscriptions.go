@@ -9,6 +9,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
 	"baton/node/escape"
+	"baton/node/textfmt"
 )
 
 // SubscriptionCommands returns the subcommands of "subscription".
@@ -84,7 +85,7 @@ func describeUnsubscribe(ctx context.Context, admin *adminapi.Client, client, na
 		switch {
 		case s.Name != name:
 		case s.ClientID == client:
-			return cli.Effectf("This permanently deletes the subscription %q of client %q with %s.", name, client, cli.Plural(s.Depth, "message")).WithMessageCount(s.Depth), nil
+			return cli.Effectf("This permanently deletes the subscription %q of client %q with %s.", name, client, textfmt.Count(s.Depth, "message")).WithMessageCount(s.Depth), nil
 		case s.ClientID == "" && client == "-":
 			return cli.Effectf("This stops virtual topics from copying messages to the queues %q.", name), nil
 		}

@@ -11,6 +11,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 )
 
 // TransactionCommands returns the subcommands of "transaction".
@@ -77,7 +78,7 @@ func newResolveCommand(commit bool, c *cobra.Command) *cobra.Command {
 				return cli.Effect{}, cmp.Or(err, fmt.Errorf("transaction %q is not prepared (see: baton transaction list)", id))
 			}
 			return cli.Effectf("This %s the transaction %s with %s and %s, regardless of its coordinator.", verb, id,
-				cli.Plural(list[i].Sends, "send"), cli.Plural(list[i].Acks, "acknowledgement")), nil
+				textfmt.Count(list[i].Sends, "send"), textfmt.Count(list[i].Acks, "acknowledgement")), nil
 		}); !ok {
 			return err
 		}

@@ -19,6 +19,7 @@ import (
 	"baton/node"
 	"baton/node/auth"
 	"baton/node/escape"
+	"baton/node/textfmt"
 )
 
 // secretFiles maps each key that names a secret to the name of that file in a node's directory.
@@ -102,7 +103,7 @@ func (p *clusterPlan) applyBase(flags *pflag.FlagSet) (err error) {
 	settings := p.base.settings
 	if n, err := strconv.Atoi(settings["replicas"]); err == nil && n != len(p.members) {
 		return cli.UsageError("%s has replicas: %d, but --nodes lists %s: list %s, or change that key",
-			p.base.path, n, cli.Plural(len(p.members), "node"), cli.Plural(n, "node"))
+			p.base.path, n, textfmt.Count(len(p.members), "node"), textfmt.Count(n, "node"))
 	}
 	if settings["zk-tls"] != "" && !p.zkTLS {
 		return cli.UsageError("%s sets zk-tls, but the certificates of the new nodes cannot be used with that directory: add --zk-tls to create certificates for ZooKeeper", p.base.path)

@@ -272,7 +272,7 @@ func (f *finder) describeMargin() string {
 	case l.Quorum.Have <= l.Quorum.Size:
 		return "; one more failure loses quorum"
 	}
-	return "; the quorum tolerates " + plural(l.Quorum.Have-l.Quorum.Size, "more failure")
+	return "; the quorum tolerates " + textfmt.Count(l.Quorum.Have-l.Quorum.Size, "more failure")
 }
 
 // checkElections merges the elections that the nodes have observed, because a restarted node has

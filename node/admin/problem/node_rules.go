@@ -148,7 +148,7 @@ func (f *finder) checkCertificate(n adminapi.NodeReport) {
 	case sec.TLS && left < adminapi.ExpiryWarning:
 		in := textfmt.CoarseDuration(max(left, 0))
 		if left >= 36*time.Hour {
-			in = plural(int((left+12*time.Hour)/(24*time.Hour)), "day")
+			in = textfmt.Count(int((left+12*time.Hour)/(24*time.Hour)), "day")
 		}
 		f.addNode(p, s.Node, "", "the "+which+" of "+s.Node+" expires in "+in+prefixed(": ", sec.File))
 	}

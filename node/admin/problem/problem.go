@@ -10,7 +10,6 @@ package problem
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -226,12 +225,4 @@ func historyOf(s *adminapi.Status) adminapi.History {
 		return adminapi.History{}
 	}
 	return *s.History
-}
-
-// plural returns a count and a noun, such as "1 message" or "2 messages".
-func plural[N int | uint64](n N, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 )
 
 // Results of [QueueStatus].
@@ -93,15 +94,15 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 	case QueueFull:
 		p.Action = "Drain the queue, or raise its limit."
 	case ConsumerStalled:
-		detail = fmt.Sprintf(": %s has %s (prefetch %d)", x.Client, plural(x.Messages, "unacknowledged message"), x.Prefetch)
+		detail = fmt.Sprintf(": %s has %s (prefetch %d)", x.Client, textfmt.Count(x.Messages, "unacknowledged message"), x.Prefetch)
 		if x.Others > 0 {
-			detail += "; " + plural(x.Others, "more stalled consumer")
+			detail += "; " + textfmt.Count(x.Others, "more stalled consumer")
 		}
 		p.Action, p.Command = "Restart or disconnect the client. Its messages are then redelivered.", command("client disconnect", p.Client)
 	case DeadLettering:
 		from := "from " + adminapi.Queue{Name: x.Origin}.Label()
 		if x.Others > 0 {
-			from += " and " + plural(x.Others, "other queue")
+			from += " and " + textfmt.Count(x.Others, "other queue")
 		}
 		state, detail = "dead letters "+from+" ("+x.Detail+")", ": "+describeFlow(x)
 		p.Action, p.Command = "Inspect the dead letters. Fix the cause, then retry them.", command("queue dead-letters", x.Name)
@@ -109,10 +110,10 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 			state, p.Action, p.Command = "discarding messages ("+x.Detail+")", "Fix the consumer. The queue's policy keeps no dead letters.", command("client list")
 		}
 	case QueuePaused:
-		detail, p.Action = ": "+plural(x.Messages, "message")+" waiting", "Resume delivery if the pause is no longer needed."
+		detail, p.Action = ": "+textfmt.Count(x.Messages, "message")+" waiting", "Resume delivery if the pause is no longer needed."
 		p.Command = command("queue resume", x.Name)
 	case NoConsumers:
-		detail, p.Action = fmt.Sprintf(": %s, growing by %s", plural(x.Messages, "message"), formatRate(x.Rate)), "Start a consumer, or stop the producers."
+		detail, p.Action = fmt.Sprintf(": %s, growing by %s", textfmt.Count(x.Messages, "message"), formatRate(x.Rate)), "Start a consumer, or stop the producers."
 		if x.Detail != "" {
 			state, detail, p.Action = "not consumed", detail+"; "+x.Detail, "Check the consumers and their selectors."
 		}
@@ -128,7 +129,7 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 		if p.Label = "xa:" + x.Name; len(x.Name) > 12 {
 			p.Label = "xa:..." + x.Name[len(x.Name)-10:]
 		}
-		state, detail = "transaction prepared", ": "+plural(x.Messages, "message")+" waiting for commit or rollback"
+		state, detail = "transaction prepared", ": "+textfmt.Count(x.Messages, "message")+" waiting for commit or rollback"
 		p.Action, p.Command = "Restart the transaction manager. If its log is lost, commit or roll back the transaction manually.", command("transaction list")
 	}
 	f.add(p, age, state, detail)
@@ -136,7 +137,7 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 
 // describeFlow returns the number of affected messages, and their rate unless it is zero.
 func describeFlow(x adminapi.Symptom) string {
-	text := plural(x.Messages, "message")
+	text := textfmt.Count(x.Messages, "message")
 	if x.Rate > 0 {
 		text += ", " + formatRate(x.Rate)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 )
 
 const (
@@ -141,7 +142,7 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 		if age := t.now.Sub(c.since); age >= gracePeriod || min(age, t.now.Sub(c.lastChange)) >= stuckFullGracePeriod {
 			detail := q.Full
 			if q.BlockedProducers > 0 {
-				detail += "; " + plural(q.BlockedProducers, "producer") + " blocked"
+				detail += "; " + textfmt.Count(q.BlockedProducers, "producer") + " blocked"
 			}
 			if q.Consumers == 0 {
 				detail += "; no consumers"

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"baton/demo/lesson"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -117,7 +118,7 @@ const maxScores = 5
 func (v view) audienceLines(w int) []string {
 	var out []string
 	if a := v.s.SSH; a != nil {
-		viewers := component.Count(a.Viewers, "viewer")
+		viewers := textfmt.Count(a.Viewers, "viewer")
 		out = append(out, component.Spread(v.t.Paint(style.Strong, a.Command), viewers, w), v.t.Paint(style.Dim, component.Cut("host key "+a.Fingerprint, w, v.t.Glyphs.Ellipsis)))
 	}
 	if v.l == nil {

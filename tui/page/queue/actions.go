@@ -11,6 +11,7 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"
@@ -83,7 +84,7 @@ func (p *Page) promptMove() tea.Cmd {
 	if len(refs) == 0 {
 		return p.ctx.Status.Info("no message is selected to move")
 	}
-	return p.ctx.OpenDialog(&dialog.Prompt{Title: "move " + component.Count(len(refs), "message") + " from " + name, Input: dialog.NewInput("", maxInputLength),
+	return p.ctx.OpenDialog(&dialog.Prompt{Title: "move " + textfmt.Count(len(refs), "message") + " from " + name, Input: dialog.NewInput("", maxInputLength),
 		Text: "Enter the target queue, such as /queue/orders. Leave empty to return dead letters to their original queues. Type * first to move all messages.",
 		OnSubmit: func(text string) tea.Cmd {
 			move := adminapi.Move{Refs: refs}
@@ -110,7 +111,7 @@ func (p *Page) confirmDelete() tea.Cmd {
 	if len(refs) == 0 {
 		return p.ctx.Status.Info("no message is selected to delete")
 	}
-	return p.ctx.Confirm("delete "+component.Count(len(refs), "message")+" from "+p.name, []string{"Deletion is permanent. Unacknowledged messages are kept."}, p.name, p.purgeAction("deleted", refs))
+	return p.ctx.Confirm("delete "+textfmt.Count(len(refs), "message")+" from "+p.name, []string{"Deletion is permanent. Unacknowledged messages are kept."}, p.name, p.purgeAction("deleted", refs))
 }
 
 func (p *Page) confirmPurge() tea.Cmd {

@@ -167,7 +167,7 @@ func (p *Page) confirmRetry() tea.Cmd {
 	text := []string{"Reason: " + component.Cut(component.Clean(g.Reason), 180, p.ctx.Theme.Glyphs.Ellipsis),
 		fmt.Sprintf("The messages move from %s to %s. Other groups are not affected.", name, origin),
 		"Fix the cause first, or the messages are dead-lettered again."}
-	return p.ctx.Confirm("retry "+component.Count(g.Count, "dead letter")+" from "+origin, text, name, func() tea.Cmd {
+	return p.ctx.Confirm("retry "+textfmt.Count(g.Count, "dead letter")+" from "+origin, text, name, func() tea.Cmd {
 		p.showGroups, p.group, p.groups, p.countedAt = true, nil, nil, time.Time{}
 		return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
 			progress, err := deadletter.Move([]*deadletter.Group{g}, func(refs []string) (adminapi.Progress, error) {
@@ -194,7 +194,7 @@ func (v view) renderGroups(w, h int) []string {
 		}
 		return box.Render(t, append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...), w, h)
 	}
-	box.Right = t.Paint(style.Dim, component.Count(len(v.groups), "group")+" at "+v.countedAt.Format(time.TimeOnly))
+	box.Right = t.Paint(style.Dim, textfmt.Count(len(v.groups), "group")+" at "+v.countedAt.Format(time.TimeOnly))
 	g := v.selectedGroup()
 	details := v.failureLines(g.Letter, g.Cause, w-2)
 	details = slices.Insert(details, 0, "", t.Paint(style.Dim, "group   ")+g.ID+t.Paint(style.Dim, "   first ")+v.dateTime(g.First)+t.Paint(style.Dim, "   last ")+v.dateTime(g.Last))

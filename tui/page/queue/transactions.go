@@ -72,7 +72,7 @@ func (d *transactionsDialog) confirmResolve(x adminapi.Transaction, commit bool)
 	if commit {
 		verb, done, effect = "commit", "committed", "This delivers %s and removes %s."
 	}
-	text := []string{fmt.Sprintf(effect, component.Count(x.Sends, "sent message"), component.Count(x.Acks, "acknowledged message")),
+	text := []string{fmt.Sprintf(effect, textfmt.Count(x.Sends, "sent message"), textfmt.Count(x.Acks, "acknowledged message")),
 		"The decision is permanent. It must match the decision of the transaction manager."}
 	return d.owner.ctx.Confirm(verb+" transaction "+x.ID, text, x.ID, func() tea.Cmd {
 		return d.owner.startChange(func(ctx context.Context, q page.Queues) (string, error) {
