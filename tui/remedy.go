@@ -8,6 +8,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"baton/node/admin/problem"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/keymap"
 	"baton/tui/page"
@@ -55,14 +56,14 @@ func (r *router) renderRemedy(h int) []string {
 	if title := box.Title + " " + p.Cause; component.Width(title) <= w-2 {
 		box.Title = title
 	} else {
-		lines = component.Wrap(p.Cause, w)
+		lines = textfmt.Wrap(p.Cause, w)
 		lines = lines[:min(len(lines), 3)]
 	}
 	lines = append(lines, component.WrapHanging(t.Paint(style.Accent, "Next: "), p.Action, w)...)
 	keys := "esc back"
 	if command := ctx.ProblemCommand(p); command != "" {
 		keys = copyCommandKey + " copy command  " + keys
-		for _, l := range strings.Split(ansi.Hardwrap(strings.Join(component.Wrap("$ "+command, w), "\n"), w, true), "\n") {
+		for _, l := range strings.Split(ansi.Hardwrap(strings.Join(textfmt.Wrap("$ "+command, w), "\n"), w, true), "\n") {
 			lines = append(lines, t.Paint(style.Strong, l))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"baton/node/escape"
+	"baton/node/textfmt"
 	"baton/tui/style"
 )
 
@@ -170,28 +171,6 @@ func Clean(s string) string {
 
 var whiteSpace = strings.NewReplacer("\t", " ", "\n", " ", "\r", " ")
 
-// Wrap breaks text at white space into lines of at most w cells. A word wider than w gets a line of
-// its own. Unlike ansi.Wordwrap, it never breaks at a hyphen, so flags and host names stay intact.
-func Wrap(text string, w int) []string {
-	var out []string
-	line := ""
-	for _, word := range strings.Fields(text) {
-		switch {
-		case line == "":
-			line = word
-		case Width(line)+1+Width(word) <= w:
-			line += " " + word
-		default:
-			out = append(out, line)
-			line = word
-		}
-	}
-	if line != "" {
-		out = append(out, line)
-	}
-	return out
-}
-
 // Break splits a line of plain text into lines of at most w cells, at any character.
 func Break(line string, w int) []string {
 	if Width(line) <= w {
@@ -219,7 +198,7 @@ func WrapHangingStyled(t style.Theme, role style.Role, head, text string, w int)
 // Paragraph wraps text to w cells, then styles and indents each line. The width excludes the
 // indent.
 func Paragraph(t style.Theme, role style.Role, indent, text string, w int) []string {
-	lines := Wrap(text, w)
+	lines := textfmt.Wrap(text, w)
 	for i, l := range lines {
 		lines[i] = indent + t.Paint(role, l)
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"baton/tui/component"
+	"baton/node/textfmt"
 	"baton/tui/data"
 )
 
@@ -111,7 +111,7 @@ const handoutWidth = 100
 
 // writeWrapped writes indented text, wrapped at handoutWidth.
 func writeWrapped(b *strings.Builder, indent, text string) {
-	for _, l := range component.Wrap(text, handoutWidth-len(indent)) {
+	for _, l := range textfmt.Wrap(text, handoutWidth-len(indent)) {
 		b.WriteString(indent + l + "\n")
 		indent = strings.Repeat(" ", len(indent))
 	}

@@ -69,7 +69,7 @@ func printGroups(w io.Writer, queue string, groups []*deadletter.Group, now time
 	fmt.Fprintln(t, "GROUP\tCOUNT\tORIGIN\tLAST\tREASON")
 	for _, g := range groups {
 		cells := cli.Row("%s\t%d\t%s\t%s", g.ID, g.Count, cmp.Or(escape.Name(g.Origin), "-"), textfmt.Age(now, g.Last))
-		for _, line := range component.Wrap(escape.Text(g.Reason), max(24, outputWidth(w)-otherColumns-originWidth)) {
+		for _, line := range textfmt.Wrap(escape.Text(g.Reason), max(24, outputWidth(w)-otherColumns-originWidth)) {
 			fmt.Fprintf(t, "%s\t%s\n", cells, line)
 			cells = "\t\t\t"
 		}

@@ -12,7 +12,6 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/escape"
 	"baton/node/textfmt"
-	"baton/tui/component"
 )
 
 // TopicListCommand returns the command "topic list".
@@ -56,7 +55,7 @@ func printTopics(w io.Writer, list []adminapi.Topic, now time.Time) error {
 		fmt.Fprintln(t, cli.Row("%s\t%d\t%d\t%d\t%d\t%.0f\t%.0f\t%d", name, x.Subscribers, x.Durable, x.Published, x.Delivered, x.InRate, x.OutRate, x.Dropped))
 		if d := x.LastDrop; d != nil {
 			text := fmt.Sprintf("%s: last drop %s ago, for %s: %s", name, textfmt.Age(now, d.At), cmp.Or(d.Subscriber, "all subscribers"), d.Reason)
-			drops = append(drops, component.Wrap(escape.Text(text), outputWidth(w))...)
+			drops = append(drops, textfmt.Wrap(escape.Text(text), outputWidth(w))...)
 		}
 	}
 	if err := t.Flush(); err != nil || len(drops) == 0 {

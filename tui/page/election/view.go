@@ -218,7 +218,7 @@ func (v view) checklistLines(w int) (out []string) {
 	if bad {
 		role = style.Warn
 	}
-	for _, l := range component.Wrap(text, w-2) {
+	for _, l := range textfmt.Wrap(text, w-2) {
 		out = append(out, v.t.Paint(style.Strong, v.t.Paint(role, l)))
 	}
 	if len(out) > 0 && v.H >= 30 {
@@ -238,7 +238,7 @@ func (v view) renderDecision(all []row, w, h int) []string {
 			"The member with the lowest sequence number is the elector.", "Without a master, each member publishes its log position. The elector chooses the member with the highest position.",
 			"The new master publishes its address. While a master exists, positions are -1 (not published).",
 			"ActiveMQ has no epochs, so it cannot fence a replaced master."} {
-			lines = append(lines, component.Wrap(p, w-3)...)
+			lines = append(lines, textfmt.Wrap(p, w-3)...)
 		}
 		return component.Box{Title: v.paintTitle("ActiveMQ's election"), Footer: v.t.Paint(style.Dim, "v raw znode")}.Render(v.t, lines, w, h)
 	}
@@ -248,7 +248,7 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	box := component.Box{Title: title, Footer: v.t.Paint(style.Dim, "v raw znode")}
 	if len(ballots) == 0 {
 		lines := component.Paragraph(v.t, style.Dim, "", "No details were recorded.", w-3)
-		lines = append(lines, component.Wrap("A quorum seals the epoch. Among those nodes, the newest log wins. Tie-breaks: weight, then join order.", w-3)...)
+		lines = append(lines, textfmt.Wrap("A quorum seals the epoch. Among those nodes, the newest log wins. Tie-breaks: weight, then join order.", w-3)...)
 		return box.Render(v.t, lines, w, h)
 	}
 	tb := component.Table{Columns: []component.Column{{Title: "NODE", Width: 5}, {Title: "EPOCH", Width: 5, Right: true}, {Title: "LOG POSITION", Width: 13, Right: true}, {Title: ""}}, Cursor: -1}

@@ -91,7 +91,7 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 	lines = append(lines, "")
 	inner := f.W - 4
 	if !whole || e.Why != "" {
-		lines = append(lines, component.Wrap(e.About+".", inner)...)
+		lines = append(lines, textfmt.Wrap(e.About+".", inner)...)
 	}
 	if e.Why != "" {
 		lines = append(lines, component.Paragraph(t, style.Warn, "", "Unavailable: "+e.Why, inner)...)

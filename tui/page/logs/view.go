@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -87,7 +88,7 @@ func (p *Page) renderLine(f page.Frame, l line, names, w int) []string {
 		return []string{head + p.paintMessage(t, component.Cut(l.text, room, t.Glyphs.Ellipsis))}
 	}
 	var out []string
-	for i, part := range component.Wrap(l.text, room) {
+	for i, part := range textfmt.Wrap(l.text, room) {
 		if i > 0 {
 			head = component.Fill("", w-room)
 		}

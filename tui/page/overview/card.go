@@ -267,7 +267,7 @@ func (v view) fitReason(n *data.Node, w, room int) []string {
 	}
 	for _, end := range slices.Backward(append(clauseEnd.FindAllStringIndex(reason, -1), []int{len(reason)})) {
 		text := reason[:end[0]]
-		if lines := component.Wrap(text, w); len(lines) <= room && strings.Count(text, "(") == strings.Count(text, ")") {
+		if lines := textfmt.Wrap(text, w); len(lines) <= room && strings.Count(text, "(") == strings.Count(text, ")") {
 			return lines
 		}
 	}
@@ -279,7 +279,7 @@ func (v view) fitReason(n *data.Node, w, room int) []string {
 
 // wrapLimited wraps text to a limited number of lines and truncates the last line.
 func (v view) wrapLimited(text string, w, room int) []string {
-	lines := component.Wrap(text, w)
+	lines := textfmt.Wrap(text, w)
 	if len(lines) > room {
 		lines = append(lines[:room-1:room-1], component.Cut(strings.Join(lines[room-1:], " "), w, v.t.Glyphs.Ellipsis))
 	}

@@ -61,7 +61,7 @@ func (v view) treeLines(w, h int) []string {
 		lines = append(lines, v.t.Paint(style.Dim, fmt.Sprintf("  and %d more", rest)))
 	}
 	for _, text := range v.forecastLines() {
-		part := component.Wrap(text, w)
+		part := textfmt.Wrap(text, w)
 		if !v.tall || len(lines)+len(part) > h {
 			break
 		}

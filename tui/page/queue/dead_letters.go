@@ -221,7 +221,7 @@ func (v view) failureLines(l deadletter.Letter, cause string, w int) (lines []st
 	}
 	for _, field := range [][2]string{{"origin  ", escape.Name(l.Origin)}, {"reason  ", l.Reason}, {"cause   ", cause}} {
 		label := v.t.Paint(style.Dim, field[0])
-		for _, wrapped := range component.Wrap(component.Clean(component.Prefix(field[1], shownCauseMax)), max(8, w-8)) {
+		for _, wrapped := range textfmt.Wrap(component.Clean(component.Prefix(field[1], shownCauseMax)), max(8, w-8)) {
 			for _, line := range component.Break(wrapped, max(8, w-8)) {
 				lines, label = append(lines, label+line), "        "
 			}

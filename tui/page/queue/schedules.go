@@ -9,6 +9,7 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/dialog"
 	"baton/tui/page"
@@ -125,7 +126,7 @@ func renderPlaceholder(a dialog.Area, box component.Box, w int, loading bool, er
 	case loading:
 		lines[1] = "  loading" + t.Glyphs.Ellipsis
 	case err != nil:
-		lines = append(lines[:1], component.Wrap(t.Glyphs.Down+" "+component.Clean(err.Error()), w-4)...)
+		lines = append(lines[:1], textfmt.Wrap(t.Glyphs.Down+" "+component.Clean(err.Error()), w-4)...)
 	}
 	return box.Render(t, lines, w, min(a.H, len(lines)+2))
 }

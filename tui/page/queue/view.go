@@ -123,7 +123,7 @@ func (v view) renderMessageList(w, h int) []string {
 	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "n next  b back  C clients"+v.ctx.IfWritable("  Z pause  M move  D delete  P purge"))}
 	switch {
 	case v.err != "":
-		return box.Render(v.t, append([]string{""}, component.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)...), w, h)
+		return box.Render(v.t, append([]string{""}, textfmt.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)...), w, h)
 	case len(v.result.Messages) == 0 && v.result.Next != "" && !v.waiting:
 		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  no matches on this page; press n to search the next page")}, w, h)
 	case len(v.result.Messages) == 0 && (v.search != "" || v.group != nil) && !v.waiting:
