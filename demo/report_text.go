@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-	"text/tabwriter"
 
 	"baton/node/admin/failover"
+	"baton/node/textfmt"
 )
 
 // Text formats the report for a terminal with 80 columns.
@@ -32,7 +32,7 @@ func (r Report) Text() string {
 	}
 	if len(r.Failovers) > 0 {
 		fmt.Fprintln(&b, "\nFailovers (milliseconds since the fault)")
-		w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+		w := textfmt.NewTable(&b)
 		fmt.Fprintln(w, "  cause\tleader\tepoch\tdetected\tsealed\telected\tpromoted\tconfirmed")
 		for _, f := range r.Failovers {
 			fmt.Fprintf(w, "  %s\t%s -> %s\t%d\t%s\t%s\t%s\t%s\t%s\n", f.Cause, cmp.Or(f.LeaderBefore, "-"), cmp.Or(f.LeaderAfter, "-"), f.Epoch,
@@ -42,7 +42,7 @@ func (r Report) Text() string {
 	}
 	b.WriteString(ClientImpactText(r.Failovers))
 	fmt.Fprintln(&b, "\nFinal node state")
-	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	w := textfmt.NewTable(&b)
 	fmt.Fprintln(w, "  node\tprocess\trole\tepoch\tcommit\tlog hash")
 	for _, n := range r.Nodes {
 		process, role := n.Process, strings.TrimSuffix(n.Role+", "+n.State, ", ")

@@ -8,7 +8,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"baton/demo"
@@ -217,15 +216,15 @@ func lastFailover(c *cluster.Cluster) failover.Run {
 func (r FailoverReport) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, %d runs, milliseconds since the fault\n\n", r.Fault, len(r.Failovers))
-	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "phase\tmin\tmedian\tmax\t")
+	t := textfmt.NewTable(&b)
+	fmt.Fprintln(t, "phase\tmin\tmedian\tmax")
 	for _, p := range (failover.Run{}).Phases() {
 		if s, ok := r.Phases[p.Name]; ok {
-			fmt.Fprintf(t, "%s\t%.1f\t%.1f\t%.1f\t\n", p.Name, s.Min, s.Median, s.Max)
+			fmt.Fprintf(t, "%s\t%.1f\t%.1f\t%.1f\n", p.Name, s.Min, s.Median, s.Max)
 		}
 	}
 	if s, ok := r.Phases[phaseAllClients]; ok {
-		fmt.Fprintf(t, "%s\t%.1f\t%.1f\t%.1f\t\n", phaseAllClients, s.Min, s.Median, s.Max)
+		fmt.Fprintf(t, "%s\t%.1f\t%.1f\t%.1f\n", phaseAllClients, s.Min, s.Median, s.Max)
 	}
 	t.Flush()
 	fmt.Fprintf(&b, "\nsent %d, confirmed %d, lost %d\n", r.Sent, r.Receipted, r.Lost)

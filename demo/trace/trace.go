@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"text/tabwriter"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -57,7 +56,7 @@ type Trace struct {
 func (t Trace) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "message %s at log position %d\n", t.ID, t.Position)
-	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	w := textfmt.NewTable(&b)
 	for _, s := range t.Steps {
 		fmt.Fprintf(w, "  %s\t%s\t%s\n", s.FormatTime(), s.What, s.Node)
 	}

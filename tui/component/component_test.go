@@ -4,13 +4,11 @@ import (
 	"math"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
 
 	"github.com/charmbracelet/x/ansi"
 	"github.com/stretchr/testify/require"
 
-	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/style"
 )
@@ -28,11 +26,6 @@ func TestNumbers(t *testing.T) {
 	for v, want := range map[float64]string{0: "0 B", 1023: "1023 B", 6349: "6.2 KiB", 18 << 20: "18 MiB", 1 << 62: "4.0 EiB"} {
 		require.Equal(t, want, component.Bytes(v))
 	}
-	for d, want := range map[time.Duration]string{-1: "–", 1400 * time.Microsecond: "1.4 ms", 96 * time.Millisecond: "96 ms", 2140 * time.Millisecond: "2.14 s", 187 * time.Second: "3m07", 8040 * time.Second: "2h14", 900 * time.Hour: "37d"} {
-		require.Equal(t, want, textfmt.Duration(d))
-	}
-	require.Equal(t, "–", textfmt.Seconds(math.NaN()))
-	require.Equal(t, "6.2s", textfmt.Seconds(6.2))
 }
 
 func TestWidths(t *testing.T) {

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"baton/node/admin/failover"
+	"baton/node/textfmt"
 )
 
 // Text renders the report as plain text, about 100 columns wide.
@@ -32,10 +32,10 @@ func (r Report) Text() string {
 	b.WriteString(r.clientLegend())
 	if len(r.Compared) > 0 {
 		b.WriteString("\nOutage by action, in milliseconds\n")
-		t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
-		fmt.Fprintln(t, "  action\truns\tbest\tmedian\tworst\t")
+		t := textfmt.NewTable(&b)
+		fmt.Fprintln(t, "  action\truns\tbest\tmedian\tworst")
 		for _, c := range r.Compared {
-			fmt.Fprintf(t, "  %s\t%d\t%.1f\t%.1f\t%.1f\t\n", c.Action, c.Runs, c.BestMS, c.MedianMS, c.WorstMS)
+			fmt.Fprintf(t, "  %s\t%d\t%.1f\t%.1f\t%.1f\n", c.Action, c.Runs, c.BestMS, c.MedianMS, c.WorstMS)
 		}
 		t.Flush()
 	}
@@ -50,7 +50,7 @@ func (r Report) Text() string {
 		}
 	}
 	b.WriteString("\nFinal node states\n")
-	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	t := textfmt.NewTable(&b)
 	for _, n := range r.Nodes {
 		fmt.Fprintf(t, "  %s\t%s\tepoch %d\tlog position %d\tcommit %d\n", n.ID, n.State, n.Epoch, n.Append, n.Commit)
 	}

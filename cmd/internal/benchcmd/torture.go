@@ -16,6 +16,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/fault"
 	"baton/demo/torture"
+	"baton/node/textfmt"
 )
 
 // TortureCommand returns the command "dev torture".
@@ -83,7 +84,7 @@ repeat the round, and the data directory.`,
 
 func storageFaultTable() string {
 	var b strings.Builder
-	t := cli.NewTable(&b)
+	t := textfmt.NewTable(&b)
 	for _, v := range fault.StorageVerbs() {
 		help := v.Help
 		if v.Needs == fault.NeedsDown {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/node/escape"
+	"baton/node/textfmt"
 )
 
 // Values of --output.
@@ -97,7 +98,7 @@ func PrintList[T any](cmd *cobra.Command, list []T, table func(io.Writer, []T) e
 // tabs; see [Row].
 func PrintTable[T any](cmd *cobra.Command, list []T, heading string, row func(T) string) error {
 	return PrintList(cmd, list, func(w io.Writer, list []T) error {
-		t := NewTable(w)
+		t := textfmt.NewTable(w)
 		fmt.Fprintln(t, heading)
 		for _, v := range list {
 			fmt.Fprintln(t, row(v))

@@ -1,31 +1,14 @@
 package cli
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"baton/node/escape"
+	"baton/node/textfmt"
 	"baton/tui/component"
 )
-
-// Table aligns tab-separated lines in columns. It measures terminal cells, so wide characters count
-// as two. It escapes every cell with [escape.Text]. Use [Row] for cells that may contain a tab or a
-// line feed.
-type Table struct {
-	bytes.Buffer
-	Out io.Writer
-	// Width is the maximum line width in terminal cells; 0 means no limit. A wider table first
-	// drops all-zero columns, then drops optional columns, and then shortens the first column.
-	Width int
-	// Optional lists the headings of the columns that may be dropped, least important first.
-	Optional []string
-}
-
-// NewTable returns a table without a width limit. The caller must call [Table.Flush].
-func NewTable(to io.Writer) *Table { return &Table{Out: to} }
 
 // Row formats a table row like [fmt.Sprintf]. It escapes the string arguments, so that text from a
 // client cannot add columns or rows.
@@ -42,37 +25,19 @@ func Row(format string, args ...any) string {
 // Quote returns a name from a client in double quotes. Unlike %q, it keeps joiners.
 func Quote(name string) string { return `"` + escape.Name(name) + `"` }
 
-const (
-	tableGap     = 2  // spaces between columns
-	minNameWidth = 16 // minimum width of a shortened first column
-)
+// minNameWidth is the minimum width of a shortened first column.
+const minNameWidth = 16
 
-// Flush writes the buffered rows to Out and empties the buffer.
-func (t *Table) Flush() error {
-	var rows [][]string
-	for l := range strings.Lines(t.String()) {
-		rows = append(rows, strings.Split(escape.Lines(strings.TrimSuffix(l, "\n")), "\t"))
-	}
-	t.Reset()
-	rows, widths := fitColumns(rows, t.Width, t.Optional)
-	var out bytes.Buffer
-	for _, row := range rows {
-		line := ""
-		for i, cell := range row {
-			if i == 0 {
-				cell = component.CutMiddle(cell, widths[0], "…")
-			}
-			line += component.Fill(cell, widths[i]+tableGap)
-		}
-		out.WriteString(strings.TrimRight(line, " ") + "\n")
-	}
-	_, err := t.Out.Write(out.Bytes())
-	return err
+// NewFittedTable returns a table that is narrowed to the given width; see fitColumns. The caller must
+// flush it.
+func NewFittedTable(to io.Writer, width int, optional ...string) *textfmt.Table {
+	return &textfmt.Table{Out: to, Fit: func(rows [][]string) [][]string { return fitColumns(rows, width, optional) }}
 }
 
-// fitColumns narrows the table as described at [Table.Width]. It returns the remaining cells and
-// the column widths.
-func fitColumns(rows [][]string, width int, optional []string) ([][]string, []int) {
+// fitColumns narrows a table to a width in terminal cells; 0 means no limit. It first drops all-zero
+// columns, then drops optional columns, and then shortens the first column. The first row holds the
+// headings. optional lists the headings of the columns that may be dropped, least important first.
+func fitColumns(rows [][]string, width int, optional []string) [][]string {
 	widths, all := measureColumns(rows)
 	tooWide := func(nameWidth int) bool { return width > 0 && all-widths[0]+min(widths[0], nameWidth) > width }
 	drop := func(i int) {
@@ -94,24 +59,21 @@ func fitColumns(rows [][]string, width int, optional []string) ([][]string, []in
 		}
 	}
 	if over := all - width; width > 0 && over > 0 {
-		widths[0] = max(min(minNameWidth, widths[0]), widths[0]-over)
-	}
-	return rows, widths
-}
-
-func measureColumns(rows [][]string) (widths []int, all int) {
-	for _, row := range rows {
-		for i, cell := range row {
-			if i == len(widths) {
-				widths = append(widths, 0)
-			}
-			widths[i] = max(widths[i], component.Width(cell))
+		nameWidth := max(min(minNameWidth, widths[0]), widths[0]-over)
+		for _, row := range rows {
+			row[0] = component.CutMiddle(row[0], nameWidth, "…")
 		}
 	}
+	return rows
+}
+
+// measureColumns returns the width of each column and of the whole table.
+func measureColumns(rows [][]string) (widths []int, all int) {
+	widths = textfmt.ColumnWidths(rows)
 	for _, w := range widths {
-		all += w + tableGap
+		all += w + textfmt.ColumnGap
 	}
-	return widths, all - tableGap
+	return widths, all - textfmt.ColumnGap
 }
 
 // isZeroColumn reports whether every cell below the heading of column i is "0".

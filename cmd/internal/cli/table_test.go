@@ -15,7 +15,7 @@ func TestTable(t *testing.T) {
 	long := strings.Repeat("ap-southeast-2.", 12) + "tenant-00"
 	write := func(width int) []string {
 		var out bytes.Buffer
-		tb := &Table{Out: &out, Width: width}
+		tb := NewFittedTable(&out, width)
 		fmt.Fprintf(tb, "QUEUE\tDEPTH\tDEAD\tNOTE\n日本\t1\t0\t\n%s10\t12345\t0\twaits\n%s11\t7\t0\t\n", long, long)
 		require.NoError(t, tb.Flush())
 		return strings.Split(out.String(), "\n")

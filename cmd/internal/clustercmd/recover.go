@@ -13,6 +13,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
 	"baton/node/sleep"
+	"baton/node/textfmt"
 	"baton/store/record"
 	"baton/zkclient/group"
 )
@@ -179,7 +180,7 @@ func discoverUntilReady(ctx context.Context, at cli.Target) (cli.Cluster, error)
 }
 
 func printRecovery(w io.Writer, r adminapi.Recovery) error {
-	t := cli.NewTable(w)
+	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "NODE\tLOG\tSTATE\tINTACT UP TO\tLAST KNOWN END")
 	for _, l := range r.Logs {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", l.Node, l.Log, l.State, l.IntactUpTo, l.HadReached)

@@ -83,7 +83,7 @@ func printHalt(w io.Writer, st adminapi.Status) error {
 	if h.Newer {
 		fmt.Fprintf(w, "A newer version of Baton wrote this batch, and it may hold confirmed messages.\nUpgrade %s instead of skipping the batch. An upgrade loses no data.\n\n", st.Node)
 	}
-	t := cli.NewTable(w)
+	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "RECORD\tQUEUE\tMESSAGE\tBYTES\tDETAILS")
 	for _, r := range h.Contents {
 		fmt.Fprintf(t, "%s\t%q\t%s\t%d\t%s\n", r.Type, r.Queue, r.ID, r.Bytes, cmp.Or(r.Error, r.Detail))

@@ -215,7 +215,7 @@ func (s clusterStatus) print(w io.Writer) error {
 		headline += ", but with " + textfmt.Count(n, "problem")
 	}
 	fmt.Fprintf(w, "%s\n\n", headline)
-	t := cli.NewTable(w)
+	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "NODE\tROLE\tSTATE\tEPOCH\tAPPEND\tCOMMIT\tLAG\tCLIENTS\tADMIN")
 	for _, n := range s.Nodes {
 		if n.Status == nil {

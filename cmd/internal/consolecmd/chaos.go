@@ -17,6 +17,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/demo/cluster"
 	"baton/demo/control"
+	"baton/node/textfmt"
 	"baton/tui/data"
 	"baton/tui/local"
 )
@@ -91,7 +92,7 @@ func findDemoPort(ctx context.Context, at cli.Target, byPath bool) (base int, er
 
 func verbTable() string {
 	var b strings.Builder
-	t := cli.NewTable(&b)
+	t := textfmt.NewTable(&b)
 	for _, v := range data.Verbs() {
 		target := ""
 		if v.Scope != data.ScopeCluster {

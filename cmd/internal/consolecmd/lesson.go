@@ -13,6 +13,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/lesson"
 	"baton/demo/lesson/runner"
+	"baton/node/textfmt"
 	"baton/tui/record"
 )
 
@@ -41,7 +42,7 @@ func lessonListCommand() *cobra.Command {
 				list = append(list, lessonInfo{l.Name, l.Title, l.About, slices.Contains(passed, l.Name)})
 			}
 			return cli.PrintList(cmd, list, func(w io.Writer, list []lessonInfo) error {
-				t := cli.NewTable(w)
+				t := textfmt.NewTable(w)
 				for _, l := range list {
 					fmt.Fprintf(t, "%s\t%s\t%s\n", l.Name, l.Title, l.Summary)
 				}

@@ -65,7 +65,7 @@ type clientRow struct {
 
 // printClients prints a table of connections and explains their risks. It quotes client-supplied text.
 func printClients(out io.Writer, list []adminapi.Connection) error {
-	w := cli.NewTable(out)
+	w := textfmt.NewTable(out)
 	fmt.Fprintln(w, "ID\tADDRESS\tCLIENT\tPROTOCOL\tUNACKED\tOLDEST\tRECEIVES/S\tSENDS/S\tCONNECTED\tCONSUMES\tRISKS")
 	quoted := func(s string) string {
 		if s == "" {

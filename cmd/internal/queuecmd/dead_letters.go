@@ -65,7 +65,7 @@ func printGroups(w io.Writer, queue string, groups []*deadletter.Group, now time
 		total, originWidth = total+g.Count, max(originWidth, component.Width(escape.Name(g.Origin)))
 	}
 	const otherColumns = 31 // cells for GROUP, COUNT, LAST and the gaps
-	t := cli.NewTable(w)
+	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "GROUP\tCOUNT\tORIGIN\tLAST\tREASON")
 	for _, g := range groups {
 		cells := cli.Row("%s\t%d\t%s\t%s", g.ID, g.Count, cmp.Or(escape.Name(g.Origin), "-"), textfmt.Age(now, g.Last))

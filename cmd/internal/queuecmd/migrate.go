@@ -19,6 +19,7 @@ import (
 	"baton/node/client"
 	"baton/node/client/shovel"
 	"baton/node/escape"
+	"baton/node/textfmt"
 )
 
 var errSameBroker = cli.UsageError("--from and --to are the same broker")
@@ -217,7 +218,7 @@ func printMigration(cmd *cobra.Command, result shovel.Result, err error) error {
 
 // printMoved prints the number of moved messages for each queue, and the total.
 func printMoved(out io.Writer, result shovel.Result) error {
-	w := cli.NewTable(out)
+	w := textfmt.NewTable(out)
 	for _, name := range slices.Sorted(maps.Keys(result.ByQueue)) {
 		fmt.Fprintf(w, "%s\t%d\n", escape.Name(name), result.ByQueue[name])
 	}

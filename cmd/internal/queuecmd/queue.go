@@ -13,6 +13,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
 	"baton/node/escape"
+	"baton/node/textfmt"
 )
 
 // QueueCommands returns the subcommands of "queue".
@@ -83,7 +84,7 @@ func (q queueInfo) print(w io.Writer) error {
 		state = "paused"
 	}
 	selectors, indexes := describeSelectors(q.Selectors)
-	t := cli.NewTable(w)
+	t := textfmt.NewTable(w)
 	for _, row := range [][2]any{
 		{"Queue", q.Label()},
 		{"State", state},

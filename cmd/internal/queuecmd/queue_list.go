@@ -128,12 +128,12 @@ func (l *queueList) print(cmd *cobra.Command) error {
 	}
 	return cli.PrintList(cmd, list, func(out io.Writer, list []scheduledQueue) error {
 		width, _ := cli.TerminalSize(out)
-		return printQueues(&cli.Table{Out: out, Width: width}, list)
+		return printQueues(out, width, list)
 	})
 }
 
-func printQueues(t *cli.Table, list []scheduledQueue) error {
-	t.Optional = []string{"DUPLICATES", "NOTE", "REDELIVERED", "EXPIRED", "BYTES", "OLDEST", "DEAD", "IN/S", "OUT/S"}
+func printQueues(out io.Writer, width int, list []scheduledQueue) error {
+	t := cli.NewFittedTable(out, width, "DUPLICATES", "NOTE", "REDELIVERED", "EXPIRED", "BYTES", "OLDEST", "DEAD", "IN/S", "OUT/S")
 	fmt.Fprintln(t, "QUEUE\tDEPTH\tBYTES\tIN/S\tOUT/S\tCONSUMERS\tUNACKED\tOLDEST\tREDELIVERED\tEXPIRED\tDEAD\tDUPLICATES\tSTATUS\tNOTE")
 	for _, q := range list {
 		var notes []string

@@ -42,8 +42,8 @@ each topic also lists its subscriptions.`,
 }
 
 func printTopics(w io.Writer, list []adminapi.Topic, now time.Time) error {
-	t := cli.NewTable(w)
-	t.Width, _ = cli.TerminalSize(w)
+	width, _ := cli.TerminalSize(w)
+	t := cli.NewFittedTable(w, width)
 	fmt.Fprintln(t, "TOPIC\tSUBS\tDURABLE\tPUBLISHED\tDELIVERED\tIN/S\tOUT/S\tDROPPED")
 	var drops []string
 	for _, x := range list {

@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
+
+	"baton/node/textfmt"
 )
 
 // Report holds the results of a benchmark run.
@@ -89,7 +90,7 @@ func (r Row) progressLine() string {
 func (r Report) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "messages per second (%d rounds of %v, alternating between brokers)\n\n", r.Rounds, r.For)
-	w := tabwriter.NewWriter(&b, 0, 4, 2, ' ', 0)
+	w := textfmt.NewTable(&b)
 	fmt.Fprintln(w, "workload\tbytes\tbroker\tlow\tmedian\thigh\tp50\tp99\tp99.9\tmax\tcpu/message\tvs first")
 	for _, row := range r.Rows {
 		for i, t := range row.Targets {

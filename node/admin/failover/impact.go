@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"baton/node/textfmt"
@@ -157,7 +156,7 @@ Redelivered counts the messages that the old leader may have delivered too.
 // Text formats the impact as a table. It starts each line with the given indentation.
 func (i *Impact) Text(indent string) string {
 	var b strings.Builder
-	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	w := textfmt.NewTable(&b)
 	if len(i.Clients) > 0 {
 		fmt.Fprintln(w, indent+"client\tdestinations\treconnect\tresent\tredelivered")
 	}
