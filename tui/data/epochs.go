@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/demo/runreport"
 	"baton/node/admin/adminapi"
 )
 
@@ -53,17 +54,9 @@ func (s *Snapshot) Epochs() []Epoch {
 	return out
 }
 
-// Ballot is the log position that a member published for an election.
-type Ballot struct {
-	Node      string `json:"node"`
-	Position  string `json:"position"` // end of the member's log
-	LastEpoch string `json:"last_epoch"`
-	Won       bool   `json:"won,omitempty"`
-}
-
 // Ballots returns the ballots of the nodes that sealed an epoch, sorted by node ID, and the rule
 // that decided the election.
-func Ballots(events []adminapi.Event, epoch uint64) (out []Ballot, rule string) {
+func Ballots(events []adminapi.Event, epoch uint64) (out []runreport.Ballot, rule string) {
 	winner := ""
 	for i := range events {
 		e := &events[i]
@@ -72,14 +65,14 @@ func Ballots(events []adminapi.Event, epoch uint64) (out []Ballot, rule string) 
 		}
 		switch e.Kind {
 		case adminapi.KindSealed:
-			if !slices.ContainsFunc(out, func(b Ballot) bool { return b.Node == e.Node }) {
-				out = append(out, Ballot{Node: e.Node, LastEpoch: e.Fields["last_epoch"], Position: e.Fields["position"]})
+			if !slices.ContainsFunc(out, func(b runreport.Ballot) bool { return b.Node == e.Node }) {
+				out = append(out, runreport.Ballot{Node: e.Node, LastEpoch: e.Fields["last_epoch"], Position: e.Fields["position"]})
 			}
 		case adminapi.KindElected:
 			winner, rule = e.Fields["leader"], e.Fields["rule"]
 		}
 	}
-	slices.SortFunc(out, func(a, b Ballot) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(out, func(a, b runreport.Ballot) int { return strings.Compare(a.Node, b.Node) })
 	for i := range out {
 		out[i].Won = out[i].Node == winner
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/demo/runreport"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
 	"baton/node/textfmt"
@@ -14,8 +15,8 @@ import (
 )
 
 // NewFailover builds the report for one failover. The events may cover the whole run.
-func NewFailover(run failover.Run, events []adminapi.Event) Failover {
-	f := Failover{ID: run.ID, Cause: run.Cause, At: run.Fault, LeaderBefore: run.LeaderBefore, LeaderAfter: run.LeaderAfter,
+func NewFailover(run failover.Run, events []adminapi.Event) runreport.Failover {
+	f := runreport.Failover{ID: run.ID, Cause: run.Cause, At: run.Fault, LeaderBefore: run.LeaderBefore, LeaderAfter: run.LeaderAfter,
 		EpochBefore: run.EpochBefore, Epoch: run.Epoch, WaitedForOperator: run.WaitedForOperator(), Clients: run.Clients}
 	own := eventsOfRun(run, events)
 	f.Candidates, f.Rule = data.Ballots(own, run.Epoch)
@@ -28,7 +29,7 @@ func NewFailover(run failover.Run, events []adminapi.Event) Failover {
 	}
 	before := time.Duration(0)
 	for i, p := range run.Phases() {
-		ph := Phase{Name: p.Name, Why: explainPhase(run, i, own, f)}
+		ph := runreport.Phase{Name: p.Name, Why: explainPhase(run, i, own, f)}
 		if p.At >= 0 {
 			ph.AtMS, ph.TookMS = millisPtr(p.At), millisPtr(max(0, p.At-before))
 			before = max(before, p.At)
@@ -83,7 +84,7 @@ func firstInSyncTime(run failover.Run, events []adminapi.Event) time.Time {
 const electionRuleText = "Among the nodes that sealed the epoch, the one with the newest log wins. Ties are broken by weight, then by join order."
 
 // explainPhase returns the explanation of a failover phase, given its index in run.Phases.
-func explainPhase(run failover.Run, phase int, events []adminapi.Event, f Failover) string {
+func explainPhase(run failover.Run, phase int, events []adminapi.Event, f runreport.Failover) string {
 	if run.Phases()[phase].At < 0 && (phase > 0 || run.Served() && !run.Planned) {
 		return explainMissingPhase(run, phase)
 	}

@@ -1,55 +1,21 @@
 package report
 
 import (
-	"fmt"
-	"strings"
-
-	"baton/node/textfmt"
+	"baton/demo/runreport"
 	"baton/tui/data"
 )
 
-// Lesson is the handout for a lesson: the questions, predictions, observed results and
-// explanations.
-type Lesson struct {
-	Name   string       `json:"lesson"`
-	Title  string       `json:"title"`
-	Failed string       `json:"failed,omitempty"` // expected result that was not observed
-	Steps  []LessonStep `json:"steps"`            // steps that the lesson reached
-	Scores []Score      `json:"scores,omitempty"` // audience scores, cumulative over all lessons
-}
-
-// LessonStep is one step of a lesson handout.
-type LessonStep struct {
-	Title       string   `json:"title"`
-	Story       string   `json:"story"`
-	Question    string   `json:"question,omitempty"`
-	Choices     []string `json:"choices,omitempty"`
-	Guess       string   `json:"guess,omitempty"`    // answer that the learner or trainer predicted
-	Answer      string   `json:"answer,omitempty"`   // text of the correct choice
-	Audience    []int    `json:"audience,omitempty"` // number of audience votes for each choice
-	Did         string   `json:"did,omitempty"`
-	Showed      []string `json:"showed"`
-	Explanation string   `json:"explanation,omitempty"`
-}
-
-// Score counts the correct predictions of one audience member.
-type Score struct {
-	Name  string `json:"name"`
-	Right int    `json:"right"`
-	Asked int    `json:"asked"`
-}
-
 // lessonsOf returns the handouts for the earlier lessons and the current lesson, in order.
-func lessonsOf(l *data.Lesson) []Lesson {
+func lessonsOf(l *data.Lesson) []runreport.Lesson {
 	if l == nil {
 		return nil
 	}
-	var out []Lesson
+	var out []runreport.Lesson
 	for _, e := range append(l.Earlier[:len(l.Earlier):len(l.Earlier)], *l) {
 		if e.Name == "" {
 			continue
 		}
-		h := Lesson{Name: e.Name, Title: e.Title, Failed: e.Failed, Steps: []LessonStep{}}
+		h := runreport.Lesson{Name: e.Name, Title: e.Title, Failed: e.Failed, Steps: []runreport.LessonStep{}}
 		for _, s := range e.Steps[:min(e.Step+1, len(e.Steps))] {
 			h.Steps = append(h.Steps, stepOf(s))
 		}
@@ -57,20 +23,20 @@ func lessonsOf(l *data.Lesson) []Lesson {
 	}
 	if len(out) > 0 {
 		for _, s := range l.Scores {
-			out[len(out)-1].Scores = append(out[len(out)-1].Scores, Score{s.Name, s.Right, s.Asked})
+			out[len(out)-1].Scores = append(out[len(out)-1].Scores, runreport.Score{Name: s.Name, Right: s.Right, Asked: s.Asked})
 		}
 	}
 	return out
 }
 
-func stepOf(s data.LessonStep) LessonStep {
+func stepOf(s data.LessonStep) runreport.LessonStep {
 	choice := func(i int) string {
 		if s.Ask == "" || i < 0 || i >= len(s.Choices) {
 			return ""
 		}
 		return s.Choices[i]
 	}
-	out := LessonStep{Title: s.Title, Story: s.Story, Question: s.Ask, Choices: s.Choices, Guess: choice(s.Guess), Answer: choice(s.Right),
+	out := runreport.LessonStep{Title: s.Title, Story: s.Story, Question: s.Ask, Choices: s.Choices, Guess: choice(s.Guess), Answer: choice(s.Right),
 		Audience: s.Tally, Did: s.Did, Showed: []string{}, Explanation: s.Explain}
 	for _, c := range s.Checks {
 		if c.OK {
@@ -78,112 +44,4 @@ func stepOf(s data.LessonStep) LessonStep {
 		}
 	}
 	return out
-}
-
-// choiceLines formats each choice with its letter and its number of audience votes.
-func (s LessonStep) choiceLines() []string {
-	var out []string
-	for i, c := range s.Choices {
-		line := fmt.Sprintf("%c  %s", 'a'+i, c)
-		if i < len(s.Audience) {
-			line += fmt.Sprintf(" (audience: %d)", s.Audience[i])
-		}
-		out = append(out, line)
-	}
-	return out
-}
-
-// resultText returns a sentence that compares the prediction with the correct answer.
-func (s LessonStep) resultText() string {
-	switch {
-	case s.Answer == "":
-		return ""
-	case s.Guess == "":
-		return "Result: " + s.Answer + "."
-	case s.Guess == s.Answer:
-		return "Predicted correctly: " + s.Answer + "."
-	}
-	return "Predicted: " + s.Guess + ". Result: " + s.Answer + "."
-}
-
-// handoutWidth is the line width of a text handout, in columns.
-const handoutWidth = 100
-
-// writeWrapped writes indented text, wrapped at handoutWidth.
-func writeWrapped(b *strings.Builder, indent, text string) {
-	for _, l := range textfmt.Wrap(text, handoutWidth-len(indent)) {
-		b.WriteString(indent + l + "\n")
-		indent = strings.Repeat(" ", len(indent))
-	}
-}
-
-// Text renders the handout as plain text.
-func (l Lesson) Text() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "Lesson: %s\n", l.Title)
-	for i, s := range l.Steps {
-		fmt.Fprintf(&b, "\n  %d  %s\n", i+1, s.Title)
-		writeWrapped(&b, "     ", s.Story)
-		if s.Question != "" {
-			fmt.Fprintf(&b, "     ? %s\n", s.Question)
-		}
-		for _, c := range s.choiceLines() {
-			fmt.Fprintf(&b, "       %s\n", c)
-		}
-		if s.Did != "" {
-			fmt.Fprintf(&b, "     > %s\n", s.Did)
-		}
-		for _, c := range s.Showed {
-			fmt.Fprintf(&b, "     + %s\n", c)
-		}
-		for _, t := range []string{s.resultText(), s.Explanation} {
-			writeWrapped(&b, "     ", t)
-		}
-	}
-	if l.Failed != "" {
-		fmt.Fprintf(&b, "\n  ! failed check: %s\n", l.Failed)
-	}
-	for _, s := range l.Scores {
-		fmt.Fprintf(&b, "  %s: %d of %d predictions were correct\n", s.Name, s.Right, s.Asked)
-	}
-	return b.String()
-}
-
-// Markdown renders the handout as Markdown.
-func (l Lesson) Markdown() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "## Lesson: %s\n", escapeMarkdown(l.Title))
-	for i, s := range l.Steps {
-		fmt.Fprintf(&b, "\n### %d. %s\n\n%s\n", i+1, escapeMarkdown(s.Title), escapeMarkdown(s.Story))
-		if s.Question != "" {
-			fmt.Fprintf(&b, "\n**%s**\n\n", escapeMarkdown(s.Question))
-		}
-		for _, c := range s.choiceLines() {
-			fmt.Fprintf(&b, "- %s\n", escapeMarkdown(c))
-		}
-		if s.Did != "" {
-			fmt.Fprintf(&b, "\nAction: %s. Observed:\n", escapeMarkdown(s.Did))
-		} else if len(s.Showed) > 0 {
-			b.WriteString("\nObserved:\n")
-		}
-		b.WriteString("\n")
-		for _, c := range s.Showed {
-			fmt.Fprintf(&b, "- %s\n", escapeMarkdown(c))
-		}
-		for _, t := range []string{s.resultText(), s.Explanation} {
-			if t != "" {
-				fmt.Fprintf(&b, "\n%s\n", escapeMarkdown(t))
-			}
-		}
-	}
-	if l.Failed != "" {
-		fmt.Fprintf(&b, "\n**Failed check: %s**\n", escapeMarkdown(l.Failed))
-	}
-	if len(l.Scores) > 0 {
-		b.WriteString("\n| participant | correct | questions |\n|---|--:|--:|\n")
-	}
-	for _, s := range l.Scores {
-		fmt.Fprintf(&b, "| %s | %d | %d |\n", escapeMarkdown(s.Name), s.Right, s.Asked)
-	}
-	return b.String()
 }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/demo/runreport"
 	"baton/node/admin/failover"
-	"baton/tui/data"
 	"baton/tui/report"
 	"baton/tui/tuitest"
 )
@@ -27,11 +27,11 @@ func TestReportDescribesFailover(t *testing.T) {
 		sum += *p.TookMS
 	}
 	require.InDelta(t, *f.TotalMS, sum, 0.5, "the phases are the whole")
-	require.Equal(t, []data.Ballot{{Node: "n2", Position: "1048210", LastEpoch: "7", Won: true}, {Node: "n3", Position: "1048208", LastEpoch: "7"}}, f.Candidates)
+	require.Equal(t, []runreport.Ballot{{Node: "n2", Position: "1048210", LastEpoch: "7", Won: true}, {Node: "n3", Position: "1048208", LastEpoch: "7"}}, f.Candidates)
 	require.Contains(t, f.Phases[0].Why, "n2 detected the failure first")
 	require.Contains(t, f.Phases[1].Why, "n2 at 1 048 210")
-	require.Equal(t, []report.Action{{At: s.Events[1].At, Text: "kill n1", Command: "baton chaos kill n1", Plan: "--fault kill:n1@14m0s"}}, r.Actions)
-	require.Equal(t, report.ActionStats{Action: "kill", Runs: 2, BestMS: 93, MedianMS: 94.5, WorstMS: 96}, r.Compared[0])
+	require.Equal(t, []runreport.Action{{At: s.Events[1].At, Text: "kill n1", Command: "baton chaos kill n1", Plan: "--fault kill:n1@14m0s"}}, r.Actions)
+	require.Equal(t, runreport.ActionStats{Action: "kill", Runs: 2, BestMS: 93, MedianMS: 94.5, WorstMS: 96}, r.Compared[0])
 	require.Empty(t, r.Problems)
 
 	text, md := r.Text(), r.Markdown()
@@ -72,7 +72,7 @@ func TestMarkdownEscapesUntrustedText(t *testing.T) {
 func TestOutagesAreListedSeparately(t *testing.T) {
 	runs := tuitest.TwoFailovers().Failovers
 	runs[0].Repaired = runs[0].Detected
-	require.Equal(t, []report.ActionStats{
+	require.Equal(t, []runreport.ActionStats{
 		{Action: "kill", Runs: 1, BestMS: 93, MedianMS: 93, WorstMS: 93},
 		{Action: "outage", Runs: 1, BestMS: 96, MedianMS: 96, WorstMS: 96},
 	}, report.Compare(runs))

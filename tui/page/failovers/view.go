@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/demo/runreport"
 	"baton/node/admin/failover"
 	"baton/node/textfmt"
 	"baton/tui/component"
@@ -109,7 +110,7 @@ type view struct {
 	t        style.Theme
 	s        *data.Snapshot
 	r        failover.Run
-	rep      report.Failover
+	rep      runreport.Failover
 	n        int
 
 	scroll int

@@ -1,0 +1,101 @@
+// Package runreport defines the report of a run and renders it as text, Markdown and JSON. A report
+// has the phases of each failover, the message counts, the actions and the final node states. A
+// headless demo, the console and a recording all use this report.
+package runreport
+
+import (
+	"time"
+
+	"baton/node/admin/failover"
+)
+
+// Report summarizes a run. In JSON, durations are in milliseconds, and a phase that was not reached
+// has no duration.
+type Report struct {
+	Cluster   string        `json:"cluster"`
+	From      time.Time     `json:"from"`
+	To        time.Time     `json:"to"`
+	Health    string        `json:"health"` // cluster health at the end of the run
+	Messages  *Messages     `json:"messages,omitempty"`
+	Lessons   []Lesson      `json:"lessons,omitempty"`
+	Failovers []Failover    `json:"failovers"`
+	Compared  []ActionStats `json:"compared"` // failover statistics by action
+	Actions   []Action      `json:"actions"`
+	Nodes     []Node        `json:"nodes"`
+	Problems  []string      `json:"problems,omitempty"`
+}
+
+// Messages counts the messages of the load generator by outcome.
+type Messages struct {
+	Sent       uint64 `json:"sent"`
+	Receipted  uint64 `json:"receipted"`
+	Received   uint64 `json:"received"`
+	Lost       uint64 `json:"lost"`
+	Duplicates uint64 `json:"duplicates"`
+	OutOfOrder uint64 `json:"out_of_order"`
+	InDoubt    uint64 `json:"in_doubt"` // sends with an unknown outcome
+	Resent     uint64 `json:"resent"`   // in-doubt messages that the producer sent again
+}
+
+// Failover describes one change of leader.
+type Failover struct {
+	ID           int       `json:"id"`
+	Cause        string    `json:"cause"`
+	At           time.Time `json:"at"`
+	LeaderBefore string    `json:"leader_before"`
+	LeaderAfter  string    `json:"leader_after"`
+	EpochBefore  uint64    `json:"epoch_before"`
+	Epoch        uint64    `json:"epoch"`
+	TotalMS      *float64  `json:"total_ms,omitempty"` // outage duration, measured from the fault
+	Outcome      string    `json:"outcome"`            // human-readable result
+	Phases       []Phase   `json:"phases"`
+	Candidates   []Ballot  `json:"candidates,omitempty"`
+	Rule         string    `json:"rule,omitempty"`
+	RedundantMS  *float64  `json:"redundant_ms,omitempty"` // time until a follower was in sync again
+	// WaitedForOperator is true if the outage ended only after a repair, such as a node restart.
+	WaitedForOperator bool `json:"waited_for_operator,omitempty"`
+	// Clients is nil if the console had no client list.
+	Clients *failover.Impact `json:"clients,omitempty"`
+}
+
+// Ballot is the log position that a member published for an election.
+type Ballot struct {
+	Node      string `json:"node"`
+	Position  string `json:"position"` // end of the member's log
+	LastEpoch string `json:"last_epoch"`
+	Won       bool   `json:"won,omitempty"`
+}
+
+// Phase is one step of a failover.
+type Phase struct {
+	Name   string   `json:"name"`
+	AtMS   *float64 `json:"at_ms,omitempty"`   // time since the fault
+	TookMS *float64 `json:"took_ms,omitempty"` // time since the previous phase
+	Why    string   `json:"why"`
+}
+
+// ActionStats summarizes the outage durations of all failovers that one action caused.
+type ActionStats struct {
+	Action   string  `json:"action"`
+	Runs     int     `json:"runs"`
+	BestMS   float64 `json:"best_ms"`
+	MedianMS float64 `json:"median_ms"`
+	WorstMS  float64 `json:"worst_ms"`
+}
+
+// Action is a fault or an operation that was applied to the cluster.
+type Action struct {
+	At      time.Time `json:"at"`
+	Text    string    `json:"text"`
+	Command string    `json:"cli,omitempty"`   // equivalent command line
+	Plan    string    `json:"fault,omitempty"` // --fault flag that repeats the action in a headless demo
+}
+
+// Node is the state of a node at the end of a run.
+type Node struct {
+	ID     string `json:"id"`
+	State  string `json:"state"`
+	Epoch  uint64 `json:"epoch"`
+	Append uint64 `json:"append"`
+	Commit uint64 `json:"commit"`
+}
