@@ -3,7 +3,6 @@ package demo
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/fault"
 	"baton/demo/load"
+	"baton/demo/runreport"
 	"baton/node/sleep"
 )
 
@@ -70,18 +70,18 @@ func (c Config) Validate() error {
 }
 
 // Headless runs the demo and returns its report. An error means that the cluster could not be
-// started or stopped. Use [Report.Err] for the result of the run. If ctx is cancelled after
-// startup, Headless stops the load early and still drains, checks and reports.
-func Headless(ctx context.Context, cfg Config) (Report, error) {
+// started or stopped. Use [runreport.Report.Err] for the result of the run. If ctx is cancelled
+// after startup, Headless stops the load early and still drains, checks and reports.
+func Headless(ctx context.Context, cfg Config) (runreport.Report, error) {
 	if err := cfg.Validate(); err != nil {
-		return Report{}, err
+		return runreport.Report{}, err
 	}
 	cfg = cfg.withDefaults()
 	cfg.Progress("starting the cluster")
 	began := time.Now()
 	c, err := cluster.Launch(ctx, cfg.Cluster)
 	if err != nil {
-		return Report{}, err
+		return runreport.Report{}, err
 	}
 	r, err := runOnCluster(ctx, cfg, c, time.Since(began))
 	if cerr := c.Close(); err == nil && cerr != nil {
@@ -90,21 +90,21 @@ func Headless(ctx context.Context, cfg Config) (Report, error) {
 	return r, err
 }
 
-func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup time.Duration) (Report, error) {
+func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup time.Duration) (runreport.Report, error) {
 	l, err := c.StartLoad(cfg.Load)
 	if err != nil {
-		return Report{}, err
+		return runreport.Report{}, err
 	}
 	if cfg.Watch != nil {
 		stop, err := cfg.Watch(c)
 		if err != nil {
-			return Report{}, fmt.Errorf("start monitoring the run: %w", err)
+			return runreport.Report{}, fmt.Errorf("start monitoring the run: %w", err)
 		}
 		defer stop()
 	}
 	began := time.Now()
 	cfg.Progress(fmt.Sprintf("cluster is up after %v; sending for %v", startup.Round(time.Millisecond), cfg.For))
-	r := Report{StartupMS: startup.Milliseconds()}
+	r := runreport.Report{From: began, Verification: &runreport.Verification{StartupMS: startup.Milliseconds()}}
 	watch, stopWatch := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() { watchStoreLimit(watch, c.Statuses, cfg.Progress) })
@@ -129,9 +129,9 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 	r.ElapsedMS = time.Since(began).Milliseconds()
 	cfg.Progress("waiting for the cluster to be healthy")
 	awaitHealthy(ctx, cfg, c, &r)
-	r.addMessageCounts(l)
-	r.Failovers = FailoversOf(c.Tracker().Runs())
-	r.addNodes(c)
+	addMessageCounts(&r, l)
+	addClusterResults(&r, c)
+	r.To = time.Now()
 	return r, nil
 }
 
@@ -155,8 +155,8 @@ const faultTimeout = 45 * time.Second
 // injectPlan injects the faults and returns after cfg.For. Each fault runs in its own goroutine, so
 // a slow one does not delay the next. A failed injection is recorded in its result and does not
 // stop the run.
-func injectPlan(ctx context.Context, cfg Config, c *cluster.Cluster, began time.Time) []FaultResult {
-	results := make([]FaultResult, len(cfg.Faults))
+func injectPlan(ctx context.Context, cfg Config, c *cluster.Cluster, began time.Time) []runreport.Fault {
+	results := make([]runreport.Fault, len(cfg.Faults))
 	started := 0
 	var injecting sync.WaitGroup
 	for i, f := range cfg.Faults {
@@ -171,11 +171,11 @@ func injectPlan(ctx context.Context, cfg Config, c *cluster.Cluster, began time.
 	return results[:started]
 }
 
-func injectFault(ctx context.Context, cfg Config, c *cluster.Cluster, f fault.Fault, began time.Time) FaultResult {
+func injectFault(ctx context.Context, cfg Config, c *cluster.Cluster, f fault.Fault, began time.Time) runreport.Fault {
 	ctx, cancel := context.WithTimeout(ctx, faultTimeout)
 	defer cancel()
 	at := time.Since(began)
-	res := FaultResult{Name: f.Name, Node: f.Node, PlannedMS: f.At.Milliseconds(), AtMS: at.Milliseconds()}
+	res := runreport.Fault{Name: f.Name, Node: f.Node, PlannedMS: f.At.Milliseconds(), AtMS: at.Milliseconds()}
 	node, err := c.Inject(ctx, f)
 	res.Node = cmp.Or(node, res.Node)
 	text := strings.TrimSpace(fmt.Sprintf("%v: %s %s", at.Round(time.Millisecond), f.Name, res.Node))
@@ -190,7 +190,7 @@ func injectFault(ctx context.Context, cfg Config, c *cluster.Cluster, f fault.Fa
 
 // awaitHealthy waits until the cluster is healthy and then compares the logs. If the cluster stays
 // unhealthy, it compares the logs once without waiting.
-func awaitHealthy(ctx context.Context, cfg Config, c *cluster.Cluster, r *Report) {
+func awaitHealthy(ctx context.Context, cfg Config, c *cluster.Cluster, r *runreport.Report) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.HealthTimeout)
 	defer cancel()
 	err := c.WaitHealthy(ctx)
@@ -203,6 +203,3 @@ func awaitHealthy(ctx context.Context, cfg Config, c *cluster.Cluster, r *Report
 		r.Problems = append(r.Problems, err.Error())
 	}
 }
-
-// ErrFailed is wrapped by [Report.Err] if a run violated a guarantee or could not be checked.
-var ErrFailed = errors.New("the run failed")

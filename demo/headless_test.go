@@ -15,6 +15,7 @@ import (
 	"baton/demo/cluster/clustertest"
 	"baton/demo/fault"
 	"baton/demo/load"
+	"baton/demo/runreport"
 )
 
 func TestMain(m *testing.M) {
@@ -33,7 +34,7 @@ func headlessConfig(t *testing.T, d time.Duration, faults, quirks string) demo.C
 	}
 }
 
-func runOnCluster(t *testing.T, cfg demo.Config) demo.Report {
+func runOnCluster(t *testing.T, cfg demo.Config) runreport.Report {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	r, err := demo.Headless(ctx, cfg)
@@ -53,10 +54,14 @@ func TestHeadlessReportsFailovers(t *testing.T) {
 	f := r.Failovers[0]
 	require.Equal(t, "kill "+f.LeaderBefore, f.Cause)
 	require.NotEqual(t, f.LeaderBefore, f.LeaderAfter)
-	require.NotNil(t, f.FirstReceiptMS)
-	require.LessOrEqual(t, *f.DetectedMS, *f.SealedMS)
-	require.LessOrEqual(t, *f.ElectedMS, *f.PromotedMS)
-	require.LessOrEqual(t, *f.PromotedMS, *f.FirstReceiptMS)
+	require.Len(t, f.Phases, 5)
+	for _, p := range f.Phases {
+		require.NotNil(t, p.AtMS, p.Name)
+	}
+	detected, sealed, elected, promoted, receipt := *f.Phases[0].AtMS, *f.Phases[1].AtMS, *f.Phases[2].AtMS, *f.Phases[3].AtMS, *f.Phases[4].AtMS
+	require.LessOrEqual(t, detected, sealed)
+	require.LessOrEqual(t, elected, promoted)
+	require.LessOrEqual(t, promoted, receipt)
 	require.Equal(t, f.Epoch+1, r.Failovers[1].Epoch)
 	require.Len(t, r.Nodes, 3)
 	require.Len(t, r.Faults, 3)
@@ -72,7 +77,7 @@ func TestHeadlessReportsFailovers(t *testing.T) {
 	}
 	var fs []map[string]any
 	require.NoError(t, json.Unmarshal(fields["failovers"], &fs))
-	for _, name := range []string{"cause", "leader_before", "leader_after", "epoch", "detected_ms", "sealed_ms", "elected_ms", "promoted_ms", "first_receipt_ms"} {
+	for _, name := range []string{"cause", "leader_before", "leader_after", "epoch", "total_ms", "phases"} {
 		require.Contains(t, fs[0], name)
 	}
 }
@@ -80,8 +85,10 @@ func TestHeadlessReportsFailovers(t *testing.T) {
 func TestHeadlessIgnoresKilledNode(t *testing.T) {
 	r := runOnCluster(t, headlessConfig(t, time.Second, "kill:n3@300ms", ""))
 	require.NoError(t, r.Err())
-	require.Equal(t, []string{"n3"}, r.ExpectedDown)
-	require.Equal(t, "signal killed", r.Nodes[2].Exit)
+	for _, n := range r.Nodes {
+		require.Equal(t, n.ID == "n3", n.ExpectedDown, n.ID)
+	}
+	require.Equal(t, "exited, signal killed", r.Nodes[2].State)
 }
 
 func TestHeadlessFailsOnMessageLoss(t *testing.T) {
@@ -89,7 +96,7 @@ func TestHeadlessFailsOnMessageLoss(t *testing.T) {
 	cfg := headlessConfig(t, 1500*time.Millisecond, "kill-leader@700ms", "forget,hold")
 	cfg.DrainTimeout = 500 * time.Millisecond
 	r := runOnCluster(t, cfg)
-	require.ErrorIs(t, r.Err(), demo.ErrFailed)
+	require.ErrorIs(t, r.Err(), runreport.ErrFailed)
 	require.NotZero(t, r.Lost)
 	require.NotEmpty(t, r.Missing)
 	require.False(t, r.Drained)
@@ -100,7 +107,7 @@ func TestHeadlessFailsOnMessageLoss(t *testing.T) {
 
 func TestHeadlessFailsOnDivergedLogs(t *testing.T) {
 	r := runOnCluster(t, headlessConfig(t, 300*time.Millisecond, "", "diverge"))
-	require.ErrorIs(t, r.Err(), demo.ErrFailed)
+	require.ErrorIs(t, r.Err(), runreport.ErrFailed)
 	require.ErrorContains(t, r.Err(), "logs differ")
 	require.Zero(t, r.Lost)
 	require.False(t, r.ChainsEqual)
@@ -110,7 +117,7 @@ func TestHeadlessFailsWithoutLeader(t *testing.T) {
 	cfg := headlessConfig(t, 600*time.Millisecond, "kill-all@300ms", "")
 	cfg.DrainTimeout, cfg.HealthTimeout = 300*time.Millisecond, 200*time.Millisecond
 	r := runOnCluster(t, cfg)
-	require.ErrorIs(t, r.Err(), demo.ErrFailed)
+	require.ErrorIs(t, r.Err(), runreport.ErrFailed)
 	require.False(t, r.Healthy)
 	require.Contains(t, strings.Join(r.Problems, "\n"), "no reachable node is the leader")
 }

@@ -77,11 +77,12 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 	o := baton(t, "", "recording", "report", file, "--json")
 	require.Zero(t, o.code, o.stderr)
 	var got struct {
-		Messages struct{ Lost, Duplicates uint64 }
-		Actions  []struct{ Text, CLI, Fault string }
+		Sent, Lost, Duplicates uint64
+		Actions                []struct{ Text, CLI, Fault string }
 	}
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
-	require.Zero(t, got.Messages.Lost+got.Messages.Duplicates)
+	require.NotZero(t, got.Sent)
+	require.Zero(t, got.Lost+got.Duplicates)
 	require.Equal(t, "baton chaos kill n2 --base-port "+base, got.Actions[0].CLI)
 	require.Contains(t, got.Actions[0].Fault, "--fault kill:n2@")
 }

@@ -212,9 +212,11 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	file := filepath.Join(t.TempDir(), "run.recording")
 	o := baton(t, "", "demo", "--headless", "--for", "4s", "--election-timeout", silence.String(), "--fault", "kill-leader@1s,restart@2s", "--record", file,
-		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+		"-o", "json", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
 	require.Contains(t, o.stderr, "baton recording report "+file)
+	var live, recorded map[string]any
+	require.NoError(t, json.Unmarshal([]byte(o.stdout), &live))
 
 	o = baton(t, "", "recording", "report", file, "--json")
 	require.Zero(t, o.code, o.stderr)
@@ -231,6 +233,10 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 		Actions []struct{ Text, CLI, Fault string }
 	}
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
+	require.NoError(t, json.Unmarshal([]byte(o.stdout), &recorded))
+	for key := range recorded {
+		require.Contains(t, live, key, "the demo and its recording have one report format")
+	}
 	require.Contains(t, []string{"healthy", "degraded"}, got.Health, "the node that was killed may still be catching up")
 	require.Len(t, got.Failovers, 1)
 	f := got.Failovers[0]

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"baton/demo"
 	"baton/demo/cluster"
 	"baton/demo/fault"
 	"baton/demo/load"
+	"baton/demo/runreport"
 	"baton/node/admin/failover"
 	"baton/node/client"
 	"baton/node/sleep"
@@ -90,7 +90,7 @@ type FailoverReport struct {
 	Fault     string                     `json:"fault"`
 	Runs      int                        `json:"runs"`
 	Phases    map[string]DurationSummary `json:"phases"`
-	Failovers []demo.Failover            `json:"failovers"`
+	Failovers []runreport.Failover       `json:"failovers"`
 	Sent      uint64                     `json:"sent"`
 	Receipted uint64                     `json:"receipted"`
 	Lost      uint64                     `json:"lost"`
@@ -155,7 +155,7 @@ func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluste
 		}
 		cfg.Progress(fmt.Sprintf("run %d of %d: %s to %s in %.0f ms", i+1, cfg.Runs, run.LeaderBefore, run.LeaderAfter,
 			textfmt.Millis(run.FirstReceipt.Sub(run.Fault))))
-		r.Failovers = append(r.Failovers, demo.FailoverOf(run))
+		r.Failovers = append(r.Failovers, runreport.NewFailover(run))
 	}
 	for name, v := range figures {
 		r.Phases[name] = summarizeDurations(v)

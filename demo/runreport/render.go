@@ -14,8 +14,12 @@ import (
 // Text renders the report as plain text, about 100 columns wide.
 func (r Report) Text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s  %s to %s (%v)  final state: %s\n", r.Cluster, r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"),
-		r.To.Sub(r.From).Round(time.Second), r.Health)
+	b.WriteString(r.verdictText())
+	fmt.Fprintf(&b, "%s  %s to %s (%v)", r.Cluster, r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"), r.To.Sub(r.From).Round(time.Second))
+	if r.Verification == nil { // a verdict is more recent than the last poll
+		b.WriteString("  final state: " + r.Health)
+	}
+	b.WriteString("\n")
 	for _, p := range r.Problems {
 		fmt.Fprintln(&b, "  ! "+p)
 	}
@@ -23,13 +27,13 @@ func (r Report) Text() string {
 		fmt.Fprintf(&b, "\nMessages\n  sent %d, confirmed %d, received %d\n  lost %d, duplicates %d, out of order %d, in doubt %d, resent %d\n",
 			m.Sent, m.Receipted, m.Received, m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
 	}
+	if r.Verification != nil {
+		b.WriteString(r.messagesText())
+	}
 	for _, l := range r.Lessons {
 		b.WriteString("\n" + l.Text())
 	}
-	for _, f := range r.Failovers {
-		b.WriteString("\n" + f.Text())
-	}
-	b.WriteString(r.clientLegend())
+	b.WriteString(FailoversText(r.Failovers))
 	if len(r.Compared) > 0 {
 		b.WriteString("\nOutage by action, in milliseconds\n")
 		t := textfmt.NewTable(&b)
@@ -52,15 +56,30 @@ func (r Report) Text() string {
 	b.WriteString("\nFinal node states\n")
 	t := textfmt.NewTable(&b)
 	for _, n := range r.Nodes {
+		if n.ExpectedDown {
+			n.State += " (expected)"
+		}
 		fmt.Fprintf(t, "  %s\t%s\tepoch %d\tlog position %d\tcommit %d\n", n.ID, n.State, n.Epoch, n.Append, n.Commit)
 	}
 	t.Flush()
+	if r.Verification != nil && r.ChainsEqual {
+		b.WriteString("  The logs are identical at every position that the nodes share.\n")
+	}
 	return b.String()
 }
 
+// FailoversText renders the failovers as plain text. An empty line precedes each of them.
+func FailoversText(failovers []Failover) string {
+	var b strings.Builder
+	for _, f := range failovers {
+		b.WriteString("\n" + f.Text())
+	}
+	return b.String() + clientLegend(failovers)
+}
+
 // clientLegend returns a paragraph that explains the client tables, or "" if there are none.
-func (r Report) clientLegend() string {
-	if !slices.ContainsFunc(r.Failovers, func(f Failover) bool { return f.Clients != nil && len(f.Clients.Clients) > 0 }) {
+func clientLegend(failovers []Failover) string {
+	if !slices.ContainsFunc(failovers, func(f Failover) bool { return f.Clients != nil && len(f.Clients.Clients) > 0 }) {
 		return ""
 	}
 	return "\n" + failover.Legend
@@ -114,7 +133,7 @@ func (r Report) Markdown() string {
 	for _, f := range r.Failovers {
 		b.WriteString("\n" + f.Markdown())
 	}
-	b.WriteString(r.clientLegend())
+	b.WriteString(clientLegend(r.Failovers))
 	if len(r.Compared) > 0 {
 		b.WriteString("\n## Outage by action\n\n| action | runs | best ms | median ms | worst ms |\n|---|--:|--:|--:|--:|\n")
 		for _, c := range r.Compared {

@@ -12,11 +12,14 @@ import (
 // Report summarizes a run. In JSON, durations are in milliseconds, and a phase that was not reached
 // has no duration.
 type Report struct {
-	Cluster   string        `json:"cluster"`
-	From      time.Time     `json:"from"`
-	To        time.Time     `json:"to"`
-	Health    string        `json:"health"` // cluster health at the end of the run
-	Messages  *Messages     `json:"messages,omitempty"`
+	Cluster string    `json:"cluster"`
+	From    time.Time `json:"from"`
+	To      time.Time `json:"to"`
+	Health  string    `json:"health"` // cluster health at the console's last poll
+
+	*Messages     // nil if no load generator ran
+	*Verification // nil unless the run was a headless demo
+
 	Lessons   []Lesson      `json:"lessons,omitempty"`
 	Failovers []Failover    `json:"failovers"`
 	Compared  []ActionStats `json:"compared"` // failover statistics by action
@@ -30,7 +33,7 @@ type Messages struct {
 	Sent       uint64 `json:"sent"`
 	Receipted  uint64 `json:"receipted"`
 	Received   uint64 `json:"received"`
-	Lost       uint64 `json:"lost"`
+	Lost       uint64 `json:"lost"` // confirmed messages that were not received
 	Duplicates uint64 `json:"duplicates"`
 	OutOfOrder uint64 `json:"out_of_order"`
 	InDoubt    uint64 `json:"in_doubt"` // sends with an unknown outcome
@@ -71,7 +74,7 @@ type Phase struct {
 	Name   string   `json:"name"`
 	AtMS   *float64 `json:"at_ms,omitempty"`   // time since the fault
 	TookMS *float64 `json:"took_ms,omitempty"` // time since the previous phase
-	Why    string   `json:"why"`
+	Why    string   `json:"why,omitempty"`
 }
 
 // ActionStats summarizes the outage durations of all failovers that one action caused.
@@ -94,8 +97,12 @@ type Action struct {
 // Node is the state of a node at the end of a run.
 type Node struct {
 	ID     string `json:"id"`
-	State  string `json:"state"`
+	State  string `json:"state"` // human-readable role or process state
 	Epoch  uint64 `json:"epoch"`
 	Append uint64 `json:"append"`
 	Commit uint64 `json:"commit"`
+
+	ChainPosition uint64 `json:"chain_position"` // log position up to which ChainHash covers the log
+	ChainHash     string `json:"chain_hash,omitempty"`
+	ExpectedDown  bool   `json:"expected_down,omitempty"` // a fault of a headless demo left the node down, paused or isolated
 }

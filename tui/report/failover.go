@@ -14,45 +14,18 @@ import (
 	"baton/tui/data"
 )
 
-// NewFailover builds the report for one failover. The events may cover the whole run.
+// NewFailover builds the report for one failover and explains it. The events may cover the whole run.
 func NewFailover(run failover.Run, events []adminapi.Event) runreport.Failover {
-	f := runreport.Failover{ID: run.ID, Cause: run.Cause, At: run.Fault, LeaderBefore: run.LeaderBefore, LeaderAfter: run.LeaderAfter,
-		EpochBefore: run.EpochBefore, Epoch: run.Epoch, WaitedForOperator: run.WaitedForOperator(), Clients: run.Clients}
+	f := runreport.NewFailover(run)
 	own := eventsOfRun(run, events)
 	f.Candidates, f.Rule = data.Ballots(own, run.Epoch)
-	f.Outcome = Outcome(run)
-	if run.Served() {
-		f.TotalMS = millisPtr(run.Outage())
-	}
 	if at := firstInSyncTime(run, own); !at.IsZero() {
-		f.RedundantMS = millisPtr(at.Sub(run.Fault))
+		f.RedundantMS = new(textfmt.Millis(at.Sub(run.Fault)))
 	}
-	before := time.Duration(0)
-	for i, p := range run.Phases() {
-		ph := runreport.Phase{Name: p.Name, Why: explainPhase(run, i, own, f)}
-		if p.At >= 0 {
-			ph.AtMS, ph.TookMS = millisPtr(p.At), millisPtr(max(0, p.At-before))
-			before = max(before, p.At)
-		}
-		f.Phases = append(f.Phases, ph)
+	for i := range f.Phases {
+		f.Phases[i].Why = explainPhase(run, i, own, f)
 	}
 	return f
-}
-
-// Outcome describes how long the outage lasted and how it ended.
-func Outcome(run failover.Run) string {
-	span := textfmt.Duration(run.Outage())
-	switch {
-	case !run.Served():
-		return "not finished"
-	case run.WaitedForOperator():
-		return span + " outage; waited for an operator"
-	case !run.Done():
-		return "service restored after " + span + "; no sends yet"
-	case run.Heard || run.Promoted.IsZero():
-		return span + " outage for clients"
-	}
-	return "service restored after " + span
 }
 
 // eventsOfRun returns the events around a failover, from 1 s before it to at least 30 s after it.
@@ -160,5 +133,3 @@ func explainDetection(run failover.Run, events []adminapi.Event) string {
 	}
 	return "A follower lost its connection to the leader and could not reconnect." + detector
 }
-
-func millisPtr(d time.Duration) *float64 { v := textfmt.Millis(d); return &v }

@@ -56,7 +56,8 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 		if d := n.Detail(); d != "" {
 			state += ", " + d
 		}
-		r.Nodes = append(r.Nodes, runreport.Node{ID: n.ID, State: strings.ToLower(state), Epoch: n.Status.Epoch, Append: n.Status.Positions.Append, Commit: n.Status.Positions.Commit})
+		r.Nodes = append(r.Nodes, runreport.Node{ID: n.ID, State: strings.ToLower(state), Epoch: n.Status.Epoch,
+			Append: n.Status.Positions.Append, Commit: n.Status.Positions.Commit, ChainPosition: n.Status.Chain.Position, ChainHash: n.Status.Chain.Hash})
 	}
 	return r
 }

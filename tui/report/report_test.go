@@ -76,7 +76,7 @@ func TestOutagesAreListedSeparately(t *testing.T) {
 		{Action: "kill", Runs: 1, BestMS: 93, MedianMS: 93, WorstMS: 93},
 		{Action: "outage", Runs: 1, BestMS: 96, MedianMS: 96, WorstMS: 96},
 	}, report.Compare(runs))
-	require.Equal(t, "96 ms outage; waited for an operator", report.Outcome(runs[0]))
+	require.Equal(t, "96 ms outage; waited for an operator", runreport.Outcome(runs[0]))
 }
 
 func TestReportListsClientImpact(t *testing.T) {

@@ -23,6 +23,7 @@ import (
 	"baton/demo/lesson"
 	"baton/demo/lesson/runner"
 	"baton/demo/load"
+	"baton/demo/runreport"
 	"baton/demo/supervisor"
 	"baton/node/escape"
 	"baton/repl/quorum"
@@ -232,18 +233,20 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 	}
 	launched := false
 	defer func() { finishRecording(rec, launched, cmd.ErrOrStderr()) }()
-	var failovers []demo.Failover
+	var observed runreport.Report
 	cfg.Watch = func(c *cluster.Cluster) (func(), error) {
 		launched = true
 		f.warnPortChange(cmd.ErrOrStderr(), c)
 		cfg.Progress(browserExampleHint(c))
-		return watchHeadless(c, rec, nil, printWarning(cmd), &failovers)
+		return watchHeadless(c, rec, nil, printWarning(cmd), &observed)
 	}
 	r, err := demo.Headless(cmd.Context(), cfg)
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
-	r.Failovers = failovers
+	// Only the console has the events, which explain the failovers and list the actions.
+	r.Cluster, r.Health = observed.Cluster, observed.Health
+	r.Failovers, r.Compared, r.Actions = observed.Failovers, observed.Compared, observed.Actions
 	if err := cli.Printf(cmd, r, "%s", r.Text()); err != nil && !errors.Is(err, syscall.EPIPE) {
 		return err
 	}
@@ -262,9 +265,8 @@ func demoCLISettings(c *cluster.Cluster) data.CLI {
 }
 
 // watchHeadless records a headless run and serves its control socket. A nil writer disables
-// recording. The returned function stops both, and stores the failovers with their impact on
-// the clients.
-func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Lesson, warn func(error), failovers *[]demo.Failover) (func(), error) {
+// recording. The returned function stops both, and stores the console's report in observed.
+func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Lesson, warn func(error), observed *runreport.Report) (func(), error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	logger := slog.New(slog.DiscardHandler)
 	src, closeTree, err := localSource(ctx, "demo", c, local.NewCluster(c, demoCLISettings(c)), view, logger)
@@ -272,6 +274,7 @@ func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Less
 		cancel()
 		return nil, err
 	}
+	began := time.Now()
 	take := func(s *data.Snapshot) {
 		if to != nil {
 			to.Record(s)
@@ -287,7 +290,7 @@ func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Less
 		stopControl()
 		last := src.Snapshot()
 		take(last)
-		*failovers = demo.FailoversOf(last.Failovers)
+		*observed = report.New(last, last.Events, began)
 		cancel()
 		<-done
 		closeTree()
@@ -392,7 +395,7 @@ func (f *demoFlags) shutDown(w io.Writer, c *cluster.Cluster) {
 	}
 	for _, r := range c.Tracker().Runs() {
 		if r.Served() {
-			fmt.Fprintf(w, "failover %d (%s): %s to %s, %s\n", r.ID, r.Cause, r.LeaderBefore, r.LeaderAfter, report.Outcome(r))
+			fmt.Fprintf(w, "failover %d (%s): %s to %s, %s\n", r.ID, r.Cause, r.LeaderBefore, r.LeaderAfter, runreport.Outcome(r))
 		}
 	}
 	if f.cluster.DataDir != "" {

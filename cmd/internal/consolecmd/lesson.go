@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/demo"
 	"baton/demo/cluster"
 	"baton/demo/lesson"
 	"baton/demo/lesson/runner"
+	"baton/demo/runreport"
 	"baton/node/textfmt"
 	"baton/tui/record"
 )
@@ -81,21 +81,21 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 	launched := false
 	defer func() { finishRecording(rec, launched, cmd.ErrOrStderr()) }()
 	cfg := runner.Config{Cluster: f.cluster, Load: f.load, Progress: timedProgress(cmd)}
-	var result struct {
-		runner.Outcome
-		Failovers []demo.Failover `json:"failovers"`
-	}
+	var observed runreport.Report
 	cfg.Watch = func(c *cluster.Cluster, s *lesson.Session) (func(), error) {
 		launched = true
 		f.warnPortChange(cmd.ErrOrStderr(), c)
-		return watchHeadless(c, rec, s.View, printWarning(cmd), &result.Failovers)
+		return watchHeadless(c, rec, s.View, printWarning(cmd), &observed)
 	}
 	o, err := runner.Play(cmd.Context(), l, cfg)
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
-	result.Outcome = o
-	if err := cli.Printf(cmd, result, "%s%s", o.Text(), demo.ClientImpactText(result.Failovers)); err != nil {
+	result := struct {
+		runner.Outcome
+		Failovers []runreport.Failover `json:"failovers"`
+	}{o, observed.Failovers}
+	if err := cli.Printf(cmd, result, "%s%s", o.Text(), runreport.FailoversText(result.Failovers)); err != nil {
 		return err
 	}
 	if err := o.Err(); err != nil {

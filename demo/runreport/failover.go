@@ -1,0 +1,44 @@
+package runreport
+
+import (
+	"time"
+
+	"baton/node/admin/failover"
+	"baton/node/textfmt"
+)
+
+// NewFailover converts a measured failover. It leaves out what only the events of the run show: the
+// election, the explanations and RedundantMS.
+func NewFailover(run failover.Run) Failover {
+	f := Failover{ID: run.ID, Cause: run.Cause, At: run.Fault, LeaderBefore: run.LeaderBefore, LeaderAfter: run.LeaderAfter,
+		EpochBefore: run.EpochBefore, Epoch: run.Epoch, Outcome: Outcome(run), WaitedForOperator: run.WaitedForOperator(), Clients: run.Clients}
+	if run.Served() {
+		f.TotalMS = new(textfmt.Millis(run.Outage()))
+	}
+	before := time.Duration(0)
+	for _, p := range run.Phases() {
+		phase := Phase{Name: p.Name}
+		if p.At >= 0 {
+			phase.AtMS, phase.TookMS = new(textfmt.Millis(p.At)), new(textfmt.Millis(max(0, p.At-before)))
+			before = max(before, p.At)
+		}
+		f.Phases = append(f.Phases, phase)
+	}
+	return f
+}
+
+// Outcome describes how long the outage lasted and how it ended.
+func Outcome(run failover.Run) string {
+	span := textfmt.Duration(run.Outage())
+	switch {
+	case !run.Served():
+		return "not finished"
+	case run.WaitedForOperator():
+		return span + " outage; waited for an operator"
+	case !run.Done():
+		return "service restored after " + span + "; no sends yet"
+	case run.Heard || run.Promoted.IsZero():
+		return span + " outage for clients"
+	}
+	return "service restored after " + span
+}
