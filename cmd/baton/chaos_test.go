@@ -24,7 +24,7 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	base, dir := strconv.Itoa(clustertest.FreeBase(t)), t.TempDir()
 	file := filepath.Join(dir, "run.recording")
-	demo := exec.Command(os.Getenv(builtAs), "demo", "--headless", "--json", "--for", "10m", "--base-port", base, "--record", file,
+	demo := exec.Command(os.Getenv(builtAs), "demo", "--headless", "-o", "json", "--for", "10m", "--base-port", base, "--record", file,
 		"--fault", "cut-clients:n1@9m") // this fault makes the demo start the client proxies
 	demo.Env = append(cleanEnv(), "XDG_STATE_HOME="+dir)
 	var out strings.Builder
@@ -41,7 +41,7 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 	healthy := func() {
 		t.Helper()
 		require.Eventually(t, func() bool {
-			o := chaos("--json")
+			o := chaos("-o json")
 			var s struct{ Health string }
 			return o.code == 0 && json.Unmarshal([]byte(o.stdout), &s) == nil && s.Health == "HEALTHY"
 		}, 2*patience, 50*time.Millisecond)
@@ -74,7 +74,7 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 	_ = demo.Wait() // an interrupted demo has a nonzero exit code
 	chaos("kill n2").refused(t, 3, "no demo is running", "baton demo")
 
-	o := baton(t, "", "recording", "report", file, "--json")
+	o := baton(t, "", "recording", "report", file, "-o", "json")
 	require.Zero(t, o.code, o.stderr)
 	var got struct {
 		Sent, Lost, Duplicates uint64
@@ -127,7 +127,7 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 			return // the cluster still has the faults of the failed case
 		}
 		t.Run(name, func(t *testing.T) {
-			until(t, "healthy", "--json", func(o outcome) bool { return state(o).Health == "HEALTHY" })
+			until(t, "healthy", "-o json", func(o outcome) bool { return state(o).Health == "HEALTHY" })
 			target := ""
 			for _, step := range strings.Split(c.before, ", ") {
 				if verb, role, ok := strings.Cut(step, " "); ok {
@@ -142,15 +142,15 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 			leader := regexp.MustCompile(`kill (n\d): not executed`).FindStringSubmatch(o.stdout)[1]
 			require.Zero(t, chaos("kill "+leader).code)
 			if !strings.Contains(o.stdout, "no leader can be elected") {
-				s := state(until(t, "a new leader is elected", "--json", func(o outcome) bool { s := state(o); return s.Leader != "" && s.Leader != leader }))
+				s := state(until(t, "a new leader is elected", "-o json", func(o outcome) bool { s := state(o); return s.Leader != "" && s.Leader != leader }))
 				require.Contains(t, o.stdout, s.Leader)
 				require.Zero(t, chaos("start "+leader).code)
 				return
 			}
-			until(t, "the cluster has no leader", "--json", func(o outcome) bool { s := state(o); return s.Health == "NO QUORUM" || s.Health == "NO LEADER" })
+			until(t, "the cluster has no leader", "-o json", func(o outcome) bool { s := state(o); return s.Health == "NO QUORUM" || s.Health == "NO LEADER" })
 			way := regexp.MustCompile(`To recover, (\w+ n\d)`).FindStringSubmatch(o.stdout)[1]
 			require.Zero(t, chaos(way).code, way)
-			until(t, "a leader is elected after "+way, "--json", func(o outcome) bool { s := state(o); return s.Health == "DEGRADED" || s.Health == "HEALTHY" })
+			until(t, "a leader is elected after "+way, "-o json", func(o outcome) bool { s := state(o); return s.Health == "DEGRADED" || s.Health == "HEALTHY" })
 			require.Zero(t, chaos("heal").code)
 			chaos("start-all") // the recovery step may already have started the only stopped node
 		})

@@ -57,7 +57,7 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 		{"--nonsense", "unknown flag: --nonsense"},
 		{"demo", "requires a terminal; use `baton status` or `baton demo --headless`"},
 		{"demo --for 3s", "--for needs --headless"},
-		{"demo --json", "--output needs --headless"},
+		{"demo -o text", "--output needs --headless"},
 		{"demo --theme plaid", `theme "plaid"`},
 		{"demo --headless --fault frighten@1s", `"frighten" is unknown. Faults without a target: kill-leader`},
 		{"demo --headless --rate -1", "rate -1"},
@@ -84,7 +84,6 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 		{"dev zookeeper --ensemble 3 --data-dir d --listen :2181", "requires the form 127.0.0.1:port"},
 		{"dev zookeeper extra", `unexpected argument "extra"`},
 		{"status", "no cluster is selected"},
-		{"status --zk 127.0.0.1:1 --json=perhaps", "perhaps"},
 		{"send", "QUEUE is missing, as in: baton send orders"},
 		{"send orders --body x", "no cluster is selected, and no demo is running: use --zk host:port,... (or BATON_ZK)"},
 		{"receive orders", "no cluster is selected"},
@@ -98,7 +97,7 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 		{"status --zk 127.0.0.1:1 --timeout -1s", "--timeout cannot be negative"},
 		{"status --zk 127.0.0.1:1 -o xml", "use text or json"},
 		{"queue move orders --zk 127.0.0.1:1", "--to is missing"},
-		{"move orders --back --to x --zk 127.0.0.1:1", "unknown flag: --to"},
+		{"queue retry orders --to x --zk 127.0.0.1:1", "unknown flag: --to"},
 		{"workshop --seats 0", "--seats is 0: it must be between 1 and 50"},
 		{"workshop --seats 8 --memory 1GiB", "8 seats need 1200 MiB of memory, but --memory is 1024 MiB: use at most --seats 6"},
 		{"workshop --seats 1 --serve 0.0.0.0:0", "authorized keys file"},
@@ -268,7 +267,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		o := baton(t, in.String(), append([]string{"send", "piped"}, broker...)...)
 		require.Equal(t, outcome{stderr: "500 sent to /queue/piped\n"}, o)
 
-		o = baton(t, "", append([]string{"receive", "piped", "--json", "--count", "200"}, broker...)...)
+		o = baton(t, "", append([]string{"receive", "piped", "-o", "json", "--count", "200"}, broker...)...)
 		require.Zero(t, o.code, o.stderr)
 		require.Equal(t, "200 received from /queue/piped\n", o.stderr)
 		n := 0
@@ -296,7 +295,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 	t.Run("send copies of one body", func(t *testing.T) {
 		o := baton(t, "ignored\n", append([]string{"send", "bodies", "--body", "x", "--count", "7", "--header", "color=red"}, broker...)...)
 		require.Equal(t, outcome{stderr: "7 sent to /queue/bodies\n"}, o)
-		o = baton(t, "", append([]string{"receive", "bodies", "--count", "7", "--json"}, broker...)...)
+		o = baton(t, "", append([]string{"receive", "bodies", "--count", "7", "-o", "json"}, broker...)...)
 		require.Equal(t, 7, strings.Count(o.stdout, `"color":"red"`), o.stdout)
 	})
 	t.Run("browse, move and purge", func(t *testing.T) {
@@ -308,24 +307,22 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.Contains(t, o.stdout, "\tone\n")
 		require.Contains(t, o.stdout, `two \x1b[2J`, "control characters are escaped")
 		require.Equal(t, "to see more messages, continue with --after 4-2\n", o.stderr)
-		o = run(t, "", "queue", "browse", "a/b", "--count", "0", "--json", "--after", "4-2")
-		require.Equal(t, 701, strings.Count(o.stdout, "\n"), "all pages are printed")
-		var m struct{ Ref, Text string }
-		line, _, _ := strings.Cut(o.stdout, "\n")
-		require.NoError(t, json.Unmarshal([]byte(line), &m))
-		require.Equal(t, []string{"4-3", "three"}, []string{m.Ref, m.Text})
+		o = run(t, "", "queue", "browse", "a/b", "--count", "0", "-o", "json", "--after", "4-2")
+		messages := decodeJSON[[]struct{ Ref, Text string }](t, o)
+		require.Len(t, messages, 701, "all pages are printed")
+		require.Equal(t, []string{"4-3", "three"}, []string{messages[0].Ref, messages[0].Text})
 
 		require.Equal(t, outcome{code: 1, stdout: "2 moved, 1 remaining: some messages are no longer in the queue\n"},
 			run(t, "", "queue", "move", "--yes", "a/b", "--to", "/queue/c", "--message", "4-1,4-3", "--message", "4-9999"))
 		o = run(t, "", "queue", "list")
 		require.Regexp(t, `(?m)^c +2 .*no consumer$`, o.stdout)
 		run(t, "", "queue", "purge", "none", "--yes").refused(t, 1, "no such queue")
-		o = run(t, "", "queue", "delete", "a/b", "--yes", "--json")
+		o = run(t, "", "queue", "delete", "a/b", "--yes", "-o", "json")
 		require.Zero(t, o.code, o.stderr)
-		require.Contains(t, o.stdout, `{"done":701,"kept":0,"total":701,"finished":true}`)
-		o = run(t, "", "queue", "list", "--json")
+		require.JSONEq(t, `{"queue":"a/b","done":701,"kept":0,"total":701,"finished":true,"deleted":true}`, o.stdout)
+		o = run(t, "", "queue", "list", "-o", "json")
 		require.NotContains(t, o.stdout, `"a/b"`)
-		require.Contains(t, o.stdout, `"name":"c","depth":2`)
+		require.Regexp(t, `"name": "c",\s+"depth": 2,`, o.stdout)
 		require.Equal(t, outcome{code: 1, stdout: "0 moved, 2 remaining: some messages have no original queue; specify a target queue\n"},
 			run(t, "", "queue", "retry", "c", "--yes"))
 		require.Equal(t, outcome{stdout: "2 purged\n"}, run(t, "", "queue", "purge", "c", "--yes"))
@@ -347,7 +344,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +(1h0m0s|59m\d+s) +- +5 +"later"$`, o.stdout)
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks,/queue/tocks +\S+ +\S+ +cron "0 3 \* \* \*" UTC +7 +"nightly"$`, o.stdout)
 		require.Regexp(t, `(?m)^ticks .*3 scheduled, next in 0s \(see: baton schedule list\)$`, run(t, "", "queue", "list").stdout)
-		require.Contains(t, run(t, "", "queue", "list", "--json").stdout, `"scheduled":3`)
+		require.Contains(t, run(t, "", "queue", "list", "-o", "json").stdout, `"scheduled": 3`)
 
 		run(t, "", "schedule", "delete", "--yes").refused(t, exitUsage, "select the schedules to delete")
 		run(t, "", "schedule", "delete", "x", "--all", "--yes").refused(t, exitUsage, "select the schedules to delete")
@@ -356,8 +353,9 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		o = run(t, "", "queue", "delete", "ticks", "--yes")
 		require.Equal(t, 1, o.code, "the nightly schedule would recreate the queue")
 		require.Contains(t, o.stderr, "2 scheduled messages deleted")
-		var s adminapi.Schedule
-		require.NoError(t, json.Unmarshal([]byte(run(t, "", "schedule", "list", "--json", "--queue", "tocks").stdout), &s), "only the nightly schedule remains")
+		schedules := decodeJSON[[]struct{ ID string }](t, run(t, "", "schedule", "list", "-o", "json", "--queue", "tocks"))
+		require.Len(t, schedules, 1, "only the nightly schedule remains")
+		s := schedules[0]
 		require.Contains(t, o.stderr, "the queue has a scheduled message; remove it first with: baton schedule delete "+s.ID)
 		require.Equal(t, outcome{stdout: "1 scheduled message deleted\n"}, run(t, "", "schedule", "delete", s.ID, "--yes"))
 		require.Zero(t, run(t, "", "queue", "delete", "ticks", "--yes").code)
@@ -378,7 +376,9 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.Zero(t, baton(t, "x\ny\n", append([]string{"send", "/topic/news.today", "--header", "n=1"}, broker...)...).code)
 		var s adminapi.Subscription
 		await(t, "the subscription holds both messages", func() bool {
-			require.NoError(t, json.Unmarshal([]byte(run(t, "", "subscription", "list", "--json").stdout), &s))
+			list := decodeJSON[[]adminapi.Subscription](t, run(t, "", "subscription", "list", "-o", "json"))
+			require.Len(t, list, 1)
+			s = list[0]
 			return s.Depth == 2
 		})
 		require.Equal(t, []any{"me", 0}, []any{s.ClientID, s.Consumers})
@@ -386,7 +386,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		run(t, "", "subscription", "delete", "me", "others", "--yes").refused(t, 1, `no such durable subscription: "others" of client "me"`)
 		run(t, "", "subscription", "delete", "me").refused(t, exitUsage, "NAME is missing")
 		require.Equal(t, outcome{stdout: `subscription "all the news" of client "me" deleted` + "\n"}, run(t, "", "subscription", "delete", "me", "all the news", "--yes"))
-		require.Empty(t, run(t, "", "subscription", "list", "--json").stdout)
+		require.Equal(t, "[]\n", run(t, "", "subscription", "list", "-o", "json").stdout)
 		await(t, "the subscription's messages are deleted", func() bool { return depthNow(c, s.Queue) == 0 })
 	})
 	t.Run("status of a healthy cluster", func(t *testing.T) {
@@ -397,7 +397,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		for _, name := range c.NodeNames() {
 			require.Contains(t, o.stdout, name+" ")
 		}
-		s := statusJSON(t, run(t, "", "status", "--json"), 0)
+		s := statusJSON(t, run(t, "", "status", "-o", "json"), 0)
 		require.Equal(t, []any{"healthy", leaderOf(t, c), 3}, []any{s.Health, s.Leader, len(s.Nodes)})
 	})
 	t.Run("transfer", func(t *testing.T) {
@@ -424,7 +424,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		_, err := c.Inject(within(t), fault.Fault{Name: "cut-zookeeper", Node: l})
 		require.NoError(t, err)
 		await(t, "the leader's znode is deleted", func() bool {
-			o := run(t, "", "status", "--json")
+			o := run(t, "", "status", "-o", "json")
 			return o.code == 1 && strings.Contains(o.stdout, "leader "+l+" has no ZooKeeper session") && strings.Contains(o.stdout, `"eid": ""`)
 		})
 		o := run(t, "", "send", "cut-off", "--body", "x")
@@ -445,7 +445,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		await(t, followers[0]+" ends", func() bool { return processOf(c, followers[0]).Exit != nil })
 		require.Equal(t, 0, processOf(c, followers[0]).Exit.Code)
 		await(t, "status is degraded", func() bool {
-			o = run(t, "", "status", "--json")
+			o = run(t, "", "status", "-o", "json")
 			return o.code == 1 && strings.Contains(o.stdout, "2 of 3 replicas are in sync")
 		})
 		require.Equal(t, "degraded", statusJSON(t, o, 1).Health)
@@ -454,7 +454,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 
 		require.NoError(t, c.Do(t.Context(), "kill", followers[1]))
 		await(t, "status reports the lost quorum", func() bool {
-			o = run(t, "", "status", "--json")
+			o = run(t, "", "status", "-o", "json")
 			return o.code == 2 && strings.Contains(o.stdout, "has no quorum (1 of 3 replicas in sync, 2 required); sends are blocked")
 		})
 		require.Equal(t, "no leader", statusJSON(t, o, 2).Health)
@@ -465,7 +465,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 	})
 }
 
-// status holds the fields of status --json that the tests check.
+// status holds the fields of status -o json that the tests check.
 type status struct {
 	Health, Reason, Leader string
 	Epoch                  uint64
@@ -490,7 +490,7 @@ func TestZooKeeperCommand(t *testing.T) {
 }
 
 func TestDemoHeadless(t *testing.T) {
-	o := baton(t, "", "demo", "--headless", "--json", "--for", "3s", "--rate", "200", "--fault", "kill-leader@1s,restart@2s", "--election-timeout", silence.String(),
+	o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "3s", "--rate", "200", "--fault", "kill-leader@1s,restart@2s", "--election-timeout", silence.String(),
 		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
 	var r struct {

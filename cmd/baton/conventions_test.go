@@ -31,12 +31,11 @@ func TestCommandConventions(t *testing.T) {
 
 	t.Run("JSON", func(t *testing.T) {
 		require.Contains(t, decodeJSON[[]map[string]any](t, run("queue list -o json"))[0], "unacknowledged")
-		require.Contains(t, decodeJSON[map[string]any](t, run("queues --json")), "pending")
 		require.Equal(t, "[]\n", run("transaction list -o json").stdout)
 		require.Len(t, decodeJSON[[]any](t, run("member list -o json")), 3)
 		require.Len(t, decodeJSON[[]any](t, run("node logs n1 --tail 2 -o json")), 2)
 		require.Equal(t, 1.0, decodeJSON[map[string]any](t, run("queue info none -o json"))["exit_code"])
-		require.Equal(t, "unknown", decodeJSON[map[string]any](t, baton(t, "", "status", "--json", "--zk", "127.0.0.1:1"))["health"])
+		require.Equal(t, "unknown", decodeJSON[map[string]any](t, baton(t, "", "status", "-o", "json", "--zk", "127.0.0.1:1"))["health"])
 		watch := start(t, append([]string{"status", "--watch=10ms", "-o", "json"}, at...)...)
 		for range 2 {
 			require.Contains(t, decodeJSON[map[string]any](t, outcome{stdout: watch.line(t)}), "health")
@@ -61,7 +60,7 @@ func TestCommandConventions(t *testing.T) {
 			require.Contains(t, dry.stdout, effect)
 		}
 		require.Zero(t, run("status").code)
-		require.Equal(t, outcome{stdout: "3 moved\n"}, run("move q --to r"), "the older spelling needs no --yes")
+		require.Equal(t, outcome{stdout: "3 moved\n"}, run("queue move q --to r --yes"))
 	})
 	t.Run("confirmation on a terminal", func(t *testing.T) {
 		for _, x := range []struct {
@@ -130,8 +129,6 @@ func TestContextsAndConfigCheck(t *testing.T) {
 	run("config check "+config+" --id n2").refused(t, exitUsage, "--tls")
 	text, err := os.ReadFile(config)
 	require.NoError(t, err)
-	for _, key := range []string{"repl-token-file", "token-file"} {
-		require.NoError(t, os.WriteFile(config, []byte(string(text)+key+": absent\n"), 0o600))
-		run("config check "+config).refused(t, exitUsage, "--repl-token-file", filepath.Join("a", "n1", "absent"))
-	}
+	require.NoError(t, os.WriteFile(config, []byte(string(text)+"repl-token-file: absent\n"), 0o600))
+	run("config check "+config).refused(t, exitUsage, "--repl-token-file", filepath.Join("a", "n1", "absent"))
 }

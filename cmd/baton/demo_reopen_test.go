@@ -29,7 +29,7 @@ func TestDemoReopensDataDirectory(t *testing.T) {
 		t.Helper()
 		var s status
 		require.Eventually(t, func() bool {
-			o := baton(t, "", "status", "--json", "--zk", zk, "--zk-path", "/baton/demo")
+			o := baton(t, "", "status", "-o", "json", "--zk", zk, "--zk-path", "/baton/demo")
 			return o.code == 0 && json.Unmarshal([]byte(o.stdout), &s) == nil
 		}, 2*patience, 50*time.Millisecond)
 		return s

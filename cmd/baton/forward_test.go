@@ -59,7 +59,7 @@ func TestForward(t *testing.T) {
 			require.Equal(t, 200, s.Depth("/queue/r"))
 		}
 		require.Zero(t, from.Depth("/queue/q"))
-		o := baton(t, "", "receive", "r", "--uri", a.Addr(), "--count", "1", "--json")
+		o := baton(t, "", "receive", "r", "--uri", a.Addr(), "--count", "1", "-o", "json")
 		require.Contains(t, o.stdout, `"color":"r:e\\d"`)
 		require.Contains(t, o.stdout, `"content-type":"text/x"`)
 		require.Contains(t, o.stdout, `"timestamp":"7"`)

@@ -87,7 +87,7 @@ func startImportedCluster(t *testing.T, xml string) (hosts []string, killLeader 
 	}
 	awaitLeader := func() string {
 		await(t, "the cluster is healthy", func() bool {
-			out, err = run("status", "--json")
+			out, err = run("status", "-o", "json")
 			return err == nil
 		})
 		var status struct{ Leader string }

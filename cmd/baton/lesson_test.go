@@ -150,7 +150,7 @@ func TestLessonsHeadless(t *testing.T) {
 	for _, name := range lessons(t) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			o := baton(t, "", "lesson", "start", name, "--headless", "--json", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+			o := baton(t, "", "lesson", "start", name, "--headless", "-o", "json", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 			require.Zero(t, o.code, "%s\n%s", o.stdout, o.stderr)
 			var got struct {
 				Held  bool
@@ -175,7 +175,7 @@ func TestLessonsHeadless(t *testing.T) {
 // Producers block on a full disk and continue afterwards. No message is lost.
 func TestDemoSurvivesFullAndSlowDisks(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
-	o := baton(t, "", "demo", "--headless", "--json", "--for", "6s", "--election-timeout", silence.String(), "--fault", "slow-disk:n2@500ms,heal:n2@1500ms,fill-disk:n1@2s,fill-disk:n2@2s,fill-disk:n3@2s,heal@4s",
+	o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "6s", "--election-timeout", silence.String(), "--fault", "slow-disk:n2@500ms,heal:n2@1500ms,fill-disk:n1@2s,fill-disk:n2@2s,fill-disk:n3@2s,heal@4s",
 		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
 	var got struct {
@@ -192,7 +192,7 @@ func TestConfirmedMessagesSurvivePowerLoss(t *testing.T) {
 	longtest.Skip(t, "launches two clusters")
 	for name, faults := range map[string]string{"one node loses power": "power-loss:n2@1s,start:n2@4s", "all nodes lose power": "blackout@1s,restart@4s"} {
 		t.Run(name, func(t *testing.T) {
-			o := baton(t, "", "demo", "--headless", "--json", "--for", "5s", "--election-timeout", silence.String(), "--fault", faults,
+			o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "5s", "--election-timeout", silence.String(), "--fault", faults,
 				"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 			require.Zero(t, o.code, o.stderr)
 			var got struct {
@@ -218,7 +218,7 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 	var live, recorded map[string]any
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &live))
 
-	o = baton(t, "", "recording", "report", file, "--json")
+	o = baton(t, "", "recording", "report", file, "-o", "json")
 	require.Zero(t, o.code, o.stderr)
 	var got struct {
 		Health    string

@@ -281,7 +281,7 @@ func TestSTOMPCommandsDoNotConsumeObjectMessages(t *testing.T) {
 		require.Contains(t, o.stderr, `use "baton queue migrate"`)
 		require.Equal(t, 1, from.log.Depth("q"))
 	}
-	require.NotContains(t, succeeds(t, "receive", "q", "--uri", to.stomp, "--count", "1", "--json").stdout, "content-length", "text stays text")
+	require.NotContains(t, succeeds(t, "receive", "q", "--uri", to.stomp, "--count", "1", "-o", "json").stdout, "content-length", "text stays text")
 }
 
 func TestForwardWithoutShovelExtension(t *testing.T) {
@@ -302,7 +302,7 @@ func TestForwardWithoutShovelExtension(t *testing.T) {
 	}
 	require.Contains(t, succeeds(t, "queue", "forward", "q", "--uri", plain.Addr(), "--to", b.stomp, "--idle", "300ms").stderr, "does not report whether messages are left")
 	require.Equal(t, 4, b.log.Depth("q"))
-	require.Equal(t, 2, strings.Count(succeeds(t, "receive", "q", "--uri", b.stomp, "--count", "4", "--json").stdout, `"original-message-id":"ID-test-`))
+	require.Equal(t, 2, strings.Count(succeeds(t, "receive", "q", "--uri", b.stomp, "--count", "4", "-o", "json").stdout, `"original-message-id":"ID-test-`))
 }
 
 func TestReceiveIntoAClosedPipe(t *testing.T) {
