@@ -78,9 +78,8 @@ duration of each failover phase.`,
 func benchCatchUpCommand() *cobra.Command {
 	var cfg bench.CatchUpConfig
 	c := &cobra.Command{
-		Use:     "catchup",
-		Aliases: []string{"catch-up"},
-		Short:   "Measure how fast a follower catches up under load",
+		Use:   "catchup",
+		Short: "Measure how fast a follower catches up under load",
 		Long: `Start a local cluster under full load, kill a follower, let the log grow, and
 restart the follower. Report its catch-up speed, and the producers' throughput
 before, during and after the outage. The default run writes about 5 GB per node.`,

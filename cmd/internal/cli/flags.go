@@ -1,54 +1,11 @@
 package cli
 
 import (
-	"cmp"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
-
-// flagAlias is the value of a hidden flag that sets another flag.
-type flagAlias struct {
-	flags  *pflag.FlagSet
-	target *pflag.Flag
-	fixed  string // value that a boolean alias assigns to the target flag; "" copies the alias's value
-}
-
-func (a flagAlias) String() string { return "" }
-func (a flagAlias) Type() string   { return a.target.Value.Type() }
-
-func (a flagAlias) Set(s string) error {
-	if a.fixed != "" {
-		if on, err := strconv.ParseBool(s); err != nil || !on {
-			return err
-		}
-	}
-	return a.flags.Set(a.target.Name, cmp.Or(a.fixed, s))
-}
-
-// AddFlagAlias adds a hidden alias for the target flag, if that flag exists. If `fixed` is not
-// empty, the alias is a boolean flag that sets the target to this value.
-func AddFlagAlias(fs *pflag.FlagSet, name, target, fixed string) {
-	t := fs.Lookup(target)
-	if t == nil {
-		return
-	}
-	f := fs.VarPF(flagAlias{fs, t, fixed}, name, "", "")
-	f.Hidden, f.NoOptDefVal = true, t.NoOptDefVal
-	if fixed != "" {
-		f.NoOptDefVal = "true"
-	}
-}
-
-// currentName returns the name of a flag, with aliases resolved.
-func currentName(f *pflag.Flag) string {
-	if a, ok := f.Value.(flagAlias); ok {
-		return a.target.Name
-	}
-	return f.Name
-}
 
 const sectionAnnotation = "baton-section"
 

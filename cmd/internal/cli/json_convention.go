@@ -17,8 +17,7 @@ Streams (receive, store dump, --follow and --watch) print one value per line.
 Keys are snake_case. Times are RFC 3339 strings. Durations are numbers whose key
 ends in _ms or _seconds. Sizes are bytes. Delivered messages that await an
 acknowledgement are called "unacknowledged". A command that fails without a
-result prints {"error": TEXT, "exit_code": N}. The older flag --json uses the
-previous keys and time format, and prints a list as one object per line.`
+result prints {"error": TEXT, "exit_code": N}.`
 
 // These tables convert the JSON keys of the admin API, ZooKeeper and the store to [JSONConvention].
 var (

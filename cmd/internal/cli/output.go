@@ -19,9 +19,6 @@ import (
 const (
 	formatText = "text"
 	formatJSON = "json"
-	// FormatLegacyJSON is the format of the older flag --json. It keeps the keys and times of the
-	// admin API, and prints a list as one object per line.
-	FormatLegacyJSON = "legacy-json"
 )
 
 type output struct {
@@ -33,7 +30,7 @@ func (o *output) String() string { return o.format }
 func (o *output) Type() string   { return "format" }
 
 func (o *output) Set(s string) error {
-	if s != formatText && s != formatJSON && s != FormatLegacyJSON {
+	if s != formatText && s != formatJSON {
 		return errors.New("use text or json")
 	}
 	o.format = s
@@ -53,11 +50,8 @@ func outputOf(cmd *cobra.Command) *output {
 	return &output{format: formatText}
 }
 
-// WantsJSON reports whether the user has selected one of the JSON formats.
-func WantsJSON(cmd *cobra.Command) bool { return outputOf(cmd).format != formatText }
-
-// WantsLegacyJSON reports whether the user has selected [FormatLegacyJSON].
-func WantsLegacyJSON(cmd *cobra.Command) bool { return outputOf(cmd).format == FormatLegacyJSON }
+// WantsJSON reports whether the user has selected JSON.
+func WantsJSON(cmd *cobra.Command) bool { return outputOf(cmd).format == formatJSON }
 
 // Print writes a command's result to standard output. It encodes the value if JSON is selected, and
 // calls the text function otherwise. It escapes the text with [escape.Lines].
@@ -83,15 +77,7 @@ func Printf(cmd *cobra.Command, v any, format string, args ...any) error {
 
 // PrintList is like [Print] for a list. An empty list is [] in JSON.
 func PrintList[T any](cmd *cobra.Command, list []T, table func(io.Writer, []T) error) error {
-	if !WantsLegacyJSON(cmd) {
-		return Print(cmd, append([]T{}, list...), func(w io.Writer) error { return table(w, list) })
-	}
-	for _, v := range list {
-		if err := PrintJSONLine(cmd, v); err != nil {
-			return err
-		}
-	}
-	return nil
+	return Print(cmd, append([]T{}, list...), func(w io.Writer) error { return table(w, list) })
 }
 
 // PrintTable is like [PrintList] for a table. Cells in the heading and in each row are separated by
@@ -132,15 +118,10 @@ func writeJSON(cmd *cobra.Command, v any, indent bool) (err error) {
 	return enc.Encode(v)
 }
 
-// AlwaysJSON marks a command that prints errors as JSON even with the older flag --json.
-const AlwaysJSON = "baton-always-json"
-
 // PrintFailure writes an error as a JSON object if JSON is selected and the command has not
 // written a result.
 func PrintFailure(cmd *cobra.Command, err error, code int) {
-	o := outputOf(cmd)
-	_, always := cmd.Annotations[AlwaysJSON]
-	if !o.printed && (o.format == formatJSON || always && WantsJSON(cmd)) {
+	if WantsJSON(cmd) && !outputOf(cmd).printed {
 		_ = writeJSON(cmd, map[string]any{"error": err.Error(), "exit_code": code}, true) // err also goes to standard error
 	}
 }

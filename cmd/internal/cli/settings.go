@@ -69,7 +69,7 @@ const CommandLineOnly = "baton-command-line-only"
 
 // localClusterEnv lists the flags that [IgnoreClusterEnv] still reads from the environment. None of
 // them selects or configures another cluster.
-var localClusterEnv = []string{"theme", "color", "ascii", "no-mouse", "output", "json", "record", "record-dir", "serve", "serve-keys", "base-port", "headless", "fault", "seats", "seed", "timeout"}
+var localClusterEnv = []string{"theme", "color", "ascii", "no-mouse", "output", "record", "record-dir", "serve", "serve-keys", "base-port", "headless", "fault", "seats", "seed", "timeout"}
 
 // IgnoreClusterEnv makes a command that starts a local cluster ignore the environment variables that
 // may be meant for another cluster, such as BATON_DATA_DIR and BATON_SYNC. Call it after all flags
@@ -102,23 +102,16 @@ func EnvName(flag string) string {
 // from --config.
 func applySettings(fs *pflag.FlagSet) error {
 	given := map[string]bool{}
-	fs.Visit(func(f *pflag.Flag) { given[currentName(f)] = true })
-	var current, aliases []*pflag.Flag
-	fs.VisitAll(func(f *pflag.Flag) {
-		if currentName(f) == f.Name {
-			current = append(current, f)
-		} else {
-			aliases = append(aliases, f)
-		}
-	})
-	for _, f := range append(current, aliases...) {
+	fs.Visit(func(f *pflag.Flag) { given[f.Name] = true })
+	var flags []*pflag.Flag
+	fs.VisitAll(func(f *pflag.Flag) { flags = append(flags, f) })
+	for _, f := range flags {
 		value, ok := os.LookupEnv(EnvName(f.Name))
-		name := currentName(f)
-		if _, excluded := f.Annotations[CommandLineOnly]; excluded || !ok || given[name] || name == "help" {
+		if _, excluded := f.Annotations[CommandLineOnly]; excluded || !ok || given[f.Name] || f.Name == "help" {
 			continue
 		}
-		given[name] = true
-		_ = fs.SetAnnotation(name, inherited, nil) // fails only for an unknown flag
+		given[f.Name] = true
+		_ = fs.SetAnnotation(f.Name, inherited, nil) // fails only for an unknown flag
 		if err := fs.Set(f.Name, value); err != nil {
 			return fmt.Errorf("environment variable %s is %q: %w", EnvName(f.Name), value, err)
 		}
@@ -181,7 +174,6 @@ func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, given map[string]bool
 		return err
 	}
 	var sections []func([]byte) error
-	seen := map[string]string{} // maps a flag's current name to its key in the file
 	for _, s := range settings {
 		if section := c.Sections[s.Key]; section != nil {
 			if s.Empty() {
@@ -197,11 +189,7 @@ func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, given map[string]bool
 		if err != nil {
 			return err
 		}
-		name := currentName(fs.Lookup(s.Key))
-		if other, ok := seen[name]; ok {
-			return strictyaml.Errorf(s.Line, "%q and %q are the same setting: remove one", other, s.Key)
-		}
-		if seen[name] = s.Key; given[name] {
+		if given[s.Key] {
 			continue
 		}
 		if slices.Contains(relativePathFlags, s.Key) && value != "" && !filepath.IsAbs(value) {

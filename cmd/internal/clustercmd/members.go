@@ -57,8 +57,7 @@ func MemberCommands() []*cobra.Command {
 		Long:    "Add nodes to the cluster.\n\n" + joinHelp + "\n\n" + changeHelp,
 		Example: "  baton member add n4 n5",
 	}, func(args []string) (join, leave []string) { return args, nil })
-	add.Flags().Lookup("yes").Hidden = true   // this command never prompts for confirmation
-	add.Flags().Lookup("force").Hidden = true // adding a node cannot cost the quorum
+	add.Flags().Lookup("yes").Hidden = true // this command never prompts for confirmation
 	remove := newMembershipCommand(&cobra.Command{
 		Use:     "remove NODE...",
 		Short:   "Remove members from the cluster",
@@ -98,7 +97,9 @@ func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, lea
 		return ch.run(cmd)
 	}
 	cli.AddConfirmFlags(c)
-	ch.force.addFlag(c)
+	if c.Name() != "add" { // adding a node cannot cost the quorum
+		ch.force.addFlag(c)
+	}
 	ch.AddFlags(c)
 	return c
 }

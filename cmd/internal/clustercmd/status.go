@@ -94,7 +94,6 @@ reports the cluster as degraded.`,
 			return cli.Exit(cli.ExitNoLeader, nil)
 		},
 	}
-	cli.Annotate(c, cli.AlwaysJSON)
 	cli.AddWatchFlag(c)
 	o.AddFlags(c)
 	return c

@@ -62,7 +62,7 @@ func addConnectionFlags(cmd *cobra.Command, list []problem.Problem) {
 		}
 		flags := ""
 		cmd.Flags().Visit(func(f *pflag.Flag) {
-			if connection.Flags().Lookup(f.Name) == nil || target.Flags().Lookup(f.Name) == nil || f.Name == "output" || f.Name == "json" || f.Name == "timeout" ||
+			if connection.Flags().Lookup(f.Name) == nil || target.Flags().Lookup(f.Name) == nil || f.Name == "output" || f.Name == "timeout" ||
 				strings.Contains(p.Command, " --"+f.Name+" ") {
 				return
 			}

@@ -36,12 +36,9 @@ purge, move and retry accepts.`,
 			if count < 0 {
 				return cli.UsageError("--count cannot be negative")
 			}
-			var list []adminapi.Message // -o json prints one array; the other formats print page by page
+			var list []adminapi.Message // JSON is printed as one array, and text page by page
 			err := browse(cmd, admin, queueName(args[0]), b, filter, count, func(out io.Writer, m adminapi.Message) error {
-				switch {
-				case cli.WantsLegacyJSON(cmd):
-					return cli.PrintJSONLine(cmd, m)
-				case cli.WantsJSON(cmd):
+				if cli.WantsJSON(cmd) {
 					list = append(list, m)
 					return nil
 				}

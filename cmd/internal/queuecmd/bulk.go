@@ -17,14 +17,10 @@ type bulkResult struct {
 	SchedulesDeleted int  `json:"schedules_deleted,omitempty"` // number of scheduled messages
 }
 
-// runBulk runs a purge or a move and shows its progress. With --json the progress is JSON lines.
-// Otherwise it goes to standard error, if that is a terminal. `verb` labels the count, as in
-// "purged".
+// runBulk runs a purge or a move. It shows the progress on standard error, if that is a terminal.
+// `verb` labels the count, as in "purged".
 func runBulk(cmd *cobra.Command, verb string, run func(report func(adminapi.Progress)) (adminapi.Progress, error)) (adminapi.Progress, error) {
-	switch w := cmd.ErrOrStderr(); {
-	case cli.WantsLegacyJSON(cmd):
-		return run(func(p adminapi.Progress) { _ = cli.PrintJSONLine(cmd, p) })
-	case cli.IsTerminal(w):
+	if w := cmd.ErrOrStderr(); cli.IsTerminal(w) {
 		defer fmt.Fprint(w, "\r\x1b[K")
 		return run(func(p adminapi.Progress) { fmt.Fprintf(w, "\r%d of %d %s", p.Done, p.Total, verb) })
 	}
@@ -32,9 +28,6 @@ func runBulk(cmd *cobra.Command, verb string, run func(report func(adminapi.Prog
 }
 
 func (r bulkResult) print(cmd *cobra.Command, verb string) error {
-	if cli.WantsLegacyJSON(cmd) {
-		return nil // the last progress line is the result
-	}
 	text := fmt.Sprintf("%d %s", r.Done, verb)
 	if r.Kept > 0 {
 		text += fmt.Sprintf(", %d remaining: %s", r.Kept, r.Why)

@@ -23,9 +23,8 @@ func deadLettersCommand() *cobra.Command {
 	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	var filter deadletter.Filter
 	c := &cobra.Command{
-		Use:     "dead-letters QUEUE",
-		Aliases: []string{"triage", "dlq"},
-		Short:   "Count the dead letters in a queue by origin and reason",
+		Use:   "dead-letters QUEUE",
+		Short: "Count the dead letters in a queue by origin and reason",
 		Long: `Read all messages of a dead-letter queue, and count them by origin and reason.
 The reason is a NACK, a redelivery limit, an expiry or a poison acknowledgement
 from a JMS client. Reasons that differ only in numbers or IDs form one group,

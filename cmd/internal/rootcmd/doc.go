@@ -1,3 +1,3 @@
-// Package rootcmd assembles the command tree and runs it. It owns the help layout, the validation
-// of arguments and the table of older spellings.
+// Package rootcmd assembles the command tree and runs it. It owns the help layout and the
+// validation of arguments.
 package rootcmd

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -19,22 +18,20 @@ func helpCommand() *cobra.Command {
 		Short: "Show the help of a command or a page of the manual",
 		Long: `Show the help of a command, or print a page of the manual as Markdown. The manual
 is part of the program and needs no network. "baton help topics" lists its pages.
-If a command and a topic have the same name, add .md to select the topic.
 
 Any other argument is a search term. The command prints each section of the
 manual whose heading contains the term.`,
 		Example: "  baton help queue purge\n  baton help topics\n  baton help concepts | less\n  baton help split brain",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			target, unknown := findHelpTarget(cmd.Root(), args)
+			target, unknown := findTarget(cmd.Root(), args)
 			switch {
-			case slices.Equal(args, []string{"topics"}): // the list of pages, although it is also an alias of the command topic
 			case len(unknown) == 0:
 				return target.Help()
 			case target.HasParent():
 				return unknownCommand(target, unknown[0])
 			}
 			name := strings.Join(args, " ")
-			text := manualText(cmd.Root(), name)
+			text := manualText(name)
 			switch {
 			case text == "" && len(args) > 1:
 				return cli.UsageError("unknown command or topic %q (see: baton help topics)", name)
@@ -47,18 +44,12 @@ manual whose heading contains the term.`,
 	}
 }
 
-// findHelpTarget returns the command named in the arguments, and the remaining arguments.
-func findHelpTarget(root *cobra.Command, args []string) (target *cobra.Command, unknown []string) {
-	target, rest := findTarget(root, append(slices.Clone(args), "--help"))
-	return target, rest[:len(rest)-1]
-}
-
 // manualText returns the page of the manual with a given topic, file name or path. For the name
 // "topics", it returns the list of pages. For any other name, it returns the matching sections,
 // or "" if there are none.
-func manualText(root *cobra.Command, name string) string {
+func manualText(name string) string {
 	if name == "topics" {
-		return listTopics(root)
+		return listTopics()
 	}
 	name = strings.TrimSuffix(strings.TrimLeft(path.Clean(name), "./"), ".md") // also accept a relative Markdown link
 	for _, p := range docs.Pages() {
@@ -71,20 +62,16 @@ func manualText(root *cobra.Command, name string) string {
 	}
 	var sections []string
 	for _, s := range docs.Search(name) {
-		sections = append(sections, fmt.Sprintf("From \"baton help %s.md\":\n\n%s\n", s.Topic, strings.TrimSpace(s.Text)))
+		sections = append(sections, fmt.Sprintf("From \"baton help %s\":\n\n%s\n", s.Topic, strings.TrimSpace(s.Text)))
 	}
 	return strings.Join(sections, "\n")
 }
 
-// listTopics lists the pages of the manual. A page with the same name as a command gets the suffix
-// ".md".
-func listTopics(root *cobra.Command) string {
+// listTopics lists the pages of the manual.
+func listTopics() string {
 	w := &strings.Builder{}
 	fmt.Fprint(w, "Topics:\n")
 	for _, p := range docs.Pages() {
-		if _, unknown := findHelpTarget(root, []string{p.Topic}); len(unknown) == 0 {
-			p.Topic += ".md"
-		}
 		writeRow(w, "  "+p.Topic, flagColumn, p.Title)
 	}
 	fmt.Fprint(w, "\nRun \"baton help TOPIC\" to print a page.\nRun \"baton help TERM\" to print the sections about a term, such as fencing.\n")

@@ -35,9 +35,9 @@ func TestHelpPrintsEveryListedTopic(t *testing.T) {
 	}
 }
 
-func TestHelpPrefersCommandsToTopics(t *testing.T) {
-	assert.Contains(t, runHelp(t, cli.ExitOK, "clients"), "Usage:\n  baton client")
-	assert.Regexp(t, `^# `, runHelp(t, cli.ExitOK, "clients.md"))
+func TestHelpDistinguishesCommandsAndTopics(t *testing.T) {
+	assert.Contains(t, runHelp(t, cli.ExitOK, "client"), "Usage:\n  baton client")
+	assert.Regexp(t, `^# `, runHelp(t, cli.ExitOK, "clients"))
 	assert.Contains(t, runHelp(t, cli.ExitOK), "baton help topics")
 }
 
@@ -50,7 +50,7 @@ func TestHelpPrintsTheSectionsAboutATerm(t *testing.T) {
 		assert.Regexp(t, `(?im)^#+ .*`+term, runHelp(t, cli.ExitOK, strings.Fields(term)...))
 	}
 	out := runHelp(t, cli.ExitOK, "rolling upgrade")
-	assert.Regexp(t, `^From "baton help maintenance.md":\n\n## Rolling upgrade\n\nNodes`, out)
+	assert.Regexp(t, `^From "baton help maintenance":\n\n## Rolling upgrade\n\nNodes`, out)
 	assert.NotContains(t, out, "## Membership changes")
 	assert.Contains(t, runHelp(t, cli.ExitOK, "ZooKeeper loss"), "### ZooKeeper data is lost")
 }

@@ -1,49 +1,15 @@
 package rootcmd
 
 import (
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"baton/cmd/internal/cli"
 )
 
-// split returns the command and the flag name of the old spelling. Either can be empty.
-func (a alias) split() (command, flag string) {
-	command, flag, _ = strings.Cut(a.old, "--")
-	return strings.TrimSpace(command), flag
-}
-
-// addLegacyFlags adds the flags of [aliases] to c and its subcommands as hidden flags.
-func addLegacyFlags(c *cobra.Command) {
-	for _, sub := range c.Commands() {
-		addLegacyFlags(sub)
-	}
-	for _, a := range aliases {
-		command, flag := a.split()
-		if flag == "" || command != "" && command != pathOf(c) {
-			continue
-		}
-		switch target, renamed := strings.CutPrefix(a.new, "--"); {
-		case renamed:
-			name, value, _ := strings.Cut(target, "=")
-			cli.AddFlagAlias(c.Flags(), flag, name, value)
-			continue
-		case takesArgs(findCommand(c.Root(), a.new)) && !takesArgs(c):
-			c.Flags().String(flag, "", "")
-		default:
-			c.Flags().Bool(flag, false, "")
-		}
-		c.Flags().Lookup(flag).Hidden = true
-	}
-}
-
 // resolve finds the command named in the arguments. It also returns the arguments, rewritten to
-// start with the command's current name. Cobra reports any errors later.
+// start with the command's name. Cobra reports any errors later.
 func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
 	cmd, args := findTarget(root, args)
 	words := positionalArgs(cmd, args)
@@ -57,91 +23,20 @@ func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
 	return cmd, append(strings.Fields(pathOf(cmd)), args...)
 }
 
-// findTarget looks up a command by its current or older spelling. It also returns the remaining
-// arguments.
+// findTarget looks up the command that the arguments name. It also returns the remaining arguments.
+// Flags may precede any word of the command's name.
 func findTarget(root *cobra.Command, args []string) (*cobra.Command, []string) {
-	cmd, typed, unattended := root, "", false
+	cmd := root
 	for cmd.HasSubCommands() {
 		i := firstPositionalIndex(cmd, args)
 		if i < 0 {
 			break
 		}
-		spelling, next := strings.TrimSpace(typed+" "+args[i]), findChild(cmd, args[i])
-		if a, ok := findAlias(spelling); ok && next == nil {
-			next, unattended = findCommand(root, a.new), a.unattended
-		}
+		next := findChild(cmd, args[i])
 		if next == nil {
 			break
 		}
-		cmd, typed, args = next, spelling, slices.Concat(args[:i], args[i+1:])
-	}
-	if a, ok := findAlias(typed); ok && cmd.HasSubCommands() {
-		if verb := findCommand(root, a.new); impliesSubcommand(verb, typed, args) {
-			cmd = verb
-		}
-	}
-	for _, a := range aliases {
-		if command, flag := a.split(); flag != "" && command == pathOf(cmd) && !strings.HasPrefix(a.new, "--") {
-			cmd, args = a.applyFlag(cmd, cmd.Flags().Lookup(flag), args)
-		}
-	}
-	if unattended {
-		cli.Annotate(cmd, cli.Unattended)
-	}
-	return cmd, args
-}
-
-func findAlias(old string) (alias, bool) {
-	i := slices.IndexFunc(aliases, func(a alias) bool { return a.old == old })
-	if i < 0 {
-		return alias{}, false
-	}
-	return aliases[i], true
-}
-
-// impliesSubcommand reports whether a group name without a subcommand is an old command, as "node"
-// is for "node run". It returns false for a mistyped subcommand or a request for the group's help.
-func impliesSubcommand(verb *cobra.Command, typed string, args []string) bool {
-	switch words := positionalArgs(verb, args); {
-	case len(words) > 0:
-		return takesArgs(verb) && (verb.ValidateArgs(words) == nil || len(suggestCommands(verb.Parent(), words[0])) == 0)
-	case wantsHelp(verb, args):
-		return typed != verb.Parent().Name()
-	case len(args) > 0 || verb.Name() == "list":
-		return true
-	}
-	// "baton node" without arguments starts a node if BATON_ID or BATON_CONFIG is set.
-	return slices.ContainsFunc([]string{"id", "config"}, func(name string) bool {
-		return verb.Flags().Lookup(name) != nil && os.Getenv(cli.EnvName(name)) != ""
-	})
-}
-
-// applyFlag handles an old flag that has become a command. If the flag is set in the arguments or
-// the environment, it returns the new command and its arguments. Otherwise it returns its inputs
-// unchanged.
-func (a alias) applyFlag(cmd *cobra.Command, flag *pflag.Flag, args []string) (*cobra.Command, []string) {
-	target, value := findCommand(cmd.Root(), a.new), os.Getenv(cli.EnvName(flag.Name))
-	var kept []string
-	for i := 0; i < len(args); {
-		f, n := parseFlag(cmd, args[i:])
-		switch {
-		case f == flag && n == 2:
-			value = args[i+1]
-		case f == flag:
-			var explicit bool
-			if _, value, explicit = strings.Cut(args[i], "="); !explicit {
-				value = flag.NoOptDefVal
-			}
-		case f == nil || !a.lenient || target.Flags().Lookup(f.Name) != nil:
-			kept = append(kept, args[i:i+n]...)
-		}
-		i += n
-	}
-	if flag.NoOptDefVal == "" && value != "" {
-		return target, append([]string{value}, kept...)
-	}
-	if set, _ := strconv.ParseBool(value); set {
-		return target, kept
+		cmd, args = next, slices.Concat(args[:i], args[i+1:])
 	}
 	return cmd, args
 }
@@ -241,7 +136,7 @@ func findCommand(c *cobra.Command, path string) *cobra.Command {
 
 func findChild(c *cobra.Command, name string) *cobra.Command {
 	for _, sub := range c.Commands() {
-		if sub.Name() == name || sub.HasAlias(name) {
+		if sub.Name() == name {
 			return sub
 		}
 	}
@@ -253,5 +148,3 @@ func pathOf(c *cobra.Command) string {
 	_, path, _ := strings.Cut(c.CommandPath(), " ")
 	return path
 }
-
-func takesArgs(c *cobra.Command) bool { return strings.Contains(c.Use, " ") }

@@ -27,7 +27,8 @@ func Run(args []string) int {
 	return execute(ctx, root, args)
 }
 
-// execute runs a command whose aliases are resolved. It prints any error and returns the exit code.
+// execute runs the arguments that [resolve] has returned. It prints any error and returns the exit
+// code.
 func execute(ctx context.Context, root *cobra.Command, args []string) int {
 	root.SetArgs(args)
 	code := cli.ExitUsage // any error before PersistentPreRun is a usage error

@@ -78,7 +78,6 @@ On a terminal, baton without a command runs the demo.`,
 	})
 	root.Flags().BoolP("version", "v", false, "print the version")
 	applyConventions(root)
-	addLegacyFlags(root)
 	return root
 }
 
@@ -91,9 +90,9 @@ func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 	}
 }
 
-// newCommandGroup returns a command group, such as "queue". The plural of its name is an alias.
+// newCommandGroup returns a command group, such as "queue".
 func newCommandGroup(name, short string, verbs ...*cobra.Command) *cobra.Command {
-	c := &cobra.Command{Use: name, Short: short, Aliases: []string{name + "s"}}
+	c := &cobra.Command{Use: name, Short: short}
 	c.AddCommand(verbs...)
 	return c
 }
@@ -106,9 +105,6 @@ func applyConventions(c *cobra.Command) {
 	c.Flags().BoolP("help", "h", false, "show this help")
 	if c.Args == nil {
 		c.Args = checkArgs
-	}
-	if c.Name() == "list" {
-		c.Aliases = append(c.Aliases, "ls")
 	}
 	if !c.HasSubCommands() {
 		if c.Flag("yes") == nil && c.Flag("listen-admin") == nil { // scripts can pass --yes even if the command never prompts

@@ -35,7 +35,7 @@ created the file, these commands also update the copies in the node directories.
 // UserCommand returns the command "user" with its subcommands.
 func UserCommand() *cobra.Command {
 	file := ""
-	c := &cobra.Command{Use: "user", Aliases: []string{"users"}, Short: "Manage users and permissions", Long: userLong}
+	c := &cobra.Command{Use: "user", Short: "Manage users and permissions", Long: userLong}
 	c.PersistentFlags().StringVar(&file, "users", "users.yaml", "users `file`; baton user add creates it")
 	c.AddCommand(userAddCommand(&file), userListCommand(&file), userRemoveCommand(&file), userPasswdCommand(&file))
 	for _, verb := range c.Commands() {
