@@ -174,16 +174,6 @@ func TestCertIssueWritesCompanionFiles(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"prod/n1/zk.secret"}, copies, "only nodes get the ZooKeeper password")
 	require.NoFileExists(t, "config/baton/prod/zk.secret")
-	settings := read("operator/baton.yaml")
-	for _, name := range []string{"operator", "ann"} { // restore the files of an earlier version
-		require.NoError(t, os.WriteFile("prod/"+name+"/zk.secret", []byte(read("n1/zk.secret")), 0o600))
-		require.NoError(t, os.WriteFile("prod/"+name+"/baton.yaml", []byte(settings+"zk-password-file: zk.secret\n"), 0o600))
-	}
-	for _, name := range []string{"ann", "operator"} {
-		require.Contains(t, do("cert issue prod "+name).stdout, "baton cluster rotate-zk-password prod")
-		require.NoFileExists(t, "prod/"+name+"/zk.secret")
-		require.Equal(t, settings, read(name+"/baton.yaml"))
-	}
 
 	baton(t, "", "cert", "issue", "prod", "n4", "--address", "10.0.0.4:1").refused(t, exitUsage, "specify a host without a port")
 	require.Contains(t, do("cert issue prod n4").stdout, "To create a node instead")

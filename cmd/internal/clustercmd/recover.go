@@ -132,8 +132,6 @@ func previewRecovery(ctx context.Context, at cli.Target) (p recoveryPreview, err
 	for _, address := range d.RespondingAddresses() {
 		p.node = &adminapi.Client{Address: address, HTTP: at.Nodes}
 		switch p.report, err = p.node.PreviewRecovery(ctx, adminapi.RecoveryRequest{Nodes: p.nodes}); {
-		case errors.Is(err, adminapi.ErrUnsupported):
-			err = fmt.Errorf("%w; forced recovery needs one running node of this version; nothing was changed", err)
 		case errors.Is(err, adminapi.ErrRetryLater):
 			err = cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w: restore ZooKeeper first", err))
 		case !errors.Is(err, adminapi.ErrCredentialsWithheld):

@@ -51,13 +51,13 @@ func isSensitiveField(message, key, value string) bool {
 	switch key {
 	case "selector", "cause", "panic", "message", "job":
 		return true
-	case "error", "reason", "err", "why": // older versions use the last two keys
+	case "error", "reason":
 		return aboutInput.MatchString(message) && !aboutListener.MatchString(message)
 	case "user":
 		return aboutFailedLogin.MatchString(message)
 	case "outcome":
 		return value != adminapi.OutcomeDone
-	case "target", "what": // an audited request, including its query; older versions use the second key
+	case "target": // an audited request, including its query
 		return strings.Contains(safeParameter.ReplaceAllString(value, ""), "=")
 	}
 	return strings.Contains(value, "selector=")

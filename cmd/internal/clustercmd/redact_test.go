@@ -25,8 +25,7 @@ func TestRedactLogLine(t *testing.T) {
 		log.Info("audit", "user", "KEPT", "target", "orders limit=100&text="+secret)
 		log.Info("audit", "user", "KEPT", "target", "access_token="+secret)
 		log.Info("audit", "target", "join=KEPT&leave=n3&force=true")
-		log.Info("audit: browse", "user", "KEPT", "what", "selector="+secret) // format of older versions
-		log.Warn("messages were dropped", "last_of", "KEPT", "why", secret)
+		log.Warn("messages were dropped", "last_of", "KEPT", "reason", secret)
 		log.Warn("cannot accept client connection", "error", "KEPT")
 		log.Warn("follower disconnected", "error", "KEPT")
 	}

@@ -164,7 +164,7 @@ func revokeOnNodes(ctx context.Context, at cli.Target, d cli.Cluster, req admina
 	result.Offline, result.InUse = without(result.Offline, enforced), without(result.InUse, nil)
 	if len(result.Pending) > 0 {
 		return result, fmt.Errorf("the revocation of %s is in effect on %s, but not confirmed by %s; "+
-			"check that those nodes reach ZooKeeper and run this version of Baton, and run the command again",
+			"check that those nodes reach ZooKeeper, and run the command again",
 			result.Entry, strings.Join(result.Enforced, ", "), strings.Join(result.Pending, ", "))
 	}
 	return result, nil
@@ -173,9 +173,6 @@ func revokeOnNodes(ctx context.Context, at cli.Target, d cli.Cluster, req admina
 // explainNoResponse returns the error for a request that failed on all nodes.
 func explainNoResponse(d cli.Cluster, failure error) error {
 	if errors.Is(failure, adminapi.ErrDenied) || slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Err == nil }) {
-		if strings.Contains(failure.Error(), "404") {
-			return fmt.Errorf("%w; upgrade the nodes, because earlier versions do not support revocation", failure)
-		}
 		return failure
 	}
 	return cli.Exit(cli.ExitUnreachable, cmp.Or(failure, errors.New("no node is running: see baton status")))

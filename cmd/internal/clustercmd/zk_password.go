@@ -135,7 +135,7 @@ func (r *passwordRotation) load(ctx context.Context) error {
 func (r *passwordRotation) start(cmd *cobra.Command) error {
 	for _, m := range listMembers(r.cluster) {
 		if n, ok := r.cluster.Node(m.Node); ok && n.Err == nil && n.Status.ZooKeeper.Auth == nil {
-			return fmt.Errorf("%s has no ZooKeeper password, or its version cannot reload the password: upgrade all nodes and give them --zk-password-file first", m.Node)
+			return fmt.Errorf("%s has no ZooKeeper password: restart all nodes with --zk-password-file first", m.Node)
 		}
 	}
 	leader, _ := r.cluster.Leader()

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -89,8 +88,7 @@ func finishRecording(w *record.Writer, began bool, to io.Writer) {
 
 // pruneRecordings deletes all but the newest maxRecordings automatically named recordings.
 func pruneRecordings(dir string) {
-	files := cli.MatchFiles(dir, "2???????-??????.???.*") // older versions used another suffix
-	files = slices.DeleteFunc(files, func(f string) bool { return filepath.Ext(f) != recordSuffix && filepath.Ext(f) != ".baton" })
+	files := cli.MatchFiles(dir, "2???????-??????.???"+recordSuffix)
 	for len(files) > maxRecordings {
 		_ = os.Remove(files[0]) // best effort; another user may own the file
 		files = files[1:]

@@ -27,7 +27,7 @@ strings, and map and stream messages become JSON. To keep JMS types, use baton q
 ` + topicSourceHelp + `
 
 --to-queue can be a topic, such as /topic/news. A Baton target refuses a message that no queue or subscriber
-would receive, so the message stays at the source and the command fails. Another broker or an older Baton
+would receive, so the message stays at the source and the command fails. Another broker
 confirms and discards such a message. No broker stores messages for a non-durable subscriber.
 The command also fails if a route returns a forwarded message to a Baton source.
 

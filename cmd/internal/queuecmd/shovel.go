@@ -19,8 +19,8 @@ import (
 // topicSourceHelp is the paragraph about topics in the help of "receive" and "queue forward".
 const topicSourceHelp = `QUEUE can be a topic, such as /topic/news. A topic keeps messages only in memory and only while the command
 is connected, so a failure can lose them. Baton disconnects the command if its backlog exhausts the topic
-memory. After a disconnection, the command prints a warning and continues, but its exit code is 1. Another broker or
-an older Baton can drop messages without notice.`
+memory. After a disconnection, the command prints a warning and continues, but its exit code is 1. Another broker
+can drop messages without notice.`
 
 // addLimitFlags adds --count and --idle, which stop the commands "receive" and "queue forward".
 func addLimitFlags(c *cobra.Command, opts *shovel.Options) {

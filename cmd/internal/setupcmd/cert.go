@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
@@ -35,8 +34,7 @@ that of a load balancer, and does not change the node's addresses. --address mov
 the node. A new node gets the extra names that all other nodes have.
 
 A new NAME gets a user certificate, or a node certificate with --address. Only nodes
-get the ZooKeeper password. The command deletes the copy that an earlier version
-wrote to a user's directory.
+get the ZooKeeper password.
 
 Earlier certificates of NAME stay valid. If one leaks, use baton cert revoke.`,
 		Example: "  baton cert issue prod n1\n" +
@@ -102,8 +100,6 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	switch {
 	case kind == certs.User:
 		note, err = writeUserSettings(dir, id)
-		deleted, removeErr := removeZKPassword(dir, id)
-		note, err = note+deleted, errors.Join(err, removeErr)
 	case fresh:
 		err = writeNodeSettings(dir, id)
 	case kind == certs.Node:
@@ -149,27 +145,6 @@ func writeUserSettings(dir, name string) (note string, err error) {
 	}
 	return "To run commands as this user, copy the directory to ~/.config/baton/NAME. It becomes the context NAME.\n",
 		errors.Join(copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.SettingsName), copyAddressBook(dir, name))
-}
-
-// zkPasswordSetting matches the line of a configuration file that names the ZooKeeper password.
-var zkPasswordSetting = regexp.MustCompile(`(?m)^zk-password-file\s*:.*\n?`)
-
-// removeZKPassword deletes the ZooKeeper password and its setting from a user's directory. Earlier
-// versions gave the password to every operator. The returned note is empty if there was no password.
-func removeZKPassword(dir, name string) (note string, err error) {
-	own := filepath.Join(dir, name)
-	if text, _ := os.ReadFile(filepath.Join(own, cli.SettingsName)); zkPasswordSetting.Match(text) {
-		if err := writePrivateFile(own, cli.SettingsName, zkPasswordSetting.ReplaceAll(text, nil)); err != nil {
-			return "", err
-		}
-	}
-	file := filepath.Join(own, zkSecretName)
-	if err := os.Remove(file); errors.Is(err, fs.ErrNotExist) {
-		return "", nil
-	} else if err != nil {
-		return "", fmt.Errorf("cannot delete the ZooKeeper password: %w", err)
-	}
-	return fmt.Sprintf("Deleted %s. Other copies stay valid until you run: baton cluster rotate-zk-password %s\n", file, dir), nil
 }
 
 // restoreZKPassword copies another node's ZooKeeper password to a node's directory that has none. A
@@ -221,14 +196,9 @@ func copyNodeFile(from, to, id string) error {
 	return errors.Join(err, f.write(to))
 }
 
-// copyAddressBook copies the operator's address book to the directory of a node or user. Clusters
-// that an older version created have no address book.
+// copyAddressBook copies the operator's address book to the directory of a node or user.
 func copyAddressBook(dir, name string) error {
-	err := copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.AddressBookName)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	return err
+	return copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.AddressBookName)
 }
 
 func copyFiles(from, to string, names ...string) error {

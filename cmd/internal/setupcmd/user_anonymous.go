@@ -18,8 +18,8 @@ func addAnonymousFlags(c *cobra.Command, e *auth.Entry) {
 }
 
 // checkAnonymousFlags rejects flags that conflict with the value of --anonymous. The name
-// "anonymous" alone does not enable anonymous access, because earlier versions gave that user a
-// password.
+// "anonymous" alone does not enable anonymous access, because admitting clients without a login
+// must be an explicit choice.
 func checkAnonymousFlags(cmd *cobra.Command, e auth.Entry, ownPasscode bool) error {
 	hasAddresses := cmd.Flags().Changed("addresses")
 	switch {
