@@ -35,7 +35,7 @@ func (f *userFile) reload() bool {
 	changed, err := f.auth.Reload()
 	if f.reloadErr.set(err) {
 		f.events.Add(adminapi.KindUsers, 0, "cannot reload the users file; the previous users remain in effect: "+err.Error()).
-			Error("users file reload failed; keeping the previous users", "error", err)
+			Error("users file reload failed; keeping the previous users", "cause", err)
 	}
 	if changed {
 		u := f.auth.Users()

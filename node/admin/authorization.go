@@ -103,7 +103,7 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 		// Do not audit denials on routes that a console polls. A wrong token on the log route is
 		// audited, because that route could be used to guess the token.
 		if rt.role == auth.View || rt.pattern == logRoute && !strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ") {
-			s.cfg.Logger.Debug("admin request denied", "operation", rt.verb, "user", who.name, "remote", r.RemoteAddr, "reason", out.failure)
+			s.cfg.Logger.Debug("admin request denied", "operation", rt.verb, "user", who.name, "remote", r.RemoteAddr, "cause", out.failure)
 		} else if more, ok := s.denialLimiter(who).Allow(time.Now()); ok {
 			s.auditRequest(rt, r, out, more...)
 		}

@@ -274,7 +274,7 @@ func (g *Authenticator) refuseLogin(c Credentials, why string) error {
 	g.failed.Add(1)
 	if more, ok := g.refusedLog.Allow(time.Now()); ok {
 		name := cmp.Or(c.Certified, c.Login)
-		g.log.Warn("authentication failed", append(more, "user", name[:min(len(name), maxLoggedName)], "remote", c.Address, "reason", why)...)
+		g.log.Warn("authentication failed", append(more, "login", name[:min(len(name), maxLoggedName)], "remote", c.Address, "reason", why)...)
 	}
 	return ErrRefused
 }

@@ -201,7 +201,7 @@ func (mt *maintenance) addDeadLetters(p *proposal, copies []record.Enqueue, sour
 	for i, x := range sources {
 		if err != nil {
 			mt.b.cfg.Logger.Error("cannot dead-letter a message; it remains in its queue and is not delivered",
-				"queue", x.d.name, "message", copies[i].Message.ID, "error", err)
+				"queue", x.d.name, "message", copies[i].Message.ID, "cause", err)
 			continue
 		}
 		mt.b.forceReserve(p, x.target, &copies[i].Message)

@@ -40,7 +40,7 @@ func (ds *durables) newDurable(d index.Subscription) *durable {
 		// A parse error is unexpected, because the selector was validated before it was stored.
 		if x.selector, err = selector.Parse(d.Selector); err != nil {
 			ds.b.cfg.Logger.Error("invalid selector ignored; the durable subscription receives all messages",
-				"client", d.ClientID, "subscription", d.Name, "error", err)
+				"client", d.ClientID, "subscription", d.Name, "cause", err)
 		}
 	}
 	return x

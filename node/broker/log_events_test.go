@@ -63,7 +63,7 @@ func TestDeadLetteringIsLogged(t *testing.T) {
 			synctest.Wait()
 		}
 		line := func(destination string, n int) string {
-			return fmt.Sprintf(`"messages dead-lettered" destination=%s count=%d reason="redelivery limit (1) exceeded; last failure: NACK from pay-1"`, destination, n)
+			return fmt.Sprintf(`"messages dead-lettered" destination=%s count=%d cause="redelivery limit (1) exceeded; last failure: NACK from pay-1"`, destination, n)
 		}
 		reject("a", 600)
 		reject("b", 3)

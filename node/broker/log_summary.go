@@ -78,7 +78,7 @@ func (l *logSummary) onTimer() {
 // logPending logs and clears the pending events. The caller holds l.mu.
 func (l *logSummary) logPending() {
 	for _, e := range l.pending {
-		l.log(l.field, e.key, "count", e.count, "reason", e.reason[:min(len(e.reason), loggedReasonMax)])
+		l.log(l.field, e.key, "count", e.count, "cause", e.reason[:min(len(e.reason), loggedReasonMax)])
 	}
 	l.pending = l.pending[:0]
 }

@@ -20,41 +20,28 @@ var (
 	// logField matches a field of a text or JSON log line. The last value of a truncated line has no
 	// closing quote.
 	logField = regexp.MustCompile(`([\w.-]+)=("(?:[^"\\]|\\.)*"?|\S*)|"([\w.-]+)":("(?:[^"\\]|\\.)*"?|[^,}]*)`)
-	// aboutInput matches the log messages whose errors and reasons can quote input.
-	aboutInput = regexp.MustCompile(`client|consumer|subscriber|message|selector|transaction|users file|admin request`)
-	// aboutFailedLogin matches the log messages whose user name may be a mistyped password.
-	aboutFailedLogin = regexp.MustCompile(`authentication failed|login.*refused|refused.*login`)
-	// aboutListener matches the exceptions to aboutInput, which concern the client ports.
-	aboutListener = regexp.MustCompile(`accept`)
 	// safeParameter matches the query parameters of the admin API that cannot quote a message.
 	safeParameter = regexp.MustCompile(`(^|[ &])(after|all|body|force|from|id|join|keep-out-ms|leave|limit|node|queue|to|until)=`)
 )
 
 // redactLogLine replaces the values of a log line that can quote a message or a secret.
 func redactLogLine(line string) string {
-	message := ""
 	return logField.ReplaceAllStringFunc(line, func(field string) string {
 		m := logField.FindStringSubmatch(field)
 		key, value := m[1]+m[3], m[2]+m[4]
-		text := strings.Trim(value, `"`)
-		if key == "msg" {
-			message = text
-		}
-		if isSensitiveField(message, key, text) {
+		if isSensitiveField(key, strings.Trim(value, `"`)) {
 			return strings.TrimSuffix(field, value) + `"` + redacted + `"`
 		}
 		return field
 	})
 }
 
-func isSensitiveField(message, key, value string) bool {
+// isSensitiveField reports whether a log field can quote a message or a secret. A log call puts an
+// error that can quote input in the field "cause", and an unverified user name in the field "login".
+func isSensitiveField(key, value string) bool {
 	switch key {
-	case "selector", "cause", "panic", "message", "job":
+	case "selector", "cause", "login", "panic", "message", "job":
 		return true
-	case "error", "reason":
-		return aboutInput.MatchString(message) && !aboutListener.MatchString(message)
-	case "user":
-		return aboutFailedLogin.MatchString(message)
 	case "outcome":
 		return value != adminapi.OutcomeDone
 	case "target": // an audited request, including its query
@@ -83,8 +70,8 @@ func redactStatus(s *adminapi.Status) {
 }
 
 func redactEvent(e adminapi.Event) adminapi.Event {
-	if summary, _, hasError := strings.Cut(e.Text, ": "); e.Kind == adminapi.KindUsers && e.Fields["digest"] == "" && hasError {
-		e.Text = summary + ": " + redacted
+	if e.Kind == adminapi.KindUsers && e.Fields["digest"] == "" { // only a successful reload has a digest
+		e.Text = "cannot reload the users file: " + redacted
 	}
 	return e
 }

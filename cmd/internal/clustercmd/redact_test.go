@@ -17,15 +17,15 @@ func TestRedactLogLine(t *testing.T) {
 	const secret = `SECRET "quoted" reason=SECRET,"error":"SECRET\`
 	var out bytes.Buffer
 	for _, log := range []*slog.Logger{slog.New(slog.NewTextHandler(&out, nil)), slog.New(slog.NewJSONHandler(&out, nil))} {
-		log.Warn("messages dead-lettered", "reason", secret, "destination", "KEPT")
-		log.Warn("client rejected", "remote", "KEPT", "error", "SECRET")
-		log.Warn("authentication failed", "user", secret, "reason", "KEPT")
-		log.Warn("users file reload failed; keeping the previous users", "node", "KEPT", "error", secret)
+		log.Warn("messages dead-lettered", "cause", secret, "destination", "KEPT")
+		log.Warn("client rejected", "remote", "KEPT", "cause", "SECRET")
+		log.Warn("authentication failed", "login", secret, "reason", "KEPT")
+		log.Warn("users file reload failed; keeping the previous users", "node", "KEPT", "cause", secret)
 		log.Info("audit", "user", "KEPT", "target", "orders selector="+secret, "outcome", secret)
 		log.Info("audit", "user", "KEPT", "target", "orders limit=100&text="+secret)
 		log.Info("audit", "user", "KEPT", "target", "access_token="+secret)
 		log.Info("audit", "target", "join=KEPT&leave=n3&force=true")
-		log.Warn("messages were dropped", "last_of", "KEPT", "reason", secret)
+		log.Warn("any wording", "destination", "KEPT", "cause", secret)
 		log.Warn("cannot accept client connection", "error", "KEPT")
 		log.Warn("follower disconnected", "error", "KEPT")
 	}

@@ -83,7 +83,7 @@ func (c *conn) ServeClient() error {
 		case err != nil && c.loggedOut && !panics.InParser(err):
 			return nil
 		case err != nil:
-			c.Config().Logger.Debug("client rejected", "remote", c.Host, "error", err)
+			c.Config().Logger.Debug("client rejected", "remote", c.Host, "cause", err)
 			return err
 		case c.client == nil:
 			err = c.handleBeforeLogin(cmd)
@@ -96,7 +96,7 @@ func (c *conn) ServeClient() error {
 		case errors.Is(err, connector.ErrDisconnected):
 			return nil
 		case closesConnection(err):
-			c.Config().Logger.Debug("client disconnected after an error", "remote", c.Host, "command", int(cmd.Type()), "error", err)
+			c.Config().Logger.Debug("client disconnected after an error", "remote", c.Host, "command", int(cmd.Type()), "cause", err)
 			return err
 		default:
 			c.sendError(cmd.Base(), err)

@@ -47,7 +47,7 @@ func (c *conn) handleWireFormat(x *openwire.WireFormatInfo) error {
 		return err
 	}
 	if err != nil {
-		c.Config().Logger.Warn("client rejected", "remote", c.Host, "error", err)
+		c.Config().Logger.Warn("client rejected", "remote", c.Host, "cause", err)
 		return errUnexpected
 	}
 	c.format = agreed

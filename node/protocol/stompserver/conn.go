@@ -93,7 +93,7 @@ func (c *conn) ServeClient() error {
 		}
 		c.sendRefusal(no, receipt)
 		if no.fatal {
-			c.Config().Logger.Debug("client rejected", "remote", c.Host, "error", no.text)
+			c.Config().Logger.Debug("client rejected", "remote", c.Host, "cause", no.text)
 			return nil
 		}
 	}
