@@ -167,7 +167,7 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 	case err != nil:
 		return nil, err
 	case f.Command == stomp.CmdError:
-		return nil, fmt.Errorf("%w: %s", ErrRefused, errorText(f))
+		return nil, RefusedError{errorText(f)}
 	case f.Command != stomp.CmdConnected:
 		return nil, fmt.Errorf("received a %s frame instead of CONNECTED", f.Command)
 	}

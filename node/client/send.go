@@ -138,11 +138,19 @@ func (c *Client) SendAsync(ctx context.Context, destination, contentType string,
 	}))
 }
 
+// RefusedError is an ERROR frame from the server. It wraps [ErrRefused].
+type RefusedError struct {
+	Text string // the server's description of the error
+}
+
+func (e RefusedError) Error() string { return ErrRefused.Error() + ": " + e.Text }
+func (e RefusedError) Unwrap() error { return ErrRefused }
+
 func frameError(f *stomp.Frame) error {
 	if f.Get("baton-outcome") == "in-doubt" {
-		return fmt.Errorf("%w: %w: %s", ErrInDoubt, ErrRefused, errorText(f))
+		return fmt.Errorf("%w: %w", ErrInDoubt, RefusedError{errorText(f)})
 	}
-	return fmt.Errorf("%w: %s", ErrRefused, errorText(f))
+	return RefusedError{errorText(f)}
 }
 
 // roundTrip sends f and returns the time at which its receipt arrived. ErrStale means that f was

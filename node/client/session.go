@@ -113,7 +113,7 @@ func (s *session) closeWithError(err error) {
 		return
 	}
 	if s.errText != "" {
-		err = fmt.Errorf("%w: %s (%v)", ErrRefused, s.errText, err)
+		err = fmt.Errorf("%w (%v)", RefusedError{s.errText}, err)
 	}
 	s.err = err
 	waiting := s.pending

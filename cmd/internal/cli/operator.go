@@ -108,7 +108,7 @@ func (o *OperatorFlags) LeaderOf(d Cluster) (*adminapi.Client, error) {
 	l, ok := d.Leader()
 	withheld := d.withheldCredentialsError()
 	if !ok {
-		return nil, Exit(ExitUnreachable, cmp.Or(withheld, fmt.Errorf("%s: see baton status", d.Outage())))
+		return nil, Exit(ExitUnreachable, cmp.Or[error](withheld, DiagnosedError{fmt.Errorf("%s: see baton status", d.Outage())}))
 	}
 	if withheld != nil {
 		fmt.Fprintln(os.Stderr, "baton:", withheld)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,9 +25,15 @@ type timeLimit struct {
 
 type timeLimitKey struct{}
 
+// DiagnosedError wraps an error that already describes the [Cluster.Outage].
+type DiagnosedError struct{ Err error }
+
+func (e DiagnosedError) Error() string { return e.Err.Error() }
+func (e DiagnosedError) Unwrap() error { return e.Err }
+
 // AddTimeoutFlag adds --timeout, which limits the context of c.RunE. Call it after RunE is set. A
 // timeout error gets the code [ExitUnreachable]. The optional `diagnose` callback adds a likely
-// cause to that error.
+// cause to that error, unless the error wraps a [DiagnosedError].
 func AddTimeoutFlag(c *cobra.Command, byDefault time.Duration, diagnose func(context.Context) string) {
 	limit, run := &timeLimit{cancel: func() {}}, c.RunE
 	c.Flags().DurationVar(&limit.duration, "timeout", max(byDefault, 0), "time limit for the command; 0 means no limit")
@@ -45,8 +50,8 @@ func AddTimeoutFlag(c *cobra.Command, byDefault time.Duration, diagnose func(con
 			return err
 		}
 		err = fmt.Errorf("timed out after %v: %w", limit.duration, err)
-		if diagnose != nil {
-			if cause := diagnose(limit.parent); !strings.Contains(err.Error(), cause) {
+		if _, diagnosed := errors.AsType[DiagnosedError](err); diagnose != nil && !diagnosed {
+			if cause := diagnose(limit.parent); cause != "" {
 				err = fmt.Errorf("%w; %s", err, cause)
 			}
 		}

@@ -111,6 +111,7 @@ type memberChange struct {
 	join, leave []string
 	target      []string  // the new membership; nil until the leader has accepted the request
 	accepted    time.Time // when the leader accepted the request
+	outage      string    // the missing members, if the last step has waited for a quorum
 	advice      string    // printed after the change is complete
 }
 
@@ -131,8 +132,9 @@ func (ch *memberChange) describe(d cli.Cluster) (cli.Effect, error) {
 
 // run requests the change and waits until it is complete. It reports progress on standard error.
 func (ch *memberChange) run(cmd *cobra.Command) error {
-	ctx, reported := cmd.Context(), "for the leader"
+	ctx, reported, diagnosed := cmd.Context(), "for the leader", false
 	for {
+		ch.outage = ""
 		waiting, err := ch.step(ctx)
 		switch n := len(ch.target); {
 		case err == nil && waiting == "":
@@ -142,11 +144,15 @@ func (ch *memberChange) run(cmd *cobra.Command) error {
 		case err != nil:
 			return err
 		case waiting != reported:
-			reported = waiting
+			reported, diagnosed = waiting, ch.outage != ""
 			fmt.Fprintln(cmd.ErrOrStderr(), "waiting", waiting)
 		}
 		if !sleep.For(ctx, pollInterval) {
-			return cli.Exit(cli.ExitInterrupted, fmt.Errorf("interrupted while waiting %s; if the cluster has accepted the change, it will still complete it", reported))
+			err := fmt.Errorf("interrupted while waiting %s; if the cluster has accepted the change, it will still complete it", reported)
+			if diagnosed {
+				err = cli.DiagnosedError{Err: err}
+			}
+			return cli.Exit(cli.ExitInterrupted, err)
 		}
 	}
 }
@@ -211,7 +217,10 @@ const waitingForQuorums = "for quorums of both the old and the new members"
 
 // withOutage appends the names of the missing members to a progress message.
 func (ch *memberChange) withOutage(ctx context.Context, waiting string) string {
-	return strings.TrimSuffix(waiting+"; "+ch.DescribeOutage(ctx), "; ")
+	if ch.outage = ch.DescribeOutage(ctx); ch.outage == "" {
+		return waiting
+	}
+	return waiting + "; " + ch.outage
 }
 
 // request sends the change to the leader, and returns the new membership.

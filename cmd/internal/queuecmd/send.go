@@ -264,10 +264,9 @@ func SendCommand() *cobra.Command {
 func newRetryReporter(w io.Writer) func(error) {
 	last := ""
 	return func(err error) {
-		_, text, fromBroker := strings.Cut(err.Error(), client.ErrRefused.Error()+": ")
-		if fromBroker && text != last {
-			last = text
-			fmt.Fprintf(w, "baton: not confirmed, retrying: %s\n", text)
+		if refusal, ok := errors.AsType[client.RefusedError](err); ok && refusal.Text != last {
+			last = refusal.Text
+			fmt.Fprintf(w, "baton: not confirmed, retrying: %s\n", refusal.Text)
 		}
 	}
 }
