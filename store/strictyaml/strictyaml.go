@@ -150,9 +150,18 @@ func translateError(err error, text []byte) error {
 	return errors.New(message)
 }
 
-// Errorf returns an error that starts with a line number.
+// LineError is an error at one line of a file.
+type LineError struct {
+	Line int // starts at 1
+	Err  error
+}
+
+func (e LineError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
+func (e LineError) Unwrap() error { return e.Err }
+
+// Errorf returns a [LineError] with a formatted text.
 func Errorf(line int, format string, args ...any) error {
-	return fmt.Errorf("line %d: %w", line, fmt.Errorf(format, args...))
+	return LineError{line, fmt.Errorf(format, args...)}
 }
 
 // Scalar is the text of a single value. Callers parse the text themselves, because yaml/v3 would

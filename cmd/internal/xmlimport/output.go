@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
+
+	"baton/node/broker/route"
+	"baton/store/strictyaml"
 )
 
 // Names of the output files.
@@ -74,8 +76,6 @@ func (m mapping) get(key string) any {
 	return nil
 }
 
-var lineReference = regexp.MustCompile(`^line \d+: | \(line \d+\)`)
-
 // checkSection passes a part of the configuration to one of Baton's parsers. The error has no line
 // numbers, because the operator never sees this text.
 func checkSection(section mapping, parse func(text []byte) error) error {
@@ -83,10 +83,14 @@ func checkSection(section mapping, parse func(text []byte) error) error {
 	if err == nil {
 		err = parse(text)
 	}
-	if err != nil {
-		return errors.New(lineReference.ReplaceAllString(err.Error(), ""))
+	if cycle, ok := errors.AsType[route.CycleError](err); ok {
+		cycle.OmitLines = true
+		return cycle
 	}
-	return nil
+	if at, ok := errors.AsType[strictyaml.LineError](err); ok {
+		return at.Err
+	}
+	return err
 }
 
 // MarshalYAML implements [yaml.Marshaler].

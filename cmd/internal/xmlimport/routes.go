@@ -99,12 +99,12 @@ func (c *converter) reportIneffectiveRoutes(routes []importedRoute, rules []rule
 			if err != nil {
 				return err // keepValidRoutes has accepted the route
 			}
-			harmless := table.Warnings()
-			for _, warning := range table.Warnings(deadLetterQueues...) {
-				if reason := lineReference.ReplaceAllString(warning, ""); slices.Contains(harmless, warning) {
-					c.warn(r.bean, "Check this route: %s.", reason)
+			harmless := table.WarningsWithoutLines()
+			for _, warning := range table.WarningsWithoutLines(deadLetterQueues...) {
+				if slices.Contains(harmless, warning) {
+					c.warn(r.bean, "Check this route: %s.", warning)
 				} else {
-					r.bean.unsupported("In Baton, %s. Consume from the dead-letter queue, or set dead-letter.queue to the target.", reason)
+					r.bean.unsupported("In Baton, %s. Consume from the dead-letter queue, or set dead-letter.queue to the target.", warning)
 				}
 			}
 			return nil

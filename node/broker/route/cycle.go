@@ -137,9 +137,19 @@ func cycleError(path []*Target) error {
 			first = i
 		}
 	}
+	return strictyaml.LineError{Line: cycle[first].rule.line, Err: CycleError{targets: slices.Concat(cycle[first:], cycle[:first])}}
+}
+
+// CycleError means that the routes would forward a message forever.
+type CycleError struct {
+	OmitLines bool // the text contains no line numbers
+	targets   []*Target
+}
+
+func (e CycleError) Error() string {
 	var hops []string
-	for _, t := range slices.Concat(cycle[first:], cycle[:first]) {
-		hops = append(hops, fmt.Sprintf("%s -> %s (%s)", t.rule.from, t.template, t.rule.location()))
+	for _, t := range e.targets {
+		hops = append(hops, fmt.Sprintf("%s -> %s%s", t.rule.from, t.template, t.rule.location(e.OmitLines)))
 	}
-	return strictyaml.Errorf(cycle[first].rule.line, "routing cycle: %s: a message would be forwarded forever; remove a target or narrow a source", strings.Join(hops, ", "))
+	return fmt.Sprintf("routing cycle: %s: a message would be forwarded forever; remove a target or narrow a source", strings.Join(hops, ", "))
 }

@@ -23,12 +23,16 @@ type rule struct {
 
 func (r *rule) isDefault() bool { return r.line == 0 }
 
-// location names the route in errors and warnings.
-func (r *rule) location() string {
-	if r.isDefault() {
-		return "default-virtual-topics"
+// location returns a suffix that identifies the route in errors and warnings. It is empty if it
+// would be a line number and omitLine is true.
+func (r *rule) location(omitLine bool) string {
+	switch {
+	case r.isDefault():
+		return " (default-virtual-topics)"
+	case omitLine:
+		return ""
 	}
-	return fmt.Sprintf("line %d", r.line)
+	return fmt.Sprintf(" (line %d)", r.line)
 }
 
 // A Target is one item of a route's "to" list. It is either a single destination or a group target.

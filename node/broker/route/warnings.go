@@ -17,9 +17,23 @@ var systemTopics = []string{advisoryTopics, "ActiveMQ.Scheduler.Management"}
 
 // Warnings describes the routes and options that have no effect. Each warning starts with the line
 // number. The arguments are the names or templates of the dead-letter queues.
-func (t *Table) Warnings(deadLetterQueues ...string) (warnings []string) {
+func (t *Table) Warnings(deadLetterQueues ...string) []string {
+	return t.findWarnings(false, deadLetterQueues)
+}
+
+// WarningsWithoutLines is like [Table.Warnings] for generated routes, whose line numbers the user
+// does not see.
+func (t *Table) WarningsWithoutLines(deadLetterQueues ...string) []string {
+	return t.findWarnings(true, deadLetterQueues)
+}
+
+func (t *Table) findWarnings(omitLines bool, deadLetterQueues []string) (warnings []string) {
 	warn := func(line int, format string, args ...any) {
-		warnings = append(warnings, fmt.Sprintf("line %d: ", line)+fmt.Sprintf(format, args...))
+		text := fmt.Sprintf(format, args...)
+		if !omitLines {
+			text = fmt.Sprintf("line %d: %s", line, text)
+		}
+		warnings = append(warnings, text)
 	}
 	for _, r := range t.rules {
 		if r.isDefault() {
@@ -32,7 +46,7 @@ func (t *Table) Warnings(deadLetterQueues ...string) (warnings []string) {
 			warn(r.line, "the route from %s never matches the dead letters in %s, because dead letters are not routed", r.from, deadLetterQueues[i])
 		}
 		if i := slices.IndexFunc(t.rules, func(o *rule) bool { return !o.forwardOnly && o.covers(r) }); r.forwardOnly && i >= 0 {
-			warn(r.line, "forward-only has no effect, because the route from %s (%s) also matches and is not forward-only", t.rules[i].from, t.rules[i].location())
+			warn(r.line, "forward-only has no effect, because the route from %s%s also matches and is not forward-only", t.rules[i].from, t.rules[i].location(omitLines))
 		}
 		for _, target := range r.targets {
 			if target.template.Kind == destination.Topic && destination.Matches(advisoryTopics, target.template.Name) {
@@ -40,7 +54,7 @@ func (t *Table) Warnings(deadLetterQueues ...string) (warnings []string) {
 			} else if neverMatches(target.selector) {
 				warn(target.line, "the target %s can never match, because its selector is never true", target.template)
 			} else if o := t.findCovering(target); o != nil {
-				warn(target.line, "the target %s has no effect, because the route from %s (%s) already sends every message there", target.template, o.from, o.location())
+				warn(target.line, "the target %s has no effect, because the route from %s%s already sends every message there", target.template, o.from, o.location(omitLines))
 			}
 		}
 	}
