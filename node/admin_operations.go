@@ -90,7 +90,7 @@ func (o operator) Browse(_ context.Context, queue string, p adminapi.Browse) (ad
 }
 
 func (o operator) Publish(ctx context.Context, queue string, p adminapi.Publish) (string, error) {
-	m := record.Message{Priority: destination.PriorityNormal, Transient: p.Transient, Deadline: max(p.Expires, 0), DedupID: p.DedupID, Body: p.Body}
+	m := record.Message{Priority: destination.PriorityNormal, Transient: p.Transient, Deadline: max(int64(p.Expires), 0), DedupID: p.DedupID, Body: p.Body}
 	if p.Priority != nil {
 		m.Priority = min(*p.Priority, 9)
 	}

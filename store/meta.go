@@ -23,8 +23,8 @@ const (
 
 // Meta is the node's durable state outside the log. It is stored in the file META.
 type Meta struct {
-	ClusterID string `json:"clusterId"` // empty until the node joins a cluster
-	Node      string `json:"node"`      // node ID; empty until SetIdentity sets it
+	ClusterID string `json:"cluster_id"` // empty until the node joins a cluster
+	Node      string `json:"node"`       // node ID; empty until SetIdentity sets it
 	// Incarnation is a random ID of this directory's content. It is regenerated when the log or
 	// META is lost, because the node's earlier votes and acknowledgements are then invalid.
 	Incarnation string `json:"incarnation"`
@@ -32,7 +32,7 @@ type Meta struct {
 	// lower epochs.
 	Sealed record.Epoch `json:"sealed"`
 	// HasLog records that a log was created, so that a missing log is recognized as data loss.
-	HasLog bool `json:"hasLog"`
+	HasLog bool `json:"has_log"`
 	// Loss is set while the log may lack batches that this incarnation has
 	// acknowledged. Elections use it in place of the end of the log.
 	Loss record.Loss `json:"loss,omitzero"`

@@ -133,7 +133,8 @@ func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want bro
 	}
 	out = adminapi.Message{
 		Ref: messageRef{l.priority, e.Sequence}.String(), ID: m.ID, Priority: m.Priority, Sequence: uint64(e.Sequence), Position: uint64(e.Position),
-		Size: e.Size, Timestamp: m.Timestamp, Expires: m.Deadline, Redeliveries: e.Redeliveries, Persistent: !m.Transient, BodySize: len(m.Body),
+		Size: e.Size, Timestamp: adminapi.UnixMilli(m.Timestamp), Expires: adminapi.UnixMilli(m.Deadline),
+		Redeliveries: e.Redeliveries, Persistent: !m.Transient, BodySize: len(m.Body),
 		Pending: a.isPending(name, l.priority, e.Sequence),
 	}
 	for _, h := range m.Headers {

@@ -22,6 +22,7 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 	if err != nil {
 		return page, err
 	}
+	page.Schedules = []adminapi.Schedule{} // an empty page is [] in JSON
 	last, bytes := after, 0
 	err = a.b.scheduler.forEach(after, func(d index.Due, s Scheduled) bool {
 		if is, _ := s.sendsTo(o.Queue); o.Queue != "" && !is {
@@ -34,7 +35,8 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 		var body adminapi.Message
 		setBodyPreview(&body, s.Message.Body, o.Body)
 		page.Schedules = append(page.Schedules, adminapi.Schedule{
-			ID: s.Message.ID, Destination: s.Plan.To, Next: s.Next, Timestamp: s.Message.Timestamp, Period: s.Plan.Period, Repeat: s.Plan.Repeat, Cron: s.Plan.Cron, Zone: s.Plan.Zone,
+			ID: s.Message.ID, Destination: s.Plan.To, Next: adminapi.UnixMilli(s.Next), Timestamp: adminapi.UnixMilli(s.Message.Timestamp),
+			Period: s.Plan.Period, Repeat: s.Plan.Repeat, Cron: s.Plan.Cron, Zone: s.Plan.Zone,
 			BodySize: len(s.Message.Body), Text: body.Text, Body: body.Body, Truncated: body.Truncated,
 		})
 		last, bytes = d, bytes+len(body.Text)+len(body.Body)

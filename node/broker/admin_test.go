@@ -377,7 +377,7 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 		require.Len(t, all, 4)
 		for i, text := range []string{"1", "2", "3"} {
 			require.Equal(t, text, all[i].Text)
-			require.Equal(t, now+int64(i+1)*100_000, all[i].Next)
+			require.Equal(t, adminapi.UnixMilli(now+int64(i+1)*100_000), all[i].Next)
 		}
 		require.Equal(t, []any{int64(2), int64(1000), "/queue/q"}, []any{all[0].Repeat, all[0].Period, all[0].Destination})
 		require.Equal(t, []any{"0 0 1 1 *", "/queue/q,/topic/t", []byte{0xff}}, []any{all[3].Cron, all[3].Destination, all[3].Body})

@@ -32,7 +32,7 @@ func requireDaily(t *testing.T, log *brokertest.Log, zone, utc string, leaders .
 		page, err := b.Admin().Schedules(adminapi.ListSchedules{Limit: 10})
 		require.NoError(t, err)
 		require.Len(t, page.Schedules, 1)
-		next := time.UnixMilli(page.Schedules[0].Next)
+		next := page.Schedules[0].Next.Time()
 		require.Equal(t, zone, page.Schedules[0].Zone)
 		require.Equal(t, utc, next.UTC().Format("15:04"))
 		clocktest.Advance(time.Until(next) + time.Second)

@@ -368,7 +368,7 @@ func (xa *xaTable) listPrepared() []adminapi.Transaction {
 		if users[id] > 1 {
 			id = x.qualifiedID()
 		}
-		list = append(list, adminapi.Transaction{ID: id, Login: x.login, Prepared: x.since, Sends: x.sends, Acks: x.acks})
+		list = append(list, adminapi.Transaction{ID: id, Login: x.login, Prepared: adminapi.UnixMilli(x.since), Sends: x.sends, Acks: x.acks})
 	}
 	slices.SortFunc(list, func(x, y adminapi.Transaction) int {
 		return cmp.Or(cmp.Compare(x.Prepared, y.Prepared), cmp.Compare(x.ID, y.ID))

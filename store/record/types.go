@@ -109,8 +109,8 @@ func IsDecodeError(err error) bool {
 
 // EpochBoundary is the position of the first batch of an epoch.
 type EpochBoundary struct {
-	Epoch Epoch
-	Start Position
+	Epoch Epoch    `json:"epoch"`
+	Start Position `json:"start"`
 }
 
 // Positions describes the extent and progress of a log. Start <= Flush <= Written <= Append.

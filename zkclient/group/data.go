@@ -100,7 +100,7 @@ type Registration struct {
 
 // ClusterData is the persistent state of a cluster: its membership, its epoch and its leader.
 type ClusterData struct {
-	ClusterID string                  `json:"clusterId"`
+	ClusterID string                  `json:"cluster_id"`
 	Replicas  int                     `json:"replicas"`
 	Members   map[string]Registration `json:"members"` // keyed by node ID
 	Epoch     uint64                  `json:"epoch"`

@@ -31,7 +31,7 @@ func TestMemberJSON(t *testing.T) {
 	require.ErrorIs(t, err, group.ErrMalformed)
 }
 
-const clusterZnode = `{"version":2,"clusterId":"k","state":{"clusterId":"k","replicas":3,"members":{"n1":{"incarnation":"i1"}},"epoch":7,"phase":"elected","leader":"n1"}}`
+const clusterZnode = `{"version":2,"clusterId":"k","state":{"cluster_id":"k","replicas":3,"members":{"n1":{"incarnation":"i1"}},"epoch":7,"phase":"elected","leader":"n1"}}`
 
 func TestClusterJSON(t *testing.T) {
 	c := clusterOf(7, "n1")

@@ -27,7 +27,7 @@ type Flushed struct {
 // ProgressData is the content of the persistent znode "progress". It records how far each member
 // has flushed its log, so that a rolled-back disk is detected.
 type ProgressData struct {
-	ClusterID string             `json:"clusterId"`
+	ClusterID string             `json:"cluster_id"`
 	Members   map[string]Flushed `json:"members"` // keyed by node ID
 	Checksum  uint32             `json:"crc32"`   // checksum computed by ProgressData.Sum
 }

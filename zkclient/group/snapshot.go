@@ -6,11 +6,11 @@ import (
 
 // Member describes one member znode.
 type Member struct {
-	Eid      string // election ID: the ten-digit suffix of the znode name
-	Sequence uint64 // the election ID as a number, which gives the join order
-	Data     MemberData
-	Session  int64 // ID of the session that owns the znode
-	Version  int32 // data version of the znode
+	Eid      string     `json:"eid"`      // election ID: the ten-digit suffix of the znode name
+	Sequence uint64     `json:"sequence"` // the election ID as a number, which gives the join order
+	Data     MemberData `json:"data"`
+	Session  int64      `json:"session"` // ID of the session that owns the znode
+	Version  int32      `json:"version"` // data version of the znode
 }
 
 // Snapshot is a view of the group at one moment. It shares no memory with other snapshots.

@@ -229,7 +229,7 @@ func testForeign(t *testing.T, addr string) {
 	require.NoError(t, err)
 	s = e.until(o, "malformed cluster node", func(s group.Snapshot) bool { return s.Err != nil })
 	require.Nil(t, s.Cluster)
-	_, err = e.admin.Set(ctx, e.path+"/cluster", []byte(`{"version":2,"clusterId":"x","state":{"clusterId":"x","future":[1]}}`), zkclient.AnyVersion)
+	_, err = e.admin.Set(ctx, e.path+"/cluster", []byte(`{"version":2,"clusterId":"x","state":{"cluster_id":"x","future":[1]}}`), zkclient.AnyVersion)
 	require.NoError(t, err)
 	e.until(o, "cluster node", func(s group.Snapshot) bool { return s.Err == nil && s.Cluster != nil && s.Cluster.ClusterID == "x" })
 }

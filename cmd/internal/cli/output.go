@@ -21,6 +21,15 @@ const (
 	formatJSON = "json"
 )
 
+// JSONConvention describes the output of -o json for the help.
+const JSONConvention = `With -o json, a command prints one JSON value, and a list is an array.
+Streams (receive, store dump, --follow and --watch) print one value per line.
+Keys are snake_case. Times are RFC 3339 strings. Durations are numbers whose key
+ends in _ms or _seconds. Sizes are bytes. Delivered messages that await an
+acknowledgement are called "unacknowledged". A command that fails without a
+result prints {"error": TEXT, "exit_code": N}. The HTTP API uses the same
+keys and value forms.`
+
 type output struct {
 	format  string
 	printed bool // true after a JSON result has been written
@@ -103,14 +112,8 @@ func BeginJSONStream(cmd *cobra.Command) bool {
 	return WantsJSON(cmd)
 }
 
-func writeJSON(cmd *cobra.Command, v any, indent bool) (err error) {
-	o := outputOf(cmd)
-	o.printed = true
-	if o.format == formatJSON {
-		if v, err = normalizeJSON(v); err != nil {
-			return err
-		}
-	}
+func writeJSON(cmd *cobra.Command, v any, indent bool) error {
+	outputOf(cmd).printed = true
 	enc := json.NewEncoder(cmd.OutOrStdout())
 	if indent {
 		enc.SetIndent("", "  ")

@@ -124,8 +124,8 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 	return w.Flush()
 }
 
-// formatMillis formats a time in Unix milliseconds as RFC 3339 in UTC.
-func formatMillis(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+// formatMillis formats a time as RFC 3339 in UTC.
+func formatMillis(ms adminapi.UnixMilli) string { return ms.Time().UTC().Format(time.RFC3339) }
 
 // bodyLimit is a size flag that also accepts -1, which omits message bodies.
 type bodyLimit struct {

@@ -144,7 +144,7 @@ func printQueues(out io.Writer, width int, list []scheduledQueue) error {
 			notes = append(notes, reason)
 		}
 		if q.Scheduled > 0 {
-			next := max(time.Until(time.UnixMilli(q.ScheduledNext)), 0).Round(time.Second)
+			next := max(time.Until(q.ScheduledNext.Time()), 0).Round(time.Second)
 			notes = append(notes, fmt.Sprintf("%d scheduled, next in %s (see: baton schedule list)", q.Scheduled, next))
 		}
 		fmt.Fprintf(t, "%s\t%d\t%d\t%.0f\t%.0f\t%d\t%d\t%s\t%d\t%d\t%d\t%d\t%s\t%s\n", q.Label(), q.Depth, q.Bytes, q.InRate, q.OutRate, q.Consumers, q.Pending,

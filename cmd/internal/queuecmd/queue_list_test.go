@@ -36,7 +36,7 @@ func TestQueueListFiltersAndSorts(t *testing.T) {
 
 func TestBrowsePrintsBodiesVerbatim(t *testing.T) {
 	var out bytes.Buffer
-	require.NoError(t, printMessage(&out, adminapi.Message{Ref: "4-1", ID: "n1-1", Timestamp: time.Unix(0, 0).UnixMilli(),
+	require.NoError(t, printMessage(&out, adminapi.Message{Ref: "4-1", ID: "n1-1", Timestamp: adminapi.UnixMilli(time.Unix(0, 0).UnixMilli()),
 		Text: "{\"order\": \"東京\"}\n\x1b[2J\u202e", Headers: []adminapi.Header{{Name: "type", Value: "a\tb"}}}))
 	require.Contains(t, out.String(), "\ttype: a\\tb\n\t{\"order\": \"東京\"}\n\t\\x1b[2J\\u202e\n")
 }

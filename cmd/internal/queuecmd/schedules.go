@@ -98,7 +98,7 @@ func scheduleRow(s adminapi.Schedule) string {
 	if s.Truncated {
 		body += " ..."
 	}
-	next := time.UnixMilli(s.Next)
+	next := s.Next.Time()
 	return cli.Row("%s\t%s\t%s\t%s\t%s\t%d\t%s", s.ID, cmp.Or(s.Destination, "?"), formatMillis(s.Next),
 		max(time.Until(next), 0).Round(time.Second), s.Recurrence(), s.BodySize, body)
 }
@@ -165,9 +165,9 @@ func countSchedules(ctx context.Context, admin *adminapi.Client, p adminapi.Sche
 // scheduledQueue is a queue with a summary of its scheduled messages.
 type scheduledQueue struct {
 	adminapi.Queue
-	Status        string `json:"status"`                   // see problem.QueueStatus
-	Scheduled     int    `json:"scheduled,omitempty"`      // number of scheduled messages for the queue
-	ScheduledNext int64  `json:"scheduled_next,omitempty"` // next delivery time in Unix milliseconds
+	Status        string             `json:"status"`                   // see problem.QueueStatus
+	Scheduled     int                `json:"scheduled,omitempty"`      // number of scheduled messages for the queue
+	ScheduledNext adminapi.UnixMilli `json:"scheduled_next,omitempty"` // time of the next delivery
 }
 
 // maxCountedSchedules limits the number of schedules that are fetched to annotate queues.

@@ -57,7 +57,7 @@ whether the other XA resources committed or rolled back, and do the same in Bato
 }
 
 func transactionRow(t adminapi.Transaction) string {
-	at := time.UnixMilli(t.Prepared)
+	at := t.Prepared.Time()
 	return cli.Row("%s\t%s\t%s\t%d\t%d\t%s", t.ID, formatMillis(t.Prepared), max(time.Since(at), 0).Round(time.Second), t.Sends, t.Acks, cmp.Or(t.Login, "-"))
 }
 

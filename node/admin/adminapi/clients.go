@@ -25,9 +25,9 @@ type Connection struct {
 	InRate    float64 `json:"in_rate"`   // increase of Sent per second, over the last 5 seconds
 	OutRate   float64 `json:"out_rate"`  // increase of Delivered per second, over the last 5 seconds
 
-	Unacked   int   `json:"unsettled"`    // delivered but unacknowledged messages
-	UnackedMS int64 `json:"unsettled_ms"` // age of the oldest unacknowledged delivery
-	Unread    int   `json:"unread"`       // bytes waiting to be written to the client
+	Unacked   int   `json:"unacknowledged"`    // delivered but unacknowledged messages
+	UnackedMS int64 `json:"unacknowledged_ms"` // age of the oldest unacknowledged delivery
+	Unread    int   `json:"unread"`            // bytes waiting to be written to the client
 
 	// Consumers lists up to [ConsumersMax] subscriptions of the connection. Subscriptions is their
 	// total number.
@@ -99,8 +99,8 @@ type Consumer struct {
 	Selector    string `json:"selector,omitempty"`
 	Ack         string `json:"ack"` // acknowledgement mode: auto, cumulative or individual
 	Prefetch    int    `json:"prefetch"`
-	Unacked     int    `json:"unsettled"`
-	UnackedMS   int64  `json:"unsettled_ms"`
+	Unacked     int    `json:"unacknowledged"`
+	UnackedMS   int64  `json:"unacknowledged_ms"`
 	Delivered   uint64 `json:"delivered"`
 	Browser     bool   `json:"browser,omitempty"` // a queue browser, which does not consume
 }

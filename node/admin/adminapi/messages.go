@@ -48,19 +48,19 @@ func (h Header) Time() (time.Time, bool) {
 type Message struct {
 	// Ref identifies the message within its queue. The format is PRIORITY-SEQUENCE, where each
 	// priority has its own sequence.
-	Ref          string   `json:"ref"`
-	ID           string   `json:"id"`
-	Priority     uint8    `json:"priority"`
-	Sequence     uint64   `json:"sequence"`
-	Position     uint64   `json:"position"`          // log position of the record
-	Size         int      `json:"size"`              // record size in bytes
-	Timestamp    int64    `json:"timestamp"`         // Unix milliseconds
-	Expires      int64    `json:"expires,omitempty"` // expiry time in Unix milliseconds; 0 means never
-	Redeliveries uint32   `json:"redeliveries"`
-	Persistent   bool     `json:"persistent"`
-	Pending      bool     `json:"pending"` // the message is delivered but unacknowledged
-	Headers      []Header `json:"headers,omitempty"`
-	BodySize     int      `json:"body_size"` // size of the whole body in bytes
+	Ref          string    `json:"ref"`
+	ID           string    `json:"id"`
+	Priority     uint8     `json:"priority"`
+	Sequence     uint64    `json:"sequence"`
+	Position     uint64    `json:"position"` // log position of the record
+	Size         int       `json:"size"`     // record size in bytes
+	Timestamp    UnixMilli `json:"timestamp"`
+	Expires      UnixMilli `json:"expires,omitempty"` // 0 means never
+	Redeliveries uint32    `json:"redeliveries"`
+	Persistent   bool      `json:"persistent"`
+	Pending      bool      `json:"unacknowledged"` // the message is delivered but unacknowledged
+	Headers      []Header  `json:"headers,omitempty"`
+	BodySize     int       `json:"body_size"` // size of the whole body in bytes
 	// Text holds the start of the body if the body is valid UTF-8. Other bodies are in Body.
 	Text string `json:"text,omitempty"`
 	Body []byte `json:"body,omitempty"` // binary body; base64 in JSON
@@ -117,13 +117,13 @@ type Purge struct {
 
 // Publish is a message to add to a queue.
 type Publish struct {
-	Headers   []Header `json:"headers,omitempty"`
-	Text      string   `json:"text,omitempty"` // text body; cannot be combined with Body
-	Body      []byte   `json:"body,omitempty"` // binary body, base64 in JSON; cannot be combined with Text
-	Priority  *uint8   `json:"priority,omitempty"`
-	Expires   int64    `json:"expires,omitempty"` // Unix milliseconds
-	Transient bool     `json:"transient,omitempty"`
-	DedupID   string   `json:"dedup_id,omitempty"` // deduplication ID
+	Headers   []Header  `json:"headers,omitempty"`
+	Text      string    `json:"text,omitempty"` // text body; cannot be combined with Body
+	Body      []byte    `json:"body,omitempty"` // binary body, base64 in JSON; cannot be combined with Text
+	Priority  *uint8    `json:"priority,omitempty"`
+	Expires   UnixMilli `json:"expires,omitempty"` // 0 means never
+	Transient bool      `json:"transient,omitempty"`
+	DedupID   string    `json:"dedup_id,omitempty"` // deduplication ID
 }
 
 // Progress reports on a running purge or move. The last report has Finished or Error set. An error

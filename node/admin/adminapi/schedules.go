@@ -10,19 +10,19 @@ import (
 	"time"
 )
 
-// Schedule is a scheduled message, which may be recurring. Times are in Unix milliseconds.
+// Schedule is a scheduled message, which may be recurring.
 type Schedule struct {
 	// ID is the ID of the message that created the schedule. Each delivery carries it in the
 	// scheduledJobId header.
-	ID          string `json:"id"`
-	Destination string `json:"destination"`
-	Next        int64  `json:"next"`      // time of the next delivery
-	Timestamp   int64  `json:"timestamp"` // producer's timestamp
-	Period      int64  `json:"period_ms,omitempty"`
-	Repeat      int64  `json:"repeat,omitempty"` // repetitions after the next delivery; -1 means unlimited
-	Cron        string `json:"cron,omitempty"`
-	Zone        string `json:"time_zone,omitempty"` // time zone of Cron
-	BodySize    int    `json:"body_size"`
+	ID          string    `json:"id"`
+	Destination string    `json:"destination"`
+	Next        UnixMilli `json:"next"`      // time of the next delivery
+	Timestamp   UnixMilli `json:"timestamp"` // producer's timestamp
+	Period      int64     `json:"period_ms,omitempty"`
+	Repeat      int64     `json:"repeat,omitempty"` // repetitions after the next delivery; -1 means unlimited
+	Cron        string    `json:"cron,omitempty"`
+	Zone        string    `json:"time_zone,omitempty"` // time zone of Cron
+	BodySize    int       `json:"body_size"`
 	// Text, Body and Truncated have the same meaning as in [Message].
 	Text      string `json:"text,omitempty"`
 	Body      []byte `json:"body,omitempty"`

@@ -358,7 +358,7 @@ type Queue struct {
 	Name      string `json:"name"`
 	Depth     uint64 `json:"depth"` // stored messages, including unacknowledged deliveries
 	Bytes     uint64 `json:"bytes"`
-	Pending   int    `json:"pending"` // delivered but unacknowledged messages
+	Pending   int    `json:"unacknowledged"` // delivered but unacknowledged messages
 	Consumers int    `json:"consumers"`
 	Enqueued  uint64 `json:"enqueued"`  // messages enqueued since the queue was created
 	Acked     uint64 `json:"acked"`     // messages acknowledged since the queue was created

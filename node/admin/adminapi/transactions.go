@@ -9,11 +9,11 @@ import (
 // Transaction is a prepared XA transaction that awaits its commit or rollback. Until then, its
 // sends are invisible and the messages that it acknowledges are not redelivered.
 type Transaction struct {
-	ID       string `json:"id"`
-	Login    string `json:"login,omitempty"` // user that prepared the transaction
-	Prepared int64  `json:"prepared"`        // time of the prepare, in Unix milliseconds
-	Sends    int    `json:"sends"`           // number of messages
-	Acks     int    `json:"acks"`            // number of acknowledgements
+	ID       string    `json:"id"`
+	Login    string    `json:"login,omitempty"` // user that prepared the transaction
+	Prepared UnixMilli `json:"prepared"`        // time of the prepare
+	Sends    int       `json:"sends"`           // number of messages
+	Acks     int       `json:"acks"`            // number of acknowledgements
 }
 
 // Transactions returns the prepared transactions, oldest first.

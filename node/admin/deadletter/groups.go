@@ -116,7 +116,7 @@ func (g *Group) maskDifferences(parts []string) {
 func (g *Group) addMessage(m *adminapi.Message) {
 	ms, _ := strconv.ParseInt(m.Header(HeaderTime), 10, 64)
 	if ms <= 0 || ms > maxMillis {
-		ms = min(max(m.Timestamp, 0), maxMillis)
+		ms = min(max(int64(m.Timestamp), 0), maxMillis)
 	}
 	at := time.UnixMilli(ms).UTC()
 	if g.Count == 0 || at.Before(g.First) {

@@ -208,7 +208,7 @@ func TestIncidents(t *testing.T) {
 			c.workload.Blocking = []adminapi.Symptom{{Kind: "topic-blocked", Name: "prices", Client: "ui", Connection: 17}}
 		}), "WARN topic-blocked prices | producers blocked for 40s: the backlog of subscriber ui is full | baton client disconnect 17"},
 		"old transaction": {once(func(c *cluster) {
-			c.workload.Prepared = []adminapi.Transaction{{ID: "1:2:3", Prepared: c.now.UnixMilli(), Sends: 2}}
+			c.workload.Prepared = []adminapi.Transaction{{ID: "1:2:3", Prepared: adminapi.UnixMilli(c.now.UnixMilli()), Sends: 2}}
 		}),
 			"WARN old-transaction xa:1:2:3 | transaction prepared for 40s: 2 messages waiting for commit or rollback | baton transaction list"},
 	} {

@@ -113,7 +113,7 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 		}
 	}
 	for _, tx := range w.Prepared {
-		if since := time.UnixMilli(tx.Prepared); now.Sub(since) >= gracePeriod {
+		if since := tx.Prepared.Time(); now.Sub(since) >= gracePeriod {
 			all = append(all, adminapi.Symptom{Kind: string(OldTransaction), Name: tx.ID, Since: since, Messages: uint64(tx.Sends + tx.Acks)})
 		}
 	}

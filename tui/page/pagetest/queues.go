@@ -27,7 +27,7 @@ func (s *Queues) Browse(_ context.Context, queue string, b adminapi.Browse) (adm
 	p := adminapi.Page{Next: "4-1047009"}
 	for i, body := range bodies {
 		m := adminapi.Message{Ref: fmt.Sprintf("4-%d", 1_047_006+i), ID: fmt.Sprintf("n1-1-%d", i), Priority: 4, Sequence: uint64(1_047_006 + i), Position: uint64(1_040_000 + 100_000*i),
-			Timestamp: at.Add(time.Duration(i) * time.Second).UnixMilli(), Persistent: true, Pending: i == 1, Redeliveries: uint32(i), Text: body, BodySize: len(body),
+			Timestamp: adminapi.UnixMilli(at.Add(time.Duration(i) * time.Second).UnixMilli()), Persistent: true, Pending: i == 1, Redeliveries: uint32(i), Text: body, BodySize: len(body),
 			Headers: []adminapi.Header{{Name: "content-type", Value: "application/json"}}}
 		if body == "" {
 			m.Body, m.BodySize, m.Truncated = []byte{0, 1, 2, 0xff, 0x1b}, 401, true
@@ -92,11 +92,11 @@ func (s *Queues) MoveMessages(_ context.Context, queue string, m adminapi.Move) 
 func (s *Queues) Schedules(_ context.Context, l adminapi.ListSchedules) (adminapi.SchedulePage, error) {
 	at := time.Date(2026, 5, 14, 12, 50, 0, 0, time.UTC)
 	p := adminapi.SchedulePage{Schedules: []adminapi.Schedule{
-		{ID: "n1-1-3", Destination: "/queue/orders", Next: at.UnixMilli(), Period: 1500, Repeat: -1, BodySize: 4, Text: "tick"},
-		{ID: "n1-1-4", Destination: "/queue/orders,/topic/audit", Next: at.Add(15 * time.Hour).UnixMilli(), Cron: "50 3 * * *", BodySize: 3, Body: []byte{0, 1, 2}},
+		{ID: "n1-1-3", Destination: "/queue/orders", Next: adminapi.UnixMilli(at.UnixMilli()), Period: 1500, Repeat: -1, BodySize: 4, Text: "tick"},
+		{ID: "n1-1-4", Destination: "/queue/orders,/topic/audit", Next: adminapi.UnixMilli(at.Add(15 * time.Hour).UnixMilli()), Cron: "50 3 * * *", BodySize: 3, Body: []byte{0, 1, 2}},
 	}}
 	if l.Queue == "" {
-		p.Schedules = append(p.Schedules, adminapi.Schedule{ID: "n1-1-5", Destination: "/topic/news", Next: at.AddDate(1, 0, 0).UnixMilli(), BodySize: 16, Text: "later \x1b[2J today"})
+		p.Schedules = append(p.Schedules, adminapi.Schedule{ID: "n1-1-5", Destination: "/topic/news", Next: adminapi.UnixMilli(at.AddDate(1, 0, 0).UnixMilli()), BodySize: 16, Text: "later \x1b[2J today"})
 	}
 	return p, s.Err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
 
@@ -112,7 +111,7 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 		} else if x.Body != nil {
 			body = fmt.Sprintf("<binary, %d bytes>", x.BodySize)
 		}
-		tb.Rows = append(tb.Rows, []string{component.FormatTime(now, time.UnixMilli(x.Next).In(now.Location())), x.Recurrence(), x.Destination, body})
+		tb.Rows = append(tb.Rows, []string{component.FormatTime(now, x.Next.Time().In(now.Location())), x.Recurrence(), x.Destination, body})
 	}
 	h := min(a.H, len(tb.Rows)+3)
 	return box.Render(t, tb.Render(t, w-2, h-2), w, h)

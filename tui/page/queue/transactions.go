@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
 
@@ -94,7 +93,7 @@ func (d *transactionsDialog) View(a dialog.Area) []string {
 	idWidth := tb.Widths(w - 2)[0]
 	for _, x := range d.list {
 		tb.Rows = append(tb.Rows, []string{component.CutMiddle(x.ID, idWidth, t.Glyphs.Ellipsis),
-			textfmt.Duration(max(0, ctx.Live.At.Sub(time.UnixMilli(x.Prepared)))), strconv.Itoa(x.Sends), strconv.Itoa(x.Acks), x.Login})
+			textfmt.Duration(max(0, ctx.Live.At.Sub(x.Prepared.Time()))), strconv.Itoa(x.Sends), strconv.Itoa(x.Acks), x.Login})
 	}
 	h := min(a.H, 12, len(tb.Rows)+3)
 	return box.Render(t, tb.Render(t, w-2, h-2), w, h)

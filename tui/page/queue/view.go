@@ -103,7 +103,7 @@ func (v view) scheduledText() string {
 	if v.schedules.Next != "" {
 		count += " or more"
 	}
-	next := time.UnixMilli(v.schedules.Schedules[0].Next).In(v.s.At.Location())
+	next := v.schedules.Schedules[0].Next.Time().In(v.s.At.Location())
 	return v.t.Paint(style.Accent, fmt.Sprintf("   scheduled %s, next %s", count, component.FormatTime(v.s.At, next))) + v.t.Paint(style.Dim, "  T list")
 }
 
@@ -156,7 +156,7 @@ func (v view) renderMessageList(w, h int) []string {
 		if v.marked[m.Ref] {
 			number = v.t.Paint(style.Accent, v.t.Glyphs.OK+number)
 		}
-		tb.Rows = append(tb.Rows, []string{number, time.UnixMilli(m.Timestamp).In(v.s.At.Location()).Format("15:04:05.000"), component.Short(float64(m.BodySize)),
+		tb.Rows = append(tb.Rows, []string{number, m.Timestamp.Time().In(v.s.At.Location()).Format("15:04:05.000"), component.Short(float64(m.BodySize)),
 			state, previewBody(m)})
 		if dead {
 			tb.Rows[i][2], tb.Rows[i][3] = v.originCell(v.letters[i], tb.Columns[2].Width), component.Clean(v.letters[i].Reason)
@@ -194,7 +194,7 @@ func (v view) renderMessage(w, h int) []string {
 		facts += "   non-persistent"
 	}
 	if m.Expires > 0 {
-		facts += "   expires " + time.UnixMilli(m.Expires).In(v.s.At.Location()).Format("15:04:05")
+		facts += "   expires " + m.Expires.Time().In(v.s.At.Location()).Format("15:04:05")
 	}
 	if m.Pending {
 		facts += "   unacknowledged"

@@ -1,0 +1,34 @@
+package adminapi
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// UnixMilli is a time in Unix milliseconds. Its JSON form is an RFC 3339 string in UTC. RFC 3339
+// covers only the years 0 to 9999, so a time outside them is encoded as the nearest limit.
+type UnixMilli int64
+
+// The first and the last millisecond that RFC 3339 can represent.
+const (
+	minRFC3339 UnixMilli = -62167219200000
+	maxRFC3339 UnixMilli = 253402300799999
+)
+
+// Time returns the time in the local time zone.
+func (m UnixMilli) Time() time.Time { return time.UnixMilli(int64(m)) }
+
+// MarshalJSON implements [json.Marshaler].
+func (m UnixMilli) MarshalJSON() ([]byte, error) {
+	return json.Marshal(min(max(m, minRFC3339), maxRFC3339).Time().UTC().Format("2006-01-02T15:04:05.000Z07:00"))
+}
+
+// UnmarshalJSON implements [json.Unmarshaler]. It accepts any time zone, and ignores null.
+func (m *UnixMilli) UnmarshalJSON(text []byte) error {
+	var t *time.Time
+	if err := json.Unmarshal(text, &t); err != nil || t == nil {
+		return err
+	}
+	*m = UnixMilli(t.UnixMilli())
+	return nil
+}
