@@ -1,10 +1,15 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+
+	"baton/node"
+	"baton/node/admin/adminapi"
+	"baton/repl/election"
 )
 
 // NodeIDs returns the sorted IDs of the members, the nodes that are being added or removed, and
@@ -73,3 +78,64 @@ func (d Cluster) Outage() string {
 	}
 	return "no leader (unreachable: " + strings.Join(unreachable, ", ") + ")"
 }
+
+// Leader returns the node that reports itself as leader with the highest epoch.
+func (d Cluster) Leader() (found Node, ok bool) {
+	for _, n := range d.Nodes {
+		if n.Err == nil && n.Status.Role == adminapi.RoleLeader && (!ok || n.Status.Epoch > found.Status.Epoch) {
+			found, ok = n, true
+		}
+	}
+	return found, ok
+}
+
+// RunningView returns the election view without the members that do not respond. A killed node
+// stays registered until its ZooKeeper session expires.
+func (d Cluster) RunningView() election.View {
+	snap := d.Snapshot
+	snap.Members = nil
+	for _, n := range d.Nodes {
+		if n.Err == nil && n.Member.Eid != "" && n.Status.Incarnation == n.Member.Data.Incarnation {
+			snap.Members = append(snap.Members, n.Member)
+		}
+	}
+	return node.ViewOf(snap)
+}
+
+// RespondingAddresses returns the admin addresses of the nodes that have returned their status.
+func (d Cluster) RespondingAddresses() (list []string) {
+	for _, n := range d.Nodes {
+		if n.Err == nil {
+			list = append(list, n.Member.Data.Admin)
+		}
+	}
+	return list
+}
+
+// withheldCredentialsError returns the errors of the nodes that failed with
+// [adminapi.ErrCredentialsWithheld].
+func (d Cluster) withheldCredentialsError() error {
+	var errs []error
+	for _, n := range d.Nodes {
+		if errors.Is(n.Err, adminapi.ErrCredentialsWithheld) {
+			errs = append(errs, n.Err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// DescribeZooKeeperOutage describes the effect of [Cluster.ZooKeeperErr].
+func (d Cluster) DescribeZooKeeperOutage() string {
+	if d.hasZooKeeperSession() {
+		return "ZooKeeper is unreachable from this host; failover is unavailable if the nodes lose it too"
+	}
+	return "ZooKeeper is unreachable; failover is unavailable"
+}
+
+// hasZooKeeperSession reports whether any responding node is connected to ZooKeeper.
+func (d Cluster) hasZooKeeperSession() bool {
+	return slices.ContainsFunc(d.Nodes, func(n Node) bool { return n.Err == nil && n.Status.ZooKeeper.Connected })
+}
+
+// MemberDown is the text that describes a member without a ZooKeeper session.
+const MemberDown = "is down or partitioned"

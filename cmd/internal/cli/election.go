@@ -135,16 +135,6 @@ func (d Cluster) withElection(ctx context.Context, at Target) Cluster {
 	return merged
 }
 
-// RespondingAddresses returns the admin addresses of the nodes that have returned their status.
-func (d Cluster) RespondingAddresses() (list []string) {
-	for _, n := range d.Nodes {
-		if n.Err == nil {
-			list = append(list, n.Member.Data.Admin)
-		}
-	}
-	return list
-}
-
 // hasSettings reports whether a context or --config selects the cluster, and the command line names
 // no addresses.
 func (p *Target) hasSettings() bool {

@@ -12,9 +12,6 @@ import (
 	"baton/node/sleep"
 )
 
-// ErrZooKeeperUnreachable means that no ZooKeeper server responded in time.
-var ErrZooKeeperUnreachable = errors.New("ZooKeeper is unreachable")
-
 // fallbackDelay is how long a command waits for ZooKeeper before it also asks the known nodes.
 const fallbackDelay = 500 * time.Millisecond
 
@@ -76,19 +73,6 @@ func findInZooKeeper(ctx context.Context, at Target) (Cluster, error) {
 	}
 	at.reportFallback()
 	return d, err
-}
-
-// DescribeZooKeeperOutage describes the effect of [Cluster.ZooKeeperErr].
-func (d Cluster) DescribeZooKeeperOutage() string {
-	if d.hasZooKeeperSession() {
-		return "ZooKeeper is unreachable from this host; failover is unavailable if the nodes lose it too"
-	}
-	return "ZooKeeper is unreachable; failover is unavailable"
-}
-
-// hasZooKeeperSession reports whether any responding node is connected to ZooKeeper.
-func (d Cluster) hasZooKeeperSession() bool {
-	return slices.ContainsFunc(d.Nodes, func(n Node) bool { return n.Err == nil && n.Status.ZooKeeper.Connected })
 }
 
 // queryAddressBook builds the view of a cluster from the nodes in an address book, and from the

@@ -1,0 +1,146 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"baton/node/resolver"
+	"baton/zkclient"
+	"baton/zkclient/group"
+)
+
+// ErrZooKeeperUnreachable means that no ZooKeeper server responded in time.
+var ErrZooKeeperUnreachable = errors.New("ZooKeeper is unreachable")
+
+// ConnectZooKeeper returns a client that has a session. The caller closes it.
+func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Client, error) {
+	servers := cfg.Servers
+	if err := zkclient.Resolve(ctx, servers); err != nil {
+		return nil, Exit(ExitUnreachable, fmt.Errorf("%w: --zk: %w", ErrZooKeeperUnreachable, err))
+	}
+	if why, all := probeServers(ctx, servers, true); all {
+		return nil, zkUnreachableError(why)
+	}
+	zk, err := zkclient.Connect(cfg)
+	if err != nil {
+		return nil, UsageError("%w", err)
+	}
+	if _, err := zk.Session(ctx); err != nil {
+		zk.Close()
+		probing, cancel := context.WithTimeout(context.WithoutCancel(ctx), 200*time.Millisecond)
+		defer cancel()
+		why, _ := probeServers(probing, servers, false)
+		return nil, zkUnreachableError(why)
+	}
+	return zk, nil
+}
+
+func zkUnreachableError(tried string) error {
+	return Exit(ExitUnreachable, fmt.Errorf("%w (%s): check the ZooKeeper servers and --zk", ErrZooKeeperUnreachable, tried))
+}
+
+// probeServers dials each server. It describes the results, and reports whether all servers refused
+// the connection. With `stopAtFirst`, it returns after the first success, and the description is
+// incomplete.
+func probeServers(ctx context.Context, servers []string, stopAtFirst bool) (description string, allRefused bool) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results, refused := make([]string, len(servers)), make([]bool, len(servers))
+	var wg sync.WaitGroup
+	for i, s := range servers {
+		wg.Go(func() {
+			dialing, stop := context.WithTimeout(ctx, time.Second)
+			defer stop()
+			c, err := resolver.Dial(dialing, "tcp", s)
+			refused[i] = errors.Is(err, syscall.ECONNREFUSED)
+			switch {
+			case err == nil:
+				c.Close()
+				if stopAtFirst {
+					cancel()
+				}
+				results[i] = s + ": connected, but it is not a ZooKeeper server, has no quorum or is frozen"
+			case refused[i]:
+				results[i] = s + ": connection refused"
+			case errors.As(err, new(*net.DNSError)):
+				results[i] = err.Error()
+			default:
+				results[i] = s + ": connection timed out"
+			}
+		})
+	}
+	wg.Wait()
+	return strings.Join(results, "; "), !slices.Contains(refused, false)
+}
+
+// CheckZooKeeper returns an error if it cannot open a session with the given servers. An empty list
+// is valid, because a local cluster then starts its own ZooKeeper.
+func CheckZooKeeper(ctx context.Context, servers []string) error {
+	if len(servers) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, DiscoverTimeout)
+	defer cancel()
+	zk, err := ConnectZooKeeper(ctx, zkclient.Config{Servers: servers})
+	if err != nil {
+		return err
+	}
+	return zk.Close()
+}
+
+// readZooKeeper reads the cluster's tree from ZooKeeper, and caches the node addresses.
+func readZooKeeper(ctx context.Context, at Target) (group.Snapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, DiscoverTimeout)
+	defer cancel()
+	cfg, err := at.ZKConfig()
+	if err != nil {
+		return group.Snapshot{}, err
+	}
+	zk, err := ConnectZooKeeper(ctx, cfg)
+	if err != nil {
+		return group.Snapshot{}, err
+	}
+	defer zk.Close()
+	o := group.Observe(group.Config{Client: zk, Path: at.Path})
+	defer o.Close()
+	for {
+		select {
+		case s := <-o.Updates():
+			switch {
+			case s.Connected && s.Cluster == nil && len(s.Members) == 0 && s.Err == nil:
+				return s, noClusterError(at)
+			case errors.Is(s.Err, zkclient.ErrAuth):
+				return s, ZKAuthError(at)
+			case errors.Is(s.Err, group.ErrVersion):
+				return s, s.Err
+			case s.Connected:
+				at.CacheAddresses(s)
+				return s, s.Err
+			}
+		case <-ctx.Done():
+			s := o.Snapshot()
+			why := cmp.Or(s.Err, errors.New("no response"))
+			return s, zkUnreachableError(fmt.Sprintf("cannot read %s: %v", at.Path, why))
+		}
+	}
+}
+
+func noClusterError(at Target) error {
+	return Exit(ExitUnreachable, fmt.Errorf("there is no cluster at %s on %s: start the nodes, or check --zk-path", at.Path, strings.Join(at.Servers, ",")))
+}
+
+// ZKAuthError returns the usage error for missing or wrong ZooKeeper credentials.
+func ZKAuthError(at Target) error {
+	if at.ZKPasswordFile == "" {
+		return UsageError("%s in ZooKeeper requires authentication: pass the nodes' password file with --zk-password-file", at.Path)
+	}
+	return UsageError("%s in ZooKeeper denies access to the credentials in --zk-password-file %s: use the same file as the nodes", at.Path, at.ZKPasswordFile)
+}
