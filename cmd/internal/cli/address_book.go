@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
@@ -49,10 +48,10 @@ func (b AddressBook) Write(file string) error {
 }
 
 // cacheFile returns the path of the cluster's cached address book, or "" if there is no state
-// directory.
+// directory or --endpoints names the nodes.
 func (p *Target) cacheFile() string {
 	dir, err := StateDir()
-	if err != nil {
+	if err != nil || p.endpointsOnly() {
 		return ""
 	}
 	h := fnv.New64a()
@@ -87,8 +86,11 @@ func (p *Target) CacheAddresses(snap group.Snapshot) {
 }
 
 // knownAddresses returns the cached addresses, or else those that baton cluster init wrote. With
-// --config it adds the address of that node.
+// --config it adds the address of that node. The book is empty if --endpoints names the nodes.
 func (p *Target) knownAddresses() AddressBook {
+	if p.endpointsOnly() {
+		return AddressBook{}
+	}
 	b := readAddressBook(p.cacheFile(), p.Path)
 	if p.command != nil {
 		if dir := settingsDir(p.command.Flags()); len(b.Admin) == 0 && dir != "" {
@@ -102,33 +104,20 @@ func (p *Target) knownAddresses() AddressBook {
 	return b
 }
 
+// addresses returns the book's addresses and the given ones, sorted and without duplicates.
+func (b AddressBook) addresses(others []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(others), maps.Values(b.Admin)))))
+}
+
 // checkNode returns [ErrWrongNode] if a status does not come from the expected node of this cluster.
 // Another cluster may have taken over a cached address. A node with an empty data directory has no
 // cluster ID, and matches by its node ID and ZooKeeper path.
 func (b AddressBook) checkNode(id string, s adminapi.Status) error {
-	switch {
-	case b.ClusterID != "" && s.ClusterID != "" && s.ClusterID != b.ClusterID, s.ZooKeeper.Path != b.Path:
+	switch hasIDs := b.ClusterID != "" && s.ClusterID != ""; {
+	case hasIDs && s.ClusterID != b.ClusterID, !hasIDs && s.ZooKeeper.Path != b.Path:
 		return fmt.Errorf("%w: the last known address of %s belongs to a different cluster", ErrWrongNode, id)
 	case s.Node != id:
 		return fmt.Errorf("%w: the last known address of %s belongs to %s", ErrWrongNode, id, s.Node)
 	}
 	return nil
-}
-
-// readPublishedAddresses returns the admin addresses that the nodes publish in ZooKeeper for clients
-// without the password. It returns nil after any error.
-func readPublishedAddresses(ctx context.Context, at Target) map[string]string {
-	ctx, cancel := withTimeShare(ctx, nodeTimeout)
-	defer cancel()
-	cfg, err := at.ZKConfig()
-	if err != nil {
-		return nil
-	}
-	zk, err := ConnectZooKeeper(ctx, cfg)
-	if err != nil {
-		return nil
-	}
-	defer zk.Close()
-	addresses, _ := group.ReadEndpoints(ctx, group.Config{Client: zk, Path: at.Path})
-	return addresses
 }

@@ -5,19 +5,23 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/sleep"
 	"baton/zkclient/group"
 )
 
-// Cluster combines a cluster's ZooKeeper state with the status of each node.
+// Cluster combines a cluster's election state with the status of each node.
 type Cluster struct {
+	// Snapshot is the election state. If Snapshot.Connected is false, the state was not available, and
+	// Snapshot is derived from the statuses. It then has a cluster record only if the leader responds.
 	Snapshot group.Snapshot
-	Nodes    []Node // nodes in join order
-	// WithoutZooKeeper is true if the nodes were found through --endpoints or at their last known
-	// addresses. Some running members may then be missing.
+	Nodes    []Node // in join order, unless WithoutZooKeeper is true
+	// FromZooKeeper is true if this process has read the election state in ZooKeeper.
+	FromZooKeeper bool
+	// WithoutZooKeeper is true if Nodes does not follow the election state, because the state was not
+	// available or --endpoints reaches only some members. Running members may then be missing.
 	WithoutZooKeeper bool
 	// ZooKeeperErr is the reason why the last known addresses were used, or nil.
 	ZooKeeperErr error
@@ -36,6 +40,9 @@ const DiscoverTimeout = 5 * time.Second
 
 const nodeTimeout = 2 * time.Second
 
+// fallbackDelay is how long a command waits for ZooKeeper before it also asks the known nodes.
+const fallbackDelay = 500 * time.Millisecond
+
 // withTimeShare limits one step of a command to the given duration or half of the remaining time,
 // whichever is shorter. A frozen server then cannot use up a short --timeout.
 func withTimeShare(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
@@ -45,92 +52,123 @@ func withTimeShare(ctx context.Context, limit time.Duration) (context.Context, c
 	return context.WithTimeout(ctx, limit)
 }
 
-// ReadTree reads the cluster's tree from ZooKeeper once. With --endpoints, or if ZooKeeper is
-// unreachable, it derives the tree from the status of the nodes. Snapshot.Connected is then false.
-// If the nodes deny access, the tree may still hold their client addresses.
+// Discover finds a cluster. It collects node addresses from the flags, the context, the cache and
+// ZooKeeper, and then requests the status of the nodes. If ZooKeeper is unreachable, it uses the last
+// known addresses and prints a notice. After an error, the result holds the nodes that were queried.
+func Discover(ctx context.Context, at Target) (Cluster, error) { return discover(ctx, at, true) }
+
+// ReadTree is like [Discover], but returns only [Cluster.Snapshot]. It requests no status if the
+// election state is available. If the nodes deny access, the snapshot may still hold their client
+// addresses.
 func ReadTree(ctx context.Context, at Target) (group.Snapshot, error) {
-	d, err := FindNodes(ctx, at)
+	d, err := discover(ctx, at, false)
 	return d.Snapshot, err
 }
 
-// Discover reads the cluster's state from ZooKeeper and requests the status of every node. With
-// --endpoints it does not use ZooKeeper. If ZooKeeper is unreachable, it uses the last known
-// addresses and prints a notice.
-func Discover(ctx context.Context, at Target) (Cluster, error) {
-	d, err := FindNodes(ctx, at)
-	if err != nil || len(d.Nodes) > 0 {
+func discover(ctx context.Context, at Target, needStatus bool) (d Cluster, err error) {
+	book := at.knownAddresses()
+	if err := d.readElectionState(ctx, at, &book); err != nil {
 		return d, err
 	}
-	return QueryNodes(ctx, at, d.Snapshot)
-}
-
-// QueryNodes requests the status of every member in snap. It also queries a leader that has no
-// ZooKeeper session; see [Cluster.UnregisteredLeader].
-func QueryNodes(ctx context.Context, at Target, snap group.Snapshot) (Cluster, error) {
-	ctx, cancel := withTimeShare(ctx, nodeTimeout)
-	defer cancel()
-	d := Cluster{Snapshot: snap, Nodes: make([]Node, len(snap.Members))}
-	var wg sync.WaitGroup
-	for i, m := range snap.Members {
-		d.Nodes[i].Member = m
-		wg.Go(func() { d.Nodes[i].queryMember(ctx, at) })
+	at.CacheAddresses(d.Snapshot)
+	if needStatus || !d.Snapshot.Connected {
+		err = d.queryNodes(ctx, at, book)
 	}
-	wg.Wait()
-	if l, ok := d.UnregisteredLeader(); ok {
-		l.queryMember(ctx, at)
-		d.Nodes = append(d.Nodes, l)
-	}
-	return d, d.accessError()
-}
-
-// queryMember requests the status at the node's published admin address, and checks the node ID in
-// the response.
-func (n *Node) queryMember(ctx context.Context, at Target) {
-	m := n.Member.Data
-	if m.Admin == "" {
-		n.Err = errors.New("the node does not publish an admin address")
-		return
-	}
-	n.requestStatus(ctx, at)
-	if n.Err == nil && n.Status.Node != m.Node {
-		n.Err = fmt.Errorf("%w: %s advertises %s, but that address belongs to %s: restart %s with a --listen-admin address that other machines can reach", ErrWrongNode, m.Node, m.Admin, n.Status.Node, m.Node)
-	}
-}
-
-func (n *Node) requestStatus(ctx context.Context, at Target) {
-	n.Status, n.Err = (&adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes}).Status(ctx)
-	n.ClockOffset = time.Until(n.Status.Now)
-}
-
-// UnregisteredLeader returns a leader that has lost its ZooKeeper session but still has a connected
-// follower. The follower's status supplies the leader's addresses.
-func (d Cluster) UnregisteredLeader() (l Node, ok bool) {
-	for _, n := range d.Nodes {
-		at := n.Status.Link
-		if n.Err != nil || at == nil || !at.Connected || at.Admin == "" || slices.ContainsFunc(d.Snapshot.Members, func(m group.Member) bool { return m.Data.Node == at.Leader }) {
-			continue
+	switch silent := errors.Is(err, errNoResponse); {
+	case silent && at.endpointsOnly():
+		err = Exit(ExitUnreachable, fmt.Errorf("no node at --endpoints responds: %s", d.describeErrors()))
+	case silent:
+		err = fmt.Errorf("%w at its last known address: %s; if the nodes have other addresses, use --endpoints", err, d.describeErrors())
+		if d.ZooKeeperErr != nil {
+			err = fmt.Errorf("%w; %w", d.ZooKeeperErr, err)
 		}
-		l.Member.Data = group.MemberData{Node: at.Leader, Admin: at.Admin, Clients: at.Stomp}
-		return l, true
+		err = Exit(ExitUnreachable, err)
+	case d.ZooKeeperErr != nil:
+		at.reportFallback()
 	}
-	return l, false
+	return d, err
 }
 
-// accessError returns an error if no node responded and at least one denied access.
-func (d Cluster) accessError() (why error) {
-	for _, n := range d.Nodes {
-		if n.Err == nil {
-			return nil
+// readElectionState sets d.Snapshot from ZooKeeper or from the copy that the nodes serve; see
+// [Target.PrefersNodes]. If neither has the state, it fails only if the known addresses cannot be used
+// instead. If ZooKeeper denies access, the addresses that it shows to every client replace `book`.
+func (d *Cluster) readElectionState(ctx context.Context, at Target, book *AddressBook) error {
+	readFromNodes := func() bool {
+		if e, err := ReadElection(ctx, at, book.addresses(at.Endpoints), book.ClusterID); err == nil && len(e.Members) > 0 {
+			d.Snapshot = e.Snapshot()
 		}
-		if errors.Is(n.Err, adminapi.ErrDenied) {
-			why = n.Err
-		}
+		return d.Snapshot.Connected
 	}
-	return why
+	if at.PrefersNodes() && (readFromNodes() || at.endpointsOnly() || len(at.Servers) == 0) {
+		return nil
+	}
+	snap, published, err := readZooKeeperUntilOutage(ctx, at, *book)
+	unreachable, known := errors.Is(err, ErrZooKeeperUnreachable), len(book.addresses(at.Endpoints)) > 0
+	switch {
+	case err == nil:
+		d.Snapshot, d.FromZooKeeper = snap, true
+	case len(published) > 0 && at.PrefersNodes():
+		book.Admin, book.ClusterID = published, ""
+		readFromNodes()
+	case unreachable && !known:
+		return fmt.Errorf("%w; to reach the nodes without ZooKeeper, use --endpoints HOST:PORT,... or, on a node's host, --config FILE", err)
+	case unreachable && ctx.Err() == nil:
+		if d.ZooKeeperErr = err; !at.PrefersNodes() { // the nodes may still be connected to ZooKeeper
+			readFromNodes()
+		}
+	case !at.PrefersNodes() || !known || ctx.Err() != nil:
+		return err
+	}
+	return nil
 }
 
-// ErrWrongNode means that a different node responds at a member's published address.
-var ErrWrongNode = errors.New("wrong address")
+// readZooKeeperUntilOutage is like [readZooKeeper]. It stops waiting for a frozen ZooKeeper as soon
+// as the known nodes confirm the outage.
+func readZooKeeperUntilOutage(ctx context.Context, at Target, book AddressBook) (snap group.Snapshot, published map[string]string, err error) {
+	if addresses := book.addresses(at.Endpoints); len(addresses) > 0 {
+		var stop context.CancelFunc
+		ctx, stop = withTimeShare(ctx, DiscoverTimeout)
+		defer stop()
+		go func() {
+			for sleep.For(ctx, fallbackDelay) {
+				if _, err := ReadElection(ctx, at, addresses, book.ClusterID); errors.Is(err, ErrZooKeeperUnreachable) {
+					stop()
+				}
+			}
+		}()
+	}
+	return readZooKeeper(ctx, at)
+}
+
+// reportFallback tells the user, once per command, that the cached addresses are in use.
+func (p *Target) reportFallback() {
+	if p.command != nil {
+		p.fallbackNotice.Do(func() {
+			fmt.Fprintln(p.command.ErrOrStderr(), "baton: ZooKeeper is unreachable; using the last known node addresses")
+		})
+	}
+}
+
+// hasSettings reports whether a context or --config selects the cluster, and the command line names
+// no addresses.
+func (p *Target) hasSettings() bool {
+	if p.command == nil {
+		return false
+	}
+	fs := p.command.Flags()
+	return settingsDir(fs) != "" && (len(p.Endpoints) == 0 || isFromContext(fs, "endpoints"))
+}
+
+// endpointsOnly reports whether the user has named the nodes with --endpoints. Discovery then uses
+// neither ZooKeeper nor the cache.
+func (p *Target) endpointsOnly() bool { return len(p.Endpoints) > 0 && !p.hasSettings() }
+
+// PrefersNodes reports whether discovery asks the nodes before ZooKeeper. This is the case for
+// --endpoints. It is also the case for a context and for --config, unless the command line has
+// --zk-password-file.
+func (p *Target) PrefersNodes() bool {
+	return p.endpointsOnly() || p.hasSettings() && !OnCommandLine(p.command.Flags(), "zk-password-file")
+}
 
 // ClientAddresses returns the distinct STOMP addresses of the members.
 func ClientAddresses(snap group.Snapshot) (all []string) {

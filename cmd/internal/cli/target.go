@@ -28,7 +28,8 @@ type Target struct {
 	chroot, relativePath string
 	Nodes                *http.Client // HTTP client for the admin API; SetCredentials creates it
 	TLSFlags
-	// FindPeers makes discovery with --endpoints also query the other nodes that the endpoints know.
+	// FindPeers makes discovery with --endpoints query all nodes that the endpoints know. Otherwise it
+	// queries only the endpoints and the leader.
 	FindPeers bool
 
 	config         nodeConfigFlag

@@ -96,17 +96,18 @@ func CheckZooKeeper(ctx context.Context, servers []string) error {
 	return zk.Close()
 }
 
-// readZooKeeper reads the cluster's tree from ZooKeeper, and caches the node addresses.
-func readZooKeeper(ctx context.Context, at Target) (group.Snapshot, error) {
+// readZooKeeper reads the cluster's tree from ZooKeeper. If access is denied, it returns the admin
+// addresses that the nodes publish for clients without the password, by node ID.
+func readZooKeeper(ctx context.Context, at Target) (snap group.Snapshot, published map[string]string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, DiscoverTimeout)
 	defer cancel()
 	cfg, err := at.ZKConfig()
 	if err != nil {
-		return group.Snapshot{}, err
+		return snap, nil, err
 	}
 	zk, err := ConnectZooKeeper(ctx, cfg)
 	if err != nil {
-		return group.Snapshot{}, err
+		return snap, nil, err
 	}
 	defer zk.Close()
 	o := group.Observe(group.Config{Client: zk, Path: at.Path})
@@ -116,19 +117,19 @@ func readZooKeeper(ctx context.Context, at Target) (group.Snapshot, error) {
 		case s := <-o.Updates():
 			switch {
 			case s.Connected && s.Cluster == nil && len(s.Members) == 0 && s.Err == nil:
-				return s, noClusterError(at)
+				return s, nil, noClusterError(at)
 			case errors.Is(s.Err, zkclient.ErrAuth):
-				return s, ZKAuthError(at)
+				published, _ = group.ReadEndpoints(ctx, group.Config{Client: zk, Path: at.Path}) // the denial is the error to report
+				return s, published, ZKAuthError(at)
 			case errors.Is(s.Err, group.ErrVersion):
-				return s, s.Err
+				return s, nil, s.Err
 			case s.Connected:
-				at.CacheAddresses(s)
-				return s, s.Err
+				return s, nil, s.Err
 			}
 		case <-ctx.Done():
 			s := o.Snapshot()
 			why := cmp.Or(s.Err, errors.New("no response"))
-			return s, zkUnreachableError(fmt.Sprintf("cannot read %s: %v", at.Path, why))
+			return s, nil, zkUnreachableError(fmt.Sprintf("cannot read %s: %v", at.Path, why))
 		}
 	}
 }

@@ -168,27 +168,9 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 		}
 		ch.accepted = time.Now()
 	}
-	d, err := cli.FindNodes(ctx, ch.Target)
-	snap := d.Snapshot
-	direct := !snap.Connected && (len(ch.Endpoints) > 0 || err == nil)
-	switch {
-	case (err != nil || snap.Cluster == nil) && direct:
-		return "for a node that knows the leader", nil
-	case err != nil || snap.Cluster == nil:
-		return "for ZooKeeper", nil
-	case direct:
-		// The status does not show whether joint consensus has ended. Repeat the request, which the
-		// leader refuses until then.
-		if slices.Equal(slices.Sorted(maps.Keys(snap.Cluster.Members)), ch.target) {
-			if _, err := ch.request(ctx); err == nil {
-				return "", nil
-			}
-		}
-		waiting = ch.withOutage(ctx, "for the members to become "+strings.Join(ch.target, ", "))
-		if e, err := cli.ReadElection(ctx, ch.Target, d.RespondingAddresses(), ""); err == nil {
-			waiting += describeTrouble(e.Snapshot(), ch.join)
-		}
-		return waiting, nil
+	snap, err := cli.ReadTree(ctx, ch.Target)
+	if err != nil || !snap.Connected || snap.Cluster == nil {
+		return "for ZooKeeper, or for a node that is connected to it", nil
 	}
 	if waiting, err = changeProgress(snap, ch.target); waiting == waitingForQuorums {
 		waiting = ch.withOutage(ctx, waiting)

@@ -77,7 +77,7 @@ reports the cluster as degraded.`,
 			s := assessCluster(d)
 			s.Incompatible = d.Snapshot.Incompatible
 			addConnectionFlags(cmd, s.Problems)
-			if !d.WithoutZooKeeper {
+			if !d.WithoutZooKeeper && d.ZooKeeperErr == nil {
 				if pace, ok := fourletter.QueryTiming(cmd.Context(), o.PlaintextServers()); ok {
 					s.Advice = pace.Advice()
 				}

@@ -171,7 +171,7 @@ func (b *bundle) collect(ctx context.Context, at cli.Target, d cli.Cluster) {
 
 // collectZooKeeper adds the cluster's znodes and the statistics of each ZooKeeper server.
 func (b *bundle) collectZooKeeper(ctx context.Context, at cli.Target, d cli.Cluster) {
-	if d.WithoutZooKeeper {
+	if !d.Snapshot.Connected {
 		b.add("zookeeper", nil, cmp.Or(d.ZooKeeperErr, errors.New("the election state is not available at the node addresses")))
 		return
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -82,7 +81,9 @@ type attachFlags struct {
 	tokenFile string
 	cli.LoginFlags
 	actions bool
-	served  data.TreeReader // reads the election state from the nodes; nil if they do not serve it
+	served  data.TreeReader // reads the election state from the nodes; may be nil
+	// watchesZooKeeper is true if the console reads the election state in ZooKeeper.
+	watchesZooKeeper bool
 }
 
 // AttachCommand returns the command "attach".
@@ -142,69 +143,66 @@ func (f *attachFlags) run(cmd *cobra.Command) error {
 	return f.openConsole(cmd, nodes, passcode, theme)
 }
 
-// selectCluster sets f.Path to the cluster to show. It returns the nodes that the console cannot
-// discover in ZooKeeper.
+// selectCluster sets f.Path to the cluster to show, and chooses the source of the election state. It
+// returns the nodes that the console cannot discover in ZooKeeper.
 func (f *attachFlags) selectCluster(ctx context.Context) (nodes []data.Endpoint, err error) {
-	if nodes = f.findServingNodes(ctx); nodes != nil {
+	f.FindPeers = true // otherwise a console that is attached to one follower would miss the other nodes
+	d, err := cli.Discover(ctx, f.Target)
+	if e, ok := errors.AsType[cli.ExitError](err); ok && e.Code == cli.ExitUsage { // the console itself reports any other error
+		return nil, err
+	}
+	if !d.FromZooKeeper {
+		nodes = consoleEndpoints(d)
+	}
+	if len(nodes) > 0 && f.PrefersNodes() {
+		f.useServedState(d)
 		return nodes, nil
 	}
-	if len(f.Endpoints) > 0 {
-		f.Path = strings.Join(f.Endpoints, ",") // the console shows the path as the cluster's name
-		return expandEndpoints(ctx, f.Target), nil
-	}
-	if d, err := cli.FindNodes(ctx, f.Target); d.WithoutZooKeeper || errors.Is(err, cli.ErrZooKeeperUnreachable) {
-		for _, n := range d.Nodes {
-			if !errors.Is(n.Err, cli.ErrWrongNode) {
-				nodes = append(nodes, data.Endpoint{ID: n.Member.Data.Node, Admin: n.Member.Data.Admin})
-			}
-		}
+	if f.watchesZooKeeper = true; errors.Is(cmp.Or(d.ZooKeeperErr, err), cli.ErrZooKeeperUnreachable) {
 		return nodes, nil // the console reports the outage and waits for ZooKeeper
 	}
 	all, err := findClusters(ctx, f.Target)
-	if e, ok := errors.AsType[cli.ExitError](err); ok { // the console itself reports any other error
+	if e, ok := errors.AsType[cli.ExitError](err); ok {
 		return nil, e
 	}
 	f.Path, err = promptForCluster(all, f.Path, os.Stdin, os.Stdout)
 	return nil, err
 }
 
-// findServingNodes returns the cluster's nodes and sets f.served, if the console has no ZooKeeper
-// credential and the nodes serve the election state. Otherwise it returns nil.
-func (f *attachFlags) findServingNodes(ctx context.Context) (nodes []data.Endpoint) {
-	if !f.PrefersNodes() {
-		return nil
-	}
-	at := f.Target
-	at.FindPeers = true
-	d, _ := cli.Discover(ctx, at) // the console reports the nodes that do not respond
-	addresses := d.RespondingAddresses()
-	e, err := cli.ReadElection(ctx, at, addresses, "")
-	if err == nil && d.WithoutZooKeeper || err != nil && !errors.Is(err, cli.ErrZooKeeperUnreachable) {
-		return nil // some nodes are unreachable from this host, or all run an older version
-	}
+// consoleEndpoints returns the addresses of the discovered nodes, including those that do not respond.
+func consoleEndpoints(d cli.Cluster) (nodes []data.Endpoint) {
 	for _, n := range d.Nodes {
-		if !errors.Is(n.Err, cli.ErrWrongNode) {
-			nodes = append(nodes, data.Endpoint{ID: n.Member.Data.Node, Admin: n.Member.Data.Admin})
-		}
-	}
-	f.served, f.Path = servedTree(at, addresses), cmp.Or(e.ZooKeeper.Path, f.Path)
-	return nodes
-}
-
-// expandEndpoints returns the nodes in --endpoints, the leader, and all other peers that respond.
-// Without the peers, a console that is attached to one follower would report a missing leader.
-func expandEndpoints(ctx context.Context, at cli.Target) (nodes []data.Endpoint) {
-	for _, address := range at.Endpoints {
-		nodes = append(nodes, data.Endpoint{Admin: address})
-	}
-	at.FindPeers = true
-	d, _ := cli.FindNodes(ctx, at) // the console reports the nodes that do not respond
-	for _, n := range d.Nodes {
-		if m := n.Member.Data; !slices.Contains(at.Endpoints, m.Admin) && !errors.Is(n.Err, cli.ErrWrongNode) {
+		switch m := n.Member.Data; {
+		case m.Admin == "" || errors.Is(n.Err, cli.ErrWrongNode):
+		case m.Node == m.Admin: // the node's ID is not known yet
+			nodes = append(nodes, data.Endpoint{Admin: m.Admin})
+		default:
 			nodes = append(nodes, data.Endpoint{ID: m.Node, Admin: m.Admin})
 		}
 	}
 	return nodes
+}
+
+// useServedState makes the console read the election state from the nodes. It sets no reader if
+// --endpoints reaches no node or only some members. The console then derives the state from the
+// statuses.
+func (f *attachFlags) useServedState(d cli.Cluster) {
+	if len(f.Endpoints) > 0 {
+		f.Path = strings.Join(f.Endpoints, ",") // the console shows the path as the cluster's name
+	}
+	var addresses []string
+	for _, n := range d.Nodes {
+		if n.Err == nil {
+			f.Path = cmp.Or(n.Status.ZooKeeper.Path, f.Path)
+		}
+		if !errors.Is(n.Err, cli.ErrWrongNode) {
+			addresses = append(addresses, n.Member.Data.Admin)
+		}
+	}
+	partial := d.WithoutZooKeeper && (d.Snapshot.Connected || len(d.RespondingAddresses()) == 0)
+	if len(f.Endpoints) == 0 || !partial {
+		f.served = servedTree(f.Target, addresses)
+	}
 }
 
 // openConsole runs the console on the selected cluster.
@@ -225,7 +223,7 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	}
 	source := data.Config{HTTP: f.Nodes, TLS: clients, Login: f.Login, Passcode: passcode, Cluster: f.Path, CLI: command,
 		ZKServers: f.PlaintextServers(), Nodes: nodes}
-	if source.Tree = f.served; f.served == nil && len(f.Endpoints) == 0 {
+	if source.Tree = f.served; f.watchesZooKeeper {
 		tree, err := watchTree(f.Target, logger)
 		if err != nil {
 			return err

@@ -109,9 +109,10 @@ func (f *clientFlags) resolveURI(cmd *cobra.Command) error {
 	}
 	f.discovered = true
 	if c := snap.Cluster; c != nil && !slices.ContainsFunc(snap.Members, func(m group.Member) bool { return m.Data.Node == c.Leader }) {
-		if d, err := cli.QueryNodes(ctx, f.Target, snap); err == nil { // a leader may serve without a ZooKeeper session
-			if l, ok := d.UnregisteredLeader(); ok {
-				all = append(all, l.Member.Data.Clients)
+		d, _ := cli.Discover(ctx, f.Target) // a leader may serve without a ZooKeeper session
+		for _, n := range d.Nodes {
+			if address := n.Member.Data.Clients; address != "" && !slices.Contains(all, address) {
+				all = append(all, address)
 			}
 		}
 	}

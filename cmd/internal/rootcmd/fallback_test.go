@@ -32,7 +32,10 @@ func startFakeLeader(t *testing.T, clusterID string) *fakeLeader {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		l.authorization.Store(r.Header.Get("Authorization"))
 		var body any = []adminapi.Queue{{Name: "orders"}}
-		if r.URL.Path == "/v1/status" {
+		switch r.URL.Path {
+		case "/v1/election":
+			body = adminapi.ElectionState{Node: "n1", Cluster: &group.ClusterData{ClusterID: clusterID}}
+		case "/v1/status":
 			body = adminapi.Status{Node: "n1", ClusterID: clusterID, Role: adminapi.RoleLeader, State: adminapi.StateServing, Leader: "n1",
 				Quorum: adminapi.Quorum{Replicas: 1, Size: 1, Have: 1, OK: true}, ZooKeeper: adminapi.ZooKeeper{Path: "/baton"}}
 		}
@@ -157,4 +160,24 @@ func TestEndpointsDiscoverPeerWithEmptyDisk(t *testing.T) {
 	survivor := serve(adminapi.Status{Node: "n1", ClusterID: "ours", Role: adminapi.RoleElecting, Peers: []adminapi.Peer{{Node: "n2", Admin: empty}}})
 	_, output := run(t, "status --endpoints "+survivor)
 	require.Regexp(t, `n2 +electing`, output)
+}
+
+// This host cannot reach ZooKeeper, but the node can. The leader's status does not list n2.
+func TestNodesSupplyTheElectionState(t *testing.T) {
+	isolate(t)
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var body any = adminapi.Status{Node: "n1", ClusterID: "ours", Role: adminapi.RoleLeader, ZooKeeper: adminapi.ZooKeeper{Connected: true}}
+		if r.URL.Path == "/v1/election" {
+			body = adminapi.ElectionState{Node: "n1", Connected: true,
+				Cluster: &group.ClusterData{ClusterID: "ours", Members: map[string]group.Registration{"n1": {}, "n2": {}}},
+				Members: []group.Member{{Eid: "1", Data: group.MemberData{Node: "n1", Admin: r.Host}}}}
+		}
+		require.NoError(t, json.NewEncoder(w).Encode(body))
+	}))
+	defer node.Close()
+	address := node.Listener.Addr().String()
+	cacheAddress(deadZooKeeper, "ours", address)
+	for _, flags := range []string{"--zk " + deadZooKeeper, "--endpoints " + address} {
+		expect(t, "member add n3 --dry-run "+flags, cli.ExitOK, "from n1, n2 to n1, n2, n3")
+	}
 }

@@ -134,7 +134,9 @@ func TestEndpointsUseCredentialsOfTheDefaultContext(t *testing.T) {
 	isolate(t)
 	received := make(chan string, 1)
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		received <- r.Header.Get("Authorization")
+		if r.URL.Path == "/v1/status" {
+			received <- r.Header.Get("Authorization")
+		}
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}))
 	defer node.Close()

@@ -1,0 +1,287 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/zkclient/group"
+)
+
+// ErrWrongNode means that a different node responds at a member's published address.
+var ErrWrongNode = errors.New("wrong address")
+
+// errNoResponse means that no node has responded at the addresses that were known in advance.
+var errNoResponse = errors.New("no node responds")
+
+// queryNodes sets d.Nodes. It queries the members in the election state. Without that state, or with
+// --endpoints, it queries the known addresses instead. It then queries the nodes that the responses
+// refer to.
+func (d *Cluster) queryNodes(ctx context.Context, at Target, book AddressBook) error {
+	fromState := d.Snapshot.Connected && !at.endpointsOnly()
+	seeds := knownNodes(at.Endpoints, book)
+	if fromState {
+		seeds = nil
+		for _, m := range d.Snapshot.Members {
+			seeds = append(seeds, Node{Member: m})
+		}
+	}
+	for _, n := range queryEach(ctx, at, seeds, book) {
+		d.addNode(n)
+	}
+	if i := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.Err == nil }); i >= 0 {
+		s := d.Nodes[i].Status
+		book.ClusterID, book.Path = cmp.Or(s.ClusterID, book.ClusterID), s.ZooKeeper.Path
+	}
+	leader := d.linkedLeader()
+	for _, n := range queryEach(ctx, at, d.referredNodes(leader, !fromState && (at.FindPeers || !at.endpointsOnly())), book) {
+		// With --endpoints, the other published addresses may be unreachable by design.
+		if n.Err == nil || errors.Is(n.Err, adminapi.ErrDenied) || !at.endpointsOnly() || n.Member.Data.Node == leader.Member.Data.Node {
+			d.addNode(n)
+		}
+	}
+	err := d.accessError()
+	if !fromState {
+		err = cmp.Or(err, d.checkResponses())
+	}
+	switch {
+	case fromState, d.Snapshot.Connected && err == nil && at.FindPeers && d.reachesAllMembers():
+		d.orderByMembers()
+	case d.Snapshot.Connected:
+		d.WithoutZooKeeper = true
+	default:
+		d.WithoutZooKeeper, d.Snapshot = true, d.deriveSnapshot()
+	}
+	return err
+}
+
+// knownNodes returns a node for each endpoint and for each other address in the book. An endpoint is
+// identified by its address until it responds.
+func knownNodes(endpoints []string, book AddressBook) (list []Node) {
+	for _, address := range endpoints {
+		list = append(list, nodeAt(address, address))
+	}
+	for _, id := range slices.Sorted(maps.Keys(book.Admin)) {
+		if !slices.Contains(endpoints, book.Admin[id]) {
+			list = append(list, nodeAt(id, book.Admin[id]))
+		}
+	}
+	return list
+}
+
+func nodeAt(id, address string) Node {
+	return Node{Member: group.Member{Data: group.MemberData{Node: id, Admin: address}}}
+}
+
+// queryEach requests the status of all given nodes concurrently, and returns the same slice.
+func queryEach(ctx context.Context, at Target, nodes []Node, book AddressBook) []Node {
+	ctx, cancel := withTimeShare(ctx, nodeTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for i := range nodes {
+		wg.Go(func() { nodes[i].query(ctx, at, book) })
+	}
+	wg.Wait()
+	return nodes
+}
+
+// query requests the node's status, and checks that the expected node has responded. For a node that
+// is not from the election state, it derives the member record from the status. If the status is
+// denied, it uses the node's public identity, so that a user without a role can still find the
+// client addresses.
+func (n *Node) query(ctx context.Context, at Target, book AddressBook) {
+	m := &n.Member.Data
+	if m.Admin == "" {
+		n.Err = errors.New("the node does not publish an admin address")
+		return
+	}
+	client := &adminapi.Client{Address: m.Admin, HTTP: at.Nodes}
+	n.Status, n.Err = client.Status(ctx)
+	n.ClockOffset = time.Until(n.Status.Now)
+	s := n.Status
+	switch {
+	case n.Member.Eid != "": // the election state has supplied the member record
+		if n.Err == nil && s.Node != m.Node {
+			n.Err = fmt.Errorf("%w: %s advertises %s, but that address belongs to %s: restart %s with a --listen-admin address that other machines can reach", ErrWrongNode, m.Node, m.Admin, s.Node, m.Node)
+		}
+		return
+	case errors.Is(n.Err, adminapi.ErrDenied):
+		id, err := client.Identity(ctx)
+		if err != nil {
+			return
+		}
+		n.Status.Peers = id.Peers
+		s = adminapi.Status{Node: id.Node, ClusterID: id.ClusterID, ZooKeeper: adminapi.ZooKeeper{Path: id.ZKPath}, Addresses: adminapi.Addresses{Stomp: id.Stomp}}
+	case n.Err != nil:
+		return
+	}
+	// An endpoint may be any node. The book has no path if all endpoints have denied access.
+	if m.Node != m.Admin && book.Path != "" {
+		if err := book.checkNode(m.Node, s); err != nil {
+			n.Status, n.Err, m.Clients = adminapi.Status{}, err, ""
+			return
+		}
+	}
+	n.Member.Eid, m.Node, m.Incarnation, m.State, m.Clients = s.ZooKeeper.Eid, s.Node, s.Incarnation, s.Role, s.Addresses.Stomp
+	if s.Role == adminapi.RoleLeader {
+		m.Address = s.Addresses.Repl
+	}
+}
+
+// addNode adds a node. Of two entries for the same node, it keeps the one that responds.
+func (d *Cluster) addNode(n Node) {
+	i := slices.IndexFunc(d.Nodes, func(o Node) bool {
+		return o.Member.Data.Node == n.Member.Data.Node && (o.Err != nil || o.Status.Incarnation == n.Status.Incarnation)
+	})
+	switch {
+	case i < 0:
+		d.Nodes = append(d.Nodes, n)
+	case d.Nodes[i].Err != nil && n.Err == nil:
+		d.Nodes[i] = n
+	}
+}
+
+// linkedLeader returns the leader that a responding follower is connected to, or the zero value. The
+// election state does not list a leader that has lost its ZooKeeper session.
+func (d Cluster) linkedLeader() (l Node) {
+	for _, n := range d.Nodes {
+		if link := n.Status.Link; n.Err == nil && link != nil && link.Connected && link.Admin != "" {
+			l.Member.Data = group.MemberData{Node: link.Leader, Admin: link.Admin, Clients: link.Stomp}
+			break
+		}
+	}
+	return l
+}
+
+// referredNodes returns the leader and, optionally, the peers of the responding nodes. It omits the
+// nodes that have been queried.
+func (d Cluster) referredNodes(leader Node, peers bool) (list []Node) {
+	add := func(n Node) {
+		if n.Member.Data.Admin != "" && !slices.ContainsFunc(slices.Concat(d.Nodes, list), func(o Node) bool {
+			return o.Member.Data.Admin == n.Member.Data.Admin || o.Member.Data.Node == n.Member.Data.Node && o.Err == nil
+		}) {
+			list = append(list, n)
+		}
+	}
+	add(leader)
+	for _, n := range d.Nodes {
+		for _, peer := range n.Status.Peers {
+			if peers {
+				add(nodeAt(peer.Node, peer.Admin))
+			}
+		}
+	}
+	return list
+}
+
+// accessError returns an error if no node responded and at least one denied access.
+func (d Cluster) accessError() (why error) {
+	for _, n := range d.Nodes {
+		if n.Err == nil {
+			return nil
+		}
+		if errors.Is(n.Err, adminapi.ErrDenied) {
+			why = n.Err
+		}
+	}
+	return why
+}
+
+// checkResponses returns an error if no node has responded, or if the nodes belong to different
+// clusters.
+func (d Cluster) checkResponses() error {
+	if len(d.RespondingAddresses()) == 0 {
+		return errNoResponse
+	}
+	clusterID := ""
+	for _, n := range d.Nodes {
+		if id := n.Status.ClusterID; id != "" && n.Status.Leader != "" {
+			if clusterID != "" && id != clusterID {
+				return UsageError("the node addresses belong to different clusters (%s and %s): list the nodes of one cluster with --endpoints", clusterID, id)
+			}
+			clusterID = id
+		}
+	}
+	return nil
+}
+
+func (d Cluster) describeErrors() string {
+	var failures []string
+	for _, n := range d.Nodes {
+		failures = append(failures, n.Err.Error())
+	}
+	return strings.Join(failures, "; ")
+}
+
+// reachesAllMembers reports whether the responding nodes are exactly the running members, as far as
+// the leader knows.
+func (d Cluster) reachesAllMembers() bool {
+	l, leads := d.Leader()
+	if leads && len(l.Status.Quorum.Missing) == 0 && len(d.RespondingAddresses()) < len(d.Nodes) {
+		return false // the unreachable endpoint is not a member that is down, and must remain visible
+	}
+	return !slices.ContainsFunc(l.Status.Followers, func(f adminapi.Follower) bool {
+		n, ok := d.Node(f.Node)
+		return f.Connected && (!ok || n.Err != nil)
+	})
+}
+
+// orderByMembers makes d.Nodes list the members in the election state, followed by the other known
+// nodes. Those nodes have no ZooKeeper session.
+func (d *Cluster) orderByMembers() {
+	var ordered []Node
+	for _, m := range d.Snapshot.Members {
+		n, ok := d.Node(m.Data.Node)
+		if i := slices.IndexFunc(d.Nodes, func(o Node) bool { return o.Member.Eid == m.Eid && o.Member.Data.Node == m.Data.Node }); i >= 0 {
+			n = d.Nodes[i] // two processes may have the same node ID
+		}
+		if ok && n.Err == nil {
+			m.Data.Admin = n.Member.Data.Admin // the published address may be unreachable from this host
+		} else {
+			n.Err = cmp.Or(n.Err, errors.New("no response at "+m.Data.Admin))
+		}
+		n.Member = m
+		ordered = append(ordered, n)
+	}
+	for _, n := range d.Nodes {
+		m := n.Member.Data
+		if m.Node != m.Admin && !slices.ContainsFunc(ordered, func(o Node) bool { return o.Member.Data.Node == m.Node }) {
+			n.Member = group.Member{Data: m}
+			ordered = append(ordered, n)
+		}
+	}
+	d.Nodes = ordered
+}
+
+// deriveSnapshot derives the election state from the statuses.
+func (d Cluster) deriveSnapshot() (snap group.Snapshot) {
+	for _, n := range d.Nodes {
+		snap.Members = append(snap.Members, n.Member)
+	}
+	if l, ok := d.Leader(); ok {
+		snap.Cluster = clusterRecordOf(l.Status)
+	}
+	return snap
+}
+
+// clusterRecordOf derives the members, the epoch and the leader from the leader's status.
+func clusterRecordOf(leader adminapi.Status) *group.ClusterData {
+	c := &group.ClusterData{ClusterID: leader.ClusterID, Replicas: leader.Quorum.Replicas, Epoch: leader.Epoch,
+		Phase: group.PhaseElected, Leader: leader.Node, Members: map[string]group.Registration{leader.Node: {Incarnation: leader.Incarnation}}}
+	for _, id := range leader.Quorum.Missing {
+		c.Members[id] = group.Registration{}
+	}
+	for _, f := range leader.Followers {
+		if f.Voter {
+			c.Members[f.Node] = group.Registration{}
+		}
+	}
+	return c
+}
