@@ -4,9 +4,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"runtime"
 	"runtime/debug"
-	"runtime/metrics"
 	"strconv"
 	"strings"
 
@@ -61,27 +59,4 @@ func limitHeap(memory int64) {
 	if _, given := os.LookupEnv("GOMEMLIMIT"); !given && memory > 0 {
 		debug.SetMemoryLimit(memory / 100 * 85)
 	}
-}
-
-// gcPercent returns the GOGC value, from 40 to 100, for a live heap of the given size in bytes. A
-// small heap may double between collections. A large heap is mostly long-lived data and may grow by
-// less.
-func gcPercent(live uint64) int {
-	const garbage, least = 32 << 20, 40
-	return int(min(max(10*garbage/max(live, 1)*10, least), 100))
-}
-
-// tuneCollector updates the GC percentage now and after every garbage collection, unless GOGC is
-// set. The argument is the current percentage.
-func tuneCollector(current int) {
-	if _, given := os.LookupEnv("GOGC"); given {
-		return
-	}
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(live)
-	percent := gcPercent(live[0].Value.Uint64())
-	if percent != current {
-		debug.SetGCPercent(percent)
-	}
-	runtime.AddCleanup(new(*byte), tuneCollector, percent)
 }

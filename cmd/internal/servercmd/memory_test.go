@@ -42,9 +42,3 @@ func TestMemoryLimit(t *testing.T) {
 	}
 	require.Zero(t, memoryLimit(t.TempDir()))
 }
-
-func TestGCPercentFallsWithHeapSize(t *testing.T) {
-	for live, percent := range map[uint64]int{0: 100, 32 << 20: 100, 64 << 20: 50, 1 << 40: 40} {
-		require.Equal(t, percent, gcPercent(live), "with %d bytes", live)
-	}
-}

@@ -110,7 +110,6 @@ func RunCommand() *cobra.Command {
 				cfg.Logger.Info("cron schedules use UTC, not the local time zone; set --cron-time-zone to change this", "local", name)
 			}
 			limitHeap(memoryLimit("/"))
-			tuneCollector(100)
 			if s.drillFile != "" {
 				cfg.FS = diskfault.Start(ctx, s.drillFile, cfg.Logger)
 			}
