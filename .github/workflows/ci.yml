@@ -20,6 +20,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the upgrade test builds the previous version
+          fetch-depth: 0 # the upgrade test builds the last release tag
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run

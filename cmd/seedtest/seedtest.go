@@ -1,5 +1,5 @@
 // Package seedtest provides the seed of random tests. The seed is fixed unless BATON_SEED sets it,
-// so that an ordinary test run is repeatable. The script .ci/search runs the tests with new seeds.
+// so that an ordinary test run is repeatable. The script .ci/nightly runs the tests with new seeds.
 package seedtest
 
 import (
