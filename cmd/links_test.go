@@ -38,6 +38,13 @@ func headingAnchors(page string) (anchors []string) {
 
 func TestMarkdownLinksResolve(t *testing.T) {
 	checked := 0
+	cache := map[string][]string{}
+	anchorsOf := func(file string) []string {
+		if cache[file] == nil {
+			cache[file] = headingAnchors(readProse(t, file))
+		}
+		return cache[file]
+	}
 	err := filepath.WalkDir("..", func(file string, d fs.DirEntry, err error) error {
 		if err == nil && (d.Name() == ".git" || d.Name() == "node_modules") && d.IsDir() {
 			return fs.SkipDir
@@ -57,7 +64,7 @@ func TestMarkdownLinksResolve(t *testing.T) {
 			}
 			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s: link %s: the file does not exist", file, m[1])
-			} else if anchor != "" && !slices.Contains(headingAnchors(readProse(t, target)), anchor) {
+			} else if anchor != "" && !slices.Contains(anchorsOf(target), anchor) {
 				t.Errorf("%s: link %s: the heading does not exist", file, m[1])
 			}
 		}

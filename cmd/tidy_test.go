@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -34,11 +35,21 @@ type file struct {
 	ast       *ast.File
 }
 
+// fileSet holds the positions of the files that parseTree returns.
+var fileSet = token.NewFileSet()
+
+// load returns every Go file of the repository. The tests share the result and must not modify it.
 func load(t *testing.T) (*token.FileSet, []file) {
 	t.Helper()
-	fset := token.NewFileSet()
-	var files []file
-	err := filepath.WalkDir("..", func(p string, d fs.DirEntry, err error) error {
+	files, err := parseTree()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fileSet, files
+}
+
+var parseTree = sync.OnceValues(func() (files []file, err error) {
+	err = filepath.WalkDir("..", func(p string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -52,7 +63,7 @@ func load(t *testing.T) (*token.FileSet, []file) {
 		if err != nil {
 			return err
 		}
-		f, err := parser.ParseFile(fset, p, src, parser.ParseComments)
+		f, err := parser.ParseFile(fileSet, p, src, parser.ParseComments)
 		if err != nil {
 			return err
 		}
@@ -61,11 +72,8 @@ func load(t *testing.T) (*token.FileSet, []file) {
 			lines: strings.Count(string(src), "\n"), text: string(src), ast: f})
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return fset, files
-}
+	return files, err
+})
 
 func TestRootDirectoryEntries(t *testing.T) {
 	entries, err := os.ReadDir("..")
@@ -278,7 +286,7 @@ func TestTestsDoNotSleep(t *testing.T) {
 			continue
 		}
 		for i, line := range strings.Split(f.text, "\n") {
-			if sleeps.MatchString(line) && !strings.Contains(line, "// real time: ") {
+			if strings.Contains(line, "time.") && sleeps.MatchString(line) && !strings.Contains(line, "// real time: ") {
 				t.Errorf("%s:%d sleeps: wait on a condition, or use clocktest.Advance", f.name, i+1)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/demo"
 	"baton/demo/cluster"
 	"baton/demo/cluster/clustertest"
@@ -44,6 +45,7 @@ func runOnCluster(t *testing.T, cfg demo.Config) runreport.Report {
 }
 
 func TestHeadlessReportsFailovers(t *testing.T) {
+	longtest.Skip(t, "runs a load for seconds")
 	r := runOnCluster(t, headlessConfig(t, 2*time.Second, "kill-leader@500ms,restart@1s,transfer@1500ms", ""))
 	require.NoError(t, r.Err())
 	require.Greater(t, r.Receipted, uint64(30))
@@ -83,6 +85,7 @@ func TestHeadlessReportsFailovers(t *testing.T) {
 }
 
 func TestHeadlessIgnoresKilledNode(t *testing.T) {
+	longtest.Skip(t, "runs a load for seconds")
 	r := runOnCluster(t, headlessConfig(t, time.Second, "kill:n3@300ms", ""))
 	require.NoError(t, r.Err())
 	for _, n := range r.Nodes {
@@ -92,6 +95,7 @@ func TestHeadlessIgnoresKilledNode(t *testing.T) {
 }
 
 func TestHeadlessFailsOnMessageLoss(t *testing.T) {
+	longtest.Skip(t, "runs a load for seconds")
 	// The first leader confirms messages without delivering them, and the next leader loses them.
 	cfg := headlessConfig(t, 1500*time.Millisecond, "kill-leader@700ms", "forget,hold")
 	cfg.DrainTimeout = 500 * time.Millisecond
@@ -106,6 +110,7 @@ func TestHeadlessFailsOnMessageLoss(t *testing.T) {
 }
 
 func TestHeadlessFailsOnDivergedLogs(t *testing.T) {
+	longtest.Skip(t, "runs a load for seconds")
 	r := runOnCluster(t, headlessConfig(t, 300*time.Millisecond, "", "diverge"))
 	require.ErrorIs(t, r.Err(), runreport.ErrFailed)
 	require.ErrorContains(t, r.Err(), "logs differ")
@@ -114,6 +119,7 @@ func TestHeadlessFailsOnDivergedLogs(t *testing.T) {
 }
 
 func TestHeadlessFailsWithoutLeader(t *testing.T) {
+	longtest.Skip(t, "runs a load for seconds")
 	cfg := headlessConfig(t, 600*time.Millisecond, "kill-all@300ms", "")
 	cfg.DrainTimeout, cfg.HealthTimeout = 300*time.Millisecond, 200*time.Millisecond
 	r := runOnCluster(t, cfg)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/cmd/seedtest"
 	"baton/repl"
 	"baton/store/record"
@@ -18,6 +19,7 @@ import (
 // Every confirmed proposal must be in the log of every later leader, in the order of confirmation.
 // BATON_SEED repeats a run as far as goroutine scheduling allows.
 func TestNothingCommittedIsLost(t *testing.T) {
+	longtest.Skip(t, "runs a cluster in real time")
 	checkGoroutines(t)
 	h := newHistory(t)
 	until := time.Now().Add(3 * time.Second)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/cmd/seedtest"
 	"baton/store"
 	"baton/store/record"
@@ -79,6 +80,7 @@ func (f *fullScript) run(s *store.Store) error {
 // TestFullDiskCrashPoints crashes at each mutating call on a full disk, and checks that seals and
 // flushed data survive.
 func TestFullDiskCrashPoints(t *testing.T) {
+	longtest.Skip(t, "crashes at every call")
 	seed := seedtest.Seed(t)
 	points := 0
 	for dieAt := int64(0); ; dieAt++ {

@@ -15,6 +15,7 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/node/admin/adminapi"
 	"baton/node/escape"
 	"baton/tui/data"
@@ -114,8 +115,8 @@ func allocatedBytes() uint64 {
 // keys, clicks and sizes. The seed also selects the screen's noun. Every frame must be safe and of
 // bounded cost.
 func FuzzScreens(f *testing.F) {
-	for i, text := range hostileTexts {
-		f.Add(text, uint64(i))
+	for i := 0; i < len(hostileTexts); i += longtest.Stride(7) {
+		f.Add(hostileTexts[i], uint64(i))
 	}
 	f.Fuzz(func(t *testing.T, text string, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 1))

@@ -52,6 +52,7 @@ func follower(t testing.TB) string {
 }
 
 func TestClient(t *testing.T) {
+	longtest.Skip(t, "waits for session timeouts")
 	for kind, start := range servers {
 		t.Run(kind, func(t *testing.T) {
 			addr := start(t)

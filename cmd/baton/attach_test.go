@@ -66,6 +66,7 @@ func up(c *cluster.Cluster) (out []string) {
 // The ZooKeeper path contains two clusters. The user selects the ActiveMQ store, and the console
 // shows its znodes.
 func TestAttachSelectsClusterAndShowsActiveMQStore(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0"})
 	require.NoError(t, err)
 	defer zk.Close()

@@ -8,10 +8,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"baton/cmd/longtest"
 )
 
 // A backup passes through pipes, FIFOs and the aliases of the standard streams.
 func TestBackupThroughPipes(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	zk := zooKeeper(t)
 	start(t, "node", "run", "--id", "n1", "--data-dir", t.TempDir(), "--zk", zk, "--replicas", "1",
 		"--listen-stomp", randomLoopback(t)+":61613", "--listen-repl", "127.0.0.1:0", "--listen-admin", "127.0.0.1:0")

@@ -144,6 +144,7 @@ func TestConcurrentDemosUseSeparatePortsAndPaths(t *testing.T) {
 }
 
 func TestConfigFile(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	run := func(t *testing.T, text string, env []string, args ...string) outcome {
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
@@ -198,6 +199,7 @@ func TestConfigFile(t *testing.T) {
 }
 
 func TestPortsInUseAreReported(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	at := takenPort(t)
 	t.Run("node", func(t *testing.T) {
 		for _, flag := range []string{"--listen-stomp", "--listen-repl", "--listen-admin"} {
@@ -482,6 +484,7 @@ func statusJSON(t *testing.T, o outcome, code int) status {
 }
 
 func TestZooKeeperCommand(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	p := start(t, "dev", "zookeeper", "--listen", "127.0.0.1:0", "--data-dir", t.TempDir())
 	at, ok := strings.CutPrefix(p.line(t), "listening on ")
 	require.True(t, ok)

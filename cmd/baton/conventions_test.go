@@ -108,6 +108,7 @@ func TestCommandConventions(t *testing.T) {
 }
 
 func TestContextsAndConfigCheck(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Chdir(t.TempDir())
 	env := []string{"XDG_CONFIG_HOME=" + t.TempDir()}
 	run := func(line string) outcome { return batonWith(t, env, "", strings.Fields(line)...) }

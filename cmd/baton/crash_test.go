@@ -144,6 +144,7 @@ func chainsEqual(t *testing.T, c *cluster.Cluster) {
 }
 
 func TestAllKilledAtOnceUnderLoad(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	c := launch(t, nil)
 	for round := range 3 {
 		queue := fmt.Sprintf("orders-%d", round)

@@ -151,6 +151,7 @@ func TestKubernetesManifestsProtectQuorumAndKeys(t *testing.T) {
 
 // The health check of the Compose file needs only the baton binary, and follows the node's readiness.
 func TestComposeHealthCheck(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	host := randomLoopback(t)
 	dir := initCluster(t, host)
 	text, all := deployObjects(t, "compose")

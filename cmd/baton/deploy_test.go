@@ -45,6 +45,7 @@ func check(t *testing.T, program string, args ...string) {
 // Each file from baton deploy passes the validation of its tool and contains the cluster's
 // addresses.
 func TestDeployGeneratesValidFiles(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	source, err := os.Getwd()
 	require.NoError(t, err)
 	dir := filepath.Dir(initClusterAt(t, "10.0.0.1,10.0.0.2,10.0.0.3", "10.0.0.1", "10.0.0.2", "10.0.0.3"))
@@ -153,6 +154,7 @@ func requireMetricsExist(t *testing.T, source, text string) {
 
 // A node reports its readiness on NOTIFY_SOCKET.
 func TestNodeNotifiesServiceManager(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	path := filepath.Join(t.TempDir(), "notify")
 	c, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	require.NoError(t, err)

@@ -6,9 +6,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"baton/cmd/longtest"
 )
 
 func TestEndpointsReplaceZooKeeper(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	c := launch(t, nil)
 	leader, admin := leaderOf(t, c), c.AdminAddresses()
 	follower := map[bool]string{true: "n2", false: "n1"}[leader == "n1"]

@@ -41,6 +41,7 @@ func fill(t *testing.T, s *clienttest.Server, queue string, n int) {
 }
 
 func TestForward(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Run("a message is acknowledged after all targets confirm it", func(t *testing.T) {
 		from, a, b := brokerForTest(t), brokerForTest(t), brokerForTest(t)
 		fill(t, from, "/queue/q", 200)
@@ -158,6 +159,7 @@ func TestSendAndForwardSurviveFailover(t *testing.T) {
 
 // A message that is redelivered after a lost acknowledgement is printed once.
 func TestReceivePrintsEachMessageOnce(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	from := brokerForTest(t)
 	fill(t, from, "/queue/q", 300)
 	p := start(t, "receive", "q", "--uri", from.Addr(), "--count", "300")

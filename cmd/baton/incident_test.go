@@ -99,6 +99,7 @@ func TestCommandsDuringAnIncident(t *testing.T) {
 }
 
 func TestSupportBundleHasNoSecrets(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	dir := t.TempDir()
 	secretFile := func(name, content string) string {
 		file := filepath.Join(dir, name)

@@ -93,6 +93,7 @@ func moveThereAndBack(t *testing.T, there string) {
 }
 
 func TestMigrate(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Parallel()
 	_, there := openwireForTest(t)
 	moveThereAndBack(t, there)
@@ -151,6 +152,7 @@ func TestMigrateActiveMQEdgeCases(t *testing.T) {
 }
 
 func TestMigrateReportsErrors(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Parallel()
 	_, here := openwireForTest(t)
 	for want, args := range map[string][]string{

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/node/auth/certs"
 )
 
@@ -41,6 +42,7 @@ func initClusterAt(t *testing.T, zk string, addresses ...string) string {
 // TestSecureCluster follows the steps that baton cluster init prints, with three loopback addresses
 // as hosts.
 func TestSecureCluster(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	net := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)) // a random loopback network, so that the default ports are free
 	t.Log("addresses:", net)
 	dir := initCluster(t, net+"1", net+"2", net+"3")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -32,6 +33,7 @@ func (b *testBroker) send(t *testing.T, to string, n int) {
 }
 
 func TestForwardToTopicNeedsASubscriber(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	for name, c := range map[string]struct {
 		subscription []client.Option // nil means no subscriber
 		toQueue      string
@@ -87,6 +89,7 @@ func startTopicShovel(t *testing.T, source *testBroker, args ...string) *topicSh
 
 // The output is not read until all messages are published, so the backlog exceeds the limit.
 func TestReceiveFromTopicReportsOrAvoidsDrops(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	const messages = 500
 	for action, complete := range map[policy.Action]bool{policy.DropOldest: true, policy.Disconnect: false} {
 		t.Run(string(action), func(t *testing.T) {
@@ -114,6 +117,7 @@ func TestReceiveFromTopicReportsOrAvoidsDrops(t *testing.T) {
 }
 
 func TestForwardFromTopicDoesNotReportRefusedMessageAsRetained(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Parallel()
 	from, to := startBroker(t), startBroker(t)
 	p := startTopicShovel(t, from, "queue", "forward", "/topic/t", "--uri", from.stomp, "--to", to.stomp)
@@ -123,6 +127,7 @@ func TestForwardFromTopicDoesNotReportRefusedMessageAsRetained(t *testing.T) {
 
 // An interrupted forward calls Backlog, which ends the subscription.
 func TestTopicSourceReportsADiscardedBacklog(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Parallel()
 	b := startBroker(t)
 	source := &shovel.STOMPSource{Client: dialSTOMP(t, client.Config{Addresses: []string{b.stomp}, Shovel: true}), Destination: "/topic/t"}
@@ -173,6 +178,7 @@ func startAckRejectingBroker(t *testing.T, rejections int) string {
 }
 
 func TestSTOMPCommandsStopAfterRepeatedAckFailures(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Parallel()
 	for _, command := range [][]string{{"receive"}, {"queue", "forward", "--to", startBroker(t).stomp}} {
 		succeeds(t, append(command, "q", "--idle", "500ms", "--uri", startAckRejectingBroker(t, 3))...)
@@ -184,6 +190,7 @@ func TestSTOMPCommandsStopAfterRepeatedAckFailures(t *testing.T) {
 }
 
 func TestShovelRefusesLoops(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Parallel()
 	b := startBroker(t)
 	b.send(t, "/queue/o.a", 3)
@@ -203,6 +210,7 @@ func TestShovelRefusesLoops(t *testing.T) {
 }
 
 func TestForwardStopsWhenARouteReturnsMessages(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Parallel()
 	routes, err := route.Parse([]byte("routes: [{from: /queue/b, to: [/queue/a], forward-only: true}]"))
 	require.NoError(t, err)
@@ -215,6 +223,7 @@ func TestForwardStopsWhenARouteReturnsMessages(t *testing.T) {
 }
 
 func TestForwardReportsAnUnreachableTargetWhileIdle(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Parallel()
 	b := startBroker(t)
 	o := baton(t, "", "queue", "forward", "q", "--uri", b.stomp, "--to", b.openwire, "--timeout", "1s", "--idle", "3s")
@@ -223,6 +232,7 @@ func TestForwardReportsAnUnreachableTargetWhileIdle(t *testing.T) {
 }
 
 func TestMigrateExplainsWhyNothingMoved(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Parallel()
 	from, to := startBroker(t), startBroker(t)
 	for _, name := range []string{"/topic/t", "q,/topic/t", "topic://t", "/temp-queue/x", "q,"} {

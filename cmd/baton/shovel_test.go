@@ -114,6 +114,7 @@ func succeeds(t *testing.T, args ...string) outcome {
 
 // All trips happen within the deduplication window of both brokers.
 func TestShovelKeepsIdenticalMessagesOnRoundTrips(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	for name, command := range shovelCommands {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -133,6 +134,7 @@ func TestShovelKeepsIdenticalMessagesOnRoundTrips(t *testing.T) {
 
 // The copies have equal IDs, deduplication IDs and log positions in two clusters.
 func TestForwardMergesCopiesFromTwoClusters(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Parallel()
 	source, a, b, sink := startBroker(t), startBroker(t), startBroker(t), startBroker(t)
 	source.fillWithTwins(t, "q", 1)
@@ -156,6 +158,7 @@ func TestForwardMergesCopiesFromTwoClusters(t *testing.T) {
 }
 
 func TestShovelPreservesMetadata(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	maxRedeliveries := func(n int) func(*broker.Config) {
 		return func(c *broker.Config) {
 			c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Redelivery.Max, p.Redelivery.Delay = n, 0 })
@@ -228,6 +231,7 @@ func TestShovelPreservesMetadata(t *testing.T) {
 }
 
 func TestShovelReportsMessagesLeftBehind(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Parallel()
 	from, to := startBroker(t), startBroker(t)
 	c := dialSTOMP(t, client.Config{Addresses: []string{from.stomp}, ClientID: "billing"})
@@ -266,6 +270,7 @@ func TestShovelReportsMessagesLeftBehind(t *testing.T) {
 }
 
 func TestSTOMPCommandsDoNotConsumeObjectMessages(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Parallel()
 	from, to := startBroker(t), startBroker(t)
 	c, err := openwireclient.Dial(within(t), openwireclient.Config{Address: from.openwire})
@@ -285,6 +290,7 @@ func TestSTOMPCommandsDoNotConsumeObjectMessages(t *testing.T) {
 }
 
 func TestForwardWithoutShovelExtension(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -306,6 +312,7 @@ func TestForwardWithoutShovelExtension(t *testing.T) {
 }
 
 func TestReceiveIntoAClosedPipe(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	t.Parallel()
 	b := startBroker(t)
 	b.fillWithTwins(t, "q", 5)
@@ -409,12 +416,12 @@ var shovelEngines = map[string]func(ctx context.Context, from, to *testBroker, v
 // The fault hits each chunk of the traffic with both brokers in turn. After a cut connection the
 // same run has to complete the work. After a crash a new run has to.
 func TestShovelSurvivesAFaultAtEachStep(t *testing.T) {
-	stride := longtest.Stride(4)
+	longtest.Skip(t, "starts servers")
 	for protocol, engine := range shovelEngines {
 		for _, crash := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s crash=%v", protocol, crash), func(t *testing.T) {
 				t.Parallel()
-				for step, faulted := 0, true; faulted && !t.Failed(); step += stride {
+				for step, faulted := 0, true; faulted && !t.Failed(); step++ {
 					t.Run(fmt.Sprint("step ", step), func(t *testing.T) {
 						from, to := startBroker(t), startBroker(t)
 						from.fillWithTwins(t, "q", 2)

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"baton/cmd/longtest"
 	"baton/demo/cluster/clustertest"
 	"baton/zkclient"
 	"baton/zkclient/devserver"
@@ -29,6 +30,7 @@ func singleNodeArgs(t *testing.T, zk string) (args []string, stomp, admin string
 
 // A process that nohup starts with SIGHUP ignored survives the loss of its terminal.
 func TestIgnoredSIGHUPStaysIgnored(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	nohup := func(args ...string) *process {
 		return startCommand(t, exec.Command("/bin/sh", append([]string{"-c", `trap "" HUP; exec "$0" "$@"`, os.Getenv(builtAs)}, args...)...))
 	}
@@ -49,6 +51,7 @@ func TestIgnoredSIGHUPStaysIgnored(t *testing.T) {
 
 // A node keeps running after the reader of its log exits.
 func TestNodeSurvivesClosedLogPipe(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	args, stomp, admin := singleNodeArgs(t, zooKeeper(t))
 	log, end, err := os.Pipe()
 	require.NoError(t, err)
@@ -71,6 +74,7 @@ func TestNodeSurvivesClosedLogPipe(t *testing.T) {
 
 // A command exits without an error message when the reader of its output exits.
 func TestCommandExitsQuietlyOnClosedPipe(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	out, end, err := os.Pipe()
 	require.NoError(t, err)
 	out.Close()
@@ -85,6 +89,7 @@ func TestCommandExitsQuietlyOnClosedPipe(t *testing.T) {
 
 // The console can be suspended and resumed repeatedly under a shell.
 func TestConsoleResumesAfterStopSignal(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0"})
 	require.NoError(t, err)
 	defer zk.Close()

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"baton/cmd/longtest"
 )
 
 // unsynced replays a system call trace and tracks what a power loss could lose. Its
@@ -90,6 +92,7 @@ func requireSynced(t *testing.T, dir string, args ...string) {
 }
 
 func TestCommandsSyncTheirFiles(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	if err := exec.Command("strace", "-o", os.DevNull, "true").Run(); err != nil {
 		t.Skipf("strace is unavailable: %v", err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/demo/cluster/clustertest"
 )
 
@@ -45,6 +46,7 @@ func startSingleNode(t *testing.T, flags ...string) (at []string) {
 // a node that requires it. A command that cannot succeed on this cluster must fail
 // for the operation's own reason.
 func TestEveryCommandWithAToken(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	dir := t.TempDir()
 	token := filepath.Join(dir, "token")
 	require.NoError(t, os.WriteFile(token, []byte("s3cret-s3cret-s3cret\n"), 0o600))
@@ -116,6 +118,7 @@ func TestEveryCommandWithAToken(t *testing.T) {
 
 // The address 0.0.0.0 reaches this machine, but it is not a loopback address.
 func TestTokenGoesToARemoteAddressOnlyWithEndpoints(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("s3cret-s3cret-s3cret\n"), 0o600))
 	port := strconv.Itoa(clustertest.FreeBase(t))

@@ -9,12 +9,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/zkclient"
 )
 
 // Every command interprets the chroot path of a connection string as ZooKeeper's own clients do,
 // regardless of the source of the setting.
 func TestZooKeeperChrootAppliesToAllCommands(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	zk := zooKeeper(t)
 	args, stomp, _ := singleNodeArgs(t, zk+"/brokers/east")
 	start(t, append(args, "--zk-path", "/orders")...)
@@ -51,6 +53,7 @@ func TestZooKeeperChrootAppliesToAllCommands(t *testing.T) {
 
 // The nodes and all commands accept the same password file.
 func TestZooKeeperPasswordFileAppliesToAllCommands(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	zk, dir := zooKeeper(t), t.TempDir()
 	secret := func(name, text string, mode os.FileMode) string {
 		path := filepath.Join(dir, name)

@@ -12,11 +12,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/zkclient"
 )
 
 // TestRotateZooKeeperPassword removes n4, and rotates the password while n3 is down.
 func TestRotateZooKeeperPassword(t *testing.T) {
+	longtest.Skip(t, "starts servers")
 	net := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250))
 	t.Log("addresses:", net)
 	zk := zooKeeper(t)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/demo/cluster"
 	"baton/demo/cluster/clustertest"
 	"baton/demo/fault"
@@ -285,6 +286,7 @@ func TestCloseRemovesOnlyTemporaryDataDirectory(t *testing.T) {
 }
 
 func TestLaunchReportsStartupErrors(t *testing.T) {
+	longtest.Skip(t, "waits for the start timeout")
 	t.Run("port is in use", func(t *testing.T) {
 		cfg := config(t, "")
 		ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", cfg.BasePort+13))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/cmd/seedtest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -18,6 +19,7 @@ import (
 // Clients connect, ack, nack and disconnect at random while commits are slow or time out. Every
 // message is consumed. An acknowledged message is redelivered only if its ack was in doubt.
 func TestRandomClients(t *testing.T) {
+	longtest.Skip(t, "runs concurrent clients in real time")
 	seed := seedtest.Seed(t)
 	for _, faulty := range []bool{false, true} {
 		t.Run("fault injection="+strconv.FormatBool(faulty), func(t *testing.T) {

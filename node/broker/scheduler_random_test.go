@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
+	"baton/cmd/longtest"
 	"baton/cmd/seedtest"
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
@@ -29,7 +30,7 @@ import (
 // deadlines arrive during deliveries. Some are removed just as they become due, and must then have
 // been sent already or never be sent.
 func TestRandomDeadlines(t *testing.T) {
-	seed, runs := seedtest.Seed(t), 10
+	seed, runs := seedtest.Seed(t), 10/longtest.Stride(5)
 	for i := range runs {
 		seed := seed + uint64(i)
 		if !t.Run(fmt.Sprintf("BATON_SEED=%d", seed), func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/cmd/seedtest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -22,6 +23,7 @@ import (
 // Consumers with wildcards, selectors, priorities and exclusivity come and go while commits are
 // slow. Every message is consumed, selectors are respected, and a group never has two consumers.
 func TestRandomConsumerOptions(t *testing.T) {
+	longtest.Skip(t, "runs concurrent clients in real time")
 	seed := seedtest.Seed(t)
 	for _, faulty := range []bool{false, true} {
 		t.Run("fault injection="+strconv.FormatBool(faulty), func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/cmd/seedtest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -29,7 +30,7 @@ func TestAcksAndNacksInRandomOrder(t *testing.T) {
 	} {
 		for _, mode := range []broker.Mode{broker.Cumulative, broker.Individual} {
 			t.Run(fmt.Sprintf("%s, ack mode=%d", name, mode), func(t *testing.T) {
-				for i := range uint64(40) {
+				for i := range uint64(40 / longtest.Stride(5)) {
 					synctest.Test(t, func(t *testing.T) {
 						s := &settler{t: t, rng: rand.New(rand.NewPCG(seed, i)), log: brokertest.NewLog(), mode: mode}
 						b := s.log.Broker(t, with(func(p *policy.Policy) { p.Redelivery.Delay, p.Redelivery.Max = 0, -1 }))

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
+	"baton/cmd/longtest"
 	"baton/cmd/seedtest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -107,6 +108,7 @@ func TestBlockPolicyDeliversEveryMessage(t *testing.T) {
 }
 
 func TestActiveMQCompatibilityDropsNoTopicMessages(t *testing.T) {
+	longtest.Skip(t, "sends 20,000 messages")
 	synctest.Test(t, func(t *testing.T) {
 		like, err := policy.Like("activemq")
 		require.NoError(t, err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/node/client"
 	"baton/node/client/clienttest"
 	"baton/zkclient/porttest"
@@ -193,6 +194,7 @@ func TestInDoubtSends(t *testing.T) {
 }
 
 func TestFailsOverFromUnresponsiveServer(t *testing.T) {
+	longtest.Skip(t, "waits for heartbeat timeouts")
 	t.Parallel()
 	t.Run("another node accepts connections", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)

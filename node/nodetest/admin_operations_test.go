@@ -29,6 +29,7 @@ func depths(t *testing.T, cl *adminapi.Client) map[string]uint64 {
 
 // Admin operations on messages are replicated and survive a failover.
 func TestAdminOperationsSurviveFailover(t *testing.T) {
+	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
 	ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)

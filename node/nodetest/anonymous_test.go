@@ -15,6 +15,7 @@ import (
 )
 
 func TestAnonymousClients(t *testing.T) {
+	skipUnlessLong(t)
 	passcode, hash := auth.NewPasscode()
 	path := filepath.Join(t.TempDir(), "users.yaml")
 	writeUsers := func(addresses string) {

@@ -45,6 +45,7 @@ func unixMilli(d time.Duration) string { return strconv.FormatInt(time.Now().Add
 // Redelivery counts, scheduled messages, deduplication IDs and dead letters are in the log, so they
 // survive a failover.
 func TestBrokerStateSurvivesFailover(t *testing.T) {
+	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
 	conn := dialLeader(t, c)

@@ -35,6 +35,7 @@ func corruptOldestSegment(t *testing.T, dir string) {
 func smallSegments(c *node.Config) { c.SegmentSize = 16 << 10 }
 
 func TestCorruptLeaderIsRepaired(t *testing.T) {
+	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Nodes: 5, Edit: smallSegments})
 	leader := c.Healthy()

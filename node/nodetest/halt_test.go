@@ -79,6 +79,7 @@ func restartWithBatch(t *testing.T, c *nodetest.Cluster, b *record.Batch) (first
 
 // Leadership moves automatically to a node that can apply the batch, as after an upgrade.
 func TestLeadershipMovesToNodeThatCanApply(t *testing.T) {
+	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
 	orders := c.Traffic("orders")
@@ -107,6 +108,7 @@ func TestLeadershipMovesToNodeThatCanApply(t *testing.T) {
 // No node can apply the log. The nodes remain members across restarts, and an operator skips the
 // batch.
 func TestSkipUnappliableBatch(t *testing.T) {
+	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
 	ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)

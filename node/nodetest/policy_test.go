@@ -13,6 +13,7 @@ import (
 )
 
 func TestDeclarationsAndTimeoutsSurviveFailover(t *testing.T) {
+	skipUnlessLong(t)
 	const group = "Consumer.g.VirtualTopic.x"
 	file := []byte(`
 declare: [/queue/orders, /queue/` + group + `]

@@ -15,6 +15,7 @@ import (
 
 // A higher --replicas adds no members in any start order. The nodes name the command that does.
 func TestHigherReplicasNeedsMemberAdd(t *testing.T) {
+	skipUnlessLong(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name     string

@@ -78,6 +78,7 @@ func awaitLogBelow(c *nodetest.Cluster, max int64) {
 }
 
 func TestRetentionTrimsLog(t *testing.T) {
+	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
 	const deep = 40 * segment
@@ -113,6 +114,7 @@ func TestRetentionTrimsLog(t *testing.T) {
 // An unread queue that fills whole segments is compacted once it retains several times its own
 // size.
 func TestDeepStuckQueueDoesNotPinTheLog(t *testing.T) {
+	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
 	const stuck = 4 * segment
@@ -131,6 +133,7 @@ func TestDeepStuckQueueDoesNotPinTheLog(t *testing.T) {
 
 // One unread message does not prevent retention. It survives failovers and index rebuilds.
 func TestStuckMessageDoesNotPinTheLog(t *testing.T) {
+	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
 	stuck := c.Traffic("stuck")

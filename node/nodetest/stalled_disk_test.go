@@ -179,6 +179,7 @@ func TestStopWithStalledDisk(t *testing.T) {
 
 // A node that starts on a stalled disk logs the operation that it waits for.
 func TestStartWithStalledDisk(t *testing.T) {
+	skipUnlessLong(t)
 	t.Parallel()
 	var d stallableDisks
 	c := nodetest.New(t, nodetest.Config{Nodes: 1, Edit: d.edit})

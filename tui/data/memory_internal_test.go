@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/node/admin/adminapi"
 )
 
@@ -89,6 +90,7 @@ func heap() int64 {
 // A console retains two minutes of snapshots. They must use only a few megabytes, however long it
 // runs.
 func TestSourceMemoryIsBounded(t *testing.T) {
+	longtest.Skip(t, "simulates a long run")
 	before := heap()
 	d := newSimulatedRun(t)
 	d.advance(held)

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
+	"baton/cmd/longtest"
 	"baton/node/admin/adminapi"
 	"baton/tui/data"
 )
@@ -158,6 +159,7 @@ func TestDeniedLogRequestIsNotRepeated(t *testing.T) {
 // TestChurnDoesNotGrowMemory replaces a node every 20 seconds, and all queues on every poll. Every
 // buffer is full after the first period, so the second period must not add memory or goroutines.
 func TestChurnDoesNotGrowMemory(t *testing.T) {
+	longtest.Skip(t, "simulates a long run")
 	attachToChurn(t, true, func(t *testing.T, c *churnCluster, src *data.Source) {
 		node := 2
 		churn := func(d time.Duration) (heap uint64, goroutines int) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/cmd/seedtest"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
@@ -190,7 +191,7 @@ func (m *simulation) snapshot(at time.Time) *data.Snapshot {
 func TestReplayOfSimulatedFailoversIsConsistent(t *testing.T) {
 	seed := seedtest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
-	for range 100 {
+	for range 100 / longtest.Stride(5) {
 		m := newSimulation(rng)
 		var frames fakeFrames
 		for at := m.run.Fault.Add(-900 * time.Millisecond); at.Before(m.run.FirstReceipt.Add(time.Second)); at = at.Add(100*time.Millisecond + m.delay(200*time.Millisecond)) {

@@ -34,6 +34,7 @@ const (
 type server func(testing.TB) string
 
 func TestGroup(t *testing.T) {
+	longtest.Skip(t, "waits for session timeouts")
 	for kind, start := range map[string]server{"zookeeper": real, "devserver": zktest.Dev, "ensemble": oneOfThree} {
 		t.Run(kind, func(t *testing.T) {
 			addr := start(t)

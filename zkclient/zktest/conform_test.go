@@ -52,6 +52,7 @@ var scripts = []struct {
 // TestEmbeddedServerMatchesRecording compares the embedded server with the
 // recorded transcripts of the real one, so it needs no Java.
 func TestEmbeddedServerMatchesRecording(t *testing.T) {
+	longtest.Skip(t, "waits for session timeouts")
 	t.Parallel()
 	server := zktest.StartDev(t, devserver.Config{})
 	compare(t, server.Addr())
@@ -59,6 +60,7 @@ func TestEmbeddedServerMatchesRecording(t *testing.T) {
 
 // TestEmbeddedServerWithDataDirMatchesRecording repeats the comparison with a data directory.
 func TestEmbeddedServerWithDataDirMatchesRecording(t *testing.T) {
+	longtest.Skip(t, "waits for session timeouts")
 	t.Parallel()
 	server := zktest.StartDev(t, devserver.Config{DataDir: t.TempDir()})
 	compare(t, server.Addr())

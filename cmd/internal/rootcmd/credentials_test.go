@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/node"
 	"baton/node/admin/adminapi"
 	"baton/node/auth"
@@ -63,6 +64,7 @@ var deniedPattern = regexp.MustCompile(`authentication (failed|required)|require
 
 // Every admin command and every route runs with each kind of credential and each role.
 func TestCredentialsAndRoles(t *testing.T) {
+	longtest.Skip(t, "runs every command with every credential")
 	reference, err := os.ReadFile("../../baton/docs/reference/http-api.md") // TestReferenceIsCurrent ensures that it lists all routes
 	require.NoError(t, err)
 	routes := regexp.MustCompile("(?m)^\\| `([A-Z]+) (/\\S*)` \\| `?(none|view|operate|admin)`? \\|").FindAllStringSubmatch(string(reference), -1)

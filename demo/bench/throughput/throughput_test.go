@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/demo/bench/throughput"
 	"baton/node/client/clienttest"
 	"baton/zkclient/porttest"
@@ -27,6 +28,7 @@ func startBroker(t *testing.T) string {
 }
 
 func TestRunMeasuresWorkloads(t *testing.T) {
+	longtest.Skip(t, "runs every workload")
 	uri := startBroker(t)
 	cfg := throughput.Config{
 		Targets: []throughput.Target{{Name: "a", URI: uri, PIDs: []int{os.Getpid()}}, {Name: "b", URI: uri}},

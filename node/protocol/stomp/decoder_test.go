@@ -2,9 +2,9 @@ package stomp_test
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -190,16 +190,12 @@ func TestLimitsAreCountedWhileReading(t *testing.T) {
 func TestClaimedLengthIsNotAllocated(t *testing.T) {
 	const claim = 64 << 20
 	head := fmt.Sprintf("SEND\ncontent-length:%d\n\n", claim)
-	allocated := testing.Benchmark(func(b *testing.B) {
-		b.ReportAllocs()
-		for range b.N {
-			d := stomp.NewDecoder(strings.NewReader(head), stomp.Limits{Body: claim})
-			if _, err := d.Next(); !errors.Is(err, io.ErrUnexpectedEOF) {
-				b.Fatal(err)
-			}
-		}
-	}).AllocedBytesPerOp()
-	require.Less(t, allocated, int64(256<<10))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := stomp.NewDecoder(strings.NewReader(head), stomp.Limits{Body: claim}).Next()
+	runtime.ReadMemStats(&after)
+	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(256<<10))
 }
 
 func TestLargeBody(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
+	"baton/cmd/longtest"
 	"baton/cmd/seedtest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -38,7 +39,7 @@ import (
 // node then applies the log and must reach the same index, also after a restart.
 func TestRandomFramesKeepReplicasConsistent(t *testing.T) {
 	t.Parallel()
-	seed, runs := seedtest.Seed(t), 5
+	seed, runs := seedtest.Seed(t), 5/longtest.Stride(5)
 	frames, records := 0, 0
 	for i := range runs {
 		seed := seed + uint64(i)

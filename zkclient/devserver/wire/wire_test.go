@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -58,14 +59,15 @@ func TestReadFrame(t *testing.T) {
 // data.
 func TestLengthPrefixDoesNotCauseAllocation(t *testing.T) {
 	claim := binary.BigEndian.AppendUint32(nil, wire.MaxFrame)
-	result := testing.Benchmark(func(b *testing.B) {
-		b.ReportAllocs()
-		for range b.N {
-			_, err := wire.ReadFrame(bytes.NewReader(claim))
-			require.ErrorIs(b, err, io.ErrUnexpectedEOF)
-		}
-	})
-	require.Less(t, result.AllocedBytesPerOp(), int64(8<<10))
+	const runs = 100
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range runs {
+		_, err := wire.ReadFrame(bytes.NewReader(claim))
+		require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+	}
+	runtime.ReadMemStats(&after)
+	require.Less(t, (after.TotalAlloc-before.TotalAlloc)/runs, uint64(8<<10))
 }
 
 func TestDecoderRefusesImpossibleLengths(t *testing.T) {
