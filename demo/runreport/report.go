@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"baton/node/admin/failover"
+	"baton/repl/election"
 )
 
 // Report summarizes a run. In JSON, durations are in milliseconds, and a phase that was not reached
@@ -42,19 +43,19 @@ type Messages struct {
 
 // Failover describes one change of leader.
 type Failover struct {
-	ID           int       `json:"id"`
-	Cause        string    `json:"cause"`
-	At           time.Time `json:"at"`
-	LeaderBefore string    `json:"leader_before"`
-	LeaderAfter  string    `json:"leader_after"`
-	EpochBefore  uint64    `json:"epoch_before"`
-	Epoch        uint64    `json:"epoch"`
-	TotalMS      *float64  `json:"total_ms,omitempty"` // outage duration, measured from the fault
-	Outcome      string    `json:"outcome"`            // human-readable result
-	Phases       []Phase   `json:"phases"`
-	Candidates   []Ballot  `json:"candidates,omitempty"`
-	Rule         string    `json:"rule,omitempty"`
-	RedundantMS  *float64  `json:"redundant_ms,omitempty"` // time until a follower was in sync again
+	ID           int           `json:"id"`
+	Cause        string        `json:"cause"`
+	At           time.Time     `json:"at"`
+	LeaderBefore string        `json:"leader_before"`
+	LeaderAfter  string        `json:"leader_after"`
+	EpochBefore  uint64        `json:"epoch_before"`
+	Epoch        uint64        `json:"epoch"`
+	TotalMS      *float64      `json:"total_ms,omitempty"` // outage duration, measured from the fault
+	Outcome      string        `json:"outcome"`            // human-readable result
+	Phases       []Phase       `json:"phases"`
+	Candidates   []Ballot      `json:"candidates,omitempty"`
+	Rule         election.Rule `json:"rule,omitempty"`
+	RedundantMS  *float64      `json:"redundant_ms,omitempty"` // time until a follower was in sync again
 	// WaitedForOperator is true if the outage ended only after a repair, such as a node restart.
 	WaitedForOperator bool `json:"waited_for_operator,omitempty"`
 	// Clients is nil if the console had no client list.

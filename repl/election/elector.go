@@ -258,11 +258,11 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	switch {
 	case top == 0 && (len(v.Progress) > 0 || slices.ContainsFunc(nodes, func(m Member) bool { return m.Loss != record.Loss{} })):
 		// The cluster had data. Bootstrapping it again would silently empty all queues.
-		return waitForOperator("the cluster had data, but no running node has an intact log; to recover, run: %s", forceCommand)
+		return offerRecovery(waitForOperator("the cluster had data, but no running node has an intact log; to recover, run"))
 	case top > 0 && len(s.LoggedMembership.Members) == 0 && s.LastEpoch < top:
 		return wait("waiting for a member whose log has the member list of epoch %d", top)
 	case (top > 0 || e.sawMembershipChange) && len(s.LoggedMembership.Members) == 0:
-		return wait("no running node has the member list; start a node that has data, or recover without it by running: %s", forceCommand)
+		return offerRecovery(wait("no running node has the member list; start a node that has data, or recover without it by running"))
 	}
 	if !e.isMyTurn("form", fmt.Sprint(top), order, s) {
 		return wait("waiting for %s to bootstrap the cluster", order[0].Node)
@@ -297,7 +297,7 @@ func (e *Elector) awaitBootstrap(running, replicas int, sealed bool) (Step, bool
 	case running < quorum.Size(replicas):
 		return st, false
 	case sealed:
-		return waitForOperator("%s, or recover without them by running: %s", st.Reason, forceCommand), false
+		return offerRecovery(waitForOperator("%s, or recover without them by running", st.Reason)), false
 	}
 	return st, e.heldFor("bootstrap", "", bootstrapGrace)
 }
@@ -349,7 +349,7 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 		if c.isJoint() {
 			w.MembershipVersion = c.nextMembershipVersion() // outrank any membership logged by an earlier leader
 		}
-		return Step{Kind: Elect, Cluster: w, Rule: rule, Reason: fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule)}
+		return Step{Kind: Elect, Cluster: w, Rule: rule, Reason: fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule.Explain())}
 	}
 	if quorumOf(c.configuration(), sealed) && !c.hasQuorum(sealed) && !e.heldFor("sealing", timerKey(v), 2*e.cfg.ElectionTimeout) {
 		return wait("waiting for a quorum of the %d previous members (%s)", c.Outgoing.Replicas, joinIDs(c.Outgoing.Members))

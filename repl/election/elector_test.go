@@ -104,7 +104,7 @@ func TestDecide(t *testing.T) {
 			self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, "n3", d.Cluster.Leader)
-				require.Contains(t, d.Reason, "highest position")
+				require.Equal(t, election.RuleLongestLog, d.Rule)
 			}},
 		{name: "a newer epoch beats a longer log",
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[1].Position = 9999; v.Members[1].LastEpoch = 4 }), kind: election.Elect,
@@ -448,5 +448,5 @@ func TestElectionReportsDecidingRule(t *testing.T) {
 	s := self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 })
 	d := connectedElector().Decide(t0, v, s)
 	require.Equal(t, election.Elect, d.Kind)
-	require.Equal(t, "n3 leads epoch 6: highest weight", d.Reason)
+	require.Equal(t, []any{"n3", record.Epoch(6), election.RuleWeight}, []any{d.Cluster.Leader, d.Cluster.Epoch, d.Rule})
 }

@@ -21,6 +21,12 @@ func waitForOperator(format string, args ...any) Step {
 	return st
 }
 
+// offerRecovery adds the command for a forced recovery to a Wait step.
+func offerRecovery(st Step) Step {
+	st.Reason, st.Forcible = st.Reason+": "+forceCommand, true
+	return st
+}
+
 func refuse(format string, args ...any) Step {
 	return Step{Kind: Refuse, Reason: fmt.Sprintf(format, args...)}
 }
@@ -166,8 +172,8 @@ func findNewerLog(voters, sealed []Member, epoch record.Epoch) (Member, bool) {
 
 // bestCandidate picks the leader among the sealed voters, and returns the rule that decided. It
 // compares the logs first, then the transfer target, the weight and the join order.
-func bestCandidate(sealed []Member, prefer string) (Member, string) {
-	win, rule := sealed[0], "the only candidate"
+func bestCandidate(sealed []Member, prefer string) (Member, Rule) {
+	win, rule := sealed[0], RuleOnlyCandidate
 	for _, m := range sealed[1:] {
 		if better, _ := compareCandidates(m, win, prefer); better {
 			win = m
@@ -184,42 +190,54 @@ func bestCandidate(sealed []Member, prefer string) (Member, string) {
 	return win, rule
 }
 
-// rules names the criteria for comparing candidates, in order of precedence. Consoles and recordings
-// match on these names, so they must not change. [DescribeRule] gives the text for users.
-var rules = []string{"newest epoch", "highest position", "preferred", "highest weight", "arrived first"}
+// Rule is the criterion that decided an election. The values appear in logs, events and reports.
+type Rule string
 
-// DescribeRule converts Step.Rule to a short code for logs and an explanation for users.
-func DescribeRule(rule string) (code, text string) {
-	switch rule {
-	case rules[0]:
-		return "newest_epoch", "its log has the newest epoch"
-	case rules[1]:
-		return "longest_log", "it has the longest log"
-	case rules[2]:
-		return "transfer", "leadership was transferred to it"
-	case rules[3]:
-		return "weight", "it has the highest weight (tie-break)"
-	case rules[4]:
-		return "join_order", "it joined first (tie-break)"
+// Election rules.
+const (
+	RuleOnlyCandidate Rule = "only_candidate"
+	RuleNewestEpoch   Rule = "newest_epoch"
+	RuleLongestLog    Rule = "longest_log"
+	RuleTransfer      Rule = "transfer"
+	RuleWeight        Rule = "weight"
+	RuleJoinOrder     Rule = "join_order"
+)
+
+// rules lists the criteria for comparing candidates, in order of precedence.
+var rules = []Rule{RuleNewestEpoch, RuleLongestLog, RuleTransfer, RuleWeight, RuleJoinOrder}
+
+// Explain returns why the winner was elected, such as "it has the longest log".
+func (r Rule) Explain() string {
+	switch r {
+	case RuleNewestEpoch:
+		return "its log has the newest epoch"
+	case RuleLongestLog:
+		return "it has the longest log"
+	case RuleTransfer:
+		return "it is the target of a leadership transfer"
+	case RuleWeight:
+		return "the logs are equal and it has the highest weight"
+	case RuleJoinOrder:
+		return "the logs are equal and it joined first"
 	}
-	return "only_candidate", "it was the only candidate"
+	return "it is the only candidate"
 }
 
 // ruleRank returns a rule's precedence. Rules that are applied first have a higher rank.
-func ruleRank(rule string) int { return len(rules) - slices.Index(rules, rule) }
+func ruleRank(rule Rule) int { return len(rules) - slices.Index(rules, rule) }
 
-func compareCandidates(a, b Member, prefer string) (bool, string) {
+func compareCandidates(a, b Member, prefer string) (bool, Rule) {
 	switch {
 	case a.LastEpoch != b.LastEpoch:
-		return a.LastEpoch > b.LastEpoch, rules[0]
+		return a.LastEpoch > b.LastEpoch, RuleNewestEpoch
 	case a.Position != b.Position:
-		return a.Position > b.Position, rules[1]
+		return a.Position > b.Position, RuleLongestLog
 	case prefer != "" && (a.Node == prefer) != (b.Node == prefer):
-		return a.Node == prefer, rules[2]
+		return a.Node == prefer, RuleTransfer
 	case a.Weight != b.Weight:
-		return a.Weight > b.Weight, rules[3]
+		return a.Weight > b.Weight, RuleWeight
 	}
-	return a.Sequence < b.Sequence, rules[4]
+	return a.Sequence < b.Sequence, RuleJoinOrder
 }
 
 // CanPromoteLearner reports whether a leader may register a node's incarnation as a voter. inSync

@@ -252,10 +252,11 @@ type Step struct {
 	Address       string       // replication address of the leader, for a Follow step
 	Ballot        string       // ballot of the election, for a Seal step
 	Member        string       // node ID of the learner, for a PromoteLearner step
-	Rule          string       // criterion that decided the election, for an Elect step
+	Rule          Rule         // criterion that decided the election, for an Elect step
 	Cluster       Cluster      // new content of the cluster znode, for steps that write it
 	Reason        string       // one sentence for logs and events
 	NeedsOperator bool         // the Wait step needs operator action
+	Forcible      bool         // a forced recovery would end the Wait step of a cluster that has no cluster znode
 }
 
 // Kind is the type of a [Step].

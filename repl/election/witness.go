@@ -38,7 +38,7 @@ func candidates(sealed []Member) []Member {
 // pickWinner returns the best candidate among the sealed voters, and the deciding rule. ok is true
 // only if the candidate provably has every committed record. See "Storage faults" in the package
 // comment.
-func (c Cluster) pickWinner(sealed []Member) (win Member, rule string, ok bool) {
+func (c Cluster) pickWinner(sealed []Member) (win Member, rule Rule, ok bool) {
 	able := candidates(sealed)
 	if len(able) == 0 || !c.hasQuorum(sealed) {
 		return win, "", false

@@ -9,6 +9,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/textfmt"
+	"baton/repl/election"
 )
 
 // CheckState is the progress of one step of the election checklist.
@@ -70,7 +71,7 @@ func (s *Snapshot) NextLeader() (text string, bad bool) {
 	} else {
 		f = s.CurrentForecast()
 		text = f.Outcome
-		if s.NodeByID(strings.Fields(text + " -")[0]) == nil { // do not capitalize a node ID
+		if !f.startsWithID {
 			text = capitalize(text)
 		}
 	}
@@ -136,19 +137,10 @@ func describeTolerance(n int) string {
 func (s *Snapshot) electionRule(epoch uint64) string {
 	for i := len(s.Events) - 1; i >= 0; i-- {
 		if e := &s.Events[i]; e.Kind == adminapi.KindElected && e.Epoch == epoch && e.Fields["rule"] != "" {
-			return ExplainRule(ElectionRule(e.Fields["rule"]))
+			return election.Rule(e.Fields["rule"]).Explain()
 		}
 	}
 	return ""
-}
-
-// ElectionRule extracts the rule from an election reason such as "n1 leads epoch 3: highest
-// weight".
-func ElectionRule(reason string) string {
-	if _, after, ok := strings.Cut(reason, ": "); ok {
-		return after
-	}
-	return reason
 }
 
 func (s *Snapshot) checkZooKeeper() Check {

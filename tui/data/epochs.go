@@ -9,6 +9,7 @@ import (
 
 	"baton/demo/runreport"
 	"baton/node/admin/adminapi"
+	"baton/repl/election"
 )
 
 // Epoch describes one leader's term.
@@ -56,7 +57,7 @@ func (s *Snapshot) Epochs() []Epoch {
 
 // Ballots returns the ballots of the nodes that sealed an epoch, sorted by node ID, and the rule
 // that decided the election.
-func Ballots(events []adminapi.Event, epoch uint64) (out []runreport.Ballot, rule string) {
+func Ballots(events []adminapi.Event, epoch uint64) (out []runreport.Ballot, rule election.Rule) {
 	winner := ""
 	for i := range events {
 		e := &events[i]
@@ -69,7 +70,7 @@ func Ballots(events []adminapi.Event, epoch uint64) (out []runreport.Ballot, rul
 				out = append(out, runreport.Ballot{Node: e.Node, LastEpoch: e.Fields["last_epoch"], Position: e.Fields["position"]})
 			}
 		case adminapi.KindElected:
-			winner, rule = e.Fields["leader"], e.Fields["rule"]
+			winner, rule = e.Fields["leader"], election.Rule(e.Fields["rule"])
 		}
 	}
 	slices.SortFunc(out, func(a, b runreport.Ballot) int { return strings.Compare(a.Node, b.Node) })

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"baton/demo/fault"
+	"baton/repl/election"
 	"baton/repl/election/forecast"
 	"baton/repl/quorum"
 )
@@ -24,6 +25,8 @@ type Forecast struct {
 	Runs                            int // number of measured failovers; Stall is their median
 	QuorumText                      string
 	Unavailable                     bool // the cluster stays unavailable until an operator intervenes
+
+	startsWithID bool // Outcome starts with a node ID, which must not be capitalized
 }
 
 // Forecast predicts the result of applying an action to a target.
@@ -79,7 +82,7 @@ func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, targe
 		f.Recovery = s.describeRecovery(r.recoveries, action, target)
 		f.Outcome = "no leader can be elected: "
 		if l := s.LeaderNode(); l != nil && l.ID != target && l.State.Leads() {
-			f.Outcome = l.ID + " remains leader but cannot commit: "
+			f.Outcome, f.startsWithID = l.ID+" remains leader but cannot commit: ", true
 		}
 		f.Outcome += cmp.Or(s.describeUnavailable(sit, target), out[0].OperatorAction, describeVoterCount(sit))
 		return
@@ -88,12 +91,14 @@ func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, targe
 		f.Candidates = append(f.Candidates, o.Leader)
 	}
 	first, all := f.Candidates[0], strings.Join(f.Candidates, " or ")
+	f.startsWithID = true
 	switch {
 	case out[0].Rule == "":
 		f.Outcome = first + " is already the leader"
 	case len(out) == 1:
-		f.Outcome = first + " becomes leader because " + ExplainRule(out[0].Rule)
+		f.Outcome = first + " becomes leader because " + out[0].Rule.Explain()
 	case sit.Busy:
+		f.startsWithID = false
 		f.Outcome = fmt.Sprintf("the node with the longest log becomes leader (%s). Tie-break: %s (%s)", all, first, describeTieBreak(out[0].Rule))
 	default:
 		f.Outcome = fmt.Sprintf("%s becomes leader. The logs are equal, so %s (%s) wins unless the other nodes form a quorum first", all, first, describeTieBreak(out[0].Rule))
@@ -111,27 +116,8 @@ func describeVoterCount(sit forecast.Situation) string {
 	return fmt.Sprintf("too few eligible nodes (%d of %d running, %d required)", running, sit.Cluster.Replicas, quorum.Size(sit.Cluster.Replicas))
 }
 
-// ExplainRule converts the name of an election rule to a phrase such as "it has the longest log".
-func ExplainRule(rule string) string {
-	switch rule {
-	case "the only candidate":
-		return "it is the only candidate"
-	case "newest epoch":
-		return "its log has the newest epoch"
-	case "highest position":
-		return "it has the longest log"
-	case "preferred":
-		return "it is the target of a leadership transfer"
-	case "highest weight":
-		return "the logs are equal and it has the highest weight"
-	case "arrived first":
-		return "the logs are equal and it joined first"
-	}
-	return rule
-}
-
-func describeTieBreak(rule string) string {
-	if rule == "highest weight" {
+func describeTieBreak(rule election.Rule) string {
+	if rule == election.RuleWeight {
 		return "highest weight"
 	}
 	return "joined first"

@@ -10,6 +10,7 @@ import (
 
 	"baton/demo/fault"
 	"baton/node/admin/adminapi"
+	"baton/repl/election"
 	"baton/tui/data"
 	"baton/tui/tuitest"
 )
@@ -235,5 +236,5 @@ func TestEpochsAndBallots(t *testing.T) {
 	b, rule := data.Ballots(s.Events, 8)
 	require.Len(t, b, 2)
 	require.True(t, b[0].Won)
-	require.Equal(t, "highest position", data.ElectionRule(rule))
+	require.Equal(t, election.RuleLongestLog, rule)
 }

@@ -1,6 +1,7 @@
 package page
 
 import (
+	"baton/repl/election"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/style"
@@ -28,17 +29,16 @@ func CheckLines(t style.Theme, checks []data.Check, w int) []string {
 	return out
 }
 
-// RuleLabel returns a short label for the rule that decided an election. The argument is the rule
-// field of an "election.elected" event.
-func RuleLabel(reason string) string {
-	rule := data.ElectionRule(reason)
-	switch rule {
-	case "highest position":
-		rule = "longest log"
-	case "preferred":
-		rule = "leadership transfer"
-	case "arrived first":
-		rule = "joined first (tie-break)"
-	}
-	return "rule: " + rule
+// RuleLabel returns a short label for the rule that decided an election.
+func RuleLabel(rule election.Rule) string {
+	return "rule: " + ruleLabels[rule]
+}
+
+var ruleLabels = map[election.Rule]string{
+	election.RuleOnlyCandidate: "the only candidate",
+	election.RuleNewestEpoch:   "newest epoch",
+	election.RuleLongestLog:    "longest log",
+	election.RuleTransfer:      "leadership transfer",
+	election.RuleWeight:        "highest weight",
+	election.RuleJoinOrder:     "joined first (tie-break)",
 }

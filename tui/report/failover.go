@@ -78,7 +78,7 @@ func explainPhase(run failover.Run, phase int, events []adminapi.Event, f runrep
 		if f.Rule == "" {
 			return electionRuleText
 		}
-		return fmt.Sprintf("%s won because %s. The result was stored in ZooKeeper.", after, data.ExplainRule(data.ElectionRule(f.Rule)))
+		return fmt.Sprintf("%s won because %s. The result was stored in ZooKeeper.", after, f.Rule.Explain())
 	case 3:
 		return fmt.Sprintf("%s committed the first record of epoch %d and started to accept clients.", after, max(run.Epoch, run.EpochBefore+1))
 	}

@@ -7,6 +7,7 @@ import (
 	"baton/demo/fault"
 	"baton/demo/lesson"
 	"baton/node/admin/adminapi"
+	"baton/repl/election"
 	"baton/tui/data"
 )
 
@@ -32,7 +33,7 @@ func healthyLinks(n int) []data.Link {
 }
 
 // addElection adds the events of an election: one seal event per node, and the result.
-func addElection(s *data.Snapshot, ago time.Duration, epoch uint64, leader, rule string, nodes ...string) {
+func addElection(s *data.Snapshot, ago time.Duration, epoch uint64, leader string, rule election.Rule, nodes ...string) {
 	for i, n := range nodes {
 		s.EventsTotal++
 		s.Events = append(s.Events, adminapi.Event{Seq: s.EventsTotal, At: s.At.Add(-ago), Node: n, Kind: adminapi.KindSealed, Epoch: epoch,
@@ -41,7 +42,7 @@ func addElection(s *data.Snapshot, ago time.Duration, epoch uint64, leader, rule
 	}
 	s.EventsTotal++
 	s.Events = append(s.Events, adminapi.Event{Seq: s.EventsTotal, At: s.At.Add(-ago + 9*ms), Node: nodes[0], Kind: adminapi.KindElected, Epoch: epoch,
-		Text: fmt.Sprintf("%s elected leader for epoch %d: %s", leader, epoch, data.ExplainRule(rule)), Fields: map[string]string{"leader": leader, "rule": fmt.Sprintf("%s leads epoch %d: %s", leader, epoch, rule)}})
+		Text: fmt.Sprintf("%s elected leader for epoch %d: %s", leader, epoch, rule.Explain()), Fields: map[string]string{"leader": leader, "rule": string(rule)}})
 }
 
 // addLogs appends the log lines and assigns their sequence numbers.
@@ -67,7 +68,7 @@ func TwoFailovers() *data.Snapshot {
 		adminapi.Event{Seq: 2, At: at.Add(-at0), Node: "n1", Kind: data.KindConsole, Text: "you: kill n1", Fields: map[string]string{data.FieldCommand: "baton chaos kill n1", data.FieldPlan: "--fault kill:n1@14m0s"}},
 		adminapi.Event{Seq: 3, At: at.Add(-at0 + 12*ms), Node: "n2", Kind: adminapi.KindSuspected, Epoch: 7, Text: "suspects leader n1: the replication connection failed"})
 	s.EventsTotal = 3
-	addElection(s, at0-24*ms, 8, "n2", "highest position", "n2", "n3")
+	addElection(s, at0-24*ms, 8, "n2", election.RuleLongestLog, "n2", "n3")
 	s.Events = append(s.Events,
 		adminapi.Event{Seq: 7, At: at.Add(-at0 + 66*ms), Node: "n2", Kind: adminapi.KindServing, Epoch: 8, Text: "n2 is accepting connections on 127.0.0.1:61623 in epoch 8"},
 		adminapi.Event{Seq: 8, At: at.Add(-at0 + 71*ms), Node: "n3", Kind: adminapi.KindInSync, Epoch: 8, Text: "in sync with leader n2"},

@@ -50,7 +50,7 @@ const (
 	KindSealing      = "election.sealing"       // a new epoch was written to ZooKeeper
 	KindSealed       = "election.sealed"        // this node sealed the epoch; fields: position, last_epoch
 	KindQuorumSealed = "election.quorum_sealed" // a quorum has sealed the epoch
-	KindElected      = "election.elected"       // a leader was elected; fields: leader, rule
+	KindElected      = "election.elected"       // a leader was elected; fields: leader, rule (an election.Rule)
 	KindServing      = "election.serving"       // the leader accepts clients; field: leader
 	KindFirstReceipt = "election.first_receipt"
 	KindFollowing    = "election.following" // this node started to follow; field: leader

@@ -61,10 +61,10 @@ func (s Situation) Partitioned(a, b string) bool { return s.Cut[Route{a, b}] || 
 
 // Outcome is the result of a simulation.
 type Outcome struct {
-	Leader         string       // node that serves clients at the end, or ""
-	Epoch          record.Epoch // epoch in which Leader serves
-	Rule           string       // rule that decided the last election; "" if there was no election
-	OperatorAction string       // operator action that the cluster needs, or ""
+	Leader         string        // node that serves clients at the end, or ""
+	Epoch          record.Epoch  // epoch in which Leader serves
+	Rule           election.Rule // rule that decided the last election; "" if there was no election
+	OperatorAction string        // operator action that the cluster needs, or ""
 }
 
 // Without returns a copy of the situation in which the given nodes are down.

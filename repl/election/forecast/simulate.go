@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"baton/repl/election"
@@ -26,7 +25,7 @@ type world struct {
 	members map[string]election.Member // member znodes by node ID
 	next    uint64                     // next znode sequence number
 	ballots int
-	rule    string
+	rule    election.Rule
 	nodes   []*node // nodes in the order in which they joined
 }
 
@@ -458,7 +457,7 @@ func (n *node) Write(s election.Step, then func(error)) {
 		return
 	}
 	if s.Kind == election.Elect {
-		_, n.w.rule, _ = strings.Cut(s.Reason, ": ")
+		n.w.rule = s.Rule
 	}
 	if !exists {
 		n.w.version = -1 // the next write increments the version to 0

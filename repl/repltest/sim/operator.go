@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"baton/repl/election"
@@ -40,7 +39,7 @@ func (s *Sim) needsForcedRecovery() bool {
 	v, ok := s.operatorView()
 	if !v.Exists {
 		asks := func(n *node) bool {
-			return n.proc != nil && strings.Contains(n.proc.role.last.Reason, "baton cluster recover")
+			return n.proc != nil && n.proc.role.last.Forcible
 		}
 		return ok && slices.ContainsFunc(s.nodes, asks)
 	}

@@ -272,7 +272,7 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	why := "The newest log in a quorum has every committed record."
 	if slices.ContainsFunc(v.s.Tree.View.Members, func(m rules.Member) bool { return m.Loss.Possible.Epoch > 0 }) {
 		why = "A node lost data. It rejects candidates behind its former log position."
-	} else if data.ElectionRule(rule) == "arrived first" {
+	} else if rule == rules.RuleJoinOrder {
 		why = "The logs were equal, so the node that joined first won."
 	}
 	lines = append(lines, component.Paragraph(v.t, style.Dim, " ", why, w-4)...)

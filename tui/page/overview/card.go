@@ -261,8 +261,7 @@ var clauseEnd = regexp.MustCompile(`; |: | \(|, `)
 // returns nil if the caller should show the default text for the node's state instead.
 func (v view) fitReason(n *data.Node, w, room int) []string {
 	reason := n.Status.Reason
-	// Older nodes report the election result as a label, such as "n3 leads epoch 2: arrived first".
-	if reason == "" || reason == "elected" || strings.Contains(reason, " leads epoch ") {
+	if reason == "" {
 		return nil
 	}
 	for _, end := range slices.Backward(append(clauseEnd.FindAllStringIndex(reason, -1), []int{len(reason)})) {
@@ -271,8 +270,8 @@ func (v view) fitReason(n *data.Node, w, room int) []string {
 			return lines
 		}
 	}
-	if strings.HasPrefix(reason, "waiting for ") && n.Status.Role == adminapi.RoleElecting {
-		return nil
+	if n.Status.Role == adminapi.RoleElecting && v.s.Health == data.HealthFailover {
+		return nil // during a failover, the default text says more than a truncated reason
 	}
 	return v.wrapLimited(reason, w, room)
 }
