@@ -114,7 +114,7 @@ func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 	now := time.Now()
 	c.faultInjected.Store(true)
 	if v.Effect != fault.EffectNone {
-		c.tracker.Fault(now, text, node)
+		c.tracker.Fault(now, v.Name, text, node)
 	} else if v.Repairs() {
 		c.tracker.Repair(now)
 	}

@@ -1,6 +1,9 @@
 package data
 
 import (
+	"cmp"
+	"time"
+
 	"baton/node/sleep"
 	"context"
 	"errors"
@@ -44,14 +47,25 @@ func (s *Source) Do(ctx context.Context, action, node string) error {
 
 func (s *Source) logAction(action, node string) {
 	leader := s.Snapshot().Leader
-	e := adminapi.Event{At: s.cfg.Now(), Node: component.Clean(node), Kind: KindConsole, Text: component.Clean("you: " + action + " " + node)}
+	e := NewActionEvent(s.cfg.Now(), node, action+" "+node)
 	if v, ok := VerbByName(action); ok {
 		if command := v.Command(s.cfg.CLI, node, leader); command != "" {
-			e.Fields = map[string]string{FieldCommand: command}
+			e.Fields[FieldCommand] = command
 		}
 	}
 	s.appendEvent(e)
 }
+
+// NewActionEvent returns the event for an action of the user, such as "kill n1". The node is empty if
+// the action has no single target.
+func NewActionEvent(at time.Time, node, description string) adminapi.Event {
+	description = component.Clean(description)
+	return adminapi.Event{At: at, Node: component.Clean(node), Kind: KindConsole, Text: "you: " + description,
+		Fields: map[string]string{FieldAction: description}}
+}
+
+// ShortText returns the text of an event. For an action of the user, it returns only the description.
+func ShortText(e adminapi.Event) string { return cmp.Or(e.Fields[FieldAction], e.Text) }
 
 func (s *Source) appendEvent(e adminapi.Event) {
 	s.mu.Lock()
@@ -65,8 +79,10 @@ const KindConsole = "console.action"
 
 // Field names of [KindConsole] events.
 const (
-	FieldCommand = "cli"   // equivalent command line
-	FieldPlan    = "fault" // --fault flag that repeats the action in a headless demo
+	FieldAction  = "action" // description of the action
+	FieldVerb    = "verb"   // name of the fault; set only in a demo
+	FieldCommand = "cli"    // equivalent command line
+	FieldPlan    = "fault"  // --fault flag that repeats the action in a headless demo
 )
 
 // doRemote performs an action through the admin API of an attached cluster.

@@ -3,7 +3,6 @@ package data
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"baton/demo/fault"
@@ -14,11 +13,13 @@ import (
 // measuredStalls returns how long producers waited in each automatic failover caused by only this
 // action. The result is sorted.
 func (s *Snapshot) measuredStalls(action string) []time.Duration {
+	if v, ok := VerbByName(action); !ok || v.Scope == ScopeCluster {
+		return nil
+	}
 	var stalls []time.Duration
 	for i := range s.Failovers {
 		r := &s.Failovers[i]
-		verb, rest, _ := strings.Cut(r.Cause, " ")
-		if v, ok := VerbByName(verb); ok && verb == action && v.Scope != ScopeCluster && r.Heard && r.Automatic() && !strings.Contains(rest, ",") {
+		if r.Action == action && !r.Compound && r.Heard && r.Automatic() {
 			stalls = append(stalls, r.Outage())
 		}
 	}

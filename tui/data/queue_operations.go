@@ -181,7 +181,7 @@ func (s *Source) logQueueAction(err error, text string) {
 	if err != nil {
 		text = "failed: " + text + ": " + err.Error()
 	}
-	s.AddEvent(KindConsole, "", "you: "+text)
+	s.appendEvent(NewActionEvent(s.cfg.Now(), "", text))
 }
 
 // Trace sends a test message through a dedicated queue and reports the timing of each stage.
@@ -198,7 +198,7 @@ func (s *Source) Trace(ctx context.Context) (trace.Trace, error) {
 	if snap.Leader == "" || len(cfg.Stomp) == 0 {
 		return trace.Trace{}, errNoLeader
 	}
-	s.AddEvent(KindConsole, "", "you: trace a message")
+	s.logQueueAction(nil, "trace a message")
 	t, err := trace.Run(ctx, cfg)
 	t.ID = component.Clean(t.ID)
 	return t, err

@@ -108,7 +108,9 @@ func TestForecast(t *testing.T) {
 	measured.Failovers[0].Repaired = measured.Failovers[0].Detected
 	require.Zero(t, derived(measured).Forecast(data.ActionKill, "n1").Runs, "a failover that waited for an operator is not counted")
 	measured.Failovers[0].Repaired = time.Time{}
-	measured.Failovers[0].Cause = "kill n3, pause n1"
+	measured.Failovers[0].Cause = "n3, the leader, was killed"
+	require.Equal(t, 1, derived(measured).Forecast(data.ActionKill, "n1").Runs, "the wording of the cause has no effect")
+	measured.Failovers[0].Compound = true
 	require.Zero(t, derived(measured).Forecast(data.ActionKill, "n1").Runs, "a failover with two causes is not counted")
 
 	away := derived(tuitest.ZooKeeperDown())

@@ -72,11 +72,7 @@ func (v Verb) Command(c CLI, target, leader string) string {
 
 // ParseActionEvent returns the action and the target of a fault event, or false for other events.
 func ParseActionEvent(e adminapi.Event) (v Verb, target string, ok bool) {
-	words := strings.Fields(e.Fields[FieldCommand])
-	if e.Kind != KindConsole || len(words) < 3 || words[1] != "chaos" {
-		return Verb{}, "", false
-	}
-	if v, ok = VerbByName(words[2]); !ok {
+	if v, ok = VerbByName(e.Fields[FieldVerb]); !ok || e.Kind != KindConsole {
 		return v, "", false
 	}
 	if v.Scope == ScopeCluster {

@@ -99,11 +99,12 @@ func (l *Cluster) Events(after uint64) ([]adminapi.Event, uint64) {
 // consoleEvent converts a fault event to the form that the console displays and records.
 func (l *Cluster) consoleEvent(e adminapi.Event) adminapi.Event {
 	f := fault.Fault{Name: e.Fields[cluster.FieldVerb], Node: e.Node, At: max(0, e.At.Sub(l.startedAt)).Round(100 * time.Millisecond)}
-	e.Kind, e.Text, e.Fields = data.KindConsole, "you: "+e.Text, map[string]string{data.FieldPlan: "--fault " + f.String()}
+	out := data.NewActionEvent(e.At, e.Node, e.Text)
+	out.Seq, out.Fields[data.FieldVerb], out.Fields[data.FieldPlan] = e.Seq, f.Name, "--fault "+f.String()
 	if v, ok := data.VerbByName(f.Name); ok && (v.Scope == fault.ScopeCluster || f.Node != "") {
-		e.Fields[data.FieldCommand] = v.Command(l.cli, f.Node, "")
+		out.Fields[data.FieldCommand] = v.Command(l.cli, f.Node, "")
 	}
-	return e
+	return out
 }
 
 // Links implements data.Local.

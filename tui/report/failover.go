@@ -115,7 +115,7 @@ func explainDetection(run failover.Run, events []adminapi.Event) string {
 			break
 		}
 	}
-	verb := CauseVerb(run.Cause)
+	verb := run.Action
 	if run.Planned && verb != "stop" && verb != "restart" {
 		verb = "transfer"
 	}

@@ -47,7 +47,7 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 	r.Compared = Compare(s.Failovers)
 	for _, e := range events {
 		if e.Kind == data.KindConsole {
-			r.Actions = append(r.Actions, runreport.Action{At: e.At, Text: strings.TrimPrefix(e.Text, "you: "), Command: e.Fields[data.FieldCommand], Plan: e.Fields[data.FieldPlan]})
+			r.Actions = append(r.Actions, runreport.Action{At: e.At, Text: data.ShortText(e), Command: e.Fields[data.FieldCommand], Plan: e.Fields[data.FieldPlan]})
 		}
 	}
 	for i := range s.Nodes {
@@ -62,12 +62,6 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 	return r
 }
 
-// CauseVerb returns the first verb of a failover cause, such as "kill" for "kill n1".
-func CauseVerb(cause string) string {
-	verb, _, _ := strings.Cut(cause, " ")
-	return strings.TrimSuffix(verb, ",")
-}
-
 // outageGroup is the ActionStats.Action of the failovers that waited for an operator.
 const outageGroup = "outage"
 
@@ -77,7 +71,7 @@ const outageGroup = "outage"
 func Compare(runs []failover.Run) []runreport.ActionStats {
 	byVerb := map[string][]time.Duration{}
 	for _, r := range runs {
-		group := CauseVerb(r.Cause)
+		group := r.Action
 		if r.WaitedForOperator() {
 			group = outageGroup
 		}

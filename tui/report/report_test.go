@@ -47,7 +47,7 @@ func TestReportDescribesFailover(t *testing.T) {
 func TestReportListsLossAndUnfinishedFailover(t *testing.T) {
 	s := tuitest.TwoFailovers()
 	s.Ledger.Lost, s.Ledger.Duplicates = 2, 1
-	s.Failovers = append(s.Failovers, failover.Run{ID: 3, Cause: "pause n2", Fault: s.At.Add(-60e9), LeaderBefore: "n2", EpochBefore: 8},
+	s.Failovers = append(s.Failovers, failover.Run{ID: 3, Action: "pause", Cause: "pause n2", Fault: s.At.Add(-60e9), LeaderBefore: "n2", EpochBefore: 8},
 		failover.Run{ID: 4, Cause: "suspected", Fault: s.At.Add(-50e9), Alarm: true})
 	s.Derive()
 	r := report.New(s, s.Events, s.At)

@@ -31,9 +31,9 @@ func CatchingUp() *data.Snapshot {
 	f.CatchUp = &adminapi.CatchUp{From: 0, To: position, Done: position - 146_233, Rate: 41 << 20, ETASecs: 3}
 	s.Nodes[0].Status.Quorum.Have = 2
 	s.Nodes[0].Status.Quorum.Missing = []string{"n3"}
-	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms)}
+	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms)}
 	addEvents(s,
-		"-9s n3 console.action you: start n3",
+		"-9s n3 console.action start n3",
 		"-8.4s n3 zk.joined joined the election group as znode 0000000024",
 		"-8.1s n1 repl.follower_attached follower n3 connected",
 		"-8.0s n1 repl.catch_up follower n3 is catching up: 1048210 bytes behind")
@@ -64,9 +64,9 @@ func Failover() *data.Snapshot {
 	s.InRate, s.OutRate = append(s.InRate, 0, 0), append(s.OutRate, 0, 0)
 	s.Ledger.InDoubt = 3
 	s.QueuesAt = at.Add(-171 * ms)
-	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), newFailover(2, 71*ms, "kill n1", 12*ms, 24*ms, 33*ms)}
+	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), newFailover(2, 71*ms, "kill", "n1", 12*ms, 24*ms, 33*ms)}
 	addEvents(s,
-		"-71ms n1 console.action you: kill n1",
+		"-71ms n1 console.action kill n1",
 		"-59ms n2 election.suspected suspects leader n1: the replication connection failed",
 		"-47ms n3 election.quorum_sealed a quorum has sealed epoch 8",
 		"-38ms n2 election.elected n2 elected leader for epoch 8: it has the longest log")
@@ -86,9 +86,9 @@ func FailedOver() *data.Snapshot {
 	s.Nodes[2].Status.Link.Leader = "n2"
 	makeLeader(s, 1, 8)
 	s.Ledger.InDoubt = 3
-	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), newFailover(2, 2*time.Second, "kill n1", 12*ms, 24*ms, 33*ms, 66*ms, 93*ms)}
+	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), newFailover(2, 2*time.Second, "kill", "n1", 12*ms, 24*ms, 33*ms, 66*ms, 93*ms)}
 	addEvents(s,
-		"-2s n1 console.action you: kill n1",
+		"-2s n1 console.action kill n1",
 		"-1.988s n2 election.suspected suspects leader n1: the replication connection failed",
 		"-1.976s n3 election.quorum_sealed a quorum has sealed epoch 8",
 		"-1.967s n2 election.elected n2 elected leader for epoch 8: it has the longest log",
@@ -113,7 +113,7 @@ func NoQuorum() *data.Snapshot {
 	l.Status.Counters.NoQuorumMS, l.Status.Quorum.Missing = 4200, []string{"n2", "n3"}
 	s.InRate = append(waveSeries(220, 1250, 90), constantSeries(17, 0)...)
 	s.Ledger.InDoubt, s.Ledger.Rate = 12, 0
-	addEvents(s, "-4.2s n2 console.action you: kill n2", "-4.1s n3 console.action you: kill n3",
+	addEvents(s, "-4.2s n2 console.action kill n2", "-4.1s n3 console.action kill n3",
 		"-4.0s n1 quorum.lost quorum lost: n2, n3 not in sync; sends are blocked")
 	return s
 }
@@ -126,7 +126,7 @@ func ZooKeeperDown() *data.Snapshot {
 		s.Nodes[i].Status.ZooKeeper.Connected = false
 	}
 	s.Processes[3].State, s.Processes[3].Exit, s.Processes[3].Since = data.ProcessExited, "killed (SIGKILL)", at.Add(-6500*ms)
-	addEvents(s, "-6.5s zookeeper console.action you: kill zookeeper", "-6.4s n1 zk.disconnected lost the connection to ZooKeeper", "-6.4s n2 zk.disconnected lost the connection to ZooKeeper")
+	addEvents(s, "-6.5s zookeeper console.action kill zookeeper", "-6.4s n1 zk.disconnected lost the connection to ZooKeeper", "-6.4s n2 zk.disconnected lost the connection to ZooKeeper")
 	return s
 }
 
@@ -140,7 +140,7 @@ func Paused() *data.Snapshot {
 	f.State, f.LagBytes, f.LagSeconds = adminapi.StateLagging, 1_120_000, 3.6
 	n.Lag = append(constantSeries(226, 0), 50e3, 130e3, 210e3, 290e3, 370e3, 450e3, 530e3, 610e3, 690e3, 770e3, 850e3, 930e3, 1010e3, 1120e3)
 	s.Nodes[0].Status.Quorum.Have, s.Nodes[0].Status.Quorum.Missing = 2, []string{"n3"}
-	addEvents(s, "-3.6s n3 console.action you: pause n3", "-2.6s n1 repl.follower_lost follower n3 disconnected")
+	addEvents(s, "-3.6s n3 console.action pause n3", "-2.6s n1 repl.follower_lost follower n3 disconnected")
 	return s
 }
 
@@ -210,7 +210,7 @@ func Unsanitized() *data.Snapshot {
 	for i := range s.Events {
 		s.Events[i].Text, s.Events[i].Node, s.Events[i].Kind = evil, evil, evil
 	}
-	s.Failovers = []failover.Run{newFailover(1, time.Second, evil, 0, 0)}
+	s.Failovers = []failover.Run{newFailover(1, time.Second, "kill", evil, 0, 0)}
 	return s
 }
 

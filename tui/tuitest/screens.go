@@ -65,7 +65,7 @@ func TwoFailovers() *data.Snapshot {
 	at0 := 2 * time.Second
 	s.Events = append(s.Events,
 		adminapi.Event{Seq: 1, At: at.Add(-14 * time.Minute), Node: "n1", Kind: adminapi.KindServing, Epoch: 7, Text: "n1 is accepting connections on 127.0.0.1:61613 in epoch 7"},
-		adminapi.Event{Seq: 2, At: at.Add(-at0), Node: "n1", Kind: data.KindConsole, Text: "you: kill n1", Fields: map[string]string{data.FieldCommand: "baton chaos kill n1", data.FieldPlan: "--fault kill:n1@14m0s"}},
+		adminapi.Event{Seq: 2, At: at.Add(-at0), Node: "n1", Kind: data.KindConsole, Text: "you: kill n1", Fields: map[string]string{data.FieldAction: "kill n1", data.FieldVerb: "kill", data.FieldCommand: "baton chaos kill n1", data.FieldPlan: "--fault kill:n1@14m0s"}},
 		adminapi.Event{Seq: 3, At: at.Add(-at0 + 12*ms), Node: "n2", Kind: adminapi.KindSuspected, Epoch: 7, Text: "suspects leader n1: the replication connection failed"})
 	s.EventsTotal = 3
 	addElection(s, at0-24*ms, 8, "n2", election.RuleLongestLog, "n2", "n3")

@@ -163,7 +163,12 @@ func addEvents(s *data.Snapshot, lines ...string) {
 			panic(err)
 		}
 		s.EventsTotal++
-		s.Events = append(s.Events, adminapi.Event{Seq: s.EventsTotal, At: s.At.Add(d), Node: node, Kind: kind, Text: text})
+		e := adminapi.Event{At: s.At.Add(d), Node: node, Kind: kind, Text: text}
+		if kind == data.KindConsole {
+			e = data.NewActionEvent(e.At, node, text)
+		}
+		e.Seq = s.EventsTotal
+		s.Events = append(s.Events, e)
 	}
 }
 
@@ -179,8 +184,8 @@ func waveSeries(n int, mean, swing float64) []float64 {
 
 // newFailover returns a failover from n1 to n2. The ago argument is the age of the fault, and each
 // phase is an offset from the fault.
-func newFailover(id int, ago time.Duration, cause string, phases ...time.Duration) failover.Run {
-	r := failover.Run{ID: id, Cause: cause, Fault: at.Add(-ago), LeaderBefore: "n1", EpochBefore: 7}
+func newFailover(id int, ago time.Duration, action, target string, phases ...time.Duration) failover.Run {
+	r := failover.Run{ID: id, Action: action, Cause: action + " " + target, Fault: at.Add(-ago), LeaderBefore: "n1", EpochBefore: 7}
 	for i, to := range []*time.Time{&r.Detected, &r.Sealed, &r.Elected, &r.Promoted, &r.FirstReceipt} {
 		if i < len(phases) {
 			*to = r.Fault.Add(phases[i])

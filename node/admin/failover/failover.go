@@ -16,7 +16,9 @@ import (
 // Run describes one failover. A zero time means that the failover has not reached that phase.
 type Run struct {
 	ID           int       // number of the failover, starting at 1
-	Cause        string    // cause of the failover, such as "kill n1"; "suspected" if unknown
+	Cause        string    // description of the cause, such as "kill n1"; "suspected" if unknown
+	Action       string    // name of the first fault, such as "kill", or one of the Action constants
+	Compound     bool      // further faults were injected during the failover
 	Fault        time.Time // when the fault was injected or first noticed
 	LeaderBefore string
 	LeaderAfter  string
@@ -87,10 +89,12 @@ func Median[T ~int64 | ~float64](sorted []T) T {
 	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
-// Values of Run.Cause for a failover whose fault was not passed to [Tracker.Fault].
+// Values of Run.Action for a failover whose fault was not passed to [Tracker.Fault].
 const (
-	suspected = "suspected"
-	election  = "election"
+	ActionStop      = "stop"      // the leader announced its shutdown
+	ActionTransfer  = "transfer"  // the leader announced a leadership transfer
+	ActionSuspected = "suspected" // a follower suspected the leader
+	ActionElection  = "election"  // only the election was observed
 )
 
 // Phases returns the five phases in order.
@@ -157,24 +161,27 @@ const earlyMax = 4096
 const alarmMax = 10 * time.Second
 
 // Fault records a fault that is injected into a node. If that node is the leader, a new [Run]
-// starts. If a failover is already in progress, the cause is appended to its Run instead. Call
-// Fault before injecting the fault.
-func (t *Tracker) Fault(at time.Time, cause, node string) {
+// starts. If a failover is already in progress, the cause is appended to its Run instead. The
+// action is the name of the fault, and the cause is its description. Call Fault before injecting the
+// fault.
+func (t *Tracker) Fault(at time.Time, action, cause, node string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.cachedRuns = nil
 	if r := t.lastRun(); r != nil && r.FalseAlarm() && node == t.leader {
-		r.Fault, r.Detected, r.Cause, r.Alarm, r.Planned = at, time.Time{}, cause, false, false
+		r.Action, r.Cause = action, cause
+		r.Fault, r.Detected, r.Alarm, r.Planned = at, time.Time{}, false, false
 		return
 	}
 	if r := t.lastRun(); r != nil && !r.Served() && !r.FalseAlarm() {
+		r.Compound = true
 		if len(r.Cause) < causeMax {
 			r.Cause = fmt.Sprintf("%s, %s", r.Cause, cause)
 		}
 		return
 	}
 	if t.epoch != 0 && node == t.leader {
-		t.beginRun(at, cause)
+		t.beginRun(at, action, cause)
 	}
 }
 
@@ -207,11 +214,11 @@ func (t *Tracker) Observe(e adminapi.Event) {
 	case adminapi.KindStopping:
 		if t.epoch != 0 && e.Node == t.leader {
 			t.cachedRuns = nil
-			t.observeIntent(e, t.epoch, "stop "+e.Node)
+			t.observeIntent(e, t.epoch, ActionStop, "stop "+e.Node)
 		}
 	case adminapi.KindTransfer:
 		t.cachedRuns = nil
-		if r := t.observeIntent(e, e.Epoch, strings.TrimSpace("transfer to "+e.Fields["to"])); r != nil {
+		if r := t.observeIntent(e, e.Epoch, ActionTransfer, strings.TrimSpace("transfer to "+e.Fields["to"])); r != nil {
 			r.Planned, r.Detected = true, time.Time{}
 		}
 	case adminapi.KindStarted, adminapi.KindZKConnected:
@@ -269,30 +276,31 @@ func (t *Tracker) lastRun() *Run {
 	return &t.runs[len(t.runs)-1]
 }
 
-func (t *Tracker) beginRun(at time.Time, cause string) *Run {
+func (t *Tracker) beginRun(at time.Time, action, cause string) *Run {
 	if len(t.runs) >= runsMax {
 		t.runs = slices.Clone(t.runs[len(t.runs)-runsMax+1:])
 	}
 	t.begun++
-	t.runs = append(t.runs, Run{ID: t.begun, Cause: cause, Fault: at, LeaderBefore: t.leader, EpochBefore: t.epoch})
+	t.runs = append(t.runs, Run{ID: t.begun, Action: action, Cause: cause, Fault: at, LeaderBefore: t.leader, EpochBefore: t.epoch})
 	return t.lastRun()
 }
 
 // observeIntent records that a leader announced a stop or a transfer. The announcement may arrive
 // after the election events that it caused. It returns the affected failover, or nil.
-func (t *Tracker) observeIntent(e adminapi.Event, epoch uint64, cause string) *Run {
+func (t *Tracker) observeIntent(e adminapi.Event, epoch uint64, action, cause string) *Run {
 	r := t.lastRun()
 	if r == nil || r.EpochBefore != epoch {
 		if epoch != t.epoch || epoch == 0 {
 			return nil // a late event about an earlier leader
 		}
-		r = t.beginRun(e.At, cause)
+		r = t.beginRun(e.At, action, cause)
 		r.Alarm = true
 		return r
 	}
-	stale := r.FalseAlarm() && (r.Cause == cause || e.At.Sub(r.Fault) > alarmMax)
-	if r.Cause == suspected || r.Cause == election || stale {
-		r.Cause, r.Fault = cause, e.At
+	stale := r.FalseAlarm() && (r.Action == action || e.At.Sub(r.Fault) > alarmMax)
+	unexplained := !r.Compound && (r.Action == ActionSuspected || r.Action == ActionElection)
+	if unexplained || stale {
+		r.Action, r.Cause, r.Fault = action, cause, e.At
 	}
 	return r
 }
@@ -313,7 +321,7 @@ func (t *Tracker) observeSuspicion(e adminapi.Event) {
 		if r != nil && r.FalseAlarm() && !r.Served() {
 			r.Fault, r.Detected = e.At, time.Time{}
 		} else {
-			r = t.beginRun(e.At, suspected)
+			r = t.beginRun(e.At, ActionSuspected, "suspected")
 			r.Alarm = true
 		}
 	}
@@ -325,7 +333,7 @@ func (t *Tracker) observeSuspicion(e adminapi.Event) {
 func (t *Tracker) observePhase(e adminapi.Event) {
 	r := t.lastRun()
 	if e.Epoch > t.epoch && t.epoch != 0 && (r == nil || r.Served() && r.Epoch < e.Epoch) {
-		r = t.beginRun(e.At, election)
+		r = t.beginRun(e.At, ActionElection, "election")
 	}
 	if r != nil && e.Epoch > r.EpochBefore && e.Epoch >= r.Epoch {
 		if e.Epoch > r.Epoch { // a later election supersedes a failed one

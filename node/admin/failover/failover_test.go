@@ -67,7 +67,7 @@ func TestColdStartIsNotAFailover(t *testing.T) {
 
 func TestFailoverAfterKill(t *testing.T) {
 	tr := serving()
-	tr.Fault(at(0), "kill n1", "n1")
+	tr.Fault(at(0), "kill", "kill n1", "n1")
 	for _, e := range failoverEvents(0) {
 		tr.Observe(e)
 	}
@@ -86,7 +86,7 @@ func TestFailoverAfterKill(t *testing.T) {
 
 func TestFollowerFaultIsNotAFailover(t *testing.T) {
 	tr := serving()
-	tr.Fault(at(0), "kill n3", "n3")
+	tr.Fault(at(0), "kill", "kill n3", "n3")
 	require.Empty(t, tr.Runs())
 }
 
@@ -97,7 +97,7 @@ func TestEventsOfNodesInAnyOrder(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		tr := serving()
-		tr.Fault(at(0), "kill n1", "n1")
+		tr.Fault(at(0), "kill", "kill n1", "n1")
 		a, b := n2, n3
 		for len(a)+len(b) > 0 {
 			if len(b) == 0 || len(a) > 0 && r.IntN(2) == 0 {
@@ -135,17 +135,17 @@ func TestFailoverFromSurvivorEventsOnly(t *testing.T) {
 
 func TestFailedElectionStaysInSameRun(t *testing.T) {
 	tr := serving()
-	tr.Fault(at(0), "kill n1", "n1")
+	tr.Fault(at(0), "kill", "kill n1", "n1")
 	for _, e := range failoverEvents(0)[:4] {
 		tr.Observe(e)
 	}
-	tr.Fault(at(30), "kill n2", "n2") // elected, never served
+	tr.Fault(at(30), "kill", "kill n2", "n2") // elected, never served
 	tr.Observe(ev(90, "n3", adminapi.KindQuorumSealed, 3))
 	tr.Observe(ev(95, "n3", adminapi.KindElected, 3, "leader", "n3"))
 	tr.Observe(ev(110, "n3", adminapi.KindServing, 3))
 	runs := tr.Runs()
 	require.Len(t, runs, 1)
-	require.Equal(t, "kill n1, kill n2", runs[0].Cause)
+	require.Equal(t, []any{"kill n1, kill n2", "kill", true}, []any{runs[0].Cause, runs[0].Action, runs[0].Compound})
 	require.Equal(t, "n3", runs[0].LeaderAfter)
 	require.Equal(t, []int{3, 90, 95, 110, -1}, millis(runs[0]))
 }
@@ -153,14 +153,14 @@ func TestFailedElectionStaysInSameRun(t *testing.T) {
 func TestSecondFailoverStartsNewRun(t *testing.T) {
 	for _, receipt := range []bool{true, false} { // false: no load
 		tr := serving()
-		tr.Fault(at(0), "kill n1", "n1")
+		tr.Fault(at(0), "kill", "kill n1", "n1")
 		for _, e := range failoverEvents(0) {
 			tr.Observe(e)
 		}
 		if receipt {
 			tr.Receipt(at(45), at(50))
 		}
-		tr.Fault(at(1000), "kill n2", "n2")
+		tr.Fault(at(1000), "kill", "kill n2", "n2")
 		tr.Observe(ev(1005, "n3", adminapi.KindSuspected, 2))
 		tr.Observe(ev(1030, "n3", adminapi.KindServing, 3))
 		runs := tr.Runs()
@@ -194,7 +194,7 @@ func TestFalseAlarm(t *testing.T) {
 	t.Run("false alarm does not affect the timing of a later kill", func(t *testing.T) {
 		tr := serving()
 		tr.Observe(ev(-300, "n3", adminapi.KindSuspected, 1))
-		tr.Fault(at(0), "kill n1", "n1")
+		tr.Fault(at(0), "kill", "kill n1", "n1")
 		for _, e := range failoverEvents(0) {
 			tr.Observe(e)
 		}
@@ -215,14 +215,14 @@ func TestFalseAlarm(t *testing.T) {
 	t.Run("follower fault is not recorded as the cause", func(t *testing.T) {
 		tr := serving()
 		tr.Observe(ev(0, "n3", adminapi.KindSuspected, 1))
-		tr.Fault(at(5), "kill n3", "n3")
+		tr.Fault(at(5), "kill", "kill n3", "n3")
 		require.Equal(t, "suspected", tr.Runs()[0].Cause)
 	})
 }
 
 func TestTransferHasNoSuspicion(t *testing.T) {
 	tr := serving()
-	tr.Fault(at(0), "transfer", "n1")
+	tr.Fault(at(0), "transfer", "transfer", "n1")
 	tr.Receipt(at(2), at(3)) // the old leader still serves
 	tr.Observe(ev(10, "n2", adminapi.KindQuorumSealed, 2))
 	tr.Observe(ev(12, "n2", adminapi.KindElected, 2, "leader", "n2"))
@@ -256,7 +256,7 @@ func TestTransferKnownOnlyFromEvents(t *testing.T) {
 	tr := serving() // a transfer that led to no election
 	tr.Observe(hands)
 	require.True(t, tr.Runs()[0].FalseAlarm())
-	tr.Fault(at(60_000), "kill n1", "n1")
+	tr.Fault(at(60_000), "kill", "kill n1", "n1")
 	for _, e := range failoverEvents(60_000) {
 		tr.Observe(e)
 	}
@@ -283,9 +283,9 @@ func TestRunsAreBounded(t *testing.T) {
 	lead(1)
 	for i := range 1200 {
 		at = at.Add(time.Minute)
-		tr.Fault(at, "kill n1", "n1")
+		tr.Fault(at, "kill", "kill n1", "n1")
 		for range 500 {
-			tr.Fault(at, "again", "n2") // during the outage
+			tr.Fault(at, "again", "again", "n2") // during the outage
 		}
 		lead(uint64(i) + 2)
 	}
@@ -298,7 +298,7 @@ func TestRunsAreBounded(t *testing.T) {
 	runs = tr.Runs()
 	tr.Receipt(at.Add(time.Second), at.Add(3*time.Second)) // not the first
 	require.Same(t, &runs[0], &tr.Runs()[0])
-	tr.Fault(at.Add(time.Minute), "kill n1", "n1")
+	tr.Fault(at.Add(time.Minute), "kill", "kill n1", "n1")
 	require.Equal(t, 1201, tr.Runs()[499].ID)
 	require.Equal(t, 1200, runs[499].ID, "what was given stays")
 }
@@ -327,7 +327,7 @@ func TestWaitedForOperator(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tr := serving()
-			tr.Fault(at(0), "kill n1", "n1")
+			tr.Fault(at(0), "kill", "kill n1", "n1")
 			c.during(tr)
 			for _, e := range failoverEvents(c.election) {
 				tr.Observe(e)

@@ -74,7 +74,7 @@ func (v view) renderEvent(e adminapi.Event, names, w, h int) []string {
 	if e.Kind == data.KindConsole {
 		group = "you"
 	}
-	text := data.CauseFirst(strings.TrimPrefix(e.Text, "you: "))
+	text := data.CauseFirst(data.ShortText(e))
 	head := v.t.Paint(style.Dim, e.At.Format("15:04:05.000")) + " " + component.Pad(e.Node, names) + " " + v.t.Paint(role, component.Pad(group, 8)) + " "
 	lines := component.WrapHanging(head, text, w)
 	if len(lines) > h {
