@@ -142,8 +142,8 @@ var layers = []layer{
 	{dir: "node/nodetest", may: []string{"node", "store", "repl", "zkclient", "demo"}},
 	{dir: "node", may: []string{"node", "store", "repl", "zkclient"}},
 	{dir: "demo/ensemble", may: []string{"demo/ensemble", "demo/supervisor", "node/sleep", "zkclient"}},
-	{dir: "demo/corruption", may: []string{"demo/corruption", "store"}},                                                                                      // needs the file formats
-	{dir: "demo/torture", may: []string{"demo", "node/admin/adminapi", "node/client", "node/protocol/stomp", "node/sleep", "store/inspect", "store/record"}}, // verifies the logs
+	{dir: "demo/corruption", may: []string{"demo/corruption", "store"}},                                                                                                               // needs the file formats
+	{dir: "demo/torture", may: []string{"demo", "node/admin/adminapi", "node/admin/deadletter", "node/client", "node/protocol/stomp", "node/sleep", "store/inspect", "store/record"}}, // verifies the logs
 	{dir: "demo/fault", may: []string{"node/admin/adminapi"}},
 	{dir: "demo/lesson/runner", may: []string{"demo", "node/admin/adminapi", "node/admin/problem", "node/sleep"}},
 	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/admin/problem", "node/sleep"}}, // no process launcher

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/demo/history"
+	"baton/node/admin/deadletter"
 	"baton/node/protocol/stomp"
 )
 
@@ -100,7 +101,7 @@ func (r *recorder) addDelivery(place string, c *conn, f *stomp.Frame) *history.D
 		if err != nil {
 			count = -1
 		}
-		d.Dead = &history.DeadLetterInfo{Expired: strings.Contains(f.Get("dlqDeliveryFailureCause"), "expired"), Count: count}
+		d.Dead = &history.DeadLetterInfo{Expired: deadletter.Kind(f.Get(deadletter.HeaderKind)) == deadletter.Expired, Count: count}
 	}
 	round, number, _ := strings.Cut(f.Get(numberHeader), "-")
 	n, err := strconv.Atoi(number)

@@ -55,7 +55,7 @@ func (x *deadMessage) recordLoss() {
 	loss := problem.Loss{Kind: problem.DeadLettering, Name: x.d.name, Reason: x.Brief}
 	if !x.discarded {
 		loss.Target = x.target
-	} else if x.Expired {
+	} else if x.Expired() {
 		return // dropping expired messages is routine
 	}
 	x.d.b.workload.addLoss(x.d.b.cfg.Now(), loss)

@@ -25,7 +25,7 @@ const (
 
 var deadLetterHeaders = []string{
 	HeaderOriginalDestination, HeaderDeadLetterCause, HeaderDeadLetterTime, HeaderDeadLetterCount, HeaderOriginalExpiration,
-	deadletter.HeaderClient,
+	deadletter.HeaderKind, deadletter.HeaderReason, deadletter.HeaderClient,
 }
 
 // A deadMessage is an expired or rejected message that is being removed from its queue.
@@ -54,7 +54,7 @@ func (x *deadMessage) end(o Outcome) {
 	switch {
 	case !x.discarded:
 		x.d.b.deadLetterLog.addEvent(x.d.logName(), x.Text)
-	case !x.Expired: // dropping expired messages is routine
+	case !x.Expired(): // dropping expired messages is routine
 		x.d.b.dropLog.addEvent(x.d.logName(), x.Text)
 	}
 }
@@ -67,7 +67,7 @@ type deadCounters struct {
 }
 
 func (c *deadCounters) count(x *deadMessage) {
-	if x.Expired {
+	if x.Expired() {
 		c.expired++
 	} else {
 		c.deadLettered++
@@ -153,17 +153,13 @@ func (mt *maintenance) readDead(x *deadMessage) (letter record.Enqueue, ok bool)
 		return letter, false
 	}
 	from, policy := d.resolveDeadLetter(&e.Message)
-	x.discarded = !policy.Accepts(x.Expired, !e.Message.Transient) || d.name == policy.Queue ||
-		x.Expired && isDeadLetter(&e.Message) && mt.b.cfg.Policies.DeletesExpiredDeadLetters(d.name)
+	x.discarded = !policy.Accepts(x.Expired(), !e.Message.Transient) || d.name == policy.Queue ||
+		x.Expired() && isDeadLetter(&e.Message) && mt.b.cfg.Policies.DeletesExpiredDeadLetters(d.name)
 	if x.discarded {
 		return letter, true
 	}
 	x.target = policy.Queue
-	letter = mt.b.deadLetter(&policy, from, &e.Message, r.Redeliveries, x.Text)
-	if x.Client != "" {
-		letter.Message.Headers = append(letter.Message.Headers, record.HeaderField{Name: deadletter.HeaderClient, Value: x.Client})
-	}
-	return letter, true
+	return mt.b.deadLetter(&policy, from, &e.Message, r.Redeliveries, x.Cause), true
 }
 
 // resolveDeadLetter returns the original destination and the dead-letter policy of a message in the
@@ -220,7 +216,7 @@ func (x *deadMessage) addRemoval(p *proposal) {
 // deadLetter returns the record that stores a message in the dead-letter queue. The record keeps
 // the message ID, and notes the original destination, redelivery count and cause. The policy must be
 // resolved.
-func (b *Broker) deadLetter(p *policy.DeadLetter, from string, m *record.Message, count uint32, cause string) record.Enqueue {
+func (b *Broker) deadLetter(p *policy.DeadLetter, from string, m *record.Message, count uint32, cause queue.Cause) record.Enqueue {
 	dead := *m
 	dead.Deadline, dead.Redeliveries, dead.DedupID = 0, 0, ""
 	if p.TTL > 0 {
@@ -235,11 +231,18 @@ func (b *Broker) deadLetter(p *policy.DeadLetter, from string, m *record.Message
 	if from != "" {
 		add(HeaderOriginalDestination, from)
 	}
-	add(HeaderDeadLetterCause, cause)
+	add(HeaderDeadLetterCause, cause.Text)
+	add(deadletter.HeaderKind, string(cause.Kind))
+	if cause.Summary != "" {
+		add(deadletter.HeaderReason, cause.Summary)
+	}
 	add(HeaderDeadLetterTime, strconv.FormatInt(b.cfg.Now().UnixMilli(), 10))
 	add(HeaderDeadLetterCount, strconv.FormatUint(uint64(count), 10))
 	if m.Deadline != 0 {
 		add(HeaderOriginalExpiration, strconv.FormatInt(m.Deadline, 10))
+	}
+	if cause.Client != "" {
+		add(deadletter.HeaderClient, cause.Client)
 	}
 	return record.Enqueue{Queue: b.levelFor(p.Queue, m.Priority), Message: dead}
 }

@@ -68,6 +68,8 @@ func TestRedeliveryWithBackOff(t *testing.T) {
 		require.Equal(t, id, m.ID)
 		require.Equal(t, "/queue/q", header(m, "original-destination"))
 		require.Equal(t, "redelivery limit (3) exceeded; last failure: NACK from the consumer", header(m, "dlqDeliveryFailureCause"))
+		require.Equal(t, "redelivery-limit", header(m, "dead-letter-kind"))
+		require.Equal(t, "redelivery limit (3): NACK from the consumer", header(m, "dead-letter-reason"))
 		require.Equal(t, "4", header(m, "dead-letter-redeliveries"))
 		require.Equal(t, strconv.FormatInt(time.Now().UnixMilli(), 10), header(m, "dead-letter-time"))
 		b.Close()
@@ -153,6 +155,8 @@ func TestNackDeadLettersInActiveMQMode(t *testing.T) {
 	dead := d.next(t, 1)[0]
 	require.Equal(t, "kept", string(dead.Message.Body))
 	require.Equal(t, "rejected by the consumer: NACK from the consumer", header(dead.Message, "dlqDeliveryFailureCause"))
+	require.Equal(t, "nack", header(dead.Message, "dead-letter-kind"))
+	require.Equal(t, "NACK from the consumer", header(dead.Message, "dead-letter-reason"))
 
 	// A message in the dead-letter queue is never dead-lettered again or dropped.
 	require.NoError(t, d.sess.Nack(sub, broker.Ref{Tag: dead.Tag}, "", ""))

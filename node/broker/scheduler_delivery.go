@@ -9,8 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"baton/node/admin/deadletter"
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
+	"baton/node/broker/queue"
 	"baton/node/broker/schedule"
 	"baton/node/internal/panics"
 	"baton/node/sleep"
@@ -266,7 +268,7 @@ func (sc *scheduler) appendDeadLetter(p *proposal, f *dueMessage, cause error) {
 	}
 	dead.Deadline = 0
 	kept := policy.Accepts(false, !dead.Transient)
-	e := sc.b.deadLetter(&policy, f.plan.To, &dead, 0, "the scheduled message could not be sent: "+cause.Error())
+	e := sc.b.deadLetter(&policy, f.plan.To, &dead, 0, queue.Cause{Kind: deadletter.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()})
 	add := func(again []schedule.Occurrence) error {
 		before := p.savepoint()
 		if f.appendReschedule(p, again); kept {

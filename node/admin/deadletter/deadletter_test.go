@@ -13,28 +13,31 @@ import (
 	"baton/node/admin/deadletter"
 )
 
-func letter(origin, cause, client string) adminapi.Message {
+// letter returns a dead letter whose headers have the given values.
+func letter(origin string, kind deadletter.Kind, reason, cause, client string) adminapi.Message {
 	return adminapi.Message{Text: "body", Headers: []adminapi.Header{{Name: deadletter.HeaderOrigin, Value: origin},
+		{Name: deadletter.HeaderKind, Value: string(kind)}, {Name: deadletter.HeaderReason, Value: reason},
 		{Name: deadletter.HeaderCause, Value: cause}, {Name: deadletter.HeaderClient, Value: client}}}
 }
 
 func TestDescribe(t *testing.T) {
 	const jms = "java.lang.Throwable: Delivery[7] exceeds redelivery policy limit:RedeliveryPolicy {destination = null, maximumRedeliveries = 6}, cause:"
 	for _, x := range []struct {
-		cause, client string
-		kind          deadletter.Kind
-		reason        string
+		stored                 deadletter.Kind
+		summary, cause, client string
+		kind                   deadletter.Kind
+		reason                 string
 	}{
-		{"rejected by the consumer: NACK from pay-1", "pay-1", deadletter.Nack, "NACK from pay-1"},
-		{"redelivery limit (3) exceeded; last failure: pay-1 disconnected", "pay-1", deadletter.RedeliveryLimit, "redelivery limit (3): pay-1 disconnected"},
-		{"the message expired", "", deadletter.Expired, "expired"},
-		{jms + "java.io.IOException: disk\n full", "app", deadletter.Poison, "poison ACK from app: client redelivery limit: java.io.IOException: disk full"},
-		{jms + "null", "", deadletter.Poison, "poison ACK: client redelivery limit"},
-		{"the message came back 7 times; it is delivered again at most 6 times", "", deadletter.RedeliveryLimit, "redelivery limit (6)"},
-		{"a consumer refused the message", "", deadletter.Nack, "NACK or poison ACK (client not recorded)"},
-		{"", "", deadletter.Unknown, "no failure cause"},
+		{deadletter.Nack, "NACK from pay-1", "any text", "pay-1", deadletter.Nack, "NACK from pay-1"},
+		{deadletter.RedeliveryLimit, "redelivery limit (3): pay-1 disconnected", "any text", "pay-1", deadletter.RedeliveryLimit, "redelivery limit (3): pay-1 disconnected"},
+		{deadletter.Expired, "expired", "any text", "", deadletter.Expired, "expired"},
+		{deadletter.Schedule, "", "any text", "", deadletter.Schedule, "any text"},
+		{deadletter.Poison, "", jms + "java.io.IOException: disk\n full", "app", deadletter.Poison, "poison ACK from app: client redelivery limit: java.io.IOException: disk full"},
+		{deadletter.Poison, "", "the message expired", "app", deadletter.Poison, "poison ACK from app: the message expired"},
+		{"", "", jms + "null", "", deadletter.Poison, "poison ACK: client redelivery limit"}, // migrated from ActiveMQ
+		{"", "", "", "", deadletter.Unknown, "no failure cause"},
 	} {
-		m := letter("/queue/payments", x.cause, x.client)
+		m := letter("/queue/payments", x.stored, x.summary, x.cause, x.client)
 		require.Equal(t, deadletter.Letter{Origin: "payments", Kind: x.kind, Reason: x.reason}, deadletter.Describe(&m))
 	}
 }
@@ -87,9 +90,9 @@ func TestSummarizeBrowseAndMoveOneGroup(t *testing.T) {
 	var q queue
 	for i := range 7000 {
 		if i%1000 < 900 {
-			q = append(q, letter("/queue/payments", "rejected by the consumer: NACK from pay-1", "pay-1"))
+			q = append(q, letter("/queue/payments", deadletter.Nack, "NACK from pay-1", "rejected by the consumer: NACK from pay-1", "pay-1"))
 		} else {
-			q = append(q, letter("/queue/orders", fmt.Sprintf("order %d has status 404", i), "shop"))
+			q = append(q, letter("/queue/orders", deadletter.Poison, "", fmt.Sprintf("order %d has status 404", i), "shop"))
 		}
 	}
 	groups, err := deadletter.Summarize(t.Context(), q, "DLQ", deadletter.Filter{})

@@ -2,8 +2,7 @@
 // or moves one group.
 //
 // The package runs in the command or console. It uses only the paginated browse and move requests
-// of the admin API, so the leader reads only one page at a time, even in a large queue. It also
-// works with the nodes and dead letters of earlier releases.
+// of the admin API, so the leader reads only one page at a time, even in a large queue.
 package deadletter
 
 import (
@@ -11,6 +10,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"baton/node/admin/adminapi"
@@ -20,6 +20,8 @@ import (
 const (
 	HeaderOrigin = "original-destination"
 	HeaderCause  = "dlqDeliveryFailureCause"
+	HeaderKind   = "dead-letter-kind"   // a [Kind]
+	HeaderReason = "dead-letter-reason" // short form of the cause; absent if there is none
 	HeaderClient = "dead-letter-client"
 	HeaderTime   = "dead-letter-time"
 )
@@ -57,47 +59,35 @@ const (
 	patternMax = 512  // the part of a reason's pattern that distinguishes groups
 )
 
-var (
-	limitCause = regexp.MustCompile(`^(?:redelivery limit \((\d+)\) exceeded(?:; last failure(: .*))?|the message came back \d+ times; it is delivered again at most (\d+) times)$`)
-	// clientLimitCause matches the policy that ActiveMQ's client prints before the application's exception.
-	clientLimitCause = regexp.MustCompile(`^java\.lang\.Throwable: .*? exceeds [^{]*RedeliveryPolicy \{[^}]*\}(?:, cause:null|, cause(:))?`)
-)
+// clientLimitCause matches the policy that ActiveMQ's client prints before the application's exception.
+var clientLimitCause = regexp.MustCompile(`^java\.lang\.Throwable: .*? exceeds [^{]*RedeliveryPolicy \{[^}]*\}(?:, cause:null|, cause(:))?`)
 
-// Describe returns the origin and the reason of a message.
+// Describe returns the origin and the reason of a message. A dead letter from ActiveMQ has no
+// [HeaderKind], so its failure cause counts as the exception in a poison acknowledgement.
 func Describe(m *adminapi.Message) Letter {
-	l := Letter{Origin: strings.TrimPrefix(m.Header(HeaderOrigin), "/queue/")}
-	cause := m.Header(HeaderCause)
-	l.Kind, l.Reason = classifyCause(strings.ToValidUTF8(cause[:min(len(cause), causeMax)], ""), m.Header(HeaderClient))
+	l := Letter{Origin: strings.TrimPrefix(m.Header(HeaderOrigin), "/queue/"), Kind: Kind(m.Header(HeaderKind))}
+	cause := cmp.Or(m.Header(HeaderReason), m.Header(HeaderCause))
+	cause = strings.ToValidUTF8(cause[:min(len(cause), causeMax)], "")
+	switch {
+	case cause == "":
+		l.Kind, l.Reason = Unknown, "no failure cause"
+	case slices.Contains([]Kind{Nack, RedeliveryLimit, Expired, Schedule}, l.Kind):
+		l.Reason = cause
+	default:
+		l.Kind, l.Reason = Poison, describePoison(cause, m.Header(HeaderClient))
+	}
 	return l
 }
 
-// classifyCause interprets the causes that this release and earlier releases store. Any other text
-// is the exception in a poison acknowledgement.
-func classifyCause(cause, client string) (Kind, string) {
-	if nack, ok := strings.CutPrefix(cause, "rejected by the consumer: "); ok {
-		return Nack, nack
-	}
-	if why, ok := strings.CutPrefix(cause, "the scheduled message could not be sent: "); ok {
-		return Schedule, "scheduled send failed: " + why
-	}
-	if m := limitCause.FindStringSubmatch(cause); m != nil {
-		return RedeliveryLimit, "redelivery limit (" + cmp.Or(m[1], m[3]) + ")" + m[2]
-	}
-	switch {
-	case cause == "":
-		return Unknown, "no failure cause"
-	case cause == "the message expired":
-		return Expired, "expired"
-	case client == "" && (cause == "a consumer refused the message" || cause == "rejected by the consumer"):
-		return Nack, "NACK or poison ACK (client not recorded)"
-	}
+// describePoison shortens the exception in a poison acknowledgement. The client may be empty.
+func describePoison(cause, client string) string {
 	if m := clientLimitCause.FindStringSubmatch(cause); m != nil {
 		cause = strings.TrimSpace("client redelivery limit" + m[1] + " " + cause[len(m[0]):])
 	}
 	if client != "" {
 		client = fmt.Sprintf(" from %.64s", client)
 	}
-	return Poison, "poison ACK" + client + ": " + strings.Join(strings.Fields(cause), " ")
+	return "poison ACK" + client + ": " + strings.Join(strings.Fields(cause), " ")
 }
 
 var (

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
+	"baton/node/admin/deadletter"
 	"baton/node/broker/policy"
 )
 
@@ -35,14 +35,19 @@ const rejected = "rejected by the consumer"
 
 // Cause is the reason for dead-lettering a message.
 type Cause struct {
-	Text    string // explanation for operators
-	Expired bool
+	Kind deadletter.Kind
+	Text string // explanation for operators
+	// Summary is the value of [deadletter.HeaderReason]. It is empty if the client has supplied Text.
+	Summary string
 	// Brief is a short form of Text. It omits a reason that the client has supplied, because that
 	// reason may quote the message.
 	Brief string
 	// Client is the name of the consumer whose failure dead-lettered the message, if that is known.
 	Client string
 }
+
+// Expired reports whether the message has expired.
+func (c Cause) Expired() bool { return c.Kind == deadletter.Expired }
 
 // Dead is an expired or rejected message that must be removed from the queue. It is no longer
 // delivered.
@@ -227,8 +232,8 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 		}
 		reject := q.rejectionCause(m, why, poison)
 		if cause, is := q.deadLetterCause(m, now.UnixMilli(), reject); is {
-			if counts && !cause.Expired {
-				cause.addFailure(why, from, reject, poison != "")
+			if counts && !cause.Expired() {
+				cause.addFailure(why, from, poison != "")
 			}
 			q.deadLetter(m, cause)
 			continue
@@ -266,29 +271,31 @@ func (q *Queue) rejectionCause(m *Message, why Reason, poison string) string {
 
 // addFailure adds the failed delivery that dead-lettered the message. It does not change the text
 // of a poison acknowledgement, because JMS applications expect their own exception there.
-func (c *Cause) addFailure(why Reason, from *Consumer, reject string, poison bool) {
-	if c.Brief = describeFailure(why, from); from != nil {
+func (c *Cause) addFailure(why Reason, from *Consumer, poison bool) {
+	if c.Brief = describeFailure(why, from, poison); from != nil {
 		c.Client = from.Name
 	}
 	switch {
 	case poison:
-		c.Brief = strings.Replace(c.Brief, "NACK", "poison ACK", 1)
-	case reject != "":
-		c.Text += ": " + c.Brief
-	default:
+	case c.Kind == deadletter.RedeliveryLimit:
 		c.Text += "; last failure: " + c.Brief
+		c.Summary += ": " + c.Brief
+	default:
+		c.Kind, c.Text, c.Summary = deadletter.Nack, c.Text+": "+c.Brief, c.Brief
 	}
 }
 
-func describeFailure(why Reason, c *Consumer) string {
+func describeFailure(why Reason, c *Consumer, poison bool) string {
 	name := "the consumer"
 	if c != nil && c.Name != "" {
 		name = c.Name
 	}
-	switch why {
-	case Refused:
+	switch {
+	case poison:
+		return "poison ACK from " + name
+	case why == Refused:
 		return "NACK from " + name
-	case Lost:
+	case why == Lost:
 		return name + " disconnected"
 	}
 	return name + " unsubscribed without acknowledging"
@@ -313,16 +320,17 @@ func (q *Queue) makeWaiting(list []*Message) {
 // consumer's reason for rejecting the message, or "".
 func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bool) {
 	if m.Deadline != 0 && (now >= m.Deadline || reject == Expired) {
-		return Cause{Text: Expired, Expired: true, Brief: "expired"}, true
+		return Cause{Kind: deadletter.Expired, Text: Expired, Summary: "expired", Brief: "expired"}, true
 	}
 	if q.cfg.DeadLetters { // a dead-letter queue cannot dead-letter to itself
 		return Cause{}, false
 	}
 	if reject != "" {
-		return Cause{Text: reject, Brief: "rejected"}, true
+		return Cause{Kind: deadletter.Poison, Text: reject, Brief: "rejected"}, true
 	}
 	if r := &q.cfg.Policy.Redelivery; m.Redeliveries > 0 && r.Exhausted(m.Redeliveries) {
-		return Cause{Text: fmt.Sprintf("redelivery limit (%d) exceeded", r.Max), Brief: "redelivery limit exceeded"}, true
+		limit := fmt.Sprintf("redelivery limit (%d)", r.Max)
+		return Cause{Kind: deadletter.RedeliveryLimit, Text: limit + " exceeded", Summary: limit, Brief: "redelivery limit exceeded"}, true
 	}
 	return Cause{}, false
 }

@@ -34,7 +34,9 @@ func (s *Queues) Browse(_ context.Context, queue string, b adminapi.Browse) (adm
 		}
 		if queue == "DLQ" { // one page of dead letters
 			p.Next, m.Headers = "", append(m.Headers, adminapi.Header{Name: deadletter.HeaderOrigin, Value: "/queue/payments"},
-				adminapi.Header{Name: deadletter.HeaderCause, Value: "redelivery limit (6) exceeded; last failure: NACK from pay-1"})
+				adminapi.Header{Name: deadletter.HeaderCause, Value: "redelivery limit (6) exceeded; last failure: NACK from pay-1"},
+				adminapi.Header{Name: deadletter.HeaderKind, Value: string(deadletter.RedeliveryLimit)},
+				adminapi.Header{Name: deadletter.HeaderReason, Value: "redelivery limit (6): NACK from pay-1"})
 		}
 		p.Messages = append(p.Messages, m)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
@@ -214,10 +213,13 @@ func (v view) originCell(l deadletter.Letter, w int) string {
 
 func (v view) dateTime(t time.Time) string { return t.In(v.s.At.Location()).Format(time.DateTime) }
 
+// failureHeaders lists the headers whose content failureLines shows.
+var failureHeaders = []string{deadletter.HeaderOrigin, deadletter.HeaderCause, deadletter.HeaderKind, deadletter.HeaderReason}
+
 // failureLines returns the origin, the reason and the full cause of a dead letter in w cells.
 func (v view) failureLines(l deadletter.Letter, cause string, w int) (lines []string) {
-	if l.Kind == deadletter.Poison { // the rest of the reason repeats the cause
-		l.Reason, _, _ = strings.Cut(l.Reason, ": ")
+	if l.Kind == deadletter.Poison { // the full reason would repeat the cause
+		l.Reason = "poison ACK"
 	}
 	for _, field := range [][2]string{{"origin  ", escape.Name(l.Origin)}, {"reason  ", l.Reason}, {"cause   ", cause}} {
 		label := v.t.Paint(style.Dim, field[0])

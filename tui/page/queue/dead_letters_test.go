@@ -42,14 +42,15 @@ func (s *storedQueue) Browse(_ context.Context, _ string, b adminapi.Browse) (p 
 
 func deadLetters(t *testing.T, w, h int) (*pagetest.Driver, *storedQueue) {
 	s := &storedQueue{}
-	for _, x := range [][2]string{
-		{"/queue/payments", "rejected by the consumer: NACK from pay-1"},
-		{"/queue/orders", "java.lang.IllegalStateException: order 17 refers to a customer that the billing database does not contain"},
-		{"/queue/payments", "rejected by the consumer: NACK from pay-2"},
-		{"/topic/prices", "the message expired"},
+	for _, x := range [][4]string{
+		{"/queue/payments", "rejected by the consumer: NACK from pay-1", "nack", "NACK from pay-1"},
+		{"/queue/orders", "java.lang.IllegalStateException: order 17 refers to a customer that the billing database does not contain", "poison-ack", ""},
+		{"/queue/payments", "rejected by the consumer: NACK from pay-2", "nack", "NACK from pay-2"},
+		{"/topic/prices", "the message expired", "expired", "expired"},
 	} {
 		s.messages = append(s.messages, adminapi.Message{Text: "body", Timestamp: 1778762400000, Headers: []adminapi.Header{
-			{Name: deadletter.HeaderOrigin, Value: x[0]}, {Name: deadletter.HeaderCause, Value: x[1]}, {Name: deadletter.HeaderTime, Value: "1778762401000"}}})
+			{Name: deadletter.HeaderOrigin, Value: x[0]}, {Name: deadletter.HeaderCause, Value: x[1]},
+			{Name: deadletter.HeaderKind, Value: x[2]}, {Name: deadletter.HeaderReason, Value: x[3]}, {Name: deadletter.HeaderTime, Value: "1778762401000"}}})
 	}
 	d := pagetest.New(t, Screen, "healthy", w, h)
 	d.Context.Queues = s

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -204,7 +205,7 @@ func (v view) renderMessage(w, h int) []string {
 	}
 	lines = append(lines, facts)
 	for _, hd := range m.Headers {
-		if letter.Kind != deadletter.Unknown && (hd.Name == deadletter.HeaderCause || hd.Name == deadletter.HeaderOrigin) {
+		if letter.Kind != deadletter.Unknown && slices.Contains(failureHeaders, hd.Name) {
 			continue // failureLines shows these headers
 		}
 		if t, ok := hd.Time(); ok {
