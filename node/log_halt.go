@@ -9,7 +9,6 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
 	"baton/store"
-	"baton/store/index"
 	"baton/store/inspect"
 	"baton/store/record"
 )
@@ -55,7 +54,7 @@ func (t *haltTracker) update(e *store.HaltError) {
 // describeBatch describes a batch that cannot be applied, for display to an operator.
 func (t *haltTracker) describeBatch(e *store.HaltError) *adminapi.Halt {
 	h := &adminapi.Halt{Position: uint64(e.Header.Position), Epoch: uint64(e.Header.Epoch), Checksum: e.Header.BodyCRC,
-		Bytes: int(e.Header.Length), Records: int(e.Header.Count), At: e.Header.Time, Newer: errors.Is(e.Err, record.ErrVersion), Error: strings.TrimPrefix(e.Err.Error(), index.ErrRecord.Error()+": "), Command: t.skipCommand(e.Header.Position)}
+		Bytes: int(e.Header.Length), Records: int(e.Header.Count), At: e.Header.Time, Newer: errors.Is(e.Err, record.ErrVersion), Error: e.Err.Error(), Command: t.skipCommand(e.Header.Position)}
 	raw, err := t.store.Log().Read(e.Header.Position, 1)
 	if err != nil || len(raw) == 0 {
 		return h // the log was truncated or replaced; the applier reports the batch again if it remains

@@ -131,7 +131,8 @@ func (c *certificates) portConfig(name string) *certs.Port {
 		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeNotMember,
 			Text: fmt.Sprintf("node %s requires TLS for replication; start this node with --tls", c.cfg.ID)})
 	case portAdmin:
-		hint = []byte("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" + adminapi.TLSRequiredMessage + "\n")
+		hint = fmt.Appendf(nil, "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n"+`{"code":%q,"message":%q}`+"\n",
+			adminapi.CodeTLSRequired, "this port requires TLS; use https, or pass --ca to the baton command")
 	}
 	own, _ := c.keys.Name()
 	server := c.keys.ServerConfig(ask)

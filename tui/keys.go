@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	tea "github.com/charmbracelet/bubbletea"
 
@@ -149,10 +148,15 @@ func (m *Model) toggleMouse() tea.Cmd {
 	return tea.Batch(tea.DisableMouse, m.ctx.Status.Info("mouse off; drag to select text"))
 }
 
+// actionKeyHints is like alternativeKeyHints, for actions that a read-only console does not have.
+var actionKeyHints = map[string]string{
+	"ctrl+k": "press x, then k to kill the selected node", "K": "press x, then k to kill the selected node", "R": "press x, then R to restart the selected node",
+	"p": "press x, then p to pause the selected node", "z": "press U to undo the last action",
+}
+
 // alternativeKeyHints maps keys that are common in other programs to the equivalent in this console.
 var alternativeKeyHints = map[string]string{
-	"ctrl+k": "press x, then k to kill the selected node", "K": "press x, then k to kill the selected node", "R": "press x, then R to restart the selected node",
-	"p": "press x, then p to pause the selected node", "e": "press E to export a report, or 6 to manage queues", "z": "press U to undo the last action",
+	"e": "press E to export a report, or 6 to manage queues",
 	"r": "the screen refreshes automatically", "ctrl+r": "the screen refreshes automatically", "f5": "the screen refreshes automatically",
 	"f": "press / to filter, or 4 for logs", "ctrl+f": "press / to filter", "f1": "press ? for help", "f10": "press q to quit", "ctrl+w": "press q to quit",
 	"backspace": "press esc to go back", "o": "press enter to open the selected item", "w": "press 6 for the full-width queue list",
@@ -164,8 +168,8 @@ func unboundKeyHint(key string, screens int, readOnly bool) string {
 		return fmt.Sprintf("press 1 to %d to switch screens", min(screens, 9))
 	}
 	hint := alternativeKeyHints[key]
-	if readOnly && (strings.HasPrefix(hint, "press x") || strings.HasPrefix(hint, "press U")) {
-		hint = ""
+	if hint == "" && !readOnly {
+		hint = actionKeyHints[key]
 	}
 	return cmp.Or(hint, keymap.KeyName(key)+" has no function here; press ? for help or : to search for an action")
 }

@@ -214,8 +214,8 @@ func (c *Cluster) checkCrashes() error {
 		if p.State == supervisor.StateExited && p.Exit != nil && !p.Exit.Requested {
 			proc, _ := c.findProcess(p.Name)
 			output := proc.LogTail()
-			if _, cause, ok := strings.Cut(output, "\n  baton: "); ok { // the log lines before the node's own error add nothing
-				output = "\n  " + cause
+			if own := slices.DeleteFunc(proc.LastOutput(), isLogRecord); len(own) > 0 { // the log adds nothing to the process's own error
+				output = "\n  " + strings.Join(own, "\n  ")
 			}
 			if strings.Contains(output, syscall.ENOSPC.Error()) {
 				output += "\nFree some disk space, or select another disk with TMPDIR or --data-dir."
@@ -225,6 +225,9 @@ func (c *Cluster) checkCrashes() error {
 	}
 	return nil
 }
+
+// isLogRecord reports whether a line of output is a log record. The nodes log in JSON.
+func isLogRecord(line string) bool { return strings.HasPrefix(line, "{") }
 
 // CLIFlags returns the flags with which a baton command selects this cluster. They take precedence
 // over BATON_* variables and the current context.
@@ -236,8 +239,8 @@ func (c *Cluster) CLIFlags() string {
 func (c *Cluster) logTails() string {
 	var b strings.Builder
 	for _, m := range c.members() {
-		if t := m.proc.LogTail(); t != "" {
-			b.WriteString("\n" + m.name + strings.TrimPrefix(t, ";"))
+		if lines := m.proc.LastOutput(); len(lines) > 0 {
+			b.WriteString("\n" + m.name + " last output:\n  " + strings.Join(lines, "\n  "))
 		}
 	}
 	return b.String()

@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"strings"
 	"syscall"
 )
 
@@ -71,12 +70,20 @@ func decodeError(code int, body []byte) error {
 	if json.Unmarshal(body, &f) != nil || f.Error == "" {
 		f.Error = http.StatusText(code)
 	}
-	kind := ErrNotApplicable
-	if code == http.StatusBadRequest {
-		kind = ErrInvalidRequest
-	}
-	if rest, ok := strings.CutPrefix(f.Error, kind.Error()+": "); ok {
-		return fmt.Errorf("%w: %s", kind, rest)
+	switch code {
+	case http.StatusBadRequest:
+		return remoteError{f.Error, ErrInvalidRequest}
+	case http.StatusConflict:
+		return remoteError{f.Error, ErrNotApplicable}
 	}
 	return errors.New(f.Error)
 }
+
+// remoteError has the text of the server's error, and wraps its sentinel error.
+type remoteError struct {
+	text     string
+	sentinel error
+}
+
+func (e remoteError) Error() string { return e.text }
+func (e remoteError) Unwrap() error { return e.sentinel }

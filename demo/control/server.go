@@ -110,8 +110,10 @@ func (s *Server) handleDo(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case errors.Is(err, ErrInvalidRequest):
 		writeError(w, http.StatusBadRequest, err)
-	case err != nil:
+	case errors.Is(err, ErrNotApplicable):
 		writeError(w, http.StatusConflict, err)
+	case err != nil:
+		writeError(w, http.StatusInternalServerError, err)
 	default:
 		writeJSON(w, http.StatusOK, a)
 	}

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -102,18 +103,23 @@ func (p *Process) Logs(after uint64) (lines []adminapi.LogLine, dropped uint64) 
 	return p.log.linesAfter(after)
 }
 
-// LogTail returns the last five output lines, formatted as a suffix for an error message. It
-// returns "" if there is no output.
-func (p *Process) LogTail() string {
+// LastOutput returns the last five output lines.
+func (p *Process) LastOutput() (tail []string) {
 	lines, _ := p.Logs(0)
+	for _, l := range lines[max(0, len(lines)-5):] {
+		tail = append(tail, l.Text)
+	}
+	return tail
+}
+
+// LogTail returns [Process.LastOutput], formatted as a suffix for an error message. It returns ""
+// if there is no output.
+func (p *Process) LogTail() string {
+	lines := p.LastOutput()
 	if len(lines) == 0 {
 		return ""
 	}
-	text := "; last output:"
-	for _, l := range lines[max(0, len(lines)-5):] {
-		text += "\n  " + l.Text
-	}
-	return text
+	return "; last output:\n  " + strings.Join(lines, "\n  ")
 }
 
 // Start starts the process. It does not wait for the program to become ready.

@@ -41,6 +41,36 @@ type Step struct {
 	// Within is the margin of error of At. It is 0 if the clock of the node shows no offset from
 	// the local clock.
 	Within time.Duration
+
+	stage stage
+}
+
+// stage identifies a type of step. The values are in causal order.
+type stage int
+
+const (
+	stageSent stage = iota
+	stageWritten
+	stageSynced
+	stageCommitted
+	stageConfirmed
+	stageApplied
+	stageSubscribed
+	stageDelivered
+	stageAcknowledged
+)
+
+// stageTexts holds the values of Step.What.
+var stageTexts = map[stage]string{
+	stageSent:         "sent",
+	stageWritten:      "written to the log",
+	stageSynced:       "synced to disk",
+	stageCommitted:    "committed by a quorum",
+	stageConfirmed:    "confirmed to the producer",
+	stageApplied:      "applied to the index",
+	stageSubscribed:   "consumer subscribed",
+	stageDelivered:    "delivered to the consumer",
+	stageAcknowledged: "acknowledgement committed",
 }
 
 // Trace is the measured path of one message.
@@ -98,11 +128,11 @@ func Run(ctx context.Context, cfg Config) (Trace, error) {
 	}
 	defer c.Close()
 	t.Begun = time.Now()
-	t.Steps = []Step{{What: "sent"}}
+	t.addStep(stageSent, t.Begun)
 	if _, err := c.Send(ctx, t.queueDestination(), "text/plain", []byte("trace"), nil); err != nil {
 		return t, fmt.Errorf("send the trace message: %w", err)
 	}
-	t.addStep("confirmed to the producer", time.Now())
+	t.addStep(stageConfirmed, time.Now())
 	if err = t.findMessage(ctx, cfg); err == nil {
 		linger, stop := context.WithTimeout(ctx, followerTimeout)
 		defer stop()
@@ -149,14 +179,14 @@ func (t *Trace) consumeMessage(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return fmt.Errorf("subscribe to the trace queue: %w", err)
 	}
-	t.addStep("consumer subscribed", subscribed)
+	t.addStep(stageSubscribed, subscribed)
 	select {
 	case m := <-got:
-		t.addStep("delivered to the consumer", time.Now())
+		t.addStep(stageDelivered, time.Now())
 		if err := m.Ack(ctx); err != nil {
 			return fmt.Errorf("acknowledge the trace message: %w", err)
 		}
-		t.addStep("acknowledgement committed", time.Now())
+		t.addStep(stageAcknowledged, time.Now())
 	case <-ctx.Done():
 		return fmt.Errorf("%w waiting for the delivery", ErrTimeout)
 	}
@@ -208,8 +238,8 @@ func (t *Trace) findMessage(ctx context.Context, cfg Config) error {
 	}
 }
 
-func (t *Trace) addStep(what string, at time.Time) {
-	t.Steps = append(t.Steps, Step{At: at.Sub(t.Begun), What: what})
+func (t *Trace) addStep(what stage, at time.Time) {
+	t.Steps = append(t.Steps, Step{At: at.Sub(t.Begun), What: stageTexts[what], stage: what})
 }
 
 // nodeTimes holds the timestamps that one node recorded for the message, and the clock offset of
@@ -250,25 +280,25 @@ func clockOffset(asked, now, answered time.Time) (d, within time.Duration) {
 // from the leader only.
 func (t *Trace) addNodeSteps(stamps []nodeTimes) {
 	for _, s := range stamps {
-		step := func(what string, at time.Time) {
-			st := Step{At: -1, What: what, Node: s.node, Within: s.within}
+		step := func(what stage, at time.Time) {
+			st := Step{At: -1, What: stageTexts[what], stage: what, Node: s.node, Within: s.within}
 			if !at.IsZero() {
 				st.At = max(0, at.Add(-s.offset).Sub(t.Begun))
 			}
 			t.Steps = append(t.Steps, st)
 		}
-		step("written to the log", s.Written)
-		step("synced to disk", s.Flushed)
+		step(stageWritten, s.Written)
+		step(stageSynced, s.Flushed)
 		if s.Leads {
-			step("committed by a quorum", s.Committed)
+			step(stageCommitted, s.Committed)
 		}
-		step("applied to the index", s.Applied)
+		step(stageApplied, s.Applied)
 	}
 	slices.SortStableFunc(t.Steps, func(a, b Step) int {
 		if (a.At < 0) != (b.At < 0) {
 			return cmp.Compare(b.At, a.At) // unobserved steps sort last
 		}
-		return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(causalRank(a.What), causalRank(b.What)))
+		return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.stage, b.stage))
 	})
 	for i := range t.Steps { // reorder steps that clock error has placed before their cause
 		for ; i > 0 && t.Steps[i].mustPrecede(t.Steps[i-1]); i-- {
@@ -281,11 +311,5 @@ func (t *Trace) addNodeSteps(stamps []nodeTimes) {
 // explain the difference between their timestamps.
 func (s Step) mustPrecede(o Step) bool {
 	within := s.Within + o.Within
-	return within > 0 && s.At >= 0 && o.At >= 0 && s.At-o.At <= within && causalRank(s.What) < causalRank(o.What)
-}
-
-// causalRank returns the position of a step in the causal order of all steps.
-func causalRank(what string) int {
-	return slices.IndexFunc([]string{"sent", "written", "synced", "committed", "confirmed", "applied", "consumer", "delivered", "acknowledgement"},
-		func(begin string) bool { return strings.HasPrefix(what, begin) })
+	return within > 0 && s.At >= 0 && o.At >= 0 && s.At-o.At <= within && s.stage < o.stage
 }

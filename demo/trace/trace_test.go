@@ -33,7 +33,7 @@ func at(ms int) time.Time { return begun.Add(time.Duration(ms) * time.Millisecon
 // are marked as not observed.
 func TestTraceMergesNodeTimestamps(t *testing.T) {
 	tr := Trace{Begun: begun, Steps: []Step{{What: "sent"}}}
-	tr.addStep("confirmed to the producer", at(5))
+	tr.addStep(stageConfirmed, at(5))
 	tr.addNodeSteps([]nodeTimes{
 		{node: "n1", RecordTimes: adminapi.RecordTimes{Leads: true, Written: at(1), Flushed: at(3), Committed: at(4), Applied: at(4)}},
 		{node: "n2", RecordTimes: adminapi.RecordTimes{Written: at(2), Flushed: at(4), Committed: at(4), Applied: at(6)}},

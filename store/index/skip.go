@@ -20,14 +20,14 @@ type Skipped struct {
 // been applied.
 type BatchError struct {
 	Header record.Header
-	Err    error
+	Err    error  // why the batch cannot be applied
 	Stack  string // stack trace if applying the batch panicked, or ""
 }
 
-func (e *BatchError) Error() string { return e.Err.Error() }
+func (e *BatchError) Error() string { return fmt.Sprintf("%v: %v", ErrRecord, e.Err) }
 
-// Unwrap returns the underlying error.
-func (e *BatchError) Unwrap() error { return e.Err }
+// Unwrap returns [ErrRecord] and the underlying error.
+func (e *BatchError) Unwrap() []error { return []error{ErrRecord, e.Err} }
 
 // SkipError reports a Skip record for a batch that this index may already have applied. The caller
 // must rebuild the index, and call [Index.Skip] before replaying the log.
@@ -112,7 +112,7 @@ func (c *changeSet) applyRecords(h record.Header, b []byte) (err error) {
 	at := h.Position
 	defer func() {
 		if p := recover(); p != nil {
-			err = &BatchError{h, fmt.Errorf("%w: at position %d: panic: %v", ErrRecord, at, p), string(debug.Stack())}
+			err = &BatchError{h, fmt.Errorf("at position %d: panic: %v", at, p), string(debug.Stack())}
 		}
 	}()
 	for r := range record.Records(b) {
@@ -126,7 +126,7 @@ func (c *changeSet) applyRecords(h record.Header, b []byte) (err error) {
 		case errors.Is(err, ErrCorrupt) || !record.IsDecodeError(err): // an index or I/O error, not an invalid record
 			return fmt.Errorf("apply %s at position %d: %w", r.Type, r.Position, err)
 		default:
-			return &BatchError{h, fmt.Errorf("%w: %s at position %d: %w", ErrRecord, r.Type, r.Position, err), ""}
+			return &BatchError{h, fmt.Errorf("%s at position %d: %w", r.Type, r.Position, err), ""}
 		}
 	}
 	return nil

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strings"
 	"syscall"
 	"time"
 
@@ -105,7 +104,10 @@ func (s *Source) fetchStatus(ctx context.Context, c adminapi.Client) (adminapi.S
 func (p *poller) recordError(err error) {
 	p.source.mu.Lock()
 	defer p.source.mu.Unlock()
-	p.err = component.Clean(strings.TrimPrefix(err.Error(), "cannot reach node at "+p.client.Address+": ")) // the node's card shows the address
+	if e, ok := errors.AsType[*adminapi.UnreachableError](err); ok {
+		err = e.Err // the node's card shows the address
+	}
+	p.err = component.Clean(err.Error())
 	p.refused, p.denied = errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, adminapi.ErrDenied)
 }
 

@@ -2,9 +2,9 @@ package data
 
 import (
 	"fmt"
-	"strings"
 
 	"baton/demo/fault"
+	"baton/repl/quorum"
 )
 
 // KindZooKeeper is the [Process] kind of a launched ZooKeeper server.
@@ -93,17 +93,17 @@ func (s *Snapshot) zooKeeperRisk(lost *Process) []string {
 			up++
 		}
 	}
-	quorum := all/2 + 1
+	required := quorum.Size(all)
 	switch {
-	case up < quorum:
+	case up < required:
 		return []string{"Without ZooKeeper, the leader keeps serving, but failover is impossible."}
-	case up == quorum:
+	case up == required:
 		return []string{
-			fmt.Sprintf("%d of %d ZooKeeper servers remain, %d required. One more failure makes failover impossible.", up, all, quorum),
+			fmt.Sprintf("%d of %d ZooKeeper servers remain, %d required. One more failure makes failover impossible.", up, all, required),
 			"Nodes reconnect to another server and keep their sessions. Producers are not affected.",
 		}
 	}
-	return []string{fmt.Sprintf("%d of %d ZooKeeper servers remain, %d required.", up, all, quorum)}
+	return []string{fmt.Sprintf("%d of %d ZooKeeper servers remain, %d required.", up, all, required)}
 }
 
 // blackoutRisk describes the effect of a power loss on all nodes.
@@ -123,15 +123,16 @@ func (s *Snapshot) blackoutRisk() []string {
 // number of nodes.
 func (s *Snapshot) powerLossRisk(nodes int) string {
 	policy := s.syncPolicy()
-	quorum := s.Quorum.Size
+	p, err := quorum.Parse(policy)
+	minority := nodes < s.Quorum.Size
 	switch {
-	case policy == "":
+	case err != nil:
 		return "Confirmed messages may be lost, depending on the sync policy. No node has reported its sync policy yet."
-	case strings.Contains(policy, "quorum_disk"), strings.Contains(policy, "remote_disk") && nodes < quorum:
+	case p&quorum.QuorumDisk != 0, p&quorum.RemoteDisk != 0 && minority:
 		return "With " + policy + ", no confirmed message is lost, because messages are written to disk before they are confirmed."
-	case strings.Contains(policy, "quorum_mem") && nodes < quorum:
+	case p&quorum.QuorumMem != 0 && minority:
 		return "With " + policy + ", no confirmed message is lost, because another node has a copy."
-	case strings.Contains(policy, "disk"):
+	case p&(quorum.LocalDisk|quorum.RemoteDisk) != 0:
 		return "With " + policy + ", each confirmed message is on at least one disk. A message is lost if the next leader has no copy of it."
 	}
 	return "With " + policy + ", confirmed messages that are not yet on disk are lost."

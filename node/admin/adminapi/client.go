@@ -72,6 +72,19 @@ func (c *Client) Transfer(ctx context.Context, to string) error {
 	return c.callJSON(ctx, http.MethodPost, "/v1/transfer", c.withForce(url.Values{"to": {to}}), nil)
 }
 
+// UnreachableError means that a request got no response.
+type UnreachableError struct {
+	Address string // admin address of the node
+	Err     error
+}
+
+func (e *UnreachableError) Error() string {
+	return fmt.Sprintf("cannot reach node at %s: %v", e.Address, e.Err)
+}
+
+// Unwrap returns the network error.
+func (e *UnreachableError) Unwrap() error { return e.Err }
+
 // ErrUnsupported means that the node does not have the requested route.
 var ErrUnsupported = errors.New("this operation is not supported; check that the address is the admin port of a node, and that the node and this command have the same version")
 
@@ -203,7 +216,7 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 	}
 	req, err := http.NewRequestWithContext(ctx, method, u, body)
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach node at %s: %w", c.Address, err)
+		return nil, &UnreachableError{c.Address, err}
 	}
 	if req.URL.Host != c.Address { // reject an address that would inject a URL path
 		return nil, fmt.Errorf("invalid admin address %q: expected host:port", c.Address)
@@ -225,7 +238,7 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 		err = errors.New("the node does not use TLS; use --zk instead of --cluster, and omit --ca")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach node at %s: %w", c.Address, err)
+		return nil, &UnreachableError{c.Address, err}
 	}
 	if resp.StatusCode/100 == 2 {
 		return resp, nil
@@ -245,9 +258,7 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 	if e.Code == CodeRetryLater {
 		return nil, fmt.Errorf("node at %s is %w: %s", c.Address, ErrRetryLater, e.Message)
 	}
-	// Match only part of TLSRequiredMessage, because its wording differs between versions.
-	needsTLS := resp.StatusCode == http.StatusBadRequest && e.Code == "" && strings.Contains(e.Message, "TLS")
-	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden || needsTLS {
+	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden || e.Code == CodeTLSRequired {
 		return nil, fmt.Errorf("%w by node at %s: %s", ErrDenied, c.Address, e.Message)
 	}
 	return nil, fmt.Errorf("node at %s: %s", c.Address, e.Message)

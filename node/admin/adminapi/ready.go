@@ -18,7 +18,7 @@ func (c *Client) Ready(ctx context.Context) (ready bool, detail string, err erro
 	}
 	resp, err := cmp.Or(c.HTTP, anonymousClient).Do(req)
 	if err != nil {
-		return false, "", fmt.Errorf("cannot reach node at %s: %w", c.Address, err)
+		return false, "", &UnreachableError{c.Address, err}
 	}
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // a read error only shortens the explanation

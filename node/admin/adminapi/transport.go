@@ -22,8 +22,8 @@ var ErrDenied = errors.New("access denied")
 // address is not trusted; see [NewHTTPClient]. Such an error also matches [ErrDenied].
 var ErrCredentialsWithheld = errors.New("the connection is not encrypted and the address is not loopback")
 
-// TLSRequiredMessage is the response body with which a TLS port rejects a plaintext request.
-const TLSRequiredMessage = "this port requires TLS; use https, or pass --ca to the baton command"
+// CodeTLSRequired is the [Error] code with which a TLS port rejects a plaintext request.
+const CodeTLSRequired = "tls_required"
 
 // Credentials authenticate a client. The token takes precedence over the login. The zero value is
 // anonymous.
