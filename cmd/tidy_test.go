@@ -124,10 +124,10 @@ var layers = []layer{
 	{dir: "node/textfmt", may: []string{"node/escape"}},
 	{dir: "node/escape", may: []string{}},
 	{dir: "node/auth/revocation", may: []string{}},
-	{dir: "node/admin/adminapi", may: []string{"node/auth/revocation", "zkclient/group", "node/escape", "node/internal/host", "node/resolver"}},
+	{dir: "node/admin/adminapi", may: []string{"repl/quorum", "node/auth/revocation", "zkclient/group", "node/escape", "node/internal/host", "node/resolver"}},
 	{dir: "node/protocol/stomp", may: []string{"node/protocol/stomp", "node/broker/limit", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/protocol/stompserver"}},
 	{dir: "node/protocol/openwire", may: []string{"node/broker/jms/primitive", "node/protocol/openwire"}, maynot: []string{"node/protocol/openwireserver"}},
-	{dir: "node/admin/problem", may: []string{"node/textfmt", "node/admin/adminapi", "node/escape"}},
+	{dir: "node/admin/problem", may: []string{"repl/election", "repl/quorum", "node/textfmt", "node/admin/adminapi", "node/escape"}},
 	{dir: "node/admin/deadletter", may: []string{"node/admin/adminapi"}},
 	{dir: "node/admin/events", may: []string{"node/admin/adminapi"}},
 	{dir: "node/client/shovel", may: []string{"node/broker/jms/primitive", "node/admin/adminapi", "node/broker/destination", "node/broker/route", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp"}},
@@ -142,12 +142,12 @@ var layers = []layer{
 	{dir: "node/nodetest", may: []string{"node", "store", "repl", "zkclient", "demo"}},
 	{dir: "node", may: []string{"node", "store", "repl", "zkclient"}},
 	{dir: "demo/ensemble", may: []string{"demo/ensemble", "demo/supervisor", "node/sleep", "zkclient"}},
-	{dir: "demo/corruption", may: []string{"demo/corruption", "store"}},                                                                                                               // needs the file formats
-	{dir: "demo/torture", may: []string{"demo", "node/admin/adminapi", "node/admin/deadletter", "node/client", "node/protocol/stomp", "node/sleep", "store/inspect", "store/record"}}, // verifies the logs
+	{dir: "demo/corruption", may: []string{"demo/corruption", "store"}},                                                                                                                              // needs the file formats
+	{dir: "demo/torture", may: []string{"demo", "repl/quorum", "node/admin/adminapi", "node/admin/deadletter", "node/client", "node/protocol/stomp", "node/sleep", "store/inspect", "store/record"}}, // verifies the logs
 	{dir: "demo/fault", may: []string{"node/admin/adminapi"}},
 	{dir: "demo/lesson/runner", may: []string{"demo", "node/admin/adminapi", "node/admin/problem", "node/sleep"}},
 	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/admin/problem", "node/sleep"}}, // no process launcher
-	{dir: "demo", may: []string{"demo", "node/textfmt", "node/tcpproxy", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/durable", "store/vfs", "demo/ensemble"}},
+	{dir: "demo", may: []string{"demo", "repl/election", "repl/quorum", "node/admin/problem", "node/textfmt", "node/tcpproxy", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/durable", "store/vfs", "demo/ensemble"}},
 	{dir: "tui/local", may: []string{"tui", "demo", "node/admin/adminapi", "node/admin/failover"}},
 	{dir: "tui", may: []string{"tui", "node/textfmt", "node/escape", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/deadletter", "node/broker/destination", "node/admin/failover", "node/admin/problem", "node/client", "node/sleep"}, maynot: []string{"demo/cluster", "demo/ensemble", "demo/supervisor"}},
 	{dir: "cmd", may: []string{""}},

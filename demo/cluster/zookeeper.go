@@ -16,6 +16,7 @@ import (
 	"baton/demo/supervisor"
 	"baton/node/sleep"
 	"baton/node/tcpproxy"
+	"baton/repl/quorum"
 	"baton/zkclient/fourletter"
 )
 
@@ -99,7 +100,7 @@ func (z *zooKeeper) waitReady(ctx context.Context) error {
 		}
 	}
 	switch {
-	case up <= len(all)/2:
+	case up < quorum.Size(len(all)):
 		return nil
 	case z.ensemble != nil:
 		if err := z.ensemble.WaitReady(ctx); err != nil {

@@ -12,6 +12,7 @@ import (
 	"baton/demo/corruption"
 	"baton/demo/fault"
 	"baton/node/admin/adminapi"
+	"baton/repl/quorum"
 )
 
 const (
@@ -59,7 +60,7 @@ type replica struct {
 }
 
 func newFaultBudget(nodes int) *faultBudget {
-	return &faultBudget{limit: (nodes - 1) / 2, damaged: map[string]*damagedNode{}, copies: map[string]*dirCopy{}}
+	return &faultBudget{limit: nodes - quorum.Size(nodes), damaged: map[string]*damagedNode{}, copies: map[string]*dirCopy{}}
 }
 
 // isDamaging reports whether the named fault can destroy data that was synced to disk.

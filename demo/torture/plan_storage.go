@@ -1,6 +1,10 @@
 package torture
 
-import "time"
+import (
+	"time"
+
+	"baton/repl/quorum"
+)
 
 // offlineFaults are injected while the node is down. A name is repeated to increase its
 // probability.
@@ -37,7 +41,8 @@ func (p *planner) addStorageFault() {
 // quorum, but must not elect a leader that lacks the messages.
 func (p *planner) addStaleQuorum() {
 	nodes := p.shuffledNodes()
-	stale, current := nodes[:(p.nodes-1)/2], nodes[(p.nodes-1)/2:]
+	minority := p.nodes - quorum.Size(p.nodes)
+	stale, current := nodes[:minority], nodes[minority:]
 	victim, fault := current[0], p.pickOne(offlineFaults...)
 	p.addPrerequisites(fault, victim)
 	absence := p.pickOne("stop", "kill", "power-loss", "cut")

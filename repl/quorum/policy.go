@@ -85,7 +85,7 @@ func (p Policy) Followers(replicas int) int {
 	if p&^(LocalMem|LocalDisk) == 0 {
 		return 0
 	}
-	return replicas / 2
+	return Size(replicas) - 1
 }
 
 func byName(s string) Policy {

@@ -41,10 +41,10 @@ func Commit(p Policy, replicas int, self Self, acks []Ack, epochStart, current r
 	}
 	var buf [8]record.Position
 	if p&RemoteMem != 0 {
-		to = min(to, nthHighest(replicas/2, appendReceived(buf[:0], acks), self.Written))
+		to = min(to, nthHighest(p.Followers(replicas), appendReceived(buf[:0], acks), self.Written))
 	}
 	if p&RemoteDisk != 0 {
-		to = min(to, nthHighest(replicas/2, appendFlushed(buf[:0], acks), self.Written))
+		to = min(to, nthHighest(p.Followers(replicas), appendFlushed(buf[:0], acks), self.Written))
 	}
 	if p&QuorumMem != 0 {
 		to = min(to, nthHighest(Size(replicas), appendReceived(append(buf[:0], self.Written), acks), self.Written))

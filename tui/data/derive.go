@@ -10,6 +10,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
 	"baton/node/admin/problem"
+	"baton/repl/quorum"
 )
 
 // firstReceiptTimeout is how long a failover waits for the first confirmed send after the new
@@ -185,7 +186,7 @@ func (s *Snapshot) deriveQuorum() {
 		}
 	}
 	q.Replicas = cmp.Or(q.Replicas, len(s.Nodes))
-	q.Size = q.Replicas/2 + 1
+	q.Size = quorum.Size(q.Replicas)
 	q.OK = q.Have >= q.Size
 	s.Quorum, s.QuorumKnown = q, false
 }

@@ -8,6 +8,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/repl/quorum"
 	"baton/tui/data"
 )
 
@@ -48,7 +49,7 @@ type timeline struct {
 func newTimeline(s, after *data.Snapshot, r failover.Run) *timeline {
 	t := &timeline{s: s, after: after, run: runAt(r, s.At), begun: !s.At.Before(r.Fault)}
 	t.quorum.Replicas = cmp.Or(s.Quorum.Replicas, after.Quorum.Replicas, len(s.Nodes))
-	t.quorum.Size = t.quorum.Replicas/2 + 1
+	t.quorum.Size = quorum.Size(t.quorum.Replicas)
 	t.applyFault()
 	for i := range s.Nodes {
 		n := &s.Nodes[i]

@@ -10,6 +10,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/repl/quorum"
 	"baton/tui/data"
 )
 
@@ -85,7 +86,7 @@ func newFollower(i, replicas int) data.Node {
 			Role: adminapi.RoleFollower, State: adminapi.StateInSync, Leader: "n1", Epoch: 7, Sealed: 7,
 			Addresses: adminapi.Addresses{Stomp: fmt.Sprintf("127.0.0.1:%d", base+3), Repl: fmt.Sprintf("127.0.0.1:%d", base+9), Admin: fmt.Sprintf("127.0.0.1:%d", base+1)},
 			Positions: adminapi.Positions{Applied: position, Commit: position, Flush: position, Append: position},
-			Sync:      "quorum_disk", Quorum: adminapi.Quorum{Replicas: replicas, Size: replicas/2 + 1},
+			Sync:      "quorum_disk", Quorum: adminapi.Quorum{Replicas: replicas, Size: quorum.Size(replicas)},
 			Link:      &adminapi.Link{Leader: "n1", Address: "127.0.0.1:61619", Connected: true, LastHeardMS: 40},
 			ZooKeeper: adminapi.ZooKeeper{Path: "/baton/demo", Connected: true, Server: "127.0.0.1:61610", SessionID: fmt.Sprintf("0x1%x", 0xa+i), TimeoutMS: 4000, Eid: fmt.Sprintf("%010d", 20+i)},
 			Process:   adminapi.Process{CPUSeconds: 31, RSSBytes: 48 << 20, Goroutines: 64, StoreBytes: 212 << 20, DiskFree: 98 << 30, DiskTotal: 100 << 30},

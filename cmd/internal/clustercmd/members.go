@@ -17,6 +17,7 @@ import (
 	"baton/node"
 	"baton/node/admin/adminapi"
 	"baton/node/sleep"
+	"baton/repl/quorum"
 	"baton/zkclient/group"
 )
 
@@ -125,7 +126,7 @@ func (ch *memberChange) describe(d cli.Cluster) (cli.Effect, error) {
 		return cli.Effect{}, errors.New("a cluster needs at least one member")
 	}
 	effect := cli.Effectf("This changes the members from %s to %s. A quorum will be %d of %d.",
-		strings.Join(before, ", "), strings.Join(after, ", "), len(after)/2+1, len(after))
+		strings.Join(before, ", "), strings.Join(after, ", "), quorum.Size(len(after)), len(after))
 	effect.Details = map[string]any{"members": after}
 	return effect, nil
 }
@@ -138,8 +139,8 @@ func (ch *memberChange) run(cmd *cobra.Command) error {
 		waiting, err := ch.step(ctx)
 		switch n := len(ch.target); {
 		case err == nil && waiting == "":
-			return cli.Printf(cmd, map[string]any{"members": ch.target, "quorum": n/2 + 1, "rotate_zk_password": ch.advice != ""},
-				"membership changed: the members are %s; a quorum is %d of %d\n%s", strings.Join(ch.target, ", "), n/2+1, n, ch.advice)
+			return cli.Printf(cmd, map[string]any{"members": ch.target, "quorum": quorum.Size(n), "rotate_zk_password": ch.advice != ""},
+				"membership changed: the members are %s; a quorum is %d of %d\n%s", strings.Join(ch.target, ", "), quorum.Size(n), n, ch.advice)
 		case ctx.Err() != nil:
 		case err != nil:
 			return err

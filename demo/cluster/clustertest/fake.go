@@ -33,6 +33,7 @@ import (
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
 	"baton/node/client/clienttest"
+	"baton/repl/quorum"
 )
 
 // Env names the environment variable that makes a test binary act as the fake. TestMain must call
@@ -319,7 +320,7 @@ func (n *node) status() adminapi.Status {
 	s := adminapi.Status{
 		Node: n.id, PID: os.Getpid(), StartedAt: n.started, Now: time.Now(), Leader: leader, Epoch: epoch,
 		Addresses: adminapi.Addresses{Stomp: n.stomp, Repl: n.repl, Admin: n.http},
-		Quorum:    adminapi.Quorum{Replicas: n.replicas, Size: n.replicas/2 + 1, Have: n.replicas, OK: true},
+		Quorum:    adminapi.Quorum{Replicas: n.replicas, Size: quorum.Size(n.replicas), Have: n.replicas, OK: true},
 		ZooKeeper: adminapi.ZooKeeper{Connected: n.zkUp.Load()},
 	}
 	b, _ := os.ReadFile(filepath.Join(n.shared, "journal"))

@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"baton/repl/quorum"
 )
 
 // CodeQuorumRisk is the [Error] code of an operation that was refused because the cluster would stop
@@ -107,7 +109,7 @@ func (a Availability) lacksQuorum(m Membership, except string, electing bool) (c
 			available++
 		}
 	}
-	required := m.Size/2 + 1
+	required := quorum.Size(m.Size)
 	return cmp.Or(strings.Join(list, ", "), fmt.Sprintf("%d of %d members would remain, %d required", available, m.Size, required)), available < required
 }
 

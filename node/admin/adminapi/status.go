@@ -197,7 +197,7 @@ type ChainPoint struct {
 // Quorum describes how many replicas are in sync with the leader.
 type Quorum struct {
 	Replicas int      `json:"replicas"` // number of members
-	Size     int      `json:"size"`     // majority: Replicas/2+1
+	Size     int      `json:"size"`     // majority of Replicas
 	Have     int      `json:"have"`     // in-sync voters, including the leader
 	OK       bool     `json:"ok"`
 	Missing  []string `json:"missing,omitempty"` // members that are not in sync

@@ -10,6 +10,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/textfmt"
+	"baton/repl/quorum"
 )
 
 const (
@@ -78,7 +79,7 @@ func (f *finder) addNoLeader(p Problem, cause, remedy string) {
 	slices.Sort(down)
 	replicas = cmp.Or(replicas, len(f.Nodes))
 	state, action := "no leader", "Check that the nodes can reach each other and ZooKeeper."
-	switch required := replicas/2 + 1; {
+	switch required := quorum.Size(replicas); {
 	case len(down) > replicas-required:
 		p.Kind, p.Command, state = QuorumLost, command("member list"), "no quorum"
 		cause = fmt.Sprintf("%d of %d nodes reachable, %d required", reachable, replicas, required)

@@ -74,5 +74,5 @@ func (s *Sim) faultTolerance() int {
 			}
 		}
 	}
-	return (size - 1) / 2
+	return size - quorum.Size(size)
 }
